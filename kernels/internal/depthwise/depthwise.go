@@ -1,5 +1,17 @@
-// Package depthwise computes convolutions that have a group for each channel. A task takes some
-// channels through a ring of rows, and prefetches the next strip while it computes.
+// Package depthwise computes depthwise convolutions, in which each channel is
+// its own group. The SIMD lanes hold different channels. A task streams a block
+// of channels through a ring buffer of image rows. It computes a strip of a few
+// rows at a time, and prefetches the next strip meanwhile.
+//
+// Start with Plan and Pass in depthwise.go. The other files are:
+//
+//	job.go      division of a call into tasks and strips, and the main loop of a task
+//	ring.go     the ring buffer of input rows, and software prefetching
+//	vectors.go  the arguments of the SIMD kernels, and their pure Go versions
+//	weights.go  the gradients of the weights and the bias
+//	fused.go    loop fusion with the normalisations before and after the convolution
+//
+// The tests are in package kernels: go test ./kernels -run Depthwise
 package depthwise
 
 import (
@@ -14,116 +26,136 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Plan computes a convolution in which each channel is a group with one output. It has the
-// channels in the lanes of the vectors, and works on strips of rows of a block of channels, which
-// stay in the cache.
+// A Plan computes a depthwise convolution, in which each input channel has one
+// output channel. The SIMD lanes hold different channels. A task works on a
+// strip of a few image rows and a block of channels at a time, which stays in
+// the cache. Only Pack and Share modify a Plan; the state of a call is in a
+// convolutionJob.
 //
-// How it rounds: each channel like a direct convolution with C = O = 1.
+// Each channel has the reduction order of a direct convolution with one input
+// and one output channel.
 type Plan struct {
-	s           tensor.Conv
-	forth, back Pass
+	shape                 tensor.Conv
+	forward, backwardData Pass
 }
 
 func New(s tensor.Conv) *Plan {
-	return &Plan{s: s, forth: NewForwardPass(s), back: Pass{
-		rows: tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), columns: tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW),
-		in: strided{s.OutH(), s.OutW(), 1, 1}, Out: strided{s.H, s.W, s.StrideH, s.StrideW},
-		tapH: -s.StrideH, tapW: -s.StrideW,
+	return &Plan{shape: s, forward: NewForwardPass(s), backwardData: Pass{
+		rowPhases: tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), columnPhases: tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW),
+		inGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1}, OutGeometry: stridedMapSize{s.H, s.W, s.StrideH, s.StrideW},
+		tapStepH: -s.StrideH, tapStepW: -s.StrideW,
 	}}
 }
 
 func (d *Plan) Name() string { return "depthwise" }
 
-func (d *Plan) Bytes([]int) int { return 4 * tensor.Round16(d.s.C) * (2*d.s.KH*d.s.KW + 1) }
+func (d *Plan) Bytes([]int) int { return 4 * tensor.Round16(d.shape.C) * (2*d.shape.KH*d.shape.KW + 1) }
 
 func (d *Plan) Pack(_ *threads.Pool, w []float32, backward bool) {
-	d.forth.Pack(d.s, w)
+	d.forward.Pack(d.shape, w)
 	if backward {
-		d.back.Pack(d.s, w)
+		d.backwardData.Pack(d.shape, w)
 	}
 }
 
-func (d *Plan) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	jobs.Of(p.Caller()).run(callState{pool: p, s: &d.s, n: n, pass: &d.forth, in: x, Epilogue: e, out: y})
+func (d *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	jobsByThread.Of(p.Caller()).run(callArgs{pool: p, shape: &d.shape, numExamples: examples, pass: &d.forward, in: x, Epilogue: e, out: y})
 }
 
-func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
-	call := callState{pool: p, s: &d.s, n: n, in: gy, out: gx, Epilogue: tensor.Epilogue{Add: add, Low: tensor.NoLow}}
+func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
+	call := callArgs{pool: p, shape: &d.shape, numExamples: examples, in: gy, out: gx, Epilogue: tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}}
 	if gx.V != nil {
-		call.pass = &d.back
+		call.pass = &d.backwardData
 	}
 	if gw != nil {
 		call.x, call.cuts, call.gw, call.gb = x, cuts, gw, gb
 	}
-	jobs.Of(p.Caller()).run(call)
+	jobsByThread.Of(p.Caller()).run(call)
 }
 
 func (*Plan) Integers() (bool, bool, bool) { return false, false, false }
 func (*Plan) Strips() bool                 { return true }
 func (*Plan) Fuses(e tensor.Epilogue) bool { return e.Shortcut.V == nil }
 func (*Plan) Compact()                     {}
-func (d *Plan) Share(from any)             { d.forth, d.back = from.(*Plan).forth, from.(*Plan).back }
-
-func (d *Plan) Multiplications() (int, int, int) { return d.s.Multiplications() }
-
-// A Pass is the forward pass or backward-data of a depthwise convolution: a correlation for
-// each phase of rows with each phase of columns. Forward has one of each. Step q of a pass is row q
-// of all its phases.
-type Pass struct {
-	rows, columns []tensor.PhaseOf
-	in, Out       strided
-	tapH, tapW    int // from one tap of a phase to the next, in the kernel
-
-	// From the first pack on.
-	loops   *depthwiseVectors
-	Phases  []phase
-	taps    int       // of all phases
-	Weights []float32 // [vector][taps][lanes], zeros for missing channels
+func (d *Plan) Share(from any) {
+	d.forward, d.backwardData = from.(*Plan).forward, from.(*Plan).backwardData
 }
 
-// strided is the size of a map, and the strides with which a phase moves over it.
-type strided struct{ h, W, strideH, strideW int }
+func (d *Plan) Multiplications() (int, int, int) { return d.shape.Multiplications() }
 
-type phase struct {
-	v, h    tensor.PhaseOf
-	first   int // the index of its first tap among those of all phases
-	shape   lineShape
-	kBlocks []split.KBlock
+// A Pass is the forward pass or the backward-data pass of a depthwise
+// convolution, with its packed weights. It consists of one correlation for each
+// stride phase, which is a pair of a row phase and a column phase. The forward
+// pass has a single phase. A pass advances in row steps: step q computes output
+// row q of every phase. After Pack, tasks only read the Pass.
+type Pass struct {
+	rowPhases, columnPhases []tensor.PhaseOf
+	inGeometry, OutGeometry stridedMapSize
+	// tapStepH and tapStepW are the distances in the kernel between successive
+	// taps of one stride phase. They are 1 in the forward pass, and minus the
+	// stride in backward-data.
+	tapStepH, tapStepW int
+
+	// kernels holds the SIMD kernels of the instruction set in use. The first
+	// call of Pack sets it and the fields below.
+	kernels *isaKernels
+	Phases  []stridePhase
+	// totalTaps is the number of kernel taps of all stride phases together.
+	totalTaps int
+	// PackedWeights has the layout [vector of channels][kernel tap][lane].
+	// Zeros fill the lanes after the last channel.
+	PackedWeights []float32
+}
+
+// A stridedMapSize is the height and width of a feature map in pixels, and the
+// strides with which a convolution pass moves over that map.
+type stridedMapSize struct{ height, Width, strideH, strideW int }
+
+// A stridePhase is the output pixels of a pass that the same kernel taps reach.
+// Backward-data has one phase for each position modulo the convolution's stride.
+// The forward pass has a single phase.
+type stridePhase struct {
+	rows, columns tensor.PhaseOf
+	// firstTap is the index of this stride phase's first kernel tap in the
+	// packed weights, which hold the taps of all phases.
+	firstTap  int
+	rowLayout kernelRowLayout
+	kBlocks   []split.KBlock
 }
 
 func NewForwardPass(s tensor.Conv) Pass {
 	return Pass{
-		rows:    []tensor.PhaseOf{{N: s.OutH(), First: -s.PadH, Taps: s.KH}},
-		columns: []tensor.PhaseOf{{N: s.OutW(), First: -s.PadW, Taps: s.KW}},
-		in:      strided{s.H, s.W, s.StrideH, s.StrideW}, Out: strided{s.OutH(), s.OutW(), 1, 1},
-		tapH: 1, tapW: 1,
+		rowPhases:    []tensor.PhaseOf{{N: s.OutH(), First: -s.PadH, Taps: s.KH}},
+		columnPhases: []tensor.PhaseOf{{N: s.OutW(), First: -s.PadW, Taps: s.KW}},
+		inGeometry:   stridedMapSize{s.H, s.W, s.StrideH, s.StrideW}, OutGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1},
+		tapStepH: 1, tapStepW: 1,
 	}
 }
 
-func (d *Pass) plan() {
-	d.loops = loops.Active()
-	for _, v := range d.rows {
-		for _, h := range d.columns {
-			shape := d.loops.lineShape(h.Taps, d.in.strideW, false)
-			d.Phases = append(d.Phases, phase{v, h, d.taps, shape, split.KBlocks(v.Taps, h.Taps)})
-			d.taps += v.Taps * h.Taps
+func (d *Pass) planPhases() {
+	d.kernels = loops.Active()
+	for _, v := range d.rowPhases {
+		for _, h := range d.columnPhases {
+			shape := d.kernels.chooseRowLayout(h.Taps, d.inGeometry.strideW, false)
+			d.Phases = append(d.Phases, stridePhase{v, h, d.totalTaps, shape, split.KBlocks(v.Taps, h.Taps)})
+			d.totalTaps += v.Taps * h.Taps
 		}
 	}
 }
 
 func (d *Pass) Pack(s tensor.Conv, w []float32) {
-	if d.loops == nil {
-		d.plan()
+	if d.kernels == nil {
+		d.planPhases()
 	}
-	lanes, kernel := d.loops.lanes, s.KH*s.KW
-	d.Weights = floats.GrownAligned(d.Weights, tensor.Round16(s.C)*d.taps)
+	lanes, kernel := d.kernels.lanes, s.KH*s.KW
+	d.PackedWeights = floats.GrownAligned(d.PackedWeights, tensor.Round16(s.C)*d.totalTaps)
 	for c := 0; c < s.C; c += lanes {
-		to := d.Weights[c*d.taps:]
+		to := d.PackedWeights[c*d.totalTaps:]
 		for i := range d.Phases {
-			v, h := &d.Phases[i].v, &d.Phases[i].h
+			v, h := &d.Phases[i].rows, &d.Phases[i].columns
 			for row := range v.Taps {
 				for column := range h.Taps {
-					tap := (v.LastTap+row*d.tapH)*s.KW + h.LastTap + column*d.tapW
+					tap := (v.LastTap+row*d.tapStepH)*s.KW + h.LastTap + column*d.tapStepW
 					tensor.PackRow(to[:lanes], w[c*kernel+tap:], min(lanes, s.C-c), kernel)
 					to = to[lanes:]
 				}
@@ -132,81 +164,106 @@ func (d *Pass) Pack(s tensor.Conv, w []float32) {
 	}
 }
 
-// steps is how many steps an example has.
-func (d *Pass) steps() int { return (d.Out.h + d.Out.strideH - 1) / d.Out.strideH }
-
-// reachesAll reports whether the phases write all pixels.
-func (d *Pass) reachesAll() bool {
-	return len(d.Phases) == min(d.Out.strideH, d.Out.h)*min(d.Out.strideW, d.Out.W)
+// rowStepsPerExample returns how many row steps the pass takes for one example.
+// A step computes one output row of every stride phase, so the result is the
+// output height divided by the output stride, rounded up.
+func (d *Pass) rowStepsPerExample() int {
+	return (d.OutGeometry.height + d.OutGeometry.strideH - 1) / d.OutGeometry.strideH
 }
 
-// An extent is the input positions [low, high) that the first step reads along an axis.
-type extent struct{ low, high int }
+// writesAllPixels reports whether the pass's stride phases together write every
+// output pixel. Backward-data leaves gaps if the stride is larger than the
+// kernel.
+func (d *Pass) writesAllPixels() bool {
+	return len(d.Phases) == min(d.OutGeometry.strideH, d.OutGeometry.height)*min(d.OutGeometry.strideW, d.OutGeometry.Width)
+}
 
-// with returns r, widened for some phases.
-func (r extent) with(phases []tensor.PhaseOf) extent {
+// A receptiveField is the range [low, high) of input positions, along one axis,
+// that the first output position reads. Negative positions lie in the padding.
+type receptiveField struct{ low, high int }
+
+// extendedBy returns the smallest range that contains r and the input positions
+// that each of the given stride phases reads for its first output.
+func (r receptiveField) extendedBy(phases []tensor.PhaseOf) receptiveField {
 	for _, p := range phases {
-		r = extent{min(r.low, p.First), max(r.high, p.First+p.Taps)}
+		r = receptiveField{min(r.low, p.First), max(r.high, p.First+p.Taps)}
 	}
 	return r
 }
 
-// of returns the rows that the steps of b read.
-func (r extent) of(b band, stride int) band {
-	return band{b.example, b.low*stride + r.low, (b.high-1)*stride + r.high}
+// inputRowsFor returns the range of input rows, including the padding, that a
+// convolution with the given stride reads for a range of output rows.
+func (r receptiveField) inputRowsFor(steps rowRange, stride int) rowRange {
+	return rowRange{steps.example, steps.low*stride + r.low, (steps.high-1)*stride + r.high}
 }
 
-// length is how many positions n steps read.
-func (r extent) length(n, stride int) int { return (n-1)*stride + r.high - r.low }
+// inputLength returns how many input positions a convolution with the given
+// stride reads for steps consecutive output positions.
+func (r receptiveField) inputLength(steps, stride int) int { return (steps-1)*stride + r.high - r.low }
 
-// A Filtering is a thread's memory for computing phases, with the arguments of the loops.
-type Filtering struct {
-	a     depthwiseFilter
-	Table []uintptr
-	tape  *tape // if it is not nil, it gets the calls of the loops
+// A FilterState is one thread's state for calling the depthwise convolution
+// kernels: their argument struct, and the table of the input rows' byte
+// offsets.
+type FilterState struct {
+	args       depthwiseFilter
+	RowOffsets []uintptr
+	// recording, unless it is nil, receives the kernel calls for a later
+	// replay, and the kernels are not run. See fused.go.
+	recording *recordedLoops
 }
 
-// Attach makes the loops advance the prefetches of the thread that runs them. Call it before Filter.
-func (f *Filtering) Attach(th *threads.Thread) { f.a.fetch = unsafe.Pointer(strips.LineFetchOf(th)) }
+// AttachPrefetchQueue makes the depthwise kernels issue the software prefetches
+// that are queued for the thread th. Call it on that thread before
+// Pass.ConvolveRows.
+func (f *FilterState) AttachPrefetchQueue(th *threads.Thread) {
+	f.args.fetch = unsafe.Pointer(strips.LineFetchOf(th))
+}
 
-// A phaseRows is some rows of a phase, whose inputs are in a ring.
+// A phaseRows is a range of output rows of one stride phase that is ready to be
+// computed. Its input rows are in a ring buffer.
 type phaseRows struct {
-	*phase
-	ring *RowRing
-	rows int
-	// The outputs: the first channel of the first one, and the floats from each to the next.
-	out              []float32
-	outPixel, outRow int
+	*stridePhase
+	inputRing *RowRing
+	numRows   int
+	// out begins at the first channel of the first output pixel. outPixelStride
+	// and outRowStride are the distances, in floats, to the phase's next output
+	// pixel and next output row.
+	out                          []float32
+	outPixelStride, outRowStride int
 }
 
-// Locate returns rows [low, low+n) of a phase, and sets the table for them. out begins with the pixel
-// in which step low begins.
-func (d *Pass) Locate(f *Filtering, p *phase, ring *RowRing, low, n int, out tensor.Maps) phaseRows {
-	lines := p.shape.lines
-	ring.lines(f.Table[:((n-1)*d.in.strideH+p.v.Taps)*lines], low*d.in.strideH+p.v.First, p.h.First, lines)
-	return phaseRows{p, ring, n, out.From(p.v.To*d.Out.W + p.h.To).V, d.Out.strideW * out.Pitch, d.Out.strideH * d.Out.W * out.Pitch}
+// PrepareRows fills f.RowOffsets with the ring buffer offsets of the inputs for
+// numRows output rows of the stride phase p, beginning with firstRow. It
+// returns these rows as the argument for ConvolveRows. out must begin at the
+// first output pixel of row step firstRow.
+func (d *Pass) PrepareRows(f *FilterState, p *stridePhase, ring *RowRing, firstRow, numRows int, out tensor.Maps) phaseRows {
+	lines := p.rowLayout.linesPerKernelRow
+	ring.fillRowOffsets(f.RowOffsets[:((numRows-1)*d.inGeometry.strideH+p.rows.Taps)*lines], firstRow*d.inGeometry.strideH+p.rows.First, p.columns.First, lines)
+	return phaseRows{p, ring, numRows, out.From(p.rows.To*d.OutGeometry.Width + p.columns.To).V, d.OutGeometry.strideW * out.Pitch, d.OutGeometry.strideH * d.OutGeometry.Width * out.Pitch}
 }
 
-// Filter computes n channels of the rows. They begin at c in the ring and the outputs, and at
-// channel in the weights and the bias.
-func (d *Pass) Filter(f *Filtering, r *phaseRows, e *tensor.Epilogue, channel, c, n int) {
-	a, shape, lanes := &f.a, &r.shape, d.loops.lanes
-	a.channels, a.whole = uintptr(4*n), uintptr(4*(n&^(lanes-1)))
-	a.rows, a.vector = uintptr(r.rows), uintptr(4*d.taps*lanes)
-	a.inPixel, a.outPixel = uintptr(4*shape.step*r.ring.pitch), uintptr(4*r.outPixel)
-	a.linesRow = unsafe.Sizeof(a.rows) * uintptr(d.in.strideH*shape.lines)
+// ConvolveRows runs the depthwise kernels on numChannels channels of the
+// prepared rows r, and applies the epilogue e. The channels begin at
+// localChannel in the ring buffer and in the output, and at weightChannel in
+// the weights and the bias.
+func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, weightChannel, localChannel, numChannels int) {
+	a, shape, lanes := &f.args, &r.rowLayout, d.kernels.lanes
+	a.channels, a.whole = uintptr(4*numChannels), uintptr(4*(numChannels&^(lanes-1)))
+	a.rows, a.vector = uintptr(r.numRows), uintptr(4*d.totalTaps*lanes)
+	a.inPixel, a.outPixel = uintptr(4*shape.linePixelStep*r.inputRing.pitch), uintptr(4*r.outPixelStride)
+	a.linesRow = unsafe.Sizeof(a.rows) * uintptr(d.inGeometry.strideH*shape.linesPerKernelRow)
 	a.low, a.high = e.Low, e.High
 	if e.High == 0 {
 		a.high = float32(math.Inf(1))
 	}
 	a.bias = nil
 	if e.Bias != nil {
-		a.bias = unsafe.Pointer(&e.Bias[channel])
+		a.bias = unsafe.Pointer(&e.Bias[weightChannel])
 	}
-	tiles := split.NewTiling(r.h.N, MaxTile)
+	tiles := split.NewTiling(r.columns.N, MaxTile)
 	for i, k := range r.kBlocks {
-		a.weights = unsafe.Pointer(&d.Weights[channel*d.taps+(r.first+k.Row*r.h.Taps+k.First)*lanes])
-		a.lines, a.depth = unsafe.Pointer(&f.Table[k.Row*shape.lines+k.First]), uintptr(k.Rows*min(k.N, shape.lines))
+		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstTap+k.Row*r.columns.Taps+k.First)*lanes])
+		a.lines, a.depth = unsafe.Pointer(&f.RowOffsets[k.Row*shape.linesPerKernelRow+k.First]), uintptr(k.Rows*min(k.N, shape.linesPerKernelRow))
 		a.add, a.bounded = isa.Flag(e.Add || i > 0), isa.Flag(e.Low != tensor.NoLow && i == len(r.kBlocks)-1)
 		for tile := 0; tile < tiles.Parts; tile += int(a.tiles) {
 			q, pixels := tiles.Part(tile)
@@ -214,10 +271,10 @@ func (d *Pass) Filter(f *Filtering, r *phaseRows, e *tensor.Epilogue, channel, c
 			if tile < tiles.Longer {
 				a.tiles = uintptr(tiles.Longer)
 			}
-			a.in, a.out = unsafe.Pointer(&r.ring.v[q*d.in.strideW*r.ring.pitch+c]), unsafe.Pointer(&r.out[q*r.outPixel+c])
-			a.inTile, a.outSkip = uintptr(pixels*shape.stride)*a.inPixel, uintptr(4*(r.outRow-int(a.tiles)*pixels*r.outPixel))
-			if f.tape != nil {
-				f.tape.filters = append(f.tape.filters, call[depthwiseFilter]{shape.filter[pixels], *a})
+			a.in, a.out = unsafe.Pointer(&r.inputRing.data[q*d.inGeometry.strideW*r.inputRing.pitch+localChannel]), unsafe.Pointer(&r.out[q*r.outPixelStride+localChannel])
+			a.inTile, a.outSkip = uintptr(pixels*shape.stride)*a.inPixel, uintptr(4*(r.outRowStride-int(a.tiles)*pixels*r.outPixelStride))
+			if f.recording != nil {
+				f.recording.filterCalls = append(f.recording.filterCalls, recordedCall[depthwiseFilter]{shape.filter[pixels], *a})
 			} else {
 				shape.filter[pixels](a)
 			}

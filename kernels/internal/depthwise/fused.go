@@ -8,123 +8,153 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Between two normalisations, a strip passes through up to five loops: two formulas, the sums of the
-// weights' gradients, the filter and the listener. If each takes all channels, memory idles during some
-// loops and holds up the others. So where the formulas and the listener are strips.Sweepers, the loops
-// are fused: a task records their calls for one step, and then makes them for one block of 16 channels
-// after another. Each block has rings of its own, and its outputs reach the maps only through the listener.
+// This file fuses the loops of a depthwise convolution with those of the
+// normalisations before and after it. A strip of rows passes through up to five
+// loops: two that compute the inputs lazily, the weight gradient, the
+// convolution, and the output's listener. If each loop processed all channels
+// at once, memory would idle during some loops and be the bottleneck of the
+// others.
+//
+// So if the lazy inputs and the listener implement strips.Sweeper, a task
+// records the kernel calls for one row step. It then replays all calls for one
+// block of 16 channels after another. Each block has its own ring buffers, and
+// only the listener writes the outputs to the feature maps.
 
-// A step must have this many pixels of the larger maps, and this many floats, to repay the calls.
 const (
-	fusedPixels = 28
-	fusedFloats = 3 << 10
+	// minFusedStepPixels is the fewest pixels in one row step at which the
+	// loops are fused. It counts the pixels of the larger of the input and
+	// output maps. Shorter rows do not repay the overhead of a kernel call for
+	// every 16 channels.
+	minFusedStepPixels = 28
+	// minFusedStepFloats is the fewest floats (pixels times channels) in one
+	// row step at which the loops are fused. Smaller steps do not repay the
+	// overhead of recording and replaying the kernel calls.
+	minFusedStepFloats = 3 << 10
 )
 
-// A fusion has the sweepers of a call's operands. It is empty unless the call's loops are fused.
-type fusion struct{ inSweeper, xSweeper, outSweeper strips.Sweeper }
+// fusedLoopSources holds the neighbouring layers whose inner loops run fused
+// with the depthwise convolution. They lazily compute the pass's input and the
+// weight gradient's operand x, and consume the pass's output. All fields are
+// nil if the call's loops are not fused.
+type fusedLoopSources struct{ inSweeper, xSweeper, outSweeper strips.Sweeper }
 
-func (f *fusion) fused() bool { return f.outSweeper != nil }
+func (f *fusedLoopSources) isFused() bool { return f.outSweeper != nil }
 
-// fuse returns the fusion of a call whose steps have some pixels.
-func (j *job) fuse(pixels int) fusion {
-	f := fusion{strips.SweeperOf(j.in.Formula), strips.SweeperOf(j.x.Formula), strips.SweeperOf(j.out.Listener)}
+// chooseLoopFusion decides whether to fuse the convolution's loops with those
+// of the neighbouring layers. It returns the providers of these loops, or the
+// zero value if fusion is impossible or a row step is too small to gain from
+// it.
+func (j *convolutionJob) chooseLoopFusion(pixelsPerStep int) fusedLoopSources {
+	f := fusedLoopSources{strips.SweeperOf(j.in.Formula), strips.SweeperOf(j.x.Formula), strips.SweeperOf(j.out.Listener)}
 	sweeps := f.inSweeper != nil && f.outSweeper != nil && (j.gw == nil || f.xSweeper != nil)
-	if !sweeps || j.pass == nil || j.Add || j.blocks.Parts > 1 || pixels < fusedPixels || pixels*j.s.C < fusedFloats {
-		return fusion{}
+	if !sweeps || j.pass == nil || j.Add || j.channelBlocks.Parts > 1 || pixelsPerStep < minFusedStepPixels || pixelsPerStep*j.shape.C < minFusedStepFloats {
+		return fusedLoopSources{}
 	}
 	return f
 }
 
-// A tape is the calls of a strip for its first block.
-type tape struct {
-	ins, xs, outs []strips.Sweep
-	sums          []call[depthwiseSums]
-	filters       []call[depthwiseFilter]
+// recordedLoops holds the kernel calls that compute the first 16 channels of
+// one strip of rows. The task replays them with shifted addresses for all other
+// channels. Each thread has its own.
+type recordedLoops struct {
+	inputLoops, xLoops, outputLoops []strips.Sweep
+	weightGradientCalls             []recordedCall[depthwiseSums]
+	filterCalls                     []recordedCall[depthwiseFilter]
 }
 
-type call[T any] struct {
-	loop func(*T)
-	a    T
+// A recordedCall is a SIMD kernel with a copy of its arguments, stored to be
+// called later.
+type recordedCall[T any] struct {
+	kernel func(*T)
+	args   T
 }
 
-var tapes = threads.NewLocal[tape]()
+var recordedLoopsByThread = threads.NewLocal[recordedLoops]()
 
-// fuseStrip computes a strip with fused loops.
-func (t *taskState) fuseStrip(s *strip, begins bool) {
-	p, table := tapes.Of(t.th), t.Table
-	t.tape = p
-	for row, pixel := range t.ins.missing(t.inBand(s)) {
-		p.ins = t.inSweeper.Sweeps(t.th, p.ins, row.V, pixel, t.ins.inside)
+// computeStripFused computes one strip of rows with fused loops. It records the
+// calls of the input, weight gradient, convolution and output loops, and then
+// replays them for 16 channels at a time.
+func (t *taskState) computeStripFused(s *rowStrip, startsKBlock bool) {
+	rec, table := recordedLoopsByThread.Of(t.thread), t.RowOffsets
+	t.recording = rec
+	for row, pixel := range t.inRows.unloadedRows(t.inputRowRange(s)) {
+		rec.inputLoops = t.inSweeper.Sweeps(t.thread, rec.inputLoops, row.V, pixel, t.inRows.storedColumns)
 	}
 	if t.gw != nil {
-		for row, pixel := range t.xs.missing(t.xBand(s)) {
-			p.xs = t.xSweeper.Sweeps(t.th, p.xs, row.V, pixel, t.xs.inside)
+		for row, pixel := range t.xRows.unloadedRows(t.xRowRange(s)) {
+			rec.xLoops = t.xSweeper.Sweeps(t.thread, rec.xLoops, row.V, pixel, t.xRows.storedColumns)
 		}
-		t.addProducts(s, begins, tensor.VectorGroup)
+		t.accumulateWeightGradient(s, startsKBlock, tensor.VectorGroup)
 	}
-	steps := t.steps(s)
-	out := t.outputs(steps)
+	steps := t.rowStepsOf(s)
+	out := t.outputStrip(steps)
 	if out.Pixels > 0 {
-		staged := tensor.Maps{V: t.staged, Pitch: tensor.VectorGroup}
-		if !t.pass.reachesAll() {
+		staged := tensor.Maps{V: t.stagedOutput, Pitch: tensor.VectorGroup}
+		if !t.pass.writesAllPixels() {
 			clear(staged.V)
 		}
 		for i := range t.pass.Phases {
-			t.Table = t.Table[t.lines:] // each recorded call keeps its table
-			t.filter(&t.pass.Phases[i], steps, staged, tensor.VectorGroup)
+			// Recorded calls point into their offset table, so each stride phase
+			// needs its own table.
+			t.RowOffsets = t.RowOffsets[t.offsetTableLen:]
+			t.convolvePhase(&t.pass.Phases[i], steps, staged, tensor.VectorGroup)
 		}
-		p.outs = t.outSweeper.Sweeps(t.th, p.outs, staged.V, out.Pixel, out.Pixels)
+		rec.outputLoops = t.outSweeper.Sweeps(t.thread, rec.outputLoops, staged.V, out.Pixel, out.Pixels)
 	}
-	t.play(p)
-	t.out.Finished(t.th, out)
-	*p, t.Table = tape{p.ins[:0], p.xs[:0], p.outs[:0], p.sums[:0], p.filters[:0]}, table
+	t.replayForAllChannels(rec)
+	t.out.Finished(t.thread, out)
+	*rec, t.RowOffsets = recordedLoops{rec.inputLoops[:0], rec.xLoops[:0], rec.outputLoops[:0], rec.weightGradientCalls[:0], rec.filterCalls[:0]}, table
 }
 
-// play makes the recorded calls for all blocks.
-func (t *taskState) play(p *tape) {
-	const line = 4 * tensor.VectorGroup
-	// These are the bytes from one block to the next.
-	ins, xs, sums, weights := 4*t.ins.Floats(), 4*t.xs.Floats(), line*(t.s.KH*t.s.KW+1), line*t.pass.taps
-	for block := range t.channels / tensor.VectorGroup {
-		sweep(p.ins, block*line, block*ins)
-		sweep(p.xs, block*line, block*xs)
-		for i := range p.sums {
-			c := &p.sums[i]
-			if a := &c.a; block > 0 {
+// replayForAllChannels runs the recorded kernel calls for each block of 16
+// channels in turn, and advances their addresses from one block to the next.
+func (t *taskState) replayForAllChannels(rec *recordedLoops) {
+	const vectorBytes = 4 * tensor.VectorGroup
+	// These are the strides, in bytes, between successive blocks of 16 channels
+	// in the two ring buffers, the gradient sums and the packed weights.
+	ins, xs, sums, weights := 4*t.inRows.BufferFloats(), 4*t.xRows.BufferFloats(), vectorBytes*(t.shape.KH*t.shape.KW+1), vectorBytes*t.pass.totalTaps
+	for block := range t.numChannels / tensor.VectorGroup {
+		runSweeps(rec.inputLoops, block*vectorBytes, block*ins)
+		runSweeps(rec.xLoops, block*vectorBytes, block*xs)
+		for i := range rec.weightGradientCalls {
+			c := &rec.weightGradientCalls[i]
+			if a := &c.args; block > 0 {
 				a.x, a.gy, a.sums = unsafe.Add(a.x, xs), unsafe.Add(a.gy, ins), unsafe.Add(a.sums, sums)
-				if a.bias != unsafe.Pointer(&t.unused) {
+				if a.bias != unsafe.Pointer(&t.discardedBiasSums) {
 					a.bias = unsafe.Add(a.bias, sums)
 				}
 			}
-			c.loop(&c.a)
+			c.kernel(&c.args)
 		}
-		for i := range p.filters {
-			c := &p.filters[i]
-			if a := &c.a; block > 0 {
+		for i := range rec.filterCalls {
+			c := &rec.filterCalls[i]
+			if a := &c.args; block > 0 {
 				a.in, a.weights = unsafe.Add(a.in, ins), unsafe.Add(a.weights, weights)
 				if a.bias != nil {
-					a.bias = unsafe.Add(a.bias, line)
+					a.bias = unsafe.Add(a.bias, vectorBytes)
 				}
 			}
-			c.loop(&c.a)
+			c.kernel(&c.args)
 		}
-		sweep(p.outs, block*line, 0)
+		runSweeps(rec.outputLoops, block*vectorBytes, 0)
 	}
 }
 
-func sweep(list []strips.Sweep, channel, local int) {
+func runSweeps(list []strips.Sweep, channelOffsetBytes, bufferOffsetBytes int) {
 	for i := range list {
 		s := &list[i]
-		s.Channel, s.Local = uintptr(channel), uintptr(local)
+		s.Channel, s.Local = uintptr(channelOffsetBytes), uintptr(bufferOffsetBytes)
 		s.Loop(s)
 	}
 }
 
-// forget drops the addresses of maps that the tape still has.
-func (p *tape) forget() {
-	for _, list := range [...][]strips.Sweep{p.ins, p.xs, p.outs} {
+// clearPointers zeroes all recorded kernel calls, including those in the
+// slices' spare capacity, so that they keep no pointers to the caller's feature
+// maps.
+func (rec *recordedLoops) clearPointers() {
+	for _, list := range [...][]strips.Sweep{rec.inputLoops, rec.xLoops, rec.outputLoops} {
 		clear(list[:cap(list)])
 	}
-	clear(p.sums[:cap(p.sums)])
-	clear(p.filters[:cap(p.filters)])
+	clear(rec.weightGradientCalls[:cap(rec.weightGradientCalls)])
+	clear(rec.filterCalls[:cap(rec.filterCalls)])
 }

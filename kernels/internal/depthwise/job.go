@@ -7,131 +7,178 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A callState is the forward pass of a depthwise convolution, or one or both of its gradients.
-type callState struct {
-	pool *threads.Pool
-	s    *tensor.Conv
-	n    int
-	in   strips.Input // x in the forward pass, else gy
+// callArgs holds the arguments of one call of a depthwise convolution. A call
+// computes the forward pass, or the input gradient, the weight gradient, or
+// both gradients.
+type callArgs struct {
+	pool        *threads.Pool
+	shape       *tensor.Conv
+	numExamples int
+	// in is the input x in the forward pass, and the output gradient gy in the
+	// backward pass.
+	in strips.Input
 
-	pass *Pass // nil if only the weights have a gradient
+	// pass is the forward or the backward-data pass, which computes out from
+	// in. It is nil if the call computes only the weight gradient.
+	pass *Pass
 	tensor.Epilogue
 	out strips.Sink
 
-	x      strips.Input // for gw
+	// x is the layer's input in a backward call. Only the weight gradient reads
+	// it.
+	x      strips.Input
 	cuts   []int
 	gw, gb []float32
-	shared []float32 // the stack of sums, and the sums of the pieces that wait for it
+	// sharedSums is the memory that the weight gradient's tasks share. It holds
+	// the stack of the summation tree, followed by the partial sums of the K
+	// blocks that wait to be added.
+	sharedSums []float32
 }
 
-// A job computes a call. A task takes one block of channels through successive strips.
-// While it computes a strip, it prefetches the next.
-type job struct {
-	callState
-	layout
-	fusion
+// A convolutionJob is the thread pool job of one call of a depthwise
+// convolution. A task takes one block of channels through successive strips of
+// rows, and prefetches the next strip while it computes the current one. The
+// job belongs to the pool's calling thread, and the tasks only read its fields.
+type convolutionJob struct {
+	callArgs
+	taskLayout
+	fusedLoopSources
 
-	strips []strip
-	pieces []split.Summand // only for gw: each is one FMA chain for each weight
-	starts []int           // the first strip of each piece, and the number of strips
-	// In the pool's current run, each task takes some of the units from first on. A unit is a
-	// piece, or else a strip.
-	first  int
-	ranges split.Partition
+	strips []rowStrip
+	// kBlocks divides the weight gradient's sum over the pixels. Each K block
+	// is one FMA chain for each weight. Calls without a weight gradient do not
+	// use it.
+	kBlocks []split.Summand
+	// firstStripByKBlock holds the index in strips of each K block's first
+	// strip, followed by the total number of strips.
+	firstStripByKBlock []int
+	// firstWorkItem is the first work item of the thread pool's current run,
+	// and workPartition divides that run's items among the tasks. A work item
+	// is a K block if the call computes the weight gradient, and otherwise a
+	// strip of rows.
+	firstWorkItem int
+	workPartition split.Partition
 }
 
-// A layout is the sizes of a call's tasks and of their memory.
-type layout struct {
-	blocks        split.Partition // divides the channels, in units of 16
-	rows          int             // the most rows in a strip
-	pitch         int             // of a ring with all channels of a block
+// A taskLayout describes how a call's channels and rows are divided, and the
+// sizes of the buffers in each task's scratch memory.
+type taskLayout struct {
+	// channelBlocks divides the channels among tasks, in units of 16 channels.
+	channelBlocks split.Partition
+	// maxStripRows is the most image rows that a task computes at a time.
+	maxStripRows int
+	// ringPitch is the stride between pixels, in floats, of a ring buffer that
+	// holds all channels of a channel block.
+	ringPitch     int
 	inRing, xRing RowRing
-	rings         int // of each kind: one, or one for each 16 channels if the loops are fused
-	inRows        extent
-	inStride      int
-	// The lengths of the tables of lines, and of the outputs of fused loops.
-	lines, xLines, stage int
-	tables               int // of the length lines
-	scratch              int // floats of all this memory
+	// ringsPerOperand is the number of ring buffers that a task has for each
+	// input. It is 1, or one for every 16 channels if the loops are fused.
+	ringsPerOperand        int
+	verticalReceptiveField receptiveField
+	inRowStride            int
+	// offsetTableLen and xOffsetTableLen are the numbers of entries in the
+	// tables of row offsets for the input and for x. stagingFloats is the size
+	// of the buffer in which fused loops collect their outputs.
+	offsetTableLen, xOffsetTableLen, stagingFloats int
+	// numOffsetTables is how many tables of input row offsets a task has. Fused
+	// loops need an additional table for each stride phase.
+	numOffsetTables int
+	// scratchFloats is the total size of a task's offset tables, ring buffers
+	// and staging buffer.
+	scratchFloats int
 }
 
-// A strip is some rows of the convolution's output, or the steps of backward-data if gw is
-// not wanted. Only a piece of gw may have less than the whole rows.
-type strip struct {
-	band
-	column, width int
-	piece         int
+// A rowStrip is the unit of work that a task computes at a time: a few rows of
+// the convolution's output. If the call computes only the input gradient, the
+// rows are row steps of backward-data. A strip covers only a range of columns
+// if a K block of the weight gradient is shorter than an image row.
+type rowStrip struct {
+	rowRange
+	firstColumn, width int
+	kBlockIndex        int
 }
 
 const (
-	// stripFloats is about the size of a strip of the larger maps. The backward pass has up to ten
-	// strips in the second-level cache.
-	stripFloats = 16 << 10
-	// wholeChannels is the width up to which rows stay whole, because memory delivers long runs faster.
-	wholeChannels = 160
+	// targetStripFloats is about how many floats a strip of rows has in the
+	// larger of the input and output maps. The backward pass keeps up to ten
+	// such strips in the L2 cache.
+	targetStripFloats = 16 << 10
+	// maxUnsplitChannels is the most channels that are never split into blocks
+	// to fit the cache. Image rows with all their channels are contiguous, and
+	// memory delivers long contiguous runs faster.
+	maxUnsplitChannels = 160
 )
 
 var (
-	jobs  = threads.NewLocal[job]()
-	tasks = threads.NewLocal[taskState]()
+	jobsByThread       = threads.NewLocal[convolutionJob]()
+	taskStatesByThread = threads.NewLocal[taskState]()
 )
 
-func (j *job) run(call callState) {
-	if call.n == 0 {
+func (j *convolutionJob) run(call callArgs) {
+	if call.numExamples == 0 {
 		return
 	}
-	j.callState, j.strips = call, j.strips[:0]
-	j.divide()
-	j.layOut()
+	j.callArgs, j.strips = call, j.strips[:0]
+	j.partitionWork()
+	j.planScratchLayout()
 	if j.out.Listener != nil {
-		j.pool.Run(min(len(j.out.Samples), j.pool.Threads())*j.blocks.Parts, (*sampleJob)(j))
+		j.pool.Run(min(len(j.out.Samples), j.pool.Threads())*j.channelBlocks.Parts, (*samplePixelsJob)(j))
 		j.out.Begin()
 	}
 	if j.gw != nil {
-		j.sumPieces()
+		j.runWithWeightGradient()
 	} else {
-		for example := range j.n {
-			j.addStrips(band{example, 0, j.pass.steps()}, 0, 0)
+		for example := range j.numExamples {
+			j.appendStrips(rowRange{example, 0, j.pass.rowStepsPerExample()}, 0, 0)
 		}
-		j.runUnits(0, len(j.strips))
+		j.runWorkItems(0, len(j.strips))
 	}
-	j.callState, j.fusion = callState{}, fusion{}
+	j.callArgs, j.fusedLoopSources = callArgs{}, fusedLoopSources{}
 }
 
-// divide chooses the blocks of channels and the height of the strips.
-func (j *job) divide() {
-	s, threads := j.s, j.pool.Threads()
-	vectors, row := tensor.Round16(s.C)/16, max(s.W*s.StrideH, s.OutW()) // the pixels of a step
-	j.blocks = split.Even(vectors, max(stripFloats/(row*min(s.OutH(), 8)), wholeChannels)/16)
-	if row*s.C <= wholeRow() {
-		j.blocks.Parts = 1
+// partitionWork divides the channels into blocks, chooses how many image rows a
+// task computes at a time, and decides whether to fuse the loops.
+func (j *convolutionJob) partitionWork() {
+	s, threads := j.shape, j.pool.Threads()
+	// stepPixels is the number of pixels that one output row covers in the
+	// larger of the input and output maps.
+	vectors, stepPixels := tensor.Round16(s.C)/16, max(s.W*s.StrideH, s.OutW())
+	j.channelBlocks = split.Even(vectors, max(targetStripFloats/(stepPixels*min(s.OutH(), 8)), maxUnsplitChannels)/16)
+	if stepPixels*s.C <= maxUnsplitRowFloats() {
+		j.channelBlocks.Parts = 1
 	}
-	if needed := min(j.blocksFor(threads), vectors); needed > j.blocks.Parts {
-		j.blocks.Parts = needed
-		if j.gw != nil { // the last block of a piece would run the listener for all, while other threads wait
+	if needed := min(j.balancedChannelBlockCount(threads), vectors); needed > j.channelBlocks.Parts {
+		j.channelBlocks.Parts = needed
+		// Drop the output's listener. The task that finishes a K block's last
+		// channel block would run the listener for all channels, while the
+		// other threads wait.
+		if j.gw != nil {
 			j.out = strips.Sink{Maps: j.out.Maps}
 		}
 	}
-	j.rows = min(max(stripFloats/(row*j.blockChannels()), 1), s.OutH(), split.Even(j.n*s.OutH(), j.tasks()).Parts)
-	j.fusion = j.fuse(row)
-	if j.fused() {
-		j.rows = 1
+	j.maxStripRows = min(max(targetStripFloats/(stepPixels*j.maxChannelsPerBlock()), 1), s.OutH(), split.Even(j.numExamples*s.OutH(), j.tasksPerChannelBlock()).Parts)
+	j.fusedLoopSources = j.chooseLoopFusion(stepPixels)
+	if j.isFused() {
+		j.maxStripRows = 1
 	}
 }
 
-// blocksFor returns how many blocks of channels give all threads an even share of small maps.
-func (j *job) blocksFor(threads int) int {
-	rows := j.n * j.s.OutH()
+// balancedChannelBlockCount returns into how many blocks the channels must be
+// divided so that all threads get an even share of the work. Small feature maps
+// have too few rows for that.
+func (j *convolutionJob) balancedChannelBlockCount(threads int) int {
+	rows := j.numExamples * j.shape.OutH()
 	if j.gw == nil {
 		return split.Even(threads, rows).Parts
 	}
-	// A task has whole pieces. The last may be short, as that of 16 examples of 7×7.
-	pixels := rows * j.s.OutW()
-	piece := split.NewPixelPieces(*j.s).Next(0, pixels).Pixels()
-	rounds := func(blocks int) int { return split.Even(blocks*pixels, threads*piece).Parts }
-	least := split.Even(threads*piece, pixels).Parts
-	best := least
-	for blocks := least + 1; blocks < 2*least; blocks++ {
+	// With a weight gradient, each task takes whole K blocks of pixels. The
+	// last K block may be short, as with 16 examples of 7×7 pixels.
+	pixels := rows * j.shape.OutW()
+	kBlockPixels := split.NewPixelPieces(*j.shape).Next(0, pixels).Pixels()
+	rounds := func(blocks int) int { return split.Even(blocks*pixels, threads*kBlockPixels).Parts }
+	minBlocks := split.Even(threads*kBlockPixels, pixels).Parts
+	best := minBlocks
+	for blocks := minBlocks + 1; blocks < 2*minBlocks; blocks++ {
 		if rounds(blocks)*best < rounds(best)*blocks {
 			best = blocks
 		}
@@ -139,242 +186,274 @@ func (j *job) blocksFor(threads int) int {
 	return best
 }
 
-func (j *job) blockChannels() int { return min(16*j.blocks.Longest(), j.s.C) }
+func (j *convolutionJob) maxChannelsPerBlock() int {
+	return min(16*j.channelBlocks.Longest(), j.shape.C)
+}
 
-// tasks returns how many tasks a block should have. A task begins with a strip that is not prefetched,
-// so there are few.
-func (j *job) tasks() int {
+// tasksPerChannelBlock returns among how many tasks the rows of one channel
+// block should be divided. The number is kept small, because the first strip of
+// each task is not prefetched.
+func (j *convolutionJob) tasksPerChannelBlock() int {
 	threads := j.pool.Threads()
 	if threads == 1 {
 		return 1
 	}
-	each := min(max(j.n*j.s.In()/(threads*16*stripFloats), 1), 6)
-	n := split.Even(each*threads, j.blocks.Parts).Parts
-	for n*j.blocks.Parts%threads != 0 {
+	each := min(max(j.numExamples*j.shape.In()/(threads*16*targetStripFloats), 1), 6)
+	n := split.Even(each*threads, j.channelBlocks.Parts).Parts
+	for n*j.channelBlocks.Parts%threads != 0 {
 		n++
 	}
 	return n
 }
 
-// layOut plans the memory of a task.
-func (j *job) layOut() {
-	s, pitch := j.s, j.blockChannels()
+// planScratchLayout computes the sizes of a task's ring buffers, offset tables
+// and staging buffer, and reserves that scratch memory for each thread.
+func (j *convolutionJob) planScratchLayout() {
+	s, pitch := j.shape, j.maxChannelsPerBlock()
 	if pitch%64 == 0 {
-		pitch = OddPitch(pitch)
+		pitch = ConflictFreePitch(pitch)
 	}
-	j.pitch, j.rings, j.tables, j.stage = pitch, 1, 1, 0
-	in, columns, width := strided{s.OutH(), s.OutW(), 1, 1}, extent{0, 1}, s.OutW()
-	j.inRows, j.xRing, j.lines, j.xLines = extent{0, 1}, RowRing{}, j.rows, 0
+	j.ringPitch, j.ringsPerOperand, j.numOffsetTables, j.stagingFloats = pitch, 1, 1, 0
+	in, columns, width := stridedMapSize{s.OutH(), s.OutW(), 1, 1}, receptiveField{0, 1}, s.OutW()
+	j.verticalReceptiveField, j.xRing, j.offsetTableLen, j.xOffsetTableLen = receptiveField{0, 1}, RowRing{}, j.maxStripRows, 0
 	if d := j.pass; d != nil {
-		in, columns, j.inRows = d.in, columns.with(d.columns), j.inRows.with(d.rows)
-		width = max(width, split.Even(d.Out.W, d.Out.strideW).Parts)
-		steps := j.rows + max(d.steps()-s.OutH(), 0)
-		j.lines = j.inRows.length(steps, in.strideH) * s.KW
-		if j.fused() {
-			pitch, j.rings, j.tables = tensor.VectorGroup, s.C/tensor.VectorGroup, 1+len(d.Phases)
-			j.stage = steps * d.Out.strideH * d.Out.W * pitch
+		in, columns, j.verticalReceptiveField = d.inGeometry, columns.extendedBy(d.columnPhases), j.verticalReceptiveField.extendedBy(d.rowPhases)
+		width = max(width, split.Even(d.OutGeometry.Width, d.OutGeometry.strideW).Parts)
+		steps := j.maxStripRows + max(d.rowStepsPerExample()-s.OutH(), 0)
+		j.offsetTableLen = j.verticalReceptiveField.inputLength(steps, in.strideH) * s.KW
+		if j.isFused() {
+			pitch, j.ringsPerOperand, j.numOffsetTables = tensor.VectorGroup, s.C/tensor.VectorGroup, 1+len(d.Phases)
+			j.stagingFloats = steps * d.OutGeometry.strideH * d.OutGeometry.Width * pitch
 		}
 	}
-	j.inStride = in.strideH
-	j.inRing = NewRowRing(in.h, in.W, columns.low, columns.length(width, in.strideW), j.inRows.length(j.rows, in.strideH), pitch)
+	j.inRowStride = in.strideH
+	j.inRing = NewRowRing(in.height, in.Width, columns.low, columns.inputLength(width, in.strideW), j.verticalReceptiveField.inputLength(j.maxStripRows, in.strideH), pitch)
 	if j.gw != nil {
-		rows := (j.rows-1)*s.StrideH + s.KH
-		j.xRing, j.xLines = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
+		rows := (j.maxStripRows-1)*s.StrideH + s.KH
+		j.xRing, j.xOffsetTableLen = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
 	}
-	j.scratch = OffsetFloats(j.tables*j.lines) + OffsetFloats(j.xLines) + j.rings*(j.inRing.Floats()+j.xRing.Floats()) + j.stage + j.sampleFloats()
-	j.pool.Reserve(j.scratch)
+	j.scratchFloats = OffsetTableFloats(j.numOffsetTables*j.offsetTableLen) + OffsetTableFloats(j.xOffsetTableLen) + j.ringsPerOperand*(j.inRing.BufferFloats()+j.xRing.BufferFloats()) + j.stagingFloats + j.sampleRingFloats()
+	j.pool.Reserve(j.scratchFloats)
 }
 
-// addStrips cuts a band into strips of the last piece.
-func (j *job) addStrips(b band, column, width int) {
-	rows := split.NewTiling(b.high-b.low, j.rows)
+// appendStrips cuts the rows b into strips of at most maxStripRows rows, and
+// appends them to the job's list. The strips belong to the K block that is
+// being listed.
+func (j *convolutionJob) appendStrips(b rowRange, firstColumn, width int) {
+	rows := split.NewTiling(b.high-b.low, j.maxStripRows)
 	for i := range rows.Parts {
 		low, n := rows.Part(i)
-		j.strips = append(j.strips, strip{band{b.example, b.low + low, b.low + low + n}, column, width, len(j.starts) - 1})
+		j.strips = append(j.strips, rowStrip{rowRange{b.example, b.low + low, b.low + low + n}, firstColumn, width, len(j.firstStripByKBlock) - 1})
 	}
 }
 
-func (j *job) runUnits(first, n int) {
-	j.first, j.ranges = first, split.Partition{N: n, Parts: min(n, j.tasks())}
-	j.pool.Run(j.ranges.Parts*j.blocks.Parts, j)
+func (j *convolutionJob) runWorkItems(first, n int) {
+	j.firstWorkItem, j.workPartition = first, split.Partition{N: n, Parts: min(n, j.tasksPerChannelBlock())}
+	j.pool.Run(j.workPartition.Parts*j.channelBlocks.Parts, j)
 }
 
-// A taskState is the state of one task.
+// A taskState holds the channel range, ring buffers, kernel arguments and
+// prefetcher of one task of a depthwise convolution. Each thread has its own,
+// and zeroes it after each task.
 type taskState struct {
-	*job
-	th                *threads.Thread
-	channel, channels int
-	ins, xs           RowRing
-	xTable            []uintptr
-	staged            []float32
-	Filtering
-	sums   depthwiseSums
-	unused [tensor.VectorGroup]float32 // takes the sums of the bias from all loops but one
-	ahead  lookahead
+	*convolutionJob
+	thread                    *threads.Thread
+	firstChannel, numChannels int
+	inRows, xRows             RowRing
+	xRowOffsets               []uintptr
+	stagedOutput              []float32
+	FilterState
+	weightGradientArgs depthwiseSums
+	// discardedBiasSums is a dummy target for the bias gradient. Every call of
+	// the weight gradient kernel also sums the bias gradient, but only the
+	// first call for each vector of channels must count.
+	discardedBiasSums [tensor.VectorGroup]float32
+	prefetcher        stripPrefetcher
 }
 
-// begin returns the state for a task of a block, and the scratch memory for its rings.
-func (j *job) begin(th *threads.Thread, block int) (*taskState, []float32) {
-	t, scratch := tasks.Of(th), th.Space(j.scratch)
-	*t = taskState{job: j, th: th, channel: 16 * j.blocks.From(block), ins: j.inRing, xs: j.xRing}
-	t.channels, t.ahead.loop = min(16*j.blocks.From(block+1), j.s.C)-t.channel, loops.Active().fetchPixels
-	t.Attach(th)
-	t.ahead.lines, t.sums.fetch = strips.LineFetchOf(th), t.a.fetch
-	t.Table, scratch = TakeOffsets(scratch, j.tables*j.lines)
-	t.xTable, scratch = TakeOffsets(scratch, j.xLines)
-	t.staged = scratch[:j.stage]
-	return t, scratch[j.stage:]
+// beginTask sets up the thread's taskState for one block of channels. It also
+// returns the remaining scratch memory, which is for the task's ring buffers.
+func (j *convolutionJob) beginTask(th *threads.Thread, channelBlock int) (*taskState, []float32) {
+	t, scratch := taskStatesByThread.Of(th), th.Space(j.scratchFloats)
+	*t = taskState{convolutionJob: j, thread: th, firstChannel: 16 * j.channelBlocks.From(channelBlock), inRows: j.inRing, xRows: j.xRing}
+	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlocks.From(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().fetchPixels
+	t.AttachPrefetchQueue(th)
+	t.prefetcher.threadQueue, t.weightGradientArgs.fetch = strips.LineFetchOf(th), t.args.fetch
+	t.RowOffsets, scratch = AllocOffsetTable(scratch, j.numOffsetTables*j.offsetTableLen)
+	t.xRowOffsets, scratch = AllocOffsetTable(scratch, j.xOffsetTableLen)
+	t.stagedOutput = scratch[:j.stagingFloats]
+	return t, scratch[j.stagingFloats:]
 }
 
-func (j *job) Do(th *threads.Thread, task int) {
-	t, scratch := j.begin(th, task%j.blocks.Parts)
-	t.xs.beginAll(t.ins.beginAll(scratch, j.rings), j.rings)
-	first, end := j.first+j.ranges.From(task/j.blocks.Parts), j.first+j.ranges.From(task/j.blocks.Parts+1)
+func (j *convolutionJob) Do(th *threads.Thread, task int) {
+	t, scratch := j.beginTask(th, task%j.channelBlocks.Parts)
+	t.xRows.initAdjacentRings(t.inRows.initAdjacentRings(scratch, j.ringsPerOperand), j.ringsPerOperand)
+	first, end := j.firstWorkItem+j.workPartition.From(task/j.channelBlocks.Parts), j.firstWorkItem+j.workPartition.From(task/j.channelBlocks.Parts+1)
 	if j.gw != nil {
-		first, end = j.starts[first], j.starts[end]
+		first, end = j.firstStripByKBlock[first], j.firstStripByKBlock[end]
 	}
 	for i := first; i < end; i++ {
 		s := &j.strips[i]
-		t.ahead.begin()
+		t.prefetcher.beginStrip()
 		if i+1 < end {
-			t.lookAhead(s, &j.strips[i+1])
+			t.prefetchNextStrip(s, &j.strips[i+1])
 		}
-		if begins := j.gw != nil && i == j.starts[s.piece]; j.fused() {
-			t.fuseStrip(s, begins)
+		if startsKBlock := j.gw != nil && i == j.firstStripByKBlock[s.kBlockIndex]; j.isFused() {
+			t.computeStripFused(s, startsKBlock)
 		} else {
-			t.compute(s, begins)
+			t.computeStrip(s, startsKBlock)
 		}
 	}
-	if t.tape != nil {
-		t.tape.forget()
+	if t.recording != nil {
+		t.recording.clearPointers()
 	}
 	*t = taskState{}
 }
 
-// steps returns the steps of the pass that belong to a strip. Backward-data may have more or fewer
-// steps than gy has rows.
-func (j *job) steps(s *strip) band {
-	if j.pass == nil || s.column > 0 {
-		return band{}
+// rowStepsOf returns the row steps of the forward or backward-data pass that
+// are computed together with the strip s. Backward-data may have more or fewer
+// row steps than gy has rows, so the last strip of an example takes all
+// remaining steps.
+func (j *convolutionJob) rowStepsOf(s *rowStrip) rowRange {
+	if j.pass == nil || s.firstColumn > 0 {
+		return rowRange{}
 	}
-	b := s.band
-	b.high = min(b.high, j.pass.steps())
-	if j.gw != nil && s.high == j.s.OutH() {
-		b.high = j.pass.steps()
+	b := s.rowRange
+	b.high = min(b.high, j.pass.rowStepsPerExample())
+	if j.gw != nil && s.high == j.shape.OutH() {
+		b.high = j.pass.rowStepsPerExample()
 	}
 	return b
 }
 
-// inBand, xBand and outBand return the rows that a strip reads and writes.
-func (j *job) inBand(s *strip) band { return j.inRows.of(s.band, j.inStride) }
-
-func (j *job) xBand(s *strip) band {
-	return extent{-j.s.PadH, j.s.KH - j.s.PadH}.of(s.band, j.s.StrideH)
+// inputRowRange returns the rows of the call's input, including the padding,
+// that the strip s reads.
+func (j *convolutionJob) inputRowRange(s *rowStrip) rowRange {
+	return j.verticalReceptiveField.inputRowsFor(s.rowRange, j.inRowStride)
 }
 
-func (j *job) outBand(steps band) band {
-	return band{steps.example, steps.low * j.pass.Out.strideH, steps.high * j.pass.Out.strideH}
+func (j *convolutionJob) xRowRange(s *rowStrip) rowRange {
+	return receptiveField{-j.shape.PadH, j.shape.KH - j.shape.PadH}.inputRowsFor(s.rowRange, j.shape.StrideH)
 }
 
-// lookAhead makes the loops of a strip prefetch the maps of the next.
-func (t *taskState) lookAhead(s, next *strip) {
-	add := func(b band, h, w int, first, second tensor.Maps) {
-		t.ahead.add(first, b, h, w, t.channel, t.channels)
-		t.ahead.add(second, b, h, w, t.channel, t.channels)
+func (j *convolutionJob) outputRowRange(steps rowRange) rowRange {
+	return rowRange{steps.example, steps.low * j.pass.OutGeometry.strideH, steps.high * j.pass.OutGeometry.strideH}
+}
+
+// prefetchNextStrip schedules the inputs and outputs of the strip next for
+// prefetching during the current strip s. It omits the input rows that both
+// strips share.
+func (t *taskState) prefetchNextStrip(s, next *rowStrip) {
+	add := func(b rowRange, h, w int, first, second tensor.Maps) {
+		t.prefetcher.addRows(first, b, h, w, t.firstChannel, t.numChannels)
+		t.prefetcher.addRows(second, b, h, w, t.firstChannel, t.numChannels)
 	}
-	add(t.inBand(next).after(t.inBand(s)), t.ins.height, t.ins.width, t.in.Maps, t.in.Second)
-	add(t.xBand(next).after(t.xBand(s)), t.s.H, t.s.W, t.x.Maps, t.x.Second)
+	add(t.inputRowRange(next).excluding(t.inputRowRange(s)), t.inRows.mapHeight, t.inRows.mapWidth, t.in.Maps, t.in.Second)
+	add(t.xRowRange(next).excluding(t.xRowRange(s)), t.shape.H, t.shape.W, t.x.Maps, t.x.Second)
 	if t.pass != nil {
 		read := t.out.Read
 		if read.V != nil && t.x.V != nil && &read.V[0] == &t.x.V[0] {
 			read = tensor.Maps{}
 		}
 		out := t.out.Maps
-		if t.fused() { // its stores go past the cache
+		// Fused loops write the output with non-temporal stores, so do not
+		// prefetch it.
+		if t.isFused() {
 			out = tensor.Maps{}
 		}
-		add(t.outBand(t.steps(next)), t.pass.Out.h, t.pass.Out.W, out, read)
+		add(t.outputRowRange(t.rowStepsOf(next)), t.pass.OutGeometry.height, t.pass.OutGeometry.Width, out, read)
 	}
 }
 
-// burstVectors is about how many vectors of outputs are computed between two bursts of prefetches.
-const burstVectors = 64
+// vectorsPerPrefetchBurst is about how many SIMD vectors of output are computed
+// between two bursts of prefetches.
+const vectorsPerPrefetchBurst = 64
 
-// compute computes a strip, one loop after the other. begins says that it is the first of its piece.
-func (t *taskState) compute(s *strip, begins bool) {
-	t.ins.load(t, &t.in, t.inBand(s))
+// computeStrip computes one strip of rows without loop fusion. It loads the
+// input rows, accumulates the weight gradient if the call wants it, and then
+// convolves each stride phase. startsKBlock is true for the first strip of a K
+// block of the weight gradient.
+func (t *taskState) computeStrip(s *rowStrip, startsKBlock bool) {
+	t.inRows.loadRows(t, &t.in, t.inputRowRange(s))
 	if t.gw != nil {
-		t.xs.load(t, &t.x, t.xBand(s))
-		t.addProducts(s, begins, t.channels)
+		t.xRows.loadRows(t, &t.x, t.xRowRange(s))
+		t.accumulateWeightGradient(s, startsKBlock, t.numChannels)
 	}
-	steps := t.steps(s)
-	done := t.outputs(steps)
+	steps := t.rowStepsOf(s)
+	done := t.outputStrip(steps)
 	if done.Pixels == 0 {
 		return
 	}
-	out := t.out.From(done.Pixel).Window(t.channel)
-	if !t.Add && !t.pass.reachesAll() {
+	out := t.out.From(done.Pixel).Window(t.firstChannel)
+	if !t.Add && !t.pass.writesAllPixels() {
 		for q := range done.Pixels {
-			clear(out.From(q).V[:t.channels])
+			clear(out.From(q).V[:t.numChannels])
 		}
 	}
 	for i := range t.pass.Phases {
-		t.filter(&t.pass.Phases[i], steps, out, t.channels)
+		t.convolvePhase(&t.pass.Phases[i], steps, out, t.numChannels)
 	}
-	t.out.Finished(t.th, done)
+	t.out.Finished(t.thread, done)
 }
 
-// outputs returns what some steps write.
-func (t *taskState) outputs(steps band) strips.Strip {
+// outputStrip returns the range of output pixels and channels that the task
+// writes for the given row steps.
+func (t *taskState) outputStrip(steps rowRange) strips.Strip {
 	if steps.low >= steps.high {
 		return strips.Strip{}
 	}
-	pixel, pixels := t.outBand(steps).pixels(t.pass.Out.h, t.pass.Out.W)
-	return strips.Strip{Pixel: pixel, Pixels: pixels, Channel: t.channel, Channels: t.channels}
+	pixel, pixels := t.outputRowRange(steps).pixelRange(t.pass.OutGeometry.height, t.pass.OutGeometry.Width)
+	return strips.Strip{Pixel: pixel, Pixels: pixels, Channel: t.firstChannel, Channels: t.numChannels}
 }
 
-// filter computes some steps of a phase, for the task's first channels.
-func (t *taskState) filter(p *phase, steps band, out tensor.Maps, channels int) {
-	n := min(steps.high, p.v.N) - steps.low
+// convolvePhase computes the output rows of one stride phase for the given row
+// steps. It covers the given number of channels, counted from the task's first
+// channel, and issues bursts of prefetches between the kernel calls.
+func (t *taskState) convolvePhase(p *stridePhase, steps rowRange, out tensor.Maps, channels int) {
+	n := min(steps.high, p.rows.N) - steps.low
 	if n <= 0 {
 		return
 	}
-	rows := t.pass.Locate(&t.Filtering, p, &t.ins, steps.low, n, out)
-	some := channels // unless there are bursts
-	if t.ahead.n > 0 {
-		some = 16 * max(burstVectors/(n*p.h.N), 1)
+	rows := t.pass.PrepareRows(&t.FilterState, p, &t.inRows, steps.low, n, out)
+	channelsPerBurst := channels // all channels at once, if nothing is to be prefetched
+	if t.prefetcher.numStreams > 0 {
+		channelsPerBurst = 16 * max(vectorsPerPrefetchBurst/(n*p.columns.N), 1)
 	}
-	for c := 0; c < channels; c += some {
-		t.pass.Filter(&t.Filtering, &rows, &t.Epilogue, t.channel+c, c, min(some, channels-c))
-		t.ahead.step()
+	for c := 0; c < channels; c += channelsPerBurst {
+		t.pass.ConvolveRows(&t.FilterState, &rows, &t.Epilogue, t.firstChannel+c, c, min(channelsPerBurst, channels-c))
+		t.prefetcher.issueBurst()
 	}
 }
 
-// A sampleJob computes the samples of the forward pass's sink. A task has some of them in one block.
-type sampleJob job
+// A samplePixelsJob computes in advance the few output pixels that the forward
+// pass's listener needs first (strips.Sink.Samples). Each task computes some of
+// these pixels for one block of channels.
+type samplePixelsJob convolutionJob
 
-// sampleFloats is the memory of a ring for one pixel.
-func (j *job) sampleFloats() int {
+// sampleRingFloats returns the size of a ring buffer that holds the inputs of a
+// single output pixel, for a samplePixelsJob. It is 0 if the output has no
+// sample pixels.
+func (j *convolutionJob) sampleRingFloats() int {
 	if len(j.out.Samples) == 0 {
 		return 0
 	}
-	return tensor.Round16((j.s.KH+2)*j.s.KW*j.pitch) + tensor.VectorGroup
+	return tensor.Round16((j.shape.KH+2)*j.shape.KW*j.ringPitch) + tensor.VectorGroup
 }
 
-func (sj *sampleJob) Do(th *threads.Thread, task int) {
-	j := (*job)(sj)
-	t, scratch := j.begin(th, task%j.blocks.Parts)
-	s, d := j.s, j.pass
-	for i := task / j.blocks.Parts; i < len(j.out.Samples); i += j.pool.Threads() {
+func (sj *samplePixelsJob) Do(th *threads.Thread, task int) {
+	j := (*convolutionJob)(sj)
+	t, scratch := j.beginTask(th, task%j.channelBlocks.Parts)
+	s, d := j.shape, j.pass
+	for i := task / j.channelBlocks.Parts; i < len(j.out.Samples); i += j.pool.Threads() {
 		pixel, p := j.out.Samples[i], d.Phases[0]
-		row := pixel / d.Out.W
-		step := strip{band: band{row / d.Out.h, row % d.Out.h, row%d.Out.h + 1}}
-		p.h.N, p.h.First = 1, pixel%d.Out.W*s.StrideW-s.PadW
-		t.ins = NewRowRing(s.H, s.W, p.h.First, s.KW, s.KH, j.pitch)
-		t.ins.Begin(scratch)
-		t.ins.load(t, &j.in, j.xBand(&step))
-		rows := d.Locate(&t.Filtering, &p, &t.ins, step.low, 1, j.out.From(pixel).Window(t.channel))
-		d.Filter(&t.Filtering, &rows, &j.Epilogue, t.channel, 0, t.channels)
+		row := pixel / d.OutGeometry.Width
+		step := rowStrip{rowRange: rowRange{row / d.OutGeometry.height, row % d.OutGeometry.height, row%d.OutGeometry.height + 1}}
+		p.columns.N, p.columns.First = 1, pixel%d.OutGeometry.Width*s.StrideW-s.PadW
+		t.inRows = NewRowRing(s.H, s.W, p.columns.First, s.KW, s.KH, j.ringPitch)
+		t.inRows.InitFromScratch(scratch)
+		t.inRows.loadRows(t, &j.in, j.xRowRange(&step))
+		rows := d.PrepareRows(&t.FilterState, &p, &t.inRows, step.low, 1, j.out.From(pixel).Window(t.firstChannel))
+		d.ConvolveRows(&t.FilterState, &rows, &j.Epilogue, t.firstChannel, 0, t.numChannels)
 	}
 	*t = taskState{}
 }

@@ -9,183 +9,236 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A RowRing holds the last rows of some channels of a map, with the zeros around the map. A row
-// is loaded once, however many strips read it. The ring begins with a row of zeros, and neighbouring
-// rows share the zeros between them.
+// A RowRing is a ring buffer of the most recent image rows of a feature map,
+// for a block of channels and with zero padding. Each row is loaded once,
+// however many output rows read it. The buffer begins with one row of zeros,
+// which stands for all padding rows. Neighbouring rows share the zero padding
+// between them. A RowRing with memory belongs to one task.
 type RowRing struct {
-	height, width int // of the map
-	left, span    int // the first column that is read, which may be negative, and how many
-	rows, pitch   int
+	// mapHeight and mapWidth are the size of the whole feature map, in pixels.
+	mapHeight, mapWidth int
+	// firstColumn is the first image column that the convolution reads, which
+	// is negative in the left padding. paddedWidth is the number of columns
+	// that it reads, including the padding.
+	firstColumn, paddedWidth int
+	numSlots, pitch          int
 
-	v              []float32
-	before, inside int // how many of the columns read lie left of the map, and how many in it
-	gap            int // pixels of zeros between rows
-	example, end   int // the rows before end are loaded
+	data []float32
+	// leftPadding is how many of the columns that the convolution reads lie
+	// left of the image. storedColumns is how many lie inside the image.
+	leftPadding, storedColumns int
+	// gapPixels is the number of zero pixels between two rows of the ring
+	// buffer. They are the right padding of one row and the left padding of the
+	// next.
+	gapPixels int
+	// loadedExample is the example whose rows the ring buffer holds, or −1 if
+	// it is empty. loadedRowEnd is the exclusive end of the image rows that
+	// have been loaded.
+	loadedExample, loadedRowEnd int
 }
 
-func NewRowRing(height, width, left, span, rows, pitch int) RowRing {
-	r := RowRing{height: height, width: width, left: left, span: span, rows: min(rows, height), pitch: pitch}
-	r.before = min(max(-left, 0), span)
-	r.inside = max(min(span-r.before, width-max(left, 0)), 0)
-	r.gap = max(r.before, span-r.before-r.inside)
+func NewRowRing(height, width, firstColumn, paddedWidth, rows, pitch int) RowRing {
+	r := RowRing{mapHeight: height, mapWidth: width, firstColumn: firstColumn, paddedWidth: paddedWidth, numSlots: min(rows, height), pitch: pitch}
+	r.leftPadding = min(max(-firstColumn, 0), paddedWidth)
+	r.storedColumns = max(min(paddedWidth-r.leftPadding, width-max(firstColumn, 0)), 0)
+	r.gapPixels = max(r.leftPadding, paddedWidth-r.leftPadding-r.storedColumns)
 	return r
 }
 
-// slot returns the first pixel of the map's own in slot i.
-func (r *RowRing) slot(i int) int { return r.span + r.gap + i*(r.inside+r.gap) }
-
-// Floats is the memory of the ring. A vector may reach beyond the channels of the last pixel.
-func (r *RowRing) Floats() int { return tensor.Round16(r.slot(r.rows)*r.pitch) + tensor.VectorGroup }
-
-// Begin makes an empty ring in the first floats of scratch, and returns the others.
-func (r *RowRing) Begin(scratch []float32) []float32 {
-	r.v, r.example = scratch[:r.Floats()], -1
-	clear(r.v[:r.slot(0)*r.pitch])
-	for i := range r.rows {
-		clear(r.v[(r.slot(i)+r.inside)*r.pitch:][:r.gap*r.pitch])
-	}
-	return scratch[len(r.v):]
+// slotFirstPixel returns the position in the ring buffer, in pixels, at which
+// the image row in the given slot begins. The row's left padding lies before
+// that position.
+func (r *RowRing) slotFirstPixel(slot int) int {
+	return r.paddedWidth + r.gapPixels + slot*(r.storedColumns+r.gapPixels)
 }
 
-// beginAll makes n rings, one behind the other, of which r is the first.
-func (r *RowRing) beginAll(scratch []float32, n int) []float32 {
+// BufferFloats returns the size of the ring buffer. It includes one spare SIMD
+// vector, because a vector load may read past the channels of the last pixel.
+func (r *RowRing) BufferFloats() int {
+	return tensor.Round16(r.slotFirstPixel(r.numSlots)*r.pitch) + tensor.VectorGroup
+}
+
+// InitFromScratch places an empty ring buffer at the start of scratch, and
+// writes its zero padding. It returns the rest of scratch.
+func (r *RowRing) InitFromScratch(scratch []float32) []float32 {
+	r.data, r.loadedExample = scratch[:r.BufferFloats()], -1
+	clear(r.data[:r.slotFirstPixel(0)*r.pitch])
+	for i := range r.numSlots {
+		clear(r.data[(r.slotFirstPixel(i)+r.storedColumns)*r.pitch:][:r.gapPixels*r.pitch])
+	}
+	return scratch[len(r.data):]
+}
+
+// initAdjacentRings places n empty ring buffers of r's size one after another
+// in scratch, and points r at the first one. It returns the rest of scratch.
+func (r *RowRing) initAdjacentRings(scratch []float32, n int) []float32 {
 	for i := n - 1; i >= 0; i-- {
-		r.Begin(scratch[i*r.Floats():])
+		r.InitFromScratch(scratch[i*r.BufferFloats():])
 	}
-	return scratch[n*r.Floats():]
+	return scratch[n*r.BufferFloats():]
 }
 
-// Row returns the pixels of row h, without the zeros around them.
+// Row returns the pixels of image row h in the ring buffer, without the zero
+// padding.
 func (r *RowRing) Row(h int) tensor.Maps {
-	return tensor.Maps{V: r.v, Pitch: r.pitch}.From(r.slot(h % r.rows))
+	return tensor.Maps{V: r.data, Pitch: r.pitch}.From(r.slotFirstPixel(h % r.numSlots))
 }
 
-// load brings the rows of b into the ring.
-func (r *RowRing) load(t *taskState, from *strips.Input, b band) {
-	for row, pixel := range r.missing(b) {
-		from.Load(t.th, row, strips.Strip{Pixel: pixel, Pixels: r.inside, Channel: t.channel, Channels: t.channels})
-		t.ahead.step()
+// loadRows copies those image rows of the range b into the ring buffer that it
+// does not hold yet. It issues a burst of prefetches after each row.
+func (r *RowRing) loadRows(t *taskState, from *strips.Input, b rowRange) {
+	for row, pixel := range r.unloadedRows(b) {
+		from.Load(t.thread, row, strips.Strip{Pixel: pixel, Pixels: r.storedColumns, Channel: t.firstChannel, Channels: t.numChannels})
+		t.prefetcher.issueBurst()
 	}
 }
 
-// missing yields the rows of b that the ring lacks, each with its first pixel in the maps. The caller
-// must load them. Within an example, neither end of the rows may go back.
-func (r *RowRing) missing(b band) iter.Seq2[tensor.Maps, int] {
+// unloadedRows yields each image row of the range b that the ring buffer lacks:
+// the row's slot in the ring, and the index of its first pixel in the feature
+// maps. The caller must fill the slot. Within one example, neither end of b may
+// decrease from one call to the next.
+func (r *RowRing) unloadedRows(b rowRange) iter.Seq2[tensor.Maps, int] {
 	return func(yield func(tensor.Maps, int) bool) {
-		if b.example != r.example {
-			r.example, r.end = b.example, 0
+		if b.example != r.loadedExample {
+			r.loadedExample, r.loadedRowEnd = b.example, 0
 		}
-		for r.end = max(r.end, b.low); r.end < min(b.high, r.height) && r.inside > 0; r.end++ {
-			if !yield(r.Row(r.end), (b.example*r.height+r.end)*r.width+max(r.left, 0)) {
+		for r.loadedRowEnd = max(r.loadedRowEnd, b.low); r.loadedRowEnd < min(b.high, r.mapHeight) && r.storedColumns > 0; r.loadedRowEnd++ {
+			if !yield(r.Row(r.loadedRowEnd), (b.example*r.mapHeight+r.loadedRowEnd)*r.mapWidth+max(r.firstColumn, 0)) {
 				return
 			}
 		}
 	}
 }
 
-// lines fills a table with the offsets of the rows from top on. Each row has some lines, for
-// successive columns from left on.
-func (r *RowRing) lines(table []uintptr, top, left, lines int) {
-	slot := max(top, 0) % r.rows
-	for h := top; len(table) > 0; h++ {
-		pixel := left - r.left
-		if h >= 0 && h < r.height {
-			pixel += r.slot(slot) - r.before
-			if slot++; slot == r.rows {
+// fillRowOffsets fills table with the byte offsets in the ring buffer of
+// consecutive image rows, beginning with firstRow. Each row gets linesPerRow
+// entries, for successive columns from firstColumn on. Rows outside of the
+// image point to the row of zeros.
+func (r *RowRing) fillRowOffsets(table []uintptr, firstRow, firstColumn, linesPerRow int) {
+	slot := max(firstRow, 0) % r.numSlots
+	for h := firstRow; len(table) > 0; h++ {
+		pixel := firstColumn - r.firstColumn
+		if h >= 0 && h < r.mapHeight {
+			pixel += r.slotFirstPixel(slot) - r.leftPadding
+			if slot++; slot == r.numSlots {
 				slot = 0
 			}
 		}
-		for j := range lines {
+		for j := range linesPerRow {
 			table[j] = uintptr(4 * (pixel + j) * r.pitch)
 		}
-		table = table[lines:]
+		table = table[linesPerRow:]
 	}
 }
 
-// TakeOffsets returns a table of n offsets at the start of scratch, and the rest of scratch.
-func TakeOffsets(scratch []float32, n int) ([]uintptr, []float32) {
-	return unsafe.Slice((*uintptr)(unsafe.Pointer(&scratch[0])), n), scratch[OffsetFloats(n):]
+// AllocOffsetTable places a table of n byte offsets at the start of scratch. It
+// returns the table and the rest of scratch.
+func AllocOffsetTable(scratch []float32, n int) ([]uintptr, []float32) {
+	return unsafe.Slice((*uintptr)(unsafe.Pointer(&scratch[0])), n), scratch[OffsetTableFloats(n):]
 }
 
-func OffsetFloats(n int) int { return tensor.Round16(2 * n) }
+func OffsetTableFloats(entries int) int { return tensor.Round16(2 * entries) }
 
-// A band is the rows [low, high) of an example. They may reach beyond the map.
-type band struct{ example, low, high int }
+// A rowRange is the image rows [low, high) of one example. The range may extend
+// into the padding above and below the image.
+type rowRange struct{ example, low, high int }
 
-// after returns the rows of b that an earlier band does not have.
-func (b band) after(earlier band) band {
+// excluding returns the rows of b that come after the range earlier. It returns
+// all of b if the two ranges belong to different examples.
+func (b rowRange) excluding(earlier rowRange) rowRange {
 	if b.example == earlier.example {
 		b.low = max(b.low, earlier.high)
 	}
 	return b
 }
 
-// pixels returns the first pixel of b within maps of a size, and how many it has there.
-func (b band) pixels(height, width int) (first, n int) {
+// pixelRange clips the rows of b to an image of the given size. It returns the
+// index of their first pixel, counted over all examples, and their number of
+// pixels.
+func (b rowRange) pixelRange(height, width int) (first, n int) {
 	low := min(max(b.low, 0), height)
 	return (b.example*height + low) * width, max(min(b.high, height)-low, 0) * width
 }
 
-// A lookahead prefetches the maps of the next strip in small bursts between the loops of this one,
-// so that memory and arithmetic work at the same time. A core with few line buffers waits for most of
-// a burst, so contiguous maps go to the thread's strips.LineFetch instead, if the loops advance it.
-type lookahead struct {
-	loop  func(a *pixelFetch)
-	maps  [6]fetchedMaps
-	n     int // entries of maps in use
-	steps int // since begin
-	// bursts is how many steps the last strip had. The next will have about as many.
-	bursts int
-	lines  *strips.LineFetch
+// A stripPrefetcher prefetches the feature maps of a task's next strip of rows.
+// It issues small bursts of prefetches between the kernel calls of the current
+// strip, so that memory and arithmetic work at the same time.
+//
+// A core with few line fill buffers stalls during most of a burst. So
+// contiguous maps instead go to the thread's strips.LineFetch, if the SIMD
+// kernels of this instruction set prefetch from that queue. Each task has its
+// own stripPrefetcher.
+type stripPrefetcher struct {
+	prefetchKernel func(sp *pixelFetch)
+	streams        [6]prefetchStream
+	// numStreams is the number of entries of streams that are in use.
+	numStreams int
+	// burstsIssued counts the bursts of prefetches since the current strip of
+	// rows began.
+	burstsIssued int
+	// expectedBursts is the number of prefetch bursts during the previous strip
+	// of rows, but at least 4. The current strip will have about as many, which
+	// determines the size of each burst.
+	expectedBursts int
+	threadQueue    *strips.LineFetch
 }
 
-// fetchedMaps are the pixels of one operand that are left to fetch, and those of a burst.
-type fetchedMaps struct {
+// A prefetchStream tracks the prefetching of one feature map: the next address,
+// how many pixels remain to be prefetched, and how many pixels each burst
+// prefetches.
+type prefetchStream struct {
 	pixelFetch
-	left, burst uintptr
+	remainingPixels, pixelsPerBurst uintptr
 }
 
-// begin ends the last strip, and forgets its maps.
-func (a *lookahead) begin() {
-	a.bursts, a.steps, a.n = max(a.steps, 4), 0, 0
-	a.lines.Clear()
+// beginStrip resets the prefetcher for a new strip of rows. It drops the
+// unfinished prefetches, and remembers how many bursts the previous strip had.
+func (sp *stripPrefetcher) beginStrip() {
+	sp.expectedBursts, sp.burstsIssued, sp.numStreams = max(sp.burstsIssued, 4), 0, 0
+	sp.threadQueue.Clear()
 }
 
-// fetchedGap is the most floats between the pixels of a window that still counts as contiguous.
-const fetchedGap = 40
+// maxPrefetchGapFloats is the most unused floats between the pixels of a
+// channel window at which the window is still prefetched as one contiguous
+// range. The unused floats are then prefetched too.
+const maxPrefetchGapFloats = 40
 
-// add adds some channels of a band of m, which may be empty.
-func (a *lookahead) add(m tensor.Maps, b band, height, width, channel, channels int) {
-	first, n := b.pixels(height, width)
+// addRows schedules a range of channels of the image rows b of the feature maps
+// m for prefetching. It does nothing if m or b is empty.
+func (sp *stripPrefetcher) addRows(m tensor.Maps, b rowRange, height, width, firstChannel, channels int) {
+	first, n := b.pixelRange(height, width)
 	if m.V == nil || n == 0 {
 		return
 	}
-	f := pixelFetch{at: uintptr(m.At(first, channel)), pitch: uintptr(4 * m.Pitch)}
-	if m.Pitch-channels <= fetchedGap && wholeRow() > 0 {
-		a.lines.Push(m.At(first, channel), n*m.Pitch)
+	f := pixelFetch{at: uintptr(m.At(first, firstChannel)), pitch: uintptr(4 * m.Pitch)}
+	if m.Pitch-channels <= maxPrefetchGapFloats && maxUnsplitRowFloats() > 0 {
+		sp.threadQueue.Push(m.At(first, firstChannel), n*m.Pitch)
 		return
 	}
 	f.lines = uintptr(tensor.Round16(channels) / 16)
 	if m.Pitch == channels {
-		const run = 4 // lines
-		f.pitch, f.lines, n = run*floats.Alignment, run, (n*channels+16*run-1)/(16*run)
+		const linesPerRun = 4 // cache lines that are prefetched as if they were one pixel
+		f.pitch, f.lines, n = linesPerRun*floats.Alignment, linesPerRun, (n*channels+16*linesPerRun-1)/(16*linesPerRun)
 	}
-	a.maps[a.n] = fetchedMaps{f, uintptr(n), uintptr((n + a.bursts - 1) / a.bursts)}
-	a.n++
+	sp.streams[sp.numStreams] = prefetchStream{f, uintptr(n), uintptr((n + sp.expectedBursts - 1) / sp.expectedBursts)}
+	sp.numStreams++
 }
 
-// step prefetches one burst of each of the maps.
-func (a *lookahead) step() {
-	a.steps++
-	for i := range a.n {
-		m := &a.maps[i]
-		if m.pixels = min(m.left, m.burst); m.pixels > 0 {
-			a.loop(&m.pixelFetch)
+// issueBurst prefetches the next few pixels of each feature map that is
+// scheduled for prefetching.
+func (sp *stripPrefetcher) issueBurst() {
+	sp.burstsIssued++
+	for i := range sp.numStreams {
+		m := &sp.streams[i]
+		if m.pixels = min(m.remainingPixels, m.pixelsPerBurst); m.pixels > 0 {
+			sp.prefetchKernel(&m.pixelFetch)
 			m.at += m.pixels * m.pitch
-			m.left -= m.pixels
+			m.remainingPixels -= m.pixels
 		}
 	}
 }
 
-// OddPitch returns a pitch for some 16s of channels at which pixels use all sets of a cache.
-func OddPitch(channels int) int { return channels | 16 }
+// ConflictFreePitch returns a pixel stride, in floats, for a number of channels
+// that is a multiple of 16. The stride is an odd number of cache lines, so that
+// the pixels spread over all cache sets.
+func ConflictFreePitch(channels int) int { return channels | 16 }

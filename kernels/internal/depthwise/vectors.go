@@ -6,148 +6,226 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// The loops of depthwise convolutions have channels in the lanes of their vectors. They read
-// lines: runs of pixels under one row of the kernel. A loop loads each pixel of a line once for all
-// columns of the kernel. Other kernels use the loops of one column, and a line for each tap.
+// The SIMD kernels of depthwise convolutions hold different channels in the
+// lanes of their vectors. They read their input as lines: a line is a run of
+// input pixels under one row of the convolution kernel. Each pixel of a line is
+// loaded once for all kernel columns. A kernel width or stride without its own
+// SIMD kernels uses those of width 1, with a separate line for each tap.
 //
-// Steps and offsets are in bytes. internal/gen depends on the layout of the arguments.
+// Strides and offsets are in bytes. internal/gen depends on the names and the
+// layout of the argument structs.
 
-// A depthwiseFilter is the argument of a loop that computes rows of tiles. For each channel c, row r
-// and pixel q:
+// A depthwiseFilter is the argument of the SIMD kernel that computes output
+// rows of a depthwise convolution, one tile of adjacent pixels at a time. For
+// each channel c, output row r and pixel q, the kernel computes
 //
 //	sum          = Σ in[lines[r][i]][q·stride+j][c] · w[i][j][c], one FMA chain from +0 over (i, j)
 //	out[r][q][c] = min(high, max(low, init + sum))
 //
-// init is out itself with add, or else the bias, if there is one.
+// If add is 1, init is the existing value of out. Otherwise init is the bias,
+// unless that is nil.
 type depthwiseFilter struct {
-	in, out       unsafe.Pointer
-	lines         unsafe.Pointer // offsets from in
-	weights, bias unsafe.Pointer // weights is [vector][i][j][lanes]
+	in, out unsafe.Pointer
+	// lines points to a table of byte offsets from in. Each offset locates the
+	// input pixels under one row of the convolution kernel.
+	lines unsafe.Pointer
+	// weights points to the packed weights, [vector of channels][kernel
+	// row][kernel column][lane]. bias points to one float for each channel, or
+	// is nil.
+	weights, bias unsafe.Pointer
 
-	channels, whole    uintptr // in bytes: all, and those that fill vectors; only out may end within a vector
-	rows, tiles, depth uintptr // at least 1 each; depth is the number of i
-	inPixel, inTile    uintptr
-	outPixel, outSkip  uintptr // outSkip is from the end of a row's tiles to the next row
-	linesRow, vector   uintptr // from row to row in lines, and from vector to vector in weights
-	add, bounded       uintptr // 0 or 1; without bounded, low and high do not apply
-	low, high          float32
-	fetch              unsafe.Pointer // a strips.LineFetch
+	// channels is the size in bytes of all channels to compute. whole is the
+	// size in bytes of those channels that fill complete SIMD vectors. Only the
+	// output may end within a vector; the other operands are read in whole
+	// vectors.
+	channels, whole uintptr
+	// rows is the number of output rows, tiles is the number of pixel tiles in
+	// each row, and depth is the number of input lines (kernel rows) in each
+	// sum. All are at least 1.
+	rows, tiles, depth uintptr
+	// inPixel and inTile are the byte strides between the input's pixels, and
+	// between the inputs of successive tiles.
+	inPixel, inTile uintptr
+	// outPixel is the byte stride between output pixels. outSkip is the
+	// distance in bytes from the end of an output row's last tile to the start
+	// of the next output row.
+	outPixel, outSkip uintptr
+	// linesRow is the byte stride between output rows in the offset table
+	// lines. vector is the byte stride between vectors of channels in the
+	// packed weights.
+	linesRow, vector uintptr
+	// add and bounded are flags, 0 or 1. With add, the kernel adds its sums to
+	// the existing output. With bounded, it clamps the results to low and high.
+	add, bounded uintptr
+	low, high    float32
+	// fetch points to the thread's strips.LineFetch, the queue of memory ranges
+	// that the kernel prefetches while it computes.
+	fetch unsafe.Pointer
 }
 
-// A depthwiseSums is the argument of a loop that continues the FMA chains of the gradients of one
-// vector of channels. For each row r and then each pixel q:
+// A depthwiseSums is the argument of the SIMD kernel that accumulates the
+// weight and bias gradients of a depthwise convolution, for one vector of
+// channels. The kernel continues the FMA chains in sums. For each output row r,
+// and then each pixel q, it computes
 //
 //	sums[i][j][c] += gy[gyLines[r]][q][c] · x[lines[r][i]][q·stride+j][c]
 //	bias[c]       += gy[gyLines[r]][q][c]
 type depthwiseSums struct {
-	x, gy          unsafe.Pointer
-	lines, gyLines unsafe.Pointer // offsets from x and gy
+	x, gy unsafe.Pointer
+	// lines and gyLines point to tables of byte offsets, which locate the image
+	// rows within the input x and the output gradient gy.
+	lines, gyLines unsafe.Pointer
 	sums, bias     unsafe.Pointer
 
-	rows, pixels    uintptr // at least 1 each
+	// rows and pixels are the height and width of the output gradient region
+	// over which the kernel sums. Both are at least 1.
+	rows, pixels    uintptr
 	xPixel, gyPixel uintptr
-	xBack           uintptr // (stride − columns)·xPixel
-	linesRow        uintptr
-	fetch           unsafe.Pointer // a strips.LineFetch
+	// xBack is (stride − kernel width)·xPixel. After reading the inputs under
+	// the kernel at one output pixel, a pointer into x advances by this many
+	// bytes to reach those of the next pixel.
+	xBack uintptr
+	// linesRow is the byte stride between output rows in the offset table
+	// lines.
+	linesRow uintptr
+	// fetch points to the thread's strips.LineFetch, the queue of memory ranges
+	// that the kernel prefetches while it computes.
+	fetch unsafe.Pointer
 }
 
-// A pixelFetch is the argument of a loop that prefetches the first cache lines of some pixels into the
-// second-level cache.
+// A pixelFetch is the argument of the kernel that prefetches pixels into the L2
+// cache. The first pixel has the address at, and the pixels are pitch bytes
+// apart. The field pixels is their number, and lines is the number of cache
+// lines to prefetch of each pixel.
 type pixelFetch struct{ at, pitch, pixels, lines uintptr }
 
 const (
-	maxColumns = 11
-	MaxStride  = 2
-	MaxTile    = 8
-	MaxLines   = 5
+	// maxKernelWidth is the widest convolution kernel that can have specialised
+	// SIMD kernels. Wider ones use the SIMD kernels of width 1.
+	maxKernelWidth = 11
+	// MaxStride is the largest horizontal stride that has specialised SIMD
+	// kernels.
+	MaxStride = 2
+	// MaxTile is the most adjacent output pixels that a depthwise kernel
+	// accumulates in registers at a time. internal/gen has the same constant.
+	MaxTile = 8
+	// MaxLines is the most rows of the convolution kernel whose weight
+	// gradients one SIMD kernel call accumulates in registers. internal/gen has
+	// the same constant.
+	MaxLines = 5
 )
 
-// depthwiseLoops are the loops of one number of columns and one stride.
-type depthwiseLoops struct {
-	filter    [MaxTile + 1]func(a *depthwiseFilter) // by the pixels of a tile
-	sums      [MaxLines + 1]func(a *depthwiseSums)  // by the lines that they sum
-	mostLines int                                   // of sums, as the registers allow
+// kernelVariants holds the depthwise SIMD kernels for one kernel width and one
+// stride. internal/gen depends on the names of the fields.
+type kernelVariants struct {
+	// filter holds the convolution kernels, indexed by the number of output
+	// pixels in a tile.
+	filter [MaxTile + 1]func(a *depthwiseFilter)
+	// sums holds the weight gradient kernels, indexed by how many rows of the
+	// convolution kernel they accumulate.
+	sums [MaxLines + 1]func(a *depthwiseSums)
+	// mostLines is the highest valid index of the weight gradient kernels in
+	// sums, which the number of vector registers limits. It is 0 if there are
+	// no such kernels.
+	mostLines int
 }
 
-type depthwiseVectors struct {
+// isaKernels holds the depthwise SIMD kernels of one instruction set, indexed by
+// kernel width and stride. internal/gen depends on the names of the fields.
+type isaKernels struct {
 	lanes       int
 	fetchPixels func(a *pixelFetch)
-	depthwise   [maxColumns + 1][MaxStride + 1]depthwiseLoops
+	depthwise   [maxKernelWidth + 1][MaxStride + 1]kernelVariants
 }
 
-// A lineShape says how the loops take a kernel's row of some columns with a stride.
-type lineShape struct {
-	*depthwiseLoops
-	columns, stride int // of the loops
-	lines           int // of a kernel's row
-	step            int // pixels of the map from one pixel of a line to the next
+// A kernelRowLayout says how the SIMD kernels process one row of the
+// convolution kernel. Specialised SIMD kernels read all its taps from one line
+// of input pixels. Otherwise the SIMD kernels of width 1 read a separate line
+// for each tap.
+type kernelRowLayout struct {
+	*kernelVariants
+	// tapsPerLine and stride are the kernel width and the stride for which the
+	// chosen SIMD kernels were generated.
+	tapsPerLine, stride int
+	// linesPerKernelRow is how many entries of the offset table one row of the
+	// convolution kernel needs: 1, or one for each tap.
+	linesPerKernelRow int
+	// linePixelStep is the distance, in pixels of the feature map, between the
+	// successive input pixels that a SIMD kernel reads. It is the convolution's
+	// stride if the kernels of width 1 are the fallback, and otherwise 1.
+	linePixelStep int
 }
 
-// lineShape returns the shape for the loops of filters, or for those of sums.
-func (v *depthwiseVectors) lineShape(columns, stride int, sums bool) lineShape {
-	if columns <= maxColumns && stride <= MaxStride {
-		if loops := &v.depthwise[columns][stride]; loops.mostLines > 0 || loops.filter[1] != nil && !sums {
-			return lineShape{loops, columns, stride, 1, 1}
+// chooseRowLayout selects the SIMD kernels for a kernel width and a stride,
+// either for the convolution or for the weight gradient. If there are no
+// specialised ones, it falls back to the kernels of width 1.
+func (v *isaKernels) chooseRowLayout(kernelWidth, stride int, forWeightGradient bool) kernelRowLayout {
+	if kernelWidth <= maxKernelWidth && stride <= MaxStride {
+		if loops := &v.depthwise[kernelWidth][stride]; loops.mostLines > 0 || loops.filter[1] != nil && !forWeightGradient {
+			return kernelRowLayout{loops, kernelWidth, stride, 1, 1}
 		}
 	}
-	return lineShape{&v.depthwise[1][1], 1, 1, columns, stride}
+	return kernelRowLayout{&v.depthwise[1][1], 1, 1, kernelWidth, stride}
 }
 
-var loops = isa.Table[depthwiseVectors]{isa.Generic: genericDepthwise()}
+var loops = isa.Table[isaKernels]{isa.Generic: genericKernels()}
 
-// wholeRow returns up to how many floats of a step tasks take all channels. It is 0 unless the
-// loops advance a strips.LineFetch, which needs whole rows.
-func wholeRow() int {
+// maxUnsplitRowFloats returns the largest row step, in floats, for which the
+// channels are not split into blocks to fit the cache. Only AVX2 and AVX-512
+// kernels prefetch from a strips.LineFetch, which needs whole, contiguous rows.
+// For other instruction sets the result is 0.
+func maxUnsplitRowFloats() int {
 	if isa.Active == isa.AVX2 || isa.Active == isa.AVX512 {
 		return 24 << 10
 	}
 	return 0
 }
 
-func genericDepthwise() depthwiseVectors {
-	v := depthwiseVectors{lanes: 1, fetchPixels: func(*pixelFetch) {}}
-	for columns := range uintptr(maxColumns + 1) {
+func genericKernels() isaKernels {
+	v := isaKernels{lanes: 1, fetchPixels: func(*pixelFetch) {}}
+	for columns := range uintptr(maxKernelWidth + 1) {
 		for stride := range uintptr(MaxStride + 1) {
 			loops := &v.depthwise[columns][stride]
 			for pixels := range uintptr(MaxTile + 1) {
-				loops.filter[pixels] = func(a *depthwiseFilter) { a.compute(columns, stride, pixels) }
+				loops.filter[pixels] = func(a *depthwiseFilter) { a.computeGeneric(columns, stride, pixels) }
 			}
 			loops.mostLines = MaxLines
 			for lines := range uintptr(MaxLines + 1) {
-				loops.sums[lines] = func(a *depthwiseSums) { a.compute(columns, stride, lines) }
+				loops.sums[lines] = func(a *depthwiseSums) { a.computeGeneric(columns, stride, lines) }
 			}
 		}
 	}
 	return v
 }
 
-// lineOffset returns offset i of the row of a table that begins some bytes after lines.
-func lineOffset(lines unsafe.Pointer, bytes, i uintptr) uintptr {
-	return *(*uintptr)(unsafe.Add(lines, bytes+i*unsafe.Sizeof(i)))
+// offsetTableEntry reads one entry of a table of byte offsets: entry i of the
+// table row that begins startByte bytes after the address table.
+func offsetTableEntry(table unsafe.Pointer, startByte, i uintptr) uintptr {
+	return *(*uintptr)(unsafe.Add(table, startByte+i*unsafe.Sizeof(i)))
 }
 
-func (a *depthwiseFilter) compute(columns, stride, tile uintptr) {
+func (a *depthwiseFilter) computeGeneric(kernelWidth, stride, tilePixels uintptr) {
 	for c := range a.channels / 4 {
 		for r := range a.rows {
-			for q := range a.tiles * tile {
+			for q := range a.tiles * tilePixels {
 				var sum float32
 				for i := range a.depth {
-					line := lineOffset(a.lines, r*a.linesRow, i)
-					for j := range columns {
-						sum = isa.FMA(*isa.At(a.in, line+(q*stride+j)*a.inPixel, int(c)), *isa.At(a.weights, c*a.vector, int(i*columns+j)), sum)
+					line := offsetTableEntry(a.lines, r*a.linesRow, i)
+					for j := range kernelWidth {
+						sum = isa.FMA(*isa.At(a.in, line+(q*stride+j)*a.inPixel, int(c)), *isa.At(a.weights, c*a.vector, int(i*kernelWidth+j)), sum)
 					}
 				}
-				a.finish(isa.At(a.out, (r*a.tiles*tile+q)*a.outPixel+r*a.outSkip, int(c)), int(c), sum)
+				a.applyEpilogue(isa.At(a.out, (r*a.tiles*tilePixels+q)*a.outPixel+r*a.outSkip, int(c)), int(c), sum)
 			}
 		}
 	}
 }
 
-func (a *depthwiseFilter) finish(out *float32, c int, sum float32) {
+func (a *depthwiseFilter) applyEpilogue(out *float32, channel int, sum float32) {
 	if a.add != 0 {
 		sum += *out
 	} else if a.bias != nil {
-		sum += *isa.At(a.bias, 0, c)
+		sum += *isa.At(a.bias, 0, channel)
 	}
 	if a.bounded != 0 && a.low > sum {
 		sum = a.low
@@ -158,15 +236,15 @@ func (a *depthwiseFilter) finish(out *float32, c int, sum float32) {
 	*out = sum
 }
 
-func (a *depthwiseSums) compute(columns, stride, lines uintptr) {
+func (a *depthwiseSums) computeGeneric(kernelWidth, stride, lines uintptr) {
 	for r := range a.rows {
 		for q := range a.pixels {
-			g := *isa.At(a.gy, lineOffset(a.gyLines, 0, r)+q*a.gyPixel, 0)
+			g := *isa.At(a.gy, offsetTableEntry(a.gyLines, 0, r)+q*a.gyPixel, 0)
 			*isa.At(a.bias, 0, 0) += g
 			for i := range lines {
-				line := lineOffset(a.lines, r*a.linesRow, i)
-				for j := range columns {
-					sum := isa.At(a.sums, 0, int(i*columns+j))
+				line := offsetTableEntry(a.lines, r*a.linesRow, i)
+				for j := range kernelWidth {
+					sum := isa.At(a.sums, 0, int(i*kernelWidth+j))
 					*sum = isa.FMA(*isa.At(a.x, line+(q*stride+j)*a.xPixel, 0), g, *sum)
 				}
 			}

@@ -8,111 +8,129 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file computes the gradients of a depthwise convolution's weights and bias. Each piece of the
-// sum has memory of its own, [vector][taps and bias][lanes], so that threads can take any pieces. The
-// pieces are then added in their order, on a stack as split.TreeStep describes it.
+// This file computes the gradients of a depthwise convolution's weights and
+// bias. The sum over the pixels is cut into K blocks. Each K block has its own
+// partial sums, [vector of channels][kernel taps and bias][lane], so that any
+// thread can compute any K block. The K blocks are then added in their fixed
+// order, on the stack that split.TreeStep describes.
 
-// pieceFloats is about how much memory the pieces have that wait to be added.
-const pieceFloats = 256 << 10
+// maxPendingSumFloats bounds the memory of the weight gradient: it is about the
+// most floats of partial sums that wait to be added. A call with more K blocks
+// processes them in several groups.
+const maxPendingSumFloats = 256 << 10
 
-// sumFloats is the size of one sum.
-func (j *job) sumFloats() int { return tensor.Round16(j.s.C) * (j.s.KH*j.s.KW + 1) }
-
-// pieceSums returns the sums of a piece of the present run. The stack is in front of them.
-func (j *job) pieceSums(piece int) []float32 {
-	return tensor.Plane(j.shared, split.StackDepth(j.cuts)+piece-j.first, j.sumFloats())
+// weightGradientFloats returns the size of one set of weight and bias
+// gradients, with the channels padded to a multiple of 16.
+func (j *convolutionJob) weightGradientFloats() int {
+	return tensor.Round16(j.shape.C) * (j.shape.KH*j.shape.KW + 1)
 }
 
-// sumPieces computes the call in waves of some pieces.
-func (j *job) sumPieces() {
-	j.cutPieces()
-	p, size := j.pool, j.sumFloats()
-	waves := split.Even(len(j.pieces), max(pieceFloats/size, j.tasks()))
-	j.shared = p.Shared((split.StackDepth(j.cuts) + waves.Longest()) * size)
-	for i := range waves.Parts {
-		j.runUnits(waves.Part(i))
-		p.Run(j.stackTasks().Parts, (*stackJob)(j))
+// kBlockSums returns the buffer for the partial weight gradients of one K block
+// of the group that is being computed. These buffers follow the stack of the
+// summation tree in the shared memory.
+func (j *convolutionJob) kBlockSums(kBlock int) []float32 {
+	return tensor.Plane(j.sharedSums, split.StackDepth(j.cuts)+kBlock-j.firstWorkItem, j.weightGradientFloats())
+}
+
+// runWithWeightGradient runs a backward call that includes the weight gradient.
+// The threads compute the partial sums of one group of K blocks at a time, and
+// then add them in the fixed order.
+func (j *convolutionJob) runWithWeightGradient() {
+	j.listKBlocksAndStrips()
+	p, size := j.pool, j.weightGradientFloats()
+	kBlockGroups := split.Even(len(j.kBlocks), max(maxPendingSumFloats/size, j.tasksPerChannelBlock()))
+	j.sharedSums = p.Shared((split.StackDepth(j.cuts) + kBlockGroups.Longest()) * size)
+	for i := range kBlockGroups.Parts {
+		j.runWorkItems(kBlockGroups.Part(i))
+		p.Run(j.reductionPartition().Parts, (*reduceKBlocksJob)(j))
 	}
 }
 
-// cutPieces lists the pieces and their strips.
-func (j *job) cutPieces() {
-	height, width := j.s.OutH(), j.s.OutW()
-	j.pieces, j.starts = split.NewPixelPieces(*j.s).Summands(j.pieces, j.cuts), append(j.starts[:0], 0)
-	for _, q := range j.pieces {
-		for line, end := q.P/width, q.P/width+q.Lines; line < end; line += height {
-			j.addStrips(band{line / height, line % height, line%height + min(q.Lines, height)}, q.P%width, q.Width)
+// listKBlocksAndStrips cuts the weight gradient's sum over the output pixels
+// into K blocks, and cuts each K block into strips of rows.
+func (j *convolutionJob) listKBlocksAndStrips() {
+	height, width := j.shape.OutH(), j.shape.OutW()
+	j.kBlocks, j.firstStripByKBlock = split.NewPixelPieces(*j.shape).Summands(j.kBlocks, j.cuts), append(j.firstStripByKBlock[:0], 0)
+	for _, q := range j.kBlocks {
+		for row, end := q.P/width, q.P/width+q.Lines; row < end; row += height {
+			j.appendStrips(rowRange{row / height, row % height, row%height + min(q.Lines, height)}, q.P%width, q.Width)
 		}
-		j.starts = append(j.starts, len(j.strips))
+		j.firstStripByKBlock = append(j.firstStripByKBlock, len(j.strips))
 	}
 }
 
-// addProducts continues the chains of a strip's piece, or begins them. It calls the loops for the task's
-// first channels.
-func (t *taskState) addProducts(strip *strip, begins bool, channels int) {
-	s, a, lanes := t.s, &t.sums, loops.Active().lanes
-	taps, rows, shape := s.KH*s.KW, strip.high-strip.low, loops.Active().lineShape(s.KW, s.StrideW, true)
-	sums := t.pieceSums(strip.piece)[t.channel*(taps+1):]
-	if begins {
-		clear(sums[:tensor.Round16(t.channels)*(taps+1)])
+// accumulateWeightGradient adds the products of one strip of rows to the
+// partial weight and bias gradients of the strip's K block. If startsKBlock is
+// true, it zeroes these sums first. It calls or records the kernels only for
+// the given number of channels, counted from the task's first channel.
+func (t *taskState) accumulateWeightGradient(strip *rowStrip, startsKBlock bool, channels int) {
+	s, a, lanes := t.shape, &t.weightGradientArgs, loops.Active().lanes
+	taps, rows, shape := s.KH*s.KW, strip.high-strip.low, loops.Active().chooseRowLayout(s.KW, s.StrideW, true)
+	sums := t.kBlockSums(strip.kBlockIndex)[t.firstChannel*(taps+1):]
+	if startsKBlock {
+		clear(sums[:tensor.Round16(t.numChannels)*(taps+1)])
 	}
-	x := t.xBand(strip)
-	t.xs.lines(t.xTable[:(x.high-x.low)*shape.lines], x.low, strip.column*s.StrideW-s.PadW, shape.lines)
-	t.ins.lines(t.Table[:rows], strip.low, strip.column, 1)
-	a.gyLines, a.rows, a.pixels = unsafe.Pointer(&t.Table[0]), uintptr(rows), uintptr(strip.width)
-	a.xPixel, a.gyPixel = uintptr(4*shape.step*t.xs.pitch), uintptr(4*t.ins.pitch)
-	a.xBack, a.linesRow = uintptr(shape.stride-shape.columns)*a.xPixel, unsafe.Sizeof(a.rows)*uintptr(s.StrideH*shape.lines)
-	groups := split.NewTiling(s.KH*shape.lines, shape.mostLines)
+	x := t.xRowRange(strip)
+	t.xRows.fillRowOffsets(t.xRowOffsets[:(x.high-x.low)*shape.linesPerKernelRow], x.low, strip.firstColumn*s.StrideW-s.PadW, shape.linesPerKernelRow)
+	t.inRows.fillRowOffsets(t.RowOffsets[:rows], strip.low, strip.firstColumn, 1)
+	a.gyLines, a.rows, a.pixels = unsafe.Pointer(&t.RowOffsets[0]), uintptr(rows), uintptr(strip.width)
+	a.xPixel, a.gyPixel = uintptr(4*shape.linePixelStep*t.xRows.pitch), uintptr(4*t.inRows.pitch)
+	a.xBack, a.linesRow = uintptr(shape.stride-shape.tapsPerLine)*a.xPixel, unsafe.Sizeof(a.rows)*uintptr(s.StrideH*shape.linesPerKernelRow)
+	groups := split.NewTiling(s.KH*shape.linesPerKernelRow, shape.mostLines)
 	for c := 0; c < channels; c += lanes {
-		a.x, a.gy = unsafe.Pointer(&t.xs.v[c]), unsafe.Pointer(&t.ins.v[c])
+		a.x, a.gy = unsafe.Pointer(&t.xRows.data[c]), unsafe.Pointer(&t.inRows.data[c])
 		a.bias = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
 		for i := range groups.Parts {
 			line, n := groups.Part(i)
-			a.lines, a.sums = unsafe.Pointer(&t.xTable[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.columns*lanes])
-			if t.tape != nil {
-				t.tape.sums = append(t.tape.sums, call[depthwiseSums]{shape.sums[n], *a})
+			a.lines, a.sums = unsafe.Pointer(&t.xRowOffsets[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.tapsPerLine*lanes])
+			if t.recording != nil {
+				t.recording.weightGradientCalls = append(t.recording.weightGradientCalls, recordedCall[depthwiseSums]{shape.sums[n], *a})
 			} else {
 				shape.sums[n](a)
 			}
-			a.bias = unsafe.Pointer(&t.unused)
+			a.bias = unsafe.Pointer(&t.discardedBiasSums)
 		}
 		if c%16 == 0 {
-			t.ahead.step()
+			t.prefetcher.issueBurst()
 		}
 	}
 }
 
-// A stackJob adds the pieces of a wave to the stack, and writes the gradients after the last. A task
-// has some channels.
-type stackJob job
+// A reduceKBlocksJob adds the partial weight gradients of one group of K blocks
+// to the stack of the summation tree. After the last group, it writes the
+// totals to gw and gb. Each task handles a range of channels.
+type reduceKBlocksJob convolutionJob
 
-// stackTasks divides the channels, in 16s.
-func (j *job) stackTasks() split.Partition {
-	vectors := tensor.Round16(j.s.C) / 16
-	return split.Partition{N: vectors, Parts: min(vectors, max(j.pool.Threads(), j.sumFloats()/threads.TaskFloats))}
+// reductionPartition divides the channels, in units of 16, among the tasks that
+// add the partial weight gradients.
+func (j *convolutionJob) reductionPartition() split.Partition {
+	vectors := tensor.Round16(j.shape.C) / 16
+	return split.Partition{N: vectors, Parts: min(vectors, max(j.pool.Threads(), j.weightGradientFloats()/threads.TaskFloats))}
 }
 
-func (s *stackJob) Do(th *threads.Thread, task int) {
-	j := (*job)(s)
-	taps := j.s.KH * j.s.KW
-	first, n := j.stackTasks().Part(task)
-	own := func(sums []float32) []float32 { return sums[16*first*(taps+1):][:16*n*(taps+1)] }
-	stack := func(i int) []float32 { return own(tensor.Plane(j.shared, i, j.sumFloats())) }
-	end := j.first + j.ranges.N
-	for i := j.first; i < end; i++ {
-		j.pieces[i].Push(th, own(j.pieceSums(i)), stack)
+func (s *reduceKBlocksJob) Do(th *threads.Thread, task int) {
+	j := (*convolutionJob)(s)
+	taps := j.shape.KH * j.shape.KW
+	first, n := j.reductionPartition().Part(task)
+	taskSlice := func(sums []float32) []float32 { return sums[16*first*(taps+1):][:16*n*(taps+1)] }
+	stack := func(i int) []float32 { return taskSlice(tensor.Plane(j.sharedSums, i, j.weightGradientFloats())) }
+	end := j.firstWorkItem + j.workPartition.N
+	for i := j.firstWorkItem; i < end; i++ {
+		j.kBlocks[i].Push(th, taskSlice(j.kBlockSums(i)), stack)
 	}
-	if end == len(j.pieces) {
-		j.write(16*first, min(16*(first+n), j.s.C))
+	if end == len(j.kBlocks) {
+		j.writeGradients(16*first, min(16*(first+n), j.shape.C))
 	}
 }
 
-// write copies the sums of channels [low, high) from the bottom of the stack to gw and gb.
-func (j *job) write(low, high int) {
-	lanes, taps := loops.Active().lanes, j.s.KH*j.s.KW
-	for c := low; c < high; c++ {
+// writeGradients copies the finished sums of the channels [firstChannel,
+// endChannel) from the bottom of the summation tree's stack to the weight
+// gradient gw and the bias gradient gb.
+func (j *convolutionJob) writeGradients(firstChannel, endChannel int) {
+	lanes, taps := loops.Active().lanes, j.shape.KH*j.shape.KW
+	for c := firstChannel; c < endChannel; c++ {
 		lane := c & (lanes - 1)
-		sums := j.shared[(c-lane)*(taps+1)+lane:]
+		sums := j.sharedSums[(c-lane)*(taps+1)+lane:]
 		tensor.PackRow(tensor.Plane(j.gw, c, taps), sums, taps, lanes)
 		if j.gb != nil {
 			j.gb[c] = sums[taps*lanes]

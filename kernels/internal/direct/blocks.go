@@ -10,251 +10,310 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// mapFloats is about how many inputs and outputs a block has if the weights stay in the cache.
-const mapFloats = 48 << 10
+// targetBlockFloats is about how many input and output floats a block of pixels
+// has, if all weights fit the cache. The block must stay in the L2 cache
+// together with the weights.
+const targetBlockFloats = 48 << 10
 
-// loadFloats is about how many inputs a flat block loads: half of a first-level cache.
-const loadFloats = 6 << 10
+// maxLazyInputFloats is about how many floats of a lazily computed input one
+// block of flattened pixels loads into scratch memory. It is half of an L1
+// cache, so the micro-kernels find these inputs there.
+const maxLazyInputFloats = 6 << 10
 
-// copyFloats is about how many inputs a block copies at most, unless one row reads more.
-const copyFloats = 1 << 22
+// maxCopiedInputFloats bounds a task's scratch memory: it is about the most
+// input floats that one pixel block pads or quantises. A block still has at
+// least one output row, even if that row needs more.
+const maxCopiedInputFloats = 1 << 22
 
-// maxLines is how many rows a block has at most.
-const maxLines = 32
+// maxBlockRows is the most rows of output pixels in one cache block. It is the
+// size of the fixed array pixelBlock.rowStorage.
+const maxBlockRows = 32
 
-// A block is some lines of width output pixels, for which a task computes one panel of outputs
-// after the other. Steps are in bytes.
-type block struct {
-	lines             []blockLine
-	tiles             split.Tiling // divides a line into the micro-kernel's tiles
-	inPixel, outPixel int
-	shortcutPixel     int
-	inLine            int  // from one kernel row to the next
-	firstOutput       int  // the one that a line's out points to
-	cold              bool // the weights are not in the cache yet, however few they are
-	tile              *gemm.Tile
-	ahead             *gemm.FetchQueue // the tile's queued prefetches, or nil
-	carry             []float32        // if sparse: a span's partial sums within a K block
-	mask              unsafe.Pointer   // if sparse: the non-zero mask, a bit for each product of each pixel
-	memory            [maxLines]blockLine
+// A pixelBlock is a cache block of a convolution: some equally long rows of
+// output pixels. A task computes one panel of output channels after another for
+// these pixels, so their inputs stay in the cache. Each thread has its own
+// pixelBlock. All strides are in bytes.
+type pixelBlock struct {
+	rows []pixelRow
+	// rowTiling divides the pixels of one row of the block into micro-kernel
+	// tiles.
+	rowTiling                   split.Tiling
+	inPixelBytes, outPixelBytes int
+	residualPixelBytes          int
+	// inRowBytes is the stride in bytes between the inputs under successive
+	// kernel rows.
+	inRowBytes int
+	// firstOutChannel is the output channel to which the output pointer of each
+	// row points.
+	firstOutChannel int
+	// weightsUncached is true if the weights are not in the cache yet. The
+	// micro-kernels then prefetch the weights, even if they are small enough to
+	// stay cached later.
+	weightsUncached bool
+	tile            *gemm.Tile
+	// prefetchQueue holds the memory ranges that the micro-kernels prefetch
+	// next. It may be nil.
+	prefetchQueue *gemm.FetchQueue
+	// sparsePartialSums holds the unfinished sums of a K block between calls of
+	// a sparse micro-kernel, for one group of weight panels.
+	sparsePartialSums []float32
+	// nonZeroMask points to a bit mask for the sparse micro-kernels. It has one
+	// bit for each input under the kernel at each output pixel, and the bit is
+	// set unless the input is zero.
+	nonZeroMask unsafe.Pointer
+	rowStorage  [maxBlockRows]pixelRow
 }
 
-// A blockLine has the addresses of a line's first input, output and, if there is one, shortcut.
-type blockLine struct {
-	in, out, shortcut unsafe.Pointer
-	above, below      int // if positive, the kernel rows outside of the image
+// A pixelRow is one row of output pixels in a cache block. It holds the
+// addresses of the row's first input, first output and first residual input.
+// The residual address is nil if the call adds no residual.
+type pixelRow struct {
+	input, output, residual unsafe.Pointer
+	// paddingRowsAbove and paddingRowsBelow count the kernel rows that lie in
+	// the zero padding above and below the image, for this output row. A value
+	// of 0 or less means none.
+	paddingRowsAbove, paddingRowsBelow int
 }
 
-// line returns the line from an input on to the pixels of out and shortcut from one on.
-func (call *correlationCall) line(in unsafe.Pointer, pixel int) blockLine {
-	l := blockLine{in: in, out: call.out.At(pixel, 0)}
+// newPixelRow returns the addresses of a row of pixels that reads from input.
+// The row's output and residual input begin at the pixel with the index
+// firstOutputPixel.
+func (call *correlationCall) newPixelRow(input unsafe.Pointer, firstOutputPixel int) pixelRow {
+	row := pixelRow{input: input, output: call.out.At(firstOutputPixel, 0)}
 	if call.Shortcut.V != nil {
-		l.shortcut = call.Shortcut.At(pixel, 0)
+		row.residual = call.Shortcut.At(firstOutputPixel, 0)
 	}
-	return l
+	return row
 }
 
-func (c *Correlation) cached() bool { return len(c.panels) <= gemm.CacheFloats }
+func (c *Correlation) weightsFitCache() bool { return len(c.packedWeights) <= gemm.CacheFloats }
 
-// dense reports whether the correlation writes all pixels of the maps.
-func (c *Correlation) dense() bool { return c.out == lattice{c.rows, c.width, 0, 0, 1, 1} }
+// writesAllPixels reports whether the correlation writes every pixel of its
+// output maps. One stride phase of a strided backward-data pass does not.
+func (c *Correlation) writesAllPixels() bool {
+	return c.outGrid == stridedPixelGrid{c.outH, c.outW, 0, 0, 1, 1}
+}
 
-// divide cuts a call with n examples into blocks and tasks. A block leaves room in the cache
-// for the outputs of this many phases.
-func (c *Correlation) divide(p *threads.Pool, n, phases int) {
+// partitionWork divides the output pixels of a call into cache-sized blocks,
+// and divides the blocks and the output channels among tasks. Each block leaves
+// room in the cache for the outputs of numPhases stride phases.
+func (c *Correlation) partitionWork(p *threads.Pool, examples, numPhases int) {
 	call := &c.call
-	inside := c.top >= 0 && c.left >= 0 && c.top+c.inRows(c.rows) <= c.inH && c.left+c.inWidth() <= c.inW
-	call.padded = !inside || c.kw > 1 && call.in.Pitch != c.channels
-	call.flat = !call.padded && c.dense() && c.rows == c.inH && c.width == c.inW
-	call.padded = call.padded || !call.flat && !call.in.Stored()
-	call.pixels, call.tileRows = n*c.rows*c.width, c.tileRows(call.in.Pitch)
-	if c.loads() || c.gemm.Integer {
-		call.tileRows = c.gemm.Rows
+	inside := c.firstInputRow >= 0 && c.firstInputColumn >= 0 && c.firstInputRow+c.inputRowCount(c.outH) <= c.inH && c.firstInputColumn+c.paddedInputWidth() <= c.inW
+	call.copiesPaddedInput = !inside || c.kw > 1 && call.in.Pitch != c.inChannels
+	call.flattensPixels = !call.copiesPaddedInput && c.writesAllPixels() && c.outH == c.inH && c.outW == c.inW
+	call.copiesPaddedInput = call.copiesPaddedInput || !call.flattensPixels && !call.in.Stored()
+	call.numOutputPixels, call.maxTilePixels = examples*c.outH*c.outW, c.maxTilePixels(call.in.Pitch)
+	if c.loadsLazyInput() || c.gemm.Integer {
+		call.maxTilePixels = c.gemm.Rows
 	}
-	units, pixels := n*c.rows, c.width
-	if call.flat {
-		tiles := split.Even(call.pixels, call.tileRows)
-		call.tileRows = tiles.Longest()
-		units, pixels = tiles.Parts, call.tileRows
+	units, pixels := examples*c.outH, c.outW
+	if call.flattensPixels {
+		tiles := split.Even(call.numOutputPixels, call.maxTilePixels)
+		call.maxTilePixels = tiles.Longest()
+		units, pixels = tiles.Parts, call.maxTilePixels
 	}
-	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.channels
-	limit := gemm.CacheFloats / max(inputs, c.roundedFloats(pixels))
-	if c.cached() {
-		limit = mapFloats / (inputs + c.roundedFloats(pixels) + phases*pixels*c.outputs)
+	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.inChannels
+	limit := gemm.CacheFloats / max(inputs, c.quantisedInputFloats(pixels))
+	if c.weightsFitCache() {
+		limit = targetBlockFloats / (inputs + c.quantisedInputFloats(pixels) + numPhases*pixels*c.outChannels)
 	}
-	if c.loads() && c.cached() {
-		limit = min(limit, loadFloats/inputs)
+	if c.loadsLazyInput() && c.weightsFitCache() {
+		limit = min(limit, maxLazyInputFloats/inputs)
 	}
-	panels, least := split.Even(c.outputs, c.gemm.Cols).Parts, 4*gemm.MaxRows
-	call.spans = (split.Partition{N: panels, Parts: panels})
-	if call.sparse {
-		call.spans, least = c.gemm.Spans(c.outputs), sparsePixels
+	panels, minPixels := split.Even(c.outChannels, c.gemm.Cols).Parts, 4*gemm.MaxRows
+	call.panelGroups = (split.Partition{N: panels, Parts: panels})
+	if call.skipsZeros {
+		call.panelGroups, minPixels = c.gemm.Spans(c.outChannels), minSparseBlockPixels
 	}
-	limit = min(max(limit, (least+pixels-1)/pixels), maxLines)
+	limit = min(max(limit, (minPixels+pixels-1)/pixels), maxBlockRows)
 	if c.gemm.Integer {
-		limit = min(limit, max(copyFloats/c.roundedFloats(pixels), 1))
+		limit = min(limit, max(maxCopiedInputFloats/c.quantisedInputFloats(pixels), 1))
 	}
-	if call.padded {
-		limit = min(limit, max(copyFloats/(max(c.strideH, c.kh)*c.inWidth()*c.channels), 1))
+	if call.copiesPaddedInput {
+		limit = min(limit, max(maxCopiedInputFloats/(max(c.strideH, c.kh)*c.paddedInputWidth()*c.inChannels), 1))
 	}
-	call.shares = c.divideSpans(p.Threads(), units, pixels)
-	threads := p.Threads() / call.shares.Parts
-	call.blocks = split.Partition{N: units, Parts: min(units, split.Even(units, limit*threads).Parts*threads)}
-	call.tasks = split.Partition{N: call.blocks.Parts, Parts: min(call.blocks.Parts, 8*threads)}
+	call.panelTaskPartition = c.partitionPanelGroups(p.Threads(), units, pixels)
+	threads := p.Threads() / call.panelTaskPartition.Parts
+	call.pixelBlocks = split.Partition{N: units, Parts: min(units, split.Even(units, limit*threads).Parts*threads)}
+	call.blockTaskPartition = split.Partition{N: call.pixelBlocks.Parts, Parts: min(call.pixelBlocks.Parts, 8*threads)}
 }
 
-// loads reports whether a task loads the inputs of each flat block.
-func (c *Correlation) loads() bool { return c.call.flat && !c.call.in.Stored() }
+// loadsLazyInput reports whether the input is computed lazily and the call
+// flattens its pixels. A task then computes the inputs of each pixel block into
+// scratch memory before it multiplies them.
+func (c *Correlation) loadsLazyInput() bool { return c.call.flattensPixels && !c.call.in.Stored() }
 
-// tileRows returns the pixels of the largest tile for inputs with a pitch.
-func (c *Correlation) tileRows(pitch int) int {
-	if pitch*c.strideW%1024 == 0 { // all rows of a tile fall into one set of the cache
+// maxTilePixels returns the most output pixels (GEMM rows) that a micro-kernel
+// tile should have, if the input pixels are inputPitch floats apart.
+func (c *Correlation) maxTilePixels(inputPitch int) int {
+	// At a multiple of 4 KiB, all rows of a tile map to the same cache set,
+	// so use fewer rows.
+	if inputPitch*c.strideW%1024 == 0 {
 		return min(c.gemm.Rows, 8)
 	}
 	return c.gemm.Rows
 }
 
-// divideSpans divides the spans among threads if there are few units of some pixels, as in the
-// last layers for one image. Each thread then reads only its part of the weights.
-func (c *Correlation) divideSpans(threads, units, pixels int) split.Partition {
-	spans := c.call.spans
-	if c.cached() || units*pixels > c.outputs {
-		return split.Partition{N: spans.Parts, Parts: 1}
+// partitionPanelGroups divides the groups of weight panels, and so the output
+// channels, among threads. It does so only if the weights exceed the cache and
+// there are few output pixels, as in the last layers for one image. Each thread
+// then reads only its part of the weights. The pixels come in units (rows or
+// tiles) of pixelsPerUnit each.
+func (c *Correlation) partitionPanelGroups(threads, units, pixelsPerUnit int) split.Partition {
+	groups := c.call.panelGroups
+	if c.weightsFitCache() || units*pixelsPerUnit > c.outChannels {
+		return split.Partition{N: groups.Parts, Parts: 1}
 	}
-	const fetch = 4 // the cost of loading a weight or an input, in multiply-adds
-	_, parts := split.Grid(threads, units, spans.Parts, func(units, n int) int {
-		return (units*pixels + fetch) * (n*spans.Longest()*c.gemm.Cols + fetch)
+	const loadCost = 4 // the cost of loading a weight or an input, in multiply-adds
+	_, parts := split.Grid(threads, units, groups.Parts, func(units, n int) int {
+		return (units*pixelsPerUnit + loadCost) * (n*groups.Longest()*c.gemm.Cols + loadCost)
 	})
 	return parts
 }
 
-// inRows returns how many input rows some output rows read, and inWidth how many pixels of
-// each.
-func (c *Correlation) inRows(rows int) int { return (rows-1)*c.strideH + c.kh }
+// inputRowCount returns how many input rows, including the padding, are needed
+// to compute the given number of consecutive output rows.
+func (c *Correlation) inputRowCount(outputRows int) int { return (outputRows-1)*c.strideH + c.kh }
 
-func (c *Correlation) inWidth() int { return (c.width-1)*c.strideW + c.kw }
+func (c *Correlation) paddedInputWidth() int { return (c.outW-1)*c.strideW + c.kw }
 
-// scratch returns how many floats a task needs.
-func (c *Correlation) scratch() int {
-	n := c.maskFloats() + c.roundedFloats(c.call.blocks.Longest()*c.unit())
-	if c.loads() {
-		n += c.call.blocks.Longest() * c.call.tileRows * loadedPitch(c.channels)
+// scratchFloats returns how many floats of scratch memory each task of the
+// current call needs.
+func (c *Correlation) scratchFloats() int {
+	n := c.sparseScratchFloats() + c.quantisedInputFloats(c.call.pixelBlocks.Longest()*c.pixelsPerPartitionUnit())
+	if c.loadsLazyInput() {
+		n += c.call.pixelBlocks.Longest() * c.call.maxTilePixels * conflictFreePitch(c.inChannels)
 	}
-	if c.call.padded {
-		rows := c.call.blocks.Longest()
-		examples := min(rows, rows/c.rows+2)
-		n += min(rows*c.strideH+examples*c.kh, examples*c.inRows(min(rows, c.rows))) * c.inWidth() * c.channels
+	if c.call.copiesPaddedInput {
+		rows := c.call.pixelBlocks.Longest()
+		examples := min(rows, rows/c.outH+2)
+		n += min(rows*c.strideH+examples*c.kh, examples*c.inputRowCount(min(rows, c.outH))) * c.paddedInputWidth() * c.inChannels
 	}
 	return n
 }
 
-// maskFloats returns the floats with which the scratch memory of a sparse call begins.
-func (c *Correlation) maskFloats() int {
-	if !c.call.sparse {
+// sparseScratchFloats returns how many floats at the start of a task's scratch
+// memory hold the partial sums and the non-zero mask of the sparse
+// micro-kernels. It is 0 if the call does not skip zeros.
+func (c *Correlation) sparseScratchFloats() int {
+	if !c.call.skipsZeros {
 		return 0
 	}
-	return c.sparseFloats(c.call.blocks.Longest() * c.unit())
+	return c.maskAndPartialSumFloats(c.call.pixelBlocks.Longest() * c.pixelsPerPartitionUnit())
 }
 
-// unit returns the pixels of a row, or of a tile if the call is flat.
-func (c *Correlation) unit() int {
-	if c.call.flat {
-		return c.call.tileRows
+// pixelsPerPartitionUnit returns the number of output pixels in the unit of
+// which cache blocks consist: one image row, or one micro-kernel tile if the
+// call flattens its pixels.
+func (c *Correlation) pixelsPerPartitionUnit() int {
+	if c.call.flattensPixels {
+		return c.call.maxTilePixels
 	}
-	return c.width
+	return c.outW
 }
 
-// blockPixels returns the first output pixel of block i, and the one behind its last.
-func (c *Correlation) blockPixels(i int) (first, end int) {
-	call, unit := &c.call, c.unit()
-	return call.blocks.From(i) * unit, min(call.blocks.From(i+1)*unit, call.pixels)
+// blockPixelRange returns the range [first, end) of the output pixels in the
+// given cache block.
+func (c *Correlation) blockPixelRange(block int) (first, end int) {
+	call, unit := &c.call, c.pixelsPerPartitionUnit()
+	return call.pixelBlocks.From(block) * unit, min(call.pixelBlocks.From(block+1)*unit, call.numOutputPixels)
 }
 
-// take sets l's block to output pixels [first, end), which are whole rows unless the call is flat.
-func (c *Correlation) take(l *local, first, end int, scratch []float32) {
-	rounded := c.roundedFloats(end - first)
-	c.locate(l, first, end, scratch[rounded:])
-	c.round(l, scratch[:rounded])
+// prepareBlock makes the output pixels [firstPixel, endPixel) the thread's
+// current block. It pads, loads and quantises their inputs into scratch as
+// needed. The pixels must be whole image rows unless the call flattens its
+// pixels.
+func (c *Correlation) prepareBlock(ts *threadState, firstPixel, endPixel int, scratch []float32) {
+	quantised := c.quantisedInputFloats(endPixel - firstPixel)
+	c.setBlockAddresses(ts, firstPixel, endPixel, scratch[quantised:])
+	c.quantiseInputs(ts, scratch[:quantised])
 }
 
-// locate is take before the inputs are rounded.
-func (c *Correlation) locate(l *local, first, end int, scratch []float32) {
-	call, o, b := &c.call, &c.out, &l.block
-	b.tile, b.ahead = &l.tile, &l.ahead
-	b.lines = b.memory[:0]
-	b.outPixel, b.inPixel, b.shortcutPixel = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Shortcut.Pitch
-	if call.flat {
-		in := call.in.From(first)
-		if c.loads() {
-			in = tensor.Maps{V: scratch, Pitch: loadedPitch(c.channels)}
-			call.in.Load(l.th, in, strips.Strip{Pixel: first, Pixels: end - first, Channel: 0, Channels: c.channels})
+// setBlockAddresses sets the addresses and strides of the thread's pixel block
+// for a range of output pixels. It copies the inputs to scratch if they need
+// padding or are computed lazily. It does not quantise them.
+func (c *Correlation) setBlockAddresses(ts *threadState, firstPixel, end int, scratch []float32) {
+	call, o, b := &c.call, &c.outGrid, &ts.pixelBlock
+	b.tile, b.prefetchQueue = &ts.tile, &ts.prefetchQueue
+	b.rows = b.rowStorage[:0]
+	b.outPixelBytes, b.inPixelBytes, b.residualPixelBytes = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Shortcut.Pitch
+	if call.flattensPixels {
+		in := call.in.From(firstPixel)
+		if c.loadsLazyInput() {
+			in = tensor.Maps{V: scratch, Pitch: conflictFreePitch(c.inChannels)}
+			call.in.Load(ts.thread, in, strips.Strip{Pixel: firstPixel, Pixels: end - firstPixel, Channel: 0, Channels: c.inChannels})
 		}
-		b.tiles, b.inPixel = split.NewTiling(end-first, call.tileRows), 4*in.Pitch
-		b.lines = append(b.lines, call.line(in.At(0, 0), first))
+		b.rowTiling, b.inPixelBytes = split.NewTiling(end-firstPixel, call.maxTilePixels), 4*in.Pitch
+		b.rows = append(b.rows, call.newPixelRow(in.At(0, 0), firstPixel))
 		return
 	}
-	b.tiles, b.inLine = split.NewTiling(c.width, call.tileRows), c.inW*b.inPixel
-	if call.padded {
-		b.inPixel, b.inLine = 4*c.channels, 4*c.channels*c.inWidth()
+	b.rowTiling, b.inRowBytes = split.NewTiling(c.outW, call.maxTilePixels), c.inW*b.inPixelBytes
+	if call.copiesPaddedInput {
+		b.inPixelBytes, b.inRowBytes = 4*c.inChannels, 4*c.inChannels*c.paddedInputWidth()
 	}
-	b.inPixel *= c.strideW
-	b.outPixel *= o.strideW
-	for row, end := first/c.width, end/c.width; row < end; {
-		example, low := row/c.rows, row%c.rows
-		rows, top := min(end-row, c.rows-low), c.top+low*c.strideH
+	b.inPixelBytes *= c.strideW
+	b.outPixelBytes *= o.strideW
+	for row, end := firstPixel/c.outW, end/c.outW; row < end; {
+		example, low := row/c.outH, row%c.outH
+		rows, top := min(end-row, c.outH-low), c.firstInputRow+low*c.strideH
 		var in unsafe.Pointer
-		if call.padded {
+		if call.copiesPaddedInput {
 			in = unsafe.Pointer(&scratch[0])
-			size := c.inRows(rows) * b.inLine / 4
-			c.pad(l, scratch[:size], &call.in, example, top)
+			size := c.inputRowCount(rows) * b.inRowBytes / 4
+			c.copyPaddedRows(ts, scratch[:size], &call.in, example, top)
 			scratch = scratch[size:]
 		} else {
-			in = call.in.At((example*c.inH+top)*c.inW+c.left, 0)
+			in = call.in.At((example*c.inH+top)*c.inW+c.firstInputColumn, 0)
 		}
 		for r := range rows {
-			pixel := (example*o.h+o.top+(low+r)*o.strideH)*o.w + o.left
-			line, h := call.line(unsafe.Add(in, r*c.strideH*b.inLine), pixel), top+r*c.strideH
-			line.above, line.below = -h, h+c.kh-c.inH
-			b.lines = append(b.lines, line)
+			pixel := (example*o.mapH+o.firstRow+(low+r)*o.strideH)*o.mapW + o.firstColumn
+			outRow, h := call.newPixelRow(unsafe.Add(in, r*c.strideH*b.inRowBytes), pixel), top+r*c.strideH
+			outRow.paddingRowsAbove, outRow.paddingRowsBelow = -h, h+c.kh-c.inH
+			b.rows = append(b.rows, outRow)
 		}
 		row += rows
 	}
 }
 
-// pad copies the rows of an example from row top and column left on, with zeros outside of the
-// image.
-func (c *Correlation) pad(l *local, dst []float32, in *strips.Input, example, top int) {
-	line := c.inWidth() * c.channels
-	for h := top; len(dst) > 0; h++ {
-		row := dst[:line]
-		dst = dst[line:]
+// copyPaddedRows fills dst with consecutive input rows of one example,
+// beginning at firstRow and at the column firstInputColumn. It writes zeros for
+// the padding outside of the image.
+func (c *Correlation) copyPaddedRows(ts *threadState, dst []float32, in *strips.Input, example, firstRow int) {
+	rowFloats := c.paddedInputWidth() * c.inChannels
+	for h := firstRow; len(dst) > 0; h++ {
+		row := dst[:rowFloats]
+		dst = dst[rowFloats:]
 		if h < 0 || h >= c.inH {
 			clear(row)
 		} else {
-			in.LoadRow(l.th, row, strips.Strip{Pixel: (example*c.inH + h) * c.inW, Pixels: c.inW, Channel: 0, Channels: c.channels}, c.left)
+			in.LoadRow(ts.thread, row, strips.Strip{Pixel: (example*c.inH + h) * c.inW, Pixels: c.inW, Channel: 0, Channels: c.inChannels}, c.firstInputColumn)
 		}
 	}
 }
 
-// inputEnd returns the input pixel behind those that the output pixels before end read.
-func (c *Correlation) inputEnd(end int) int {
-	if c.call.flat {
-		return end
+// inputPixelEnd returns the exclusive end of the input pixels that the output
+// pixels before outputPixelEnd read. Both indices count the pixels of all
+// examples.
+func (c *Correlation) inputPixelEnd(outputPixelEnd int) int {
+	if c.call.flattensPixels {
+		return outputPixelEnd
 	}
-	row := end/c.width - 1
-	return (row/c.rows*c.inH + min(max(c.top+c.inRows(row%c.rows+1), 0), c.inH)) * c.inW
+	row := outputPixelEnd/c.outW - 1
+	return (row/c.outH*c.inH + min(max(c.firstInputRow+c.inputRowCount(row%c.outH+1), 0), c.inH)) * c.inW
 }
 
-// prefetch makes b fetch the maps of block i > 0, spread over the given number of
-// prefetch iterations.
-func (c *Correlation) prefetch(b *block, i, iterations int) {
+// prefetchBlock makes the micro-kernels of the current block b prefetch the
+// inputs and outputs of the pixel block nextBlock, which must not be the first
+// block. The prefetches are spread over the given number of loop iterations.
+func (c *Correlation) prefetchBlock(b *pixelBlock, nextBlock, iterations int) {
 	in, out := &c.call.in, &c.call.out
-	first, end := c.blockPixels(i)
-	skips := c.strideH > c.kh
-	if low, high := c.inputEnd(first), c.inputEnd(end); low < high && !skips {
-		b.ahead.Fetch(b.tile, 0, in.Maps, in.Second, strips.Strip{Pixel: low, Pixels: high - low, Channel: 0, Channels: c.channels}, iterations)
+	first, end := c.blockPixelRange(nextBlock)
+	skipsInputRows := c.strideH > c.kh
+	if low, high := c.inputPixelEnd(first), c.inputPixelEnd(end); low < high && !skipsInputRows {
+		b.prefetchQueue.Fetch(b.tile, 0, in.Maps, in.Second, strips.Strip{Pixel: low, Pixels: high - low, Channel: 0, Channels: c.inChannels}, iterations)
 	}
-	if c.cached() && c.dense() {
-		b.ahead.Fetch(b.tile, 1, out.Maps, out.Read, strips.Strip{Pixel: first, Pixels: end - first, Channel: 0, Channels: c.outputs}, iterations)
+	if c.weightsFitCache() && c.writesAllPixels() {
+		b.prefetchQueue.Fetch(b.tile, 1, out.Maps, out.Read, strips.Strip{Pixel: first, Pixels: end - first, Channel: 0, Channels: c.outChannels}, iterations)
 	}
 }

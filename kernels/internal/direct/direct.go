@@ -1,18 +1,23 @@
-// Package direct computes a convolution by its definition, as a tiled, implicit GEMM. Convolution
-// needs no im2col matrix when channels are innermost, as in Dukhan, "The Indirect Convolution
-// Algorithm", 2019, and in oneDNN.
+// Package direct computes a convolution by its definition, as a tiled, implicit
+// GEMM. With the channels innermost (NHWC), the GEMM needs no im2col matrix, as
+// in Dukhan, "The Indirect Convolution Algorithm", 2019, and in oneDNN.
 //
-// Read tiled.go first: it leads from the shape of the GEMM to the calls of the micro-kernels.
+// Plan is the algorithm of one layer. Its forward pass and its backward-data
+// pass are values of type Correlation, and its backward-weights pass is a
+// weightGradient. Start with tiled.go, which leads from the shape of the GEMM
+// to the calls of the micro-kernels. The other files are:
 //
-//	pack.go         how it packs the weights
-//	blocks.go       how it divides pixels into blocks that fit the caches
-//	direct.go       the plan of a layer, and backward-data, the same GEMM for each phase of a stride
-//	weights*.go     backward-weights, a GEMM over pixels
-//	integer.go      how they round their operands to 16-bit integers
-//	sparse.go       how float32 skips the zeros after a ReLU
-//	padding.go      and those above and below the image
-//	inverted*.go    for inference: inverted residual blocks, in strips of rows
-//	pooled.go       a stem and its max pooling, in strips of rows
+//	pack.go       packing of the weights into panels
+//	blocks.go     cache blocking of the output pixels, and their division among threads
+//	direct.go     Plan, and backward-data: one Correlation for each phase of a stride
+//	weights*.go   backward-weights, a GEMM that sums over the pixels
+//	integer.go    quantisation of the operands to 16-bit integers
+//	sparse.go     skipping of the zero inputs after a ReLU, in float32
+//	padding.go    skipping of the zero padding above and below the image
+//	inverted*.go  fused inverted residual blocks, for inference
+//	pooled.go     a network's stem convolution, fused with its max pooling
+//
+// The tests are in package kernels: go test ./kernels
 package direct
 
 import (
@@ -27,107 +32,134 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Plan computes the three directions of one layer, and transforms no
-// operand. In NHWC order the pixels under one row of the kernel
-// are one contiguous run of KW·C numbers, so the micro-kernels read the image in place
-// (after Georganas et al., "Anatomy of high-performance deep learning convolutions on SIMD
-// architectures", 2018).
+// A Plan computes the forward, backward-data and backward-weights passes of one
+// convolution layer, without transforming an operand. In NHWC order, the inputs
+// under one kernel row are a contiguous run of KW·C floats, so the
+// micro-kernels read the image in place (after Georganas et al., "Anatomy of
+// high-performance deep learning convolutions on SIMD architectures", 2018). A
+// Plan holds the state of the current call, so only one goroutine may call it
+// at a time.
 //
-// How it rounds: Forward sums over (kh, kw, c) in that order. BackwardData sums over (oh, ow,
-// o), for the kernel rows and columns that reach the input pixel. A run is KW·C products long
-// in Forward, and in BackwardData the pixel's kernel columns times O. If a run has at most 256
-// products, a piece is as many whole kernel rows as fit into 256, and the rows are spread
-// evenly over the pieces. Otherwise each run is cut evenly into as few pieces as have at most
-// 256. A piece is one FMA chain from +0. The pieces are added in order to the bias, or to the
-// contents of gx, or else to the first of them. Products with the zeros around an image count.
+// The reduction order is fixed. The forward pass sums over (kh, kw, c) in that
+// order. Backward-data sums over (oh, ow, o), for the kernel rows and columns
+// that reach the input pixel. One kernel row contributes a run of KW·C products
+// in the forward pass. In backward-data, the run has O products for each kernel
+// column that reaches the pixel.
 //
-// BackwardWeights sums over a micro-batch's (n, oh, ow) in that order. An example has P =
-// OutH·OutW products. If P is at most 256, a piece is 256/P whole examples, counted from the
-// micro-batch's first. If P is above 256, a piece is whole output rows of one example, which
-// are spread evenly over as few pieces as have at most 256 products. If OutW is above 256 too,
-// each output row is cut evenly.
+// If a run has at most 256 products, a K block is as many whole kernel rows as
+// fit into 256 products, and the rows are spread evenly over the K blocks.
+// Otherwise each run is cut evenly into the fewest K blocks of at most 256
+// products. A K block is one FMA chain from +0. The K blocks are added in order
+// to the bias, or to the contents of gx, or else to the first K block. Products
+// with the zero padding are part of the sum.
+//
+// Backward-weights sums over a micro-batch's (n, oh, ow) in that order. An
+// example has P = OutH·OutW products. If P is at most 256, a K block is 256/P
+// whole examples, counted from the micro-batch's first example. If P is above
+// 256, a K block is whole output rows of one example, and the rows are spread
+// evenly over the fewest K blocks of at most 256 products. If OutW is above 256
+// too, each output row is cut evenly.
 type Plan struct {
-	s                     tensor.Conv
-	mixed                 bool
-	forth                 Correlation
-	rows, columns         []tensor.PhaseOf   // the phases of input pixels that the kernel reaches
-	back                  phases             // one for each pair of these, from the first pack for it on
-	forthBands, backBands *interleaved.Bands // replace forth and back, or nil
-	filler                zeroJob
-	weights               weightGradient
+	shape          tensor.Conv
+	mixedPrecision bool
+	forward        Correlation
+	// rowPhases and columnPhases group the input rows and columns by their
+	// remainder modulo the stride, for backward-data. They omit the phases that
+	// no kernel tap reaches.
+	rowPhases, columnPhases []tensor.PhaseOf
+	// backwardPhases holds one backward-data correlation for each pair of a row
+	// phase and a column phase. It is nil until the weights are first packed
+	// for the backward pass.
+	backwardPhases backwardDataPhases
+	// forwardBands and backwardBands, unless nil, replace the direct GEMM of
+	// the forward pass and of backward-data. They fill the SIMD vectors with
+	// several vertical bands of the image, which suits channel counts that are
+	// not a multiple of 16.
+	forwardBands, backwardBands *interleaved.ImageBandConvolution
+	zeroFill                    zeroFillJob
+	weightGradient              weightGradient
 }
 
-// New plans s. With mixed, each direction multiplies integers if that pays.
-func New(s tensor.Conv, mixed bool) *Plan {
-	d := &Plan{s: s, mixed: mixed, forth: newForwardCorrelation(s, mixed), weights: newWeightGradient(s, mixed)}
-	d.rows, d.columns = tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW)
-	// Whole vectors need no bands, and only these can take integers.
+// New plans the direct convolution of the shape s. With mixedPrecision, each
+// pass quantises its operands to 16-bit integers if the layer is large enough
+// to gain speed.
+func New(s tensor.Conv, mixedPrecision bool) *Plan {
+	d := &Plan{shape: s, mixedPrecision: mixedPrecision, forward: newForwardCorrelation(s, mixedPrecision), weightGradient: newWeightGradient(s, mixedPrecision)}
+	d.rowPhases, d.columnPhases = tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW)
+	// If the channels fill whole SIMD vectors, package interleaved gains
+	// nothing. Only such layers can be quantised, so a pass never uses both
+	// interleaved bands and integers.
 	if s.O%tensor.VectorGroup != 0 {
-		d.forthBands = interleaved.NewBands(s, false, productsPercent(s, false))
+		d.forwardBands = interleaved.NewBands(s, false, computedProductsPercent(s, false))
 	}
 	if s.C%tensor.VectorGroup != 0 && !s.Pointwise() {
-		d.backBands = interleaved.NewBands(s, true, productsPercent(s, true))
+		d.backwardBands = interleaved.NewBands(s, true, computedProductsPercent(s, true))
 	}
 	return d
 }
 
-func (d *Plan) Name() string { return d.s.DirectName() }
+func (d *Plan) Name() string { return d.shape.DirectName() }
 
-// Integers reports which directions multiply integers. Of backward-data it takes the first phase.
+// Integers reports which of the three passes quantise their operands to 16-bit
+// integers. For the backward-data pass of a strided convolution, it checks only
+// the first stride phase.
 func (d *Plan) Integers() (forward, backwardData, backwardWeights bool) {
-	backwardData = len(d.rows)*len(d.columns) > 0 && d.phase(d.rows[0], d.columns[0]).gemm.Integer
-	return d.forth.gemm.Integer, backwardData, d.weights.gemm.Integer
+	backwardData = len(d.rowPhases)*len(d.columnPhases) > 0 && d.newBackwardPhase(d.rowPhases[0], d.columnPhases[0]).gemm.Integer
+	return d.forward.gemm.Integer, backwardData, d.weightGradient.gemm.Integer
 }
 
-// Rounds reports whether any direction or phase multiplies integers.
+// Rounds reports whether any pass of the convolution, including any stride
+// phase of backward-data, quantises its operands to 16-bit integers.
 func (d *Plan) Rounds() bool {
 	integer := func(c Correlation) bool { return c.gemm.Integer }
-	return d.mixed && (integer(d.forth) || d.weights.gemm.Integer || slices.ContainsFunc(d.newPhases(), integer))
+	return d.mixedPrecision && (integer(d.forward) || d.weightGradient.gemm.Integer || slices.ContainsFunc(d.newBackwardPhases(), integer))
 }
 
 func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {
-	if d.forthBands != nil {
-		d.forthBands.Pack(w)
+	if d.forwardBands != nil {
+		d.forwardBands.Pack(w)
 	} else {
-		d.forth.Pack(p, w)
+		d.forward.Pack(p, w)
 	}
 	if !backward {
 		return
 	}
-	if d.backBands != nil {
-		d.backBands.Pack(w)
+	if d.backwardBands != nil {
+		d.backwardBands.Pack(w)
 		return
 	}
-	if d.back == nil {
-		d.back = d.newPhases()
+	if d.backwardPhases == nil {
+		d.backwardPhases = d.newBackwardPhases()
 	}
-	for i := range d.back {
-		d.back[i].Pack(p, w)
+	for i := range d.backwardPhases {
+		d.backwardPhases[i].Pack(p, w)
 	}
 }
 
-func (d *Plan) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	if d.forthBands != nil {
-		d.forthBands.Run(p, n, x, e, y)
+func (d *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	if d.forwardBands != nil {
+		d.forwardBands.Run(p, examples, x, e, y)
 	} else {
-		d.forth.Run(p, n, x, e, y)
+		d.forward.Run(p, examples, x, e, y)
 	}
 }
 
-func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
-	g, e := &d.weights, tensor.Epilogue{Add: add, Low: tensor.NoLow}
+func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
+	g, e := &d.weightGradient, tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}
 	if gw != nil {
-		g.prepare(weightCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
+		g.prepareCall(weightGradientCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
 	}
-	if gw != nil && gx.V != nil && g.carries(d.back) {
-		c := &d.back[0]
-		g.call.data, c.call = c, correlationCall{out: gx, Epilogue: e}
+	if gw != nil && gx.V != nil && g.canFuseBackwardData(d.backwardPhases) {
+		c := &d.backwardPhases[0]
+		g.call.fusedBackwardData, c.call = c, correlationCall{out: gx, Epilogue: e}
 		gx.Begin()
 		g.run()
 		c.call = correlationCall{}
 		return
 	}
-	if gx.V != nil && gy.Store != nil && (gw != nil || len(d.back) > 1) { // it would be loaded again
+	// gy is computed lazily and would be read more than once, so compute
+	// and store it once.
+	if gx.V != nil && gy.Store != nil && (gw != nil || len(d.backwardPhases) > 1) {
 		gy = strips.Input{Maps: gy.Store.Store(p)}
 	}
 	if gw != nil {
@@ -135,220 +167,241 @@ func (d *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, 
 		g.run()
 	}
 	if gx.V != nil {
-		d.backwardData(p, n, gy, e, gx)
+		d.backwardData(p, examples, gy, e, gx)
 	}
 }
 
-func (d *Plan) backwardData(p *threads.Pool, n int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
-	if d.backBands != nil {
-		d.backBands.Run(p, n, gy, e, gx)
+func (d *Plan) backwardData(p *threads.Pool, examples int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
+	if d.backwardBands != nil {
+		d.backwardBands.Run(p, examples, gy, e, gx)
 		return
 	}
-	if reached := len(d.back) == min(d.s.StrideH, d.s.H)*min(d.s.StrideW, d.s.W); !reached && !e.Add {
-		d.filler = zeroJob{gx.Maps, d.s.H * d.s.W, d.s.C}
-		p.Run(n, &d.filler)
-		d.filler = zeroJob{}
+	if reached := len(d.backwardPhases) == min(d.shape.StrideH, d.shape.H)*min(d.shape.StrideW, d.shape.W); !reached && !e.Add {
+		d.zeroFill = zeroFillJob{gx.Maps, d.shape.H * d.shape.W, d.shape.C}
+		p.Run(examples, &d.zeroFill)
+		d.zeroFill = zeroFillJob{}
 	}
-	d.back.run(p, n, gy, e, gx)
+	d.backwardPhases.run(p, examples, gy, e, gx)
 }
 
 func (*Plan) Strips() bool                   { return true }
-func (d *Plan) Fuses(e tensor.Epilogue) bool { return d.forthBands == nil || e.Shortcut.V == nil }
-func (d *Plan) Compact()                     { d.forth.planSparse() }
+func (d *Plan) Fuses(e tensor.Epilogue) bool { return d.forwardBands == nil || e.Shortcut.V == nil }
+func (d *Plan) Compact()                     { d.forward.preferSparsePanelWidth() }
 
 func (d *Plan) Share(from any) {
 	packed := from.(*Plan)
-	d.forth.Share(&packed.forth)
-	if d.forthBands != nil {
-		d.forthBands.Share(packed.forthBands)
+	d.forward.Share(&packed.forward)
+	if d.forwardBands != nil {
+		d.forwardBands.ShareWeights(packed.forwardBands)
 	}
-	if d.backBands != nil {
-		d.backBands.Share(packed.backBands)
+	if d.backwardBands != nil {
+		d.backwardBands.ShareWeights(packed.backwardBands)
 	}
-	if d.back == nil && packed.back != nil {
-		d.back = d.newPhases()
+	if d.backwardPhases == nil && packed.backwardPhases != nil {
+		d.backwardPhases = d.newBackwardPhases()
 	}
-	for i := range packed.back {
-		d.back[i].Share(&packed.back[i])
+	for i := range packed.backwardPhases {
+		d.backwardPhases[i].Share(&packed.backwardPhases[i])
 	}
 }
 
-func (d *Plan) Multiplications() (int, int, int) { return d.s.Multiplications() }
+func (d *Plan) Multiplications() (int, int, int) { return d.shape.Multiplications() }
 
 func (d *Plan) Bytes([]int) int {
-	forth, back := d.forth.Floats(), d.phaseFloats()
-	if d.forthBands != nil {
-		forth = d.forthBands.Floats()
+	forward, backward := d.forward.Floats(), d.backwardWeightFloats()
+	if d.forwardBands != nil {
+		forward = d.forwardBands.PackedWeightFloats()
 	}
-	if d.backBands != nil {
-		back = d.backBands.Floats()
+	if d.backwardBands != nil {
+		backward = d.backwardBands.PackedWeightFloats()
 	}
-	return 4 * (forth + back)
+	return 4 * (forward + backward)
 }
 
-// A zeroJob writes zeros to maps, one example per task.
-type zeroJob struct {
-	m         tensor.Maps
-	pixels, c int
+// A zeroFillJob is a thread pool job that fills feature maps with zeros. Each
+// task clears one example.
+type zeroFillJob struct {
+	maps                       tensor.Maps
+	pixelsPerExample, channels int
 }
 
-func (j *zeroJob) Do(_ *threads.Thread, task int) {
-	for q := range j.pixels {
-		clear(j.m.From(task*j.pixels + q).V[:j.c])
+func (j *zeroFillJob) Do(_ *threads.Thread, task int) {
+	for q := range j.pixelsPerExample {
+		clear(j.maps.From(task*j.pixelsPerExample + q).V[:j.channels])
 	}
 }
 
-// A local is a thread's state in the tasks of this package.
-type local struct {
-	th        *threads.Thread
-	tile      gemm.Tile
-	ahead     gemm.FetchQueue
-	sparse    gemm.SparseRows
-	scan      gemm.MaskScan
-	block     block
-	weights   weightBlock
-	filtering depthwise.Filtering // of inverted residual blocks
-	infinite  bool                // a weight that the thread packed is not finite
+// A threadState holds one thread's micro-kernel arguments and its current block
+// of work. Only the thread that owns it uses it during a task.
+type threadState struct {
+	thread        *threads.Thread
+	tile          gemm.Tile
+	prefetchQueue gemm.FetchQueue
+	sparseArgs    gemm.SparseRows
+	maskScan      gemm.MaskScan
+	pixelBlock    pixelBlock
+	weightBlock   weightBlock
+	// depthwiseState holds the arguments of the depthwise kernels within a
+	// fused inverted residual block.
+	depthwiseState depthwise.FilterState
+	// sawNonFiniteWeight is true if this thread has packed a weight that is
+	// infinite or NaN. Correlation.Pack reads and resets it.
+	sawNonFiniteWeight bool
 }
 
-var locals = threads.NewLocal[local]()
+var threadStates = threads.NewLocal[threadState]()
 
-func localOf(th *threads.Thread) *local {
-	l := locals.Of(th)
-	l.th = th
-	return l
+func threadStateOf(th *threads.Thread) *threadState {
+	ts := threadStates.Of(th)
+	ts.thread = th
+	return ts
 }
 
-// release drops the addresses that a task's tiles had.
-func (l *local) release() {
-	l.tile, l.block, l.ahead, l.sparse, l.scan = gemm.Tile{}, block{}, gemm.FetchQueue{}, gemm.SparseRows{}, gemm.MaskScan{}
+// clearPointers zeroes the thread's micro-kernel arguments after a task, so
+// that they keep no pointers to the caller's feature maps.
+func (ts *threadState) clearPointers() {
+	ts.tile, ts.pixelBlock, ts.prefetchQueue, ts.sparseArgs, ts.maskScan = gemm.Tile{}, pixelBlock{}, gemm.FetchQueue{}, gemm.SparseRows{}, gemm.MaskScan{}
 }
 
-// phases are the correlations of the direct convolution's backward-data.
-type phases []Correlation
+// backwardDataPhases computes the input gradient of a convolution. It has one
+// Correlation of stride 1 for each stride phase, which is the set of input
+// pixels with the same position modulo the stride.
+type backwardDataPhases []Correlation
 
-// newPhases returns the phase of each row with each column.
-func (d *Plan) newPhases() phases {
-	all, muchPadding := make(phases, 0, len(d.rows)*len(d.columns)), insidePercent(d.s, true) <= skipPercent
-	for _, v := range d.rows {
-		for _, h := range d.columns {
-			c := d.phase(v, h)
-			c.muchPadding = muchPadding
+// newBackwardPhases creates the backward-data correlations of a strided
+// convolution: one for each pair of a row phase and a column phase of the
+// stride.
+func (d *Plan) newBackwardPhases() backwardDataPhases {
+	all, worthSkipping := make(backwardDataPhases, 0, len(d.rowPhases)*len(d.columnPhases)), nonPaddingPercent(d.shape, true) <= maxNonPaddingPercent
+	for _, v := range d.rowPhases {
+		for _, h := range d.columnPhases {
+			c := d.newBackwardPhase(v, h)
+			c.paddingWorthSkipping = worthSkipping
 			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// phaseFloats returns the memory of newPhases without making them: a large stride has millions.
-// Rows with as many taps need the same.
-func (d *Plan) phaseFloats() (floats int) {
-	ofRow := 0
-	for i, v := range d.rows {
-		if i == 0 || v.Taps != d.rows[i-1].Taps {
-			ofRow = 0
-			for _, h := range d.columns {
-				c := d.phase(v, h)
-				ofRow += c.Floats()
+// backwardWeightFloats returns the size of the packed weights of all
+// backward-data stride phases, in floats. It does not allocate the phases,
+// because a large stride has millions of them. Row phases with equally many
+// kernel taps have the same size, which is computed only once.
+func (d *Plan) backwardWeightFloats() (floats int) {
+	rowPhaseFloats := 0
+	for i, v := range d.rowPhases {
+		if i == 0 || v.Taps != d.rowPhases[i-1].Taps {
+			rowPhaseFloats = 0
+			for _, h := range d.columnPhases {
+				c := d.newBackwardPhase(v, h)
+				rowPhaseFloats += c.Floats()
 			}
 		}
-		floats += ofRow
+		floats += rowPhaseFloats
 	}
 	return floats
 }
 
-// phase returns backward-data for the input pixels (ih, iw) for which a = (ih+PadH) mod
-// StrideH and b = (iw+PadW) mod StrideW. Only the kernel's rows a, a+StrideH, … and columns b,
-// b+StrideW, … reach them. With these, from the last to the first, it is a correlation of
-// stride 1 over gy. v is the phase of a, and h that of b.
-func (d *Plan) phase(v, h tensor.PhaseOf) Correlation {
-	s := &d.s
+// newBackwardPhase returns the correlation that computes the input gradient for
+// one stride phase: the input pixels (ih, iw) with the same a = (ih+PadH) mod
+// StrideH and b = (iw+PadW) mod StrideW. Only the kernel rows a, a+StrideH, …
+// and the kernel columns b, b+StrideW, … reach these pixels. With these taps in
+// reverse order, the gradient is a correlation of stride 1 over gy. rowPhase
+// describes a, and columnPhase describes b.
+func (d *Plan) newBackwardPhase(rowPhase, columnPhase tensor.PhaseOf) Correlation {
+	s := &d.shape
 	c := Correlation{
-		channels: s.O, outputs: s.C, kh: v.Taps, kw: h.Taps,
-		inH: s.OutH(), inW: s.OutW(), top: v.First, left: h.First, strideH: 1, strideW: 1,
-		rows: v.N, width: h.N, out: lattice{s.H, s.W, v.To, h.To, s.StrideH, s.StrideW},
-		weights: weightOrder{
-			v.LastTap*s.KW + h.LastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
+		inChannels: s.O, outChannels: s.C, kh: rowPhase.Taps, kw: columnPhase.Taps,
+		inH: s.OutH(), inW: s.OutW(), firstInputRow: rowPhase.First, firstInputColumn: columnPhase.First, strideH: 1, strideW: 1,
+		outH: rowPhase.N, outW: columnPhase.N, outGrid: stridedPixelGrid{s.H, s.W, rowPhase.To, columnPhase.To, s.StrideH, s.StrideW},
+		weightStrides: weightStrides{
+			rowPhase.LastTap*s.KW + columnPhase.LastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
 		},
 	}
-	c.plan(d.mixed)
+	c.chooseMicroKernels(d.mixedPrecision)
 	return c
 }
 
-// run computes gx from gy, or adds to it.
-func (all *phases) run(p *threads.Pool, n int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
-	list := *all
-	if n == 0 || !list.together() {
+// run computes the input gradient gx from the output gradient gy, for all
+// stride phases. If e.Add is set, it adds the result to gx.
+func (ps *backwardDataPhases) run(p *threads.Pool, examples int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
+	list := *ps
+	if examples == 0 || !list.canFusePhases() {
 		for i := range list {
-			list[i].Run(p, n, gy, e, gx)
+			list[i].Run(p, examples, gy, e, gx)
 		}
 		return
 	}
 	for i := range list {
 		c := &list[i]
 		c.call = correlationCall{in: gy, out: gx, Epilogue: e}
-		c.divide(p, n, len(list))
-		c.call.blocks, c.call.tasks = list[0].call.blocks, list[0].call.tasks
-		p.Reserve(c.scratch())
+		c.partitionWork(p, examples, len(list))
+		c.call.pixelBlocks, c.call.blockTaskPartition = list[0].call.pixelBlocks, list[0].call.blockTaskPartition
+		p.Reserve(c.scratchFloats())
 	}
-	p.Run(list[0].call.tasks.Parts, all)
+	p.Run(list[0].call.blockTaskPartition.Parts, ps)
 	for i := range list {
 		list[i].call = correlationCall{}
 	}
 }
 
-// together reports whether a task computes all phases of its blocks, so that the maps pass
-// through the cache once. The phases must have the same size, which gives them the same blocks,
-// and their weights must stay in the cache.
-func (all phases) together() bool {
+// canFusePhases reports whether one task can compute all stride phases of a
+// block of pixels, so that the feature maps pass through the cache only once.
+// The phases must have the same size, which gives them the same pixel blocks,
+// and the weights of all phases must fit the cache.
+func (ps backwardDataPhases) canFusePhases() bool {
 	weights := 0
-	for i := range all {
-		c := &all[i]
-		if c.rows*c.out.strideH != c.out.h || c.width*c.out.strideW != c.out.w {
+	for i := range ps {
+		c := &ps[i]
+		if c.outH*c.outGrid.strideH != c.outGrid.mapH || c.outW*c.outGrid.strideW != c.outGrid.mapW {
 			return false
 		}
-		weights += len(c.panels)
+		weights += len(c.packedWeights)
 	}
-	return len(all) > 1 && weights <= gemm.CacheFloats
+	return len(ps) > 1 && weights <= gemm.CacheFloats
 }
 
-// Do computes all phases of some blocks.
-func (all *phases) Do(th *threads.Thread, task int) {
-	call := &(*all)[0].call
-	l := localOf(th)
-	b := &l.block
-	for i, end := call.tasks.From(task), call.tasks.From(task+1); i < end; i++ {
-		low, high := (*all)[0].blockPixels(i)
-		for j := range *all {
-			c := &(*all)[j]
-			c.take(l, low, high, th.Space(c.scratch()))
+// Do runs one thread pool task, which computes the input gradient of all stride
+// phases for a range of pixel blocks.
+func (ps *backwardDataPhases) Do(th *threads.Thread, task int) {
+	call := &(*ps)[0].call
+	ts := threadStateOf(th)
+	b := &ts.pixelBlock
+	for i, end := call.blockTaskPartition.From(task), call.blockTaskPartition.From(task+1); i < end; i++ {
+		low, high := (*ps)[0].blockPixelRange(i)
+		for j := range *ps {
+			c := &(*ps)[j]
+			c.prepareBlock(ts, low, high, th.Space(c.scratchFloats()))
 			if j == 0 && i+1 < end {
-				all.prefetch(b, i+1)
+				ps.prefetchBlock(b, i+1)
 			}
-			for o := 0; o < c.outputs; o += c.gemm.Cols {
-				c.panel(b, o)
+			for o := 0; o < c.outChannels; o += c.gemm.Cols {
+				c.computePanel(b, o)
 			}
 		}
-		call.out.Finished(l.th, all.outputs(i))
+		call.out.Finished(ts.thread, ps.outputStrip(i))
 	}
-	l.release()
+	ts.clearPointers()
 }
 
-// outputs returns what all phases of block i write.
-func (all phases) outputs(i int) strips.Strip {
-	c := &all[0]
-	first, end := c.blockPixels(i)
-	area := c.out.strideH * c.out.strideW
-	return strips.Strip{Pixel: first * area, Pixels: (end - first) * area, Channel: 0, Channels: c.outputs}
+// outputStrip returns the range of input gradient pixels that all stride phases
+// together write for the given pixel block.
+func (ps backwardDataPhases) outputStrip(block int) strips.Strip {
+	c := &ps[0]
+	first, end := c.blockPixelRange(block)
+	area := c.outGrid.strideH * c.outGrid.strideW
+	return strips.Strip{Pixel: first * area, Pixels: (end - first) * area, Channel: 0, Channels: c.outChannels}
 }
 
-// prefetch makes the tiles of all phases of b fetch the maps of block i.
-func (all phases) prefetch(b *block, i int) {
-	c, iterations := &all[0], 0
-	for j := range all {
-		iterations += all[j].panelIterations(b)
+// prefetchBlock sets up software prefetching of the inputs and outputs of the
+// pixel block nextBlock. The prefetches are spread over the micro-kernel calls
+// of all stride phases of the current block b.
+func (ps backwardDataPhases) prefetchBlock(b *pixelBlock, nextBlock int) {
+	c, iterations := &ps[0], 0
+	for j := range ps {
+		iterations += ps[j].panelPrefetchIterations(b)
 	}
-	iterations *= split.Even(c.outputs, c.gemm.Cols).Parts
-	c.prefetch(b, i, iterations)
-	b.ahead.Fetch(b.tile, 1, c.call.out.Maps, c.call.out.Read, all.outputs(i), iterations)
+	iterations *= split.Even(c.outChannels, c.gemm.Cols).Parts
+	c.prefetchBlock(b, nextBlock, iterations)
+	b.prefetchQueue.Fetch(b.tile, 1, c.call.out.Maps, c.call.out.Read, ps.outputStrip(nextBlock), iterations)
 }

@@ -10,103 +10,127 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file rounds the operands of the directions that multiply 16-bit integers.
+// This file quantises the operands of the convolution passes that multiply
+// 16-bit integers.
 //
-// How it rounds: a vector of a correlation is all inputs under the kernel at one output pixel, or all
-// weights of one output. A vector of backward-weights is the inputs of one weight, or the gradients of one
-// output, over the pixels of a piece. Pieces and the bias's gradient are added as in float32.
+// Each vector of a dot product gets its own scale. In the forward pass and in
+// backward-data, a vector is all inputs under the kernel at one output pixel,
+// or all weights of one output channel. In backward-weights, a vector runs over
+// the pixels of one K block: it is the inputs that one weight multiplies, or
+// the gradients of one output channel. The K blocks and the bias gradient are
+// added in float32, as without quantisation.
 
-// leastPixels is how many output pixels an example needs for backward-weights to take integers. A
-// micro-batch can be one example, and short sums gain nothing.
-const leastPixels = 16
+// minQuantisedPixels is the fewest output pixels per example at which the
+// weight gradient is computed in 16-bit integers. A micro-batch can be a single
+// example, and sums over fewer pixels are too short to repay their
+// quantisation.
+const minQuantisedPixels = 16
 
-// NewInteger returns the forward pass of s in integers, whether or not that pays.
+// NewInteger returns the forward pass of the convolution s with operands
+// quantised to 16-bit integers, even if the layer is too small to gain speed.
 func NewInteger(s tensor.Conv) *Correlation {
 	c := newForwardCorrelation(s, false)
 	c.gemm = gemm.Integers()
 	return &c
 }
 
-// panelDepth returns the floats of an output's packed weights.
-func (c *Correlation) panelDepth() int {
+// packedFloatsPerOutput returns the size of one output channel's packed
+// weights, in float32 words. Quantised weights take about half as many words,
+// plus one for their scale.
+func (c *Correlation) packedFloatsPerOutput() int {
 	if c.gemm.Integer {
-		return integer.Floats(c.depth())
+		return integer.Floats(c.reductionLength())
 	}
-	return c.depth()
+	return c.reductionLength()
 }
 
-// roundPanel is packPanel for integers.
-func (c *Correlation) roundPanel(th *threads.Thread, panel []float32, o, width int) {
-	w, depth, space := c.weights, c.depth(), th.Space(width*c.depth())
-	first, dst := unsafe.Pointer(&c.unpacked[w.first+o*w.output]), tensor.Maps{V: panel, Pitch: width}
+// packQuantisedPanel quantises the weights of width output channels, beginning
+// with firstOutput, to 16-bit integers, and packs them into one GEMM panel.
+func (c *Correlation) packQuantisedPanel(th *threads.Thread, panel []float32, firstOutput, width int) {
+	w, depth, space := c.weightStrides, c.reductionLength(), th.Space(width*c.reductionLength())
+	first, dst := unsafe.Pointer(&c.unpackedWeights[w.baseOffset+firstOutput*w.outChannel]), tensor.Maps{V: panel, Pitch: width}
 	switch {
-	case c.kh*c.kw == 1 && w.channel == 1:
-		integer.Rows(th, space, integer.Plain(first, width, w.output, depth))
-		c.gemm.TransposeTo(th, width, c.panelDepth(), space, integer.Pitch(depth), panel, width)
-	case c.kh*c.kw == 1 && w.output == 1:
-		integer.Columns(th, dst, integer.Plain(first, width, w.channel, depth))
-	case c.contiguous(): // a transposition gives [channel][tap][output]
-		c.gemm.TransposeTo(th, width, depth, c.unpacked[o*w.output:], w.output, space, width)
-		integer.Columns(th, dst, integer.Matrix{First: unsafe.Pointer(&space[0]), N: width, Step: w.channel * width, Runs: w.channel, RunStep: width, Run: c.channels})
+	case c.kh*c.kw == 1 && w.inChannel == 1:
+		integer.Rows(th, space, integer.Plain(first, width, w.outChannel, depth))
+		c.gemm.TransposeTo(th, width, c.packedFloatsPerOutput(), space, integer.Pitch(depth), panel, width)
+	case c.kh*c.kw == 1 && w.outChannel == 1:
+		integer.Columns(th, dst, integer.Plain(first, width, w.inChannel, depth))
+		// Transposing these weights gives the layout [input channel][kernel
+		// tap][output channel].
+	case c.hasContiguousWeights():
+		c.gemm.TransposeTo(th, width, depth, c.unpackedWeights[firstOutput*w.outChannel:], w.outChannel, space, width)
+		integer.Columns(th, dst, integer.Matrix{First: unsafe.Pointer(&space[0]), N: width, Step: w.inChannel * width, Runs: w.inChannel, RunStep: width, Run: c.inChannels})
 	default:
-		c.packPanel(th, space, o, width)
+		c.packPanel(th, space, firstOutput, width)
 		integer.Columns(th, dst, integer.Plain(unsafe.Pointer(&space[0]), width, width, depth))
 	}
 }
 
-// roundedFloats returns the memory that round needs for some pixels.
-func (c *Correlation) roundedFloats(pixels int) int {
+// quantisedInputFloats returns how many floats of scratch memory hold the
+// quantised inputs of the given number of output pixels. It is 0 if the
+// correlation computes in float32.
+func (c *Correlation) quantisedInputFloats(pixels int) int {
 	if !c.gemm.Integer {
 		return 0
 	}
-	return tensor.Round16(pixels * integer.Pitch(c.depth()))
+	return tensor.Round16(pixels * integer.Pitch(c.reductionLength()))
 }
 
-// round rounds the inputs of l's block into memory, and makes the block read these.
-func (c *Correlation) round(l *local, memory []float32) {
+// quantiseInputs converts the inputs of the thread's pixel block to 16-bit
+// integers, stores them in memory, and points the block's rows at them. It does
+// nothing if the correlation computes in float32.
+func (c *Correlation) quantiseInputs(ts *threadState, memory []float32) {
 	if !c.gemm.Integer {
 		return
 	}
-	b, pitch := &l.block, integer.Pitch(c.depth())
-	width := b.tiles.Length()
-	for i, line := range b.lines {
+	b, pitch := &ts.pixelBlock, integer.Pitch(c.reductionLength())
+	width := b.rowTiling.Length()
+	for i, row := range b.rows {
 		dst := memory[i*width*pitch:]
-		integer.Rows(l.th, dst, c.patches(line.in, width, b.inPixel/4, b.inLine/4))
-		b.lines[i].in = unsafe.Pointer(&dst[0])
+		integer.Rows(ts.thread, dst, c.inputPatchMatrix(row.input, width, b.inPixelBytes/4, b.inRowBytes/4))
+		b.rows[i].input = unsafe.Pointer(&dst[0])
 	}
-	b.inPixel = 4 * pitch
+	b.inPixelBytes = 4 * pitch
 }
 
-// patches returns the inputs of n output pixels. Steps are in floats.
-func (c *Correlation) patches(first unsafe.Pointer, n, pixelStep, lineStep int) integer.Matrix {
-	return integer.Matrix{First: first, N: n, Step: pixelStep, Runs: c.kh, RunStep: lineStep, Run: c.kw * c.channels}
+// inputPatchMatrix describes the implicit im2col matrix of some consecutive
+// output pixels, for quantisation. Each of its rows is the input patch under
+// the kernel at one pixel. The strides are in floats.
+func (c *Correlation) inputPatchMatrix(first unsafe.Pointer, pixels, pixelStride, rowStride int) integer.Matrix {
+	return integer.Matrix{First: first, N: pixels, Step: pixelStride, Runs: c.kh, RunStep: rowStride, Run: c.kw * c.inChannels}
 }
 
-// roundedFloats returns the floats of a task's rounded inputs, and of a panel of rounded gradients.
-func (g *weightGradient) roundedFloats() (x, gy int) {
+// quantisedFloats returns the sizes, in floats, of a task's buffers for the
+// quantised inputs x and for one panel of quantised output gradients gy. Both
+// are 0 if the weight gradient is computed in float32.
+func (g *weightGradient) quantisedFloats() (x, gy int) {
 	if !g.gemm.Integer {
 		return 0, 0
 	}
-	channels, _, _ := g.largest(g.division)
-	return integer.Floats(split.Piece) * g.kernelRows.Longest() * loadedPitch(g.s.KW*channels), integer.Floats(split.Piece) * g.gemm.Cols
+	channels, _, _ := g.largestBlockSize(g.weightPartition)
+	return integer.Floats(split.Piece) * g.kernelRows.Longest() * conflictFreePitch(g.shape.KW*channels), integer.Floats(split.Piece) * g.gemm.Cols
 }
 
-// roundInputs rounds the inputs of a piece under some kernel rows. It returns them as if each pair were a pixel.
-func (g *weightGradient) roundInputs(b *weightBlock, q split.PixelPiece, rows int, x pieceInputs) pieceInputs {
-	pitch := loadedPitch(b.run)
-	size := integer.Floats(q.Pixels()) * pitch
-	for row := range rows {
-		integer.Columns(b.l.th, tensor.Maps{V: b.roundedX[row*size:], Pitch: pitch}, integer.Matrix{
-			First: unsafe.Add(x.at, 4*row*x.row), N: b.run, Step: x.pixel, Runs: q.Lines, RunStep: x.line, Run: q.Width,
+// quantiseInputs converts the inputs of a K block of pixels to 16-bit integers,
+// for the given number of kernel rows. Two successive pixels form one pair of
+// integers, so the returned strides treat each pair as one pixel.
+func (g *weightGradient) quantiseInputs(b *weightBlock, kBlock split.PixelPiece, kernelRows int, x kBlockInputs) kBlockInputs {
+	pitch := conflictFreePitch(b.kernelRowWeights)
+	size := integer.Floats(kBlock.Pixels()) * pitch
+	for row := range kernelRows {
+		integer.Columns(b.threadState.thread, tensor.Maps{V: b.quantisedX[row*size:], Pitch: pitch}, integer.Matrix{
+			First: unsafe.Add(x.base, 4*row*x.kernelRowStride), N: b.kernelRowWeights, Step: x.pixelStride, Runs: kBlock.Lines, RunStep: x.outputRowStride, Run: kBlock.Width,
 		})
 	}
-	return pieceInputs{unsafe.Pointer(&b.roundedX[0]), pitch, q.Width * pitch, size}
+	return kBlockInputs{unsafe.Pointer(&b.quantisedX[0]), pitch, kBlock.Width * pitch, size}
 }
 
-// roundGradients replaces t's B, a panel of a piece's gradients, by its integers.
-func (g *weightGradient) roundGradients(b *weightBlock, q split.PixelPiece, t *gemm.Tile, width int) {
-	integer.Columns(b.l.th, tensor.Maps{V: b.roundedGy, Pitch: width}, integer.Matrix{
-		First: t.B, N: width, Step: int(t.BStep / 4), Runs: 1, Run: q.Pixels(),
+// quantiseGradientPanel converts t.B, a panel of the output gradients of a K
+// block of pixels, to 16-bit integers. It then points t.B at the quantised
+// copy.
+func (g *weightGradient) quantiseGradientPanel(b *weightBlock, kBlock split.PixelPiece, t *gemm.Tile, width int) {
+	integer.Columns(b.threadState.thread, tensor.Maps{V: b.quantisedGy, Pitch: width}, integer.Matrix{
+		First: t.B, N: width, Step: int(t.BStep / 4), Runs: 1, Run: kBlock.Pixels(),
 	})
-	t.B, t.BStep = unsafe.Pointer(&b.roundedGy[0]), uintptr(4*width)
+	t.B, t.BStep = unsafe.Pointer(&b.quantisedGy[0]), uintptr(4*width)
 }

@@ -12,60 +12,81 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Stage is a convolution with its activation.
+// A Stage is one convolution of an inverted residual block, with the activation
+// that follows it.
 type Stage struct {
 	tensor.Conv
 	Activation norm.Activation
-	Mixed      bool // as for New
+	// Mixed selects mixed precision: the stage quantises its operands to 16-bit
+	// integers if it is large enough to gain speed.
+	Mixed bool
 }
 
-// An InvertedResidual computes an expansion, a depthwise convolution and a projection in strips of rows.
+// An InvertedResidual computes the forward pass of a MobileNetV2 block: an
+// expansion convolution, a depthwise convolution and a 1×1 projection. It fuses
+// them on strips of a few image rows, so that the expanded feature maps stay in
+// the cache. Either the expansion or the projection may be missing.
+//
+// After Pack, the InvertedResidual is only read. The state of a call is in an
+// invertedResidualJob.
 type InvertedResidual struct {
-	stages []Stage
-	sums   bool
-	middle int // the depthwise stage
+	stages       []Stage
+	addsResidual bool
+	// depthwiseIndex is the index of the depthwise convolution in stages: 1
+	// after an expansion, otherwise 0.
+	depthwiseIndex int
 
-	expansion, projection *Correlation // their calls have the bias and the bounds
-	depthwise             Stage
-	width                 int // the expanded channels, rounded up to 16s
-	filter                depthwise.Pass
-	epilogue              tensor.Epilogue
-	smooth                *norm.Activator // for activations that are not clamps
+	// expansion and projection are the convolutions before and after the
+	// depthwise one, or nil if the block lacks them. Pack stores each one's
+	// bias and activation clamps in its call field.
+	expansion, projection *Correlation
+	depthwiseStage        Stage
+	// paddedChannels is the number of channels of the depthwise convolution,
+	// rounded up to a multiple of 16.
+	paddedChannels    int
+	depthwisePass     depthwise.Pass
+	depthwiseEpilogue tensor.Epilogue
+	// activator applies the activations that a micro-kernel's epilogue cannot
+	// express as a clamp.
+	activator *norm.Activator
 }
 
-// NewInvertedResidual returns nil if the stages do not form such a block.
-func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
+// NewInvertedResidual plans the fused block, or returns nil if the stages do
+// not form an inverted residual block that it supports. addsResidual is true if
+// the projection adds a residual input.
+func NewInvertedResidual(stages []Stage, addsResidual bool) *InvertedResidual {
 	if len(stages) < 2 || len(stages) > 3 {
 		return nil
 	}
 	for i, s := range stages {
-		if i > 0 && !feeds(stages[i-1].Conv, s.Conv) {
+		if i > 0 && !outputMatchesInput(stages[i-1].Conv, s.Conv) {
 			return nil
 		}
 	}
-	middle := 0
+	depthwiseIndex := 0
 	if len(stages) == 3 || stages[0].GroupCount() == 1 {
-		middle = 1
+		depthwiseIndex = 1
 	}
-	d, last := stages[middle], stages[len(stages)-1]
-	r := &InvertedResidual{stages: stages, sums: sums, middle: middle, depthwise: d, width: tensor.Round16(d.C)}
-	if middle == 1 && stages[0].GroupCount() > 1 || !filtersStrips(d.Conv) || sums && !r.projects() {
+	d, last := stages[depthwiseIndex], stages[len(stages)-1]
+	r := &InvertedResidual{stages: stages, addsResidual: addsResidual, depthwiseIndex: depthwiseIndex, depthwiseStage: d, paddedChannels: tensor.Round16(d.C)}
+	if depthwiseIndex == 1 && stages[0].GroupCount() > 1 || !isFusableDepthwise(d.Conv) || addsResidual && !r.hasProjection() {
 		return nil
 	}
-	if _, _, clamps := last.Activation.ClampBounds(); r.projects() && (!last.Pointwise() || last.GroupCount() > 1 || !clamps) {
+	if _, _, clamps := last.Activation.ClampBounds(); r.hasProjection() && (!last.Pointwise() || last.GroupCount() > 1 || !clamps) {
 		return nil
 	}
 	return r
 }
 
-func (r *InvertedResidual) projects() bool { return r.middle+1 < len(r.stages) }
+func (r *InvertedResidual) hasProjection() bool { return r.depthwiseIndex+1 < len(r.stages) }
 
-// feeds reports whether the output of s has the shape of the input of next.
-func feeds(s, next tensor.Conv) bool {
+// outputMatchesInput reports whether the output of the convolution s has the
+// shape of the input of next.
+func outputMatchesInput(s, next tensor.Conv) bool {
 	return s.O == next.C && s.OutH() == next.H && s.OutW() == next.W
 }
 
-func filtersStrips(s tensor.Conv) bool {
+func isFusableDepthwise(s tensor.Conv) bool {
 	return s.Depthwise() && (s.KH == 3 || s.KH == 5) && s.StrideH <= depthwise.MaxStride &&
 		s.KW == s.KH && s.StrideW == s.StrideH &&
 		s.PadH+s.ExtraH == s.KH/2 && s.PadW+s.ExtraW == s.KW/2 && max(s.ExtraH, s.ExtraW) < s.StrideH
@@ -75,200 +96,250 @@ func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
 	s, last := r.stages[stage], len(r.stages)-1
 	tensor.Length("InvertedResidual.Pack", "w", len(w), s.Weights())
 	tensor.Length("InvertedResidual.Pack", "b", len(b), s.O)
-	positive := s.Activation.Kind != norm.Identity && s.Activation.Kind != norm.ReLU || stage == last && r.sums
-	if stage == r.middle {
-		r.packDepthwise(w, b, positive)
+	positiveZeros := s.Activation.Kind != norm.Identity && s.Activation.Kind != norm.ReLU || stage == last && r.addsResidual
+	if stage == r.depthwiseIndex {
+		r.packDepthwise(w, b, positiveZeros)
 		return
 	}
 	c := newForwardCorrelation(s.Conv, s.Mixed)
-	if stage < r.middle && !c.gemm.Integer { // its tiles end with the rows
-		c.gemm = gemm.Active().Shaped(c.width, c.outputs)
+	// The expansion's tiles never cross the end of an image row, so choose
+	// the tile shape for one row.
+	if stage < r.depthwiseIndex && !c.gemm.Integer {
+		c.gemm = gemm.Active().Shaped(c.outW, c.outChannels)
 	}
 	c.Pack(p, w)
-	c.call.Bias = tensor.PadBias(new([]float32), s.O, b, positive)
+	c.call.Bias = tensor.PadBias(new([]float32), s.O, b, positiveZeros)
 	c.call.Low, c.call.High, _ = s.Activation.ClampBounds()
-	if stage < r.middle {
-		c.outputs, r.expansion = r.width, &c
+	if stage < r.depthwiseIndex {
+		c.outChannels, r.expansion = r.paddedChannels, &c
 	} else {
 		r.projection = &c
 	}
 }
 
-func (r *InvertedResidual) packDepthwise(w, b []float32, positive bool) {
-	s := r.depthwise
-	r.filter = depthwise.NewForwardPass(s.Conv)
-	r.filter.Pack(s.Conv, w)
-	tensor.PadBias(&r.epilogue.Bias, r.width, b, positive)
-	r.epilogue.Low, r.epilogue.High, _ = s.Activation.ClampBounds()
-	r.smooth = norm.NewActivator(r.width)
+func (r *InvertedResidual) packDepthwise(w, b []float32, positiveZeros bool) {
+	s := r.depthwiseStage
+	r.depthwisePass = depthwise.NewForwardPass(s.Conv)
+	r.depthwisePass.Pack(s.Conv, w)
+	tensor.PadBias(&r.depthwiseEpilogue.Bias, r.paddedChannels, b, positiveZeros)
+	r.depthwiseEpilogue.Low, r.depthwiseEpilogue.High, _ = s.Activation.ClampBounds()
+	r.activator = norm.NewActivator(r.paddedChannels)
 }
 
-func (r *InvertedResidual) Forward(p *threads.Pool, n int, x, z, y tensor.Maps) {
+func (r *InvertedResidual) Forward(p *threads.Pool, examples int, x, z, y tensor.Maps) {
 	const op = "InvertedResidual.Forward"
 	first, last := r.stages[0], r.stages[len(r.stages)-1]
 	pixels := last.OutH() * last.OutW()
-	x.Check(op, "x", n*first.H*first.W, first.C)
-	y.Check(op, "y", n*pixels, last.O)
-	if r.filter.Weights == nil || r.projects() && r.projection == nil || r.middle == 1 && r.expansion == nil {
+	x.Check(op, "x", examples*first.H*first.W, first.C)
+	y.Check(op, "y", examples*pixels, last.O)
+	if r.depthwisePass.PackedWeights == nil || r.hasProjection() && r.projection == nil || r.depthwiseIndex == 1 && r.expansion == nil {
 		panic(fmt.Sprintf("kernels: %s: call Pack for each of the %d stages first", op, len(r.stages)))
 	}
-	if r.sums {
-		z.Check(op, "z", n*pixels, last.O)
+	if r.addsResidual {
+		z.Check(op, "z", examples*pixels, last.O)
 	}
-	j, some := invertedJobs.Of(p.Caller()), r.atOnce(n, p.Threads())
-	for low := 0; low < n; low += some {
-		*j = invertedJob{InvertedResidual: r, pool: p, x: x.From(low * first.H * first.W), y: y.From(low * pixels)}
-		if r.projects() {
-			j.project = *r.projection
-			j.project.call.out = strips.Sink{Maps: j.y}
+	j, examplesPerJob := invertedResidualJobs.Of(p.Caller()), r.examplesPerJob(examples, p.Threads())
+	for low := 0; low < examples; low += examplesPerJob {
+		*j = invertedResidualJob{InvertedResidual: r, pool: p, x: x.From(low * first.H * first.W), y: y.From(low * pixels)}
+		if r.hasProjection() {
+			j.boundProjection = *r.projection
+			j.boundProjection.call.out = strips.Sink{Maps: j.y}
 		}
-		if r.sums {
-			j.project.call.Shortcut = z.From(low * pixels)
+		if r.addsResidual {
+			j.boundProjection.call.Shortcut = z.From(low * pixels)
 		}
-		j.run(min(some, n-low))
+		j.run(min(examplesPerJob, examples-low))
 	}
-	*j = invertedJob{}
+	*j = invertedResidualJob{}
 }
 
-// activate applies an activation to a row, unless the loops have done it.
-func (r *InvertedResidual) activate(l *local, a norm.Activation, row tensor.Maps, pixels, channels int) {
+// applyUnfusedActivation applies the activation a to some pixels in place. It
+// does nothing if a is a clamp, such as ReLU, because the kernel's epilogue has
+// already applied that.
+func (r *InvertedResidual) applyUnfusedActivation(ts *threadState, a norm.Activation, row tensor.Maps, pixels, channels int) {
 	if _, _, clamps := a.ClampBounds(); !clamps {
-		r.smooth.Apply(l.th, a, row, pixels, channels)
+		r.activator.Apply(ts.thread, a, row, pixels, channels)
 	}
 }
 
-// groupChannels is about how many channels a group has at most.
-const groupChannels = 192
+// maxChannelsPerGroup is about the most expanded channels that one task
+// computes, if the tasks of an inverted residual block divide the channels
+// among themselves.
+const maxChannelsPerGroup = 192
 
-// stepFloats is about how many values of a panel a step expands. They are filtered while they are in
-// the cache.
-const stepFloats = 2 << 10
+// targetRowStepFloats is about how many floats the expansion produces for one
+// weight panel before the depthwise convolution consumes them. The limit keeps
+// these floats in the cache.
+const targetRowStepFloats = 2 << 10
 
-// spanFloats is about how many values of a row a task takes at a time, if panels have only 16 channels.
-// In small maps, a single panel has too little work for the calls that it needs.
-const spanFloats = 2 << 10
+// targetChannelBlockFloats is about how many floats of one expanded image row a
+// task processes at a time, if the weight panels have only 16 channels. The
+// task then combines several panels, because in small feature maps a single
+// panel has too little work for the overhead of its kernel calls.
+const targetChannelBlockFloats = 2 << 10
 
-// An invertedJob is one call of InvertedResidual.Forward. A task computes one group of expanded
-// channels for some output rows, strip by strip. In a strip it takes one span of channels after the
-// other, and expands and filters it in steps of a few rows. If there is only one group, the task
-// projects each strip immediately. Otherwise the tasks fill filtered, and the projection follows.
-// Without a projection they fill y.
-type invertedJob struct {
+// An invertedResidualJob is the thread pool job of one call of
+// InvertedResidual.Forward. A task computes one group of the expanded channels
+// for a range of output rows, strip by strip. Within a strip, the task takes
+// one block of channels after another. It alternates between the expansion and
+// the depthwise convolution of that block, in steps of a few rows.
+//
+// If there is only one channel group, the task projects each strip immediately.
+// Otherwise the tasks write depthwiseOutput, and the projection runs
+// afterwards. Without a projection, the tasks write y.
+type invertedResidualJob struct {
 	*InvertedResidual
-	pool     *threads.Pool
-	x, y     tensor.Maps
-	project  Correlation // with this call's maps
-	filtered tensor.Maps // empty if the tasks filter into strips of their own
+	pool *threads.Pool
+	x, y tensor.Maps
+	// boundProjection is a copy of the block's projection that points to this
+	// call's output and residual input.
+	boundProjection Correlation
+	// depthwiseOutput receives the whole output of the depthwise convolution.
+	// It is empty if each task instead writes that output to its own strip
+	// buffer.
+	depthwiseOutput tensor.Maps
 
-	rows        split.Partition   // divides the output rows of all examples
-	groups      split.Partition   // divides the panels into groups
-	panel       int               // channels per panel
-	span        int               // channels of one or more panels
-	tiles       split.Tiling      // divides an expanded row into tiles
-	strip, step int               // output rows per strip and per step
-	ring        depthwise.RowRing // for the expanded rows that a step reads
-	pitch       int               // of a group's maps
-	scratch     int               // floats of a task
+	// rowPartition divides the output rows of all examples among the tasks.
+	rowPartition split.Partition
+	// channelGroups divides the panels of expanded channels among the tasks.
+	channelGroups split.Partition
+	// panelChannels is the number of expanded channels in one weight panel.
+	panelChannels int
+	// channelBlockSize is how many expanded channels a task processes at a
+	// time: one or more whole panels.
+	channelBlockSize int
+	// expansionTiling divides one image row of the expansion's output into
+	// micro-kernel tiles.
+	expansionTiling split.Tiling
+	// rowsPerStrip is how many output rows a task finishes for all its channels
+	// at a time. rowsPerStep is how many of these rows one call of the
+	// depthwise convolution computes.
+	rowsPerStrip, rowsPerStep int
+	// ringLayout is the template, without memory, of each task's ring buffer.
+	// The ring holds the expanded rows that one call of the depthwise
+	// convolution reads.
+	ringLayout depthwise.RowRing
+	// groupPitch is the stride between pixels, in floats, in a task's buffers
+	// of expanded channels.
+	groupPitch int
+	// scratchFloats is the size of each task's scratch memory.
+	scratchFloats int
 }
 
-var invertedJobs = threads.NewLocal[invertedJob]()
+var invertedResidualJobs = threads.NewLocal[invertedResidualJob]()
 
-func (j *invertedJob) run(n int) {
-	j.divide(n)
-	p, s := j.pool, &j.depthwise
-	if !j.projects() && s.C == j.width {
-		j.filtered = j.y
-	} else if j.projects() && j.groups.Parts > 1 {
-		j.filtered = tensor.Maps{V: p.Shared(j.rows.N * s.OutW() * depthwise.OddPitch(j.width)), Pitch: depthwise.OddPitch(j.width)}
+func (j *invertedResidualJob) run(examples int) {
+	j.partitionWork(examples)
+	p, s := j.pool, &j.depthwiseStage
+	if !j.hasProjection() && s.C == j.paddedChannels {
+		j.depthwiseOutput = j.y
+	} else if j.hasProjection() && j.channelGroups.Parts > 1 {
+		j.depthwiseOutput = tensor.Maps{V: p.Shared(j.rowPartition.N * s.OutW() * depthwise.ConflictFreePitch(j.paddedChannels)), Pitch: depthwise.ConflictFreePitch(j.paddedChannels)}
 	}
-	j.scratch = depthwise.OffsetFloats(j.lines()) + j.ring.Floats() + j.stripFloats() + j.paddedFloats() + j.maskFloats() + j.roundedFloats()
-	p.Reserve(j.scratch)
-	p.Run(j.rows.Parts*j.groups.Parts, j)
-	if j.projects() && j.groups.Parts > 1 {
-		j.project.Run(p, n, strips.Input{Maps: j.filtered}, j.project.call.Epilogue, j.project.call.out)
+	j.scratchFloats = depthwise.OffsetTableFloats(j.inputRowsPerStep()) + j.ringLayout.BufferFloats() + j.stripFloats() + j.paddedInputFloats() + j.sparseScratchFloats() + j.quantisedInputFloats()
+	p.Reserve(j.scratchFloats)
+	p.Run(j.rowPartition.Parts*j.channelGroups.Parts, j)
+	if j.hasProjection() && j.channelGroups.Parts > 1 {
+		j.boundProjection.Run(p, examples, strips.Input{Maps: j.depthwiseOutput}, j.boundProjection.call.Epilogue, j.boundProjection.call.out)
 	}
 }
 
-// grouped reports whether tasks divide the channels of n examples. Tasks with different rows each
-// read all weights, and expand the rows between them twice. That costs too much for small maps with
-// many channels.
-func (r *InvertedResidual) grouped(n, threads int) bool {
+// splitsChannels reports whether the tasks should divide the expanded channels
+// among themselves, instead of only the image rows. Tasks with different rows
+// each read all weights, and both neighbours expand the rows at their border.
+// That costs too much for small feature maps with many channels.
+func (r *InvertedResidual) splitsChannels(examples, threads int) bool {
 	weights := 0
 	for _, c := range [...]*Correlation{r.expansion, r.projection} {
 		if c != nil {
-			weights += len(c.panels)
+			weights += len(c.packedWeights)
 		}
 	}
-	return weights > gemm.CacheFloats*3/2 || weights*threads > n*r.depthwise.Out()
+	return weights > gemm.CacheFloats*3/2 || weights*threads > examples*r.depthwiseStage.Out()
 }
 
-// atOnce returns how many of n examples a job takes. The filtered maps of groups should stay in the
-// cache.
-func (r *InvertedResidual) atOnce(n, threads int) int {
-	if n == 0 || !r.grouped(n, threads) {
-		return n
+// examplesPerJob returns how many examples of a batch the fused block processes
+// at a time. If the tasks divide the channels, the depthwise output of these
+// examples should stay in the cache until the projection reads it.
+func (r *InvertedResidual) examplesPerJob(examples, threads int) int {
+	if examples == 0 || !r.splitsChannels(examples, threads) {
+		return examples
 	}
-	return split.Even(n, max(threads*gemm.CacheFloats/r.depthwise.Out(), 1)).Longest()
+	return split.Even(examples, max(threads*gemm.CacheFloats/r.depthwiseStage.Out(), 1)).Longest()
 }
 
-// divide chooses the tasks, strips and steps.
-func (j *invertedJob) divide(n int) {
-	s, threads := &j.depthwise, j.pool.Threads()
-	j.panel = 64
+// partitionWork divides the output rows and the expanded channels among tasks.
+// It also chooses how many rows and channels a task processes at a time, so
+// that its buffers fit the cache.
+func (j *invertedResidualJob) partitionWork(examples int) {
+	s, threads := &j.depthwiseStage, j.pool.Threads()
+	j.panelChannels = 64
 	if j.expansion != nil {
-		j.panel, j.tiles = j.expansion.gemm.Cols, split.NewTiling(s.W, j.expansion.gemm.Rows)
+		j.panelChannels, j.expansionTiling = j.expansion.gemm.Cols, split.NewTiling(s.W, j.expansion.gemm.Rows)
 	}
-	j.span = j.panel
-	if j.panel == 16 {
-		j.span = 16 * max(spanFloats/(16*s.W), 1)
+	j.channelBlockSize = j.panelChannels
+	if j.panelChannels == 16 {
+		j.channelBlockSize = 16 * max(targetChannelBlockFloats/(16*s.W), 1)
 	}
-	panels, rows := split.Even(j.width, j.panel).Parts, n*s.OutH()
-	j.groups, j.rows = split.Partition{N: panels, Parts: 1}, split.Partition{N: rows, Parts: min(rows, max(n/threads, 1)*threads)}
-	if j.grouped(n, threads) {
-		j.groups.Parts = min(panels, split.Even(j.width, groupChannels*threads).Parts*threads)
-		j.rows.Parts = min(rows, split.Even(threads, j.groups.Parts).Parts)
+	panels, rows := split.Even(j.paddedChannels, j.panelChannels).Parts, examples*s.OutH()
+	j.channelGroups, j.rowPartition = split.Partition{N: panels, Parts: 1}, split.Partition{N: rows, Parts: min(rows, max(examples/threads, 1)*threads)}
+	if j.splitsChannels(examples, threads) {
+		j.channelGroups.Parts = min(panels, split.Even(j.paddedChannels, maxChannelsPerGroup*threads).Parts*threads)
+		j.rowPartition.Parts = min(rows, split.Even(threads, j.channelGroups.Parts).Parts)
 	}
-	j.pitch = depthwise.OddPitch(min(j.groups.Longest()*j.panel, j.width))
-	j.strip = split.Even(s.OutH(), max(mapFloats/(s.OutW()*j.pitch), 1)).Longest()
-	limit := min(stepFloats/(s.StrideH*s.W*j.panel), (maxLines-s.KH)/s.StrideH+1)
-	j.step = split.Even(j.strip, max(limit, 1)).Longest()
-	j.ring = depthwise.NewRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW+s.ExtraW, j.reads(j.step), j.pitch)
+	j.groupPitch = depthwise.ConflictFreePitch(min(j.channelGroups.Longest()*j.panelChannels, j.paddedChannels))
+	j.rowsPerStrip = split.Even(s.OutH(), max(targetBlockFloats/(s.OutW()*j.groupPitch), 1)).Longest()
+	limit := min(targetRowStepFloats/(s.StrideH*s.W*j.panelChannels), (maxBlockRows-s.KH)/s.StrideH+1)
+	j.rowsPerStep = split.Even(j.rowsPerStrip, max(limit, 1)).Longest()
+	j.ringLayout = depthwise.NewRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW+s.ExtraW, j.expandedRowCount(j.rowsPerStep), j.groupPitch)
 }
 
-// reads returns how many expanded rows some output rows read at most.
-func (j *invertedJob) reads(rows int) int {
-	s := &j.depthwise
-	return min((rows-1)*s.StrideH+s.KH, s.H)
+// expandedRowCount returns the most rows of the expanded feature maps that the
+// depthwise convolution reads for the given number of output rows.
+func (j *invertedResidualJob) expandedRowCount(outputRows int) int {
+	s := &j.depthwiseStage
+	return min((outputRows-1)*s.StrideH+s.KH, s.H)
 }
 
-// lines is how many lines the filter of a step reads.
-func (j *invertedJob) lines() int { return (j.step-1)*j.depthwise.StrideH + j.depthwise.KH }
+// inputRowsPerStep returns how many input rows, including the padding, the
+// depthwise convolution reads to compute rowsPerStep output rows.
+func (j *invertedResidualJob) inputRowsPerStep() int {
+	return (j.rowsPerStep-1)*j.depthwiseStage.StrideH + j.depthwiseStage.KH
+}
 
-func (j *invertedJob) stripFloats() int { return j.strip * j.depthwise.OutW() * j.pitch }
+func (j *invertedResidualJob) stripFloats() int {
+	return j.rowsPerStrip * j.depthwiseStage.OutW() * j.groupPitch
+}
 
-// maskFloats returns the scratch floats that a strip's projection needs to skip zeros, if it can.
-func (j *invertedJob) maskFloats() int {
-	if !j.project.sparse {
+// sparseScratchFloats returns how many floats of scratch memory the projection
+// of one strip needs to skip zero inputs. It is 0 if the projection cannot use
+// the sparse micro-kernels.
+func (j *invertedResidualJob) sparseScratchFloats() int {
+	if !j.boundProjection.canSkipZeros {
 		return 0
 	}
-	return j.project.sparseFloats(j.strip * j.depthwise.OutW())
+	return j.boundProjection.maskAndPartialSumFloats(j.rowsPerStrip * j.depthwiseStage.OutW())
 }
 
-// roundedFloats is the room for the rounded inputs of a strip's expansion, and then of its projection.
-func (j *invertedJob) roundedFloats() (n int) {
+// quantisedInputFloats returns the size of the buffer for one strip's quantised
+// inputs. The expansion uses the buffer first, and the projection then reuses
+// it.
+func (j *invertedResidualJob) quantisedInputFloats() (n int) {
 	if j.expansion != nil {
-		n = j.expansion.roundedFloats(j.reads(j.strip) * j.depthwise.W)
+		n = j.expansion.quantisedInputFloats(j.expandedRowCount(j.rowsPerStrip) * j.depthwiseStage.W)
 	}
-	if j.projects() {
-		n = max(n, j.project.roundedFloats(j.strip*j.depthwise.OutW()))
+	if j.hasProjection() {
+		n = max(n, j.boundProjection.quantisedInputFloats(j.rowsPerStrip*j.depthwiseStage.OutW()))
 	}
 	return n
 }
 
-// paddedFloats is the room for a copy of the input rows that the expansion of a strip reads.
-func (j *invertedJob) paddedFloats() int {
+// paddedInputFloats returns the size of the buffer for a zero-padded copy of
+// the input rows that the expansion of one strip reads. It is 0 if the
+// expansion is missing or pointwise.
+func (j *invertedResidualJob) paddedInputFloats() int {
 	if c := j.expansion; c != nil && !j.stages[0].Pointwise() {
-		return c.inRows(j.reads(j.strip)) * c.inWidth() * c.channels
+		return c.inputRowCount(j.expandedRowCount(j.rowsPerStrip)) * c.paddedInputWidth() * c.inChannels
 	}
 	return 0
 }

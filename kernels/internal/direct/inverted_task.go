@@ -10,175 +10,209 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// An invertedTask is the state of one task.
-type invertedTask struct {
-	*invertedJob
-	l                 *local
-	group, groupWidth int // its first channel, and how many it has
-	channel, channels int // the same of the present span, within the group
+// An invertedResidualTask holds the buffers and the position of one task of a
+// fused inverted residual block. Only the thread that runs the task uses it.
+type invertedResidualTask struct {
+	*invertedResidualJob
+	threadState *threadState
+	// groupFirstChannel and groupChannels are the first index and the number of
+	// the expanded channels that this task computes.
+	groupFirstChannel, groupChannels int
+	// blockFirstChannel and blockChannels are the first index and the number of
+	// the channels that the task is processing at the moment. The index counts
+	// from groupFirstChannel.
+	blockFirstChannel, blockChannels int
 
-	in               tensor.Maps // the input from which the strip's rows are expanded: x, padded or rounded
-	inRow, inWidth   int         // the expanded row with which in begins, and the pixels of in's rows
-	strideH, strideW int         // of the expansion in in
+	// expansionInput is the input from which the current strip's rows are
+	// expanded: the block's input x itself, or a padded or quantised copy of
+	// it.
+	expansionInput tensor.Maps
+	// firstExpandedRow is the row of the expansion's output whose inputs begin
+	// at expansionInput. inputWidth is the number of pixels in each row of
+	// expansionInput.
+	firstExpandedRow, inputWidth int
+	// strideH and strideW are the expansion convolution's strides within
+	// expansionInput. They are 1 for a quantised copy, which has one patch for
+	// each output pixel.
+	strideH, strideW int
 
-	padded, masked, rounded []float32
-	expanded                depthwise.RowRing
-	filteredStrip           tensor.Maps
+	paddedInput, sparseScratch, quantisedInput []float32
+	expandedRows                               depthwise.RowRing
+	depthwiseStrip                             tensor.Maps
 }
 
-func (j *invertedJob) Do(th *threads.Thread, task int) {
-	l, scratch := localOf(th), th.Space(j.scratch)
+func (j *invertedResidualJob) Do(th *threads.Thread, task int) {
+	ts, scratch := threadStateOf(th), th.Space(j.scratchFloats)
 	take := func(n int) (v []float32) {
 		v, scratch = scratch[:n], scratch[n:]
 		return v
 	}
-	t := invertedTask{invertedJob: j, l: l, expanded: j.ring}
-	l.filtering.Attach(th)
-	l.filtering.Table, scratch = depthwise.TakeOffsets(scratch, j.lines())
-	if j.expansion == nil && j.width > j.depthwise.C { // nothing writes the last lanes, and subnormal numbers there would be slow
-		clear(scratch[:j.ring.Floats()])
+	t := invertedResidualTask{invertedResidualJob: j, threadState: ts, expandedRows: j.ringLayout}
+	ts.depthwiseState.AttachPrefetchQueue(th)
+	ts.depthwiseState.RowOffsets, scratch = depthwise.AllocOffsetTable(scratch, j.inputRowsPerStep())
+	// Without an expansion, nothing writes the ring's padding channels.
+	// Clear them, because stale subnormal numbers in these SIMD lanes would
+	// slow the arithmetic down.
+	if j.expansion == nil && j.paddedChannels > j.depthwiseStage.C {
+		clear(scratch[:j.ringLayout.BufferFloats()])
 	}
-	scratch = t.expanded.Begin(scratch)
-	t.filteredStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.pitch}
-	l.block.tile, t.padded = &l.tile, take(j.paddedFloats())
-	t.rounded, t.masked = take(j.roundedFloats()), take(j.maskFloats())
-	first, panels := j.groups.Part(task / j.rows.Parts)
-	t.group = first * j.panel
-	t.groupWidth = min(panels*j.panel, j.width-t.group)
-	height := j.depthwise.OutH()
-	for row, end := j.rows.From(task%j.rows.Parts), j.rows.From(task%j.rows.Parts+1); row < end; {
+	scratch = t.expandedRows.InitFromScratch(scratch)
+	t.depthwiseStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.groupPitch}
+	ts.pixelBlock.tile, t.paddedInput = &ts.tile, take(j.paddedInputFloats())
+	t.quantisedInput, t.sparseScratch = take(j.quantisedInputFloats()), take(j.sparseScratchFloats())
+	first, panels := j.channelGroups.Part(task / j.rowPartition.Parts)
+	t.groupFirstChannel = first * j.panelChannels
+	t.groupChannels = min(panels*j.panelChannels, j.paddedChannels-t.groupFirstChannel)
+	height := j.depthwiseStage.OutH()
+	for row, end := j.rowPartition.From(task%j.rowPartition.Parts), j.rowPartition.From(task%j.rowPartition.Parts+1); row < end; {
 		n := min(end-row, height-row%height)
-		t.compute(row/height, row%height, row%height+n)
+		t.computeOutputRows(row/height, row%height, row%height+n)
 		row += n
 	}
-	l.release()
-	l.filtering = depthwise.Filtering{}
+	ts.clearPointers()
+	ts.depthwiseState = depthwise.FilterState{}
 }
 
-// compute computes the output rows [low, high) of an example.
-func (t *invertedTask) compute(example, low, high int) {
-	s, height, width := &t.depthwise, t.depthwise.OutH(), t.depthwise.OutW()
-	next := max(low*s.StrideH-s.PadH, 0) // the first row that is not expanded yet
-	for row := low; row < high; row += t.strip {
-		rows, pixel := min(t.strip, high-row), (example*height+row)*width
-		t.l.block.cold = row == low
-		out := t.filteredStrip
-		if t.filtered.V != nil {
-			out = t.filtered.From(pixel).Window(t.group)
+// computeOutputRows runs the fused expansion, depthwise convolution and
+// projection for the output rows [low, high) of one example, strip by strip.
+func (t *invertedResidualTask) computeOutputRows(example, low, high int) {
+	s, height, width := &t.depthwiseStage, t.depthwiseStage.OutH(), t.depthwiseStage.OutW()
+	next := max(low*s.StrideH-s.PadH, 0) // the first row that the expansion has not computed yet
+	for row := low; row < high; row += t.rowsPerStrip {
+		rows, pixel := min(t.rowsPerStrip, high-row), (example*height+row)*width
+		t.threadState.pixelBlock.weightsUncached = row == low
+		out := t.depthwiseStrip
+		if t.depthwiseOutput.V != nil {
+			out = t.depthwiseOutput.From(pixel).Window(t.groupFirstChannel)
 		}
-		end := t.inputEnd(row + rows)
-		t.locateInput(example, next, end)
-		for t.channel = 0; t.channel < t.groupWidth; t.channel += t.span {
-			t.channels = min(t.span, t.groupWidth-t.channel)
-			t.filterStrip(row, row+rows, next, out)
+		end := t.expandedRowEnd(row + rows)
+		t.prepareExpansionInput(example, next, end)
+		for t.blockFirstChannel = 0; t.blockFirstChannel < t.groupChannels; t.blockFirstChannel += t.channelBlockSize {
+			t.blockChannels = min(t.channelBlockSize, t.groupChannels-t.blockFirstChannel)
+			t.expandAndConvolveStrip(row, row+rows, next, out)
 		}
 		next = end
 		switch {
-		case t.filtered.V != nil:
-		case t.projects():
+		case t.depthwiseOutput.V != nil:
+		case t.hasProjection():
 			t.projectStrip(pixel, rows*width)
-		default: // y has no room for whole vectors
-			elementwise.Copy(t.l.th, rows*width, min(t.groupWidth, s.C-t.group), t.filteredStrip, t.y.From(pixel).Window(t.group))
+			// The channels of y are not a multiple of 16, so whole vectors cannot
+			// be stored there. Copy the valid channels from the strip buffer.
+		default:
+			elementwise.Copy(t.threadState.thread, rows*width, min(t.groupChannels, s.C-t.groupFirstChannel), t.depthwiseStrip, t.y.From(pixel).Window(t.groupFirstChannel))
 		}
 	}
 }
 
-// inputEnd returns the expanded row behind those that the output rows before end read.
-func (t *invertedTask) inputEnd(end int) int {
-	s := &t.depthwise
-	return min((end-1)*s.StrideH-s.PadH+s.KH, s.H)
+// expandedRowEnd returns the exclusive end of the expanded rows that the
+// depthwise convolution reads for the output rows before outputRowEnd.
+func (t *invertedResidualTask) expandedRowEnd(outputRowEnd int) int {
+	s := &t.depthwiseStage
+	return min((outputRowEnd-1)*s.StrideH-s.PadH+s.KH, s.H)
 }
 
-// filterStrip computes the span's filtered rows [low, high). The expanded rows before next are in
-// the ring.
-func (t *invertedTask) filterStrip(low, high, next int, out tensor.Maps) {
-	for row := low; row < high; row += t.step {
-		last := min(row+t.step, high)
-		if end := t.inputEnd(last); next < end {
-			t.expand(next, end)
-			next = end
+// expandAndConvolveStrip computes the rows [firstRow, endRow) of the depthwise
+// convolution for the current block of channels, and expands their input rows
+// as needed. The expanded rows before nextExpandedRow are already in the ring
+// buffer.
+func (t *invertedResidualTask) expandAndConvolveStrip(firstRow, endRow, nextExpandedRow int, out tensor.Maps) {
+	for row := firstRow; row < endRow; row += t.rowsPerStep {
+		last := min(row+t.rowsPerStep, endRow)
+		if end := t.expandedRowEnd(last); nextExpandedRow < end {
+			t.computeExpansionRows(nextExpandedRow, end)
+			nextExpandedRow = end
 		}
-		t.filterRows(row, last-row, out.From((row-low)*t.filter.Out.W))
+		t.computeDepthwiseRows(row, last-row, out.From((row-firstRow)*t.depthwisePass.OutGeometry.Width))
 	}
 }
 
-// locateInput sets in to what the expanded rows [low, high) of an example are computed from.
-func (t *invertedTask) locateInput(example, low, high int) {
-	c, s := t.expansion, &t.depthwise
-	t.inRow = low
+// prepareExpansionInput sets expansionInput to the inputs of the expanded rows
+// [firstRow, endRow) of one example. It pads and quantises these inputs if the
+// expansion needs that.
+func (t *invertedResidualTask) prepareExpansionInput(example, firstRow, endRow int) {
+	c, s := t.expansion, &t.depthwiseStage
+	t.firstExpandedRow = firstRow
 	switch {
-	case low == high:
+	case firstRow == endRow:
 		return
-	case len(t.padded) == 0:
-		t.in, t.inWidth = t.x.From((example*s.H+low)*s.W), s.W
+	case len(t.paddedInput) == 0:
+		t.expansionInput, t.inputWidth = t.x.From((example*s.H+firstRow)*s.W), s.W
 	default:
-		t.in, t.inWidth = tensor.Maps{V: t.padded, Pitch: c.channels}, c.inWidth()
-		c.pad(t.l, t.padded[:c.inRows(high-low)*t.inWidth*c.channels], &strips.Input{Maps: t.x}, example, c.top+low*c.strideH)
+		t.expansionInput, t.inputWidth = tensor.Maps{V: t.paddedInput, Pitch: c.inChannels}, c.paddedInputWidth()
+		c.copyPaddedRows(t.threadState, t.paddedInput[:c.inputRowCount(endRow-firstRow)*t.inputWidth*c.inChannels], &strips.Input{Maps: t.x}, example, c.firstInputRow+firstRow*c.strideH)
 	}
 	if c == nil {
 		return
 	}
 	t.strideH, t.strideW = c.strideH, c.strideW
 	if c.gemm.Integer {
-		rounded := tensor.Maps{V: t.rounded, Pitch: integer.Pitch(c.depth())}
-		for h := range high - low {
-			integer.Rows(t.l.th, rounded.From(h*s.W).V, c.patches(t.in.At(h*c.strideH*t.inWidth, 0), s.W, t.in.Pitch*c.strideW, t.in.Pitch*t.inWidth))
+		quantised := tensor.Maps{V: t.quantisedInput, Pitch: integer.Pitch(c.reductionLength())}
+		for h := range endRow - firstRow {
+			integer.Rows(t.threadState.thread, quantised.From(h*s.W).V, c.inputPatchMatrix(t.expansionInput.At(h*c.strideH*t.inputWidth, 0), s.W, t.expansionInput.Pitch*c.strideW, t.expansionInput.Pitch*t.inputWidth))
 		}
-		t.in, t.inWidth, t.strideH, t.strideW = rounded, s.W, 1, 1
+		t.expansionInput, t.inputWidth, t.strideH, t.strideW = quantised, s.W, 1, 1
 	}
 }
 
-// row returns the span's pixels of expanded row h, without the zeros around them.
-func (t *invertedTask) row(h int) tensor.Maps { return t.expanded.Row(h).Window(t.channel) }
+// expandedRow returns row h of the expanded feature maps in the ring buffer,
+// for the current block of channels and without the zero padding.
+func (t *invertedResidualTask) expandedRow(h int) tensor.Maps {
+	return t.expandedRows.Row(h).Window(t.blockFirstChannel)
+}
 
-// expand computes the span's expanded rows [low, high), or copies them if there is no expansion.
-func (t *invertedTask) expand(low, high int) {
-	c, b, s, first := t.expansion, &t.l.block, &t.depthwise, t.group+t.channel
+// computeExpansionRows writes the rows [low, high) of the expansion convolution
+// to the ring buffer, for the current block of channels. If the inverted
+// residual block has no expansion, it copies the input rows.
+func (t *invertedResidualTask) computeExpansionRows(low, high int) {
+	c, b, s, first := t.expansion, &t.threadState.pixelBlock, &t.depthwiseStage, t.groupFirstChannel+t.blockFirstChannel
 	if c == nil {
-		present := min(t.channels, s.C-first)
+		present := min(t.blockChannels, s.C-first)
 		for h := low; h < high; h++ {
-			elementwise.Copy(t.l.th, s.W, present, t.in.From((h-t.inRow)*s.W).Window(first), t.row(h))
+			elementwise.Copy(t.threadState.thread, s.W, present, t.expansionInput.From((h-t.firstExpandedRow)*s.W).Window(first), t.expandedRow(h))
 		}
 		return
 	}
-	b.lines, b.tiles, b.firstOutput = b.memory[:0], t.tiles, first
-	b.inPixel, b.inLine, b.outPixel = 4*t.in.Pitch*t.strideW, 4*t.in.Pitch*t.inWidth, 4*t.pitch
+	b.rows, b.rowTiling, b.firstOutChannel = b.rowStorage[:0], t.expansionTiling, first
+	b.inPixelBytes, b.inRowBytes, b.outPixelBytes = 4*t.expansionInput.Pitch*t.strideW, 4*t.expansionInput.Pitch*t.inputWidth, 4*t.groupPitch
 	for h := low; h < high; h++ {
-		b.lines = append(b.lines, blockLine{in: t.in.At((h-t.inRow)*t.strideH*t.inWidth, 0), out: t.row(h).At(0, 0)})
+		b.rows = append(b.rows, pixelRow{input: t.expansionInput.At((h-t.firstExpandedRow)*t.strideH*t.inputWidth, 0), output: t.expandedRow(h).At(0, 0)})
 	}
-	for o := first; o < first+t.channels; o += c.gemm.Cols {
-		c.panel(b, o)
+	for o := first; o < first+t.blockChannels; o += c.gemm.Cols {
+		c.computePanel(b, o)
 	}
 	for h := low; h < high; h++ {
-		t.activate(t.l, t.stages[0].Activation, t.row(h), s.W, t.channels)
+		t.applyUnfusedActivation(t.threadState, t.stages[0].Activation, t.expandedRow(h), s.W, t.blockChannels)
 	}
 }
 
-// filterRows computes the span's part of n output rows of the depthwise convolution. out has the
-// channels of the group.
-func (t *invertedTask) filterRows(low, n int, out tensor.Maps) {
-	f := &t.l.filtering
-	rows := t.filter.Locate(f, &t.filter.Phases[0], &t.expanded, low, n, out)
-	t.filter.Filter(f, &rows, &t.epilogue, t.group+t.channel, t.channel, t.channels)
-	t.activate(t.l, t.depthwise.Activation, out.Window(t.channel), n*t.filter.Out.W, t.channels)
+// computeDepthwiseRows computes numRows output rows of the depthwise
+// convolution and its activation, for the current block of channels. out begins
+// at the first channel of the task's channel group.
+func (t *invertedResidualTask) computeDepthwiseRows(firstRow, numRows int, out tensor.Maps) {
+	f := &t.threadState.depthwiseState
+	rows := t.depthwisePass.PrepareRows(f, &t.depthwisePass.Phases[0], &t.expandedRows, firstRow, numRows, out)
+	t.depthwisePass.ConvolveRows(f, &rows, &t.depthwiseEpilogue, t.groupFirstChannel+t.blockFirstChannel, t.blockFirstChannel, t.blockChannels)
+	t.applyUnfusedActivation(t.threadState, t.depthwiseStage.Activation, out.Window(t.blockFirstChannel), numRows*t.depthwisePass.OutGeometry.Width, t.blockChannels)
 }
 
-// projectStrip computes some pixels of y, from one on.
-func (t *invertedTask) projectStrip(pixel, pixels int) {
-	c, b := &t.project, &t.l.block
-	b.lines = append(b.memory[:0], c.call.line(t.filteredStrip.At(0, 0), pixel))
-	b.tiles, b.firstOutput = split.NewTiling(pixels, c.gemm.Rows), 0
-	b.inPixel, b.outPixel, b.shortcutPixel = 4*t.pitch, 4*c.call.out.Pitch, 4*c.call.Shortcut.Pitch
-	if c.sparse && c.gemm.SkipsZeros(t.l.th, &strips.Input{Maps: t.filteredStrip}, pixels, c.channels) {
-		c.computeMask(t.l, t.masked)
-		spans := c.gemm.Spans(c.outputs)
+// projectStrip applies the 1×1 projection to the task's strip of depthwise
+// outputs. It writes the given number of pixels of the block's output y,
+// beginning at firstPixel.
+func (t *invertedResidualTask) projectStrip(firstPixel, pixels int) {
+	c, b := &t.boundProjection, &t.threadState.pixelBlock
+	b.rows = append(b.rowStorage[:0], c.call.newPixelRow(t.depthwiseStrip.At(0, 0), firstPixel))
+	b.rowTiling, b.firstOutChannel = split.NewTiling(pixels, c.gemm.Rows), 0
+	b.inPixelBytes, b.outPixelBytes, b.residualPixelBytes = 4*t.groupPitch, 4*c.call.out.Pitch, 4*c.call.Shortcut.Pitch
+	if c.canSkipZeros && c.gemm.SkipsZeros(t.threadState.thread, &strips.Input{Maps: t.depthwiseStrip}, pixels, c.inChannels) {
+		c.computeNonZeroMask(t.threadState, t.sparseScratch)
+		spans := c.gemm.Spans(c.outChannels)
 		for i := range spans.Parts {
-			c.span(t.l, spans, i)
+			c.computeSparsePanelGroup(t.threadState, spans, i)
 		}
 		return
 	}
-	c.round(t.l, t.rounded)
-	for o := 0; o < c.outputs; o += c.gemm.Cols {
-		c.panel(b, o)
+	c.quantiseInputs(t.threadState, t.quantisedInput)
+	for o := 0; o < c.outChannels; o += c.gemm.Cols {
+		c.computePanel(b, o)
 	}
 }

@@ -11,95 +11,105 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Pack copies the weights into panels: the matrix B of the GEMM.
+// Pack copies the weights w into panels, which are the matrix B of the GEMM. If
+// a weight is not finite, it disables the skipping of zero inputs and of
+// padding, because 0·∞ is NaN.
 func (c *Correlation) Pack(p *threads.Pool, w []float32) {
 	if c.gemm.Integer {
-		c.kBlocks = append(c.kBlocks[:0], split.KBlock{Rows: 1, N: integer.Pairs(c.depth())})
-		p.Reserve(c.gemm.Cols * c.depth())
+		c.kBlocks = append(c.kBlocks[:0], split.KBlock{Rows: 1, N: integer.Pairs(c.reductionLength())})
+		p.Reserve(c.gemm.Cols * c.reductionLength())
 	} else if c.kBlocks == nil {
-		c.kBlocks = split.KBlocks(c.kh, c.kw*c.channels)
+		c.kBlocks = split.KBlocks(c.kh, c.kw*c.inChannels)
 	}
-	c.panels = floats.GrownAligned(c.panels, gemm.Padded(c.outputs, c.gemm.Cols)*c.panelDepth())
-	p.Reserve(c.transposeFloats())
-	c.unpacked = w
-	c.sparse, c.clips = c.canSkip(), c.muchPadding && !c.gemm.Integer && c.gemm.FindInfinite != nil
-	p.Run((c.outputs+c.gemm.Cols-1)/c.gemm.Cols, (*packJob)(c))
-	c.unpacked = nil
+	c.packedWeights = floats.GrownAligned(c.packedWeights, gemm.Padded(c.outChannels, c.gemm.Cols)*c.packedFloatsPerOutput())
+	p.Reserve(c.transposeScratchFloats())
+	c.unpackedWeights = w
+	c.canSkipZeros, c.skipsPadding = c.supportsSparseKernels(), c.paddingWorthSkipping && !c.gemm.Integer && c.gemm.FindInfinite != nil
+	p.Run((c.outChannels+c.gemm.Cols-1)/c.gemm.Cols, (*packWeightsJob)(c))
+	c.unpackedWeights = nil
 	for i := range p.Threads() {
-		l := locals.Of(p.Thread(i))
-		if l.infinite {
-			c.sparse, c.clips, l.infinite = false, false, false
+		ts := threadStates.Of(p.Thread(i))
+		if ts.sawNonFiniteWeight {
+			c.canSkipZeros, c.skipsPadding, ts.sawNonFiniteWeight = false, false, false
 		}
 	}
 }
 
-// A packJob packs one panel per task.
-type packJob Correlation
+// A packWeightsJob is the thread pool job that packs a convolution's weights.
+// Each task packs one GEMM panel.
+type packWeightsJob Correlation
 
-func (j *packJob) Do(th *threads.Thread, task int) {
-	c, l := (*Correlation)(j), localOf(th)
+func (j *packWeightsJob) Do(th *threads.Thread, task int) {
+	c, ts := (*Correlation)(j), threadStateOf(th)
 	o := task * c.gemm.Cols
-	width := gemm.PanelWidth(c.outputs-o, c.gemm.Cols)
-	panel := c.panels[o*c.panelDepth():][:width*c.panelDepth()]
+	width := gemm.PanelWidth(c.outChannels-o, c.gemm.Cols)
+	panel := c.packedWeights[o*c.packedFloatsPerOutput():][:width*c.packedFloatsPerOutput()]
 	if c.gemm.Integer {
-		c.roundPanel(th, panel, o, width)
+		c.packQuantisedPanel(th, panel, o, width)
 		return
 	}
 	c.packPanel(th, panel, o, width)
-	if c.sparse || c.clips {
-		l.infinite = l.infinite || !c.gemm.Finite(l.th, unsafe.Pointer(&panel[0]), len(panel))
+	if c.canSkipZeros || c.skipsPadding {
+		ts.sawNonFiniteWeight = ts.sawNonFiniteWeight || !c.gemm.Finite(ts.thread, unsafe.Pointer(&panel[0]), len(panel))
 	}
 }
 
-func (c *Correlation) packPanel(th *threads.Thread, panel []float32, o, width int) {
-	w := c.unpacked
-	present := min(width, c.outputs-o)
-	if c.kh*c.kw == 1 && c.weights.channel == 1 {
+func (c *Correlation) packPanel(th *threads.Thread, panel []float32, firstOutput, width int) {
+	w := c.unpackedWeights
+	present := min(width, c.outChannels-firstOutput)
+	if c.kh*c.kw == 1 && c.weightStrides.inChannel == 1 {
 		if present < width {
 			clear(panel)
 		}
-		c.gemm.TransposeTo(th, present, c.channels, w[o*c.weights.output:], c.weights.output, panel, width)
+		c.gemm.TransposeTo(th, present, c.inChannels, w[firstOutput*c.weightStrides.outChannel:], c.weightStrides.outChannel, panel, width)
 		return
 	}
-	if c.kh*c.kw == 1 && c.weights.output == 1 { // backward-data of a 1×1 kernel
-		c.gemm.GatherPanel(th, panel, tensor.Maps{V: w[o:], Pitch: c.weights.channel}, c.channels, present, width)
+	if c.kh*c.kw == 1 && c.weightStrides.outChannel == 1 { // the backward-data pass of a 1×1 convolution
+		c.gemm.GatherPanel(th, panel, tensor.Maps{V: w[firstOutput:], Pitch: c.weightStrides.inChannel}, c.inChannels, present, width)
 		return
 	}
-	if c.contiguous() {
-		c.transposePanel(th, panel, o, width)
+	if c.hasContiguousWeights() {
+		c.packPanelByTransposing(th, panel, firstOutput, width)
 		return
 	}
-	for channel := range c.channels {
+	for channel := range c.inChannels {
 		for row := range c.kh {
-			from := c.weights.first + o*c.weights.output + row*c.weights.row + channel*c.weights.channel
+			from := c.weightStrides.baseOffset + firstOutput*c.weightStrides.outChannel + row*c.weightStrides.kernelRow + channel*c.weightStrides.inChannel
 			for column := range c.kw {
-				dst := tensor.Plane(panel, (row*c.kw+column)*c.channels+channel, width)
-				tensor.PackRow(dst, w[from+column*c.weights.column:], present, c.weights.output)
+				dst := tensor.Plane(panel, (row*c.kw+column)*c.inChannels+channel, width)
+				tensor.PackRow(dst, w[from+column*c.weightStrides.kernelColumn:], present, c.weightStrides.outChannel)
 			}
 		}
 	}
 }
 
-// contiguous reports whether the weights of an output are [channel][kh][kw] without gaps, as in forward.
-func (c *Correlation) contiguous() bool {
-	return c.weights.channel == c.kh*c.kw && c.weights.column == 1
+// hasContiguousWeights reports whether the unpacked weights of each output
+// channel are contiguous, in the order [input channel][kh][kw], as in the
+// forward pass.
+func (c *Correlation) hasContiguousWeights() bool {
+	return c.weightStrides.inChannel == c.kh*c.kw && c.weightStrides.kernelColumn == 1
 }
 
-// transposeFloats returns the scratch floats of transposePanel.
-func (c *Correlation) transposeFloats() int { return min(c.channels, 16) * c.kh * c.kw * c.gemm.Cols }
+// transposeScratchFloats returns how many floats of scratch memory
+// packPanelByTransposing needs.
+func (c *Correlation) transposeScratchFloats() int {
+	return min(c.inChannels, 16) * c.kh * c.kw * c.gemm.Cols
+}
 
-// transposePanel is packPanel for contiguous weights. It takes 16 channels at a time.
-func (c *Correlation) transposePanel(th *threads.Thread, panel []float32, o, width int) {
-	taps, temp, present := c.kh*c.kw, th.Space(c.transposeFloats()), min(width, c.outputs-o)
+// packPanelByTransposing packs one GEMM panel from weights that are contiguous
+// for each output channel. It transposes the weights of 16 input channels at a
+// time.
+func (c *Correlation) packPanelByTransposing(th *threads.Thread, panel []float32, firstOutput, width int) {
+	taps, temp, present := c.kh*c.kw, th.Space(c.transposeScratchFloats()), min(width, c.outChannels-firstOutput)
 	if present < width {
 		clear(temp)
 	}
-	for channel := 0; channel < c.channels; channel += 16 {
-		n := min(16, c.channels-channel)
-		c.gemm.TransposeTo(th, present, n*taps, c.unpacked[o*c.weights.output+channel*taps:], c.weights.output, temp, width)
+	for channel := 0; channel < c.inChannels; channel += 16 {
+		n := min(16, c.inChannels-channel)
+		c.gemm.TransposeTo(th, present, n*taps, c.unpackedWeights[firstOutput*c.weightStrides.outChannel+channel*taps:], c.weightStrides.outChannel, temp, width)
 		c.gemm.Pack(th, gemm.PanelGather{
 			Src: unsafe.Pointer(&temp[0]), SrcRow: uintptr(4 * taps * width),
-			Dst: unsafe.Pointer(&panel[channel*width]), DstPanel: uintptr(4 * c.channels * width),
+			Dst: unsafe.Pointer(&panel[channel*width]), DstPanel: uintptr(4 * c.inChannels * width),
 			Rows: uintptr(n), Panels: uintptr(taps), Width: uintptr(width / 16),
 		})
 	}

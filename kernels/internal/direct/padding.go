@@ -10,16 +10,28 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file skips the kernel rows that lie above or below the image. With a large kernel on a small map,
-// these are many. Their products are ±0 if the other factor is finite, and change a sum only if that is −0.
-// Both exceptions are handled, so the results are bit-identical.
+// This file skips the products of the kernel rows that lie in the zero padding
+// above or below the image. A large kernel on a small feature map has many such
+// rows. A product with the padding is ±0 if the other factor is finite, and
+// adding ±0 changes a sum only if the sum is −0. The code handles both
+// non-finite factors and sums of −0, so the results stay bit-identical.
 
-// Skipping pays if at most these percentages of the products are inside. Backward-weights checks its results.
-const skipPercent, skipWeightsPercent = 96, 90
+const (
+	// maxNonPaddingPercent is the highest percentage of products inside the image
+	// at which the forward pass and backward-data skip the zero padding. With less
+	// padding than that, skipping saves no time.
+	maxNonPaddingPercent = 96
+	// maxWeightGradientNonPaddingPercent is the highest percentage of products
+	// inside the image at which backward-weights skips the zero padding. It is lower
+	// than maxNonPaddingPercent, because that pass must also check its results.
+	maxWeightGradientNonPaddingPercent = 90
+)
 
-// insidePercent returns the share of the forward pass's kernel rows that lie inside of the image, or of
-// backward-data's that lie inside of gy.
-func insidePercent(s tensor.Conv, backward bool) int {
+// nonPaddingPercent returns the percentage of kernel rows, over all output
+// rows, that lie inside the input image rather than in its zero padding. With
+// backward, it returns that percentage for the backward-data pass, whose input
+// is gy.
+func nonPaddingPercent(s tensor.Conv, backward bool) int {
 	if s.OutH() > 100*s.KH {
 		return 100
 	}
@@ -34,45 +46,55 @@ func insidePercent(s tensor.Conv, backward bool) int {
 	return 100 * inside / (s.OutH() * s.KH)
 }
 
-// productsPercent returns about which share of its products a direction computes. K blocks of several
-// kernel rows skip only those above the image.
-func productsPercent(s tensor.Conv, backward bool) int {
+// computedProductsPercent estimates the percentage of its products that the
+// forward or backward-data pass computes when it skips the zero padding. A K
+// block that spans several kernel rows skips only the padding above the image.
+func computedProductsPercent(s tensor.Conv, backward bool) int {
 	run := s.KW * s.C
 	if backward {
 		run = s.KW * s.O / s.StrideW
 	}
 	if 2*run > split.Piece {
-		return insidePercent(s, backward)
+		return nonPaddingPercent(s, backward)
 	}
-	return (100 + insidePercent(s, backward)) / 2
+	return (100 + nonPaddingPercent(s, backward)) / 2
 }
 
-// clip sets b's tile to the products of a K block that a line needs, and returns the bytes of the
-// inputs before them. weights are the block's. Zeros at the start of a chain leave it at +0. So one product
-// stands for a whole block of zeros.
-func (c *Correlation) clip(b *block, line *blockLine, k split.KBlock, weights unsafe.Pointer) int {
-	t, above := b.tile, max(line.above-k.Row, 0)
-	if above >= k.Rows || k.Row >= c.kh-line.below {
+// skipPaddingRows shortens the sum in b.tile, so that it omits the kernel rows
+// of the K block k that lie in the padding above the image. It returns how many
+// bytes of input to skip. weights points to the K block's packed weights.
+// Leading zero products leave an FMA chain at +0, so omitting them changes no
+// bits. A K block that lies wholly in the padding is reduced to one product.
+func (c *Correlation) skipPaddingRows(b *pixelBlock, row *pixelRow, k split.KBlock, weights unsafe.Pointer) int {
+	t, above := b.tile, max(row.paddingRowsAbove-k.Row, 0)
+	if above >= k.Rows || k.Row >= c.kh-row.paddingRowsBelow {
 		t.B, t.K, t.Segs = weights, 1, 1
 		return 0
 	}
 	t.B, t.K, t.Segs = unsafe.Add(weights, above*k.N*int(t.BStep)), uintptr(k.N), uintptr(k.Rows-above)
-	return above * b.inLine
+	return above * b.inRowBytes
 }
 
-// clips reports whether the call should skip the padding. Each output row must then keep a kernel row,
-// so that an infinite gradient shows in the results.
-func (g *weightGradient) clips() bool {
-	s, cuts := &g.s, g.call.cuts
-	worthChecking := cuts[len(cuts)-1]*s.OutH()*s.OutW()*(100-g.inside) >= 100*checkProducts
-	return g.inside <= skipWeightsPercent && worthChecking && s.PadH < s.KH && !g.call.sparse && !g.gemm.Integer
+// shouldSkipPadding reports whether the current weight gradient call should
+// skip the products with the zero padding. Each output row must keep at least
+// one kernel row inside the image, so that an infinite output gradient still
+// shows in the results.
+func (g *weightGradient) shouldSkipPadding() bool {
+	s, cuts := &g.shape, g.call.cuts
+	worthChecking := cuts[len(cuts)-1]*s.OutH()*s.OutW()*(100-g.nonPaddingPercent) >= 100*gradientCheckCostProducts
+	return g.nonPaddingPercent <= maxWeightGradientNonPaddingPercent && worthChecking && s.PadH < s.KH && !g.call.skipsZeros && !g.gemm.Integer
 }
 
-// checkProducts is how many products take as long as checking a gradient.
-const checkProducts = 48
+// gradientCheckCostProducts is the cost of checking one weight gradient for −0,
+// infinity and NaN, in multiply-adds. Skipping the padding must save at least
+// this many multiply-adds for each weight.
+const gradientCheckCostProducts = 48
 
-// doubtful reports whether the skipped products could have changed a gradient.
-func doubtful(gw []float32) bool {
+// hasNegativeZeroOrNonFinite reports whether a weight gradient is −0, infinite
+// or NaN. Only then could the skipped products with the zero padding have
+// changed a result, and the caller must compute the gradients again with these
+// products.
+func hasNegativeZeroOrNonFinite(gw []float32) bool {
 	return slices.ContainsFunc(gw, func(v float32) bool {
 		const negativeZero, exponent = 1 << 31, 0xff << 23
 		bits := math.Float32bits(v)
@@ -80,35 +102,41 @@ func doubtful(gw []float32) bool {
 	})
 }
 
-// A lineRange is n lines from first on, in each example of a piece.
-type lineRange struct{ first, n int }
+// A rowRange is count consecutive output rows, beginning with row first. It
+// applies to each example of a K block of pixels.
+type rowRange struct{ first, count int }
 
-// linesUnder returns the lines of a piece that a kernel row needs: at least one.
-func (g *weightGradient) linesUnder(q split.PixelPiece, row int) lineRange {
-	s := &g.s
-	lines := lineRange{0, min(q.Lines, s.OutH())}
-	if !g.call.clips {
-		return lines
+// nonPaddingOutputRows returns the output rows of a K block for which the given
+// kernel row lies inside the image, but always at least one row. It returns all
+// rows if the call does not skip the padding.
+func (g *weightGradient) nonPaddingOutputRows(kBlock split.PixelPiece, kernelRow int) rowRange {
+	s := &g.shape
+	rows := rowRange{0, min(kBlock.Lines, s.OutH())}
+	if !g.call.skipsPadding {
+		return rows
 	}
-	top := q.P/s.OutW()%s.OutH()*s.StrideH + row - s.PadH
-	for lines.n > 1 && top+lines.first*s.StrideH < 0 {
-		lines.first++
-		lines.n--
+	top := kBlock.P/s.OutW()%s.OutH()*s.StrideH + kernelRow - s.PadH
+	for rows.count > 1 && top+rows.first*s.StrideH < 0 {
+		rows.first++
+		rows.count--
 	}
-	for lines.n > 1 && top+(lines.first+lines.n-1)*s.StrideH >= s.H {
-		lines.n--
+	for rows.count > 1 && top+(rows.first+rows.count-1)*s.StrideH >= s.H {
+		rows.count--
 	}
-	return lines
+	return rows
 }
 
-// clippedPanel is densePanel for b.clipped, some lines of each example of a piece.
-func (g *weightGradient) clippedPanel(b *weightBlock, q split.PixelPiece, o, width int) (unsafe.Pointer, uintptr) {
-	pixels, to := b.clipped.n*q.Width, tensor.Maps{V: b.gy, Pitch: width}
-	strip := strips.Strip{Pixel: q.P + b.clipped.first*q.Width, Pixels: pixels, Channel: b.output + o, Channels: min(width, b.outputs-o)}
-	for example := range q.Lines / b.clipped.n {
-		g.call.gy.Load(b.l.th, to.From(example*pixels), strip)
-		strip.Pixel += g.s.OutH() * q.Width
+// loadClippedGradientPanel packs a panel of output gradients that omits the
+// rows whose inputs are zero padding: it takes only the rows b.clippedRows of
+// each example of the K block. It returns the panel's address, and the stride
+// between pixels in bytes.
+func (g *weightGradient) loadClippedGradientPanel(b *weightBlock, kBlock split.PixelPiece, firstOutput, width int) (unsafe.Pointer, uintptr) {
+	pixels, to := b.clippedRows.count*kBlock.Width, tensor.Maps{V: b.gyBuffer, Pitch: width}
+	strip := strips.Strip{Pixel: kBlock.P + b.clippedRows.first*kBlock.Width, Pixels: pixels, Channel: b.firstOutChannel + firstOutput, Channels: min(width, b.outChannels-firstOutput)}
+	for example := range kBlock.Lines / b.clippedRows.count {
+		g.call.gy.Load(b.threadState.thread, to.From(example*pixels), strip)
+		strip.Pixel += g.shape.OutH() * kBlock.Width
 	}
-	b.loaded = strips.Strip{}
+	b.bufferedGyStrip = strips.Strip{}
 	return to.At(0, 0), uintptr(4 * width)
 }

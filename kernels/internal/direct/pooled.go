@@ -9,102 +9,125 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A PooledConvolution computes a few rows of a convolution at a time, and pools them while they are in the cache.
+// A PooledConvolution fuses a convolution with the max pooling that follows it.
+// It computes a few rows of the convolution at a time, and pools them while
+// they are in the cache. It holds the state of the current call, so only one
+// goroutine may call it at a time.
 type PooledConvolution struct {
-	conv    *Plan
-	s       pooling.Shape
-	Rows    int // pooled output rows per strip
-	threads []pooledThread
+	conv      *Plan
+	poolShape pooling.Shape
+	// Rows is how many rows of the pooled output a task computes at a time.
+	Rows          int
+	threadBuffers []pooledConvBuffer
 
-	// The state of the current call.
-	x, y     tensor.Maps
-	arg      []uint8
-	gradient pooling.LazyMaxPoolGradient
-	epilogue tensor.Epilogue
-	bands    split.Partition // divides an example's pooled rows among tasks
+	// x and y are the convolution's input and the pooled output. They and the
+	// fields below belong to the current call.
+	x, y            tensor.Maps
+	argmax          []uint8
+	maxPoolGradient pooling.LazyMaxPoolGradient
+	epilogue        tensor.Epilogue
+	// rowPartition divides the pooled output rows of one example among tasks.
+	rowPartition split.Partition
 }
 
-// A pooledThread is the memory of a thread.
-type pooledThread struct {
-	conv  Correlation
-	strip []float32
+// A pooledConvBuffer is one thread's private state in a PooledConvolution: a
+// copy of the forward correlation, and a buffer for the convolution's output
+// rows that wait to be pooled.
+type pooledConvBuffer struct {
+	conv        Correlation
+	outputStrip []float32
 }
 
-// stripFloats is about how many outputs of the convolution a strip has.
-const stripFloats = 64 << 10
+// targetPoolingStripFloats is about how many output floats a fused convolution
+// computes before it pools them. They must stay in the cache until then.
+const targetPoolingStripFloats = 64 << 10
 
-// PoolingPays reports whether the input of s exceeds the cache, and both d and s can compute strips of rows.
+// PoolingPays reports whether to fuse the convolution with the max pooling s.
+// The convolution's output must exceed the cache, and both operations must be
+// able to compute a few rows at a time.
 func (d *Plan) PoolingPays(s pooling.Shape) bool {
-	return d.forthBands == nil && !s.NeedsWideArgmax() && s.In() > 2*stripFloats
+	return d.forwardBands == nil && !s.NeedsWideArgmax() && s.In() > 2*targetPoolingStripFloats
 }
 
-// NewPooledConvolution plans the pooling s of c's output, with the weights that c has at each call.
+// NewPooledConvolution fuses the convolution c with the max pooling s of its
+// output. Each call uses the weights that c has packed at that time.
 func NewPooledConvolution(c *Plan, s pooling.Shape) *PooledConvolution {
-	return &PooledConvolution{conv: c, s: s, Rows: max(1, stripFloats/(s.StrideH*s.W*s.C))}
+	return &PooledConvolution{conv: c, poolShape: s, Rows: max(1, targetPoolingStripFloats/(s.StrideH*s.W*s.C))}
 }
 
-func (q *PooledConvolution) Forward(p *threads.Pool, n int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps, arg []uint8) {
-	if n == 0 {
+func (q *PooledConvolution) Forward(p *threads.Pool, examples int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps, argmax []uint8) {
+	if examples == 0 {
 		return
 	}
-	for len(q.threads) < p.Threads() {
-		strip := floats.Aligned(((q.Rows-1)*q.s.StrideH + q.s.KH) * q.s.W * q.s.C)
-		q.threads = append(q.threads, pooledThread{strip: strip})
+	for len(q.threadBuffers) < p.Threads() {
+		strip := floats.Aligned(((q.Rows-1)*q.poolShape.StrideH + q.poolShape.KH) * q.poolShape.W * q.poolShape.C)
+		q.threadBuffers = append(q.threadBuffers, pooledConvBuffer{outputStrip: strip})
 	}
-	q.x, q.y, q.arg, q.epilogue, q.bands = x, y, arg, e, split.Partition{N: q.s.OutH(), Parts: 1}
+	q.x, q.y, q.argmax, q.epilogue, q.rowPartition = x, y, argmax, e, split.Partition{N: q.poolShape.OutH(), Parts: 1}
 	if p.Threads() > 1 {
-		q.bands.Parts = p.Parts(n, q.s.OutH())
+		q.rowPartition.Parts = p.Parts(examples, q.poolShape.OutH())
 	}
-	p.Run(n*q.bands.Parts, (*pooledJob)(q))
-	q.x, q.y, q.arg, q.epilogue = tensor.Maps{}, tensor.Maps{}, nil, tensor.Epilogue{}
+	p.Run(examples*q.rowPartition.Parts, (*pooledConvJob)(q))
+	q.x, q.y, q.argmax, q.epilogue = tensor.Maps{}, tensor.Maps{}, nil, tensor.Epilogue{}
 }
 
-// Trains reports whether q has BackwardWeights. Its pieces must be whole rows.
+// Trains reports whether the fused convolution and pooling support
+// BackwardWeights. The pooling's gradient is computed in whole image rows, so
+// each K block of the weight gradient must consist of whole rows.
 func (q *PooledConvolution) Trains() bool {
-	return q.s.SupportsLazyMaxGradient() && q.s.W <= split.Piece
+	return q.poolShape.SupportsLazyMaxGradient() && q.poolShape.W <= split.Piece
 }
 
-// BackwardWeights takes the gradient of the pooled maps, and spreads it piece by piece.
-func (q *PooledConvolution) BackwardWeights(p *threads.Pool, x, gy tensor.Maps, arg []uint8, cuts []int, gw, gb []float32) {
-	q.gradient = pooling.LazyMaxPoolGradient{Shape: q.s, Gy: gy, Arg: arg}
-	spread := strips.Input{Maps: tensor.Maps{V: gy.V}, Formula: &q.gradient} // without a pitch, nothing is prefetched
+// BackwardWeights computes the convolution's weight and bias gradients from gy,
+// the gradient of the pooled output. It computes the max pooling's backward
+// pass lazily, for one K block of pixels at a time, so the gradient of the
+// convolution's output is never stored.
+func (q *PooledConvolution) BackwardWeights(p *threads.Pool, x, gy tensor.Maps, argmax []uint8, cuts []int, gw, gb []float32) {
+	q.maxPoolGradient = pooling.LazyMaxPoolGradient{Shape: q.poolShape, Gy: gy, Arg: argmax}
+	// The Pitch of 0 keeps the convolution from prefetching gy as if it had
+	// the unpooled shape.
+	spread := strips.Input{Maps: tensor.Maps{V: gy.V}, Formula: &q.maxPoolGradient}
 	q.conv.Backward(p, cuts[len(cuts)-1], strips.Input{Maps: x}, spread, cuts, gw, gb, strips.Sink{}, false)
-	q.gradient = pooling.LazyMaxPoolGradient{}
+	q.maxPoolGradient = pooling.LazyMaxPoolGradient{}
 }
 
-// A pooledJob computes a band of one example per task.
-type pooledJob PooledConvolution
+// A pooledConvJob is the thread pool job of the fused convolution and max
+// pooling. Each task computes a range of pooled rows of one example.
+type pooledConvJob PooledConvolution
 
-func (j *pooledJob) Do(th *threads.Thread, task int) {
+func (j *pooledConvJob) Do(th *threads.Thread, task int) {
 	q := (*PooledConvolution)(j)
-	t, s, example := &q.threads[th.Index], &q.s, task/q.bands.Parts
-	first, rows := q.bands.Part(task % q.bands.Parts)
-	line, x := s.W*s.C, q.x.From(example*q.conv.s.H*q.conv.s.W)
-	top, end := 0, 0 // the convolution's rows that the strip has
+	t, s, example := &q.threadBuffers[th.Index], &q.poolShape, task/q.rowPartition.Parts
+	first, rows := q.rowPartition.Part(task % q.rowPartition.Parts)
+	rowFloats, x := s.W*s.C, q.x.From(example*q.conv.shape.H*q.conv.shape.W)
+	top, end := 0, 0 // the buffer holds the convolution's output rows [top, end)
 	for row := first; row < first+rows; row += q.Rows {
 		n := min(q.Rows, first+rows-row)
 		low, _ := pooling.WindowInputRange(row, s.StrideH, s.PadH, s.KH, s.H)
 		_, high := pooling.WindowInputRange(row+n-1, s.StrideH, s.PadH, s.KH, s.H)
-		kept := max(end-low, 0) // windows overlap
-		copy(t.strip, t.strip[(end-top-kept)*line:][:kept*line])
+		// Pooling windows overlap, so keep the convolution's output rows that
+		// the previous strip has already computed.
+		kept := max(end-low, 0)
+		copy(t.outputStrip, t.outputStrip[(end-top-kept)*rowFloats:][:kept*rowFloats])
 		top, end = low, high
 		if top+kept < end {
-			q.convolve(th, t, x, top+kept, end, tensor.Maps{V: t.strip[kept*line:], Pitch: s.C})
+			q.convolveRows(th, t, x, top+kept, end, tensor.Maps{V: t.outputStrip[kept*rowFloats:], Pitch: s.C})
 		}
 		part := *s
 		part.H, part.PadH = end-top, top+s.PadH-row*s.StrideH
-		pixel, arg := (example*s.OutH()+row)*s.OutW(), q.arg
+		pixel, arg := (example*s.OutH()+row)*s.OutW(), q.argmax
 		if arg != nil {
 			arg = arg[pixel*s.C:]
 		}
-		pooling.MaxPoolRows(th, part, n, tensor.Maps{V: t.strip, Pitch: s.C}, q.y.From(pixel), arg)
+		pooling.MaxPoolRows(th, part, n, tensor.Maps{V: t.outputStrip, Pitch: s.C}, q.y.From(pixel), arg)
 	}
 }
 
-// convolve computes rows [first, end) of the convolution of one example.
-func (q *PooledConvolution) convolve(th *threads.Thread, t *pooledThread, x tensor.Maps, first, end int, y tensor.Maps) {
+// convolveRows computes the output rows [firstRow, endRow) of the convolution
+// of one example, on the calling thread.
+func (q *PooledConvolution) convolveRows(th *threads.Thread, t *pooledConvBuffer, x tensor.Maps, firstRow, endRow int, y tensor.Maps) {
 	c := &t.conv
-	*c = q.conv.forth
-	c.top, c.rows, c.out.h = c.top+first*c.strideH, end-first, end-first
+	*c = q.conv.forward
+	c.firstInputRow, c.outH, c.outGrid.mapH = c.firstInputRow+firstRow*c.strideH, endRow-firstRow, endRow-firstRow
 	c.Run(th.Alone(), 1, strips.Input{Maps: x}, q.epilogue, strips.Sink{Maps: y})
 }

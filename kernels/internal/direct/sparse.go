@@ -8,208 +8,243 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file exploits activation sparsity: a correlation skips the inputs that are zero.
+// This file exploits activation sparsity: the convolution skips the products of
+// inputs that are zero, as many are after a ReLU.
 
-// sparsePixels is how many pixels a block should have, so that weights are reused while they are in
-// the L1 cache.
-const sparsePixels = 128
+// minSparseBlockPixels is the fewest output pixels that a cache block should
+// have when the sparse micro-kernels run. That many pixels reuse each part of
+// the weights while it is in the L1 cache.
+const minSparseBlockPixels = 128
 
-// sparseTaps is the most taps that a kernel may have, because the non-zero mask
-// repeats the inputs for each tap.
-const sparseTaps = 49
+// maxSparseKernelTaps is the largest kernel, in taps (7×7), for which zero
+// inputs are skipped. The non-zero mask repeats each input for every tap, so it
+// grows with the kernel.
+const maxSparseKernelTaps = 49
 
-// planSparse prefers the panels of the loops for sparse rows, if these can compute c. Call it before pack.
-func (c *Correlation) planSparse() {
+// preferSparsePanelWidth switches to the micro-kernels whose weight panels have
+// the width that the sparse micro-kernels need, if these support the layer's
+// channel counts. Call it before Pack.
+func (c *Correlation) preferSparsePanelWidth() {
 	for _, i := range gemm.Active().Wider {
-		if !c.gemm.Integer && c.channels%16 == 0 && i.Spans(c.outputs).Parts > 0 {
+		if !c.gemm.Integer && c.inChannels%16 == 0 && i.Spans(c.outChannels).Parts > 0 {
 			c.gemm = i
 		}
 	}
 }
 
-// canSkip reports whether there are loops that skip zeros in c's geometry.
-func (c *Correlation) canSkip() bool {
-	return c.channels%16 == 0 && c.kh*c.kw <= sparseTaps && c.kw*c.channels >= gemm.SparseDepth/2 && c.gemm.Spans(c.outputs).Parts > 0
+// supportsSparseKernels reports whether the sparse micro-kernels, which skip
+// zero inputs, support the correlation's kernel size and channel counts.
+func (c *Correlation) supportsSparseKernels() bool {
+	return c.inChannels%16 == 0 && c.kh*c.kw <= maxSparseKernelTaps && c.kw*c.inChannels >= gemm.SparseDepth/2 && c.gemm.Spans(c.outChannels).Parts > 0
 }
 
-// maskRun returns the size in bytes of the non-zero mask for one kernel row.
-func (c *Correlation) maskRun() int { return c.kw * c.channels / 8 }
+// maskBytesPerKernelRow returns the size of the non-zero mask for the inputs
+// under one kernel row at one output pixel. The mask has one bit for each
+// input.
+func (c *Correlation) maskBytesPerKernelRow() int { return c.kw * c.inChannels / 8 }
 
-// carryFloats returns the floats of a block's carry for some pixels.
-func (c *Correlation) carryFloats(pixels int) int {
-	return pixels * c.gemm.Spans(c.outputs).Longest() * c.gemm.Cols
+// sparsePartialSumFloats returns how many floats hold the unfinished sums of
+// the given number of output pixels between calls of a sparse micro-kernel.
+func (c *Correlation) sparsePartialSumFloats(pixels int) int {
+	return pixels * c.gemm.Spans(c.outChannels).Longest() * c.gemm.Cols
 }
 
-// sparseFloats returns the floats of a block's carry and non-zero mask. It includes padding,
-// because the mask's end is read as a whole word.
-func (c *Correlation) sparseFloats(pixels int) int {
-	return c.carryFloats(pixels) + tensor.Round16(pixels*c.kh*c.maskRun()/4+3)
+// maskAndPartialSumFloats returns how many floats of scratch memory the sparse
+// micro-kernels need for the partial sums and the non-zero mask of some output
+// pixels. It includes padding, because the end of the mask is read as a whole
+// word.
+func (c *Correlation) maskAndPartialSumFloats(pixels int) int {
+	return c.sparsePartialSumFloats(pixels) + tensor.Round16(pixels*c.kh*c.maskBytesPerKernelRow()/4+3)
 }
 
-// computeMask computes the non-zero mask of the inputs of l's block. memory must have sparseFloats
-// elements.
-func (c *Correlation) computeMask(l *local, memory []float32) {
-	b, run := &l.block, c.maskRun()
-	width := b.tiles.Length()
-	carry := c.carryFloats(len(b.lines) * width)
-	b.carry, b.mask = memory[:carry], unsafe.Pointer(&memory[carry])
-	for i, line := range b.lines {
+// computeNonZeroMask builds the bit mask of the non-zero inputs of the thread's
+// pixel block. memory must have the size that maskAndPartialSumFloats returns.
+func (c *Correlation) computeNonZeroMask(ts *threadState, memory []float32) {
+	b, run := &ts.pixelBlock, c.maskBytesPerKernelRow()
+	width := b.rowTiling.Length()
+	carry := c.sparsePartialSumFloats(len(b.rows) * width)
+	b.sparsePartialSums, b.nonZeroMask = memory[:carry], unsafe.Pointer(&memory[carry])
+	for i, outRow := range b.rows {
 		for row := range c.kh {
-			l.scan = gemm.MaskScan{
-				X: unsafe.Add(line.in, row*b.inLine), XRow: uintptr(b.inPixel), Rows: uintptr(width), Groups: uintptr(run / 2),
-				Mask: unsafe.Add(b.mask, (i*width*c.kh+row)*run), MaskStep: uintptr(c.kh * run),
+			ts.maskScan = gemm.MaskScan{
+				X: unsafe.Add(outRow.input, row*b.inRowBytes), XRow: uintptr(b.inPixelBytes), Rows: uintptr(width), Groups: uintptr(run / 2),
+				Mask: unsafe.Add(b.nonZeroMask, (i*width*c.kh+row)*run), MaskStep: uintptr(c.kh * run),
 			}
-			c.gemm.MaskRows(&l.scan)
+			c.gemm.MaskRows(&ts.maskScan)
 		}
 	}
 }
 
-// sparseIterations returns how many prefetch iterations a span of b takes.
-func (c *Correlation) sparseIterations(b *block) int {
-	return len(b.lines) * b.tiles.Length() * c.kh * split.Even(c.kw*c.channels, gemm.SparseDepth).Parts
+// sparsePrefetchIterations returns how many loop iterations the sparse
+// micro-kernels make to compute one group of weight panels for the block b.
+// Each iteration can issue a prefetch.
+func (c *Correlation) sparsePrefetchIterations(b *pixelBlock) int {
+	return len(b.rows) * b.rowTiling.Length() * c.kh * split.Even(c.kw*c.inChannels, gemm.SparseDepth).Parts
 }
 
-// span computes one span of l's block. Call computeMask first.
-func (c *Correlation) span(l *local, spans split.Partition, span int) {
-	b, s := &l.block, &l.sparse
-	panel, panels := spans.Part(span)
-	s.Tile.ARow, s.AAhead = uintptr(b.inPixel), gemm.SparseAhead*uintptr(b.inPixel)
-	s.Panel, s.MaskRow = uintptr(4*c.gemm.Cols*c.depth()), uintptr(c.kh*c.maskRun())
+// computeSparsePanelGroup computes the output channels of one group of weight
+// panels for the thread's pixel block, and skips the zero inputs. Call
+// computeNonZeroMask first.
+func (c *Correlation) computeSparsePanelGroup(ts *threadState, groups split.Partition, group int) {
+	b, s := &ts.pixelBlock, &ts.sparseArgs
+	panel, panels := groups.Part(group)
+	s.Tile.ARow, s.AAhead = uintptr(b.inPixelBytes), gemm.SparseAhead*uintptr(b.inPixelBytes)
+	s.Panel, s.MaskRow = uintptr(4*c.gemm.Cols*c.reductionLength()), uintptr(c.kh*c.maskBytesPerKernelRow())
 	for i, p := range c.kBlocks {
 		for row := p.Row; row < p.Row+p.Rows; row++ {
-			for k := p.First &^ 7; k < p.First+p.N; k += gemm.SparseDepth { // the mask is read in whole bytes
-				c.addChunk(l, sparseChunk{o: panel * c.gemm.Cols, panels: panels, kBlock: i, row: row, k: k})
+			for k := p.First &^ 7; k < p.First+p.N; k += gemm.SparseDepth { // start at a byte boundary of the non-zero mask
+				c.accumulateSparseChunk(ts, sparseChunk{firstOutput: panel * c.gemm.Cols, numPanels: panels, kBlockIndex: i, kernelRow: row, firstProduct: k})
 			}
 		}
 	}
 }
 
-// A sparseChunk is at most gemm.SparseDepth products of a K block, from k on in a row of the kernel,
-// for some panels from output o on.
-type sparseChunk struct{ o, panels, kBlock, row, k int }
+// A sparseChunk is the part of a K block that one call of a sparse micro-kernel
+// sums: at most gemm.SparseDepth products of one kernel row, beginning with
+// firstProduct. It covers numPanels weight panels, beginning at the output
+// channel firstOutput.
+type sparseChunk struct{ firstOutput, numPanels, kBlockIndex, kernelRow, firstProduct int }
 
-// addChunk adds a chunk's products for all lines of l's block.
-func (c *Correlation) addChunk(l *local, h sparseChunk) {
-	b, s, t, p := &l.block, &l.sparse, &l.sparse.Tile, c.kBlocks[h.kBlock]
-	cols, width, first := c.gemm.Cols, b.tiles.Length(), h.row*c.kw*c.channels+h.k
-	columns, left := h.panels*cols, p.First+p.N-h.k
+// accumulateSparseChunk runs the sparse micro-kernel on one chunk of a K block,
+// for all rows of the thread's pixel block. The last chunk of a K block adds
+// the finished sums to the output.
+func (c *Correlation) accumulateSparseChunk(ts *threadState, chunk sparseChunk) {
+	b, s, t, p := &ts.pixelBlock, &ts.sparseArgs, &ts.sparseArgs.Tile, c.kBlocks[chunk.kBlockIndex]
+	cols, width, first := c.gemm.Cols, b.rowTiling.Length(), chunk.kernelRow*c.kw*c.inChannels+chunk.firstProduct
+	columns, left := chunk.numPanels*cols, p.First+p.N-chunk.firstProduct
 	n := min(left, gemm.SparseDepth)
-	begins, ends := h.row == p.Row && h.k <= p.First, h.row == p.Row+p.Rows-1 && n == left
-	t.B = unsafe.Pointer(&c.panels[h.o*c.depth()+first*cols])
+	begins, ends := chunk.kernelRow == p.Row && chunk.firstProduct <= p.First, chunk.kernelRow == p.Row+p.Rows-1 && n == left
+	t.B = unsafe.Pointer(&c.packedWeights[chunk.firstOutput*c.reductionLength()+first*cols])
 	s.BAhead = uintptr(t.B) + uintptr(4*cols*n)
-	if first+n == c.depth() {
-		s.BAhead += uintptr(h.panels-1) * s.Panel
+	if first+n == c.reductionLength() {
+		s.BAhead += uintptr(chunk.numPanels-1) * s.Panel
 	}
-	for j, line := range b.lines {
-		t.A, s.Mask = unsafe.Add(line.in, h.row*b.inLine+4*h.k), unsafe.Add(b.mask, j*width*int(s.MaskRow)+first/8)
+	for j, row := range b.rows {
+		t.A, s.Mask = unsafe.Add(row.input, chunk.kernelRow*b.inRowBytes+4*chunk.firstProduct), unsafe.Add(b.nonZeroMask, j*width*int(s.MaskRow)+first/8)
 		s.BRows = 0
-		if b.cold || !c.cached() {
+		if b.weightsUncached || !c.weightsFitCache() {
 			s.BRows = uintptr(max(gemm.SparseDepth-j*width, 0))
 		}
-		s.Chunk(max(p.First-h.k, 0), n, begins, &b.carry[j*width*columns])
+		s.Chunk(max(p.First-chunk.firstProduct, 0), n, begins, &b.sparsePartialSums[j*width*columns])
 		if ends {
-			c.endKBlock(b, t, line, h.o, h.kBlock)
+			c.setSparseKBlockOutput(b, t, row, chunk.firstOutput, chunk.kBlockIndex)
 		}
-		s.Run(c.gemm.SparseRows[h.panels], width, columns, b.ahead)
+		s.Run(c.gemm.SparseRows[chunk.numPanels], width, columns, b.prefetchQueue)
 		s.BAhead += uintptr(4 * cols * width)
 	}
 }
 
-// endKBlock sets up t to add K block i to a line's outputs from o on.
-func (c *Correlation) endKBlock(b *block, t *gemm.Tile, line blockLine, o, i int) {
-	t.C, t.CRow = unsafe.Add(line.out, 4*(o-b.firstOutput)), uintptr(b.outPixel)
-	if c.setEnding(t, o, i) {
+// setSparseKBlockOutput sets the output address and the epilogue of the sparse
+// tile t, so that the micro-kernel adds the finished K block to the row's
+// output channels from firstOutput on.
+func (c *Correlation) setSparseKBlockOutput(b *pixelBlock, t *gemm.Tile, row pixelRow, firstOutput, kBlock int) {
+	t.C, t.CRow = unsafe.Add(row.output, 4*(firstOutput-b.firstOutChannel)), uintptr(b.outPixelBytes)
+	if c.setEpilogue(t, firstOutput, kBlock) {
 		t.Init = t.C
 	}
-	if i == len(c.kBlocks)-1 && line.shortcut != nil {
-		t.Shortcut, t.ShortcutRow = unsafe.Add(line.shortcut, 4*o), uintptr(b.shortcutPixel)
+	if kBlock == len(c.kBlocks)-1 && row.residual != nil {
+		t.Shortcut, t.ShortcutRow = unsafe.Add(row.residual, 4*firstOutput), uintptr(b.residualPixelBytes)
 	}
 }
 
-// The rest of this file is how the direct backward-weights skips the inputs that are zero. A row of its loops is a
-// number of the run (kw, c), and the products are over the pixels of a piece.
+// The rest of this file skips the zero inputs in the backward-weights pass.
+// There, each row of the sparse GEMM is one weight (kw, c) of a kernel row, and
+// the sum runs over the pixels of one K block.
 
-// maskedGroup is the floats of 16 rows of a K block: their non-zero mask, [piece/32][16], and
-// inputs, [piece][16]. One cache line of padding avoids conflict misses between groups.
-const maskedGroup = 16 * (split.Piece/32 + split.Piece + 1)
+// sparseInputGroupFloats is the size of the buffer for 16 rows of the sparse
+// weight gradient GEMM, over one K block of pixels. The buffer holds their
+// non-zero mask, [pixels/32][16], and then their inputs, [pixels][16]. One
+// cache line of padding avoids conflict misses between such buffers.
+const sparseInputGroupFloats = 16 * (split.Piece/32 + split.Piece + 1)
 
-// skipsZeros reports whether the call can be sparse, and is faster so. Pieces must not be short.
-func (g *weightGradient) skipsZeros() bool {
-	s, call := &g.s, &g.call
+// shouldSkipZeros reports whether the weight gradient should use the sparse
+// micro-kernels. They must support the shape, the micro-batches must have
+// enough pixels for long sums, and a sample of x must have enough zeros.
+func (g *weightGradient) shouldSkipZeros() bool {
+	s, call := &g.shape, &g.call
 	n := call.cuts[len(call.cuts)-1]
-	return s.C%16 == 0 && s.KH*s.KW <= sparseTaps && g.gemm.Spans(s.O).Parts > 0 &&
+	return s.C%16 == 0 && s.KH*s.KW <= maxSparseKernelTaps && g.gemm.Spans(s.O).Parts > 0 &&
 		n*s.OutH()*s.OutW() >= gemm.SparseDepth/2*(len(call.cuts)-1) &&
 		g.gemm.SkipsZeros(call.pool.Caller(), &call.x, n*s.H*s.W, s.C)
 }
 
-// sparseFloats returns the floats of a task's inputs with their mask, and of its carry.
-func (g *weightGradient) sparseFloats() (masked, carry int) {
-	if !g.call.sparse {
+// sparseScratchFloats returns the sizes, in floats, of a task's two buffers for
+// the sparse micro-kernels: the copied inputs with their non-zero mask, and the
+// partial sums. Both are 0 if the call does not skip zeros.
+func (g *weightGradient) sparseScratchFloats() (inputsAndMask, partialSums int) {
+	if !g.call.skipsZeros {
 		return 0, 0
 	}
-	channels, _, _ := g.largest(g.division)
-	run := g.s.KW * channels
-	return run / 16 * maskedGroup, run * g.spans.Longest() * g.gemm.Cols
+	channels, _, _ := g.largestBlockSize(g.weightPartition)
+	run := g.shape.KW * channels
+	return run / 16 * sparseInputGroupFloats, run * g.panelGroups.Longest() * g.gemm.Cols
 }
 
-// addSparseRows is addRows for a call that skips zeros.
-func (g *weightGradient) addSparseRows(b *weightBlock, q split.PixelPiece, first, rows int, x pieceInputs) {
-	for i := range q.Lines {
-		for j := range q.Width {
-			b.offsets[i*q.Width+j] = uintptr(4 * (i*x.line + j*x.pixel))
+// accumulateKernelRowsSparse adds the products of one K block of pixels to the
+// weight gradients of some kernel rows. Unlike accumulateKernelRows, it skips
+// the inputs that are zero.
+func (g *weightGradient) accumulateKernelRowsSparse(b *weightBlock, kBlock split.PixelPiece, firstRow, rows int, x kBlockInputs) {
+	for i := range kBlock.Lines {
+		for j := range kBlock.Width {
+			b.pixelByteOffsets[i*kBlock.Width+j] = uintptr(4 * (i*x.outputRowStride + j*x.pixelStride))
 		}
 	}
 	for row := range rows {
-		g.computeMask(b, unsafe.Add(x.at, 4*row*x.row), q.Pixels())
-		for span := b.span; span < b.span+b.spans; span++ {
-			panel, panels := g.spans.Part(span)
-			g.addSpan(b, q, first+row, panel*g.gemm.Cols-b.output, panels)
+		g.computeNonZeroMask(b, unsafe.Add(x.base, 4*row*x.kernelRowStride), kBlock.Pixels())
+		for group := b.firstPanelGroup; group < b.firstPanelGroup+b.numPanelGroups; group++ {
+			panel, panels := g.panelGroups.Part(group)
+			g.accumulateSparsePanelGroup(b, kBlock, firstRow+row, panel*g.gemm.Cols-b.firstOutChannel, panels)
 		}
 	}
 }
 
-// computeMask copies the inputs of some pixels under a kernel row, and computes their non-zero mask.
-func (g *weightGradient) computeMask(b *weightBlock, x unsafe.Pointer, pixels int) {
+// computeNonZeroMask copies the inputs under one kernel row, for the given
+// number of output pixels, to b.sparseInputs. It also builds the bit mask of
+// the inputs that are not zero.
+func (g *weightGradient) computeNonZeroMask(b *weightBlock, x unsafe.Pointer, pixels int) {
 	for p := 0; p < pixels; p += 32 {
-		b.l.scan = gemm.MaskScan{
-			X: x, Offsets: &b.offsets[p], Rows: uintptr(min(32, pixels-p)), Groups: uintptr(b.run / 16),
-			Mask: unsafe.Pointer(&b.masked[p/32*16]), Copy: unsafe.Pointer(&b.masked[16*(split.Piece/32+p)]), MaskStep: 4 * maskedGroup,
+		b.threadState.maskScan = gemm.MaskScan{
+			X: x, Offsets: &b.pixelByteOffsets[p], Rows: uintptr(min(32, pixels-p)), Groups: uintptr(b.kernelRowWeights / 16),
+			Mask: unsafe.Pointer(&b.sparseInputs[p/32*16]), Copy: unsafe.Pointer(&b.sparseInputs[16*(split.Piece/32+p)]), MaskStep: 4 * sparseInputGroupFloats,
 		}
-		g.gemm.MaskColumns(&b.l.scan)
+		g.gemm.MaskColumns(&b.threadState.maskScan)
 	}
 }
 
-// addSpan adds the products of the non-zero inputs to the sums of a kernel row, for some panels from output o on.
-func (g *weightGradient) addSpan(b *weightBlock, q split.PixelPiece, row, o, panels int) {
-	s, cols, pixels := &b.l.sparse, g.gemm.Cols, q.Pixels()
+// accumulateSparsePanelGroup adds the products of a K block's non-zero inputs
+// to the weight gradients of one kernel row. It covers the given number of
+// panels of output channels, beginning at firstOutput.
+func (g *weightGradient) accumulateSparsePanelGroup(b *weightBlock, kBlock split.PixelPiece, kernelRow, firstOutput, panels int) {
+	s, cols, pixels := &b.threadState.sparseArgs, g.gemm.Cols, kBlock.Pixels()
 	t, columns := &s.Tile, panels*cols
-	gy, step := g.densePanel(b, q, o, columns)
-	if !g.gemm.Finite(b.l.th, gy, pixels*columns) {
-		b.fillMask()
+	gy, step := g.packedGradientPanel(b, kBlock, firstOutput, columns)
+	if !g.gemm.Finite(b.threadState.thread, gy, pixels*columns) {
+		b.markAllInputsNonZero()
 	}
-	t.ARow, t.CRow, s.MaskRow, s.AAhead, s.Panel = 4, uintptr(4*cols), 4, 4*maskedGroup, uintptr(4*cols*b.rows*b.run)
+	t.ARow, t.CRow, s.MaskRow, s.AAhead, s.Panel = 4, uintptr(4*cols), 4, 4*sparseInputGroupFloats, uintptr(4*cols*b.kernelRows*b.kernelRowWeights)
 	for k := 0; k < pixels; k += gemm.SparseDepth {
 		t.B = unsafe.Add(gy, uintptr(k)*step)
-		for r := 0; r < b.run; r += 16 {
-			group := b.masked[r/16*maskedGroup:]
+		for r := 0; r < b.kernelRowWeights; r += 16 {
+			group := b.sparseInputs[r/16*sparseInputGroupFloats:]
 			t.A, s.Mask = unsafe.Pointer(&group[16*(split.Piece/32+k)]), unsafe.Pointer(&group[k/32*16])
-			s.Chunk(0, min(pixels-k, gemm.SparseDepth), k == 0, &b.carry[r*columns])
+			s.Chunk(0, min(pixels-k, gemm.SparseDepth), k == 0, &b.sparsePartialSums[r*columns])
 			if k+gemm.SparseDepth >= pixels {
-				t.C = unsafe.Pointer(&b.sums[(o*b.rows+row*cols)*b.run+r*cols])
-				if b.add {
+				t.C = unsafe.Pointer(&b.gradientSums[(firstOutput*b.kernelRows+kernelRow*cols)*b.kernelRowWeights+r*cols])
+				if b.accumulates {
 					t.Init, t.InitRow = t.C, t.CRow
 				}
 			}
-			s.Run(g.gemm.SparseColumns[panels], 16, columns, &b.l.ahead)
+			s.Run(g.gemm.SparseColumns[panels], 16, columns, &b.threadState.prefetchQueue)
 		}
 	}
 }
 
-// fillMask sets the whole non-zero mask. Zeros cannot be skipped if a gradient is not finite,
-// because 0·∞ is NaN.
-func (b *weightBlock) fillMask() {
-	for group := range b.run / 16 {
-		mask := unsafe.Slice((*uint32)(unsafe.Pointer(&b.masked[group*maskedGroup])), 16*split.Piece/32)
+// markAllInputsNonZero sets every bit of the non-zero mask, so that the sparse
+// micro-kernels skip nothing. Zero inputs cannot be skipped if an output
+// gradient is not finite, because 0·∞ is NaN.
+func (b *weightBlock) markAllInputsNonZero() {
+	for group := range b.kernelRowWeights / 16 {
+		mask := unsafe.Slice((*uint32)(unsafe.Pointer(&b.sparseInputs[group*sparseInputGroupFloats])), 16*split.Piece/32)
 		for i := range mask {
 			mask[i] = 1<<32 - 1
 		}

@@ -11,83 +11,123 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Correlation computes maps of rows×width pixels by direct convolution, as an implicit GEMM:
+// A Correlation computes feature maps of outH×outW pixels by direct
+// convolution, as an implicit GEMM:
 //
-//	out[r][q][o] = init + Σ in[top+r·strideH+i][left+q·strideW+j][c] · w[o][c][i][j]
+//	out[r][q][o] = init + Σ in[firstInputRow+r·strideH+i][firstInputColumn+q·strideW+j][c] · w[o][c][i][j]
 //
-// over (i, j, c) in that order. in is inH×inW, and zero outside. Forward is one correlation,
-// and backward-data is one for each phase of a stride.
+// The sum runs over (i, j, c) in that order. The input has inH×inW pixels, and
+// is zero outside of them. The forward pass is one correlation, and
+// backward-data is one correlation for each phase of a stride. A Correlation
+// holds the state of the current call, so only one goroutine may call it at a
+// time.
 //
-// A row of the GEMM's A is the inputs under the kernel at one output pixel, which are read in place.
-// The columns of B are outputs. The loops are, from the outermost:
+// A row of the GEMM's A is the inputs under the kernel at one output pixel,
+// which are read in place. The columns of B are the output channels. The loops
+// are, from the outermost:
 //
 //	blocks of pixels, which stay in the L2 cache     correlationJob.Do
-//	panels of outputs, 16 to 64 columns of B         correlationJob.Do
-//	K blocks of at most 256 products                 panel
-//	tiles of up to 14 pixels                         panel
+//	panels of 16 to 64 output channels               correlationJob.Do
+//	K blocks of at most 256 products                 computePanel
+//	tiles of up to 14 pixels                         computePanel
 //	the products of a tile, summed in registers      gemm.Tile
 type Correlation struct {
-	gemm               *gemm.Kernels
-	channels, outputs  int
-	sparse             bool // it can skip zeros, and the packed weights are finite: see sparse.go
-	muchPadding, clips bool // it should skip the padding, and does because the weights are finite: see padding.go
-	kh, kw             int
-	inH, inW           int
-	top, left          int
-	strideH, strideW   int
-	rows, width        int
-	out                lattice
-	weights            weightOrder
+	gemm                    *gemm.Kernels
+	inChannels, outChannels int
+	// canSkipZeros is true if the sparse micro-kernels, which skip zero inputs,
+	// support this shape and all packed weights are finite. See sparse.go.
+	canSkipZeros bool
+	// paddingWorthSkipping is true if so many kernel rows lie in the zero
+	// padding that skipping their products saves time. skipsPadding is true if
+	// they are in fact skipped, which also requires finite float32 weights. See
+	// padding.go.
+	paddingWorthSkipping, skipsPadding bool
+	kh, kw                             int
+	inH, inW                           int
+	firstInputRow, firstInputColumn    int
+	strideH, strideW                   int
+	outH, outW                         int
+	outGrid                            stridedPixelGrid
+	weightStrides                      weightStrides
 
-	kBlocks  []split.KBlock // if unset, the first Pack takes those of split.KBlocks
-	panels   []float32      // [outputs/cols][kh][kw][channels][cols], zeros for missing outputs
-	unpacked []float32      // the weights, while Pack copies them
-	call     correlationCall
+	// kBlocks divides each output's sum into K blocks. If it is nil, the first
+	// call of Pack sets it to the result of split.KBlocks.
+	kBlocks []split.KBlock
+	// packedWeights is the GEMM's matrix B, in the layout [panel][kh][kw][input
+	// channel][column of the panel]. Zero columns pad the last panel.
+	packedWeights []float32
+	// unpackedWeights is the caller's weights while Pack runs, and nil
+	// otherwise.
+	unpackedWeights []float32
+	call            correlationCall
 }
 
-// A lattice is the pixels of an h×w map that a correlation writes: every strideH-th row from
-// top on, and in it every strideW-th pixel from left on.
-type lattice struct{ h, w, top, left, strideH, strideW int }
+// A stridedPixelGrid is the subset of the pixels of a mapH×mapW feature map
+// that a correlation writes: every strideH-th row from firstRow on, and in
+// these rows every strideW-th pixel from firstColumn on.
+type stridedPixelGrid struct{ mapH, mapW, firstRow, firstColumn, strideH, strideW int }
 
-// A weightOrder says where the weights are. The weight of an output, channel, kernel row and
-// column is at first plus each of these times its step.
-type weightOrder struct{ first, output, channel, row, column int }
+// weightStrides describes the memory layout of unpacked weights, in floats. The
+// index of a weight is baseOffset plus its output channel, input channel,
+// kernel row and kernel column, each multiplied by the field of that name.
+type weightStrides struct{ baseOffset, outChannel, inChannel, kernelRow, kernelColumn int }
 
-// A correlationCall holds the arguments of one run.
+// A correlationCall holds the arguments of one call of Correlation.Run, and the
+// division of its work among tasks. The output pixels are divided into blocks,
+// and the output channels into groups of weight panels. A task computes a range
+// of the panel groups for a range of the pixel blocks.
 type correlationCall struct {
 	in  strips.Input
 	out strips.Sink
 	tensor.Epilogue
-	// A block is some of the rows of all examples. If flat, all their pixels count as one row,
-	// and a block is some tiles of it. A task is a share of the spans of successive blocks.
-	flat          bool
-	pixels        int // output pixels of all examples
-	tileRows      int // pixels of the largest tile
-	blocks, tasks split.Partition
-	spans         split.Partition // groups the panels that are computed together; one panel each unless sparse
-	shares        split.Partition // divides the spans among tasks
-	sparse        bool            // it skips zeros
-	// padded says that a task copies the rows that it reads, with the zeros around them.
-	padded bool
+	// flattensPixels is true if the pixels of all examples are treated as one
+	// long row, as for a 1×1 convolution of stride 1. A pixel block then
+	// consists of micro-kernel tiles. Otherwise it consists of whole image
+	// rows.
+	flattensPixels bool
+	// numOutputPixels is the total number of output pixels in all examples of
+	// the call.
+	numOutputPixels int
+	// maxTilePixels is the height of the largest micro-kernel tile, whose rows
+	// are output pixels.
+	maxTilePixels int
+	// pixelBlocks divides the output rows (or the tiles, if flattensPixels is
+	// set) into cache-sized blocks. blockTaskPartition divides these blocks
+	// among the tasks.
+	pixelBlocks, blockTaskPartition split.Partition
+	// panelGroups divides the weight panels into groups that one micro-kernel
+	// computes together. Only the sparse micro-kernels take more than one panel
+	// at a time.
+	panelGroups split.Partition
+	// panelTaskPartition divides the groups of weight panels, and so the output
+	// channels, among the tasks.
+	panelTaskPartition split.Partition
+	// skipsZeros is true if this call uses the sparse micro-kernels, which skip
+	// zero inputs.
+	skipsZeros bool
+	// copiesPaddedInput is true if each task copies its input rows to scratch
+	// memory and adds the zero padding, instead of reading the input in place.
+	copiesPaddedInput bool
 }
 
-func newForwardCorrelation(s tensor.Conv, mixed bool) Correlation {
+func newForwardCorrelation(s tensor.Conv, mixedPrecision bool) Correlation {
 	c := Correlation{
-		channels: s.C, outputs: s.O, kh: s.KH, kw: s.KW,
-		inH: s.H, inW: s.W, top: -s.PadH, left: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
-		rows: s.OutH(), width: s.OutW(), out: lattice{s.OutH(), s.OutW(), 0, 0, 1, 1},
-		weights: weightOrder{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1}, muchPadding: insidePercent(s, false) <= skipPercent,
+		inChannels: s.C, outChannels: s.O, kh: s.KH, kw: s.KW,
+		inH: s.H, inW: s.W, firstInputRow: -s.PadH, firstInputColumn: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
+		outH: s.OutH(), outW: s.OutW(), outGrid: stridedPixelGrid{s.OutH(), s.OutW(), 0, 0, 1, 1},
+		weightStrides: weightStrides{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1}, paddingWorthSkipping: nonPaddingPercent(s, false) <= maxNonPaddingPercent,
 	}
-	c.plan(mixed)
+	c.chooseMicroKernels(mixedPrecision)
 	return c
 }
 
-// NewLinear returns a fully connected layer as a convolution of images of one pixel. Its
-// K blocks have 256 products, counted from the first.
+// NewLinear returns a Correlation that computes a fully connected layer, as a
+// 1×1 convolution of images with one pixel. Each sum is cut into K blocks of
+// 256 products, and only the last K block may be shorter.
 func NewLinear(inputs, outputs int) *Correlation {
 	c := &Correlation{
-		gemm: gemm.Active(), channels: inputs, outputs: outputs, kh: 1, kw: 1, inH: 1, inW: 1, strideH: 1, strideW: 1,
-		rows: 1, width: 1, out: lattice{1, 1, 0, 0, 1, 1}, weights: weightOrder{output: inputs, channel: 1},
+		gemm: gemm.Active(), inChannels: inputs, outChannels: outputs, kh: 1, kw: 1, inH: 1, inW: 1, strideH: 1, strideW: 1,
+		outH: 1, outW: 1, outGrid: stridedPixelGrid{1, 1, 0, 0, 1, 1}, weightStrides: weightStrides{outChannel: inputs, inChannel: 1},
 	}
 	for i := 0; i < inputs; i += split.Piece {
 		c.kBlocks = append(c.kBlocks, split.KBlock{Rows: 1, First: i, N: min(split.Piece, inputs-i)})
@@ -95,186 +135,210 @@ func NewLinear(inputs, outputs int) *Correlation {
 	return c
 }
 
-// plan chooses the micro-kernels. With mixed they may be those of integers.
-func (c *Correlation) plan(mixed bool) {
-	if mixed && integer.Pays(c.channels, c.depth(), c.outputs) {
+// chooseMicroKernels selects the GEMM micro-kernels whose tile shape suits the
+// correlation. With mixedPrecision, it selects the 16-bit integer micro-kernels
+// if the layer is large enough to gain speed.
+func (c *Correlation) chooseMicroKernels(mixedPrecision bool) {
+	if mixedPrecision && integer.Pays(c.inChannels, c.reductionLength(), c.outChannels) {
 		c.gemm = gemm.Integers()
 		return
 	}
-	line := c.width
-	if c.dense() && c.kh*c.kw*c.strideH*c.strideW == 1 {
-		line = gemm.ManyRows
+	gemmRows := c.outW
+	if c.writesAllPixels() && c.kh*c.kw*c.strideH*c.strideW == 1 {
+		gemmRows = gemm.ManyRows
 	}
-	c.gemm = gemm.Active().Shaped(line, c.outputs)
+	c.gemm = gemm.Active().Shaped(gemmRows, c.outChannels)
 }
 
-// depth is the number of products in a sum.
-func (c *Correlation) depth() int { return c.kh * c.kw * c.channels }
+// reductionLength returns the GEMM's K dimension: the number of products in the
+// sum of one output.
+func (c *Correlation) reductionLength() int { return c.kh * c.kw * c.inChannels }
 
-// Floats returns the memory of the packed weights.
+// Floats returns about how much memory the correlation's packed weights take,
+// in floats.
 func (c *Correlation) Floats() int {
-	return gemm.Padded(c.outputs, c.gemm.Cols)*(c.panelDepth()+1) + c.gemm.Rows*c.gemm.Cols
+	return gemm.Padded(c.outChannels, c.gemm.Cols)*(c.packedFloatsPerOutput()+1) + c.gemm.Rows*c.gemm.Cols
 }
 
-// Share makes c read the packed weights of another.
+// Share makes c use the packed weights of from, a correlation of the same
+// shape, without copying them.
 func (c *Correlation) Share(from *Correlation) {
-	c.gemm, c.sparse, c.clips, c.kBlocks, c.panels = from.gemm, from.sparse, from.clips, from.kBlocks, from.panels
+	c.gemm, c.canSkipZeros, c.skipsPadding, c.kBlocks, c.packedWeights = from.gemm, from.canSkipZeros, from.skipsPadding, from.kBlocks, from.packedWeights
 }
 
-// Run computes the maps of n examples.
-func (c *Correlation) Run(p *threads.Pool, n int, in strips.Input, e tensor.Epilogue, out strips.Sink) {
-	if n == 0 {
+// Run convolves the input feature maps of a batch with the packed weights,
+// applies the epilogue e, and writes the result to out.
+func (c *Correlation) Run(p *threads.Pool, examples int, in strips.Input, e tensor.Epilogue, out strips.Sink) {
+	if examples == 0 {
 		return
 	}
 	c.call = correlationCall{in: in, out: out, Epilogue: e}
-	c.call.sparse = c.sparse && c.gemm.SkipsZeros(p.Caller(), &c.call.in, n*c.inH*c.inW, c.channels)
-	c.divide(p, n, 1)
-	p.Reserve(c.scratch())
-	p.Run(len(out.Samples), (*samplesJob)(c))
+	c.call.skipsZeros = c.canSkipZeros && c.gemm.SkipsZeros(p.Caller(), &c.call.in, examples*c.inH*c.inW, c.inChannels)
+	c.partitionWork(p, examples, 1)
+	p.Reserve(c.scratchFloats())
+	p.Run(len(out.Samples), (*samplePixelsJob)(c))
 	out.Begin()
-	p.Run(c.call.tasks.Parts*c.call.shares.Parts, (*correlationJob)(c))
+	p.Run(c.call.blockTaskPartition.Parts*c.call.panelTaskPartition.Parts, (*correlationJob)(c))
 	c.call = correlationCall{}
 }
 
-// A correlationJob computes some panels of some blocks per task.
+// A correlationJob is the thread pool job of Correlation.Run. Each task
+// computes a range of output channels for a range of pixel blocks.
 type correlationJob Correlation
 
 func (j *correlationJob) Do(th *threads.Thread, task int) {
 	c := (*Correlation)(j)
 	call := &c.call
-	l, scratch := localOf(th), th.Space(c.scratch())
-	b, masked := &l.block, c.maskFloats()
-	// The last spans of a block prefetch the next. The weights of more would evict it again.
-	first, spans := call.shares.Part(task % call.shares.Parts)
-	task /= call.shares.Parts
-	last := min(spans, max(gemm.CacheFloats/(call.spans.Longest()*c.gemm.Cols*c.panelDepth()), 2))
-	for i, end := call.tasks.From(task), call.tasks.From(task+1); i < end; i++ {
-		low, high := c.blockPixels(i)
-		c.take(l, low, high, scratch[masked:])
-		iterations := c.panelIterations(b)
-		if call.sparse {
-			b.tile, iterations = &l.sparse.Tile, c.sparseIterations(b)
-			c.computeMask(l, scratch[:masked])
+	ts, scratch := threadStateOf(th), th.Space(c.scratchFloats())
+	b, sparseFloats := &ts.pixelBlock, c.sparseScratchFloats()
+	// The next pixel block is prefetched only during the last panel groups of
+	// the current block. If the prefetch began earlier, the weights of the
+	// remaining panels would evict the prefetched data.
+	first, groups := call.panelTaskPartition.Part(task % call.panelTaskPartition.Parts)
+	task /= call.panelTaskPartition.Parts
+	last := min(groups, max(gemm.CacheFloats/(call.panelGroups.Longest()*c.gemm.Cols*c.packedFloatsPerOutput()), 2))
+	for i, end := call.blockTaskPartition.From(task), call.blockTaskPartition.From(task+1); i < end; i++ {
+		low, high := c.blockPixelRange(i)
+		c.prepareBlock(ts, low, high, scratch[sparseFloats:])
+		iterations := c.panelPrefetchIterations(b)
+		if call.skipsZeros {
+			b.tile, iterations = &ts.sparseArgs.Tile, c.sparsePrefetchIterations(b)
+			c.computeNonZeroMask(ts, scratch[:sparseFloats])
 		}
-		for span := first; span < first+spans; span++ {
-			if span == first+spans-last && i+1 < end {
-				c.prefetch(b, i+1, last*iterations)
+		for group := first; group < first+groups; group++ {
+			if group == first+groups-last && i+1 < end {
+				c.prefetchBlock(b, i+1, last*iterations)
 			}
-			if call.sparse {
-				c.span(l, call.spans, span)
+			if call.skipsZeros {
+				c.computeSparsePanelGroup(ts, call.panelGroups, group)
 			} else {
-				c.panel(b, span*c.gemm.Cols)
+				c.computePanel(b, group*c.gemm.Cols)
 			}
 		}
-		if o := call.spans.From(first) * c.gemm.Cols; c.dense() {
-			call.out.Finished(l.th, strips.Strip{Pixel: low, Pixels: high - low, Channel: o, Channels: min(call.spans.From(first+spans)*c.gemm.Cols, c.outputs) - o})
+		if o := call.panelGroups.From(first) * c.gemm.Cols; c.writesAllPixels() {
+			call.out.Finished(ts.thread, strips.Strip{Pixel: low, Pixels: high - low, Channel: o, Channels: min(call.panelGroups.From(first+groups)*c.gemm.Cols, c.outChannels) - o})
 		}
 	}
-	l.release()
+	ts.clearPointers()
 }
 
-// panel computes the panel of outputs from o on.
-func (c *Correlation) panel(b *block, o int) {
-	t, width := b.tile, gemm.PanelWidth(c.outputs-o, c.gemm.Cols)
-	t.CRow, t.ShortcutRow = uintptr(b.outPixel), uintptr(b.shortcutPixel)
-	if missing := o + width - c.outputs; missing > 0 && (missing != 8 || !c.halves(o, width)) {
+// computePanel computes one weight panel's output channels, beginning with
+// firstOutput, for all pixels of the block b. It loops over the K blocks, the
+// block's rows, and the micro-kernel tiles of each row.
+func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
+	t, width := b.tile, gemm.PanelWidth(c.outChannels-firstOutput, c.gemm.Cols)
+	t.CRow, t.ShortcutRow = uintptr(b.outPixelBytes), uintptr(b.residualPixelBytes)
+	if missing := firstOutput + width - c.outChannels; missing > 0 && (missing != 8 || !c.usesHalfVectorTiles(firstOutput, width)) {
 		t.Present = uintptr(16 - missing)
 	}
 	for i := range c.kBlocks {
-		f, in, toC := c.setKBlock(b, o, width, i)
-		sums := c.call.Shortcut.V != nil && i == len(c.kBlocks)-1
+		f, in, accumulate := c.setTileKBlock(b, firstOutput, width, i)
+		addsResidual := c.call.Shortcut.V != nil && i == len(c.kBlocks)-1
 		weights := t.B
-		for l := range b.lines {
-			line := &b.lines[l]
-			a, out := unsafe.Add(line.in, in), unsafe.Add(line.out, 4*(o-b.firstOutput))
-			if c.clips {
-				a = unsafe.Add(a, c.clip(b, line, c.kBlocks[i], weights))
+		for l := range b.rows {
+			row := &b.rows[l]
+			a, out := unsafe.Add(row.input, in), unsafe.Add(row.output, 4*(firstOutput-b.firstOutChannel))
+			if c.skipsPadding {
+				a = unsafe.Add(a, c.skipPaddingRows(b, row, c.kBlocks[i], weights))
 			}
-			for j := 0; j < b.tiles.Parts; {
-				q, n := b.tiles.Part(j)
-				t.A, t.C = unsafe.Add(a, q*b.inPixel), unsafe.Add(out, q*b.outPixel)
-				if toC {
+			for j := 0; j < b.rowTiling.Parts; {
+				q, n := b.rowTiling.Part(j)
+				t.A, t.C = unsafe.Add(a, q*b.inPixelBytes), unsafe.Add(out, q*b.outPixelBytes)
+				if accumulate {
 					t.Init = t.C
 				}
-				if sums {
-					t.Shortcut = unsafe.Add(line.shortcut, 4*o+q*b.shortcutPixel)
+				if addsResidual {
+					t.Shortcut = unsafe.Add(row.residual, 4*firstOutput+q*b.residualPixelBytes)
 				}
-				j += t.Run(c.gemm, f[n], b.tiles.Alike(j), b.ahead)
+				j += t.Run(c.gemm, f[n], b.rowTiling.Alike(j), b.prefetchQueue)
 			}
 		}
 	}
 	t.Present = 0
 }
 
-// setKBlock sets b's tile to K block i of the sums for the panel of outputs from o on. It returns
-// the micro-kernels, and the bytes from a pixel's first input to that of the block. toC says
-// that init must be C.
-func (c *Correlation) setKBlock(b *block, o, width, i int) (f *[gemm.MaxRows + 1]gemm.Micro, in int, toC bool) {
-	t, k := b.tile, c.kBlocks[i]
-	weights := c.panels[o*c.panelDepth()+(k.Row*c.kw*c.channels+k.First)*width:]
+// setTileKBlock sets the micro-kernel arguments in b.tile for one K block of
+// the weight panel that begins at the output channel firstOutput. It returns
+// the micro-kernels, indexed by tile height, and the byte offset from a pixel's
+// first input to the K block's first input. If accumulate is true, the caller
+// must set Tile.Init to Tile.C.
+func (c *Correlation) setTileKBlock(b *pixelBlock, firstOutput, width, kBlock int) (f *[gemm.MaxRows + 1]gemm.Micro, inputOffsetBytes int, accumulate bool) {
+	t, k := b.tile, c.kBlocks[kBlock]
+	weights := c.packedWeights[firstOutput*c.packedFloatsPerOutput()+(k.Row*c.kw*c.inChannels+k.First)*width:]
 	t.B, t.BStep = unsafe.Pointer(&weights[0]), uintptr(4*width)
-	if size := k.Rows * k.N * width; b.cold || !c.cached() {
-		t.Fetch[1].Spread(weights[size:min(2*size, len(weights))], c.iterations(b, k.Rows, k.N))
+	if size := k.Rows * k.N * width; b.weightsUncached || !c.weightsFitCache() {
+		t.Fetch[1].Spread(weights[size:min(2*size, len(weights))], c.prefetchIterations(b, k.Rows, k.N))
 	}
 	const step = 4
 	f = &c.gemm.TileRows[width/16]
-	if c.halves(o, width) {
+	if c.usesHalfVectorTiles(firstOutput, width) {
 		f = &c.gemm.TileHalves[width/16]
 	}
-	t.ARow, t.AStep, t.ASeg = uintptr(b.inPixel), step, uintptr(b.inLine-step*k.N)
+	t.ARow, t.AStep, t.ASeg = uintptr(b.inPixelBytes), step, uintptr(b.inRowBytes-step*k.N)
 	t.K, t.Segs = uintptr(k.N), uintptr(k.Rows)
-	return f, k.Row*b.inLine + step*k.First, c.setEnding(t, o, i)
+	return f, k.Row*b.inRowBytes + step*k.First, c.setEpilogue(t, firstOutput, kBlock)
 }
 
-// setEnding sets what t adds K block i to, for the outputs from o on, and the bounds of the last
-// one. It clears the shortcut. toC says that init must be C.
-func (c *Correlation) setEnding(t *gemm.Tile, o, i int) (toC bool) {
+// setEpilogue sets the epilogue of the tile t for one K block. The first K
+// block adds the bias, unless the call accumulates into the output, and only
+// the last K block clamps. setEpilogue clears the residual input. If accumulate
+// is true, the caller must set t.Init to t.C, so that the sums are added to the
+// output.
+func (c *Correlation) setEpilogue(t *gemm.Tile, firstOutput, kBlock int) (accumulate bool) {
 	t.Init, t.InitRow, t.Shortcut, t.Low, t.High = nil, 0, nil, tensor.NoLow, 0
-	if i == len(c.kBlocks)-1 {
+	if kBlock == len(c.kBlocks)-1 {
 		t.Low, t.High = c.call.Low, c.call.High
 	}
-	if toC = i > 0 || c.call.Add; toC {
+	if accumulate = kBlock > 0 || c.call.Add; accumulate {
 		t.InitRow = t.CRow
 	} else if c.call.Bias != nil {
-		t.Init = unsafe.Pointer(&c.call.Bias[o])
+		t.Init = unsafe.Pointer(&c.call.Bias[firstOutput])
 	}
-	return toC
+	return accumulate
 }
 
-// halves reports whether the panel from output o on has tiles of that form.
-func (c *Correlation) halves(o, width int) bool {
-	return o+width-8 >= c.outputs && c.gemm.TileHalves[width/16][1] != nil
+// usesHalfVectorTiles reports whether the weight panel at firstOutput uses the
+// micro-kernels that omit the last 8 columns (gemm's TileHalves), because these
+// columns are only padding.
+func (c *Correlation) usesHalfVectorTiles(firstOutput, width int) bool {
+	return firstOutput+width-8 >= c.outChannels && c.gemm.TileHalves[width/16][1] != nil
 }
 
-// iterations returns how many prefetch iterations all tiles of b take for segments of k products.
-func (c *Correlation) iterations(b *block, segments, k int) int {
-	return len(b.lines) * b.tiles.Parts * segments * c.gemm.Iterations(k)
+// prefetchIterations returns how many loop iterations the micro-kernels make
+// for all tiles of the block b, if each sum has the given number of segments of
+// k products. Each iteration can issue a prefetch.
+func (c *Correlation) prefetchIterations(b *pixelBlock, segments, k int) int {
+	return len(b.rows) * b.rowTiling.Parts * segments * c.gemm.Iterations(k)
 }
 
-// panelIterations returns the iterations of a whole panel.
-func (c *Correlation) panelIterations(b *block) int {
+// panelPrefetchIterations returns how many loop iterations the micro-kernels
+// make to compute one whole weight panel for the block b. Each iteration can
+// issue a prefetch.
+func (c *Correlation) panelPrefetchIterations(b *pixelBlock) int {
 	if c.gemm.Integer {
-		return c.iterations(b, 1, integer.Pairs(c.depth()))
+		return c.prefetchIterations(b, 1, integer.Pairs(c.reductionLength()))
 	}
-	return c.iterations(b, c.kh, c.kw*c.channels)
+	return c.prefetchIterations(b, c.kh, c.kw*c.inChannels)
 }
 
-// A samplesJob computes a sample of the sink per task, with its row unless the call is flat.
-type samplesJob Correlation
+// A samplePixelsJob computes in advance the few output pixels that the output's
+// listener needs first (strips.Sink.Samples). Each task computes one such
+// pixel, and the rest of its image row unless the call flattens the pixels.
+type samplePixelsJob Correlation
 
-func (j *samplesJob) Do(th *threads.Thread, task int) {
-	c, n := (*Correlation)(j), j.width
-	if c.call.flat {
+func (j *samplePixelsJob) Do(th *threads.Thread, task int) {
+	c, n := (*Correlation)(j), j.outW
+	if c.call.flattensPixels {
 		n = 1
 	}
 	samples := c.call.out.Samples
 	if task > 0 && samples[task-1]/n == samples[task]/n {
 		return
 	}
-	l, first := localOf(th), samples[task]/n*n
-	c.take(l, first, first+n, th.Space(c.scratch()))
-	for o := 0; o < c.outputs; o += c.gemm.Cols {
-		c.panel(&l.block, o)
+	ts, first := threadStateOf(th), samples[task]/n*n
+	c.prepareBlock(ts, first, first+n, th.Space(c.scratchFloats()))
+	for o := 0; o < c.outChannels; o += c.gemm.Cols {
+		c.computePanel(&ts.pixelBlock, o)
 	}
-	l.release()
+	ts.clearPointers()
 }

@@ -12,378 +12,475 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A weightGradient is the direct convolution's backward-weights. A task computes a block of
-// the weights: some kernel rows, channels and outputs. It goes through the pixels piece by
-// piece, so that the input rows and gradients of a piece stay in the cache. A stack holds the
-// sums of micro-batches that wait for their siblings in the tree.
+// A weightGradient computes the backward-weights pass of the direct
+// convolution. A task computes the gradients of one block of the weights: a
+// range of kernel rows, input channels and output channels. The task sums over
+// the pixels one K block at a time, so that the K block's input rows and output
+// gradients stay in the cache. A stack holds the sums of the micro-batches that
+// wait for their siblings in the fixed summation tree.
 //
-// The rows of a tile are numbers of the run (kw, c) under a kernel row, its columns are
-// outputs, and its products are over pixels.
+// In the GEMM, a tile's rows are the weights (kw, c) of one kernel row, its
+// columns are output channels, and the sum runs over pixels. A weightGradient
+// holds the state of the current call, so only one goroutine may call it at a
+// time.
 type weightGradient struct {
-	s      tensor.Conv
-	gemm   *gemm.Kernels
-	pieces split.PixelPieces
-	inside int // see insidePercent
-	// The spans of the panels, which are computed together. Each has one unless the call is sparse.
-	spans split.Partition
-	division
-	byPieces bool            // threads take different pieces: see weights_pieces.go
-	summands []split.Summand // all pieces, if there are several threads
-	divided  [2]int          // the threads and summands for which division was computed
-	waves    split.Waves
-	call     weightCall
+	shape        tensor.Conv
+	gemm         *gemm.Kernels
+	kBlockLayout split.PixelPieces
+	// nonPaddingPercent is the percentage of the products whose input row lies
+	// inside the image, and not in its zero padding.
+	nonPaddingPercent int
+	// panelGroups divides the panels of output channels into groups that one
+	// micro-kernel computes together. Only the sparse micro-kernels take more
+	// than one panel at a time.
+	panelGroups split.Partition
+	weightPartition
+	// usesSplitK is true if the threads sum different K blocks of pixels for
+	// the same weights, as in a split-K GEMM. See weights_splitk.go.
+	usesSplitK bool
+	// kBlocks lists all K blocks of the current call's sum over the pixels. It
+	// is empty if the pool has only one thread.
+	kBlocks []split.Summand
+	// partitionCacheKey is the number of threads and the number of K blocks for
+	// which weightPartition was chosen. The partition is chosen again when they
+	// change.
+	partitionCacheKey [2]int
+	splitKSum         split.Waves
+	call              weightGradientCall
 }
 
-type weightCall struct {
+// A weightGradientCall holds the arguments of one backward-weights call, and the
+// optimisations that were chosen for that call.
+type weightGradientCall struct {
 	pool   *threads.Pool
 	x, gy  strips.Input
 	cuts   []int
 	gw, gb []float32
-	total  []float32    // the sums of all blocks, if threads take different pieces
-	data   *Correlation // backward-data, if the tasks compute it too
-	sparse bool         // it skips the zeros of x: see sparse.go
-	clips  bool         // it skips the padding: see padding.go
+	// splitKTotals holds the finished gradient sums of all weight blocks, if
+	// the threads have split the sum over the pixels (split-K).
+	splitKTotals []float32
+	// fusedBackwardData is the backward-data correlation if the weight
+	// gradient's tasks also compute the input gradient, and nil otherwise.
+	fusedBackwardData *Correlation
+	// skipsZeros is true if the call skips the products of the zeros in the
+	// input x. See sparse.go.
+	skipsZeros bool
+	// skipsPadding is true if the call skips the products with the zero padding
+	// above and below the image. See padding.go.
+	skipsPadding bool
 }
 
-func newWeightGradient(s tensor.Conv, mixed bool) weightGradient {
-	g := weightGradient{s: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), pieces: split.NewPixelPieces(s), inside: insidePercent(s, false)}
-	if mixed && integer.Pays(s.C, s.KW*s.C, s.O) && s.OutH()*s.OutW() >= leastPixels {
+func newWeightGradient(s tensor.Conv, mixedPrecision bool) weightGradient {
+	g := weightGradient{shape: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), kBlockLayout: split.NewPixelPieces(s), nonPaddingPercent: nonPaddingPercent(s, false)}
+	if mixedPrecision && integer.Pays(s.C, s.KW*s.C, s.O) && s.OutH()*s.OutW() >= minQuantisedPixels {
 		g.gemm = gemm.Integers()
 	}
 	return g
 }
 
-// prepare divides the next call of run.
-func (g *weightGradient) prepare(call weightCall) {
-	panels := split.Even(g.s.O, g.gemm.Cols).Parts
-	spans := split.Partition{N: panels, Parts: panels}
-	g.call, g.summands = call, g.summands[:0]
-	if g.call.sparse = g.skipsZeros(); g.call.sparse {
-		spans = g.gemm.Spans(g.s.O)
+// prepareCall stores the arguments for the next call of run, decides whether to
+// skip zero inputs, and divides the weight gradient's work among the threads.
+func (g *weightGradient) prepareCall(call weightGradientCall) {
+	panels := split.Even(g.shape.O, g.gemm.Cols).Parts
+	groups := split.Partition{N: panels, Parts: panels}
+	g.call, g.kBlocks = call, g.kBlocks[:0]
+	if g.call.skipsZeros = g.shouldSkipZeros(); g.call.skipsZeros {
+		groups = g.gemm.Spans(g.shape.O)
 	}
 	threads := call.pool.Threads()
 	if threads > 1 {
-		g.summands = g.pieces.Summands(g.summands, call.cuts)
+		g.kBlocks = g.kBlockLayout.Summands(g.kBlocks, call.cuts)
 	}
-	if now := [2]int{threads, len(g.summands)}; g.divided != now || g.spans != spans {
-		g.divided, g.spans = now, spans
-		g.choose(threads)
+	if key := [2]int{threads, len(g.kBlocks)}; g.partitionCacheKey != key || g.panelGroups != groups {
+		g.partitionCacheKey, g.panelGroups = key, groups
+		g.chooseParallelisation(threads)
 	}
 }
 
 func (g *weightGradient) run() {
-	g.call.pool.Reserve(g.scratch())
-	g.call.clips = g.clips()
+	g.call.pool.Reserve(g.scratchFloats())
+	g.call.skipsPadding = g.shouldSkipPadding()
 	g.runTasks()
-	if g.call.clips && doubtful(g.call.gw) {
-		g.call.clips = false
+	if g.call.skipsPadding && hasNegativeZeroOrNonFinite(g.call.gw) {
+		g.call.skipsPadding = false
 		g.runTasks()
 	}
-	g.call = weightCall{}
+	g.call = weightGradientCall{}
 }
 
 func (g *weightGradient) runTasks() {
-	if g.byPieces {
-		g.runPieces()
+	if g.usesSplitK {
+		g.runSplitK()
 	} else {
-		g.call.pool.Run(g.tasks(), (*weightJob)(g))
+		g.call.pool.Run(g.numBlocks(), (*weightGradientJob)(g))
 	}
 }
 
-// A weightJob computes the gradients of a block of weights per task.
-type weightJob weightGradient
+// A weightGradientJob is the thread pool job of backward-weights. Each task
+// computes the gradients of one block of the weights, over all pixels.
+type weightGradientJob weightGradient
 
-// A weightBlock is the block of a task: its first kernel row, channel and output, how many of
-// each it has, and the task's memory.
+// A weightBlock is the block of weights whose gradients one task computes: a
+// range of kernel rows, input channels and output channels. It also holds the
+// task's scratch buffers. Each thread has its own weightBlock.
 type weightBlock struct {
-	row, rows           int
-	channel, channels   int
-	output, outputs     int
-	bias                bool
-	run                 int          // weights of an output in a kernel row
-	tiles               split.Tiling // divides a run into the micro-kernel's tiles
-	end                 int          // the pixel behind the task's last
-	l                   *local
-	x, gy               []float32    // gathered operands of a piece: gy has one panel
-	loaded              strips.Strip // that a formula has left in gy
-	held                tensor.Maps  // all gradients of a piece, if the task computes backward-data too
-	data                []float32    // scratch memory for backward-data
-	sums                []float32    // [panel][row][run][cols] and, if bias, [panel][cols]
-	tile                *gemm.Tile   // the tile that carries the prefetches
-	span, spans         int
-	masked, carry       []float32            // if sparse: the inputs under a kernel row, and a span's partial sums within a K block
-	offsets             [split.Piece]uintptr // if sparse: the byte offset of each pixel's inputs
-	roundedX, roundedGy []float32            // with integers: the inputs of a piece, and a panel of its gradients
-	add                 bool                 // whether to add to sums or overwrite it
-	transposed          *gemm.Kernels        // see weights_transposed.go
-	clipped             lineRange            // if set, the current piece has only these lines of each example
+	firstKernelRow, kernelRows   int
+	firstInChannel, inChannels   int
+	firstOutChannel, outChannels int
+	computesBias                 bool
+	// kernelRowWeights is the number of the block's weights in one kernel row
+	// of one output channel: KW·inChannels. These are the rows of the GEMM.
+	kernelRowWeights int
+	// kernelRowTiling divides the weights of one kernel row into micro-kernel
+	// tiles.
+	kernelRowTiling split.Tiling
+	// endPixel is the exclusive end of the output pixels over which the task
+	// sums.
+	endPixel    int
+	threadState *threadState
+	// xBuffer holds the gathered inputs of the current K block of pixels.
+	// gyBuffer holds one packed panel of that K block's output gradients.
+	xBuffer, gyBuffer []float32
+	// bufferedGyStrip is the range of a lazily computed output gradient that
+	// gyBuffer already holds, so that the range is not computed twice.
+	bufferedGyStrip strips.Strip
+	// sharedGy holds all channels of the output gradient for the current K
+	// block, if the task computes both the weight gradient and the input
+	// gradient from it. Otherwise it is empty.
+	sharedGy tensor.Maps
+	// backwardDataScratch is the scratch memory of the fused input gradient
+	// computation.
+	backwardDataScratch []float32
+	// gradientSums accumulates the block's weight gradients, as [panel][kernel
+	// row][kw][input channel][column of the panel]. The bias gradients follow,
+	// if computesBias is set.
+	gradientSums []float32
+	// prefetchingTile is the dense or the sparse micro-kernel's argument,
+	// whichever this call uses. The task sets its prefetch streams.
+	prefetchingTile                 *gemm.Tile
+	firstPanelGroup, numPanelGroups int
+	// sparseInputs and sparsePartialSums are buffers of the sparse
+	// micro-kernels. sparseInputs holds the inputs under one kernel row, with
+	// their non-zero mask. sparsePartialSums holds the unfinished sums of one
+	// group of panels within a K block.
+	sparseInputs, sparsePartialSums []float32
+	// pixelByteOffsets holds the byte offset of each output pixel's inputs in
+	// the current K block. Only the sparse path uses it.
+	pixelByteOffsets [split.Piece]uintptr
+	// quantisedX and quantisedGy hold the current K block's inputs, and one
+	// panel of its output gradients, as 16-bit integers. They are empty in
+	// float32.
+	quantisedX, quantisedGy []float32
+	// accumulates is true if the micro-kernels add to gradientSums, and false
+	// if they overwrite it.
+	accumulates bool
+	// transposedKernels are the micro-kernels that compute the block's last
+	// panel with rows and columns exchanged, or nil if that panel is not
+	// transposed. See weights_transposed.go.
+	transposedKernels *gemm.Kernels
+	// clippedRows, unless it is empty, restricts the current K block to these
+	// output rows of each example. The inputs of the other rows are zero
+	// padding.
+	clippedRows rowRange
 }
 
-func (j *weightJob) Do(th *threads.Thread, task int) {
+func (j *weightGradientJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
-	b, stack := g.begin(th, task)
-	g.sum(b, g.call.cuts, stack)
-	for o := 0; o < b.outputs; o += g.gemm.Cols {
-		g.write(b, o)
+	b, stack := g.beginBlock(th, task)
+	g.sumMicroBatches(b, g.call.cuts, stack)
+	for o := 0; o < b.outChannels; o += g.gemm.Cols {
+		g.writeGradientPanel(b, o)
 	}
-	b.release()
+	b.clearPointers()
 }
 
-// begin returns block i with the thread's memory, and the rest of that. Call release afterwards.
-func (g *weightGradient) begin(th *threads.Thread, i int) (b *weightBlock, rest []float32) {
-	l := localOf(th)
-	b = &l.weights
-	g.take(b, i)
-	space := th.Space(g.scratch())
-	x, gy, data := g.xFloats(g.division), g.gyFloats(), g.dataFloats()
-	b.l, b.x, b.gy, b.data = l, space[:x], space[x:][:gy], space[x+gy:][:data]
+// beginBlock sets up the thread's weightBlock for the block of weights with the
+// given index, and allocates its buffers from the thread's scratch memory. It
+// also returns the unused scratch memory. Call weightBlock.clearPointers when
+// the task is done.
+func (g *weightGradient) beginBlock(th *threads.Thread, block int) (b *weightBlock, freeScratch []float32) {
+	ts := threadStateOf(th)
+	b = &ts.weightBlock
+	g.setBlockBounds(b, block)
+	space := th.Space(g.scratchFloats())
+	x, gy, data := g.xBufferFloats(g.weightPartition), g.gyBufferFloats(), g.backwardDataScratchFloats()
+	b.threadState, b.xBuffer, b.gyBuffer, b.backwardDataScratch = ts, space[:x], space[x:][:gy], space[x+gy:][:data]
 	space = space[x+gy+data:]
-	x, gy = g.roundedFloats()
-	b.roundedX, b.roundedGy, space = space[:x], space[x:][:gy], space[x+gy:]
-	masked, carry := g.sparseFloats()
-	b.tile, b.masked, b.carry = &l.tile, space[:masked], space[masked:][:carry]
-	if g.call.sparse {
-		b.tile = &l.sparse.Tile
+	x, gy = g.quantisedFloats()
+	b.quantisedX, b.quantisedGy, space = space[:x], space[x:][:gy], space[x+gy:]
+	masked, carry := g.sparseScratchFloats()
+	b.prefetchingTile, b.sparseInputs, b.sparsePartialSums = &ts.tile, space[:masked], space[masked:][:carry]
+	if g.call.skipsZeros {
+		b.prefetchingTile = &ts.sparseArgs.Tile
 	}
 	return b, space[masked+carry:]
 }
 
-func (b *weightBlock) release() {
-	b.l.release()
+func (b *weightBlock) clearPointers() {
+	b.threadState.clearPointers()
 	*b = weightBlock{}
 }
 
-// sum sets b.sums to the gradients of the micro-batches between cuts.
-func (g *weightGradient) sum(b *weightBlock, cuts []int, stack []float32) {
-	size, pixels := gemm.Padded(b.outputs, g.gemm.Cols)*(b.rows*b.run+1), g.s.OutH()*g.s.OutW()
-	b.end = cuts[len(cuts)-1] * pixels
+// sumMicroBatches computes the block's weight gradients for each micro-batch,
+// and adds them in the fixed summation tree. cuts are the boundaries of the
+// micro-batches. The total ends up in b.gradientSums.
+func (g *weightGradient) sumMicroBatches(b *weightBlock, cuts []int, stack []float32) {
+	size, pixels := gemm.Padded(b.outChannels, g.gemm.Cols)*(b.kernelRows*b.kernelRowWeights+1), g.shape.OutH()*g.shape.OutW()
+	b.endPixel = cuts[len(cuts)-1] * pixels
 	for m := range len(cuts) - 1 {
 		low, high := cuts[m]*pixels, cuts[m+1]*pixels
 		if low == high {
 			continue
 		}
 		depth, additions := split.TreeStep(cuts, m)
-		// A micro-batch of one piece is added to its sibling without a pass of its own.
-		if b.add = additions > 0 && g.pieces.Next(low, high).Pixels() == high-low; b.add {
+		// If the micro-batch is a single K block, the micro-kernels add it
+		// directly to the sum of its sibling in the summation tree. That saves
+		// a separate pass over the sums.
+		if b.accumulates = additions > 0 && g.kBlockLayout.Next(low, high).Pixels() == high-low; b.accumulates {
 			depth, additions = depth-1, additions-1
 		}
-		b.sums = tensor.Plane(stack, depth, size)
-		for p := low; p < high; b.add = true {
-			q := g.pieces.Next(p, high)
-			g.add(b, q)
-			p += q.Pixels()
+		b.gradientSums = tensor.Plane(stack, depth, size)
+		for p := low; p < high; b.accumulates = true {
+			kBlock := g.kBlockLayout.Next(p, high)
+			g.processKBlock(b, kBlock)
+			p += kBlock.Pixels()
 		}
 		for i := range additions {
-			elementwise.AddTo(b.l.th, tensor.Plane(stack, depth-i-1, size), tensor.Plane(stack, depth-i, size))
+			elementwise.AddTo(b.threadState.thread, tensor.Plane(stack, depth-i-1, size), tensor.Plane(stack, depth-i, size))
 		}
 	}
-	b.sums = stack[:size]
+	b.gradientSums = stack[:size]
 }
 
-// add does all that the call asks for a piece.
-func (g *weightGradient) add(b *weightBlock, q split.PixelPiece) {
-	if g.call.data != nil {
-		g.addBoth(b, q)
+// processKBlock adds one K block of pixels to the weight gradient. If
+// backward-data is fused into this call, it also computes the input gradient of
+// these pixels.
+func (g *weightGradient) processKBlock(b *weightBlock, kBlock split.PixelPiece) {
+	if g.call.fusedBackwardData != nil {
+		g.computeBothGradients(b, kBlock)
 	} else {
-		g.prefetch(b, q)
-		g.addPiece(b, q)
+		g.prefetchNextKBlock(b, kBlock)
+		g.accumulateKBlock(b, kBlock)
 	}
 }
 
-// addPiece adds the products of a piece's pixels to the sums.
-func (g *weightGradient) addPiece(b *weightBlock, q split.PixelPiece) {
-	s := &g.s
-	line := ((q.Width-1)*s.StrideW + s.KW) * b.channels
-	x := pieceInputs{unsafe.Pointer(&b.x[0]), s.StrideW * b.channels, line, line}
+// accumulateKBlock gathers the inputs of one K block of pixels, and adds their
+// products with the output gradients to the block's weight gradients. It also
+// updates the bias gradient, if the block has one.
+func (g *weightGradient) accumulateKBlock(b *weightBlock, kBlock split.PixelPiece) {
+	s := &g.shape
+	rowFloats := ((kBlock.Width-1)*s.StrideW + s.KW) * b.inChannels
+	x := kBlockInputs{unsafe.Pointer(&b.xBuffer[0]), s.StrideW * b.inChannels, rowFloats, rowFloats}
 	switch {
-	case g.inputsInPlace():
+	case g.readsInputInPlace():
 		pitch := g.call.x.Pitch
-		g.addRows(b, q, 0, 1, pieceInputs{g.call.x.At(q.P, b.channel), pitch, q.Width * pitch, 0})
+		g.accumulateKernelRows(b, kBlock, 0, 1, kBlockInputs{g.call.x.At(kBlock.P, b.firstInChannel), pitch, kBlock.Width * pitch, 0})
 	case s.KH*s.KW == 1:
-		pitch := g.gatherPixels(b, q)
-		g.addRows(b, q, 0, 1, pieceInputs{x.at, pitch, q.Width * pitch, 0})
-	case q.Lines <= s.OutH():
-		x.line *= s.StrideH
-		g.gatherRows(b, q, line, b.row, (q.Lines-1)*s.StrideH+b.rows)
-		for row, end := 0, 1; row < b.rows; row, end = end, end+1 { // kernel rows with the same lines share the panels
-			lines, from := g.linesUnder(q, b.row+row), x
-			for end < b.rows && g.linesUnder(q, b.row+end) == lines {
+		pitch := g.gather1x1Inputs(b, kBlock)
+		g.accumulateKernelRows(b, kBlock, 0, 1, kBlockInputs{x.base, pitch, kBlock.Width * pitch, 0})
+	case kBlock.Lines <= s.OutH():
+		x.outputRowStride *= s.StrideH
+		g.gatherConsecutiveInputRows(b, kBlock, rowFloats, b.firstKernelRow, (kBlock.Lines-1)*s.StrideH+b.kernelRows)
+		// Kernel rows that need the same output rows are computed together, so
+		// that they share the packed panels of output gradients.
+		for row, end := 0, 1; row < b.kernelRows; row, end = end, end+1 {
+			outRows, from := g.nonPaddingOutputRows(kBlock, b.firstKernelRow+row), x
+			for end < b.kernelRows && g.nonPaddingOutputRows(kBlock, b.firstKernelRow+end) == outRows {
 				end++
 			}
-			from.at = unsafe.Add(x.at, 4*(row*x.row+lines.first*x.line))
-			g.addRows(b, split.PixelPiece{P: q.P + lines.first*q.Width, Lines: lines.n, Width: q.Width}, row, end-row, from)
+			from.base = unsafe.Add(x.base, 4*(row*x.kernelRowStride+outRows.first*x.outputRowStride))
+			g.accumulateKernelRows(b, split.PixelPiece{P: kBlock.P + outRows.first*kBlock.Width, Lines: outRows.count, Width: kBlock.Width}, row, end-row, from)
 		}
 	default:
-		for row := range b.rows {
-			lines := g.linesUnder(q, b.row+row)
-			if lines.n < s.OutH() {
-				b.clipped = lines
+		for row := range b.kernelRows {
+			outRows := g.nonPaddingOutputRows(kBlock, b.firstKernelRow+row)
+			if outRows.count < s.OutH() {
+				b.clippedRows = outRows
 			}
-			g.gatherLines(b, q, lines, line, b.row+row)
-			g.addRows(b, split.PixelPiece{P: q.P, Lines: q.Lines / s.OutH() * lines.n, Width: q.Width}, row, 1, x)
-			b.clipped = lineRange{}
+			g.gatherInputsForKernelRow(b, kBlock, outRows, rowFloats, b.firstKernelRow+row)
+			g.accumulateKernelRows(b, split.PixelPiece{P: kBlock.P, Lines: kBlock.Lines / s.OutH() * outRows.count, Width: kBlock.Width}, row, 1, x)
+			b.clippedRows = rowRange{}
 		}
 	}
-	if b.bias {
-		g.addBias(b, q)
+	if b.computesBias {
+		g.accumulateBiasGradient(b, kBlock)
 	}
 }
 
-// pieceInputs are the inputs of a piece: the first, and the floats to those of the next output
-// pixel, output line and kernel row.
-type pieceInputs struct {
-	at               unsafe.Pointer
-	pixel, line, row int
+// kBlockInputs locates the inputs of one K block of the weight gradient. It has
+// the address of the first input, and the strides in floats to the inputs of
+// the next output pixel, the next output row and the next kernel row.
+type kBlockInputs struct {
+	base                                          unsafe.Pointer
+	pixelStride, outputRowStride, kernelRowStride int
 }
 
-// addRows adds the products of some of the block's kernel rows to the sums.
-func (g *weightGradient) addRows(b *weightBlock, q split.PixelPiece, first, rows int, x pieceInputs) {
-	if g.call.sparse {
-		g.addSparseRows(b, q, first, rows, x)
+// accumulateKernelRows runs the GEMM that adds the products of one K block of
+// pixels to the weight gradients of some kernel rows. firstRow counts from the
+// block's first kernel row.
+func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.PixelPiece, firstRow, rows int, x kBlockInputs) {
+	if g.call.skipsZeros {
+		g.accumulateKernelRowsSparse(b, kBlock, firstRow, rows, x)
 		return
 	}
-	t, k := &b.l.tile, q.Pixels()
+	t, k := &b.threadState.tile, kBlock.Pixels()
 	if g.gemm.Integer {
-		x, k = g.roundInputs(b, q, rows, x), integer.Pairs(k)
+		x, k = g.quantiseInputs(b, kBlock, rows, x), integer.Pairs(k)
 	}
-	t.AStep, t.ASeg, t.Low = uintptr(4*x.pixel), uintptr(4*(x.line-q.Width*x.pixel)), tensor.NoLow
-	t.K, t.Segs = uintptr(q.Width), uintptr(q.Lines)
+	t.AStep, t.ASeg, t.Low = uintptr(4*x.pixelStride), uintptr(4*(x.outputRowStride-kBlock.Width*x.pixelStride)), tensor.NoLow
+	t.K, t.Segs = uintptr(kBlock.Width), uintptr(kBlock.Lines)
 	if t.ASeg == 0 {
 		t.K, t.Segs = uintptr(k), 1
 	}
-	for o := 0; o < b.outputs; o += g.gemm.Cols {
-		width := gemm.PanelWidth(b.outputs-o, g.gemm.Cols)
-		t.B, t.BStep = g.panel(b, q, o, width, rows*b.tiles.Parts)
+	for o := 0; o < b.outChannels; o += g.gemm.Cols {
+		width := gemm.PanelWidth(b.outChannels-o, g.gemm.Cols)
+		t.B, t.BStep = g.gradientPanel(b, kBlock, o, width, rows*b.kernelRowTiling.Parts)
 		if g.gemm.Integer {
-			g.roundGradients(b, q, t, width)
+			g.quantiseGradientPanel(b, kBlock, t, width)
 		}
-		g.prefetchPanel(b, q, o)
-		if g.transposes(b, o) {
-			g.addTransposed(b, o, first, rows, x)
+		g.prefetchNextGradientPanel(b, kBlock, o)
+		if g.isPanelTransposed(b, o) {
+			g.accumulateTransposedPanel(b, o, firstRow, rows, x)
 			return
 		}
 		f := &g.gemm.TileColumns[width/16]
 		t.ARow, t.CRow, t.InitRow = 4, uintptr(4*width), uintptr(4*width)
 		for row := range rows {
-			sums := b.sums[(o*b.rows+(first+row)*width)*b.run:]
-			for i := 0; i < b.tiles.Parts; {
-				r, n := b.tiles.Part(i)
-				t.A = unsafe.Add(x.at, 4*row*x.row+r*int(t.ARow))
-				i += g.addTiles(b, f[n], b.tiles.Alike(i), &sums[r*width])
+			sums := b.gradientSums[(o*b.kernelRows+(firstRow+row)*width)*b.kernelRowWeights:]
+			for i := 0; i < b.kernelRowTiling.Parts; {
+				r, n := b.kernelRowTiling.Part(i)
+				t.A = unsafe.Add(x.base, 4*row*x.kernelRowStride+r*int(t.ARow))
+				i += g.accumulateTiles(b, f[n], b.kernelRowTiling.Alike(i), &sums[r*width])
 			}
 		}
 	}
 }
 
-// addTiles computes at most n tiles of the sums from c on, and returns how many.
-func (g *weightGradient) addTiles(b *weightBlock, f gemm.Micro, n int, c *float32) int {
-	t := &b.l.tile
-	t.C, t.Init = unsafe.Pointer(c), nil
-	if b.add {
+// accumulateTiles runs the micro-kernel f on up to maxTiles adjacent tiles of
+// the gradient sums, beginning at the address sums. It returns how many tiles
+// it has computed.
+func (g *weightGradient) accumulateTiles(b *weightBlock, f gemm.Micro, maxTiles int, sums *float32) int {
+	t := &b.threadState.tile
+	t.C, t.Init = unsafe.Pointer(sums), nil
+	if b.accumulates {
 		t.Init = t.C
 	}
-	return t.Run(g.gemm, f, n, &b.l.ahead)
+	return t.Run(g.gemm, f, maxTiles, &b.threadState.prefetchQueue)
 }
 
-// addBias adds the gradients of a piece to the bias's sums. A row of its tiles is 16 outputs,
-// so that several chains advance at a time.
-func (g *weightGradient) addBias(b *weightBlock, q split.PixelPiece) {
-	t, sums := &b.l.tile, b.sums[gemm.Padded(b.outputs, g.gemm.Cols)*b.rows*b.run:]
-	t.B, t.BStep, t.K, t.Segs, t.Low = unsafe.Pointer(&gemm.One), 0, uintptr(q.Pixels()), 1, tensor.NoLow
+// accumulateBiasGradient adds the output gradients of one K block of pixels to
+// the bias gradient. Each row of its tiles is 16 output channels, so that
+// several independent FMA chains advance at a time.
+func (g *weightGradient) accumulateBiasGradient(b *weightBlock, kBlock split.PixelPiece) {
+	t, sums := &b.threadState.tile, b.gradientSums[gemm.Padded(b.outChannels, g.gemm.Cols)*b.kernelRows*b.kernelRowWeights:]
+	t.B, t.BStep, t.K, t.Segs, t.Low = unsafe.Pointer(&gemm.One), 0, uintptr(kBlock.Pixels()), 1, tensor.NoLow
 	t.ARow, t.CRow, t.InitRow = 4*16, 4*16, 4*16
-	for o := 0; o < b.outputs; {
-		rows := min(max((b.outputs-o)/16, 1), g.gemm.Rows)
-		if b.outputs-o <= g.gemm.Cols {
-			rows = tensor.Round16(b.outputs-o) / 16
-		} else if g.loadsPanels() {
+	for o := 0; o < b.outChannels; {
+		rows := min(max((b.outChannels-o)/16, 1), g.gemm.Rows)
+		if b.outChannels-o <= g.gemm.Cols {
+			rows = tensor.Round16(b.outChannels-o) / 16
+		} else if g.computesGyLazily() {
 			rows = min(rows, g.gemm.Cols/16)
 		}
-		t.A, t.AStep = g.panel(b, q, o, 16*rows, 1)
-		g.addTiles(b, gemm.Active().TileChannels[1][rows], 1, &sums[o])
+		t.A, t.AStep = g.gradientPanel(b, kBlock, o, 16*rows, 1)
+		g.accumulateTiles(b, gemm.Active().TileChannels[1][rows], 1, &sums[o])
 		o += 16 * rows
 	}
 }
 
-// write copies the sums of the block's panel from output o on to the gradients.
-func (g *weightGradient) write(b *weightBlock, o int) {
-	s, cols := &g.s, g.gemm.Cols
-	channels, kernel, pitch := b.run/s.KW, s.KH*s.KW, s.Weights()/s.O
-	width := gemm.PanelWidth(b.outputs-o, cols)
+// writeGradientPanel copies one panel of the block's finished sums to the
+// weight gradient gw, in PyTorch's layout, and to the bias gradient gb.
+// firstOutput counts from the block's first output channel.
+func (g *weightGradient) writeGradientPanel(b *weightBlock, firstOutput int) {
+	s, cols := &g.shape, g.gemm.Cols
+	channels, kernel, pitch := b.kernelRowWeights/s.KW, s.KH*s.KW, s.Weights()/s.O
+	width := gemm.PanelWidth(b.outChannels-firstOutput, cols)
 	sums := gemm.TapSums{
-		V: b.sums[o*b.rows*b.run:], Taps: b.rows * s.KW, Step: channels * width,
-		Channels: channels, Width: width, Outputs: min(width, b.outputs-o),
+		V: b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights:], Taps: b.kernelRows * s.KW, Step: channels * width,
+		Channels: channels, Width: width, Outputs: min(width, b.outChannels-firstOutput),
 	}
-	if gw := g.call.gw[(b.output+o)*pitch+b.channel*kernel+b.row*s.KW:]; g.transposes(b, o) {
-		g.writeTransposed(b, o, gw)
+	if gw := g.call.gw[(b.firstOutChannel+firstOutput)*pitch+b.firstInChannel*kernel+b.firstKernelRow*s.KW:]; g.isPanelTransposed(b, firstOutput) {
+		g.writeTransposedPanel(b, firstOutput, gw)
 	} else {
-		sums.Write(b.l.th, g.gemm, gw, pitch, kernel, b.gy)
+		sums.Write(b.threadState.thread, g.gemm, gw, pitch, kernel, b.gyBuffer)
 	}
-	if b.bias {
-		copy(g.call.gb[b.output+o:][:sums.Outputs], b.sums[gemm.Padded(b.outputs, cols)*b.rows*b.run+o:])
+	if b.computesBias {
+		copy(g.call.gb[b.firstOutChannel+firstOutput:][:sums.Outputs], b.gradientSums[gemm.Padded(b.outChannels, cols)*b.kernelRows*b.kernelRowWeights+firstOutput:])
 	}
 }
 
-// The rest of this file computes backward-data of a 1×1 convolution within the tasks of backward-weights, so that
-// each piece of the maps passes through the cache once.
+// The rest of this file fuses the backward-data pass of a 1×1 convolution into
+// the tasks of backward-weights, so that each K block of the feature maps
+// passes through the cache only once.
 
-// carries reports whether the tasks of the call can compute backward-data too. Each must have all
-// weights, which stay in its cache, and each thread must have a task.
-func (g *weightGradient) carries(back phases) bool {
-	return g.s.Pointwise() && (g.byPieces || g.call.pool.Threads() == 1) && g.tasks() == 1 && back[0].cached()
+// canFuseBackwardData reports whether the weight gradient's tasks can also
+// compute the input gradient. The convolution must be pointwise, each task must
+// cover all weights, the weights must fit the cache, and each thread must have
+// a task.
+func (g *weightGradient) canFuseBackwardData(phases backwardDataPhases) bool {
+	return g.shape.Pointwise() && (g.usesSplitK || g.call.pool.Threads() == 1) && g.numBlocks() == 1 && phases[0].weightsFitCache()
 }
 
-// dataFloats returns the floats of a task's loaded gradients.
-func (g *weightGradient) dataFloats() int {
-	if g.call.data == nil {
+// backwardDataScratchFloats returns how many floats a task needs to hold and
+// quantise the output gradients of one K block for the fused backward-data
+// pass. It is 0 if that pass is not fused.
+func (g *weightGradient) backwardDataScratchFloats() int {
+	if g.call.fusedBackwardData == nil {
 		return 0
 	}
-	return split.Piece*loadedPitch(g.s.O) + g.call.data.roundedFloats(split.Piece) + tensor.VectorGroup
+	return split.Piece*conflictFreePitch(g.shape.O) + g.call.fusedBackwardData.quantisedInputFloats(split.Piece) + tensor.VectorGroup
 }
 
-// loadedPitch is the pitch of a thread's copy of some channels. Its pixels use all sets of the cache,
-// and have no gaps unless they are whole vectors.
-func loadedPitch(channels int) int {
+// conflictFreePitch returns the pixel stride, in floats, for a scratch copy of
+// the given number of channels. It pads a multiple of 32 channels with 16
+// floats, so that the pixels spread over all cache sets. Other channel counts
+// get no padding.
+func conflictFreePitch(channels int) int {
 	if channels%32 == 0 {
 		return channels + 16
 	}
 	return channels
 }
 
-// addBoth is addPiece and backward-data for the same pixels.
-func (g *weightGradient) addBoth(b *weightBlock, q split.PixelPiece) {
-	call, c, l, n := &g.call, g.call.data, b.l, q.Pixels()
-	b.held = call.gy.From(q.P)
+// computeBothGradients adds one K block of pixels to the weight gradient, and
+// computes the input gradient of the same pixels while their output gradients
+// are in the cache.
+func (g *weightGradient) computeBothGradients(b *weightBlock, kBlock split.PixelPiece) {
+	call, c, ts, n := &g.call, g.call.fusedBackwardData, b.threadState, kBlock.Pixels()
+	b.sharedGy = call.gy.From(kBlock.P)
 	if !call.gy.Stored() {
-		b.held = tensor.Maps{V: b.data, Pitch: loadedPitch(g.s.O)}
-		call.gy.Load(l.th, b.held, strips.Strip{Pixel: q.P, Pixels: n, Channel: 0, Channels: g.s.O})
+		b.sharedGy = tensor.Maps{V: b.backwardDataScratch, Pitch: conflictFreePitch(g.shape.O)}
+		call.gy.Load(ts.thread, b.sharedGy, strips.Strip{Pixel: kBlock.P, Pixels: n, Channel: 0, Channels: g.shape.O})
 	}
-	gx, next := &c.call.out, strips.Strip{Pixel: q.P + n, Pixels: min(n, b.end-q.P-n), Channel: 0, Channels: g.s.O}
-	iterations := g.iterations(b, q)
-	l.ahead.Fetch(b.tile, 0, gx.Maps, tensor.Maps{}, strips.Strip{Pixel: q.P, Pixels: n, Channel: 0, Channels: g.s.C}, iterations)
-	l.ahead.Fetch(b.tile, 1, call.gy.Second, tensor.Maps{}, next, iterations)
-	g.addPiece(b, q)
+	gx, next := &c.call.out, strips.Strip{Pixel: kBlock.P + n, Pixels: min(n, b.endPixel-kBlock.P-n), Channel: 0, Channels: g.shape.O}
+	iterations := g.prefetchIterations(b, kBlock)
+	ts.prefetchQueue.Fetch(b.prefetchingTile, 0, gx.Maps, tensor.Maps{}, strips.Strip{Pixel: kBlock.P, Pixels: n, Channel: 0, Channels: g.shape.C}, iterations)
+	ts.prefetchQueue.Fetch(b.prefetchingTile, 1, call.gy.Second, tensor.Maps{}, next, iterations)
+	g.accumulateKBlock(b, kBlock)
 
-	data := &l.block
-	iterations = split.Even(n, c.gemm.Rows).Parts * c.gemm.Iterations(c.gemm.Depth(g.s.O)) * split.Even(g.s.C, c.gemm.Cols).Parts
-	l.ahead.Fetch(&l.tile, 0, call.x.Maps, tensor.Maps{}, strips.Strip{Pixel: next.Pixel, Pixels: next.Pixels, Channel: 0, Channels: g.s.C}, iterations)
-	l.ahead.Fetch(&l.tile, 1, call.gy.Maps, tensor.Maps{}, next, iterations)
-	data.tile, data.ahead = &l.tile, &l.ahead
-	data.outPixel = 4 * gx.Pitch
-	rows := c.tileRows(b.held.Pitch)
+	data := &ts.pixelBlock
+	iterations = split.Even(n, c.gemm.Rows).Parts * c.gemm.Iterations(c.gemm.Depth(g.shape.O)) * split.Even(g.shape.C, c.gemm.Cols).Parts
+	ts.prefetchQueue.Fetch(&ts.tile, 0, call.x.Maps, tensor.Maps{}, strips.Strip{Pixel: next.Pixel, Pixels: next.Pixels, Channel: 0, Channels: g.shape.C}, iterations)
+	ts.prefetchQueue.Fetch(&ts.tile, 1, call.gy.Maps, tensor.Maps{}, next, iterations)
+	data.tile, data.prefetchQueue = &ts.tile, &ts.prefetchQueue
+	data.outPixelBytes = 4 * gx.Pitch
+	rows := c.maxTilePixels(b.sharedGy.Pitch)
 	tiles := split.NewTiling(n, rows)
-	blocks := split.Even(tiles.Parts, max(bothFloats/(g.s.C*rows), 4*gemm.MaxRows/rows))
+	blocks := split.Even(tiles.Parts, max(targetGxStripFloats/(g.shape.C*rows), 4*gemm.MaxRows/rows))
 	for i := range blocks.Parts {
 		low, _ := tiles.Part(blocks.From(i))
 		high, _ := tiles.Part(blocks.From(i + 1))
-		data.tiles, data.inPixel = split.NewTiling(high-low, rows), 4*b.held.Pitch
-		data.lines = append(data.memory[:0], c.call.line(b.held.At(low, 0), q.P+low))
-		c.round(l, b.data[split.Piece*loadedPitch(g.s.O):])
-		for o := 0; o < g.s.C; o += c.gemm.Cols {
-			c.panel(data, o)
+		data.rowTiling, data.inPixelBytes = split.NewTiling(high-low, rows), 4*b.sharedGy.Pitch
+		data.rows = append(data.rowStorage[:0], c.call.newPixelRow(b.sharedGy.At(low, 0), kBlock.P+low))
+		c.quantiseInputs(ts, b.backwardDataScratch[split.Piece*conflictFreePitch(g.shape.O):])
+		for o := 0; o < g.shape.C; o += c.gemm.Cols {
+			c.computePanel(data, o)
 		}
-		gx.Finished(l.th, strips.Strip{Pixel: q.P + low, Pixels: high - low, Channel: 0, Channels: g.s.C})
+		gx.Finished(ts.thread, strips.Strip{Pixel: kBlock.P + low, Pixels: high - low, Channel: 0, Channels: g.shape.C})
 	}
 }
 
-// bothFloats is about how many values of gx are reported at a time: they are still in the first-level cache.
-const bothFloats = 8 << 10
+// targetGxStripFloats is about how many floats of the input gradient are
+// computed before the output's listener is told of them. So few floats are
+// still in the L1 cache when the listener reads them.
+const targetGxStripFloats = 8 << 10

@@ -8,64 +8,77 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// If the outputs of a block's last panel fill vectors badly, its tiles are transposed: their rows are
-// outputs, and their columns the run (kw, c). The sums are then [row][output][run], in the panel's memory.
+// If the output channels in a weight block's last panel fill SIMD vectors
+// badly, that panel's GEMM is transposed. The rows of its tiles are then output
+// channels, and the columns are the weights (kw, c) of one kernel row. The
+// gradient sums stay in the panel's memory, in the layout [kernel row][output
+// channel][kw][c].
 
-// transposedPixels is from how many pixels of a call on that outweighs writing the sums without vectors.
-const transposedPixels = 256
+// minPixelsForTransposedTiles is the fewest output pixels in a call at which
+// the last panel of the weight gradient may be computed transposed. Transposed
+// sums are written with scalar stores, and with fewer pixels that costs more
+// than the fuller SIMD vectors save.
+const minPixelsForTransposedTiles = 256
 
-// transposedKernels returns the micro-kernels for the transposed tiles of b's last panel, or nil if these do not pay.
-func (g *weightGradient) transposedKernels(b *weightBlock) *gemm.Kernels {
-	s, cuts, outputs := &g.s, g.call.cuts, (b.outputs-1)%g.gemm.Cols+1
-	fewerSums := outputs*tensor.Round16(b.run) < tensor.Round16(outputs)*b.run
-	if !fewerSums || s.KH*s.KW == 1 || cuts[len(cuts)-1]*s.OutH()*s.OutW() < transposedPixels {
+// chooseTransposedKernels returns the micro-kernels for computing the last
+// panel of the weight block b with rows and columns exchanged. It returns nil
+// if transposing that panel would not be faster.
+func (g *weightGradient) chooseTransposedKernels(b *weightBlock) *gemm.Kernels {
+	s, cuts, outputs := &g.shape, g.call.cuts, (b.outChannels-1)%g.gemm.Cols+1
+	fewerSums := outputs*tensor.Round16(b.kernelRowWeights) < tensor.Round16(outputs)*b.kernelRowWeights
+	if !fewerSums || s.KH*s.KW == 1 || cuts[len(cuts)-1]*s.OutH()*s.OutW() < minPixelsForTransposedTiles {
 		return nil
 	}
-	if k := gemm.Active().Shaped(outputs, b.run); 8*k.Cost(outputs, b.run) < 7*g.gemm.Cost(b.run, outputs) {
+	if k := gemm.Active().Shaped(outputs, b.kernelRowWeights); 8*k.Cost(outputs, b.kernelRowWeights) < 7*g.gemm.Cost(b.kernelRowWeights, outputs) {
 		return k
 	}
 	return nil
 }
 
-// transposes reports whether the panel from output o on is transposed.
-func (g *weightGradient) transposes(b *weightBlock, o int) bool {
-	return b.transposed != nil && o+g.gemm.Cols >= b.outputs
+// isPanelTransposed reports whether the weight gradient's panel at the output
+// channel firstOutput is computed with rows and columns exchanged. Only a
+// block's last panel can be.
+func (g *weightGradient) isPanelTransposed(b *weightBlock, firstOutput int) bool {
+	return b.transposedKernels != nil && firstOutput+g.gemm.Cols >= b.outChannels
 }
 
-// addTransposed is the last panel's part of addRows. The tile has the steps of x as A and of gy as B.
-func (g *weightGradient) addTransposed(b *weightBlock, o, first, rows int, x pieceInputs) {
-	t, k, outputs, pitch := &b.l.tile, b.transposed, b.outputs-o, tensor.Round16(b.run)
+// accumulateTransposedPanel adds one K block to the weight gradients of the
+// block's last panel, with the GEMM operands exchanged. On entry, the thread's
+// tile has the strides of x for A, and the address and strides of gy for B.
+func (g *weightGradient) accumulateTransposedPanel(b *weightBlock, firstOutput, firstRow, rows int, x kBlockInputs) {
+	t, k, outputs, pitch := &b.threadState.tile, b.transposedKernels, b.outChannels-firstOutput, tensor.Round16(b.kernelRowWeights)
 	gy, tiles := t.B, split.NewTiling(outputs, k.Rows)
 	t.AStep, t.BStep = t.BStep, t.AStep
 	t.ASeg, t.BSeg = 0, t.ASeg
 	t.ARow, t.CRow, t.InitRow = 4, uintptr(4*pitch), uintptr(4*pitch)
 	for row := range rows {
-		sums := b.sums[o*b.rows*b.run+(first+row)*outputs*pitch:]
-		for column := 0; column < b.run; column += k.Cols {
-			t.B = unsafe.Add(x.at, 4*(row*x.row+column))
-			f := &k.TileColumns[gemm.PanelWidth(b.run-column, k.Cols)/16]
+		sums := b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights+(firstRow+row)*outputs*pitch:]
+		for column := 0; column < b.kernelRowWeights; column += k.Cols {
+			t.B = unsafe.Add(x.base, 4*(row*x.kernelRowStride+column))
+			f := &k.TileColumns[gemm.PanelWidth(b.kernelRowWeights-column, k.Cols)/16]
 			for i := 0; i < tiles.Parts; {
 				r, n := tiles.Part(i)
 				t.A = unsafe.Add(gy, 4*r)
-				i += g.addTiles(b, f[n], tiles.Alike(i), &sums[r*pitch+column])
+				i += g.accumulateTiles(b, f[n], tiles.Alike(i), &sums[r*pitch+column])
 			}
 		}
 	}
 	t.BSeg = 0
 }
 
-// writeTransposed copies the sums of the last panel to gw, which begins with the first of them.
-func (g *weightGradient) writeTransposed(b *weightBlock, o int, gw []float32) {
-	s, sums := &g.s, b.sums[o*b.rows*b.run:]
-	for row := range b.rows {
-		for output := range b.outputs - o {
+// writeTransposedPanel copies the gradient sums of the block's transposed last
+// panel to gw, in PyTorch's layout. gw begins at the panel's first weight.
+func (g *weightGradient) writeTransposedPanel(b *weightBlock, firstOutput int, gw []float32) {
+	s, sums := &g.shape, b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights:]
+	for row := range b.kernelRows {
+		for output := range b.outChannels - firstOutput {
 			for column := range s.KW {
 				to := gw[(output*s.C*s.KH+row)*s.KW+column:]
-				for c, sum := range tensor.Plane(sums, column, b.channels) {
+				for c, sum := range tensor.Plane(sums, column, b.inChannels) {
 					to[c*s.KH*s.KW] = sum
 				}
 			}
-			sums = sums[tensor.Round16(b.run):]
+			sums = sums[tensor.Round16(b.kernelRowWeights):]
 		}
 	}
 }

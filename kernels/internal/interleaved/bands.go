@@ -10,113 +10,143 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Bands computes forward or backward-data of a convolution without groups whose outputs fill vectors
-// badly, such as 4 or 20. It cuts the maps into vertical bands, and treats these as the groups of one
-// bundle, which all have the same weights.
-type Bands struct {
-	direction direction
-	passes    []*pass // one, from the first Pack on
-	maps      mapsJob
+// An ImageBandConvolution computes the forward or backward-data pass of a
+// convolution without groups whose output channels fill SIMD vectors badly,
+// such as 4 or 20 channels. It cuts the image into vertical bands, and
+// interleaves the bands in each vector as if they were groups with identical
+// weights. It holds the state of the current call, so only one goroutine may
+// call it at a time.
+type ImageBandConvolution struct {
+	geometry passGeometry
+	// passes is nil until the weights are packed. It then has a single pass,
+	// which computes all vertical bands of the image.
+	passes []*slabPass
+	job    convolutionJob
 }
 
-// maxBandFloats bounds the packed weights, which have a copy for each band, and the rows that a thread holds.
+// maxBandFloats is the most floats of packed weights, and of buffered image
+// rows, for which a convolution is computed in interleaved vertical bands. The
+// packed weights have a copy for each band, so they can become large.
 const maxBandFloats = 1 << 20
 
-// NewBands plans a direction of s. It returns nil unless that is clearly faster than plain tiles, which
-// compute percent of the products.
-func NewBands(s tensor.Conv, backward bool, percent int) *Bands {
-	if s.Weights() > maxBandFloats || rowFloats(s) > maxBandFloats {
+// NewBands plans the forward or backward-data pass of s in interleaved vertical
+// bands. It returns nil unless that is clearly faster than the direct
+// convolution. The direct convolution skips some zero padding, so it computes
+// only computedProductsPercent percent of the products.
+func NewBands(s tensor.Conv, backward bool, computedProductsPercent int) *ImageBandConvolution {
+	if s.Weights() > maxBandFloats || floatsPerOutputRow(s) > maxBandFloats {
 		return nil
 	}
-	plain := newDirection(s)
+	plain := newForwardGeometry(s)
 	if backward {
-		plain = plain.backward()
+		plain = plain.backwardData()
 	}
-	var best *Bands
-	least := plain.rowCycles() * percent / 100 * bandPercent / 100
-	for q := 2; q <= plain.kernels.Lanes; q *= 2 {
+	var best *ImageBandConvolution
+	minCost := plain.outputRowCost() * computedProductsPercent / 100 * maxBandCostPercent / 100
+	for numBands := 2; numBands <= plain.kernels.Lanes; numBands *= 2 {
 		d := plain
-		d.bundle, d.columns = q, plain.columns.band(q)
-		if cost := d.rowCycles() + d.bandCycles(); cost < least && d.packedFloats(q) <= maxBandFloats {
-			best, least = &Bands{direction: d}, cost
+		d.groupsPerBundle, d.columns = numBands, plain.columns.splitIntoBands(numBands)
+		if cost := d.outputRowCost() + d.bandOverheadCost(); cost < minCost && d.packedWeightFloats(numBands) <= maxBandFloats {
+			best, minCost = &ImageBandConvolution{geometry: d}, cost
 		}
 	}
 	return best
 }
 
-// bandPercent is the share of the plain tiles' estimated time that bands must beat.
-const bandPercent = 80
+// maxBandCostPercent is the threshold for computing a convolution in
+// interleaved vertical bands: their estimated time must be below this
+// percentage of the direct convolution's estimated time.
+const maxBandCostPercent = 80
 
-// rowCycles estimates the products of an output row, in eighths of a cycle.
-func (d *direction) rowCycles() int {
-	return d.columns.ceil(d.rows.ceil(d.columns.out * d.depth() * d.productCycles()))
+// outputRowCost estimates the time of the multiply-adds for one output row, in
+// eighths of a CPU cycle.
+func (d *passGeometry) outputRowCost() int {
+	return d.columns.ceilDivOutStride(d.rows.ceilDivOutStride(d.columns.outSize * d.weightsPerOutput() * d.multiplyAddCost()))
 }
 
-// bandCycles estimates what bands add to rowCycles: the shuffles, their calls, and the packing, which a
-// few examples share.
-func (d *direction) bandCycles() int {
-	const call, examples = 400, 16
-	in := d.rows.ceil(d.rows.inStride * d.columns.padded * split.Even(d.bundle*d.inputs, d.kernels.Lanes).Parts)
-	out := d.columns.out * (d.vectors() + 1)
-	return d.bundle*(stepCycles*(in+out)+call) + 16*d.packedFloats(d.bundle)/(examples*d.rows.out)
+// bandOverheadCost estimates the extra time for each output row, in eighths of
+// a CPU cycle, if the image is interleaved in vertical bands. It counts the
+// channel shuffles, the overhead of their calls, and the packing of the
+// weights, which is amortised over a few examples.
+func (d *passGeometry) bandOverheadCost() int {
+	const callCost, examples = 400, 16
+	in := d.rows.ceilDivOutStride(d.rows.inStride * d.columns.paddedInSize * split.Even(d.groupsPerBundle*d.groupInChannels, d.kernels.Lanes).Parts)
+	out := d.columns.outSize * (d.outputVectorsPerBundle() + 1)
+	return d.groupsPerBundle*(shuffleStepCost*(in+out)+callCost) + 16*d.packedWeightFloats(d.groupsPerBundle)/(examples*d.rows.outSize)
 }
 
-// Floats returns the memory of the packed weights.
-func (b *Bands) Floats() int { return b.direction.packedFloats(b.direction.bundle) }
+// PackedWeightFloats returns the size of the packed weights, including the copy
+// for each band of the image.
+func (b *ImageBandConvolution) PackedWeightFloats() int {
+	return b.geometry.packedWeightFloats(b.geometry.groupsPerBundle)
+}
 
-func (b *Bands) Pack(w []float32) {
-	if d := &b.direction; b.passes == nil {
-		shift := d.columns.out * d.columns.inStride / d.columns.outStride
-		in := newBandLayout(d.inputs, d.bundle, shift, d.columns.padded, 1)
-		out := newBandLayout(d.outputs, d.bundle, d.columns.out, d.columns.out, d.kernels.Lanes)
-		b.passes = []*pass{newPass(d, 1, in, out)}
+func (b *ImageBandConvolution) Pack(w []float32) {
+	if d := &b.geometry; b.passes == nil {
+		shift := d.columns.outSize * d.columns.inStride / d.columns.outStride
+		in := newBandLayout(d.groupInChannels, d.groupsPerBundle, shift, d.columns.paddedInSize, 1)
+		out := newBandLayout(d.groupOutChannels, d.groupsPerBundle, d.columns.outSize, d.columns.outSize, d.kernels.Lanes)
+		b.passes = []*slabPass{newPass(d, 1, in, out)}
 	}
-	b.passes[0].pack(w)
+	b.passes[0].packWeights(w)
 }
 
-// Share makes b read the packed weights of another.
-func (b *Bands) Share(from *Bands) { b.passes = from.passes }
+// ShareWeights makes b use the packed weights of from, a plan of the same
+// shape, without copying them.
+func (b *ImageBandConvolution) ShareWeights(from *ImageBandConvolution) { b.passes = from.passes }
 
-// Run computes the maps of n examples. e has no shortcut.
-func (b *Bands) Run(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	b.maps = mapsJob{passes: b.passes, x: x, e: e, y: y}
-	b.maps.run(p, n)
+// Run convolves the input x of a batch with the packed weights, applies the
+// epilogue e, and writes the result to y. e must not have a residual input.
+func (b *ImageBandConvolution) Run(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	b.job = convolutionJob{passes: b.passes, x: x, epilogue: e, y: y}
+	b.job.run(p, examples)
 }
 
-// A banding is the part of a layout that only bands have.
-type banding struct {
-	shift, width int       // the pixels from one band to the next, and those of a band
-	out          []shuffle // for each band
+// A bandLayout describes how vertical bands of an image are interleaved in SIMD
+// vectors. It extends a channelLayout for a convolution without groups.
+type bandLayout struct {
+	// bandStridePixels is the horizontal distance between the starts of
+	// neighbouring vertical bands of the image. bandWidthPixels is the width of
+	// one band. Input bands overlap if the width exceeds the stride.
+	bandStridePixels, bandWidthPixels int
+	// deinterleaveByBand holds, for each vertical band of the image, the
+	// shuffle that extracts the band's channels from the interleaved pixels.
+	deinterleaveByBand []channelShuffle
 }
 
-// newBandLayout is newLayout for q bands.
-func newBandLayout(channels, q, shift, width, align int) layout {
-	y := newLayout(0, q, channels, q, align)
-	y.channels, y.bands = channels, &banding{shift: shift, width: width}
-	inRow := slices.Clone(y.sources)
-	for band := range q {
+// newBandLayout returns the channel layout that interleaves numBands vertical
+// bands of an image, as if they were groups of a convolution. The bands are
+// width pixels wide, and begin bandStride pixels apart.
+func newBandLayout(channels, numBands, bandStride, width, align int) channelLayout {
+	y := newGroupLayout(0, numBands, channels, numBands, align)
+	y.numChannels, y.bands = channels, &bandLayout{bandStridePixels: bandStride, bandWidthPixels: width}
+	inRow := slices.Clone(y.channelByPosition)
+	for band := range numBands {
 		places := make([]int, channels)
 		for c := range places {
-			places[c] = c*q + band
-			y.sources[places[c]], inRow[places[c]] = c, band*shift*channels+c
+			places[c] = c*numBands + band
+			y.channelByPosition[places[c]], inRow[places[c]] = c, band*bandStride*channels+c
 		}
-		y.bands.out = append(y.bands.out, newShuffle(places, y.floats))
+		y.bands.deinterleaveByBand = append(y.bands.deinterleaveByBand, newShuffle(places, y.floatsPerPixel))
 	}
-	y.in, y.buffered = newShuffle(inRow, ((q-1)*shift+1)*channels), ((q-1)*shift+width)*channels
+	y.interleave, y.maxStagedFloats = newShuffle(inRow, ((numBands-1)*bandStride+1)*channels), ((numBands-1)*bandStride+width)*channels
 	return y
 }
 
-// loadBands copies the bands of a row to dst. The first begins at pixel left, which may be negative.
-func (y *layout) loadBands(l *local, dst []float32, x *strips.Input, row strips.Strip, left int) {
-	x.LoadRow(l.th, l.buffer[:y.buffered], row, left)
-	y.in.run(&l.shuffled, tensor.Maps{V: dst, Pitch: y.pitch}, tensor.Maps{V: l.buffer, Pitch: y.channels}, y.bands.width)
+// loadBands copies one image row of x to dst, and interleaves its vertical
+// bands. The first band begins at firstColumn, which is negative if it begins
+// in the zero padding.
+func (cl *channelLayout) loadBands(ts *threadState, dst []float32, x *strips.Input, row strips.Strip, firstColumn int) {
+	x.LoadRow(ts.thread, ts.stagingBuffer[:cl.maxStagedFloats], row, firstColumn)
+	cl.interleave.run(&ts.shuffleArgs, tensor.Maps{V: dst, Pitch: cl.pitch}, tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}, cl.bands.bandWidthPixels)
 }
 
-// storeBands copies the bands of a row from src to m.
-func (y *layout) storeBands(l *local, m tensor.Maps, src []float32, row strips.Strip) {
-	buffer := tensor.Maps{V: l.buffer, Pitch: y.channels}
-	for band := range y.bands.out {
-		y.bands.out[band].run(&l.shuffled, buffer.From(band*y.bands.shift), tensor.Maps{V: src, Pitch: y.pitch}, y.bands.width)
+// storeBands de-interleaves the vertical bands of one image row in src, and
+// writes the row to the feature maps m in NHWC order.
+func (cl *channelLayout) storeBands(ts *threadState, m tensor.Maps, src []float32, row strips.Strip) {
+	buffer := tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}
+	for band := range cl.bands.deinterleaveByBand {
+		cl.bands.deinterleaveByBand[band].run(&ts.shuffleArgs, buffer.From(band*cl.bands.bandStridePixels), tensor.Maps{V: src, Pitch: cl.pitch}, cl.bands.bandWidthPixels)
 	}
-	elementwise.Copy(l.th, row.Pixels, y.channels, buffer, m.From(row.Pixel))
+	elementwise.Copy(ts.thread, row.Pixels, cl.numChannels, buffer, m.From(row.Pixel))
 }

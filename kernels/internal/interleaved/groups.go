@@ -7,113 +7,140 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A slab has about this many packed weights, and floats in the input rows of one output row, at most.
-const slabWeights, slabInputs = 40 << 10, 128 << 10
+const (
+	// maxSlabWeightFloats is about the most packed weights of a slab: the groups
+	// of a convolution that one task computes together. The weights must stay in
+	// the L2 cache.
+	maxSlabWeightFloats = 40 << 10
+	// maxSlabInputFloats is about the most floats that a task buffers to compute
+	// one output row of its slab of convolution groups. These image rows must
+	// stay in the L2 cache beside the weights.
+	maxSlabInputFloats = 128 << 10
+)
 
-// GroupsPay reports whether the groups of s are small enough to stay in the cache. Larger ones fill the
-// vectors by themselves.
+// GroupsPay reports whether the groups of the convolution s should be
+// interleaved in SIMD vectors. Each group must be small enough to stay in the
+// cache. Groups with many channels fill the vectors by themselves, and gain
+// nothing.
 func GroupsPay(s tensor.Conv) bool {
 	g := s.Group()
-	return g.Weights() <= slabWeights && min(g.C, g.O) <= 64 && rowFloats(g) <= slabInputs
+	return g.Weights() <= maxSlabWeightFloats && min(g.C, g.O) <= 64 && floatsPerOutputRow(g) <= maxSlabInputFloats
 }
 
-// rowFloats returns about how many inputs and outputs a thread holds for one output row of a group.
-func rowFloats(g tensor.Conv) int {
-	const many = 1 << 30 // so that the product cannot overflow
-	return min(g.KH+g.StrideH, many) * min((g.W+2*g.PadW)*max(g.C, g.O), many)
+// floatsPerOutputRow returns about how many input and output floats a thread
+// buffers to compute one output row of the convolution group g.
+func floatsPerOutputRow(g tensor.Conv) int {
+	const overflowGuard = 1 << 30 // caps each factor, so that the product cannot overflow
+	return min(g.KH+g.StrideH, overflowGuard) * min((g.W+2*g.PadW)*max(g.C, g.O), overflowGuard)
 }
 
-// Groups computes the three directions of a layer with groups.
+// Groups computes the forward, backward-data and backward-weights passes of a
+// grouped convolution, with several groups interleaved in each SIMD vector. It
+// holds the state of the current call, so only one goroutine may call it at a
+// time.
 type Groups struct {
-	s                 tensor.Conv
-	forward, backward direction
-	forth, back       []*pass // for each slab, the widest first; from their first use on
+	shape                             tensor.Conv
+	forwardGeometry, backwardGeometry passGeometry
+	// forwardPasses and backwardPasses have one pass for each slab, which is a
+	// cache-sized range of the groups. The first slab is the widest. Each slice
+	// is nil until its first use.
+	forwardPasses, backwardPasses []*slabPass
 
-	unpacked []float32 // the weights, while Pack copies them
-	maps     mapsJob
-	gradient gradientJob
+	// unpackedWeights is the caller's weights while Pack runs, and nil
+	// otherwise.
+	unpackedWeights []float32
+	convolution     convolutionJob
+	weightGradient  weightGradientJob
 }
 
-// NewGroups plans s, for which GroupsPay holds.
+// NewGroups plans the grouped convolution s, with several groups interleaved in
+// each SIMD vector. GroupsPay must be true for s.
 func NewGroups(s tensor.Conv) *Groups {
-	d := newDirection(s.Group())
-	return &Groups{s: s, forward: d.bundled(s.GroupCount()), backward: d.backward().bundled(s.GroupCount())}
+	d := newForwardGeometry(s.Group())
+	return &Groups{shape: s, forwardGeometry: d.withCheapestBundleSize(s.GroupCount()), backwardGeometry: d.backwardData().withCheapestBundleSize(s.GroupCount())}
 }
 
-// passes returns the passes of a direction. Both directions have the same slabs.
-func (g *Groups) passes(d *direction) (list []*pass) {
-	unit, groups := max(g.forward.bundle, g.backward.bundle), g.s.GroupCount()
-	most := min(slabWeights/g.forward.packedFloats(unit), slabInputs/(unit*rowFloats(g.s.Group())))
-	slabs := split.NewTiling(split.Even(groups, unit).Parts, max(most, 1))
+// newPasses divides the convolution's groups into cache-sized slabs, and
+// returns a pass with the geometry d for each slab. The forward and
+// backward-data passes get the same slabs.
+func (g *Groups) newPasses(d *passGeometry) (list []*slabPass) {
+	unit, groups := max(g.forwardGeometry.groupsPerBundle, g.backwardGeometry.groupsPerBundle), g.shape.GroupCount()
+	maxUnits := min(maxSlabWeightFloats/g.forwardGeometry.packedWeightFloats(unit), maxSlabInputFloats/(unit*floatsPerOutputRow(g.shape.Group())))
+	slabs := split.NewTiling(split.Even(groups, unit).Parts, max(maxUnits, 1))
 	for i := range slabs.Parts {
 		first, n := slabs.Part(i)
 		first, n = first*unit, min(n*unit, groups-first*unit)
-		in, out := newLayout(first, n, d.inputs, d.bundle, 1), newLayout(first, n, d.outputs, d.bundle, d.kernels.Lanes)
-		list = append(list, newPass(d, split.Even(n, d.bundle).Parts, in, out))
+		in, out := newGroupLayout(first, n, d.groupInChannels, d.groupsPerBundle, 1), newGroupLayout(first, n, d.groupOutChannels, d.groupsPerBundle, d.kernels.Lanes)
+		list = append(list, newPass(d, split.Even(n, d.groupsPerBundle).Parts, in, out))
 	}
 	return list
 }
 
-// prepare makes the passes that are missing.
-func (g *Groups) prepare(backward bool) {
-	if g.forth == nil {
-		g.forth = g.passes(&g.forward)
+// ensurePasses creates the forward passes if they do not exist yet. If backward
+// is true, it does the same for the backward-data passes.
+func (g *Groups) ensurePasses(backward bool) {
+	if g.forwardPasses == nil {
+		g.forwardPasses = g.newPasses(&g.forwardGeometry)
 	}
-	if backward && g.back == nil {
-		g.back = g.passes(&g.backward)
+	if backward && g.backwardPasses == nil {
+		g.backwardPasses = g.newPasses(&g.backwardGeometry)
 	}
 }
 
-func (g *Groups) Name() string                     { return g.s.DirectName() }
+func (g *Groups) Name() string                     { return g.shape.DirectName() }
 func (*Groups) Integers() (bool, bool, bool)       { return false, false, false }
 func (*Groups) Strips() bool                       { return true }
 func (*Groups) Fuses(e tensor.Epilogue) bool       { return e.Shortcut.V == nil }
 func (*Groups) Compact()                           {}
-func (g *Groups) Multiplications() (int, int, int) { return g.s.Multiplications() }
-func (g *Groups) Share(from any)                   { g.forth, g.back = from.(*Groups).forth, from.(*Groups).back }
+func (g *Groups) Multiplications() (int, int, int) { return g.shape.Multiplications() }
+func (g *Groups) Share(from any) {
+	g.forwardPasses, g.backwardPasses = from.(*Groups).forwardPasses, from.(*Groups).backwardPasses
+}
 
 func (g *Groups) Bytes([]int) int {
-	return 4 * (g.forward.packedFloats(g.s.GroupCount()) + g.backward.packedFloats(g.s.GroupCount()))
+	return 4 * (g.forwardGeometry.packedWeightFloats(g.shape.GroupCount()) + g.backwardGeometry.packedWeightFloats(g.shape.GroupCount()))
 }
 
 func (g *Groups) Pack(p *threads.Pool, w []float32, backward bool) {
-	g.prepare(backward)
-	tasks := len(g.forth)
+	g.ensurePasses(backward)
+	tasks := len(g.forwardPasses)
 	if backward {
-		tasks += len(g.back)
+		tasks += len(g.backwardPasses)
 	}
-	g.unpacked = w
-	p.Run(tasks, (*packJob)(g))
-	g.unpacked = nil
+	g.unpackedWeights = w
+	p.Run(tasks, (*packWeightsJob)(g))
+	g.unpackedWeights = nil
 }
 
-// A packJob packs the weights of one pass per task.
-type packJob Groups
+// A packWeightsJob is the thread pool job that packs the weights of a grouped
+// convolution. Each task packs one slab of groups, for the forward or the
+// backward-data pass.
+type packWeightsJob Groups
 
-func (j *packJob) Do(_ *threads.Thread, task int) {
-	if task < len(j.forth) {
-		j.forth[task].pack(j.unpacked)
+func (j *packWeightsJob) Do(_ *threads.Thread, task int) {
+	if task < len(j.forwardPasses) {
+		j.forwardPasses[task].packWeights(j.unpackedWeights)
 	} else {
-		j.back[task-len(j.forth)].pack(j.unpacked)
+		j.backwardPasses[task-len(j.forwardPasses)].packWeights(j.unpackedWeights)
 	}
 }
 
-func (g *Groups) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	g.maps = mapsJob{passes: g.forth, x: x, e: e, y: y}
-	g.maps.run(p, n)
+func (g *Groups) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	g.convolution = convolutionJob{passes: g.forwardPasses, x: x, epilogue: e, y: y}
+	g.convolution.run(p, examples)
 }
 
-func (g *Groups) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
-	g.prepare(gx.V != nil)
+func (g *Groups) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
+	g.ensurePasses(gx.V != nil)
 	switch {
 	case gw != nil:
-		g.gradient.gradientCall = gradientCall{forth: g.forth, x: x, gy: gy, gw: gw, gb: gb, gx: gx, add: add}
+		g.weightGradient.weightGradientCall = weightGradientCall{forwardPasses: g.forwardPasses, x: x, gy: gy, gw: gw, gb: gb, gx: gx, accumulatesGx: accumulate}
 		if gx.V != nil {
-			g.gradient.back = g.back
+			g.weightGradient.backwardPasses = g.backwardPasses
 		}
-		g.gradient.run(p, split.NewPixelPieces(g.s), cuts)
+		g.weightGradient.run(p, split.NewPixelPieces(g.shape), cuts)
 	case gx.V != nil:
-		g.maps = mapsJob{passes: g.back, x: gy, e: tensor.Epilogue{Add: add, Low: tensor.NoLow}, y: gx}
-		g.maps.run(p, n)
+		g.convolution = convolutionJob{passes: g.backwardPasses, x: gy, epilogue: tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}, y: gx}
+		g.convolution.run(p, examples)
 	}
 }

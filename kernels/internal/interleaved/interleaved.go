@@ -1,22 +1,30 @@
-// Package interleaved computes convolutions whose outputs cannot fill a vector: narrow groups as in
-// ResNeXt and RegNet, depthwise convolutions with a multiplier, and layers with few outputs. It has the
-// bits of package direct for each group by itself.
+// Package interleaved computes convolutions whose output channels cannot fill a
+// SIMD vector: narrow groups as in ResNeXt and RegNet, depthwise convolutions
+// with a depth multiplier, and layers with few outputs. The results are
+// bit-identical to those of package direct for each group by itself.
 //
-// A bundle of groups shares the vectors: a thread copies a few rows of the maps, and interleaves the
-// bundle's channels. One load then repeats an input of each group across the lanes, and the products are
-// those of an ordinary GEMM (gemm.IndirectTile). A slab is as many bundles as stay in the L2 cache with
-// their weights, and often all.
+// A bundle is a few groups that share each SIMD vector. A thread copies a few
+// rows of the feature maps, and interleaves the channels of the bundle's
+// groups. One load then repeats an input of each group across the lanes, and
+// the products are those of an ordinary GEMM (gemm.IndirectTile). A slab is as
+// many bundles as stay in the L2 cache with their weights, and is often the
+// whole layer.
+//
+// A layer without groups cuts the image into vertical bands, which then share
+// each vector as groups would. Every sum keeps its order, so the choice of this
+// algorithm may depend on the instruction set.
+//
+// Start with groups.go. The files are:
 //
 //	groups.go               the plan of a layer with groups
-//	bands.go                the plan of a direction without groups
-//	direction.go            the geometry of forward and backward-data, and the size of a bundle
-//	layout.go, shuffle.go   the interleaved order, and the copies to and from it
+//	bands.go                the plan of one pass of a layer without groups
+//	geometry.go             the geometry of forward and backward-data, and the size of a bundle
+//	layout.go, shuffle.go   the interleaved channel order, and the copies to and from it
 //	window.go               the input rows that a thread holds
-//	pass.go, maps.go        the packed weights and the tasks of forward and backward-data
+//	pass.go, convolve.go    the packed weights and the tasks of forward and backward-data
 //	weights.go              backward-weights
 //
-// Without groups, several parts of the image share each vector. Every sum keeps its order, so the
-// choice of this algorithm may depend on the instruction set.
+// The tests are in package kernels: go test ./kernels
 package interleaved
 
 import (
@@ -27,43 +35,52 @@ import (
 	"convoy/kernels/internal/split"
 )
 
-// A local is a thread's state in the tasks of this package.
-type local struct {
-	th           *threads.Thread
-	tile         gemm.IndirectTile
-	ahead        gemm.FetchQueue
-	shuffled     shuffledPixels
-	rows         []gemm.IndirectRow
-	products     [split.Piece]uintptr
-	buffer, free []float32 // in the thread's scratch memory: pixels in the order of the maps, and the rest
+// A threadState holds one thread's kernel arguments, offset tables and scratch
+// memory. Only the thread that owns it uses it during a task.
+type threadState struct {
+	thread         *threads.Thread
+	tile           gemm.IndirectTile
+	prefetchQueue  gemm.FetchQueue
+	shuffleArgs    shuffledPixels
+	rowOffsets     []gemm.IndirectRow
+	productOffsets [split.Piece]uintptr
+	// stagingBuffer holds pixels in NHWC order before they are interleaved, or
+	// after they are de-interleaved. freeScratch is the part of the thread's
+	// scratch memory that is not allocated yet.
+	stagingBuffer, freeScratch []float32
 }
 
-var locals = threads.NewLocal[local]()
+var threadStates = threads.NewLocal[threadState]()
 
-// reserve gives each thread some scratch floats, and room for a table of some rows.
-func reserve(p *threads.Pool, space, rows int) {
-	p.Reserve(space)
+// reserveScratch gives each thread of the pool the given number of floats of
+// scratch memory, and capacity for an indirect GEMM's offset table of
+// offsetTableRows rows.
+func reserveScratch(p *threads.Pool, floats, offsetTableRows int) {
+	p.Reserve(floats)
 	for i := range p.Threads() {
-		if l := locals.Of(p.Thread(i)); cap(l.rows) < rows+gemm.MaxRows {
-			l.rows = slices.Grow(l.rows[:0], rows+gemm.MaxRows)
+		if ts := threadStates.Of(p.Thread(i)); cap(ts.rowOffsets) < offsetTableRows+gemm.MaxRows {
+			ts.rowOffsets = slices.Grow(ts.rowOffsets[:0], offsetTableRows+gemm.MaxRows)
 		}
 	}
 }
 
-// begin returns the state of a task with some scratch floats. Call release afterwards.
-func begin(th *threads.Thread, space int, widest *pass) *local {
-	l := locals.Of(th)
-	l.th, l.free = th, th.Space(space)
-	l.buffer = l.take(bufferFloats(widest))
-	return l
+// beginTask returns the calling thread's state with scratchFloats of scratch
+// memory, from which it allocates a staging buffer that suffices for
+// widestPass. Call clearPointers when the task is done.
+func beginTask(th *threads.Thread, scratchFloats int, widestPass *slabPass) *threadState {
+	ts := threadStates.Of(th)
+	ts.thread, ts.freeScratch = th, th.Space(scratchFloats)
+	ts.stagingBuffer = ts.allocScratch(stagingBufferFloats(widestPass))
+	return ts
 }
 
-func (l *local) take(n int) (v []float32) {
-	v, l.free = l.free[:n:n], l.free[n:]
+func (ts *threadState) allocScratch(floats int) (v []float32) {
+	v, ts.freeScratch = ts.freeScratch[:floats:floats], ts.freeScratch[floats:]
 	return v
 }
 
-// release drops the addresses that a task had.
-func (l *local) release() {
-	l.tile, l.ahead, l.shuffled, l.buffer, l.free = gemm.IndirectTile{}, gemm.FetchQueue{}, shuffledPixels{}, nil, nil
+// clearPointers zeroes the thread's kernel arguments and buffers after a task,
+// so that they keep no pointers to feature maps or scratch memory.
+func (ts *threadState) clearPointers() {
+	ts.tile, ts.prefetchQueue, ts.shuffleArgs, ts.stagingBuffer, ts.freeScratch = gemm.IndirectTile{}, gemm.FetchQueue{}, shuffledPixels{}, nil, nil
 }

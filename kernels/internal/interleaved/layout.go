@@ -9,83 +9,113 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A layout is the order of a slab's channels in a thread's memory: [bundle][channel of a group][group].
-type layout struct {
-	channel, channels int // the slab's window of the maps
-	bundleFloats      int
-	floats, pitch     int   // of a pixel, without and with the gap that spreads pixels over the cache's sets
-	sources           []int // for each float the channel of the window, or −1 for a zero
-	same              bool  // it is the order of the maps
-	in, out           shuffle
-	buffered          int      // floats that go through a thread's buffer at most
-	bands             *banding // nil for groups
+// A channelLayout is the interleaved order of a pixel's channels in a thread's
+// scratch memory: [bundle][channel within a group][group within the bundle]. A
+// bundle is the convolution groups that share SIMD vectors. The layout covers
+// one slab, which is a cache-sized range of the groups. It is read-only once
+// built.
+type channelLayout struct {
+	// firstChannel and numChannels are the range of the feature maps' channels
+	// that this layout interleaves.
+	firstChannel, numChannels int
+	bundleFloats              int
+	// floatsPerPixel is the size of one interleaved pixel. pitch is the stride
+	// between such pixels, in floats. It is an odd number of cache lines, which
+	// spreads the pixels over all cache sets.
+	floatsPerPixel, pitch int
+	// channelByPosition maps each float of an interleaved pixel to its channel,
+	// counted from firstChannel. −1 marks a float of zero padding.
+	channelByPosition []int
+	// isIdentity is true if the interleaved channel order equals the order in
+	// the feature maps.
+	isIdentity               bool
+	interleave, deinterleave channelShuffle
+	// maxStagedFloats is the most floats that a load or store in this layout
+	// puts into the thread's staging buffer at a time.
+	maxStagedFloats int
+	// bands is set if the layout interleaves vertical bands of the image, and
+	// is nil if it interleaves convolution groups.
+	bands *bandLayout
 }
 
-// newLayout lays out n groups from first on, each of size channels, in bundles of q groups. A bundle
-// begins at a multiple of align floats.
-func newLayout(first, n, size, q, align int) layout {
-	y := layout{channel: first * size, channels: n * size, bundleFloats: split.Even(q*size, align).Parts * align}
-	used := split.Even(n, q).Parts * y.bundleFloats
-	y.floats = tensor.Round16(used)
-	y.pitch = y.floats | tensor.VectorGroup
-	y.sources = slices.Repeat([]int{-1}, y.floats)
-	places := make([]int, y.channels)
+// newGroupLayout returns the interleaved channel order for numGroups
+// convolution groups of groupChannels channels each, beginning with firstGroup.
+// It interleaves the groups in bundles of groupsPerBundle. Each bundle begins
+// at a multiple of align floats.
+func newGroupLayout(firstGroup, numGroups, groupChannels, groupsPerBundle, align int) channelLayout {
+	y := channelLayout{firstChannel: firstGroup * groupChannels, numChannels: numGroups * groupChannels, bundleFloats: split.Even(groupsPerBundle*groupChannels, align).Parts * align}
+	used := split.Even(numGroups, groupsPerBundle).Parts * y.bundleFloats
+	y.floatsPerPixel = tensor.Round16(used)
+	y.pitch = y.floatsPerPixel | tensor.VectorGroup
+	y.channelByPosition = slices.Repeat([]int{-1}, y.floatsPerPixel)
+	places := make([]int, y.numChannels)
 	for c := range places {
-		group := c / size
-		places[c] = group/q*y.bundleFloats + c%size*q + group%q
-		y.sources[places[c]] = c
+		group := c / groupChannels
+		places[c] = group/groupsPerBundle*y.bundleFloats + c%groupChannels*groupsPerBundle + group%groupsPerBundle
+		y.channelByPosition[places[c]] = c
 	}
-	y.same = used == y.channels && slices.IsSorted(places)
-	y.in, y.out = newShuffle(y.sources, y.channels), newShuffle(places, y.floats)
-	y.buffered = max(chunkFloats, 4*y.channels)
+	y.isIdentity = used == y.numChannels && slices.IsSorted(places)
+	y.interleave, y.deinterleave = newShuffle(y.channelByPosition, y.numChannels), newShuffle(places, y.floatsPerPixel)
+	y.maxStagedFloats = max(targetStagingFloats, 4*y.numChannels)
 	return y
 }
 
-// strip returns the slab's part of some pixels.
-func (y *layout) strip(pixel, pixels int) strips.Strip {
-	return strips.Strip{Pixel: pixel, Pixels: pixels, Channel: y.channel, Channels: y.channels}
+// strip returns the region of the feature maps that consists of the given range
+// of pixels and the layout's range of channels.
+func (cl *channelLayout) strip(firstPixel, pixels int) strips.Strip {
+	return strips.Strip{Pixel: firstPixel, Pixels: pixels, Channel: cl.firstChannel, Channels: cl.numChannels}
 }
 
-// chunkFloats is about how many floats go through a thread's buffer at a time. They stay in the L1 cache.
-const chunkFloats = 2 << 10
+// targetStagingFloats is about how many floats pass through a thread's staging
+// buffer at a time while channels are shuffled. So few floats stay in the L1
+// cache.
+const targetStagingFloats = 2 << 10
 
-// chunk returns the pixels of those. A shuffle takes four at a time.
-func (y *layout) chunk() int { return max(chunkFloats/y.channels&^3, 4) }
-
-// bufferFloats returns the length of the buffer for a plan's widest slab, with a vector to spare.
-func bufferFloats(widest *pass) int {
-	return tensor.Round16(max(widest.in.buffered, widest.out.buffered)) + tensor.VectorGroup
+// pixelsPerStagingChunk returns how many pixels pass through the thread's
+// staging buffer at a time. The result is a multiple of 4, because the shuffle
+// kernel processes four pixels at a time.
+func (cl *channelLayout) pixelsPerStagingChunk() int {
+	return max(targetStagingFloats/cl.numChannels&^3, 4)
 }
 
-// load copies some pixels of x to dst.
-func (y *layout) load(l *local, dst []float32, x *strips.Input, pixel, pixels int) {
-	to := tensor.Maps{V: dst, Pitch: y.pitch}
-	switch wide := y.channels >= tensor.VectorGroup; {
+// stagingBufferFloats returns the size of a thread's staging buffer for channel
+// shuffles, with one SIMD vector to spare. widestPass is the plan's pass with
+// the most channels.
+func stagingBufferFloats(widestPass *slabPass) int {
+	return tensor.Round16(max(widestPass.inLayout.maxStagedFloats, widestPass.outLayout.maxStagedFloats)) + tensor.VectorGroup
+}
+
+// loadInterleaved copies a range of pixels from the input x to dst, and
+// reorders their channels from NHWC order to the interleaved order.
+func (cl *channelLayout) loadInterleaved(ts *threadState, dst []float32, x *strips.Input, firstPixel, pixels int) {
+	to := tensor.Maps{V: dst, Pitch: cl.pitch}
+	switch wide := cl.numChannels >= tensor.VectorGroup; {
 	case wide && x.Stored():
-		y.in.run(&l.shuffled, to, x.From(pixel).Window(y.channel), pixels)
-	case wide && y.same:
-		x.Load(l.th, to, y.strip(pixel, pixels))
+		cl.interleave.run(&ts.shuffleArgs, to, x.From(firstPixel).Window(cl.firstChannel), pixels)
+	case wide && cl.isIdentity:
+		x.Load(ts.thread, to, cl.strip(firstPixel, pixels))
 	default:
-		buffer, chunk := tensor.Maps{V: l.buffer, Pitch: y.channels}, y.chunk()
+		buffer, chunk := tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}, cl.pixelsPerStagingChunk()
 		for i := 0; i < pixels; i += chunk {
 			n := min(chunk, pixels-i)
-			x.Load(l.th, buffer, y.strip(pixel+i, n))
-			y.in.run(&l.shuffled, to.From(i), buffer, n)
+			x.Load(ts.thread, buffer, cl.strip(firstPixel+i, n))
+			cl.interleave.run(&ts.shuffleArgs, to.From(i), buffer, n)
 		}
 	}
 }
 
-// store copies some pixels from src to m.
-func (y *layout) store(l *local, m tensor.Maps, src []float32, pixel, pixels int) {
-	from, to := tensor.Maps{V: src, Pitch: y.pitch}, m.From(pixel).Window(y.channel)
-	if y.channels >= tensor.VectorGroup {
-		y.out.run(&l.shuffled, to, from, pixels)
+// storeDeinterleaved copies a range of pixels from src to the feature maps m,
+// and reorders their channels from the interleaved order to NHWC order.
+func (cl *channelLayout) storeDeinterleaved(ts *threadState, m tensor.Maps, src []float32, firstPixel, pixels int) {
+	from, to := tensor.Maps{V: src, Pitch: cl.pitch}, m.From(firstPixel).Window(cl.firstChannel)
+	if cl.numChannels >= tensor.VectorGroup {
+		cl.deinterleave.run(&ts.shuffleArgs, to, from, pixels)
 		return
 	}
-	buffer, chunk := tensor.Maps{V: l.buffer, Pitch: y.channels}, y.chunk()
+	buffer, chunk := tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}, cl.pixelsPerStagingChunk()
 	for i := 0; i < pixels; i += chunk {
 		n := min(chunk, pixels-i)
-		y.out.run(&l.shuffled, buffer, from.From(i), n)
-		elementwise.Copy(l.th, n, y.channels, buffer, to.From(i))
+		cl.deinterleave.run(&ts.shuffleArgs, buffer, from.From(i), n)
+		elementwise.Copy(ts.thread, n, cl.numChannels, buffer, to.From(i))
 	}
 }

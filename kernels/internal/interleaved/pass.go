@@ -6,34 +6,48 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A pass computes a direction for a slab. The rows of its tiles are output pixels, their columns
-// the outputs of a bundle, and their products are over (kh, kw, c).
-type pass struct {
-	*direction
-	in, out layout
-	bundles int
-	panels  split.Tiling // divides the vectors of a bundle among tiles
-	phases  []phase
-	// weightOf has for each float of out the index of its first weight, or −1.
-	weightOf []int32
+// A slabPass holds the packed weights and offset tables of the forward or
+// backward-data pass for one slab, which is a cache-sized range of the
+// convolution's groups. In its GEMM, a tile's rows are output pixels, its
+// columns are the output channels of one bundle of interleaved groups, and the
+// sum runs over (kh, kw, c). Only packWeights modifies a slabPass.
+type slabPass struct {
+	*passGeometry
+	inLayout, outLayout channelLayout
+	numBundles          int
+	// panels divides the output vectors of one bundle of groups into weight
+	// panels, each as wide as a micro-kernel tile.
+	panels split.Tiling
+	phases []stridePhase
+	// weightIndexByOutput maps each float of an interleaved output pixel to the
+	// index of that output channel's first unpacked weight. −1 marks padding.
+	weightIndexByOutput []int32
 }
 
-// A phase is the output pixels that the same taps reach.
-type phase struct {
+// A stridePhase is the output pixels of a pass that the same kernel taps reach,
+// with the packed weights of these taps. Backward-data has one phase for each
+// position modulo the stride. The forward pass has a single phase.
+type stridePhase struct {
 	rows, columns tensor.PhaseOf
 	kBlocks       []split.KBlock
-	inputOf       []uintptr // for each product, the bytes from a pixel's first input
-	weightOf      []int32   // for each product, the floats from an output's first weight
-	packed        []float32 // [bundle][product][output]
+	// inputByteOffsets holds, for each step of the GEMM's k, the offset of its
+	// input from an output pixel's first input.
+	inputByteOffsets []uintptr
+	// weightOffsets holds, for each step of the GEMM's k, the offset in floats
+	// of its unpacked weight from an output channel's first weight.
+	weightOffsets []int32
+	// packedWeights is the GEMM's matrix B, in the layout [bundle of
+	// groups][k][interleaved output channel].
+	packedWeights []float32
 }
 
-func newPass(d *direction, bundles int, in, out layout) *pass {
-	p := &pass{direction: d, in: in, out: out, bundles: bundles, panels: split.NewTiling(d.vectors(), d.kernels.Vectors)}
-	for _, o := range p.out.sources {
+func newPass(d *passGeometry, bundles int, in, out channelLayout) *slabPass {
+	p := &slabPass{passGeometry: d, inLayout: in, outLayout: out, numBundles: bundles, panels: split.NewTiling(d.outputVectorsPerBundle(), d.kernels.Vectors)}
+	for _, o := range p.outLayout.channelByPosition {
 		if o >= 0 {
-			o = (out.channel+o-o%d.outputs)*d.depth() + o%d.outputs*d.outputStep
+			o = (out.firstChannel+o-o%d.groupOutChannels)*d.weightsPerOutput() + o%d.groupOutChannels*d.outChannelWeightStride
 		}
-		p.weightOf = append(p.weightOf, int32(o))
+		p.weightIndexByOutput = append(p.weightIndexByOutput, int32(o))
 	}
 	for _, v := range d.rows.phases {
 		for _, h := range d.columns.phases {
@@ -43,29 +57,30 @@ func newPass(d *direction, bundles int, in, out layout) *pass {
 	return p
 }
 
-func (p *pass) newPhase(v, h tensor.PhaseOf) phase {
-	f := phase{rows: v, columns: h, kBlocks: split.KBlocks(v.Taps, h.Taps*p.inputs)}
-	for i := range v.Taps {
-		for j := range h.Taps {
-			tap := (v.LastTap+i*p.rows.tapStep)*p.columns.kernel + h.LastTap + j*p.columns.tapStep
-			for c := range p.inputs {
-				f.inputOf = append(f.inputOf, uintptr(4*(i*p.line()+j*p.in.pitch+c*p.bundle)))
-				f.weightOf = append(f.weightOf, int32(tap+c*p.inputStep))
+func (p *slabPass) newPhase(rowPhase, columnPhase tensor.PhaseOf) stridePhase {
+	f := stridePhase{rows: rowPhase, columns: columnPhase, kBlocks: split.KBlocks(rowPhase.Taps, columnPhase.Taps*p.groupInChannels)}
+	for i := range rowPhase.Taps {
+		for j := range columnPhase.Taps {
+			tap := (rowPhase.LastTap+i*p.rows.tapStep)*p.columns.kernelSize + columnPhase.LastTap + j*p.columns.tapStep
+			for c := range p.groupInChannels {
+				f.inputByteOffsets = append(f.inputByteOffsets, uintptr(4*(i*p.paddedRowFloats()+j*p.inLayout.pitch+c*p.groupsPerBundle)))
+				f.weightOffsets = append(f.weightOffsets, int32(tap+c*p.inChannelWeightStride))
 			}
 		}
 	}
-	f.packed = floats.Aligned(p.bundles * len(f.inputOf) * p.out.bundleFloats)
+	f.packedWeights = floats.Aligned(p.numBundles * len(f.inputByteOffsets) * p.outLayout.bundleFloats)
 	return f
 }
 
-// pack copies the slab's weights. Those of missing outputs stay zero.
-func (p *pass) pack(w []float32) {
-	for bundle := range p.bundles {
-		outputs := tensor.Plane(p.weightOf, bundle, p.out.bundleFloats)
+// packWeights copies the weights of the pass's groups from w into the
+// interleaved layout. The weights of the padding lanes stay zero.
+func (p *slabPass) packWeights(w []float32) {
+	for bundle := range p.numBundles {
+		outputs := tensor.Plane(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
 		for i := range p.phases {
 			f := &p.phases[i]
-			for k, offset := range f.weightOf {
-				gather(tensor.Plane(f.packed, bundle*len(f.weightOf)+k, len(outputs)), w[offset:], outputs)
+			for k, offset := range f.weightOffsets {
+				gather(tensor.Plane(f.packedWeights, bundle*len(f.weightOffsets)+k, len(outputs)), w[offset:], outputs)
 			}
 		}
 	}
@@ -81,16 +96,20 @@ func gather(dst, src []float32, indices []int32) {
 	}
 }
 
-// blockFloats is about how many new inputs and outputs a block has. It stays in the L2 cache with its
-// copies, the weights and the maps of the next block.
-const blockFloats = 24 << 10
+// targetBlockFloats is about how many floats of new inputs and of outputs a
+// cache block of image rows has. The block stays in the L2 cache together with
+// its interleaved copies, the weights, and the prefetched next block.
+const targetBlockFloats = 24 << 10
 
-// blockPixels is how many pixels a block should have, so that weights are reused in the L1 cache.
-const blockPixels = 32
+// minBlockPixels is the fewest output pixels that a cache block should have in
+// each stride phase, so that the weights are reused while they are in the L1
+// cache.
+const minBlockPixels = 32
 
-// blockRows returns the output rows of a block.
-func (p *pass) blockRows() int {
-	row := p.line()*p.rows.inStride/p.rows.outStride + p.columns.out*p.out.pitch
-	least := split.Even(blockPixels*len(p.phases), p.columns.out).Parts
-	return max(blockFloats/row, min(least, 4*blockFloats/row), p.rows.kernel/2/p.rows.inStride, 1)
+// outputRowsPerBlock returns how many output rows a task computes at a time, so
+// that their inputs and outputs fit the L2 cache.
+func (p *slabPass) outputRowsPerBlock() int {
+	row := p.paddedRowFloats()*p.rows.inStride/p.rows.outStride + p.columns.outSize*p.outLayout.pitch
+	minRows := split.Even(minBlockPixels*len(p.phases), p.columns.outSize).Parts
+	return max(targetBlockFloats/row, min(minRows, 4*targetBlockFloats/row), p.rows.kernelSize/2/p.rows.inStride, 1)
 }

@@ -9,51 +9,70 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A shuffle reorders the channels of pixels. It assembles each vector of the result in steps, of
-// which each takes some lanes from one vector of the source.
-type shuffle struct {
-	loop           func(*shuffledPixels)
-	steps          []shuffleStep
-	vectors, lanes int
+// A channelShuffle is a precomputed permutation of the channels of a pixel. It
+// assembles each SIMD vector of the result in steps. Each step takes some lanes
+// from one vector of the source.
+type channelShuffle struct {
+	kernel                 func(*shuffledPixels)
+	steps                  []shuffleStep
+	vectorsPerPixel, lanes int
 }
 
-// internal/gen depends on the layouts of these.
+// internal/gen depends on the names and the memory layouts of shuffleStep and
+// shuffledPixels, because the generated shuffle kernel reads their fields.
 type (
+	// A shuffleStep is one vector permutation of a channel shuffle. It copies
+	// some lanes of one source vector into the result vector that is being
+	// assembled.
 	shuffleStep struct {
-		index [16]int32 // for each lane of the result: see laneIndex
-		from  int       // byte offset of the source's vector
-		to    int       // byte offset of the result's vector, or −1 if it has more steps
+		// index selects the source lane, or none, for each lane of the result
+		// vector. encodePermuteIndex defines the encoding.
+		index [16]int32
+		// from is the byte offset of the source vector within the source pixel.
+		from int
+		// to is the byte offset within the destination pixel at which to store
+		// the result vector. It is −1 if further steps must complete that
+		// vector first.
+		to int
 	}
+	// A shuffledPixels is the argument of the SIMD kernel that applies a
+	// channel shuffle to a range of pixels.
 	shuffledPixels struct {
-		src, last, dst     unsafe.Pointer // last is the source's last pixel
-		srcPixel, dstPixel uintptr        // bytes to the next pixel
+		// src and last point to the first and the last source pixel. dst points
+		// to the first destination pixel.
+		src, last, dst unsafe.Pointer
+		// srcPixel and dstPixel are the strides between pixels in the source
+		// and the destination, in bytes.
+		srcPixel, dstPixel uintptr
 		steps              *shuffleStep
 		vectors, lanes     int
 	}
 )
 
-var shuffleLoops = isa.Table[func(*shuffledPixels)]{isa.Generic: (*shuffledPixels).compute}
+var shuffleLoops = isa.Table[func(*shuffledPixels)]{isa.Generic: (*shuffledPixels).computeGeneric}
 
-// newShuffle returns the shuffle that gives channel i the source's channel sources[i], or zero if that
-// is negative. The source has n channels. A last vector overlaps the one before it. So the shuffle
-// reads or writes behind a pixel only if that has less than one vector.
-func newShuffle(sources []int, n int) shuffle {
+// newShuffle returns the permutation that copies the source's channel
+// sources[i] to channel i of the result, or writes zero if sources[i] is
+// negative. An incomplete last vector is shifted to overlap the vector before
+// it. So the shuffle reads or writes past the end of a pixel only if the pixel
+// is smaller than one SIMD vector.
+func newShuffle(sources []int, sourceChannels int) channelShuffle {
 	lanes := gemm.Indirect().Lanes
-	s := shuffle{loop: *shuffleLoops.Active(), lanes: lanes}
+	s := channelShuffle{kernel: *shuffleLoops.Active(), lanes: lanes}
 	vectorOf := func(channel, channels int) int { return max(min(channel/lanes*lanes, channels-lanes), 0) }
-	for ; s.vectors*lanes < len(sources); s.vectors++ {
-		to := vectorOf(s.vectors*lanes, len(sources))
-		left := slices.Clone(sources[to:min(to+lanes, len(sources))])
-		for more := true; more; more = slices.Max(left) >= 0 {
-			from := vectorOf(slices.Max(left), n)
-			if lowest := max(slices.Max(left)+1-lanes, 0); slices.ContainsFunc(left, func(c int) bool { return lowest <= c && c < from }) {
-				from = lowest // an unaligned vector has more of them
+	for ; s.vectorsPerPixel*lanes < len(sources); s.vectorsPerPixel++ {
+		to := vectorOf(s.vectorsPerPixel*lanes, len(sources))
+		pending := slices.Clone(sources[to:min(to+lanes, len(sources))])
+		for more := true; more; more = slices.Max(pending) >= 0 {
+			from := vectorOf(slices.Max(pending), sourceChannels)
+			if lowest := max(slices.Max(pending)+1-lanes, 0); slices.ContainsFunc(pending, func(c int) bool { return lowest <= c && c < from }) {
+				from = lowest // an unaligned load covers more of the pending channels
 			}
 			step := shuffleStep{from: 4 * from, to: -1}
-			for lane, channel := range left {
-				step.index[lane] = laneIndex(channel - from)
+			for lane, channel := range pending {
+				step.index[lane] = encodePermuteIndex(channel - from)
 				if channel >= from {
-					left[lane] = -1
+					pending[lane] = -1
 				}
 			}
 			s.steps = append(s.steps, step)
@@ -63,9 +82,11 @@ func newShuffle(sources []int, n int) shuffle {
 	return s
 }
 
-// laneIndex returns the index that takes a lane of the source, or none if lane is negative. NEON names
-// the lane's four bytes. The other instruction sets mark the lanes that they take by the sign.
-func laneIndex(lane int) int32 {
+// encodePermuteIndex returns the index with which a vector permutation selects
+// the given source lane, or selects nothing if lane is negative. For NEON's
+// table lookup, the index lists the lane's four bytes. For the other
+// instruction sets, the sign bit marks the lanes that are selected.
+func encodePermuteIndex(lane int) int32 {
 	switch neon := isa.Active == isa.NEON; {
 	case neon && lane < 0:
 		return -1
@@ -77,15 +98,16 @@ func laneIndex(lane int) int32 {
 	return -1<<31 | int32(lane)
 }
 
-// run shuffles at least one pixel. It writes the pixels in order.
-func (s *shuffle) run(a *shuffledPixels, dst, src tensor.Maps, pixels int) {
+// run permutes the channels of the given number of pixels, at least one, from
+// src to dst. It writes the pixels in ascending order.
+func (s *channelShuffle) run(a *shuffledPixels, dst, src tensor.Maps, pixels int) {
 	a.src, a.last, a.dst = src.At(0, 0), src.At(pixels-1, 0), dst.At(0, 0)
 	a.srcPixel, a.dstPixel = uintptr(4*src.Pitch), uintptr(4*dst.Pitch)
-	a.steps, a.vectors, a.lanes = &s.steps[0], s.vectors, s.lanes
-	s.loop(a)
+	a.steps, a.vectors, a.lanes = &s.steps[0], s.vectorsPerPixel, s.lanes
+	s.kernel(a)
 }
 
-func (a *shuffledPixels) compute() {
+func (a *shuffledPixels) computeGeneric() {
 	for pixel := range (uintptr(a.last)-uintptr(a.src))/a.srcPixel + 1 {
 		var result [tensor.VectorGroup]float32
 		for i, done := 1, 0; done < a.vectors; i++ {

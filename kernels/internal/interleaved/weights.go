@@ -11,101 +11,127 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A gradientJob computes backward-weights, all pieces of one slab per task. If there are too few
-// slabs, threads take different pieces. The rows of its tiles are the (kh, kw, c) of a bundle, their columns
-// its outputs, and their products are over pixels. A piece goes through the cache in blocks of rows, from
-// which its chains resume. Backward-data follows each block, so that the maps are read from memory once.
-type gradientJob struct {
-	gradientCall
-	pieces []split.Summand
-	waves  split.Waves
+// A weightGradientJob is the thread pool job of backward-weights. Each task
+// sums all K blocks of pixels for one slab of the convolution's groups. If
+// there are too few slabs for the threads, the threads instead sum different K
+// blocks (split-K).
+//
+// In the GEMM, a tile's rows are the weights (kh, kw, c) of one bundle of
+// interleaved groups, its columns are the bundle's output channels, and the sum
+// runs over pixels. A K block passes through the cache in blocks of image rows,
+// and each block continues the FMA chains of the previous one. The input
+// gradient is computed after each block, so that the feature maps are read from
+// memory only once.
+type weightGradientJob struct {
+	weightGradientCall
+	kBlocks   []split.Summand
+	splitKSum split.Waves
 }
 
-type gradientCall struct {
-	forth, back []*pass // back is nil without backward-data
-	x, gy       strips.Input
-	gw, gb      []float32
-	gx          strips.Sink
-	add         bool
+// A weightGradientCall holds the arguments of one backward-weights call, and the
+// sizes of its tasks' buffers.
+type weightGradientCall struct {
+	// forwardPasses and backwardPasses have one pass for each slab of the
+	// convolution's groups. backwardPasses is nil if the call does not compute
+	// the input gradient.
+	forwardPasses, backwardPasses []*slabPass
+	x, gy                         strips.Input
+	gw, gb                        []float32
+	gx                            strips.Sink
+	accumulatesGx                 bool
 
-	block, dataRows int // the rows of gy in a block, and the most rows of gx
-	size            int // floats of a slab's sums: [bundle][kh][kw][c][output], and the bias's
-	depth, space    int // of a task's stack of sums, and of its scratch memory
-	total           []float32
+	// gyRowsPerBlock is how many rows of the output gradient a task processes
+	// at a time. maxGxRowsPerBlock is the most rows of the input gradient that
+	// it computes from them.
+	gyRowsPerBlock, maxGxRowsPerBlock int
+	// slabGradientFloats is the size of the gradient sums of one slab of
+	// groups. The weight gradients have the layout [bundle][kh][kw][c][output
+	// channel], and the bias gradients follow them.
+	slabGradientFloats int
+	// treeStackDepth is the most micro-batch sums on a task's stack of the
+	// summation tree. scratchFloats is the size of each task's scratch memory.
+	treeStackDepth, scratchFloats int
+	splitKTotals                  []float32
 }
 
-func (j *gradientJob) run(p *threads.Pool, pieces split.PixelPieces, cuts []int) {
-	widest, slabs := j.forth[0], len(j.forth)
-	j.pieces = pieces.Summands(j.pieces, cuts)
-	j.block = min(widest.blockRows(), max(split.Piece/widest.columns.out, 1))
-	j.size, j.depth = tensor.Round16(len(widest.phases[0].packed))+widest.out.floats, split.StackDepth(cuts)
-	j.space = bufferFloats(widest) + widest.taskFloats(j.block) + (j.depth+1)*j.size
-	rows := max(widest.depth(), widest.out.floats)
-	if j.back != nil {
-		j.dataRows = j.block * split.Even(widest.rows.in, widest.rows.out).Parts
-		j.space += j.back[0].taskFloats(j.dataRows)
-		rows = max(rows, j.dataRows*widest.columns.in)
+func (j *weightGradientJob) run(p *threads.Pool, kBlockLayout split.PixelPieces, cuts []int) {
+	widest, slabs := j.forwardPasses[0], len(j.forwardPasses)
+	j.kBlocks = kBlockLayout.Summands(j.kBlocks, cuts)
+	j.gyRowsPerBlock = min(widest.outputRowsPerBlock(), max(split.Piece/widest.columns.outSize, 1))
+	j.slabGradientFloats, j.treeStackDepth = tensor.Round16(len(widest.phases[0].packedWeights))+widest.outLayout.floatsPerPixel, split.StackDepth(cuts)
+	j.scratchFloats = stagingBufferFloats(widest) + widest.taskScratchFloats(j.gyRowsPerBlock) + (j.treeStackDepth+1)*j.slabGradientFloats
+	rows := max(widest.weightsPerOutput(), widest.outLayout.floatsPerPixel)
+	if j.backwardPasses != nil {
+		j.maxGxRowsPerBlock = j.gyRowsPerBlock * split.Even(widest.rows.inSize, widest.rows.outSize).Parts
+		j.scratchFloats += j.backwardPasses[0].taskScratchFloats(j.maxGxRowsPerBlock)
+		rows = max(rows, j.maxGxRowsPerBlock*widest.columns.inSize)
 		j.gx.Begin()
 	}
-	reserve(p, j.space, rows)
-	if len(j.pieces) == 1 || split.Balanced(slabs, p.Threads()) {
+	reserveScratch(p, j.scratchFloats, rows)
+	if len(j.kBlocks) == 1 || split.Balanced(slabs, p.Threads()) {
 		p.Run(slabs, j)
 	} else {
-		j.total = j.waves.Sum(p, j.pieces, cuts, slabs, j.size, (*piecesJob)(j))
-		p.Run(slabs, (*writeJob)(j))
+		j.splitKTotals = j.splitKSum.Sum(p, j.kBlocks, cuts, slabs, j.slabGradientFloats, (*splitKJob)(j))
+		p.Run(slabs, (*writeGradientsJob)(j))
 	}
-	j.gradientCall = gradientCall{}
+	j.weightGradientCall = weightGradientCall{}
 }
 
-func (j *gradientJob) Do(th *threads.Thread, slab int) {
-	t := j.begin(th, slab, j.pieces)
-	defer t.l.release()
-	memory := t.l.take((j.depth + 1) * j.size)
-	stack := func(depth int) []float32 { return tensor.Plane(memory, depth, j.size) }
-	for i := range j.pieces {
-		piece := &j.pieces[i]
-		sums := stack(piece.Depth + 1)
-		if piece.Begins {
-			sums = stack(piece.Depth)
+func (j *weightGradientJob) Do(th *threads.Thread, slab int) {
+	t := j.beginSlab(th, slab, j.kBlocks)
+	defer t.threadState.clearPointers()
+	memory := t.threadState.allocScratch((j.treeStackDepth + 1) * j.slabGradientFloats)
+	stack := func(depth int) []float32 { return tensor.Plane(memory, depth, j.slabGradientFloats) }
+	for i := range j.kBlocks {
+		kBlock := &j.kBlocks[i]
+		sums := stack(kBlock.Depth + 1)
+		if kBlock.Begins {
+			sums = stack(kBlock.Depth)
 		}
-		t.sum(piece.PixelPiece, sums)
-		piece.Push(th, sums, stack)
+		t.sumKBlock(kBlock.PixelPiece, sums)
+		kBlock.Push(th, sums, stack)
 	}
-	j.write(j.forth[slab], stack(0))
+	j.writeGradients(j.forwardPasses[slab], stack(0))
 }
 
-// A piecesJob computes the sums of a slab for successive pieces.
-type piecesJob gradientJob
+// A splitKJob computes the partial weight gradients of consecutive K blocks of
+// pixels, for one slab of the convolution's groups. It implements
+// split.KBlockJob.
+type splitKJob weightGradientJob
 
-func (j *piecesJob) SumPieces(th *threads.Thread, slab int, pieces []split.Summand, sums tensor.Maps) {
-	t := (*gradientJob)(j).begin(th, slab, pieces)
-	defer t.l.release()
-	for i := range pieces {
-		t.sum(pieces[i].PixelPiece, sums.From(i).V)
+func (j *splitKJob) SumPieces(th *threads.Thread, slab int, kBlocks []split.Summand, sums tensor.Maps) {
+	t := (*weightGradientJob)(j).beginSlab(th, slab, kBlocks)
+	defer t.threadState.clearPointers()
+	for i := range kBlocks {
+		t.sumKBlock(kBlocks[i].PixelPiece, sums.From(i).V)
 	}
 }
 
-// A writeJob writes the gradients of a slab per task.
-type writeJob gradientJob
+// A writeGradientsJob is the thread pool job that copies the totals of a
+// split-K sum to the weight and bias gradients. Each task writes one slab of
+// the convolution's groups.
+type writeGradientsJob weightGradientJob
 
-func (j *writeJob) Do(_ *threads.Thread, slab int) { j.write(j.forth[slab], j.total[slab*j.size:]) }
+func (j *writeGradientsJob) Do(_ *threads.Thread, slab int) {
+	j.writeGradients(j.forwardPasses[slab], j.splitKTotals[slab*j.slabGradientFloats:])
+}
 
-func (c *gradientCall) write(p *pass, sums []float32) {
-	for bundle := range p.bundles {
-		outputs := tensor.Plane(p.weightOf, bundle, p.out.bundleFloats)
-		for _, offset := range p.phases[0].weightOf {
+func (c *weightGradientCall) writeGradients(p *slabPass, sums []float32) {
+	for bundle := range p.numBundles {
+		outputs := tensor.Plane(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
+		for _, offset := range p.phases[0].weightOffsets {
 			scatter(c.gw[offset:], sums, outputs)
 			sums = sums[len(outputs):]
 		}
 	}
-	for i, o := range p.out.sources {
+	for i, o := range p.outLayout.channelByPosition {
 		if c.gb != nil && o >= 0 {
-			c.gb[p.out.channel+o] = sums[i]
+			c.gb[p.outLayout.firstChannel+o] = sums[i]
 		}
 	}
 }
 
-// scatter is the inverse of gather.
+// scatter sets dst[indices[i]] = src[i] for each index that is not negative.
 func scatter(dst, src []float32, indices []int32) {
 	src = src[:len(indices)]
 	for i, at := range indices {
@@ -115,107 +141,125 @@ func scatter(dst, src []float32, indices []int32) {
 	}
 }
 
-// A gradientTask is the state of a task.
-type gradientTask struct {
-	*gradientCall
-	*pass
-	l         *local
-	window    window    // of x
-	gradients []float32 // gy of a block
-	data      mapsTask
-	end       int // the row of gy behind the task's last whole one
+// A weightGradientTask holds the buffers of one task of backward-weights, which
+// covers one slab of the convolution's groups. Only the thread that runs the
+// task uses it.
+type weightGradientTask struct {
+	*weightGradientCall
+	*slabPass
+	threadState *threadState
+	// window holds the interleaved rows of the input x that the current block
+	// of output rows reads.
+	window inputRowWindow
+	// interleavedGy holds the output gradient of the current block of rows, in
+	// interleaved channel order.
+	interleavedGy []float32
+	backwardData  convolutionTask
+	// endRow is the exclusive end of the output gradient rows that the task
+	// processes completely. Prefetching stops there.
+	endRow int
 }
 
-func (j *gradientJob) begin(th *threads.Thread, slab int, pieces []split.Summand) gradientTask {
-	l, p, last := begin(th, j.space, j.forth[0]), j.forth[slab], pieces[len(pieces)-1]
-	t := gradientTask{gradientCall: &j.gradientCall, pass: p, l: l, end: (last.P + last.Pixels()) / p.columns.out}
-	t.window.v, t.gradients = l.take(p.rows.most(j.block)*p.line()), l.take(j.block*p.columns.out*p.out.pitch)
-	if j.back != nil {
-		t.data = j.back[slab].newTask(l, j.dataRows, &j.gy, tensor.Epilogue{Add: j.add, Low: tensor.NoLow}, j.gx.Maps)
+func (j *weightGradientJob) beginSlab(th *threads.Thread, slab int, kBlocks []split.Summand) weightGradientTask {
+	ts, p, last := beginTask(th, j.scratchFloats, j.forwardPasses[0]), j.forwardPasses[slab], kBlocks[len(kBlocks)-1]
+	t := weightGradientTask{weightGradientCall: &j.weightGradientCall, slabPass: p, threadState: ts, endRow: (last.P + last.Pixels()) / p.columns.outSize}
+	t.window.data, t.interleavedGy = ts.allocScratch(p.rows.maxInputsFor(j.gyRowsPerBlock)*p.paddedRowFloats()), ts.allocScratch(j.gyRowsPerBlock*p.columns.outSize*p.outLayout.pitch)
+	if j.backwardPasses != nil {
+		t.backwardData = j.backwardPasses[slab].newTask(ts, j.maxGxRowsPerBlock, &j.gy, tensor.Epilogue{Add: j.accumulatesGx, Low: tensor.NoLow}, j.gx.Maps)
 	}
 	return t
 }
 
-// sum writes the sums of a piece, and computes backward-data for the rows that it ends.
-func (t *gradientTask) sum(piece split.PixelPiece, sums []float32) {
-	row, column := piece.P/t.columns.out, piece.P%t.columns.out
-	blocks := split.NewTiling(piece.Lines, t.block)
+// sumKBlock writes the partial weight and bias gradients of one K block of
+// pixels to sums. If the call wants the input gradient, sumKBlock also computes
+// it for each image row whose last pixel lies in this K block.
+func (t *weightGradientTask) sumKBlock(kBlock split.PixelPiece, sums []float32) {
+	row, column := kBlock.P/t.columns.outSize, kBlock.P%t.columns.outSize
+	blocks := split.NewTiling(kBlock.Lines, t.gyRowsPerBlock)
 	for i := range blocks.Parts {
-		first, lines := blocks.Part(i)
-		low, high := row+first, row+first+lines
-		t.cover(t.l, &t.window, &t.x, low, high)
-		t.out.load(t.l, t.gradients, &t.gy, low*t.columns.out+column, lines*piece.Width)
-		t.prefetch(low, high)
-		tile := &t.l.tile
+		first, rows := blocks.Part(i)
+		low, high := row+first, row+first+rows
+		t.slideInputWindow(t.threadState, &t.window, &t.x, low, high)
+		t.outLayout.loadInterleaved(t.threadState, t.interleavedGy, &t.gy, low*t.columns.outSize+column, rows*kBlock.Width)
+		t.prefetchNextRows(low, high)
+		tile := &t.threadState.tile
 		tile.Resume, tile.Add, tile.Init, tile.Low = isa.Flag(i > 0), 0, nil, tensor.NoLow
-		t.addWeights(t.inputsOf(low, high, column, piece.Width), sums)
+		t.accumulateWeightGradient(t.listInputOffsets(low, high, column, kBlock.Width), sums)
 		if t.gb != nil {
-			t.addBias(lines*piece.Width, sums[len(t.phases[0].packed):])
+			t.accumulateBiasGradient(rows*kBlock.Width, sums[len(t.phases[0].packedWeights):])
 		}
-		if t.back != nil && column+piece.Width == t.columns.out && t.dataRow(low) < t.dataRow(high) {
-			t.data.compute(t.l, t.dataRow(low), t.dataRow(high), t.gx.Listener)
+		if t.backwardPasses != nil && column+kBlock.Width == t.columns.outSize && t.gxRowFor(low) < t.gxRowFor(high) {
+			t.backwardData.computeRows(t.threadState, t.gxRowFor(low), t.gxRowFor(high), t.gx.Listener)
 		}
 	}
 }
 
-// dataRow returns the first row of gx that is computed with a row of gy.
-func (t *gradientTask) dataRow(row int) int { return row * t.rows.in / t.rows.out }
+// gxRowFor returns the first row of the input gradient that the task computes
+// together with row gyRow of the output gradient.
+func (t *weightGradientTask) gxRowFor(gyRow int) int { return gyRow * t.rows.inSize / t.rows.outSize }
 
-// prefetch makes the tiles of rows [low, high) fetch the maps of as many rows behind them.
-func (t *gradientTask) prefetch(low, high int) {
-	end := min(2*high-low, t.end)
+// prefetchNextRows makes the micro-kernels for the output rows [low, high)
+// prefetch the feature maps of the same number of rows after them.
+func (t *weightGradientTask) prefetchNextRows(low, high int) {
+	end := min(2*high-low, t.endRow)
 	if end <= high {
 		return
 	}
-	gy, iterations := t.outputStrip(high, end), t.iterations(high-low)
-	if t.back != nil && t.dataRow(high) > 0 {
-		gy, iterations = t.data.following(t.dataRow(high), t.dataRow(end)), iterations+t.data.iterations(t.dataRow(high)-t.dataRow(low))
+	gy, iterations := t.outputStrip(high, end), t.prefetchIterations(high-low)
+	if t.backwardPasses != nil && t.gxRowFor(high) > 0 {
+		gy, iterations = t.backwardData.newInputsFor(t.gxRowFor(high), t.gxRowFor(end)), iterations+t.backwardData.prefetchIterations(t.gxRowFor(high)-t.gxRowFor(low))
 	}
-	t.l.ahead.Fetch(&t.l.tile.Tile, 0, t.x.Maps, t.gx.Maps, t.following(high, end), iterations)
-	t.l.ahead.Fetch(&t.l.tile.Tile, 1, t.gy.Maps, t.gy.Second, gy, iterations)
+	t.threadState.prefetchQueue.Fetch(&t.threadState.tile.Tile, 0, t.x.Maps, t.gx.Maps, t.newInputsFor(high, end), iterations)
+	t.threadState.prefetchQueue.Fetch(&t.threadState.tile.Tile, 1, t.gy.Maps, t.gy.Second, gy, iterations)
 }
 
-// inputsOf lists the first inputs of n pixels from a column on, in the rows [low, high).
-func (t *gradientTask) inputsOf(low, high, column, n int) []uintptr {
-	list := t.l.products[:0]
-	for row := low; row < high; row++ {
-		first := (t.rows.first(row) - t.window.first) * t.line()
-		for i := range n {
-			list = append(list, uintptr(4*(first+(column+i)*t.columns.inStride*t.in.pitch)))
+// listInputOffsets returns the byte offset, in the input row window, of the
+// first input of each output pixel in a rectangle. The rectangle has the rows
+// [firstRow, endRow), and numColumns columns from firstColumn on.
+func (t *weightGradientTask) listInputOffsets(firstRow, endRow, firstColumn, numColumns int) []uintptr {
+	list := t.threadState.productOffsets[:0]
+	for row := firstRow; row < endRow; row++ {
+		first := (t.rows.firstInputOf(row) - t.window.firstRow) * t.paddedRowFloats()
+		for i := range numColumns {
+			list = append(list, uintptr(4*(first+(firstColumn+i)*t.columns.inStride*t.inLayout.pitch)))
 		}
 	}
 	return list
 }
 
-// addWeights continues the chains of the weights by the pixels of a block.
-func (t *gradientTask) addWeights(pixels []uintptr, sums []float32) {
-	tile, rows, width := &t.l.tile, t.l.rows[:0], t.out.bundleFloats
-	for k, offset := range t.phases[0].inputOf {
+// accumulateWeightGradient adds the products of one block of pixels to the FMA
+// chains of the weight gradients in sums. inputOffsets locates the inputs of
+// each pixel.
+func (t *weightGradientTask) accumulateWeightGradient(inputOffsets []uintptr, sums []float32) {
+	tile, rows, width := &t.threadState.tile, t.threadState.rowOffsets[:0], t.outLayout.bundleFloats
+	for k, offset := range t.phases[0].inputByteOffsets {
 		rows = append(rows, gemm.IndirectRow{A: offset, C: uintptr(4 * k * width)})
 	}
 	size := len(rows) * width
-	rows, tile.BStep = t.kernels.Pad(rows), uintptr(4*t.out.pitch)
-	for bundle := range t.bundles {
-		tile.A = unsafe.Pointer(&t.window.v[bundle*t.in.bundleFloats])
+	rows, tile.BStep = t.kernels.Pad(rows), uintptr(4*t.outLayout.pitch)
+	for bundle := range t.numBundles {
+		tile.A = unsafe.Pointer(&t.window.data[bundle*t.inLayout.bundleFloats])
 		for panel := range t.panels.Parts {
 			vector, vectors := t.panels.Part(panel)
-			tile.B = unsafe.Pointer(&t.gradients[bundle*width+vector*t.kernels.Lanes])
+			tile.B = unsafe.Pointer(&t.interleavedGy[bundle*width+vector*t.kernels.Lanes])
 			tile.C = unsafe.Pointer(&sums[bundle*size+vector*t.kernels.Lanes])
-			t.kernels.Run(tile, t.bundle, vectors, rows, pixels, &t.l.ahead)
+			t.kernels.Run(tile, t.groupsPerBundle, vectors, rows, inputOffsets, &t.threadState.prefetchQueue)
 		}
 	}
 }
 
-// addBias continues the chains of the bias. A row of its tiles is a vector of outputs.
-func (t *gradientTask) addBias(pixels int, sums []float32) {
-	tile, rows, products := &t.l.tile, t.l.rows[:0], t.l.products[:pixels]
-	for i := 0; i < t.out.floats; i += t.kernels.Lanes {
+// accumulateBiasGradient adds the output gradients of one block of pixels to
+// the bias gradients in sums. Each row of its GEMM tiles is one SIMD vector of
+// output channels.
+func (t *weightGradientTask) accumulateBiasGradient(pixels int, sums []float32) {
+	tile, rows, products := &t.threadState.tile, t.threadState.rowOffsets[:0], t.threadState.productOffsets[:pixels]
+	for i := 0; i < t.outLayout.floatsPerPixel; i += t.kernels.Lanes {
 		rows = append(rows, gemm.IndirectRow{A: uintptr(4 * i), C: uintptr(4 * i)})
 	}
 	for i := range products {
-		products[i] = uintptr(4 * i * t.out.pitch)
+		products[i] = uintptr(4 * i * t.outLayout.pitch)
 	}
-	tile.A, tile.C = unsafe.Pointer(&t.gradients[0]), unsafe.Pointer(&sums[0])
+	tile.A, tile.C = unsafe.Pointer(&t.interleavedGy[0]), unsafe.Pointer(&sums[0])
 	tile.B, tile.BStep = unsafe.Pointer(&gemm.One), 0
-	t.kernels.Run(tile, t.kernels.Lanes, 1, t.kernels.Pad(rows), products, &t.l.ahead)
+	t.kernels.Run(tile, t.kernels.Lanes, 1, t.kernels.Pad(rows), products, &t.threadState.prefetchQueue)
 }

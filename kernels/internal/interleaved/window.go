@@ -5,56 +5,64 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A window is a thread's copy of the padded input rows [first, end) of a pass.
-type window struct {
-	v          []float32
-	first, end int
+// An inputRowWindow is a sliding window over a convolution's input: a thread's
+// interleaved, zero-padded copy of the rows [firstRow, endRow).
+type inputRowWindow struct {
+	data             []float32
+	firstRow, endRow int
 }
 
-// line returns the floats of a row of a window.
-func (p *pass) line() int { return p.columns.padded * p.in.pitch }
+// paddedRowFloats returns the size of one input row in an inputRowWindow, with
+// interleaved channels and zero padding.
+func (p *slabPass) paddedRowFloats() int { return p.columns.paddedInSize * p.inLayout.pitch }
 
-// cover moves b on to the inputs of the output rows [low, high). It keeps the rows that it has.
-func (p *pass) cover(l *local, b *window, x *strips.Input, low, high int) {
-	rows, line := &p.rows, p.line()
-	first, end := rows.first(low), rows.end(high-1)
-	if b.first < first && first < b.end {
-		copy(b.v, b.v[(first-b.first)*line:(b.end-b.first)*line])
+// slideInputWindow advances the window w to the input rows that the output rows
+// [firstOutputRow, endOutputRow) read. It keeps the rows that the window
+// already holds, and loads the others from x.
+func (p *slabPass) slideInputWindow(ts *threadState, w *inputRowWindow, x *strips.Input, firstOutputRow, endOutputRow int) {
+	rows, rowFloats := &p.rows, p.paddedRowFloats()
+	first, end := rows.firstInputOf(firstOutputRow), rows.inputEndOf(endOutputRow-1)
+	if w.firstRow < first && first < w.endRow {
+		copy(w.data, w.data[(first-w.firstRow)*rowFloats:(w.endRow-w.firstRow)*rowFloats])
 	}
-	from := max(first, b.end)
-	b.first, b.end = first, max(end, b.end)
-	example, row := from/rows.padded, from%rows.padded
+	from := max(first, w.endRow)
+	w.firstRow, w.endRow = first, max(end, w.endRow)
+	example, row := from/rows.paddedInSize, from%rows.paddedInSize
 	for i := from; i < end; i++ {
-		switch h := row + rows.origin; {
-		case rows.inStride > rows.kernel && row%rows.inStride >= rows.kernel: // no window has it
-		case h < 0 || h >= rows.in:
-			clear(tensor.Plane(b.v, i-first, line))
+		switch h := row + rows.firstPaddedInput; {
+		// The stride exceeds the kernel's height, and no output reads this
+		// input row.
+		case rows.inStride > rows.kernelSize && row%rows.inStride >= rows.kernelSize:
+		case h < 0 || h >= rows.inSize:
+			clear(tensor.Plane(w.data, i-first, rowFloats))
 		default:
-			p.loadRow(l, tensor.Plane(b.v, i-first, line), x, example*rows.in+h)
+			p.loadPaddedRow(ts, tensor.Plane(w.data, i-first, rowFloats), x, example*rows.inSize+h)
 		}
-		if row++; row == rows.padded {
+		if row++; row == rows.paddedInSize {
 			example, row = example+1, 0
 		}
 	}
 }
 
-func (p *pass) loadRow(l *local, dst []float32, x *strips.Input, row int) {
-	a, pitch := &p.columns, p.in.pitch
-	if p.in.bands != nil {
-		p.in.loadBands(l, dst, x, p.in.strip(row*a.in, a.in), a.origin)
+func (p *slabPass) loadPaddedRow(ts *threadState, dst []float32, x *strips.Input, row int) {
+	a, pitch := &p.columns, p.inLayout.pitch
+	if p.inLayout.bands != nil {
+		p.inLayout.loadBands(ts, dst, x, p.inLayout.strip(row*a.inSize, a.inSize), a.firstPaddedInput)
 		return
 	}
-	before, from := min(max(-a.origin, 0), a.padded), max(a.origin, 0)
-	inside := max(min(a.padded-before, a.in-from), 0)
+	before, from := min(max(-a.firstPaddedInput, 0), a.paddedInSize), max(a.firstPaddedInput, 0)
+	inside := max(min(a.paddedInSize-before, a.inSize-from), 0)
 	clear(dst[:before*pitch])
 	if inside > 0 {
-		p.in.load(l, dst[before*pitch:], x, row*a.in+from, inside)
+		p.inLayout.loadInterleaved(ts, dst[before*pitch:], x, row*a.inSize+from, inside)
 	}
 	clear(dst[(before+inside)*pitch:])
 }
 
-// following returns the inputs that the output rows [low, high) read, and row low−1 does not.
-func (p *pass) following(low, high int) strips.Strip {
-	first, end := p.rows.imageEnd(low-1), p.rows.imageEnd(high-1)
-	return p.in.strip(first*p.columns.in, (end-first)*p.columns.in)
+// newInputsFor returns the region of the input that the output rows [firstRow,
+// endRow) read, without the input rows that output row firstRow−1 has already
+// read.
+func (p *slabPass) newInputsFor(firstRow, endRow int) strips.Strip {
+	first, end := p.rows.unpaddedInputEndOf(firstRow-1), p.rows.unpaddedInputEndOf(endRow-1)
+	return p.inLayout.strip(first*p.columns.inSize, (end-first)*p.columns.inSize)
 }

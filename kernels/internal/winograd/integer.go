@@ -9,87 +9,106 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file rounds the operands of the directions that multiply 16-bit integers. The transforms stay in float32.
+// This file quantises the GEMM operands of the Winograd passes that multiply
+// 16-bit integers. The Winograd transforms stay in float32.
 //
-// How it rounds: all vectors lie at one point. Those of a pass are the channels of a tile, and the
-// weights of an output. Those of backward-weights are one channel over the tiles of a piece.
+// Each vector of a dot product gets its own scale, and all its elements lie at
+// one of the 36 points. In the forward pass and in backward-data, a vector is
+// all channels of one tile, or all weights of one output channel. In
+// backward-weights, a vector is one channel over the tiles of one K block.
 
-// leastTiles is how many tiles an example needs for backward-weights to take integers. A
-// micro-batch can be one example, and short sums gain nothing.
-const leastTiles = 9
+// minQuantisedTiles is the fewest Winograd tiles per example at which the
+// weight gradient is computed in 16-bit integers. A micro-batch can be a single
+// example, and sums over fewer tiles are too short to repay their quantisation.
+const minQuantisedTiles = 9
 
-// depth returns the floats of an output's weights at a point.
-func (q *pass) depth() int {
-	if q.Gemm.Integer {
-		return integer.Floats(q.k)
+// packedFloatsPerOutput returns the size of one output channel's packed weights
+// at one Winograd point, in float32 words. Quantised weights take about half as
+// many words, plus one for their scale.
+func (cp *convolutionPass) packedFloatsPerOutput() int {
+	if cp.Gemm.Integer {
+		return integer.Floats(cp.inChannels)
 	}
-	return q.k
+	return cp.inChannels
 }
 
-// A roundJob transforms and rounds the weights of a panel per task.
-type roundJob pass
+// A quantiseWeightsJob applies Winograd's filter transform to the weights, and
+// quantises them to 16-bit integers. Each task handles one GEMM panel.
+type quantiseWeightsJob convolutionPass
 
-func (j *roundJob) Do(th *threads.Thread, task int) {
-	q := (*pass)(j)
-	o, size := task*q.Gemm.Cols, q.unroundedSize()
-	planes, width := th.Space(q.roundSpace())[transformTemp+q.packSpace():], q.panelWidth(o)
-	q.transformPanel(th, o, 0, q.k, planes, size)
-	for point := range points {
-		integer.Columns(th, tensor.Maps{V: q.weights(point, o), Pitch: width}, integer.Plain(unsafe.Pointer(&planes[point*size]), width, width, q.k))
+func (j *quantiseWeightsJob) Do(th *threads.Thread, task int) {
+	cp := (*convolutionPass)(j)
+	o, size := task*cp.Gemm.Cols, cp.unquantisedPanelFloats()
+	planes, width := th.Space(cp.quantiseScratchFloats())[transformScratchFloats+cp.packScratchFloats():], cp.panelWidth(o)
+	cp.transformWeightPanel(th, o, 0, cp.inChannels, planes, size)
+	for point := range pointsPerTile {
+		integer.Columns(th, tensor.Maps{V: cp.weightPanel(point, o), Pitch: width}, integer.Plain(unsafe.Pointer(&planes[point*size]), width, width, cp.inChannels))
 	}
 }
 
-// unroundedSize returns the floats of a panel's weights at a point, before they are rounded.
-func (q *pass) unroundedSize() int { return q.k*q.Gemm.Cols + 16 }
+// unquantisedPanelFloats returns the size of one panel of transformed float32
+// weights at one Winograd point, before they are quantised.
+func (cp *convolutionPass) unquantisedPanelFloats() int { return cp.inChannels*cp.Gemm.Cols + 16 }
 
-func (q *pass) roundSpace() int { return transformTemp + q.packSpace() + points*q.unroundedSize() }
+func (cp *convolutionPass) quantiseScratchFloats() int {
+	return transformScratchFloats + cp.packScratchFloats() + pointsPerTile*cp.unquantisedPanelFloats()
+}
 
-// roundedFloats returns the floats of a block's rounded inputs at one point.
-func (q *pass) roundedFloats() int {
-	if !q.Gemm.Integer {
+// quantisedInputFloats returns the size of the buffer for a tile block's
+// quantised inputs at one Winograd point. It is 0 if the pass computes in
+// float32.
+func (cp *convolutionPass) quantisedInputFloats() int {
+	if !cp.Gemm.Integer {
 		return 0
 	}
-	return tensor.Round16(q.blocks.Longest() * integer.Pitch(q.k))
+	return tensor.Round16(cp.tileBlocks.Longest() * integer.Pitch(cp.inChannels))
 }
 
-// roundInputs rounds the inputs of the tiles that need a point.
-func (q *pass) roundInputs(th *threads.Thread, b *block, point int) {
-	if first, tiles := b.walk.needing(point); tiles > 0 {
-		integer.Rows(th, b.rounded, integer.Plain(b.v.at(point, first, 0), tiles, b.v.pitch, q.k))
+// quantiseInputs converts the block's transformed inputs at one Winograd point
+// to 16-bit integers. It omits the edge tiles that do not need that point.
+func (cp *convolutionPass) quantiseInputs(th *threads.Thread, b *tileBlock, point int) {
+	if first, tiles := b.iterator.rowsNeedingPoint(point); tiles > 0 {
+		integer.Rows(th, b.quantisedInputs, integer.Plain(b.transformedInputs.address(point, first, 0), tiles, b.transformedInputs.tileStride, cp.inChannels))
 	}
 }
 
-// round rounds planes in place, if g takes integers. They hold the tiles of the pieces.
-func (g *gradient) round(th *threads.Thread, m *planes, pieces []piece) {
-	for point := 0; g.gemm.Integer && point < points; point++ {
-		g.roundPoint(th, m, pieces, point)
+// quantiseTiles converts the transformed tiles m to 16-bit integers in place,
+// at all 36 points. m holds the tiles of the given K blocks. quantiseTiles does
+// nothing if the weight gradient is computed in float32.
+func (g *weightGradient) quantiseTiles(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock) {
+	for point := 0; g.gemm.Integer && point < pointsPerTile; point++ {
+		g.quantiseTilesAtPoint(th, m, kBlocks, point)
 	}
 }
 
-func (g *gradient) roundPoint(th *threads.Thread, m *planes, pieces []piece, point int) {
-	for c := 0; c < m.channels; c += m.width {
-		b := m.block(c)
-		for _, p := range pieces {
-			dst := tensor.Maps{V: b.v[point*b.size+(p.first-pieces[0].first)*b.pitch:], Pitch: b.pitch}
-			if runs, run, period := g.needed(point, p.tiles); run > 0 {
-				integer.Columns(th, dst, integer.Matrix{First: dst.At(0, 0), N: m.blockWidth(c), Step: b.pitch, Runs: runs, RunStep: period * b.pitch, Run: run})
+func (g *weightGradient) quantiseTilesAtPoint(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock, point int) {
+	for c := 0; c < m.paddedChannels; c += m.channelsPerBlock {
+		b := m.channelBlock(c)
+		for _, kb := range kBlocks {
+			dst := tensor.Maps{V: b.data[point*b.pointStride+(kb.firstTile-kBlocks[0].firstTile)*b.tileStride:], Pitch: b.tileStride}
+			if runs, run, period := g.neededTileRuns(point, kb.numTiles); run > 0 {
+				integer.Columns(th, dst, integer.Matrix{First: dst.At(0, 0), N: m.channelBlockWidth(c), Step: b.tileStride, Runs: runs, RunStep: period * b.tileStride, Run: run})
 			}
 		}
 	}
 }
 
-// A roundWaveJob rounds the tiles of a wave at one point per task.
-type roundWaveJob gradient
+// A quantiseTileGroupJob converts the shared transformed tiles of x and gy in the
+// current tileGroup to 16-bit integers. Each task handles one of the 36
+// Winograd points.
+type quantiseTileGroupJob weightGradient
 
-func (j *roundWaveJob) Do(th *threads.Thread, point int) {
-	g, w := (*gradient)(j), &j.wave
-	g.roundPoint(th, &w.v, w.pieces, point)
-	g.roundPoint(th, &w.d, w.pieces, point)
+func (j *quantiseTileGroupJob) Do(th *threads.Thread, point int) {
+	g, tg := (*weightGradient)(j), &j.currentGroup
+	g.quantiseTilesAtPoint(th, &tg.xTiles, tg.kBlocks, point)
+	g.quantiseTilesAtPoint(th, &tg.gyTiles, tg.kBlocks, point)
 }
 
-// kernelsFor returns the micro-kernels of a product of rows × columns sums.
-func kernelsFor(integers bool, rows, columns int) *gemm.Kernels {
-	if integers {
+// chooseGEMMKernels returns the 16-bit integer micro-kernels if quantised is
+// true. Otherwise it returns the float32 micro-kernels whose tile shape suits
+// an output matrix of rows × columns.
+func chooseGEMMKernels(quantised bool, rows, columns int) *gemm.Kernels {
+	if quantised {
 		return gemm.Integers()
 	}
 	return gemm.Active().Shaped(rows, columns)

@@ -10,131 +10,153 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// packDepth is how many input channels a task of packing gathers at a time.
-const packDepth = 16
+// packChannelBlockSize is how many input channels a task gathers into scratch
+// memory at a time while it packs the weights.
+const packChannelBlockSize = 16
 
-// pack transforms the weights into panels.
-func (q *pass) pack(p *threads.Pool, w []float32) {
-	if q.Compact {
-		q.packCompact(p, w)
+// packWeights applies Winograd's filter transform to the weights w, and packs
+// the result into GEMM panels. If the pass transforms its weights on the fly,
+// packWeights packs them untransformed.
+func (cp *convolutionPass) packWeights(p *threads.Pool, w []float32) {
+	if cp.Compact {
+		cp.packUntransformed(p, w)
 		return
 	}
-	q.u = floats.GrownAligned(q.u, points*q.uSize)
-	q.w = w
-	if q.Gemm.Integer {
-		p.Reserve(q.roundSpace())
-		p.Run(q.panels(), (*roundJob)(q))
+	cp.packedWeights = floats.GrownAligned(cp.packedWeights, pointsPerTile*cp.weightFloatsPerPoint)
+	cp.unpackedWeights = w
+	if cp.Gemm.Integer {
+		p.Reserve(cp.quantiseScratchFloats())
+		p.Run(cp.numPanels(), (*quantiseWeightsJob)(cp))
 	} else {
-		p.Reserve(transformTemp + q.packSpace())
-		q.slices = split.Even(q.k, 4*packDepth)
-		q.slices.Parts = max(q.slices.Parts, p.Parts(q.panels(), q.k/packDepth))
-		p.Run(q.panels()*q.slices.Parts, (*packJob)(q))
+		p.Reserve(transformScratchFloats + cp.packScratchFloats())
+		cp.packChannelPartition = split.Even(cp.inChannels, 4*packChannelBlockSize)
+		cp.packChannelPartition.Parts = max(cp.packChannelPartition.Parts, p.Parts(cp.numPanels(), cp.inChannels/packChannelBlockSize))
+		p.Run(cp.numPanels()*cp.packChannelPartition.Parts, (*packWeightsJob)(cp))
 	}
-	q.w = nil
+	cp.unpackedWeights = nil
 }
 
-func (q *pass) packSpace() int { return 2 * q.taps * q.taps * packDepth * q.Gemm.Cols }
-
-// A packJob packs a slice of the input channels of a panel per task.
-type packJob pass
-
-func (j *packJob) Do(th *threads.Thread, task int) {
-	q := (*pass)(j)
-	slices := q.slices
-	o, slice := task/slices.Parts*q.Gemm.Cols, task%slices.Parts
-	q.transformPanel(th, o, slices.From(slice), slices.From(slice+1), q.u[o*q.k:], q.uSize)
+func (cp *convolutionPass) packScratchFloats() int {
+	return 2 * cp.kernelSize * cp.kernelSize * packChannelBlockSize * cp.Gemm.Cols
 }
 
-// transformPanel transforms the weights of the input channels [first, end) for the panel from output o on.
-// dst is [36][k][width], with size floats from a point to the next.
-func (q *pass) transformPanel(th *threads.Thread, o, first, end int, dst []float32, size int) {
-	space := th.Space(transformTemp + q.packSpace())
-	taps, width := space[transformTemp:], q.panelWidth(o)
-	t := &locals.Of(th).transform
+// A packWeightsJob is the thread pool job that transforms and packs the
+// weights. Each task handles a range of input channels of one GEMM panel.
+type packWeightsJob convolutionPass
+
+func (j *packWeightsJob) Do(th *threads.Thread, task int) {
+	cp := (*convolutionPass)(j)
+	slices := cp.packChannelPartition
+	o, slice := task/slices.Parts*cp.Gemm.Cols, task%slices.Parts
+	cp.transformWeightPanel(th, o, slices.From(slice), slices.From(slice+1), cp.packedWeights[o*cp.inChannels:], cp.weightFloatsPerPoint)
+}
+
+// transformWeightPanel applies Winograd's filter transform to the weights of
+// the input channels [firstChannel, endChannel), for the GEMM panel that begins
+// at the output channel firstOutput. dst has the layout [36 points][input
+// channel][column of the panel], with pointStride floats between the points.
+func (cp *convolutionPass) transformWeightPanel(th *threads.Thread, firstOutput, firstChannel, endChannel int, dst []float32, pointStride int) {
+	space := th.Space(transformScratchFloats + cp.packScratchFloats())
+	taps, width := space[transformScratchFloats:], cp.panelWidth(firstOutput)
+	t := &threadStates.Of(th).transformArgs
 	*t = transform{
-		srcRow: uintptr(4 * q.taps * width), srcColumn: uintptr(4 * width), groups: uintptr(width / 16),
-		dstRow: uintptr(4 * 6 * size), dstColumn: uintptr(4 * size),
-		temp: unsafe.Pointer(&space[0]), constants: &factors,
+		srcRow: uintptr(4 * cp.kernelSize * width), srcColumn: uintptr(4 * width), groups: uintptr(width / 16),
+		dstRow: uintptr(4 * 6 * pointStride), dstColumn: uintptr(4 * pointStride),
+		temp: unsafe.Pointer(&space[0]), constants: &transformCoefficients,
 	}
-	for k := first; k < end; k += packDepth {
-		depth := min(packDepth, end-k)
-		q.gather(th, taps, o, k, depth)
+	for k := firstChannel; k < endChannel; k += packChannelBlockSize {
+		depth := min(packChannelBlockSize, endChannel-k)
+		cp.gatherWeights(th, taps, firstOutput, k, depth)
 		for d := range depth {
-			t.src, t.dst = unsafe.Pointer(&taps[d*q.taps*q.taps*width]), unsafe.Pointer(&dst[(k+d)*width])
-			loops.Active().transforms[Kernel2+q.taps-2](t)
+			t.src, t.dst = unsafe.Pointer(&taps[d*cp.kernelSize*cp.kernelSize*width]), unsafe.Pointer(&dst[(k+d)*width])
+			loops.Active().transforms[Kernel2+cp.kernelSize-2](t)
 		}
 	}
 	*t = transform{}
 }
 
-// gather writes the weights of depth inputs from k on and of the panel from output o on to the
-// first half of space: [depth][taps][width], with zeros for missing outputs.
-func (q *pass) gather(th *threads.Thread, space []float32, o, k, depth int) {
-	n, width := q.taps*q.taps, q.panelWidth(o)
-	w, present := q.w[k*q.kStep+o*q.oStep:], min(width, q.o-o)
-	taps, temp := space[:len(space)/2], space[len(space)/2:]
+// gatherWeights copies the untransformed weights of numChannels input channels
+// and of one panel of output channels to the first half of scratch. The layout
+// is [input channel][kernel tap][column of the panel], and zero columns pad the
+// last panel. For backward-data, gatherWeights rotates the kernel by 180°.
+func (cp *convolutionPass) gatherWeights(th *threads.Thread, scratch []float32, firstOutput, firstChannel, numChannels int) {
+	n, width := cp.kernelSize*cp.kernelSize, cp.panelWidth(firstOutput)
+	w, present := cp.unpackedWeights[firstChannel*cp.inChannelWeightStride+firstOutput*cp.outChannelWeightStride:], min(width, cp.outChannels-firstOutput)
+	taps, temp := scratch[:len(scratch)/2], scratch[len(scratch)/2:]
 	if present < width {
 		clear(taps)
 	}
-	if !q.turned {
-		q.Gemm.TransposeTo(th, present, depth*n, w, q.oStep, taps, width)
+	if !cp.flipsKernel {
+		cp.Gemm.TransposeTo(th, present, numChannels*n, w, cp.outChannelWeightStride, taps, width)
 		return
 	}
-	q.Gemm.TransposeTo(th, depth, present*n, w, q.kStep, temp, packDepth)
+	cp.Gemm.TransposeTo(th, numChannels, present*n, w, cp.inChannelWeightStride, temp, packChannelBlockSize)
 	for tap := range n {
-		q.Gemm.TransposeTo(th, present, depth, temp[tap*packDepth:], n*packDepth, taps[(n-1-tap)*width:], n*width)
+		cp.Gemm.TransposeTo(th, present, numChannels, temp[tap*packChannelBlockSize:], n*packChannelBlockSize, taps[(n-1-tap)*width:], n*width)
 	}
 }
 
-// Transformed weights are four times as many as those of a 3×3 kernel. If they serve only a few
-// tiles, reading them from memory takes longer than the products. So a compact pass keeps the
-// weights as they are, and transforms those of one panel and one chain of channels at a time into
-// the second-level cache. The bits are the same.
+// The Winograd transform makes the weights of a 3×3 kernel four times as large.
+// If they serve only a few tiles, reading them from memory takes longer than
+// the multiplications. So the pass can store the weights untransformed. It then
+// transforms them on the fly into the L2 cache, for one panel of output
+// channels and one K block of input channels at a time. The results are
+// bit-identical.
 
-// compactTiles is how many tiles a block of a compact pass has at most. Its products for one panel
-// stay in the cache beside the weights.
-const compactTiles = 64
+// maxOnTheFlyBlockTiles is the most Winograd tiles in a block, if the pass
+// transforms its weights on the fly. The products of that many tiles with one
+// weight panel stay in the cache beside the transformed weights.
+const maxOnTheFlyBlockTiles = 64
 
-// makeCompact prepares q for few examples. Weights that the cache does not hold should be read
-// only once for an example's tiles.
-func (q *pass) makeCompact() {
+// optimiseForSmallBatches prepares the pass for calls with few examples.
+// Weights that exceed the cache should be read only once for all tiles of an
+// example. So it either switches to transforming the weights on the fly, or
+// enlarges the blocks of tiles.
+func (cp *convolutionPass) optimiseForSmallBatches() {
 	switch {
-	case !q.Gemm.Integer && !q.few() && q.taps == 3 && q.grid.tiles() <= compactTiles:
-		q.Compact, q.Gemm, q.BlockTiles = true, gemm.Active(), compactTiles
-	case points*q.uSize > 3*gemm.CacheFloats:
-		q.BlockTiles = max(q.BlockTiles, compactTiles)
+	case !cp.Gemm.Integer && !cp.weightsFitL3() && cp.kernelSize == 3 && cp.grid.tilesPerImage() <= maxOnTheFlyBlockTiles:
+		cp.Compact, cp.Gemm, cp.BlockTiles = true, gemm.Active(), maxOnTheFlyBlockTiles
+	case pointsPerTile*cp.weightFloatsPerPoint > 3*gemm.CacheFloats:
+		cp.BlockTiles = max(cp.BlockTiles, maxOnTheFlyBlockTiles)
 	}
 }
 
-// chains returns how the sum over the input channels is cut.
-func (q *pass) chains() split.Partition { return split.Even(q.k, ChannelChain) }
-
-// compactWeights returns the weights [taps][n][width] of n input channels from k on, for the panel
-// from output o on, and all that follow them.
-func (q *pass) compactWeights(o, k int) []float32 {
-	return q.u[q.taps*q.taps*(o*q.k+k*q.panelWidth(o)):]
+// channelKBlocks returns how the sum over the input channels is divided into K
+// blocks, each of which is one FMA chain.
+func (cp *convolutionPass) channelKBlocks() split.Partition {
+	return split.Even(cp.inChannels, ChannelChain)
 }
 
-func (q *pass) packCompact(p *threads.Pool, w []float32) {
-	q.u = floats.GrownAligned(q.u, q.taps*q.taps*q.k*tensor.Round16(q.o))
-	q.w = w
-	p.Reserve(q.packSpace())
-	p.Run(q.panels()*q.chains().Parts, (*compactPack)(q))
-	q.w = nil
+// untransformedWeights returns the packed but untransformed weights of the K
+// block that begins at firstChannel, in the panel that begins at firstOutput.
+// Their layout is [kernel tap][input channel][column of the panel]. The slice
+// extends to the end of all weights.
+func (cp *convolutionPass) untransformedWeights(firstOutput, firstChannel int) []float32 {
+	return cp.packedWeights[cp.kernelSize*cp.kernelSize*(firstOutput*cp.inChannels+firstChannel*cp.panelWidth(firstOutput)):]
 }
 
-// A compactPack copies the weights of one panel and one chain per task.
-type compactPack pass
+func (cp *convolutionPass) packUntransformed(p *threads.Pool, w []float32) {
+	cp.packedWeights = floats.GrownAligned(cp.packedWeights, cp.kernelSize*cp.kernelSize*cp.inChannels*tensor.Round16(cp.outChannels))
+	cp.unpackedWeights = w
+	p.Reserve(cp.packScratchFloats())
+	p.Run(cp.numPanels()*cp.channelKBlocks().Parts, (*packUntransformedJob)(cp))
+	cp.unpackedWeights = nil
+}
 
-func (j *compactPack) Do(th *threads.Thread, task int) {
-	q := (*pass)(j)
-	o, taps := task/q.chains().Parts*q.Gemm.Cols, q.taps*q.taps
-	k, n := q.chains().Part(task % q.chains().Parts)
-	space, width, u := th.Space(q.packSpace()), q.panelWidth(o), q.compactWeights(o, k)
-	for first := 0; first < n; first += packDepth {
-		depth := min(packDepth, n-first)
-		q.gather(th, space, o, k+first, depth)
-		q.Gemm.Pack(th, gemm.PanelGather{
+// A packUntransformedJob packs the weights without the Winograd transform, for
+// a pass that transforms them on the fly. Each task copies one K block of input
+// channels of one GEMM panel.
+type packUntransformedJob convolutionPass
+
+func (j *packUntransformedJob) Do(th *threads.Thread, task int) {
+	cp := (*convolutionPass)(j)
+	o, taps := task/cp.channelKBlocks().Parts*cp.Gemm.Cols, cp.kernelSize*cp.kernelSize
+	k, n := cp.channelKBlocks().Part(task % cp.channelKBlocks().Parts)
+	space, width, u := th.Space(cp.packScratchFloats()), cp.panelWidth(o), cp.untransformedWeights(o, k)
+	for first := 0; first < n; first += packChannelBlockSize {
+		depth := min(packChannelBlockSize, n-first)
+		cp.gatherWeights(th, space, o, k+first, depth)
+		cp.Gemm.Pack(th, gemm.PanelGather{
 			Src: unsafe.Pointer(&space[0]), SrcRow: uintptr(4 * taps * width),
 			Dst: unsafe.Pointer(&u[first*width]), DstPanel: uintptr(4 * n * width),
 			Rows: uintptr(depth), Panels: uintptr(taps), Width: uintptr(width / 16),
@@ -142,91 +164,104 @@ func (j *compactPack) Do(th *threads.Thread, task int) {
 	}
 }
 
-// compactPlanes returns, without memory, the planes of one chain's inputs, of one panel's
-// products, and of the weights for both. The rows of the weights are input channels.
-func (q *pass) compactPlanes() (v, m, u planes) {
-	of := func(rows, channels int) planes { return planes{tiles: rows, channels: channels, width: channels} }
-	tiles, chain := q.blocks.Longest(), q.chains().Longest()
-	return of(tiles, tensor.Round16(chain)), of(tiles, q.Gemm.Cols), of(chain, q.Gemm.Cols)
+// onTheFlyTransformLayout returns the shapes, without memory, of the three buffers
+// of a pass that transforms its weights on the fly. They hold the transformed
+// inputs of one K block, the products of one weight panel, and the transformed
+// weights of that K block and panel. The rows of the weights' matrices are
+// input channels.
+func (cp *convolutionPass) onTheFlyTransformLayout() (inputs, products, weights transformedTiles) {
+	layout := func(rows, channels int) transformedTiles {
+		return transformedTiles{numTiles: rows, paddedChannels: channels, channelsPerBlock: channels}
+	}
+	tiles, channels := cp.tileBlocks.Longest(), cp.channelKBlocks().Longest()
+	return layout(tiles, tensor.Round16(channels)), layout(tiles, cp.Gemm.Cols), layout(channels, cp.Gemm.Cols)
 }
 
-// compactSpace returns the scratch floats of a task.
-func (q *pass) compactSpace() int {
-	v, m, u := q.compactPlanes()
-	return tileScratch + u.floats() + m.floats() + q.chains().Parts*v.floats()
+// onTheFlyTransformScratchFloats returns how much scratch memory a task needs if the pass
+// transforms its weights on the fly.
+func (cp *convolutionPass) onTheFlyTransformScratchFloats() int {
+	v, m, u := cp.onTheFlyTransformLayout()
+	return tileScratchFloats + u.sizeInFloats() + m.sizeInFloats() + cp.channelKBlocks().Parts*v.sizeInFloats()
 }
 
-// A compactBlocks computes some outputs of one block of tiles per task.
-type compactBlocks pass
+// An onTheFlyWeightsConvJob is the thread pool job of a pass that transforms
+// its weights on the fly. Each task computes a range of output channels for one
+// block of Winograd tiles.
+type onTheFlyWeightsConvJob convolutionPass
 
-func (j *compactBlocks) Do(th *threads.Thread, task int) {
-	q := (*pass)(j)
-	l, space := locals.Of(th), th.Space(q.compactSpace())
-	v, m, u := q.compactPlanes()
-	u.v = space[tileScratch:]
-	m.v = u.v[u.floats():]
-	memory, chains, size := m.v[m.floats():], q.chains(), v.floats()
-	inputs := func(chain int) planes {
-		_, n := chains.Part(chain)
-		p, _ := newPlanes(memory[chain*size:], v.tiles, n, tensor.Round16(n))
-		p.v = memory[chain*size:] // addChain prefetches beyond the planes
+func (j *onTheFlyWeightsConvJob) Do(th *threads.Thread, task int) {
+	cp := (*convolutionPass)(j)
+	ts, space := threadStates.Of(th), th.Space(cp.onTheFlyTransformScratchFloats())
+	v, m, u := cp.onTheFlyTransformLayout()
+	u.data = space[tileScratchFloats:]
+	m.data = u.data[u.sizeInFloats():]
+	memory, kBlocks, size := m.data[m.sizeInFloats():], cp.channelKBlocks(), v.sizeInFloats()
+	inputs := func(kBlock int) transformedTiles {
+		_, n := kBlocks.Part(kBlock)
+		p, _ := allocTransformedTiles(memory[kBlock*size:], v.numTiles, n, tensor.Round16(n))
+		// Do not limit the slice's length, because accumulateKBlock prefetches
+		// past the last point's matrix.
+		p.data = memory[kBlock*size:]
 		return p
 	}
-	b, weights := block{m: m.block(0)}, u.block(0)
-	b.first, b.tiles = q.blocks.Part(task / q.outputs.Parts)
-	b.walk = q.grid.walk(b.first, b.tiles).sorted()
-	for i := range chains.Parts {
-		in, to := q.in.window(chains.Part(i)), inputs(i)
-		in.transform(l, space, b.walk, &to)
+	b, weights := tileBlock{products: m.channelBlock(0)}, u.channelBlock(0)
+	b.firstTile, b.numTiles = cp.tileBlocks.Part(task / cp.panelTaskPartition.Parts)
+	b.iterator = cp.grid.iterateTiles(b.firstTile, b.numTiles).groupedByEdgeKind()
+	for i := range kBlocks.Parts {
+		in, to := cp.in.channelWindow(kBlocks.Part(i)), inputs(i)
+		in.transformTiles(ts, space, b.iterator, &to)
 	}
-	first, panels := q.outputs.Part(task % q.outputs.Parts)
+	first, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.Parts)
 	for panel := first; panel < first+panels; panel++ {
-		b.o = panel * q.Gemm.Cols
-		b.end = b.o + q.panelWidth(b.o)
-		for i := range chains.Parts {
+		b.firstOutput = panel * cp.Gemm.Cols
+		b.endOutput = b.firstOutput + cp.panelWidth(b.firstOutput)
+		for i := range kBlocks.Parts {
 			from := inputs(i)
-			b.v = from.block(0)
-			q.transformWeights(&l.transform, space, b.o, i, &weights)
-			q.addChain(&l.tile, &b, i, &weights)
+			b.transformedInputs = from.channelBlock(0)
+			cp.transformKBlockWeights(&ts.transformArgs, space, b.firstOutput, i, &weights)
+			cp.accumulateKBlock(&ts.tile, &b, i, &weights)
 		}
-		q.output(&l.transform, space, &b)
+		cp.transformOutputs(&ts.transformArgs, space, &b)
 	}
 }
 
-// transformWeights transforms the weights of a chain for the panel from output o on.
-func (q *pass) transformWeights(t *transform, scratch []float32, o, chain int, to *planeBlock) {
-	k, n := q.chains().Part(chain)
-	tap := n * q.panelWidth(o)
+// transformKBlockWeights applies Winograd's filter transform on the fly, to the
+// weights of one K block of input channels in the panel that begins at
+// firstOutput. It writes the result to the buffer to.
+func (cp *convolutionPass) transformKBlockWeights(t *transform, scratch []float32, firstOutput, kBlock int, to *transformedBlock) {
+	k, n := cp.channelKBlocks().Part(kBlock)
+	tap := n * cp.panelWidth(firstOutput)
 	*t = transform{
-		src: unsafe.Pointer(&q.compactWeights(o, k)[0]), srcRow: uintptr(4 * q.taps * tap), srcColumn: uintptr(4 * tap),
-		dst: to.at(0, 0, 0), dstRow: uintptr(4 * 6 * to.size), dstColumn: uintptr(4 * to.size),
-		groups: uintptr(tap / 16), temp: unsafe.Pointer(&scratch[0]), constants: &factors,
+		src: unsafe.Pointer(&cp.untransformedWeights(firstOutput, k)[0]), srcRow: uintptr(4 * cp.kernelSize * tap), srcColumn: uintptr(4 * tap),
+		dst: to.address(0, 0, 0), dstRow: uintptr(4 * 6 * to.pointStride), dstColumn: uintptr(4 * to.pointStride),
+		groups: uintptr(tap / 16), temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients,
 	}
-	loops.Active().transforms[Kernel2+q.taps-2](t)
+	loops.Active().transforms[Kernel2+cp.kernelSize-2](t)
 	*t = transform{}
 }
 
-// addChain adds a chain's products at all points to b.m. Meanwhile it prefetches the weights of the
-// next chain, and the inputs of the next point.
-func (q *pass) addChain(t *gemm.Tile, b *block, chain int, u *planeBlock) {
-	k, n := q.chains().Part(chain)
-	width := b.end - b.o
+// accumulateKBlock runs the GEMMs of one K block of input channels at all 36
+// points, and accumulates them in b.products. Meanwhile it prefetches the
+// weights of the next K block, and the transformed inputs of the next point.
+func (cp *convolutionPass) accumulateKBlock(t *gemm.Tile, b *tileBlock, kBlock int, weights *transformedBlock) {
+	k, n := cp.channelKBlocks().Part(kBlock)
+	width := b.endOutput - b.firstOutput
 	*t = gemm.Tile{
-		ARow: uintptr(4 * b.v.pitch), BStep: uintptr(4 * width), CRow: uintptr(4 * b.m.pitch), InitRow: uintptr(4 * b.m.pitch),
+		ARow: uintptr(4 * b.transformedInputs.tileStride), BStep: uintptr(4 * width), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride),
 		K: uintptr(n), Segs: 1, Low: tensor.NoLow,
 	}
-	iterations, next := split.Even(b.tiles, q.Gemm.Rows).Parts*q.Gemm.Iterations(n), q.compactWeights(b.o, k+n)
-	t.Fetch[0].Spread(next[:min(len(next), q.taps*q.taps*(n+1)*width)], points*iterations*5/6)
-	for point := range points {
-		first, tiles := b.walk.needing(point)
+	iterations, next := split.Even(b.numTiles, cp.Gemm.Rows).Parts*cp.Gemm.Iterations(n), cp.untransformedWeights(b.firstOutput, k+n)
+	t.Fetch[0].Spread(next[:min(len(next), cp.kernelSize*cp.kernelSize*(n+1)*width)], pointsPerTile*iterations*5/6)
+	for point := range pointsPerTile {
+		first, tiles := b.iterator.rowsNeedingPoint(point)
 		if tiles == 0 {
 			continue
 		}
-		if next := b.v.v[(point+1)*b.v.size:]; b.tiles > q.Gemm.Rows {
-			t.Fetch[1].Spread(next[:min(len(next), b.v.size)], iterations)
+		if next := b.transformedInputs.data[(point+1)*b.transformedInputs.pointStride:]; b.numTiles > cp.Gemm.Rows {
+			t.Fetch[1].Spread(next[:min(len(next), b.transformedInputs.pointStride)], iterations)
 		}
-		t.B = u.at(point, 0, 0)
-		q.multiplyRows(t, width, tiles, b.v.at(point, first, 0), b.m.at(point, first, 0), chain > 0)
+		t.B = weights.address(point, 0, 0)
+		cp.runGEMM(t, width, tiles, b.transformedInputs.address(point, first, 0), b.products.address(point, first, 0), kBlock > 0)
 	}
 	*t = gemm.Tile{}
 }

@@ -10,315 +10,386 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A pass computes output maps from input maps: forward, or backward-data.
-type pass struct {
-	Gemm    *gemm.Kernels
-	taps    int // the kernel's height and width
-	k, o    int // channels of the input and output
-	in, out patches
-	grid    grid
+// A convolutionPass is the forward or the backward-data pass of a Winograd
+// convolution. It holds the packed weights and the state of the current call,
+// so only one goroutine may call it at a time.
+type convolutionPass struct {
+	Gemm *gemm.Kernels
+	// kernelSize is the height and width of the convolution's kernel: 3 or 5.
+	kernelSize int
+	// inChannels and outChannels are the numbers of channels that the pass
+	// reads and writes. Backward-data exchanges those of the layer.
+	inChannels, outChannels int
+	in, out                 imagePatches
+	grid                    tileGrid
 
-	// The weight of tap (i, j) from input k to output o is w[k·kStep+o·oStep+taps·i+j]. The
-	// taps are turned by 180° if turned.
-	kStep, oStep int
-	turned       bool
+	// inChannelWeightStride and outChannelWeightStride locate the unpacked
+	// weights, in floats. The weight of tap (i, j) from input channel k to
+	// output channel o has the index k·inChannelWeightStride +
+	// o·outChannelWeightStride + kernelSize·i + j. If flipsKernel is set, the
+	// pass rotates the taps by 180°.
+	inChannelWeightStride, outChannelWeightStride int
+	flipsKernel                                   bool
 
-	// u holds the transformed weights in panels of gemm.Cols outputs, [36][o][k][cols];
-	// the last panel may be narrower. A point is uSize floats after the one before.
-	u     []float32
-	uSize int
-	// Compact says that u holds the weights untransformed: see pack.go.
+	// packedWeights holds the transformed weights as GEMM panels, in the layout
+	// [36 points][panel][input channel][column of the panel]. The last panel
+	// may be narrower. The points are weightFloatsPerPoint floats apart.
+	packedWeights        []float32
+	weightFloatsPerPoint int
+	// Compact is true if packedWeights holds the weights without the Winograd
+	// transform, and the tasks transform them on the fly. See pack.go.
 	Compact bool
 
-	// A task transforms, multiplies and transforms back a block of at most BlockTiles tiles,
-	// so that no core writes to what another has read. It reads the weights once for each
-	// block.
+	// BlockTiles is the most Winograd tiles in a block. One task does a block's
+	// input transform, GEMMs and output transform, so that no core writes to
+	// memory that another core has read. The task reads the weights once for
+	// each block.
 	BlockTiles int
 
-	// Arguments and division of the call.
-	w      []float32
-	slices split.Partition // divides the input channels of a panel among the tasks that pack it
+	// unpackedWeights is the caller's weights while they are being packed, and
+	// nil otherwise. It and the fields below belong to the current call.
+	unpackedWeights []float32
+	// packChannelPartition divides the input channels of one weight panel among
+	// the tasks that pack the panel.
+	packChannelPartition split.Partition
 	tensor.Epilogue
-	blocks  split.Partition // divides the tiles of all examples into blocks
-	runs    split.Partition // divides the blocks among tasks
-	outputs split.Partition // divides the panels among tasks
+	// tileBlocks divides the Winograd tiles of all examples into cache-sized
+	// blocks.
+	tileBlocks split.Partition
+	// blockTaskPartition divides the blocks of Winograd tiles among tasks.
+	blockTaskPartition split.Partition
+	// panelTaskPartition divides the weight panels, and so the output channels,
+	// among tasks.
+	panelTaskPartition split.Partition
 }
 
-// If the weights are few, they come fast enough from the third-level cache. Then a block has
-// few transformed tiles, which stay in the second-level cache beside the maps that are prefetched.
-// If the weights are many, there are as few blocks as possible, because each reads all weights
-// again. Then a block has up to a quarter more floats than the weights.
 const (
-	fewWeights  = 5 << 18
-	blockFloats = 36 << 10
+	// maxL3WeightFloats is the most transformed weights that still arrive fast
+	// enough from the L3 cache. Up to this size, the blocks of tiles are small.
+	// With more weights, there are as few blocks as possible, because each
+	// block reads all weights again. A block then has up to a quarter more
+	// floats than the weights.
+	maxL3WeightFloats = 5 << 18
+	// targetTileBlockFloats is about how many floats of transformed tiles a
+	// block has if the weights fit the L3 cache. So few tiles stay in the L2
+	// cache beside the prefetched feature maps.
+	targetTileBlockFloats = 36 << 10
 )
 
-func (q *pass) plan(integers bool) {
-	q.Gemm = kernelsFor(integers, gemm.ManyRows, q.o)
-	q.grid = newGrid(q.out.h, q.out.w, 7-q.taps)
-	q.out.grid, q.out.size = q.grid, q.grid.step
-	q.in.grid, q.in.size, q.in.form = q.grid, 6, Inputs6
-	q.uSize = q.depth()*tensor.Round16(q.o) + 16
-	q.BlockTiles = max(36, blockFloats/(points*tensor.Round16(max(q.k, q.o))))
-	if !q.few() {
-		q.BlockTiles = (q.uSize + q.uSize/4) / (q.k + q.o + 32)
+func (cp *convolutionPass) planLayout(quantised bool) {
+	cp.Gemm = chooseGEMMKernels(quantised, gemm.ManyRows, cp.outChannels)
+	cp.grid = newTileGrid(cp.out.imageH, cp.out.imageW, 7-cp.kernelSize)
+	cp.out.grid, cp.out.patchSize = cp.grid, cp.grid.tileSize
+	cp.in.grid, cp.in.patchSize, cp.in.transformKind = cp.grid, 6, Inputs6
+	cp.weightFloatsPerPoint = cp.packedFloatsPerOutput()*tensor.Round16(cp.outChannels) + 16
+	cp.BlockTiles = max(36, targetTileBlockFloats/(pointsPerTile*tensor.Round16(max(cp.inChannels, cp.outChannels))))
+	if !cp.weightsFitL3() {
+		cp.BlockTiles = (cp.weightFloatsPerPoint + cp.weightFloatsPerPoint/4) / (cp.inChannels + cp.outChannels + 32)
 	}
-	if q.grid.tiles() == 1 { // even a whole batch has few tiles
-		q.makeCompact()
+	// Each image is a single Winograd tile, so even a whole batch has few
+	// tiles.
+	if cp.grid.tilesPerImage() == 1 {
+		cp.optimiseForSmallBatches()
 	}
 }
 
-func (q *pass) few() bool { return points*q.uSize <= fewWeights }
+func (cp *convolutionPass) weightsFitL3() bool {
+	return pointsPerTile*cp.weightFloatsPerPoint <= maxL3WeightFloats
+}
 
-// tiny reports whether the weights stay in the second-level cache, and need no prefetching.
-func (q *pass) tiny() bool { return points*q.uSize <= gemm.CacheFloats/2 }
+// weightsFitL2 reports whether the transformed weights are small enough to stay
+// in the L2 cache, so that they need no prefetching.
+func (cp *convolutionPass) weightsFitL2() bool {
+	return pointsPerTile*cp.weightFloatsPerPoint <= gemm.CacheFloats/2
+}
 
-// square reports whether loops.Active().squareRows computes the products.
-func (q *pass) square() bool { return q.k == 16 && q.o <= 16 && loops.Active().squareRows != nil }
+// uses16x16Kernel reports whether the GEMMs use squareRows, the special
+// micro-kernel for 16 input channels and at most 16 output channels.
+func (cp *convolutionPass) uses16x16Kernel() bool {
+	return cp.inChannels == 16 && cp.outChannels <= 16 && loops.Active().squareRows != nil
+}
 
-func (q *pass) panels() int { return (q.o + q.Gemm.Cols - 1) / q.Gemm.Cols }
+func (cp *convolutionPass) numPanels() int { return (cp.outChannels + cp.Gemm.Cols - 1) / cp.Gemm.Cols }
 
-// panelWidth returns how many columns the panel from output o on has.
-func (q *pass) panelWidth(o int) int { return min(q.Gemm.Cols, tensor.Round16(q.o-o)) }
+// panelWidth returns the number of columns, a multiple of 16, of the weight
+// panel that begins at the output channel firstOutput.
+func (cp *convolutionPass) panelWidth(firstOutput int) int {
+	return min(cp.Gemm.Cols, tensor.Round16(cp.outChannels-firstOutput))
+}
 
-// layout returns the planes of a block's inputs and products, without memory, and where the
-// inputs begin behind the start of the products. The products overwrite the inputs of
-// earlier points, which are in the cache.
-func (q *pass) layout() (v, m planes, offset int) {
-	of := func(channels int) planes {
-		p := planes{tiles: q.blocks.Longest(), channels: channels, width: channels}
+// scratchLayout returns the shapes, without memory, of a tile block's
+// transformed inputs and of its GEMM products. The inputs begin inputsOffset
+// floats after the start of the products. The two buffers overlap: the products
+// of a point overwrite the inputs of earlier points, which are already in the
+// cache.
+func (cp *convolutionPass) scratchLayout() (inputs, products transformedTiles, inputsOffset int) {
+	layout := func(channels int) transformedTiles {
+		p := transformedTiles{numTiles: cp.tileBlocks.Longest(), paddedChannels: channels, channelsPerBlock: channels}
 		if channels%128 == 0 {
-			p.pad = 16
+			p.rowPaddingFloats = 16
 		}
 		return p
 	}
-	outputs := min(q.Gemm.Cols*q.outputs.Longest(), tensor.Round16(q.o))
-	v, m = of(tensor.Round16(q.k)), of(outputs)
-	return v, m, max(m.planeSize(m.width), m.floats()-v.floats()+v.planeSize(v.width))
+	outputs := min(cp.Gemm.Cols*cp.panelTaskPartition.Longest(), tensor.Round16(cp.outChannels))
+	inputs, products = layout(tensor.Round16(cp.inChannels)), layout(outputs)
+	return inputs, products, max(products.pointMatrixFloats(products.channelsPerBlock), products.sizeInFloats()-inputs.sizeInFloats()+inputs.pointMatrixFloats(inputs.channelsPerBlock))
 }
 
-// space returns the scratch floats of a task.
-func (q *pass) space() int {
-	v, _, offset := q.layout()
-	return tileScratch + offset + v.floats() + q.roundedFloats()
+// scratchFloats returns how many floats of scratch memory each task of the
+// current call needs.
+func (cp *convolutionPass) scratchFloats() int {
+	v, _, offset := cp.scratchLayout()
+	return tileScratchFloats + offset + v.sizeInFloats() + cp.quantisedInputFloats()
 }
 
-func (q *pass) bytes() int {
-	planes := points
-	if q.Compact {
-		planes = q.taps * q.taps
+func (cp *convolutionPass) packedWeightBytes() int {
+	planes := pointsPerTile
+	if cp.Compact {
+		planes = cp.kernelSize * cp.kernelSize
 	}
-	return 4 * (planes*q.uSize + tensor.Round16(q.o))
+	return 4 * (planes*cp.weightFloatsPerPoint + tensor.Round16(cp.outChannels))
 }
 
-// run computes y from x.
-func (q *pass) run(p *threads.Pool, n int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps) {
-	if n == 0 {
+// run convolves the feature maps x of a batch with the packed weights, applies
+// the epilogue e, and writes the result to y.
+func (cp *convolutionPass) run(p *threads.Pool, examples int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps) {
+	if examples == 0 {
 		return
 	}
-	q.in.maps, q.out.maps, q.Epilogue = x, y, e
-	q.divide(n*q.grid.tiles(), p.Threads())
-	if q.Compact {
-		p.Reserve(q.compactSpace())
-		p.Run(q.blocks.Parts*q.outputs.Parts, (*compactBlocks)(q))
+	cp.in.maps, cp.out.maps, cp.Epilogue = x, y, e
+	cp.partitionWork(examples*cp.grid.tilesPerImage(), p.Threads())
+	if cp.Compact {
+		p.Reserve(cp.onTheFlyTransformScratchFloats())
+		p.Run(cp.tileBlocks.Parts*cp.panelTaskPartition.Parts, (*onTheFlyWeightsConvJob)(cp))
 	} else {
-		p.Reserve(q.space())
-		p.Run(q.runs.Parts*q.outputs.Parts, (*blocksJob)(q))
+		p.Reserve(cp.scratchFloats())
+		p.Run(cp.blockTaskPartition.Parts*cp.panelTaskPartition.Parts, (*tileBlocksJob)(cp))
 	}
-	q.in.maps, q.out.maps, q.Epilogue = tensor.Maps{}, tensor.Maps{}, tensor.Epilogue{}
+	cp.in.maps, cp.out.maps, cp.Epilogue = tensor.Maps{}, tensor.Maps{}, tensor.Epilogue{}
 }
 
-// weightTiles is how many tiles' products take as long as reading the weights.
-const weightTiles = 16
+// weightLoadCostInTiles is the cost of reading the weights from memory once,
+// for the cost model. It is the number of Winograd tiles whose multiplications
+// take as long.
+const weightLoadCostInTiles = 16
 
-// divide gives each thread some tiles, in as few blocks as possible, and all outputs, or only
-// some outputs if there are few tiles.
-func (q *pass) divide(tiles, threads int) {
-	q.blocks, q.outputs = split.Grid(threads, tiles, q.panels(), func(tiles, panels int) int {
-		return (tiles + weightTiles) * (q.Gemm.Cols*panels + transformProducts)
+// partitionWork divides the Winograd tiles among the threads, and cuts each
+// thread's tiles into as few blocks as possible. If there are few tiles, it
+// also divides the output channels among the threads.
+func (cp *convolutionPass) partitionWork(tiles, threads int) {
+	cp.tileBlocks, cp.panelTaskPartition = split.Grid(threads, tiles, cp.numPanels(), func(tiles, panels int) int {
+		return (tiles + weightLoadCostInTiles) * (cp.Gemm.Cols*panels + transformCostInProducts)
 	})
-	q.blocks.Parts *= split.Even(q.blocks.Longest(), q.BlockTiles).Parts
-	q.runs = split.Partition{N: q.blocks.Parts, Parts: min(q.blocks.Parts, 8*threads)}
-	if threads == 1 { // only within a task does a block prefetch the next
-		q.runs.Parts = 1
+	cp.tileBlocks.Parts *= split.Even(cp.tileBlocks.Longest(), cp.BlockTiles).Parts
+	cp.blockTaskPartition = split.Partition{N: cp.tileBlocks.Parts, Parts: min(cp.tileBlocks.Parts, 8*threads)}
+	// Use a single task, because a block of tiles prefetches the next block
+	// only within the same task.
+	if threads == 1 {
+		cp.blockTaskPartition.Parts = 1
 	}
 }
 
-// A blocksJob computes some outputs of successive blocks of tiles per task.
-type blocksJob pass
+// A tileBlocksJob is the thread pool job of the forward or backward-data pass.
+// Each task computes a range of output channels for consecutive blocks of
+// Winograd tiles.
+type tileBlocksJob convolutionPass
 
-// A block is some outputs of a block of tiles.
-type block struct {
-	first, tiles int
-	following    int // tiles to prefetch behind these
-	walk         walk
-	o, end       int        // outputs
-	v, m         planeBlock // inputs and products
-	rounded      []float32  // with integers: the inputs at the current point
+// A tileBlock is the work that a task transforms and multiplies at a time:
+// consecutive Winograd tiles, for a range of output channels. Only the thread
+// that runs the task uses it.
+type tileBlock struct {
+	firstTile, numTiles int
+	// nextBlockTiles is the number of tiles in the task's next block, whose
+	// inputs are prefetched. It is 0 for the task's last block.
+	nextBlockTiles int
+	iterator       tileIterator
+	// firstOutput and endOutput are the start and the exclusive end of the
+	// output channels that the block computes.
+	firstOutput, endOutput int
+	// transformedInputs holds the block's tiles after the input transform.
+	// products holds the GEMM results before the output transform.
+	transformedInputs, products transformedBlock
+	// quantisedInputs holds the transformed inputs at the current Winograd
+	// point as 16-bit integers. It is empty in float32.
+	quantisedInputs []float32
 }
 
-func (j *blocksJob) Do(th *threads.Thread, task int) {
-	q := (*pass)(j)
-	first, blocks := q.runs.Part(task / q.outputs.Parts)
-	panel, panels := q.outputs.Part(task % q.outputs.Parts)
-	from, end := panel*q.Gemm.Cols, min((panel+panels)*q.Gemm.Cols, tensor.Round16(q.o))
-	l, space := locals.Of(th), th.Space(q.space())
-	inputs, products, offset := q.layout()
-	inputs.v, products.v = space[tileScratch+offset:], space[tileScratch:]
+func (j *tileBlocksJob) Do(th *threads.Thread, task int) {
+	cp := (*convolutionPass)(j)
+	first, blocks := cp.blockTaskPartition.Part(task / cp.panelTaskPartition.Parts)
+	panel, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.Parts)
+	from, end := panel*cp.Gemm.Cols, min((panel+panels)*cp.Gemm.Cols, tensor.Round16(cp.outChannels))
+	ts, space := threadStates.Of(th), th.Space(cp.scratchFloats())
+	inputs, products, offset := cp.scratchLayout()
+	inputs.data, products.data = space[tileScratchFloats+offset:], space[tileScratchFloats:]
 	for i := first; i < first+blocks; i++ {
-		b := block{o: from, end: end, v: inputs.block(0), m: products.block(0), rounded: space[len(space)-q.roundedFloats():]}
-		b.first, b.tiles = q.blocks.Part(i)
-		b.walk = q.grid.walk(b.first, b.tiles).sorted()
-		q.in.transform(l, space, b.walk, &inputs)
+		b := tileBlock{firstOutput: from, endOutput: end, transformedInputs: inputs.channelBlock(0), products: products.channelBlock(0), quantisedInputs: space[len(space)-cp.quantisedInputFloats():]}
+		b.firstTile, b.numTiles = cp.tileBlocks.Part(i)
+		b.iterator = cp.grid.iterateTiles(b.firstTile, b.numTiles).groupedByEdgeKind()
+		cp.in.transformTiles(ts, space, b.iterator, &inputs)
 		if i+1 < first+blocks {
-			_, b.following = q.blocks.Part(i + 1)
+			_, b.nextBlockTiles = cp.tileBlocks.Part(i + 1)
 		}
-		q.products(th, &l.tile, &b)
-		q.output(&l.transform, space, &b)
+		cp.multiplyAllPoints(th, &ts.tile, &b)
+		cp.transformOutputs(&ts.transformArgs, space, &b)
 	}
 }
 
-// products computes b.m. Meanwhile it prefetches the weights that follow, and the maps if there
-// is room in the cache, or else the inputs of the next point.
-func (q *pass) products(th *threads.Thread, t *gemm.Tile, b *block) {
-	*t = gemm.Tile{ARow: uintptr(4 * b.v.pitch), CRow: uintptr(4 * b.m.pitch), InitRow: uintptr(4 * b.m.pitch), Segs: 1, Low: tensor.NoLow}
-	panelIterations := split.Even(b.tiles, q.Gemm.Rows).Parts * q.Gemm.Iterations(q.Gemm.Depth(q.k))
-	if q.square() {
-		panelIterations = max(1, b.tiles/8*2)
+// multiplyAllPoints computes b.products, with one GEMM at each of the 36
+// Winograd points. Meanwhile it prefetches the next weights. It also prefetches
+// the feature maps if the cache has room for them, and otherwise the
+// transformed inputs of the next point.
+func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b *tileBlock) {
+	*t = gemm.Tile{ARow: uintptr(4 * b.transformedInputs.tileStride), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride), Segs: 1, Low: tensor.NoLow}
+	panelIterations := split.Even(b.numTiles, cp.Gemm.Rows).Parts * cp.Gemm.Iterations(cp.Gemm.Depth(cp.inChannels))
+	if cp.uses16x16Kernel() {
+		panelIterations = max(1, b.numTiles/8*2)
 	}
-	iterations := panelIterations * split.Even(b.end-b.o, q.Gemm.Cols).Parts
-	middle := max(1, points*(b.end-b.o)/(b.end-b.o+q.k))
-	for point := range points {
-		if q.Gemm.Integer {
-			q.roundInputs(th, b, point)
+	iterations := panelIterations * split.Even(b.endOutput-b.firstOutput, cp.Gemm.Cols).Parts
+	middle := max(1, pointsPerTile*(b.endOutput-b.firstOutput)/(b.endOutput-b.firstOutput+cp.inChannels))
+	for point := range pointsPerTile {
+		if cp.Gemm.Integer {
+			cp.quantiseInputs(th, b, point)
 		}
 		switch {
-		case !q.few():
-			t.Fetch[1].Spread(tensor.Plane(b.v.v, min(point+1, points-1), b.v.size), iterations)
-		case q.tiny():
+		case !cp.weightsFitL3():
+			t.Fetch[1].Spread(tensor.Plane(b.transformedInputs.data, min(point+1, pointsPerTile-1), b.transformedInputs.pointStride), iterations)
+		case cp.weightsFitL2():
 			if point == 0 {
-				q.prefetchOutputs(&t.Fetch[1], b, points*iterations)
-				q.prefetchInputs(&t.Fetch[0], b, points*iterations)
+				cp.prefetchOutputs(&t.Fetch[1], b, pointsPerTile*iterations)
+				cp.prefetchNextInputs(&t.Fetch[0], b, pointsPerTile*iterations)
 			}
 		case point == 0:
-			q.prefetchOutputs(&t.Fetch[1], b, middle*iterations)
+			cp.prefetchOutputs(&t.Fetch[1], b, middle*iterations)
 		case point == middle:
-			q.prefetchInputs(&t.Fetch[1], b, (points-middle)*iterations)
+			cp.prefetchNextInputs(&t.Fetch[1], b, (pointsPerTile-middle)*iterations)
 		}
-		for o := b.o; o < b.end; o += q.Gemm.Cols {
-			switch next := o + q.Gemm.Cols; {
-			case q.tiny():
-			case next < b.end:
-				t.Fetch[0].Spread(q.weights(point, next), panelIterations)
-			case len(q.u) > gemm.CacheFloats/2:
-				t.Fetch[0].Spread(q.weights((point+1)%points, b.o), panelIterations)
+		for o := b.firstOutput; o < b.endOutput; o += cp.Gemm.Cols {
+			switch next := o + cp.Gemm.Cols; {
+			case cp.weightsFitL2():
+			case next < b.endOutput:
+				t.Fetch[0].Spread(cp.weightPanel(point, next), panelIterations)
+			case len(cp.packedWeights) > gemm.CacheFloats/2:
+				t.Fetch[0].Spread(cp.weightPanel((point+1)%pointsPerTile, b.firstOutput), panelIterations)
 			}
-			q.multiply(t, b, point, o)
+			cp.multiplyPanel(t, b, point, o)
 		}
 	}
 	*t = gemm.Tile{}
 }
 
-// prefetchOutputs makes f fetch the maps that the transform of b's outputs touches.
-func (q *pass) prefetchOutputs(f *gemm.Prefetch, b *block, iterations int) {
-	out := q.out.window(b.o, b.end-b.o)
-	if q.Shortcut.V != nil { // a load that misses the cache holds up more than a store
-		out.maps = q.Shortcut.Window(b.o)
+// prefetchOutputs sets the stream f to prefetch the output pixels that the
+// output transform of the block b writes. If the call adds a residual input, f
+// prefetches that instead.
+func (cp *convolutionPass) prefetchOutputs(f *gemm.Prefetch, b *tileBlock, iterations int) {
+	out := cp.out.channelWindow(b.firstOutput, b.endOutput-b.firstOutput)
+	// Prefetch the residual input rather than the output, because a load
+	// that misses the cache stalls the core longer than a store does.
+	if cp.Shortcut.V != nil {
+		out.maps = cp.Shortcut.Window(b.firstOutput)
 	}
-	out.prefetch(f, b.first, b.first+b.tiles, iterations)
+	out.prefetch(f, b.firstTile, b.firstTile+b.numTiles, iterations)
 }
 
-// prefetchInputs makes f fetch the inputs of the block after b.
-func (q *pass) prefetchInputs(f *gemm.Prefetch, b *block, iterations int) {
-	q.in.prefetch(f, b.first+b.tiles, b.first+b.tiles+b.following, iterations)
+// prefetchNextInputs sets the stream f to prefetch the input pixels of the
+// block of tiles after b.
+func (cp *convolutionPass) prefetchNextInputs(f *gemm.Prefetch, b *tileBlock, iterations int) {
+	cp.in.prefetch(f, b.firstTile+b.numTiles, b.firstTile+b.numTiles+b.nextBlockTiles, iterations)
 }
 
-// weights returns the panel of outputs from o on at a point.
-func (q *pass) weights(point, o int) []float32 {
-	return q.u[point*q.uSize+o*q.depth():][:q.depth()*q.panelWidth(o)]
+// weightPanel returns the GEMM panel of transformed weights at one of the 36
+// Winograd points, for the output channels from firstOutput on.
+func (cp *convolutionPass) weightPanel(point, firstOutput int) []float32 {
+	return cp.packedWeights[point*cp.weightFloatsPerPoint+firstOutput*cp.packedFloatsPerOutput():][:cp.packedFloatsPerOutput()*cp.panelWidth(firstOutput)]
 }
 
-// multiply computes the products with the panel of outputs from o on at a point.
-func (q *pass) multiply(t *gemm.Tile, b *block, point, o int) {
-	first, tiles := b.walk.needing(point)
+// multiplyPanel multiplies the block's transformed inputs at one of the 36
+// Winograd points by the weight panel that begins at firstOutput. It writes the
+// result to b.products.
+func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firstOutput int) {
+	first, tiles := b.iterator.rowsNeedingPoint(point)
 	if tiles == 0 {
 		return
 	}
-	u, width := q.weights(point, o), q.panelWidth(o)
-	chains, c := q.chains(), b.m.at(point, first, o-b.o)
-	if q.square() {
-		t.A, t.B, t.C, t.K = b.v.at(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
+	u, width := cp.weightPanel(point, firstOutput), cp.panelWidth(firstOutput)
+	kBlocks, c := cp.channelKBlocks(), b.products.address(point, first, firstOutput-b.firstOutput)
+	if cp.uses16x16Kernel() {
+		t.A, t.B, t.C, t.K = b.transformedInputs.address(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
 		loops.Active().squareRows(t)
 		t.Fetch[0].Renew()
 		t.Fetch[1].Renew()
 		return
 	}
 	t.BStep = uintptr(4 * width)
-	if q.Gemm.Integer {
-		t.ARow, t.B, t.K = uintptr(4*integer.Pitch(q.k)), unsafe.Pointer(&u[0]), uintptr(integer.Pairs(q.k))
-		q.multiplyRows(t, width, tiles, unsafe.Pointer(&b.rounded[0]), c, false)
+	if cp.Gemm.Integer {
+		t.ARow, t.B, t.K = uintptr(4*integer.Pitch(cp.inChannels)), unsafe.Pointer(&u[0]), uintptr(integer.Pairs(cp.inChannels))
+		cp.runGEMM(t, width, tiles, unsafe.Pointer(&b.quantisedInputs[0]), c, false)
 		return
 	}
-	for i := range chains.Parts {
-		k, n := chains.Part(i)
+	for i := range kBlocks.Parts {
+		k, n := kBlocks.Part(i)
 		t.B, t.K = unsafe.Pointer(&u[k*width]), uintptr(n)
-		q.multiplyRows(t, width, tiles, b.v.at(point, first, k), c, i > 0)
+		cp.runGEMM(t, width, tiles, b.transformedInputs.address(point, first, k), c, i > 0)
 	}
 }
 
-// multiplyRows multiplies the inputs of some tiles at a by t's weights. It writes the products to
-// c, or adds them to it.
-func (q *pass) multiplyRows(t *gemm.Tile, width, tiles int, a, c unsafe.Pointer, add bool) {
-	f, rows := &q.Gemm.TileRows[width/16], split.NewTiling(tiles, q.Gemm.Rows)
+// runGEMM multiplies the matrix at the address a, which has a row for each
+// Winograd tile, by the weight panel in t.B. It writes the product to c, or
+// adds it to c if accumulate is true.
+func (cp *convolutionPass) runGEMM(t *gemm.Tile, width, tiles int, a, c unsafe.Pointer, accumulate bool) {
+	f, rows := &cp.Gemm.TileRows[width/16], split.NewTiling(tiles, cp.Gemm.Rows)
 	t.Init = nil
 	for j := 0; j < rows.Parts; {
 		row, height := rows.Part(j)
 		t.A, t.C = unsafe.Add(a, row*int(t.ARow)), unsafe.Add(c, row*int(t.CRow))
-		if add {
+		if accumulate {
 			t.Init = t.C
 		}
-		j += t.Run(q.Gemm, f[height], rows.Alike(j), nil)
+		j += t.Run(cp.Gemm, f[height], rows.Alike(j), nil)
 	}
 }
 
-// output transforms b.m to the maps.
-func (q *pass) output(t *transform, scratch []float32, b *block) {
-	step, y := q.grid.step, &q.out
+// transformOutputs applies Winograd's output transform and the epilogue to
+// b.products, and writes the result to the output feature maps.
+func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *tileBlock) {
+	step, y := cp.grid.tileSize, &cp.out
 	f := loops.Active().transforms[Outputs2+step-2]
 	*t = transform{
-		temp: unsafe.Pointer(&scratch[0]), constants: &factors, low: q.Low,
-		srcRow: uintptr(4 * 6 * b.m.size), srcColumn: uintptr(4 * b.m.size),
+		temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients, low: cp.Low,
+		srcRow: uintptr(4 * 6 * b.products.pointStride), srcColumn: uintptr(4 * b.products.pointStride),
 	}
-	t.dstRow, t.dstColumn = uintptr(4*y.w*y.maps.Pitch), uintptr(4*y.maps.Pitch)
-	t.shortcutRow, t.shortcutColumn = uintptr(4*y.w*q.Shortcut.Pitch), uintptr(4*q.Shortcut.Pitch)
-	whole, w := min(b.end, q.o&^15), b.walk
-	t.groups = uintptr((whole - b.o) / 16)
+	t.dstRow, t.dstColumn = uintptr(4*y.imageW*y.maps.Pitch), uintptr(4*y.maps.Pitch)
+	t.shortcutRow, t.shortcutColumn = uintptr(4*y.imageW*cp.Shortcut.Pitch), uintptr(4*cp.Shortcut.Pitch)
+	whole, w := min(b.endOutput, cp.outChannels&^15), b.iterator
+	t.groups = uintptr((whole - b.firstOutput) / 16)
 	for w.next() {
-		pixel := (w.example*y.h+w.y)*y.w + w.x
-		t.outside = outside(step, w.y, y.h) | outside(step, w.x, y.w)<<8
-		if whole > b.o {
-			t.src, t.rest = b.m.at(0, w.slot, 0), 0
-			q.setOutputs(t, pixel, b.o)
+		pixel := (w.example*y.imageH+w.y)*y.imageW + w.x
+		t.outside = outOfBoundsMask(step, w.y, y.imageH) | outOfBoundsMask(step, w.x, y.imageW)<<8
+		if whole > b.firstOutput {
+			t.src, t.rest = b.products.address(0, w.matrixRow, 0), 0
+			cp.setOutputPointers(t, pixel, b.firstOutput)
 			f(t)
 		}
-		if whole < b.end {
-			t.src, t.rest = b.m.at(0, w.slot, whole-b.o), uintptr(q.o-whole)
-			q.setOutputs(t, pixel, whole)
+		if whole < b.endOutput {
+			t.src, t.rest = b.products.address(0, w.matrixRow, whole-b.firstOutput), uintptr(cp.outChannels-whole)
+			cp.setOutputPointers(t, pixel, whole)
 			f(t)
 		}
 	}
 	*t = transform{}
 }
 
-// setOutputs sets where the transform writes the outputs from a pixel and channel c on, and what it adds to them.
-func (q *pass) setOutputs(t *transform, pixel, c int) {
-	t.dst = q.out.maps.At(pixel, c)
-	if q.Add {
+// setOutputPointers points the output transform t at the given pixel and
+// channel of the output maps. It also sets the values that t adds: the existing
+// output or the bias, and the residual input.
+func (cp *convolutionPass) setOutputPointers(t *transform, pixel, channel int) {
+	t.dst = cp.out.maps.At(pixel, channel)
+	if cp.Add {
 		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
-	} else if q.Bias != nil {
-		t.init = unsafe.Pointer(&q.Bias[c])
+	} else if cp.Bias != nil {
+		t.init = unsafe.Pointer(&cp.Bias[channel])
 	}
-	if q.Shortcut.V != nil {
-		t.shortcut = q.Shortcut.At(pixel, c)
+	if cp.Shortcut.V != nil {
+		t.shortcut = cp.Shortcut.At(pixel, channel)
 	}
 }

@@ -7,220 +7,278 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A grid says how the output of a convolution is cut into tiles.
-type grid struct {
-	h, w          int // pixels of an image
-	rows, columns int // tiles of an image
-	step          int // pixels from a tile to the next
+// A tileGrid divides the output image of a convolution into square Winograd
+// tiles. The last row and the last column of tiles may cross the image's edge.
+type tileGrid struct {
+	// imageH and imageW are the height and width of the output image, in
+	// pixels.
+	imageH, imageW int
+	// tileRows and tileColumns are the numbers of Winograd tiles along the
+	// image's height and width.
+	tileRows, tileColumns int
+	// tileSize is the side of an output tile in pixels, which is also the
+	// stride between tiles.
+	tileSize int
 }
 
-func newGrid(h, w, step int) grid {
-	return grid{h, w, (h + step - 1) / step, (w + step - 1) / step, step}
+func newTileGrid(h, w, tileSize int) tileGrid {
+	return tileGrid{h, w, (h + tileSize - 1) / tileSize, (w + tileSize - 1) / tileSize, tileSize}
 }
 
-func (g grid) tiles() int { return g.rows * g.columns }
+func (g tileGrid) tilesPerImage() int { return g.tileRows * g.tileColumns }
 
-// place returns the example of a tile, and the row and column of its first pixel.
-func (g grid) place(tile int) (example, y, x int) {
-	return tile / g.tiles(), tile / g.columns % g.rows * g.step, tile % g.columns * g.step
+// tileOrigin returns the example that a tile belongs to, and the row and column
+// of the tile's top left output pixel. The tile index counts the tiles of all
+// examples.
+func (g tileGrid) tileOrigin(tile int) (example, y, x int) {
+	return tile / g.tilesPerImage(), tile / g.tileColumns % g.tileRows * g.tileSize, tile % g.tileColumns * g.tileSize
 }
 
-// The point ∞ enters only a tile's last row or column of outputs. So a tile that reaches over
-// an edge needs 30 of the 36 points, and one in the corner 25. In this order of the kinds of
-// tiles, those that need a point are neighbours.
+// These constants classify Winograd tiles by the image edges that they cross.
+// The interpolation point ∞ contributes only to a tile's last row or column of
+// outputs. So a tile that crosses one edge needs only 30 of the 36 points, and
+// a tile in the corner needs 25. If tiles are sorted in the order of these
+// constants, the tiles that need a given point are adjacent.
 const (
-	overRight = iota
-	overNothing
-	overBottom
-	overBoth
-	tileKinds
+	crossesRightEdge = iota
+	crossesNoEdge
+	crossesBottomEdge
+	crossesBothEdges
+	numTileKinds
 )
 
-// A walk visits successive tiles, and gives each a slot: its row in planes.
-type walk struct {
-	grid                *grid
-	left                int // tiles to visit
-	example, y, x, slot int // of the current tile
-	byKind              bool
-	slots               [tileKinds]int // the next of each kind
+// A tileIterator visits consecutive Winograd tiles. It assigns each tile a row
+// in the GEMM matrices of transformed tiles. Copying an iterator saves its
+// position.
+type tileIterator struct {
+	grid *tileGrid
+	// remaining is the number of tiles that the iterator has not visited yet.
+	remaining int
+	// example, y and x locate the current tile's top left output pixel.
+	// matrixRow is that tile's row in the GEMM matrices.
+	example, y, x, matrixRow int
+	groupsByEdgeKind         bool
+	// nextRowByKind holds the next free GEMM row for each kind of tile, such as
+	// crossesRightEdge.
+	nextRowByKind [numTileKinds]int
 }
 
-// walk returns a walk over n tiles from first on, with slots in the same order.
-func (g *grid) walk(first, n int) walk {
-	example, y, x := g.place(first)
-	return walk{grid: g, left: n, example: example, y: y, x: x - g.step, slot: -1}
+// iterateTiles returns an iterator over n tiles, beginning with firstTile. The
+// iterator assigns the GEMM rows in the order in which it visits the tiles.
+func (g *tileGrid) iterateTiles(firstTile, n int) tileIterator {
+	example, y, x := g.tileOrigin(firstTile)
+	return tileIterator{grid: g, remaining: n, example: example, y: y, x: x - g.tileSize, matrixRow: -1}
 }
 
-// sorted returns w with slots in the order of the tiles' kinds.
-func (w walk) sorted() walk {
-	if g := w.grid; g.h%g.step == 0 && g.w%g.step == 0 {
-		w.slots[overBottom], w.slots[overBoth] = w.left, w.left
-		return w
+// groupedByEdgeKind returns a copy of the iterator that assigns adjacent GEMM
+// rows to the tiles that cross the same image edges. The tiles are still
+// visited in the same order.
+func (it tileIterator) groupedByEdgeKind() tileIterator {
+	if g := it.grid; g.imageH%g.tileSize == 0 && g.imageW%g.tileSize == 0 {
+		it.nextRowByKind[crossesBottomEdge], it.nextRowByKind[crossesBothEdges] = it.remaining, it.remaining
+		return it
 	}
-	w.byKind = true
-	count := w
+	it.groupsByEdgeKind = true
+	count := it
 	for count.next() {
 	}
-	for kind := 1; kind < tileKinds; kind++ {
-		w.slots[kind] = w.slots[kind-1] + count.slots[kind-1]
+	for kind := 1; kind < numTileKinds; kind++ {
+		it.nextRowByKind[kind] = it.nextRowByKind[kind-1] + count.nextRowByKind[kind-1]
 	}
-	return w
+	return it
 }
 
-// next moves to the next tile, and reports whether there is one.
-func (w *walk) next() bool {
-	if w.left == 0 {
+// next advances the iterator to the next Winograd tile, and reports whether
+// there is one.
+func (it *tileIterator) next() bool {
+	if it.remaining == 0 {
 		return false
 	}
-	w.left--
-	g := w.grid
-	if w.x += g.step; w.x >= g.w {
-		if w.x, w.y = 0, w.y+g.step; w.y >= g.h {
-			w.y, w.example = 0, w.example+1
+	it.remaining--
+	g := it.grid
+	if it.x += g.tileSize; it.x >= g.imageW {
+		if it.x, it.y = 0, it.y+g.tileSize; it.y >= g.imageH {
+			it.y, it.example = 0, it.example+1
 		}
 	}
-	w.slot++
-	if w.byKind {
-		kind := w.kind()
-		w.slot = w.slots[kind]
-		w.slots[kind]++
+	it.matrixRow++
+	if it.groupsByEdgeKind {
+		kind := it.edgeKind()
+		it.matrixRow = it.nextRowByKind[kind]
+		it.nextRowByKind[kind]++
 	}
 	return true
 }
 
-func (w *walk) kind() int {
-	switch right, bottom := w.x+w.grid.step > w.grid.w, w.y+w.grid.step > w.grid.h; {
+func (it *tileIterator) edgeKind() int {
+	switch right, bottom := it.x+it.grid.tileSize > it.grid.imageW, it.y+it.grid.tileSize > it.grid.imageH; {
 	case right && bottom:
-		return overBoth
+		return crossesBothEdges
 	case right:
-		return overRight
+		return crossesRightEdge
 	case bottom:
-		return overBottom
+		return crossesBottomEdge
 	}
-	return overNothing
+	return crossesNoEdge
 }
 
-// needing returns the slots of the tiles that need a point. w is sorted and has not begun.
-func (w *walk) needing(point int) (first, n int) {
-	end := w.left
+// rowsNeedingPoint returns the range of GEMM rows whose tiles need one of the
+// 36 Winograd points. Tiles that cross an image edge do not need the points at
+// ∞. The iterator must come from groupedByEdgeKind, and must not have advanced.
+func (it *tileIterator) rowsNeedingPoint(point int) (first, n int) {
+	end := it.remaining
 	if point%6 == 5 {
-		first, end = w.slots[overNothing], w.slots[overBoth]
+		first, end = it.nextRowByKind[crossesNoEdge], it.nextRowByKind[crossesBothEdges]
 	}
 	if point/6 == 5 {
-		end = w.slots[overBottom]
+		end = it.nextRowByKind[crossesBottomEdge]
 	}
 	return first, end - first
 }
 
-// neededPoints returns the points of an image's tiles, without those that walk.needing leaves out.
-func (g grid) neededPoints() int {
-	along := func(tiles, pixels int) int { return 6*tiles - min(pixels%g.step, 1) }
-	return along(g.rows, g.h) * along(g.columns, g.w)
+// neededPointsPerImage returns the total number of Winograd points that are
+// multiplied for all tiles of one image. It omits the points that the tiles at
+// the image's edges do not need.
+func (g tileGrid) neededPointsPerImage() int {
+	along := func(tiles, pixels int) int { return 6*tiles - min(pixels%g.tileSize, 1) }
+	return along(g.tileRows, g.imageH) * along(g.tileColumns, g.imageW)
 }
 
-// points is the number of points of a tile, each of which takes one product.
-const points = 36
+// pointsPerTile is the number of values in a transformed Winograd tile, 6×6.
+// Each point takes one multiplication for each pair of an input and an output
+// channel.
+const pointsPerTile = 36
 
-// planes are the 36 matrices [tile][channel] of transformed tiles, in blocks of
-// channels: [block][36][tile][channel]. Channels are padded to whole groups.
-type planes struct {
-	v        []float32
-	tiles    int
-	channels int  // whole groups
-	width    int  // channels of a block, whole groups; the last may have fewer
-	pad      int  // floats between tiles
-	byTiles  bool // a block has the order of shortSums instead
+// transformedTiles holds tiles in the Winograd domain, as one GEMM matrix
+// [tile][channel] for each of the 36 points. The channels are divided into
+// blocks, so the layout is [channel block][36 points][tile][channel].
+type transformedTiles struct {
+	data     []float32
+	numTiles int
+	// paddedChannels is the total number of channels, rounded up to a multiple
+	// of 16.
+	paddedChannels int
+	// channelsPerBlock is the width of a channel block, a multiple of 16. The
+	// last block may be narrower.
+	channelsPerBlock int
+	// rowPaddingFloats is the number of unused floats after each tile's row in
+	// a GEMM matrix.
+	rowPaddingFloats int
+	// isTileMajor is true if each block of 16 channels has the layout [tile][36
+	// points][channel], which the kernel for short micro-batches (shortSums)
+	// reads.
+	isTileMajor bool
 }
 
-// newPlanes returns planes in the memory of v, and the rest of v.
-func newPlanes(v []float32, tiles, channels, width int) (planes, []float32) {
-	m := planes{tiles: tiles, channels: tensor.Round16(channels), width: width}
-	n := m.floats()
-	m.v = v[:n]
-	return m, v[n:]
+// allocTransformedTiles places a buffer for Winograd-transformed tiles at the
+// start of memory. It returns the buffer and the rest of memory.
+func allocTransformedTiles(memory []float32, tiles, channels, channelsPerBlock int) (transformedTiles, []float32) {
+	m := transformedTiles{numTiles: tiles, paddedChannels: tensor.Round16(channels), channelsPerBlock: channelsPerBlock}
+	n := m.sizeInFloats()
+	m.data = memory[:n]
+	return m, memory[n:]
 }
 
-func (m *planes) floats() (n int) {
-	for c := 0; c < m.channels; c += m.width {
-		n += points * m.planeSize(m.blockWidth(c))
+func (m *transformedTiles) sizeInFloats() (n int) {
+	for c := 0; c < m.paddedChannels; c += m.channelsPerBlock {
+		n += pointsPerTile * m.pointMatrixFloats(m.channelBlockWidth(c))
 	}
 	return n
 }
 
-// planesFloats returns the floats of planes of one block.
-func planesFloats(tiles, channels, width int) int {
-	m := planes{tiles: tiles, channels: tensor.Round16(channels), width: width}
-	return m.floats()
+// transformedTilesFloats returns how many floats allocTransformedTiles takes
+// for the given numbers of tiles and channels.
+func transformedTilesFloats(tiles, channels, channelsPerBlock int) int {
+	m := transformedTiles{numTiles: tiles, paddedChannels: tensor.Round16(channels), channelsPerBlock: channelsPerBlock}
+	return m.sizeInFloats()
 }
 
-// blockWidth returns the width of the block that begins at channel c.
-func (m *planes) blockWidth(c int) int { return min(m.width, m.channels-c) }
+// channelBlockWidth returns the number of channels in the channel block that
+// begins at firstChannel.
+func (m *transformedTiles) channelBlockWidth(firstChannel int) int {
+	return min(m.channelsPerBlock, m.paddedChannels-firstChannel)
+}
 
-// planeSize returns the floats of a plane. It adds 16, so that the planes do not share the
-// same sets of a cache.
-func (m *planes) planeSize(width int) int { return m.tiles*(width+m.pad) + 16 }
+// pointMatrixFloats returns the size of the GEMM matrix at one Winograd point,
+// for a block of width channels. It adds one cache line, so that the 36
+// matrices do not map to the same cache sets.
+func (m *transformedTiles) pointMatrixFloats(width int) int {
+	return m.numTiles*(width+m.rowPaddingFloats) + 16
+}
 
-// block returns the block that begins at channel c.
-func (m *planes) block(c int) planeBlock {
-	if m.byTiles {
-		return planeBlock{v: m.v[c/16*m.tiles*shortPitch:], pitch: shortPitch, size: 16}
+// channelBlock returns a view of the transformed tiles for the block of
+// channels that begins at firstChannel.
+func (m *transformedTiles) channelBlock(firstChannel int) transformedBlock {
+	if m.isTileMajor {
+		return transformedBlock{data: m.data[firstChannel/16*m.numTiles*tileMajorStrideFloats:], tileStride: tileMajorStrideFloats, pointStride: 16}
 	}
-	width := m.blockWidth(c)
-	return planeBlock{
-		v:     m.v[c/m.width*points*m.planeSize(m.width):],
-		pitch: width + m.pad, size: m.planeSize(width),
+	width := m.channelBlockWidth(firstChannel)
+	return transformedBlock{
+		data:       m.data[firstChannel/m.channelsPerBlock*pointsPerTile*m.pointMatrixFloats(m.channelsPerBlock):],
+		tileStride: width + m.rowPaddingFloats, pointStride: m.pointMatrixFloats(width),
 	}
 }
 
-// A planeBlock is a block of planes, [36][tile][channel].
-type planeBlock struct {
-	v     []float32
-	pitch int // floats from a tile to the next
-	size  int // floats from a plane to the next
+// A transformedBlock is a view of one block of channels of Winograd-transformed
+// tiles. It is indexed by point, tile and channel.
+type transformedBlock struct {
+	data []float32
+	// tileStride is the distance between successive tiles, in floats.
+	tileStride int
+	// pointStride is the distance between successive Winograd points, in
+	// floats.
+	pointStride int
 }
 
-func (b *planeBlock) at(point, tile, channel int) unsafe.Pointer {
-	return unsafe.Pointer(&b.v[point*b.size+tile*b.pitch+channel])
+func (b *transformedBlock) address(point, tile, channel int) unsafe.Pointer {
+	return unsafe.Pointer(&b.data[point*b.pointStride+tile*b.tileStride+channel])
 }
 
-// patchSize is the floats of a patch: one group of channels of a tile. If the inputs end within
-// their last group, it goes through a patch in scratch memory.
-const patchSize = points * 16
+// patchBufferFloats is the size of a scratch buffer for 16 channels of one 6×6
+// input patch. A patch is copied there if a vector load of its last channels
+// would read past the end of the feature maps.
+const patchBufferFloats = pointsPerTile * 16
 
-// tileScratch is how many scratch floats it takes to transform tiles.
-const tileScratch = transformTemp + patchSize
+// tileScratchFloats is the size of the scratch memory for transforming Winograd
+// tiles: the transform's intermediate results, followed by the buffer for one
+// input patch.
+const tileScratchFloats = transformScratchFloats + patchBufferFloats
 
-// patches are the squares of size×size pixels that a transform turns into tiles. The square of
-// tile (0, 0) begins padH rows above and padW columns left of the image.
-type patches struct {
-	maps       tensor.Maps
-	c, h, w    int
-	padH, padW int
-	grid       grid
-	size, form int
+// imagePatches describes the squares of patchSize×patchSize pixels in the
+// feature maps that correspond to the Winograd tiles. The patch of tile (0, 0)
+// begins padH rows above and padW columns left of the image.
+type imagePatches struct {
+	maps                     tensor.Maps
+	channels, imageH, imageW int
+	padH, padW               int
+	grid                     tileGrid
+	patchSize, transformKind int
 }
 
-// transform transforms the tiles of w and writes them to planes.
-func (q *patches) transform(l *local, scratch []float32, w walk, to *planes) {
-	f, t, pitch := loops.Active().transforms[q.form], &l.transform, q.maps.Pitch
-	*t = transform{temp: unsafe.Pointer(&scratch[0]), constants: &factors}
-	for c := 0; c < to.channels; c += to.width {
-		b, width, w := to.block(c), to.blockWidth(c), w
-		t.dstRow, t.dstColumn = uintptr(4*6*b.size), uintptr(4*b.size)
+// transformTiles applies the Winograd transform to the image patch of each tile
+// that the iterator w visits, and writes the results to the buffer to.
+func (ip *imagePatches) transformTiles(ts *threadState, scratch []float32, w tileIterator, to *transformedTiles) {
+	f, t, pitch := loops.Active().transforms[ip.transformKind], &ts.transformArgs, ip.maps.Pitch
+	*t = transform{temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients}
+	for c := 0; c < to.paddedChannels; c += to.channelsPerBlock {
+		b, width, w := to.channelBlock(c), to.channelBlockWidth(c), w
+		t.dstRow, t.dstColumn = uintptr(4*6*b.pointStride), uintptr(4*b.pointStride)
 		for w.next() {
-			y, x := w.y-q.padH, w.x-q.padW
-			first := ((w.example*q.h+y)*q.w+x)*pitch + c
-			valid := min(max(first, 0), len(q.maps.V)-1)
-			t.src, t.srcRow, t.srcColumn = unsafe.Pointer(&q.maps.V[valid]), uintptr(4*q.w*pitch), uintptr(4*pitch)
-			t.outside, t.origin = outside(q.size, y, q.h)|outside(q.size, x, q.w)<<8, uintptr(4*(first-valid))
-			t.dst, t.groups = b.at(0, w.slot, 0), uintptr(width/16)
-			// Lanes without a channel read what follows in the maps, unless they end there.
-			if c+width > q.c && first+(q.size-1)*(q.w+1)*pitch+width > len(q.maps.V) {
+			y, x := w.y-ip.padH, w.x-ip.padW
+			first := ((w.example*ip.imageH+y)*ip.imageW+x)*pitch + c
+			valid := min(max(first, 0), len(ip.maps.V)-1)
+			t.src, t.srcRow, t.srcColumn = unsafe.Pointer(&ip.maps.V[valid]), uintptr(4*ip.imageW*pitch), uintptr(4*pitch)
+			t.outside, t.origin = outOfBoundsMask(ip.patchSize, y, ip.imageH)|outOfBoundsMask(ip.patchSize, x, ip.imageW)<<8, uintptr(4*(first-valid))
+			t.dst, t.groups = b.address(0, w.matrixRow, 0), uintptr(width/16)
+			// If the channels are not a multiple of 16, the extra SIMD lanes
+			// harmlessly read the floats that follow. At the end of the feature
+			// maps nothing follows, so the last channels go through a buffer.
+			if c+width > ip.channels && first+(ip.patchSize-1)*(ip.imageW+1)*pitch+width > len(ip.maps.V) {
 				if t.groups--; t.groups > 0 {
 					f(t)
 				}
-				q.cut(t, scratch[transformTemp:][:patchSize], first+width-16)
-				t.dst, t.groups = b.at(0, w.slot, width-16), 1
+				ip.bufferChannelTail(t, scratch[transformScratchFloats:][:patchBufferFloats], first+width-16)
+				t.dst, t.groups = b.address(0, w.matrixRow, width-16), 1
 			}
 			f(t)
 		}
@@ -228,37 +286,42 @@ func (q *patches) transform(l *local, scratch []float32, w walk, to *planes) {
 	*t = transform{}
 }
 
-// cut makes a patch the source of t. It gets the last group of channels, which begins at
-// element first of the maps.
-func (q *patches) cut(t *transform, patch []float32, first int) {
-	for i := range q.size {
-		for j := range q.size {
-			if t.inside(i, j) {
-				tensor.PackRow(tensor.Plane(patch, i*q.size+j, 16), q.maps.V[first+(i*q.w+j)*q.maps.Pitch:], q.c%16, 1)
+// bufferChannelTail copies the last channels of one image patch, which are
+// fewer than 16, to the zero-padded buffer patch. It then makes that buffer the
+// source of the transform t. firstElement is the index of these channels in the
+// feature maps.
+func (ip *imagePatches) bufferChannelTail(t *transform, patch []float32, firstElement int) {
+	for i := range ip.patchSize {
+		for j := range ip.patchSize {
+			if t.isInsideImage(i, j) {
+				tensor.PackRow(tensor.Plane(patch, i*ip.patchSize+j, 16), ip.maps.V[firstElement+(i*ip.imageW+j)*ip.maps.Pitch:], ip.channels%16, 1)
 			}
 		}
 	}
-	t.src, t.srcRow, t.srcColumn, t.origin = unsafe.Pointer(&patch[0]), uintptr(4*16*q.size), 4*16, 0
+	t.src, t.srcRow, t.srcColumn, t.origin = unsafe.Pointer(&patch[0]), uintptr(4*16*ip.patchSize), 4*16, 0
 }
 
-// prefetch makes f fetch the rows of pixels that the tiles first to end−1 are the first to touch.
-func (q *patches) prefetch(f *gemm.Prefetch, first, end, iterations int) {
-	if low, high := q.pixelEnd(first), q.pixelEnd(end); low < high {
-		f.Maps(q.maps.From(low), high-low, q.c, iterations)
+// prefetch sets the stream f to prefetch the image rows that the tiles
+// [firstTile, endTile) touch, except those that earlier tiles have touched.
+func (ip *imagePatches) prefetch(f *gemm.Prefetch, firstTile, endTile, iterations int) {
+	if low, high := ip.pixelEndOfTiles(firstTile), ip.pixelEndOfTiles(endTile); low < high {
+		f.Maps(ip.maps.From(low), high-low, ip.channels, iterations)
 	}
 }
 
-// pixelEnd returns the pixel behind the rows of the tiles before end.
-func (q *patches) pixelEnd(end int) int {
-	if end == 0 {
+// pixelEndOfTiles returns the exclusive end, as a pixel index, of the image
+// rows that the tiles before endTile touch.
+func (ip *imagePatches) pixelEndOfTiles(endTile int) int {
+	if endTile == 0 {
 		return 0
 	}
-	example, y, _ := q.grid.place(end - 1)
-	return (example*q.h + min(max(y-q.padH+q.size, 0), q.h)) * q.w
+	example, y, _ := ip.grid.tileOrigin(endTile - 1)
+	return (example*ip.imageH + min(max(y-ip.padH+ip.patchSize, 0), ip.imageH)) * ip.imageW
 }
 
-// window returns the patches of at most n channels from c on.
-func (q patches) window(c, n int) patches {
-	q.maps, q.c = q.maps.Window(c), min(n, q.c-c)
-	return q
+// channelWindow returns the same image patches, restricted to at most n
+// channels from firstChannel on.
+func (ip imagePatches) channelWindow(firstChannel, n int) imagePatches {
+	ip.maps, ip.channels = ip.maps.Window(firstChannel), min(n, ip.channels-firstChannel)
+	return ip
 }

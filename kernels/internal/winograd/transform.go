@@ -7,24 +7,26 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// A transform is the argument of a Winograd transform. For each of groups·16
-// channels, it transforms a square of values in two passes, first each column,
-// then each row, by one of the sequences below:
+// A transform is the argument of a two-dimensional Winograd transform kernel.
+// For each of groups·16 channels, the kernel transforms a square of values with
+// a one-dimensional transform f, first each column and then each row:
 //
 //	v[i][j]   = src at i·srcRow + j·srcColumn
-//	column j: w[·][j] = sequence(v[·][j])
-//	row i:    u[i][·] = sequence(w[i][·])
+//	column j: w[·][j] = f(v[·][j])
+//	row i:    u[i][·] = f(w[i][·])
 //	dst at i·dstRow + j·dstColumn = max(low, init at i·initRow + j·initColumn + u[i][j])
 //
-// Only Outputs2 and Outputs4 use init and low, and init may be nil for none. Before the maximum
-// they also add shortcut at i·shortcutRow + j·shortcutColumn, unless that is nil.
-// Strides are in bytes, channels are contiguous.
+// Only Outputs2 and Outputs4 use init and low, and init may be nil for none.
+// Before the maximum, they also add the residual input, shortcut at
+// i·shortcutRow + j·shortcutColumn, unless shortcut is nil. Strides are in
+// bytes, and the channels are contiguous.
 //
-// Bit i of outside says that row i is outside of the image, and bit 8+j that column j is.
-// There, Outputs2 and Outputs4 touch no dst, init or shortcut, and Inputs6, Kernel2 and Kernel4
-// take zeros for src. Other forms have nothing outside.
+// Bit i of outside says that row i lies outside of the image, and bit 8+j says
+// the same of column j. At these positions, Outputs2 and Outputs4 do not access
+// dst, init or shortcut, and Inputs6, Kernel2 and Kernel4 use zeros instead of
+// src. For the other kinds of transform, outside must be 0.
 //
-// internal/gen depends on the layout of this struct.
+// internal/gen depends on the names and the layout of this struct.
 type transform struct {
 	src                         unsafe.Pointer
 	srcRow, srcColumn           uintptr
@@ -34,84 +36,114 @@ type transform struct {
 	initRow, initColumn         uintptr
 	shortcut                    unsafe.Pointer
 	shortcutRow, shortcutColumn uintptr
-	temp                        unsafe.Pointer // transformTemp floats
-	constants                   *winogradConstants
-	groups                      uintptr // at least 1
-	rest                        uintptr // for Outputs2 and Outputs4: 0, or fewer than 16 channels that replace the groups
-	outside                     uintptr
-	origin                      uintptr // added to src, which stays a valid pointer; 0 if nothing is outside
-	low                         float32
-	_                           float32
+	// temp points to transformScratchFloats floats, for the results of the
+	// transform's column pass.
+	temp      unsafe.Pointer
+	constants *winogradConstants
+	// groups is the number of channels to transform, divided by 16. It is at
+	// least 1, unless rest is set.
+	groups uintptr
+	// rest is 0, or a number of channels below 16 that the kernel transforms
+	// instead of groups·16. It serves the last channels of an output. Only
+	// Outputs2 and Outputs4 support it.
+	rest uintptr
+	// outside is a bit mask of the tile's rows (from bit 0) and columns (from
+	// bit 8) that lie outside of the image.
+	outside uintptr
+	// origin is a byte offset that the kernel adds to src. It lets src remain a
+	// valid Go pointer when the tile begins outside of the feature maps. It is
+	// 0 if the whole tile is inside the image.
+	origin uintptr
+	low    float32
+	_      float32
 }
 
-func (t *transform) inside(i, j int) bool { return t.outside&(1<<i|1<<(8+j)) == 0 }
+func (t *transform) isInsideImage(row, column int) bool { return t.outside&(1<<row|1<<(8+column)) == 0 }
 
-// outside returns a bit for each of size rows or columns from first on that is not one of an
-// image's n.
-func outside(size, first, n int) uintptr {
-	if first >= 0 && first+size <= n {
+// outOfBoundsMask returns a mask with one bit for each of a tile's tileSize
+// rows or columns, which begin at the image position first. A bit is set if its
+// position lies outside of [0, imageSize).
+func outOfBoundsMask(tileSize, first, imageSize int) uintptr {
+	if first >= 0 && first+tileSize <= imageSize {
 		return 0
 	}
-	before, end := min(max(-first, 0), size)&7, min(max(n-first, 0), size)&7
-	return (1<<before - 1) | (1<<(size&7) - 1<<end)
+	before, end := min(max(-first, 0), tileSize)&7, min(max(imageSize-first, 0), tileSize)&7
+	return (1<<before - 1) | (1<<(tileSize&7) - 1<<end)
 }
 
-// transformTemp is how many floats a transform needs for the results of its
-// first pass, if they do not stay in registers.
-const transformTemp = 36 * 16
+// transformScratchFloats is the size of the scratch memory in which a Winograd
+// transform keeps the results of its column pass, if they do not fit in
+// registers.
+const transformScratchFloats = 36 * 16
 
-// The sequences. Each turns inputs or taps into values at six points, or these
-// values into outputs. The points are 0, a, −a, b, −b and ∞.
+// These constants are the kinds of Winograd transform. Each one maps inputs or
+// filter taps to values at six interpolation points, or maps such values to
+// outputs. The points are 0, a, −a, b, −b and ∞.
 const (
-	Inputs6  = iota // B: six inputs to six points
-	Outputs2        // A: six points to 2 … 5 outputs
+	// Inputs6 is Winograd's input transform B, from six inputs to six points.
+	Inputs6 = iota
+	// Outputs2 to Outputs5 are Winograd's output transform A, from six points
+	// to 2 to 5 outputs.
+	Outputs2
 	Outputs3
 	Outputs4
 	Outputs5
-	Kernel2 // G: 2 … 5 taps to six points
+	// Kernel2 to Kernel5 are Winograd's filter transform G, from 2 to 5 taps to
+	// six points.
+	Kernel2
 	Kernel3
 	Kernel4
 	Kernel5
-	transformForms
+	numTransformKinds
 )
 
-// winogradConstants are the factors of the sequences, for a = 5/8 and b = 3/2.
-// All but the inverses are exact. Lavin and Gray's points 0, ±1, ±2 ("Fast
+// winogradConstants holds the coefficients of the Winograd transforms, for the
+// interpolation points a = 5/8 and b = 3/2. All coefficients except the
+// reciprocals are exact in float32. Lavin and Gray's points 0, ±1, ±2 ("Fast
 // Algorithms for Convolutional Neural Networks", 2016) have twice the rounding
-// error. Barabasz et al. look for better points ("Error Analysis and Improving
-// the Accuracy of Winograd Convolution", 2020).
+// error. Barabasz et al. search for better points ("Error Analysis and
+// Improving the Accuracy of Winograd Convolution", 2020). internal/gen depends
+// on the layout.
 type winogradConstants struct {
-	// Entries of the input transform B.
-	ab2, sum, minusA2, minusB2 float32 // a²b², −(a²+b²), −a², −b²
-	// Entries of the output transform A.
-	a, b, a2, b2, a3, b3, a4, b4 float32
-	// Entries of the filter transform G.
-	g0     float32    // 1 / a²b²
-	ga, gb [5]float32 // aⁱ / 2a²(a²−b²), bⁱ / 2b²(b²−a²)
+	// a2TimesB2, minusA2MinusB2, minusA2 and minusB2 are the entries of
+	// Winograd's input transform B. For the interpolation points a and b, they
+	// are a²b², −(a²+b²), −a² and −b².
+	a2TimesB2, minusA2MinusB2, minusA2, minusB2 float32
+	// pointA to bPow4 are the entries of Winograd's output transform A: the
+	// first four powers of the interpolation points a and b.
+	pointA, pointB, aSquared, bSquared, aCubed, bCubed, aPow4, bPow4 float32
+	// filterCoeffAtZero is the entry of Winograd's filter transform G for the interpolation
+	// point 0, which is 1/(a²b²).
+	filterCoeffAtZero float32
+	// filterCoeffsAtA and filterCoeffsAtB are the rows of Winograd's filter
+	// transform G for the interpolation points a and b. Their entries i are aⁱ
+	// / 2a²(a²−b²) and bⁱ / 2b²(b²−a²).
+	filterCoeffsAtA, filterCoeffsAtB [5]float32
 }
 
-const pointA, pointB = 0.625, 1.5
+const interpolationPointA, interpolationPointB = 0.625, 1.5
 
-var factors = winogradConstants{
-	ab2: pointA * pointA * pointB * pointB, sum: -(pointA*pointA + pointB*pointB),
-	minusA2: -pointA * pointA, minusB2: -pointB * pointB,
-	a: pointA, a2: pointA * pointA, a3: pointA * pointA * pointA, a4: pointA * pointA * pointA * pointA,
-	b: pointB, b2: pointB * pointB, b3: pointB * pointB * pointB, b4: pointB * pointB * pointB * pointB,
-	g0: 1 / (pointA * pointA * pointB * pointB),
-	ga: [5]float32{scaleA, scaleA * pointA, scaleA * pointA * pointA, scaleA * pointA * pointA * pointA, scaleA * pointA * pointA * pointA * pointA},
-	gb: [5]float32{scaleB, scaleB * pointB, scaleB * pointB * pointB, scaleB * pointB * pointB * pointB, scaleB * pointB * pointB * pointB * pointB},
+var transformCoefficients = winogradConstants{
+	a2TimesB2: interpolationPointA * interpolationPointA * interpolationPointB * interpolationPointB, minusA2MinusB2: -(interpolationPointA*interpolationPointA + interpolationPointB*interpolationPointB),
+	minusA2: -interpolationPointA * interpolationPointA, minusB2: -interpolationPointB * interpolationPointB,
+	pointA: interpolationPointA, aSquared: interpolationPointA * interpolationPointA, aCubed: interpolationPointA * interpolationPointA * interpolationPointA, aPow4: interpolationPointA * interpolationPointA * interpolationPointA * interpolationPointA,
+	pointB: interpolationPointB, bSquared: interpolationPointB * interpolationPointB, bCubed: interpolationPointB * interpolationPointB * interpolationPointB, bPow4: interpolationPointB * interpolationPointB * interpolationPointB * interpolationPointB,
+	filterCoeffAtZero: 1 / (interpolationPointA * interpolationPointA * interpolationPointB * interpolationPointB),
+	filterCoeffsAtA:   [5]float32{filterScaleA, filterScaleA * interpolationPointA, filterScaleA * interpolationPointA * interpolationPointA, filterScaleA * interpolationPointA * interpolationPointA * interpolationPointA, filterScaleA * interpolationPointA * interpolationPointA * interpolationPointA * interpolationPointA},
+	filterCoeffsAtB:   [5]float32{filterScaleB, filterScaleB * interpolationPointB, filterScaleB * interpolationPointB * interpolationPointB, filterScaleB * interpolationPointB * interpolationPointB * interpolationPointB, filterScaleB * interpolationPointB * interpolationPointB * interpolationPointB * interpolationPointB},
 }
 
 const (
-	scaleA = 1 / (2 * pointA * pointA * (pointA*pointA - pointB*pointB))
-	scaleB = 1 / (2 * pointB * pointB * (pointB*pointB - pointA*pointA))
+	filterScaleA = 1 / (2 * interpolationPointA * interpolationPointA * (interpolationPointA*interpolationPointA - interpolationPointB*interpolationPointB))
+	filterScaleB = 1 / (2 * interpolationPointB * interpolationPointB * (interpolationPointB*interpolationPointB - interpolationPointA*interpolationPointA))
 )
 
-// A sequence is a one-dimensional transform from in to out values. The two
-// arguments of apply must differ.
-type sequence struct{ In, Out int }
+// A transform1D is a one-dimensional Winograd transform with given numbers of
+// inputs and outputs. The two arguments of its Apply method must be different
+// arrays.
+type transform1D struct{ In, Out int }
 
-var Sequences = [transformForms]sequence{
+var Sequences = [numTransformKinds]transform1D{
 	Inputs6:  {6, 6},
 	Outputs2: {6, 2},
 	Outputs3: {6, 3},
@@ -123,47 +155,50 @@ var Sequences = [transformForms]sequence{
 	Kernel5:  {5, 6},
 }
 
-func (s *sequence) Apply(in, out *[6]float32) {
+func (s *transform1D) Apply(in, out *[6]float32) {
 	switch {
 	case s.In == s.Out:
-		inputSequence(in, out)
+		inputTransform1D(in, out)
 	case s.In > s.Out:
-		outputSequence(in, out, s.Out)
+		outputTransform1D(in, out, s.Out)
 	default:
-		kernelSequence(in, out, s.In)
+		filterTransform1D(in, out, s.In)
 	}
 }
 
-// inputSequence is B. The values at a point and at its negative share two
-// terms: e has the even powers, o the odd ones.
-func inputSequence(d, out *[6]float32) {
-	c := &factors
-	out[0] = isa.FMA(d[0], c.ab2, isa.FMA(d[2], c.sum, d[4]))
-	out[5] = isa.FMA(d[1], c.ab2, isa.FMA(d[3], c.sum, d[5]))
-	e, o := isa.FMA(d[2], c.minusB2, d[4]), float32(isa.FMA(d[1], c.minusB2, d[3])*c.a)
+// inputTransform1D applies Winograd's input transform B to six inputs. The
+// values at an interpolation point and at its negative share two terms: e has
+// the even powers, and o has the odd ones.
+func inputTransform1D(d, out *[6]float32) {
+	c := &transformCoefficients
+	out[0] = isa.FMA(d[0], c.a2TimesB2, isa.FMA(d[2], c.minusA2MinusB2, d[4]))
+	out[5] = isa.FMA(d[1], c.a2TimesB2, isa.FMA(d[3], c.minusA2MinusB2, d[5]))
+	e, o := isa.FMA(d[2], c.minusB2, d[4]), float32(isa.FMA(d[1], c.minusB2, d[3])*c.pointA)
 	out[1], out[2] = e+o, e-o
-	e, o = isa.FMA(d[2], c.minusA2, d[4]), float32(isa.FMA(d[1], c.minusA2, d[3])*c.b)
+	e, o = isa.FMA(d[2], c.minusA2, d[4]), float32(isa.FMA(d[1], c.minusA2, d[3])*c.pointB)
 	out[3], out[4] = e+o, e-o
 }
 
-// outputSequence is A for n outputs, 2 to 5.
-func outputSequence(d, out *[6]float32, n int) {
-	c := &factors
+// outputTransform1D applies Winograd's output transform A to the values at the
+// six interpolation points, and produces 2 to 5 outputs.
+func outputTransform1D(d, out *[6]float32, outputs int) {
+	c := &transformCoefficients
 	ea, oa, eb, ob := d[1]+d[2], d[1]-d[2], d[3]+d[4], d[3]-d[4]
 	out[0] = (d[0] + ea) + eb
-	out[1] = isa.FMA(ob, c.b, float32(oa*c.a))
-	out[2] = isa.FMA(eb, c.b2, float32(ea*c.a2))
-	out[3] = isa.FMA(ob, c.b3, float32(oa*c.a3))
-	out[4] = isa.FMA(eb, c.b4, float32(ea*c.a4))
-	out[n-1] += d[5]
+	out[1] = isa.FMA(ob, c.pointB, float32(oa*c.pointA))
+	out[2] = isa.FMA(eb, c.bSquared, float32(ea*c.aSquared))
+	out[3] = isa.FMA(ob, c.bCubed, float32(oa*c.aCubed))
+	out[4] = isa.FMA(eb, c.bPow4, float32(ea*c.aPow4))
+	out[outputs-1] += d[5]
 }
 
-// kernelSequence is G for n taps, 2 to 5.
-func kernelSequence(d, out *[6]float32, n int) {
-	out[0] = d[0] * factors.g0
-	for p, g := range [2]*[5]float32{&factors.ga, &factors.gb} {
+// filterTransform1D applies Winograd's filter transform G to 2 to 5 taps, and
+// produces the values at the six interpolation points.
+func filterTransform1D(d, out *[6]float32, taps int) {
+	out[0] = d[0] * transformCoefficients.filterCoeffAtZero
+	for p, g := range [2]*[5]float32{&transformCoefficients.filterCoeffsAtA, &transformCoefficients.filterCoeffsAtB} {
 		e, o := float32(d[0]*g[0]), float32(d[1]*g[1])
-		for i := 2; i < n; i++ {
+		for i := 2; i < taps; i++ {
 			if i%2 == 0 {
 				e = isa.FMA(d[i], g[i], e)
 			} else {
@@ -172,30 +207,30 @@ func kernelSequence(d, out *[6]float32, n int) {
 		}
 		out[2*p+1], out[2*p+2] = e+o, e-o
 	}
-	out[5] = d[n-1]
+	out[5] = d[taps-1]
 }
 
-var loops = isa.Table[winogradVectors]{isa.Generic: {transforms: genericTransforms()}}
+var loops = isa.Table[isaKernels]{isa.Generic: {transforms: genericTransforms()}}
 
-func genericTransforms() (f [transformForms]func(t *transform)) {
-	for form := range f {
-		f[form] = func(t *transform) {
+func genericTransforms() (f [numTransformKinds]func(t *transform)) {
+	for kind := range f {
+		f[kind] = func(t *transform) {
 			for lane := range int(cmp.Or(t.rest, 16*t.groups)) {
-				genericTransform(t, form, lane)
+				genericTransform(t, kind, lane)
 			}
 		}
 	}
 	return f
 }
 
-func genericTransform(t *transform, form, lane int) {
-	s, output := &Sequences[form], form == Outputs2 || form == Outputs4
-	var v, w [6][6]float32 // w by columns
+func genericTransform(t *transform, kind, channel int) {
+	s, output := &Sequences[kind], kind == Outputs2 || kind == Outputs4
+	var v, w [6][6]float32 // the source and the column pass's result, as [column][row]
 	var out [6]float32
 	for j := range s.In {
 		for i := range s.In {
-			if output || t.inside(i, j) {
-				v[j][i] = *isa.At(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, lane)
+			if output || t.isInsideImage(i, j) {
+				v[j][i] = *isa.At(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, channel)
 			}
 		}
 		s.Apply(&v[j], &w[j])
@@ -208,20 +243,20 @@ func genericTransform(t *transform, form, lane int) {
 		s.Apply(&row, &out)
 		for j, u := range out[:s.Out] {
 			if output {
-				if !t.inside(i, j) {
+				if !t.isInsideImage(i, j) {
 					continue
 				}
 				if t.init != nil {
-					u = *isa.At(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, lane) + u
+					u = *isa.At(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, channel) + u
 				}
 				if t.shortcut != nil {
-					u += *isa.At(t.shortcut, uintptr(i)*t.shortcutRow+uintptr(j)*t.shortcutColumn, lane)
+					u += *isa.At(t.shortcut, uintptr(i)*t.shortcutRow+uintptr(j)*t.shortcutColumn, channel)
 				}
 				if t.low > u {
 					u = t.low
 				}
 			}
-			*isa.At(t.dst, uintptr(i)*t.dstRow+uintptr(j)*t.dstColumn, lane) = u
+			*isa.At(t.dst, uintptr(i)*t.dstRow+uintptr(j)*t.dstColumn, channel) = u
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 	t := transform{
 		src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (n + 3)), srcColumn: uintptr(4 * s.In * (n + 3)),
 		dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * s.Out * (n + 5)), dstColumn: uintptr(4 * (n + 5)),
-		temp: unsafe.Pointer(&make([]float32, transformTemp)[0]), constants: &factors,
+		temp: unsafe.Pointer(&make([]float32, transformScratchFloats)[0]), constants: &transformCoefficients,
 		groups: uintptr(c.groups), low: tensor.NoLow,
 	}
 	switch c.init {
@@ -50,7 +50,7 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 
 func TestTransforms(t *testing.T) {
 	kerneltest.EachAssembly(t, func(t *testing.T) {
-		for form := range transformForms {
+		for form := range numTransformKinds {
 			for i := range 18 {
 				c := transformCase{form: form, groups: i%4 + 1, init: i % 3, relu: i%2 == 0, seed: uint32(i)}
 				kerneltest.SameBits(t, fmt.Sprintf("%+v", c), c.run(loops.Active().transforms[form]), c.run(loops[isa.Generic].transforms[form]))
@@ -98,7 +98,7 @@ func BenchmarkTransforms(b *testing.B) {
 				t := transform{
 					src: unsafe.Pointer(&src[0]), srcRow: 6 * 80 * 4, srcColumn: 80 * 4,
 					dst: unsafe.Pointer(&dst[0]), dstRow: 6 * 80 * 4, dstColumn: 80 * 4,
-					temp: unsafe.Pointer(&floats.Aligned(transformTemp)[0]), constants: &factors, groups: 4, low: tensor.NoLow,
+					temp: unsafe.Pointer(&floats.Aligned(transformScratchFloats)[0]), constants: &transformCoefficients, groups: 4, low: tensor.NoLow,
 				}
 				for b.Loop() {
 					impl.transforms[form](&t)

@@ -11,181 +11,265 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A gradient is the backward-weights of winograd. A task transforms tiles of x and gy
-// and sums their products for some rows c of a panel of outputs o. It does so at all 36
-// points, so that the sums can be transformed and added in the tree without leaving the core's
-// cache. A task is a part of the weights (runParts) or, if the weights are few, a micro-batch
-// (runBatches). Many threads take pieces of a micro-batch instead (runPieces), or share the
-// transforms (runWaves). Micro-batches of a few tiles have a kernel of their own (runShort).
-type gradient struct {
-	s           tensor.Conv
-	gemm        *gemm.Kernels
-	x, gy       patches
-	chain       int // tiles of a piece at most
-	BlockFloats int // bounds the transformed tiles of gy that a part of the weights holds
-	BatchTiles  int // the fewest tiles for which a micro-batch becomes a task
-	ShortTiles  int // the most tiles of a micro-batch in runShort
+// A weightGradient computes the backward-weights pass of a Winograd
+// convolution. A task transforms tiles of x and gy, and sums their products for
+// a weight block: a range of input channels and a panel of output channels. It
+// does so at all 36 points, so that the sums can be transformed and added in
+// the summation tree without leaving the core's cache. There are five
+// strategies for dividing the work among threads:
+//
+//   - runPerWeightPart, the default, gives each task a part of the weights.
+//   - runPerMicroBatch gives each task a micro-batch, if the weights are few.
+//   - runSplitK gives many threads different K blocks of one micro-batch.
+//   - runSharedTransforms lets many threads share the transformed tiles.
+//   - runShortBatches has a fused kernel for micro-batches with few tiles.
+//
+// A weightGradient holds the state of the current call, so only one goroutine
+// may call it at a time.
+type weightGradient struct {
+	shape tensor.Conv
+	gemm  *gemm.Kernels
+	x, gy imagePatches
+	// kBlockTileLimit is the most Winograd tiles that one K block of the sum
+	// may have.
+	kBlockTileLimit int
+	// BlockFloats is the most floats of transformed gy tiles that a task of
+	// runPerWeightPart holds at a time. Tests lower it to force small groups of
+	// tiles.
+	BlockFloats int
+	// BatchTiles is the fewest Winograd tiles per micro-batch at which each
+	// micro-batch may become a separate task.
+	BatchTiles int
+	// ShortTiles is the most Winograd tiles per micro-batch at which the fused
+	// kernel for short micro-batches is used.
+	ShortTiles int
 
-	// Arguments and sums of the call.
+	// pool is the thread pool of the current call. The fields below hold that
+	// call's arguments and intermediate sums.
 	pool    *threads.Pool
-	pieces  []piece
-	longest int   // tiles of a piece
-	starts  []int // the first piece of each micro-batch that has examples, and the number of pieces
-	cuts    []int
-	gw      []float32
-	sums    []float32 // of micro-batches or pieces, in the pool's memory
-	cached  bool      // whether a piece's tiles stay in the cache, so that the maps are prefetched instead
-	bias    biasGradient
+	kBlocks []tileKBlock
+	// longestKBlockTiles is the number of Winograd tiles in the current call's
+	// longest K block.
+	longestKBlockTiles int
+	// firstKBlockByMicroBatch holds the index in kBlocks of each non-empty
+	// micro-batch's first K block, followed by the total number of K blocks.
+	firstKBlockByMicroBatch []int
+	cuts                    []int
+	gw                      []float32
+	// partialSums holds the weight gradients of single micro-batches or K
+	// blocks until they are added. It lies in the pool's shared memory.
+	partialSums []float32
+	// tilesStayCached is true if the transformed tiles of a K block stay in the
+	// cache. The micro-kernels then prefetch the next feature maps instead of
+	// the transformed tiles.
+	tilesStayCached bool
+	bias            biasGradient
 
-	wave          wave            // for runPieces, runWaves and runShort
-	rows, columns split.Partition // divide the squares of runShort among tasks
+	// currentGroup is the K blocks that the threads are processing at the moment, in
+	// runSplitK, runSharedTransforms and runShortBatches.
+	currentGroup tileGroup
+	// inSquarePartition and outSquarePartition divide the input and the output
+	// channels, in units of 16, among the tasks of runShortBatches.
+	inSquarePartition, outSquarePartition split.Partition
 
-	// For runParts.
-	partRows, partPanels split.Partition // groups of 16 input channels, and panels
-	blockTiles, runTiles int             // of the largest block, and of a micro-batch in one
-	keptPoints, keptRows int             // floats of sums at the points, and blocks of rows, that outlive a block
-	memory               []float32       // [part], in the pool's memory
+	// inChannelPartition and panelPartition divide the weights among the tasks
+	// of runPerWeightPart. inChannelPartition divides the input channels in
+	// units of 16, and panelPartition divides the panels of output channels.
+	inChannelPartition, panelPartition split.Partition
+	// maxGroupTiles is the most Winograd tiles that a task of runPerWeightPart
+	// processes in one tile group. maxMicroBatchRunTiles is the most tiles of a
+	// single micro-batch within one tile group. They determine the sizes of the
+	// task's buffers.
+	maxGroupTiles, maxMicroBatchRunTiles int
+	// carriedPointSumFloats and carriedChannelBlocks size the sums that a task
+	// of runPerWeightPart carries from one group of tiles to the next.
+	// carriedPointSumFloats is the size of a weight block's Winograd-domain
+	// sums, or 0 if no micro-batch spans two tile groups. carriedChannelBlocks
+	// is how many blocks of input channels need their own sums.
+	carriedPointSumFloats, carriedChannelBlocks int
+	// partMemory holds the carried sums and the transformed tiles of each task
+	// of runPerWeightPart, one task after another. It lies in the pool's shared
+	// memory.
+	partMemory []float32
 }
 
-// A piece is some tiles whose products make one FMA chain.
-type piece struct {
-	first, tiles  int
-	opens, closes bool // whether it is the first, and the last, of its micro-batch
-	depth         int  // of the stack of sums before the micro-batch
-	additions     int  // due after it closes
+// A tileKBlock is one K block of the weight gradient's sum: consecutive
+// Winograd tiles whose products form one FMA chain. It also holds its position
+// in the fixed summation tree of the micro-batches.
+type tileKBlock struct {
+	firstTile, numTiles int
+	// startsMicroBatch and endsMicroBatch are true for the first and for the
+	// last K block of a micro-batch.
+	startsMicroBatch, endsMicroBatch bool
+	// treeStackDepth is how many sums of earlier micro-batches are on the
+	// summation tree's stack when this K block's micro-batch begins.
+	treeStackDepth int
+	// treeAdditions is how many sums on the summation tree's stack are merged
+	// with the micro-batch's sum after this K block. It is 0 unless the K block
+	// ends its micro-batch.
+	treeAdditions int
 }
 
-// gradientGroups is how many groups of 16 input channels a block has at most.
-const gradientGroups = 4
+// maxChannelVectorsPerBlock is the most input channels in one block of the
+// weight gradient, in units of 16. The block's sums at all 36 points should
+// stay in the core's cache.
+const maxChannelVectorsPerBlock = 4
 
-// gradientFloats is the BlockFloats of a plan.
-const gradientFloats = 3 << 18
+// defaultMaxTransformedGyFloats is the most floats of transformed output
+// gradient tiles that a weight gradient task holds at a time (3 MiB). Only
+// tests use another limit.
+const defaultMaxTransformedGyFloats = 3 << 18
 
-func newGradient(s tensor.Conv, integers bool) gradient {
-	grid := newGrid(s.OutH(), s.OutW(), 7-s.KH)
-	return gradient{
-		chain: ChainTiles(s),
-		bias:  biasGradient{s: s, gemm: gemm.Active()},
-		s:     s, gemm: kernelsFor(integers, min(s.C, 16*gradientGroups), s.O), BlockFloats: gradientFloats, BatchTiles: batchTiles(s), ShortTiles: shortTiles,
-		x: patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW, grid: grid, size: 6, form: Inputs6},
-		gy: patches{
-			c: s.O, h: s.OutH(), w: s.OutW(), grid: grid,
-			size: grid.step, form: Kernel2 + grid.step - 2,
+func newWeightGradient(s tensor.Conv, quantised bool) weightGradient {
+	grid := newTileGrid(s.OutH(), s.OutW(), 7-s.KH)
+	return weightGradient{
+		kBlockTileLimit: ChainTiles(s),
+		bias:            biasGradient{shape: s, gemm: gemm.Active()},
+		shape:           s, gemm: chooseGEMMKernels(quantised, min(s.C, 16*maxChannelVectorsPerBlock), s.O), BlockFloats: defaultMaxTransformedGyFloats, BatchTiles: minTilesPerMicroBatchTask(s), ShortTiles: defaultMaxShortBatchTiles,
+		x: imagePatches{channels: s.C, imageH: s.H, imageW: s.W, padH: s.PadH, padW: s.PadW, grid: grid, patchSize: 6, transformKind: Inputs6},
+		gy: imagePatches{
+			channels: s.O, imageH: s.OutH(), imageW: s.OutW(), grid: grid,
+			patchSize: grid.tileSize, transformKind: Kernel2 + grid.tileSize - 2,
 		},
 	}
 }
 
-func (g *gradient) panels() int { return (g.s.O + g.gemm.Cols - 1) / g.gemm.Cols }
+func (g *weightGradient) numPanels() int { return (g.shape.O + g.gemm.Cols - 1) / g.gemm.Cols }
 
-// blockRows returns how many input channels a block of the tiles of x has.
-func (g *gradient) blockRows() int {
-	groups := split.Even(tensor.Round16(g.s.C)/16, gradientGroups)
+// inChannelsPerBlock returns the number of input channels, a multiple of 16, in
+// one block of the weight gradient and of the transformed tiles of x.
+func (g *weightGradient) inChannelsPerBlock() int {
+	groups := split.Even(tensor.Round16(g.shape.C)/16, maxChannelVectorsPerBlock)
 	return 16 * ((groups.N + groups.Parts - 1) / groups.Parts)
 }
 
-// sumSize returns the floats of the sums at a point or tap.
-func (g *gradient) sumSize() int { return g.blockRows()*g.gemm.Cols + 16 }
+// sumMatrixFloats returns the size of one weight block's gradient sums at a
+// single Winograd point or kernel tap, with one cache line of padding.
+func (g *weightGradient) sumMatrixFloats() int { return g.inChannelsPerBlock()*g.gemm.Cols + 16 }
 
-func (g *gradient) pointsSize() int { return points * g.sumSize() }
+func (g *weightGradient) pointSumFloats() int { return pointsPerTile * g.sumMatrixFloats() }
 
-func (g *gradient) tapsSize() int { return g.s.KH * g.s.KW * g.sumSize() }
+func (g *weightGradient) tapSumFloats() int { return g.shape.KH * g.shape.KW * g.sumMatrixFloats() }
 
-// stackSize returns the floats of a stack of sums of taps. It has no room for the sum that
-// would fill it, because push adds that sum to the others instead.
-func (g *gradient) stackSize() int { return max(split.StackDepth(g.cuts)-1, 1) * g.tapsSize() }
+// treeStackFloats returns the size of the summation tree's stack for one weight
+// block. Each entry holds a gradient for all kernel taps. The stack omits the
+// top entry of the deepest case, because pushMicroBatchSum adds that sum to the
+// entries below without storing it there.
+func (g *weightGradient) treeStackFloats() int {
+	return max(split.StackDepth(g.cuts)-1, 1) * g.tapSumFloats()
+}
 
-// run computes gw and gb.
-func (g *gradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []float32) {
+// run computes the weight gradient gw and, unless gb is nil, the bias gradient.
+// It chooses the strategy for dividing the work from the layer's shape, the
+// micro-batches and the number of threads.
+func (g *weightGradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []float32) {
 	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw = p, x, gy, cuts, gw
-	g.cut()
-	batches := g.byBatches(p.Threads())
-	pieces := !batches && p.Threads() > 1 && g.byPieces(p.Threads())
-	g.cached = (batches || pieces) && g.chain < tileChain
-	g.divide(p.Threads())
+	g.listKBlocks()
+	batches := g.shouldRunPerMicroBatch(p.Threads())
+	kBlocks := !batches && p.Threads() > 1 && g.shouldUseSplitK(p.Threads())
+	g.tilesStayCached = (batches || kBlocks) && g.kBlockTileLimit < maxKBlockTiles
+	g.partitionWeights(p.Threads())
 	switch {
-	case g.short(p.Threads()):
-		g.runShort()
+	case g.shouldUseShortBatchKernel(p.Threads()):
+		g.runShortBatches()
 	case batches:
-		g.runBatches()
-	case pieces:
-		g.runPieces()
-	case g.sharesTransforms(p.Threads()):
-		g.runWaves()
+		g.runPerMicroBatch()
+	case kBlocks:
+		g.runSplitK()
+	case g.shouldShareTransforms(p.Threads()):
+		g.runSharedTransforms()
 	default:
-		g.runParts()
+		g.runPerWeightPart()
 	}
 	if gb != nil {
 		g.bias.run(p, gy, cuts, gb)
 	}
-	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw, g.sums, g.memory = nil, tensor.Maps{}, tensor.Maps{}, nil, nil, nil, nil
+	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw, g.partialSums, g.partMemory = nil, tensor.Maps{}, tensor.Maps{}, nil, nil, nil, nil
 }
 
-// cut lists the pieces of the call.
-func (g *gradient) cut() {
-	g.pieces, g.starts, g.longest = g.pieces[:0], append(g.starts[:0], 0), 0
-	tiles := g.x.grid.tiles()
-	examples, parts := max(g.chain/tiles, 1), split.Even(tiles, g.chain).Parts // one of them is 1
+// listKBlocks cuts the Winograd tiles of each micro-batch into K blocks, and
+// stores them in g.kBlocks in summation order.
+func (g *weightGradient) listKBlocks() {
+	g.kBlocks, g.firstKBlockByMicroBatch, g.longestKBlockTiles = g.kBlocks[:0], append(g.firstKBlockByMicroBatch[:0], 0), 0
+	tiles := g.x.grid.tilesPerImage()
+	// A K block is either several whole examples or a part of one example,
+	// so examples or parts is 1.
+	examples, parts := max(g.kBlockTileLimit/tiles, 1), split.Even(tiles, g.kBlockTileLimit).Parts
 	for m, high := range g.cuts[1:] {
 		depth, additions := split.TreeStep(g.cuts, m)
 		for e := g.cuts[m]; e < high; e += examples {
 			some := split.Partition{N: min(examples, high-e) * tiles, Parts: parts}
 			for i := range parts {
 				first, n := some.Part(i)
-				p := piece{first: e*tiles + first, tiles: n, opens: e == g.cuts[m] && i == 0, depth: depth}
-				if p.closes = p.first+n == high*tiles; p.closes {
-					p.additions, g.starts = additions, append(g.starts, len(g.pieces)+1)
+				kb := tileKBlock{firstTile: e*tiles + first, numTiles: n, startsMicroBatch: e == g.cuts[m] && i == 0, treeStackDepth: depth}
+				if kb.endsMicroBatch = kb.firstTile+n == high*tiles; kb.endsMicroBatch {
+					kb.treeAdditions, g.firstKBlockByMicroBatch = additions, append(g.firstKBlockByMicroBatch, len(g.kBlocks)+1)
 				}
-				g.pieces, g.longest = append(g.pieces, p), max(g.longest, n)
+				g.kBlocks, g.longestKBlockTiles = append(g.kBlocks, kb), max(g.longestKBlockTiles, n)
 			}
 		}
 	}
 }
 
-// A blockSums is the sums of rows input channels from c on, for a panel of outputs from o
-// on.
-type blockSums struct {
-	c, rows  int
-	o, width int
-	points   []float32 // [36][rows][width]
-	stack    []float32 // [depth][taps][rows][width]
-	spare    []float32 // [taps][rows][width], for what is added to the stack
-	temp     []float32 // scratch memory for transforms
+// A weightBlockSums holds the gradient accumulators of one block of the
+// weights: a range of input channels, and one panel of output channels.
+type weightBlockSums struct {
+	firstInChannel, numInChannels int
+	firstOutput, panelWidth       int
+	// pointSums accumulates the current micro-batch in the Winograd domain, as
+	// [36 points][input channel][column of the panel].
+	pointSums []float32
+	// treeStack holds the gradients of finished micro-batches that wait for
+	// their siblings in the summation tree, as [depth][kernel tap][input
+	// channel][column of the panel].
+	treeStack []float32
+	// tapScratch holds one micro-batch's gradient before it is added to the
+	// summation tree's stack, as [kernel tap][input channel][column of the
+	// panel].
+	tapScratch []float32
+	// transformScratch holds the intermediate results of Winograd's output
+	// transform.
+	transformScratch []float32
 }
 
-// rowTiles divides rows × width sums into tiles. Only a square one has more than gemm.MaxRows.
-func (g *gradient) rowTiles(rows, width int) split.Tiling {
+// gemmRowTiling divides the rows of a rows × width matrix of gradient sums into
+// micro-kernel tiles. Only the special 16×16 micro-kernel has a tile with more
+// than gemm.MaxRows rows.
+func (g *weightGradient) gemmRowTiling(rows, width int) split.Tiling {
 	if rows == 16 && width == 16 && !g.gemm.Integer && loops.Active().squareColumns != nil {
 		return split.NewTiling(rows, rows)
 	}
 	return split.NewTiling(rows, g.gemm.Rows)
 }
 
-// multiply adds pieces of a micro-batch to the sums at points [low, high). v and d hold the
-// transformed tiles from tile first on.
-func (g *gradient) multiply(t *gemm.Tile, s *blockSums, v, d planeBlock, first int, pieces []piece, low, high int) {
-	size, rows, f := g.sumSize(), g.rowTiles(s.rows, s.width), &g.gemm.TileColumns[s.width/16]
-	t.ARow, t.AStep, t.BStep = 4, uintptr(4*v.pitch), uintptr(4*d.pitch)
-	t.CRow, t.InitRow, t.Low = uintptr(4*s.width), uintptr(4*s.width), tensor.NoLow
-	tiles := tilesOf(pieces)
+// accumulatePoints adds the products of some K blocks of one micro-batch to the
+// weight block's sums, with one GEMM at each of the Winograd points
+// [firstPoint, endPoint). xTiles and gyTiles hold the transformed tiles,
+// beginning with the tile firstTile.
+func (g *weightGradient) accumulatePoints(t *gemm.Tile, s *weightBlockSums, xTiles, gyTiles transformedBlock, firstTile int, kBlocks []tileKBlock, firstPoint, endPoint int) {
+	size, rows, f := g.sumMatrixFloats(), g.gemmRowTiling(s.numInChannels, s.panelWidth), &g.gemm.TileColumns[s.panelWidth/16]
+	t.ARow, t.AStep, t.BStep = 4, uintptr(4*xTiles.tileStride), uintptr(4*gyTiles.tileStride)
+	t.CRow, t.InitRow, t.Low = uintptr(4*s.panelWidth), uintptr(4*s.panelWidth), tensor.NoLow
+	tiles := countTiles(kBlocks)
 	iterations := rows.Parts * g.gemm.Iterations(g.gemm.Depth(tiles))
-	for point := low; point < high; point++ {
-		if next, skipped := point+1, pieces[0].first-first; next < high && !g.cached {
-			t.Fetch[0].Spread(d.v[next*d.size+skipped*d.pitch:][:tiles*d.pitch], iterations)
-			t.Fetch[1].Spread(v.v[next*v.size+skipped*v.pitch:][:tiles*v.pitch], iterations)
+	for point := firstPoint; point < endPoint; point++ {
+		if next, skipped := point+1, kBlocks[0].firstTile-firstTile; next < endPoint && !g.tilesStayCached {
+			t.Fetch[0].Spread(gyTiles.data[next*gyTiles.pointStride+skipped*gyTiles.tileStride:][:tiles*gyTiles.tileStride], iterations)
+			t.Fetch[1].Spread(xTiles.data[next*xTiles.pointStride+skipped*xTiles.tileStride:][:tiles*xTiles.tileStride], iterations)
 		}
-		sums := s.points[point*size:][:s.rows*s.width]
-		for _, p := range pieces {
-			g.setChain(t, point, p.tiles)
+		sums := s.pointSums[point*size:][:s.numInChannels*s.panelWidth]
+		for _, kb := range kBlocks {
+			g.setReductionRange(t, point, kb.numTiles)
 			if t.K == 0 {
 				clear(sums)
 				break
 			}
-			a := v.at(point, p.first-first, 0)
-			t.B, t.Init = d.at(point, p.first-first, 0), nil
+			a := xTiles.address(point, kb.firstTile-firstTile, 0)
+			t.B, t.Init = gyTiles.address(point, kb.firstTile-firstTile, 0), nil
 			for i := 0; i < rows.Parts; {
 				r, n := rows.Part(i)
-				t.A, t.C = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*s.width])
-				if !p.opens {
+				t.A, t.C = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*s.panelWidth])
+				if !kb.startsMicroBatch {
 					t.Init = t.C
 				}
 				kernel := loops.Active().squareColumns
@@ -198,23 +282,27 @@ func (g *gradient) multiply(t *gemm.Tile, s *blockSums, v, d planeBlock, first i
 	}
 }
 
-// needed returns the tiles of a piece whose products at a point count: runs runs of run tiles, one in
-// each period. If the last row or column of tiles reaches over the edge, gy is zero at its points ∞.
-// Layers without a bias skip these products in pieces of whole examples.
-func (g *gradient) needed(point, tiles int) (runs, run, period int) {
+// neededTileRuns returns which tiles of a K block must be multiplied at a
+// Winograd point: runs runs of runLength consecutive tiles, which begin period
+// tiles apart. If the last row or column of tiles crosses the image's edge, its
+// transformed gy is zero at the points ∞. Layers without a bias skip these
+// products, if the K block consists of whole examples.
+func (g *weightGradient) neededTileRuns(point, tiles int) (runs, runLength, period int) {
 	switch grid := &g.gy.grid; {
-	case !g.s.NoBias || grid.tiles() > g.chain:
-	case point/6 == 5 && grid.h%grid.step != 0:
-		return tiles / grid.tiles(), grid.tiles() - grid.columns, grid.tiles()
-	case point%6 == 5 && grid.w%grid.step != 0:
-		return tiles / grid.columns, grid.columns - 1, grid.columns
+	case !g.shape.NoBias || grid.tilesPerImage() > g.kBlockTileLimit:
+	case point/6 == 5 && grid.imageH%grid.tileSize != 0:
+		return tiles / grid.tilesPerImage(), grid.tilesPerImage() - grid.tileColumns, grid.tilesPerImage()
+	case point%6 == 5 && grid.imageW%grid.tileSize != 0:
+		return tiles / grid.tileColumns, grid.tileColumns - 1, grid.tileColumns
 	}
 	return 1, tiles, tiles
 }
 
-// setChain sets the segments of t for a piece of some tiles at a point.
-func (g *gradient) setChain(t *gemm.Tile, point, tiles int) {
-	runs, run, period := g.needed(point, tiles)
+// setReductionRange sets the length and the segments of the sum in t, for a K
+// block of the given number of tiles at one Winograd point. The segments skip
+// the edge tiles that do not need the point.
+func (g *weightGradient) setReductionRange(t *gemm.Tile, point, tiles int) {
+	runs, run, period := g.neededTileRuns(point, tiles)
 	if g.gemm.Integer {
 		t.K, t.Segs = uintptr(g.gemm.Depth(runs*run)), 1
 		return
@@ -223,95 +311,110 @@ func (g *gradient) setChain(t *gemm.Tile, point, tiles int) {
 	t.ASeg, t.BSeg = uintptr(period-run)*t.AStep, uintptr(period-run)*t.BStep
 }
 
-// close follows the products of some pieces. It pushes the sums if the last one ends a micro-batch, and
-// writes the gradients if it ends the call.
-func (g *gradient) close(th *threads.Thread, s *blockSums, end piece, last bool) {
-	if end.closes {
-		g.push(th, s, end)
+// finishKBlocks runs after the GEMMs of some K blocks for one weight block. If
+// lastKBlock ends a micro-batch, it pushes that micro-batch's sum onto the
+// summation tree's stack. If endsCall is true, it writes the total to the
+// weight gradient gw.
+func (g *weightGradient) finishKBlocks(th *threads.Thread, s *weightBlockSums, lastKBlock tileKBlock, endsCall bool) {
+	if lastKBlock.endsMicroBatch {
+		g.pushMicroBatchSum(th, s, lastKBlock)
 	}
-	if last {
-		g.write(th, s, s.spare)
+	if endsCall {
+		g.writeGradients(th, s, s.tapScratch)
 	}
 }
 
-// push transforms a micro-batch's sums to taps, and pushes them on the stack or adds them to
-// the sums there.
-func (g *gradient) push(th *threads.Thread, s *blockSums, end piece) {
-	k, size := g.s.KH, g.sumSize()
-	taps := func(depth int) []float32 { return s.stack[depth*k*k*size:][:k*k*size] }
-	sum, t := s.spare, &locals.Of(th).transform
-	if end.additions == 0 {
-		sum = taps(end.depth)
+// pushMicroBatchSum applies Winograd's output transform to a finished
+// micro-batch's sums, which gives the gradients of the kernel taps. It pushes
+// them onto the summation tree's stack, or adds them to the sums that wait
+// there.
+func (g *weightGradient) pushMicroBatchSum(th *threads.Thread, s *weightBlockSums, lastKBlock tileKBlock) {
+	k, size := g.shape.KH, g.sumMatrixFloats()
+	taps := func(depth int) []float32 { return s.treeStack[depth*k*k*size:][:k*k*size] }
+	sum, t := s.tapScratch, &threadStates.Of(th).transformArgs
+	if lastKBlock.treeAdditions == 0 {
+		sum = taps(lastKBlock.treeStackDepth)
 	}
 	*t = transform{
-		src: unsafe.Pointer(&s.points[0]), srcRow: uintptr(4 * 6 * size), srcColumn: uintptr(4 * size),
+		src: unsafe.Pointer(&s.pointSums[0]), srcRow: uintptr(4 * 6 * size), srcColumn: uintptr(4 * size),
 		dst: unsafe.Pointer(&sum[0]), dstRow: uintptr(4 * k * size), dstColumn: uintptr(4 * size),
-		temp: unsafe.Pointer(&s.temp[0]), constants: &factors,
-		groups: uintptr(s.rows * s.width / 16),
+		temp: unsafe.Pointer(&s.transformScratch[0]), constants: &transformCoefficients,
+		groups: uintptr(s.numInChannels * s.panelWidth / 16),
 	}
 	loops.Active().transforms[Outputs2+k-2](t)
 	*t = transform{}
-	for i := 1; i < end.additions; i++ {
-		elementwise.AddTo(th, sum, taps(end.depth-i))
+	for i := 1; i < lastKBlock.treeAdditions; i++ {
+		elementwise.AddTo(th, sum, taps(lastKBlock.treeStackDepth-i))
 	}
-	if end.additions > 0 {
-		elementwise.AddTo(th, taps(end.depth-end.additions), sum)
+	if lastKBlock.treeAdditions > 0 {
+		elementwise.AddTo(th, taps(lastKBlock.treeStackDepth-lastKBlock.treeAdditions), sum)
 	}
 }
 
-// write copies the gradients from the stack to gw. temp has tapsSize floats.
-func (g *gradient) write(th *threads.Thread, s *blockSums, temp []float32) {
-	n := g.s.KH * g.s.KW
-	sums := gemm.TapSums{V: s.stack, Taps: n, Step: g.sumSize(), Channels: s.rows, Width: s.width, Outputs: min(s.width, g.s.O-s.o)}
-	sums.Write(th, g.gemm, g.gw[(s.o*g.s.C+s.c)*n:], g.s.C*n, n, temp)
+// writeGradients copies a weight block's total from the bottom of the summation
+// tree's stack to the weight gradient gw, in PyTorch's layout. temp must have
+// tapSumFloats floats.
+func (g *weightGradient) writeGradients(th *threads.Thread, s *weightBlockSums, temp []float32) {
+	n := g.shape.KH * g.shape.KW
+	sums := gemm.TapSums{V: s.treeStack, Taps: n, Step: g.sumMatrixFloats(), Channels: s.numInChannels, Width: s.panelWidth, Outputs: min(s.panelWidth, g.shape.O-s.firstOutput)}
+	sums.Write(th, g.gemm, g.gw[(s.firstOutput*g.shape.C+s.firstInChannel)*n:], g.shape.C*n, n, temp)
 }
 
 // A biasGradient computes only the gradient of a convolution's bias:
 //
 //	gb[o] = Σ gy[oh][ow][o]
 //
-// It cuts and adds the sum as the direct convolution's backward-weights does. A
-// task sums one piece, whose pixels are contiguous in memory. Then the pieces
-// are added.
+// It uses the same K blocks and the same reduction order as the direct
+// convolution's backward-weights pass. Each task sums one K block, whose pixels
+// are contiguous in memory. The calling thread then adds the K blocks.
 type biasGradient struct {
-	s    tensor.Conv
-	gemm *gemm.Kernels
+	shape tensor.Conv
+	gemm  *gemm.Kernels
 
-	// Arguments and sums of the call.
-	gy     tensor.Maps
-	pieces []split.Summand
-	sums   []float32 // [piece][output], outputs padded to panels
+	// gy is the output gradient of the current call. The fields below belong to
+	// that call too.
+	gy      tensor.Maps
+	kBlocks []split.Summand
+	// kBlockSums holds the partial bias gradients, as [K block][output
+	// channel]. The channels are padded to whole GEMM panels.
+	kBlockSums []float32
 }
 
 func (g *biasGradient) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []float32) {
-	g.gy, g.pieces = gy, split.NewPixelPieces(g.s).Summands(g.pieces, cuts)
-	g.sums = floats.GrownAligned(g.sums, len(g.pieces)*g.width())
+	g.gy, g.kBlocks = gy, split.NewPixelPieces(g.shape).Summands(g.kBlocks, cuts)
+	g.kBlockSums = floats.GrownAligned(g.kBlockSums, len(g.kBlocks)*g.paddedOutputs())
 	p.Reserve(split.Piece * g.gemm.Cols)
-	p.Run(len(g.pieces), (*biasJob)(g))
-	sum := func(i int) []float32 { return tensor.Plane(g.sums, i, g.width()) }
-	for i := range g.pieces {
-		g.pieces[i].Push(p.Caller(), sum(i), sum) // the stack overwrites the pieces that it has added
+	p.Run(len(g.kBlocks), (*biasGradientJob)(g))
+	sum := func(i int) []float32 { return tensor.Plane(g.kBlockSums, i, g.paddedOutputs()) }
+	for i := range g.kBlocks {
+		// The summation tree's stack reuses the memory of the K blocks that
+		// have already been added.
+		g.kBlocks[i].Push(p.Caller(), sum(i), sum)
 	}
-	copy(gb, g.sums)
+	copy(gb, g.kBlockSums)
 	g.gy = tensor.Maps{}
 }
 
-// width returns the number of outputs, padded to whole panels.
-func (g *biasGradient) width() int { return split.Even(g.s.O, g.gemm.Cols).Parts * g.gemm.Cols }
+// paddedOutputs returns the number of output channels, rounded up to whole GEMM
+// panels.
+func (g *biasGradient) paddedOutputs() int {
+	return split.Even(g.shape.O, g.gemm.Cols).Parts * g.gemm.Cols
+}
 
-// A biasJob sums one piece of pixels per task.
-type biasJob biasGradient
+// A biasGradientJob is the thread pool job of the bias gradient. Each task sums
+// the output gradient over one K block of pixels.
+type biasGradientJob biasGradient
 
-func (j *biasJob) Do(th *threads.Thread, task int) {
+func (j *biasGradientJob) Do(th *threads.Thread, task int) {
 	g := (*biasGradient)(j)
-	q, cols := g.pieces[task], g.gemm.Cols
-	t := &locals.Of(th).tile
-	for o := 0; o < g.s.O; o += cols {
+	q, cols := g.kBlocks[task], g.gemm.Cols
+	t := &threadStates.Of(th).tile
+	for o := 0; o < g.shape.O; o += cols {
 		*t = gemm.Tile{
 			A: unsafe.Pointer(&gemm.One[0]), B: g.gy.At(q.P, o), BStep: uintptr(4 * g.gy.Pitch),
-			C: unsafe.Pointer(&g.sums[task*g.width()+o]), K: uintptr(q.Pixels()), Segs: 1, Low: tensor.NoLow,
+			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutputs()+o]), K: uintptr(q.Pixels()), Segs: 1, Low: tensor.NoLow,
 		}
-		if present := g.s.O - o; present < cols {
+		if present := g.shape.O - o; present < cols {
 			copied := th.Space(split.Piece * cols)
 			g.gemm.GatherPanel(th, copied, g.gy.From(q.P).Window(o), q.Pixels(), present, cols)
 			t.B, t.BStep = unsafe.Pointer(&copied[0]), uintptr(4*cols)

@@ -7,163 +7,204 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// With many threads, parts would transform each tile again and again. Then the threads first share the
-// transforms of a wave of tiles, and then its products. These tasks are blocks of the weights or, if
-// there are too few, points of the blocks.
+// This file computes the weight gradient with shared Winograd transforms. If
+// many threads each took a part of the weights, they would all transform the
+// same tiles. Instead, the threads process one group of tiles at a time: they
+// first divide the transforms of the group's tiles among themselves, and then
+// its GEMMs. A GEMM task takes whole blocks of the weights or, if there are too
+// few blocks, single Winograd points of the blocks.
 
-// A wave is the pieces whose tiles are transformed at a time.
-type wave struct {
-	pieces []piece
-	last   bool
-	v, d   planes
-	tiles  split.Partition // divides the tiles among the tasks that transform
-	units  split.Partition // divides the blocks, or all their points, among the tasks that multiply
-	kept   []float32       // [block]: its sums at the points and its stack; nil if tasks have them
+// A tileGroup is the K blocks of Winograd tiles that the threads transform and
+// multiply between two synchronisations, with the buffers that the threads
+// share. Only the calling thread changes its fields, between the runs of the
+// thread pool.
+type tileGroup struct {
+	kBlocks         []tileKBlock
+	isLast          bool
+	xTiles, gyTiles transformedTiles
+	// transformPartition divides the tile group's tiles among the tasks that
+	// apply the Winograd transforms.
+	transformPartition split.Partition
+	// workPartition divides the work of the thread pool's current run among its
+	// tasks. Depending on the job, the items are weight blocks, pairs of a
+	// weight block and a Winograd point, or K blocks.
+	workPartition split.Partition
+	// carriedSums holds the accumulators that outlive a task: the
+	// Winograd-domain sums and the summation tree's stack of each weight block.
+	// It is empty if each task keeps them in its own scratch memory.
+	carriedSums []float32
 }
 
-// waveFloats is about how many floats of transformed tiles a wave has for each thread.
-const waveFloats = 64 << 10
+// tileGroupFloatsPerThread is about how many floats each thread produces for
+// one group of tiles of the weight gradient, before the threads synchronise.
+// The floats are transformed tiles, or partial sums with split-K.
+const tileGroupFloatsPerThread = 64 << 10
 
-// sharesTransforms reports whether that is faster than the parts of divide. It costs a quarter more,
-// because cores read what others have written.
-func (g *gradient) sharesTransforms(threads int) bool {
-	part := partCost(16*g.partRows.Longest(), g.gemm.Cols*g.partPanels.Longest())
-	return 4*threads*part > 5*partCost(tensor.Round16(g.s.C), g.gemm.Cols*g.panels())
+// shouldShareTransforms reports whether sharing the transformed tiles among the
+// threads is faster than giving each thread a part of the weights and its own
+// transforms. The cost model makes sharing a quarter slower, because cores then
+// read what other cores have written.
+func (g *weightGradient) shouldShareTransforms(threads int) bool {
+	part := weightPartCost(16*g.inChannelPartition.Longest(), g.gemm.Cols*g.panelPartition.Longest())
+	return 4*threads*part > 5*weightPartCost(tensor.Round16(g.shape.C), g.gemm.Cols*g.numPanels())
 }
 
-// byPoints reports whether whole blocks would leave threads idle.
-func (g *gradient) byPoints() bool {
+// parallelisesOverPoints reports whether the GEMM tasks are single Winograd
+// points of the weight blocks. That is so if tasks of whole weight blocks would
+// leave threads idle.
+func (g *weightGradient) parallelisesOverPoints() bool {
 	n := g.pool.Threads()
-	return 7*split.Even(g.blocks(), n).Parts*n > 8*g.blocks()
+	return 7*split.Even(g.numWeightBlocks(), n).Parts*n > 8*g.numWeightBlocks()
 }
 
-// waveTiles returns about how many tiles a wave has. They outweigh the sums that it reads and writes.
-func (g *gradient) waveTiles() int {
-	c, o := g.s.C, g.s.O
-	return min(max(g.pool.Threads()*waveFloats/(points*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
+// targetTilesPerGroup returns about how many Winograd tiles the threads
+// transform and multiply in one tile group. The transformed tiles should
+// outweigh the gradient sums, which each tile group reads and writes.
+func (g *weightGradient) targetTilesPerGroup() int {
+	c, o := g.shape.C, g.shape.O
+	return min(max(g.pool.Threads()*tileGroupFloatsPerThread/(pointsPerTile*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
 }
 
-// nextWave splits a wave off pieces. If tasks are points, it ends with a micro-batch.
-func (g *gradient) nextWave(pieces []piece) (wave, rest []piece) {
-	wave, _ = nextBlock(pieces, g.waveTiles())
-	if g.byPoints() {
-		wave, _ = nextRun(wave)
+// nextSharedTileGroup splits the K blocks of the next tile group with shared
+// transforms off the front of kBlocks. If the GEMM tasks are single Winograd
+// points, the tile group does not extend past the end of its first micro-batch.
+func (g *weightGradient) nextSharedTileGroup(kBlocks []tileKBlock) (group, rest []tileKBlock) {
+	group, _ = splitOffTileGroup(kBlocks, g.targetTilesPerGroup())
+	if g.parallelisesOverPoints() {
+		group, _ = splitOffMicroBatch(group)
 	}
-	return wave, pieces[len(wave):]
+	return group, kBlocks[len(group):]
 }
 
-func (g *gradient) runWaves() {
-	p, w := g.pool, &g.wave
-	most, kept := 0, 0
-	for rest := g.pieces; len(rest) > 0; {
-		w.pieces, rest = g.nextWave(rest)
-		most = max(most, tilesOf(w.pieces))
-		if len(rest) > 0 || g.byPoints() {
-			kept = g.blocks() * g.blockFloats()
+func (g *weightGradient) runSharedTransforms() {
+	p, tg := g.pool, &g.currentGroup
+	maxTiles, carried := 0, 0
+	for rest := g.kBlocks; len(rest) > 0; {
+		tg.kBlocks, rest = g.nextSharedTileGroup(rest)
+		maxTiles = max(maxTiles, countTiles(tg.kBlocks))
+		if len(rest) > 0 || g.parallelisesOverPoints() {
+			carried = g.numWeightBlocks() * g.blockAccumulatorFloats()
 		}
 	}
-	memory := p.Shared(kept + planesFloats(most, g.s.C, g.blockRows()) + planesFloats(most, g.s.O, g.gemm.Cols))
-	if kept > 0 {
-		w.kept = memory[:kept]
+	memory := p.Shared(carried + transformedTilesFloats(maxTiles, g.shape.C, g.inChannelsPerBlock()) + transformedTilesFloats(maxTiles, g.shape.O, g.gemm.Cols))
+	if carried > 0 {
+		tg.carriedSums = memory[:carried]
 	}
-	p.Reserve(g.waveSpace())
-	for rest := g.pieces; len(rest) > 0; {
-		w.pieces, rest = g.nextWave(rest)
-		tiles, free := tilesOf(w.pieces), memory[kept:]
-		w.v, free = newPlanes(free, tiles, g.s.C, g.blockRows())
-		w.d, _ = newPlanes(free, tiles, g.s.O, g.gemm.Cols)
-		w.last, w.tiles = len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, 2*p.Threads())}
-		p.Run(2*w.tiles.Parts, (*transformJob)(g))
+	p.Reserve(g.tileGroupScratchFloats())
+	for rest := g.kBlocks; len(rest) > 0; {
+		tg.kBlocks, rest = g.nextSharedTileGroup(rest)
+		tiles, free := countTiles(tg.kBlocks), memory[carried:]
+		tg.xTiles, free = allocTransformedTiles(free, tiles, g.shape.C, g.inChannelsPerBlock())
+		tg.gyTiles, _ = allocTransformedTiles(free, tiles, g.shape.O, g.gemm.Cols)
+		tg.isLast, tg.transformPartition = len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, 2*p.Threads())}
+		p.Run(2*tg.transformPartition.Parts, (*transformTilesJob)(g))
 		if g.gemm.Integer {
-			p.Run(points, (*roundWaveJob)(g))
+			p.Run(pointsPerTile, (*quantiseTileGroupJob)(g))
 		}
-		g.multiplyWave()
+		g.multiplyTileGroup()
 	}
-	*w = wave{}
+	*tg = tileGroup{}
 }
 
-func (g *gradient) multiplyWave() {
-	p, w := g.pool, &g.wave
-	if !g.byPoints() {
-		w.units = split.Partition{N: g.blocks(), Parts: min(g.blocks(), 4*p.Threads())}
-		p.Run(w.units.Parts, (*blockSumsJob)(g))
+func (g *weightGradient) multiplyTileGroup() {
+	p, tg := g.pool, &g.currentGroup
+	if !g.parallelisesOverPoints() {
+		tg.workPartition = split.Partition{N: g.numWeightBlocks(), Parts: min(g.numWeightBlocks(), 4*p.Threads())}
+		p.Run(tg.workPartition.Parts, (*accumulateBlocksJob)(g))
 		return
 	}
-	units := points * g.blocks()
-	w.units = split.Partition{N: units, Parts: min(units, 3*p.Threads())}
-	p.Run(w.units.Parts, (*pointsJob)(g))
-	if w.pieces[len(w.pieces)-1].closes {
-		p.Run(g.blocks(), (*closeJob)(g))
+	units := pointsPerTile * g.numWeightBlocks()
+	tg.workPartition = split.Partition{N: units, Parts: min(units, 3*p.Threads())}
+	p.Run(tg.workPartition.Parts, (*accumulatePointsJob)(g))
+	if tg.kBlocks[len(tg.kBlocks)-1].endsMicroBatch {
+		p.Run(g.numWeightBlocks(), (*finishMicroBatchJob)(g))
 	}
 }
 
-// blockFloats returns the floats of a block's sums at the points and of its stack.
-func (g *gradient) blockFloats() int { return g.pointsSize() + g.stackSize() }
+// blockAccumulatorFloats returns the size of one weight block's accumulators:
+// its sums at the 36 Winograd points, and its stack of the summation tree.
+func (g *weightGradient) blockAccumulatorFloats() int {
+	return g.pointSumFloats() + g.treeStackFloats()
+}
 
-// waveSpace returns the scratch floats of a task.
-func (g *gradient) waveSpace() int { return tileScratch + g.tapsSize() + g.blockFloats() }
+// tileGroupScratchFloats returns how much scratch memory a task needs to transform
+// tiles, or to multiply and finish one weight block, within a tileGroup.
+func (g *weightGradient) tileGroupScratchFloats() int {
+	return tileScratchFloats + g.tapSumFloats() + g.blockAccumulatorFloats()
+}
 
-// waveSums returns the sums of block i.
-func (g *gradient) waveSums(th *threads.Thread, i int) blockSums {
-	space := th.Space(g.waveSpace())
-	own := space[tileScratch+g.tapsSize():]
-	if g.wave.kept != nil {
-		own = tensor.Plane(g.wave.kept, i, g.blockFloats())
+// blockSumsForTileGroup returns the gradient accumulators of the weight block
+// with the given index. They lie in the tile group's shared memory if they must
+// outlive the task, and otherwise in the thread's scratch memory.
+func (g *weightGradient) blockSumsForTileGroup(th *threads.Thread, block int) weightBlockSums {
+	space := th.Space(g.tileGroupScratchFloats())
+	accumulators := space[tileScratchFloats+g.tapSumFloats():]
+	if g.currentGroup.carriedSums != nil {
+		accumulators = tensor.Plane(g.currentGroup.carriedSums, block, g.blockAccumulatorFloats())
 	}
-	s := g.blockSum(i/g.panels()*g.blockRows(), i%g.panels()*g.gemm.Cols, nil)
-	s.points, s.stack = own[:g.pointsSize()], own[g.pointsSize():]
-	s.temp, s.spare = space[:transformTemp], space[tileScratch:][:g.tapsSize()]
+	s := g.newBlockSums(block/g.numPanels()*g.inChannelsPerBlock(), block%g.numPanels()*g.gemm.Cols, nil)
+	s.pointSums, s.treeStack = accumulators[:g.pointSumFloats()], accumulators[g.pointSumFloats():]
+	s.transformScratch, s.tapScratch = space[:transformScratchFloats], space[tileScratchFloats:][:g.tapSumFloats()]
 	return s
 }
 
-// A transformJob transforms some tiles of x or of gy per task.
-type transformJob gradient
+// A transformTilesJob applies the Winograd transforms to the tiles of the
+// current tile group. Each task transforms a range of the tiles of either x or
+// gy into the shared buffers.
+type transformTilesJob weightGradient
 
-func (j *transformJob) Do(th *threads.Thread, task int) {
-	w, from, to := &j.wave, &j.x, &j.wave.v
-	if task >= w.tiles.Parts {
-		task, from, to = task-w.tiles.Parts, &j.gy, &w.d
+func (j *transformTilesJob) Do(th *threads.Thread, task int) {
+	tg, from, to := &j.currentGroup, &j.x, &j.currentGroup.xTiles
+	if task >= tg.transformPartition.Parts {
+		task, from, to = task-tg.transformPartition.Parts, &j.gy, &tg.gyTiles
 	}
-	first, n := w.tiles.Part(task)
-	tiles := j.x.grid.walk(w.pieces[0].first+first, n)
-	tiles.slot += first
-	from.transform(locals.Of(th), th.Space(tileScratch), tiles, to)
+	first, n := tg.transformPartition.Part(task)
+	tiles := j.x.grid.iterateTiles(tg.kBlocks[0].firstTile+first, n)
+	tiles.matrixRow += first
+	from.transformTiles(threadStates.Of(th), th.Space(tileScratchFloats), tiles, to)
 }
 
-// A blockSumsJob adds a wave to successive blocks per task.
-type blockSumsJob gradient
+// An accumulateBlocksJob multiplies the current tile group's transformed tiles,
+// and adds the products to the weight gradient. Each task handles consecutive
+// weight blocks, at all 36 Winograd points.
+type accumulateBlocksJob weightGradient
 
-func (j *blockSumsJob) Do(th *threads.Thread, task int) {
-	g, w, t := (*gradient)(j), &j.wave, &locals.Of(th).tile
-	for i := w.units.From(task); i < w.units.From(task+1); i++ {
-		s := g.waveSums(th, i)
-		var run []piece
-		for runs := w.pieces; len(runs) > 0; {
-			run, runs = nextRun(runs)
-			g.multiply(t, &s, w.v.block(s.c), w.d.block(s.o), w.pieces[0].first, run, 0, points)
-			g.close(th, &s, run[len(run)-1], w.last && len(runs) == 0)
+func (j *accumulateBlocksJob) Do(th *threads.Thread, task int) {
+	g, tg, t := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).tile
+	for i := tg.workPartition.From(task); i < tg.workPartition.From(task+1); i++ {
+		s := g.blockSumsForTileGroup(th, i)
+		var run []tileKBlock
+		for runs := tg.kBlocks; len(runs) > 0; {
+			run, runs = splitOffMicroBatch(runs)
+			g.accumulatePoints(t, &s, tg.xTiles.channelBlock(s.firstInChannel), tg.gyTiles.channelBlock(s.firstOutput), tg.kBlocks[0].firstTile, run, 0, pointsPerTile)
+			g.finishKBlocks(th, &s, run[len(run)-1], tg.isLast && len(runs) == 0)
 		}
 	}
 	*t = gemm.Tile{}
 }
 
-// A pointsJob adds a wave to some points of blocks per task.
-type pointsJob gradient
+// An accumulatePointsJob multiplies the current tile group's transformed tiles,
+// and adds the products to the weight gradient. Each task handles a range of
+// the pairs of a weight block and a Winograd point.
+type accumulatePointsJob weightGradient
 
-func (j *pointsJob) Do(th *threads.Thread, task int) {
-	g, w, t := (*gradient)(j), &j.wave, &locals.Of(th).tile
-	for i := w.units.From(task); i < w.units.From(task+1); i++ {
-		s, point := g.waveSums(th, i%g.blocks()), i/g.blocks()
-		g.multiply(t, &s, w.v.block(s.c), w.d.block(s.o), w.pieces[0].first, w.pieces, point, point+1)
+func (j *accumulatePointsJob) Do(th *threads.Thread, task int) {
+	g, tg, t := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).tile
+	for i := tg.workPartition.From(task); i < tg.workPartition.From(task+1); i++ {
+		s, point := g.blockSumsForTileGroup(th, i%g.numWeightBlocks()), i/g.numWeightBlocks()
+		g.accumulatePoints(t, &s, tg.xTiles.channelBlock(s.firstInChannel), tg.gyTiles.channelBlock(s.firstOutput), tg.kBlocks[0].firstTile, tg.kBlocks, point, point+1)
 	}
 	*t = gemm.Tile{}
 }
 
-// A closeJob ends a micro-batch for a block per task.
-type closeJob gradient
+// A finishMicroBatchJob applies the output transform to a finished
+// micro-batch's sums, and adds them in the summation tree. After the last
+// micro-batch, it writes the weight gradient. Each task handles one weight
+// block.
+type finishMicroBatchJob weightGradient
 
-func (j *closeJob) Do(th *threads.Thread, task int) {
-	g, w := (*gradient)(j), &j.wave
-	s := g.waveSums(th, task)
-	g.close(th, &s, w.pieces[len(w.pieces)-1], w.last)
+func (j *finishMicroBatchJob) Do(th *threads.Thread, task int) {
+	g, tg := (*weightGradient)(j), &j.currentGroup
+	s := g.blockSumsForTileGroup(th, task)
+	g.finishKBlocks(th, &s, tg.kBlocks[len(tg.kBlocks)-1], tg.isLast)
 }

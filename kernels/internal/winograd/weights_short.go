@@ -9,131 +9,174 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// If a micro-batch has few tiles, storing its sums at the 36 points takes longer than their products.
-// Then one kernel multiplies and transforms squares of 16 channels by 16 outputs, in registers and in the
-// L1 cache. The threads share the transforms of a wave of micro-batches, and then divide the squares.
+// This file computes the weight gradient for short micro-batches. If a
+// micro-batch has few Winograd tiles, storing its sums at the 36 points takes
+// longer than computing them. So one fused kernel does both the GEMMs and the
+// output transform, in registers and in the L1 cache. It works on a square of
+// the weights: 16 input channels by 16 output channels. The threads share the
+// transforms of a group of micro-batches, and then divide the squares among
+// themselves.
 
-// shortSums is the argument of that kernel. It sums the products of some tiles of v and d at all points,
-// and transforms them to [16 channels][taps][16 outputs]. Then it pops additions such squares from
-// the stack, adds them, and pushes the result. internal/gen depends on the layout.
+// A shortSums is the argument of the fused weight gradient kernel for one
+// micro-batch with few Winograd tiles. The kernel sums the products of the
+// transformed tiles v and d at all 36 points. It transforms the sums to a
+// square of weight gradients, [16 input channels][kernel taps][16 output
+// channels]. It then pops additions squares from the summation tree's stack,
+// adds them, and pushes the result. internal/gen depends on the names and the
+// layout.
 type shortSums struct {
-	v, d         unsafe.Pointer // [tile][36][16], shortPitch floats from a tile to the next
-	tiles, bytes uintptr        // their number and size
-	stack        unsafe.Pointer // the square above its top
-	additions    uintptr
-	temp         unsafe.Pointer // shortTemp floats
-	constants    *winogradConstants
-	// Each iteration prefetches a line at these addresses, and advances them by their steps.
+	// v and d point to the transformed tiles of the input x and of the output
+	// gradient gy, as [tile][36 points][16 channels]. The tiles are
+	// tileMajorStrideFloats apart.
+	v, d unsafe.Pointer
+	// tiles is the number of Winograd tiles in the micro-batch, and bytes is
+	// their total size in each of the two operands.
+	tiles, bytes uintptr
+	// stack points to the first free entry of the summation tree's stack. Each
+	// entry holds the weight gradients of 16×16 channels.
+	stack     unsafe.Pointer
+	additions uintptr
+	// temp points to shortBatchScratchFloats floats, for the kernel's
+	// intermediate results.
+	temp      unsafe.Pointer
+	constants *winogradConstants
+	// vAhead and dAhead are the addresses of the next transformed tiles of x
+	// and gy to prefetch. In each iteration, the kernel prefetches one cache
+	// line at each address, and advances the addresses by vStep and dStep
+	// bytes.
 	vAhead, vStep, dAhead, dStep uintptr
 }
 
 const (
-	shortPitch = (points + 1) * 16
-	shortTemp  = 8 * 5 * 6 * 16
+	// tileMajorStrideFloats is the stride between transformed tiles in the
+	// layout [tile][36 points][16 channels], with one cache line of padding.
+	tileMajorStrideFloats = (pointsPerTile + 1) * 16
+	// shortBatchScratchFloats is the size of the scratch memory of the fused
+	// weight gradient kernel for short micro-batches.
+	shortBatchScratchFloats = 8 * 5 * 6 * 16
 )
 
-// shortTiles is how many tiles a short micro-batch has at most.
-const shortTiles = 12
+// defaultMaxShortBatchTiles is the most Winograd tiles in a micro-batch for
+// which the weight gradient uses the fused kernel. With so few tiles, storing
+// the sums at the 36 points would take longer than computing them.
+const defaultMaxShortBatchTiles = 12
 
-// shortSide is how many squares a task has along each side. Their operands and stacks stay in the L2 cache.
-const shortSide = 2
+// maxSquaresPerTaskSide limits a task of the short micro-batch kernel to this
+// many squares of 16×16 weights along the input channels and along the output
+// channels. The operands and the summation stacks of so few squares stay in the
+// L2 cache.
+const maxSquaresPerTaskSide = 2
 
-// short reports whether the call's micro-batches are short, and its squares enough for the threads.
-func (g *gradient) short(threads int) bool {
-	squares := tensor.Round16(g.s.C) / 16 * tensor.Round16(g.s.O) / 16
-	fewTiles := g.longest <= g.ShortTiles && len(g.pieces) == g.batches()
-	return fewTiles && squares >= threads && !g.gemm.Integer && loops.Active().short[g.s.KH] != nil
+// shouldUseShortBatchKernel reports whether to compute the weight gradient with
+// the fused kernel for short micro-batches. Each micro-batch must be a single K
+// block of few tiles, and there must be a square of 16×16 weights for each
+// thread. The kernel exists only in float32, and not for every instruction set.
+func (g *weightGradient) shouldUseShortBatchKernel(threads int) bool {
+	squares := tensor.Round16(g.shape.C) / 16 * tensor.Round16(g.shape.O) / 16
+	fewTiles := g.longestKBlockTiles <= g.ShortTiles && len(g.kBlocks) == g.numMicroBatches()
+	return fewTiles && squares >= threads && !g.gemm.Integer && loops.Active().short[g.shape.KH] != nil
 }
 
-// squareStack returns the floats of a square's stack.
-func (g *gradient) squareStack() int { return split.StackDepth(g.cuts) * 16 * g.s.KH * g.s.KW * 16 }
+// squareTreeStackFloats returns the size of the summation tree's stack for one
+// square of the weights, which has 16 input and 16 output channels.
+func (g *weightGradient) squareTreeStackFloats() int {
+	return split.StackDepth(g.cuts) * 16 * g.shape.KH * g.shape.KW * 16
+}
 
-func (g *gradient) runShort() {
-	p, w, c, o := g.pool, &g.wave, tensor.Round16(g.s.C), tensor.Round16(g.s.O)
-	g.rows, g.columns = split.Even(c/16, shortSide), split.Even(o/16, shortSide)
+func (g *weightGradient) runShortBatches() {
+	p, tg, c, o := g.pool, &g.currentGroup, tensor.Round16(g.shape.C), tensor.Round16(g.shape.O)
+	g.inSquarePartition, g.outSquarePartition = split.Even(c/16, maxSquaresPerTaskSide), split.Even(o/16, maxSquaresPerTaskSide)
 	if p.Threads() > 1 {
-		g.columns.Parts = max(g.columns.Parts, p.Parts(g.rows.Parts, o/16))
-		g.rows.Parts = max(g.rows.Parts, p.Parts(g.columns.Parts, c/16))
+		g.outSquarePartition.Parts = max(g.outSquarePartition.Parts, p.Parts(g.inSquarePartition.Parts, o/16))
+		g.inSquarePartition.Parts = max(g.inSquarePartition.Parts, p.Parts(g.outSquarePartition.Parts, c/16))
 	}
-	most, kept := min(max(g.waveTiles(), g.longest), tilesOf(g.pieces)), 0
-	if most < tilesOf(g.pieces) {
-		kept = c / 16 * o / 16 * g.squareStack()
+	maxTiles, carried := min(max(g.targetTilesPerGroup(), g.longestKBlockTiles), countTiles(g.kBlocks)), 0
+	if maxTiles < countTiles(g.kBlocks) {
+		carried = c / 16 * o / 16 * g.squareTreeStackFloats()
 	}
-	memory := p.Shared(kept + (c+o)/16*most*shortPitch)
-	p.Reserve(g.shortSpace())
-	for rest := g.pieces; len(rest) > 0; {
-		w.pieces, rest = nextBlock(rest, most)
-		tiles := tilesOf(w.pieces)
-		w.v = planes{v: memory[kept:], tiles: tiles, channels: c, width: 16, byTiles: true}
-		w.d = planes{v: w.v.v[c/16*tiles*shortPitch:], tiles: tiles, channels: o, width: 16, byTiles: true}
-		w.kept, w.last, w.tiles = memory[:kept], len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, max(p.Threads(), tiles*c/2048))}
-		p.Run(2*w.tiles.Parts, (*shortTransformJob)(g))
-		p.Run(g.rows.Parts*g.columns.Parts, (*shortJob)(g))
+	memory := p.Shared(carried + (c+o)/16*maxTiles*tileMajorStrideFloats)
+	p.Reserve(g.shortBatchTaskFloats())
+	for rest := g.kBlocks; len(rest) > 0; {
+		tg.kBlocks, rest = splitOffTileGroup(rest, maxTiles)
+		tiles := countTiles(tg.kBlocks)
+		tg.xTiles = transformedTiles{data: memory[carried:], numTiles: tiles, paddedChannels: c, channelsPerBlock: 16, isTileMajor: true}
+		tg.gyTiles = transformedTiles{data: tg.xTiles.data[c/16*tiles*tileMajorStrideFloats:], numTiles: tiles, paddedChannels: o, channelsPerBlock: 16, isTileMajor: true}
+		tg.carriedSums, tg.isLast, tg.transformPartition = memory[:carried], len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, max(p.Threads(), tiles*c/2048))}
+		p.Run(2*tg.transformPartition.Parts, (*shortBatchTransformJob)(g))
+		p.Run(g.inSquarePartition.Parts*g.outSquarePartition.Parts, (*shortBatchGradientJob)(g))
 	}
-	*w = wave{}
+	*tg = tileGroup{}
 }
 
-// shortSpace returns the scratch floats of a task.
-func (g *gradient) shortSpace() int {
-	return max(tileScratch, shortTemp+g.rows.Longest()*g.columns.Longest()*g.squareStack())
+// shortBatchTaskFloats returns how much scratch memory each task needs if the
+// weight gradient uses the fused kernel for short micro-batches.
+func (g *weightGradient) shortBatchTaskFloats() int {
+	return max(tileScratchFloats, shortBatchScratchFloats+g.inSquarePartition.Longest()*g.outSquarePartition.Longest()*g.squareTreeStackFloats())
 }
 
-// A shortTransformJob is a transformJob that also blanks the points whose products are not needed. Those
-// products become −0, which changes no sum.
-type shortTransformJob gradient
+// A shortBatchTransformJob transforms the tiles of x and gy like a
+// transformTilesJob. The fused kernel cannot skip the Winograd points that edge
+// tiles do not need, so the job sets these points to −0 in x and to +0 in gy.
+// Their products are then −0, which changes no sum.
+type shortBatchTransformJob weightGradient
 
-func (j *shortTransformJob) Do(th *threads.Thread, task int) {
-	(*transformJob)(j).Do(th, task)
-	g, to := (*gradient)(j), &j.wave.d
+func (j *shortBatchTransformJob) Do(th *threads.Thread, task int) {
+	(*transformTilesJob)(j).Do(th, task)
+	g, to := (*weightGradient)(j), &j.currentGroup.gyTiles
 	var blank [16]float32
-	if task < g.wave.tiles.Parts {
-		to = &j.wave.v
+	if task < g.currentGroup.transformPartition.Parts {
+		to = &j.currentGroup.xTiles
 		for i := range blank {
 			blank[i] = float32(math.Copysign(0, -1))
 		}
 	}
-	first, n := g.wave.tiles.Part(task % g.wave.tiles.Parts)
-	for point := range points {
-		_, run, period := g.needed(point, to.tiles)
+	first, n := g.currentGroup.transformPartition.Part(task % g.currentGroup.transformPartition.Parts)
+	for point := range pointsPerTile {
+		_, run, period := g.neededTileRuns(point, to.numTiles)
 		for tile := first; tile < first+n && run < period; tile++ {
-			for c := 0; c < to.channels && tile%period >= run; c += 16 {
-				*(*[16]float32)(to.v[(c/16*to.tiles+tile)*shortPitch+16*point:]) = blank
+			for c := 0; c < to.paddedChannels && tile%period >= run; c += 16 {
+				*(*[16]float32)(to.data[(c/16*to.numTiles+tile)*tileMajorStrideFloats+16*point:]) = blank
 			}
 		}
 	}
 }
 
-// A shortJob adds a wave to some rows and columns of squares per task.
-type shortJob gradient
+// A shortBatchGradientJob runs the fused weight gradient kernel on the short
+// micro-batches of the current tile group. Each task handles a rectangle of the
+// squares of 16×16 weights.
+type shortBatchGradientJob weightGradient
 
-func (j *shortJob) Do(th *threads.Thread, task int) {
-	g, w, s, space := (*gradient)(j), &j.wave, &locals.Of(th).short, th.Space((*gradient)(j).shortSpace())
-	row, rows := g.rows.Part(task / g.columns.Parts)
-	column, columns := g.columns.Part(task % g.columns.Parts)
-	taps, stacks, kernel := g.s.KH*g.s.KW, space[shortTemp:], loops.Active().short[g.s.KH]
-	if len(w.kept) > 0 {
-		stacks = w.kept[(row*g.columns.N+column*rows)*g.squareStack():]
+func (j *shortBatchGradientJob) Do(th *threads.Thread, task int) {
+	g, tg, s, space := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).shortBatchArgs, th.Space((*weightGradient)(j).shortBatchTaskFloats())
+	row, rows := g.inSquarePartition.Part(task / g.outSquarePartition.Parts)
+	column, columns := g.outSquarePartition.Part(task % g.outSquarePartition.Parts)
+	taps, stacks, kernel := g.shape.KH*g.shape.KW, space[shortBatchScratchFloats:], loops.Active().short[g.shape.KH]
+	if len(tg.carriedSums) > 0 {
+		stacks = tg.carriedSums[(row*g.outSquarePartition.N+column*rows)*g.squareTreeStackFloats():]
 	}
-	// Each square prefetches its share of the next micro-batch's tiles.
-	step := uintptr(4 * shortPitch / loops.Active().shortIterations)
-	*s = shortSums{temp: unsafe.Pointer(&space[0]), constants: &factors, vStep: step/uintptr(columns) + 1, dStep: step/uintptr(rows) + 1}
-	for i, p := range w.pieces {
-		s.tiles, s.bytes, s.additions = uintptr(p.tiles), uintptr(4*shortPitch*p.tiles), uintptr(p.additions)
-		tile, last := p.first-w.pieces[0].first, i == len(w.pieces)-1
+	// The kernel call for each square of 16×16 weights prefetches an equal
+	// share of the next micro-batch's transformed tiles.
+	step := uintptr(4 * tileMajorStrideFloats / loops.Active().shortIterations)
+	*s = shortSums{temp: unsafe.Pointer(&space[0]), constants: &transformCoefficients, vStep: step/uintptr(columns) + 1, dStep: step/uintptr(rows) + 1}
+	for i, kb := range tg.kBlocks {
+		s.tiles, s.bytes, s.additions = uintptr(kb.numTiles), uintptr(4*tileMajorStrideFloats*kb.numTiles), uintptr(kb.treeAdditions)
+		tile, last := kb.firstTile-tg.kBlocks[0].firstTile, i == len(tg.kBlocks)-1
 		vNext, dNext, vShare, dShare := s.bytes, s.bytes, s.bytes/uintptr(columns), s.bytes/uintptr(rows)
-		if last { // the first of the next task
-			vNext, dNext = uintptr(-4*shortPitch*tile), uintptr(4*shortPitch*(columns*w.d.tiles-tile))
+		// After the tile group's last micro-batch, prefetch the tiles of the
+		// first micro-batch for the next task.
+		if last {
+			vNext, dNext = uintptr(-4*tileMajorStrideFloats*tile), uintptr(4*tileMajorStrideFloats*(columns*tg.gyTiles.numTiles-tile))
 		}
 		for c := range columns {
 			for r := range rows {
-				stack := tensor.Plane(stacks, c*rows+r, g.squareStack())
-				s.v = unsafe.Pointer(&w.v.v[((row+r)*w.v.tiles+tile)*shortPitch])
-				s.d = unsafe.Pointer(&w.d.v[((column+c)*w.d.tiles+tile)*shortPitch])
+				stack := tensor.Plane(stacks, c*rows+r, g.squareTreeStackFloats())
+				s.v = unsafe.Pointer(&tg.xTiles.data[((row+r)*tg.xTiles.numTiles+tile)*tileMajorStrideFloats])
+				s.d = unsafe.Pointer(&tg.gyTiles.data[((column+c)*tg.gyTiles.numTiles+tile)*tileMajorStrideFloats])
 				s.vAhead, s.dAhead = uintptr(s.v)+vNext+uintptr(c)*vShare, uintptr(s.d)+dNext+uintptr(r)*dShare
-				s.stack = unsafe.Pointer(&stack[p.depth*16*taps*16])
+				s.stack = unsafe.Pointer(&stack[kb.treeStackDepth*16*taps*16])
 				kernel(s)
-				if channel, o := 16*(row+r), 16*(column+c); last && w.last {
-					g.gemm.TransposeTo(th, min(16, g.s.C-channel)*taps, min(16, g.s.O-o), stack, 16, g.gw[(o*g.s.C+channel)*taps:], g.s.C*taps)
+				if channel, o := 16*(row+r), 16*(column+c); last && tg.isLast {
+					g.gemm.TransposeTo(th, min(16, g.shape.C-channel)*taps, min(16, g.shape.O-o), stack, 16, g.gw[(o*g.shape.C+channel)*taps:], g.shape.C*taps)
 				}
 			}
 		}

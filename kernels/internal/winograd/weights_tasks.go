@@ -11,337 +11,394 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// If the sums of all weights at all points are few, a task computes the whole gradient of a
-// micro-batch. Then only its own thread writes and reads the transformed tiles, most of them
-// in its core's cache. Writing what another core has read takes several times as long.
+// The first half of this file gives each task the whole weight gradient of one
+// micro-batch. That suits layers whose gradient sums at all 36 points are
+// small. Only the task's own thread then writes and reads the transformed
+// tiles, most of which stay in its core's cache. Writing to memory that another
+// core has read takes several times as long.
 
-// batchFloats is how many sums at the points a task has at most.
-const batchFloats = 1 << 20
+// maxMicroBatchSumFloats is the most Winograd-domain gradient sums (36·C·O) for
+// which a task may compute a whole micro-batch. Each such task holds all these
+// sums in its scratch memory.
+const maxMicroBatchSumFloats = 1 << 20
 
-// batchTiles returns how many tiles a micro-batch needs at least to be a task. With these, the
-// transformed tiles have more floats than the sums.
-func batchTiles(s tensor.Conv) int {
-	if points*s.C*s.O > batchFloats {
+// minTilesPerMicroBatchTask returns the fewest Winograd tiles that a
+// micro-batch needs to become a separate task. With that many, the transformed
+// tiles have at least as many floats as the gradient sums. It returns
+// math.MaxInt if the layer has too many weights for such tasks.
+func minTilesPerMicroBatchTask(s tensor.Conv) int {
+	if pointsPerTile*s.C*s.O > maxMicroBatchSumFloats {
 		return math.MaxInt
 	}
 	return (s.C*s.O + s.C + s.O - 1) / (s.C + s.O)
 }
 
-// batchSums returns the floats of a micro-batch's sums at the points, and batchTaps those of
-// its gradient.
-func (g *gradient) batchSums() int { return g.blocks() * g.pointsSize() }
+// allPointSumFloats returns the size of the gradient sums of all weights in the
+// Winograd domain, at all 36 points.
+func (g *weightGradient) allPointSumFloats() int { return g.numWeightBlocks() * g.pointSumFloats() }
 
-func (g *gradient) batchTaps() int { return g.blocks() * g.tapsSize() }
+func (g *weightGradient) allTapSumFloats() int { return g.numWeightBlocks() * g.tapSumFloats() }
 
-// blocks returns into how many blocks of rows and panels the weights are divided.
-func (g *gradient) blocks() int {
-	return (g.s.C + g.blockRows() - 1) / g.blockRows() * g.panels()
+// numWeightBlocks returns into how many blocks the weights are divided. A block
+// is a range of input channels and one panel of output channels.
+func (g *weightGradient) numWeightBlocks() int {
+	return (g.shape.C + g.inChannelsPerBlock() - 1) / g.inChannelsPerBlock() * g.numPanels()
 }
 
-// byBatches reports whether tasks are micro-batches. These must be large enough, and
-// numerous enough to keep the threads busy to the end.
-func (g *gradient) byBatches(threads int) bool {
-	n := g.batches()
-	return split.Balanced(n, threads) && tilesOf(g.pieces)/n >= g.BatchTiles
+// shouldRunPerMicroBatch reports whether each task should compute the weight
+// gradient of one whole micro-batch. The micro-batches must be large enough,
+// and numerous enough to keep the threads busy to the end.
+func (g *weightGradient) shouldRunPerMicroBatch(threads int) bool {
+	n := g.numMicroBatches()
+	return split.Balanced(n, threads) && countTiles(g.kBlocks)/n >= g.BatchTiles
 }
 
-// batches returns the number of micro-batches that have examples.
-func (g *gradient) batches() int { return len(g.starts) - 1 }
+// numMicroBatches returns the number of non-empty micro-batches in the current
+// call.
+func (g *weightGradient) numMicroBatches() int { return len(g.firstKBlockByMicroBatch) - 1 }
 
-// batchSpace returns the scratch floats of a task.
-func (g *gradient) batchSpace() int {
-	n := g.longest
-	return tileScratch + planesFloats(n, g.s.C, g.blockRows()) + planesFloats(n, g.gemm.Cols, g.gemm.Cols) + g.batchSums()
+// microBatchScratchFloats returns how much scratch memory a task needs for the
+// transformed tiles of one K block and the gradient sums of all weights.
+func (g *weightGradient) microBatchScratchFloats() int {
+	n := g.longestKBlockTiles
+	return tileScratchFloats + transformedTilesFloats(n, g.shape.C, g.inChannelsPerBlock()) + transformedTilesFloats(n, g.gemm.Cols, g.gemm.Cols) + g.allPointSumFloats()
 }
 
-func (g *gradient) runBatches() {
-	p, n := g.pool, g.batches()
-	g.sums = p.Shared(n * g.batchTaps())
-	p.Reserve(g.batchSpace())
-	p.Run(n, (*batchJob)(g))
-	p.Run(g.blocks(), (*totalJob)(g))
+func (g *weightGradient) runPerMicroBatch() {
+	p, n := g.pool, g.numMicroBatches()
+	g.partialSums = p.Shared(n * g.allTapSumFloats())
+	p.Reserve(g.microBatchScratchFloats())
+	p.Run(n, (*microBatchJob)(g))
+	p.Run(g.numWeightBlocks(), (*reduceMicroBatchesJob)(g))
 }
 
-// A batchJob computes the gradient of one micro-batch per task.
-type batchJob gradient
+// A microBatchJob is a thread pool job in which each task computes the whole
+// weight gradient of one micro-batch.
+type microBatchJob weightGradient
 
-func (j *batchJob) Do(th *threads.Thread, task int) {
-	g := (*gradient)(j)
-	scratch := th.Space(g.batchSpace())
-	sums := scratch[len(scratch)-g.batchSums():]
-	pieces := g.pieces[g.starts[task]:g.starts[task+1]]
-	for i, p := range pieces {
-		g.addPiece(th, p, pieces[i+1:], sums)
+func (j *microBatchJob) Do(th *threads.Thread, task int) {
+	g := (*weightGradient)(j)
+	scratch := th.Space(g.microBatchScratchFloats())
+	sums := scratch[len(scratch)-g.allPointSumFloats():]
+	kBlocks := g.kBlocks[g.firstKBlockByMicroBatch[task]:g.firstKBlockByMicroBatch[task+1]]
+	for i, kb := range kBlocks {
+		g.transformAndAccumulate(th, kb, kBlocks[i+1:], sums)
 	}
-	locals.Of(th).tile = gemm.Tile{}
-	for o := 0; o < g.s.O; o += g.gemm.Cols {
-		for c := 0; c < g.s.C; c += g.blockRows() {
-			s := g.blockSum(c, o, sums)
-			s.stack, s.temp = g.taps(&s, task), scratch[:transformTemp]
-			g.push(th, &s, piece{})
+	threadStates.Of(th).tile = gemm.Tile{}
+	for o := 0; o < g.shape.O; o += g.gemm.Cols {
+		for c := 0; c < g.shape.C; c += g.inChannelsPerBlock() {
+			s := g.newBlockSums(c, o, sums)
+			s.treeStack, s.transformScratch = g.microBatchGradient(&s, task), scratch[:transformScratchFloats]
+			g.pushMicroBatchSum(th, &s, tileKBlock{})
 		}
 	}
 }
 
-// addPiece transforms the tiles of a piece, and adds their products to the sums of all blocks. The
-// thread computes the following pieces next.
-func (g *gradient) addPiece(th *threads.Thread, p piece, following []piece, sums []float32) {
-	l, rest := locals.Of(th), th.Space(g.batchSpace())
-	scratch, tiles := rest[:tileScratch], g.x.grid.walk(p.first, p.tiles)
-	v, rest := newPlanes(rest[tileScratch:], p.tiles, g.s.C, g.blockRows())
-	g.x.transform(l, scratch, tiles, &v)
-	g.round(th, &v, []piece{p})
-	for o := 0; o < g.s.O; o += g.gemm.Cols {
-		gy := g.gy.window(o, g.gemm.Cols)
-		d, _ := newPlanes(rest, p.tiles, gy.c, tensor.Round16(gy.c))
-		gy.transform(l, scratch, tiles, &d)
-		g.round(th, &d, []piece{p})
-		if g.cached {
-			g.prefetch(&l.tile, p, following, o)
+// transformAndAccumulate transforms the Winograd tiles of one K block, and adds
+// their products to the gradient sums of all weights. following lists the K
+// blocks that the thread computes next, for prefetching.
+func (g *weightGradient) transformAndAccumulate(th *threads.Thread, kb tileKBlock, following []tileKBlock, sums []float32) {
+	ts, rest := threadStates.Of(th), th.Space(g.microBatchScratchFloats())
+	scratch, tiles := rest[:tileScratchFloats], g.x.grid.iterateTiles(kb.firstTile, kb.numTiles)
+	v, rest := allocTransformedTiles(rest[tileScratchFloats:], kb.numTiles, g.shape.C, g.inChannelsPerBlock())
+	g.x.transformTiles(ts, scratch, tiles, &v)
+	g.quantiseTiles(th, &v, []tileKBlock{kb})
+	for o := 0; o < g.shape.O; o += g.gemm.Cols {
+		gy := g.gy.channelWindow(o, g.gemm.Cols)
+		d, _ := allocTransformedTiles(rest, kb.numTiles, gy.channels, tensor.Round16(gy.channels))
+		gy.transformTiles(ts, scratch, tiles, &d)
+		g.quantiseTiles(th, &d, []tileKBlock{kb})
+		if g.tilesStayCached {
+			g.prefetchNextTiles(&ts.tile, kb, following, o)
 		}
-		for c := 0; c < g.s.C; c += g.blockRows() {
-			s := g.blockSum(c, o, sums)
-			g.multiply(&l.tile, &s, v.block(c), d.block(0), p.first, []piece{p}, 0, points)
+		for c := 0; c < g.shape.C; c += g.inChannelsPerBlock() {
+			s := g.newBlockSums(c, o, sums)
+			g.accumulatePoints(&ts.tile, &s, v.channelBlock(c), d.channelBlock(0), kb.firstTile, []tileKBlock{kb}, 0, pointsPerTile)
 		}
 	}
 }
 
-// prefetch makes t fetch the maps that are transformed after a piece's panel from output o on.
-func (g *gradient) prefetch(t *gemm.Tile, p piece, following []piece, o int) {
-	iterations := points * g.rowTiles(g.s.C, min(g.gemm.Cols, tensor.Round16(g.s.O-o))).Parts * g.gemm.Iterations(g.gemm.Depth(p.tiles))
-	if o += g.gemm.Cols; o >= g.s.O {
+// prefetchNextTiles makes the micro-kernel t prefetch the feature maps that the
+// thread transforms next. These are the next panel of gy in the same K block
+// or, after the last panel, x and gy of the following K block.
+func (g *weightGradient) prefetchNextTiles(t *gemm.Tile, kb tileKBlock, following []tileKBlock, firstOutput int) {
+	iterations := pointsPerTile * g.gemmRowTiling(g.shape.C, min(g.gemm.Cols, tensor.Round16(g.shape.O-firstOutput))).Parts * g.gemm.Iterations(g.gemm.Depth(kb.numTiles))
+	if firstOutput += g.gemm.Cols; firstOutput >= g.shape.O {
 		if len(following) == 0 {
 			return
 		}
-		o, p = 0, following[0]
-		g.x.prefetch(&t.Fetch[1], p.first, p.first+p.tiles, iterations)
+		firstOutput, kb = 0, following[0]
+		g.x.prefetch(&t.Fetch[1], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
 	}
-	gy := g.gy.window(o, g.gemm.Cols)
-	gy.prefetch(&t.Fetch[0], p.first, p.first+p.tiles, iterations)
+	gy := g.gy.channelWindow(firstOutput, g.gemm.Cols)
+	gy.prefetch(&t.Fetch[0], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
 }
 
-// blockSum returns the sums of a block of the weights. sums has the memory of all blocks' sums
-// at the points, or is nil if they are not needed.
-func (g *gradient) blockSum(c, o int, sums []float32) blockSums {
-	size := g.pointsSize()
-	s := blockSums{
-		c: c, rows: min(g.blockRows(), g.s.C-c),
-		o: o, width: min(g.gemm.Cols, tensor.Round16(g.s.O-o)),
+// newBlockSums describes the weight block that begins at the given input and
+// output channel. sums holds the Winograd-domain sums of all weight blocks, and
+// the result points to this block's part. sums may be nil if the caller does
+// not need that part.
+func (g *weightGradient) newBlockSums(firstInChannel, firstOutput int, sums []float32) weightBlockSums {
+	size := g.pointSumFloats()
+	s := weightBlockSums{
+		firstInChannel: firstInChannel, numInChannels: min(g.inChannelsPerBlock(), g.shape.C-firstInChannel),
+		firstOutput: firstOutput, panelWidth: min(g.gemm.Cols, tensor.Round16(g.shape.O-firstOutput)),
 	}
 	if sums != nil {
-		s.points = sums[g.blockIndex(&s)*size:][:size]
+		s.pointSums = sums[g.weightBlockIndex(&s)*size:][:size]
 	}
 	return s
 }
 
-func (g *gradient) blockIndex(s *blockSums) int {
-	return s.c/g.blockRows()*g.panels() + s.o/g.gemm.Cols
+func (g *weightGradient) weightBlockIndex(s *weightBlockSums) int {
+	return s.firstInChannel/g.inChannelsPerBlock()*g.numPanels() + s.firstOutput/g.gemm.Cols
 }
 
-// taps returns a block's gradient of a micro-batch.
-func (g *gradient) taps(s *blockSums, batch int) []float32 {
-	size := g.batchTaps() / g.blocks()
-	return g.sums[(g.blockIndex(s)*g.batches()+batch)*size:][:size]
+// microBatchGradient returns the buffer for the gradient of the weight block s
+// from a single micro-batch, after the output transform.
+func (g *weightGradient) microBatchGradient(s *weightBlockSums, microBatch int) []float32 {
+	size := g.allTapSumFloats() / g.numWeightBlocks()
+	return g.partialSums[(g.weightBlockIndex(s)*g.numMicroBatches()+microBatch)*size:][:size]
 }
 
-// A totalJob adds the micro-batches' gradients of a block of weights per task.
-type totalJob gradient
+// A reduceMicroBatchesJob adds the weight gradients of all micro-batches in the
+// fixed summation tree, and writes the total to gw. Each task handles one block
+// of the weights.
+type reduceMicroBatchesJob weightGradient
 
-func (j *totalJob) Do(th *threads.Thread, task int) {
-	g := (*gradient)(j)
-	s := g.blockSum(task/g.panels()*g.blockRows(), task%g.panels()*g.gemm.Cols, nil)
-	var stack [bits.UintSize][]float32 // the sums stay in the memory of their first micro-batch
-	for batch, end := range g.starts[1:] {
-		last := g.pieces[end-1]
-		stack[last.depth] = g.taps(&s, batch)
-		for i := range last.additions {
-			elementwise.AddTo(th, stack[last.depth-i-1], stack[last.depth-i])
+func (j *reduceMicroBatchesJob) Do(th *threads.Thread, task int) {
+	g := (*weightGradient)(j)
+	s := g.newBlockSums(task/g.numPanels()*g.inChannelsPerBlock(), task%g.numPanels()*g.gemm.Cols, nil)
+	// Each entry of the summation tree's stack accumulates in place, in the
+	// buffer of the first micro-batch of its subtree.
+	var stack [bits.UintSize][]float32
+	for batch, end := range g.firstKBlockByMicroBatch[1:] {
+		last := g.kBlocks[end-1]
+		stack[last.treeStackDepth] = g.microBatchGradient(&s, batch)
+		for i := range last.treeAdditions {
+			elementwise.AddTo(th, stack[last.treeStackDepth-i-1], stack[last.treeStackDepth-i])
 		}
 	}
-	s.stack = stack[0]
-	g.write(th, &s, th.Space(g.tapsSize()))
+	s.treeStack = stack[0]
+	g.writeGradients(th, &s, th.Space(g.tapSumFloats()))
 }
 
-// If tasks are not whole micro-batches, the weights are cut into a part for each thread: some
-// input channels by some outputs. Each thread transforms the tiles of x and gy that its part
-// needs. Transforming some channels twice costs less than reading what another core has
-// written, and than writing again what it has read.
+// The rest of this file cuts the weights into one part for each thread: a range
+// of input channels by a range of output channels. Each thread transforms the
+// tiles of x and gy that its part needs. Transforming some channels twice costs
+// less than reading what another core has written, and less than overwriting
+// what another core has read.
 
-// transformProducts is how many products at a point take as long as transforming a channel of
-// a tile.
-const transformProducts = 32
+// transformCostInProducts is the cost of the Winograd transform of one channel
+// of one tile, for the cost model. It is the number of multiply-adds at each of
+// the 36 points that take as long.
+const transformCostInProducts = 32
 
-// divide cuts the weights into a part for each thread.
-func (g *gradient) divide(threads int) {
-	g.partRows, g.partPanels = split.Grid(threads, tensor.Round16(g.s.C)/16, g.panels(), func(groups, panels int) int {
-		return partCost(16*groups, g.gemm.Cols*panels)
+// partitionWeights divides the weights into at most one part for each thread,
+// along the input channels and the panels of output channels. It chooses the
+// division with the lowest estimated time.
+func (g *weightGradient) partitionWeights(threads int) {
+	g.inChannelPartition, g.panelPartition = split.Grid(threads, tensor.Round16(g.shape.C)/16, g.numPanels(), func(groups, panels int) int {
+		return weightPartCost(16*groups, g.gemm.Cols*panels)
 	})
 }
 
-// partCost estimates the time for a tile and some input channels and outputs, in products at a point.
-func partCost(rows, outputs int) int { return rows*outputs + (rows+outputs)*transformProducts }
+// weightPartCost estimates the time to transform and multiply one Winograd tile
+// for the given numbers of input and output channels. The unit is one
+// multiply-add at each of the 36 points.
+func weightPartCost(inChannels, outputs int) int {
+	return inChannels*outputs + (inChannels+outputs)*transformCostInProducts
+}
 
-// measure computes how much memory the parts need at a time, and how much of it they keep from
-// one block of tiles to the next.
-func (g *gradient) measure() {
-	g.blockTiles, g.runTiles, g.keptPoints, g.keptRows = 0, 0, 0, 1
-	var block, run []piece
-	for rest := g.pieces; len(rest) > 0; {
-		block, rest = nextBlock(rest, g.partTiles())
-		g.blockTiles = max(g.blockTiles, tilesOf(block))
+// measurePartMemory sizes the buffers of runPerWeightPart. It finds the most
+// tiles that a task transforms at a time, and which gradient sums the task must
+// carry from one group of tiles to the next.
+func (g *weightGradient) measurePartMemory() {
+	g.maxGroupTiles, g.maxMicroBatchRunTiles, g.carriedPointSumFloats, g.carriedChannelBlocks = 0, 0, 0, 1
+	var group, run []tileKBlock
+	for rest := g.kBlocks; len(rest) > 0; {
+		group, rest = splitOffTileGroup(rest, g.maxTilesPerPartGroup())
+		g.maxGroupTiles = max(g.maxGroupTiles, countTiles(group))
 		if len(rest) > 0 {
-			g.keptRows = (16*g.partRows.Longest() + g.blockRows() - 1) / g.blockRows()
+			g.carriedChannelBlocks = (16*g.inChannelPartition.Longest() + g.inChannelsPerBlock() - 1) / g.inChannelsPerBlock()
 		}
-		if !block[len(block)-1].closes {
-			g.keptPoints = g.pointsSize()
+		if !group[len(group)-1].endsMicroBatch {
+			g.carriedPointSumFloats = g.pointSumFloats()
 		}
-		for len(block) > 0 {
-			run, block = nextRun(block)
-			g.runTiles = max(g.runTiles, tilesOf(run))
+		for len(group) > 0 {
+			run, group = splitOffMicroBatch(group)
+			g.maxMicroBatchRunTiles = max(g.maxMicroBatchRunTiles, countTiles(run))
 		}
 	}
 }
 
-// keptSize returns the floats that are kept for a block of rows of a panel.
-func (g *gradient) keptSize() int { return g.keptPoints + g.stackSize() }
-
-// partSize returns the floats of a part's memory.
-func (g *gradient) partSize() int {
-	panels := g.partPanels.Longest()
-	return g.keptRows*panels*g.keptSize() +
-		planesFloats(g.blockTiles, panels*g.gemm.Cols, g.gemm.Cols) +
-		planesFloats(g.runTiles, g.blockRows(), g.blockRows())
+// carriedFloatsPerBlock returns the size of the gradient sums that one weight
+// block carries from one group of tiles to the next: the summation tree's stack
+// and, if needed, the Winograd-domain sums.
+func (g *weightGradient) carriedFloatsPerBlock() int {
+	return g.carriedPointSumFloats + g.treeStackFloats()
 }
 
-// partScratch returns the floats of a thread's scratch.
-func (g *gradient) partScratch() int { return tileScratch + g.pointsSize() + g.tapsSize() }
-
-func (g *gradient) runParts() {
-	g.measure()
-	parts := g.partRows.Parts * g.partPanels.Parts
-	g.memory = g.pool.Shared(parts * g.partSize())
-	g.pool.Reserve(g.partScratch())
-	g.pool.Run(parts, (*partsJob)(g))
+// partMemoryFloats returns how much of the pool's shared memory one task of
+// runPerWeightPart needs, for its carried sums and its transformed tiles.
+func (g *weightGradient) partMemoryFloats() int {
+	panels := g.panelPartition.Longest()
+	return g.carriedChannelBlocks*panels*g.carriedFloatsPerBlock() +
+		transformedTilesFloats(g.maxGroupTiles, panels*g.gemm.Cols, g.gemm.Cols) +
+		transformedTilesFloats(g.maxMicroBatchRunTiles, g.inChannelsPerBlock(), g.inChannelsPerBlock())
 }
 
-// partTiles returns how many tiles a block of a part should have at most.
-func (g *gradient) partTiles() int {
-	return g.BlockFloats / (points * g.gemm.Cols * g.partPanels.Longest())
+// partScratchFloats returns how much of its thread's scratch memory one task of
+// runPerWeightPart needs.
+func (g *weightGradient) partScratchFloats() int {
+	return tileScratchFloats + g.pointSumFloats() + g.tapSumFloats()
 }
 
-// nextBlock splits the pieces of a block of about limit tiles off pieces: whole micro-batches, or a
-// part of one that is too large.
-func nextBlock(pieces []piece, limit int) (block, rest []piece) {
+func (g *weightGradient) runPerWeightPart() {
+	g.measurePartMemory()
+	parts := g.inChannelPartition.Parts * g.panelPartition.Parts
+	g.partMemory = g.pool.Shared(parts * g.partMemoryFloats())
+	g.pool.Reserve(g.partScratchFloats())
+	g.pool.Run(parts, (*weightPartsJob)(g))
+}
+
+// maxTilesPerPartGroup returns the most Winograd tiles that a task of
+// runPerWeightPart should transform in one tile group, so that its transformed
+// gy stays within BlockFloats.
+func (g *weightGradient) maxTilesPerPartGroup() int {
+	return g.BlockFloats / (pointsPerTile * g.gemm.Cols * g.panelPartition.Longest())
+}
+
+// splitOffTileGroup splits the K blocks of one tile group, with at most about
+// maxTiles tiles, off the front of kBlocks. The tile group consists of whole
+// micro-batches, or of a part of one micro-batch that is too large. It has at
+// least one K block.
+func splitOffTileGroup(kBlocks []tileKBlock, maxTiles int) (group, rest []tileKBlock) {
 	n, tiles, whole := 0, 0, 0
-	for n < len(pieces) && (n == 0 || tiles+pieces[n].tiles <= limit) {
-		tiles += pieces[n].tiles
+	for n < len(kBlocks) && (n == 0 || tiles+kBlocks[n].numTiles <= maxTiles) {
+		tiles += kBlocks[n].numTiles
 		n++
-		if pieces[n-1].closes {
+		if kBlocks[n-1].endsMicroBatch {
 			whole = n
 		}
 	}
 	if whole > 0 {
 		n = whole
 	}
-	return pieces[:n], pieces[n:]
+	return kBlocks[:n], kBlocks[n:]
 }
 
-// nextRun splits the pieces of the first micro-batch off a block.
-func nextRun(block []piece) (run, rest []piece) {
+// splitOffMicroBatch splits a list of K blocks into those that belong to the
+// first micro-batch, and the rest.
+func splitOffMicroBatch(kBlocks []tileKBlock) (microBatch, rest []tileKBlock) {
 	n := 1
-	for n < len(block) && !block[n].opens {
+	for n < len(kBlocks) && !kBlocks[n].startsMicroBatch {
 		n++
 	}
-	return block[:n], block[n:]
+	return kBlocks[:n], kBlocks[n:]
 }
 
-// tilesOf returns the number of tiles of successive pieces.
-func tilesOf(pieces []piece) int {
-	last := pieces[len(pieces)-1]
-	return last.first + last.tiles - pieces[0].first
+// countTiles returns the total number of Winograd tiles in a list of
+// consecutive K blocks.
+func countTiles(kBlocks []tileKBlock) int {
+	last := kBlocks[len(kBlocks)-1]
+	return last.firstTile + last.numTiles - kBlocks[0].firstTile
 }
 
-// A partsJob computes the gradients of one part per task, one block of tiles after the
-// other.
-type partsJob gradient
+// A weightPartsJob is a thread pool job in which each task computes the
+// gradients of one part of the weights. The task sums over all Winograd tiles,
+// one group of tiles after another.
+type weightPartsJob weightGradient
 
-func (j *partsJob) Do(th *threads.Thread, task int) {
-	g := (*gradient)(j)
-	row, panel := task/g.partPanels.Parts, task%g.partPanels.Parts
-	p := part{
-		g: g, th: th, l: locals.Of(th),
-		c: 16 * g.partRows.From(row), cEnd: min(16*g.partRows.From(row+1), g.s.C),
-		o: g.gemm.Cols * g.partPanels.From(panel), oEnd: min(g.gemm.Cols*g.partPanels.From(panel+1), g.s.O),
+func (j *weightPartsJob) Do(th *threads.Thread, task int) {
+	g := (*weightGradient)(j)
+	row, panel := task/g.panelPartition.Parts, task%g.panelPartition.Parts
+	p := weightPart{
+		gradient: g, thread: th, threadState: threadStates.Of(th),
+		firstInChannel: 16 * g.inChannelPartition.From(row), endInChannel: min(16*g.inChannelPartition.From(row+1), g.shape.C),
+		firstOutput: g.gemm.Cols * g.panelPartition.From(panel), endOutput: min(g.gemm.Cols*g.panelPartition.From(panel+1), g.shape.O),
 	}
-	scratch, memory := th.Space(g.partScratch()), g.memory[task*g.partSize():][:g.partSize()]
-	p.scratch, scratch = scratch[:tileScratch], scratch[tileScratch:]
-	p.points, p.spare = scratch[:g.pointsSize()], scratch[g.pointsSize():]
-	kept := g.keptRows * g.partPanels.Longest() * g.keptSize()
-	p.kept, p.tiles = memory[:kept], memory[kept:]
-	for rest := g.pieces; len(rest) > 0; {
-		var block []piece
-		block, rest = nextBlock(rest, g.partTiles())
-		p.add(block, len(rest) == 0)
+	scratch, memory := th.Space(g.partScratchFloats()), g.partMemory[task*g.partMemoryFloats():][:g.partMemoryFloats()]
+	p.scratch, scratch = scratch[:tileScratchFloats], scratch[tileScratchFloats:]
+	p.pointSums, p.tapScratch = scratch[:g.pointSumFloats()], scratch[g.pointSumFloats():]
+	carried := g.carriedChannelBlocks * g.panelPartition.Longest() * g.carriedFloatsPerBlock()
+	p.carriedSums, p.tileMemory = memory[:carried], memory[carried:]
+	for rest := g.kBlocks; len(rest) > 0; {
+		var group []tileKBlock
+		group, rest = splitOffTileGroup(rest, g.maxTilesPerPartGroup())
+		p.accumulateTileGroup(group, len(rest) == 0)
 	}
-	p.l.tile = gemm.Tile{}
+	p.threadState.tile = gemm.Tile{}
 }
 
-// A part is the weights from input channels c to cEnd, to outputs o to oEnd.
-type part struct {
-	g             *gradient
-	th            *threads.Thread
-	l             *local
-	c, cEnd       int
-	o, oEnd       int
-	scratch       []float32
-	points, spare []float32 // of the current sums
-	kept          []float32 // of sums: [rows][panel], without rows if there is one block
-	tiles         []float32 // transformed
+// A weightPart is the state of a task that computes the weight gradients for
+// the input channels [firstInChannel, endInChannel) and the output channels
+// [firstOutput, endOutput). Only the thread that runs the task uses it.
+type weightPart struct {
+	gradient                     *weightGradient
+	thread                       *threads.Thread
+	threadState                  *threadState
+	firstInChannel, endInChannel int
+	firstOutput, endOutput       int
+	scratch                      []float32
+	// pointSums and tapScratch hold the current weight block's gradient sums
+	// before and after Winograd's output transform.
+	pointSums, tapScratch []float32
+	// carriedSums holds the gradient sums that outlive a group of tiles, as
+	// [block of input channels][panel]. If there is only one tile group, all
+	// blocks of input channels reuse the same memory.
+	carriedSums []float32
+	// tileMemory holds the Winograd-transformed tiles of gy and x for the
+	// current tile group.
+	tileMemory []float32
 }
 
-// add adds a block of tiles to the sums, and writes the gradients after the last block. It
-// transforms the tiles of gy for the whole block. It transforms those of x for some channels
-// and one micro-batch at a time, so that they stay in the core's second-level cache for all
-// panels.
-func (p *part) add(block []piece, last bool) {
-	g, first := p.g, block[0].first
-	gy := g.gy.window(p.o, p.oEnd-p.o)
-	d, rest := newPlanes(p.tiles, tilesOf(block), gy.c, g.gemm.Cols)
-	gy.transform(p.l, p.scratch, g.x.grid.walk(first, tilesOf(block)), &d)
-	g.round(p.th, &d, block)
-	for c := p.c; c < p.cEnd; c += g.blockRows() {
-		x := g.x.window(c, min(g.blockRows(), p.cEnd-c))
-		var run []piece
-		for runs := block; len(runs) > 0; {
-			run, runs = nextRun(runs)
-			begin, tiles := run[0].first, tilesOf(run)
-			v, _ := newPlanes(rest, tiles, x.c, tensor.Round16(x.c))
-			x.transform(p.l, p.scratch, g.x.grid.walk(begin, tiles), &v)
-			g.round(p.th, &v, run)
-			for o := p.o; o < p.oEnd; o += g.gemm.Cols {
-				s, b := p.sum(c, x.c, o), d.block(o-p.o)
-				b.v = b.v[(begin-first)*b.pitch:]
-				g.multiply(&p.l.tile, &s, v.block(0), b, begin, run, 0, points)
-				g.close(p.th, &s, run[len(run)-1], last && len(runs) == 0)
+// accumulateTileGroup adds one group of Winograd tiles to the part's gradient
+// sums, and writes the weight gradients after the last tile group. It
+// transforms the tiles of gy for the whole tile group at once. It transforms
+// the tiles of x for one block of input channels and one micro-batch at a time,
+// so that they stay in the core's L2 cache for all panels of output channels.
+func (p *weightPart) accumulateTileGroup(group []tileKBlock, isLastGroup bool) {
+	g, first := p.gradient, group[0].firstTile
+	gy := g.gy.channelWindow(p.firstOutput, p.endOutput-p.firstOutput)
+	d, rest := allocTransformedTiles(p.tileMemory, countTiles(group), gy.channels, g.gemm.Cols)
+	gy.transformTiles(p.threadState, p.scratch, g.x.grid.iterateTiles(first, countTiles(group)), &d)
+	g.quantiseTiles(p.thread, &d, group)
+	for c := p.firstInChannel; c < p.endInChannel; c += g.inChannelsPerBlock() {
+		x := g.x.channelWindow(c, min(g.inChannelsPerBlock(), p.endInChannel-c))
+		var run []tileKBlock
+		for runs := group; len(runs) > 0; {
+			run, runs = splitOffMicroBatch(runs)
+			begin, tiles := run[0].firstTile, countTiles(run)
+			v, _ := allocTransformedTiles(rest, tiles, x.channels, tensor.Round16(x.channels))
+			x.transformTiles(p.threadState, p.scratch, g.x.grid.iterateTiles(begin, tiles), &v)
+			g.quantiseTiles(p.thread, &v, run)
+			for o := p.firstOutput; o < p.endOutput; o += g.gemm.Cols {
+				s, b := p.blockSums(c, x.channels, o), d.channelBlock(o-p.firstOutput)
+				b.data = b.data[(begin-first)*b.tileStride:]
+				g.accumulatePoints(&p.threadState.tile, &s, v.channelBlock(0), b, begin, run, 0, pointsPerTile)
+				g.finishKBlocks(p.thread, &s, run[len(run)-1], isLastGroup && len(runs) == 0)
 			}
 		}
 	}
 }
 
-// sum returns the sums of rows input channels from c on, for the panel from output o on.
-func (p *part) sum(c, rows, o int) blockSums {
-	g := p.g
-	i := (o - p.o) / g.gemm.Cols
-	if g.keptRows > 1 {
-		i += (c - p.c) / g.blockRows() * g.partPanels.Longest()
+// blockSums returns the gradient accumulators for numInChannels input channels
+// from firstInChannel on, and for the panel of output channels that begins at
+// firstOutput.
+func (p *weightPart) blockSums(firstInChannel, numInChannels, firstOutput int) weightBlockSums {
+	g := p.gradient
+	i := (firstOutput - p.firstOutput) / g.gemm.Cols
+	if g.carriedChannelBlocks > 1 {
+		i += (firstInChannel - p.firstInChannel) / g.inChannelsPerBlock() * g.panelPartition.Longest()
 	}
-	kept := p.kept[i*g.keptSize():][:g.keptSize()]
-	s := blockSums{
-		c: c, rows: rows, o: o, width: min(g.gemm.Cols, tensor.Round16(g.s.O-o)),
-		points: p.points, stack: kept[g.keptPoints:], spare: p.spare, temp: p.scratch[:transformTemp],
+	carried := p.carriedSums[i*g.carriedFloatsPerBlock():][:g.carriedFloatsPerBlock()]
+	s := weightBlockSums{
+		firstInChannel: firstInChannel, numInChannels: numInChannels, firstOutput: firstOutput, panelWidth: min(g.gemm.Cols, tensor.Round16(g.shape.O-firstOutput)),
+		pointSums: p.pointSums, treeStack: carried[g.carriedPointSumFloats:], tapScratch: p.tapScratch, transformScratch: p.scratch[:transformScratchFloats],
 	}
-	if g.keptPoints > 0 {
-		s.points = kept
+	if g.carriedPointSumFloats > 0 {
+		s.pointSums = carried
 	}
 	return s
 }

@@ -1,9 +1,24 @@
-// Package winograd computes convolutions with Winograd's F(4×4,3×3) and F(2×2,5×5), in all three
-// directions. It transforms tiles of the maps, and multiplies them by a GEMM at each of 36 points.
+// Package winograd computes the forward, backward-data and backward-weights
+// passes of a convolution with Winograd's F(4×4,3×3) and F(2×2,5×5). It
+// transforms each tile of the feature maps to 6×6 = 36 points, and runs one
+// GEMM over the channels at each point.
 //
-// Reading what another core has written is slow, so two threads each transform the tiles that they
-// multiply. With more threads the repeated work would cost more, so they share the transforms
+// Reading what another core has written is slow. So with two threads, each
+// thread transforms all tiles that it multiplies. With more threads the
+// repeated transforms would cost more, so the threads share them
 // (weights_shared.go).
+//
+// Start with Plan in winograd.go, which defines the arithmetic. The other files
+// are:
+//
+//	transform.go  the input, filter and output transforms
+//	tiles.go      the division of images into tiles, and the layout of transformed tiles
+//	pass.go       the forward and backward-data passes
+//	pack.go       the transform and packing of the weights
+//	weights*.go   backward-weights, and its strategies for dividing work among threads
+//	integer.go    quantisation of the GEMM operands to 16-bit integers
+//
+// Most tests are in package kernels: go test ./kernels -run Winograd
 package winograd
 
 import (
@@ -14,12 +29,16 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Plan computes a convolution with Winograd's F(m×m, r×r), where the stride is 1, r is 3
-// or 5, and m = 7−r. The output is cut into tiles of m×m. Each tile is made from 6×6 inputs,
-// in the form of Lavin and Gray ("Fast Algorithms for Convolutional Neural Networks", 2016),
-// with 36 multiplications where the definition has m²r². The tile of row ty and column tx
-// begins at output (m·ty, m·tx). Tiles reach over the edges, and inputs outside of the image
-// are zeros. With the transforms of inputSequence, outputSequence and kernelSequence in two
+// A Plan computes a convolution with Winograd's F(m×m, r×r), where the stride
+// is 1, r is 3 or 5, and m = 7−r. It holds the state of the current call, so
+// only one goroutine may call it at a time.
+//
+// The output is cut into tiles of m×m pixels. Each tile is computed from 6×6
+// inputs, in the form of Lavin and Gray ("Fast Algorithms for Convolutional
+// Neural Networks", 2016), with 36 multiplications where the definition has
+// m²r². The tile in row ty and column tx begins at output (m·ty, m·tx). Tiles
+// may cross the edges of the image, and inputs outside of the image are zeros.
+// With inputTransform1D, outputTransform1D and filterTransform1D applied in two
 // dimensions (see transform), Forward computes
 //
 //	V[t] = Inputs6 of tile t of x
@@ -27,160 +46,184 @@ import (
 //	M[t][o] = Σ V[t][c]·U[c][o], at each of the 36 points
 //	y[t] = max(low, b + Outputs4 or Outputs2 of M[t])
 //
-// The sum over c is cut evenly into as few FMA chains as have at most 96 products, which are
-// added in order. Backward-data is the same with gy for x and with the kernel turned by 180°
-// and its channels exchanged. If it adds to gx, the contents of gx take the place of b.
+// The sum over c is cut evenly into the fewest K blocks of at most 96 products.
+// Each K block is one FMA chain, and the K blocks are added in order.
+// Backward-data is the same computation with gy in place of x, and with the
+// kernel rotated by 180° and its input and output channels exchanged. If it
+// adds to gx, the contents of gx take the place of b.
 //
-// Backward-weights convolves x with the tiles of gy as kernels, again from 6×6 inputs. The
-// tiles t of gy begin at (m·ty, m·tx), with zeros outside, and the tiles of x are as above:
+// Backward-weights convolves x with the tiles of gy as kernels, again from 6×6
+// inputs. The tiles t of gy begin at (m·ty, m·tx), with zeros outside of the
+// image, and the tiles of x are as above:
 //
 //	D[t] = Kernel4 or Kernel2 of tile t of gy
 //	S[c][o] = Σ V[t][c]·D[t][o], at each of the 36 points, over a micro-batch
 //	gw[c][o] = Outputs3 or Outputs5 of S[c][o]
 //
-// The sum is over the examples, and over the tiles of each in row-major order. It is cut into
-// pieces of one FMA chain each. If an example has at most 128 tiles, a piece is as many whole
-// examples as have at most 128, counted from the micro-batch's first. Otherwise the tiles of
-// each example are cut evenly into as few pieces as have at most 128. Pieces are added in
-// order. Micro-batches are added after the transform of the output, as tree.Sum does. Small
-// layers without a bias have a lower limit than 128 (ChainTiles).
+// This sum runs over the examples, and over the tiles of each example in
+// row-major order. It is cut into K blocks of one FMA chain each. If an example
+// has at most 128 tiles, a K block is as many whole examples as have at most
+// 128 tiles together, counted from the micro-batch's first example. Otherwise
+// the tiles of each example are cut evenly into the fewest K blocks of at most
+// 128. The K blocks are added in order. The micro-batches are added after the
+// output transform, in the order of tree.Sum. Small layers without a bias have
+// a lower limit than 128 (ChainTiles).
 type Plan struct {
-	s        tensor.Conv
-	Forth    pass
-	Back     pass
-	Gradient gradient
+	shape    tensor.Conv
+	Forth    convolutionPass
+	Back     convolutionPass
+	Gradient weightGradient
 }
 
-// winogradVectors are the inner loops of winograd, besides the tiles.
-type winogradVectors struct {
-	transforms [transformForms]func(t *transform)
-	// The square products are tiles for layers with 16 channels and 16 outputs, or nil. There,
-	// other tiles spend as many instructions on loops and addresses as on products.
+// isaKernels holds one instruction set's SIMD kernels for the Winograd
+// convolution: the transforms, and special GEMM micro-kernels that package gemm
+// lacks. internal/gen depends on the names of the fields.
+type isaKernels struct {
+	transforms [numTransformKinds]func(t *transform)
+	// squareRows and squareColumns are GEMM micro-kernels for layers with 16
+	// input and 16 output channels, or nil if the instruction set lacks them.
+	// On such layers, the general micro-kernels spend as many instructions on
+	// loops and addresses as on products.
 	//
-	// squareRows multiplies t.k dense rows of 16 by a dense B of 16×16. It uses only a, b, c and
-	// fetch, with two prefetch iterations for 6 or 8 rows. squareColumns is the form of columns
-	// with 16 rows.
+	// squareRows multiplies Tile.K contiguous rows of 16 floats by a contiguous
+	// 16×16 matrix B. It uses only the fields A, B, C, K and Fetch, and makes
+	// two prefetch iterations for every 6 or 8 rows. squareColumns is a
+	// micro-kernel for column-major A with a tile of 16 rows.
 	squareRows, squareColumns gemm.Micro
-	// short are the kernels for short micro-batches by the side of the taps, or nil. They have
-	// shortIterations for each tile.
+	// short holds the fused weight gradient kernels for micro-batches with few
+	// tiles, indexed by the convolution's kernel size (3 or 5). Missing kernels
+	// are nil. shortIterations is how many prefetch iterations such a kernel
+	// makes for each tile.
 	short           [6]func(s *shortSums)
 	shortIterations int
 }
 
-// ChannelChain and tileChain are how many products a chain over channels, and one over tiles,
-// has at most. They are less than the direct algorithm's, because the transform of the output
-// magnifies the errors of the chains.
 const (
+	// ChannelChain is the most channels in one K block (one FMA chain) of the
+	// forward and backward-data passes. It is less than the direct
+	// convolution's 256, because Winograd's output transform magnifies the
+	// rounding errors of the sums.
 	ChannelChain = 96
-	tileChain    = 128
+	// maxKBlockTiles is the most Winograd tiles in one K block (one FMA chain)
+	// of the weight gradient. It is less than the direct convolution's 256,
+	// because the output transform magnifies the rounding errors of the sums.
+	maxKBlockTiles = 128
 )
 
-// ChainTiles returns how many tiles a piece of backward-weights has at most. If the sums at
-// all points fit into a second-level cache, a short piece fits beside them.
+// ChainTiles returns the most Winograd tiles in one K block of the weight
+// gradient of s. Small layers without a bias get shorter K blocks. Their
+// gradient sums at all 36 points fit the L2 cache, and the transformed tiles of
+// a short K block fit beside them.
 func ChainTiles(s tensor.Conv) int {
 	switch {
 	case !s.NoBias || s.C*s.O > 64*64:
-		return tileChain
+		return maxKBlockTiles
 	case s.C+s.O > 64:
 		return 32
 	}
 	return 64
 }
 
-// Fits reports whether winograd can compute s at all.
+// Fits reports whether this package can compute the convolution s at all: the
+// kernel must be 3×3 or 5×5, and the stride must be 1.
 func Fits(s tensor.Conv) bool {
 	return s.KH == s.KW && (s.KH == 3 || s.KH == 5) && s.StrideH == 1 && s.StrideW == 1
 }
 
-// Pays reports whether winograd is faster than the direct algorithm in each direction
-// (BenchmarkWinograd). This needs enough channels to fill vectors, and tiles that do not lose
-// what it saves by reaching over the edges.
+// Pays reports whether Winograd's algorithm is faster than the direct
+// convolution in all three passes of s (see BenchmarkWinograd). The layer needs
+// enough channels to fill SIMD vectors. Also, the tiles that cross the image's
+// edges must not waste the multiplications that the algorithm saves.
 func Pays(s tensor.Conv) bool {
 	if !Fits(s) || s.C < 16 || s.O < 16 {
 		return false
 	}
 	step := 7 - s.KH
-	tiles := max(newGrid(s.OutH(), s.OutW(), step).tiles(), newGrid(s.H, s.W, step).tiles())
-	return 4*points*tiles <= 3*s.OutH()*s.OutW()*s.KH*s.KW
+	tiles := max(newTileGrid(s.OutH(), s.OutW(), step).tilesPerImage(), newTileGrid(s.H, s.W, step).tilesPerImage())
+	return 4*pointsPerTile*tiles <= 3*s.OutH()*s.OutW()*s.KH*s.KW
 }
 
-// New plans s. With mixed, each direction multiplies integers if that pays.
-func New(s tensor.Conv, mixed bool) *Plan {
+// New plans the Winograd convolution of the shape s. With mixedPrecision, each
+// pass quantises its GEMM operands to 16-bit integers if the layer is large
+// enough to gain speed.
+func New(s tensor.Conv, mixedPrecision bool) *Plan {
 	k := s.KH
-	w := &Plan{s: s}
-	w.Forth = pass{
-		taps: k, k: s.C, o: s.O,
-		in:    patches{c: s.C, h: s.H, w: s.W, padH: s.PadH, padW: s.PadW},
-		out:   patches{c: s.O, h: s.OutH(), w: s.OutW()},
-		kStep: k * k, oStep: k * k * s.C,
+	w := &Plan{shape: s}
+	w.Forth = convolutionPass{
+		kernelSize: k, inChannels: s.C, outChannels: s.O,
+		in:                    imagePatches{channels: s.C, imageH: s.H, imageW: s.W, padH: s.PadH, padW: s.PadW},
+		out:                   imagePatches{channels: s.O, imageH: s.OutH(), imageW: s.OutW()},
+		inChannelWeightStride: k * k, outChannelWeightStride: k * k * s.C,
 	}
-	w.Back = pass{
-		taps: k, k: s.O, o: s.C,
-		in:    patches{c: s.O, h: s.OutH(), w: s.OutW(), padH: k - 1 - s.PadH, padW: k - 1 - s.PadW},
-		out:   patches{c: s.C, h: s.H, w: s.W},
-		kStep: k * k * s.C, oStep: k * k, turned: true,
+	w.Back = convolutionPass{
+		kernelSize: k, inChannels: s.O, outChannels: s.C,
+		in:                    imagePatches{channels: s.O, imageH: s.OutH(), imageW: s.OutW(), padH: k - 1 - s.PadH, padW: k - 1 - s.PadW},
+		out:                   imagePatches{channels: s.C, imageH: s.H, imageW: s.W},
+		inChannelWeightStride: k * k * s.C, outChannelWeightStride: k * k, flipsKernel: true,
 	}
-	integers := mixed && integer.Pays(s.C, s.C, s.O) && s.O <= integer.MaxDepth
-	w.Forth.plan(integers)
-	w.Back.plan(integers)
-	w.Gradient = newGradient(s, integers && w.Forth.grid.tiles() >= leastTiles)
+	integers := mixedPrecision && integer.Pays(s.C, s.C, s.O) && s.O <= integer.MaxDepth
+	w.Forth.planLayout(integers)
+	w.Back.planLayout(integers)
+	w.Gradient = newWeightGradient(s, integers && w.Forth.grid.tilesPerImage() >= minQuantisedTiles)
 	return w
 }
 
 func (w *Plan) Name() string {
-	if w.s.KH == 5 {
+	if w.shape.KH == 5 {
 		return "Winograd F(2×2,5×5)"
 	}
 	return "Winograd F(4×4,3×3)"
 }
 
-// Integers reports which directions multiply integers.
+// Integers reports which of the three passes quantise their GEMM operands to
+// 16-bit integers.
 func (w *Plan) Integers() (forward, backwardData, backwardWeights bool) {
 	return w.Forth.Gemm.Integer, w.Back.Gemm.Integer, w.Gradient.gemm.Integer
 }
 
 func (w *Plan) Pack(p *threads.Pool, weights []float32, backward bool) {
-	w.Forth.pack(p, weights)
+	w.Forth.packWeights(p, weights)
 	if backward {
-		w.Back.pack(p, weights)
+		w.Back.packWeights(p, weights)
 	}
 }
 
-func (w *Plan) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	w.Forth.run(p, n, x.Maps, e, y.Maps)
+func (w *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+	w.Forth.run(p, examples, x.Maps, e, y.Maps)
 }
 
-func (w *Plan) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
+func (w *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
 	if gw != nil {
 		w.Gradient.run(p, x.Maps, gy.Maps, cuts, gw, gb)
 	}
 	if gx.V != nil {
-		w.Back.run(p, n, gy.Maps, tensor.Epilogue{Add: add, Low: tensor.NoLow}, gx.Maps)
+		w.Back.run(p, examples, gy.Maps, tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}, gx.Maps)
 	}
 }
 
 func (*Plan) Strips() bool                 { return false }
 func (*Plan) Fuses(e tensor.Epilogue) bool { return e.High == 0 }
-func (w *Plan) Compact()                   { w.Forth.makeCompact() }
+func (w *Plan) Compact()                   { w.Forth.optimiseForSmallBatches() }
 
 func (w *Plan) Share(from any) {
-	q, packed := &w.Forth, &from.(*Plan).Forth
-	q.Gemm, q.Compact, q.BlockTiles, q.u = packed.Gemm, packed.Compact, packed.BlockTiles, packed.u
-	w.Back.u = from.(*Plan).Back.u
+	forward, packed := &w.Forth, &from.(*Plan).Forth
+	forward.Gemm, forward.Compact, forward.BlockTiles, forward.packedWeights = packed.Gemm, packed.Compact, packed.BlockTiles, packed.packedWeights
+	w.Back.packedWeights = from.(*Plan).Back.packedWeights
 }
 
 func (w *Plan) Multiplications() (forward, backwardData, backwardWeights int) {
-	pairs := w.s.C * w.s.O
-	return pairs * w.Forth.grid.neededPoints(), pairs * w.Back.grid.neededPoints(), pairs * w.Forth.grid.tiles() * points
+	pairs := w.shape.C * w.shape.O
+	return pairs * w.Forth.grid.neededPointsPerImage(), pairs * w.Back.grid.neededPointsPerImage(), pairs * w.Forth.grid.tilesPerImage() * pointsPerTile
 }
 
-func (w *Plan) Bytes([]int) int { return w.Forth.bytes() + w.Back.bytes() }
+func (w *Plan) Bytes([]int) int { return w.Forth.packedWeightBytes() + w.Back.packedWeightBytes() }
 
-// A local is a thread's arguments of the inner loops.
-type local struct {
-	tile      gemm.Tile
-	transform transform
-	short     shortSums
+// A threadState holds one thread's argument structs for the GEMM micro-kernels
+// and the Winograd transforms. Only the thread that owns it uses it.
+type threadState struct {
+	tile           gemm.Tile
+	transformArgs  transform
+	shortBatchArgs shortSums
 }
 
-var locals = threads.NewLocal[local]()
+var threadStates = threads.NewLocal[threadState]()

@@ -1,0 +1,61 @@
+package direct
+
+import (
+	"convoy/internal/numeric/threads"
+	"convoy/kernels/internal/split"
+	"convoy/kernels/internal/tensor"
+)
+
+// This file computes the weight gradient as a split-K GEMM. A layer with few
+// weights has few weight blocks to divide among threads, and each block reads
+// all feature maps. So the threads instead sum different K blocks of pixels,
+// and split.Waves adds their partial sums in the fixed order.
+
+// splitKCyclesPerPixel estimates the CPU cycles that the busiest thread spends
+// on each output pixel, if the threads sum different K blocks of pixels. The
+// result is comparable with that of threadCyclesPerPixel.
+func (g *weightGradient) splitKCyclesPerPixel(d weightPartition, threads int) float64 {
+	n := len(g.kBlocks)
+	last := g.kBlocks[n-1]
+	stored := float64(g.shape.Weights()*n) / float64((last.P+last.Pixels())*threads) // storing and adding a partial sum costs one cycle
+	return g.blockCyclesPerPixel(d)*float64(split.Even(n*d.numBlocks(), threads).Parts)/float64(n) + stored
+}
+
+// runSplitK computes the weight gradient with the K blocks of pixels divided
+// among the threads, and then writes the totals to gw and gb.
+func (g *weightGradient) runSplitK() {
+	p := g.call.pool
+	_, outputs, weights := g.largestBlockSize(g.weightPartition)
+	g.call.splitKTotals = g.splitKSum.Sum(p, g.kBlocks, g.call.cuts, g.numBlocks(), outputs*(weights+1), (*splitKJob)(g))
+	p.Run(g.numBlocks()*outputs/g.gemm.Cols, (*writeGradientsJob)(g))
+}
+
+// A splitKJob computes the partial weight gradients of consecutive K blocks of
+// pixels, for one block of the weights. It implements split.KBlockJob.
+type splitKJob weightGradient
+
+func (j *splitKJob) SumPieces(th *threads.Thread, block int, kBlocks []split.Summand, sums tensor.Maps) {
+	g, last := (*weightGradient)(j), kBlocks[len(kBlocks)-1]
+	b, _ := g.beginBlock(th, block)
+	b.endPixel = last.P + last.Pixels()
+	for i := range kBlocks {
+		b.gradientSums = sums.From(i).V
+		g.processKBlock(b, kBlocks[i].PixelPiece)
+	}
+	b.clearPointers()
+}
+
+// A writeGradientsJob is the thread pool job that copies the totals of a
+// split-K sum to the weight and bias gradients. Each task writes one panel of
+// one weight block.
+type writeGradientsJob weightGradient
+
+func (j *writeGradientsJob) Do(th *threads.Thread, task int) {
+	g := (*weightGradient)(j)
+	b, _ := g.beginBlock(th, task%g.numBlocks())
+	b.gradientSums = tensor.Plane(g.call.splitKTotals, task%g.numBlocks(), len(g.call.splitKTotals)/g.numBlocks())
+	if o := task / g.numBlocks() * g.gemm.Cols; o < b.outChannels {
+		g.writeGradientPanel(b, o)
+	}
+	b.clearPointers()
+}
