@@ -80,11 +80,11 @@ func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 	switch {
 	case s.Depthwise():
 		return depthwise.New(s)
-	case s.GroupCount() > 1 && interleaved.GroupsPay(s) && isDirectFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
-		return interleaved.NewGroups(s)
+	case s.GroupCount() > 1 && interleaved.ShouldInterleaveGroups(s) && isDirectFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
+		return interleaved.NewGroupedConvolution(s)
 	case s.GroupCount() > 1:
 		return newPerGroupConvolution(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
-	case !onlyDirect && winograd.Pays(s):
+	case !onlyDirect && winograd.IsFasterThanDirect(s):
 		return winograd.New(s, mixed)
 	}
 	return direct.New(s, mixed)
@@ -94,7 +94,7 @@ func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 // does package interleaved, which computes several groups at once, give bit-identical results.
 func isDirectFloat32(a algorithm) bool {
 	d, ok := a.(*direct.Plan)
-	return ok && !d.Rounds()
+	return ok && !d.UsesQuantisation()
 }
 
 // Algorithm returns the algorithm's name for display.

@@ -62,7 +62,7 @@ func TestLargeGroups(t *testing.T) {
 				want := allDirections(newPool(t, 2), &Convolution{shape: s, algorithm: separate})
 				for _, threads := range []int{1, 3, 16} {
 					c := NewConvolution(s, true)
-					if _, ok := c.algorithm.(*interleaved.Groups); !ok {
+					if _, ok := c.algorithm.(*interleaved.GroupedConvolution); !ok {
 						t.Fatalf("the algorithm is a %T", c.algorithm)
 					}
 					kerneltest.SameBits(t, fmt.Sprint(threads, " threads"), allDirections(newPool(t, threads), c), want)
@@ -91,7 +91,7 @@ func TestFewOutputs(t *testing.T) {
 		{C: 1, H: 9, W: 131, O: 2, KH: 7, KW: 11, StrideH: 1, StrideW: 2, PadW: 4},
 	} {
 		kerneltest.EachImpl(t, func(t *testing.T) {
-			if interleaved.NewBands(s.toInternal(), false, 100) == nil || interleaved.NewBands(s.toInternal(), true, 100) == nil {
+			if interleaved.NewImageBandConvolution(s.toInternal(), false, 100) == nil || interleaved.NewImageBandConvolution(s.toInternal(), true, 100) == nil {
 				t.Errorf("%+v has no bands", s)
 			}
 		})

@@ -431,7 +431,7 @@ func checkManyThreads(t *testing.T, s Conv) {
 		want := gradients(1, NewConvolution(s, false))
 		for _, threads := range []int{2, 7, 16, 64} {
 			kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
-			if winograd.Pays(s.toInternal()) {
+			if winograd.IsFasterThanDirect(s.toInternal()) {
 				kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
 			}
 		}

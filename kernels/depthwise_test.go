@@ -152,9 +152,9 @@ func TestLargeDepthwise(t *testing.T) {
 func TestEachDepthwiseLoop(t *testing.T) {
 	for _, loop := range [][2]int{{1, 1}, {2, 1}, {3, 1}, {3, 2}, {4, 1}, {5, 1}, {5, 2}, {7, 1}, {7, 2}, {9, 1}, {11, 1}} {
 		columns, stride := loop[0], loop[1]
-		for i := range depthwise.MaxTile {
+		for i := range depthwise.MaxTilePixels {
 			s := depthwiseConv(17+i%3, 0, i*stride+columns, columns, stride, 0)
-			s.KH = 1 + i%depthwise.MaxLines
+			s.KH = 1 + i%depthwise.MaxWeightGradientRows
 			s.H = s.KH + stride
 			checkDepthwiseStrips(t, s, 1, uint32(i), 1)
 		}

@@ -200,7 +200,7 @@ func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
 	if s.C != c.shape.O || s.H != c.shape.OutH() || s.W != c.shape.OutW() {
 		panic(fmt.Sprintf("kernels: NewPooledConvolution: %+v does not pool the output of %+v", s, c.shape))
 	}
-	if d, ok := c.algorithm.(*direct.Plan); ok && d.PoolingPays(s.toInternal()) {
+	if d, ok := c.algorithm.(*direct.Plan); ok && d.ShouldFusePooling(s.toInternal()) {
 		return &PooledConvolution{c, s, direct.NewPooledConvolution(d, s.toInternal())}
 	}
 	return nil
@@ -221,7 +221,7 @@ func (q *PooledConvolution) ForwardArg(p *Pool, n int, x Maps, b []float32, relu
 }
 
 // Trains reports whether the fused convolution and pooling support BackwardWeights.
-func (q *PooledConvolution) Trains() bool { return q.plan.Trains() }
+func (q *PooledConvolution) Trains() bool { return q.plan.SupportsBackwardWeights() }
 
 // BackwardWeights computes MaxPoolBackward followed by Convolution.BackwardWeights. It does not store the
 // intermediate gradient of the convolution's output.
@@ -288,7 +288,7 @@ func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
 		if s.Dilated() {
 			return nil
 		}
-		inner = append(inner, direct.Stage{Conv: s.toInternal(), Activation: s.Activation.toInternal(), Mixed: mixed})
+		inner = append(inner, direct.Stage{Conv: s.toInternal(), Activation: s.Activation.toInternal(), MixedPrecision: mixed})
 	}
 	if plan := direct.NewInvertedResidual(inner, sums); plan != nil {
 		return &InvertedResidual{plan}

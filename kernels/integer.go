@@ -34,11 +34,11 @@ func NewIntegerConvolution(s Conv) *IntegerConvolution {
 	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxDepth || s.C%16 != 0 || s.O%32 != 0 {
 		return nil
 	}
-	return &IntegerConvolution{s, direct.NewInteger(s.toInternal())}
+	return &IntegerConvolution{s, direct.NewQuantisedForward(s.toInternal())}
 }
 
 // Bytes returns how many bytes of memory the plan holds.
-func (c *IntegerConvolution) Bytes() int { return 4 * c.plan.Floats() }
+func (c *IntegerConvolution) Bytes() int { return 4 * c.plan.PackedWeightFloats() }
 
 // Pack quantises the weights [O][C] to 16-bit integers, and copies them into the plan.
 func (c *IntegerConvolution) Pack(p *Pool, w []float32) {
@@ -52,7 +52,7 @@ func (c *IntegerConvolution) Share(from *IntegerConvolution) {
 	if c.shape != from.shape {
 		panic(fmt.Sprintf("kernels: IntegerConvolution.Share: %+v cannot use the weights of %+v", c.shape, from.shape))
 	}
-	c.plan.Share(from.plan)
+	c.plan.ShareWeights(from.plan)
 }
 
 // Forward computes y[o] = b[o] + Σ x[c]·w[o][c] for each pixel of n examples. b is [O], or nil for no

@@ -28,7 +28,7 @@ func TestPooledConvolution(t *testing.T) {
 			conv.Forward(p, n, x, b, i%2 == 0, between)
 			MaxPoolForward(p, pooled, n, between, want, nil)
 			strips := &PooledConvolution{conv, pooled, direct.NewPooledConvolution(conv.algorithm.(*direct.Plan), pooled.toInternal())}
-			strips.plan.Rows = 1 + (i+1)%3
+			strips.plan.PooledRowsPerStrip = 1 + (i+1)%3
 			strips.Forward(p, n, x, b, i%2 == 0, got)
 			kerneltest.SameBits(t, name(c), got.V, want.V)
 		})

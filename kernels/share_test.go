@@ -28,8 +28,8 @@ func TestCompactWeightsAreShared(t *testing.T) {
 				parts = g.planAllGroups()
 			}
 			for _, a := range parts {
-				q := &a.(*winograd.Plan).Forth
-				q.Compact, q.Gemm = true, gemm.Active()
+				q := &a.(*winograd.Plan).ForwardPass
+				q.TransformsWeightsOnTheFly, q.Gemm = true, gemm.Active()
 			}
 			packed.Pack(p, w, false)
 			c.Share(packed)

@@ -49,16 +49,16 @@ func newWinogradPlan(s Conv, batches, small bool) *Convolution {
 
 func winogradPlan(s tensor.Conv, batches, small bool) *winograd.Plan {
 	w := winograd.New(s, false)
-	w.Forth.BlockTiles, w.Back.BlockTiles = 20, 20
+	w.ForwardPass.MaxTilesPerBlock, w.BackwardDataPass.MaxTilesPerBlock = 20, 20
 	if small {
-		w.Forth.BlockTiles, w.Back.BlockTiles = 3, 3
+		w.ForwardPass.MaxTilesPerBlock, w.BackwardDataPass.MaxTilesPerBlock = 3, 3
 	}
 	if small {
-		w.Gradient.BlockFloats = 0
+		w.WeightGradient.MaxTransformedGyFloats = 0
 	}
-	w.Gradient.BatchTiles = math.MaxInt
+	w.WeightGradient.MinTilesPerMicroBatchTask = math.MaxInt
 	if batches {
-		w.Gradient.BatchTiles, w.Gradient.ShortTiles = 0, 0
+		w.WeightGradient.MinTilesPerMicroBatchTask, w.WeightGradient.MaxShortBatchTiles = 0, 0
 	}
 	return w
 }
@@ -79,7 +79,7 @@ func TestWinogradPays(t *testing.T) {
 		{squareConv(64, 2, 64, 3, 1, 1), false},
 		{squareConv(16, 5, 120, 5, 1, 0), false},
 	} {
-		if winograd.Pays(c.s.toInternal()) != c.pays {
+		if winograd.IsFasterThanDirect(c.s.toInternal()) != c.pays {
 			t.Errorf("%+v: Winograd pays: %v, want %v", c.s, !c.pays, c.pays)
 		}
 	}
@@ -122,7 +122,7 @@ func checkWinograd(t *testing.T, s Conv, n int, seed uint32) {
 func TestGoldenWinograd(t *testing.T) {
 	for _, pattern := range goldenConvolutions(t) {
 		eachGolden(t, pattern, func(t *testing.T, p *Pool, c golden.Case) {
-			if s, _ := goldenConv(c); winograd.Fits(s.toInternal()) {
+			if s, _ := goldenConv(c); winograd.SupportsShape(s.toInternal()) {
 				checkGoldenConvolution(t, p, c, newWinogradPlan(s, s.C%2 == 0, s.O%2 == 0), 1e-4)
 			}
 		})
@@ -134,18 +134,18 @@ type square [6][6]float32
 
 // apply transforms by a sequence, columns first.
 func (q square) apply(form int) (out square) {
-	f := winograd.Sequences[form]
+	f := winograd.Transforms1D[form]
 	var columns square
-	for j := range f.In {
+	for j := range f.NumInputs {
 		var in [6]float32
-		for i := range f.In {
+		for i := range f.NumInputs {
 			in[i] = q[i][j]
 		}
 		f.Apply(&in, &columns[j])
 	}
-	for i := range f.Out {
+	for i := range f.NumOutputs {
 		var in [6]float32
-		for j := range f.In {
+		for j := range f.NumInputs {
 			in[j] = columns[j][i]
 		}
 		f.Apply(&in, &out[i])
@@ -210,7 +210,7 @@ func referencePass(n, size, channels, h, w, padH, padW, outputs, outH, outW int,
 				}
 				for o := range outputs {
 					var sum squareSum
-					pieces := (channels + winograd.ChannelChain - 1) / winograd.ChannelChain
+					pieces := (channels + winograd.MaxKBlockChannels - 1) / winograd.MaxKBlockChannels
 					for k := range v {
 						sum.add(&v[k], &u[o*channels+k])
 						if isBound(k+1, channels, pieces) {
@@ -257,7 +257,7 @@ func referenceWinogradBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps,
 
 func referenceWinogradBackwardWeights(s Conv, x, gy Maps, cuts []int, gw, gb []float32) {
 	referenceBackwardWeights(s, x, gy, cuts, nil, gb)
-	step, n, chain := 7-s.KH, cuts[len(cuts)-1], winograd.ChainTiles(s.toInternal())
+	step, n, chain := 7-s.KH, cuts[len(cuts)-1], winograd.KBlockTileLimit(s.toInternal())
 	columns := (s.OutW() + step - 1) / step
 	tiles := (s.OutH() + step - 1) / step * columns
 	v, d := make([]square, n*tiles*s.C), make([]square, n*tiles*s.O)

@@ -260,7 +260,7 @@ func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, we
 	if e.Bias != nil {
 		a.bias = unsafe.Pointer(&e.Bias[weightChannel])
 	}
-	tiles := split.NewTiling(r.columns.N, MaxTile)
+	tiles := split.NewTiling(r.columns.N, MaxTilePixels)
 	for i, k := range r.kBlocks {
 		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstTap+k.Row*r.columns.Taps+k.First)*lanes])
 		a.lines, a.depth = unsafe.Pointer(&f.RowOffsets[k.Row*shape.linesPerKernelRow+k.First]), uintptr(k.Rows*min(k.N, shape.linesPerKernelRow))

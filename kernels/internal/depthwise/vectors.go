@@ -106,13 +106,13 @@ const (
 	// MaxStride is the largest horizontal stride that has specialised SIMD
 	// kernels.
 	MaxStride = 2
-	// MaxTile is the most adjacent output pixels that a depthwise kernel
+	// MaxTilePixels is the most adjacent output pixels that a depthwise kernel
 	// accumulates in registers at a time. internal/gen has the same constant.
-	MaxTile = 8
-	// MaxLines is the most rows of the convolution kernel whose weight
+	MaxTilePixels = 8
+	// MaxWeightGradientRows is the most rows of the convolution kernel whose weight
 	// gradients one SIMD kernel call accumulates in registers. internal/gen has
 	// the same constant.
-	MaxLines = 5
+	MaxWeightGradientRows = 5
 )
 
 // kernelVariants holds the depthwise SIMD kernels for one kernel width and one
@@ -120,10 +120,10 @@ const (
 type kernelVariants struct {
 	// filter holds the convolution kernels, indexed by the number of output
 	// pixels in a tile.
-	filter [MaxTile + 1]func(a *depthwiseFilter)
+	filter [MaxTilePixels + 1]func(a *depthwiseFilter)
 	// sums holds the weight gradient kernels, indexed by how many rows of the
 	// convolution kernel they accumulate.
-	sums [MaxLines + 1]func(a *depthwiseSums)
+	sums [MaxWeightGradientRows + 1]func(a *depthwiseSums)
 	// mostLines is the highest valid index of the weight gradient kernels in
 	// sums, which the number of vector registers limits. It is 0 if there are
 	// no such kernels.
@@ -186,11 +186,11 @@ func genericKernels() isaKernels {
 	for columns := range uintptr(maxKernelWidth + 1) {
 		for stride := range uintptr(MaxStride + 1) {
 			loops := &v.depthwise[columns][stride]
-			for pixels := range uintptr(MaxTile + 1) {
+			for pixels := range uintptr(MaxTilePixels + 1) {
 				loops.filter[pixels] = func(a *depthwiseFilter) { a.computeGeneric(columns, stride, pixels) }
 			}
-			loops.mostLines = MaxLines
-			for lines := range uintptr(MaxLines + 1) {
+			loops.mostLines = MaxWeightGradientRows
+			for lines := range uintptr(MaxWeightGradientRows + 1) {
 				loops.sums[lines] = func(a *depthwiseSums) { a.computeGeneric(columns, stride, lines) }
 			}
 		}

@@ -90,10 +90,10 @@ func New(s tensor.Conv, mixedPrecision bool) *Plan {
 	// nothing. Only such layers can be quantised, so a pass never uses both
 	// interleaved bands and integers.
 	if s.O%tensor.VectorGroup != 0 {
-		d.forwardBands = interleaved.NewBands(s, false, computedProductsPercent(s, false))
+		d.forwardBands = interleaved.NewImageBandConvolution(s, false, computedProductsPercent(s, false))
 	}
 	if s.C%tensor.VectorGroup != 0 && !s.Pointwise() {
-		d.backwardBands = interleaved.NewBands(s, true, computedProductsPercent(s, true))
+		d.backwardBands = interleaved.NewImageBandConvolution(s, true, computedProductsPercent(s, true))
 	}
 	return d
 }
@@ -108,9 +108,9 @@ func (d *Plan) Integers() (forward, backwardData, backwardWeights bool) {
 	return d.forward.gemm.Integer, backwardData, d.weightGradient.gemm.Integer
 }
 
-// Rounds reports whether any pass of the convolution, including any stride
+// UsesQuantisation reports whether any pass of the convolution, including any stride
 // phase of backward-data, quantises its operands to 16-bit integers.
-func (d *Plan) Rounds() bool {
+func (d *Plan) UsesQuantisation() bool {
 	integer := func(c Correlation) bool { return c.gemm.Integer }
 	return d.mixedPrecision && (integer(d.forward) || d.weightGradient.gemm.Integer || slices.ContainsFunc(d.newBackwardPhases(), integer))
 }
@@ -190,7 +190,7 @@ func (d *Plan) Compact()                     { d.forward.preferSparsePanelWidth(
 
 func (d *Plan) Share(from any) {
 	packed := from.(*Plan)
-	d.forward.Share(&packed.forward)
+	d.forward.ShareWeights(&packed.forward)
 	if d.forwardBands != nil {
 		d.forwardBands.ShareWeights(packed.forwardBands)
 	}
@@ -201,14 +201,14 @@ func (d *Plan) Share(from any) {
 		d.backwardPhases = d.newBackwardPhases()
 	}
 	for i := range packed.backwardPhases {
-		d.backwardPhases[i].Share(&packed.backwardPhases[i])
+		d.backwardPhases[i].ShareWeights(&packed.backwardPhases[i])
 	}
 }
 
 func (d *Plan) Multiplications() (int, int, int) { return d.shape.Multiplications() }
 
 func (d *Plan) Bytes([]int) int {
-	forward, backward := d.forward.Floats(), d.backwardWeightFloats()
+	forward, backward := d.forward.PackedWeightFloats(), d.backwardWeightFloats()
 	if d.forwardBands != nil {
 		forward = d.forwardBands.PackedWeightFloats()
 	}
@@ -294,7 +294,7 @@ func (d *Plan) backwardWeightFloats() (floats int) {
 			rowPhaseFloats = 0
 			for _, h := range d.columnPhases {
 				c := d.newBackwardPhase(v, h)
-				rowPhaseFloats += c.Floats()
+				rowPhaseFloats += c.PackedWeightFloats()
 			}
 		}
 		floats += rowPhaseFloats

@@ -26,9 +26,9 @@ import (
 // quantisation.
 const minQuantisedPixels = 16
 
-// NewInteger returns the forward pass of the convolution s with operands
+// NewQuantisedForward returns the forward pass of the convolution s with operands
 // quantised to 16-bit integers, even if the layer is too small to gain speed.
-func NewInteger(s tensor.Conv) *Correlation {
+func NewQuantisedForward(s tensor.Conv) *Correlation {
 	c := newForwardCorrelation(s, false)
 	c.gemm = gemm.Integers()
 	return &c

@@ -17,9 +17,9 @@ import (
 type Stage struct {
 	tensor.Conv
 	Activation norm.Activation
-	// Mixed selects mixed precision: the stage quantises its operands to 16-bit
+	// MixedPrecision selects mixed precision: the stage quantises its operands to 16-bit
 	// integers if it is large enough to gain speed.
-	Mixed bool
+	MixedPrecision bool
 }
 
 // An InvertedResidual computes the forward pass of a MobileNetV2 block: an
@@ -101,7 +101,7 @@ func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
 		r.packDepthwise(w, b, positiveZeros)
 		return
 	}
-	c := newForwardCorrelation(s.Conv, s.Mixed)
+	c := newForwardCorrelation(s.Conv, s.MixedPrecision)
 	// The expansion's tiles never cross the end of an image row, so choose
 	// the tile shape for one row.
 	if stage < r.depthwiseIndex && !c.gemm.Integer {

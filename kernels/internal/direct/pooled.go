@@ -16,9 +16,9 @@ import (
 type PooledConvolution struct {
 	conv      *Plan
 	poolShape pooling.Shape
-	// Rows is how many rows of the pooled output a task computes at a time.
-	Rows          int
-	threadBuffers []pooledConvBuffer
+	// PooledRowsPerStrip is how many rows of the pooled output a task computes at a time.
+	PooledRowsPerStrip int
+	threadBuffers      []pooledConvBuffer
 
 	// x and y are the convolution's input and the pooled output. They and the
 	// fields below belong to the current call.
@@ -42,17 +42,17 @@ type pooledConvBuffer struct {
 // computes before it pools them. They must stay in the cache until then.
 const targetPoolingStripFloats = 64 << 10
 
-// PoolingPays reports whether to fuse the convolution with the max pooling s.
+// ShouldFusePooling reports whether to fuse the convolution with the max pooling s.
 // The convolution's output must exceed the cache, and both operations must be
 // able to compute a few rows at a time.
-func (d *Plan) PoolingPays(s pooling.Shape) bool {
+func (d *Plan) ShouldFusePooling(s pooling.Shape) bool {
 	return d.forwardBands == nil && !s.NeedsWideArgmax() && s.In() > 2*targetPoolingStripFloats
 }
 
 // NewPooledConvolution fuses the convolution c with the max pooling s of its
 // output. Each call uses the weights that c has packed at that time.
 func NewPooledConvolution(c *Plan, s pooling.Shape) *PooledConvolution {
-	return &PooledConvolution{conv: c, poolShape: s, Rows: max(1, targetPoolingStripFloats/(s.StrideH*s.W*s.C))}
+	return &PooledConvolution{conv: c, poolShape: s, PooledRowsPerStrip: max(1, targetPoolingStripFloats/(s.StrideH*s.W*s.C))}
 }
 
 func (q *PooledConvolution) Forward(p *threads.Pool, examples int, x tensor.Maps, e tensor.Epilogue, y tensor.Maps, argmax []uint8) {
@@ -60,7 +60,7 @@ func (q *PooledConvolution) Forward(p *threads.Pool, examples int, x tensor.Maps
 		return
 	}
 	for len(q.threadBuffers) < p.Threads() {
-		strip := floats.Aligned(((q.Rows-1)*q.poolShape.StrideH + q.poolShape.KH) * q.poolShape.W * q.poolShape.C)
+		strip := floats.Aligned(((q.PooledRowsPerStrip-1)*q.poolShape.StrideH + q.poolShape.KH) * q.poolShape.W * q.poolShape.C)
 		q.threadBuffers = append(q.threadBuffers, pooledConvBuffer{outputStrip: strip})
 	}
 	q.x, q.y, q.argmax, q.epilogue, q.rowPartition = x, y, argmax, e, split.Partition{N: q.poolShape.OutH(), Parts: 1}
@@ -71,10 +71,10 @@ func (q *PooledConvolution) Forward(p *threads.Pool, examples int, x tensor.Maps
 	q.x, q.y, q.argmax, q.epilogue = tensor.Maps{}, tensor.Maps{}, nil, tensor.Epilogue{}
 }
 
-// Trains reports whether the fused convolution and pooling support
+// SupportsBackwardWeights reports whether the fused convolution and pooling support
 // BackwardWeights. The pooling's gradient is computed in whole image rows, so
 // each K block of the weight gradient must consist of whole rows.
-func (q *PooledConvolution) Trains() bool {
+func (q *PooledConvolution) SupportsBackwardWeights() bool {
 	return q.poolShape.SupportsLazyMaxGradient() && q.poolShape.W <= split.Piece
 }
 
@@ -101,8 +101,8 @@ func (j *pooledConvJob) Do(th *threads.Thread, task int) {
 	first, rows := q.rowPartition.Part(task % q.rowPartition.Parts)
 	rowFloats, x := s.W*s.C, q.x.From(example*q.conv.shape.H*q.conv.shape.W)
 	top, end := 0, 0 // the buffer holds the convolution's output rows [top, end)
-	for row := first; row < first+rows; row += q.Rows {
-		n := min(q.Rows, first+rows-row)
+	for row := first; row < first+rows; row += q.PooledRowsPerStrip {
+		n := min(q.PooledRowsPerStrip, first+rows-row)
 		low, _ := pooling.WindowInputRange(row, s.StrideH, s.PadH, s.KH, s.H)
 		_, high := pooling.WindowInputRange(row+n-1, s.StrideH, s.PadH, s.KH, s.H)
 		// Pooling windows overlap, so keep the convolution's output rows that

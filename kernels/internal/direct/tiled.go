@@ -154,15 +154,15 @@ func (c *Correlation) chooseMicroKernels(mixedPrecision bool) {
 // sum of one output.
 func (c *Correlation) reductionLength() int { return c.kh * c.kw * c.inChannels }
 
-// Floats returns about how much memory the correlation's packed weights take,
+// PackedWeightFloats returns about how much memory the correlation's packed weights take,
 // in floats.
-func (c *Correlation) Floats() int {
+func (c *Correlation) PackedWeightFloats() int {
 	return gemm.Padded(c.outChannels, c.gemm.Cols)*(c.packedFloatsPerOutput()+1) + c.gemm.Rows*c.gemm.Cols
 }
 
-// Share makes c use the packed weights of from, a correlation of the same
+// ShareWeights makes c use the packed weights of from, a correlation of the same
 // shape, without copying them.
-func (c *Correlation) Share(from *Correlation) {
+func (c *Correlation) ShareWeights(from *Correlation) {
 	c.gemm, c.canSkipZeros, c.skipsPadding, c.kBlocks, c.packedWeights = from.gemm, from.canSkipZeros, from.skipsPadding, from.kBlocks, from.packedWeights
 }
 

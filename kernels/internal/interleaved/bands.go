@@ -29,11 +29,11 @@ type ImageBandConvolution struct {
 // packed weights have a copy for each band, so they can become large.
 const maxBandFloats = 1 << 20
 
-// NewBands plans the forward or backward-data pass of s in interleaved vertical
+// NewImageBandConvolution plans the forward or backward-data pass of s in interleaved vertical
 // bands. It returns nil unless that is clearly faster than the direct
 // convolution. The direct convolution skips some zero padding, so it computes
 // only computedProductsPercent percent of the products.
-func NewBands(s tensor.Conv, backward bool, computedProductsPercent int) *ImageBandConvolution {
+func NewImageBandConvolution(s tensor.Conv, backward bool, computedProductsPercent int) *ImageBandConvolution {
 	if s.Weights() > maxBandFloats || floatsPerOutputRow(s) > maxBandFloats {
 		return nil
 	}

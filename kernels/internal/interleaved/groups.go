@@ -18,11 +18,11 @@ const (
 	maxSlabInputFloats = 128 << 10
 )
 
-// GroupsPay reports whether the groups of the convolution s should be
+// ShouldInterleaveGroups reports whether the groups of the convolution s should be
 // interleaved in SIMD vectors. Each group must be small enough to stay in the
 // cache. Groups with many channels fill the vectors by themselves, and gain
 // nothing.
-func GroupsPay(s tensor.Conv) bool {
+func ShouldInterleaveGroups(s tensor.Conv) bool {
 	g := s.Group()
 	return g.Weights() <= maxSlabWeightFloats && min(g.C, g.O) <= 64 && floatsPerOutputRow(g) <= maxSlabInputFloats
 }
@@ -34,11 +34,11 @@ func floatsPerOutputRow(g tensor.Conv) int {
 	return min(g.KH+g.StrideH, overflowGuard) * min((g.W+2*g.PadW)*max(g.C, g.O), overflowGuard)
 }
 
-// Groups computes the forward, backward-data and backward-weights passes of a
+// GroupedConvolution computes the forward, backward-data and backward-weights passes of a
 // grouped convolution, with several groups interleaved in each SIMD vector. It
 // holds the state of the current call, so only one goroutine may call it at a
 // time.
-type Groups struct {
+type GroupedConvolution struct {
 	shape                             tensor.Conv
 	forwardGeometry, backwardGeometry passGeometry
 	// forwardPasses and backwardPasses have one pass for each slab, which is a
@@ -53,17 +53,17 @@ type Groups struct {
 	weightGradient  weightGradientJob
 }
 
-// NewGroups plans the grouped convolution s, with several groups interleaved in
-// each SIMD vector. GroupsPay must be true for s.
-func NewGroups(s tensor.Conv) *Groups {
+// NewGroupedConvolution plans the grouped convolution s, with several groups interleaved in
+// each SIMD vector. ShouldInterleaveGroups must be true for s.
+func NewGroupedConvolution(s tensor.Conv) *GroupedConvolution {
 	d := newForwardGeometry(s.Group())
-	return &Groups{shape: s, forwardGeometry: d.withCheapestBundleSize(s.GroupCount()), backwardGeometry: d.backwardData().withCheapestBundleSize(s.GroupCount())}
+	return &GroupedConvolution{shape: s, forwardGeometry: d.withCheapestBundleSize(s.GroupCount()), backwardGeometry: d.backwardData().withCheapestBundleSize(s.GroupCount())}
 }
 
 // newPasses divides the convolution's groups into cache-sized slabs, and
 // returns a pass with the geometry d for each slab. The forward and
 // backward-data passes get the same slabs.
-func (g *Groups) newPasses(d *passGeometry) (list []*slabPass) {
+func (g *GroupedConvolution) newPasses(d *passGeometry) (list []*slabPass) {
 	unit, groups := max(g.forwardGeometry.groupsPerBundle, g.backwardGeometry.groupsPerBundle), g.shape.GroupCount()
 	maxUnits := min(maxSlabWeightFloats/g.forwardGeometry.packedWeightFloats(unit), maxSlabInputFloats/(unit*floatsPerOutputRow(g.shape.Group())))
 	slabs := split.NewTiling(split.Even(groups, unit).Parts, max(maxUnits, 1))
@@ -78,7 +78,7 @@ func (g *Groups) newPasses(d *passGeometry) (list []*slabPass) {
 
 // ensurePasses creates the forward passes if they do not exist yet. If backward
 // is true, it does the same for the backward-data passes.
-func (g *Groups) ensurePasses(backward bool) {
+func (g *GroupedConvolution) ensurePasses(backward bool) {
 	if g.forwardPasses == nil {
 		g.forwardPasses = g.newPasses(&g.forwardGeometry)
 	}
@@ -87,21 +87,21 @@ func (g *Groups) ensurePasses(backward bool) {
 	}
 }
 
-func (g *Groups) Name() string                     { return g.shape.DirectName() }
-func (*Groups) Integers() (bool, bool, bool)       { return false, false, false }
-func (*Groups) Strips() bool                       { return true }
-func (*Groups) Fuses(e tensor.Epilogue) bool       { return e.Shortcut.V == nil }
-func (*Groups) Compact()                           {}
-func (g *Groups) Multiplications() (int, int, int) { return g.shape.Multiplications() }
-func (g *Groups) Share(from any) {
-	g.forwardPasses, g.backwardPasses = from.(*Groups).forwardPasses, from.(*Groups).backwardPasses
+func (g *GroupedConvolution) Name() string                     { return g.shape.DirectName() }
+func (*GroupedConvolution) Integers() (bool, bool, bool)       { return false, false, false }
+func (*GroupedConvolution) Strips() bool                       { return true }
+func (*GroupedConvolution) Fuses(e tensor.Epilogue) bool       { return e.Shortcut.V == nil }
+func (*GroupedConvolution) Compact()                           {}
+func (g *GroupedConvolution) Multiplications() (int, int, int) { return g.shape.Multiplications() }
+func (g *GroupedConvolution) Share(from any) {
+	g.forwardPasses, g.backwardPasses = from.(*GroupedConvolution).forwardPasses, from.(*GroupedConvolution).backwardPasses
 }
 
-func (g *Groups) Bytes([]int) int {
+func (g *GroupedConvolution) Bytes([]int) int {
 	return 4 * (g.forwardGeometry.packedWeightFloats(g.shape.GroupCount()) + g.backwardGeometry.packedWeightFloats(g.shape.GroupCount()))
 }
 
-func (g *Groups) Pack(p *threads.Pool, w []float32, backward bool) {
+func (g *GroupedConvolution) Pack(p *threads.Pool, w []float32, backward bool) {
 	g.ensurePasses(backward)
 	tasks := len(g.forwardPasses)
 	if backward {
@@ -115,7 +115,7 @@ func (g *Groups) Pack(p *threads.Pool, w []float32, backward bool) {
 // A packWeightsJob is the thread pool job that packs the weights of a grouped
 // convolution. Each task packs one slab of groups, for the forward or the
 // backward-data pass.
-type packWeightsJob Groups
+type packWeightsJob GroupedConvolution
 
 func (j *packWeightsJob) Do(_ *threads.Thread, task int) {
 	if task < len(j.forwardPasses) {
@@ -125,12 +125,12 @@ func (j *packWeightsJob) Do(_ *threads.Thread, task int) {
 	}
 }
 
-func (g *Groups) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+func (g *GroupedConvolution) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
 	g.convolution = convolutionJob{passes: g.forwardPasses, x: x, epilogue: e, y: y}
 	g.convolution.run(p, examples)
 }
 
-func (g *Groups) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
+func (g *GroupedConvolution) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
 	g.ensurePasses(gx.V != nil)
 	switch {
 	case gw != nil:

@@ -69,7 +69,7 @@ func (l *Plan) weightsFitCache() bool { return l.shape.Weights() <= maxCachedWei
 func (l *Plan) Bytes(n int) int {
 	floats := l.packedInputFloats(n) + 16*n
 	if l.packedForward != nil {
-		return 4 * (floats + l.packedForward.Floats())
+		return 4 * (floats + l.packedForward.PackedWeightFloats())
 	}
 	return 4 * (floats + l.shape.I*gemm.Padded(n, l.gemm.Cols))
 }
@@ -179,7 +179,7 @@ func (l *Plan) Share(from *Plan) {
 		panic(fmt.Sprintf("kernels: FullyConnected.Share: %+v cannot use the weights of %+v", l.shape, from.shape))
 	}
 	if l.packedForward != nil {
-		l.packedForward.Share(from.packedForward)
+		l.packedForward.ShareWeights(from.packedForward)
 	}
 }
 

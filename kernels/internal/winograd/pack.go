@@ -18,7 +18,7 @@ const packChannelBlockSize = 16
 // the result into GEMM panels. If the pass transforms its weights on the fly,
 // packWeights packs them untransformed.
 func (cp *convolutionPass) packWeights(p *threads.Pool, w []float32) {
-	if cp.Compact {
+	if cp.TransformsWeightsOnTheFly {
 		cp.packUntransformed(p, w)
 		return
 	}
@@ -115,16 +115,16 @@ const maxOnTheFlyBlockTiles = 64
 func (cp *convolutionPass) optimiseForSmallBatches() {
 	switch {
 	case !cp.Gemm.Integer && !cp.weightsFitL3() && cp.kernelSize == 3 && cp.grid.tilesPerImage() <= maxOnTheFlyBlockTiles:
-		cp.Compact, cp.Gemm, cp.BlockTiles = true, gemm.Active(), maxOnTheFlyBlockTiles
+		cp.TransformsWeightsOnTheFly, cp.Gemm, cp.MaxTilesPerBlock = true, gemm.Active(), maxOnTheFlyBlockTiles
 	case pointsPerTile*cp.weightFloatsPerPoint > 3*gemm.CacheFloats:
-		cp.BlockTiles = max(cp.BlockTiles, maxOnTheFlyBlockTiles)
+		cp.MaxTilesPerBlock = max(cp.MaxTilesPerBlock, maxOnTheFlyBlockTiles)
 	}
 }
 
 // channelKBlocks returns how the sum over the input channels is divided into K
 // blocks, each of which is one FMA chain.
 func (cp *convolutionPass) channelKBlocks() split.Partition {
-	return split.Even(cp.inChannels, ChannelChain)
+	return split.Even(cp.inChannels, MaxKBlockChannels)
 }
 
 // untransformedWeights returns the packed but untransformed weights of the K

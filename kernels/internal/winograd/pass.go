@@ -36,15 +36,15 @@ type convolutionPass struct {
 	// may be narrower. The points are weightFloatsPerPoint floats apart.
 	packedWeights        []float32
 	weightFloatsPerPoint int
-	// Compact is true if packedWeights holds the weights without the Winograd
+	// TransformsWeightsOnTheFly is true if packedWeights holds the weights without the Winograd
 	// transform, and the tasks transform them on the fly. See pack.go.
-	Compact bool
+	TransformsWeightsOnTheFly bool
 
-	// BlockTiles is the most Winograd tiles in a block. One task does a block's
+	// MaxTilesPerBlock is the most Winograd tiles in a block. One task does a block's
 	// input transform, GEMMs and output transform, so that no core writes to
 	// memory that another core has read. The task reads the weights once for
 	// each block.
-	BlockTiles int
+	MaxTilesPerBlock int
 
 	// unpackedWeights is the caller's weights while they are being packed, and
 	// nil otherwise. It and the fields below belong to the current call.
@@ -82,9 +82,9 @@ func (cp *convolutionPass) planLayout(quantised bool) {
 	cp.out.grid, cp.out.patchSize = cp.grid, cp.grid.tileSize
 	cp.in.grid, cp.in.patchSize, cp.in.transformKind = cp.grid, 6, Inputs6
 	cp.weightFloatsPerPoint = cp.packedFloatsPerOutput()*tensor.Round16(cp.outChannels) + 16
-	cp.BlockTiles = max(36, targetTileBlockFloats/(pointsPerTile*tensor.Round16(max(cp.inChannels, cp.outChannels))))
+	cp.MaxTilesPerBlock = max(36, targetTileBlockFloats/(pointsPerTile*tensor.Round16(max(cp.inChannels, cp.outChannels))))
 	if !cp.weightsFitL3() {
-		cp.BlockTiles = (cp.weightFloatsPerPoint + cp.weightFloatsPerPoint/4) / (cp.inChannels + cp.outChannels + 32)
+		cp.MaxTilesPerBlock = (cp.weightFloatsPerPoint + cp.weightFloatsPerPoint/4) / (cp.inChannels + cp.outChannels + 32)
 	}
 	// Each image is a single Winograd tile, so even a whole batch has few
 	// tiles.
@@ -144,7 +144,7 @@ func (cp *convolutionPass) scratchFloats() int {
 
 func (cp *convolutionPass) packedWeightBytes() int {
 	planes := pointsPerTile
-	if cp.Compact {
+	if cp.TransformsWeightsOnTheFly {
 		planes = cp.kernelSize * cp.kernelSize
 	}
 	return 4 * (planes*cp.weightFloatsPerPoint + tensor.Round16(cp.outChannels))
@@ -158,7 +158,7 @@ func (cp *convolutionPass) run(p *threads.Pool, examples int, x tensor.Maps, e t
 	}
 	cp.in.maps, cp.out.maps, cp.Epilogue = x, y, e
 	cp.partitionWork(examples*cp.grid.tilesPerImage(), p.Threads())
-	if cp.Compact {
+	if cp.TransformsWeightsOnTheFly {
 		p.Reserve(cp.onTheFlyTransformScratchFloats())
 		p.Run(cp.tileBlocks.Parts*cp.panelTaskPartition.Parts, (*onTheFlyWeightsConvJob)(cp))
 	} else {
@@ -180,7 +180,7 @@ func (cp *convolutionPass) partitionWork(tiles, threads int) {
 	cp.tileBlocks, cp.panelTaskPartition = split.Grid(threads, tiles, cp.numPanels(), func(tiles, panels int) int {
 		return (tiles + weightLoadCostInTiles) * (cp.Gemm.Cols*panels + transformCostInProducts)
 	})
-	cp.tileBlocks.Parts *= split.Even(cp.tileBlocks.Longest(), cp.BlockTiles).Parts
+	cp.tileBlocks.Parts *= split.Even(cp.tileBlocks.Longest(), cp.MaxTilesPerBlock).Parts
 	cp.blockTaskPartition = split.Partition{N: cp.tileBlocks.Parts, Parts: min(cp.tileBlocks.Parts, 8*threads)}
 	// Use a single task, because a block of tiles prefetches the next block
 	// only within the same task.

@@ -141,9 +141,9 @@ const (
 // A transform1D is a one-dimensional Winograd transform with given numbers of
 // inputs and outputs. The two arguments of its Apply method must be different
 // arrays.
-type transform1D struct{ In, Out int }
+type transform1D struct{ NumInputs, NumOutputs int }
 
-var Sequences = [numTransformKinds]transform1D{
+var Transforms1D = [numTransformKinds]transform1D{
 	Inputs6:  {6, 6},
 	Outputs2: {6, 2},
 	Outputs3: {6, 3},
@@ -157,12 +157,12 @@ var Sequences = [numTransformKinds]transform1D{
 
 func (s *transform1D) Apply(in, out *[6]float32) {
 	switch {
-	case s.In == s.Out:
+	case s.NumInputs == s.NumOutputs:
 		inputTransform1D(in, out)
-	case s.In > s.Out:
-		outputTransform1D(in, out, s.Out)
+	case s.NumInputs > s.NumOutputs:
+		outputTransform1D(in, out, s.NumOutputs)
 	default:
-		filterTransform1D(in, out, s.In)
+		filterTransform1D(in, out, s.NumInputs)
 	}
 }
 
@@ -224,24 +224,24 @@ func genericTransforms() (f [numTransformKinds]func(t *transform)) {
 }
 
 func genericTransform(t *transform, kind, channel int) {
-	s, output := &Sequences[kind], kind == Outputs2 || kind == Outputs4
+	s, output := &Transforms1D[kind], kind == Outputs2 || kind == Outputs4
 	var v, w [6][6]float32 // the source and the column pass's result, as [column][row]
 	var out [6]float32
-	for j := range s.In {
-		for i := range s.In {
+	for j := range s.NumInputs {
+		for i := range s.NumInputs {
 			if output || t.isInsideImage(i, j) {
 				v[j][i] = *isa.At(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, channel)
 			}
 		}
 		s.Apply(&v[j], &w[j])
 	}
-	for i := range s.Out {
+	for i := range s.NumOutputs {
 		var row [6]float32
-		for j := range s.In {
+		for j := range s.NumInputs {
 			row[j] = w[j][i]
 		}
 		s.Apply(&row, &out)
-		for j, u := range out[:s.Out] {
+		for j, u := range out[:s.NumOutputs] {
 			if output {
 				if !t.isInsideImage(i, j) {
 					continue

@@ -23,12 +23,12 @@ type transformCase struct {
 // run computes the case with f and returns dst with what lies around it.
 func (c transformCase) run(f func(t *transform)) []float32 {
 	z := kerneltest.Noise(c.seed)
-	s := Sequences[c.form]
+	s := Transforms1D[c.form]
 	n := 16 * c.groups
-	src, dst, bias := z.Floats(s.In*s.In*(n+3)), z.Floats(s.Out*s.Out*(n+5)), z.Floats(n)
+	src, dst, bias := z.Floats(s.NumInputs*s.NumInputs*(n+3)), z.Floats(s.NumOutputs*s.NumOutputs*(n+5)), z.Floats(n)
 	t := transform{
-		src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (n + 3)), srcColumn: uintptr(4 * s.In * (n + 3)),
-		dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * s.Out * (n + 5)), dstColumn: uintptr(4 * (n + 5)),
+		src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (n + 3)), srcColumn: uintptr(4 * s.NumInputs * (n + 3)),
+		dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * s.NumOutputs * (n + 5)), dstColumn: uintptr(4 * (n + 5)),
 		temp: unsafe.Pointer(&make([]float32, transformScratchFloats)[0]), constants: &transformCoefficients,
 		groups: uintptr(c.groups), low: tensor.NoLow,
 	}
@@ -39,7 +39,7 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 		t.init = unsafe.Pointer(&bias[0])
 	}
 	if c.seed%4 < 2 {
-		t.shortcut, t.shortcutRow, t.shortcutColumn = unsafe.Pointer(&z.Floats(s.Out * s.Out * (n + 1))[0]), uintptr(4*(n+1)), uintptr(4*s.Out*(n+1))
+		t.shortcut, t.shortcutRow, t.shortcutColumn = unsafe.Pointer(&z.Floats(s.NumOutputs * s.NumOutputs * (n + 1))[0]), uintptr(4*(n+1)), uintptr(4*s.NumOutputs*(n+1))
 	}
 	if c.relu {
 		t.low = 0
@@ -69,12 +69,12 @@ func TestSequences(t *testing.T) {
 		var d, g, v, u, y [6]float32
 		copy(d[:], z.Floats(6))
 		copy(g[:taps], z.Floats(taps))
-		Sequences[Inputs6].Apply(&d, &v)
-		Sequences[Kernel2+taps-2].Apply(&g, &u)
+		Transforms1D[Inputs6].Apply(&d, &v)
+		Transforms1D[Kernel2+taps-2].Apply(&g, &u)
 		for i := range v {
 			v[i] *= u[i]
 		}
-		Sequences[Outputs2+m-2].Apply(&v, &y)
+		Transforms1D[Outputs2+m-2].Apply(&v, &y)
 		for i := range m {
 			var want float64
 			for k := range taps {
@@ -92,8 +92,8 @@ func TestSequences(t *testing.T) {
 func BenchmarkTransforms(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
 		impl := &loops[set]
-		for form, s := range Sequences {
-			b.Run(fmt.Sprintf("%s/%d→%d", set, s.In, s.Out), func(b *testing.B) {
+		for form, s := range Transforms1D {
+			b.Run(fmt.Sprintf("%s/%d→%d", set, s.NumInputs, s.NumOutputs), func(b *testing.B) {
 				src, dst := floats.Aligned(36*80), floats.Aligned(36*80)
 				t := transform{
 					src: unsafe.Pointer(&src[0]), srcRow: 6 * 80 * 4, srcColumn: 80 * 4,

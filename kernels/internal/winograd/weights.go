@@ -33,16 +33,16 @@ type weightGradient struct {
 	// kBlockTileLimit is the most Winograd tiles that one K block of the sum
 	// may have.
 	kBlockTileLimit int
-	// BlockFloats is the most floats of transformed gy tiles that a task of
+	// MaxTransformedGyFloats is the most floats of transformed gy tiles that a task of
 	// runPerWeightPart holds at a time. Tests lower it to force small groups of
 	// tiles.
-	BlockFloats int
-	// BatchTiles is the fewest Winograd tiles per micro-batch at which each
+	MaxTransformedGyFloats int
+	// MinTilesPerMicroBatchTask is the fewest Winograd tiles per micro-batch at which each
 	// micro-batch may become a separate task.
-	BatchTiles int
-	// ShortTiles is the most Winograd tiles per micro-batch at which the fused
+	MinTilesPerMicroBatchTask int
+	// MaxShortBatchTiles is the most Winograd tiles per micro-batch at which the fused
 	// kernel for short micro-batches is used.
-	ShortTiles int
+	MaxShortBatchTiles int
 
 	// pool is the thread pool of the current call. The fields below hold that
 	// call's arguments and intermediate sums.
@@ -123,9 +123,9 @@ const defaultMaxTransformedGyFloats = 3 << 18
 func newWeightGradient(s tensor.Conv, quantised bool) weightGradient {
 	grid := newTileGrid(s.OutH(), s.OutW(), 7-s.KH)
 	return weightGradient{
-		kBlockTileLimit: ChainTiles(s),
+		kBlockTileLimit: KBlockTileLimit(s),
 		bias:            biasGradient{shape: s, gemm: gemm.Active()},
-		shape:           s, gemm: chooseGEMMKernels(quantised, min(s.C, 16*maxChannelVectorsPerBlock), s.O), BlockFloats: defaultMaxTransformedGyFloats, BatchTiles: minTilesPerMicroBatchTask(s), ShortTiles: defaultMaxShortBatchTiles,
+		shape:           s, gemm: chooseGEMMKernels(quantised, min(s.C, 16*maxChannelVectorsPerBlock), s.O), MaxTransformedGyFloats: defaultMaxTransformedGyFloats, MinTilesPerMicroBatchTask: minTilesPerMicroBatchTask(s), MaxShortBatchTiles: defaultMaxShortBatchTiles,
 		x: imagePatches{channels: s.C, imageH: s.H, imageW: s.W, padH: s.PadH, padW: s.PadW, grid: grid, patchSize: 6, transformKind: Inputs6},
 		gy: imagePatches{
 			channels: s.O, imageH: s.OutH(), imageW: s.OutW(), grid: grid,

@@ -62,7 +62,7 @@ func (g *weightGradient) parallelisesOverPoints() bool {
 // outweigh the gradient sums, which each tile group reads and writes.
 func (g *weightGradient) targetTilesPerGroup() int {
 	c, o := g.shape.C, g.shape.O
-	return min(max(g.pool.Threads()*tileGroupFloatsPerThread/(pointsPerTile*(c+o)), min(4*c*o/(c+o), 256)), g.BlockFloats)
+	return min(max(g.pool.Threads()*tileGroupFloatsPerThread/(pointsPerTile*(c+o)), min(4*c*o/(c+o), 256)), g.MaxTransformedGyFloats)
 }
 
 // nextSharedTileGroup splits the K blocks of the next tile group with shared

@@ -73,7 +73,7 @@ const maxSquaresPerTaskSide = 2
 // thread. The kernel exists only in float32, and not for every instruction set.
 func (g *weightGradient) shouldUseShortBatchKernel(threads int) bool {
 	squares := tensor.Round16(g.shape.C) / 16 * tensor.Round16(g.shape.O) / 16
-	fewTiles := g.longestKBlockTiles <= g.ShortTiles && len(g.kBlocks) == g.numMicroBatches()
+	fewTiles := g.longestKBlockTiles <= g.MaxShortBatchTiles && len(g.kBlocks) == g.numMicroBatches()
 	return fewTiles && squares >= threads && !g.gemm.Integer && loops.Active().short[g.shape.KH] != nil
 }
 

@@ -50,7 +50,7 @@ func (g *weightGradient) numWeightBlocks() int {
 // and numerous enough to keep the threads busy to the end.
 func (g *weightGradient) shouldRunPerMicroBatch(threads int) bool {
 	n := g.numMicroBatches()
-	return split.Balanced(n, threads) && countTiles(g.kBlocks)/n >= g.BatchTiles
+	return split.Balanced(n, threads) && countTiles(g.kBlocks)/n >= g.MinTilesPerMicroBatchTask
 }
 
 // numMicroBatches returns the number of non-empty micro-batches in the current
@@ -264,9 +264,9 @@ func (g *weightGradient) runPerWeightPart() {
 
 // maxTilesPerPartGroup returns the most Winograd tiles that a task of
 // runPerWeightPart should transform in one tile group, so that its transformed
-// gy stays within BlockFloats.
+// gy stays within MaxTransformedGyFloats.
 func (g *weightGradient) maxTilesPerPartGroup() int {
-	return g.BlockFloats / (pointsPerTile * g.gemm.Cols * g.panelPartition.Longest())
+	return g.MaxTransformedGyFloats / (pointsPerTile * g.gemm.Cols * g.panelPartition.Longest())
 }
 
 // splitOffTileGroup splits the K blocks of one tile group, with at most about

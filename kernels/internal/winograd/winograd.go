@@ -67,12 +67,12 @@ import (
 // the tiles of each example are cut evenly into the fewest K blocks of at most
 // 128. The K blocks are added in order. The micro-batches are added after the
 // output transform, in the order of tree.Sum. Small layers without a bias have
-// a lower limit than 128 (ChainTiles).
+// a lower limit than 128 (KBlockTileLimit).
 type Plan struct {
-	shape    tensor.Conv
-	Forth    convolutionPass
-	Back     convolutionPass
-	Gradient weightGradient
+	shape            tensor.Conv
+	ForwardPass      convolutionPass
+	BackwardDataPass convolutionPass
+	WeightGradient   weightGradient
 }
 
 // isaKernels holds one instruction set's SIMD kernels for the Winograd
@@ -99,22 +99,22 @@ type isaKernels struct {
 }
 
 const (
-	// ChannelChain is the most channels in one K block (one FMA chain) of the
+	// MaxKBlockChannels is the most channels in one K block (one FMA chain) of the
 	// forward and backward-data passes. It is less than the direct
 	// convolution's 256, because Winograd's output transform magnifies the
 	// rounding errors of the sums.
-	ChannelChain = 96
+	MaxKBlockChannels = 96
 	// maxKBlockTiles is the most Winograd tiles in one K block (one FMA chain)
 	// of the weight gradient. It is less than the direct convolution's 256,
 	// because the output transform magnifies the rounding errors of the sums.
 	maxKBlockTiles = 128
 )
 
-// ChainTiles returns the most Winograd tiles in one K block of the weight
+// KBlockTileLimit returns the most Winograd tiles in one K block of the weight
 // gradient of s. Small layers without a bias get shorter K blocks. Their
 // gradient sums at all 36 points fit the L2 cache, and the transformed tiles of
 // a short K block fit beside them.
-func ChainTiles(s tensor.Conv) int {
+func KBlockTileLimit(s tensor.Conv) int {
 	switch {
 	case !s.NoBias || s.C*s.O > 64*64:
 		return maxKBlockTiles
@@ -124,18 +124,18 @@ func ChainTiles(s tensor.Conv) int {
 	return 64
 }
 
-// Fits reports whether this package can compute the convolution s at all: the
+// SupportsShape reports whether this package can compute the convolution s at all: the
 // kernel must be 3×3 or 5×5, and the stride must be 1.
-func Fits(s tensor.Conv) bool {
+func SupportsShape(s tensor.Conv) bool {
 	return s.KH == s.KW && (s.KH == 3 || s.KH == 5) && s.StrideH == 1 && s.StrideW == 1
 }
 
-// Pays reports whether Winograd's algorithm is faster than the direct
+// IsFasterThanDirect reports whether Winograd's algorithm is faster than the direct
 // convolution in all three passes of s (see BenchmarkWinograd). The layer needs
 // enough channels to fill SIMD vectors. Also, the tiles that cross the image's
 // edges must not waste the multiplications that the algorithm saves.
-func Pays(s tensor.Conv) bool {
-	if !Fits(s) || s.C < 16 || s.O < 16 {
+func IsFasterThanDirect(s tensor.Conv) bool {
+	if !SupportsShape(s) || s.C < 16 || s.O < 16 {
 		return false
 	}
 	step := 7 - s.KH
@@ -149,22 +149,22 @@ func Pays(s tensor.Conv) bool {
 func New(s tensor.Conv, mixedPrecision bool) *Plan {
 	k := s.KH
 	w := &Plan{shape: s}
-	w.Forth = convolutionPass{
+	w.ForwardPass = convolutionPass{
 		kernelSize: k, inChannels: s.C, outChannels: s.O,
 		in:                    imagePatches{channels: s.C, imageH: s.H, imageW: s.W, padH: s.PadH, padW: s.PadW},
 		out:                   imagePatches{channels: s.O, imageH: s.OutH(), imageW: s.OutW()},
 		inChannelWeightStride: k * k, outChannelWeightStride: k * k * s.C,
 	}
-	w.Back = convolutionPass{
+	w.BackwardDataPass = convolutionPass{
 		kernelSize: k, inChannels: s.O, outChannels: s.C,
 		in:                    imagePatches{channels: s.O, imageH: s.OutH(), imageW: s.OutW(), padH: k - 1 - s.PadH, padW: k - 1 - s.PadW},
 		out:                   imagePatches{channels: s.C, imageH: s.H, imageW: s.W},
 		inChannelWeightStride: k * k * s.C, outChannelWeightStride: k * k, flipsKernel: true,
 	}
 	integers := mixedPrecision && integer.Pays(s.C, s.C, s.O) && s.O <= integer.MaxDepth
-	w.Forth.planLayout(integers)
-	w.Back.planLayout(integers)
-	w.Gradient = newWeightGradient(s, integers && w.Forth.grid.tilesPerImage() >= minQuantisedTiles)
+	w.ForwardPass.planLayout(integers)
+	w.BackwardDataPass.planLayout(integers)
+	w.WeightGradient = newWeightGradient(s, integers && w.ForwardPass.grid.tilesPerImage() >= minQuantisedTiles)
 	return w
 }
 
@@ -178,45 +178,47 @@ func (w *Plan) Name() string {
 // Integers reports which of the three passes quantise their GEMM operands to
 // 16-bit integers.
 func (w *Plan) Integers() (forward, backwardData, backwardWeights bool) {
-	return w.Forth.Gemm.Integer, w.Back.Gemm.Integer, w.Gradient.gemm.Integer
+	return w.ForwardPass.Gemm.Integer, w.BackwardDataPass.Gemm.Integer, w.WeightGradient.gemm.Integer
 }
 
 func (w *Plan) Pack(p *threads.Pool, weights []float32, backward bool) {
-	w.Forth.packWeights(p, weights)
+	w.ForwardPass.packWeights(p, weights)
 	if backward {
-		w.Back.packWeights(p, weights)
+		w.BackwardDataPass.packWeights(p, weights)
 	}
 }
 
 func (w *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	w.Forth.run(p, examples, x.Maps, e, y.Maps)
+	w.ForwardPass.run(p, examples, x.Maps, e, y.Maps)
 }
 
 func (w *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
 	if gw != nil {
-		w.Gradient.run(p, x.Maps, gy.Maps, cuts, gw, gb)
+		w.WeightGradient.run(p, x.Maps, gy.Maps, cuts, gw, gb)
 	}
 	if gx.V != nil {
-		w.Back.run(p, examples, gy.Maps, tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}, gx.Maps)
+		w.BackwardDataPass.run(p, examples, gy.Maps, tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}, gx.Maps)
 	}
 }
 
 func (*Plan) Strips() bool                 { return false }
 func (*Plan) Fuses(e tensor.Epilogue) bool { return e.High == 0 }
-func (w *Plan) Compact()                   { w.Forth.optimiseForSmallBatches() }
+func (w *Plan) Compact()                   { w.ForwardPass.optimiseForSmallBatches() }
 
 func (w *Plan) Share(from any) {
-	forward, packed := &w.Forth, &from.(*Plan).Forth
-	forward.Gemm, forward.Compact, forward.BlockTiles, forward.packedWeights = packed.Gemm, packed.Compact, packed.BlockTiles, packed.packedWeights
-	w.Back.packedWeights = from.(*Plan).Back.packedWeights
+	forward, packed := &w.ForwardPass, &from.(*Plan).ForwardPass
+	forward.Gemm, forward.TransformsWeightsOnTheFly, forward.MaxTilesPerBlock, forward.packedWeights = packed.Gemm, packed.TransformsWeightsOnTheFly, packed.MaxTilesPerBlock, packed.packedWeights
+	w.BackwardDataPass.packedWeights = from.(*Plan).BackwardDataPass.packedWeights
 }
 
 func (w *Plan) Multiplications() (forward, backwardData, backwardWeights int) {
 	pairs := w.shape.C * w.shape.O
-	return pairs * w.Forth.grid.neededPointsPerImage(), pairs * w.Back.grid.neededPointsPerImage(), pairs * w.Forth.grid.tilesPerImage() * pointsPerTile
+	return pairs * w.ForwardPass.grid.neededPointsPerImage(), pairs * w.BackwardDataPass.grid.neededPointsPerImage(), pairs * w.ForwardPass.grid.tilesPerImage() * pointsPerTile
 }
 
-func (w *Plan) Bytes([]int) int { return w.Forth.packedWeightBytes() + w.Back.packedWeightBytes() }
+func (w *Plan) Bytes([]int) int {
+	return w.ForwardPass.packedWeightBytes() + w.BackwardDataPass.packedWeightBytes()
+}
 
 // A threadState holds one thread's argument structs for the GEMM micro-kernels
 // and the Winograd transforms. Only the thread that owns it uses it.
