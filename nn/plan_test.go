@@ -108,7 +108,7 @@ func TestRewritesAndBits(t *testing.T) {
 				t.Errorf("%s: %s fires: %v, want %v", use, r.name, fired[r], applies)
 			}
 			if fired[r] && r.changesRounding != (len(changed[r]) > 0) {
-				t.Errorf("%s: %s has decidesBits %v, and changes the digests of %q", use, r.name, r.changesRounding, changed[r])
+				t.Errorf("%s: %s has changesRounding %v, and changes the digests of %q", use, r.name, r.changesRounding, changed[r])
 			}
 		}
 	}

@@ -68,7 +68,7 @@ func newRunData(ctx context.Context, s *session, files []job.File, need models.N
 	return d
 }
 
-// open is the workers' worker.Config.Data.
+// open is the workers' worker.Config.OpenDataset.
 func (d *runData) open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy *data.Lazy, err error) {
 	sum, err := digest.Parse(r.Data.Manifest)
 	if err != nil {

@@ -527,7 +527,7 @@ func encodeSame(t *testing.T, c *api.Control) []byte {
 }
 
 // A reader sees an entry before the watcher has written its rows.
-func TestAwaitWatchWaitsForTheWatcher(t *testing.T) {
+func TestAwaitOnChangeWaitsForTheCallback(t *testing.T) {
 	entered, awaited := make(chan struct{}), make(chan struct{})
 	var told atomic.Bool
 	c := New(func(Change) {
@@ -543,7 +543,7 @@ func TestAwaitWatchWaitsForTheWatcher(t *testing.T) {
 	<-entered
 	c.AwaitOnChange()
 	if !told.Load() {
-		t.Error("AwaitWatch returned while the watcher ran")
+		t.Error("AwaitOnChange returned while the callback ran")
 	}
 	close(awaited)
 	applying.Wait()

@@ -57,7 +57,7 @@ type MachineConfig struct {
 	// but do not count towards a quorum.
 	Joining []string
 	// ChunkFloats is the number of gradient values in one message. Zero means
-	// state.ChunkFloats.
+	// state.DefaultChunkFloats.
 	ChunkFloats int
 	// AllReduceMinFloats is the number of floats, in all partial gradients of a
 	// step together, from which the workers use all-reduce instead of sending

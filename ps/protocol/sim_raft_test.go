@@ -13,7 +13,7 @@ import (
 // Votes split, a later leader overwrites entries that only a minority has, a leader that
 // is cut off continues until its lease ends, and the control state lags behind the log.
 // Term, vote and log are on disk and survive a crash. A replica without them takes no part at
-// first (sim_arrival_test.go). There are no snapshots and no pre-votes, so that a
+// first (sim_bootstrap_test.go). There are no snapshots and no pre-votes, so that a
 // replica that was cut off disturbs more than a real one.
 type simRaft struct {
 	r *simReplica

@@ -119,7 +119,7 @@ func NewActivator(channels int) *Activator {
 
 // Sink wraps a convolution's output y in a strips.Sink that adds the residual
 // input z and applies the activation to each finished strip. z may be empty.
-// The convolution must report all strips of y. Call Forget after y is written.
+// The convolution must report all strips of y. Call ReleaseMaps after y is written.
 func (a *Activator) Sink(activation Activation, z, y tensor.Maps) strips.Sink {
 	a.pass.formula, a.pass.activation, a.pass.operands = formValue.variantIf(z.V != nil), activation, [numOperands]tensor.Maps{y, z, {}, y}
 	return strips.Sink{Maps: y, Read: z, Listener: a}
