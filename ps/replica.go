@@ -174,8 +174,8 @@ func Open(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	startsOwnCluster := cfg.Raft.SeedSnapshot != nil || cfg.SingleJobMode
-	folderWasUsed := identity.ClusterUID != "" || hasJobFolders(cfg.DataDir)
-	cfg.Raft.ClusterExists = len(cfg.JoinAddresses) > 0 || !startsOwnCluster && folderWasUsed
+	folderWasUsed := func() bool { return identity.ClusterUID != "" || hasJobFolders(cfg.DataDir) }
+	cfg.Raft.ClusterExists = len(cfg.JoinAddresses) > 0 || !startsOwnCluster && folderWasUsed()
 	r := &Replica{
 		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dataDir: cfg.DataDir, overridesUIDInRaftLog: !cfg.SingleJobMode || len(cfg.JoinAddresses) > 0},
 		removalErrs: make(chan error, 2), fatalErrs: make(chan error, 1),

@@ -60,9 +60,9 @@ type connectivityContext struct {
 	// assigned says which worker computes which micro-batches in the current
 	// plan.
 	assigned division.Plan
-	// followers are the other replicas that have recently acknowledged, and so
-	// should have dialled the workers.
-	followers []gradientReceiver
+	// followers returns the other replicas that have recently acknowledged, and
+	// so should have dialled the workers.
+	followers func() []gradientReceiver
 	// trafficStopped is true if no gradient chunk has moved on any link for
 	// trafficStoppedTimeout.
 	trafficStopped bool
@@ -204,7 +204,7 @@ func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) st
 	case lacks(c.out.SenderID):
 		return describe(c.out.SenderID)
 	case len(h.Unreached) > 0 && len(job.exchange.GetGroups()) == 0:
-		for _, follower := range job.followers {
+		for _, follower := range job.followers() {
 			if !lacks(follower.id) {
 				continue
 			}

@@ -209,7 +209,8 @@ func (l *leader) replan() {
 	s := &l.scheduler
 	changed := s.connectivity.update(connectivityContext{
 		exchange: s.plan.exchange, exchangeIndexByWorker: s.plan.exchangeIndexByWorker, assigned: s.plan.assigned,
-		followers: l.acks.activeFollowers(l.machine.out.Now), trafficStopped: l.liveness.noTrafficFor(trafficStoppedTimeout),
+		followers:      func() []gradientReceiver { return l.acks.activeFollowers(l.machine.out.Now) },
+		trafficStopped: l.liveness.noTrafficFor(trafficStoppedTimeout),
 	})
 	connectivityChanged := changed && s.plan.version > 0
 	s.replan(l.machine.trainState.Step(), int(l.machine.record.Committed))

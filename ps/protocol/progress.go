@@ -142,8 +142,11 @@ type blockRequest struct {
 // requested block: its deadline has not passed, or network queues may explain
 // the delay.
 func (s *scheduler) mayRespondInTime(r blockRequest) bool {
+	if s.out.Now < r.deadline {
+		return true
+	}
 	withinRoundTimeout := r.speedUnknown && s.out.Now < r.deadline+s.roundTimeout(r.worker)
-	return s.out.Now < r.deadline || withinRoundTimeout || s.mayBeDelayedByNetwork(r.worker)
+	return withinRoundTimeout || s.mayBeDelayedByNetwork(r.worker)
 }
 
 // plannedRequests returns a request, with its deadline, for each worker whose

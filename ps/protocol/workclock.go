@@ -39,8 +39,8 @@ func (c *workClock) takeLap(now time.Duration) (worked time.Duration) {
 // hasWorkInProgress reports whether the job has a step to compute and workers
 // to compute it, so that the work clock should run.
 func (l *leader) hasWorkInProgress() bool {
-	wantsSteps := l.machine.isRunning() && !l.isDrainingForPause() && l.machine.hasNextStep()
-	return l.scheduler.plan.version > 0 && wantsSteps && !l.isShortOfWorkers()
+	isActive := l.scheduler.plan.version > 0 && l.machine.isRunning() && !l.isDrainingForPause()
+	return isActive && l.machine.hasNextStep() && !l.isShortOfWorkers()
 }
 
 // isShortOfWorkers reports whether the job has had too few ready workers for at
