@@ -10,9 +10,9 @@ import (
 func TestLaterGenerationsContinueEarlierOnes(t *testing.T) {
 	noon := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 	origin := lineage.New()
-	recovered := lineage.NextAt(origin, noon, lineage.New())
-	restored := lineage.NextAt(origin, noon.Add(time.Hour), lineage.New()) // from a backup before the recovery
-	wrongClock := lineage.NextAt(restored, time.Time{}, lineage.New())
+	recovered := lineage.NextGenerationIDAt(origin, noon, lineage.New())
+	restored := lineage.NextGenerationIDAt(origin, noon.Add(time.Hour), lineage.New()) // from a backup before the recovery
+	wrongClock := lineage.NextGenerationIDAt(restored, time.Time{}, lineage.New())
 	line := []string{origin, recovered, restored, wrongClock, lineage.Next(wrongClock)}
 	for i, uid := range line {
 		for j, other := range line {

@@ -18,8 +18,8 @@ import (
 // docs/reference/metrics.md, and the other way round.
 func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 	replica, worker := metrics.NewReplica(), metrics.NewWorker()
-	replica.Refused("/a/method", "malformed")
-	replica.Disk(func() *api.DiskSpace { return &api.DiskSpace{} })
+	replica.CountRejectedCall("/a/method", "malformed")
+	replica.RegisterDiskMetrics(func() *api.DiskSpace { return &api.DiskSpace{} })
 	measured := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1"}}}
 	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
 	replica.Cluster(func() *metrics.Cluster {

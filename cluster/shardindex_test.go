@@ -35,10 +35,10 @@ func TestShardIndexDamage(t *testing.T) {
 	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
 	x := shardindex.New(filepath.Join(dir, "indexes"), store)
 	imageOf := func(e core.StoredExample) ([]byte, error) {
-		return store.Image(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+		return store.ReadImage(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
 	}
 	check := func() (last core.StoredExample) {
-		all, err := x.All(t.Context(), shard)
+		all, err := x.AllExamples(t.Context(), shard)
 		must(t, err)
 		for i, e := range all {
 			want := make([]byte, 6)
@@ -59,7 +59,7 @@ func TestShardIndexDamage(t *testing.T) {
 		must(t, os.WriteFile(path, damaged, 0o600))
 		check()
 	}
-	if _, err := x.Examples(t.Context(), shard.Digest(), []int{3}); !errors.Is(err, shardindex.ErrNoExample) {
+	if _, err := x.LookupExamples(t.Context(), shard.Digest(), []int{3}); !errors.Is(err, shardindex.ErrExampleOutOfRange) {
 		t.Errorf("an example beyond the shard: %v", err)
 	}
 	content[last.Offset]++
@@ -67,7 +67,7 @@ func TestShardIndexDamage(t *testing.T) {
 	if _, err := imageOf(last); !errors.Is(err, core.ErrMissing) || store.Has(shard.Digest()) {
 		t.Errorf("a damaged image: %v", err)
 	}
-	must(t, x.Tidy())
+	must(t, x.RemoveOrphanedFiles())
 	if _, err := os.Stat(path); err == nil {
 		t.Error("the index outlives its shard")
 	}
@@ -77,7 +77,7 @@ func TestShardIndexForeignContent(t *testing.T) {
 	x := shardindex.New(t.TempDir(), nil)
 	for _, magic := range []string{"convoyS1", "convoyS2", "convoyS3", `{"name":`} {
 		for _, fill := range []byte{0, 1, 0xff} {
-			if _, err := x.Add([32]byte{}, append([]byte(magic), bytes.Repeat([]byte{fill}, 100)...)); err == nil {
+			if _, err := x.AddShard([32]byte{}, append([]byte(magic), bytes.Repeat([]byte{fill}, 100)...)); err == nil {
 				t.Errorf("%s with bytes of %d is a shard", magic, fill)
 			}
 		}

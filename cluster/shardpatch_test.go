@@ -49,7 +49,7 @@ func receiver(t *testing.T, shards ...string) (*core.Store, *shardpatch.Known) {
 		if err = errors.Join(err, store.Put(sum, content)); err != nil {
 			t.Fatal(err)
 		}
-		known.Add(shardpatch.List(sum, examples))
+		known.Add(shardpatch.ListImageHashes(sum, examples))
 	}
 	return store, known
 }

@@ -67,8 +67,8 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 			return nil, err
 		}
 		key := &api.KeyRecord{Name: name.name, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
-		use := &api.TokenUse{Token: t.Record(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.origin == nameUnused && s.replica.FSM().HasLogVersion(control.PersonalTokensLogVersion)}
-		if name.origin == nameOfReplacedCoordinator {
+		use := &api.TokenUse{Token: t.PublicRecord(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.availability == nameUnused && s.replica.FSM().HasLogVersion(control.PersonalTokensLogVersion)}
+		if name.availability == nameOfReplacedCoordinator {
 			if err := s.revokeCredentialsByName(ctx, name.name); err != nil {
 				return nil, err
 			}
@@ -97,14 +97,14 @@ func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, is
 		reason = "is revoked: " + advice
 	case time.Now().After(t.Expires):
 		reason = fmt.Sprintf("expired at %s UTC: %s", t.Expires.UTC().Format(time.DateTime), advice)
-	case known == nil && t.Origin() == admission.Recorded:
+	case known == nil && t.Origin() == admission.OriginCluster:
 		reason = "was made by another cluster with the same authority, or after the backup that this cluster was restored from: check the address, or " + advice
-	case known == nil && t.Origin() == admission.Unmarked && recordsLost:
+	case known == nil && t.Origin() == admission.OriginUnknown && recordsLost:
 		reason = "may have been revoked or used up, because this cluster was restored from a backup without the records of its tokens: " + advice
 	case issued != nil && issued.Role != string(t.Role):
 		reason = "is for another role than the key that was sent with it: use an empty folder"
-	case t.Uses > 0 && used >= uint32(t.Uses) && issued.GetToken() != t.ID:
-		reason = fmt.Sprintf("is used up (%d of %d uses): %s", used, t.Uses, advice)
+	case t.MaxUses > 0 && used >= uint32(t.MaxUses) && issued.GetToken() != t.ID:
+		reason = fmt.Sprintf("is used up (%d of %d uses): %s", used, t.MaxUses, advice)
 	default:
 		return nil
 	}

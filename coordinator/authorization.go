@@ -66,7 +66,7 @@ func (c *callInterceptor) authorizeRole(ctx context.Context, info *tap.Info) (co
 	case who.Role == keys.Coordinator || slices.Contains(p.allowedRoles, who.Role):
 		return ctx, nil
 	}
-	c.cfg.Metrics.Refused(info.FullMethodName, "forbidden")
+	c.cfg.Metrics.CountRejectedCall(info.FullMethodName, "forbidden")
 	c.rateLimitedLog.Named("audit").Warn("call refused", zap.Stringer("by", who), zap.String("call", path.Base(info.FullMethodName)))
 	needed := keys.Coordinator
 	if len(p.allowedRoles) > 0 {
@@ -163,10 +163,10 @@ func (s *serviceBase) datasetReadFilter(ctx context.Context) func(manifest strin
 }
 
 // checkCallerOwns returns a PermissionDenied error if the caller has the role User and is not the owner
-// of a job or sweep. what names the job or sweep in the error.
-func checkCallerOwns(ctx context.Context, what, owner string) error {
+// of a job or sweep. description names the job or sweep in the error.
+func checkCallerOwns(ctx context.Context, description, owner string) error {
 	if who := callerIdentity(ctx); who.Role == keys.User && who.Name != owner {
-		return status.Errorf(codes.PermissionDenied, "%s belongs to %s, not to %s: ask its owner or an admin", what, cmp.Or(owner, "nobody"), who.Name)
+		return status.Errorf(codes.PermissionDenied, "%s belongs to %s, not to %s: ask its owner or an admin", description, cmp.Or(owner, "nobody"), who.Name)
 	}
 	return nil
 }
@@ -201,9 +201,9 @@ func (c *callInterceptor) auditCall(ctx context.Context, method string, req, rep
 }
 
 // writeAuditLog logs who made a call, what the call concerned, and its status code.
-func (s *serviceBase) writeAuditLog(by keys.Identity, call, about string, err error) {
+func (s *serviceBase) writeAuditLog(caller keys.Identity, call, detail string, err error) {
 	const maxDetailBytes = 128 << 10 // enough for the job IDs of the largest DeleteJobs call
-	s.log.Named("audit").Info("call answered", zap.String("call", call), zap.Stringer("by", by), zap.String("about", about[:min(len(about), maxDetailBytes)]), zap.Stringer("result", status.Code(err)))
+	s.log.Named("audit").Info("call answered", zap.String("call", call), zap.Stringer("by", caller), zap.String("about", detail[:min(len(detail), maxDetailBytes)]), zap.Stringer("result", status.Code(err)))
 }
 
 // handlePanic logs the panic of a gRPC handler with its stack, and returns an Internal error for the

@@ -51,9 +51,9 @@ type operationsService struct {
 // snapshot refers to, and writes the snapshot last. Backup takes no locks. If a file has been deleted
 // in the meantime, Backup takes a newer snapshot and copies the additional files.
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
-	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.Pieces{To: ss}, rpc.PieceBytes)
-	format := backup.FormatFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().JoinTokenState())
-	head := backup.Head{Format: format, Cluster: s.cfg.Cluster, Release: s.cfg.Release, Begun: time.Now().UTC(), OnePort: s.cfg.OnePort}
+	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.FileStreamWriter{Stream: ss}, rpc.MaxFilePieceBytes)
+	format := backup.MinFormatVersionFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().JoinTokenState())
+	head := backup.Head{Format: format, Cluster: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, Begun: time.Now().UTC(), OnePort: s.cfg.OnePort}
 	c := backupCopier{s, backup.NewWriter(out, head)}
 	// Send the header immediately, because the client's timeout for the first message is short.
 	if err := out.Flush(); err != nil {
@@ -109,9 +109,9 @@ func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missin
 		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyLedger(j))
 	}
 	for _, sum := range backup.Sets(state) {
-		err := c.writer.Set(c.shards.store.Store, state, sum)
+		err := c.writer.AddDataset(c.shards.store.Store, state, sum)
 		if err != nil && c.replica.FSM().Datasets()[sum].StoredOnQuorum {
-			err = cmp.Or(c.shards.fetchMissingData(ctx, sum), c.writer.Set(c.shards.store.Store, state, sum))
+			err = cmp.Or(c.shards.fetchMissingData(ctx, sum), c.writer.AddDataset(c.shards.store.Store, state, sum))
 		}
 		if err != nil {
 			missing = cmp.Or(missing, fmt.Errorf("data set %.8s (%w)", sum, err))
@@ -125,7 +125,7 @@ func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missin
 func (c backupCopier) copyCheckpoints(ctx context.Context, jobs ...*api.JobRecord) (missing error) {
 	files := map[*api.CheckpointRecord]*os.File{}
 	for _, j := range jobs {
-		for _, record := range backup.Checkpoints(j) {
+		for _, record := range backup.IncludedCheckpoints(j) {
 			if !c.writer.HasCheckpoint(record.Job, record.Step) {
 				files[record] = c.openCheckpoint(record)
 			}
@@ -160,29 +160,29 @@ func (c backupCopier) copyCheckpoint(record *api.CheckpointRecord, f *os.File) b
 	if err != nil || !bytes.Equal(sum.Sum(nil), record.Sha256) {
 		return false
 	}
-	c.writer.Checkpoint(record.Job, record.Step, size, io.NewSectionReader(f, 0, size))
+	c.writer.AddCheckpoint(record.Job, record.Step, size, io.NewSectionReader(f, 0, size))
 	return true
 }
 
 func (c backupCopier) copyLedger(j *api.JobRecord) error {
 	id := j.Submit.Job
-	if c.writer.NextRow(id) == j.Committed {
+	if c.writer.NextLedgerStep(id) == j.Committed {
 		return nil
 	}
 	var part []*api.LedgerRow
 	cause := errors.New("it ends early")
-	for row, err := range c.replica.LedgerRows(id, c.writer.NextRow(id)) {
+	for row, err := range c.replica.LedgerRows(id, c.writer.NextLedgerStep(id)) {
 		if err != nil {
 			cause = err
 			break
 		}
 		if n := len(part); n >= ledgerRowsPerBackupPart && !bytes.Equal(row.RecordChain, part[n-1].RecordChain) {
-			c.writer.Rows(j, part)
+			c.writer.AddLedgerRows(j, part)
 			part = nil
 		}
 		part = append(part, row)
 		if row.Step+1 == j.Committed {
-			c.writer.Rows(j, part)
+			c.writer.AddLedgerRows(j, part)
 			return nil
 		}
 	}
@@ -203,6 +203,6 @@ func (c backupCopier) copyEventLogs(ctx context.Context, jobs []*api.JobRecord, 
 			return callCtx.Err() != nil
 		})
 		lines = slices.DeleteFunc(lines, func(l *api.LogLine) bool { return !j.Phase.Ended() && l.UnixNanos > until.UnixNano() })
-		c.writer.Events(j.Submit.Job, sortAndDedupLogLines(lines))
+		c.writer.AddEventLog(j.Submit.Job, sortAndDedupLogLines(lines))
 	}
 }

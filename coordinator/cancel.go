@@ -50,14 +50,14 @@ func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*a
 }
 
 // proposeCancel proposes a Raft entry that cancels jobs, and waits while the jobs save their final
-// checkpoints. Some jobs may still be saving near the call's deadline. If patient is true, the client
-// will ask again, so those jobs continue. Otherwise proposeCancel ends them without a checkpoint.
-func (s *jobService) proposeCancel(ctx context.Context, e *api.Entry, patient bool, jobs ...string) error {
+// checkpoints. Some jobs may still be saving near the call's deadline. If clientWillRetry is true,
+// those jobs continue to save. Otherwise proposeCancel ends them without a checkpoint.
+func (s *jobService) proposeCancel(ctx context.Context, e *api.Entry, clientWillRetry bool, jobs ...string) error {
 	if err := s.propose(ctx, e); err != nil {
 		return err
 	}
 	terminating, err := s.waitForTermination(ctx, jobs...)
-	if err != nil || patient {
+	if err != nil || clientWillRetry {
 		return err
 	}
 	for _, id := range terminating {

@@ -102,27 +102,30 @@ type Config struct {
 	// location fails with an error that is not temporary. The jobs on that dataset wait in either case.
 	Unreadable func(error)
 
-	// allowed is the parsed form of Places: the locations from which datasets may be read.
-	allowed *place.Allowed
-	// named is true if the advertised address was configured, and not derived from the listener.
-	named bool
-	// seed is the initial FSM state of a cluster that is restored from a backup, or nil.
-	seed []byte
-	// pool is the thread pool for the replica's arithmetic on parameters and gradients.
-	pool optim.Runner
-	// lacks describes the dataset shards that this coordinator still needs before its replica may vote.
-	// It returns "" if nothing is missing.
-	lacks func() string
-	// fetch copies the missing shards of a dataset or of stored weights from other coordinators.
-	fetch func(ctx context.Context, manifest digest.Sum) error
-	// quarantined is called when a worker is excluded for computing wrong results.
-	quarantined func(worker, incarnation string)
-	// carrier is the message transport. Open creates it, unless a test has supplied one.
-	carrier bus.Transport
-	// dial connects to a coordinator's gRPC address. Tests and in-process clusters use it to avoid TCP.
-	dial func(ctx context.Context, address string) (net.Conn, error)
-	// open lets tests supply a fake replica. If it is nil, Open creates a *ps.Replica.
-	open func(cfg Config, raftListener net.Listener, p *connPool) (replica, error)
+	// allowedDatasetLocations is the parsed form of Places: the locations from which datasets may be read.
+	allowedDatasetLocations *place.Allowed
+	// hasExplicitAdvertiseAddress is true if the advertised address was configured, and not derived
+	// from the listener.
+	hasExplicitAdvertiseAddress bool
+	// restoredFSMSnapshot is the initial FSM state of a cluster that is restored from a backup, or nil.
+	restoredFSMSnapshot []byte
+	// threadPool runs the replica's arithmetic on parameters and gradients.
+	threadPool optim.Runner
+	// describeMissingShards describes the dataset shards that this coordinator still needs before its
+	// replica may vote. It returns "" if nothing is missing.
+	describeMissingShards func() string
+	// fetchMissingShards copies the missing shards of a dataset or of stored weights from other
+	// coordinators.
+	fetchMissingShards func(ctx context.Context, manifest digest.Sum) error
+	// onWorkerQuarantined is called when a worker is excluded for computing wrong results.
+	onWorkerQuarantined func(worker, incarnation string)
+	// transport carries the bus messages between this coordinator, the other replicas and the workers.
+	// Open creates it, unless a test has supplied one.
+	transport bus.Transport
+	// dialGRPC connects to a coordinator's gRPC address. Tests and in-process clusters use it to avoid TCP.
+	dialGRPC func(ctx context.Context, address string) (net.Conn, error)
+	// openReplica lets tests supply a fake replica. If it is nil, Open creates a *ps.Replica.
+	openReplica func(cfg Config, raftListener net.Listener, p *connPool) (replica, error)
 }
 
 const (
@@ -159,7 +162,7 @@ func (c Config) validateAndFillDefaults() (Config, error) {
 		return c, errors.New("the setting Replicated needs InProcess and OnePort")
 	}
 	var err error
-	if c.allowed, err = place.Allow(c.Places...); err != nil {
+	if c.allowedDatasetLocations, err = place.Allow(c.Places...); err != nil {
 		return c, err
 	}
 	if c.OnePort && c.Keys == nil {
@@ -178,7 +181,7 @@ func (c Config) validateAndFillDefaults() (Config, error) {
 		return c, errors.New("no address to listen on: give one such as :7070")
 	case hasPeers && !hasRaftAddress:
 		return c, errors.New("no address for Raft, which a cluster of several coordinators needs: give one such as :7071")
-	case c.carrier == nil && c.Embedded == nil && len(c.NATS) == 0:
+	case c.transport == nil && c.Embedded == nil && len(c.NATS) == 0:
 		return c, errors.New("no NATS server: give its URL, such as nats://127.0.0.1:4222, or run an embedded one")
 	}
 	if len(c.Join) > 0 && !single {
@@ -198,7 +201,7 @@ func (c Config) validateAndFillDefaults() (Config, error) {
 			c.Advertise = p.Address
 		}
 	}
-	c.named = c.Advertise != ""
+	c.hasExplicitAdvertiseAddress = c.Advertise != ""
 	return c, nil
 }
 
@@ -229,17 +232,17 @@ func (c *Config) openListeners() (grpcListener, raft net.Listener, err error) {
 		selfAddress := c.Listener.Addr().String()
 		// The Raft log of a local run records the same address whether or not remote workers may join.
 		c.Advertise = inProcessAddress
-		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, selfAddress) }
+		c.dialGRPC = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, selfAddress) }
 		return c.Listener, nil, nil
 	}
 	if c.isStandalone() {
 		memory := bufconn.Listen(inProcessBufferBytes)
 		c.Advertise = inProcessAddress
-		c.dial = func(ctx context.Context, _ string) (net.Conn, error) { return memory.DialContext(ctx) }
+		c.dialGRPC = func(ctx context.Context, _ string) (net.Conn, error) { return memory.DialContext(ctx) }
 		return memory, nil, nil
 	}
-	if c.dial == nil {
-		c.dial = rpc.DialTCP
+	if c.dialGRPC == nil {
+		c.dialGRPC = rpc.DialTCP
 	}
 	if grpcListener = c.Listener; grpcListener == nil {
 		if grpcListener, err = Listen(c.Listen); err != nil {
@@ -253,7 +256,7 @@ func (c *Config) openListeners() (grpcListener, raft net.Listener, err error) {
 	}
 	if c.OnePort {
 		c.Advertise = cmp.Or(c.Advertise, port.Reachable(grpcListener.Addr()))
-		c.Members, c.named = []raftnode.Member{{ID: c.ID, Address: c.Advertise, RaftAddress: c.Advertise}}, true
+		c.Members, c.hasExplicitAdvertiseAddress = []raftnode.Member{{ID: c.ID, Address: c.Advertise, RaftAddress: c.Advertise}}, true
 	}
 	c.Advertise = cmp.Or(c.Advertise, replaceWildcardHost(grpcListener.Addr().String()))
 	return grpcListener, raft, nil

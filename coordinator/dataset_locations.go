@@ -42,7 +42,7 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 	if m.Builtin() || m.IsBlob() {
 		return nil, status.Errorf(codes.InvalidArgument, "%s cannot lie at a place: only an imported data set can", m.Title())
 	}
-	reply, set := &api.PlaceSetResponse{NoPlaces: s.cfg.allowed.None()}, s.replica.FSM().Datasets()[m.Digest()]
+	reply, set := &api.PlaceSetResponse{NoPlaces: s.cfg.allowedDatasetLocations.IsEmpty()}, s.replica.FSM().Datasets()[m.Digest()]
 	switch {
 	case set.StoredOnQuorum && set.ExternalLocation == "":
 		reply.Stored = true
@@ -51,20 +51,20 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 		return reply, cmp.Or(s.replicateAndCommitDataset(ctx, m, set.DeletionCount), s.shards.syncDatasetLocations())
 	}
 	location, err := s.openAndProbeLocation(ctx, m, req.GetPlace())
-	if errors.Is(err, place.ErrOutside) {
+	if errors.Is(err, place.ErrOutsideAllowlist) {
 		reply.Declined = fmt.Sprintf("coordinator %s: %v", s.cfg.ID, err)
 		return reply, nil
 	} else if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s cannot read %s: %v", s.cfg.ID, m.Title(), err)
 	}
-	if set.StoredOnQuorum && set.ExternalLocation == location.Name {
+	if set.StoredOnQuorum && set.ExternalLocation == location.PathOrURL {
 		return reply, nil
 	}
 	if err := s.storeManifestOnQuorum(ctx, m, set.DeletionCount); err != nil {
 		return nil, err
 	}
 	sum := m.Digest()
-	err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: set.DeletionCount, Place: location.Name}}})
+	err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataCommit{DataCommit: &api.DataCommit{ManifestDigest: sum[:], Deletions: set.DeletionCount, Place: location.PathOrURL}}})
 	// The Raft log's version is too old for datasets that are read in place.
 	if status.Code(err) == codes.FailedPrecondition {
 		reply.Declined = status.Convert(err).Message()
@@ -72,32 +72,32 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 	} else if err != nil {
 		return nil, err
 	}
-	s.log.Info("data set is read in place", zap.String("data", m.Name), zap.String("path", location.Name))
+	s.log.Info("data set is read in place", zap.String("data", m.Name), zap.String("path", location.PathOrURL))
 	return reply, s.shards.syncDatasetLocations()
 }
 
 // openAndProbeLocation opens a shared folder or S3 prefix, and checks that the first shard of the
 // dataset m can be read there.
 func (s datasetLocationService) openAndProbeLocation(ctx context.Context, m core.Manifest, name string) (*place.Place, error) {
-	location, err := s.cfg.allowed.Open(name)
+	location, err := s.cfg.allowedDatasetLocations.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 	if _, err = location.Shard(ctx, m.Shards[0].Digest()); errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%s does not answer in time: check the network", location.Name)
+		err = fmt.Errorf("%s does not answer in time: check the network", location.PathOrURL)
 	}
 	return location, err
 }
 
 // storeManifestOnQuorum returns once this coordinator and a quorum of the coordinators have stored a
 // dataset's manifest.
-func (s datasetLocationService) storeManifestOnQuorum(ctx context.Context, m core.Manifest, deletions uint64) error {
+func (s datasetLocationService) storeManifestOnQuorum(ctx context.Context, m core.Manifest, deletionCount uint64) error {
 	if err := s.storage.checkQuorumDiskSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}
-	request := &api.StoreManifestRequest{Manifest: m.Canonical(), Deletions: deletions}
+	request := &api.StoreManifestRequest{Manifest: m.Canonical(), Deletions: deletionCount}
 	if _, err := s.shards.StoreManifest(ctx, request); err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (s *shardService) syncDatasetLocations() (err error) {
 	s.locationSyncMu.Lock()
 	defer s.locationSyncMu.Unlock()
 	for sum, set := range s.replica.FSM().Datasets() {
-		err = errors.Join(err, s.store.SetPlace(sum, set.ExternalLocation))
+		err = errors.Join(err, s.store.SetExternalLocation(sum, set.ExternalLocation))
 	}
 	return err
 }

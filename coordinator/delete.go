@@ -178,8 +178,8 @@ func (v *storageInventory) findDatasetToDelete(name string) (*api.SetUsage, erro
 		matchesDigest := len(name) >= minDigestPrefixLen && strings.HasPrefix(s.Manifest, name)
 		return !matchesName && !matchesDigest
 	})
-	if sets := slices.DeleteFunc(slices.Clone(matches), storedDataset.IsBlob); len(sets) > 0 {
-		matches = sets
+	if datasets := slices.DeleteFunc(slices.Clone(matches), storedDataset.IsBlob); len(datasets) > 0 {
+		matches = datasets
 	}
 	switch {
 	case len(matches) == 1:

@@ -85,8 +85,8 @@ func (s *shardService) queryAllDisks(ctx context.Context) (all []*api.DiskSpace)
 }
 
 // checkQuorumDiskSpace returns a ResourceExhausted error if full disks leave less than a quorum of the
-// coordinators with space for extraBytes. what names the rejected work in the error.
-func (s *storageService) checkQuorumDiskSpace(ctx context.Context, what string, extraBytes int64) error {
+// coordinators with space for extraBytes. description names the rejected work in the error.
+func (s *storageService) checkQuorumDiskSpace(ctx context.Context, description string, extraBytes int64) error {
 	var full []string
 	withSpace := 0
 	callAllMembers(ctx, s.shards, diskQueryTimeout, queryDiskSpace, func(responses []peerResponse[*api.DiskSpace]) bool {
@@ -102,7 +102,7 @@ func (s *storageService) checkQuorumDiskSpace(ctx context.Context, what string, 
 	if len(full) == 0 || withSpace >= s.quorumSize() {
 		return nil
 	}
-	return status.Errorf(codes.ResourceExhausted, "no disk space for %s: %s; %s", what, slices.Min(full), s.describeHowToFreeSpace(ctx))
+	return status.Errorf(codes.ResourceExhausted, "no disk space for %s: %s; %s", description, slices.Min(full), s.describeHowToFreeSpace(ctx))
 }
 
 // describeHowToFreeSpace returns advice for the user: the commands that delete the largest ended jobs
@@ -113,7 +113,7 @@ func (s *storageService) describeHowToFreeSpace(ctx context.Context) string {
 	defer cancel()
 	v := s.buildInventory()
 	_ = s.measureJobSizes(ctx, v.jobs) // after a timeout, only the oldest jobs have sizes
-	var jobs, sets, advice []string
+	var jobs, datasets, advice []string
 	var jobBytes, setBytes int64
 	for _, j := range v.jobsLargestFirst() {
 		if !j.exemptFromRetention && len(jobs) < maxSuggestions {
@@ -121,15 +121,15 @@ func (s *storageService) describeHowToFreeSpace(ctx context.Context) string {
 		}
 	}
 	for _, set := range v.datasetsLargestFirst() {
-		if set.NeededBy == "" && len(sets) < maxSuggestions {
-			sets, setBytes = append(sets, set.Manifest[:12]), setBytes+set.OwnBytes
+		if set.NeededBy == "" && len(datasets) < maxSuggestions {
+			datasets, setBytes = append(datasets, set.Manifest[:12]), setBytes+set.OwnBytes
 		}
 	}
 	if len(jobs) > 0 {
 		advice = append(advice, fmt.Sprintf("`coordinator job delete %s` frees %s", strings.Join(jobs, " "), host.Bytes(jobBytes)))
 	}
-	if len(sets) > 0 {
-		advice = append(advice, fmt.Sprintf("`coordinator data delete %s` frees %s", strings.Join(sets, " "), host.Bytes(setBytes)))
+	if len(datasets) > 0 {
+		advice = append(advice, fmt.Sprintf("`coordinator data delete %s` frees %s", strings.Join(datasets, " "), host.Bytes(setBytes)))
 	}
 	if len(advice) == 0 {
 		advice = append(advice, "free or enlarge the disk, or lower `serve --min-free`")

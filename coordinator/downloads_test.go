@@ -39,10 +39,10 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		request := func(bytes uint32) *api.FetchExamplesRequest {
 			return &api.FetchExamplesRequest{Images: true, Shards: []*api.ShardExamples{{Examples: []uint32{bytes}}}}
 		}
-		expect := func(what string, turns int) {
+		expect := func(description string, turns int) {
 			t.Helper()
 			if synctest.Wait(); len(d.slots) != turns {
-				t.Errorf("%s, %d turns are taken, want %d", what, len(d.slots), turns)
+				t.Errorf("%s, %d turns are taken, want %d", description, len(d.slots), turns)
 			}
 		}
 		for _, bytes := range []uint32{10, 1 << 20, 1 << 20, 1 << 20} {

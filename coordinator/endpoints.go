@@ -17,7 +17,7 @@ import (
 type netEndpoints struct {
 	*serviceBase
 	grpcListener net.Listener
-	portMux      *port.Port      // multiplexes several protocols on one port; nil without TLS keys
+	portMux      *port.Mux       // multiplexes several protocols on one port; nil without TLS keys
 	embeddedNATS embedded.Server // nil if the coordinator uses external NATS servers or none
 	// acceptsNATSRoutes is true if the embedded NATS server is clustered with those of other
 	// coordinators. It stays true while that server restarts after a key revocation.
@@ -52,10 +52,10 @@ func closeListener(l net.Listener) error {
 
 func (e *netEndpoints) openTransport() error {
 	switch {
-	case e.cfg.carrier != nil:
+	case e.cfg.transport != nil:
 		return nil
 	case e.cfg.InProcess && !e.cfg.OnePort:
-		e.cfg.carrier = bus.NewLocal()
+		e.cfg.transport = bus.NewLocal()
 	default:
 		if e.cfg.Embedded != nil {
 			if err := e.startEmbeddedNATS(*e.cfg.Embedded); err != nil {
@@ -66,9 +66,9 @@ func (e *netEndpoints) openTransport() error {
 		if err != nil {
 			return err
 		}
-		e.cfg.carrier = transport
+		e.cfg.transport = transport
 	}
-	e.cleanupFuncs = append(e.cleanupFuncs, e.cfg.carrier.Close)
+	e.cleanupFuncs = append(e.cleanupFuncs, e.cfg.transport.Close)
 	return nil
 }
 
@@ -98,12 +98,12 @@ func (e *netEndpoints) Advertised() string { return e.cfg.Advertise }
 // Dial connects to the gRPC API at an address. A standalone in-process Server ignores the address, and
 // connects to itself.
 func (e *netEndpoints) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return e.cfg.dial(ctx, address)
+	return e.cfg.dialGRPC(ctx, address)
 }
 
 // Carrier returns the transport of the replica's bus messages. Workers in the same process may share
 // it.
-func (e *netEndpoints) Carrier() bus.Transport { return e.cfg.carrier }
+func (e *netEndpoints) Carrier() bus.Transport { return e.cfg.transport }
 
 // Host returns the IP address on which a worker in this process should listen, so that remote workers
 // can reach it. It returns "" if the coordinator has no socket.
@@ -120,8 +120,8 @@ func (e *netEndpoints) Host() string {
 // releases the transport. If the cluster has TLS keys, the worker's ID must begin with this
 // coordinator's ID and a hyphen.
 func (e *netEndpoints) WorkerCarrier(ctx context.Context, id string) (_ bus.Transport, release func() error, _ error) {
-	if _, local := e.cfg.carrier.(*bus.Local); local {
-		return e.cfg.carrier, func() error { return nil }, nil
+	if _, local := e.cfg.transport.(*bus.Local); local {
+		return e.cfg.transport, func() error { return nil }, nil
 	}
 	transport, err := bus.Await(ctx, e.natsOptions("worker "+id))
 	if err != nil {
@@ -136,7 +136,7 @@ func (e *netEndpoints) natsOptions(clientName string) bus.Options {
 	if e.embeddedNATS != nil {
 		o.URLs = []string{e.embeddedNATS.ClientURL()}
 		if o.Keys != nil { // use an in-memory pipe, because TLS within one process protects nothing
-			o.Pipe = e.embeddedNATS.Pipe
+			o.DialInProcess = e.embeddedNATS.DialInProcess
 		}
 	}
 	return o

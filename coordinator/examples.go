@@ -61,11 +61,11 @@ func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExampl
 	return reply, nil
 }
 
-// readShardExamples reads the requested examples of one shard. bytes is a counter that all shards of
+// readShardExamples reads the requested examples of one shard. imageBytes is a counter that all shards of
 // the request share, and that limits the total size of the images.
-func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchExamplesRequest, shard digest.Sum, indices []uint32, bytes *atomic.Int64) (*api.FetchExamplesResponse, error) {
-	found, err := s.shards.index.Examples(ctx, shard, lists.Map(indices, func(i uint32) int { return int(i) }))
-	if errors.Is(err, shardindex.ErrNoExample) {
+func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchExamplesRequest, shard digest.Sum, indices []uint32, imageBytes *atomic.Int64) (*api.FetchExamplesResponse, error) {
+	found, err := s.shards.index.LookupExamples(ctx, shard, lists.Map(indices, func(i uint32) int { return int(i) }))
+	if errors.Is(err, shardindex.ErrExampleOutOfRange) {
 		return nil, invalidArgument(err)
 	} else if err != nil {
 		return nil, s.shards.handleReadError(err)
@@ -82,10 +82,10 @@ func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchEx
 		if !req.GetImages() {
 			continue
 		}
-		if bytes.Add(int64(e.Size)) > maxShardBytes {
+		if imageBytes.Add(int64(e.Size)) > maxShardBytes {
 			return nil, status.Errorf(codes.InvalidArgument, "examples of more than %d bytes: ask for fewer at a time", maxShardBytes)
 		}
-		image, err := s.shards.store.Image(ctx, place.Example{Shard: shard, Number: int(indices[k]), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+		image, err := s.shards.store.ReadImage(ctx, place.Example{Shard: shard, Number: int(indices[k]), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
 		if err != nil {
 			return nil, s.shards.handleReadError(err)
 		}

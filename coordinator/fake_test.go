@@ -335,8 +335,8 @@ func (c *cluster) start(id string, all []raftnode.Member, wait time.Duration) {
 	s, err := Open(Config{
 		ID: id, Dir: c.t.TempDir(), Listener: c.network.listen(id), Members: all, LeaderWait: wait,
 		RaftListener: bufconn.Listen(1), // the fakes have no Raft
-		carrier:      bus.NewLocal(), dial: c.network.dial,
-		open: func(Config, net.Listener, *connPool) (replica, error) { return f, nil },
+		transport:    bus.NewLocal(), dialGRPC: c.network.dial,
+		openReplica: func(Config, net.Listener, *connPool) (replica, error) { return f, nil },
 	})
 	if err != nil {
 		c.t.Fatal(err)

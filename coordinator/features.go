@@ -107,7 +107,7 @@ func (s *featureCacheService) listExamples(manifest digest.Sum, split string) (a
 	reads.SetLimit(place.Requests)
 	for _, shard := range shards {
 		reads.Go(func() error {
-			examples, err := s.shards.index.All(ctx, shard)
+			examples, err := s.shards.index.AllExamples(ctx, shard)
 			for i, e := range examples {
 				all[shard.First+i] = features.Example{Image: e.Sum, Label: e.Label}
 			}
@@ -154,15 +154,15 @@ func (s *featureCacheService) runCacheCleanup(ctx context.Context) {
 			waitingSince = time.Now()
 		}
 		pause = featureCleanupInterval
-		switch deletions := s.countDatasetDeletions(); {
-		case deletions == s.deletionsAtLastGC:
+		switch deletionCount := s.countDatasetDeletions(); {
+		case deletionCount == s.deletionsAtLastGC:
 		case s.shards.replica.NotReadyReason() != "" && time.Since(waitingSince) < featureCleanupInterval:
 			pause = minShardAntiEntropyInterval
 		default:
 			failed := s.cache.Collect(func() (features.Images, error) { return s.listStoredImages(ctx) })
 			err = errors.Join(err, failed)
 			if failed == nil {
-				s.deletionsAtLastGC = deletions
+				s.deletionsAtLastGC = deletionCount
 			}
 		}
 		if err != nil && ctx.Err() == nil {
@@ -196,10 +196,10 @@ func (s *featureCacheService) listStoredImages(ctx context.Context) (features.Im
 			continue
 		}
 		for _, shard := range m.Shards {
-			if !s.shards.index.Has(shard.Digest()) && !s.shards.store.Has(shard.Digest()) {
+			if !s.shards.index.HasShard(shard.Digest()) && !s.shards.store.Has(shard.Digest()) {
 				continue
 			}
-			examples, _ := s.shards.index.All(ctx, shard) // an unreadable shard contributes no examples
+			examples, _ := s.shards.index.AllExamples(ctx, shard) // an unreadable shard contributes no examples
 			for _, e := range examples {
 				images.Add(e.Sum)
 			}

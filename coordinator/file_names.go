@@ -100,16 +100,16 @@ func (s *shardService) runFileNamesAntiEntropy(ctx context.Context) {
 
 // fetchFileNames copies a dataset's list of file names from another coordinator, unless the list is
 // here already.
-func (s *shardService) fetchFileNames(ctx context.Context, sum digest.Sum) error {
-	if s.store.NamesBytes(sum) > 0 {
+func (s *shardService) fetchFileNames(ctx context.Context, manifestDigest digest.Sum) error {
+	if s.store.NamesBytes(manifestDigest) > 0 {
 		return nil
 	}
-	return s.fetchFromAnyPeer(ctx, fmt.Sprintf("the file names of %.8s", sum), func(ctx context.Context, c peerStoreClient) error {
-		list, err := c.FetchNames(ctx, &api.FetchNamesRequest{Digest: sum[:]})
+	return s.fetchFromAnyPeer(ctx, fmt.Sprintf("the file names of %.8s", manifestDigest), func(ctx context.Context, c peerStoreClient) error {
+		list, err := c.FetchNames(ctx, &api.FetchNamesRequest{Digest: manifestDigest[:]})
 		if err != nil {
 			return err
 		}
-		_, err = s.StoreNames(ctx, &api.NameList{Digest: sum[:], Packed: list.GetPacked()})
+		_, err = s.StoreNames(ctx, &api.NameList{Digest: manifestDigest[:], Packed: list.GetPacked()})
 		return err
 	})
 }

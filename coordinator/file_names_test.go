@@ -75,11 +75,11 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 
 	var file bytes.Buffer
-	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.FormatFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
-	if err := cmp.Or(w.Set(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
+	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.MinFormatVersionFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
+	if err := cmp.Or(w.AddDataset(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := backup.Read(c.ctx(), &file, dir); err != nil {
+	if _, err := backup.VerifyAndUnpack(c.ctx(), &file, dir); err != nil {
 		t.Fatal(err)
 	}
 	restored, err := core.OpenStore(filepath.Join(dir, rundir.Data))
@@ -92,7 +92,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	if err := restored.RemoveDeleted(map[digest.Sum]uint64{sum: 1}); err != nil || restored.NamesBytes(sum) > 0 {
 		t.Errorf("%d bytes of names outlive their set: %v", restored.NamesBytes(sum), err)
 	}
-	if format := backup.FormatFor(restored, []digest.Sum{sum}, nil); format != 1 {
+	if format := backup.MinFormatVersionFor(restored, []digest.Sum{sum}, nil); format != 1 {
 		t.Errorf("a backup without names has format %d, which earlier releases refuse", format)
 	}
 }

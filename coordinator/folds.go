@@ -43,7 +43,7 @@ const (
 //
 // A quorum stores the predictions as a content-addressed blob, and the Raft log records their metrics.
 // The predictions file in the job's folder is a cache of that blob. If the Raft log's version is older
-// than control.FoldsVersion, the file is the only copy.
+// than control.CrossValidationLogVersion, the file is the only copy.
 type crossValidationService struct {
 	api.UnimplementedFoldsServer
 	jobs     *jobService
@@ -79,8 +79,8 @@ func newCrossValidationService(jobs *jobService, features *featureCacheService) 
 	return &crossValidationService{jobs: jobs, features: features, wakeup: make(chan struct{}, 1), evaluationsByJob: map[string]*foldEvaluation{}}
 }
 
-func (s *crossValidationService) predictionsPath(id string) string {
-	return rundir.HeldOutIn(rundir.Job(s.jobs.cfg.Dir, id))
+func (s *crossValidationService) predictionsPath(jobID string) string {
+	return rundir.HeldOutIn(rundir.Job(s.jobs.cfg.Dir, jobID))
 }
 
 func (s *crossValidationService) HeldOut(ctx context.Context, req *api.HeldOutRequest) (*api.HeldOutResponse, error) {
@@ -119,8 +119,8 @@ func (s *crossValidationService) hasTrainedFinalModel(r *api.JobRecord) bool {
 	return err == nil && recipe.CrossValidates()
 }
 
-func (s *crossValidationService) allFoldJobsEnded(id string) bool {
-	return !slices.ContainsFunc(s.jobs.replica.FSM().FoldJobs(id), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
+func (s *crossValidationService) allFoldJobsEnded(jobID string) bool {
+	return !slices.ContainsFunc(s.jobs.replica.FSM().FoldJobs(jobID), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
 }
 
 func readPredictionsAt(path string, offset uint64) (*api.HeldOutResponse, error) {
@@ -138,15 +138,15 @@ func readPredictionsAt(path string, offset uint64) (*api.HeldOutResponse, error)
 func (s *crossValidationService) getOrQueueEvaluation(r *api.JobRecord) *foldEvaluation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := r.Submit.Job
-	if s.evaluationsByJob[id] == nil {
-		s.evaluationsByJob[id] = &foldEvaluation{jobID: id, jobRecord: r, done: make(chan struct{})}
+	jobID := r.Submit.Job
+	if s.evaluationsByJob[jobID] == nil {
+		s.evaluationsByJob[jobID] = &foldEvaluation{jobID: jobID, jobRecord: r, done: make(chan struct{})}
 		select {
 		case s.wakeup <- struct{}{}:
 		default:
 		}
 	}
-	return s.evaluationsByJob[id]
+	return s.evaluationsByJob[jobID]
 }
 
 func (s *crossValidationService) dropEvaluation(e *foldEvaluation) {
@@ -279,10 +279,10 @@ func (s *crossValidationService) loadStoredPredictions(ctx context.Context, stor
 
 // replicatePredictions stores a job's held-out predictions on a quorum of the coordinators, and records
 // their digest and metrics in the Raft log.
-func (s *crossValidationService) replicatePredictions(ctx context.Context, id string, content []byte) error {
+func (s *crossValidationService) replicatePredictions(ctx context.Context, jobID string, content []byte) error {
 	h, err := folds.Parse(content)
 	if err != nil {
-		return s.proposeFailure(ctx, id, err)
+		return s.proposeFailure(ctx, jobID, err)
 	}
 	blob, err := core.NewBlob(content)
 	if err != nil {
@@ -290,23 +290,23 @@ func (s *crossValidationService) replicatePredictions(ctx context.Context, id st
 	}
 	m, result := blob.Manifest(), h.Pooled()
 	result.Manifest, result.Bytes = m.Digest().String(), uint64(len(content))
-	deletions := s.jobs.replica.FSM().Datasets()[m.Digest()].DeletionCount
+	deletionCount := s.jobs.replica.FSM().Datasets()[m.Digest()].DeletionCount
 	// Store the manifest first, because it protects its shards from garbage collection.
-	if err := s.jobs.shards.pinAndStoreManifest(m, deletions); err != nil {
+	if err := s.jobs.shards.pinAndStoreManifest(m, deletionCount); err != nil {
 		return err
 	}
 	if err := s.jobs.shards.store.PutBlob(blob); err != nil {
 		return err
 	}
-	commit, err := s.jobs.replicateDataset(ctx, m, deletions)
+	commit, err := s.jobs.replicateDataset(ctx, m, deletionCount)
 	if err != nil {
 		return err
 	}
-	return s.proposeResult(ctx, &api.JobCrossValidated{Job: id, Result: result, Predictions: commit})
+	return s.proposeResult(ctx, &api.JobCrossValidated{Job: jobID, Result: result, Predictions: commit})
 }
 
-func (s *crossValidationService) proposeFailure(ctx context.Context, id string, problem error) error {
-	return s.proposeResult(ctx, &api.JobCrossValidated{Job: id, Result: &api.CrossValidation{Problem: strings.ToValidUTF8(problem.Error(), "?")}})
+func (s *crossValidationService) proposeFailure(ctx context.Context, jobID string, problem error) error {
+	return s.proposeResult(ctx, &api.JobCrossValidated{Job: jobID, Result: &api.CrossValidation{Problem: strings.ToValidUTF8(problem.Error(), "?")}})
 }
 
 func (s *crossValidationService) proposeResult(ctx context.Context, e *api.JobCrossValidated) error {

@@ -43,11 +43,11 @@ func (s *crossValidationService) computePredictionsJSON(ctx context.Context, e *
 
 // checkFoldJobsFinished returns an error unless the training jobs of all folds of a cross-validation
 // exist and have finished successfully.
-func (s *crossValidationService) checkFoldJobsFinished(id string, r job.Recipe) error {
+func (s *crossValidationService) checkFoldJobsFinished(jobID string, r job.Recipe) error {
 	for fold := range r.Data.Folds {
-		switch j := s.jobs.replica.FSM().Job(job.FoldID(id, fold)); {
+		switch j := s.jobs.replica.FSM().Job(job.FoldID(jobID, fold)); {
 		case j == nil:
-			return fmt.Errorf("job %s, which trained fold %d, was deleted: train again", job.FoldID(id, fold), fold+1)
+			return fmt.Errorf("job %s, which trained fold %d, was deleted: train again", job.FoldID(jobID, fold), fold+1)
 		case j.Phase != api.Phase_PHASE_FINISHED:
 			return fmt.Errorf("job %s did not finish fold %d (%s): train again", j.Submit.Job, fold+1, j.Reason)
 		}
@@ -95,10 +95,10 @@ func (s *crossValidationService) predictHeldOut(ctx context.Context, e *foldEval
 	return folds.Predict(ctx, set, heads, done)
 }
 
-// fetchDatasetManifest returns the manifest with the hexadecimal digest name. It first fetches the
+// fetchDatasetManifest returns the dataset manifest with the given digest. It first fetches the
 // manifest and its shards from other coordinators, if they are missing here.
-func (s *crossValidationService) fetchDatasetManifest(ctx context.Context, name string) (core.Manifest, error) {
-	sum, err := digest.Parse(name)
+func (s *crossValidationService) fetchDatasetManifest(ctx context.Context, hexDigest string) (core.Manifest, error) {
+	sum, err := digest.Parse(hexDigest)
 	if err != nil {
 		return core.Manifest{}, err
 	}
@@ -111,10 +111,10 @@ func (s *crossValidationService) fetchDatasetManifest(ctx context.Context, name 
 	return s.jobs.shards.store.Manifest(sum)
 }
 
-// openBlob opens the blob (stored weights or predictions) whose manifest has the digest name. It first
+// openBlob opens the blob (stored weights or predictions) whose manifest has the given digest. It first
 // fetches the shards that are missing on this coordinator.
-func (s *crossValidationService) openBlob(ctx context.Context, name string) (*core.Blob, error) {
-	m, err := s.fetchDatasetManifest(ctx, name)
+func (s *crossValidationService) openBlob(ctx context.Context, hexDigest string) (*core.Blob, error) {
+	m, err := s.fetchDatasetManifest(ctx, hexDigest)
 	if err != nil {
 		return nil, err
 	}
@@ -123,13 +123,13 @@ func (s *crossValidationService) openBlob(ctx context.Context, name string) (*co
 
 // waitForModelFile returns the path of a trained job's last checkpoint. It waits for up to a minute
 // while the replica fetches the file from other coordinators.
-func (s *crossValidationService) waitForModelFile(ctx context.Context, id string) (string, error) {
+func (s *crossValidationService) waitForModelFile(ctx context.Context, jobID string) (string, error) {
 	for began := time.Now(); ; {
-		if path, _, here := s.jobs.replica.NewestCheckpoint(id); here {
+		if path, _, here := s.jobs.replica.NewestCheckpoint(jobID); here {
 			return path, nil
 		}
 		if len(s.jobs.otherMembers()) == 0 || time.Since(began) > time.Minute || !sleep.For(ctx, time.Second) {
-			return "", fmt.Errorf("coordinator %s does not have the model of job %s: start the other coordinators and ask again, or train again", s.jobs.cfg.ID, id)
+			return "", fmt.Errorf("coordinator %s does not have the model of job %s: start the other coordinators and ask again, or train again", s.jobs.cfg.ID, jobID)
 		}
 	}
 }
@@ -137,10 +137,10 @@ func (s *crossValidationService) waitForModelFile(ctx context.Context, id string
 // cachedFeatureFetcher returns a function that reads a job's features (the outputs of frozen layers)
 // from this coordinator's cache. The function acts like a worker that only downloads features and
 // extracts none.
-func (s *crossValidationService) cachedFeatureFetcher(id string, manifest digest.Sum) folds.Fetch {
+func (s *crossValidationService) cachedFeatureFetcher(jobID string, manifest digest.Sum) folds.Fetch {
 	return func(ctx context.Context, table *compute.SharedFeatures, put func(int, []float32)) {
 		// A job with audits does not trust the cached features, which other jobs may have computed.
-		if s.jobs.replica.FSM().Job(id).GetSubmit().GetAudit() > 0 {
+		if s.jobs.replica.FSM().Job(jobID).GetSubmit().GetAudit() > 0 {
 			return
 		}
 		const nonWorkerClientID = 2 // workers use odd client IDs, so an even ID cannot collide

@@ -36,10 +36,10 @@ const leaderRetryDelay = 50 * time.Millisecond
 
 // leaderMethods lists the gRPC methods that the Raft leader handles. A follower forwards them.
 //
-// If leaderless is set, a coordinator that finds no leader handles the call itself. The response of
-// Cluster then says that there is no leader, and the response of Model says which step its checkpoint
-// has. If fresh is set, a quorum first confirms the leadership, which makes the call linearizable.
-// Otherwise a deposed leader may respond before it learns of its successor.
+// If servedWithoutLeader is set, a coordinator that finds no leader handles the call itself. The
+// response of Cluster then says that there is no leader, and the response of Model says which step its
+// checkpoint has. If linearizable is set, a quorum first confirms the leadership, which makes the call
+// linearizable. Otherwise a deposed leader may respond before it learns of its successor.
 //
 // A call may be retried after it has taken effect, so each method must tolerate that. Submit has a
 // request ID. A second Cancel finds the job cancelled. A second Pause or Resume finds that the job's
@@ -47,25 +47,25 @@ const leaderRetryDelay = 50 * time.Millisecond
 // PlaceSet finds nothing to do. TransferLeader names the old leader. A second deletion finds a
 // tombstone, and a second Admit finds the key that it has issued. A second CreateToken leaves an extra
 // token whose secret no caller receives. The other methods are idempotent.
-var leaderMethods = map[string]struct{ leaderless, fresh bool }{
-	api.Jobs_Submit_FullMethodName:       {fresh: true},
-	api.Jobs_List_FullMethodName:         {fresh: true},
-	api.Jobs_Status_FullMethodName:       {fresh: true},
+var leaderMethods = map[string]struct{ servedWithoutLeader, linearizable bool }{
+	api.Jobs_Submit_FullMethodName:       {linearizable: true},
+	api.Jobs_List_FullMethodName:         {linearizable: true},
+	api.Jobs_Status_FullMethodName:       {linearizable: true},
 	api.Jobs_Watch_FullMethodName:        {},
 	api.Jobs_Logs_FullMethodName:         {},
-	api.Jobs_Cancel_FullMethodName:       {fresh: true},
-	api.Jobs_Pause_FullMethodName:        {fresh: true},
-	api.Jobs_Resume_FullMethodName:       {fresh: true},
-	api.Experiments_Label_FullMethodName: {fresh: true},
-	api.Jobs_Model_FullMethodName:        {leaderless: true},
-	api.Operations_Backup_FullMethodName: {fresh: true},
+	api.Jobs_Cancel_FullMethodName:       {linearizable: true},
+	api.Jobs_Pause_FullMethodName:        {linearizable: true},
+	api.Jobs_Resume_FullMethodName:       {linearizable: true},
+	api.Experiments_Label_FullMethodName: {linearizable: true},
+	api.Jobs_Model_FullMethodName:        {servedWithoutLeader: true},
+	api.Operations_Backup_FullMethodName: {linearizable: true},
 	api.Jobs_Rows_FullMethodName:         {},
-	api.Jobs_Cluster_FullMethodName:      {leaderless: true},
+	api.Jobs_Cluster_FullMethodName:      {servedWithoutLeader: true},
 
-	api.Experiments_SubmitSweep_FullMethodName: {fresh: true},
-	api.Experiments_Sweep_FullMethodName:       {fresh: true},
-	api.Experiments_ListSweeps_FullMethodName:  {fresh: true},
-	api.Experiments_CancelSweep_FullMethodName: {fresh: true},
+	api.Experiments_SubmitSweep_FullMethodName: {linearizable: true},
+	api.Experiments_Sweep_FullMethodName:       {linearizable: true},
+	api.Experiments_ListSweeps_FullMethodName:  {linearizable: true},
+	api.Experiments_CancelSweep_FullMethodName: {linearizable: true},
 	api.Experiments_WatchSweep_FullMethodName:  {},
 
 	api.Jobs_AddReplica_FullMethodName:     {},
@@ -74,28 +74,28 @@ var leaderMethods = map[string]struct{ leaderless, fresh bool }{
 
 	api.FileNames_PutNames_FullMethodName: {},
 
-	api.Places_PlaceSet_FullMethodName: {fresh: true},
+	api.Places_PlaceSet_FullMethodName: {linearizable: true},
 	api.Places_FindSet_FullMethodName:  {},
 
 	api.Features_ShareFeatures_FullMethodName: {},
 
 	api.Folds_HeldOut_FullMethodName: {},
 
-	api.Keys_Revoke_FullMethodName: {fresh: true},
+	api.Keys_Revoke_FullMethodName: {linearizable: true},
 
-	api.Tokens_EnableTokens_FullMethodName: {fresh: true},
-	api.Tokens_CreateToken_FullMethodName:  {fresh: true},
-	api.Tokens_ListTokens_FullMethodName:   {fresh: true},
-	api.Tokens_RevokeTokens_FullMethodName: {fresh: true},
-	api.Tokens_Evict_FullMethodName:        {fresh: true},
-	api.Tokens_Admit_FullMethodName:        {fresh: true},
+	api.Tokens_EnableTokens_FullMethodName: {linearizable: true},
+	api.Tokens_CreateToken_FullMethodName:  {linearizable: true},
+	api.Tokens_ListTokens_FullMethodName:   {linearizable: true},
+	api.Tokens_RevokeTokens_FullMethodName: {linearizable: true},
+	api.Tokens_Evict_FullMethodName:        {linearizable: true},
+	api.Tokens_Admit_FullMethodName:        {linearizable: true},
 
-	api.People_CreatePersonalToken_FullMethodName: {fresh: true},
+	api.People_CreatePersonalToken_FullMethodName: {linearizable: true},
 
-	api.Storage_Usage_FullMethodName:      {fresh: true},
-	api.Storage_DeleteJobs_FullMethodName: {fresh: true},
-	api.Storage_DeleteData_FullMethodName: {fresh: true},
-	api.Storage_Retain_FullMethodName:     {fresh: true},
+	api.Storage_Usage_FullMethodName:      {linearizable: true},
+	api.Storage_DeleteJobs_FullMethodName: {linearizable: true},
+	api.Storage_DeleteData_FullMethodName: {linearizable: true},
+	api.Storage_Retain_FullMethodName:     {linearizable: true},
 }
 
 // leaderForwarder is the gRPC interceptor that routes the calls in leaderMethods to the Raft leader,
@@ -160,14 +160,14 @@ func (f *leaderForwarder) interceptStream(srv any, ss grpc.ServerStream, info *g
 	})
 }
 
-// callAtLeader runs a call at the Raft leader. It uses local if this replica is the leader, and remote
-// otherwise. It retries while the leadership moves or the leader is unreachable. It gives up after
-// leaderWaitTimeout without progress, or shortly before the call's deadline.
+// callAtLeader runs a call at the Raft leader. It calls handleLocally if this replica is the leader,
+// and forward otherwise. It retries while the leadership moves or the leader is unreachable. It gives
+// up after leaderWaitTimeout without progress, or shortly before the call's deadline.
 func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progress *streamProgress,
-	local func(context.Context) error, remote func(context.Context, grpc.ClientConnInterface) error,
+	handleLocally func(context.Context) error, forward func(context.Context, grpc.ClientConnInterface) error,
 ) error {
 	forwarded := hasHeader(ctx, forwardedHeader)
-	leaderless := leaderMethods[method].leaderless && !forwarded
+	leaderless := leaderMethods[method].servedWithoutLeader && !forwarded
 	wait := f.leaderWaitTimeout
 	if leaderless {
 		wait = min(wait, time.Second)
@@ -185,11 +185,11 @@ func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progr
 		hasRemoteLeader := id != "" && id != f.selfID && address != ""
 		switch {
 		case f.replica.IsLeader():
-			if !leaderMethods[method].fresh || f.replica.ConfirmLeadership(ctx) == nil {
-				err = local(ctx)
+			if !leaderMethods[method].linearizable || f.replica.ConfirmLeadership(ctx) == nil {
+				err = handleLocally(ctx)
 			}
 		case !forwarded && hasRemoteLeader:
-			err = f.callRemoteLeader(ctx, id, address, remote)
+			err = f.callRemoteLeader(ctx, id, address, forward)
 		}
 		switch {
 		case !isRetryable(err):
@@ -211,7 +211,7 @@ func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progr
 			return f.notLeaderError("coordinator %s stops: ask another one", f.selfID)
 		case <-timer.C:
 			if leaderless {
-				return local(ctx)
+				return handleLocally(ctx)
 			}
 			return f.leaderTimeoutError(id, address, wait, err)
 		}

@@ -21,10 +21,10 @@ import (
 
 // pinAndStoreManifest stores a dataset's manifest on this coordinator. It pins the dataset with the
 // number of times that it has been deleted so far, so that only a later deletion removes its files.
-func (s *shardService) pinAndStoreManifest(m core.Manifest, deletions uint64) error {
+func (s *shardService) pinAndStoreManifest(m core.Manifest, deletionCount uint64) error {
 	s.fileRemovalMu.RLock()
 	defer s.fileRemovalMu.RUnlock()
-	if err := s.store.Pin(m.Digest(), deletions); err != nil {
+	if err := s.store.Pin(m.Digest(), deletionCount); err != nil {
 		return err
 	}
 	return s.store.PutManifest(m)
@@ -33,18 +33,18 @@ func (s *shardService) pinAndStoreManifest(m core.Manifest, deletions uint64) er
 // removeDeletedDatasets removes the local files of the datasets that the Raft log has deleted. It pins
 // the datasets that are present. One of them may have been deleted and uploaded again, and a restart
 // may replay that old deletion.
-func (s *shardService) removeDeletedDatasets(sets map[digest.Sum]control.DatasetInfo) (err error) {
+func (s *shardService) removeDeletedDatasets(datasets map[digest.Sum]control.DatasetInfo) (err error) {
 	s.fileRemovalMu.Lock()
 	defer s.fileRemovalMu.Unlock()
-	deletions := map[digest.Sum]uint64{}
-	for sum, set := range sets {
+	deletionCount := map[digest.Sum]uint64{}
+	for sum, set := range datasets {
 		if set.StoredOnQuorum {
 			err = errors.Join(err, s.store.Pin(sum, set.DeletionCount))
 		} else {
-			deletions[sum] = set.DeletionCount
+			deletionCount[sum] = set.DeletionCount
 		}
 	}
-	return errors.Join(err, s.store.RemoveDeleted(deletions), s.index.Tidy())
+	return errors.Join(err, s.store.RemoveDeleted(deletionCount), s.index.RemoveOrphanedFiles())
 }
 
 // Collect removes this coordinator's abandoned uploads. It keeps the datasets that the request lists,
@@ -60,7 +60,7 @@ func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api
 	}
 	s.fileRemovalMu.Lock()
 	defer s.fileRemovalMu.Unlock()
-	if err := errors.Join(s.store.RemoveAbandoned(committed, time.Now()), s.index.Tidy()); err != nil {
+	if err := errors.Join(s.store.RemoveAbandoned(committed, time.Now()), s.index.RemoveOrphanedFiles()); err != nil {
 		return nil, s.handleReadError(err)
 	}
 	return &api.CollectResponse{}, nil
@@ -77,8 +77,8 @@ func (s *shardService) committedDatasets() (list []digest.Sum) {
 	return list
 }
 
-func (s *shardService) isDatasetDeleted(sum digest.Sum) bool {
-	set := s.replica.FSM().Datasets()[sum]
+func (s *shardService) isDatasetDeleted(manifestDigest digest.Sum) bool {
+	set := s.replica.FSM().Datasets()[manifestDigest]
 	return !set.StoredOnQuorum && set.DeletionCount > 0
 }
 

@@ -127,14 +127,14 @@ func (v *storageInventory) addFile(set storedDataset, name string, bytes int64) 
 	}
 }
 
-func (v *storageInventory) addJob(r *api.JobRecord, deletable bool, foldOf *api.JobRecord) {
-	v.jobs = append(v.jobs, storedJob{JobRecord: r, exemptFromRetention: !deletable || control.HasKeepTag(r), crossValidationJob: foldOf})
+func (v *storageInventory) addJob(r *api.JobRecord, deletable bool, crossValidationJob *api.JobRecord) {
+	v.jobs = append(v.jobs, storedJob{JobRecord: r, exemptFromRetention: !deletable || control.HasKeepTag(r), crossValidationJob: crossValidationJob})
 	for _, name := range control.AllManifestsOf(r) {
 		if set, ok := v.datasetsByDigest[name]; ok {
 			set.Jobs++
 			set.UsedUnixNanos = max(set.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)
 			if !deletable && (set.NeededBy == "" || !r.Phase.Ended()) {
-				set.NeededBy = cmp.Or(foldOf, r).Submit.Job
+				set.NeededBy = cmp.Or(crossValidationJob, r).Submit.Job
 			}
 		}
 	}

@@ -162,7 +162,7 @@ func (j *clusterJoiner) checkAndUseListedAddresses(listed *api.ReplicaStatus, ra
 	self := j.cfg.selfMember(raft)
 	raftNamed := len(j.cfg.Members) > 0 && j.cfg.Members[0].RaftAddress != ""
 	switch {
-	case !matchesOwnAddress(listed.Address, self.Address, j.cfg.named, j.grpcListener) || !matchesOwnAddress(listed.RaftAddress, self.RaftAddress, raftNamed, raft):
+	case !matchesOwnAddress(listed.Address, self.Address, j.cfg.hasExplicitAdvertiseAddress, j.grpcListener) || !matchesOwnAddress(listed.RaftAddress, self.RaftAddress, raftNamed, raft):
 		return fmt.Errorf("the cluster has a coordinator %s at %s/%s, this one is at %s/%s: give this one another name, or remove that one first with `coordinator cluster remove %s`",
 			self.ID, listed.Address, listed.RaftAddress, self.Address, self.RaftAddress, self.ID)
 	case listed.Reachable:
@@ -174,15 +174,15 @@ func (j *clusterJoiner) checkAndUseListedAddresses(listed *api.ReplicaStatus, ra
 }
 
 // matchesOwnAddress reports whether the address that the cluster lists for a member can belong to this
-// process. If this process's address, own, was configured, the two must be equal. Otherwise the listed
-// port must be the listener's port. The hosts must match too, unless the listener is bound to all
-// interfaces.
-func matchesOwnAddress(listed, own string, configured bool, l net.Listener) bool {
-	if listed == own || configured {
-		return listed == own
+// process. If this process's own address was configured explicitly, the two must be equal. Otherwise
+// the listed port must be the listener's port. The hosts must match too, unless the listener is bound
+// to all interfaces.
+func matchesOwnAddress(listedAddress, ownAddress string, isConfigured bool, l net.Listener) bool {
+	if listedAddress == ownAddress || isConfigured {
+		return listedAddress == ownAddress
 	}
 	host, port, err := net.SplitHostPort(l.Addr().String())
-	listedHost, listedPort, bad := net.SplitHostPort(listed)
+	listedHost, listedPort, bad := net.SplitHostPort(listedAddress)
 	if err != nil || bad != nil || port != listedPort {
 		return false
 	}

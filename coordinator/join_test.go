@@ -48,7 +48,7 @@ func TestWhoMayJoin(t *testing.T) {
 				}
 			}
 			s := &clusterJoiner{serviceBase: &serviceBase{log: zap.NewNop(), cfg: Config{
-				ID: "d", Cluster: "convoy", Dir: dir, Advertise: "h:7070", named: true, Join: []string{"h:1"},
+				ID: "d", Cluster: "convoy", Dir: dir, Advertise: "h:7070", hasExplicitAdvertiseAddress: true, Join: []string{"h:1"},
 				Members: []raftnode.Member{{ID: "d", Address: "h:7070", RaftAddress: "h:7071"}},
 			}}}
 			cluster := &api.ClusterStatus{Cluster: "convoy", Uid: "this", ArithmeticVersion: job.ArithmeticVersion}

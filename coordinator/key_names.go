@@ -24,17 +24,17 @@ const certAuthorityName = "authority"
 // assignedKeyName is the name that an applicant's new TLS key gets, with the reason why the name is
 // available.
 type assignedKeyName struct {
-	name   string
-	origin keyNameOrigin
+	name         string
+	availability keyNameAvailability
 }
 
-// keyNameOrigin says why an applicant may have a name for its TLS key.
-type keyNameOrigin int
+// keyNameAvailability says why an applicant may have a name for its TLS key.
+type keyNameAvailability int
 
 const (
-	nameUnused                keyNameOrigin = iota // no key has the name, and the name owns no jobs
-	nameFromPersonalToken                          // the join token was created for this name
-	nameOfReplacedCoordinator                      // the applicant replaces a coordinator, whose keys must be revoked
+	nameUnused                keyNameAvailability = iota // no key has the name, and the name owns no jobs
+	nameFromPersonalToken                                // the join token was created for this name
+	nameOfReplacedCoordinator                            // the applicant replaces a coordinator, whose keys must be revoked
 )
 
 // chooseKeyName chooses the name for an applicant's TLS key. A name must identify one person or

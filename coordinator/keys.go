@@ -128,6 +128,6 @@ func (s *keyService) runKeyMaintenance(ctx context.Context) error {
 }
 
 func (s *serviceBase) onKeyRejected(from net.Addr, err error) {
-	s.cfg.Metrics.Refused("unknown", "key")
+	s.cfg.Metrics.CountRejectedCall("unknown", "key")
 	s.rateLimitedLog.Warn("connection refused", zap.Stringer("from", from), zap.Error(err))
 }

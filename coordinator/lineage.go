@@ -69,10 +69,10 @@ func (s *serviceBase) checkClusterUIDStream(srv any, ss grpc.ServerStream, info 
 	return handler(srv, ss)
 }
 
-// FollowMembers calls changed with the cluster's unique ID and the members' gRPC addresses, once at the
+// FollowMembers calls onChange with the cluster's unique ID and the members' gRPC addresses, once at the
 // start and again after each change, until ctx ends. It makes no calls while this coordinator is
 // catching up.
-func (s *Server) FollowMembers(ctx context.Context, changed func(uid string, addresses []string)) {
+func (s *Server) FollowMembers(ctx context.Context, onChange func(uid string, addresses []string)) {
 	var reported []string
 	for range watchChanges(ctx, s.replica.Changed) {
 		current := []string{s.replica.ClusterUID()}
@@ -84,7 +84,7 @@ func (s *Server) FollowMembers(ctx context.Context, changed func(uid string, add
 		}
 		if current[0] != "" && !slices.Equal(current, reported) && s.replica.NotReadyReason() == "" {
 			reported = current
-			changed(current[0], slices.Clone(current[1:]))
+			onChange(current[0], slices.Clone(current[1:]))
 		}
 	}
 }

@@ -46,16 +46,16 @@ func (s *jobService) List(_ context.Context, req *api.ListRequest) (*api.ListRes
 }
 
 // queryJobs filters and sorts the jobs by a client's query, and returns one page of the result.
-func (s *jobService) queryJobs(records []*api.JobRecord, asked *api.JobQuery, token string) (*api.ListResponse, error) {
-	q, err := query.Parse(asked.GetWhere(), asked.GetSort(), time.Now())
+func (s *jobService) queryJobs(records []*api.JobRecord, jobQuery *api.JobQuery, pageToken string) (*api.ListResponse, error) {
+	q, err := query.Parse(jobQuery.GetWhere(), jobQuery.GetSort(), time.Now())
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
-	if asked.GetWithoutFolds() {
+	if jobQuery.GetWithoutFolds() {
 		fsm := s.replica.FSM()
 		records = slices.DeleteFunc(records, func(r *api.JobRecord) bool { return fsm.ParentJobOfFold(r.Submit.Job) != nil })
 	}
-	page, err := q.Page(records, s.replica.JobStatusOf, token, int(min(cmp.Or(asked.GetPageSize(), maxJobsPerPage), maxJobsPerPage)))
+	page, err := q.Page(records, s.replica.JobStatusOf, pageToken, int(min(cmp.Or(jobQuery.GetPageSize(), maxJobsPerPage), maxJobsPerPage)))
 	if err != nil {
 		return nil, invalidArgument(err)
 	}

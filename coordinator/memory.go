@@ -27,18 +27,18 @@ func CheckMemory(r job.Recipe, workers int) error {
 	return models.Fits("this machine", need.Together(workers), host.Memory())
 }
 
-// checkCoordinatorMemory returns an error if the coordinator id, which has memory bytes, has too little
-// memory for a job. It returns nil if the job's network cannot be built, because Submit rejects such a
-// job.
-func (c Config) checkCoordinatorMemory(r job.Recipe, id string, memory int64) error {
+// checkCoordinatorMemory returns an error if the coordinator id, whose memory limit is memoryBytes, has
+// too little memory for a job. It returns nil if the job's network cannot be built, because Submit
+// rejects such a job.
+func (c Config) checkCoordinatorMemory(r job.Recipe, id string, memoryBytes int64) error {
 	need, err := models.NeedOf(r)
 	if err != nil {
 		return nil
 	}
 	if c.InProcess {
-		return models.Fits("this machine", need.Together(1), memory)
+		return models.Fits("this machine", need.Together(1), memoryBytes)
 	}
-	return models.Fits("coordinator "+id, need.Coordinator, memory)
+	return models.Fits("coordinator "+id, need.Coordinator, memoryBytes)
 }
 
 // If the workers cannot all-reduce, the leader sums their gradients itself. Its fan-in, the number of
@@ -77,9 +77,9 @@ func (s *jobService) snapshotClusterMemory(ctx context.Context) memorySnapshot {
 // checkAndRecordJobNeeds returns an error if a coordinator, or too many of the connected workers, have
 // too little memory for a job. It records the job's memory needs in submit. It also limits the number
 // of workers whose gradients the leader sums, so that their gradients fit into every coordinator. For a
-// job with audits, that limit caps the job's total number of workers. jobs is the number of jobs that
+// job with audits, that limit caps the job's total number of workers. jobCount is the number of jobs that
 // are submitted together and share the workers.
-func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job.Recipe, jobs int) error {
+func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job.Recipe, jobCount int) error {
 	need, err := models.NeedWithCheckpoints(recipe, int(submit.CheckpointEvery))
 	if err != nil {
 		return invalidArgument(err)
@@ -107,7 +107,7 @@ func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job
 			m.log.Warn("a coordinator's memory limits the workers whose gradients it can add", zap.String("job", submit.Job), zap.String("peer", c.ID), zap.Uint32("count", maxWorkers))
 		}
 	}
-	expected := max(minWorkers, min(len(m.workers)/jobs, int(cmp.Or(submit.WorkersMax, math.MaxInt32)), int(cmp.Or(fanIn, math.MaxInt32))))
+	expected := max(minWorkers, min(len(m.workers)/jobCount, int(cmp.Or(submit.WorkersMax, math.MaxInt32)), int(cmp.Or(fanIn, math.MaxInt32))))
 	reservedBytes := need.CoordinatorFor(expected)
 	if m.inProcess { // the dataset's memory is reserved once for all jobs, not for each
 		reservedBytes = need.Together(1) - need.Data
@@ -118,23 +118,23 @@ func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job
 	return m.checkWorkerMemory(need.Worker, int(submit.WorkersMin))
 }
 
-// checkWorkerMemory returns an error if too few of the connected workers have need bytes of memory. It
+// checkWorkerMemory returns an error if too few of the connected workers have neededBytes of memory. It
 // returns nil if no worker is connected, because suitable workers may join later.
-func (m memorySnapshot) checkWorkerMemory(need int64, minWorkers int) error {
+func (m memorySnapshot) checkWorkerMemory(neededBytes int64, minWorkers int) error {
 	if m.inProcess {
 		return nil
 	}
 	var memoryErr error
-	fit := 0
+	suitableWorkers := 0
 	for _, w := range m.workers {
-		if err := models.Fits("worker "+w.ID, need, w.LimitBytes); err != nil {
+		if err := models.Fits("worker "+w.ID, neededBytes, w.LimitBytes); err != nil {
 			memoryErr = err
 		} else {
-			fit++
+			suitableWorkers++
 		}
 	}
-	if memoryErr != nil && fit < min(max(minWorkers, 1), len(m.workers)) {
-		return invalidArgument(fmt.Errorf("%w; %d of %d workers have enough memory", memoryErr, fit, len(m.workers)))
+	if memoryErr != nil && suitableWorkers < min(max(minWorkers, 1), len(m.workers)) {
+		return invalidArgument(fmt.Errorf("%w; %d of %d workers have enough memory", memoryErr, suitableWorkers, len(m.workers)))
 	}
 	return nil
 }

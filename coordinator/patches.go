@@ -65,7 +65,7 @@ func (s *shardService) choosePatchBases(ctx context.Context, m core.Manifest, mi
 	})
 	budget := missingBytes / 100
 	for _, c := range all {
-		listed := int64(c.Train+c.Val+c.Test) * shardpatch.ListedBytes
+		listed := int64(c.Train+c.Val+c.Test) * shardpatch.MaxListBytesPerImage
 		if len(bases) < maxPatchBaseDatasets && listed <= budget && len(s.store.Lacking(c.Manifest)) < len(c.Shards) {
 			bases, budget = append(bases, c.Manifest), budget-listed
 		}
@@ -81,8 +81,8 @@ func hasSameImageSize(base, m core.Manifest) bool {
 
 // listImages calls yield with the image hashes of each shard of the datasets. It skips the shards that
 // are missing or unreadable on this coordinator.
-func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, yield func(*api.ShardImages) error) error {
-	for _, m := range sets {
+func (s *shardService) listImages(ctx context.Context, datasets []core.Manifest, yield func(*api.ShardImages) error) error {
+	for _, m := range datasets {
 		for _, shard := range m.Shards {
 			if err := ctx.Err(); err != nil {
 				return status.FromContextError(err).Err()
@@ -90,11 +90,11 @@ func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, yie
 			if !s.store.Has(shard.Digest()) {
 				continue
 			}
-			examples, err := s.index.All(ctx, shard)
+			examples, err := s.index.AllExamples(ctx, shard)
 			if err != nil {
 				continue
 			}
-			if err := yield(shardpatch.List(shard.Digest(), examples)); err != nil {
+			if err := yield(shardpatch.ListImageHashes(shard.Digest(), examples)); err != nil {
 				return err
 			}
 		}
@@ -103,10 +103,10 @@ func (s *shardService) listImages(ctx context.Context, sets []core.Manifest, yie
 }
 
 // indexKnownImages returns an index of the images in the datasets, from which patches can be built.
-func (s *shardService) indexKnownImages(ctx context.Context, sets []core.Manifest) *shardpatch.Known {
+func (s *shardService) indexKnownImages(ctx context.Context, datasets []core.Manifest) *shardpatch.Known {
 	known := &shardpatch.Known{}
 	// The error is ignored, because an incomplete index only makes the patches larger.
-	_ = s.listImages(ctx, sets, func(list *api.ShardImages) error {
+	_ = s.listImages(ctx, datasets, func(list *api.ShardImages) error {
 		known.Add(list)
 		return nil
 	})
@@ -246,7 +246,7 @@ func (s *shardService) fetchPatchesFrom(ctx context.Context, c peerStoreClient, 
 			if err := s.storeAndIndexShard(sum, content); err != nil {
 				return err
 			}
-			s.cfg.Metrics.Repaired(metrics.Shard, 1)
+			s.cfg.Metrics.Repaired(metrics.LabelShard, 1)
 		}
 		idleTimer.Reset(peerCallTimeout)
 	}

@@ -17,11 +17,11 @@ import (
 // keys. It returns the listener for Raft: with Config.OnePort a listener on the same port, and
 // otherwise raft itself.
 func (e *netEndpoints) multiplexPort(raft net.Listener) net.Listener {
-	e.portMux = port.New(e.grpcListener)
+	e.portMux = port.NewMux(e.grpcListener)
 	e.grpcListener = e.portMux.Listen(port.GRPC)
-	e.portMux.Handle(port.Join, (&admission.Server{Keys: e.cfg.Keys, Admit: e.forwardAdmitRequest, Refused: e.onKeyRejected}).Serve)
-	e.portMux.Relay(port.NATS, e.dialNATS)
-	e.portMux.Relay(port.Route, e.dialNATSRoute)
+	e.portMux.Handle(port.Join, (&admission.Server{TLSKeys: e.cfg.Keys, DecideJoinRequest: e.forwardAdmitRequest, OnJoinFailed: e.onKeyRejected}).Serve)
+	e.portMux.HandleWithProxy(port.NATS, e.dialNATS)
+	e.portMux.HandleWithProxy(port.Route, e.dialNATSRoute)
 	if e.cfg.OnePort && !e.cfg.isStandalone() {
 		return e.portMux.Listen(port.Raft)
 	}
@@ -33,7 +33,7 @@ func (e *netEndpoints) multiplexPort(raft net.Listener) net.Listener {
 // in-memory pipe.
 func (e *netEndpoints) dialNATS(ctx context.Context) (conn net.Conn, err error) {
 	if e.embeddedNATS != nil {
-		return e.embeddedNATS.Pipe()
+		return e.embeddedNATS.DialInProcess()
 	}
 	err = errors.New("no NATS server")
 	for _, text := range e.cfg.NATS {

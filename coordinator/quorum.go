@@ -32,9 +32,9 @@ type peerResponse[T any] struct {
 }
 
 // callAllMembers makes a call at all coordinators concurrently, including this one, and returns their
-// responses. If enough is not nil, callAllMembers returns early once enough accepts the responses so
-// far. It then cancels the remaining calls, and waits for them to end.
-func callAllMembers[T any](ctx context.Context, s *shardService, timeout time.Duration, call func(context.Context, peerStoreClient) (T, error), enough func([]peerResponse[T]) bool) []peerResponse[T] {
+// responses. If hasEnoughResponses is not nil, callAllMembers returns as soon as that function returns
+// true for the responses so far. It then cancels the remaining calls, and waits for them to end.
+func callAllMembers[T any](ctx context.Context, s *shardService, timeout time.Duration, call func(context.Context, peerStoreClient) (T, error), hasEnoughResponses func([]peerResponse[T]) bool) []peerResponse[T] {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -54,17 +54,18 @@ func callAllMembers[T any](ctx context.Context, s *shardService, timeout time.Du
 	var responses []peerResponse[T]
 	for range all {
 		responses = append(responses, <-results)
-		if enough != nil && enough(responses) {
+		if hasEnoughResponses != nil && hasEnoughResponses(responses) {
 			break
 		}
 	}
 	return responses
 }
 
-// callQuorum runs do against all coordinators, and returns nil once do has succeeded on a quorum of the
-// Raft voters. Otherwise the error lists the voters that failed, with their reasons. A coordinator that
-// is still starting knows no voters, and returns Unavailable so that the client retries.
-func (s *shardService) callQuorum(ctx context.Context, timeout time.Duration, what, advice string, do func(context.Context, peerStoreClient) error) error {
+// callQuorum makes a call at all coordinators, and returns nil once the call has succeeded on a quorum
+// of the Raft voters. Otherwise the error lists the voters that failed, with their reasons. A
+// coordinator that is still starting knows no voters, and returns Unavailable so that the client
+// retries.
+func (s *shardService) callQuorum(ctx context.Context, timeout time.Duration, description, advice string, call func(context.Context, peerStoreClient) error) error {
 	if s.voterCount() == 0 {
 		return status.Errorf(codes.Unavailable, "coordinator %s has not joined a cluster yet: start the other coordinators and ask again", s.cfg.ID)
 	}
@@ -78,7 +79,7 @@ func (s *shardService) callQuorum(ctx context.Context, timeout time.Duration, wh
 		return n
 	}
 	responses := callAllMembers(ctx, s, timeout, func(ctx context.Context, c peerStoreClient) (struct{}, error) {
-		return struct{}{}, do(ctx, c)
+		return struct{}{}, call(ctx, c)
 	}, func(responses []peerResponse[struct{}]) bool { return countSuccesses(responses) >= need })
 	if countSuccesses(responses) >= need {
 		return nil
@@ -96,5 +97,5 @@ func (s *shardService) callQuorum(ctx context.Context, timeout time.Duration, wh
 	}
 	// The code is not Unavailable, because the client would then retry at another coordinator in vain.
 	return cause.Attach(status.Errorf(codes.FailedPrecondition, "%s on %d of %d coordinators, a majority is %d (%s): %s",
-		what, countSuccesses(responses), s.voterCount(), need, strings.Join(reasons, "; "), advice))
+		description, countSuccesses(responses), s.voterCount(), need, strings.Join(reasons, "; "), advice))
 }

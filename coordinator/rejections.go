@@ -17,6 +17,7 @@ import (
 // and messages that cannot be decoded.
 type rejectionCounter struct{ metrics *metrics.Replica }
 
+// methodContextKey is the context key under which rejectionCounter stores the method name of a gRPC call.
 type methodContextKey struct{}
 
 // TagRPC stores the call's method name in the context. A method that is not in Convoy's API is stored
@@ -46,7 +47,7 @@ func (r rejectionCounter) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	}
 	if reason := rejectionReasonByCode[code]; reason != "" {
 		method, _ := ctx.Value(methodContextKey{}).(string)
-		r.metrics.Refused(method, reason)
+		r.metrics.CountRejectedCall(method, reason)
 	}
 }
 

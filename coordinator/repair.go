@@ -58,19 +58,19 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 	for pause := time.Duration(0); s.sleep(ctx, pause) == nil; pause = minShardAntiEntropyInterval {
 		changed := s.replica.Changed()
 		complete, missing := true, ""
-		sets := s.replica.FSM().Datasets()
-		if !maps.Equal(sets, cleaned) {
-			err := errors.Join(s.syncDatasetLocations(), s.removeDeletedDatasets(sets))
+		datasets := s.replica.FSM().Datasets()
+		if !maps.Equal(datasets, cleaned) {
+			err := errors.Join(s.syncDatasetLocations(), s.removeDeletedDatasets(datasets))
 			s.features.requestCleanup()
 			if complete = err == nil; complete {
-				cleaned = sets
+				cleaned = datasets
 			} else if loggedError != err.Error() {
 				loggedError = err.Error()
 				s.log.Warn("files of a deleted data set not removed, trying again", zap.Error(err))
 			}
 		}
-		for _, sum := range slices.SortedFunc(maps.Keys(sets), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
-			if !sets[sum].StoredOnQuorum || s.isBuiltinDataset(sum) {
+		for _, sum := range slices.SortedFunc(maps.Keys(datasets), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
+			if !datasets[sum].StoredOnQuorum || s.isBuiltinDataset(sum) {
 				continue
 			}
 			err := s.fetchMissingData(ctx, sum)
@@ -89,7 +89,7 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 				s.log.Warn("data set is not complete here yet, trying again", zap.String("manifest", sum.String()), zap.Error(err))
 			}
 		}
-		s.lastAntiEntropy.Store(&antiEntropyResult{sets, missing})
+		s.lastAntiEntropy.Store(&antiEntropyResult{datasets, missing})
 		if complete {
 			select {
 			case <-changed:
@@ -103,8 +103,8 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 
 // verifyShardDigests reads each local shard of a dataset, which makes the store check its digest and
 // drop it if it is corrupt. It returns false if the manifest is missing, or if ctx ends first.
-func (s *shardService) verifyShardDigests(ctx context.Context, sum digest.Sum) bool {
-	m, err := s.store.Manifest(sum)
+func (s *shardService) verifyShardDigests(ctx context.Context, manifestDigest digest.Sum) bool {
+	m, err := s.store.Manifest(manifestDigest)
 	if err != nil {
 		return false
 	}
@@ -124,14 +124,14 @@ func (s *shardService) verifyShardDigests(ctx context.Context, sum digest.Sum) b
 
 // fetchMissingData fetches a dataset's manifest and shards from other coordinators, if they are missing
 // here. For a dataset that is read from a shared folder or S3, it fetches only the manifest.
-func (s *shardService) fetchMissingData(ctx context.Context, sum digest.Sum) error {
-	m, err := s.store.Manifest(sum)
+func (s *shardService) fetchMissingData(ctx context.Context, manifestDigest digest.Sum) error {
+	m, err := s.store.Manifest(manifestDigest)
 	if errors.Is(err, core.ErrMissing) {
-		if m, err = s.fetchManifest(ctx, sum); err == nil {
+		if m, err = s.fetchManifest(ctx, manifestDigest); err == nil {
 			err = s.store.PutManifest(m)
 		}
 	}
-	if err != nil || s.isReadInPlace(sum) {
+	if err != nil || s.isReadInPlace(manifestDigest) {
 		return err
 	}
 	return s.fetchMissingShards(ctx, m)
@@ -150,10 +150,10 @@ func (s *shardService) fetchMissingShards(ctx context.Context, m core.Manifest) 
 	return nil
 }
 
-// sendShards sends the shards of the dataset m that have the digests sums to another coordinator.
-func (s *shardService) sendShards(ctx context.Context, to peerStoreClient, m core.Manifest, sums [][]byte) error {
-	known := s.indexKnownImages(ctx, s.choosePatchBases(ctx, m, m.Bytes()*int64(len(sums))/int64(len(m.Shards))))
-	for _, sum := range sums {
+// sendShards sends the listed shards of the dataset m to another coordinator.
+func (s *shardService) sendShards(ctx context.Context, to peerStoreClient, m core.Manifest, shardDigests [][]byte) error {
+	known := s.indexKnownImages(ctx, s.choosePatchBases(ctx, m, m.Bytes()*int64(len(shardDigests))/int64(len(m.Shards))))
+	for _, sum := range shardDigests {
 		sha, err := parseDigest(sum)
 		if err != nil {
 			return err
@@ -169,17 +169,17 @@ func (s *shardService) sendShards(ctx context.Context, to peerStoreClient, m cor
 	return nil
 }
 
-func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m core.Manifest, err error) {
-	err = s.fetchFromAnyPeer(ctx, fmt.Sprintf("manifest %.8s", sum), func(ctx context.Context, c peerStoreClient) error {
-		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: sum[:]})
+func (s *shardService) fetchManifest(ctx context.Context, manifestDigest digest.Sum) (m core.Manifest, err error) {
+	err = s.fetchFromAnyPeer(ctx, fmt.Sprintf("manifest %.8s", manifestDigest), func(ctx context.Context, c peerStoreClient) error {
+		reply, err := c.FetchManifest(ctx, &api.FetchManifestRequest{Digest: manifestDigest[:]})
 		if err != nil {
 			return err
 		}
-		if m, err = core.ParseManifest(reply.GetManifest()); err == nil && m.Digest() != sum {
+		if m, err = core.ParseManifest(reply.GetManifest()); err == nil && m.Digest() != manifestDigest {
 			err = fmt.Errorf("it sent a manifest of digest %.8s", m.Digest())
 		}
 		if err == nil {
-			s.cfg.Metrics.Repaired(metrics.Manifest, 1)
+			s.cfg.Metrics.Repaired(metrics.LabelManifest, 1)
 		}
 		return err
 	})
@@ -189,32 +189,32 @@ func (s *shardService) fetchManifest(ctx context.Context, sum digest.Sum) (m cor
 // readOrFetchShard returns a shard from the local store, or from the shared folder or S3 prefix of its
 // dataset. If a locally stored shard is missing or corrupt, it fetches the shard from another
 // coordinator.
-func (s *shardService) readOrFetchShard(ctx context.Context, sum digest.Sum) ([]byte, error) {
-	if b, err := s.store.Shard(ctx, sum); err == nil || s.store.Placed(sum) {
+func (s *shardService) readOrFetchShard(ctx context.Context, shardDigest digest.Sum) ([]byte, error) {
+	if b, err := s.store.Shard(ctx, shardDigest); err == nil || s.store.Placed(shardDigest) {
 		return b, err
 	}
-	if err := s.fetchShard(ctx, sum); err != nil {
+	if err := s.fetchShard(ctx, shardDigest); err != nil {
 		return nil, err
 	}
-	return s.store.Get(sum)
+	return s.store.Get(shardDigest)
 }
 
-func (s *shardService) fetchShard(ctx context.Context, sum digest.Sum) error {
-	return s.fetchFromAnyPeer(ctx, fmt.Sprintf("shard %.8s", sum), func(ctx context.Context, c peerStoreClient) error {
-		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: sum[:]})
+func (s *shardService) fetchShard(ctx context.Context, shardDigest digest.Sum) error {
+	return s.fetchFromAnyPeer(ctx, fmt.Sprintf("shard %.8s", shardDigest), func(ctx context.Context, c peerStoreClient) error {
+		reply, err := c.FetchShard(ctx, &api.FetchShardRequest{Sha256: shardDigest[:]})
 		if err != nil {
 			return err
 		}
-		if err := s.storeAndIndexShard(sum, reply.GetData()); err != nil {
+		if err := s.storeAndIndexShard(shardDigest, reply.GetData()); err != nil {
 			return err
 		}
-		s.cfg.Metrics.Repaired(metrics.Shard, 1)
+		s.cfg.Metrics.Repaired(metrics.LabelShard, 1)
 		return nil
 	})
 }
 
 // fetchFromAnyPeer calls fetch with each of the other coordinators in turn, until one call succeeds.
-func (s *shardService) fetchFromAnyPeer(ctx context.Context, what string, fetch func(context.Context, peerStoreClient) error) error {
+func (s *shardService) fetchFromAnyPeer(ctx context.Context, description string, fetch func(context.Context, peerStoreClient) error) error {
 	errs := []error{errors.New("no other coordinator has it")}
 	for _, m := range s.otherMembers() {
 		c, err := s.storeClientFor(m)
@@ -228,5 +228,5 @@ func (s *shardService) fetchFromAnyPeer(ctx context.Context, what string, fetch 
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", m.ID, err))
 	}
-	return fmt.Errorf("fetch %s: %w", what, errors.Join(errs...))
+	return fmt.Errorf("fetch %s: %w", description, errors.Join(errs...))
 }

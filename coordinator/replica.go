@@ -28,8 +28,8 @@ type replica interface {
 	IsLeader() bool
 	// ClusterUID returns the cluster's unique ID, or "" while the replica does not know it.
 	ClusterUID() string
-	// NotReadyReason returns the reason why this replica could not yet take over from a replica that stops. It
-	// returns "" if the replica is ready.
+	// NotReadyReason returns the reason why this replica could not yet take over from a replica that
+	// stops. It returns "" if the replica is ready.
 	NotReadyReason() string
 	// ConfirmLeadership returns nil once a quorum has confirmed that this replica is still the leader. The
 	// confirmation starts after the call, so a read of the FSM that follows is linearizable.
@@ -92,16 +92,16 @@ func openReplica(cfg Config, raftListener net.Listener, p *connPool) (replica, e
 	}
 	return ps.Open(ps.Config{
 		ReplicaID: cfg.ID, ClusterName: cfg.Cluster, ReleaseVersion: cfg.Release, WebUI: cfg.Page, DataDir: cfg.Dir,
-		Transport:   cfg.carrier,
+		Transport:   cfg.transport,
 		ChunkFloats: cfg.ChunkFloats,
-		ThreadPool:  cfg.pool,
+		ThreadPool:  cfg.threadPool,
 		Raft: raftnode.Config{
-			InitialMembers: members, MembersAnnounceAddresses: cfg.OnePort && !cfg.InProcess, SeedSnapshot: cfg.seed, Listener: raftListener, ElectionTimeout: cfg.Election, Keys: cfg.Keys,
+			InitialMembers: members, MembersAnnounceAddresses: cfg.OnePort && !cfg.InProcess, SeedSnapshot: cfg.restoredFSMSnapshot, Listener: raftListener, ElectionTimeout: cfg.Election, Keys: cfg.Keys,
 		},
 		JoinAddresses:           cfg.Join,
-		OnWorkerQuarantined:     cfg.quarantined,
-		DescribeMissingDatasets: cfg.lacks,
-		FetchBlob:               cfg.fetch,
+		OnWorkerQuarantined:     cfg.onWorkerQuarantined,
+		DescribeMissingDatasets: cfg.describeMissingShards,
+		FetchBlob:               cfg.fetchMissingShards,
 		Dial:                    p.getConn,
 		NewInitialState:         models.Initial,
 		InitMissingParams:       models.Complete,

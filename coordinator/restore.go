@@ -35,9 +35,9 @@ func CheckBackup(ctx context.Context, from io.Reader) (backup.Contents, error) {
 }
 
 func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Contents, error) {
-	c, err := backup.Read(ctx, from, dir)
+	c, err := backup.VerifyAndUnpack(ctx, from, dir)
 	if err == nil && c.State.Version > control.MaxLogVersion {
-		err = backup.ErrNewer
+		err = backup.ErrNewerFormat
 	}
 	return c, err
 }
@@ -173,7 +173,7 @@ func (c Config) deriveRestoredClusterUID(state []byte) (string, error) {
 		peers = append(peers, m.ID+"="+m.Address)
 	}
 	slices.Sort(peers)
-	return lineage.NextAt(before.Uid, time.Time{}, digest.Of(fmt.Append(nil, digest.Of(state), peers)).String()), nil
+	return lineage.NextGenerationIDAt(before.Uid, time.Time{}, digest.Of(fmt.Append(nil, digest.Of(state), peers)).String()), nil
 }
 
 // confirmLeaderHasSameBackup waits for a leader, and returns an error if the leader was restored from a

@@ -33,21 +33,21 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 	}
 	// Ignore the grace period in this preview, because the jobs and datasets that it spares are deleted
 	// a minute later anyway.
-	jobs, sets, err := s.selectForDeletion(ctx, policy, 0)
+	jobs, datasets, err := s.selectForDeletion(ctx, policy, 0)
 	if err == nil {
 		err = s.measureJobSizes(ctx, jobs)
 	}
 	if err != nil {
 		return nil, err
 	}
-	due := &api.Deletion{Sets: sets, MoreJobs: uint32(max(len(jobs)-maxJobsOrDatasetsPerCall, 0))}
+	due := &api.Deletion{Sets: datasets, MoreJobs: uint32(max(len(jobs)-maxJobsOrDatasetsPerCall, 0))}
 	for i, j := range jobs {
 		due.Bytes += j.diskBytes
 		if i < maxJobsOrDatasetsPerCall {
 			due.Jobs = append(due.Jobs, j.usage())
 		}
 	}
-	for _, set := range sets {
+	for _, set := range datasets {
 		due.Bytes += set.OwnBytes
 	}
 	if req.GetPolicy() != nil && !req.GetDryRun() {
@@ -63,7 +63,7 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 // policy.
 func (s *storageService) applyRetention(ctx context.Context, grace time.Duration) error {
 	policy := s.replica.FSM().RetentionPolicy()
-	jobs, sets, err := s.selectForDeletion(ctx, policy, grace)
+	jobs, datasets, err := s.selectForDeletion(ctx, policy, grace)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (s *storageService) applyRetention(ctx context.Context, grace time.Duration
 			return err
 		}
 	}
-	for _, set := range sets {
+	for _, set := range datasets {
 		if err := s.deleteDataset(ctx, set, policy); err != nil {
 			return err
 		}
@@ -123,18 +123,18 @@ func (p *retentionPass) selectJobsAndDatasets() {
 	}
 	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.exemptFromRetention || j.crossValidationJob != nil })
 	slices.SortStableFunc(p.jobs, func(a, b storedJob) int { return cmp.Compare(a.EndedUnixNanos, b.EndedUnixNanos) })
-	sets := p.datasetsLargestFirst()
-	slices.SortStableFunc(sets, func(a, b storedDataset) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
+	datasets := p.datasetsLargestFirst()
+	slices.SortStableFunc(datasets, func(a, b storedDataset) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
 	for i, j := range p.jobs {
-		for ; len(sets) > 0 && sets[0].UsedUnixNanos < j.EndedUnixNanos; sets = sets[1:] {
-			p.markDatasetIfExpired(sets[0])
+		for ; len(datasets) > 0 && datasets[0].UsedUnixNanos < j.EndedUnixNanos; datasets = datasets[1:] {
+			p.markDatasetIfExpired(datasets[0])
 		}
 		surplus := p.policy.MaxJobs > 0 && int64(len(p.jobs)-i) > p.policy.MaxJobs
 		if (surplus || p.exceedsSizeOrAge(j.EndedUnixNanos)) && p.now.Sub(time.Unix(0, j.EndedUnixNanos)) >= p.gracePeriod {
 			p.markJobForDeletion(j)
 		}
 	}
-	for _, set := range sets {
+	for _, set := range datasets {
 		p.markDatasetIfExpired(set)
 	}
 }

@@ -93,9 +93,9 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.peerConns = &connPool{dial: s.cfg.dial, keyRing: s.cfg.Keys, clusterUID: s.clusterUID}
+	s.peerConns = &connPool{dial: s.cfg.dialGRPC, keyRing: s.cfg.Keys, clusterUID: s.clusterUID}
 	s.cleanupFuncs = append(s.cleanupFuncs, s.peerConns.close)
-	if s.cfg.seed, err = s.cfg.loadRestoredState(); err != nil {
+	if s.cfg.restoredFSMSnapshot, err = s.cfg.loadRestoredState(); err != nil {
 		return nil, err
 	}
 	s.joiner = &clusterJoiner{n, s.grpcListener}
@@ -105,21 +105,21 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := s.openTransport(); err != nil {
 		return nil, err
 	}
-	s.cfg.lacks, s.cfg.fetch, s.cfg.quarantined = s.shards.missingDataSummary, s.shards.fetchMissingData, s.features.onWorkerQuarantined
-	open := s.cfg.open
+	s.cfg.describeMissingShards, s.cfg.fetchMissingShards, s.cfg.onWorkerQuarantined = s.shards.missingDataSummary, s.shards.fetchMissingData, s.features.onWorkerQuarantined
+	open := s.cfg.openReplica
 	if open == nil {
 		// Only a real replica gets a thread pool. The pool's threads spin on the clock, which would
 		// stop the fake clock of a test.
 		pool := kernels.NewPool(threads.Cores())
 		s.cleanupFuncs = append(s.cleanupFuncs, func() error { pool.Close(); return nil })
-		s.cfg.pool = pool
+		s.cfg.threadPool = pool
 		open = openReplica
 	}
 	if s.replica, err = open(s.cfg, raft, s.peerConns); err != nil {
 		return nil, fmt.Errorf("coordinator %s: %w", s.cfg.ID, err)
 	}
 	s.initGRPCServer()
-	cfg.Metrics.Disk(cfg.measureDisk)
+	cfg.Metrics.RegisterDiskMetrics(cfg.measureDisk)
 	if cfg.Keys != nil {
 		cfg.Metrics.Key(cfg.Keys.SavedExpires)
 	}
@@ -201,7 +201,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.cfg.Keys != nil {
 		group.Go(func() error { return s.keys.runKeyMaintenance(ctx) })
 	}
-	if s.cfg.seed != nil {
+	if s.cfg.restoredFSMSnapshot != nil {
 		group.Go(func() error { return s.joiner.confirmLeaderHasSameBackup(ctx) })
 	}
 	if !s.cfg.InProcess {

@@ -36,7 +36,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 }
 
 func openFake(cfg Config) (*Server, error) {
-	cfg.open = func(Config, net.Listener, *connPool) (replica, error) {
+	cfg.openReplica = func(Config, net.Listener, *connPool) (replica, error) {
 		return &fake{id: cfg.ID, group: &fakeGroup{fsm: newFSM(), leader: "r1", control: &api.Control{}, changed: make(chan struct{})}}, nil
 	}
 	if cfg.ID == "" {
@@ -81,7 +81,7 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	cfg := Config{Dir: dir, Listen: taken.Addr().String(), carrier: bus.NewLocal()}
+	cfg := Config{Dir: dir, Listen: taken.Addr().String(), transport: bus.NewLocal()}
 	_, err = openFake(cfg)
 	wantError(t, err, "gRPC API", "port "+port, "in use", "choose another port")
 	cfg.Listen, cfg.RaftListen = "127.0.0.1:0", taken.Addr().String()

@@ -116,15 +116,15 @@ func (s *serviceBase) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// contextWhile returns a context that is cancelled as soon as holds returns false. holds is checked
-// after each change of the FSM or of the leadership. The caller must call stop.
-func (s *serviceBase) contextWhile(ctx context.Context, holds func() bool) (_ context.Context, stop func()) {
+// contextWhile returns a context that is cancelled as soon as condition returns false. The condition is
+// checked after each change of the FSM or of the leadership. The caller must call stop.
+func (s *serviceBase) contextWhile(ctx context.Context, condition func() bool) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		defer cancel()
 		for range watchChanges(ctx, s.replica.Changed) {
-			if !holds() {
+			if !condition() {
 				return
 			}
 		}

@@ -52,18 +52,20 @@ type shardService struct {
 // openShardService opens the shard store, and removes the incomplete files that a crash has left in it.
 // The caller must have locked the data folder.
 func openShardService(n *serviceBase) (*shardService, error) {
-	store, err := shardstore.Open(filepath.Join(n.cfg.Dir, rundir.Data), n.cfg.allowed)
+	store, err := shardstore.Open(filepath.Join(n.cfg.Dir, rundir.Data), n.cfg.allowedDatasetLocations)
 	if err != nil {
 		return nil, err
 	}
-	store.Unreadable = n.cfg.Unreadable
+	store.OnExternalReadError = n.cfg.Unreadable
 	index := shardindex.New(filepath.Join(n.cfg.Dir, rundir.Data, "indexes"), store)
 	return &shardService{serviceBase: n, store: store, index: index, builtinManifestDigest: core.Digits().Manifest.Digest(), antiEntropyTrigger: make(chan struct{}, 1)}, store.Sweep()
 }
 
 // isBuiltinDataset reports whether a manifest digest is that of the built-in dataset. Every process
 // generates that dataset itself, so it is never stored.
-func (s *shardService) isBuiltinDataset(sum digest.Sum) bool { return sum == s.builtinManifestDigest }
+func (s *shardService) isBuiltinDataset(manifestDigest digest.Sum) bool {
+	return manifestDigest == s.builtinManifestDigest
+}
 
 func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRequest) (*api.FetchManifestResponse, error) {
 	sum, err := parseDigest(req.GetDigest())
@@ -131,12 +133,12 @@ func (s *shardService) StoreShard(_ context.Context, req *api.PutShardRequest) (
 // storeAndIndexShard writes a shard to the local store. It also indexes the shard's examples, so that a
 // job's first step does not wait for the index. It skips the index if all workers run in this process,
 // because those workers read the shards directly.
-func (s *shardService) storeAndIndexShard(sum digest.Sum, content []byte) error {
-	err := s.store.Put(sum, content)
+func (s *shardService) storeAndIndexShard(shardDigest digest.Sum, content []byte) error {
+	err := s.store.Put(shardDigest, content)
 	if err == nil && (!s.cfg.InProcess || s.cfg.OnePort) {
 		// The error is ignored: the manifest of stored weights is uploaded as a shard too, and has no
 		// examples.
-		_, _ = s.index.Add(sum, content)
+		_, _ = s.index.AddShard(shardDigest, content)
 	}
 	return err
 }
@@ -171,7 +173,7 @@ func (s *shardService) handleReadError(err error) error {
 		return status.Errorf(codes.DeadlineExceeded, "coordinator %s is still reading shards: their disk or place is slow, or does not answer", s.cfg.ID)
 		// The message names no coordinator, so that a client sees the errors of all coordinators as the
 		// same.
-	case errors.Is(err, shardstore.ErrPlace):
+	case errors.Is(err, shardstore.ErrExternalLocation):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)

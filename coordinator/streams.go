@@ -100,13 +100,13 @@ func (s *jobService) Rows(req *api.RowsRequest, ss grpc.ServerStreamingServer[ap
 // Logs streams a job's event log, merged from all coordinators that respond. With Follow, it polls for
 // new lines until the job has ended. Lines are sorted by time only within each poll.
 func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[api.LogLine]) error {
-	sent := map[string]int{} // how many log lines of each replica have been sent
+	sentLinesByReplica := map[string]int{} // how many log lines of each replica have been sent
 	for {
 		j, err := s.jobStatus(req.GetJob())
 		if err != nil {
 			return err
 		}
-		for _, line := range s.fetchNewLogLines(ss.Context(), req.GetJob(), sent) {
+		for _, line := range s.fetchNewLogLines(ss.Context(), req.GetJob(), sentLinesByReplica) {
 			if err := ss.Send(line); err != nil {
 				return err
 			}
@@ -124,8 +124,8 @@ func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[ap
 }
 
 // fetchNewLogLines returns a job's new event log lines from all coordinators that respond, sorted by
-// time. sent counts the lines that each coordinator has delivered so far, and is updated.
-func (s *jobService) fetchNewLogLines(ctx context.Context, job string, sent map[string]int) []*api.LogLine {
+// time. sentLinesByReplica counts the lines that each coordinator has delivered so far, and is updated.
+func (s *jobService) fetchNewLogLines(ctx context.Context, job string, sentLinesByReplica map[string]int) []*api.LogLine {
 	ctx, cancel := context.WithTimeout(ctx, logFetchTimeout)
 	defer cancel()
 	all := s.members()
@@ -137,9 +137,9 @@ func (s *jobService) fetchNewLogLines(ctx context.Context, job string, sent map[
 	calls.Wait()
 	var lines []*api.LogLine
 	for i, m := range all {
-		if n := sent[m.ID]; n < len(found[i]) {
+		if n := sentLinesByReplica[m.ID]; n < len(found[i]) {
 			lines = append(lines, found[i][n:]...)
-			sent[m.ID] = len(found[i])
+			sentLinesByReplica[m.ID] = len(found[i])
 		}
 	}
 	return sortAndDedupLogLines(lines)

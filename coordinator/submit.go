@@ -117,20 +117,20 @@ func resolveJob(file job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	return file, recipe, err
 }
 
-// resolveManifest returns the manifest of a job's dataset. given is the manifest that the client sent
-// with the job. It may be empty if the dataset is built in.
-func resolveManifest(file job.File, given []byte) (core.Manifest, error) {
+// resolveManifest returns the manifest of a job's dataset. clientManifest is the manifest that the
+// client sent with the job. It may be empty if the dataset is built in.
+func resolveManifest(file job.File, clientManifest []byte) (core.Manifest, error) {
 	if core.Builtin(file.Data.Name) {
 		m := core.Digits().Manifest
-		if len(given) > 0 && digest.Of(given) != m.Digest() {
+		if len(clientManifest) > 0 && digest.Of(clientManifest) != m.Digest() {
 			return m, file.Errorf("data.name", "the manifest is not that of the built-in data set %q: run the same release everywhere", file.Data.Name)
 		}
 		return m, nil
 	}
-	if len(given) == 0 {
+	if len(clientManifest) == 0 {
 		return core.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", core.NeedsFolder(file.Data.Name))
 	}
-	m, err := parseManifest(given)
+	m, err := parseManifest(clientManifest)
 	if err == nil && (m.Builtin() || m.Name != file.Data.Name) {
 		err = file.Errorf("data.name", "the manifest is of data set %q, the job's is %q: submit the job again with its own data", m.Name, file.Data.Name)
 	}
@@ -152,12 +152,12 @@ type clientDatasetStats interface {
 // buildSubmitEntry validates the rest of a submit request, and returns the Raft entry that creates the
 // job. Two fields are set later: the memory needs by checkAndRecordJobNeeds, and the model card's
 // FigureBox by commitJobInputs.
-func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, facts clientDatasetStats) (*api.Entry, error) {
-	copies, ratios := facts.GetCopies(), facts.GetAspectRatios()
+func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, stats clientDatasetStats) (*api.Entry, error) {
+	copies, ratios := stats.GetCopies(), stats.GetAspectRatios()
 	if len(ratios) > crop.Samples || slices.ContainsFunc(ratios, func(r float32) bool { return !(r > 0 && r <= math.MaxFloat32) }) {
 		return nil, status.Errorf(codes.InvalidArgument, "aspect_ratios: want at most %d finite numbers above 0", crop.Samples)
 	}
-	if n := len(strings.Join(facts.GetDataWarnings(), "\n")); n > api.MaxDataWarningBytes {
+	if n := len(strings.Join(stats.GetDataWarnings(), "\n")); n > api.MaxDataWarningBytes {
 		return nil, status.Errorf(codes.InvalidArgument, "data_warnings: %d bytes, want at most %d", n, api.MaxDataWarningBytes)
 	}
 	if n := proto.Size(copies); n > maxDuplicateReportBytes {
@@ -187,7 +187,7 @@ func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner stri
 		CheckpointEvery: uint64(file.Checkpoint.Every), CheckpointKeep: uint32(file.Checkpoint.Keep), CheckpointBest: file.BestBy(),
 		WorkersMin: uint32(file.Workers.Min), WorkersMax: uint32(file.Workers.Max), Audit: file.Audit,
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
-		Card: &api.CardFacts{Background: file.Data.Background, Files: copies.GetFiles()}, AspectRatios: ratios, DataWarnings: facts.GetDataWarnings(),
+		Card: &api.CardFacts{Background: file.Data.Background, Files: copies.GetFiles()}, AspectRatios: ratios, DataWarnings: stats.GetDataWarnings(),
 	}}}
 	if n := proto.Size(entry); n > maxRaftEntryBytes {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxRaftEntryBytes)
@@ -210,8 +210,8 @@ func (s *jobService) ensureDatasetCommitted(ctx context.Context, m core.Manifest
 
 // replicateAndCommitDataset replicates a dataset's shards to a quorum of the coordinators, and proposes
 // the Raft entry that commits the dataset.
-func (s *jobService) replicateAndCommitDataset(ctx context.Context, m core.Manifest, deletions uint64) error {
-	commit, err := s.replicateDataset(ctx, m, deletions)
+func (s *jobService) replicateAndCommitDataset(ctx context.Context, m core.Manifest, deletionCount uint64) error {
+	commit, err := s.replicateDataset(ctx, m, deletionCount)
 	if err != nil {
 		return err
 	}
@@ -220,20 +220,20 @@ func (s *jobService) replicateAndCommitDataset(ctx context.Context, m core.Manif
 
 // replicateDataset makes sure that a quorum of the coordinators stores the manifest and all shards of a
 // dataset or blob. It returns the DataCommit that the caller must propose to the Raft log.
-func (s *jobService) replicateDataset(ctx context.Context, m core.Manifest, deletions uint64) (*api.DataCommit, error) {
+func (s *jobService) replicateDataset(ctx context.Context, m core.Manifest, deletionCount uint64) (*api.DataCommit, error) {
 	sum := m.Digest()
 	if !m.Builtin() {
 		manifest := m.Canonical()
 		// Each uploaded shard is on a quorum of the coordinators, but not always on the same quorum. So
 		// this coordinator first fetches all shards, and then sends each peer the shards that the peer
 		// is missing. If a fetch fails, the quorum call below reports the missing shards.
-		gatherErr := s.shards.pinAndStoreManifest(m, deletions)
+		gatherErr := s.shards.pinAndStoreManifest(m, deletionCount)
 		if gatherErr == nil {
 			gatherErr = s.shards.fetchMissingShards(ctx, m)
 		}
 		err := s.shards.callQuorum(ctx, client.ManifestLimit(quorumWriteTimeout, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c peerStoreClient) error {
-				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: deletions}); err != nil {
+				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: deletionCount}); err != nil {
 					return err
 				}
 				reply, err := c.Lacking(ctx, &api.MissingShardsRequest{Manifest: manifest})
@@ -249,7 +249,7 @@ func (s *jobService) replicateDataset(ctx context.Context, m core.Manifest, dele
 			return nil, err
 		}
 	}
-	return &api.DataCommit{ManifestDigest: sum[:], Deletions: deletions}, nil
+	return &api.DataCommit{ManifestDigest: sum[:], Deletions: deletionCount}, nil
 }
 
 // commitInitialState commits the pretrained weights or the saved training state from which a job
@@ -274,15 +274,15 @@ func (s *jobService) commitInitialState(ctx context.Context, r job.Recipe) error
 }
 
 // commitBlob replicates a blob, such as pretrained weights or a teacher model, to a quorum, records
-// that in the Raft log, and opens the blob. what names the blob in error messages.
-func (s *jobService) commitBlob(ctx context.Context, stored job.Start, what string) (blob *core.Blob, err error) {
-	m, err := s.findBlobManifest(ctx, stored, what)
+// that in the Raft log, and opens the blob. description names the blob in error messages.
+func (s *jobService) commitBlob(ctx context.Context, stored job.Start, description string) (blob *core.Blob, err error) {
+	m, err := s.findBlobManifest(ctx, stored, description)
 	if err != nil {
 		return nil, err
 	}
 	// Validate the blob's manifest before it is recorded in the Raft log.
 	if _, err := core.OpenBlob(m, s.shards.store.Get); err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "%s: %v: submit the job together with its weights, or the run that it continues", what, err)
+		return nil, status.Errorf(codes.InvalidArgument, "%s: %v: submit the job together with its weights, or the run that it continues", description, err)
 	}
 	if err := s.ensureDatasetCommitted(ctx, m); err != nil {
 		return nil, err
@@ -292,14 +292,14 @@ func (s *jobService) commitBlob(ctx context.Context, stored job.Start, what stri
 		blob, err = s.shards.store.Blob(m.Digest())
 	}
 	if err != nil {
-		return nil, status.Errorf(codes.Unavailable, "%s: %v: submit again", what, err)
+		return nil, status.Errorf(codes.Unavailable, "%s: %v: submit again", description, err)
 	}
 	return blob, nil
 }
 
 // findBlobManifest returns the manifest of a blob (stored weights). Either the store has the manifest
 // from an earlier job, or the client has uploaded the manifest as a shard with the same digest.
-func (s *jobService) findBlobManifest(ctx context.Context, stored job.Start, what string) (core.Manifest, error) {
+func (s *jobService) findBlobManifest(ctx context.Context, stored job.Start, description string) (core.Manifest, error) {
 	sum, err := digest.Parse(stored.Manifest)
 	if err != nil {
 		return core.Manifest{}, invalidArgument(err)
@@ -309,7 +309,7 @@ func (s *jobService) findBlobManifest(ctx context.Context, stored job.Start, wha
 	}
 	b, err := s.shards.readOrFetchShard(ctx, sum)
 	if err != nil {
-		return core.Manifest{}, status.Errorf(codes.FailedPrecondition, "%s is not in the cluster: submit the job together with its weights, or the run that it continues", what)
+		return core.Manifest{}, status.Errorf(codes.FailedPrecondition, "%s is not in the cluster: submit the job together with its weights, or the run that it continues", description)
 	}
 	return parseManifest(b)
 }

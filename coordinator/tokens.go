@@ -83,11 +83,11 @@ func (s *tokenService) issueToken(ctx context.Context, role keys.Role, terms *ap
 		if err != nil {
 			return nil, err
 		}
-		t, err := admission.NewToken(issuer, admission.Recorded, role, terms.GetValidSeconds(), int(terms.GetUses()))
+		t, err := admission.NewToken(issuer, admission.OriginCluster, role, terms.GetValidSeconds(), int(terms.GetUses()))
 		if err != nil {
 			return nil, invalidArgument(err)
 		}
-		record := t.Record()
+		record := t.PublicRecord()
 		record.Name = name
 		// Try again if the ID is taken. Tokens with equal terms that are created in the same second
 		// share only a million possible IDs.
@@ -124,7 +124,7 @@ func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRe
 		known, _ := control.FindToken(state, text)
 		if t, err := admission.ParseToken(text); err == nil && t.Verify(issuer) {
 			known, _ = control.FindToken(state, t.ID)
-			known = cmp.Or(known, t.Record())
+			known = cmp.Or(known, t.PublicRecord())
 		}
 		if known == nil {
 			shown, _, _ := strings.Cut(strings.TrimPrefix(text, "cv1-"), "-")

@@ -36,11 +36,11 @@ const versionDiffTimeout = 3 * time.Second
 // fillVersionDiffs sets, for each dataset, how many images were added and removed since its previous
 // version. The caller must be allowed to read both versions, because the counts could reveal whether
 // another user's dataset contains an image.
-func (s *storageService) fillVersionDiffs(ctx context.Context, sets []*api.SetUsage) {
+func (s *storageService) fillVersionDiffs(ctx context.Context, datasets []*api.SetUsage) {
 	ctx, cancel := context.WithTimeout(ctx, versionDiffTimeout)
 	defer cancel()
 	readable := s.datasetReadFilter(ctx)
-	for _, set := range sets {
+	for _, set := range datasets {
 		if set.Previous == "" || !readable(set.Manifest) || !readable(set.Previous) {
 			continue
 		}

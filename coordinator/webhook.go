@@ -22,17 +22,17 @@ func (s *jobService) runWebhookNotifier(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.replica.Changed()
 		var entry api.Entry
-		due := s.replica.FSM().WebhookStatus()
-		hasUnreportedJob := enabled && due.NextJobToReport != nil
+		webhookStatus := s.replica.FSM().WebhookStatus()
+		hasUnreportedJob := enabled && webhookStatus.NextJobToReport != nil
 		switch {
 		case !s.replica.IsLeader() || !s.replica.FSM().HasLogVersion(2):
-		case due.Enabled != enabled:
+		case webhookStatus.Enabled != enabled:
 			if !enabled {
 				s.rateLimitedLog.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")
 			}
 			entry.Body = &api.Entry_WebhookSwitch{WebhookSwitch: &api.WebhookSwitch{On: enabled}}
-		case hasUnreportedJob && (due.NextJobToReport.Submit.Job == lastNotified || s.notifyJobEnded(ctx, due.NextJobToReport)):
-			lastNotified = due.NextJobToReport.Submit.Job
+		case hasUnreportedJob && (webhookStatus.NextJobToReport.Submit.Job == lastNotified || s.notifyJobEnded(ctx, webhookStatus.NextJobToReport)):
+			lastNotified = webhookStatus.NextJobToReport.Submit.Job
 			entry.Body = &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: lastNotified}}
 		}
 		if entry.Body == nil {
@@ -53,12 +53,12 @@ func (s *jobService) notifyJobEnded(ctx context.Context, r *api.JobRecord) bool 
 	defer stop()
 	switch err := s.cfg.Webhook(ctx, s.replica.JobStatusOf(r), s.replica.LedgerRows(r.Submit.Job, 0)); {
 	case err == nil:
-		s.cfg.Metrics.Delivered.Inc()
+		s.cfg.Metrics.WebhooksDelivered.Inc()
 		s.log.Info("webhook delivered", zap.String("job", r.Submit.Job))
 	case ctx.Err() != nil:
 		return false
 	default:
-		s.cfg.Metrics.Abandoned.Inc()
+		s.cfg.Metrics.WebhooksAbandoned.Inc()
 		s.log.Error("webhook given up", zap.String("job", r.Submit.Job), zap.Error(err))
 	}
 	return true

@@ -45,12 +45,12 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 	must(t, err)
 	copied, err := keys.ImportIssuer(exported)
 	must(t, err)
-	if !token.Verify(copied) || token.Verify(testkeys.New(t).Issuer) || token.Role != keys.Worker || token.Uses != 3 {
+	if !token.Verify(copied) || token.Verify(testkeys.New(t).Issuer) || token.Role != keys.Worker || token.MaxUses != 3 {
 		t.Errorf("%+v is not genuine for its own authority alone", token)
 	}
 	for name, change := range map[string]func(*Token){
 		"ID": func(t *Token) { t.ID = "aaaaaaaa" }, "role": func(t *Token) { t.Role = keys.Admin },
-		"expiry": func(t *Token) { t.Expires = t.Expires.Add(time.Second) }, "uses": func(t *Token) { t.Uses = 0 },
+		"expiry": func(t *Token) { t.Expires = t.Expires.Add(time.Second) }, "uses": func(t *Token) { t.MaxUses = 0 },
 	} {
 		forged := token
 		change(&forged)
@@ -65,7 +65,7 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 
 func TestTheTextKeepsTheOrigin(t *testing.T) {
 	a := testkeys.New(t)
-	for _, origin := range []TokenOrigin{Offline, Recorded} {
+	for _, origin := range []TokenOrigin{Offline, OriginCluster} {
 		made, err := NewToken(a.Issuer, origin, keys.User, 60, 0)
 		must(t, err)
 		read, err := ParseToken(made.Text())
@@ -74,7 +74,7 @@ func TestTheTextKeepsTheOrigin(t *testing.T) {
 			t.Errorf("token %s has the origin %d, want %d", read.ID, read.Origin(), origin)
 		}
 	}
-	if earlier := (Token{ID: "m4ehpkhy", Role: keys.User, Expires: time.Unix(2e9, 0)}); earlier.Origin() != Unmarked {
+	if earlier := (Token{ID: "m4ehpkhy", Role: keys.User, Expires: time.Unix(2e9, 0)}); earlier.Origin() != OriginUnknown {
 		t.Errorf("a random ID has the origin %d", earlier.Origin())
 	}
 }
@@ -86,7 +86,7 @@ func FuzzParseToken(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		token, err := ParseToken(text)
-		if err == nil && (token.Text() != strings.TrimSpace(text) || CheckTerms(token.Role, 1, int(token.Uses)) != nil) {
+		if err == nil && (token.Text() != strings.TrimSpace(text) || CheckTerms(token.Role, 1, int(token.MaxUses)) != nil) {
 			t.Fatalf("%q is read as %q", text, token.Text())
 		}
 		if err != nil && strings.Contains(err.Error(), good[20:40]) {
@@ -97,7 +97,7 @@ func FuzzParseToken(f *testing.F) {
 
 var source = &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
 
-// FuzzDoor sends bytes as a caller without a key can. Only a small request reaches Admit, which
+// FuzzDoor sends bytes as a caller without a key can. Only a small request reaches DecideJoinRequest, which
 // parses it as the leader does.
 func FuzzDoor(f *testing.F) {
 	applicant, err := keys.Apply(f.TempDir(), keys.Pin{})
@@ -111,7 +111,7 @@ func FuzzDoor(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		d := &Server{Admit: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
+		d := &Server{DecideJoinRequest: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
 			if proto.Size(r) > maxRequestBytes {
 				t.Errorf("a request of %d bytes", proto.Size(r))
 			}
@@ -133,7 +133,7 @@ func FuzzDoor(f *testing.F) {
 func TestFailedAttemptsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, refusal := 0, ""
-		d := &Server{Admit: func(context.Context, *api.AdmitRequest) *api.AdmitResponse {
+		d := &Server{DecideJoinRequest: func(context.Context, *api.AdmitRequest) *api.AdmitResponse {
 			asked++
 			return &api.AdmitResponse{Refusal: refusal}
 		}}

@@ -37,27 +37,27 @@ const (
 )
 
 // Server is the coordinator's side of the join protocol. It reads applicants' requests, rate-limits failed
-// attempts, and leaves the decision to Admit. Serve may run concurrently for many connections.
+// attempts, and leaves the decision to DecideJoinRequest. Serve may run concurrently for many connections.
 type Server struct {
-	Keys *keys.Ring
-	// Admit decides whether an applicant gets a certificate. To reject the request, it sets the Refusal
+	TLSKeys *keys.Ring
+	// DecideJoinRequest decides whether an applicant gets a certificate. To reject the request, it sets the Refusal
 	// field of the response.
-	Admit func(context.Context, *api.AdmitRequest) *api.AdmitResponse
-	// Refused is called with the applicant's address and the cause whenever a join attempt fails.
-	Refused func(from net.Addr, why error)
+	DecideJoinRequest func(context.Context, *api.AdmitRequest) *api.AdmitResponse
+	// OnJoinFailed is called with the applicant's address and the cause whenever a join attempt fails.
+	OnJoinFailed func(from net.Addr, why error)
 
 	attemptLimiter attemptLimiter
 }
 
 // Serve handles one applicant's connection: it performs the TLS handshake, reads the join request and
-// writes the response. It is the handler for the protocol port.Join.
+// writes the response. It is the handler for the protocol port.TokenJoin.
 func (s *Server) Serve(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	conn := tls.Server(raw, port.Join.Of(s.Keys.ApplicantsConfig()))
+	conn := tls.Server(raw, port.Join.Of(s.TLSKeys.ApplicantsConfig()))
 	if err := s.handleRequest(ctx, conn, raw.RemoteAddr()); err != nil {
-		s.Refused(raw.RemoteAddr(), err)
+		s.OnJoinFailed(raw.RemoteAddr(), err)
 	}
 }
 
@@ -68,7 +68,7 @@ func (s *Server) handleRequest(ctx context.Context, conn io.ReadWriter, from net
 	}
 	response := &api.AdmitResponse{Refusal: "too many attempts from this address are under way or have failed", Retry: true}
 	if s.attemptLimiter.allowAttempt(from) {
-		if response = s.Admit(ctx, request); response.Refusal == "" {
+		if response = s.DecideJoinRequest(ctx, request); response.Refusal == "" {
 			s.attemptLimiter.refundAttempt(from)
 		}
 	}
@@ -126,7 +126,7 @@ func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api
 }
 
 // explainHandshakeError turns a failed TLS handshake with a coordinator into an error with advice for the
-// user. It wraps the errors that retrying cannot fix in admission.Refusal.
+// user. It wraps the errors that retrying cannot fix in a NonRetryableError.
 func explainHandshakeError(address string, err error) error {
 	const unsent = "the token was not sent"
 	switch {

@@ -15,14 +15,14 @@ import (
 type TokenOrigin byte
 
 const (
-	// Unmarked is the origin of tokens from an older release, which did not encode an origin in the ID.
-	Unmarked TokenOrigin = iota
+	// OriginUnknown is the origin of tokens from an older release, which did not encode an origin in the ID.
+	OriginUnknown TokenOrigin = iota
 	// Offline is the origin of tokens that were created from the certificate authority's folder. No
 	// cluster knows such a token before its first use.
 	Offline
-	// Recorded is the origin of tokens that a running cluster issued. Such a token is valid only in a
+	// OriginCluster is the origin of tokens that a running cluster issued. Such a token is valid only in a
 	// cluster whose Raft log has a record of it.
-	Recorded
+	OriginCluster
 )
 
 // randomIDLength is the number of random characters at the start of a token's ID. The remaining
@@ -32,12 +32,12 @@ const randomIDLength = tokenIDLength / 2
 // Origin returns the origin that is encoded in the token's ID. The result can be trusted only if the token
 // has passed Token.Verify.
 func (t Token) Origin() TokenOrigin {
-	for _, o := range []TokenOrigin{Recorded, Offline} {
+	for _, o := range []TokenOrigin{OriginCluster, Offline} {
 		if t.ID == t.idWithOriginHash(t.ID[:randomIDLength], o) {
 			return o
 		}
 	}
-	return Unmarked
+	return OriginUnknown
 }
 
 func (t Token) idWithOriginHash(random string, o TokenOrigin) string {

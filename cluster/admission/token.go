@@ -8,7 +8,7 @@
 // cluster issued the token, or whether it was created offline from the CA's folder: see TokenOrigin.
 //
 // Begin with Token in token.go. exchange.go has the two sides of the join protocol, Server and
-// admission.Redeem. limiter.go rate-limits failed attempts.
+// RedeemToken. limiter.go rate-limits failed attempts.
 package admission
 
 import (
@@ -49,7 +49,7 @@ type Token struct {
 	Pin     keys.Pin
 	Role    keys.Role
 	Expires time.Time
-	Uses    uint16 // how many times the token may be redeemed; 0 means no limit
+	MaxUses uint16 // how many times the token may be redeemed; 0 means no limit
 
 	secret *[secretBytes]byte // the token's MAC; a pointer, so that printing a Token never reveals it
 }
@@ -87,7 +87,7 @@ func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSecon
 	if err := CheckTerms(role, validSeconds, uses); err != nil {
 		return Token{}, err
 	}
-	t = Token{Pin: issuer.Pin(), Role: role, Expires: time.Unix(time.Now().Unix()+validSeconds, 0), Uses: uint16(uses)}
+	t = Token{Pin: issuer.Pin(), Role: role, Expires: time.Unix(time.Now().Unix()+validSeconds, 0), MaxUses: uint16(uses)}
 	t.chooseID(origin)
 	t.secret, err = t.computeSecret(issuer)
 	return t, err
@@ -95,7 +95,7 @@ func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSecon
 
 func (t Token) encodeSignedFields() []byte {
 	b := append(t.Pin[:], byte(slices.Index(tokenRoles, t.Role)))
-	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(b, uint32(t.Expires.Unix())), t.Uses)
+	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(b, uint32(t.Expires.Unix())), t.MaxUses)
 }
 
 func (t Token) computeSecret(issuer keys.Issuer) (*[secretBytes]byte, error) {
@@ -115,9 +115,9 @@ func (t Token) Text() string {
 	return tokenPrefix + t.ID + "-" + tokenEncoding.EncodeToString(append(b, byte(crc32.ChecksumIEEE(append([]byte(t.ID), b...)))))
 }
 
-// Record returns the token's public fields, without the secret, for storage in the Raft log.
-func (t Token) Record() *api.TokenRecord {
-	return &api.TokenRecord{Id: t.ID, Role: string(t.Role), ExpiresUnix: t.Expires.Unix(), Uses: uint32(t.Uses)}
+// PublicRecord returns the token's public fields, without the secret, for storage in the Raft log.
+func (t Token) PublicRecord() *api.TokenRecord {
+	return &api.TokenRecord{Id: t.ID, Role: string(t.Role), ExpiresUnix: t.Expires.Unix(), Uses: uint32(t.MaxUses)}
 }
 
 var errMalformedToken = errors.New("the token is incomplete or mistyped: copy it again, from cv1- to its end")
@@ -139,7 +139,7 @@ func ParseToken(text string) (Token, error) {
 	}
 	t := Token{
 		ID: id, Pin: keys.Pin(b), Role: tokenRoles[b[16]], Expires: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
-		Uses: binary.BigEndian.Uint16(b[21:]), secret: (*[secretBytes]byte)(b[signedFieldBytes:]),
+		MaxUses: binary.BigEndian.Uint16(b[21:]), secret: (*[secretBytes]byte)(b[signedFieldBytes:]),
 	}
 	if t.Text() != text {
 		return Token{}, errMalformedToken

@@ -1,7 +1,7 @@
 // Package backup writes and reads the file that `coordinator cluster backup` creates. The file is a tar
 // archive with these entries:
 //
-//	convoy-backup.json                     the header (backup.Head)
+//	convoy-backup.json                     the header (backup.Header)
 //	jobs/ID/checkpoints/step-N.safetensors a job's checkpoint
 //	jobs/ID/rows-N                         an api.BackupRows: the job's ledger rows from step N on
 //	jobs/ID/events.log                     the job's event log
@@ -13,7 +13,7 @@
 // The replicated state is written after the files, so the cluster may keep changing while the files are
 // copied. A restore ignores files that the state does not refer to.
 //
-// Begin with Writer in backup.go, and Read in read.go. The tests are in another folder:
+// Begin with Writer in backup.go, and VerifyAndUnpack in read.go. The tests are in another folder:
 //
 //	go test ./test/stories -run 'Backup|Restore|TestRefusals'
 package backup
@@ -50,13 +50,13 @@ const (
 	formatWithoutTokens    = 2 // this format has file names, but no records of join tokens and issued keys
 )
 
-// FormatFor returns the oldest backup format that can hold the given datasets and join-token records.
+// MinFormatVersionFor returns the oldest backup format that can hold the given datasets and join-token records.
 // tokens may be nil.
-func FormatFor(store *core.Store, sets []digest.Sum, tokens *api.TokenState) int {
+func MinFormatVersionFor(store *core.Store, manifestDigests []digest.Sum, tokens *api.TokenState) int {
 	if tokens != nil {
 		return Format
 	}
-	if slices.ContainsFunc(sets, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
+	if slices.ContainsFunc(manifestDigests, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
 		return formatWithoutTokens
 	}
 	return formatWithoutFileNames
@@ -65,11 +65,11 @@ func FormatFor(store *core.Store, sets []digest.Sum, tokens *api.TokenState) int
 // Head is the first entry of a backup archive. It records the format version, and which cluster and
 // release wrote the backup at what time.
 type Head struct {
-	Format  int       `json:"format"`
-	Cluster string    `json:"cluster"`
-	Release string    `json:"release"`
-	Begun   time.Time `json:"begun"`
-	OnePort bool      `json:"one_port,omitempty"` // the cluster was bootstrapped with --init, so its protocols share one port
+	Format         int       `json:"format"`
+	Cluster        string    `json:"cluster"`
+	ReleaseVersion string    `json:"release"`
+	Begun          time.Time `json:"begun"`
+	OnePort        bool      `json:"one_port,omitempty"` // the cluster was bootstrapped with --init, so its protocols share one port
 }
 
 // These constants name the entries of the backup archive (see the package comment), and give the format of
@@ -93,8 +93,8 @@ func eventLogEntryName(job string) string {
 	return filepath.ToSlash(rundir.Events(rundir.Job("", job)))
 }
 
-// Checkpoints returns the checkpoints of a job that a backup includes: the newest and the best.
-func Checkpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
+// IncludedCheckpoints returns the checkpoints of a job that a backup includes: the newest and the best.
+func IncludedCheckpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	if j.Checkpoint != nil {
 		all = append(all, j.Checkpoint)
 	}
@@ -120,20 +120,20 @@ func Sets(state *api.Control) (all []digest.Sum) {
 // sticky: after the first error it adds no more entries, and Err returns that error. A Writer is not safe
 // for concurrent use.
 type Writer struct {
-	archive         *tar.Writer
-	header          Head
-	checksumLines   []byte
-	writtenEntries  map[string]bool   // the names of the archive entries that have been written
-	ledgerRowsByJob map[string]uint64 // the number of ledger rows that have been written, by job ID
+	archive             *tar.Writer
+	header              Head
+	checksumLines       []byte
+	writtenEntries      map[string]bool   // the names of the archive entries that have been written
+	ledgerRowCountByJob map[string]uint64 // the number of ledger rows that have been written, by job ID
 	// datasetsWithoutShards marks the datasets whose shards were left out because they stay in a shared
-	// folder or S3. If such a dataset is uploaded while the backup runs, Writer.Set adds its shards.
+	// folder or S3. If such a dataset is uploaded while the backup runs, Writer.AddDataset adds its shards.
 	datasetsWithoutShards map[digest.Sum]bool
 	err                   error
 }
 
 // NewWriter starts a backup archive on the writer to, and writes the header as its first entry.
 func NewWriter(to io.Writer, header Head) *Writer {
-	w := &Writer{archive: tar.NewWriter(to), header: header, writtenEntries: map[string]bool{}, ledgerRowsByJob: map[string]uint64{}, datasetsWithoutShards: map[digest.Sum]bool{}}
+	w := &Writer{archive: tar.NewWriter(to), header: header, writtenEntries: map[string]bool{}, ledgerRowCountByJob: map[string]uint64{}, datasetsWithoutShards: map[digest.Sum]bool{}}
 	text, err := json.Marshal(header)
 	w.recordError(err)
 	w.addBytes(headerEntryName, append(text, '\n'))
@@ -170,24 +170,24 @@ func (w *Writer) HasCheckpoint(job string, step uint64) bool {
 	return w.writtenEntries[checkpointEntryName(job, step)]
 }
 
-// Checkpoint adds a job's checkpoint file to the archive. It reads size bytes from the reader from.
-func (w *Writer) Checkpoint(job string, step uint64, size int64, from io.Reader) {
+// AddCheckpoint adds a job's checkpoint file to the archive. It reads size bytes from the reader from.
+func (w *Writer) AddCheckpoint(job string, step uint64, size int64, from io.Reader) {
 	w.addEntry(checkpointEntryName(job, step), size, from)
 }
 
-// NextRow returns the first step of a job whose ledger row is not yet in the archive.
-func (w *Writer) NextRow(job string) uint64 { return w.ledgerRowsByJob[job] }
+// NextLedgerStep returns the first step of a job whose ledger row is not yet in the archive.
+func (w *Writer) NextLedgerStep(job string) uint64 { return w.ledgerRowCountByJob[job] }
 
-// Rows adds consecutive ledger rows of a job to the archive. The rows must start at the step that
-// Writer.NextRow returns, and must end with the last row of a Raft log entry.
-func (w *Writer) Rows(j *api.JobRecord, rows []*api.LedgerRow) {
+// AddLedgerRows adds consecutive ledger rows of a job to the archive. The rows must start at the step that
+// Writer.NextLedgerStep returns, and must end with the last row of a Raft log entry.
+func (w *Writer) AddLedgerRows(j *api.JobRecord, rows []*api.LedgerRow) {
 	id := j.Submit.Job
-	w.addMessage(path.Join(rundir.Jobs, id, fmt.Sprint(ledgerRowsFilePrefix, w.ledgerRowsByJob[id])), &api.BackupRows{Chain: j.Start.GetChain(), Rows: rows})
-	w.ledgerRowsByJob[id] += uint64(len(rows))
+	w.addMessage(path.Join(rundir.Jobs, id, fmt.Sprint(ledgerRowsFilePrefix, w.ledgerRowCountByJob[id])), &api.BackupRows{Chain: j.Start.GetChain(), Rows: rows})
+	w.ledgerRowCountByJob[id] += uint64(len(rows))
 }
 
-// Events adds a job's event log to the archive, as one JSON object on each line.
-func (w *Writer) Events(job string, lines []*api.LogLine) {
+// AddEventLog adds a job's event log to the archive, as one JSON object on each line.
+func (w *Writer) AddEventLog(job string, lines []*api.LogLine) {
 	var text []byte
 	for _, l := range lines {
 		line, err := protojson.Marshal(l)
@@ -197,17 +197,17 @@ func (w *Writer) Events(job string, lines []*api.LogLine) {
 	w.addBytes(eventLogEntryName(job), text)
 }
 
-// Set adds the manifest, shards and file names of the dataset with the manifest digest sum, unless the
+// AddDataset adds the manifest, shards and file names of a dataset, unless the
 // archive already has them. It returns only errors from reading the store; Err reports write errors.
-func (w *Writer) Set(store *core.Store, state *api.Control, sum digest.Sum) error {
-	if w.writtenEntries[manifestEntryPrefix+sum.String()] && !w.datasetsWithoutShards[sum] {
+func (w *Writer) AddDataset(store *core.Store, state *api.Control, manifestDigest digest.Sum) error {
+	if w.writtenEntries[manifestEntryPrefix+manifestDigest.String()] && !w.datasetsWithoutShards[manifestDigest] {
 		return nil
 	}
-	m, err := store.Manifest(sum)
+	m, err := store.Manifest(manifestDigest)
 	if err != nil {
 		return err
 	}
-	for _, shard := range includedShards(state, sum, m.Shards) {
+	for _, shard := range includedShards(state, manifestDigest, m.Shards) {
 		if name := shardEntryPrefix + shard.SHA256; !w.writtenEntries[name] && w.err == nil {
 			b, err := store.Get(shard.Digest())
 			if err != nil {
@@ -218,18 +218,18 @@ func (w *Writer) Set(store *core.Store, state *api.Control, sum digest.Sum) erro
 	}
 	// A dataset is usable without its original file names, so a damaged list of names is skipped and does
 	// not fail the backup.
-	if names, _ := store.PackedNames(sum); w.header.Format > formatWithoutFileNames && m.CheckNames(names) == nil {
-		w.addBytes(fileNamesEntryPrefix+sum.String(), names)
+	if names, _ := store.PackedNames(manifestDigest); w.header.Format > formatWithoutFileNames && m.CheckNames(names) == nil {
+		w.addBytes(fileNamesEntryPrefix+manifestDigest.String(), names)
 	}
-	w.addBytes(manifestEntryPrefix+sum.String(), m.Canonical())
-	w.datasetsWithoutShards[sum] = state.Sets[sum.String()].GetPlace() != ""
+	w.addBytes(manifestEntryPrefix+manifestDigest.String(), m.Canonical())
+	w.datasetsWithoutShards[manifestDigest] = state.Sets[manifestDigest.String()].GetPlace() != ""
 	return nil
 }
 
 // includedShards returns the shards of a dataset that a backup includes. That is all of them, or none if
 // the cluster reads the dataset from a shared folder or S3.
-func includedShards(state *api.Control, sum digest.Sum, shards []core.Shard) []core.Shard {
-	if state.Sets[sum.String()].GetPlace() != "" {
+func includedShards(state *api.Control, manifestDigest digest.Sum, shards []core.Shard) []core.Shard {
+	if state.Sets[manifestDigest.String()].GetPlace() != "" {
 		return nil
 	}
 	return shards

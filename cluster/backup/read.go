@@ -29,8 +29,8 @@ type Unusable string
 
 func (e Unusable) Error() string { return string(e) }
 
-// ErrNewer means that the backup has a newer format than this release can read.
-const ErrNewer Unusable = "a newer release wrote it: use that release"
+// ErrNewerFormat means that the backup has a newer format than this release can read.
+const ErrNewerFormat Unusable = "a newer release wrote it: use that release"
 
 // These errors report a file that is not a backup at all, and a backup that ends too early.
 const (
@@ -56,8 +56,9 @@ type Contents struct {
 	State *api.Control
 }
 
-// archiveReader holds the state of one call of Read. It collects the digests, ledger positions and shard
-// lists of the entries, which verifyAndPrune finally compares with the cluster state in the backup.
+// archiveReader holds the state of one call of VerifyAndUnpack. It collects the digests, ledger
+// positions and shard lists of the entries, which verifyAndPrune finally compares with the cluster
+// state in the backup.
 type archiveReader struct {
 	Contents
 	destination           restoreFolder
@@ -66,10 +67,10 @@ type archiveReader struct {
 	shardsByManifestEntry map[string][]core.Shard   // each dataset's shards, by the entry name of its manifest
 }
 
-// Read verifies a complete backup archive and returns its metadata. Unless dir is "", it also unpacks the
+// VerifyAndUnpack verifies a complete backup archive and returns its metadata. Unless dir is "", it also unpacks the
 // jobs and datasets into that data folder and syncs them to disk. After an error, the caller must remove
-// the unpacked files. Errors that are caused by the backup file have the type backup.Unusable.
-func Read(ctx context.Context, from io.Reader, dir string) (Contents, error) {
+// the unpacked files. Errors that are caused by the backup file have the type UnusableBackupError.
+func VerifyAndUnpack(ctx context.Context, from io.Reader, dir string) (Contents, error) {
 	r := &archiveReader{destination: restoreFolder{dir: dir}, digestsByEntry: map[string]digest.Sum{}, lastRowByJob: map[string]*api.LedgerRow{}, shardsByManifestEntry: map[string][]core.Shard{}}
 	err := errors.Join(r.readEntries(ctx, bufio.NewReaderSize(from, 1<<20)), r.destination.closeLedger())
 	if err == nil {
@@ -172,7 +173,7 @@ func (r *archiveReader) readHeader(h *tar.Header, body io.Reader) error {
 	r.Format = Format // the file is a backup, so later errors report it as damaged rather than as another kind of file
 	err := readAndParseEntry(h, body, maxHeaderBytes, func(b []byte) error { return json.Unmarshal(b, &r.Head) })
 	if r.Format > Format {
-		return ErrNewer
+		return ErrNewerFormat
 	}
 	return err
 }
@@ -214,7 +215,7 @@ func (r *archiveReader) verifyAndPrune() error {
 			return fmt.Errorf("the ledger of job %s does not end as recorded", id)
 		}
 		jobs[id] = true
-		for _, c := range Checkpoints(j) {
+		for _, c := range IncludedCheckpoints(j) {
 			needed[checkpointEntryName(id, c.Step)], _ = digest.FromBytes(c.Sha256)
 		}
 	}

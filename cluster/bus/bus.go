@@ -30,20 +30,20 @@ type Transport interface {
 
 // Transport.Publish returns these errors when it loses a message because the transport is closed,
 // reconnecting or busy. Any other error is a rejection, which would recur if the same message were
-// published again. bus.Refusals tracks rejections.
+// published again. RejectionTracker tracks rejections.
 var (
-	ErrClosed       = errors.New("the carrier is closed")
-	ErrDisconnected = errors.New("not connected to NATS")
-	ErrFull         = errors.New("the queue to NATS is full")
+	ErrClosed        = errors.New("the carrier is closed")
+	ErrDisconnected  = errors.New("not connected to NATS")
+	ErrSendQueueFull = errors.New("the queue to NATS is full")
 )
 
 // Stats holds a transport's cumulative message and byte counters.
 type Stats struct {
-	Published uint64 // number of messages that Publish accepted for sending
-	Received  uint64 // number of messages that were delivered to subscribers
-	Lost      uint64 // number of messages that Publish accepted but the transport could not send
-	Dropped   uint64 // number of received messages discarded because a subscriber's queue was full
-	Malformed uint64 // number of received messages that were corrupt or invalid
+	PublishedMessages uint64 // number of messages that Publish accepted for sending
+	ReceivedMessages  uint64 // number of messages that were delivered to subscribers
+	LostMessages      uint64 // number of messages that Publish accepted but the transport could not send
+	DroppedMessages   uint64 // number of received messages discarded because a subscriber's queue was full
+	MalformedMessages uint64 // number of received messages that were corrupt or invalid
 	// SentBytes and ReceivedBytes count the bytes of encoded messages. They stay 0 for the in-process
 	// transport, which does not encode messages.
 	SentBytes, ReceivedBytes uint64

@@ -16,8 +16,8 @@ import (
 var errNoServer = errors.New("no connection")
 
 const (
-	// firstDialTimeout limits the first attempt of bus.Await, unless Options.Timeout is set. It is short,
-	// so that the user soon sees a log line about the missing NATS server.
+	// firstDialTimeout limits the first attempt of DialWithRetry, unless Options.Timeout is set. It is
+	// short, so that the user soon sees a log line about the missing NATS server.
 	firstDialTimeout = 2 * time.Second
 	// waitLogInterval is the minimum time between two "waiting for NATS" log lines, so that a long
 	// outage does not flood the log.

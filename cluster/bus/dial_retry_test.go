@@ -19,8 +19,8 @@ import (
 	"convoy/internal/test/testports"
 )
 
-// dialAbsentServer calls Await for a port without a server. It returns once Await has logged that it
-// waits.
+// dialAbsentServer calls DialWithRetry for a port without a server. It returns once DialWithRetry has
+// logged that it waits.
 func dialAbsentServer(ctx context.Context, t *testing.T, port int) <-chan error {
 	t.Helper()
 	core, lines := observer.New(zap.WarnLevel)
@@ -57,7 +57,7 @@ func TestAwaitLogsTheCause(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*firstDialTimeout)
 		defer cancel()
 		refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
-		_, err := Await(ctx, Options{URLs: []string{address}, Pipe: refuse, Log: zap.New(core)})
+		_, err := Await(ctx, Options{URLs: []string{address}, DialInProcess: refuse, Log: zap.New(core)})
 		waits := lines.FilterMessage("waiting for NATS").All()
 		if err == nil || len(waits) == 0 || !strings.Contains(fmt.Sprint(waits[0].ContextMap()), "refused") {
 			t.Errorf("error %v and log %v, want the cause in the log", err, waits)

@@ -1,9 +1,9 @@
 // Package bus is the publish/subscribe message transport between parameter-server replicas and workers.
 //
-// The package defines the wire format of messages (Message, Frame), the subject names, and the Transport
-// interface with two implementations. Local passes messages within one process without copying them.
-// NATS sends messages through a NATS server; package embedded runs such a server inside the process.
-// Package mesh sends the same messages over direct TCP connections.
+// The package defines the wire format of messages (Message, Frame), the subject names, and the
+// Transport interface with two implementations. InProcessTransport passes messages within one process
+// without copying them. NATS sends messages through a NATS server; package embedded runs such a server
+// inside the process. Package mesh sends the same messages over direct TCP connections.
 //
 // A message is a protobuf envelope and an optional array of floats. On the wire the envelope follows the
 // floats, and NATS headers are not used. So there is only one decoder to check, and a receiver uses the

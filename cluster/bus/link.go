@@ -197,10 +197,10 @@ func (l *natsLink) flush(conn *nats.Conn) error {
 // blocked after closeTimeout, close aborts the socket to unblock it.
 func (l *natsLink) close() {
 	l.stopOnce.Do(func() { close(l.quit) })
-	for ended := false; !ended; {
+	for stopped := false; !stopped; {
 		select {
 		case <-l.done:
-			ended = true
+			stopped = true
 		case <-time.After(closeTimeout):
 			l.socket.Load().abort()
 		}

@@ -11,8 +11,9 @@ import (
 // limit.
 const maxLocalQueueMessages = 1 << 14
 
-// Local is the in-process Transport. All subscribers receive the same Message without a copy, so there
-// is no size limit. Local is safe for concurrent use: mu guards subscriptions and closed.
+// Local is the Transport for publishers and subscribers in the same process. All subscribers receive
+// the same Message without a copy, so there is no size limit. The transport is safe for concurrent use:
+// mu guards subscriptions and closed.
 type Local struct {
 	mu            sync.RWMutex
 	subscriptions map[*localSubscription]struct{}
@@ -37,7 +38,7 @@ type localSubscription struct {
 func NewLocal() *Local { return &Local{subscriptions: map[*localSubscription]struct{}{}} }
 
 // Publish adds m to the queue of every subscriber of subject. If a subscriber's queue is full, that
-// subscriber misses the message, and Stats.Dropped counts the loss.
+// subscriber misses the message, and Stats.DroppedMessages counts the loss.
 func (l *Local) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
@@ -141,5 +142,5 @@ func (l *Local) Close() error {
 
 // Stats returns the numbers of messages that the transport has published, delivered and dropped.
 func (l *Local) Stats() Stats {
-	return Stats{Published: l.publishedMessages.Load(), Received: l.receivedMessages.Load(), Dropped: l.droppedMessages.Load()}
+	return Stats{PublishedMessages: l.publishedMessages.Load(), ReceivedMessages: l.receivedMessages.Load(), DroppedMessages: l.droppedMessages.Load()}
 }

@@ -73,7 +73,7 @@ func (m Message) frameBytes() int {
 //   - The envelope declares bfloat16, but the floats have not been rounded to bfloat16.
 //   - The encoded message would exceed MaxPayload.
 //
-// Check does not validate the meaning of the body's fields.
+// The meaning of the body's fields is not validated.
 func (m Message) Check() error {
 	if err := m.checkContent(); err != nil {
 		return err

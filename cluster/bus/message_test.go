@@ -110,7 +110,8 @@ func TestEncodeAppends(t *testing.T) {
 	}
 }
 
-// badMessages do not pass Check, and no transport may accept them. Only Local accepts any length.
+// badMessages do not pass Validate, and no transport may accept them. Only InProcessTransport accepts
+// any length.
 func badMessages() map[string]Message {
 	finer := chunk("c1", 0, 4)
 	finer.Bf16 = true

@@ -17,13 +17,13 @@ func Show(c Transport, m *metrics.Process, sources ...StatsSource) {
 	m.RegisterTransport(func() (sum metrics.TransportStats) {
 		for _, source := range sources {
 			s := source.Stats()
-			sum.SentMessages += s.Published
+			sum.SentMessages += s.PublishedMessages
 			sum.SentBytes += s.SentBytes
-			sum.ReceivedMessages += s.Received
+			sum.ReceivedMessages += s.ReceivedMessages
 			sum.ReceivedBytes += s.ReceivedBytes
-			sum.LostMessages += s.Lost
-			sum.DroppedMessages += s.Dropped
-			sum.MalformedMessages += s.Malformed
+			sum.LostMessages += s.LostMessages
+			sum.DroppedMessages += s.DroppedMessages
+			sum.MalformedMessages += s.MalformedMessages
 		}
 		return sum
 	})

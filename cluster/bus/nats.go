@@ -56,7 +56,7 @@ const (
 )
 
 // maxSendQueueMessages is the capacity of each connection's send queue. When the queue is full, Publish
-// returns ErrFull. A long queue is cheap, because a queued message only refers to floats that the sender
+// returns ErrSendQueueFull. A long queue is cheap, because a queued message only refers to floats that the sender
 // holds in memory anyway.
 const maxSendQueueMessages = 1 << 13
 
@@ -80,13 +80,13 @@ type Options struct {
 	// Keys, if not nil, turns on mutual TLS. The server must then present a coordinator's certificate,
 	// and receivers verify the sender of each message.
 	Keys *keys.Ring
-	// Worker is the worker's ID, if Keys holds a worker's key. It is sent as the NATS user name.
+	// Worker is the worker's ID, if TLSKeys holds a worker's key. It is sent as the NATS user name.
 	Worker string
-	// Pipe, if not nil, connects to a NATS server in the same process, instead of using TCP and TLS.
-	Pipe func() (net.Conn, error)
+	// DialInProcess, if not nil, connects to a NATS server in the same process, instead of using TCP and TLS.
+	DialInProcess func() (net.Conn, error)
 	// Through, if not nil, replaces URLs: the transport then reaches NATS through a coordinator's port,
 	// which relays the connection. The function returns at least one coordinator address, in order of
-	// preference. Relaying requires Keys.
+	// preference. Relaying requires TLSKeys.
 	Through func() []string
 }
 
@@ -234,7 +234,7 @@ func (n *NATS) Publish(subject string, m Message) error {
 		n.publishedMessages.Add(1)
 		return nil
 	default:
-		return ErrFull
+		return ErrSendQueueFull
 	}
 }
 
@@ -250,20 +250,20 @@ func (n *NATS) LocalHost() string {
 	return host
 }
 
-// Stats returns the transport's message and byte counters. Stats.Dropped may be slightly out of date.
+// Stats returns the transport's message and byte counters. Stats.DroppedMessages may be slightly out of date.
 func (n *NATS) Stats() Stats {
 	s := Stats{
-		Published: n.publishedMessages.Load(),
-		Received:  n.receivedMessages.Load(),
-		Lost:      n.lostMessages.Load(),
-		Dropped:   n.droppedMessages.Load(),
-		Malformed: n.malformedMessages.Load(),
-		SentBytes: n.sentBytes.Load(), ReceivedBytes: n.receivedBytes.Load(),
+		PublishedMessages: n.publishedMessages.Load(),
+		ReceivedMessages:  n.receivedMessages.Load(),
+		LostMessages:      n.lostMessages.Load(),
+		DroppedMessages:   n.droppedMessages.Load(),
+		MalformedMessages: n.malformedMessages.Load(),
+		SentBytes:         n.sentBytes.Load(), ReceivedBytes: n.receivedBytes.Load(),
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for sub := range n.subscriptions {
-		s.Dropped += sub.droppedMessages()
+		s.DroppedMessages += sub.droppedMessages()
 	}
 	return s
 }

@@ -146,7 +146,7 @@ func TestMalformedIsDropped(t *testing.T) {
 	if m := wait(t, got, "good message"); m.GetPlan().GetVersion() != 7 {
 		t.Errorf("received %v", m)
 	}
-	if s := n.Stats(); s.Malformed != uint64(len(bad)) || s.Received != 1 {
+	if s := n.Stats(); s.MalformedMessages != uint64(len(bad)) || s.ReceivedMessages != 1 {
 		t.Errorf("%+v, want %d malformed", s, len(bad))
 	}
 	if lines := logs.FilterMessageSnippet("malformed").Len(); lines != 1 {
@@ -176,7 +176,7 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 	if e := wait(t, events, "slow"); e.Message != slow || e.ContextMap()["subject"] != HeartbeatSubject("x", "w1") {
 		t.Errorf("event %v of %q", e.Message, e.ContextMap()["subject"])
 	}
-	if n.Stats().Dropped == 0 {
+	if n.Stats().DroppedMessages == 0 {
 		t.Error("nothing counted as dropped")
 	}
 	close(leave)
@@ -230,7 +230,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 	for full == nil {
 		full = n.Publish(GradientSubject("x", "j"), m)
 	}
-	if !errors.Is(full, ErrFull) {
+	if !errors.Is(full, ErrSendQueueFull) {
 		t.Errorf("a server that does not read: %v", full)
 	}
 	for range 2 {
@@ -242,7 +242,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 		t.Error(err)
 	}
 	closeTransport(t, n)
-	if n.Stats().Lost == 0 {
+	if n.Stats().LostMessages == 0 {
 		t.Error("queued messages that could not be sent are not counted as lost")
 	}
 }

@@ -11,15 +11,15 @@ const (
 	minPayloadBytes = 2 * maxEnvelopeBytes
 )
 
-// FitChunk returns the number of floats to send in each chunk of a vector. That is size, or fewer if the
-// transport's server limits messages to a smaller payload. Each message states how its vector is
-// divided, so the chunk size does not affect the training result.
-func FitChunk(c Transport, size int) int {
+// FitChunk returns the number of floats to send in each chunk of a vector. That is wantedFloats, or
+// fewer if the transport's server limits messages to a smaller payload. Each message states how its
+// vector is divided, so the chunk size does not affect the training result.
+func FitChunk(c Transport, wantedFloats int) int {
 	limited, ok := c.(interface{ MaxPayloadBytes() int })
 	if !ok {
-		return size
+		return wantedFloats
 	}
-	return min(size, (limited.MaxPayloadBytes()-maxEnvelopeBytes)/4)
+	return min(wantedFloats, (limited.MaxPayloadBytes()-maxEnvelopeBytes)/4)
 }
 
 // Copies reports whether the transport serialises messages into bytes, as NATS does. The in-process

@@ -12,8 +12,8 @@ import (
 const redactedPlaceholder = "***"
 
 // Redact hides the credentials of every URL in text: everything between "://" and the URL's last "@".
-// All messages about NATS servers that users may read must pass through Redact. url.URL.Redacted is not
-// enough, because it hides only passwords, and a NATS token is a user name without a password.
+// All messages about NATS servers that users may read must pass through this function. url.URL.Redacted
+// is not enough, because it hides only passwords, and a NATS token is a user name without a password.
 func Redact(text string) string {
 	const scheme = "://"
 	var b strings.Builder
@@ -39,8 +39,8 @@ func Redact(text string) string {
 	}
 }
 
-// RedactList formats NATS server addresses for display, with their credentials hidden. Unlike Redact, it
-// also hides the credentials in addresses that have no scheme.
+// RedactList formats NATS server addresses for display, with their credentials hidden. Unlike
+// RedactCredentials, it also hides the credentials in addresses that have no scheme.
 func RedactList(urls []string) string {
 	shown := make([]string, len(urls))
 	for i, address := range urls {

@@ -42,11 +42,11 @@ func (m Message) kindName() string {
 	return string(envelope.WhichOneof(envelope.Descriptor().Oneofs().ByName("body")).Name())
 }
 
-// CheckCluster returns WrongCluster unless the message carries the cluster ID uid. Two clusters may share
-// both a name and a NATS server, so the subject does not identify the cluster. While uid is "", because
-// the process has not yet learned its cluster ID, every message is rejected.
-func (m Message) CheckCluster(uid string) error {
-	if uid == "" || m.Cluster != uid {
+// CheckCluster returns WrongCluster unless the message carries the given cluster ID. Two clusters may
+// share both a name and a NATS server, so the subject does not identify the cluster. While clusterID is
+// "", because the process has not yet learned its cluster ID, every message is rejected.
+func (m Message) CheckCluster(clusterID string) error {
+	if clusterID == "" || m.Cluster != clusterID {
 		return WrongCluster
 	}
 	return nil

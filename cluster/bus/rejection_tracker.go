@@ -46,7 +46,7 @@ func (r *Refusals) Note(now time.Duration, err error) {
 // isTransientPublishError reports whether err means that the transport was busy, reconnecting or closed,
 // rather than that the message was rejected.
 func isTransientPublishError(err error) bool {
-	return errors.Is(err, ErrFull) || errors.Is(err, ErrDisconnected) || errors.Is(err, ErrClosed)
+	return errors.Is(err, ErrSendQueueFull) || errors.Is(err, ErrDisconnected) || errors.Is(err, ErrClosed)
 }
 
 // Lasting returns the most recent rejection if rejections have recurred for at least

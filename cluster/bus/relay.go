@@ -62,17 +62,17 @@ func (l *natsLink) dialViaRelay() (net.Conn, error) {
 	return conn, err
 }
 
-// Prefer makes the transport reach NATS through the coordinator at address whenever that coordinator is
+// Prefer makes the transport reach NATS through the given coordinator whenever that coordinator is
 // reachable. If the transport uses another coordinator, it reconnects, and messages are lost meanwhile.
 // Prefer ignores an address that Options.Through does not list.
-func (n *NATS) Prefer(address string) {
-	if n.opts.Through == nil || !slices.Contains(n.opts.Through(), address) || n.controlLink.preferredAddress() == address {
+func (n *NATS) Prefer(coordinatorAddress string) {
+	if n.opts.Through == nil || !slices.Contains(n.opts.Through(), coordinatorAddress) || n.controlLink.preferredAddress() == coordinatorAddress {
 		return
 	}
 	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
-		l.preferredCoordinator.Store(&address)
+		l.preferredCoordinator.Store(&coordinatorAddress)
 		l.failedHandshakes.Store(0)
-		if *l.lastDialledAddress.Load() != address {
+		if *l.lastDialledAddress.Load() != coordinatorAddress {
 			n.switchingRelay.Store(true)
 			l.socket.Load().abort()
 		}

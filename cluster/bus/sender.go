@@ -18,9 +18,9 @@ const anySenderSuffix = ".*.*"
 
 func senderSuffix(role keys.Role, name string) string { return "." + string(role) + "." + name }
 
-// WorkerSubjects returns the NATS subject patterns to which an authenticated worker may publish and
+// SubjectsAllowedForWorker returns the NATS subject patterns to which an authenticated worker may publish and
 // subscribe. The worker's ID must have passed CheckName.
-func WorkerSubjects(id string) (publish, subscribe []string) {
+func SubjectsAllowedForWorker(id string) (publish, subscribe []string) {
 	own := senderSuffix(keys.Worker, id)
 	return []string{HeartbeatSubject("*", id) + own, ReplicaInbox("*", "*") + own, ReplicaInbox("*", "*") + own + bulkSubjectSuffix},
 		[]string{HeartbeatSubject("*", id) + ".>", WorkerInbox("*", id) + ".>", GradientSubject("*", "*") + ".>"}

@@ -44,8 +44,8 @@ type socket struct {
 // Dial implements nats.CustomDialer, which nats.go calls for each connection attempt. It opens a new
 // socket to the NATS server, and performs the TLS handshake if the cluster uses keys.
 func (l *natsLink) Dial(network, address string) (net.Conn, error) {
-	if l.opts.Pipe != nil {
-		conn, err := l.opts.Pipe()
+	if l.opts.DialInProcess != nil {
+		conn, err := l.opts.DialInProcess()
 		if err != nil {
 			return nil, err
 		}

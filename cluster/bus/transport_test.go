@@ -257,7 +257,7 @@ func TestLocalCountsWhatItDrops(t *testing.T) {
 	for range maxLocalQueueMessages + more {
 		publish(t, l, "cv.x", plan(1))
 	}
-	if s := l.Stats(); s.Dropped != more || s.Published != maxLocalQueueMessages+more+1 {
+	if s := l.Stats(); s.DroppedMessages != more || s.PublishedMessages != maxLocalQueueMessages+more+1 {
 		t.Errorf("%+v, want %d dropped of %d", s, more, maxLocalQueueMessages+more+1)
 	}
 	close(leave)

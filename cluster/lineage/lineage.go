@@ -29,7 +29,7 @@ import (
 const Header = "convoy-cluster"
 
 // Refused is the reason in the gRPC error details when a call is rejected because the caller's cluster ID
-// (see lineage.Header) is that of another cluster.
+// (see ClusterIDMetadataKey) is that of another cluster.
 const Refused = "OTHER_CLUSTER"
 
 // The generation part of a cluster ID is its creation time in Unix milliseconds, as fixed-width
@@ -44,34 +44,39 @@ func New() string { return rand.Text() }
 
 // Origin returns a cluster ID without its generation. That is the ID that the cluster had before any
 // recovery or restore.
-func Origin(uid string) string {
-	origin, _, _ := strings.Cut(uid, ".")
+func Origin(clusterID string) string {
+	origin, _, _ := strings.Cut(clusterID, ".")
 	return origin
 }
 
-// Next returns the ID for a cluster that succeeds the cluster uid through a recovery or a restore. The new
-// generation has the current time, so of two successors of one cluster, the later one takes precedence.
-func Next(uid string) string { return NextAt(uid, time.Now(), rand.Text()) }
+// Next returns the ID for a cluster that succeeds the cluster clusterID through a recovery or a
+// restore. The new generation has the current time, so of two successors of one cluster, the later one
+// takes precedence.
+func Next(clusterID string) string { return NextGenerationIDAt(clusterID, time.Now(), rand.Text()) }
 
-// NextAt is lineage.Next with an explicit time and salt, so that several coordinators can derive the same
-// cluster ID. salt must have at least 26 characters. The new generation sorts after that of uid, even if
-// the clock is behind.
-func NextAt(uid string, at time.Time, salt string) string {
-	if uid == "" { // clusters of the first release have no ID, so the successor gets a new origin
+// NextGenerationIDAt is NextGenerationID with an explicit time and salt, so that several coordinators can derive
+// the same cluster ID. salt must have at least 26 characters. The new generation sorts after that of
+// clusterID, even if the clock is behind.
+func NextGenerationIDAt(clusterID string, at time.Time, salt string) string {
+	if clusterID == "" { // clusters of the first release have no ID, so the successor gets a new origin
 		return salt[:26]
 	}
-	origin, generation, _ := strings.Cut(uid, ".")
+	origin, generation, _ := strings.Cut(clusterID, ".")
 	before, _ := strconv.ParseInt(generation[:min(len(generation), timestampHexDigits)], 16, 64) // 0 if the cluster ID has no generation yet
 	return fmt.Sprintf("%s.%0*x%s", origin, timestampHexDigits, max(at.UnixMilli(), before+1), salt[:saltLength])
 }
 
-// Continues reports whether the cluster ID uid equals the ID earlier, or is a later generation of the same
+// Continues reports whether clusterID equals earlierID, or is a later generation of the same
 // cluster.
-func Continues(uid, earlier string) bool { return Origin(uid) == Origin(earlier) && uid >= earlier }
+func Continues(clusterID, earlierID string) bool {
+	return Origin(clusterID) == Origin(earlierID) && clusterID >= earlierID
+}
 
-// Replaces reports whether the cluster ID uid is a strictly later generation of the cluster with the ID
-// earlier.
-func Replaces(uid, earlier string) bool { return uid != earlier && Continues(uid, earlier) }
+// Replaces reports whether clusterID is a strictly later generation of the cluster with the ID
+// earlierID: a successor through a recovery or a restore.
+func Replaces(clusterID, earlierID string) bool {
+	return clusterID != earlierID && Continues(clusterID, earlierID)
+}
 
 // Differ reports whether two cluster IDs are both known (not empty) and are different.
 func Differ(a, b string) bool { return a != "" && b != "" && a != b }

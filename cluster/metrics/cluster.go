@@ -25,8 +25,8 @@ type Job struct {
 	InRound   bool // the job's workers are computing a round of local SGD that is not overdue
 }
 
-// Workers holds the number of workers in each state; every worker counts in exactly one state. Unfit
-// workers have a problem that keeps them from training, and lost workers have recently disappeared.
+// Workers holds the number of workers in each state; every worker counts in exactly one state. A worker
+// is unable to train if it reports a problem, and is lost if it has disappeared.
 type Workers struct{ Busy, Idle, Quarantined, Unfit, Lost int }
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -43,22 +43,22 @@ var (
 	raftVoters     = newDesc("voters", "Coordinators that vote, up or down.")
 	webhookPending = newDesc("webhook_pending", "Ends of jobs that wait for the webhook.")
 
-	jobPhase           = newDesc("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
-	jobStepsDone       = newDesc("job_step", "Steps done, with evaluations.", jobLabel)
-	jobStepsTotal      = newDesc("job_steps", "Steps of the whole job.", jobLabel)
-	jobCurrentEpoch    = newDesc("job_epoch", "Epoch of the last step, from 1.", jobLabel)
-	jobEpochsTotal     = newDesc("job_epochs", "Epochs of the whole job.", jobLabel)
-	jobTrainLoss       = newDesc("job_train_loss", "Loss of the last training step.", jobLabel)
-	jobTestLoss        = newDesc("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
-	jobTestAccuracy    = newDesc("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
-	jobValLoss         = newDesc("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
-	jobValAccuracy     = newDesc("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
-	jobTestMetric      = newDesc("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
-	jobValMetric       = newDesc("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
-	jobImagesPerSecond = newDesc("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
-	jobWorkers         = newDesc("job_workers", "Workers in the job's plan.", jobLabel)
-	jobInLocalSGDRound = newDesc("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
-	jobDisplaced       = newDesc("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
+	jobPhase               = newDesc("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
+	jobStepsDone           = newDesc("job_step", "Steps done, with evaluations.", jobLabel)
+	jobStepsTotal          = newDesc("job_steps", "Steps of the whole job.", jobLabel)
+	jobCurrentEpoch        = newDesc("job_epoch", "Epoch of the last step, from 1.", jobLabel)
+	jobEpochsTotal         = newDesc("job_epochs", "Epochs of the whole job.", jobLabel)
+	jobTrainLoss           = newDesc("job_train_loss", "Loss of the last training step.", jobLabel)
+	jobTestLoss            = newDesc("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
+	jobTestAccuracy        = newDesc("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
+	jobValLoss             = newDesc("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
+	jobValAccuracy         = newDesc("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
+	jobTestMetric          = newDesc("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobValMetric           = newDesc("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobImagesPerSecond     = newDesc("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
+	jobWorkers             = newDesc("job_workers", "Workers in the job's plan.", jobLabel)
+	jobInLocalSGDRound     = newDesc("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
+	jobWaitingForOtherJobs = newDesc("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
 )
 
 // Cluster registers the cluster-wide metrics. snapshot is called at each Prometheus scrape, and must return
@@ -122,7 +122,7 @@ func (j Job) collect(out metricSink) {
 	}
 	out.sendGauge(jobImagesPerSecond, j.ImagesPerSecond, j.Job)
 	out.sendGauge(jobWorkers, float64(j.Workers), j.Job)
-	out.sendGauge(jobDisplaced, boolToFloat(j.Displaced), j.Job)
+	out.sendGauge(jobWaitingForOtherJobs, boolToFloat(j.Displaced), j.Job)
 	out.sendGauge(jobInLocalSGDRound, boolToFloat(j.InRound), j.Job)
 }
 

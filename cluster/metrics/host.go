@@ -15,9 +15,9 @@ var (
 	keyExpiry        = newDesc("key_expiry_timestamp_seconds", "When the key in this process's folder expires unless it is renewed.")
 )
 
-// Disk registers the gauges for the disk that holds the coordinator's data folder. measure is called at
+// RegisterDiskMetrics registers the gauges for the disk that holds the coordinator's data folder. measure is called at
 // each Prometheus scrape. Register the gauges only once.
-func (r *Replica) Disk(measure func() *api.DiskSpace) {
+func (r *Replica) RegisterDiskMetrics(measure func() *api.DiskSpace) {
 	r.registry.MustRegister(collectorFunc(func(out metricSink) {
 		if d := measure(); d.Problem == "" {
 			out.sendGauge(diskFreeBytes, float64(d.Free))

@@ -23,15 +23,15 @@ import (
 // These are the values of the label "what" of convoy_repairs_total. They name the kind of object that was
 // fetched again because it was lost or damaged.
 const (
-	Gradient   = "gradient"
-	State      = "state"
-	Checkpoint = "checkpoint"
-	LedgerRow  = "ledger_row"
-	Shard      = "shard"
-	Manifest   = "manifest"
+	Gradient      = "gradient"
+	State         = "state"
+	Checkpoint    = "checkpoint"
+	LedgerRow     = "ledger_row"
+	LabelShard    = "shard"
+	LabelManifest = "manifest"
 )
 
-// These constants and metrics.State are the values of the label "what" of convoy_sent_bytes_total. They
+// These constants and LabelTrainState are the values of the label "what" of convoy_sent_bytes_total. They
 // name the kind of data that a coordinator has sent.
 const (
 	Features = "features"
@@ -73,9 +73,9 @@ func newGauge(name, help string) prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 }
 
-// Repaired counts n objects that were fetched again because they were lost or damaged. what is the kind of
-// object, such as metrics.Gradient.
-func (p *Process) Repaired(what string, n int) { p.repairs.WithLabelValues(what).Add(float64(n)) }
+// Repaired counts n objects that were fetched again because they were lost or damaged. kind is the kind
+// of object, such as LabelGradient.
+func (p *Process) Repaired(kind string, n int) { p.repairs.WithLabelValues(kind).Add(float64(n)) }
 
 // RefusedMessage counts a bus message that this process rejected. kind and reason must come from fixed
 // lists, because they become label values.
@@ -93,7 +93,7 @@ type Replica struct {
 	Lag prometheus.Gauge
 	// Planned is the number of workers that the leader's current work plans use.
 	Planned prometheus.Gauge
-	// Active and Queued count the jobs whose training state is in memory, and the jobs that wait for
+	// Active and QueuedJobs count the jobs whose training state is in memory, and the jobs that wait for
 	// admission.
 	Active, Queued prometheus.Gauge
 	// Leads is 1 while this coordinator is the Raft leader, and 0 otherwise.
@@ -103,46 +103,46 @@ type Replica struct {
 	LeaderChanges prometheus.Counter
 	// CheckpointSeconds measures how long a checkpoint takes to become durable.
 	CheckpointSeconds prometheus.Histogram
-	// Delivered and Abandoned count the webhook notifications about finished jobs that this coordinator
-	// delivered, and those that it gave up on.
-	Delivered, Abandoned prometheus.Counter
+	// WebhooksDelivered and WebhooksAbandoned count the webhook notifications about finished jobs that this
+	// coordinator delivered, and those that it gave up on.
+	WebhooksDelivered, WebhooksAbandoned prometheus.Counter
 }
 
 // NewReplica returns a coordinator's metrics in a new registry, with all values at 0.
 func NewReplica() *Replica {
 	events := newCounterVec("convoy_webhook_events_total", "Ends of jobs for which the webhook was called here.", "result")
 	r := &Replica{
-		Process:       newProcess(),
-		Delivered:     events.WithLabelValues("delivered"),
-		Abandoned:     events.WithLabelValues("abandoned"),
-		rejectedCalls: newCounterVec("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
-		sentBytes:     newCounterVec("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
-		Lag:           newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
-		Planned:       newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
-		Active:        newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
-		Queued:        newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
-		Leads:         newGauge("convoy_leader", "1 on the leader, else 0."),
-		LeaderChanges: newCounter("convoy_leader_changes_total", "Changes of the leader seen here."),
+		Process:           newProcess(),
+		WebhooksDelivered: events.WithLabelValues("delivered"),
+		WebhooksAbandoned: events.WithLabelValues("abandoned"),
+		rejectedCalls:     newCounterVec("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
+		sentBytes:         newCounterVec("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
+		Lag:               newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
+		Planned:           newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
+		Active:            newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
+		Queued:            newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
+		Leads:             newGauge("convoy_leader", "1 on the leader, else 0."),
+		LeaderChanges:     newCounter("convoy_leader_changes_total", "Changes of the leader seen here."),
 		CheckpointSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
-	for _, what := range []string{State, Features, Teacher} {
-		r.Sent(what, 0)
+	for _, kind := range []string{State, Features, Teacher} {
+		r.Sent(kind, 0)
 	}
 	r.registry.MustRegister(events, r.rejectedCalls, r.sentBytes, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 
-// Refused counts a gRPC call that this coordinator rejected. method and reason must come from fixed lists,
+// CountRejectedCall counts a gRPC call that this coordinator rejected. method and reason must come from fixed lists,
 // because they become label values.
-func (r *Replica) Refused(method, reason string) {
+func (r *Replica) CountRejectedCall(method, reason string) {
 	r.rejectedCalls.WithLabelValues(method, reason).Inc()
 }
 
-// Sent counts bytes that this coordinator has sent of data that many processes need. what is the kind of
-// data: a snapshot of the training state, cached features or a teacher model.
-func (r *Replica) Sent(what string, bytes int) { r.sentBytes.WithLabelValues(what).Add(float64(bytes)) }
+// Sent counts bytes that this coordinator has sent of data that many processes need. kind is the kind
+// of data: a snapshot of the training state, cached features or a teacher model.
+func (r *Replica) Sent(kind string, bytes int) { r.sentBytes.WithLabelValues(kind).Add(float64(bytes)) }
 
 // Worker holds the Prometheus metrics of a worker process.
 type Worker struct {
@@ -151,8 +151,8 @@ type Worker struct {
 	Steps prometheus.Counter
 	// Images counts the examples that the worker has processed, in training and in evaluation.
 	Images prometheus.Counter
-	// Computing and Waiting count the seconds that the worker spent in a job with work to do, and without
-	// work to do.
+	// Computing and WaitSeconds count the seconds that the worker spent in a job with work to do, and
+	// without work to do.
 	Computing, Waiting prometheus.Counter
 	// Joins counts how often the worker has joined a job. Rejoining the same job counts again.
 	Joins prometheus.Counter

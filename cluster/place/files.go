@@ -77,7 +77,7 @@ func (f folderReader) withFile(name string, use func(file *os.File, size int64) 
 	file, err := root.OpenFile(filepath.Join(f.relativeDir, name), os.O_RDONLY|syscall.O_NONBLOCK, 0) // without O_NONBLOCK, opening a named pipe would block
 	_ = root.Close()                                                                                  // the folder was only read, so a close error is harmless
 	if _, ofSystem := errors.AsType[syscall.Errno](err); err != nil && !ofSystem {
-		return ErrOutside // the path escapes the root; package os does not export that error
+		return ErrOutsideAllowlist // the path escapes the root; package os does not export that error
 	} else if err != nil {
 		return err
 	}
@@ -96,8 +96,8 @@ func explainFileError(path string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, ErrOutside):
-		return fmt.Errorf("a symbolic link on the way to %s leads %w, or is absolute", path, ErrOutside)
+	case errors.Is(err, ErrOutsideAllowlist):
+		return fmt.Errorf("a symbolic link on the way to %s leads %w, or is absolute", path, ErrOutsideAllowlist)
 	case errors.Is(err, fs.ErrNotExist):
 		return missingFileError(path)
 	case errors.Is(err, io.EOF):

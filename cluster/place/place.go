@@ -18,8 +18,8 @@
 // digest produce two different models. Coordinators also serve the shards and examples of such a dataset,
 // so older workers and the commands that read data need no access to the location.
 //
-// Begin with Allowed.Open in allowed.go, which returns a Place. place.go reads and verifies shards and
-// images, and files.go accesses folders and S3.
+// Begin with Allowlist.Open in allowlist.go, which returns a DatasetLocation. place.go reads and
+// verifies shards and images, and files.go accesses folders and S3.
 package place
 
 import (
@@ -51,7 +51,7 @@ const Requests = 8
 // A Place reads and verifies the shards and images at one dataset location: a shared folder or an S3
 // prefix. It is safe for concurrent use.
 type Place struct {
-	Name string // the location's path or s3:// address, without "." and ".." elements
+	PathOrURL string // the location's path or s3:// address, without "." and ".." elements
 
 	files              fileReader
 	lastShardWasPacked atomic.Bool // the last shard was found in pack files, so that layout is tried first
@@ -83,34 +83,33 @@ const (
 	maxMismatchRetryDelay = 15 * time.Second
 )
 
-// Shard reads the shard with the digest sha from the dataset location, and verifies its content against
-// that digest.
-func (p *Place) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error) {
-	known, _ := p.mismatchesByShard.Load(sha)
+// Shard reads a shard from the dataset location, and verifies its content against the shard's digest.
+func (p *Place) Shard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
+	known, _ := p.mismatchesByShard.Load(shardDigest)
 	last, _ := known.(digestMismatch)
 	if time.Since(last.detectedAt) < last.retryDelay {
 		return nil, last.err
 	}
 	var mismatchErr error
 	err = p.readPlainOrPacked(func() (err error) {
-		if b, err = p.files.readFile(ctx, shardsDir+sha.String(), packs.MaxBytes); err == nil && digest.Of(b) != sha {
-			mismatchErr = changedFileError(p.files.displayPath(shardsDir + sha.String()))
+		if b, err = p.files.readFile(ctx, shardsDir+shardDigest.String(), packs.MaxBytes); err == nil && digest.Of(b) != shardDigest {
+			mismatchErr = changedFileError(p.files.displayPath(shardsDir + shardDigest.String()))
 		}
 		return err
 	}, func() error {
-		x, err := p.readPackIndex(ctx, sha)
+		x, err := p.readPackIndex(ctx, shardDigest)
 		if err != nil {
 			return err
 		}
 		b = make([]byte, x.Size())
-		if err = p.readFromPacks(ctx, x, b, 0); err == nil && digest.Of(b) != sha {
-			mismatchErr = changedFileError(p.files.displayPath(findCorruptFile(x, b, sha)))
+		if err = p.readFromPacks(ctx, x, b, 0); err == nil && digest.Of(b) != shardDigest {
+			mismatchErr = changedFileError(p.files.displayPath(findCorruptFile(x, b, shardDigest)))
 		}
 		return err
 	})
 	if mismatchErr != nil {
 		err = mismatchErr
-		p.mismatchesByShard.Store(sha, digestMismatch{err, time.Now(), min(max(minMismatchRetryDelay, 2*last.retryDelay), maxMismatchRetryDelay)})
+		p.mismatchesByShard.Store(shardDigest, digestMismatch{err, time.Now(), min(max(minMismatchRetryDelay, 2*last.retryDelay), maxMismatchRetryDelay)})
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +119,7 @@ func (p *Place) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error)
 
 // findCorruptFile returns the name of the file to blame when a shard that was assembled from pack files
 // has the wrong digest. That is the first pack file with a modified image, or else the pack index.
-func findCorruptFile(x packs.Index, shard []byte, sha digest.Sum) string {
+func findCorruptFile(x packs.Index, shard []byte, shardDigest digest.Sum) string {
 	rest := shard[len(x.Head):]
 	for _, e := range x.Examples {
 		if digest.Of(rest[:e.Size]) != e.Sum {
@@ -128,14 +127,14 @@ func findCorruptFile(x packs.Index, shard []byte, sha digest.Sum) string {
 		}
 		rest = rest[e.Size:]
 	}
-	return packIndexesDir + sha.String()
+	return packIndexesDir + shardDigest.String()
 }
 
 // ReadAt fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
 // digest covers only the complete shard.
-func (p *Place) ReadAt(ctx context.Context, sha digest.Sum, b []byte, offset int64) error {
-	return p.readPlainOrPacked(func() error { return p.files.readAt(ctx, shardsDir+sha.String(), b, offset) }, func() error {
-		x, err := p.readPackIndex(ctx, sha)
+func (p *Place) ReadAt(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
+	return p.readPlainOrPacked(func() error { return p.files.readAt(ctx, shardsDir+shardDigest.String(), b, offset) }, func() error {
+		x, err := p.readPackIndex(ctx, shardDigest)
 		if err != nil {
 			return err
 		}
@@ -204,8 +203,8 @@ func (p *Place) readPlainOrPacked(plain, packed func() error) error {
 	return err
 }
 
-func (p *Place) readPackIndex(ctx context.Context, sha digest.Sum) (packs.Index, error) {
-	name := packIndexesDir + sha.String()
+func (p *Place) readPackIndex(ctx context.Context, shardDigest digest.Sum) (packs.Index, error) {
+	name := packIndexesDir + shardDigest.String()
 	b, err := p.files.readFile(ctx, name, packs.MaxBytes)
 	if err != nil {
 		return packs.Index{}, err
@@ -221,7 +220,7 @@ func (p *Place) readPackIndex(ctx context.Context, sha digest.Sum) (packs.Index,
 func (p *Place) readFromPacks(ctx context.Context, x packs.Index, b []byte, offset int64) error {
 	spans, err := x.Spans(b, offset)
 	if err != nil {
-		return fmt.Errorf("%d bytes from %d on are not in a shard of %s: %w", len(b), offset, p.Name, err)
+		return fmt.Errorf("%d bytes from %d on are not in a shard of %s: %w", len(b), offset, p.PathOrURL, err)
 	}
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(Requests)

@@ -32,7 +32,7 @@ func TestNames(t *testing.T) {
 		root + strings.Repeat("/a", maxNameBytes): false,
 	} {
 		_, err := a.Open(name)
-		if want != (err == nil) || !want && (!errors.Is(err, ErrOutside) || strings.Contains(err.Error(), "secret")) {
+		if want != (err == nil) || !want && (!errors.Is(err, ErrOutsideAllowlist) || strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
@@ -47,8 +47,8 @@ func TestNames(t *testing.T) {
 // what is at its end.
 func TestLinks(t *testing.T) {
 	dir, content := t.TempDir(), []byte("shard")
-	sha, root := digest.Of(content), filepath.Join(dir, "data")
-	shard := filepath.Join("shards", sha.String())
+	shardDigest, root := digest.Of(content), filepath.Join(dir, "data")
+	shard := filepath.Join("shards", shardDigest.String())
 	for _, set := range []string{"data/set", "private"} {
 		must(t, os.MkdirAll(filepath.Join(dir, set, "shards"), 0o755))
 		must(t, os.WriteFile(filepath.Join(dir, set, shard), content, 0o600))
@@ -67,8 +67,8 @@ func TestLinks(t *testing.T) {
 	read := func(set string) error {
 		p, err := a.Open(filepath.Join(root, set))
 		must(t, err)
-		_, err = p.Shard(t.Context(), sha)
-		if part := p.ReadAt(t.Context(), sha, make([]byte, 1), 0); (part == nil) != (err == nil) {
+		_, err = p.Shard(t.Context(), shardDigest)
+		if part := p.ReadAt(t.Context(), shardDigest, make([]byte, 1), 0); (part == nil) != (err == nil) {
 			t.Errorf("%s: the shard gives %v, and a part %v", set, err, part)
 		}
 		return err
@@ -77,7 +77,7 @@ func TestLinks(t *testing.T) {
 	texts := map[string]bool{}
 	for _, set := range []string{"exists", "absent", "rooted", "file"} {
 		err := read(set)
-		if !errors.Is(err, ErrOutside) {
+		if !errors.Is(err, ErrOutsideAllowlist) {
 			t.Fatalf("%s: %v", set, err)
 		}
 		texts[strings.Replace(err.Error(), filepath.Join(root, set), "", 1)] = true
@@ -89,8 +89,8 @@ func TestLinks(t *testing.T) {
 
 func TestCorrectedProfile(t *testing.T) {
 	content, profile := []byte("shard"), filepath.Join(t.TempDir(), "credentials")
-	sha := digest.Of(content)
-	s3test.Start(t).Put("set/shards/"+sha.String(), content)
+	shardDigest := digest.Of(content)
+	s3test.Start(t).Put("set/shards/"+shardDigest.String(), content)
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", profile)
 	use := func(key string) {
@@ -101,12 +101,12 @@ func TestCorrectedProfile(t *testing.T) {
 	p, err := a.Open("s3://sets/set")
 	must(t, err)
 	use("WRONG")
-	if _, err := p.Shard(t.Context(), sha); !IsPermanentError(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
+	if _, err := p.Shard(t.Context(), shardDigest); !IsPermanentError(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
 		t.Fatalf("with a wrong key: %v", err)
 	}
 	use(s3test.AccessKey)
-	a.s3.createdAt = time.Time{}     // as after minS3ClientLifetime
-	_, _ = p.Shard(t.Context(), sha) // the old client's last attempt
-	_, err = p.Shard(t.Context(), sha)
+	a.s3.createdAt = time.Time{}             // as after minS3ClientLifetime
+	_, _ = p.Shard(t.Context(), shardDigest) // the old client's last attempt
+	_, err = p.Shard(t.Context(), shardDigest)
 	must(t, err)
 }

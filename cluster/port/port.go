@@ -5,7 +5,7 @@
 // protocol performs its own TLS handshake and checks its own roles, exactly as it would on a dedicated
 // port. Package lobby limits the number of connections that have not yet authenticated.
 //
-// Begin with Port in port.go. relay.go forwards connections to the NATS server, and host.go finds this
+// Begin with Mux in port.go. relay.go forwards connections to the NATS server, and host.go finds this
 // host's IP address.
 package port
 
@@ -52,22 +52,22 @@ const (
 	acceptRetryDelay = 50 * time.Millisecond
 )
 
-// Port dispatches the connections of one TCP listener to protocol handlers, by the ALPN name in each TLS
+// Mux dispatches the connections of one TCP listener to protocol handlers, by the ALPN name in each TLS
 // ClientHello. Register all protocols before calling Serve, because no lock guards the handlers.
-type Port struct {
+type Mux struct {
 	listener net.Listener
 	handlers map[Protocol]func(context.Context, *replayConn)
 }
 
-// New returns a Port without protocols. The Port takes ownership of l, and closes it when Serve's context
-// ends.
-func New(l net.Listener) *Port {
-	return &Port{l, map[Protocol]func(context.Context, *replayConn){}}
+// NewMux returns a port multiplexer without protocols. The multiplexer takes ownership of l, and closes it
+// when Serve's context ends.
+func NewMux(l net.Listener) *Mux {
+	return &Mux{l, map[Protocol]func(context.Context, *replayConn){}}
 }
 
 // Handle registers serve as the handler of a protocol. serve runs in its own goroutine for each
 // connection. The connection is closed when serve returns, or when the port stops.
-func (p *Port) Handle(protocol Protocol, serve func(context.Context, net.Conn)) {
+func (p *Mux) Handle(protocol Protocol, serve func(context.Context, net.Conn)) {
 	p.handlers[protocol] = func(ctx context.Context, conn *replayConn) {
 		defer closeQuietly(conn)
 		defer context.AfterFunc(ctx, func() { closeQuietly(conn) })()
@@ -77,7 +77,7 @@ func (p *Port) Handle(protocol Protocol, serve func(context.Context, net.Conn)) 
 
 // Listen registers a protocol, and returns a net.Listener that yields the connections of that protocol.
 // Closing this listener leaves the shared port open.
-func (p *Port) Listen(protocol Protocol) net.Listener {
+func (p *Mux) Listen(protocol Protocol) net.Listener {
 	l := &protocolListener{addr: p.listener.Addr(), pendingConns: make(chan net.Conn), closed: make(chan struct{})}
 	p.handlers[protocol] = l.deliverConn
 	return l
@@ -85,7 +85,7 @@ func (p *Port) Listen(protocol Protocol) net.Listener {
 
 // Serve accepts and dispatches connections until ctx ends. It then closes the TCP listener, and waits for
 // the running handlers.
-func (p *Port) Serve(ctx context.Context) {
+func (p *Mux) Serve(ctx context.Context) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	defer context.AfterFunc(ctx, func() { _ = p.listener.Close() })()
@@ -104,7 +104,7 @@ func (p *Port) Serve(ctx context.Context) {
 
 // dispatchConn reads a connection's TLS ClientHello, and runs the handler of the first offered protocol
 // that is registered. If there is no such protocol, it runs the gRPC handler.
-func (p *Port) dispatchConn(ctx context.Context, raw net.Conn) {
+func (p *Mux) dispatchConn(ctx context.Context, raw net.Conn) {
 	stop := context.AfterFunc(ctx, func() { closeQuietly(raw) })
 	_ = raw.SetReadDeadline(time.Now().Add(clientHelloTimeout)) // this fails only on a closed connection, which the next read detects
 	offered, seen := peekClientHello(raw)
@@ -170,7 +170,7 @@ func (r *replayConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// protocolListener is the net.Listener that Port.Listen returns. Its Accept yields the connections that
+// protocolListener is the net.Listener that Mux.Listen returns. Its Accept yields the connections that
 // the shared port has dispatched to one protocol.
 type protocolListener struct {
 	addr         net.Addr

@@ -50,14 +50,14 @@ func FuzzPeek(f *testing.F) {
 
 func TestEachProtocolGetsItsConnections(t *testing.T) {
 	l := testports.Listen(t)
-	p := New(l)
+	p := NewMux(l)
 	echo := func(name string, conn net.Conn) {
 		_, _ = io.WriteString(conn, name)
 		_, _ = io.Copy(conn, conn)
 	}
 	var running sync.WaitGroup
 	p.Handle(GRPC, func(_ context.Context, conn net.Conn) { echo("G", conn) })
-	p.Relay(NATS, func(context.Context) (net.Conn, error) {
+	p.HandleWithProxy(NATS, func(context.Context) (net.Conn, error) {
 		near, far := net.Pipe()
 		running.Go(func() { echo("N", far) })
 		return near, nil

@@ -20,10 +20,10 @@ const (
 	relayBufferBytes = 128 << 10
 )
 
-// Relay registers a TCP proxy for a protocol whose server cannot take over an accepted connection, such as
+// HandleWithProxy registers a TCP proxy for a protocol whose server cannot take over an accepted connection, such as
 // the NATS server. For each connection, the proxy calls dial and copies bytes in both directions. The
 // proxy does not terminate TLS.
-func (p *Port) Relay(protocol Protocol, dial func(context.Context) (net.Conn, error)) {
+func (p *Mux) HandleWithProxy(protocol Protocol, dial func(context.Context) (net.Conn, error)) {
 	p.handlers[protocol] = func(ctx context.Context, caller *replayConn) {
 		server, err := dial(ctx)
 		if err != nil {

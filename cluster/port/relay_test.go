@@ -30,9 +30,9 @@ func TestRelayedMembersAreNotDisplaced(t *testing.T) {
 	ring, err := keys.Open(dir)
 	must(err)
 	l := testports.Listen(t)
-	p := New(l)
+	p := NewMux(l)
 	var running sync.WaitGroup
-	p.Relay(NATS, func(context.Context) (net.Conn, error) {
+	p.HandleWithProxy(NATS, func(context.Context) (net.Conn, error) {
 		near, far := net.Pipe()
 		server := tls.Server(far, ring.Config(keys.Coordinator))
 		running.Go(func() { _, _ = io.Copy(server, server) })

@@ -1,6 +1,6 @@
 // Package rpc has the code that clients and servers of the coordinators' gRPC API share. Connect
-// creates a client connection with the cluster's TLS, back-off and keep-alive settings. rpc.Each reads a
-// server stream, and SendFile streams a file.
+// creates a client connection with the cluster's TLS, back-off and keep-alive settings. ForEachMessage
+// reads a server stream, and SendFile streams a file.
 //
 // The package has no tests of its own. The tests of its users cover it:
 //
@@ -69,20 +69,20 @@ func Each[T any](stream grpc.ServerStreamingClient[T], handle func(*T) error) er
 	}
 }
 
-// PieceBytes is the maximum amount of file data in one message of a gRPC file stream. It is well below
+// MaxFilePieceBytes is the maximum amount of file data in one message of a gRPC file stream. It is well below
 // gRPC's default message limit of 4 MB, and large enough to keep the overhead for each message small.
-const PieceBytes = 1 << 20
+const MaxFilePieceBytes = 1 << 20
 
-// Pieces is an io.Writer that sends the written bytes on a gRPC stream, as api.Piece messages of at most
-// rpc.PieceBytes each.
-type Pieces struct {
-	To        grpc.ServerStreamingServer[api.Piece]
-	FileBytes int64 // the total size of the file, which every message repeats; 0 if unknown
+// FileStreamWriter is an io.Writer that sends the written bytes on a gRPC stream, as api.Piece messages of at most
+// rpc.MaxFilePieceBytes each.
+type FileStreamWriter struct {
+	Stream         grpc.ServerStreamingServer[api.Piece]
+	TotalFileBytes int64 // the total size of the file, which every message repeats; 0 if unknown
 }
 
-func (w Pieces) Write(b []byte) (int, error) {
-	for piece := range slices.Chunk(b, PieceBytes) {
-		if err := w.To.Send(&api.Piece{Data: bytes.Clone(piece), FileBytes: w.FileBytes}); err != nil { // the bytes are cloned because gRPC may read the message after Send returns
+func (w FileStreamWriter) Write(b []byte) (int, error) {
+	for piece := range slices.Chunk(b, MaxFilePieceBytes) {
+		if err := w.Stream.Send(&api.Piece{Data: bytes.Clone(piece), FileBytes: w.TotalFileBytes}); err != nil { // the bytes are cloned because gRPC may read the message after Send returns
 			return 0, err
 		}
 	}
@@ -94,7 +94,7 @@ func (w Pieces) Write(b []byte) (int, error) {
 func SendFile(to grpc.ServerStreamingServer[api.Piece], f *os.File, tee io.Writer) error {
 	info, err := f.Stat()
 	if err == nil {
-		_, err = io.CopyBuffer(Pieces{to, info.Size()}, io.TeeReader(f, tee), make([]byte, PieceBytes))
+		_, err = io.CopyBuffer(FileStreamWriter{to, info.Size()}, io.TeeReader(f, tee), make([]byte, MaxFilePieceBytes))
 	}
 	return err
 }

@@ -9,7 +9,7 @@
 //	32 bytes  SHA-256 of the stored image
 //	uint32    CRC-32C of the shard's digest, the example's number and the rest of the record
 //
-// Begin with Index.Examples. The tests are in the parent folder:
+// Begin with Index.LookupExamples. The tests are in the parent folder:
 //
 //	go test ./cluster -run TestShardIndex
 package shardindex
@@ -37,17 +37,18 @@ const (
 	recordBytes    = checksumOffset + 4
 )
 
-// ErrNoExample is wrapped by the error for an example number that is out of range for its shard.
-var ErrNoExample = errors.New("no such example")
+// ErrExampleOutOfRange is wrapped by the error for an example number that is out of range for its shard.
+var ErrExampleOutOfRange = errors.New("no such example")
 
 // An Index finds single examples within the shards of one store, and builds the index files on demand. It
 // is safe for concurrent use.
 type Index struct {
 	dir   string
 	store *shardstore.Store
-	// buildLocks are striped locks that are held while a shard is read to build its index file. The first
-	// byte of the shard's digest selects the lock. So two callers never index the same shard at once, and
-	// at most 16 shards are in memory for indexing. The locks are channels so that waiting can be cancelled.
+	// buildLocks are striped locks that are held while a shard is read to build its index file. The
+	// first byte of the shard's digest selects the lock. So two callers never index the same shard at
+	// once, and at most 16 shards are in memory for indexing. The locks are channels so that waiting
+	// can be cancelled.
 	buildLocks [16]chan struct{}
 }
 
@@ -62,15 +63,15 @@ func New(dir string, store *shardstore.Store) *Index {
 
 func (x *Index) indexFilePath(shard digest.Sum) string { return filepath.Join(x.dir, shard.String()) }
 
-// Has reports whether an index file exists for the shard. It does not verify the file.
-func (x *Index) Has(shard digest.Sum) bool {
+// HasShard reports whether an index file exists for the shard. It does not verify the file.
+func (x *Index) HasShard(shard digest.Sum) bool {
 	_, err := os.Stat(x.indexFilePath(shard))
 	return err == nil
 }
 
-// Add writes the index file of a shard, whose content the caller must have verified, and returns the
+// AddShard writes the index file of a shard, whose content the caller must have verified, and returns the
 // shard's examples. A failure to write the file is not an error: the next lookup builds the file again.
-func (x *Index) Add(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
+func (x *Index) AddShard(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
 	all, err := core.ExamplesIn(content)
 	if err != nil {
 		return nil, fmt.Errorf("shard %.8s: %w", shard, err)
@@ -95,10 +96,10 @@ func recordChecksum(shard digest.Sum, i int, record []byte) uint32 {
 	return crc32.Update(crc32.Checksum(shard[:], castagnoli)+uint32(i), castagnoli, record[:checksumOffset])
 }
 
-// Examples returns the index records of the examples at the given positions within a shard. If the index
-// file is missing or damaged, Examples rebuilds it from the shard. If the shard is missing or damaged too,
+// LookupExamples returns the index records of the examples at the given positions within a shard. If the index
+// file is missing or damaged, it is rebuilt from the shard. If the shard is missing or damaged too,
 // the error wraps core.ErrMissing.
-func (x *Index) Examples(ctx context.Context, shard digest.Sum, indices []int) ([]core.StoredExample, error) {
+func (x *Index) LookupExamples(ctx context.Context, shard digest.Sum, indices []int) ([]core.StoredExample, error) {
 	if found, ok := x.readRecords(shard, indices); ok {
 		return found, nil
 	}
@@ -116,27 +117,27 @@ func (x *Index) Examples(ctx context.Context, shard digest.Sum, indices []int) (
 	if err != nil {
 		return nil, err
 	}
-	all, err := x.Add(shard, content)
+	all, err := x.AddShard(shard, content)
 	if err != nil {
 		return nil, err
 	}
 	found := make([]core.StoredExample, len(indices))
 	for k, i := range indices {
 		if i < 0 || i >= len(all) {
-			return nil, fmt.Errorf("shard %.8s has %d examples: %w: %d", shard, len(all), ErrNoExample, i)
+			return nil, fmt.Errorf("shard %.8s has %d examples: %w: %d", shard, len(all), ErrExampleOutOfRange, i)
 		}
 		found[k] = all[i]
 	}
 	return found, nil
 }
 
-// All returns the index records of all examples in the shard s.
-func (x *Index) All(ctx context.Context, s core.Shard) ([]core.StoredExample, error) {
+// AllExamples returns the index records of all examples in the shard s.
+func (x *Index) AllExamples(ctx context.Context, s core.Shard) ([]core.StoredExample, error) {
 	indices := make([]int, s.Count)
 	for i := range indices {
 		indices[i] = i
 	}
-	return x.Examples(ctx, s.Digest(), indices)
+	return x.LookupExamples(ctx, s.Digest(), indices)
 }
 
 // readRecords reads the records at the given positions from a shard's index file. ok is false if the file
@@ -169,9 +170,9 @@ func (x *Index) readRecords(shard digest.Sum, indices []int) (found []core.Store
 	return found, true
 }
 
-// Tidy deletes the index files of shards that are neither in the local store nor part of a dataset in a
+// RemoveOrphanedFiles deletes the index files of shards that are neither in the local store nor part of a dataset in a
 // shared folder or S3.
-func (x *Index) Tidy() error {
+func (x *Index) RemoveOrphanedFiles() error {
 	files, err := os.ReadDir(x.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -1,10 +1,11 @@
 // Package shardpatch encodes a dataset shard as a delta against the images that the receiver already
 // stores, so that a new version of a dataset transfers only its new images.
 //
-// Adding one example changes nearly all shards of a dataset, although no other image changes. As in rsync
-// (Tridgell and Mackerras, 1996), the receiver lists short hashes of its images (shardpatch.List). The
-// sender responds with a patch of references and new bytes (Known.Patch). The receiver rebuilds the shard
-// (Apply), and verifies it against the shard's SHA-256.
+// Adding one example changes nearly all shards of a dataset, although no other image changes. As in
+// rsync (Tridgell and Mackerras, 1996), the receiver lists short hashes of its images
+// (ListImageHashes). The sender responds with a patch of references and new bytes
+// (ReceiverImageIndex.BuildPatch). The receiver rebuilds the shard (Apply), and verifies it against the
+// shard's SHA-256.
 //
 // The stored format of shards is unaffected, because released programs and digests depend on the exact
 // bytes. So coordinators store each version of a dataset in full. A patch refers to stored shards by their
@@ -27,8 +28,8 @@ import (
 	"convoy/digest"
 )
 
-// ListedBytes is the maximum number of bytes that one image adds to the encoded result of shardpatch.List.
-const ListedBytes = 12
+// MaxListBytesPerImage is the maximum number of bytes that one image adds to the encoded result of ListImageHashes.
+const MaxListBytesPerImage = 12
 
 // maxPatchPieces limits the number of pieces in one patch. Each piece can cause a file read, so the limit
 // bounds the I/O that a sender can make the receiver do.
@@ -36,9 +37,9 @@ const maxPatchPieces = 1 << 16
 
 func shortImageHash(e core.StoredExample) uint64 { return binary.LittleEndian.Uint64(e.Sum[:]) }
 
-// List returns the size and a short hash of every image in a shard. The receiver sends this list to the
+// ListImageHashes returns the size and a short hash of every image in a shard. The receiver sends this list to the
 // sender, which can then refer to these images in patches. examples must not be empty.
-func List(shard digest.Sum, examples []core.StoredExample) *api.ShardImages {
+func ListImageHashes(shard digest.Sum, examples []core.StoredExample) *api.ShardImages {
 	list := &api.ShardImages{Sha256: shard[:], Offset: uint32(examples[0].Offset)}
 	for _, e := range examples {
 		list.Sizes, list.Hashes = append(list.Sizes, uint32(e.Size)), append(list.Hashes, shortImageHash(e))
@@ -47,7 +48,7 @@ func List(shard digest.Sum, examples []core.StoredExample) *api.ShardImages {
 }
 
 // Known is the sender's index of the images that the receiver already stores. The zero value is an empty
-// index. After the last call of Known.Add, the index is safe for concurrent use.
+// index. After the last call of AddShardImages, the index is safe for concurrent use.
 type Known struct {
 	shardDigests  [][]byte
 	extentsByHash map[uint64]imageExtent
@@ -57,18 +58,18 @@ type Known struct {
 // of that shard in shardDigests.
 type imageExtent struct{ shardIndex, offset, size uint32 }
 
-// Add indexes the images of one of the receiver's shards, as listed by shardpatch.List. If the same image
+// Add indexes the images of one of the receiver's shards, as listed by ListImageHashes. If the same image
 // occurs several times, the first occurrence is used.
-func (r *Known) Add(list *api.ShardImages) {
-	if r.extentsByHash == nil {
-		r.extentsByHash = map[uint64]imageExtent{}
+func (k *Known) Add(list *api.ShardImages) {
+	if k.extentsByHash == nil {
+		k.extentsByHash = map[uint64]imageExtent{}
 	}
-	at := imageExtent{shardIndex: uint32(len(r.shardDigests)), offset: list.GetOffset()}
-	r.shardDigests = append(r.shardDigests, list.GetSha256())
+	at := imageExtent{shardIndex: uint32(len(k.shardDigests)), offset: list.GetOffset()}
+	k.shardDigests = append(k.shardDigests, list.GetSha256())
 	for i := range min(len(list.GetSizes()), len(list.GetHashes())) {
 		at.offset, at.size = at.offset+at.size, list.Sizes[i]
-		if _, has := r.extentsByHash[list.Hashes[i]]; !has {
-			r.extentsByHash[list.Hashes[i]] = at
+		if _, has := k.extentsByHash[list.Hashes[i]]; !has {
+			k.extentsByHash[list.Hashes[i]] = at
 		}
 	}
 }
@@ -76,22 +77,22 @@ func (r *Known) Add(list *api.ShardImages) {
 // Patch encodes a shard's content as references to the receiver's images and as literal bytes for the
 // rest. The patch shares the memory of content. If the receiver has none of the images, the patch has no
 // base shards and contains the whole content.
-func (r *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
+func (k *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
 	patch, bases := &api.Patch{Sha256: sha[:]}, map[uint32]uint32{}
 	var examples []core.StoredExample
-	if len(r.extentsByHash) > 0 {
+	if len(k.extentsByHash) > 0 {
 		examples, _ = core.ExamplesIn(content) // content that cannot be parsed into examples is sent in full
 	}
 	coveredBytes := 0 // the length of the prefix of content that the patch's pieces cover so far
 	var last *api.PatchPiece
 	for _, e := range examples {
-		at, has := r.extentsByHash[shortImageHash(e)]
+		at, has := k.extentsByHash[shortImageHash(e)]
 		if !has || int(at.size) != e.Size {
 			continue
 		}
 		base, named := bases[at.shardIndex]
 		if !named {
-			base, patch.Bases = uint32(len(patch.Bases)), append(patch.Bases, r.shardDigests[at.shardIndex])
+			base, patch.Bases = uint32(len(patch.Bases)), append(patch.Bases, k.shardDigests[at.shardIndex])
 			bases[at.shardIndex] = base
 		}
 		// An image extends the previous piece if it directly follows that piece in both shards.
@@ -117,9 +118,9 @@ func Refused(code codes.Code) bool {
 var ErrInvalid = errors.New("invalid patch")
 
 // Apply rebuilds a shard from a patch and the base shards in store, and verifies the result against the
-// patch's SHA-256. It rejects a patch whose result would exceed limit bytes.
-func Apply(patch *api.Patch, store *core.Store, limit int) (digest.Sum, []byte, error) {
-	sha, size, err := validatePatch(patch, limit)
+// patch's SHA-256. It rejects a patch whose result would exceed maxBytes.
+func Apply(patch *api.Patch, store *core.Store, maxBytes int) (digest.Sum, []byte, error) {
+	sha, size, err := validatePatch(patch, maxBytes)
 	if err != nil {
 		return sha, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -143,7 +144,7 @@ func Apply(patch *api.Patch, store *core.Store, limit int) (digest.Sum, []byte, 
 
 // validatePatch checks a patch's structure and size limit without reading any shard. It returns the digest
 // and the size of the shard that the patch describes.
-func validatePatch(patch *api.Patch, limit int) (sha digest.Sum, size int64, _ error) {
+func validatePatch(patch *api.Patch, maxBytes int) (sha digest.Sum, size int64, _ error) {
 	sha, ok := digest.FromBytes(patch.GetSha256())
 	if !ok {
 		return sha, 0, fmt.Errorf("a digest of %d bytes, want %d", len(patch.GetSha256()), len(sha))
@@ -157,8 +158,8 @@ func validatePatch(patch *api.Patch, limit int) (sha digest.Sum, size int64, _ e
 		}
 		size += int64(len(p.GetData())) + int64(p.GetLength())
 	}
-	if size == 0 || size > int64(limit) {
-		return sha, 0, fmt.Errorf("a shard of %d bytes, want 1 to %d", size, limit)
+	if size == 0 || size > int64(maxBytes) {
+		return sha, 0, fmt.Errorf("a shard of %d bytes, want 1 to %d", size, maxBytes)
 	}
 	return sha, size, nil
 }

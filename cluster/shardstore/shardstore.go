@@ -34,17 +34,17 @@ import (
 // after the manifest's digest, and contains the path or S3 address of the dataset.
 const locationRecordsDir = "places"
 
-// ErrPlace marks the errors from reading a dataset in a shared folder or S3, as opposed to errors of the
+// ErrExternalLocation marks the errors from reading a dataset in a shared folder or S3, as opposed to errors of the
 // local store.
-var ErrPlace = errors.New("a place cannot be read")
+var ErrExternalLocation = errors.New("a place cannot be read")
 
 // A Store is a local shard store that falls back to external dataset locations (shared folders or S3) for
 // the shards that it does not hold. It is safe for concurrent use.
 type Store struct {
 	*core.Store
-	// Unreadable, if not nil, is called for each error from reading a shared folder or S3 that a retry
+	// OnExternalReadError, if not nil, is called for each error from reading a shared folder or S3 that a retry
 	// would not fix.
-	Unreadable func(error)
+	OnExternalReadError func(error)
 
 	dir       string
 	allowlist *place.Allowed
@@ -104,25 +104,26 @@ func Places(dir string) (map[digest.Sum]string, error) {
 	return names, err
 }
 
-// SetPlace records on disk that the dataset with the given manifest is in the shared folder or S3 prefix
-// name. An empty name deletes the record, for a dataset that is stored locally or has been deleted.
-func (s *Store) SetPlace(manifest digest.Sum, name string) error {
+// SetExternalLocation records on disk that the dataset with the given manifest is at location, a shared folder or
+// an S3 prefix. An empty location deletes the record, for a dataset that is stored locally or has been
+// deleted.
+func (s *Store) SetExternalLocation(manifest digest.Sum, location string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.locationsByManifest[manifest] == name {
+	if s.locationsByManifest[manifest] == location {
 		return nil
 	}
 	path := filepath.Join(s.dir, locationRecordsDir, manifest.String())
-	if name == "" {
+	if location == "" {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
 		delete(s.locationsByManifest, manifest)
 	} else {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), platform.WriteFile(path, []byte(name), 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), platform.WriteFile(path, []byte(location), 0o644)); err != nil {
 			return err
 		}
-		s.locationsByManifest[manifest] = name
+		s.locationsByManifest[manifest] = location
 	}
 	delete(s.datasetsByManifest, manifest)
 	return nil
@@ -130,7 +131,7 @@ func (s *Store) SetPlace(manifest digest.Sum, name string) error {
 
 // externalDatasetsWithShard returns the datasets in shared folders or S3 whose manifests list the shard,
 // ordered by manifest digest. It reads and caches the manifests on first use.
-func (s *Store) externalDatasetsWithShard(sha digest.Sum) (all []*externalDataset) {
+func (s *Store) externalDatasetsWithShard(shardDigest digest.Sum) (all []*externalDataset) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sum := range slices.SortedFunc(maps.Keys(s.locationsByManifest), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
@@ -146,7 +147,7 @@ func (s *Store) externalDatasetsWithShard(sha digest.Sum) (all []*externalDatase
 			dataset.location, dataset.notAllowedErr = s.allowlist.Open(s.locationsByManifest[sum])
 			s.datasetsByManifest[sum] = dataset
 		}
-		if s.datasetsByManifest[sum].shardDigests[sha] {
+		if s.datasetsByManifest[sum].shardDigests[shardDigest] {
 			all = append(all, s.datasetsByManifest[sum])
 		}
 	}
@@ -155,19 +156,19 @@ func (s *Store) externalDatasetsWithShard(sha digest.Sum) (all []*externalDatase
 
 // Placed reports whether a shard must be read from a shared folder or S3, because an external dataset
 // contains the shard and the local store does not.
-func (s *Store) Placed(sha digest.Sum) bool {
-	return len(s.externalDatasetsWithShard(sha)) > 0 && !s.Has(sha)
+func (s *Store) Placed(shardDigest digest.Sum) bool {
+	return len(s.externalDatasetsWithShard(shardDigest)) > 0 && !s.Has(shardDigest)
 }
 
 // fallBackToLocations handles the error storeErr from reading a shard in the local store. If the shard is
 // missing locally, it calls read for each external location that has the shard, until a call succeeds. If
 // all calls fail, it returns the first error. In all other cases it returns storeErr.
-func (s *Store) fallBackToLocations(storeErr error, sha digest.Sum, read func(*place.Place) error) error {
+func (s *Store) fallBackToLocations(storeErr error, shardDigest digest.Sum, read func(*place.Place) error) error {
 	if !errors.Is(storeErr, core.ErrMissing) {
 		return storeErr
 	}
 	var first error
-	for _, dataset := range s.externalDatasetsWithShard(sha) {
+	for _, dataset := range s.externalDatasetsWithShard(shardDigest) {
 		err := dataset.notAllowedErr
 		if err == nil {
 			if err = read(dataset.location); err == nil {
@@ -176,21 +177,21 @@ func (s *Store) fallBackToLocations(storeErr error, sha digest.Sum, read func(*p
 		}
 		first = cmp.Or(first, err)
 	}
-	if place.IsPermanentError(first) && s.Unreadable != nil {
-		s.Unreadable(first)
+	if place.IsPermanentError(first) && s.OnExternalReadError != nil {
+		s.OnExternalReadError(first)
 	}
 	if first == nil {
 		return storeErr
 	}
-	return failure.Mark(first, ErrPlace)
+	return failure.Mark(first, ErrExternalLocation)
 }
 
 // Shard returns the verified content of a shard, from the local store or from an external dataset. The
 // error wraps core.ErrMissing if neither has the shard.
-func (s *Store) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error) {
-	b, err = s.Get(sha)
-	err = s.fallBackToLocations(err, sha, func(p *place.Place) (err error) {
-		b, err = p.Shard(ctx, sha)
+func (s *Store) Shard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
+	b, err = s.Get(shardDigest)
+	err = s.fallBackToLocations(err, shardDigest, func(p *place.Place) (err error) {
+		b, err = p.Shard(ctx, shardDigest)
 		return err
 	})
 	return b, err
@@ -198,13 +199,13 @@ func (s *Store) Shard(ctx context.Context, sha digest.Sum) (b []byte, err error)
 
 // Part fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
 // digest covers only the complete shard.
-func (s *Store) Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) error {
-	return s.fallBackToLocations(s.ReadAt(sha, b, offset), sha, func(p *place.Place) error { return p.ReadAt(ctx, sha, b, offset) })
+func (s *Store) Part(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
+	return s.fallBackToLocations(s.ReadAt(shardDigest, b, offset), shardDigest, func(p *place.Place) error { return p.ReadAt(ctx, shardDigest, b, offset) })
 }
 
-// Image returns one example's verified image, from the local store or from an external dataset. If the
+// ReadImage returns one example's verified image, from the local store or from an external dataset. If the
 // local copy of the image is corrupt, the store deletes the whole shard.
-func (s *Store) Image(ctx context.Context, e place.Example) ([]byte, error) {
+func (s *Store) ReadImage(ctx context.Context, e place.Example) ([]byte, error) {
 	image := make([]byte, e.Size)
 	if s.ReadAt(e.Shard, image, int64(e.Offset)) == nil && digest.Of(image) == e.Sum {
 		return image, nil

@@ -20,17 +20,17 @@ import (
 
 // NewestFirst returns the datasets sorted by name. Versions with the same name are sorted from the newest
 // upload to the oldest.
-func NewestFirst(sets []*api.SetUsage) []*api.SetUsage {
-	return slices.SortedFunc(slices.Values(sets), func(a, b *api.SetUsage) int {
+func NewestFirst(datasets []*api.SetUsage) []*api.SetUsage {
+	return slices.SortedFunc(slices.Values(datasets), func(a, b *api.SetUsage) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.UploadedUnixNanos, a.UploadedUnixNanos), strings.Compare(a.Manifest, b.Manifest))
 	})
 }
 
 // Describe formats the first few versions of a dataset, newest first, for a message that asks the user to
 // choose one. It shows each version's short digest, size and upload time.
-func Describe(sets []*api.SetUsage) string {
+func Describe(datasets []*api.SetUsage) string {
 	const maxListed = 8
-	return lists.First(lists.Map(NewestFirst(sets), func(s *api.SetUsage) string {
+	return lists.First(lists.Map(NewestFirst(datasets), func(s *api.SetUsage) string {
 		size := host.Bytes(s.Bytes)
 		if s.Examples > 0 { // pretrained weights and uploads by older releases have no example count
 			size = text.NumberOf(int(s.Examples), "example")

@@ -60,7 +60,7 @@ func (a *keyAuthenticator) Check(c server.ClientAuthentication) bool {
 	state := c.GetTLSConnectionState()
 	if state == nil {
 		from := c.RemoteAddress()
-		return from != nil && from.Network() == "pipe" // only an in-process client (see Server.Pipe) may connect without TLS
+		return from != nil && from.Network() == "pipe" // only an in-process client (see Server.DialInProcess) may connect without TLS
 	}
 	who, err := a.ring.Check(state.PeerCertificates, keys.Coordinator, keys.Worker)
 	if err != nil {
@@ -71,7 +71,7 @@ func (a *keyAuthenticator) Check(c server.ClientAuthentication) bool {
 		if bus.CheckName(id) != nil || !who.Covers(id) {
 			return false
 		}
-		publish, subscribe := bus.WorkerSubjects(id)
+		publish, subscribe := bus.SubjectsAllowedForWorker(id)
 		c.RegisterUser(&server.User{Username: id, Permissions: &server.Permissions{
 			Publish: &server.SubjectPermission{Allow: publish}, Subscribe: &server.SubjectPermission{Allow: subscribe},
 		}})

@@ -105,7 +105,7 @@ func TestRevocationEndsRoutes(t *testing.T) {
 		rings := []*keys.Ring{a.Key(keys.Coordinator, "a"), a.Key(keys.Coordinator, "b")}
 		both := routed(t, rings[0], rings[1], nil)
 		s, url := both[own], both[own].ClientURL()
-		inside := dialWith(t, url, bus.Options{Keys: rings[own], Pipe: s.Pipe})
+		inside := dialWith(t, url, bus.Options{Keys: rings[own], DialInProcess: s.DialInProcess})
 		crosses(t, inside, dialWith(t, both[1-own].ClientURL(), bus.Options{Keys: rings[1-own]}))
 		before := s.server.Load()
 		must(t, rings[own].Revoke(a.Revoked(other)...))
@@ -186,8 +186,8 @@ func TestAWorkerSendsOnlyItsOwnMessages(t *testing.T) {
 	} {
 		frame, err := bus.Encode(nil, bus.Message{Envelope: e})
 		must(t, errors.Join(err, c.Publish("cv.c.r.a.in.worker.lab", frame)))
-		until(t, "it arrives", func() bool { return replica.Stats().Received+replica.Stats().Malformed > uint64(i) })
-		if got := replica.Stats().Received; got != 1 {
+		until(t, "it arrives", func() bool { return replica.Stats().ReceivedMessages+replica.Stats().MalformedMessages > uint64(i) })
+		if got := replica.Stats().ReceivedMessages; got != 1 {
 			t.Fatalf("%d messages are accepted after %v, want 1", got, e)
 		}
 	}

@@ -72,9 +72,9 @@ type Server interface {
 	// ClusterURL returns the URL that other NATS servers use as a route to this server, or "" for a
 	// standalone server.
 	ClusterURL() string
-	// Pipe returns an in-memory connection for a NATS client in this process. Such a client needs no
+	// DialInProcess returns an in-memory connection for a NATS client in this process. Such a client needs no
 	// certificate, and has all permissions.
-	Pipe() (net.Conn, error)
+	DialInProcess() (net.Conn, error)
 	// Shutdown disconnects all clients, and returns when the NATS server has stopped.
 	Shutdown()
 }
@@ -224,7 +224,7 @@ func (s *restartableServer) ClusterURL() string {
 	return ""
 }
 
-func (s *restartableServer) Pipe() (net.Conn, error) { return s.server.Load().InProcessConn() }
+func (s *restartableServer) DialInProcess() (net.Conn, error) { return s.server.Load().InProcessConn() }
 
 func (s *restartableServer) Shutdown() {
 	s.cancel()

@@ -145,7 +145,7 @@ func TestDamageEndsTheConnection(t *testing.T) {
 		s := b.join()
 		must(t, s.writeLine(text))
 		rest(t, s)
-		if got := b.Stats().Malformed; got != uint64(i+1) {
+		if got := b.Stats().MalformedMessages; got != uint64(i+1) {
 			t.Errorf("%d malformed frames, want %d", got, i+1)
 		}
 	}
@@ -159,7 +159,7 @@ func TestOnlySilenceEndsAConnection(t *testing.T) {
 		survives(t, b, a, maxSilentTicks)
 		b.feed(a, frame[i:i+1], 1)
 	}
-	until(t, "Receive blocks", func() bool { return b.Stats().Received == 2 })
+	until(t, "Receive blocks", func() bool { return b.Stats().ReceivedMessages == 2 })
 	survives(t, b, a, 2*maxSilentTicksIfCongested)
 	b.expect(4)
 

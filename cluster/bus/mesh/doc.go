@@ -25,5 +25,5 @@
 //
 // Begin with Mesh in mesh.go. peer.go has the send queues, and conn.go the read and write loops and the
 // failure detection. dial.go decides which side dials, handshake.go establishes connections, and keys.go
-// authenticates peers. calls.go lets other protocols share the mesh's port.
+// authenticates peers. side_channel.go lets other protocols share the mesh's port.
 package mesh

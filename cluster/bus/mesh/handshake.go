@@ -145,18 +145,18 @@ func (m *Mesh) runAcceptLoop() {
 }
 
 // handleIncomingConn runs the listener's side of the handshake. It then serves the connection, either as a
-// peer's message connection or as a call (see Mesh.Call). ctx limits only the handshake.
+// peer's message connection or as a side channel (see Mesh.Call). ctx limits only the handshake.
 func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 	var p *peer
 	arrived, claimed := time.Now(), false
-	called := false
+	isSideChannel := false
 	s, err := m.handshake(ctx, tcp, tls.Server, func(s socket) error {
 		line, err := s.reader.ReadSlice('\n')
 		if err != nil {
 			return err
 		}
-		if called = string(line) == callGreeting && m.opts.Answer != nil; called {
-			return s.writeLine(callGreeting)
+		if isSideChannel = string(line) == sideChannelGreeting && m.opts.Answer != nil; isSideChannel {
+			return s.writeLine(sideChannelGreeting)
 		}
 		named, err := m.awaitPeerWithGreeting(ctx, string(line))
 		if err != nil {
@@ -178,8 +178,8 @@ func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 	if err != nil && claimed {
 		p.addHandshakeClaims(-1)
 	}
-	if err == nil && called {
-		m.serveCall(tcp, s)
+	if err == nil && isSideChannel {
+		m.serveSideChannel(tcp, s)
 	} else if err == nil {
 		lobby.Leave(tcp) // without TLS, a valid greeting is enough to count the caller as authenticated
 		p.serveConn(s)

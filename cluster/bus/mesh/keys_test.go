@@ -77,8 +77,8 @@ func TestWhatEndsASecureConnection(t *testing.T) {
 				must(t, n.opts.Keys.Revoke(a.Revoked("w")...))
 			}
 			must(t, s.netConn.SetReadDeadline(time.Now().Add(patience.Limit)))
-			if _, err := io.Copy(io.Discard, s.reader); os.IsTimeout(err) || n.Stats().Received != 1 {
-				t.Errorf("the connection ends with %v after %d messages, want 1", err, n.Stats().Received)
+			if _, err := io.Copy(io.Discard, s.reader); os.IsTimeout(err) || n.Stats().ReceivedMessages != 1 {
+				t.Errorf("the connection ends with %v after %d messages, want 1", err, n.Stats().ReceivedMessages)
 			}
 		})
 	}

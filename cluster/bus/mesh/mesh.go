@@ -132,10 +132,10 @@ func (m *Mesh) Address() string {
 	return m.listener.Addr().String()
 }
 
-// Connect replaces the set of peers, and returns without waiting for connections. cluster is the cluster's
-// unique ID. Peers that have not changed keep their connection and send queue. An entry with this
-// process's own name is ignored.
-func (m *Mesh) Connect(cluster string, peers []Peer) {
+// Connect replaces the set of peers, and returns without waiting for connections. clusterID is the
+// cluster's unique ID. Peers that have not changed keep their connection and send queue. An entry with
+// this process's own name is ignored.
+func (m *Mesh) Connect(clusterID string, peers []Peer) {
 	wanted := make(map[string]Peer, len(peers))
 	for _, p := range peers {
 		wanted[p.Name] = p
@@ -144,13 +144,13 @@ func (m *Mesh) Connect(cluster string, peers []Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, p := range m.peers {
-		if now, ok := wanted[name]; !ok || now != p.Peer || cluster != m.clusterID {
+		if now, ok := wanted[name]; !ok || now != p.Peer || clusterID != m.clusterID {
 			p.cancel()
 			p.dropAllQueuedFrames()
 			delete(m.peers, name)
 		}
 	}
-	m.clusterID = cluster
+	m.clusterID = clusterID
 	if len(m.peers) == len(wanted) || m.ctx.Err() != nil {
 		return
 	}
@@ -213,8 +213,8 @@ func (m *Mesh) Unreached() (names []string) {
 // Handshakes and heartbeats are not counted.
 func (m *Mesh) Stats() bus.Stats {
 	return bus.Stats{
-		Published: m.publishedMessages.Load(), Received: m.receivedMessages.Load(),
-		Lost: m.lostMessages.Load(), Malformed: m.malformedMessages.Load(),
+		PublishedMessages: m.publishedMessages.Load(), ReceivedMessages: m.receivedMessages.Load(),
+		LostMessages: m.lostMessages.Load(), MalformedMessages: m.malformedMessages.Load(),
 		SentBytes: m.sentBytes.Load(), ReceivedBytes: m.receivedBytes.Load(),
 	}
 }

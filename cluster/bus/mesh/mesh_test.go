@@ -25,7 +25,7 @@ const (
 // timeless lets nothing expire. Tests call beat themselves.
 var timeless = timeouts{unreachableAfter: time.Hour, unknownPeerWait: time.Hour, firstDialerWindow: time.Hour, heartbeatInterval: time.Hour, slowFrameThreshold: time.Hour}
 
-// node is a mesh whose Receive blocks until the test takes the message.
+// node is a mesh whose OnMessage blocks until the test takes the message.
 type node struct {
 	*Mesh
 	t   testing.TB
@@ -120,7 +120,7 @@ func TestEveryPairExchangesInOrder(t *testing.T) {
 	}
 	for _, n := range nodes {
 		size := n.Stats().ReceivedBytes
-		want := bus.Stats{Published: 2 * count, Received: 2 * count, SentBytes: size, ReceivedBytes: size}
+		want := bus.Stats{PublishedMessages: 2 * count, ReceivedMessages: 2 * count, SentBytes: size, ReceivedBytes: size}
 		until(t, "all is counted", func() bool { return n.Stats() == want })
 	}
 }
@@ -134,7 +134,7 @@ func TestRecentStepsWaitForALatePeer(t *testing.T) {
 		}
 		late.meet(early)
 		late.expect(2, 3, 4)
-		if lost := early.Stats().Lost; lost != 2 {
+		if lost := early.Stats().LostMessages; lost != 2 {
 			t.Errorf("%d messages are lost, want those of steps 100 and 1", lost)
 		}
 	}

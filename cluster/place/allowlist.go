@@ -21,9 +21,9 @@ const Flag = "data-place"
 // must fit into a worker heartbeat.
 const maxNameBytes = 512
 
-// ErrOutside is wrapped by the error for a dataset location or a symbolic link that leads outside the
+// ErrOutsideAllowlist is wrapped by the error for a dataset location or a symbolic link that leads outside the
 // locations that the operator has allowed. The error does not reveal whether anything exists there.
-var ErrOutside = errors.New("outside the places that the operator has allowed with `--" + Flag + "`")
+var ErrOutsideAllowlist = errors.New("outside the places that the operator has allowed with `--" + Flag + "`")
 
 // Allowed is the allowlist of folders and S3 prefixes from which a process may read datasets. Each entry
 // also allows everything below it. The allowlist is safe for concurrent use.
@@ -35,9 +35,9 @@ type Allowed struct {
 
 // Allow returns an allowlist of the given dataset locations: folders, and addresses such as
 // s3://bucket/prefix. The locations need not exist yet.
-func Allow(places ...string) (*Allowed, error) {
+func Allow(locations ...string) (*Allowed, error) {
 	a := &Allowed{}
-	for _, name := range places {
+	for _, name := range locations {
 		if err := a.addLocation(name); err != nil {
 			return nil, err
 		}
@@ -74,31 +74,31 @@ func isCanonicalS3Key(key string) bool {
 	return key == "" || !strings.Contains(key, `\`) && !slices.ContainsFunc(strings.Split(key, "/"), odd)
 }
 
-// None reports whether the allowlist is empty, so that the process may read no dataset location.
-func (a *Allowed) None() bool { return len(a.folders)+len(a.s3Prefixes) == 0 }
+// IsEmpty reports whether the allowlist is empty, so that the process may read no dataset location.
+func (a *Allowed) IsEmpty() bool { return len(a.folders)+len(a.s3Prefixes) == 0 }
 
-// Open returns a reader for the dataset location that a job names, or an error that wraps place.ErrOutside
+// Open returns a reader for the dataset location that a job names, or an error that wraps place.ErrOutsideAllowlist
 // if the location is not allowed. Open performs no I/O.
 func (a *Allowed) Open(name string) (*Place, error) {
 	if len(name) > maxNameBytes || !printable.Is(name) {
-		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxNameBytes, ErrOutside)
+		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxNameBytes, ErrOutsideAllowlist)
 	}
 	if objects.IsAddress(name) {
 		at, err := objects.Parse(name)
 		if err != nil {
-			return nil, fmt.Errorf("a malformed address is %w", ErrOutside)
+			return nil, fmt.Errorf("a malformed address is %w", ErrOutsideAllowlist)
 		}
 		has := func(b objects.Address) bool {
 			return b.Bucket == at.Bucket && strings.HasPrefix(at.Prefix(), b.Prefix())
 		}
 		if isCanonicalS3Key(at.Key) && slices.ContainsFunc(a.s3Prefixes, has) {
-			return &Place{Name: at.String(), files: s3Reader{at, &a.s3}}, nil
+			return &Place{PathOrURL: at.String(), files: s3Reader{at, &a.s3}}, nil
 		}
 	}
 	for _, root := range a.folders {
 		if below, err := filepath.Rel(root, name); err == nil && filepath.IsLocal(below) {
-			return &Place{Name: filepath.Join(root, below), files: folderReader{root, below}}, nil
+			return &Place{PathOrURL: filepath.Join(root, below), files: folderReader{root, below}}, nil
 		}
 	}
-	return nil, fmt.Errorf("%s is %w", name, ErrOutside)
+	return nil, fmt.Errorf("%s is %w", name, ErrOutsideAllowlist)
 }
