@@ -1,6 +1,7 @@
-// Package bottleneck finds what limits a job's speed, from the timings of its latest steps. Each diagnose
-// method checks one possible cause, and estimates the largest fraction of a step that its remedy could save.
-// Explain reports the cause with the largest saving; start reading there.
+// Package bottleneck finds what limits a job's speed, from the timings of its
+// latest steps. Each diagnose method of stepProfile checks one possible cause,
+// and estimates the largest fraction of a step that its remedy could save.
+// [Explain] reports the cause with the largest saving; start reading there.
 //
 // The tests are in the parent folder:
 //
@@ -65,10 +66,15 @@ type finding struct {
 // A stepProfile holds a job's measured step timings, and splits them into computation and communication.
 type stepProfile struct {
 	*api.Timing
-	recipe               job.Recipe
-	numActiveWorkers     int     // the number of workers that compute at least one micro-batch
-	computeSeconds       float64 // the longest time that any worker computes in a step
-	communicationSeconds float64 // the step's time apart from computing and waiting for coordinators
+	recipe job.Recipe
+	// numActiveWorkers is the number of workers that compute at least one
+	// micro-batch of a step.
+	numActiveWorkers int
+	// computeSeconds is the longest time that any worker computes in a step.
+	computeSeconds float64
+	// communicationSeconds is the part of a step's time that is spent neither
+	// on computing nor on waiting for the coordinators.
+	communicationSeconds float64
 }
 
 func newStepProfile(t *api.Timing, r job.Recipe) stepProfile {
@@ -86,7 +92,7 @@ func newStepProfile(t *api.Timing, r job.Recipe) stepProfile {
 // LinksLimit reports whether low bandwidth costs a large part of a step, and how many seconds it costs. If
 // the leader has left workers unused, the seconds are a lower bound: they include the communication time
 // that would explain why twice as many workers were no faster.
-func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, limit bool) {
+func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, isBandwidthBound bool) {
 	s := newStepProfile(t, r)
 	seconds = s.communicationSeconds
 	if t.EnoughWorkers > 0 && s.numActiveWorkers > 0 {

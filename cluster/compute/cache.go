@@ -20,15 +20,19 @@ const DefaultFeatureCacheBytes = 16 << 30
 type FeatureCache struct {
 	maxBytes int64
 
-	mu             sync.Mutex                  // guards the fields below, and the contents of every recipeCache
-	cachesByRecipe map[digest.Sum]*recipeCache // keyed by the hash of the job's recipe
+	// mu guards the FeatureCache's fields below, and the contents of every
+	// recipeCache in it.
+	mu sync.Mutex
+	// cachesByRecipe holds the cached features of each running job, keyed by
+	// the hash of the job's recipe (its configuration).
+	cachesByRecipe map[digest.Sum]*recipeCache
 	usedBytes      int64
 }
 
 // NewFeatureCache returns an empty cache. It holds at most limit bytes, and no more than the sum of the
 // quotas that its Computers pass to Computer.UseFeatureCache.
-func NewFeatureCache(limit int64) *FeatureCache {
-	return &FeatureCache{maxBytes: limit, cachesByRecipe: map[digest.Sum]*recipeCache{}}
+func NewFeatureCache(maxBytes int64) *FeatureCache {
+	return &FeatureCache{maxBytes: maxBytes, cachesByRecipe: map[digest.Sum]*recipeCache{}}
 }
 
 // A recipeCache is the part of a FeatureCache that holds the features of one recipe (job configuration).
@@ -37,16 +41,21 @@ func NewFeatureCache(limit int64) *FeatureCache {
 type recipeCache struct {
 	parent     *FeatureCache
 	recipeHash digest.Sum
-	tables     []*featureTable // sorted by the depth of their cuts in the network, shallowest first
+	// tables holds the job's feature tables. They are sorted by the depth in
+	// the network at which their features are taken, shallowest first.
+	tables []*featureTable
 
-	refCount              int
-	quotaBytes, usedBytes int64 // the sum of the Computers' quotas, and the memory that the tables use
+	refCount int
+	// quotaBytes is the memory that the job's cached features may use: the sum
+	// of the quotas of the Computers that share them. usedBytes is the memory
+	// that these features use.
+	quotaBytes, usedBytes int64
 }
 
 // A featureTable holds the cached features of one dataset split at one cut (point in the network).
 type featureTable struct {
 	models.Features
-	examples map[variantKey]cachedExample
+	examplesByVariant map[variantKey]cachedExample
 }
 
 // A variantKey identifies one variant of an example in a feature table. Variant 0 is the unchanged image.
@@ -62,24 +71,26 @@ type cachedExample struct {
 
 // acquire returns the cache of a recipe, and creates it if necessary. It increments the cache's reference
 // count and adds quotaBytes to its memory quota.
-func (c *FeatureCache) acquire(recipe digest.Sum, all []models.Features, quotaBytes int64) *recipeCache {
+func (c *FeatureCache) acquire(recipeHash digest.Sum, cacheableFeatures []models.Features, quotaBytes int64) *recipeCache {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	rc := c.cachesByRecipe[recipe]
+	rc := c.cachesByRecipe[recipeHash]
 	if rc == nil {
-		rc = &recipeCache{parent: c, recipeHash: recipe}
-		for _, f := range all {
+		rc = &recipeCache{parent: c, recipeHash: recipeHash}
+		for _, f := range cacheableFeatures {
 			rc.tables = append(rc.tables, &featureTable{f, map[variantKey]cachedExample{}})
 		}
 		slices.SortStableFunc(rc.tables, func(a, b *featureTable) int { return a.Cut.Operators - b.Cut.Operators })
-		c.cachesByRecipe[recipe] = rc
+		c.cachesByRecipe[recipeHash] = rc
 	}
 	rc.refCount, rc.quotaBytes = rc.refCount+1, rc.quotaBytes+quotaBytes
 	return rc
 }
 
-// release undoes one acquire. It evicts features until they fit into the reduced quota. The last release
-// removes the recipe from the FeatureCache.
+// release drops one reference to a job's part of the feature cache, and
+// subtracts quotaBytes from its memory quota. It evicts features until the rest
+// fit into the reduced quota. The last release removes the recipeCache from the
+// FeatureCache.
 func (rc *recipeCache) release(quotaBytes int64) {
 	rc.parent.mu.Lock()
 	defer rc.parent.mu.Unlock()
@@ -87,11 +98,11 @@ func (rc *recipeCache) release(quotaBytes int64) {
 		delete(rc.parent.cachesByRecipe, rc.recipeHash)
 	}
 	for _, table := range rc.tables {
-		for v := range table.examples {
+		for v := range table.examplesByVariant {
 			if rc.usedBytes <= rc.quotaBytes {
 				return
 			}
-			delete(table.examples, v)
+			delete(table.examplesByVariant, v)
 			rc.addUsedBytes(-table.EachBytes())
 		}
 	}
@@ -123,12 +134,12 @@ func (rc *recipeCache) clearTables(shouldClear func(*featureTable) bool) {
 	for _, table := range rc.tables {
 		if shouldClear(table) {
 			rc.addUsedBytes(-table.usedBytes())
-			table.examples = map[variantKey]cachedExample{}
+			table.examplesByVariant = map[variantKey]cachedExample{}
 		}
 	}
 }
 
-func (ft *featureTable) usedBytes() int64 { return int64(len(ft.examples)) * ft.EachBytes() }
+func (ft *featureTable) usedBytes() int64 { return int64(len(ft.examplesByVariant)) * ft.EachBytes() }
 
 // appendVariants appends count consecutive variants of one cached example to found. If any variant is
 // missing, it appends nothing and returns false.
@@ -137,7 +148,7 @@ func (rc *recipeCache) appendVariants(found []cachedExample, table *featureTable
 	defer rc.parent.mu.Unlock()
 	before := len(found)
 	for n := range int32(count) {
-		e, ok := table.examples[variantKey{first.exampleIndex, first.variant + n}]
+		e, ok := table.examplesByVariant[variantKey{first.exampleIndex, first.variant + n}]
 		if !ok {
 			return found[:before], false
 		}
@@ -146,7 +157,8 @@ func (rc *recipeCache) appendVariants(found []cachedExample, table *featureTable
 	return found, true
 }
 
-// putVariant adds a copy of one variant's features to a table. It drops the features if the cache would then
+// putVariant adds a copy of the features of one variant of an example to a
+// table of the feature cache. It drops the features if the cache would then
 // lack the memory to fill priorityTables completely.
 func (rc *recipeCache) putVariant(table *featureTable, v variantKey, e cachedExample, priorityTables []*featureTable) {
 	rc.parent.mu.Lock()
@@ -155,12 +167,12 @@ func (rc *recipeCache) putVariant(table *featureTable, v variantKey, e cachedExa
 	for _, other := range priorityTables {
 		need += other.Bytes() - other.usedBytes()
 	}
-	if _, isCached := table.examples[v]; isCached || int(v.variant) >= table.Versions {
+	if _, isCached := table.examplesByVariant[v]; isCached || int(v.variant) >= table.Versions {
 		return
 	}
 	if rc.usedBytes+need > rc.quotaBytes || rc.parent.usedBytes+need > rc.parent.maxBytes {
 		return
 	}
-	table.examples[v] = cachedExample{slices.Clone(e.features), e.label}
+	table.examplesByVariant[v] = cachedExample{slices.Clone(e.features), e.label}
 	rc.addUsedBytes(table.EachBytes())
 }

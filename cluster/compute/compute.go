@@ -22,40 +22,71 @@ import (
 //
 // A Computer has no lock and reuses its buffers, so calls must not overlap.
 type Computer struct {
-	job              *state.Job
-	net              *nn.Net // the complete network, before any training stage freezes layers
-	gradientForm     *gradient.Form
-	pass             *nn.Pass
-	loader           *dataLoader
-	microBatchBounds []int // a reused buffer for the micro-batch boundaries of the current batch
+	job *state.Job
+	// net is the complete neural network, before any training stage freezes
+	// layers.
+	net            *nn.Net
+	gradientLayout *gradient.Form
+	pass           *nn.Pass
+	loader         *dataLoader
+	// microBatchBounds is a reused buffer for the offsets at which the
+	// micro-batches of the current batch begin and end.
+	microBatchBounds []int
 
 	teacher          teacherRunner
 	targets          nn.Targets
 	predictionWriter predictionWriter
-	writePrediction  func(example int, scores []float32) // predictionWriter.writePrediction, bound once to avoid allocations
-	scoreCache       *Scores                             // receives the network's outputs in evaluations; may be nil
+	// writePrediction is the method value of predictionWriter.writePrediction.
+	// It is bound once, so that an evaluation does not allocate a closure for
+	// each batch.
+	writePrediction func(example int, scores []float32)
+	// scoreCache stores the network's outputs for each evaluated example. It is
+	// nil if the outputs are not kept.
+	scoreCache *Scores
 
-	lossWeightLabels []int32 // the labels of all training examples; nil unless the loss is a weighted mean
+	// labelsForWeightedLoss holds the labels of all training examples. It is
+	// nil unless the loss is a mean weighted by class.
+	labelsForWeightedLoss []int32
 
-	// If the job has several training stages, gradientForm and pass belong to stages[stageIndex], the
-	// stage of the scheduled step. stages is nil for a job without stages.
-	stages          []stageNetwork
-	stageIndex      int
-	abandonCh       <-chan struct{} // closed to abort the computation after the current layer
-	maxEvalExamples int             // the maximum number of examples in one evaluation pass; 0 means no limit
+	// stages holds the network of each training stage, and is nil for a job
+	// without stages. Otherwise gradientLayout and pass belong to
+	// stages[stageIndex], the stage of the scheduled step.
+	stages     []stageNetwork
+	stageIndex int
+	// cancelCh is closed to abort the running computation after the network's
+	// current layer.
+	cancelCh <-chan struct{}
+	// maxEvalExamples is the maximum number of examples in one forward pass of
+	// an evaluation. 0 means no limit.
+	maxEvalExamples int
 
-	cacheableFeatures   []models.Features
-	featureConfigDigest digest.Sum // the hash of the architecture and the preprocessing; part of each feature key
-	forwardedImages     int        // images run through frozen layers or the teacher since the count was last read
-	cacheQuotaBytes     int64      // the memory that this Computer contributes to the feature cache
-	featureBuffer       []float32  // the features, or during feature extraction the images, of the current batch
-	labelBuffer         []int32
+	cacheableFeatures []models.Features
+	// featureConfigDigest is the hash of the network's architecture and of the
+	// image preprocessing. It is part of the key under which workers exchange
+	// cached features.
+	featureConfigDigest digest.Sum
+	// numForwardedImages counts the images that have run through frozen layers
+	// or the teacher network since the last call of Computer.Forwarded.
+	numForwardedImages int
+	// cacheQuotaBytes is the memory that this Computer adds to its job's quota
+	// in the feature cache.
+	cacheQuotaBytes int64
+	// featureBuffer holds the frozen layers' outputs for the current batch.
+	// During a feature extraction, it holds the batch's input images instead.
+	featureBuffer []float32
+	labelBuffer   []int32
 
-	rightChildBuffers    [][]float32 // the partial gradients of right children in the summation tree, by depth
-	unitMicroBatchBounds []int
+	// rightSubtreeGradientBuffers holds one reused buffer for each depth of the
+	// gradient reduction tree. A buffer keeps a right subtree's partial
+	// gradient until that is added to the left subtree's.
+	rightSubtreeGradientBuffers [][]float32
+	bf16UnitMicroBatchBounds    []int
 
-	paramLayout  []gradient.Tensor // the parameter tensors of the complete network
-	localReplica *optim.Replica    // the local SGD replica of the current stage; nil until a round needs it
+	// paramLayout lists the parameter tensors of the complete network.
+	paramLayout []gradient.Tensor
+	// localSGDReplica is the copy of the model that runs the inner steps of
+	// local SGD. It is nil until the first round in each training stage.
+	localSGDReplica *optim.Replica
 
 	simulation simulation
 }
@@ -96,11 +127,11 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *co
 	if err := c.initStages(net, in); err != nil {
 		return nil, err
 	}
-	return c, c.initCuts(net)
+	return c, c.initFrozenCutPoints(net)
 }
 
-func newComputer(j *state.Job, net *nn.Net, set *core.Set, inputs *core.Preparation, pool *kernels.Pool) *Computer {
-	c := &Computer{job: j, net: net, paramLayout: net.Layout(), gradientForm: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), loader: newDataLoader(j.Recipe, set, inputs, pool)}
+func newComputer(j *state.Job, net *nn.Net, set *core.Set, preprocessing *core.Preparation, pool *kernels.Pool) *Computer {
+	c := &Computer{job: j, net: net, paramLayout: net.Layout(), gradientLayout: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), loader: newDataLoader(j.Recipe, set, preprocessing, pool)}
 	c.writePrediction = c.predictionWriter.writePrediction
 	return c
 }
@@ -108,27 +139,27 @@ func newComputer(j *state.Job, net *nn.Net, set *core.Set, inputs *core.Preparat
 // AbandonWhen sets a cancellation channel. Once done is closed, ComputeBlock returns after the current
 // layer with an invalid result. Call AbandonWhen before the first ComputeBlock.
 func (c *Computer) AbandonWhen(done <-chan struct{}) {
-	c.abandonCh = done
+	c.cancelCh = done
 	c.pass.AbandonWhen(done)
 }
 
 // LimitEvaluation saves memory by limiting how many examples an evaluation holds at a time, in all training
 // stages. Training passes then also do without their optional buffers (see nn.Pass.LimitEvaluation).
 // Call it before the first Schedule.
-func (c *Computer) LimitEvaluation(examples int) {
-	c.maxEvalExamples, c.loader.minForwardBatchSize = examples, 0
-	c.pass.LimitEvaluation(examples)
+func (c *Computer) LimitEvaluation(maxExamples int) {
+	c.maxEvalExamples, c.loader.minForwardBatchSize = maxExamples, 0
+	c.pass.LimitEvaluation(maxExamples)
 }
 
 // Schedule tells the data loader which blocks of step t the caller computes next. Every block must have
 // examples. The caller must then call ComputeBlock for each block, in this order. Examples that were
 // prepared for an earlier schedule are discarded, unless the new schedule starts with the same examples.
 func (c *Computer) Schedule(t int, blocks []tree.Node) {
-	c.enterStage(t)
+	c.enterStageOfStep(t)
 	if c.simulatesWholeSteps() {
 		microBatches := 0
-		for _, n := range blocks {
-			microBatches += n.High - n.Low
+		for _, block := range blocks {
+			microBatches += block.High - block.Low
 		}
 		c.simulation.microBatchesPerStepTime = cmp.Or(c.simulation.evenShareMicroBatches, microBatches)
 		return
@@ -136,13 +167,13 @@ func (c *Computer) Schedule(t int, blocks []tree.Node) {
 	c.loader.setSchedule(t, blocks, c.pass.Piece())
 }
 
-// GradientLen returns the number of floats in the partial gradient of block n of step t.
-// It is 0 for an evaluation.
-func (c *Computer) GradientLen(t int, n tree.Node) int {
+// GradientLen returns the number of floats in the partial gradient of a block
+// of micro-batches in step t. It is 0 if step t is an evaluation.
+func (c *Computer) GradientLen(t int, block tree.Node) int {
 	if c.job.StepSequence.At(t).Evaluation {
 		return 0
 	}
-	return c.gradientFormAt(t).Len(state.ExampleCount(c.job.StepSequence, t, n.Low, n.High))
+	return c.gradientLayoutForStep(t).Len(state.ExampleCount(c.job.StepSequence, t, block.Low, block.High))
 }
 
 // Params returns the parameters with which step t computes. A training step uses the optimizer's current
@@ -154,61 +185,71 @@ func (c *Computer) Params(s *optim.State, t int) []float32 {
 	return s.Params
 }
 
-// ComputeBlock computes block n of step t, which must be the next scheduled block, and returns its loss
-// and accuracy sums.
+// ComputeBlock computes one block (an aligned range of micro-batches) of step
+// t, and returns its loss and accuracy sums. The block must be the next one
+// that Schedule has announced.
 //
-// A training step writes the sum of the examples' gradients to grad, in the job's wire layout
-// (gradient.Form) and without averaging. grad must have length GradientLen. If onFinal is not nil, the
-// backward pass calls it whenever grad[from:] has become final, so that the caller can start sending. If
-// the job rounds gradients to bfloat16, onFinal is called only during the block's last micro-batches.
+// A training step writes the sum of the examples' gradients to grad, in the
+// job's wire layout (gradient.Form) and without averaging. grad must have
+// length GradientLen. If onFinal is not nil, the backward pass calls it
+// whenever grad[from:] has become final, so that the caller can start sending.
+// If the job rounds gradients to bfloat16, onFinal is called only during the
+// block's last micro-batches.
 //
-// A round of local SGD writes the sum of its replicas' weight changes to grad. An evaluation writes its
-// predictions to grad, which must be empty or have length PredictionsLen. Neither calls onFinal.
-func (c *Computer) ComputeBlock(params []float32, t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
-	c.pass.StartAt(c.loader.cutAt(t))
+// A round of local SGD writes the sum of its replicas' weight changes to grad.
+// An evaluation writes its predictions to grad, which must be empty or have
+// length PredictionsLen. Neither calls onFinal.
+func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
+	c.pass.StartAt(c.loader.frozenCutPointForStep(t))
 	switch {
 	case c.job.StepSequence.At(t).Blank:
-		return digest.Sums{Examples: state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)}
+		return digest.Sums{Examples: state.ExampleCount(c.job.StepSequence, t, block.Low, block.High)}
 	case c.simulatesWholeSteps():
-		return c.simulateBlock(t, n, grad, onFinal)
-	case c.loader.fetchOnly && c.loader.cutAt(t).Operators == 0:
-		return c.simulateBlockAtSpeed(t, n, grad, onFinal)
+		return c.simulateBlock(t, block, grad, onFinal)
+	case c.loader.fetchOnly && c.loader.frozenCutPointForStep(t).Operators == 0:
+		return c.simulateBlockPerImage(t, block, grad, onFinal)
 	case c.job.StepSequence.At(t).Evaluation:
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
-		return digest.Sums(c.evaluateBlock(params, t, n, grad))
+		return digest.Sums(c.evaluateBlock(params, t, block, grad))
 	}
 	failpoint.PassIn(c.job.ID, failpoint.Compute)
 	if c.job.Recipe.Local() {
-		return c.computeRound(params, t, n, grad, 0)
+		return c.computeLocalSGDRound(params, t, block, grad, 0)
 	}
 	if c.job.Recipe.BFloat16() {
-		return c.computeBlockBF16(c.pass.Gradient, params, t, n, grad, onFinal)
+		return c.computeBlockBF16(c.pass.Gradient, params, t, block, grad, onFinal)
 	}
-	b := c.takeTrainingBatch(t, n)
+	b := c.takeTrainingBatch(t, block)
 	c.replaceImagesWithFeatures(params, &b)
 	b.Final = onFinal
 	return digest.Sums(c.pass.Gradient(params, b, grad))
 }
 
-// Rest uses the worker's idle time to prepare the first batch of the next step, assuming that the worker
-// keeps its blocks. It returns early when shouldStop returns true. The remaining examples are then
-// prepared on demand.
+// Rest uses the worker's idle time to prepare the first batch of the next step,
+// assuming that the worker keeps its assigned micro-batches. It returns early
+// when shouldStop returns true. The remaining examples are then prepared on
+// demand.
 func (c *Computer) Rest(shouldStop func() bool) { c.loader.prefetchNextBatch(shouldStop) }
 
-// Stop cancels the preparation of examples and waits for the background goroutine. After Stop returns,
-// nothing reads the dataset until the next Schedule. Stop is the only method that may follow a panic.
+// Stop cancels the data loader's preparation of examples, and waits for its
+// background goroutine. Afterwards nothing reads the dataset until the next
+// call of Schedule. No other method of the Computer may be called after a
+// panic.
 func (c *Computer) Stop() {
-	c.loader.currentBatch.cancelled.Store(true) // an aborted block may have left the current batch partly prepared
+	// an aborted computation may have left the data loader's current batch
+	// partly prepared
+	c.loader.currentBatch.cancelled.Store(true)
 	c.loader.currentBatch.backgroundWG.Wait()
 	c.loader.discardNextBatch()
 }
 
-// takeTrainingBatch returns the examples of block n of training step t. The block must be the next one in
-// the schedule.
-func (c *Computer) takeTrainingBatch(t int, n tree.Node) nn.Batch {
+// takeTrainingBatch returns the examples of a block of micro-batches in
+// training step t. The block must be the next one in the data loader's
+// schedule.
+func (c *Computer) takeTrainingBatch(t int, block tree.Node) nn.Batch {
 	begin, _ := c.job.StepSequence.Positions(t, 0)
-	first, end := c.loader.blockPositions(t, n)
-	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, n), Seed: c.job.Recipe.Seed, Step: c.job.StepSequence.Overall(t), First: first - begin, Form: c.gradientForm}
+	first, end := c.loader.blockPositions(t, block)
+	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, block), Seed: c.job.Recipe.Seed, Step: c.job.StepSequence.Overall(t), First: first - begin, Form: c.gradientLayout}
 	if first < end {
 		c.takeNextInputs(&b)
 	}
@@ -226,12 +267,14 @@ func (c *Computer) takeNextInputs(b *nn.Batch) {
 	b.Ready = func(low, high int) { c.loader.ensurePrepared(p, low-begin, high-begin) }
 }
 
-// evaluateBlock runs the forward pass for block n, one loader batch at a time. The block must be the next
-// one in the schedule. The per-example results go to predictions, unless that slice is empty.
-func (c *Computer) evaluateBlock(params []float32, t int, n tree.Node, predictions []float32) nn.Sums {
+// evaluateBlock runs the forward pass for a block of micro-batches, one loader
+// batch at a time. The block must be the next one in the data loader's
+// schedule. The per-example results go to predictions, unless that slice is
+// empty.
+func (c *Computer) evaluateBlock(params []float32, t int, block tree.Node, predictions []float32) nn.Sums {
 	defer func() { c.predictionWriter.predictions = nil }()
-	cuts := c.microBatchBoundsOf(t, n)
-	_, end := c.loader.blockPositions(t, n)
+	cuts := c.microBatchBoundsOf(t, block)
+	_, end := c.loader.blockPositions(t, block)
 	return c.pass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
 		for remaining := cuts[len(cuts)-1]; remaining > 0; {
 			var b nn.Batch
@@ -248,9 +291,10 @@ func (c *Computer) evaluateBlock(params []float32, t int, n tree.Node, predictio
 	})
 }
 
-// microBatchBoundsOf returns the offsets at which the micro-batches of block n begin and end, counted in
-// examples from the start of the block. The result is valid until the next call.
-func (c *Computer) microBatchBoundsOf(t int, n tree.Node) []int {
-	c.microBatchBounds = c.job.StepSequence.Cuts(c.microBatchBounds[:0], t, n.Low, n.High)
+// microBatchBoundsOf returns the offsets at which the micro-batches of a block
+// begin and end, counted in examples from the start of the block. The result is
+// valid until the next call.
+func (c *Computer) microBatchBoundsOf(t int, block tree.Node) []int {
+	c.microBatchBounds = c.job.StepSequence.Cuts(c.microBatchBounds[:0], t, block.Low, block.High)
 	return c.microBatchBounds
 }

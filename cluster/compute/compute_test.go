@@ -80,9 +80,9 @@ func TestBatchPlaces(t *testing.T) {
 	forEachLoader(t, 3, func(t *testing.T, f *dataLoader) {
 		j := testJob()
 		c := &Computer{job: j, loader: f}
-		batch := func(step int, n tree.Node) nn.Batch {
-			f.setSchedule(step, []tree.Node{n}, 1)
-			b := c.takeTrainingBatch(step, n)
+		batch := func(step int, block tree.Node) nn.Batch {
+			f.setSchedule(step, []tree.Node{block}, 1)
+			b := c.takeTrainingBatch(step, block)
 			if b.Ready != nil {
 				b.Ready(b.First, b.First+len(b.Labels))
 			}
@@ -94,11 +94,11 @@ func TestBatchPlaces(t *testing.T) {
 			if whole.First != 0 || whole.Step != step || whole.Seed != j.Recipe.Seed || len(images) != whole.Cuts[4] {
 				t.Errorf("step %d: the whole batch begins at %d of step %d with seed %d", step, whole.First, whole.Step, whole.Seed)
 			}
-			for _, n := range []tree.Node{{Low: 0, High: 2}, {Low: 1, High: 2}, {Low: 2, High: 4}, {Low: 3, High: 4}} {
-				part := batch(step, n)
+			for _, block := range []tree.Node{{Low: 0, High: 2}, {Low: 1, High: 2}, {Low: 2, High: 4}, {Low: 3, High: 4}} {
+				part := batch(step, block)
 				for i, v := range part.Images {
 					if v != images[part.First+i] {
-						t.Errorf("step %d, %v: example %d is not that at place %d", step, n, i, part.First+i)
+						t.Errorf("step %d, %v: example %d is not that at place %d", step, block, i, part.First+i)
 					}
 				}
 			}
@@ -113,11 +113,11 @@ func TestFeedFollowsTheSchedule(t *testing.T) {
 	const tests, side = 10, 384 // 0.6 MB each as floats
 	forEachLoader(t, tests, func(t *testing.T, f *dataLoader) {
 		var err error
-		f.preparation, err = core.NewPreparation(core.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Height: side, Width: side, Normalize: job.NormalizeUnit}, job.Augment{}, 1)
+		f.preprocessing, err = core.NewPreparation(core.Manifest{Channels: 1, Height: 1, Width: 1}, job.Input{Height: side, Width: side, Normalize: job.NormalizeUnit}, job.Augment{}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		evaluation := f.sequence.PerEpoch() - 1
+		evaluation := f.stepSequence.PerEpoch() - 1
 		all := tree.Node{Low: 0, High: 4}
 		f.setSchedule(evaluation, []tree.Node{{Low: 0, High: 2}, {Low: 2, High: 4}}, 1)
 		var sizes, seen []int
@@ -162,7 +162,7 @@ func TestNodesSeeTheSameImages(t *testing.T) {
 	forEachLoader(t, 3, func(t *testing.T, f *dataLoader) {
 		f.dataset = &core.Set{Train: patterns{37}, Test: patterns{3}}
 		var err error
-		f.preparation, err = core.NewPreparation(core.Manifest{Channels: 3, Height: 8, Width: 8},
+		f.preprocessing, err = core.NewPreparation(core.Manifest{Channels: 3, Height: 8, Width: 8},
 			job.Input{Height: 11, Width: 9, Pad: 1, Normalize: job.NormalizeUnit},
 			job.Augment{Flip: true, Crop: 3, Brightness: 0.5, Contrast: 0.5, Saturation: 0.5}, 1)
 		if err != nil {
@@ -171,16 +171,16 @@ func TestNodesSeeTheSameImages(t *testing.T) {
 		c := &Computer{job: testJob(), loader: f}
 		images := map[int]map[int][]float32{} // by epoch and example
 		for _, nodes := range [][]tree.Node{{{Low: 0, High: 4}}, {{Low: 0, High: 2}, {Low: 2, High: 3}, {Low: 3, High: 4}}} {
-			for step := range f.sequence.Len() {
-				if f.sequence.At(step).Evaluation {
+			for step := range f.stepSequence.Len() {
+				if f.stepSequence.At(step).Evaluation {
 					continue
 				}
 				f.setSchedule(step, nodes, 1)
-				for _, n := range nodes {
-					c.takeTrainingBatch(step, n)
+				for _, block := range nodes {
+					c.takeTrainingBatch(step, block)
 					f.ensurePrepared(f.currentBatch, 0, len(f.currentBatch.labels))
 					for k, i := range f.currentBatch.exampleIndices {
-						image := f.currentBatch.images[k*f.preparation.Len():][:f.preparation.Len()]
+						image := f.currentBatch.images[k*f.preprocessing.Len():][:f.preprocessing.Len()]
 						seen := images[f.currentBatch.step.Epoch]
 						if seen == nil {
 							seen = map[int][]float32{}
@@ -189,7 +189,7 @@ func TestNodesSeeTheSameImages(t *testing.T) {
 						if seen[i] == nil {
 							seen[i] = slices.Clone(image)
 						} else if !slices.Equal(seen[i], image) {
-							t.Errorf("step %d, node %v: example %d is another image", step, n, i)
+							t.Errorf("step %d, node %v: example %d is another image", step, block, i)
 						}
 					}
 				}
@@ -252,9 +252,9 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	defer c.Stop()
 	root := tree.Node{Low: 0, High: 4}
 	left, right := root.Children()
-	computed := func(t int, n tree.Node) ([]float32, digest.Sums) {
-		grad := make([]float32, c.GradientLen(t, n))
-		return grad, c.ComputeBlock(params, t, n, grad, nil)
+	computed := func(t int, block tree.Node) ([]float32, digest.Sums) {
+		grad := make([]float32, c.GradientLen(t, block))
+		return grad, c.ComputeBlock(params, t, block, grad, nil)
 	}
 	for step := range j.StepSequence.Len() {
 		c.Schedule(step, []tree.Node{root})

@@ -30,7 +30,7 @@
 //
 // # Local SGD
 //
-// A round of local SGD counts as one step of the job (round.go). Each micro-batch is a model replica
+// A round of local SGD counts as one step of the job (local_sgd.go). Each micro-batch is a model replica
 // that returns its change of the weights in place of a gradient. Unlike in DiLoCo, the state of the inner
 // optimizer starts at zero in each round. So a round is a pure function, any worker can compute it,
 // and only one vector is sent.
@@ -38,7 +38,7 @@
 // # Simulated computation
 //
 // To benchmark a large cluster on a few cores, a Computer can sleep instead of computing. simulated.go
-// replaces whole steps, and speeds.go replaces only the work on images. simulated_backward.go estimates
-// when each layer's gradient becomes final. simulated_clock.go corrects the sleeps for the time that the
-// process waits for a core.
+// replaces whole steps, and simulated_images.go replaces only the work on images. simulated_backward.go
+// estimates when each layer's gradient becomes final. simulated_clock.go corrects the sleeps for the time
+// that the process waits for a core.
 package compute

@@ -21,15 +21,18 @@ import (
 //
 // A SharedFeatures is valid until its training stage ends, or until Computer.Forget is called.
 type SharedFeatures struct {
-	// Key is the hash of everything that determines an image's features, such as the frozen weights and the
-	// preprocessing. It does not depend on the dataset, on the trainable layers, or on how they train.
+	// Key is the hash of everything that determines an image's features, such
+	// as the frozen weights and the preprocessing. It does not depend on the
+	// dataset, on the trainable layers, or on how they train.
 	Key              digest.Sum
 	Split            string
 	Examples, Floats int
 
-	computer    *Computer
-	table       *featureTable
-	stepInStage int // any step of the training stage that uses these features
+	computer *Computer
+	table    *featureTable
+	// stepInStage is the number of any step in the training stage that uses
+	// these features.
+	stepInStage int
 }
 
 // Shares reports whether any training stage of the job has features that the workers compute once and
@@ -42,11 +45,11 @@ func (c *Computer) Shares() bool {
 // stage of step t. params may be the parameters of any step of that stage, because only the frozen ones
 // matter. The result is nil if the features do not fit into the feature cache.
 func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeatures) {
-	c.enterStage(t)
+	c.enterStageOfStep(t)
 	stage, bytes := c.job.Recipe.StageAt(t).Index, int64(0)
 	for _, table := range c.loader.featureCache.tables {
-		if table.Shared && table.coversStage(stage) && table.Cut == c.loader.cutsByStage[stage].forStepKind(table.Evaluation) {
-			all = append(all, &SharedFeatures{Split: splitNameOf(c.stepKindFor(table)), Examples: table.Examples, Floats: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, stepInStage: t})
+		if table.Shared && table.coversStage(stage) && table.Cut == c.loader.cutPointsByStage[stage].forStepKind(table.Evaluation) {
+			all = append(all, &SharedFeatures{Split: splitNameOf(c.placeholderStepFor(table)), Examples: table.Examples, Floats: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, stepInStage: t})
 			bytes += table.Bytes()
 		}
 	}
@@ -60,9 +63,9 @@ func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeature
 	return all
 }
 
-// stepKindFor returns a placeholder step that reads the same dataset split as a feature table. Its epoch is
+// placeholderStepFor returns a placeholder step that reads the same dataset split as a feature table. Its epoch is
 // −1, so every table counts as still needed.
-func (c *Computer) stepKindFor(table *featureTable) job.Step {
+func (c *Computer) placeholderStepFor(table *featureTable) job.Step {
 	return job.Step{Evaluation: table.Evaluation, Final: table.Final, Validation: table.Evaluation && !table.Final && c.job.Recipe.Data.Val > 0, Epoch: -1}
 }
 
@@ -84,7 +87,7 @@ func featureConfigDigestOf(r job.Recipe, m core.Manifest, in job.Input) (digest.
 func (c *Computer) frozenParamsDigest(params []float32) digest.Sum {
 	h := sha256.New()
 	for at := 0; at < len(params); {
-		span := c.gradientForm.Frozen(at, len(params))
+		span := c.gradientLayout.Frozen(at, len(params))
 		at = span.End
 		if span.First < span.End {
 			h.Write(fmt.Append(nil, span)) // writing to a hash never fails
@@ -130,11 +133,11 @@ func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]fl
 		return s.extractTeacherLogits(indices)
 	}
 	c, views := s.computer, s.views()
-	c.loader.evalPassExamples = c.pass.Piece()
+	c.loader.examplesPerEvalPass = c.pass.Piece()
 	for range indices {
 		values = append(values, make([]float32, s.Floats))
 	}
-	p := &preparedBatch{batch: loaderBatch{step: s.stepInStage}, step: c.stepKindFor(s.table), cacheLookup: cacheLookup{table: s.table}}
+	p := &preparedBatch{batch: loaderBatch{step: s.stepInStage}, step: c.placeholderStepFor(s.table), cacheLookup: cacheLookup{table: s.table}}
 	cuts, cacheFeatures := c.planFeatureCaching(p, s.table.Cut)
 	for variant := 0; variant < s.table.Versions; variant += views.Len() { // in training, the mirror image needs a separate forward pass
 		for first, size := 0, c.loader.forwardBatchSize(); first < len(indices); first += size {
@@ -153,7 +156,7 @@ func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]fl
 // inputBatch returns a batch with one variant (original or mirror image) of the given examples, and records
 // their cache keys in p. The batch uses the Computer's buffers, and decodes images when Ready is called.
 func (s *SharedFeatures) inputBatch(p *preparedBatch, indices []int, variant int) nn.Batch {
-	c, dl, size := s.computer, s.computer.loader, s.computer.loader.preparation.Len()
+	c, dl, size := s.computer, s.computer.loader, s.computer.loader.preprocessing.Len()
 	p.missingKeys = p.missingKeys[:0]
 	for _, i := range indices {
 		p.missingKeys = append(p.missingKeys, variantKey{int32(i), int32(variant)})
@@ -163,13 +166,15 @@ func (s *SharedFeatures) inputBatch(p *preparedBatch, indices []int, variant int
 		failpoint.PassIn(dl.jobID, failpoint.Examples)
 		for k := low; k < high; k++ {
 			one, image, label := indices[k:k+1], c.featureBuffer[k*size:][:size], c.labelBuffer[k:k+1]
-			switch inputs, epoch := dl.preparationAt(s.stepInStage), 0; {
+			switch inputs, epoch := dl.preprocessingForStep(s.stepInStage), 0; {
 			case dl.fetchOnly:
 				dl.fetchWithoutDecoding(p.step, one, label)
 			case p.step.Evaluation:
-				dl.preparation.Evaluate(dl.evaluationSplit(p.step), one, image, label)
+				dl.preprocessing.Evaluate(dl.evaluationSplit(p.step), one, image, label)
 			default:
-				for inputs.Mirrors(epoch, one[0]) != (variant == 1) { // find an epoch that flips the image as wanted; flips are the only augmentation here
+				// find an epoch whose random augmentation mirrors the image as this
+				// variant requires; mirroring is the only augmentation here
+				for inputs.Mirrors(epoch, one[0]) != (variant == 1) {
 					epoch++
 				}
 				inputs.Train(dl.dataset.Train, epoch, one, image, label)

@@ -152,15 +152,15 @@ func TestAnnounce(t *testing.T) {
 		a := &announcements{t: t, window: c.window, expected: map[string][]int{}}
 		set.Train, set.Test = announced{set.Train, core.Train, a}, announced{set.Test, core.Test, a}
 		computer.LoadWith(a)
-		for step, n := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
-			computer.SetShare([]tree.Node{n})
+		for step, block := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
+			computer.SetShare([]tree.Node{block})
 			if helped := (tree.Node{High: 1}); step == 1 {
 				clear(a.expected) // they are announced again, which a Loader ignores
 				computer.Schedule(step, []tree.Node{helped})
 				computer.ComputeBlock(f.params, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
 			}
-			computer.Schedule(step, []tree.Node{n})
-			computer.ComputeBlock(f.params, step, n, make([]float32, computer.GradientLen(step, n)), nil)
+			computer.Schedule(step, []tree.Node{block})
+			computer.ComputeBlock(f.params, step, block, make([]float32, computer.GradientLen(step, block)), nil)
 			if upcoming := len(a.expected[core.Train]) + len(a.expected[core.Test]); step == 0 && upcoming < c.upcoming {
 				t.Errorf("%+v: only %d examples are announced after the first step", c, upcoming)
 			}

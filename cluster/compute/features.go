@@ -21,7 +21,7 @@ func (c *Computer) UseFeatureCache(cache *FeatureCache, quotaBytes int64) {
 // and the local SGD replica. Call it if the worker's parameters may have been corrupted.
 func (c *Computer) Forget() {
 	c.Stop()
-	c.loader.currentBatch.batch, c.localReplica = loaderBatch{}, nil
+	c.loader.currentBatch.batch, c.localSGDReplica = loaderBatch{}, nil
 	c.pass.HoldFrozen()
 	if rc := c.loader.featureCache; rc != nil {
 		rc.clearTables(func(*featureTable) bool { return true })
@@ -41,16 +41,27 @@ func (c *Computer) Close() {
 // A cacheLookup records which examples of a batch were found in the feature cache. The data loader decodes
 // only the missing examples.
 type cacheLookup struct {
-	table            *featureTable   // nil if the feature cache is not used for this batch
-	cachedVariants   []cachedExample // the features of the cache hits, in batch order, with one entry per view
-	missingPositions []int           // the positions in the batch of the cache misses
-	missingKeys      []variantKey    // the cache key of the first variant of each cache miss
+	// table is the table of the feature cache in which the batch's examples
+	// were looked up. It is nil if the batch does not use the feature cache.
+	table *featureTable
+	// cachedVariants holds the features of the examples that were found in the
+	// feature cache, in batch order, with one entry for each test-time
+	// augmentation.
+	cachedVariants []cachedExample
+	// missingPositions lists the positions in the batch of the examples that
+	// were not found in the feature cache.
+	missingPositions []int
+	// missingKeys holds, for each example that was not found in the feature
+	// cache, the cache key of its first variant.
+	missingKeys []variantKey
 }
 
-// featureTableFor returns the table that caches the features at the given cut for the split of step t. It
-// returns nil if there is none, or if random augmentation prevents caching.
+// featureTableFor returns the table that caches the frozen layers' outputs at
+// the given cut (point in the network), for the dataset split that step t
+// reads. It returns nil if there is no such table, or if random augmentation
+// prevents caching.
 func (dl *dataLoader) featureTableFor(t int, cut nn.Cut) *featureTable {
-	step := dl.sequence.At(t)
+	step := dl.stepSequence.At(t)
 	if dl.featureCache == nil || !step.Evaluation && !models.Repeats(dl.recipe.AugmentAt(t)) {
 		return nil
 	}
@@ -70,16 +81,16 @@ func (ft *featureTable) coversStage(stage int) bool {
 	return !ft.Teacher && ft.First <= stage && stage <= ft.Last
 }
 
-// lookUpFeatures looks up each example of batch p in the feature cache, and records the hits and misses in
+// lookUpCachedFeatures looks up each example of batch p in the feature cache, and records the hits and misses in
 // p. It returns the number of misses, which must be decoded.
-func (dl *dataLoader) lookUpFeatures(p *preparedBatch) int {
-	t, l, n := p.batch.step, &p.cacheLookup, p.batch.high-p.batch.low
+func (dl *dataLoader) lookUpCachedFeatures(p *preparedBatch) int {
+	t, l, n := p.batch.step, &p.cacheLookup, p.batch.endExample-p.batch.firstExample
 	clear(l.cachedVariants)
-	*l = cacheLookup{dl.featureTableFor(t, dl.cutAt(t)), l.cachedVariants[:0], l.missingPositions[:0], l.missingKeys[:0]}
+	*l = cacheLookup{dl.featureTableFor(t, dl.frozenCutPointForStep(t)), l.cachedVariants[:0], l.missingPositions[:0], l.missingKeys[:0]}
 	if l.table == nil {
 		return n
 	}
-	views, inputs := dl.viewsOf(t).Len(), dl.preparationAt(t)
+	views, inputs := dl.testTimeViewsForStep(t).Len(), dl.preprocessingForStep(t)
 	for k := range n {
 		v, ok := variantKey{exampleIndex: int32(p.exampleIndexAt(k))}, false
 		if !p.step.Evaluation && inputs.Mirrors(p.augmentationEpochAt(k), int(v.exampleIndex)) {
@@ -101,9 +112,9 @@ func (l *cacheLookup) positionInBatch(k int) int {
 	return l.missingPositions[k]
 }
 
-// viewsOf returns the test-time augmentations that step t applies to each example. Training steps have none.
-func (dl *dataLoader) viewsOf(t int) nn.Views {
-	if dl.sequence.At(t).Evaluation {
+// testTimeViewsForStep returns the test-time augmentations that step t applies to each example. Training steps have none.
+func (dl *dataLoader) testTimeViewsForStep(t int) nn.Views {
+	if dl.stepSequence.At(t).Evaluation {
 		return dl.recipe.Views(t)
 	}
 	return nn.Views{}
@@ -114,12 +125,12 @@ func (dl *dataLoader) viewsOf(t int) nn.Views {
 // if the step has no frozen first layers.
 func (c *Computer) replaceImagesWithFeatures(params []float32, b *nn.Batch) {
 	p := c.loader.currentBatch
-	cut := c.loader.cutAt(p.batch.step)
+	cut := c.loader.frozenCutPointForStep(p.batch.step)
 	if cut.Operators == 0 || b.Ready == nil { // Ready is nil if the batch has no examples
 		return
 	}
-	views := c.loader.viewsOf(p.batch.step)
-	n, size, count := p.batch.high-p.batch.low, cut.Shape.Len(), views.Len()
+	views := c.loader.testTimeViewsForStep(p.batch.step)
+	n, size, count := p.batch.endExample-p.batch.firstExample, cut.Shape.Len(), views.Len()
 	c.featureBuffer, c.labelBuffer = floats.Grown(c.featureBuffer, n*count*size), floats.Grown(c.labelBuffer, n)
 	set := func(position, view int, e cachedExample) {
 		copy(c.featureBuffer[(position*count+view)*size:], e.features)
@@ -151,10 +162,11 @@ func (c *Computer) replaceImagesWithFeatures(params []float32, b *nn.Batch) {
 	b.Images, b.Labels, b.Ready = c.featureBuffer, c.labelBuffer, nil
 }
 
-// forwardFrozenLayers runs a batch through the frozen layers, and calls visit with each example's features
-// at each of the cuts. See nn.Viewer.Features.
+// forwardFrozenLayers runs a batch through the frozen layers, and calls visit
+// with each example's features at each of the cuts (points in the network). See
+// nn.Viewer.Features.
 func (c *Computer) forwardFrozenLayers(views nn.Views, params []float32, training bool, b nn.Batch, cuts []nn.Cut, visit func(cut, example, view int, values []float32)) {
-	c.forwardedImages += len(b.Labels) * views.Len()
+	c.numForwardedImages += len(b.Labels) * views.Len()
 	if c.loader.fetchOnly {
 		c.simulateFrozenForward(views, b, cuts, visit)
 	} else {
@@ -165,7 +177,7 @@ func (c *Computer) forwardFrozenLayers(views nn.Views, params []float32, trainin
 // Forwarded returns how many images have been run through frozen layers or the teacher since the last call,
 // and resets that count.
 func (c *Computer) Forwarded() (images int) {
-	images, c.forwardedImages = c.forwardedImages, 0
+	images, c.numForwardedImages = c.numForwardedImages, 0
 	return images
 }
 
@@ -183,7 +195,7 @@ func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts [
 	for _, table := range rc.tables {
 		switch {
 		case !table.coversStage(stage):
-		case table.Cut == c.loader.cutsByStage[stage].forStepKind(table.Evaluation) && table.Epoch > p.step.Epoch:
+		case table.Cut == c.loader.cutPointsByStage[stage].forStepKind(table.Evaluation) && table.Epoch > p.step.Epoch:
 			priorityTables = append(priorityTables, table)
 		case table.Evaluation == p.step.Evaluation && table.Final == p.step.Final && table.Cut.Operators < stageCut.Operators:
 			cuts, tables = append(cuts, table.Cut), append(tables, table)
@@ -203,37 +215,37 @@ func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts [
 	}
 }
 
-// stageCuts holds the points in the network at which the training steps and the evaluations of one training
+// stageCutPoints holds the points in the network at which the training steps and the evaluations of one training
 // stage start. The layers before a cut are frozen, so their outputs can be cached.
-type stageCuts struct{ training, evaluation nn.Cut }
+type stageCutPoints struct{ training, evaluation nn.Cut }
 
-// initCuts finds where the frozen first layers end in each training stage, and which of their outputs can
+// initFrozenCutPoints finds where the frozen first layers end in each training stage, and which of their outputs can
 // be cached. Call it after initStages.
-func (c *Computer) initCuts(whole *nn.Net) (err error) {
+func (c *Computer) initFrozenCutPoints(fullNet *nn.Net) (err error) {
 	stages := c.stages
 	if stages == nil {
-		stages = []stageNetwork{{net: whole}}
+		stages = []stageNetwork{{net: fullNet}}
 	}
 	for _, s := range stages {
-		c.loader.cutsByStage = append(c.loader.cutsByStage, stageCuts{models.CutOf(s.net, false), models.CutOf(s.net, true)})
+		c.loader.cutPointsByStage = append(c.loader.cutPointsByStage, stageCutPoints{models.CutOf(s.net, false), models.CutOf(s.net, true)})
 	}
 	c.pass.HoldFrozen()
-	c.cacheableFeatures, err = models.FeaturesOf(whole, c.job.Recipe)
+	c.cacheableFeatures, err = models.FeaturesOf(fullNet, c.job.Recipe)
 	return err
 }
 
-func (c stageCuts) forStepKind(evaluation bool) nn.Cut {
+func (c stageCutPoints) forStepKind(evaluation bool) nn.Cut {
 	if evaluation {
 		return c.evaluation
 	}
 	return c.training
 }
 
-// cutAt returns the point in the network at which step t starts, behind the frozen first layers. The zero
+// frozenCutPointForStep returns the point in the network at which step t starts, behind the frozen first layers. The zero
 // Cut means that the step starts with the images.
-func (dl *dataLoader) cutAt(t int) nn.Cut {
-	if dl.cutsByStage == nil {
+func (dl *dataLoader) frozenCutPointForStep(t int) nn.Cut {
+	if dl.cutPointsByStage == nil {
 		return nn.Cut{}
 	}
-	return dl.cutsByStage[dl.recipe.StageAt(t).Index].forStepKind(dl.sequence.At(t).Evaluation)
+	return dl.cutPointsByStage[dl.recipe.StageAt(t).Index].forStepKind(dl.stepSequence.At(t).Evaluation)
 }

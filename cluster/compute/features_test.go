@@ -79,10 +79,10 @@ func newFrozenJob(t *testing.T, r job.Recipe, setUp func(*Computer)) *frozenJob 
 func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 	for step := first; step < end; step++ {
 		for i, c := range f.computers {
-			n := tree.Node{Low: i, High: i + 1}
-			c.Schedule(step, []tree.Node{n})
-			grad := make([]float32, c.GradientLen(step, n))
-			loss := c.ComputeBlock(f.params, step, n, grad, nil).Loss
+			block := tree.Node{Low: i, High: i + 1}
+			c.Schedule(step, []tree.Node{block})
+			grad := make([]float32, c.GradientLen(step, block))
+			loss := c.ComputeBlock(f.params, step, block, grad, nil).Loss
 			all = append(append(all, grad...), float32(loss))
 		}
 		net, err := models.ForStage(f.net, f.job.Recipe.StageAt(step).Stage)
@@ -99,7 +99,7 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 }
 
 // fromImages makes a Computer pass every example through all layers.
-func fromImages(c *Computer) { c.loader.cutsByStage = nil }
+func fromImages(c *Computer) { c.loader.cutPointsByStage = nil }
 
 // TestKeptFeatures: the feature cache changes no bit, whatever its limit, and an example passes the frozen
 // layers once for all Computers.

@@ -26,82 +26,136 @@ import (
 //
 // The caller of the Computer owns the dataLoader. Other goroutines only run a batch's preparation tasks.
 type dataLoader struct {
-	jobID                string // identifies the job to the fault injection of tests
-	sequence             job.Sequence
-	dataset              *core.Set
-	preparation          *core.Preparation
-	recipe               job.Recipe
-	preparationByAugment map[job.Augment]*core.Preparation // the preprocessing pipeline for each augmentation of the job
-	pool                 *kernels.Pool
-	orderCache           epochOrderCache
-	minForwardBatchSize  int  // the minimum number of examples in a forward-only batch
-	examplesPerTask      int  // the number of examples that one preparation task decodes
-	hasIdleCores         bool // the host has cores that the thread pool does not use
+	// jobID identifies the data loader's job to the failpoints with which tests
+	// inject faults.
+	jobID         string
+	stepSequence  job.Sequence
+	dataset       *core.Set
+	preprocessing *core.Preparation
+	recipe        job.Recipe
+	// preprocessingByAugmentation holds an image preprocessing pipeline for
+	// each augmentation setting that the job's training stages use.
+	preprocessingByAugmentation map[job.Augment]*core.Preparation
+	pool                        *kernels.Pool
+	orderCache                  epochOrderCache
+	// minForwardBatchSize is the minimum number of examples in a batch for
+	// evaluation or feature extraction. 0 means no minimum.
+	minForwardBatchSize int
+	// examplesPerTask is the number of examples that one task of the data
+	// loader decodes and augments.
+	examplesPerTask int
+	// hasIdleCores is true if the host has cores that the thread pool does not
+	// use. The data loader then prepares the next batch in the background.
+	hasIdleCores bool
 
-	cutsByStage  []stageCuts  // where the frozen first layers end in each training stage
-	featureCache *recipeCache // this job's part of the feature cache; nil if features are not cached
+	// cutPointsByStage says, for each training stage, where in the network the
+	// frozen first layers end.
+	cutPointsByStage []stageCutPoints
+	// featureCache is this job's part of the process's feature cache. It is nil
+	// if the job caches no features.
+	featureCache *recipeCache
 
-	runTeacher func(indices []int, see func(index int, e cachedExample)) // computes the teacher's logits for distillation; nil without a teacher
+	// runTeacher computes the teacher network's logits for the given training
+	// examples, for knowledge distillation. It is nil if the job has no
+	// teacher.
+	runTeacher func(indices []int, see func(index int, e cachedExample))
 
-	lazyDataset          *core.Lazy // nil if the complete dataset is in memory
-	lastPrefetchedWindow [2]int     // epoch (at first −1) and shuffle window of the last shard prefetch
+	// lazyDataset loads the dataset's shards on demand. It is nil if the
+	// complete dataset is in memory.
+	lazyDataset *core.Lazy
+	// lastPrefetchedWindow holds the epoch and the index of the shuffle window
+	// whose shards the data loader prefetched last. The epoch is −1 before the
+	// first prefetch.
+	lastPrefetchedWindow [2]int
 
-	fetchOnly     bool               // the host is simulated, so examples are fetched but not decoded
-	labelsBySplit map[string][]int32 // the labels of all examples; nil unless fetchOnly is set
+	// fetchOnly is true on a simulated host, whose data loader fetches examples
+	// but does not decode them.
+	fetchOnly bool
+	// labelsBySplit holds the labels of all examples in each dataset split. It
+	// is nil unless the host is simulated (fetchOnly).
+	labelsBySplit map[string][]int32
 
-	prefetcher       Prefetcher           // nil unless examples are streamed over the network
-	assignedBlocks   []tree.Node          // the micro-batches that the worker also computes in later steps; nil means all
-	announcedBatches map[loaderBatch]bool // the batches whose examples the prefetcher has been told to fetch
+	// prefetcher downloads examples before the data loader reads them. It is
+	// nil unless examples are streamed over the network.
+	prefetcher Prefetcher
+	// assignedBlocks lists the ranges of micro-batches that the worker also
+	// computes in later steps. nil means that the worker keeps all scheduled
+	// micro-batches.
+	assignedBlocks []tree.Node
+	// announcedBatches is the set of upcoming batches whose examples the
+	// prefetcher has been told to fetch.
+	announcedBatches map[loaderBatch]bool
 
-	scheduledStep    int         // the step of the last Computer.Schedule call
-	scheduledBlocks  []tree.Node // the blocks of micro-batches in the last Computer.Schedule call
-	evalPassExamples int         // how many examples an evaluation pass computes at a time
-	schedule         []loaderBatch
-	nextBatchIndex   int // the index in schedule of the next batch to take
+	// scheduledStep is the step that the last call of Computer.Schedule has
+	// announced to the data loader.
+	scheduledStep int
+	// scheduledBlocks lists the blocks of micro-batches that the last call of
+	// Computer.Schedule has announced to the data loader.
+	scheduledBlocks []tree.Node
+	// examplesPerEvalPass is how many examples one forward pass of an
+	// evaluation computes.
+	examplesPerEvalPass int
+	schedule            []loaderBatch
+	// nextBatchIndex is the index, in the data loader's schedule, of the batch
+	// that takeBatch returns next.
+	nextBatchIndex int
 
 	// currentBatch is being computed, and nextBatch is prepared in advance. Without idle cores, both point
 	// to the same buffers.
 	currentBatch, nextBatch *preparedBatch
 
-	taskPanic atomic.Pointer[panics.Error] // the first panic of a preparation task; the loader is then unusable
+	// taskPanic holds the first panic of a task that prepares examples. Once it
+	// is set, the data loader is unusable.
+	taskPanic atomic.Pointer[panics.Error]
 }
 
-// A loaderBatch identifies the examples that the data loader prepares together: examples [low, high) of
-// one block of micro-batches. In training it covers the complete block, or one local step of local SGD.
-// An evaluation splits a block into several loader batches to limit memory.
+// A loaderBatch identifies the examples that the data loader prepares together:
+// examples [firstExample, endExample) of one block of micro-batches. In
+// training it covers the complete block, or one local step of local SGD. An
+// evaluation splits a block into several loader batches to limit memory.
 type loaderBatch struct {
-	step      int
-	block     tree.Node
-	low, high int
+	step                     int
+	block                    tree.Node
+	firstExample, endExample int
 }
 
 // A preparedBatch holds the network inputs and labels of one loader batch. Examples whose features are
 // cached are left out. The buffers grow as needed and are reused for later batches.
 type preparedBatch struct {
-	batch          loaderBatch
-	step           job.Step
-	firstPosition  int // where the batch starts in the epoch's order, or in the evaluated split
+	batch loaderBatch
+	step  job.Step
+	// firstPosition is the position of the batch's first example in the epoch's
+	// shuffled order, or in the evaluated dataset split.
+	firstPosition  int
 	order          core.Order
 	exampleIndices []int
 	images         []float32
 	labels         []int32
 	cacheLookup
-	secondLabels   []nn.SecondLabel // each example's second label under mixup or CutMix; otherwise empty
-	teacherTargets *nn.Teaching     // the teacher's logits for the examples; nil without a teacher
+	// secondLabels holds each example's second label under mixup or CutMix. It
+	// is empty if the batch is not mixed.
+	secondLabels []nn.SecondLabel
+	// teacherTargets holds the teacher network's logits for the batch's
+	// examples. It is nil in an evaluation, and if the job has no teacher.
+	teacherTargets *nn.Teaching
 
-	// The batch is prepared in tasks of a few examples each, as many as package nn requests at a time.
-	// The pool's threads and the background goroutine claim tasks by compare-and-swap.
-	taskStates   []atomic.Uint32 // taskPending, taskRunning or taskDone for each task
+	// taskStates holds taskPending, taskRunning or taskDone for each task that
+	// prepares a part of the batch. A task prepares as many examples as package
+	// nn requests at a time. The pool's threads and the background goroutine
+	// claim tasks by compare-and-swap.
+	taskStates   []atomic.Uint32
 	backgroundWG sync.WaitGroup
-	cancelled    atomic.Bool // tells the background goroutine to start no further task
+	// cancelled tells the data loader's background goroutine to start no
+	// further task for this batch.
+	cancelled atomic.Bool
 }
 
-func newDataLoader(r job.Recipe, set *core.Set, inputs *core.Preparation, pool *kernels.Pool) *dataLoader {
+func newDataLoader(r job.Recipe, set *core.Set, preprocessing *core.Preparation, pool *kernels.Pool) *dataLoader {
 	dl := &dataLoader{
-		lastPrefetchedWindow: [2]int{-1, 0}, recipe: r, preparationByAugment: map[job.Augment]*core.Preparation{r.Augment: inputs},
-		sequence: r.Sequence(), dataset: set, preparation: inputs, pool: pool, orderCache: epochOrderCache{sampler: core.NewSampler(&set.Manifest, r, nil), epoch: -1},
+		lastPrefetchedWindow: [2]int{-1, 0}, recipe: r, preprocessingByAugmentation: map[job.Augment]*core.Preparation{r.Augment: preprocessing},
+		stepSequence: r.Sequence(), dataset: set, preprocessing: preprocessing, pool: pool, orderCache: epochOrderCache{sampler: core.NewSampler(&set.Manifest, r, nil), epoch: -1},
 		hasIdleCores: threads.Cores() > pool.Threads(), currentBatch: &preparedBatch{},
-		examplesPerTask: threads.PerTask(inputs.Len(), nn.AtOnce),
+		examplesPerTask: threads.PerTask(preprocessing.Len(), nn.AtOnce),
 	}
 	if pool.Threads() > 1 {
 		dl.minForwardBatchSize = minExamplesPerThread * pool.Threads()
@@ -125,13 +179,15 @@ const maxForwardBatchBytes = 10_000_000
 // the threads would often wait for each other. It overrides the byte limits, unless memory is short.
 const minExamplesPerThread = 4
 
-// setSchedule makes the loader batches of the given blocks of step t the new schedule. It appends the first
-// batch of step t+1 for prefetching, if the worker keeps that block. The size of an evaluation batch is a
-// multiple of evalPassExamples, unless that would violate the size limits.
-func (dl *dataLoader) setSchedule(t int, blocks []tree.Node, evalPassExamples int) {
-	dl.scheduledStep, dl.scheduledBlocks, dl.evalPassExamples, dl.nextBatchIndex = t, append(dl.scheduledBlocks[:0], blocks...), evalPassExamples, 0
+// setSchedule splits the given blocks of micro-batches in step t into loader
+// batches, and makes these the data loader's schedule. It appends the first
+// batch of step t+1 for prefetching, if the worker keeps that block. The size
+// of an evaluation batch is a multiple of examplesPerEvalPass, unless that
+// would violate the size limits.
+func (dl *dataLoader) setSchedule(t int, blocks []tree.Node, examplesPerEvalPass int) {
+	dl.scheduledStep, dl.scheduledBlocks, dl.examplesPerEvalPass, dl.nextBatchIndex = t, append(dl.scheduledBlocks[:0], blocks...), examplesPerEvalPass, 0
 	dl.schedule = slices.AppendSeq(dl.schedule[:0], dl.batchesOf(t, blocks))
-	if t+1 < dl.sequence.Len() && dl.isAssigned(blocks[0]) {
+	if t+1 < dl.stepSequence.Len() && dl.isAssignedBlock(blocks[0]) {
 		for b := range dl.batchesOf(t+1, blocks[:1]) {
 			dl.schedule = append(dl.schedule, b)
 			break
@@ -139,25 +195,26 @@ func (dl *dataLoader) setSchedule(t int, blocks []tree.Node, evalPassExamples in
 	}
 }
 
-// batchesOf splits the given blocks of step t into loader batches, and yields them in order.
+// batchesOf splits the given blocks of micro-batches in step t into the batches
+// that the data loader prepares, and yields these in order.
 func (dl *dataLoader) batchesOf(t int, blocks []tree.Node) iter.Seq[loaderBatch] {
 	return func(yield func(loaderBatch) bool) {
-		evaluation := dl.sequence.At(t).Evaluation
-		for _, n := range blocks {
+		evaluation := dl.stepSequence.At(t).Evaluation
+		for _, block := range blocks {
 			if dl.recipe.Local() && !evaluation {
-				if !dl.yieldLocalStepBatches(t, n, yield) {
+				if !dl.yieldLocalStepBatches(t, block, yield) {
 					return
 				}
 				continue
 			}
-			first, end := dl.blockPositions(t, n)
+			first, end := dl.blockPositions(t, block)
 			count := end - first
 			size := count
 			if evaluation {
 				size = dl.forwardBatchSize()
 			}
 			for low := 0; low < count; low += size {
-				if !yield(loaderBatch{t, n, low, min(low+size, count)}) {
+				if !yield(loaderBatch{t, block, low, min(low+size, count)}) {
 					return
 				}
 			}
@@ -168,15 +225,16 @@ func (dl *dataLoader) batchesOf(t int, blocks []tree.Node) iter.Seq[loaderBatch]
 // forwardBatchSize returns the number of examples in a forward-only batch, as used by evaluations and by
 // feature extraction.
 func (dl *dataLoader) forwardBatchSize() int {
-	size := max(1, targetForwardBatchBytes/4/dl.preparation.Len()/dl.evalPassExamples) * dl.evalPassExamples
-	return max(1, dl.minForwardBatchSize, min(size, maxForwardBatchBytes/4/dl.preparation.Len()))
+	size := max(1, targetForwardBatchBytes/4/dl.preprocessing.Len()/dl.examplesPerEvalPass) * dl.examplesPerEvalPass
+	return max(1, dl.minForwardBatchSize, min(size, maxForwardBatchBytes/4/dl.preprocessing.Len()))
 }
 
-// blockPositions returns the range [low, high) that the examples of block n occupy in the epoch's order,
-// or in the evaluated split.
-func (dl *dataLoader) blockPositions(t int, n tree.Node) (low, high int) {
-	low, _ = dl.sequence.Positions(t, n.Low)
-	_, high = dl.sequence.Positions(t, n.High-1)
+// blockPositions returns the range [low, high) that the examples of a block of
+// micro-batches occupy in the epoch's shuffled order, or in the evaluated
+// dataset split.
+func (dl *dataLoader) blockPositions(t int, block tree.Node) (low, high int) {
+	low, _ = dl.stepSequence.Positions(t, block.Low)
+	_, high = dl.stepSequence.Positions(t, block.High-1)
 	return low, high
 }
 
@@ -218,9 +276,9 @@ func (dl *dataLoader) initNextBatch() bool {
 	if n > 0 && !p.step.Evaluation {
 		dl.prefetchShards(p)
 	}
-	p.exampleIndices, p.images, p.labels = floats.Grown(p.exampleIndices, n), floats.Grown(p.images, n*dl.preparation.Len()), floats.Grown(p.labels, n)
+	p.exampleIndices, p.images, p.labels = floats.Grown(p.exampleIndices, n), floats.Grown(p.images, n*dl.preprocessing.Len()), floats.Grown(p.labels, n)
 	p.secondLabels = p.secondLabels[:0]
-	if !p.step.Evaluation && dl.preparationAt(b.step).Mixes() {
+	if !p.step.Evaluation && dl.preprocessingForStep(b.step).Mixes() {
 		p.secondLabels = floats.Grown(p.secondLabels, n)
 	}
 	p.taskStates = floats.Grown(p.taskStates, (n+dl.examplesPerTask-1)/dl.examplesPerTask)
@@ -236,14 +294,14 @@ func (dl *dataLoader) initNextBatch() bool {
 // announced to the prefetcher; the teacher is then not run.
 func (dl *dataLoader) locateBatch(p *preparedBatch, b loaderBatch, willCompute bool) int {
 	low, _ := dl.blockPositions(b.step, b.block)
-	p.batch, p.step, p.firstPosition, p.teacherTargets = b, dl.sequence.At(b.step), low+b.low, nil
+	p.batch, p.step, p.firstPosition, p.teacherTargets = b, dl.stepSequence.At(b.step), low+b.firstExample, nil
 	if !p.step.Evaluation {
 		p.order = dl.orderCache.forEpoch(p.step.Epoch)
 		if dl.runTeacher != nil {
 			dl.attachTeacherTargets(p, willCompute)
 		}
 	}
-	return dl.lookUpFeatures(p)
+	return dl.lookUpCachedFeatures(p)
 }
 
 // discardNextBatch cancels the background preparation of the next batch, waits for it, and discards it.
@@ -296,33 +354,33 @@ func (dl *dataLoader) prepareExamples(p *preparedBatch, low, high int) {
 	for k := low; k < high; k++ {
 		p.exampleIndices[k] = p.exampleIndexAt(p.positionInBatch(k))
 	}
-	size := dl.preparation.Len()
+	size := dl.preprocessing.Len()
 	indices, images, labels := p.exampleIndices[low:high], p.images[low*size:high*size], p.labels[low:high]
 	switch {
 	case dl.fetchOnly:
 		dl.fetchWithoutDecoding(p.step, indices, labels)
 		return
 	case p.step.Evaluation:
-		dl.preparation.Evaluate(dl.evaluationSplit(p.step), indices, images, labels)
+		dl.preprocessing.Evaluate(dl.evaluationSplit(p.step), indices, images, labels)
 	case dl.recipe.Sampling != "" || dl.recipe.EpochExamples > 0: // an example may recur in an epoch, so each occurrence gets its own augmentation seed
 		for k := range indices {
-			dl.preparationAt(p.batch.step).Train(dl.dataset.Train, p.augmentationEpochAt(p.positionInBatch(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
+			dl.preprocessingForStep(p.batch.step).Train(dl.dataset.Train, p.augmentationEpochAt(p.positionInBatch(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
 		}
 	default:
-		dl.preparationAt(p.batch.step).Train(dl.dataset.Train, p.step.Epoch, indices, images, labels)
+		dl.preprocessingForStep(p.batch.step).Train(dl.dataset.Train, p.step.Epoch, indices, images, labels)
 	}
 	if len(p.secondLabels) > 0 {
-		dl.preparationAt(p.batch.step).Mix(dl.dataset.Train, &p.order, p.step.Epoch, p.firstPosition+low, images, labels, p.secondLabels[low:high])
+		dl.preprocessingForStep(p.batch.step).Mix(dl.dataset.Train, &p.order, p.step.Epoch, p.firstPosition+low, images, labels, p.secondLabels[low:high])
 	}
 }
 
-// preparationAt returns the preprocessing pipeline of training step t. Each training stage may have a
+// preprocessingForStep returns the preprocessing pipeline of training step t. Each training stage may have a
 // different augmentation.
-func (dl *dataLoader) preparationAt(t int) *core.Preparation {
+func (dl *dataLoader) preprocessingForStep(t int) *core.Preparation {
 	if len(dl.recipe.Stages) == 0 {
-		return dl.preparation
+		return dl.preprocessing
 	}
-	return dl.preparationByAugment[dl.recipe.AugmentAt(t)]
+	return dl.preprocessingByAugmentation[dl.recipe.AugmentAt(t)]
 }
 
 // exampleIndexAt converts a position in the batch to the example's index in its dataset split.
@@ -367,7 +425,7 @@ func (dl *dataLoader) prefetchShards(p *preparedBatch) {
 	shards := slices.Clone(p.order.Shards(w))
 	if w+1 < p.order.Windows() {
 		shards = append(shards, p.order.Shards(w+1)...)
-	} else if next := p.step.Epoch + 1; next < dl.sequence.Epochs {
+	} else if next := p.step.Epoch + 1; next < dl.stepSequence.Epochs {
 		order := dl.orderCache.sampler.Order(next)
 		shards = append(shards, order.Shards(0)...)
 	}

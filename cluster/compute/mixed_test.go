@@ -51,13 +51,13 @@ func TestMixedNodesAddUp(t *testing.T) {
 }
 
 // inNodes computes n in blocks of width micro-batches, and adds them up.
-func inNodes(c *Computer, params []float32, step int, n tree.Node, width int) (grad []float32, loss float64) {
-	if n.High-n.Low == width {
-		grad = make([]float32, c.GradientLen(step, n))
-		c.Schedule(step, []tree.Node{n})
-		return grad, c.ComputeBlock(params, step, n, grad, nil).Loss
+func inNodes(c *Computer, params []float32, step int, block tree.Node, width int) (grad []float32, loss float64) {
+	if block.High-block.Low == width {
+		grad = make([]float32, c.GradientLen(step, block))
+		c.Schedule(step, []tree.Node{block})
+		return grad, c.ComputeBlock(params, step, block, grad, nil).Loss
 	}
-	left, right := n.Children()
+	left, right := block.Children()
 	a, x := inNodes(c, params, step, left, width)
 	b, y := inNodes(c, params, step, right, width)
 	tree.Add(a, b)

@@ -44,8 +44,8 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 		caught = panics.Catch(func() {
 			for step := range 3 {
 				c.Schedule(step, nodes)
-				for _, n := range nodes {
-					loss += c.ComputeBlock(params, step, n, make([]float32, c.GradientLen(step, n)), nil).Loss
+				for _, block := range nodes {
+					loss += c.ComputeBlock(params, step, block, make([]float32, c.GradientLen(step, block)), nil).Loss
 				}
 				if step < 2 {
 					c.Rest(neverStop)

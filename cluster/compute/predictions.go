@@ -6,14 +6,16 @@ import (
 	"convoy/internal/target"
 )
 
-// PredictionsLen returns the number of floats in the predictions for block n of evaluation step t. Each
-// example takes one row, whose layout (measure.Form) depends on the job's kind of target. The length is 0
-// for a training step, and for a blank step, which is an evaluation without test examples.
-func (c *Computer) PredictionsLen(t int, n tree.Node) int {
+// PredictionsLen returns the number of floats in the predictions for a block of
+// micro-batches in evaluation step t. Each example takes one row, whose layout
+// (measure.Form) depends on the job's kind of target. The length is 0 for a
+// training step, and for a blank step, which is an evaluation without test
+// examples.
+func (c *Computer) PredictionsLen(t int, block tree.Node) int {
 	if step := c.job.StepSequence.At(t); !step.Evaluation || step.Blank {
 		return 0
 	}
-	return c.job.Recipe.Data.Answers().Row() * state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)
+	return c.job.Recipe.Data.Answers().Row() * state.ExampleCount(c.job.StepSequence, t, block.Low, block.High)
 }
 
 // A predictionWriter converts the network's outputs for one evaluation batch into the per-example
@@ -21,8 +23,12 @@ func (c *Computer) PredictionsLen(t int, n tree.Node) int {
 type predictionWriter struct {
 	targetTable target.Table
 	decoder     target.Decoder
-	predictions []float32 // the output buffer, starting at the row of the batch's first example
-	labels      []int32   // the true label of each example in the batch
+	// predictions is the output buffer for an evaluation's per-example results.
+	// It starts at the row of the current batch's first example.
+	predictions []float32
+	// labels holds the true label of each example in the current evaluation
+	// batch.
+	labels []int32
 }
 
 // writePrediction converts the network's outputs for one example into that example's row of predictions.

@@ -15,7 +15,8 @@ type Prefetcher interface {
 	core.Records
 	// Expect starts fetching the given examples of a dataset split in the background, in this order.
 	Expect(split string, indices []int)
-	// Window returns the maximum number of examples that may be announced but not yet read.
+	// Window returns how many examples the data loader may ask the Prefetcher
+	// to download before it has read them.
 	Window() int
 }
 
@@ -26,10 +27,10 @@ func (c *Computer) LoadWith(p Prefetcher) { c.loader.prefetcher = p }
 // SetShare tells the data loader which ranges of micro-batches the worker also computes in later steps. Any
 // other scheduled block is backup work for a single step, so its later examples are not prefetched.
 // Without a call, the data loader assumes that the worker keeps all scheduled blocks.
-func (c *Computer) SetShare(ranges []tree.Node) { c.loader.assignedBlocks = ranges }
+func (c *Computer) SetShare(blocks []tree.Node) { c.loader.assignedBlocks = blocks }
 
-func (dl *dataLoader) isAssigned(n tree.Node) bool {
-	return dl.assignedBlocks == nil || slices.ContainsFunc(dl.assignedBlocks, n.Overlaps)
+func (dl *dataLoader) isAssignedBlock(block tree.Node) bool {
+	return dl.assignedBlocks == nil || slices.ContainsFunc(dl.assignedBlocks, block.Overlaps)
 }
 
 const (
@@ -51,7 +52,7 @@ func (dl *dataLoader) announceUpcomingExamples() {
 	dl.announcedBatches = make(map[loaderBatch]bool, len(before))
 	var p preparedBatch
 	for b := range dl.upcomingBatches() {
-		n := b.high - b.low
+		n := b.endExample - b.firstExample
 		count += n
 		exceedsWindow := len(dl.announcedBatches) > 0 && count > window
 		exceedsLimit := len(dl.announcedBatches) > 1 && count > maxPrefetchExamples
@@ -79,8 +80,8 @@ func (dl *dataLoader) upcomingBatches() iter.Seq[loaderBatch] {
 				return
 			}
 		}
-		blocks := slices.DeleteFunc(slices.Clone(dl.scheduledBlocks), func(n tree.Node) bool { return !dl.isAssigned(n) })
-		for t := dl.scheduledStep + 1; t <= dl.scheduledStep+maxPrefetchSteps && t < dl.sequence.Len(); t++ {
+		blocks := slices.DeleteFunc(slices.Clone(dl.scheduledBlocks), func(block tree.Node) bool { return !dl.isAssignedBlock(block) })
+		for t := dl.scheduledStep + 1; t <= dl.scheduledStep+maxPrefetchSteps && t < dl.stepSequence.Len(); t++ {
 			for b := range dl.batchesOf(t, blocks) {
 				if !yield(b) {
 					return

@@ -17,10 +17,10 @@ func (c *Computer) lossScaleOf(p *preparedBatch) float64 {
 	case p.step.Evaluation:
 	case criterion.Reduction == job.ReductionSum:
 		return float64(examples)
-	case c.lossWeightLabels != nil:
+	case c.labelsForWeightedLoss != nil:
 		first, sum := c.job.StepSequence.First(p.step.Index), 0.0
 		for i := range examples {
-			sum += float64(criterion.Weight[int(c.lossWeightLabels[p.order.At(first+i)])%len(criterion.Weight)])
+			sum += float64(criterion.Weight[int(c.labelsForWeightedLoss[p.order.At(first+i)])%len(criterion.Weight)])
 		}
 		if sum > 0 { // PyTorch gives NaN if all class weights in the batch are zero
 			return float64(examples) / sum
@@ -36,7 +36,7 @@ func (c *Computer) initLossReduction(ctx context.Context) (err error) {
 	if r.Criterion.Reduction != job.ReductionWeighted || len(r.Criterion.Weight) == 0 || r.Simulated() > 0 {
 		return nil
 	}
-	if c.lossWeightLabels, err = c.loader.dataset.Labels(ctx, core.Train); err != nil {
+	if c.labelsForWeightedLoss, err = c.loader.dataset.Labels(ctx, core.Train); err != nil {
 		return fmt.Errorf("read the labels: %w", err)
 	}
 	return nil

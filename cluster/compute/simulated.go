@@ -11,43 +11,55 @@ import (
 // simulation is the state of a Computer that sleeps instead of computing.
 type simulation struct {
 	clock simulatedClock
-	// evenShareMicroBatches is one worker's share of a step if the step is divided evenly, or 0 if unknown.
-	evenShareMicroBatches   int
-	microBatchesPerStepTime int                          // how many micro-batches take the job's simulated step time
-	readyPointsByStage      map[int][]gradientReadyPoint // when parts of the gradient become final, for each training stage
+	// evenShareMicroBatches is how many micro-batches each worker computes if a
+	// step is divided evenly, or 0 if that is unknown.
+	evenShareMicroBatches int
+	// microBatchesPerStepTime is the number of micro-batches for which the
+	// Computer sleeps exactly the job's simulated step time.
+	microBatchesPerStepTime int
+	// readyPointsByStage caches, for each training stage, the moments of a
+	// simulated backward pass at which more of the gradient becomes final.
+	readyPointsByStage map[int][]gradientReadyPoint
 }
 
-// Simulate sets the timing of the next Schedule for a job with simulated computation. Computing evenShare
-// micro-batches takes the step time that the recipe specifies, and fewer micro-batches take proportionally
-// less. If evenShare is 0, the scheduled micro-batches take that time, however many they are.
+// Simulate sets the timing of the next scheduled step for a job with simulated
+// computation. Computing evenShareMicroBatches micro-batches takes the step
+// time that the job's recipe specifies, and fewer micro-batches take
+// proportionally less. If evenShareMicroBatches is 0, the scheduled
+// micro-batches take that time, however many they are.
 //
-// cpuWait is how long the caller has just waited for a core. A host with dedicated cores would have started
-// that much earlier, so the sleep is that much shorter.
-func (c *Computer) Simulate(evenShare int, cpuWait time.Duration) {
-	c.simulation.evenShareMicroBatches, c.simulation.clock.startDelay = evenShare, cpuWait
+// cpuWait is how long the caller has just waited for a core. A host with
+// dedicated cores would have started that much earlier, so the sleep is that
+// much shorter.
+func (c *Computer) Simulate(evenShareMicroBatches int, cpuWait time.Duration) {
+	c.simulation.evenShareMicroBatches, c.simulation.clock.startDelay = evenShareMicroBatches, cpuWait
 }
 
 // simulateBlock replaces ComputeBlock if the job simulates its computation. It only sleeps, in proportion to
 // the block's number of examples. The recipe gives the time for one worker's even share of a full batch.
 // The gradient and the loss are zero, and no example counts as correct. Such a job measures the cluster's
 // overhead apart from the arithmetic.
-func (c *Computer) simulateBlock(t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
+func (c *Computer) simulateBlock(t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	s, r := &c.simulation, c.job.Recipe
-	examples := state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)
+	examples := state.ExampleCount(c.job.StepSequence, t, block.Low, block.High)
 	batches := max(1, c.job.StepSequence.Batches(t))
-	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch) // the block's size per batch, counted in full micro-batches
+	// the examples to simulate, averaged over the step's batches and
+	// counted in full micro-batches
+	microBatches := float64(examples*r.MicroBatches) / float64(batches*r.Batch)
 	if c.job.StepSequence.At(t).Evaluation {
-		microBatches = float64(n.High - n.Low) // a simulated evaluation takes as long as a training batch, whatever its size
+		microBatches = float64(block.High - block.Low) // a simulated evaluation takes as long as a training batch, whatever its size
 	}
 	batchTime := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.microBatchesPerStepTime, 1)))
 	defer s.clock.startComputation(grad)()
 	switch {
 	case r.Local() || c.job.StepSequence.At(t).Evaluation:
-		for k := 0; k < batches && !c.isAbandoned(); k++ {
-			s.clock.sleep(batchTime) // a sleep cannot be cancelled, just as a real layer cannot
+		for k := 0; k < batches && !c.isCancelled(); k++ {
+			// cancellation is checked only between sleeps, as a real computation
+			// checks it only between layers
+			s.clock.sleep(batchTime)
 		}
 	case r.BFloat16(): // with bfloat16, the gradient becomes final only during the block's last micro-batches
-		last := batchTime / time.Duration(max(1, (n.High-n.Low)/r.Unit()))
+		last := batchTime / time.Duration(max(1, (block.High-block.Low)/r.Unit()))
 		s.clock.sleep(batchTime - last)
 		c.simulateTrainingPass(last, examples, onFinal)
 	default:
@@ -61,22 +73,22 @@ func (c *Computer) simulateBlock(t int, n tree.Node, grad []float32, onFinal fun
 func (c *Computer) simulateTrainingPass(passTime time.Duration, examples int, onFinal func(from int)) {
 	var slept time.Duration
 	if onFinal != nil {
-		for _, r := range c.stageReadyPoints() {
+		for _, r := range c.gradientReadyPointsOfStage() {
 			at := time.Duration(r.timeFraction * float64(passTime))
 			c.simulation.clock.sleep(at - slept)
-			if c.isAbandoned() {
+			if c.isCancelled() {
 				return
 			}
 			slept = at
-			onFinal(c.gradientForm.Final(r.firstFinalParam, examples))
+			onFinal(c.gradientLayout.Final(r.firstFinalParam, examples))
 		}
 	}
 	c.simulation.clock.sleep(passTime - slept)
 }
 
-// stageReadyPoints returns the moments of a training pass at which parts of the gradient become final, for
+// gradientReadyPointsOfStage returns the moments of a training pass at which parts of the gradient become final, for
 // the network of the current training stage. It caches the result.
-func (c *Computer) stageReadyPoints() []gradientReadyPoint {
+func (c *Computer) gradientReadyPointsOfStage() []gradientReadyPoint {
 	s, net := &c.simulation, c.net
 	if c.stages != nil {
 		net = c.stages[c.stageIndex].net

@@ -10,8 +10,12 @@ import (
 
 // A gradientReadyPoint is a moment in a simulated training pass at which another layer's gradient is final.
 type gradientReadyPoint struct {
-	timeFraction    float64 // the fraction of the pass's time that has elapsed, from 0 to 1
-	firstFinalParam int     // the gradients of all parameters from this offset on are final
+	// timeFraction is the fraction of the simulated training pass's time that
+	// has elapsed, from 0 to 1.
+	timeFraction float64
+	// firstFinalParam is the offset in the parameter vector from which on all
+	// gradients are final.
+	firstFinalParam int
 }
 
 // These constants model the time of a training pass. For ResNets, NiN and MobileNet, they predict when each
@@ -28,8 +32,11 @@ const (
 // An operatorCost is the modelled cost of one top-level operator of the network, including the operators
 // nested in it, such as the layers of a residual block.
 type operatorCost struct {
-	forwardMACs       float64 // the cost of the forward pass, in multiply-adds
-	firstTrainedParam int     // the offset of the operator's first trainable parameter, or -1 if it has none
+	// forwardMACs is the cost of the operator's forward pass, in multiply-adds.
+	forwardMACs float64
+	// firstTrainedParam is the offset of the operator's first trainable
+	// parameter in the parameter vector, or -1 if the operator has none.
+	firstTrainedParam int
 }
 
 // gradientReadyPointsOf estimates the moments of a training pass at which more of the gradient is final, in

@@ -11,20 +11,28 @@ import (
 // Each sleep ends when the host would have finished on dedicated cores. So a sleep is shortened by the time
 // that the process has spent waiting for a core.
 type simulatedClock struct {
-	startDelay    time.Duration // how late the next computation starts; its first sleep makes up for this
-	sleepDeadline time.Time     // when the latest sleep of the current computation should end
+	// startDelay is how much later the next simulated computation starts than
+	// it would on dedicated cores. That computation's first sleep is shortened
+	// by this delay.
+	startDelay time.Duration
+	// sleepDeadline is the time at which the latest sleep of the current
+	// simulated computation should end.
+	sleepDeadline time.Time
 
-	// realWorkPerCore returns the CPU time that the process has used so far, divided by the number of
+	// cpuTimePerCore returns the CPU time that the process has used so far, divided by the number of
 	// cores. It is nil unless real work should slow down the simulated computation.
-	realWorkPerCore    func() time.Duration
-	chargedWorkPerCore time.Duration // the result of realWorkPerCore that sleeps have already accounted for
+	cpuTimePerCore func() time.Duration
+	// chargedCPUTimePerCore is the process's CPU time per core at the last
+	// reading. The simulated computation's sleeps have already accounted for
+	// that time.
+	chargedCPUTimePerCore time.Duration
 }
 
 // enableCPUContention models a computation that uses all cores, and so takes longer while the process also
 // sends, sums or saves data. It has an effect only on Linux, where that CPU time is measured.
 func (c *simulatedClock) enableCPUContention() {
 	if runtime.GOOS == "linux" {
-		c.realWorkPerCore = func() time.Duration { return host.ProcessTime() / time.Duration(runtime.GOMAXPROCS(0)) }
+		c.cpuTimePerCore = func() time.Duration { return host.ProcessTime() / time.Duration(runtime.GOMAXPROCS(0)) }
 	}
 }
 
@@ -33,8 +41,8 @@ func (c *simulatedClock) enableCPUContention() {
 func (c *simulatedClock) startComputation(result []float32) (stop func()) {
 	c.sleepDeadline = time.Now().Add(-c.startDelay)
 	clear(result)
-	if c.realWorkPerCore != nil {
-		c.chargedWorkPerCore = c.realWorkPerCore()
+	if c.cpuTimePerCore != nil {
+		c.chargedCPUTimePerCore = c.cpuTimePerCore()
 	}
 	return func() { c.startDelay = max(0, time.Since(c.sleepDeadline)) }
 }
@@ -43,10 +51,12 @@ func (c *simulatedClock) startComputation(result []float32) (stop func()) {
 // time that the process has used meanwhile.
 func (c *simulatedClock) sleep(d time.Duration) {
 	c.advanceDeadline(d)
-	if c.realWorkPerCore != nil {
-		before := c.chargedWorkPerCore
-		c.chargedWorkPerCore = c.realWorkPerCore()
-		c.advanceDeadline(min(c.chargedWorkPerCore-before, d)) // at most doubles the sleep, since a fair scheduler gives the computation half of each core
+	if c.cpuTimePerCore != nil {
+		before := c.chargedCPUTimePerCore
+		c.chargedCPUTimePerCore = c.cpuTimePerCore()
+		// CPU contention at most doubles the sleep, because a fair scheduler
+		// would give a real computation half of each core
+		c.advanceDeadline(min(c.chargedCPUTimePerCore-before, d))
 	}
 }
 

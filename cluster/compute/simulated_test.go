@@ -64,12 +64,12 @@ func simulateNode(t *testing.T, late time.Duration, change func(*job.Recipe)) (m
 			t.Fatal(err)
 		}
 		defer c.Stop()
-		c.simulation.clock.realWorkPerCore = nil // it reads a real clock
-		n, began := tree.Node{Low: 0, High: 4}, time.Now()
-		grad := slices.Repeat([]float32{1}, c.GradientLen(0, n))
+		c.simulation.clock.cpuTimePerCore = nil // it reads a real clock
+		block, began := tree.Node{Low: 0, High: 4}, time.Now()
+		grad := slices.Repeat([]float32{1}, c.GradientLen(0, block))
 		c.Simulate(0, late)
-		c.Schedule(0, []tree.Node{n})
-		sums := c.ComputeBlock(nil, 0, n, grad, func(from int) {
+		c.Schedule(0, []tree.Node{block})
+		sums := c.ComputeBlock(nil, 0, block, grad, func(from int) {
 			if moments = append(moments, time.Since(began)); slices.Contains(grad[from:], 1) {
 				t.Errorf("the gradient is not final from %d on", from)
 			}
@@ -117,7 +117,7 @@ func TestOtherWorkLengthensASleep(t *testing.T) {
 	for work, want := range map[time.Duration]time.Duration{0: 4 * s, s: 5 * s, 9 * s: 8 * s} {
 		synctest.Test(t, func(t *testing.T) {
 			worked, began := time.Minute, time.Now()
-			c := simulatedClock{realWorkPerCore: func() time.Duration { return worked }}
+			c := simulatedClock{cpuTimePerCore: func() time.Duration { return worked }}
 			defer c.startComputation(nil)()
 			worked += work
 			if c.sleep(4 * s); time.Since(began) != want {

@@ -5,13 +5,14 @@ import (
 	"convoy/job"
 )
 
-// StopAt tells the Computer that early stopping ends the job's training before step t. If t is 0, the job
-// does not stop early. See state.TrainState.StopAt. Call StopAt before Schedule.
-func (c *Computer) StopAt(t int) {
-	if t != c.job.StepSequence.Stop {
+// StopAt tells the Computer that early stopping ends the job's training before
+// the given step. If step is 0, the job does not stop early. See
+// state.TrainState.ApplyEarlyStop. Call StopAt before Schedule.
+func (c *Computer) StopAt(step int) {
+	if step != c.job.StepSequence.Stop {
 		c.loader.discardNextBatch() // the data loader may have prefetched a training batch for the step that becomes the final test
-		c.job = c.job.WithEarlyStop(t)
-		c.loader.sequence = c.job.StepSequence
+		c.job = c.job.WithEarlyStop(step)
+		c.loader.stepSequence = c.job.StepSequence
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 // logits when workers exchange them.
 type teacherRunner struct {
 	cacheKey digest.Sum
-	pass     *teacher.Pass
+	pass     *teacher.ForwardPass
 }
 
 // LearnFrom loads the teacher network for knowledge distillation from blob, which holds the teacher's model
@@ -32,12 +32,12 @@ func (c *Computer) LearnFrom(blob *core.Blob) error {
 	if err != nil {
 		return err
 	}
-	c.teacher = teacherRunner{t.CacheKey, t.NewPass(c.loader.pool)}
+	c.teacher = teacherRunner{t.CacheKey, t.NewForwardPass(c.loader.pool)}
 	if r.Simulated() > 0 {
 		c.teacher.cacheKey = digest.Of(fmt.Append(nil, t.CacheKey, " simulated"))
 	}
 	c.loader.runTeacher = c.runTeacher
-	for _, inputs := range c.loader.preparationByAugment {
+	for _, inputs := range c.loader.preprocessingByAugmentation {
 		core.NumberExamples(inputs)
 	}
 	return nil
@@ -48,15 +48,15 @@ func (c *Computer) LearnFrom(blob *core.Blob) error {
 func (c *Computer) runTeacher(indices []int, visit func(index int, e cachedExample)) {
 	dl, table := c.loader, c.loader.teacherTable()
 	keep := func(index int, label int32, a teacher.Logits) {
-		if table != nil && !c.isAbandoned() && dl.dataset.Err() == nil { // cache only valid logits, because other Computers read the table too
+		if table != nil && !c.isCancelled() && dl.dataset.Err() == nil { // cache only valid logits, because other Computers read the table too
 			dl.featureCache.putVariant(table, variantKey{exampleIndex: int32(index)}, cachedExample{a, label}, nil)
 		}
 		visit(index, cachedExample{a, label})
 	}
 	failpoint.PassIn(c.job.ID, failpoint.Extract)
-	c.forwardedImages += len(indices)
+	c.numForwardedImages += len(indices)
 	if !dl.fetchOnly {
-		c.teacher.pass.ComputeLogits(dl.dataset, indices, c.abandonCh, keep)
+		c.teacher.pass.ComputeLogits(dl.dataset, indices, c.cancelCh, keep)
 		return
 	}
 	for _, index := range indices {
@@ -92,14 +92,14 @@ func (c *Computer) TeacherShared() *SharedFeatures {
 
 // Unfamiliar counts the unlabelled examples that training skips because the teacher finds them out of
 // distribution. It counts only examples whose teacher logits are cached.
-func (c *Computer) Unfamiliar() (n int) {
+func (c *Computer) Unfamiliar() (count int) {
 	d := c.job.Recipe.Data
 	for index := d.Labelled(); index < d.Train; index++ {
 		if e, ok := c.loader.cachedTeacherLogits(index); ok && teacher.Logits(e.features).IsOutOfDistribution() {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 func (dl *dataLoader) cachedTeacherLogits(index int) (e cachedExample, ok bool) {
@@ -115,11 +115,12 @@ func (dl *dataLoader) cachedTeacherLogits(index int) (e cachedExample, ok bool) 
 	return e, ok
 }
 
-// attachTeacherTargets gives training batch p the teacher's logits for its examples, and an example order
-// that skips unlabelled out-of-distribution images. If compute is false, the teacher is not run and only
-// cached logits are used, so the order is only a guess that is good enough for prefetching.
-func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, compute bool) {
-	d, n := dl.recipe.Data, p.batch.high-p.batch.low
+// attachTeacherTargets gives training batch p the teacher's logits for its
+// examples, and an example order that skips unlabelled out-of-distribution
+// images. If mayRunTeacher is false, only cached logits are used, so the order
+// is only a guess that is good enough for prefetching.
+func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, mayRunTeacher bool) {
+	d, n := dl.recipe.Data, p.batch.endExample-p.batch.firstExample
 	lessons, skipped, missing := make(map[int32]nn.Lesson, n), map[int]bool{}, map[int]bool{}
 	addLesson := func(index int, e cachedExample) {
 		logits := teacher.Logits(e.features)
@@ -137,14 +138,14 @@ func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, compute bool) {
 		return skipped[index]
 	}
 	low, high := p.firstPosition, p.firstPosition+n
-	if dl.preparationAt(p.batch.step).Mixes() { // mixup may pair the first and the last example with neighbours outside the batch
-		low, high = max(0, low-1), min(dl.sequence.Train, high+1)
+	if dl.preprocessingForStep(p.batch.step).Mixes() { // mixup may pair the first and the last example with neighbours outside the batch
+		low, high = max(0, low-1), min(dl.stepSequence.Train, high+1)
 	}
 	for order := core.Skipping(p.order, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, isSkipped); ; clear(missing) {
 		for position := low; position < high; position++ {
 			isSkipped(order.At(position))
 		}
-		if len(missing) == 0 || !compute {
+		if len(missing) == 0 || !mayRunTeacher {
 			break
 		}
 		dl.runTeacher(slices.Sorted(maps.Keys(missing)), addLesson)

@@ -26,20 +26,21 @@ func (c *Cache) Bytes() (n int64) {
 	return n
 }
 
-// Collect deletes the stored features of all images that are not in the set that needed returns. It calls
-// needed only if there are feature files. Running extraction passes restart from the remaining features.
-// If Collect is interrupted, the next call completes its work.
-func (c *Cache) Collect(needed func() (Images, error)) error {
+// Collect deletes the stored features of all images that are not in the set
+// that listNeededImages returns. It calls listNeededImages only if there are
+// feature files. Running extraction passes restart from the remaining features.
+// If the deletion is interrupted, the next call completes it.
+func (c *Cache) Collect(listNeededImages func() (Images, error)) error {
 	c.filesMu.Lock()
 	defer c.filesMu.Unlock()
 	c.mu.Lock()
-	clear(c.passes)
+	clear(c.passesByID)
 	c.mu.Unlock()
 	files := diskStore(c.opts.Dir).listFiles()
 	if len(files) == 0 {
 		return nil
 	}
-	keep, err := needed()
+	keep, err := listNeededImages()
 	if err != nil {
 		return err
 	}

@@ -20,12 +20,12 @@
 //
 // Start reading at Cache.Share in features.go.
 //
-//	features.go  Cache, which handles the workers' requests
-//	pass.go      extractionPass, which tracks the claims and deliveries of one extraction
-//	swarm.go     the peer-to-peer distribution of finished features
-//	store.go     the files on disk
-//	collect.go   garbage collection
-//	folder.go    direct access to the files, for a client that prepares a job
+//	features.go      Cache, which handles the workers' requests
+//	pass.go          extractionPass, which tracks the claims and deliveries of one extraction
+//	swarm.go         the peer-to-peer distribution of finished features
+//	store.go         the files on disk
+//	collect.go       garbage collection
+//	client_store.go  direct access to the files, for a client that prepares a job
 package features
 
 import (
@@ -70,9 +70,13 @@ type Example struct {
 
 // Options configures a Cache.
 type Options struct {
-	Dir   string // the folder for the feature files; created on first use
-	Limit int64  // the maximum total size of the feature files
-	// Room returns an error if the disk lacks the space for this many more bytes.
+	// Dir is the folder in which the Cache stores its feature files. The Cache
+	// creates it on first use.
+	Dir string
+	// Limit is the maximum total size of the feature files on disk, in bytes.
+	Limit int64
+	// Room returns an error if the disk lacks the space for this many more
+	// bytes of feature files.
 	Room func(bytes int64) error
 	// Examples lists the examples of one split of the dataset whose manifest has the given hash.
 	Examples func(manifest digest.Sum, split string) ([]Example, error)
@@ -83,40 +87,53 @@ type Options struct {
 type Cache struct {
 	opts Options
 
-	mu                      sync.Mutex // guards the three maps below; never held during I/O
-	passes                  map[digest.Sum]*activePass
-	quarantinedIncarnations map[string]string // maps a quarantined worker's name to the ID of its process
-	workersToPurge          map[string]bool   // quarantined workers whose feature files may still be on disk
+	// mu guards the Cache's three maps below. It is never held during I/O.
+	mu         sync.Mutex
+	passesByID map[digest.Sum]*activePass
+	// quarantinedIncarnationByWorker maps the name of a quarantined worker,
+	// whose results are not trusted, to the ID of that worker's process.
+	quarantinedIncarnationByWorker map[string]string
+	// workersToPurge is the set of quarantined workers whose feature files may
+	// still be on disk.
+	workersToPurge map[string]bool
 
-	filesMu sync.RWMutex // read-locked while a request is handled, and write-locked while files are deleted
+	// filesMu protects the feature files. It is read-locked while the Cache
+	// handles a worker's request, and write-locked while the Cache deletes
+	// files.
+	filesMu sync.RWMutex
 }
 
 // An activePass is an extraction pass that the Cache holds in memory, with the lock that serialises its
 // requests.
 type activePass struct {
-	// Cache.mu guards lastRequestAt and swarmOffer.
+	// Cache.mu, and not the activePass's own mutex, guards the fields
+	// lastRequestAt and swarmOffer.
 	lastRequestAt time.Time
 	swarmOffer    swarmOffer
 
-	mu              sync.Mutex
-	*extractionPass // guarded by mu; nil until the first request has started the pass
+	mu sync.Mutex
+	// mu guards the embedded extractionPass, which is nil until the first
+	// request of a worker has started the pass
+	*extractionPass
 }
 
 // New returns a Cache with no running passes. It does not access the disk.
 func New(o Options) *Cache {
-	return &Cache{opts: o, passes: map[digest.Sum]*activePass{}, quarantinedIncarnations: map[string]string{}, workersToPurge: map[string]bool{}}
+	return &Cache{opts: o, passesByID: map[digest.Sum]*activePass{}, quarantinedIncarnationByWorker: map[string]string{}, workersToPurge: map[string]bool{}}
 }
 
-// Distrust quarantines one process (incarnation) of a worker, and reports whether the process was not
-// quarantined before. The Cache rejects that process's requests, and no later call of Cache.Share returns
-// any feature that the worker has delivered. Distrust does not wait for the disk: Cache.Tidy deletes the files.
+// Distrust quarantines one process (incarnation) of a worker, and reports
+// whether the process was not quarantined before. The Cache rejects that
+// process's requests, and no later call of Cache.Share returns any feature that
+// the worker has delivered. The method does not wait for the disk: Cache.Tidy
+// deletes the files.
 func (c *Cache) Distrust(worker, incarnation string) (isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if was, known := c.quarantinedIncarnations[worker]; known && was == incarnation {
+	if was, known := c.quarantinedIncarnationByWorker[worker]; known && was == incarnation {
 		return false
 	}
-	c.quarantinedIncarnations[worker], c.workersToPurge[worker] = incarnation, true
+	c.quarantinedIncarnationByWorker[worker], c.workersToPurge[worker] = incarnation, true
 	return true
 }
 
@@ -124,7 +141,7 @@ func (c *Cache) Distrust(worker, incarnation string) (isNew bool) {
 // such a deletion, all passes restart from the remaining files.
 func (c *Cache) Tidy() error {
 	c.mu.Lock()
-	maps.DeleteFunc(c.passes, func(_ digest.Sum, r *activePass) bool { return time.Since(r.lastRequestAt) > idlePassTimeout })
+	maps.DeleteFunc(c.passesByID, func(_ digest.Sum, pass *activePass) bool { return time.Since(pass.lastRequestAt) > idlePassTimeout })
 	clean := len(c.workersToPurge) == 0
 	c.mu.Unlock()
 	if clean {
@@ -141,15 +158,17 @@ func (c *Cache) Tidy() error {
 		}
 		c.mu.Lock()
 		delete(c.workersToPurge, worker)
-		clear(c.passes)
+		clear(c.passesByID)
 		c.mu.Unlock()
 	}
 	return nil
 }
 
-// Share handles a worker's ShareFeatures request for the dataset with the given manifest hash. It stores the
-// delivered features, assigns further examples, and returns features that other workers have computed. If
-// the worker has nothing to do, Share blocks briefly. After an error the worker should continue on its own.
+// Share handles a worker's ShareFeatures request for the dataset with the given
+// manifest hash. It stores the delivered features, assigns further examples,
+// and returns features that other workers have computed. If the worker has
+// nothing to do, the call blocks briefly. After an error the worker should
+// continue on its own.
 func (c *Cache) Share(ctx context.Context, manifest digest.Sum, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
 	if err := c.Tidy(); err != nil {
 		return nil, err
@@ -170,31 +189,31 @@ func (c *Cache) Share(ctx context.Context, manifest digest.Sum, req *api.ShareFe
 func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
 	c.filesMu.RLock()
 	defer c.filesMu.RUnlock()
-	r, err := c.findOrCreatePass(manifest, req)
+	pass, err := c.findOrCreatePass(manifest, req)
 	if err != nil {
 		return nil, nil, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.extractionPass == nil {
-		if r.extractionPass, err = c.startPass(manifest, req.Shelves); err != nil {
+	pass.mu.Lock()
+	defer pass.mu.Unlock()
+	if pass.extractionPass == nil {
+		if pass.extractionPass, err = c.startPass(manifest, req.Shelves); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := r.validateRequest(req); err != nil {
+	if err := pass.validateRequest(req); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	reply = &api.ShareFeaturesResponse{Session: r.sessionID, Total: uint32(len(r.examples))}
-	if req.Session == r.sessionID {
+	reply = &api.ShareFeaturesResponse{Session: pass.sessionID, Total: uint32(len(pass.examples))}
+	if req.Session == pass.sessionID {
 		reply.Cursor = req.Cursor
 	}
-	reply.Swarm = req.Download && req.Swarm && c.maybeOfferSwarm(r, req.Client)
-	if err = r.storeDeliveries(req, time.Now()); err == nil && req.Download && !reply.Swarm {
-		err = r.fillDownload(reply, req.Client)
+	reply.Swarm = req.Download && req.Swarm && c.maybeOfferSwarm(pass, req.Client)
+	if err = pass.storeDeliveries(req, time.Now()); err == nil && req.Download && !reply.Swarm {
+		err = pass.addFeaturesToReply(reply, req.Client)
 	}
-	r.publishPieces()
-	reply.Claimed, reply.Done = r.renewAndExtendClaim(req, time.Now()), uint32(r.numDone)
-	return reply, r.deliveredCh, err
+	pass.publishPieces()
+	reply.Claimed, reply.Done = pass.renewAndExtendClaim(req, time.Now()), uint32(pass.numDone)
+	return reply, pass.deliveredCh, err
 }
 
 // findOrCreatePass validates a request, and returns the extraction pass that it belongs to. Jobs with the
@@ -213,14 +232,14 @@ func (c *Cache) findOrCreatePass(manifest digest.Sum, req *api.ShareFeaturesRequ
 	id := digest.Of(name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if incarnation, is := c.quarantinedIncarnations[req.Worker]; is && incarnation == req.Incarnation {
+	if incarnation, is := c.quarantinedIncarnationByWorker[req.Worker]; is && incarnation == req.Incarnation {
 		return nil, fmt.Errorf("%s is quarantined", req.Worker)
 	}
-	if c.passes[id] == nil {
-		c.passes[id] = &activePass{}
+	if c.passesByID[id] == nil {
+		c.passesByID[id] = &activePass{}
 	}
-	c.passes[id].lastRequestAt = time.Now()
-	return c.passes[id], nil
+	c.passesByID[id].lastRequestAt = time.Now()
+	return c.passesByID[id], nil
 }
 
 // startPass creates an extraction pass in which examples with stored features already count as done. It

@@ -31,22 +31,44 @@ const (
 // features. Each example is unclaimed, claimed by one client, or done. A client is one worker's
 // participation in the pass, with a random ID. The lock of the enclosing activePass guards all fields.
 type extractionPass struct {
-	store           diskStore
-	sessionID       uint64 // random and never 0; a new ID tells workers that the pass has restarted
-	examples        []passExample
-	deliveryLog     []delivery // the finished examples in order of delivery; an example recurs if its record was lost
-	numDone         int
-	numUnclaimed    int      // the number of examples that are neither done nor claimed
-	unclaimedStack  []uint32 // all unclaimed examples, the next one last; may also hold stale entries
-	claimsByClient  map[uint64]*workClaim
-	maxDeliveryTime time.Duration // the longest time so far between a worker's request and its next delivery
+	store diskStore
+	// sessionID identifies this run of the extraction pass. It is random and
+	// never 0. A new ID tells the workers that the pass has restarted.
+	sessionID uint64
+	examples  []passExample
+	// deliveryLog lists the examples whose features are stored, in order of
+	// delivery. An example recurs if its record on disk was lost and computed
+	// again.
+	deliveryLog []delivery
+	numDone     int
+	// numUnclaimed counts the examples whose features are neither stored nor
+	// assigned to a worker.
+	numUnclaimed int
+	// unclaimedStack holds the indices of all examples that still need a
+	// worker, with the next one to assign on top. It may also hold examples
+	// that have been claimed or finished since.
+	unclaimedStack []uint32
+	claimsByClient map[uint64]*workClaim
+	// maxDeliveryTime is the longest time so far between a worker's request and
+	// that worker's next delivery of features.
+	maxDeliveryTime time.Duration
 	numLostRecords  int
-	deliveredCh     chan struct{} // closed and replaced whenever new features are stored
+	// deliveredCh wakes the workers' waiting requests. It is closed and
+	// replaced whenever new features are stored.
+	deliveredCh chan struct{}
 
-	totalRecordBytes int64        // the size on disk of the records of all examples
-	downloadedBytes  int64        // the size of the features that responses have carried so far
-	firstSwarmClient uint64       // the first client that offered to download peer-to-peer, or 0
-	swarmSeeder      *swarmSeeder // nil unless the features are distributed peer-to-peer
+	// totalRecordBytes is the disk space that the feature records of all
+	// examples in the pass take.
+	totalRecordBytes int64
+	// directDownloadBytes is the total size of the features that the leader has
+	// sent to workers in its responses.
+	directDownloadBytes int64
+	// firstSwarmClient is the client ID of the first worker that offered to
+	// download the features peer-to-peer, or 0 if none has.
+	firstSwarmClient uint64
+	// swarmSeeder publishes the finished features for peer-to-peer download. It
+	// is nil while the leader sends all features itself.
+	swarmSeeder *swarmSeeder
 }
 
 // A featureTable describes the features of one dataset split. Its key is the hash of the frozen weights
@@ -60,8 +82,12 @@ type featureTable struct {
 type passExample struct {
 	Example
 	*featureTable
-	recordLocation        // where the example's features are on disk; zero until they are stored
-	claimedBy      uint64 // the ID of the client that is computing the example, or 0
+	// recordLocation says where the example's features are on disk, and is
+	// zero until they are stored
+	recordLocation
+	// claimedBy is the client ID of the worker that is computing the example's
+	// features, or 0 if no worker is.
+	claimedBy uint64
 }
 
 func (e *passExample) isUnclaimed() bool { return e.path == "" && e.claimedBy == 0 }
@@ -69,13 +95,18 @@ func (e *passExample) isUnclaimed() bool { return e.path == "" && e.claimedBy ==
 // A delivery records which client computed the features of an example.
 type delivery struct {
 	exampleIndex uint32
-	clientID     uint64 // 0 if the features were already on disk when the pass started
+	// clientID identifies the worker that computed the example's features. It
+	// is 0 if the features were already on disk when the extraction pass
+	// started.
+	clientID uint64
 }
 
 // A workClaim is a client's lease on the examples whose features it is computing.
 type workClaim struct {
 	exampleIndices []uint32
-	renewedAt      time.Time // the time of the client's last request
+	// renewedAt is the time of the worker's last request, which renewed its
+	// lease on the claimed examples.
+	renewedAt time.Time
 }
 
 // newExtractionPass returns a pass with a random session ID and no examples.
@@ -85,14 +116,14 @@ func newExtractionPass(s diskStore) *extractionPass {
 
 // addTable adds the examples of one feature table to the pass. Examples whose features are already on disk
 // count as done. It returns the disk space that the other examples will need.
-func (p *extractionPass) addTable(table *featureTable, all []Example) (missingBytes int64) {
-	wanted := make(map[digest.Sum]bool, len(all))
-	for _, e := range all {
+func (p *extractionPass) addTable(table *featureTable, examples []Example) (missingBytes int64) {
+	wanted := make(map[digest.Sum]bool, len(examples))
+	for _, e := range examples {
 		wanted[e.Image] = true
 	}
 	found, first := p.store.findRecords(table.key, table.floatsPerExample, wanted), len(p.examples)
 	var unclaimed []uint32
-	for k, e := range all {
+	for k, e := range examples {
 		p.examples = append(p.examples, passExample{Example: e, featureTable: table, recordLocation: found[e.Image]})
 		if i := uint32(first + k); p.examples[i].isUnclaimed() {
 			unclaimed = append(unclaimed, i)
@@ -154,21 +185,23 @@ func (p *extractionPass) storeDeliveries(req *api.ShareFeaturesRequest, now time
 	return nil
 }
 
-// tryClaimExample assigns example i to a client, and reports whether the example was still unclaimed.
-func (p *extractionPass) tryClaimExample(i uint32, client uint64) bool {
-	if !p.examples[i].isUnclaimed() {
+// tryClaimExample assigns an example to a worker (client) for feature
+// extraction, and reports whether the example was still unclaimed.
+func (p *extractionPass) tryClaimExample(exampleIndex uint32, client uint64) bool {
+	if !p.examples[exampleIndex].isUnclaimed() {
 		return false
 	}
-	p.examples[i].claimedBy, p.numUnclaimed = client, p.numUnclaimed-1
+	p.examples[exampleIndex].claimedBy, p.numUnclaimed = client, p.numUnclaimed-1
 	return true
 }
 
-func (p *extractionPass) requeueExample(i uint32) {
-	p.examples[i].recordLocation, p.examples[i].claimedBy = recordLocation{}, 0
-	p.unclaimedStack, p.numUnclaimed = append(p.unclaimedStack, i), p.numUnclaimed+1
+func (p *extractionPass) requeueExample(exampleIndex uint32) {
+	p.examples[exampleIndex].recordLocation, p.examples[exampleIndex].claimedBy = recordLocation{}, 0
+	p.unclaimedStack, p.numUnclaimed = append(p.unclaimedStack, exampleIndex), p.numUnclaimed+1
 }
 
-// releaseClaim makes the unfinished examples of a client available to other clients.
+// releaseClaim ends one worker's (client's) lease on examples, and queues the
+// examples whose features it has not delivered for other workers.
 func (p *extractionPass) releaseClaim(client uint64) {
 	if c := p.claimsByClient[client]; c != nil {
 		for _, i := range slices.Backward(c.exampleIndices) {
@@ -210,9 +243,9 @@ func (p *extractionPass) renewAndExtendClaim(req *api.ShareFeaturesRequest, now 
 	return claimed
 }
 
-// fillDownload adds to reply the features that other clients have delivered since the reply's cursor, and
+// addFeaturesToReply adds to reply the features that other clients have delivered since the reply's cursor, and
 // advances the cursor. If an example's record is missing or damaged on disk, the example is queued again.
-func (p *extractionPass) fillDownload(reply *api.ShareFeaturesResponse, client uint64) error {
+func (p *extractionPass) addFeaturesToReply(reply *api.ShareFeaturesResponse, client uint64) error {
 	var from recordReader
 	defer from.close()
 	for bytes := 0; int(reply.Cursor) < len(p.deliveryLog) && bytes < maxDownloadBytes; reply.Cursor++ {
@@ -223,7 +256,7 @@ func (p *extractionPass) fillDownload(reply *api.ShareFeaturesResponse, client u
 		}
 		if values := from.readFeatures(e.recordLocation, e.Image, e.floatsPerExample); values != nil {
 			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.exampleIndex, Label: uint32(e.Label), Values: values}), bytes+len(values)
-			p.downloadedBytes += int64(len(values))
+			p.directDownloadBytes += int64(len(values))
 		} else if p.numLostRecords++; p.numLostRecords > len(p.examples) {
 			return errors.New("the features that are written cannot be read back")
 		} else {

@@ -42,7 +42,7 @@ type recordLocation struct {
 }
 
 // recordBytes returns the size on disk of one record with the given number of floats.
-func recordBytes(floats int) int { return imageDigestBytes + 4*floats + checksumBytes }
+func recordBytes(numFloats int) int { return imageDigestBytes + 4*numFloats + checksumBytes }
 
 // workerFilePrefix returns the prefix of the names of all files that hold a worker's features.
 func workerFilePrefix(worker string) string { return digest.Of([]byte(worker)).String()[:16] + "-" }
@@ -53,9 +53,11 @@ func (s diskStore) filePath(key digest.Sum, worker string, session uint64) strin
 
 // findRecords scans the feature files under key, and returns the location of each wanted image's record. It
 // skips damaged records. For LRU eviction, it updates the modification time of each file with a match.
-func (s diskStore) findRecords(key digest.Sum, floats int, wanted map[digest.Sum]bool) map[digest.Sum]recordLocation {
-	found, dir, size := map[digest.Sum]recordLocation{}, filepath.Join(string(s), key.String()), recordBytes(floats)
-	files, _ := os.ReadDir(dir) // features that cannot be read are computed again
+func (s diskStore) findRecords(key digest.Sum, numFloats int, wanted map[digest.Sum]bool) map[digest.Sum]recordLocation {
+	found, dir, size := map[digest.Sum]recordLocation{}, filepath.Join(string(s), key.String()), recordBytes(numFloats)
+	// the error is ignored, because workers compute any features that
+	// cannot be read again
+	files, _ := os.ReadDir(dir)
 	for _, file := range files {
 		path, used := filepath.Join(dir, file.Name()), false
 		f, err := os.Open(path)
@@ -72,7 +74,9 @@ func (s diskStore) findRecords(key digest.Sum, floats int, wanted map[digest.Sum
 			}
 		}
 		if f.Close() == nil && used {
-			_ = os.Chtimes(path, time.Time{}, time.Now()) // after a failure, the file is merely evicted earlier
+			// if updating the modification time fails, LRU eviction merely deletes
+			// the feature file earlier
+			_ = os.Chtimes(path, time.Time{}, time.Now())
 		}
 	}
 	return found
@@ -84,9 +88,9 @@ func hasValidChecksum(record []byte) bool {
 }
 
 // appendRecord appends one record to a buffer: the image's hash, its features, and a checksum of both.
-func appendRecord(records []byte, id digest.Sum, values []byte) []byte {
+func appendRecord(records []byte, imageDigest digest.Sum, values []byte) []byte {
 	first := len(records)
-	records = append(append(records, id[:]...), values...)
+	records = append(append(records, imageDigest[:]...), values...)
 	return binary.LittleEndian.AppendUint32(records, crc32.Checksum(records[first:], crc32cTable))
 }
 
@@ -111,15 +115,15 @@ func appendToFile(path string, records []byte) (offset int64, err error) {
 type recordReader struct{ file *os.File }
 
 // readFeatures returns the features in an image's record, or nil if the record is missing or damaged.
-func (r *recordReader) readFeatures(at recordLocation, id digest.Sum, floats int) []byte {
+func (r *recordReader) readFeatures(at recordLocation, imageDigest digest.Sum, numFloats int) []byte {
 	if r.file == nil || r.file.Name() != at.path {
 		r.close()
 		if r.file, _ = os.Open(at.path); r.file == nil {
 			return nil
 		}
 	}
-	record := make([]byte, recordBytes(floats))
-	if _, err := r.file.ReadAt(record, at.offset); err != nil || digest.Sum(record) != id || !hasValidChecksum(record) {
+	record := make([]byte, recordBytes(numFloats))
+	if _, err := r.file.ReadAt(record, at.offset); err != nil || digest.Sum(record) != imageDigest || !hasValidChecksum(record) {
 		return nil
 	}
 	return record[imageDigestBytes : len(record)-checksumBytes]
@@ -139,13 +143,17 @@ type recordFile struct {
 
 // listFiles returns the feature files of all tables. It ignores subfolders whose names are not table keys.
 func (s diskStore) listFiles() (all []recordFile) {
-	tableDirs, _ := os.ReadDir(string(s)) // the store's folder may not exist yet
+	// the error is ignored, because the folder of the feature files may not
+	// exist yet
+	tableDirs, _ := os.ReadDir(string(s))
 	for _, tableDir := range tableDirs {
 		if _, foreign := digest.Parse(tableDir.Name()); foreign != nil {
 			continue
 		}
 		dir := filepath.Join(string(s), tableDir.Name())
-		entries, _ := os.ReadDir(dir) // another process may have removed the subfolder
+		// the error is ignored, because another process may have removed the
+		// feature table's subfolder
+		entries, _ := os.ReadDir(dir)
 		for _, e := range entries {
 			if info, err := e.Info(); err == nil {
 				all = append(all, recordFile{filepath.Join(dir, e.Name()), info})

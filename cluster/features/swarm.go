@@ -32,9 +32,16 @@ var errRecordLost = errors.New("a record of features is lost")
 type swarmSeeder struct {
 	swarm      *swarm.Swarm
 	pieceBytes int
-	pieceEnds  []int // for each piece, the index in deliveryLog after its last example
-	sealed     bool  // no more pieces follow, because all examples are published or readErr is set
-	readErr    error // set if a record is lost; workers then download from the leader, which requeues the example
+	// pieceEnds holds, for each published piece of the peer-to-peer download,
+	// the index in the pass's deliveryLog after the piece's last example.
+	pieceEnds []int
+	// sealed is true once the seeder publishes no more pieces, because all
+	// examples are published or because reading a feature record has failed.
+	sealed bool
+	// readErr is set if a feature record is lost on disk. Workers then download
+	// directly from the leader, which queues the lost example to be computed
+	// again.
+	readErr error
 }
 
 // A swarmOffer pairs the peer-to-peer download of a pass's features with the pass's session ID, by which
@@ -49,31 +56,32 @@ type swarmOffer struct {
 func (c *Cache) Swarm(session uint64) *swarm.Swarm {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range c.passes {
-		if r.swarmOffer.sessionID == session {
-			return r.swarmOffer.swarm
+	for _, pass := range c.passesByID {
+		if pass.swarmOffer.sessionID == session {
+			return pass.swarmOffer.swarm
 		}
 	}
 	return nil
 }
 
-// maybeOfferSwarm reports whether a client should download the features peer-to-peer, and creates the swarm
-// if needed. A swarm needs at least two clients. For a small pass, it is created only once direct downloads
-// have added up to enough bytes. The caller holds a.mu.
-func (c *Cache) maybeOfferSwarm(r *activePass, client uint64) bool {
-	if r.firstSwarmClient == 0 {
-		r.firstSwarmClient = client
+// maybeOfferSwarm reports whether a client should download the features
+// peer-to-peer, and creates the swarm if needed. A swarm needs at least two
+// clients. For a small pass, it is created only once direct downloads have
+// added up to enough bytes. The caller holds pass.mu.
+func (c *Cache) maybeOfferSwarm(pass *activePass, client uint64) bool {
+	if pass.firstSwarmClient == 0 {
+		pass.firstSwarmClient = client
 	}
-	if r.swarmSeeder == nil && r.firstSwarmClient != client && r.totalRecordBytes+r.downloadedBytes >= swarm.MinDownloadBytes {
-		r.swarmSeeder = &swarmSeeder{
-			swarm:      swarm.New(&api.SwarmHead{Name: fmt.Sprint("features ", r.sessionID)}, r.readPiece),
-			pieceBytes: max(swarm.PieceBytes(r.totalRecordBytes), int(min(r.totalRecordBytes/targetPieceCount, maxEnlargedPieceBytes))),
+	if pass.swarmSeeder == nil && pass.firstSwarmClient != client && pass.totalRecordBytes+pass.directDownloadBytes >= swarm.MinDownloadBytes {
+		pass.swarmSeeder = &swarmSeeder{
+			swarm:      swarm.New(&api.SwarmHead{Name: fmt.Sprint("features ", pass.sessionID)}, pass.readPiece),
+			pieceBytes: max(swarm.PieceBytes(pass.totalRecordBytes), int(min(pass.totalRecordBytes/targetPieceCount, maxEnlargedPieceBytes))),
 		}
 		c.mu.Lock()
-		r.swarmOffer = swarmOffer{r.sessionID, r.swarmSeeder.swarm}
+		pass.swarmOffer = swarmOffer{pass.sessionID, pass.swarmSeeder.swarm}
 		c.mu.Unlock()
 	}
-	return r.swarmSeeder != nil && r.swarmSeeder.readErr == nil
+	return pass.swarmSeeder != nil && pass.swarmSeeder.readErr == nil
 }
 
 // publishPieces adds each completed piece of features to the swarm. Once all examples are done, it adds the

@@ -40,7 +40,7 @@ func TestSwarmOrDownload(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range c.passes {
+	for _, r := range c.passesByID {
 		if _, err := r.readPiece(0); err == nil {
 			t.Error("a piece is read from a lost file")
 		}

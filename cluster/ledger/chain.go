@@ -71,7 +71,7 @@ func workerName(table []string, worker uint32) string {
 // The hash does not cover the job's ID, so it can be recomputed from the rows. Nor does it cover the
 // fields Measured and TookUs, which older clients do not know.
 func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
-	r := newRecordHasher(prev, entry.First, entry.ChainBefore, unixNanos)
+	r := newRecordChainHasher(prev, entry.First, entry.ChainBefore, unixNanos)
 	var shares []*api.Share
 	for _, row := range entry.Rows {
 		if len(row.Shares) > 0 {
@@ -82,11 +82,11 @@ func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
 	return r.sum()
 }
 
-// A recordHasher hashes the rows of one Raft entry, to compute the next value of the record chain.
-type recordHasher struct{ h hash.Hash }
+// A recordChainHasher hashes the rows of one Raft entry, to compute the next value of the record chain.
+type recordChainHasher struct{ h hash.Hash }
 
-func newRecordHasher(prev []byte, first uint64, chainBefore []byte, unixNanos int64) *recordHasher {
-	r := &recordHasher{sha256.New()}
+func newRecordChainHasher(prev []byte, first uint64, chainBefore []byte, unixNanos int64) *recordChainHasher {
+	r := &recordChainHasher{sha256.New()}
 	r.writeBytes([]byte("convoy record 2"))
 	r.writeBytes(prev)
 	r.writeUint(uint64(unixNanos))
@@ -108,7 +108,7 @@ type hashedRow interface {
 	GetPublishedUs() uint32
 }
 
-func (r *recordHasher) writeRow(row hashedRow, workers []string, shares []*api.Share) {
+func (r *recordChainHasher) writeRow(row hashedRow, workers []string, shares []*api.Share) {
 	r.writeBytes(row.GetGradientDigest())
 	r.writeUint(math.Float64bits(row.GetLossSum()))
 	r.writeUint(uint64(row.GetCorrect()))
@@ -127,21 +127,21 @@ func (r *recordHasher) writeRow(row hashedRow, workers []string, shares []*api.S
 
 // writeOptionalField hashes a named value only if it is not zero. So rows without the field, such as those
 // of older releases, keep their hash.
-func (r *recordHasher) writeOptionalField(name string, n uint32) {
+func (r *recordChainHasher) writeOptionalField(name string, n uint32) {
 	if n > 0 {
 		r.writeBytes([]byte(name))
 		r.writeUint(uint64(n))
 	}
 }
 
-func (r *recordHasher) sum() []byte { return r.h.Sum(nil) }
+func (r *recordChainHasher) sum() []byte { return r.h.Sum(nil) }
 
-func (r *recordHasher) writeBytes(b []byte) {
+func (r *recordChainHasher) writeBytes(b []byte) {
 	r.writeUint(uint64(len(b)))
 	r.h.Write(b) // writing to a hash never fails
 }
 
-func (r *recordHasher) writeUint(u uint64) {
+func (r *recordChainHasher) writeUint(u uint64) {
 	r.h.Write(binary.LittleEndian.AppendUint64(nil, u))
 }
 
@@ -149,12 +149,23 @@ func (r *recordHasher) writeUint(u uint64) {
 // the record chain's value after the complete entry. So an entry ends at the row where the computed hash
 // equals the stored one. If the rows stop within an entry, that entry is verified once the rest arrives.
 type chainVerifier struct {
-	nextStep         uint64        // the step that the next row must have
-	resultChain      digest.Sum    // the hash chain over the gradients of all steps before nextStep
-	recordChain      []byte        // the value of the record chain after the last complete Raft entry
-	entryHasher      *recordHasher // hashes the rows of the current Raft entry; nil between entries
-	entryFirstStep   uint64        // the first step of the current Raft entry
-	entryRecordChain []byte        // the record chain value that the current entry's rows store
+	// nextStep is the step number that the next ledger row must have.
+	nextStep uint64
+	// resultChain is the running hash of the gradients of all steps before
+	// nextStep.
+	resultChain digest.Sum
+	// recordChain is the value of the ledger's audit hash chain after the last
+	// Raft entry whose rows have all been verified.
+	recordChain []byte
+	// entryHasher hashes the ledger rows of the Raft entry that is being
+	// verified. It is nil between entries.
+	entryHasher *recordChainHasher
+	// entryFirstStep is the first step that the Raft entry under verification
+	// commits.
+	entryFirstStep uint64
+	// entryRecordChain is the value of the audit hash chain that all ledger
+	// rows of the Raft entry under verification must store.
+	entryRecordChain []byte
 }
 
 // clone returns a deep copy of the verifier, which can check further rows without affecting the original.
@@ -165,7 +176,7 @@ func (v *chainVerifier) clone() chainVerifier {
 		if err != nil {
 			panic(err) // unreachable, because SHA-256 supports cloning
 		}
-		n.entryHasher = &recordHasher{h}
+		n.entryHasher = &recordChainHasher{h}
 	}
 	return n
 }
@@ -190,7 +201,7 @@ func (v *chainVerifier) verifyRow(r *api.LedgerRow) error {
 		}
 	}
 	if v.entryHasher == nil {
-		v.entryHasher, v.entryFirstStep, v.entryRecordChain = newRecordHasher(v.recordChain, r.Step, v.resultChain[:], r.UnixNanos), r.Step, r.RecordChain
+		v.entryHasher, v.entryFirstStep, v.entryRecordChain = newRecordChainHasher(v.recordChain, r.Step, v.resultChain[:], r.UnixNanos), r.Step, r.RecordChain
 	}
 	if !bytes.Equal(v.entryRecordChain, r.RecordChain) {
 		return &BrokenError{

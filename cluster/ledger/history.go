@@ -13,13 +13,22 @@ import (
 // Epoch holds the metrics of one epoch. The training metrics are averages over its steps, each measured
 // before that step's update. The other metrics come from the evaluation at the end of the epoch.
 type Epoch struct {
-	Epoch         int     // the epoch's number, counted from 1
-	Stage         int     // the index of the training stage that contains the epoch's last training step
-	LearningRate  float32 // the learning rate of the epoch's last training step
-	TrainLoss     float64 // the mean loss over the epoch's training examples
-	TrainAccuracy float64 // the fraction of correctly classified training examples, from 0 to 1
-	// Validation is nil if the job has no validation examples. If it has some, Test is set only for the
-	// last epoch of a finished job. Both are nil if the job has no test examples.
+	// Epoch is the epoch's position in the job, counted from 1.
+	Epoch int
+	// Stage is the index of the training stage that contains the epoch's last
+	// training step.
+	Stage int
+	// LearningRate is the learning rate of the epoch's last training step.
+	LearningRate float32
+	// TrainLoss is the mean loss over the epoch's training examples.
+	TrainLoss float64
+	// TrainAccuracy is the fraction of the epoch's training examples that were
+	// classified correctly, from 0 to 1.
+	TrainAccuracy float64
+	// Validation and Test hold the metrics of the epoch's evaluation.
+	// Validation is nil if the job has no validation examples. If the job has
+	// some, Test is set only for the last epoch of a finished job. Both are nil
+	// if the job has no test examples.
 	Validation, Test *api.Scores
 	// Took is the duration of the epoch's training steps and evaluation, without interruptions of the job.
 	Took time.Duration
@@ -55,19 +64,28 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 // A Tally aggregates ledger rows into epoch metrics, one row at a time and in constant memory. The zero value
 // is ready for the row of step 0.
 type Tally struct {
-	// Recipe may be nil if the job has neither training stages nor local SGD. With local SGD, it lets each
-	// round count as its number of local steps.
-	Recipe        *job.Recipe
-	TrainingSteps int           // the number of training steps in all rows so far
-	Took          time.Duration // the total duration of all steps so far
+	// Recipe is the configuration of the job whose ledger rows are aggregated.
+	// It may be nil if the job has neither training stages nor local SGD. With
+	// local SGD, it lets each round count as its number of local steps.
+	Recipe *job.Recipe
+	// TrainingSteps is the number of training steps in all ledger rows added so
+	// far.
+	TrainingSteps int
+	// Took is the total duration of the steps in all ledger rows added so far,
+	// without interruptions of the job.
+	Took time.Duration
 
-	stopwatch            Stopwatch
-	stepTimeAtEpochStart time.Duration  // the total duration of the steps before the current epoch
-	epochTotals          trainingTotals // the loss and accuracy sums of the current epoch's training steps
+	stopwatch StepTimer
+	// stepTimeAtEpochStart is the total duration of the steps before the
+	// current epoch.
+	stepTimeAtEpochStart time.Duration
+	// epochTotals holds the loss and accuracy sums of the current epoch's
+	// training steps.
+	epochTotals trainingTotals
 }
 
-// Add accumulates the next ledger row. If the row is the evaluation that ends an epoch, Add returns that
-// epoch's metrics, with LearningRate unset.
+// Add accumulates the next ledger row. If the row is the evaluation that ends
+// an epoch, the method returns that epoch's metrics, with LearningRate unset.
 func (a *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
 	stage, batches := 0, 1
 	if r, step := a.Recipe, int(row.GetStep()); r != nil {

@@ -25,11 +25,14 @@ const (
 	fileMagic        = "convoy ledger 1\n"
 	headerSize       = len(fileMagic) + len(digest.Sum{}) + 8
 	recordPrefixSize = 4 + 8
-	maxRowBytes      = 1 << 20 // a longer length prefix counts as damage, so it cannot cause a huge allocation
+	// maxRowBytes limits the encoded size of one ledger row. A larger length
+	// prefix counts as damage, so a corrupt file cannot cause a huge
+	// allocation.
+	maxRowBytes = 1 << 20
 )
 
-// file is the subset of *os.File that a Ledger uses. Tests substitute a disk that fails.
-type file interface {
+// ledgerFile is the subset of *os.File that a Ledger uses. Tests substitute a disk that fails.
+type ledgerFile interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
@@ -51,22 +54,33 @@ type Ledger struct {
 	initialChain digest.Sum
 	tornBytes    int64
 
-	mu           sync.Mutex // guards the fields below, and serialises writes to the file
-	file         file
-	rowOffsets   []int64       // the file offset of each row, followed by the offset of the end of the file
-	tailVerifier chainVerifier // the state of the hash chains after the last row
-	fatalErr     error         // set by Close, or by a write that may have damaged the file; blocks further writes
+	// mu guards the Ledger's fields below, and serialises writes to the ledger
+	// file.
+	mu   sync.Mutex
+	file ledgerFile
+	// rowOffsets holds the file offset of each ledger row, followed by the
+	// offset of the end of the file.
+	rowOffsets []int64
+	// tailVerifier holds the state of both hash chains after the ledger's last
+	// row. Append checks new rows against it.
+	tailVerifier chainVerifier
+	// fatalErr is the error that all further writes to the ledger return. Close
+	// sets it, and so does a failed write that may have damaged the file.
+	fatalErr error
 }
 
-// Open opens the ledger at path, and creates it if necessary. chain0 is the initial value of the job's result
-// chain, which must match the file's header. If chain0 is zero, Open accepts any existing ledger.
+// Open opens the ledger at path, and creates it if necessary. initialChain is
+// the initial value of the job's result chain (the running hash of its
+// gradients), which must match the file's header. If initialChain is zero, Open
+// accepts any existing ledger.
 //
-// Open truncates a record that a crash has left incomplete (see Ledger.Torn). If the rows do not match their
-// hash chains, Open returns an error and changes nothing.
-func Open(path string, chain0 digest.Sum) (*Ledger, error) {
+// Open truncates a record that a crash has left incomplete (see Ledger.Torn).
+// If the rows do not match their hash chains, Open returns an error and changes
+// nothing.
+func Open(path string, initialChain digest.Sum) (*Ledger, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if errors.Is(err, os.ErrNotExist) && !chain0.IsZero() {
-		if err := createEmptyLedger(path, chain0); err != nil {
+	if errors.Is(err, os.ErrNotExist) && !initialChain.IsZero() {
+		if err := createEmptyLedger(path, initialChain); err != nil {
 			return nil, fmt.Errorf("create ledger %s: %w; %w", path, err, ErrDisk)
 		}
 		f, err = os.OpenFile(path, os.O_RDWR, 0)
@@ -78,7 +92,7 @@ func Open(path string, chain0 digest.Sum) (*Ledger, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open ledger: %w", err), f.Close())
 	}
-	l, err := loadLedger(failpoint.File{File: f}, path, info.Size(), chain0)
+	l, err := loadLedger(failpoint.File{File: f}, path, info.Size(), initialChain)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -87,8 +101,8 @@ func Open(path string, chain0 digest.Sum) (*Ledger, error) {
 
 // createEmptyLedger writes and syncs the header under a temporary name, and then renames the file. So a
 // ledger file always has a complete header.
-func createEmptyLedger(path string, chain0 digest.Sum) error {
-	header := append([]byte(fileMagic), chain0[:]...)
+func createEmptyLedger(path string, initialChain digest.Sum) error {
+	header := append([]byte(fileMagic), initialChain[:]...)
 	header = binary.LittleEndian.AppendUint64(header, xxh3.Hash(header))
 	return failpoint.Replacement{Suffix: ".tmp", Mode: 0o600}.Write(path, func(f io.Writer) error {
 		_, err := f.Write(header)
@@ -96,14 +110,14 @@ func createEmptyLedger(path string, chain0 digest.Sum) error {
 	})
 }
 
-func loadLedger(f file, path string, size int64, chain0 digest.Sum) (*Ledger, error) {
+func loadLedger(f ledgerFile, path string, size int64, initialChain digest.Sum) (*Ledger, error) {
 	first, err := readHeader(f, path)
 	if err != nil {
 		return nil, err
 	}
 	l := &Ledger{path: path, file: f, initialChain: first}
-	if !chain0.IsZero() && chain0 != l.initialChain {
-		return nil, fmt.Errorf("ledger %s belongs to a run that begins with chain %s, this one with %s: use another folder", path, l.initialChain, chain0)
+	if !initialChain.IsZero() && initialChain != l.initialChain {
+		return nil, fmt.Errorf("ledger %s belongs to a run that begins with chain %s, this one with %s: use another folder", path, l.initialChain, initialChain)
 	}
 	l.rowOffsets, l.tailVerifier = []int64{int64(headerSize)}, chainVerifier{resultChain: l.initialChain}
 	if err := l.scanAndRepair(size); err != nil {
@@ -113,17 +127,17 @@ func loadLedger(f file, path string, size int64, chain0 digest.Sum) (*Ledger, er
 }
 
 // readHeader validates the header of a ledger file, and returns the initial value of the result chain.
-func readHeader(f io.ReaderAt, path string) (chain0 digest.Sum, err error) {
+func readHeader(f io.ReaderAt, path string) (initialChain digest.Sum, err error) {
 	header := make([]byte, headerSize)
 	if _, err := f.ReadAt(header, 0); err != nil && !errors.Is(err, io.EOF) {
-		return chain0, fmt.Errorf("read ledger %s: %w", path, err)
+		return initialChain, fmt.Errorf("read ledger %s: %w", path, err)
 	}
 	body := header[:headerSize-8]
 	if !bytes.HasPrefix(header, []byte(fileMagic)) || xxh3.Hash(body) != binary.LittleEndian.Uint64(header[len(body):]) {
-		return chain0, fmt.Errorf("%s is not a ledger of this version of convoy: %w", path, ErrDamaged)
+		return initialChain, fmt.Errorf("%s is not a ledger of this version of convoy: %w", path, ErrDamaged)
 	}
-	copy(chain0[:], body[len(fileMagic):])
-	return chain0, nil
+	copy(initialChain[:], body[len(fileMagic):])
+	return initialChain, nil
 }
 
 // scanAndRepair reads and verifies all rows, and records their offsets. It truncates a torn write at the end

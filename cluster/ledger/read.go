@@ -10,9 +10,10 @@ import (
 	"convoy/api"
 )
 
-// Read iterates over the rows of the ledger at path without modifying the file. Another process may be
-// appending, so an incomplete record ends the iteration without an error. Read verifies the hash chains, and
-// stops after yielding an error.
+// Read iterates over the rows of the ledger at path without modifying the file.
+// Another process may be appending, so an incomplete record ends the iteration
+// without an error. The iterator verifies the hash chains, and stops after
+// yielding an error.
 func Read(path string) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
 		f, err := os.Open(path)
@@ -21,7 +22,7 @@ func Read(path string) iter.Seq2[*api.LedgerRow, error] {
 			return
 		}
 		stopped := errors.New("stopped")
-		err = readRows(f, path, func(row *api.LedgerRow) error {
+		err = visitVerifiedRows(f, path, func(row *api.LedgerRow) error {
 			if !yield(row, nil) {
 				return stopped
 			}
@@ -47,9 +48,9 @@ func Is(path string) bool {
 	return errors.Join(err, f.Close()) == nil
 }
 
-// readRows verifies each complete row of a ledger file, and passes it to visit.
-func readRows(f *os.File, path string, visit func(*api.LedgerRow) error) error {
-	chain0, err := readHeader(f, path)
+// visitVerifiedRows verifies each complete row of a ledger file, and passes it to visit.
+func visitVerifiedRows(f *os.File, path string, visit func(*api.LedgerRow) error) error {
+	initialChain, err := readHeader(f, path)
 	if err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func readRows(f *os.File, path string, visit func(*api.LedgerRow) error) error {
 	}
 	size := info.Size()
 	in := io.NewSectionReader(f, 0, size)
-	tail := chainVerifier{resultChain: chain0}
+	tail := chainVerifier{resultChain: initialChain}
 	for offset := int64(headerSize); ; {
 		row, end, err := readRow(in, offset, size)
 		if errors.Is(err, errIncompleteRecord) {

@@ -7,15 +7,20 @@ import (
 	"convoy/api"
 )
 
-// A Stopwatch reads ledger rows in order, and separates the time that a job spent on its steps from the time
+// A StepTimer reads ledger rows in order, and separates the time that a job spent on its steps from the time
 // that it was interrupted. The zero value can start at any step.
 //
 // The leader records each step's duration in its row. Rows of older releases have only the time at which the
 // step ended. For such rows, the first step and any step that seems to include an interruption count as 0.
-type Stopwatch struct {
-	lastStepEndNanos                        int64 // when the previous step ended, in Unix nanoseconds
-	stageIndex                              int
-	trainTimePerExample, evalTimePerExample time.Duration // measured in the stage's latest training step and evaluation
+type StepTimer struct {
+	// lastStepEndNanos is the time at which the previous step ended, in Unix
+	// nanoseconds. It is 0 before the first ledger row.
+	lastStepEndNanos int64
+	stageIndex       int
+	// trainTimePerExample and evalTimePerExample are the times per example of
+	// the current training stage's latest training step and evaluation. Only
+	// ledger rows without a recorded duration update them.
+	trainTimePerExample, evalTimePerExample time.Duration
 }
 
 // A step without a recorded duration is assumed to include an interruption if it exceeds both thresholds:
@@ -28,11 +33,13 @@ const (
 
 // MeasureStep takes the next ledger row and the index of its training stage. It returns how long the job
 // worked on the step, and how long the job was idle since the previous step.
-func (w *Stopwatch) MeasureStep(row *api.LedgerRow, stage int) (took, idle time.Duration) {
+func (w *StepTimer) MeasureStep(row *api.LedgerRow, stage int) (took, idle time.Duration) {
 	endNanos := row.DoneUnixNanos()
-	gap := time.Duration(max(0, endNanos-cmp.Or(w.lastStepEndNanos, endNanos))) // the wall clock may have been set back
+	// the time between two steps is clamped to 0, because the wall clock
+	// may have been set back
+	gap := time.Duration(max(0, endNanos-cmp.Or(w.lastStepEndNanos, endNanos)))
 	if stage != w.stageIndex {
-		*w = Stopwatch{stageIndex: stage}
+		*w = StepTimer{stageIndex: stage}
 	}
 	w.lastStepEndNanos = endNanos
 	if took = time.Duration(row.GetTookUs()) * time.Microsecond; took > 0 {

@@ -12,7 +12,9 @@ import (
 type stepKind struct {
 	stageIndex   int
 	isEvaluation bool
-	isCacheWarm  bool // the feature cache holds the frozen layers' outputs for the steps' examples
+	// isCacheWarm is true if the feature cache already holds the frozen layers'
+	// outputs for the steps' examples.
+	isCacheWarm bool
 }
 
 // A workload is the number of multiply-adds in one or more steps of the same kind.
@@ -26,17 +28,21 @@ type workload struct {
 // including any earlier job that this one continues.
 type workModel struct {
 	recipe                job.Recipe
-	seq                   job.Sequence
+	stepSequence          job.Sequence
 	trainingStepsPerEpoch int
 	stages                []job.StageSpan
 	costsByStage          []steptime.Cost
-	numFeatureCaches      int // the number of separate feature caches; each sees only its worker's examples
-	cachesEmptyAtStep     int // the training step at whose start the feature caches were last empty
+	// numFeatureCaches is the number of separate feature caches among the job's
+	// workers. Each cache sees only its own worker's examples.
+	numFeatureCaches int
+	// cachesEmptyAtStep is the training step at whose start the workers'
+	// feature caches were last empty.
+	cachesEmptyAtStep int
 }
 
 func newWorkModel(r job.Recipe, costs []steptime.Cost) workModel {
 	seq := r.Sequence()
-	m := workModel{recipe: r, seq: seq, trainingStepsPerEpoch: seq.TrainingPerEpoch(), stages: steptime.Stages(r), costsByStage: costs, numFeatureCaches: 1}
+	m := workModel{recipe: r, stepSequence: seq, trainingStepsPerEpoch: seq.TrainingPerEpoch(), stages: steptime.Stages(r), costsByStage: costs, numFeatureCaches: 1}
 	if len(costs) == 0 { // without costs, assume that a backward pass takes as long as two forward passes
 		m.costsByStage = slices.Repeat([]steptime.Cost{{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, len(m.stages))
 	}
@@ -46,8 +52,8 @@ func newWorkModel(r job.Recipe, costs []steptime.Cost) workModel {
 // stepWork returns the work of step t, including any feature extraction that the step waits for. t must not
 // be the job's final test.
 func (m workModel) stepWork(t int) workload {
-	s, n := m.recipe.StageAt(t), m.seq.TrainingBefore(t)
-	if step := m.seq.At(t); step.Evaluation {
+	s, n := m.recipe.StageAt(t), m.stepSequence.TrainingBefore(t)
+	if step := m.stepSequence.At(t); step.Evaluation {
 		return m.evaluationWork(s, step.Epoch, step.Epoch+1)
 	}
 	l := m.trainingWork(s, n, n+1)
@@ -63,12 +69,14 @@ func (m workModel) extractionWork(s job.StageSpan) workload {
 	return workload{stepKind{stageIndex: s.Index}, m.costsByStage[s.Index].Teacher + m.costsByStage[s.Index].Extraction}
 }
 
-// extractionPassWork returns the work of one of the two passes before a training stage: the teacher's pass
-// if teacher is true, and otherwise the feature extraction. The teacher's pass runs first, so for the
-// feature extraction, before is the work of the teacher's pass.
-func (m workModel) extractionPassWork(s job.StageSpan, teacher bool) (work, before float64) {
+// extractionPassWork returns the multiply-adds of one of the two passes over
+// the dataset that precede a training stage: the teacher network's pass if
+// isTeacherPass is true, and otherwise the feature extraction. The teacher's
+// pass runs first, so for the feature extraction, precedingWork is the work of
+// the teacher's pass.
+func (m workModel) extractionPassWork(s job.StageSpan, isTeacherPass bool) (work, precedingWork float64) {
 	c := m.costsByStage[s.Index]
-	if teacher {
+	if isTeacherPass {
 		return c.Teacher, 0
 	}
 	return c.Extraction, c.Teacher
@@ -77,14 +85,14 @@ func (m workModel) extractionPassWork(s job.StageSpan, teacher bool) (work, befo
 // workFromStep returns the work of step t and all later steps. Epochs with equal work are merged into one
 // entry, so the result stays short.
 func (m workModel) workFromStep(t int) (all []workload) {
-	if t >= m.seq.Len() {
+	if t >= m.stepSequence.Len() {
 		return nil
 	}
 	for _, s := range m.stages {
-		if s.First >= m.seq.TrainingBefore(t) {
+		if s.First >= m.stepSequence.TrainingBefore(t) {
 			all = append(all, m.extractionWork(s))
 		}
-		for n := max(s.First, m.seq.TrainingBefore(t)); n < s.End; {
+		for n := max(s.First, m.stepSequence.TrainingBefore(t)); n < s.End; {
 			end := s.End
 			if m.costsByStage[s.Index].Training.Frozen > 0 && m.cacheMissRate(s, n) > 0 {
 				end = min(end, (n/m.trainingStepsPerEpoch+1)*m.trainingStepsPerEpoch)
@@ -93,20 +101,20 @@ func (m workModel) workFromStep(t int) (all []workload) {
 		}
 		// Evaluations form three groups: the first may fill the feature cache, and the last may use more
 		// test-time augmentations than those in between.
-		epoch, after := max(s.First/m.trainingStepsPerEpoch, m.seq.Before+t/m.seq.PerEpoch()), s.End/m.trainingStepsPerEpoch
+		epoch, after := max(s.First/m.trainingStepsPerEpoch, m.stepSequence.Before+t/m.stepSequence.PerEpoch()), s.End/m.trainingStepsPerEpoch
 		for _, end := range []int{epoch + 1, after - 1, after} {
 			if epoch < end && end <= after {
 				all, epoch = append(all, m.evaluationWork(s, epoch, end)), end
 			}
 		}
 	}
-	if m.seq.Val > 0 {
+	if m.stepSequence.Val > 0 {
 		last := len(m.stages) - 1
-		pass, views := m.costsByStage[last].Evaluation, m.recipe.Views(m.seq.ModelStep()).Len()
+		pass, views := m.costsByStage[last].Evaluation, m.recipe.Views(m.stepSequence.ModelStep()).Len()
 		if pass.Shared {
 			pass.Frozen = 0
 		}
-		all = append(all, workload{stepKind{last, true, pass.Shared}, float64(m.seq.Test*views) * (pass.Always + pass.Frozen)})
+		all = append(all, workload{stepKind{last, true, pass.Shared}, float64(m.stepSequence.Test*views) * (pass.Always + pass.Frozen)})
 	}
 	return all
 }
@@ -115,29 +123,30 @@ func (m workModel) workFromStep(t int) (all []workload) {
 // feature cache.
 func (m workModel) trainingWork(s job.StageSpan, first, end int) workload {
 	before := func(n int) int64 {
-		return int64(n/m.trainingStepsPerEpoch)*int64(m.seq.Trained()) + int64(m.seq.First(n%m.trainingStepsPerEpoch))
+		return int64(n/m.trainingStepsPerEpoch)*int64(m.stepSequence.Trained()) + int64(m.stepSequence.First(n%m.trainingStepsPerEpoch))
 	}
 	examples := float64(before(end) - before(first))
 	c, missing, updates := m.costsByStage[s.Index], m.cacheMissRate(s, first), end-first
 	if m.recipe.Local() { // in local SGD, each replica also runs its own optimizer for each batch
 		_, batches := m.recipe.BatchesOf(job.StageSpan{First: first, End: end})
-		updates += batches * m.seq.MicroBatches
+		updates += batches * m.stepSequence.MicroBatches
 	}
 	each := c.Training.Always + float64(missing*c.Training.Frozen)
 	return workload{stepKind{stageIndex: s.Index, isCacheWarm: missing == 0}, float64(examples*each) + float64(float64(updates)*c.Update)}
 }
 
-// cacheMissRate returns the expected fraction of training step n's examples that miss their worker's feature
-// cache. Each epoch gives an example to one random worker. With random flips, that worker caches only one of
-// the example's two mirror images.
-func (m workModel) cacheMissRate(s job.StageSpan, n int) float64 {
+// cacheMissRate returns the expected fraction of a training step's examples
+// that miss their worker's feature cache. Each epoch gives an example to one
+// random worker. With random flips, that worker caches only one of the
+// example's two mirror images.
+func (m workModel) cacheMissRate(s job.StageSpan, trainingStep int) float64 {
 	const negligible = 0.01
 	pass := m.costsByStage[s.Index].Training
 	if pass.Shared {
 		return 0
 	}
 	since := m.cacheFillStartStep(pass)
-	epochs := n/m.trainingStepsPerEpoch - since/m.trainingStepsPerEpoch
+	epochs := trainingStep/m.trainingStepsPerEpoch - since/m.trainingStepsPerEpoch
 	if pass.Frozen == 0 || epochs <= 0 {
 		return 1
 	}
@@ -145,7 +154,9 @@ func (m workModel) cacheMissRate(s job.StageSpan, n int) float64 {
 	if s.Augmentation(m.recipe.Augment).Flip {
 		hit /= 2
 	}
-	first := 1 - float64(since%m.trainingStepsPerEpoch)/float64(m.trainingStepsPerEpoch) // the fraction of the first epoch during which the caches were filling
+	// the fraction of the first epoch during which the feature caches were
+	// filling
+	first := 1 - float64(since%m.trainingStepsPerEpoch)/float64(m.trainingStepsPerEpoch)
 	if share := (1 - float64(first*hit)) * fmath.Power(1-hit, epochs-1); share > negligible {
 		return share
 	}
@@ -161,16 +172,16 @@ func (m workModel) cacheFillStartStep(p steptime.Pass) int {
 // evaluationWork returns the work of the evaluations after epochs [first, end), which must all cost the same.
 // A worker evaluates the same examples each time, so one evaluation fills its feature cache.
 func (m workModel) evaluationWork(s job.StageSpan, first, end int) workload {
-	pass, t := m.costsByStage[s.Index].Evaluation, steptime.StepOf(m.seq, (first+1)*m.trainingStepsPerEpoch)-1
+	pass, t := m.costsByStage[s.Index].Evaluation, steptime.StepOf(m.stepSequence, (first+1)*m.trainingStepsPerEpoch)-1
 	views := m.recipe.Views(t)
 	warm := pass.Shared
 	if !warm && pass.Frozen > 0 {
 		filledEarlier := first > m.cacheFillStartStep(pass)/m.trainingStepsPerEpoch
-		warm = filledEarlier && views == m.recipe.Views(t-m.seq.PerEpoch())
+		warm = filledEarlier && views == m.recipe.Views(t-m.stepSequence.PerEpoch())
 	}
 	each := pass.Always
 	if !warm {
 		each += pass.Frozen
 	}
-	return workload{stepKind{s.Index, true, warm}, float64(end-first) * float64(m.seq.At(t).Examples*views.Len()) * each}
+	return workload{stepKind{s.Index, true, warm}, float64(end-first) * float64(m.stepSequence.At(t).Examples*views.Len()) * each}
 }

@@ -1,11 +1,14 @@
-// Package pace estimates a job's remaining time from the rows of its ledger. Coordinators and readers of a
-// run's folder put the estimate into the job's status, from which all front ends take it.
+// Package pace estimates a job's remaining time from the rows of its ledger.
+// Coordinators and readers of a run's folder put the estimate into the job's
+// status, from which all front ends take it.
 //
-// The cost of steps differs by orders of magnitude: a classifier head trains on cached features in
-// microseconds, and the next stage trains all layers. So a workModel (model.go) counts the multiply-adds of
-// each step, and a pace.Pace (pace.go) measures the throughput separately for each kind of step. A kind that
-// has not run yet is assumed to have the throughput of the others. Progress bars show the counted work
-// itself, which pace.Work (work.go) computes.
+// The cost of steps differs by orders of magnitude: a classifier head trains on
+// cached features in microseconds, and the next stage trains all layers. So a
+// workModel (model.go) counts the multiply-adds of each step, and a [Pace]
+// (pace.go) measures the throughput separately for each kind of step. A kind
+// that has not run yet is assumed to have the throughput of the others.
+// Progress bars show the counted work itself, which a [Work] (work.go)
+// computes.
 //
 // Start reading at pace.go. The tests are in the parent folder:
 //
@@ -32,19 +35,29 @@ const Least = time.Second
 // concurrent use.
 type Pace struct {
 	workModel
-	sharesFeatureCache bool // all workers run in one process and use one feature cache
-	stopwatch          ledger.Stopwatch
-	nextStep           int // the first step that has not finished
-	measuredTime       time.Duration
-	throughputByKind   map[stepKind]throughputAverage
-	fallbackThroughput throughputAverage // averages all steps with a cold feature cache; used for kinds not yet measured
-	wasInterrupted     bool              // the job has been idle since its last training step
+	// sharesFeatureCache is true if all of the job's workers run in one process
+	// and use one feature cache.
+	sharesFeatureCache bool
+	stopwatch          ledger.StepTimer
+	// nextStep is the job's first step that has not finished.
+	nextStep         int
+	measuredTime     time.Duration
+	throughputByKind map[stepKind]throughputAverage
+	// fallbackThroughput averages the throughput of all steps with a cold
+	// feature cache. The estimate uses it for the kinds of steps that have not
+	// been measured yet.
+	fallbackThroughput throughputAverage
+	// wasInterrupted is true if the job has been idle between two steps since
+	// its last training step.
+	wasInterrupted bool
 }
 
-// New returns an estimator for a job that has not started. costs has one element for each training stage, or
-// is empty if all layers train throughout. oneProcess says that the workers share one feature cache.
-func New(r job.Recipe, costs []steptime.Cost, oneProcess bool) *Pace {
-	return &Pace{workModel: newWorkModel(r, costs), sharesFeatureCache: oneProcess, throughputByKind: map[stepKind]throughputAverage{}}
+// New returns an estimator of the remaining time for a job that has not
+// started. costs has one element for each training stage, or is empty if all
+// layers train throughout. sharesFeatureCache says that all workers run in one
+// process and use one feature cache.
+func New(r job.Recipe, costs []steptime.Cost, sharesFeatureCache bool) *Pace {
+	return &Pace{workModel: newWorkModel(r, costs), sharesFeatureCache: sharesFeatureCache, throughputByKind: map[stepKind]throughputAverage{}}
 }
 
 // minInterruption is the shortest idle time between two steps that counts as an interruption. Shorter gaps
@@ -54,14 +67,14 @@ const minInterruption = 100 * time.Millisecond
 // Add updates the measured throughput with the ledger row of a finished step. It ignores rows that are not
 // newer than the last one.
 func (e *Pace) Add(row *api.LedgerRow) {
-	if row.Step < uint64(e.nextStep) || row.Step >= uint64(e.seq.Len()) {
+	if row.Step < uint64(e.nextStep) || row.Step >= uint64(e.stepSequence.Len()) {
 		return
 	}
 	t := int(row.Step)
 	took, idle := e.stopwatch.MeasureStep(row, e.recipe.StageAt(t).Index)
 	e.nextStep, e.measuredTime, e.wasInterrupted = t+1, e.measuredTime+took, e.wasInterrupted || idle > minInterruption
 	if row.Final { // after early stopping, the final test comes before the planned last step
-		e.nextStep = e.seq.Len()
+		e.nextStep = e.stepSequence.Len()
 	}
 	if took == 0 || row.Final {
 		return
@@ -79,14 +92,14 @@ func (e *Pace) Add(row *api.LedgerRow) {
 // updateCacheModel infers from a training step how many feature caches there are, and whether an interruption
 // has emptied them. Pausing a job empties the caches and a change of leader does not. The row does not say
 // which happened, so the step's duration decides.
-func (e *Pace) updateCacheModel(row *api.LedgerRow, took time.Duration) {
+func (e *Pace) updateCacheModel(row *api.LedgerRow, stepTime time.Duration) {
 	if !e.sharesFeatureCache {
 		e.numFeatureCaches = max(1, len(row.Workers))
 	}
 	if e.wasInterrupted {
 		empty := e.workModel
-		empty.cachesEmptyAtStep = e.seq.TrainingBefore(int(row.Step))
-		if took.Seconds() > e.estimateSeconds(empty.stepWork(int(row.Step)))/4 {
+		empty.cachesEmptyAtStep = e.stepSequence.TrainingBefore(int(row.Step))
+		if stepTime.Seconds() > e.estimateSeconds(empty.stepWork(int(row.Step)))/4 {
 			e.workModel = empty
 		}
 	}
@@ -106,17 +119,18 @@ func (e *Pace) Left() time.Duration {
 	return time.Duration(min(seconds, 1e9) * float64(time.Second))
 }
 
-// LeftDuring returns the job's estimated remaining time while its next step waits for a feature extraction.
-// The extraction's finished fraction has risen from from to to within the duration took. teacher says that
-// the running pass computes the teacher's logits.
-func (e *Pace) LeftDuring(teacher bool, from, to float64, took time.Duration) time.Duration {
-	work, before := e.extractionPassWork(e.recipe.StageAt(e.nextStep), teacher)
-	if to <= from || work == 0 || took < Least {
+// LeftDuring returns the job's estimated remaining time while its next step
+// waits for a feature extraction. The extraction's finished fraction has risen
+// from startFraction to endFraction within the elapsed time. isTeacherPass says
+// that the running extraction computes the teacher's logits.
+func (e *Pace) LeftDuring(isTeacherPass bool, startFraction, endFraction float64, elapsed time.Duration) time.Duration {
+	work, before := e.extractionPassWork(e.recipe.StageAt(e.nextStep), isTeacherPass)
+	if endFraction <= startFraction || work == 0 || elapsed < Least {
 		return e.Left()
 	}
 	during := *e
-	during.fallbackThroughput, during.measuredTime = throughputAverage{macs: (to - from) * work, seconds: took.Seconds()}, took
-	return max(0, during.Left()-time.Duration((before/work+to)/(to-from)*float64(took)))
+	during.fallbackThroughput, during.measuredTime = throughputAverage{macs: (endFraction - startFraction) * work, seconds: elapsed.Seconds()}, elapsed
+	return max(0, during.Left()-time.Duration((before/work+endFraction)/(endFraction-startFraction)*float64(elapsed)))
 }
 
 func (e *Pace) estimateSeconds(l workload) float64 {
@@ -142,11 +156,12 @@ const (
 	minHalfLifeSteps = 3.0
 )
 
-// withSample returns the average after one more step, which did work multiply-adds in the duration took.
-func (a throughputAverage) withSample(work float64, took time.Duration) throughputAverage {
-	decay := fmath.Exp(-math.Ln2 * min(took.Seconds()/sampleHalfLife.Seconds(), 1/minHalfLifeSteps))
+// withSample returns the throughput average after one more step, which computed
+// macs multiply-adds in stepTime.
+func (a throughputAverage) withSample(macs float64, stepTime time.Duration) throughputAverage {
+	decay := fmath.Exp(-math.Ln2 * min(stepTime.Seconds()/sampleHalfLife.Seconds(), 1/minHalfLifeSteps))
 	if a.numSamples == 1 { // discard the first sample, because the first step also allocates memory
 		decay = 0
 	}
-	return throughputAverage{float64(decay*a.macs) + work, float64(decay*a.seconds) + took.Seconds(), a.numSamples + 1}
+	return throughputAverage{float64(decay*a.macs) + macs, float64(decay*a.seconds) + stepTime.Seconds(), a.numSamples + 1}
 }

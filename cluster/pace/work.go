@@ -21,13 +21,15 @@ func NewWork(r job.Recipe, costs []steptime.Cost) Work {
 	return p
 }
 
-// Done returns the fraction of the job's work that precedes step t, from 0 to 1. If the step is waiting for
-// a feature extraction, x is that extraction's progress, which counts too. Otherwise x is nil.
-func (p Work) Done(t int, x *api.Extraction) float64 {
-	if t >= p.seq.Len() {
+// Done returns the fraction of the job's work that precedes the given step,
+// from 0 to 1. If the step is waiting for a feature extraction, extraction is
+// the progress of that extraction, which counts too. Otherwise extraction is
+// nil.
+func (p Work) Done(step int, extraction *api.Extraction) float64 {
+	if step >= p.stepSequence.Len() {
 		return 1
 	}
-	return max(0, 1-(p.remainingWork(t)-p.finishedExtractionWork(t, x))/p.totalMACs)
+	return max(0, 1-(p.remainingWork(step)-p.finishedExtractionWork(step, extraction))/p.totalMACs)
 }
 
 // remainingWork returns the multiply-adds of step t and all later steps.
@@ -40,11 +42,11 @@ func (p Work) remainingWork(t int) (work float64) {
 
 // finishedExtractionWork returns the multiply-adds already done in the feature extraction that step t waits
 // for. A job that resumes within a training stage may repeat the extraction, which does not count as progress.
-func (p Work) finishedExtractionWork(t int, x *api.Extraction) float64 {
+func (p Work) finishedExtractionWork(t int, extraction *api.Extraction) float64 {
 	s := p.recipe.StageAt(t)
-	if x.GetTotal() == 0 || p.seq.TrainingBefore(t) != s.First {
+	if extraction.GetTotal() == 0 || p.stepSequence.TrainingBefore(t) != s.First {
 		return 0
 	}
-	work, before := p.extractionPassWork(s, x.Teacher)
-	return before + float64(work*float64(x.Done)/float64(x.Total))
+	work, before := p.extractionPassWork(s, extraction.Teacher)
+	return before + float64(work*float64(extraction.Done)/float64(extraction.Total))
 }

@@ -11,12 +11,18 @@ import (
 // These constants convert overheads to the multiply-adds that take roughly as long. They need not be exact,
 // because a running job's estimate relies on them only until a stage's steps have been measured.
 const (
-	updateMACsPerParameter = 600 // the cost of summing, checking and applying the gradient of one parameter
-	messagingMACsPerStep   = 2e7 // the cost of sending and handling the messages of one step
+	// updateMACsPerParameter is the cost of summing, checking and applying the
+	// gradient of one parameter, in equivalent multiply-adds.
+	updateMACsPerParameter = 600
+	// messagingMACsPerStep is the cost of sending and handling the messages of
+	// one step, in equivalent multiply-adds.
+	messagingMACsPerStep = 2e7
 )
 
-// Costs returns the work of each training stage of a recipe, as pace.New needs it. It returns nil if all
-// layers train throughout and there is no teacher, or if this release cannot build the network.
+// Costs returns the multiply-adds of each training stage of a job, from which
+// package pace estimates the job's remaining time. It returns nil if all layers
+// train throughout and there is no teacher, or if this release cannot build the
+// network.
 func Costs(r job.Recipe) (costs []steptime.Cost) {
 	if len(r.Stages)+len(r.Weights.Freeze) == 0 && !r.Taught() || r.Data.Manifest == "" {
 		return nil

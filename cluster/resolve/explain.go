@@ -20,10 +20,10 @@ func (r Resolution) DefaultsNotes() notice.List {
 // PlanNotes returns notes for the user on the settings that plan_for has changed, and on how many hosts speed
 // the job up. It returns nil if the job does not set plan_for.
 func (r Resolution) PlanNotes() notice.List {
-	if r.plan == nil {
+	if r.planSearchResult == nil {
 		return nil
 	}
-	f, baseline, best := r.File, r.plan.baseline, r.plan.fastest
+	f, baseline, best := r.File, r.planSearchResult.baseline, r.planSearchResult.fastest
 	keys := changedSettings(baseline.file, best.file)
 	changes := notice.Notef("plan_changes", "plan_for %d changes %s", f.PlanFor, cmp.Or(jobfacts.Describe(keys, !r.InSweep), "nothing"))
 	if f.PlanFor == 1 {
@@ -46,8 +46,8 @@ func (r Resolution) PlanNotes() notice.List {
 }
 
 // changedSettings lists the keys whose values differ between two job files, with both values.
-func changedSettings(usual, planned job.File) (all []jobfacts.Change) {
-	was := usual.Values()
+func changedSettings(baseline, planned job.File) (all []jobfacts.Change) {
+	was := baseline.Values()
 	for i, v := range planned.Values() {
 		if v.Value != was[i].Value {
 			all = append(all, jobfacts.Change{Key: v.Key, From: was[i].Value, To: v.Value})

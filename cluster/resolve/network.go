@@ -45,10 +45,14 @@ func (r *Resolution) gatherNetworkFacts() error {
 	return nil
 }
 
-// buildNetwork validates r.Recipe and builds its network, unless that was done for an equivalent recipe.
+// buildNetwork validates the job's recipe (r.Recipe) and builds its neural
+// network, unless the Resolution has already built the network for an
+// equivalent recipe.
 func (r *Resolution) buildNetwork() (err error) {
 	built := r.netRecipe
-	built.LastBatch.Share, built.Weights.Loaded = r.Recipe.LastBatch.Share, r.Recipe.Weights.Loaded // the last rules set these fields, which do not affect the network
+	// job.Resolve sets these two recipe fields after the network is built,
+	// and they do not affect the network
+	built.LastBatch.Share, built.Weights.Loaded = r.Recipe.LastBatch.Share, r.Recipe.Weights.Loaded
 	if reflect.DeepEqual(built, r.Recipe) {
 		return nil
 	}

@@ -10,10 +10,11 @@ import (
 	"convoy/job"
 )
 
-// This file implements the job key plan_for, which tunes a job's settings for a given number of hosts. The
-// search knows which larger batches still reach the baseline's accuracy, and in how many epochs. An Estimate
-// then compares their times. The rules of package job scale the learning rates with the batch.
-// docs/reference/studies.md has the experiments.
+// This file implements the job key plan_for, which tunes a job's settings for a
+// given number of hosts. The search knows which larger batches still reach the
+// baseline's accuracy, and in how many epochs. It then compares their estimated
+// times (estimate.go). The rules of package job scale the learning rates with
+// the batch. docs/reference/studies.md has the experiments.
 const (
 	// assumedCoresPerMachine is the number of cores that plan_for assumes for each host. It is fixed, so that
 	// the chosen settings do not depend on the host that resolves the job.
@@ -21,7 +22,8 @@ const (
 	// minSpeedup is the smallest speed-up that justifies more hosts, or settings that change the trained model.
 	minSpeedup = 1.1
 
-	// maxPlannedBatch is the largest batch size that plan_for tries.
+	// maxPlannedBatch is the largest batch size that is tried when the job key
+	// plan_for tunes a job for several hosts.
 	maxPlannedBatch = 8192
 	// minPlannedSteps is the number of training steps that a job must keep when plan_for enlarges its batch.
 	// With too few updates, the job would lose accuracy.
@@ -54,9 +56,9 @@ const (
 
 // LargestTuningBatch returns the largest batch size at which fine-tuning on this many examples needs no extra
 // epochs. The limit grows with the square root of the dataset's size, and an epoch keeps at least eight steps.
-func LargestTuningBatch(examples int) int {
+func LargestTuningBatch(numExamples int) int {
 	batch := maxPlannedBatch
-	for batch > 1 && (batch*batch/20 > examples || 7*batch >= examples) {
+	for batch > 1 && (batch*batch/20 > numExamples || 7*batch >= numExamples) {
 		batch /= 2
 	}
 	return batch
@@ -66,7 +68,7 @@ func LargestTuningBatch(examples int) int {
 type planCandidate struct {
 	file   job.File
 	recipe job.Recipe
-	Estimate
+	JobTimeEstimate
 }
 
 // candidateWith resolves a copy of r with the given KEY=VALUE settings, and estimates the resulting job's time.
@@ -77,7 +79,7 @@ func (r Resolution) candidateWith(plan ...string) (c planCandidate, err error) {
 		return c, err
 	}
 	c.file, c.recipe = r.File, r.Recipe
-	c.Estimate, err = EstimateOf(c.recipe)
+	c.JobTimeEstimate, err = EstimateOf(c.recipe)
 	return c, err
 }
 
@@ -98,8 +100,8 @@ func (r *Resolution) searchPlan() error {
 		}
 	}
 	r.Facts.Plan = plan
-	if r.plan == nil || plan != nil {
-		r.plan = &planSearch{baseline, best}
+	if r.planSearchResult == nil || plan != nil {
+		r.planSearchResult = &planSearch{baseline, best}
 	}
 	return nil
 }
@@ -225,20 +227,20 @@ func (c planCandidate) minExamplesPerMicroBatch() int {
 // A planVariant is a candidate job with additional settings that can save time and cost no accuracy.
 type planVariant struct {
 	settings []string
-	Estimate
+	JobTimeEstimate
 }
 
 // variants returns the job unchanged, and with more micro-batches if those divide more evenly among the planned
 // hosts. Unless the job sets its wire format, it also returns each of these with bfloat16 gradients.
 func (c planCandidate) variants() (all []planVariant) {
 	f, unit := c.file, c.recipe.Unit()
-	all = []planVariant{{nil, c.Estimate}}
+	all = []planVariant{{nil, c.JobTimeEstimate}}
 	n := f.MicroBatches
 	for n < maxMicroBatches && 2*n*c.minExamplesPerMicroBatch() <= f.Batch && job.Uneven(n/unit, f.PlanFor) != "" {
 		n *= 2
 	}
 	if n > f.MicroBatches && !f.Gives("micro_batches") {
-		all = append(all, planVariant{[]string{fmt.Sprint("micro_batches=", n)}, c.Estimate})
+		all = append(all, planVariant{[]string{fmt.Sprint("micro_batches=", n)}, c.JobTimeEstimate})
 		all[1].maxWorkersPerStep = n / unit
 	}
 	if f.Gives("wire.format") {

@@ -12,15 +12,15 @@
 //
 // # Files
 //
-//	resolve.go    the driver
-//	check.go      the checks of a complete job
-//	classes.go    matching the class names in a job to those of the dataset
-//	network.go    building the network, and the facts about it
-//	plan.go       the search for the fastest settings on the number of hosts in the job key plan_for
-//	estimate.go   the estimate of a job's time, by which that search compares settings
-//	explain.go    the notes that explain the defaults and the chosen settings to the user
-//	precedent.go  resolving other jobs with the facts of a trained job
-//	costs.go      the work of each training stage, for progress bars and time estimates
+//	resolve.go        the driver
+//	check.go          the checks of a complete job
+//	classes.go        matching the class names in a job to those of the dataset
+//	network.go        building the network, and the facts about it
+//	plan.go           the search for the fastest settings on the number of hosts in the job key plan_for
+//	estimate.go       the estimate of a job's time, by which that search compares settings
+//	explain.go        the notes that explain the defaults and the chosen settings to the user
+//	reference_job.go  resolving other jobs with the facts of a trained job
+//	costs.go          the work of each training stage, for progress bars and time estimates
 //
 // The tests are in the parent folder:
 //
@@ -54,9 +54,16 @@ type Resolution struct {
 
 	userFile  job.File
 	gatherers map[jobfacts.Need]Gatherer
-	manifest  *core.Manifest // the dataset's manifest; nil until SetData is called
-	netRecipe job.Recipe     // the validated recipe from which Net was built
-	plan      *planSearch    // nil unless the job sets plan_for, the number of hosts to tune it for
+	// manifest describes the dataset that the job trains on. It is nil until
+	// SetData is called.
+	manifest *core.Manifest
+	// netRecipe is the validated recipe (job configuration) from which the
+	// network in Net was built.
+	netRecipe job.Recipe
+	// planSearchResult holds the job's default and fastest settings for the
+	// number of hosts in the job key plan_for. It is nil unless the job sets
+	// that key.
+	planSearchResult *planSearch
 }
 
 // A Gatherer looks up one fact that the defaults depend on, and stores it in r.Facts. When it is called,
@@ -64,7 +71,7 @@ type Resolution struct {
 type Gatherer func(r *Resolution) error
 
 // Start returns a Resolution for a job file as the user wrote it, with no facts yet.
-func Start(typed job.File) Resolution { return Resolution{File: typed, userFile: typed} }
+func Start(userFile job.File) Resolution { return Resolution{File: userFile, userFile: userFile} }
 
 // Job fills in the defaults of job file f for the dataset with manifest m, and returns the complete file and
 // its recipe. It builds the network, so that a job that cannot be trained is rejected here and not on a
@@ -79,13 +86,17 @@ func Job(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
 // Unchecked fills in the defaults of a job that will not be trained, from a mere description of its dataset.
 // It builds no network and validates nothing.
 func Unchecked(f job.File, d job.Data) job.File {
-	resolved, _, _ := job.Resolve(f, job.Facts{Data: &d}) // only facts about weights or plan_for can cause errors, and there are none
+	// job.Resolve cannot fail here, because only facts about pretrained
+	// weights or plan_for cause errors, and none are passed
+	resolved, _, _ := job.Resolve(f, job.Facts{Data: &d})
 	return resolved
 }
 
 // BeforeImages fills in the defaults that are chosen before a job's images are read. It reads no images.
 func BeforeImages(f job.File) job.File {
-	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages}) // only facts can cause errors, and there are none
+	// job.Resolve cannot fail here, because only facts about the job's
+	// inputs cause errors, and none are passed
+	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages})
 	return resolved
 }
 
@@ -123,7 +134,10 @@ func (r *Resolution) Resolve() (err error) {
 		if err := r.gatherers[need](r); err != nil {
 			return err
 		}
-		if need == jobfacts.NeedMeasures && len(r.Facts.Plan) == 0 { // measurements can change the job's length, so search the plan_for settings again
+		// measurements can change the job's training length, so search again
+		// for the settings that are fastest on the hosts in the job key
+		// plan_for
+		if need == jobfacts.NeedMeasures && len(r.Facts.Plan) == 0 {
 			r.Facts.Pending |= jobfacts.NeedPlan
 		}
 	}

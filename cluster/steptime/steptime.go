@@ -4,8 +4,8 @@
 //
 // The estimates differ in what they know:
 //
-//   - resolve.Estimate knows only the recipe. It assumes fixed hardware, because the job key plan_for uses
-//     it to choose settings that change the trained model.
+//   - Package resolve knows only the recipe. It assumes fixed hardware, because the job key plan_for uses
+//     its estimate to choose settings that change the trained model.
 //   - Package pace measures the throughput of a running job, and applies it to the remaining work.
 //   - Package bottleneck splits a measured step into computing, communicating and waiting. Package advice
 //     scales these times to other settings.
@@ -14,7 +14,7 @@
 //
 // Changing a formula here can change the settings that plan_for chooses. The tests are in the parent folder:
 //
-//	go test ./cluster -run 'StepTime|LargestShare|LastRound'
+//	go test ./cluster -run 'StepTime|TestLargestShare|LastRound'
 package steptime
 
 import (
@@ -44,16 +44,17 @@ func FloatBytes(bfloat16 bool) int {
 	return 4
 }
 
-// LinkSeconds returns how long a link needs to transfer the given bytes. bandwidth is in bits per second.
-func LinkSeconds(bytes, bandwidth float64) float64 { return 8 * bytes / bandwidth }
+// LinkSeconds returns how long a network link with the given bandwidth needs to
+// transfer the given bytes.
+func LinkSeconds(bytes, bitsPerSecond float64) float64 { return 8 * bytes / bitsPerSecond }
 
 // Bandwidth returns the bandwidth, in bits per second, that transfers the given bytes in the given seconds.
 func Bandwidth(bytes, seconds float64) float64 { return 8 * bytes / seconds }
 
-// Rate formats a bandwidth, given in bits per second, as text such as "940 Mbit/s".
-func Rate(bandwidth float64) string {
-	if bandwidth < 100e6 {
-		return fmt.Sprintf("%.3g Mbit/s", bandwidth/1e6)
+// Rate formats a bandwidth as text such as "940 Mbit/s".
+func Rate(bitsPerSecond float64) string {
+	if bitsPerSecond < 100e6 {
+		return fmt.Sprintf("%.3g Mbit/s", bitsPerSecond/1e6)
 	}
-	return fmt.Sprintf("%.0f Mbit/s", bandwidth/1e6)
+	return fmt.Sprintf("%.0f Mbit/s", bitsPerSecond/1e6)
 }

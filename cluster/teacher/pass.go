@@ -16,12 +16,17 @@ import (
 // memory, and with a smaller one the threads wait for each other more often.
 const imagesPerThread = 4
 
-// A Pass runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must not overlap.
-type Pass struct {
-	teacher      *Teacher
-	pool         *kernels.Pool
-	inferenceRun onepass.Run // created on first use, so that no weights are packed if all logits are cached
-	scratchPool  sync.Pool   // reusable buffers (*imageScratch) for the threads that decode images
+// A ForwardPass runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must not overlap.
+type ForwardPass struct {
+	teacher *Teacher
+	pool    *kernels.Pool
+	// inferenceRun holds the teacher network's packed weights and activation
+	// buffers. It is created on first use, so that no weights are packed if all
+	// logits are cached.
+	inferenceRun onepass.Run
+	// scratchPool holds reusable buffers (*imageScratch) for the threads that
+	// decode and resize images.
+	scratchPool sync.Pool
 
 	inputBuffer, outputBuffer, embeddingBuffer []float32
 }
@@ -33,14 +38,15 @@ type imageScratch struct {
 	resizedImage  prepare.Fitted
 }
 
-// NewPass returns a Pass that needs exclusive use of pool during its calls.
-func (t *Teacher) NewPass(pool *kernels.Pool) *Pass {
-	return &Pass{teacher: t, pool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}
+// NewForwardPass returns a ForwardPass that runs the teacher network, and needs exclusive
+// use of pool during its calls.
+func (t *Teacher) NewForwardPass(pool *kernels.Pool) *ForwardPass {
+	return &ForwardPass{teacher: t, pool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}
 }
 
 // ComputeLogits runs the teacher on the given training examples. It calls visit with each example's stored
 // label and logits, in the order of indices. The logits are invalid once done is closed.
-func (p *Pass) ComputeLogits(set *core.Set, indices []int, done <-chan struct{}, visit func(index int, label int32, a Logits)) {
+func (p *ForwardPass) ComputeLogits(set *core.Set, indices []int, done <-chan struct{}, visit func(index int, label int32, logits Logits)) {
 	t, size := p.teacher, p.teacher.preprocessing.Len()
 	if p.inferenceRun.Run == nil {
 		p.inferenceRun = t.net.NewRun(p.pool)
@@ -66,7 +72,7 @@ func (p *Pass) ComputeLogits(set *core.Set, indices []int, done <-chan struct{},
 
 // prepareInput decodes a training example, preprocesses it as the teacher's model card specifies, and writes
 // the result to input. It returns the example's label.
-func (p *Pass) prepareInput(set *core.Set, index int, input []float32) int32 {
+func (p *ForwardPass) prepareInput(set *core.Set, index int, input []float32) int32 {
 	w := p.scratchPool.Get().(*imageScratch)
 	defer p.scratchPool.Put(w)
 	label := core.ReadImage(set, set.Train, index, &w.photo)

@@ -8,7 +8,7 @@
 // Training a student is therefore an ordinary job whose recipe names the teacher's blob. Package compute
 // attaches the logits to each batch, and package nn has the distillation loss.
 //
-// Start reading at Open in teacher.go, and at Pass.ComputeLogits in pass.go. The package is not public, and
+// Start reading at Open in teacher.go, and at ForwardPass.ComputeLogits in pass.go. The package is not public, and
 // can change at any time. It is tested through the training of students:
 //
 //	go test ./train -run 'Student|Teacher'
@@ -44,7 +44,9 @@ type Teacher struct {
 	numOutputs    int
 	modelCard     *card.Card
 	preprocessing *prepare.Files
-	outputByClass []int32 // for each class of the dataset, the index of the teacher's output
+	// outputByClass holds, for each class of the dataset, the index of the
+	// teacher network's output for that class.
+	outputByClass []int32
 }
 
 // Pack wraps a teacher's safetensors file in a blob, so that the cluster can store and transfer it. It also
@@ -57,8 +59,8 @@ func Pack(file []byte, net *nn.Net, views nn.Views) (*core.Blob, job.LoadedTeach
 	return blob, job.LoadedTeacher{Manifest: blob.Manifest().Digest().String(), Bytes: len(file), MMACs: views.Len()*net.MACs()/1e6 + 1}, nil
 }
 
-// Unpack reads the teacher's model from a blob that teacher.Pack has created. It returns an error if the
-// model card does not specify the preprocessing.
+// Unpack reads the teacher's model from a blob that [Pack] has created. It
+// returns an error if the model card does not specify the preprocessing.
 func Unpack(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error) {
 	var file []byte
 	if err := blob.Read(1, loaded.Bytes, func(_, _ int, page []byte) { file = append(file, page...) }); err != nil {
@@ -74,15 +76,15 @@ func Unpack(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error)
 	return m, nil
 }
 
-// Open loads the teacher from a blob that teacher.Pack has created, and maps its outputs to the classes of
-// the dataset with the manifest set.
-func Open(blob *core.Blob, loaded job.LoadedTeacher, set core.Manifest) (*Teacher, error) {
+// Open loads the teacher network from a blob that [Pack] has created, and maps
+// its outputs to the classes of the dataset with the given manifest.
+func Open(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest) (*Teacher, error) {
 	m, err := Unpack(blob, loaded)
 	if err != nil {
 		return nil, err
 	}
 	t := &Teacher{modelCard: m.Card, numOutputs: m.Net.Classes()}
-	if t.outputByClass, err = Match(m.Card, set); err != nil {
+	if t.outputByClass, err = Match(m.Card, manifest); err != nil {
 		return nil, err
 	}
 	if t.preprocessing, err = prepare.ForFiles(m.Card.Input, prepare.Options{}); err != nil {
@@ -94,8 +96,8 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, set core.Manifest) (*Teache
 			return nil, fmt.Errorf("the teacher: %w", err)
 		}
 	}
-	shape := []int{set.Channels, set.Height, set.Width}
-	if set.HasPhotos() { // photos keep their own sizes, so students with any input size can share the logits
+	shape := []int{manifest.Channels, manifest.Height, manifest.Width}
+	if manifest.HasPhotos() { // photos keep their own sizes, so students with any input size can share the logits
 		shape = shape[:1]
 	}
 	t.CacheKey = digest.Of(fmt.Appendf(nil, "teacher %s %v %v %d", loaded.Manifest, t.outputByClass, shape, job.ArithmeticVersion))
@@ -104,21 +106,21 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, set core.Manifest) (*Teache
 
 // Match returns, for each class of a dataset, the index of the teacher's output with the same class name. It
 // returns an error if the teacher cannot teach this dataset. The teacher may know additional classes.
-func Match(c *card.Card, set core.Manifest) ([]int32, error) {
-	if err := set.Kind().Refuse(target.Probabilities, "a teacher"); err != nil {
+func Match(c *card.Card, manifest core.Manifest) ([]int32, error) {
+	if err := manifest.Kind().Refuse(target.Probabilities, "a teacher"); err != nil {
 		return nil, err
 	}
-	names := set.NamesOfClasses()
+	names := manifest.NamesOfClasses()
 	known := core.Manifest{Classes: c.Outputs, ClassNames: c.Classes}.NamesOfClasses()
 	switch {
-	case set.Channels != 1 && set.Channels != 3:
-		return nil, fmt.Errorf("data set %s has images of %d channels, and a teacher takes 1 or 3", set.Name, set.Channels)
-	case c.Kind() != set.Kind():
-		return nil, fmt.Errorf("the teacher is a %s model, but data set %s is %s data: train the teacher on this data set", c.Kind().Adjective(), set.Name, set.Kind().Adjective())
+	case manifest.Channels != 1 && manifest.Channels != 3:
+		return nil, fmt.Errorf("data set %s has images of %d channels, and a teacher takes 1 or 3", manifest.Name, manifest.Channels)
+	case c.Kind() != manifest.Kind():
+		return nil, fmt.Errorf("the teacher is a %s model, but data set %s is %s data: train the teacher on this data set", c.Kind().Adjective(), manifest.Name, manifest.Kind().Adjective())
 	}
 	classes := classnames.List{Names: known}.Match(names)
 	if i := slices.Index(classes, classnames.Unknown); i >= 0 {
-		return nil, fmt.Errorf("the teacher does not know the class %.80q of data set %s, only %s: train the teacher on this data set", names[i], set.Name, lists.First(known, 10))
+		return nil, fmt.Errorf("the teacher does not know the class %.80q of data set %s, only %s: train the teacher on this data set", names[i], manifest.Name, lists.First(known, 10))
 	}
 	return classes, nil
 }

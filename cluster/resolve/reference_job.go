@@ -26,18 +26,18 @@ var errUnknownWeights = errors.New("nothing is known about the job's weights")
 
 // Recipe resolves and checks another job on the trained job's dataset. The result shows what a flag changes. It
 // is not the exact recipe of the other job, which might store its images differently.
-func (p Precedent) Recipe(typed job.File) (_ job.Recipe, err error) {
-	r, known := Start(typed), p.File.Facts()
-	if known.FindsWeights && typed.Weights.From == p.Weights {
+func (p Precedent) Recipe(userFile job.File) (_ job.Recipe, err error) {
+	r, known := Start(userFile), p.File.Facts()
+	if known.FindsWeights && userFile.Weights.From == p.Weights {
 		r.Facts = known
 		r.Facts.Plan, r.Facts.Network = nil, nil
-	} else if r.Facts.Published, err = presumedPretrainedConfig(typed); err != nil {
+	} else if r.Facts.Published, err = presumedPretrainedConfig(userFile); err != nil {
 		return job.Recipe{}, err
 	}
 	r.Facts.Images, r.Facts.Symmetry, r.Facts.MirroredClasses = known.Images, known.Symmetry, known.MirroredClasses
 	r.Facts.Splits = &job.OpenedSet{Source: p.File.Data, Data: p.Manifest.ForRecipe()}
-	if typed.Teacher.From != "" { // no default depends on which teacher the job has, so a placeholder is enough
-		r.Facts.Teacher = &job.Teacher{From: typed.Teacher.From, Loaded: job.LoadedTeacher{Manifest: p.Manifest.Digest().String(), Bytes: 1}}
+	if userFile.Teacher.From != "" { // no default depends on which teacher the job has, so a placeholder is enough
+		r.Facts.Teacher = &job.Teacher{From: userFile.Teacher.From, Loaded: job.LoadedTeacher{Manifest: p.Manifest.Digest().String(), Bytes: 1}}
 	}
 	r.SetData(p.Manifest)
 	err = r.Resolve()

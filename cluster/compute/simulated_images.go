@@ -87,23 +87,23 @@ func (c *Computer) simulateGradient(_ []float32, b nn.Batch, grad []float32) nn.
 	return nn.Sums{Examples: examples}
 }
 
-// simulateBlockAtSpeed replaces ComputeBlock on a simulated host if the step has no frozen layers. It fetches
+// simulateBlockPerImage replaces ComputeBlock on a simulated host if the step has no frozen layers. It fetches
 // the block's examples, and sleeps for a fixed time per image. The gradient is zero.
-func (c *Computer) simulateBlockAtSpeed(t int, n tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
+func (c *Computer) simulateBlockPerImage(t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	r, timePerImage := c.job.Recipe, failpoint.Speeds().Training
 	switch {
 	case c.job.StepSequence.At(t).Evaluation:
 		timePerImage = failpoint.Speeds().Forward * time.Duration(r.Views(t).Len())
 	case r.Local():
 	case r.BFloat16():
-		return c.computeBlockBF16(c.simulateGradient, nil, t, n, grad, onFinal)
+		return c.computeBlockBF16(c.simulateGradient, nil, t, block, grad, onFinal)
 	default:
-		b := c.takeTrainingBatch(t, n)
+		b := c.takeTrainingBatch(t, block)
 		b.Final = onFinal
 		return digest.Sums(c.simulateGradient(nil, b, grad))
 	}
-	examples := state.ExampleCount(c.job.StepSequence, t, n.Low, n.High)
-	for remaining := examples; remaining > 0 && !c.isAbandoned(); {
+	examples := state.ExampleCount(c.job.StepSequence, t, block.Low, block.High)
+	for remaining := examples; remaining > 0 && !c.isCancelled(); {
 		p := c.loader.takeBatch()
 		c.loader.ensurePrepared(p, 0, len(p.labels))
 		c.sleepForImages(len(p.labels), timePerImage)

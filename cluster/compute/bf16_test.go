@@ -62,42 +62,42 @@ func testRounded(t *testing.T, threads int) {
 			t.Fatalf("%d layers have factors, want 1", len(form.Products))
 		}
 		net.Init(1, params)
-		compute := func(j *state.Job, step int, n tree.Node, early bool) ([]float32, digest.Sums) {
+		compute := func(j *state.Job, step int, block tree.Node, early bool) ([]float32, digest.Sums) {
 			c, err := New(t.Context(), j, net, set, nil, pool)
 			if err != nil {
 				t.Fatal(err)
 			}
-			grad := make([]float32, c.GradientLen(step, n))
-			c.Schedule(step, []tree.Node{n})
+			grad := make([]float32, c.GradientLen(step, block))
+			c.Schedule(step, []tree.Node{block})
 			var onFinal func(int)
 			var tails [][]float32
 			if early {
 				onFinal = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
 			}
-			sums := c.ComputeBlock(params, step, n, grad, onFinal)
+			sums := c.ComputeBlock(params, step, block, grad, onFinal)
 			c.Stop()
 			if slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) }) {
-				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, n)
+				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, block)
 			}
 			// A team of threads leaves out a report while another team makes one.
 			if early && threads == 1 && (len(tails) != 2 || len(grad)-len(tails[1]) != 70*7) {
-				t.Errorf("unit %d, step %d, node %v: %d reports, want 2 that leave only the first layer", unit, step, n, len(tails))
+				t.Errorf("unit %d, step %d, node %v: %d reports, want 2 that leave only the first layer", unit, step, block, len(tails))
 			}
 			return grad, sums
 		}
 		plain := roundedJob(0)
 		plain.Recipe.Wire = job.WireFloat32
-		var sum func(step int, n tree.Node) ([]float32, digest.Sums)
-		sum = func(step int, n tree.Node) ([]float32, digest.Sums) {
-			if state.ExampleCount(j.StepSequence, step, n.Low, n.High) == 0 {
+		var sum func(step int, block tree.Node) ([]float32, digest.Sums)
+		sum = func(step int, block tree.Node) ([]float32, digest.Sums) {
+			if state.ExampleCount(j.StepSequence, step, block.Low, block.High) == 0 {
 				return nil, digest.Sums{}
 			}
-			if n.High-n.Low == unit {
-				grad, sums := compute(plain, step, n, false)
+			if block.High-block.Low == unit {
+				grad, sums := compute(plain, step, block, false)
 				floats.RoundBF16(grad)
 				return grad, sums
 			}
-			left, right := n.Children()
+			left, right := block.Children()
 			a, x := sum(step, left)
 			b, y := sum(step, right)
 			switch {
@@ -113,17 +113,17 @@ func testRounded(t *testing.T, threads int) {
 			return a, x
 		}
 		for step := range j.StepSequence.TrainingPerEpoch() {
-			for _, n := range []tree.Node{{Low: 0, High: 4}, {Low: 0, High: 2}, {Low: 2, High: 4}, {Low: 1, High: 2}} {
-				if n.High-n.Low < unit || state.ExampleCount(j.StepSequence, step, n.Low, n.High) == 0 {
+			for _, block := range []tree.Node{{Low: 0, High: 4}, {Low: 0, High: 2}, {Low: 2, High: 4}, {Low: 1, High: 2}} {
+				if block.High-block.Low < unit || state.ExampleCount(j.StepSequence, step, block.Low, block.High) == 0 {
 					continue
 				}
-				got, sums := compute(j, step, n, true)
-				if late, _ := compute(j, step, n, false); !slices.Equal(late, got) {
-					t.Errorf("unit %d, step %d, node %v: reports change the gradient", unit, step, n)
+				got, sums := compute(j, step, block, true)
+				if late, _ := compute(j, step, block, false); !slices.Equal(late, got) {
+					t.Errorf("unit %d, step %d, node %v: reports change the gradient", unit, step, block)
 				}
-				want, wantSums := sum(step, n)
+				want, wantSums := sum(step, block)
 				if !floats.IsBF16(got) || !slices.EqualFunc(got, want, func(a, b float32) bool { return math.Float32bits(a) == math.Float32bits(b) }) || sums != wantSums {
-					t.Errorf("unit %d, step %d, node %v: %v with %+v, want %v with %+v", unit, step, n, got, sums, want, wantSums)
+					t.Errorf("unit %d, step %d, node %v: %v with %+v, want %v with %+v", unit, step, block, got, sums, want, wantSums)
 				}
 			}
 		}
@@ -145,9 +145,9 @@ func TestSimulated(t *testing.T) {
 		t.Fatal(err)
 	}
 	grad := []float32{1, 2, 3}
-	n := tree.Node{Low: 2, High: 4}
-	c.Schedule(2, []tree.Node{n})
-	if sums := c.ComputeBlock(nil, 2, n, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
+	block := tree.Node{Low: 2, High: 4}
+	c.Schedule(2, []tree.Node{block})
+	if sums := c.ComputeBlock(nil, 2, block, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
 		t.Errorf("%+v and %v", sums, grad)
 	}
 	c.Rest(neverStop)

@@ -115,12 +115,12 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 			for epoch := range 2 {
 				step, got := (epoch+1)*r.Sequence().PerEpoch()-1, []float32{}
 				for low := range 2 {
-					n := tree.Node{Low: low, High: low + 1}
-					c.Schedule(step, []tree.Node{n})
+					block := tree.Node{Low: low, High: low + 1}
+					c.Schedule(step, []tree.Node{block})
 					whole := c.loader.schedule[0]
-					c.loader.schedule = slices.Replace(c.loader.schedule, 0, 1, loaderBatch{step, n, 0, 3}, loaderBatch{step, n, 3, whole.high})
-					answers := make([]float32, c.PredictionsLen(step, n))
-					c.ComputeBlock(params, step, n, answers, nil)
+					c.loader.schedule = slices.Replace(c.loader.schedule, 0, 1, loaderBatch{step, block, 0, 3}, loaderBatch{step, block, 3, whole.endExample})
+					answers := make([]float32, c.PredictionsLen(step, block))
+					c.ComputeBlock(params, step, block, answers, nil)
 					got = append(got, answers...)
 				}
 				if !slices.Equal(got, want) || c.PredictionsLen(step-1, tree.Node{Low: 0, High: 2}) != 0 {
@@ -140,7 +140,7 @@ func examined(t *testing.T, c *Computer, params []float32) []float32 {
 	}
 	form, viewer := r.Data.Answers(), net.NewPass(c.loader.pool).Viewer(r.Views(0))
 	answers, scores := make([]float32, r.Data.Test*form.Row()), make([]float32, 2)
-	for b := range c.loader.preparation.Tests(set, 1) {
+	for b := range c.loader.preprocessing.Tests(set, 1) {
 		b.Ready(0, 1)
 		viewer.Examine(params, b.Images, nil, nil, scores)
 		target.Decoder{Kind: r.Data.Kind()}.Put(answers[b.Step*form.Row():], target.Value{Classes: set.Manifest.ClassesOf(int(b.Labels[0]))}, scores)
