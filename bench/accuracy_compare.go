@@ -67,7 +67,7 @@ func lossesOf(dir string) ([]float64, error) {
 		return nil, err
 	}
 	var losses []float64
-	for row, err := range ledger.Read(rundir.Ledger(job)) {
+	for row, err := range ledger.ReadRows(rundir.Ledger(job)) {
 		if err != nil {
 			return nil, err
 		}

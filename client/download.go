@@ -143,7 +143,7 @@ func (c *Client) fetchCheckpoint(ctx context.Context, from api.ReplicasClient, r
 	}
 	return replace(path, func(f *os.File) error {
 		m := newMeter(c.progress, fmt.Sprintf("downloading the checkpoint of step %d", req.Step), 0)
-		if err := rpc.Each(pieces, func(p *api.Piece) error { return m.write(f, p) }); err != nil {
+		if err := rpc.ForEachMessage(pieces, func(p *api.Piece) error { return m.write(f, p) }); err != nil {
 			return sentence(err)
 		}
 		m.finish()

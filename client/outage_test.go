@@ -103,7 +103,7 @@ func TestOutages(t *testing.T) {
 
 func TestAnotherClusterEndsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		refusal, err := status.New(codes.Unavailable, "another cluster").WithDetails(&errdetails.ErrorInfo{Reason: lineage.Refused})
+		refusal, err := status.New(codes.Unavailable, "another cluster").WithDetails(&errdetails.ErrorInfo{Reason: lineage.WrongClusterReason})
 		if err != nil {
 			t.Fatal(err)
 		}

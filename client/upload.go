@@ -55,7 +55,7 @@ func (c *Client) upload(ctx context.Context, m core.Manifest, read func(core.Sha
 	for _, shard := range m.Shards {
 		content, err := read(shard)
 		if err == nil {
-			err = c.putPatched(ctx, known.Patch(shard.Digest(), content), content)
+			err = c.putPatched(ctx, known.BuildPatch(shard.Digest(), content), content)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("upload shard %.8s of %s: %w", shard.SHA256, m.Title(), err)
@@ -69,15 +69,15 @@ func (c *Client) upload(ctx context.Context, m core.Manifest, read func(core.Sha
 }
 
 // knownImages asks which images the cluster has in other sets. missing lists the shards to upload.
-func (c *Client) knownImages(ctx context.Context, manifest []byte, missing core.Manifest) *shardpatch.Known {
-	known := &shardpatch.Known{}
+func (c *Client) knownImages(ctx context.Context, manifest []byte, missing core.Manifest) *shardpatch.ReceiverImageIndex {
+	known := &shardpatch.ReceiverImageIndex{}
 	limit := ManifestLimit(c.timeout, manifest)
 	// After an error, as from an earlier release, more bytes are sent. The upload reports a lost cluster.
 	_, _ = stream[api.ShardImages]{
 		open: func(ctx context.Context, r replica) (grpc.ServerStreamingClient[api.ShardImages], error) {
 			return r.KnownImages(ctx, &api.KnownImagesRequest{Manifest: manifest, MissingBytes: missing.Bytes()})
 		},
-		take:     func(list *api.ShardImages) error { known.Add(list); return nil },
+		take:     func(list *api.ShardImages) error { known.AddShardImages(list); return nil },
 		patience: patience{limit, limit},
 	}.read(ctx, c.attempts(limit))
 	return known
@@ -87,7 +87,7 @@ func (c *Client) knownImages(ctx context.Context, manifest []byte, missing core.
 func (c *Client) putPatched(ctx context.Context, patch *api.Patch, content []byte) error {
 	if len(patch.Bases) > 0 {
 		_, err := call(ctx, c, max(uploadTimeout, c.timeout), replica.PutPatch, patch)
-		if e, answered := errors.AsType[*Error](err); !answered || !shardpatch.Refused(e.Code) {
+		if e, answered := errors.AsType[*Error](err); !answered || !shardpatch.ShouldSendFullShard(e.Code) {
 			return err
 		}
 	}

@@ -160,7 +160,7 @@ func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer computer.Stop()
+	defer computer.StopDataLoader()
 	keeper := state.NewTrainState(j, initial, 0, digest.Sum{})
 	keeper.UseThreads(pool)
 	root := tree.Node{Low: 0, High: recipe.MicroBatches}

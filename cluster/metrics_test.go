@@ -22,8 +22,8 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 	replica.RegisterDiskMetrics(func() *api.DiskSpace { return &api.DiskSpace{} })
 	measured := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1"}}}
 	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
-	replica.Cluster(func() *metrics.Cluster {
-		return &metrics.Cluster{Jobs: []metrics.Job{{JobStatus: running}}, Webhook: true}
+	replica.RegisterClusterMetrics(func() *metrics.ClusterSnapshot {
+		return &metrics.ClusterSnapshot{Jobs: []metrics.JobSnapshot{{JobStatus: running}}, WebhookEnabled: true}
 	})
 	text, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
@@ -34,7 +34,7 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 	coordinators, workers, _ := strings.Cut(coordinators, "\n## Worker\n")
 	workers, servers, _ := strings.Cut(workers, "\n## Model server\n")
 	server := metrics.NewModelServer(func() int { return 0 })
-	server.Answered("predict", http.StatusOK, time.Second)
+	server.ObserveRequest("predict", http.StatusOK, time.Second)
 	for _, c := range []struct {
 		name   string
 		of     *metrics.Process
@@ -45,10 +45,10 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 		{"model server", &server.Process, both + servers},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			c.of.Release("v1")
-			c.of.Key(time.Now)
-			c.of.Repaired(metrics.State, 2)
-			c.of.RefusedMessage("partial", "step")
+			c.of.RegisterBuildInfo("v1")
+			c.of.RegisterTLSKeyExpiry(time.Now)
+			c.of.CountRepairs(metrics.LabelTrainState, 2)
+			c.of.CountRejectedMessage("partial", "step")
 			c.of.RegisterTransport(func() metrics.TransportStats { return metrics.TransportStats{SentBytes: 7} })
 			page := pageOf(c.of)
 			shown, listed := names(page, `(?m)^# TYPE (convoy_\w+) `), names(c.listed, "(?m)^\\| `(convoy_\\w+)` ")
@@ -74,6 +74,6 @@ func names(text, pattern string) (list []string) {
 
 func pageOf(p *metrics.Process) string {
 	page := httptest.NewRecorder()
-	p.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	p.HTTPHandler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	return page.Body.String()
 }

@@ -21,11 +21,11 @@ type machine struct {
 	cachesNone bool
 }
 
-func (m machine) rows(r job.Recipe, costs []steptime.Cost) (rows []*api.LedgerRow) {
+func (m machine) rows(r job.Recipe, costs []steptime.StageCost) (rows []*api.LedgerRow) {
 	seq, random, cached, at := r.Sequence(), rand.New(rand.NewPCG(1, 2)), map[[3]int]bool{}, int64(1e18)
 	var order []int
 	for t := range seq.Len() {
-		step, frozen, ms := seq.At(t), costs[r.StageAt(t).Index].Training.Frozen > 0, 0.0
+		step, frozen, ms := seq.At(t), costs[r.StageAt(t).Index].Training.FrozenLayerMACs > 0, 0.0
 		if step.Index == 0 {
 			order = random.Perm(seq.Train)
 		}
@@ -58,45 +58,45 @@ func (m machine) rows(r job.Recipe, costs []steptime.Cost) (rows []*api.LedgerRo
 }
 
 func TestTimeLeft(t *testing.T) {
-	head := steptime.Cost{Training: steptime.Pass{Always: 0.003, Frozen: 1}, Evaluation: steptime.Pass{Always: 0.001, Frozen: 1}}
-	whole := steptime.Cost{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}
+	head := steptime.StageCost{Training: steptime.ExampleCost{UncacheableMACs: 0.003, FrozenLayerMACs: 1}, Evaluation: steptime.ExampleCost{UncacheableMACs: 0.001, FrozenLayerMACs: 1}}
+	whole := steptime.StageCost{Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}}
 	staged := func(epochs float32) func(*job.Recipe) {
 		return func(r *job.Recipe) { r.Stages = []job.Stage{{Epochs: epochs}, {}} }
 	}
 	for name, c := range map[string]struct {
 		change  func(*job.Recipe)
-		costs   []steptime.Cost
+		costs   []steptime.StageCost
 		machine machine
 		from    int // the first step after which the rest can be known
 	}{
-		"all layers":         {costs: []steptime.Cost{whole}},
-		"large evaluations":  {change: func(r *job.Recipe) { r.Data.Val, r.Data.Test = 9000, 50000 }, costs: []steptime.Cost{whole}},
-		"rounds":             {change: func(r *job.Recipe) { r.LocalSteps = 16 }, costs: []steptime.Cost{whole}},
-		"frozen":             {costs: []steptime.Cost{head}},
-		"frozen, with flips": {change: func(r *job.Recipe) { r.Augment.Flip = true }, costs: []steptime.Cost{head}},
-		"four caches":        {costs: []steptime.Cost{head}, machine: machine{workers: 4}},
-		"no cache":           {costs: []steptime.Cost{head}, machine: machine{cachesNone: true}, from: 82},
-		"two stages":         {change: staged(8), costs: []steptime.Cost{head, whole}},
-		"part of an epoch":   {change: staged(0.4), costs: []steptime.Cost{head, whole}},
-		"continued":          {change: func(r *job.Recipe) { staged(3)(r); r.Schedule.Start.Epochs = 5 }, costs: []steptime.Cost{head, whole}},
-		"pause":              {costs: []steptime.Cost{whole}, machine: machine{breakAt: 100}},
-		"resumed":            {costs: []steptime.Cost{head}, machine: machine{breakAt: 100, forgets: true}, from: 100},
-		"new leader":         {change: staged(8), costs: []steptime.Cost{head, whole}, machine: machine{breakAt: 100}},
+		"all layers":         {costs: []steptime.StageCost{whole}},
+		"large evaluations":  {change: func(r *job.Recipe) { r.Data.Val, r.Data.Test = 9000, 50000 }, costs: []steptime.StageCost{whole}},
+		"rounds":             {change: func(r *job.Recipe) { r.LocalSteps = 16 }, costs: []steptime.StageCost{whole}},
+		"frozen":             {costs: []steptime.StageCost{head}},
+		"frozen, with flips": {change: func(r *job.Recipe) { r.Augment.Flip = true }, costs: []steptime.StageCost{head}},
+		"four caches":        {costs: []steptime.StageCost{head}, machine: machine{workers: 4}},
+		"no cache":           {costs: []steptime.StageCost{head}, machine: machine{cachesNone: true}, from: 82},
+		"two stages":         {change: staged(8), costs: []steptime.StageCost{head, whole}},
+		"part of an epoch":   {change: staged(0.4), costs: []steptime.StageCost{head, whole}},
+		"continued":          {change: func(r *job.Recipe) { staged(3)(r); r.Schedule.Start.Epochs = 5 }, costs: []steptime.StageCost{head, whole}},
+		"pause":              {costs: []steptime.StageCost{whole}, machine: machine{breakAt: 100}},
+		"resumed":            {costs: []steptime.StageCost{head}, machine: machine{breakAt: 100, forgets: true}, from: 100},
+		"new leader":         {change: staged(8), costs: []steptime.StageCost{head, whole}, machine: machine{breakAt: 100}},
 	} {
 		r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 10, Batch: 64, MicroBatches: 4}
 		if c.change != nil {
 			c.change(&r)
 		}
 		c.machine.workers = max(1, c.machine.workers)
-		rows, p := c.machine.rows(r, c.costs), pace.New(r, c.costs, false)
+		rows, p := c.machine.rows(r, c.costs), pace.NewTimeLeftEstimator(r, c.costs, false)
 		var left time.Duration
 		for _, row := range rows {
 			left += time.Duration(row.TookUs) * time.Microsecond
 		}
 		for step, row := range rows {
-			p.Add(row)
+			p.AddRow(row)
 			left -= time.Duration(row.TookUs) * time.Microsecond
-			if got := p.Left(); step >= c.from && math.Abs((got-left).Seconds()) > 0.2*left.Seconds()+2 {
+			if got := p.TimeLeft(); step >= c.from && math.Abs((got-left).Seconds()) > 0.2*left.Seconds()+2 {
 				t.Errorf("%s: %v left after step %d, want %v", name, got, step, left)
 				break
 			}
@@ -107,25 +107,25 @@ func TestTimeLeft(t *testing.T) {
 // TestTimeLeftWithExtraction: 3,560 images take 30 ms each before the first step, and the second stage three times that.
 func TestTimeLeftWithExtraction(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 3, Batch: 64, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
-	shared := steptime.Pass{Frozen: 1, Shared: true}
-	costs := []steptime.Cost{{Training: shared, Evaluation: shared, Extraction: 3560}, {Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}
-	p := pace.New(r, costs, false)
+	shared := steptime.ExampleCost{FrozenLayerMACs: 1, IsCachePrefilled: true}
+	costs := []steptime.StageCost{{Training: shared, Evaluation: shared, FeatureExtractionMACs: 3560}, {Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}}}
+	p := pace.NewTimeLeftEstimator(r, costs, false)
 	const each = 30 * time.Millisecond
 	rest := (3*2560 + 1000) * each
-	if got, want := p.LeftDuring(false, 0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {
+	if got, want := p.TimeLeftDuringExtraction(false, 0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {
 		t.Errorf("%v left in the middle of the extraction, want %v", got, want)
 	}
 	withTeacher := slices.Clone(costs)
-	withTeacher[0].Teacher = 80_000
-	taught := pace.New(r, withTeacher, false)
-	if got, want := taught.LeftDuring(true, 0.25, 0.5, 20_000*each), (40_000+3560)*each+rest; (got - want).Abs() > time.Second {
+	withTeacher[0].TeacherMACs = 80_000
+	taught := pace.NewTimeLeftEstimator(r, withTeacher, false)
+	if got, want := taught.TimeLeftDuringExtraction(true, 0.25, 0.5, 20_000*each), (40_000+3560)*each+rest; (got - want).Abs() > time.Second {
 		t.Errorf("%v left in the middle of a teacher's pass, want %v", got, want)
 	}
-	if got, want := taught.LeftDuring(false, 0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {
+	if got, want := taught.TimeLeftDuringExtraction(false, 0.25, 0.5, 890*each), 1780*each+rest; (got - want).Abs() > time.Second {
 		t.Errorf("%v left in the extraction after a teacher's pass, want %v", got, want)
 	}
-	p.Add(&api.LedgerRow{Examples: 64, UnixNanos: 1e18, TookUs: uint64((3560 * each).Microseconds())})
-	if got := p.Left(); (got - rest).Abs() > time.Second {
+	p.AddRow(&api.LedgerRow{Examples: 64, UnixNanos: 1e18, TookUs: uint64((3560 * each).Microseconds())})
+	if got := p.TimeLeft(); (got - rest).Abs() > time.Second {
 		t.Errorf("%v left after the first step, want %v", got, rest)
 	}
 }
@@ -134,10 +134,10 @@ func TestTimeLeftWithExtraction(t *testing.T) {
 // each. The second stage takes 8,000.
 func TestWorkDone(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 2000, Test: 2000}, Epochs: 3, Batch: 100, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
-	shared := steptime.Pass{Frozen: 1, Shared: true}
-	work := pace.NewWork(r, []steptime.Cost{
-		{Training: shared, Evaluation: shared, Teacher: 1000, Extraction: 1000},
-		{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}},
+	shared := steptime.ExampleCost{FrozenLayerMACs: 1, IsCachePrefilled: true}
+	work := pace.NewProgressCalculator(r, []steptime.StageCost{
+		{Training: shared, Evaluation: shared, TeacherMACs: 1000, FeatureExtractionMACs: 1000},
+		{Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}},
 	})
 	for name, c := range map[string]struct {
 		step       int
@@ -152,7 +152,7 @@ func TestWorkDone(t *testing.T) {
 		"all but the last of them": {62, nil, 0.8},
 		"end":                      {63, nil, 1},
 	} {
-		if got := work.Done(c.step, c.extraction); math.Abs(got-c.want) > 1e-9 {
+		if got := work.FractionDone(c.step, c.extraction); math.Abs(got-c.want) > 1e-9 {
 			t.Errorf("%s: %v of the work is done, want %v", name, got, c.want)
 		}
 	}

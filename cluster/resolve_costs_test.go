@@ -17,18 +17,18 @@ func TestCostsFollowTheFeatureCache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := resolve.Costs(r)
+	c := resolve.StageCosts(r)
 	if len(c) != 3 {
 		t.Fatalf("%d stages", len(c))
 	}
 	head, shifted, all := c[0], c[1], c[2]
-	if head.Training.Frozen < 10*head.Training.Always || head.Update >= all.Update {
+	if head.Training.FrozenLayerMACs < 10*head.Training.UncacheableMACs || head.UpdateMACs >= all.UpdateMACs {
 		t.Errorf("the head: %+v", head)
 	}
-	if shifted.Training.Frozen > 0 || shifted.Evaluation != head.Evaluation {
+	if shifted.Training.FrozenLayerMACs > 0 || shifted.Evaluation != head.Evaluation {
 		t.Errorf("the head on shifted images: %+v", shifted)
 	}
-	if all.Evaluation.Frozen > 0 || all.Training.Always != 3*(head.Evaluation.Always+head.Evaluation.Frozen) {
+	if all.Evaluation.FrozenLayerMACs > 0 || all.Training.UncacheableMACs != 3*(head.Evaluation.UncacheableMACs+head.Evaluation.FrozenLayerMACs) {
 		t.Errorf("all layers: %+v", all)
 	}
 }

@@ -60,7 +60,7 @@ func TestPlans(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.train, " ", c.overrides), func(t *testing.T) {
 			skip.Case(t, c.note != "")
-			r := resolve.Start(parsed(t, c.overrides))
+			r := resolve.NewResolution(parsed(t, c.overrides))
 			r.SetData(photos(c.train))
 			if err := r.Resolve(); err != nil {
 				t.Fatal(err)

@@ -104,7 +104,7 @@ func TestResolveModel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := resolve.Model(f); err == nil || !strings.HasPrefix(err.Error(), "job.yaml:1:8: ") {
+	if _, err := resolve.LookupModel(f); err == nil || !strings.HasPrefix(err.Error(), "job.yaml:1:8: ") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -29,13 +29,13 @@ func TestShardIndexDamage(t *testing.T) {
 	set, err := core.Import(core.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
 	must(t, err)
 	dir, shard := t.TempDir(), set.Manifest.Shards[0]
-	store, err := shardstore.OpenOwn(dir)
+	store, err := shardstore.OpenTrusted(dir)
 	must(t, err)
 	content, err := set.Shard(shard)
 	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
 	x := shardindex.New(filepath.Join(dir, "indexes"), store)
 	imageOf := func(e core.StoredExample) ([]byte, error) {
-		return store.ReadImage(t.Context(), place.Example{Shard: shard.Digest(), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+		return store.ReadImage(t.Context(), place.ImageRef{ShardDigest: shard.Digest(), Offset: e.Offset, Size: e.Size, ImageDigest: e.Sum})
 	}
 	check := func() (last core.StoredExample) {
 		all, err := x.AllExamples(t.Context(), shard)

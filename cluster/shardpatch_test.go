@@ -36,20 +36,20 @@ func shardOf(t *testing.T, images string) (digest.Sum, []byte) {
 	return digest.Of(content), content
 }
 
-func receiver(t *testing.T, shards ...string) (*core.Store, *shardpatch.Known) {
+func receiver(t *testing.T, shards ...string) (*core.Store, *shardpatch.ReceiverImageIndex) {
 	t.Helper()
 	store, err := core.OpenStore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := &shardpatch.Known{}
+	known := &shardpatch.ReceiverImageIndex{}
 	for _, images := range shards {
 		sum, content := shardOf(t, images)
 		examples, err := core.ExamplesIn(content)
 		if err = errors.Join(err, store.Put(sum, content)); err != nil {
 			t.Fatal(err)
 		}
-		known.Add(shardpatch.ListImageHashes(sum, examples))
+		known.AddShardImages(shardpatch.ListImageHashes(sum, examples))
 	}
 	return store, known
 }
@@ -60,7 +60,7 @@ func TestPatchHasOnlyTheNewImages(t *testing.T) {
 		"abcd": {0, 2, 1}, "cdef": {0, 3, 2}, "XabYcdZ": {3, 3, 1}, "dcba": {0, 5, 1}, "aaf": {0, 4, 2}, "af": {0, 3, 2}, "XY": {2, 1, 0},
 	} {
 		sum, content := shardOf(t, images)
-		patch, sent := known.Patch(sum, content), 0
+		patch, sent := known.BuildPatch(sum, content), 0
 		for _, p := range patch.Pieces {
 			sent += len(p.Data)
 		}
@@ -90,7 +90,7 @@ func TestBadPatches(t *testing.T) {
 		"beyond the base":  {func(p *api.Patch) { p.Pieces[0].Offset = 1<<32 - 1 }, false},
 		"with other bytes": {func(p *api.Patch) { p.Pieces[0].Offset++ }, false},
 	} {
-		patch := known.Patch(sum, content)
+		patch := known.BuildPatch(sum, content)
 		c.change(patch)
 		if _, got, err := shardpatch.Apply(patch, store, 1<<20); err == nil || got != nil || errors.Is(err, shardpatch.ErrInvalid) != c.invalid {
 			t.Errorf("%s: %d bytes, %v", name, len(got), err)

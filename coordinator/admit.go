@@ -95,8 +95,8 @@ func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, is
 		reason = "is wrong: copy it again, or " + advice
 	case known.GetRevoked():
 		reason = "is revoked: " + advice
-	case time.Now().After(t.Expires):
-		reason = fmt.Sprintf("expired at %s UTC: %s", t.Expires.UTC().Format(time.DateTime), advice)
+	case time.Now().After(t.ExpiresAt):
+		reason = fmt.Sprintf("expired at %s UTC: %s", t.ExpiresAt.UTC().Format(time.DateTime), advice)
 	case known == nil && t.Origin() == admission.OriginCluster:
 		reason = "was made by another cluster with the same authority, or after the backup that this cluster was restored from: check the address, or " + advice
 	case known == nil && t.Origin() == admission.OriginUnknown && recordsLost:

@@ -53,7 +53,7 @@ type operationsService struct {
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.FileStreamWriter{Stream: ss}, rpc.MaxFilePieceBytes)
 	format := backup.MinFormatVersionFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().JoinTokenState())
-	head := backup.Head{Format: format, Cluster: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, Begun: time.Now().UTC(), OnePort: s.cfg.OnePort}
+	head := backup.Header{FormatVersion: format, ClusterName: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, StartedAt: time.Now().UTC(), ProtocolsShareOnePort: s.cfg.OnePort}
 	c := backupCopier{s, backup.NewWriter(out, head)}
 	// Send the header immediately, because the client's timeout for the first message is short.
 	if err := out.Flush(); err != nil {
@@ -108,7 +108,7 @@ func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missin
 		}
 		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyLedger(j))
 	}
-	for _, sum := range backup.Sets(state) {
+	for _, sum := range backup.IncludedDatasets(state) {
 		err := c.writer.AddDataset(c.shards.store.Store, state, sum)
 		if err != nil && c.replica.FSM().Datasets()[sum].StoredOnQuorum {
 			err = cmp.Or(c.shards.fetchMissingData(ctx, sum), c.writer.AddDataset(c.shards.store.Store, state, sum))

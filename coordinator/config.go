@@ -103,7 +103,7 @@ type Config struct {
 	Unreadable func(error)
 
 	// allowedDatasetLocations is the parsed form of Places: the locations from which datasets may be read.
-	allowedDatasetLocations *place.Allowed
+	allowedDatasetLocations *place.Allowlist
 	// hasExplicitAdvertiseAddress is true if the advertised address was configured, and not derived
 	// from the listener.
 	hasExplicitAdvertiseAddress bool
@@ -162,7 +162,7 @@ func (c Config) validateAndFillDefaults() (Config, error) {
 		return c, errors.New("the setting Replicated needs InProcess and OnePort")
 	}
 	var err error
-	if c.allowedDatasetLocations, err = place.Allow(c.Places...); err != nil {
+	if c.allowedDatasetLocations, err = place.NewAllowlist(c.Places...); err != nil {
 		return c, err
 	}
 	if c.OnePort && c.Keys == nil {
@@ -209,8 +209,8 @@ func (c Config) validateAndFillDefaults() (Config, error) {
 // Its Raft log then records no network address for it.
 func (c Config) isStandalone() bool { return c.InProcess && !c.Replicated }
 
-// Listen opens a TCP listener for the gRPC API, which the caller can pass as Config.Listener.
-func Listen(address string) (net.Listener, error) { return listenTCP("gRPC API", address) }
+// ListenGRPC opens a TCP listener for the gRPC API, which the caller can pass as Config.Listener.
+func ListenGRPC(address string) (net.Listener, error) { return listenTCP("gRPC API", address) }
 
 // listenTCP opens a TCP listener. purpose names the listener in error messages.
 func listenTCP(purpose, address string) (net.Listener, error) {
@@ -245,7 +245,7 @@ func (c *Config) openListeners() (grpcListener, raft net.Listener, err error) {
 		c.dialGRPC = rpc.DialTCP
 	}
 	if grpcListener = c.Listener; grpcListener == nil {
-		if grpcListener, err = Listen(c.Listen); err != nil {
+		if grpcListener, err = ListenGRPC(c.Listen); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -255,7 +255,7 @@ func (c *Config) openListeners() (grpcListener, raft net.Listener, err error) {
 		}
 	}
 	if c.OnePort {
-		c.Advertise = cmp.Or(c.Advertise, port.Reachable(grpcListener.Addr()))
+		c.Advertise = cmp.Or(c.Advertise, port.ReachableAddress(grpcListener.Addr()))
 		c.Members, c.hasExplicitAdvertiseAddress = []raftnode.Member{{ID: c.ID, Address: c.Advertise, RaftAddress: c.Advertise}}, true
 	}
 	c.Advertise = cmp.Or(c.Advertise, replaceWildcardHost(grpcListener.Addr().String()))

@@ -62,7 +62,7 @@ func (p *connPool) GetRequestMetadata(ctx context.Context, _ ...string) (map[str
 	if call, _ := credentials.RequestInfoFromContext(ctx); p.clusterUID == nil || call.Method == api.Replicas_Held_FullMethodName || p.clusterUID() == "" {
 		return nil, nil
 	}
-	return map[string]string{lineage.Header: p.clusterUID()}, nil
+	return map[string]string{lineage.ClusterIDMetadataKey: p.clusterUID()}, nil
 }
 
 func (p *connPool) RequireTransportSecurity() bool { return false }

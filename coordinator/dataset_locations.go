@@ -78,14 +78,14 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 
 // openAndProbeLocation opens a shared folder or S3 prefix, and checks that the first shard of the
 // dataset m can be read there.
-func (s datasetLocationService) openAndProbeLocation(ctx context.Context, m core.Manifest, name string) (*place.Place, error) {
+func (s datasetLocationService) openAndProbeLocation(ctx context.Context, m core.Manifest, name string) (*place.DatasetLocation, error) {
 	location, err := s.cfg.allowedDatasetLocations.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
-	if _, err = location.Shard(ctx, m.Shards[0].Digest()); errors.Is(err, context.DeadlineExceeded) {
+	if _, err = location.ReadShard(ctx, m.Shards[0].Digest()); errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%s does not answer in time: check the network", location.PathOrURL)
 	}
 	return location, err

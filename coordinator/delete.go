@@ -185,7 +185,7 @@ func (v *storageInventory) findDatasetToDelete(name string) (*api.SetUsage, erro
 	case len(matches) == 1:
 		return matches[0].SetUsage, nil
 	case len(matches) > 1:
-		choices := versions.Describe(lists.Map(matches, func(s storedDataset) *api.SetUsage { return s.SetUsage }))
+		choices := versions.FormatVersionList(lists.Map(matches, func(s storedDataset) *api.SetUsage { return s.SetUsage }))
 		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets, %s: give the manifest that `coordinator data list` shows", name, len(matches), choices)
 	case core.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)

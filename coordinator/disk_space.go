@@ -64,7 +64,7 @@ func lowSpaceMessage(d *api.DiskSpace) string {
 
 func (s *shardService) Space(context.Context, *api.SpaceRequest) (*api.DiskSpace, error) {
 	d := s.measureDisk()
-	d.FeatureBytes = new(s.features.cache.Bytes())
+	d.FeatureBytes = new(s.features.cache.DiskUsageBytes())
 	return d, nil
 }
 

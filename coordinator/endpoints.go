@@ -55,7 +55,7 @@ func (e *netEndpoints) openTransport() error {
 	case e.cfg.transport != nil:
 		return nil
 	case e.cfg.InProcess && !e.cfg.OnePort:
-		e.cfg.transport = bus.NewLocal()
+		e.cfg.transport = bus.NewInProcessTransport()
 	default:
 		if e.cfg.Embedded != nil {
 			if err := e.startEmbeddedNATS(*e.cfg.Embedded); err != nil {
@@ -92,8 +92,8 @@ func (e *netEndpoints) Addr() string {
 	return e.grpcListener.Addr().String()
 }
 
-// Advertised returns the address at which other processes reach the gRPC API.
-func (e *netEndpoints) Advertised() string { return e.cfg.Advertise }
+// AdvertisedAddress returns the address at which other processes reach the gRPC API.
+func (e *netEndpoints) AdvertisedAddress() string { return e.cfg.Advertise }
 
 // Dial connects to the gRPC API at an address. A standalone in-process Server ignores the address, and
 // connects to itself.
@@ -101,29 +101,29 @@ func (e *netEndpoints) Dial(ctx context.Context, address string) (net.Conn, erro
 	return e.cfg.dialGRPC(ctx, address)
 }
 
-// Carrier returns the transport of the replica's bus messages. Workers in the same process may share
+// Transport returns the transport of the replica's bus messages. Workers in the same process may share
 // it.
-func (e *netEndpoints) Carrier() bus.Transport { return e.cfg.transport }
+func (e *netEndpoints) Transport() bus.Transport { return e.cfg.transport }
 
-// Host returns the IP address on which a worker in this process should listen, so that remote workers
+// WorkerListenHost returns the IP address on which a worker in this process should listen, so that remote workers
 // can reach it. It returns "" if the coordinator has no socket.
-func (e *netEndpoints) Host() string {
-	address := port.Reachable(e.grpcListener.Addr())
-	if host, _, _ := net.SplitHostPort(e.cfg.Advertise); port.IsOwn(host) {
+func (e *netEndpoints) WorkerListenHost() string {
+	address := port.ReachableAddress(e.grpcListener.Addr())
+	if host, _, _ := net.SplitHostPort(e.cfg.Advertise); port.IsLocalIP(host) {
 		return host
 	}
 	host, _, _ := net.SplitHostPort(address)
 	return host
 }
 
-// WorkerCarrier returns the message transport for a worker in this process, and a function that
+// OpenWorkerTransport returns the message transport for a worker in this process, and a function that
 // releases the transport. If the cluster has TLS keys, the worker's ID must begin with this
 // coordinator's ID and a hyphen.
-func (e *netEndpoints) WorkerCarrier(ctx context.Context, id string) (_ bus.Transport, release func() error, _ error) {
-	if _, local := e.cfg.transport.(*bus.Local); local {
+func (e *netEndpoints) OpenWorkerTransport(ctx context.Context, id string) (_ bus.Transport, release func() error, _ error) {
+	if _, local := e.cfg.transport.(*bus.InProcessTransport); local {
 		return e.cfg.transport, func() error { return nil }, nil
 	}
-	transport, err := bus.Await(ctx, e.natsOptions("worker "+id))
+	transport, err := bus.DialWithRetry(ctx, e.natsOptions("worker "+id))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -132,10 +132,10 @@ func (e *netEndpoints) WorkerCarrier(ctx context.Context, id string) (_ bus.Tran
 
 // natsOptions returns the options with which a client in this process connects to NATS.
 func (e *netEndpoints) natsOptions(clientName string) bus.Options {
-	o := bus.Options{URLs: e.cfg.NATS, Name: e.cfg.Cluster + " " + clientName, Keys: e.cfg.Keys, Log: e.log}
+	o := bus.Options{URLs: e.cfg.NATS, ClientName: e.cfg.Cluster + " " + clientName, TLSKeys: e.cfg.Keys, Log: e.log}
 	if e.embeddedNATS != nil {
 		o.URLs = []string{e.embeddedNATS.ClientURL()}
-		if o.Keys != nil { // use an in-memory pipe, because TLS within one process protects nothing
+		if o.TLSKeys != nil { // use an in-memory pipe, because TLS within one process protects nothing
 			o.DialInProcess = e.embeddedNATS.DialInProcess
 		}
 	}

@@ -43,7 +43,7 @@ func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExampl
 	parts := make([]*api.FetchExamplesResponse, len(shards))
 	var bytes atomic.Int64
 	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(place.Requests)
+	reads.SetLimit(place.MaxParallelReads)
 	for k, shard := range shards {
 		reads.Go(func() (err error) {
 			parts[k], err = s.readShardExamples(ctx, req, shard, req.Shards[k].GetExamples(), &bytes)
@@ -85,7 +85,7 @@ func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchEx
 		if imageBytes.Add(int64(e.Size)) > maxShardBytes {
 			return nil, status.Errorf(codes.InvalidArgument, "examples of more than %d bytes: ask for fewer at a time", maxShardBytes)
 		}
-		image, err := s.shards.store.ReadImage(ctx, place.Example{Shard: shard, Number: int(indices[k]), Offset: e.Offset, Size: e.Size, Sum: e.Sum})
+		image, err := s.shards.store.ReadImage(ctx, place.ImageRef{ShardDigest: shard, IndexInShard: int(indices[k]), Offset: e.Offset, Size: e.Size, ImageDigest: e.Sum})
 		if err != nil {
 			return nil, s.shards.handleReadError(err)
 		}

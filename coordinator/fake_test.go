@@ -335,7 +335,7 @@ func (c *cluster) start(id string, all []raftnode.Member, wait time.Duration) {
 	s, err := Open(Config{
 		ID: id, Dir: c.t.TempDir(), Listener: c.network.listen(id), Members: all, LeaderWait: wait,
 		RaftListener: bufconn.Listen(1), // the fakes have no Raft
-		transport:    bus.NewLocal(), dialGRPC: c.network.dial,
+		transport:    bus.NewInProcessTransport(), dialGRPC: c.network.dial,
 		openReplica: func(Config, net.Listener, *connPool) (replica, error) { return f, nil },
 	})
 	if err != nil {

@@ -47,7 +47,7 @@ func openFeatureCacheService(shards *shardService) *featureCacheService {
 	if n.cfg.FeatureCache != "" && os.MkdirAll(dir, 0o700) != nil {
 		dir = filepath.Join(n.cfg.Dir, rundir.Features)
 	}
-	s.cache = features.New(features.Options{Dir: dir, Limit: features.MaxBytes, Examples: s.listExamples, Room: func(bytes int64) error {
+	s.cache = features.New(features.Options{Dir: dir, MaxDiskBytes: features.MaxStoreBytes, ListExamples: s.listExamples, CheckFreeSpace: func(bytes int64) error {
 		if d := n.measureDisk(); n.cfg.FeatureCache == "" && isLowOnSpace(d, bytes) {
 			return errors.New(lowSpaceMessage(d))
 		}
@@ -71,9 +71,9 @@ func (s *featureCacheService) ShareFeatures(ctx context.Context, req *api.ShareF
 	case record.Submit.Audit > 0:
 		return nil, status.Error(codes.FailedPrecondition, "a job with audits trusts no other worker's features")
 	}
-	reply, err := s.cache.Share(ctx, manifest, req)
+	reply, err := s.cache.HandleShareRequest(ctx, manifest, req)
 	switch {
-	case errors.Is(err, features.ErrInvalid):
+	case errors.Is(err, features.ErrInvalidRequest):
 		return nil, invalidArgument(err)
 	case err != nil:
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s: %v", s.shards.cfg.ID, err)
@@ -82,7 +82,7 @@ func (s *featureCacheService) ShareFeatures(ctx context.Context, req *api.ShareF
 	for _, f := range reply.Features {
 		bytes += len(f.Values)
 	}
-	s.shards.cfg.Metrics.Sent(metrics.Features, bytes)
+	s.shards.cfg.Metrics.CountSentBytes(metrics.LabelFeatures, bytes)
 	return reply, nil
 }
 
@@ -104,12 +104,12 @@ func (s *featureCacheService) listExamples(manifest digest.Sum, split string) (a
 	shards := slices.DeleteFunc(m.Shards, func(shard core.Shard) bool { return shard.Split != split })
 	all = make([]features.Example, m.Len(split))
 	reads, ctx := errgroup.WithContext(context.Background())
-	reads.SetLimit(place.Requests)
+	reads.SetLimit(place.MaxParallelReads)
 	for _, shard := range shards {
 		reads.Go(func() error {
 			examples, err := s.shards.index.AllExamples(ctx, shard)
 			for i, e := range examples {
-				all[shard.First+i] = features.Example{Image: e.Sum, Label: e.Label}
+				all[shard.First+i] = features.Example{ImageDigest: e.Sum, Label: e.Label}
 			}
 			return err
 		})
@@ -120,7 +120,7 @@ func (s *featureCacheService) listExamples(manifest digest.Sum, split string) (a
 // onWorkerQuarantined marks the cached features of a quarantined worker as untrusted, and schedules
 // their removal. The replica calls it, so it must not block.
 func (s *featureCacheService) onWorkerQuarantined(worker, incarnation string) {
-	if s.cache.Distrust(worker, incarnation) {
+	if s.cache.QuarantineWorker(worker, incarnation) {
 		s.requestCleanup()
 	}
 }
@@ -149,7 +149,7 @@ func (s *featureCacheService) runCacheCleanup(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		err := s.cache.Tidy()
+		err := s.cache.PurgeIdleAndQuarantined()
 		if pause == featureCleanupInterval {
 			waitingSince = time.Now()
 		}
@@ -159,7 +159,7 @@ func (s *featureCacheService) runCacheCleanup(ctx context.Context) {
 		case s.shards.replica.NotReadyReason() != "" && time.Since(waitingSince) < featureCleanupInterval:
 			pause = minShardAntiEntropyInterval
 		default:
-			failed := s.cache.Collect(func() (features.Images, error) { return s.listStoredImages(ctx) })
+			failed := s.cache.CollectGarbage(func() (features.ImageDigestSet, error) { return s.listStoredImages(ctx) })
 			err = errors.Join(err, failed)
 			if failed == nil {
 				s.deletionsAtLastGC = deletionCount
@@ -188,8 +188,8 @@ func (s *featureCacheService) countDatasetDeletions() (n uint64) {
 // keeps only the features of these images. Unreadable shards are skipped, so that one damaged dataset
 // cannot block the collection. Shards in a shared folder or in S3 are not read: if features had been
 // extracted from such a shard, its index would be on this disk.
-func (s *featureCacheService) listStoredImages(ctx context.Context) (features.Images, error) {
-	images := features.Images{}
+func (s *featureCacheService) listStoredImages(ctx context.Context) (features.ImageDigestSet, error) {
+	images := features.ImageDigestSet{}
 	for _, sum := range s.shards.committedDatasets() {
 		m, err := s.shards.store.Manifest(sum)
 		if err != nil || m.IsBlob() {

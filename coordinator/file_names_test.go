@@ -75,7 +75,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 
 	var file bytes.Buffer
-	w, dir := backup.NewWriter(&file, backup.Head{Format: backup.MinFormatVersionFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
+	w, dir := backup.NewWriter(&file, backup.Header{FormatVersion: backup.MinFormatVersionFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
 	if err := cmp.Or(w.AddDataset(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
 		t.Fatal(err)
 	}

@@ -51,9 +51,9 @@ func (c Config) resetDistributedRunMembers() error {
 	return ps.ForceSingleMemberCluster(c.Dir, raftnode.Member{ID: c.ID, Address: inProcessAddress, Voter: true})
 }
 
-// Remains opens the data folder of a stopped coordinator, and calls use with the cluster identity and
+// WithOfflineReplica opens the data folder of a stopped coordinator, and calls use with the cluster identity and
 // the Raft state that the folder holds. The folder is locked until use returns.
-func Remains(dir string, use func(*ps.OfflineReplica) error) (err error) {
+func WithOfflineReplica(dir string, use func(*ps.OfflineReplica) error) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --store", err)
 	}

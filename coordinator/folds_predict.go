@@ -144,9 +144,9 @@ func (s *crossValidationService) cachedFeatureFetcher(jobID string, manifest dig
 			return
 		}
 		const nonWorkerClientID = 2 // workers use odd client IDs, so an even ID cannot collide
-		req := &api.ShareFeaturesRequest{Client: nonWorkerClientID, Download: true, Shelves: []*api.FeatureShelf{{Key: table.Key[:], Split: table.Split, Floats: uint32(table.Floats)}}}
+		req := &api.ShareFeaturesRequest{Client: nonWorkerClientID, Download: true, Shelves: []*api.FeatureShelf{{Key: table.CacheKey[:], Split: table.SplitName, Floats: uint32(table.FloatsPerExample)}}}
 		for {
-			reply, err := s.features.cache.Share(ctx, manifest, req)
+			reply, err := s.features.cache.HandleShareRequest(ctx, manifest, req)
 			if err != nil || len(reply.Features) == 0 { // the caller recomputes the features that are missing
 				return
 			}

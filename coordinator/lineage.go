@@ -35,21 +35,21 @@ func (s *serviceBase) clusterUID() string {
 // has the code Unavailable, so the client tries its other addresses. A local run skips the check: it
 // has its own certificate authority, so a valid TLS key already identifies the cluster.
 func (s *serviceBase) checkCallerClusterUID(ctx context.Context, method string) error {
-	header := metadata.ValueFromIncomingContext(ctx, lineage.Header)
+	header := metadata.ValueFromIncomingContext(ctx, lineage.ClusterIDMetadataKey)
 	if len(header) == 0 || s.cfg.InProcess {
 		return nil
 	}
 	reason := "belongs to another cluster than this key, although their authority is the same: if it replaces that cluster, join it with a new token"
 	switch uid := s.clusterUID(); {
-	case lineage.Continues(uid, header[0]), uid == "" && slices.Contains(methodsAllowedBeforeJoin, method):
+	case lineage.IsSameOrLaterGeneration(uid, header[0]), uid == "" && slices.Contains(methodsAllowedBeforeJoin, method):
 		return nil
 	case uid == "":
 		return status.Errorf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, s.replica.NotReadyReason())
-	case lineage.Continues(header[0], uid):
+	case lineage.IsSameOrLaterGeneration(header[0], uid):
 		reason = "belongs to this key's cluster as it was before a recovery or a restore: stop it; if that was undone, use `coordinator login` with its address, or a new token"
 	}
 	rejection := status.Newf(codes.Unavailable, "coordinator %s %s", s.cfg.ID, reason)
-	if detailed, err := rejection.WithDetails(&errdetails.ErrorInfo{Reason: lineage.Refused, Domain: "convoy"}); err == nil {
+	if detailed, err := rejection.WithDetails(&errdetails.ErrorInfo{Reason: lineage.WrongClusterReason, Domain: "convoy"}); err == nil {
 		rejection = detailed
 	}
 	return rejection.Err()
@@ -69,10 +69,10 @@ func (s *serviceBase) checkClusterUIDStream(srv any, ss grpc.ServerStream, info 
 	return handler(srv, ss)
 }
 
-// FollowMembers calls onChange with the cluster's unique ID and the members' gRPC addresses, once at the
+// WatchMemberAddresses calls onChange with the cluster's unique ID and the members' gRPC addresses, once at the
 // start and again after each change, until ctx ends. It makes no calls while this coordinator is
 // catching up.
-func (s *Server) FollowMembers(ctx context.Context, onChange func(uid string, addresses []string)) {
+func (s *Server) WatchMemberAddresses(ctx context.Context, onChange func(uid string, addresses []string)) {
 	var reported []string
 	for range watchChanges(ctx, s.replica.Changed) {
 		current := []string{s.replica.ClusterUID()}

@@ -17,9 +17,9 @@ import (
 	"convoy/ps/control"
 )
 
-// CheckMemory returns an error if this host has too little memory to run a job's coordinator and all
+// CheckLocalRunMemory returns an error if this host has too little memory to run a job's coordinator and all
 // its workers in one process. `coordinator train` calls it before it writes anything.
-func CheckMemory(r job.Recipe, workers int) error {
+func CheckLocalRunMemory(r job.Recipe, workers int) error {
 	need, err := models.NeedOf(r)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (m memorySnapshot) checkAndRecordJobNeeds(submit *api.JobSubmit, recipe job
 		reservedBytes = need.Together(1) - need.Data
 	}
 	submit.Needs = &api.Needs{
-		Coordinator: uint64(reservedBytes - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(steptime.Units(recipe)), Summed: fanIn,
+		Coordinator: uint64(reservedBytes - models.ProcessBytes), Worker: uint64(need.Worker), Blocks: uint32(steptime.WorkUnitsPerStep(recipe)), Summed: fanIn,
 	}
 	return m.checkWorkerMemory(need.Worker, int(submit.WorkersMin))
 }

@@ -103,11 +103,11 @@ func (s *shardService) listImages(ctx context.Context, datasets []core.Manifest,
 }
 
 // indexKnownImages returns an index of the images in the datasets, from which patches can be built.
-func (s *shardService) indexKnownImages(ctx context.Context, datasets []core.Manifest) *shardpatch.Known {
-	known := &shardpatch.Known{}
+func (s *shardService) indexKnownImages(ctx context.Context, datasets []core.Manifest) *shardpatch.ReceiverImageIndex {
+	known := &shardpatch.ReceiverImageIndex{}
 	// The error is ignored, because an incomplete index only makes the patches larger.
 	_ = s.listImages(ctx, datasets, func(list *api.ShardImages) error {
-		known.Add(list)
+		known.AddShardImages(list)
 		return nil
 	})
 	return known
@@ -161,7 +161,7 @@ func (s *shardService) putShardOnQuorum(ctx context.Context, patch *api.Patch, s
 // existing shards. It sends the complete shard otherwise, or if the coordinator rejects the patch.
 func (c peerStoreClient) sendPatchOrShard(ctx context.Context, patch *api.Patch, shard *api.PutShardRequest) error {
 	if len(patch.GetBases()) > 0 {
-		if _, err := c.StorePatch(ctx, patch); !shardpatch.Refused(status.Code(err)) {
+		if _, err := c.StorePatch(ctx, patch); !shardpatch.ShouldSendFullShard(status.Code(err)) {
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.Se
 		if err != nil { // skip the shard; the client fetches it from another coordinator
 			continue
 		}
-		if err := stream.Send(known.Patch(sum, content)); err != nil {
+		if err := stream.Send(known.BuildPatch(sum, content)); err != nil {
 			return err
 		}
 	}
@@ -246,7 +246,7 @@ func (s *shardService) fetchPatchesFrom(ctx context.Context, c peerStoreClient, 
 			if err := s.storeAndIndexShard(sum, content); err != nil {
 				return err
 			}
-			s.cfg.Metrics.Repaired(metrics.LabelShard, 1)
+			s.cfg.Metrics.CountRepairs(metrics.LabelShard, 1)
 		}
 		idleTimer.Reset(peerCallTimeout)
 	}

@@ -19,9 +19,9 @@ import (
 func (e *netEndpoints) multiplexPort(raft net.Listener) net.Listener {
 	e.portMux = port.NewMux(e.grpcListener)
 	e.grpcListener = e.portMux.Listen(port.GRPC)
-	e.portMux.Handle(port.Join, (&admission.Server{TLSKeys: e.cfg.Keys, DecideJoinRequest: e.forwardAdmitRequest, OnJoinFailed: e.onKeyRejected}).Serve)
+	e.portMux.Handle(port.TokenJoin, (&admission.Server{TLSKeys: e.cfg.Keys, DecideJoinRequest: e.forwardAdmitRequest, OnJoinFailed: e.onKeyRejected}).Serve)
 	e.portMux.HandleWithProxy(port.NATS, e.dialNATS)
-	e.portMux.HandleWithProxy(port.Route, e.dialNATSRoute)
+	e.portMux.HandleWithProxy(port.NATSRoute, e.dialNATSRoute)
 	if e.cfg.OnePort && !e.cfg.isStandalone() {
 		return e.portMux.Listen(port.Raft)
 	}

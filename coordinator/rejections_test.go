@@ -65,7 +65,7 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 		t.Errorf("a good call afterwards: %v", err)
 	}
 	answer := httptest.NewRecorder()
-	c.servers["r1"].cfg.Metrics.Page().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	c.servers["r1"].cfg.Metrics.HTTPHandler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	page := answer.Body.String()
 	for _, want := range []string{
 		`convoy_refused_total{method="/convoy.v1.Jobs/Submit",reason="malformed"} 1`,

@@ -160,7 +160,7 @@ func (s *shardService) sendShards(ctx context.Context, to peerStoreClient, m cor
 		}
 		b, err := s.store.Get(sha)
 		if err == nil {
-			err = to.sendPatchOrShard(ctx, known.Patch(sha, b), &api.PutShardRequest{Sha256: sum, Data: b})
+			err = to.sendPatchOrShard(ctx, known.BuildPatch(sha, b), &api.PutShardRequest{Sha256: sum, Data: b})
 		}
 		if err != nil {
 			return err
@@ -179,7 +179,7 @@ func (s *shardService) fetchManifest(ctx context.Context, manifestDigest digest.
 			err = fmt.Errorf("it sent a manifest of digest %.8s", m.Digest())
 		}
 		if err == nil {
-			s.cfg.Metrics.Repaired(metrics.LabelManifest, 1)
+			s.cfg.Metrics.CountRepairs(metrics.LabelManifest, 1)
 		}
 		return err
 	})
@@ -190,7 +190,7 @@ func (s *shardService) fetchManifest(ctx context.Context, manifestDigest digest.
 // dataset. If a locally stored shard is missing or corrupt, it fetches the shard from another
 // coordinator.
 func (s *shardService) readOrFetchShard(ctx context.Context, shardDigest digest.Sum) ([]byte, error) {
-	if b, err := s.store.Shard(ctx, shardDigest); err == nil || s.store.Placed(shardDigest) {
+	if b, err := s.store.ReadShard(ctx, shardDigest); err == nil || s.store.IsExternalShard(shardDigest) {
 		return b, err
 	}
 	if err := s.fetchShard(ctx, shardDigest); err != nil {
@@ -208,7 +208,7 @@ func (s *shardService) fetchShard(ctx context.Context, shardDigest digest.Sum) e
 		if err := s.storeAndIndexShard(shardDigest, reply.GetData()); err != nil {
 			return err
 		}
-		s.cfg.Metrics.Repaired(metrics.LabelShard, 1)
+		s.cfg.Metrics.CountRepairs(metrics.LabelShard, 1)
 		return nil
 	})
 }

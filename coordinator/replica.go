@@ -107,7 +107,7 @@ func openReplica(cfg Config, raftListener net.Listener, p *connPool) (replica, e
 		InitMissingParams:       models.Complete,
 		NewZeroState:            models.ZerosFor,
 		ResolveModelInput:       models.InputOf,
-		StepTimeCosts:           resolve.Costs,
+		StepTimeCosts:           resolve.StageCosts,
 		CheckJobFitsMemory:      cfg.checkCoordinatorMemory,
 		MemoryLimitBytes:        host.Memory(),
 		IdleMemoryBytes:         models.ProcessBytes,

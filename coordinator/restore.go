@@ -30,27 +30,27 @@ import (
 // are known only when the coordinator starts. Until then, the file rundir.Restored holds the FSM state.
 
 // CheckBackup reads and validates a complete backup, and writes nothing to disk.
-func CheckBackup(ctx context.Context, from io.Reader) (backup.Contents, error) {
+func CheckBackup(ctx context.Context, from io.Reader) (backup.Metadata, error) {
 	return readBackup(ctx, from, "")
 }
 
-func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Contents, error) {
+func readBackup(ctx context.Context, from io.Reader, dir string) (backup.Metadata, error) {
 	c, err := backup.VerifyAndUnpack(ctx, from, dir)
-	if err == nil && c.State.Version > control.MaxLogVersion {
+	if err == nil && c.FSMState.Version > control.MaxLogVersion {
 		err = backup.ErrNewerFormat
 	}
 	return c, err
 }
 
-// LacksTokens reports whether a backup comes from an older release that supported join tokens, but
+// BackupOmitsTokenRecords reports whether a backup comes from an older release that supported join tokens, but
 // omitted their records from backups. Such a backup does not say whether its cluster had any tokens.
-func LacksTokens(c backup.Contents) bool {
-	return c.State.Tokens == nil && c.State.Version >= control.JoinTokensLogVersion && c.State.Version < control.PersonalTokensLogVersion
+func BackupOmitsTokenRecords(c backup.Metadata) bool {
+	return c.FSMState.Tokens == nil && c.FSMState.Version >= control.JoinTokensLogVersion && c.FSMState.Version < control.PersonalTokensLogVersion
 }
 
-// Restore unpacks a backup into the empty folder dir, which becomes the data folder of a new cluster's
+// RestoreBackup unpacks a backup into the empty folder dir, which becomes the data folder of a new cluster's
 // coordinator. After an error the folder is empty again.
-func Restore(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Contents, err error) {
+func RestoreBackup(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Metadata, err error) {
 	lock := filepath.Join(dir, rundir.Lock)
 	_, noFolder := os.Stat(dir)
 	_, noLock := os.Stat(lock)
@@ -99,7 +99,7 @@ func clearUnfinishedRestore(dir string) error {
 	return nil
 }
 
-func unpackBackup(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Contents, err error) {
+func unpackBackup(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Metadata, err error) {
 	if err := (Config{Dir: dir}).restrictFolderPermissions(); err != nil {
 		return c, err
 	}
@@ -114,13 +114,13 @@ func unpackBackup(ctx context.Context, from io.Reader, dir string, keepRetention
 		return c, errors.Join(err, f.Close())
 	}
 	if !keepRetention {
-		c.State.Retention = nil
+		c.FSMState.Retention = nil
 	}
-	c.State.Restored, c.State.TokenRecordsLost = true, c.State.TokenRecordsLost || LacksTokens(c)
-	for _, k := range c.State.Tokens.GetKeys() {
+	c.FSMState.Restored, c.FSMState.TokenRecordsLost = true, c.FSMState.TokenRecordsLost || BackupOmitsTokenRecords(c)
+	for _, k := range c.FSMState.Tokens.GetKeys() {
 		k.Former = k.Role == string(keys.Coordinator)
 	}
-	state, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.State)
+	state, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.FSMState)
 	if err == nil {
 		_, err = f.Write(state)
 	}
@@ -166,7 +166,7 @@ func (c Config) deriveRestoredClusterUID(state []byte) (string, error) {
 		return "", fmt.Errorf("the restored state in %s is damaged (%w): restore the backup again, into an empty folder", c.Dir, err)
 	}
 	if len(c.Members) < 2 {
-		return lineage.Next(before.Uid), nil
+		return lineage.NextGenerationID(before.Uid), nil
 	}
 	var peers []string
 	for _, m := range c.Members {

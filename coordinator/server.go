@@ -121,7 +121,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	s.initGRPCServer()
 	cfg.Metrics.RegisterDiskMetrics(cfg.measureDisk)
 	if cfg.Keys != nil {
-		cfg.Metrics.Key(cfg.Keys.SavedExpires)
+		cfg.Metrics.RegisterTLSKeyExpiry(cfg.Keys.SavedExpires)
 	}
 	return s, nil
 }

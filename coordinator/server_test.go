@@ -81,7 +81,7 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	cfg := Config{Dir: dir, Listen: taken.Addr().String(), transport: bus.NewLocal()}
+	cfg := Config{Dir: dir, Listen: taken.Addr().String(), transport: bus.NewInProcessTransport()}
 	_, err = openFake(cfg)
 	wantError(t, err, "gRPC API", "port "+port, "in use", "choose another port")
 	cfg.Listen, cfg.RaftListen = "127.0.0.1:0", taken.Addr().String()
@@ -153,8 +153,8 @@ func TestInProcess(t *testing.T) {
 	if _, err := api.NewJobsClient(conn).List(ctx, &api.ListRequest{}); err != nil {
 		t.Error(err)
 	}
-	if _, ok := s.Carrier().(*bus.Local); !ok || s.Addr() != inProcessAddress {
-		t.Errorf("carrier %T, address %s: want no network", s.Carrier(), s.Addr())
+	if _, ok := s.Transport().(*bus.InProcessTransport); !ok || s.Addr() != inProcessAddress {
+		t.Errorf("carrier %T, address %s: want no network", s.Transport(), s.Addr())
 	}
 	services, err := grpc_reflection_v1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
 	if err == nil {

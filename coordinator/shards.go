@@ -92,12 +92,12 @@ func (s *shardService) FetchShard(ctx context.Context, req *api.FetchShardReques
 	var b []byte
 	switch n := req.GetLength(); {
 	case n == 0:
-		b, err = s.store.Shard(ctx, sum)
+		b, err = s.store.ReadShard(ctx, sum)
 	case n > maxShardBytes:
 		return nil, status.Errorf(codes.InvalidArgument, "%d bytes of shard %.8s: want at most %d", n, sum, maxShardBytes)
 	default:
 		b = make([]byte, n)
-		err = s.store.Part(ctx, sum, b, int64(req.GetOffset()))
+		err = s.store.ReadShardRange(ctx, sum, b, int64(req.GetOffset()))
 	}
 	if err != nil {
 		return nil, s.handleReadError(err)

@@ -168,7 +168,7 @@ func (s *serviceBase) fetchMemberLog(ctx context.Context, m raftnode.Member, job
 		_ = s.replica.FetchLog(req, c)
 	} else if conn, err := s.peerConns.getConn(m.Address); err == nil {
 		if stream, err := api.NewReplicasClient(conn).FetchLog(ctx, req); err == nil {
-			_ = rpc.Each(stream, c.Send)
+			_ = rpc.ForEachMessage(stream, c.Send)
 		}
 	}
 	return c.lines
@@ -237,7 +237,7 @@ func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest,
 		return false, err
 	}
 	sum := sha256.New()
-	err = rpc.Each(stream, func(piece *api.Piece) error {
+	err = rpc.ForEachMessage(stream, func(piece *api.Piece) error {
 		sent = true
 		sum.Write(piece.GetData()) // writing to a hash never fails
 		return ss.Send(piece)

@@ -112,7 +112,7 @@ func checkRequestID(id string) error {
 func resolveJob(file job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	file, recipe, err := resolve.Job(file, m)
 	if err == nil {
-		err = resolve.Loaded(file, recipe)
+		err = resolve.CheckWeightsLoaded(file, recipe)
 	}
 	return file, recipe, err
 }

@@ -72,7 +72,7 @@ func (s *swarmService) JoinSwarm(stream swarm.JoinStream) error {
 	if err != nil {
 		return err
 	}
-	return found.Serve(ctx, stream, swarm.Source{WorkerID: wanted.Worker, Address: wanted.Address}, func(bytes int) { s.cfg.Metrics.Sent(metricLabel, bytes) })
+	return found.Serve(ctx, stream, swarm.Source{WorkerID: wanted.Worker, Address: wanted.Address}, func(bytes int) { s.cfg.Metrics.CountSentBytes(metricLabel, bytes) })
 }
 
 // findSwarm returns the swarm that a worker asks to join, and the label under which the metrics count
@@ -81,15 +81,15 @@ func (s *swarmService) findSwarm(ctx context.Context, wanted *api.SwarmWanted) (
 	switch {
 	case wanted.Teacher:
 		found, err = s.getOrCreateTeacherSwarm(wanted.Job)
-		return found, metrics.Teacher, err
+		return found, metrics.LabelTeacherModel, err
 	case wanted.Features != 0:
-		if found = s.features.cache.Swarm(wanted.Features); found == nil {
+		if found = s.features.cache.SwarmForSession(wanted.Features); found == nil {
 			err = status.Errorf(codes.FailedPrecondition, "coordinator %s has no such pass", s.cfg.ID)
 		}
-		return found, metrics.Features, err
+		return found, metrics.LabelFeatures, err
 	}
 	found, err = s.replica.TrainStateSwarm(ctx, wanted.Job)
-	return found, metrics.State, err
+	return found, metrics.LabelTrainState, err
 }
 
 // getOrCreateTeacherSwarm returns the swarm in which workers download a job's teacher model from each

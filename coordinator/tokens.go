@@ -92,7 +92,7 @@ func (s *tokenService) issueToken(ctx context.Context, role keys.Role, terms *ap
 		// Try again if the ID is taken. Tokens with equal terms that are created in the same second
 		// share only a million possible IDs.
 		if known, _ := control.FindToken(s.replica.FSM().JoinTokenState(), t.ID); known == nil {
-			return &api.CreateTokenResponse{Token: t.Text()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: record}})
+			return &api.CreateTokenResponse{Token: t.TextWithSecret()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: record}})
 		}
 	}
 }

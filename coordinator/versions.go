@@ -20,7 +20,7 @@ func (v *storageInventory) linkDatasetVersions() {
 			all = append(all, set.SetUsage)
 		}
 	}
-	all = versions.NewestFirst(all)
+	all = versions.SortByNameThenNewest(all)
 	for i := 1; i < len(all); i++ {
 		if all[i].Name == all[i-1].Name {
 			all[i-1].Previous = all[i].Manifest

@@ -172,7 +172,7 @@ func (c *checkpointStore) downloadAndInstall(ctx context.Context, jobID string, 
 			return c.fetchFrom(ctx, m, &api.FetchCheckpointRequest{Job: jobID, Step: step}, to)
 		})
 		if err == nil {
-			c.metrics.Repaired(metrics.Checkpoint, 1)
+			c.metrics.CountRepairs(metrics.LabelCheckpoint, 1)
 			c.jobLog.write(jobID, logs.Event("checkpoint fetched", zap.Uint64("step", step), zap.String("peer", m.ID)),
 				fmt.Sprintf("the checkpoint at step %d was missing or damaged here: it is fetched from %s", step, m.ID))
 			return nil
@@ -193,7 +193,7 @@ func (c *checkpointStore) fetchFrom(ctx context.Context, m raftnode.Member, req 
 	if err != nil {
 		return err
 	}
-	return rpc.Each(stream, func(piece *api.Piece) error {
+	return rpc.ForEachMessage(stream, func(piece *api.Piece) error {
 		if err := disk.Room(c.dataDir, int64(len(piece.Data))); err != nil {
 			c.lastDiskFullErr, c.lastDiskFullAt = err, time.Now()
 			return err

@@ -94,7 +94,7 @@ func (toy *toyJob) work(transport bus.Transport) (stop func(), err error) {
 // live runs a replica alone in dir until the job is done and a snapshot taken, or
 // until the replica stops by itself.
 func (toy *toyJob) live(t *testing.T, dir string) error {
-	transport := bus.NewLocal()
+	transport := bus.NewInProcessTransport()
 	defer func() { _ = transport.Close() }() // it has no disk
 	stop, err := toy.work(transport)
 	if err != nil {

@@ -59,7 +59,7 @@ func (r *Replica) proposeClusterUID(ctx context.Context) {
 	if r.control.ClusterUID() != "" {
 		return
 	}
-	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: lineage.New(), Version: control.MaxLogVersion}}}
+	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: lineage.NewClusterID(), Version: control.MaxLogVersion}}}
 	if err := r.leadership.Propose(ctx, entry); err != nil && ctx.Err() == nil {
 		r.cfg.Log.Debug("the next leader names the cluster", zap.Error(err))
 	}
@@ -98,7 +98,7 @@ func (r *Replica) handleMessage(m bus.Message) {
 	// back to it. Drop those.
 	if m.From == r.cfg.ReplicaID && m.GetGradient() != nil {
 		m.Buffer.Release()
-		r.messenger.countRejection(m.Reject(bus.Duplicate))
+		r.messenger.countRejection(m.NewRejection(bus.Duplicate))
 		return
 	}
 	r.loop.post(func() {
@@ -106,13 +106,13 @@ func (r *Replica) handleMessage(m bus.Message) {
 		// The release with log version 1 puts no cluster UID into its messages,
 		// so accept those during a rolling upgrade.
 		fromOlderRelease := m.Cluster == "" && r.control.AllowsVersion1Peers()
-		if err := m.CheckCluster(r.control.ClusterUID()); err != nil && !fromOlderRelease {
-			r.messenger.countRejection(m.Reject(err))
+		if err := m.CheckClusterID(r.control.ClusterUID()); err != nil && !fromOlderRelease {
+			r.messenger.countRejection(m.NewRejection(err))
 			r.handleForeignMessage(m)
 			return
 		}
 		if err := r.jobs.routeMessage(m); err != nil {
-			r.messenger.countRejection(m.Reject(err))
+			r.messenger.countRejection(m.NewRejection(err))
 		}
 	})
 }
@@ -128,7 +128,7 @@ func (r *Replica) handleForeignMessage(m bus.Message) {
 		// The message is from this cluster. Either this replica is still
 		// replaying its Raft log, or the sender has not yet learned the new UID
 		// after a disaster recovery.
-	case lineage.Continues(uid, m.Cluster):
+	case lineage.IsSameOrLaterGeneration(uid, m.Cluster):
 	case m.Cluster != "":
 		r.messenger.handleForeignCluster()
 	case m.GetHello() != nil:

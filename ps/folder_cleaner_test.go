@@ -20,7 +20,7 @@ import (
 // whileLeading runs the replica of dir, and calls do once it leads.
 func whileLeading(t *testing.T, dir string, do func(*Replica) error) {
 	t.Helper()
-	transport := bus.NewLocal()
+	transport := bus.NewInProcessTransport()
 	r, err := Open(Config{ReplicaID: "r1", ClusterName: toyCluster, DataDir: dir, Transport: transport, Log: zap.NewNop(), Raft: raftnode.Config{InitialMembers: []raftnode.Member{{ID: "r1"}}}})
 	if err != nil {
 		t.Fatal(err)

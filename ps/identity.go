@@ -70,10 +70,10 @@ type identityFile struct {
 // date from before a disaster recovery.
 func (f *identityFile) clusterUID(uidInLog string) string {
 	uidInFile := f.current.Load().ClusterUID
-	if uidInLog == "" || lineage.Continues(uidInFile, uidInLog) {
+	if uidInLog == "" || lineage.IsSameOrLaterGeneration(uidInFile, uidInLog) {
 		return uidInFile
 	}
-	if f.overridesUIDInRaftLog && uidInFile != "" && !lineage.Continues(uidInLog, uidInFile) {
+	if f.overridesUIDInRaftLog && uidInFile != "" && !lineage.IsSameOrLaterGeneration(uidInLog, uidInFile) {
 		return uidInFile
 	}
 	return uidInLog

@@ -7,8 +7,8 @@ import (
 )
 
 func TestTheIdentityHoldsWhileTheLogIsReplayed(t *testing.T) {
-	first, other := lineage.New(), lineage.New()
-	recovered := lineage.Next(first)
+	first, other := lineage.NewClusterID(), lineage.NewClusterID()
+	recovered := lineage.NextGenerationID(first)
 	for name, test := range map[string]struct {
 		folder, logged, want string
 		outranks             bool

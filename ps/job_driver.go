@@ -73,7 +73,7 @@ type jobDriver struct {
 	throughput           throughputMeter
 	// timeLeftEstimator predicts the job's remaining time from the durations of
 	// its committed steps. It is nil until the training state is loaded.
-	timeLeftEstimator *pace.Pace
+	timeLeftEstimator *pace.TimeLeftEstimator
 	// timeLeft is the latest estimate of the time until the job finishes.
 	timeLeft               time.Duration
 	featureExtractionStart featureExtractionStart
@@ -209,11 +209,11 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 		d.updateRecordAndPruneCheckpoints(ev.Job)
 	case protocol.FetchedGradient:
 		if ev.Err == nil {
-			d.metrics.Repaired(metrics.Gradient, 1)
+			d.metrics.CountRepairs(metrics.LabelGradient, 1)
 		}
 	case protocol.FetchedState:
 		if ev.Err == nil {
-			d.metrics.Repaired(metrics.State, 1)
+			d.metrics.CountRepairs(metrics.LabelTrainState, 1)
 		}
 	}
 	for ev != nil && !d.closed {
@@ -379,7 +379,7 @@ func (d *jobDriver) send(a protocol.Send) {
 	// receivers fetch the gradient over gRPC. So record only the errors of
 	// other messages.
 	if err := d.messenger.publish(a.Subject, a.Message); a.Message.GetGradient() == nil {
-		d.messageRejections.Note(d.clock(), err)
+		d.messageRejections.Record(d.clock(), err)
 	}
 	if row {
 		failpoint.Pass(failpoint.AfterPublish)

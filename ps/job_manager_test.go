@@ -58,7 +58,7 @@ func (g *group) listen(address string) net.Listener {
 
 func (g *group) open(id string, l net.Listener) {
 	r, err := Open(Config{
-		ReplicaID: id, ClusterName: "test", DataDir: g.dirs[id], Transport: bus.NewLocal(),
+		ReplicaID: id, ClusterName: "test", DataDir: g.dirs[id], Transport: bus.NewInProcessTransport(),
 		Raft:            raftnode.Config{InitialMembers: g.members, Listener: l, ElectionTimeout: time.Minute},
 		NewInitialState: func(r job.Recipe) (*optim.State, error) { return toyjob.Initial(state.NewJob(toyjob.ID, r)), nil },
 		Dial:            func(string) (grpc.ClientConnInterface, error) { return nil, errReplicaStopping },

@@ -57,9 +57,9 @@ func (l *leadership) setRole(role raftnode.LeadershipState) (becameLeader bool) 
 	if role.LeaderID != l.role.LeaderID {
 		l.metrics.LeaderChanges.Inc()
 	}
-	l.metrics.Leads.Set(0)
+	l.metrics.IsLeader.Set(0)
 	if role.IsLeader {
-		l.metrics.Leads.Set(1)
+		l.metrics.IsLeader.Set(1)
 	}
 	l.role = role
 	l.atomicRole.Store(&role)

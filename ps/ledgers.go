@@ -171,7 +171,7 @@ func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
 // durable. It ignores the errors of a deleted job, whose folder may vanish
 // during a write.
 func (l *ledgerStore) reportDiskError(jobID string, err error) {
-	if errors.Is(err, ledger.ErrDisk) && !l.control.IsJobDeleted(jobID) {
+	if errors.Is(err, ledger.ErrDiskWrite) && !l.control.IsJobDeleted(jobID) {
 		l.onDiskError(err)
 	}
 }
@@ -191,7 +191,7 @@ func (l *ledgerStore) writeRows(job *api.JobRecord, rows []*api.LedgerRow) error
 // job's local ledger lacks, and appends them. Rows are missing if a Raft
 // snapshot replaced their log entries, or if the ledger file was corrupt.
 func (l *ledgerStore) backfillRows(job *api.JobRecord, led *openLedger, endStep uint64) error {
-	next := led.Next()
+	next := led.NextStep()
 	if next >= endStep {
 		return nil
 	}
@@ -203,7 +203,7 @@ func (l *ledgerStore) backfillRows(job *api.JobRecord, led *openLedger, endStep 
 		if err := led.append(rows...); err != nil {
 			return err
 		}
-		l.metrics.Repaired(metrics.LedgerRow, len(rows))
+		l.metrics.CountRepairs(metrics.LabelLedgerRow, len(rows))
 		return nil
 	})
 }
@@ -221,7 +221,7 @@ func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
 		return nil, fmt.Errorf("job %s has not started", jobID)
 	}
 	if err := os.MkdirAll(filepath.Dir(l.path(jobID)), 0o755); err != nil {
-		return nil, fmt.Errorf("folder of the ledger: %w; %w", err, ledger.ErrDisk)
+		return nil, fmt.Errorf("folder of the ledger: %w; %w", err, ledger.ErrDiskWrite)
 	}
 	led, err := ledger.Open(l.path(jobID), chain)
 	if errors.Is(err, ledger.ErrDamaged) {
@@ -230,7 +230,7 @@ func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
 	if err != nil {
 		return nil, err
 	}
-	if torn := led.Torn(); torn > 0 {
+	if torn := led.TruncatedTailBytes(); torn > 0 {
 		l.log.Warn("the ledger ended in a torn row, which is cut off and written again", zap.String("job", jobID), zap.Int64("bytes", torn))
 	}
 	l.openLedgersByJob[jobID] = &openLedger{Ledger: led}
@@ -243,7 +243,7 @@ func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
 func (l *ledgerStore) replaceDamagedLedger(jobID string, chain digest.Sum, damage error) (*ledger.Ledger, error) {
 	aside := l.path(jobID) + ".damaged"
 	if err := robustio.Rename(l.path(jobID), aside); err != nil {
-		return nil, fmt.Errorf("%w, and cannot be set aside: %w; %w", damage, err, ledger.ErrDisk)
+		return nil, fmt.Errorf("%w, and cannot be set aside: %w; %w", damage, err, ledger.ErrDiskWrite)
 	}
 	l.log.Warn("the ledger is damaged; it is set aside, and its rows are fetched from the other replicas",
 		zap.String("job", jobID), zap.String("path", aside), zap.Error(damage))

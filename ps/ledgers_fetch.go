@@ -21,7 +21,7 @@ func (l *ledgerStore) fetchRows(jobID string, firstStep, endStep uint64, accept 
 		if err == nil {
 			err = accept(rows)
 		}
-		if err == nil || errors.Is(err, ledger.ErrDisk) {
+		if err == nil || errors.Is(err, ledger.ErrDiskWrite) {
 			return err
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", m.ID, err))

@@ -130,7 +130,7 @@ func (m *memberList) queryStatus(ctx context.Context, o raftnode.Member, req *ap
 	if err != nil || o.ID == "" {
 		return resp, err
 	}
-	if resp.Replica != o.ID || lineage.Differ(resp.Uid, m.clusterUID()) {
+	if resp.Replica != o.ID || lineage.AreKnownAndDifferent(resp.Uid, m.clusterUID()) {
 		return resp, errWrongPeerAtAddress
 	}
 	return resp, nil

@@ -77,21 +77,21 @@ func (m *messenger) setDirectPeers(jobID string, peers []mesh.Peer) {
 	if len(peers) == 0 {
 		delete(m.directPeersByJob, jobID)
 	}
-	m.workerMesh.Connect(m.clusterUID(), slices.Concat(slices.Collect(maps.Values(m.directPeersByJob))...))
+	m.workerMesh.SetPeers(m.clusterUID(), slices.Concat(slices.Collect(maps.Values(m.directPeersByJob))...))
 }
 
 // directBytesReceived returns the number of bytes received over direct
 // connections from one job's workers. It excludes other jobs' traffic, which
 // would make a stalled job appear to progress.
 func (m *messenger) directBytesReceived(jobID string) uint64 {
-	return m.workerMesh.ReceivedFrom(m.directPeersByJob[jobID])
+	return m.workerMesh.BytesReceivedFrom(m.directPeersByJob[jobID])
 }
 
 // countRejection counts a rejected incoming message in the replica's metrics,
 // and logs it at debug level.
 func (m *messenger) countRejection(r bus.Rejection) {
-	m.metrics.RefusedMessage(r.Kind, string(r.Reason()))
-	m.log.Debug("message refused", zap.String("kind", r.Kind), zap.String("from", r.From), zap.Error(r.Err))
+	m.metrics.CountRejectedMessage(r.MessageKind, string(r.Reason()))
+	m.log.Debug("message refused", zap.String("kind", r.MessageKind), zap.String("from", r.SenderID), zap.Error(r.Err))
 }
 
 // foreignClusterWarningTTL is how long the cluster status warns of another

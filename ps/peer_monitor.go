@@ -159,7 +159,7 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 		return nil
 	}
 	for _, m := range members {
-		if h := responses[m.Address]; h.GetLeader() != "" && lineage.Replaces(h.Uid, p.members.clusterUID()) {
+		if h := responses[m.Address]; h.GetLeader() != "" && lineage.IsLaterGeneration(h.Uid, p.members.clusterUID()) {
 			return supersededClusterError(h.Replica, m.Address)
 		}
 	}
@@ -171,7 +171,9 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 // reports whether this replica reaches every member and every member reaches
 // this replica.
 func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses map[string]*api.HeldResponse) (allReachable bool) {
-	maps.DeleteFunc(responses, func(_ string, h *api.HeldResponse) bool { return lineage.Differ(h.Uid, p.members.clusterUID()) })
+	maps.DeleteFunc(responses, func(_ string, h *api.HeldResponse) bool {
+		return lineage.AreKnownAndDifferent(h.Uid, p.members.clusterUID())
+	})
 	allReachable = len(members) > 0
 	for _, h := range responses {
 		p.recordContact(h.Self, h.Members)
@@ -231,7 +233,7 @@ func (p *peerMonitor) recordContact(from *api.Member, others []*api.Member) {
 // failed to reach each unreachable member.
 func (p *peerMonitor) handlePing(ctx context.Context, req *api.HeldRequest, resp *api.HeldResponse) {
 	genuine := p.cfg.Raft.Keys == nil || keys.PeerOf(ctx).Identity == keys.Identity{Role: keys.Coordinator, Name: req.From.GetId()}
-	if req.From != nil && genuine && !lineage.Differ(req.Uid, p.members.clusterUID()) {
+	if req.From != nil && genuine && !lineage.AreKnownAndDifferent(req.Uid, p.members.clusterUID()) {
 		p.recordContact(req.From, nil)
 	}
 	resp.Self, resp.RunningMs, resp.UnreachedMs = memberToProto(p.node.Self()), uint64(time.Since(p.startedAt).Milliseconds()), map[string]uint64{}

@@ -51,10 +51,10 @@ func (j *jobManager) snapshotProgress() *progressSnapshot {
 		a.progressByJob[jobID], p.waitReason = p, cmp.Or(a.waitReasonByJob[jobID], p.waitReason)
 		planned, lag = planned+p.plannedWorkerCount, max(lag, p.step-int(d.record.Committed))
 	}
-	j.metrics.Planned.Set(float64(planned))
-	j.metrics.Lag.Set(float64(lag))
-	j.metrics.Active.Set(float64(len(j.driversByJob)))
-	j.metrics.Queued.Set(float64(j.control.QueueLen()))
+	j.metrics.WorkersInPlans.Set(float64(planned))
+	j.metrics.CommitLagSteps.Set(float64(lag))
+	j.metrics.ActiveJobs.Set(float64(len(j.driversByJob)))
+	j.metrics.QueuedJobs.Set(float64(j.control.QueueLen()))
 	return a
 }
 
@@ -116,11 +116,11 @@ type featureExtractionStart struct {
 // feature extraction, whose current progress is x. It resets the baseline e if
 // the extraction has just begun, has restarted, or has switched between the
 // teacher and the job's own model.
-func (e *featureExtractionStart) estimateTimeLeft(now time.Duration, x *api.Extraction, p *pace.Pace) time.Duration {
+func (e *featureExtractionStart) estimateTimeLeft(now time.Duration, x *api.Extraction, p *pace.TimeLeftEstimator) time.Duration {
 	if e.firstProgress.GetDone() == 0 || x.Done < e.firstProgress.Done || x.Teacher != e.firstProgress.Teacher {
 		*e = featureExtractionStart{now, x}
 	}
-	return p.LeftDuring(x.Teacher, float64(e.firstProgress.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.observedAt)
+	return p.TimeLeftDuringExtraction(x.Teacher, float64(e.firstProgress.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.observedAt)
 }
 
 // maxLedgerRowsForTimeEstimate is how many of a resumed job's latest committed
@@ -130,17 +130,17 @@ const maxLedgerRowsForTimeEstimate = 4096
 
 // newTimeLeftEstimator returns an estimator of the job's remaining time, seeded
 // with the durations of the latest committed steps in the job's ledger.
-func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.Pace {
-	var costs []steptime.Cost
+func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.TimeLeftEstimator {
+	var costs []steptime.StageCost
 	if d.cfg.StepTimeCosts != nil {
 		costs = d.cfg.StepTimeCosts(d.job.Recipe)
 	}
-	p := pace.New(d.job.Recipe, costs, d.cfg.SingleJobMode)
+	p := pace.NewTimeLeftEstimator(d.job.Recipe, costs, d.cfg.SingleJobMode)
 	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
 		// Ignore read errors, because the job's next steps also give the
 		// estimator data.
 		if err == nil {
-			p.Add(row)
+			p.AddRow(row)
 		}
 	}
 	return p
@@ -152,9 +152,9 @@ func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.Pace {
 func (j *jobManager) updateTimeLeft(jobID string, rows []*api.LedgerRow) {
 	if d := j.driversByJob[jobID]; d != nil && d.timeLeftEstimator != nil {
 		for _, row := range rows {
-			d.timeLeftEstimator.Add(row)
+			d.timeLeftEstimator.AddRow(row)
 		}
-		d.timeLeft = d.timeLeftEstimator.Left()
+		d.timeLeft = d.timeLeftEstimator.TimeLeft()
 	}
 }
 
@@ -175,7 +175,7 @@ func (d *jobDriver) stepTimeBreakdown() *api.Timing {
 			if d.cfg.SingleJobMode {
 				d.stepTiming.LinkBytes = 0
 			}
-			bottleneck.Explain(d.stepTiming, d.job.Recipe)
+			bottleneck.Diagnose(d.stepTiming, d.job.Recipe)
 		}
 	}
 	return d.stepTiming

@@ -16,7 +16,7 @@ var errMessagesRejected = errors.New("its messages are refused")
 // advanced to a new step. They show whether the job is stuck permanently.
 type stepRejections struct {
 	stalledStep int
-	bus.Refusals
+	bus.RejectionTracker
 }
 
 // publish sends a message on the bus. If the message belongs to a running job
@@ -24,7 +24,7 @@ type stepRejections struct {
 func (j *jobManager) publish(subject string, m bus.Message) {
 	err := j.messenger.publish(subject, m)
 	if d := j.driversByJob[m.Job]; d != nil {
-		d.messageRejections.Note(j.clock(), err)
+		d.messageRejections.Record(j.clock(), err)
 	}
 }
 
@@ -34,8 +34,8 @@ func (j *jobManager) publish(subject string, m bus.Message) {
 // a permanent stall.
 func (d *jobDriver) handleRejection(r bus.Rejection) {
 	d.messenger.countRejection(r)
-	if r.Kind == "partial" && slices.Contains([]bus.RejectReason{bus.Malformed, bus.WrongRecipe, bus.WrongChain}, r.Reason()) {
-		d.messageRejections.Note(d.clock(), fmt.Errorf("the results of worker %s do not fit the job (%w): run the same release everywhere, and test that machine", r.From, r.Err))
+	if r.MessageKind == "partial" && slices.Contains([]bus.RejectReason{bus.Malformed, bus.WrongRecipe, bus.WrongChainHash}, r.Reason()) {
+		d.messageRejections.Record(d.clock(), fmt.Errorf("the results of worker %s do not fit the job (%w): run the same release everywhere, and test that machine", r.SenderID, r.Err))
 	}
 }
 
@@ -45,15 +45,15 @@ func (d *jobDriver) handleRejection(r bus.Rejection) {
 // only a restart can repair, it stops the replica instead, so that the jobs can
 // continue under another leader.
 func (j *jobManager) abandonJobsStalledByRejections() {
-	late := bus.TakeRefusal(j.cfg.Transport)
+	late := bus.TakeAsyncRejection(j.cfg.Transport)
 	for jobID, d := range j.driversByJob {
-		d.messageRejections.Note(j.clock(), late)
+		d.messageRejections.Record(j.clock(), late)
 		leadsStalledJob := j.leadership.role.IsLeader && d.trainState() != nil && d.currentStep() == d.messageRejections.stalledStep
 		if !leadsStalledJob || j.registry.hasBusyWorker(jobID) {
 			d.messageRejections = stepRejections{stalledStep: d.currentStep()}
 		}
-		switch err := d.messageRejections.Lasting(); {
-		case errors.Is(err, bus.ErrBroken):
+		switch err := d.messageRejections.PersistentError(); {
+		case errors.Is(err, bus.ErrUnrecoverableRejection):
 			j.failReplica(fmt.Errorf("job %s: %w", jobID, err))
 		case err != nil:
 			j.handleJobFailure(jobID, fmt.Errorf("step %d does not end, because %w: %w", d.currentStep(), errMessagesRejected, err))

@@ -73,7 +73,7 @@ type Config struct {
 	// StepTimeCosts returns the compute cost of each training stage of a job's recipe,
 	// which the replica uses to estimate the job's remaining time. If the
 	// function is nil, all stages count as equally expensive.
-	StepTimeCosts func(job.Recipe) []steptime.Cost
+	StepTimeCosts func(job.Recipe) []steptime.StageCost
 	// CheckJobFitsMemory returns an error if the job with recipe r does not fit into the
 	// memory of the coordinator named id. memory is that coordinator's limit in
 	// bytes, or 0 if unknown. If the function is nil, every job fits.
@@ -181,11 +181,11 @@ func Open(cfg Config) (*Replica, error) {
 		removalErrs: make(chan error, 2), fatalErrs: make(chan error, 1),
 	}
 	r.identity.current.Store(&identity)
-	r.workerMesh, err = mesh.Open(mesh.Options{Name: bus.ReplicaInbox(cfg.ClusterName, cfg.ReplicaID), Receive: r.handleMessage, Keys: cfg.Raft.Keys, Log: cfg.Log})
+	r.workerMesh, err = mesh.Open(mesh.Options{SelfName: bus.ReplicaInbox(cfg.ClusterName, cfg.ReplicaID), OnMessage: r.handleMessage, TLSKeys: cfg.Raft.Keys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
-	bus.Show(cfg.Transport, &cfg.Metrics.Process, r.workerMesh)
+	bus.RegisterMetrics(cfg.Transport, &cfg.Metrics.Process, r.workerMesh)
 	r.memberList = &memberList{selfID: cfg.ReplicaID, clusterUID: r.ClusterUID, dial: cfg.Dial}
 	r.memberList.cachedMembers.Store(&[]raftnode.Member{})
 	r.ledgers = newLedgerStore(r.loop.ctx, cfg.DataDir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
@@ -260,7 +260,7 @@ func (r *Replica) createComponents() {
 		snapshotLimiter: newSnapshotLimiter(cfg.MemoryLimitBytes),
 	}
 	r.memberList.queryLocalStatus = r.replicaService.Held
-	cfg.Metrics.Cluster(r.statusReporter.scrapeMetrics)
+	cfg.Metrics.RegisterClusterMetrics(r.statusReporter.scrapeMetrics)
 }
 
 // ClusterUID returns the cluster's unique ID, or "" if the cluster has none yet. After

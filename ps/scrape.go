@@ -31,8 +31,8 @@ const (
 // nil if this replica is not the Raft leader. It makes no network calls, and
 // occupies the event loop only to count the workers and to see which jobs are
 // computing.
-func (s *statusReporter) scrapeMetrics() *metrics.Cluster {
-	var workers metrics.Workers
+func (s *statusReporter) scrapeMetrics() *metrics.ClusterSnapshot {
+	var workers metrics.WorkerCounts
 	computing := map[string]bool{}
 	readWorkers := func() {
 		workers = s.registry.countByState(s.jobs.dispatcher.JobOf)
@@ -46,10 +46,10 @@ func (s *statusReporter) scrapeMetrics() *metrics.Cluster {
 	voters, _ := s.members.votersAndJoining()
 	reports := s.control.WebhookStatus()
 	shown, phases := selectJobsForMetrics(s.control.Jobs(), time.Now())
-	c := &metrics.Cluster{Phases: phases, Workers: workers, Voters: len(voters), Webhook: reports.Enabled, Unreported: reports.PendingCalls}
+	c := &metrics.ClusterSnapshot{JobCountByPhase: phases, WorkerCounts: workers, VoterCount: len(voters), WebhookEnabled: reports.Enabled, PendingWebhookCount: reports.PendingCalls}
 	for _, r := range shown {
 		j := s.JobStatusOf(r)
-		c.Jobs = append(c.Jobs, metrics.Job{JobStatus: j, Displaced: allocator.IsWaitingForOtherJobs(j.Reason), InRound: computing[j.Job]})
+		c.Jobs = append(c.Jobs, metrics.JobSnapshot{JobStatus: j, WaitingForOtherJobs: allocator.IsWaitingForOtherJobs(j.Reason), InLocalSGDRound: computing[j.Job]})
 	}
 	return c
 }
@@ -87,13 +87,13 @@ func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.Job
 // countByState counts the workers that are quarantined, unfit for any job,
 // idle, busy or lost. Each worker counts in one state only. jobOf returns the
 // ID of a worker's job, or "" for none.
-func (reg *workerRegistry) countByState(jobOf func(worker string) string) (n metrics.Workers) {
+func (reg *workerRegistry) countByState(jobOf func(worker string) string) (n metrics.WorkerCounts) {
 	for name, w := range reg.workers {
 		switch _, quarantined := reg.quarantined.Has(name, w); {
 		case quarantined:
 			n.Quarantined++
 		case w.UnfitReason() != "":
-			n.Unfit++
+			n.UnableToTrain++
 		case jobOf(name) == "":
 			n.Idle++
 		default:
@@ -102,9 +102,9 @@ func (reg *workerRegistry) countByState(jobOf func(worker string) string) (n met
 	}
 	for _, r := range reg.problemReports {
 		if reg.workers[r.worker] == nil && reg.lostWorkers[r.worker] == nil {
-			n.Unfit++
+			n.UnableToTrain++
 		}
 	}
-	n.Lost = len(reg.lostWorkers)
+	n.RecentlyLost = len(reg.lostWorkers)
 	return n
 }

@@ -54,7 +54,7 @@ func TestEachWorkerIsCountedOnce(t *testing.T) {
 	f.recordProblem("gone", "1", "no NATS")
 	f.recordProblem("deaf", "1", "no NATS")
 	jobs := map[string]string{"busy": "a", "wrong": "a"}
-	if got := f.countByState(func(w string) string { return jobs[w] }); got != (metrics.Workers{Busy: 1, Idle: 1, Quarantined: 1, Unfit: 1, Lost: 1}) {
+	if got := f.countByState(func(w string) string { return jobs[w] }); got != (metrics.WorkerCounts{Busy: 1, Idle: 1, Quarantined: 1, UnableToTrain: 1, RecentlyLost: 1}) {
 		t.Errorf("%+v", got)
 	}
 }

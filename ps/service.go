@@ -135,7 +135,7 @@ func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerS
 		return err
 	}
 	return snapshot().Send(func(piece *api.StatePiece) error {
-		s.cfg.Metrics.Sent(metrics.State, len(piece.Data))
+		s.cfg.Metrics.CountSentBytes(metrics.LabelTrainState, len(piece.Data))
 		return out.Send(piece)
 	})
 }

@@ -67,14 +67,14 @@ func ShardsIn(ctx context.Context, dir string) func(digest.Sum) ([]byte, error) 
 		if _, err := os.Stat(filepath.Join(dir, "shards")); err != nil { // opening would make it
 			return nil, err
 		}
-		return shardstore.OpenOwn(dir)
+		return shardstore.OpenTrusted(dir)
 	})
 	return func(sha digest.Sum) ([]byte, error) {
 		store, err := open()
 		if err != nil {
 			return nil, err
 		}
-		return store.Shard(ctx, sha)
+		return store.ReadShard(ctx, sha)
 	}
 }
 
@@ -96,7 +96,7 @@ func DataAround(life context.Context, dir string, recipe job.Recipe, fail func(e
 	if m == nil {
 		return nil, nil, fmt.Errorf("it is not in a run's folder around %s: name it with --data", dir)
 	}
-	if lacking := store.Lacking(*m); len(lacking) > 0 && !store.Placed(lacking[0].Digest()) {
+	if lacking := store.Lacking(*m); len(lacking) > 0 && !store.IsExternalShard(lacking[0].Digest()) {
 		return nil, nil, fmt.Errorf("%d of its %d shards are not in the run's folder around %s: name it with --data", len(lacking), len(m.Shards), dir)
 	}
 	return core.OpenShards(life, life, *m, recipe.Window, 0, folder{store, fail})
@@ -109,11 +109,11 @@ type folder struct {
 }
 
 func (f folder) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
-	return f.store.Shard(ctx, sha)
+	return f.store.ReadShard(ctx, sha)
 }
 
 func (f folder) ReadExample(ctx context.Context, s core.Shard, i int, pixels []byte) error {
-	return f.store.Part(ctx, s.Digest(), pixels, s.Offset(i))
+	return f.store.ReadShardRange(ctx, s.Digest(), pixels, s.Offset(i))
 }
 
 func (f folder) Trouble(err error) { f.fail(err) }

@@ -34,7 +34,7 @@ func storeAround(dir, manifest string) (*shardstore.Store, *core.Manifest, error
 	for range runDepth {
 		store := filepath.Join(dir, rundir.Data)
 		if _, err := os.Stat(filepath.Join(store, manifestsDir, sum.String())); err == nil {
-			s, err := shardstore.OpenOwn(store)
+			s, err := shardstore.OpenTrusted(store)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -61,7 +61,7 @@ func (t *Network) findData() error {
 		return err
 	}
 	return t.SetShards(*m, func(sha digest.Sum) ([]byte, error) {
-		shard, err := store.Shard(context.Background(), sha)
+		shard, err := store.ReadShard(context.Background(), sha)
 		return shard, failure.Usage(err)
 	}, func() ([]byte, error) { return store.PackedNames(m.Digest()) })
 }

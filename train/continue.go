@@ -173,7 +173,7 @@ func readPreviousRun(run, path string) (p *previousRun, err error) {
 		}
 		return nil, err
 	}
-	if err := coordinator.CheckMemory(p.about.Recipe, 1); err != nil {
+	if err := coordinator.CheckLocalRunMemory(p.about.Recipe, 1); err != nil {
 		return nil, err
 	}
 	if p.state, err = models.ZerosFor(p.about.Recipe); err != nil {

@@ -32,7 +32,7 @@ import (
 
 // placesOf returns where the sets of the run in dir lie, by manifest.
 func placesOf(dir string) (map[digest.Sum]string, error) {
-	return shardstore.Places(filepath.Join(dir, rundir.Data))
+	return shardstore.ExternalLocations(filepath.Join(dir, rundir.Data))
 }
 
 // allow lets the coordinator read the places that the run has or that its jobs name, and makes the

@@ -112,7 +112,7 @@ func (r *run) resume(ctx context.Context, c localCluster, s *api.JobStatus) (*ap
 		return nil, err
 	}
 	if recipe, err := job.ParseRecipe([]byte(s.GetRecipe())); err == nil && !s.GetPhase().Ended() {
-		if err := coordinator.CheckMemory(recipe, r.Workers); err != nil {
+		if err := coordinator.CheckLocalRunMemory(recipe, r.Workers); err != nil {
 			return nil, err
 		}
 	}

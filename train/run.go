@@ -61,7 +61,7 @@ func (s *session) openJob(ctx context.Context, file job.File) (gather.Job, error
 	if err != nil {
 		return gather.Job{}, err
 	}
-	if err := coordinator.CheckMemory(j.Recipe, s.Workers); err != nil {
+	if err := coordinator.CheckLocalRunMemory(j.Recipe, s.Workers); err != nil {
 		j.Close()
 		return gather.Job{}, err
 	}

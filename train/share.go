@@ -23,7 +23,7 @@ func (s *session) share(cfg *coordinator.Config) (a *keys.Authority, err error) 
 // invite reports a token for workers. It lasts long, because a run may take days.
 func (s *session) invite(ctx context.Context, cl *client.Client, a *keys.Authority) error {
 	_, err := cl.EnableTokens(ctx, a)
-	token, failed := cl.CreateToken(ctx, keys.Worker, 7*admission.DefaultValid, 0)
+	token, failed := cl.CreateToken(ctx, keys.Worker, 7*admission.DefaultTokenLifetime, 0)
 	if err = cmp.Or(err, failed); err == nil {
 		s.emit(Shared{token})
 	}

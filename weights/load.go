@@ -39,7 +39,7 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 			return j, f.Errorf("model.weights", "%w", err)
 		}
 	}
-	r := resolve.Start(f)
+	r := resolve.NewResolution(f)
 	if s != nil && f.Weights.From == "" {
 		r.Facts.WeightsAt = "(given by a program)"
 	}
@@ -77,7 +77,7 @@ func (l *loader) complete() (*data.Blob, error) {
 	if l.source == nil && len(l.File.Weights.Freeze) > 0 {
 		l.Notices.Add(notice.Cautionf("frozen_random_layers", "model.freeze without model.weights: the frozen layers keep their random weights"))
 	}
-	if l.source == nil && !resolve.Whitens(l.net) {
+	if l.source == nil && !resolve.StartsWithWhitening(l.net) {
 		return nil, nil
 	}
 	initial, err := l.load(recorded)
@@ -240,7 +240,7 @@ func (l *loader) fill(p *mapping) error {
 	}
 	absent := func(t nn.Tensor) bool { return math.IsNaN(float64(params[t.Offset])) }
 	tensors := l.net.Tensors()
-	if first := tensors[0]; resolve.Whitens(l.net) && absent(first) {
+	if first := tensors[0]; resolve.StartsWithWhitening(l.net) && absent(first) {
 		if err := whiten(params[:first.Len], first.Dims[2], l.net.Input(), l.Recipe, l.set); err != nil {
 			return l.File.Errorf(l.File.ModelKey(), "%w", err)
 		}

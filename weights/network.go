@@ -68,7 +68,7 @@ func (s *Source) network(f job.File, backbone bool) (n Network, err error) {
 		classes = head.dims()[0]
 	}
 	channels := first.dims()[1]
-	r := resolve.Start(f)
+	r := resolve.NewResolution(f)
 	notes, err := s.suit(&r, p, channels)
 	if err != nil {
 		return n, err
@@ -111,7 +111,7 @@ func (s *Source) publishedRecipe(f job.File, channels, classes int) (job.Recipe,
 	plain.Model, plain.Layers = f.Model, f.Layers
 	d := scoring.PublishedData(f.Input, channels, classes)
 	d.Target = string((&card.Card{Scales: s.Scales}).Kind())
-	plain = resolve.Unchecked(plain, d)
+	plain = resolve.FillDefaultsUnchecked(plain, d)
 	plain.Input, plain.Augment = f.Input, job.Augment{}
 	r := plain.Recipe(d)
 	return r, r.Check()

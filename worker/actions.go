@@ -20,7 +20,7 @@ func (w *Worker) executeAction(a Action) {
 	case SendDirect:
 		w.sendDirect(a)
 	case Connect:
-		w.peerMesh.Connect(w.gate.clusterUID, a.Peers)
+		w.peerMesh.SetPeers(w.gate.clusterUID, a.Peers)
 	case ContinueEarlyUpdate:
 		w.startTask(func(context.Context) { w.postEvent(a) })
 	case JobLogLine:
@@ -28,7 +28,7 @@ func (w *Worker) executeAction(a Action) {
 	case bus.Rejection:
 		w.onMessageRejected(a)
 	case PrepareJob:
-		prepareCtx, meter := w.jobSlot.prepareContext(w.ctx), &stream.Meter{BytesCounter: w.cfg.Metrics.DataBytes}
+		prepareCtx, meter := w.jobSlot.prepareContext(w.ctx), &stream.Meter{BytesCounter: w.cfg.Metrics.DatasetBytesDownloaded}
 		w.dataLoadMeter = meter
 		w.runJobTask(a.JobID, func(context.Context) Event {
 			failpoint.PassIn(a.JobID, failpoint.Build)
@@ -56,7 +56,7 @@ func (w *Worker) executeAction(a Action) {
 		current := w.currentJob
 		w.startTask(func(context.Context) { w.runComputation(current, a) })
 	case ExtractFeatures:
-		w.recorder.endPhase(w.recorder.metrics.Waiting)
+		w.recorder.endPhase(w.recorder.metrics.WaitSeconds)
 		current := w.currentJob
 		w.startTask(func(context.Context) { w.runExtraction(current, a) })
 	case SetGradientSubscription:

@@ -114,7 +114,7 @@ func (m *Machine) restartAllReduceIfStale() {
 	planUsesAllReduce := layout.GetOwners() > 0 && t >= m.plan.firstStep
 	if planUsesAllReduce && t < m.job.StepSequence.Len() && ts.GradientLen(t) > 0 {
 		if err := checkAllReduceLayout(layout, m.job.Recipe.MicroBatches, ts.GradientForm().Sums); err != nil {
-			m.outbox.Add(bus.Rejection{Kind: "plan", From: m.plan.leaderID, Err: err})
+			m.outbox.Add(bus.Rejection{MessageKind: "plan", SenderID: m.plan.leaderID, Err: err})
 		} else {
 			m.beginAllReduce(layout)
 		}
@@ -248,7 +248,7 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 		m.postponeChunk(msg)
 		return nil
 	case string(header.Chain) != string(e.id.chainHash[:]):
-		return bus.WrongChain
+		return bus.WrongChainHash
 	case e.layout == nil:
 		return bus.Unexpected
 	}

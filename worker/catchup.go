@@ -41,7 +41,7 @@ func (m *Machine) applyReadyGradients() {
 		// The gradient failed verification and was discarded. catchUpIfBehind
 		// fetches it again from a replica.
 		if err != nil {
-			m.outbox.Add(bus.Rejection{Kind: "gradient", Err: err})
+			m.outbox.Add(bus.Rejection{MessageKind: "gradient", Err: err})
 		}
 		switch {
 		case errors.Is(err, state.ErrStateDiffers):
@@ -103,7 +103,7 @@ func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
 // whose Raft terms have restarted. The worker would otherwise reject that cluster's leader as stale forever.
 func (m *Machine) handleCoordinatorStatus(r *api.HeldResponse) {
 	if r.Cluster == m.cfg.ClusterName && r.Uid != "" {
-		if lineage.Differ(m.clusterUID, r.Uid) {
+		if lineage.AreKnownAndDifferent(m.clusterUID, r.Uid) {
 			m.resetForNewCluster()
 		}
 		m.clusterUID = r.Uid

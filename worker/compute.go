@@ -76,10 +76,10 @@ func (w *Worker) runComputation(lj *loadedJob, c ComputeBlocks) {
 	lj.poolLock.acquire()
 	defer lj.poolLock.release()
 	w.runOnPool(lj, func() {
-		lj.computer.StopAt(c.EarlyStopStep)
-		lj.computer.Simulate(c.EvenShareMicroBatches, c.SchedulingDelay)
+		lj.computer.SetEarlyStopStep(c.EarlyStopStep)
+		lj.computer.SetSimulatedTiming(c.EvenShareMicroBatches, c.SchedulingDelay)
 		lj.dropStaleFeatures(c.FeatureCacheGeneration)
-		lj.computer.SetShare(c.AssignedRanges)
+		lj.computer.SetAssignedBlocks(c.AssignedRanges)
 		lj.computer.Schedule(c.Step, c.Blocks)
 		failpoint.Step(lj.ctx, lj.job.ID, c.Step)
 		lj.computeBlocks(lj.ctx, c, func(done BlockComputed) {
@@ -92,11 +92,11 @@ func (w *Worker) runComputation(lj *loadedJob, c ComputeBlocks) {
 	// results before prefetching starts.
 	runtime.Gosched()
 	if lj.ctx.Err() != nil {
-		lj.computer.Stop()
+		lj.computer.StopDataLoader()
 		return
 	}
 	if !lj.poolLock.waitBrieflyForContender() {
-		w.runOnPool(lj, func() { lj.computer.Rest(lj.poolLock.isContended) })
+		w.runOnPool(lj, func() { lj.computer.PrefetchWhileIdle(lj.poolLock.isContended) })
 	}
 }
 
@@ -106,7 +106,7 @@ func (lj *loadedJob) dropStaleFeatures(generation int) {
 	if generation != lj.featureCacheGeneration {
 		lj.featureCacheGeneration = generation
 		lj.stopFeatureDownloads()
-		lj.computer.Forget()
+		lj.computer.InvalidateCaches()
 	}
 }
 
@@ -117,7 +117,7 @@ func (w *Worker) runOnPool(lj *loadedJob, f func()) {
 		return
 	}
 	err := panics.Catch(f)
-	w.cfg.Metrics.Features.Add(float64(lj.computer.Forwarded()))
+	w.cfg.Metrics.FeatureExtractionImages.Add(float64(lj.computer.TakeForwardedImageCount()))
 	if err == nil {
 		return
 	}
@@ -125,7 +125,7 @@ func (w *Worker) runOnPool(lj *loadedJob, f func()) {
 	// panic is not reported.
 	dropped := lj.ctx.Err() != nil
 	lj.cancel()
-	lj.computer.Stop()
+	lj.computer.StopDataLoader()
 	w.computePool.Reset()
 	if !dropped {
 		w.postEvent(w.logPanic(lj.job.ID, err))
@@ -149,7 +149,7 @@ func (lj *loadedJob) computeBlocks(ctx context.Context, c ComputeBlocks, post fu
 			done.Buffer = floats.GetBuffer(length)
 			done.Data = done.Buffer.Floats
 		}
-		done.LossAndCounts = lj.computer.ComputeBlock(lj.computer.Params(c.State, c.Step), c.Step, n, done.Data, newProgressCallback(ctx, c, done, post))
+		done.LossAndCounts = lj.computer.ComputeBlock(lj.computer.ParamsForStep(c.State, c.Step), c.Step, n, done.Data, newProgressCallback(ctx, c, done, post))
 		if ctx.Err() != nil {
 			// The job was cancelled during the computation, so the partial gradient
 			// is invalid and is not posted.

@@ -117,7 +117,7 @@ func (e *featureExtraction) needsRestart(action ExtractFeatures) bool {
 // Otherwise it starts the pass for the outputs of the stage's frozen layers.
 func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeacher bool) *featureExtraction {
 	e := &featureExtraction{trainingStage: action.TrainingStage, featureCacheGeneration: action.FeatureCacheGeneration}
-	if logits := lj.computer.TeacherShared(); withTeacher && logits != nil {
+	if logits := lj.computer.SharedTeacherLogits(); withTeacher && logits != nil {
 		e.isTeacherPass, e.tables = true, []*compute.SharedFeatures{logits}
 	} else {
 		e.tables = lj.computer.SharedFeatures(action.State.Params, action.Step)
@@ -129,9 +129,9 @@ func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeac
 	// only the leader knows the total size of the features.
 	e.request.Swarm = w.shouldUseSwarm(swarm.MinDownloadBytes)
 	for _, s := range e.tables {
-		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.Key[:], Split: s.Split, Floats: uint32(s.Floats)})
-		want := max(minExamplesPerFeatureClaim, lj.memoryBudget.Threads*max(4, int(featureClaimMACsPerThread/float64(s.MACs()))))
-		e.request.Want = min(e.request.Want, uint32(min(want, maxBytesPerFeatureClaim/(4*s.Floats))))
+		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.CacheKey[:], Split: s.SplitName, Floats: uint32(s.FloatsPerExample)})
+		want := max(minExamplesPerFeatureClaim, lj.memoryBudget.Threads*max(4, int(featureClaimMACsPerThread/float64(s.MACsPerExample()))))
+		e.request.Want = min(e.request.Want, uint32(min(want, maxBytesPerFeatureClaim/(4*s.FloatsPerExample))))
 	}
 	return e
 }
@@ -163,7 +163,7 @@ func (w *Worker) exchangeAndExtractFeatures(lj *loadedJob, e *featureExtraction,
 	}
 	if lj.dataset.stream != nil {
 		e.forEachTable(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
-			lj.dataset.stream.Expect(s.Split, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
+			lj.dataset.stream.PrefetchExamples(s.SplitName, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
 		})
 	}
 	e.forEachTable(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
@@ -205,10 +205,10 @@ func (w *Worker) handleShareFeaturesFailure(lj *loadedJob, e *featureExtraction,
 // number of that table's first example. The table is nil if the number is out of range.
 func (tables featureTables) findTable(example uint32) (_ *compute.SharedFeatures, first int) {
 	for _, s := range tables {
-		if int(example) < first+s.Examples {
+		if int(example) < first+s.NumExamples {
 			return s, first
 		}
-		first += s.Examples
+		first += s.NumExamples
 	}
 	return nil, first
 }
@@ -219,7 +219,7 @@ func (e *featureExtraction) forEachTable(examples []uint32, f func(s *compute.Sh
 	for len(examples) > 0 {
 		s, first := e.tables.findTable(examples[0])
 		var indices []int
-		for ; len(examples) > 0 && first <= int(examples[0]) && int(examples[0]) < first+s.Examples; examples = examples[1:] {
+		for ; len(examples) > 0 && first <= int(examples[0]) && int(examples[0]) < first+s.NumExamples; examples = examples[1:] {
 			indices = append(indices, int(examples[0])-first)
 		}
 		f(s, indices, first)
@@ -241,7 +241,7 @@ func (tables featureTables) storeFeatures(features []*api.Feature) error {
 	for _, f := range features {
 		s, first := tables.findTable(f.Example)
 		values, err := floats.View(f.Values)
-		if s == nil || err != nil || len(values) != s.Floats {
+		if s == nil || err != nil || len(values) != s.FloatsPerExample {
 			return errMismatchedFeatures
 		}
 		s.Put(int(f.Example)-first, int32(f.Label), values)

@@ -129,7 +129,7 @@ func (g *MessageGate) StampAndAllowOutgoing(now time.Duration, m bus.Message) bo
 // CheckIncoming returns the reason to reject an incoming message, or nil. It accepts a worker heartbeat only if that
 // has this worker's ID, and uses it to detect a duplicate worker. The process that started first keeps the ID.
 func (g *MessageGate) CheckIncoming(now time.Duration, m bus.Message) error {
-	if err := m.CheckCluster(g.clusterUID); err != nil && !g.Mutations.AcceptForeignCluster {
+	if err := m.CheckClusterID(g.clusterUID); err != nil && !g.Mutations.AcceptForeignCluster {
 		return err
 	}
 	if h := m.GetHello(); h != nil {

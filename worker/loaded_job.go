@@ -72,9 +72,9 @@ func (w *Worker) newLoadedJob(ctx context.Context, j *state.Job, net *nn.Net, d 
 	if err != nil {
 		return nil, err
 	}
-	c.Record(w.cfg.EvaluationScores)
+	c.SetScoreCache(w.cfg.EvaluationScores)
 	if d.stream != nil {
-		c.LoadWith(d.stream)
+		c.SetPrefetcher(d.stream)
 	}
 	return &loadedJob{job: j, net: net, computer: c, dataset: d, poolLock: &w.poolLock}, nil
 }
@@ -105,7 +105,7 @@ func (w *Worker) prepareJob(ctx context.Context, jobID string, meter *stream.Met
 		return JobPrepared{JobID: jobID, Err: err}
 	}
 	b := lj.memoryBudget
-	return preparedJobEvent{JobPrepared{JobID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, AllowEarlyUpdate: w.shouldUpdateEarly(lj), HasSharedFeatureExtraction: lj.computer.Shares(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
+	return preparedJobEvent{JobPrepared{JobID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, AllowEarlyUpdate: w.shouldUpdateEarly(lj), HasSharedFeatureExtraction: lj.computer.HasSharedFeatures(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
 }
 
 // fetchRecipe asks a coordinator for the job's recipe: its network, dataset, hyperparameters and seed.
@@ -219,6 +219,6 @@ func (w *Worker) memoryBudget(net *nn.Net, r job.Recipe) (models.Budget, error) 
 // network: on loopback the cores themselves move the chunks, and the copy would
 // slow them down.
 func (w *Worker) shouldUpdateEarly(lj *loadedJob) bool {
-	address, err := netip.ParseAddrPort(w.peerMesh.Address())
+	address, err := netip.ParseAddrPort(w.peerMesh.ListenAddress())
 	return err == nil && !address.Addr().IsLoopback() && lj.memoryBudget.Copy
 }

@@ -362,7 +362,7 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 
 func (m *Machine) handleMessage(msg bus.Message) {
 	if err := m.dispatchMessage(msg); err != nil {
-		m.outbox.Add(msg.Reject(err))
+		m.outbox.Add(msg.NewRejection(err))
 	}
 }
 

@@ -20,7 +20,7 @@ type metricsRecorder struct {
 
 // onJobJoined counts a joined job, and starts the clock for computing and waiting time.
 func (r *metricsRecorder) onJobJoined() {
-	r.metrics.Joins.Inc()
+	r.metrics.JobsJoined.Inc()
 	r.lastComputedStep, r.phaseStartedAt = -1, time.Now()
 }
 
@@ -34,9 +34,9 @@ func (r *metricsRecorder) onJobReleased() { r.phaseStartedAt = time.Time{} }
 func (r *metricsRecorder) onComputeStarted(step int) {
 	if step != r.lastComputedStep {
 		r.lastComputedStep = step
-		r.metrics.Steps.Inc()
+		r.metrics.StepsComputed.Inc()
 	}
-	r.endPhase(r.metrics.Waiting)
+	r.endPhase(r.metrics.WaitSeconds)
 }
 
 // endPhase adds the seconds of the current computing or waiting phase to a counter, and starts a new phase.
@@ -51,18 +51,18 @@ func (r *metricsRecorder) endPhase(secondsCounter interface{ Add(float64) }) {
 func (w *Worker) recordEventMetrics(ev Event) {
 	switch ev := ev.(type) {
 	case BlockComputed:
-		w.recorder.metrics.Images.Add(float64(ev.LossAndCounts.Examples))
+		w.recorder.metrics.ImagesProcessed.Add(float64(ev.LossAndCounts.Examples))
 	case ComputationFinished:
-		w.recorder.endPhase(w.recorder.metrics.Computing)
+		w.recorder.endPhase(w.recorder.metrics.ComputeSeconds)
 	case GradientFetched:
 		if ev.Err == nil {
-			w.recorder.metrics.Repaired(metrics.Gradient, 1)
+			w.recorder.metrics.CountRepairs(metrics.LabelGradient, 1)
 		}
 	case StateFetched:
 		// The repair metric counts only snapshots that replace a state, not the
 		// snapshot with which the worker joins a job.
 		if ev.Err == nil && w.machine.trainState != nil {
-			w.recorder.metrics.Repaired(metrics.State, 1)
+			w.recorder.metrics.CountRepairs(metrics.LabelTrainState, 1)
 		}
 	}
 }

@@ -14,17 +14,17 @@ import (
 // onPublishFailed records that the bus did not accept a message. Persistent failures stop the worker.
 func (w *Worker) onPublishFailed(subject string, err error) {
 	w.cfg.Log.Debug("message lost", zap.String("subject", subject), zap.Error(err))
-	w.rejectionTracker.Note(w.uptime(), fmt.Errorf("the bus refuses its messages: %w", err))
+	w.rejectionTracker.Record(w.uptime(), fmt.Errorf("the bus refuses its messages: %w", err))
 }
 
 // onMessageRejected counts and logs an incoming message that the worker has rejected. Rejecting a gradient
 // that came from a replica counts towards stopping the worker, which would otherwise fetch and reject that
 // gradient forever.
 func (w *Worker) onMessageRejected(m bus.Rejection) {
-	w.recorder.metrics.RefusedMessage(m.Kind, string(m.Reason()))
-	w.cfg.Log.Debug("message refused", zap.String("kind", m.Kind), zap.String("from", m.From), zap.Error(m.Err))
-	if ts := w.machine.trainState; m.From == "" && ts != nil && w.machine.stepAfterFetchedGradient == ts.Step()+1 {
-		w.rejectionTracker.Note(w.uptime(), fmt.Errorf("it cannot apply the gradient of step %d: %w: test the memory of this machine and of the leader", ts.Step(), m.Err))
+	w.recorder.metrics.CountRejectedMessage(m.MessageKind, string(m.Reason()))
+	w.cfg.Log.Debug("message refused", zap.String("kind", m.MessageKind), zap.String("from", m.SenderID), zap.Error(m.Err))
+	if ts := w.machine.trainState; m.SenderID == "" && ts != nil && w.machine.stepAfterFetchedGradient == ts.Step()+1 {
+		w.rejectionTracker.Record(w.uptime(), fmt.Errorf("it cannot apply the gradient of step %d: %w: test the memory of this machine and of the leader", ts.Step(), m.Err))
 	}
 }
 
@@ -32,10 +32,10 @@ func (w *Worker) onMessageRejected(m bus.Rejection) {
 func (w *Worker) checkPersistentRejections() error {
 	// Corrupt messages do not count towards stopping the worker, because it
 	// fetches the lost data from a replica.
-	if err := bus.TakeRefusal(w.cfg.Transport); err != nil && !errors.Is(err, bus.ErrDamaged) {
-		w.rejectionTracker.Note(w.uptime(), fmt.Errorf("the bus refuses it: %w", err))
+	if err := bus.TakeAsyncRejection(w.cfg.Transport); err != nil && !errors.Is(err, bus.ErrCorruptMessage) {
+		w.rejectionTracker.Record(w.uptime(), fmt.Errorf("the bus refuses it: %w", err))
 	}
-	return w.rejectionTracker.Lasting()
+	return w.rejectionTracker.PersistentError()
 }
 
 // reportExitCause tells the coordinators why this worker exits, and returns the error for Run.

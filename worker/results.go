@@ -241,7 +241,7 @@ func (result *blockResult) hashFinishedGradientLeaves() {
 // sendResultsToLeader sends the leader all finished, unsent chunks of the
 // worker's partial gradients, one partial gradient after the other. When the
 // Raft term changes, it sends all chunks again, because the new leader has none
-// of them. For flow control, it stops when a result has wire.WindowChunks
+// of them. For flow control, it stops when a result has wire.FlowControlWindowChunks
 // unacknowledged chunks.
 func (m *Machine) sendResultsToLeader() {
 	m.sendDeliveryProbes()

@@ -8,7 +8,7 @@ import (
 
 // stepMachineMeasuringCPUWait calls stepMachine. In a job with simulated computation, it also measures how long the event
 // loop waited for a core during the call, which may have applied a gradient. It adds that delay to each
-// compute action, so that compute.Computer.Simulate shortens its sleep accordingly.
+// compute action, so that compute.Computer.SetSimulatedTiming shortens its sleep accordingly.
 func (w *Worker) stepMachineMeasuringCPUWait(ev Event) (actions []Action) {
 	if w.currentJob == nil || w.currentJob.job.Recipe.Simulated() == 0 {
 		return w.stepMachine(ev)

@@ -18,12 +18,12 @@ import (
 func (w *Worker) newSwarmPeer() *swarm.Peer {
 	return &swarm.Peer{
 		Dial: func(ctx context.Context, from swarm.Source) (net.Conn, error) {
-			return w.peerMesh.Call(ctx, mesh.Peer{Name: bus.WorkerInbox(w.cfg.ClusterName, from.WorkerID), Address: from.Address})
+			return w.peerMesh.DialSideChannel(ctx, mesh.Peer{Name: bus.WorkerInbox(w.cfg.ClusterName, from.WorkerID), Address: from.Address})
 		},
 		ReadPieceFallback: w.appendStatePiece,
-		OnPieceSent:       func(bytes int) { w.cfg.Metrics.PassedOn.Add(float64(bytes)) },
+		OnPieceSent:       func(bytes int) { w.cfg.Metrics.BytesUploadedToPeers.Add(float64(bytes)) },
 		OnCorruptPiece: func(from swarm.Source) {
-			w.cfg.Metrics.WrongPieces.Inc()
+			w.cfg.Metrics.CorruptPiecesFromPeers.Inc()
 			w.cfg.Log.Warn("another worker has sent a wrong piece, which is fetched again: test that machine's memory", zap.String("peer", from.WorkerID))
 		},
 	}
@@ -33,13 +33,13 @@ func (w *Worker) newSwarmPeer() *swarm.Peer {
 // peer-to-peer swarm. A swarm does not speed up small downloads, nor downloads
 // on an in-process bus, where the bytes cross no network link.
 func (w *Worker) shouldUseSwarm(bytes int64) bool {
-	return bytes >= swarm.MinDownloadBytes && bus.Copies(w.cfg.Transport)
+	return bytes >= swarm.MinDownloadBytes && bus.SerializesMessages(w.cfg.Transport)
 }
 
 // newSwarmRequest returns a request to join the peer-to-peer download of a job's state. Callers change it to
 // request features or a teacher instead.
 func (w *Worker) newSwarmRequest(job string) *api.SwarmWanted {
-	return &api.SwarmWanted{Job: job, Worker: w.cfg.ID, Address: cmp.Or(w.cfg.AdvertiseAddress, w.peerMesh.Address())}
+	return &api.SwarmWanted{Job: job, Worker: w.cfg.ID, Address: cmp.Or(w.cfg.AdvertiseAddress, w.peerMesh.ListenAddress())}
 }
 
 // appendStatePiece serves a piece of this worker's training state to another worker. It appends the piece to

@@ -28,13 +28,13 @@ func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, mete
 	if err != nil {
 		return fmt.Errorf("the teacher: %w", err)
 	}
-	return lj.computer.LearnFrom(blob)
+	return lj.computer.LoadTeacher(blob)
 }
 
 // reportExcludedExamples tells the leader how many unlabelled examples are excluded from training on the basis
 // of the teacher's logits. The count is only shown to users, so a failure is merely logged.
 func (w *Worker) reportExcludedExamples(lj *loadedJob, pass *api.ShareFeaturesRequest) {
-	req := &api.ShareFeaturesRequest{Job: pass.Job, Worker: pass.Worker, Incarnation: pass.Incarnation, Unfamiliar: uint32(lj.computer.Unfamiliar())}
+	req := &api.ShareFeaturesRequest{Job: pass.Job, Worker: pass.Worker, Incarnation: pass.Incarnation, Unfamiliar: uint32(lj.computer.CountOutOfDistributionExamples())}
 	if req.Unfamiliar == 0 {
 		return
 	}

@@ -64,7 +64,7 @@ type Config struct {
 	FeatureCache *compute.FeatureCache
 	// EvaluationScores, if not nil, records the network's outputs for each example in
 	// evaluation steps.
-	EvaluationScores *compute.Scores
+	EvaluationScores *compute.EvaluationScoreCache
 	// MemoryBytes is how many bytes this process may use. 0 means the limit that the operating system reports.
 	MemoryBytes int64
 	// ColocatedWorkerCount is the number of workers in this process if the process also runs a coordinator. They then
@@ -155,10 +155,10 @@ type Worker struct {
 	// publishes it again while the event loop is busy.
 	lastHeartbeat    atomic.Pointer[Send]
 	warnings         activeWarnings
-	rejectionTracker bus.Refusals
+	rejectionTracker bus.RejectionTracker
 	// allowedDatasetLocations lists the folders and S3 prefixes from which the
 	// worker may read datasets directly.
-	allowedDatasetLocations *place.Allowed
+	allowedDatasetLocations *place.Allowlist
 	recorder                metricsRecorder
 }
 
@@ -180,23 +180,23 @@ func New(cfg Config) (*Worker, error) {
 	w := &Worker{poolLock: newPoolLock(), jobSlot: newJobSlot(), recorder: metricsRecorder{metrics: cfg.Metrics}, cfg: cfg, eventQueue: make(chan func(), 1024), done: make(chan struct{}), startedAt: time.Now()}
 	w.gate = &MessageGate{ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.startedAt.UnixNano(), rand.Text())}
 	var err error
-	w.allowedDatasetLocations, err = place.Allow(cfg.AllowedDatasetLocations...)
+	w.allowedDatasetLocations, err = place.NewAllowlist(cfg.AllowedDatasetLocations...)
 	if err != nil {
 		return nil, err
 	}
 	w.swarmPeer = w.newSwarmPeer()
-	w.peerMesh, err = mesh.Open(mesh.Options{Name: bus.WorkerInbox(cfg.ClusterName, cfg.ID), Listen: cfg.ListenAddress, Receive: w.receiveMessage, Answer: w.swarmPeer.ServeConn, Keys: cfg.TLSKeys, Log: cfg.Log})
+	w.peerMesh, err = mesh.Open(mesh.Options{SelfName: bus.WorkerInbox(cfg.ClusterName, cfg.ID), ListenAddress: cfg.ListenAddress, OnMessage: w.receiveMessage, ServeSideChannel: w.swarmPeer.ServeConn, TLSKeys: cfg.TLSKeys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
-	bus.Show(cfg.Transport, &cfg.Metrics.Process, w.peerMesh)
+	bus.RegisterMetrics(cfg.Transport, &cfg.Metrics.Process, w.peerMesh)
 	if cfg.TLSKeys != nil {
-		cfg.Metrics.Key(cfg.TLSKeys.SavedExpires)
+		cfg.Metrics.RegisterTLSKeyExpiry(cfg.TLSKeys.SavedExpires)
 	}
 	w.machine = NewMachine(MachineConfig{
 		MemoryBytes: uint64(cfg.MemoryBytes),
 		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.Address()), CanReuseOwnGradient: bus.Copies(cfg.Transport),
+		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.ListenAddress()), CanReuseOwnGradient: bus.SerializesMessages(cfg.Transport),
 	})
 	w.ctx, w.cancelTasks = context.WithCancel(context.Background())
 	return w, nil
@@ -348,7 +348,7 @@ func (w *Worker) runEventLoop(ctx context.Context, heartbeatTicker *time.Ticker)
 				w.handleEvent(ShutdownRequested{})
 				return err
 			}
-			w.handleEvent(Tick{DirectBytesReceived: w.peerMesh.Stats().ReceivedBytes, UnreachablePeers: w.peerMesh.Unreached(), DataLoadingStats: w.dataLoadMeter.LoadingStats()})
+			w.handleEvent(Tick{DirectBytesReceived: w.peerMesh.Stats().ReceivedBytes, UnreachablePeers: w.peerMesh.UnreachablePeers(), DataLoadingStats: w.dataLoadMeter.LoadingStats()})
 			if w.gate.NeedsClusterID() && time.Since(w.statusQuery.lastQueryAt) >= clusterIDPollInterval {
 				w.startStatusQuery("")
 			}
@@ -389,7 +389,7 @@ func (w *Worker) receiveMessage(m bus.Message) {
 		defer m.Buffer.Release()
 		switch err := w.gate.CheckIncoming(w.uptime(), m); {
 		case err != nil:
-			w.onMessageRejected(m.Reject(err))
+			w.onMessageRejected(m.NewRejection(err))
 		case m.GetHello() == nil:
 			w.handleEvent(MessageReceived{m})
 		}

@@ -21,7 +21,7 @@ import (
 // there are too few examples to tell. Multi-label and regression jobs have no accuracy to judge by,
 // so only the cautions of package runs apply to them. again is the shell command that trains the recipe's
 // resolved job file again, such as `coordinator train --job runs/lenet-1/job.yaml`. classes may be nil.
-func Of(history []ledger.Epoch, r job.Recipe, classes *api.ClassSizes, again string) string {
+func Of(history []ledger.EpochMetrics, r job.Recipe, classes *api.ClassSizes, again string) string {
 	if fault := OfOptimizer(history, r, again); fault != "" || !judged(history, r) {
 		return fault
 	}
@@ -30,23 +30,23 @@ func Of(history []ledger.Epoch, r job.Recipe, classes *api.ClassSizes, again str
 	switch {
 	case guesses(last, r.Data) || onPlateau(last, r):
 		return fmt.Sprintf("The network has learned next to nothing: %s. %s", by, remedy(r, again))
-	case stuck(history, r.Data) && !classes.Imbalanced(last.Deciding().Measured): // else a caution has the remedy
+	case stuck(history, r.Data) && !classes.Imbalanced(last.ScoresForModelSelection().Measured): // else a caution has the remedy
 		return fmt.Sprintf("The loss stays at %.3g, and the network seems to give every image the same answer. %s", last.TrainLoss, remedy(r, again))
 	case memorised(last, r.Data):
 		return fmt.Sprintf("The network knows its training examples (%s are right) but not the %s examples (%s). %s",
-			text.Percent(last.TrainAccuracy), split, text.Percent(last.Deciding().Accuracy), variety(r, again))
+			text.Percent(last.TrainAccuracy), split, text.Percent(last.ScoresForModelSelection().Accuracy), variety(r, again))
 	}
 	return ""
 }
 
 // OfOptimizer is Of for only those failures that the images cannot explain.
-func OfOptimizer(history []ledger.Epoch, r job.Recipe, again string) string {
+func OfOptimizer(history []ledger.EpochMetrics, r job.Recipe, again string) string {
 	if !judged(history, r) {
 		return ""
 	}
 	first, last := history[0], history[len(history)-1]
 	by := besideGuessing(last, r)
-	sane := first.Deciding().Loss
+	sane := first.ScoresForModelSelection().Loss
 	if r.ClassWeights.IsZero() { // else even the best constant answer may have a greater loss than guessing
 		sane = cmp.Or(guessingLoss(r), sane)
 	}
@@ -54,8 +54,8 @@ func OfOptimizer(history []ledger.Epoch, r job.Recipe, again string) string {
 	// that has exploded then counts, and that of the first step precedes any update.
 	exploded := steps(r) > 1 && last.TrainLoss > 3*sane
 	switch {
-	case guesses(last, r.Data) && last.Deciding().Loss > 1.2*sane && (steps(r) >= fewSteps || exploded):
-		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.Deciding().Loss, by, Diverged(r, again))
+	case guesses(last, r.Data) && last.ScoresForModelSelection().Loss > 1.2*sane && (steps(r) >= fewSteps || exploded):
+		return fmt.Sprintf("The training diverged: the loss is %.3g, and %s. %s", last.ScoresForModelSelection().Loss, by, Diverged(r, again))
 	case lags(last, r):
 		return fmt.Sprintf("The average of the weights is still close to the initial ones: %s, and training reached %s. Let it follow faster at first: %s",
 			by, text.Percent(last.TrainAccuracy), with(again, "average.ramp=3"))
@@ -64,12 +64,12 @@ func OfOptimizer(history []ledger.Epoch, r job.Recipe, again string) string {
 }
 
 // judged reports whether a job has an accuracy to judge by.
-func judged(history []ledger.Epoch, r job.Recipe) bool {
+func judged(history []ledger.EpochMetrics, r job.Recipe) bool {
 	return len(history) > 0 && r.Simulated() == 0 && r.Data.Kind().Has(target.Ranking) && !r.Data.Untested()
 }
 
-func besideGuessing(e ledger.Epoch, r job.Recipe) string {
-	return fmt.Sprintf("%s of the %s examples are right, guessing gives %s", text.Percent(e.Deciding().Accuracy), api.SplitOf(e.Validation), text.Percent(guess(r.Data)))
+func besideGuessing(e ledger.EpochMetrics, r job.Recipe) string {
+	return fmt.Sprintf("%s of the %s examples are right, guessing gives %s", text.Percent(e.ScoresForModelSelection().Accuracy), api.SplitOf(e.Validation), text.Percent(guess(r.Data)))
 }
 
 // PhotosFromScratch reports whether a job trains on what seem to be photos without pretrained
@@ -94,15 +94,15 @@ func guess(d job.Data) float64 { return 1 / float64(d.Classes) }
 
 // right returns an epoch's accuracy, or its balanced accuracy if that is greater: a job that
 // compensates for imbalanced classes gives up accuracy on purpose.
-func right(e ledger.Epoch) float64 {
-	balanced, _ := e.Deciding().Metric(job.MetricBalancedAccuracy)
-	return max(balanced, e.Deciding().Accuracy)
+func right(e ledger.EpochMetrics) float64 {
+	balanced, _ := e.ScoresForModelSelection().Metric(job.MetricBalancedAccuracy)
+	return max(balanced, e.ScoresForModelSelection().Accuracy)
 }
 
 // guesses reports whether a network is no better than guessing, on the training and on the
 // test examples. It returns false if there are too few examples to detect a network that
 // gets one in five of the others right.
-func guesses(e ledger.Epoch, d job.Data) bool {
+func guesses(e ledger.EpochMetrics, d job.Data) bool {
 	p := guess(d)
 	noise := func(examples int) float64 { return deviations * math.Sqrt(p*(1-p)/float64(examples)) }
 	uneven := min(p/5, 0.03) // what one answer for all gains if classes differ in size, as in MNIST
@@ -122,22 +122,22 @@ func guessingLoss(r job.Recipe) float64 {
 // onPlateau reports whether a network still finds all classes about equally likely: its training and test
 // losses are within 2 % of guessingLoss. Tiny differences between its outputs can then lift the accuracy
 // above guessing. A network that gets one in five of the other examples right has left the plateau.
-func onPlateau(e ledger.Epoch, r job.Recipe) bool {
+func onPlateau(e ledger.EpochMetrics, r job.Recipe) bool {
 	level, p := guessingLoss(r), guess(r.Data)
 	near := func(loss float64) bool { return math.Abs(loss-level) < level/50 }
-	return steps(r) >= fewSteps && near(e.TrainLoss) && near(e.Deciding().Loss) && right(e) < p+(1-p)/5
+	return steps(r) >= fewSteps && near(e.TrainLoss) && near(e.ScoresForModelSelection().Loss) && right(e) < p+(1-p)/5
 }
 
 // stuck reports whether a network seems to give all test examples the same answer since
 // the first epoch. That beats guessing if one class has more examples than the others. A
 // network that learns changes its accuracy or its loss.
-func stuck(history []ledger.Epoch, d job.Data) bool {
+func stuck(history []ledger.EpochMetrics, d job.Data) bool {
 	first, last := history[0], history[len(history)-1]
-	if len(history) < 2 || evaluated(d) < 50 || last.Deciding().Accuracy > 0.98 {
+	if len(history) < 2 || evaluated(d) < 50 || last.ScoresForModelSelection().Accuracy > 0.98 {
 		return false
 	}
 	for _, e := range history {
-		if e.Deciding().Accuracy != first.Deciding().Accuracy {
+		if e.ScoresForModelSelection().Accuracy != first.ScoresForModelSelection().Accuracy {
 			return false
 		}
 	}
@@ -146,7 +146,7 @@ func stuck(history []ledger.Epoch, d job.Data) bool {
 
 // memorised reports whether a network overfits: less than half of what it learned on its training
 // examples carries over to the test examples.
-func memorised(e ledger.Epoch, d job.Data) bool {
+func memorised(e ledger.EpochMetrics, d job.Data) bool {
 	// Add two right and two wrong answers, which gives a proportion from a small sample a realistic
 	// standard deviation, even if it is 0 or 1 (Agresti and Coull, 1998).
 	n := float64(evaluated(d)) + 4
@@ -158,9 +158,9 @@ func memorised(e ledger.Epoch, d job.Data) bool {
 
 // lags reports whether a network evaluates badly while the initial weights make up more than a
 // tenth of its EMA.
-func lags(e ledger.Epoch, r job.Recipe) bool {
+func lags(e ledger.EpochMetrics, r job.Recipe) bool {
 	a := r.Optimizer.Average
-	updates := e.Epoch * r.Sequence().BatchesPerEpoch() / max(1, a.Every)
+	updates := e.Number * r.Sequence().BatchesPerEpoch() / max(1, a.Every)
 	return a.Decay > 0 && a.Ramp == 0 && !a.Lookahead && math.Pow(float64(a.Decay), float64(updates)) > 0.1 && memorised(e, r.Data)
 }
 

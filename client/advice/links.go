@@ -50,7 +50,7 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 	if err != nil {
 		return nil
 	}
-	links, limit := bottleneck.LinksLimit(t, r)
+	links, limit := bottleneck.SecondsLostToSlowLinks(t, r)
 	c := costsOf(t, r)
 	if !limit || c.compute == 0 {
 		return nil
@@ -90,7 +90,7 @@ type costs struct {
 }
 
 func costsOf(t *api.Timing, r job.Recipe) costs {
-	batches := steptime.Batches(r)
+	batches := steptime.MeanBatchesPerStep(r)
 	c := costs{recipe: r, batch: t.StepSeconds / batches, alone: math.Inf(1)}
 	var largest uint32 // share
 	for _, w := range t.Workers {
@@ -101,7 +101,7 @@ func costsOf(t *api.Timing, r job.Recipe) costs {
 	}
 	c.exchange, c.shared = t.StepSeconds-c.compute*batches, c.compute
 	if workers := len(t.Workers); t.EnoughWorkers > 0 && largest > 0 {
-		even := steptime.LargestShare(steptime.Units(r), workers) * r.Unit()
+		even := steptime.MaxUnitsPerWorker(steptime.WorkUnitsPerStep(r), workers) * r.Unit()
 		c.shared *= min(1, float64(even)/float64(largest))
 	}
 	return c
@@ -118,14 +118,14 @@ func (c costs) bfloat16() Remedy {
 		return Remedy{}
 	}
 	const setting = "wire=" + job.WireBFloat16
-	gain := c.batch / (c.compute + c.exchange/2/steptime.Batches(c.recipe))
+	gain := c.batch / (c.compute + c.exchange/2/steptime.MeanBatchesPerStep(c.recipe))
 	return Remedy{BFloat16, setting, gain, fmt.Sprintf("Submitted with `--set %s`, an epoch would be about %.1f times as fast, or less if the links' delay is the limit. That rounds what workers send, so it trains a slightly different model.", setting, gain)}
 }
 
 // plan proposes the largest batch that plan_for would give a fine-tuning job. exchange and alone are
 // as for localSteps.
 func (c costs) plan(workers int, exchange, alone float64) Remedy {
-	batch := resolve.LargestTuningBatch(c.recipe.Data.Train)
+	batch := resolve.MaxFineTuningBatchSize(c.recipe.Data.Train)
 	if batch <= c.recipe.Batch || c.recipe.Local() || workers < 2 {
 		return Remedy{}
 	}
@@ -147,10 +147,10 @@ func (c costs) localSteps(t int, exchange, alone float64) Remedy {
 	rounds := c.recipe
 	rounds.LocalSteps = max(1, rounds.LocalSteps)
 	exchange *= growthInRounds(c.recipe, t)
-	links := exchange / steptime.Batches(rounds)
+	links := exchange / steptime.MeanBatchesPerStep(rounds)
 	for 2*rounds.LocalSteps <= min(longestRound, rounds.Sequence().BatchesPerEpoch()) && links > linksInRound*c.shared {
 		rounds.LocalSteps *= 2
-		links = exchange / steptime.Batches(rounds)
+		links = exchange / steptime.MeanBatchesPerStep(rounds)
 	}
 	gain := c.batch / (c.shared + links)
 	pays := gain / max(1, alone)

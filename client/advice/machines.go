@@ -19,7 +19,7 @@ func ForMachines(f job.File, r job.Recipe, machines, cores int) string {
 	if machines < 2 || r.Simulated() > 0 {
 		return ""
 	}
-	e, err := resolve.EstimateOf(r)
+	e, err := resolve.EstimateJobTime(r)
 	if err != nil {
 		return ""
 	}
@@ -28,7 +28,7 @@ func ForMachines(f job.File, r job.Recipe, machines, cores int) string {
 		remedy = "use one machine, unless the links are faster"
 	}
 	duration := func(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
-	exchange, saved := duration(e.Exchange()), duration(e.Arithmetic(1, cores)-e.Arithmetic(machines, cores))
+	exchange, saved := duration(e.CommunicationSeconds()), duration(e.ComputeSeconds(1, cores)-e.ComputeSeconds(machines, cores))
 	if exchange < max(saved, noticeable) {
 		return ""
 	}

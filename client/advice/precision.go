@@ -24,11 +24,11 @@ func ForPrecision(f job.File, r job.Recipe, cores int) string {
 	if f.Gives("precision") || r.Precision == job.PrecisionMixed || r.Simulated() > 0 {
 		return ""
 	}
-	e, err := resolve.EstimateOf(r)
-	if err != nil || e.Arithmetic(1, cores) < longRun.Seconds() {
+	e, err := resolve.EstimateJobTime(r)
+	if err != nil || e.ComputeSeconds(1, cores) < longRun.Seconds() {
 		return ""
 	}
-	if r.Precision == job.PrecisionInt16 && e.TrainedShare() < leastTrainedShare {
+	if r.Precision == job.PrecisionInt16 && e.TrainedLayerMACFraction() < leastTrainedShare {
 		return ""
 	}
 	if net, err := models.ForRecipe(r); err != nil || net.IntegerShare() < leastIntegerShare {

@@ -14,10 +14,10 @@ import (
 
 // epochsOfRun writes a history as its epochs' train loss, train accuracy, test
 // loss and test accuracy.
-func epochsOfRun(rows ...[4]float64) []ledger.Epoch {
-	history := make([]ledger.Epoch, len(rows))
+func epochsOfRun(rows ...[4]float64) []ledger.EpochMetrics {
+	history := make([]ledger.EpochMetrics, len(rows))
 	for i, r := range rows {
-		history[i] = ledger.Epoch{Epoch: i + 1, TrainLoss: r[0], TrainAccuracy: r[1], Test: &api.Scores{Loss: r[2], Accuracy: r[3]}}
+		history[i] = ledger.EpochMetrics{Number: i + 1, TrainLoss: r[0], TrainAccuracy: r[1], Test: &api.Scores{Loss: r[2], Accuracy: r[3]}}
 	}
 	return history
 }
@@ -44,7 +44,7 @@ func TestAdvice(t *testing.T) {
 		name    string
 		data    job.Data
 		sets    []string
-		history []ledger.Epoch
+		history []ledger.EpochMetrics
 		want    []string // parts of the text, none: it is empty
 	}{
 		{
@@ -220,11 +220,11 @@ func TestNoFalseAlarm(t *testing.T) {
 		d := job.Data{Train: 1 + s.IntN(3000), Test: 1 + s.IntN(500), Classes: 2 + s.IntN(20), Channels: 3, Height: 32, Width: 32}
 		p := 1 / float64(d.Classes)
 		skill, loss := 0.3+0.3*s.Float64(), math.Log(float64(d.Classes))
-		var history []ledger.Epoch
+		var history []ledger.EpochMetrics
 		for e := range 1 + s.IntN(4) {
 			right := p + (1-p)*skill
-			history = append(history, ledger.Epoch{
-				Epoch: e + 1, TrainLoss: loss * (1 - skill/2),
+			history = append(history, ledger.EpochMetrics{
+				Number: e + 1, TrainLoss: loss * (1 - skill/2),
 				TrainAccuracy: draw(d.Train, right), Test: &api.Scores{Loss: loss * (1 - skill/2), Accuracy: draw(d.Test, right)},
 			})
 			skill += (1 - skill) / 3

@@ -122,7 +122,7 @@ func (r *folder) Rows(_ context.Context, from uint64) iter.Seq2[*api.LedgerRow, 
 			}
 			return
 		}
-		for row, err := range ledger.Read(r.ledger()) {
+		for row, err := range ledger.ReadRows(r.ledger()) {
 			if (err != nil || row.Step >= from) && !yield(row, failure.Usage(err)) {
 				return
 			}
@@ -131,7 +131,7 @@ func (r *folder) Rows(_ context.Context, from uint64) iter.Seq2[*api.LedgerRow, 
 }
 
 func (r *folder) Began() int64 {
-	for row, err := range ledger.Read(r.ledger()) {
+	for row, err := range ledger.ReadRows(r.ledger()) {
 		if err == nil {
 			return row.DoneUnixNanos()
 		}
@@ -146,7 +146,7 @@ func (r *folder) History(ctx context.Context) ([]EpochJSON, error) {
 	}
 	var h History // the ledger may be whole although the result or the job file is not
 	if h.recipe, err = recipeOf(r); err == nil {
-		h.epochs, err = ledger.History(h.recipe, r.Rows(ctx, 0))
+		h.epochs, err = ledger.EpochHistory(h.recipe, r.Rows(ctx, 0))
 	}
 	return h.JSON(), failure.Usage(err)
 }
@@ -242,7 +242,7 @@ func (r *folder) Recipe() ([]byte, error) {
 // beginsWith reports whether the ledger's first row links to a recipe.
 func (r *folder) beginsWith(recipe job.Recipe) bool {
 	var initial digest.Sum
-	rows := ledger.Read(r.ledger())
+	rows := ledger.ReadRows(r.ledger())
 	for row, err := range rows {
 		if err != nil {
 			return false
@@ -250,7 +250,7 @@ func (r *folder) beginsWith(recipe job.Recipe) bool {
 		copy(initial[:], row.GetStateDigest())
 		break
 	}
-	for _, err := range ledger.Checked(digest.Chain0(recipe.Hash(), initial), rows) {
+	for _, err := range ledger.VerifyHashChains(digest.Chain0(recipe.Hash(), initial), rows) {
 		return err == nil
 	}
 	return false

@@ -54,7 +54,7 @@ func recordOf(t *testing.T, steps ...string) (dir string, r job.Recipe) {
 	}
 	chain := digest.Of(nil)
 	entry := &api.StepCommit{ChainBefore: chain[:], Rows: []*api.CommittedRow{{GradientDigest: make([]byte, 16)}}}
-	err = errors.Join(l.Append(ledger.FromCommit(r.Sequence(), entry, 1, ledger.RecordChain(nil, entry, 1))...), l.Close())
+	err = errors.Join(l.Append(ledger.RowsFromCommit(r.Sequence(), entry, 1, ledger.NextRecordChainHash(nil, entry, 1))...), l.Close())
 	if err != nil {
 		t.Fatal(err)
 	}

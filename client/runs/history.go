@@ -34,7 +34,7 @@ type EpochJSON struct {
 // History is the outcome of a job's epochs.
 type History struct {
 	recipe     job.Recipe
-	epochs     []ledger.Epoch
+	epochs     []ledger.EpochMetrics
 	names      map[uint32]string // as a status's ClassNames
 	classes    *api.ClassSizes   // may be nil
 	lacksParts bool
@@ -47,7 +47,7 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 	}
 	h.names, h.classes = s.GetClassNames(), s.GetCopies().GetClasses()
 	h.lacksParts = lacksParts(s.GetCopies(), h.recipe.Data)
-	h.epochs, err = ledger.History(h.recipe, rows)
+	h.epochs, err = ledger.EpochHistory(h.recipe, rows)
 	return h, err
 }
 
@@ -63,8 +63,8 @@ func (h History) Advice(again string) string {
 // single-label job has none.
 func (h History) Thresholds(epoch uint32) []float64 {
 	for _, e := range h.epochs {
-		if e.Epoch == int(epoch) {
-			return Probabilities(e.Deciding().GetMeasured().GetThresholds())
+		if e.Number == int(epoch) {
+			return Probabilities(e.ScoresForModelSelection().GetMeasured().GetThresholds())
 		}
 	}
 	return nil
@@ -74,8 +74,8 @@ func (h History) JSON() []EpochJSON {
 	list, withTop5 := make([]EpochJSON, len(h.epochs)), h.recipe.Data.Classes > 5
 	for i, e := range h.epochs {
 		list[i] = EpochJSON{
-			Epoch: e.Epoch, LearningRate: e.LearningRate, TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy,
-			ValidationJSON: validationOf(e.Validation, withTop5, h.names), Seconds: e.Took.Round(time.Millisecond).Seconds(),
+			Epoch: e.Number, LearningRate: e.LearningRate, TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy,
+			ValidationJSON: validationOf(e.Validation, withTop5, h.names), Seconds: e.Duration.Round(time.Millisecond).Seconds(),
 		}
 		list[i].TestMetrics, list[i].TestErrorsJSON = MetricsOf(e.Test), testErrorsOf(e.Test, h.names)
 		list[i].TestLoss, list[i].TestAccuracy, list[i].TestTop5 = fieldsOf(e.Test, withTop5)
@@ -97,9 +97,9 @@ func completed(epochs []EpochJSON, r job.Recipe) []EpochJSON {
 
 // courseOf sums up a run's epochs as a cluster does those of a job.
 func courseOf(epochs []EpochJSON) *api.Course {
-	c := ledger.NewCourse()
+	c := ledger.NewTrainingCurve()
 	for _, e := range epochs {
-		ledger.EndEpoch(c, ledger.Epoch{Epoch: e.Epoch, Stage: max(0, e.Stage-1), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Test: e.Deciding()})
+		ledger.AddEpochToTrainingCurve(c, ledger.EpochMetrics{Number: e.Epoch, StageIndex: max(0, e.Stage-1), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Test: e.Deciding()})
 	}
 	return c
 }
@@ -108,7 +108,7 @@ func courseOf(epochs []EpochJSON) *api.Course {
 func (h History) ImagesPerSecond() float64 {
 	var took time.Duration
 	for _, e := range h.epochs {
-		took += e.Took
+		took += e.Duration
 	}
 	if took == 0 {
 		return 0
@@ -127,7 +127,7 @@ func Best(s *api.JobStatus, epochs []EpochJSON, metric string) (best *api.Evalua
 		if e.Validation() == nil && e.Test() == nil {
 			continue
 		}
-		if now := api.NewEvaluated(0, uint32(e.Epoch), e.Validation(), e.Test()); ledger.Beats(now, best, metric, 0) {
+		if now := api.NewEvaluated(0, uint32(e.Epoch), e.Validation(), e.Test()); ledger.EvaluationImprovesOn(now, best, metric, 0) {
 			best = now
 		}
 	}

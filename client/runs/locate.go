@@ -100,7 +100,7 @@ func fileAt(path string) (*folder, error) {
 		return folderAt(dir)
 	case rundir.Exists(rundir.Ledger(dir)) && (path == rundir.Ledger(dir) || path == rundir.Events(dir)):
 		return jobAt(dir), nil
-	case ledger.Is(path):
+	case ledger.IsLedgerFile(path):
 		return &folder{dir: path, home: dir, file: path}, nil
 	}
 	run := &folder{dir: path, home: dir}
@@ -160,7 +160,7 @@ func trialAt(dir string) *folder {
 func hasRuns(path string) bool {
 	if !IsFolder(path) {
 		_, err := checkpoint.Recipe(path)
-		return err == nil || ledger.Is(path) || rundir.Keeper(filepath.Dir(path), filepath.Base(path)) != ""
+		return err == nil || ledger.IsLedgerFile(path) || rundir.Keeper(filepath.Dir(path), filepath.Base(path)) != ""
 	}
 	found := scan(context.Background(), path)
 	return len(found.runs)+len(found.damaged) > 0 || rundir.Exists(filepath.Join(path, rundir.Jobs)) || rundir.Exists(rundir.Ledger(path)) || rundir.Exists(filepath.Join(path, rundir.Model))

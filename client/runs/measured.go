@@ -43,9 +43,9 @@ func (r *folder) storedMeasured() *api.JobStatus {
 
 // measuredIn is storedMeasured for a run without a result. Only one that has ended has cautions,
 // and needs the names of classes. The names of numeric targets are always shown.
-func (r *folder) measuredIn(last ledger.Epoch, ended bool) *api.JobStatus {
+func (r *folder) measuredIn(last ledger.EpochMetrics, ended bool) *api.JobStatus {
 	s := &api.JobStatus{Validation: last.Validation, TestMeasured: last.Test.GetMeasured(), ClassNames: map[uint32]string{}}
-	if !ended && len(last.Deciding().GetMeasured().GetTargets()) == 0 {
+	if !ended && len(last.ScoresForModelSelection().GetMeasured().GetTargets()) == 0 {
 		return s
 	}
 	if m, err := r.Manifest(context.Background()); err == nil && m != nil {

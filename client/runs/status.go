@@ -214,19 +214,19 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 		return err
 	}
 	var recent []*api.LedgerRow
-	var progress *pace.Pace
+	var progress *pace.TimeLeftEstimator
 	if s.Phase == api.Phase_PHASE_RUNNING {
-		progress = pace.New(h.recipe, resolve.Costs(h.recipe), MadeByTrain(r.dir))
+		progress = pace.NewTimeLeftEstimator(h.recipe, resolve.StageCosts(h.recipe), MadeByTrain(r.dir))
 	}
 	s.WorkersUsed = map[string]uint64{}
-	h.epochs, err = ledger.History(h.recipe, func(yield func(*api.LedgerRow, error) bool) {
+	h.epochs, err = ledger.EpochHistory(h.recipe, func(yield func(*api.LedgerRow, error) bool) {
 		for row, err := range r.Rows(context.Background(), 0) {
 			if !yield(row, err) {
 				return
 			}
 			takeRow(s, row)
 			if progress != nil {
-				progress.Add(row)
+				progress.AddRow(row)
 			}
 			recent = append(recent[max(0, len(recent)-speedRows):], row)
 			if row.Evaluation {
@@ -250,7 +250,7 @@ func (o *reading) readLedger(r *folder, file job.File) (err error) {
 		s.Phase, s.Reason = api.Phase_PHASE_QUEUED, "waiting for the other trials of its sweep"
 	}
 	if s.Phase == api.Phase_PHASE_RUNNING {
-		s.SecondsLeft = progress.Left().Seconds()
+		s.SecondsLeft = progress.TimeLeft().Seconds()
 	} else {
 		s.Workers, s.ImagesPerSecond = 0, 0
 	}

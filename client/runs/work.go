@@ -24,7 +24,7 @@ type meteredJob struct{ id, recipe string }
 
 // A meterReading is the largest share that a job has had at its last known step.
 type meterReading struct {
-	work pace.Work
+	work pace.ProgressCalculator
 	step uint64
 	done float64
 }
@@ -48,10 +48,10 @@ func (m *WorkMeter) Done(s *api.JobStatus) float64 {
 		if m.jobs == nil || len(m.jobs) >= maxMeteredJobs {
 			m.jobs = map[meteredJob]*meterReading{}
 		}
-		last = &meterReading{work: pace.NewWork(r, resolve.Costs(r))}
+		last = &meterReading{work: pace.NewProgressCalculator(r, resolve.StageCosts(r))}
 		m.jobs[key] = last
 	}
-	done := last.work.Done(int(s.GetStep()), s.GetExtraction())
+	done := last.work.FractionDone(int(s.GetStep()), s.GetExtraction())
 	if s.GetStep() == last.step { // an extraction leaves the status before its step ends
 		done = max(done, last.done)
 	}

@@ -32,14 +32,14 @@ func must(t testing.TB, err error) {
 }
 
 func newToken(t testing.TB, a *testkeys.Authority) Token {
-	token, err := NewToken(a.Issuer, Offline, keys.Worker, 60, 3)
+	token, err := NewToken(a.Issuer, OriginOffline, keys.Worker, 60, 3)
 	must(t, err)
 	return token
 }
 
 func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 	a := testkeys.New(t)
-	token, err := ParseToken(" " + newToken(t, a).Text() + "\r\n")
+	token, err := ParseToken(" " + newToken(t, a).TextWithSecret() + "\r\n")
 	must(t, err)
 	exported, err := a.Export()
 	must(t, err)
@@ -50,11 +50,11 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 	}
 	for name, change := range map[string]func(*Token){
 		"ID": func(t *Token) { t.ID = "aaaaaaaa" }, "role": func(t *Token) { t.Role = keys.Admin },
-		"expiry": func(t *Token) { t.Expires = t.Expires.Add(time.Second) }, "uses": func(t *Token) { t.MaxUses = 0 },
+		"expiry": func(t *Token) { t.ExpiresAt = t.ExpiresAt.Add(time.Second) }, "uses": func(t *Token) { t.MaxUses = 0 },
 	} {
 		forged := token
 		change(&forged)
-		if parsed, err := ParseToken(forged.Text()); err != nil || parsed.Verify(a.Issuer) {
+		if parsed, err := ParseToken(forged.TextWithSecret()); err != nil || parsed.Verify(a.Issuer) {
 			t.Errorf("a token with another %s is genuine, or unreadable: %v", name, err)
 		}
 	}
@@ -65,29 +65,29 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 
 func TestTheTextKeepsTheOrigin(t *testing.T) {
 	a := testkeys.New(t)
-	for _, origin := range []TokenOrigin{Offline, OriginCluster} {
+	for _, origin := range []TokenOrigin{OriginOffline, OriginCluster} {
 		made, err := NewToken(a.Issuer, origin, keys.User, 60, 0)
 		must(t, err)
-		read, err := ParseToken(made.Text())
+		read, err := ParseToken(made.TextWithSecret())
 		must(t, err)
 		if read.Origin() != origin || !read.Verify(a.Issuer) {
 			t.Errorf("token %s has the origin %d, want %d", read.ID, read.Origin(), origin)
 		}
 	}
-	if earlier := (Token{ID: "m4ehpkhy", Role: keys.User, Expires: time.Unix(2e9, 0)}); earlier.Origin() != OriginUnknown {
+	if earlier := (Token{ID: "m4ehpkhy", Role: keys.User, ExpiresAt: time.Unix(2e9, 0)}); earlier.Origin() != OriginUnknown {
 		t.Errorf("a random ID has the origin %d", earlier.Origin())
 	}
 }
 
 func FuzzParseToken(f *testing.F) {
-	good := Token{ID: "abcdefgh", Role: keys.Admin, Expires: time.Unix(2e9, 0), secret: &[secretBytes]byte{1}}.Text()
+	good := Token{ID: "abcdefgh", Role: keys.Admin, ExpiresAt: time.Unix(2e9, 0), secret: &[secretBytes]byte{1}}.TextWithSecret()
 	for _, seed := range []string{good, good[:40], good + "a", strings.ToUpper(good), good[:30] + "\n" + good[30:], "cv1-", "cv2-x", ""} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		token, err := ParseToken(text)
-		if err == nil && (token.Text() != strings.TrimSpace(text) || CheckTerms(token.Role, 1, int(token.MaxUses)) != nil) {
-			t.Fatalf("%q is read as %q", text, token.Text())
+		if err == nil && (token.TextWithSecret() != strings.TrimSpace(text) || CheckTokenParameters(token.Role, 1, int(token.MaxUses)) != nil) {
+			t.Fatalf("%q is read as %q", text, token.TextWithSecret())
 		}
 		if err != nil && strings.Contains(err.Error(), good[20:40]) {
 			t.Fatalf("the error repeats the token: %v", err)
@@ -105,7 +105,7 @@ func FuzzDoor(f *testing.F) {
 	request, err := applicant.Request()
 	must(f, err)
 	var good bytes.Buffer
-	_, err = protodelim.MarshalTo(&good, &api.AdmitRequest{Token: newToken(f, testkeys.New(f)).Text(), SigningRequest: request, Name: "pc"})
+	_, err = protodelim.MarshalTo(&good, &api.AdmitRequest{Token: newToken(f, testkeys.New(f)).TextWithSecret(), SigningRequest: request, Name: "pc"})
 	must(f, err)
 	for _, seed := range [][]byte{good.Bytes(), good.Bytes()[:50], {0}, {0xff, 0xff, 0xff, 0xff, 0x0f}, nil} {
 		f.Add(seed)
@@ -169,11 +169,11 @@ func TestOnlyTheOwnClusterSeesTheToken(t *testing.T) {
 		server *tls.Config
 		want   string // "" if the token must arrive
 	}{
-		"its own cluster":      {port.Join.Of(own.ApplicantsConfig()), ""},
-		"another cluster":      {port.Join.Of(other.Key(keys.Coordinator, "b").ApplicantsConfig()), "another cluster"},
+		"its own cluster":      {port.TokenJoin.SetALPN(own.ApplicantsConfig()), ""},
+		"another cluster":      {port.TokenJoin.SetALPN(other.Key(keys.Coordinator, "b").ApplicantsConfig()), "another cluster"},
 		"a borrowed authority": {&tls.Config{Certificates: []tls.Certificate{*borrowed}}, "not a coordinator"},
 		"one of its workers":   {a.Key(keys.Worker, "w").ApplicantsConfig(), "not a coordinator"},
-		"an earlier release":   {port.GRPC.Of(own.Config(keys.Roles()...)), "upgrade"},
+		"an earlier release":   {port.GRPC.SetALPN(own.Config(keys.Roles()...)), "upgrade"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, heard := testports.Listen(t), make(chan string, 1)
@@ -185,10 +185,10 @@ func TestOnlyTheOwnClusterSeesTheToken(t *testing.T) {
 				}
 				heard <- request.Token
 			}()
-			applicant, err := keys.Apply(t.TempDir(), token.Pin)
+			applicant, err := keys.Apply(t.TempDir(), token.CAPin)
 			must(t, err)
-			_, _, err = Redeem(t.Context(), l.Addr().String(), applicant, &api.AdmitRequest{Token: token.Text()})
-			_, refused := errors.AsType[Refusal](err)
+			_, _, err = RedeemToken(t.Context(), l.Addr().String(), applicant, &api.AdmitRequest{Token: token.TextWithSecret()})
+			_, refused := errors.AsType[NonRetryableError](err)
 			if got := <-heard; (got != "") != (c.want == "") || refused != (c.want != "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("the server has read %d bytes of the token, and the applicant says: %v", len(got), err)
 			}

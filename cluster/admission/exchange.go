@@ -55,7 +55,7 @@ func (s *Server) Serve(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	conn := tls.Server(raw, port.Join.Of(s.TLSKeys.ApplicantsConfig()))
+	conn := tls.Server(raw, port.TokenJoin.SetALPN(s.TLSKeys.ApplicantsConfig()))
 	if err := s.handleRequest(ctx, conn, raw.RemoteAddr()); err != nil {
 		s.OnJoinFailed(raw.RemoteAddr(), err)
 	}
@@ -78,19 +78,19 @@ func (s *Server) handleRequest(ctx context.Context, conn io.ReadWriter, from net
 	return errors.New(response.Refusal)
 }
 
-// Refusal wraps an error of a join attempt that retrying at the same coordinator would not fix.
-type Refusal struct{ error }
+// NonRetryableError wraps an error of a join attempt that retrying at the same coordinator would not fix.
+type NonRetryableError struct{ error }
 
-func (e Refusal) Unwrap() error { return e.error }
+func (e NonRetryableError) Unwrap() error { return e.error }
 
 // ErrDenied marks a permanent rejection of a join request by the cluster that the token belongs to. Trying
 // another coordinator is pointless, because all of them would reject the request.
 var ErrDenied = errors.New("denied")
 
-// Redeem sends a join request to the coordinator at address, and installs the returned certificate in the
+// RedeemToken sends a join request to the coordinator at address, and installs the returned certificate in the
 // applicant a. It also returns the local IP address of the connection. If request.Address has a wildcard
 // host such as 0.0.0.0, the coordinator is sent that local IP address instead.
-func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (response *api.AdmitResponse, localIP string, err error) {
+func RedeemToken(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (response *api.AdmitResponse, localIP string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	raw, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
@@ -98,7 +98,7 @@ func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api
 		return nil, "", err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	conn := tls.Client(raw, port.Join.Of(a.Config()))
+	conn := tls.Client(raw, port.TokenJoin.SetALPN(a.Config()))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, "", explainHandshakeError(address, err)
 	}
@@ -117,10 +117,10 @@ func Redeem(ctx context.Context, address string, a *keys.Applicant, request *api
 	case response.Retry:
 		return nil, "", fmt.Errorf("%s: %s", address, response.Refusal)
 	case response.Refusal != "":
-		return nil, "", Refusal{failure.Mark(errors.New(response.Refusal), ErrDenied)}
+		return nil, "", NonRetryableError{failure.Mark(errors.New(response.Refusal), ErrDenied)}
 	}
 	if err := a.Accept(response.Certificate, response.Renewer); err != nil {
-		return nil, "", Refusal{failure.Mark(err, ErrDenied)}
+		return nil, "", NonRetryableError{failure.Mark(err, ErrDenied)}
 	}
 	return response, localIP, nil
 }
@@ -131,13 +131,13 @@ func explainHandshakeError(address string, err error) error {
 	const unsent = "the token was not sent"
 	switch {
 	case errors.Is(err, keys.ErrOtherCluster):
-		return Refusal{fmt.Errorf("the server at %s belongs to another cluster than the token, so %s: check the address, or ask for a token of that cluster", address, unsent)}
+		return NonRetryableError{fmt.Errorf("the server at %s belongs to another cluster than the token, so %s: check the address, or ask for a token of that cluster", address, unsent)}
 	case errors.As(err, new(tls.RecordHeaderError)):
-		return Refusal{fmt.Errorf("the server at %s has no TLS, so %s: check the address; a cluster without keys takes no tokens", address, unsent)}
+		return NonRetryableError{fmt.Errorf("the server at %s has no TLS, so %s: check the address; a cluster without keys takes no tokens", address, unsent)}
 	case strings.Contains(err.Error(), "no application protocol"): // crypto/tls does not export its alert type, so compare the text
-		return Refusal{fmt.Errorf("the server at %s takes no tokens, so %s: check the port, or upgrade that coordinator", address, unsent)}
+		return NonRetryableError{fmt.Errorf("the server at %s takes no tokens, so %s: check the port, or upgrade that coordinator", address, unsent)}
 	case errors.As(err, new(net.Error)), errors.Is(err, io.EOF), errors.Is(err, keys.ErrClock):
 		return fmt.Errorf("%s: %w", address, err)
 	}
-	return Refusal{fmt.Errorf("the server at %s is not a coordinator of the token's cluster, so %s: %w", address, unsent, err)}
+	return NonRetryableError{fmt.Errorf("the server at %s is not a coordinator of the token's cluster, so %s: %w", address, unsent, err)}
 }

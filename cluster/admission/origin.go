@@ -17,9 +17,9 @@ type TokenOrigin byte
 const (
 	// OriginUnknown is the origin of tokens from an older release, which did not encode an origin in the ID.
 	OriginUnknown TokenOrigin = iota
-	// Offline is the origin of tokens that were created from the certificate authority's folder. No
+	// OriginOffline is the origin of tokens that were created from the certificate authority's folder. No
 	// cluster knows such a token before its first use.
-	Offline
+	OriginOffline
 	// OriginCluster is the origin of tokens that a running cluster issued. Such a token is valid only in a
 	// cluster whose Raft log has a record of it.
 	OriginCluster
@@ -32,7 +32,7 @@ const randomIDLength = tokenIDLength / 2
 // Origin returns the origin that is encoded in the token's ID. The result can be trusted only if the token
 // has passed Token.Verify.
 func (t Token) Origin() TokenOrigin {
-	for _, o := range []TokenOrigin{OriginCluster, Offline} {
+	for _, o := range []TokenOrigin{OriginCluster, OriginOffline} {
 		if t.ID == t.idWithOriginHash(t.ID[:randomIDLength], o) {
 			return o
 		}

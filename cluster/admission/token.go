@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	// DefaultValid is the lifetime of a join token unless its creator chooses another. It leaves time to
+	// DefaultTokenLifetime is the lifetime of a join token unless its creator chooses another. It leaves time to
 	// set up the hosts, and limits how long a leaked token is useful.
-	DefaultValid = 24 * time.Hour
+	DefaultTokenLifetime = 24 * time.Hour
 	// MaxTokenUses is the highest use limit that a token can have, because the limit is stored in 16 bits.
 	MaxTokenUses = math.MaxUint16
 )
@@ -45,11 +45,11 @@ const (
 //	16 bytes  the secret: a MAC of the ID and the fields above
 //	 1 byte   a checksum, which detects most typing errors
 type Token struct {
-	ID      string // identifies the token; it is not secret and may be logged
-	Pin     keys.Pin
-	Role    keys.Role
-	Expires time.Time
-	MaxUses uint16 // how many times the token may be redeemed; 0 means no limit
+	ID        string // identifies the token; it is not secret and may be logged
+	CAPin     keys.Pin
+	Role      keys.Role
+	ExpiresAt time.Time
+	MaxUses   uint16 // how many times the token may be redeemed; 0 means no limit
 
 	secret *[secretBytes]byte // the token's MAC; a pointer, so that printing a Token never reveals it
 }
@@ -68,8 +68,8 @@ var (
 	tokenEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 )
 
-// CheckTerms returns an error if a join token cannot have this role, lifetime or use limit.
-func CheckTerms(role keys.Role, validSeconds int64, uses int) error {
+// CheckTokenParameters returns an error if a join token cannot have this role, lifetime or use limit.
+func CheckTokenParameters(role keys.Role, validSeconds int64, uses int) error {
 	switch {
 	case !slices.Contains(tokenRoles, role):
 		return fmt.Errorf("role %.40q: want worker, coordinator, user or admin", role)
@@ -82,20 +82,20 @@ func CheckTerms(role keys.Role, validSeconds int64, uses int) error {
 }
 
 // NewToken creates a join token that issuer signs, and that expires validSeconds from now. It returns an
-// error if admission.CheckTerms rejects the role, the lifetime or the use limit.
+// error if admission.CheckTokenParameters rejects the role, the lifetime or the use limit.
 func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSeconds int64, uses int) (t Token, err error) {
-	if err := CheckTerms(role, validSeconds, uses); err != nil {
+	if err := CheckTokenParameters(role, validSeconds, uses); err != nil {
 		return Token{}, err
 	}
-	t = Token{Pin: issuer.Pin(), Role: role, Expires: time.Unix(time.Now().Unix()+validSeconds, 0), MaxUses: uint16(uses)}
+	t = Token{CAPin: issuer.Pin(), Role: role, ExpiresAt: time.Unix(time.Now().Unix()+validSeconds, 0), MaxUses: uint16(uses)}
 	t.chooseID(origin)
 	t.secret, err = t.computeSecret(issuer)
 	return t, err
 }
 
 func (t Token) encodeSignedFields() []byte {
-	b := append(t.Pin[:], byte(slices.Index(tokenRoles, t.Role)))
-	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(b, uint32(t.Expires.Unix())), t.MaxUses)
+	b := append(t.CAPin[:], byte(slices.Index(tokenRoles, t.Role)))
+	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(b, uint32(t.ExpiresAt.Unix())), t.MaxUses)
 }
 
 func (t Token) computeSecret(issuer keys.Issuer) (*[secretBytes]byte, error) {
@@ -109,15 +109,15 @@ func (t Token) Verify(issuer keys.Issuer) bool {
 	return err == nil && hmac.Equal(want[:], t.secret[:])
 }
 
-// Text returns the text form of the token, which includes its secret. Never log the result.
-func (t Token) Text() string {
+// TextWithSecret returns the text form of the token, which includes its secret. Never log the result.
+func (t Token) TextWithSecret() string {
 	b := append(t.encodeSignedFields(), t.secret[:]...)
 	return tokenPrefix + t.ID + "-" + tokenEncoding.EncodeToString(append(b, byte(crc32.ChecksumIEEE(append([]byte(t.ID), b...)))))
 }
 
 // PublicRecord returns the token's public fields, without the secret, for storage in the Raft log.
 func (t Token) PublicRecord() *api.TokenRecord {
-	return &api.TokenRecord{Id: t.ID, Role: string(t.Role), ExpiresUnix: t.Expires.Unix(), Uses: uint32(t.MaxUses)}
+	return &api.TokenRecord{Id: t.ID, Role: string(t.Role), ExpiresUnix: t.ExpiresAt.Unix(), Uses: uint32(t.MaxUses)}
 }
 
 var errMalformedToken = errors.New("the token is incomplete or mistyped: copy it again, from cv1- to its end")
@@ -138,10 +138,10 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, errMalformedToken
 	}
 	t := Token{
-		ID: id, Pin: keys.Pin(b), Role: tokenRoles[b[16]], Expires: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
+		ID: id, CAPin: keys.Pin(b), Role: tokenRoles[b[16]], ExpiresAt: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
 		MaxUses: binary.BigEndian.Uint16(b[21:]), secret: (*[secretBytes]byte)(b[signedFieldBytes:]),
 	}
-	if t.Text() != text {
+	if t.TextWithSecret() != text {
 		return Token{}, errMalformedToken
 	}
 	return t, nil

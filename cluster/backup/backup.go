@@ -40,8 +40,8 @@ import (
 	"convoy/internal/formats/rundir"
 )
 
-// Format is the newest version of the backup file format that this release can read and write.
-const Format = 3
+// LatestFormatVersion is the newest version of the backup file format that this release can read and write.
+const LatestFormatVersion = 3
 
 // These older versions of the backup format are still written if they suffice, so that older releases can
 // restore the backup.
@@ -54,7 +54,7 @@ const (
 // tokens may be nil.
 func MinFormatVersionFor(store *core.Store, manifestDigests []digest.Sum, tokens *api.TokenState) int {
 	if tokens != nil {
-		return Format
+		return LatestFormatVersion
 	}
 	if slices.ContainsFunc(manifestDigests, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
 		return formatWithoutTokens
@@ -62,14 +62,14 @@ func MinFormatVersionFor(store *core.Store, manifestDigests []digest.Sum, tokens
 	return formatWithoutFileNames
 }
 
-// Head is the first entry of a backup archive. It records the format version, and which cluster and
+// Header is the first entry of a backup archive. It records the format version, and which cluster and
 // release wrote the backup at what time.
-type Head struct {
-	Format         int       `json:"format"`
-	Cluster        string    `json:"cluster"`
-	ReleaseVersion string    `json:"release"`
-	Begun          time.Time `json:"begun"`
-	OnePort        bool      `json:"one_port,omitempty"` // the cluster was bootstrapped with --init, so its protocols share one port
+type Header struct {
+	FormatVersion         int       `json:"format"`
+	ClusterName           string    `json:"cluster"`
+	ReleaseVersion        string    `json:"release"`
+	StartedAt             time.Time `json:"begun"`
+	ProtocolsShareOnePort bool      `json:"one_port,omitempty"` // the cluster was bootstrapped with --init, so its protocols share one port
 }
 
 // These constants name the entries of the backup archive (see the package comment), and give the format of
@@ -104,9 +104,9 @@ func IncludedCheckpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	return all
 }
 
-// Sets returns the manifest digests of the datasets that a backup includes: all datasets in the cluster's
+// IncludedDatasets returns the manifest digests of the datasets that a backup includes: all datasets in the cluster's
 // state except the built-in one.
-func Sets(state *api.Control) (all []digest.Sum) {
+func IncludedDatasets(state *api.Control) (all []digest.Sum) {
 	builtin := core.Digits().Manifest.Digest()
 	for _, b := range state.Manifests {
 		if sum, ok := digest.FromBytes(b); ok && sum != builtin {
@@ -121,7 +121,7 @@ func Sets(state *api.Control) (all []digest.Sum) {
 // for concurrent use.
 type Writer struct {
 	archive             *tar.Writer
-	header              Head
+	header              Header
 	checksumLines       []byte
 	writtenEntries      map[string]bool   // the names of the archive entries that have been written
 	ledgerRowCountByJob map[string]uint64 // the number of ledger rows that have been written, by job ID
@@ -132,7 +132,7 @@ type Writer struct {
 }
 
 // NewWriter starts a backup archive on the writer to, and writes the header as its first entry.
-func NewWriter(to io.Writer, header Head) *Writer {
+func NewWriter(to io.Writer, header Header) *Writer {
 	w := &Writer{archive: tar.NewWriter(to), header: header, writtenEntries: map[string]bool{}, ledgerRowCountByJob: map[string]uint64{}, datasetsWithoutShards: map[digest.Sum]bool{}}
 	text, err := json.Marshal(header)
 	w.recordError(err)
@@ -149,7 +149,7 @@ func (w *Writer) addEntry(name string, size int64, from io.Reader) {
 	if w.err != nil || w.writtenEntries[name] {
 		return
 	}
-	if w.err = w.archive.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.header.Begun.Truncate(time.Second)}); w.err != nil {
+	if w.err = w.archive.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.header.StartedAt.Truncate(time.Second)}); w.err != nil {
 		return
 	}
 	sum := sha256.New()
@@ -218,7 +218,7 @@ func (w *Writer) AddDataset(store *core.Store, state *api.Control, manifestDiges
 	}
 	// A dataset is usable without its original file names, so a damaged list of names is skipped and does
 	// not fail the backup.
-	if names, _ := store.PackedNames(manifestDigest); w.header.Format > formatWithoutFileNames && m.CheckNames(names) == nil {
+	if names, _ := store.PackedNames(manifestDigest); w.header.FormatVersion > formatWithoutFileNames && m.CheckNames(names) == nil {
 		w.addBytes(fileNamesEntryPrefix+manifestDigest.String(), names)
 	}
 	w.addBytes(manifestEntryPrefix+manifestDigest.String(), m.Canonical())

@@ -23,19 +23,19 @@ import (
 	"convoy/digest"
 )
 
-// Unusable is the error for a backup file that cannot be restored. Its text says what is wrong with the
+// UnusableBackupError is the error for a backup file that cannot be restored. Its text says what is wrong with the
 // file, and what the user should do.
-type Unusable string
+type UnusableBackupError string
 
-func (e Unusable) Error() string { return string(e) }
+func (e UnusableBackupError) Error() string { return string(e) }
 
 // ErrNewerFormat means that the backup has a newer format than this release can read.
-const ErrNewerFormat Unusable = "a newer release wrote it: use that release"
+const ErrNewerFormat UnusableBackupError = "a newer release wrote it: use that release"
 
 // These errors report a file that is not a backup at all, and a backup that ends too early.
 const (
-	errNotABackup Unusable = "it is not a backup of a cluster: name a file that `coordinator cluster backup` wrote, and uncompress it if it is compressed"
-	errTruncated  Unusable = "it is cut off: copy it again, or take another backup"
+	errNotABackup UnusableBackupError = "it is not a backup of a cluster: name a file that `coordinator cluster backup` wrote, and uncompress it if it is compressed"
+	errTruncated  UnusableBackupError = "it is cut off: copy it again, or take another backup"
 )
 
 // These limits apply to the archive entries that are read completely into memory. They keep a corrupt size
@@ -50,17 +50,17 @@ const (
 // that it matches can escape the destination folder.
 var validEntryName = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
 
-// Contents is the metadata of a backup: its header and the cluster's replicated state.
-type Contents struct {
-	Head
-	State *api.Control
+// Metadata is the metadata of a backup: its header and the cluster's replicated state.
+type Metadata struct {
+	Header
+	FSMState *api.Control
 }
 
 // archiveReader holds the state of one call of VerifyAndUnpack. It collects the digests, ledger
 // positions and shard lists of the entries, which verifyAndPrune finally compares with the cluster
 // state in the backup.
 type archiveReader struct {
-	Contents
+	Metadata
 	destination           restoreFolder
 	digestsByEntry        map[string]digest.Sum     // the SHA-256 of each entry read so far, by entry name
 	lastRowByJob          map[string]*api.LedgerRow // the last ledger row read so far, by job ID
@@ -70,22 +70,22 @@ type archiveReader struct {
 // VerifyAndUnpack verifies a complete backup archive and returns its metadata. Unless dir is "", it also unpacks the
 // jobs and datasets into that data folder and syncs them to disk. After an error, the caller must remove
 // the unpacked files. Errors that are caused by the backup file have the type UnusableBackupError.
-func VerifyAndUnpack(ctx context.Context, from io.Reader, dir string) (Contents, error) {
+func VerifyAndUnpack(ctx context.Context, from io.Reader, dir string) (Metadata, error) {
 	r := &archiveReader{destination: restoreFolder{dir: dir}, digestsByEntry: map[string]digest.Sum{}, lastRowByJob: map[string]*api.LedgerRow{}, shardsByManifestEntry: map[string][]core.Shard{}}
 	err := errors.Join(r.readEntries(ctx, bufio.NewReaderSize(from, 1<<20)), r.destination.closeLedger())
 	if err == nil {
 		err = r.verifyAndPrune()
 	}
 	switch {
-	case err == nil, ctx.Err() != nil, errors.As(err, new(Unusable)), errors.As(err, new(*fs.PathError)), errors.Is(err, ledger.ErrDisk):
-	case r.Format == 0:
+	case err == nil, ctx.Err() != nil, errors.As(err, new(UnusableBackupError)), errors.As(err, new(*fs.PathError)), errors.Is(err, ledger.ErrDiskWrite):
+	case r.FormatVersion == 0:
 		err = errNotABackup
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		err = errTruncated
 	default:
-		err = Unusable(fmt.Sprintf("it is damaged (%v): copy it again, or take another backup", err))
+		err = UnusableBackupError(fmt.Sprintf("it is damaged (%v): copy it again, or take another backup", err))
 	}
-	return r.Contents, err
+	return r.Metadata, err
 }
 
 func (r *archiveReader) readEntries(ctx context.Context, from io.Reader) error {
@@ -130,7 +130,7 @@ func checkTarTrailer(from io.Reader, lastSize int64) error {
 func (r *archiveReader) readEntry(h *tar.Header, body io.Reader) error {
 	_, twice := r.digestsByEntry[h.Name]
 	switch {
-	case r.Format == 0:
+	case r.FormatVersion == 0:
 		return r.readHeader(h, body)
 	case h.Name == checksumsEntryName:
 		_, err := io.Copy(io.Discard, body)
@@ -138,8 +138,8 @@ func (r *archiveReader) readEntry(h *tar.Header, body io.Reader) error {
 	case twice || h.Typeflag != tar.TypeReg || !validEntryName.MatchString(h.Name):
 		return fmt.Errorf("the entry %.120q does not belong in a backup", h.Name)
 	case h.Name == stateEntryName:
-		r.State = &api.Control{}
-		return readAndParseEntry(h, body, maxStateBytes, func(b []byte) error { return proto.Unmarshal(b, r.State) })
+		r.FSMState = &api.Control{}
+		return readAndParseEntry(h, body, maxStateBytes, func(b []byte) error { return proto.Unmarshal(b, r.FSMState) })
 	case strings.HasPrefix(path.Base(h.Name), ledgerRowsFilePrefix):
 		return readAndParseEntry(h, body, maxLedgerEntryBytes, func(b []byte) error { return r.readLedgerRows(path.Base(path.Dir(h.Name)), b) })
 	case strings.HasPrefix(h.Name, manifestEntryPrefix):
@@ -170,9 +170,9 @@ func (r *archiveReader) readHeader(h *tar.Header, body io.Reader) error {
 	if h.Name != headerEntryName {
 		return errNotABackup
 	}
-	r.Format = Format // the file is a backup, so later errors report it as damaged rather than as another kind of file
-	err := readAndParseEntry(h, body, maxHeaderBytes, func(b []byte) error { return json.Unmarshal(b, &r.Head) })
-	if r.Format > Format {
+	r.FormatVersion = LatestFormatVersion // the file is a backup, so later errors report it as damaged rather than as another kind of file
+	err := readAndParseEntry(h, body, maxHeaderBytes, func(b []byte) error { return json.Unmarshal(b, &r.Header) })
+	if r.FormatVersion > LatestFormatVersion {
 		return ErrNewerFormat
 	}
 	return err
@@ -202,11 +202,11 @@ func (r *archiveReader) nextLedgerStep(job string) uint64 {
 // state refers to, with the recorded digests. It then removes the unpacked files that the state does not
 // refer to.
 func (r *archiveReader) verifyAndPrune() error {
-	if r.State == nil {
+	if r.FSMState == nil {
 		return errors.New("it has no state")
 	}
 	jobs, needed := map[string]bool{}, map[string]digest.Sum{}
-	for _, j := range r.State.Jobs {
+	for _, j := range r.FSMState.Jobs {
 		id := j.GetSubmit().GetJob()
 		if strings.ContainsAny(id, `/\`) || !validEntryName.MatchString(eventLogEntryName(id)) || jobs[id] {
 			return fmt.Errorf("%.90q is not the ID of one job", id)
@@ -219,13 +219,13 @@ func (r *archiveReader) verifyAndPrune() error {
 			needed[checkpointEntryName(id, c.Step)], _ = digest.FromBytes(c.Sha256)
 		}
 	}
-	for _, sum := range Sets(r.State) {
+	for _, sum := range IncludedDatasets(r.FSMState) {
 		name := manifestEntryPrefix + sum.String()
 		needed[name] = sum
 		if names, has := r.digestsByEntry[fileNamesEntryPrefix+sum.String()]; has {
 			needed[fileNamesEntryPrefix+sum.String()] = names
 		}
-		for _, shard := range includedShards(r.State, sum, r.shardsByManifestEntry[name]) {
+		for _, shard := range includedShards(r.FSMState, sum, r.shardsByManifestEntry[name]) {
 			needed[shardEntryPrefix+shard.SHA256] = shard.Digest()
 		}
 	}
@@ -237,9 +237,9 @@ func (r *archiveReader) verifyAndPrune() error {
 	return r.destination.pruneAndSync(jobs, needed)
 }
 
-// Begins reports whether a file starts with the header entry of a backup, in any format version. It does
+// StartsWithBackupHeader reports whether a file starts with the header entry of a backup, in any format version. It does
 // not verify the rest of the file.
-func Begins(file io.Reader) bool {
+func StartsWithBackupHeader(file io.Reader) bool {
 	first, err := tar.NewReader(file).Next()
 	return err == nil && first.Name == headerEntryName
 }

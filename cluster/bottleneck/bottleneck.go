@@ -1,7 +1,7 @@
 // Package bottleneck finds what limits a job's speed, from the timings of its
 // latest steps. Each diagnose method of stepProfile checks one possible cause,
 // and estimates the largest fraction of a step that its remedy could save.
-// [Explain] reports the cause with the largest saving; start reading there.
+// [Diagnose] reports the cause with the largest saving; start reading there.
 //
 // The tests are in the parent folder:
 //
@@ -24,13 +24,13 @@ import (
 
 // These are the possible causes of a bottleneck, as reported in api.Timing.Cause.
 const (
-	Arithmetic     = "arithmetic"
-	SlowWorker     = "slow_worker"
-	ThinLink       = "thin_link"
-	TooManyWorkers = "too_many_workers"
-	ShortSteps     = "short_steps"
-	Coordinators   = "coordinators"
-	Data           = "data"
+	CauseComputeBound    = "arithmetic"
+	CauseSlowWorker      = "slow_worker"
+	CauseSlowLink        = "thin_link"
+	CauseTooManyWorkers  = "too_many_workers"
+	CauseShortSteps      = "short_steps"
+	CauseCoordinatorWait = "coordinators"
+	CauseDataLoading     = "data"
 )
 
 const (
@@ -89,22 +89,24 @@ func newStepProfile(t *api.Timing, r job.Recipe) stepProfile {
 	return s
 }
 
-// LinksLimit reports whether low bandwidth costs a large part of a step, and how many seconds it costs. If
+// SecondsLostToSlowLinks reports whether low bandwidth costs a large part of a step, and how many seconds it costs. If
 // the leader has left workers unused, the seconds are a lower bound: they include the communication time
 // that would explain why twice as many workers were no faster.
-func LinksLimit(t *api.Timing, r job.Recipe) (seconds float64, isBandwidthBound bool) {
+func SecondsLostToSlowLinks(t *api.Timing, r job.Recipe) (seconds float64, isBandwidthBound bool) {
 	s := newStepProfile(t, r)
 	seconds = s.communicationSeconds
 	if t.EnoughWorkers > 0 && s.numActiveWorkers > 0 {
-		largest := func(workers int) float64 { return float64(steptime.LargestShare(steptime.Units(r), workers)) }
+		largest := func(workers int) float64 {
+			return float64(steptime.MaxUnitsPerWorker(steptime.WorkUnitsPerStep(r), workers))
+		}
 		seconds += s.computeSeconds - s.computeSeconds*largest(min(2*s.numActiveWorkers, len(t.Workers)))/largest(s.numActiveWorkers)
 	}
 	return seconds, s.impliesSlowLink(seconds) && s.fractionOfStep(seconds) >= highCommunicationFraction
 }
 
-// Explain diagnoses the bottleneck of a job with the step timings t. It sets t.Cause, t.Gain (the fraction of
+// Diagnose diagnoses the bottleneck of a job with the step timings t. It sets t.Cause, t.Gain (the fraction of
 // a step that the remedy could save) and t.Why (the explanation for the user).
-func Explain(t *api.Timing, r job.Recipe) {
+func Diagnose(t *api.Timing, r job.Recipe) {
 	s := newStepProfile(t, r)
 	best := slices.MaxFunc([]finding{s.diagnoseDataLoading(), s.diagnoseSlowWorker(), s.diagnoseSlowWorkerLink(), s.diagnoseCommunication(), s.diagnoseCoordinatorWait()}, func(a, b finding) int { return cmp.Compare(a.savedFraction, b.savedFraction) })
 	switch leader := s.diagnoseSlowLeaderLink(); {
@@ -187,7 +189,7 @@ func (s stepProfile) diagnoseSlowWorker() finding {
 		sharing++
 	}
 	gain := s.fractionOfStep(s.computeSeconds - usual*float64(s.recipe.Batch)/float64(sharing))
-	return finding{SlowWorker, gain, fmt.Sprintf("%s takes %.1f times as long as the others for an example, and computes %d of %d micro-batches: "+
+	return finding{CauseSlowWorker, gain, fmt.Sprintf("%s takes %.1f times as long as the others for an example, and computes %d of %d micro-batches: "+
 		"stop other programs on its machine, check its --threads, or replace it, to save up to %s.",
 		slow.Worker, slow.ExampleSeconds/usual, slow.MicroBatches, s.recipe.MicroBatches, s.formatFractionOfStep(gain*s.StepSeconds))}
 }
@@ -196,7 +198,7 @@ func (s stepProfile) diagnoseSlowWorker() finding {
 func (s stepProfile) diagnoseDataLoading() (f finding) {
 	for _, w := range s.Workers {
 		if gain := s.fractionOfStep(w.DataSeconds); gain > f.savedFraction {
-			f = finding{Data, gain, fmt.Sprintf("Waiting for examples takes %s, longest for %s: faster links or disks for the coordinators, "+
+			f = finding{CauseDataLoading, gain, fmt.Sprintf("Waiting for examples takes %s, longest for %s: faster links or disks for the coordinators, "+
 				"more coordinators, or a larger --cache-size save up to that share.", s.formatFractionOfStep(w.DataSeconds), w.Worker)}
 		}
 	}
@@ -213,9 +215,9 @@ func (s stepProfile) diagnoseSlowWorkerLink() finding {
 	slowest := func(w *api.WorkerTiming) float64 { return min(w.SendBandwidth, w.ReceiveBandwidth) }
 	compare := func(a, b *api.WorkerTiming) int { return cmp.Compare(slowest(a), slowest(b)) }
 	w, best := slices.MinFunc(slowLinks, compare), slices.MaxFunc(s.Workers, compare)
-	return finding{ThinLink, s.fractionOfStep(s.communicationSeconds), fmt.Sprintf("The network takes %s, longest for %s, which sends %s and receives %s, while %s sends %s and receives %s: "+
+	return finding{CauseSlowLink, s.fractionOfStep(s.communicationSeconds), fmt.Sprintf("The network takes %s, longest for %s, which sends %s and receives %s, while %s sends %s and receives %s: "+
 		"a faster link for %[2]s or a larger batch (--plan-for) saves up to that share.", s.formatFractionOfStep(s.communicationSeconds), w.Worker,
-		steptime.Rate(w.SendBandwidth), steptime.Rate(w.ReceiveBandwidth), best.Worker, steptime.Rate(best.SendBandwidth), steptime.Rate(best.ReceiveBandwidth))}
+		steptime.FormatBandwidth(w.SendBandwidth), steptime.FormatBandwidth(w.ReceiveBandwidth), best.Worker, steptime.FormatBandwidth(best.SendBandwidth), steptime.FormatBandwidth(best.ReceiveBandwidth))}
 }
 
 // diagnoseSlowLeaderLink checks whether the leader's link is slower than the workers'. The leader receives
@@ -224,11 +226,11 @@ func (s stepProfile) diagnoseSlowLeaderLink() finding {
 	if s.SlowLeaderBandwidth == 0 {
 		return finding{}
 	}
-	idle := 1 - float64(s.numActiveWorkers)/float64(min(len(s.Workers), steptime.Units(s.recipe)))
+	idle := 1 - float64(s.numActiveWorkers)/float64(min(len(s.Workers), steptime.WorkUnitsPerStep(s.recipe)))
 	seconds := s.StepSeconds - s.computeSeconds + float64(idle*s.computeSeconds)
-	return finding{ThinLink, s.fractionOfStep(seconds), fmt.Sprintf("The leader %s has a slow link, with %s where workers have %s, and it must receive every gradient: "+
+	return finding{CauseSlowLink, s.fractionOfStep(seconds), fmt.Sprintf("The leader %s has a slow link, with %s where workers have %s, and it must receive every gradient: "+
 		"give it a faster link and a free core, or let another coordinator lead if there is one (%s), to save up to %s.",
-		s.Leader, steptime.Rate(s.SlowLeaderBandwidth), steptime.Rate(s.bestMeasuredBandwidth()), transferLeaderCommand, s.formatFractionOfStep(seconds))}
+		s.Leader, steptime.FormatBandwidth(s.SlowLeaderBandwidth), steptime.FormatBandwidth(s.bestMeasuredBandwidth()), transferLeaderCommand, s.formatFractionOfStep(seconds))}
 }
 
 const transferLeaderCommand = "`coordinator cluster transfer-leader`"
@@ -243,11 +245,11 @@ func (s stepProfile) diagnoseCommunication() finding {
 	case len(s.Workers) > 1:
 		return s.diagnoseTooManyWorkers()
 	}
-	return finding{ShortSteps, gain, fmt.Sprintf("Messages and updates take %s, because batch %d is small for this network: a larger batch saves up to that share.", s.formatFractionOfStep(s.communicationSeconds), s.recipe.Batch)}
+	return finding{CauseShortSteps, gain, fmt.Sprintf("Messages and updates take %s, because batch %d is small for this network: a larger batch saves up to that share.", s.formatFractionOfStep(s.communicationSeconds), s.recipe.Batch)}
 }
 
 func (s stepProfile) impliesSlowLink(seconds float64) bool {
-	return s.LinkBytes > 0 && seconds >= minSlowLinkSeconds && steptime.Bandwidth(float64(s.LinkBytes), seconds) < maxSlowLinkBandwidth
+	return s.LinkBytes > 0 && seconds >= minSlowLinkSeconds && steptime.BitsPerSecond(float64(s.LinkBytes), seconds) < maxSlowLinkBandwidth
 }
 
 // bestMeasuredBandwidth returns the bandwidth of the best worker's link in its slower direction, in bits per
@@ -264,29 +266,29 @@ func (s stepProfile) diagnoseLowBandwidth(seconds float64) finding {
 	if !s.recipe.BFloat16() {
 		remedies = append(remedies, "`wire: bf16`")
 	}
-	rate := fmt.Sprintf("an estimated %.0f Mbit/s", steptime.Bandwidth(float64(s.LinkBytes), seconds)/1e6)
+	rate := fmt.Sprintf("an estimated %.0f Mbit/s", steptime.BitsPerSecond(float64(s.LinkBytes), seconds)/1e6)
 	if measured := s.bestMeasuredBandwidth(); measured > 0 {
-		rate = "up to " + steptime.Rate(measured)
+		rate = "up to " + steptime.FormatBandwidth(measured)
 	}
-	return finding{ThinLink, s.fractionOfStep(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
+	return finding{CauseSlowLink, s.fractionOfStep(seconds), fmt.Sprintf("The network takes %s, and carries %s at %s: %s or a larger batch (--plan-for) saves up to that share.",
 		s.formatFractionOfStep(seconds), host.Bytes(int64(s.LinkBytes)), rate, strings.Join(remedies, ", ")) +
 		text.If(s.LeaderSums, fmt.Sprintf(" All of it crosses the link of the leader %s: if that is the slow one, use %s.", s.Leader, transferLeaderCommand))}
 }
 
 func (s stepProfile) diagnoseTooManyWorkers() finding {
 	all, enough := len(s.Workers), int(s.EnoughWorkers)
-	switch units := steptime.Units(s.recipe); {
+	switch units := steptime.WorkUnitsPerStep(s.recipe); {
 	case enough == 0 || s.fractionOfStep(s.communicationSeconds) >= highCommunicationFraction:
 	case enough == units:
-		return finding{TooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", units, all)}
-	case steptime.LargestShare(units, all) == steptime.LargestShare(units, enough):
-		return finding{TooManyWorkers, 0, fmt.Sprintf("%d workers are no faster than %d, because they cannot share %d micro-batches evenly: add workers, or raise micro_batches, as `--plan-for %[1]d` does.", all, enough, s.recipe.MicroBatches)}
+		return finding{CauseTooManyWorkers, 0, fmt.Sprintf("Only %d of %d workers can share a step: raise micro_batches, as `--plan-for %[2]d` does, or leave the others to other jobs.", units, all)}
+	case steptime.MaxUnitsPerWorker(units, all) == steptime.MaxUnitsPerWorker(units, enough):
+		return finding{CauseTooManyWorkers, 0, fmt.Sprintf("%d workers are no faster than %d, because they cannot share %d micro-batches evenly: add workers, or raise micro_batches, as `--plan-for %[1]d` does.", all, enough, s.recipe.MicroBatches)}
 	}
 	remedy := "fewer workers (workers.max)"
 	if enough > 0 {
 		remedy = fmt.Sprintf("`workers: {max: %d}`", enough)
 	}
-	return finding{TooManyWorkers, s.fractionOfStep(s.communicationSeconds), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch (--plan-for) to save up to that share.",
+	return finding{CauseTooManyWorkers, s.fractionOfStep(s.communicationSeconds), fmt.Sprintf("%d workers are too many for batch %d, and their messages and updates take %s: use %s or a larger batch (--plan-for) to save up to that share.",
 		all, s.recipe.Batch, s.formatFractionOfStep(s.communicationSeconds), remedy)}
 }
 
@@ -295,19 +297,19 @@ func (s stepProfile) diagnoseCoordinatorWait() finding {
 	if s.HeldBy != "" {
 		whom, remedy = "coordinators ("+s.HeldBy+")", "faster links or free cores for them"
 	}
-	return finding{Coordinators, s.fractionOfStep(s.HoldSeconds), fmt.Sprintf("Waiting for %s takes %s: %s save up to that share.", whom, s.formatFractionOfStep(s.HoldSeconds), remedy)}
+	return finding{CauseCoordinatorWait, s.fractionOfStep(s.HoldSeconds), fmt.Sprintf("Waiting for %s takes %s: %s save up to that share.", whom, s.formatFractionOfStep(s.HoldSeconds), remedy)}
 }
 
 func (s stepProfile) diagnoseComputeBound() finding {
 	remedy := "twice as many workers or cores"
-	if 2*s.numActiveWorkers > steptime.Units(s.recipe) {
+	if 2*s.numActiveWorkers > steptime.WorkUnitsPerStep(s.recipe) {
 		remedy = "twice as many cores, or twice as many workers and micro_batches (--plan-for),"
 	}
 	gain := s.fractionOfStep(s.computeSeconds / 2)
 	slowLinkSpares := lists.Where(s.Workers, func(w *api.WorkerTiming) bool { return w.Spare != "" && w.ThinLink })
-	if could := min(s.numActiveWorkers+len(slowLinkSpares), steptime.Units(s.recipe)); could > s.numActiveWorkers {
+	if could := min(s.numActiveWorkers+len(slowLinkSpares), steptime.WorkUnitsPerStep(s.recipe)); could > s.numActiveWorkers {
 		gain = s.fractionOfStep(s.computeSeconds * float64(could-s.numActiveWorkers) / float64(could))
-		return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s: faster links would let the spares share it, and save up to %.0f %%.", s.formatFractionOfStep(s.computeSeconds), 100*gain)}
+		return finding{CauseComputeBound, gain, fmt.Sprintf("Arithmetic takes %s: faster links would let the spares share it, and save up to %.0f %%.", s.formatFractionOfStep(s.computeSeconds), 100*gain)}
 	}
-	return finding{Arithmetic, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.formatFractionOfStep(s.computeSeconds), remedy, 100*gain)}
+	return finding{CauseComputeBound, gain, fmt.Sprintf("Arithmetic takes %s, so nothing holds the job up: %s save up to %.0f %%.", s.formatFractionOfStep(s.computeSeconds), remedy, 100*gain)}
 }

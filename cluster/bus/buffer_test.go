@@ -11,7 +11,7 @@ import (
 // all who received it have released it, and no earlier.
 func TestLocalHandsLeasesOver(t *testing.T) {
 	defer floats.Keep()()
-	l := NewLocal()
+	l := NewInProcessTransport()
 	defer func() {
 		if err := l.Close(); err != nil {
 			t.Error(err)

@@ -8,7 +8,7 @@ import (
 
 // Transport is a publish/subscribe message transport with at-most-once delivery. It delivers each
 // message to all subscribers of the message's subject, including the sender's own subscriptions. As an
-// exception, the NATS transport does not echo bulk messages (see Message.Bulk) to their sender.
+// exception, the NATS transport does not echo bulk messages (see Message.IsBulk) to their sender.
 // A Transport is safe for concurrent use.
 type Transport interface {
 	// Publish sends m to all subscribers of subject. Publish neither waits for delivery nor blocks for

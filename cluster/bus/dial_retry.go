@@ -16,7 +16,7 @@ import (
 var errNoServer = errors.New("no connection")
 
 const (
-	// firstDialTimeout limits the first attempt of DialWithRetry, unless Options.Timeout is set. It is
+	// firstDialTimeout limits the first attempt of DialWithRetry, unless Options.DialTimeout is set. It is
 	// short, so that the user soon sees a log line about the missing NATS server.
 	firstDialTimeout = 2 * time.Second
 	// waitLogInterval is the minimum time between two "waiting for NATS" log lines, so that a long
@@ -24,14 +24,14 @@ const (
 	waitLogInterval = time.Minute
 )
 
-// Await connects to NATS like Dial, but retries for as long as no server responds, and periodically logs
+// DialWithRetry connects to NATS like Dial, but retries for as long as no server responds, and periodically logs
 // that it is waiting. It returns an error if the options are invalid or a server rejects the connection.
-// A server that belongs to another cluster ends the retries only if every address in Options.Through
+// A server that belongs to another cluster ends the retries only if every address in Options.RelayAddresses
 // leads to such a server.
 //
 // When ctx ends, the call returns immediately. A dial attempt that is blocked in a DNS lookup cannot be
 // interrupted, and finishes in the background.
-func Await(ctx context.Context, o Options) (*NATS, error) {
+func DialWithRetry(ctx context.Context, o Options) (*NATS, error) {
 	type result struct {
 		transport *NATS
 		err       error
@@ -58,7 +58,7 @@ func Await(ctx context.Context, o Options) (*NATS, error) {
 func dialUntilServerResponds(ctx context.Context, o Options) (*NATS, error) {
 	log := logs.Seldom(cmp.Or(o.Log, zap.NewNop()), waitLogInterval)
 	attempt := o
-	attempt.Timeout = cmp.Or(o.Timeout, firstDialTimeout)
+	attempt.DialTimeout = cmp.Or(o.DialTimeout, firstDialTimeout)
 	for ; ; attempt = o {
 		transport, err := Dial(ctx, attempt)
 		if !errors.Is(err, errNoServer) {

@@ -32,7 +32,7 @@ func dialAbsentServer(ctx context.Context, t *testing.T, port int) <-chan error 
 		return nil
 	}))
 	go func() {
-		n, err := Await(ctx, Options{URLs: []string{fmt.Sprintf("127.0.0.1:%d", port)}, Timeout: 300 * time.Millisecond, Log: log})
+		n, err := DialWithRetry(ctx, Options{URLs: []string{fmt.Sprintf("127.0.0.1:%d", port)}, DialTimeout: 300 * time.Millisecond, Log: log})
 		if err == nil {
 			err = n.Close()
 		}
@@ -57,7 +57,7 @@ func TestAwaitLogsTheCause(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*firstDialTimeout)
 		defer cancel()
 		refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
-		_, err := Await(ctx, Options{URLs: []string{address}, DialInProcess: refuse, Log: zap.New(core)})
+		_, err := DialWithRetry(ctx, Options{URLs: []string{address}, DialInProcess: refuse, Log: zap.New(core)})
 		waits := lines.FilterMessage("waiting for NATS").All()
 		if err == nil || len(waits) == 0 || !strings.Contains(fmt.Sprint(waits[0].ContextMap()), "refused") {
 			t.Errorf("error %v and log %v, want the cause in the log", err, waits)

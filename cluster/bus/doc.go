@@ -15,7 +15,7 @@
 // never blocks the publisher. The training protocol repairs losses over gRPC. A transport guarantees:
 //
 //   - A message arrives complete and unchanged, or not at all.
-//   - Messages of one class (control or bulk, see Message.Bulk) from one sender to one subject keep their
+//   - Messages of one class (control or bulk, see Message.IsBulk) from one sender to one subject keep their
 //     order. There is no order between the classes: a plan may overtake a gradient, or arrive after it.
 //   - Calls of one subscription's callback never overlap.
 //

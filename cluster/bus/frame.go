@@ -31,7 +31,7 @@ type Frame struct {
 // Len returns the total length of the encoded frame in bytes.
 func (f Frame) Len() int { return len(f.Parts[0]) + len(f.Parts[1]) + len(f.Parts[2]) }
 
-// NewFrame encodes m as a frame for ReadFrame. m must have passed Message.Check. The frame shares the
+// NewFrame encodes m as a frame for ReadFrame. m must have passed Message.Validate. The frame shares the
 // memory of m.Data, unless the floats are packed as bfloat16. The frame holds its own buffer reference,
 // so the caller must still release m.Buffer.
 func NewFrame(m Message) (Frame, error) {
@@ -72,7 +72,7 @@ func frameChecksum(data, envelope []byte) uint64 {
 	return sum
 }
 
-// Encode appends the frame of m to b, in the form that Decode reads. m must have passed Message.Check.
+// Encode appends the frame of m to b, in the form that Decode reads. m must have passed Message.Validate.
 // Unlike NewFrame, Encode uses a single xxh3 hash of all following bytes as the checksum. Every release
 // reads that checksum, so rolling upgrades depend on it staying the same.
 func Encode(b []byte, m Message) ([]byte, error) {
@@ -89,15 +89,15 @@ func Encode(b []byte, m Message) ([]byte, error) {
 	return b, nil
 }
 
-// ErrDamaged marks errors that mean a received frame is corrupt or invalid, as opposed to I/O errors of
+// ErrCorruptMessage marks errors that mean a received frame is corrupt or invalid, as opposed to I/O errors of
 // the connection.
-var ErrDamaged = errors.New("damaged message")
+var ErrCorruptMessage = errors.New("damaged message")
 
 // ReadFrame reads a frame of the given length, as made by NewFrame, into a pooled buffer and decodes it.
 // The caller must release the returned message's Buffer.
 func ReadFrame(r io.Reader, length uint32) (Message, error) {
 	if length > MaxPayload {
-		return Message{}, fmt.Errorf("%w: a frame of %d bytes: want at most %d", ErrDamaged, length, MaxPayload)
+		return Message{}, fmt.Errorf("%w: a frame of %d bytes: want at most %d", ErrCorruptMessage, length, MaxPayload)
 	}
 	const start = 64 - framePrefixBytes // this offset aligns the frame's floats to a 64-byte cache line
 	buffer := floats.GetBuffer((start + int(length) + 3) / 4)
@@ -108,7 +108,7 @@ func ReadFrame(r io.Reader, length uint32) (Message, error) {
 	}
 	m, err := decodeFrame(frame, frameChecksum)
 	if err != nil {
-		return Message{}, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return Message{}, fmt.Errorf("%w: %w", ErrCorruptMessage, err)
 	}
 	if m.Buffer == nil && len(m.Data) > 0 {
 		buffer.Retain()
@@ -119,7 +119,7 @@ func ReadFrame(r io.Reader, length uint32) (Message, error) {
 
 // Decode verifies and decodes a frame that Encode produced. The message may share the frame's memory, so
 // the caller must not reuse the frame afterwards. bfloat16 values are widened to float32 in a new
-// Message.Buffer. The returned message has passed Message.Check.
+// Message.Buffer. The returned message has passed Message.Validate.
 func Decode(frame []byte) (Message, error) {
 	return decodeFrame(frame, func(_, _ []byte) uint64 { return digest.Bytes(frame[checksumBytes:]) })
 }
@@ -143,7 +143,7 @@ func decodeFrame(frame []byte, sum func(data, envelope []byte) uint64) (Message,
 	if err := m.decodeFloats(data); err != nil {
 		return Message{}, fmt.Errorf("before the head: %w", err)
 	}
-	if err := m.Check(); err != nil {
+	if err := m.Validate(); err != nil {
 		m.Buffer.Release()
 		return Message{}, err
 	}

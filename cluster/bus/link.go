@@ -30,7 +30,7 @@ type natsLink struct {
 
 	lastReconnectErr atomic.Pointer[error] // the error of the most recent failed reconnection attempt
 	lastAuthErr      atomic.Pointer[error] // the most recent failure of TLS authentication
-	// fatalErr is set, and wraps bus.ErrBroken, when the server has permanently closed the connection
+	// fatalErr is set, and wraps bus.ErrUnrecoverableRejection, when the server has permanently closed the connection
 	// or denied a subscription. It is cleared when the connection drops.
 	fatalErr atomic.Pointer[error]
 
@@ -41,7 +41,7 @@ type natsLink struct {
 	done              chan struct{} // closed by the send loop when it has stopped
 	stopOnce          sync.Once
 
-	// The remaining fields are used only if coordinators relay the connection to NATS (Options.Through).
+	// The remaining fields are used only if coordinators relay the connection to NATS (Options.RelayAddresses).
 
 	// failedHandshakes counts the failed TLS handshakes with relays. Each failure rotates the list of
 	// addresses by one, so that the next attempt begins with another coordinator.
@@ -74,9 +74,9 @@ func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, 
 	}
 	o := nats.GetDefaultOptions()
 	o.Servers = n.opts.URLs
-	o.Name = n.opts.Name + " " + kind
-	if n.opts.Keys != nil {
-		o.User = n.opts.Worker
+	o.Name = n.opts.ClientName + " " + kind
+	if n.opts.TLSKeys != nil {
+		o.User = n.opts.WorkerID
 	}
 	o.NoEcho = kind == bulkLinkName // the sender of a gradient chunk does not need a copy of it
 	o.RetryOnFailedConnect = true
@@ -86,8 +86,8 @@ func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, 
 	o.ReconnectBufSize = -1 // buffer nothing while disconnected: stale messages would only delay retransmission
 	o.IgnoreAuthErrorAbort = true
 	o.IgnoreDiscoveredServers = true // connect only to the configured addresses, not to those that servers announce
-	o.SkipHostLookup = n.opts.Through != nil
-	o.Timeout = min(connectAttemptTimeout, n.opts.Timeout)
+	o.SkipHostLookup = n.opts.RelayAddresses != nil
+	o.Timeout = min(connectAttemptTimeout, n.opts.DialTimeout)
 	l.dialer.Timeout, o.CustomDialer = o.Timeout, l
 	// Disable the ping and write timeouts of nats.go. Only this package's watchdog decides that a server
 	// is dead, because it can tell a dead server from a slow link.
@@ -108,7 +108,7 @@ func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, 
 	o.DisconnectedErrCB = func(*nats.Conn, error) { l.fatalErr.Store(nil); setConnected(false) }
 	o.ClosedCB = func(conn *nats.Conn) { // nats.go closes for good after a fatal error, such as an oversized message
 		if err := conn.LastError(); err != nil && n.logsConnectionChanges.Load() {
-			l.fatalErr.Store(new(fmt.Errorf("the NATS server has ended the connection (%s): %w", Redact(err.Error()), ErrBroken)))
+			l.fatalErr.Store(new(fmt.Errorf("the NATS server has ended the connection (%s): %w", RedactCredentials(err.Error()), ErrUnrecoverableRejection)))
 		}
 	}
 	o.AsyncErrorCB = func(_ *nats.Conn, sub *nats.Subscription, err error) {
@@ -117,7 +117,7 @@ func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, 
 	}
 	conn, err := o.Connect()
 	if err != nil {
-		return nil, fmt.Errorf("connect to NATS at %s: %s", RedactList(n.opts.URLs), Redact(err.Error()))
+		return nil, fmt.Errorf("connect to NATS at %s: %s", RedactURLs(n.opts.URLs), RedactCredentials(err.Error()))
 	}
 	l.conn = conn
 	go n.runSendLoop(l)
@@ -238,7 +238,7 @@ func (n *NATS) Subscribe(subject string, f func(Message)) (func(), error) {
 	if err := checkSubject(subject, true); err != nil {
 		return nil, err
 	}
-	if n.opts.Keys != nil {
+	if n.opts.TLSKeys != nil {
 		subject += anySenderSuffix
 	}
 	s, err := n.subscribe(subject, f)
@@ -278,7 +278,7 @@ func (n *NATS) subscribeOnLink(l *natsLink, subject string, s *natsSubscription,
 		if err != nil {
 			n.malformedMessages.Add(1)
 			if l == n.bulkLink {
-				n.asyncRejection.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrDamaged, err)))
+				n.asyncRejection.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrCorruptMessage, err)))
 			}
 			if events, allowed := n.malformedLogLimiter.allow(); allowed {
 				n.opts.Log.Warn("dropped malformed messages", zap.Int("count", events), zap.String("subject", raw.Subject), zap.Error(err))
@@ -306,7 +306,7 @@ func (n *NATS) subscribeOnLink(l *natsLink, subject string, s *natsSubscription,
 // the authenticated sender named in the subject may send this message.
 func (n *NATS) decodeAndCheckSender(l *natsLink, raw *nats.Msg) (Message, error) {
 	m, err := Decode(raw.Data)
-	if err != nil || n.opts.Keys == nil {
+	if err != nil || n.opts.TLSKeys == nil {
 		return m, err
 	}
 	subject := raw.Subject

@@ -11,10 +11,10 @@ import (
 // limit.
 const maxLocalQueueMessages = 1 << 14
 
-// Local is the Transport for publishers and subscribers in the same process. All subscribers receive
+// InProcessTransport is the Transport for publishers and subscribers in the same process. All subscribers receive
 // the same Message without a copy, so there is no size limit. The transport is safe for concurrent use:
 // mu guards subscriptions and closed.
-type Local struct {
+type InProcessTransport struct {
 	mu            sync.RWMutex
 	subscriptions map[*localSubscription]struct{}
 	closed        bool
@@ -22,7 +22,7 @@ type Local struct {
 	publishedMessages, receivedMessages, droppedMessages atomic.Uint64
 }
 
-var _ Transport = (*Local)(nil)
+var _ Transport = (*InProcessTransport)(nil)
 
 // localSubscription is one subscription of the in-process transport. It has a message queue, and a
 // delivery goroutine that passes the queued messages to the subscriber's callback.
@@ -34,12 +34,14 @@ type localSubscription struct {
 	stopOnce       sync.Once
 }
 
-// NewLocal returns an in-process transport without subscribers.
-func NewLocal() *Local { return &Local{subscriptions: map[*localSubscription]struct{}{}} }
+// NewInProcessTransport returns an in-process transport without subscribers.
+func NewInProcessTransport() *InProcessTransport {
+	return &InProcessTransport{subscriptions: map[*localSubscription]struct{}{}}
+}
 
 // Publish adds m to the queue of every subscriber of subject. If a subscriber's queue is full, that
 // subscriber misses the message, and Stats.DroppedMessages counts the loss.
-func (l *Local) Publish(subject string, m Message) error {
+func (l *InProcessTransport) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
 	}
@@ -70,7 +72,7 @@ func (l *Local) Publish(subject string, m Message) error {
 
 // Subscribe implements Transport. Each subscription has its own queue, and its own goroutine that calls f
 // for each queued message.
-func (l *Local) Subscribe(subject string, f func(Message)) (func(), error) {
+func (l *InProcessTransport) Subscribe(subject string, f func(Message)) (func(), error) {
 	if err := checkSubject(subject, true); err != nil {
 		return nil, err
 	}
@@ -90,7 +92,7 @@ func (l *Local) Subscribe(subject string, f func(Message)) (func(), error) {
 	return func() { l.unsubscribe(s) }, nil
 }
 
-func (l *Local) runDeliveryLoop(s *localSubscription, f func(Message)) {
+func (l *InProcessTransport) runDeliveryLoop(s *localSubscription, f func(Message)) {
 	defer close(s.done)
 	for {
 		select {
@@ -108,7 +110,7 @@ func (l *Local) runDeliveryLoop(s *localSubscription, f func(Message)) {
 	}
 }
 
-func (l *Local) unsubscribe(s *localSubscription) {
+func (l *InProcessTransport) unsubscribe(s *localSubscription) {
 	l.mu.Lock()
 	delete(l.subscriptions, s)
 	l.mu.Unlock()
@@ -122,14 +124,14 @@ func (s *localSubscription) stopAndWait() {
 }
 
 // Connected reports whether the in-process transport is still open.
-func (l *Local) Connected() bool {
+func (l *InProcessTransport) Connected() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return !l.closed
 }
 
 // Close ends all subscriptions. Messages that are still queued for subscribers are discarded.
-func (l *Local) Close() error {
+func (l *InProcessTransport) Close() error {
 	l.mu.Lock()
 	subs := l.subscriptions
 	l.subscriptions, l.closed = nil, true
@@ -141,6 +143,6 @@ func (l *Local) Close() error {
 }
 
 // Stats returns the numbers of messages that the transport has published, delivered and dropped.
-func (l *Local) Stats() Stats {
+func (l *InProcessTransport) Stats() Stats {
 	return Stats{PublishedMessages: l.publishedMessages.Load(), ReceivedMessages: l.receivedMessages.Load(), DroppedMessages: l.droppedMessages.Load()}
 }

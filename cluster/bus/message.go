@@ -42,11 +42,11 @@ func (m Message) carriesFloats() bool {
 	return m.GetAddend() != nil || m.GetPart() != nil || m.GetGauge() != nil
 }
 
-// Bulk reports whether m travels in the bulk stream, which keeps its order with the gradient chunks.
+// IsBulk reports whether m travels in the bulk stream, which keeps its order with the gradient chunks.
 // Besides the messages that carry floats, the stream has ledger rows, leader heartbeats and loss probes
 // (api.Probe). When one of those three arrives, any earlier chunk that is still missing is known to be
 // lost.
-func (m Message) Bulk() bool {
+func (m Message) IsBulk() bool {
 	if m.carriesFloats() {
 		return true
 	}
@@ -65,7 +65,7 @@ func (m Message) frameBytes() int {
 	return framePrefixBytes + proto.Size(m.Envelope) + m.bytesPerFloat()*len(m.Data)
 }
 
-// Check returns an error if the message is malformed, which means one of the following:
+// Validate returns an error if the message is malformed, which means one of the following:
 //
 //   - The envelope has no body.
 //   - The name of the sender or of the job is invalid.
@@ -74,7 +74,7 @@ func (m Message) frameBytes() int {
 //   - The encoded message would exceed MaxPayload.
 //
 // The meaning of the body's fields is not validated.
-func (m Message) Check() error {
+func (m Message) Validate() error {
 	if err := m.checkContent(); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (m Message) Check() error {
 	return nil
 }
 
-// checkContent runs all validations of Message.Check except the size limit.
+// checkContent runs all validations of Message.Validate except the size limit.
 func (m Message) checkContent() error {
 	if m.Envelope == nil || m.Body == nil {
 		return errors.New("the message has no body")

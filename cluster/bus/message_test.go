@@ -70,7 +70,7 @@ func sameMessage(a, b Message) bool {
 func mustEncode(t testing.TB, m Message) []byte {
 	t.Helper()
 	frame, err := Encode(nil, m)
-	if err := errors.Join(m.Check(), err); err != nil {
+	if err := errors.Join(m.Validate(), err); err != nil {
 		t.Fatal(err)
 	}
 	return frame
@@ -140,7 +140,7 @@ func badMessages() map[string]Message {
 
 func TestCheckRefuses(t *testing.T) {
 	for name, m := range badMessages() {
-		if m.Check() == nil {
+		if m.Validate() == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -210,7 +210,7 @@ func FuzzHead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if CheckName(m.From) != nil || m.Reject(Duplicate).Kind == "" {
+		if CheckName(m.From) != nil || m.NewRejection(Duplicate).MessageKind == "" {
 			t.Fatalf("decoded %v", m)
 		}
 		if again, err := Decode(mustEncode(t, m)); err != nil || !sameMessage(again, m) {
@@ -231,7 +231,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if err := m.Check(); err != nil {
+		if err := m.Validate(); err != nil {
 			t.Fatalf("decoded message is malformed: %v", err)
 		}
 		again, err := Decode(mustEncode(t, m))

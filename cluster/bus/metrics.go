@@ -5,9 +5,9 @@ import "convoy/cluster/metrics"
 // StatsSource provides message counters. The transports and mesh.Mesh implement it.
 type StatsSource interface{ Stats() Stats }
 
-// Show registers the bus's Prometheus metrics with m. Each metric is the sum of the counters of the
+// RegisterMetrics registers the bus's Prometheus metrics with m. Each metric is the sum of the counters of the
 // transport c, if c has counters, and of the additional sources.
-func Show(c Transport, m *metrics.Process, sources ...StatsSource) {
+func RegisterMetrics(c Transport, m *metrics.Process, sources ...StatsSource) {
 	if counter, ok := c.(StatsSource); ok {
 		sources = append([]StatsSource{counter}, sources...)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// defaultDialTimeout is how long Dial waits for the first connection if Options.Timeout is 0. It
+	// defaultDialTimeout is how long Dial waits for the first connection if Options.DialTimeout is 0. It
 	// allows several connection attempts, yet reports a wrong address soon.
 	defaultDialTimeout = 10 * time.Second
 	// connectAttemptTimeout limits one connection attempt to one address, so that an unresponsive server
@@ -72,28 +72,28 @@ const (
 
 // Options configures the NATS transport that Dial creates.
 type Options struct {
-	URLs    []string      // addresses of the NATS servers, such as nats://host:4222; at least one
-	Name    string        // client name that the NATS server's monitoring shows for both connections
-	Timeout time.Duration // how long Dial waits for the first connection; 0 means 10 s
-	Log     *zap.Logger   // receives connection changes and message losses; nil disables logging
+	URLs        []string      // addresses of the NATS servers, such as nats://host:4222; at least one
+	ClientName  string        // client name that the NATS server's monitoring shows for both connections
+	DialTimeout time.Duration // how long Dial waits for the first connection; 0 means 10 s
+	Log         *zap.Logger   // receives connection changes and message losses; nil disables logging
 
-	// Keys, if not nil, turns on mutual TLS. The server must then present a coordinator's certificate,
+	// TLSKeys, if not nil, turns on mutual TLS. The server must then present a coordinator's certificate,
 	// and receivers verify the sender of each message.
-	Keys *keys.Ring
-	// Worker is the worker's ID, if TLSKeys holds a worker's key. It is sent as the NATS user name.
-	Worker string
+	TLSKeys *keys.Ring
+	// WorkerID is the worker's ID, if TLSKeys holds a worker's key. It is sent as the NATS user name.
+	WorkerID string
 	// DialInProcess, if not nil, connects to a NATS server in the same process, instead of using TCP and TLS.
 	DialInProcess func() (net.Conn, error)
-	// Through, if not nil, replaces URLs: the transport then reaches NATS through a coordinator's port,
+	// RelayAddresses, if not nil, replaces URLs: the transport then reaches NATS through a coordinator's port,
 	// which relays the connection. The function returns at least one coordinator address, in order of
 	// preference. Relaying requires TLSKeys.
-	Through func() []string
+	RelayAddresses func() []string
 }
 
 // NATS is the Transport that sends messages through a NATS server. It is safe for concurrent use.
 //
 // The transport has two connections, so that a plan or an acknowledgement never waits behind megabytes
-// of gradients: a control connection, and a bulk connection (see Message.Bulk). Both connections
+// of gradients: a control connection, and a bulk connection (see Message.IsBulk). Both connections
 // reconnect indefinitely. While a connection is down, Publish returns ErrDisconnected for its messages.
 type NATS struct {
 	opts            Options
@@ -130,11 +130,11 @@ type NATS struct {
 var _ Transport = (*NATS)(nil)
 
 // Dial connects to one of the configured NATS servers and returns the transport. If the control and bulk
-// connections are not both established within Options.Timeout and before ctx ends, Dial returns an error
+// connections are not both established within Options.DialTimeout and before ctx ends, Dial returns an error
 // that names the servers.
 func Dial(ctx context.Context, o Options) (*NATS, error) {
 	o.URLs = slices.Clone(o.URLs)
-	if o.Through != nil {
+	if o.RelayAddresses != nil {
 		o.URLs = []string{relayPlaceholderURL}
 	}
 	for i, u := range o.URLs { // a user may type spaces after the commas in a list of URLs
@@ -143,7 +143,7 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 	if err := checkURLs(o.URLs); err != nil {
 		return nil, err
 	}
-	o.Timeout = cmp.Or(o.Timeout, defaultDialTimeout)
+	o.DialTimeout = cmp.Or(o.DialTimeout, defaultDialTimeout)
 	o.Log = cmp.Or(o.Log, zap.NewNop())
 	n := &NATS{opts: o, subscriptions: map[*natsSubscription]struct{}{}}
 	up := make(chan struct{}, 2)
@@ -156,7 +156,7 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 		return nil, err
 	}
 	n.stopWatchdog = startWatchdog(n.controlLink, n.bulkLink)
-	timer := time.NewTimer(o.Timeout)
+	timer := time.NewTimer(o.DialTimeout)
 	defer timer.Stop()
 	for range 2 {
 		select {
@@ -175,10 +175,10 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 	}
 	if err != nil {
 		n.closeLinks()
-		if o.Through != nil {
-			return nil, fmt.Errorf("connect to the cluster at %s: %w", strings.Join(o.Through(), ", "), err)
+		if o.RelayAddresses != nil {
+			return nil, fmt.Errorf("connect to the cluster at %s: %w", strings.Join(o.RelayAddresses(), ", "), err)
 		}
-		return nil, fmt.Errorf("connect to NATS at %s: %w", RedactList(o.URLs), err)
+		return nil, fmt.Errorf("connect to NATS at %s: %w", RedactURLs(o.URLs), err)
 	}
 	n.logsConnectionChanges.Store(true)
 	n.logConnectionChange()
@@ -208,14 +208,14 @@ func (n *NATS) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
 	}
-	if err := m.Check(); err != nil {
+	if err := m.Validate(); err != nil {
 		return err
 	}
-	if n.opts.Keys != nil {
-		subject += senderSuffix(n.opts.Keys.Self().Role, m.From)
+	if n.opts.TLSKeys != nil {
+		subject += senderSuffix(n.opts.TLSKeys.Self().Role, m.From)
 	}
 	l := n.controlLink
-	if m.Bulk() {
+	if m.IsBulk() {
 		l, subject = n.bulkLink, subject+bulkSubjectSuffix
 	}
 	select {
@@ -243,9 +243,9 @@ func (n *NATS) Connected() bool {
 	return n.controlLink.connected.Load() && n.bulkLink.connected.Load()
 }
 
-// LocalHost returns the local IP address of the control connection, or "" while it is disconnected.
+// LocalIP returns the local IP address of the control connection, or "" while it is disconnected.
 // Other clients of the same NATS server can usually reach this process at that address.
-func (n *NATS) LocalHost() string {
+func (n *NATS) LocalIP() string {
 	host, _, _ := net.SplitHostPort(n.controlLink.conn.LocalAddr()) // host is "" if there is no local address to parse
 	return host
 }
@@ -310,9 +310,9 @@ func (n *NATS) logConnectionChange() {
 	}
 	n.loggedAsConnected = connected
 	if switching := n.switchingRelay.Swap(false); connected {
-		n.opts.Log.Info("connected to NATS", zap.String("url", Redact(n.controlLink.conn.ConnectedUrl())))
+		n.opts.Log.Info("connected to NATS", zap.String("url", RedactCredentials(n.controlLink.conn.ConnectedUrl())))
 	} else if !switching {
-		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("url", RedactList(n.opts.URLs)))
+		n.opts.Log.Warn("lost the connection to NATS, reconnecting", zap.String("url", RedactURLs(n.opts.URLs)))
 	}
 }
 
@@ -320,7 +320,7 @@ func (n *NATS) logConnectionChange() {
 func (n *NATS) handleAsyncError(sub *nats.Subscription, err error) {
 	if sub == nil || !errors.Is(err, nats.ErrSlowConsumer) {
 		if events, allowed := n.asyncErrLogLimiter.allow(); allowed { // rate-limited, because every connection attempt may report an error
-			n.opts.Log.Warn("NATS reports a problem", zap.Int("count", events), zap.String("error", Redact(err.Error())))
+			n.opts.Log.Warn("NATS reports a problem", zap.Int("count", events), zap.String("error", RedactCredentials(err.Error())))
 		}
 		return
 	}

@@ -56,7 +56,7 @@ const (
 // dial connects to url; those lines, where wanted, go to the channel.
 func dial(t testing.TB, url string, events chan<- observer.LoggedEntry) *NATS {
 	t.Helper()
-	o := Options{URLs: []string{url}, Name: "test", Timeout: patience.Limit}
+	o := Options{URLs: []string{url}, ClientName: "test", DialTimeout: patience.Limit}
 	if events != nil {
 		core, seen := observer.New(zap.InfoLevel)
 		o.Log = zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
@@ -82,7 +82,7 @@ func TestServerRestarts(t *testing.T) {
 	if e := wait(t, events, "first connection"); e.Message != up {
 		t.Fatalf("first event %v", e.Message)
 	}
-	if host := n.LocalHost(); host != "127.0.0.1" {
+	if host := n.LocalIP(); host != "127.0.0.1" {
 		t.Errorf("local host %q", host)
 	}
 	got := collect(t, n, GradientSubject("x", "j"))
@@ -184,7 +184,7 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 
 func TestDialNamesTheAddress(t *testing.T) {
 	address := testports.Address(t)
-	_, err := Dial(context.Background(), Options{URLs: []string{"nats://me:secret@" + address}, Timeout: 100 * time.Millisecond})
+	_, err := Dial(context.Background(), Options{URLs: []string{"nats://me:secret@" + address}, DialTimeout: 100 * time.Millisecond})
 	if err == nil || !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "start nats-server") {
 		t.Errorf("error %v, want one that names %s and says what to do", err, address)
 	}

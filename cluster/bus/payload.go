@@ -11,10 +11,10 @@ const (
 	minPayloadBytes = 2 * maxEnvelopeBytes
 )
 
-// FitChunk returns the number of floats to send in each chunk of a vector. That is wantedFloats, or
+// FloatsPerChunk returns the number of floats to send in each chunk of a vector. That is wantedFloats, or
 // fewer if the transport's server limits messages to a smaller payload. Each message states how its
 // vector is divided, so the chunk size does not affect the training result.
-func FitChunk(c Transport, wantedFloats int) int {
+func FloatsPerChunk(c Transport, wantedFloats int) int {
 	limited, ok := c.(interface{ MaxPayloadBytes() int })
 	if !ok {
 		return wantedFloats
@@ -22,9 +22,9 @@ func FitChunk(c Transport, wantedFloats int) int {
 	return min(wantedFloats, (limited.MaxPayloadBytes()-maxEnvelopeBytes)/4)
 }
 
-// Copies reports whether the transport serialises messages into bytes, as NATS does. The in-process
+// SerializesMessages reports whether the transport serialises messages into bytes, as NATS does. The in-process
 // transport only passes pointers, so the size of its messages costs nothing.
-func Copies(c Transport) bool {
+func SerializesMessages(c Transport) bool {
 	_, ok := c.(interface{ MaxPayloadBytes() int })
 	return ok
 }

@@ -16,7 +16,7 @@ func TestSmallPayload(t *testing.T) {
 	defer closeTransport(t, n)
 	defer closeTransport(t, other)
 	got := collect(t, other, GradientSubject("x", "j"))
-	size := FitChunk(n, 128<<10)
+	size := FloatsPerChunk(n, 128<<10)
 	if size < 8<<10 || 4*size >= 64<<10 {
 		t.Fatalf("chunks of %d floats where the server takes 64 kB", size)
 	}
@@ -25,7 +25,7 @@ func TestSmallPayload(t *testing.T) {
 	if r := wait(t, got, "a chunk"); !sameMessage(r, m) {
 		t.Error("another chunk arrived")
 	}
-	if own := FitChunk(NewLocal(), 5); own != 5 {
+	if own := FloatsPerChunk(NewInProcessTransport(), 5); own != 5 {
 		t.Errorf("within a process chunks are cut to %d floats", own)
 	}
 }
@@ -33,7 +33,7 @@ func TestSmallPayload(t *testing.T) {
 func TestPayloadTooSmallForAnything(t *testing.T) {
 	s := startLimited(t, 0, 4<<10)
 	defer s.stop()
-	n, err := Dial(context.Background(), Options{URLs: []string{s.url}, Timeout: patience.Limit})
+	n, err := Dial(context.Background(), Options{URLs: []string{s.url}, DialTimeout: patience.Limit})
 	if err == nil {
 		closeTransport(t, n)
 		t.Fatal("connected to a server that takes 4 kB")

@@ -11,10 +11,10 @@ import (
 // redactedPlaceholder replaces the user name, password or token when a URL is shown.
 const redactedPlaceholder = "***"
 
-// Redact hides the credentials of every URL in text: everything between "://" and the URL's last "@".
+// RedactCredentials hides the credentials of every URL in text: everything between "://" and the URL's last "@".
 // All messages about NATS servers that users may read must pass through this function. url.URL.Redacted
 // is not enough, because it hides only passwords, and a NATS token is a user name without a password.
-func Redact(text string) string {
+func RedactCredentials(text string) string {
 	const scheme = "://"
 	var b strings.Builder
 	for {
@@ -39,9 +39,9 @@ func Redact(text string) string {
 	}
 }
 
-// RedactList formats NATS server addresses for display, with their credentials hidden. Unlike
+// RedactURLs formats NATS server addresses for display, with their credentials hidden. Unlike
 // RedactCredentials, it also hides the credentials in addresses that have no scheme.
-func RedactList(urls []string) string {
+func RedactURLs(urls []string) string {
 	shown := make([]string, len(urls))
 	for i, address := range urls {
 		scheme, server, _ := strings.Cut(withScheme(address), "://")

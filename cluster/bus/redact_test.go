@@ -20,7 +20,7 @@ func TestRedact(t *testing.T) {
 		"no URL at all":                                   "no URL at all",
 		"nats://user:p%40ss,w@[::1]:4222 is gone: ://x@y": "nats://***@[::1]:4222 is gone: ://***@y",
 	} {
-		if got := Redact(text); got != want {
+		if got := RedactCredentials(text); got != want {
 			t.Errorf("Redact(%q) = %q, want %q", text, got, want)
 		}
 	}
@@ -39,7 +39,7 @@ func TestDialTellsNoSecret(t *testing.T) {
 		{"nats://me:s3cret%zz@" + closed},
 		{"nats://me:s3cret@127.0.0.1:port"},
 	} {
-		n, err := Dial(context.Background(), Options{URLs: urls, Timeout: 50 * time.Millisecond})
+		n, err := Dial(context.Background(), Options{URLs: urls, DialTimeout: 50 * time.Millisecond})
 		if err == nil {
 			closeTransport(t, n)
 			t.Fatalf("%q: connected to a server that is not there", urls)

@@ -13,7 +13,7 @@ const (
 	WrongJob       RejectReason = "job"        // the message is for a job other than the receiver's current job
 	WrongRecipe    RejectReason = "recipe"     // the message is for a job with the same name but other settings
 	WrongStep      RejectReason = "step"       // the message is for a step that is finished or too far ahead
-	WrongChain     RejectReason = "chain"      // the message was computed from another training state (its chain hash differs)
+	WrongChainHash RejectReason = "chain"      // the message was computed from another training state (its chain hash differs)
 	StaleTerm      RejectReason = "term"       // the message belongs to a deposed leader or a superseded plan
 	WrongSender    RejectReason = "sender"     // the sender does not take part in the job
 	Duplicate      RejectReason = "duplicate"  // the receiver already has this message
@@ -27,14 +27,14 @@ func (r RejectReason) Error() string { return "refused: " + string(r) }
 
 // Rejection describes a message that its receiver rejected, for logs and metrics.
 type Rejection struct {
-	Kind string // the name of the message's kind in the protobuf envelope, such as "partial"
-	From string // the name of the process that sent the message
-	Err  error  // a RejectReason, or another error that describes how the message is malformed
+	MessageKind string // the name of the message's kind in the protobuf envelope, such as "partial"
+	SenderID    string // the name of the process that sent the message
+	Err         error  // a RejectReason, or another error that describes how the message is malformed
 }
 
-// Reject returns a Rejection with m's kind and sender, and with err as the cause.
-func (m Message) Reject(err error) Rejection {
-	return Rejection{Kind: m.kindName(), From: m.From, Err: err}
+// NewRejection returns a Rejection with m's kind and sender, and with err as the cause.
+func (m Message) NewRejection(err error) Rejection {
+	return Rejection{MessageKind: m.kindName(), SenderID: m.From, Err: err}
 }
 
 func (m Message) kindName() string {
@@ -42,10 +42,10 @@ func (m Message) kindName() string {
 	return string(envelope.WhichOneof(envelope.Descriptor().Oneofs().ByName("body")).Name())
 }
 
-// CheckCluster returns WrongCluster unless the message carries the given cluster ID. Two clusters may
+// CheckClusterID returns WrongCluster unless the message carries the given cluster ID. Two clusters may
 // share both a name and a NATS server, so the subject does not identify the cluster. While clusterID is
 // "", because the process has not yet learned its cluster ID, every message is rejected.
-func (m Message) CheckCluster(clusterID string) error {
+func (m Message) CheckClusterID(clusterID string) error {
 	if clusterID == "" || m.Cluster != clusterID {
 		return WrongCluster
 	}

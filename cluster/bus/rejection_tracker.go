@@ -9,9 +9,9 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// ErrBroken marks rejections by the NATS server from which the transport cannot recover, such as a denied
+// ErrUnrecoverableRejection marks rejections by the NATS server from which the transport cannot recover, such as a denied
 // subscription. The operator must correct the server's settings and restart the process.
-var ErrBroken = errors.New("correct the NATS server's settings, and start this process again")
+var ErrUnrecoverableRejection = errors.New("correct the NATS server's settings, and start this process again")
 
 const (
 	// persistentRejectionTime is how long message rejections must keep recurring before the process
@@ -23,17 +23,17 @@ const (
 	maxRejectionGap = 2 * persistentRejectionTime
 )
 
-// Refusals distinguishes persistent message rejections, which need an operator's attention, from
+// RejectionTracker distinguishes persistent message rejections, which need an operator's attention, from
 // transient message loss, which the training protocol repairs. The zero value is ready to use. The type
 // has no lock, so one goroutine must own it.
-type Refusals struct {
+type RejectionTracker struct {
 	firstRejectedAt, lastRejectedAt time.Duration
 	lastErr                         error
 }
 
-// Note records the error with which a message was rejected at time now. It ignores nil, and the
+// Record records the error with which a message was rejected at time now. It ignores nil, and the
 // transient errors of a transport that is busy, reconnecting or closed.
-func (r *Refusals) Note(now time.Duration, err error) {
+func (r *RejectionTracker) Record(now time.Duration, err error) {
 	if err == nil || isTransientPublishError(err) {
 		return
 	}
@@ -49,20 +49,20 @@ func isTransientPublishError(err error) bool {
 	return errors.Is(err, ErrSendQueueFull) || errors.Is(err, ErrDisconnected) || errors.Is(err, ErrClosed)
 }
 
-// Lasting returns the most recent rejection if rejections have recurred for at least
+// PersistentError returns the most recent rejection if rejections have recurred for at least
 // persistentRejectionTime. Otherwise it returns nil.
-func (r *Refusals) Lasting() error {
+func (r *RejectionTracker) PersistentError() error {
 	if r.lastRejectedAt-r.firstRejectedAt < persistentRejectionTime {
 		return nil
 	}
 	return r.lastErr
 }
 
-// TakeRefusal returns a rejection that the transport learned of only after Publish or Subscribe had
+// TakeAsyncRejection returns a rejection that the transport learned of only after Publish or Subscribe had
 // returned, or nil if there is none. Each rejection is returned once, except that an error wrapping
-// bus.ErrBroken is returned by every call. An error wrapping ErrDamaged reports a corrupt bulk message
+// bus.ErrUnrecoverableRejection is returned by every call. An error wrapping ErrCorruptMessage reports a corrupt bulk message
 // that this process received, which any process on the bus may have sent.
-func TakeRefusal(c Transport) error {
+func TakeAsyncRejection(c Transport) error {
 	if source, ok := c.(interface{ TakeAsyncRejection() error }); ok {
 		return source.TakeAsyncRejection()
 	}
@@ -70,7 +70,7 @@ func TakeRefusal(c Transport) error {
 }
 
 // TakeAsyncRejection returns the unrecoverable error of either NATS connection, if there is one.
-// Otherwise it returns and clears the stored asynchronous rejection. bus.TakeRefusal calls this method.
+// Otherwise it returns and clears the stored asynchronous rejection. bus.TakeAsyncRejection calls this method.
 func (n *NATS) TakeAsyncRejection() error {
 	for _, err := range []*error{n.controlLink.fatalErr.Load(), n.bulkLink.fatalErr.Load(), n.asyncRejection.Swap(nil)} {
 		if err != nil {
@@ -88,7 +88,7 @@ func (n *NATS) recordServerRejection(l *natsLink, err error) {
 	case denied && strings.Contains(err.Error(), "Publish"):
 		n.asyncRejection.Store(new(fmt.Errorf("%w: allow that subject in the NATS server's settings", err)))
 	case denied || errors.Is(err, nats.ErrMaxSubscriptionsExceeded): // unrecoverable: nats.go resubscribes only after a reconnect
-		l.fatalErr.Store(new(fmt.Errorf("%w: %w", err, ErrBroken)))
+		l.fatalErr.Store(new(fmt.Errorf("%w: %w", err, ErrUnrecoverableRejection)))
 	}
 }
 

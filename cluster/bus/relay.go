@@ -33,7 +33,7 @@ var errNoRelay = errors.New("the coordinator does not relay NATS: upgrade it, or
 // dialViaRelay connects to NATS through the first coordinator that accepts a TCP connection, and performs
 // the TLS handshake with the NATS server.
 func (l *natsLink) dialViaRelay() (net.Conn, error) {
-	addresses := l.opts.Through()
+	addresses := l.opts.RelayAddresses()
 	if i := slices.Index(addresses, l.preferredAddress()); i > 0 {
 		addresses = slices.Concat(addresses[i:], addresses[:i])
 	}
@@ -64,9 +64,9 @@ func (l *natsLink) dialViaRelay() (net.Conn, error) {
 
 // Prefer makes the transport reach NATS through the given coordinator whenever that coordinator is
 // reachable. If the transport uses another coordinator, it reconnects, and messages are lost meanwhile.
-// Prefer ignores an address that Options.Through does not list.
+// Prefer ignores an address that Options.RelayAddresses does not list.
 func (n *NATS) Prefer(coordinatorAddress string) {
-	if n.opts.Through == nil || !slices.Contains(n.opts.Through(), coordinatorAddress) || n.controlLink.preferredAddress() == coordinatorAddress {
+	if n.opts.RelayAddresses == nil || !slices.Contains(n.opts.RelayAddresses(), coordinatorAddress) || n.controlLink.preferredAddress() == coordinatorAddress {
 		return
 	}
 	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
@@ -85,17 +85,17 @@ func (l *natsLink) preferredAddress() string { return *cmp.Or(l.preferredCoordin
 // coordinator addresses have not yet shown an untrusted certificate. For example, after a power cut, a
 // coordinator that lost its data folder may bootstrap a new cluster and respond before the others do.
 func (l *natsLink) hasOtherRelaysToTry(authErr error) bool {
-	if l.opts.Through == nil || !errors.Is(authErr, errUntrustedServer) {
+	if l.opts.RelayAddresses == nil || !errors.Is(authErr, errUntrustedServer) {
 		return false
 	}
-	return slices.ContainsFunc(l.opts.Through(), func(address string) bool {
+	return slices.ContainsFunc(l.opts.RelayAddresses(), func(address string) bool {
 		_, untrusted := l.untrustedAddresses.Load(address)
 		return !untrusted
 	})
 }
 
 func newRelayTLSClient(conn net.Conn, c *tls.Config) *tls.Conn {
-	return tls.Client(conn, port.NATS.Of(c))
+	return tls.Client(conn, port.NATS.SetALPN(c))
 }
 
 // dialFirstReachable dials the addresses in order with staggered starts, and returns the first connection

@@ -51,7 +51,7 @@ func (l *natsLink) Dial(network, address string) (net.Conn, error) {
 		}
 		return l.newSocket(conn, address), nil
 	}
-	if l.opts.Through != nil {
+	if l.opts.RelayAddresses != nil {
 		return l.dialViaRelay()
 	}
 	conn, err := l.dialer.Dial(network, address)
@@ -59,7 +59,7 @@ func (l *natsLink) Dial(network, address string) (net.Conn, error) {
 		return nil, err
 	}
 	s := l.newSocket(conn, conn.RemoteAddr().String())
-	if l.opts.Keys == nil {
+	if l.opts.TLSKeys == nil {
 		return s, nil
 	}
 	if conn, err = l.upgradeToTLS(s); err != nil {
@@ -71,8 +71,8 @@ func (l *natsLink) Dial(network, address string) (net.Conn, error) {
 // newSocket wraps conn as the link's current socket, and closes the previous socket.
 func (l *natsLink) newSocket(conn net.Conn, server string) *socket {
 	s := &socket{Conn: conn, serverAddress: server}
-	if l.opts.Through != nil {
-		s.relayKeys = l.opts.Keys
+	if l.opts.RelayAddresses != nil {
+		s.relayKeys = l.opts.TLSKeys
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	l.socket.Swap(s).abort()

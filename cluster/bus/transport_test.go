@@ -49,7 +49,7 @@ func publish(t testing.TB, c Transport, subject string, m Message) {
 // object for the in-process transport.
 func eachTransport(t *testing.T, test func(t *testing.T, a, b Transport)) {
 	t.Run("local", func(t *testing.T) {
-		l := NewLocal()
+		l := NewInProcessTransport()
 		defer closeTransport(t, l)
 		test(t, l, l)
 	})
@@ -77,7 +77,7 @@ func testDelivers(t *testing.T, a, b Transport) {
 	for _, m := range everyKind() {
 		publish(t, a, ReplicaInbox("x", "c1"), m)
 		all := []<-chan Message{got, own}
-		if _, over := a.(*NATS); over && m.Bulk() {
+		if _, over := a.(*NATS); over && m.IsBulk() {
 			all = all[:1]
 		}
 		for _, c := range all {
@@ -185,7 +185,7 @@ func TestPublishRefuses(t *testing.T) { eachTransport(t, testPublishRejects) }
 func testPublishRejects(t *testing.T, a, b Transport) {
 	got := collect(t, b, HeartbeatSubject("x", "w1"))
 	for name, m := range badMessages() {
-		if _, local := a.(*Local); local && name == "longer than allowed" {
+		if _, local := a.(*InProcessTransport); local && name == "longer than allowed" {
 			continue
 		}
 		if a.Publish(HeartbeatSubject("x", "w1"), m) == nil {
@@ -229,7 +229,7 @@ func testClose(t *testing.T, a, _ Transport) {
 }
 
 func TestLocalHandsOver(t *testing.T) {
-	l := NewLocal()
+	l := NewInProcessTransport()
 	defer closeTransport(t, l)
 	got := collect(t, l, GradientSubject("x", "j"))
 	m := chunk("c1", 0, 10)
@@ -240,7 +240,7 @@ func TestLocalHandsOver(t *testing.T) {
 }
 
 func TestLocalCountsWhatItDrops(t *testing.T) {
-	l := NewLocal()
+	l := NewInProcessTransport()
 	defer closeTransport(t, l)
 	entered, leave := make(chan struct{}), make(chan struct{})
 	if _, err := l.Subscribe("cv.x", func(m Message) {
@@ -281,7 +281,7 @@ func benchmarkTransport(b *testing.B, from, to Transport) {
 }
 
 func BenchmarkChunkLocal(b *testing.B) {
-	l := NewLocal()
+	l := NewInProcessTransport()
 	benchmarkTransport(b, l, l)
 	_ = l.Close()
 }

@@ -24,7 +24,7 @@ var errUntrustedServer = errors.New("check the server")
 
 // SkipTLSHandshake tells nats.go not to start TLS itself if the cluster uses keys, because natsLink.Dial
 // has already done the handshake.
-func (l *natsLink) SkipTLSHandshake() bool { return l.opts.Keys != nil }
+func (l *natsLink) SkipTLSHandshake() bool { return l.opts.TLSKeys != nil }
 
 // upgradeToTLS reads the NATS server's plain-text greeting (its INFO line), and then performs the TLS
 // handshake. nats.go could do both, but it would keep the connection open after the server's
@@ -47,7 +47,7 @@ func (l *natsLink) upgradeToTLS(s *socket) (net.Conn, error) {
 // returned connection first replays the NATS greeting to nats.go. greeting is called only after the
 // handshake, because a relayed server's greeting arrives during the handshake.
 func (l *natsLink) handshakeWithServer(s *socket, raw net.Conn, side TLSSide, greeting func() []byte) (net.Conn, error) {
-	conn, err := HandshakeTLS(s.ctx, raw, side, l.opts.Keys, keys.Coordinator)
+	conn, err := HandshakeTLS(s.ctx, raw, side, l.opts.TLSKeys, keys.Coordinator)
 	if errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return nil, err
 	} else if err != nil {
@@ -88,7 +88,7 @@ func (l *natsLink) recordAuthError(err error) error {
 func (n *NATS) explainDialFailure() error {
 	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
 		if err := l.lastAuthErr.Load(); err != nil && l.hasOtherRelaysToTry(*err) {
-			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errNoServer, n.opts.Timeout, *err)
+			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errNoServer, n.opts.DialTimeout, *err)
 		} else if err != nil {
 			return *err
 		}
@@ -97,18 +97,18 @@ func (n *NATS) explainDialFailure() error {
 	if unknown, is := errors.AsType[*tls.CertificateVerificationError](err); is && slices.Contains(unknown.UnverifiedCertificates[0].DNSNames, "coordinator.convoy") {
 		return errors.New("the server needs a key: name this process's folder from `coordinator keys add` with --tls")
 	}
-	if n.opts.Keys != nil && errors.Is(err, nats.ErrAuthorization) {
-		return fmt.Errorf("the server does not let %v call itself %q: correct --id, and remove user and password from --nats", n.opts.Keys.Self(), n.opts.Worker)
+	if n.opts.TLSKeys != nil && errors.Is(err, nats.ErrAuthorization) {
+		return fmt.Errorf("the server does not let %v call itself %q: correct --id, and remove user and password from --nats", n.opts.TLSKeys.Self(), n.opts.WorkerID)
 	}
 	switch _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); {
 	case errors.Is(err, nats.ErrAuthorization):
 		return errors.New("the server refuses user and password, or wants them: correct them in --nats")
 	case untrusted || errors.Is(err, nats.ErrSecureConnWanted) || errors.Is(err, nats.ErrNoInfoReceived):
-		return fmt.Errorf("%s: correct --nats, or the server's settings", Redact(err.Error()))
+		return fmt.Errorf("%s: correct --nats, or the server's settings", RedactCredentials(err.Error()))
 	}
 	remedy := "start nats-server there or give another address"
-	if n.opts.Through != nil {
+	if n.opts.RelayAddresses != nil {
 		remedy = "start a coordinator there, and let its port through the firewall"
 	}
-	return fmt.Errorf("%w within %v (%s): %s", errNoServer, n.opts.Timeout, Redact(err.Error()), remedy)
+	return fmt.Errorf("%w within %v (%s): %s", errNoServer, n.opts.DialTimeout, RedactCredentials(err.Error()), remedy)
 }

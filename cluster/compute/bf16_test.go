@@ -75,7 +75,7 @@ func testRounded(t *testing.T, threads int) {
 				onFinal = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
 			}
 			sums := c.ComputeBlock(params, step, block, grad, onFinal)
-			c.Stop()
+			c.StopDataLoader()
 			if slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) }) {
 				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, block)
 			}
@@ -150,6 +150,6 @@ func TestSimulated(t *testing.T) {
 	if sums := c.ComputeBlock(nil, 2, block, grad, nil); sums != (digest.Sums{Examples: 2}) || !slices.Equal(grad, []float32{0, 0, 0}) {
 		t.Errorf("%+v and %v", sums, grad)
 	}
-	c.Rest(neverStop)
-	c.Stop()
+	c.PrefetchWhileIdle(neverStop)
+	c.StopDataLoader()
 }

@@ -42,7 +42,7 @@ type Computer struct {
 	writePrediction func(example int, scores []float32)
 	// scoreCache stores the network's outputs for each evaluated example. It is
 	// nil if the outputs are not kept.
-	scoreCache *Scores
+	scoreCache *EvaluationScoreCache
 
 	// labelsForWeightedLoss holds the labels of all training examples. It is
 	// nil unless the loss is a mean weighted by class.
@@ -66,7 +66,7 @@ type Computer struct {
 	// cached features.
 	featureConfigDigest digest.Sum
 	// numForwardedImages counts the images that have run through frozen layers
-	// or the teacher network since the last call of Computer.Forwarded.
+	// or the teacher network since the last call of Computer.TakeForwardedImageCount.
 	numForwardedImages int
 	// cacheQuotaBytes is the memory that this Computer adds to its job's quota
 	// in the feature cache.
@@ -92,7 +92,7 @@ type Computer struct {
 }
 
 // New returns a Computer for job j, whose network is net. The Computer needs exclusive use of pool during
-// calls of ComputeBlock and Computer.Rest.
+// calls of ComputeBlock and Computer.PrefetchWhileIdle.
 //
 // lazy is the lazily loaded dataset behind set, or nil if the complete dataset is in memory. The Computer
 // prefetches the shards that lazy needs next. Results are invalid after the context of lazy has ended.
@@ -176,9 +176,9 @@ func (c *Computer) GradientLen(t int, block tree.Node) int {
 	return c.gradientLayoutForStep(t).Len(state.ExampleCount(c.job.StepSequence, t, block.Low, block.High))
 }
 
-// Params returns the parameters with which step t computes. A training step uses the optimizer's current
+// ParamsForStep returns the parameters with which step t computes. A training step uses the optimizer's current
 // parameters. An evaluation uses those of the model that the job would export (optim.State.Model).
-func (c *Computer) Params(s *optim.State, t int) []float32 {
+func (c *Computer) ParamsForStep(s *optim.State, t int) []float32 {
 	if c.job.StepSequence.At(t).Evaluation {
 		return s.Model()
 	}
@@ -225,17 +225,17 @@ func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad [
 	return digest.Sums(c.pass.Gradient(params, b, grad))
 }
 
-// Rest uses the worker's idle time to prepare the first batch of the next step,
+// PrefetchWhileIdle uses the worker's idle time to prepare the first batch of the next step,
 // assuming that the worker keeps its assigned micro-batches. It returns early
 // when shouldStop returns true. The remaining examples are then prepared on
 // demand.
-func (c *Computer) Rest(shouldStop func() bool) { c.loader.prefetchNextBatch(shouldStop) }
+func (c *Computer) PrefetchWhileIdle(shouldStop func() bool) { c.loader.prefetchNextBatch(shouldStop) }
 
-// Stop cancels the data loader's preparation of examples, and waits for its
+// StopDataLoader cancels the data loader's preparation of examples, and waits for its
 // background goroutine. Afterwards nothing reads the dataset until the next
 // call of Schedule. No other method of the Computer may be called after a
 // panic.
-func (c *Computer) Stop() {
+func (c *Computer) StopDataLoader() {
 	// an aborted computation may have left the data loader's current batch
 	// partly prepared
 	c.loader.currentBatch.cancelled.Store(true)

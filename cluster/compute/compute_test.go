@@ -249,7 +249,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Stop()
+	defer c.StopDataLoader()
 	root := tree.Node{Low: 0, High: 4}
 	left, right := root.Children()
 	computed := func(t int, block tree.Node) ([]float32, digest.Sums) {
@@ -259,7 +259,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	for step := range j.StepSequence.Len() {
 		c.Schedule(step, []tree.Node{root})
 		whole, sums := computed(step, root)
-		c.Rest(neverStop)
+		c.PrefetchWhileIdle(neverStop)
 		c.Schedule(step, []tree.Node{left, right})
 		a, first := computed(step, left)
 		b, second := computed(step, right)

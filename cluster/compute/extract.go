@@ -19,14 +19,14 @@ import (
 // cluster compute once and then exchange. The values are stored in the Computer's feature cache. An
 // example's values are the concatenated features of all its variants (mirror image or evaluation views).
 //
-// A SharedFeatures is valid until its training stage ends, or until Computer.Forget is called.
+// A SharedFeatures is valid until its training stage ends, or until Computer.InvalidateCaches is called.
 type SharedFeatures struct {
-	// Key is the hash of everything that determines an image's features, such
+	// CacheKey is the hash of everything that determines an image's features, such
 	// as the frozen weights and the preprocessing. It does not depend on the
 	// dataset, on the trainable layers, or on how they train.
-	Key              digest.Sum
-	Split            string
-	Examples, Floats int
+	CacheKey                      digest.Sum
+	SplitName                     string
+	NumExamples, FloatsPerExample int
 
 	computer *Computer
 	table    *featureTable
@@ -35,9 +35,9 @@ type SharedFeatures struct {
 	stepInStage int
 }
 
-// Shares reports whether any training stage of the job has features that the workers compute once and
+// HasSharedFeatures reports whether any training stage of the job has features that the workers compute once and
 // exchange. Call it after UseFeatureCache.
-func (c *Computer) Shares() bool {
+func (c *Computer) HasSharedFeatures() bool {
 	return c.loader.featureCache != nil && !c.simulatesWholeSteps() && slices.ContainsFunc(c.cacheableFeatures, func(f models.Features) bool { return f.Shared })
 }
 
@@ -49,7 +49,7 @@ func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeature
 	stage, bytes := c.job.Recipe.StageAt(t).Index, int64(0)
 	for _, table := range c.loader.featureCache.tables {
 		if table.Shared && table.coversStage(stage) && table.Cut == c.loader.cutPointsByStage[stage].forStepKind(table.Evaluation) {
-			all = append(all, &SharedFeatures{Split: splitNameOf(c.placeholderStepFor(table)), Examples: table.Examples, Floats: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, stepInStage: t})
+			all = append(all, &SharedFeatures{SplitName: splitNameOf(c.placeholderStepFor(table)), NumExamples: table.Examples, FloatsPerExample: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, stepInStage: t})
 			bytes += table.Bytes()
 		}
 	}
@@ -58,7 +58,7 @@ func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeature
 	}
 	frozen := c.frozenParamsDigest(params)
 	for _, s := range all {
-		s.Key = digest.Of(fmt.Appendf(nil, "%s %s %v %t %d %v", c.featureConfigDigest, frozen, s.table.Cut, s.table.Evaluation, s.table.Versions, s.views()))
+		s.CacheKey = digest.Of(fmt.Appendf(nil, "%s %s %v %t %d %v", c.featureConfigDigest, frozen, s.table.Cut, s.table.Evaluation, s.table.Versions, s.views()))
 	}
 	return all
 }
@@ -106,8 +106,8 @@ func (s *SharedFeatures) views() nn.Views {
 	return nn.Views{}
 }
 
-// MACs returns the multiply-adds needed to compute the features of all variants of one example.
-func (s *SharedFeatures) MACs() int { return s.table.Cut.MACs * s.table.Versions }
+// MACsPerExample returns the multiply-adds needed to compute the features of all variants of one example.
+func (s *SharedFeatures) MACsPerExample() int { return s.table.Cut.MACs * s.table.Versions }
 
 // Put adds the features of an example to the feature cache. Features that do not fit are dropped.
 func (s *SharedFeatures) Put(index int, label int32, values []float32) {
@@ -135,7 +135,7 @@ func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]fl
 	c, views := s.computer, s.views()
 	c.loader.examplesPerEvalPass = c.pass.Piece()
 	for range indices {
-		values = append(values, make([]float32, s.Floats))
+		values = append(values, make([]float32, s.FloatsPerExample))
 	}
 	p := &preparedBatch{batch: loaderBatch{step: s.stepInStage}, step: c.placeholderStepFor(s.table), cacheLookup: cacheLookup{table: s.table}}
 	cuts, cacheFeatures := c.planFeatureCaching(p, s.table.Cut)

@@ -45,17 +45,17 @@ func TestExtract(t *testing.T) {
 			want := newFrozenJob(t, r, fromImages).run(t, 0, steps)
 			helper, f := newFrozenJob(t, r, usePrivateCache), newFrozenJob(t, r, usePrivateCache)
 			for k, from := range helper.computers[0].SharedFeatures(helper.params, 0) {
-				indices := make([]int, from.Examples)
+				indices := make([]int, from.NumExamples)
 				for i := range indices {
 					indices[i] = len(indices) - 1 - i
 				}
-				labels, err := helper.computers[0].loader.dataset.Labels(t.Context(), from.Split)
+				labels, err := helper.computers[0].loader.dataset.Labels(t.Context(), from.SplitName)
 				if err != nil {
 					t.Fatal(err)
 				}
 				for at, values := range from.Extract(helper.params, indices) {
 					if !slices.Equal(values, from.Get(indices[at])) {
-						t.Fatalf("%s example %d is not cached", from.Split, indices[at])
+						t.Fatalf("%s example %d is not cached", from.SplitName, indices[at])
 					}
 					for _, c := range f.computers {
 						c.SharedFeatures(f.params, 0)[k].Put(indices[at], labels[indices[at]], values)
@@ -65,7 +65,7 @@ func TestExtract(t *testing.T) {
 			if !slices.Equal(f.run(t, 0, steps), want) {
 				t.Error("other bits")
 			}
-			if n := f.computers[0].Forwarded() + f.computers[1].Forwarded(); n > 0 {
+			if n := f.computers[0].TakeForwardedImageCount() + f.computers[1].TakeForwardedImageCount(); n > 0 {
 				t.Errorf("%d images passed the frozen layers again", n)
 			}
 		})
@@ -79,7 +79,7 @@ func TestSharedKey(t *testing.T) {
 		change(&r)
 		f := newFrozenJob(t, r, usePrivateCache)
 		edit(f.params)
-		return f.computers[0].SharedFeatures(f.params, 0)[0].Key
+		return f.computers[0].SharedFeatures(f.params, 0)[0].CacheKey
 	}
 	same, kept := func(*job.Recipe) {}, func([]float32) {}
 	plain := key(same, kept)
@@ -118,9 +118,9 @@ type announcements struct {
 	expected map[string][]int // and not read yet
 }
 
-func (a *announcements) Window() int { return a.window }
+func (a *announcements) MaxPendingExamples() int { return a.window }
 
-func (a *announcements) Expect(split string, indices []int) {
+func (a *announcements) PrefetchExamples(split string, indices []int) {
 	a.expected[split] = append(a.expected[split], indices...)
 	if n := len(a.expected[core.Train]) + len(a.expected[core.Test]); n > a.window {
 		a.t.Errorf("%d examples are expected, the window is %d", n, a.window)
@@ -151,9 +151,9 @@ func TestAnnounce(t *testing.T) {
 		computer, set := f.computers[0], f.computers[0].loader.dataset
 		a := &announcements{t: t, window: c.window, expected: map[string][]int{}}
 		set.Train, set.Test = announced{set.Train, core.Train, a}, announced{set.Test, core.Test, a}
-		computer.LoadWith(a)
+		computer.SetPrefetcher(a)
 		for step, block := 0, (tree.Node{Low: 1, High: 2}); step < r.Sequence().Len(); step++ {
-			computer.SetShare([]tree.Node{block})
+			computer.SetAssignedBlocks([]tree.Node{block})
 			if helped := (tree.Node{High: 1}); step == 1 {
 				clear(a.expected) // they are announced again, which a Loader ignores
 				computer.Schedule(step, []tree.Node{helped})

@@ -17,10 +17,10 @@ func (c *Computer) UseFeatureCache(cache *FeatureCache, quotaBytes int64) {
 	}
 }
 
-// Forget discards everything that was derived from the frozen parameters: cached features, packed weights
+// InvalidateCaches discards everything that was derived from the frozen parameters: cached features, packed weights
 // and the local SGD replica. Call it if the worker's parameters may have been corrupted.
-func (c *Computer) Forget() {
-	c.Stop()
+func (c *Computer) InvalidateCaches() {
+	c.StopDataLoader()
 	c.loader.currentBatch.batch, c.localSGDReplica = loaderBatch{}, nil
 	c.pass.HoldFrozen()
 	if rc := c.loader.featureCache; rc != nil {
@@ -31,7 +31,7 @@ func (c *Computer) Forget() {
 // Close stops the data loader, and withdraws the Computer's quota from the feature cache. Cached features
 // are freed as far as they exceed the quotas of the remaining Computers.
 func (c *Computer) Close() {
-	c.Stop()
+	c.StopDataLoader()
 	if rc := c.loader.featureCache; rc != nil {
 		rc.release(c.cacheQuotaBytes)
 		c.loader.featureCache = nil
@@ -174,9 +174,9 @@ func (c *Computer) forwardFrozenLayers(views nn.Views, params []float32, trainin
 	}
 }
 
-// Forwarded returns how many images have been run through frozen layers or the teacher since the last call,
+// TakeForwardedImageCount returns how many images have been run through frozen layers or the teacher since the last call,
 // and resets that count.
-func (c *Computer) Forwarded() (images int) {
+func (c *Computer) TakeForwardedImageCount() (images int) {
 	images, c.numForwardedImages = c.numForwardedImages, 0
 	return images
 }

@@ -189,7 +189,7 @@ func TestForget(t *testing.T) {
 	f.run(t, 0, epoch+1)
 	copy(f.params, healthy.params)
 	for _, c := range f.computers {
-		c.Forget()
+		c.InvalidateCaches()
 	}
 	if !slices.Equal(f.run(t, epoch, 2*epoch), healthy.run(t, epoch, 2*epoch)) {
 		t.Error("features of the damaged state were used")

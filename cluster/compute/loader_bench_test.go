@@ -56,9 +56,9 @@ func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, 
 	for t := 0; b.Loop(); t++ {
 		c.Schedule(t, []tree.Node{all})
 		c.ComputeBlock(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
-		c.Rest(neverStop)
+		c.PrefetchWhileIdle(neverStop)
 	}
-	c.Stop()
+	c.StopDataLoader()
 }
 
 // still is one black image at every index.

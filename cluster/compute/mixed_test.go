@@ -46,7 +46,7 @@ func TestMixedNodesAddUp(t *testing.T) {
 				}
 			}
 		}
-		c.Stop()
+		c.StopDataLoader()
 	}
 }
 

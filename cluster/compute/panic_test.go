@@ -40,7 +40,7 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 		if c.loader.hasIdleCores = idle; idle {
 			c.loader.nextBatch = &preparedBatch{}
 		}
-		defer c.Stop()
+		defer c.StopDataLoader()
 		caught = panics.Catch(func() {
 			for step := range 3 {
 				c.Schedule(step, nodes)
@@ -48,7 +48,7 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 					loss += c.ComputeBlock(params, step, block, make([]float32, c.GradientLen(step, block)), nil).Loss
 				}
 				if step < 2 {
-					c.Rest(neverStop)
+					c.PrefetchWhileIdle(neverStop)
 				}
 			}
 		})

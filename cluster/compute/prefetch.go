@@ -13,21 +13,21 @@ import (
 // that they have arrived when it reads them.
 type Prefetcher interface {
 	core.Records
-	// Expect starts fetching the given examples of a dataset split in the background, in this order.
-	Expect(split string, indices []int)
-	// Window returns how many examples the data loader may ask the Prefetcher
+	// PrefetchExamples starts fetching the given examples of a dataset split in the background, in this order.
+	PrefetchExamples(split string, indices []int)
+	// MaxPendingExamples returns how many examples the data loader may ask the Prefetcher
 	// to download before it has read them.
-	Window() int
+	MaxPendingExamples() int
 }
 
-// LoadWith makes the Computer announce to p the examples that it will read soon. Call it before the first
+// SetPrefetcher makes the Computer announce to p the examples that it will read soon. Call it before the first
 // Schedule.
-func (c *Computer) LoadWith(p Prefetcher) { c.loader.prefetcher = p }
+func (c *Computer) SetPrefetcher(p Prefetcher) { c.loader.prefetcher = p }
 
-// SetShare tells the data loader which ranges of micro-batches the worker also computes in later steps. Any
+// SetAssignedBlocks tells the data loader which ranges of micro-batches the worker also computes in later steps. Any
 // other scheduled block is backup work for a single step, so its later examples are not prefetched.
 // Without a call, the data loader assumes that the worker keeps all scheduled blocks.
-func (c *Computer) SetShare(blocks []tree.Node) { c.loader.assignedBlocks = blocks }
+func (c *Computer) SetAssignedBlocks(blocks []tree.Node) { c.loader.assignedBlocks = blocks }
 
 func (dl *dataLoader) isAssignedBlock(block tree.Node) bool {
 	return dl.assignedBlocks == nil || slices.ContainsFunc(dl.assignedBlocks, block.Overlaps)
@@ -48,7 +48,7 @@ func (dl *dataLoader) announceUpcomingExamples() {
 	if dl.prefetcher == nil {
 		return
 	}
-	before, window, count := dl.announcedBatches, dl.prefetcher.Window(), 0
+	before, window, count := dl.announcedBatches, dl.prefetcher.MaxPendingExamples(), 0
 	dl.announcedBatches = make(map[loaderBatch]bool, len(before))
 	var p preparedBatch
 	for b := range dl.upcomingBatches() {
@@ -67,7 +67,7 @@ func (dl *dataLoader) announceUpcomingExamples() {
 		for k := range indices {
 			indices[k] = p.exampleIndexAt(p.positionInBatch(k))
 		}
-		dl.prefetcher.Expect(splitNameOf(p.step), indices)
+		dl.prefetcher.PrefetchExamples(splitNameOf(p.step), indices)
 	}
 }
 

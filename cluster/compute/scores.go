@@ -10,12 +10,12 @@ import (
 // memory. A larger split is not kept at all.
 const maxScoresPerSplit = 1 << 22
 
-// Scores caches the network's outputs for each example of the latest
+// EvaluationScoreCache caches the network's outputs for each example of the latest
 // evaluations, for the Computers of one process. An evaluation step sends only
 // the values that its metrics need, so without this cache the run's report
 // would have to evaluate the model again. The cache never changes a result, and
 // is safe for concurrent use.
-type Scores struct {
+type EvaluationScoreCache struct {
 	mu sync.Mutex
 	// freeFloats is how many more floats the score cache may allocate within
 	// its memory limit.
@@ -24,7 +24,7 @@ type Scores struct {
 }
 
 // JobSplit names the validation or the test split of a job.
-type JobSplit struct{ Job, Split string }
+type JobSplit struct{ JobID, Split string }
 
 // splitScores holds the network's outputs for the latest evaluation of one split, as [examples][outputs].
 type splitScores struct {
@@ -35,15 +35,15 @@ type splitScores struct {
 	isExampleScored []bool
 }
 
-// NewScores returns an empty cache for the network's outputs that takes at most
+// NewEvaluationScoreCache returns an empty cache for the network's outputs that takes at most
 // maxBytes. The cache skips the dataset splits that do not fit.
-func NewScores(maxBytes int64) *Scores {
-	return &Scores{freeFloats: int(maxBytes / 4), scoresBySplit: map[JobSplit]*splitScores{}}
+func NewEvaluationScoreCache(maxBytes int64) *EvaluationScoreCache {
+	return &EvaluationScoreCache{freeFloats: int(maxBytes / 4), scoresBySplit: map[JobSplit]*splitScores{}}
 }
 
 // putExample stores the network's outputs for one example of a split. It ignores them if a later step has
 // already evaluated the split, or if the split does not fit into memory.
-func (s *Scores) putExample(split JobSplit, step, example, examples int, scores []float32) {
+func (s *EvaluationScoreCache) putExample(split JobSplit, step, example, examples int, scores []float32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entry := s.scoresBySplit[split]
@@ -65,9 +65,9 @@ func (s *Scores) putExample(split JobSplit, step, example, examples int, scores 
 	}
 }
 
-// Complete returns the network's outputs, as [examples][outputs], for each split whose latest evaluation was
+// FullyEvaluatedSplits returns the network's outputs, as [examples][outputs], for each split whose latest evaluation was
 // computed entirely in this process.
-func (s *Scores) Complete() map[JobSplit][]float32 {
+func (s *EvaluationScoreCache) FullyEvaluatedSplits() map[JobSplit][]float32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := map[JobSplit][]float32{}
@@ -79,8 +79,8 @@ func (s *Scores) Complete() map[JobSplit][]float32 {
 	return all
 }
 
-// Record makes the Computer store the network's outputs for each evaluated example in s. s may be nil.
-func (c *Computer) Record(s *Scores) { c.scoreCache = s }
+// SetScoreCache makes the Computer store the network's outputs for each evaluated example in s. s may be nil.
+func (c *Computer) SetScoreCache(s *EvaluationScoreCache) { c.scoreCache = s }
 
 // scoreCallback returns the nn.Batch.Scored callback for a batch of evaluation
 // step t. The callback writes each example's prediction, and stores its outputs

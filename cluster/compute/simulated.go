@@ -22,7 +22,7 @@ type simulation struct {
 	readyPointsByStage map[int][]gradientReadyPoint
 }
 
-// Simulate sets the timing of the next scheduled step for a job with simulated
+// SetSimulatedTiming sets the timing of the next scheduled step for a job with simulated
 // computation. Computing evenShareMicroBatches micro-batches takes the step
 // time that the job's recipe specifies, and fewer micro-batches take
 // proportionally less. If evenShareMicroBatches is 0, the scheduled
@@ -31,7 +31,7 @@ type simulation struct {
 // cpuWait is how long the caller has just waited for a core. A host with
 // dedicated cores would have started that much earlier, so the sleep is that
 // much shorter.
-func (c *Computer) Simulate(evenShareMicroBatches int, cpuWait time.Duration) {
+func (c *Computer) SetSimulatedTiming(evenShareMicroBatches int, cpuWait time.Duration) {
 	c.simulation.evenShareMicroBatches, c.simulation.clock.startDelay = evenShareMicroBatches, cpuWait
 }
 

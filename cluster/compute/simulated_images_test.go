@@ -13,12 +13,12 @@ import (
 func receiveShared(t *testing.T, f *frozenJob) {
 	for _, c := range f.computers {
 		for _, shared := range sharedOf(c, f.params) {
-			labels, err := c.loader.dataset.Labels(t.Context(), shared.Split)
+			labels, err := c.loader.dataset.Labels(t.Context(), shared.SplitName)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for index, label := range labels {
-				shared.Put(index, label, make([]float32, shared.Floats))
+				shared.Put(index, label, make([]float32, shared.FloatsPerExample))
 			}
 		}
 	}
@@ -28,7 +28,7 @@ func receiveShared(t *testing.T, f *frozenJob) {
 func extractShared(_ *testing.T, f *frozenJob) {
 	for _, c := range f.computers {
 		for _, shared := range sharedOf(c, f.params) {
-			for index := range shared.Examples {
+			for index := range shared.NumExamples {
 				shared.Extract(f.params, []int{index})
 			}
 		}
@@ -37,7 +37,7 @@ func extractShared(_ *testing.T, f *frozenJob) {
 
 func sharedOf(c *Computer, params []float32) []*SharedFeatures {
 	all := c.SharedFeatures(params, 0)
-	if answers := c.TeacherShared(); answers != nil {
+	if answers := c.SharedTeacherLogits(); answers != nil {
 		all = append(all, answers)
 	}
 	return all

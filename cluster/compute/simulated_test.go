@@ -63,11 +63,11 @@ func simulateNode(t *testing.T, late time.Duration, change func(*job.Recipe)) (m
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer c.Stop()
+		defer c.StopDataLoader()
 		c.simulation.clock.cpuTimePerCore = nil // it reads a real clock
 		block, began := tree.Node{Low: 0, High: 4}, time.Now()
 		grad := slices.Repeat([]float32{1}, c.GradientLen(0, block))
-		c.Simulate(0, late)
+		c.SetSimulatedTiming(0, late)
 		c.Schedule(0, []tree.Node{block})
 		sums := c.ComputeBlock(nil, 0, block, grad, func(from int) {
 			if moments = append(moments, time.Since(began)); slices.Contains(grad[from:], 1) {

@@ -5,10 +5,10 @@ import (
 	"convoy/job"
 )
 
-// StopAt tells the Computer that early stopping ends the job's training before
+// SetEarlyStopStep tells the Computer that early stopping ends the job's training before
 // the given step. If step is 0, the job does not stop early. See
-// state.TrainState.ApplyEarlyStop. Call StopAt before Schedule.
-func (c *Computer) StopAt(step int) {
+// state.TrainState.ApplyEarlyStop. Call SetEarlyStopStep before Schedule.
+func (c *Computer) SetEarlyStopStep(step int) {
 	if step != c.job.StepSequence.Stop {
 		c.loader.discardNextBatch() // the data loader may have prefetched a training batch for the step that becomes the final test
 		c.job = c.job.WithEarlyStop(step)

@@ -24,9 +24,9 @@ type teacherRunner struct {
 	pass     *teacher.ForwardPass
 }
 
-// LearnFrom loads the teacher network for knowledge distillation from blob, which holds the teacher's model
-// file. If the job has a teacher, call LearnFrom before the first Schedule.
-func (c *Computer) LearnFrom(blob *core.Blob) error {
+// LoadTeacher loads the teacher network for knowledge distillation from blob, which holds the teacher's model
+// file. If the job has a teacher, call LoadTeacher before the first Schedule.
+func (c *Computer) LoadTeacher(blob *core.Blob) error {
 	r := c.job.Recipe
 	t, err := teacher.Open(blob, r.Teacher.Loaded, c.loader.dataset.Manifest)
 	if err != nil {
@@ -76,10 +76,10 @@ func (dl *dataLoader) teacherTable() *featureTable {
 	return nil
 }
 
-// TeacherShared returns the teacher's logits as features that the workers of a cluster compute once and
+// SharedTeacherLogits returns the teacher's logits as features that the workers of a cluster compute once and
 // exchange. It returns nil if the logits are not shared, do not fit into the feature cache, or are all
 // cached already.
-func (c *Computer) TeacherShared() *SharedFeatures {
+func (c *Computer) SharedTeacherLogits() *SharedFeatures {
 	table := c.loader.teacherTable()
 	if table == nil || !table.Shared {
 		return nil
@@ -87,12 +87,12 @@ func (c *Computer) TeacherShared() *SharedFeatures {
 	if !c.loader.featureCache.canHold(table.Bytes()) || c.loader.featureCache.isTableComplete(table) {
 		return nil
 	}
-	return &SharedFeatures{Key: c.teacher.cacheKey, Split: core.Train, Examples: table.Examples, Floats: table.Cut.Shape.Len(), computer: c, table: table}
+	return &SharedFeatures{CacheKey: c.teacher.cacheKey, SplitName: core.Train, NumExamples: table.Examples, FloatsPerExample: table.Cut.Shape.Len(), computer: c, table: table}
 }
 
-// Unfamiliar counts the unlabelled examples that training skips because the teacher finds them out of
+// CountOutOfDistributionExamples counts the unlabelled examples that training skips because the teacher finds them out of
 // distribution. It counts only examples whose teacher logits are cached.
-func (c *Computer) Unfamiliar() (count int) {
+func (c *Computer) CountOutOfDistributionExamples() (count int) {
 	d := c.job.Recipe.Data
 	for index := d.Labelled(); index < d.Train; index++ {
 		if e, ok := c.loader.cachedTeacherLogits(index); ok && teacher.Logits(e.features).IsOutOfDistribution() {

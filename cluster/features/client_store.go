@@ -21,21 +21,21 @@ type ClientStore struct {
 // clientWriterName takes the place of a worker's name in the names of the feature files that a client writes.
 const clientWriterName = "client"
 
-// OpenFolder opens the feature files in dir, which need not exist yet. If dir
+// OpenClientStore opens the feature files in dir, which need not exist yet. If dir
 // is empty it returns nil, which is a valid store that keeps nothing.
-func OpenFolder(dir string) *ClientStore {
+func OpenClientStore(dir string) *ClientStore {
 	if dir == "" {
 		return nil
 	}
 	f := &ClientStore{diskStore(dir), maphash.String(maphash.MakeSeed(), "")}
 	// if deleting old feature files fails, the next job tries again
-	_ = f.store.evictToLimit(MaxBytes)
+	_ = f.store.evictToLimit(MaxStoreBytes)
 	return f
 }
 
-// Get calls found with the index and the features of each image that has
+// LoadFeatures calls found with the index and the features of each image that has
 // features stored under key, the hash that identifies the frozen layers.
-func (f *ClientStore) Get(key digest.Sum, floatsPerImage int, images []digest.Sum, found func(index int, values []float32)) {
+func (f *ClientStore) LoadFeatures(key digest.Sum, floatsPerImage int, images []digest.Sum, found func(index int, values []float32)) {
 	if f == nil {
 		return
 	}
@@ -57,8 +57,8 @@ func (f *ClientStore) Get(key digest.Sum, floatsPerImage int, images []digest.Su
 	}
 }
 
-// Put stores values[i] as the features of images[i], under a key that identifies the frozen layers.
-func (f *ClientStore) Put(key digest.Sum, images []digest.Sum, values [][]float32) {
+// StoreFeatures stores values[i] as the features of images[i], under a key that identifies the frozen layers.
+func (f *ClientStore) StoreFeatures(key digest.Sum, images []digest.Sum, values [][]float32) {
 	if f == nil {
 		return
 	}

@@ -12,25 +12,25 @@ import (
 	"convoy/digest"
 )
 
-// Images is a set of image hashes. To save memory, it keeps only the first 8 bytes of each hash.
-type Images map[[8]byte]struct{}
+// ImageDigestSet is a set of image hashes. To save memory, it keeps only the first 8 bytes of each hash.
+type ImageDigestSet map[[8]byte]struct{}
 
 // Add adds an image's hash to the set.
-func (set Images) Add(image digest.Sum) { set[[8]byte(image[:])] = struct{}{} }
+func (set ImageDigestSet) Add(image digest.Sum) { set[[8]byte(image[:])] = struct{}{} }
 
-// Bytes returns the total size of the feature files on disk.
-func (c *Cache) Bytes() (n int64) {
+// DiskUsageBytes returns the total size of the feature files on disk.
+func (c *Cache) DiskUsageBytes() (n int64) {
 	for _, f := range diskStore(c.opts.Dir).listFiles() {
 		n += f.Size()
 	}
 	return n
 }
 
-// Collect deletes the stored features of all images that are not in the set
+// CollectGarbage deletes the stored features of all images that are not in the set
 // that listNeededImages returns. It calls listNeededImages only if there are
 // feature files. Running extraction passes restart from the remaining features.
 // If the deletion is interrupted, the next call completes it.
-func (c *Cache) Collect(listNeededImages func() (Images, error)) error {
+func (c *Cache) CollectGarbage(listNeededImages func() (ImageDigestSet, error)) error {
 	c.filesMu.Lock()
 	defer c.filesMu.Unlock()
 	c.mu.Lock()
@@ -56,7 +56,7 @@ func (c *Cache) Collect(listNeededImages func() (Images, error)) error {
 
 // compact moves the records of the images in keep to the front of the file, truncates the file, and returns
 // its new size. It works in place, so it needs no free space. A record torn by a crash fails its checksum.
-func (f recordFile) compact(keep Images) (keptBytes int64, err error) {
+func (f recordFile) compact(keep ImageDigestSet) (keptBytes int64, err error) {
 	records, err := os.OpenFile(f.path, os.O_RDWR, 0)
 	if err != nil {
 		return 0, err

@@ -18,7 +18,7 @@
 //
 // # Files
 //
-// Start reading at Cache.Share in features.go.
+// Start reading at Cache.HandleShareRequest in features.go.
 //
 //	features.go      Cache, which handles the workers' requests
 //	pass.go          extractionPass, which tracks the claims and deliveries of one extraction
@@ -55,17 +55,17 @@ const (
 	idlePassTimeout = time.Minute
 )
 
-// MaxBytes limits the size of the stored features in one folder. It leaves space for ResNet-50's features
+// MaxStoreBytes limits the size of the stored features in one folder. It leaves space for ResNet-50's features
 // of ImageNet, which take 11 GB.
-const MaxBytes = 16 << 30
+const MaxStoreBytes = 16 << 30
 
-// ErrInvalid is wrapped by the errors for malformed requests, which no worker of this release sends.
-var ErrInvalid = errors.New("invalid request")
+// ErrInvalidRequest is wrapped by the errors for malformed requests, which no worker of this release sends.
+var ErrInvalidRequest = errors.New("invalid request")
 
 // An Example identifies one example of a dataset by the hash of its stored image, and holds its label.
 type Example struct {
-	Image digest.Sum
-	Label int
+	ImageDigest digest.Sum
+	Label       int
 }
 
 // Options configures a Cache.
@@ -73,13 +73,13 @@ type Options struct {
 	// Dir is the folder in which the Cache stores its feature files. The Cache
 	// creates it on first use.
 	Dir string
-	// Limit is the maximum total size of the feature files on disk, in bytes.
-	Limit int64
-	// Room returns an error if the disk lacks the space for this many more
+	// MaxDiskBytes is the maximum total size of the feature files on disk, in bytes.
+	MaxDiskBytes int64
+	// CheckFreeSpace returns an error if the disk lacks the space for this many more
 	// bytes of feature files.
-	Room func(bytes int64) error
-	// Examples lists the examples of one split of the dataset whose manifest has the given hash.
-	Examples func(manifest digest.Sum, split string) ([]Example, error)
+	CheckFreeSpace func(bytes int64) error
+	// ListExamples lists the examples of one split of the dataset whose manifest has the given hash.
+	ListExamples func(manifest digest.Sum, split string) ([]Example, error)
 }
 
 // A Cache stores extracted features on the coordinator's disk, and coordinates the running extraction
@@ -122,12 +122,12 @@ func New(o Options) *Cache {
 	return &Cache{opts: o, passesByID: map[digest.Sum]*activePass{}, quarantinedIncarnationByWorker: map[string]string{}, workersToPurge: map[string]bool{}}
 }
 
-// Distrust quarantines one process (incarnation) of a worker, and reports
+// QuarantineWorker quarantines one process (incarnation) of a worker, and reports
 // whether the process was not quarantined before. The Cache rejects that
-// process's requests, and no later call of Cache.Share returns any feature that
-// the worker has delivered. The method does not wait for the disk: Cache.Tidy
+// process's requests, and no later call of Cache.HandleShareRequest returns any feature that
+// the worker has delivered. The method does not wait for the disk: Cache.PurgeIdleAndQuarantined
 // deletes the files.
-func (c *Cache) Distrust(worker, incarnation string) (isNew bool) {
+func (c *Cache) QuarantineWorker(worker, incarnation string) (isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if was, known := c.quarantinedIncarnationByWorker[worker]; known && was == incarnation {
@@ -137,9 +137,9 @@ func (c *Cache) Distrust(worker, incarnation string) (isNew bool) {
 	return true
 }
 
-// Tidy drops idle extraction passes from memory, and deletes the feature files of quarantined workers. After
+// PurgeIdleAndQuarantined drops idle extraction passes from memory, and deletes the feature files of quarantined workers. After
 // such a deletion, all passes restart from the remaining files.
-func (c *Cache) Tidy() error {
+func (c *Cache) PurgeIdleAndQuarantined() error {
 	c.mu.Lock()
 	maps.DeleteFunc(c.passesByID, func(_ digest.Sum, pass *activePass) bool { return time.Since(pass.lastRequestAt) > idlePassTimeout })
 	clean := len(c.workersToPurge) == 0
@@ -164,13 +164,13 @@ func (c *Cache) Tidy() error {
 	return nil
 }
 
-// Share handles a worker's ShareFeatures request for the dataset with the given
+// HandleShareRequest handles a worker's ShareFeatures request for the dataset with the given
 // manifest hash. It stores the delivered features, assigns further examples,
 // and returns features that other workers have computed. If the worker has
 // nothing to do, the call blocks briefly. After an error the worker should
 // continue on its own.
-func (c *Cache) Share(ctx context.Context, manifest digest.Sum, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
-	if err := c.Tidy(); err != nil {
+func (c *Cache) HandleShareRequest(ctx context.Context, manifest digest.Sum, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
+	if err := c.PurgeIdleAndQuarantined(); err != nil {
 		return nil, err
 	}
 	reply, changed, err := c.processRequest(manifest, req)
@@ -184,7 +184,7 @@ func (c *Cache) Share(ctx context.Context, manifest digest.Sum, req *api.ShareFe
 	return reply, err
 }
 
-// processRequest does the work of Cache.Share without blocking. The returned channel is closed when the next
+// processRequest does the work of Cache.HandleShareRequest without blocking. The returned channel is closed when the next
 // features are delivered.
 func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
 	c.filesMu.RLock()
@@ -201,7 +201,7 @@ func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesReques
 		}
 	}
 	if err := pass.validateRequest(req); err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, nil, fmt.Errorf("%w: %w", ErrInvalidRequest, err)
 	}
 	reply = &api.ShareFeaturesResponse{Session: pass.sessionID, Total: uint32(len(pass.examples))}
 	if req.Session == pass.sessionID {
@@ -220,12 +220,12 @@ func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesReques
 // same dataset and the same feature tables share one pass.
 func (c *Cache) findOrCreatePass(manifest digest.Sum, req *api.ShareFeaturesRequest) (*activePass, error) {
 	if req.Client == 0 || len(req.Shelves) == 0 || len(req.Shelves) > maxTablesPerPass {
-		return nil, fmt.Errorf("%w: client %d has %d shelves", ErrInvalid, req.Client, len(req.Shelves))
+		return nil, fmt.Errorf("%w: client %d has %d shelves", ErrInvalidRequest, req.Client, len(req.Shelves))
 	}
 	name := manifest[:]
 	for _, table := range req.Shelves {
 		if len(table.Key) != imageDigestBytes || table.Floats == 0 || table.Floats > maxFloatsPerExample {
-			return nil, fmt.Errorf("%w: a shelf has a key of %d bytes, and %d floats", ErrInvalid, len(table.Key), table.Floats)
+			return nil, fmt.Errorf("%w: a shelf has a key of %d bytes, and %d floats", ErrInvalidRequest, len(table.Key), table.Floats)
 		}
 		name = fmt.Appendf(name, "%x %q %d ", table.Key, table.Split, table.Floats)
 	}
@@ -248,12 +248,12 @@ func (c *Cache) startPass(manifest digest.Sum, tables []*api.FeatureShelf) (*ext
 	p := newExtractionPass(diskStore(c.opts.Dir))
 	var totalBytes, missingBytes int64
 	for _, table := range tables {
-		examples, err := c.opts.Examples(manifest, table.Split)
+		examples, err := c.opts.ListExamples(manifest, table.Split)
 		if err != nil {
 			return nil, err
 		}
-		if totalBytes += int64(len(examples)) * int64(recordBytes(int(table.Floats))); totalBytes > c.opts.Limit {
-			return nil, fmt.Errorf("the features take more than the %s of the cache", host.Bytes(c.opts.Limit))
+		if totalBytes += int64(len(examples)) * int64(recordBytes(int(table.Floats))); totalBytes > c.opts.MaxDiskBytes {
+			return nil, fmt.Errorf("the features take more than the %s of the cache", host.Bytes(c.opts.MaxDiskBytes))
 		}
 		missingBytes += p.addTable(&featureTable{digest.Sum(table.Key), int(table.Floats)}, examples)
 	}
@@ -261,7 +261,7 @@ func (c *Cache) startPass(manifest digest.Sum, tables []*api.FeatureShelf) (*ext
 	if missingBytes == 0 {
 		return p, nil
 	}
-	if err := errors.Join(p.store.evictToLimit(c.opts.Limit-missingBytes), c.opts.Room(missingBytes)); err != nil {
+	if err := errors.Join(p.store.evictToLimit(c.opts.MaxDiskBytes-missingBytes), c.opts.CheckFreeSpace(missingBytes)); err != nil {
 		return nil, err
 	}
 	return p, nil

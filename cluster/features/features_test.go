@@ -17,7 +17,7 @@ const examples = 40
 
 // cacheIn returns a cache in which dataset v has the images from v on.
 func cacheIn(dir string, limit int64) *Cache {
-	return New(Options{Dir: dir, Limit: limit, Room: func(int64) error { return nil }, Examples: func(set digest.Sum, _ string) (all []Example, _ error) {
+	return New(Options{Dir: dir, MaxDiskBytes: limit, CheckFreeSpace: func(int64) error { return nil }, ListExamples: func(set digest.Sum, _ string) (all []Example, _ error) {
 		for i := range examples {
 			all = append(all, Example{digest.Sum{set[0] + byte(i)}, i % 2})
 		}
@@ -50,7 +50,7 @@ func (w *worker) values(example uint32) []byte { return bytes.Repeat([]byte{w.se
 func (w *worker) turn(c *Cache) bool {
 	w.t.Helper()
 	r := w.request
-	reply, err := c.Share(w.t.Context(), digest.Sum{w.set}, r)
+	reply, err := c.HandleShareRequest(w.t.Context(), digest.Sum{w.set}, r)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestLostResponseAndNewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, w := cacheIn(t.TempDir(), 1<<20), newWorker(t, "a", 0, 0)
 		w.turn(c)
-		if _, err := c.Share(t.Context(), digest.Sum{}, w.request); err != nil {
+		if _, err := c.HandleShareRequest(t.Context(), digest.Sum{}, w.request); err != nil {
 			t.Fatal(err)
 		}
 		begun := time.Now()
@@ -151,9 +151,9 @@ func TestQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, wrong := cacheIn(t.TempDir(), 1<<20), newWorker(t, "a", 0, 0)
 		finish(c, wrong, newWorker(t, "b", 0, 0))
-		c.Distrust("a", "1")
+		c.QuarantineWorker("a", "1")
 		expect(t, "without its deliveries", finish(c, newWorker(t, "c", 0, 0)), wrong.computed)
-		if _, err := c.Share(t.Context(), digest.Sum{}, wrong.request); err == nil {
+		if _, err := c.HandleShareRequest(t.Context(), digest.Sum{}, wrong.request); err == nil {
 			t.Error("it still takes part")
 		}
 		wrong.request.Incarnation = "2"
@@ -169,7 +169,7 @@ func TestLimit(t *testing.T) {
 	if n := len(diskStore(dir).listFiles()); n != 2 {
 		t.Errorf("%d passes are stored, want 2", n)
 	}
-	if _, err := cacheIn(dir, one-1).Share(t.Context(), digest.Sum{}, newWorker(t, "a", 0, 9).request); err == nil {
+	if _, err := cacheIn(dir, one-1).HandleShareRequest(t.Context(), digest.Sum{}, newWorker(t, "a", 0, 9).request); err == nil {
 		t.Error("a pass exceeds the limit")
 	}
 }
@@ -189,7 +189,7 @@ func TestInvalidRequests(t *testing.T) {
 		w := newWorker(t, fmt.Sprint(i), 0, 0)
 		w.turn(c)
 		change(w.request)
-		if _, err := c.Share(t.Context(), digest.Sum{}, w.request); !errors.Is(err, ErrInvalid) {
+		if _, err := c.HandleShareRequest(t.Context(), digest.Sum{}, w.request); !errors.Is(err, ErrInvalidRequest) {
 			t.Errorf("change %d: %v", i, err)
 		}
 	}
@@ -212,12 +212,12 @@ func TestCollect(t *testing.T) {
 		}
 		keep := func(first, n byte, want int) {
 			t.Helper()
-			images := Images{}
+			images := ImageDigestSet{}
 			for i := range n {
 				images.Add(digest.Sum{first + i})
 			}
-			if err := c.Collect(func() (Images, error) { return images, nil }); err != nil || c.Bytes() != int64(want) {
-				t.Errorf("%d bytes are left, want %d: %v", c.Bytes(), want, err)
+			if err := c.CollectGarbage(func() (ImageDigestSet, error) { return images, nil }); err != nil || c.DiskUsageBytes() != int64(want) {
+				t.Errorf("%d bytes are left, want %d: %v", c.DiskUsageBytes(), want, err)
 			}
 		}
 		keep(10, examples, examples*recordBytes(1)+2*recordBytes(maxFloatsPerExample))

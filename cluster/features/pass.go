@@ -119,12 +119,12 @@ func newExtractionPass(s diskStore) *extractionPass {
 func (p *extractionPass) addTable(table *featureTable, examples []Example) (missingBytes int64) {
 	wanted := make(map[digest.Sum]bool, len(examples))
 	for _, e := range examples {
-		wanted[e.Image] = true
+		wanted[e.ImageDigest] = true
 	}
 	found, first := p.store.findRecords(table.key, table.floatsPerExample, wanted), len(p.examples)
 	var unclaimed []uint32
 	for k, e := range examples {
-		p.examples = append(p.examples, passExample{Example: e, featureTable: table, recordLocation: found[e.Image]})
+		p.examples = append(p.examples, passExample{Example: e, featureTable: table, recordLocation: found[e.ImageDigest]})
 		if i := uint32(first + k); p.examples[i].isUnclaimed() {
 			unclaimed = append(unclaimed, i)
 		} else {
@@ -163,7 +163,7 @@ func (p *extractionPass) storeDeliveries(req *api.ShareFeaturesRequest, now time
 		var fresh []uint32
 		for ; len(rest) > 0 && p.examples[rest[0].Example].featureTable == table; rest = rest[1:] {
 			if f := rest[0]; p.examples[f.Example].path == "" && !slices.Contains(fresh, f.Example) {
-				records, fresh = appendRecord(records, p.examples[f.Example].Image, f.Values), append(fresh, f.Example)
+				records, fresh = appendRecord(records, p.examples[f.Example].ImageDigest, f.Values), append(fresh, f.Example)
 			}
 		}
 		if fresh == nil {
@@ -254,7 +254,7 @@ func (p *extractionPass) addFeaturesToReply(reply *api.ShareFeaturesResponse, cl
 		if d.clientID == client || e.path == "" {
 			continue
 		}
-		if values := from.readFeatures(e.recordLocation, e.Image, e.floatsPerExample); values != nil {
+		if values := from.readFeatures(e.recordLocation, e.ImageDigest, e.floatsPerExample); values != nil {
 			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.exampleIndex, Label: uint32(e.Label), Values: values}), bytes+len(values)
 			p.directDownloadBytes += int64(len(values))
 		} else if p.numLostRecords++; p.numLostRecords > len(p.examples) {

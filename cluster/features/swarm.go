@@ -51,9 +51,9 @@ type swarmOffer struct {
 	swarm     *swarm.Swarm
 }
 
-// Swarm returns the peer-to-peer download of the extraction pass with the given session ID, or nil if that
+// SwarmForSession returns the peer-to-peer download of the extraction pass with the given session ID, or nil if that
 // pass has none.
-func (c *Cache) Swarm(session uint64) *swarm.Swarm {
+func (c *Cache) SwarmForSession(session uint64) *swarm.Swarm {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, pass := range c.passesByID {
@@ -158,7 +158,7 @@ func encodePiece(examples []indexedExample) ([]byte, error) {
 	defer from.close()
 	piece := &api.FeaturePiece{}
 	for _, e := range examples {
-		values := from.readFeatures(e.recordLocation, e.Image, e.floatsPerExample)
+		values := from.readFeatures(e.recordLocation, e.ImageDigest, e.floatsPerExample)
 		if values == nil {
 			return nil, errRecordLost
 		}

@@ -15,7 +15,7 @@ func TestSwarmOrDownload(t *testing.T) {
 	c := cacheIn(dir, 1<<30)
 	share := func(client uint64, swarm bool, delivered ...*api.Feature) *api.ShareFeaturesResponse {
 		t.Helper()
-		reply, err := c.Share(t.Context(), digest.Sum{}, &api.ShareFeaturesRequest{
+		reply, err := c.HandleShareRequest(t.Context(), digest.Sum{}, &api.ShareFeaturesRequest{
 			Worker: "w", Client: client, Download: true, Swarm: swarm, Delivered: delivered,
 			Shelves: []*api.FeatureShelf{{Key: make([]byte, imageDigestBytes), Split: "train", Floats: 16 << 10}},
 		})
@@ -28,10 +28,10 @@ func TestSwarmOrDownload(t *testing.T) {
 	for i := range uint32(examples) {
 		all = append(all, &api.Feature{Example: i, Values: make([]byte, 64<<10)})
 	}
-	if alone := share(1, true, all...); alone.Swarm || c.Swarm(alone.Session) != nil {
+	if alone := share(1, true, all...); alone.Swarm || c.SwarmForSession(alone.Session) != nil {
 		t.Error("a single worker is offered a swarm")
 	}
-	if second := share(2, true); !second.Swarm || len(second.Features) > 0 || c.Swarm(second.Session) == nil || c.Swarm(second.Session+1) != nil {
+	if second := share(2, true); !second.Swarm || len(second.Features) > 0 || c.SwarmForSession(second.Session) == nil || c.SwarmForSession(second.Session+1) != nil {
 		t.Errorf("the second worker gets %d features; a swarm: %t", len(second.Features), second.Swarm)
 	}
 	if released := share(3, false); released.Swarm || len(released.Features) == 0 {
@@ -58,7 +58,7 @@ func TestFewFeaturesForManyWorkers(t *testing.T) {
 		req.Delivered = append(req.Delivered, &api.Feature{Example: i, Values: make([]byte, 4*floats)})
 	}
 	for req.Client = 1; req.Client <= workers; req.Client++ {
-		reply, err := c.Share(t.Context(), digest.Sum{}, req)
+		reply, err := c.HandleShareRequest(t.Context(), digest.Sum{}, req)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,11 +13,11 @@ import (
 	"convoy/job"
 )
 
-// FromCommit converts a committed Raft entry to one ledger row for each of its steps. unixNanos is the
-// proposer's clock, and recordChain is the result of RecordChain for the entry. Each row lists its workers in
+// RowsFromCommit converts a committed Raft entry to one ledger row for each of its steps. unixNanos is the
+// proposer's clock, and recordChain is the result of NextRecordChainHash for the entry. Each row lists its workers in
 // full, even if the entry says "same as the previous row", so that a row can be read alone. If the entry's
 // digests have the wrong length, Ledger.Append rejects the rows.
-func FromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChain []byte) []*api.LedgerRow {
+func RowsFromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, recordChain []byte) []*api.LedgerRow {
 	rows := make([]*api.LedgerRow, len(c.Rows))
 	chain, _ := digest.FromBytes(c.ChainBefore)
 	var workers []string
@@ -64,13 +64,13 @@ func workerName(table []string, worker uint32) string {
 	return ""
 }
 
-// RecordChain returns the value of the record chain, the ledger's audit hash chain, after a Raft entry. The
+// NextRecordChainHash returns the value of the record chain, the ledger's audit hash chain, after a Raft entry. The
 // value is the SHA-256 of the previous value (nil before the first entry), the proposer's clock, and the
 // entry's steps, sums, digests, times, audits and micro-batch assignments with the workers' names.
 //
 // The hash does not cover the job's ID, so it can be recomputed from the rows. Nor does it cover the
 // fields Measured and TookUs, which older clients do not know.
-func RecordChain(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
+func NextRecordChainHash(prev []byte, entry *api.StepCommit, unixNanos int64) []byte {
 	r := newRecordChainHasher(prev, entry.First, entry.ChainBefore, unixNanos)
 	var shares []*api.Share
 	for _, row := range entry.Rows {
@@ -195,7 +195,7 @@ func (v *chainVerifier) verifyRow(r *api.LedgerRow) error {
 	}
 	after := digest.Next(v.resultChain, digest.Gradient(g))
 	if !bytes.Equal(after[:], r.Chain) {
-		return &BrokenError{
+		return &BrokenChainError{
 			r.Step, "chain", truncateDigest(r.Chain), after[:],
 			fmt.Sprintf("step %d: the row says chain %x, its gradient gives %s: the row is of another run or was altered", r.Step, truncateDigest(r.Chain), after),
 		}
@@ -204,7 +204,7 @@ func (v *chainVerifier) verifyRow(r *api.LedgerRow) error {
 		v.entryHasher, v.entryFirstStep, v.entryRecordChain = newRecordChainHasher(v.recordChain, r.Step, v.resultChain[:], r.UnixNanos), r.Step, r.RecordChain
 	}
 	if !bytes.Equal(v.entryRecordChain, r.RecordChain) {
-		return &BrokenError{
+		return &BrokenChainError{
 			v.entryFirstStep, "record_chain", truncateDigest(v.entryRecordChain), v.entryHasher.sum(),
 			fmt.Sprintf("steps %d to %d: the rows do not give the record chain %x that they name: one of them was altered", v.entryFirstStep, r.Step-1, truncateDigest(v.entryRecordChain)),
 		}

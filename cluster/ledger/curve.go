@@ -5,17 +5,17 @@ import (
 	"convoy/job"
 )
 
-// NewCourse returns the empty training curve of a job that has not started.
-func NewCourse() *api.Course { return &api.Course{Lowest: &api.EpochSummary{}} }
+// NewTrainingCurve returns the empty training curve of a job that has not started.
+func NewTrainingCurve() *api.Course { return &api.Course{Lowest: &api.EpochSummary{}} }
 
-// Follow updates a job's training curve with its next ledger row. It is deterministic, so all replicas get
+// AddRowToTrainingCurve updates a job's training curve with its next ledger row. It is deterministic, so all replicas get
 // the same curve.
-func Follow(c *api.Course, row *api.LedgerRow, r *job.Recipe) {
+func AddRowToTrainingCurve(c *api.Course, row *api.LedgerRow, r *job.Recipe) {
 	train := trainingTotals{c.LossSum, c.Correct, c.Examples}
 	switch {
 	case row.Final:
 	case row.Evaluation:
-		EndEpoch(c, train.epochResult(row, r.StageAt(int(row.Step)).Index))
+		AddEpochToTrainingCurve(c, train.epochResult(row, r.StageAt(int(row.Step)).Index))
 		train = trainingTotals{}
 	default:
 		train.addRow(row)
@@ -23,16 +23,16 @@ func Follow(c *api.Course, row *api.LedgerRow, r *job.Recipe) {
 	c.LossSum, c.Correct, c.Examples = train.lossSum, train.numCorrect, train.numExamples
 }
 
-// EndEpoch updates a job's training curve with its next finished epoch. The curve tracks the latest epoch,
+// AddEpochToTrainingCurve updates a job's training curve with its next finished epoch. The curve tracks the latest epoch,
 // the best epoch that ended an earlier training stage, and the worst epoch after that one.
-func EndEpoch(c *api.Course, e Epoch) {
-	if last := c.Last; last != nil && int(last.Stage) < e.Stage {
+func AddEpochToTrainingCurve(c *api.Course, e EpochMetrics) {
+	if last := c.Last; last != nil && int(last.Stage) < e.StageIndex {
 		if c.Staged == nil || last.Score >= c.Staged.Score {
 			c.Staged = last
 		}
 	}
-	score, _ := e.Deciding().Metric(e.Deciding().Kind().Score())
-	c.Last = &api.EpochSummary{Epoch: uint32(e.Epoch), Stage: uint32(e.Stage), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Score: score}
+	score, _ := e.ScoresForModelSelection().Metric(e.ScoresForModelSelection().Kind().Score())
+	c.Last = &api.EpochSummary{Epoch: uint32(e.Number), Stage: uint32(e.StageIndex), TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy, Score: score}
 	if c.Lowest == nil || c.Staged == nil {
 		return
 	}

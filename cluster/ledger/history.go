@@ -10,14 +10,14 @@ import (
 	"convoy/job"
 )
 
-// Epoch holds the metrics of one epoch. The training metrics are averages over its steps, each measured
+// EpochMetrics holds the metrics of one epoch. The training metrics are averages over its steps, each measured
 // before that step's update. The other metrics come from the evaluation at the end of the epoch.
-type Epoch struct {
-	// Epoch is the epoch's position in the job, counted from 1.
-	Epoch int
-	// Stage is the index of the training stage that contains the epoch's last
+type EpochMetrics struct {
+	// Number is the epoch's position in the job, counted from 1.
+	Number int
+	// StageIndex is the index of the training stage that contains the epoch's last
 	// training step.
-	Stage int
+	StageIndex int
 	// LearningRate is the learning rate of the epoch's last training step.
 	LearningRate float32
 	// TrainLoss is the mean loss over the epoch's training examples.
@@ -30,19 +30,19 @@ type Epoch struct {
 	// some, Test is set only for the last epoch of a finished job. Both are nil
 	// if the job has no test examples.
 	Validation, Test *api.Scores
-	// Took is the duration of the epoch's training steps and evaluation, without interruptions of the job.
-	Took time.Duration
+	// Duration is the duration of the epoch's training steps and evaluation, without interruptions of the job.
+	Duration time.Duration
 }
 
-// Deciding returns the metrics by which epochs are compared: the validation metrics if there are any, and
+// ScoresForModelSelection returns the metrics by which epochs are compared: the validation metrics if there are any, and
 // otherwise the test metrics.
-func (e Epoch) Deciding() *api.Scores { return cmp.Or(e.Validation, e.Test) }
+func (e EpochMetrics) ScoresForModelSelection() *api.Scores { return cmp.Or(e.Validation, e.Test) }
 
-// History aggregates a job's ledger rows into the metrics of each epoch. The rows must start with step 0. An
+// EpochHistory aggregates a job's ledger rows into the metrics of each epoch. The rows must start with step 0. An
 // epoch that has not been evaluated yet is left out.
-func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, error) {
-	var history []Epoch
-	tally := Tally{Recipe: &r}
+func EpochHistory(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]EpochMetrics, error) {
+	var history []EpochMetrics
+	tally := EpochAggregator{Recipe: &r}
 	for row, err := range rows {
 		if err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 		if n := len(history); row.GetFinal() && n > 0 {
 			history[n-1].Test = api.ScoresOf(row)
 		}
-		if e, ended := tally.Add(row); ended {
+		if e, ended := tally.AddRow(row); ended {
 			e.LearningRate = r.LearningRate(int(row.GetStep()))
 			history = append(history, e)
 		}
@@ -61,19 +61,19 @@ func History(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]Epoch, erro
 	return history, nil
 }
 
-// A Tally aggregates ledger rows into epoch metrics, one row at a time and in constant memory. The zero value
+// A EpochAggregator aggregates ledger rows into epoch metrics, one row at a time and in constant memory. The zero value
 // is ready for the row of step 0.
-type Tally struct {
+type EpochAggregator struct {
 	// Recipe is the configuration of the job whose ledger rows are aggregated.
 	// It may be nil if the job has neither training stages nor local SGD. With
 	// local SGD, it lets each round count as its number of local steps.
 	Recipe *job.Recipe
-	// TrainingSteps is the number of training steps in all ledger rows added so
+	// NumTrainingSteps is the number of training steps in all ledger rows added so
 	// far.
-	TrainingSteps int
-	// Took is the total duration of the steps in all ledger rows added so far,
+	NumTrainingSteps int
+	// TotalStepTime is the total duration of the steps in all ledger rows added so far,
 	// without interruptions of the job.
-	Took time.Duration
+	TotalStepTime time.Duration
 
 	stopwatch StepTimer
 	// stepTimeAtEpochStart is the total duration of the steps before the
@@ -84,25 +84,25 @@ type Tally struct {
 	epochTotals trainingTotals
 }
 
-// Add accumulates the next ledger row. If the row is the evaluation that ends
+// AddRow accumulates the next ledger row. If the row is the evaluation that ends
 // an epoch, the method returns that epoch's metrics, with LearningRate unset.
-func (a *Tally) Add(row *api.LedgerRow) (e Epoch, ended bool) {
+func (a *EpochAggregator) AddRow(row *api.LedgerRow) (e EpochMetrics, ended bool) {
 	stage, batches := 0, 1
 	if r, step := a.Recipe, int(row.GetStep()); r != nil {
 		stage, batches = r.StageAt(step).Index, r.Sequence().Batches(step)
 	}
 	took, _ := a.stopwatch.MeasureStep(row, stage)
-	a.Took += took
+	a.TotalStepTime += took
 	if row.GetFinal() {
 		return e, false
 	}
 	if !row.GetEvaluation() {
-		a.TrainingSteps += batches
+		a.NumTrainingSteps += batches
 		a.epochTotals.addRow(row)
 		return e, false
 	}
 	e = a.epochTotals.epochResult(row, stage)
-	e.Took, a.stepTimeAtEpochStart, a.epochTotals = a.Took-a.stepTimeAtEpochStart, a.Took, trainingTotals{}
+	e.Duration, a.stepTimeAtEpochStart, a.epochTotals = a.TotalStepTime-a.stepTimeAtEpochStart, a.TotalStepTime, trainingTotals{}
 	return e, true
 }
 
@@ -124,9 +124,9 @@ func (t *trainingTotals) addRow(r *api.LedgerRow) {
 }
 
 // epochResult combines the accumulated training totals with the row of an epoch's evaluation.
-func (t *trainingTotals) epochResult(evaluation *api.LedgerRow, stage int) Epoch {
+func (t *trainingTotals) epochResult(evaluation *api.LedgerRow, stage int) EpochMetrics {
 	n := float64(max(1, t.numExamples))
-	e := Epoch{Epoch: int(evaluation.GetEpoch()), Stage: stage, TrainLoss: t.lossSum / n, TrainAccuracy: float64(t.numCorrect) / n}
+	e := EpochMetrics{Number: int(evaluation.GetEpoch()), StageIndex: stage, TrainLoss: t.lossSum / n, TrainAccuracy: float64(t.numCorrect) / n}
 	if evaluation.GetValidation() {
 		e.Validation = api.ScoresOf(evaluation)
 	} else if !evaluation.GetBlank() {

@@ -39,20 +39,20 @@ func TestHistory(t *testing.T) {
 		{Step: 4, Epoch: 2, LossSum: 1, Examples: 1, UnixNanos: 6e9},
 		{Step: 5, Epoch: 2, Evaluation: true, LossSum: 1, Correct: 7, Top5: 10, Examples: 10, UnixNanos: 9e9},
 	}
-	want := []Epoch{
+	want := []EpochMetrics{
 		{1, 0, 0.5, 1.8, 0.4, nil, &api.Scores{Loss: 0.5, Accuracy: 0.3, Top5: 0.9}, 2 * time.Second},
 		{2, 0, 0.25, 1, 0.8, nil, &api.Scores{Loss: 0.1, Accuracy: 0.7, Top5: 1}, 5 * time.Second},
 	}
 	for n, epochs := range map[int]int{0: 0, 2: 0, 3: 1, 5: 1, 6: 2} {
-		got, err := History(r, each(rows[:n], nil))
-		if err != nil || !slices.EqualFunc(got, want[:epochs], func(a, b Epoch) bool { return reflect.DeepEqual(a, b) }) {
+		got, err := EpochHistory(r, each(rows[:n], nil))
+		if err != nil || !slices.EqualFunc(got, want[:epochs], func(a, b EpochMetrics) bool { return reflect.DeepEqual(a, b) }) {
 			t.Errorf("%d rows: %+v, %v, want %+v", n, got, err, want[:epochs])
 		}
 	}
-	if _, err := History(r, each(rows[:4], errors.New("broken"))); err == nil || err.Error() != "broken" {
+	if _, err := EpochHistory(r, each(rows[:4], errors.New("broken"))); err == nil || err.Error() != "broken" {
 		t.Errorf("a ledger that breaks off gives %v", err)
 	}
-	if _, err := History(r, each([]*api.LedgerRow{{Step: 6}}, nil)); err == nil || !strings.Contains(err.Error(), "another recipe") {
+	if _, err := EpochHistory(r, each([]*api.LedgerRow{{Step: 6}}, nil)); err == nil || !strings.Contains(err.Error(), "another recipe") {
 		t.Errorf("a step beyond the last gives %v", err)
 	}
 }
@@ -77,8 +77,8 @@ func TestHistoryLeavesOutBreaks(t *testing.T) {
 			}
 			rows = append(rows, &api.LedgerRow{Step: uint64(step), Epoch: uint32(step/11 + 1), Evaluation: step%11 == 10, Examples: 4, UnixNanos: at})
 		}
-		got, err := History(r, each(rows, nil))
-		if err != nil || len(got) != 2 || got[0].Took != c.first || got[1].Took != c.second {
+		got, err := EpochHistory(r, each(rows, nil))
+		if err != nil || len(got) != 2 || got[0].Duration != c.first || got[1].Duration != c.second {
 			t.Errorf("a break %s: %+v, %v, want %v and %v", name, got, err, c.first, c.second)
 		}
 	}
@@ -98,23 +98,23 @@ func TestSecondsOfRoundsAndStages(t *testing.T) {
 			}
 			rows = append(rows, row)
 		}
-		got, err := History(r, each(rows, nil))
-		if err != nil || len(got) != 2 || got[0].Took != first || got[1].Took != 31*time.Second || got[1].Stage != 1 {
+		got, err := EpochHistory(r, each(rows, nil))
+		if err != nil || len(got) != 2 || got[0].Duration != first || got[1].Duration != 31*time.Second || got[1].StageIndex != 1 {
 			t.Errorf("measured %v: %+v, %v", measured, got, err)
 		}
 	}
 }
 
 func TestCourseKeepsTheLowestEpochAfterTheBestStage(t *testing.T) {
-	c, older := NewCourse(), &api.Course{}
+	c, older := NewTrainingCurve(), &api.Course{}
 	for i, e := range []struct {
 		stage  int
 		score  float64
 		lowest uint32
 	}{{0, 0.1, 0}, {0, 0.8, 0}, {1, 0.6, 3}, {1, 0.5, 4}, {1, 0.9, 4}, {2, 0.7, 6}, {2, 0.8, 6}, {3, 0.75, 6}} {
-		epoch := Epoch{Epoch: i + 1, Stage: e.stage, Test: &api.Scores{Accuracy: e.score}}
-		EndEpoch(c, epoch)
-		EndEpoch(older, epoch)
+		epoch := EpochMetrics{Number: i + 1, StageIndex: e.stage, Test: &api.Scores{Accuracy: e.score}}
+		AddEpochToTrainingCurve(c, epoch)
+		AddEpochToTrainingCurve(older, epoch)
 		if c.Lowest.Epoch != e.lowest || older.Lowest != nil {
 			t.Errorf("after epoch %d the lowest is %v, want epoch %d; an older course has %v", i+1, c.Lowest, e.lowest, older.Lowest)
 		}
@@ -126,9 +126,9 @@ func TestCourseKeepsTheBestEndOfAStage(t *testing.T) {
 	c := &api.Course{}
 	for i, right := range []uint32{10, 9, 8, 7} {
 		step := uint64(3 * i)
-		Follow(c, &api.LedgerRow{Step: step, LossSum: float64(right), Correct: 3, Examples: 4}, &r)
-		Follow(c, &api.LedgerRow{Step: step + 1, LossSum: 2, Examples: 2}, &r)
-		Follow(c, &api.LedgerRow{Step: step + 2, Epoch: uint32(i + 1), Evaluation: true, Correct: right, Examples: 10}, &r)
+		AddRowToTrainingCurve(c, &api.LedgerRow{Step: step, LossSum: float64(right), Correct: 3, Examples: 4}, &r)
+		AddRowToTrainingCurve(c, &api.LedgerRow{Step: step + 1, LossSum: 2, Examples: 2}, &r)
+		AddRowToTrainingCurve(c, &api.LedgerRow{Step: step + 2, Epoch: uint32(i + 1), Evaluation: true, Correct: right, Examples: 10}, &r)
 	}
 	if l := c.Last; c.Staged.Epoch != 2 || c.Staged.Score != 0.9 || l.Stage != 2 || l.TrainLoss != 1.5 || l.TrainAccuracy != 0.5 {
 		t.Error(c)

@@ -43,9 +43,9 @@ type ledgerFile interface {
 // ErrDamaged means that the ledger file was modified or corrupted in a way that a crash cannot explain.
 var ErrDamaged = errors.New("the file is damaged; move it away, and its rows are fetched from the other replicas")
 
-// ErrDisk means that a write failed because the disk is full or broken. Rows that were appended earlier are
+// ErrDiskWrite means that a write failed because the disk is full or broken. Rows that were appended earlier are
 // still in the ledger.
-var ErrDisk = errors.New("free or repair the disk, and start again")
+var ErrDiskWrite = errors.New("free or repair the disk, and start again")
 
 // A Ledger is the open, append-only file with one row for each committed step of a job. It is safe for
 // concurrent use. Its rows start at step 0, have no gaps, and continue both hash chains.
@@ -74,14 +74,14 @@ type Ledger struct {
 // gradients), which must match the file's header. If initialChain is zero, Open
 // accepts any existing ledger.
 //
-// Open truncates a record that a crash has left incomplete (see Ledger.Torn).
+// Open truncates a record that a crash has left incomplete (see Ledger.TruncatedTailBytes).
 // If the rows do not match their hash chains, Open returns an error and changes
 // nothing.
 func Open(path string, initialChain digest.Sum) (*Ledger, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) && !initialChain.IsZero() {
 		if err := createEmptyLedger(path, initialChain); err != nil {
-			return nil, fmt.Errorf("create ledger %s: %w; %w", path, err, ErrDisk)
+			return nil, fmt.Errorf("create ledger %s: %w; %w", path, err, ErrDiskWrite)
 		}
 		f, err = os.OpenFile(path, os.O_RDWR, 0)
 	}
@@ -153,7 +153,7 @@ func (l *Ledger) scanAndRepair(size int64) error {
 		case errors.Is(err, errIncompleteRecord) && !isFollowedByValidRecord(in, offset, size):
 			l.tornBytes = size - offset
 			if err := errors.Join(l.file.Truncate(offset), l.file.Sync()); err != nil {
-				return fmt.Errorf("cut the torn tail of ledger %s: %w; %w", l.path, err, ErrDisk)
+				return fmt.Errorf("cut the torn tail of ledger %s: %w; %w", l.path, err, ErrDiskWrite)
 			}
 			return nil
 		case errors.Is(err, errIncompleteRecord):
@@ -214,21 +214,21 @@ func readRow(in io.ReaderAt, offset, size int64) (row *api.LedgerRow, end int64,
 	return row, offset + recordPrefixSize + n, nil
 }
 
-// Torn returns how many bytes of a torn write Open has truncated, which is 0 after a clean shutdown. The
-// caller should log the number, and append the rows from Ledger.Next on again.
-func (l *Ledger) Torn() int64 { return l.tornBytes }
+// TruncatedTailBytes returns how many bytes of a torn write Open has truncated, which is 0 after a clean shutdown. The
+// caller should log the number, and append the rows from Ledger.NextStep on again.
+func (l *Ledger) TruncatedTailBytes() int64 { return l.tornBytes }
 
-// Chain0 returns the initial value of the result chain, the hash chain over the job's gradients.
-func (l *Ledger) Chain0() digest.Sum { return l.initialChain }
+// InitialChainHash returns the initial value of the result chain, the hash chain over the job's gradients.
+func (l *Ledger) InitialChainHash() digest.Sum { return l.initialChain }
 
-// Next returns the step that the next appended row must have. It equals the number of rows.
-func (l *Ledger) Next() uint64 {
+// NextStep returns the step that the next appended row must have. It equals the number of rows.
+func (l *Ledger) NextStep() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.tailVerifier.nextStep
 }
 
-// Append adds consecutive rows to the ledger. The first row's step must not be greater than Ledger.Next.
+// Append adds consecutive rows to the ledger. The first row's step must not be greater than Ledger.NextStep.
 // Rows that the ledger already has must equal the stored ones, and are skipped. If Append returns an error,
 // it has added no row. The rows are durable only after Sync.
 func (l *Ledger) Append(rows ...*api.LedgerRow) error {
@@ -266,10 +266,10 @@ func (l *Ledger) Append(rows ...*api.LedgerRow) error {
 	if _, err := l.file.WriteAt(records, offset); err != nil {
 		err = fmt.Errorf("append to ledger %s: %w", l.path, err)
 		if cut := l.file.Truncate(offset); cut != nil {
-			l.fatalErr = fmt.Errorf("%w, nor could the torn row be cut off: %w; %w", err, cut, ErrDisk)
+			l.fatalErr = fmt.Errorf("%w, nor could the torn row be cut off: %w; %w", err, cut, ErrDiskWrite)
 			return l.fatalErr
 		}
-		return fmt.Errorf("%w; %w", err, ErrDisk)
+		return fmt.Errorf("%w; %w", err, ErrDiskWrite)
 	}
 	l.rowOffsets, l.tailVerifier = append(l.rowOffsets, offsets...), tail
 	return nil
@@ -360,7 +360,7 @@ func (l *Ledger) Sync() error {
 		return l.fatalErr
 	}
 	if err := l.file.Sync(); err != nil {
-		l.fatalErr = fmt.Errorf("sync ledger %s: %w; %w", l.path, err, ErrDisk)
+		l.fatalErr = fmt.Errorf("sync ledger %s: %w; %w", l.path, err, ErrDiskWrite)
 		return l.fatalErr
 	}
 	return nil

@@ -40,8 +40,8 @@ func run() (rows []*api.LedgerRow) {
 			c.Rows = append(c.Rows, row)
 			chain = digest.Next(chain, g)
 		}
-		head = RecordChain(head, c, int64(1000+first))
-		rows = append(rows, FromCommit(seq, c, int64(1000+first), head)...)
+		head = NextRecordChainHash(head, c, int64(1000+first))
+		rows = append(rows, RowsFromCommit(seq, c, int64(1000+first), head)...)
 	}
 	return rows
 }
@@ -72,8 +72,8 @@ func mustAppend(t *testing.T, l *Ledger, rows ...*api.LedgerRow) {
 // check reads the ledger from a step on and compares.
 func check(t *testing.T, l *Ledger, from int, want []*api.LedgerRow) {
 	t.Helper()
-	if l.Next() != uint64(len(want)) {
-		t.Fatalf("next step %d, want %d", l.Next(), len(want))
+	if l.NextStep() != uint64(len(want)) {
+		t.Fatalf("next step %d, want %d", l.NextStep(), len(want))
 	}
 	i := from
 	for row, err := range l.Rows(uint64(from)) {
@@ -111,8 +111,8 @@ func TestRowsReadBack(t *testing.T) {
 	}
 	defer shut(t, again)
 	check(t, again, 0, rows)
-	if again.Torn() != 0 || again.Chain0() != start || !bytes.Equal(rows[len(rows)-1].Chain, chainOf(again)) {
-		t.Errorf("torn %d, begins with %s, ends with %s", again.Torn(), again.Chain0(), again.tailVerifier.resultChain)
+	if again.TruncatedTailBytes() != 0 || again.InitialChainHash() != start || !bytes.Equal(rows[len(rows)-1].Chain, chainOf(again)) {
+		t.Errorf("torn %d, begins with %s, ends with %s", again.TruncatedTailBytes(), again.InitialChainHash(), again.tailVerifier.resultChain)
 	}
 }
 
@@ -156,11 +156,11 @@ func TestTornAtEveryByte(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%d of %d bytes: %v", size, len(content), err)
 			}
-			if want := int64(size+zeros) - whole.rowOffsets[held]; l.Torn() > want || l.Torn() < want-100 {
-				t.Errorf("%d of %d bytes: cut off %d, want %d", size, len(content), l.Torn(), want)
+			if want := int64(size+zeros) - whole.rowOffsets[held]; l.TruncatedTailBytes() > want || l.TruncatedTailBytes() < want-100 {
+				t.Errorf("%d of %d bytes: cut off %d, want %d", size, len(content), l.TruncatedTailBytes(), want)
 			}
-			if l.Next() < uint64(held) {
-				t.Fatalf("%d of %d bytes: %d rows, want %d", size, len(content), l.Next(), held)
+			if l.NextStep() < uint64(held) {
+				t.Fatalf("%d of %d bytes: %d rows, want %d", size, len(content), l.NextStep(), held)
 			}
 			if err := l.Append(rows...); err != nil {
 				t.Fatal(err)
@@ -370,7 +370,7 @@ func FuzzRows(f *testing.F) {
 		}
 		l := mustOpen(t, filepath.Join(t.TempDir(), "ledger"))
 		taken := 0
-		for row, err := range Checked(start, given) {
+		for row, err := range VerifyHashChains(start, given) {
 			if err != nil {
 				break
 			}
@@ -380,7 +380,7 @@ func FuzzRows(f *testing.F) {
 			taken++
 		}
 		check(t, l, 0, rows[:taken])
-		_, _ = History(job.Recipe{Batch: 3, MicroBatches: 4, Epochs: 4, Data: job.Data{Train: 10, Test: 2}}, given)
+		_, _ = EpochHistory(job.Recipe{Batch: 3, MicroBatches: 4, Epochs: 4, Data: job.Data{Train: 10, Test: 2}}, given)
 	})
 }
 
@@ -415,8 +415,8 @@ func FuzzOpen(f *testing.F) {
 			}
 			n++
 		}
-		if n != l.Next() {
-			t.Errorf("%d rows, next step %d", n, l.Next())
+		if n != l.NextStep() {
+			t.Errorf("%d rows, next step %d", n, l.NextStep())
 		}
 	})
 }

@@ -10,11 +10,11 @@ import (
 	"convoy/api"
 )
 
-// Read iterates over the rows of the ledger at path without modifying the file.
+// ReadRows iterates over the rows of the ledger at path without modifying the file.
 // Another process may be appending, so an incomplete record ends the iteration
 // without an error. The iterator verifies the hash chains, and stops after
 // yielding an error.
-func Read(path string) iter.Seq2[*api.LedgerRow, error] {
+func ReadRows(path string) iter.Seq2[*api.LedgerRow, error] {
 	return func(yield func(*api.LedgerRow, error) bool) {
 		f, err := os.Open(path)
 		if err != nil {
@@ -38,8 +38,8 @@ func Read(path string) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
-// Is reports whether the file at path starts with a valid ledger header.
-func Is(path string) bool {
+// IsLedgerFile reports whether the file at path starts with a valid ledger header.
+func IsLedgerFile(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return false

@@ -29,7 +29,7 @@ func TestRead(t *testing.T) {
 			want = 8
 		}
 		got := 0
-		for row, err := range Read(path) {
+		for row, err := range ReadRows(path) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -42,7 +42,7 @@ func TestRead(t *testing.T) {
 			t.Errorf("%d bytes torn: %d rows, want %d; the file has %d bytes, %v", torn, got, want, info.Size(), err)
 		}
 	}
-	for _, err := range Read(path) {
+	for _, err := range ReadRows(path) {
 		if err != nil {
 			t.Error(err)
 		}
@@ -63,7 +63,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 	for file, want := range map[string]string{path: "is not a ledger of this version", path + "x": "no such file"} {
 		var got error
-		for _, err := range Read(file) {
+		for _, err := range ReadRows(file) {
 			got = err
 		}
 		if got == nil || !strings.Contains(got.Error(), want) {

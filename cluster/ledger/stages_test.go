@@ -15,7 +15,7 @@ func TestPatienceCountsInTheLastStage(t *testing.T) {
 	}
 	var s *api.Standing
 	for step := range r.Sequence().Len() {
-		s = After(s, &api.StepRow{Step: uint64(step), Correct: 1, Examples: 2}, &r, "")
+		s = BestEpochStatusAfter(s, &api.StepRow{Step: uint64(step), Correct: 1, Examples: 2}, &r, "")
 	}
 	if want := uint64(6 * r.Sequence().PerEpoch()); s.GetStopStep() != want {
 		t.Errorf("it stops at step %d, want %d", s.GetStopStep(), want)

@@ -39,7 +39,7 @@ func TestChecked(t *testing.T) {
 	} {
 		passed := 0
 		var end error
-		for row, err := range Checked(c.from, each(c.rows, c.end)) {
+		for row, err := range VerifyHashChains(c.from, each(c.rows, c.end)) {
 			if end = err; err != nil {
 				break
 			}
@@ -48,13 +48,13 @@ func TestChecked(t *testing.T) {
 			}
 			passed++
 		}
-		var broken *BrokenError
+		var broken *BrokenChainError
 		switch {
 		case passed != c.good:
 			t.Errorf("%s: %d rows are passed on, want %d", name, passed, c.good)
 		case c.chain == "" && !errors.Is(end, c.end):
 			t.Errorf("%s: ends with %v, want %v", name, end, c.end)
-		case c.chain != "" && (!errors.As(end, &broken) || broken.Step != c.step || broken.Chain != c.chain || len(broken.Held) != 32 || len(broken.Computed) != 32):
+		case c.chain != "" && (!errors.As(end, &broken) || broken.Step != c.step || broken.ChainName != c.chain || len(broken.StoredHash) != 32 || len(broken.ComputedHash) != 32):
 			t.Errorf("%s: ends with %v (%+v), want %s broken at step %d", name, end, broken, c.chain, c.step)
 		}
 	}

@@ -25,12 +25,12 @@ import (
 	"time"
 )
 
-// Header is the gRPC metadata key under which a caller sends the ID of the cluster that it belongs to.
-const Header = "convoy-cluster"
+// ClusterIDMetadataKey is the gRPC metadata key under which a caller sends the ID of the cluster that it belongs to.
+const ClusterIDMetadataKey = "convoy-cluster"
 
-// Refused is the reason in the gRPC error details when a call is rejected because the caller's cluster ID
+// WrongClusterReason is the reason in the gRPC error details when a call is rejected because the caller's cluster ID
 // (see ClusterIDMetadataKey) is that of another cluster.
-const Refused = "OTHER_CLUSTER"
+const WrongClusterReason = "OTHER_CLUSTER"
 
 // The generation part of a cluster ID is its creation time in Unix milliseconds, as fixed-width
 // hexadecimal, followed by a random salt. The salt distinguishes generations that have the same time.
@@ -39,20 +39,22 @@ const (
 	saltLength         = 10
 )
 
-// New returns a random ID for a newly bootstrapped cluster.
-func New() string { return rand.Text() }
+// NewClusterID returns a random ID for a newly bootstrapped cluster.
+func NewClusterID() string { return rand.Text() }
 
-// Origin returns a cluster ID without its generation. That is the ID that the cluster had before any
+// WithoutGeneration returns a cluster ID without its generation. That is the ID that the cluster had before any
 // recovery or restore.
-func Origin(clusterID string) string {
+func WithoutGeneration(clusterID string) string {
 	origin, _, _ := strings.Cut(clusterID, ".")
 	return origin
 }
 
-// Next returns the ID for a cluster that succeeds the cluster clusterID through a recovery or a
+// NextGenerationID returns the ID for a cluster that succeeds the cluster clusterID through a recovery or a
 // restore. The new generation has the current time, so of two successors of one cluster, the later one
 // takes precedence.
-func Next(clusterID string) string { return NextGenerationIDAt(clusterID, time.Now(), rand.Text()) }
+func NextGenerationID(clusterID string) string {
+	return NextGenerationIDAt(clusterID, time.Now(), rand.Text())
+}
 
 // NextGenerationIDAt is NextGenerationID with an explicit time and salt, so that several coordinators can derive
 // the same cluster ID. salt must have at least 26 characters. The new generation sorts after that of
@@ -66,17 +68,17 @@ func NextGenerationIDAt(clusterID string, at time.Time, salt string) string {
 	return fmt.Sprintf("%s.%0*x%s", origin, timestampHexDigits, max(at.UnixMilli(), before+1), salt[:saltLength])
 }
 
-// Continues reports whether clusterID equals earlierID, or is a later generation of the same
+// IsSameOrLaterGeneration reports whether clusterID equals earlierID, or is a later generation of the same
 // cluster.
-func Continues(clusterID, earlierID string) bool {
-	return Origin(clusterID) == Origin(earlierID) && clusterID >= earlierID
+func IsSameOrLaterGeneration(clusterID, earlierID string) bool {
+	return WithoutGeneration(clusterID) == WithoutGeneration(earlierID) && clusterID >= earlierID
 }
 
-// Replaces reports whether clusterID is a strictly later generation of the cluster with the ID
+// IsLaterGeneration reports whether clusterID is a strictly later generation of the cluster with the ID
 // earlierID: a successor through a recovery or a restore.
-func Replaces(clusterID, earlierID string) bool {
-	return clusterID != earlierID && Continues(clusterID, earlierID)
+func IsLaterGeneration(clusterID, earlierID string) bool {
+	return clusterID != earlierID && IsSameOrLaterGeneration(clusterID, earlierID)
 }
 
-// Differ reports whether two cluster IDs are both known (not empty) and are different.
-func Differ(a, b string) bool { return a != "" && b != "" && a != b }
+// AreKnownAndDifferent reports whether two cluster IDs are both known (not empty) and are different.
+func AreKnownAndDifferent(a, b string) bool { return a != "" && b != "" && a != b }

@@ -7,27 +7,27 @@ import (
 	"convoy/internal/numeric/measure"
 )
 
-// Cluster is a snapshot of the cluster-wide metrics. Only the leader exports them, so that a sum over all
+// ClusterSnapshot is a snapshot of the cluster-wide metrics. Only the leader exports them, so that a sum over all
 // coordinators counts nothing twice.
-type Cluster struct {
-	Jobs       []Job // the jobs that get per-job time series; their number is bounded
-	Phases     map[api.Phase]int
-	Workers    Workers
-	Voters     int  // the number of coordinators that vote in Raft, whether they are up or down
-	Webhook    bool // true if a webhook is configured to report finished jobs
-	Unreported int  // the number of finished jobs that the webhook has not yet reported
+type ClusterSnapshot struct {
+	Jobs                []JobSnapshot // the jobs that get per-job time series; their number is bounded
+	JobCountByPhase     map[api.Phase]int
+	WorkerCounts        WorkerCounts
+	VoterCount          int  // the number of coordinators that vote in Raft, whether they are up or down
+	WebhookEnabled      bool // true if a webhook is configured to report finished jobs
+	PendingWebhookCount int  // the number of finished jobs that the webhook has not yet reported
 }
 
-// Job is the status of one job from which the per-job Prometheus time series are exported.
-type Job struct {
+// JobSnapshot is the status of one job from which the per-job Prometheus time series are exported.
+type JobSnapshot struct {
 	*api.JobStatus
-	Displaced bool // the job is waiting because other jobs occupy the workers that it needs
-	InRound   bool // the job's workers are computing a round of local SGD that is not overdue
+	WaitingForOtherJobs bool // the job is waiting because other jobs occupy the workers that it needs
+	InLocalSGDRound     bool // the job's workers are computing a round of local SGD that is not overdue
 }
 
-// Workers holds the number of workers in each state; every worker counts in exactly one state. A worker
+// WorkerCounts holds the number of workers in each state; every worker counts in exactly one state. A worker
 // is unable to train if it reports a problem, and is lost if it has disappeared.
-type Workers struct{ Busy, Idle, Quarantined, Unfit, Lost int }
+type WorkerCounts struct{ Busy, Idle, Quarantined, UnableToTrain, RecentlyLost int }
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("convoy_"+name, help, labels, nil)
@@ -61,9 +61,9 @@ var (
 	jobWaitingForOtherJobs = newDesc("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
 )
 
-// Cluster registers the cluster-wide metrics. snapshot is called at each Prometheus scrape, and must return
+// RegisterClusterMetrics registers the cluster-wide metrics. snapshot is called at each Prometheus scrape, and must return
 // nil unless this coordinator is the leader.
-func (r *Replica) Cluster(snapshot func() *Cluster) {
+func (r *Replica) RegisterClusterMetrics(snapshot func() *ClusterSnapshot) {
 	r.registry.MustRegister(collectorFunc(func(out metricSink) {
 		if c := snapshot(); c != nil {
 			c.collect(out)
@@ -71,26 +71,26 @@ func (r *Replica) Cluster(snapshot func() *Cluster) {
 	}))
 }
 
-func (c *Cluster) collect(out metricSink) {
+func (c *ClusterSnapshot) collect(out metricSink) {
 	for number := range api.Phase_name {
 		if p := api.Phase(number); p != api.Phase_PHASE_UNSPECIFIED {
-			out.sendGauge(jobsByPhase, float64(c.Phases[p]), p.Name())
+			out.sendGauge(jobsByPhase, float64(c.JobCountByPhase[p]), p.Name())
 		}
 	}
-	w := c.Workers
-	for state, n := range map[string]int{"busy": w.Busy, "idle": w.Idle, "quarantined": w.Quarantined, "unfit": w.Unfit, "lost": w.Lost} {
+	w := c.WorkerCounts
+	for state, n := range map[string]int{"busy": w.Busy, "idle": w.Idle, "quarantined": w.Quarantined, "unfit": w.UnableToTrain, "lost": w.RecentlyLost} {
 		out.sendGauge(workersByState, float64(n), state)
 	}
-	out.sendGauge(raftVoters, float64(c.Voters))
-	if c.Webhook {
-		out.sendGauge(webhookPending, float64(c.Unreported))
+	out.sendGauge(raftVoters, float64(c.VoterCount))
+	if c.WebhookEnabled {
+		out.sendGauge(webhookPending, float64(c.PendingWebhookCount))
 	}
 	for _, j := range c.Jobs {
 		j.collect(out)
 	}
 }
 
-func (j Job) collect(out metricSink) {
+func (j JobSnapshot) collect(out metricSink) {
 	out.sendGauge(jobPhase, 1, j.Job, j.Phase.Name(), j.Sweep)
 	out.sendGauge(jobStepsDone, float64(j.Step), j.Job)
 	out.sendGauge(jobStepsTotal, float64(j.Steps), j.Job)
@@ -122,8 +122,8 @@ func (j Job) collect(out metricSink) {
 	}
 	out.sendGauge(jobImagesPerSecond, j.ImagesPerSecond, j.Job)
 	out.sendGauge(jobWorkers, float64(j.Workers), j.Job)
-	out.sendGauge(jobWaitingForOtherJobs, boolToFloat(j.Displaced), j.Job)
-	out.sendGauge(jobInLocalSGDRound, boolToFloat(j.InRound), j.Job)
+	out.sendGauge(jobWaitingForOtherJobs, boolToFloat(j.WaitingForOtherJobs), j.Job)
+	out.sendGauge(jobInLocalSGDRound, boolToFloat(j.InLocalSGDRound), j.Job)
 }
 
 // collectorFunc adapts a function to prometheus.Collector. The function runs at each scrape. The collector

@@ -27,15 +27,15 @@ func (r *Replica) RegisterDiskMetrics(measure func() *api.DiskSpace) {
 	}))
 }
 
-// Key registers the gauge for the expiry time of the process's stored TLS certificate. Register the gauge
+// RegisterTLSKeyExpiry registers the gauge for the expiry time of the process's stored TLS certificate. Register the gauge
 // only once.
-func (p *Process) Key(expires func() time.Time) {
+func (p *Process) RegisterTLSKeyExpiry(expires func() time.Time) {
 	p.registry.MustRegister(collectorFunc(func(out metricSink) { out.sendGauge(keyExpiry, float64(expires().Unix())) }))
 }
 
-// Release registers the metric convoy_build_info, whose label is the program's version. Register the
+// RegisterBuildInfo registers the metric convoy_build_info, whose label is the program's version. Register the
 // metric only once.
-func (p *Process) Release(release string) {
+func (p *Process) RegisterBuildInfo(release string) {
 	p.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "convoy_build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": release},
 	}, func() float64 { return 1 }))

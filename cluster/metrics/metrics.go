@@ -23,19 +23,19 @@ import (
 // These are the values of the label "what" of convoy_repairs_total. They name the kind of object that was
 // fetched again because it was lost or damaged.
 const (
-	Gradient      = "gradient"
-	State         = "state"
-	Checkpoint    = "checkpoint"
-	LedgerRow     = "ledger_row"
-	LabelShard    = "shard"
-	LabelManifest = "manifest"
+	LabelGradient   = "gradient"
+	LabelTrainState = "state"
+	LabelCheckpoint = "checkpoint"
+	LabelLedgerRow  = "ledger_row"
+	LabelShard      = "shard"
+	LabelManifest   = "manifest"
 )
 
 // These constants and LabelTrainState are the values of the label "what" of convoy_sent_bytes_total. They
 // name the kind of data that a coordinator has sent.
 const (
-	Features = "features"
-	Teacher  = "teacher"
+	LabelFeatures     = "features"
+	LabelTeacherModel = "teacher"
 )
 
 // Process holds a process's Prometheus registry, and the metrics that every kind of process exports. It is
@@ -56,8 +56,8 @@ func newProcess() Process {
 	return p
 }
 
-// Page returns the HTTP handler that serves the process's metrics at /metrics.
-func (p *Process) Page() http.Handler {
+// HTTPHandler returns the HTTP handler that serves the process's metrics at /metrics.
+func (p *Process) HTTPHandler() http.Handler {
 	return promhttp.HandlerFor(p.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 8})
 }
 
@@ -73,13 +73,13 @@ func newGauge(name, help string) prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 }
 
-// Repaired counts n objects that were fetched again because they were lost or damaged. kind is the kind
+// CountRepairs counts n objects that were fetched again because they were lost or damaged. kind is the kind
 // of object, such as LabelGradient.
-func (p *Process) Repaired(kind string, n int) { p.repairs.WithLabelValues(kind).Add(float64(n)) }
+func (p *Process) CountRepairs(kind string, n int) { p.repairs.WithLabelValues(kind).Add(float64(n)) }
 
-// RefusedMessage counts a bus message that this process rejected. kind and reason must come from fixed
+// CountRejectedMessage counts a bus message that this process rejected. kind and reason must come from fixed
 // lists, because they become label values.
-func (p *Process) RefusedMessage(kind, reason string) {
+func (p *Process) CountRejectedMessage(kind, reason string) {
 	p.rejectedMessages.WithLabelValues(kind, reason).Inc()
 }
 
@@ -88,16 +88,16 @@ type Replica struct {
 	Process
 	rejectedCalls, sentBytes *prometheus.CounterVec
 
-	// Lag is the number of training steps that this replica holds but Raft has not yet committed, for the
+	// CommitLagSteps is the number of training steps that this replica holds but Raft has not yet committed, for the
 	// job with the most such steps.
-	Lag prometheus.Gauge
-	// Planned is the number of workers that the leader's current work plans use.
-	Planned prometheus.Gauge
-	// Active and QueuedJobs count the jobs whose training state is in memory, and the jobs that wait for
+	CommitLagSteps prometheus.Gauge
+	// WorkersInPlans is the number of workers that the leader's current work plans use.
+	WorkersInPlans prometheus.Gauge
+	// ActiveJobs and QueuedJobs count the jobs whose training state is in memory, and the jobs that wait for
 	// admission.
-	Active, Queued prometheus.Gauge
-	// Leads is 1 while this coordinator is the Raft leader, and 0 otherwise.
-	Leads prometheus.Gauge
+	ActiveJobs, QueuedJobs prometheus.Gauge
+	// IsLeader is 1 while this coordinator is the Raft leader, and 0 otherwise.
+	IsLeader prometheus.Gauge
 	// LeaderChanges counts the changes of the Raft leader that this coordinator has seen, including
 	// changes from and to having no leader.
 	LeaderChanges prometheus.Counter
@@ -117,20 +117,20 @@ func NewReplica() *Replica {
 		WebhooksAbandoned: events.WithLabelValues("abandoned"),
 		rejectedCalls:     newCounterVec("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
 		sentBytes:         newCounterVec("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
-		Lag:               newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
-		Planned:           newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
-		Active:            newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
-		Queued:            newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
-		Leads:             newGauge("convoy_leader", "1 on the leader, else 0."),
+		CommitLagSteps:    newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
+		WorkersInPlans:    newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
+		ActiveJobs:        newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
+		QueuedJobs:        newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
+		IsLeader:          newGauge("convoy_leader", "1 on the leader, else 0."),
 		LeaderChanges:     newCounter("convoy_leader_changes_total", "Changes of the leader seen here."),
 		CheckpointSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
-	for _, kind := range []string{State, Features, Teacher} {
-		r.Sent(kind, 0)
+	for _, kind := range []string{LabelTrainState, LabelFeatures, LabelTeacherModel} {
+		r.CountSentBytes(kind, 0)
 	}
-	r.registry.MustRegister(events, r.rejectedCalls, r.sentBytes, r.Lag, r.Planned, r.Active, r.Queued, r.Leads, r.LeaderChanges, r.CheckpointSeconds)
+	r.registry.MustRegister(events, r.rejectedCalls, r.sentBytes, r.CommitLagSteps, r.WorkersInPlans, r.ActiveJobs, r.QueuedJobs, r.IsLeader, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 
@@ -140,47 +140,49 @@ func (r *Replica) CountRejectedCall(method, reason string) {
 	r.rejectedCalls.WithLabelValues(method, reason).Inc()
 }
 
-// Sent counts bytes that this coordinator has sent of data that many processes need. kind is the kind
+// CountSentBytes counts bytes that this coordinator has sent of data that many processes need. kind is the kind
 // of data: a snapshot of the training state, cached features or a teacher model.
-func (r *Replica) Sent(kind string, bytes int) { r.sentBytes.WithLabelValues(kind).Add(float64(bytes)) }
+func (r *Replica) CountSentBytes(kind string, bytes int) {
+	r.sentBytes.WithLabelValues(kind).Add(float64(bytes))
+}
 
 // Worker holds the Prometheus metrics of a worker process.
 type Worker struct {
 	Process
-	// Steps counts the steps in which the worker computed at least one micro-batch.
-	Steps prometheus.Counter
-	// Images counts the examples that the worker has processed, in training and in evaluation.
-	Images prometheus.Counter
-	// Computing and WaitSeconds count the seconds that the worker spent in a job with work to do, and
+	// StepsComputed counts the steps in which the worker computed at least one micro-batch.
+	StepsComputed prometheus.Counter
+	// ImagesProcessed counts the examples that the worker has processed, in training and in evaluation.
+	ImagesProcessed prometheus.Counter
+	// ComputeSeconds and WaitSeconds count the seconds that the worker spent in a job with work to do, and
 	// without work to do.
-	Computing, Waiting prometheus.Counter
-	// Joins counts how often the worker has joined a job. Rejoining the same job counts again.
-	Joins prometheus.Counter
-	// DataBytes counts the bytes of examples and shards that the worker has downloaded.
-	DataBytes prometheus.Counter
-	// Features counts the images that the worker has passed through frozen layers or a teacher model.
-	Features prometheus.Counter
-	// PassedOn counts the bytes of snapshots, features and teacher models that the worker has uploaded to
-	// other workers. Worker.WrongPieces counts the pieces from other workers that failed the digest check.
-	PassedOn, WrongPieces prometheus.Counter
+	ComputeSeconds, WaitSeconds prometheus.Counter
+	// JobsJoined counts how often the worker has joined a job. Rejoining the same job counts again.
+	JobsJoined prometheus.Counter
+	// DatasetBytesDownloaded counts the bytes of examples and shards that the worker has downloaded.
+	DatasetBytesDownloaded prometheus.Counter
+	// FeatureExtractionImages counts the images that the worker has passed through frozen layers or a teacher model.
+	FeatureExtractionImages prometheus.Counter
+	// BytesUploadedToPeers counts the bytes of snapshots, features and teacher models that the worker has uploaded to
+	// other workers. Worker.CorruptPiecesFromPeers counts the pieces from other workers that failed the digest check.
+	BytesUploadedToPeers, CorruptPiecesFromPeers prometheus.Counter
 }
 
 // NewWorker returns a worker's metrics in a new registry, with all values at 0.
 func NewWorker() *Worker {
 	seconds := newCounterVec("convoy_worker_seconds_total", "Time in a job.", "spent")
 	w := &Worker{
-		Process:   newProcess(),
-		Steps:     newCounter("convoy_worker_steps_total", "Steps of which something was computed here."),
-		Images:    newCounter("convoy_worker_images_total", "Examples computed here."),
-		Computing: seconds.WithLabelValues("computing"),
-		Waiting:   seconds.WithLabelValues("waiting"),
-		Joins:     newCounter("convoy_worker_joins_total", "Jobs joined."),
-		DataBytes: newCounter("convoy_worker_data_bytes_total", "Bytes of data sets downloaded."),
-		Features:  newCounter("convoy_worker_features_total", "Images passed through frozen first layers or a teacher here."),
+		Process:                 newProcess(),
+		StepsComputed:           newCounter("convoy_worker_steps_total", "Steps of which something was computed here."),
+		ImagesProcessed:         newCounter("convoy_worker_images_total", "Examples computed here."),
+		ComputeSeconds:          seconds.WithLabelValues("computing"),
+		WaitSeconds:             seconds.WithLabelValues("waiting"),
+		JobsJoined:              newCounter("convoy_worker_joins_total", "Jobs joined."),
+		DatasetBytesDownloaded:  newCounter("convoy_worker_data_bytes_total", "Bytes of data sets downloaded."),
+		FeatureExtractionImages: newCounter("convoy_worker_features_total", "Images passed through frozen first layers or a teacher here."),
 
-		PassedOn:    newCounter("convoy_worker_passed_on_bytes_total", "Bytes of states, features and teachers sent to other workers."),
-		WrongPieces: newCounter("convoy_worker_wrong_pieces_total", "Pieces from other workers that had a wrong digest."),
+		BytesUploadedToPeers:   newCounter("convoy_worker_passed_on_bytes_total", "Bytes of states, features and teachers sent to other workers."),
+		CorruptPiecesFromPeers: newCounter("convoy_worker_wrong_pieces_total", "Pieces from other workers that had a wrong digest."),
 	}
-	w.registry.MustRegister(seconds, w.Steps, w.Images, w.Joins, w.DataBytes, w.Features, w.PassedOn, w.WrongPieces)
+	w.registry.MustRegister(seconds, w.StepsComputed, w.ImagesProcessed, w.JobsJoined, w.DatasetBytesDownloaded, w.FeatureExtractionImages, w.BytesUploadedToPeers, w.CorruptPiecesFromPeers)
 	return w
 }

@@ -34,14 +34,14 @@ func NewModelServer(waitingRequests func() int) *ModelServer {
 	return s
 }
 
-// Answered counts a finished inference request, and records its latency if it succeeded. Rejections are
+// ObserveRequest counts a finished inference request, and records its latency if it succeeded. Rejections are
 // fast, so their latencies would hide an overload. route must come from a fixed list, because it becomes a
 // label value.
-func (s *ModelServer) Answered(route string, status int, latency time.Duration) {
+func (s *ModelServer) ObserveRequest(route string, status int, latency time.Duration) {
 	if s.requests.WithLabelValues(route, strconv.Itoa(status)).Inc(); status < 300 {
 		s.requestSeconds.WithLabelValues(route).Observe(latency.Seconds())
 	}
 }
 
-// Computed records the number of images in one inference batch.
-func (s *ModelServer) Computed(images int) { s.batchSizes.Observe(float64(images)) }
+// ObserveBatchSize records the number of images in one inference batch.
+func (s *ModelServer) ObserveBatchSize(images int) { s.batchSizes.Observe(float64(images)) }

@@ -31,7 +31,7 @@ type workModel struct {
 	stepSequence          job.Sequence
 	trainingStepsPerEpoch int
 	stages                []job.StageSpan
-	costsByStage          []steptime.Cost
+	costsByStage          []steptime.StageCost
 	// numFeatureCaches is the number of separate feature caches among the job's
 	// workers. Each cache sees only its own worker's examples.
 	numFeatureCaches int
@@ -40,11 +40,11 @@ type workModel struct {
 	cachesEmptyAtStep int
 }
 
-func newWorkModel(r job.Recipe, costs []steptime.Cost) workModel {
+func newWorkModel(r job.Recipe, costs []steptime.StageCost) workModel {
 	seq := r.Sequence()
-	m := workModel{recipe: r, stepSequence: seq, trainingStepsPerEpoch: seq.TrainingPerEpoch(), stages: steptime.Stages(r), costsByStage: costs, numFeatureCaches: 1}
+	m := workModel{recipe: r, stepSequence: seq, trainingStepsPerEpoch: seq.TrainingPerEpoch(), stages: steptime.TrainingStages(r), costsByStage: costs, numFeatureCaches: 1}
 	if len(costs) == 0 { // without costs, assume that a backward pass takes as long as two forward passes
-		m.costsByStage = slices.Repeat([]steptime.Cost{{Training: steptime.Pass{Always: 3}, Evaluation: steptime.Pass{Always: 1}}}, len(m.stages))
+		m.costsByStage = slices.Repeat([]steptime.StageCost{{Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}}}, len(m.stages))
 	}
 	return m
 }
@@ -66,7 +66,7 @@ func (m workModel) stepWork(t int) workload {
 // extractionWork returns the work of computing teacher logits and frozen layers' features before the first
 // step of a training stage.
 func (m workModel) extractionWork(s job.StageSpan) workload {
-	return workload{stepKind{stageIndex: s.Index}, m.costsByStage[s.Index].Teacher + m.costsByStage[s.Index].Extraction}
+	return workload{stepKind{stageIndex: s.Index}, m.costsByStage[s.Index].TeacherMACs + m.costsByStage[s.Index].FeatureExtractionMACs}
 }
 
 // extractionPassWork returns the multiply-adds of one of the two passes over
@@ -77,9 +77,9 @@ func (m workModel) extractionWork(s job.StageSpan) workload {
 func (m workModel) extractionPassWork(s job.StageSpan, isTeacherPass bool) (work, precedingWork float64) {
 	c := m.costsByStage[s.Index]
 	if isTeacherPass {
-		return c.Teacher, 0
+		return c.TeacherMACs, 0
 	}
-	return c.Extraction, c.Teacher
+	return c.FeatureExtractionMACs, c.TeacherMACs
 }
 
 // workFromStep returns the work of step t and all later steps. Epochs with equal work are merged into one
@@ -94,7 +94,7 @@ func (m workModel) workFromStep(t int) (all []workload) {
 		}
 		for n := max(s.First, m.stepSequence.TrainingBefore(t)); n < s.End; {
 			end := s.End
-			if m.costsByStage[s.Index].Training.Frozen > 0 && m.cacheMissRate(s, n) > 0 {
+			if m.costsByStage[s.Index].Training.FrozenLayerMACs > 0 && m.cacheMissRate(s, n) > 0 {
 				end = min(end, (n/m.trainingStepsPerEpoch+1)*m.trainingStepsPerEpoch)
 			}
 			all, n = append(all, m.trainingWork(s, n, end)), end
@@ -111,10 +111,10 @@ func (m workModel) workFromStep(t int) (all []workload) {
 	if m.stepSequence.Val > 0 {
 		last := len(m.stages) - 1
 		pass, views := m.costsByStage[last].Evaluation, m.recipe.Views(m.stepSequence.ModelStep()).Len()
-		if pass.Shared {
-			pass.Frozen = 0
+		if pass.IsCachePrefilled {
+			pass.FrozenLayerMACs = 0
 		}
-		all = append(all, workload{stepKind{last, true, pass.Shared}, float64(m.stepSequence.Test*views) * (pass.Always + pass.Frozen)})
+		all = append(all, workload{stepKind{last, true, pass.IsCachePrefilled}, float64(m.stepSequence.Test*views) * (pass.UncacheableMACs + pass.FrozenLayerMACs)})
 	}
 	return all
 }
@@ -131,8 +131,8 @@ func (m workModel) trainingWork(s job.StageSpan, first, end int) workload {
 		_, batches := m.recipe.BatchesOf(job.StageSpan{First: first, End: end})
 		updates += batches * m.stepSequence.MicroBatches
 	}
-	each := c.Training.Always + float64(missing*c.Training.Frozen)
-	return workload{stepKind{stageIndex: s.Index, isCacheWarm: missing == 0}, float64(examples*each) + float64(float64(updates)*c.Update)}
+	each := c.Training.UncacheableMACs + float64(missing*c.Training.FrozenLayerMACs)
+	return workload{stepKind{stageIndex: s.Index, isCacheWarm: missing == 0}, float64(examples*each) + float64(float64(updates)*c.UpdateMACs)}
 }
 
 // cacheMissRate returns the expected fraction of a training step's examples
@@ -142,12 +142,12 @@ func (m workModel) trainingWork(s job.StageSpan, first, end int) workload {
 func (m workModel) cacheMissRate(s job.StageSpan, trainingStep int) float64 {
 	const negligible = 0.01
 	pass := m.costsByStage[s.Index].Training
-	if pass.Shared {
+	if pass.IsCachePrefilled {
 		return 0
 	}
 	since := m.cacheFillStartStep(pass)
 	epochs := trainingStep/m.trainingStepsPerEpoch - since/m.trainingStepsPerEpoch
-	if pass.Frozen == 0 || epochs <= 0 {
+	if pass.FrozenLayerMACs == 0 || epochs <= 0 {
 		return 1
 	}
 	hit := 1 / float64(m.numFeatureCaches)
@@ -165,23 +165,23 @@ func (m workModel) cacheMissRate(s job.StageSpan, trainingStep int) float64 {
 
 // cacheFillStartStep returns the training step from which the feature caches have been collecting the
 // features that p describes.
-func (m workModel) cacheFillStartStep(p steptime.Pass) int {
+func (m workModel) cacheFillStartStep(p steptime.ExampleCost) int {
 	return max(m.stages[p.CacheFillStage].First, m.cachesEmptyAtStep)
 }
 
 // evaluationWork returns the work of the evaluations after epochs [first, end), which must all cost the same.
 // A worker evaluates the same examples each time, so one evaluation fills its feature cache.
 func (m workModel) evaluationWork(s job.StageSpan, first, end int) workload {
-	pass, t := m.costsByStage[s.Index].Evaluation, steptime.StepOf(m.stepSequence, (first+1)*m.trainingStepsPerEpoch)-1
+	pass, t := m.costsByStage[s.Index].Evaluation, steptime.TrainingStepToJobStep(m.stepSequence, (first+1)*m.trainingStepsPerEpoch)-1
 	views := m.recipe.Views(t)
-	warm := pass.Shared
-	if !warm && pass.Frozen > 0 {
+	warm := pass.IsCachePrefilled
+	if !warm && pass.FrozenLayerMACs > 0 {
 		filledEarlier := first > m.cacheFillStartStep(pass)/m.trainingStepsPerEpoch
 		warm = filledEarlier && views == m.recipe.Views(t-m.stepSequence.PerEpoch())
 	}
-	each := pass.Always
+	each := pass.UncacheableMACs
 	if !warm {
-		each += pass.Frozen
+		each += pass.FrozenLayerMACs
 	}
 	return workload{stepKind{s.Index, true, warm}, float64(end-first) * float64(m.stepSequence.At(t).Examples*views.Len()) * each}
 }

@@ -4,10 +4,10 @@
 //
 // The cost of steps differs by orders of magnitude: a classifier head trains on
 // cached features in microseconds, and the next stage trains all layers. So a
-// workModel (model.go) counts the multiply-adds of each step, and a [Pace]
+// workModel (model.go) counts the multiply-adds of each step, and a [TimeLeftEstimator]
 // (pace.go) measures the throughput separately for each kind of step. A kind
 // that has not run yet is assumed to have the throughput of the others.
-// Progress bars show the counted work itself, which a [Work] (work.go)
+// Progress bars show the counted work itself, which a [ProgressCalculator] (work.go)
 // computes.
 //
 // Start reading at pace.go. The tests are in the parent folder:
@@ -27,13 +27,13 @@ import (
 	"convoy/job"
 )
 
-// Least is how much step time must be measured before the remaining time is estimated. An earlier estimate
+// MinMeasuredTime is how much step time must be measured before the remaining time is estimated. An earlier estimate
 // would mostly reflect the job's start-up.
-const Least = time.Second
+const MinMeasuredTime = time.Second
 
-// A Pace estimates the remaining time of one job from the durations of its finished steps. It is not safe for
+// A TimeLeftEstimator estimates the remaining time of one job from the durations of its finished steps. It is not safe for
 // concurrent use.
-type Pace struct {
+type TimeLeftEstimator struct {
 	workModel
 	// sharesFeatureCache is true if all of the job's workers run in one process
 	// and use one feature cache.
@@ -52,21 +52,21 @@ type Pace struct {
 	wasInterrupted bool
 }
 
-// New returns an estimator of the remaining time for a job that has not
+// NewTimeLeftEstimator returns an estimator of the remaining time for a job that has not
 // started. costs has one element for each training stage, or is empty if all
 // layers train throughout. sharesFeatureCache says that all workers run in one
 // process and use one feature cache.
-func New(r job.Recipe, costs []steptime.Cost, sharesFeatureCache bool) *Pace {
-	return &Pace{workModel: newWorkModel(r, costs), sharesFeatureCache: sharesFeatureCache, throughputByKind: map[stepKind]throughputAverage{}}
+func NewTimeLeftEstimator(r job.Recipe, costs []steptime.StageCost, sharesFeatureCache bool) *TimeLeftEstimator {
+	return &TimeLeftEstimator{workModel: newWorkModel(r, costs), sharesFeatureCache: sharesFeatureCache, throughputByKind: map[stepKind]throughputAverage{}}
 }
 
 // minInterruption is the shortest idle time between two steps that counts as an interruption. Shorter gaps
 // can result from imprecise timestamps in the ledger rows.
 const minInterruption = 100 * time.Millisecond
 
-// Add updates the measured throughput with the ledger row of a finished step. It ignores rows that are not
+// AddRow updates the measured throughput with the ledger row of a finished step. It ignores rows that are not
 // newer than the last one.
-func (e *Pace) Add(row *api.LedgerRow) {
+func (e *TimeLeftEstimator) AddRow(row *api.LedgerRow) {
 	if row.Step < uint64(e.nextStep) || row.Step >= uint64(e.stepSequence.Len()) {
 		return
 	}
@@ -92,7 +92,7 @@ func (e *Pace) Add(row *api.LedgerRow) {
 // updateCacheModel infers from a training step how many feature caches there are, and whether an interruption
 // has emptied them. Pausing a job empties the caches and a change of leader does not. The row does not say
 // which happened, so the step's duration decides.
-func (e *Pace) updateCacheModel(row *api.LedgerRow, stepTime time.Duration) {
+func (e *TimeLeftEstimator) updateCacheModel(row *api.LedgerRow, stepTime time.Duration) {
 	if !e.sharesFeatureCache {
 		e.numFeatureCaches = max(1, len(row.Workers))
 	}
@@ -106,10 +106,10 @@ func (e *Pace) updateCacheModel(row *api.LedgerRow, stepTime time.Duration) {
 	e.wasInterrupted = false
 }
 
-// Left returns the estimated time until the job's last step ends, or 0 if there is no estimate yet. It does
+// TimeLeft returns the estimated time until the job's last step ends, or 0 if there is no estimate yet. It does
 // not anticipate early stopping.
-func (e *Pace) Left() time.Duration {
-	if e.measuredTime < Least {
+func (e *TimeLeftEstimator) TimeLeft() time.Duration {
+	if e.measuredTime < MinMeasuredTime {
 		return 0
 	}
 	var seconds float64
@@ -119,21 +119,21 @@ func (e *Pace) Left() time.Duration {
 	return time.Duration(min(seconds, 1e9) * float64(time.Second))
 }
 
-// LeftDuring returns the job's estimated remaining time while its next step
+// TimeLeftDuringExtraction returns the job's estimated remaining time while its next step
 // waits for a feature extraction. The extraction's finished fraction has risen
 // from startFraction to endFraction within the elapsed time. isTeacherPass says
 // that the running extraction computes the teacher's logits.
-func (e *Pace) LeftDuring(isTeacherPass bool, startFraction, endFraction float64, elapsed time.Duration) time.Duration {
+func (e *TimeLeftEstimator) TimeLeftDuringExtraction(isTeacherPass bool, startFraction, endFraction float64, elapsed time.Duration) time.Duration {
 	work, before := e.extractionPassWork(e.recipe.StageAt(e.nextStep), isTeacherPass)
-	if endFraction <= startFraction || work == 0 || elapsed < Least {
-		return e.Left()
+	if endFraction <= startFraction || work == 0 || elapsed < MinMeasuredTime {
+		return e.TimeLeft()
 	}
 	during := *e
 	during.fallbackThroughput, during.measuredTime = throughputAverage{macs: (endFraction - startFraction) * work, seconds: elapsed.Seconds()}, elapsed
-	return max(0, during.Left()-time.Duration((before/work+endFraction)/(endFraction-startFraction)*float64(elapsed)))
+	return max(0, during.TimeLeft()-time.Duration((before/work+endFraction)/(endFraction-startFraction)*float64(elapsed)))
 }
 
-func (e *Pace) estimateSeconds(l workload) float64 {
+func (e *TimeLeftEstimator) estimateSeconds(l workload) float64 {
 	if r := cmp.Or(e.throughputByKind[l.stepKind], e.fallbackThroughput); r.macs > 0 {
 		return l.macs * r.seconds / r.macs
 	}

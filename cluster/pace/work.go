@@ -6,26 +6,26 @@ import (
 	"convoy/job"
 )
 
-// Work computes a job's progress as the finished fraction of its multiply-adds. It measures no times, so it
+// ProgressCalculator computes a job's progress as the finished fraction of its multiply-adds. It measures no times, so it
 // needs only the job's status and not its ledger.
-type Work struct {
+type ProgressCalculator struct {
 	workModel
 	totalMACs float64
 }
 
-// NewWork returns the progress calculator for a job. costs has one element for each training stage, or is
+// NewProgressCalculator returns the progress calculator for a job. costs has one element for each training stage, or is
 // empty if all layers train throughout.
-func NewWork(r job.Recipe, costs []steptime.Cost) Work {
-	p := Work{workModel: newWorkModel(r, costs)}
+func NewProgressCalculator(r job.Recipe, costs []steptime.StageCost) ProgressCalculator {
+	p := ProgressCalculator{workModel: newWorkModel(r, costs)}
 	p.totalMACs = p.remainingWork(0)
 	return p
 }
 
-// Done returns the fraction of the job's work that precedes the given step,
+// FractionDone returns the fraction of the job's work that precedes the given step,
 // from 0 to 1. If the step is waiting for a feature extraction, extraction is
 // the progress of that extraction, which counts too. Otherwise extraction is
 // nil.
-func (p Work) Done(step int, extraction *api.Extraction) float64 {
+func (p ProgressCalculator) FractionDone(step int, extraction *api.Extraction) float64 {
 	if step >= p.stepSequence.Len() {
 		return 1
 	}
@@ -33,7 +33,7 @@ func (p Work) Done(step int, extraction *api.Extraction) float64 {
 }
 
 // remainingWork returns the multiply-adds of step t and all later steps.
-func (p Work) remainingWork(t int) (work float64) {
+func (p ProgressCalculator) remainingWork(t int) (work float64) {
 	for _, l := range p.workFromStep(t) {
 		work += l.macs
 	}
@@ -42,7 +42,7 @@ func (p Work) remainingWork(t int) (work float64) {
 
 // finishedExtractionWork returns the multiply-adds already done in the feature extraction that step t waits
 // for. A job that resumes within a training stage may repeat the extraction, which does not count as progress.
-func (p Work) finishedExtractionWork(t int, extraction *api.Extraction) float64 {
+func (p ProgressCalculator) finishedExtractionWork(t int, extraction *api.Extraction) float64 {
 	s := p.recipe.StageAt(t)
 	if extraction.GetTotal() == 0 || p.stepSequence.TrainingBefore(t) != s.First {
 		return 0

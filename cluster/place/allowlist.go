@@ -13,9 +13,9 @@ import (
 	"convoy/internal/text/printable"
 )
 
-// Flag is the name of the command-line flag with which an operator allows `serve` or `worker` to read a
+// AllowlistFlagName is the name of the command-line flag with which an operator allows `serve` or `worker` to read a
 // dataset location.
-const Flag = "data-place"
+const AllowlistFlagName = "data-place"
 
 // maxNameBytes limits the path or S3 address of a dataset location. Error messages that quote the location
 // must fit into a worker heartbeat.
@@ -23,20 +23,20 @@ const maxNameBytes = 512
 
 // ErrOutsideAllowlist is wrapped by the error for a dataset location or a symbolic link that leads outside the
 // locations that the operator has allowed. The error does not reveal whether anything exists there.
-var ErrOutsideAllowlist = errors.New("outside the places that the operator has allowed with `--" + Flag + "`")
+var ErrOutsideAllowlist = errors.New("outside the places that the operator has allowed with `--" + AllowlistFlagName + "`")
 
-// Allowed is the allowlist of folders and S3 prefixes from which a process may read datasets. Each entry
+// Allowlist is the allowlist of folders and S3 prefixes from which a process may read datasets. Each entry
 // also allows everything below it. The allowlist is safe for concurrent use.
-type Allowed struct {
+type Allowlist struct {
 	folders    []string
 	s3Prefixes []objects.Address
 	s3         s3ClientCache
 }
 
-// Allow returns an allowlist of the given dataset locations: folders, and addresses such as
+// NewAllowlist returns an allowlist of the given dataset locations: folders, and addresses such as
 // s3://bucket/prefix. The locations need not exist yet.
-func Allow(locations ...string) (*Allowed, error) {
-	a := &Allowed{}
+func NewAllowlist(locations ...string) (*Allowlist, error) {
+	a := &Allowlist{}
 	for _, name := range locations {
 		if err := a.addLocation(name); err != nil {
 			return nil, err
@@ -48,7 +48,7 @@ func Allow(locations ...string) (*Allowed, error) {
 	return a, nil
 }
 
-func (a *Allowed) addLocation(name string) error {
+func (a *Allowlist) addLocation(name string) error {
 	if objects.IsAddress(name) {
 		at, err := objects.Parse(name)
 		if err == nil && !isCanonicalS3Key(at.Key) {
@@ -75,11 +75,11 @@ func isCanonicalS3Key(key string) bool {
 }
 
 // IsEmpty reports whether the allowlist is empty, so that the process may read no dataset location.
-func (a *Allowed) IsEmpty() bool { return len(a.folders)+len(a.s3Prefixes) == 0 }
+func (a *Allowlist) IsEmpty() bool { return len(a.folders)+len(a.s3Prefixes) == 0 }
 
 // Open returns a reader for the dataset location that a job names, or an error that wraps place.ErrOutsideAllowlist
 // if the location is not allowed. Open performs no I/O.
-func (a *Allowed) Open(name string) (*Place, error) {
+func (a *Allowlist) Open(name string) (*DatasetLocation, error) {
 	if len(name) > maxNameBytes || !printable.Is(name) {
 		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxNameBytes, ErrOutsideAllowlist)
 	}
@@ -92,12 +92,12 @@ func (a *Allowed) Open(name string) (*Place, error) {
 			return b.Bucket == at.Bucket && strings.HasPrefix(at.Prefix(), b.Prefix())
 		}
 		if isCanonicalS3Key(at.Key) && slices.ContainsFunc(a.s3Prefixes, has) {
-			return &Place{PathOrURL: at.String(), files: s3Reader{at, &a.s3}}, nil
+			return &DatasetLocation{PathOrURL: at.String(), files: s3Reader{at, &a.s3}}, nil
 		}
 	}
 	for _, root := range a.folders {
 		if below, err := filepath.Rel(root, name); err == nil && filepath.IsLocal(below) {
-			return &Place{PathOrURL: filepath.Join(root, below), files: folderReader{root, below}}, nil
+			return &DatasetLocation{PathOrURL: filepath.Join(root, below), files: folderReader{root, below}}, nil
 		}
 	}
 	return nil, fmt.Errorf("%s is %w", name, ErrOutsideAllowlist)

@@ -44,13 +44,13 @@ const (
 	packIndexesDir = "pack-index/"
 )
 
-// Requests is the number of reads from a dataset location that one task should run in parallel. Parallel
+// MaxParallelReads is the number of reads from a dataset location that one task should run in parallel. Parallel
 // reads hide the latency of S3 and network file systems; more of them cost memory and connections.
-const Requests = 8
+const MaxParallelReads = 8
 
-// A Place reads and verifies the shards and images at one dataset location: a shared folder or an S3
+// A DatasetLocation reads and verifies the shards and images at one dataset location: a shared folder or an S3
 // prefix. It is safe for concurrent use.
-type Place struct {
+type DatasetLocation struct {
 	PathOrURL string // the location's path or s3:// address, without "." and ".." elements
 
 	files              fileReader
@@ -83,8 +83,8 @@ const (
 	maxMismatchRetryDelay = 15 * time.Second
 )
 
-// Shard reads a shard from the dataset location, and verifies its content against the shard's digest.
-func (p *Place) Shard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
+// ReadShard reads a shard from the dataset location, and verifies its content against the shard's digest.
+func (p *DatasetLocation) ReadShard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
 	known, _ := p.mismatchesByShard.Load(shardDigest)
 	last, _ := known.(digestMismatch)
 	if time.Since(last.detectedAt) < last.retryDelay {
@@ -130,9 +130,9 @@ func findCorruptFile(x packs.Index, shard []byte, shardDigest digest.Sum) string
 	return packIndexesDir + shardDigest.String()
 }
 
-// ReadAt fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
+// ReadShardRange fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
 // digest covers only the complete shard.
-func (p *Place) ReadAt(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
+func (p *DatasetLocation) ReadShardRange(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
 	return p.readPlainOrPacked(func() error { return p.files.readAt(ctx, shardsDir+shardDigest.String(), b, offset) }, func() error {
 		x, err := p.readPackIndex(ctx, shardDigest)
 		if err != nil {
@@ -142,33 +142,33 @@ func (p *Place) ReadAt(ctx context.Context, shardDigest digest.Sum, b []byte, of
 	})
 }
 
-// An Example identifies one example's image within a shard, with the position and the digest that a
+// An ImageRef identifies one example's image within a shard, with the position and the digest that a
 // coordinator's trusted index records for the image.
-type Example struct {
-	Shard        digest.Sum
-	Number       int        // the zero-based position of the example within its shard
+type ImageRef struct {
+	ShardDigest  digest.Sum
+	IndexInShard int        // the zero-based position of the example within its shard
 	Offset, Size int        // the byte range of the example's image within the shard
-	Sum          digest.Sum // the SHA-256 of the stored image
+	ImageDigest  digest.Sum // the SHA-256 of the stored image
 }
 
-// Image reads one example's image from the dataset location, and verifies it against the digest in e.
-func (p *Place) Image(ctx context.Context, e Example) ([]byte, error) {
+// ReadImage reads one example's image from the dataset location, and verifies it against the digest in e.
+func (p *DatasetLocation) ReadImage(ctx context.Context, e ImageRef) ([]byte, error) {
 	image := make([]byte, e.Size)
 	read := func(name string, offset int64) error {
 		err := p.files.readAt(ctx, name, image, offset)
-		if err == nil && digest.Of(image) != e.Sum {
+		if err == nil && digest.Of(image) != e.ImageDigest {
 			err = changedFileError(p.files.displayPath(name))
 		}
 		return err
 	}
-	err := p.readPlainOrPacked(func() error { return read(shardsDir+e.Shard.String(), int64(e.Offset)) }, func() error {
-		index, record := packIndexesDir+e.Shard.String(), make([]byte, packs.RecordBytes)
-		if err := p.files.readAt(ctx, index, record, packs.RecordAt(e.Number)); err != nil {
+	err := p.readPlainOrPacked(func() error { return read(shardsDir+e.ShardDigest.String(), int64(e.Offset)) }, func() error {
+		index, record := packIndexesDir+e.ShardDigest.String(), make([]byte, packs.RecordBytes)
+		if err := p.files.readAt(ctx, index, record, packs.RecordAt(e.IndexInShard)); err != nil {
 			return err
 		}
 		p.lastShardWasPacked.Store(true)
 		packed := packs.ParseRecord(record)
-		if packed.Sum != e.Sum {
+		if packed.Sum != e.ImageDigest {
 			return changedFileError(p.files.displayPath(index))
 		}
 		return read(packsDir+packed.Pack.String(), int64(packed.Offset))
@@ -182,7 +182,7 @@ func (p *Place) Image(ctx context.Context, e Example) ([]byte, error) {
 // readPlainOrPacked reads a shard in whichever layout the location has: plain reads from the shard's own
 // file, and packed reads from pack files. It first tries the layout in which the previous shard was found.
 // packed must set p.lastShardWasPacked as soon as it has found the shard's pack index.
-func (p *Place) readPlainOrPacked(plain, packed func() error) error {
+func (p *DatasetLocation) readPlainOrPacked(plain, packed func() error) error {
 	// A credentials error may also mean a missing file: S3 responds to a request for a missing object with
 	// "access denied" if the caller may not list the bucket.
 	absent := func(err error) bool { return errors.Is(err, errFileMissing) || errors.Is(err, objects.ErrCredentials) }
@@ -203,7 +203,7 @@ func (p *Place) readPlainOrPacked(plain, packed func() error) error {
 	return err
 }
 
-func (p *Place) readPackIndex(ctx context.Context, shardDigest digest.Sum) (packs.Index, error) {
+func (p *DatasetLocation) readPackIndex(ctx context.Context, shardDigest digest.Sum) (packs.Index, error) {
 	name := packIndexesDir + shardDigest.String()
 	b, err := p.files.readFile(ctx, name, packs.MaxBytes)
 	if err != nil {
@@ -217,13 +217,13 @@ func (p *Place) readPackIndex(ctx context.Context, shardDigest digest.Sum) (pack
 	return x, nil
 }
 
-func (p *Place) readFromPacks(ctx context.Context, x packs.Index, b []byte, offset int64) error {
+func (p *DatasetLocation) readFromPacks(ctx context.Context, x packs.Index, b []byte, offset int64) error {
 	spans, err := x.Spans(b, offset)
 	if err != nil {
 		return fmt.Errorf("%d bytes from %d on are not in a shard of %s: %w", len(b), offset, p.PathOrURL, err)
 	}
 	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(Requests)
+	reads.SetLimit(MaxParallelReads)
 	for _, s := range spans {
 		reads.Go(func() error { return p.files.readAt(ctx, packsDir+s.Pack.String(), s.Into, s.Offset) })
 	}

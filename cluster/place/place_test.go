@@ -22,7 +22,7 @@ func must(t *testing.T, err error) {
 
 func TestNames(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "data")
-	a, err := Allow(root, "s3://b/data/", "s3://whole")
+	a, err := NewAllowlist(root, "s3://b/data/", "s3://whole")
 	must(t, err)
 	for name, want := range map[string]bool{
 		root: true, root + "/a/b": true, root + "/a/../b": true, "s3://b/data": true, "S3://b/data/a/": true, "s3://whole/a": true, "s3://whole": true,
@@ -37,7 +37,7 @@ func TestNames(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "s3://", "s3://b/a/../c", "s3://id:secret@b", "https://id:secret@host/b"} {
-		if _, err := Allow(name); err == nil || strings.Contains(err.Error(), "secret") {
+		if _, err := NewAllowlist(name); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("allowing %q: %v", name, err)
 		}
 	}
@@ -62,13 +62,13 @@ func TestLinks(t *testing.T) {
 			t.Skip(err)
 		}
 	}
-	a, err := Allow(root)
+	a, err := NewAllowlist(root)
 	must(t, err)
 	read := func(set string) error {
 		p, err := a.Open(filepath.Join(root, set))
 		must(t, err)
-		_, err = p.Shard(t.Context(), shardDigest)
-		if part := p.ReadAt(t.Context(), shardDigest, make([]byte, 1), 0); (part == nil) != (err == nil) {
+		_, err = p.ReadShard(t.Context(), shardDigest)
+		if part := p.ReadShardRange(t.Context(), shardDigest, make([]byte, 1), 0); (part == nil) != (err == nil) {
 			t.Errorf("%s: the shard gives %v, and a part %v", set, err, part)
 		}
 		return err
@@ -96,17 +96,17 @@ func TestCorrectedProfile(t *testing.T) {
 	use := func(key string) {
 		must(t, os.WriteFile(profile, fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", key, s3test.SecretKey), 0o600))
 	}
-	a, err := Allow("s3://sets")
+	a, err := NewAllowlist("s3://sets")
 	must(t, err)
 	p, err := a.Open("s3://sets/set")
 	must(t, err)
 	use("WRONG")
-	if _, err := p.Shard(t.Context(), shardDigest); !IsPermanentError(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
+	if _, err := p.ReadShard(t.Context(), shardDigest); !IsPermanentError(err) || !strings.HasPrefix(err.Error(), "s3://sets/set: ") {
 		t.Fatalf("with a wrong key: %v", err)
 	}
 	use(s3test.AccessKey)
-	a.s3.createdAt = time.Time{}             // as after minS3ClientLifetime
-	_, _ = p.Shard(t.Context(), shardDigest) // the old client's last attempt
-	_, err = p.Shard(t.Context(), shardDigest)
+	a.s3.createdAt = time.Time{}                 // as after minS3ClientLifetime
+	_, _ = p.ReadShard(t.Context(), shardDigest) // the old client's last attempt
+	_, err = p.ReadShard(t.Context(), shardDigest)
 	must(t, err)
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Reachable returns the host:port at which other hosts are most likely to reach a listener. It replaces a
+// ReachableAddress returns the host:port at which other hosts are most likely to reach a listener. It replaces a
 // wildcard host, such as 0.0.0.0, with this host's IP address. It does not use the host name, because host
 // names do not resolve in most home and office networks.
-func Reachable(listening net.Addr) string {
+func ReachableAddress(listening net.Addr) string {
 	host, number, _ := net.SplitHostPort(listening.String()) // cannot fail, because a listener's address always has a port
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
 		host = defaultLocalIP()
@@ -17,9 +17,9 @@ func Reachable(listening net.Addr) string {
 	return net.JoinHostPort(host, number)
 }
 
-// Toward returns the local IP address that this host would use to reach the first routable one of the given
+// LocalIPForReaching returns the local IP address that this host would use to reach the first routable one of the given
 // addresses, or else the address on the default route. It returns "" if only loopback routes exist.
-func Toward(addresses []string) string {
+func LocalIPForReaching(addresses []string) string {
 	// Connecting a UDP socket only looks up the route, and sends no packet. The appended address is
 	// reserved for documentation (RFC 5737), so it selects the default route.
 	for _, address := range append(slices.Clip(addresses), "203.0.113.1:9") {
@@ -36,7 +36,7 @@ func Toward(addresses []string) string {
 // defaultLocalIP returns this host's IP address on the default route. Without a default route, it returns
 // a global unicast address of an interface that is up, preferably IPv4, or else the loopback address.
 func defaultLocalIP() string {
-	if ip := Toward(nil); ip != "" {
+	if ip := LocalIPForReaching(nil); ip != "" {
 		return ip
 	}
 	best := "127.0.0.1"
@@ -56,9 +56,9 @@ func defaultLocalIP() string {
 	return best
 }
 
-// IsOwn reports whether host is the IP address of one of this host's network interfaces. It returns false
+// IsLocalIP reports whether host is the IP address of one of this host's network interfaces. It returns false
 // for the public address of a NAT in front of this host.
-func IsOwn(host string) bool {
+func IsLocalIP(host string) bool {
 	addresses, _ := net.InterfaceAddrs() // after an error the list is empty, and no address counts as local
 	return slices.ContainsFunc(addresses, func(a net.Addr) bool {
 		n, is := a.(*net.IPNet)

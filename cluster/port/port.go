@@ -27,15 +27,15 @@ type Protocol string
 
 // These are the protocols that share a coordinator's port.
 const (
-	GRPC  Protocol = "h2" // the default for clients that name no known protocol; gRPC tells them why they are rejected
-	Raft  Protocol = "convoy-raft"
-	NATS  Protocol = "convoy-nats"
-	Route Protocol = "convoy-route" // a route: a connection between two NATS servers
-	Join  Protocol = "convoy-join"  // the exchange of a join token for a certificate (package admission)
+	GRPC      Protocol = "h2" // the default for clients that name no known protocol; gRPC tells them why they are rejected
+	Raft      Protocol = "convoy-raft"
+	NATS      Protocol = "convoy-nats"
+	NATSRoute Protocol = "convoy-route" // a route: a connection between two NATS servers
+	TokenJoin Protocol = "convoy-join"  // the exchange of a join token for a certificate (package admission)
 )
 
-// Of sets p as the only ALPN protocol of the TLS configuration c, and returns c.
-func (p Protocol) Of(c *tls.Config) *tls.Config {
+// SetALPN sets p as the only ALPN protocol of the TLS configuration c, and returns c.
+func (p Protocol) SetALPN(c *tls.Config) *tls.Config {
 	c.NextProtos = []string{string(p)}
 	return c
 }

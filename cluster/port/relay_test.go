@@ -51,7 +51,7 @@ func TestRelayedMembersAreNotDisplaced(t *testing.T) {
 		must(err)
 	}
 	for range lobby.MostOfOne() + 1 {
-		conn, err := tls.Dial("tcp", l.Addr().String(), NATS.Of(ring.Config(keys.Coordinator)))
+		conn, err := tls.Dial("tcp", l.Addr().String(), NATS.SetALPN(ring.Config(keys.Coordinator)))
 		must(err)
 		defer closeQuietly(conn)
 		echo(conn)

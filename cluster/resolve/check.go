@@ -89,9 +89,9 @@ func maxBatchSize(net *nn.Net) int {
 	return 1 << 54 / values
 }
 
-// Model checks that the model named in job file f exists, and returns it. It needs no dataset, so call it
+// LookupModel checks that the model named in job file f exists, and returns it. It needs no dataset, so call it
 // before reading a dataset, which can take minutes.
-func Model(f job.File) (models.Model, error) {
+func LookupModel(f job.File) (models.Model, error) {
 	if f.Model == jobfacts.AutoModel {
 		return models.Model{}, f.Errorf("model.name", "model auto is chosen only when a job is trained or submitted: name a network, such as the one that `coordinator train FOLDER --dry-run` shows")
 	}
@@ -105,13 +105,13 @@ func Model(f job.File) (models.Model, error) {
 	return m, nil
 }
 
-// Whitens reports whether the network starts with a whitening layer, whose weights are computed from the
+// StartsWithWhitening reports whether the network starts with a whitening layer, whose weights are computed from the
 // training images.
-func Whitens(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
+func StartsWithWhitening(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
 
-// Loaded checks that the client has loaded the pretrained weights, the teacher and the whitening kernels that
+// CheckWeightsLoaded checks that the client has loaded the pretrained weights, the teacher and the whitening kernels that
 // a resolved job needs. A coordinator cannot load them, because it never reads paths that clients name.
-func Loaded(f job.File, r job.Recipe) error {
+func CheckWeightsLoaded(f job.File, r job.Recipe) error {
 	const remedy = "submit the job with `coordinator job submit`, or call weights.Load in Go"
 	switch {
 	case f.Weights.Loaded != job.Loaded{} && f.Weights.Loaded.For != r.LoadedFor():
@@ -124,7 +124,7 @@ func Loaded(f job.File, r job.Recipe) error {
 		return f.Errorf("model.weights", "the job came without the values of model.weights, which the client must read: %s", remedy)
 	}
 	net, err := models.ForRecipe(r)
-	if err == nil && Whitens(net) {
+	if err == nil && StartsWithWhitening(net) {
 		return f.Errorf(f.ModelKey(), "the job came without the kernels of its whitening layer, which the client must compute: %s", remedy)
 	}
 	return err

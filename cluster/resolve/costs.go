@@ -19,11 +19,11 @@ const (
 	messagingMACsPerStep = 2e7
 )
 
-// Costs returns the multiply-adds of each training stage of a job, from which
+// StageCosts returns the multiply-adds of each training stage of a job, from which
 // package pace estimates the job's remaining time. It returns nil if all layers
 // train throughout and there is no teacher, or if this release cannot build the
 // network.
-func Costs(r job.Recipe) (costs []steptime.Cost) {
+func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 	if len(r.Stages)+len(r.Weights.Freeze) == 0 && !r.Taught() || r.Data.Manifest == "" {
 		return nil
 	}
@@ -36,7 +36,7 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 		return nil
 	}
 	extracted := make([]bool, len(features))
-	for _, s := range steptime.Stages(r) {
+	for _, s := range steptime.TrainingStages(r) {
 		net, err := models.ForStage(whole, s.Stage)
 		if err != nil {
 			return nil
@@ -54,27 +54,27 @@ func Costs(r job.Recipe) (costs []steptime.Cost) {
 			}
 			saved := float64(f.Cut.MACs)
 			if f.Shared && !extracted[i] {
-				c.Extraction, extracted[i] = c.Extraction+float64(saved*float64(f.Examples*f.Versions)), true
+				c.FeatureExtractionMACs, extracted[i] = c.FeatureExtractionMACs+float64(saved*float64(f.Examples*f.Versions)), true
 			}
 			if !f.Final {
-				*pass = steptime.Pass{Always: pass.Always - saved, Frozen: saved, CacheFillStage: f.First, Shared: f.Shared}
+				*pass = steptime.ExampleCost{UncacheableMACs: pass.UncacheableMACs - saved, FrozenLayerMACs: saved, CacheFillStage: f.First, IsCachePrefilled: f.Shared}
 			}
 		}
 		costs = append(costs, c)
 	}
-	costs[0].Teacher = float64(r.Data.Train) * float64(models.TeacherAnswers(r).Cut.MACs)
+	costs[0].TeacherMACs = float64(r.Data.Train) * float64(models.TeacherAnswers(r).Cut.MACs)
 	return costs
 }
 
 // costWithoutFeatureCache returns the work of a training stage if no features are cached. The backward pass
 // costs twice the forward pass, and stops at the first trainable layer.
-func costWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.Cost {
+func costWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.StageCost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
-	c := steptime.Cost{Training: steptime.Pass{Always: forward + backward}, Evaluation: steptime.Pass{Always: forward}, Update: messagingMACsPerStep}
-	c.Update += muonUpdateMACs(optim.RuleFor(r), net.Layout())
+	c := steptime.StageCost{Training: steptime.ExampleCost{UncacheableMACs: forward + backward}, Evaluation: steptime.ExampleCost{UncacheableMACs: forward}, UpdateMACs: messagingMACsPerStep}
+	c.UpdateMACs += muonUpdateMACs(optim.RuleFor(r), net.Layout())
 	for _, t := range net.Layout() {
 		if !t.Frozen {
-			c.Update += float64(updateMACsPerParameter * int64(t.Len()))
+			c.UpdateMACs += float64(updateMACsPerParameter * int64(t.Len()))
 		}
 	}
 	return c

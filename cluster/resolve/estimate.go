@@ -55,29 +55,29 @@ type JobTimeEstimate struct {
 	usesBFloat16 bool
 }
 
-// EstimateOf counts the computation and communication of a resolved recipe.
-func EstimateOf(r job.Recipe) (JobTimeEstimate, error) {
+// EstimateJobTime counts the computation and communication of a resolved recipe.
+func EstimateJobTime(r job.Recipe) (JobTimeEstimate, error) {
 	net, err := models.ForRecipe(r)
 	if err != nil {
 		return JobTimeEstimate{}, err
 	}
-	costs := Costs(r)
+	costs := StageCosts(r)
 	if costs == nil {
-		costs = []steptime.Cost{costWithoutFeatureCache(net, r)}
+		costs = []steptime.StageCost{costWithoutFeatureCache(net, r)}
 	}
-	e, seq := JobTimeEstimate{maxWorkersPerStep: steptime.Units(r), usesBFloat16: r.BFloat16()}, r.Sequence()
-	e.featureMACs = costs[0].Teacher
+	e, seq := JobTimeEstimate{maxWorkersPerStep: steptime.WorkUnitsPerStep(r), usesBFloat16: r.BFloat16()}, r.Sequence()
+	e.featureMACs = costs[0].TeacherMACs
 	evaluated := float64(seq.At(seq.PerEpoch() - 1).Examples)
-	for i, s := range steptime.Stages(r) {
+	for i, s := range steptime.TrainingStages(r) {
 		if e.lastStageLayout, err = s.Layout(net.Layout()); err != nil {
 			return JobTimeEstimate{}, err
 		}
 		c, steps := costs[i], float64(s.End-s.First)
 		epochs := steps / float64(seq.TrainingPerEpoch())
-		pass := func(p steptime.Pass, examples float64) {
-			e.dataParallelMACs += float64(epochs * examples * p.Always)
+		pass := func(p steptime.ExampleCost, examples float64) {
+			e.dataParallelMACs += float64(epochs * examples * p.UncacheableMACs)
 			if p.CacheFillStage == i {
-				e.featureMACs += float64(examples * p.Frozen)
+				e.featureMACs += float64(examples * p.FrozenLayerMACs)
 			}
 		}
 		pass(c.Training, float64(seq.Trained()))
@@ -87,38 +87,38 @@ func EstimateOf(r job.Recipe) (JobTimeEstimate, error) {
 			return JobTimeEstimate{}, err
 		}
 		e.trainedLayerMACs += float64(epochs * float64(seq.Trained()) * float64(3*int64(stage.MACs()-stage.Cut(false).MACs)))
-		e.updateMACs += float64(steps * c.Update)
+		e.updateMACs += float64(steps * c.UpdateMACs)
 		form := r.Form(e.lastStageLayout) // a link carries the dense gradient twice: as a partial gradient and as the sum
 		e.trainingSteps, e.floatsPerLink = e.trainingSteps+steps, e.floatsPerLink+float64(steps*float64(form.Sums+form.Len(r.Batch)))
 	}
 	return e, nil
 }
 
-// Arithmetic returns the seconds that the busiest host computes during the job, given the number of equal hosts
+// ComputeSeconds returns the seconds that the busiest host computes during the job, given the number of equal hosts
 // and the cores of each.
-func (e JobTimeEstimate) Arithmetic(machines, cores int) float64 {
-	busiest := float64(steptime.LargestShare(e.maxWorkersPerStep, machines)) / float64(e.maxWorkersPerStep)
+func (e JobTimeEstimate) ComputeSeconds(machines, cores int) float64 {
+	busiest := float64(steptime.MaxUnitsPerWorker(e.maxWorkersPerStep, machines)) / float64(e.maxWorkersPerStep)
 	return (e.featureMACs/float64(machines) + float64(e.dataParallelMACs*busiest) + e.updateMACs) / (assumedMACsPerCoreSecond * float64(cores))
 }
 
-// MACs returns the multiply-adds of all forward and backward passes of the job, without the optimizer updates.
-func (e JobTimeEstimate) MACs() float64 { return e.featureMACs + e.dataParallelMACs }
+// TotalMACs returns the multiply-adds of all forward and backward passes of the job, without the optimizer updates.
+func (e JobTimeEstimate) TotalMACs() float64 { return e.featureMACs + e.dataParallelMACs }
 
-// TrainedShare returns the fraction of the job's multiply-adds that is spent on training the layers that get
+// TrainedLayerMACFraction returns the fraction of the job's multiply-adds that is spent on training the layers that get
 // gradients. The rest is spent in frozen first layers and in evaluations.
-func (e JobTimeEstimate) TrainedShare() float64 { return e.trainedLayerMACs / e.MACs() }
+func (e JobTimeEstimate) TrainedLayerMACFraction() float64 { return e.trainedLayerMACs / e.TotalMACs() }
 
-// Exchange returns the seconds that two or more hosts spend exchanging gradients during the job, on links of
+// CommunicationSeconds returns the seconds that two or more hosts spend exchanging gradients during the job, on links of
 // 1 Gbit/s. It assumes no overlap with the backward pass.
-func (e JobTimeEstimate) Exchange() float64 {
-	bytes := e.floatsPerLink * float64(steptime.FloatBytes(e.usesBFloat16))
-	return float64(e.trainingSteps*assumedStepLatencySeconds) + steptime.LinkSeconds(bytes, assumedLinkBandwidth)
+func (e JobTimeEstimate) CommunicationSeconds() float64 {
+	bytes := e.floatsPerLink * float64(steptime.WireBytesPerFloat(e.usesBFloat16))
+	return float64(e.trainingSteps*assumedStepLatencySeconds) + steptime.TransferSeconds(bytes, assumedLinkBandwidth)
 }
 
 // totalSeconds returns the job's estimated time for computation and communication on the given number of hosts.
 func (e JobTimeEstimate) totalSeconds(machines int) float64 {
 	if machines == 1 {
-		return e.Arithmetic(1, assumedCoresPerMachine)
+		return e.ComputeSeconds(1, assumedCoresPerMachine)
 	}
-	return float64(e.Arithmetic(machines, assumedCoresPerMachine)) + e.Exchange()
+	return float64(e.ComputeSeconds(machines, assumedCoresPerMachine)) + e.CommunicationSeconds()
 }

@@ -54,9 +54,9 @@ const (
 	maxMicroBatches = 1024
 )
 
-// LargestTuningBatch returns the largest batch size at which fine-tuning on this many examples needs no extra
+// MaxFineTuningBatchSize returns the largest batch size at which fine-tuning on this many examples needs no extra
 // epochs. The limit grows with the square root of the dataset's size, and an epoch keeps at least eight steps.
-func LargestTuningBatch(numExamples int) int {
+func MaxFineTuningBatchSize(numExamples int) int {
 	batch := maxPlannedBatch
 	for batch > 1 && (batch*batch/20 > numExamples || 7*batch >= numExamples) {
 		batch /= 2
@@ -79,7 +79,7 @@ func (r Resolution) candidateWith(plan ...string) (c planCandidate, err error) {
 		return c, err
 	}
 	c.file, c.recipe = r.File, r.Recipe
-	c.JobTimeEstimate, err = EstimateOf(c.recipe)
+	c.JobTimeEstimate, err = EstimateJobTime(c.recipe)
 	return c, err
 }
 
@@ -166,7 +166,7 @@ func (c planCandidate) toleratesBatch(batch int) bool {
 	fixed := c.file.Gives("epochs")
 	switch _, steps := c.trainingLength(batch); {
 	case c.isFineTuning():
-		return batch <= LargestTuningBatch(c.recipe.Data.Train) && (!fixed || steps >= minPlannedSteps)
+		return batch <= MaxFineTuningBatchSize(c.recipe.Data.Train) && (!fixed || steps >= minPlannedSteps)
 	case fixed && c.usesMuonDefaults():
 		return c.muonEpochs(batch) == c.file.Epochs
 	case fixed:

@@ -11,31 +11,31 @@ import (
 	"convoy/nn/zoo"
 )
 
-// A Precedent is a job that has already been trained. Its facts let similar jobs be resolved without reading
+// A ReferenceJob is a job that has already been trained. Its facts let similar jobs be resolved without reading
 // their images or weights, for example to validate suggested flags before they are shown to the user.
-type Precedent struct {
-	// File is the resolved job. If it was parsed from a run's job file, it has no facts about the weights.
-	File     job.File
-	Manifest core.Manifest
-	// Weights is the key model.weights as the user wrote it, or the address that model.pretrained refers to.
-	Weights string
+type ReferenceJob struct {
+	// ResolvedFile is the resolved job. If it was parsed from a run's job file, it has no facts about the weights.
+	ResolvedFile job.File
+	Manifest     core.Manifest
+	// WeightsSource is the key model.weights as the user wrote it, or the address that model.pretrained refers to.
+	WeightsSource string
 }
 
 // errUnknownWeights means that a job cannot be resolved without reading its pretrained weights.
 var errUnknownWeights = errors.New("nothing is known about the job's weights")
 
-// Recipe resolves and checks another job on the trained job's dataset. The result shows what a flag changes. It
+// ResolveSimilarJob resolves and checks another job on the trained job's dataset. The result shows what a flag changes. It
 // is not the exact recipe of the other job, which might store its images differently.
-func (p Precedent) Recipe(userFile job.File) (_ job.Recipe, err error) {
-	r, known := Start(userFile), p.File.Facts()
-	if known.FindsWeights && userFile.Weights.From == p.Weights {
+func (p ReferenceJob) ResolveSimilarJob(userFile job.File) (_ job.Recipe, err error) {
+	r, known := NewResolution(userFile), p.ResolvedFile.Facts()
+	if known.FindsWeights && userFile.Weights.From == p.WeightsSource {
 		r.Facts = known
 		r.Facts.Plan, r.Facts.Network = nil, nil
 	} else if r.Facts.Published, err = presumedPretrainedConfig(userFile); err != nil {
 		return job.Recipe{}, err
 	}
 	r.Facts.Images, r.Facts.Symmetry, r.Facts.MirroredClasses = known.Images, known.Symmetry, known.MirroredClasses
-	r.Facts.Splits = &job.OpenedSet{Source: p.File.Data, Data: p.Manifest.ForRecipe()}
+	r.Facts.Splits = &job.OpenedSet{Source: p.ResolvedFile.Data, Data: p.Manifest.ForRecipe()}
 	if userFile.Teacher.From != "" { // no default depends on which teacher the job has, so a placeholder is enough
 		r.Facts.Teacher = &job.Teacher{From: userFile.Teacher.From, Loaded: job.LoadedTeacher{Manifest: p.Manifest.Digest().String(), Bytes: 1}}
 	}

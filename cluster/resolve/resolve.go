@@ -70,30 +70,32 @@ type Resolution struct {
 // r.File is the job as far as it could be resolved without that fact.
 type Gatherer func(r *Resolution) error
 
-// Start returns a Resolution for a job file as the user wrote it, with no facts yet.
-func Start(userFile job.File) Resolution { return Resolution{File: userFile, userFile: userFile} }
+// NewResolution returns a Resolution for a job file as the user wrote it, with no facts yet.
+func NewResolution(userFile job.File) Resolution {
+	return Resolution{File: userFile, userFile: userFile}
+}
 
 // Job fills in the defaults of job file f for the dataset with manifest m, and returns the complete file and
 // its recipe. It builds the network, so that a job that cannot be trained is rejected here and not on a
 // worker. Errors begin with the position in the job file.
 func Job(f job.File, m core.Manifest) (job.File, job.Recipe, error) {
-	r := Start(f)
+	r := NewResolution(f)
 	r.SetData(m)
 	err := r.Resolve()
 	return r.File, r.Recipe, err
 }
 
-// Unchecked fills in the defaults of a job that will not be trained, from a mere description of its dataset.
+// FillDefaultsUnchecked fills in the defaults of a job that will not be trained, from a mere description of its dataset.
 // It builds no network and validates nothing.
-func Unchecked(f job.File, d job.Data) job.File {
+func FillDefaultsUnchecked(f job.File, d job.Data) job.File {
 	// job.Resolve cannot fail here, because only facts about pretrained
 	// weights or plan_for cause errors, and none are passed
 	resolved, _, _ := job.Resolve(f, job.Facts{Data: &d})
 	return resolved
 }
 
-// BeforeImages fills in the defaults that are chosen before a job's images are read. It reads no images.
-func BeforeImages(f job.File) job.File {
+// FillDefaultsWithoutImages fills in the defaults that are chosen before a job's images are read. It reads no images.
+func FillDefaultsWithoutImages(f job.File) job.File {
 	// job.Resolve cannot fail here, because only facts about the job's
 	// inputs cause errors, and none are passed
 	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages})

@@ -52,9 +52,9 @@ func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// Each calls handle for every message of a gRPC server stream. It returns nil at the end of the stream, or
+// ForEachMessage calls handle for every message of a gRPC server stream. It returns nil at the end of the stream, or
 // the first error from the stream or from handle.
-func Each[T any](stream grpc.ServerStreamingClient[T], handle func(*T) error) error {
+func ForEachMessage[T any](stream grpc.ServerStreamingClient[T], handle func(*T) error) error {
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {

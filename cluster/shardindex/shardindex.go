@@ -113,7 +113,7 @@ func (x *Index) LookupExamples(ctx context.Context, shard digest.Sum, indices []
 	if found, ok := x.readRecords(shard, indices); ok {
 		return found, nil
 	}
-	content, err := x.store.Shard(ctx, shard)
+	content, err := x.store.ReadShard(ctx, shard)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (x *Index) RemoveOrphanedFiles() error {
 		return nil
 	}
 	for _, f := range files {
-		if shard, parseErr := digest.Parse(f.Name()); parseErr == nil && !x.store.Has(shard) && !x.store.Placed(shard) {
+		if shard, parseErr := digest.Parse(f.Name()); parseErr == nil && !x.store.Has(shard) && !x.store.IsExternalShard(shard) {
 			err = errors.Join(err, os.RemoveAll(x.indexFilePath(shard)))
 		}
 	}

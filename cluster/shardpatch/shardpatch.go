@@ -47,9 +47,9 @@ func ListImageHashes(shard digest.Sum, examples []core.StoredExample) *api.Shard
 	return list
 }
 
-// Known is the sender's index of the images that the receiver already stores. The zero value is an empty
+// ReceiverImageIndex is the sender's index of the images that the receiver already stores. The zero value is an empty
 // index. After the last call of AddShardImages, the index is safe for concurrent use.
-type Known struct {
+type ReceiverImageIndex struct {
 	shardDigests  [][]byte
 	extentsByHash map[uint64]imageExtent
 }
@@ -58,9 +58,9 @@ type Known struct {
 // of that shard in shardDigests.
 type imageExtent struct{ shardIndex, offset, size uint32 }
 
-// Add indexes the images of one of the receiver's shards, as listed by ListImageHashes. If the same image
+// AddShardImages indexes the images of one of the receiver's shards, as listed by ListImageHashes. If the same image
 // occurs several times, the first occurrence is used.
-func (k *Known) Add(list *api.ShardImages) {
+func (k *ReceiverImageIndex) AddShardImages(list *api.ShardImages) {
 	if k.extentsByHash == nil {
 		k.extentsByHash = map[uint64]imageExtent{}
 	}
@@ -74,10 +74,10 @@ func (k *Known) Add(list *api.ShardImages) {
 	}
 }
 
-// Patch encodes a shard's content as references to the receiver's images and as literal bytes for the
+// BuildPatch encodes a shard's content as references to the receiver's images and as literal bytes for the
 // rest. The patch shares the memory of content. If the receiver has none of the images, the patch has no
 // base shards and contains the whole content.
-func (k *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
+func (k *ReceiverImageIndex) BuildPatch(sha digest.Sum, content []byte) *api.Patch {
 	patch, bases := &api.Patch{Sha256: sha[:]}, map[uint32]uint32{}
 	var examples []core.StoredExample
 	if len(k.extentsByHash) > 0 {
@@ -108,9 +108,9 @@ func (k *Known) Patch(sha digest.Sum, content []byte) *api.Patch {
 	return patch
 }
 
-// Refused reports whether the gRPC status code in response to a patch means that the sender should upload
+// ShouldSendFullShard reports whether the gRPC status code in response to a patch means that the sender should upload
 // the complete shard instead. That includes Unimplemented, because older releases do not accept patches.
-func Refused(code codes.Code) bool {
+func ShouldSendFullShard(code codes.Code) bool {
 	return code == codes.NotFound || code == codes.InvalidArgument || code == codes.Unimplemented
 }
 

@@ -5,7 +5,7 @@
 // For an external dataset, the local store holds only the manifest and the file places/DIGEST, which
 // contains the path or address of the location.
 //
-// Begin with Store.Shard. The tests are in other folders:
+// Begin with Store.ReadShard. The tests are in other folders:
 //
 //	go test ./cluster -run TestShardIndex
 //	go test ./test/stories -run 'Place|TestChangedAndMovedSet|TestFaultsOfS3'
@@ -47,7 +47,7 @@ type Store struct {
 	OnExternalReadError func(error)
 
 	dir       string
-	allowlist *place.Allowed
+	allowlist *place.Allowlist
 
 	mu                  sync.Mutex                      // guards the two maps
 	locationsByManifest map[digest.Sum]string           // the path or S3 address of each external dataset
@@ -58,38 +58,38 @@ type Store struct {
 // notAllowedErr is set, depending on whether the operator allows this process to read the location.
 type externalDataset struct {
 	shardDigests  map[digest.Sum]bool
-	location      *place.Place
+	location      *place.DatasetLocation
 	notAllowedErr error
 }
 
 // Open opens the shard store in dir, and creates missing folders. The store reads external datasets only
 // from the locations in the allowlist.
-func Open(dir string, allowed *place.Allowed) (*Store, error) {
+func Open(dir string, allowed *place.Allowlist) (*Store, error) {
 	store, err := core.OpenStore(dir)
 	if err != nil {
 		return nil, err
 	}
-	names, err := Places(dir)
+	names, err := ExternalLocations(dir)
 	return &Store{Store: store, dir: dir, allowlist: allowed, locationsByManifest: names, datasetsByManifest: map[digest.Sum]*externalDataset{}}, err
 }
 
-// OpenOwn opens a shard store in a folder that the user chose, and therefore trusts. Unlike Open it needs
+// OpenTrusted opens a shard store in a folder that the user chose, and therefore trusts. Unlike Open it needs
 // no allowlist: it allows all external dataset locations that are recorded in the folder.
-func OpenOwn(dir string) (*Store, error) {
-	names, err := Places(dir)
+func OpenTrusted(dir string) (*Store, error) {
+	names, err := ExternalLocations(dir)
 	if err != nil {
 		return nil, err
 	}
-	allowed, err := place.Allow(slices.Collect(maps.Values(names))...)
+	allowed, err := place.NewAllowlist(slices.Collect(maps.Values(names))...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, locationRecordsDir), err)
 	}
 	return Open(dir, allowed)
 }
 
-// Places returns the path or S3 address of each external dataset that is recorded in the store in dir, by
+// ExternalLocations returns the path or S3 address of each external dataset that is recorded in the store in dir, by
 // manifest digest. If dir does not exist, the result is empty.
-func Places(dir string) (map[digest.Sum]string, error) {
+func ExternalLocations(dir string) (map[digest.Sum]string, error) {
 	names := map[digest.Sum]string{}
 	entries, err := os.ReadDir(filepath.Join(dir, locationRecordsDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -154,16 +154,16 @@ func (s *Store) externalDatasetsWithShard(shardDigest digest.Sum) (all []*extern
 	return all
 }
 
-// Placed reports whether a shard must be read from a shared folder or S3, because an external dataset
+// IsExternalShard reports whether a shard must be read from a shared folder or S3, because an external dataset
 // contains the shard and the local store does not.
-func (s *Store) Placed(shardDigest digest.Sum) bool {
+func (s *Store) IsExternalShard(shardDigest digest.Sum) bool {
 	return len(s.externalDatasetsWithShard(shardDigest)) > 0 && !s.Has(shardDigest)
 }
 
 // fallBackToLocations handles the error storeErr from reading a shard in the local store. If the shard is
 // missing locally, it calls read for each external location that has the shard, until a call succeeds. If
 // all calls fail, it returns the first error. In all other cases it returns storeErr.
-func (s *Store) fallBackToLocations(storeErr error, shardDigest digest.Sum, read func(*place.Place) error) error {
+func (s *Store) fallBackToLocations(storeErr error, shardDigest digest.Sum, read func(*place.DatasetLocation) error) error {
 	if !errors.Is(storeErr, core.ErrMissing) {
 		return storeErr
 	}
@@ -186,36 +186,36 @@ func (s *Store) fallBackToLocations(storeErr error, shardDigest digest.Sum, read
 	return failure.Mark(first, ErrExternalLocation)
 }
 
-// Shard returns the verified content of a shard, from the local store or from an external dataset. The
+// ReadShard returns the verified content of a shard, from the local store or from an external dataset. The
 // error wraps core.ErrMissing if neither has the shard.
-func (s *Store) Shard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
+func (s *Store) ReadShard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
 	b, err = s.Get(shardDigest)
-	err = s.fallBackToLocations(err, shardDigest, func(p *place.Place) (err error) {
-		b, err = p.Shard(ctx, shardDigest)
+	err = s.fallBackToLocations(err, shardDigest, func(p *place.DatasetLocation) (err error) {
+		b, err = p.ReadShard(ctx, shardDigest)
 		return err
 	})
 	return b, err
 }
 
-// Part fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
+// ReadShardRange fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
 // digest covers only the complete shard.
-func (s *Store) Part(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
-	return s.fallBackToLocations(s.ReadAt(shardDigest, b, offset), shardDigest, func(p *place.Place) error { return p.ReadAt(ctx, shardDigest, b, offset) })
+func (s *Store) ReadShardRange(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
+	return s.fallBackToLocations(s.ReadAt(shardDigest, b, offset), shardDigest, func(p *place.DatasetLocation) error { return p.ReadShardRange(ctx, shardDigest, b, offset) })
 }
 
 // ReadImage returns one example's verified image, from the local store or from an external dataset. If the
 // local copy of the image is corrupt, the store deletes the whole shard.
-func (s *Store) ReadImage(ctx context.Context, e place.Example) ([]byte, error) {
+func (s *Store) ReadImage(ctx context.Context, e place.ImageRef) ([]byte, error) {
 	image := make([]byte, e.Size)
-	if s.ReadAt(e.Shard, image, int64(e.Offset)) == nil && digest.Of(image) == e.Sum {
+	if s.ReadAt(e.ShardDigest, image, int64(e.Offset)) == nil && digest.Of(image) == e.ImageDigest {
 		return image, nil
 	}
-	content, err := s.Get(e.Shard)
+	content, err := s.Get(e.ShardDigest)
 	if err == nil {
 		copy(image, content[e.Offset:])
 	}
-	err = s.fallBackToLocations(err, e.Shard, func(p *place.Place) (err error) {
-		image, err = p.Image(ctx, e)
+	err = s.fallBackToLocations(err, e.ShardDigest, func(p *place.DatasetLocation) (err error) {
+		image, err = p.ReadImage(ctx, e)
 		return err
 	})
 	return image, err

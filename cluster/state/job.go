@@ -57,10 +57,10 @@ const DefaultChunkFloats = 128 << 10
 // then shares the sender's memory, whereas one thread would have to copy
 // smaller chunks.
 func ChunkFloatsForTransport(transport bus.Transport, configuredFloats int) int {
-	if _, local := transport.(*bus.Local); local && configuredFloats == 0 {
+	if _, local := transport.(*bus.InProcessTransport); local && configuredFloats == 0 {
 		return unlimitedChunkFloats
 	}
-	return bus.FitChunk(transport, cmp.Or(configuredFloats, DefaultChunkFloats))
+	return bus.FloatsPerChunk(transport, cmp.Or(configuredFloats, DefaultChunkFloats))
 }
 
 const unlimitedChunkFloats = 1 << 30

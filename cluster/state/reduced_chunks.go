@@ -67,7 +67,7 @@ func (ts *TrainState) AddReducedChunk(p *api.Part, data []float32) error {
 	n := ts.GradientLen(t)
 	switch {
 	case t == ts.step && !bytes.Equal(p.Chain, ts.chainHash[:]):
-		return bus.WrongChain
+		return bus.WrongChainHash
 	case len(data) == 0 || p.First > uint64(n) || len(data) > n-int(p.First):
 		return fmt.Errorf("%d floats at %d of gradient %d, which has %d", len(data), p.First, t, n)
 	}

@@ -114,7 +114,7 @@ func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStat
 	var header *api.StatePiece
 	var into *optim.State
 	arrived := 0
-	err = rpc.Each(stream, func(piece *api.StatePiece) error {
+	err = rpc.ForEachMessage(stream, func(piece *api.StatePiece) error {
 		resetTimer()
 		if header == nil {
 			header, into = piece, newEmptyState()
@@ -194,7 +194,7 @@ func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, ste
 		return nil, fmt.Errorf("fetch gradient %d: %w", step, err)
 	}
 	g := &Gradient{}
-	err = rpc.Each(stream, func(piece *api.GradientPiece) error {
+	err = rpc.ForEachMessage(stream, func(piece *api.GradientPiece) error {
 		resetTimer()
 		g.LedgerRow = cmp.Or(g.LedgerRow, piece.Row)
 		v, err := floats.Decode(piece.Data)

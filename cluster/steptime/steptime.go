@@ -23,36 +23,36 @@ import (
 	"convoy/job"
 )
 
-// Units returns the number of indivisible groups of micro-batches in a step. Each worker computes whole
+// WorkUnitsPerStep returns the number of indivisible groups of micro-batches in a step. Each worker computes whole
 // groups, so this is also the maximum number of workers that can share a step.
-func Units(r job.Recipe) int { return r.MicroBatches / r.Unit() }
+func WorkUnitsPerStep(r job.Recipe) int { return r.MicroBatches / r.Unit() }
 
-// LargestShare returns how many units of work the busiest worker gets if the units are divided evenly.
-func LargestShare(units, workers int) int { return (units + workers - 1) / workers }
+// MaxUnitsPerWorker returns how many units of work the busiest worker gets if the units are divided evenly.
+func MaxUnitsPerWorker(units, workers int) int { return (units + workers - 1) / workers }
 
-// Batches returns the mean number of batches in a training step. It is 1 unless the job uses local SGD.
-func Batches(r job.Recipe) float64 {
+// MeanBatchesPerStep returns the mean number of batches in a training step. It is 1 unless the job uses local SGD.
+func MeanBatchesPerStep(r job.Recipe) float64 {
 	s := r.Sequence()
 	return float64(s.BatchesPerEpoch()) / float64(s.TrainingPerEpoch())
 }
 
-// FloatBytes returns the size of a gradient's element on the wire.
-func FloatBytes(bfloat16 bool) int {
+// WireBytesPerFloat returns the size of a gradient's element on the wire.
+func WireBytesPerFloat(bfloat16 bool) int {
 	if bfloat16 {
 		return 2
 	}
 	return 4
 }
 
-// LinkSeconds returns how long a network link with the given bandwidth needs to
+// TransferSeconds returns how long a network link with the given bandwidth needs to
 // transfer the given bytes.
-func LinkSeconds(bytes, bitsPerSecond float64) float64 { return 8 * bytes / bitsPerSecond }
+func TransferSeconds(bytes, bitsPerSecond float64) float64 { return 8 * bytes / bitsPerSecond }
 
-// Bandwidth returns the bandwidth, in bits per second, that transfers the given bytes in the given seconds.
-func Bandwidth(bytes, seconds float64) float64 { return 8 * bytes / seconds }
+// BitsPerSecond returns the bandwidth, in bits per second, that transfers the given bytes in the given seconds.
+func BitsPerSecond(bytes, seconds float64) float64 { return 8 * bytes / seconds }
 
-// Rate formats a bandwidth as text such as "940 Mbit/s".
-func Rate(bitsPerSecond float64) string {
+// FormatBandwidth formats a bandwidth as text such as "940 Mbit/s".
+func FormatBandwidth(bitsPerSecond float64) string {
 	if bitsPerSecond < 100e6 {
 		return fmt.Sprintf("%.3g Mbit/s", bitsPerSecond/1e6)
 	}

@@ -49,9 +49,9 @@ type Teacher struct {
 	outputByClass []int32
 }
 
-// Pack wraps a teacher's safetensors file in a blob, so that the cluster can store and transfer it. It also
+// PackModelBlob wraps a teacher's safetensors file in a blob, so that the cluster can store and transfer it. It also
 // returns the reference to that blob that goes into the student's recipe.
-func Pack(file []byte, net *nn.Net, views nn.Views) (*core.Blob, job.LoadedTeacher, error) {
+func PackModelBlob(file []byte, net *nn.Net, views nn.Views) (*core.Blob, job.LoadedTeacher, error) {
 	blob, err := core.NewBlob(file)
 	if err != nil {
 		return nil, job.LoadedTeacher{}, err
@@ -59,9 +59,9 @@ func Pack(file []byte, net *nn.Net, views nn.Views) (*core.Blob, job.LoadedTeach
 	return blob, job.LoadedTeacher{Manifest: blob.Manifest().Digest().String(), Bytes: len(file), MMACs: views.Len()*net.MACs()/1e6 + 1}, nil
 }
 
-// Unpack reads the teacher's model from a blob that [Pack] has created. It
+// UnpackModelBlob reads the teacher's model from a blob that [PackModelBlob] has created. It
 // returns an error if the model card does not specify the preprocessing.
-func Unpack(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error) {
+func UnpackModelBlob(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error) {
 	var file []byte
 	if err := blob.Read(1, loaded.Bytes, func(_, _ int, page []byte) { file = append(file, page...) }); err != nil {
 		return nil, fmt.Errorf("the teacher's file: %w", err)
@@ -76,15 +76,15 @@ func Unpack(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Model, error)
 	return m, nil
 }
 
-// Open loads the teacher network from a blob that [Pack] has created, and maps
+// Open loads the teacher network from a blob that [PackModelBlob] has created, and maps
 // its outputs to the classes of the dataset with the given manifest.
 func Open(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest) (*Teacher, error) {
-	m, err := Unpack(blob, loaded)
+	m, err := UnpackModelBlob(blob, loaded)
 	if err != nil {
 		return nil, err
 	}
 	t := &Teacher{modelCard: m.Card, numOutputs: m.Net.Classes()}
-	if t.outputByClass, err = Match(m.Card, manifest); err != nil {
+	if t.outputByClass, err = MatchClassesToOutputs(m.Card, manifest); err != nil {
 		return nil, err
 	}
 	if t.preprocessing, err = prepare.ForFiles(m.Card.Input, prepare.Options{}); err != nil {
@@ -104,9 +104,9 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest) (*T
 	return t, nil
 }
 
-// Match returns, for each class of a dataset, the index of the teacher's output with the same class name. It
+// MatchClassesToOutputs returns, for each class of a dataset, the index of the teacher's output with the same class name. It
 // returns an error if the teacher cannot teach this dataset. The teacher may know additional classes.
-func Match(c *card.Card, manifest core.Manifest) ([]int32, error) {
+func MatchClassesToOutputs(c *card.Card, manifest core.Manifest) ([]int32, error) {
 	if err := manifest.Kind().Refuse(target.Probabilities, "a teacher"); err != nil {
 		return nil, err
 	}

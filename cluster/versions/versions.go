@@ -18,19 +18,19 @@ import (
 	"convoy/internal/text"
 )
 
-// NewestFirst returns the datasets sorted by name. Versions with the same name are sorted from the newest
+// SortByNameThenNewest returns the datasets sorted by name. Versions with the same name are sorted from the newest
 // upload to the oldest.
-func NewestFirst(datasets []*api.SetUsage) []*api.SetUsage {
+func SortByNameThenNewest(datasets []*api.SetUsage) []*api.SetUsage {
 	return slices.SortedFunc(slices.Values(datasets), func(a, b *api.SetUsage) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.UploadedUnixNanos, a.UploadedUnixNanos), strings.Compare(a.Manifest, b.Manifest))
 	})
 }
 
-// Describe formats the first few versions of a dataset, newest first, for a message that asks the user to
+// FormatVersionList formats the first few versions of a dataset, newest first, for a message that asks the user to
 // choose one. It shows each version's short digest, size and upload time.
-func Describe(datasets []*api.SetUsage) string {
+func FormatVersionList(datasets []*api.SetUsage) string {
 	const maxListed = 8
-	return lists.First(lists.Map(NewestFirst(datasets), func(s *api.SetUsage) string {
+	return lists.First(lists.Map(SortByNameThenNewest(datasets), func(s *api.SetUsage) string {
 		size := host.Bytes(s.Bytes)
 		if s.Examples > 0 { // pretrained weights and uploads by older releases have no example count
 			size = text.NumberOf(int(s.Examples), "example")

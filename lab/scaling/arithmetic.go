@@ -48,11 +48,11 @@ func workloadOf(r job.Recipe, model string) (workload, error) {
 }
 
 // busy returns how many of some workers can share a step.
-func (w workload) busy(workers int) int { return min(workers, steptime.Units(w.recipe)) }
+func (w workload) busy(workers int) int { return min(workers, steptime.WorkUnitsPerStep(w.recipe)) }
 
 // share returns the most micro-batches that one of some equal workers computes.
 func (w workload) share(workers int) int {
-	return steptime.LargestShare(steptime.Units(w.recipe), workers) * w.recipe.Unit()
+	return steptime.MaxUnitsPerWorker(steptime.WorkUnitsPerStep(w.recipe), workers) * w.recipe.Unit()
 }
 
 // evaluated is the number of examples in a micro-batch of the evaluation that is timed.
@@ -85,7 +85,7 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 	if s.computer, err = compute.New(ctx, state.NewJob("bench", r), w.net, set, lazy, pool); err != nil {
 		return nil, err
 	}
-	defer s.computer.Stop()
+	defer s.computer.StopDataLoader()
 	s.computer.LimitEvaluation(evaluated)
 
 	whole, costs := w.recipe.Sequence(), map[int]cost{}

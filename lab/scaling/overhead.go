@@ -25,8 +25,8 @@ import (
 func (w workload) stepOn(o Options, workers int) Step {
 	r := w.recipe
 	return Step{
-		form: r.Form(w.net.Layout()), floatBytes: steptime.FloatBytes(r.BFloat16()), replicas: o.Replicas[0], workers: w.busy(workers),
-		batch: r.Batch, microBatches: steptime.Units(r),
+		form: r.Form(w.net.Layout()), floatBytes: steptime.WireBytesPerFloat(r.BFloat16()), replicas: o.Replicas[0], workers: w.busy(workers),
+		batch: r.Batch, microBatches: steptime.WorkUnitsPerStep(r),
 	}
 }
 
@@ -49,7 +49,7 @@ const fewestSteps, mostSteps = 4, 200
 // in a step. The cluster runs a stand-in. Once the leader has measured the links, the figures come from
 // one epoch, its evaluation and one more step.
 func (w workload) measureOverhead(ctx context.Context, o Options, workers int, compute float64) (_ cost, err error) {
-	mean := steptime.Batches(w.recipe)
+	mean := steptime.MeanBatchesPerStep(w.recipe)
 	batches, sleep := int(math.Round(mean)), max(time.Millisecond, seconds(compute/mean).Round(time.Millisecond))
 	if sleep > job.MaxSimulate {
 		return cost{}, fmt.Errorf("a worker needs %v for a batch, and can sleep at most %v: add --calculate, or raise --threads", sleep, job.MaxSimulate)

@@ -32,7 +32,7 @@ func (o Options) shareTime(workers int) time.Duration {
 		return o.simulated()
 	}
 	units := max(1, o.microBatches(workers)/o.unit())
-	exact := o.simulated() * time.Duration(workers*steptime.LargestShare(units, workers)) / time.Duration(units)
+	exact := o.simulated() * time.Duration(workers*steptime.MaxUnitsPerWorker(units, workers)) / time.Duration(units)
 	return (exact + time.Millisecond - 1).Truncate(time.Millisecond)
 }
 
@@ -68,6 +68,6 @@ func (p *Point) extendSleep(o Options) {
 
 // exampleSleep returns the seconds that one of some workers sleeps for an example, or 0 if they compute.
 func (t trial) exampleSleep(workers int) float64 {
-	units := steptime.Units(t.Recipe)
-	return t.Recipe.Simulated().Seconds() * float64(units) / float64(steptime.LargestShare(units, workers)*t.Recipe.Batch)
+	units := steptime.WorkUnitsPerStep(t.Recipe)
+	return t.Recipe.Simulated().Seconds() * float64(units) / float64(steptime.MaxUnitsPerWorker(units, workers)*t.Recipe.Batch)
 }

@@ -55,7 +55,7 @@ func (n Network) StepOf(p Point) Step {
 	r := n.recipe
 	r.Batch = p.Batch
 	return Step{
-		form: r.WithFactors(n.layout).Form(n.layout), floatBytes: steptime.FloatBytes(r.BFloat16()), replicas: p.Replicas, workers: p.Workers,
+		form: r.WithFactors(n.layout).Form(n.layout), floatBytes: steptime.WireBytesPerFloat(r.BFloat16()), replicas: p.Replicas, workers: p.Workers,
 		batch: p.Batch, microBatches: p.MicroBatches, allReduce: p.AddedBy == ByWorkers || p.AddedBy == ByBoth,
 	}
 }
@@ -137,5 +137,5 @@ func (s Step) partials(load division.LinkLoad) (sums, rows float64) {
 // linkSeconds is the time that the busiest link needs.
 func (s Step) linkSeconds(link hosts.Rate) float64 {
 	_, busiest := s.needed()
-	return steptime.LinkSeconds(busiest, float64(link))
+	return steptime.TransferSeconds(busiest, float64(link))
 }

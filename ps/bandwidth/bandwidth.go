@@ -59,11 +59,11 @@ type BandwidthByDirection [2]float64
 func (r BandwidthByDirection) String() string {
 	switch {
 	case r[Downlink] == 0:
-		return "sends " + steptime.Rate(8*r[Uplink])
+		return "sends " + steptime.FormatBandwidth(8*r[Uplink])
 	case r[Uplink] == 0:
-		return "receives " + steptime.Rate(8*r[Downlink])
+		return "receives " + steptime.FormatBandwidth(8*r[Downlink])
 	}
-	return fmt.Sprintf("sends %s and receives %s", steptime.Rate(8*r[Uplink]), steptime.Rate(8*r[Downlink]))
+	return fmt.Sprintf("sends %s and receives %s", steptime.FormatBandwidth(8*r[Uplink]), steptime.FormatBandwidth(8*r[Downlink]))
 }
 
 // A Link is the result of a bandwidth scan for one machine's network link.

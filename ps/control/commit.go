@@ -33,14 +33,14 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 			return nil
 		}
 	}
-	r.RecordChain = ledger.RecordChain(r.RecordChain, s, nowUnixNanos)
-	rows := ledger.FromCommit(seq, s, nowUnixNanos, r.RecordChain)
+	r.RecordChain = ledger.NextRecordChainHash(r.RecordChain, s, nowUnixNanos)
+	rows := ledger.RowsFromCommit(seq, s, nowUnixNanos, r.RecordChain)
 	for _, row := range rows {
 		c.updateJobRecordFromLedgerRow(r, row)
 		if r.Course != nil {
-			ledger.Follow(r.Course, row, &recipe)
+			ledger.AddRowToTrainingCurve(r.Course, row, &recipe)
 		}
-		r.Standing = ledger.After(r.Standing, row, &recipe, r.Submit.CheckpointBest)
+		r.Standing = ledger.BestEpochStatusAfter(r.Standing, row, &recipe, r.Submit.CheckpointBest)
 	}
 	if seq.Val > 0 && r.Standing.GetStopStep() > 0 {
 		// A sweep's trial that has triggered early stopping must not wait at a

@@ -128,7 +128,7 @@ func (c *FSM) newTrainingCurve() *api.Course {
 	case c.state.Version < 7:
 		return &api.Course{}
 	}
-	return ledger.NewCourse()
+	return ledger.NewTrainingCurve()
 }
 
 func (c *FSM) setClusterUID(b *api.ClusterBegin) {

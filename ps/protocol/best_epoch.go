@@ -19,7 +19,7 @@ func (m *Machine) currentStanding() (s *api.Standing, complete bool) {
 	}
 	for _, row := range m.trainState.UncommittedLedgerRows() {
 		if row.Step == next {
-			s, next = ledger.After(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
+			s, next = ledger.BestEpochStatusAfter(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
 		}
 	}
 	return s, next >= uint64(m.trainState.Step())

@@ -23,7 +23,7 @@ func (m *Machine) applyReceivedGradients() {
 	for {
 		g, err := m.trainState.NextGradient()
 		if err != nil {
-			m.out.Add(bus.Rejection{Kind: "gradient", Err: err})
+			m.out.Add(bus.Rejection{MessageKind: "gradient", Err: err})
 			m.catchUp.lossDetector.Reset()
 			if errors.Is(err, state.ErrStateDiffers) {
 				m.out.Log(logs.Event("fetching the state", zap.Int("step", m.trainState.Step()), zap.Error(err)),

@@ -63,7 +63,7 @@ func TestRefusals(t *testing.T) {
 		"another job":        {partial(func(m *bus.Message, _ *api.Partial) { m.Job = "other" }), bus.WrongJob},
 		"another recipe":     {partial(func(_ *bus.Message, p *api.Partial) { p.RecipeHash = nil }), bus.WrongRecipe},
 		"an earlier step":    {partial(func(_ *bus.Message, p *api.Partial) { p.Step += 1 << 32 }), bus.WrongStep},
-		"another state":      {partial(func(_ *bus.Message, p *api.Partial) { p.Chain = p.Chain[1:] }), bus.WrongChain},
+		"another state":      {partial(func(_ *bus.Message, p *api.Partial) { p.Chain = p.Chain[1:] }), bus.WrongChainHash},
 		"no worker":          {partial(func(m *bus.Message, _ *api.Partial) { m.From = "w2" }), bus.WrongSender},
 		"no node":            {partial(func(_ *bus.Message, p *api.Partial) { p.Low = 1 }), bus.Malformed},
 		"too few floats":     {partial(func(m *bus.Message, _ *api.Partial) { m.Data = m.Data[1:] }), bus.Malformed},

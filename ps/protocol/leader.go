@@ -300,7 +300,7 @@ func (l *leader) advanceStep() {
 func (l *leader) takeExistingGradient() {
 	g, err := l.machine.trainState.NextGradient()
 	if err != nil {
-		l.machine.out.Add(bus.Rejection{Kind: "gradient", Err: err})
+		l.machine.out.Add(bus.Rejection{MessageKind: "gradient", Err: err})
 	}
 	if g != nil {
 		l.setPhase(phaseReady, g)
@@ -512,7 +512,7 @@ func (l *leader) validatePartial(worker string, p *api.Partial, data []float32) 
 	case l.results.sequence.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0:
 		return bus.WrongStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.machine.cfg.mutations.skipChainCheck:
-		return bus.WrongChain
+		return bus.WrongChainHash
 	case quarantined || w == nil || l.isExcludedFromSum(worker):
 		return bus.WrongSender
 	case l.results.usesAllReduce && !l.wasAskedFor(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):

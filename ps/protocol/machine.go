@@ -304,7 +304,7 @@ func (m *Machine) tick(bytesIn uint64) {
 
 func (m *Machine) receiveMessage(msg bus.Message) {
 	if err := m.handleMessage(msg); err != nil {
-		m.out.Add(msg.Reject(err))
+		m.out.Add(msg.NewRejection(err))
 	}
 }
 

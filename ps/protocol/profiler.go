@@ -175,7 +175,7 @@ func (l *leader) busiestLinkBytes() uint64 {
 	if !remote {
 		return 0
 	}
-	form, width := l.machine.trainState.GradientForm(), steptime.FloatBytes(l.machine.job.Recipe.BFloat16())
+	form, width := l.machine.trainState.GradientForm(), steptime.WireBytesPerFloat(l.machine.job.Recipe.BFloat16())
 	whole, others := form.Len(l.machine.job.Recipe.Batch), len(l.machine.members.voters)-1
 	if l.scheduler.plan.exchange.GetOwners() > 0 {
 		return uint64(width * 2 * whole)

@@ -64,7 +64,7 @@ func TestCommitsAreSmallAndWhole(t *testing.T) {
 			t.Fatalf("%d rows in %d bytes, %v", len(c.Rows), len(b), err)
 		}
 		used := map[string]bool{}
-		for i, got := range ledger.FromCommit(seq, c, 0, nil) {
+		for i, got := range ledger.RowsFromCommit(seq, c, 0, nil) {
 			want := rows[i]
 			if got.Step != want.Step || string(got.Chain) != string(want.ChainNext) || string(got.StateDigest) != string(want.StateDigest) {
 				t.Fatalf("row %d is %v, want %v", i, got, want)

@@ -41,7 +41,7 @@ func minActiveWorkers(submit *api.JobSubmit) int {
 // updateRoles passes the workers' current speeds, links and health to the
 // selector, which decides who computes from the given step on.
 func (s *scheduler) updateRoles(step int) {
-	units, minWorkers := steptime.Units(s.job.Recipe), minActiveWorkers(s.submission)
+	units, minWorkers := steptime.WorkUnitsPerStep(s.job.Recipe), minActiveWorkers(s.submission)
 	c := selection.JobView{
 		Now: s.out.Now, Step: step, Batch: s.batchCostsAt(step), RequiresLeaderReduce: s.leaderMustSum, AuditsEnabled: s.submission.Audit > 0, LinkProbePending: s.isProbePending(),
 		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxWorkers), cmp.Or(s.maxLeaderSumWorkers, maxWorkers)),

@@ -53,7 +53,7 @@ func (s *scheduler) holdForProbes() bool {
 		isTypical:     s.lastStepDuration > 0 && !s.isEvaluationStep() && len(s.progress.backedUpStragglers) == 0,
 		leaderSums:    s.leaderMustSum,
 		computeTime:   s.progress.maxComputeTime,
-		gradientBytes: steptime.FloatBytes(recipe.BFloat16()) * s.results.gradientLayout.Len(recipe.Batch),
+		gradientBytes: steptime.WireBytesPerFloat(recipe.BFloat16()) * s.results.gradientLayout.Len(recipe.Batch),
 	})
 	if held {
 		s.progress.delayedByProbes = true

@@ -274,7 +274,7 @@ func (p *process) across(from, to *process, do func()) {
 // publish gives a message to all subscribers, with what the bus promises and no more.
 func (p *process) publish(subject string, m bus.Message) {
 	sim := p.sim
-	if err := m.Check(); err != nil {
+	if err := m.Validate(); err != nil {
 		sim.violated("%s publishes a bad message: %v", p.id, err)
 	}
 	if sim.natsDown || p.mute {
@@ -310,7 +310,7 @@ func (sim *simulation) deliver(from, to *process, subject string, m bus.Message,
 	if sim.faulty && sim.chance(0.02) {
 		at += sim.between(0, 300*time.Millisecond)
 	}
-	key := route{from, to, subject, m.Bulk()}
+	key := route{from, to, subject, m.IsBulk()}
 	at = max(at, sim.lastAt[key])
 	sim.lastAt[key] = at
 	arrive := func() {

@@ -90,7 +90,7 @@ func (p *process) unreached() (names []string) {
 // sendDirect sends a message with what package mesh promises: it waits a second for its
 // connection, and is lost if the connection breaks.
 func (p *process) sendDirect(a worker.SendDirect) {
-	if err := a.Message.Check(); err != nil {
+	if err := a.Message.Validate(); err != nil {
 		p.sim.violated("%s sends a bad message: %v", p.id, err)
 	}
 	m := a.Message

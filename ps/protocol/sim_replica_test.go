@@ -278,7 +278,7 @@ func (r *simReplica) publish(subject string, m bus.Message) {
 
 func (r *simReplica) received(m bus.Message) {
 	switch s := r.driver(m.Job); {
-	case m.CheckCluster(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClusters:
+	case m.CheckClusterID(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClusters:
 	case m.GetHello() != nil:
 		r.dispatch(Received{m})
 		r.sim.invariants.seated(r, m.From)

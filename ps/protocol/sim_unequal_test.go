@@ -131,7 +131,7 @@ func (u unequal) computing() (ids []string) {
 
 func (u unequal) why() *api.Timing {
 	t := u.machine().StepTiming()
-	bottleneck.Explain(t, u.recipe)
+	bottleneck.Diagnose(t, u.recipe)
 	return t
 }
 
@@ -196,7 +196,7 @@ func TestASlowLinkIsNamed(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, usualKind, usualKind, usualKind, withLink(4).with(func(k *machineKind) { k.each /= 10 }))
 	u.settle(30 * time.Second)
 	why := u.why()
-	if why.Cause != bottleneck.ThinLink || !strings.Contains(why.Why, "w4") || u.machine().leader.scheduler.plan.isChunkOwner("w4") {
+	if why.Cause != bottleneck.CauseSlowLink || !strings.Contains(why.Why, "w4") || u.machine().leader.scheduler.plan.isChunkOwner("w4") {
 		t.Errorf("%s: %s; the sums are %s", why.Cause, why.Why, u.machine().ReductionSummary())
 	}
 	for _, w := range why.Workers {

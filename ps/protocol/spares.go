@@ -23,7 +23,7 @@ import (
 // usefulWorkerCount returns the number of workers beyond which the job gets no
 // faster. The allocator may give the remaining workers to other jobs.
 func (s *scheduler) usefulWorkerCount() int {
-	return cmp.Or(s.selector.SufficientWorkerCount(), steptime.Units(s.job.Recipe))
+	return cmp.Or(s.selector.SufficientWorkerCount(), steptime.WorkUnitsPerStep(s.job.Recipe))
 }
 
 // spareReason tells users why a worker is a spare that gets no micro-batches.

@@ -271,5 +271,5 @@ func (s *scheduler) describeWorker(id string, step int) division.Worker {
 // denseGradientBytes returns the size on the network of the fixed-size part of
 // a step's gradient, without any per-example factors.
 func (s *scheduler) denseGradientBytes(step int) float64 {
-	return float64(steptime.FloatBytes(s.job.Recipe.BFloat16()) * max(1, s.gradientLayouts().ForStep(step).Sums))
+	return float64(steptime.WireBytesPerFloat(s.job.Recipe.BFloat16()) * max(1, s.gradientLayouts().ForStep(step).Sums))
 }

@@ -276,7 +276,7 @@ func (b *addressBook) respondsAtAddress(ctx context.Context, m Member) bool {
 // reported are those of the member m. An empty cluster ID matches, because a
 // coordinator that has not heard from a leader may not know its cluster.
 func (b *addressBook) matchesIdentity(m Member, id, cluster string) bool {
-	return id == m.ID && !lineage.Differ(cluster, b.clusterID())
+	return id == m.ID && !lineage.AreKnownAndDifferent(cluster, b.clusterID())
 }
 
 // isAddressTakenByOther reports whether a process with another node ID or

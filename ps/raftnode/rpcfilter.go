@@ -60,7 +60,7 @@ func (n *Node) checkRecipient(command any) error {
 	switch id, cluster, _ := strings.Cut(string((*field)[len(recipientLabelPrefix):]), " "); {
 	case id != n.env.NodeID:
 		return fmt.Errorf("this is coordinator %s, not %s", n.env.NodeID, id)
-	case lineage.Differ(cluster, n.env.ClusterID()):
+	case lineage.AreKnownAndDifferent(cluster, n.env.ClusterID()):
 		return fmt.Errorf("this coordinator %s belongs to another cluster", id)
 	}
 	return nil

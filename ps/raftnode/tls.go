@@ -25,7 +25,7 @@ func dialNode(ctx context.Context, ring *keys.Ring, address string, timeout time
 	if err != nil || ring == nil {
 		return raw, err
 	}
-	conn, err := ring.Handshake(ctx, tls.Client(raw, port.Raft.Of(ring.Config(keys.Coordinator))))
+	conn, err := ring.Handshake(ctx, tls.Client(raw, port.Raft.SetALPN(ring.Config(keys.Coordinator))))
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s has hung up: check that it runs, and with --tls", address)
 	} else if err != nil {

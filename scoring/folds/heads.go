@@ -119,7 +119,7 @@ func (h *Heads) gather(ctx context.Context, set *core.Set, cache FeatureCache, p
 		return err
 	}
 	defer c.Close()
-	shelf := lists.Find(c.SharedFeatures(h.initial.Params, 0), func(s *compute.SharedFeatures) bool { return s.Split == core.Train })
+	shelf := lists.Find(c.SharedFeatures(h.initial.Params, 0), func(s *compute.SharedFeatures) bool { return s.SplitName == core.Train })
 	if shelf == nil {
 		return errors.New("the job has no features of its training images")
 	}
@@ -165,7 +165,7 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 		return nil, err
 	}
 	defer c.Close()
-	c.Preload(func(k int) (int32, []float32) { return labels[k], h.features[kept[k]] })
+	c.PreloadFeatureCache(func(k int) (int32, []float32) { return labels[k], h.features[kept[k]] })
 	copy(h.params, h.initial.Params)
 	keeper := state.NewTrainStateWithoutLedger(j, optim.StateFor(r, h.initial.Layout, h.params))
 	if err := train(ctx, c, keeper, nil); err != nil {

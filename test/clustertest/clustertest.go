@@ -193,9 +193,9 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 	}
 	var own bus.Transport
 	if c.cfg.Replicas == 1 {
-		cfg.Transport = c.Replicas["r1"].server.Carrier()
+		cfg.Transport = c.Replicas["r1"].server.Transport()
 	} else {
-		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, Name: id, Keys: cfg.TLSKeys, Worker: id, Log: c.log})
+		nats, err := bus.Dial(context.Background(), bus.Options{URLs: []string{c.NATS.ClientURL()}, ClientName: id, TLSKeys: cfg.TLSKeys, WorkerID: id, Log: c.log})
 		c.Must(err, "dial NATS")
 		own, cfg.Transport, cfg.ListenAddress = nats, &paced{NATS: nats, pace: &c.pace}, "127.0.0.1:0"
 	}

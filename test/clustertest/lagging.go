@@ -84,7 +84,7 @@ func (c *Cluster) WaitFiles(id, job string, set *core.Set) {
 	files := rundir.Job(dir, job)
 	c.Eventually("checkpoint on "+id, func(context.Context) bool { return len(rundir.ListCheckpoints(files)) > 0 })
 	c.Eventually("ledger on "+id, func(context.Context) bool {
-		for _, err := range ledger.Read(rundir.Ledger(files)) {
+		for _, err := range ledger.ReadRows(rundir.Ledger(files)) {
 			return err == nil
 		}
 		return false

@@ -65,7 +65,7 @@ func (c *Cluster) Recover(id string, keep bool) {
 		}
 	}
 	dir := filepath.Join(c.Dir, id)
-	c.Must(coordinator.Remains(dir, func(r *ps.OfflineReplica) error {
+	c.Must(coordinator.WithOfflineReplica(dir, func(r *ps.OfflineReplica) error {
 		if r.ReplicaID != id || len(r.Members) != len(c.Members) || r.LastLogTerm < 2 || r.LastLogIndex < 2 {
 			c.T.Errorf("the folder of %s has %+v", id, r)
 		}

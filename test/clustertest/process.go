@@ -43,7 +43,7 @@ func (p *Process) stop(cause error) {
 // Scrape returns the process's page of metrics.
 func (p *Process) Scrape() string {
 	page := httptest.NewRecorder()
-	p.Metrics.Page().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	p.Metrics.HTTPHandler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	return page.Body.String()
 }
 

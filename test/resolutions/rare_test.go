@@ -67,7 +67,7 @@ var rareCases = []entryPoint{
 		for _, setting := range []string{"effort=1", "teacher=runs/first", "model.loaded={digest: '" + digest + "', manifest: '" + digest + "'}"} {
 			f, recipe, err := resolve.Job(c.flags("colour", setting), m)
 			if !c.failed(err) {
-				c.failed(resolve.Loaded(f, recipe))
+				c.failed(resolve.CheckWeightsLoaded(f, recipe))
 			}
 		}
 	}},

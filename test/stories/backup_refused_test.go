@@ -32,9 +32,9 @@ func TestRefusals(t *testing.T) {
 		for i, file := range files {
 			parent := t.TempDir()
 			_, checked := coordinator.CheckBackup(t.Context(), bytes.NewReader(file))
-			_, restored := coordinator.Restore(t.Context(), bytes.NewReader(file), filepath.Join(parent, "data"), true)
+			_, restored := coordinator.RestoreBackup(t.Context(), bytes.NewReader(file), filepath.Join(parent, "data"), true)
 			for _, err := range []error{checked, restored} {
-				if !errors.As(err, new(backup.Unusable)) || !strings.Contains(err.Error(), want) {
+				if !errors.As(err, new(backup.UnusableBackupError)) || !strings.Contains(err.Error(), want) {
 					t.Errorf("%s %d: error %v", want, i, err)
 				}
 			}
@@ -61,16 +61,16 @@ func badFiles(c *clustertest.Cluster, good []byte) map[string][][]byte {
 	}
 	only := func(format int, state *api.Control) []byte {
 		var file bytes.Buffer
-		c.Must(backup.NewWriter(&file, backup.Head{Format: format}).Finish(state), "write a backup")
+		c.Must(backup.NewWriter(&file, backup.Header{FormatVersion: format}).Finish(state), "write a backup")
 		return file.Bytes()
 	}
 	job := func(id string, committed uint64, saved *api.CheckpointRecord) []byte {
-		return only(backup.Format, &api.Control{Jobs: []*api.JobRecord{{Submit: &api.JobSubmit{Job: id}, Committed: committed, Checkpoint: saved}}})
+		return only(backup.LatestFormatVersion, &api.Control{Jobs: []*api.JobRecord{{Submit: &api.JobSubmit{Job: id}, Committed: committed, Checkpoint: saved}}})
 	}
 	return map[string][][]byte{
 		"not a backup":  {nil, []byte("name: lenet\n"), rest},
 		"cut off":       {head, good[:block+9], good[:len(good)/2], good[:len(good)-1]},
-		"newer release": {only(backup.Format+1, nil), only(backup.Format, &api.Control{Version: control.MaxLogVersion + 1})},
+		"newer release": {only(backup.LatestFormatVersion+1, nil), only(backup.LatestFormatVersion, &api.Control{Version: control.MaxLogVersion + 1})},
 		"does not belong": {
 			with(tar.Header{Name: "../outside"}), with(tar.Header{Name: filepath.Join(c.Dir, "outside")}), with(tar.Header{Name: "jobs/../events.log"}),
 			with(tar.Header{Name: "jobs/a/events.log", Typeflag: tar.TypeSymlink, Linkname: "../../../outside"}),
@@ -88,7 +88,7 @@ func refuseFolders(t *testing.T, c *clustertest.Cluster, good []byte) {
 	c.Must(errors.Join(os.MkdirAll(rundir.Job(foreign, "a"), 0o700), os.MkdirAll(rundir.Job(crashed, "a"), 0o700),
 		os.WriteFile(filepath.Join(crashed, rundir.Restoring), nil, 0o600)), "fill the folders")
 	for dir, want := range map[string]string{filepath.Join(c.Dir, "r1"): "a running process", foreign: "not empty"} {
-		if _, err := coordinator.Restore(t.Context(), bytes.NewReader(good), dir, true); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := coordinator.RestoreBackup(t.Context(), bytes.NewReader(good), dir, true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)
 		}
 		if _, err := rundir.OnlyJob(dir); err != nil {
@@ -98,7 +98,7 @@ func refuseFolders(t *testing.T, c *clustertest.Cluster, good []byte) {
 	if _, err := coordinator.Open(coordinator.Config{Dir: crashed, Listen: "127.0.0.1:0", Embedded: &embedded.Options{}}); err == nil || !strings.Contains(err.Error(), "did not finish") {
 		t.Errorf("a start after half a restore: %v", err)
 	}
-	if _, err := coordinator.Restore(t.Context(), bytes.NewReader(good), crashed, true); err != nil {
+	if _, err := coordinator.RestoreBackup(t.Context(), bytes.NewReader(good), crashed, true); err != nil {
 		t.Errorf("a second restore: %v", err)
 	}
 }

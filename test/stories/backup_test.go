@@ -57,7 +57,7 @@ func replace(c *clustertest.Cluster, ids ...string) (start func(id string, file 
 	c.T.Cleanup(func() { _ = next.Close() }) // the cluster closes only its own
 	return func(id string, file []byte) {
 		if file != nil {
-			_, err := coordinator.Restore(c.T.Context(), bytes.NewReader(file), filepath.Join(c.Dir, id), true)
+			_, err := coordinator.RestoreBackup(c.T.Context(), bytes.NewReader(file), filepath.Join(c.Dir, id), true)
 			c.Must(err, "restore %s", id)
 		}
 		c.StartReplica(coordinator.Config{ID: id, Members: c.Members}, listeners[id][0], listeners[id][1])
@@ -191,10 +191,10 @@ func TestChangesDuringABackup(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	got, err := coordinator.Restore(t.Context(), bytes.NewReader(file), dir, true)
+	got, err := coordinator.RestoreBackup(t.Context(), bytes.NewReader(file), dir, true)
 	c.Must(err, "restore")
 	folder, err := rundir.OnlyJob(dir)
-	if jobs := got.State.Jobs; err != nil || filepath.Base(folder) != job || len(jobs) != 1 || jobs[0].Phase != api.Phase_PHASE_FINISHED {
+	if jobs := got.FSMState.Jobs; err != nil || filepath.Base(folder) != job || len(jobs) != 1 || jobs[0].Phase != api.Phase_PHASE_FINISHED {
 		t.Errorf("%d jobs, folder %s, %v: want only %s, finished", len(jobs), folder, err, job)
 	}
 }

@@ -45,7 +45,7 @@ func stall(t *testing.T, address string, protocol port.Protocol) {
 		}
 		t.Cleanup(func() { _ = conn.Close() })
 		if protocol != "" {
-			_ = tls.Client(helloOnly{conn}, protocol.Of(&tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}})).Handshake() // it reads nothing
+			_ = tls.Client(helloOnly{conn}, protocol.SetALPN(&tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}})).Handshake() // it reads nothing
 		}
 		reading.Go(func() {
 			_ = conn.SetReadDeadline(deadline) // the read fails too
@@ -71,14 +71,14 @@ func TestIdleConnectionsLockNobodyOut(t *testing.T) {
 
 	ring := authority.Key(keys.Worker, "w")
 	connect := func(id string) {
-		carrier, err := bus.Await(ctx, bus.Options{Keys: ring, Worker: id, Timeout: patience.Limit, Through: func() []string { return []string{address} }})
+		carrier, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: id, DialTimeout: patience.Limit, RelayAddresses: func() []string { return []string{address} }})
 		must(err, "connect to NATS")
 		must(carrier.Close(), "close the carrier")
 		cl, err := client.Dial(address, client.Options{Keys: ring, Timeout: patience.Limit})
 		must(err, "dial")
 		must(errors.Join(cl.Health(ctx), cl.Close()), "call the coordinator")
 	}
-	for _, protocol := range []port.Protocol{"", port.GRPC, port.Raft, port.NATS, port.Route, port.Join} {
+	for _, protocol := range []port.Protocol{"", port.GRPC, port.Raft, port.NATS, port.NATSRoute, port.TokenJoin} {
 		stall(t, address, protocol)
 	}
 	connect("w-1")
@@ -103,7 +103,7 @@ func greeted(ctx context.Context, address string, ring *keys.Ring) error {
 	if err != nil {
 		return err
 	}
-	conn, err := ring.Handshake(ctx, tls.Client(raw, port.GRPC.Of(ring.Config(keys.Coordinator))))
+	conn, err := ring.Handshake(ctx, tls.Client(raw, port.GRPC.SetALPN(ring.Config(keys.Coordinator))))
 	if err != nil {
 		return err
 	}

@@ -25,18 +25,18 @@ func TestAWorkerMovesToThePreferredCoordinator(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), patience.Limit)
 	defer stop()
 	connect := func(o bus.Options, through ...string) *bus.NATS {
-		o.Through, o.Timeout = func() []string { return through }, patience.Limit
-		carrier, err := bus.Await(ctx, o)
+		o.RelayAddresses, o.DialTimeout = func() []string { return through }, patience.Limit
+		carrier, err := bus.DialWithRetry(ctx, o)
 		must(err, "connect to NATS")
 		t.Cleanup(func() { must(carrier.Close(), "close the carrier") })
 		return carrier
 	}
-	worker, inbox := connect(bus.Options{Keys: authority.Key(keys.Worker, "w"), Worker: "w-1"}, addresses...), bus.WorkerInbox(clustertest.Name, "w-1")
+	worker, inbox := connect(bus.Options{TLSKeys: authority.Key(keys.Worker, "w"), WorkerID: "w-1"}, addresses...), bus.WorkerInbox(clustertest.Name, "w-1")
 	var last atomic.Uint64
 	_, err := worker.Subscribe(inbox, func(m bus.Message) { last.Store(m.Term) })
 	must(err, "subscribe")
 	for _, i := range []uint64{1, 0, 1} {
-		sender := connect(bus.Options{Keys: authority.Key(keys.Coordinator, "r1")}, addresses[i])
+		sender := connect(bus.Options{TLSKeys: authority.Key(keys.Coordinator, "r1")}, addresses[i])
 		worker.Prefer(addresses[i])
 		for last.Load() != i+1 {
 			must(sender.Publish(inbox, bus.Message{Envelope: &api.Envelope{Cluster: clustertest.Name, From: "r1", Term: i + 1, Body: &api.Envelope_Plan{Plan: &api.Plan{}}}}), "publish")

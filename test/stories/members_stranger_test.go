@@ -49,7 +49,7 @@ func TestAWorkerWaitsPastASecondCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
 	defer cancel()
 	await := func(log *zap.Logger, addresses ...string) error {
-		carrier, err := bus.Await(ctx, bus.Options{Keys: ring, Worker: "w-1", Log: log, Through: func() []string { return addresses }})
+		carrier, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: "w-1", Log: log, RelayAddresses: func() []string { return addresses }})
 		if err != nil {
 			return err
 		}

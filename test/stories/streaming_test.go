@@ -104,7 +104,7 @@ func (p *tap) counts() (bytes, features int64) {
 		return int64(m.Counter.GetValue())
 	}
 	for _, m := range p.metrics {
-		bytes, features = bytes+value(m.DataBytes), features+value(m.Features)
+		bytes, features = bytes+value(m.DatasetBytesDownloaded), features+value(m.FeatureExtractionImages)
 	}
 	return bytes, features
 }

@@ -53,8 +53,8 @@ func TestWorkersPassTheStateOn(t *testing.T) {
 	file := clustertest.AllReduceJob(3) + "stages: [{epochs: 1, freeze: backbone}, {}]\n"
 	id := c.Submit(clustertest.OnWorkers(6, file), clustertest.Small())
 	c.WaitStep(id, 1)
-	if passedOn(c) == 0 || sent(c, metrics.State) == 0 {
-		t.Errorf("coordinators sent %.0f bytes of the state, and workers %.0f", sent(c, metrics.State), passedOn(c))
+	if passedOn(c) == 0 || sent(c, metrics.LabelTrainState) == 0 {
+		t.Errorf("coordinators sent %.0f bytes of the state, and workers %.0f", sent(c, metrics.LabelTrainState), passedOn(c))
 	}
 	c.WaitStep(id, 16)
 	c.AddWorker()
@@ -77,11 +77,11 @@ func TestWorkersPassFeaturesOn(t *testing.T) {
 	c, set := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: workers - 2, Keys: true, Steady: true}), noiseSet(t, 0)
 	addClosedWorkers(c)
 	for range 2 {
-		file, before, passedBefore := clustertest.OnWorkers(workers, manyFeaturesJob), sent(c, metrics.Features), passedOn(c)
+		file, before, passedBefore := clustertest.OnWorkers(workers, manyFeaturesJob), sent(c, metrics.LabelFeatures), passedOn(c)
 		if got, want := c.WaitDone(c.Submit(file, set)).Digest, plainDigest(t, manyFeaturesJob, set); got != want {
 			t.Errorf("digest %s, want %s", got, want)
 		}
-		byLeader, byWorkers := (sent(c, metrics.Features)-before)/features, (passedOn(c)-passedBefore)/features
+		byLeader, byWorkers := (sent(c, metrics.LabelFeatures)-before)/features, (passedOn(c)-passedBefore)/features
 		t.Logf("the leader sent %.2f copies, and workers %.2f", byLeader, byWorkers)
 		if byWorkers < 1 || byLeader+byWorkers < workers-1 {
 			t.Errorf("the leader sent %.2f copies of the features, and workers %.2f", byLeader, byWorkers)
@@ -130,7 +130,7 @@ func TestWorkersPassTheTeacherOn(t *testing.T) {
 	if got := c.WaitDone(submitStudent(c, j)).Digest; got != want {
 		t.Errorf("digest %s, want %s", got, want)
 	}
-	if byCoordinators, file := sent(c, metrics.Teacher), float64(j.Recipe.Teacher.Loaded.Bytes); passedOn(c) == 0 || byCoordinators+passedOn(c) < 8*file {
+	if byCoordinators, file := sent(c, metrics.LabelTeacherModel), float64(j.Recipe.Teacher.Loaded.Bytes); passedOn(c) == 0 || byCoordinators+passedOn(c) < 8*file {
 		t.Errorf("of a file of %.0f bytes, coordinators sent %.0f and workers %.0f", file, byCoordinators, passedOn(c))
 	}
 }

@@ -28,7 +28,7 @@ func Messages(b []byte) (all []bus.Message) {
 		if err != nil {
 			continue
 		}
-		if m := (bus.Message{Envelope: e, Data: values}); m.Check() == nil {
+		if m := (bus.Message{Envelope: e, Data: values}); m.Validate() == nil {
 			all = append(all, m)
 		}
 	}

@@ -60,7 +60,7 @@ type Prepared struct {
 // candidate, whose trial takes the longest. If that one wins, the job keeps the set and the features. The other
 // trials take the photos as they are stored for it, even if their own jobs store slightly larger ones.
 func ForReading(typed job.File) resolve.Resolution {
-	r := resolve.Start(typed)
+	r := resolve.NewResolution(typed)
 	candidatesFor(typed)[0].enter(&r)
 	return r
 }

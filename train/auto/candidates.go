@@ -135,7 +135,7 @@ func (k *candidate) enter(r *resolve.Resolution) {
 // resolve completes the user's job with the candidate, for the set with the manifest m. It returns an error if
 // the job's own keys do not suit the candidate.
 func (k *candidate) resolve(typed job.File, r resolve.Resolution, m core.Manifest, s *sample) error {
-	withoutImages := resolve.Start(typed) // r's images are stored for another candidate, which gives the job an input.fit
+	withoutImages := resolve.NewResolution(typed) // r's images are stored for another candidate, which gives the job an input.fit
 	k.enter(&withoutImages)
 	if err := withoutImages.Resolve(); err != nil {
 		return err
@@ -152,7 +152,7 @@ func (k *candidate) resolve(typed job.File, r resolve.Resolution, m core.Manifes
 	k.file = r.File
 	if k.backbone == nil && s.height > 0 { // its own job stores images of one size as they are
 		d.Height, d.Width, d.Photos = s.height, s.width, job.Reduction{}
-		k.file = resolve.Unchecked(k.file, d)
+		k.file = resolve.FillDefaultsUnchecked(k.file, d)
 	}
 	net, err := models.ForRecipe(k.file.Recipe(d))
 	if err != nil {

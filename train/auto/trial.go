@@ -89,17 +89,17 @@ func (t trial) probe(ctx context.Context, cacheDir string) (score, error) {
 // featureCache reads and writes the folder in which the job will look for the same features, and reports the progress.
 func (t trial) featureCache(dir string) (folds.FeatureCache, error) {
 	images, err := imageDigests(t.Set)
-	done, folder := 0, features.OpenFolder(dir)
+	done, folder := 0, features.OpenClientStore(dir)
 	return folds.FeatureCache{
 		Fetch: func(_ context.Context, shelf *compute.SharedFeatures, put func(int, []float32)) {
-			folder.Get(shelf.Key, shelf.Floats, images, func(example int, values []float32) {
+			folder.LoadFeatures(shelf.CacheKey, shelf.FloatsPerExample, images, func(example int, values []float32) {
 				put(example, values)
 				done++
 			})
 			t.report(done)
 		},
 		Store: func(shelf *compute.SharedFeatures, examples []int, values [][]float32) {
-			folder.Put(shelf.Key, lists.Map(examples, func(i int) digest.Sum { return images[i] }), values)
+			folder.StoreFeatures(shelf.CacheKey, lists.Map(examples, func(i int) digest.Sum { return images[i] }), values)
 			done += len(examples)
 			t.report(done)
 		},

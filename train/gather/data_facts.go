@@ -25,7 +25,7 @@ import (
 // It holds out no image that trained the weights of a run's job file.
 // A large set is not in memory: check its Err after reading examples.
 func (o Opener) Data(ctx context.Context, f *job.File) (*data.Set, error) {
-	r := resolve.Start(*f)
+	r := resolve.NewResolution(*f)
 	s, err := o.gatherData(ctx, &r)
 	if err != nil {
 		return nil, err

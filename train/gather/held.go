@@ -53,7 +53,7 @@ func (o Opener) heldSets(ctx context.Context, name string) (found []*api.SetUsag
 func (o Opener) openHeld(ctx context.Context, f *job.File, held []*api.SetUsage) (*data.Set, error) {
 	if len(held) > 1 {
 		return nil, failure.Usage(f.Errorf("data.name", "%q matches %d data sets of the cluster, %s: name one by its digest, as in --data %s",
-			f.Data.Name, len(held), versions.Describe(held), text.Short(versions.NewestFirst(held)[0].Manifest)))
+			f.Data.Name, len(held), versions.FormatVersionList(held), text.Short(versions.SortByNameThenNewest(held)[0].Manifest)))
 	}
 	set, err := HeldSet(ctx, viaCluster(o.Cluster), held[0])
 	if err != nil {

@@ -88,8 +88,8 @@ func (s Sweep) Close() {
 // Job prepares a job that will be trained or submitted. The caller closes it.
 func (o Opener) Job(ctx context.Context, f job.File) (Job, error) {
 	j, err := o.prepare(ctx, f, toTrain)
-	if seen, _ := ctx.Value(precedentKey{}).(*resolve.Precedent); seen != nil && err == nil {
-		*seen = resolve.Precedent{File: j.File, Manifest: j.Set.Manifest, Weights: f.Weights.From}
+	if seen, _ := ctx.Value(precedentKey{}).(*resolve.ReferenceJob); seen != nil && err == nil {
+		*seen = resolve.ReferenceJob{ResolvedFile: j.File, Manifest: j.Set.Manifest, WeightsSource: f.Weights.From}
 	}
 	return j, err
 }
@@ -98,7 +98,7 @@ type precedentKey struct{}
 
 // StoringPrecedent returns a context in which Opener.Job stores the job that it has prepared in p. A command can then
 // resolve similar jobs after the training, which the public result of package train does not allow.
-func StoringPrecedent(ctx context.Context, p *resolve.Precedent) context.Context {
+func StoringPrecedent(ctx context.Context, p *resolve.ReferenceJob) context.Context {
 	return context.WithValue(ctx, precedentKey{}, p)
 }
 

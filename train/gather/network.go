@@ -75,7 +75,7 @@ func (o Opener) Network(ctx context.Context, name string, settings ...string) (*
 	if err != nil {
 		return nil, failure.Usage(err)
 	}
-	r := resolve.Start(f)
+	r := resolve.NewResolution(f)
 	t, err := newCache(o).network(ctx, name, &r)
 	if ctx.Err() != nil {
 		return nil, weightsError(ctx, &f, err)

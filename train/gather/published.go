@@ -41,10 +41,10 @@ type initialWeights struct {
 // one does not need them to exist.
 func (o Opener) Configure(ctx context.Context, f job.File) (job.File, error) {
 	if f.Weights.Loaded != (job.Loaded{}) && !f.Overridden("model.weights") && f.NamesModel() {
-		_, err := resolve.Model(f)
+		_, err := resolve.LookupModel(f)
 		return f, failure.Usage(err)
 	}
-	r := resolve.Start(f)
+	r := resolve.NewResolution(f)
 	_, err := newCache(o).configure(ctx, &r)
 	return r.File, err
 }
@@ -59,7 +59,7 @@ func (c *cache) configure(ctx context.Context, r *resolve.Resolution) (g *initia
 	if f.Pretrained {
 		return nil, failure.Usage(f.Check())
 	}
-	if _, err := resolve.Model(*f); err != nil && (f.Model != "" || f.Weights.From == "") {
+	if _, err := resolve.LookupModel(*f); err != nil && (f.Model != "" || f.Weights.From == "") {
 		return nil, failure.Usage(err)
 	}
 	from := f.Weights.From
@@ -88,7 +88,7 @@ func (c *cache) configure(ctx context.Context, r *resolve.Resolution) (g *initia
 	if err != nil {
 		return nil, weightsError(ctx, f, err)
 	}
-	_, err = resolve.Model(*f)
+	_, err = resolve.LookupModel(*f)
 	return g, failure.Usage(err)
 }
 

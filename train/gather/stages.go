@@ -84,7 +84,7 @@ type preparation struct {
 // preparation begins to prepare a job. Each caution that a stage tells becomes one of the job's Cautions.
 func (c *cache) preparation(f job.File, u use) *preparation {
 	own := *c // it shares the maps
-	p := &preparation{cache: &own, use: u, typed: f, Job: Job{File: f}, resolution: resolve.Start(f), show: c.tell}
+	p := &preparation{cache: &own, use: u, typed: f, Job: Job{File: f}, resolution: resolve.NewResolution(f), show: c.tell}
 	own.Notify = func(n notice.Notice) {
 		p.Cautions = append(p.Cautions, notice.List{n}.Cautions()...).Unique()
 		c.tell(n)
@@ -107,7 +107,7 @@ func (p *preparation) findModel(ctx context.Context) (err error) {
 	case toCheck: // Starting again drops the facts about the weights, because a check does not fit them to the data set.
 		var configured job.File
 		configured, err = p.Configure(ctx, p.resolution.File)
-		p.resolution = resolve.Start(configured)
+		p.resolution = resolve.NewResolution(configured)
 	}
 	p.resolution.InSweep, p.File = p.trials, p.resolution.File
 	return err
@@ -146,7 +146,7 @@ func (p *preparation) openTeacher(ctx context.Context) (err error) {
 
 // openData is Opener.Data, but opens each set only once.
 func (p *preparation) openData(ctx context.Context) error {
-	key := splitKey{DataKeyOf(resolve.BeforeImages(p.File)), p.origin}
+	key := splitKey{DataKeyOf(resolve.FillDefaultsWithoutImages(p.File)), p.origin}
 	if g := p.weights; g != nil && (g.path != "" || g.model == nil) {
 		key.origin.name = p.File.Weights.From
 	}
@@ -196,7 +196,7 @@ func (p *preparation) finishResolving(ctx context.Context) error {
 	} else {
 		r.SetData(p.Set.Manifest)
 		if err = r.Resolve(); err == nil && p.use == forVisitor { // before its folds are uploaded
-			err = resolve.Loaded(r.File, r.Recipe)
+			err = resolve.CheckWeightsLoaded(r.File, r.Recipe)
 		}
 	}
 	return cmp.Or(images.err, failure.Usage(err))

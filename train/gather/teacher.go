@@ -69,7 +69,7 @@ func (o Opener) storedTeacher(f job.File, t job.Teacher) (*teacherModel, error) 
 		return nil, err
 	}
 	var m *modelfile.Model
-	if m, err = teacher.Unpack(blob, t.Loaded); err != nil {
+	if m, err = teacher.UnpackModelBlob(blob, t.Loaded); err != nil {
 		return nil, err
 	}
 	return &teacherModel{from: t.From, blob: blob, loaded: t.Loaded, card: m.Card, calibrate: ": this run keeps its copy of the teacher, so train another with a calibrated one to keep them out"}, nil
@@ -117,7 +117,7 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 	if err != nil {
 		return nil, err
 	}
-	t.blob, t.loaded, err = teacher.Pack(file, trained.Net, nn.Views(t.card.Input.Views))
+	t.blob, t.loaded, err = teacher.PackModelBlob(file, trained.Net, nn.Views(t.card.Input.Views))
 	return t, err
 }
 
@@ -153,7 +153,7 @@ func (t *teacherModel) check(f job.File, set *data.Set, tell func(...notice.Noti
 	if t == nil {
 		return nil
 	}
-	if _, err := teacher.Match(t.card, set.Manifest); err != nil {
+	if _, err := teacher.MatchClassesToOutputs(t.card, set.Manifest); err != nil {
 		return failure.Usage(f.Errorf("teacher.from", "%w", err))
 	}
 	tell(t.unfinished...)

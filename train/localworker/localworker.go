@@ -13,15 +13,15 @@ import (
 // Work runs a worker until ctx ends. It sets the carrier of cfg, and the address for all-reduce if
 // other machines can take part.
 func Work(ctx context.Context, server *coordinator.Server, cfg worker.Config) error {
-	carrier, release, err := server.WorkerCarrier(ctx, cfg.ID)
+	carrier, release, err := server.OpenWorkerTransport(ctx, cfg.ID)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	cfg.Transport = carrier
-	if server.Host() != "" {
-		cfg.ListenAddress = net.JoinHostPort(server.Host(), "0")
+	if server.WorkerListenHost() != "" {
+		cfg.ListenAddress = net.JoinHostPort(server.WorkerListenHost(), "0")
 	}
 	w, err := worker.New(cfg)
 	if err == nil {

@@ -82,7 +82,7 @@ func (c *comparison) open(ctx context.Context, from runs.Reader, id string, r jo
 	if err != nil {
 		return err
 	}
-	model, err := teacher.Unpack(blob, r.Teacher.Loaded)
+	model, err := teacher.UnpackModelBlob(blob, r.Teacher.Loaded)
 	if err != nil {
 		return err
 	}

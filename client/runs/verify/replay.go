@@ -77,7 +77,7 @@ func (m *machine) learnFrom(ctx context.Context, open func(context.Context) (*co
 	if err != nil {
 		return fmt.Errorf("the teacher: %w", err)
 	}
-	return m.computer.LearnFrom(blob)
+	return m.computer.LoadTeacher(blob)
 }
 
 // compute computes the next step and returns its row. The job stops early at state stop, unless
@@ -85,7 +85,7 @@ func (m *machine) learnFrom(ctx context.Context, open func(context.Context) (*co
 func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.StepRow {
 	t := m.keeper.Step()
 	if m.keeper.ApplyEarlyStop(stop) {
-		m.computer.StopAt(stop)
+		m.computer.SetEarlyStopStep(stop)
 	}
 	m.computer.Schedule(t, []tree.Node{m.root})
 	j, length := m.keeper.Job(), m.keeper.GradientLen(t)
@@ -94,7 +94,7 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	if length == 0 && measured {
 		out = make([]float32, m.computer.PredictionsLen(t, m.root))
 	}
-	sums := m.computer.ComputeBlock(m.computer.Params(m.keeper.State(), t), t, m.root, out, nil)
+	sums := m.computer.ComputeBlock(m.computer.ParamsForStep(m.keeper.State(), t), t, m.root, out, nil)
 	if length > 0 {
 		row, _ := m.keeper.AverageGradient(m.grad, nil, sums) // records only have finite gradients
 		return row

@@ -166,9 +166,9 @@ func (r Run) record(initial digest.Sum) (*record, error) {
 			}
 		}
 	}
-	for row, err := range ledger.Checked(rec.chain0, rows) {
-		if broken, is := errors.AsType[*ledger.BrokenError](err); is {
-			rec.broken = &Difference{Step: int(broken.Step), Field: Field{broken.Chain, hex.EncodeToString(broken.Held), hex.EncodeToString(broken.Computed)}}
+	for row, err := range ledger.VerifyHashChains(rec.chain0, rows) {
+		if broken, is := errors.AsType[*ledger.BrokenChainError](err); is {
+			rec.broken = &Difference{Step: int(broken.Step), Field: Field{broken.ChainName, hex.EncodeToString(broken.StoredHash), hex.EncodeToString(broken.ComputedHash)}}
 			return rec, nil
 		}
 		if err != nil {
@@ -177,7 +177,7 @@ func (r Run) record(initial digest.Sum) (*record, error) {
 		if len(rec.rows) == steps {
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it belongs to another recipe", row.GetStep(), steps)
 		}
-		rec.standing = ledger.After(rec.standing, row, &r.Recipe, "")
+		rec.standing = ledger.BestEpochStatusAfter(rec.standing, row, &r.Recipe, "")
 		if chosen := row.Measured.GetThresholds(); row.Validation && len(chosen) == r.Recipe.Data.Classes {
 			rec.thresholds = chosen
 		}

@@ -116,8 +116,8 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 			Correct: row.Correct, Top5: row.Top5, Examples: row.Examples, Shares: []*api.Share{{High: 4}}, Measured: row.Measured,
 		})
 		if len(entry.Rows) == 5 || step+1 == j.StepSequence.Len() {
-			head = ledger.RecordChain(head, entry, int64(1e9*step))
-			run.rows = append(run.rows, ledger.FromCommit(j.StepSequence, entry, int64(1e9*step), head)...)
+			head = ledger.NextRecordChainHash(head, entry, int64(1e9*step))
+			run.rows = append(run.rows, ledger.RowsFromCommit(j.StepSequence, entry, int64(1e9*step), head)...)
 			entry = &api.StepCommit{}
 		}
 		m.apply(row)

@@ -45,7 +45,7 @@ func newKeyAuthenticator(ring *keys.Ring, o *server.Options) *keyAuthenticator {
 	o.TLSTimeout, o.AuthTimeout, o.WriteDeadline = handshakeTimeoutSeconds, handshakeTimeoutSeconds, tlsClientWriteTimeout
 	o.NoHeaderSupport = true // with a trace header, a client could make the server publish on its behalf
 	if o.Cluster.Name != "" {
-		o.Cluster.TLSConfig, o.Cluster.TLSTimeout, o.Cluster.WriteDeadline = port.Route.Of(ring.Config(keys.Coordinator)), handshakeTimeoutSeconds, tlsRouteWriteTimeout
+		o.Cluster.TLSConfig, o.Cluster.TLSTimeout, o.Cluster.WriteDeadline = port.NATSRoute.SetALPN(ring.Config(keys.Coordinator)), handshakeTimeoutSeconds, tlsRouteWriteTimeout
 		o.Cluster.TLSConfig.VerifyConnection = a.verifyRouteKey
 	}
 	return a

@@ -67,7 +67,7 @@ func TestKeysOfServers(t *testing.T) {
 		defer cancel()
 		core, logs := observer.New(zap.WarnLevel)
 		log := zap.New(core, zap.Hooks(func(zapcore.Entry) error { cancel(); return nil }))
-		n, err := bus.Dial(ctx, bus.Options{URLs: []string{start(t, Options{Keys: key}).ClientURL()}, Keys: own, Timeout: patience.Limit, Log: log})
+		n, err := bus.Dial(ctx, bus.Options{URLs: []string{start(t, Options{Keys: key}).ClientURL()}, TLSKeys: own, DialTimeout: patience.Limit, Log: log})
 		if err == nil {
 			must(t, n.Close())
 		} else if !strings.Contains(fmt.Sprint(logs.All()[0].ContextMap()), " key") {
@@ -105,12 +105,12 @@ func TestRevocationEndsRoutes(t *testing.T) {
 		rings := []*keys.Ring{a.Key(keys.Coordinator, "a"), a.Key(keys.Coordinator, "b")}
 		both := routed(t, rings[0], rings[1], nil)
 		s, url := both[own], both[own].ClientURL()
-		inside := dialWith(t, url, bus.Options{Keys: rings[own], DialInProcess: s.DialInProcess})
-		crosses(t, inside, dialWith(t, both[1-own].ClientURL(), bus.Options{Keys: rings[1-own]}))
+		inside := dialWith(t, url, bus.Options{TLSKeys: rings[own], DialInProcess: s.DialInProcess})
+		crosses(t, inside, dialWith(t, both[1-own].ClientURL(), bus.Options{TLSKeys: rings[1-own]}))
 		before := s.server.Load()
 		must(t, rings[own].Revoke(a.Revoked(other)...))
 		until(t, "the routes end", func() bool { return both[1-own].routes() == 0 && s.server.Load() != before })
-		crosses(t, dialWith(t, url, bus.Options{Keys: rings[own]}), inside)
+		crosses(t, dialWith(t, url, bus.Options{TLSKeys: rings[own]}), inside)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestRevocationEndsClients(t *testing.T) {
 		a := testkeys.New(t)
 		own, lab := a.Key(keys.Coordinator, "a"), a.Key(keys.Worker, "lab")
 		core, logs := observer.New(zap.WarnLevel)
-		n := dialWith(t, start(t, Options{Keys: own}).ClientURL(), bus.Options{Keys: lab, Worker: "lab", Log: zap.New(core)})
+		n := dialWith(t, start(t, Options{Keys: own}).ClientURL(), bus.Options{TLSKeys: lab, WorkerID: "lab", Log: zap.New(core)})
 		must(t, map[string]*keys.Ring{"lab": own, "a": lab}[revoked].Revoke(a.Revoked(revoked)...))
 		until(t, "the worker says why it has no connection", func() bool {
 			said := logs.FilterMessage("no connection to NATS").All()
@@ -171,7 +171,7 @@ func TestAWorkerSendsOnlyItsOwnMessages(t *testing.T) {
 	a := testkeys.New(t)
 	own := a.Key(keys.Coordinator, "a")
 	s := start(t, Options{Keys: own})
-	replica := dialWith(t, s.ClientURL(), bus.Options{Keys: own})
+	replica := dialWith(t, s.ClientURL(), bus.Options{TLSKeys: own})
 	_, err := replica.Subscribe(bus.ReplicaInbox("c", "a"), func(bus.Message) {})
 	must(t, err)
 	c, err := connect(t, s, a.Key(keys.Worker, "lab"), "lab")

@@ -192,7 +192,7 @@ func serverOptions(o Options) (*server.Options, error) {
 	for _, route := range o.Routes {
 		u, err := url.Parse(route)
 		if err != nil || u.Host == "" {
-			return nil, fmt.Errorf("route %q of embedded NATS: want nats://host:port", bus.Redact(route))
+			return nil, fmt.Errorf("route %q of embedded NATS: want nats://host:port", bus.RedactCredentials(route))
 		}
 		opts.Routes = append(opts.Routes, u)
 	}

@@ -34,7 +34,7 @@ func dial(t *testing.T, url string) *bus.NATS {
 
 func dialWith(t *testing.T, url string, o bus.Options) *bus.NATS {
 	t.Helper()
-	o.URLs, o.Timeout = []string{url}, patience.Limit
+	o.URLs, o.DialTimeout = []string{url}, patience.Limit
 	n, err := bus.Dial(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)

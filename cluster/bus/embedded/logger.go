@@ -38,7 +38,7 @@ func (l *serverLogger) Errorf(format string, v ...any) {
 func (l *serverLogger) Fatalf(format string, v ...any) { l.Errorf(format, v...) } // an embedded server must not exit the process
 
 func (l *serverLogger) write(level zapcore.Level, text string) {
-	text = bus.Redact(text)
+	text = bus.RedactCredentials(text)
 	switch {
 	case strings.HasPrefix(text, "TLS certificate chain and hostname"): // ignore this warning: verifyRouteKey checks the routes' certificates
 	case strings.HasSuffix(text, "handshake error: EOF"): // ignore liveness probes, which disconnect before the TLS handshake

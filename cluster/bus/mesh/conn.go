@@ -57,7 +57,7 @@ type peerConn struct {
 
 	heartbeatDue      atomic.Bool // tells the write loop to send a heartbeat if it has no frames to send
 	receivedSinceTick atomic.Bool // bytes have arrived from the peer since the last heartbeat tick
-	// inMessageHandler is true while the read loop is inside Options.Receive. The connection is not read
+	// inMessageHandler is true while the read loop is inside Options.OnMessage. The connection is not read
 	// during that time, so the silence is not the peer's fault.
 	inMessageHandler atomic.Bool
 	// probeAnswered is true if the peer has responded to a probe connection during the current silence.
@@ -96,7 +96,7 @@ func (p *peer) serveConn(s socket) {
 	}
 	m.mu.Unlock()
 	level, err := zap.DebugLevel, context.Cause(ctx) // peers disconnect after every job, so a normal close is logged only at debug level
-	if errors.Is(err, errPeerSilent) || errors.Is(err, errForgedMessage) || errors.Is(err, bus.ErrDamaged) {
+	if errors.Is(err, errPeerSilent) || errors.Is(err, errForgedMessage) || errors.Is(err, bus.ErrCorruptMessage) {
 		level = zap.WarnLevel
 	}
 	m.opts.Log.Log(level, "the connection to a peer has ended", zap.String("peer", p.Name), zap.Error(err))
@@ -149,7 +149,7 @@ func (c *peerConn) wakeWriter() {
 	}
 }
 
-// runReadLoop reads frames from the peer and passes the messages to Options.Receive. A corrupt frame ends
+// runReadLoop reads frames from the peer and passes the messages to Options.OnMessage. A corrupt frame ends
 // the connection, because its length prefix may be wrong too, and the next frame could not be found.
 func (c *peerConn) runReadLoop(ctx context.Context) error {
 	m := c.peer.mesh
@@ -165,7 +165,7 @@ func (c *peerConn) runReadLoop(ctx context.Context) error {
 		c.frameStartedAt = time.Now()
 		msg, err := bus.ReadFrame(c, binary.LittleEndian.Uint32(length[:]))
 		if err != nil {
-			if errors.Is(err, bus.ErrDamaged) {
+			if errors.Is(err, bus.ErrCorruptMessage) {
 				m.malformedMessages.Add(1)
 			}
 			return err
@@ -177,7 +177,7 @@ func (c *peerConn) runReadLoop(ctx context.Context) error {
 		}
 		c.inMessageHandler.Store(true)
 		m.receivedMessages.Add(1)
-		m.opts.Receive(msg)
+		m.opts.OnMessage(msg)
 		c.inMessageHandler.Store(false)
 	}
 	return nil

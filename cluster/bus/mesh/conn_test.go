@@ -20,14 +20,14 @@ import (
 // listening returns mesh b, whose peer a the test plays.
 func listening(t *testing.T, times timeouts) node {
 	b := start(t, "b", anyPort, times)
-	b.Connect(uid, []Peer{{Name: "a"}})
+	b.SetPeers(uid, []Peer{{Name: "a"}})
 	return b
 }
 
 // call connects to n and writes text.
 func (n node) call(text string) socket {
 	n.t.Helper()
-	tcp, err := net.Dial("tcp", n.Address())
+	tcp, err := net.Dial("tcp", n.ListenAddress())
 	must(n.t, err)
 	s := socket{tcp, bufio.NewReader(tcp)}
 	n.t.Cleanup(s.close)
@@ -112,7 +112,7 @@ func TestNewHandshakesDisplaceOldOnes(t *testing.T) {
 		defer b.call("").close()
 	}
 	rest(t, b.call("\n")) // all before it are accepted
-	b.Connect(uid, []Peer{{Name: "a"}, {Name: "c"}})
+	b.SetPeers(uid, []Peer{{Name: "a"}, {Name: "c"}})
 	_ = held.writeLine(handshakeConfirmLine) // the mesh may have hung up already
 	rest(t, held)
 	survives(t, b, a, 1)
@@ -133,7 +133,7 @@ func TestOldConnectionsEnd(t *testing.T) {
 	rest(t, first)
 	b.Send(0, []string{"a"}, partial(1))
 	expectBytes(t, second, onWire(t, 1))
-	b.Connect("u2", []Peer{{Name: "a"}})
+	b.SetPeers("u2", []Peer{{Name: "a"}})
 	rest(t, second)
 }
 
@@ -173,7 +173,7 @@ func TestCongestionExcusesSilence(t *testing.T) {
 	times := timeless
 	times.slowFrameThreshold = -1 // every frame is slow
 	b := start(t, "b", anyPort, times)
-	b.Connect(uid, []Peer{{Name: "a"}, {Name: "c"}})
+	b.SetPeers(uid, []Peer{{Name: "a"}, {Name: "c"}})
 	a, begun := b.join(), onWire(t, 0)[:lengthPrefixBytes+1]
 	b.feed(a, begun, 1)
 	c := b.call(formatGreeting(uid, "c", "b") + handshakeConfirmLine)
@@ -212,7 +212,7 @@ func TestProbeExcusesSilence(t *testing.T) {
 func TestBufferReturnsAfterItsLastReceiver(t *testing.T) {
 	defer floats.Keep()()
 	b := start(t, "b", anyPort, timeless)
-	b.Connect(uid, []Peer{{Name: "a"}, {Name: "c"}})
+	b.SetPeers(uid, []Peer{{Name: "a"}, {Name: "c"}})
 	m, frame := partial(0), onWire(t, 0)
 	b.Send(0, []string{"a", "c", "unknown"}, m)
 	expectBytes(t, b.join(), frame)
@@ -220,7 +220,7 @@ func TestBufferReturnsAfterItsLastReceiver(t *testing.T) {
 	if floats.GetBuffer(len(m.Data)) == m.Buffer {
 		t.Fatal("the buffer was reused while a queue had it")
 	}
-	b.Connect(uid, nil)
+	b.SetPeers(uid, nil)
 	if floats.GetBuffer(len(m.Data)) != m.Buffer {
 		t.Error("the buffer was not released")
 	}

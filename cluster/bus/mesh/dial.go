@@ -27,7 +27,7 @@ func (p *peer) currentConn() (*peerConn, time.Time) {
 // shouldDialFirst reports whether this process has priority in dialling the peer. That is the case if
 // the peer listens, and this process either does not listen or has the lower name.
 func (p *peer) shouldDialFirst() bool {
-	return p.Address != "" && (p.mesh.listener == nil || p.mesh.opts.Name < p.Name)
+	return p.Address != "" && (p.mesh.listener == nil || p.mesh.opts.SelfName < p.Name)
 }
 
 // runDialLoop dials the peer, and redials with exponential back-off whenever there is no connection. It

@@ -16,7 +16,7 @@ func TestEitherSideDials(t *testing.T) {
 		wall, err := net.Listen("tcp", anyPort)
 		must(t, err)
 		t.Cleanup(func() { must(t, wall.Close()) })
-		open.Connect(uid, []Peer{{names[1], wall.Addr().String()}})
+		open.SetPeers(uid, []Peer{{names[1], wall.Addr().String()}})
 		closed.meet(open)
 		open.Send(0, names[1:], partial(0))
 		closed.Send(0, names[:1], partial(1))

@@ -145,7 +145,7 @@ func (m *Mesh) runAcceptLoop() {
 }
 
 // handleIncomingConn runs the listener's side of the handshake. It then serves the connection, either as a
-// peer's message connection or as a side channel (see Mesh.Call). ctx limits only the handshake.
+// peer's message connection or as a side channel (see Mesh.DialSideChannel). ctx limits only the handshake.
 func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 	var p *peer
 	arrived, claimed := time.Now(), false
@@ -155,7 +155,7 @@ func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 		if err != nil {
 			return err
 		}
-		if isSideChannel = string(line) == sideChannelGreeting && m.opts.Answer != nil; isSideChannel {
+		if isSideChannel = string(line) == sideChannelGreeting && m.opts.ServeSideChannel != nil; isSideChannel {
 			return s.writeLine(sideChannelGreeting)
 		}
 		named, err := m.awaitPeerWithGreeting(ctx, string(line))
@@ -189,7 +189,7 @@ func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 }
 
 // awaitPeerWithGreeting returns the peer whose expected greeting equals line. If there is no such peer, it
-// waits up to unknownPeerWait for Mesh.Connect to add one, because two processes never learn of each
+// waits up to unknownPeerWait for Mesh.SetPeers to add one, because two processes never learn of each
 // other at the same moment.
 func (m *Mesh) awaitPeerWithGreeting(ctx context.Context, line string) (*peer, error) {
 	if !strings.HasPrefix(line, greetingPrefix) {

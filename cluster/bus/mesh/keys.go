@@ -17,8 +17,8 @@ var errForgedMessage = errors.New("the peer has sent a message in another's name
 // newSocket wraps tcp with a buffered reader, after a TLS handshake if the mesh has keys. If the handshake
 // fails, tcp is closed.
 func (m *Mesh) newSocket(ctx context.Context, tcp net.Conn, side bus.TLSSide) (_ socket, err error) {
-	if m.opts.Keys != nil {
-		tcp, err = bus.HandshakeTLS(ctx, tcp, side, m.opts.Keys, keys.Coordinator, keys.Worker)
+	if m.opts.TLSKeys != nil {
+		tcp, err = bus.HandshakeTLS(ctx, tcp, side, m.opts.TLSKeys, keys.Coordinator, keys.Worker)
 		if errors.Is(err, io.EOF) {
 			return socket{}, errors.New("the other side has hung up: check that it runs, and with --tls")
 		} else if err != nil {

@@ -16,10 +16,10 @@ import (
 
 // greet dials n in a name that n expects. The caller expects n's name too.
 func greet(t *testing.T, n node, name string, key *keys.Ring) (socket, error) {
-	n.Connect(uid, []Peer{{Name: name}})
+	n.SetPeers(uid, []Peer{{Name: name}})
 	p := &peer{
-		Peer: Peer{n.opts.Name, n.Address()}, mesh: &Mesh{opts: Options{Keys: key}}, ctx: t.Context(),
-		greetingToSend: formatGreeting(uid, name, n.opts.Name), expectedGreeting: formatGreeting(uid, n.opts.Name, name),
+		Peer: Peer{n.opts.SelfName, n.ListenAddress()}, mesh: &Mesh{opts: Options{TLSKeys: key}}, ctx: t.Context(),
+		greetingToSend: formatGreeting(uid, name, n.opts.SelfName), expectedGreeting: formatGreeting(uid, n.opts.SelfName, name),
 	}
 	s, err := p.dial(handshakeConfirmLine)
 	if err == nil {
@@ -74,7 +74,7 @@ func TestWhatEndsASecureConnection(t *testing.T) {
 			if next.Envelope != nil {
 				send(next)
 			} else {
-				must(t, n.opts.Keys.Revoke(a.Revoked("w")...))
+				must(t, n.opts.TLSKeys.Revoke(a.Revoked("w")...))
 			}
 			must(t, s.netConn.SetReadDeadline(time.Now().Add(patience.Limit)))
 			if _, err := io.Copy(io.Discard, s.reader); os.IsTimeout(err) || n.Stats().ReceivedMessages != 1 {

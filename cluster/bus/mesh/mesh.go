@@ -35,7 +35,7 @@ type timeouts struct {
 	// unreachableAfter is how long a peer may be disconnected before it counts as unreachable and its
 	// queued messages are dropped. It must leave time for an ordinary reconnection.
 	unreachableAfter time.Duration
-	// unknownPeerWait is how long an incoming connection from an unknown peer waits for Mesh.Connect to
+	// unknownPeerWait is how long an incoming connection from an unknown peer waits for Mesh.SetPeers to
 	// add that peer. It must cover the delay with which two processes learn of each other.
 	unknownPeerWait time.Duration
 	// firstDialerWindow is how long only the peer with the lower name dials, if both peers listen. A
@@ -51,25 +51,25 @@ type timeouts struct {
 
 // Peer identifies another process with which this process exchanges messages directly.
 type Peer struct {
-	Name    string // the name that the peer has in its own Options.Name
+	Name    string // the name that the peer has in its own Options.SelfName
 	Address string // the host:port on which the peer listens, or "" if the peer only dials
 }
 
 // Options configures the Mesh that Open creates.
 type Options struct {
-	Name   string // the name of this process, which must be unique in the cluster
-	Listen string // host:port for incoming connections (port 0 picks a free port); "" to only dial
-	// Receive is called for each received message, and must release the message's Buffer. Calls for
+	SelfName      string // the name of this process, which must be unique in the cluster
+	ListenAddress string // host:port for incoming connections (port 0 picks a free port); "" to only dial
+	// OnMessage is called for each received message, and must release the message's Buffer. Calls for
 	// different connections run concurrently. While a call blocks, its connection is not read, which
 	// applies backpressure to the sender.
-	Receive func(bus.Message)
-	Log     *zap.Logger // receives connection problems; nil disables logging
-	// Keys, if not nil, turns on mutual TLS. The name of every process must then be its inbox subject
+	OnMessage func(bus.Message)
+	Log       *zap.Logger // receives connection problems; nil disables logging
+	// TLSKeys, if not nil, turns on mutual TLS. The name of every process must then be its inbox subject
 	// (bus.ReplicaInbox or bus.WorkerInbox), which is checked against its certificate.
-	Keys *keys.Ring
-	// Answer, if not nil, serves each connection that another process opens with Mesh.Call. Such a
+	TLSKeys *keys.Ring
+	// ServeSideChannel, if not nil, serves each connection that another process opens with Mesh.DialSideChannel. Such a
 	// connection shares the mesh's port but carries another protocol.
-	Answer func(net.Conn)
+	ServeSideChannel func(net.Conn)
 }
 
 // Mesh holds one process's direct connections to its peers, with a send queue for each peer. It is safe
@@ -88,7 +88,7 @@ type Mesh struct {
 	mu           sync.Mutex
 	clusterID    string
 	peers        map[string]*peer
-	peerAdded    chan struct{} // closed and replaced when Mesh.Connect adds a peer, to wake waiting handshakes
+	peerAdded    chan struct{} // closed and replaced when Mesh.SetPeers adds a peer, to wake waiting handshakes
 	lastSendStep int           // the training step that was passed to the most recent Send
 
 	// congested is true if a frame that is slower than slowFrameThreshold has made progress since the
@@ -99,24 +99,24 @@ type Mesh struct {
 	sentBytes, receivedBytes                                             atomic.Uint64
 }
 
-// Open returns a mesh without peers, which listens for connections if Options.Listen is set. Call Close
+// Open returns a mesh without peers, which listens for connections if Options.ListenAddress is set. Call Close
 // to release the listener and the goroutines.
 func Open(o Options) (*Mesh, error) {
 	return open(o, timeouts{unreachableAfter: time.Second, unknownPeerWait: 3 * time.Second, firstDialerWindow: 250 * time.Millisecond, heartbeatInterval: 2 * time.Second, slowFrameThreshold: time.Second})
 }
 
 func open(o Options, t timeouts) (*Mesh, error) {
-	if o.Name == "" || o.Receive == nil {
+	if o.SelfName == "" || o.OnMessage == nil {
 		return nil, errors.New("a mesh needs a name and a function that receives")
 	}
 	o.Log = logs.Seldom(cmp.Or(o.Log, zap.NewNop()), logInterval)
 	m := &Mesh{opts: o, timeouts: t, peers: map[string]*peer{}, peerAdded: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	if o.Listen != "" {
+	if o.ListenAddress != "" {
 		var err error
-		if m.listener, err = net.Listen("tcp", o.Listen); err != nil {
+		if m.listener, err = net.Listen("tcp", o.ListenAddress); err != nil {
 			m.cancel()
-			return nil, fmt.Errorf("listen for peers on %s: %w: choose an address of this machine and a free port", o.Listen, err)
+			return nil, fmt.Errorf("listen for peers on %s: %w: choose an address of this machine and a free port", o.ListenAddress, err)
 		}
 		m.goroutines.Go(m.runAcceptLoop)
 	}
@@ -124,23 +124,23 @@ func open(o Options, t timeouts) (*Mesh, error) {
 	return m, nil
 }
 
-// Address returns the host:port on which the mesh listens for peers, or "" if it only dials.
-func (m *Mesh) Address() string {
+// ListenAddress returns the host:port on which the mesh listens for peers, or "" if it only dials.
+func (m *Mesh) ListenAddress() string {
 	if m.listener == nil {
 		return ""
 	}
 	return m.listener.Addr().String()
 }
 
-// Connect replaces the set of peers, and returns without waiting for connections. clusterID is the
+// SetPeers replaces the set of peers, and returns without waiting for connections. clusterID is the
 // cluster's unique ID. Peers that have not changed keep their connection and send queue. An entry with
 // this process's own name is ignored.
-func (m *Mesh) Connect(clusterID string, peers []Peer) {
+func (m *Mesh) SetPeers(clusterID string, peers []Peer) {
 	wanted := make(map[string]Peer, len(peers))
 	for _, p := range peers {
 		wanted[p.Name] = p
 	}
-	delete(wanted, m.opts.Name)
+	delete(wanted, m.opts.SelfName)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, p := range m.peers {
@@ -195,8 +195,8 @@ func (m *Mesh) Send(step int, to []string, msg bus.Message) {
 	}
 }
 
-// Unreached returns the sorted names of the peers that have been disconnected for more than a second.
-func (m *Mesh) Unreached() (names []string) {
+// UnreachablePeers returns the sorted names of the peers that have been disconnected for more than a second.
+func (m *Mesh) UnreachablePeers() (names []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, p := range m.peers {
@@ -219,9 +219,9 @@ func (m *Mesh) Stats() bus.Stats {
 	}
 }
 
-// ReceivedFrom returns the total number of message bytes received from the given peers since
-// Mesh.Connect added them.
-func (m *Mesh) ReceivedFrom(peers []Peer) (bytes uint64) {
+// BytesReceivedFrom returns the total number of message bytes received from the given peers since
+// Mesh.SetPeers added them.
+func (m *Mesh) BytesReceivedFrom(peers []Peer) (bytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, wanted := range peers {
@@ -233,11 +233,11 @@ func (m *Mesh) ReceivedFrom(peers []Peer) (bytes uint64) {
 }
 
 // Close drops the queued messages and closes all connections. It waits for the mesh's goroutines,
-// including running calls of Options.Receive.
+// including running calls of Options.OnMessage.
 func (m *Mesh) Close() error {
 	defer m.goroutines.Wait()
 	m.cancel()
-	m.Connect("", nil)
+	m.SetPeers("", nil)
 	if m.listener != nil {
 		if err := m.listener.Close(); !errors.Is(err, net.ErrClosed) {
 			return err

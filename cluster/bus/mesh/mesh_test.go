@@ -40,7 +40,7 @@ func start(t testing.TB, name, listen string, times timeouts) node {
 func startWith(t testing.TB, key *keys.Ring, name, listen string, times timeouts) node {
 	t.Helper()
 	got, done := make(chan bus.Message), t.Context().Done()
-	m, err := open(Options{Name: name, Listen: listen, Keys: key, Receive: func(m bus.Message) {
+	m, err := open(Options{SelfName: name, ListenAddress: listen, TLSKeys: key, OnMessage: func(m bus.Message) {
 		select {
 		case got <- m:
 		case <-done:
@@ -71,9 +71,9 @@ func until(t testing.TB, what string, holds func() bool) {
 func (n node) meet(others ...node) {
 	var peers []Peer
 	for _, o := range others {
-		peers = append(peers, Peer{o.opts.Name, o.Address()})
+		peers = append(peers, Peer{o.opts.SelfName, o.ListenAddress()})
 	}
-	n.Connect(uid, peers)
+	n.SetPeers(uid, peers)
 }
 
 // partial returns chunk i. Its length and floats follow from i; odd chunks are bfloat16.
@@ -92,11 +92,11 @@ func (n node) expect(chunks ...int) {
 		select {
 		case m := <-n.got:
 			if got := int(m.GetPartial().Chunk); got != i || !slices.Equal(m.Data, partial(i).Data) {
-				n.t.Fatalf("%s received chunk %d with %d floats, want chunk %d unchanged", n.opts.Name, got, len(m.Data), i)
+				n.t.Fatalf("%s received chunk %d with %d floats, want chunk %d unchanged", n.opts.SelfName, got, len(m.Data), i)
 			}
 			m.Buffer.Release()
 		case <-time.After(patience.Limit):
-			n.t.Fatalf("%s did not receive chunk %d", n.opts.Name, i)
+			n.t.Fatalf("%s did not receive chunk %d", n.opts.SelfName, i)
 		}
 	}
 }
@@ -146,14 +146,14 @@ func TestUnreached(t *testing.T) {
 	a, b, c := start(t, "a", anyPort, times), start(t, "b", anyPort, timeless), start(t, "c", "", timeless)
 	unreached := func(want ...string) {
 		t.Helper()
-		until(t, fmt.Sprint(want, " are unreached"), func() bool { return slices.Equal(a.Unreached(), want) })
+		until(t, fmt.Sprint(want, " are unreached"), func() bool { return slices.Equal(a.UnreachablePeers(), want) })
 	}
 	a.meet(c, b)
 	for range 2 {
 		unreached("b", "c")
 		a.Send(0, []string{"b"}, partial(0))
 		b.meet(a)
-		if names := b.Unreached(); names != nil {
+		if names := b.UnreachablePeers(); names != nil {
 			t.Errorf("%v are unreached before their time", names)
 		}
 		unreached("c")

@@ -24,7 +24,7 @@ type queuedFrame struct {
 }
 
 func newQueuedFrame(step int, m bus.Message) (*queuedFrame, error) {
-	if err := m.Check(); err != nil {
+	if err := m.Validate(); err != nil {
 		return nil, err
 	}
 	frame, err := bus.NewFrame(m)
@@ -57,8 +57,8 @@ type peer struct {
 func (m *Mesh) newPeer(to Peer) *peer {
 	p := &peer{
 		Peer: to, mesh: m, disconnectedAt: time.Now(),
-		greetingToSend:   formatGreeting(m.clusterID, m.opts.Name, to.Name),
-		expectedGreeting: formatGreeting(m.clusterID, to.Name, m.opts.Name),
+		greetingToSend:   formatGreeting(m.clusterID, m.opts.SelfName, to.Name),
+		expectedGreeting: formatGreeting(m.clusterID, to.Name, m.opts.SelfName),
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	if to.Address != "" {

@@ -14,7 +14,7 @@ import (
 // processes that are not each other's peers. Older releases reject this line.
 const sideChannelGreeting = "convoy call 1\n"
 
-// sideChannelConn is a connection opened by Mesh.Call, after its handshake. It reads through the
+// sideChannelConn is a connection opened by Mesh.DialSideChannel, after its handshake. It reads through the
 // handshake's buffered reader, so that bytes which are already buffered are not lost.
 type sideChannelConn struct {
 	net.Conn
@@ -23,10 +23,10 @@ type sideChannelConn struct {
 
 func (c sideChannelConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
 
-// Call opens a separate connection to another process's mesh port, for use by another protocol. That
-// process serves the connection with its Options.Answer. With TLS, the certificate of the process must
+// DialSideChannel opens a separate connection to another process's mesh port, for use by another protocol. That
+// process serves the connection with its Options.ServeSideChannel. With TLS, the certificate of the process must
 // match to.Name. ctx limits only dialling and the handshake.
-func (m *Mesh) Call(ctx context.Context, to Peer) (net.Conn, error) {
+func (m *Mesh) DialSideChannel(ctx context.Context, to Peer) (net.Conn, error) {
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", to.Address)
 	if err != nil {
 		return nil, err
@@ -47,11 +47,11 @@ func (m *Mesh) Call(ctx context.Context, to Peer) (net.Conn, error) {
 }
 
 // serveSideChannel passes an incoming side channel, a connection that carries another protocol, to
-// Options.Answer. It closes the connection when the handler returns or the mesh is closed. tcp is the
+// Options.ServeSideChannel. It closes the connection when the handler returns or the mesh is closed. tcp is the
 // raw TCP connection underneath s.
 func (m *Mesh) serveSideChannel(tcp net.Conn, s socket) {
 	lobby.Leave(tcp)
 	defer s.close()
 	defer context.AfterFunc(m.ctx, s.close)()
-	m.opts.Answer(sideChannelConn{s.netConn, s.reader})
+	m.opts.ServeSideChannel(sideChannelConn{s.netConn, s.reader})
 }

@@ -126,6 +126,6 @@ var secretValue = regexp.MustCompile(`(--(?:token|webhook)[ =])\S+`)
 func commandLines(commands []*cobra.Command, args []string) string {
 	return lists.Or(lists.Map(commands, func(c *cobra.Command) string {
 		line := platform.Command(append(strings.Fields(c.CommandPath()), args...)...)
-		return "`" + secretValue.ReplaceAllString(bus.Redact(line), "${1}…") + "`"
+		return "`" + secretValue.ReplaceAllString(bus.RedactCredentials(line), "${1}…") + "`"
 	}))
 }

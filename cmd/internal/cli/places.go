@@ -13,14 +13,14 @@ type Places []string
 
 // Flags adds the flag.
 func (p *Places) Flags(flags *pflag.FlagSet) {
-	flags.StringSliceVar((*[]string)(p), place.Flag, nil, "folder or s3://bucket/prefix below which this process may read imported data sets where they lie; repeat it for several, and give all coordinators and workers the same")
-	help.Storage.Add(flags, place.Flag)
+	flags.StringSliceVar((*[]string)(p), place.AllowlistFlagName, nil, "folder or s3://bucket/prefix below which this process may read imported data sets where they lie; repeat it for several, and give all coordinators and workers the same")
+	help.Storage.Add(flags, place.AllowlistFlagName)
 }
 
 // Check returns an error if one of them is not a place.
 func (p Places) Check() error {
-	if _, err := place.Allow(p...); err != nil {
-		return failure.Usagef("--%s: %w", place.Flag, err)
+	if _, err := place.NewAllowlist(p...); err != nil {
+		return failure.Usagef("--%s: %w", place.AllowlistFlagName, err)
 	}
 	return nil
 }

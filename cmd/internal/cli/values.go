@@ -161,7 +161,7 @@ func (u *URLs) Set(text string) error {
 }
 
 // String lists the servers without users and passwords.
-func (u *URLs) String() string { return bus.RedactList(u.List) }
+func (u *URLs) String() string { return bus.RedactURLs(u.List) }
 
 // Type returns the name of the value in the help text.
 func (u *URLs) Type() string { return "URLs" }

@@ -33,7 +33,7 @@ type history struct {
 	evaluated            map[string]picture.Trace // by metric
 	next                 uint64                   // the first unread step
 	cut                  bool                     // at maxRead
-	tally                ledger.Tally
+	tally                ledger.EpochAggregator
 	stages               []stageStart // of all but the first
 	seconds              float64      // of all steps
 }
@@ -60,7 +60,7 @@ func (h *history) stepsPerEpoch() float64 {
 	case len(h.Epochs) > 0:
 		return float64(max(1, h.Epochs[0].TrainingSteps)) / float64(max(1, h.Epochs[0].Epoch))
 	}
-	return float64(max(1, h.tally.TrainingSteps))
+	return float64(max(1, h.tally.NumTrainingSteps))
 }
 
 func newHistory(j *api.JobStatus) *history {
@@ -76,11 +76,11 @@ func newHistory(j *api.JobStatus) *history {
 
 func (h *history) add(row *api.LedgerRow) {
 	if h.Staged() && !row.Evaluation && h.recipe.StageAt(int(row.Step)).Index > len(h.stages) {
-		h.stages = append(slices.Clip(h.stages), stageStart{float64(h.tally.TrainingSteps), h.seconds})
+		h.stages = append(slices.Clip(h.stages), stageStart{float64(h.tally.NumTrainingSteps), h.seconds})
 	}
-	sum, ended := h.tally.Add(row)
-	h.next, h.seconds = row.Step+1, h.tally.Took.Seconds()
-	steps := h.tally.TrainingSteps
+	sum, ended := h.tally.AddRow(row)
+	h.next, h.seconds = row.Step+1, h.tally.TotalStepTime.Seconds()
+	steps := h.tally.NumTrainingSteps
 	if !row.Evaluation {
 		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
 		if h.counts {
@@ -93,15 +93,15 @@ func (h *history) add(row *api.LedgerRow) {
 	if !ended {
 		return
 	}
-	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy, sum.Took.Round(time.Millisecond), sum.Stage + 1}
+	e := epoch{api.NewEvaluated(row.Step+1, row.Epoch, sum.Validation, sum.Test), steps, h.seconds, sum.TrainLoss, sum.TrainAccuracy, sum.Duration.Round(time.Millisecond), sum.StageIndex + 1}
 	for _, m := range target.Metrics {
-		if value, measured := plotted(sum.Deciding(), m.Name); measured && !row.Blank {
+		if value, measured := plotted(sum.ScoresForModelSelection(), m.Name); measured && !row.Blank {
 			trace := h.evaluated[m.Name]
 			trace.Add(float64(steps), h.seconds, value)
 			h.evaluated[m.Name] = trace
 		}
 	}
-	if !row.Blank && ledger.Beats(e.Evaluated, h.best.Evaluated, h.metric, 0) {
+	if !row.Blank && ledger.EvaluationImprovesOn(e.Evaluated, h.best.Evaluated, h.metric, 0) {
 		h.best = e
 	}
 	h.Epochs = keepLast(h.Epochs, e, maxEpochs)

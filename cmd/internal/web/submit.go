@@ -81,7 +81,7 @@ func (v *visit) heldSets() []*api.SetUsage {
 	return ask(v, &v.page.sets, "", nil, func(ctx context.Context) ([]*api.SetUsage, time.Duration, error) {
 		usage, err := v.page.cluster.Usage(ctx, &api.UsageRequest{Sets: true})
 		sets := slices.DeleteFunc(usage.GetSets(), func(s *api.SetUsage) bool { return s.Kind != api.SetKind_SET_KIND_DATA })
-		return versions.NewestFirst(sets), 0, err
+		return versions.SortByNameThenNewest(sets), 0, err
 	})
 }
 

@@ -70,7 +70,7 @@ func (d *diskCache) runWriter(ctx context.Context) {
 		}
 		freeBytes -= size
 		if err == nil {
-			err = d.store.Cache(e.shardPosition.Sum, e.image)
+			err = d.store.Cache(e.shardPosition.ImageDigest, e.image)
 		}
 		if err != nil || failed {
 			d.onWriteResult(err)

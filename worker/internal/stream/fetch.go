@@ -61,7 +61,7 @@ func IsSupported(ctx context.Context, coordinatorConns []grpc.ClientConnInterfac
 // image.
 type example struct {
 	label         int
-	shardPosition place.Example
+	shardPosition place.ImageRef
 	image         []byte
 }
 
@@ -180,7 +180,7 @@ func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest
 	for k := range all {
 		e, intact := example{label: int(reply.Labels[k])}, int(reply.Labels[k]) < labelCount
 		if level >= fetchDigests && intact {
-			e.shardPosition.Sum, intact = digest.FromBytes(reply.Digests[k])
+			e.shardPosition.ImageDigest, intact = digest.FromBytes(reply.Digests[k])
 		}
 		if level == fetchOffsets && intact {
 			e.shardPosition.Offset, e.shardPosition.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
@@ -188,7 +188,7 @@ func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest
 		}
 		if level == fetchImages && intact {
 			e.image = reply.Images[k]
-			intact = digest.Of(e.image) == e.shardPosition.Sum && f.isValidImageSize(split, len(e.image))
+			intact = digest.Of(e.image) == e.shardPosition.ImageDigest && f.isValidImageSize(split, len(e.image))
 		}
 		if !intact {
 			return nil, errors.New("a coordinator sent a damaged example")
@@ -198,7 +198,7 @@ func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest
 	k := 0
 	for _, shard := range request.Shards {
 		for _, i := range shard.Examples {
-			all[k].shardPosition.Shard, all[k].shardPosition.Number = digest.Sum(shard.Sha256), int(i)
+			all[k].shardPosition.ShardDigest, all[k].shardPosition.IndexInShard = digest.Sum(shard.Sha256), int(i)
 			k++
 		}
 	}

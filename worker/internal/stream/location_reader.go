@@ -25,13 +25,13 @@ import (
 type LocationReader struct {
 	manifestDigest   digest.Sum
 	coordinatorConns func() []grpc.ClientConnInterface
-	allowedLocations *place.Allowed
+	allowedLocations *place.Allowlist
 	onReadResult     func(error)
 
 	mu sync.Mutex
 	// location is the dataset's open folder or S3 prefix. It is nil after a
 	// failure, until the location is opened again.
-	location *place.Place
+	location *place.DatasetLocation
 	// failedAt is when the dataset's location last failed or was retried. It is
 	// zero if a read has succeeded since.
 	failedAt time.Time
@@ -41,7 +41,7 @@ type LocationReader struct {
 // dataset, or nil if the coordinators store the dataset themselves.
 // onReadResult is called with the error when the location cannot be read, and
 // with nil when it can be read again.
-func NewLocationReader(ctx context.Context, manifest digest.Sum, coordinatorConns func() []grpc.ClientConnInterface, allowed *place.Allowed, onReadResult func(error)) (*LocationReader, error) {
+func NewLocationReader(ctx context.Context, manifest digest.Sum, coordinatorConns func() []grpc.ClientConnInterface, allowed *place.Allowlist, onReadResult func(error)) (*LocationReader, error) {
 	r := &LocationReader{manifestDigest: manifest, coordinatorConns: coordinatorConns, allowedLocations: allowed, onReadResult: onReadResult}
 	name, err := r.queryLocation(ctx)
 	if err != nil || name == "" {
@@ -67,7 +67,7 @@ func (r *LocationReader) queryLocation(ctx context.Context) (string, error) {
 	return name, nil
 }
 
-func (r *LocationReader) openLocation(name string) *place.Place {
+func (r *LocationReader) openLocation(name string) *place.DatasetLocation {
 	location, err := r.allowedLocations.Open(name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,7 +82,7 @@ func (r *LocationReader) openLocation(name string) *place.Place {
 // currentLocation returns the dataset's open folder or S3 prefix, or nil during
 // the backoff after a failure. When the backoff has passed, it asks a
 // coordinator for the location and opens it again.
-func (r *LocationReader) currentLocation(ctx context.Context) *place.Place {
+func (r *LocationReader) currentLocation(ctx context.Context) *place.DatasetLocation {
 	r.mu.Lock()
 	location, retryDue := r.location, r.location == nil && time.Since(r.failedAt) > failureBackoff
 	if retryDue {
@@ -109,7 +109,7 @@ func (r *LocationReader) currentLocation(ctx context.Context) *place.Place {
 // tryRead calls read with the dataset's folder or S3 prefix, and reports
 // whether the read succeeded. A failure starts a backoff, during which tryRead
 // returns false without calling read.
-func (r *LocationReader) tryRead(ctx context.Context, read func(*place.Place) error) bool {
+func (r *LocationReader) tryRead(ctx context.Context, read func(*place.DatasetLocation) error) bool {
 	location := r.currentLocation(ctx)
 	if location == nil {
 		return false
@@ -132,8 +132,8 @@ func (r *LocationReader) tryRead(ctx context.Context, read func(*place.Place) er
 // Shard reads and verifies a whole shard from the dataset's folder or S3
 // prefix, and reports whether it succeeded. It implements client.Shortcut.
 func (r *LocationReader) Shard(ctx context.Context, sha digest.Sum) (b []byte, ok bool) {
-	ok = r.tryRead(ctx, func(location *place.Place) (err error) {
-		b, err = location.Shard(ctx, sha)
+	ok = r.tryRead(ctx, func(location *place.DatasetLocation) (err error) {
+		b, err = location.ReadShard(ctx, sha)
 		return err
 	})
 	return b, ok
@@ -143,18 +143,18 @@ func (r *LocationReader) Shard(ctx context.Context, sha digest.Sum) (b []byte, o
 // dataset's folder or S3 prefix. It reports whether it succeeded, and
 // implements client.Shortcut.
 func (r *LocationReader) Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) bool {
-	return r.tryRead(ctx, func(location *place.Place) error { return location.ReadAt(ctx, sha, b, offset) })
+	return r.tryRead(ctx, func(location *place.DatasetLocation) error { return location.ReadShardRange(ctx, sha, b, offset) })
 }
 
 // readImages reads the examples' images concurrently from the dataset's folder
 // or S3 prefix. An example whose read fails is left without an image.
 func (r *LocationReader) readImages(ctx context.Context, examples []example) {
 	var reads errgroup.Group
-	reads.SetLimit(place.Requests)
+	reads.SetLimit(place.MaxParallelReads)
 	for k := range examples {
 		reads.Go(func() error {
-			r.tryRead(ctx, func(location *place.Place) (err error) {
-				examples[k].image, err = location.Image(ctx, examples[k].shardPosition)
+			r.tryRead(ctx, func(location *place.DatasetLocation) (err error) {
+				examples[k].image, err = location.ReadImage(ctx, examples[k].shardPosition)
 				return err
 			})
 			return nil

@@ -168,15 +168,15 @@ func New(lifetime context.Context, m core.Manifest, o Options) *Stream {
 // have returned.
 func (s *Stream) Wait() { s.goroutines.Wait() }
 
-// Window returns how many examples the data loader may prefetch without having
+// MaxPendingExamples returns how many examples the data loader may prefetch without having
 // read them. That many examples fill half of the memory limit.
-func (s *Stream) Window() int {
+func (s *Stream) MaxPendingExamples() int {
 	return int(max(1, s.opts.MaxMemoryBytes/2/(s.meanImageBytes+entryOverheadBytes)))
 }
 
-// Expect starts to fetch examples that the data loader will read soon. They are
+// PrefetchExamples starts to fetch examples that the data loader will read soon. They are
 // fetched in the background, after the examples of earlier calls.
-func (s *Stream) Expect(split string, indices []int) {
+func (s *Stream) PrefetchExamples(split string, indices []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var missing fetchBatch
@@ -277,7 +277,7 @@ func (s *Stream) loadBatch(b fetchBatch) {
 	}
 	if s.disk != nil {
 		for k := range known {
-			known[k].image = s.disk.get(known[k].shardPosition.Sum)
+			known[k].image = s.disk.get(known[k].shardPosition.ImageDigest)
 		}
 		b, known = s.completeEntriesWithImages(b, known, s.completeEntry)
 	}

@@ -104,8 +104,8 @@ func epoch(t *testing.T, s *Stream, first int) {
 	for k := range order {
 		order[k] = k * 37 % examples
 	}
-	for block := range slices.Chunk(order, min(8, s.Window())) {
-		s.Expect(core.Train, block)
+	for block := range slices.Chunk(order, min(8, s.MaxPendingExamples())) {
+		s.PrefetchExamples(core.Train, block)
 		for _, i := range block {
 			if image, label := s.Record(core.Train, i, nil); !bytes.Equal(image, bytes.Repeat([]byte{byte(first + i)}, side*side)) || label != i%2 {
 				t.Fatalf("example %d has %d bytes from %v, and label %d", i, len(image), image[:min(1, len(image))], label)

@@ -84,7 +84,7 @@ func TestACrossValidationIsOneJob(t *testing.T) {
 	wantJobs(t, c, 0)
 
 	dir := t.TempDir()
-	_, err := coordinator.Restore(t.Context(), bytes.NewReader(contentOf(t, "backup.tar")), dir, false)
+	_, err := coordinator.RestoreBackup(t.Context(), bytes.NewReader(contentOf(t, "backup.tar")), dir, false)
 	must(t, err)
 	restored := begin(t, coordinator.Config{ID: "new", Cluster: clustertest.Name, Dir: dir, Embedded: &embedded.Options{Port: testports.Number(t)}}, listeners(t))
 	defer func() {

@@ -46,7 +46,7 @@ func ledgerFileOf(dir string) (string, error) {
 // package's small runs, and everything behind it so that all chains link.
 func forged(path string, step int) error {
 	var rows []*api.LedgerRow
-	for row, err := range ledger.Read(path) {
+	for row, err := range ledger.ReadRows(path) {
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func forged(path string, step int) error {
 	if err != nil {
 		return err
 	}
-	chain0 := l.Chain0()
+	chain0 := l.InitialChainHash()
 	if err := errors.Join(l.Close(), os.Remove(path)); err != nil {
 		return err
 	}
@@ -86,9 +86,9 @@ func forged(path string, step int) error {
 			}
 			entry.Rows = append(entry.Rows, row)
 		}
-		head = ledger.RecordChain(head, entry, rows[0].UnixNanos)
+		head = ledger.NextRecordChainHash(head, entry, rows[0].UnixNanos)
 		seq := job.Sequence{Train: 70, Test: 30, Epochs: 2, Batch: 16, MicroBatches: 8} // the sets of idx and small
-		if err := l.Append(ledger.FromCommit(seq, entry, rows[0].UnixNanos, head)...); err != nil {
+		if err := l.Append(ledger.RowsFromCommit(seq, entry, rows[0].UnixNanos, head)...); err != nil {
 			return err
 		}
 		rows = rows[n:]

@@ -237,7 +237,7 @@ func TestRefusedTokens(t *testing.T) {
 		early.Command:                             "is used up",
 		foreign.Command:                           "another cluster",
 		good.Command[:len(good.Command)-3]:        "incomplete or mistyped",
-		login + " " + forged.Text():               "is wrong",
+		login + " " + forged.TextWithSecret():     "is wrong",
 		login + " " + good.Token:                  "for the role worker",
 		login + "-file token --name ada":          "the name ada is taken",
 		"worker --join " + address:                "add --token",

@@ -162,11 +162,11 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 }
 
 func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error {
-	carrier, err := bus.Await(ctx, bus.Options{Through: cl.Known, Name: cfg.ClusterName + " worker " + cfg.ID, Keys: cfg.TLSKeys, Worker: cfg.ID, Log: cfg.Log})
+	carrier, err := bus.DialWithRetry(ctx, bus.Options{RelayAddresses: cl.Known, ClientName: cfg.ClusterName + " worker " + cfg.ID, TLSKeys: cfg.TLSKeys, WorkerID: cfg.ID, Log: cfg.Log})
 	if err != nil {
 		return err
 	}
-	cfg.Transport, cfg.ListenAddress = carrier, net.JoinHostPort(carrier.LocalHost(), "0")
+	cfg.Transport, cfg.ListenAddress = carrier, net.JoinHostPort(carrier.LocalIP(), "0")
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)

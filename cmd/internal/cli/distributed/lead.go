@@ -156,7 +156,7 @@ func (s *session) rejoin() error {
 }
 
 func (s *session) invite(workers int) {
-	places, _ := shardstore.Places(filepath.Join(s.Dir, rundir.Data)) // without them, the guests ask this task for data
+	places, _ := shardstore.ExternalLocations(filepath.Join(s.Dir, rundir.Data)) // without them, the guests ask this task for data
 	s.guests.change(func() {
 		n := &s.guests.common
 		n.Address, n.Workers, n.Places = s.address, workers, slices.Sorted(maps.Values(places))

@@ -52,11 +52,11 @@ func (a Application) Join(ctx context.Context) (m *Membership, local string, err
 		m.Typed, m.Token = a.Addresses, a.keptToken()
 		return m, "", m.Save()
 	}
-	applicant, err := keys.Apply(a.Dir, a.Token.Pin)
+	applicant, err := keys.Apply(a.Dir, a.Token.CAPin)
 	if err != nil {
 		return nil, "", failure.Usage(err)
 	}
-	request := &api.AdmitRequest{Token: a.Token.Text(), Name: cmp.Or(a.Name, KeyName(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes, Address: a.Advertise}
+	request := &api.AdmitRequest{Token: a.Token.TextWithSecret(), Name: cmp.Or(a.Name, KeyName(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes, Address: a.Advertise}
 	if request.SigningRequest, err = applicant.Request(); err != nil {
 		return nil, "", err
 	}
@@ -74,7 +74,7 @@ func (a Application) keptToken() string { return text.If(a.Token.Role == keys.Wo
 // holdsKey keeps a key while the cluster is down, so that the same command can restart a process.
 func (a Application) holdsKey(ctx context.Context, m *Membership) bool {
 	ring, err := keys.Open(a.Dir)
-	if err != nil || ring.Pin() != a.Token.Pin || ring.Valid(a.Token.Role) != nil || a.Name != "" && ring.Self().Name != a.Name {
+	if err != nil || ring.Pin() != a.Token.CAPin || ring.Valid(a.Token.Role) != nil || a.Name != "" && ring.Self().Name != a.Name {
 		return false
 	}
 	refused, foreign := a.try(ctx, m, ring)
@@ -89,7 +89,7 @@ func (a Application) Displaces(ctx context.Context) (holder keys.Identity, is bo
 	if m == nil || err != nil || ring.Valid(keys.Roles()...) != nil || ring.Self().Role == a.Token.Role {
 		return keys.Identity{}, false
 	}
-	if ring.Pin() != a.Token.Pin {
+	if ring.Pin() != a.Token.CAPin {
 		return ring.Self(), true
 	}
 	refused, _ := a.try(ctx, m, ring)
@@ -116,8 +116,8 @@ func (a Application) redeem(ctx context.Context, applicant *keys.Applicant, requ
 	for last := error(nil); ; {
 		var refusal, trouble error
 		for _, address := range a.Addresses {
-			answer, local, err := admission.Redeem(ctx, address, applicant, request)
-			switch _, refused := errors.AsType[admission.Refusal](err); {
+			answer, local, err := admission.RedeemToken(ctx, address, applicant, request)
+			switch _, refused := errors.AsType[admission.NonRetryableError](err); {
 			case err == nil:
 				return answer, local, nil
 			case errors.Is(err, admission.ErrDenied):

@@ -28,7 +28,7 @@ func (m *Membership) IsAt(ctx context.Context, addresses []string) error {
 	}
 	result := ErrNoAnswer
 	for _, address := range addresses {
-		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: probeLimit}, Config: port.GRPC.Of(ring.Config(keys.Coordinator))}
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: probeLimit}, Config: port.GRPC.SetALPN(ring.Config(keys.Coordinator))}
 		conn, err := dialer.DialContext(ctx, "tcp", address)
 		if err == nil {
 			_ = conn.Close() // the handshake was all
@@ -44,7 +44,7 @@ func (m *Membership) IsAt(ctx context.Context, addresses []string) error {
 // Point gives the membership new addresses of its cluster, if that answers there and accepts the
 // key. It takes any generation of the cluster, and reports whether that is an earlier one.
 func (m *Membership) Point(ctx context.Context, ring *keys.Ring, addresses string, timeout time.Duration) (earlier bool, err error) {
-	cl, err := client.Dial(addresses, client.Options{Keys: ring, Timeout: timeout, OneCluster: true, Identity: lineage.Origin(m.Identity)})
+	cl, err := client.Dial(addresses, client.Options{Keys: ring, Timeout: timeout, OneCluster: true, Identity: lineage.WithoutGeneration(m.Identity)})
 	if err != nil {
 		return false, err
 	}
@@ -53,7 +53,7 @@ func (m *Membership) Point(ctx context.Context, ring *keys.Ring, addresses strin
 	if err := cl.Learn(ctx); err != nil {
 		return false, err
 	}
-	earlier = lineage.Replaces(m.Identity, cl.Identity())
+	earlier = lineage.IsLaterGeneration(m.Identity, cl.Identity())
 	m.Typed, m.Learned, m.Identity = typed, cl.Members(), cl.Identity()
 	return earlier, m.Save()
 }

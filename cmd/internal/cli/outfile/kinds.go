@@ -41,7 +41,7 @@ var (
 	Picture = Kind{name: "a picture that Convoy drew", mode: public, holds: reading(picture.Drew)}
 	Report  = Kind{name: "a report of Convoy", mode: public, holds: reading(isReport)}
 	Profile = Kind{name: "a CPU profile", mode: public, holds: reading(isProfile)}
-	Backup  = Kind{name: "a backup of a cluster", mode: private, durable: true, holds: reading(backup.Begins)}
+	Backup  = Kind{name: "a backup of a cluster", mode: private, durable: true, holds: reading(backup.StartsWithBackupHeader)}
 	Export  = Kind{name: "a network that Convoy exported", mode: public, holds: func(path string) bool {
 		return reading(onnx.Begins)(path) || checkpoint.IsExport(path)
 	}}

@@ -19,13 +19,13 @@ func (f Flags) chooseAddress(cfg *coordinator.Config, local string) string {
 	host, number, _ := net.SplitHostPort(cfg.Listener.Addr().String())
 	everywhere, last := net.ParseIP(host).IsUnspecified(), cmp.Or(f.one.saved, &joining.Membership{})
 	lastHost, _, _ := net.SplitHostPort(last.Advertise)
-	lost := last.OwnAddress && !port.IsOwn(lastHost) // a NAT's address never was this machine's
+	lost := last.OwnAddress && !port.IsLocalIP(lastHost) // a NAT's address never was this machine's
 	unchanged := cfg.Advertise == last.Advertise || cfg.Advertise == "" && cfg.Listen == last.Listen
 	if last.Advertise != "" && unchanged {
 		if !lost {
 			return last.Advertise
 		}
-		if local = port.Toward(cfg.Join); cfg.Advertise != "" || local == "" || !everywhere {
+		if local = port.LocalIPForReaching(cfg.Join); cfg.Advertise != "" || local == "" || !everywhere {
 			cfg.Log.Warn("this machine has lost the address that the coordinator advertises", zap.String("address", last.Advertise),
 				zap.String("advice", "if it has another one for good, restart the coordinator with that in --advertise"))
 			return last.Advertise
@@ -36,7 +36,7 @@ func (f Flags) chooseAddress(cfg *coordinator.Config, local string) string {
 	if cfg.Advertise == "" && everywhere && local != "" {
 		return net.JoinHostPort(local, number)
 	}
-	return cmp.Or(cfg.Advertise, port.Reachable(cfg.Listener.Addr()))
+	return cmp.Or(cfg.Advertise, port.ReachableAddress(cfg.Listener.Addr()))
 }
 
 // othersFirst returns the addresses of --join, with this coordinator's own at the end. A member that
@@ -45,7 +45,7 @@ func othersFirst(cfg *coordinator.Config) []string {
 	listening, number, _ := net.SplitHostPort(cfg.Listener.Addr().String())
 	isOwn := func(address string) bool {
 		host, at, _ := net.SplitHostPort(address)
-		local := host == listening || net.ParseIP(listening).IsUnspecified() && port.IsOwn(host)
+		local := host == listening || net.ParseIP(listening).IsUnspecified() && port.IsLocalIP(host)
 		return address == cfg.Advertise || at == number && local
 	}
 	return append(slices.DeleteFunc(slices.Clone(cfg.Join), isOwn), lists.Where(cfg.Join, isOwn)...)
@@ -64,7 +64,7 @@ func (f Flags) saveAddresses(cfg *coordinator.Config, m *joining.Membership) err
 	_, number, _ := net.SplitHostPort(cfg.Listener.Addr().String()) // port 0 must not change with each start
 	advertised, _, _ := net.SplitHostPort(cfg.Advertise)
 	m.Listen, m.Advertise = net.JoinHostPort(host, number), cfg.Advertise
-	m.OwnAddress = port.IsOwn(advertised) || before.OwnAddress && before.Advertise == m.Advertise
+	m.OwnAddress = port.IsLocalIP(advertised) || before.OwnAddress && before.Advertise == m.Advertise
 	if f.one.saved == nil || before.Listen != m.Listen || before.Advertise != m.Advertise {
 		return m.Save()
 	}

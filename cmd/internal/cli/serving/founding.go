@@ -106,7 +106,7 @@ func (f Flags) enrol(ctx context.Context, cfg *coordinator.Config) (m *joining.M
 	if folder, _ := ps.ReadIdentity(cfg.Dir); folder.ClusterUID != "" && f.one.saved == nil && (token != nil || !f.one.named) {
 		return nil, failure.Usagef("%s has the data of coordinator %s, which was started without --init or a token: use an empty --store; if it is the only coordinator, keep its jobs with --init --id %[2]s; or give its cluster tokens with `coordinator token enable`", platform.Quote(cfg.Dir), folder.ReplicaID)
 	}
-	if cfg.Listener, err = coordinator.Listen(cfg.Listen); err != nil {
+	if cfg.Listener, err = coordinator.ListenGRPC(cfg.Listen); err != nil {
 		return nil, err
 	}
 	var local string
@@ -136,7 +136,7 @@ func (f Flags) wantedName() string {
 func (f Flags) found(cfg *coordinator.Config) (*joining.Membership, error) {
 	dir, name := filepath.Join(cfg.Dir, rundir.Key), cmp.Or(f.wantedName(), joining.KeyName(joining.MachineName()))
 	m := &joining.Membership{Dir: dir, Cluster: cfg.Cluster}
-	before, err := f.foundedBefore(cmp.Or(cfg.Advertise, port.Reachable(cfg.Listener.Addr())))
+	before, err := f.foundedBefore(cmp.Or(cfg.Advertise, port.ReachableAddress(cfg.Listener.Addr())))
 	switch folder, _ := ps.ReadIdentity(cfg.Dir); { // enrol has read it
 	case err != nil:
 		return nil, failure.Usage(err)
@@ -177,7 +177,7 @@ func (f Flags) complete(cfg *coordinator.Config, m *joining.Membership, token *a
 	if cfg.Keys, err = cli.OpenKey(m.Dir, keys.Coordinator); err != nil {
 		return err
 	}
-	if token != nil && token.Pin != cfg.Keys.Pin() {
+	if token != nil && token.CAPin != cfg.Keys.Pin() {
 		return failure.Usagef("%s belongs to another cluster than the token: use an empty --store", platform.Quote(cfg.Dir))
 	}
 	cfg.ID = cmp.Or(f.wantedName(), cfg.Keys.Self().Name)
@@ -202,7 +202,7 @@ func (f Flags) invite(ctx context.Context, cl *client.Client, address string, ou
 		return err
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "Cluster %s runs at %s. These lines are secret, and valid for %.0f hours.\n", f.cluster, address, admission.DefaultValid.Hours())
+	fmt.Fprintf(&text, "Cluster %s runs at %s. These lines are secret, and valid for %.0f hours.\n", f.cluster, address, admission.DefaultTokenLifetime.Hours())
 	for _, i := range []struct {
 		role keys.Role
 		uses uint16
@@ -213,7 +213,7 @@ func (f Flags) invite(ctx context.Context, cl *client.Client, address string, ou
 		{keys.Admin, 1, "To submit jobs and manage the cluster, run on your computer:"},
 		{keys.User, 0, "To let others submit jobs, send them:"},
 	} {
-		token, err := cl.CreateToken(ctx, i.role, admission.DefaultValid, i.uses)
+		token, err := cl.CreateToken(ctx, i.role, admission.DefaultTokenLifetime, i.uses)
 		if err != nil {
 			return err
 		}

@@ -202,14 +202,14 @@ func (f Flags) Run(ctx context.Context, cfg coordinator.Config, out io.Writer) (
 	} else if err != nil {
 		return err
 	}
-	cfg.Metrics.Release(cfg.Release)
+	cfg.Metrics.RegisterBuildInfo(cfg.Release)
 	page, err := f.OpenPage(cfg)
 	if err != nil {
 		return err
 	}
 	defer page.Close()
 	cfg.Page = page.Page()
-	stopProbes, err := f.probes.Serve(cfg.Metrics.Page(), cli.LogURL(cfg.Log.With(zap.String("replica", cfg.ID))))
+	stopProbes, err := f.probes.Serve(cfg.Metrics.HTTPHandler(), cli.LogURL(cfg.Log.With(zap.String("replica", cfg.ID))))
 	if err != nil {
 		return err
 	}

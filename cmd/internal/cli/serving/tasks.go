@@ -56,7 +56,7 @@ func (f Flags) withTasks(ctx context.Context, server *coordinator.Server, cfg co
 		tasks.Go(func() { f.keepMembers(serving, server, cfg, m) })
 	}
 	if f.one.init {
-		tasks.Go(func() { f.inviteOnceReady(serving, cl, server.Advertised(), out, cfg.Log) })
+		tasks.Go(func() { f.inviteOnceReady(serving, cl, server.AdvertisedAddress(), out, cfg.Log) })
 	}
 	if f.worker.on {
 		tasks.Go(func() {
@@ -74,7 +74,7 @@ func (f Flags) withTasks(ctx context.Context, server *coordinator.Server, cfg co
 
 // keepMembers saves the members' addresses for the next start, until ctx ends.
 func (f Flags) keepMembers(ctx context.Context, server *coordinator.Server, cfg coordinator.Config, m *joining.Membership) {
-	server.FollowMembers(ctx, func(identity string, addresses []string) {
+	server.WatchMemberAddresses(ctx, func(identity string, addresses []string) {
 		if err := m.Update(identity, addresses); err != nil {
 			cfg.Log.Warn("a restart will not know the present coordinators", zap.Error(err))
 		}

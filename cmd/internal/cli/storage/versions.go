@@ -18,7 +18,7 @@ func printVersions(w io.Writer, sets []*api.SetUsage) error {
 		followed[s.Previous] = true
 	}
 	rows := [][]string{{"VERSION OF", "MANIFEST", "UPLOADED", "EXAMPLES", "NEW", "REMOVED"}}
-	for _, s := range versions.NewestFirst(sets) {
+	for _, s := range versions.SortByNameThenNewest(sets) {
 		if s.Previous == "" && !followed[s.Manifest] {
 			continue
 		}

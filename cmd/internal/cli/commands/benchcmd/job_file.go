@@ -113,7 +113,7 @@ func (j *jobFile) read(c *cobra.Command, sets []string) (job.Recipe, *nn.Net, er
 	if err != nil {
 		return job.Recipe{}, nil, failure.Usage(err)
 	}
-	f = resolve.Unchecked(f, d)
+	f = resolve.FillDefaultsUnchecked(f, d)
 	j.kind = d.Kind()
 	r := j.measurable(f.Recipe(d))
 	net, err := models.ForRecipe(r)

@@ -58,7 +58,7 @@ of --authority, or else the folder authority in the founder's --store.`,
 				if err != nil {
 					return backupError(args[0], err)
 				}
-				if contents.OnePort {
+				if contents.ProtocolsShareOnePort {
 					cli.Note(c, "logins and workers' keys survive a restore only if you also keep a copy of the authority: "+whereAuthority)
 				}
 				return showBackup(c.OutOrStdout(), o, args[0], contents, "written")
@@ -72,7 +72,7 @@ of --authority, or else the folder authority in the founder's --store.`,
 }
 
 // saveBackup downloads a backup and checks it before it puts the file in its place.
-func saveBackup(c *cobra.Command, cl *client.Client, file *outfile.File) (contents backup.Contents, err error) {
+func saveBackup(c *cobra.Command, cl *client.Client, file *outfile.File) (contents backup.Metadata, err error) {
 	err = file.Fill(func(f *os.File) error {
 		if err := cl.Backup(c.Context(), f); err != nil {
 			return err
@@ -90,7 +90,7 @@ func saveBackup(c *cobra.Command, cl *client.Client, file *outfile.File) (conten
 
 func backupError(path string, err error) error {
 	switch {
-	case errors.As(err, new(backup.Unusable)):
+	case errors.As(err, new(backup.UnusableBackupError)):
 		return failure.Usagef("%s: %w", path, err)
 	case platform.Full(err):
 		return fmt.Errorf("%w: free that disk, or choose another one", err)
@@ -101,20 +101,20 @@ func backupError(path string, err error) error {
 // BackupJSON is what `cluster backup` and `cluster restore` print.
 type BackupJSON struct {
 	File string `json:"file"`
-	backup.Head
+	backup.Header
 	Jobs       int `json:"job_count"`
 	Unfinished int `json:"unfinished_job_count"`
 	Sweeps     int `json:"sweep_count"`
 	Sets       int `json:"data_set_count"`
 }
 
-func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outcome string) error {
-	sets := lists.Where(backup.Sets(c.State), func(sum digest.Sum) bool { // the result of folds is a part of its job
+func showBackup(w io.Writer, o cli.Output, path string, c backup.Metadata, outcome string) error {
+	sets := lists.Where(backup.IncludedDatasets(c.FSMState), func(sum digest.Sum) bool { // the result of folds is a part of its job
 		name := sum.String()
-		return !slices.ContainsFunc(c.State.Jobs, func(j *api.JobRecord) bool { return j.CrossValidation.GetManifest() == name })
+		return !slices.ContainsFunc(c.FSMState.Jobs, func(j *api.JobRecord) bool { return j.CrossValidation.GetManifest() == name })
 	})
-	b := BackupJSON{File: path, Head: c.Head, Jobs: len(c.State.Jobs), Sweeps: len(c.State.Sweeps), Sets: len(sets)}
-	for _, j := range c.State.Jobs {
+	b := BackupJSON{File: path, Header: c.Header, Jobs: len(c.FSMState.Jobs), Sweeps: len(c.FSMState.Sweeps), Sets: len(sets)}
+	for _, j := range c.FSMState.Jobs {
 		if !j.Phase.Ended() {
 			b.Unfinished++
 		}
@@ -124,7 +124,7 @@ func showBackup(w io.Writer, o cli.Output, path string, c backup.Contents, outco
 	}
 	return layout.Pairs(w, [][]string{
 		{"backup", path + ": " + outcome},
-		{"cluster", c.Cluster + ", " + text.Local(c.Begun.UnixNano())},
+		{"cluster", c.ClusterName + ", " + text.Local(c.StartedAt.UnixNano())},
 		{"jobs", fmt.Sprintf("%d (%d unfinished)", b.Jobs, b.Unfinished)},
 		{"sweeps", fmt.Sprint(b.Sweeps)},
 		{"data sets", fmt.Sprint(b.Sets)},
@@ -185,25 +185,25 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 		return failure.Usagef("%w: name %s", err, aBackup)
 	}
 	defer func() { _ = f.Close() }() // only read
-	var contents backup.Contents
+	var contents backup.Metadata
 	outcome, meter := "intact", progress.Start(c, "reading the backup", progress.Bytes)
 	if o.check {
 		contents, err = coordinator.CheckBackup(c.Context(), meter.File(f))
 	} else {
 		host.PrivateFiles()
-		contents, err = coordinator.Restore(c.Context(), meter.File(f), o.store, !o.noRetention)
+		contents, err = coordinator.RestoreBackup(c.Context(), meter.File(f), o.store, !o.noRetention)
 		outcome = "restored"
 	}
 	if meter.Close(); err != nil {
 		return backupError(path, err)
 	}
-	if proto.Size(contents.State.Retention) > 0 {
+	if proto.Size(contents.FSMState.Retention) > 0 {
 		cli.Note(c, "the backup has a retention policy, which deletes old jobs once the cluster runs: to keep them, restore with --no-retention")
 	}
 	if err := showBackup(c.OutOrStdout(), o.output, path, contents, outcome); err != nil {
 		return err
 	}
-	if coordinator.LacksTokens(contents) {
+	if coordinator.BackupOmitsTokenRecords(contents) {
 		cli.Note(c, lackingTokens)
 	}
 	if !o.check {

@@ -34,7 +34,7 @@ tokens, give all the new addresses in --peers instead.`,
 		Example: "  coordinator cluster recover --store /var/lib/convoy",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return coordinator.Remains(dir, func(r *ps.OfflineReplica) error {
+			return coordinator.WithOfflineReplica(dir, func(r *ps.OfflineReplica) error {
 				return recoverCluster(c, o, r, dir, yes)
 			})
 		},

@@ -16,10 +16,10 @@ const lackingTokens = "an earlier release wrote this backup, and left out the re
 	"Jobs keep their owners, and revoked keys stay revoked. A newcomer may get the name of a person without jobs"
 
 // nextSteps says how to start the kind of cluster that a restored backup came from.
-func nextSteps(c backup.Contents, store string) []string {
+func nextSteps(c backup.Metadata, store string) []string {
 	folder := platform.Quote(store)
-	if c.Cluster != cli.DefaultCluster {
-		folder += " --cluster " + platform.Quote(c.Cluster)
+	if c.ClusterName != cli.DefaultCluster {
+		folder += " --cluster " + platform.Quote(c.ClusterName)
 	}
 	found := fmt.Sprintf("start one coordinator with `coordinator serve --init --store %s --authority DIR`, and let the others join with empty folders. "+
 		"DIR is a copy of the old authority: %s. It keeps the logins and the workers' keys valid. "+
@@ -27,11 +27,11 @@ func nextSteps(c backup.Contents, store string) []string {
 	peers := fmt.Sprintf("restore the file for each coordinator, then start them with `coordinator serve --store %s` and their other flags, such as `--peers` and `--tls`", folder)
 	var steps []string
 	switch {
-	case c.OnePort:
+	case c.ProtocolsShareOnePort:
 		steps = []string{found}
-	case coordinator.LacksTokens(c):
+	case coordinator.BackupOmitsTokenRecords(c):
 		steps = []string{"if the cluster was founded with `serve --init`, " + found, "otherwise " + peers}
-	case c.State.Tokens != nil:
+	case c.FSMState.Tokens != nil:
 		steps = []string{peers + ". The cluster takes tokens again after `coordinator token enable DIR`"}
 	default:
 		steps = []string{peers}

@@ -91,7 +91,7 @@ func stagesOf(canonical []byte) []picture.Stage {
 		return nil
 	}
 	seq := r.Sequence()
-	return lists.Map(steptime.Stages(r)[1:], func(s job.StageSpan) picture.Stage {
+	return lists.Map(steptime.TrainingStages(r)[1:], func(s job.StageSpan) picture.Stage {
 		before, _ := r.BatchesOf(s)
 		return picture.Stage{Steps: float64(before - seq.BatchesBefore(0)), Epochs: float64(before) / float64(seq.BatchesPerEpoch())}
 	})
@@ -101,7 +101,7 @@ func stagesOf(canonical []byte) []picture.Stage {
 // metrics.
 func curvesOf(ctx context.Context, run runs.Run, name string) (curves picture.Run, last *api.Scores, err error) {
 	curves.Name = filepath.Base(run.ID())
-	var tally ledger.Tally
+	var tally ledger.EpochAggregator
 	canonical, err := run.Recipe()
 	if err != nil {
 		return curves, nil, err
@@ -118,14 +118,14 @@ func curvesOf(ctx context.Context, run runs.Run, name string) (curves picture.Ru
 		if row.GetExamples() == 0 {
 			return curves, nil, failure.Usagef("the ledger's row of step %d has no examples: see `%s`", row.GetStep(), platform.Coordinator("job", "ledger", platform.Operand(name)))
 		}
-		if e, ended := tally.Add(row); ended && !row.GetBlank() {
-			last = e.Deciding()
+		if e, ended := tally.AddRow(row); ended && !row.GetBlank() {
+			last = e.ScoresForModelSelection()
 			curves.Metric = last.Leading()
 			leading, _ := last.Metric(curves.Metric)
-			curves.Scores = append(curves.Scores, picture.Point{X: float64(e.Epoch), Y: leading})
+			curves.Scores = append(curves.Scores, picture.Point{X: float64(e.Number), Y: leading})
 			curves.Validated = e.Validation != nil
 		} else if !row.GetEvaluation() {
-			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.TrainingSteps), Y: ledger.MeanLoss(row)})
+			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.NumTrainingSteps), Y: ledger.MeanLoss(row)})
 		}
 	}
 	if len(curves.Loss) == 0 {

@@ -196,7 +196,7 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 		return err
 	}
 	ms := func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }
-	rate := func(bandwidth float64) string { return text.If(bandwidth > 0, steptime.Rate(bandwidth)) }
+	rate := func(bandwidth float64) string { return text.If(bandwidth > 0, steptime.FormatBandwidth(bandwidth)) }
 	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "OF THAT DATA", "SEND", "WAIT", "LINK OUT", "LINK IN", "FOR"}}
 	for _, k := range t.Workers {
 		rows = append(rows, []string{

@@ -145,13 +145,13 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 // routes adds metrics and the log to the model's handler.
 func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.Logger) (h *inferhttp.Handler, _ http.Handler, err error) {
 	counted := metrics.NewModelServer(func() int { return h.Waiting() })
-	if counted.Release(cli.Release()); callers.Keys != nil {
-		counted.Key(callers.Keys.SavedExpires)
+	if counted.RegisterBuildInfo(cli.Release()); callers.Keys != nil {
+		counted.RegisterTLSKeyExpiry(callers.Keys.SavedExpires)
 	}
 	o := f.limits
-	o.Authorize, o.OnBatch = callers.Check, counted.Computed
+	o.Authorize, o.OnBatch = callers.Check, counted.ObserveBatchSize
 	o.OnAnswer = func(o inferhttp.Outcome) {
-		counted.Answered(o.Route, o.Status, o.Took)
+		counted.ObserveRequest(o.Route, o.Status, o.Took)
 		if p, is := errors.AsType[*panics.Error](o.Err); is {
 			log.Error("a request panicked", zap.Error(p), zap.String("stack", p.Stack))
 		} else if o.Status == http.StatusInternalServerError {
@@ -165,6 +165,6 @@ func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.L
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", h)
-	mux.Handle("GET /metrics", callers.Only(counted.Page()))
+	mux.Handle("GET /metrics", callers.Only(counted.HTTPHandler()))
 	return h, mux, nil
 }

@@ -244,7 +244,7 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 		return models.Model{}, err
 	}
 	f.Auxiliary = f.Auxiliary || s.auxiliary
-	m, err := resolve.Model(f)
+	m, err := resolve.LookupModel(f)
 	if err != nil {
 		return m, err
 	}

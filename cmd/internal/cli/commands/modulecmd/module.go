@@ -41,7 +41,7 @@ func inputCommand() *cobra.Command {
 			f, err = inputs.ReadJob(j.File, append(j.Overrides(), "model=lenet-relu"))
 		}
 		if err == nil {
-			r := resolve.Start(f)
+			r := resolve.NewResolution(f)
 			r.Facts.Published = &jobfacts.Published{Model: f.Model, Input: settings}
 			err = r.Resolve()
 			f = r.File

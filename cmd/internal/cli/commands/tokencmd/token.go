@@ -55,7 +55,7 @@ type createOptions struct {
 
 func createCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
-	f := createOptions{seconds: int64(admission.DefaultValid / time.Second)}
+	f := createOptions{seconds: int64(admission.DefaultTokenLifetime / time.Second)}
 	c := &cobra.Command{
 		Use:   "create",
 		Short: "Create a token, and print the command that uses it",
@@ -121,7 +121,7 @@ func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedJS
 	if f.name != "" {
 		role = cmp.Or(role, keys.User)
 	}
-	if err := admission.CheckTerms(role, f.seconds, f.uses); err != nil {
+	if err := admission.CheckTokenParameters(role, f.seconds, f.uses); err != nil {
 		return j, failure.Usage(err)
 	}
 	addresses, err := client.Addresses(cmp.Or(f.advertise, r.Address))
@@ -147,11 +147,11 @@ func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedJS
 	if err != nil {
 		return j, err
 	}
-	line := joining.Line(t.Role, addresses, t.Text())
+	line := joining.Line(t.Role, addresses, t.TextWithSecret())
 	if f.name != "" { // without it, login would keep a key of another name
 		line += " --name " + f.name
 	}
-	return CreatedJSON{t.ID, t.Role, t.Expires, t.Text(), line, f.name}, nil
+	return CreatedJSON{t.ID, t.Role, t.ExpiresAt, t.TextWithSecret(), line, f.name}, nil
 }
 
 func (f createOptions) online(ctx context.Context, cl *client.Client) (string, error) {
@@ -167,7 +167,7 @@ func (f createOptions) offline() (admission.Token, error) {
 	if err != nil {
 		return admission.Token{}, failure.Usage(err)
 	}
-	return admission.NewToken(a.Issuer, admission.Offline, keys.Role(f.role), f.seconds, f.uses)
+	return admission.NewToken(a.Issuer, admission.OriginOffline, keys.Role(f.role), f.seconds, f.uses)
 }
 
 func enableCommand(r *remote.Flags) *cobra.Command {

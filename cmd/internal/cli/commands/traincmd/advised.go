@@ -27,7 +27,7 @@ import (
 // An adviser writes the commands that train the job of a finished run with a change.
 type adviser struct {
 	record    job.File // the run's job.yaml
-	precedent resolve.Precedent
+	precedent resolve.ReferenceJob
 	flags     *inputs.Job // the user's; empty if they are unknown
 	// typed is the job of those flags. It is nil if they are unknown, or if they name a run's job.yaml
 	// whose own flags are unknown. The keys of that file are not the user's choices.
@@ -35,10 +35,10 @@ type adviser struct {
 }
 
 // newAdviser returns the adviser of the run in dir. prepared is the zero value if the run was resumed.
-func newAdviser(ctx context.Context, dir string, record job.File, flags *inputs.Job, prepared resolve.Precedent) adviser {
+func newAdviser(ctx context.Context, dir string, record job.File, flags *inputs.Job, prepared resolve.ReferenceJob) adviser {
 	a := adviser{record: record, precedent: prepared, flags: chosenFlags(flags)}
-	if prepared.File.Model == "" {
-		a.precedent.File, a.flags = record, storedFlags(filepath.Join(dir, rundir.JobFile))
+	if prepared.ResolvedFile.Model == "" {
+		a.precedent.ResolvedFile, a.flags = record, storedFlags(filepath.Join(dir, rundir.JobFile))
 		if m, err := runs.Open(dir).Manifest(ctx); err == nil && m != nil { // without it, no job resolves
 			a.precedent.Manifest = *m
 		}
@@ -106,11 +106,11 @@ func (a adviser) changesJob(args []string, longer bool) bool {
 	if changed.Model == jobfacts.AutoModel { // only the comparison would tell its recipe
 		return was.Model != changed.Model || was.Effort != changed.Effort
 	}
-	after, err := a.precedent.Recipe(changed)
+	after, err := a.precedent.ResolveSimilarJob(changed)
 	if err != nil || changed.Weights.From != was.Weights.From {
 		return err == nil
 	}
-	before, err := a.precedent.Recipe(was)
+	before, err := a.precedent.ResolveSimilarJob(was)
 	return err == nil && after.Hash() != before.Hash() && (!longer || after.Epochs > before.Epochs)
 }
 

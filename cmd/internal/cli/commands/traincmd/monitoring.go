@@ -72,8 +72,8 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 		return nil, err
 	}
 	replica := metrics.NewReplica()
-	replica.Release(cli.Release())
-	stopProbes, err := m.probes.Serve(replica.Page(), func(url string) { cli.Note(c, "listening at "+url) })
+	replica.RegisterBuildInfo(cli.Release())
+	stopProbes, err := m.probes.Serve(replica.HTTPHandler(), func(url string) { cli.Note(c, "listening at "+url) })
 	if err != nil {
 		return nil, err
 	}

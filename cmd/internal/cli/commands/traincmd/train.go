@@ -48,8 +48,8 @@ type trainFlags struct {
 	dryRun           bool
 	monitor          *monitoring
 
-	began    time.Time         // the start of the command
-	prepared resolve.Precedent // a new job, once it is prepared
+	began    time.Time            // the start of the command
+	prepared resolve.ReferenceJob // a new job, once it is prepared
 }
 
 // Command returns `train`.

@@ -62,7 +62,7 @@ func (f *options) joinCluster(ctx context.Context, log *zap.Logger) (m *joining.
 		return savedMembership(ctx, addresses, log)
 	}
 	m, _, err = joining.Application{
-		Dir: filepath.Join(dir, fmt.Sprintf("%x", token.Pin[:8])), Addresses: addresses, Token: *token, Suggested: joining.MachineName(), Log: log,
+		Dir: filepath.Join(dir, fmt.Sprintf("%x", token.CAPin[:8])), Addresses: addresses, Token: *token, Suggested: joining.MachineName(), Log: log,
 	}.Join(ctx)
 	return m, err
 }

@@ -157,8 +157,8 @@ func (f options) run(ctx context.Context) error {
 	}
 	log = log.With(zap.String("worker", f.id))
 	count := metrics.NewWorker()
-	count.Release(cli.Release())
-	stopProbes, err := f.probes.Serve(count.Page(), cli.LogURL(log))
+	count.RegisterBuildInfo(cli.Release())
+	stopProbes, err := f.probes.Serve(count.HTTPHandler(), cli.LogURL(log))
 	if err != nil {
 		return err
 	}
@@ -190,17 +190,17 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	nats := bus.Options{URLs: f.nats.List, Name: f.cluster + " worker " + f.id, Keys: cfg.TLSKeys, Worker: f.id, Log: cfg.Log}
+	nats := bus.Options{URLs: f.nats.List, ClientName: f.cluster + " worker " + f.id, TLSKeys: cfg.TLSKeys, WorkerID: f.id, Log: cfg.Log}
 	if f.join != "" {
-		nats.Through = cl.Known
+		nats.RelayAddresses = cl.Known
 	}
-	carrier, err := bus.Await(ctx, nats)
+	carrier, err := bus.DialWithRetry(ctx, nats)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	cfg.Transport, cfg.ListenAddress = carrier, f.peerAddress(carrier.LocalHost())
+	cfg.Transport, cfg.ListenAddress = carrier, f.peerAddress(carrier.LocalIP())
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)
