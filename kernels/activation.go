@@ -73,14 +73,14 @@ func ScaledTanhBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
 func (p *Pool) activationForward(name string, a Activation, pixels, c int, x, y Maps) {
 	x.checkSize(name, "x", pixels, c)
 	y.checkSize(name, "y", pixels, c)
-	elementwise.Run(p.threadPool(), elementwise.Activation(a).Forward(), pixels, c, x.toInternal(), tensor.Maps{}, y.toInternal())
+	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).Forward(), pixels, c, x.toInternal(), tensor.Maps{}, y.toInternal())
 }
 
 func (p *Pool) activationBackward(name string, a Activation, pixels, c int, y, gy, gx Maps) {
 	y.checkSize(name, "y", pixels, c)
 	gy.checkSize(name, "gy", pixels, c)
 	gx.checkSize(name, "gx", pixels, c)
-	elementwise.Run(p.threadPool(), elementwise.Activation(a).Backward(), pixels, c, y.toInternal(), gy.toInternal(), gx.toInternal())
+	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).Backward(), pixels, c, y.toInternal(), gy.toInternal(), gx.toInternal())
 }
 
 // A FusedActivation is the activation function that Channelwise and Normalisation apply in their last

@@ -15,13 +15,13 @@ func ShuffleChannels(p *Pool, pixels, c, groups int, x, y Maps) {
 	}
 	x.checkSize(op, "x", pixels, c)
 	y.checkSize(op, "y", pixels, c)
-	elementwise.Shuffle(p.threadPool(), pixels, c, groups, x.toInternal(), y.toInternal())
+	elementwise.ShuffleChannels(p.threadPool(), pixels, c, groups, x.toInternal(), y.toInternal())
 }
 
 // BroadcastChannels sets c channels of pixel i of y to x[i].
 func BroadcastChannels(p *Pool, c int, x []float32, y Maps) {
 	y.checkSize("BroadcastChannels", "y", len(x), c)
-	elementwise.Broadcast(p.threadPool(), c, x, y.toInternal())
+	elementwise.BroadcastChannels(p.threadPool(), c, x, y.toInternal())
 }
 
 // SumChannels sets sums[i] to the sum of the first c channels of pixel i of x. It adds the channels in

@@ -41,8 +41,8 @@ type algorithm interface {
 	// Strips reports whether the algorithm can compute its input lazily, strip by strip, and notifies the
 	// listener of an output sink. Such an algorithm reports every output strip of the forward pass.
 	Strips() bool
-	// Fuses reports whether Forward can apply the residual addition (Shortcut) and the upper clamp (High)
-	// of the epilogue e.
+	// Fuses reports whether the algorithm's Forward can apply the residual
+	// addition and the upper clamp of the epilogue e.
 	Fuses(e tensor.Epilogue) bool
 
 	Compact()
@@ -56,15 +56,20 @@ type algorithm interface {
 	Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool)
 }
 
-// NewConvolution plans the convolution s, and panics if s.Check returns an error. If direct is true, it
-// does not choose an algorithm that transforms its operands, such as Winograd's.
-func NewConvolution(s Conv, direct bool) *Convolution { return newConvolution(s, direct, false) }
+// NewConvolution plans the convolution s, and panics if s.Check returns an
+// error. With onlyDirect, it does not choose an algorithm that transforms its
+// operands, such as Winograd's.
+func NewConvolution(s Conv, onlyDirect bool) *Convolution {
+	return newConvolution(s, onlyDirect, false)
+}
 
 // NewMixedConvolution is like NewConvolution, but uses mixed precision. The forward pass and each
 // backward pass quantise their operands to 16-bit integers if the layer has enough channels to gain
 // speed. All arguments and results stay in float32. The relative error of the results is about 0.03 %,
 // or 0.1 % with Winograd's algorithm.
-func NewMixedConvolution(s Conv, direct bool) *Convolution { return newConvolution(s, direct, true) }
+func NewMixedConvolution(s Conv, onlyDirect bool) *Convolution {
+	return newConvolution(s, onlyDirect, true)
+}
 
 func newConvolution(s Conv, onlyDirect, mixed bool) *Convolution {
 	panicOnError(s.Check())

@@ -17,9 +17,12 @@ import (
 type dilatedConvolution struct {
 	algorithm                     // the undilated convolution that runs on the sub-images
 	shape                         Conv
-	inputToPhases, outputToPhases remap.Map // space-to-batch copies for the layer's input and output
-	inputPhases, outputPhases     []float32 // the sub-images of the input and output, or their gradients
-	phaseCutsBuffer               []int
+	inputToPhases, outputToPhases remap.PixelMap // space-to-batch copies for the layer's input and output
+	// inputPhases and outputPhases are scratch memory for the space-to-batch
+	// sub-images of the dilated convolution's input and output, or for their
+	// gradients.
+	inputPhases, outputPhases []float32
+	phaseCutsBuffer           []int
 }
 
 // dilationPhases describes, along one axis, how space-to-batch splits a dilated convolution into
@@ -52,8 +55,8 @@ func (a convAxis) dilationPhases() (p dilationPhases) {
 // space-to-batch sub-image (phase) is copied from.
 func (a convAxis) phaseRemapAxes() (in, out remap.Axis) {
 	p := a.dilationPhases()
-	in = remap.Axis{SourceSize: a.inputSize, CopySize: p.inputSize, SourceStep: a.dilation}
-	out = remap.Axis{SourceSize: a.outputSize(), CopySize: p.outputSize, SourceStep: p.outputPeriod}
+	in = remap.Axis{SrcSize: a.inputSize, DstSize: p.inputSize, SrcStride: a.dilation}
+	out = remap.Axis{SrcSize: a.outputSize(), DstSize: p.outputSize, SrcStride: p.outputPeriod}
 	for i := range p.numPhases {
 		in.RunsByCopy = append(in.RunsByCopy, in.ClippedRun(i*a.stride-a.pad+p.pad*a.dilation))
 		out.RunsByCopy = append(out.RunsByCopy, out.ClippedRun(i))
@@ -75,7 +78,7 @@ func newDilatedConvolution(s Conv, onlyDirect, mixed bool) *dilatedConvolution {
 	phase, v, h := s.toInternal(), s.verticalAxis().dilationPhases(), s.horizontalAxis().dilationPhases()
 	phase.H, phase.StrideH, phase.PadH = v.inputSize, v.stride, v.pad
 	phase.W, phase.StrideW, phase.PadW = h.inputSize, h.stride, h.pad
-	d := &dilatedConvolution{algorithm: chooseAlgorithm(phase, onlyDirect, mixed), shape: s, inputToPhases: remap.Map{C: s.C}, outputToPhases: remap.Map{C: s.O}}
+	d := &dilatedConvolution{algorithm: chooseAlgorithm(phase, onlyDirect, mixed), shape: s, inputToPhases: remap.PixelMap{Channels: s.C}, outputToPhases: remap.PixelMap{Channels: s.O}}
 	d.inputToPhases.Rows, d.outputToPhases.Rows = s.verticalAxis().phaseRemapAxes()
 	d.inputToPhases.Columns, d.outputToPhases.Columns = s.horizontalAxis().phaseRemapAxes()
 	return d

@@ -26,7 +26,7 @@ type groupedConvArgs struct {
 	numExamples           int
 	x, yOrGy, gx          tensor.Maps // the input; the output, or in Backward its gradient; the input gradient
 	epilogue              tensor.Epilogue
-	cuts                  []int
+	microBatchCuts        []int
 	weightsOrGradient, gb []float32 // the weights in Pack, or their gradient in Backward; the bias gradient
 	packForBackward       bool      // Pack must also pack the weights for the backward-data pass
 }
@@ -80,7 +80,7 @@ func (g *perGroupConvolution) packGroup(p *threads.Pool, i int) {
 }
 
 func (g *perGroupConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	if n > 0 { // Maps.Window would panic on the empty maps of an empty batch
+	if n > 0 { // Maps.ChannelWindow would panic on the empty maps of an empty batch
 		g.runAllGroups(p, groupedConvArgs{computeGroup: (*perGroupConvolution).forwardGroup, numExamples: n, x: x.Maps, yOrGy: y.Maps, epilogue: e})
 	}
 }
@@ -100,7 +100,7 @@ func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.Inpu
 	if n > 0 {
 		g.runAllGroups(p, groupedConvArgs{
 			computeGroup: (*perGroupConvolution).backwardGroup, numExamples: n, x: x.Maps, yOrGy: gy.Maps, gx: gx.Maps,
-			epilogue: tensor.Epilogue{Add: add}, cuts: cuts, weightsOrGradient: gw, gb: gb,
+			epilogue: tensor.Epilogue{Add: add}, microBatchCuts: cuts, weightsOrGradient: gw, gb: gb,
 		})
 	}
 }
@@ -117,7 +117,7 @@ func (g *perGroupConvolution) backwardGroup(p *threads.Pool, i int) {
 		c.gx = c.gx.Window(i * g.groupShape.C)
 	}
 	gy := strips.Input{Maps: c.yOrGy.Window(i * g.groupShape.O)}
-	g.groupAlgorithms[i].Backward(p, c.numExamples, strips.Input{Maps: c.x}, gy, c.cuts, c.weightsOrGradient, c.gb, strips.Sink{Maps: c.gx}, c.epilogue.Add)
+	g.groupAlgorithms[i].Backward(p, c.numExamples, strips.Input{Maps: c.x}, gy, c.microBatchCuts, c.weightsOrGradient, c.gb, strips.Sink{Maps: c.gx}, c.epilogue.Add)
 }
 
 func (*perGroupConvolution) Strips() bool { return false }

@@ -109,8 +109,8 @@ func (l *FullyConnected) Fix() { l.plan.PrepareForInference() }
 // the next call of Output.
 //
 // Deprecated: only package nn needs it.
-func (w *Channelwise) Output(pixels int, c FusedActivation, x Maps) Source {
-	return sourceOf(w.plan.Output(pixels, c.toInternal(), x.toInternal()))
+func (w *Channelwise) Output(pixels int, a FusedActivation, x Maps) Source {
+	return sourceOf(w.plan.Output(pixels, a.toInternal(), x.toInternal()))
 }
 
 // Output returns the result of Gate.Forward, without a residual input, as a Source that a convolution
@@ -144,19 +144,19 @@ func (n *Normalisation) Input(cuts []int, x Maps) Sink {
 // Forward or Output.
 //
 // Deprecated: only package nn needs it.
-func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x Maps) Source {
-	return sourceOf(n.plan.Output(p.threadPool(), cuts, scale, shift, c.toInternal(), x.toInternal()))
+func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, a FusedActivation, x Maps) Source {
+	return sourceOf(n.plan.Output(p.threadPool(), cuts, scale, shift, a.toInternal(), x.toInternal()))
 }
 
 // OutputGradient wraps the normalisation's output gradient gy in a Sink. The following layer writes gy
 // through the Sink, which starts the normalisation's backward pass on each finished strip.
 //
-// Call it after Output, or after Forward without a residual input, with the same c and x. The next call
+// Call it after Output, or after Forward without a residual input, with the same a and x. The next call
 // must be Backward or InputGradient with the same arguments. That call does only the remaining work.
 //
 // Deprecated: only package nn needs it.
-func (n *Normalisation) OutputGradient(c FusedActivation, x, gy Maps) Sink {
-	return sinkOf(n.plan.OutputGradient(c.toInternal(), x.toInternal(), gy.toInternal()))
+func (n *Normalisation) OutputGradient(a FusedActivation, x, gy Maps) Sink {
+	return sinkOf(n.plan.OutputGradient(a.toInternal(), x.toInternal(), gy.toInternal()))
 }
 
 // InputGradient is like Backward with add set to false, but returns the gradient of x as a Source that a
@@ -164,8 +164,8 @@ func (n *Normalisation) OutputGradient(c FusedActivation, x, gy Maps) Sink {
 // with stored maps stores the gradient in gx.
 //
 // Deprecated: only package nn needs it.
-func (n *Normalisation) InputGradient(p *Pool, c FusedActivation, x, z, gy, gx Maps) Source {
-	return sourceOf(n.plan.InputGradient(p.threadPool(), c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal()))
+func (n *Normalisation) InputGradient(p *Pool, a FusedActivation, x, z, gy, gx Maps) Source {
+	return sourceOf(n.plan.InputGradient(p.threadPool(), a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal()))
 }
 
 // MeasureChannels computes the batch statistics of the channels [first, end) of x once, for several
@@ -265,23 +265,24 @@ type Stage struct {
 // Deprecated: only package nn needs it.
 type InvertedResidual struct{ plan *direct.InvertedResidual }
 
-// NewInvertedResidual plans two or three stages, or returns nil if they do not form an inverted residual
-// block. sums is true if the block adds a residual input.
+// NewInvertedResidual plans two or three stages, or returns nil if they do not
+// form an inverted residual block. addsResidual is true if the block adds a
+// residual input.
 //
 // Deprecated: only package nn needs it.
-func NewInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
-	return newInvertedResidual(stages, sums, false)
+func NewInvertedResidual(stages []Stage, addsResidual bool) *InvertedResidual {
+	return newInvertedResidual(stages, addsResidual, false)
 }
 
 // NewMixedInvertedResidual is like NewInvertedResidual, but uses mixed precision. Its stages are
 // bit-identical to those of NewMixedConvolution.
 //
 // Deprecated: only package nn needs it.
-func NewMixedInvertedResidual(stages []Stage, sums bool) *InvertedResidual {
-	return newInvertedResidual(stages, sums, true)
+func NewMixedInvertedResidual(stages []Stage, addsResidual bool) *InvertedResidual {
+	return newInvertedResidual(stages, addsResidual, true)
 }
 
-func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
+func newInvertedResidual(stages []Stage, addsResidual, mixed bool) *InvertedResidual {
 	var inner []direct.Stage
 	for _, s := range stages {
 		panicOnError(s.Check())
@@ -290,7 +291,7 @@ func newInvertedResidual(stages []Stage, sums, mixed bool) *InvertedResidual {
 		}
 		inner = append(inner, direct.Stage{Conv: s.toInternal(), Activation: s.Activation.toInternal(), MixedPrecision: mixed})
 	}
-	if plan := direct.NewInvertedResidual(inner, sums); plan != nil {
+	if plan := direct.NewInvertedResidual(inner, addsResidual); plan != nil {
 		return &InvertedResidual{plan}
 	}
 	return nil

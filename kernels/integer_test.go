@@ -13,7 +13,7 @@ import (
 	"convoy/kernels/internal/test/kerneltest"
 )
 
-// eachIntegerImpl is kerneltest.EachImpl with each variant of the integer micro-kernels.
+// eachIntegerImpl is kerneltest.EachISA with each variant of the integer micro-kernels.
 func eachIntegerImpl(t *testing.T, f func(t *testing.T)) {
 	kerneltest.EachImpl(t, func(t *testing.T) {
 		variants := gemm.IntegerKernelsByISA.Active()

@@ -30,14 +30,14 @@ func NewFullyConnected(s Linear) *FullyConnected {
 }
 
 // Bytes returns how many bytes of memory the plan holds for n examples.
-func (l *FullyConnected) Bytes(n int) int { return l.plan.Bytes(n) }
+func (l *FullyConnected) Bytes(n int) int { return l.plan.MemoryBytes(n) }
 
 // Pack prepares the weights w for Forward, which also takes w as an argument. It packs the weights into
 // GEMM panels only if they are small. Call Pack again whenever w changes.
-func (l *FullyConnected) Pack(p *Pool, w []float32) { l.plan.Pack(p.threadPool(), w) }
+func (l *FullyConnected) Pack(p *Pool, w []float32) { l.plan.PackWeights(p.threadPool(), w) }
 
 // Share makes l use the packed weights of from, another plan of the same layer. See Convolution.Share.
-func (l *FullyConnected) Share(from *FullyConnected) { l.plan.Share(from.plan) }
+func (l *FullyConnected) Share(from *FullyConnected) { l.plan.ShareWeights(from.plan) }
 
 // Forward computes y[n][o] = b[o] + Σ w[o][i]·x[n][i] for n examples. w must be the weights of the last
 // Pack. With relu, y is max(0, y). b is [O], or nil for no bias.
@@ -68,17 +68,17 @@ func (l *FullyConnected) BackwardWeights(p *Pool, x, gy []float32, cuts []int, g
 // The sums are over N examples, and are bit-identical to those of FullyConnected.BackwardWeights. After
 // Set, several goroutines may call Write and Apply concurrently.
 type LinearFactors struct {
-	shape           Linear
-	gemm            *gemm.Kernels
-	numExamples     int
-	factorRows      []float32 // one row for each example: the layer's input x, then its output gradient gy
-	factorRowStride int
-	panelWidth      int       // columns of x in a packed panel, which stays in L1 for many weight rows
-	packedInputs    []float32 // x as [⌈I/panelWidth⌉][example][panelWidth], plus one vector of slack
-	tileRows        int       // rows of the weight gradient that one micro-kernel call computes
-	biasInputs      []float32 // a 1 for each example, so that the bias gradient is a GEMM too
-	leaves          []gemm.TreeLeaf
-	treeStackFloats int
+	shape               Linear
+	gemm                *gemm.Kernels
+	numExamples         int
+	factorRows          []float32 // one row for each example: the layer's input x, then its output gradient gy
+	factorRowStride     int
+	panelWidth          int       // columns of x in a packed panel, which stays in L1 for many weight rows
+	packedInputs        []float32 // x as [⌈I/panelWidth⌉][example][panelWidth], plus one vector of slack
+	tileRows            int       // rows of the weight gradient that one micro-kernel call computes
+	biasInputs          []float32 // a 1 for each example, so that the bias gradient is a GEMM too
+	summationTreeLeaves []gemm.TreeLeaf
+	treeStackFloats     int
 }
 
 // NewLinearFactors returns an empty factored gradient for the layer s. Call Set before using it.
@@ -99,7 +99,7 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 	if f.numExamples >= minExamplesForLargeTiles {
 		f.tileRows = f.gemm.Rows
 	}
-	f.leaves = gemm.TreeLeaves(f.leaves, cuts)
+	f.summationTreeLeaves = gemm.SummationTreeLeaves(f.summationTreeLeaves, cuts)
 	f.treeStackFloats = gemm.TreeStackFloats(cuts, f.gemm)
 	f.biasInputs = floats.GrownAligned(f.biasInputs, f.numExamples)
 	for i := range f.biasInputs {
@@ -123,11 +123,18 @@ const (
 	// tiles. With so many examples, the arithmetic takes longer than loading the parameters. The packed
 	// panels then have 32 columns.
 	minExamplesForLargeTiles = targetPanelFloats / 32
-	// A factored gradient is expanded in blocks of up to tilesPerGradientBlock tiles of rows, and
-	// gradientBlockColumns columns. Such a block, and the parameters that it updates, fit the L2 cache.
+	// tilesPerGradientBlock limits the height, in GEMM tiles, of the blocks in
+	// which a factored weight gradient is computed. Such a block, and the
+	// parameters that it updates, must fit the L2 cache.
 	tilesPerGradientBlock = 12
-	gradientBlockColumns  = 512
-	gradientBlockStride   = gradientBlockColumns + tensor.VectorGroup // leaves room for a vector store past the last column
+	// gradientBlockColumns limits the width of the blocks in which a factored
+	// weight gradient is computed, so that a block and the parameters that it
+	// updates fit the L2 cache.
+	gradientBlockColumns = 512
+	// gradientBlockStride is the row stride of a computed block of the weight
+	// gradient, in floats. It leaves room for a vector store past the last
+	// column.
+	gradientBlockStride = gradientBlockColumns + tensor.VectorGroup
 )
 
 // Write computes len(dst) elements of the gradient, beginning at index first, and stores them in dst.
@@ -138,19 +145,19 @@ func (f *LinearFactors) Write(dst []float32, first int) {
 	e.release()
 }
 
-// Apply runs the optimizer r on n elements of params and of each optimizer slot, beginning at index
-// first. It computes the matching n elements of the gradient, beginning at index at, without storing
-// them.
-func (f *LinearFactors) Apply(r Rule, s Scalars, params []float32, slots [][]float32, first, n, at int) {
-	e := f.acquireExpander(at)
+// Apply runs the optimizer r on n elements of params and of each optimizer
+// slot, beginning at index firstParam. It computes the matching n elements of
+// the gradient, beginning at index firstGradient, without storing them.
+func (f *LinearFactors) Apply(r Rule, s Scalars, params []float32, slots [][]float32, firstParam, n, firstGradient int) {
+	e := f.acquireExpander(firstGradient)
 	e.rule = r
 	e.updateBlock = Block{Scalars: s, Params: params, Slots: slots, Pitch: f.shape.I, GradPitch: gradientBlockStride}
-	e.updateBlock.checkLengths("LinearFactors.Apply", first+n)
-	e.gradientToParamOffset, e.paramEndIndex = first-at, first+n
+	e.updateBlock.checkLengths("LinearFactors.Apply", firstParam+n)
+	e.gradientToParamOffset, e.paramEndIndex = firstParam-firstGradient, firstParam+n
 	if e.scaleIncludesDivision = e.numExamples&(e.numExamples-1) == 0 && s.Scale == 1; e.scaleIncludesDivision {
 		e.updateBlock.Scale = 1 / float32(e.numExamples) // the batch size is a power of two, so this equals a division
 	}
-	e.expandRange(at, at+n)
+	e.expandRange(firstGradient, firstGradient+n)
 	e.release()
 }
 
@@ -168,7 +175,7 @@ type gradientExpander struct {
 	scaleIncludesDivision bool // updateBlock.Scale already divides by the number of examples
 
 	gy, blockSums, treeStack []float32 // packed output gradients; one block of the gradient; the tree sum's stack
-	tree                     gemm.TreeTile
+	treeTileArgs             gemm.TreeTile
 	loopArgs                 elementwise.Rows
 }
 
@@ -238,7 +245,7 @@ func (e *gradientExpander) packOutputGradients(o, rows int) {
 	tiles := split.Even(rows, e.tileRows)
 	for q := range tiles.Parts {
 		r, n := tiles.Part(q)
-		gemm.GatherColumns(e.gy[e.numExamples*r:], n, e.factorRows[e.shape.I+o+r:], e.factorRowStride, e.numExamples)
+		gemm.PackColumns(e.gy[e.numExamples*r:], n, e.factorRows[e.shape.I+o+r:], e.factorRowStride, e.numExamples)
 	}
 }
 
@@ -253,7 +260,7 @@ func (e *gradientExpander) computeBlock(o, rows, column, width int) {
 		x := e.packedInputs[(column-i)*e.numExamples+i:]
 		for q := range tiles.Parts {
 			r, count := tiles.Part(q)
-			e.tree.Next, e.tree.NextStep = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
+			e.treeTileArgs.Next, e.treeTileArgs.NextStep = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
 			e.computeTile((o+r)*e.shape.I+column, e.gy[e.numExamples*r:], count, x, e.panelWidth, e.blockSums[r*gradientBlockStride+width-(end-column):], n)
 		}
 		column += n
@@ -280,23 +287,23 @@ func (e *gradientExpander) expandBiases(low, high int) {
 // first element. a is [example][rows], and the rows of b are pitch floats apart. The micro-kernel also
 // writes past the last column of c, up to the end of a vector.
 func (e *gradientExpander) computeTile(at int, a []float32, rows int, b []float32, pitch int, c []float32, width int) {
-	e.tree = gemm.TreeTile{
+	e.treeTileArgs = gemm.TreeTile{
 		A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * rows),
 		B: unsafe.Pointer(&b[0]), BStep: uintptr(4 * pitch),
 		C: unsafe.Pointer(&c[0]), CRow: 4 * gradientBlockStride,
-		Leaves: unsafe.Pointer(&e.leaves[0]), Count: uintptr(len(e.leaves)), Stack: unsafe.Pointer(&e.treeStack[0]),
-		Next: e.tree.Next, NextStep: e.tree.NextStep,
+		Leaves: unsafe.Pointer(&e.summationTreeLeaves[0]), Count: uintptr(len(e.summationTreeLeaves)), Stack: unsafe.Pointer(&e.treeStack[0]),
+		Next: e.treeTileArgs.Next, NextStep: e.treeTileArgs.NextStep,
 	}
 	// Prefetch the parameters that the tile will update. A row that is computed completely may extend
 	// past the parameters of this call, and is then not prefetched.
 	if first := at + e.gradientToParamOffset; e.rule != nil && first >= 0 && first+width <= e.paramEndIndex {
-		e.tree.AheadRow = uintptr(4 * e.shape.I)
-		e.tree.Ahead[0] = unsafe.Pointer(&e.updateBlock.Params[first])
+		e.treeTileArgs.AheadRow = uintptr(4 * e.shape.I)
+		e.treeTileArgs.Ahead[0] = unsafe.Pointer(&e.updateBlock.Params[first])
 		if len(e.updateBlock.Slots) > 0 {
-			e.tree.Ahead[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
+			e.treeTileArgs.Ahead[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
 		}
 	}
-	e.gemm.RunTreeTile(&e.tree, rows, (width+tensor.VectorGroup-1)&^(tensor.VectorGroup-1))
+	e.gemm.RunTreeTile(&e.treeTileArgs, rows, (width+tensor.VectorGroup-1)&^(tensor.VectorGroup-1))
 }
 
 // writeOrApply divides count rows of gradient sums by the number of examples. It then stores them in

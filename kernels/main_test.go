@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestEachImplementationIsTested(t *testing.T) {
 	for _, i := range isa.Available {
-		if i != isa.Generic && !slices.Contains(kerneltest.AssemblyNames, i.String()) {
+		if i != isa.Generic && !slices.Contains(kerneltest.AssemblyISANames, i.String()) {
 			t.Errorf("the tests do not run %s: add it to assemblies", i)
 		}
 	}

@@ -39,7 +39,7 @@ func MultiplyMaps(p *Pool, pixels, c int, x, factors, y Maps) {
 	x.checkSize(op, "x", pixels, c)
 	factors.checkSize(op, "factors", pixels, c)
 	y.checkSize(op, "y", pixels, c)
-	elementwise.Run(p.threadPool(), elementwise.OpMultiply, pixels, c, x.toInternal(), factors.toInternal(), y.toInternal())
+	elementwise.RunParallel(p.threadPool(), elementwise.OpMultiply, pixels, c, x.toInternal(), factors.toInternal(), y.toInternal())
 }
 
 // CopyMaps copies c channels of each pixel of x to y.
@@ -55,7 +55,7 @@ func NCHWToMaps(p *Pool, n, c, pixels int, x []float32, y Maps) {
 	const op = "NCHWToMaps"
 	tensor.Length(op, "x", len(x), n*c*pixels)
 	y.checkSize(op, "y", n*pixels, c)
-	elementwise.Transpose(p.threadPool(), n, c, pixels, x, y.toInternal(), true)
+	elementwise.ConvertLayout(p.threadPool(), n, c, pixels, x, y.toInternal(), true)
 }
 
 // MapsToNCHW converts n examples from NHWC order in x to NCHW order in y. pixels is H·W.
@@ -63,5 +63,5 @@ func MapsToNCHW(p *Pool, n, c, pixels int, x Maps, y []float32) {
 	const op = "MapsToNCHW"
 	x.checkSize(op, "x", n*pixels, c)
 	tensor.Length(op, "y", len(y), n*c*pixels)
-	elementwise.Transpose(p.threadPool(), n, c, pixels, y, x.toInternal(), false)
+	elementwise.ConvertLayout(p.threadPool(), n, c, pixels, y, x.toInternal(), false)
 }

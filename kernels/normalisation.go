@@ -39,23 +39,23 @@ func (n *Normalisation) Bytes(cuts []int) int { return n.plan.Bytes(cuts) }
 // Forward computes the normalised and activated output y. cuts are the boundaries of the micro-batches.
 // scale is [C], or nil for ones. z is the residual input, or empty if there is none. All maps may be
 // channel windows of wider maps.
-func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, c FusedActivation, x, z, y Maps) {
-	n.plan.Forward(p.threadPool(), cuts, scale, shift, c.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
+func (n *Normalisation) Forward(p *Pool, cuts []int, scale, shift []float32, a FusedActivation, x, z, y Maps) {
+	n.plan.Forward(p.threadPool(), cuts, scale, shift, a.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
 }
 
-// Backward computes the normalisation's backward pass, after a Forward with the same c, x and z. It
+// Backward computes the normalisation's backward pass, after a Forward with the same a, x and z. It
 // overwrites the output gradient gy with the gradient of the residual input z. Unless gx is empty, it
 // writes the gradient of x to gx, or with add it adds the gradient to gx. gx may be the same memory as
 // gy.
-func (n *Normalisation) Backward(p *Pool, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	n.plan.Backward(p.threadPool(), c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
+func (n *Normalisation) Backward(p *Pool, a FusedActivation, x, z, gy, gx Maps, add bool) {
+	n.plan.Backward(p.threadPool(), a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
 // BackwardGiven is like Backward, but for a batch normalisation with frozen running statistics. forward
 // is the Channelwise that has applied these statistics. The gradient of x then depends on no sum over
 // the batch, so BackwardGiven reads the feature maps only once.
-func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	n.plan.BackwardGiven(p.threadPool(), cuts, forward.plan, variance, c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
+func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, a FusedActivation, x, z, gy, gx Maps, add bool) {
+	n.plan.BackwardGiven(p.threadPool(), cuts, forward.plan, variance, a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
 // Gradients writes the gradients of scale and shift. Call it after Backward or BackwardGiven. It adds the
@@ -65,9 +65,9 @@ func (n *Normalisation) Gradients(gscale, gshift []float32) { n.plan.Gradients(g
 // Statistics writes the sums from which the caller updates a batch normalisation's running statistics.
 // Call it after Forward. It multiplies the mean and the unbiased variance of each micro-batch by the
 // number of its examples, and adds the micro-batches in the fixed tree of tree.Sum. A micro-batch with a
-// single value for each channel has no variance, so it contributes the variance in assumed.
-func (n *Normalisation) Statistics(assumed, mean, variance []float32) {
-	n.plan.Statistics(assumed, mean, variance)
+// single value for each channel has no variance, so it contributes fallbackVariance instead.
+func (n *Normalisation) Statistics(fallbackVariance, mean, variance []float32) {
+	n.plan.Statistics(fallbackVariance, mean, variance)
 }
 
 // A Channelwise applies a per-channel affine transform, adds a residual input z, and applies an
@@ -90,15 +90,15 @@ func (w *Channelwise) Set(mean, scale, shift []float32) { w.plan.Set(mean, scale
 
 // Forward computes y = activation(affine(x) + z). z is the residual input, or empty if there is none. All
 // maps may be channel windows of wider maps. y may be the same memory as x.
-func (w *Channelwise) Forward(p *Pool, pixels int, c FusedActivation, x, z, y Maps) {
-	w.plan.Forward(p.threadPool(), pixels, c.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
+func (w *Channelwise) Forward(p *Pool, pixels int, a FusedActivation, x, z, y Maps) {
+	w.plan.Forward(p.threadPool(), pixels, a.toInternal(), x.toInternal(), z.toInternal(), y.toInternal())
 }
 
 // Backward overwrites the output gradient gy with the gradient of the residual input z. Unless gx is
 // empty, it writes the gradient of x to gx, or with add it adds the gradient to gx. gx may be the same
 // memory as gy.
-func (w *Channelwise) Backward(p *Pool, pixels int, c FusedActivation, x, z, gy, gx Maps, add bool) {
-	w.plan.Backward(p.threadPool(), pixels, c.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
+func (w *Channelwise) Backward(p *Pool, pixels int, a FusedActivation, x, z, gy, gx Maps, add bool) {
+	w.plan.Backward(p.threadPool(), pixels, a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
 // A Gate multiplies feature maps by a factor for each example n and channel c. It then adds a residual
@@ -140,11 +140,12 @@ func (g *Gate) BackwardFactors(p *Pool, factors []float32, a FusedActivation, x,
 	g.plan.BackwardFactors(p.threadPool(), factors, a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gfactors)
 }
 
-// BackwardData computes the input gradient gx = FMA(gy, factors[n][c], lifts[n][c]). gy is the gradient
-// that BackwardFactors has left. lifts is an offset for each example and channel, or nil for zeros. With
-// add, the result is added to gx. gx may be the same memory as gy.
-func (g *Gate) BackwardData(p *Pool, factors, lifts []float32, gy Maps, gx Sink, add bool) {
-	g.plan.BackwardData(p.threadPool(), factors, lifts, gy.toInternal(), gx.toStripSink(), add)
+// BackwardData computes the gate's input gradient gx = FMA(gy, factors[n][c],
+// offsets[n][c]). gy is the gradient that BackwardFactors has left. offsets has
+// a value for each example and channel, or is nil for zeros. With add, the
+// result is added to gx. gx may be the same memory as gy.
+func (g *Gate) BackwardData(p *Pool, factors, offsets []float32, gy Maps, gx Sink, add bool) {
+	g.plan.BackwardData(p.threadPool(), factors, offsets, gy.toInternal(), gx.toStripSink(), add)
 }
 
 // A LayerNormalisation normalises each pixel over its c channels:

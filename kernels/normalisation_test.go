@@ -10,7 +10,7 @@ import (
 )
 
 // normResults computes everything that a Normalisation gives, in maps with gap unused channels.
-func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap int) []float32 {
+func normResults(p *Pool, s Norm, a FusedActivation, cuts []int, sum bool, gap int) []float32 {
 	random, pixels := kerneltest.Noise(7), cuts[len(cuts)-1]*s.Pixels
 	maps := func() Maps {
 		m := Maps{kerneltest.Stale(pixels * (s.C + gap)), s.C + gap}
@@ -26,8 +26,8 @@ func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap i
 		scale[i] *= 8 // reaches both corners of ReLU6 and the tails of GELU
 	}
 	n := NewNormalisation(s)
-	n.Forward(p, cuts, scale, shift, c, x, z, y)
-	n.Backward(p, c, x, z, gy, gx, sum)
+	n.Forward(p, cuts, scale, shift, a, x, z, y)
+	n.Backward(p, a, x, z, gy, gx, sum)
 	n.Gradients(all[:s.C], all[s.C:])
 	for _, m := range []Maps{y, gy, gx} {
 		for q := range pixels {
@@ -39,12 +39,12 @@ func normResults(p *Pool, s Norm, c FusedActivation, cuts []int, sum bool, gap i
 
 // TestNormalisationHasOneResult for all implementations, numbers of threads and pitches.
 func TestNormalisationHasOneResult(t *testing.T) {
-	check := func(s Norm, c FusedActivation, sum bool) {
+	check := func(s Norm, a FusedActivation, sum bool) {
 		cuts := []int{0, 2, 2, 3, 5}
-		want := normResults(newPool(t, 1), s, c, cuts, sum, 0)
+		want := normResults(newPool(t, 1), s, a, cuts, sum, 0)
 		kerneltest.EachImpl(t, func(t *testing.T) {
 			for gap := range 2 {
-				kerneltest.SameBits(t, name([]any{s, c, sum, gap}), normResults(newPool(t, 2+gap), s, c, cuts, sum, gap), want)
+				kerneltest.SameBits(t, name([]any{s, a, sum, gap}), normResults(newPool(t, 2+gap), s, a, cuts, sum, gap), want)
 			}
 		})
 	}
@@ -90,16 +90,16 @@ func TestNormalDistribution(t *testing.T) {
 
 func BenchmarkNormalisation(b *testing.B) {
 	for _, s := range []Norm{{C: 16, Pixels: 32 * 32}, {C: 96, Pixels: 112 * 112}, {C: 256, Pixels: 14 * 14}, {C: 2048, Pixels: 7 * 7}} {
-		for _, c := range []FusedActivation{{Kind: FusedReLU}, {Kind: FusedGELU}} {
-			b.Run(name([]int{s.C, s.Pixels, int(c.Kind)}), func(b *testing.B) {
+		for _, a := range []FusedActivation{{Kind: FusedReLU}, {Kind: FusedGELU}} {
+			b.Run(name([]int{s.C, s.Pixels, int(a.Kind)}), func(b *testing.B) {
 				s.Epsilon = 1e-5
 				random, cuts := kerneltest.Noise(1), []int{0, 8, 16}
 				p, n, shift := newPool(b, 1), NewNormalisation(s), random.Floats(s.C)
 				x, y := Maps{Floats(16 * s.Pixels * s.C), s.C}, Maps{Floats(16 * s.Pixels * s.C), s.C}
 				copy(x.V, random.Floats(len(x.V)))
 				for b.Loop() {
-					n.Forward(p, cuts, nil, shift, c, x, Maps{}, y)
-					n.Backward(p, c, x, Maps{}, y, y, false)
+					n.Forward(p, cuts, nil, shift, a, x, Maps{}, y)
+					n.Backward(p, a, x, Maps{}, y, y, false)
 				}
 				b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(x.V)), "ns/value")
 			})

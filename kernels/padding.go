@@ -86,18 +86,18 @@ func (p axisPadding) sourcePositions(distance int) (before, after int) {
 }
 
 func (p axisPadding) remapAxis() remap.Axis {
-	a := remap.Axis{SourceSize: p.inputSize, CopySize: p.padBefore + p.inputSize + p.padAfter, SourceStep: 1}
-	var runs []remap.Run
+	a := remap.Axis{SrcSize: p.inputSize, DstSize: p.padBefore + p.inputSize + p.padAfter, SrcStride: 1}
+	var runs []remap.CopyRun
 	for distance := p.padBefore; p.mode != PadZeros && distance > 0; distance-- {
 		from, _ := p.sourcePositions(distance)
-		runs = append(runs, remap.Run{DstStart: p.padBefore - distance, SrcStart: from, Length: 1})
+		runs = append(runs, remap.CopyRun{DstStart: p.padBefore - distance, SrcStart: from, Length: 1})
 	}
 	runs = append(runs, a.ClippedRun(-p.padBefore)...)
 	for distance := 1; p.mode != PadZeros && distance <= p.padAfter; distance++ {
 		_, from := p.sourcePositions(distance)
-		runs = append(runs, remap.Run{DstStart: p.padBefore + p.inputSize - 1 + distance, SrcStart: from, Length: 1})
+		runs = append(runs, remap.CopyRun{DstStart: p.padBefore + p.inputSize - 1 + distance, SrcStart: from, Length: 1})
 	}
-	a.RunsByCopy = [][]remap.Run{runs}
+	a.RunsByCopy = [][]remap.CopyRun{runs}
 	return a
 }
 
@@ -105,13 +105,13 @@ func (p axisPadding) remapAxis() remap.Axis {
 // maps.
 type Padding struct {
 	shape    Pad2D
-	pixelMap remap.Map
+	pixelMap remap.PixelMap
 }
 
 // NewPadding plans s, and panics if s.Check returns an error.
 func NewPadding(s Pad2D) *Padding {
 	panicOnError(s.Check())
-	return &Padding{s, remap.Map{C: s.C, Rows: s.verticalAxis().remapAxis(), Columns: s.horizontalAxis().remapAxis()}}
+	return &Padding{s, remap.PixelMap{Channels: s.C, Rows: s.verticalAxis().remapAxis(), Columns: s.horizontalAxis().remapAxis()}}
 }
 
 // Forward computes y[oh][ow] = x[oh−Top][ow−Left] for n examples. The PadMode defines the values of x

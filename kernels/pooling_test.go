@@ -142,7 +142,7 @@ func plusEach(a, b []float32) []float32 {
 	return sum
 }
 
-// sameNumbers is kerneltest.SameBits for results among which NaN may have any bits.
+// sameNumbers is kerneltest.AssertSameBits for results among which NaN may have any bits.
 func sameNumbers(t *testing.T, name string, got, want []float32) {
 	t.Helper()
 	want = slices.Clone(want)

@@ -53,7 +53,7 @@ func RBFBackwardWeights(p *Pool, s RBF, x, w, gy []float32, cuts []int, gw []flo
 	s.checkArgs(op, tensor.LastCut(op, cuts), x, w, gy)
 	tensor.Length(op, "gw", len(gw), s.Weights())
 	p.threadPool().Reserve((2 + split.StackDepth(cuts)) * s.I)
-	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardWeights, shape: s, numTasks: s.O, x: x, w: w, yOrGy: gy, gradientDst: gw, cuts: cuts})
+	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardWeights, shape: s, numTasks: s.O, x: x, w: w, yOrGy: gy, gradientDst: gw, microBatchCuts: cuts})
 }
 
 func (s RBF) checkArgs(op string, n int, x, w, y []float32) {
@@ -68,13 +68,13 @@ func (s RBF) checkArgs(op string, n int, x, w, y []float32) {
 // An rbfJob is the thread pool job of all three passes of a radial basis function layer. A task handles
 // one example, or one centre in the backward-weights pass.
 type rbfJob struct {
-	runTask     func(j *rbfJob, th *threads.Thread, task int)
-	shape       RBF
-	numTasks    int
-	x, w        []float32
-	yOrGy       []float32 // the output, or in the backward passes the output gradient
-	gradientDst []float32 // the input gradient, or in the backward-weights pass the weight gradient
-	cuts        []int
+	runTask        func(j *rbfJob, th *threads.Thread, task int)
+	shape          RBF
+	numTasks       int
+	x, w           []float32
+	yOrGy          []float32 // the output, or in the backward passes the output gradient
+	gradientDst    []float32 // the input gradient, or in the backward-weights pass the weight gradient
+	microBatchCuts []int
 }
 
 var rbfJobs = threads.NewLocal[rbfJob]()
@@ -113,9 +113,9 @@ func (j *rbfJob) backwardData(_ *threads.Thread, n int) {
 
 func (j *rbfJob) backwardWeights(th *threads.Thread, o int) {
 	width := j.shape.I
-	space := th.Space((2 + split.StackDepth(j.cuts)) * width)
+	space := th.Space((2 + split.StackDepth(j.microBatchCuts)) * width)
 	centre, s := tensor.Plane(j.w, o, width), split.ExampleSums{MicroBatchTotal: reinterpretAsFloat64(space[:2*width]), TreeStack: space[2*width:]}
-	gradient := s.Sum(j.cuts, width, func(low, high int, sums []float64) {
+	gradient := s.Sum(j.microBatchCuts, width, func(low, high int, sums []float64) {
 		for n := low; n < high; n++ {
 			g, x := 2*float64(j.yOrGy[n*j.shape.O+o]), tensor.Plane(j.x, n, width)
 			for i, c := range centre {

@@ -128,7 +128,7 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 			all = append(all, *i)
 		}
 	}
-	active.MaxNonZeroPercent, active.Wider = 0, nil
+	active.SparseMaxNonZeroPercent, active.Wider = 0, nil
 	f(nil)
 	for n, counted := range all {
 		if counted.SparsePanel != counted.Cols || n >= references && !cpu.X86.HasBMI1 {
@@ -145,7 +145,7 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 		counted.SparseKernels = new(*counted.SparseKernels)
 		count(&counted.SparseRows, &calls.rows)
 		count(&counted.SparseColumns, &calls.columns)
-		counted.MaxNonZeroPercent, counted.Wider = percent, nil
+		counted.SparseMaxNonZeroPercent, counted.Wider = percent, nil
 		*active = counted
 		f(calls)
 	}

@@ -46,7 +46,7 @@ var winogradLayers = []struct {
 }
 
 // BenchmarkWinograd gives the FLOPs of the definition over time, of both
-// algorithms: it is what winograd.Pays was decided by.
+// algorithms: it is what winograd.IsFasterThanDirect was decided by.
 func BenchmarkWinograd(b *testing.B) {
 	for _, l := range winogradLayers {
 		for _, c := range []*Convolution{{shape: l.s, algorithm: winograd.New(l.s.toInternal(), false)}, NewConvolution(l.s, true)} {

@@ -73,7 +73,7 @@ func evaluatePolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
 }
 
 // multiplySymmetric computes the symmetric matrix c = a·b.
-func multiplySymmetric(w matrix.Workspace, c, a matrix.Matrix, b matrix.Panels) {
+func multiplySymmetric(w matrix.Workspace, c, a matrix.Matrix, b matrix.PackedPanels) {
 	w.MultiplyUpper(c, a, b, false)
 	w.MirrorUpper(c)
 }

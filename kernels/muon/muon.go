@@ -78,13 +78,13 @@ func (s Shape) MACs(iterations int) int64 {
 //	p = p − LR·(√max(1, Rows ÷ Columns)·orthogonalised(X) + Decay·p)
 //
 // So each row of p moves by about LR. If the squares of X overflow, p stays as it is.
-func (m Settings) Update(s Shape, at kernels.Scalars, p, v, grad []float32) {
+func (m Settings) Update(s Shape, scalars kernels.Scalars, p, v, grad []float32) {
 	tensor.Length("muon.Update", "p", len(p), s.Rows*s.Columns)
 	tensor.Length("muon.Update", "v", len(v), len(p))
 	tensor.Length("muon.Update", "grad", len(grad), len(p))
 	u := updateStatePool.Get().(*updateState)
 	defer updateStatePool.Put(u)
-	u.Settings, u.Shape, u.scalars = m, s, at
+	u.Settings, u.Shape, u.scalars = m, s, scalars
 	u.pool.Reserve(s.ScratchFloats())
 	w := matrix.NewWorkspace(u.pool.Caller(), gemm.Active(), s.ScratchFloats())
 	u.momentumStrips = w.NewMatrix(s.paddedShortSide(), tensor.Round16(s.longSide())).V

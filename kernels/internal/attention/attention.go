@@ -47,27 +47,27 @@ type Plan struct {
 	x, y, gy, gx    tensor.Maps     // the layer's input and output, and their gradients
 }
 
-func New(tokens, heads, depth int) *Plan {
-	return &Plan{tokens: tokens, heads: heads, headDim: depth, paddedHeadDim: tensor.Round16(depth)}
+func New(tokens, heads, headDim int) *Plan {
+	return &Plan{tokens: tokens, heads: heads, headDim: headDim, paddedHeadDim: tensor.Round16(headDim)}
 }
 
-func (a *Plan) Forward(p *threads.Pool, n int, x, y tensor.Maps) {
-	if n == 0 {
+func (a *Plan) Forward(p *threads.Pool, numExamples int, x, y tensor.Maps) {
+	if numExamples == 0 {
 		return
 	}
 	a.gemm, a.x, a.y = gemm.Active(), x, y
 	a.queriesPerStrip = a.gemm.Cols
 	strips := split.Even(a.tokens, a.queriesPerStrip).Parts
-	a.stripPartition = split.Partition{N: strips, Parts: min(strips, split.Even(2*p.Threads(), n*a.heads).Parts)}
+	a.stripPartition = split.Partition{N: strips, Parts: min(strips, split.Even(2*p.Threads(), numExamples*a.heads).Parts)}
 	p.Reserve(a.scratchFloats(1))
-	p.Run(n*a.heads*a.stripPartition.Parts, (*forwardJob)(a))
+	p.Run(numExamples*a.heads*a.stripPartition.Parts, (*forwardJob)(a))
 	a.x, a.y = tensor.Maps{}, tensor.Maps{}
 }
 
-func (a *Plan) Backward(p *threads.Pool, n int, x, gy, gx tensor.Maps) {
+func (a *Plan) Backward(p *threads.Pool, numExamples int, x, gy, gx tensor.Maps) {
 	a.gemm, a.queriesPerStrip, a.x, a.gy, a.gx = gemm.Active(), backwardStripQueries, x, gy, gx
 	p.Reserve(a.scratchFloats(3))
-	p.Run(n*a.heads, (*backwardJob)(a))
+	p.Run(numExamples*a.heads, (*backwardJob)(a))
 	a.x, a.gy, a.gx = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
 }
 

@@ -10,8 +10,9 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// softmaxColumns is the argument of the softmax loops. One call processes tensor.VectorGroup columns of
-// two [key][query] matrices, so each column is one query. internal/gen depends on the layout.
+// softmaxColumns is the argument of the softmax loops. One call processes 16
+// columns (tensor.MaxVectorFloats) of two [key][query] matrices, so each column
+// is one query. internal/gen depends on the layout.
 type softmaxColumns struct {
 	weights, scores unsafe.Pointer
 	pitch, rows     uintptr // the row stride in bytes, and the number of rows (keys)

@@ -9,8 +9,9 @@ import (
 // pixels at a time from NHWC into one plane for each channel. The planes stay in the L1 cache, and
 // vector loops can process each of them.
 
-// A channelOpJob is the thread pool job of Shuffle, Broadcast and SumChannels. Each task handles a range
-// of pixels, one pixelBlock at a time.
+// A channelOpJob is the thread pool job of ShuffleChannels, BroadcastChannels
+// and SumChannels. Each task handles a range of pixels, one pixelBlock at a
+// time.
 type channelOpJob struct {
 	x, y                          tensor.Maps
 	pixels, c, groups             int
@@ -57,8 +58,8 @@ func (b pixelBlock) toMaps(c int, planes []float32, step int, maps tensor.Maps) 
 	t.transposeBlock(transposeLoopArgs.Of(b.thread), maps, planes, 0, b.pixels)
 }
 
-// Shuffle copies channel k of group g of x to channel k·groups + g of y.
-func Shuffle(p *threads.Pool, pixels, c, groups int, x, y tensor.Maps) {
+// ShuffleChannels copies channel k of group g of x to channel k·groups + g of y.
+func ShuffleChannels(p *threads.Pool, pixels, c, groups int, x, y tensor.Maps) {
 	channelOpJob{x: x, y: y, pixels: pixels, c: c, groups: groups, computeBlock: (*channelOpJob).shuffle}.run(p)
 }
 
@@ -80,8 +81,8 @@ func (j *channelOpJob) shuffle(b pixelBlock, x, y tensor.Maps, planes []float32)
 	}
 }
 
-// Broadcast copies x[i] to the first c channels of pixel i of y.
-func Broadcast(p *threads.Pool, c int, x []float32, y tensor.Maps) {
+// BroadcastChannels copies x[i] to the first c channels of pixel i of y.
+func BroadcastChannels(p *threads.Pool, c int, x []float32, y tensor.Maps) {
 	channelOpJob{x: tensor.Maps{V: x, Pitch: 1}, y: y, pixels: len(x), c: c, computeBlock: (*channelOpJob).broadcast}.run(p)
 }
 

@@ -24,21 +24,21 @@ type transposeJob struct {
 	pixelsPerTask, tasksPerExample int
 }
 
-// Transpose converts n examples between planes, in NCHW order, and maps, in NHWC order. It writes maps if
-// toMaps is true, and planes otherwise. pixels is H·W.
-func Transpose(p *threads.Pool, n, c, pixels int, planes []float32, maps tensor.Maps, toMaps bool) {
+// ConvertLayout converts a batch between NCHW order and NHWC order. It writes nhwc
+// if toNHWC is true, and nchw otherwise. pixels is H·W.
+func ConvertLayout(p *threads.Pool, numExamples, channels, pixels int, nchw []float32, nhwc tensor.Maps, toNHWC bool) {
 	switch {
-	case n*c*pixels == 0:
-	case c == 1 && toMaps:
-		CopyMaps(p, n*pixels, 1, tensor.Maps{V: planes, Pitch: 1}, maps)
-	case c == 1:
-		CopyMaps(p, n*pixels, 1, maps, tensor.Maps{V: planes, Pitch: 1})
+	case numExamples*channels*pixels == 0:
+	case channels == 1 && toNHWC:
+		CopyMaps(p, numExamples*pixels, 1, tensor.Maps{V: nchw, Pitch: 1}, nhwc)
+	case channels == 1:
+		CopyMaps(p, numExamples*pixels, 1, nhwc, tensor.Maps{V: nchw, Pitch: 1})
 	default:
 		t := transposeJobs.Of(p.Caller())
-		*t = transposeJob{maps: maps, nchw: planes, c: c, pixels: pixels, toNHWC: toMaps}
+		*t = transposeJob{maps: nhwc, nchw: nchw, c: channels, pixels: pixels, toNHWC: toNHWC}
 		t.pixelsPerTask = max(16, threads.TaskFloats/t.c&^3)
 		t.tasksPerExample = (t.pixels + t.pixelsPerTask - 1) / t.pixelsPerTask
-		p.Run(n*t.tasksPerExample, t)
+		p.Run(numExamples*t.tasksPerExample, t)
 		*t = transposeJob{}
 	}
 }

@@ -2,8 +2,8 @@
 // dropout and the optimizers' updates. It also copies and transposes feature maps (copies.go), and moves
 // values between channels (channels.go).
 //
-// Start with Rows, the argument of every inner loop, and Op, which selects the loop. Run divides a loop
-// among threads. The tests are in package kernels: go test ./kernels
+// Start with Rows, the argument of every inner loop, and Op, which selects the loop. RunParallel divides a
+// loop among threads. The tests are in package kernels: go test ./kernels
 package elementwise
 
 import (
@@ -111,9 +111,9 @@ var (
 	loopArgs        = threads.NewLocal[Rows]()
 )
 
-// Run computes y = op(x, g) on the thread pool, for c channels of each pixel. g is empty for a unary
+// RunParallel computes y = op(x, g) on the thread pool, for c channels of each pixel. g is empty for a unary
 // operation. The caller must have checked the sizes of the maps.
-func Run(p *threads.Pool, op Op, pixels, c int, x, g, y tensor.Maps) {
+func RunParallel(p *threads.Pool, op Op, pixels, c int, x, g, y tensor.Maps) {
 	j := elementwiseJobs.Of(p.Caller())
 	*j = elementwiseJob{op: op, x: x, g: g, y: y, pixels: pixels, c: c}
 	j.pixelsPerTask = max(1, threads.TaskFloats/max(c, 1))
@@ -150,18 +150,18 @@ func (j *elementwiseJob) Do(th *threads.Thread, task int) {
 
 // AddMaps computes sum += x for c channels of each pixel.
 func AddMaps(p *threads.Pool, pixels, c int, x, sum tensor.Maps) {
-	Run(p, OpAdd, pixels, c, x, sum, sum)
+	RunParallel(p, OpAdd, pixels, c, x, sum, sum)
 }
 
-// Add computes sum += x for c channels of each pixel. Unlike AddMaps, it runs on the calling thread.
-func Add(th *threads.Thread, pixels, c int, x, sum tensor.Maps) {
+// AddMapsOnThread computes sum += x for c channels of each pixel. Unlike AddMaps, it runs on the calling thread.
+func AddMapsOnThread(th *threads.Thread, pixels, c int, x, sum tensor.Maps) {
 	j := elementwiseJob{op: OpAdd, x: x, g: sum, y: sum, pixels: pixels, c: c, pixelsPerTask: pixels}
 	j.Do(th, 0)
 }
 
 // CopyMaps copies c channels of each pixel from x to y, on the thread pool.
 func CopyMaps(p *threads.Pool, pixels, c int, x, y tensor.Maps) {
-	Run(p, OpCopy, pixels, c, x, tensor.Maps{}, y)
+	RunParallel(p, OpCopy, pixels, c, x, tensor.Maps{}, y)
 }
 
 // Copy copies c channels of each pixel from x to y. Unlike CopyMaps, it runs on the calling thread.

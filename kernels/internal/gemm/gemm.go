@@ -33,17 +33,19 @@ type Kernels struct {
 	*tileKernels
 	*matrixKernels
 	*SparseKernels
-	// Rows and Cols are the size of the largest tile: MR and NR in BLIS. Cols is a multiple of 16, and is
-	// also the width of a packed panel of weights.
+	// Rows and TileWidth are the height and width of the largest GEMM tile: MR
+	// and NR in BLIS. The width is a multiple of 16, and is also the width of a
+	// packed panel of weights.
 	Rows, Cols int
-	// MaxNonZeroPercent is the highest percentage of non-zero inputs at which the sparse micro-kernels
+	// SparseMaxNonZeroPercent is the highest percentage of non-zero inputs at which the sparse micro-kernels
 	// are used, or 0 if they never are. A sparse multiply-add must load its own value of B, so it takes
 	// longer than a dense one.
-	MaxNonZeroPercent int
+	SparseMaxNonZeroPercent int
 	// Wider lists alternative tile shapes for the same micro-kernels, with more columns and fewer rows.
 	Wider         []*Kernels
 	kUnrollFactor int // steps of k in one iteration of the unrolled loop, which prefetches once
-	// Integer is true if the micro-kernels multiply 16-bit integers instead of float32.
+	// Integer is true if the GEMM micro-kernels multiply 16-bit integers
+	// instead of float32.
 	Integer bool
 }
 
@@ -69,11 +71,12 @@ func newKernels(set isa.Set, rows, cols, sparsePercent int, wider ...[2]int) Ker
 	return ks
 }
 
-// sparsePercentIfSupported returns percent if each core runs one hardware thread and has at least cache
-// bytes of L1 data cache. Otherwise it returns 0, which disables the sparse micro-kernels: on such a CPU
-// they can take twice as long as the dense GEMM.
-func sparsePercentIfSupported(cache, percent int) int {
-	if cpu.X86.HasBMI1 && cpuid.CPU.Cache.L1D >= cache && cpuid.CPU.ThreadsPerCore == 1 {
+// sparsePercentIfSupported returns percent if each core runs one hardware
+// thread and has at least minL1Bytes of L1 data cache. Otherwise it returns 0,
+// which disables the sparse micro-kernels: on such a CPU they can take twice as
+// long as the dense GEMM.
+func sparsePercentIfSupported(minL1Bytes, percent int) int {
+	if cpu.X86.HasBMI1 && cpuid.CPU.Cache.L1D >= minL1Bytes && cpuid.CPU.ThreadsPerCore == 1 {
 		return percent
 	}
 	return 0
@@ -94,14 +97,14 @@ func (ks *Kernels) Shaped(rows, columns int) *Kernels {
 // Cost estimates the time for one step of k on an output matrix of rows × columns, in quarters of a
 // cycle. The model assumes that a core multiplies two vectors in a cycle, but loads only one vector of
 // 512 bits, and that an FMA has a latency of four cycles.
-func (ks *Kernels) Cost(rows, columns int) (quarters int) {
+func (ks *Kernels) Cost(rows, columns int) (quarterCycles int) {
 	tiles := split.Even(rows, ks.Rows).Parts
 	for c := 0; c < columns; c += ks.Cols {
 		n := PanelWidth(columns-c, ks.Cols) / 16
 		loads := rows + n*tiles
-		quarters += max(2*rows*n, 4*loads, 16*tiles) + loads
+		quarterCycles += max(2*rows*n, 4*loads, 16*tiles) + loads
 	}
-	return quarters
+	return quarterCycles
 }
 
 // ManyRows is a common multiple of the heights of all float32 tiles. Callers use it to choose the tile
@@ -111,15 +114,19 @@ const ManyRows = 126
 // MaxRows is the number of rows of the largest tile of any instruction set.
 const MaxRows = 14
 
-// PanelWidth returns the width of the next packed panel, if left columns remain and a full panel has cols
-// columns. The last panel is narrower, but still a multiple of 16.
-func PanelWidth(left, cols int) int { return min(tensor.Round16(left), cols) }
+// PanelWidth returns the width of the next packed GEMM panel, given how many
+// columns remain to be packed. The last panel may be narrower than
+// fullPanelWidth, but is still a multiple of 16.
+func PanelWidth(remainingColumns, fullPanelWidth int) int {
+	return min(tensor.Round16(remainingColumns), fullPanelWidth)
+}
 
-// Padded returns the number of output columns after packing into panels of cols columns. It includes the
-// zero columns that pad the last panel to a multiple of 16.
-func Padded(outputs, cols int) int {
-	last := (outputs - 1) / cols * cols
-	return last + PanelWidth(outputs-last, cols)
+// Padded returns the number of output columns after packing into GEMM panels of
+// fullPanelWidth columns. It includes the zero columns that pad the last panel
+// to a multiple of 16.
+func Padded(outputs, fullPanelWidth int) int {
+	last := (outputs - 1) / fullPanelWidth * fullPanelWidth
+	return last + PanelWidth(outputs-last, fullPanelWidth)
 }
 
 // CacheFloats is the cache budget of a GEMM operand: a third of an L2 cache. Up to this many weights stay
@@ -175,7 +182,7 @@ type Tile struct {
 	InitRow uintptr
 	K       uintptr // number of products in each segment of the sum, at least 1
 	Segs    uintptr // number of segments of the sum, at least 1
-	Low     float32 // lower clamp of the result: 0 for ReLU, tensor.NoLow for none
+	Low     float32 // lower clamp of the result: 0 for ReLU, tensor.NoClampMin for none
 	High    float32 // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
 
 	Shortcut    unsafe.Pointer // the residual input that is added to the result, or nil
@@ -287,22 +294,23 @@ func (t *Tile) clampAndStore(r, j int, sum float32) {
 	*isa.At(t.C, uintptr(r)*t.CRow, j) = sum
 }
 
-// Run computes up to n vertically adjacent tiles with the micro-kernel f, and returns how many it
-// computed. It stops early when a prefetch stream reaches the end of its range, and starts the stream's
-// next range. queue may be nil.
-func (t *Tile) Run(ks *Kernels, f Micro, n int, queue *FetchQueue) int {
-	n = t.tilesUntilPrefetchRenewal(n, int(t.Segs)*ks.Iterations(int(t.K)), queue)
-	t.below = uintptr(n - 1)
-	f(t)
-	queue.Renew(t)
-	return n
+// Run computes up to maxTiles vertically adjacent GEMM tiles with the
+// micro-kernel, and returns how many it computed. It stops early when a
+// prefetch stream reaches the end of its range, and starts the stream's next
+// range. queue may be nil.
+func (t *Tile) Run(ks *Kernels, kernel Micro, maxTiles int, queue *FetchQueue) int {
+	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.Segs)*ks.Iterations(int(t.K)), queue)
+	t.below = uintptr(maxTiles - 1)
+	kernel(t)
+	queue.AdvanceFinishedStreams(t)
+	return maxTiles
 }
 
 // tilesUntilPrefetchRenewal returns how many of n tiles can run before a prefetch stream finishes its
 // range and needs the next one. Each tile makes the given number of prefetch iterations.
 func (t *Tile) tilesUntilPrefetchRenewal(n, iterations int, queue *FetchQueue) int {
 	for i := range t.Fetch {
-		if p := &t.Fetch[i]; p.at < p.end && (p.strips > 0 || queue != nil && queue.pending[i].end != 0) {
+		if p := &t.Fetch[i]; p.at < p.end && (p.remainingStrips > 0 || queue != nil && queue.pending[i].end != 0) {
 			n = min(n, int((p.end-p.at-1)/(p.step*uintptr(iterations)))+1)
 		}
 	}

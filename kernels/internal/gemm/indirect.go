@@ -67,25 +67,27 @@ func (ks *IndirectKernels) Iterations(rows, products int) int {
 	return (rows + ks.Rows - 1) / ks.Rows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
 }
 
-// Run computes an indirect GEMM for all rows, and for as many columns as the given number of vectors
-// holds. rows must come from IndirectKernels.Pad. An element of A has q floats.
-func (ks *IndirectKernels) Run(t *IndirectTile, q, vectors int, rows []IndirectRow, products []uintptr, queue *FetchQueue) {
-	const size = unsafe.Sizeof(products[0])
-	t.products = unsafe.Pointer(&products[0])
-	t.wholeEnd = uintptr(t.products) + size*uintptr(len(products)&^(indirectUnrollFactor-1))
-	t.end = uintptr(t.products) + size*uintptr(len(products))
-	f, iterations := &ks.tiles[bits.TrailingZeros(uint(q))][vectors], (len(products)+indirectUnrollFactor-1)/indirectUnrollFactor
+// Run computes an indirect GEMM for all rows, and for as many columns as the
+// given number of vectors holds. rows must come from
+// IndirectKernels.PadRowsToTiles. floatsPerElement is the size of an element of
+// A, which IndirectTile calls q.
+func (ks *IndirectKernels) Run(t *IndirectTile, floatsPerElement, vectors int, rows []IndirectRow, productOffsets []uintptr, queue *FetchQueue) {
+	const size = unsafe.Sizeof(productOffsets[0])
+	t.products = unsafe.Pointer(&productOffsets[0])
+	t.wholeEnd = uintptr(t.products) + size*uintptr(len(productOffsets)&^(indirectUnrollFactor-1))
+	t.end = uintptr(t.products) + size*uintptr(len(productOffsets))
+	f, iterations := &ks.tiles[bits.TrailingZeros(uint(floatsPerElement))][vectors], (len(productOffsets)+indirectUnrollFactor-1)/indirectUnrollFactor
 	for tiles := int(uint32(len(rows)) / uint32(ks.Rows)); tiles > 0; {
 		n := t.tilesUntilPrefetchRenewal(tiles, iterations, queue)
 		t.rows, t.below = unsafe.Pointer(&rows[0]), uintptr(n-1)
 		f[0](t)
-		queue.Renew(&t.Tile)
+		queue.AdvanceFinishedStreams(&t.Tile)
 		rows, tiles = rows[n*ks.Rows:], tiles-n
 	}
 	if len(rows) > 0 {
 		t.rows = unsafe.Pointer(&rows[0])
 		f[1](t)
-		queue.Renew(&t.Tile)
+		queue.AdvanceFinishedStreams(&t.Tile)
 	}
 }
 
@@ -102,7 +104,7 @@ func genericIndirect() IndirectKernels {
 	return g
 }
 
-func (t *IndirectTile) computeIndirectGeneric(q, rows, columns int) {
+func (t *IndirectTile) computeIndirectGeneric(floatsPerElement, rows, columns int) {
 	products := unsafe.Slice((*uintptr)(t.products), (t.end-uintptr(t.products))/unsafe.Sizeof(t.end))
 	for _, row := range unsafe.Slice((*IndirectRow)(t.rows), rows*int(t.below+1)) {
 		to := Tile{C: unsafe.Add(t.C, row.C), Init: t.Init, Low: t.Low, High: t.High}
@@ -115,7 +117,7 @@ func (t *IndirectTile) computeIndirectGeneric(q, rows, columns int) {
 				sum = *isa.At(to.C, 0, j)
 			}
 			for k, offset := range products {
-				sum = isa.FMA(*isa.At(t.A, row.A+offset, j&(q-1)), *isa.At(t.B, uintptr(k)*t.BStep, j), sum)
+				sum = isa.FMA(*isa.At(t.A, row.A+offset, j&(floatsPerElement-1)), *isa.At(t.B, uintptr(k)*t.BStep, j), sum)
 			}
 			to.ApplyEpilogue(0, j, sum)
 		}

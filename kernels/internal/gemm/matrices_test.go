@@ -59,7 +59,7 @@ func TestTrees(t *testing.T) {
 	cuts := [][]int{{0, 3}, {0, 1, 3, 4, 4}, {0, 0, 5, 5, 5, 6, 7, 11, 13}, {0, 2, 300}}
 	kerneltest.EachImpl(t, func(t *testing.T) {
 		for i, cut := range cuts {
-			leaves, n := TreeLeaves(nil, cut), cut[len(cut)-1]
+			leaves, n := SummationTreeLeaves(nil, cut), cut[len(cut)-1]
 			for rows := 1; rows <= Active().Rows; rows++ {
 				z := kerneltest.Noise(i*16 + rows)
 				columns := 16 * (1 + (i+rows)%5)
@@ -88,7 +88,7 @@ func BenchmarkTree(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/%d", set, n), func(b *testing.B) {
 				const panels = 2
 				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
-				leaves, width := TreeLeaves(nil, cuts), panels*impl.Cols
+				leaves, width := SummationTreeLeaves(nil, cuts), panels*impl.Cols
 				x, y, z, stack := floats.Aligned(8*n*impl.Rows), floats.Aligned(8*n*width), floats.Aligned(impl.Rows*width), floats.Aligned(TreeStackFloats(cuts, impl))
 				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), Count: 8, Stack: unsafe.Pointer(&stack[0])}
 				for b.Loop() {

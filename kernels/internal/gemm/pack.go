@@ -43,18 +43,19 @@ func (ks *Kernels) Pack(th *threads.Thread, g PanelGather) {
 	*arg = PanelGather{}
 }
 
-// GatherPanel packs c channels of some pixels of m into one panel, dst. Each pixel becomes a row of width
-// floats, padded with zeros. width must be a multiple of 16.
-func (ks *Kernels) GatherPanel(th *threads.Thread, dst []float32, m tensor.Maps, pixels, c, width int) {
-	if c < width || pixels == 0 {
+// GatherPanel packs the first channels of some pixels of m into one GEMM panel,
+// dst. Each pixel becomes a row of panelWidth floats, padded with zeros.
+// panelWidth must be a multiple of 16.
+func (ks *Kernels) GatherPanel(th *threads.Thread, dst []float32, m tensor.Maps, pixels, channels, panelWidth int) {
+	if channels < panelWidth || pixels == 0 {
 		for p := range pixels {
-			tensor.PackRow(tensor.Plane(dst, p, width), m.V[p*m.Pitch:], c, 1)
+			tensor.PackRow(tensor.Plane(dst, p, panelWidth), m.V[p*m.Pitch:], channels, 1)
 		}
 		return
 	}
 	ks.Pack(th, PanelGather{
 		Src: m.At(0, 0), SrcRow: uintptr(4 * m.Pitch), Dst: unsafe.Pointer(&dst[0]),
-		Rows: uintptr(pixels), Panels: 1, Width: uintptr(width / 16),
+		Rows: uintptr(pixels), Panels: 1, Width: uintptr(panelWidth / 16),
 	})
 }
 
@@ -137,17 +138,17 @@ func coverWithSixteens(n int) iter.Seq2[int, int] {
 	}
 }
 
-// GatherColumns packs n rows of the given number of columns contiguously into dst. In src, the rows are
-// pitch floats apart.
-func GatherColumns(dst []float32, columns int, src []float32, pitch, n int) {
-	for k := range n {
+// PackColumns packs a block of rows × columns floats contiguously into dst.
+// In src, the rows are pitch floats apart.
+func PackColumns(dst []float32, columns int, src []float32, pitch, rows int) {
+	for k := range rows {
 		copy(dst[k*columns:][:columns], src[k*pitch:])
 	}
 }
 
-// A TapSums is one panel of a convolution's weight gradient, in the layout in which the micro-kernels
-// compute it: [kernel tap][input channel][output channel]. Only the first Outputs columns of a row are
-// valid.
+// A TapSums is one panel of a convolution's weight gradient, in the layout in
+// which the micro-kernels compute it: [kernel tap][input channel][output
+// channel]. Only the first OutChannels columns of a row are valid.
 type TapSums struct {
 	V              []float32
 	Taps, Step     int
@@ -155,16 +156,20 @@ type TapSums struct {
 	Width, Outputs int
 }
 
-// Write transposes the panel's gradients into PyTorch's layout, gw[o·pitch+channel·kernel+tap]. kernel
-// is the number of taps of the complete kernel. temp must have room for all taps of 16 channels, or of
-// all channels if there are fewer.
-func (s *TapSums) Write(th *threads.Thread, ks *Kernels, gw []float32, pitch, kernel int, temp []float32) {
-	if kernel == 1 {
+// Write transposes the panel's weight gradients into PyTorch's layout,
+// gw[o·pitch+channel·kernelTaps+tap]. kernelTaps is the number of taps of the
+// complete convolution kernel. temp must have room for all taps of 16 channels,
+// or of all channels if there are fewer.
+func (s *TapSums) Write(th *threads.Thread, ks *Kernels, gw []float32, pitch, kernelTaps int, temp []float32) {
+	if kernelTaps == 1 {
 		ks.TransposeTo(th, s.Channels, s.Outputs, s.V, s.Width, gw, pitch)
 		return
 	}
 	group := 16
-	if s.Taps < kernel { // the panel has only some taps, so successive channels are not contiguous in gw
+	// If the weight gradient panel has only some of the kernel's taps,
+	// successive input channels are not contiguous in gw. The channels are
+	// then transposed one at a time.
+	if s.Taps < kernelTaps {
 		group = 1
 	}
 	for c := 0; c < s.Channels; c += group {
@@ -175,6 +180,6 @@ func (s *TapSums) Write(th *threads.Thread, ks *Kernels, gw []float32, pitch, ke
 			Dst: unsafe.Pointer(&rows[0]), DstPanel: uintptr(4 * s.Taps * s.Width),
 			Rows: uintptr(s.Taps), Panels: uintptr(n), Width: uintptr(s.Width / 16),
 		})
-		ks.TransposeTo(th, n*s.Taps, s.Outputs, rows, s.Width, gw[c*kernel:], pitch)
+		ks.TransposeTo(th, n*s.Taps, s.Outputs, rows, s.Width, gw[c*kernelTaps:], pitch)
 	}
 }

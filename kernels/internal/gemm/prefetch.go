@@ -21,8 +21,8 @@ type Prefetch struct {
 
 	// A channel window of wider feature maps is not contiguous. It is prefetched in strips of a few cache
 	// lines' width. Each loop iteration prefetches the strip's part of one pixel.
-	strip  uintptr // address at which the current prefetch strip begins
-	strips int     // number of prefetch strips that follow the current one
+	stripStartAddress uintptr // address at which the current prefetch strip begins
+	remainingStrips   int     // number of prefetch strips that follow the current one
 }
 
 // IterationBytes is the unit in which micro-kernels prefetch: a pair of cache lines.
@@ -36,31 +36,32 @@ const maxPairs = 4
 // Spread sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
 // there are too few iterations, it prefetches only the beginning of v.
 func (f *Prefetch) Spread(v []float32, iterations int) {
-	f.at, f.strips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
+	f.at, f.remainingStrips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
 	f.end = f.at + uintptr(4*len(v))
 	f.step = uintptr(min(4*len(v)/iterations+1, maxPairs*IterationBytes))
 	f.more = (max(f.step, 2) - 2) / IterationBytes // the −2 compensates for step having been rounded up
 }
 
-// Maps sets the stream to prefetch the first c channels of some pixels of m, within the given number of
-// loop iterations. If the channels are a narrow window of wider maps, the stream skips the other
-// channels, and may finish sooner.
-func (f *Prefetch) Maps(m tensor.Maps, pixels, c, iterations int) {
-	f.Spread(m.V[:(pixels-1)*m.Pitch+c], iterations)
-	if 4*c < 3*m.Pitch {
-		pairs := split.Even(4*c, IterationBytes).Parts
+// Maps sets the stream to prefetch the first channels of some pixels of m,
+// within the given number of micro-kernel loop iterations. If the channels are
+// a narrow window of wider feature maps, the stream skips the other channels,
+// and may finish sooner.
+func (f *Prefetch) Maps(m tensor.Maps, pixels, channels, iterations int) {
+	f.Spread(m.V[:(pixels-1)*m.Pitch+channels], iterations)
+	if 4*channels < 3*m.Pitch {
+		pairs := split.Even(4*channels, IterationBytes).Parts
 		across := split.Even(pairs, min(split.Even(pairs*pixels, iterations).Parts, maxPairs))
-		f.step, f.more, f.strip, f.strips = uintptr(4*m.Pitch), uintptr(across.Longest()-1), f.at, across.Parts-1
+		f.step, f.more, f.stripStartAddress, f.remainingStrips = uintptr(4*m.Pitch), uintptr(across.Longest()-1), f.at, across.Parts-1
 	}
 }
 
 // Renew starts the prefetch stream's next strip if the current strip is finished. Call it between calls
 // of micro-kernels.
 func (f *Prefetch) Renew() {
-	if f.strips > 0 && f.at >= f.end {
-		f.strips--
-		f.strip += (1 + f.more) * IterationBytes
-		f.at = f.strip
+	if f.remainingStrips > 0 && f.at >= f.end {
+		f.remainingStrips--
+		f.stripStartAddress += (1 + f.more) * IterationBytes
+		f.at = f.stripStartAddress
 	}
 }
 
@@ -77,24 +78,25 @@ func (ks *Kernels) Iterations(k int) int {
 // with that range when it has finished its first one.
 type FetchQueue struct{ pending [2]Prefetch }
 
-// Fetch sets prefetch stream i of t to load the strip s of the maps first, and then the same strip of the
-// maps second. It spreads both over the given number of loop iterations. The strip and either of the maps
-// may be empty.
-func (q *FetchQueue) Fetch(t *Tile, i int, first, second tensor.Maps, s strips.Strip, iterations int) {
-	t.Fetch[i], q.pending[i] = Prefetch{}, Prefetch{}
+// Fetch sets one of t's prefetch streams to load the strip s (a range of pixels
+// and channels) of the feature maps first, and then the same strip of the
+// feature maps second. It spreads both over the given number of loop
+// iterations. The strip and either of the maps may be empty.
+func (q *FetchQueue) Fetch(t *Tile, stream int, first, second tensor.Maps, s strips.Strip, iterations int) {
+	t.Fetch[stream], q.pending[stream] = Prefetch{}, Prefetch{}
 	if s.Pixels <= 0 || first.V == nil {
 		return
 	}
 	if second.V != nil {
 		iterations = (iterations + 1) / 2
-		q.pending[i].Maps(second.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
+		q.pending[stream].Maps(second.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
 	}
-	t.Fetch[i].Maps(first.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
+	t.Fetch[stream].Maps(first.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
 }
 
-// Renew moves each finished prefetch stream of t on to its next strip, or to its queued range. Call it
+// AdvanceFinishedStreams moves each finished prefetch stream of t on to its next strip, or to its queued range. Call it
 // between calls of micro-kernels. q may be nil.
-func (q *FetchQueue) Renew(t *Tile) {
+func (q *FetchQueue) AdvanceFinishedStreams(t *Tile) {
 	for i := range t.Fetch {
 		f := &t.Fetch[i]
 		f.Renew()

@@ -96,7 +96,7 @@ type SparseKernelTable [maxSparsePanels + 1]func(s *SparseRows)
 // Spans divides the packed panels of the given number of output columns into ranges that each fit one
 // sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle these outputs.
 func (ks *Kernels) Spans(outputs int) split.Partition {
-	if ks.MaxNonZeroPercent == 0 || ks.SparsePanel != ks.Cols || outputs%ks.Cols != 0 {
+	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanel != ks.Cols || outputs%ks.Cols != 0 {
 		return split.Partition{}
 	}
 	widest := maxSparsePanels
@@ -125,34 +125,39 @@ func (ks *Kernels) SkipsZeros(th *threads.Thread, x *strips.Input, pixels, chann
 	const samples = 16
 	sample, nonZeros := sparsitySampleBuffers.Of(th), 0
 	for n := range uint32(samples) {
-		group := int(uint64(n*0x9e3779b9) * uint64(channels/16) >> 32) // the golden ratio spreads the samples over the channels
-		pixel := int(uint64((n+1)*0x6a09e667) * uint64(pixels) >> 32)  // √2 spreads the samples over the pixels
+		// The multipliers come from the golden ratio and from √2. They spread
+		// the sparsity samples evenly over the input's channels and pixels,
+		// without a random generator.
+		group := int(uint64(n*0x9e3779b9) * uint64(channels/16) >> 32)
+		pixel := int(uint64((n+1)*0x6a09e667) * uint64(pixels) >> 32)
 		x.Load(th, tensor.Maps{V: sample[:], Pitch: 16}, strips.Strip{Pixel: pixel, Pixels: 1, Channel: 16 * group, Channels: 16})
 		for _, v := range sample {
 			nonZeros += int(isa.Flag(v != 0))
 		}
 	}
-	return 100*nonZeros <= ks.MaxNonZeroPercent*16*samples
+	return 100*nonZeros <= ks.SparseMaxNonZeroPercent*16*samples
 }
 
-// Chunk prepares s to add the products for k in [first, end). If begins is true, the sums start at +0.
-// Otherwise they continue from carry. Chunk clears the tile's output and epilogue, so that the sums are
-// stored in carry.
-func (s *SparseRows) Chunk(first, end int, begins bool, carry *float32) {
+// Chunk prepares the sparse micro-kernel's argument s to add the products for k
+// in [first, end). With startFromZero, the sums start at +0. Otherwise they
+// continue from carry. The method clears the tile's output and epilogue, so
+// that the unfinished sums are stored in carry.
+func (s *SparseRows) Chunk(first, end int, startFromZero bool, carry *float32) {
 	t := &s.Tile
-	s.All, s.Continues, s.Carry = (1<<end-1)&^(1<<first-1), isa.Flag(!begins), unsafe.Pointer(carry)
+	s.All, s.Continues, s.Carry = (1<<end-1)&^(1<<first-1), isa.Flag(!startFromZero), unsafe.Pointer(carry)
 	t.C, t.Init, t.InitRow, t.Shortcut, t.ShortcutRow, t.Low, t.High = nil, nil, 0, nil, 0, tensor.NoLow, 0
 }
 
-// Run computes n rows with the sparse micro-kernel f. Each row counts as one prefetch iteration. Run
-// renews the prefetch streams between the calls of f. queue may be nil.
-func (s *SparseRows) Run(f func(*SparseRows), n, columns int, queue *FetchQueue) {
+// Run computes numRows rows with a sparse micro-kernel. Each row counts as one
+// prefetch iteration. Run advances finished prefetch streams between the calls
+// of the micro-kernel. queue may be nil.
+func (s *SparseRows) Run(kernel func(*SparseRows), numRows, columns int, queue *FetchQueue) {
 	for t := &s.Tile; ; {
-		rows := t.tilesUntilPrefetchRenewal(n, 1, queue)
+		rows := t.tilesUntilPrefetchRenewal(numRows, 1, queue)
 		s.Rows = uintptr(rows)
-		f(s)
-		queue.Renew(t)
-		if n -= rows; n == 0 {
+		kernel(s)
+		queue.AdvanceFinishedStreams(t)
+		if numRows -= rows; numRows == 0 {
 			return
 		}
 		t.advanceRows(rows)

@@ -50,10 +50,10 @@ type TreeLeaf struct {
 // TreeStackFloats returns the size of TreeTile.Stack for micro-batches with the boundaries cuts.
 func TreeStackFloats(cuts []int, ks *Kernels) int { return split.StackDepth(cuts) * ks.Rows * ks.Cols }
 
-// TreeLeaves returns the leaves for a sum over the examples of all micro-batches, and reuses the memory
+// SummationTreeLeaves returns the leaves for a sum over the examples of all micro-batches, and reuses the memory
 // of dst. Each leaf is a K block of examples. The K blocks of a micro-batch are added in order, and the
 // micro-batches in the fixed tree of tree.Sum.
-func TreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
+func SummationTreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 	dst = dst[:0]
 	for m, high := range cuts[1:] {
 		for n := cuts[m]; n < high; n += split.Piece {

@@ -1,6 +1,6 @@
 // Package integer quantises the operands of matrix products to 16-bit integers, for the micro-kernels of
-// gemm.Integers. One instruction multiplies twice as many 16-bit integers as float32 values. The
-// quantisation is dynamic: each vector gets its own scale, and nothing is calibrated.
+// gemm.ActiveInt16Kernels. One instruction multiplies twice as many 16-bit integers as float32 values.
+// The quantisation is dynamic: each vector gets its own scale, and nothing is calibrated.
 //
 // A matrix product consists of dot products of two vectors, a row of A and a column of B. Each vector is
 // scaled to the Euclidean norm quantisedNorm, and rounded to integers. By the Cauchy–Schwarz inequality,
@@ -10,7 +10,7 @@
 // the dequantisation scale, which is the float32 value of the integer 1. A vector with an infinity or a
 // NaN has the unit NaN, so its products are NaN too.
 //
-// Start with integer.Rows and integer.Columns in integer.go. The tests are in package kernels:
+// Start with QuantiseRows and QuantiseColumns in integer.go. The tests are in package kernels:
 // go test ./kernels -run 'Integer|Mixed|VNNI'
 //
 // # Why 16-bit integers
@@ -19,7 +19,7 @@
 // of pretrained networks change too much. Mixed precision is a setting of the recipe, because it
 // rounds more than float32 and is faster only on some processors.
 //
-// This package also decides which shapes use integers (integer.Pays). Each algorithm quantises its
+// This package also decides which shapes use integers (ShouldQuantise). Each algorithm quantises its
 // operands while they are in the cache, so feature maps stay in float32 and other layers are not
 // affected.
 package integer

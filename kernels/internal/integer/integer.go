@@ -13,12 +13,13 @@ import (
 // quantisation error, √(depth/12)/quantisedNorm, reaches the error of bfloat16.
 const MaxDepth = 1 << 16
 
-// Pays reports whether a layer is large enough to gain from 16-bit integers. The layer computes the
-// given number of outputs, each a sum of depth products, and reads its inputs in contiguous runs of run
-// elements. Quantising the inputs and rescaling the outputs must cost little compared with the products.
+// Pays reports whether a layer is large enough to gain from 16-bit integers.
+// The layer computes the given number of outputs, each a sum of depth products,
+// and reads its inputs in contiguous runs of runLength elements. Quantising the
+// inputs and rescaling the outputs must cost little compared with the products.
 // The answer changes the results' bits, so it does not depend on the CPU.
-func Pays(run, depth, outputs int) bool {
-	return run%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= breakEvenProducts*(depth+outputs)
+func Pays(runLength, depth, outputs int) bool {
+	return runLength%tensor.VectorGroup == 0 && outputs%tensor.VectorGroup == 0 && depth <= MaxDepth && depth*outputs >= breakEvenProducts*(depth+outputs)
 }
 
 // breakEvenProducts is how many products must run in integers instead of float32 to save the time of
@@ -36,10 +37,12 @@ func Floats(depth int) int { return Pairs(depth) + 1 }
 // Pitch returns the stride between quantised rows of depth elements, in float32 words.
 func Pitch(depth int) int { return Pairs(depth) + 8 }
 
-// A Matrix describes float32 vectors to quantise. It has Matrix.N vectors, and each vector consists of
-// Matrix.Runs runs of Matrix.Run elements. The runs are RunStep floats apart. If the vectors are rows,
-// they are Step floats apart, and the elements of a run are contiguous. If they are columns, the vectors
-// are adjacent, and the elements of a run are Step floats apart.
+// A Matrix describes float32 vectors to quantise. It has NumVectors vectors,
+// and each vector consists of RunsPerVector runs of RunLength elements. The
+// runs are RunStride floats apart. If the vectors are rows, they are RowStride
+// floats apart, and the elements of a run are contiguous. If they are columns,
+// the vectors are adjacent, and the elements of a run are RowStride floats
+// apart.
 type Matrix struct {
 	First         unsafe.Pointer
 	N, Step       int
@@ -47,20 +50,21 @@ type Matrix struct {
 	Run           int
 }
 
-// Plain returns a Matrix of n vectors that each consist of a single run of depth elements.
-func Plain(first unsafe.Pointer, n, step, depth int) Matrix {
-	return Matrix{First: first, N: n, Step: step, Runs: 1, Run: depth}
+// Plain returns a SourceMatrix of vectors to quantise that each consist of a
+// single run of depth elements.
+func Plain(data unsafe.Pointer, numVectors, rowStride, depth int) Matrix {
+	return Matrix{First: data, N: numVectors, Step: rowStride, Runs: 1, Run: depth}
 }
 
-// Depth returns the number of elements in each vector of the matrix.
-func (m *Matrix) Depth() int { return m.Runs * m.Run }
+// VectorLength returns the number of elements in each vector of the matrix.
+func (m *Matrix) VectorLength() int { return m.Runs * m.Run }
 
 // A quantiser holds the arguments and the offset table of the quantisation loops. Each thread has its
 // own.
 type quantiser struct {
 	rounding
 	columnOffsets []uintptr // byte offset of each element of a column; rounding.offsets points here
-	offsetsLayout [4]int    // the strides and run counts of the Matrix for which columnOffsets was built
+	offsetsLayout [4]int    // the strides and run counts of the matrix for which columnOffsets was built
 }
 
 var quantisers = threads.NewLocal[quantiser]()
@@ -69,13 +73,14 @@ var quantisers = threads.NewLocal[quantiser]()
 // between the pass that computes their norms and the pass that rounds them.
 const l1BudgetFloats = 4 << 10
 
-// Rows quantises each row of m to 16-bit integers. The length of m's runs must be a multiple of 16. The
-// rows in dst have the stride that integer.Pitch returns.
+// Rows quantises each row of m to 16-bit integers. The length of m's runs must
+// be a multiple of 16. The rows in dst have the stride that QuantisedRowStride
+// returns.
 func Rows(th *threads.Thread, dst []float32, m Matrix) {
-	q, v, pitch := quantisers.Of(th), loops.Active(), Pitch(m.Depth())
+	q, v, pitch := quantisers.Of(th), loops.Active(), Pitch(m.VectorLength())
 	q.radius, q.leastSquares, q.srcStep, q.dstStep = quantisedNorm, squaredNormEpsilon, uintptr(4*m.Step), uintptr(4*pitch)
 	q.runs, q.groups, q.gap = uintptr(m.Runs), uintptr(m.Run/tensor.VectorGroup), uintptr(4*(m.RunStep-m.Run))
-	rowsPerCall := min(max(l1BudgetFloats/m.Depth()&^3, 4), maxVectorsPerCall)
+	rowsPerCall := min(max(l1BudgetFloats/m.VectorLength()&^3, 4), maxVectorsPerCall)
 	for first := 0; first < m.N; first += rowsPerCall {
 		n := min(rowsPerCall, m.N-first)
 		q.src, q.dst, q.n = unsafe.Add(m.First, 4*first*m.Step), unsafe.Pointer(&dst[first*pitch:][:n*pitch][0]), uintptr(n)
@@ -88,13 +93,13 @@ func Rows(th *threads.Thread, dst []float32, m Matrix) {
 
 // Columns quantises each column of m to 16-bit integers. The number of columns must be a multiple of 16.
 // Row (pixel) k of dst receives the k-th pair of integers of each column, and the last row receives the
-// dequantisation scales. dst may overwrite m in place if its pitch is m.Step.
+// dequantisation scales. dst may overwrite m in place if its pitch is m.RowStride.
 func Columns(th *threads.Thread, dst tensor.Maps, m Matrix) {
 	q, v := quantisers.Of(th), loops.Active()
 	q.buildColumnOffsets(&m)
 	q.radius, q.leastSquares, q.dstStep = quantisedNorm, squaredNormEpsilon, uintptr(4*dst.Pitch)
-	q.offsets, q.n, q.odd = unsafe.Pointer(&q.columnOffsets[0]), uintptr(m.Depth()/2), uintptr(m.Depth()%2)
-	dst.Check("integer.Columns", "dst", Floats(m.Depth()), m.N)
+	q.offsets, q.n, q.odd = unsafe.Pointer(&q.columnOffsets[0]), uintptr(m.VectorLength()/2), uintptr(m.VectorLength()%2)
+	dst.Check("integer.Columns", "dst", Floats(m.VectorLength()), m.N)
 	for first := 0; first < m.N; first += maxVectorsPerCall {
 		n := min(maxVectorsPerCall, m.N-first)
 		q.src, q.dst = unsafe.Add(m.First, 4*first), dst.At(0, first)

@@ -26,25 +26,28 @@ type Plan struct {
 	packedForward    *direct.Correlation // forward pass with packed weights, for small layers and inference; else nil
 	paddedBias       []float32           // the bias, padded for the vector loads of packedForward
 	transposedInputs []float32           // x transposed into panels [n/cols][I][cols], padded with zero examples
-	packedInputs     []float32           // x as [I/chunk][n][chunk], if its rows would evict each other from the cache
-	inputTails       []float32           // [n][16]: each example's last I mod 16 inputs, then a 1 for the bias
-	leaves           []gemm.TreeLeaf     // the summation tree over the examples, for BackwardWeights
-	args             callArgs
+	// packedInputs is a copy of the layer's input x for the weight gradient, as
+	// [column chunk][example][column]. It is used only if the rows of x would
+	// evict each other from the cache.
+	packedInputs        []float32
+	inputTails          []float32       // [n][16]: each example's last I mod 16 inputs, then a 1 for the bias
+	summationTreeLeaves []gemm.TreeLeaf // the summation tree over the examples, for BackwardWeights
+	args                callArgs
 }
 
 // Shape is the shape of a fully connected layer with I inputs and O outputs. Its weights are [O][I].
 type Shape struct{ I, O int }
 
-func (s Shape) Weights() int { return s.I * s.O }
+func (s Shape) NumWeights() int { return s.I * s.O }
 
 // callArgs holds the arguments of the running Forward, BackwardData or BackwardWeights call.
 type callArgs struct {
-	numExamples int
-	x, w, b, y  []float32
-	gy, gx      []float32
-	lowerBound  float32
-	cuts        []int
-	gw, gb      []float32
+	numExamples    int
+	x, w, b, y     []float32
+	gy, gx         []float32
+	lowerBound     float32
+	microBatchCuts []int
+	gw, gb         []float32
 	// These partitions divide the layer's outputs, its inputs and the examples among the tasks.
 	outputPartition, inputPartition, examplePartition split.Partition
 }
@@ -64,18 +67,18 @@ const maxCachedWeights = 64 << 10
 
 // weightsFitCache reports whether the weights, and the other operands of the backward passes, stay in the
 // cache. If so, reading the operands in place is faster than packing them.
-func (l *Plan) weightsFitCache() bool { return l.shape.Weights() <= maxCachedWeights }
+func (l *Plan) weightsFitCache() bool { return l.shape.NumWeights() <= maxCachedWeights }
 
-func (l *Plan) Bytes(n int) int {
-	floats := l.packedInputFloats(n) + 16*n
+func (l *Plan) MemoryBytes(numExamples int) int {
+	floats := l.packedInputFloats(numExamples) + 16*numExamples
 	if l.packedForward != nil {
 		return 4 * (floats + l.packedForward.PackedWeightFloats())
 	}
-	return 4 * (floats + l.shape.I*gemm.Padded(n, l.gemm.Cols))
+	return 4 * (floats + l.shape.I*gemm.Padded(numExamples, l.gemm.Cols))
 }
 
-func (l *Plan) Pack(p *threads.Pool, w []float32) {
-	tensor.Length("FullyConnected.Pack", "w", len(w), l.shape.Weights())
+func (l *Plan) PackWeights(p *threads.Pool, w []float32) {
+	tensor.Length("FullyConnected.Pack", "w", len(w), l.shape.NumWeights())
 	if l.packedForward != nil {
 		l.packedForward.Pack(p, w)
 	}
@@ -86,7 +89,7 @@ func (l *Plan) Pack(p *threads.Pool, w []float32) {
 func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y []float32) {
 	const op = "FullyConnected.Forward"
 	tensor.Length(op, "x", len(x), n*l.shape.I)
-	tensor.Length(op, "w", len(w), l.shape.Weights())
+	tensor.Length(op, "w", len(w), l.shape.NumWeights())
 	tensor.Length(op, "y", len(y), n*l.shape.O)
 	if b != nil {
 		tensor.Length(op, "b", len(b), l.shape.O)
@@ -122,7 +125,7 @@ func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y [
 func (l *Plan) BackwardData(p *threads.Pool, n int, gy, w, gx []float32) {
 	const op = "FullyConnected.BackwardData"
 	tensor.Length(op, "gy", len(gy), n*l.shape.O)
-	tensor.Length(op, "w", len(w), l.shape.Weights())
+	tensor.Length(op, "w", len(w), l.shape.NumWeights())
 	tensor.Length(op, "gx", len(gx), n*l.shape.I)
 	if n == 0 {
 		return
@@ -133,7 +136,7 @@ func (l *Plan) BackwardData(p *threads.Pool, n int, gy, w, gx []float32) {
 	args.inputPartition = split.Even(panels, max(1, min(maxInputPanelsPerTask, panels/(4*p.Threads()))))
 	tiles := (args.numExamples + l.gemm.Rows - 1) / l.gemm.Rows
 	args.examplePartition = split.Even(args.numExamples, l.gemm.Rows*((tiles+p.Parts(args.inputPartition.Parts, tiles)-1)/p.Parts(args.inputPartition.Parts, tiles)))
-	p.Reserve(l.dataScratchFloats())
+	p.Reserve(l.backwardDataScratchFloats())
 	p.Run(args.inputPartition.Parts*args.examplePartition.Parts, (*backwardDataJob)(l))
 	l.args = callArgs{}
 }
@@ -145,21 +148,21 @@ func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw,
 	n := tensor.LastCut(op, cuts)
 	tensor.Length(op, "x", len(x), n*l.shape.I)
 	tensor.Length(op, "gy", len(gy), n*l.shape.O)
-	tensor.Length(op, "gw", len(gw), l.shape.Weights())
+	tensor.Length(op, "gw", len(gw), l.shape.NumWeights())
 	if gb != nil {
 		tensor.Length(op, "gb", len(gb), l.shape.O)
 	}
-	l.args = callArgs{numExamples: n, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb}
+	l.args = callArgs{numExamples: n, x: x, gy: gy, microBatchCuts: cuts, gw: gw, gb: gb}
 	args := &l.args
 	l.packInputTails()
 	if l.packedInputFloats(args.numExamples) > 0 {
 		l.packedInputs = floats.GrownAligned(l.packedInputs, l.packedInputFloats(args.numExamples))
 		p.Run((l.shape.I+treeChunkColumns(args.numExamples)-1)/treeChunkColumns(args.numExamples), (*packInputsJob)(l))
 	}
-	l.leaves = gemm.TreeLeaves(l.leaves, args.cuts)
+	l.summationTreeLeaves = gemm.SummationTreeLeaves(l.summationTreeLeaves, args.microBatchCuts)
 	rows := l.gemm.Rows * max(1, min(8, l.shape.O/l.gemm.Rows/(4*p.Threads())))
 	args.outputPartition = split.Even(l.shape.O, rows)
-	p.Reserve(l.weightsScratchFloats())
+	p.Reserve(l.backwardWeightsScratchFloats())
 	p.Run(args.outputPartition.Parts, (*backwardWeightsJob)(l))
 	l.args = callArgs{}
 }
@@ -169,12 +172,12 @@ func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw,
 const maxInferencePackedWeights = 4 << 20
 
 func (l *Plan) PrepareForInference() {
-	if l.shape.O >= 16 && l.shape.Weights() <= maxInferencePackedWeights {
+	if l.shape.O >= 16 && l.shape.NumWeights() <= maxInferencePackedWeights {
 		l.packedForward = direct.NewLinear(l.shape.I, l.shape.O)
 	}
 }
 
-func (l *Plan) Share(from *Plan) {
+func (l *Plan) ShareWeights(from *Plan) {
 	if l.shape != from.shape {
 		panic(fmt.Sprintf("kernels: FullyConnected.Share: %+v cannot use the weights of %+v", l.shape, from.shape))
 	}
@@ -200,10 +203,10 @@ const (
 // stores. A gradient of this size would be evicted from the cache before it is read.
 const minNonTemporalFloats = 4 << 20
 
-// weightsScratchFloats returns the scratch memory of a backward-weights task. It holds the task's packed
+// backwardWeightsScratchFloats returns the scratch memory of a backward-weights task. It holds the task's packed
 // output gradients, a tile for the last columns, and the stack of the summation tree.
-func (l *Plan) weightsScratchFloats() int {
-	return l.args.numExamples*l.args.outputPartition.Longest() + 16*l.gemm.Rows + gemm.TreeStackFloats(l.args.cuts, l.gemm)
+func (l *Plan) backwardWeightsScratchFloats() int {
+	return l.args.numExamples*l.args.outputPartition.Longest() + 16*l.gemm.Rows + gemm.TreeStackFloats(l.args.microBatchCuts, l.gemm)
 }
 
 // packedInputFloats returns the size of packedInputs for n examples, or 0 if the rows of x are read in
@@ -252,12 +255,12 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 	args, s := &l.args, l.shape
 	o, outputs := args.outputPartition.Part(task)
 	tiles := split.Even(outputs, l.gemm.TreeTileRows())
-	space := th.Space(l.weightsScratchFloats())
+	space := th.Space(l.backwardWeightsScratchFloats())
 	gy, space := space[:args.numExamples*outputs], space[args.numExamples*outputs:]
 	last, stack := space[:16*l.gemm.Rows], space[16*l.gemm.Rows:]
 	for q := 0; q < tiles.Parts && !l.weightsFitCache(); q++ {
 		r, rows := tiles.Part(q)
-		gemm.GatherColumns(gy[args.numExamples*r:], rows, args.gy[o+r:], s.O, args.numExamples)
+		gemm.PackColumns(gy[args.numExamples*r:], rows, args.gy[o+r:], s.O, args.numExamples)
 	}
 	t := treeTileArgs.Of(th)
 	stream := uintptr(0)
@@ -305,6 +308,6 @@ func (l *Plan) prepareTreeTile(t *gemm.TreeTile, gy []float32, o, r, rows int, s
 	}
 	*t = gemm.TreeTile{
 		A: unsafe.Pointer(a), AStep: uintptr(4 * pitch),
-		Leaves: unsafe.Pointer(&l.leaves[0]), Count: uintptr(len(l.leaves)), Stack: unsafe.Pointer(&stack[0]),
+		Leaves: unsafe.Pointer(&l.summationTreeLeaves[0]), Count: uintptr(len(l.summationTreeLeaves)), Stack: unsafe.Pointer(&stack[0]),
 	}
 }

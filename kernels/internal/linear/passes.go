@@ -115,9 +115,9 @@ const maxInputPanelsPerTask = 8
 // weights in place. Packing the weights is faster only if more tiles reuse them.
 const maxTilesWithoutPacking = 2
 
-// dataScratchFloats returns the scratch memory of a backward-data task. It holds one K block of packed
+// backwardDataScratchFloats returns the scratch memory of a backward-data task. It holds one K block of packed
 // weight panels, and the sums of the last, partial panel.
-func (l *Plan) dataScratchFloats() int {
+func (l *Plan) backwardDataScratchFloats() int {
 	return (split.Piece*l.args.inputPartition.Longest() + l.args.examplePartition.Longest()) * l.gemm.Cols
 }
 
@@ -130,7 +130,7 @@ func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 	args, cols := &l.args, l.gemm.Cols
 	first, panels := args.inputPartition.Part(task / args.examplePartition.Parts)
 	n, examples := args.examplePartition.Part(task % args.examplePartition.Parts)
-	space := th.Space(l.dataScratchFloats())
+	space := th.Space(l.backwardDataScratchFloats())
 	t := tileArgs.Of(th)
 	*t = gemm.Tile{ARow: uintptr(4 * l.shape.O), Segs: 1, Low: tensor.NoLow, CRow: uintptr(4 * l.shape.I)}
 	whole := min(panels, l.shape.I/cols-first)
@@ -148,7 +148,7 @@ func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 		for q := range whole {
 			t.B, t.BStep = unsafe.Add(b, q*panel), uintptr(bStep)
 			t.C = unsafe.Pointer(&args.gx[n*l.shape.I+i+q*cols])
-			l.accumulateDataTiles(t, n, examples, o, cols)
+			l.accumulateInputGradientTiles(t, n, examples, o, cols)
 		}
 	}
 	if whole < panels {
@@ -171,9 +171,9 @@ func (l *Plan) prefetchWeights(t *gemm.Tile, o, i, panels, examples int) {
 	}
 }
 
-// accumulateDataTiles adds one K block of the layer's outputs, beginning at output o, to one panel of the
+// accumulateInputGradientTiles adds one K block of the layer's outputs, beginning at output o, to one panel of the
 // input gradient. It covers the given number of examples, beginning with example n.
-func (l *Plan) accumulateDataTiles(t *gemm.Tile, n, examples, o, width int) {
+func (l *Plan) accumulateInputGradientTiles(t *gemm.Tile, n, examples, o, width int) {
 	t.K = uintptr(min(split.Piece, l.shape.O-o))
 	t.InitRow = t.CRow
 	c := t.C
@@ -202,7 +202,7 @@ func (l *Plan) backwardDataRemainder(t *gemm.Tile, space []float32, n, examples,
 		}
 		t.B, t.BStep = unsafe.Pointer(&b[0]), uintptr(4*width)
 		t.C, t.CRow = unsafe.Pointer(&c[0]), uintptr(4*width)
-		l.accumulateDataTiles(t, n, examples, o, width)
+		l.accumulateInputGradientTiles(t, n, examples, o, width)
 	}
 	for r := range examples {
 		copy(l.args.gx[(n+r)*s.I+i:][:present], c[r*width:])

@@ -25,9 +25,9 @@ type Matrix struct {
 // Transposed returns a view of the transpose of m's first columns columns. It copies nothing.
 func (m Matrix) Transposed(columns int) Matrix { return Matrix{m.Maps, columns, true} }
 
-// Panels is the packed right operand of a matrix product. Its layout is [panel][depth][panel width],
+// PackedPanels is the packed right operand of a matrix product. Its layout is [panel][depth][panel width],
 // padded with zero columns. The last panel may be narrower than the others.
-type Panels struct {
+type PackedPanels struct {
 	packed         []float32
 	depth, columns int
 }
@@ -62,8 +62,8 @@ func (w *Workspace) PackRows(m tensor.Maps, rows, columns int) Matrix {
 
 // PackPanels packs m as the right operand of a product. The pixels become the rows, and the channels
 // become the columns.
-func (w *Workspace) PackPanels(m tensor.Maps, pixels, channels int) Panels {
-	b := Panels{w.NewMatrix(pixels, tensor.Round16(channels)).V, pixels, channels}
+func (w *Workspace) PackPanels(m tensor.Maps, pixels, channels int) PackedPanels {
+	b := PackedPanels{w.NewMatrix(pixels, tensor.Round16(channels)).V, pixels, channels}
 	for c := 0; c < channels; c += w.gemm.Cols {
 		width := gemm.PanelWidth(channels-c, w.gemm.Cols)
 		w.gemm.GatherPanel(w.Thread, b.packed[c*pixels:], m.Window(c), pixels, min(width, channels-c), width)
@@ -73,8 +73,8 @@ func (w *Workspace) PackPanels(m tensor.Maps, pixels, channels int) Panels {
 
 // PackTransposedPanels packs the transpose of m as the right operand of a product. The channels become
 // the rows, and the pixels become the columns.
-func (w *Workspace) PackTransposedPanels(m tensor.Maps, pixels, channels int) Panels {
-	b := Panels{w.NewMatrix(channels, tensor.Round16(pixels)).V, channels, pixels}
+func (w *Workspace) PackTransposedPanels(m tensor.Maps, pixels, channels int) PackedPanels {
+	b := PackedPanels{w.NewMatrix(channels, tensor.Round16(pixels)).V, channels, pixels}
 	for p := 0; p < pixels; p += w.gemm.Cols {
 		width := gemm.PanelWidth(pixels-p, w.gemm.Cols)
 		panel := b.packed[p*channels:][:width*channels]
@@ -87,14 +87,14 @@ func (w *Workspace) PackTransposedPanels(m tensor.Maps, pixels, channels int) Pa
 }
 
 // Product allocates and returns the matrix product a·b. Its columns are padded to a multiple of 16.
-func (w *Workspace) Product(a Matrix, b Panels) Matrix {
+func (w *Workspace) Product(a Matrix, b PackedPanels) Matrix {
 	c := w.NewMatrix(a.Rows, tensor.Round16(b.columns))
 	w.Multiply(c, a, b, false)
 	return c
 }
 
 // Multiply computes the matrix product c = a·b, or with add c += a·b.
-func (w *Workspace) Multiply(c, a Matrix, b Panels, add bool) {
+func (w *Workspace) Multiply(c, a Matrix, b PackedPanels, add bool) {
 	for column := 0; column < b.columns; column += w.gemm.Cols {
 		w.multiplyPanel(c, a, b, column, add)
 	}
@@ -104,7 +104,7 @@ var tileArgs = threads.NewLocal[gemm.Tile]()
 
 // multiplyPanel computes the columns of the product a·b that belong to one packed panel of b, which
 // begins at the given column.
-func (w *Workspace) multiplyPanel(c, a Matrix, b Panels, column int, add bool) {
+func (w *Workspace) multiplyPanel(c, a Matrix, b PackedPanels, column int, add bool) {
 	t := tileArgs.Of(w.Thread)
 	row, step, micros := a.Pitch, 1, &w.gemm.TileRows
 	if a.transposed {

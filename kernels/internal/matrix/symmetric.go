@@ -5,7 +5,7 @@ import "convoy/kernels/internal/tensor"
 // MultiplyUpper is like Multiply, but for a symmetric result, and takes little more than half of the
 // time. It computes the 16 × 16 blocks on and above the diagonal. Call MirrorUpper afterwards to
 // complete c.
-func (w *Workspace) MultiplyUpper(c, a Matrix, b Panels, add bool) {
+func (w *Workspace) MultiplyUpper(c, a Matrix, b PackedPanels, add bool) {
 	for column := 0; column < b.columns; column += w.gemm.Cols {
 		a.Rows = min(c.Rows, column+w.gemm.Cols)
 		w.multiplyPanel(c, a, b, column, add)

@@ -1,8 +1,8 @@
 // Package remap copies the pixels of feature maps to other positions, and sums their gradients back. It
 // serves padding, cropping, and the space-to-batch transform of dilated convolutions.
 //
-// Start with Map, and its methods Gather and Scatter. The tests of the operations that use it cover it:
-// go test ./kernels/... ./nn/...
+// Start with PixelMap, and its methods Gather and Scatter. The tests of the operations that use it cover
+// it: go test ./kernels/... ./nn/...
 package remap
 
 import (
@@ -11,57 +11,57 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Run describes Length consecutive positions of a remapped image along one axis, beginning at
-// DstStart. They are copied from the source positions SrcStart, SrcStart+Axis.SourceStep, and so on.
-type Run struct{ DstStart, SrcStart, Length int }
+// A CopyRun describes Length consecutive positions of a remapped image along one axis, beginning at
+// DstStart. They are copied from the source positions SrcStart, SrcStart+Axis.SrcStride, and so on.
+type CopyRun struct{ DstStart, SrcStart, Length int }
 
 // An Axis describes, for the rows or for the columns, how one or more copies of an image read their
 // source.
 type Axis struct {
-	SourceSize, CopySize int // length of the axis in the source image, and in each copy
-	SourceStep           int
-	RunsByCopy           [][]Run // each copy's runs, ordered by DstStart; other positions are zero
+	SrcSize, DstSize int // length of the axis in the source image, and in each copy
+	SrcStride        int
+	RunsByCopy       [][]CopyRun // each copy's runs, ordered by DstStart; other positions are zero
 }
 
 // ClippedRun returns the run for a copy whose position 0 corresponds to the source position first. It
 // clips the run to the source image. The result is empty if the copy lies completely outside of the
 // source.
-func (a Axis) ClippedRun(first int) []Run {
-	low, high := max(a.SourceStep-1-first, 0)/a.SourceStep, min((a.SourceSize-first+a.SourceStep-1)/a.SourceStep, a.CopySize)
+func (a Axis) ClippedRun(first int) []CopyRun {
+	low, high := max(a.SrcStride-1-first, 0)/a.SrcStride, min((a.SrcSize-first+a.SrcStride-1)/a.SrcStride, a.DstSize)
 	if low >= high {
 		return nil
 	}
-	return []Run{{low, first + low*a.SourceStep, high - low}}
+	return []CopyRun{{low, first + low*a.SrcStride, high - low}}
 }
 
-// A Map describes how to make remapped copies of each example, which has C channels. It makes one copy
-// for each pair of a copy in Rows and a copy in Columns. The copies are stored in row-major order, like
-// examples.
-type Map struct {
-	C             int
+// A PixelMap describes how to make padded, cropped or subsampled copies of each
+// example's feature maps. It makes one copy for each pair of a copy in Rows and
+// a copy in Columns. The copies are stored in row-major order, like examples.
+type PixelMap struct {
+	Channels      int
 	Rows, Columns Axis
 }
 
 // NumCopies returns how many remapped copies Gather makes of each example.
-func (m *Map) NumCopies() int { return len(m.Rows.RunsByCopy) * len(m.Columns.RunsByCopy) }
+func (m *PixelMap) NumCopies() int { return len(m.Rows.RunsByCopy) * len(m.Columns.RunsByCopy) }
 
 // FloatsPerExample returns the total size of the remapped copies of one example.
-func (m *Map) FloatsPerExample() int {
-	return m.NumCopies() * m.Rows.CopySize * m.Columns.CopySize * m.C
+func (m *PixelMap) FloatsPerExample() int {
+	return m.NumCopies() * m.Rows.DstSize * m.Columns.DstSize * m.Channels
 }
 
 // Gather reads n examples from source, and writes their padded, cropped or subsampled copies to copies.
-func (m *Map) Gather(p *threads.Pool, n int, source, copies tensor.Maps) {
-	j := remapJob{Map: m, source: source, copies: copies, processRow: (*remapJob).gatherRow, totalRows: n * len(m.Rows.RunsByCopy) * m.Rows.CopySize}
+func (m *PixelMap) Gather(p *threads.Pool, n int, source, copies tensor.Maps) {
+	j := remapJob{PixelMap: m, source: source, copies: copies, processRow: (*remapJob).gatherRow, totalRows: n * len(m.Rows.RunsByCopy) * m.Rows.DstSize}
 	j.run(p)
 }
 
 // Scatter is the backward pass of Gather. It sets each pixel of source to the sum of that pixel's
 // copies, in row-major order from +0. With add, it adds the sum to the pixel.
-func (m *Map) Scatter(p *threads.Pool, n int, copies, source tensor.Maps, add bool) {
-	j := remapJob{Map: m, source: source, copies: copies, processRow: (*remapJob).scatterRow, totalRows: n * m.Rows.SourceSize}
+func (m *PixelMap) Scatter(p *threads.Pool, n int, copies, source tensor.Maps, add bool) {
+	j := remapJob{PixelMap: m, source: source, copies: copies, processRow: (*remapJob).scatterRow, totalRows: n * m.Rows.SrcSize}
 	if add {
-		p.Reserve(m.Columns.SourceSize * m.C)
+		p.Reserve(m.Columns.SrcSize * m.Channels)
 		j.processRow = (*remapJob).scatterAddRow
 	}
 	j.run(p)
@@ -69,7 +69,7 @@ func (m *Map) Scatter(p *threads.Pool, n int, copies, source tensor.Maps, add bo
 
 // A remapJob is the thread pool job of Gather and Scatter. Each task writes a range of image rows.
 type remapJob struct {
-	*Map
+	*PixelMap
 	source, copies         tensor.Maps
 	processRow             func(j *remapJob, th *threads.Thread, row int)
 	totalRows, rowsPerTask int
@@ -78,7 +78,7 @@ type remapJob struct {
 var remapJobs = threads.NewLocal[remapJob]()
 
 func (j remapJob) run(p *threads.Pool) {
-	j.rowsPerTask = max(1, threads.TaskFloats/(max(j.Columns.SourceSize, j.Columns.CopySize)*j.C))
+	j.rowsPerTask = max(1, threads.TaskFloats/(max(j.Columns.SrcSize, j.Columns.DstSize)*j.Channels))
 	shared := remapJobs.Of(p.Caller())
 	*shared = j
 	p.Run((j.totalRows+j.rowsPerTask-1)/j.rowsPerTask, shared)
@@ -94,12 +94,12 @@ func (j *remapJob) Do(th *threads.Thread, task int) {
 // rowOfCopy returns one image row of an example's remapped copy. The copy combines copy a of the
 // vertical axis with copy b of the horizontal axis.
 func (j *remapJob) rowOfCopy(example, a, b, row int) tensor.Maps {
-	return j.copies.From(((example*j.NumCopies()+a*len(j.Columns.RunsByCopy)+b)*j.Rows.CopySize + row) * j.Columns.CopySize)
+	return j.copies.From(((example*j.NumCopies()+a*len(j.Columns.RunsByCopy)+b)*j.Rows.DstSize + row) * j.Columns.DstSize)
 }
 
 // sourcePixels returns a strided view of the pixels that the run r reads from a row of the source image.
-func (j *remapJob) sourcePixels(r Run, row tensor.Maps) tensor.Maps {
-	return tensor.Maps{V: row.From(r.SrcStart).V, Pitch: row.Pitch * j.Columns.SourceStep}
+func (j *remapJob) sourcePixels(r CopyRun, row tensor.Maps) tensor.Maps {
+	return tensor.Maps{V: row.From(r.SrcStart).V, Pitch: row.Pitch * j.Columns.SrcStride}
 }
 
 // sourcePosition returns the source position from which a position of the copy with the given index is
@@ -107,49 +107,51 @@ func (j *remapJob) sourcePixels(r Run, row tensor.Maps) tensor.Maps {
 func (a *Axis) sourcePosition(index, position int) (int, bool) {
 	for _, r := range a.RunsByCopy[index] {
 		if position >= r.DstStart && position < r.DstStart+r.Length {
-			return r.SrcStart + (position-r.DstStart)*a.SourceStep, true
+			return r.SrcStart + (position-r.DstStart)*a.SrcStride, true
 		}
 	}
 	return 0, false
 }
 
-// gatherRow copies one source row into each horizontal copy of the image, and zeroes the padding. i
-// counts the rows of all vertical copies of all examples.
+// gatherRow writes one row of the remapped output: it copies a source image row
+// into each of the copies along the column axis (PixelMap.Columns), and zeroes
+// their padding. i counts the output rows of all copies along the row axis,
+// over all examples.
 func (j *remapJob) gatherRow(th *threads.Thread, i int) {
-	image, row := i/j.Rows.CopySize, i%j.Rows.CopySize
+	image, row := i/j.Rows.DstSize, i%j.Rows.DstSize
 	example, a := image/len(j.Rows.RunsByCopy), image%len(j.Rows.RunsByCopy)
 	sourceRow, inside := j.Rows.sourcePosition(a, row)
-	from := j.source.From((example*j.Rows.SourceSize + sourceRow) * j.Columns.SourceSize)
+	from := j.source.From((example*j.Rows.SrcSize + sourceRow) * j.Columns.SrcSize)
 	for b, runs := range j.Columns.RunsByCopy {
 		if !inside {
 			runs = nil
 		}
 		to, done := j.rowOfCopy(example, a, b, row), 0
 		for _, r := range runs {
-			to.Clear(done, r.DstStart, j.C)
-			elementwise.Copy(th, r.Length, j.C, j.sourcePixels(r, from), to.From(r.DstStart))
+			to.Clear(done, r.DstStart, j.Channels)
+			elementwise.Copy(th, r.Length, j.Channels, j.sourcePixels(r, from), to.From(r.DstStart))
 			done = r.DstStart + r.Length
 		}
-		to.Clear(done, j.Columns.CopySize, j.C)
+		to.Clear(done, j.Columns.DstSize, j.Channels)
 	}
 }
 
 func (j *remapJob) scatterRow(th *threads.Thread, i int) {
-	j.sumCopiesOfRow(th, i, j.source.From(i*j.Columns.SourceSize))
+	j.sumCopiesOfRow(th, i, j.source.From(i*j.Columns.SrcSize))
 }
 
 func (j *remapJob) scatterAddRow(th *threads.Thread, i int) {
-	width := j.Columns.SourceSize
-	sums := tensor.Maps{V: th.Space(width * j.C), Pitch: j.C}
+	width := j.Columns.SrcSize
+	sums := tensor.Maps{V: th.Space(width * j.Channels), Pitch: j.Channels}
 	j.sumCopiesOfRow(th, i, sums)
-	elementwise.Add(th, width, j.C, sums, j.source.From(i*width))
+	elementwise.AddMapsOnThread(th, width, j.Channels, sums, j.source.From(i*width))
 }
 
 // sumCopiesOfRow sets sums to the gradient of source row i: for each pixel, the sum of all its copies. i
 // counts the rows of all examples.
 func (j *remapJob) sumCopiesOfRow(th *threads.Thread, i int, sums tensor.Maps) {
-	example, row, step := i/j.Rows.SourceSize, i%j.Rows.SourceSize, j.Rows.SourceStep
-	sums.Clear(0, j.Columns.SourceSize, j.C)
+	example, row, step := i/j.Rows.SrcSize, i%j.Rows.SrcSize, j.Rows.SrcStride
+	sums.Clear(0, j.Columns.SrcSize, j.Channels)
 	for a, runs := range j.Rows.RunsByCopy {
 		for _, r := range runs {
 			if offset := row - r.SrcStart; offset >= 0 && offset < r.Length*step && offset%step == 0 {
@@ -165,7 +167,7 @@ func (j *remapJob) addRow(th *threads.Thread, example, a, row int, sums tensor.M
 	for b, runs := range j.Columns.RunsByCopy {
 		from := j.rowOfCopy(example, a, b, row)
 		for _, r := range runs {
-			elementwise.Add(th, r.Length, j.C, from.From(r.DstStart), j.sourcePixels(r, sums))
+			elementwise.AddMapsOnThread(th, r.Length, j.Channels, from.From(r.DstStart), j.sourcePixels(r, sums))
 		}
 	}
 }

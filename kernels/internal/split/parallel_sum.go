@@ -22,27 +22,29 @@ type Waves struct {
 // A KBlockJob computes the partial sums of consecutive K blocks, for one block of the outputs. It writes
 // the partial sums of K block i to row (pixel) i of sums.
 type KBlockJob interface {
-	SumPieces(th *threads.Thread, block int, pieces []Summand, sums tensor.Maps)
+	SumPieces(th *threads.Thread, outputBlock int, kBlocks []Summand, sums tensor.Maps)
 }
 
 // passFloatsPerThread is about how many floats of partial sums each thread produces before they are
 // added. Many more would leave the cache, and far fewer would make the threads synchronise often.
 const passFloatsPerThread = 128 << 10
 
-// Sum computes all K blocks with job, and adds them in the fixed order for the micro-batch boundaries
-// cuts. The result lies in the pool's shared memory. It consists of blocks output blocks of block floats
-// each. block must be a multiple of tensor.VectorGroup.
-func (s *Waves) Sum(p *threads.Pool, kBlocks []Summand, cuts []int, blocks, block int, job KBlockJob) []float32 {
-	size := blocks * block
+// Sum computes the partial sums of all K blocks with job, and adds them in the
+// fixed order for the micro-batch boundaries cuts. The result lies in the
+// thread pool's shared memory. It consists of numOutputBlocks blocks of
+// outputBlockFloats floats each. outputBlockFloats must be a multiple of
+// tensor.MaxVectorFloats.
+func (s *Waves) Sum(p *threads.Pool, kBlocks []Summand, cuts []int, numOutputBlocks, outputBlockFloats int, job KBlockJob) []float32 {
+	size := numOutputBlocks * outputBlockFloats
 	passes := Even(Even(len(kBlocks), p.Threads()).Parts, max(passFloatsPerThread/size, 1))
 	stack, groups := StackDepth(cuts)*size, size/tensor.VectorGroup
 	memory := p.Shared(stack + min(passes.Longest()*p.Threads(), len(kBlocks))*size)
-	*s = Waves{job: job, numOutputBlocks: blocks, outputBlockFloats: block, treeStack: memory[:stack], kBlockSums: memory[stack:]}
+	*s = Waves{job: job, numOutputBlocks: numOutputBlocks, outputBlockFloats: outputBlockFloats, treeStack: memory[:stack], kBlockSums: memory[stack:]}
 	s.reducePartition = Partition{N: groups, Parts: min(max(2*p.Threads(), groups/256), (groups+3)/4)}
 	for i := range passes.Parts {
 		s.currentKBlocks = kBlocks[passes.From(i)*p.Threads() : min(passes.From(i+1)*p.Threads(), len(kBlocks))]
 		s.kBlockPartition = Partition{N: len(s.currentKBlocks), Parts: min(len(s.currentKBlocks), 4*p.Threads())}
-		p.Run(s.kBlockPartition.Parts*blocks, (*computeKBlocksJob)(s))
+		p.Run(s.kBlockPartition.Parts*numOutputBlocks, (*computeKBlocksJob)(s))
 		p.Run(s.reducePartition.Parts, (*reduceKBlocksJob)(s))
 	}
 	*s = Waves{}

@@ -8,25 +8,30 @@ package split
 
 import "math"
 
-// A Partition divides the range [0, N) into Parts consecutive parts, whose lengths differ by at most 1.
+// A Partition divides the range [0, NumItems) into NumParts consecutive parts,
+// whose lengths differ by at most 1.
 type Partition struct{ N, Parts int }
 
-// Even divides n items evenly into the fewest parts that each have at most limit items.
-func Even(n, limit int) Partition { return Partition{n, (n + limit - 1) / limit} }
+// Even divides n items evenly into the fewest parts that each have at most
+// maxPartLength items.
+func Even(n, maxPartLength int) Partition {
+	return Partition{n, (n + maxPartLength - 1) / maxPartLength}
+}
 
 // From returns the index of the first item of part i. The part ends where part i+1 begins.
 func (p Partition) From(i int) int { return i * p.N / p.Parts }
 
 // Part returns the index of the first item of part i, and the part's length.
-func (p Partition) Part(i int) (from, n int) { return p.From(i), p.From(i+1) - p.From(i) }
+func (p Partition) Part(i int) (start, length int) { return p.From(i), p.From(i+1) - p.From(i) }
 
 // Longest returns the length of the partition's longest part.
 func (p Partition) Longest() int { return (p.N + p.Parts - 1) / p.Parts }
 
-// partStartingAt returns the index of the part whose first item is from.
-func (p Partition) partStartingAt(from int) int {
-	i := from * p.Parts / p.N
-	for p.From(i) < from {
+// partStartingAt returns the index of the partition's part whose first item is
+// start.
+func (p Partition) partStartingAt(start int) int {
+	i := start * p.Parts / p.N
+	for p.From(i) < start {
 		i++
 	}
 	return i
@@ -40,13 +45,13 @@ func Balanced(tasks, threads int) bool { return 4*Even(tasks, threads).Parts*thr
 // tiles first. So it can locate a tile without an integer division, which would delay a micro-kernel.
 type Tiling struct{ Parts, shortLength, Longer int }
 
-func NewTiling(n, limit int) Tiling {
-	parts := Even(n, limit).Parts
+func NewTiling(n, maxTileLength int) Tiling {
+	parts := Even(n, maxTileLength).Parts
 	return Tiling{parts, n / parts, n % parts}
 }
 
 // Part returns the index of the first item of tile i, and the tile's length.
-func (t Tiling) Part(i int) (from, n int) {
+func (t Tiling) Part(i int) (start, length int) {
 	if i < t.Longer {
 		return i * (t.shortLength + 1), t.shortLength + 1
 	}
@@ -66,13 +71,13 @@ func (t Tiling) Alike(i int) int {
 
 // Grid divides a GEMM output of rows × panels into a grid with at most one cell for each thread. It
 // returns the partitions of the rows and of the panels for which the largest cell has the lowest cost.
-func Grid(threads, rows, panels int, cost func(rows, panels int) int) (r, p Partition) {
+func Grid(threads, rows, panels int, cost func(rows, panels int) int) (rowPartition, panelPartition Partition) {
 	minCost := math.MaxInt
 	for n := 1; n <= min(threads, panels); n++ {
 		a, b := Partition{rows, min(threads/n, rows)}, Partition{panels, n}
 		if c := cost(a.Longest(), b.Longest()); c < minCost {
-			r, p, minCost = a, b, c
+			rowPartition, panelPartition, minCost = a, b, c
 		}
 	}
-	return r, p
+	return rowPartition, panelPartition
 }

@@ -14,21 +14,24 @@ import (
 // changes the results' bits.
 const Piece = 256
 
-// A KBlock is one K block of a convolution's sum over its kernel. It covers Rows kernel rows, beginning
-// with Row. In each of these rows, it covers N products, beginning with product First.
+// A KBlock is one K block of a convolution's sum over its kernel. It covers
+// NumKernelRows kernel rows, beginning with FirstKernelRow. In each of these
+// rows, it covers ProductsPerRow products, beginning with product
+// FirstProductInRow.
 type KBlock struct{ Row, Rows, First, N int }
 
-// KBlocks cuts a convolution's sum into K blocks. The sum is over kh kernel rows of run products each.
-func KBlocks(kh, run int) (blocks []KBlock) {
-	if run <= Piece {
-		rows := Even(kh, Piece/run)
+// KBlocks cuts a convolution's sum into K blocks. The sum is over kernelRows
+// rows of the kernel, with productsPerRow products each.
+func KBlocks(kernelRows, productsPerRow int) (blocks []KBlock) {
+	if productsPerRow <= Piece {
+		rows := Even(kernelRows, Piece/productsPerRow)
 		for i := range rows.Parts {
-			blocks = append(blocks, KBlock{rows.From(i), rows.From(i+1) - rows.From(i), 0, run})
+			blocks = append(blocks, KBlock{rows.From(i), rows.From(i+1) - rows.From(i), 0, productsPerRow})
 		}
 		return blocks
 	}
-	parts := Even(run, Piece)
-	for row := range kh {
+	parts := Even(productsPerRow, Piece)
+	for row := range kernelRows {
 		for i := range parts.Parts {
 			blocks = append(blocks, KBlock{row, 1, parts.From(i), parts.From(i+1) - parts.From(i)})
 		}
@@ -36,12 +39,13 @@ func KBlocks(kh, run int) (blocks []KBlock) {
 	return blocks
 }
 
-// A PixelPiece is one K block of a weight gradient's sum over the output pixels. It covers Lines image
-// rows of Width pixels each. The index of its first pixel counts the pixels of all examples.
+// A PixelPiece is one K block of a weight gradient's sum over the output
+// pixels. It covers NumImageRows image rows of PixelsPerRow pixels each. The
+// index FirstPixel counts the pixels of all examples.
 type PixelPiece struct{ P, Lines, Width int }
 
 // Pixels returns the number of output pixels in the K block.
-func (q PixelPiece) Pixels() int { return q.Lines * q.Width }
+func (b PixelPiece) Pixels() int { return b.Lines * b.Width }
 
 // A PixelPieces describes how a weight gradient's sum over a micro-batch's output pixels is cut into K
 // blocks.
@@ -59,33 +63,36 @@ func NewPixelPieces(s tensor.Conv) PixelPieces {
 	}
 }
 
-// Next returns the K block that begins at output pixel p. end is the first pixel of the next micro-batch.
-func (q PixelPieces) Next(p, end int) PixelPiece {
-	area := q.Lines.N * q.Parts.N
-	if q.Examples > 0 {
-		n := min(end-p, q.Examples*area)
-		return PixelPiece{p, n / q.Parts.N, q.Parts.N}
+// Next returns the weight gradient's K block that begins at the output pixel
+// firstPixel. microBatchEnd is the first pixel of the next micro-batch.
+func (l PixelPieces) Next(firstPixel, microBatchEnd int) PixelPiece {
+	area := l.Lines.N * l.Parts.N
+	if l.Examples > 0 {
+		n := min(microBatchEnd-firstPixel, l.Examples*area)
+		return PixelPiece{firstPixel, n / l.Parts.N, l.Parts.N}
 	}
-	line, column := p%area/q.Parts.N, p%q.Parts.N
-	if q.Parts.Parts > 1 {
-		i := q.Parts.partStartingAt(column)
-		return PixelPiece{p, 1, q.Parts.From(i+1) - column}
+	line, column := firstPixel%area/l.Parts.N, firstPixel%l.Parts.N
+	if l.Parts.Parts > 1 {
+		i := l.Parts.partStartingAt(column)
+		return PixelPiece{firstPixel, 1, l.Parts.From(i+1) - column}
 	}
-	i := q.Lines.partStartingAt(line)
-	return PixelPiece{p, q.Lines.From(i+1) - line, q.Parts.N}
+	i := l.Lines.partStartingAt(line)
+	return PixelPiece{firstPixel, l.Lines.From(i+1) - line, l.Parts.N}
 }
 
-// TreeStep says how to add the sum of micro-batch m with a stack, so that the order equals the fixed
-// binary tree of tree.Sum. cuts are the boundaries of the micro-batches, and empty micro-batches are
-// skipped. The sum of m is pushed on top of depth other sums. Then, additions times, the top sum is
-// popped and added to the sum below it. After the last micro-batch, one sum is left.
-func TreeStep(cuts []int, m int) (depth, additions int) {
-	for size := 1; size <= m; size *= 2 {
+// TreeStep says how to add the sum of one micro-batch with a stack, so that the
+// order equals the fixed binary tree of tree.Sum. cuts are the boundaries of
+// the micro-batches, and empty micro-batches are skipped. The micro-batch's sum
+// is pushed on top of depth other sums. Then, additions times, the top sum is
+// popped and added to the sum below it. After the last micro-batch, one sum is
+// left.
+func TreeStep(cuts []int, microBatch int) (depth, additions int) {
+	for size := 1; size <= microBatch; size *= 2 {
 		// The sum of a non-empty left subtree waits on the stack for the last examples of its right
 		// sibling.
-		if first := m &^ (2*size - 1); m&size != 0 && cuts[first] < cuts[first+size] {
+		if first := microBatch &^ (2*size - 1); microBatch&size != 0 && cuts[first] < cuts[first+size] {
 			depth++
-			if cuts[m+1] == cuts[first+2*size] {
+			if cuts[microBatch+1] == cuts[first+2*size] {
 				additions++
 			}
 		}
@@ -97,18 +104,21 @@ func TreeStep(cuts []int, m int) (depth, additions int) {
 // summation tree.
 type Summand struct {
 	PixelPiece
-	Begins               bool // true for the first K block of a micro-batch
-	Depth, TreeAdditions int  // the results of split.TreeStep; only a micro-batch's last K block has additions
+	Begins bool // true for the first K block of a micro-batch
+	// Depth is the position of the micro-batch's sum on the stack of the
+	// summation tree. TreeAdditions is the number of stack entries to merge
+	// after this K block, which is 0 unless it ends a micro-batch.
+	Depth, TreeAdditions int
 }
 
 // Summands returns the K blocks of all micro-batches in summation order, and reuses the memory of dst.
-func (q PixelPieces) Summands(dst []Summand, cuts []int) []Summand {
+func (l PixelPieces) Summands(dst []Summand, cuts []int) []Summand {
 	dst = dst[:0]
-	area := q.Lines.N * q.Parts.N
+	area := l.Lines.N * l.Parts.N
 	for m, high := range cuts[1:] {
 		depth, additions := TreeStep(cuts, m)
 		for p := cuts[m] * area; p < high*area; {
-			s := Summand{PixelPiece: q.Next(p, high*area), Begins: p == cuts[m]*area, Depth: depth}
+			s := Summand{PixelPiece: l.Next(p, high*area), Begins: p == cuts[m]*area, Depth: depth}
 			if p += s.Pixels(); p == high*area {
 				s.TreeAdditions = additions
 			}
@@ -118,9 +128,9 @@ func (q PixelPieces) Summands(dst []Summand, cuts []int) []Summand {
 	return dst
 }
 
-// Push adds the K block's partial sum to the stack of the summation tree, and merges the subtrees that
-// are then complete. stack returns the vector at a depth. All lengths are multiples of
-// tensor.VectorGroup.
+// Push adds the K block's partial sum to the stack of the summation tree, and
+// merges the subtrees that are then complete. stack returns the vector at a
+// depth. All lengths are multiples of tensor.MaxVectorFloats.
 func (s *Summand) Push(th *threads.Thread, sum []float32, stack func(depth int) []float32) {
 	if s.Begins {
 		copy(stack(s.Depth), sum)

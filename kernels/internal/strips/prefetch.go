@@ -6,10 +6,12 @@ import (
 	"convoy/internal/numeric/threads"
 )
 
-// A LineFetch is a thread's software prefetch queue. It lists contiguous ranges of memory that the
-// thread needs for its next strip. On amd64, the loops of depthwise convolutions, formulas and listeners
-// prefetch these ranges into the L2 cache while they compute. Each loop advances by as many bytes as
-// memory delivers during the loop, because a core drops prefetches that are issued faster.
+// A LineFetch is a thread's software prefetch queue. It lists contiguous ranges
+// of memory that the thread needs for its next strip. On amd64, the loops of
+// depthwise convolutions, lazy producers and listeners prefetch these ranges
+// into the L2 cache while they compute. Each loop advances by as many bytes as
+// memory delivers during the loop, because a core drops prefetches that are
+// issued faster.
 //
 // internal/gen depends on the layout.
 type LineFetch struct {

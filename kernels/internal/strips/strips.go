@@ -16,37 +16,49 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Strip is a rectangle of feature maps: Pixels consecutive pixels from Pixel on, and Channels channels
-// from Channel on. The pixel index counts the pixels of all examples.
+// A Strip is a rectangle of feature maps: NumPixels consecutive pixels from
+// FirstPixel on, and NumChannels channels from FirstChannel on. The pixel index
+// counts the pixels of all examples.
 type Strip struct{ Pixel, Pixels, Channel, Channels int }
 
-// An Input is the feature maps that a convolution reads. They are either stored in memory, or a Formula
-// computes each strip lazily from other stored maps.
+// An Input is the feature maps that a convolution reads. They are either stored
+// in memory, or a LazyProducer computes each strip on demand from other stored
+// maps.
 type Input struct {
-	tensor.Maps             // the stored values, or the Formula's first operand, which has the same shape
-	Second      tensor.Maps // the Formula's second operand, or empty; an algorithm may prefetch both operands
-	Formula     Formula     // computes the input lazily; nil if the values are stored
-	Store       Storer      // materialises a lazily computed gradient; nil for other inputs
+	// Maps holds the stored input values. For a lazily computed input, Maps
+	// is the producer's first operand, which has the same shape.
+	tensor.Maps
+	// Second is the second operand of a lazily computed input, or empty. A
+	// convolution algorithm may prefetch both operands.
+	Second tensor.Maps
+	// Formula computes the convolution's input on demand. It is nil if the
+	// values are stored.
+	Formula Formula
+	// Store writes a lazily computed gradient to memory. It is nil for other
+	// inputs.
+	Store Materialiser
 }
 
-// A Formula lazily computes a convolution's input: Fill writes the values of the strip s to dst. Several
-// threads call Fill concurrently.
+// A Formula computes a convolution's input on demand: ComputeStrip writes the
+// values of the strip s to dst. Several threads call ComputeStrip concurrently.
 type Formula interface {
 	Fill(th *threads.Thread, dst tensor.Maps, s Strip)
 }
 
-// A Storer materialises a lazily computed Input: Store computes all values in one pass, and returns them.
-type Storer interface {
+// A Materialiser writes a lazily computed Input to memory: Materialise computes all
+// values in one pass, and returns them.
+type Materialiser interface {
 	Store(p *threads.Pool) tensor.Maps
 }
 
-// Stored reports whether x.Maps holds the input values themselves. If not, an algorithm must get the
-// values through Load.
+// Stored reports whether x.Maps holds the input values themselves. If not, a
+// convolution algorithm must get the values through LoadStrip.
 func (x *Input) Stored() bool { return x.Formula == nil }
 
-// Load copies or computes the strip s of the input. It writes only the first s.Channels channels of the
-// first s.Pixels pixels of dst, which must not overlap an operand. th is the calling thread. A strip may
-// span image rows and examples, and may be loaded any number of times.
+// Load copies or computes the strip s of the convolution's input. It writes
+// only the first s.NumChannels channels of the first s.NumPixels pixels of dst,
+// which must not overlap an operand. th is the calling thread. A strip may span
+// image rows and examples, and may be loaded any number of times.
 func (x *Input) Load(th *threads.Thread, dst tensor.Maps, s Strip) {
 	if x.Stored() {
 		elementwise.Copy(th, s.Pixels, s.Channels, x.From(s.Pixel).Window(s.Channel), dst)
@@ -55,12 +67,13 @@ func (x *Input) Load(th *threads.Thread, dst tensor.Maps, s Strip) {
 	}
 }
 
-// LoadRow fills dst with pixels of one image row of the input, beginning with pixel left of the row.
-// left may be negative. Pixels outside of the row become zero padding.
-func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, left int) {
+// LoadRow fills dst with pixels of one image row of the input, beginning at
+// firstColumn, which may be negative. Pixels outside of the row become zero
+// padding.
+func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, firstColumn int) {
 	n := row.Channels
-	pixels, from := len(dst)/n, max(left, 0)
-	before := min(max(-left, 0), pixels)
+	pixels, from := len(dst)/n, max(firstColumn, 0)
+	before := min(max(-firstColumn, 0), pixels)
 	inside := max(0, min(pixels-before, row.Pixels-from))
 	clear(dst[:before*n])
 	clear(dst[(before+inside)*n:])
@@ -76,24 +89,29 @@ func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, left int) 
 // that were not reported.
 type Sink struct {
 	tensor.Maps
-	// Samples lists a few output pixels, in ascending order, that the listener needs before the first
-	// strip is reported. An algorithm that reports strips first writes all channels of these pixels, for
-	// example by computing their rows, and then calls Begin. It later computes and reports them again
-	// with the other pixels. The sinks of gradients have no such pixels.
-	Samples  []int
-	Read     tensor.Maps // other maps that the listener reads for each strip, or empty; worth prefetching
+	// Samples lists a few output pixels, in ascending order, that the listener
+	// needs before the first strip is reported, such as those from which a
+	// normalisation estimates the mean. An algorithm that reports strips first
+	// writes all channels of these pixels, for example by computing their rows,
+	// and then calls ReportSamplesWritten. It later computes and reports them
+	// again with the other pixels. The sinks of gradients have no such pixels.
+	Samples []int
+	// Read holds other feature maps that the listener reads for each strip, or
+	// is empty. The convolution should prefetch them.
+	Read     tensor.Maps
 	Listener Listener
 }
 
-// A Listener processes a convolution's finished output strips while they are in the cache. Several
-// threads call Finished concurrently.
+// A Listener processes a convolution's finished output strips while they are in
+// the cache. Several threads call OnStripFinished concurrently.
 type Listener interface {
 	Begin()
 	Finished(th *threads.Thread, s Strip)
 }
 
-// Begin tells the listener that the pixels in Sink.Samples are written. Call it once, outside of the
-// thread pool's tasks, before the first call of Finished.
+// Begin tells the listener that the convolution has written the output pixels
+// in Sink.SamplePixels. Call it once, outside of the thread pool's tasks,
+// before the first call of ReportFinishedStrip.
 func (y *Sink) Begin() {
 	if y.Listener != nil {
 		y.Listener.Begin()

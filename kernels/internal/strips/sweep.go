@@ -6,13 +6,14 @@ import (
 	"convoy/internal/numeric/threads"
 )
 
-// A Sweep is an inner loop of a Formula or a Listener, with its arguments for a range of pixels. Each
-// call of Loop processes 16 channels of these pixels, and moves them between the feature maps and a
-// local buffer that holds only these 16 channels. So a convolution can pass 16 channels through all its
+// A Sweep is an inner loop of a LazyProducer or a Listener, with its arguments
+// for a range of pixels. Each call of Loop processes 16 channels of these
+// pixels, and moves them between the feature maps and a local buffer that holds
+// only these 16 channels. So a convolution can pass 16 channels through all its
 // fused loops while they are in the L1 cache.
 //
-// The convolution sets Channel and Local for each call. Offsets and strides are in bytes. internal/gen
-// depends on the layout.
+// The convolution sets Channel and Local for each call. Offsets and strides are
+// in bytes. internal/gen depends on the layout.
 type Sweep struct {
 	Loop    func(*Sweep)
 	Channel uintptr // byte offset of the 16 channels to process, which is added to Maps, Table and Sums
@@ -27,21 +28,25 @@ type Sweep struct {
 	Fetch              *LineFetch
 }
 
-// A Sweeper is a Formula or a Listener that can provide its inner loops as values of type Sweep, for a
-// convolution to call from its own loops.
+// A Sweeper is a LazyProducer or a Listener that can provide its inner loops as
+// values of type Sweep, for a convolution to call from its own loops.
 type Sweeper interface {
-	// CanSweep reports whether the layout of the feature maps and the instruction set support Sweep
-	// loops.
+	// CanSweep reports whether the layout of the feature maps and the
+	// instruction set allow a convolution to call the fused layer's inner loops
+	// (Sweep) directly.
 	CanSweep() bool
-	// Sweeps appends to list the Sweep loops that cover the given range of pixels, and returns the list.
-	// The loops of a Formula write to the buffer local. The loops of a Listener read local, and write
-	// the sink's maps with non-temporal stores, which avoids loading their old contents. After the loops
-	// have run for all channels, the convolution reports the strip as usual.
-	Sweeps(th *threads.Thread, list []Sweep, local []float32, pixel, pixels int) []Sweep
+	// Sweeps appends to list the fused layer's inner loops that cover the given
+	// range of pixels, and returns the list. The loops of a LazyProducer write
+	// to the buffer local. The loops of a Listener read local, and write the
+	// sink's maps with non-temporal stores, which avoids loading their old
+	// contents. After the loops have run for all channels, the convolution
+	// reports the strip as usual.
+	Sweeps(th *threads.Thread, list []Sweep, local []float32, firstPixel, pixels int) []Sweep
 }
 
-// SweeperOf returns v, which is a Formula, a Listener or nil, as a Sweeper. It returns nil if v does not
-// support Sweep loops.
+// SweeperOf returns v, which is a LazyProducer, a Listener or nil, as a
+// FusedLoopProvider. It returns nil if a convolution cannot call v's inner
+// loops directly.
 func SweeperOf(v any) Sweeper {
 	if s, ok := v.(Sweeper); ok && s.CanSweep() {
 		return s

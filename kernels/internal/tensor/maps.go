@@ -19,46 +19,54 @@ type Maps struct {
 	Pitch int
 }
 
-// Window returns a view of m that begins at channel first. The view shares m's memory and pixel stride.
-func (m Maps) Window(first int) Maps { return Maps{m.V[first:], m.Pitch} }
+// Window returns a view of the feature maps m that begins at firstChannel. The
+// view shares m's memory and pixel stride.
+func (m Maps) Window(firstChannel int) Maps { return Maps{m.V[firstChannel:], m.Pitch} }
 
-// From returns a view of m that begins at pixel p.
-func (m Maps) From(p int) Maps { return Maps{m.V[p*m.Pitch:], m.Pitch} }
+// From returns a view of the feature maps m that begins at the given pixel.
+func (m Maps) From(pixel int) Maps { return Maps{m.V[pixel*m.Pitch:], m.Pitch} }
 
-// At returns the address of channel c of pixel p.
-func (m Maps) At(p, c int) unsafe.Pointer { return unsafe.Pointer(&m.V[p*m.Pitch+c]) }
+// At returns the address of one channel of one pixel in the feature maps.
+func (m Maps) At(pixel, channel int) unsafe.Pointer {
+	return unsafe.Pointer(&m.V[pixel*m.Pitch+channel])
+}
 
-// Holds reports whether m's slice is long enough for the given number of pixels with c channels.
-func (m Maps) Holds(pixels, c int) bool { return pixels <= 0 || len(m.V) >= (pixels-1)*m.Pitch+c }
+// Holds reports whether m's slice is long enough for the given numbers of
+// pixels and channels.
+func (m Maps) Holds(pixels, channels int) bool {
+	return pixels <= 0 || len(m.V) >= (pixels-1)*m.Pitch+channels
+}
 
-// Check panics unless m's stride and length suffice for the given number of pixels with c channels. op
-// and name identify the operation and the argument in the message.
-func (m Maps) Check(op, name string, pixels, c int) {
-	if m.Pitch < c || !m.Holds(pixels, c) {
+// Check panics unless m's stride and length suffice for the given numbers of
+// pixels and channels. op and name identify the operation and the argument in
+// the message.
+func (m Maps) Check(op, name string, pixels, channels int) {
+	if m.Pitch < channels || !m.Holds(pixels, channels) {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements at a pitch of %d, want %d pixels of %d channels",
-			op, name, len(m.V), m.Pitch, pixels, c))
+			op, name, len(m.V), m.Pitch, pixels, channels))
 	}
 }
 
-// CopyTo copies c channels of some pixels to dst.
-func (m Maps) CopyTo(dst Maps, pixels, c int) {
-	if m.Pitch == c && dst.Pitch == c {
-		copy(dst.V[:pixels*c], m.V)
+// CopyTo copies the given numbers of pixels and channels from the feature maps
+// m to dst.
+func (m Maps) CopyTo(dst Maps, pixels, channels int) {
+	if m.Pitch == channels && dst.Pitch == channels {
+		copy(dst.V[:pixels*channels], m.V)
 		return
 	}
 	for q := range pixels {
-		copy(dst.V[q*dst.Pitch:][:c], m.V[q*m.Pitch:])
+		copy(dst.V[q*dst.Pitch:][:channels], m.V[q*m.Pitch:])
 	}
 }
 
-// Clear sets c channels of the pixels [low, high) to zero.
-func (m Maps) Clear(low, high, c int) {
-	if m.Pitch == c {
-		clear(m.V[low*c : high*c])
+// Clear sets the first channels of the pixels [low, high) to zero.
+func (m Maps) Clear(low, high, channels int) {
+	if m.Pitch == channels {
+		clear(m.V[low*channels : high*channels])
 		return
 	}
 	for q := low; q < high; q++ {
-		clear(m.V[q*m.Pitch:][:c])
+		clear(m.V[q*m.Pitch:][:channels])
 	}
 }
 
@@ -86,22 +94,24 @@ func (s LaneSums) Total() float32 {
 // Plane treats v as consecutive slices of size elements, and returns the i-th slice.
 func Plane[T any](v []T, i, size int) []T { return v[i*size:][:size] }
 
-// PackRow copies n elements of w, which are step apart, to the start of dst. It fills the rest of dst
-// with zeros.
-func PackRow(dst, w []float32, n, step int) {
+// PackRow copies n elements of src, which are srcStride apart, to the start of
+// dst. It fills the rest of dst with zeros.
+func PackRow(dst, src []float32, n, srcStride int) {
 	clear(dst[n:])
-	if step == 1 {
-		copy(dst[:n], w)
+	if srcStride == 1 {
+		copy(dst[:n], src)
 		return
 	}
 	for x := range dst[:n] {
-		dst[x] = w[x*step]
+		dst[x] = src[x*srcStride]
 	}
 }
 
-// An Epilogue describes the operations that a micro-kernel applies to finished sums while they are in
-// registers, like the post-ops of oneDNN. With Add, the sums are added to the existing output; otherwise
-// Bias is added. Then the residual input Shortcut is added, and the result is clamped to Low and High.
+// An Epilogue describes the operations that a micro-kernel applies to finished
+// sums while they are in registers, like the post-ops of oneDNN. With
+// Accumulate, the sums are added to the existing output; otherwise Bias is
+// added. Then the input Residual is added, and the result is clamped to
+// ClampMin and ClampMax.
 type Epilogue struct {
 	Add      bool
 	Bias     []float32 // the bias as PadBias returns it, or nil for no bias
@@ -121,19 +131,21 @@ func LowOf(relu bool) float32 {
 	return NoLow
 }
 
-// PadBias copies the bias of n outputs to *memory, and pads it with zeros so that a vector load may read
-// past its end. It returns nil for a nil bias, unless positiveZeros is set.
+// PadBias copies the bias of a layer's outputs to *buffer, and pads it with
+// zeros so that a vector load may read past its end. It returns nil for a nil
+// bias, unless positiveZeros is set.
 //
-// With positiveZeros, the copy has +0 in place of −0 and of a missing bias. Adding this bias then turns
-// a sum of −0 into +0. A separate Channelwise pass does the same, so fusing that pass changes no bits.
-func PadBias(memory *[]float32, n int, bias []float32, positiveZeros bool) []float32 {
+// With positiveZeros, the copy has +0 in place of −0 and of a missing bias.
+// Adding this bias then turns a sum of −0 into +0. A separate Channelwise pass
+// does the same, so fusing that pass changes no bits.
+func PadBias(buffer *[]float32, outputs int, bias []float32, positiveZeros bool) []float32 {
 	if bias == nil && !positiveZeros {
 		return nil
 	}
-	*memory = floats.GrownAligned(*memory, n+VectorGroup)
-	padded := *memory
+	*buffer = floats.GrownAligned(*buffer, outputs+VectorGroup)
+	padded := *buffer
 	clear(padded[copy(padded, bias):])
-	for i := 0; positiveZeros && i < n; i++ {
+	for i := 0; positiveZeros && i < outputs; i++ {
 		if padded[i] == 0 {
 			padded[i] = 0
 		}

@@ -50,13 +50,13 @@ func (s Conv) Group() Conv {
 	return s
 }
 
-// Examples returns how many examples a tensor of n elements holds, if each example has size elements. It
-// panics if n is not a multiple of size.
-func Examples(op, name string, n, size int) int {
-	if n%size != 0 {
-		panic(fmt.Sprintf("kernels: %s: %s has %d elements, no multiple of %d an example", op, name, n, size))
+// Examples returns how many examples a tensor with the given number of elements
+// holds. It panics if that number is not a multiple of exampleSize.
+func Examples(op, name string, elements, exampleSize int) int {
+	if elements%exampleSize != 0 {
+		panic(fmt.Sprintf("kernels: %s: %s has %d elements, no multiple of %d an example", op, name, elements, exampleSize))
 	}
-	return n / size
+	return elements / exampleSize
 }
 
 // Length panics unless got equals want. got is the length of the argument name of the operation op.

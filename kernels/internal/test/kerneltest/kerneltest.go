@@ -28,13 +28,13 @@ func EachImpl(t *testing.T, f func(t *testing.T)) {
 	}
 }
 
-// AssemblyNames lists the instruction sets of all architectures that have assembly kernels.
-var AssemblyNames = []string{"avx512", "avx2", "neon"}
+// AssemblyISANames lists the instruction sets of all architectures that have assembly kernels.
+var AssemblyISANames = []string{"avx512", "avx2", "neon"}
 
 // EachAssembly runs f with each instruction set that has assembly kernels. It omits the generic Go
 // kernels.
 func EachAssembly(t *testing.T, f func(t *testing.T)) {
-	for _, name := range AssemblyNames {
+	for _, name := range AssemblyISANames {
 		withImpl(t, name, f)
 	}
 }
