@@ -73,14 +73,14 @@ func ScaledTanhBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
 func (p *Pool) activationForward(name string, a Activation, pixels, c int, x, y Maps) {
 	x.checkSize(name, "x", pixels, c)
 	y.checkSize(name, "y", pixels, c)
-	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).Forward(), pixels, c, x.toInternal(), tensor.Maps{}, y.toInternal())
+	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).ForwardOp(), pixels, c, x.toInternal(), tensor.Maps{}, y.toInternal())
 }
 
 func (p *Pool) activationBackward(name string, a Activation, pixels, c int, y, gy, gx Maps) {
 	y.checkSize(name, "y", pixels, c)
 	gy.checkSize(name, "gy", pixels, c)
 	gx.checkSize(name, "gx", pixels, c)
-	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).Backward(), pixels, c, y.toInternal(), gy.toInternal(), gx.toInternal())
+	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).BackwardOp(), pixels, c, y.toInternal(), gy.toInternal(), gx.toInternal())
 }
 
 // A FusedActivation is the activation function that Channelwise and Normalisation apply in their last
@@ -125,7 +125,7 @@ func Dropout(p *Pool, rate float32, keep []uint8, x, y []float32) {
 	if !(rate >= 0 && rate < 1) {
 		panic(fmt.Sprintf("kernels: %s: a rate of %g, want one from 0 to below 1", op, rate))
 	}
-	tensor.Length(op, "keep", len(keep), len(x))
-	tensor.Length(op, "y", len(y), len(x))
+	tensor.CheckLength(op, "keep", len(keep), len(x))
+	tensor.CheckLength(op, "y", len(y), len(x))
 	elementwise.Dropout(p.threadPool(), 1/(1-rate), keep, x, y)
 }

@@ -13,8 +13,8 @@ func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Map
 	const op = "AffineForward"
 	x.checkSize(op, "x", pixels, c)
 	y.checkSize(op, "y", pixels, c)
-	tensor.Length(op, "scale", len(scale), c)
-	tensor.Length(op, "shift", len(shift), c)
+	tensor.CheckLength(op, "scale", len(scale), c)
+	tensor.CheckLength(op, "shift", len(shift), c)
 	pixelsPerTask := max(1, threads.TaskFloats/max(c, 1))
 	j := affineJobs.Of(p.threadPool().Caller())
 	j.affineArgs = affineArgs{channels: c, x: x, y: y, scale: scale, shift: shift, pixelsPerTask: pixelsPerTask, totalPixels: pixels}
@@ -35,13 +35,13 @@ func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Map
 // micro-batches. gx may be gy.
 func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []int, gx Maps, gscale, gshift []float32) {
 	const op = "AffineBackward"
-	n := tensor.LastCut(op, cuts)
+	n := tensor.CheckedBatchSize(op, cuts)
 	x.checkSize(op, "x", n*pixels, c)
 	gy.checkSize(op, "gy", n*pixels, c)
 	gx.checkSize(op, "gx", n*pixels, c)
-	tensor.Length(op, "scale", len(scale), c)
-	tensor.Length(op, "gscale", len(gscale), c)
-	tensor.Length(op, "gshift", len(gshift), c)
+	tensor.CheckLength(op, "scale", len(scale), c)
+	tensor.CheckLength(op, "gscale", len(gscale), c)
+	tensor.CheckLength(op, "gshift", len(gshift), c)
 	j := affineJobs.Of(p.threadPool().Caller())
 	j.perExampleSums = floats.Grown(j.perExampleSums, 2*c*n)
 	j.affineArgs = affineArgs{channels: c, x: x, gy: gy, y: gx, scale: scale, pixelsPerTask: pixels, totalPixels: n * pixels}
@@ -49,7 +49,7 @@ func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []
 	j.affineArgs = affineArgs{}
 	sums := j.treeSum.Sum(cuts, 2*c, func(low, high int, total []float64) {
 		for n := low; n < high; n++ {
-			for i, v := range tensor.Plane(j.perExampleSums, n, 2*c) {
+			for i, v := range tensor.NthSlice(j.perExampleSums, n, 2*c) {
 				total[i] += v
 			}
 		}
@@ -64,7 +64,7 @@ func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []
 type affineJob struct {
 	affineArgs
 	perExampleSums []float64 // for each example, the channels' gradients of scale and then of shift
-	treeSum        split.ExampleSums
+	treeSum        split.MicroBatchTreeSum
 }
 
 var affineJobs = threads.NewLocal[affineJob]()

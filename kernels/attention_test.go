@@ -13,11 +13,11 @@ type attentionShape struct{ tokens, heads, depth int }
 func attentionResults(p *Pool, s attentionShape, n, gap int, x, gy []float32) (y, gx []float32) {
 	c, all := s.heads*s.depth, n*s.tokens
 	spread := func(v []float32, c int) Maps {
-		m := Maps{kerneltest.Stale(all * (c + gap)), c + gap}
+		m := Maps{kerneltest.NaNBuffer(all * (c + gap)), c + gap}
 		CopyMaps(p, all, c, Maps{v, c}, m)
 		return m
 	}
-	y, gx = kerneltest.Stale(len(gy)), kerneltest.Stale(len(x))
+	y, gx = kerneltest.NaNBuffer(len(gy)), kerneltest.NaNBuffer(len(x))
 	a, out, g := NewAttention(s.tokens, s.heads, s.depth), spread(y, c), spread(gx, 3*c)
 	a.Forward(p, n, spread(x, 3*c), out)
 	a.Backward(p, n, spread(x, 3*c), spread(gy, c), g)
@@ -85,19 +85,19 @@ func TestAttention(t *testing.T) {
 				t.Fatalf("%+v: value %d of y and gx is %v, want %v", s, i, got[i], want)
 			}
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			otherY, otherGX := attentionResults(newPool(t, 3), s, n, 1, x, gy)
-			kerneltest.SameBits(t, name(s)+" y", otherY, y)
-			kerneltest.SameBits(t, name(s)+" gx", otherGX, gx)
+			kerneltest.AssertSameBits(t, name(s)+" y", otherY, y)
+			kerneltest.AssertSameBits(t, name(s)+" gx", otherGX, gx)
 		})
 	}
 }
 
 // TestAttentionToHugeScores: exp of the scores themselves would overflow.
 func TestAttentionToHugeScores(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		y, _ := attentionResults(newPool(t, 1), attentionShape{2, 1, 1}, 1, 0, []float32{1e9, 1e9, 3, -1e9, -1e9, 5}, []float32{1, 1})
-		kerneltest.SameBits(t, "y", y, []float32{3, 5})
+		kerneltest.AssertSameBits(t, "y", y, []float32{3, 5})
 	})
 }
 

@@ -21,17 +21,17 @@ func TestChannelOperations(t *testing.T) {
 				products[at] = v * factors[at]
 				sums[pixel] += v
 			}
-			in, out, got := mapsOf(x, pixels, c, i%2 == 0), mapsOf(nil, pixels, c, i%3 == 0), kerneltest.Stale(pixels)
+			in, out, got := mapsOf(x, pixels, c, i%2 == 0), mapsOf(nil, pixels, c, i%3 == 0), kerneltest.NaNBuffer(pixels)
 			ShuffleChannels(p, pixels, c, groups, in, out)
-			kerneltest.SameBits(t, "shuffle", out.floats(pixels, c), shuffled)
+			kerneltest.AssertSameBits(t, "shuffle", out.floats(pixels, c), shuffled)
 			ShuffleChannels(p, pixels, c, c/groups, out, out)
-			kerneltest.SameBits(t, "its inverse, in place", out.floats(pixels, c), x)
+			kerneltest.AssertSameBits(t, "its inverse, in place", out.floats(pixels, c), x)
 			BroadcastChannels(p, c, x[:pixels], out)
-			kerneltest.SameBits(t, "broadcast", out.floats(pixels, c), broadcast)
+			kerneltest.AssertSameBits(t, "broadcast", out.floats(pixels, c), broadcast)
 			MultiplyMaps(p, pixels, c, in, Maps{factors, c}, out)
-			kerneltest.SameBits(t, "product", out.floats(pixels, c), products)
+			kerneltest.AssertSameBits(t, "product", out.floats(pixels, c), products)
 			SumChannels(p, c, in, got)
-			kerneltest.SameBits(t, "sums", got, sums)
+			kerneltest.AssertSameBits(t, "sums", got, sums)
 		}
 	})
 }

@@ -35,19 +35,19 @@ type Convolution struct {
 // methods that have no comment here.
 type algorithm interface {
 	Name() string
-	Bytes(cuts []int) int
-	Multiplications() (forward, backwardData, backwardWeights int)
-	Integers() (forward, backwardData, backwardWeights bool)
-	// Strips reports whether the algorithm can compute its input lazily, strip by strip, and notifies the
+	MemoryBytes(cuts []int) int
+	MultiplyAddsPerExample() (forward, backwardData, backwardWeights int)
+	QuantisedPasses() (forward, backwardData, backwardWeights bool)
+	// SupportsStripFusion reports whether the algorithm can compute its input lazily, strip by strip, and notifies the
 	// listener of an output sink. Such an algorithm reports every output strip of the forward pass.
-	Strips() bool
-	// Fuses reports whether the algorithm's Forward can apply the residual
+	SupportsStripFusion() bool
+	// CanFuseEpilogue reports whether the algorithm's Forward can apply the residual
 	// addition and the upper clamp of the epilogue e.
-	Fuses(e tensor.Epilogue) bool
+	CanFuseEpilogue(e tensor.Epilogue) bool
 
-	Compact()
+	PrepareForInference()
 	Pack(p *threads.Pool, w []float32, backward bool)
-	Share(from any) // reuses the packed weights of from, an algorithm of the same type and shape
+	ShareWeights(from any) // reuses the packed weights of from, an algorithm of the same type and shape
 
 	Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink)
 	// Backward computes the weight gradient unless gw is nil, and the input gradient unless gx is empty.
@@ -83,9 +83,9 @@ func newConvolution(s Conv, onlyDirect, mixed bool) *Convolution {
 // differently, so every host must make the same choice for every batch size.
 func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
 	switch {
-	case s.Depthwise():
+	case s.IsDepthwise():
 		return depthwise.New(s)
-	case s.GroupCount() > 1 && interleaved.ShouldInterleaveGroups(s) && isDirectFloat32(chooseAlgorithm(s.Group(), onlyDirect, mixed)):
+	case s.GroupCount() > 1 && interleaved.ShouldInterleaveGroups(s) && isDirectFloat32(chooseAlgorithm(s.SingleGroupShape(), onlyDirect, mixed)):
 		return interleaved.NewGroupedConvolution(s)
 	case s.GroupCount() > 1:
 		return newPerGroupConvolution(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
@@ -112,30 +112,30 @@ func (c *Convolution) Algorithm() string {
 
 // Integers reports which of the convolution's three passes quantise their operands to 16-bit integers.
 func (c *Convolution) Integers() (forward, backwardData, backwardWeights bool) {
-	return c.algorithm.Integers()
+	return c.algorithm.QuantisedPasses()
 }
 
 // Direct reports whether the plan computes the whole layer with one direct convolution. It is false for
 // Winograd's algorithm, for dilated convolutions, and for groups that are computed one by one.
-func (c *Convolution) Direct() bool { return c.algorithm.Strips() }
+func (c *Convolution) Direct() bool { return c.algorithm.SupportsStripFusion() }
 
 // Multiplications returns how many multiply-adds the chosen algorithm needs for one example in each of
 // the three passes. The count excludes Winograd's transforms, and includes multiplications by zero.
 func (c *Convolution) Multiplications() (forward, backwardData, backwardWeights int) {
-	return c.algorithm.Multiplications()
+	return c.algorithm.MultiplyAddsPerExample()
 }
 
 // Bytes returns how many bytes of memory the plan holds for a batch. cuts lists the index of the first
 // example of each micro-batch, followed by the number of examples.
 func (c *Convolution) Bytes(cuts []int) int {
-	tensor.LastCut("Convolution.Bytes", cuts)
-	return c.algorithm.Bytes(cuts)
+	tensor.CheckedBatchSize("Convolution.Bytes", cuts)
+	return c.algorithm.MemoryBytes(cuts)
 }
 
 // Pack copies the weights [O][C / Groups][KH][KW] into the plan for Forward and, if backward is
 // set, for BackwardData.
 func (c *Convolution) Pack(p *Pool, w []float32, backward bool) {
-	tensor.Length("Convolution.Pack", "w", len(w), c.shape.Weights())
+	tensor.CheckLength("Convolution.Pack", "w", len(w), c.shape.Weights())
 	c.algorithm.Pack(p.threadPool(), w, backward)
 }
 
@@ -145,7 +145,7 @@ func (c *Convolution) Share(from *Convolution) {
 	if c.shape != from.shape || c.mixedPrecision != from.mixedPrecision {
 		panic(fmt.Sprintf("kernels: Convolution.Share: %+v cannot use the weights of %+v", c.shape, from.shape))
 	}
-	c.algorithm.Share(from.algorithm)
+	c.algorithm.ShareWeights(from.algorithm)
 }
 
 // Forward computes, for each of n examples,
@@ -163,7 +163,7 @@ func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y 
 // Fuses reports whether ForwardFused can apply the activation a with this plan's algorithm.
 func (c *Convolution) Fuses(a FusedActivation) bool {
 	low, high, clamps := a.toInternal().ClampBounds()
-	return c.algorithm.Strips() || clamps && c.algorithm.Fuses(tensor.Epilogue{Low: low, High: high})
+	return c.algorithm.SupportsStripFusion() || clamps && c.algorithm.CanFuseEpilogue(tensor.Epilogue{ClampMin: low, ClampMax: high})
 }
 
 // ForwardFused computes y = activation(convolution + z) while the convolution's output is in the cache.
@@ -179,7 +179,7 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 		panic(fmt.Sprintf("kernels: %s: the algorithm %s cannot apply %+v", op, c.Algorithm(), a))
 	}
 	low, high, clamps := a.toInternal().ClampBounds()
-	if e := (tensor.Epilogue{Shortcut: z.toInternal(), Low: low, High: high}); clamps && c.algorithm.Fuses(e) {
+	if e := (tensor.Epilogue{Residual: z.toInternal(), ClampMin: low, ClampMax: high}); clamps && c.algorithm.CanFuseEpilogue(e) {
 		e.Bias = padBias(op, p, c.shape.O, b, true)
 		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.toInternal()})
 		return
@@ -195,13 +195,13 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 // variants differ in the epilogue e, and in the layers that are fused into the input x and the output y.
 func (c *Convolution) forward(op string, p *Pool, n int, x Source, e tensor.Epilogue, y strips.Sink) {
 	c.checkInput(op, n, x)
-	y.Check(op, "y", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
+	y.CheckSize(op, "y", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
 	c.algorithm.Forward(p.threadPool(), n, x.toStripInput(), e, y)
 }
 
 // biasReLUEpilogue returns the epilogue that adds the bias b, and applies a ReLU if relu is true.
 func (c *Convolution) biasReLUEpilogue(op string, p *Pool, b []float32, relu bool) tensor.Epilogue {
-	return tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, false), Low: tensor.LowOf(relu)}
+	return tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, false), ClampMin: tensor.ClampMinFor(relu)}
 }
 
 // paddedBiasBuffers holds, for each thread pool, the buffer into which padBias copies a layer's bias.
@@ -209,7 +209,7 @@ var paddedBiasBuffers = threads.NewLocal[[]float32]()
 
 func padBias(op string, p *Pool, outputs int, b []float32, positiveZeros bool) []float32 {
 	if b != nil {
-		tensor.Length(op, "b", len(b), outputs)
+		tensor.CheckLength(op, "b", len(b), outputs)
 	}
 	return tensor.PadBias(paddedBiasBuffers.Of(p.threadPool().Caller()), outputs, b, positiveZeros)
 }
@@ -243,7 +243,7 @@ func (c *Convolution) checkBackwardDataArgs(op string, n int, gy, gx Maps) {
 // gb is nil if there is no bias.
 func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []float32) {
 	const op = "Convolution.BackwardWeights"
-	n := tensor.LastCut(op, cuts)
+	n := tensor.CheckedBatchSize(op, cuts)
 	c.checkBackwardWeightsArgs(op, n, Source{Maps: x}, gy, gw, gb)
 	c.algorithm.Backward(p.threadPool(), n, strips.Input{Maps: x.toInternal()}, strips.Input{Maps: gy.toInternal()}, cuts, gw, gb, strips.Sink{}, false)
 }
@@ -255,15 +255,15 @@ func (c *Convolution) checkBackwardWeightsArgs(op string, n int, x Source, gy Ma
 }
 
 func (c *Convolution) checkGradientLengths(op string, gw, gb []float32) {
-	tensor.Length(op, "gw", len(gw), c.shape.Weights())
+	tensor.CheckLength(op, "gw", len(gw), c.shape.Weights())
 	if gb != nil {
-		tensor.Length(op, "gb", len(gb), c.shape.O)
+		tensor.CheckLength(op, "gb", len(gb), c.shape.O)
 	}
 }
 
 func (c *Convolution) checkInput(op string, n int, x Source) {
 	x.checkSize(op, "x", n*c.shape.H*c.shape.W, c.shape.C)
-	if !x.Stored() && !c.algorithm.Strips() {
+	if !x.Stored() && !c.algorithm.SupportsStripFusion() {
 		panic("kernels: " + op + ": the algorithm " + c.Algorithm() + " needs an x that is stored")
 	}
 	if c.shape.KH*c.shape.KW > 1 && x.Stored() && x.Pitch != c.shape.C {

@@ -84,17 +84,19 @@ func newDilatedConvolution(s Conv, onlyDirect, mixed bool) *dilatedConvolution {
 	return d
 }
 
-func (*dilatedConvolution) Strips() bool               { return false }
-func (*dilatedConvolution) Fuses(tensor.Epilogue) bool { return false }
-func (d *dilatedConvolution) Share(from any)           { d.algorithm.Share(from.(*dilatedConvolution).algorithm) }
+func (*dilatedConvolution) SupportsStripFusion() bool            { return false }
+func (*dilatedConvolution) CanFuseEpilogue(tensor.Epilogue) bool { return false }
+func (d *dilatedConvolution) ShareWeights(from any) {
+	d.algorithm.ShareWeights(from.(*dilatedConvolution).algorithm)
+}
 
-func (d *dilatedConvolution) Multiplications() (int, int, int) {
-	forward, data, weights := d.algorithm.Multiplications()
+func (d *dilatedConvolution) MultiplyAddsPerExample() (int, int, int) {
+	forward, data, weights := d.algorithm.MultiplyAddsPerExample()
 	return d.inputToPhases.NumCopies() * forward, d.inputToPhases.NumCopies() * data, d.inputToPhases.NumCopies() * weights
 }
 
-func (d *dilatedConvolution) Bytes(cuts []int) int {
-	return d.algorithm.Bytes(d.phaseCuts(cuts)) + 4*cuts[len(cuts)-1]*(d.inputToPhases.FloatsPerExample()+d.outputToPhases.FloatsPerExample())
+func (d *dilatedConvolution) MemoryBytes(cuts []int) int {
+	return d.algorithm.MemoryBytes(d.phaseCuts(cuts)) + 4*cuts[len(cuts)-1]*(d.inputToPhases.FloatsPerExample()+d.outputToPhases.FloatsPerExample())
 }
 
 // phaseCuts converts micro-batch boundaries from examples to space-to-batch sub-images (phases). The
@@ -123,9 +125,9 @@ func (d *dilatedConvolution) Forward(p *threads.Pool, n int, x strips.Input, e t
 	for first := 0; first < n; first += examplesPerPass {
 		count := min(examplesPerPass, n-first)
 		in, out := d.phaseBuffers(count)
-		d.inputToPhases.Gather(p, count, x.Maps.From(first*d.shape.H*d.shape.W), in)
+		d.inputToPhases.Gather(p, count, x.Maps.FromPixel(first*d.shape.H*d.shape.W), in)
 		d.algorithm.Forward(p, count*d.inputToPhases.NumCopies(), strips.Input{Maps: in}, e, strips.Sink{Maps: out})
-		d.outputToPhases.Scatter(p, count, out, y.Maps.From(first*d.shape.OutH()*d.shape.OutW()), false)
+		d.outputToPhases.Scatter(p, count, out, y.Maps.FromPixel(first*d.shape.OutH()*d.shape.OutW()), false)
 	}
 }
 

@@ -64,7 +64,7 @@ func checkForwardFused(t *testing.T, s Conv, kind FusedKind, i int, divided bool
 	}
 	x, before, shortcut := maps(z.Floats, s.H*s.W, s.C, 0), maps(z.Floats, pixels, s.O, i%2*5), Maps{}
 	if i%4 != 2 {
-		shortcut = maps(z.Sparse, pixels, s.O, i%3)
+		shortcut = maps(z.FloatsWithTiesAndZeros, pixels, s.O, i%3)
 	}
 	if s.C == 128 { // so that a plan may skip zeros
 		clear(x.V[s.C:])
@@ -74,12 +74,12 @@ func checkForwardFused(t *testing.T, s Conv, kind FusedKind, i int, divided bool
 		p = newPool(t, 3)
 	}
 	l.inTwoPasses(newPool(t, 1), 1, x, shortcut, want)
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		got := before.clone()
 		c := NewConvolution(s, true)
 		c.Compact()
 		c.Pack(p, l.w, false)
 		c.ForwardFused(p, 1, x, l.b, l.activation, shortcut, got)
-		kerneltest.SameBits(t, name(s), got.V, want.V)
+		kerneltest.AssertSameBits(t, name(s), got.V, want.V)
 	})
 }

@@ -33,7 +33,7 @@ type groupedConvArgs struct {
 
 // newPerGroupConvolution plans the grouped convolution s. choose returns the algorithm for one group.
 func newPerGroupConvolution(s tensor.Conv, choose func(s tensor.Conv) algorithm) algorithm {
-	return &perGroupConvolution{groupShape: s.Group(), numGroups: s.Groups, chooseAlgorithm: choose, groupAlgorithms: []algorithm{choose(s.Group())}}
+	return &perGroupConvolution{groupShape: s.SingleGroupShape(), numGroups: s.Groups, chooseAlgorithm: choose, groupAlgorithms: []algorithm{choose(s.SingleGroupShape())}}
 }
 
 // planAllGroups returns the algorithm of each convolution group, and first creates the missing ones.
@@ -46,16 +46,18 @@ func (g *perGroupConvolution) planAllGroups() []algorithm {
 
 func (g *perGroupConvolution) Name() string { return g.groupAlgorithms[0].Name() }
 
-func (g *perGroupConvolution) Integers() (bool, bool, bool) { return g.groupAlgorithms[0].Integers() }
+func (g *perGroupConvolution) QuantisedPasses() (bool, bool, bool) {
+	return g.groupAlgorithms[0].QuantisedPasses()
+}
 
 // runAllGroups executes a call for every convolution group. If the groups divide well among the threads,
 // each thread takes whole groups. Otherwise the groups run one after another, each on all threads.
 func (g *perGroupConvolution) runAllGroups(p *threads.Pool, call groupedConvArgs) {
 	g.currentCall = call
 	n, threads := len(g.planAllGroups()), p.Threads()
-	if threads > 1 && n >= 4 && split.Balanced(n, threads) {
-		g.currentCall.groupPartition = split.Partition{N: n, Parts: min(n, threads)}
-		p.Run(g.currentCall.groupPartition.Parts, g)
+	if threads > 1 && n >= 4 && split.IsLoadBalanced(n, threads) {
+		g.currentCall.groupPartition = split.Partition{NumItems: n, NumParts: min(n, threads)}
+		p.Run(g.currentCall.groupPartition.NumParts, g)
 	} else {
 		for i := range n {
 			call.computeGroup(g, p, i)
@@ -66,7 +68,7 @@ func (g *perGroupConvolution) runAllGroups(p *threads.Pool, call groupedConvArgs
 
 // Do computes one task's range of convolution groups on the calling thread.
 func (g *perGroupConvolution) Do(th *threads.Thread, task int) {
-	for i := g.currentCall.groupPartition.From(task); i < g.currentCall.groupPartition.From(task+1); i++ {
+	for i := g.currentCall.groupPartition.PartStart(task); i < g.currentCall.groupPartition.PartStart(task+1); i++ {
 		g.currentCall.computeGroup(g, th.Alone(), i)
 	}
 }
@@ -76,7 +78,7 @@ func (g *perGroupConvolution) Pack(p *threads.Pool, w []float32, backward bool) 
 }
 
 func (g *perGroupConvolution) packGroup(p *threads.Pool, i int) {
-	g.groupAlgorithms[i].Pack(p, tensor.Plane(g.currentCall.weightsOrGradient, i, g.groupShape.Weights()), g.currentCall.packForBackward)
+	g.groupAlgorithms[i].Pack(p, tensor.NthSlice(g.currentCall.weightsOrGradient, i, g.groupShape.NumWeights()), g.currentCall.packForBackward)
 }
 
 func (g *perGroupConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
@@ -90,17 +92,17 @@ func (g *perGroupConvolution) forwardGroup(p *threads.Pool, i int) {
 	if e.Bias != nil {
 		e.Bias = e.Bias[i*g.groupShape.O:]
 	}
-	if e.Shortcut.V != nil {
-		e.Shortcut = e.Shortcut.Window(i * g.groupShape.O)
+	if e.Residual.V != nil {
+		e.Residual = e.Residual.ChannelWindow(i * g.groupShape.O)
 	}
-	g.groupAlgorithms[i].Forward(p, c.numExamples, strips.Input{Maps: c.x.Window(i * g.groupShape.C)}, e, strips.Sink{Maps: c.yOrGy.Window(i * g.groupShape.O)})
+	g.groupAlgorithms[i].Forward(p, c.numExamples, strips.Input{Maps: c.x.ChannelWindow(i * g.groupShape.C)}, e, strips.Sink{Maps: c.yOrGy.ChannelWindow(i * g.groupShape.O)})
 }
 
 func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
 	if n > 0 {
 		g.runAllGroups(p, groupedConvArgs{
 			computeGroup: (*perGroupConvolution).backwardGroup, numExamples: n, x: x.Maps, yOrGy: gy.Maps, gx: gx.Maps,
-			epilogue: tensor.Epilogue{Add: add}, microBatchCuts: cuts, weightsOrGradient: gw, gb: gb,
+			epilogue: tensor.Epilogue{Accumulate: add}, microBatchCuts: cuts, weightsOrGradient: gw, gb: gb,
 		})
 	}
 }
@@ -108,45 +110,45 @@ func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.Inpu
 func (g *perGroupConvolution) backwardGroup(p *threads.Pool, i int) {
 	c := g.currentCall
 	if c.weightsOrGradient != nil {
-		c.x, c.weightsOrGradient = c.x.Window(i*g.groupShape.C), tensor.Plane(c.weightsOrGradient, i, g.groupShape.Weights())
+		c.x, c.weightsOrGradient = c.x.ChannelWindow(i*g.groupShape.C), tensor.NthSlice(c.weightsOrGradient, i, g.groupShape.NumWeights())
 	}
 	if c.gb != nil {
-		c.gb = tensor.Plane(c.gb, i, g.groupShape.O)
+		c.gb = tensor.NthSlice(c.gb, i, g.groupShape.O)
 	}
 	if c.gx.V != nil {
-		c.gx = c.gx.Window(i * g.groupShape.C)
+		c.gx = c.gx.ChannelWindow(i * g.groupShape.C)
 	}
-	gy := strips.Input{Maps: c.yOrGy.Window(i * g.groupShape.O)}
-	g.groupAlgorithms[i].Backward(p, c.numExamples, strips.Input{Maps: c.x}, gy, c.microBatchCuts, c.weightsOrGradient, c.gb, strips.Sink{Maps: c.gx}, c.epilogue.Add)
+	gy := strips.Input{Maps: c.yOrGy.ChannelWindow(i * g.groupShape.O)}
+	g.groupAlgorithms[i].Backward(p, c.numExamples, strips.Input{Maps: c.x}, gy, c.microBatchCuts, c.weightsOrGradient, c.gb, strips.Sink{Maps: c.gx}, c.epilogue.Accumulate)
 }
 
-func (*perGroupConvolution) Strips() bool { return false }
+func (*perGroupConvolution) SupportsStripFusion() bool { return false }
 
-// Fuses reports whether the groups' algorithm can apply the epilogue e together with a residual addition.
+// CanFuseEpilogue reports whether the groups' algorithm can apply the epilogue e together with a residual addition.
 // It always requires the residual addition, because this type reports no output strips, so the caller
 // could not add the residual afterwards.
-func (g *perGroupConvolution) Fuses(e tensor.Epilogue) bool {
-	e.Shortcut.V = []float32{}
-	return g.groupAlgorithms[0].Fuses(e)
+func (g *perGroupConvolution) CanFuseEpilogue(e tensor.Epilogue) bool {
+	e.Residual.V = []float32{}
+	return g.groupAlgorithms[0].CanFuseEpilogue(e)
 }
 
-func (g *perGroupConvolution) Compact() {
+func (g *perGroupConvolution) PrepareForInference() {
 	for _, a := range g.planAllGroups() {
-		a.Compact()
+		a.PrepareForInference()
 	}
 }
 
-func (g *perGroupConvolution) Share(from any) {
+func (g *perGroupConvolution) ShareWeights(from any) {
 	for i, a := range g.planAllGroups() {
-		a.Share(from.(*perGroupConvolution).planAllGroups()[i])
+		a.ShareWeights(from.(*perGroupConvolution).planAllGroups()[i])
 	}
 }
 
-func (g *perGroupConvolution) Multiplications() (int, int, int) {
-	forward, data, weights := g.groupAlgorithms[0].Multiplications()
+func (g *perGroupConvolution) MultiplyAddsPerExample() (int, int, int) {
+	forward, data, weights := g.groupAlgorithms[0].MultiplyAddsPerExample()
 	return g.numGroups * forward, g.numGroups * data, g.numGroups * weights
 }
 
-func (g *perGroupConvolution) Bytes(cuts []int) int {
-	return g.numGroups * g.groupAlgorithms[0].Bytes(cuts)
+func (g *perGroupConvolution) MemoryBytes(cuts []int) int {
+	return g.numGroups * g.groupAlgorithms[0].MemoryBytes(cuts)
 }

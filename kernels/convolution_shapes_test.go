@@ -57,7 +57,7 @@ func TestLargeGroups(t *testing.T) {
 	} {
 		t.Run(name(s), func(t *testing.T) {
 			skip.Case(t, i < 2)
-			kerneltest.EachAssembly(t, func(t *testing.T) {
+			kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 				separate := newPerGroupConvolution(s.toInternal(), func(s tensor.Conv) algorithm { return direct.New(s, false) })
 				want := allDirections(newPool(t, 2), &Convolution{shape: s, algorithm: separate})
 				for _, threads := range []int{1, 3, 16} {
@@ -65,7 +65,7 @@ func TestLargeGroups(t *testing.T) {
 					if _, ok := c.algorithm.(*interleaved.GroupedConvolution); !ok {
 						t.Fatalf("the algorithm is a %T", c.algorithm)
 					}
-					kerneltest.SameBits(t, fmt.Sprint(threads, " threads"), allDirections(newPool(t, threads), c), want)
+					kerneltest.AssertSameBits(t, fmt.Sprint(threads, " threads"), allDirections(newPool(t, threads), c), want)
 				}
 			})
 		})
@@ -76,8 +76,8 @@ func TestLargeGroups(t *testing.T) {
 func allDirections(p *Pool, c *Convolution) []float32 {
 	const n = 5
 	z, s := kerneltest.Noise(1), c.shape
-	x, y, gx := Maps{z.Floats(n * s.In()), s.C}, Maps{kerneltest.Stale(n * s.Out()), s.O}, Maps{z.Floats(n * s.In()), s.C}
-	gw, gb := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
+	x, y, gx := Maps{z.Floats(n * s.In()), s.C}, Maps{kerneltest.NaNBuffer(n * s.Out()), s.O}, Maps{z.Floats(n * s.In()), s.C}
+	gw, gb := kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O)
 	c.Pack(p, z.Floats(s.Weights()), true)
 	c.Forward(p, n, x, z.Floats(s.O), false, y)
 	c.BackwardStrips(p, Source{Maps: x}, Source{Maps: y}, []int{0, 1, 1, 3, n}, gw, gb, Sink{Maps: gx}, true)
@@ -90,7 +90,7 @@ func TestFewOutputs(t *testing.T) {
 		{C: 2, H: 6, W: 45, O: 2, KH: 5, KW: 7, StrideH: 1, StrideW: 1, PadH: 1, PadW: 3},
 		{C: 1, H: 9, W: 131, O: 2, KH: 7, KW: 11, StrideH: 1, StrideW: 2, PadW: 4},
 	} {
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			if interleaved.NewImageBandConvolution(s.toInternal(), false, 100) == nil || interleaved.NewImageBandConvolution(s.toInternal(), true, 100) == nil {
 				t.Errorf("%+v has no bands", s)
 			}
@@ -117,12 +117,12 @@ func TestSkippedPaddingChangesNoBits(t *testing.T) {
 			referenceForward(s, 2, x, w, nil, false, y)
 			referenceBackwardWeights(s, x, gy, cuts, gw, nil)
 			want := withOneNaN(y.V, gw)
-			kerneltest.EachAssembly(t, func(t *testing.T) {
+			kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 				p, c, y, gw := newPool(t, 1), NewConvolution(s, true), gy.clone(), slices.Clone(w)
 				c.Pack(p, w, false)
 				c.Forward(p, 2, x, nil, false, y)
 				c.BackwardWeights(p, x, gy, cuts, gw, nil)
-				kerneltest.SameBits(t, fmt.Sprint(name(s), first), withOneNaN(y.V, gw), want)
+				kerneltest.AssertSameBits(t, fmt.Sprint(name(s), first), withOneNaN(y.V, gw), want)
 			})
 		}
 	}
@@ -141,7 +141,7 @@ func withOneNaN(values ...[]float32) []float32 {
 
 // oneGroup returns the convolution of one of the groups of s.
 func oneGroup(s Conv) Conv {
-	g := s.toInternal().Group()
+	g := s.toInternal().SingleGroupShape()
 	s.C, s.O, s.Groups = g.C, g.O, g.Groups
 	return s
 }

@@ -73,10 +73,10 @@ func pixel(m Maps, rows, cols, example, h, w, c int) float32 {
 // kernelSum adds up the products of taps kernel rows of run products each, as
 // the direct convolution does.
 func kernelSum(s termSum, taps, run int, product func(row, k int) (a, b float32)) float32 {
-	atMost := max(1, split.Piece/run)
+	atMost := max(1, split.MaxKBlockSize/run)
 	pieces, cuts := (taps+atMost-1)/atMost, 1
-	if run > split.Piece {
-		pieces, cuts = taps, (run+split.Piece-1)/split.Piece
+	if run > split.MaxKBlockSize {
+		pieces, cuts = taps, (run+split.MaxKBlockSize-1)/split.MaxKBlockSize
 	}
 	for i := range pieces {
 		for j := range cuts {
@@ -174,17 +174,17 @@ func pixelSum(s Conv, low, high int, product func(example, oh, ow int) (a, b flo
 			sum.part = isa.FMA(a, b, sum.part)
 			last := p+1 == area
 			switch {
-			case area <= split.Piece:
-				if last && (example+1 == high || (example+1-low)%(split.Piece/area) == 0) {
+			case area <= split.MaxKBlockSize:
+				if last && (example+1 == high || (example+1-low)%(split.MaxKBlockSize/area) == 0) {
 					sum.cut()
 				}
-			case width <= split.Piece:
-				rows := split.Piece / width
+			case width <= split.MaxKBlockSize:
+				rows := split.MaxKBlockSize / width
 				pieces := (s.OutH() + rows - 1) / rows
 				if next := (p + 1) / width; (p+1)%width == 0 && isBound(next, s.OutH(), pieces) {
 					sum.cut()
 				}
-			case isBound(p%width+1, width, (width+split.Piece-1)/split.Piece):
+			case isBound(p%width+1, width, (width+split.MaxKBlockSize-1)/split.MaxKBlockSize):
 				sum.cut()
 			}
 		}
@@ -311,43 +311,43 @@ func checkAlgorithm(t *testing.T, s Conv, n int, seed uint32, reference convolut
 	reference = reference.inGroups()
 	z := kerneltest.Noise(seed)
 	extra := int(seed % 3 * 5)
-	x, w, b := maps(z.Sparse, n*s.H*s.W, s.C, 0), z.Floats(s.Weights()), z.Floats(s.O)
+	x, w, b := maps(z.FloatsWithTiesAndZeros, n*s.H*s.W, s.C, 0), z.Floats(s.Weights()), z.Floats(s.O)
 	if s.KH*s.KW == 1 {
-		x = maps(z.Sparse, n*s.H*s.W, s.C, extra)
+		x = maps(z.FloatsWithTiesAndZeros, n*s.H*s.W, s.C, extra)
 	}
 	gy := maps(z.Floats, n*s.OutH()*s.OutW(), s.O, extra)
 	y0 := maps(z.Floats, n*s.OutH()*s.OutW(), s.O, extra)
 	gx0 := maps(z.Floats, n*s.H*s.W, s.C, extra)
 	y, yPlain, gx, gxAdd := y0.clone(), y0.clone(), gx0.clone(), gx0.clone()
-	gw, gb, cuts := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O), kerneltest.CutsFrom(n, seed)
+	gw, gb, cuts := kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O), kerneltest.RandomMicroBatchCuts(n, seed)
 	reference.forward(s, n, x, w, b, true, y)
 	reference.forward(s, n, x, w, nil, false, yPlain)
 	reference.backwardData(s, n, gy, w, gx, false)
 	reference.backwardData(s, n, gy, w, gxAdd, true)
 	reference.backwardWeights(s, x, gy, cuts, gw, gb)
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, threads := range kerneltest.ThreadCounts() {
 			p := NewPool(threads)
 			c := reference.plan(s)
 			c.Pack(p, w, true)
 			got := y0.clone()
 			c.Forward(p, n, x, b, true, got)
-			kerneltest.SameBits(t, "y", got.V, y.V)
+			kerneltest.AssertSameBits(t, "y", got.V, y.V)
 			got = y0.clone()
 			c.Forward(p, n, x, nil, false, got)
-			kerneltest.SameBits(t, "y without bias", got.V, yPlain.V)
+			kerneltest.AssertSameBits(t, "y without bias", got.V, yPlain.V)
 			got = gx0.clone()
 			c.BackwardData(p, n, gy, got, false)
-			kerneltest.SameBits(t, "gx", got.V, gx.V)
+			kerneltest.AssertSameBits(t, "gx", got.V, gx.V)
 			got = gx0.clone()
 			c.BackwardData(p, n, gy, got, true)
-			kerneltest.SameBits(t, "gx added", got.V, gxAdd.V)
-			gotW, gotB := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
+			kerneltest.AssertSameBits(t, "gx added", got.V, gxAdd.V)
+			gotW, gotB := kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O)
 			c.BackwardWeights(p, x, gy, cuts, gotW, gotB)
-			kerneltest.SameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
-			kerneltest.SameBits(t, "gb", gotB, gb)
+			kerneltest.AssertSameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
+			kerneltest.AssertSameBits(t, "gb", gotB, gb)
 			c.BackwardWeights(p, x, gy, cuts, gotW, nil)
-			kerneltest.SameBits(t, "gw without bias", gotW, gw)
+			kerneltest.AssertSameBits(t, "gw without bias", gotW, gw)
 			p.Close()
 		}
 	})
@@ -361,7 +361,7 @@ func TestLargeConvolutions(t *testing.T) {
 		const n = 4
 		z, cuts, kernel := kerneltest.Noise(1), []int{0, 1, 2, 3, n}, s.KH*s.KW
 		x, gy, w := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}, z.Floats(s.Weights())
-		y, gx, gw, gb := Maps{kerneltest.Stale(len(gy.V)), s.O}, Maps{kerneltest.Stale(len(x.V)), s.C}, kerneltest.Stale(len(w)), kerneltest.Stale(s.O)
+		y, gx, gw, gb := Maps{kerneltest.NaNBuffer(len(gy.V)), s.O}, Maps{kerneltest.NaNBuffer(len(x.V)), s.C}, kerneltest.NaNBuffer(len(w)), kerneltest.NaNBuffer(s.O)
 		p, c := newPool(t, 4), NewConvolution(s, true)
 		c.Pack(p, w, true)
 		c.Forward(p, n, x, nil, false, y)
@@ -370,18 +370,18 @@ func TestLargeConvolutions(t *testing.T) {
 
 		output, channel := s, s
 		output.O, channel.C = 1, 1
-		wantY, wantX, wantW, wantB := y.clone(), gx.clone(), kerneltest.Stale(s.C*kernel), kerneltest.Stale(1)
+		wantY, wantX, wantW, wantB := y.clone(), gx.clone(), kerneltest.NaNBuffer(s.C*kernel), kerneltest.NaNBuffer(1)
 		var ofChannel []float32
 		for o := range s.O {
-			ofChannel = append(ofChannel, tensor.Plane(w, (o+1)*s.C-1, kernel)...)
+			ofChannel = append(ofChannel, tensor.NthSlice(w, (o+1)*s.C-1, kernel)...)
 		}
-		referenceForward(output, n, x, tensor.Plane(w, s.O-1, s.C*kernel), nil, false, wantY.Window(s.O-1))
+		referenceForward(output, n, x, tensor.NthSlice(w, s.O-1, s.C*kernel), nil, false, wantY.Window(s.O-1))
 		referenceBackwardData(channel, n, gy, ofChannel, wantX.Window(s.C-1), false)
 		referenceBackwardWeights(output, x, gy.Window(s.O-1), cuts, wantW, wantB)
-		kerneltest.SameBits(t, name(s)+" y", y.V, wantY.V)
-		kerneltest.SameBits(t, name(s)+" gx", gx.V, wantX.V)
-		kerneltest.SameBits(t, name(s)+" gw", tensor.Plane(gw, s.O-1, s.C*kernel), wantW)
-		kerneltest.SameBits(t, name(s)+" gb", gb[s.O-1:], wantB)
+		kerneltest.AssertSameBits(t, name(s)+" y", y.V, wantY.V)
+		kerneltest.AssertSameBits(t, name(s)+" gx", gx.V, wantX.V)
+		kerneltest.AssertSameBits(t, name(s)+" gw", tensor.NthSlice(gw, s.O-1, s.C*kernel), wantW)
+		kerneltest.AssertSameBits(t, name(s)+" gb", gb[s.O-1:], wantB)
 	}
 }
 
@@ -419,10 +419,10 @@ func checkManyThreads(t *testing.T, s Conv) {
 		z, n := kerneltest.Noise(1), cuts[len(cuts)-1]
 		x, gy, w := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}, z.Floats(s.Weights())
 		gradients := func(threads int, c *Convolution) []float32 {
-			p, gw, gx := newPool(t, threads), kerneltest.Stale(len(w)), Maps{kerneltest.Stale(len(x.V)), s.C}
+			p, gw, gx := newPool(t, threads), kerneltest.NaNBuffer(len(w)), Maps{kerneltest.NaNBuffer(len(x.V)), s.C}
 			var gb []float32
 			if !s.NoBias {
-				gb = kerneltest.Stale(s.O)
+				gb = kerneltest.NaNBuffer(s.O)
 			}
 			c.Pack(p, w, true)
 			c.BackwardStrips(p, Source{Maps: x}, Source{Maps: gy}, cuts, gw, gb, Sink{Maps: gx}, false)
@@ -430,9 +430,9 @@ func checkManyThreads(t *testing.T, s Conv) {
 		}
 		want := gradients(1, NewConvolution(s, false))
 		for _, threads := range []int{2, 7, 16, 64} {
-			kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
+			kerneltest.AssertSameBits(t, fmt.Sprint(name(s), cuts, threads), gradients(threads, NewConvolution(s, false)), want)
 			if winograd.IsFasterThanDirect(s.toInternal()) {
-				kerneltest.SameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
+				kerneltest.AssertSameBits(t, fmt.Sprint(name(s), cuts, threads, "small"), gradients(threads, newWinogradPlan(s, false, true)), want)
 			}
 		}
 	}

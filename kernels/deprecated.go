@@ -25,7 +25,7 @@ func (s SGD) optimizerSlots(op string, params, velocity []float32) [][]float32 {
 	if s.Momentum == 0 {
 		return nil
 	}
-	tensor.Length(op, "velocity", len(velocity), len(params))
+	tensor.CheckLength(op, "velocity", len(velocity), len(params))
 	return [][]float32{velocity}
 }
 
@@ -35,7 +35,7 @@ func (s SGD) optimizerSlots(op string, params, velocity []float32) [][]float32 {
 // Deprecated: use Apply.
 func Update(p *Pool, s SGD, params, velocity, grad []float32) {
 	const op = "Update"
-	tensor.Length(op, "grad", len(grad), len(params))
+	tensor.CheckLength(op, "grad", len(grad), len(params))
 	slots := s.optimizerSlots(op, params, velocity)
 	if p == nil {
 		Apply(s, s.scalars(), params, slots, 0, grad)

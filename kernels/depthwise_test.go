@@ -27,28 +27,28 @@ type doubling struct {
 	started atomic.Bool
 }
 
-func (d *doubling) Fill(_ *threads.Thread, dst tensor.Maps, s strips.Strip) {
-	for q := range s.Pixels {
-		for c := range s.Channels {
-			dst.V[q*dst.Pitch+c] = 2 * d.V[(s.Pixel+q)*d.Pitch+s.Channel+c]
+func (d *doubling) ComputeStrip(_ *threads.Thread, dst tensor.Maps, s strips.Strip) {
+	for q := range s.NumPixels {
+		for c := range s.NumChannels {
+			dst.V[q*dst.Pitch+c] = 2 * d.V[(s.FirstPixel+q)*d.Pitch+s.FirstChannel+c]
 		}
 	}
 }
 
-func (d *doubling) source() Source { return Source{d.Maps, strips.Input{Formula: d}} }
+func (d *doubling) source() Source { return Source{d.Maps, strips.Input{LazyProducer: d}} }
 
-func (d *doubling) Begin() {
+func (d *doubling) OnSamplesWritten() {
 	d.begun()
 	d.started.Store(true)
 }
 
-func (d *doubling) Finished(_ *threads.Thread, s strips.Strip) {
+func (d *doubling) OnStripFinished(_ *threads.Thread, s strips.Strip) {
 	if !d.started.Load() {
 		panic("a report before begin")
 	}
-	for q := range s.Pixels {
-		for c := range s.Channels {
-			d.V[(s.Pixel+q)*d.Pitch+s.Channel+c] *= -1
+	for q := range s.NumPixels {
+		for c := range s.NumChannels {
+			d.V[(s.FirstPixel+q)*d.Pitch+s.FirstChannel+c] *= -1
 		}
 	}
 }
@@ -56,13 +56,13 @@ func (d *doubling) Finished(_ *threads.Thread, s strips.Strip) {
 // checkDepthwiseStrips compares sources, sinks and both gradients in one call with the definition.
 func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int) {
 	z, in, out, add := kerneltest.Noise(seed), n*s.H*s.W, n*s.OutH()*s.OutW(), seed%2 == 0
-	x, gy := doubling{Maps: maps(z.Sparse, in, s.C, 0)}, doubling{Maps: maps(z.Floats, out, s.C, int(seed%3))}
-	w, b, cuts := z.Floats(s.Weights()), z.Floats(s.C), kerneltest.CutsFrom(n, seed)
+	x, gy := doubling{Maps: maps(z.FloatsWithTiesAndZeros, in, s.C, 0)}, doubling{Maps: maps(z.Floats, out, s.C, int(seed%3))}
+	w, b, cuts := z.Floats(s.Weights()), z.Floats(s.C), kerneltest.RandomMicroBatchCuts(n, seed)
 	w[0] = float32(math.Inf(1)) // shows whether the zeros around the image count
 	y0, gx0 := maps(z.Floats, out, s.C, int(seed%4)), maps(z.Floats, in, s.C, int(seed%5))
-	x2, gy2, gw, gb := x.clone(), gy.clone(), kerneltest.Stale(len(w)), kerneltest.Stale(s.C)
-	x.Fill(nil, x2.toInternal(), strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
-	gy.Fill(nil, gy2.toInternal(), strips.Strip{Pixel: 0, Pixels: out, Channel: 0, Channels: s.C})
+	x2, gy2, gw, gb := x.clone(), gy.clone(), kerneltest.NaNBuffer(len(w)), kerneltest.NaNBuffer(s.C)
+	x.ComputeStrip(nil, x2.toInternal(), strips.Strip{FirstPixel: 0, NumPixels: in, FirstChannel: 0, NumChannels: s.C})
+	gy.ComputeStrip(nil, gy2.toInternal(), strips.Strip{FirstPixel: 0, NumPixels: out, FirstChannel: 0, NumChannels: s.C})
 	y, gx := doubling{Maps: y0.clone()}, doubling{Maps: gx0.clone()}
 	reference := convolutionReference{nil, referenceForward, referenceBackwardData, referenceBackwardWeights}.inGroups()
 	reference.forward(s, n, x2, w, b, false, y.Maps)
@@ -72,27 +72,27 @@ func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int)
 	samples = slices.Compact(samples)
 	y.started.Store(true)
 	gx.started.Store(true)
-	y.Finished(nil, strips.Strip{Pixel: 0, Pixels: out, Channel: 0, Channels: s.C})
-	gx.Finished(nil, strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
+	y.OnStripFinished(nil, strips.Strip{FirstPixel: 0, NumPixels: out, FirstChannel: 0, NumChannels: s.C})
+	gx.OnStripFinished(nil, strips.Strip{FirstPixel: 0, NumPixels: in, FirstChannel: 0, NumChannels: s.C})
 	same := func(t *testing.T, what string, got, want []float32) {
-		kerneltest.SameBits(t, fmt.Sprintf("%s of %+v×%d, seed %d", what, s, n, seed), oneNaN(got), oneNaN(want))
+		kerneltest.AssertSameBits(t, fmt.Sprintf("%s of %+v×%d, seed %d", what, s, n, seed), oneNaN(got), oneNaN(want))
 	}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		p, d := newPool(t, threads), NewConvolution(s, false)
 		d.Pack(p, w, true)
 		got := &doubling{Maps: y0.clone()}
 		got.begun = func() {
 			for _, q := range samples {
-				same(t, "a sample", got.toInternal().From(q).V[:s.C], plain.toInternal().From(q).V[:s.C])
+				same(t, "a sample", got.toInternal().FromPixel(q).V[:s.C], plain.toInternal().FromPixel(q).V[:s.C])
 			}
 		}
-		d.ForwardStrips(p, n, x.source(), b, false, Sink{got.Maps, strips.Sink{Samples: samples, Listener: got}})
+		d.ForwardStrips(p, n, x.source(), b, false, Sink{got.Maps, strips.Sink{SamplePixels: samples, Listener: got}})
 		same(t, "y", got.V, y.V)
 		got = &doubling{Maps: gx0.clone(), begun: func() {}}
-		gotW, gotB := kerneltest.Stale(len(w)), kerneltest.Stale(s.C)
+		gotW, gotB := kerneltest.NaNBuffer(len(w)), kerneltest.NaNBuffer(s.C)
 		d.BackwardStrips(p, x.source(), gy.source(), cuts, gotW, gotB, Sink{got.Maps, strips.Sink{Listener: got}}, add)
 		if threads > 1 && !got.started.Swap(true) { // threads that divide the channels leave all to the listener's owner
-			got.Finished(nil, strips.Strip{Pixel: 0, Pixels: in, Channel: 0, Channels: s.C})
+			got.OnStripFinished(nil, strips.Strip{FirstPixel: 0, NumPixels: in, FirstChannel: 0, NumChannels: s.C})
 		}
 		same(t, "gx", got.V, gx.V)
 		same(t, "gw", gotW, gw)

@@ -16,7 +16,7 @@ const elementBound = 2e-6
 // many pixels and channels they have.
 func goldenMaps(p *Pool, c golden.Case, name string) (m Maps, pixels, channels int) {
 	v, d := c.F32(name), c.Dims(name)
-	m = Maps{kerneltest.Stale(len(v)), d[1]}
+	m = Maps{kerneltest.NaNBuffer(len(v)), d[1]}
 	NCHWToMaps(p, d[0], d[1], len(v)/d[0]/d[1], v, m)
 	return m, len(v) / d[1], d[1]
 }
@@ -24,7 +24,7 @@ func goldenMaps(p *Pool, c golden.Case, name string) (m Maps, pixels, channels i
 // nearMaps compares maps with a tensor of a case.
 func nearMaps(t *testing.T, p *Pool, c golden.Case, name string, m Maps) {
 	t.Helper()
-	d, v := c.Dims(name), kerneltest.Stale(len(m.V))
+	d, v := c.Dims(name), kerneltest.NaNBuffer(len(m.V))
 	MapsToNCHW(p, d[0], d[1], len(v)/d[0]/d[1], m, v)
 	c.Near(t, name, v, elementBound)
 }
@@ -40,7 +40,7 @@ func goldenPool(c golden.Case) (s Pool2D, n int) {
 // eachGoldenElement runs f for each case that matches, with each implementation.
 func eachGoldenElement(t *testing.T, pattern string, f func(t *testing.T, p *Pool, c golden.Case)) {
 	golden.Each(t, pattern, func(t *testing.T, c golden.Case) {
-		kerneltest.EachImpl(t, func(t *testing.T) { f(t, newPool(t, 2), c) })
+		kerneltest.EachISA(t, func(t *testing.T) { f(t, newPool(t, 2), c) })
 	})
 }
 
@@ -49,7 +49,7 @@ func TestGoldenMaxPool(t *testing.T) {
 		s, n := goldenPool(c)
 		x, _, _ := goldenMaps(p, c, "x")
 		gy, _, _ := goldenMaps(p, c, "gy")
-		y, arg := Maps{kerneltest.Stale(n * s.Out()), s.C}, make([]uint8, n*s.Out())
+		y, arg := Maps{kerneltest.NaNBuffer(n * s.Out()), s.C}, make([]uint8, n*s.Out())
 		MaxPoolForward(p, s, n, x, y, arg)
 		nearMaps(t, p, c, "y", y)
 		MaxPoolBackward(p, s, n, gy, arg, x, false)
@@ -76,7 +76,7 @@ func TestGoldenGlobalAvgPool(t *testing.T) {
 func checkGoldenAvgPool(t *testing.T, p *Pool, s Pool2D, n int, c golden.Case) {
 	x, _, _ := goldenMaps(p, c, "x")
 	gy, _, _ := goldenMaps(p, c, "gy")
-	y := Maps{kerneltest.Stale(n * s.Out()), s.C}
+	y := Maps{kerneltest.NaNBuffer(n * s.Out()), s.C}
 	AvgPoolForward(p, s, n, x, y)
 	nearMaps(t, p, c, "y", y)
 	AvgPoolBackward(p, s, n, gy, x, false)
@@ -102,7 +102,7 @@ func TestGoldenLRN(t *testing.T) {
 		l := LRN{int(c.Float("size")), float32(c.Float("alpha")), float32(c.Float("beta")), float32(c.Float("k"))}
 		x, pixels, channels := goldenMaps(p, c, "x")
 		g, _, _ := goldenMaps(p, c, "gy")
-		y := Maps{kerneltest.Stale(pixels * channels), channels}
+		y := Maps{kerneltest.NaNBuffer(pixels * channels), channels}
 		LRNForward(p, l, pixels, channels, x, y)
 		nearMaps(t, p, c, "y", y)
 		LRNBackward(p, l, pixels, channels, x, g, g)
@@ -133,7 +133,7 @@ func TestGoldenCrossEntropy(t *testing.T) {
 		for _, l := range c.I64("labels") {
 			labels = append(labels, int32(l))
 		}
-		losses, gx := make([]float64, n), kerneltest.Stale(n*classes)
+		losses, gx := make([]float64, n), kerneltest.NaNBuffer(n*classes)
 		loss, smoothed := SoftmaxCrossEntropy, c.Meta["label_smoothing"] != nil
 		if smoothed {
 			loss = SmoothedCrossEntropy(float32(c.Float("label_smoothing")))

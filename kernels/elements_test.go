@@ -21,15 +21,15 @@ func eachThreads(f func(p *Pool)) {
 
 // eachImplAndThreads runs f with every implementation and several numbers of threads.
 func eachImplAndThreads(t *testing.T, f func(t *testing.T, p *Pool)) {
-	kerneltest.EachImpl(t, func(t *testing.T) { eachThreads(func(p *Pool) { f(t, p) }) })
+	kerneltest.EachISA(t, func(t *testing.T) { eachThreads(func(p *Pool) { f(t, p) }) })
 }
 
 // mapsOf returns maps of pixels × c in the middle of wider ones, unless dense,
 // with v's elements.
 func mapsOf(v []float32, pixels, c int, dense bool) Maps {
-	m := Maps{kerneltest.Stale(pixels * c), c}
+	m := Maps{kerneltest.NaNBuffer(pixels * c), c}
 	if !dense {
-		m = Maps{kerneltest.Stale(pixels * (c + 7)), c + 7}.Window(3)
+		m = Maps{kerneltest.NaNBuffer(pixels * (c + 7)), c + 7}.Window(3)
 	}
 	for i := range len(v) / c {
 		copy(m.V[i*m.Pitch:], v[i*c:][:c])
@@ -61,17 +61,17 @@ var activations = []struct {
 	f, df    func(a, b float32) float32
 	exact    func(x float64) float64
 }{
-	{"ReLU", ReLUForward, ReLUBackward, elementwise.ReLUOf, elementwise.ReLUBackward, func(x float64) float64 { return max(x, 0) }},
-	{"sigmoid", SigmoidForward, SigmoidBackward, elementwise.SigmoidOf, elementwise.SigmoidBackward, func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }},
-	{"tanh", TanhForward, TanhBackward, elementwise.TanhOf, elementwise.TanhBackward, math.Tanh},
-	{"scaled tanh", ScaledTanhForward, ScaledTanhBackward, elementwise.ScaledTanhOf, elementwise.ScaledTanhBackward, func(x float64) float64 { return 1.7159 * math.Tanh(2*x/3) }},
+	{"ReLU", ReLUForward, ReLUBackward, elementwise.ReLUForward, elementwise.ReLUBackward, func(x float64) float64 { return max(x, 0) }},
+	{"sigmoid", SigmoidForward, SigmoidBackward, elementwise.SigmoidForward, elementwise.SigmoidBackward, func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }},
+	{"tanh", TanhForward, TanhBackward, elementwise.TanhForward, elementwise.TanhBackward, math.Tanh},
+	{"scaled tanh", ScaledTanhForward, ScaledTanhBackward, elementwise.ScaledTanhForward, elementwise.ScaledTanhBackward, func(x float64) float64 { return 1.7159 * math.Tanh(2*x/3) }},
 }
 
 func TestActivations(t *testing.T) {
 	for _, size := range [][2]int{{1, 1}, {3, 5}, {7, 16}, {5, 37}, {1, 3 * threads.TaskFloats}, {threads.TaskFloats/20 + 3, 40}} {
 		t.Run(name(size), func(t *testing.T) {
 			skip.Case(t, size[0]*size[1] < threads.TaskFloats, skip.Emulation, skip.PureGo)
-			kerneltest.EachImpl(t, func(t *testing.T) { checkActivations(t, size[0], size[1], uint32(size[0])) })
+			kerneltest.EachISA(t, func(t *testing.T) { checkActivations(t, size[0], size[1], uint32(size[0])) })
 		})
 	}
 }
@@ -83,7 +83,7 @@ func FuzzActivations(f *testing.F) {
 		if pixels < 1 || c < 1 || pixels > 1000 || c > 1000 {
 			t.Skip()
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) { checkActivations(t, pixels, c, seed) })
+		kerneltest.EachISA(t, func(t *testing.T) { checkActivations(t, pixels, c, seed) })
 	})
 }
 
@@ -107,14 +107,14 @@ func checkActivations(t *testing.T, pixels, c int, seed uint32) {
 			for _, dense := range []bool{true, false} {
 				in, out := mapsOf(x, pixels, c, dense), mapsOf(nil, pixels, c, dense)
 				op.forward(p, pixels, c, in, out)
-				kerneltest.SameBits(t, op.name, out.floats(pixels, c), y)
+				kerneltest.AssertSameBits(t, op.name, out.floats(pixels, c), y)
 				op.forward(p, pixels, c, in, in)
-				kerneltest.SameBits(t, op.name+" in place", in.floats(pixels, c), y)
+				kerneltest.AssertSameBits(t, op.name+" in place", in.floats(pixels, c), y)
 				g, g2 := mapsOf(gy, pixels, c, dense), mapsOf(nil, pixels, c, !dense)
 				op.backward(p, pixels, c, out, g, g2)
-				kerneltest.SameBits(t, op.name+" gx", g2.floats(pixels, c), gx)
+				kerneltest.AssertSameBits(t, op.name+" gx", g2.floats(pixels, c), gx)
 				op.backward(p, pixels, c, out, g, g)
-				kerneltest.SameBits(t, op.name+" gx in place", g.floats(pixels, c), gx)
+				kerneltest.AssertSameBits(t, op.name+" gx in place", g.floats(pixels, c), gx)
 			}
 		})
 	}
@@ -159,32 +159,32 @@ func TestActivationLimits(t *testing.T) {
 		f       func(a, b float32) float32
 		x, want float32
 	}{
-		{elementwise.SigmoidOf, inf, 1},
-		{elementwise.SigmoidOf, -inf, 0},
-		{elementwise.SigmoidOf, 0, 0.5},
-		{elementwise.SigmoidOf, awkward[1], 0.5},
-		{elementwise.SigmoidOf, -88.5, 0},
-		{elementwise.SigmoidOf, -105, 0},
-		{elementwise.SigmoidOf, 17.4, 1},
-		{elementwise.SigmoidOf, 500, 1},
-		{elementwise.TanhOf, inf, 1},
-		{elementwise.TanhOf, -inf, -1},
-		{elementwise.TanhOf, 0, 0},
-		{elementwise.TanhOf, awkward[1], awkward[1]},
-		{elementwise.TanhOf, 1e-45, 1e-45},
-		{elementwise.TanhOf, -1e-39, -1e-39},
-		{elementwise.ScaledTanhOf, inf, 1.7159},
-		{elementwise.ScaledTanhOf, -inf, -1.7159},
-		{elementwise.ScaledTanhOf, awkward[1], awkward[1]},
-		{elementwise.ReLUOf, awkward[1], awkward[1]},
-		{elementwise.ReLUOf, -1, 0},
+		{elementwise.SigmoidForward, inf, 1},
+		{elementwise.SigmoidForward, -inf, 0},
+		{elementwise.SigmoidForward, 0, 0.5},
+		{elementwise.SigmoidForward, awkward[1], 0.5},
+		{elementwise.SigmoidForward, -88.5, 0},
+		{elementwise.SigmoidForward, -105, 0},
+		{elementwise.SigmoidForward, 17.4, 1},
+		{elementwise.SigmoidForward, 500, 1},
+		{elementwise.TanhForward, inf, 1},
+		{elementwise.TanhForward, -inf, -1},
+		{elementwise.TanhForward, 0, 0},
+		{elementwise.TanhForward, awkward[1], awkward[1]},
+		{elementwise.TanhForward, 1e-45, 1e-45},
+		{elementwise.TanhForward, -1e-39, -1e-39},
+		{elementwise.ScaledTanhForward, inf, 1.7159},
+		{elementwise.ScaledTanhForward, -inf, -1.7159},
+		{elementwise.ScaledTanhForward, awkward[1], awkward[1]},
+		{elementwise.ReLUForward, awkward[1], awkward[1]},
+		{elementwise.ReLUForward, -1, 0},
 	} {
-		kerneltest.SameBits(t, "limit", []float32{c.f(c.x, 0)}, []float32{c.want})
+		kerneltest.AssertSameBits(t, "limit", []float32{c.f(c.x, 0)}, []float32{c.want})
 	}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		p := newPool(t, 1)
 		for _, op := range activations {
-			m := Maps{kerneltest.Stale(32), 32}
+			m := Maps{kerneltest.NaNBuffer(32), 32}
 			op.forward(p, 1, 32, m, m)
 			for i, v := range m.V {
 				if v == v {
@@ -198,12 +198,12 @@ func TestActivationLimits(t *testing.T) {
 func TestReLUGradientAtEdges(t *testing.T) {
 	y := []float32{0, awkward[1], -1, 1e-45, float32(math.Inf(1)), float32(math.NaN())}
 	for i, want := range []float32{0, 0, 0, 7, 7, 0} {
-		kerneltest.SameBits(t, "gx", []float32{elementwise.ReLUBackward(y[i], 7)}, []float32{want})
+		kerneltest.AssertSameBits(t, "gx", []float32{elementwise.ReLUBackward(y[i], 7)}, []float32{want})
 	}
 }
 
 func TestAddAndCopyMaps(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, size := range [][2]int{{1, 1}, {6, 5}, {9, 48}, {3, 2*threads.TaskFloats + 5}} {
 			pixels, c := size[0], size[1]
 			z := kerneltest.Noise(pixels)
@@ -216,9 +216,9 @@ func TestAddAndCopyMaps(t *testing.T) {
 				for _, dense := range []bool{true, false} {
 					in, out := mapsOf(x, pixels, c, dense), mapsOf(y, pixels, c, false)
 					AddMaps(p, pixels, c, in, out)
-					kerneltest.SameBits(t, "sum", out.floats(pixels, c), sum)
+					kerneltest.AssertSameBits(t, "sum", out.floats(pixels, c), sum)
 					CopyMaps(p, pixels, c, in, out)
-					kerneltest.SameBits(t, "copy", out.floats(pixels, c), x)
+					kerneltest.AssertSameBits(t, "copy", out.floats(pixels, c), x)
 				}
 			})
 		}
@@ -226,7 +226,7 @@ func TestAddAndCopyMaps(t *testing.T) {
 }
 
 func TestTransposition(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, size := range [][3]int{{1, 1, 1}, {2, 3, 50}, {3, 37, 19}, {2, 256, 33}, {1, 5, 7000}, {2, 1, 30}, {2, 48, 1}} {
 			checkTransposition(t, size[0], size[1], size[2])
 		}
@@ -240,7 +240,7 @@ func FuzzTransposition(f *testing.F) {
 		if min(n, c, pixels) < 1 || max(n, c, pixels) > 1000 || n*c*pixels > 1e5 {
 			t.Skip()
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) { checkTransposition(t, n, c, pixels) })
+		kerneltest.EachISA(t, func(t *testing.T) { checkTransposition(t, n, c, pixels) })
 	})
 }
 
@@ -254,17 +254,17 @@ func checkTransposition(t *testing.T, n, c, pixels int) {
 	}
 	eachThreads(func(p *Pool) {
 		for _, dense := range []bool{true, false} {
-			m, back := mapsOf(nil, n*pixels, c, dense), kerneltest.Stale(len(x))
+			m, back := mapsOf(nil, n*pixels, c, dense), kerneltest.NaNBuffer(len(x))
 			NCHWToMaps(p, n, c, pixels, x, m)
-			kerneltest.SameBits(t, "maps", m.floats(n*pixels, c), want)
+			kerneltest.AssertSameBits(t, "maps", m.floats(n*pixels, c), want)
 			MapsToNCHW(p, n, c, pixels, m, back)
-			kerneltest.SameBits(t, "back", back, x)
+			kerneltest.AssertSameBits(t, "back", back, x)
 		}
 	})
 }
 
 func TestDropout(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, n := range []int{1, 16, 77, threads.TaskFloats + 35} {
 			z := kerneltest.Noise(n)
 			x, keep := z.Floats(n), make([]uint8, n)
@@ -280,35 +280,35 @@ func TestDropout(t *testing.T) {
 				}
 			}
 			eachThreads(func(p *Pool) {
-				y := kerneltest.Stale(n)
+				y := kerneltest.NaNBuffer(n)
 				Dropout(p, 0.3, keep, x, y)
-				kerneltest.SameBits(t, "y", y, want)
+				kerneltest.AssertSameBits(t, "y", y, want)
 				copy(y, x)
 				Dropout(p, 0.3, keep, y, y)
-				kerneltest.SameBits(t, "y in place", y, want)
+				kerneltest.AssertSameBits(t, "y in place", y, want)
 			})
 		}
 	})
 }
 
 func TestDivide(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, n := range []int{0, 1, 16, 75, threads.TaskFloats + 33} {
 			z := kerneltest.Noise(n)
-			x, got, want := z.Floats(n), kerneltest.Stale(n), kerneltest.Stale(n)
+			x, got, want := z.Floats(n), kerneltest.NaNBuffer(n), kerneltest.NaNBuffer(n)
 			for _, by := range []float32{3, 32, 1e-30} {
 				for i := range x {
 					want[i] = x[i] / by
 				}
 				Divide(x, got, by)
-				kerneltest.SameBits(t, "quotients", got, want)
+				kerneltest.AssertSameBits(t, "quotients", got, want)
 			}
 		}
 	})
 }
 
 func TestUpdate(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for i, s := range []SGD{
 			{LR: 0.1, Scale: 1},
 			{LR: 0.1, Decay: 0.01, Scale: 0.7},
@@ -332,14 +332,14 @@ func FuzzUpdate(f *testing.F) {
 		if n < 1 || n > 1000 || lr-lr != 0 || momentum-momentum != 0 || decay-decay != 0 || scale-scale != 0 {
 			t.Skip()
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) { checkUpdate(t, s, n, seed) })
+		kerneltest.EachISA(t, func(t *testing.T) { checkUpdate(t, s, n, seed) })
 	})
 }
 
 func checkUpdate(t *testing.T, s SGD, n int, seed uint32) {
 	t.Helper()
 	z := kerneltest.Noise(seed)
-	params, velocity, grad := z.Floats(n), z.Floats(n), z.Sparse(n)
+	params, velocity, grad := z.Floats(n), z.Floats(n), z.FloatsWithTiesAndZeros(n)
 	wantP, wantV := make([]float32, n), make([]float32, n)
 	for i := range n {
 		g := float32(s.Scale * grad[i])

@@ -23,7 +23,7 @@ type Source struct {
 }
 
 // Stored reports whether x.Maps holds the input values themselves, so that nothing is computed lazily.
-func (x *Source) Stored() bool { return x.stripInput.Stored() }
+func (x *Source) Stored() bool { return x.stripInput.IsMaterialised() }
 
 func sourceOf(x strips.Input) Source { return Source{Maps(x.Maps), x} }
 
@@ -52,7 +52,7 @@ func (y Sink) toStripSink() strips.Sink {
 // computed Source, and reports finished output strips to the listener of a Sink.
 //
 // Deprecated: only package nn needs it.
-func (c *Convolution) Strips() bool { return c.algorithm.Strips() }
+func (c *Convolution) Strips() bool { return c.algorithm.SupportsStripFusion() }
 
 // ForwardStrips is like Forward, but reads from a Source and writes to a Sink, which can fuse the
 // neighbouring layers. x must be stored in memory unless Strips returns true.
@@ -70,15 +70,15 @@ func (c *Convolution) ForwardStrips(p *Pool, n int, x Source, b []float32, relu 
 // Deprecated: only package nn needs it.
 func (c *Convolution) BackwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb []float32, gx Sink, add bool) {
 	const op = "Convolution.BackwardStrips"
-	n, g := tensor.LastCut(op, cuts), gy.toStripInput()
+	n, g := tensor.CheckedBatchSize(op, cuts), gy.toStripInput()
 	if gw != nil {
 		c.checkBackwardWeightsArgs(op, n, x, gy.Maps, gw, gb)
 	}
 	if gx.V != nil {
 		c.checkBackwardDataArgs(op, n, gy.Maps, gx.Maps)
 	}
-	if !g.Stored() && (!c.Strips() || slicesOverlap(gy.V, gx.V)) {
-		g = strips.Input{Maps: g.Store.Store(p.threadPool())}
+	if !g.IsMaterialised() && (!c.Strips() || slicesOverlap(gy.V, gx.V)) {
+		g = strips.Input{Maps: g.Materialiser.Materialise(p.threadPool())}
 	}
 	c.algorithm.Backward(p.threadPool(), n, x.toStripInput(), g, cuts, gw, gb, gx.toStripSink(), add)
 }
@@ -94,7 +94,7 @@ func slicesOverlap(a, b []float32) bool {
 // many zeros. The results do not change. Call Compact before Pack.
 //
 // Deprecated: only package nn needs it.
-func (c *Convolution) Compact() { c.algorithm.Compact() }
+func (c *Convolution) Compact() { c.algorithm.PrepareForInference() }
 
 // Fix prepares the layer for inference: calls of Forward with few examples and constant weights. Pack
 // then also packs weights that exceed the cache. So the micro-kernel can vectorise over the outputs,
@@ -227,7 +227,7 @@ func (q *PooledConvolution) Trains() bool { return q.plan.SupportsBackwardWeight
 // intermediate gradient of the convolution's output.
 func (q *PooledConvolution) BackwardWeights(p *Pool, x, gy Maps, arg []uint8, cuts []int, gw, gb []float32) {
 	const op = "PooledConvolution.BackwardWeights"
-	q.checkArgs(op, tensor.LastCut(op, cuts), x, gy, arg)
+	q.checkArgs(op, tensor.CheckedBatchSize(op, cuts), x, gy, arg)
 	q.conv.checkGradientLengths(op, gw, gb)
 	q.plan.BackwardWeights(p.threadPool(), x.toInternal(), gy.toInternal(), arg, cuts, gw, gb)
 }
@@ -236,7 +236,7 @@ func (q *PooledConvolution) checkArgs(op string, n int, x, y Maps, arg []uint8) 
 	q.conv.checkInput(op, n, Source{Maps: x})
 	y.checkSize(op, "y", n*q.poolShape.OutH()*q.poolShape.OutW(), q.poolShape.C)
 	if arg != nil {
-		tensor.Length(op, "arg", len(arg), n*q.poolShape.ArgBytes())
+		tensor.CheckLength(op, "arg", len(arg), n*q.poolShape.ArgBytes())
 	}
 }
 

@@ -20,7 +20,7 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 		return m, values
 	}
 	dense := func(m Maps) []float32 {
-		values := kerneltest.Stale(n * pixels * c)
+		values := kerneltest.NaNBuffer(n * pixels * c)
 		CopyMaps(p, n*pixels, c, m, Maps{values, c})
 		return values
 	}
@@ -29,7 +29,7 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 	gy, gys := maps()
 	gx, gxs := maps()
 	y, _ := maps()
-	factors, lifts, means, gfactors := random.Floats(n*c), random.Floats(n*c), kerneltest.Stale(n*c), kerneltest.Stale(n*c)
+	factors, lifts, means, gfactors := random.Floats(n*c), random.Floats(n*c), kerneltest.NaNBuffer(n*c), kerneltest.NaNBuffer(n*c)
 	g, a := NewGate(c, pixels), FusedActivation{Kind: FusedSiLU}
 	g.Means(p, x, means)
 	g.Forward(p, factors, a, x, z, y)
@@ -51,17 +51,17 @@ func gateResults(p *Pool, c, pixels, gap int) (got []float32, want []float64) {
 
 // TestGate has one result for all implementations, numbers of threads and pitches.
 func TestGate(t *testing.T) {
-	for _, s := range [][2]int{{1, 1}, {19, 6}, {72, 9}, {64, split.Piece + 3}} { // the last has several K blocks
+	for _, s := range [][2]int{{1, 1}, {19, 6}, {72, 9}, {64, split.MaxKBlockSize + 3}} { // the last has several K blocks
 		first, want := gateResults(newPool(t, 1), s[0], s[1], 0)
 		for i, v := range first {
 			if !(math.Abs(float64(v)-want[i]) <= 1e-5*(1+math.Abs(want[i]))) {
 				t.Fatalf("%v: result %d is %v, want %v", s, i, v, want[i])
 			}
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			for gap := range 2 {
 				got, _ := gateResults(newPool(t, 2+gap), s[0], s[1], gap)
-				kerneltest.SameBits(t, name([]any{s, gap}), got, first)
+				kerneltest.AssertSameBits(t, name([]any{s, gap}), got, first)
 			}
 		})
 	}

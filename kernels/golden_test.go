@@ -20,7 +20,7 @@ func eachGolden(t *testing.T, pattern string, f func(t *testing.T, p *Pool, c go
 			f(t, newPool(t, 2), c)
 			return
 		}
-		kerneltest.EachImpl(t, func(t *testing.T) { f(t, newPool(t, 2), c) })
+		kerneltest.EachISA(t, func(t *testing.T) { f(t, newPool(t, 2), c) })
 	})
 }
 
@@ -65,10 +65,10 @@ func checkGoldenConvolution(t *testing.T, p *Pool, c golden.Case, plan *Convolut
 	b := optional(c, "b")
 	x, gy := nhwc(c.F32("x"), n, s.C), nhwc(c.F32("gy"), n, s.O)
 	plan.Pack(p, c.F32("w"), true)
-	y, gx, gw := Maps{kerneltest.Stale(n * s.Out()), s.O}, Maps{kerneltest.Stale(n * s.In()), s.C}, kerneltest.Stale(s.Weights())
+	y, gx, gw := Maps{kerneltest.NaNBuffer(n * s.Out()), s.O}, Maps{kerneltest.NaNBuffer(n * s.In()), s.C}, kerneltest.NaNBuffer(s.Weights())
 	var gb []float32
 	if b != nil {
-		gb = kerneltest.Stale(s.O)
+		gb = kerneltest.NaNBuffer(s.O)
 	}
 	plan.Forward(p, n, x, b, false, y)
 	c.Near(t, "y", nchw(y, n, s.O), bound)
@@ -108,7 +108,7 @@ func TestGoldenFullyConnected(t *testing.T) {
 		w, n, b := c.Dims("w"), c.Dims("x")[0], optional(c, "b")
 		s := Linear{I: w[1], O: w[0]}
 		l := NewFullyConnected(s)
-		y, gx, gw, gb := kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.I), kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
+		y, gx, gw, gb := kerneltest.NaNBuffer(n*s.O), kerneltest.NaNBuffer(n*s.I), kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O)
 		l.Pack(p, c.F32("w"))
 		l.Forward(p, n, c.F32("x"), c.F32("w"), b, false, y)
 		c.Near(t, "y", y, sumBound)

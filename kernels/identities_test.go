@@ -20,7 +20,7 @@ var identityConvs = []Conv{
 // forward is what a plan of s gives for one example, without a bias.
 func forward(t *testing.T, s Conv, x Maps, w []float32) []float32 {
 	c, p := NewConvolution(s, false), newPool(t, 2)
-	y := Maps{kerneltest.Stale(s.Out()), s.O}
+	y := Maps{kerneltest.NaNBuffer(s.Out()), s.O}
 	c.Pack(p, w, false)
 	c.Forward(p, 1, x, nil, false, y)
 	return y.V
@@ -137,7 +137,7 @@ func TestPointwiseConvolutionIsFullyConnected(t *testing.T) {
 			conv.Pack(p, w, true)
 			full.Pack(p, w)
 			check := func(name string, size int, convolve, connect func(v []float32)) {
-				got, v := kerneltest.Stale(size), kerneltest.Stale(size)
+				got, v := kerneltest.NaNBuffer(size), kerneltest.NaNBuffer(size)
 				convolve(got)
 				connect(v)
 				var want []float64

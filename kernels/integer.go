@@ -31,7 +31,7 @@ type IntegerConvolution struct {
 // Deprecated: only package nn needs it.
 func NewIntegerConvolution(s Conv) *IntegerConvolution {
 	panicOnError(s.Check())
-	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxDepth || s.C%16 != 0 || s.O%32 != 0 {
+	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxVectorLength || s.C%16 != 0 || s.O%32 != 0 {
 		return nil
 	}
 	return &IntegerConvolution{s, direct.NewQuantisedForward(s.toInternal())}
@@ -42,7 +42,7 @@ func (c *IntegerConvolution) Bytes() int { return 4 * c.plan.PackedWeightFloats(
 
 // Pack quantises the weights [O][C] to 16-bit integers, and copies them into the plan.
 func (c *IntegerConvolution) Pack(p *Pool, w []float32) {
-	tensor.Length("IntegerConvolution.Pack", "w", len(w), c.shape.Weights())
+	tensor.CheckLength("IntegerConvolution.Pack", "w", len(w), c.shape.Weights())
 	c.plan.Pack(p.threadPool(), w)
 }
 
@@ -62,6 +62,6 @@ func (c *IntegerConvolution) Forward(p *Pool, n int, x Maps, b []float32, y Maps
 	pixels := n * c.shape.H * c.shape.W
 	x.checkSize(op, "x", pixels, c.shape.C)
 	y.checkSize(op, "y", pixels, c.shape.O)
-	e := tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, true), Low: tensor.NoLow}
+	e := tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, true), ClampMin: tensor.NoClampMin}
 	c.plan.Run(p.threadPool(), n, strips.Input{Maps: x.toInternal()}, e, strips.Sink{Maps: y.toInternal()})
 }

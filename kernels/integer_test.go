@@ -15,7 +15,7 @@ import (
 
 // eachIntegerImpl is kerneltest.EachISA with each variant of the integer micro-kernels.
 func eachIntegerImpl(t *testing.T, f func(t *testing.T)) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		variants := gemm.IntegerKernelsByISA.Active()
 		all := *variants
 		defer func() { *variants = all }()
@@ -44,7 +44,7 @@ func pointwise(pixels, in, out int) Conv {
 // integerResults returns y of one example, computed in maps with gap unused channels, which must
 // stay as they are.
 func integerResults(t *testing.T, p *Pool, s Conv, gap int, x, w, b []float32) []float32 {
-	in, out := Maps{kerneltest.Stale(s.W * (s.C + gap)), s.C + gap}, Maps{Floats((s.W + 6) * (s.O + gap)), s.O + gap}
+	in, out := Maps{kerneltest.NaNBuffer(s.W * (s.C + gap)), s.C + gap}, Maps{Floats((s.W + 6) * (s.O + gap)), s.O + gap}
 	CopyMaps(p, s.W, s.C, Maps{x, s.C}, in)
 	packed, c := NewIntegerConvolution(s), NewIntegerConvolution(s)
 	packed.Pack(p, w)
@@ -81,7 +81,7 @@ func checkIntegers(t *testing.T, s Conv, x, w, b []float32, tolerance float64) {
 		}
 	}
 	eachIntegerImpl(t, func(t *testing.T) {
-		kerneltest.SameBits(t, name(s), integerResults(t, newPool(t, 3), s, 1, x, w, b), y)
+		kerneltest.AssertSameBits(t, name(s), integerResults(t, newPool(t, 3), s, 1, x, w, b), y)
 	})
 }
 
@@ -117,7 +117,7 @@ func TestIntegersOfNoNumber(t *testing.T) {
 	s, random := pointwise(4, 16, 32), kerneltest.Noise(5)
 	x, w := random.Floats(s.W*s.C), random.Floats(s.Weights())
 	x[0], x[s.C+3], x[2*s.C+9] = float32(math.NaN()), float32(math.Inf(-1)), 1e30
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for i, v := range integerResults(t, newPool(t, 1), s, 0, x, w, nil) {
 			if want := i < 2*s.O; math.IsNaN(float64(v)) != want {
 				t.Fatalf("output %d of pixel %d is %v: want NaN in the first two pixels only", i%s.O, i/s.O, v)

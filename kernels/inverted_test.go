@@ -70,7 +70,7 @@ func checkInverted(t *testing.T, c invertedCase, n int, seed uint32, threads ...
 		}
 		layers = append(layers, l)
 	}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		r := NewInvertedResidual(stages, c.sums)
 		for i, l := range layers {
 			r.Pack(alone, i, l.w, l.b)
@@ -78,7 +78,7 @@ func checkInverted(t *testing.T, c invertedCase, n int, seed uint32, threads ...
 		for _, k := range threads {
 			got := before.clone()
 			r.Forward(newPool(t, k), n, x, x, got)
-			kerneltest.SameBits(t, name(c), got.V, want.V)
+			kerneltest.AssertSameBits(t, name(c), got.V, want.V)
 		}
 	})
 }
@@ -153,9 +153,9 @@ func TestInvertedResidualHasTheSignsOfZeros(t *testing.T) {
 		r := NewInvertedResidual(invertedCase{2, 1, 1, 0, 0, 2, 3, 1, 1, FusedReLU, c.last, c.sums}.stages(), c.sums)
 		r.Pack(p, 0, Floats(18), []float32{0.25, 0.25})
 		r.Pack(p, 1, []float32{tiny, tiny}, []float32{minus})
-		y := kerneltest.Stale(1)
+		y := kerneltest.NaNBuffer(1)
 		r.Forward(p, 1, Maps{Floats(2), 2}, Maps{[]float32{minus}, 1}, Maps{y, 1})
-		kerneltest.SameBits(t, name(c), y, []float32{c.want})
+		kerneltest.AssertSameBits(t, name(c), y, []float32{c.want})
 	}
 }
 

@@ -92,12 +92,12 @@ func NewLinearFactors(s Linear) *LinearFactors {
 // not change rows until the next Set.
 func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 	const op = "LinearFactors.Set"
-	f.numExamples = tensor.LastCut(op, cuts)
+	f.numExamples = tensor.CheckedBatchSize(op, cuts)
 	tensor.CheckMinLength(op, "rows", len(rows), (f.numExamples-1)*pitch+f.shape.I+f.shape.O)
 	f.factorRows, f.factorRowStride, f.panelWidth = rows, pitch, max(32, min(targetPanelFloats/f.numExamples, 128)&^15)
 	f.tileRows = f.gemm.TreeTileRows()
 	if f.numExamples >= minExamplesForLargeTiles {
-		f.tileRows = f.gemm.Rows
+		f.tileRows = f.gemm.TileHeight
 	}
 	f.summationTreeLeaves = gemm.SummationTreeLeaves(f.summationTreeLeaves, cuts)
 	f.treeStackFloats = gemm.TreeStackFloats(cuts, f.gemm)
@@ -106,7 +106,7 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 		f.biasInputs[i] = 1
 	}
 	panels := (f.shape.I + f.panelWidth - 1) / f.panelWidth
-	f.packedInputs = floats.GrownAligned(f.packedInputs, panels*f.numExamples*f.panelWidth+tensor.VectorGroup)
+	f.packedInputs = floats.GrownAligned(f.packedInputs, panels*f.numExamples*f.panelWidth+tensor.MaxVectorFloats)
 	for i := range panels {
 		for n := range f.numExamples {
 			x := rows[n*pitch:][:f.shape.I]
@@ -134,7 +134,7 @@ const (
 	// gradientBlockStride is the row stride of a computed block of the weight
 	// gradient, in floats. It leaves room for a vector store past the last
 	// column.
-	gradientBlockStride = gradientBlockColumns + tensor.VectorGroup
+	gradientBlockStride = gradientBlockColumns + tensor.MaxVectorFloats
 )
 
 // Write computes len(dst) elements of the gradient, beginning at index first, and stores them in dst.
@@ -184,7 +184,7 @@ var expanderPool = sync.Pool{New: func() any { return new(gradientExpander) }}
 func (f *LinearFactors) acquireExpander(first int) *gradientExpander {
 	e := expanderPool.Get().(*gradientExpander)
 	e.LinearFactors, e.firstGradientIndex = f, first
-	e.blockSums = floats.GrownAligned(e.blockSums, tilesPerGradientBlock*f.gemm.Rows*gradientBlockStride)
+	e.blockSums = floats.GrownAligned(e.blockSums, tilesPerGradientBlock*f.gemm.TileHeight*gradientBlockStride)
 	e.treeStack = floats.GrownAligned(e.treeStack, f.treeStackFloats)
 	return e
 }
@@ -209,8 +209,8 @@ func (e *gradientExpander) expandRange(low, high int) {
 // pass would read all inputs x for only one row.
 func (e *gradientExpander) expandWeights(low, high int) {
 	in := e.shape.I
-	blocks := split.Even((high-1)/in+1-low/in, tilesPerGradientBlock*e.gemm.TreeTileRows())
-	for i := range blocks.Parts {
+	blocks := split.EvenPartition((high-1)/in+1-low/in, tilesPerGradientBlock*e.gemm.TreeTileRows())
+	for i := range blocks.NumParts {
 		o, rows := blocks.Part(i)
 		o += low / in
 		e.packOutputGradients(o, rows)
@@ -242,8 +242,8 @@ func (e *gradientExpander) emitBlockWithin(low, high, at, rows, width int) {
 // e.gy. Each GEMM tile's part becomes contiguous, as [example][tile row].
 func (e *gradientExpander) packOutputGradients(o, rows int) {
 	e.gy = floats.GrownAligned(e.gy, e.numExamples*rows)
-	tiles := split.Even(rows, e.tileRows)
-	for q := range tiles.Parts {
+	tiles := split.EvenPartition(rows, e.tileRows)
+	for q := range tiles.NumParts {
 		r, n := tiles.Part(q)
 		gemm.PackColumns(e.gy[e.numExamples*r:], n, e.factorRows[e.shape.I+o+r:], e.factorRowStride, e.numExamples)
 	}
@@ -252,13 +252,13 @@ func (e *gradientExpander) packOutputGradients(o, rows int) {
 // computeBlock computes a block of the weight gradient into blockSums, one packed panel of the inputs at
 // a time. Each tile prefetches a share of the next panel.
 func (e *gradientExpander) computeBlock(o, rows, column, width int) {
-	tiles := split.Even(rows, e.tileRows)
-	share := (4*e.panelWidth + tiles.Parts - 1) / tiles.Parts // bytes of the next panel that one tile prefetches per example
+	tiles := split.EvenPartition(rows, e.tileRows)
+	share := (4*e.panelWidth + tiles.NumParts - 1) / tiles.NumParts // bytes of the next panel that one tile prefetches per example
 	for end := column + width; column < end; {
 		i := column % e.panelWidth
 		n := min(e.panelWidth-i, end-column)
 		x := e.packedInputs[(column-i)*e.numExamples+i:]
-		for q := range tiles.Parts {
+		for q := range tiles.NumParts {
 			r, count := tiles.Part(q)
 			e.treeTileArgs.Next, e.treeTileArgs.NextStep = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
 			e.computeTile((o+r)*e.shape.I+column, e.gy[e.numExamples*r:], count, x, e.panelWidth, e.blockSums[r*gradientBlockStride+width-(end-column):], n)
@@ -303,7 +303,7 @@ func (e *gradientExpander) computeTile(at int, a []float32, rows int, b []float3
 			e.treeTileArgs.Ahead[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
 		}
 	}
-	e.gemm.RunTreeTile(&e.treeTileArgs, rows, (width+tensor.VectorGroup-1)&^(tensor.VectorGroup-1))
+	e.gemm.RunTreeTile(&e.treeTileArgs, rows, (width+tensor.MaxVectorFloats-1)&^(tensor.MaxVectorFloats-1))
 }
 
 // writeOrApply divides count rows of gradient sums by the number of examples. It then stores them in

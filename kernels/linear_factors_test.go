@@ -44,7 +44,7 @@ func FuzzLinearFactors(f *testing.F) {
 func checkLinearFactors(t *testing.T, s Linear, n int, seed uint32) {
 	t.Helper()
 	z, size, pitch := kerneltest.Noise(seed), s.Weights()+s.O, s.I+s.O+int(seed%3)
-	rows, cuts := z.Sparse(n*pitch), kerneltest.CutsFrom(n, seed)
+	rows, cuts := z.FloatsWithTiesAndZeros(n*pitch), kerneltest.RandomMicroBatchCuts(n, seed)
 	x, gy := make([]float32, n*s.I), make([]float32, n*s.O)
 	for i := range n {
 		copy(gy[i*s.O:][:s.O], rows[i*pitch+copy(x[i*s.I:][:s.I], rows[i*pitch:]):])
@@ -63,20 +63,20 @@ func checkLinearFactors(t *testing.T, s Linear, n int, seed uint32) {
 		windows = append(windows, int(uint32(z.Next()*(1<<30)))%size)
 	}
 	slices.Sort(windows)
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		f := NewLinearFactors(s)
 		f.Set(rows, pitch, cuts)
-		got, gotP, gotS := kerneltest.Stale(size), slices.Clone(params), copies()
+		got, gotP, gotS := kerneltest.NaNBuffer(size), slices.Clone(params), copies()
 		newPool(t, 3).Run(len(windows)-1, func(i int) {
 			low, high := windows[i], windows[i+1]
 			f.Write(got[low:high], low)
 			f.Apply(rule, step, gotP, gotS, low, high-low, low)
 		})
 		what := fmt.Sprintf("%+v, %d examples cut at %v, windows %v: ", s, n, cuts, windows)
-		kerneltest.SameBits(t, what+"gradient", got, grad)
-		kerneltest.SameBits(t, what+"parameters", gotP, wantP)
-		kerneltest.SameBits(t, what+"slot 0", gotS[0], want[0])
-		kerneltest.SameBits(t, what+"slot 1", gotS[1], want[1])
+		kerneltest.AssertSameBits(t, what+"gradient", got, grad)
+		kerneltest.AssertSameBits(t, what+"parameters", gotP, wantP)
+		kerneltest.AssertSameBits(t, what+"slot 0", gotS[0], want[0])
+		kerneltest.AssertSameBits(t, what+"slot 1", gotS[1], want[1])
 	})
 }
 

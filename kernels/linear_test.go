@@ -51,7 +51,7 @@ func cutSum(s termSum, n int, product func(k int) (a, b float32)) float32 {
 	for k := range n {
 		a, b := product(k)
 		s.part = isa.FMA(a, b, s.part)
-		if (k+1)%split.Piece == 0 || k+1 == n {
+		if (k+1)%split.MaxKBlockSize == 0 || k+1 == n {
 			s.cut()
 		}
 	}
@@ -94,10 +94,10 @@ func referenceLinearWeights(s Linear, x, gy []float32, cuts []int, gw, gb []floa
 // implementation and several numbers of threads.
 func checkFullyConnected(t *testing.T, s Linear, n int, seed uint32) {
 	z := kerneltest.Noise(seed)
-	x, gy := z.Sparse(n*s.I), z.Floats(n*s.O)
+	x, gy := z.FloatsWithTiesAndZeros(n*s.I), z.Floats(n*s.O)
 	w, b := z.Floats(s.Weights()), z.Floats(s.O)
-	y, yPlain, gx := kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.I)
-	gw, gb, cuts := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O), kerneltest.CutsFrom(n, seed)
+	y, yPlain, gx := kerneltest.NaNBuffer(n*s.O), kerneltest.NaNBuffer(n*s.O), kerneltest.NaNBuffer(n*s.I)
+	gw, gb, cuts := kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O), kerneltest.RandomMicroBatchCuts(n, seed)
 	referenceLinear(s, n, x, w, nil, gy, yPlain, gx)
 	referenceLinear(s, n, x, w, b, gy, y, gx)
 	for i, v := range y {
@@ -106,25 +106,25 @@ func checkFullyConnected(t *testing.T, s Linear, n int, seed uint32) {
 		}
 	}
 	referenceLinearWeights(s, x, gy, cuts, gw, gb)
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, threads := range kerneltest.ThreadCounts() {
 			p := NewPool(threads)
 			l := NewFullyConnected(s)
-			got := kerneltest.Stale(n * s.O)
+			got := kerneltest.NaNBuffer(n * s.O)
 			l.Pack(p, w)
 			l.Forward(p, n, x, w, b, true, got)
-			kerneltest.SameBits(t, "y", got, y)
+			kerneltest.AssertSameBits(t, "y", got, y)
 			l.Forward(p, n, x, w, nil, false, got)
-			kerneltest.SameBits(t, "y without bias", got, yPlain)
-			got = kerneltest.Stale(n * s.I)
+			kerneltest.AssertSameBits(t, "y without bias", got, yPlain)
+			got = kerneltest.NaNBuffer(n * s.I)
 			l.BackwardData(p, n, gy, w, got)
-			kerneltest.SameBits(t, "gx", got, gx)
-			gotW, gotB := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
+			kerneltest.AssertSameBits(t, "gx", got, gx)
+			gotW, gotB := kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O)
 			l.BackwardWeights(p, x, gy, cuts, gotW, gotB)
-			kerneltest.SameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
-			kerneltest.SameBits(t, "gb", gotB, gb)
+			kerneltest.AssertSameBits(t, fmt.Sprintf("gw for cuts %v", cuts), gotW, gw)
+			kerneltest.AssertSameBits(t, "gb", gotB, gb)
 			l.BackwardWeights(p, x, gy, cuts, gotW, nil)
-			kerneltest.SameBits(t, "gw without bias", gotW, gw)
+			kerneltest.AssertSameBits(t, "gw without bias", gotW, gw)
 			p.Close()
 		}
 	})

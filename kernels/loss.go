@@ -49,11 +49,11 @@ func (p *Pool) runLossJob(op string, j lossJob, classes int, x []float32, labels
 	if classes < 1 {
 		panic(fmt.Sprintf("kernels: %s: %d classes", op, classes))
 	}
-	n := tensor.Examples(op, "outputs", len(x), classes)
-	tensor.Length(op, "labels", len(labels), n)
-	tensor.Length(op, "losses", len(losses), n)
+	n := tensor.CountExamples(op, "outputs", len(x), classes)
+	tensor.CheckLength(op, "labels", len(labels), n)
+	tensor.CheckLength(op, "losses", len(losses), n)
 	if gx != nil {
-		tensor.Length(op, "gx", len(gx), len(x))
+		tensor.CheckLength(op, "gx", len(gx), len(x))
 	}
 	limit := classes
 	if j.binaryTargets.Sets != nil {
@@ -103,10 +103,10 @@ func (j *lossJob) Do(th *threads.Thread, task int) {
 	scratch := reinterpretAsFloat64(th.Space(2 * j.classes))
 	var hits Hits
 	for i := task * j.examplesPerTask; i < min((task+1)*j.examplesPerTask, len(j.labels)); i++ {
-		x, label := tensor.Plane(j.x, i, j.classes), int(j.labels[i])
+		x, label := tensor.NthSlice(j.x, i, j.classes), int(j.labels[i])
 		var gx []float32
 		if j.gx != nil {
-			gx = tensor.Plane(j.gx, i, j.classes)
+			gx = tensor.NthSlice(j.gx, i, j.classes)
 		}
 		if j.lossFunc == nil {
 			j.losses[i] = j.binaryTargets.exampleLoss(x, label, gx, &hits)
@@ -231,7 +231,7 @@ type BinaryTargets struct {
 // positive for exactly their classes. The other arguments are as in SoftmaxCrossEntropy.
 func BinaryCrossEntropy(p *Pool, classes int, logits []float32, labels []int32, t BinaryTargets, losses []float64, gx []float32) Hits {
 	if t.Positive != nil {
-		tensor.Length("BinaryCrossEntropy", "positive weights", len(t.Positive), classes)
+		tensor.CheckLength("BinaryCrossEntropy", "positive weights", len(t.Positive), classes)
 	}
 	return p.runLossJob("BinaryCrossEntropy", lossJob{binaryTargets: t}, classes, logits, labels, losses, gx)
 }

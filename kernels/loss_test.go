@@ -15,7 +15,7 @@ func TestSoftmaxCrossEntropy(t *testing.T) {
 	x, labels, right := z.Floats(n*classes), make([]int32, n), Hits{}
 	for i := range labels {
 		labels[i] = int32(i * 7 % classes)
-		row := tensor.Plane(x, i, classes)
+		row := tensor.NthSlice(x, i, classes)
 		row[3], row[8] = 2, 2 // equal maxima: the first wins
 		if labels[i] == 3 {
 			right.Top1++
@@ -26,12 +26,12 @@ func TestSoftmaxCrossEntropy(t *testing.T) {
 			right.Top5++
 		}
 	}
-	losses, gx := make([]float64, n), kerneltest.Stale(n*classes)
+	losses, gx := make([]float64, n), kerneltest.NaNBuffer(n*classes)
 	if got := SoftmaxCrossEntropy(newPool(t, 1), classes, x, labels, losses, gx); got != right || right.Top5 == n {
 		t.Errorf("%+v, want %+v", got, right)
 	}
 	for i, l := range labels {
-		row, sum := tensor.Plane(x, i, classes), 0.0
+		row, sum := tensor.NthSlice(x, i, classes), 0.0
 		for _, v := range row {
 			sum += math.Exp(float64(v))
 		}
@@ -53,7 +53,7 @@ func TestSoftmaxCrossEntropy(t *testing.T) {
 		if c := SoftmaxCrossEntropy(p, classes, got, labels, again, got); c != right {
 			t.Errorf("%d threads: %+v, want %+v", p.Threads(), c, right)
 		}
-		kerneltest.SameBits(t, "gx in place", got, gx)
+		kerneltest.AssertSameBits(t, "gx in place", got, gx)
 		for i := range losses {
 			if math.Float64bits(again[i]) != math.Float64bits(losses[i]) {
 				t.Fatalf("%d threads: loss %d is %v, want %v", p.Threads(), i, again[i], losses[i])
@@ -87,10 +87,10 @@ func TestTop5Ties(t *testing.T) {
 
 // Logits far apart neither overflow nor lose the loss.
 func TestSoftmaxCrossEntropyFarApart(t *testing.T) {
-	losses, gx := make([]float64, 2), kerneltest.Stale(4)
+	losses, gx := make([]float64, 2), kerneltest.NaNBuffer(4)
 	SoftmaxCrossEntropy(newPool(t, 1), 2, []float32{3e38, -3e38, 0, 1000}, []int32{0, 0}, losses, gx)
 	if losses[0] != 0 || losses[1] != 1000 {
 		t.Errorf("losses %v, want 0 and 1000", losses)
 	}
-	kerneltest.SameBits(t, "gx", gx, []float32{0, 0, -1, 1})
+	kerneltest.AssertSameBits(t, "gx", gx, []float32{0, 0, -1, 1})
 }

@@ -46,7 +46,7 @@ func checkLRN(t *testing.T, l LRN, pixels, c int, seed uint32) {
 	x, gy := z.Floats(pixels*c), z.Floats(pixels*c)
 	var y, gx []float32
 	for i := range pixels {
-		a, b := referenceLRN(l, tensor.Plane(x, i, c), tensor.Plane(gy, i, c))
+		a, b := referenceLRN(l, tensor.NthSlice(x, i, c), tensor.NthSlice(gy, i, c))
 		y, gx = append(y, a...), append(gx, b...)
 	}
 	eachImplAndThreads(t, func(t *testing.T, p *Pool) {

@@ -16,11 +16,13 @@ type Maps struct {
 }
 
 // Window returns a view of m that begins at channel first. The view shares m's memory and pixel stride.
-func (m Maps) Window(first int) Maps { return Maps(m.toInternal().Window(first)) }
+func (m Maps) Window(first int) Maps { return Maps(m.toInternal().ChannelWindow(first)) }
 
 func (m Maps) toInternal() tensor.Maps { return tensor.Maps(m) }
 
-func (m Maps) checkSize(op, name string, pixels, c int) { m.toInternal().Check(op, name, pixels, c) }
+func (m Maps) checkSize(op, name string, pixels, c int) {
+	m.toInternal().CheckSize(op, name, pixels, c)
+}
 
 // Floats allocates n zeros, aligned to the size of a cache line and of the widest SIMD vectors.
 func Floats(n int) []float32 { return floats.Aligned(n) }
@@ -53,7 +55,7 @@ func CopyMaps(p *Pool, pixels, c int, x, y Maps) {
 // NCHWToMaps converts n examples from NCHW order in x to NHWC order in y. pixels is H·W.
 func NCHWToMaps(p *Pool, n, c, pixels int, x []float32, y Maps) {
 	const op = "NCHWToMaps"
-	tensor.Length(op, "x", len(x), n*c*pixels)
+	tensor.CheckLength(op, "x", len(x), n*c*pixels)
 	y.checkSize(op, "y", n*pixels, c)
 	elementwise.ConvertLayout(p.threadPool(), n, c, pixels, x, y.toInternal(), true)
 }
@@ -62,6 +64,6 @@ func NCHWToMaps(p *Pool, n, c, pixels int, x []float32, y Maps) {
 func MapsToNCHW(p *Pool, n, c, pixels int, x Maps, y []float32) {
 	const op = "MapsToNCHW"
 	x.checkSize(op, "x", n*pixels, c)
-	tensor.Length(op, "y", len(y), n*c*pixels)
+	tensor.CheckLength(op, "y", len(y), n*c*pixels)
 	elementwise.ConvertLayout(p.threadPool(), n, c, pixels, y, x.toInternal(), false)
 }

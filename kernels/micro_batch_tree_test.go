@@ -56,7 +56,7 @@ func checkNodes(t *testing.T, shape any, in, out, weights, biases int, gradient 
 	for _, cuts := range nodeCuts {
 		n := cuts[len(cuts)-1]
 		z := kerneltest.Noise(11)
-		x, gy := z.Sparse(n*in), z.Floats(n*out)
+		x, gy := z.FloatsWithTiesAndZeros(n*in), z.Floats(n*out)
 		leaf := func(low, high int, sum []float32) bool {
 			if cuts[low] == cuts[high] {
 				return false
@@ -71,14 +71,14 @@ func checkNodes(t *testing.T, shape any, in, out, weights, biases int, gradient 
 		for width := 2; width < len(cuts); width *= 2 {
 			for low := 0; low+width < len(cuts); low += width {
 				name := fmt.Sprintf("%+v, cuts %v, node [%d,%d)", shape, cuts, low, low+width)
-				whole, parts := kerneltest.Stale(weights+biases), kerneltest.Stale(weights+biases)
-				scratch := [][]float32{kerneltest.Stale(len(parts)), kerneltest.Stale(len(parts)), kerneltest.Stale(len(parts))}
+				whole, parts := kerneltest.NaNBuffer(weights+biases), kerneltest.NaNBuffer(weights+biases)
+				scratch := [][]float32{kerneltest.NaNBuffer(len(parts)), kerneltest.NaNBuffer(len(parts)), kerneltest.NaNBuffer(len(parts))}
 				ok := tree.Sum(tree.Node{Low: low, High: low + width}, parts, scratch, func(i int, dst []float32) bool { return leaf(i, i+1, dst) })
 				if leaf(low, low+width, whole) != ok {
 					t.Errorf("%s: present and absent", name)
 				}
 				if ok {
-					kerneltest.SameBits(t, name, whole, parts)
+					kerneltest.AssertSameBits(t, name, whole, parts)
 				}
 			}
 		}

@@ -39,8 +39,8 @@ func newOperands(s Conv, cuts []int, seed uint32) operands {
 // results returns y, gx and gw, and then the results of the other ways to call the plan.
 func (o operands) results(p *Pool, c *Convolution) [][]float32 {
 	n := o.cuts[len(o.cuts)-1]
-	y, gx, gw, gb := o.y.clone(), o.gx.clone(), kerneltest.Stale(len(o.w)), slices.Clone(o.b)
-	fused, added, both := o.y.clone(), o.gx.clone(), kerneltest.Stale(len(o.w))
+	y, gx, gw, gb := o.y.clone(), o.gx.clone(), kerneltest.NaNBuffer(len(o.w)), slices.Clone(o.b)
+	fused, added, both := o.y.clone(), o.gx.clone(), kerneltest.NaNBuffer(len(o.w))
 	c.Pack(p, o.w, true)
 	c.Forward(p, n, o.x, o.b, false, y)
 	c.BackwardData(p, n, o.gy, gx, false)
@@ -124,7 +124,7 @@ func TestMixedConvolution(t *testing.T) {
 				}
 				for _, threads := range counts {
 					for j, got := range o.results(newPool(t, threads), NewMixedConvolution(c.s, c.direct)) {
-						kerneltest.SameBits(t, name([]int{threads, j}), got, want[j])
+						kerneltest.AssertSameBits(t, name([]int{threads, j}), got, want[j])
 					}
 				}
 			})
@@ -152,9 +152,9 @@ func TestMixedConvolutionHasTheRangeOfFloats(t *testing.T) {
 			plan := NewMixedConvolution(o.s, c.direct)
 			want := o.results(newPool(t, 1), plan)
 			o.check(t, want, plan)
-			kerneltest.EachAssembly(t, func(t *testing.T) {
+			kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 				for j, got := range o.results(newPool(t, 2), NewMixedConvolution(o.s, c.direct)) {
-					kerneltest.SameBits(t, name([]any{i, factors, j}), got, want[j])
+					kerneltest.AssertSameBits(t, name([]any{i, factors, j}), got, want[j])
 				}
 			})
 		}
@@ -174,7 +174,7 @@ func TestMixedConvolutionOfZerosAndNoNumbers(t *testing.T) {
 			}
 			o.x.V[len(o.x.V)-c.s.W*c.s.C/2], o.gy.V[len(o.gy.V)-1] = odd, odd
 			want := o.results(newPool(t, 1), NewConvolution(o.s, c.direct))
-			kerneltest.EachAssembly(t, func(t *testing.T) {
+			kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 				for j, got := range o.results(newPool(t, 2), NewMixedConvolution(o.s, c.direct))[:3] {
 					for i, v := range got {
 						if kind(v) != kind(want[j][i]) {

@@ -13,7 +13,7 @@ import (
 func normResults(p *Pool, s Norm, a FusedActivation, cuts []int, sum bool, gap int) []float32 {
 	random, pixels := kerneltest.Noise(7), cuts[len(cuts)-1]*s.Pixels
 	maps := func() Maps {
-		m := Maps{kerneltest.Stale(pixels * (s.C + gap)), s.C + gap}
+		m := Maps{kerneltest.NaNBuffer(pixels * (s.C + gap)), s.C + gap}
 		CopyMaps(p, pixels, s.C, Maps{random.Floats(pixels * s.C), s.C}, m)
 		return m
 	}
@@ -21,7 +21,7 @@ func normResults(p *Pool, s Norm, a FusedActivation, cuts []int, sum bool, gap i
 	if sum {
 		z = maps()
 	}
-	scale, shift, all := random.Floats(s.C), random.Floats(s.C), kerneltest.Stale(2*s.C)
+	scale, shift, all := random.Floats(s.C), random.Floats(s.C), kerneltest.NaNBuffer(2*s.C)
 	for i := range scale {
 		scale[i] *= 8 // reaches both corners of ReLU6 and the tails of GELU
 	}
@@ -31,7 +31,7 @@ func normResults(p *Pool, s Norm, a FusedActivation, cuts []int, sum bool, gap i
 	n.Gradients(all[:s.C], all[s.C:])
 	for _, m := range []Maps{y, gy, gx} {
 		for q := range pixels {
-			all = append(all, m.toInternal().From(q).V[:s.C]...)
+			all = append(all, m.toInternal().FromPixel(q).V[:s.C]...)
 		}
 	}
 	return all
@@ -42,9 +42,9 @@ func TestNormalisationHasOneResult(t *testing.T) {
 	check := func(s Norm, a FusedActivation, sum bool) {
 		cuts := []int{0, 2, 2, 3, 5}
 		want := normResults(newPool(t, 1), s, a, cuts, sum, 0)
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			for gap := range 2 {
-				kerneltest.SameBits(t, name([]any{s, a, sum, gap}), normResults(newPool(t, 2+gap), s, a, cuts, sum, gap), want)
+				kerneltest.AssertSameBits(t, name([]any{s, a, sum, gap}), normResults(newPool(t, 2+gap), s, a, cuts, sum, gap), want)
 			}
 		})
 	}
@@ -65,7 +65,7 @@ func TestVarianceFarFromZero(t *testing.T) {
 	for i := range x {
 		x[i] = 10000 + float32(i%4)
 	}
-	n, mean, variance := NewNormalisation(Norm{C: 1, Pixels: pixels, Epsilon: 1e-5}), kerneltest.Stale(1), kerneltest.Stale(1)
+	n, mean, variance := NewNormalisation(Norm{C: 1, Pixels: pixels, Epsilon: 1e-5}), kerneltest.NaNBuffer(1), kerneltest.NaNBuffer(1)
 	n.Forward(newPool(t, 2), []int{0, 1}, nil, []float32{0}, FusedActivation{}, Maps{x, 1}, Maps{}, Maps{slices.Clone(x), 1})
 	n.Statistics(nil, mean, variance)
 	if mean[0] != 10001.5 || math.Abs(float64(variance[0])-1.25*pixels/(pixels-1)) > 1e-6 {
@@ -74,10 +74,10 @@ func TestVarianceFarFromZero(t *testing.T) {
 }
 
 func TestOneValueKeepsTheAssumedVariance(t *testing.T) {
-	n, y, got := NewNormalisation(Norm{C: 1, Pixels: 1, Epsilon: 1e-5}), kerneltest.Stale(3), kerneltest.Stale(2)
+	n, y, got := NewNormalisation(Norm{C: 1, Pixels: 1, Epsilon: 1e-5}), kerneltest.NaNBuffer(3), kerneltest.NaNBuffer(2)
 	n.Forward(newPool(t, 1), []int{0, 1, 3}, nil, []float32{0.5}, FusedActivation{}, Maps{[]float32{9, 1, 3}, 1}, Maps{}, Maps{y, 1})
 	n.Statistics([]float32{7}, got[:1], got[1:])
-	kerneltest.SameBits(t, "sums of means and variances, first output", append(got, y[0]), []float32{9 + 2*2, 7 + 2*2, 0.5})
+	kerneltest.AssertSameBits(t, "sums of means and variances, first output", append(got, y[0]), []float32{9 + 2*2, 7 + 2*2, 0.5})
 }
 
 func TestNormalDistribution(t *testing.T) {

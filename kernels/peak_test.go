@@ -9,7 +9,7 @@ import (
 )
 
 func TestPeak(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, threads := range []int{1, 2} {
 			gflops, gigahertz := Peak(threads, 10*time.Millisecond)
 			if gflops <= 0 || gigahertz < 0 || (isa.Active != isa.Generic) != (gigahertz > 0) {

@@ -31,7 +31,7 @@ func TestPlansAllocateNothing(t *testing.T) {
 		l := NewFullyConnected(s)
 		z := kerneltest.Noise(1)
 		x, y, w, b := z.Floats(n*s.I), z.Floats(n*s.O), z.Floats(s.Weights()), z.Floats(s.O)
-		gx, gw, gb := kerneltest.Stale(n*s.I), kerneltest.Stale(len(w)), kerneltest.Stale(s.O)
+		gx, gw, gb := kerneltest.NaNBuffer(n*s.I), kerneltest.NaNBuffer(len(w)), kerneltest.NaNBuffer(s.O)
 		cuts, absent := []int{0, 2, 4, 6, n}, []int{0, 2, 2, 6, n}
 		checkAllocations(t, name(s), func() {
 			l.Pack(p, w)
@@ -124,7 +124,7 @@ func checkPlanAllocations(t *testing.T, p *Pool, s Conv, c *Convolution) {
 	z := kerneltest.Noise(1)
 	x, y := Maps{z.Floats(n * s.In()), s.C}, Maps{z.Floats(n * s.Out()), s.O}
 	w, b, cuts := z.Floats(s.Weights()), z.Floats(s.O), []int{0, 2, 4, 6, 8}
-	gx, gw, gb := Maps{kerneltest.Stale(n * s.In()), s.C}, kerneltest.Stale(len(w)), kerneltest.Stale(s.O)
+	gx, gw, gb := Maps{kerneltest.NaNBuffer(n * s.In()), s.C}, kerneltest.NaNBuffer(len(w)), kerneltest.NaNBuffer(s.O)
 	checkAllocations(t, name(s), func() {
 		c.Pack(p, w, true)
 		c.Forward(p, n, x, b, true, y)

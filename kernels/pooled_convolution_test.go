@@ -21,8 +21,8 @@ func TestPooledConvolution(t *testing.T) {
 		z, s := kerneltest.Noise(i), c.conv
 		pooled := Pool2D{C: s.O, H: s.OutH(), W: s.OutW(), KH: c.kernel, KW: c.kernel, StrideH: c.stride, StrideW: c.stride, PadH: c.pad, PadW: c.pad}
 		x, w, b := maps(z.Floats, n*s.H*s.W, s.C, 0), z.Floats(s.Weights()), z.Floats(s.O)
-		between, before := maps(kerneltest.Stale, n*pooled.H*pooled.W, s.O, 0), maps(z.Floats, n*pooled.OutH()*pooled.OutW(), s.O, i%2*3)
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		between, before := maps(kerneltest.NaNBuffer, n*pooled.H*pooled.W, s.O, 0), maps(z.Floats, n*pooled.OutH()*pooled.OutW(), s.O, i%2*3)
+		kerneltest.EachISA(t, func(t *testing.T) {
 			p, conv, want, got := newPool(t, 1+i%3), NewConvolution(s, true), before.clone(), before.clone()
 			conv.Pack(p, w, false)
 			conv.Forward(p, n, x, b, i%2 == 0, between)
@@ -30,7 +30,7 @@ func TestPooledConvolution(t *testing.T) {
 			strips := &PooledConvolution{conv, pooled, direct.NewPooledConvolution(conv.algorithm.(*direct.Plan), pooled.toInternal())}
 			strips.plan.PooledRowsPerStrip = 1 + (i+1)%3
 			strips.Forward(p, n, x, b, i%2 == 0, got)
-			kerneltest.SameBits(t, name(c), got.V, want.V)
+			kerneltest.AssertSameBits(t, name(c), got.V, want.V)
 		})
 	}
 }

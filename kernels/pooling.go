@@ -23,7 +23,7 @@ func MaxPoolForward(p *Pool, s Pool2D, n int, x, y Maps, arg []uint8) {
 	x.checkSize(op, "x", n*s.H*s.W, s.C)
 	y.checkSize(op, "y", n*s.OutH()*s.OutW(), s.C)
 	if arg != nil {
-		tensor.Length(op, "arg", len(arg), n*s.ArgBytes())
+		tensor.CheckLength(op, "arg", len(arg), n*s.ArgBytes())
 	}
 	pooling.Run(p.threadPool(), pooling.Max, s.toInternal(), n, x.toInternal(), y.toInternal(), arg, false)
 }
@@ -39,7 +39,7 @@ func MaxPoolBackward(p *Pool, s Pool2D, n int, gy Maps, arg []uint8, gx Maps, ad
 	const op = "MaxPoolBackward"
 	panicOnError(s.Check())
 	gy.checkSize(op, "gy", n*s.OutH()*s.OutW(), s.C)
-	tensor.Length(op, "arg", len(arg), n*s.ArgBytes())
+	tensor.CheckLength(op, "arg", len(arg), n*s.ArgBytes())
 	gx.checkSize(op, "gx", n*s.H*s.W, s.C)
 	pooling.Run(p.threadPool(), pooling.MaxBackward, s.toInternal(), n, gy.toInternal(), gx.toInternal(), arg, add)
 }

@@ -74,7 +74,7 @@ func (s AdaptivePool2D) run(op string, p *Pool, n int, in, out Maps, arg []uint8
 	in.checkSize(op, "the input", n*s.H*s.W, s.C)
 	out.checkSize(op, "the output", n*s.OutH*s.OutW, s.C)
 	if arg != nil || backward {
-		tensor.Length(op, "arg", len(arg), n*s.ArgBytes())
+		tensor.CheckLength(op, "arg", len(arg), n*s.ArgBytes())
 	}
 	pooling.Adaptive(s).Run(p.threadPool(), n, in.toInternal(), out.toInternal(), arg, backward)
 }

@@ -63,14 +63,14 @@ func TestPoolingPastTheCache(t *testing.T) {
 	before := pooling.MinNonTemporalFloats
 	defer func() { pooling.MinNonTemporalFloats = before }()
 	pooling.MinNonTemporalFloats = 1
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for i, s := range poolings {
 			if s.C%16 != 0 {
 				continue
 			}
 			z := kerneltest.Noise(i)
 			gy, arg := z.Floats(2*s.Out()), make([]uint8, 2*s.ArgBytes())
-			want := referencePooling(s, 2, z.Sparse(2*s.In()), gy)
+			want := referencePooling(s, 2, z.FloatsWithTiesAndZeros(2*s.In()), gy)
 			copy(arg, want.arg)
 			eachThreads(func(p *Pool) {
 				gx := Maps{Floats(2 * s.In()), s.C}
@@ -95,7 +95,7 @@ type pooled struct {
 func checkPooling(t *testing.T, s Pool2D, n int, seed uint32) {
 	t.Helper()
 	z := kerneltest.Noise(seed)
-	x, gy := z.Sparse(n*s.In()), z.Floats(n*s.Out())
+	x, gy := z.FloatsWithTiesAndZeros(n*s.In()), z.Floats(n*s.Out())
 	if seed%4 == 3 {
 		for i := 0; i < len(x); i += 11 {
 			x[i] = float32(math.NaN())
@@ -151,7 +151,7 @@ func sameNumbers(t *testing.T, name string, got, want []float32) {
 			want[i] = got[i]
 		}
 	}
-	kerneltest.SameBits(t, name, got, want)
+	kerneltest.AssertSameBits(t, name, got, want)
 }
 
 // referencePooling is the doc comments of the poolings, seen from the outputs.

@@ -23,7 +23,7 @@ type Positions struct {
 	c, h, w, embeddingSide int
 	tokenEmbeddings        []float32 // [token][c]: the resized embedding, with the class token added to row 0
 	tokenSums              []float64 // float64 accumulators for the channels of one token
-	treeSum                split.ExampleSums
+	treeSum                split.MicroBatchTreeSum
 	x, y                   tensor.Maps // the input and output of the running Forward call
 }
 
@@ -41,19 +41,19 @@ func (e *Positions) embeddingFloats() int { return (1 + e.embeddingSide*e.embedd
 
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
 func (e *Positions) Bytes(cuts []int) int {
-	return 4*e.numTokens()*e.c + 4*e.embeddingFloats()*(2+split.StackDepth(cuts))
+	return 4*e.numTokens()*e.c + 4*e.embeddingFloats()*(2+split.MaxTreeStackDepth(cuts))
 }
 
 // Pack resizes the position embedding in float64, adds the class token, and keeps the result for Forward.
 func (e *Positions) Pack(class, embedding []float32) {
 	const op = "Positions.Pack"
-	tensor.Length(op, "class", len(class), e.c)
-	tensor.Length(op, "embedding", len(embedding), e.embeddingFloats())
+	tensor.CheckLength(op, "class", len(class), e.c)
+	tensor.CheckLength(op, "embedding", len(embedding), e.embeddingFloats())
 	e.tokenEmbeddings, e.tokenSums = floats.GrownAligned(e.tokenEmbeddings, e.numTokens()*e.c), floats.Grown(e.tokenSums, e.c)
 	for t := range e.numTokens() {
 		clear(e.tokenSums)
 		e.forEachEmbeddingRow(t, func(position int, weight float64) {
-			for i, v := range tensor.Plane(embedding, position, e.c) {
+			for i, v := range tensor.NthSlice(embedding, position, e.c) {
 				e.tokenSums[i] += float64(weight * float64(v))
 			}
 		})
@@ -123,9 +123,9 @@ type positionEmbeddingJob Positions
 
 func (j *positionEmbeddingJob) Do(th *threads.Thread, task int) {
 	patches := j.h * j.w
-	y := j.y.From(task * (1 + patches))
+	y := j.y.FromPixel(task * (1 + patches))
 	tensor.Maps{V: j.tokenEmbeddings, Pitch: j.c}.CopyTo(y, 1+patches, j.c)
-	elementwise.AddMaps(th.Alone(), patches, j.c, j.x.From(task*patches), y.From(1))
+	elementwise.AddMaps(th.Alone(), patches, j.c, j.x.FromPixel(task*patches), y.FromPixel(1))
 }
 
 // Backward returns the gradient of the position embedding, given the gradient gy of the tokens. The first
@@ -133,18 +133,18 @@ func (j *positionEmbeddingJob) Do(th *threads.Thread, task int) {
 // micro-batches are added in the fixed tree of tree.Sum. The result is valid until the next call.
 func (e *Positions) Backward(cuts []int, gy Maps) []float32 {
 	const op = "Positions.Backward"
-	gy.checkSize(op, "gy", tensor.LastCut(op, cuts)*e.numTokens(), e.c)
+	gy.checkSize(op, "gy", tensor.CheckedBatchSize(op, cuts)*e.numTokens(), e.c)
 	e.tokenSums = floats.Grown(e.tokenSums, e.c)
 	return e.treeSum.Sum(cuts, e.embeddingFloats(), func(low, high int, total []float64) {
 		for t := range e.numTokens() {
 			clear(e.tokenSums)
 			for n := low; n < high; n++ {
-				for i, g := range gy.toInternal().From(n*e.numTokens() + t).V[:e.c] {
+				for i, g := range gy.toInternal().FromPixel(n*e.numTokens() + t).V[:e.c] {
 					e.tokenSums[i] += float64(g)
 				}
 			}
 			e.forEachEmbeddingRow(t, func(position int, weight float64) {
-				sums := tensor.Plane(total, position, e.c)
+				sums := tensor.NthSlice(total, position, e.c)
 				for i, g := range e.tokenSums {
 					sums[i] += float64(weight * g)
 				}

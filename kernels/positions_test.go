@@ -12,11 +12,11 @@ func TestPositionsOfTheTrainedSize(t *testing.T) {
 	const c, side, tokens = 19, 3, 10
 	random, e := kerneltest.Noise(1), NewPositions(c, side, side, side)
 	class, embedding, x := random.Floats(c), random.Floats(tokens*c), random.Floats((tokens-1)*c)
-	want, y := slices.Concat(class, x), kerneltest.Stale(tokens*c)
+	want, y := slices.Concat(class, x), kerneltest.NaNBuffer(tokens*c)
 	kerneltest.AddInto(want, embedding)
 	e.Pack(class, embedding)
 	e.Forward(newPool(t, 1), 1, Maps{x, c}, Maps{y, c})
-	kerneltest.SameBits(t, "tokens", y, want)
+	kerneltest.AssertSameBits(t, "tokens", y, want)
 }
 
 // TestPositionsGradientInHalves has the same bits however the micro-batches are divided among callers.
@@ -26,5 +26,5 @@ func TestPositionsGradientInHalves(t *testing.T) {
 	gy := random.Floats(5 * size)
 	halves := slices.Clone(e.Backward([]int{0, 2, 2}, Maps{gy, c}))
 	kerneltest.AddInto(halves, e.Backward([]int{0, 1, 3}, Maps{gy[2*size:], c}))
-	kerneltest.SameBits(t, "gradient", halves, e.Backward([]int{0, 2, 2, 3, 5}, Maps{gy, c}))
+	kerneltest.AssertSameBits(t, "gradient", halves, e.Backward([]int{0, 2, 2, 3, 5}, Maps{gy, c}))
 }

@@ -37,7 +37,7 @@ func RBFForward(p *Pool, s RBF, n int, x, w, y []float32) {
 func RBFBackwardData(p *Pool, s RBF, n int, x, w, gy, gx []float32) {
 	const op = "RBFBackwardData"
 	s.checkArgs(op, n, x, w, gy)
-	tensor.Length(op, "gx", len(gx), n*s.I)
+	tensor.CheckLength(op, "gx", len(gx), n*s.I)
 	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardData, shape: s, numTasks: n, x: x, w: w, yOrGy: gy, gradientDst: gx})
 }
 
@@ -50,9 +50,9 @@ func RBFBackwardData(p *Pool, s RBF, n int, x, w, gy, gx []float32) {
 // their boundaries.
 func RBFBackwardWeights(p *Pool, s RBF, x, w, gy []float32, cuts []int, gw []float32) {
 	const op = "RBFBackwardWeights"
-	s.checkArgs(op, tensor.LastCut(op, cuts), x, w, gy)
-	tensor.Length(op, "gw", len(gw), s.Weights())
-	p.threadPool().Reserve((2 + split.StackDepth(cuts)) * s.I)
+	s.checkArgs(op, tensor.CheckedBatchSize(op, cuts), x, w, gy)
+	tensor.CheckLength(op, "gw", len(gw), s.Weights())
+	p.threadPool().Reserve((2 + split.MaxTreeStackDepth(cuts)) * s.I)
 	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardWeights, shape: s, numTasks: s.O, x: x, w: w, yOrGy: gy, gradientDst: gw, microBatchCuts: cuts})
 }
 
@@ -60,9 +60,9 @@ func (s RBF) checkArgs(op string, n int, x, w, y []float32) {
 	if s.I < 1 || s.O < 1 {
 		panic(fmt.Sprintf("kernels: %s: %d centres of %d values, want at least 1 of each", op, s.O, s.I))
 	}
-	tensor.Length(op, "x", len(x), n*s.I)
-	tensor.Length(op, "w", len(w), s.Weights())
-	tensor.Length(op, "y", len(y), n*s.O)
+	tensor.CheckLength(op, "x", len(x), n*s.I)
+	tensor.CheckLength(op, "w", len(w), s.Weights())
+	tensor.CheckLength(op, "y", len(y), n*s.O)
 }
 
 // An rbfJob is the thread pool job of all three passes of a radial basis function layer. A task handles
@@ -89,10 +89,10 @@ func (p *Pool) runRBFJob(j rbfJob) {
 func (j *rbfJob) Do(th *threads.Thread, task int) { j.runTask(j, th, task) }
 
 func (j *rbfJob) forward(_ *threads.Thread, n int) {
-	x, y := tensor.Plane(j.x, n, j.shape.I), tensor.Plane(j.yOrGy, n, j.shape.O)
+	x, y := tensor.NthSlice(j.x, n, j.shape.I), tensor.NthSlice(j.yOrGy, n, j.shape.O)
 	for o := range y {
 		sum := 0.0
-		for i, c := range tensor.Plane(j.w, o, j.shape.I) {
+		for i, c := range tensor.NthSlice(j.w, o, j.shape.I) {
 			d := float64(x[i]) - float64(c)
 			sum += float64(d * d)
 		}
@@ -101,7 +101,7 @@ func (j *rbfJob) forward(_ *threads.Thread, n int) {
 }
 
 func (j *rbfJob) backwardData(_ *threads.Thread, n int) {
-	x, gy, gx := tensor.Plane(j.x, n, j.shape.I), tensor.Plane(j.yOrGy, n, j.shape.O), tensor.Plane(j.gradientDst, n, j.shape.I)
+	x, gy, gx := tensor.NthSlice(j.x, n, j.shape.I), tensor.NthSlice(j.yOrGy, n, j.shape.O), tensor.NthSlice(j.gradientDst, n, j.shape.I)
 	for i, v := range x {
 		sum := 0.0
 		for o, g := range gy {
@@ -113,15 +113,15 @@ func (j *rbfJob) backwardData(_ *threads.Thread, n int) {
 
 func (j *rbfJob) backwardWeights(th *threads.Thread, o int) {
 	width := j.shape.I
-	space := th.Space((2 + split.StackDepth(j.microBatchCuts)) * width)
-	centre, s := tensor.Plane(j.w, o, width), split.ExampleSums{MicroBatchTotal: reinterpretAsFloat64(space[:2*width]), TreeStack: space[2*width:]}
+	space := th.Space((2 + split.MaxTreeStackDepth(j.microBatchCuts)) * width)
+	centre, s := tensor.NthSlice(j.w, o, width), split.MicroBatchTreeSum{MicroBatchTotal: reinterpretAsFloat64(space[:2*width]), TreeStack: space[2*width:]}
 	gradient := s.Sum(j.microBatchCuts, width, func(low, high int, sums []float64) {
 		for n := low; n < high; n++ {
-			g, x := 2*float64(j.yOrGy[n*j.shape.O+o]), tensor.Plane(j.x, n, width)
+			g, x := 2*float64(j.yOrGy[n*j.shape.O+o]), tensor.NthSlice(j.x, n, width)
 			for i, c := range centre {
 				sums[i] += float64(g * (float64(c) - float64(x[i])))
 			}
 		}
 	})
-	copy(tensor.Plane(j.gradientDst, o, width), gradient)
+	copy(tensor.NthSlice(j.gradientDst, o, width), gradient)
 }

@@ -60,13 +60,13 @@ func TestRBF(t *testing.T) {
 			}
 		})
 		eachThreads(func(p *Pool) {
-			y, gx, gw := kerneltest.Stale(n*s.O), kerneltest.Stale(n*s.I), kerneltest.Stale(s.Weights())
+			y, gx, gw := kerneltest.NaNBuffer(n*s.O), kerneltest.NaNBuffer(n*s.I), kerneltest.NaNBuffer(s.Weights())
 			RBFForward(p, s, n, x, w, y)
-			kerneltest.SameBits(t, "y", y, wantY)
+			kerneltest.AssertSameBits(t, "y", y, wantY)
 			RBFBackwardData(p, s, n, x, w, gy, gx)
-			kerneltest.SameBits(t, "gx", gx, wantX)
+			kerneltest.AssertSameBits(t, "gx", gx, wantX)
 			RBFBackwardWeights(p, s, x, w, gy, c.cuts, gw)
-			kerneltest.SameBits(t, "gw", gw, wantW)
+			kerneltest.AssertSameBits(t, "gw", gw, wantW)
 		})
 	}
 }
@@ -103,16 +103,16 @@ func TestAffine(t *testing.T) {
 			for _, dense := range []bool{true, false} {
 				in, out := mapsOf(x, all, c.c, dense), mapsOf(nil, all, c.c, dense)
 				AffineForward(p, all, c.c, in, scale, shift, out)
-				kerneltest.SameBits(t, "y", out.floats(all, c.c), wantY)
-				g, gscale, gshift := mapsOf(gy, all, c.c, dense), kerneltest.Stale(c.c), kerneltest.Stale(c.c)
+				kerneltest.AssertSameBits(t, "y", out.floats(all, c.c), wantY)
+				g, gscale, gshift := mapsOf(gy, all, c.c, dense), kerneltest.NaNBuffer(c.c), kerneltest.NaNBuffer(c.c)
 				AffineBackward(p, c.pixels, c.c, in, g, scale, c.cuts, out, gscale, gshift)
-				kerneltest.SameBits(t, "gx", out.floats(all, c.c), wantX)
-				kerneltest.SameBits(t, "gscale", gscale, want[:c.c])
-				kerneltest.SameBits(t, "gshift", gshift, want[c.c:])
+				kerneltest.AssertSameBits(t, "gx", out.floats(all, c.c), wantX)
+				kerneltest.AssertSameBits(t, "gscale", gscale, want[:c.c])
+				kerneltest.AssertSameBits(t, "gshift", gshift, want[c.c:])
 				AffineBackward(p, c.pixels, c.c, in, g, scale, c.cuts, g, gscale, gshift)
-				kerneltest.SameBits(t, "gx in place", g.floats(all, c.c), wantX)
+				kerneltest.AssertSameBits(t, "gx in place", g.floats(all, c.c), wantX)
 				AffineForward(p, all, c.c, in, scale, shift, in)
-				kerneltest.SameBits(t, "y in place", in.floats(all, c.c), wantY)
+				kerneltest.AssertSameBits(t, "y in place", in.floats(all, c.c), wantY)
 			}
 		})
 	}

@@ -76,10 +76,10 @@ func (s Conv) Dilated() bool { return s.verticalAxis().dilation > 1 || s.horizon
 
 // TakesExtra reports whether the convolution supports asymmetric padding (ExtraH and ExtraW). Only
 // depthwise convolutions without dilation do.
-func (s Conv) TakesExtra() bool { return s.toInternal().Depthwise() && !s.Dilated() }
+func (s Conv) TakesExtra() bool { return s.toInternal().IsDepthwise() && !s.Dilated() }
 
 // Pointwise reports whether pixel p of the output depends only on pixel p of the input.
-func (s Conv) Pointwise() bool { return s.toInternal().Pointwise() }
+func (s Conv) Pointwise() bool { return s.toInternal().IsPointwise() }
 
 // TooSmall is the error for an image that is smaller than a convolution's kernel or a pooling window.
 type TooSmall struct {
@@ -134,13 +134,13 @@ func (s Conv) OutH() int { return s.verticalAxis().outputSize() }
 func (s Conv) OutW() int { return s.horizontalAxis().outputSize() }
 
 // In is the number of elements of one example's input.
-func (s Conv) In() int { return s.toInternal().In() }
+func (s Conv) In() int { return s.toInternal().InputElements() }
 
 // Out is the number of elements of one example's output.
 func (s Conv) Out() int { return s.O * s.OutH() * s.OutW() }
 
 // Weights is the number of elements of the weights, without the bias.
-func (s Conv) Weights() int { return s.toInternal().Weights() }
+func (s Conv) Weights() int { return s.toInternal().NumWeights() }
 
 // FLOPs is the number of multiplications and additions for one example in one pass: forward,
 // backward-data or backward-weights.

@@ -21,7 +21,7 @@ func TestCompactWeightsAreShared(t *testing.T) {
 		p, plain, want := newPool(t, 1+i), newWinogradPlan(s, false, false), before.clone()
 		plain.Pack(p, w, false)
 		plain.Forward(p, n, x, b, true, want)
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			packed, c, got := newWinogradPlan(s, false, true), newWinogradPlan(s, false, false), before.clone()
 			parts := []algorithm{packed.algorithm}
 			if g, ok := packed.algorithm.(*perGroupConvolution); ok {
@@ -34,7 +34,7 @@ func TestCompactWeightsAreShared(t *testing.T) {
 			packed.Pack(p, w, false)
 			c.Share(packed)
 			c.Forward(p, n, x, b, true, got)
-			kerneltest.SameBits(t, name(s), got.V, want.V)
+			kerneltest.AssertSameBits(t, name(s), got.V, want.V)
 		})
 	}
 	kerneltest.MustPanic(t, "another convolution", func() { NewConvolution(convs[0], true).Share(NewConvolution(convs[1], true)) })

@@ -31,7 +31,7 @@ func genericMaskRows(m *gemm.MaskScan) {
 		mask := unsafe.Slice((*byte)(unsafe.Add(m.Mask, r*m.MaskStep)), 2*m.Groups)
 		clear(mask)
 		for j := range 16 * int(m.Groups) {
-			mask[j/8] |= byte(isa.Flag(*isa.At(m.X, r*m.XRow, j) != 0)) << (j % 8)
+			mask[j/8] |= byte(isa.BoolToUintptr(*isa.Float32At(m.X, r*m.XRow, j) != 0)) << (j % 8)
 		}
 	}
 }
@@ -40,16 +40,16 @@ func genericMaskColumns(m *gemm.MaskScan) {
 	for j := range 16 * int(m.Groups) {
 		group, word := uintptr(j/16)*m.MaskStep, uint32(0)
 		for r, offset := range unsafe.Slice(m.Offsets, m.Rows) {
-			v := *isa.At(m.X, offset, j)
-			*isa.At(m.Copy, group, 16*r+j%16), word = v, word|uint32(isa.Flag(v != 0))<<r
+			v := *isa.Float32At(m.X, offset, j)
+			*isa.Float32At(m.Copy, group, 16*r+j%16), word = v, word|uint32(isa.BoolToUintptr(v != 0))<<r
 		}
-		*(*uint32)(unsafe.Pointer(isa.At(m.Mask, group, j%16))) = word
+		*(*uint32)(unsafe.Pointer(isa.Float32At(m.Mask, group, j%16))) = word
 	}
 }
 
 func genericFindInfinite(m *gemm.MaskScan) {
 	for _, v := range unsafe.Slice((*float32)(m.X), 16*m.Groups) {
-		m.Infinite |= uint32(isa.Flag(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
+		m.Infinite |= uint32(isa.BoolToUintptr(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
 	}
 }
 
@@ -64,18 +64,18 @@ func computeSparse(s *gemm.SparseRows, ofColumns bool, panel, columns int) {
 			mask |= uint64(*(*byte)(unsafe.Add(s.Mask, r*s.MaskRow+i/4*half+i%4))) << (8 * i)
 		}
 		for j := range columns {
-			carry, inPanel := isa.At(s.Carry, 0, int(r)*columns+j), uintptr(j/panel)*s.Panel
+			carry, inPanel := isa.Float32At(s.Carry, 0, int(r)*columns+j), uintptr(j/panel)*s.Panel
 			chain := func(mask uint64) (sum float32) {
 				if s.Continues != 0 {
 					sum = *carry
 				}
-				for k := range gemm.SparseDepth {
+				for k := range gemm.SparseKStepsPerCall {
 					switch {
 					case mask>>k&1 == 0:
 					case ofColumns:
-						sum = isa.FMA(*isa.At(t.A, r*t.ARow, 16*k), *isa.At(t.B, 0, k*columns+j), sum)
+						sum = isa.FMA(*isa.Float32At(t.A, r*t.ARow, 16*k), *isa.Float32At(t.B, 0, k*columns+j), sum)
 					default:
-						sum = isa.FMA(*isa.At(t.A, r*t.ARow, k), *isa.At(t.B, inPanel, k*panel+j%panel), sum)
+						sum = isa.FMA(*isa.Float32At(t.A, r*t.ARow, k), *isa.Float32At(t.B, inPanel, k*panel+j%panel), sum)
 					}
 				}
 				return sum
@@ -106,7 +106,7 @@ func (c *sparseCalls) String() string {
 	if c == nil {
 		return "dense loops"
 	}
-	return fmt.Sprintf("panels of %d (generic: %v)", gemm.Active().Cols, c.reference)
+	return fmt.Sprintf("panels of %d (generic: %v)", gemm.Active().TileWidth, c.reference)
 }
 
 // eachSparse runs f with an implementation that skips no zeros, and then with each that can, for up to
@@ -118,20 +118,20 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 	var all []gemm.Kernels
 	if !skip.Bochs.On() {
 		narrow, wide := gemm.KernelsByISA[isa.Generic], gemm.KernelsByISA[isa.Generic]
-		narrow.Cols, narrow.SparseKernels, wide.Cols, wide.SparseKernels = 16, new(genericSparse(16, 3, 6)), 64, new(genericSparse(64, 2, 2))
+		narrow.TileWidth, narrow.SparseKernels, wide.TileWidth, wide.SparseKernels = 16, new(genericSparse(16, 3, 6)), 64, new(genericSparse(64, 2, 2))
 		all = append(all, narrow, wide)
 	}
 	references := len(all)
 	for _, set := range isa.Available {
 		all = append(all, gemm.KernelsByISA[set])
-		for _, i := range gemm.KernelsByISA[set].Wider {
+		for _, i := range gemm.KernelsByISA[set].WiderTileVariants {
 			all = append(all, *i)
 		}
 	}
-	active.SparseMaxNonZeroPercent, active.Wider = 0, nil
+	active.SparseMaxNonZeroPercent, active.WiderTileVariants = 0, nil
 	f(nil)
 	for n, counted := range all {
-		if counted.SparsePanel != counted.Cols || n >= references && !cpu.X86.HasBMI1 {
+		if counted.SparsePanel != counted.TileWidth || n >= references && !cpu.X86.HasBMI1 {
 			continue
 		}
 		calls := &sparseCalls{reference: n < references}
@@ -145,7 +145,7 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 		counted.SparseKernels = new(*counted.SparseKernels)
 		count(&counted.SparseRows, &calls.rows)
 		count(&counted.SparseColumns, &calls.columns)
-		counted.SparseMaxNonZeroPercent, counted.Wider = percent, nil
+		counted.SparseMaxNonZeroPercent, counted.WiderTileVariants = percent, nil
 		*active = counted
 		f(calls)
 	}
@@ -159,9 +159,9 @@ func sameWhenSparse(t *testing.T, what any, outputs int, weights bool, compute f
 	eachSparse(100, func(calls *sparseCalls) {
 		if calls == nil {
 			want = compute()
-		} else if gemm.Active().Spans(outputs).Parts > 0 {
+		} else if gemm.Active().SparsePanelGroups(outputs).NumParts > 0 {
 			for j, got := range compute() {
-				kerneltest.SameBits(t, name([]any{what, calls, j}), got, want[j])
+				kerneltest.AssertSameBits(t, name([]any{what, calls, j}), got, want[j])
 			}
 			if calls.rows.Load() == 0 || weights && calls.columns.Load() == 0 {
 				t.Errorf("%+v with %s: %d calls for rows, %d for columns", what, calls, calls.rows.Load(), calls.columns.Load())
@@ -185,7 +185,7 @@ func TestSparseForward(t *testing.T) {
 		positive(x.V)
 		clear(x.V[:s.C])
 		if i%2 == 0 {
-			shortcut = maps(z.Sparse, pixels, s.O, 2)
+			shortcut = maps(z.FloatsWithTiesAndZeros, pixels, s.O, 2)
 		}
 		sameWhenSparse(t, s, s.O, false, func() [][]float32 {
 			fused, plain, c := before.clone(), before.clone(), l.plan(p)
@@ -209,7 +209,7 @@ func TestSparseTraining(t *testing.T) {
 		for _, strips := range []bool{true, false} {
 			t.Run(name([]any{i, strips}), func(t *testing.T) {
 				skip.Case(t, strips == (i%2 == 0), skip.Emulation, skip.PureGo)
-				p := newPool(t, 1+(i+int(isa.Flag(strips)))%3)
+				p := newPool(t, 1+(i+int(isa.BoolToUintptr(strips)))%3)
 				sameWhenSparse(t, c, c.s.O, true, func() [][]float32 { return c.compute(p, strips) })
 			})
 		}
@@ -235,7 +235,7 @@ func TestSparseByChance(t *testing.T) {
 		if i%3 == 0 && kh*kw == 1 {
 			s.StrideH, s.StrideW, s.PadH, s.PadW = 1, 1, 0, 0
 		}
-		c := sandwich{s: s, cuts: kerneltest.CutsFrom(1+r.IntN(5), uint32(i)), gap: 16 * r.IntN(2), kind: FusedReLU, add: i%4 == 0}
+		c := sandwich{s: s, cuts: kerneltest.RandomMicroBatchCuts(1+r.IntN(5), uint32(i)), gap: 16 * r.IntN(2), kind: FusedReLU, add: i%4 == 0}
 		p, strips := newPool(t, 1+r.IntN(4)), NewConvolution(s, false).Strips() && i%5 > 0
 		var want [][]float32
 		eachSparse(100, func(calls *sparseCalls) {
@@ -243,7 +243,7 @@ func TestSparseByChance(t *testing.T) {
 				want = c.compute(p, strips)
 			} else if !calls.reference {
 				for j, got := range c.compute(p, strips) {
-					kerneltest.SameBits(t, name([]any{c, calls, j}), got, want[j])
+					kerneltest.AssertSameBits(t, name([]any{c, calls, j}), got, want[j])
 				}
 			}
 		})
@@ -263,7 +263,7 @@ func TestSparseProjection(t *testing.T) {
 				l := newLayer(&z, s.Conv, s.Activation.Kind)
 				r.Pack(p, j, l.w, l.b)
 			}
-			x, y := maps(z.Floats, n*c.h*c.w, c.c, 0), maps(kerneltest.Stale, n*stages[2].Out()/c.out, c.out, 0)
+			x, y := maps(z.Floats, n*c.h*c.w, c.c, 0), maps(kerneltest.NaNBuffer, n*stages[2].Out()/c.out, c.out, 0)
 			r.Forward(p, n, x, x, y)
 			return [][]float32{y.V}
 		})
@@ -292,7 +292,7 @@ func TestSparseKeepsProductsThatCount(t *testing.T) {
 		}
 		x.V[0] = 0.25
 		eachSparse(50, func(calls *sparseCalls) {
-			conv, y, gw := NewConvolution(s, true), Maps{kerneltest.Stale(pixels * s.O), s.O}, kerneltest.Stale(s.Weights())
+			conv, y, gw := NewConvolution(s, true), Maps{kerneltest.NaNBuffer(pixels * s.O), s.O}, kerneltest.NaNBuffer(s.Weights())
 			conv.Pack(p, factors(s.Weights(), 1), false)
 			conv.Forward(p, 1, x, nil, false, y)
 			conv.BackwardWeights(p, x, Maps{factors(pixels*s.O, s.O), s.O}, []int{0, 1}, gw, nil)
@@ -307,7 +307,7 @@ func TestSparseKeepsProductsThatCount(t *testing.T) {
 
 func TestOnlySparseInputsAreSkipped(t *testing.T) {
 	z, p, s := kerneltest.Noise(1), newPool(t, 1), squareConv(64, 6, 128, 1, 1, 0)
-	l, y := newLayer(&z, s, FusedIdentity), maps(kerneltest.Stale, 36, s.O, 0)
+	l, y := newLayer(&z, s, FusedIdentity), maps(kerneltest.NaNBuffer, 36, s.O, 0)
 	for _, rectified := range []bool{false, true} {
 		x := maps(z.Floats, 36, s.C, 0)
 		if rectified {
@@ -316,7 +316,7 @@ func TestOnlySparseInputsAreSkipped(t *testing.T) {
 		eachSparse(65, func(calls *sparseCalls) {
 			c := l.plan(p)
 			c.Forward(p, 1, x, nil, false, y)
-			c.BackwardWeights(p, x, y, []int{0, 1}, kerneltest.Stale(s.Weights()), nil)
+			c.BackwardWeights(p, x, y, []int{0, 1}, kerneltest.NaNBuffer(s.Weights()), nil)
 			if calls != nil && (calls.rows.Load() > 0 != rectified || calls.columns.Load() > 0 != rectified) {
 				t.Errorf("rectified %v, %s: %d calls for rows, %d for columns", rectified, calls, calls.rows.Load(), calls.columns.Load())
 			}

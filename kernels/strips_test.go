@@ -29,9 +29,9 @@ func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
 	second, conv := NewNormalisation(Norm{C: s.O, Pixels: out / n, Epsilon: 1e-3}), NewConvolution(s, false)
 	conv.Pack(p, z.Floats(s.Weights()), true)
 	scale, shift, b := z.Floats(max(s.C, s.O)), z.Floats(max(s.C, s.O)), z.Floats(s.O)
-	x, gx, gz := maps(z.Sparse, in, s.C, c.gap), maps(z.Floats, in, s.C, 0), maps(z.Sparse, out, s.O, c.gap)
-	activated, y, gy, last := maps(kerneltest.Stale, in, s.C, 0), maps(kerneltest.Stale, out, s.O, 0), maps(kerneltest.Stale, out, s.O, 0), maps(kerneltest.Stale, out, s.O, 0)
-	gw, gb := kerneltest.Stale(s.Weights()), kerneltest.Stale(s.O)
+	x, gx, gz := maps(z.FloatsWithTiesAndZeros, in, s.C, c.gap), maps(z.Floats, in, s.C, 0), maps(z.FloatsWithTiesAndZeros, out, s.O, c.gap)
+	activated, y, gy, last := maps(kerneltest.NaNBuffer, in, s.C, 0), maps(kerneltest.NaNBuffer, out, s.O, 0), maps(kerneltest.NaNBuffer, out, s.O, 0), maps(kerneltest.NaNBuffer, out, s.O, 0)
+	gw, gb := kerneltest.NaNBuffer(s.Weights()), kerneltest.NaNBuffer(s.O)
 	if strips {
 		source := first.Output(p, c.cuts, scale[:s.C], shift[:s.C], a, x)
 		conv.ForwardStrips(p, n, source, b, false, second.Input(c.cuts, y))
@@ -46,7 +46,7 @@ func (c sandwich) compute(p *Pool, strips bool) (results [][]float32) {
 		conv.BackwardData(p, n, gy, gx, c.add)
 	}
 	first.Backward(p, a, x, Maps{}, gx, gx, false)
-	gscale, gshift := kerneltest.Stale(s.C), kerneltest.Stale(s.C)
+	gscale, gshift := kerneltest.NaNBuffer(s.C), kerneltest.NaNBuffer(s.C)
 	first.Gradients(gscale, gshift)
 	return [][]float32{last.V, gw, gb, gx.V, gscale, gshift}
 }
@@ -86,7 +86,7 @@ func TestFusedDepthwise(t *testing.T) {
 			want := both.compute(newPool(t, 1), false)
 			for _, threads := range []int{1, 2, 3} {
 				for j, got := range both.compute(newPool(t, threads), true) {
-					kerneltest.SameBits(t, name([]any{c, threads, j}), got, want[j])
+					kerneltest.AssertSameBits(t, name([]any{c, threads, j}), got, want[j])
 				}
 			}
 		})
@@ -113,14 +113,14 @@ func TestStrips(t *testing.T) {
 		{s: depthwise, cuts: []int{0, 11}, kind: FusedSiLU}, // threads divide the channels of uneven K blocks
 	} {
 		want := c.compute(newPool(t, 1), false)
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			counts := []int{1, 2, 3, 16}
 			if isa.Active == isa.Generic || testing.Short() {
 				counts = counts[i%4:][:1]
 			}
 			for _, threads := range counts {
 				for j, got := range c.compute(newPool(t, threads), true) {
-					kerneltest.SameBits(t, name([]any{c, threads, j}), got, want[j])
+					kerneltest.AssertSameBits(t, name([]any{c, threads, j}), got, want[j])
 				}
 			}
 		})
@@ -131,20 +131,20 @@ func TestStrips(t *testing.T) {
 func TestSinkInAnyOrder(t *testing.T) {
 	const c, pixels = 24, 1501
 	z, p, cuts, a := kerneltest.Noise(1), newPool(t, 1), []int{0, 1, 3}, FusedActivation{Kind: FusedReLU6}
-	x, gy, vector := maps(z.Floats, 3*pixels, c, 0), maps(z.Sparse, 3*pixels, c, 0), z.Floats(c)
+	x, gy, vector := maps(z.Floats, 3*pixels, c, 0), maps(z.FloatsWithTiesAndZeros, 3*pixels, c, 0), z.Floats(c)
 	gy.V[40*c+1], gy.V[700*c+2] = float32(math.Inf(1)), float32(math.NaN())
 	backward := func(strips ...strips.Strip) []float32 {
 		n, g := NewNormalisation(Norm{C: c, Pixels: pixels, Epsilon: 1e-5}), Maps{slices.Clone(gy.V), c}
 		n.Output(p, cuts, vector, vector, a, x)
 		sink := n.OutputGradient(a, x, g)
 		for _, s := range strips {
-			sink.stripSink.Finished(p.threadPool().Caller(), s)
+			sink.stripSink.ReportFinishedStrip(p.threadPool().Caller(), s)
 		}
 		n.Backward(p, a, x, Maps{}, g, g, false)
 		return g.V
 	}
-	kerneltest.SameBits(t, "gx", backward(
-		strips.Strip{Pixel: 0, Pixels: 1, Channel: 0, Channels: c}, strips.Strip{Pixel: 1, Pixels: 6, Channel: 0, Channels: c}, strips.Strip{Pixel: 300, Pixels: 1400, Channel: 0, Channels: c}, strips.Strip{Pixel: 7, Pixels: 293, Channel: 0, Channels: c},
-		strips.Strip{Pixel: 2000, Pixels: 2000, Channel: 16, Channels: 8}, strips.Strip{Pixel: 2000, Pixels: 1900, Channel: 0, Channels: 16}, strips.Strip{Pixel: 1700, Pixels: 3, Channel: 0, Channels: c},
+	kerneltest.AssertSameBits(t, "gx", backward(
+		strips.Strip{FirstPixel: 0, NumPixels: 1, FirstChannel: 0, NumChannels: c}, strips.Strip{FirstPixel: 1, NumPixels: 6, FirstChannel: 0, NumChannels: c}, strips.Strip{FirstPixel: 300, NumPixels: 1400, FirstChannel: 0, NumChannels: c}, strips.Strip{FirstPixel: 7, NumPixels: 293, FirstChannel: 0, NumChannels: c},
+		strips.Strip{FirstPixel: 2000, NumPixels: 2000, FirstChannel: 16, NumChannels: 8}, strips.Strip{FirstPixel: 2000, NumPixels: 1900, FirstChannel: 0, NumChannels: 16}, strips.Strip{FirstPixel: 1700, NumPixels: 3, FirstChannel: 0, NumChannels: c},
 	), backward())
 }

@@ -72,12 +72,12 @@ func Apply(r Rule, s Scalars, params []float32, slots [][]float32, first int, gr
 // Divide computes y[i] = x[i]/n on the caller's goroutine. It divides, rather than multiplying by 1/n. y
 // may be the same memory as x.
 func Divide(x, y []float32, n float32) {
-	elementwise.WithScalar("Divide", elementwise.OpDivide, x, y, n)
+	elementwise.RunWithScalar("Divide", elementwise.OpDivide, x, y, n)
 }
 
 // Approach computes y[i] += share·(x[i] − y[i]), on the caller's goroutine.
 func Approach(x, y []float32, share float32) {
-	elementwise.WithScalar("Approach", elementwise.OpApproach, x, y, share)
+	elementwise.RunWithScalar("Approach", elementwise.OpApproach, x, y, share)
 }
 
 // Descend applies one step of stochastic gradient descent. With g = Scale·grad + Decay·p, it

@@ -56,9 +56,9 @@ func TestEachPartialVector(t *testing.T) {
 	for i := range want {
 		want[i] = onWindows(t, p, 1+i, 0)
 	}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for i := range want {
-			kerneltest.SameBits(t, name(1+i), onWindows(t, p, 1+i, 2), want[i])
+			kerneltest.AssertSameBits(t, name(1+i), onWindows(t, p, 1+i, 2), want[i])
 		}
 	})
 }

@@ -299,16 +299,16 @@ func TestWinogradFused(t *testing.T) {
 	for i, s := range []Conv{squareConv(16, 7, 48, 3, 1, 1), squareConv(16, 5, 16, 5, 1, 2), squareConv(17, 4, 27, 3, 1, 1), groupedConv(8, 3, 72, 3, 1, 4)} {
 		z, pixels, p := kerneltest.Noise(i), 2*s.OutH()*s.OutW(), newPool(t, 1+i)
 		l := newLayer(&z, s, FusedKind((i+1)%2))
-		x, shortcut, before := maps(z.Floats, 2*s.H*s.W, s.C, 0), maps(z.Sparse, pixels, s.O, i), maps(z.Floats, pixels, s.O, 3)
+		x, shortcut, before := maps(z.Floats, 2*s.H*s.W, s.C, 0), maps(z.FloatsWithTiesAndZeros, pixels, s.O, i), maps(z.Floats, pixels, s.O, 3)
 		want, plain := before.clone(), newWinogradPlan(s, false, false)
 		plain.Pack(p, l.w, false)
 		plain.Forward(p, 2, x, l.b, false, want)
 		NewChannelwise(s.O, 1).Forward(p, pixels, l.activation, want, shortcut, want)
-		kerneltest.EachImpl(t, func(t *testing.T) {
+		kerneltest.EachISA(t, func(t *testing.T) {
 			c, got := newWinogradPlan(s, false, true), before.clone()
 			c.Pack(p, l.w, false)
 			c.ForwardFused(p, 2, x, l.b, l.activation, shortcut, got)
-			kerneltest.SameBits(t, name(s), got.V, want.V)
+			kerneltest.AssertSameBits(t, name(s), got.V, want.V)
 		})
 	}
 }

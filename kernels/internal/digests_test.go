@@ -158,7 +158,7 @@ func TestEachTypeOfLayerHasDigests(t *testing.T) {
 // checkDigests checks the gradient and loss of a batch, and its scores in inference. One of the
 // layers must use the algorithm, unless that is empty.
 func checkDigests(t *testing.T, model nn.Chain, algorithm, training, inference string) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		net, err := nn.Build(model, small, nn.Options{Int16: algorithm == "int16", Mixed: strings.HasSuffix(algorithm, " int16")})
 		if err != nil {
 			t.Fatal(err)
@@ -198,7 +198,7 @@ func TestDigestsOfOptimizers(t *testing.T) {
 		{"average", job.Optimizer{Average: job.Average{Decay: 0.9}}, "80dc383eda63"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			kerneltest.EachImpl(t, func(t *testing.T) { checkDigest(t, "the state", optimize(optim.RuleOf(c.optimizer)), c.want) })
+			kerneltest.EachISA(t, func(t *testing.T) { checkDigest(t, "the state", optimize(optim.RuleOf(c.optimizer)), c.want) })
 		})
 	}
 }

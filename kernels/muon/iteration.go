@@ -24,7 +24,7 @@ const normEpsilon = 1e-7
 // newSquareMatrix allocates an n × n matrix in the workspace. The row stride is an odd number of cache
 // lines, which spreads the rows over the cache's sets.
 func newSquareMatrix(w *matrix.Workspace, n int) matrix.Matrix {
-	return w.NewMatrix(n, n|tensor.VectorGroup)
+	return w.NewMatrix(n, n|tensor.MaxVectorFloats)
 }
 
 // newtonSchulzFactor runs the Newton-Schulz iteration on s, the Gram matrix of the momentum X, and
@@ -40,7 +40,7 @@ func newtonSchulzFactor(w *matrix.Workspace, s matrix.Matrix, iterations int) (q
 	}
 	norm = math.Sqrt(trace) + normEpsilon
 	for i := range n {
-		row := s.From(i).V[:n]
+		row := s.FromPixel(i).V[:n]
 		kernels.Divide(row, row, float32(norm*norm/polyScale))
 	}
 	q, z, spare := newSquareMatrix(w, n), newSquareMatrix(w, n), newSquareMatrix(w, n)

@@ -47,7 +47,7 @@ func (s Shape) isTall() bool { return s.Rows > s.Columns }
 
 // paddedShortSide returns the matrix's shorter side, rounded up to a multiple of 16. It is the size of
 // the Gram matrix.
-func (s Shape) paddedShortSide() int { return tensor.Round16(min(s.Rows, s.Columns)) }
+func (s Shape) paddedShortSide() int { return tensor.RoundUp16(min(s.Rows, s.Columns)) }
 
 func (s Shape) longSide() int { return max(s.Rows, s.Columns) }
 
@@ -60,13 +60,13 @@ const stripLength = 192
 // shape.
 func (s Shape) ScratchFloats() int {
 	n := s.paddedShortSide()
-	return n*tensor.Round16(s.longSide()) + 5*n*(n+tensor.VectorGroup) + 2*n*stripLength
+	return n*tensor.RoundUp16(s.longSide()) + 5*n*(n+tensor.MaxVectorFloats) + 2*n*stripLength
 }
 
 // MACs returns about how many multiply-adds Update takes.
 func (s Shape) MACs(iterations int) int64 {
 	n, long := int64(s.paddedShortSide()), int64(s.longSide())
-	upper := n * min(n, n/2+tensor.VectorGroup)
+	upper := n * min(n, n/2+tensor.MaxVectorFloats)
 	return (upper+n*n)*long + int64(4*iterations-3)*upper*n
 }
 
@@ -79,15 +79,15 @@ func (s Shape) MACs(iterations int) int64 {
 //
 // So each row of p moves by about LR. If the squares of X overflow, p stays as it is.
 func (m Settings) Update(s Shape, scalars kernels.Scalars, p, v, grad []float32) {
-	tensor.Length("muon.Update", "p", len(p), s.Rows*s.Columns)
-	tensor.Length("muon.Update", "v", len(v), len(p))
-	tensor.Length("muon.Update", "grad", len(grad), len(p))
+	tensor.CheckLength("muon.Update", "p", len(p), s.Rows*s.Columns)
+	tensor.CheckLength("muon.Update", "v", len(v), len(p))
+	tensor.CheckLength("muon.Update", "grad", len(grad), len(p))
 	u := updateStatePool.Get().(*updateState)
 	defer updateStatePool.Put(u)
 	u.Settings, u.Shape, u.scalars = m, s, scalars
 	u.pool.Reserve(s.ScratchFloats())
 	w := matrix.NewWorkspace(u.pool.Caller(), gemm.Active(), s.ScratchFloats())
-	u.momentumStrips = w.NewMatrix(s.paddedShortSide(), tensor.Round16(s.longSide())).V
+	u.momentumStrips = w.NewMatrix(s.paddedShortSide(), tensor.RoundUp16(s.longSide())).V
 	gram := newSquareMatrix(&w, s.paddedShortSide())
 	for first := 0; first < s.longSide(); first += stripLength {
 		strip := u.stripAt(first)
@@ -127,7 +127,7 @@ type matrixStrip struct {
 func (u *updateState) stripAt(first int) matrixStrip {
 	n, length := u.paddedShortSide(), min(stripLength, u.longSide()-first)
 	p := matrixStrip{Shape: Shape{u.Rows, length}, elementOffset: first}
-	p.momentum.Rows, p.momentum.Pitch = n, tensor.Round16(length)
+	p.momentum.Rows, p.momentum.Pitch = n, tensor.RoundUp16(length)
 	if u.isTall() {
 		p = matrixStrip{Shape: Shape{length, u.Columns}, elementOffset: first * u.Columns}
 		p.momentum.Rows, p.momentum.Pitch = length, n

@@ -102,7 +102,7 @@ func TestTenStepsAgreeWithFloat64(t *testing.T) {
 }
 
 func TestEveryInstructionSetGivesTheSameBits(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		var all []float32
 		for _, s := range shapes {
 			z := kerneltest.Noise(2)

@@ -48,7 +48,7 @@ type Plan struct {
 }
 
 func New(tokens, heads, headDim int) *Plan {
-	return &Plan{tokens: tokens, heads: heads, headDim: headDim, paddedHeadDim: tensor.Round16(headDim)}
+	return &Plan{tokens: tokens, heads: heads, headDim: headDim, paddedHeadDim: tensor.RoundUp16(headDim)}
 }
 
 func (a *Plan) Forward(p *threads.Pool, numExamples int, x, y tensor.Maps) {
@@ -56,11 +56,11 @@ func (a *Plan) Forward(p *threads.Pool, numExamples int, x, y tensor.Maps) {
 		return
 	}
 	a.gemm, a.x, a.y = gemm.Active(), x, y
-	a.queriesPerStrip = a.gemm.Cols
-	strips := split.Even(a.tokens, a.queriesPerStrip).Parts
-	a.stripPartition = split.Partition{N: strips, Parts: min(strips, split.Even(2*p.Threads(), numExamples*a.heads).Parts)}
+	a.queriesPerStrip = a.gemm.TileWidth
+	strips := split.EvenPartition(a.tokens, a.queriesPerStrip).NumParts
+	a.stripPartition = split.Partition{NumItems: strips, NumParts: min(strips, split.EvenPartition(2*p.Threads(), numExamples*a.heads).NumParts)}
 	p.Reserve(a.scratchFloats(1))
-	p.Run(numExamples*a.heads*a.stripPartition.Parts, (*forwardJob)(a))
+	p.Run(numExamples*a.heads*a.stripPartition.NumParts, (*forwardJob)(a))
 	a.x, a.y = tensor.Maps{}, tensor.Maps{}
 }
 
@@ -81,7 +81,7 @@ func (a *Plan) scratchFloats(units int) int {
 // headWindow returns a view of one head's queries, keys or values in m, as part selects. head counts the
 // heads of all examples. For maps with only one part, such as the output, part is 0.
 func (a *Plan) headWindow(m tensor.Maps, head, part int) tensor.Maps {
-	return m.From(head / a.heads * a.tokens).Window((part*a.heads + head%a.heads) * a.headDim)
+	return m.FromPixel(head / a.heads * a.tokens).ChannelWindow((part*a.heads + head%a.heads) * a.headDim)
 }
 
 func (a *Plan) softmaxScale() float32 { return float32(1 / math.Sqrt(float64(a.headDim))) }
@@ -91,15 +91,15 @@ func (a *Plan) softmaxScale() float32 { return float32(1 / math.Sqrt(float64(a.h
 type forwardJob Plan
 
 func (j *forwardJob) Do(th *threads.Thread, task int) {
-	a, head := (*Plan)(j), task/j.stripPartition.Parts
+	a, head := (*Plan)(j), task/j.stripPartition.NumParts
 	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(1))
 	k := w.PackRows(a.headWindow(a.x, head, keyPart), a.tokens, a.headDim)
 	v := w.PackPanels(a.headWindow(a.x, head, valuePart), a.tokens, a.headDim)
-	first, strips := a.stripPartition.Part(task % a.stripPartition.Parts)
+	first, strips := a.stripPartition.Part(task % a.stripPartition.NumParts)
 	for low := first * a.queriesPerStrip; strips > 0; low, strips = low+a.queriesPerStrip, strips-1 {
 		w, n := w, min(a.queriesPerStrip, a.tokens-low)
-		weights := a.attentionWeights(&w, k, a.headWindow(a.x, head, queryPart).From(low), n)
-		w.Product(weights.Transposed(n), v).CopyTo(a.headWindow(a.y, head, 0).From(low), n, a.headDim)
+		weights := a.attentionWeights(&w, k, a.headWindow(a.x, head, queryPart).FromPixel(low), n)
+		w.Product(weights.Transposed(n), v).CopyTo(a.headWindow(a.y, head, 0).FromPixel(low), n, a.headDim)
 	}
 }
 
@@ -123,11 +123,11 @@ func (j *backwardJob) Do(th *threads.Thread, head int) {
 	gk, gv := w.NewMatrix(a.tokens, a.paddedHeadDim), w.NewMatrix(a.tokens, a.paddedHeadDim)
 	for low := 0; low < a.tokens; low += a.queriesPerStrip {
 		w, n := w, min(a.queriesPerStrip, a.tokens-low)
-		q, gy := a.headWindow(a.x, head, queryPart).From(low), a.headWindow(a.gy, head, 0).From(low)
+		q, gy := a.headWindow(a.x, head, queryPart).FromPixel(low), a.headWindow(a.gy, head, 0).FromPixel(low)
 		weights := a.attentionWeights(&w, k, q, n)
 		scores := w.Product(v, w.PackTransposedPanels(gy, n, a.headDim)) // the softmax's output gradient, then in place its input gradient
 		runSoftmaxLoop(th, softmaxLoops.Active().softmaxGradient, weights, scores, a.softmaxScale())
-		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.headWindow(a.gx, head, queryPart).From(low), n, a.headDim)
+		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.headWindow(a.gx, head, queryPart).FromPixel(low), n, a.headDim)
 		w.Multiply(gk, scores, w.PackPanels(q, n, a.headDim), low > 0)
 		w.Multiply(gv, weights, w.PackPanels(gy, n, a.headDim), low > 0)
 	}

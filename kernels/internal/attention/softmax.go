@@ -34,8 +34,8 @@ var (
 // runSoftmaxLoop runs the forward or backward softmax loop on all columns of the scores, 16 at a time.
 func runSoftmaxLoop(th *threads.Thread, loop func(*softmaxColumns), weights, scores matrix.Matrix, scale float32) {
 	a := softmaxArgs.Of(th)
-	for c := 0; c < scores.Pitch; c += tensor.VectorGroup {
-		*a = softmaxColumns{weights.At(0, c), scores.At(0, c), uintptr(4 * scores.Pitch), uintptr(scores.Rows), scale}
+	for c := 0; c < scores.Pitch; c += tensor.MaxVectorFloats {
+		*a = softmaxColumns{weights.Address(0, c), scores.Address(0, c), uintptr(4 * scores.Pitch), uintptr(scores.Rows), scale}
 		loop(a)
 	}
 	*a = softmaxColumns{}
@@ -48,16 +48,16 @@ const minSoftmaxExponent = -40
 
 // forward is the portable reference for the assembly loop that computes the softmax of each column.
 func (a *softmaxColumns) forward() {
-	for c := range tensor.VectorGroup {
-		largest := *isa.At(a.scores, 0, c)
+	for c := range tensor.MaxVectorFloats {
+		largest := *isa.Float32At(a.scores, 0, c)
 		for r := range a.rows {
-			if s := *isa.At(a.scores, r*a.pitch, c); s > largest {
+			if s := *isa.Float32At(a.scores, r*a.pitch, c); s > largest {
 				largest = s
 			}
 		}
 		var sum float32
 		for r := range a.rows {
-			s := isa.At(a.scores, r*a.pitch, c)
+			s := isa.Float32At(a.scores, r*a.pitch, c)
 			u := float32((*s - largest) * a.scale)
 			if minSoftmaxExponent > u {
 				u = minSoftmaxExponent
@@ -68,21 +68,21 @@ func (a *softmaxColumns) forward() {
 		}
 		inverse := 1 / sum
 		for r := range a.rows {
-			*isa.At(a.scores, r*a.pitch, c) *= inverse
+			*isa.Float32At(a.scores, r*a.pitch, c) *= inverse
 		}
 	}
 }
 
 // backward is the portable reference for the assembly loop that computes the softmax's gradient.
 func (a *softmaxColumns) backward() {
-	for c := range tensor.VectorGroup {
+	for c := range tensor.MaxVectorFloats {
 		var mean float32
 		for r := range a.rows {
-			mean = isa.FMA(*isa.At(a.weights, r*a.pitch, c), *isa.At(a.scores, r*a.pitch, c), mean)
+			mean = isa.FMA(*isa.Float32At(a.weights, r*a.pitch, c), *isa.Float32At(a.scores, r*a.pitch, c), mean)
 		}
 		for r := range a.rows {
-			g := isa.At(a.scores, r*a.pitch, c)
-			*g = float32((*g-mean)**isa.At(a.weights, r*a.pitch, c)) * a.scale
+			g := isa.Float32At(a.scores, r*a.pitch, c)
+			*g = float32((*g-mean)**isa.Float32At(a.weights, r*a.pitch, c)) * a.scale
 		}
 	}
 }

@@ -41,7 +41,7 @@ type Plan struct {
 
 func New(s tensor.Conv) *Plan {
 	return &Plan{shape: s, forward: NewForwardPass(s), backwardData: Pass{
-		rowPhases: tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), columnPhases: tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW),
+		rowPhases: tensor.StridePhases(s.H, s.KH, s.StrideH, s.PadH), columnPhases: tensor.StridePhases(s.W, s.KW, s.StrideW, s.PadW),
 		inGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1}, OutGeometry: stridedMapSize{s.H, s.W, s.StrideH, s.StrideW},
 		tapStepH: -s.StrideH, tapStepW: -s.StrideW,
 	}}
@@ -49,7 +49,9 @@ func New(s tensor.Conv) *Plan {
 
 func (d *Plan) Name() string { return "depthwise" }
 
-func (d *Plan) Bytes([]int) int { return 4 * tensor.Round16(d.shape.C) * (2*d.shape.KH*d.shape.KW + 1) }
+func (d *Plan) MemoryBytes([]int) int {
+	return 4 * tensor.RoundUp16(d.shape.C) * (2*d.shape.KH*d.shape.KW + 1)
+}
 
 func (d *Plan) Pack(_ *threads.Pool, w []float32, backward bool) {
 	d.forward.Pack(d.shape, w)
@@ -63,7 +65,7 @@ func (d *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.E
 }
 
 func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
-	call := callArgs{pool: p, shape: &d.shape, numExamples: examples, in: gy, out: gx, Epilogue: tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}}
+	call := callArgs{pool: p, shape: &d.shape, numExamples: examples, in: gy, out: gx, Epilogue: tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}}
 	if gx.V != nil {
 		call.pass = &d.backwardData
 	}
@@ -73,15 +75,15 @@ func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts 
 	jobsByThread.Of(p.Caller()).run(call)
 }
 
-func (*Plan) Integers() (bool, bool, bool) { return false, false, false }
-func (*Plan) Strips() bool                 { return true }
-func (*Plan) Fuses(e tensor.Epilogue) bool { return e.Shortcut.V == nil }
-func (*Plan) Compact()                     {}
-func (d *Plan) Share(from any) {
+func (*Plan) QuantisedPasses() (bool, bool, bool)    { return false, false, false }
+func (*Plan) SupportsStripFusion() bool              { return true }
+func (*Plan) CanFuseEpilogue(e tensor.Epilogue) bool { return e.Residual.V == nil }
+func (*Plan) PrepareForInference()                   {}
+func (d *Plan) ShareWeights(from any) {
 	d.forward, d.backwardData = from.(*Plan).forward, from.(*Plan).backwardData
 }
 
-func (d *Plan) Multiplications() (int, int, int) { return d.shape.Multiplications() }
+func (d *Plan) MultiplyAddsPerExample() (int, int, int) { return d.shape.MultiplyAddsPerExample() }
 
 // A Pass is the forward pass or the backward-data pass of a depthwise
 // convolution, with its packed weights. It consists of one correlation for each
@@ -89,7 +91,7 @@ func (d *Plan) Multiplications() (int, int, int) { return d.shape.Multiplication
 // pass has a single phase. A pass advances in row steps: step q computes output
 // row q of every phase. After Pack, tasks only read the Pass.
 type Pass struct {
-	rowPhases, columnPhases []tensor.PhaseOf
+	rowPhases, columnPhases []tensor.StridePhase
 	inGeometry, OutGeometry stridedMapSize
 	// tapStepH and tapStepW are the distances in the kernel between successive
 	// taps of one stride phase. They are 1 in the forward pass, and minus the
@@ -115,7 +117,7 @@ type stridedMapSize struct{ height, Width, strideH, strideW int }
 // Backward-data has one phase for each position modulo the convolution's stride.
 // The forward pass has a single phase.
 type stridePhase struct {
-	rows, columns tensor.PhaseOf
+	rows, columns tensor.StridePhase
 	// firstTap is the index of this stride phase's first kernel tap in the
 	// packed weights, which hold the taps of all phases.
 	firstTap  int
@@ -125,8 +127,8 @@ type stridePhase struct {
 
 func NewForwardPass(s tensor.Conv) Pass {
 	return Pass{
-		rowPhases:    []tensor.PhaseOf{{N: s.OutH(), First: -s.PadH, Taps: s.KH}},
-		columnPhases: []tensor.PhaseOf{{N: s.OutW(), First: -s.PadW, Taps: s.KW}},
+		rowPhases:    []tensor.StridePhase{{NumInputPositions: s.OutH(), FirstOutputPosition: -s.PadH, NumTaps: s.KH}},
+		columnPhases: []tensor.StridePhase{{NumInputPositions: s.OutW(), FirstOutputPosition: -s.PadW, NumTaps: s.KW}},
 		inGeometry:   stridedMapSize{s.H, s.W, s.StrideH, s.StrideW}, OutGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1},
 		tapStepH: 1, tapStepW: 1,
 	}
@@ -136,9 +138,9 @@ func (d *Pass) planPhases() {
 	d.kernels = loops.Active()
 	for _, v := range d.rowPhases {
 		for _, h := range d.columnPhases {
-			shape := d.kernels.chooseRowLayout(h.Taps, d.inGeometry.strideW, false)
-			d.Phases = append(d.Phases, stridePhase{v, h, d.totalTaps, shape, split.KBlocks(v.Taps, h.Taps)})
-			d.totalTaps += v.Taps * h.Taps
+			shape := d.kernels.chooseRowLayout(h.NumTaps, d.inGeometry.strideW, false)
+			d.Phases = append(d.Phases, stridePhase{v, h, d.totalTaps, shape, split.ConvKBlocks(v.NumTaps, h.NumTaps)})
+			d.totalTaps += v.NumTaps * h.NumTaps
 		}
 	}
 }
@@ -148,15 +150,15 @@ func (d *Pass) Pack(s tensor.Conv, w []float32) {
 		d.planPhases()
 	}
 	lanes, kernel := d.kernels.lanes, s.KH*s.KW
-	d.PackedWeights = floats.GrownAligned(d.PackedWeights, tensor.Round16(s.C)*d.totalTaps)
+	d.PackedWeights = floats.GrownAligned(d.PackedWeights, tensor.RoundUp16(s.C)*d.totalTaps)
 	for c := 0; c < s.C; c += lanes {
 		to := d.PackedWeights[c*d.totalTaps:]
 		for i := range d.Phases {
 			v, h := &d.Phases[i].rows, &d.Phases[i].columns
-			for row := range v.Taps {
-				for column := range h.Taps {
+			for row := range v.NumTaps {
+				for column := range h.NumTaps {
 					tap := (v.LastTap+row*d.tapStepH)*s.KW + h.LastTap + column*d.tapStepW
-					tensor.PackRow(to[:lanes], w[c*kernel+tap:], min(lanes, s.C-c), kernel)
+					tensor.PackPaddedRow(to[:lanes], w[c*kernel+tap:], min(lanes, s.C-c), kernel)
 					to = to[lanes:]
 				}
 			}
@@ -184,9 +186,9 @@ type receptiveField struct{ low, high int }
 
 // extendedBy returns the smallest range that contains r and the input positions
 // that each of the given stride phases reads for its first output.
-func (r receptiveField) extendedBy(phases []tensor.PhaseOf) receptiveField {
+func (r receptiveField) extendedBy(phases []tensor.StridePhase) receptiveField {
 	for _, p := range phases {
-		r = receptiveField{min(r.low, p.First), max(r.high, p.First+p.Taps)}
+		r = receptiveField{min(r.low, p.FirstOutputPosition), max(r.high, p.FirstOutputPosition+p.NumTaps)}
 	}
 	return r
 }
@@ -216,7 +218,7 @@ type FilterState struct {
 // that are queued for the thread th. Call it on that thread before
 // Pass.ConvolveRows.
 func (f *FilterState) AttachPrefetchQueue(th *threads.Thread) {
-	f.args.fetch = unsafe.Pointer(strips.LineFetchOf(th))
+	f.args.fetch = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
 }
 
 // A phaseRows is a range of output rows of one stride phase that is ready to be
@@ -238,8 +240,8 @@ type phaseRows struct {
 // first output pixel of row step firstRow.
 func (d *Pass) PrepareRows(f *FilterState, p *stridePhase, ring *RowRing, firstRow, numRows int, out tensor.Maps) phaseRows {
 	lines := p.rowLayout.linesPerKernelRow
-	ring.fillRowOffsets(f.RowOffsets[:((numRows-1)*d.inGeometry.strideH+p.rows.Taps)*lines], firstRow*d.inGeometry.strideH+p.rows.First, p.columns.First, lines)
-	return phaseRows{p, ring, numRows, out.From(p.rows.To*d.OutGeometry.Width + p.columns.To).V, d.OutGeometry.strideW * out.Pitch, d.OutGeometry.strideH * d.OutGeometry.Width * out.Pitch}
+	ring.fillRowOffsets(f.RowOffsets[:((numRows-1)*d.inGeometry.strideH+p.rows.NumTaps)*lines], firstRow*d.inGeometry.strideH+p.rows.FirstOutputPosition, p.columns.FirstOutputPosition, lines)
+	return phaseRows{p, ring, numRows, out.FromPixel(p.rows.FirstInputPosition*d.OutGeometry.Width + p.columns.FirstInputPosition).V, d.OutGeometry.strideW * out.Pitch, d.OutGeometry.strideH * d.OutGeometry.Width * out.Pitch}
 }
 
 // ConvolveRows runs the depthwise kernels on numChannels channels of the
@@ -252,24 +254,24 @@ func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, we
 	a.rows, a.vector = uintptr(r.numRows), uintptr(4*d.totalTaps*lanes)
 	a.inPixel, a.outPixel = uintptr(4*shape.linePixelStep*r.inputRing.pitch), uintptr(4*r.outPixelStride)
 	a.linesRow = unsafe.Sizeof(a.rows) * uintptr(d.inGeometry.strideH*shape.linesPerKernelRow)
-	a.low, a.high = e.Low, e.High
-	if e.High == 0 {
+	a.low, a.high = e.ClampMin, e.ClampMax
+	if e.ClampMax == 0 {
 		a.high = float32(math.Inf(1))
 	}
 	a.bias = nil
 	if e.Bias != nil {
 		a.bias = unsafe.Pointer(&e.Bias[weightChannel])
 	}
-	tiles := split.NewTiling(r.columns.N, MaxTilePixels)
+	tiles := split.NewTiling(r.columns.NumInputPositions, MaxTilePixels)
 	for i, k := range r.kBlocks {
-		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstTap+k.Row*r.columns.Taps+k.First)*lanes])
-		a.lines, a.depth = unsafe.Pointer(&f.RowOffsets[k.Row*shape.linesPerKernelRow+k.First]), uintptr(k.Rows*min(k.N, shape.linesPerKernelRow))
-		a.add, a.bounded = isa.Flag(e.Add || i > 0), isa.Flag(e.Low != tensor.NoLow && i == len(r.kBlocks)-1)
-		for tile := 0; tile < tiles.Parts; tile += int(a.tiles) {
-			q, pixels := tiles.Part(tile)
-			a.tiles = uintptr(tiles.Parts - tile)
-			if tile < tiles.Longer {
-				a.tiles = uintptr(tiles.Longer)
+		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstTap+k.FirstKernelRow*r.columns.NumTaps+k.FirstProductInRow)*lanes])
+		a.lines, a.depth = unsafe.Pointer(&f.RowOffsets[k.FirstKernelRow*shape.linesPerKernelRow+k.FirstProductInRow]), uintptr(k.NumKernelRows*min(k.ProductsPerRow, shape.linesPerKernelRow))
+		a.add, a.bounded = isa.BoolToUintptr(e.Accumulate || i > 0), isa.BoolToUintptr(e.ClampMin != tensor.NoClampMin && i == len(r.kBlocks)-1)
+		for tile := 0; tile < tiles.NumTiles; tile += int(a.tiles) {
+			q, pixels := tiles.Tile(tile)
+			a.tiles = uintptr(tiles.NumTiles - tile)
+			if tile < tiles.NumLongTiles {
+				a.tiles = uintptr(tiles.NumLongTiles)
 			}
 			a.in, a.out = unsafe.Pointer(&r.inputRing.data[q*d.inGeometry.strideW*r.inputRing.pitch+localChannel]), unsafe.Pointer(&r.out[q*r.outPixelStride+localChannel])
 			a.inTile, a.outSkip = uintptr(pixels*shape.stride)*a.inPixel, uintptr(4*(r.outRowStride-int(a.tiles)*pixels*r.outPixelStride))

@@ -15,7 +15,7 @@ import (
 // at once, memory would idle during some loops and be the bottleneck of the
 // others.
 //
-// So if the lazy inputs and the listener implement strips.Sweeper, a task
+// So if the lazy inputs and the listener implement strips.FusedLoopProvider, a task
 // records the kernel calls for one row step. It then replays all calls for one
 // block of 16 channels after another. Each block has its own ring buffers, and
 // only the listener writes the outputs to the feature maps.
@@ -36,7 +36,7 @@ const (
 // with the depthwise convolution. They lazily compute the pass's input and the
 // weight gradient's operand x, and consume the pass's output. All fields are
 // nil if the call's loops are not fused.
-type fusedLoopSources struct{ inSweeper, xSweeper, outSweeper strips.Sweeper }
+type fusedLoopSources struct{ inSweeper, xSweeper, outSweeper strips.FusedLoopProvider }
 
 func (f *fusedLoopSources) isFused() bool { return f.outSweeper != nil }
 
@@ -45,9 +45,9 @@ func (f *fusedLoopSources) isFused() bool { return f.outSweeper != nil }
 // zero value if fusion is impossible or a row step is too small to gain from
 // it.
 func (j *convolutionJob) chooseLoopFusion(pixelsPerStep int) fusedLoopSources {
-	f := fusedLoopSources{strips.SweeperOf(j.in.Formula), strips.SweeperOf(j.x.Formula), strips.SweeperOf(j.out.Listener)}
+	f := fusedLoopSources{strips.AsFusedLoopProvider(j.in.LazyProducer), strips.AsFusedLoopProvider(j.x.LazyProducer), strips.AsFusedLoopProvider(j.out.Listener)}
 	sweeps := f.inSweeper != nil && f.outSweeper != nil && (j.gw == nil || f.xSweeper != nil)
-	if !sweeps || j.pass == nil || j.Add || j.channelBlocks.Parts > 1 || pixelsPerStep < minFusedStepPixels || pixelsPerStep*j.shape.C < minFusedStepFloats {
+	if !sweeps || j.pass == nil || j.Accumulate || j.channelBlocks.NumParts > 1 || pixelsPerStep < minFusedStepPixels || pixelsPerStep*j.shape.C < minFusedStepFloats {
 		return fusedLoopSources{}
 	}
 	return f
@@ -78,18 +78,18 @@ func (t *taskState) computeStripFused(s *rowStrip, startsKBlock bool) {
 	rec, table := recordedLoopsByThread.Of(t.thread), t.RowOffsets
 	t.recording = rec
 	for row, pixel := range t.inRows.unloadedRows(t.inputRowRange(s)) {
-		rec.inputLoops = t.inSweeper.Sweeps(t.thread, rec.inputLoops, row.V, pixel, t.inRows.storedColumns)
+		rec.inputLoops = t.inSweeper.AppendFusedLoops(t.thread, rec.inputLoops, row.V, pixel, t.inRows.storedColumns)
 	}
 	if t.gw != nil {
 		for row, pixel := range t.xRows.unloadedRows(t.xRowRange(s)) {
-			rec.xLoops = t.xSweeper.Sweeps(t.thread, rec.xLoops, row.V, pixel, t.xRows.storedColumns)
+			rec.xLoops = t.xSweeper.AppendFusedLoops(t.thread, rec.xLoops, row.V, pixel, t.xRows.storedColumns)
 		}
-		t.accumulateWeightGradient(s, startsKBlock, tensor.VectorGroup)
+		t.accumulateWeightGradient(s, startsKBlock, tensor.MaxVectorFloats)
 	}
 	steps := t.rowStepsOf(s)
 	out := t.outputStrip(steps)
-	if out.Pixels > 0 {
-		staged := tensor.Maps{V: t.stagedOutput, Pitch: tensor.VectorGroup}
+	if out.NumPixels > 0 {
+		staged := tensor.Maps{V: t.stagedOutput, Pitch: tensor.MaxVectorFloats}
 		if !t.pass.writesAllPixels() {
 			clear(staged.V)
 		}
@@ -97,23 +97,23 @@ func (t *taskState) computeStripFused(s *rowStrip, startsKBlock bool) {
 			// Recorded calls point into their offset table, so each stride phase
 			// needs its own table.
 			t.RowOffsets = t.RowOffsets[t.offsetTableLen:]
-			t.convolvePhase(&t.pass.Phases[i], steps, staged, tensor.VectorGroup)
+			t.convolvePhase(&t.pass.Phases[i], steps, staged, tensor.MaxVectorFloats)
 		}
-		rec.outputLoops = t.outSweeper.Sweeps(t.thread, rec.outputLoops, staged.V, out.Pixel, out.Pixels)
+		rec.outputLoops = t.outSweeper.AppendFusedLoops(t.thread, rec.outputLoops, staged.V, out.FirstPixel, out.NumPixels)
 	}
 	t.replayForAllChannels(rec)
-	t.out.Finished(t.thread, out)
+	t.out.ReportFinishedStrip(t.thread, out)
 	*rec, t.RowOffsets = recordedLoops{rec.inputLoops[:0], rec.xLoops[:0], rec.outputLoops[:0], rec.weightGradientCalls[:0], rec.filterCalls[:0]}, table
 }
 
 // replayForAllChannels runs the recorded kernel calls for each block of 16
 // channels in turn, and advances their addresses from one block to the next.
 func (t *taskState) replayForAllChannels(rec *recordedLoops) {
-	const vectorBytes = 4 * tensor.VectorGroup
+	const vectorBytes = 4 * tensor.MaxVectorFloats
 	// These are the strides, in bytes, between successive blocks of 16 channels
 	// in the two ring buffers, the gradient sums and the packed weights.
 	ins, xs, sums, weights := 4*t.inRows.BufferFloats(), 4*t.xRows.BufferFloats(), vectorBytes*(t.shape.KH*t.shape.KW+1), vectorBytes*t.pass.totalTaps
-	for block := range t.numChannels / tensor.VectorGroup {
+	for block := range t.numChannels / tensor.MaxVectorFloats {
 		runSweeps(rec.inputLoops, block*vectorBytes, block*ins)
 		runSweeps(rec.xLoops, block*vectorBytes, block*xs)
 		for i := range rec.weightGradientCalls {

@@ -48,7 +48,7 @@ type convolutionJob struct {
 	// kBlocks divides the weight gradient's sum over the pixels. Each K block
 	// is one FMA chain for each weight. Calls without a weight gradient do not
 	// use it.
-	kBlocks []split.Summand
+	kBlocks []split.TreeSumKBlock
 	// firstStripByKBlock holds the index in strips of each K block's first
 	// strip, followed by the total number of strips.
 	firstStripByKBlock []int
@@ -122,8 +122,8 @@ func (j *convolutionJob) run(call callArgs) {
 	j.partitionWork()
 	j.planScratchLayout()
 	if j.out.Listener != nil {
-		j.pool.Run(min(len(j.out.Samples), j.pool.Threads())*j.channelBlocks.Parts, (*samplePixelsJob)(j))
-		j.out.Begin()
+		j.pool.Run(min(len(j.out.SamplePixels), j.pool.Threads())*j.channelBlocks.NumParts, (*samplePixelsJob)(j))
+		j.out.ReportSamplesWritten()
 	}
 	if j.gw != nil {
 		j.runWithWeightGradient()
@@ -142,13 +142,13 @@ func (j *convolutionJob) partitionWork() {
 	s, threads := j.shape, j.pool.Threads()
 	// stepPixels is the number of pixels that one output row covers in the
 	// larger of the input and output maps.
-	vectors, stepPixels := tensor.Round16(s.C)/16, max(s.W*s.StrideH, s.OutW())
-	j.channelBlocks = split.Even(vectors, max(targetStripFloats/(stepPixels*min(s.OutH(), 8)), maxUnsplitChannels)/16)
+	vectors, stepPixels := tensor.RoundUp16(s.C)/16, max(s.W*s.StrideH, s.OutW())
+	j.channelBlocks = split.EvenPartition(vectors, max(targetStripFloats/(stepPixels*min(s.OutH(), 8)), maxUnsplitChannels)/16)
 	if stepPixels*s.C <= maxUnsplitRowFloats() {
-		j.channelBlocks.Parts = 1
+		j.channelBlocks.NumParts = 1
 	}
-	if needed := min(j.balancedChannelBlockCount(threads), vectors); needed > j.channelBlocks.Parts {
-		j.channelBlocks.Parts = needed
+	if needed := min(j.balancedChannelBlockCount(threads), vectors); needed > j.channelBlocks.NumParts {
+		j.channelBlocks.NumParts = needed
 		// Drop the output's listener. The task that finishes a K block's last
 		// channel block would run the listener for all channels, while the
 		// other threads wait.
@@ -156,7 +156,7 @@ func (j *convolutionJob) partitionWork() {
 			j.out = strips.Sink{Maps: j.out.Maps}
 		}
 	}
-	j.maxStripRows = min(max(targetStripFloats/(stepPixels*j.maxChannelsPerBlock()), 1), s.OutH(), split.Even(j.numExamples*s.OutH(), j.tasksPerChannelBlock()).Parts)
+	j.maxStripRows = min(max(targetStripFloats/(stepPixels*j.maxChannelsPerBlock()), 1), s.OutH(), split.EvenPartition(j.numExamples*s.OutH(), j.tasksPerChannelBlock()).NumParts)
 	j.fusedLoopSources = j.chooseLoopFusion(stepPixels)
 	if j.isFused() {
 		j.maxStripRows = 1
@@ -169,14 +169,14 @@ func (j *convolutionJob) partitionWork() {
 func (j *convolutionJob) balancedChannelBlockCount(threads int) int {
 	rows := j.numExamples * j.shape.OutH()
 	if j.gw == nil {
-		return split.Even(threads, rows).Parts
+		return split.EvenPartition(threads, rows).NumParts
 	}
 	// With a weight gradient, each task takes whole K blocks of pixels. The
 	// last K block may be short, as with 16 examples of 7×7 pixels.
 	pixels := rows * j.shape.OutW()
-	kBlockPixels := split.NewPixelPieces(*j.shape).Next(0, pixels).Pixels()
-	rounds := func(blocks int) int { return split.Even(blocks*pixels, threads*kBlockPixels).Parts }
-	minBlocks := split.Even(threads*kBlockPixels, pixels).Parts
+	kBlockPixels := split.NewPixelKBlockLayout(*j.shape).KBlockAt(0, pixels).NumPixels()
+	rounds := func(blocks int) int { return split.EvenPartition(blocks*pixels, threads*kBlockPixels).NumParts }
+	minBlocks := split.EvenPartition(threads*kBlockPixels, pixels).NumParts
 	best := minBlocks
 	for blocks := minBlocks + 1; blocks < 2*minBlocks; blocks++ {
 		if rounds(blocks)*best < rounds(best)*blocks {
@@ -187,7 +187,7 @@ func (j *convolutionJob) balancedChannelBlockCount(threads int) int {
 }
 
 func (j *convolutionJob) maxChannelsPerBlock() int {
-	return min(16*j.channelBlocks.Longest(), j.shape.C)
+	return min(16*j.channelBlocks.MaxPartLength(), j.shape.C)
 }
 
 // tasksPerChannelBlock returns among how many tasks the rows of one channel
@@ -198,9 +198,9 @@ func (j *convolutionJob) tasksPerChannelBlock() int {
 	if threads == 1 {
 		return 1
 	}
-	each := min(max(j.numExamples*j.shape.In()/(threads*16*targetStripFloats), 1), 6)
-	n := split.Even(each*threads, j.channelBlocks.Parts).Parts
-	for n*j.channelBlocks.Parts%threads != 0 {
+	each := min(max(j.numExamples*j.shape.InputElements()/(threads*16*targetStripFloats), 1), 6)
+	n := split.EvenPartition(each*threads, j.channelBlocks.NumParts).NumParts
+	for n*j.channelBlocks.NumParts%threads != 0 {
 		n++
 	}
 	return n
@@ -218,11 +218,11 @@ func (j *convolutionJob) planScratchLayout() {
 	j.verticalReceptiveField, j.xRing, j.offsetTableLen, j.xOffsetTableLen = receptiveField{0, 1}, RowRing{}, j.maxStripRows, 0
 	if d := j.pass; d != nil {
 		in, columns, j.verticalReceptiveField = d.inGeometry, columns.extendedBy(d.columnPhases), j.verticalReceptiveField.extendedBy(d.rowPhases)
-		width = max(width, split.Even(d.OutGeometry.Width, d.OutGeometry.strideW).Parts)
+		width = max(width, split.EvenPartition(d.OutGeometry.Width, d.OutGeometry.strideW).NumParts)
 		steps := j.maxStripRows + max(d.rowStepsPerExample()-s.OutH(), 0)
 		j.offsetTableLen = j.verticalReceptiveField.inputLength(steps, in.strideH) * s.KW
 		if j.isFused() {
-			pitch, j.ringsPerOperand, j.numOffsetTables = tensor.VectorGroup, s.C/tensor.VectorGroup, 1+len(d.Phases)
+			pitch, j.ringsPerOperand, j.numOffsetTables = tensor.MaxVectorFloats, s.C/tensor.MaxVectorFloats, 1+len(d.Phases)
 			j.stagingFloats = steps * d.OutGeometry.strideH * d.OutGeometry.Width * pitch
 		}
 	}
@@ -241,15 +241,15 @@ func (j *convolutionJob) planScratchLayout() {
 // being listed.
 func (j *convolutionJob) appendStrips(b rowRange, firstColumn, width int) {
 	rows := split.NewTiling(b.high-b.low, j.maxStripRows)
-	for i := range rows.Parts {
-		low, n := rows.Part(i)
+	for i := range rows.NumTiles {
+		low, n := rows.Tile(i)
 		j.strips = append(j.strips, rowStrip{rowRange{b.example, b.low + low, b.low + low + n}, firstColumn, width, len(j.firstStripByKBlock) - 1})
 	}
 }
 
 func (j *convolutionJob) runWorkItems(first, n int) {
-	j.firstWorkItem, j.workPartition = first, split.Partition{N: n, Parts: min(n, j.tasksPerChannelBlock())}
-	j.pool.Run(j.workPartition.Parts*j.channelBlocks.Parts, j)
+	j.firstWorkItem, j.workPartition = first, split.Partition{NumItems: n, NumParts: min(n, j.tasksPerChannelBlock())}
+	j.pool.Run(j.workPartition.NumParts*j.channelBlocks.NumParts, j)
 }
 
 // A taskState holds the channel range, ring buffers, kernel arguments and
@@ -267,7 +267,7 @@ type taskState struct {
 	// discardedBiasSums is a dummy target for the bias gradient. Every call of
 	// the weight gradient kernel also sums the bias gradient, but only the
 	// first call for each vector of channels must count.
-	discardedBiasSums [tensor.VectorGroup]float32
+	discardedBiasSums [tensor.MaxVectorFloats]float32
 	prefetcher        stripPrefetcher
 }
 
@@ -275,10 +275,10 @@ type taskState struct {
 // returns the remaining scratch memory, which is for the task's ring buffers.
 func (j *convolutionJob) beginTask(th *threads.Thread, channelBlock int) (*taskState, []float32) {
 	t, scratch := taskStatesByThread.Of(th), th.Space(j.scratchFloats)
-	*t = taskState{convolutionJob: j, thread: th, firstChannel: 16 * j.channelBlocks.From(channelBlock), inRows: j.inRing, xRows: j.xRing}
-	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlocks.From(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().fetchPixels
+	*t = taskState{convolutionJob: j, thread: th, firstChannel: 16 * j.channelBlocks.PartStart(channelBlock), inRows: j.inRing, xRows: j.xRing}
+	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlocks.PartStart(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().fetchPixels
 	t.AttachPrefetchQueue(th)
-	t.prefetcher.threadQueue, t.weightGradientArgs.fetch = strips.LineFetchOf(th), t.args.fetch
+	t.prefetcher.threadQueue, t.weightGradientArgs.fetch = strips.ThreadPrefetchQueue(th), t.args.fetch
 	t.RowOffsets, scratch = AllocOffsetTable(scratch, j.numOffsetTables*j.offsetTableLen)
 	t.xRowOffsets, scratch = AllocOffsetTable(scratch, j.xOffsetTableLen)
 	t.stagedOutput = scratch[:j.stagingFloats]
@@ -286,9 +286,9 @@ func (j *convolutionJob) beginTask(th *threads.Thread, channelBlock int) (*taskS
 }
 
 func (j *convolutionJob) Do(th *threads.Thread, task int) {
-	t, scratch := j.beginTask(th, task%j.channelBlocks.Parts)
+	t, scratch := j.beginTask(th, task%j.channelBlocks.NumParts)
 	t.xRows.initAdjacentRings(t.inRows.initAdjacentRings(scratch, j.ringsPerOperand), j.ringsPerOperand)
-	first, end := j.firstWorkItem+j.workPartition.From(task/j.channelBlocks.Parts), j.firstWorkItem+j.workPartition.From(task/j.channelBlocks.Parts+1)
+	first, end := j.firstWorkItem+j.workPartition.PartStart(task/j.channelBlocks.NumParts), j.firstWorkItem+j.workPartition.PartStart(task/j.channelBlocks.NumParts+1)
 	if j.gw != nil {
 		first, end = j.firstStripByKBlock[first], j.firstStripByKBlock[end]
 	}
@@ -348,10 +348,10 @@ func (t *taskState) prefetchNextStrip(s, next *rowStrip) {
 		t.prefetcher.addRows(first, b, h, w, t.firstChannel, t.numChannels)
 		t.prefetcher.addRows(second, b, h, w, t.firstChannel, t.numChannels)
 	}
-	add(t.inputRowRange(next).excluding(t.inputRowRange(s)), t.inRows.mapHeight, t.inRows.mapWidth, t.in.Maps, t.in.Second)
-	add(t.xRowRange(next).excluding(t.xRowRange(s)), t.shape.H, t.shape.W, t.x.Maps, t.x.Second)
+	add(t.inputRowRange(next).excluding(t.inputRowRange(s)), t.inRows.mapHeight, t.inRows.mapWidth, t.in.Maps, t.in.SecondOperand)
+	add(t.xRowRange(next).excluding(t.xRowRange(s)), t.shape.H, t.shape.W, t.x.Maps, t.x.SecondOperand)
 	if t.pass != nil {
-		read := t.out.Read
+		read := t.out.ListenerOperand
 		if read.V != nil && t.x.V != nil && &read.V[0] == &t.x.V[0] {
 			read = tensor.Maps{}
 		}
@@ -381,19 +381,19 @@ func (t *taskState) computeStrip(s *rowStrip, startsKBlock bool) {
 	}
 	steps := t.rowStepsOf(s)
 	done := t.outputStrip(steps)
-	if done.Pixels == 0 {
+	if done.NumPixels == 0 {
 		return
 	}
-	out := t.out.From(done.Pixel).Window(t.firstChannel)
-	if !t.Add && !t.pass.writesAllPixels() {
-		for q := range done.Pixels {
-			clear(out.From(q).V[:t.numChannels])
+	out := t.out.FromPixel(done.FirstPixel).ChannelWindow(t.firstChannel)
+	if !t.Accumulate && !t.pass.writesAllPixels() {
+		for q := range done.NumPixels {
+			clear(out.FromPixel(q).V[:t.numChannels])
 		}
 	}
 	for i := range t.pass.Phases {
 		t.convolvePhase(&t.pass.Phases[i], steps, out, t.numChannels)
 	}
-	t.out.Finished(t.thread, done)
+	t.out.ReportFinishedStrip(t.thread, done)
 }
 
 // outputStrip returns the range of output pixels and channels that the task
@@ -403,21 +403,21 @@ func (t *taskState) outputStrip(steps rowRange) strips.Strip {
 		return strips.Strip{}
 	}
 	pixel, pixels := t.outputRowRange(steps).pixelRange(t.pass.OutGeometry.height, t.pass.OutGeometry.Width)
-	return strips.Strip{Pixel: pixel, Pixels: pixels, Channel: t.firstChannel, Channels: t.numChannels}
+	return strips.Strip{FirstPixel: pixel, NumPixels: pixels, FirstChannel: t.firstChannel, NumChannels: t.numChannels}
 }
 
 // convolvePhase computes the output rows of one stride phase for the given row
 // steps. It covers the given number of channels, counted from the task's first
 // channel, and issues bursts of prefetches between the kernel calls.
 func (t *taskState) convolvePhase(p *stridePhase, steps rowRange, out tensor.Maps, channels int) {
-	n := min(steps.high, p.rows.N) - steps.low
+	n := min(steps.high, p.rows.NumInputPositions) - steps.low
 	if n <= 0 {
 		return
 	}
 	rows := t.pass.PrepareRows(&t.FilterState, p, &t.inRows, steps.low, n, out)
 	channelsPerBurst := channels // all channels at once, if nothing is to be prefetched
 	if t.prefetcher.numStreams > 0 {
-		channelsPerBurst = 16 * max(vectorsPerPrefetchBurst/(n*p.columns.N), 1)
+		channelsPerBurst = 16 * max(vectorsPerPrefetchBurst/(n*p.columns.NumInputPositions), 1)
 	}
 	for c := 0; c < channels; c += channelsPerBurst {
 		t.pass.ConvolveRows(&t.FilterState, &rows, &t.Epilogue, t.firstChannel+c, c, min(channelsPerBurst, channels-c))
@@ -426,7 +426,7 @@ func (t *taskState) convolvePhase(p *stridePhase, steps rowRange, out tensor.Map
 }
 
 // A samplePixelsJob computes in advance the few output pixels that the forward
-// pass's listener needs first (strips.Sink.Samples). Each task computes some of
+// pass's listener needs first (strips.Sink.SamplePixels). Each task computes some of
 // these pixels for one block of channels.
 type samplePixelsJob convolutionJob
 
@@ -434,25 +434,25 @@ type samplePixelsJob convolutionJob
 // single output pixel, for a samplePixelsJob. It is 0 if the output has no
 // sample pixels.
 func (j *convolutionJob) sampleRingFloats() int {
-	if len(j.out.Samples) == 0 {
+	if len(j.out.SamplePixels) == 0 {
 		return 0
 	}
-	return tensor.Round16((j.shape.KH+2)*j.shape.KW*j.ringPitch) + tensor.VectorGroup
+	return tensor.RoundUp16((j.shape.KH+2)*j.shape.KW*j.ringPitch) + tensor.MaxVectorFloats
 }
 
 func (sj *samplePixelsJob) Do(th *threads.Thread, task int) {
 	j := (*convolutionJob)(sj)
-	t, scratch := j.beginTask(th, task%j.channelBlocks.Parts)
+	t, scratch := j.beginTask(th, task%j.channelBlocks.NumParts)
 	s, d := j.shape, j.pass
-	for i := task / j.channelBlocks.Parts; i < len(j.out.Samples); i += j.pool.Threads() {
-		pixel, p := j.out.Samples[i], d.Phases[0]
+	for i := task / j.channelBlocks.NumParts; i < len(j.out.SamplePixels); i += j.pool.Threads() {
+		pixel, p := j.out.SamplePixels[i], d.Phases[0]
 		row := pixel / d.OutGeometry.Width
 		step := rowStrip{rowRange: rowRange{row / d.OutGeometry.height, row % d.OutGeometry.height, row%d.OutGeometry.height + 1}}
-		p.columns.N, p.columns.First = 1, pixel%d.OutGeometry.Width*s.StrideW-s.PadW
-		t.inRows = NewRowRing(s.H, s.W, p.columns.First, s.KW, s.KH, j.ringPitch)
+		p.columns.NumInputPositions, p.columns.FirstOutputPosition = 1, pixel%d.OutGeometry.Width*s.StrideW-s.PadW
+		t.inRows = NewRowRing(s.H, s.W, p.columns.FirstOutputPosition, s.KW, s.KH, j.ringPitch)
 		t.inRows.InitFromScratch(scratch)
 		t.inRows.loadRows(t, &j.in, j.xRowRange(&step))
-		rows := d.PrepareRows(&t.FilterState, &p, &t.inRows, step.low, 1, j.out.From(pixel).Window(t.firstChannel))
+		rows := d.PrepareRows(&t.FilterState, &p, &t.inRows, step.low, 1, j.out.FromPixel(pixel).ChannelWindow(t.firstChannel))
 		d.ConvolveRows(&t.FilterState, &rows, &j.Epilogue, t.firstChannel, 0, t.numChannels)
 	}
 	*t = taskState{}

@@ -55,7 +55,7 @@ func (r *RowRing) slotFirstPixel(slot int) int {
 // BufferFloats returns the size of the ring buffer. It includes one spare SIMD
 // vector, because a vector load may read past the channels of the last pixel.
 func (r *RowRing) BufferFloats() int {
-	return tensor.Round16(r.slotFirstPixel(r.numSlots)*r.pitch) + tensor.VectorGroup
+	return tensor.RoundUp16(r.slotFirstPixel(r.numSlots)*r.pitch) + tensor.MaxVectorFloats
 }
 
 // InitFromScratch places an empty ring buffer at the start of scratch, and
@@ -81,14 +81,14 @@ func (r *RowRing) initAdjacentRings(scratch []float32, n int) []float32 {
 // Row returns the pixels of image row h in the ring buffer, without the zero
 // padding.
 func (r *RowRing) Row(h int) tensor.Maps {
-	return tensor.Maps{V: r.data, Pitch: r.pitch}.From(r.slotFirstPixel(h % r.numSlots))
+	return tensor.Maps{V: r.data, Pitch: r.pitch}.FromPixel(r.slotFirstPixel(h % r.numSlots))
 }
 
 // loadRows copies those image rows of the range b into the ring buffer that it
 // does not hold yet. It issues a burst of prefetches after each row.
 func (r *RowRing) loadRows(t *taskState, from *strips.Input, b rowRange) {
 	for row, pixel := range r.unloadedRows(b) {
-		from.Load(t.thread, row, strips.Strip{Pixel: pixel, Pixels: r.storedColumns, Channel: t.firstChannel, Channels: t.numChannels})
+		from.LoadStrip(t.thread, row, strips.Strip{FirstPixel: pixel, NumPixels: r.storedColumns, FirstChannel: t.firstChannel, NumChannels: t.numChannels})
 		t.prefetcher.issueBurst()
 	}
 }
@@ -137,7 +137,7 @@ func AllocOffsetTable(scratch []float32, n int) ([]uintptr, []float32) {
 	return unsafe.Slice((*uintptr)(unsafe.Pointer(&scratch[0])), n), scratch[OffsetTableFloats(n):]
 }
 
-func OffsetTableFloats(entries int) int { return tensor.Round16(2 * entries) }
+func OffsetTableFloats(entries int) int { return tensor.RoundUp16(2 * entries) }
 
 // A rowRange is the image rows [low, high) of one example. The range may extend
 // into the padding above and below the image.
@@ -210,12 +210,12 @@ func (sp *stripPrefetcher) addRows(m tensor.Maps, b rowRange, height, width, fir
 	if m.V == nil || n == 0 {
 		return
 	}
-	f := pixelFetch{at: uintptr(m.At(first, firstChannel)), pitch: uintptr(4 * m.Pitch)}
+	f := pixelFetch{at: uintptr(m.Address(first, firstChannel)), pitch: uintptr(4 * m.Pitch)}
 	if m.Pitch-channels <= maxPrefetchGapFloats && maxUnsplitRowFloats() > 0 {
-		sp.threadQueue.Push(m.At(first, firstChannel), n*m.Pitch)
+		sp.threadQueue.Push(m.Address(first, firstChannel), n*m.Pitch)
 		return
 	}
-	f.lines = uintptr(tensor.Round16(channels) / 16)
+	f.lines = uintptr(tensor.RoundUp16(channels) / 16)
 	if m.Pitch == channels {
 		const linesPerRun = 4 // cache lines that are prefetched as if they were one pixel
 		f.pitch, f.lines, n = linesPerRun*floats.Alignment, linesPerRun, (n*channels+16*linesPerRun-1)/(16*linesPerRun)

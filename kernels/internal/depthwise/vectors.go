@@ -212,10 +212,10 @@ func (a *depthwiseFilter) computeGeneric(kernelWidth, stride, tilePixels uintptr
 				for i := range a.depth {
 					line := offsetTableEntry(a.lines, r*a.linesRow, i)
 					for j := range kernelWidth {
-						sum = isa.FMA(*isa.At(a.in, line+(q*stride+j)*a.inPixel, int(c)), *isa.At(a.weights, c*a.vector, int(i*kernelWidth+j)), sum)
+						sum = isa.FMA(*isa.Float32At(a.in, line+(q*stride+j)*a.inPixel, int(c)), *isa.Float32At(a.weights, c*a.vector, int(i*kernelWidth+j)), sum)
 					}
 				}
-				a.applyEpilogue(isa.At(a.out, (r*a.tiles*tilePixels+q)*a.outPixel+r*a.outSkip, int(c)), int(c), sum)
+				a.applyEpilogue(isa.Float32At(a.out, (r*a.tiles*tilePixels+q)*a.outPixel+r*a.outSkip, int(c)), int(c), sum)
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func (a *depthwiseFilter) applyEpilogue(out *float32, channel int, sum float32) 
 	if a.add != 0 {
 		sum += *out
 	} else if a.bias != nil {
-		sum += *isa.At(a.bias, 0, channel)
+		sum += *isa.Float32At(a.bias, 0, channel)
 	}
 	if a.bounded != 0 && a.low > sum {
 		sum = a.low
@@ -239,13 +239,13 @@ func (a *depthwiseFilter) applyEpilogue(out *float32, channel int, sum float32) 
 func (a *depthwiseSums) computeGeneric(kernelWidth, stride, lines uintptr) {
 	for r := range a.rows {
 		for q := range a.pixels {
-			g := *isa.At(a.gy, offsetTableEntry(a.gyLines, 0, r)+q*a.gyPixel, 0)
-			*isa.At(a.bias, 0, 0) += g
+			g := *isa.Float32At(a.gy, offsetTableEntry(a.gyLines, 0, r)+q*a.gyPixel, 0)
+			*isa.Float32At(a.bias, 0, 0) += g
 			for i := range lines {
 				line := offsetTableEntry(a.lines, r*a.linesRow, i)
 				for j := range kernelWidth {
-					sum := isa.At(a.sums, 0, int(i*kernelWidth+j))
-					*sum = isa.FMA(*isa.At(a.x, line+(q*stride+j)*a.xPixel, 0), g, *sum)
+					sum := isa.Float32At(a.sums, 0, int(i*kernelWidth+j))
+					*sum = isa.FMA(*isa.Float32At(a.x, line+(q*stride+j)*a.xPixel, 0), g, *sum)
 				}
 			}
 		}

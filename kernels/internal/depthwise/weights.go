@@ -12,7 +12,7 @@ import (
 // bias. The sum over the pixels is cut into K blocks. Each K block has its own
 // partial sums, [vector of channels][kernel taps and bias][lane], so that any
 // thread can compute any K block. The K blocks are then added in their fixed
-// order, on the stack that split.TreeStep describes.
+// order, on the stack that split.TreeSumStackStep describes.
 
 // maxPendingSumFloats bounds the memory of the weight gradient: it is about the
 // most floats of partial sums that wait to be added. A call with more K blocks
@@ -22,14 +22,14 @@ const maxPendingSumFloats = 256 << 10
 // weightGradientFloats returns the size of one set of weight and bias
 // gradients, with the channels padded to a multiple of 16.
 func (j *convolutionJob) weightGradientFloats() int {
-	return tensor.Round16(j.shape.C) * (j.shape.KH*j.shape.KW + 1)
+	return tensor.RoundUp16(j.shape.C) * (j.shape.KH*j.shape.KW + 1)
 }
 
 // kBlockSums returns the buffer for the partial weight gradients of one K block
 // of the group that is being computed. These buffers follow the stack of the
 // summation tree in the shared memory.
 func (j *convolutionJob) kBlockSums(kBlock int) []float32 {
-	return tensor.Plane(j.sharedSums, split.StackDepth(j.cuts)+kBlock-j.firstWorkItem, j.weightGradientFloats())
+	return tensor.NthSlice(j.sharedSums, split.MaxTreeStackDepth(j.cuts)+kBlock-j.firstWorkItem, j.weightGradientFloats())
 }
 
 // runWithWeightGradient runs a backward call that includes the weight gradient.
@@ -38,11 +38,11 @@ func (j *convolutionJob) kBlockSums(kBlock int) []float32 {
 func (j *convolutionJob) runWithWeightGradient() {
 	j.listKBlocksAndStrips()
 	p, size := j.pool, j.weightGradientFloats()
-	kBlockGroups := split.Even(len(j.kBlocks), max(maxPendingSumFloats/size, j.tasksPerChannelBlock()))
-	j.sharedSums = p.Shared((split.StackDepth(j.cuts) + kBlockGroups.Longest()) * size)
-	for i := range kBlockGroups.Parts {
+	kBlockGroups := split.EvenPartition(len(j.kBlocks), max(maxPendingSumFloats/size, j.tasksPerChannelBlock()))
+	j.sharedSums = p.Shared((split.MaxTreeStackDepth(j.cuts) + kBlockGroups.MaxPartLength()) * size)
+	for i := range kBlockGroups.NumParts {
 		j.runWorkItems(kBlockGroups.Part(i))
-		p.Run(j.reductionPartition().Parts, (*reduceKBlocksJob)(j))
+		p.Run(j.reductionPartition().NumParts, (*reduceKBlocksJob)(j))
 	}
 }
 
@@ -50,10 +50,10 @@ func (j *convolutionJob) runWithWeightGradient() {
 // into K blocks, and cuts each K block into strips of rows.
 func (j *convolutionJob) listKBlocksAndStrips() {
 	height, width := j.shape.OutH(), j.shape.OutW()
-	j.kBlocks, j.firstStripByKBlock = split.NewPixelPieces(*j.shape).Summands(j.kBlocks, j.cuts), append(j.firstStripByKBlock[:0], 0)
+	j.kBlocks, j.firstStripByKBlock = split.NewPixelKBlockLayout(*j.shape).ListKBlocks(j.kBlocks, j.cuts), append(j.firstStripByKBlock[:0], 0)
 	for _, q := range j.kBlocks {
-		for row, end := q.P/width, q.P/width+q.Lines; row < end; row += height {
-			j.appendStrips(rowRange{row / height, row % height, row%height + min(q.Lines, height)}, q.P%width, q.Width)
+		for row, end := q.FirstPixel/width, q.FirstPixel/width+q.NumImageRows; row < end; row += height {
+			j.appendStrips(rowRange{row / height, row % height, row%height + min(q.NumImageRows, height)}, q.FirstPixel%width, q.PixelsPerRow)
 		}
 		j.firstStripByKBlock = append(j.firstStripByKBlock, len(j.strips))
 	}
@@ -68,7 +68,7 @@ func (t *taskState) accumulateWeightGradient(strip *rowStrip, startsKBlock bool,
 	taps, rows, shape := s.KH*s.KW, strip.high-strip.low, loops.Active().chooseRowLayout(s.KW, s.StrideW, true)
 	sums := t.kBlockSums(strip.kBlockIndex)[t.firstChannel*(taps+1):]
 	if startsKBlock {
-		clear(sums[:tensor.Round16(t.numChannels)*(taps+1)])
+		clear(sums[:tensor.RoundUp16(t.numChannels)*(taps+1)])
 	}
 	x := t.xRowRange(strip)
 	t.xRows.fillRowOffsets(t.xRowOffsets[:(x.high-x.low)*shape.linesPerKernelRow], x.low, strip.firstColumn*s.StrideW-s.PadW, shape.linesPerKernelRow)
@@ -80,8 +80,8 @@ func (t *taskState) accumulateWeightGradient(strip *rowStrip, startsKBlock bool,
 	for c := 0; c < channels; c += lanes {
 		a.x, a.gy = unsafe.Pointer(&t.xRows.data[c]), unsafe.Pointer(&t.inRows.data[c])
 		a.bias = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
-		for i := range groups.Parts {
-			line, n := groups.Part(i)
+		for i := range groups.NumTiles {
+			line, n := groups.Tile(i)
 			a.lines, a.sums = unsafe.Pointer(&t.xRowOffsets[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.tapsPerLine*lanes])
 			if t.recording != nil {
 				t.recording.weightGradientCalls = append(t.recording.weightGradientCalls, recordedCall[depthwiseSums]{shape.sums[n], *a})
@@ -104,8 +104,8 @@ type reduceKBlocksJob convolutionJob
 // reductionPartition divides the channels, in units of 16, among the tasks that
 // add the partial weight gradients.
 func (j *convolutionJob) reductionPartition() split.Partition {
-	vectors := tensor.Round16(j.shape.C) / 16
-	return split.Partition{N: vectors, Parts: min(vectors, max(j.pool.Threads(), j.weightGradientFloats()/threads.TaskFloats))}
+	vectors := tensor.RoundUp16(j.shape.C) / 16
+	return split.Partition{NumItems: vectors, NumParts: min(vectors, max(j.pool.Threads(), j.weightGradientFloats()/threads.TaskFloats))}
 }
 
 func (s *reduceKBlocksJob) Do(th *threads.Thread, task int) {
@@ -113,10 +113,10 @@ func (s *reduceKBlocksJob) Do(th *threads.Thread, task int) {
 	taps := j.shape.KH * j.shape.KW
 	first, n := j.reductionPartition().Part(task)
 	taskSlice := func(sums []float32) []float32 { return sums[16*first*(taps+1):][:16*n*(taps+1)] }
-	stack := func(i int) []float32 { return taskSlice(tensor.Plane(j.sharedSums, i, j.weightGradientFloats())) }
-	end := j.firstWorkItem + j.workPartition.N
+	stack := func(i int) []float32 { return taskSlice(tensor.NthSlice(j.sharedSums, i, j.weightGradientFloats())) }
+	end := j.firstWorkItem + j.workPartition.NumItems
 	for i := j.firstWorkItem; i < end; i++ {
-		j.kBlocks[i].Push(th, taskSlice(j.kBlockSums(i)), stack)
+		j.kBlocks[i].AddToTreeStack(th, taskSlice(j.kBlockSums(i)), stack)
 	}
 	if end == len(j.kBlocks) {
 		j.writeGradients(16*first, min(16*(first+n), j.shape.C))
@@ -131,7 +131,7 @@ func (j *convolutionJob) writeGradients(firstChannel, endChannel int) {
 	for c := firstChannel; c < endChannel; c++ {
 		lane := c & (lanes - 1)
 		sums := j.sharedSums[(c-lane)*(taps+1)+lane:]
-		tensor.PackRow(tensor.Plane(j.gw, c, taps), sums, taps, lanes)
+		tensor.PackPaddedRow(tensor.NthSlice(j.gw, c, taps), sums, taps, lanes)
 		if j.gb != nil {
 			j.gb[c] = sums[taps*lanes]
 		}

@@ -53,7 +53,7 @@ type pixelBlock struct {
 	tile            *gemm.Tile
 	// prefetchQueue holds the memory ranges that the micro-kernels prefetch
 	// next. It may be nil.
-	prefetchQueue *gemm.FetchQueue
+	prefetchQueue *gemm.PrefetchQueue
 	// sparsePartialSums holds the unfinished sums of a K block between calls of
 	// a sparse micro-kernel, for one group of weight panels.
 	sparsePartialSums []float32
@@ -79,14 +79,16 @@ type pixelRow struct {
 // The row's output and residual input begin at the pixel with the index
 // firstOutputPixel.
 func (call *correlationCall) newPixelRow(input unsafe.Pointer, firstOutputPixel int) pixelRow {
-	row := pixelRow{input: input, output: call.out.At(firstOutputPixel, 0)}
-	if call.Shortcut.V != nil {
-		row.residual = call.Shortcut.At(firstOutputPixel, 0)
+	row := pixelRow{input: input, output: call.out.Address(firstOutputPixel, 0)}
+	if call.Residual.V != nil {
+		row.residual = call.Residual.Address(firstOutputPixel, 0)
 	}
 	return row
 }
 
-func (c *Correlation) weightsFitCache() bool { return len(c.packedWeights) <= gemm.CacheFloats }
+func (c *Correlation) weightsFitCache() bool {
+	return len(c.packedWeights) <= gemm.L2OperandBudgetFloats
+}
 
 // writesAllPixels reports whether the correlation writes every pixel of its
 // output maps. One stride phase of a strided backward-data pass does not.
@@ -102,47 +104,49 @@ func (c *Correlation) partitionWork(p *threads.Pool, examples, numPhases int) {
 	inside := c.firstInputRow >= 0 && c.firstInputColumn >= 0 && c.firstInputRow+c.inputRowCount(c.outH) <= c.inH && c.firstInputColumn+c.paddedInputWidth() <= c.inW
 	call.copiesPaddedInput = !inside || c.kw > 1 && call.in.Pitch != c.inChannels
 	call.flattensPixels = !call.copiesPaddedInput && c.writesAllPixels() && c.outH == c.inH && c.outW == c.inW
-	call.copiesPaddedInput = call.copiesPaddedInput || !call.flattensPixels && !call.in.Stored()
+	call.copiesPaddedInput = call.copiesPaddedInput || !call.flattensPixels && !call.in.IsMaterialised()
 	call.numOutputPixels, call.maxTilePixels = examples*c.outH*c.outW, c.maxTilePixels(call.in.Pitch)
-	if c.loadsLazyInput() || c.gemm.Integer {
-		call.maxTilePixels = c.gemm.Rows
+	if c.loadsLazyInput() || c.gemm.IsInt16 {
+		call.maxTilePixels = c.gemm.TileHeight
 	}
 	units, pixels := examples*c.outH, c.outW
 	if call.flattensPixels {
-		tiles := split.Even(call.numOutputPixels, call.maxTilePixels)
-		call.maxTilePixels = tiles.Longest()
-		units, pixels = tiles.Parts, call.maxTilePixels
+		tiles := split.EvenPartition(call.numOutputPixels, call.maxTilePixels)
+		call.maxTilePixels = tiles.MaxPartLength()
+		units, pixels = tiles.NumParts, call.maxTilePixels
 	}
 	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.inChannels
-	limit := gemm.CacheFloats / max(inputs, c.quantisedInputFloats(pixels))
+	limit := gemm.L2OperandBudgetFloats / max(inputs, c.quantisedInputFloats(pixels))
 	if c.weightsFitCache() {
 		limit = targetBlockFloats / (inputs + c.quantisedInputFloats(pixels) + numPhases*pixels*c.outChannels)
 	}
 	if c.loadsLazyInput() && c.weightsFitCache() {
 		limit = min(limit, maxLazyInputFloats/inputs)
 	}
-	panels, minPixels := split.Even(c.outChannels, c.gemm.Cols).Parts, 4*gemm.MaxRows
-	call.panelGroups = (split.Partition{N: panels, Parts: panels})
+	panels, minPixels := split.EvenPartition(c.outChannels, c.gemm.TileWidth).NumParts, 4*gemm.MaxTileHeight
+	call.panelGroups = (split.Partition{NumItems: panels, NumParts: panels})
 	if call.skipsZeros {
-		call.panelGroups, minPixels = c.gemm.Spans(c.outChannels), minSparseBlockPixels
+		call.panelGroups, minPixels = c.gemm.SparsePanelGroups(c.outChannels), minSparseBlockPixels
 	}
 	limit = min(max(limit, (minPixels+pixels-1)/pixels), maxBlockRows)
-	if c.gemm.Integer {
+	if c.gemm.IsInt16 {
 		limit = min(limit, max(maxCopiedInputFloats/c.quantisedInputFloats(pixels), 1))
 	}
 	if call.copiesPaddedInput {
 		limit = min(limit, max(maxCopiedInputFloats/(max(c.strideH, c.kh)*c.paddedInputWidth()*c.inChannels), 1))
 	}
 	call.panelTaskPartition = c.partitionPanelGroups(p.Threads(), units, pixels)
-	threads := p.Threads() / call.panelTaskPartition.Parts
-	call.pixelBlocks = split.Partition{N: units, Parts: min(units, split.Even(units, limit*threads).Parts*threads)}
-	call.blockTaskPartition = split.Partition{N: call.pixelBlocks.Parts, Parts: min(call.pixelBlocks.Parts, 8*threads)}
+	threads := p.Threads() / call.panelTaskPartition.NumParts
+	call.pixelBlocks = split.Partition{NumItems: units, NumParts: min(units, split.EvenPartition(units, limit*threads).NumParts*threads)}
+	call.blockTaskPartition = split.Partition{NumItems: call.pixelBlocks.NumParts, NumParts: min(call.pixelBlocks.NumParts, 8*threads)}
 }
 
 // loadsLazyInput reports whether the input is computed lazily and the call
 // flattens its pixels. A task then computes the inputs of each pixel block into
 // scratch memory before it multiplies them.
-func (c *Correlation) loadsLazyInput() bool { return c.call.flattensPixels && !c.call.in.Stored() }
+func (c *Correlation) loadsLazyInput() bool {
+	return c.call.flattensPixels && !c.call.in.IsMaterialised()
+}
 
 // maxTilePixels returns the most output pixels (GEMM rows) that a micro-kernel
 // tile should have, if the input pixels are inputPitch floats apart.
@@ -150,9 +154,9 @@ func (c *Correlation) maxTilePixels(inputPitch int) int {
 	// At a multiple of 4 KiB, all rows of a tile map to the same cache set,
 	// so use fewer rows.
 	if inputPitch*c.strideW%1024 == 0 {
-		return min(c.gemm.Rows, 8)
+		return min(c.gemm.TileHeight, 8)
 	}
-	return c.gemm.Rows
+	return c.gemm.TileHeight
 }
 
 // partitionPanelGroups divides the groups of weight panels, and so the output
@@ -163,11 +167,11 @@ func (c *Correlation) maxTilePixels(inputPitch int) int {
 func (c *Correlation) partitionPanelGroups(threads, units, pixelsPerUnit int) split.Partition {
 	groups := c.call.panelGroups
 	if c.weightsFitCache() || units*pixelsPerUnit > c.outChannels {
-		return split.Partition{N: groups.Parts, Parts: 1}
+		return split.Partition{NumItems: groups.NumParts, NumParts: 1}
 	}
 	const loadCost = 4 // the cost of loading a weight or an input, in multiply-adds
-	_, parts := split.Grid(threads, units, groups.Parts, func(units, n int) int {
-		return (units*pixelsPerUnit + loadCost) * (n*groups.Longest()*c.gemm.Cols + loadCost)
+	_, parts := split.CheapestThreadGrid(threads, units, groups.NumParts, func(units, n int) int {
+		return (units*pixelsPerUnit + loadCost) * (n*groups.MaxPartLength()*c.gemm.TileWidth + loadCost)
 	})
 	return parts
 }
@@ -181,12 +185,12 @@ func (c *Correlation) paddedInputWidth() int { return (c.outW-1)*c.strideW + c.k
 // scratchFloats returns how many floats of scratch memory each task of the
 // current call needs.
 func (c *Correlation) scratchFloats() int {
-	n := c.sparseScratchFloats() + c.quantisedInputFloats(c.call.pixelBlocks.Longest()*c.pixelsPerPartitionUnit())
+	n := c.sparseScratchFloats() + c.quantisedInputFloats(c.call.pixelBlocks.MaxPartLength()*c.pixelsPerPartitionUnit())
 	if c.loadsLazyInput() {
-		n += c.call.pixelBlocks.Longest() * c.call.maxTilePixels * conflictFreePitch(c.inChannels)
+		n += c.call.pixelBlocks.MaxPartLength() * c.call.maxTilePixels * conflictFreePitch(c.inChannels)
 	}
 	if c.call.copiesPaddedInput {
-		rows := c.call.pixelBlocks.Longest()
+		rows := c.call.pixelBlocks.MaxPartLength()
 		examples := min(rows, rows/c.outH+2)
 		n += min(rows*c.strideH+examples*c.kh, examples*c.inputRowCount(min(rows, c.outH))) * c.paddedInputWidth() * c.inChannels
 	}
@@ -200,7 +204,7 @@ func (c *Correlation) sparseScratchFloats() int {
 	if !c.call.skipsZeros {
 		return 0
 	}
-	return c.maskAndPartialSumFloats(c.call.pixelBlocks.Longest() * c.pixelsPerPartitionUnit())
+	return c.maskAndPartialSumFloats(c.call.pixelBlocks.MaxPartLength() * c.pixelsPerPartitionUnit())
 }
 
 // pixelsPerPartitionUnit returns the number of output pixels in the unit of
@@ -217,7 +221,7 @@ func (c *Correlation) pixelsPerPartitionUnit() int {
 // given cache block.
 func (c *Correlation) blockPixelRange(block int) (first, end int) {
 	call, unit := &c.call, c.pixelsPerPartitionUnit()
-	return call.pixelBlocks.From(block) * unit, min(call.pixelBlocks.From(block+1)*unit, call.numOutputPixels)
+	return call.pixelBlocks.PartStart(block) * unit, min(call.pixelBlocks.PartStart(block+1)*unit, call.numOutputPixels)
 }
 
 // prepareBlock makes the output pixels [firstPixel, endPixel) the thread's
@@ -237,15 +241,15 @@ func (c *Correlation) setBlockAddresses(ts *threadState, firstPixel, end int, sc
 	call, o, b := &c.call, &c.outGrid, &ts.pixelBlock
 	b.tile, b.prefetchQueue = &ts.tile, &ts.prefetchQueue
 	b.rows = b.rowStorage[:0]
-	b.outPixelBytes, b.inPixelBytes, b.residualPixelBytes = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Shortcut.Pitch
+	b.outPixelBytes, b.inPixelBytes, b.residualPixelBytes = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Residual.Pitch
 	if call.flattensPixels {
-		in := call.in.From(firstPixel)
+		in := call.in.FromPixel(firstPixel)
 		if c.loadsLazyInput() {
 			in = tensor.Maps{V: scratch, Pitch: conflictFreePitch(c.inChannels)}
-			call.in.Load(ts.thread, in, strips.Strip{Pixel: firstPixel, Pixels: end - firstPixel, Channel: 0, Channels: c.inChannels})
+			call.in.LoadStrip(ts.thread, in, strips.Strip{FirstPixel: firstPixel, NumPixels: end - firstPixel, FirstChannel: 0, NumChannels: c.inChannels})
 		}
 		b.rowTiling, b.inPixelBytes = split.NewTiling(end-firstPixel, call.maxTilePixels), 4*in.Pitch
-		b.rows = append(b.rows, call.newPixelRow(in.At(0, 0), firstPixel))
+		b.rows = append(b.rows, call.newPixelRow(in.Address(0, 0), firstPixel))
 		return
 	}
 	b.rowTiling, b.inRowBytes = split.NewTiling(c.outW, call.maxTilePixels), c.inW*b.inPixelBytes
@@ -264,7 +268,7 @@ func (c *Correlation) setBlockAddresses(ts *threadState, firstPixel, end int, sc
 			c.copyPaddedRows(ts, scratch[:size], &call.in, example, top)
 			scratch = scratch[size:]
 		} else {
-			in = call.in.At((example*c.inH+top)*c.inW+c.firstInputColumn, 0)
+			in = call.in.Address((example*c.inH+top)*c.inW+c.firstInputColumn, 0)
 		}
 		for r := range rows {
 			pixel := (example*o.mapH+o.firstRow+(low+r)*o.strideH)*o.mapW + o.firstColumn
@@ -287,7 +291,7 @@ func (c *Correlation) copyPaddedRows(ts *threadState, dst []float32, in *strips.
 		if h < 0 || h >= c.inH {
 			clear(row)
 		} else {
-			in.LoadRow(ts.thread, row, strips.Strip{Pixel: (example*c.inH + h) * c.inW, Pixels: c.inW, Channel: 0, Channels: c.inChannels}, c.firstInputColumn)
+			in.LoadPaddedRow(ts.thread, row, strips.Strip{FirstPixel: (example*c.inH + h) * c.inW, NumPixels: c.inW, FirstChannel: 0, NumChannels: c.inChannels}, c.firstInputColumn)
 		}
 	}
 }
@@ -311,9 +315,9 @@ func (c *Correlation) prefetchBlock(b *pixelBlock, nextBlock, iterations int) {
 	first, end := c.blockPixelRange(nextBlock)
 	skipsInputRows := c.strideH > c.kh
 	if low, high := c.inputPixelEnd(first), c.inputPixelEnd(end); low < high && !skipsInputRows {
-		b.prefetchQueue.Fetch(b.tile, 0, in.Maps, in.Second, strips.Strip{Pixel: low, Pixels: high - low, Channel: 0, Channels: c.inChannels}, iterations)
+		b.prefetchQueue.ScheduleStrip(b.tile, 0, in.Maps, in.SecondOperand, strips.Strip{FirstPixel: low, NumPixels: high - low, FirstChannel: 0, NumChannels: c.inChannels}, iterations)
 	}
 	if c.weightsFitCache() && c.writesAllPixels() {
-		b.prefetchQueue.Fetch(b.tile, 1, out.Maps, out.Read, strips.Strip{Pixel: first, Pixels: end - first, Channel: 0, Channels: c.outChannels}, iterations)
+		b.prefetchQueue.ScheduleStrip(b.tile, 1, out.Maps, out.ListenerOperand, strips.Strip{FirstPixel: first, NumPixels: end - first, FirstChannel: 0, NumChannels: c.outChannels}, iterations)
 	}
 }

@@ -66,7 +66,7 @@ type Plan struct {
 	// rowPhases and columnPhases group the input rows and columns by their
 	// remainder modulo the stride, for backward-data. They omit the phases that
 	// no kernel tap reaches.
-	rowPhases, columnPhases []tensor.PhaseOf
+	rowPhases, columnPhases []tensor.StridePhase
 	// backwardPhases holds one backward-data correlation for each pair of a row
 	// phase and a column phase. It is nil until the weights are first packed
 	// for the backward pass.
@@ -85,34 +85,34 @@ type Plan struct {
 // to gain speed.
 func New(s tensor.Conv, mixedPrecision bool) *Plan {
 	d := &Plan{shape: s, mixedPrecision: mixedPrecision, forward: newForwardCorrelation(s, mixedPrecision), weightGradient: newWeightGradient(s, mixedPrecision)}
-	d.rowPhases, d.columnPhases = tensor.PhaseLines(s.H, s.KH, s.StrideH, s.PadH), tensor.PhaseLines(s.W, s.KW, s.StrideW, s.PadW)
+	d.rowPhases, d.columnPhases = tensor.StridePhases(s.H, s.KH, s.StrideH, s.PadH), tensor.StridePhases(s.W, s.KW, s.StrideW, s.PadW)
 	// If the channels fill whole SIMD vectors, package interleaved gains
 	// nothing. Only such layers can be quantised, so a pass never uses both
 	// interleaved bands and integers.
-	if s.O%tensor.VectorGroup != 0 {
+	if s.O%tensor.MaxVectorFloats != 0 {
 		d.forwardBands = interleaved.NewImageBandConvolution(s, false, computedProductsPercent(s, false))
 	}
-	if s.C%tensor.VectorGroup != 0 && !s.Pointwise() {
+	if s.C%tensor.MaxVectorFloats != 0 && !s.IsPointwise() {
 		d.backwardBands = interleaved.NewImageBandConvolution(s, true, computedProductsPercent(s, true))
 	}
 	return d
 }
 
-func (d *Plan) Name() string { return d.shape.DirectName() }
+func (d *Plan) Name() string { return d.shape.DirectAlgorithmName() }
 
-// Integers reports which of the three passes quantise their operands to 16-bit
+// QuantisedPasses reports which of the three passes quantise their operands to 16-bit
 // integers. For the backward-data pass of a strided convolution, it checks only
 // the first stride phase.
-func (d *Plan) Integers() (forward, backwardData, backwardWeights bool) {
-	backwardData = len(d.rowPhases)*len(d.columnPhases) > 0 && d.newBackwardPhase(d.rowPhases[0], d.columnPhases[0]).gemm.Integer
-	return d.forward.gemm.Integer, backwardData, d.weightGradient.gemm.Integer
+func (d *Plan) QuantisedPasses() (forward, backwardData, backwardWeights bool) {
+	backwardData = len(d.rowPhases)*len(d.columnPhases) > 0 && d.newBackwardPhase(d.rowPhases[0], d.columnPhases[0]).gemm.IsInt16
+	return d.forward.gemm.IsInt16, backwardData, d.weightGradient.gemm.IsInt16
 }
 
 // UsesQuantisation reports whether any pass of the convolution, including any stride
 // phase of backward-data, quantises its operands to 16-bit integers.
 func (d *Plan) UsesQuantisation() bool {
-	integer := func(c Correlation) bool { return c.gemm.Integer }
-	return d.mixedPrecision && (integer(d.forward) || d.weightGradient.gemm.Integer || slices.ContainsFunc(d.newBackwardPhases(), integer))
+	integer := func(c Correlation) bool { return c.gemm.IsInt16 }
+	return d.mixedPrecision && (integer(d.forward) || d.weightGradient.gemm.IsInt16 || slices.ContainsFunc(d.newBackwardPhases(), integer))
 }
 
 func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {
@@ -145,22 +145,22 @@ func (d *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.E
 }
 
 func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
-	g, e := &d.weightGradient, tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}
+	g, e := &d.weightGradient, tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}
 	if gw != nil {
 		g.prepareCall(weightGradientCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
 	}
 	if gw != nil && gx.V != nil && g.canFuseBackwardData(d.backwardPhases) {
 		c := &d.backwardPhases[0]
 		g.call.fusedBackwardData, c.call = c, correlationCall{out: gx, Epilogue: e}
-		gx.Begin()
+		gx.ReportSamplesWritten()
 		g.run()
 		c.call = correlationCall{}
 		return
 	}
 	// gy is computed lazily and would be read more than once, so compute
 	// and store it once.
-	if gx.V != nil && gy.Store != nil && (gw != nil || len(d.backwardPhases) > 1) {
-		gy = strips.Input{Maps: gy.Store.Store(p)}
+	if gx.V != nil && gy.Materialiser != nil && (gw != nil || len(d.backwardPhases) > 1) {
+		gy = strips.Input{Maps: gy.Materialiser.Materialise(p)}
 	}
 	if gw != nil {
 		g.call.gy = gy
@@ -176,7 +176,7 @@ func (d *Plan) backwardData(p *threads.Pool, examples int, gy strips.Input, e te
 		d.backwardBands.Run(p, examples, gy, e, gx)
 		return
 	}
-	if reached := len(d.backwardPhases) == min(d.shape.StrideH, d.shape.H)*min(d.shape.StrideW, d.shape.W); !reached && !e.Add {
+	if reached := len(d.backwardPhases) == min(d.shape.StrideH, d.shape.H)*min(d.shape.StrideW, d.shape.W); !reached && !e.Accumulate {
 		d.zeroFill = zeroFillJob{gx.Maps, d.shape.H * d.shape.W, d.shape.C}
 		p.Run(examples, &d.zeroFill)
 		d.zeroFill = zeroFillJob{}
@@ -184,11 +184,13 @@ func (d *Plan) backwardData(p *threads.Pool, examples int, gy strips.Input, e te
 	d.backwardPhases.run(p, examples, gy, e, gx)
 }
 
-func (*Plan) Strips() bool                   { return true }
-func (d *Plan) Fuses(e tensor.Epilogue) bool { return d.forwardBands == nil || e.Shortcut.V == nil }
-func (d *Plan) Compact()                     { d.forward.preferSparsePanelWidth() }
+func (*Plan) SupportsStripFusion() bool { return true }
+func (d *Plan) CanFuseEpilogue(e tensor.Epilogue) bool {
+	return d.forwardBands == nil || e.Residual.V == nil
+}
+func (d *Plan) PrepareForInference() { d.forward.preferSparsePanelWidth() }
 
-func (d *Plan) Share(from any) {
+func (d *Plan) ShareWeights(from any) {
 	packed := from.(*Plan)
 	d.forward.ShareWeights(&packed.forward)
 	if d.forwardBands != nil {
@@ -205,9 +207,9 @@ func (d *Plan) Share(from any) {
 	}
 }
 
-func (d *Plan) Multiplications() (int, int, int) { return d.shape.Multiplications() }
+func (d *Plan) MultiplyAddsPerExample() (int, int, int) { return d.shape.MultiplyAddsPerExample() }
 
-func (d *Plan) Bytes([]int) int {
+func (d *Plan) MemoryBytes([]int) int {
 	forward, backward := d.forward.PackedWeightFloats(), d.backwardWeightFloats()
 	if d.forwardBands != nil {
 		forward = d.forwardBands.PackedWeightFloats()
@@ -227,7 +229,7 @@ type zeroFillJob struct {
 
 func (j *zeroFillJob) Do(_ *threads.Thread, task int) {
 	for q := range j.pixelsPerExample {
-		clear(j.maps.From(task*j.pixelsPerExample + q).V[:j.channels])
+		clear(j.maps.FromPixel(task*j.pixelsPerExample + q).V[:j.channels])
 	}
 }
 
@@ -236,7 +238,7 @@ func (j *zeroFillJob) Do(_ *threads.Thread, task int) {
 type threadState struct {
 	thread        *threads.Thread
 	tile          gemm.Tile
-	prefetchQueue gemm.FetchQueue
+	prefetchQueue gemm.PrefetchQueue
 	sparseArgs    gemm.SparseRows
 	maskScan      gemm.MaskScan
 	pixelBlock    pixelBlock
@@ -260,7 +262,7 @@ func threadStateOf(th *threads.Thread) *threadState {
 // clearPointers zeroes the thread's micro-kernel arguments after a task, so
 // that they keep no pointers to the caller's feature maps.
 func (ts *threadState) clearPointers() {
-	ts.tile, ts.pixelBlock, ts.prefetchQueue, ts.sparseArgs, ts.maskScan = gemm.Tile{}, pixelBlock{}, gemm.FetchQueue{}, gemm.SparseRows{}, gemm.MaskScan{}
+	ts.tile, ts.pixelBlock, ts.prefetchQueue, ts.sparseArgs, ts.maskScan = gemm.Tile{}, pixelBlock{}, gemm.PrefetchQueue{}, gemm.SparseRows{}, gemm.MaskScan{}
 }
 
 // backwardDataPhases computes the input gradient of a convolution. It has one
@@ -290,7 +292,7 @@ func (d *Plan) newBackwardPhases() backwardDataPhases {
 func (d *Plan) backwardWeightFloats() (floats int) {
 	rowPhaseFloats := 0
 	for i, v := range d.rowPhases {
-		if i == 0 || v.Taps != d.rowPhases[i-1].Taps {
+		if i == 0 || v.NumTaps != d.rowPhases[i-1].NumTaps {
 			rowPhaseFloats = 0
 			for _, h := range d.columnPhases {
 				c := d.newBackwardPhase(v, h)
@@ -308,12 +310,12 @@ func (d *Plan) backwardWeightFloats() (floats int) {
 // and the kernel columns b, b+StrideW, … reach these pixels. With these taps in
 // reverse order, the gradient is a correlation of stride 1 over gy. rowPhase
 // describes a, and columnPhase describes b.
-func (d *Plan) newBackwardPhase(rowPhase, columnPhase tensor.PhaseOf) Correlation {
+func (d *Plan) newBackwardPhase(rowPhase, columnPhase tensor.StridePhase) Correlation {
 	s := &d.shape
 	c := Correlation{
-		inChannels: s.O, outChannels: s.C, kh: rowPhase.Taps, kw: columnPhase.Taps,
-		inH: s.OutH(), inW: s.OutW(), firstInputRow: rowPhase.First, firstInputColumn: columnPhase.First, strideH: 1, strideW: 1,
-		outH: rowPhase.N, outW: columnPhase.N, outGrid: stridedPixelGrid{s.H, s.W, rowPhase.To, columnPhase.To, s.StrideH, s.StrideW},
+		inChannels: s.O, outChannels: s.C, kh: rowPhase.NumTaps, kw: columnPhase.NumTaps,
+		inH: s.OutH(), inW: s.OutW(), firstInputRow: rowPhase.FirstOutputPosition, firstInputColumn: columnPhase.FirstOutputPosition, strideH: 1, strideW: 1,
+		outH: rowPhase.NumInputPositions, outW: columnPhase.NumInputPositions, outGrid: stridedPixelGrid{s.H, s.W, rowPhase.FirstInputPosition, columnPhase.FirstInputPosition, s.StrideH, s.StrideW},
 		weightStrides: weightStrides{
 			rowPhase.LastTap*s.KW + columnPhase.LastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
 		},
@@ -339,7 +341,7 @@ func (ps *backwardDataPhases) run(p *threads.Pool, examples int, gy strips.Input
 		c.call.pixelBlocks, c.call.blockTaskPartition = list[0].call.pixelBlocks, list[0].call.blockTaskPartition
 		p.Reserve(c.scratchFloats())
 	}
-	p.Run(list[0].call.blockTaskPartition.Parts, ps)
+	p.Run(list[0].call.blockTaskPartition.NumParts, ps)
 	for i := range list {
 		list[i].call = correlationCall{}
 	}
@@ -358,7 +360,7 @@ func (ps backwardDataPhases) canFusePhases() bool {
 		}
 		weights += len(c.packedWeights)
 	}
-	return len(ps) > 1 && weights <= gemm.CacheFloats
+	return len(ps) > 1 && weights <= gemm.L2OperandBudgetFloats
 }
 
 // Do runs one thread pool task, which computes the input gradient of all stride
@@ -367,7 +369,7 @@ func (ps *backwardDataPhases) Do(th *threads.Thread, task int) {
 	call := &(*ps)[0].call
 	ts := threadStateOf(th)
 	b := &ts.pixelBlock
-	for i, end := call.blockTaskPartition.From(task), call.blockTaskPartition.From(task+1); i < end; i++ {
+	for i, end := call.blockTaskPartition.PartStart(task), call.blockTaskPartition.PartStart(task+1); i < end; i++ {
 		low, high := (*ps)[0].blockPixelRange(i)
 		for j := range *ps {
 			c := &(*ps)[j]
@@ -375,11 +377,11 @@ func (ps *backwardDataPhases) Do(th *threads.Thread, task int) {
 			if j == 0 && i+1 < end {
 				ps.prefetchBlock(b, i+1)
 			}
-			for o := 0; o < c.outChannels; o += c.gemm.Cols {
+			for o := 0; o < c.outChannels; o += c.gemm.TileWidth {
 				c.computePanel(b, o)
 			}
 		}
-		call.out.Finished(ts.thread, ps.outputStrip(i))
+		call.out.ReportFinishedStrip(ts.thread, ps.outputStrip(i))
 	}
 	ts.clearPointers()
 }
@@ -390,7 +392,7 @@ func (ps backwardDataPhases) outputStrip(block int) strips.Strip {
 	c := &ps[0]
 	first, end := c.blockPixelRange(block)
 	area := c.outGrid.strideH * c.outGrid.strideW
-	return strips.Strip{Pixel: first * area, Pixels: (end - first) * area, Channel: 0, Channels: c.outChannels}
+	return strips.Strip{FirstPixel: first * area, NumPixels: (end - first) * area, FirstChannel: 0, NumChannels: c.outChannels}
 }
 
 // prefetchBlock sets up software prefetching of the inputs and outputs of the
@@ -401,7 +403,7 @@ func (ps backwardDataPhases) prefetchBlock(b *pixelBlock, nextBlock int) {
 	for j := range ps {
 		iterations += ps[j].panelPrefetchIterations(b)
 	}
-	iterations *= split.Even(c.outChannels, c.gemm.Cols).Parts
+	iterations *= split.EvenPartition(c.outChannels, c.gemm.TileWidth).NumParts
 	c.prefetchBlock(b, nextBlock, iterations)
-	b.prefetchQueue.Fetch(b.tile, 1, c.call.out.Maps, c.call.out.Read, ps.outputStrip(nextBlock), iterations)
+	b.prefetchQueue.ScheduleStrip(b.tile, 1, c.call.out.Maps, c.call.out.ListenerOperand, ps.outputStrip(nextBlock), iterations)
 }

@@ -30,7 +30,7 @@ const minQuantisedPixels = 16
 // quantised to 16-bit integers, even if the layer is too small to gain speed.
 func NewQuantisedForward(s tensor.Conv) *Correlation {
 	c := newForwardCorrelation(s, false)
-	c.gemm = gemm.Integers()
+	c.gemm = gemm.ActiveInt16Kernels()
 	return &c
 }
 
@@ -38,8 +38,8 @@ func NewQuantisedForward(s tensor.Conv) *Correlation {
 // weights, in float32 words. Quantised weights take about half as many words,
 // plus one for their scale.
 func (c *Correlation) packedFloatsPerOutput() int {
-	if c.gemm.Integer {
-		return integer.Floats(c.reductionLength())
+	if c.gemm.IsInt16 {
+		return integer.QuantisedVectorFloats(c.reductionLength())
 	}
 	return c.reductionLength()
 }
@@ -51,18 +51,18 @@ func (c *Correlation) packQuantisedPanel(th *threads.Thread, panel []float32, fi
 	first, dst := unsafe.Pointer(&c.unpackedWeights[w.baseOffset+firstOutput*w.outChannel]), tensor.Maps{V: panel, Pitch: width}
 	switch {
 	case c.kh*c.kw == 1 && w.inChannel == 1:
-		integer.Rows(th, space, integer.Plain(first, width, w.outChannel, depth))
-		c.gemm.TransposeTo(th, width, c.packedFloatsPerOutput(), space, integer.Pitch(depth), panel, width)
+		integer.QuantiseRows(th, space, integer.NewSingleRunMatrix(first, width, w.outChannel, depth))
+		c.gemm.TransposeTo(th, width, c.packedFloatsPerOutput(), space, integer.QuantisedRowStride(depth), panel, width)
 	case c.kh*c.kw == 1 && w.outChannel == 1:
-		integer.Columns(th, dst, integer.Plain(first, width, w.inChannel, depth))
+		integer.QuantiseColumns(th, dst, integer.NewSingleRunMatrix(first, width, w.inChannel, depth))
 		// Transposing these weights gives the layout [input channel][kernel
 		// tap][output channel].
 	case c.hasContiguousWeights():
 		c.gemm.TransposeTo(th, width, depth, c.unpackedWeights[firstOutput*w.outChannel:], w.outChannel, space, width)
-		integer.Columns(th, dst, integer.Matrix{First: unsafe.Pointer(&space[0]), N: width, Step: w.inChannel * width, Runs: w.inChannel, RunStep: width, Run: c.inChannels})
+		integer.QuantiseColumns(th, dst, integer.SourceMatrix{Data: unsafe.Pointer(&space[0]), NumVectors: width, RowStride: w.inChannel * width, RunsPerVector: w.inChannel, RunStride: width, RunLength: c.inChannels})
 	default:
 		c.packPanel(th, space, firstOutput, width)
-		integer.Columns(th, dst, integer.Plain(unsafe.Pointer(&space[0]), width, width, depth))
+		integer.QuantiseColumns(th, dst, integer.NewSingleRunMatrix(unsafe.Pointer(&space[0]), width, width, depth))
 	}
 }
 
@@ -70,24 +70,24 @@ func (c *Correlation) packQuantisedPanel(th *threads.Thread, panel []float32, fi
 // quantised inputs of the given number of output pixels. It is 0 if the
 // correlation computes in float32.
 func (c *Correlation) quantisedInputFloats(pixels int) int {
-	if !c.gemm.Integer {
+	if !c.gemm.IsInt16 {
 		return 0
 	}
-	return tensor.Round16(pixels * integer.Pitch(c.reductionLength()))
+	return tensor.RoundUp16(pixels * integer.QuantisedRowStride(c.reductionLength()))
 }
 
 // quantiseInputs converts the inputs of the thread's pixel block to 16-bit
 // integers, stores them in memory, and points the block's rows at them. It does
 // nothing if the correlation computes in float32.
 func (c *Correlation) quantiseInputs(ts *threadState, memory []float32) {
-	if !c.gemm.Integer {
+	if !c.gemm.IsInt16 {
 		return
 	}
-	b, pitch := &ts.pixelBlock, integer.Pitch(c.reductionLength())
-	width := b.rowTiling.Length()
+	b, pitch := &ts.pixelBlock, integer.QuantisedRowStride(c.reductionLength())
+	width := b.rowTiling.TotalLength()
 	for i, row := range b.rows {
 		dst := memory[i*width*pitch:]
-		integer.Rows(ts.thread, dst, c.inputPatchMatrix(row.input, width, b.inPixelBytes/4, b.inRowBytes/4))
+		integer.QuantiseRows(ts.thread, dst, c.inputPatchMatrix(row.input, width, b.inPixelBytes/4, b.inRowBytes/4))
 		b.rows[i].input = unsafe.Pointer(&dst[0])
 	}
 	b.inPixelBytes = 4 * pitch
@@ -96,41 +96,41 @@ func (c *Correlation) quantiseInputs(ts *threadState, memory []float32) {
 // inputPatchMatrix describes the implicit im2col matrix of some consecutive
 // output pixels, for quantisation. Each of its rows is the input patch under
 // the kernel at one pixel. The strides are in floats.
-func (c *Correlation) inputPatchMatrix(first unsafe.Pointer, pixels, pixelStride, rowStride int) integer.Matrix {
-	return integer.Matrix{First: first, N: pixels, Step: pixelStride, Runs: c.kh, RunStep: rowStride, Run: c.kw * c.inChannels}
+func (c *Correlation) inputPatchMatrix(first unsafe.Pointer, pixels, pixelStride, rowStride int) integer.SourceMatrix {
+	return integer.SourceMatrix{Data: first, NumVectors: pixels, RowStride: pixelStride, RunsPerVector: c.kh, RunStride: rowStride, RunLength: c.kw * c.inChannels}
 }
 
 // quantisedFloats returns the sizes, in floats, of a task's buffers for the
 // quantised inputs x and for one panel of quantised output gradients gy. Both
 // are 0 if the weight gradient is computed in float32.
 func (g *weightGradient) quantisedFloats() (x, gy int) {
-	if !g.gemm.Integer {
+	if !g.gemm.IsInt16 {
 		return 0, 0
 	}
 	channels, _, _ := g.largestBlockSize(g.weightPartition)
-	return integer.Floats(split.Piece) * g.kernelRows.Longest() * conflictFreePitch(g.shape.KW*channels), integer.Floats(split.Piece) * g.gemm.Cols
+	return integer.QuantisedVectorFloats(split.MaxKBlockSize) * g.kernelRows.MaxPartLength() * conflictFreePitch(g.shape.KW*channels), integer.QuantisedVectorFloats(split.MaxKBlockSize) * g.gemm.TileWidth
 }
 
 // quantiseInputs converts the inputs of a K block of pixels to 16-bit integers,
 // for the given number of kernel rows. Two successive pixels form one pair of
 // integers, so the returned strides treat each pair as one pixel.
-func (g *weightGradient) quantiseInputs(b *weightBlock, kBlock split.PixelPiece, kernelRows int, x kBlockInputs) kBlockInputs {
+func (g *weightGradient) quantiseInputs(b *weightBlock, kBlock split.PixelKBlock, kernelRows int, x kBlockInputs) kBlockInputs {
 	pitch := conflictFreePitch(b.kernelRowWeights)
-	size := integer.Floats(kBlock.Pixels()) * pitch
+	size := integer.QuantisedVectorFloats(kBlock.NumPixels()) * pitch
 	for row := range kernelRows {
-		integer.Columns(b.threadState.thread, tensor.Maps{V: b.quantisedX[row*size:], Pitch: pitch}, integer.Matrix{
-			First: unsafe.Add(x.base, 4*row*x.kernelRowStride), N: b.kernelRowWeights, Step: x.pixelStride, Runs: kBlock.Lines, RunStep: x.outputRowStride, Run: kBlock.Width,
+		integer.QuantiseColumns(b.threadState.thread, tensor.Maps{V: b.quantisedX[row*size:], Pitch: pitch}, integer.SourceMatrix{
+			Data: unsafe.Add(x.base, 4*row*x.kernelRowStride), NumVectors: b.kernelRowWeights, RowStride: x.pixelStride, RunsPerVector: kBlock.NumImageRows, RunStride: x.outputRowStride, RunLength: kBlock.PixelsPerRow,
 		})
 	}
-	return kBlockInputs{unsafe.Pointer(&b.quantisedX[0]), pitch, kBlock.Width * pitch, size}
+	return kBlockInputs{unsafe.Pointer(&b.quantisedX[0]), pitch, kBlock.PixelsPerRow * pitch, size}
 }
 
 // quantiseGradientPanel converts t.B, a panel of the output gradients of a K
 // block of pixels, to 16-bit integers. It then points t.B at the quantised
 // copy.
-func (g *weightGradient) quantiseGradientPanel(b *weightBlock, kBlock split.PixelPiece, t *gemm.Tile, width int) {
-	integer.Columns(b.threadState.thread, tensor.Maps{V: b.quantisedGy, Pitch: width}, integer.Matrix{
-		First: t.B, N: width, Step: int(t.BStep / 4), Runs: 1, Run: kBlock.Pixels(),
+func (g *weightGradient) quantiseGradientPanel(b *weightBlock, kBlock split.PixelKBlock, t *gemm.Tile, width int) {
+	integer.QuantiseColumns(b.threadState.thread, tensor.Maps{V: b.quantisedGy, Pitch: width}, integer.SourceMatrix{
+		Data: t.B, NumVectors: width, RowStride: int(t.BStep / 4), RunsPerVector: 1, RunLength: kBlock.NumPixels(),
 	})
 	t.B, t.BStep = unsafe.Pointer(&b.quantisedGy[0]), uintptr(4*width)
 }

@@ -68,11 +68,11 @@ func NewInvertedResidual(stages []Stage, addsResidual bool) *InvertedResidual {
 		depthwiseIndex = 1
 	}
 	d, last := stages[depthwiseIndex], stages[len(stages)-1]
-	r := &InvertedResidual{stages: stages, addsResidual: addsResidual, depthwiseIndex: depthwiseIndex, depthwiseStage: d, paddedChannels: tensor.Round16(d.C)}
+	r := &InvertedResidual{stages: stages, addsResidual: addsResidual, depthwiseIndex: depthwiseIndex, depthwiseStage: d, paddedChannels: tensor.RoundUp16(d.C)}
 	if depthwiseIndex == 1 && stages[0].GroupCount() > 1 || !isFusableDepthwise(d.Conv) || addsResidual && !r.hasProjection() {
 		return nil
 	}
-	if _, _, clamps := last.Activation.ClampBounds(); r.hasProjection() && (!last.Pointwise() || last.GroupCount() > 1 || !clamps) {
+	if _, _, clamps := last.Activation.ClampBounds(); r.hasProjection() && (!last.IsPointwise() || last.GroupCount() > 1 || !clamps) {
 		return nil
 	}
 	return r
@@ -87,15 +87,15 @@ func outputMatchesInput(s, next tensor.Conv) bool {
 }
 
 func isFusableDepthwise(s tensor.Conv) bool {
-	return s.Depthwise() && (s.KH == 3 || s.KH == 5) && s.StrideH <= depthwise.MaxStride &&
+	return s.IsDepthwise() && (s.KH == 3 || s.KH == 5) && s.StrideH <= depthwise.MaxStride &&
 		s.KW == s.KH && s.StrideW == s.StrideH &&
 		s.PadH+s.ExtraH == s.KH/2 && s.PadW+s.ExtraW == s.KW/2 && max(s.ExtraH, s.ExtraW) < s.StrideH
 }
 
 func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
 	s, last := r.stages[stage], len(r.stages)-1
-	tensor.Length("InvertedResidual.Pack", "w", len(w), s.Weights())
-	tensor.Length("InvertedResidual.Pack", "b", len(b), s.O)
+	tensor.CheckLength("InvertedResidual.Pack", "w", len(w), s.NumWeights())
+	tensor.CheckLength("InvertedResidual.Pack", "b", len(b), s.O)
 	positiveZeros := s.Activation.Kind != norm.Identity && s.Activation.Kind != norm.ReLU || stage == last && r.addsResidual
 	if stage == r.depthwiseIndex {
 		r.packDepthwise(w, b, positiveZeros)
@@ -104,12 +104,12 @@ func (r *InvertedResidual) Pack(p *threads.Pool, stage int, w, b []float32) {
 	c := newForwardCorrelation(s.Conv, s.MixedPrecision)
 	// The expansion's tiles never cross the end of an image row, so choose
 	// the tile shape for one row.
-	if stage < r.depthwiseIndex && !c.gemm.Integer {
-		c.gemm = gemm.Active().Shaped(c.outW, c.outChannels)
+	if stage < r.depthwiseIndex && !c.gemm.IsInt16 {
+		c.gemm = gemm.Active().WithBestTileShape(c.outW, c.outChannels)
 	}
 	c.Pack(p, w)
 	c.call.Bias = tensor.PadBias(new([]float32), s.O, b, positiveZeros)
-	c.call.Low, c.call.High, _ = s.Activation.ClampBounds()
+	c.call.ClampMin, c.call.ClampMax, _ = s.Activation.ClampBounds()
 	if stage < r.depthwiseIndex {
 		c.outChannels, r.expansion = r.paddedChannels, &c
 	} else {
@@ -122,7 +122,7 @@ func (r *InvertedResidual) packDepthwise(w, b []float32, positiveZeros bool) {
 	r.depthwisePass = depthwise.NewForwardPass(s.Conv)
 	r.depthwisePass.Pack(s.Conv, w)
 	tensor.PadBias(&r.depthwiseEpilogue.Bias, r.paddedChannels, b, positiveZeros)
-	r.depthwiseEpilogue.Low, r.depthwiseEpilogue.High, _ = s.Activation.ClampBounds()
+	r.depthwiseEpilogue.ClampMin, r.depthwiseEpilogue.ClampMax, _ = s.Activation.ClampBounds()
 	r.activator = norm.NewActivator(r.paddedChannels)
 }
 
@@ -130,23 +130,23 @@ func (r *InvertedResidual) Forward(p *threads.Pool, examples int, x, z, y tensor
 	const op = "InvertedResidual.Forward"
 	first, last := r.stages[0], r.stages[len(r.stages)-1]
 	pixels := last.OutH() * last.OutW()
-	x.Check(op, "x", examples*first.H*first.W, first.C)
-	y.Check(op, "y", examples*pixels, last.O)
+	x.CheckSize(op, "x", examples*first.H*first.W, first.C)
+	y.CheckSize(op, "y", examples*pixels, last.O)
 	if r.depthwisePass.PackedWeights == nil || r.hasProjection() && r.projection == nil || r.depthwiseIndex == 1 && r.expansion == nil {
 		panic(fmt.Sprintf("kernels: %s: call Pack for each of the %d stages first", op, len(r.stages)))
 	}
 	if r.addsResidual {
-		z.Check(op, "z", examples*pixels, last.O)
+		z.CheckSize(op, "z", examples*pixels, last.O)
 	}
 	j, examplesPerJob := invertedResidualJobs.Of(p.Caller()), r.examplesPerJob(examples, p.Threads())
 	for low := 0; low < examples; low += examplesPerJob {
-		*j = invertedResidualJob{InvertedResidual: r, pool: p, x: x.From(low * first.H * first.W), y: y.From(low * pixels)}
+		*j = invertedResidualJob{InvertedResidual: r, pool: p, x: x.FromPixel(low * first.H * first.W), y: y.FromPixel(low * pixels)}
 		if r.hasProjection() {
 			j.boundProjection = *r.projection
 			j.boundProjection.call.out = strips.Sink{Maps: j.y}
 		}
 		if r.addsResidual {
-			j.boundProjection.call.Shortcut = z.From(low * pixels)
+			j.boundProjection.call.Residual = z.FromPixel(low * pixels)
 		}
 		j.run(min(examplesPerJob, examples-low))
 	}
@@ -233,13 +233,13 @@ func (j *invertedResidualJob) run(examples int) {
 	p, s := j.pool, &j.depthwiseStage
 	if !j.hasProjection() && s.C == j.paddedChannels {
 		j.depthwiseOutput = j.y
-	} else if j.hasProjection() && j.channelGroups.Parts > 1 {
-		j.depthwiseOutput = tensor.Maps{V: p.Shared(j.rowPartition.N * s.OutW() * depthwise.ConflictFreePitch(j.paddedChannels)), Pitch: depthwise.ConflictFreePitch(j.paddedChannels)}
+	} else if j.hasProjection() && j.channelGroups.NumParts > 1 {
+		j.depthwiseOutput = tensor.Maps{V: p.Shared(j.rowPartition.NumItems * s.OutW() * depthwise.ConflictFreePitch(j.paddedChannels)), Pitch: depthwise.ConflictFreePitch(j.paddedChannels)}
 	}
 	j.scratchFloats = depthwise.OffsetTableFloats(j.inputRowsPerStep()) + j.ringLayout.BufferFloats() + j.stripFloats() + j.paddedInputFloats() + j.sparseScratchFloats() + j.quantisedInputFloats()
 	p.Reserve(j.scratchFloats)
-	p.Run(j.rowPartition.Parts*j.channelGroups.Parts, j)
-	if j.hasProjection() && j.channelGroups.Parts > 1 {
+	p.Run(j.rowPartition.NumParts*j.channelGroups.NumParts, j)
+	if j.hasProjection() && j.channelGroups.NumParts > 1 {
 		j.boundProjection.Run(p, examples, strips.Input{Maps: j.depthwiseOutput}, j.boundProjection.call.Epilogue, j.boundProjection.call.out)
 	}
 }
@@ -255,7 +255,7 @@ func (r *InvertedResidual) splitsChannels(examples, threads int) bool {
 			weights += len(c.packedWeights)
 		}
 	}
-	return weights > gemm.CacheFloats*3/2 || weights*threads > examples*r.depthwiseStage.Out()
+	return weights > gemm.L2OperandBudgetFloats*3/2 || weights*threads > examples*r.depthwiseStage.OutputElements()
 }
 
 // examplesPerJob returns how many examples of a batch the fused block processes
@@ -265,7 +265,7 @@ func (r *InvertedResidual) examplesPerJob(examples, threads int) int {
 	if examples == 0 || !r.splitsChannels(examples, threads) {
 		return examples
 	}
-	return split.Even(examples, max(threads*gemm.CacheFloats/r.depthwiseStage.Out(), 1)).Longest()
+	return split.EvenPartition(examples, max(threads*gemm.L2OperandBudgetFloats/r.depthwiseStage.OutputElements(), 1)).MaxPartLength()
 }
 
 // partitionWork divides the output rows and the expanded channels among tasks.
@@ -275,22 +275,22 @@ func (j *invertedResidualJob) partitionWork(examples int) {
 	s, threads := &j.depthwiseStage, j.pool.Threads()
 	j.panelChannels = 64
 	if j.expansion != nil {
-		j.panelChannels, j.expansionTiling = j.expansion.gemm.Cols, split.NewTiling(s.W, j.expansion.gemm.Rows)
+		j.panelChannels, j.expansionTiling = j.expansion.gemm.TileWidth, split.NewTiling(s.W, j.expansion.gemm.TileHeight)
 	}
 	j.channelBlockSize = j.panelChannels
 	if j.panelChannels == 16 {
 		j.channelBlockSize = 16 * max(targetChannelBlockFloats/(16*s.W), 1)
 	}
-	panels, rows := split.Even(j.paddedChannels, j.panelChannels).Parts, examples*s.OutH()
-	j.channelGroups, j.rowPartition = split.Partition{N: panels, Parts: 1}, split.Partition{N: rows, Parts: min(rows, max(examples/threads, 1)*threads)}
+	panels, rows := split.EvenPartition(j.paddedChannels, j.panelChannels).NumParts, examples*s.OutH()
+	j.channelGroups, j.rowPartition = split.Partition{NumItems: panels, NumParts: 1}, split.Partition{NumItems: rows, NumParts: min(rows, max(examples/threads, 1)*threads)}
 	if j.splitsChannels(examples, threads) {
-		j.channelGroups.Parts = min(panels, split.Even(j.paddedChannels, maxChannelsPerGroup*threads).Parts*threads)
-		j.rowPartition.Parts = min(rows, split.Even(threads, j.channelGroups.Parts).Parts)
+		j.channelGroups.NumParts = min(panels, split.EvenPartition(j.paddedChannels, maxChannelsPerGroup*threads).NumParts*threads)
+		j.rowPartition.NumParts = min(rows, split.EvenPartition(threads, j.channelGroups.NumParts).NumParts)
 	}
-	j.groupPitch = depthwise.ConflictFreePitch(min(j.channelGroups.Longest()*j.panelChannels, j.paddedChannels))
-	j.rowsPerStrip = split.Even(s.OutH(), max(targetBlockFloats/(s.OutW()*j.groupPitch), 1)).Longest()
+	j.groupPitch = depthwise.ConflictFreePitch(min(j.channelGroups.MaxPartLength()*j.panelChannels, j.paddedChannels))
+	j.rowsPerStrip = split.EvenPartition(s.OutH(), max(targetBlockFloats/(s.OutW()*j.groupPitch), 1)).MaxPartLength()
 	limit := min(targetRowStepFloats/(s.StrideH*s.W*j.panelChannels), (maxBlockRows-s.KH)/s.StrideH+1)
-	j.rowsPerStep = split.Even(j.rowsPerStrip, max(limit, 1)).Longest()
+	j.rowsPerStep = split.EvenPartition(j.rowsPerStrip, max(limit, 1)).MaxPartLength()
 	j.ringLayout = depthwise.NewRowRing(s.H, s.W, -s.PadW, s.W+2*s.PadW+s.ExtraW, j.expandedRowCount(j.rowsPerStep), j.groupPitch)
 }
 
@@ -338,7 +338,7 @@ func (j *invertedResidualJob) quantisedInputFloats() (n int) {
 // the input rows that the expansion of one strip reads. It is 0 if the
 // expansion is missing or pointwise.
 func (j *invertedResidualJob) paddedInputFloats() int {
-	if c := j.expansion; c != nil && !j.stages[0].Pointwise() {
+	if c := j.expansion; c != nil && !j.stages[0].IsPointwise() {
 		return c.inputRowCount(j.expandedRowCount(j.rowsPerStrip)) * c.paddedInputWidth() * c.inChannels
 	}
 	return 0

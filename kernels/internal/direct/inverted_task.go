@@ -60,11 +60,11 @@ func (j *invertedResidualJob) Do(th *threads.Thread, task int) {
 	t.depthwiseStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.groupPitch}
 	ts.pixelBlock.tile, t.paddedInput = &ts.tile, take(j.paddedInputFloats())
 	t.quantisedInput, t.sparseScratch = take(j.quantisedInputFloats()), take(j.sparseScratchFloats())
-	first, panels := j.channelGroups.Part(task / j.rowPartition.Parts)
+	first, panels := j.channelGroups.Part(task / j.rowPartition.NumParts)
 	t.groupFirstChannel = first * j.panelChannels
 	t.groupChannels = min(panels*j.panelChannels, j.paddedChannels-t.groupFirstChannel)
 	height := j.depthwiseStage.OutH()
-	for row, end := j.rowPartition.From(task%j.rowPartition.Parts), j.rowPartition.From(task%j.rowPartition.Parts+1); row < end; {
+	for row, end := j.rowPartition.PartStart(task%j.rowPartition.NumParts), j.rowPartition.PartStart(task%j.rowPartition.NumParts+1); row < end; {
 		n := min(end-row, height-row%height)
 		t.computeOutputRows(row/height, row%height, row%height+n)
 		row += n
@@ -83,7 +83,7 @@ func (t *invertedResidualTask) computeOutputRows(example, low, high int) {
 		t.threadState.pixelBlock.weightsUncached = row == low
 		out := t.depthwiseStrip
 		if t.depthwiseOutput.V != nil {
-			out = t.depthwiseOutput.From(pixel).Window(t.groupFirstChannel)
+			out = t.depthwiseOutput.FromPixel(pixel).ChannelWindow(t.groupFirstChannel)
 		}
 		end := t.expandedRowEnd(row + rows)
 		t.prepareExpansionInput(example, next, end)
@@ -99,7 +99,7 @@ func (t *invertedResidualTask) computeOutputRows(example, low, high int) {
 			// The channels of y are not a multiple of 16, so whole vectors cannot
 			// be stored there. Copy the valid channels from the strip buffer.
 		default:
-			elementwise.Copy(t.threadState.thread, rows*width, min(t.groupChannels, s.C-t.groupFirstChannel), t.depthwiseStrip, t.y.From(pixel).Window(t.groupFirstChannel))
+			elementwise.CopyMapsOnThread(t.threadState.thread, rows*width, min(t.groupChannels, s.C-t.groupFirstChannel), t.depthwiseStrip, t.y.FromPixel(pixel).ChannelWindow(t.groupFirstChannel))
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (t *invertedResidualTask) expandAndConvolveStrip(firstRow, endRow, nextExpa
 			t.computeExpansionRows(nextExpandedRow, end)
 			nextExpandedRow = end
 		}
-		t.computeDepthwiseRows(row, last-row, out.From((row-firstRow)*t.depthwisePass.OutGeometry.Width))
+		t.computeDepthwiseRows(row, last-row, out.FromPixel((row-firstRow)*t.depthwisePass.OutGeometry.Width))
 	}
 }
 
@@ -136,7 +136,7 @@ func (t *invertedResidualTask) prepareExpansionInput(example, firstRow, endRow i
 	case firstRow == endRow:
 		return
 	case len(t.paddedInput) == 0:
-		t.expansionInput, t.inputWidth = t.x.From((example*s.H+firstRow)*s.W), s.W
+		t.expansionInput, t.inputWidth = t.x.FromPixel((example*s.H+firstRow)*s.W), s.W
 	default:
 		t.expansionInput, t.inputWidth = tensor.Maps{V: t.paddedInput, Pitch: c.inChannels}, c.paddedInputWidth()
 		c.copyPaddedRows(t.threadState, t.paddedInput[:c.inputRowCount(endRow-firstRow)*t.inputWidth*c.inChannels], &strips.Input{Maps: t.x}, example, c.firstInputRow+firstRow*c.strideH)
@@ -145,10 +145,10 @@ func (t *invertedResidualTask) prepareExpansionInput(example, firstRow, endRow i
 		return
 	}
 	t.strideH, t.strideW = c.strideH, c.strideW
-	if c.gemm.Integer {
-		quantised := tensor.Maps{V: t.quantisedInput, Pitch: integer.Pitch(c.reductionLength())}
+	if c.gemm.IsInt16 {
+		quantised := tensor.Maps{V: t.quantisedInput, Pitch: integer.QuantisedRowStride(c.reductionLength())}
 		for h := range endRow - firstRow {
-			integer.Rows(t.threadState.thread, quantised.From(h*s.W).V, c.inputPatchMatrix(t.expansionInput.At(h*c.strideH*t.inputWidth, 0), s.W, t.expansionInput.Pitch*c.strideW, t.expansionInput.Pitch*t.inputWidth))
+			integer.QuantiseRows(t.threadState.thread, quantised.FromPixel(h*s.W).V, c.inputPatchMatrix(t.expansionInput.Address(h*c.strideH*t.inputWidth, 0), s.W, t.expansionInput.Pitch*c.strideW, t.expansionInput.Pitch*t.inputWidth))
 		}
 		t.expansionInput, t.inputWidth, t.strideH, t.strideW = quantised, s.W, 1, 1
 	}
@@ -157,7 +157,7 @@ func (t *invertedResidualTask) prepareExpansionInput(example, firstRow, endRow i
 // expandedRow returns row h of the expanded feature maps in the ring buffer,
 // for the current block of channels and without the zero padding.
 func (t *invertedResidualTask) expandedRow(h int) tensor.Maps {
-	return t.expandedRows.Row(h).Window(t.blockFirstChannel)
+	return t.expandedRows.Row(h).ChannelWindow(t.blockFirstChannel)
 }
 
 // computeExpansionRows writes the rows [low, high) of the expansion convolution
@@ -168,16 +168,16 @@ func (t *invertedResidualTask) computeExpansionRows(low, high int) {
 	if c == nil {
 		present := min(t.blockChannels, s.C-first)
 		for h := low; h < high; h++ {
-			elementwise.Copy(t.threadState.thread, s.W, present, t.expansionInput.From((h-t.firstExpandedRow)*s.W).Window(first), t.expandedRow(h))
+			elementwise.CopyMapsOnThread(t.threadState.thread, s.W, present, t.expansionInput.FromPixel((h-t.firstExpandedRow)*s.W).ChannelWindow(first), t.expandedRow(h))
 		}
 		return
 	}
 	b.rows, b.rowTiling, b.firstOutChannel = b.rowStorage[:0], t.expansionTiling, first
 	b.inPixelBytes, b.inRowBytes, b.outPixelBytes = 4*t.expansionInput.Pitch*t.strideW, 4*t.expansionInput.Pitch*t.inputWidth, 4*t.groupPitch
 	for h := low; h < high; h++ {
-		b.rows = append(b.rows, pixelRow{input: t.expansionInput.At((h-t.firstExpandedRow)*t.strideH*t.inputWidth, 0), output: t.expandedRow(h).At(0, 0)})
+		b.rows = append(b.rows, pixelRow{input: t.expansionInput.Address((h-t.firstExpandedRow)*t.strideH*t.inputWidth, 0), output: t.expandedRow(h).Address(0, 0)})
 	}
-	for o := first; o < first+t.blockChannels; o += c.gemm.Cols {
+	for o := first; o < first+t.blockChannels; o += c.gemm.TileWidth {
 		c.computePanel(b, o)
 	}
 	for h := low; h < high; h++ {
@@ -192,7 +192,7 @@ func (t *invertedResidualTask) computeDepthwiseRows(firstRow, numRows int, out t
 	f := &t.threadState.depthwiseState
 	rows := t.depthwisePass.PrepareRows(f, &t.depthwisePass.Phases[0], &t.expandedRows, firstRow, numRows, out)
 	t.depthwisePass.ConvolveRows(f, &rows, &t.depthwiseEpilogue, t.groupFirstChannel+t.blockFirstChannel, t.blockFirstChannel, t.blockChannels)
-	t.applyUnfusedActivation(t.threadState, t.depthwiseStage.Activation, out.Window(t.blockFirstChannel), numRows*t.depthwisePass.OutGeometry.Width, t.blockChannels)
+	t.applyUnfusedActivation(t.threadState, t.depthwiseStage.Activation, out.ChannelWindow(t.blockFirstChannel), numRows*t.depthwisePass.OutGeometry.Width, t.blockChannels)
 }
 
 // projectStrip applies the 1×1 projection to the task's strip of depthwise
@@ -200,19 +200,19 @@ func (t *invertedResidualTask) computeDepthwiseRows(firstRow, numRows int, out t
 // beginning at firstPixel.
 func (t *invertedResidualTask) projectStrip(firstPixel, pixels int) {
 	c, b := &t.boundProjection, &t.threadState.pixelBlock
-	b.rows = append(b.rowStorage[:0], c.call.newPixelRow(t.depthwiseStrip.At(0, 0), firstPixel))
-	b.rowTiling, b.firstOutChannel = split.NewTiling(pixels, c.gemm.Rows), 0
-	b.inPixelBytes, b.outPixelBytes, b.residualPixelBytes = 4*t.groupPitch, 4*c.call.out.Pitch, 4*c.call.Shortcut.Pitch
-	if c.canSkipZeros && c.gemm.SkipsZeros(t.threadState.thread, &strips.Input{Maps: t.depthwiseStrip}, pixels, c.inChannels) {
+	b.rows = append(b.rowStorage[:0], c.call.newPixelRow(t.depthwiseStrip.Address(0, 0), firstPixel))
+	b.rowTiling, b.firstOutChannel = split.NewTiling(pixels, c.gemm.TileHeight), 0
+	b.inPixelBytes, b.outPixelBytes, b.residualPixelBytes = 4*t.groupPitch, 4*c.call.out.Pitch, 4*c.call.Residual.Pitch
+	if c.canSkipZeros && c.gemm.ShouldSkipZeros(t.threadState.thread, &strips.Input{Maps: t.depthwiseStrip}, pixels, c.inChannels) {
 		c.computeNonZeroMask(t.threadState, t.sparseScratch)
-		spans := c.gemm.Spans(c.outChannels)
-		for i := range spans.Parts {
+		spans := c.gemm.SparsePanelGroups(c.outChannels)
+		for i := range spans.NumParts {
 			c.computeSparsePanelGroup(t.threadState, spans, i)
 		}
 		return
 	}
 	c.quantiseInputs(t.threadState, t.quantisedInput)
-	for o := 0; o < c.outChannels; o += c.gemm.Cols {
+	for o := 0; o < c.outChannels; o += c.gemm.TileWidth {
 		c.computePanel(b, o)
 	}
 }

@@ -15,17 +15,17 @@ import (
 // a weight is not finite, it disables the skipping of zero inputs and of
 // padding, because 0·∞ is NaN.
 func (c *Correlation) Pack(p *threads.Pool, w []float32) {
-	if c.gemm.Integer {
-		c.kBlocks = append(c.kBlocks[:0], split.KBlock{Rows: 1, N: integer.Pairs(c.reductionLength())})
-		p.Reserve(c.gemm.Cols * c.reductionLength())
+	if c.gemm.IsInt16 {
+		c.kBlocks = append(c.kBlocks[:0], split.KBlock{NumKernelRows: 1, ProductsPerRow: integer.NumInt16Pairs(c.reductionLength())})
+		p.Reserve(c.gemm.TileWidth * c.reductionLength())
 	} else if c.kBlocks == nil {
-		c.kBlocks = split.KBlocks(c.kh, c.kw*c.inChannels)
+		c.kBlocks = split.ConvKBlocks(c.kh, c.kw*c.inChannels)
 	}
-	c.packedWeights = floats.GrownAligned(c.packedWeights, gemm.Padded(c.outChannels, c.gemm.Cols)*c.packedFloatsPerOutput())
+	c.packedWeights = floats.GrownAligned(c.packedWeights, gemm.PaddedColumns(c.outChannels, c.gemm.TileWidth)*c.packedFloatsPerOutput())
 	p.Reserve(c.transposeScratchFloats())
 	c.unpackedWeights = w
-	c.canSkipZeros, c.skipsPadding = c.supportsSparseKernels(), c.paddingWorthSkipping && !c.gemm.Integer && c.gemm.FindInfinite != nil
-	p.Run((c.outChannels+c.gemm.Cols-1)/c.gemm.Cols, (*packWeightsJob)(c))
+	c.canSkipZeros, c.skipsPadding = c.supportsSparseKernels(), c.paddingWorthSkipping && !c.gemm.IsInt16 && c.gemm.FindInfinite != nil
+	p.Run((c.outChannels+c.gemm.TileWidth-1)/c.gemm.TileWidth, (*packWeightsJob)(c))
 	c.unpackedWeights = nil
 	for i := range p.Threads() {
 		ts := threadStates.Of(p.Thread(i))
@@ -41,16 +41,16 @@ type packWeightsJob Correlation
 
 func (j *packWeightsJob) Do(th *threads.Thread, task int) {
 	c, ts := (*Correlation)(j), threadStateOf(th)
-	o := task * c.gemm.Cols
-	width := gemm.PanelWidth(c.outChannels-o, c.gemm.Cols)
+	o := task * c.gemm.TileWidth
+	width := gemm.PanelWidth(c.outChannels-o, c.gemm.TileWidth)
 	panel := c.packedWeights[o*c.packedFloatsPerOutput():][:width*c.packedFloatsPerOutput()]
-	if c.gemm.Integer {
+	if c.gemm.IsInt16 {
 		c.packQuantisedPanel(th, panel, o, width)
 		return
 	}
 	c.packPanel(th, panel, o, width)
 	if c.canSkipZeros || c.skipsPadding {
-		ts.sawNonFiniteWeight = ts.sawNonFiniteWeight || !c.gemm.Finite(ts.thread, unsafe.Pointer(&panel[0]), len(panel))
+		ts.sawNonFiniteWeight = ts.sawNonFiniteWeight || !c.gemm.AllFinite(ts.thread, unsafe.Pointer(&panel[0]), len(panel))
 	}
 }
 
@@ -65,7 +65,7 @@ func (c *Correlation) packPanel(th *threads.Thread, panel []float32, firstOutput
 		return
 	}
 	if c.kh*c.kw == 1 && c.weightStrides.outChannel == 1 { // the backward-data pass of a 1×1 convolution
-		c.gemm.GatherPanel(th, panel, tensor.Maps{V: w[firstOutput:], Pitch: c.weightStrides.inChannel}, c.inChannels, present, width)
+		c.gemm.PackPixelsIntoPanel(th, panel, tensor.Maps{V: w[firstOutput:], Pitch: c.weightStrides.inChannel}, c.inChannels, present, width)
 		return
 	}
 	if c.hasContiguousWeights() {
@@ -76,8 +76,8 @@ func (c *Correlation) packPanel(th *threads.Thread, panel []float32, firstOutput
 		for row := range c.kh {
 			from := c.weightStrides.baseOffset + firstOutput*c.weightStrides.outChannel + row*c.weightStrides.kernelRow + channel*c.weightStrides.inChannel
 			for column := range c.kw {
-				dst := tensor.Plane(panel, (row*c.kw+column)*c.inChannels+channel, width)
-				tensor.PackRow(dst, w[from+column*c.weightStrides.kernelColumn:], present, c.weightStrides.outChannel)
+				dst := tensor.NthSlice(panel, (row*c.kw+column)*c.inChannels+channel, width)
+				tensor.PackPaddedRow(dst, w[from+column*c.weightStrides.kernelColumn:], present, c.weightStrides.outChannel)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (c *Correlation) hasContiguousWeights() bool {
 // transposeScratchFloats returns how many floats of scratch memory
 // packPanelByTransposing needs.
 func (c *Correlation) transposeScratchFloats() int {
-	return min(c.inChannels, 16) * c.kh * c.kw * c.gemm.Cols
+	return min(c.inChannels, 16) * c.kh * c.kw * c.gemm.TileWidth
 }
 
 // packPanelByTransposing packs one GEMM panel from weights that are contiguous
@@ -107,7 +107,7 @@ func (c *Correlation) packPanelByTransposing(th *threads.Thread, panel []float32
 	for channel := 0; channel < c.inChannels; channel += 16 {
 		n := min(16, c.inChannels-channel)
 		c.gemm.TransposeTo(th, present, n*taps, c.unpackedWeights[firstOutput*c.weightStrides.outChannel+channel*taps:], c.weightStrides.outChannel, temp, width)
-		c.gemm.Pack(th, gemm.PanelGather{
+		c.gemm.PackPanels(th, gemm.PanelGather{
 			Src: unsafe.Pointer(&temp[0]), SrcRow: uintptr(4 * taps * width),
 			Dst: unsafe.Pointer(&panel[channel*width]), DstPanel: uintptr(4 * c.inChannels * width),
 			Rows: uintptr(n), Panels: uintptr(taps), Width: uintptr(width / 16),

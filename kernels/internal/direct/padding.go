@@ -54,7 +54,7 @@ func computedProductsPercent(s tensor.Conv, backward bool) int {
 	if backward {
 		run = s.KW * s.O / s.StrideW
 	}
-	if 2*run > split.Piece {
+	if 2*run > split.MaxKBlockSize {
 		return nonPaddingPercent(s, backward)
 	}
 	return (100 + nonPaddingPercent(s, backward)) / 2
@@ -66,12 +66,12 @@ func computedProductsPercent(s tensor.Conv, backward bool) int {
 // Leading zero products leave an FMA chain at +0, so omitting them changes no
 // bits. A K block that lies wholly in the padding is reduced to one product.
 func (c *Correlation) skipPaddingRows(b *pixelBlock, row *pixelRow, k split.KBlock, weights unsafe.Pointer) int {
-	t, above := b.tile, max(row.paddingRowsAbove-k.Row, 0)
-	if above >= k.Rows || k.Row >= c.kh-row.paddingRowsBelow {
+	t, above := b.tile, max(row.paddingRowsAbove-k.FirstKernelRow, 0)
+	if above >= k.NumKernelRows || k.FirstKernelRow >= c.kh-row.paddingRowsBelow {
 		t.B, t.K, t.Segs = weights, 1, 1
 		return 0
 	}
-	t.B, t.K, t.Segs = unsafe.Add(weights, above*k.N*int(t.BStep)), uintptr(k.N), uintptr(k.Rows-above)
+	t.B, t.K, t.Segs = unsafe.Add(weights, above*k.ProductsPerRow*int(t.BStep)), uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows-above)
 	return above * b.inRowBytes
 }
 
@@ -82,7 +82,7 @@ func (c *Correlation) skipPaddingRows(b *pixelBlock, row *pixelRow, k split.KBlo
 func (g *weightGradient) shouldSkipPadding() bool {
 	s, cuts := &g.shape, g.call.cuts
 	worthChecking := cuts[len(cuts)-1]*s.OutH()*s.OutW()*(100-g.nonPaddingPercent) >= 100*gradientCheckCostProducts
-	return g.nonPaddingPercent <= maxWeightGradientNonPaddingPercent && worthChecking && s.PadH < s.KH && !g.call.skipsZeros && !g.gemm.Integer
+	return g.nonPaddingPercent <= maxWeightGradientNonPaddingPercent && worthChecking && s.PadH < s.KH && !g.call.skipsZeros && !g.gemm.IsInt16
 }
 
 // gradientCheckCostProducts is the cost of checking one weight gradient for −0,
@@ -109,13 +109,13 @@ type rowRange struct{ first, count int }
 // nonPaddingOutputRows returns the output rows of a K block for which the given
 // kernel row lies inside the image, but always at least one row. It returns all
 // rows if the call does not skip the padding.
-func (g *weightGradient) nonPaddingOutputRows(kBlock split.PixelPiece, kernelRow int) rowRange {
+func (g *weightGradient) nonPaddingOutputRows(kBlock split.PixelKBlock, kernelRow int) rowRange {
 	s := &g.shape
-	rows := rowRange{0, min(kBlock.Lines, s.OutH())}
+	rows := rowRange{0, min(kBlock.NumImageRows, s.OutH())}
 	if !g.call.skipsPadding {
 		return rows
 	}
-	top := kBlock.P/s.OutW()%s.OutH()*s.StrideH + kernelRow - s.PadH
+	top := kBlock.FirstPixel/s.OutW()%s.OutH()*s.StrideH + kernelRow - s.PadH
 	for rows.count > 1 && top+rows.first*s.StrideH < 0 {
 		rows.first++
 		rows.count--
@@ -130,13 +130,13 @@ func (g *weightGradient) nonPaddingOutputRows(kBlock split.PixelPiece, kernelRow
 // rows whose inputs are zero padding: it takes only the rows b.clippedRows of
 // each example of the K block. It returns the panel's address, and the stride
 // between pixels in bytes.
-func (g *weightGradient) loadClippedGradientPanel(b *weightBlock, kBlock split.PixelPiece, firstOutput, width int) (unsafe.Pointer, uintptr) {
-	pixels, to := b.clippedRows.count*kBlock.Width, tensor.Maps{V: b.gyBuffer, Pitch: width}
-	strip := strips.Strip{Pixel: kBlock.P + b.clippedRows.first*kBlock.Width, Pixels: pixels, Channel: b.firstOutChannel + firstOutput, Channels: min(width, b.outChannels-firstOutput)}
-	for example := range kBlock.Lines / b.clippedRows.count {
-		g.call.gy.Load(b.threadState.thread, to.From(example*pixels), strip)
-		strip.Pixel += g.shape.OutH() * kBlock.Width
+func (g *weightGradient) loadClippedGradientPanel(b *weightBlock, kBlock split.PixelKBlock, firstOutput, width int) (unsafe.Pointer, uintptr) {
+	pixels, to := b.clippedRows.count*kBlock.PixelsPerRow, tensor.Maps{V: b.gyBuffer, Pitch: width}
+	strip := strips.Strip{FirstPixel: kBlock.FirstPixel + b.clippedRows.first*kBlock.PixelsPerRow, NumPixels: pixels, FirstChannel: b.firstOutChannel + firstOutput, NumChannels: min(width, b.outChannels-firstOutput)}
+	for example := range kBlock.NumImageRows / b.clippedRows.count {
+		g.call.gy.LoadStrip(b.threadState.thread, to.FromPixel(example*pixels), strip)
+		strip.FirstPixel += g.shape.OutH() * kBlock.PixelsPerRow
 	}
 	b.bufferedGyStrip = strips.Strip{}
-	return to.At(0, 0), uintptr(4 * width)
+	return to.Address(0, 0), uintptr(4 * width)
 }

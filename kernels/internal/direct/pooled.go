@@ -63,11 +63,11 @@ func (q *PooledConvolution) Forward(p *threads.Pool, examples int, x tensor.Maps
 		strip := floats.Aligned(((q.PooledRowsPerStrip-1)*q.poolShape.StrideH + q.poolShape.KH) * q.poolShape.W * q.poolShape.C)
 		q.threadBuffers = append(q.threadBuffers, pooledConvBuffer{outputStrip: strip})
 	}
-	q.x, q.y, q.argmax, q.epilogue, q.rowPartition = x, y, argmax, e, split.Partition{N: q.poolShape.OutH(), Parts: 1}
+	q.x, q.y, q.argmax, q.epilogue, q.rowPartition = x, y, argmax, e, split.Partition{NumItems: q.poolShape.OutH(), NumParts: 1}
 	if p.Threads() > 1 {
-		q.rowPartition.Parts = p.Parts(examples, q.poolShape.OutH())
+		q.rowPartition.NumParts = p.Parts(examples, q.poolShape.OutH())
 	}
-	p.Run(examples*q.rowPartition.Parts, (*pooledConvJob)(q))
+	p.Run(examples*q.rowPartition.NumParts, (*pooledConvJob)(q))
 	q.x, q.y, q.argmax, q.epilogue = tensor.Maps{}, tensor.Maps{}, nil, tensor.Epilogue{}
 }
 
@@ -75,7 +75,7 @@ func (q *PooledConvolution) Forward(p *threads.Pool, examples int, x tensor.Maps
 // BackwardWeights. The pooling's gradient is computed in whole image rows, so
 // each K block of the weight gradient must consist of whole rows.
 func (q *PooledConvolution) SupportsBackwardWeights() bool {
-	return q.poolShape.SupportsLazyMaxGradient() && q.poolShape.W <= split.Piece
+	return q.poolShape.SupportsLazyMaxGradient() && q.poolShape.W <= split.MaxKBlockSize
 }
 
 // BackwardWeights computes the convolution's weight and bias gradients from gy,
@@ -86,7 +86,7 @@ func (q *PooledConvolution) BackwardWeights(p *threads.Pool, x, gy tensor.Maps, 
 	q.maxPoolGradient = pooling.LazyMaxPoolGradient{Shape: q.poolShape, Gy: gy, Arg: argmax}
 	// The Pitch of 0 keeps the convolution from prefetching gy as if it had
 	// the unpooled shape.
-	spread := strips.Input{Maps: tensor.Maps{V: gy.V}, Formula: &q.maxPoolGradient}
+	spread := strips.Input{Maps: tensor.Maps{V: gy.V}, LazyProducer: &q.maxPoolGradient}
 	q.conv.Backward(p, cuts[len(cuts)-1], strips.Input{Maps: x}, spread, cuts, gw, gb, strips.Sink{}, false)
 	q.maxPoolGradient = pooling.LazyMaxPoolGradient{}
 }
@@ -97,9 +97,9 @@ type pooledConvJob PooledConvolution
 
 func (j *pooledConvJob) Do(th *threads.Thread, task int) {
 	q := (*PooledConvolution)(j)
-	t, s, example := &q.threadBuffers[th.Index], &q.poolShape, task/q.rowPartition.Parts
-	first, rows := q.rowPartition.Part(task % q.rowPartition.Parts)
-	rowFloats, x := s.W*s.C, q.x.From(example*q.conv.shape.H*q.conv.shape.W)
+	t, s, example := &q.threadBuffers[th.Index], &q.poolShape, task/q.rowPartition.NumParts
+	first, rows := q.rowPartition.Part(task % q.rowPartition.NumParts)
+	rowFloats, x := s.W*s.C, q.x.FromPixel(example*q.conv.shape.H*q.conv.shape.W)
 	top, end := 0, 0 // the buffer holds the convolution's output rows [top, end)
 	for row := first; row < first+rows; row += q.PooledRowsPerStrip {
 		n := min(q.PooledRowsPerStrip, first+rows-row)
@@ -119,7 +119,7 @@ func (j *pooledConvJob) Do(th *threads.Thread, task int) {
 		if arg != nil {
 			arg = arg[pixel*s.C:]
 		}
-		pooling.MaxPoolRows(th, part, n, tensor.Maps{V: t.outputStrip, Pitch: s.C}, q.y.From(pixel), arg)
+		pooling.MaxPoolRows(th, part, n, tensor.Maps{V: t.outputStrip, Pitch: s.C}, q.y.FromPixel(pixel), arg)
 	}
 }
 

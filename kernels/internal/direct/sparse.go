@@ -25,8 +25,8 @@ const maxSparseKernelTaps = 49
 // the width that the sparse micro-kernels need, if these support the layer's
 // channel counts. Call it before Pack.
 func (c *Correlation) preferSparsePanelWidth() {
-	for _, i := range gemm.Active().Wider {
-		if !c.gemm.Integer && c.inChannels%16 == 0 && i.Spans(c.outChannels).Parts > 0 {
+	for _, i := range gemm.Active().WiderTileVariants {
+		if !c.gemm.IsInt16 && c.inChannels%16 == 0 && i.SparsePanelGroups(c.outChannels).NumParts > 0 {
 			c.gemm = i
 		}
 	}
@@ -35,7 +35,7 @@ func (c *Correlation) preferSparsePanelWidth() {
 // supportsSparseKernels reports whether the sparse micro-kernels, which skip
 // zero inputs, support the correlation's kernel size and channel counts.
 func (c *Correlation) supportsSparseKernels() bool {
-	return c.inChannels%16 == 0 && c.kh*c.kw <= maxSparseKernelTaps && c.kw*c.inChannels >= gemm.SparseDepth/2 && c.gemm.Spans(c.outChannels).Parts > 0
+	return c.inChannels%16 == 0 && c.kh*c.kw <= maxSparseKernelTaps && c.kw*c.inChannels >= gemm.SparseKStepsPerCall/2 && c.gemm.SparsePanelGroups(c.outChannels).NumParts > 0
 }
 
 // maskBytesPerKernelRow returns the size of the non-zero mask for the inputs
@@ -46,7 +46,7 @@ func (c *Correlation) maskBytesPerKernelRow() int { return c.kw * c.inChannels /
 // sparsePartialSumFloats returns how many floats hold the unfinished sums of
 // the given number of output pixels between calls of a sparse micro-kernel.
 func (c *Correlation) sparsePartialSumFloats(pixels int) int {
-	return pixels * c.gemm.Spans(c.outChannels).Longest() * c.gemm.Cols
+	return pixels * c.gemm.SparsePanelGroups(c.outChannels).MaxPartLength() * c.gemm.TileWidth
 }
 
 // maskAndPartialSumFloats returns how many floats of scratch memory the sparse
@@ -54,14 +54,14 @@ func (c *Correlation) sparsePartialSumFloats(pixels int) int {
 // pixels. It includes padding, because the end of the mask is read as a whole
 // word.
 func (c *Correlation) maskAndPartialSumFloats(pixels int) int {
-	return c.sparsePartialSumFloats(pixels) + tensor.Round16(pixels*c.kh*c.maskBytesPerKernelRow()/4+3)
+	return c.sparsePartialSumFloats(pixels) + tensor.RoundUp16(pixels*c.kh*c.maskBytesPerKernelRow()/4+3)
 }
 
 // computeNonZeroMask builds the bit mask of the non-zero inputs of the thread's
 // pixel block. memory must have the size that maskAndPartialSumFloats returns.
 func (c *Correlation) computeNonZeroMask(ts *threadState, memory []float32) {
 	b, run := &ts.pixelBlock, c.maskBytesPerKernelRow()
-	width := b.rowTiling.Length()
+	width := b.rowTiling.TotalLength()
 	carry := c.sparsePartialSumFloats(len(b.rows) * width)
 	b.sparsePartialSums, b.nonZeroMask = memory[:carry], unsafe.Pointer(&memory[carry])
 	for i, outRow := range b.rows {
@@ -79,7 +79,7 @@ func (c *Correlation) computeNonZeroMask(ts *threadState, memory []float32) {
 // micro-kernels make to compute one group of weight panels for the block b.
 // Each iteration can issue a prefetch.
 func (c *Correlation) sparsePrefetchIterations(b *pixelBlock) int {
-	return len(b.rows) * b.rowTiling.Length() * c.kh * split.Even(c.kw*c.inChannels, gemm.SparseDepth).Parts
+	return len(b.rows) * b.rowTiling.TotalLength() * c.kh * split.EvenPartition(c.kw*c.inChannels, gemm.SparseKStepsPerCall).NumParts
 }
 
 // computeSparsePanelGroup computes the output channels of one group of weight
@@ -88,19 +88,19 @@ func (c *Correlation) sparsePrefetchIterations(b *pixelBlock) int {
 func (c *Correlation) computeSparsePanelGroup(ts *threadState, groups split.Partition, group int) {
 	b, s := &ts.pixelBlock, &ts.sparseArgs
 	panel, panels := groups.Part(group)
-	s.Tile.ARow, s.AAhead = uintptr(b.inPixelBytes), gemm.SparseAhead*uintptr(b.inPixelBytes)
-	s.Panel, s.MaskRow = uintptr(4*c.gemm.Cols*c.reductionLength()), uintptr(c.kh*c.maskBytesPerKernelRow())
+	s.Tile.ARow, s.AAhead = uintptr(b.inPixelBytes), gemm.SparsePrefetchDistanceRows*uintptr(b.inPixelBytes)
+	s.Panel, s.MaskRow = uintptr(4*c.gemm.TileWidth*c.reductionLength()), uintptr(c.kh*c.maskBytesPerKernelRow())
 	for i, p := range c.kBlocks {
-		for row := p.Row; row < p.Row+p.Rows; row++ {
-			for k := p.First &^ 7; k < p.First+p.N; k += gemm.SparseDepth { // start at a byte boundary of the non-zero mask
-				c.accumulateSparseChunk(ts, sparseChunk{firstOutput: panel * c.gemm.Cols, numPanels: panels, kBlockIndex: i, kernelRow: row, firstProduct: k})
+		for row := p.FirstKernelRow; row < p.FirstKernelRow+p.NumKernelRows; row++ {
+			for k := p.FirstProductInRow &^ 7; k < p.FirstProductInRow+p.ProductsPerRow; k += gemm.SparseKStepsPerCall { // start at a byte boundary of the non-zero mask
+				c.accumulateSparseChunk(ts, sparseChunk{firstOutput: panel * c.gemm.TileWidth, numPanels: panels, kBlockIndex: i, kernelRow: row, firstProduct: k})
 			}
 		}
 	}
 }
 
 // A sparseChunk is the part of a K block that one call of a sparse micro-kernel
-// sums: at most gemm.SparseDepth products of one kernel row, beginning with
+// sums: at most gemm.SparseKStepsPerCall products of one kernel row, beginning with
 // firstProduct. It covers numPanels weight panels, beginning at the output
 // channel firstOutput.
 type sparseChunk struct{ firstOutput, numPanels, kBlockIndex, kernelRow, firstProduct int }
@@ -110,10 +110,10 @@ type sparseChunk struct{ firstOutput, numPanels, kBlockIndex, kernelRow, firstPr
 // the finished sums to the output.
 func (c *Correlation) accumulateSparseChunk(ts *threadState, chunk sparseChunk) {
 	b, s, t, p := &ts.pixelBlock, &ts.sparseArgs, &ts.sparseArgs.Tile, c.kBlocks[chunk.kBlockIndex]
-	cols, width, first := c.gemm.Cols, b.rowTiling.Length(), chunk.kernelRow*c.kw*c.inChannels+chunk.firstProduct
-	columns, left := chunk.numPanels*cols, p.First+p.N-chunk.firstProduct
-	n := min(left, gemm.SparseDepth)
-	begins, ends := chunk.kernelRow == p.Row && chunk.firstProduct <= p.First, chunk.kernelRow == p.Row+p.Rows-1 && n == left
+	cols, width, first := c.gemm.TileWidth, b.rowTiling.TotalLength(), chunk.kernelRow*c.kw*c.inChannels+chunk.firstProduct
+	columns, left := chunk.numPanels*cols, p.FirstProductInRow+p.ProductsPerRow-chunk.firstProduct
+	n := min(left, gemm.SparseKStepsPerCall)
+	begins, ends := chunk.kernelRow == p.FirstKernelRow && chunk.firstProduct <= p.FirstProductInRow, chunk.kernelRow == p.FirstKernelRow+p.NumKernelRows-1 && n == left
 	t.B = unsafe.Pointer(&c.packedWeights[chunk.firstOutput*c.reductionLength()+first*cols])
 	s.BAhead = uintptr(t.B) + uintptr(4*cols*n)
 	if first+n == c.reductionLength() {
@@ -123,9 +123,9 @@ func (c *Correlation) accumulateSparseChunk(ts *threadState, chunk sparseChunk) 
 		t.A, s.Mask = unsafe.Add(row.input, chunk.kernelRow*b.inRowBytes+4*chunk.firstProduct), unsafe.Add(b.nonZeroMask, j*width*int(s.MaskRow)+first/8)
 		s.BRows = 0
 		if b.weightsUncached || !c.weightsFitCache() {
-			s.BRows = uintptr(max(gemm.SparseDepth-j*width, 0))
+			s.BRows = uintptr(max(gemm.SparseKStepsPerCall-j*width, 0))
 		}
-		s.Chunk(max(p.First-chunk.firstProduct, 0), n, begins, &b.sparsePartialSums[j*width*columns])
+		s.SetKRange(max(p.FirstProductInRow-chunk.firstProduct, 0), n, begins, &b.sparsePartialSums[j*width*columns])
 		if ends {
 			c.setSparseKBlockOutput(b, t, row, chunk.firstOutput, chunk.kBlockIndex)
 		}
@@ -155,7 +155,7 @@ func (c *Correlation) setSparseKBlockOutput(b *pixelBlock, t *gemm.Tile, row pix
 // weight gradient GEMM, over one K block of pixels. The buffer holds their
 // non-zero mask, [pixels/32][16], and then their inputs, [pixels][16]. One
 // cache line of padding avoids conflict misses between such buffers.
-const sparseInputGroupFloats = 16 * (split.Piece/32 + split.Piece + 1)
+const sparseInputGroupFloats = 16 * (split.MaxKBlockSize/32 + split.MaxKBlockSize + 1)
 
 // shouldSkipZeros reports whether the weight gradient should use the sparse
 // micro-kernels. They must support the shape, the micro-batches must have
@@ -163,9 +163,9 @@ const sparseInputGroupFloats = 16 * (split.Piece/32 + split.Piece + 1)
 func (g *weightGradient) shouldSkipZeros() bool {
 	s, call := &g.shape, &g.call
 	n := call.cuts[len(call.cuts)-1]
-	return s.C%16 == 0 && s.KH*s.KW <= maxSparseKernelTaps && g.gemm.Spans(s.O).Parts > 0 &&
-		n*s.OutH()*s.OutW() >= gemm.SparseDepth/2*(len(call.cuts)-1) &&
-		g.gemm.SkipsZeros(call.pool.Caller(), &call.x, n*s.H*s.W, s.C)
+	return s.C%16 == 0 && s.KH*s.KW <= maxSparseKernelTaps && g.gemm.SparsePanelGroups(s.O).NumParts > 0 &&
+		n*s.OutH()*s.OutW() >= gemm.SparseKStepsPerCall/2*(len(call.cuts)-1) &&
+		g.gemm.ShouldSkipZeros(call.pool.Caller(), &call.x, n*s.H*s.W, s.C)
 }
 
 // sparseScratchFloats returns the sizes, in floats, of a task's two buffers for
@@ -177,23 +177,23 @@ func (g *weightGradient) sparseScratchFloats() (inputsAndMask, partialSums int) 
 	}
 	channels, _, _ := g.largestBlockSize(g.weightPartition)
 	run := g.shape.KW * channels
-	return run / 16 * sparseInputGroupFloats, run * g.panelGroups.Longest() * g.gemm.Cols
+	return run / 16 * sparseInputGroupFloats, run * g.panelGroups.MaxPartLength() * g.gemm.TileWidth
 }
 
 // accumulateKernelRowsSparse adds the products of one K block of pixels to the
 // weight gradients of some kernel rows. Unlike accumulateKernelRows, it skips
 // the inputs that are zero.
-func (g *weightGradient) accumulateKernelRowsSparse(b *weightBlock, kBlock split.PixelPiece, firstRow, rows int, x kBlockInputs) {
-	for i := range kBlock.Lines {
-		for j := range kBlock.Width {
-			b.pixelByteOffsets[i*kBlock.Width+j] = uintptr(4 * (i*x.outputRowStride + j*x.pixelStride))
+func (g *weightGradient) accumulateKernelRowsSparse(b *weightBlock, kBlock split.PixelKBlock, firstRow, rows int, x kBlockInputs) {
+	for i := range kBlock.NumImageRows {
+		for j := range kBlock.PixelsPerRow {
+			b.pixelByteOffsets[i*kBlock.PixelsPerRow+j] = uintptr(4 * (i*x.outputRowStride + j*x.pixelStride))
 		}
 	}
 	for row := range rows {
-		g.computeNonZeroMask(b, unsafe.Add(x.base, 4*row*x.kernelRowStride), kBlock.Pixels())
+		g.computeNonZeroMask(b, unsafe.Add(x.base, 4*row*x.kernelRowStride), kBlock.NumPixels())
 		for group := b.firstPanelGroup; group < b.firstPanelGroup+b.numPanelGroups; group++ {
 			panel, panels := g.panelGroups.Part(group)
-			g.accumulateSparsePanelGroup(b, kBlock, firstRow+row, panel*g.gemm.Cols-b.firstOutChannel, panels)
+			g.accumulateSparsePanelGroup(b, kBlock, firstRow+row, panel*g.gemm.TileWidth-b.firstOutChannel, panels)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (g *weightGradient) computeNonZeroMask(b *weightBlock, x unsafe.Pointer, pi
 	for p := 0; p < pixels; p += 32 {
 		b.threadState.maskScan = gemm.MaskScan{
 			X: x, Offsets: &b.pixelByteOffsets[p], Rows: uintptr(min(32, pixels-p)), Groups: uintptr(b.kernelRowWeights / 16),
-			Mask: unsafe.Pointer(&b.sparseInputs[p/32*16]), Copy: unsafe.Pointer(&b.sparseInputs[16*(split.Piece/32+p)]), MaskStep: 4 * sparseInputGroupFloats,
+			Mask: unsafe.Pointer(&b.sparseInputs[p/32*16]), Copy: unsafe.Pointer(&b.sparseInputs[16*(split.MaxKBlockSize/32+p)]), MaskStep: 4 * sparseInputGroupFloats,
 		}
 		g.gemm.MaskColumns(&b.threadState.maskScan)
 	}
@@ -214,21 +214,21 @@ func (g *weightGradient) computeNonZeroMask(b *weightBlock, x unsafe.Pointer, pi
 // accumulateSparsePanelGroup adds the products of a K block's non-zero inputs
 // to the weight gradients of one kernel row. It covers the given number of
 // panels of output channels, beginning at firstOutput.
-func (g *weightGradient) accumulateSparsePanelGroup(b *weightBlock, kBlock split.PixelPiece, kernelRow, firstOutput, panels int) {
-	s, cols, pixels := &b.threadState.sparseArgs, g.gemm.Cols, kBlock.Pixels()
+func (g *weightGradient) accumulateSparsePanelGroup(b *weightBlock, kBlock split.PixelKBlock, kernelRow, firstOutput, panels int) {
+	s, cols, pixels := &b.threadState.sparseArgs, g.gemm.TileWidth, kBlock.NumPixels()
 	t, columns := &s.Tile, panels*cols
 	gy, step := g.packedGradientPanel(b, kBlock, firstOutput, columns)
-	if !g.gemm.Finite(b.threadState.thread, gy, pixels*columns) {
+	if !g.gemm.AllFinite(b.threadState.thread, gy, pixels*columns) {
 		b.markAllInputsNonZero()
 	}
 	t.ARow, t.CRow, s.MaskRow, s.AAhead, s.Panel = 4, uintptr(4*cols), 4, 4*sparseInputGroupFloats, uintptr(4*cols*b.kernelRows*b.kernelRowWeights)
-	for k := 0; k < pixels; k += gemm.SparseDepth {
+	for k := 0; k < pixels; k += gemm.SparseKStepsPerCall {
 		t.B = unsafe.Add(gy, uintptr(k)*step)
 		for r := 0; r < b.kernelRowWeights; r += 16 {
 			group := b.sparseInputs[r/16*sparseInputGroupFloats:]
-			t.A, s.Mask = unsafe.Pointer(&group[16*(split.Piece/32+k)]), unsafe.Pointer(&group[k/32*16])
-			s.Chunk(0, min(pixels-k, gemm.SparseDepth), k == 0, &b.sparsePartialSums[r*columns])
-			if k+gemm.SparseDepth >= pixels {
+			t.A, s.Mask = unsafe.Pointer(&group[16*(split.MaxKBlockSize/32+k)]), unsafe.Pointer(&group[k/32*16])
+			s.SetKRange(0, min(pixels-k, gemm.SparseKStepsPerCall), k == 0, &b.sparsePartialSums[r*columns])
+			if k+gemm.SparseKStepsPerCall >= pixels {
 				t.C = unsafe.Pointer(&b.gradientSums[(firstOutput*b.kernelRows+kernelRow*cols)*b.kernelRowWeights+r*cols])
 				if b.accumulates {
 					t.Init, t.InitRow = t.C, t.CRow
@@ -244,7 +244,7 @@ func (g *weightGradient) accumulateSparsePanelGroup(b *weightBlock, kBlock split
 // gradient is not finite, because 0·∞ is NaN.
 func (b *weightBlock) markAllInputsNonZero() {
 	for group := range b.kernelRowWeights / 16 {
-		mask := unsafe.Slice((*uint32)(unsafe.Pointer(&b.sparseInputs[group*sparseInputGroupFloats])), 16*split.Piece/32)
+		mask := unsafe.Slice((*uint32)(unsafe.Pointer(&b.sparseInputs[group*sparseInputGroupFloats])), 16*split.MaxKBlockSize/32)
 		for i := range mask {
 			mask[i] = 1<<32 - 1
 		}

@@ -51,7 +51,7 @@ type Correlation struct {
 	weightStrides                      weightStrides
 
 	// kBlocks divides each output's sum into K blocks. If it is nil, the first
-	// call of Pack sets it to the result of split.KBlocks.
+	// call of Pack sets it to the result of split.ConvKBlocks.
 	kBlocks []split.KBlock
 	// packedWeights is the GEMM's matrix B, in the layout [panel][kh][kw][input
 	// channel][column of the panel]. Zero columns pad the last panel.
@@ -115,7 +115,7 @@ func newForwardCorrelation(s tensor.Conv, mixedPrecision bool) Correlation {
 		inChannels: s.C, outChannels: s.O, kh: s.KH, kw: s.KW,
 		inH: s.H, inW: s.W, firstInputRow: -s.PadH, firstInputColumn: -s.PadW, strideH: s.StrideH, strideW: s.StrideW,
 		outH: s.OutH(), outW: s.OutW(), outGrid: stridedPixelGrid{s.OutH(), s.OutW(), 0, 0, 1, 1},
-		weightStrides: weightStrides{0, s.Weights() / s.O, s.KH * s.KW, s.KW, 1}, paddingWorthSkipping: nonPaddingPercent(s, false) <= maxNonPaddingPercent,
+		weightStrides: weightStrides{0, s.NumWeights() / s.O, s.KH * s.KW, s.KW, 1}, paddingWorthSkipping: nonPaddingPercent(s, false) <= maxNonPaddingPercent,
 	}
 	c.chooseMicroKernels(mixedPrecision)
 	return c
@@ -129,8 +129,8 @@ func NewLinear(inputs, outputs int) *Correlation {
 		gemm: gemm.Active(), inChannels: inputs, outChannels: outputs, kh: 1, kw: 1, inH: 1, inW: 1, strideH: 1, strideW: 1,
 		outH: 1, outW: 1, outGrid: stridedPixelGrid{1, 1, 0, 0, 1, 1}, weightStrides: weightStrides{outChannel: inputs, inChannel: 1},
 	}
-	for i := 0; i < inputs; i += split.Piece {
-		c.kBlocks = append(c.kBlocks, split.KBlock{Rows: 1, First: i, N: min(split.Piece, inputs-i)})
+	for i := 0; i < inputs; i += split.MaxKBlockSize {
+		c.kBlocks = append(c.kBlocks, split.KBlock{NumKernelRows: 1, FirstProductInRow: i, ProductsPerRow: min(split.MaxKBlockSize, inputs-i)})
 	}
 	return c
 }
@@ -139,15 +139,15 @@ func NewLinear(inputs, outputs int) *Correlation {
 // correlation. With mixedPrecision, it selects the 16-bit integer micro-kernels
 // if the layer is large enough to gain speed.
 func (c *Correlation) chooseMicroKernels(mixedPrecision bool) {
-	if mixedPrecision && integer.Pays(c.inChannels, c.reductionLength(), c.outChannels) {
-		c.gemm = gemm.Integers()
+	if mixedPrecision && integer.ShouldQuantise(c.inChannels, c.reductionLength(), c.outChannels) {
+		c.gemm = gemm.ActiveInt16Kernels()
 		return
 	}
 	gemmRows := c.outW
 	if c.writesAllPixels() && c.kh*c.kw*c.strideH*c.strideW == 1 {
-		gemmRows = gemm.ManyRows
+		gemmRows = gemm.TileHeightCommonMultiple
 	}
-	c.gemm = gemm.Active().Shaped(gemmRows, c.outChannels)
+	c.gemm = gemm.Active().WithBestTileShape(gemmRows, c.outChannels)
 }
 
 // reductionLength returns the GEMM's K dimension: the number of products in the
@@ -157,7 +157,7 @@ func (c *Correlation) reductionLength() int { return c.kh * c.kw * c.inChannels 
 // PackedWeightFloats returns about how much memory the correlation's packed weights take,
 // in floats.
 func (c *Correlation) PackedWeightFloats() int {
-	return gemm.Padded(c.outChannels, c.gemm.Cols)*(c.packedFloatsPerOutput()+1) + c.gemm.Rows*c.gemm.Cols
+	return gemm.PaddedColumns(c.outChannels, c.gemm.TileWidth)*(c.packedFloatsPerOutput()+1) + c.gemm.TileHeight*c.gemm.TileWidth
 }
 
 // ShareWeights makes c use the packed weights of from, a correlation of the same
@@ -173,12 +173,12 @@ func (c *Correlation) Run(p *threads.Pool, examples int, in strips.Input, e tens
 		return
 	}
 	c.call = correlationCall{in: in, out: out, Epilogue: e}
-	c.call.skipsZeros = c.canSkipZeros && c.gemm.SkipsZeros(p.Caller(), &c.call.in, examples*c.inH*c.inW, c.inChannels)
+	c.call.skipsZeros = c.canSkipZeros && c.gemm.ShouldSkipZeros(p.Caller(), &c.call.in, examples*c.inH*c.inW, c.inChannels)
 	c.partitionWork(p, examples, 1)
 	p.Reserve(c.scratchFloats())
-	p.Run(len(out.Samples), (*samplePixelsJob)(c))
-	out.Begin()
-	p.Run(c.call.blockTaskPartition.Parts*c.call.panelTaskPartition.Parts, (*correlationJob)(c))
+	p.Run(len(out.SamplePixels), (*samplePixelsJob)(c))
+	out.ReportSamplesWritten()
+	p.Run(c.call.blockTaskPartition.NumParts*c.call.panelTaskPartition.NumParts, (*correlationJob)(c))
 	c.call = correlationCall{}
 }
 
@@ -194,10 +194,10 @@ func (j *correlationJob) Do(th *threads.Thread, task int) {
 	// The next pixel block is prefetched only during the last panel groups of
 	// the current block. If the prefetch began earlier, the weights of the
 	// remaining panels would evict the prefetched data.
-	first, groups := call.panelTaskPartition.Part(task % call.panelTaskPartition.Parts)
-	task /= call.panelTaskPartition.Parts
-	last := min(groups, max(gemm.CacheFloats/(call.panelGroups.Longest()*c.gemm.Cols*c.packedFloatsPerOutput()), 2))
-	for i, end := call.blockTaskPartition.From(task), call.blockTaskPartition.From(task+1); i < end; i++ {
+	first, groups := call.panelTaskPartition.Part(task % call.panelTaskPartition.NumParts)
+	task /= call.panelTaskPartition.NumParts
+	last := min(groups, max(gemm.L2OperandBudgetFloats/(call.panelGroups.MaxPartLength()*c.gemm.TileWidth*c.packedFloatsPerOutput()), 2))
+	for i, end := call.blockTaskPartition.PartStart(task), call.blockTaskPartition.PartStart(task+1); i < end; i++ {
 		low, high := c.blockPixelRange(i)
 		c.prepareBlock(ts, low, high, scratch[sparseFloats:])
 		iterations := c.panelPrefetchIterations(b)
@@ -212,11 +212,11 @@ func (j *correlationJob) Do(th *threads.Thread, task int) {
 			if call.skipsZeros {
 				c.computeSparsePanelGroup(ts, call.panelGroups, group)
 			} else {
-				c.computePanel(b, group*c.gemm.Cols)
+				c.computePanel(b, group*c.gemm.TileWidth)
 			}
 		}
-		if o := call.panelGroups.From(first) * c.gemm.Cols; c.writesAllPixels() {
-			call.out.Finished(ts.thread, strips.Strip{Pixel: low, Pixels: high - low, Channel: o, Channels: min(call.panelGroups.From(first+groups)*c.gemm.Cols, c.outChannels) - o})
+		if o := call.panelGroups.PartStart(first) * c.gemm.TileWidth; c.writesAllPixels() {
+			call.out.ReportFinishedStrip(ts.thread, strips.Strip{FirstPixel: low, NumPixels: high - low, FirstChannel: o, NumChannels: min(call.panelGroups.PartStart(first+groups)*c.gemm.TileWidth, c.outChannels) - o})
 		}
 	}
 	ts.clearPointers()
@@ -226,14 +226,14 @@ func (j *correlationJob) Do(th *threads.Thread, task int) {
 // firstOutput, for all pixels of the block b. It loops over the K blocks, the
 // block's rows, and the micro-kernel tiles of each row.
 func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
-	t, width := b.tile, gemm.PanelWidth(c.outChannels-firstOutput, c.gemm.Cols)
+	t, width := b.tile, gemm.PanelWidth(c.outChannels-firstOutput, c.gemm.TileWidth)
 	t.CRow, t.ShortcutRow = uintptr(b.outPixelBytes), uintptr(b.residualPixelBytes)
 	if missing := firstOutput + width - c.outChannels; missing > 0 && (missing != 8 || !c.usesHalfVectorTiles(firstOutput, width)) {
 		t.Present = uintptr(16 - missing)
 	}
 	for i := range c.kBlocks {
 		f, in, accumulate := c.setTileKBlock(b, firstOutput, width, i)
-		addsResidual := c.call.Shortcut.V != nil && i == len(c.kBlocks)-1
+		addsResidual := c.call.Residual.V != nil && i == len(c.kBlocks)-1
 		weights := t.B
 		for l := range b.rows {
 			row := &b.rows[l]
@@ -241,8 +241,8 @@ func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
 			if c.skipsPadding {
 				a = unsafe.Add(a, c.skipPaddingRows(b, row, c.kBlocks[i], weights))
 			}
-			for j := 0; j < b.rowTiling.Parts; {
-				q, n := b.rowTiling.Part(j)
+			for j := 0; j < b.rowTiling.NumTiles; {
+				q, n := b.rowTiling.Tile(j)
 				t.A, t.C = unsafe.Add(a, q*b.inPixelBytes), unsafe.Add(out, q*b.outPixelBytes)
 				if accumulate {
 					t.Init = t.C
@@ -250,7 +250,7 @@ func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
 				if addsResidual {
 					t.Shortcut = unsafe.Add(row.residual, 4*firstOutput+q*b.residualPixelBytes)
 				}
-				j += t.Run(c.gemm, f[n], b.rowTiling.Alike(j), b.prefetchQueue)
+				j += t.RunTiles(c.gemm, f[n], b.rowTiling.NumSameLengthTiles(j), b.prefetchQueue)
 			}
 		}
 	}
@@ -262,21 +262,21 @@ func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
 // the micro-kernels, indexed by tile height, and the byte offset from a pixel's
 // first input to the K block's first input. If accumulate is true, the caller
 // must set Tile.Init to Tile.C.
-func (c *Correlation) setTileKBlock(b *pixelBlock, firstOutput, width, kBlock int) (f *[gemm.MaxRows + 1]gemm.Micro, inputOffsetBytes int, accumulate bool) {
+func (c *Correlation) setTileKBlock(b *pixelBlock, firstOutput, width, kBlock int) (f *[gemm.MaxTileHeight + 1]gemm.MicroKernel, inputOffsetBytes int, accumulate bool) {
 	t, k := b.tile, c.kBlocks[kBlock]
-	weights := c.packedWeights[firstOutput*c.packedFloatsPerOutput()+(k.Row*c.kw*c.inChannels+k.First)*width:]
+	weights := c.packedWeights[firstOutput*c.packedFloatsPerOutput()+(k.FirstKernelRow*c.kw*c.inChannels+k.FirstProductInRow)*width:]
 	t.B, t.BStep = unsafe.Pointer(&weights[0]), uintptr(4*width)
-	if size := k.Rows * k.N * width; b.weightsUncached || !c.weightsFitCache() {
-		t.Fetch[1].Spread(weights[size:min(2*size, len(weights))], c.prefetchIterations(b, k.Rows, k.N))
+	if size := k.NumKernelRows * k.ProductsPerRow * width; b.weightsUncached || !c.weightsFitCache() {
+		t.Fetch[1].SetRange(weights[size:min(2*size, len(weights))], c.prefetchIterations(b, k.NumKernelRows, k.ProductsPerRow))
 	}
 	const step = 4
 	f = &c.gemm.TileRows[width/16]
 	if c.usesHalfVectorTiles(firstOutput, width) {
 		f = &c.gemm.TileHalves[width/16]
 	}
-	t.ARow, t.AStep, t.ASeg = uintptr(b.inPixelBytes), step, uintptr(b.inRowBytes-step*k.N)
-	t.K, t.Segs = uintptr(k.N), uintptr(k.Rows)
-	return f, k.Row*b.inRowBytes + step*k.First, c.setEpilogue(t, firstOutput, kBlock)
+	t.ARow, t.AStep, t.ASeg = uintptr(b.inPixelBytes), step, uintptr(b.inRowBytes-step*k.ProductsPerRow)
+	t.K, t.Segs = uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows)
+	return f, k.FirstKernelRow*b.inRowBytes + step*k.FirstProductInRow, c.setEpilogue(t, firstOutput, kBlock)
 }
 
 // setEpilogue sets the epilogue of the tile t for one K block. The first K
@@ -285,11 +285,11 @@ func (c *Correlation) setTileKBlock(b *pixelBlock, firstOutput, width, kBlock in
 // is true, the caller must set t.Init to t.C, so that the sums are added to the
 // output.
 func (c *Correlation) setEpilogue(t *gemm.Tile, firstOutput, kBlock int) (accumulate bool) {
-	t.Init, t.InitRow, t.Shortcut, t.Low, t.High = nil, 0, nil, tensor.NoLow, 0
+	t.Init, t.InitRow, t.Shortcut, t.Low, t.High = nil, 0, nil, tensor.NoClampMin, 0
 	if kBlock == len(c.kBlocks)-1 {
-		t.Low, t.High = c.call.Low, c.call.High
+		t.Low, t.High = c.call.ClampMin, c.call.ClampMax
 	}
-	if accumulate = kBlock > 0 || c.call.Add; accumulate {
+	if accumulate = kBlock > 0 || c.call.Accumulate; accumulate {
 		t.InitRow = t.CRow
 	} else if c.call.Bias != nil {
 		t.Init = unsafe.Pointer(&c.call.Bias[firstOutput])
@@ -308,21 +308,21 @@ func (c *Correlation) usesHalfVectorTiles(firstOutput, width int) bool {
 // for all tiles of the block b, if each sum has the given number of segments of
 // k products. Each iteration can issue a prefetch.
 func (c *Correlation) prefetchIterations(b *pixelBlock, segments, k int) int {
-	return len(b.rows) * b.rowTiling.Parts * segments * c.gemm.Iterations(k)
+	return len(b.rows) * b.rowTiling.NumTiles * segments * c.gemm.PrefetchIterations(k)
 }
 
 // panelPrefetchIterations returns how many loop iterations the micro-kernels
 // make to compute one whole weight panel for the block b. Each iteration can
 // issue a prefetch.
 func (c *Correlation) panelPrefetchIterations(b *pixelBlock) int {
-	if c.gemm.Integer {
-		return c.prefetchIterations(b, 1, integer.Pairs(c.reductionLength()))
+	if c.gemm.IsInt16 {
+		return c.prefetchIterations(b, 1, integer.NumInt16Pairs(c.reductionLength()))
 	}
 	return c.prefetchIterations(b, c.kh, c.kw*c.inChannels)
 }
 
 // A samplePixelsJob computes in advance the few output pixels that the output's
-// listener needs first (strips.Sink.Samples). Each task computes one such
+// listener needs first (strips.Sink.SamplePixels). Each task computes one such
 // pixel, and the rest of its image row unless the call flattens the pixels.
 type samplePixelsJob Correlation
 
@@ -331,13 +331,13 @@ func (j *samplePixelsJob) Do(th *threads.Thread, task int) {
 	if c.call.flattensPixels {
 		n = 1
 	}
-	samples := c.call.out.Samples
+	samples := c.call.out.SamplePixels
 	if task > 0 && samples[task-1]/n == samples[task]/n {
 		return
 	}
 	ts, first := threadStateOf(th), samples[task]/n*n
 	c.prepareBlock(ts, first, first+n, th.Space(c.scratchFloats()))
-	for o := 0; o < c.outChannels; o += c.gemm.Cols {
+	for o := 0; o < c.outChannels; o += c.gemm.TileWidth {
 		c.computePanel(&ts.pixelBlock, o)
 	}
 	ts.clearPointers()

@@ -26,7 +26,7 @@ import (
 type weightGradient struct {
 	shape        tensor.Conv
 	gemm         *gemm.Kernels
-	kBlockLayout split.PixelPieces
+	kBlockLayout split.PixelKBlockLayout
 	// nonPaddingPercent is the percentage of the products whose input row lies
 	// inside the image, and not in its zero padding.
 	nonPaddingPercent int
@@ -40,12 +40,12 @@ type weightGradient struct {
 	usesSplitK bool
 	// kBlocks lists all K blocks of the current call's sum over the pixels. It
 	// is empty if the pool has only one thread.
-	kBlocks []split.Summand
+	kBlocks []split.TreeSumKBlock
 	// partitionCacheKey is the number of threads and the number of K blocks for
 	// which weightPartition was chosen. The partition is chosen again when they
 	// change.
 	partitionCacheKey [2]int
-	splitKSum         split.Waves
+	splitKSum         split.ParallelSum
 	call              weightGradientCall
 }
 
@@ -71,9 +71,9 @@ type weightGradientCall struct {
 }
 
 func newWeightGradient(s tensor.Conv, mixedPrecision bool) weightGradient {
-	g := weightGradient{shape: s, gemm: gemm.Active().Shaped(s.KW*s.Group().C, s.O), kBlockLayout: split.NewPixelPieces(s), nonPaddingPercent: nonPaddingPercent(s, false)}
-	if mixedPrecision && integer.Pays(s.C, s.KW*s.C, s.O) && s.OutH()*s.OutW() >= minQuantisedPixels {
-		g.gemm = gemm.Integers()
+	g := weightGradient{shape: s, gemm: gemm.Active().WithBestTileShape(s.KW*s.SingleGroupShape().C, s.O), kBlockLayout: split.NewPixelKBlockLayout(s), nonPaddingPercent: nonPaddingPercent(s, false)}
+	if mixedPrecision && integer.ShouldQuantise(s.C, s.KW*s.C, s.O) && s.OutH()*s.OutW() >= minQuantisedPixels {
+		g.gemm = gemm.ActiveInt16Kernels()
 	}
 	return g
 }
@@ -81,15 +81,15 @@ func newWeightGradient(s tensor.Conv, mixedPrecision bool) weightGradient {
 // prepareCall stores the arguments for the next call of run, decides whether to
 // skip zero inputs, and divides the weight gradient's work among the threads.
 func (g *weightGradient) prepareCall(call weightGradientCall) {
-	panels := split.Even(g.shape.O, g.gemm.Cols).Parts
-	groups := split.Partition{N: panels, Parts: panels}
+	panels := split.EvenPartition(g.shape.O, g.gemm.TileWidth).NumParts
+	groups := split.Partition{NumItems: panels, NumParts: panels}
 	g.call, g.kBlocks = call, g.kBlocks[:0]
 	if g.call.skipsZeros = g.shouldSkipZeros(); g.call.skipsZeros {
-		groups = g.gemm.Spans(g.shape.O)
+		groups = g.gemm.SparsePanelGroups(g.shape.O)
 	}
 	threads := call.pool.Threads()
 	if threads > 1 {
-		g.kBlocks = g.kBlockLayout.Summands(g.kBlocks, call.cuts)
+		g.kBlocks = g.kBlockLayout.ListKBlocks(g.kBlocks, call.cuts)
 	}
 	if key := [2]int{threads, len(g.kBlocks)}; g.partitionCacheKey != key || g.panelGroups != groups {
 		g.partitionCacheKey, g.panelGroups = key, groups
@@ -166,7 +166,7 @@ type weightBlock struct {
 	sparseInputs, sparsePartialSums []float32
 	// pixelByteOffsets holds the byte offset of each output pixel's inputs in
 	// the current K block. Only the sparse path uses it.
-	pixelByteOffsets [split.Piece]uintptr
+	pixelByteOffsets [split.MaxKBlockSize]uintptr
 	// quantisedX and quantisedGy hold the current K block's inputs, and one
 	// panel of its output gradients, as 16-bit integers. They are empty in
 	// float32.
@@ -188,7 +188,7 @@ func (j *weightGradientJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
 	b, stack := g.beginBlock(th, task)
 	g.sumMicroBatches(b, g.call.cuts, stack)
-	for o := 0; o < b.outChannels; o += g.gemm.Cols {
+	for o := 0; o < b.outChannels; o += g.gemm.TileWidth {
 		g.writeGradientPanel(b, o)
 	}
 	b.clearPointers()
@@ -225,28 +225,28 @@ func (b *weightBlock) clearPointers() {
 // and adds them in the fixed summation tree. cuts are the boundaries of the
 // micro-batches. The total ends up in b.gradientSums.
 func (g *weightGradient) sumMicroBatches(b *weightBlock, cuts []int, stack []float32) {
-	size, pixels := gemm.Padded(b.outChannels, g.gemm.Cols)*(b.kernelRows*b.kernelRowWeights+1), g.shape.OutH()*g.shape.OutW()
+	size, pixels := gemm.PaddedColumns(b.outChannels, g.gemm.TileWidth)*(b.kernelRows*b.kernelRowWeights+1), g.shape.OutH()*g.shape.OutW()
 	b.endPixel = cuts[len(cuts)-1] * pixels
 	for m := range len(cuts) - 1 {
 		low, high := cuts[m]*pixels, cuts[m+1]*pixels
 		if low == high {
 			continue
 		}
-		depth, additions := split.TreeStep(cuts, m)
+		depth, additions := split.TreeSumStackStep(cuts, m)
 		// If the micro-batch is a single K block, the micro-kernels add it
 		// directly to the sum of its sibling in the summation tree. That saves
 		// a separate pass over the sums.
-		if b.accumulates = additions > 0 && g.kBlockLayout.Next(low, high).Pixels() == high-low; b.accumulates {
+		if b.accumulates = additions > 0 && g.kBlockLayout.KBlockAt(low, high).NumPixels() == high-low; b.accumulates {
 			depth, additions = depth-1, additions-1
 		}
-		b.gradientSums = tensor.Plane(stack, depth, size)
+		b.gradientSums = tensor.NthSlice(stack, depth, size)
 		for p := low; p < high; b.accumulates = true {
-			kBlock := g.kBlockLayout.Next(p, high)
+			kBlock := g.kBlockLayout.KBlockAt(p, high)
 			g.processKBlock(b, kBlock)
-			p += kBlock.Pixels()
+			p += kBlock.NumPixels()
 		}
 		for i := range additions {
-			elementwise.AddTo(b.threadState.thread, tensor.Plane(stack, depth-i-1, size), tensor.Plane(stack, depth-i, size))
+			elementwise.AddTo(b.threadState.thread, tensor.NthSlice(stack, depth-i-1, size), tensor.NthSlice(stack, depth-i, size))
 		}
 	}
 	b.gradientSums = stack[:size]
@@ -255,7 +255,7 @@ func (g *weightGradient) sumMicroBatches(b *weightBlock, cuts []int, stack []flo
 // processKBlock adds one K block of pixels to the weight gradient. If
 // backward-data is fused into this call, it also computes the input gradient of
 // these pixels.
-func (g *weightGradient) processKBlock(b *weightBlock, kBlock split.PixelPiece) {
+func (g *weightGradient) processKBlock(b *weightBlock, kBlock split.PixelKBlock) {
 	if g.call.fusedBackwardData != nil {
 		g.computeBothGradients(b, kBlock)
 	} else {
@@ -267,20 +267,20 @@ func (g *weightGradient) processKBlock(b *weightBlock, kBlock split.PixelPiece) 
 // accumulateKBlock gathers the inputs of one K block of pixels, and adds their
 // products with the output gradients to the block's weight gradients. It also
 // updates the bias gradient, if the block has one.
-func (g *weightGradient) accumulateKBlock(b *weightBlock, kBlock split.PixelPiece) {
+func (g *weightGradient) accumulateKBlock(b *weightBlock, kBlock split.PixelKBlock) {
 	s := &g.shape
-	rowFloats := ((kBlock.Width-1)*s.StrideW + s.KW) * b.inChannels
+	rowFloats := ((kBlock.PixelsPerRow-1)*s.StrideW + s.KW) * b.inChannels
 	x := kBlockInputs{unsafe.Pointer(&b.xBuffer[0]), s.StrideW * b.inChannels, rowFloats, rowFloats}
 	switch {
 	case g.readsInputInPlace():
 		pitch := g.call.x.Pitch
-		g.accumulateKernelRows(b, kBlock, 0, 1, kBlockInputs{g.call.x.At(kBlock.P, b.firstInChannel), pitch, kBlock.Width * pitch, 0})
+		g.accumulateKernelRows(b, kBlock, 0, 1, kBlockInputs{g.call.x.Address(kBlock.FirstPixel, b.firstInChannel), pitch, kBlock.PixelsPerRow * pitch, 0})
 	case s.KH*s.KW == 1:
 		pitch := g.gather1x1Inputs(b, kBlock)
-		g.accumulateKernelRows(b, kBlock, 0, 1, kBlockInputs{x.base, pitch, kBlock.Width * pitch, 0})
-	case kBlock.Lines <= s.OutH():
+		g.accumulateKernelRows(b, kBlock, 0, 1, kBlockInputs{x.base, pitch, kBlock.PixelsPerRow * pitch, 0})
+	case kBlock.NumImageRows <= s.OutH():
 		x.outputRowStride *= s.StrideH
-		g.gatherConsecutiveInputRows(b, kBlock, rowFloats, b.firstKernelRow, (kBlock.Lines-1)*s.StrideH+b.kernelRows)
+		g.gatherConsecutiveInputRows(b, kBlock, rowFloats, b.firstKernelRow, (kBlock.NumImageRows-1)*s.StrideH+b.kernelRows)
 		// Kernel rows that need the same output rows are computed together, so
 		// that they share the packed panels of output gradients.
 		for row, end := 0, 1; row < b.kernelRows; row, end = end, end+1 {
@@ -289,7 +289,7 @@ func (g *weightGradient) accumulateKBlock(b *weightBlock, kBlock split.PixelPiec
 				end++
 			}
 			from.base = unsafe.Add(x.base, 4*(row*x.kernelRowStride+outRows.first*x.outputRowStride))
-			g.accumulateKernelRows(b, split.PixelPiece{P: kBlock.P + outRows.first*kBlock.Width, Lines: outRows.count, Width: kBlock.Width}, row, end-row, from)
+			g.accumulateKernelRows(b, split.PixelKBlock{FirstPixel: kBlock.FirstPixel + outRows.first*kBlock.PixelsPerRow, NumImageRows: outRows.count, PixelsPerRow: kBlock.PixelsPerRow}, row, end-row, from)
 		}
 	default:
 		for row := range b.kernelRows {
@@ -298,7 +298,7 @@ func (g *weightGradient) accumulateKBlock(b *weightBlock, kBlock split.PixelPiec
 				b.clippedRows = outRows
 			}
 			g.gatherInputsForKernelRow(b, kBlock, outRows, rowFloats, b.firstKernelRow+row)
-			g.accumulateKernelRows(b, split.PixelPiece{P: kBlock.P, Lines: kBlock.Lines / s.OutH() * outRows.count, Width: kBlock.Width}, row, 1, x)
+			g.accumulateKernelRows(b, split.PixelKBlock{FirstPixel: kBlock.FirstPixel, NumImageRows: kBlock.NumImageRows / s.OutH() * outRows.count, PixelsPerRow: kBlock.PixelsPerRow}, row, 1, x)
 			b.clippedRows = rowRange{}
 		}
 	}
@@ -318,24 +318,24 @@ type kBlockInputs struct {
 // accumulateKernelRows runs the GEMM that adds the products of one K block of
 // pixels to the weight gradients of some kernel rows. firstRow counts from the
 // block's first kernel row.
-func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.PixelPiece, firstRow, rows int, x kBlockInputs) {
+func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.PixelKBlock, firstRow, rows int, x kBlockInputs) {
 	if g.call.skipsZeros {
 		g.accumulateKernelRowsSparse(b, kBlock, firstRow, rows, x)
 		return
 	}
-	t, k := &b.threadState.tile, kBlock.Pixels()
-	if g.gemm.Integer {
-		x, k = g.quantiseInputs(b, kBlock, rows, x), integer.Pairs(k)
+	t, k := &b.threadState.tile, kBlock.NumPixels()
+	if g.gemm.IsInt16 {
+		x, k = g.quantiseInputs(b, kBlock, rows, x), integer.NumInt16Pairs(k)
 	}
-	t.AStep, t.ASeg, t.Low = uintptr(4*x.pixelStride), uintptr(4*(x.outputRowStride-kBlock.Width*x.pixelStride)), tensor.NoLow
-	t.K, t.Segs = uintptr(kBlock.Width), uintptr(kBlock.Lines)
+	t.AStep, t.ASeg, t.Low = uintptr(4*x.pixelStride), uintptr(4*(x.outputRowStride-kBlock.PixelsPerRow*x.pixelStride)), tensor.NoClampMin
+	t.K, t.Segs = uintptr(kBlock.PixelsPerRow), uintptr(kBlock.NumImageRows)
 	if t.ASeg == 0 {
 		t.K, t.Segs = uintptr(k), 1
 	}
-	for o := 0; o < b.outChannels; o += g.gemm.Cols {
-		width := gemm.PanelWidth(b.outChannels-o, g.gemm.Cols)
-		t.B, t.BStep = g.gradientPanel(b, kBlock, o, width, rows*b.kernelRowTiling.Parts)
-		if g.gemm.Integer {
+	for o := 0; o < b.outChannels; o += g.gemm.TileWidth {
+		width := gemm.PanelWidth(b.outChannels-o, g.gemm.TileWidth)
+		t.B, t.BStep = g.gradientPanel(b, kBlock, o, width, rows*b.kernelRowTiling.NumTiles)
+		if g.gemm.IsInt16 {
 			g.quantiseGradientPanel(b, kBlock, t, width)
 		}
 		g.prefetchNextGradientPanel(b, kBlock, o)
@@ -347,10 +347,10 @@ func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.Pixel
 		t.ARow, t.CRow, t.InitRow = 4, uintptr(4*width), uintptr(4*width)
 		for row := range rows {
 			sums := b.gradientSums[(o*b.kernelRows+(firstRow+row)*width)*b.kernelRowWeights:]
-			for i := 0; i < b.kernelRowTiling.Parts; {
-				r, n := b.kernelRowTiling.Part(i)
+			for i := 0; i < b.kernelRowTiling.NumTiles; {
+				r, n := b.kernelRowTiling.Tile(i)
 				t.A = unsafe.Add(x.base, 4*row*x.kernelRowStride+r*int(t.ARow))
-				i += g.accumulateTiles(b, f[n], b.kernelRowTiling.Alike(i), &sums[r*width])
+				i += g.accumulateTiles(b, f[n], b.kernelRowTiling.NumSameLengthTiles(i), &sums[r*width])
 			}
 		}
 	}
@@ -359,28 +359,28 @@ func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.Pixel
 // accumulateTiles runs the micro-kernel f on up to maxTiles adjacent tiles of
 // the gradient sums, beginning at the address sums. It returns how many tiles
 // it has computed.
-func (g *weightGradient) accumulateTiles(b *weightBlock, f gemm.Micro, maxTiles int, sums *float32) int {
+func (g *weightGradient) accumulateTiles(b *weightBlock, f gemm.MicroKernel, maxTiles int, sums *float32) int {
 	t := &b.threadState.tile
 	t.C, t.Init = unsafe.Pointer(sums), nil
 	if b.accumulates {
 		t.Init = t.C
 	}
-	return t.Run(g.gemm, f, maxTiles, &b.threadState.prefetchQueue)
+	return t.RunTiles(g.gemm, f, maxTiles, &b.threadState.prefetchQueue)
 }
 
 // accumulateBiasGradient adds the output gradients of one K block of pixels to
 // the bias gradient. Each row of its tiles is 16 output channels, so that
 // several independent FMA chains advance at a time.
-func (g *weightGradient) accumulateBiasGradient(b *weightBlock, kBlock split.PixelPiece) {
-	t, sums := &b.threadState.tile, b.gradientSums[gemm.Padded(b.outChannels, g.gemm.Cols)*b.kernelRows*b.kernelRowWeights:]
-	t.B, t.BStep, t.K, t.Segs, t.Low = unsafe.Pointer(&gemm.One), 0, uintptr(kBlock.Pixels()), 1, tensor.NoLow
+func (g *weightGradient) accumulateBiasGradient(b *weightBlock, kBlock split.PixelKBlock) {
+	t, sums := &b.threadState.tile, b.gradientSums[gemm.PaddedColumns(b.outChannels, g.gemm.TileWidth)*b.kernelRows*b.kernelRowWeights:]
+	t.B, t.BStep, t.K, t.Segs, t.Low = unsafe.Pointer(&gemm.OnesVector), 0, uintptr(kBlock.NumPixels()), 1, tensor.NoClampMin
 	t.ARow, t.CRow, t.InitRow = 4*16, 4*16, 4*16
 	for o := 0; o < b.outChannels; {
-		rows := min(max((b.outChannels-o)/16, 1), g.gemm.Rows)
-		if b.outChannels-o <= g.gemm.Cols {
-			rows = tensor.Round16(b.outChannels-o) / 16
+		rows := min(max((b.outChannels-o)/16, 1), g.gemm.TileHeight)
+		if b.outChannels-o <= g.gemm.TileWidth {
+			rows = tensor.RoundUp16(b.outChannels-o) / 16
 		} else if g.computesGyLazily() {
-			rows = min(rows, g.gemm.Cols/16)
+			rows = min(rows, g.gemm.TileWidth/16)
 		}
 		t.A, t.AStep = g.gradientPanel(b, kBlock, o, 16*rows, 1)
 		g.accumulateTiles(b, gemm.Active().TileChannels[1][rows], 1, &sums[o])
@@ -392,20 +392,20 @@ func (g *weightGradient) accumulateBiasGradient(b *weightBlock, kBlock split.Pix
 // weight gradient gw, in PyTorch's layout, and to the bias gradient gb.
 // firstOutput counts from the block's first output channel.
 func (g *weightGradient) writeGradientPanel(b *weightBlock, firstOutput int) {
-	s, cols := &g.shape, g.gemm.Cols
-	channels, kernel, pitch := b.kernelRowWeights/s.KW, s.KH*s.KW, s.Weights()/s.O
+	s, cols := &g.shape, g.gemm.TileWidth
+	channels, kernel, pitch := b.kernelRowWeights/s.KW, s.KH*s.KW, s.NumWeights()/s.O
 	width := gemm.PanelWidth(b.outChannels-firstOutput, cols)
-	sums := gemm.TapSums{
-		V: b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights:], Taps: b.kernelRows * s.KW, Step: channels * width,
-		Channels: channels, Width: width, Outputs: min(width, b.outChannels-firstOutput),
+	sums := gemm.WeightGradientPanel{
+		Sums: b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights:], NumTaps: b.kernelRows * s.KW, TapStride: channels * width,
+		InChannels: channels, PanelWidth: width, OutChannels: min(width, b.outChannels-firstOutput),
 	}
 	if gw := g.call.gw[(b.firstOutChannel+firstOutput)*pitch+b.firstInChannel*kernel+b.firstKernelRow*s.KW:]; g.isPanelTransposed(b, firstOutput) {
 		g.writeTransposedPanel(b, firstOutput, gw)
 	} else {
-		sums.Write(b.threadState.thread, g.gemm, gw, pitch, kernel, b.gyBuffer)
+		sums.WriteOIHW(b.threadState.thread, g.gemm, gw, pitch, kernel, b.gyBuffer)
 	}
 	if b.computesBias {
-		copy(g.call.gb[b.firstOutChannel+firstOutput:][:sums.Outputs], b.gradientSums[gemm.Padded(b.outChannels, cols)*b.kernelRows*b.kernelRowWeights+firstOutput:])
+		copy(g.call.gb[b.firstOutChannel+firstOutput:][:sums.OutChannels], b.gradientSums[gemm.PaddedColumns(b.outChannels, cols)*b.kernelRows*b.kernelRowWeights+firstOutput:])
 	}
 }
 
@@ -418,7 +418,7 @@ func (g *weightGradient) writeGradientPanel(b *weightBlock, firstOutput int) {
 // cover all weights, the weights must fit the cache, and each thread must have
 // a task.
 func (g *weightGradient) canFuseBackwardData(phases backwardDataPhases) bool {
-	return g.shape.Pointwise() && (g.usesSplitK || g.call.pool.Threads() == 1) && g.numBlocks() == 1 && phases[0].weightsFitCache()
+	return g.shape.IsPointwise() && (g.usesSplitK || g.call.pool.Threads() == 1) && g.numBlocks() == 1 && phases[0].weightsFitCache()
 }
 
 // backwardDataScratchFloats returns how many floats a task needs to hold and
@@ -428,7 +428,7 @@ func (g *weightGradient) backwardDataScratchFloats() int {
 	if g.call.fusedBackwardData == nil {
 		return 0
 	}
-	return split.Piece*conflictFreePitch(g.shape.O) + g.call.fusedBackwardData.quantisedInputFloats(split.Piece) + tensor.VectorGroup
+	return split.MaxKBlockSize*conflictFreePitch(g.shape.O) + g.call.fusedBackwardData.quantisedInputFloats(split.MaxKBlockSize) + tensor.MaxVectorFloats
 }
 
 // conflictFreePitch returns the pixel stride, in floats, for a scratch copy of
@@ -445,38 +445,38 @@ func conflictFreePitch(channels int) int {
 // computeBothGradients adds one K block of pixels to the weight gradient, and
 // computes the input gradient of the same pixels while their output gradients
 // are in the cache.
-func (g *weightGradient) computeBothGradients(b *weightBlock, kBlock split.PixelPiece) {
-	call, c, ts, n := &g.call, g.call.fusedBackwardData, b.threadState, kBlock.Pixels()
-	b.sharedGy = call.gy.From(kBlock.P)
-	if !call.gy.Stored() {
+func (g *weightGradient) computeBothGradients(b *weightBlock, kBlock split.PixelKBlock) {
+	call, c, ts, n := &g.call, g.call.fusedBackwardData, b.threadState, kBlock.NumPixels()
+	b.sharedGy = call.gy.FromPixel(kBlock.FirstPixel)
+	if !call.gy.IsMaterialised() {
 		b.sharedGy = tensor.Maps{V: b.backwardDataScratch, Pitch: conflictFreePitch(g.shape.O)}
-		call.gy.Load(ts.thread, b.sharedGy, strips.Strip{Pixel: kBlock.P, Pixels: n, Channel: 0, Channels: g.shape.O})
+		call.gy.LoadStrip(ts.thread, b.sharedGy, strips.Strip{FirstPixel: kBlock.FirstPixel, NumPixels: n, FirstChannel: 0, NumChannels: g.shape.O})
 	}
-	gx, next := &c.call.out, strips.Strip{Pixel: kBlock.P + n, Pixels: min(n, b.endPixel-kBlock.P-n), Channel: 0, Channels: g.shape.O}
+	gx, next := &c.call.out, strips.Strip{FirstPixel: kBlock.FirstPixel + n, NumPixels: min(n, b.endPixel-kBlock.FirstPixel-n), FirstChannel: 0, NumChannels: g.shape.O}
 	iterations := g.prefetchIterations(b, kBlock)
-	ts.prefetchQueue.Fetch(b.prefetchingTile, 0, gx.Maps, tensor.Maps{}, strips.Strip{Pixel: kBlock.P, Pixels: n, Channel: 0, Channels: g.shape.C}, iterations)
-	ts.prefetchQueue.Fetch(b.prefetchingTile, 1, call.gy.Second, tensor.Maps{}, next, iterations)
+	ts.prefetchQueue.ScheduleStrip(b.prefetchingTile, 0, gx.Maps, tensor.Maps{}, strips.Strip{FirstPixel: kBlock.FirstPixel, NumPixels: n, FirstChannel: 0, NumChannels: g.shape.C}, iterations)
+	ts.prefetchQueue.ScheduleStrip(b.prefetchingTile, 1, call.gy.SecondOperand, tensor.Maps{}, next, iterations)
 	g.accumulateKBlock(b, kBlock)
 
 	data := &ts.pixelBlock
-	iterations = split.Even(n, c.gemm.Rows).Parts * c.gemm.Iterations(c.gemm.Depth(g.shape.O)) * split.Even(g.shape.C, c.gemm.Cols).Parts
-	ts.prefetchQueue.Fetch(&ts.tile, 0, call.x.Maps, tensor.Maps{}, strips.Strip{Pixel: next.Pixel, Pixels: next.Pixels, Channel: 0, Channels: g.shape.C}, iterations)
-	ts.prefetchQueue.Fetch(&ts.tile, 1, call.gy.Maps, tensor.Maps{}, next, iterations)
+	iterations = split.EvenPartition(n, c.gemm.TileHeight).NumParts * c.gemm.PrefetchIterations(c.gemm.NumKSteps(g.shape.O)) * split.EvenPartition(g.shape.C, c.gemm.TileWidth).NumParts
+	ts.prefetchQueue.ScheduleStrip(&ts.tile, 0, call.x.Maps, tensor.Maps{}, strips.Strip{FirstPixel: next.FirstPixel, NumPixels: next.NumPixels, FirstChannel: 0, NumChannels: g.shape.C}, iterations)
+	ts.prefetchQueue.ScheduleStrip(&ts.tile, 1, call.gy.Maps, tensor.Maps{}, next, iterations)
 	data.tile, data.prefetchQueue = &ts.tile, &ts.prefetchQueue
 	data.outPixelBytes = 4 * gx.Pitch
 	rows := c.maxTilePixels(b.sharedGy.Pitch)
 	tiles := split.NewTiling(n, rows)
-	blocks := split.Even(tiles.Parts, max(targetGxStripFloats/(g.shape.C*rows), 4*gemm.MaxRows/rows))
-	for i := range blocks.Parts {
-		low, _ := tiles.Part(blocks.From(i))
-		high, _ := tiles.Part(blocks.From(i + 1))
+	blocks := split.EvenPartition(tiles.NumTiles, max(targetGxStripFloats/(g.shape.C*rows), 4*gemm.MaxTileHeight/rows))
+	for i := range blocks.NumParts {
+		low, _ := tiles.Tile(blocks.PartStart(i))
+		high, _ := tiles.Tile(blocks.PartStart(i + 1))
 		data.rowTiling, data.inPixelBytes = split.NewTiling(high-low, rows), 4*b.sharedGy.Pitch
-		data.rows = append(data.rowStorage[:0], c.call.newPixelRow(b.sharedGy.At(low, 0), kBlock.P+low))
-		c.quantiseInputs(ts, b.backwardDataScratch[split.Piece*conflictFreePitch(g.shape.O):])
-		for o := 0; o < g.shape.C; o += c.gemm.Cols {
+		data.rows = append(data.rowStorage[:0], c.call.newPixelRow(b.sharedGy.Address(low, 0), kBlock.FirstPixel+low))
+		c.quantiseInputs(ts, b.backwardDataScratch[split.MaxKBlockSize*conflictFreePitch(g.shape.O):])
+		for o := 0; o < g.shape.C; o += c.gemm.TileWidth {
 			c.computePanel(data, o)
 		}
-		gx.Finished(ts.thread, strips.Strip{Pixel: kBlock.P + low, Pixels: high - low, Channel: 0, Channels: g.shape.C})
+		gx.ReportFinishedStrip(ts.thread, strips.Strip{FirstPixel: kBlock.FirstPixel + low, NumPixels: high - low, FirstChannel: 0, NumChannels: g.shape.C})
 	}
 }
 

@@ -34,11 +34,11 @@ func (g *weightGradient) chooseParallelisation(threads int) {
 	if len(g.kBlocks) < 2 {
 		return
 	}
-	blocksCost, d := g.threadCyclesPerPixel(g.weightPartition, threads), g.cheapestPartition(split.Even(threads, len(g.kBlocks)).Parts)
+	blocksCost, d := g.threadCyclesPerPixel(g.weightPartition, threads), g.cheapestPartition(split.EvenPartition(threads, len(g.kBlocks)).NumParts)
 	// With split-K, the input gradient can be fused into the same tasks.
 	// Without it, backward-data needs another pass over the feature maps,
 	// so add that cost.
-	if g.shape.Pointwise() && d.numBlocks() == 1 {
+	if g.shape.IsPointwise() && d.numBlocks() == 1 {
 		blocksCost += float64(2*(g.shape.C+g.shape.O)) / float64(threads)
 	}
 	if g.splitKCyclesPerPixel(d, threads) < blocksCost {
@@ -52,11 +52,11 @@ func (g *weightGradient) chooseParallelisation(threads int) {
 // its operands contiguous.
 func (g *weightGradient) cheapestPartition(threads int) (best weightPartition) {
 	s, minCost := g.shape, -1.0
-	panelGroups, vectors := g.panelGroups.Parts, tensor.Round16(s.Group().C)/16
+	panelGroups, vectors := g.panelGroups.NumParts, tensor.RoundUp16(s.SingleGroupShape().C)/16
 	for rows := 1; rows <= s.KH; rows++ {
 		for channels := 1; channels <= vectors; channels++ {
 			for outputs := 1; outputs <= panelGroups; outputs++ {
-				d := weightPartition{split.Partition{N: s.KH, Parts: rows}, split.Partition{N: vectors, Parts: channels}, split.Partition{N: panelGroups, Parts: outputs}}
+				d := weightPartition{split.Partition{NumItems: s.KH, NumParts: rows}, split.Partition{NumItems: vectors, NumParts: channels}, split.Partition{NumItems: panelGroups, NumParts: outputs}}
 				if c := g.threadCyclesPerPixel(d, threads); minCost < 0 || c < minCost {
 					minCost, best = c, d
 				}
@@ -70,8 +70,8 @@ func (g *weightGradient) cheapestPartition(threads int) (best weightPartition) {
 // partition d: its numbers of input channels, of output channels, and of
 // weights for each output channel.
 func (g *weightGradient) largestBlockSize(d weightPartition) (channels, outputs, weightsPerOutput int) {
-	channels, outputs = min(16*d.inChannelVectors.Longest(), g.shape.C), min(d.outputGroups.Longest()*g.panelGroups.Longest(), g.panelGroups.N)*g.gemm.Cols
-	taps := d.kernelRows.Longest() * g.shape.KW
+	channels, outputs = min(16*d.inChannelVectors.MaxPartLength(), g.shape.C), min(d.outputGroups.MaxPartLength()*g.panelGroups.MaxPartLength(), g.panelGroups.NumItems)*g.gemm.TileWidth
+	taps := d.kernelRows.MaxPartLength() * g.shape.KW
 	return channels, outputs, taps * channels
 }
 
@@ -88,8 +88,8 @@ func (g *weightGradient) blockCyclesPerPixel(d weightPartition) float64 {
 	channels, outputs, weights := g.largestBlockSize(d)
 	products := weights * outputs / 16
 	copied := outputs + min(s.StrideH, s.KH)*min(s.StrideW, s.KW)*channels
-	if g.kBlockLayout.Examples > 1 {
-		copied *= d.kernelRows.Longest()
+	if g.kBlockLayout.ExamplesPerKBlock > 1 {
+		copied *= d.kernelRows.MaxPartLength()
 	}
 	cycles := products + copied + 16
 	if weights*outputs+2*g.xBufferFloats(d) > maxWeightBlockFloats {
@@ -97,30 +97,30 @@ func (g *weightGradient) blockCyclesPerPixel(d weightPartition) float64 {
 	}
 	// A block with only some of the kernel rows writes its gradients with
 	// scalar stores, which is slower.
-	if d.kernelRows.Parts > 1 {
+	if d.kernelRows.NumParts > 1 {
 		cycles += products / 4
 	}
 	return float64(cycles)
 }
 
 func (d weightPartition) numBlocks() int {
-	return d.kernelRows.Parts * d.inChannelVectors.Parts * d.outputGroups.Parts
+	return d.kernelRows.NumParts * d.inChannelVectors.NumParts * d.outputGroups.NumParts
 }
 
 // setBlockBounds sets the ranges of kernel rows, input channels and output
 // channels in b to those of the given task.
 func (g *weightGradient) setBlockBounds(b *weightBlock, task int) {
-	row, task := task%g.kernelRows.Parts, task/g.kernelRows.Parts
-	channel, share := task%g.inChannelVectors.Parts, task/g.inChannelVectors.Parts
+	row, task := task%g.kernelRows.NumParts, task/g.kernelRows.NumParts
+	channel, share := task%g.inChannelVectors.NumParts, task/g.inChannelVectors.NumParts
 	b.firstKernelRow, b.kernelRows = g.kernelRows.Part(row)
-	b.firstInChannel = 16 * g.inChannelVectors.From(channel)
-	b.inChannels = min(16*g.inChannelVectors.From(channel+1), g.shape.Group().C) - b.firstInChannel
+	b.firstInChannel = 16 * g.inChannelVectors.PartStart(channel)
+	b.inChannels = min(16*g.inChannelVectors.PartStart(channel+1), g.shape.SingleGroupShape().C) - b.firstInChannel
 	b.computesBias = g.call.gb != nil && row == 0 && channel == 0
 	b.kernelRowWeights = g.shape.KW * b.inChannels
-	b.kernelRowTiling = split.NewTiling(b.kernelRowWeights, g.gemm.Rows)
+	b.kernelRowTiling = split.NewTiling(b.kernelRowWeights, g.gemm.TileHeight)
 	b.firstPanelGroup, b.numPanelGroups = g.outputGroups.Part(share)
-	b.firstOutChannel = g.panelGroups.From(b.firstPanelGroup) * g.gemm.Cols
-	b.outChannels = min(g.panelGroups.From(b.firstPanelGroup+b.numPanelGroups)*g.gemm.Cols, g.shape.O) - b.firstOutChannel
+	b.firstOutChannel = g.panelGroups.PartStart(b.firstPanelGroup) * g.gemm.TileWidth
+	b.outChannels = min(g.panelGroups.PartStart(b.firstPanelGroup+b.numPanelGroups)*g.gemm.TileWidth, g.shape.O) - b.firstOutChannel
 	b.transposedKernels = g.chooseTransposedKernels(b)
 }
 
@@ -130,24 +130,24 @@ func (g *weightGradient) xBufferFloats(d weightPartition) int {
 	s, q := &g.shape, &g.kBlockLayout
 	channels, _, _ := g.largestBlockSize(d)
 	if s.KH*s.KW == 1 {
-		return max(q.Examples, 1) * q.Lines.Longest() * q.Parts.Longest() * (tensor.Round16(channels) + 16)
+		return max(q.ExamplesPerKBlock, 1) * q.RowPartition.MaxPartLength() * q.ColumnPartition.MaxPartLength() * (tensor.RoundUp16(channels) + 16)
 	}
-	rowFloats := ((q.Parts.Longest()-1)*s.StrideW + s.KW) * channels
-	rows := (q.Lines.Longest()-1)*s.StrideH + d.kernelRows.Longest()
-	return tensor.Round16(rowFloats * max(rows, q.Examples*s.OutH()))
+	rowFloats := ((q.ColumnPartition.MaxPartLength()-1)*s.StrideW + s.KW) * channels
+	rows := (q.RowPartition.MaxPartLength()-1)*s.StrideH + d.kernelRows.MaxPartLength()
+	return tensor.RoundUp16(rowFloats * max(rows, q.ExamplesPerKBlock*s.OutH()))
 }
 
 // gyBufferFloats returns the size of the buffer for a packed panel of output
-// gradients. gemm.TapSums.Write reuses that buffer as temporary memory.
+// gradients. gemm.WeightGradientPanel.WriteOIHW reuses that buffer as temporary memory.
 func (g *weightGradient) gyBufferFloats() int {
-	return max(split.Piece*g.panelGroups.Longest(), min(16, g.shape.C)*g.shape.KH*g.shape.KW) * g.gemm.Cols
+	return max(split.MaxKBlockSize*g.panelGroups.MaxPartLength(), min(16, g.shape.C)*g.shape.KH*g.shape.KW) * g.gemm.TileWidth
 }
 
 func (g *weightGradient) scratchFloats() int {
 	_, outputs, weights := g.largestBlockSize(g.weightPartition)
 	masked, carry := g.sparseScratchFloats()
 	x, gy := g.quantisedFloats()
-	return x + gy + g.xBufferFloats(g.weightPartition) + g.gyBufferFloats() + g.backwardDataScratchFloats() + masked + carry + split.StackDepth(g.call.cuts)*outputs*(weights+1)
+	return x + gy + g.xBufferFloats(g.weightPartition) + g.gyBufferFloats() + g.backwardDataScratchFloats() + masked + carry + split.MaxTreeStackDepth(g.call.cuts)*outputs*(weights+1)
 }
 
 // The rest of this file gathers, packs and prefetches the inputs and output
@@ -162,14 +162,14 @@ const maxTilesWithoutPacking = 16
 // for width channels, beginning at firstOutput. It returns their address and
 // the stride between pixels in bytes. It packs them only if needed or faster;
 // tiles is how many tiles will read the panel.
-func (g *weightGradient) gradientPanel(b *weightBlock, kBlock split.PixelPiece, firstOutput, width, tiles int) (unsafe.Pointer, uintptr) {
+func (g *weightGradient) gradientPanel(b *weightBlock, kBlock split.PixelKBlock, firstOutput, width, tiles int) (unsafe.Pointer, uintptr) {
 	if b.clippedRows.count > 0 {
 		return g.loadClippedGradientPanel(b, kBlock, firstOutput, width)
 	}
 	gy := g.outputGradientView(b, kBlock, firstOutput)
 	spread := gy.Pitch%(2*width) != 0 // at this stride, the pixels spread over all cache sets
-	if !g.computesGyLazily() && gy.Holds(kBlock.Pixels(), width) && (tiles <= maxTilesWithoutPacking || spread || g.gemm.Integer) {
-		return gy.At(0, 0), uintptr(4 * gy.Pitch)
+	if !g.computesGyLazily() && gy.HasRoomFor(kBlock.NumPixels(), width) && (tiles <= maxTilesWithoutPacking || spread || g.gemm.IsInt16) {
+		return gy.Address(0, 0), uintptr(4 * gy.Pitch)
 	}
 	return g.packedGradientPanel(b, kBlock, firstOutput, width)
 }
@@ -177,39 +177,39 @@ func (g *weightGradient) gradientPanel(b *weightBlock, kBlock split.PixelPiece, 
 // outputGradientView returns a view of gy that begins at the K block's first
 // pixel and at the channel firstOutput, which counts from the weight block's
 // first output channel.
-func (g *weightGradient) outputGradientView(b *weightBlock, kBlock split.PixelPiece, firstOutput int) tensor.Maps {
+func (g *weightGradient) outputGradientView(b *weightBlock, kBlock split.PixelKBlock, firstOutput int) tensor.Maps {
 	if b.sharedGy.V != nil {
-		return b.sharedGy.Window(b.firstOutChannel + firstOutput)
+		return b.sharedGy.ChannelWindow(b.firstOutChannel + firstOutput)
 	}
-	return g.call.gy.From(kBlock.P).Window(b.firstOutChannel + firstOutput)
+	return g.call.gy.FromPixel(kBlock.FirstPixel).ChannelWindow(b.firstOutChannel + firstOutput)
 }
 
 // packedGradientPanel returns the output gradients of one K block for width
 // channels as a contiguous panel, and copies them if necessary. It returns the
 // panel's address, and the stride between pixels in bytes.
-func (g *weightGradient) packedGradientPanel(b *weightBlock, kBlock split.PixelPiece, firstOutput, width int) (unsafe.Pointer, uintptr) {
-	switch gy, n := g.outputGradientView(b, kBlock, firstOutput), kBlock.Pixels(); {
+func (g *weightGradient) packedGradientPanel(b *weightBlock, kBlock split.PixelKBlock, firstOutput, width int) (unsafe.Pointer, uintptr) {
+	switch gy, n := g.outputGradientView(b, kBlock, firstOutput), kBlock.NumPixels(); {
 	case g.computesGyLazily():
-		if s := (strips.Strip{Pixel: kBlock.P, Pixels: n, Channel: b.firstOutChannel + firstOutput, Channels: min(width, b.outChannels-firstOutput)}); s != b.bufferedGyStrip {
+		if s := (strips.Strip{FirstPixel: kBlock.FirstPixel, NumPixels: n, FirstChannel: b.firstOutChannel + firstOutput, NumChannels: min(width, b.outChannels-firstOutput)}); s != b.bufferedGyStrip {
 			// Clear the panel's padding columns, because stale subnormal numbers
 			// there would slow the arithmetic down.
-			if s.Channels < width && b.bufferedGyStrip.Pixels == 0 {
-				clear(b.gyBuffer[:split.Piece*width])
+			if s.NumChannels < width && b.bufferedGyStrip.NumPixels == 0 {
+				clear(b.gyBuffer[:split.MaxKBlockSize*width])
 			}
-			g.call.gy.Load(b.threadState.thread, tensor.Maps{V: b.gyBuffer, Pitch: width}, s)
+			g.call.gy.LoadStrip(b.threadState.thread, tensor.Maps{V: b.gyBuffer, Pitch: width}, s)
 			b.bufferedGyStrip = s
 		}
 		// The panel's padding columns would read past the end of gy, so pad
 		// them with zeros. Elsewhere they harmlessly read the floats that
 		// follow.
-	case !gy.Holds(n, width):
+	case !gy.HasRoomFor(n, width):
 		for i := range n {
-			tensor.PackRow(tensor.Plane(b.gyBuffer, i, width), gy.V[i*gy.Pitch:], b.outChannels-firstOutput, 1)
+			tensor.PackPaddedRow(tensor.NthSlice(b.gyBuffer, i, width), gy.V[i*gy.Pitch:], b.outChannels-firstOutput, 1)
 		}
 	case gy.Pitch == width:
-		return gy.At(0, 0), uintptr(4 * gy.Pitch)
+		return gy.Address(0, 0), uintptr(4 * gy.Pitch)
 	default:
-		g.gemm.GatherPanel(b.threadState.thread, b.gyBuffer, gy, n, width, width)
+		g.gemm.PackPixelsIntoPanel(b.threadState.thread, b.gyBuffer, gy, n, width, width)
 	}
 	return unsafe.Pointer(&b.gyBuffer[0]), uintptr(4 * width)
 }
@@ -217,7 +217,7 @@ func (g *weightGradient) packedGradientPanel(b *weightBlock, kBlock split.PixelP
 // computesGyLazily reports whether the output gradient is not stored in memory,
 // so that the task must compute each panel of it on demand.
 func (g *weightGradient) computesGyLazily() bool {
-	return g.call.fusedBackwardData == nil && !g.call.gy.Stored()
+	return g.call.fusedBackwardData == nil && !g.call.gy.IsMaterialised()
 }
 
 // readsInputInPlace reports whether the micro-kernels read the input x
@@ -225,28 +225,28 @@ func (g *weightGradient) computesGyLazily() bool {
 // dense float32 path still copies wide maps whose pixel stride is a multiple of
 // 256 floats, because they would use few cache sets.
 func (g *weightGradient) readsInputInPlace() bool {
-	return g.shape.Pointwise() && g.call.x.Stored() && (g.call.skipsZeros || g.gemm.Integer || g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
+	return g.shape.IsPointwise() && g.call.x.IsMaterialised() && (g.call.skipsZeros || g.gemm.IsInt16 || g.call.x.Pitch%256 != 0 || g.call.x.Pitch <= 512)
 }
 
 // gather1x1Inputs copies the input pixels of one K block of a 1×1 convolution
 // to b.xBuffer, and applies the stride and the padding. It returns the stride
 // between the copied pixels, in floats.
-func (g *weightGradient) gather1x1Inputs(b *weightBlock, kBlock split.PixelPiece) (pitch int) {
+func (g *weightGradient) gather1x1Inputs(b *weightBlock, kBlock split.PixelKBlock) (pitch int) {
 	s, x := &g.shape, &g.call.x
 	pitch = conflictFreePitch(b.inChannels)
-	if s.Pointwise() {
-		x.Load(b.threadState.thread, tensor.Maps{V: b.xBuffer, Pitch: pitch}, strips.Strip{Pixel: kBlock.P, Pixels: kBlock.Pixels(), Channel: b.firstInChannel, Channels: b.inChannels})
+	if s.IsPointwise() {
+		x.LoadStrip(b.threadState.thread, tensor.Maps{V: b.xBuffer, Pitch: pitch}, strips.Strip{FirstPixel: kBlock.FirstPixel, NumPixels: kBlock.NumPixels(), FirstChannel: b.firstInChannel, NumChannels: b.inChannels})
 		return pitch
 	}
 	outH, outW := s.OutH(), s.OutW()
-	for i := range kBlock.Lines {
-		outRow := kBlock.P/outW + i
-		example, h, w := outRow/outH, outRow%outH*s.StrideH-s.PadH, kBlock.P%outW*s.StrideW-s.PadW
-		for j := range kBlock.Width {
-			if dst := b.xBuffer[(i*kBlock.Width+j)*pitch:][:b.inChannels]; h < 0 || h >= s.H || w < 0 || w >= s.W {
+	for i := range kBlock.NumImageRows {
+		outRow := kBlock.FirstPixel/outW + i
+		example, h, w := outRow/outH, outRow%outH*s.StrideH-s.PadH, kBlock.FirstPixel%outW*s.StrideW-s.PadW
+		for j := range kBlock.PixelsPerRow {
+			if dst := b.xBuffer[(i*kBlock.PixelsPerRow+j)*pitch:][:b.inChannels]; h < 0 || h >= s.H || w < 0 || w >= s.W {
 				clear(dst)
 			} else {
-				x.Load(b.threadState.thread, tensor.Maps{V: dst, Pitch: b.inChannels}, strips.Strip{Pixel: (example*s.H+h)*s.W + w, Pixels: 1, Channel: b.firstInChannel, Channels: b.inChannels})
+				x.LoadStrip(b.threadState.thread, tensor.Maps{V: dst, Pitch: b.inChannels}, strips.Strip{FirstPixel: (example*s.H+h)*s.W + w, NumPixels: 1, FirstChannel: b.firstInChannel, NumChannels: b.inChannels})
 			}
 			w += s.StrideW
 		}
@@ -257,9 +257,9 @@ func (g *weightGradient) gather1x1Inputs(b *weightBlock, kBlock split.PixelPiece
 // gatherConsecutiveInputRows copies numRows input rows to b.xBuffer, with their
 // zero padding. The first one is the row under kernelRow at the K block's first
 // output pixel. The K block must lie within one example.
-func (g *weightGradient) gatherConsecutiveInputRows(b *weightBlock, kBlock split.PixelPiece, rowFloats, kernelRow, numRows int) {
+func (g *weightGradient) gatherConsecutiveInputRows(b *weightBlock, kBlock split.PixelKBlock, rowFloats, kernelRow, numRows int) {
 	s := &g.shape
-	example, oh, ow := kBlock.P/(s.OutH()*s.OutW()), kBlock.P/s.OutW()%s.OutH(), kBlock.P%s.OutW()
+	example, oh, ow := kBlock.FirstPixel/(s.OutH()*s.OutW()), kBlock.FirstPixel/s.OutW()%s.OutH(), kBlock.FirstPixel%s.OutW()
 	top := oh*s.StrideH + kernelRow - s.PadH
 	for i := range numRows {
 		g.gatherInputRow(b, b.xBuffer[i*rowFloats:][:rowFloats], example, top+i, ow*s.StrideW-s.PadW)
@@ -269,12 +269,12 @@ func (g *weightGradient) gatherConsecutiveInputRows(b *weightBlock, kBlock split
 // gatherInputsForKernelRow copies to b.xBuffer the input row that lies under
 // kernelRow, for each of the output rows outRows of each example in the K
 // block.
-func (g *weightGradient) gatherInputsForKernelRow(b *weightBlock, kBlock split.PixelPiece, outRows rowRange, rowFloats, kernelRow int) {
+func (g *weightGradient) gatherInputsForKernelRow(b *weightBlock, kBlock split.PixelKBlock, outRows rowRange, rowFloats, kernelRow int) {
 	s := &g.shape
-	first := kBlock.P / (s.OutH() * s.OutW())
-	for e := range kBlock.Lines / s.OutH() {
+	first := kBlock.FirstPixel / (s.OutH() * s.OutW())
+	for e := range kBlock.NumImageRows / s.OutH() {
 		for i := range outRows.count {
-			g.gatherInputRow(b, tensor.Plane(b.xBuffer, e*outRows.count+i, rowFloats), first+e, (outRows.first+i)*s.StrideH+kernelRow-s.PadH, -s.PadW)
+			g.gatherInputRow(b, tensor.NthSlice(b.xBuffer, e*outRows.count+i, rowFloats), first+e, (outRows.first+i)*s.StrideH+kernelRow-s.PadH, -s.PadW)
 		}
 	}
 }
@@ -285,7 +285,7 @@ func (g *weightGradient) gatherInputRow(b *weightBlock, dst []float32, example, 
 		clear(dst)
 		return
 	}
-	g.call.x.LoadRow(b.threadState.thread, dst, strips.Strip{Pixel: (example*s.H + row) * s.W, Pixels: s.W, Channel: b.firstInChannel, Channels: b.inChannels}, firstColumn)
+	g.call.x.LoadPaddedRow(b.threadState.thread, dst, strips.Strip{FirstPixel: (example*s.H + row) * s.W, NumPixels: s.W, FirstChannel: b.firstInChannel, NumChannels: b.inChannels}, firstColumn)
 }
 
 // prefetchesPerPanel reports whether each panel of output gradients is
@@ -298,27 +298,27 @@ func (g *weightGradient) prefetchesPerPanel(b *weightBlock) bool {
 
 // prefetchNextKBlock makes the micro-kernels of the given K block prefetch the
 // inputs and output gradients of the same number of pixels after it.
-func (g *weightGradient) prefetchNextKBlock(b *weightBlock, kBlock split.PixelPiece) {
-	s, ts, gy, next := &g.shape, b.threadState, &g.call.gy, kBlock.P+kBlock.Pixels()
-	n, iterations := min(kBlock.Pixels(), b.endPixel-next), g.prefetchIterations(b, kBlock)
+func (g *weightGradient) prefetchNextKBlock(b *weightBlock, kBlock split.PixelKBlock) {
+	s, ts, gy, next := &g.shape, b.threadState, &g.call.gy, kBlock.FirstPixel+kBlock.NumPixels()
+	n, iterations := min(kBlock.NumPixels(), b.endPixel-next), g.prefetchIterations(b, kBlock)
 	if n == 0 {
 		return
 	}
 	if low, high := g.inputPixelEnd(next), g.inputPixelEnd(next+n); low < high && s.StrideH <= s.KH {
-		ts.prefetchQueue.Fetch(b.prefetchingTile, 0, g.call.x.Maps, tensor.Maps{}, strips.Strip{Pixel: low, Pixels: high - low, Channel: b.firstInChannel, Channels: b.inChannels}, iterations)
+		ts.prefetchQueue.ScheduleStrip(b.prefetchingTile, 0, g.call.x.Maps, tensor.Maps{}, strips.Strip{FirstPixel: low, NumPixels: high - low, FirstChannel: b.firstInChannel, NumChannels: b.inChannels}, iterations)
 	}
 	if !g.prefetchesPerPanel(b) {
-		ts.prefetchQueue.Fetch(b.prefetchingTile, 1, gy.Maps, gy.Second, strips.Strip{Pixel: next, Pixels: n, Channel: b.firstOutChannel, Channels: b.outChannels}, iterations)
+		ts.prefetchQueue.ScheduleStrip(b.prefetchingTile, 1, gy.Maps, gy.SecondOperand, strips.Strip{FirstPixel: next, NumPixels: n, FirstChannel: b.firstOutChannel, NumChannels: b.outChannels}, iterations)
 	}
 }
 
 // prefetchIterations returns how many loop iterations the micro-kernels make
 // for all tiles of one K block. Each iteration can issue a prefetch.
-func (g *weightGradient) prefetchIterations(b *weightBlock, kBlock split.PixelPiece) int {
+func (g *weightGradient) prefetchIterations(b *weightBlock, kBlock split.PixelKBlock) int {
 	if g.call.skipsZeros {
-		return split.Even(kBlock.Pixels(), gemm.SparseDepth).Parts * b.kernelRows * b.kernelRowWeights * b.numPanelGroups
+		return split.EvenPartition(kBlock.NumPixels(), gemm.SparseKStepsPerCall).NumParts * b.kernelRows * b.kernelRowWeights * b.numPanelGroups
 	}
-	return g.gemm.Iterations(g.gemm.Depth(kBlock.Pixels())) * b.kernelRows * b.kernelRowTiling.Parts * split.Even(b.outChannels, g.gemm.Cols).Parts
+	return g.gemm.PrefetchIterations(g.gemm.NumKSteps(kBlock.NumPixels())) * b.kernelRows * b.kernelRowTiling.NumTiles * split.EvenPartition(b.outChannels, g.gemm.TileWidth).NumParts
 }
 
 // inputPixelEnd returns the exclusive end, as a pixel index, of the input rows
@@ -333,15 +333,15 @@ func (g *weightGradient) inputPixelEnd(outputPixelEnd int) int {
 // prefetchNextGradientPanel makes the micro-kernels of the panel at firstOutput
 // prefetch the next panel of output gradients, or the next two panels if they
 // are narrow.
-func (g *weightGradient) prefetchNextGradientPanel(b *weightBlock, kBlock split.PixelPiece, firstOutput int) {
-	width := max(g.gemm.Cols, gemm.IterationBytes/4)
+func (g *weightGradient) prefetchNextGradientPanel(b *weightBlock, kBlock split.PixelKBlock, firstOutput int) {
+	width := max(g.gemm.TileWidth, gemm.PrefetchUnitBytes/4)
 	if firstOutput%width != 0 || !g.prefetchesPerPanel(b) {
 		return
 	}
 	if firstOutput += width; firstOutput >= b.outChannels {
-		firstOutput, kBlock.P = 0, kBlock.P+kBlock.Pixels()
+		firstOutput, kBlock.FirstPixel = 0, kBlock.FirstPixel+kBlock.NumPixels()
 	}
-	if n := min(kBlock.Pixels(), b.endPixel-kBlock.P); n > 0 {
-		b.threadState.prefetchQueue.Fetch(&b.threadState.tile, 1, g.call.gy.Maps, g.call.gy.Second, strips.Strip{Pixel: kBlock.P, Pixels: n, Channel: b.firstOutChannel + firstOutput, Channels: min(width, b.outChannels-firstOutput)}, n)
+	if n := min(kBlock.NumPixels(), b.endPixel-kBlock.FirstPixel); n > 0 {
+		b.threadState.prefetchQueue.ScheduleStrip(&b.threadState.tile, 1, g.call.gy.Maps, g.call.gy.SecondOperand, strips.Strip{FirstPixel: kBlock.FirstPixel, NumPixels: n, FirstChannel: b.firstOutChannel + firstOutput, NumChannels: min(width, b.outChannels-firstOutput)}, n)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // This file computes the weight gradient as a split-K GEMM. A layer with few
 // weights has few weight blocks to divide among threads, and each block reads
 // all feature maps. So the threads instead sum different K blocks of pixels,
-// and split.Waves adds their partial sums in the fixed order.
+// and split.ParallelSum adds their partial sums in the fixed order.
 
 // splitKCyclesPerPixel estimates the CPU cycles that the busiest thread spends
 // on each output pixel, if the threads sum different K blocks of pixels. The
@@ -17,8 +17,8 @@ import (
 func (g *weightGradient) splitKCyclesPerPixel(d weightPartition, threads int) float64 {
 	n := len(g.kBlocks)
 	last := g.kBlocks[n-1]
-	stored := float64(g.shape.Weights()*n) / float64((last.P+last.Pixels())*threads) // storing and adding a partial sum costs one cycle
-	return g.blockCyclesPerPixel(d)*float64(split.Even(n*d.numBlocks(), threads).Parts)/float64(n) + stored
+	stored := float64(g.shape.NumWeights()*n) / float64((last.FirstPixel+last.NumPixels())*threads) // storing and adding a partial sum costs one cycle
+	return g.blockCyclesPerPixel(d)*float64(split.EvenPartition(n*d.numBlocks(), threads).NumParts)/float64(n) + stored
 }
 
 // runSplitK computes the weight gradient with the K blocks of pixels divided
@@ -26,21 +26,21 @@ func (g *weightGradient) splitKCyclesPerPixel(d weightPartition, threads int) fl
 func (g *weightGradient) runSplitK() {
 	p := g.call.pool
 	_, outputs, weights := g.largestBlockSize(g.weightPartition)
-	g.call.splitKTotals = g.splitKSum.Sum(p, g.kBlocks, g.call.cuts, g.numBlocks(), outputs*(weights+1), (*splitKJob)(g))
-	p.Run(g.numBlocks()*outputs/g.gemm.Cols, (*writeGradientsJob)(g))
+	g.call.splitKTotals = g.splitKSum.Compute(p, g.kBlocks, g.call.cuts, g.numBlocks(), outputs*(weights+1), (*splitKJob)(g))
+	p.Run(g.numBlocks()*outputs/g.gemm.TileWidth, (*writeGradientsJob)(g))
 }
 
 // A splitKJob computes the partial weight gradients of consecutive K blocks of
 // pixels, for one block of the weights. It implements split.KBlockJob.
 type splitKJob weightGradient
 
-func (j *splitKJob) SumPieces(th *threads.Thread, block int, kBlocks []split.Summand, sums tensor.Maps) {
+func (j *splitKJob) SumKBlocks(th *threads.Thread, block int, kBlocks []split.TreeSumKBlock, sums tensor.Maps) {
 	g, last := (*weightGradient)(j), kBlocks[len(kBlocks)-1]
 	b, _ := g.beginBlock(th, block)
-	b.endPixel = last.P + last.Pixels()
+	b.endPixel = last.FirstPixel + last.NumPixels()
 	for i := range kBlocks {
-		b.gradientSums = sums.From(i).V
-		g.processKBlock(b, kBlocks[i].PixelPiece)
+		b.gradientSums = sums.FromPixel(i).V
+		g.processKBlock(b, kBlocks[i].PixelKBlock)
 	}
 	b.clearPointers()
 }
@@ -53,8 +53,8 @@ type writeGradientsJob weightGradient
 func (j *writeGradientsJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
 	b, _ := g.beginBlock(th, task%g.numBlocks())
-	b.gradientSums = tensor.Plane(g.call.splitKTotals, task%g.numBlocks(), len(g.call.splitKTotals)/g.numBlocks())
-	if o := task / g.numBlocks() * g.gemm.Cols; o < b.outChannels {
+	b.gradientSums = tensor.NthSlice(g.call.splitKTotals, task%g.numBlocks(), len(g.call.splitKTotals)/g.numBlocks())
+	if o := task / g.numBlocks() * g.gemm.TileWidth; o < b.outChannels {
 		g.writeGradientPanel(b, o)
 	}
 	b.clearPointers()

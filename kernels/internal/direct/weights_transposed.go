@@ -24,12 +24,12 @@ const minPixelsForTransposedTiles = 256
 // panel of the weight block b with rows and columns exchanged. It returns nil
 // if transposing that panel would not be faster.
 func (g *weightGradient) chooseTransposedKernels(b *weightBlock) *gemm.Kernels {
-	s, cuts, outputs := &g.shape, g.call.cuts, (b.outChannels-1)%g.gemm.Cols+1
-	fewerSums := outputs*tensor.Round16(b.kernelRowWeights) < tensor.Round16(outputs)*b.kernelRowWeights
+	s, cuts, outputs := &g.shape, g.call.cuts, (b.outChannels-1)%g.gemm.TileWidth+1
+	fewerSums := outputs*tensor.RoundUp16(b.kernelRowWeights) < tensor.RoundUp16(outputs)*b.kernelRowWeights
 	if !fewerSums || s.KH*s.KW == 1 || cuts[len(cuts)-1]*s.OutH()*s.OutW() < minPixelsForTransposedTiles {
 		return nil
 	}
-	if k := gemm.Active().Shaped(outputs, b.kernelRowWeights); 8*k.Cost(outputs, b.kernelRowWeights) < 7*g.gemm.Cost(b.kernelRowWeights, outputs) {
+	if k := gemm.Active().WithBestTileShape(outputs, b.kernelRowWeights); 8*k.QuarterCyclesPerKStep(outputs, b.kernelRowWeights) < 7*g.gemm.QuarterCyclesPerKStep(b.kernelRowWeights, outputs) {
 		return k
 	}
 	return nil
@@ -39,27 +39,27 @@ func (g *weightGradient) chooseTransposedKernels(b *weightBlock) *gemm.Kernels {
 // channel firstOutput is computed with rows and columns exchanged. Only a
 // block's last panel can be.
 func (g *weightGradient) isPanelTransposed(b *weightBlock, firstOutput int) bool {
-	return b.transposedKernels != nil && firstOutput+g.gemm.Cols >= b.outChannels
+	return b.transposedKernels != nil && firstOutput+g.gemm.TileWidth >= b.outChannels
 }
 
 // accumulateTransposedPanel adds one K block to the weight gradients of the
 // block's last panel, with the GEMM operands exchanged. On entry, the thread's
 // tile has the strides of x for A, and the address and strides of gy for B.
 func (g *weightGradient) accumulateTransposedPanel(b *weightBlock, firstOutput, firstRow, rows int, x kBlockInputs) {
-	t, k, outputs, pitch := &b.threadState.tile, b.transposedKernels, b.outChannels-firstOutput, tensor.Round16(b.kernelRowWeights)
-	gy, tiles := t.B, split.NewTiling(outputs, k.Rows)
+	t, k, outputs, pitch := &b.threadState.tile, b.transposedKernels, b.outChannels-firstOutput, tensor.RoundUp16(b.kernelRowWeights)
+	gy, tiles := t.B, split.NewTiling(outputs, k.TileHeight)
 	t.AStep, t.BStep = t.BStep, t.AStep
 	t.ASeg, t.BSeg = 0, t.ASeg
 	t.ARow, t.CRow, t.InitRow = 4, uintptr(4*pitch), uintptr(4*pitch)
 	for row := range rows {
 		sums := b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights+(firstRow+row)*outputs*pitch:]
-		for column := 0; column < b.kernelRowWeights; column += k.Cols {
+		for column := 0; column < b.kernelRowWeights; column += k.TileWidth {
 			t.B = unsafe.Add(x.base, 4*(row*x.kernelRowStride+column))
-			f := &k.TileColumns[gemm.PanelWidth(b.kernelRowWeights-column, k.Cols)/16]
-			for i := 0; i < tiles.Parts; {
-				r, n := tiles.Part(i)
+			f := &k.TileColumns[gemm.PanelWidth(b.kernelRowWeights-column, k.TileWidth)/16]
+			for i := 0; i < tiles.NumTiles; {
+				r, n := tiles.Tile(i)
 				t.A = unsafe.Add(gy, 4*r)
-				i += g.accumulateTiles(b, f[n], tiles.Alike(i), &sums[r*pitch+column])
+				i += g.accumulateTiles(b, f[n], tiles.NumSameLengthTiles(i), &sums[r*pitch+column])
 			}
 		}
 	}
@@ -74,11 +74,11 @@ func (g *weightGradient) writeTransposedPanel(b *weightBlock, firstOutput int, g
 		for output := range b.outChannels - firstOutput {
 			for column := range s.KW {
 				to := gw[(output*s.C*s.KH+row)*s.KW+column:]
-				for c, sum := range tensor.Plane(sums, column, b.inChannels) {
+				for c, sum := range tensor.NthSlice(sums, column, b.inChannels) {
 					to[c*s.KH*s.KW] = sum
 				}
 			}
-			sums = sums[tensor.Round16(b.kernelRowWeights):]
+			sums = sums[tensor.RoundUp16(b.kernelRowWeights):]
 		}
 	}
 }

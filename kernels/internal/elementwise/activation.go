@@ -16,27 +16,27 @@ const (
 	Sigmoid
 	Tanh
 	ScaledTanh
-	Activations = iota
+	NumActivations = iota
 )
 
 // GenericActivations holds the forward and backward function of each activation in pure Go. The generated
 // assembly must match them bit for bit.
-var GenericActivations = [Activations]struct{ Forward, Backward func(x, g float32) float32 }{
+var GenericActivations = [NumActivations]struct{ Forward, Backward func(x, g float32) float32 }{
 	Identity:   {func(x, _ float32) float32 { return x }, func(_, g float32) float32 { return g }},
-	ReLU:       {ReLUOf, ReLUBackward},
-	Sigmoid:    {SigmoidOf, SigmoidBackward},
-	Tanh:       {TanhOf, TanhBackward},
-	ScaledTanh: {ScaledTanhOf, ScaledTanhBackward},
+	ReLU:       {ReLUForward, ReLUBackward},
+	Sigmoid:    {SigmoidForward, SigmoidBackward},
+	Tanh:       {TanhForward, TanhBackward},
+	ScaledTanh: {ScaledTanhForward, ScaledTanhBackward},
 }
 
-// Forward returns the elementwise loop that computes the activation. The activation must not be Identity.
-func (a Activation) Forward() Op { return 2 * Op(a-ReLU) }
+// ForwardOp returns the elementwise loop that computes the activation. The activation must not be Identity.
+func (a Activation) ForwardOp() Op { return 2 * Op(a-ReLU) }
 
-// Backward returns the elementwise loop that computes the activation's gradient. The activation must not
+// BackwardOp returns the elementwise loop that computes the activation's gradient. The activation must not
 // be Identity.
-func (a Activation) Backward() Op { return a.Forward() + 1 }
+func (a Activation) BackwardOp() Op { return a.ForwardOp() + 1 }
 
-func ReLUOf(x, _ float32) float32 {
+func ReLUForward(x, _ float32) float32 {
 	if 0 > x {
 		return 0
 	}
@@ -50,7 +50,7 @@ func ReLUBackward(y, gy float32) float32 {
 	return 0
 }
 
-func SigmoidOf(x, _ float32) float32 {
+func SigmoidForward(x, _ float32) float32 {
 	v := -x
 	if sigmoidMinArg > v {
 		v = sigmoidMinArg
@@ -68,8 +68,8 @@ const sigmoidMinArg, sigmoidMaxArg = -87, 89
 
 func SigmoidBackward(y, gy float32) float32 { return gy * float32(y*(1-y)) }
 
-func TanhOf(x, _ float32) float32 {
-	a := -Magnitude(x)
+func TanhForward(x, _ float32) float32 {
+	a := -Abs(x)
 	if tanhMinArg > a {
 		a = tanhMinArg
 	}
@@ -91,8 +91,8 @@ const (
 	scaledTanhDerivativeScale = scaledTanhInputScale / scaledTanhAmplitude
 )
 
-func ScaledTanhOf(x, _ float32) float32 {
-	return scaledTanhAmplitude * TanhOf(float32(scaledTanhInputScale*x), 0)
+func ScaledTanhForward(x, _ float32) float32 {
+	return scaledTanhAmplitude * TanhForward(float32(scaledTanhInputScale*x), 0)
 }
 
 func ScaledTanhBackward(y, gy float32) float32 {
@@ -101,7 +101,7 @@ func ScaledTanhBackward(y, gy float32) float32 {
 
 const float32SignBit = 1 << 31
 
-func Magnitude(x float32) float32 { return math.Float32frombits(math.Float32bits(x) &^ float32SignBit) }
+func Abs(x float32) float32 { return math.Float32frombits(math.Float32bits(x) &^ float32SignBit) }
 
 // The constants of the exponential function, ExpParts. ln2High is the float32 nearest to ln 2, and
 // ln2Low is the remainder. Adding expRoundingBias to a small number leaves the nearest integer plus 127

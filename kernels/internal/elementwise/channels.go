@@ -36,7 +36,7 @@ func (j channelOpJob) run(p *threads.Pool) {
 func (j *channelOpJob) Do(th *threads.Thread, task int) {
 	planes, end := th.Space(j.pixelsPerBlock*j.c), min((task+1)*j.pixelsPerTask, j.pixels)
 	for first := task * j.pixelsPerTask; first < end; first += j.pixelsPerBlock {
-		j.computeBlock(j, pixelBlock{th, min(j.pixelsPerBlock, end-first)}, j.x.From(first), j.y.From(first), planes)
+		j.computeBlock(j, pixelBlock{th, min(j.pixelsPerBlock, end-first)}, j.x.FromPixel(first), j.y.FromPixel(first), planes)
 	}
 }
 
@@ -70,14 +70,14 @@ func (j *channelOpJob) shuffle(b pixelBlock, x, y tensor.Maps, planes []float32)
 	size := j.c / j.groups
 	if size >= j.groups {
 		for g := range j.groups {
-			b.toPlanes(size, x.Window(g*size), planes[g*b.pixels:], j.groups)
+			b.toPlanes(size, x.ChannelWindow(g*size), planes[g*b.pixels:], j.groups)
 		}
 		b.toMaps(j.c, planes, 1, y)
 		return
 	}
 	b.toPlanes(j.c, x, planes, 1)
 	for k := range size {
-		b.toMaps(j.groups, planes[k*b.pixels:], size, y.Window(k*j.groups))
+		b.toMaps(j.groups, planes[k*b.pixels:], size, y.ChannelWindow(k*j.groups))
 	}
 }
 
@@ -99,6 +99,6 @@ func (j *channelOpJob) sumChannels(b pixelBlock, x, y tensor.Maps, planes []floa
 	b.toPlanes(j.c, x, planes, 1)
 	copy(y.V[:b.pixels], planes)
 	for c := 1; c < j.c; c++ {
-		AddTo(b.thread, y.V, tensor.Plane(planes, c, b.pixels))
+		AddTo(b.thread, y.V, tensor.NthSlice(planes, c, b.pixels))
 	}
 }

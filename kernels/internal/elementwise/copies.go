@@ -49,7 +49,7 @@ func (t *transposeJob) pixelsPerBlock() int { return max(16, 4096/t.c&^3) }
 
 func (t *transposeJob) Do(th *threads.Thread, task int) {
 	example, low := task/t.tasksPerExample, task%t.tasksPerExample*t.pixelsPerTask
-	maps, planes := t.maps.From(example*t.pixels), t.nchw[example*t.pixels*t.c:][:t.pixels*t.c]
+	maps, planes := t.maps.FromPixel(example*t.pixels), t.nchw[example*t.pixels*t.c:][:t.pixels*t.c]
 	high := min(low+t.pixelsPerTask, t.pixels)
 	for first := low; first < high; first += t.pixelsPerBlock() {
 		t.transposeBlock(transposeLoopArgs.Of(th), maps, planes, first, min(t.pixelsPerBlock(), high-first))
@@ -61,7 +61,7 @@ func (t *transposeJob) Do(th *threads.Thread, task int) {
 // overlap the previous ones.
 func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []float32, first, count int) {
 	if t.c == 3 && t.toNHWC {
-		interleaveRGB(maps.From(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
+		interleaveRGB(maps.FromPixel(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
 		return
 	}
 	if t.c < 4 || count < 4 {
@@ -78,7 +78,7 @@ func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []
 		for pixel, pixels := range coverWithFours(count) {
 			*a = transposed{
 				planes: unsafe.Pointer(&planes[c*t.pixels+first+pixel]), planeStep: uintptr(4 * t.pixels),
-				maps: maps.At(first+pixel, c), pixelStep: uintptr(4 * maps.Pitch),
+				maps: maps.Address(first+pixel, c), pixelStep: uintptr(4 * maps.Pitch),
 				channels: channels, pixels: pixels,
 			}
 			loop(a)
@@ -150,7 +150,7 @@ var copyLoops = isa.Table[transposeKernels]{isa.Generic: {
 func (a *transposed) forEachElement(f func(plane, pixel *float32)) {
 	for c := range 4 * a.channels {
 		for i := range 4 * a.pixels {
-			f(isa.At(a.planes, uintptr(c)*a.planeStep, i), isa.At(a.maps, uintptr(i)*a.pixelStep, c))
+			f(isa.Float32At(a.planes, uintptr(c)*a.planeStep, i), isa.Float32At(a.maps, uintptr(i)*a.pixelStep, c))
 		}
 	}
 }

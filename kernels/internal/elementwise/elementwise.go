@@ -30,11 +30,11 @@ type Rows struct {
 }
 
 // An Op selects an elementwise inner loop. The first values are the forward and backward loops of the
-// activations, which Activation.Forward and Activation.Backward return.
+// activations, which Activation.ForwardOp and Activation.BackwardOp return.
 type Op int
 
 const (
-	OpAdd Op = 2*(Activations-1) + iota
+	OpAdd Op = 2*(NumActivations-1) + iota
 	OpMultiply
 	OpCopy
 	OpDropout
@@ -73,9 +73,9 @@ func genericKernels() elementwiseKernels {
 		OpUpdateNesterov:      func(r *Rows) { genericSGD(r, true, false, true) },
 		OpUpdateNesterovDecay: func(r *Rows) { genericSGD(r, true, true, true) },
 	}
-	for a := ReLU; a < Activations; a++ {
-		v[a.Forward()] = func(r *Rows) { r.mapElements(GenericActivations[a].Forward) }
-		v[a.Backward()] = func(r *Rows) { r.mapElements(GenericActivations[a].Backward) }
+	for a := ReLU; a < NumActivations; a++ {
+		v[a.ForwardOp()] = func(r *Rows) { r.mapElements(GenericActivations[a].Forward) }
+		v[a.BackwardOp()] = func(r *Rows) { r.mapElements(GenericActivations[a].Backward) }
 	}
 	return v
 }
@@ -87,9 +87,9 @@ func (r *Rows) mapElements(f func(x, g float32) float32) {
 		for j := range int(r.N) {
 			var second float32
 			if r.G != nil {
-				second = *isa.At(r.G, g, j)
+				second = *isa.Float32At(r.G, g, j)
 			}
-			*isa.At(r.Y, y, j) = f(*isa.At(r.X, x, j), second)
+			*isa.Float32At(r.Y, y, j) = f(*isa.Float32At(r.X, x, j), second)
 		}
 	}
 }
@@ -128,18 +128,18 @@ func (j *elementwiseJob) Do(th *threads.Thread, task int) {
 		return
 	}
 	if j.op == OpCopy {
-		Copy(th, count, j.c, j.x.From(low), j.y.From(low))
+		CopyMapsOnThread(th, count, j.c, j.x.FromPixel(low), j.y.FromPixel(low))
 		return
 	}
 	r := loopArgs.Of(th)
 	*r = Rows{
-		X: j.x.At(low, 0), XRow: uintptr(4 * j.x.Pitch),
-		Y: j.y.At(low, 0), YRow: uintptr(4 * j.y.Pitch),
+		X: j.x.Address(low, 0), XRow: uintptr(4 * j.x.Pitch),
+		Y: j.y.Address(low, 0), YRow: uintptr(4 * j.y.Pitch),
 		Rows: uintptr(count), N: uintptr(j.c),
 	}
 	dense := j.x.Pitch == j.c && j.y.Pitch == j.c
 	if j.g.V != nil {
-		r.G, r.GRow = j.g.At(low, 0), uintptr(4*j.g.Pitch)
+		r.G, r.GRow = j.g.Address(low, 0), uintptr(4*j.g.Pitch)
 		dense = dense && j.g.Pitch == j.c
 	}
 	if dense {
@@ -164,16 +164,16 @@ func CopyMaps(p *threads.Pool, pixels, c int, x, y tensor.Maps) {
 	RunParallel(p, OpCopy, pixels, c, x, tensor.Maps{}, y)
 }
 
-// Copy copies c channels of each pixel from x to y. Unlike CopyMaps, it runs on the calling thread.
-func Copy(th *threads.Thread, pixels, c int, x, y tensor.Maps) {
+// CopyMapsOnThread copies c channels of each pixel from x to y. Unlike CopyMaps, it runs on the calling thread.
+func CopyMapsOnThread(th *threads.Thread, pixels, c int, x, y tensor.Maps) {
 	if dense := x.Pitch == c && y.Pitch == c; dense || pixels*c == 0 {
 		copy(y.V[:pixels*c], x.V)
 		return
 	}
-	_, _ = x.At(pixels-1, c-1), y.At(pixels-1, c-1) // panics if x or y is too short, because the assembly loop checks no bounds
+	_, _ = x.Address(pixels-1, c-1), y.Address(pixels-1, c-1) // panics if x or y is too short, because the assembly loop checks no bounds
 	r := loopArgs.Of(th)
-	r.X, r.XRow = x.At(0, 0), uintptr(4*x.Pitch)
-	r.Y, r.YRow = y.At(0, 0), uintptr(4*y.Pitch)
+	r.X, r.XRow = x.Address(0, 0), uintptr(4*x.Pitch)
+	r.Y, r.YRow = y.Address(0, 0), uintptr(4*y.Pitch)
 	r.Rows, r.N = uintptr(pixels), uintptr(c)
 	r.Apply(OpCopy)
 	r.X, r.Y = nil, nil
@@ -181,7 +181,7 @@ func Copy(th *threads.Thread, pixels, c int, x, y tensor.Maps) {
 
 func genericCopy(r *Rows) {
 	for i := range r.Rows {
-		copy(unsafe.Slice(isa.At(r.Y, i*r.YRow, 0), r.N), unsafe.Slice(isa.At(r.X, i*r.XRow, 0), r.N))
+		copy(unsafe.Slice(isa.Float32At(r.Y, i*r.YRow, 0), r.N), unsafe.Slice(isa.Float32At(r.X, i*r.XRow, 0), r.N))
 	}
 }
 
@@ -199,8 +199,8 @@ func genericAdam(r *Rows) {
 	new1, old2, new2, unbias, epsilon := r.More[0], r.More[1], r.More[2], r.More[3], r.More[4]
 	for row := range r.Rows {
 		for i := range int(r.N) {
-			p, m, v := isa.At(r.Y, row*r.YRow, i), isa.At(r.X, row*r.XRow, i), isa.At(r.Z, row*r.XRow, i)
-			g := float32(scale**isa.At(r.G, row*r.GRow, i)) + float32(decay**p)
+			p, m, v := isa.Float32At(r.Y, row*r.YRow, i), isa.Float32At(r.X, row*r.XRow, i), isa.Float32At(r.Z, row*r.XRow, i)
+			g := float32(scale**isa.Float32At(r.G, row*r.GRow, i)) + float32(decay**p)
 			*m += float32(new1 * (g - *m))
 			*v = float32(old2**v) + float32(float32(new2*g)*g)
 			root := float32(math.Sqrt(float64(*v)))
@@ -214,8 +214,8 @@ func genericAdadelta(r *Rows) {
 	old, fresh, epsilon := r.More[0], r.More[1], r.More[2]
 	for row := range r.Rows {
 		for i := range int(r.N) {
-			p, v, u := isa.At(r.Y, row*r.YRow, i), isa.At(r.X, row*r.XRow, i), isa.At(r.Z, row*r.XRow, i)
-			g := float32(scale**isa.At(r.G, row*r.GRow, i)) + float32(decay**p)
+			p, v, u := isa.Float32At(r.Y, row*r.YRow, i), isa.Float32At(r.X, row*r.XRow, i), isa.Float32At(r.Z, row*r.XRow, i)
+			g := float32(scale**isa.Float32At(r.G, row*r.GRow, i)) + float32(decay**p)
 			*v = max(float32(old**v)+float32(float32(fresh*g)*g), floor)
 			d := float32(math.Sqrt(float64((*u+epsilon)/(*v+epsilon)))) * g
 			*u = max(float32(old**u)+float32(float32(fresh*d)*d), floor)
@@ -228,12 +228,12 @@ func genericSGD(r *Rows, momentum, decay, nesterov bool) {
 	lr, d, mu, scale := r.S[0], r.S[1], r.S[2], r.S[3]
 	for row := range r.Rows {
 		for i := range int(r.N) {
-			p, v := isa.At(r.Y, row*r.YRow, i), float32(scale**isa.At(r.G, row*r.GRow, i))
+			p, v := isa.Float32At(r.Y, row*r.YRow, i), float32(scale**isa.Float32At(r.G, row*r.GRow, i))
 			if decay {
 				v += float32(d * *p)
 			}
 			if momentum {
-				g, velocity := v, isa.At(r.X, row*r.XRow, i)
+				g, velocity := v, isa.Float32At(r.X, row*r.XRow, i)
 				v = float32(mu**velocity) + g
 				*velocity = v
 				if nesterov {
@@ -245,10 +245,10 @@ func genericSGD(r *Rows, momentum, decay, nesterov bool) {
 	}
 }
 
-// WithScalar runs the elementwise loop op with the input x, the output y and the scalar argument s, on
+// RunWithScalar runs the elementwise loop op with the input x, the output y and the scalar argument s, on
 // the caller's goroutine. name identifies the caller in the panic for unequal lengths.
-func WithScalar(name string, op Op, x, y []float32, s float32) {
-	tensor.Length(name, "y", len(y), len(x))
+func RunWithScalar(name string, op Op, x, y []float32, s float32) {
+	tensor.CheckLength(name, "y", len(y), len(x))
 	if len(x) == 0 {
 		return
 	}
@@ -308,8 +308,8 @@ func genericDropout(r *Rows) {
 	for i := range int(r.N) {
 		var v float32
 		if *(*uint8)(unsafe.Add(r.G, i)) != 0 {
-			v = *isa.At(r.X, 0, i) * r.S[0]
+			v = *isa.Float32At(r.X, 0, i) * r.S[0]
 		}
-		*isa.At(r.Y, 0, i) = v
+		*isa.Float32At(r.Y, 0, i) = v
 	}
 }

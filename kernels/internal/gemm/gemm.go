@@ -33,20 +33,20 @@ type Kernels struct {
 	*tileKernels
 	*matrixKernels
 	*SparseKernels
-	// Rows and TileWidth are the height and width of the largest GEMM tile: MR
+	// TileHeight and TileWidth are the height and width of the largest GEMM tile: MR
 	// and NR in BLIS. The width is a multiple of 16, and is also the width of a
 	// packed panel of weights.
-	Rows, Cols int
+	TileHeight, TileWidth int
 	// SparseMaxNonZeroPercent is the highest percentage of non-zero inputs at which the sparse micro-kernels
 	// are used, or 0 if they never are. A sparse multiply-add must load its own value of B, so it takes
 	// longer than a dense one.
 	SparseMaxNonZeroPercent int
-	// Wider lists alternative tile shapes for the same micro-kernels, with more columns and fewer rows.
-	Wider         []*Kernels
-	kUnrollFactor int // steps of k in one iteration of the unrolled loop, which prefetches once
-	// Integer is true if the GEMM micro-kernels multiply 16-bit integers
+	// WiderTileVariants lists alternative tile shapes for the same micro-kernels, with more columns and fewer rows.
+	WiderTileVariants []*Kernels
+	kUnrollFactor     int // steps of k in one iteration of the unrolled loop, which prefetches once
+	// IsInt16 is true if the GEMM micro-kernels multiply 16-bit integers
 	// instead of float32.
-	Integer bool
+	IsInt16 bool
 }
 
 // KernelsByISA holds the float32 GEMM micro-kernels of each instruction set.
@@ -66,7 +66,7 @@ func newKernels(set isa.Set, rows, cols, sparsePercent int, wider ...[2]int) Ker
 		ks.kUnrollFactor = 8
 	}
 	for _, size := range wider {
-		ks.Wider = append(ks.Wider, new(newKernels(set, size[0], size[1], sparsePercent)))
+		ks.WiderTileVariants = append(ks.WiderTileVariants, new(newKernels(set, size[0], size[1], sparsePercent)))
 	}
 	return ks
 }
@@ -82,61 +82,61 @@ func sparsePercentIfSupported(minL1Bytes, percent int) int {
 	return 0
 }
 
-// Shaped returns ks or one of its wider variants, whichever tile shape has the lowest estimated cost for
+// WithBestTileShape returns ks or one of its wider variants, whichever tile shape has the lowest estimated cost for
 // an output matrix of rows × columns.
-func (ks *Kernels) Shaped(rows, columns int) *Kernels {
+func (ks *Kernels) WithBestTileShape(rows, columns int) *Kernels {
 	best := ks
-	for _, v := range ks.Wider {
-		if v.Cost(rows, columns) < best.Cost(rows, columns) {
+	for _, v := range ks.WiderTileVariants {
+		if v.QuarterCyclesPerKStep(rows, columns) < best.QuarterCyclesPerKStep(rows, columns) {
 			best = v
 		}
 	}
 	return best
 }
 
-// Cost estimates the time for one step of k on an output matrix of rows × columns, in quarters of a
+// QuarterCyclesPerKStep estimates the time for one step of k on an output matrix of rows × columns, in quarters of a
 // cycle. The model assumes that a core multiplies two vectors in a cycle, but loads only one vector of
 // 512 bits, and that an FMA has a latency of four cycles.
-func (ks *Kernels) Cost(rows, columns int) (quarterCycles int) {
-	tiles := split.Even(rows, ks.Rows).Parts
-	for c := 0; c < columns; c += ks.Cols {
-		n := PanelWidth(columns-c, ks.Cols) / 16
+func (ks *Kernels) QuarterCyclesPerKStep(rows, columns int) (quarterCycles int) {
+	tiles := split.EvenPartition(rows, ks.TileHeight).NumParts
+	for c := 0; c < columns; c += ks.TileWidth {
+		n := PanelWidth(columns-c, ks.TileWidth) / 16
 		loads := rows + n*tiles
 		quarterCycles += max(2*rows*n, 4*loads, 16*tiles) + loads
 	}
 	return quarterCycles
 }
 
-// ManyRows is a common multiple of the heights of all float32 tiles. Callers use it to choose the tile
+// TileHeightCommonMultiple is a common multiple of the heights of all float32 tiles. Callers use it to choose the tile
 // shape for a tall matrix, so that no shape is penalised for a partial tile.
-const ManyRows = 126
+const TileHeightCommonMultiple = 126
 
-// MaxRows is the number of rows of the largest tile of any instruction set.
-const MaxRows = 14
+// MaxTileHeight is the number of rows of the largest tile of any instruction set.
+const MaxTileHeight = 14
 
 // PanelWidth returns the width of the next packed GEMM panel, given how many
 // columns remain to be packed. The last panel may be narrower than
 // fullPanelWidth, but is still a multiple of 16.
 func PanelWidth(remainingColumns, fullPanelWidth int) int {
-	return min(tensor.Round16(remainingColumns), fullPanelWidth)
+	return min(tensor.RoundUp16(remainingColumns), fullPanelWidth)
 }
 
-// Padded returns the number of output columns after packing into GEMM panels of
+// PaddedColumns returns the number of output columns after packing into GEMM panels of
 // fullPanelWidth columns. It includes the zero columns that pad the last panel
 // to a multiple of 16.
-func Padded(outputs, fullPanelWidth int) int {
+func PaddedColumns(outputs, fullPanelWidth int) int {
 	last := (outputs - 1) / fullPanelWidth * fullPanelWidth
 	return last + PanelWidth(outputs-last, fullPanelWidth)
 }
 
-// CacheFloats is the cache budget of a GEMM operand: a third of an L2 cache. Up to this many weights stay
+// L2OperandBudgetFloats is the cache budget of a GEMM operand: a third of an L2 cache. Up to this many weights stay
 // cached from one block of inputs to the next. If there are more weights, every block reads all weights
 // again, so a block of inputs may instead have up to this many floats.
-const CacheFloats = 96 << 10
+const L2OperandBudgetFloats = 96 << 10
 
-// One is a vector of ones. As a GEMM operand, it turns a sum of products into a plain sum, such as the
+// OnesVector is a vector of ones. As a GEMM operand, it turns a sum of products into a plain sum, such as the
 // gradient of a bias.
-var One = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
+var OnesVector = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 
 // A Tile is the argument of a GEMM micro-kernel. For each row r and column j of a tile with 16 to 64
 // columns, the micro-kernel computes
@@ -194,12 +194,12 @@ type Tile struct {
 	Fetch [2]Prefetch
 }
 
-// A Micro is a GEMM micro-kernel for one tile size.
-type Micro func(t *Tile)
+// A MicroKernel is a GEMM micro-kernel for one tile size.
+type MicroKernel func(t *Tile)
 
 // A microKernelTable holds the GEMM micro-kernels for one layout of A. Its indices are the tile's number
 // of columns divided by 16, and its number of rows.
-type microKernelTable [5][MaxRows + 1]Micro
+type microKernelTable [5][MaxTileHeight + 1]MicroKernel
 
 // tileKernels holds one instruction set's GEMM micro-kernels for each layout of A that Tile describes.
 type tileKernels struct {
@@ -210,7 +210,7 @@ var tileLoops = isa.Table[tileKernels]{isa.Generic: genericTiles()}
 
 func genericTiles() (g tileKernels) {
 	for nv := 1; nv < len(g.TileRows); nv++ {
-		for rows := 1; rows <= MaxRows; rows++ {
+		for rows := 1; rows <= MaxTileHeight; rows++ {
 			g.TileRows[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARow, 4, 0) }
 			g.TileHalves[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv-8, t.ARow, 4, 0) }
 			g.TileColumns[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, 4, t.AStep, 0) }
@@ -225,7 +225,7 @@ func genericTiles() (g tileKernels) {
 // are the byte strides of A[r][k][j] along r, k and j.
 func genericTile(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 	if t.Present != 0 {
-		cols = tensor.Round16(cols) - 16 + int(t.Present)
+		cols = tensor.RoundUp16(cols) - 16 + int(t.Present)
 	}
 	t.forEachTile(rows, func() { t.computeGeneric(rows, cols, aRow, aStep, aColumn) })
 }
@@ -258,7 +258,7 @@ func (t *Tile) computeGeneric(rows, cols int, aRow, aStep, aColumn uintptr) {
 			a, b := uintptr(r)*aRow+uintptr(j)*aColumn, uintptr(0)
 			for range t.Segs {
 				for range t.K {
-					sum = isa.FMA(*isa.At(t.A, a, 0), *isa.At(t.B, b, j), sum)
+					sum = isa.FMA(*isa.Float32At(t.A, a, 0), *isa.Float32At(t.B, b, j), sum)
 					a += aStep
 					b += t.BStep
 				}
@@ -274,7 +274,7 @@ func (t *Tile) computeGeneric(rows, cols int, aRow, aStep, aColumn uintptr) {
 // stores it in C.
 func (t *Tile) ApplyEpilogue(r, j int, sum float32) {
 	if t.Init != nil {
-		sum = *isa.At(t.Init, uintptr(r)*t.InitRow, j) + sum
+		sum = *isa.Float32At(t.Init, uintptr(r)*t.InitRow, j) + sum
 	}
 	t.clampAndStore(r, j, sum)
 }
@@ -283,7 +283,7 @@ func (t *Tile) ApplyEpilogue(r, j int, sum float32) {
 // High, and stores it in C.
 func (t *Tile) clampAndStore(r, j int, sum float32) {
 	if t.Shortcut != nil {
-		sum += *isa.At(t.Shortcut, uintptr(r)*t.ShortcutRow, j)
+		sum += *isa.Float32At(t.Shortcut, uintptr(r)*t.ShortcutRow, j)
 	}
 	if t.Low > sum {
 		sum = t.Low
@@ -291,15 +291,15 @@ func (t *Tile) clampAndStore(r, j int, sum float32) {
 	if t.High != 0 && t.High < sum {
 		sum = t.High
 	}
-	*isa.At(t.C, uintptr(r)*t.CRow, j) = sum
+	*isa.Float32At(t.C, uintptr(r)*t.CRow, j) = sum
 }
 
-// Run computes up to maxTiles vertically adjacent GEMM tiles with the
+// RunTiles computes up to maxTiles vertically adjacent GEMM tiles with the
 // micro-kernel, and returns how many it computed. It stops early when a
 // prefetch stream reaches the end of its range, and starts the stream's next
 // range. queue may be nil.
-func (t *Tile) Run(ks *Kernels, kernel Micro, maxTiles int, queue *FetchQueue) int {
-	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.Segs)*ks.Iterations(int(t.K)), queue)
+func (t *Tile) RunTiles(ks *Kernels, kernel MicroKernel, maxTiles int, queue *PrefetchQueue) int {
+	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.Segs)*ks.PrefetchIterations(int(t.K)), queue)
 	t.below = uintptr(maxTiles - 1)
 	kernel(t)
 	queue.AdvanceFinishedStreams(t)
@@ -308,7 +308,7 @@ func (t *Tile) Run(ks *Kernels, kernel Micro, maxTiles int, queue *FetchQueue) i
 
 // tilesUntilPrefetchRenewal returns how many of n tiles can run before a prefetch stream finishes its
 // range and needs the next one. Each tile makes the given number of prefetch iterations.
-func (t *Tile) tilesUntilPrefetchRenewal(n, iterations int, queue *FetchQueue) int {
+func (t *Tile) tilesUntilPrefetchRenewal(n, iterations int, queue *PrefetchQueue) int {
 	for i := range t.Fetch {
 		if p := &t.Fetch[i]; p.at < p.end && (p.remainingStrips > 0 || queue != nil && queue.pending[i].end != 0) {
 			n = min(n, int((p.end-p.at-1)/(p.step*uintptr(iterations)))+1)

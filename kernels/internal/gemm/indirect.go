@@ -50,20 +50,20 @@ const indirectUnrollFactor = 4
 
 var indirectLoops = isa.Table[IndirectKernels]{isa.Generic: genericIndirect()}
 
-// Indirect returns the indirect GEMM micro-kernels of the instruction set in use.
-func Indirect() *IndirectKernels { return indirectLoops.Active() }
+// ActiveIndirectKernels returns the indirect GEMM micro-kernels of the instruction set in use.
+func ActiveIndirectKernels() *IndirectKernels { return indirectLoops.Active() }
 
-// Pad appends copies of the last row until the rows fill complete tiles of full or half height.
-func (ks *IndirectKernels) Pad(rows []IndirectRow) []IndirectRow {
+// PadRowsToTiles appends copies of the last row until the rows fill complete tiles of full or half height.
+func (ks *IndirectKernels) PadRowsToTiles(rows []IndirectRow) []IndirectRow {
 	for len(rows)%(ks.Rows/2) != 0 {
 		rows = append(rows, rows[len(rows)-1])
 	}
 	return rows
 }
 
-// Iterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
+// PrefetchIterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
 // makes for the given numbers of rows and of products in each sum.
-func (ks *IndirectKernels) Iterations(rows, products int) int {
+func (ks *IndirectKernels) PrefetchIterations(rows, products int) int {
 	return (rows + ks.Rows - 1) / ks.Rows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
 }
 
@@ -71,7 +71,7 @@ func (ks *IndirectKernels) Iterations(rows, products int) int {
 // given number of vectors holds. rows must come from
 // IndirectKernels.PadRowsToTiles. floatsPerElement is the size of an element of
 // A, which IndirectTile calls q.
-func (ks *IndirectKernels) Run(t *IndirectTile, floatsPerElement, vectors int, rows []IndirectRow, productOffsets []uintptr, queue *FetchQueue) {
+func (ks *IndirectKernels) Run(t *IndirectTile, floatsPerElement, vectors int, rows []IndirectRow, productOffsets []uintptr, queue *PrefetchQueue) {
 	const size = unsafe.Sizeof(productOffsets[0])
 	t.products = unsafe.Pointer(&productOffsets[0])
 	t.wholeEnd = uintptr(t.products) + size*uintptr(len(productOffsets)&^(indirectUnrollFactor-1))
@@ -114,10 +114,10 @@ func (t *IndirectTile) computeIndirectGeneric(floatsPerElement, rows, columns in
 		for j := range columns {
 			var sum float32
 			if t.Resume != 0 {
-				sum = *isa.At(to.C, 0, j)
+				sum = *isa.Float32At(to.C, 0, j)
 			}
 			for k, offset := range products {
-				sum = isa.FMA(*isa.At(t.A, row.A+offset, j&(floatsPerElement-1)), *isa.At(t.B, uintptr(k)*t.BStep, j), sum)
+				sum = isa.FMA(*isa.Float32At(t.A, row.A+offset, j&(floatsPerElement-1)), *isa.Float32At(t.B, uintptr(k)*t.BStep, j), sum)
 			}
 			to.ApplyEpilogue(0, j, sum)
 		}

@@ -10,7 +10,7 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// Integers returns the GEMM micro-kernels for operands that package integer has quantised to 16 bits.
+// ActiveInt16Kernels returns the GEMM micro-kernels for operands that package integer has quantised to 16 bits.
 // They support row-major and column-major A, and one segment. The rows of B must be contiguous. Tile.K
 // counts pairs of integers. The dequantisation scales follow the pairs as one more k. A micro-kernel
 // computes
@@ -21,7 +21,7 @@ import (
 // and then adds the residual input and clamps, as for float32. For row-major A, the addition and the
 // last multiplication are one FMA. For column-major A they are not, so that adding the product to C
 // later gives the same bits.
-func Integers() *Kernels { return (*IntegerKernelsByISA.Active())[0] }
+func ActiveInt16Kernels() *Kernels { return (*IntegerKernelsByISA.Active())[0] }
 
 // IntegersAreFaster reports whether the 16-bit integer micro-kernels have a higher peak throughput than
 // the float32 ones on this CPU. Without VNNI, they need two instructions for twice as many products.
@@ -30,10 +30,10 @@ func IntegersAreFaster() bool {
 	return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && cpu.X86.HasAVX512VNNI
 }
 
-// Depth returns the value of Tile.K for a sum of the given number of products. Integer micro-kernels
+// NumKSteps returns the value of Tile.K for a sum of the given number of products. Integer micro-kernels
 // compute two products in each step of k.
-func (ks *Kernels) Depth(products int) int {
-	if ks.Integer {
+func (ks *Kernels) NumKSteps(products int) int {
+	if ks.IsInt16 {
 		return (products + 1) / 2
 	}
 	return products
@@ -49,7 +49,7 @@ var (
 var IntegerKernelsByISA = func() (sets isa.Table[[]*Kernels]) {
 	add := func(set isa.Set, tiles *isa.Table[tileKernels], rows, cols int) {
 		i := newKernels(set, rows, cols, 0)
-		i.tileKernels, i.Integer = &tiles[set], true
+		i.tileKernels, i.IsInt16 = &tiles[set], true
 		sets[set] = append(sets[set], &i)
 	}
 	add(isa.Generic, &integerTiles, 6, 32)
@@ -70,7 +70,7 @@ var IntegerKernelsByISA = func() (sets isa.Table[[]*Kernels]) {
 
 func genericIntegerTiles() (g tileKernels) {
 	for nv := 1; nv < len(g.TileRows); nv++ {
-		for rows := 1; rows <= MaxRows; rows++ {
+		for rows := 1; rows <= MaxTileHeight; rows++ {
 			g.TileRows[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, t.ARow, 4, true) }) }
 			g.TileColumns[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, 4, t.AStep, false) }) }
 		}
@@ -88,11 +88,11 @@ func (t *Tile) computeIntegers(rows, cols int, aRow, aStep uintptr, useFMA bool)
 			}
 		}
 		for j, sum := range sums[:cols] {
-			v, unit := float32(sum)**isa.At(t.A, r*aRow+t.K*aStep, 0), *isa.At(t.B, t.K*uintptr(4*cols), j)
+			v, unit := float32(sum)**isa.Float32At(t.A, r*aRow+t.K*aStep, 0), *isa.Float32At(t.B, t.K*uintptr(4*cols), j)
 			if t.Init == nil || !useFMA {
 				t.ApplyEpilogue(int(r), j, float32(v*unit))
 			} else {
-				t.clampAndStore(int(r), j, isa.FMA(v, unit, *isa.At(t.Init, r*t.InitRow, j)))
+				t.clampAndStore(int(r), j, isa.FMA(v, unit, *isa.Float32At(t.Init, r*t.InitRow, j)))
 			}
 		}
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 func TestTranspose(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for rows := 1; rows <= 3; rows++ {
 			for columns := 1; columns <= 3; columns++ {
 				z := kerneltest.Noise(rows)
 				src := z.Floats(16 * rows * (16*columns + 3))
 				run := func(f func(m *matrices)) []float32 {
-					dst := kerneltest.Stale(16 * columns * (16*rows + 5))
+					dst := kerneltest.NaNBuffer(16 * columns * (16*rows + 5))
 					f(&matrices{
 						src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (16*columns + 3)),
 						dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * (16*rows + 5)),
@@ -25,14 +25,14 @@ func TestTranspose(t *testing.T) {
 					})
 					return dst
 				}
-				kerneltest.SameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(KernelsByISA[isa.Generic].transpose))
+				kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(KernelsByISA[isa.Generic].transpose))
 			}
 		}
 	})
 }
 
 func TestGatherPanels(t *testing.T) {
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for rows := 1; rows <= 3; rows++ {
 			for panels := 1; panels <= 3; panels++ {
 				for width := 1; width <= 2; width++ {
@@ -40,7 +40,7 @@ func TestGatherPanels(t *testing.T) {
 					columns := 16*width*panels + 3
 					src := z.Floats(rows * columns)
 					run := func(f func(g *PanelGather)) []float32 {
-						dst := kerneltest.Stale(panels * (16*width*rows + 5))
+						dst := kerneltest.NaNBuffer(panels * (16*width*rows + 5))
 						f(&PanelGather{
 							Src: unsafe.Pointer(&src[0]), SrcRow: uintptr(4 * columns),
 							Dst: unsafe.Pointer(&dst[0]), DstPanel: uintptr(4 * (16*width*rows + 5)),
@@ -48,7 +48,7 @@ func TestGatherPanels(t *testing.T) {
 						})
 						return dst
 					}
-					kerneltest.SameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().gather), run(KernelsByISA[isa.Generic].gather))
+					kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().gather), run(KernelsByISA[isa.Generic].gather))
 				}
 			}
 		}
@@ -57,10 +57,10 @@ func TestGatherPanels(t *testing.T) {
 
 func TestTrees(t *testing.T) {
 	cuts := [][]int{{0, 3}, {0, 1, 3, 4, 4}, {0, 0, 5, 5, 5, 6, 7, 11, 13}, {0, 2, 300}}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for i, cut := range cuts {
 			leaves, n := SummationTreeLeaves(nil, cut), cut[len(cut)-1]
-			for rows := 1; rows <= Active().Rows; rows++ {
+			for rows := 1; rows <= Active().TileHeight; rows++ {
 				z := kerneltest.Noise(i*16 + rows)
 				columns := 16 * (1 + (i+rows)%5)
 				a, b := z.Floats(n*(rows+2)), z.Floats(n*90)
@@ -74,7 +74,7 @@ func TestTrees(t *testing.T) {
 					}, rows, columns)
 					return c
 				}
-				kerneltest.SameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&KernelsByISA[isa.Generic]))
+				kerneltest.AssertSameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&KernelsByISA[isa.Generic]))
 			}
 		}
 	})
@@ -88,15 +88,15 @@ func BenchmarkTree(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/%d", set, n), func(b *testing.B) {
 				const panels = 2
 				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
-				leaves, width := SummationTreeLeaves(nil, cuts), panels*impl.Cols
-				x, y, z, stack := floats.Aligned(8*n*impl.Rows), floats.Aligned(8*n*width), floats.Aligned(impl.Rows*width), floats.Aligned(TreeStackFloats(cuts, impl))
+				leaves, width := SummationTreeLeaves(nil, cuts), panels*impl.TileWidth
+				x, y, z, stack := floats.Aligned(8*n*impl.TileHeight), floats.Aligned(8*n*width), floats.Aligned(impl.TileHeight*width), floats.Aligned(TreeStackFloats(cuts, impl))
 				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), Count: 8, Stack: unsafe.Pointer(&stack[0])}
 				for b.Loop() {
-					t.A, t.AStep, t.B, t.BStep = unsafe.Pointer(&x[0]), uintptr(4*impl.Rows), unsafe.Pointer(&y[0]), uintptr(4*width)
+					t.A, t.AStep, t.B, t.BStep = unsafe.Pointer(&x[0]), uintptr(4*impl.TileHeight), unsafe.Pointer(&y[0]), uintptr(4*width)
 					t.C, t.CRow = unsafe.Pointer(&z[0]), uintptr(4*width)
-					impl.RunTreeTile(&t, impl.Rows, width)
+					impl.RunTreeTile(&t, impl.TileHeight, width)
 				}
-				b.ReportMetric(float64(2*8*n*impl.Rows*width)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
+				b.ReportMetric(float64(2*8*n*impl.TileHeight*width)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
 			})
 		}
 	}

@@ -35,26 +35,26 @@ var (
 	gatherArgs    = threads.NewLocal[PanelGather]()
 )
 
-// Pack packs a matrix into GEMM panels, as g describes.
-func (ks *Kernels) Pack(th *threads.Thread, g PanelGather) {
+// PackPanels packs a matrix into GEMM panels, as g describes.
+func (ks *Kernels) PackPanels(th *threads.Thread, g PanelGather) {
 	arg := gatherArgs.Of(th)
 	*arg = g
 	ks.gather(arg)
 	*arg = PanelGather{}
 }
 
-// GatherPanel packs the first channels of some pixels of m into one GEMM panel,
+// PackPixelsIntoPanel packs the first channels of some pixels of m into one GEMM panel,
 // dst. Each pixel becomes a row of panelWidth floats, padded with zeros.
 // panelWidth must be a multiple of 16.
-func (ks *Kernels) GatherPanel(th *threads.Thread, dst []float32, m tensor.Maps, pixels, channels, panelWidth int) {
+func (ks *Kernels) PackPixelsIntoPanel(th *threads.Thread, dst []float32, m tensor.Maps, pixels, channels, panelWidth int) {
 	if channels < panelWidth || pixels == 0 {
 		for p := range pixels {
-			tensor.PackRow(tensor.Plane(dst, p, panelWidth), m.V[p*m.Pitch:], channels, 1)
+			tensor.PackPaddedRow(tensor.NthSlice(dst, p, panelWidth), m.V[p*m.Pitch:], channels, 1)
 		}
 		return
 	}
-	ks.Pack(th, PanelGather{
-		Src: m.At(0, 0), SrcRow: uintptr(4 * m.Pitch), Dst: unsafe.Pointer(&dst[0]),
+	ks.PackPanels(th, PanelGather{
+		Src: m.Address(0, 0), SrcRow: uintptr(4 * m.Pitch), Dst: unsafe.Pointer(&dst[0]),
 		Rows: uintptr(pixels), Panels: 1, Width: uintptr(panelWidth / 16),
 	})
 }
@@ -66,7 +66,7 @@ type matrixKernels struct {
 	gather    func(g *PanelGather)
 	// trees holds the TreeTile micro-kernels, indexed by the tile's columns divided by 16, and by its
 	// rows.
-	trees [3][MaxRows + 1]func(t *TreeTile)
+	trees [3][MaxTileHeight + 1]func(t *TreeTile)
 }
 
 var matrixLoops = isa.Table[matrixKernels]{isa.Generic: genericMatrixKernels()}
@@ -74,7 +74,7 @@ var matrixLoops = isa.Table[matrixKernels]{isa.Generic: genericMatrixKernels()}
 func genericMatrixKernels() matrixKernels {
 	g := matrixKernels{transpose: genericTranspose, gather: genericGather}
 	for nv := 1; nv <= 2; nv++ {
-		for rows := 1; rows <= MaxRows; rows++ {
+		for rows := 1; rows <= MaxTileHeight; rows++ {
 			g.trees[nv][rows] = func(t *TreeTile) { genericTree(t, rows, 16*nv) }
 		}
 	}
@@ -84,7 +84,7 @@ func genericMatrixKernels() matrixKernels {
 func genericTranspose(m *matrices) {
 	for r := range 16 * m.rows {
 		for c := range 16 * m.columns {
-			*isa.At(m.dst, c*m.dstRow, int(r)) = *isa.At(m.src, r*m.srcRow, int(c))
+			*isa.Float32At(m.dst, c*m.dstRow, int(r)) = *isa.Float32At(m.src, r*m.srcRow, int(c))
 		}
 	}
 }
@@ -93,7 +93,7 @@ func genericGather(g *PanelGather) {
 	width := 16 * g.Width
 	for r := range g.Rows {
 		for c := range g.Panels * width {
-			*isa.At(g.Dst, c/width*g.DstPanel, int(r*width+c%width)) = *isa.At(g.Src, r*g.SrcRow, int(c))
+			*isa.Float32At(g.Dst, c/width*g.DstPanel, int(r*width+c%width)) = *isa.Float32At(g.Src, r*g.SrcRow, int(c))
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (ks *Kernels) TransposeTo(th *threads.Thread, rows, columns int, src []floa
 		}
 	default:
 		for c := range columns {
-			tensor.PackRow(dst[c*dstPitch:][:rows], src[c:], rows, srcPitch)
+			tensor.PackPaddedRow(dst[c*dstPitch:][:rows], src[c:], rows, srcPitch)
 		}
 	}
 }
@@ -146,40 +146,40 @@ func PackColumns(dst []float32, columns int, src []float32, pitch, rows int) {
 	}
 }
 
-// A TapSums is one panel of a convolution's weight gradient, in the layout in
+// A WeightGradientPanel is one panel of a convolution's weight gradient, in the layout in
 // which the micro-kernels compute it: [kernel tap][input channel][output
 // channel]. Only the first OutChannels columns of a row are valid.
-type TapSums struct {
-	V              []float32
-	Taps, Step     int
-	Channels       int
-	Width, Outputs int
+type WeightGradientPanel struct {
+	Sums                    []float32
+	NumTaps, TapStride      int
+	InChannels              int
+	PanelWidth, OutChannels int
 }
 
-// Write transposes the panel's weight gradients into PyTorch's layout,
+// WriteOIHW transposes the panel's weight gradients into PyTorch's layout,
 // gw[o·pitch+channel·kernelTaps+tap]. kernelTaps is the number of taps of the
 // complete convolution kernel. temp must have room for all taps of 16 channels,
 // or of all channels if there are fewer.
-func (s *TapSums) Write(th *threads.Thread, ks *Kernels, gw []float32, pitch, kernelTaps int, temp []float32) {
+func (s *WeightGradientPanel) WriteOIHW(th *threads.Thread, ks *Kernels, gw []float32, pitch, kernelTaps int, temp []float32) {
 	if kernelTaps == 1 {
-		ks.TransposeTo(th, s.Channels, s.Outputs, s.V, s.Width, gw, pitch)
+		ks.TransposeTo(th, s.InChannels, s.OutChannels, s.Sums, s.PanelWidth, gw, pitch)
 		return
 	}
 	group := 16
 	// If the weight gradient panel has only some of the kernel's taps,
 	// successive input channels are not contiguous in gw. The channels are
 	// then transposed one at a time.
-	if s.Taps < kernelTaps {
+	if s.NumTaps < kernelTaps {
 		group = 1
 	}
-	for c := 0; c < s.Channels; c += group {
-		n := min(group, s.Channels-c)
-		rows := temp[:n*s.Taps*s.Width]
-		ks.Pack(th, PanelGather{
-			Src: unsafe.Pointer(&s.V[c*s.Width]), SrcRow: uintptr(4 * s.Step),
-			Dst: unsafe.Pointer(&rows[0]), DstPanel: uintptr(4 * s.Taps * s.Width),
-			Rows: uintptr(s.Taps), Panels: uintptr(n), Width: uintptr(s.Width / 16),
+	for c := 0; c < s.InChannels; c += group {
+		n := min(group, s.InChannels-c)
+		rows := temp[:n*s.NumTaps*s.PanelWidth]
+		ks.PackPanels(th, PanelGather{
+			Src: unsafe.Pointer(&s.Sums[c*s.PanelWidth]), SrcRow: uintptr(4 * s.TapStride),
+			Dst: unsafe.Pointer(&rows[0]), DstPanel: uintptr(4 * s.NumTaps * s.PanelWidth),
+			Rows: uintptr(s.NumTaps), Panels: uintptr(n), Width: uintptr(s.PanelWidth / 16),
 		})
-		ks.TransposeTo(th, n*s.Taps, s.Outputs, rows, s.Width, gw[c*kernelTaps:], pitch)
+		ks.TransposeTo(th, n*s.NumTaps, s.OutChannels, rows, s.PanelWidth, gw[c*kernelTaps:], pitch)
 	}
 }

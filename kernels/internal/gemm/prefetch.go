@@ -25,81 +25,81 @@ type Prefetch struct {
 	remainingStrips   int     // number of prefetch strips that follow the current one
 }
 
-// IterationBytes is the unit in which micro-kernels prefetch: a pair of cache lines.
-const IterationBytes = 2 * floats.Alignment
+// PrefetchUnitBytes is the unit in which micro-kernels prefetch: a pair of cache lines.
+const PrefetchUnitBytes = 2 * floats.Alignment
 
 // maxPairs is the most pairs of cache lines that one loop iteration of a micro-kernel prefetches. Short
 // sums have few iterations, so each iteration must prefetch several pairs. internal/gen has the same
 // constant.
 const maxPairs = 4
 
-// Spread sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
+// SetRange sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
 // there are too few iterations, it prefetches only the beginning of v.
-func (f *Prefetch) Spread(v []float32, iterations int) {
+func (f *Prefetch) SetRange(v []float32, iterations int) {
 	f.at, f.remainingStrips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
 	f.end = f.at + uintptr(4*len(v))
-	f.step = uintptr(min(4*len(v)/iterations+1, maxPairs*IterationBytes))
-	f.more = (max(f.step, 2) - 2) / IterationBytes // the −2 compensates for step having been rounded up
+	f.step = uintptr(min(4*len(v)/iterations+1, maxPairs*PrefetchUnitBytes))
+	f.more = (max(f.step, 2) - 2) / PrefetchUnitBytes // the −2 compensates for step having been rounded up
 }
 
-// Maps sets the stream to prefetch the first channels of some pixels of m,
+// SetFeatureMaps sets the stream to prefetch the first channels of some pixels of m,
 // within the given number of micro-kernel loop iterations. If the channels are
 // a narrow window of wider feature maps, the stream skips the other channels,
 // and may finish sooner.
-func (f *Prefetch) Maps(m tensor.Maps, pixels, channels, iterations int) {
-	f.Spread(m.V[:(pixels-1)*m.Pitch+channels], iterations)
+func (f *Prefetch) SetFeatureMaps(m tensor.Maps, pixels, channels, iterations int) {
+	f.SetRange(m.V[:(pixels-1)*m.Pitch+channels], iterations)
 	if 4*channels < 3*m.Pitch {
-		pairs := split.Even(4*channels, IterationBytes).Parts
-		across := split.Even(pairs, min(split.Even(pairs*pixels, iterations).Parts, maxPairs))
-		f.step, f.more, f.stripStartAddress, f.remainingStrips = uintptr(4*m.Pitch), uintptr(across.Longest()-1), f.at, across.Parts-1
+		pairs := split.EvenPartition(4*channels, PrefetchUnitBytes).NumParts
+		across := split.EvenPartition(pairs, min(split.EvenPartition(pairs*pixels, iterations).NumParts, maxPairs))
+		f.step, f.more, f.stripStartAddress, f.remainingStrips = uintptr(4*m.Pitch), uintptr(across.MaxPartLength()-1), f.at, across.NumParts-1
 	}
 }
 
-// Renew starts the prefetch stream's next strip if the current strip is finished. Call it between calls
+// AdvanceIfStripDone starts the prefetch stream's next strip if the current strip is finished. Call it between calls
 // of micro-kernels.
-func (f *Prefetch) Renew() {
+func (f *Prefetch) AdvanceIfStripDone() {
 	if f.remainingStrips > 0 && f.at >= f.end {
 		f.remainingStrips--
-		f.stripStartAddress += (1 + f.more) * IterationBytes
+		f.stripStartAddress += (1 + f.more) * PrefetchUnitBytes
 		f.at = f.stripStartAddress
 	}
 }
 
-// Iterations returns how many iterations the unrolled loop of a row-major or column-major micro-kernel
+// PrefetchIterations returns how many iterations the unrolled loop of a row-major or column-major micro-kernel
 // makes for a segment of k products. Each iteration can prefetch, and takes about 50 cycles.
-func (ks *Kernels) Iterations(k int) int {
+func (ks *Kernels) PrefetchIterations(k int) int {
 	if ks.kUnrollFactor == 8 {
 		return (k + 7) / 8
 	}
 	return (k + 3) / 4
 }
 
-// A FetchQueue holds a second memory range for each of a Tile's two prefetch streams. A stream continues
+// A PrefetchQueue holds a second memory range for each of a Tile's two prefetch streams. A stream continues
 // with that range when it has finished its first one.
-type FetchQueue struct{ pending [2]Prefetch }
+type PrefetchQueue struct{ pending [2]Prefetch }
 
-// Fetch sets one of t's prefetch streams to load the strip s (a range of pixels
+// ScheduleStrip sets one of t's prefetch streams to load the strip s (a range of pixels
 // and channels) of the feature maps first, and then the same strip of the
 // feature maps second. It spreads both over the given number of loop
 // iterations. The strip and either of the maps may be empty.
-func (q *FetchQueue) Fetch(t *Tile, stream int, first, second tensor.Maps, s strips.Strip, iterations int) {
+func (q *PrefetchQueue) ScheduleStrip(t *Tile, stream int, first, second tensor.Maps, s strips.Strip, iterations int) {
 	t.Fetch[stream], q.pending[stream] = Prefetch{}, Prefetch{}
-	if s.Pixels <= 0 || first.V == nil {
+	if s.NumPixels <= 0 || first.V == nil {
 		return
 	}
 	if second.V != nil {
 		iterations = (iterations + 1) / 2
-		q.pending[stream].Maps(second.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
+		q.pending[stream].SetFeatureMaps(second.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
 	}
-	t.Fetch[stream].Maps(first.From(s.Pixel).Window(s.Channel), s.Pixels, s.Channels, iterations)
+	t.Fetch[stream].SetFeatureMaps(first.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
 }
 
 // AdvanceFinishedStreams moves each finished prefetch stream of t on to its next strip, or to its queued range. Call it
 // between calls of micro-kernels. q may be nil.
-func (q *FetchQueue) AdvanceFinishedStreams(t *Tile) {
+func (q *PrefetchQueue) AdvanceFinishedStreams(t *Tile) {
 	for i := range t.Fetch {
 		f := &t.Fetch[i]
-		f.Renew()
+		f.AdvanceIfStripDone()
 		if f.at >= f.end && q != nil && q.pending[i].end != 0 {
 			*f, q.pending[i] = q.pending[i], Prefetch{}
 		}

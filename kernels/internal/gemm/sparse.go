@@ -20,14 +20,14 @@ import (
 // cores that run one hardware thread, because the operands must stay in the L1 cache.
 
 const (
-	// SparseDepth is how many steps of k a sparse micro-kernel handles in one call: one for each bit of a
+	// SparseKStepsPerCall is how many steps of k a sparse micro-kernel handles in one call: one for each bit of a
 	// row's non-zero mask. That many rows of B stay in the L1 cache.
-	SparseDepth = 64
+	SparseKStepsPerCall = 64
 	// maxSparsePanels is the most panels of columns that a sparse micro-kernel accumulates at a time. The
 	// number of vector registers limits it.
 	maxSparsePanels = 6
-	// SparseAhead is the prefetch distance of the sparse micro-kernels, in rows of A.
-	SparseAhead = 3
+	// SparsePrefetchDistanceRows is the prefetch distance of the sparse micro-kernels, in rows of A.
+	SparsePrefetchDistanceRows = 3
 )
 
 // SparseRows is the argument of a sparse micro-kernel, which loops over tiles of one row and several
@@ -93,25 +93,25 @@ var (
 // panels. The entries for few panels are nil, because the FMA latency would limit such a micro-kernel.
 type SparseKernelTable [maxSparsePanels + 1]func(s *SparseRows)
 
-// Spans divides the packed panels of the given number of output columns into ranges that each fit one
+// SparsePanelGroups divides the packed panels of the given number of output columns into ranges that each fit one
 // sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle these outputs.
-func (ks *Kernels) Spans(outputs int) split.Partition {
-	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanel != ks.Cols || outputs%ks.Cols != 0 {
+func (ks *Kernels) SparsePanelGroups(outputs int) split.Partition {
+	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanel != ks.TileWidth || outputs%ks.TileWidth != 0 {
 		return split.Partition{}
 	}
 	widest := maxSparsePanels
 	for ks.SparseRows[widest] == nil {
 		widest--
 	}
-	spans := split.Even(outputs/ks.Cols, widest)
-	if ks.SparseRows[spans.N/spans.Parts] == nil {
+	spans := split.EvenPartition(outputs/ks.TileWidth, widest)
+	if ks.SparseRows[spans.NumItems/spans.NumParts] == nil {
 		return split.Partition{}
 	}
 	return spans
 }
 
-// Finite reports whether the n floats at v include no infinity and no NaN. n must be a multiple of 16.
-func (ks *Kernels) Finite(th *threads.Thread, v unsafe.Pointer, n int) bool {
+// AllFinite reports whether the n floats at v include no infinity and no NaN. n must be a multiple of 16.
+func (ks *Kernels) AllFinite(th *threads.Thread, v unsafe.Pointer, n int) bool {
 	m := scanArgs.Of(th)
 	*m = MaskScan{X: v, Groups: uintptr(n / 16)}
 	ks.FindInfinite(m)
@@ -119,9 +119,9 @@ func (ks *Kernels) Finite(th *threads.Thread, v unsafe.Pointer, n int) bool {
 	return m.Infinite == 0
 }
 
-// SkipsZeros samples the input x, and reports whether x has enough zeros for the sparse micro-kernels to
+// ShouldSkipZeros samples the input x, and reports whether x has enough zeros for the sparse micro-kernels to
 // be faster than the dense ones. channels must be a multiple of 16.
-func (ks *Kernels) SkipsZeros(th *threads.Thread, x *strips.Input, pixels, channels int) bool {
+func (ks *Kernels) ShouldSkipZeros(th *threads.Thread, x *strips.Input, pixels, channels int) bool {
 	const samples = 16
 	sample, nonZeros := sparsitySampleBuffers.Of(th), 0
 	for n := range uint32(samples) {
@@ -130,28 +130,28 @@ func (ks *Kernels) SkipsZeros(th *threads.Thread, x *strips.Input, pixels, chann
 		// without a random generator.
 		group := int(uint64(n*0x9e3779b9) * uint64(channels/16) >> 32)
 		pixel := int(uint64((n+1)*0x6a09e667) * uint64(pixels) >> 32)
-		x.Load(th, tensor.Maps{V: sample[:], Pitch: 16}, strips.Strip{Pixel: pixel, Pixels: 1, Channel: 16 * group, Channels: 16})
+		x.LoadStrip(th, tensor.Maps{V: sample[:], Pitch: 16}, strips.Strip{FirstPixel: pixel, NumPixels: 1, FirstChannel: 16 * group, NumChannels: 16})
 		for _, v := range sample {
-			nonZeros += int(isa.Flag(v != 0))
+			nonZeros += int(isa.BoolToUintptr(v != 0))
 		}
 	}
 	return 100*nonZeros <= ks.SparseMaxNonZeroPercent*16*samples
 }
 
-// Chunk prepares the sparse micro-kernel's argument s to add the products for k
+// SetKRange prepares the sparse micro-kernel's argument s to add the products for k
 // in [first, end). With startFromZero, the sums start at +0. Otherwise they
 // continue from carry. The method clears the tile's output and epilogue, so
 // that the unfinished sums are stored in carry.
-func (s *SparseRows) Chunk(first, end int, startFromZero bool, carry *float32) {
+func (s *SparseRows) SetKRange(first, end int, startFromZero bool, carry *float32) {
 	t := &s.Tile
-	s.All, s.Continues, s.Carry = (1<<end-1)&^(1<<first-1), isa.Flag(!startFromZero), unsafe.Pointer(carry)
-	t.C, t.Init, t.InitRow, t.Shortcut, t.ShortcutRow, t.Low, t.High = nil, nil, 0, nil, 0, tensor.NoLow, 0
+	s.All, s.Continues, s.Carry = (1<<end-1)&^(1<<first-1), isa.BoolToUintptr(!startFromZero), unsafe.Pointer(carry)
+	t.C, t.Init, t.InitRow, t.Shortcut, t.ShortcutRow, t.Low, t.High = nil, nil, 0, nil, 0, tensor.NoClampMin, 0
 }
 
 // Run computes numRows rows with a sparse micro-kernel. Each row counts as one
 // prefetch iteration. Run advances finished prefetch streams between the calls
 // of the micro-kernel. queue may be nil.
-func (s *SparseRows) Run(kernel func(*SparseRows), numRows, columns int, queue *FetchQueue) {
+func (s *SparseRows) Run(kernel func(*SparseRows), numRows, columns int, queue *PrefetchQueue) {
 	for t := &s.Tile; ; {
 		rows := t.tilesUntilPrefetchRenewal(numRows, 1, queue)
 		s.Rows = uintptr(rows)

@@ -25,7 +25,7 @@ type tileCase struct {
 }
 
 // run computes the case with f and returns C with what lies around it.
-func (c tileCase) run(f Micro) []float32 {
+func (c tileCase) run(f MicroKernel) []float32 {
 	z := kerneltest.Noise(c.seed)
 	k := c.k*c.segs + c.skip*c.segs
 	rows := c.rows * (1 + c.below)
@@ -35,7 +35,7 @@ func (c tileCase) run(f Micro) []float32 {
 		A: unsafe.Pointer(&a[0]), ARow: uintptr(4 * k), AStep: uintptr(4 * c.rows), ASeg: uintptr(4 * c.skip),
 		B: unsafe.Pointer(&b[0]), BStep: uintptr(4 * (c.cols + 3)), BSeg: uintptr(4 * c.skip * (c.cols + 3)),
 		C: unsafe.Pointer(&out[0]), CRow: uintptr(4 * (c.cols + 5)),
-		K: uintptr(c.k), Segs: uintptr(c.segs), Low: tensor.NoLow, below: uintptr(c.below), Present: uintptr(c.present),
+		K: uintptr(c.k), Segs: uintptr(c.segs), Low: tensor.NoClampMin, below: uintptr(c.below), Present: uintptr(c.present),
 	}
 	if c.columns {
 		t.ASeg *= uintptr(c.rows)
@@ -60,7 +60,7 @@ func (c tileCase) run(f Micro) []float32 {
 }
 
 func TestTiles(t *testing.T) {
-	kerneltest.EachAssembly(t, func(t *testing.T) {
+	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 		checkTiles(t, &Active().TileRows, &KernelsByISA[isa.Generic].TileRows, false, true, 16)
 		checkTiles(t, &Active().TileLongRows, &KernelsByISA[isa.Generic].TileLongRows, false, false, 1)
 		checkTiles(t, &Active().TileHalves, &KernelsByISA[isa.Generic].TileHalves, false, true, 8)
@@ -84,7 +84,7 @@ func checkTiles(t *testing.T, fast, slow *microKernelTable, columns, fuses bool,
 				if (i+rows)%2 == 0 {
 					c.present = (i + rows/2) % endings
 				}
-				kerneltest.SameBits(t, fmt.Sprintf("%+v", c), c.run(f), c.run(slow[groups][rows]))
+				kerneltest.AssertSameBits(t, fmt.Sprintf("%+v", c), c.run(f), c.run(slow[groups][rows]))
 			}
 		}
 	}
@@ -94,11 +94,11 @@ func checkTiles(t *testing.T, fast, slow *microKernelTable, columns, fuses bool,
 func TestPrefetchEndsWithItsIterations(t *testing.T) {
 	const k, calls = 21, 5
 	a, c := floats.Aligned(k), floats.Aligned(16)
-	kerneltest.EachAssembly(t, func(t *testing.T) {
-		later := floats.Aligned(calls*Active().Iterations(k)*3*IterationBytes/4 - 1) // three pairs of lines in an iteration
+	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
+		later := floats.Aligned(calls*Active().PrefetchIterations(k)*3*PrefetchUnitBytes/4 - 1) // three pairs of lines in an iteration
 		arg := Tile{A: unsafe.Pointer(&a[0]), B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), K: k, Segs: 1}
 		f := &arg.Fetch[1]
-		f.Spread(later, calls*Active().Iterations(k))
+		f.SetRange(later, calls*Active().PrefetchIterations(k))
 		for call := 1; call <= calls; call++ {
 			Active().TileRows[1][1](&arg)
 			if done := f.at >= f.end; done != (call == calls) {
@@ -111,19 +111,19 @@ func TestPrefetchEndsWithItsIterations(t *testing.T) {
 // A run of tiles must not leave the second maps of a prefetch waiting behind the first.
 func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 	const k, tiles = 16, 12
-	kerneltest.EachAssembly(t, func(t *testing.T) {
+	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 		a, c := floats.Aligned(tiles*k), floats.Aligned(tiles*16)
 		arg := Tile{A: unsafe.Pointer(&a[0]), ARow: 4 * k, B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), CRow: 4 * 16, K: k, Segs: 1}
-		var queue FetchQueue
+		var queue PrefetchQueue
 		m := tensor.Maps{V: floats.Aligned(64 * 16), Pitch: 16}
-		queue.Fetch(&arg, 0, m, m, strips.Strip{Pixel: 0, Pixels: 64, Channel: 0, Channels: 16}, tiles*Active().Iterations(k))
-		if n := arg.Run(Active(), Active().TileRows[1][1], tiles, &queue); n != tiles/2 {
+		queue.ScheduleStrip(&arg, 0, m, m, strips.Strip{FirstPixel: 0, NumPixels: 64, FirstChannel: 0, NumChannels: 16}, tiles*Active().PrefetchIterations(k))
+		if n := arg.RunTiles(Active(), Active().TileRows[1][1], tiles, &queue); n != tiles/2 {
 			t.Errorf("the first maps are fetched in %d tiles, want %d", n, tiles/2)
 		}
 		if f := arg.Fetch[0]; f.at >= f.end {
 			t.Error("the prefetch has not gone on to the second maps")
 		}
-		if n := arg.Run(Active(), Active().TileRows[1][1], tiles/2+1, &queue); n != tiles/2+1 {
+		if n := arg.RunTiles(Active(), Active().TileRows[1][1], tiles/2+1, &queue); n != tiles/2+1 {
 			t.Errorf("with no maps waiting, a run has %d tiles, want all %d", n, tiles/2+1)
 		}
 	})
@@ -134,20 +134,20 @@ func BenchmarkTiles(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
 		impl := &KernelsByISA[set]
 		for form, table := range []*microKernelTable{&impl.TileRows, &impl.TileColumns} {
-			for _, rows := range []int{impl.Rows, (impl.Rows + 1) / 2, 3, 1} {
-				b.Run(fmt.Sprintf("%s/%s/%dx%d", set, []string{"rows", "columns"}[form], rows, impl.Cols), func(b *testing.B) {
+			for _, rows := range []int{impl.TileHeight, (impl.TileHeight + 1) / 2, 3, 1} {
+				b.Run(fmt.Sprintf("%s/%s/%dx%d", set, []string{"rows", "columns"}[form], rows, impl.TileWidth), func(b *testing.B) {
 					const k = 128
-					x, y, z := floats.Aligned(MaxRows*k), floats.Aligned(impl.Cols*k), floats.Aligned(MaxRows*impl.Cols)
+					x, y, z := floats.Aligned(MaxTileHeight*k), floats.Aligned(impl.TileWidth*k), floats.Aligned(MaxTileHeight*impl.TileWidth)
 					t := Tile{
 						A: unsafe.Pointer(&x[0]), ARow: 4 * k, AStep: uintptr(4 * rows),
-						B: unsafe.Pointer(&y[0]), BStep: uintptr(4 * impl.Cols),
-						C: unsafe.Pointer(&z[0]), CRow: uintptr(4 * impl.Cols), K: k, Segs: 1, Low: tensor.NoLow,
+						B: unsafe.Pointer(&y[0]), BStep: uintptr(4 * impl.TileWidth),
+						C: unsafe.Pointer(&z[0]), CRow: uintptr(4 * impl.TileWidth), K: k, Segs: 1, Low: tensor.NoClampMin,
 					}
-					f := table[impl.Cols/16][rows]
+					f := table[impl.TileWidth/16][rows]
 					for b.Loop() {
 						f(&t)
 					}
-					b.ReportMetric(float64(2*k*rows*impl.Cols)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
+					b.ReportMetric(float64(2*k*rows*impl.TileWidth)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
 				})
 			}
 		}

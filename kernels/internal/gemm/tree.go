@@ -48,7 +48,9 @@ type TreeLeaf struct {
 }
 
 // TreeStackFloats returns the size of TreeTile.Stack for micro-batches with the boundaries cuts.
-func TreeStackFloats(cuts []int, ks *Kernels) int { return split.StackDepth(cuts) * ks.Rows * ks.Cols }
+func TreeStackFloats(cuts []int, ks *Kernels) int {
+	return split.MaxTreeStackDepth(cuts) * ks.TileHeight * ks.TileWidth
+}
 
 // SummationTreeLeaves returns the leaves for a sum over the examples of all micro-batches, and reuses the memory
 // of dst. Each leaf is a K block of examples. The K blocks of a micro-batch are added in order, and the
@@ -56,10 +58,10 @@ func TreeStackFloats(cuts []int, ks *Kernels) int { return split.StackDepth(cuts
 func SummationTreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 	dst = dst[:0]
 	for m, high := range cuts[1:] {
-		for n := cuts[m]; n < high; n += split.Piece {
-			dst = append(dst, TreeLeaf{k: uintptr(min(split.Piece, high-n)), additions: isa.Flag(n > cuts[m])})
+		for n := cuts[m]; n < high; n += split.MaxKBlockSize {
+			dst = append(dst, TreeLeaf{k: uintptr(min(split.MaxKBlockSize, high-n)), additions: isa.BoolToUintptr(n > cuts[m])})
 		}
-		if _, n := split.TreeStep(cuts, m); cuts[m] < high {
+		if _, n := split.TreeSumStackStep(cuts, m); cuts[m] < high {
 			dst[len(dst)-1].additions += uintptr(n)
 		}
 	}
@@ -69,12 +71,12 @@ func SummationTreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 // TreeTileRows returns the preferred height of a TreeTile. With AVX-512, tiles of this height have half
 // the columns of the largest tile. That leaves registers for the sums of a second leaf, which then need
 // no stack.
-func (ks *Kernels) TreeTileRows() int { return min(ks.Rows, 8) }
+func (ks *Kernels) TreeTileRows() int { return min(ks.TileHeight, 8) }
 
 // RunTreeTile computes rows × columns elements of a weight gradient with the TreeTile micro-kernels.
 // columns must be a multiple of 16. RunTreeTile modifies t.
 func (ks *Kernels) RunTreeTile(t *TreeTile, rows, columns int) {
-	wide := ks.Cols / 16
+	wide := ks.TileWidth / 16
 	if rows > 4 && rows <= ks.TreeTileRows() { // with fewer rows, a narrow tile would stall on the FMA latency
 		wide = 1
 	}
@@ -96,7 +98,7 @@ func genericTree(t *TreeTile, rows, columns int) {
 	leaves := unsafe.Slice((*TreeLeaf)(t.Leaves), t.Count)
 	for r := range rows {
 		for j := range columns * int(t.groups) {
-			*isa.At(t.C, uintptr(r)*t.CRow, j) = t.computeElement(leaves, r, j)
+			*isa.Float32At(t.C, uintptr(r)*t.CRow, j) = t.computeElement(leaves, r, j)
 		}
 	}
 }
@@ -107,16 +109,16 @@ func (t *TreeTile) computeElement(leaves []TreeLeaf, r, j int) (sum float32) {
 	var k, depth uintptr
 	for i, leaf := range leaves {
 		if i > 0 {
-			*isa.At(t.Stack, 4*depth, 0) = sum
+			*isa.Float32At(t.Stack, 4*depth, 0) = sum
 			depth++
 		}
 		sum = 0
 		for end := k + leaf.k; k < end; k++ {
-			sum = isa.FMA(*isa.At(t.A, k*t.AStep, r), *isa.At(t.B, k*t.BStep, j), sum)
+			sum = isa.FMA(*isa.Float32At(t.A, k*t.AStep, r), *isa.Float32At(t.B, k*t.BStep, j), sum)
 		}
 		for range leaf.additions {
 			depth--
-			sum = *isa.At(t.Stack, 4*depth, 0) + sum
+			sum = *isa.Float32At(t.Stack, 4*depth, 0) + sum
 		}
 	}
 	return sum

@@ -24,7 +24,7 @@ func emitElementwiseKernels(w *groupWriter) {
 	emitAt("1", "ReLUBackward", "xgy", 4, (*elementwiseKernel).setupReLUBackward)
 	for _, f := range expActivations {
 		// The index in the dispatch table must match
-		// elementwise.Activation.Forward.
+		// elementwise.Activation.ForwardOp.
 		index := "2 * (" + f.name + " - ReLU)"
 		emitAt(index, f.name, "xy", 4, func(k *elementwiseKernel) func(u int) { return k.setupActivation(&f, 4) })
 		emitAt(index+" + 1", f.name+"Backward", "xgy", 2, func(k *elementwiseKernel) func(u int) { return k.setupActivationBackward(&f) })

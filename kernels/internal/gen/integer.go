@@ -5,7 +5,7 @@ package main
 import "fmt"
 
 // emitInt16GEMMKernels emits the GEMM micro-kernels for operands that are
-// quantised to 16-bit integers (see gemm.Integers). These micro-kernels do not
+// quantised to 16-bit integers (see gemm.ActiveInt16Kernels). These micro-kernels do not
 // need VNNI.
 func emitInt16GEMMKernels(w *groupWriter) { emitInt16GEMMVariant(w, "integer", false) }
 

@@ -6,7 +6,7 @@ import "math/bits"
 
 // maxPoolingTermsPerPartialSum is the number of terms after which average
 // pooling starts a new partial sum, to limit the rounding error. It must equal
-// split.Piece, the size of a K block.
+// split.MaxKBlockSize, the size of a K block.
 const maxPoolingTermsPerPartialSum = 256
 
 // emitPoolingKernels emits the forward and backward kernels of max and average

@@ -7,10 +7,10 @@ import "fmt"
 const (
 	// sparseKStepsPerCall is how many steps of k a sparse GEMM micro-kernel
 	// handles in one call: one for each bit of a row's non-zero mask. It must
-	// equal gemm.SparseDepth.
+	// equal gemm.SparseKStepsPerCall.
 	sparseKStepsPerCall = 64
 	// sparsePrefetchDistanceRows is how many rows ahead a sparse GEMM
-	// micro-kernel prefetches its output. It must equal gemm.SparseAhead.
+	// micro-kernel prefetches its output. It must equal gemm.SparsePrefetchDistanceRows.
 	sparsePrefetchDistanceRows = 3
 )
 

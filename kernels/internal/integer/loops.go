@@ -62,8 +62,8 @@ type rounding struct {
 }
 
 // elementGroup returns the i-th group of 16 consecutive elements in a source row.
-func (a *rounding) elementGroup(row, i uintptr) *[tensor.VectorGroup]float32 {
-	return (*[tensor.VectorGroup]float32)(unsafe.Add(a.src, int(row*a.srcStep+64*i+i/a.groups*a.gap)))
+func (a *rounding) elementGroup(row, i uintptr) *[tensor.MaxVectorFloats]float32 {
+	return (*[tensor.MaxVectorFloats]float32)(unsafe.Add(a.src, int(row*a.srcStep+64*i+i/a.groups*a.gap)))
 }
 
 func (a *rounding) measureRows() {
@@ -76,7 +76,7 @@ func (a *rounding) measureRows() {
 		}
 		a.squares[row] = squares.Total()
 	}
-	a.computeScales(tensor.Round16(int(a.n)))
+	a.computeScales(tensor.RoundUp16(int(a.n)))
 }
 
 // computeScales derives the quantisation and dequantisation scales of n vectors from their sums of
@@ -86,7 +86,7 @@ func (a *rounding) computeScales(n int) {
 	for i, squares := range a.squares[:n] {
 		length := float32(math.Sqrt(float64(squares + a.leastSquares)))
 		a.scales[i], a.units[i] = a.radius/length, length/a.radius
-		a.regular += float32(isa.Flag(isSquaredNormInRange(squares)))
+		a.regular += float32(isa.BoolToUintptr(isSquaredNormInRange(squares)))
 	}
 }
 
@@ -95,13 +95,13 @@ func quantiseValue(v, scale float32) int16 { return int16(math.RoundToEven(float
 func (a *rounding) roundRows() {
 	groups := a.runs * a.groups
 	for row := range a.n {
-		dst := unsafe.Slice((*[tensor.VectorGroup]int16)(unsafe.Add(a.dst, row*a.dstStep)), groups)
+		dst := unsafe.Slice((*[tensor.MaxVectorFloats]int16)(unsafe.Add(a.dst, row*a.dstStep)), groups)
 		for i := range groups {
 			for lane, v := range a.elementGroup(row, i) {
 				dst[i][lane] = quantiseValue(v, a.scales[row])
 			}
 		}
-		*isa.At(a.dst, row*a.dstStep+32*groups, 0) = a.units[row]
+		*isa.Float32At(a.dst, row*a.dstStep+32*groups, 0) = a.units[row]
 	}
 }
 
@@ -117,7 +117,7 @@ func (a *rounding) measureColumns(n int) {
 		var squares [2]float32
 		empty := true
 		for i, offset := range a.elementOffsets() {
-			v := *isa.At(a.src, offset, j)
+			v := *isa.Float32At(a.src, offset, j)
 			squares[i%2], empty = isa.FMA(v, v, squares[i%2]), empty && v == 0
 		}
 		a.squares[j] = squares[0] + squares[1]
@@ -134,10 +134,10 @@ func (a *rounding) roundColumns(n int) {
 		for k := range pairs {
 			var pair [2]int16
 			for i, offset := range offsets[2*k : min(int(2*k+2), len(offsets))] {
-				pair[i] = quantiseValue(*isa.At(a.src, offset, j), a.scales[j])
+				pair[i] = quantiseValue(*isa.Float32At(a.src, offset, j), a.scales[j])
 			}
-			*(*[2]int16)(unsafe.Pointer(isa.At(a.dst, k*a.dstStep, j))) = pair
+			*(*[2]int16)(unsafe.Pointer(isa.Float32At(a.dst, k*a.dstStep, j))) = pair
 		}
-		*isa.At(a.dst, pairs*a.dstStep, j) = a.units[j]
+		*isa.Float32At(a.dst, pairs*a.dstStep, j) = a.units[j]
 	}
 }

@@ -34,7 +34,7 @@ const maxBandFloats = 1 << 20
 // convolution. The direct convolution skips some zero padding, so it computes
 // only computedProductsPercent percent of the products.
 func NewImageBandConvolution(s tensor.Conv, backward bool, computedProductsPercent int) *ImageBandConvolution {
-	if s.Weights() > maxBandFloats || floatsPerOutputRow(s) > maxBandFloats {
+	if s.NumWeights() > maxBandFloats || floatsPerOutputRow(s) > maxBandFloats {
 		return nil
 	}
 	plain := newForwardGeometry(s)
@@ -70,7 +70,7 @@ func (d *passGeometry) outputRowCost() int {
 // weights, which is amortised over a few examples.
 func (d *passGeometry) bandOverheadCost() int {
 	const callCost, examples = 400, 16
-	in := d.rows.ceilDivOutStride(d.rows.inStride * d.columns.paddedInSize * split.Even(d.groupsPerBundle*d.groupInChannels, d.kernels.Lanes).Parts)
+	in := d.rows.ceilDivOutStride(d.rows.inStride * d.columns.paddedInSize * split.EvenPartition(d.groupsPerBundle*d.groupInChannels, d.kernels.Lanes).NumParts)
 	out := d.columns.outSize * (d.outputVectorsPerBundle() + 1)
 	return d.groupsPerBundle*(shuffleStepCost*(in+out)+callCost) + 16*d.packedWeightFloats(d.groupsPerBundle)/(examples*d.rows.outSize)
 }
@@ -137,7 +137,7 @@ func newBandLayout(channels, numBands, bandStride, width, align int) channelLayo
 // bands. The first band begins at firstColumn, which is negative if it begins
 // in the zero padding.
 func (cl *channelLayout) loadBands(ts *threadState, dst []float32, x *strips.Input, row strips.Strip, firstColumn int) {
-	x.LoadRow(ts.thread, ts.stagingBuffer[:cl.maxStagedFloats], row, firstColumn)
+	x.LoadPaddedRow(ts.thread, ts.stagingBuffer[:cl.maxStagedFloats], row, firstColumn)
 	cl.interleave.run(&ts.shuffleArgs, tensor.Maps{V: dst, Pitch: cl.pitch}, tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}, cl.bands.bandWidthPixels)
 }
 
@@ -146,7 +146,7 @@ func (cl *channelLayout) loadBands(ts *threadState, dst []float32, x *strips.Inp
 func (cl *channelLayout) storeBands(ts *threadState, m tensor.Maps, src []float32, row strips.Strip) {
 	buffer := tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}
 	for band := range cl.bands.deinterleaveByBand {
-		cl.bands.deinterleaveByBand[band].run(&ts.shuffleArgs, buffer.From(band*cl.bands.bandStridePixels), tensor.Maps{V: src, Pitch: cl.pitch}, cl.bands.bandWidthPixels)
+		cl.bands.deinterleaveByBand[band].run(&ts.shuffleArgs, buffer.FromPixel(band*cl.bands.bandStridePixels), tensor.Maps{V: src, Pitch: cl.pitch}, cl.bands.bandWidthPixels)
 	}
-	elementwise.Copy(ts.thread, row.Pixels, cl.numChannels, buffer, m.From(row.Pixel))
+	elementwise.CopyMapsOnThread(ts.thread, row.NumPixels, cl.numChannels, buffer, m.FromPixel(row.FirstPixel))
 }

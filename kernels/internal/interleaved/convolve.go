@@ -30,15 +30,15 @@ type convolutionJob struct {
 func (j *convolutionJob) run(p *threads.Pool, examples int) {
 	if widest := j.passes[0]; examples > 0 {
 		rows := examples * widest.rows.outSize
-		j.rowsPerBlock, j.rowPartition = min(widest.outputRowsPerBlock(), rows), split.Partition{N: rows, Parts: 1}
+		j.rowsPerBlock, j.rowPartition = min(widest.outputRowsPerBlock(), rows), split.Partition{NumItems: rows, NumParts: 1}
 		if p.Threads() > 1 {
-			j.rowPartition.Parts = p.Parts(len(j.passes), min(rows, max(p.Threads(), rows/j.rowsPerBlock)))
+			j.rowPartition.NumParts = p.Parts(len(j.passes), min(rows, max(p.Threads(), rows/j.rowsPerBlock)))
 		}
 		j.scratchFloats = stagingBufferFloats(widest) + widest.taskScratchFloats(j.rowsPerBlock)
 		reserveScratch(p, j.scratchFloats, j.rowsPerBlock*widest.columns.outSize)
-		p.Run(len(j.y.Samples)*len(j.passes), (*samplePixelsJob)(j))
-		j.y.Begin()
-		p.Run(j.rowPartition.Parts*len(j.passes), j)
+		p.Run(len(j.y.SamplePixels)*len(j.passes), (*samplePixelsJob)(j))
+		j.y.ReportSamplesWritten()
+		p.Run(j.rowPartition.NumParts*len(j.passes), j)
 	}
 	*j = convolutionJob{}
 }
@@ -46,26 +46,26 @@ func (j *convolutionJob) run(p *threads.Pool, examples int) {
 func (j *convolutionJob) Do(th *threads.Thread, task int) {
 	ts := beginTask(th, j.scratchFloats, j.passes[0])
 	defer ts.clearPointers()
-	s := j.passes[task/j.rowPartition.Parts].newTask(ts, j.rowsPerBlock, &j.x, j.epilogue, j.y.Maps)
-	first, rows := j.rowPartition.Part(task % j.rowPartition.Parts)
+	s := j.passes[task/j.rowPartition.NumParts].newTask(ts, j.rowsPerBlock, &j.x, j.epilogue, j.y.Maps)
+	first, rows := j.rowPartition.Part(task % j.rowPartition.NumParts)
 	for low, end := first, first+rows; low < end; low += j.rowsPerBlock {
 		high := min(low+j.rowsPerBlock, end)
 		iterations := s.prefetchIterations(high - low)
-		ts.prefetchQueue.Fetch(&ts.tile.Tile, 0, j.x.Maps, j.x.Second, s.newInputsFor(high, min(high+j.rowsPerBlock, end)), iterations)
-		ts.prefetchQueue.Fetch(&ts.tile.Tile, 1, j.y.Maps, j.y.Read, s.outputStrip(low, high), iterations)
+		ts.prefetchQueue.ScheduleStrip(&ts.tile.Tile, 0, j.x.Maps, j.x.SecondOperand, s.newInputsFor(high, min(high+j.rowsPerBlock, end)), iterations)
+		ts.prefetchQueue.ScheduleStrip(&ts.tile.Tile, 1, j.y.Maps, j.y.ListenerOperand, s.outputStrip(low, high), iterations)
 		s.computeRows(ts, low, high, j.y.Listener)
 	}
 }
 
 // A samplePixelsJob computes in advance the few output pixels that the output's
-// listener needs first (strips.Sink.Samples). Each task computes the image row
+// listener needs first (strips.Sink.SamplePixels). Each task computes the image row
 // of one such pixel, for one slab of the groups.
 type samplePixelsJob convolutionJob
 
 func (j *samplePixelsJob) Do(th *threads.Thread, task int) {
 	p, i := j.passes[task%len(j.passes)], task/len(j.passes)
-	row := j.y.Samples[i] / p.columns.fullOutSize
-	if i > 0 && j.y.Samples[i-1]/p.columns.fullOutSize == row {
+	row := j.y.SamplePixels[i] / p.columns.fullOutSize
+	if i > 0 && j.y.SamplePixels[i-1]/p.columns.fullOutSize == row {
 		return
 	}
 	ts := beginTask(th, j.scratchFloats, j.passes[0])
@@ -119,7 +119,7 @@ func (p *slabPass) outputStrip(firstRow, endRow int) strips.Strip {
 // make for the given number of output rows. Each iteration can issue a
 // prefetch.
 func (p *slabPass) prefetchIterations(outputRows int) int {
-	return p.numBundles * p.panels.Parts * p.kernels.Iterations(p.rows.ceilDivOutStride(outputRows)*p.columns.ceilDivOutStride(p.columns.outSize), p.weightsPerOutput())
+	return p.numBundles * p.panels.NumTiles * p.kernels.PrefetchIterations(p.rows.ceilDivOutStride(outputRows)*p.columns.ceilDivOutStride(p.columns.outSize), p.weightsPerOutput())
 }
 
 // targetOutputStripFloats is about how many output floats are stored before the
@@ -132,7 +132,7 @@ const targetOutputStripFloats = 2 << 10
 // nil.
 func (s *convolutionTask) computeRows(ts *threadState, firstRow, endRow int, listener strips.Listener) {
 	s.slideInputWindow(ts, &s.window, s.x, firstRow, endRow)
-	if s.Add {
+	if s.Accumulate {
 		s.loadExistingOutputs(ts, firstRow, endRow)
 	} else if !s.rows.coversAllOutputs() || !s.columns.coversAllOutputs() {
 		clear(s.blockOutputs[:(endRow-firstRow)*s.columns.outSize*s.outLayout.pitch])
@@ -151,7 +151,7 @@ func (s *convolutionTask) computeRows(ts *threadState, firstRow, endRow int, lis
 func (s *convolutionTask) loadExistingOutputs(ts *threadState, firstRow, endRow int) {
 	y, block := strips.Input{Maps: s.y}, s.outputStrip(firstRow, endRow)
 	if s.outLayout.bands == nil {
-		s.outLayout.loadInterleaved(ts, s.blockOutputs, &y, block.Pixel, block.Pixels)
+		s.outLayout.loadInterleaved(ts, s.blockOutputs, &y, block.FirstPixel, block.NumPixels)
 		return
 	}
 	for row := firstRow; row < endRow; row++ {
@@ -168,14 +168,14 @@ func (s *convolutionTask) storeOutputs(ts *threadState, firstRow, endRow int, li
 		for row := firstRow; row < endRow; row++ {
 			s.outLayout.storeBands(ts, s.y, s.blockOutputs[(row-firstRow)*s.columns.outSize*s.outLayout.pitch:], s.outputStrip(row, row+1))
 		}
-		y.Finished(ts.thread, block)
+		y.ReportFinishedStrip(ts.thread, block)
 		return
 	}
-	chunk := max(targetOutputStripFloats/block.Channels&^3, 16)
-	for i := 0; i < block.Pixels; i += chunk {
-		n := min(chunk, block.Pixels-i)
-		s.outLayout.storeDeinterleaved(ts, s.y, s.blockOutputs[i*s.outLayout.pitch:], block.Pixel+i, n)
-		y.Finished(ts.thread, s.outLayout.strip(block.Pixel+i, n))
+	chunk := max(targetOutputStripFloats/block.NumChannels&^3, 16)
+	for i := 0; i < block.NumPixels; i += chunk {
+		n := min(chunk, block.NumPixels-i)
+		s.outLayout.storeDeinterleaved(ts, s.y, s.blockOutputs[i*s.outLayout.pitch:], block.FirstPixel+i, n)
+		y.ReportFinishedStrip(ts.thread, s.outLayout.strip(block.FirstPixel+i, n))
 	}
 }
 
@@ -185,18 +185,18 @@ func (s *convolutionTask) storeOutputs(ts *threadState, firstRow, endRow int, li
 func (s *convolutionTask) listPixelOffsets(ts *threadState, f *stridePhase, firstRow, endRow int) []gemm.IndirectRow {
 	list, rows, columns := ts.rowOffsets[:0], &s.rows, &s.columns
 	for example := firstRow / rows.outSize; example*rows.outSize < endRow; example++ {
-		top := example*rows.outSize + f.rows.To
-		for i := max(rows.ceilDivOutStride(firstRow-top), 0); i < f.rows.N && top+i*rows.outStride < endRow; i++ {
-			row := example*rows.paddedInSize + f.rows.First + i*rows.inStride - rows.firstPaddedInput - s.window.firstRow
-			in := row*columns.paddedInSize + f.columns.First - columns.firstPaddedInput
-			out := (top+i*rows.outStride-firstRow)*columns.outSize + f.columns.To
-			for range f.columns.N {
+		top := example*rows.outSize + f.rows.FirstInputPosition
+		for i := max(rows.ceilDivOutStride(firstRow-top), 0); i < f.rows.NumInputPositions && top+i*rows.outStride < endRow; i++ {
+			row := example*rows.paddedInSize + f.rows.FirstOutputPosition + i*rows.inStride - rows.firstPaddedInput - s.window.firstRow
+			in := row*columns.paddedInSize + f.columns.FirstOutputPosition - columns.firstPaddedInput
+			out := (top+i*rows.outStride-firstRow)*columns.outSize + f.columns.FirstInputPosition
+			for range f.columns.NumInputPositions {
 				list = append(list, gemm.IndirectRow{A: uintptr(4 * in * s.inLayout.pitch), C: uintptr(4 * out * s.outLayout.pitch)})
 				in, out = in+columns.inStride, out+columns.outStride
 			}
 		}
 	}
-	ts.rowOffsets = s.kernels.Pad(list)
+	ts.rowOffsets = s.kernels.PadRowsToTiles(list)
 	return ts.rowOffsets
 }
 
@@ -207,8 +207,8 @@ func (s *convolutionTask) runPhaseGEMM(ts *threadState, f *stridePhase, pixels [
 	t.BStep, t.Resume, t.Init = uintptr(4*width), 0, nil
 	for bundle := range s.numBundles {
 		t.A = unsafe.Pointer(&s.window.data[bundle*s.inLayout.bundleFloats])
-		for panel := range s.panels.Parts {
-			vector, vectors := s.panels.Part(panel)
+		for panel := range s.panels.NumTiles {
+			vector, vectors := s.panels.Tile(panel)
 			t.C = unsafe.Pointer(&s.blockOutputs[bundle*width+vector*lanes])
 			if s.Bias != nil {
 				t.Init = unsafe.Pointer(&s.Bias[bundle*width+vector*lanes])
@@ -216,12 +216,12 @@ func (s *convolutionTask) runPhaseGEMM(ts *threadState, f *stridePhase, pixels [
 			first := 0
 			for i, k := range f.kBlocks {
 				t.B = unsafe.Pointer(&f.packedWeights[(bundle*len(f.inputByteOffsets)+first)*width+vector*lanes])
-				t.Add, t.Low, t.High = isa.Flag(i > 0 || s.Add), tensor.NoLow, 0
+				t.Add, t.Low, t.High = isa.BoolToUintptr(i > 0 || s.Accumulate), tensor.NoClampMin, 0
 				if i == len(f.kBlocks)-1 {
-					t.Low, t.High = s.Low, s.High
+					t.Low, t.High = s.ClampMin, s.ClampMax
 				}
-				s.kernels.Run(t, s.groupsPerBundle, vectors, pixels, f.inputByteOffsets[first:][:k.Rows*k.N], &ts.prefetchQueue)
-				first += k.Rows * k.N
+				s.kernels.Run(t, s.groupsPerBundle, vectors, pixels, f.inputByteOffsets[first:][:k.NumKernelRows*k.ProductsPerRow], &ts.prefetchQueue)
+				first += k.NumKernelRows * k.ProductsPerRow
 			}
 		}
 	}

@@ -30,7 +30,7 @@ type passGeometry struct {
 // the shape of a single group. The result does not interleave any groups yet.
 func newForwardGeometry(s tensor.Conv) passGeometry {
 	return passGeometry{
-		kernels: gemm.Indirect(), groupsPerBundle: 1,
+		kernels: gemm.ActiveIndirectKernels(), groupsPerBundle: 1,
 		rows: forwardAxis(s.H, s.OutH(), s.KH, s.StrideH, s.PadH), columns: forwardAxis(s.W, s.OutW(), s.KW, s.StrideW, s.PadW),
 		groupInChannels: s.C, groupOutChannels: s.O, inChannelWeightStride: s.KH * s.KW, outChannelWeightStride: s.C * s.KH * s.KW,
 	}
@@ -52,10 +52,10 @@ func (d passGeometry) withCheapestBundleSize(groups int) (best passGeometry) {
 	lanes, minCost := d.kernels.Lanes, 0
 	for q := 1; q <= lanes; q *= 2 {
 		d.groupsPerBundle = q
-		steps := func(channels int) int { return q * channels * min(q, split.Even(q*channels, lanes).Parts) }
+		steps := func(channels int) int { return q * channels * min(q, split.EvenPartition(q*channels, lanes).NumParts) }
 		products := d.rows.ceilDivOutStride(d.columns.ceilDivOutStride(d.weightsPerOutput())) * d.multiplyAddCost()
 		shuffles := shuffleStepCost*(steps(d.groupInChannels)+steps(d.groupOutChannels))/lanes + shuffleStepCost*d.outputVectorsPerBundle()
-		if cost := split.Even(groups, q).Parts * (products + shuffles); q == 1 || cost < minCost {
+		if cost := split.EvenPartition(groups, q).NumParts * (products + shuffles); q == 1 || cost < minCost {
 			best, minCost = d, cost
 		}
 	}
@@ -66,7 +66,7 @@ func (d passGeometry) withCheapestBundleSize(groups int) (best passGeometry) {
 // of interleaved groups, in eighths of a CPU cycle. It counts an FMA for each
 // output vector, and a load of the input for each weight panel.
 func (d *passGeometry) multiplyAddCost() int {
-	return 4*d.outputVectorsPerBundle() + 3*split.Even(d.outputVectorsPerBundle(), d.kernels.Vectors).Parts
+	return 4*d.outputVectorsPerBundle() + 3*split.EvenPartition(d.outputVectorsPerBundle(), d.kernels.Vectors).NumParts
 }
 
 // shuffleStepCost is the estimated time of one vector permutation in a channel
@@ -76,7 +76,7 @@ const shuffleStepCost = 12
 // outputVectorsPerBundle returns how many SIMD vectors hold the output channels
 // of one bundle of interleaved groups, at one pixel.
 func (d *passGeometry) outputVectorsPerBundle() int {
-	return split.Even(d.groupsPerBundle*d.groupOutChannels, d.kernels.Lanes).Parts
+	return split.EvenPartition(d.groupsPerBundle*d.groupOutChannels, d.kernels.Lanes).NumParts
 }
 
 // weightsPerOutput returns the number of weights of one output channel: the
@@ -88,7 +88,7 @@ func (d *passGeometry) weightsPerOutput() int {
 // packedWeightFloats returns the size of the packed weights of the given number
 // of convolution groups, including the padding to whole SIMD vectors.
 func (d *passGeometry) packedWeightFloats(groups int) int {
-	return split.Even(groups, d.groupsPerBundle).Parts * d.weightsPerOutput() * d.outputVectorsPerBundle() * d.kernels.Lanes
+	return split.EvenPartition(groups, d.groupsPerBundle).NumParts * d.weightsPerOutput() * d.outputVectorsPerBundle() * d.kernels.Lanes
 }
 
 // A spatialAxis is the geometry of a convolution pass along the image's height
@@ -115,11 +115,11 @@ type spatialAxis struct {
 	// stride phase: 1 in the forward pass, and minus the stride in
 	// backward-data.
 	tapStep int
-	phases  []tensor.PhaseOf
+	phases  []tensor.StridePhase
 }
 
 func forwardAxis(in, out, kernel, stride, pad int) spatialAxis {
-	phases := []tensor.PhaseOf{{N: out, First: -pad, Taps: kernel, LastTap: 0}}
+	phases := []tensor.StridePhase{{NumInputPositions: out, FirstOutputPosition: -pad, NumTaps: kernel, LastTap: 0}}
 	return spatialAxis{inSize: in, outSize: out, fullOutSize: out, kernelSize: kernel, inStride: stride, outStride: 1, firstTapOffset: -pad, tapStep: 1, phases: phases}.withPaddedInputRange()
 }
 
@@ -128,7 +128,7 @@ func forwardAxis(in, out, kernel, stride, pad int) spatialAxis {
 func (a spatialAxis) backwardData() spatialAxis {
 	return spatialAxis{
 		inSize: a.outSize, outSize: a.inSize, fullOutSize: a.inSize, kernelSize: a.kernelSize, inStride: 1, outStride: a.inStride, firstTapOffset: 1 - a.firstTapOffset - a.kernelSize,
-		tapStep: -a.inStride, phases: tensor.PhaseLines(a.inSize, a.kernelSize, a.inStride, -a.firstTapOffset),
+		tapStep: -a.inStride, phases: tensor.StridePhases(a.inSize, a.kernelSize, a.inStride, -a.firstTapOffset),
 	}.withPaddedInputRange()
 }
 
@@ -136,9 +136,9 @@ func (a spatialAxis) backwardData() spatialAxis {
 // the axis of the first band. The width is a multiple of the output stride, so
 // all bands have the same stride phases.
 func (a spatialAxis) splitIntoBands(numBands int) spatialAxis {
-	a.outSize, a.phases = split.Even(a.fullOutSize, numBands*a.outStride).Parts*a.outStride, slices.Clone(a.phases)
+	a.outSize, a.phases = split.EvenPartition(a.fullOutSize, numBands*a.outStride).NumParts*a.outStride, slices.Clone(a.phases)
 	for i := range a.phases {
-		a.phases[i].N = a.outSize / a.outStride
+		a.phases[i].NumInputPositions = a.outSize / a.outStride
 	}
 	return a.withPaddedInputRange()
 }

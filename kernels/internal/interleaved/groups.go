@@ -23,8 +23,8 @@ const (
 // cache. Groups with many channels fill the vectors by themselves, and gain
 // nothing.
 func ShouldInterleaveGroups(s tensor.Conv) bool {
-	g := s.Group()
-	return g.Weights() <= maxSlabWeightFloats && min(g.C, g.O) <= 64 && floatsPerOutputRow(g) <= maxSlabInputFloats
+	g := s.SingleGroupShape()
+	return g.NumWeights() <= maxSlabWeightFloats && min(g.C, g.O) <= 64 && floatsPerOutputRow(g) <= maxSlabInputFloats
 }
 
 // floatsPerOutputRow returns about how many input and output floats a thread
@@ -56,7 +56,7 @@ type GroupedConvolution struct {
 // NewGroupedConvolution plans the grouped convolution s, with several groups interleaved in
 // each SIMD vector. ShouldInterleaveGroups must be true for s.
 func NewGroupedConvolution(s tensor.Conv) *GroupedConvolution {
-	d := newForwardGeometry(s.Group())
+	d := newForwardGeometry(s.SingleGroupShape())
 	return &GroupedConvolution{shape: s, forwardGeometry: d.withCheapestBundleSize(s.GroupCount()), backwardGeometry: d.backwardData().withCheapestBundleSize(s.GroupCount())}
 }
 
@@ -65,13 +65,13 @@ func NewGroupedConvolution(s tensor.Conv) *GroupedConvolution {
 // backward-data passes get the same slabs.
 func (g *GroupedConvolution) newPasses(d *passGeometry) (list []*slabPass) {
 	unit, groups := max(g.forwardGeometry.groupsPerBundle, g.backwardGeometry.groupsPerBundle), g.shape.GroupCount()
-	maxUnits := min(maxSlabWeightFloats/g.forwardGeometry.packedWeightFloats(unit), maxSlabInputFloats/(unit*floatsPerOutputRow(g.shape.Group())))
-	slabs := split.NewTiling(split.Even(groups, unit).Parts, max(maxUnits, 1))
-	for i := range slabs.Parts {
-		first, n := slabs.Part(i)
+	maxUnits := min(maxSlabWeightFloats/g.forwardGeometry.packedWeightFloats(unit), maxSlabInputFloats/(unit*floatsPerOutputRow(g.shape.SingleGroupShape())))
+	slabs := split.NewTiling(split.EvenPartition(groups, unit).NumParts, max(maxUnits, 1))
+	for i := range slabs.NumTiles {
+		first, n := slabs.Tile(i)
 		first, n = first*unit, min(n*unit, groups-first*unit)
 		in, out := newGroupLayout(first, n, d.groupInChannels, d.groupsPerBundle, 1), newGroupLayout(first, n, d.groupOutChannels, d.groupsPerBundle, d.kernels.Lanes)
-		list = append(list, newPass(d, split.Even(n, d.groupsPerBundle).Parts, in, out))
+		list = append(list, newPass(d, split.EvenPartition(n, d.groupsPerBundle).NumParts, in, out))
 	}
 	return list
 }
@@ -87,17 +87,20 @@ func (g *GroupedConvolution) ensurePasses(backward bool) {
 	}
 }
 
-func (g *GroupedConvolution) Name() string                     { return g.shape.DirectName() }
-func (*GroupedConvolution) Integers() (bool, bool, bool)       { return false, false, false }
-func (*GroupedConvolution) Strips() bool                       { return true }
-func (*GroupedConvolution) Fuses(e tensor.Epilogue) bool       { return e.Shortcut.V == nil }
-func (*GroupedConvolution) Compact()                           {}
-func (g *GroupedConvolution) Multiplications() (int, int, int) { return g.shape.Multiplications() }
-func (g *GroupedConvolution) Share(from any) {
+func (g *GroupedConvolution) Name() string                         { return g.shape.DirectAlgorithmName() }
+func (*GroupedConvolution) QuantisedPasses() (bool, bool, bool)    { return false, false, false }
+func (*GroupedConvolution) SupportsStripFusion() bool              { return true }
+func (*GroupedConvolution) CanFuseEpilogue(e tensor.Epilogue) bool { return e.Residual.V == nil }
+func (*GroupedConvolution) PrepareForInference()                   {}
+func (g *GroupedConvolution) MultiplyAddsPerExample() (int, int, int) {
+	return g.shape.MultiplyAddsPerExample()
+}
+
+func (g *GroupedConvolution) ShareWeights(from any) {
 	g.forwardPasses, g.backwardPasses = from.(*GroupedConvolution).forwardPasses, from.(*GroupedConvolution).backwardPasses
 }
 
-func (g *GroupedConvolution) Bytes([]int) int {
+func (g *GroupedConvolution) MemoryBytes([]int) int {
 	return 4 * (g.forwardGeometry.packedWeightFloats(g.shape.GroupCount()) + g.backwardGeometry.packedWeightFloats(g.shape.GroupCount()))
 }
 
@@ -138,9 +141,9 @@ func (g *GroupedConvolution) Backward(p *threads.Pool, examples int, x, gy strip
 		if gx.V != nil {
 			g.weightGradient.backwardPasses = g.backwardPasses
 		}
-		g.weightGradient.run(p, split.NewPixelPieces(g.shape), cuts)
+		g.weightGradient.run(p, split.NewPixelKBlockLayout(g.shape), cuts)
 	case gx.V != nil:
-		g.convolution = convolutionJob{passes: g.backwardPasses, x: gy, epilogue: tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}, y: gx}
+		g.convolution = convolutionJob{passes: g.backwardPasses, x: gy, epilogue: tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}, y: gx}
 		g.convolution.run(p, examples)
 	}
 }

@@ -40,10 +40,10 @@ import (
 type threadState struct {
 	thread         *threads.Thread
 	tile           gemm.IndirectTile
-	prefetchQueue  gemm.FetchQueue
+	prefetchQueue  gemm.PrefetchQueue
 	shuffleArgs    shuffledPixels
 	rowOffsets     []gemm.IndirectRow
-	productOffsets [split.Piece]uintptr
+	productOffsets [split.MaxKBlockSize]uintptr
 	// stagingBuffer holds pixels in NHWC order before they are interleaved, or
 	// after they are de-interleaved. freeScratch is the part of the thread's
 	// scratch memory that is not allocated yet.
@@ -58,8 +58,8 @@ var threadStates = threads.NewLocal[threadState]()
 func reserveScratch(p *threads.Pool, floats, offsetTableRows int) {
 	p.Reserve(floats)
 	for i := range p.Threads() {
-		if ts := threadStates.Of(p.Thread(i)); cap(ts.rowOffsets) < offsetTableRows+gemm.MaxRows {
-			ts.rowOffsets = slices.Grow(ts.rowOffsets[:0], offsetTableRows+gemm.MaxRows)
+		if ts := threadStates.Of(p.Thread(i)); cap(ts.rowOffsets) < offsetTableRows+gemm.MaxTileHeight {
+			ts.rowOffsets = slices.Grow(ts.rowOffsets[:0], offsetTableRows+gemm.MaxTileHeight)
 		}
 	}
 }
@@ -82,5 +82,5 @@ func (ts *threadState) allocScratch(floats int) (v []float32) {
 // clearPointers zeroes the thread's kernel arguments and buffers after a task,
 // so that they keep no pointers to feature maps or scratch memory.
 func (ts *threadState) clearPointers() {
-	ts.tile, ts.prefetchQueue, ts.shuffleArgs, ts.stagingBuffer, ts.freeScratch = gemm.IndirectTile{}, gemm.FetchQueue{}, shuffledPixels{}, nil, nil
+	ts.tile, ts.prefetchQueue, ts.shuffleArgs, ts.stagingBuffer, ts.freeScratch = gemm.IndirectTile{}, gemm.PrefetchQueue{}, shuffledPixels{}, nil, nil
 }

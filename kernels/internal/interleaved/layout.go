@@ -43,10 +43,10 @@ type channelLayout struct {
 // It interleaves the groups in bundles of groupsPerBundle. Each bundle begins
 // at a multiple of align floats.
 func newGroupLayout(firstGroup, numGroups, groupChannels, groupsPerBundle, align int) channelLayout {
-	y := channelLayout{firstChannel: firstGroup * groupChannels, numChannels: numGroups * groupChannels, bundleFloats: split.Even(groupsPerBundle*groupChannels, align).Parts * align}
-	used := split.Even(numGroups, groupsPerBundle).Parts * y.bundleFloats
-	y.floatsPerPixel = tensor.Round16(used)
-	y.pitch = y.floatsPerPixel | tensor.VectorGroup
+	y := channelLayout{firstChannel: firstGroup * groupChannels, numChannels: numGroups * groupChannels, bundleFloats: split.EvenPartition(groupsPerBundle*groupChannels, align).NumParts * align}
+	used := split.EvenPartition(numGroups, groupsPerBundle).NumParts * y.bundleFloats
+	y.floatsPerPixel = tensor.RoundUp16(used)
+	y.pitch = y.floatsPerPixel | tensor.MaxVectorFloats
 	y.channelByPosition = slices.Repeat([]int{-1}, y.floatsPerPixel)
 	places := make([]int, y.numChannels)
 	for c := range places {
@@ -63,7 +63,7 @@ func newGroupLayout(firstGroup, numGroups, groupChannels, groupsPerBundle, align
 // strip returns the region of the feature maps that consists of the given range
 // of pixels and the layout's range of channels.
 func (cl *channelLayout) strip(firstPixel, pixels int) strips.Strip {
-	return strips.Strip{Pixel: firstPixel, Pixels: pixels, Channel: cl.firstChannel, Channels: cl.numChannels}
+	return strips.Strip{FirstPixel: firstPixel, NumPixels: pixels, FirstChannel: cl.firstChannel, NumChannels: cl.numChannels}
 }
 
 // targetStagingFloats is about how many floats pass through a thread's staging
@@ -82,24 +82,24 @@ func (cl *channelLayout) pixelsPerStagingChunk() int {
 // shuffles, with one SIMD vector to spare. widestPass is the plan's pass with
 // the most channels.
 func stagingBufferFloats(widestPass *slabPass) int {
-	return tensor.Round16(max(widestPass.inLayout.maxStagedFloats, widestPass.outLayout.maxStagedFloats)) + tensor.VectorGroup
+	return tensor.RoundUp16(max(widestPass.inLayout.maxStagedFloats, widestPass.outLayout.maxStagedFloats)) + tensor.MaxVectorFloats
 }
 
 // loadInterleaved copies a range of pixels from the input x to dst, and
 // reorders their channels from NHWC order to the interleaved order.
 func (cl *channelLayout) loadInterleaved(ts *threadState, dst []float32, x *strips.Input, firstPixel, pixels int) {
 	to := tensor.Maps{V: dst, Pitch: cl.pitch}
-	switch wide := cl.numChannels >= tensor.VectorGroup; {
-	case wide && x.Stored():
-		cl.interleave.run(&ts.shuffleArgs, to, x.From(firstPixel).Window(cl.firstChannel), pixels)
+	switch wide := cl.numChannels >= tensor.MaxVectorFloats; {
+	case wide && x.IsMaterialised():
+		cl.interleave.run(&ts.shuffleArgs, to, x.FromPixel(firstPixel).ChannelWindow(cl.firstChannel), pixels)
 	case wide && cl.isIdentity:
-		x.Load(ts.thread, to, cl.strip(firstPixel, pixels))
+		x.LoadStrip(ts.thread, to, cl.strip(firstPixel, pixels))
 	default:
 		buffer, chunk := tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}, cl.pixelsPerStagingChunk()
 		for i := 0; i < pixels; i += chunk {
 			n := min(chunk, pixels-i)
-			x.Load(ts.thread, buffer, cl.strip(firstPixel+i, n))
-			cl.interleave.run(&ts.shuffleArgs, to.From(i), buffer, n)
+			x.LoadStrip(ts.thread, buffer, cl.strip(firstPixel+i, n))
+			cl.interleave.run(&ts.shuffleArgs, to.FromPixel(i), buffer, n)
 		}
 	}
 }
@@ -107,15 +107,15 @@ func (cl *channelLayout) loadInterleaved(ts *threadState, dst []float32, x *stri
 // storeDeinterleaved copies a range of pixels from src to the feature maps m,
 // and reorders their channels from the interleaved order to NHWC order.
 func (cl *channelLayout) storeDeinterleaved(ts *threadState, m tensor.Maps, src []float32, firstPixel, pixels int) {
-	from, to := tensor.Maps{V: src, Pitch: cl.pitch}, m.From(firstPixel).Window(cl.firstChannel)
-	if cl.numChannels >= tensor.VectorGroup {
+	from, to := tensor.Maps{V: src, Pitch: cl.pitch}, m.FromPixel(firstPixel).ChannelWindow(cl.firstChannel)
+	if cl.numChannels >= tensor.MaxVectorFloats {
 		cl.deinterleave.run(&ts.shuffleArgs, to, from, pixels)
 		return
 	}
 	buffer, chunk := tensor.Maps{V: ts.stagingBuffer, Pitch: cl.numChannels}, cl.pixelsPerStagingChunk()
 	for i := 0; i < pixels; i += chunk {
 		n := min(chunk, pixels-i)
-		cl.deinterleave.run(&ts.shuffleArgs, buffer, from.From(i), n)
-		elementwise.Copy(ts.thread, n, cl.numChannels, buffer, to.From(i))
+		cl.deinterleave.run(&ts.shuffleArgs, buffer, from.FromPixel(i), n)
+		elementwise.CopyMapsOnThread(ts.thread, n, cl.numChannels, buffer, to.FromPixel(i))
 	}
 }

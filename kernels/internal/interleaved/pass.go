@@ -28,7 +28,7 @@ type slabPass struct {
 // with the packed weights of these taps. Backward-data has one phase for each
 // position modulo the stride. The forward pass has a single phase.
 type stridePhase struct {
-	rows, columns tensor.PhaseOf
+	rows, columns tensor.StridePhase
 	kBlocks       []split.KBlock
 	// inputByteOffsets holds, for each step of the GEMM's k, the offset of its
 	// input from an output pixel's first input.
@@ -57,10 +57,10 @@ func newPass(d *passGeometry, bundles int, in, out channelLayout) *slabPass {
 	return p
 }
 
-func (p *slabPass) newPhase(rowPhase, columnPhase tensor.PhaseOf) stridePhase {
-	f := stridePhase{rows: rowPhase, columns: columnPhase, kBlocks: split.KBlocks(rowPhase.Taps, columnPhase.Taps*p.groupInChannels)}
-	for i := range rowPhase.Taps {
-		for j := range columnPhase.Taps {
+func (p *slabPass) newPhase(rowPhase, columnPhase tensor.StridePhase) stridePhase {
+	f := stridePhase{rows: rowPhase, columns: columnPhase, kBlocks: split.ConvKBlocks(rowPhase.NumTaps, columnPhase.NumTaps*p.groupInChannels)}
+	for i := range rowPhase.NumTaps {
+		for j := range columnPhase.NumTaps {
 			tap := (rowPhase.LastTap+i*p.rows.tapStep)*p.columns.kernelSize + columnPhase.LastTap + j*p.columns.tapStep
 			for c := range p.groupInChannels {
 				f.inputByteOffsets = append(f.inputByteOffsets, uintptr(4*(i*p.paddedRowFloats()+j*p.inLayout.pitch+c*p.groupsPerBundle)))
@@ -76,11 +76,11 @@ func (p *slabPass) newPhase(rowPhase, columnPhase tensor.PhaseOf) stridePhase {
 // interleaved layout. The weights of the padding lanes stay zero.
 func (p *slabPass) packWeights(w []float32) {
 	for bundle := range p.numBundles {
-		outputs := tensor.Plane(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
+		outputs := tensor.NthSlice(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
 		for i := range p.phases {
 			f := &p.phases[i]
 			for k, offset := range f.weightOffsets {
-				gather(tensor.Plane(f.packedWeights, bundle*len(f.weightOffsets)+k, len(outputs)), w[offset:], outputs)
+				gather(tensor.NthSlice(f.packedWeights, bundle*len(f.weightOffsets)+k, len(outputs)), w[offset:], outputs)
 			}
 		}
 	}
@@ -110,6 +110,6 @@ const minBlockPixels = 32
 // that their inputs and outputs fit the L2 cache.
 func (p *slabPass) outputRowsPerBlock() int {
 	row := p.paddedRowFloats()*p.rows.inStride/p.rows.outStride + p.columns.outSize*p.outLayout.pitch
-	minRows := split.Even(minBlockPixels*len(p.phases), p.columns.outSize).Parts
+	minRows := split.EvenPartition(minBlockPixels*len(p.phases), p.columns.outSize).NumParts
 	return max(targetBlockFloats/row, min(minRows, 4*targetBlockFloats/row), p.rows.kernelSize/2/p.rows.inStride, 1)
 }

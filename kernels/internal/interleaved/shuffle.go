@@ -57,7 +57,7 @@ var shuffleLoops = isa.Table[func(*shuffledPixels)]{isa.Generic: (*shuffledPixel
 // it. So the shuffle reads or writes past the end of a pixel only if the pixel
 // is smaller than one SIMD vector.
 func newShuffle(sources []int, sourceChannels int) channelShuffle {
-	lanes := gemm.Indirect().Lanes
+	lanes := gemm.ActiveIndirectKernels().Lanes
 	s := channelShuffle{kernel: *shuffleLoops.Active(), lanes: lanes}
 	vectorOf := func(channel, channels int) int { return max(min(channel/lanes*lanes, channels-lanes), 0) }
 	for ; s.vectorsPerPixel*lanes < len(sources); s.vectorsPerPixel++ {
@@ -101,7 +101,7 @@ func encodePermuteIndex(lane int) int32 {
 // run permutes the channels of the given number of pixels, at least one, from
 // src to dst. It writes the pixels in ascending order.
 func (s *channelShuffle) run(a *shuffledPixels, dst, src tensor.Maps, pixels int) {
-	a.src, a.last, a.dst = src.At(0, 0), src.At(pixels-1, 0), dst.At(0, 0)
+	a.src, a.last, a.dst = src.Address(0, 0), src.Address(pixels-1, 0), dst.Address(0, 0)
 	a.srcPixel, a.dstPixel = uintptr(4*src.Pitch), uintptr(4*dst.Pitch)
 	a.steps, a.vectors, a.lanes = &s.steps[0], s.vectorsPerPixel, s.lanes
 	s.kernel(a)
@@ -109,16 +109,16 @@ func (s *channelShuffle) run(a *shuffledPixels, dst, src tensor.Maps, pixels int
 
 func (a *shuffledPixels) computeGeneric() {
 	for pixel := range (uintptr(a.last)-uintptr(a.src))/a.srcPixel + 1 {
-		var result [tensor.VectorGroup]float32
+		var result [tensor.MaxVectorFloats]float32
 		for i, done := 1, 0; done < a.vectors; i++ {
 			step := &unsafe.Slice(a.steps, i)[i-1]
 			for lane, index := range step.index[:a.lanes] {
 				if index < 0 {
-					result[lane] = *isa.At(a.src, pixel*a.srcPixel+uintptr(step.from), int(uint8(index)))
+					result[lane] = *isa.Float32At(a.src, pixel*a.srcPixel+uintptr(step.from), int(uint8(index)))
 				}
 			}
 			if step.to >= 0 {
-				copy(unsafe.Slice(isa.At(a.dst, pixel*a.dstPixel+uintptr(step.to), 0), a.lanes), result[:])
+				copy(unsafe.Slice(isa.Float32At(a.dst, pixel*a.dstPixel+uintptr(step.to), 0), a.lanes), result[:])
 				clear(result[:])
 				done++
 			}

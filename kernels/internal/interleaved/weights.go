@@ -24,8 +24,8 @@ import (
 // memory only once.
 type weightGradientJob struct {
 	weightGradientCall
-	kBlocks   []split.Summand
-	splitKSum split.Waves
+	kBlocks   []split.TreeSumKBlock
+	splitKSum split.ParallelSum
 }
 
 // A weightGradientCall holds the arguments of one backward-weights call, and the
@@ -54,24 +54,24 @@ type weightGradientCall struct {
 	splitKTotals                  []float32
 }
 
-func (j *weightGradientJob) run(p *threads.Pool, kBlockLayout split.PixelPieces, cuts []int) {
+func (j *weightGradientJob) run(p *threads.Pool, kBlockLayout split.PixelKBlockLayout, cuts []int) {
 	widest, slabs := j.forwardPasses[0], len(j.forwardPasses)
-	j.kBlocks = kBlockLayout.Summands(j.kBlocks, cuts)
-	j.gyRowsPerBlock = min(widest.outputRowsPerBlock(), max(split.Piece/widest.columns.outSize, 1))
-	j.slabGradientFloats, j.treeStackDepth = tensor.Round16(len(widest.phases[0].packedWeights))+widest.outLayout.floatsPerPixel, split.StackDepth(cuts)
+	j.kBlocks = kBlockLayout.ListKBlocks(j.kBlocks, cuts)
+	j.gyRowsPerBlock = min(widest.outputRowsPerBlock(), max(split.MaxKBlockSize/widest.columns.outSize, 1))
+	j.slabGradientFloats, j.treeStackDepth = tensor.RoundUp16(len(widest.phases[0].packedWeights))+widest.outLayout.floatsPerPixel, split.MaxTreeStackDepth(cuts)
 	j.scratchFloats = stagingBufferFloats(widest) + widest.taskScratchFloats(j.gyRowsPerBlock) + (j.treeStackDepth+1)*j.slabGradientFloats
 	rows := max(widest.weightsPerOutput(), widest.outLayout.floatsPerPixel)
 	if j.backwardPasses != nil {
-		j.maxGxRowsPerBlock = j.gyRowsPerBlock * split.Even(widest.rows.inSize, widest.rows.outSize).Parts
+		j.maxGxRowsPerBlock = j.gyRowsPerBlock * split.EvenPartition(widest.rows.inSize, widest.rows.outSize).NumParts
 		j.scratchFloats += j.backwardPasses[0].taskScratchFloats(j.maxGxRowsPerBlock)
 		rows = max(rows, j.maxGxRowsPerBlock*widest.columns.inSize)
-		j.gx.Begin()
+		j.gx.ReportSamplesWritten()
 	}
 	reserveScratch(p, j.scratchFloats, rows)
-	if len(j.kBlocks) == 1 || split.Balanced(slabs, p.Threads()) {
+	if len(j.kBlocks) == 1 || split.IsLoadBalanced(slabs, p.Threads()) {
 		p.Run(slabs, j)
 	} else {
-		j.splitKTotals = j.splitKSum.Sum(p, j.kBlocks, cuts, slabs, j.slabGradientFloats, (*splitKJob)(j))
+		j.splitKTotals = j.splitKSum.Compute(p, j.kBlocks, cuts, slabs, j.slabGradientFloats, (*splitKJob)(j))
 		p.Run(slabs, (*writeGradientsJob)(j))
 	}
 	j.weightGradientCall = weightGradientCall{}
@@ -81,15 +81,15 @@ func (j *weightGradientJob) Do(th *threads.Thread, slab int) {
 	t := j.beginSlab(th, slab, j.kBlocks)
 	defer t.threadState.clearPointers()
 	memory := t.threadState.allocScratch((j.treeStackDepth + 1) * j.slabGradientFloats)
-	stack := func(depth int) []float32 { return tensor.Plane(memory, depth, j.slabGradientFloats) }
+	stack := func(depth int) []float32 { return tensor.NthSlice(memory, depth, j.slabGradientFloats) }
 	for i := range j.kBlocks {
 		kBlock := &j.kBlocks[i]
-		sums := stack(kBlock.Depth + 1)
-		if kBlock.Begins {
-			sums = stack(kBlock.Depth)
+		sums := stack(kBlock.TreeStackDepth + 1)
+		if kBlock.StartsMicroBatch {
+			sums = stack(kBlock.TreeStackDepth)
 		}
-		t.sumKBlock(kBlock.PixelPiece, sums)
-		kBlock.Push(th, sums, stack)
+		t.sumKBlock(kBlock.PixelKBlock, sums)
+		kBlock.AddToTreeStack(th, sums, stack)
 	}
 	j.writeGradients(j.forwardPasses[slab], stack(0))
 }
@@ -99,11 +99,11 @@ func (j *weightGradientJob) Do(th *threads.Thread, slab int) {
 // split.KBlockJob.
 type splitKJob weightGradientJob
 
-func (j *splitKJob) SumPieces(th *threads.Thread, slab int, kBlocks []split.Summand, sums tensor.Maps) {
+func (j *splitKJob) SumKBlocks(th *threads.Thread, slab int, kBlocks []split.TreeSumKBlock, sums tensor.Maps) {
 	t := (*weightGradientJob)(j).beginSlab(th, slab, kBlocks)
 	defer t.threadState.clearPointers()
 	for i := range kBlocks {
-		t.sumKBlock(kBlocks[i].PixelPiece, sums.From(i).V)
+		t.sumKBlock(kBlocks[i].PixelKBlock, sums.FromPixel(i).V)
 	}
 }
 
@@ -118,7 +118,7 @@ func (j *writeGradientsJob) Do(_ *threads.Thread, slab int) {
 
 func (c *weightGradientCall) writeGradients(p *slabPass, sums []float32) {
 	for bundle := range p.numBundles {
-		outputs := tensor.Plane(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
+		outputs := tensor.NthSlice(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
 		for _, offset := range p.phases[0].weightOffsets {
 			scatter(c.gw[offset:], sums, outputs)
 			sums = sums[len(outputs):]
@@ -160,12 +160,12 @@ type weightGradientTask struct {
 	endRow int
 }
 
-func (j *weightGradientJob) beginSlab(th *threads.Thread, slab int, kBlocks []split.Summand) weightGradientTask {
+func (j *weightGradientJob) beginSlab(th *threads.Thread, slab int, kBlocks []split.TreeSumKBlock) weightGradientTask {
 	ts, p, last := beginTask(th, j.scratchFloats, j.forwardPasses[0]), j.forwardPasses[slab], kBlocks[len(kBlocks)-1]
-	t := weightGradientTask{weightGradientCall: &j.weightGradientCall, slabPass: p, threadState: ts, endRow: (last.P + last.Pixels()) / p.columns.outSize}
+	t := weightGradientTask{weightGradientCall: &j.weightGradientCall, slabPass: p, threadState: ts, endRow: (last.FirstPixel + last.NumPixels()) / p.columns.outSize}
 	t.window.data, t.interleavedGy = ts.allocScratch(p.rows.maxInputsFor(j.gyRowsPerBlock)*p.paddedRowFloats()), ts.allocScratch(j.gyRowsPerBlock*p.columns.outSize*p.outLayout.pitch)
 	if j.backwardPasses != nil {
-		t.backwardData = j.backwardPasses[slab].newTask(ts, j.maxGxRowsPerBlock, &j.gy, tensor.Epilogue{Add: j.accumulatesGx, Low: tensor.NoLow}, j.gx.Maps)
+		t.backwardData = j.backwardPasses[slab].newTask(ts, j.maxGxRowsPerBlock, &j.gy, tensor.Epilogue{Accumulate: j.accumulatesGx, ClampMin: tensor.NoClampMin}, j.gx.Maps)
 	}
 	return t
 }
@@ -173,22 +173,22 @@ func (j *weightGradientJob) beginSlab(th *threads.Thread, slab int, kBlocks []sp
 // sumKBlock writes the partial weight and bias gradients of one K block of
 // pixels to sums. If the call wants the input gradient, sumKBlock also computes
 // it for each image row whose last pixel lies in this K block.
-func (t *weightGradientTask) sumKBlock(kBlock split.PixelPiece, sums []float32) {
-	row, column := kBlock.P/t.columns.outSize, kBlock.P%t.columns.outSize
-	blocks := split.NewTiling(kBlock.Lines, t.gyRowsPerBlock)
-	for i := range blocks.Parts {
-		first, rows := blocks.Part(i)
+func (t *weightGradientTask) sumKBlock(kBlock split.PixelKBlock, sums []float32) {
+	row, column := kBlock.FirstPixel/t.columns.outSize, kBlock.FirstPixel%t.columns.outSize
+	blocks := split.NewTiling(kBlock.NumImageRows, t.gyRowsPerBlock)
+	for i := range blocks.NumTiles {
+		first, rows := blocks.Tile(i)
 		low, high := row+first, row+first+rows
 		t.slideInputWindow(t.threadState, &t.window, &t.x, low, high)
-		t.outLayout.loadInterleaved(t.threadState, t.interleavedGy, &t.gy, low*t.columns.outSize+column, rows*kBlock.Width)
+		t.outLayout.loadInterleaved(t.threadState, t.interleavedGy, &t.gy, low*t.columns.outSize+column, rows*kBlock.PixelsPerRow)
 		t.prefetchNextRows(low, high)
 		tile := &t.threadState.tile
-		tile.Resume, tile.Add, tile.Init, tile.Low = isa.Flag(i > 0), 0, nil, tensor.NoLow
-		t.accumulateWeightGradient(t.listInputOffsets(low, high, column, kBlock.Width), sums)
+		tile.Resume, tile.Add, tile.Init, tile.Low = isa.BoolToUintptr(i > 0), 0, nil, tensor.NoClampMin
+		t.accumulateWeightGradient(t.listInputOffsets(low, high, column, kBlock.PixelsPerRow), sums)
 		if t.gb != nil {
-			t.accumulateBiasGradient(rows*kBlock.Width, sums[len(t.phases[0].packedWeights):])
+			t.accumulateBiasGradient(rows*kBlock.PixelsPerRow, sums[len(t.phases[0].packedWeights):])
 		}
-		if t.backwardPasses != nil && column+kBlock.Width == t.columns.outSize && t.gxRowFor(low) < t.gxRowFor(high) {
+		if t.backwardPasses != nil && column+kBlock.PixelsPerRow == t.columns.outSize && t.gxRowFor(low) < t.gxRowFor(high) {
 			t.backwardData.computeRows(t.threadState, t.gxRowFor(low), t.gxRowFor(high), t.gx.Listener)
 		}
 	}
@@ -209,8 +209,8 @@ func (t *weightGradientTask) prefetchNextRows(low, high int) {
 	if t.backwardPasses != nil && t.gxRowFor(high) > 0 {
 		gy, iterations = t.backwardData.newInputsFor(t.gxRowFor(high), t.gxRowFor(end)), iterations+t.backwardData.prefetchIterations(t.gxRowFor(high)-t.gxRowFor(low))
 	}
-	t.threadState.prefetchQueue.Fetch(&t.threadState.tile.Tile, 0, t.x.Maps, t.gx.Maps, t.newInputsFor(high, end), iterations)
-	t.threadState.prefetchQueue.Fetch(&t.threadState.tile.Tile, 1, t.gy.Maps, t.gy.Second, gy, iterations)
+	t.threadState.prefetchQueue.ScheduleStrip(&t.threadState.tile.Tile, 0, t.x.Maps, t.gx.Maps, t.newInputsFor(high, end), iterations)
+	t.threadState.prefetchQueue.ScheduleStrip(&t.threadState.tile.Tile, 1, t.gy.Maps, t.gy.SecondOperand, gy, iterations)
 }
 
 // listInputOffsets returns the byte offset, in the input row window, of the
@@ -236,11 +236,11 @@ func (t *weightGradientTask) accumulateWeightGradient(inputOffsets []uintptr, su
 		rows = append(rows, gemm.IndirectRow{A: offset, C: uintptr(4 * k * width)})
 	}
 	size := len(rows) * width
-	rows, tile.BStep = t.kernels.Pad(rows), uintptr(4*t.outLayout.pitch)
+	rows, tile.BStep = t.kernels.PadRowsToTiles(rows), uintptr(4*t.outLayout.pitch)
 	for bundle := range t.numBundles {
 		tile.A = unsafe.Pointer(&t.window.data[bundle*t.inLayout.bundleFloats])
-		for panel := range t.panels.Parts {
-			vector, vectors := t.panels.Part(panel)
+		for panel := range t.panels.NumTiles {
+			vector, vectors := t.panels.Tile(panel)
 			tile.B = unsafe.Pointer(&t.interleavedGy[bundle*width+vector*t.kernels.Lanes])
 			tile.C = unsafe.Pointer(&sums[bundle*size+vector*t.kernels.Lanes])
 			t.kernels.Run(tile, t.groupsPerBundle, vectors, rows, inputOffsets, &t.threadState.prefetchQueue)
@@ -260,6 +260,6 @@ func (t *weightGradientTask) accumulateBiasGradient(pixels int, sums []float32) 
 		products[i] = uintptr(4 * i * t.outLayout.pitch)
 	}
 	tile.A, tile.C = unsafe.Pointer(&t.interleavedGy[0]), unsafe.Pointer(&sums[0])
-	tile.B, tile.BStep = unsafe.Pointer(&gemm.One), 0
-	t.kernels.Run(tile, t.kernels.Lanes, 1, t.kernels.Pad(rows), products, &t.threadState.prefetchQueue)
+	tile.B, tile.BStep = unsafe.Pointer(&gemm.OnesVector), 0
+	t.kernels.Run(tile, t.kernels.Lanes, 1, t.kernels.PadRowsToTiles(rows), products, &t.threadState.prefetchQueue)
 }

@@ -34,9 +34,9 @@ func (p *slabPass) slideInputWindow(ts *threadState, w *inputRowWindow, x *strip
 		// input row.
 		case rows.inStride > rows.kernelSize && row%rows.inStride >= rows.kernelSize:
 		case h < 0 || h >= rows.inSize:
-			clear(tensor.Plane(w.data, i-first, rowFloats))
+			clear(tensor.NthSlice(w.data, i-first, rowFloats))
 		default:
-			p.loadPaddedRow(ts, tensor.Plane(w.data, i-first, rowFloats), x, example*rows.inSize+h)
+			p.loadPaddedRow(ts, tensor.NthSlice(w.data, i-first, rowFloats), x, example*rows.inSize+h)
 		}
 		if row++; row == rows.paddedInSize {
 			example, row = example+1, 0

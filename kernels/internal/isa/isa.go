@@ -78,14 +78,14 @@ func Choose(name string) (Set, error) {
 	return Available[0], fmt.Errorf("%s=%q: this machine has the kernels %s: name one of them, or unset the variable for the fastest", Variable, name, strings.Join(names, ", "))
 }
 
-// At returns the address of the i-th float32 in the array that begins
+// Float32At returns the address of the i-th float32 in the array that begins
 // byteOffset bytes after p.
-func At(p unsafe.Pointer, byteOffset uintptr, i int) *float32 {
+func Float32At(p unsafe.Pointer, byteOffset uintptr, i int) *float32 {
 	return (*float32)(unsafe.Add(p, int(byteOffset)+4*i))
 }
 
-// Flag converts a bool to 1 or 0, the form in which the assembly loops take flags.
-func Flag(set bool) uintptr {
+// BoolToUintptr converts a bool to 1 or 0, the form in which the assembly loops take flags.
+func BoolToUintptr(set bool) uintptr {
 	if set {
 		return 1
 	}

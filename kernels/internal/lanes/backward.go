@@ -90,11 +90,11 @@ func (b *stageBackwardPass) computeConvAndParamGrads() {
 	if b.Pooling == Subsampled {
 		b.subsampleBackward()
 	}
-	taps := split.Even(b.Conv.KW, maxTapsPerCall)
-	panels := split.Even(b.Conv.O, loops.Active().laneSumMost[taps.Longest()])
-	for i := range panels.Parts {
+	taps := split.EvenPartition(b.Conv.KW, maxTapsPerCall)
+	panels := split.EvenPartition(b.Conv.O, loops.Active().laneSumMost[taps.MaxPartLength()])
+	for i := range panels.NumParts {
 		o, outputs := panels.Part(i)
-		for j := range b.weightGradKBlocks.Parts {
+		for j := range b.weightGradKBlocks.NumParts {
 			row, rows := b.weightGradKBlocks.Part(j)
 			r := weightGradKBlock{firstRow: row, numRows: rows, firstChannel: o, numChannels: outputs, accumulate: uintptr(min(j, 1))}
 			if b.hasPooling() {
@@ -108,7 +108,7 @@ func (b *stageBackwardPass) computeConvAndParamGrads() {
 			if b.toomCookTilesPerRow > 0 {
 				continue
 			}
-			for k := range taps.Parts {
+			for k := range taps.NumParts {
 				kw, n := taps.Part(k)
 				b.accumulateWeightGrad(r, kw, n)
 			}
@@ -182,10 +182,10 @@ func (b *stageBackwardPass) activationBackward(a elementwise.Activation, y *lane
 		Rows: uintptr(numRows), N: uintptr(y.w * numLanes),
 	}
 	if a != elementwise.Identity {
-		elementwise.Loops.Active()[a.Backward()](&b.elementwiseArgs)
+		elementwise.Loops.Active()[a.BackwardOp()](&b.elementwiseArgs)
 	} else if gx != gy {
 		for r := range uintptr(numRows) {
-			copy(unsafe.Slice(isa.At(gx, r*b.elementwiseArgs.YRow, 0), b.elementwiseArgs.N), unsafe.Slice(isa.At(gy, r*b.elementwiseArgs.GRow, 0), b.elementwiseArgs.N))
+			copy(unsafe.Slice(isa.Float32At(gx, r*b.elementwiseArgs.YRow, 0), b.elementwiseArgs.N), unsafe.Slice(isa.Float32At(gy, r*b.elementwiseArgs.GRow, 0), b.elementwiseArgs.N))
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (b *stageBackwardPass) accumulateBiasGrad(r weightGradKBlock) {
 	*s = laneSum{
 		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*vectorBytes),
 		rows: uintptr(r.numRows), cols: uintptr(g.w), outO: vectorBytes, add: r.accumulate,
-		x: unsafe.Pointer(&gemm.One), g: g.pixelAddress(0, r.firstChannel, row, 0), out: b.paramGradAddress(b.Conv.Weights() + r.firstChannel),
+		x: unsafe.Pointer(&gemm.OnesVector), g: g.pixelAddress(0, r.firstChannel, row, 0), out: b.paramGradAddress(b.Conv.NumWeights() + r.firstChannel),
 	}
 	s.runOnAllLanes(loops.Active().laneSum[1][r.numChannels])
 }
@@ -243,7 +243,7 @@ func (b *stageBackwardPass) computeInputGrad() {
 		clear(gx.data[:gx.floatsPerExample()*numLanes])
 	}
 	b.tileArgs = laneTile{
-		xNext: 2 * vectorBytes, low: tensor.NoLow, bias: unsafe.Pointer(&negativeZeroBias),
+		xNext: 2 * vectorBytes, low: tensor.NoClampMin, bias: unsafe.Pointer(&negativeZeroBias),
 		yNext: uintptr(2 * c.StrideW * vectorBytes), yO: uintptr(gx.planeBytes()),
 	}
 	at := 0
@@ -251,7 +251,7 @@ func (b *stageBackwardPass) computeInputGrad() {
 		for _, pw := range b.inputGradPhases[1] {
 			for _, p := range b.inputGradPanels {
 				b.computeInputGradPhase(ph, pw, p, at)
-				at += c.O * ph.Taps * pw.Taps * p.numChannels
+				at += c.O * ph.NumTaps * pw.NumTaps * p.numChannels
 			}
 		}
 	}
@@ -264,27 +264,27 @@ func (b *stageBackwardPass) computeInputGrad() {
 func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase, p weightPanel, weightOffset int) {
 	t, gx, row := &b.tileArgs, &b.gx, b.convScratch.rowBytes()
 	t.xRow, t.yRow = uintptr(row), uintptr(rowPhase.stride*gx.rowBytes())
-	if rowPhase.N == 1 {
+	if rowPhase.NumInputPositions == 1 {
 		t.xRow, t.yRow = 0, 0
 	}
 	t.xCol, t.yCol = vectorBytes, uintptr(colPhase.stride*vectorBytes)
-	if colPhase.N == 1 {
+	if colPhase.NumInputPositions == 1 {
 		t.xCol, t.yCol = 0, 0
 	}
-	for i := 0; i < rowPhase.N; i += 2 {
-		i := max(0, min(i, rowPhase.N-2))
+	for i := 0; i < rowPhase.NumInputPositions; i += 2 {
+		i := max(0, min(i, rowPhase.NumInputPositions-2))
 		top, bottom := rowPhase.tapRangeOfPixelPair(i)
 		if top >= bottom {
 			continue
 		}
 		t.rows = uintptr(bottom - top)
 		t.xPlaneSkip = uintptr(b.convScratch.planeBytes() - (bottom-top)*row)
-		t.wPlaneSkip = uintptr(4 * (rowPhase.Taps - bottom + top) * colPhase.Taps * p.numChannels)
-		for j := 0; j < colPhase.N; {
-			first := max(0, min(j, colPhase.N-2))
+		t.wPlaneSkip = uintptr(4 * (rowPhase.NumTaps - bottom + top) * colPhase.NumTaps * p.numChannels)
+		for j := 0; j < colPhase.NumInputPositions; {
+			first := max(0, min(j, colPhase.NumInputPositions-2))
 			left, right := colPhase.tapRangeOfPixelPair(first)
 			t.tiles, j = 1, j+2
-			for l, r := colPhase.tapRangeOfPixelPair(j); j+2 <= colPhase.N && l == left && r == right; l, r = colPhase.tapRangeOfPixelPair(j) {
+			for l, r := colPhase.tapRangeOfPixelPair(j); j+2 <= colPhase.NumInputPositions && l == left && r == right; l, r = colPhase.tapRangeOfPixelPair(j) {
 				t.tiles, j = t.tiles+1, j+2
 			}
 			if left >= right {
@@ -292,9 +292,9 @@ func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase
 			}
 			t.taps = uintptr(right - left)
 			t.xRowSkip = uintptr(row - (right-left)*vectorBytes)
-			t.wRowSkip = uintptr(4 * (colPhase.Taps - right + left) * p.numChannels)
-			t.y = gx.pixelAddress(0, p.firstChannel, rowPhase.To+i*rowPhase.stride, colPhase.To+first*colPhase.stride)
-			b.runInputGradKBlocks(p, rowPhase.First+i+top, colPhase.First+first+left, weightOffset+(top*colPhase.Taps+left)*p.numChannels, rowPhase.Taps*colPhase.Taps*p.numChannels)
+			t.wRowSkip = uintptr(4 * (colPhase.NumTaps - right + left) * p.numChannels)
+			t.y = gx.pixelAddress(0, p.firstChannel, rowPhase.FirstInputPosition+i*rowPhase.stride, colPhase.FirstInputPosition+first*colPhase.stride)
+			b.runInputGradKBlocks(p, rowPhase.FirstOutputPosition+i+top, colPhase.FirstOutputPosition+first+left, weightOffset+(top*colPhase.NumTaps+left)*p.numChannels, rowPhase.NumTaps*colPhase.NumTaps*p.numChannels)
 		}
 	}
 }
@@ -360,7 +360,7 @@ func (l *reduceGradientsJob) Do(th *threads.Thread, task int) {
 		dst := space[:min(maxParamsPerReduceTask, s.numParams-low)]
 		r := gradientTreeReducer{l, argsByThread.Of(th), s, low, sum}
 		r.sumMicroBatches(0, len(l.microBatches), dst, space[maxParamsPerReduceTask:])
-		weights := s.Conv.Weights()
+		weights := s.Conv.NumWeights()
 		if low < weights {
 			copy(l.callArgs.gw[i][low:], dst)
 		}

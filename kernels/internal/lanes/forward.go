@@ -112,7 +112,7 @@ func (s *stagePlan) convolveRowBand(t *threadArgs, group, row int, y *laneMaps, 
 // lowerClamp returns the value to which the micro-kernels clamp the
 // convolution's output from below: 0 if the stage's activation is ReLU, and −∞
 // otherwise.
-func (s *stagePlan) lowerClamp() float32 { return tensor.LowOf(s.Activation == elementwise.ReLU) }
+func (s *stagePlan) lowerClamp() float32 { return tensor.ClampMinFor(s.Activation == elementwise.ReLU) }
 
 // initTileArgs resets the micro-kernel argument t, and sets the input strides
 // and the kernel size, which are the same for all tiles of the stage's forward
@@ -165,7 +165,7 @@ func (s *stagePlan) runForwardKBlocks(t *laneTile, p weightPanel, group, row, co
 	channels := s.channelsPerKBlock()
 	for c := 0; c < s.Conv.C; c += channels {
 		last := c+channels >= s.Conv.C
-		t.planes, t.low, t.add, t.bias = uintptr(min(channels, s.Conv.C-c)), tensor.NoLow, 0, unsafe.Pointer(&negativeZeroBias)
+		t.planes, t.low, t.add, t.bias = uintptr(min(channels, s.Conv.C-c)), tensor.NoClampMin, 0, unsafe.Pointer(&negativeZeroBias)
 		if c > 0 {
 			t.add = 1
 		}
@@ -223,7 +223,7 @@ func (s *stagePlan) activateRows(t *threadArgs, a elementwise.Activation, y *lan
 	if a == elementwise.Identity {
 		return
 	}
-	op := a.Forward()
+	op := a.ForwardOp()
 	for c := range y.c {
 		p, row := y.pixelAddress(group, c, firstRow, 0), uintptr(y.rowBytes())
 		t.elementwiseArgs = elementwise.Rows{X: p, XRow: row, Y: p, YRow: row, Rows: uintptr(numRows), N: uintptr(y.w * numLanes)}
@@ -293,7 +293,7 @@ func (b *stageBackwardPass) subsampleBackward() {
 		for l := range products {
 			products[l] *= pixelsPerPoolingWindow
 		}
-		sums := b.paramGradsByLane[(b.groupIndex*b.numParams+b.Conv.Weights())*numLanes:]
+		sums := b.paramGradsByLane[(b.groupIndex*b.numParams+b.Conv.NumWeights())*numLanes:]
 		copy(sums[(b.Conv.O+o)*numLanes:], products[:])
 		copy(sums[(2*b.Conv.O+o)*numLanes:], plain[:])
 	}

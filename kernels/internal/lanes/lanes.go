@@ -73,10 +73,10 @@ const (
 
 func (s Stage) Fits() bool {
 	c := s.Conv
-	if c.GroupCount() > 1 || c.C > maxChannels || c.O > maxChannels || c.KH*c.KW > split.Piece || c.OutW() > split.Piece {
+	if c.GroupCount() > 1 || c.C > maxChannels || c.O > maxChannels || c.KH*c.KW > split.MaxKBlockSize || c.OutW() > split.MaxKBlockSize {
 		return false
 	}
-	kept := c.Out()
+	kept := c.OutputElements()
 	if s.Pooling == MaxPooled {
 		kept /= 4
 	}
@@ -134,9 +134,9 @@ func New(stages []Stage) *Plan {
 }
 
 func (l *Plan) Pack(w [][]float32, backward bool) {
-	tensor.Length("Lanes.Pack", "w", len(w), len(l.stages))
+	tensor.CheckLength("Lanes.Pack", "w", len(w), len(l.stages))
 	for i, s := range l.stages {
-		tensor.Length("Lanes.Pack", "w", len(w[i]), s.Conv.Weights())
+		tensor.CheckLength("Lanes.Pack", "w", len(w[i]), s.Conv.NumWeights())
 		if s.toomCookTilesPerRow > 0 {
 			s.packToomCookWeights(w[i], backward)
 			continue
@@ -149,7 +149,7 @@ func (l *Plan) Pack(w [][]float32, backward bool) {
 }
 
 func (l *Plan) Share(from *Plan) {
-	tensor.Length("Lanes.Share", "from", len(from.stages), len(l.stages))
+	tensor.CheckLength("Lanes.Share", "from", len(from.stages), len(l.stages))
 	for i, s := range l.stages {
 		packed := from.stages[i]
 		if s.Stage != packed.Stage {
@@ -162,12 +162,12 @@ func (l *Plan) Share(from *Plan) {
 func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, b [][]float32, y []float32) {
 	const op = "Lanes.Forward"
 	first := l.stages[0].Conv
-	n := tensor.LastCut(op, cuts)
-	tensor.Length(op, "x", len(x), n*first.In())
-	tensor.Length(op, "y", len(y), n*l.lastOutput.floatsPerExample())
-	tensor.Length(op, "b", len(b), len(l.stages))
+	n := tensor.CheckedBatchSize(op, cuts)
+	tensor.CheckLength(op, "x", len(x), n*first.InputElements())
+	tensor.CheckLength(op, "y", len(y), n*l.lastOutput.floatsPerExample())
+	tensor.CheckLength(op, "b", len(b), len(l.stages))
 	for i, s := range l.stages {
-		tensor.Length(op, "b", len(b[i]), s.Biases())
+		tensor.CheckLength(op, "b", len(b[i]), s.Biases())
 		s.bias = append(s.bias[:0], b[i]...)
 	}
 	l.assignExamplesToLanes(cuts)
@@ -179,12 +179,12 @@ func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, b [][]float32, 
 
 func (l *Plan) Backward(p *threads.Pool, gy []float32, gw, gb [][]float32) {
 	const op = "Lanes.Backward"
-	tensor.Length(op, "gy", len(gy), l.numExamples*l.lastOutput.floatsPerExample())
-	tensor.Length(op, "gw", len(gw), len(l.stages))
-	tensor.Length(op, "gb", len(gb), len(l.stages))
+	tensor.CheckLength(op, "gy", len(gy), l.numExamples*l.lastOutput.floatsPerExample())
+	tensor.CheckLength(op, "gw", len(gw), len(l.stages))
+	tensor.CheckLength(op, "gb", len(gb), len(l.stages))
 	for i, s := range l.stages {
-		tensor.Length(op, "gw", len(gw[i]), s.Conv.Weights())
-		tensor.Length(op, "gb", len(gb[i]), s.Biases())
+		tensor.CheckLength(op, "gw", len(gw[i]), s.Conv.NumWeights())
+		tensor.CheckLength(op, "gb", len(gb[i]), s.Biases())
 		s.paramGradsByLane = floats.GrownAligned(s.paramGradsByLane, len(l.exampleGroups)*s.numParams*numLanes)
 	}
 	gyFloats, gFloats, toomCookFloats := l.backwardScratchFloats()
@@ -351,7 +351,7 @@ func newStagePlan(s Stage, isFirstStage bool) *stagePlan {
 	c := s.Conv
 	o, h, w := s.Out()
 	st := &stagePlan{Stage: s, convH: h, convW: w}
-	st.numParams = c.Weights() + st.Biases()
+	st.numParams = c.NumWeights() + st.Biases()
 	st.paddedInput = laneMaps{c: c.C, h: c.H, w: c.W, padH: c.PadH, padW: c.PadW}
 	st.outputGradShape = laneMaps{c: o, h: h, w: w}
 	if s.Pooling != Unpooled {
@@ -367,13 +367,13 @@ func newStagePlan(s Stage, isFirstStage bool) *stagePlan {
 		st.argmax = laneMaps{c: o, h: h, w: w}
 	}
 	if st.hasPooling() {
-		st.weightGradKBlocks = split.Even(h, max(1, maxWeightGradKBlockProducts/(2*st.convW)))
+		st.weightGradKBlocks = split.EvenPartition(h, max(1, maxWeightGradKBlockProducts/(2*st.convW)))
 	} else {
-		st.weightGradKBlocks = split.Even(h, max(1, maxWeightGradKBlockProducts/st.convW))
+		st.weightGradKBlocks = split.EvenPartition(h, max(1, maxWeightGradKBlockProducts/st.convW))
 	}
 	st.convGradShape = laneMaps{c: o, h: st.convH, w: st.convW, padH: 1, padW: 1}
 	if isFirstStage {
-		st.convGradShape = laneMaps{c: o, h: st.weightGradKBlocks.Longest() * (st.convH / h), w: st.convW}
+		st.convGradShape = laneMaps{c: o, h: st.weightGradKBlocks.MaxPartLength() * (st.convH / h), w: st.convW}
 	}
 	if !isFirstStage && s.suitsToomCook() {
 		st.toomCookTilesPerRow = st.convW / toomCookTileWidth
@@ -387,7 +387,7 @@ func newStagePlan(s Stage, isFirstStage bool) *stagePlan {
 // channelsPerKBlock returns how many channels one K block of the convolution's
 // sum covers. These are input channels in the forward pass, and output channels
 // in the backward-data pass.
-func (s *stagePlan) channelsPerKBlock() int { return split.Piece / (s.Conv.KH * s.Conv.KW) }
+func (s *stagePlan) channelsPerKBlock() int { return split.MaxKBlockSize / (s.Conv.KH * s.Conv.KW) }
 
 // splitIntoPanels divides the channels evenly into weight panels of at most
 // maxPerPanel channels, one panel for each call of a micro-kernel. Each channel
@@ -395,8 +395,8 @@ func (s *stagePlan) channelsPerKBlock() int { return split.Piece / (s.Conv.KH * 
 // memory of panels.
 func splitIntoPanels(panels []weightPanel, channels, maxPerPanel, weightsPerChannel int) []weightPanel {
 	panels = panels[:0]
-	parts := split.Even(channels, maxPerPanel)
-	for i := range parts.Parts {
+	parts := split.EvenPartition(channels, maxPerPanel)
+	for i := range parts.NumParts {
 		first, n := parts.Part(i)
 		panels = append(panels, weightPanel{first, n, first * weightsPerChannel})
 	}
@@ -427,7 +427,7 @@ func (s *stagePlan) packForwardWeights(w []float32) {
 // First+i+Taps−1 contribute to its gradient, through the kernel rows LastTap,
 // LastTap−stride, and so on.
 type stridePhase struct {
-	tensor.PhaseOf
+	tensor.StridePhase
 	stride     int
 	outputSize int // number of rows (or columns) of the convolution's output
 }
@@ -437,12 +437,12 @@ type stridePhase struct {
 // allPixelsReached reports whether every pair of pixels, which the micro-kernel
 // computes together, receives a gradient from some output.
 func stridePhases(inputSize, kernel, stride, pad, outputSize int) (phases []stridePhase, allPixelsReached bool) {
-	lines := tensor.PhaseLines(inputSize, kernel, stride, pad)
+	lines := tensor.StridePhases(inputSize, kernel, stride, pad)
 	allPixelsReached = len(lines) == min(stride, inputSize)
 	for _, line := range lines {
 		p := stridePhase{line, stride, outputSize}
-		for i := 0; i < p.N; i += 2 {
-			low, high := p.tapRangeOfPixelPair(max(0, min(i, p.N-2)))
+		for i := 0; i < p.NumInputPositions; i += 2 {
+			low, high := p.tapRangeOfPixelPair(max(0, min(i, p.NumInputPositions-2)))
 			allPixelsReached = allPixelsReached && low < high
 		}
 		phases = append(phases, p)
@@ -454,8 +454,8 @@ func stridePhases(inputSize, kernel, stride, pad, outputSize int) (phases []stri
 // kernel taps that connect its input pixel i or i+1 with an existing output
 // pixel.
 func (p stridePhase) tapRangeOfPixelPair(i int) (low, high int) {
-	at := p.First + i
-	return max(0, -1-at), max(0, min(p.Taps, p.outputSize-at))
+	at := p.FirstOutputPosition + i
+	return max(0, -1-at), max(0, min(p.NumTaps, p.outputSize-at))
 }
 
 // packInputGradWeights packs the weights w for the backward-data pass, in
@@ -481,8 +481,8 @@ func (s *stagePlan) packInputGradWeights(w []float32) {
 
 func (s *stagePlan) packPhaseTaps(offset int, w []float32, rowPhase, colPhase stridePhase, panel weightPanel) int {
 	c := s.Conv
-	for i := range rowPhase.Taps {
-		for j := range colPhase.Taps {
+	for i := range rowPhase.NumTaps {
+		for j := range colPhase.NumTaps {
 			tap := (rowPhase.LastTap-i*rowPhase.stride)*c.KW + colPhase.LastTap - j*colPhase.stride
 			for ch := range panel.numChannels {
 				s.inputGradWeights[offset] = w[(panel.firstChannel+ch)*c.KH*c.KW+tap]

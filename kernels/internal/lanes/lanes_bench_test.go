@@ -35,12 +35,12 @@ func benchmarkLanes(b *testing.B, name string, stages []Stage, threads int) {
 	flops := 0
 	for _, s := range stages {
 		c := s.Conv
-		w, bias = append(w, z.Floats(c.Weights())), append(bias, z.Floats(c.O))
-		gw, gb = append(gw, kerneltest.Stale(c.Weights())), append(gb, kerneltest.Stale(c.O))
+		w, bias = append(w, z.Floats(c.NumWeights())), append(bias, z.Floats(c.O))
+		gw, gb = append(gw, kerneltest.NaNBuffer(c.NumWeights())), append(gb, kerneltest.NaNBuffer(c.O))
 		flops += n * c.FLOPs()
 	}
 	o, h, wd := stages[len(stages)-1].Out()
-	x, y, gy := z.Floats(n*stages[0].Conv.In()), kerneltest.Stale(n*o*h*wd), z.Floats(n*o*h*wd)
+	x, y, gy := z.Floats(n*stages[0].Conv.InputElements()), kerneltest.NaNBuffer(n*o*h*wd), z.Floats(n*o*h*wd)
 	l.Pack(w, true)
 	l.Forward(p, cuts, x, bias, y)
 	run := func(direction string, flops int, f func()) {

@@ -99,28 +99,28 @@ func checkLanes(t *testing.T, c laneCase, seed uint32) {
 	n := c.cuts[len(c.cuts)-1]
 	r := &laneReference{stages: c.stages}
 	for _, s := range c.stages {
-		r.w, r.b = append(r.w, z.Floats(s.Conv.Weights())), append(r.b, z.Floats(s.Biases()))
+		r.w, r.b = append(r.w, z.Floats(s.Conv.NumWeights())), append(r.b, z.Floats(s.Biases()))
 	}
 	o, h, w := c.stages[len(c.stages)-1].Out()
-	x, gy := z.Sparse(n*c.stages[0].Conv.In()), z.Floats(n*o*h*w)
+	x, gy := z.FloatsWithTiesAndZeros(n*c.stages[0].Conv.InputElements()), z.Floats(n*o*h*w)
 	wantY, wantW, wantB := r.run(c.cuts, x, gy)
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		for _, threads := range kerneltest.ThreadCounts() {
 			p := kerneltest.NewPool(t, threads)
 			l := New(c.stages)
 			for range 2 { // the second time with what the first left
-				y := kerneltest.Stale(n * o * h * w)
+				y := kerneltest.NaNBuffer(n * o * h * w)
 				var gw, gb [][]float32
 				for _, s := range c.stages {
-					gw, gb = append(gw, kerneltest.Stale(s.Conv.Weights())), append(gb, kerneltest.Stale(s.Biases()))
+					gw, gb = append(gw, kerneltest.NaNBuffer(s.Conv.NumWeights())), append(gb, kerneltest.NaNBuffer(s.Biases()))
 				}
 				l.Pack(r.w, true)
 				l.Forward(p, c.cuts, x, r.b, y)
-				kerneltest.SameBits(t, "y", y, wantY)
+				kerneltest.AssertSameBits(t, "y", y, wantY)
 				l.Backward(p, gy, gw, gb)
 				for i := range gw {
-					kerneltest.SameBits(t, fmt.Sprintf("gb of stage %d", i), gb[i], wantB[i])
-					kerneltest.SameBits(t, fmt.Sprintf("gw of stage %d", i), gw[i], wantW[i])
+					kerneltest.AssertSameBits(t, fmt.Sprintf("gb of stage %d", i), gb[i], wantB[i])
+					kerneltest.AssertSameBits(t, fmt.Sprintf("gw of stage %d", i), gw[i], wantW[i])
 				}
 			}
 		}
@@ -151,7 +151,7 @@ func FuzzLanes(f *testing.F) {
 		if second.Fits() && second.Conv.FLOPs() <= 1e6 {
 			stages = append(stages, second)
 		}
-		checkLanes(t, laneCase{stages: stages, cuts: kerneltest.CutsFrom(int(n%20)+1, seed)}, seed)
+		checkLanes(t, laneCase{stages: stages, cuts: kerneltest.RandomMicroBatchCuts(int(n%20)+1, seed)}, seed)
 	})
 }
 
@@ -159,11 +159,11 @@ func FuzzLanes(f *testing.F) {
 func TestLanesKeepNaN(t *testing.T) {
 	nan := float32(math.NaN())
 	stages := []Stage{{tensor.Conv{C: 1, H: 2, W: 2, O: 1, KH: 1, KW: 1, StrideH: 1, StrideW: 1}, elementwise.Identity, MaxPooled, elementwise.Identity}}
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		p, l := kerneltest.NewPool(t, 1), New(stages)
 		l.Pack([][]float32{{1}}, false)
 		for place := range 4 {
-			x, y := []float32{3, 2, 1, 0}, kerneltest.Stale(1)
+			x, y := []float32{3, 2, 1, 0}, kerneltest.NaNBuffer(1)
 			x[place] = nan
 			l.Forward(p, []int{0, 1}, x, [][]float32{{0}}, y)
 			if y[0] == y[0] {
@@ -184,22 +184,22 @@ func TestLanesNodeIsSumOfChildren(t *testing.T) {
 	z := kerneltest.Noise(5)
 	s := stages[0]
 	o, h, w := s.Out()
-	weights, bias, x, gy := z.Floats(s.Conv.Weights()), z.Floats(s.Conv.O), z.Floats(n*s.Conv.In()), z.Floats(n*o*h*w)
+	weights, bias, x, gy := z.Floats(s.Conv.NumWeights()), z.Floats(s.Conv.O), z.Floats(n*s.Conv.InputElements()), z.Floats(n*o*h*w)
 	p := kerneltest.NewPool(t, 2)
 	gradient := func(cuts ...int) []float32 {
 		first, last := cuts[0], cuts[len(cuts)-1]
 		for i := range cuts {
 			cuts[i] -= first
 		}
-		l, gw, gb := New(stages), kerneltest.Stale(len(weights)), kerneltest.Stale(len(bias))
+		l, gw, gb := New(stages), kerneltest.NaNBuffer(len(weights)), kerneltest.NaNBuffer(len(bias))
 		l.Pack([][]float32{weights}, true)
-		l.Forward(p, cuts, x[first*s.Conv.In():last*s.Conv.In()], [][]float32{bias}, kerneltest.Stale((last-first)*o*h*w))
+		l.Forward(p, cuts, x[first*s.Conv.InputElements():last*s.Conv.InputElements()], [][]float32{bias}, kerneltest.NaNBuffer((last-first)*o*h*w))
 		l.Backward(p, gy[first*o*h*w:last*o*h*w], [][]float32{gw}, [][]float32{gb})
 		return append(gw, gb...)
 	}
 	left, right := gradient(0, 3, 20), gradient(20, 27, 29)
 	kerneltest.AddInto(left, right)
-	kerneltest.SameBits(t, "the halves' sum", left, gradient(0, 3, 20, 27, 29))
+	kerneltest.AssertSameBits(t, "the halves' sum", left, gradient(0, 3, 20, 27, 29))
 }
 
 func TestLanesPanic(t *testing.T) {
@@ -212,9 +212,9 @@ func TestLanesPanic(t *testing.T) {
 	})
 	l := New(stages)
 	kerneltest.MustPanic(t, "weights", func() { l.Pack([][]float32{nil, nil}, true) })
-	b := [][]float32{kerneltest.Stale(6), kerneltest.Stale(16)}
-	kerneltest.MustPanic(t, "x", func() { l.Forward(p, []int{0, 1}, kerneltest.Stale(783), b, kerneltest.Stale(400)) })
-	kerneltest.MustPanic(t, "y", func() { l.Forward(p, []int{0, 1}, kerneltest.Stale(784), b, kerneltest.Stale(399)) })
-	kerneltest.MustPanic(t, "cuts", func() { l.Forward(p, []int{0, 1, 1, 1}, kerneltest.Stale(784), b, kerneltest.Stale(400)) })
-	kerneltest.MustPanic(t, "gy", func() { l.Backward(p, kerneltest.Stale(400), nil, nil) })
+	b := [][]float32{kerneltest.NaNBuffer(6), kerneltest.NaNBuffer(16)}
+	kerneltest.MustPanic(t, "x", func() { l.Forward(p, []int{0, 1}, kerneltest.NaNBuffer(783), b, kerneltest.NaNBuffer(400)) })
+	kerneltest.MustPanic(t, "y", func() { l.Forward(p, []int{0, 1}, kerneltest.NaNBuffer(784), b, kerneltest.NaNBuffer(399)) })
+	kerneltest.MustPanic(t, "cuts", func() { l.Forward(p, []int{0, 1, 1, 1}, kerneltest.NaNBuffer(784), b, kerneltest.NaNBuffer(400)) })
+	kerneltest.MustPanic(t, "gy", func() { l.Backward(p, kerneltest.NaNBuffer(400), nil, nil) })
 }

@@ -164,7 +164,7 @@ func (m *laneMaps) transposeRowTails(group, firstLane int, examples *[4][]float3
 		at := m.pixelAddress(group, r/m.h, r%m.h, 0)
 		for i, example := range examples {
 			for x := firstColumn; x < width; x++ {
-				p := isa.At(at, uintptr(x*vectorBytes), firstLane+i)
+				p := isa.Float32At(at, uintptr(x*vectorBytes), firstLane+i)
 				if toLanes {
 					*p = example[r*width+x]
 				} else {

@@ -61,10 +61,10 @@ type microKernels struct {
 	// laneAverage holds, for each activation, a loop that applies the activation
 	// and then 2×2 average pooling. The entry for ReLU is unused, because the
 	// convolution micro-kernels apply ReLU themselves.
-	laneAverage [elementwise.Activations]func(w *laneWindows)
+	laneAverage [elementwise.NumActivations]func(w *laneWindows)
 	// laneScatter holds, for each activation, a loop that computes the backward
 	// pass of 2×2 average pooling and of the activation before it.
-	laneScatter [elementwise.Activations]func(w *laneWindows)
+	laneScatter [elementwise.NumActivations]func(w *laneWindows)
 	// laneEvaluate holds the Toom-Cook transforms from 5 or 9 coefficients to
 	// values at the nine points, and laneInterpolate holds the transposed
 	// transforms. The index is lanePoints5 or lanePoints9.
@@ -131,7 +131,7 @@ type laneTile struct {
 	argO uintptr        // stride between the channels of the argmax output arg, in bytes
 	bias unsafe.Pointer // the bias of each output channel, or negativeZeroBias to add no bias
 	add  uintptr        // 1 to add the sums to the existing output y, 0 to overwrite y
-	low  float32        // lower clamp of the result: 0 for ReLU, tensor.NoLow for none
+	low  float32        // lower clamp of the result: 0 for ReLU, tensor.NoClampMin for none
 	// one, two and three hold the constants 1, 2 and 3, which the assembly of
 	// max pooling stores as argmax positions.
 	one, two, three float32
@@ -291,7 +291,7 @@ func newGenericMicroKernels() microKernels {
 func (t *laneTile) computeGeneric(outputs int, maxPool bool) {
 	for i := range t.tiles {
 		for o := range outputs {
-			bias := *isa.At(t.bias, 0, o)
+			bias := *isa.Float32At(t.bias, 0, o)
 			var sums [4]laneVector
 			var y [4]*laneVector
 			for q := range sums {
@@ -341,7 +341,7 @@ func (t *laneTile) accumulateProducts(s *laneVector, xOffset uintptr, outputs, o
 	for range t.planes {
 		for range t.rows {
 			for range t.taps {
-				f := *isa.At(t.w, w, o)
+				f := *isa.Float32At(t.w, w, o)
 				for l, v := range vectorAt(t.x, xOffset) {
 					s[l] = isa.FMA(v, f, s[l])
 				}
@@ -471,7 +471,7 @@ func (b *laneBlocks) forEachElement(f func(lanes, example *float32)) {
 	for range b.rows {
 		for range 4 * b.cols {
 			for e, p := range b.examples {
-				f(isa.At(b.lanes, lanes, e), isa.At(p, at, 0))
+				f(isa.Float32At(b.lanes, lanes, e), isa.Float32At(p, at, 0))
 			}
 			at += 4
 			lanes += vectorBytes
@@ -484,6 +484,6 @@ func (b *laneBlocks) forEachElement(f func(lanes, example *float32)) {
 func (f *laneFold) computeGeneric(lanes int) {
 	for i := range f.n {
 		v := *vectorAt(f.x, i*vectorBytes)
-		*isa.At(f.y, 4*i, 0) = sumLanesAsTree(&v, 0, lanes)
+		*isa.Float32At(f.y, 4*i, 0) = sumLanesAsTree(&v, 0, lanes)
 	}
 }

@@ -24,10 +24,10 @@ var laneActivations = map[elementwise.Activation]struct {
 	f, df func(x, g float32) float32
 }{
 	elementwise.Identity:   {func(x, _ float32) float32 { return x }, func(_, g float32) float32 { return g }},
-	elementwise.ReLU:       {elementwise.ReLUOf, elementwise.ReLUBackward},
-	elementwise.Sigmoid:    {elementwise.SigmoidOf, elementwise.SigmoidBackward},
-	elementwise.Tanh:       {elementwise.TanhOf, elementwise.TanhBackward},
-	elementwise.ScaledTanh: {elementwise.ScaledTanhOf, elementwise.ScaledTanhBackward},
+	elementwise.ReLU:       {elementwise.ReLUForward, elementwise.ReLUBackward},
+	elementwise.Sigmoid:    {elementwise.SigmoidForward, elementwise.SigmoidBackward},
+	elementwise.Tanh:       {elementwise.TanhForward, elementwise.TanhBackward},
+	elementwise.ScaledTanh: {elementwise.ScaledTanhForward, elementwise.ScaledTanhBackward},
 }
 
 // laneTotal adds pieces in order.
@@ -46,8 +46,8 @@ func (t *laneTotal) add(piece float32) {
 // sums is the convolution of one example before its bias.
 func (s Stage) sums(x, w []float32) []float32 {
 	c := s.Conv
-	y := make([]float32, c.Out())
-	channels := split.Piece / (c.KH * c.KW)
+	y := make([]float32, c.OutputElements())
+	channels := split.MaxKBlockSize / (c.KH * c.KW)
 	for o := range c.O {
 		for i := range c.OutH() * c.OutW() {
 			oh, ow := i/c.OutW(), i%c.OutW()
@@ -151,7 +151,7 @@ func (r *laneReference) subsampled(i int, t laneTrace, gy []float32) (gm, gb []f
 func (r *laneReference) gradient(i int, t laneTrace, gy []float32) (g, pooled []float32) {
 	s := r.stages[i]
 	df := laneActivations[s.Activation].df
-	g = make([]float32, s.Conv.Out())
+	g = make([]float32, s.Conv.OutputElements())
 	w := s.Conv.OutW()
 	for j, v := range gy {
 		switch s.Pooling {
@@ -194,7 +194,7 @@ func (s Stage) weights(t laneTrace, g, pooled []float32) (gw, gb []float32) {
 		}
 		return total.total
 	}
-	for i := range c.Weights() {
+	for i := range c.NumWeights() {
 		o, ch, kh, kw := i/(c.C*c.KH*c.KW), i/(c.KH*c.KW)%c.C, i/c.KW%c.KH, i%c.KW
 		gw = append(gw, sum(g[o*c.OutH()*c.OutW():], h, w, c.OutW(), func(oh, ow int) float32 {
 			return pixelOf(c, t.x, ch, oh*c.StrideH+kh-c.PadH, ow*c.StrideW+kw-c.PadW)
@@ -238,8 +238,8 @@ func (s Stage) data(g, w []float32) []float32 {
 	if s.Pooling != Unpooled {
 		h, wd = 2*h, 2*wd
 	}
-	gx := make([]float32, c.In())
-	outputs := split.Piece / (c.KH * c.KW)
+	gx := make([]float32, c.InputElements())
+	outputs := split.MaxKBlockSize / (c.KH * c.KW)
 	for i := range gx {
 		ch, ih, iw := i/(c.H*c.W), i/c.W%c.H, i%c.W
 		top, bottom := reach(ih, c.H, c.KH, c.StrideH, c.PadH, h)
@@ -313,7 +313,7 @@ func (r *laneReference) run(cuts []int, x, gy []float32) (y []float32, gw, gb []
 	gw, gb = make([][]float32, len(r.stages)), make([][]float32, len(r.stages))
 	for i := len(r.stages) - 1; i >= 0; i-- {
 		c := r.stages[i].Conv
-		gw[i], sum = sum[:c.Weights()], sum[c.Weights():]
+		gw[i], sum = sum[:c.NumWeights()], sum[c.NumWeights():]
 		n := r.stages[i].Biases()
 		gb[i], sum = sum[:n], sum[n:]
 	}

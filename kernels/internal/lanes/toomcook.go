@@ -204,10 +204,10 @@ func (p *lanePoints) genericEvaluate(numCoefficients int) {
 	for i := range p.n {
 		for l := range numLanes {
 			for k := range x {
-				x[k] = *isa.At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
+				x[k] = *isa.Float32At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
 			}
 			for k, v := range p.table.evaluate(x) {
-				*isa.At(p.y, i*p.yNext+uintptr(k)*p.yStep, l) = v
+				*isa.Float32At(p.y, i*p.yNext+uintptr(k)*p.yStep, l) = v
 			}
 		}
 	}
@@ -219,11 +219,11 @@ func (p *lanePoints) genericInterpolate(numCoefficients int) {
 	for i := range p.n {
 		for l := range numLanes {
 			for k := range x {
-				x[k] = *isa.At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
+				x[k] = *isa.Float32At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
 			}
 			p.table.interpolate(&x, y)
 			for k, v := range y {
-				to := isa.At(p.y, i*p.yNext+uintptr(k)*p.yStep, l)
+				to := isa.Float32At(p.y, i*p.yNext+uintptr(k)*p.yStep, l)
 				if numCoefficients == numToomCookPoints {
 					*to = v + *to
 					continue
@@ -255,7 +255,7 @@ func (s Stage) suitsToomCook() bool {
 	h, w := c.OutH(), c.OutW()
 	return c.KW == toomCookTaps && c.StrideH == 1 && c.StrideW == 1 && c.PadH == 0 && c.PadW == 0 &&
 		h%2 == 0 && c.H%2 == 0 && w%(toomCookTilesPerCall*toomCookTileWidth) == 0 &&
-		c.C*c.KH >= minToomCookProductsPerSum && max(c.C, c.O)*c.KH <= split.Piece && h*w/toomCookTileWidth <= split.Piece
+		c.C*c.KH >= minToomCookProductsPerSum && max(c.C, c.O)*c.KH <= split.MaxKBlockSize && h*w/toomCookTileWidth <= split.MaxKBlockSize
 }
 
 // newToomCookMaps returns the layout, without memory, of a buffer for
@@ -363,7 +363,7 @@ func (s *stagePlan) convolveToomCook(thread *threadArgs, group int, y *laneMaps,
 		xPlaneSkip: uintptr(s.toomCookTilesPerRow*m.transformedInput.rowBytes() - c.KH*vectorBytes),
 		taps:       uintptr(c.KH), rows: 1, planes: uintptr(c.C), tiles: uintptr(s.convH / 2),
 		yCol: vectorBytes, yRow: uintptr(m.transformedOutput.rowBytes()), yNext: 2 * vectorBytes, yO: uintptr(s.toomCookTilesPerRow * m.transformedOutput.rowBytes()),
-		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoLow,
+		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoClampMin,
 	}
 	for _, panel := range s.forwardPanels {
 		for i := range numToomCookPoints {
@@ -375,7 +375,7 @@ func (s *stagePlan) convolveToomCook(thread *threadArgs, group int, y *laneMaps,
 		}
 		*p = lanePoints{
 			xStep: uintptr(m.transformedOutput.planeBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: uintptr(y.rowBytes()),
-			n: uintptr(s.convH), table: &outputTransform, bias: negativeZeroBias[0], low: tensor.NoLow,
+			n: uintptr(s.convH), table: &outputTransform, bias: negativeZeroBias[0], low: tensor.NoClampMin,
 		}
 		for i := range panel.numChannels * s.toomCookTilesPerRow {
 			o := panel.firstChannel + i/s.toomCookTilesPerRow
@@ -405,12 +405,12 @@ func (b *stageBackwardPass) computeWeightGradToomCook() {
 		p.x, p.y = b.convScratch.pixelAddress(0, i/b.toomCookTilesPerRow, -1, i%b.toomCookTilesPerRow*toomCookTileWidth), m.transformedConvGrad.pixelAddress(0, 0, i, 0)
 		p.runOnAllLanes(loops.Active().laneEvaluate[lanePoints5])
 	}
-	taps := split.Even(b.Conv.KH, maxTapsPerCall)
-	panels := split.Even(b.Conv.O, loops.Active().laneSumMost[taps.Longest()])
-	for i := range panels.Parts {
+	taps := split.EvenPartition(b.Conv.KH, maxTapsPerCall)
+	panels := split.EvenPartition(b.Conv.O, loops.Active().laneSumMost[taps.MaxPartLength()])
+	for i := range panels.NumParts {
 		o, outputs := panels.Part(i)
 		for j := range numToomCookPoints {
-			for k := range taps.Parts {
+			for k := range taps.NumParts {
 				kh, n := taps.Part(k)
 				b.sumWeightGradAtPoint(j, o, outputs, kh, n)
 			}
@@ -443,7 +443,7 @@ func (b *stageBackwardPass) interpolateWeightGrad(o, numChannels int) {
 	c, m, p := b.Conv, &b.toomCookBuffers, &b.toomCookArgs
 	*p = lanePoints{
 		xStep: uintptr(m.transformedWeightGrad.rowBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: toomCookTaps * vectorBytes,
-		n: uintptr(c.KH), table: &kernelTransform, bias: negativeZeroBias[0], low: tensor.NoLow,
+		n: uintptr(c.KH), table: &kernelTransform, bias: negativeZeroBias[0], low: tensor.NoClampMin,
 	}
 	for i := range numChannels * c.C {
 		p.x, p.y = m.transformedWeightGrad.pixelAddress(0, i, 0, 0), b.paramGradAddress((o*c.C+i)*c.KH*toomCookTaps)
@@ -460,7 +460,7 @@ func (b *stageBackwardPass) computeInputGradToomCook() {
 	*t = laneTile{
 		xCol: vectorBytes, xRow: uintptr(m.transformedConvGrad.rowBytes()), xNext: 2 * vectorBytes, rows: 1, planes: uintptr(c.O),
 		yCol: vectorBytes, yRow: uintptr(m.transformedInputGrad.rowBytes()), yNext: 2 * vectorBytes, yO: uintptr(b.toomCookTilesPerRow * m.transformedInputGrad.rowBytes()),
-		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoLow,
+		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoClampMin,
 	}
 	for _, panel := range b.inputGradPanels {
 		for i := range numToomCookPoints {
@@ -494,7 +494,7 @@ func (b *stageBackwardPass) sumInputGradAtPoint(point int, panel weightPanel) {
 		t.wPlaneSkip = uintptr(4 * (c.KH - bottom + top) * panel.numChannels)
 		for tile := 0; tile < b.toomCookTilesPerRow; tile += toomCookTilesPerCall {
 			t.w = unsafe.Pointer(&b.inputGradWeights[panel.weightOffset+(point*c.O*c.KH+top)*panel.numChannels])
-			t.x, t.y = m.transformedConvGrad.pixelAddress(0, point, tile, 1+rows.First+first+top), m.transformedInputGrad.pixelAddress(0, point, tile, first)
+			t.x, t.y = m.transformedConvGrad.pixelAddress(0, point, tile, 1+rows.FirstOutputPosition+first+top), m.transformedInputGrad.pixelAddress(0, point, tile, first)
 			t.runOnAllLanes(loops.Active().laneTile[panel.numChannels])
 		}
 	}

@@ -50,7 +50,7 @@ func multiplyAdd(sums *[numToomCookPoints]float32, x, y [numToomCookPoints]float
 
 func (r pointReference) sums(x []float32) []float32 {
 	h, w := r.OutH(), r.OutW()
-	y := make([]float32, r.Out())
+	y := make([]float32, r.OutputElements())
 	r.each(r.O, h, func(o, row, tile int) {
 		var sums [numToomCookPoints]float32
 		for ch := range r.C {
@@ -64,7 +64,7 @@ func (r pointReference) sums(x []float32) []float32 {
 }
 
 func (r pointReference) data(g []float32) []float32 {
-	gx := make([]float32, r.In())
+	gx := make([]float32, r.InputElements())
 	r.each(r.C, r.H, func(ch, row, tile int) {
 		var sums [numToomCookPoints]float32
 		for o := range r.O {
@@ -80,7 +80,7 @@ func (r pointReference) data(g []float32) []float32 {
 }
 
 func (r pointReference) weights(x, g []float32) []float32 {
-	gw := make([]float32, r.Weights())
+	gw := make([]float32, r.NumWeights())
 	for i := range r.O * r.C * r.KH {
 		o, ch, kh := i/(r.C*r.KH), i/r.KH%r.C, i%r.KH
 		var sums [numToomCookPoints]float32
@@ -100,7 +100,7 @@ func (r pointReference) weights(x, g []float32) []float32 {
 func TestPointsAreAccurate(t *testing.T) {
 	c := lenetStages(elementwise.ReLU, MaxPooled)[1].Conv
 	z := kerneltest.Noise(1)
-	x, w, g := z.Floats(c.In()), z.Floats(c.Weights()), z.Floats(c.Out())
+	x, w, g := z.Floats(c.InputElements()), z.Floats(c.NumWeights()), z.Floats(c.OutputElements())
 	for i, v := range x {
 		x[i] = max(0, v)
 	}

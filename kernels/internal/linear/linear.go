@@ -74,11 +74,11 @@ func (l *Plan) MemoryBytes(numExamples int) int {
 	if l.packedForward != nil {
 		return 4 * (floats + l.packedForward.PackedWeightFloats())
 	}
-	return 4 * (floats + l.shape.I*gemm.Padded(numExamples, l.gemm.Cols))
+	return 4 * (floats + l.shape.I*gemm.PaddedColumns(numExamples, l.gemm.TileWidth))
 }
 
 func (l *Plan) PackWeights(p *threads.Pool, w []float32) {
-	tensor.Length("FullyConnected.Pack", "w", len(w), l.shape.NumWeights())
+	tensor.CheckLength("FullyConnected.Pack", "w", len(w), l.shape.NumWeights())
 	if l.packedForward != nil {
 		l.packedForward.Pack(p, w)
 	}
@@ -88,35 +88,35 @@ func (l *Plan) PackWeights(p *threads.Pool, w []float32) {
 // rows of the GEMM tiles are the rows of w, and the columns of the tiles are the examples.
 func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y []float32) {
 	const op = "FullyConnected.Forward"
-	tensor.Length(op, "x", len(x), n*l.shape.I)
-	tensor.Length(op, "w", len(w), l.shape.NumWeights())
-	tensor.Length(op, "y", len(y), n*l.shape.O)
+	tensor.CheckLength(op, "x", len(x), n*l.shape.I)
+	tensor.CheckLength(op, "w", len(w), l.shape.NumWeights())
+	tensor.CheckLength(op, "y", len(y), n*l.shape.O)
 	if b != nil {
-		tensor.Length(op, "b", len(b), l.shape.O)
+		tensor.CheckLength(op, "b", len(b), l.shape.O)
 	}
 	if n == 0 {
 		return
 	}
 
 	if l.packedForward != nil {
-		e := tensor.Epilogue{Bias: tensor.PadBias(&l.paddedBias, l.shape.O, b, false), Low: tensor.LowOf(relu)}
+		e := tensor.Epilogue{Bias: tensor.PadBias(&l.paddedBias, l.shape.O, b, false), ClampMin: tensor.ClampMinFor(relu)}
 		l.packedForward.Run(p, n, strips.Input{Maps: tensor.Maps{V: x, Pitch: l.shape.I}}, e, strips.Sink{Maps: tensor.Maps{V: y, Pitch: l.shape.O}})
 		return
 	}
-	l.args = callArgs{numExamples: n, x: x, w: w, b: b, y: y, lowerBound: tensor.LowOf(relu)}
+	l.args = callArgs{numExamples: n, x: x, w: w, b: b, y: y, lowerBound: tensor.ClampMinFor(relu)}
 	args := &l.args
-	l.transposedInputs = floats.GrownAligned(l.transposedInputs, gemm.Padded(args.numExamples, l.gemm.Cols)*l.shape.I)
-	p.Reserve(max(16*maxTransposeInputsPerTask, maxOutputTilesPerTask*gemm.MaxRows*gemm.Padded(args.numExamples, l.gemm.Cols)))
-	args.inputPartition = split.Even(l.shape.I, maxTransposeInputsPerTask)
-	args.examplePartition = split.Even(gemm.Padded(args.numExamples, 16)/16, 1)
-	p.Run(args.examplePartition.Parts*args.inputPartition.Parts, (*transposeInputsJob)(l))
+	l.transposedInputs = floats.GrownAligned(l.transposedInputs, gemm.PaddedColumns(args.numExamples, l.gemm.TileWidth)*l.shape.I)
+	p.Reserve(max(16*maxTransposeInputsPerTask, maxOutputTilesPerTask*gemm.MaxTileHeight*gemm.PaddedColumns(args.numExamples, l.gemm.TileWidth)))
+	args.inputPartition = split.EvenPartition(l.shape.I, maxTransposeInputsPerTask)
+	args.examplePartition = split.EvenPartition(gemm.PaddedColumns(args.numExamples, 16)/16, 1)
+	p.Run(args.examplePartition.NumParts*args.inputPartition.NumParts, (*transposeInputsJob)(l))
 
-	tiles := (l.shape.O + l.gemm.Rows - 1) / l.gemm.Rows
+	tiles := (l.shape.O + l.gemm.TileHeight - 1) / l.gemm.TileHeight
 	group := min(maxOutputTilesPerTask, max(1, tiles/(4*p.Threads())))
-	args.outputPartition = split.Even(l.shape.O, l.gemm.Rows*group)
-	panels := (args.numExamples + l.gemm.Cols - 1) / l.gemm.Cols
-	args.examplePartition = split.Partition{N: panels, Parts: p.Parts(args.outputPartition.Parts, panels)}
-	p.Run(args.outputPartition.Parts*args.examplePartition.Parts, (*forwardJob)(l))
+	args.outputPartition = split.EvenPartition(l.shape.O, l.gemm.TileHeight*group)
+	panels := (args.numExamples + l.gemm.TileWidth - 1) / l.gemm.TileWidth
+	args.examplePartition = split.Partition{NumItems: panels, NumParts: p.Parts(args.outputPartition.NumParts, panels)}
+	p.Run(args.outputPartition.NumParts*args.examplePartition.NumParts, (*forwardJob)(l))
 	l.args = callArgs{}
 }
 
@@ -124,20 +124,20 @@ func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y [
 // examples, and the columns of the tiles are the columns of w.
 func (l *Plan) BackwardData(p *threads.Pool, n int, gy, w, gx []float32) {
 	const op = "FullyConnected.BackwardData"
-	tensor.Length(op, "gy", len(gy), n*l.shape.O)
-	tensor.Length(op, "w", len(w), l.shape.NumWeights())
-	tensor.Length(op, "gx", len(gx), n*l.shape.I)
+	tensor.CheckLength(op, "gy", len(gy), n*l.shape.O)
+	tensor.CheckLength(op, "w", len(w), l.shape.NumWeights())
+	tensor.CheckLength(op, "gx", len(gx), n*l.shape.I)
 	if n == 0 {
 		return
 	}
 	l.args = callArgs{numExamples: n, gy: gy, w: w, gx: gx}
 	args := &l.args
-	panels := (l.shape.I + l.gemm.Cols - 1) / l.gemm.Cols
-	args.inputPartition = split.Even(panels, max(1, min(maxInputPanelsPerTask, panels/(4*p.Threads()))))
-	tiles := (args.numExamples + l.gemm.Rows - 1) / l.gemm.Rows
-	args.examplePartition = split.Even(args.numExamples, l.gemm.Rows*((tiles+p.Parts(args.inputPartition.Parts, tiles)-1)/p.Parts(args.inputPartition.Parts, tiles)))
+	panels := (l.shape.I + l.gemm.TileWidth - 1) / l.gemm.TileWidth
+	args.inputPartition = split.EvenPartition(panels, max(1, min(maxInputPanelsPerTask, panels/(4*p.Threads()))))
+	tiles := (args.numExamples + l.gemm.TileHeight - 1) / l.gemm.TileHeight
+	args.examplePartition = split.EvenPartition(args.numExamples, l.gemm.TileHeight*((tiles+p.Parts(args.inputPartition.NumParts, tiles)-1)/p.Parts(args.inputPartition.NumParts, tiles)))
 	p.Reserve(l.backwardDataScratchFloats())
-	p.Run(args.inputPartition.Parts*args.examplePartition.Parts, (*backwardDataJob)(l))
+	p.Run(args.inputPartition.NumParts*args.examplePartition.NumParts, (*backwardDataJob)(l))
 	l.args = callArgs{}
 }
 
@@ -145,12 +145,12 @@ func (l *Plan) BackwardData(p *threads.Pool, n int, gy, w, gx []float32) {
 // layer's outputs.
 func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw, gb []float32) {
 	const op = "FullyConnected.BackwardWeights"
-	n := tensor.LastCut(op, cuts)
-	tensor.Length(op, "x", len(x), n*l.shape.I)
-	tensor.Length(op, "gy", len(gy), n*l.shape.O)
-	tensor.Length(op, "gw", len(gw), l.shape.NumWeights())
+	n := tensor.CheckedBatchSize(op, cuts)
+	tensor.CheckLength(op, "x", len(x), n*l.shape.I)
+	tensor.CheckLength(op, "gy", len(gy), n*l.shape.O)
+	tensor.CheckLength(op, "gw", len(gw), l.shape.NumWeights())
 	if gb != nil {
-		tensor.Length(op, "gb", len(gb), l.shape.O)
+		tensor.CheckLength(op, "gb", len(gb), l.shape.O)
 	}
 	l.args = callArgs{numExamples: n, x: x, gy: gy, microBatchCuts: cuts, gw: gw, gb: gb}
 	args := &l.args
@@ -160,10 +160,10 @@ func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw,
 		p.Run((l.shape.I+treeChunkColumns(args.numExamples)-1)/treeChunkColumns(args.numExamples), (*packInputsJob)(l))
 	}
 	l.summationTreeLeaves = gemm.SummationTreeLeaves(l.summationTreeLeaves, args.microBatchCuts)
-	rows := l.gemm.Rows * max(1, min(8, l.shape.O/l.gemm.Rows/(4*p.Threads())))
-	args.outputPartition = split.Even(l.shape.O, rows)
+	rows := l.gemm.TileHeight * max(1, min(8, l.shape.O/l.gemm.TileHeight/(4*p.Threads())))
+	args.outputPartition = split.EvenPartition(l.shape.O, rows)
 	p.Reserve(l.backwardWeightsScratchFloats())
-	p.Run(args.outputPartition.Parts, (*backwardWeightsJob)(l))
+	p.Run(args.outputPartition.NumParts, (*backwardWeightsJob)(l))
 	l.args = callArgs{}
 }
 
@@ -206,7 +206,7 @@ const minNonTemporalFloats = 4 << 20
 // backwardWeightsScratchFloats returns the scratch memory of a backward-weights task. It holds the task's packed
 // output gradients, a tile for the last columns, and the stack of the summation tree.
 func (l *Plan) backwardWeightsScratchFloats() int {
-	return l.args.numExamples*l.args.outputPartition.Longest() + 16*l.gemm.Rows + gemm.TreeStackFloats(l.args.microBatchCuts, l.gemm)
+	return l.args.numExamples*l.args.outputPartition.MaxPartLength() + 16*l.gemm.TileHeight + gemm.TreeStackFloats(l.args.microBatchCuts, l.gemm)
 }
 
 // packedInputFloats returns the size of packedInputs for n examples, or 0 if the rows of x are read in
@@ -254,11 +254,11 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 	l := (*Plan)(j)
 	args, s := &l.args, l.shape
 	o, outputs := args.outputPartition.Part(task)
-	tiles := split.Even(outputs, l.gemm.TreeTileRows())
+	tiles := split.EvenPartition(outputs, l.gemm.TreeTileRows())
 	space := th.Space(l.backwardWeightsScratchFloats())
 	gy, space := space[:args.numExamples*outputs], space[args.numExamples*outputs:]
-	last, stack := space[:16*l.gemm.Rows], space[16*l.gemm.Rows:]
-	for q := 0; q < tiles.Parts && !l.weightsFitCache(); q++ {
+	last, stack := space[:16*l.gemm.TileHeight], space[16*l.gemm.TileHeight:]
+	for q := 0; q < tiles.NumParts && !l.weightsFitCache(); q++ {
 		r, rows := tiles.Part(q)
 		gemm.PackColumns(gy[args.numExamples*r:], rows, args.gy[o+r:], s.O, args.numExamples)
 	}
@@ -274,7 +274,7 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 		if l.packedInputFloats(args.numExamples) > 0 {
 			b, bStep = &l.packedInputs[args.numExamples*i], width
 		}
-		for q := range tiles.Parts {
+		for q := range tiles.NumParts {
 			r, rows := tiles.Part(q)
 			l.prepareTreeTile(t, gy, o, r, rows, stack)
 			t.B, t.BStep, t.Stream = unsafe.Pointer(b), uintptr(4*bStep), stream
@@ -282,7 +282,7 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 			l.gemm.RunTreeTile(t, rows, width)
 		}
 	}
-	for q := range tiles.Parts {
+	for q := range tiles.NumParts {
 		r, rows := tiles.Part(q)
 		l.prepareTreeTile(t, gy, o, r, rows, stack)
 		t.B, t.BStep = unsafe.Pointer(&l.inputTails[0]), 4*16

@@ -29,10 +29,10 @@ type transposeInputsJob Plan
 func (j *transposeInputsJob) Do(th *threads.Thread, task int) {
 	l := (*Plan)(j)
 	args := &l.args
-	e := task / args.inputPartition.Parts * 16
-	i, inputs := args.inputPartition.Part(task % args.inputPartition.Parts)
-	panel := e / l.gemm.Cols * l.gemm.Cols
-	width := gemm.PanelWidth(args.numExamples-panel, l.gemm.Cols)
+	e := task / args.inputPartition.NumParts * 16
+	i, inputs := args.inputPartition.Part(task % args.inputPartition.NumParts)
+	panel := e / l.gemm.TileWidth * l.gemm.TileWidth
+	width := gemm.PanelWidth(args.numExamples-panel, l.gemm.TileWidth)
 	src, pitch := args.x[e*l.shape.I+i:], l.shape.I
 	present := min(16, args.numExamples-e)
 	if present < 16 {
@@ -53,25 +53,25 @@ type forwardJob Plan
 func (j *forwardJob) Do(th *threads.Thread, task int) {
 	l := (*Plan)(j)
 	args, s := &l.args, l.shape
-	o, outputs := args.outputPartition.Part(task / args.examplePartition.Parts)
-	first, panels := args.examplePartition.Part(task % args.examplePartition.Parts)
-	first *= l.gemm.Cols
-	last := min(first+panels*l.gemm.Cols, args.numExamples)
-	space := th.Space(outputs * gemm.Padded(last-first, l.gemm.Cols))
+	o, outputs := args.outputPartition.Part(task / args.examplePartition.NumParts)
+	first, panels := args.examplePartition.Part(task % args.examplePartition.NumParts)
+	first *= l.gemm.TileWidth
+	last := min(first+panels*l.gemm.TileWidth, args.numExamples)
+	space := th.Space(outputs * gemm.PaddedColumns(last-first, l.gemm.TileWidth))
 	l.fillBias(space, first, last, o, outputs)
 	t := tileArgs.Of(th)
-	*t = gemm.Tile{ARow: uintptr(4 * s.I), Segs: 1, Low: tensor.NoLow}
-	tiles := split.Even(outputs, l.gemm.Rows)
-	for i := 0; i < s.I; i += split.Piece {
-		t.K = uintptr(min(split.Piece, s.I-i))
-		if i+split.Piece >= s.I {
+	*t = gemm.Tile{ARow: uintptr(4 * s.I), Segs: 1, Low: tensor.NoClampMin}
+	tiles := split.EvenPartition(outputs, l.gemm.TileHeight)
+	for i := 0; i < s.I; i += split.MaxKBlockSize {
+		t.K = uintptr(min(split.MaxKBlockSize, s.I-i))
+		if i+split.MaxKBlockSize >= s.I {
 			t.Low = args.lowerBound
 		}
-		for e := first; e < last; e += l.gemm.Cols {
-			width := gemm.PanelWidth(args.numExamples-e, l.gemm.Cols)
+		for e := first; e < last; e += l.gemm.TileWidth {
+			width := gemm.PanelWidth(args.numExamples-e, l.gemm.TileWidth)
 			t.BStep, t.CRow, t.InitRow = uintptr(4*width), uintptr(4*width), uintptr(4*width)
 			t.B = unsafe.Pointer(&l.transposedInputs[e*s.I+i*width])
-			for q := range tiles.Parts {
+			for q := range tiles.NumParts {
 				r, rows := tiles.Part(q)
 				t.A, t.C = unsafe.Pointer(&args.w[(o+r)*s.I+i]), unsafe.Pointer(&space[(e-first)*outputs+r*width])
 				t.Init = nil
@@ -83,8 +83,8 @@ func (j *forwardJob) Do(th *threads.Thread, task int) {
 		}
 	}
 	*t = gemm.Tile{}
-	for e := first; e < last; e += l.gemm.Cols {
-		width := gemm.PanelWidth(args.numExamples-e, l.gemm.Cols)
+	for e := first; e < last; e += l.gemm.TileWidth {
+		width := gemm.PanelWidth(args.numExamples-e, l.gemm.TileWidth)
 		l.gemm.TransposeTo(th, outputs, min(width, args.numExamples-e), space[(e-first)*outputs:], width, args.y[e*s.O+o:], s.O)
 	}
 }
@@ -95,8 +95,8 @@ func (l *Plan) fillBias(sums []float32, first, last, o, outputs int) {
 	if l.args.b == nil {
 		return
 	}
-	for e := first; e < last; e += l.gemm.Cols {
-		width := gemm.PanelWidth(l.args.numExamples-e, l.gemm.Cols)
+	for e := first; e < last; e += l.gemm.TileWidth {
+		width := gemm.PanelWidth(l.args.numExamples-e, l.gemm.TileWidth)
 		for r, v := range l.args.b[o:][:outputs] {
 			row := sums[(e-first)*outputs+r*width:][:width]
 			for i := range row {
@@ -118,7 +118,7 @@ const maxTilesWithoutPacking = 2
 // backwardDataScratchFloats returns the scratch memory of a backward-data task. It holds one K block of packed
 // weight panels, and the sums of the last, partial panel.
 func (l *Plan) backwardDataScratchFloats() int {
-	return (split.Piece*l.args.inputPartition.Longest() + l.args.examplePartition.Longest()) * l.gemm.Cols
+	return (split.MaxKBlockSize*l.args.inputPartition.MaxPartLength() + l.args.examplePartition.MaxPartLength()) * l.gemm.TileWidth
 }
 
 // A backwardDataJob is the thread pool job of BackwardData. Each task computes the gradients of some
@@ -127,18 +127,18 @@ type backwardDataJob Plan
 
 func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 	l := (*Plan)(j)
-	args, cols := &l.args, l.gemm.Cols
-	first, panels := args.inputPartition.Part(task / args.examplePartition.Parts)
-	n, examples := args.examplePartition.Part(task % args.examplePartition.Parts)
+	args, cols := &l.args, l.gemm.TileWidth
+	first, panels := args.inputPartition.Part(task / args.examplePartition.NumParts)
+	n, examples := args.examplePartition.Part(task % args.examplePartition.NumParts)
 	space := th.Space(l.backwardDataScratchFloats())
 	t := tileArgs.Of(th)
-	*t = gemm.Tile{ARow: uintptr(4 * l.shape.O), Segs: 1, Low: tensor.NoLow, CRow: uintptr(4 * l.shape.I)}
+	*t = gemm.Tile{ARow: uintptr(4 * l.shape.O), Segs: 1, Low: tensor.NoClampMin, CRow: uintptr(4 * l.shape.I)}
 	whole := min(panels, l.shape.I/cols-first)
-	for o := 0; o < l.shape.O && whole > 0; o += split.Piece {
-		rows, i := min(split.Piece, l.shape.O-o), first*cols
+	for o := 0; o < l.shape.O && whole > 0; o += split.MaxKBlockSize {
+		rows, i := min(split.MaxKBlockSize, l.shape.O-o), first*cols
 		b, bStep, panel := unsafe.Pointer(&args.w[o*l.shape.I+i]), 4*l.shape.I, 4*cols
-		if examples > maxTilesWithoutPacking*l.gemm.Rows && !l.weightsFitCache() {
-			l.gemm.Pack(th, gemm.PanelGather{
+		if examples > maxTilesWithoutPacking*l.gemm.TileHeight && !l.weightsFitCache() {
+			l.gemm.PackPanels(th, gemm.PanelGather{
 				Src: b, SrcRow: uintptr(bStep), Dst: unsafe.Pointer(&space[0]), DstPanel: uintptr(4 * rows * cols),
 				Rows: uintptr(rows), Panels: uintptr(whole), Width: uintptr(cols / 16),
 			})
@@ -161,31 +161,31 @@ func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 // block at output o and input i. A block consists of short parts of many rows, which the hardware
 // prefetcher misses.
 func (l *Plan) prefetchWeights(t *gemm.Tile, o, i, panels, examples int) {
-	width := panels * l.gemm.Cols
-	iterations := panels * split.Even(examples, l.gemm.Rows).Parts * l.gemm.Iterations(min(split.Piece, l.shape.O-o))
-	if o += split.Piece; o >= l.shape.O {
+	width := panels * l.gemm.TileWidth
+	iterations := panels * split.EvenPartition(examples, l.gemm.TileHeight).NumParts * l.gemm.PrefetchIterations(min(split.MaxKBlockSize, l.shape.O-o))
+	if o += split.MaxKBlockSize; o >= l.shape.O {
 		o, i = 0, i+width
 	}
 	if !l.weightsFitCache() && i < l.shape.I {
-		t.Fetch[0].Maps(tensor.Maps{V: l.args.w[o*l.shape.I+i:], Pitch: l.shape.I}, min(split.Piece, l.shape.O-o), min(width, l.shape.I-i), iterations)
+		t.Fetch[0].SetFeatureMaps(tensor.Maps{V: l.args.w[o*l.shape.I+i:], Pitch: l.shape.I}, min(split.MaxKBlockSize, l.shape.O-o), min(width, l.shape.I-i), iterations)
 	}
 }
 
 // accumulateInputGradientTiles adds one K block of the layer's outputs, beginning at output o, to one panel of the
 // input gradient. It covers the given number of examples, beginning with example n.
 func (l *Plan) accumulateInputGradientTiles(t *gemm.Tile, n, examples, o, width int) {
-	t.K = uintptr(min(split.Piece, l.shape.O-o))
+	t.K = uintptr(min(split.MaxKBlockSize, l.shape.O-o))
 	t.InitRow = t.CRow
 	c := t.C
-	tiles := split.Even(examples, l.gemm.Rows)
-	for q := range tiles.Parts {
+	tiles := split.EvenPartition(examples, l.gemm.TileHeight)
+	for q := range tiles.NumParts {
 		r, rows := tiles.Part(q)
 		t.A, t.C = unsafe.Pointer(&l.args.gy[(n+r)*l.shape.O+o]), unsafe.Add(c, r*int(t.CRow))
 		t.Init = nil
 		if o > 0 {
 			t.Init = t.C
 		}
-		t.Run(l.gemm, l.gemm.TileRows[width/16][rows], 1, nil)
+		t.RunTiles(l.gemm, l.gemm.TileRows[width/16][rows], 1, nil)
 	}
 }
 
@@ -193,10 +193,10 @@ func (l *Plan) accumulateInputGradientTiles(t *gemm.Tile, n, examples, o, width 
 // panel.
 func (l *Plan) backwardDataRemainder(t *gemm.Tile, space []float32, n, examples, i int) {
 	s, present := l.shape, l.shape.I-i
-	width := gemm.PanelWidth(present, l.gemm.Cols)
-	b, c := space[:split.Piece*width], space[split.Piece*width:]
-	for o := 0; o < s.O; o += split.Piece {
-		for k := range min(split.Piece, s.O-o) {
+	width := gemm.PanelWidth(present, l.gemm.TileWidth)
+	b, c := space[:split.MaxKBlockSize*width], space[split.MaxKBlockSize*width:]
+	for o := 0; o < s.O; o += split.MaxKBlockSize {
+		for k := range min(split.MaxKBlockSize, s.O-o) {
 			row := b[k*width:][:width]
 			clear(row[copy(row, l.args.w[(o+k)*s.I+i:][:present]):])
 		}

@@ -55,18 +55,18 @@ func (w *Workspace) NewMatrix(rows, pitch int) Matrix {
 // PackRows copies rows × columns elements of the strided maps m into a dense matrix, which occupies fewer
 // cache lines and pages.
 func (w *Workspace) PackRows(m tensor.Maps, rows, columns int) Matrix {
-	dense := w.NewMatrix(rows, tensor.Round16(columns))
-	w.gemm.GatherPanel(w.Thread, dense.V, m, rows, columns, dense.Pitch)
+	dense := w.NewMatrix(rows, tensor.RoundUp16(columns))
+	w.gemm.PackPixelsIntoPanel(w.Thread, dense.V, m, rows, columns, dense.Pitch)
 	return dense
 }
 
 // PackPanels packs m as the right operand of a product. The pixels become the rows, and the channels
 // become the columns.
 func (w *Workspace) PackPanels(m tensor.Maps, pixels, channels int) PackedPanels {
-	b := PackedPanels{w.NewMatrix(pixels, tensor.Round16(channels)).V, pixels, channels}
-	for c := 0; c < channels; c += w.gemm.Cols {
-		width := gemm.PanelWidth(channels-c, w.gemm.Cols)
-		w.gemm.GatherPanel(w.Thread, b.packed[c*pixels:], m.Window(c), pixels, min(width, channels-c), width)
+	b := PackedPanels{w.NewMatrix(pixels, tensor.RoundUp16(channels)).V, pixels, channels}
+	for c := 0; c < channels; c += w.gemm.TileWidth {
+		width := gemm.PanelWidth(channels-c, w.gemm.TileWidth)
+		w.gemm.PackPixelsIntoPanel(w.Thread, b.packed[c*pixels:], m.ChannelWindow(c), pixels, min(width, channels-c), width)
 	}
 	return b
 }
@@ -74,28 +74,28 @@ func (w *Workspace) PackPanels(m tensor.Maps, pixels, channels int) PackedPanels
 // PackTransposedPanels packs the transpose of m as the right operand of a product. The channels become
 // the rows, and the pixels become the columns.
 func (w *Workspace) PackTransposedPanels(m tensor.Maps, pixels, channels int) PackedPanels {
-	b := PackedPanels{w.NewMatrix(channels, tensor.Round16(pixels)).V, channels, pixels}
-	for p := 0; p < pixels; p += w.gemm.Cols {
-		width := gemm.PanelWidth(pixels-p, w.gemm.Cols)
+	b := PackedPanels{w.NewMatrix(channels, tensor.RoundUp16(pixels)).V, channels, pixels}
+	for p := 0; p < pixels; p += w.gemm.TileWidth {
+		width := gemm.PanelWidth(pixels-p, w.gemm.TileWidth)
 		panel := b.packed[p*channels:][:width*channels]
 		if pixels-p < width {
 			clear(panel)
 		}
-		w.gemm.TransposeTo(w.Thread, min(width, pixels-p), channels, m.From(p).V, m.Pitch, panel, width)
+		w.gemm.TransposeTo(w.Thread, min(width, pixels-p), channels, m.FromPixel(p).V, m.Pitch, panel, width)
 	}
 	return b
 }
 
 // Product allocates and returns the matrix product a·b. Its columns are padded to a multiple of 16.
 func (w *Workspace) Product(a Matrix, b PackedPanels) Matrix {
-	c := w.NewMatrix(a.Rows, tensor.Round16(b.columns))
+	c := w.NewMatrix(a.Rows, tensor.RoundUp16(b.columns))
 	w.Multiply(c, a, b, false)
 	return c
 }
 
 // Multiply computes the matrix product c = a·b, or with add c += a·b.
 func (w *Workspace) Multiply(c, a Matrix, b PackedPanels, add bool) {
-	for column := 0; column < b.columns; column += w.gemm.Cols {
+	for column := 0; column < b.columns; column += w.gemm.TileWidth {
 		w.multiplyPanel(c, a, b, column, add)
 	}
 }
@@ -110,19 +110,19 @@ func (w *Workspace) multiplyPanel(c, a Matrix, b PackedPanels, column int, add b
 	if a.transposed {
 		row, step, micros = 1, a.Pitch, &w.gemm.TileColumns
 	}
-	*t = gemm.Tile{ARow: uintptr(4 * row), AStep: uintptr(4 * step), CRow: uintptr(4 * c.Pitch), InitRow: uintptr(4 * c.Pitch), Segs: 1, Low: tensor.NoLow}
-	rows, blocks := split.NewTiling(a.Rows, w.gemm.Rows), split.Even(b.depth, split.Piece)
-	width := gemm.PanelWidth(b.columns-column, w.gemm.Cols)
-	for block := range blocks.Parts {
+	*t = gemm.Tile{ARow: uintptr(4 * row), AStep: uintptr(4 * step), CRow: uintptr(4 * c.Pitch), InitRow: uintptr(4 * c.Pitch), Segs: 1, Low: tensor.NoClampMin}
+	rows, blocks := split.NewTiling(a.Rows, w.gemm.TileHeight), split.EvenPartition(b.depth, split.MaxKBlockSize)
+	width := gemm.PanelWidth(b.columns-column, w.gemm.TileWidth)
+	for block := range blocks.NumParts {
 		k, n := blocks.Part(block)
 		t.B, t.BStep, t.K = unsafe.Pointer(&b.packed[column*b.depth+k*width]), uintptr(4*width), uintptr(n)
-		for i := 0; i < rows.Parts; {
-			first, height := rows.Part(i)
-			t.A, t.C, t.Init = unsafe.Pointer(&a.V[first*row+k*step]), c.At(first, column), nil
+		for i := 0; i < rows.NumTiles; {
+			first, height := rows.Tile(i)
+			t.A, t.C, t.Init = unsafe.Pointer(&a.V[first*row+k*step]), c.Address(first, column), nil
 			if add || block > 0 {
 				t.Init = t.C
 			}
-			i += t.Run(w.gemm, micros[width/16][height], rows.Alike(i), nil)
+			i += t.RunTiles(w.gemm, micros[width/16][height], rows.NumSameLengthTiles(i), nil)
 		}
 	}
 	*t = gemm.Tile{}

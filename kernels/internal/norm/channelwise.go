@@ -44,20 +44,20 @@ func (w *Channelwise) ensureCoefficients() {
 func (w *Channelwise) Set(mean, scale, shift []float32) {
 	w.ensureCoefficients()
 	for plane, v := range [...][]float32{planeMean: mean, planeScale: scale, planeShift: shift} {
-		tensor.Length("Channelwise.Set", "a vector", len(v), w.numChannels)
+		tensor.CheckLength("Channelwise.Set", "a vector", len(v), w.numChannels)
 		copy(w.coefficientPlane(w.coefficients, plane), v)
 	}
 	w.replicateAcrossRow(w.coefficients, planeMean, planeShift)
 }
 
 func (w *Channelwise) Forward(p *threads.Pool, pixels int, activation Activation, x, z, y tensor.Maps) {
-	y.Check("Channelwise.Forward", "y", pixels, w.numChannels)
+	y.CheckSize("Channelwise.Forward", "y", pixels, w.numChannels)
 	w.passes = append(w.passes, w.forwardPass(activation, x, z, y))
 	w.runPasses(p, "Channelwise.Forward", pixels)
 }
 
 func (w *Channelwise) Output(pixels int, activation Activation, x tensor.Maps) strips.Input {
-	x.Check("Channelwise.Output", "x", pixels, w.numChannels)
+	x.CheckSize("Channelwise.Output", "x", pixels, w.numChannels)
 	w.ensureCoefficients()
 	w.outputSpan = pixelSpan{endPixel: pixels, coefficients: w.coefficients}
 	w.lazyOutput = fusedStripPass{w.forwardPass(activation, x, tensor.Maps{}, tensor.Maps{}), append(w.lazyOutput.spans[:0], &w.outputSpan)}
@@ -65,7 +65,7 @@ func (w *Channelwise) Output(pixels int, activation Activation, x tensor.Maps) s
 }
 
 func (w *Channelwise) Backward(p *threads.Pool, pixels int, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
-	gy.Check("Channelwise.Backward", "gy", pixels, w.numChannels)
+	gy.CheckSize("Channelwise.Backward", "gy", pixels, w.numChannels)
 	activationGrad, inputGrad := w.backwardPasses(activation, x, z, gy, gx, add)
 	if activation.Kind != Identity {
 		w.passes = append(w.passes, activationGrad)
@@ -122,26 +122,26 @@ func NewActivator(channels int) *Activator {
 // The convolution must report all strips of y. Call ReleaseMaps after y is written.
 func (a *Activator) Sink(activation Activation, z, y tensor.Maps) strips.Sink {
 	a.pass.formula, a.pass.activation, a.pass.operands = formValue.variantIf(z.V != nil), activation, [numOperands]tensor.Maps{y, z, {}, y}
-	return strips.Sink{Maps: y, Read: z, Listener: a}
+	return strips.Sink{Maps: y, ListenerOperand: z, Listener: a}
 }
 
 // ReleaseMaps drops the Activator's references to the feature maps that were passed
 // to Sink.
 func (a *Activator) ReleaseMaps() { a.pass.operands = [numOperands]tensor.Maps{} }
 
-func (*Activator) Begin() {}
+func (*Activator) OnSamplesWritten() {}
 
-func (a *Activator) Finished(th *threads.Thread, s strips.Strip) {
+func (a *Activator) OnStripFinished(th *threads.Thread, s strips.Strip) {
 	pass := a.pass
-	if s.Channels < pass.numChannels {
-		pass.numChannels, pass.pixelsPerRow = s.Channels, 1
+	if s.NumChannels < pass.numChannels {
+		pass.numChannels, pass.pixelsPerRow = s.NumChannels, 1
 		for i, m := range pass.operands {
 			if m.V != nil {
-				pass.operands[i] = m.Window(s.Channel)
+				pass.operands[i] = m.ChannelWindow(s.FirstChannel)
 			}
 		}
 	}
-	pass.runPixels(th, s.Pixel, s.Pixel+s.Pixels, nil)
+	pass.runPixels(th, s.FirstPixel, s.FirstPixel+s.NumPixels, nil)
 }
 
 // Apply applies the activation in place to the given numbers of pixels and

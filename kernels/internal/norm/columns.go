@@ -122,7 +122,7 @@ var (
 // normalisation loops, with the thread's prefetch queue already set in it.
 func columnArgsOfThread(th *threads.Thread) *columns {
 	a := columnArgsByThread.Of(th)
-	a.fetch = unsafe.Pointer(strips.LineFetchOf(th))
+	a.fetch = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
 	return a
 }
 
@@ -146,7 +146,7 @@ func genericColumnLoops() (v columnLoopTable) {
 // on a, with the instruction set in use. It may modify the pointers and lengths
 // in a.
 func (a *columns) runActiveLoop(f loopFormula, kind Kind) {
-	loops, rest := &columnLoops.Active()[f][kind], a.n%tensor.VectorGroup
+	loops, rest := &columnLoops.Active()[f][kind], a.n%tensor.MaxVectorFloats
 	switch {
 	case rest == 0:
 		loops.whole(a)
@@ -183,12 +183,12 @@ func (a *columns) restrictToColumns(first, n uintptr) {
 // and column j, in pure Go. It is the reference for the assembly loops of
 // normalisation.
 func (a *columns) computeElementGeneric(f loopFormula, activation Activation, i uintptr, j int) {
-	value := func(m int) *float32 { return isa.At(a.maps[m], i*(4*a.n+a.skips[m]), j) }
-	coefficient := func(plane uintptr) float32 { return *isa.At(a.table, plane*a.plane, j) }
+	value := func(m int) *float32 { return isa.Float32At(a.maps[m], i*(4*a.n+a.skips[m]), j) }
+	coefficient := func(plane uintptr) float32 { return *isa.Float32At(a.table, plane*a.plane, j) }
 	d := *value(operandX) - coefficient(planeMean)
 	sum := func(v float32) {
-		*isa.At(a.sums, 0, j) += v
-		products := isa.At(a.sums, a.plane, j)
+		*isa.Float32At(a.sums, 0, j) += v
+		products := isa.Float32At(a.sums, a.plane, j)
 		*products = isa.FMA(v, d, *products)
 	}
 	u := isa.FMA(d, coefficient(planeScale), coefficient(planeShift))
@@ -235,11 +235,11 @@ type rowLayout struct {
 
 func newRowLayout(channels int) rowLayout {
 	f := rowLayout{numChannels: channels, pixelsPerRow: 1}
-	for f.floatsPerRow()%tensor.VectorGroup != 0 || f.floatsPerRow() < 4*tensor.VectorGroup {
+	for f.floatsPerRow()%tensor.MaxVectorFloats != 0 || f.floatsPerRow() < 4*tensor.MaxVectorFloats {
 		f.pixelsPerRow++
 	}
-	f.planeStride = f.floatsPerRow() + tensor.VectorGroup
-	f.pixelsPerBlock = f.pixelsPerRow * min(max(4*threads.TaskFloats/f.floatsPerRow(), split.Piece/4), split.Piece)
+	f.planeStride = f.floatsPerRow() + tensor.MaxVectorFloats
+	f.pixelsPerBlock = f.pixelsPerRow * min(max(4*threads.TaskFloats/f.floatsPerRow(), split.MaxKBlockSize/4), split.MaxKBlockSize)
 	return f
 }
 
@@ -305,14 +305,14 @@ func (p *channelwisePass) runPixelsAccumulating(th *threads.Thread, low, high in
 	switch {
 	case dense:
 		rest := n % p.pixelsPerRow
-		p.runRows(a, strips.Strip{Pixel: low, Pixels: n / p.pixelsPerRow, Channels: p.floatsPerRow()}, p.pixelsPerRow, sums)
-		p.runRows(a, strips.Strip{Pixel: high - rest, Pixels: 1, Channels: rest * p.numChannels}, 0, sums)
+		p.runRows(a, strips.Strip{FirstPixel: low, NumPixels: n / p.pixelsPerRow, NumChannels: p.floatsPerRow()}, p.pixelsPerRow, sums)
+		p.runRows(a, strips.Strip{FirstPixel: high - rest, NumPixels: 1, NumChannels: rest * p.numChannels}, 0, sums)
 	case p.isReduction():
 		for i := range p.pixelsPerRow {
-			p.runRows(a, strips.Strip{Pixel: low + i, Pixels: (n - i + p.pixelsPerRow - 1) / p.pixelsPerRow, Channel: i * p.numChannels, Channels: p.numChannels}, p.pixelsPerRow, sums)
+			p.runRows(a, strips.Strip{FirstPixel: low + i, NumPixels: (n - i + p.pixelsPerRow - 1) / p.pixelsPerRow, FirstChannel: i * p.numChannels, NumChannels: p.numChannels}, p.pixelsPerRow, sums)
 		}
 	default:
-		p.runRows(a, strips.Strip{Pixel: low, Pixels: n, Channels: p.numChannels}, 1, nil)
+		p.runRows(a, strips.Strip{FirstPixel: low, NumPixels: n, NumChannels: p.numChannels}, 1, nil)
 	}
 	*a = columns{}
 }
@@ -322,16 +322,16 @@ func (p *channelwisePass) runPixelsAccumulating(th *threads.Thread, low, high in
 // pixelStep pixels apart. The loop accumulates into sums from column s.Channel
 // on.
 func (p *channelwisePass) runRows(a *columns, s strips.Strip, pixelStep int, sums []float32) {
-	if s.Pixels*s.Channels == 0 {
+	if s.NumPixels*s.NumChannels == 0 {
 		return
 	}
-	*a = columns{table: unsafe.Pointer(&p.coefficients[0]), plane: uintptr(4 * p.planeStride), rows: uintptr(s.Pixels), n: uintptr(s.Channels), slope: p.activation.Slope, fetch: a.fetch}
+	*a = columns{table: unsafe.Pointer(&p.coefficients[0]), plane: uintptr(4 * p.planeStride), rows: uintptr(s.NumPixels), n: uintptr(s.NumChannels), slope: p.activation.Slope, fetch: a.fetch}
 	if sums != nil {
-		a.sums = unsafe.Pointer(&sums[s.Channel])
+		a.sums = unsafe.Pointer(&sums[s.FirstChannel])
 	}
 	for i := range p.operands {
 		if m := &p.operands[i]; m.V != nil {
-			a.setOperand(i, m.At(s.Pixel, 0), pixelStep*m.Pitch)
+			a.setOperand(i, m.Address(s.FirstPixel, 0), pixelStep*m.Pitch)
 		}
 	}
 	a.runActiveLoop(p.formula, p.activation.Kind)
@@ -343,7 +343,7 @@ func (p *channelwisePass) runRows(a *columns, s strips.Strip, pixelStep int, sum
 func (p *channelwisePass) checkOperandSizes(op string, pixels int) {
 	for i, name := range [...]string{"x", "z", "gy", "the result"} {
 		if m := p.operands[i]; m.V != nil || i == operandX {
-			m.Check(op, name, pixels, p.numChannels)
+			m.CheckSize(op, name, pixels, p.numChannels)
 		}
 	}
 }
@@ -409,7 +409,7 @@ func (a Activation) ClampBounds() (low, high float32, ok bool) {
 	case ReLU6:
 		return 0, 6, true
 	}
-	return tensor.NoLow, 0, a.Kind == Identity
+	return tensor.NoClampMin, 0, a.Kind == Identity
 }
 
 // apply returns the value of the activation function for the input u.
@@ -418,12 +418,12 @@ func (a Activation) apply(u float32) float32 {
 	case Identity:
 		return u
 	case ReLU:
-		return elementwise.ReLUOf(u, 0)
+		return elementwise.ReLUForward(u, 0)
 	case ReLU6:
 		if 6 < u {
 			return 6
 		}
-		return elementwise.ReLUOf(u, 0)
+		return elementwise.ReLUForward(u, 0)
 	case Leaky:
 		return a.backward(u, u)
 	}
@@ -463,7 +463,7 @@ func (a Activation) backward(u, g float32) float32 {
 func (a Activation) gateAndDerivative(u float32) (gate, derivative float32) {
 	switch a.Kind {
 	case SiLU:
-		gate = elementwise.SigmoidOf(u, 0)
+		gate = elementwise.SigmoidForward(u, 0)
 		return gate, gate * (1 - gate)
 	case HardSigmoid, HardSwish:
 		if u > -3 && u < 3 {
@@ -472,7 +472,7 @@ func (a Activation) gateAndDerivative(u float32) (gate, derivative float32) {
 		return float32(Activation{Kind: ReLU6}.apply(u+3) * (1.0 / 6)), derivative
 	case GELUTanh:
 		square := float32(u * u)
-		gate = elementwise.SigmoidOf(float32(u*isa.FMA(geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)), 0)
+		gate = elementwise.SigmoidForward(float32(u*isa.FMA(geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)), 0)
 		return gate, float32(gate*(1-gate)) * isa.FMA(3*geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)
 	}
 	return NormalCDFAndDensity(u)
@@ -495,7 +495,7 @@ func NormalCDFAndDensity(u float32) (distribution, density float32) {
 		scale, p := elementwise.ExpParts(exponent)
 		density = isa.FMA(p, scale, scale) * (1 / (math.Sqrt2 * math.SqrtPi))
 	}
-	t := 1 / isa.FMA(elementwise.Magnitude(u), 0.2316419, 1)
+	t := 1 / isa.FMA(elementwise.Abs(u), 0.2316419, 1)
 	p := float32(1.330274429)
 	for _, b := range [...]float32{-1.821255978, 1.781477937, -0.356563782, 0.319381530} {
 		p = isa.FMA(p, t, b)

@@ -47,7 +47,7 @@ func (g *Gate) Bytes(numExamples int) int {
 func (g *Gate) Means(p *threads.Pool, x tensor.Maps, means []float32) {
 	g.beginPass("Gate.Means", g.momentsPass(x), means)
 	g.runReduction(p, means)
-	elementwise.WithScalar("Divide", elementwise.OpDivide, means, means, float32(g.pixelsPerExample))
+	elementwise.RunWithScalar("Divide", elementwise.OpDivide, means, means, float32(g.pixelsPerExample))
 }
 
 func (g *Gate) Forward(p *threads.Pool, factors []float32, a Activation, x, z, y tensor.Maps) {
@@ -66,7 +66,7 @@ func (g *Gate) Output(factors []float32, a Activation, x tensor.Maps) strips.Inp
 func (g *Gate) OutputGradient(factors []float32, a Activation, x, gy tensor.Maps) strips.Sink {
 	g.beginFactorGradPass("Gate.OutputGradient", factors, a, x, tensor.Maps{}, gy)
 	g.backwardStartedBySink = true
-	return strips.Sink{Maps: gy, Read: x, Listener: &g.currentPass}
+	return strips.Sink{Maps: gy, ListenerOperand: x, Listener: &g.currentPass}
 }
 
 func (g *Gate) beginFactorGradPass(op string, factors []float32, a Activation, x, z, gy tensor.Maps) {
@@ -85,13 +85,13 @@ func (g *Gate) BackwardFactors(p *threads.Pool, factors []float32, a Activation,
 		g.runPass(p)
 		return
 	}
-	tensor.Length(op, "gfactors", len(gfactors), len(factors))
+	tensor.CheckLength(op, "gfactors", len(gfactors), len(factors))
 	g.runReduction(p, gfactors)
 }
 
 func (g *Gate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tensor.Maps, gx strips.Sink, add bool) {
 	if offsets != nil {
-		tensor.Length("Gate.BackwardData", "lifts", len(offsets), len(factors))
+		tensor.CheckLength("Gate.BackwardData", "lifts", len(offsets), len(factors))
 	}
 	// The input-gradient loop multiplies its operand x by a coefficient that is
 	// 0 for a gate, so gy can stand in for x.
@@ -107,7 +107,7 @@ func (g *Gate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tens
 // current loop over the feature maps. It derives the number of examples from
 // the length of perExampleChannels, which has the shape [N][C].
 func (g *Gate) beginPass(op string, pass channelwisePass, perExampleChannels []float32) {
-	n := tensor.Examples(op, "a vector", len(perExampleChannels), g.numChannels)
+	n := tensor.CountExamples(op, "a vector", len(perExampleChannels), g.numChannels)
 	pass.checkOperandSizes(op, n*g.pixelsPerExample)
 	for i := len(g.exampleSpans); i < n; i++ {
 		g.exampleSpans = append(g.exampleSpans, &pixelSpan{coefficients: floats.Aligned(numCoefficientPlanes * g.planeStride)})
@@ -145,7 +145,7 @@ func (g *Gate) runPass(p *threads.Pool) {
 func (g *Gate) runReduction(p *threads.Pool, totals []float32) {
 	g.runPass(p)
 	for i := range len(totals) / g.numChannels {
-		sumRowsInto(p.Caller(), tensor.Plane(totals, i, g.numChannels), tensor.Plane(g.sumsByPixelBlock, i, g.numPixelBlocks(g.pixelsPerExample)*g.numChannels))
+		sumRowsInto(p.Caller(), tensor.NthSlice(totals, i, g.numChannels), tensor.NthSlice(g.sumsByPixelBlock, i, g.numPixelBlocks(g.pixelsPerExample)*g.numChannels))
 	}
 }
 
@@ -169,14 +169,14 @@ func (j *gateJob) Do(th *threads.Thread, task int) {
 		high := min(low+j.pixelsPerBlock, u.endPixel)
 		pass.coefficients = u.coefficients
 		pass.runPixels(th, low, high, nil)
-		j.inputGradSink.Finished(th, strips.Strip{Pixel: low, Pixels: high - low, Channel: 0, Channels: j.numChannels})
+		j.inputGradSink.ReportFinishedStrip(th, strips.Strip{FirstPixel: low, NumPixels: high - low, FirstChannel: 0, NumChannels: j.numChannels})
 		return
 	}
 	j.currentPass.advanceBlockSums(th, u, i, j.pixelsPerBlock)
-	sums := tensor.Plane(u.blockSums, i, 2*j.planeStride)
+	sums := tensor.NthSlice(u.blockSums, i, 2*j.planeStride)
 	if j.currentPass.formula != formMoments {
 		// the gradient of the gate's factors is the second plane of sums, Σ g·x
 		sums = sums[j.planeStride:]
 	}
-	sumRowsInto(th, tensor.Plane(j.sumsByPixelBlock, task, j.numChannels), sums[:j.floatsPerRow()])
+	sumRowsInto(th, tensor.NthSlice(j.sumsByPixelBlock, task, j.numChannels), sums[:j.floatsPerRow()])
 }

@@ -39,26 +39,26 @@ type LayerNormalisation struct {
 	// paramGradsByBlock holds, for each block of pixels, the partial gradients
 	// of scale and then of shift.
 	paramGradsByBlock []float32
-	microBatchTreeSum split.ExampleSums
+	microBatchTreeSum split.MicroBatchTreeSum
 }
 
 func NewLayerNormalisation(numChannels int, epsilon float32) *LayerNormalisation {
 	if numChannels < 1 {
 		panic(fmt.Sprintf("kernels: layer normalisation of %d channels", numChannels))
 	}
-	width := tensor.Round16(numChannels)
-	return &LayerNormalisation{numChannels: numChannels, paddedChannels: width, epsilon: epsilon, pixelsPerBlock: min(max(4*threads.TaskFloats/width, split.Piece/16), split.Piece)}
+	width := tensor.RoundUp16(numChannels)
+	return &LayerNormalisation{numChannels: numChannels, paddedChannels: width, epsilon: epsilon, pixelsPerBlock: min(max(4*threads.TaskFloats/width, split.MaxKBlockSize/16), split.MaxKBlockSize)}
 }
 
 func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int {
 	numBlocks := cuts[len(cuts)-1]*pixels/n.pixelsPerBlock + len(cuts)
-	return 4 * n.paddedChannels * (numLayerNormPlanes + 2*numBlocks + 4 + 2*split.StackDepth(cuts))
+	return 4 * n.paddedChannels * (numLayerNormPlanes + 2*numBlocks + 4 + 2*split.MaxTreeStackDepth(cuts))
 }
 
 func (n *LayerNormalisation) Forward(p *threads.Pool, pixels int, scale, shift []float32, x, y tensor.Maps) {
 	const op = "LayerNormalisation.Forward"
-	x.Check(op, "x", pixels, n.numChannels)
-	y.Check(op, "y", pixels, n.numChannels)
+	x.CheckSize(op, "x", pixels, n.numChannels)
+	y.CheckSize(op, "y", pixels, n.numChannels)
 	n.setCoefficients(op, layerNormPlaneScale, scale)
 	n.setCoefficients(op, layerNormPlaneShift, shift)
 	n.pixelBlocks = n.pixelBlocks[:0]
@@ -68,12 +68,12 @@ func (n *LayerNormalisation) Forward(p *threads.Pool, pixels int, scale, shift [
 
 func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, scale []float32, x, gy, gx tensor.Maps, gscale, gshift []float32) {
 	const op = "LayerNormalisation.Backward"
-	all := tensor.LastCut(op, cuts) * pixels
-	x.Check(op, "x", all, n.numChannels)
-	gy.Check(op, "gy", all, n.numChannels)
-	gx.Check(op, "gx", all, n.numChannels)
-	tensor.Length(op, "gscale", len(gscale), n.numChannels)
-	tensor.Length(op, "gshift", len(gshift), n.numChannels)
+	all := tensor.CheckedBatchSize(op, cuts) * pixels
+	x.CheckSize(op, "x", all, n.numChannels)
+	gy.CheckSize(op, "gy", all, n.numChannels)
+	gx.CheckSize(op, "gx", all, n.numChannels)
+	tensor.CheckLength(op, "gscale", len(gscale), n.numChannels)
+	tensor.CheckLength(op, "gshift", len(gshift), n.numChannels)
 	n.setCoefficients(op, layerNormPlaneScale, scale)
 	n.pixelBlocks = n.pixelBlocks[:0]
 	for m, end := range cuts[1:] {
@@ -86,7 +86,7 @@ func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, s
 	next := 0
 	sums := n.microBatchTreeSum.Sum(cuts, width, func(_, end int, total []float64) {
 		for ; next < len(n.pixelBlocks) && n.pixelBlocks[next][1] <= end*pixels; next++ {
-			for i, v := range tensor.Plane(n.paramGradsByBlock, next, width) {
+			for i, v := range tensor.NthSlice(n.paramGradsByBlock, next, width) {
 				total[i] += float64(v)
 			}
 		}
@@ -99,14 +99,14 @@ func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, s
 // given plane of the layer normalisation's coefficient table. The first call
 // allocates the table.
 func (n *LayerNormalisation) setCoefficients(op string, plane int, values []float32) {
-	tensor.Length(op, "a vector of parameters", len(values), n.numChannels)
+	tensor.CheckLength(op, "a vector of parameters", len(values), n.numChannels)
 	if n.coefficients == nil {
 		n.coefficients = floats.Aligned(numLayerNormPlanes * n.paddedChannels)
 		for c := range n.numChannels {
 			n.coefficients[layerNormPlaneChannelMask*n.paddedChannels+c] = 1
 		}
 	}
-	copy(tensor.Plane(n.coefficients, plane, n.paddedChannels), values)
+	copy(tensor.NthSlice(n.coefficients, plane, n.paddedChannels), values)
 }
 
 // appendPixelBlocks divides the pixels [low, high) into blocks of at most
@@ -144,12 +144,12 @@ func (j *layerNormJob) Do(th *threads.Thread, task int) {
 	// serves as a placeholder.
 	loop, gy := pixelLoops.Active().normalisePixels, j.x
 	if j.gy.V != nil {
-		sums := tensor.Plane(j.paramGradsByBlock, task, 2*j.paddedChannels)
+		sums := tensor.NthSlice(j.paramGradsByBlock, task, 2*j.paddedChannels)
 		clear(sums)
 		loop, gy, a.sums = pixelLoops.Active().differentiatePixels, j.gy, unsafe.Pointer(&sums[0])
 	}
 	if j.numChannels == j.paddedChannels {
-		a.setOperands(high-low, j.x.From(low), gy.From(low), j.out.From(low))
+		a.setOperands(high-low, j.x.FromPixel(low), gy.FromPixel(low), j.out.FromPixel(low))
 		loop(a)
 	} else {
 		j.runOnPaddedCopies(th, low, high, loop)
@@ -167,13 +167,13 @@ func (j *layerNormJob) runOnPaddedCopies(th *threads.Thread, low, high int, loop
 	x, gy, out := tensor.Maps{V: space, Pitch: j.paddedChannels}, tensor.Maps{V: space[size:], Pitch: j.paddedChannels}, tensor.Maps{V: space[2*size:], Pitch: j.paddedChannels}
 	for ; low < high; low += pixelsPerPaddedCopy {
 		pixels := min(pixelsPerPaddedCopy, high-low)
-		elementwise.Copy(th, pixels, j.numChannels, j.x.From(low), x)
+		elementwise.CopyMapsOnThread(th, pixels, j.numChannels, j.x.FromPixel(low), x)
 		if j.gy.V != nil {
-			elementwise.Copy(th, pixels, j.numChannels, j.gy.From(low), gy)
+			elementwise.CopyMapsOnThread(th, pixels, j.numChannels, j.gy.FromPixel(low), gy)
 		}
 		a.setOperands(pixels, x, gy, out)
 		loop(a)
-		elementwise.Copy(th, pixels, j.numChannels, out, j.out.From(low))
+		elementwise.CopyMapsOnThread(th, pixels, j.numChannels, out, j.out.FromPixel(low))
 	}
 }
 
@@ -214,7 +214,7 @@ const (
 // setOperands points the layer normalisation loop at the given number of pixels
 // of the input x, the output gradient g and the result y.
 func (a *pixelRows) setOperands(rows int, x, g, y tensor.Maps) {
-	a.x, a.g, a.y, a.rows = x.At(0, 0), g.At(0, 0), y.At(0, 0), uintptr(rows)
+	a.x, a.g, a.y, a.rows = x.Address(0, 0), g.Address(0, 0), y.Address(0, 0), uintptr(rows)
 	a.xRow, a.gRow, a.yRow = uintptr(4*x.Pitch), uintptr(4*g.Pitch), uintptr(4*y.Pitch)
 }
 
@@ -234,7 +234,7 @@ var (
 // row has one float for each padded channel, and is a pixel or a per-channel
 // array of coefficients or sums.
 func (a *pixelRows) rowAt(p unsafe.Pointer, i, strideBytes uintptr) []float32 {
-	return unsafe.Slice(isa.At(p, i*strideBytes, 0), a.plane/4)
+	return unsafe.Slice(isa.Float32At(p, i*strideBytes, 0), a.plane/4)
 }
 
 // meanAndInvStdDev returns the mean of one pixel's channels x, and their
@@ -242,12 +242,12 @@ func (a *pixelRows) rowAt(p unsafe.Pointer, i, strideBytes uintptr) []float32 {
 func (a *pixelRows) meanAndInvStdDev(x []float32) (mean, invStdDev float32) {
 	var sums, squares tensor.LaneSums
 	for c, v := range x {
-		sums[c%tensor.VectorGroup] += v
+		sums[c%tensor.MaxVectorFloats] += v
 	}
 	mean = sums.Total() / a.channels
 	for c, present := range a.rowAt(a.table, layerNormPlaneChannelMask, a.plane) {
 		d := isa.FMA(-mean, present, x[c])
-		squares[c%tensor.VectorGroup] = isa.FMA(d, d, squares[c%tensor.VectorGroup])
+		squares[c%tensor.MaxVectorFloats] = isa.FMA(d, d, squares[c%tensor.MaxVectorFloats])
 	}
 	return mean, a.one / float32(math.Sqrt(float64(squares.Total()/a.channels+a.epsilon)))
 }
@@ -272,8 +272,8 @@ func (a *pixelRows) layerNormBackwardGeneric() {
 		for c, v := range x {
 			h, scaled := float32((v-mean)*inverse), float32(g[c]*scale[c])
 			gscale[c], gshift[c] = isa.FMA(g[c], h, gscale[c]), gshift[c]+g[c]
-			gradSums[c%tensor.VectorGroup] += scaled
-			productSums[c%tensor.VectorGroup] = isa.FMA(scaled, h, productSums[c%tensor.VectorGroup])
+			gradSums[c%tensor.MaxVectorFloats] += scaled
+			productSums[c%tensor.MaxVectorFloats] = isa.FMA(scaled, h, productSums[c%tensor.MaxVectorFloats])
 		}
 		meanGrad, meanProduct := gradSums.Total()/a.channels, productSums.Total()/a.channels
 		for c, v := range x {

@@ -50,12 +50,14 @@ func RunLRN(p *threads.Pool, l LRN, pixels, numChannels int, x, gy, y tensor.Map
 
 // paddedChannels returns the number of channels, rounded up to a multiple of 16
 // so that they fill whole SIMD vectors.
-func (j *lrnJob) paddedChannels() int { return tensor.Round16(j.numChannels) }
+func (j *lrnJob) paddedChannels() int { return tensor.RoundUp16(j.numChannels) }
 
 // scratchRowFloats returns the length of one scratch row of local response
 // normalisation. A row holds the channels of one pixel, with enough zeros
 // before and after them for the sliding window over the channels.
-func (j *lrnJob) scratchRowFloats() int { return j.paddedChannels() + tensor.Round16(2*j.windowSize()) }
+func (j *lrnJob) scratchRowFloats() int {
+	return j.paddedChannels() + tensor.RoundUp16(2*j.windowSize())
+}
 
 // windowSize returns the number of channels in each sum of local response
 // normalisation. It is the parameter Size, limited to twice the padded number
@@ -72,7 +74,7 @@ func (j *lrnJob) Do(th *threads.Thread, task int) {
 	clear(scratch)
 	var rows [numLRNScratchRows][]float32
 	for i := range rows {
-		rows[i] = tensor.Plane(scratch, i, j.scratchRowFloats())
+		rows[i] = tensor.NthSlice(scratch, i, j.scratchRowFloats())
 	}
 	a := lrnArgsByThread.Of(th)
 	low := task * j.pixelsPerTask
@@ -173,24 +175,24 @@ var lrnLoops = isa.Table[lrnLoopTable]{isa.Generic: {
 	lrnForward: func(a *channels) {
 		for c := range a.n {
 			_, power := a.lrnDenominator(c)
-			*isa.At(a.y, 0, c) = *isa.At(a.x, 0, c) / power
+			*isa.Float32At(a.y, 0, c) = *isa.Float32At(a.x, 0, c) / power
 		}
 	},
 	lrnGradients: func(a *channels) {
 		for c := range a.n {
 			d, power := a.lrnDenominator(c)
-			gy := *isa.At(a.gy, 0, c)
-			*isa.At(a.r, 0, c) = float32(gy*(*isa.At(a.x, 0, c)/power)) / d
-			*isa.At(a.q, 0, c) = gy / power
+			gy := *isa.Float32At(a.gy, 0, c)
+			*isa.Float32At(a.r, 0, c) = float32(gy*(*isa.Float32At(a.x, 0, c)/power)) / d
+			*isa.Float32At(a.q, 0, c) = gy / power
 		}
 	},
 	lrnBackward: func(a *channels) {
 		for c := range a.n {
 			var sum float32
 			for i := range a.taps {
-				sum += *isa.At(a.rTaps, 0, c+i)
+				sum += *isa.Float32At(a.rTaps, 0, c+i)
 			}
-			*isa.At(a.y, 0, c) = isa.FMA(float32(a.factor**isa.At(a.x, 0, c)), sum, *isa.At(a.q, 0, c))
+			*isa.Float32At(a.y, 0, c) = isa.FMA(float32(a.factor**isa.Float32At(a.x, 0, c)), sum, *isa.Float32At(a.q, 0, c))
 		}
 	},
 }}
@@ -201,7 +203,7 @@ var lrnLoops = isa.Table[lrnLoopTable]{isa.Generic: {
 func (a *channels) lrnDenominator(c int) (d, power float32) {
 	var sum float32
 	for i := range a.taps {
-		v := *isa.At(a.xTaps, 0, c+i)
+		v := *isa.Float32At(a.xTaps, 0, c+i)
 		sum = isa.FMA(v, v, sum)
 	}
 	d = isa.FMA(a.share, sum, a.k)

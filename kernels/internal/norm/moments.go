@@ -29,8 +29,8 @@ func MeasureChannels[P any](p *threads.Pool, layers []P, planOf func(P) *Normali
 	for _, n := range layers {
 		plans = append(plans, planOf(n))
 	}
-	pixels, longest := tensor.LastCut(op, cuts)*plans[0].shape.Pixels, 0
-	x.Check(op, "x", pixels, end)
+	pixels, longest := tensor.CheckedBatchSize(op, cuts)*plans[0].shape.Pixels, 0
+	x.CheckSize(op, "x", pixels, end)
 	for _, n := range plans {
 		if first == 0 {
 			n.divideIntoUnits(cuts)
@@ -41,8 +41,8 @@ func MeasureChannels[P any](p *threads.Pool, layers []P, planOf func(P) *Normali
 	for i := range units {
 		largest = max(largest, units[i].endPixel-units[i].firstPixel)
 	}
-	*j = sharedMomentsJob{plans: plans, x: x, firstChannel: first, endChannel: end, numChannelStrips: split.Even(end-first, channelsPerStrip).Parts}
-	j.pixelRangesPerUnit = split.Even(largest, 4*longest).Parts
+	*j = sharedMomentsJob{plans: plans, x: x, firstChannel: first, endChannel: end, numChannelStrips: split.EvenPartition(end-first, channelsPerStrip).NumParts}
+	j.pixelRangesPerUnit = split.EvenPartition(largest, 4*longest).NumParts
 	j.pixelRangesPerUnit *= p.Parts(len(units)*j.numChannelStrips*j.pixelRangesPerUnit, 4)
 	j.scratchFloatsPerTask = channelsPerStrip * min(largest, largest/j.pixelRangesPerUnit+1+longest)
 	p.Reserve(j.scratchFloatsPerTask)
@@ -77,7 +77,7 @@ func (s *stripSums) computeGeneric() {
 	for c, mean := range s.mean {
 		var sum, products float32
 		for i := range s.rows {
-			d := *isa.At(s.x, i*s.step, c) - mean
+			d := *isa.Float32At(s.x, i*s.step, c) - mean
 			sum, products = sum+d, isa.FMA(d, d, products)
 		}
 		s.sums[c], s.products[c] = sum, products
@@ -112,17 +112,17 @@ type sharedMomentsTask struct {
 func (j *sharedMomentsJob) Do(th *threads.Thread, task int) {
 	strip, span, unit := task%j.numChannelStrips, task/j.numChannelStrips%j.pixelRangesPerUnit, task/j.numChannelStrips/j.pixelRangesPerUnit
 	u := &j.plans[0].statsUnits[unit]
-	spans := split.Partition{N: u.endPixel - u.firstPixel, Parts: j.pixelRangesPerUnit}
-	s := sharedMomentsTask{stripSums: momentArgsByThread.Of(th), firstChannel: j.firstChannel + strip*channelsPerStrip, firstPixel: spans.From(span), endPixel: spans.From(span + 1)}
+	spans := split.Partition{NumItems: u.endPixel - u.firstPixel, NumParts: j.pixelRangesPerUnit}
+	s := sharedMomentsTask{stripSums: momentArgsByThread.Of(th), firstChannel: j.firstChannel + strip*channelsPerStrip, firstPixel: spans.PartStart(span), endPixel: spans.PartStart(span + 1)}
 	s.numChannels = min(channelsPerStrip, j.endChannel-s.firstChannel)
 	reach := s.firstPixel
 	for _, n := range j.plans {
-		reach = max(reach, min(n.numPixelBlocks(s.endPixel)*n.pixelsPerBlock, spans.N))
+		reach = max(reach, min(n.numPixelBlocks(s.endPixel)*n.pixelsPerBlock, spans.NumItems))
 	}
-	x := j.x.Window(s.firstChannel)
+	x := j.x.ChannelWindow(s.firstChannel)
 	u.estimateMeans(x, s.mean[:s.numChannels])
 	s.packedPixels = th.Space(j.scratchFloatsPerTask)
-	gemm.Active().GatherPanel(th, s.packedPixels, x.From(u.firstPixel+s.firstPixel), reach-s.firstPixel, s.numChannels, channelsPerStrip)
+	gemm.Active().PackPixelsIntoPanel(th, s.packedPixels, x.FromPixel(u.firstPixel+s.firstPixel), reach-s.firstPixel, s.numChannels, channelsPerStrip)
 	var sameLayoutUnit *statisticsUnit
 	for _, n := range j.plans {
 		if sameLayoutUnit != nil && (sameLayoutUnit.plan.pixelsPerRow != n.pixelsPerRow || sameLayoutUnit.plan.pixelsPerBlock != n.pixelsPerBlock) {

@@ -17,7 +17,7 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 	random := kerneltest.Noise(3)
 	x, shift := tensor.Maps{V: random.Floats(5 * area * pitch), Pitch: pitch}, random.Floats(pitch)
 	results := func(p *threads.Pool, n *Normalisation) []float32 {
-		y, statistics := kerneltest.Stale(5*area*n.numChannels), kerneltest.Stale(2*n.numChannels)
+		y, statistics := kerneltest.NaNBuffer(5*area*n.numChannels), kerneltest.NaNBuffer(2*n.numChannels)
 		n.Forward(p, cuts, nil, shift[:n.numChannels], Activation{}, x, tensor.Maps{}, tensor.Maps{V: y, Pitch: n.numChannels})
 		n.Statistics(nil, statistics[:n.numChannels], statistics[n.numChannels:])
 		return append(y, statistics...)
@@ -28,7 +28,7 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 		want = append(want, results(kerneltest.NewPool(t, 1), plan(c)))
 	}
 	threads := 1
-	kerneltest.EachImpl(t, func(t *testing.T) {
+	kerneltest.EachISA(t, func(t *testing.T) {
 		p, first := kerneltest.NewPool(t, threads), 0
 		threads += 4
 		var plans []*Normalisation
@@ -40,7 +40,7 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 			if !plans[i].momentsPrecomputed {
 				t.Errorf("the plan of %d channels would measure again", end)
 			}
-			kerneltest.SameBits(t, fmt.Sprint(end), results(p, plans[i]), want[i])
+			kerneltest.AssertSameBits(t, fmt.Sprint(end), results(p, plans[i]), want[i])
 			first = end
 		}
 	})

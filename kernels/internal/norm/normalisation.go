@@ -91,7 +91,7 @@ type Normalisation struct {
 	lazyOutput             fusedStripPass
 	lazyInputGrad          materialiseJob
 
-	microBatchTreeSum split.ExampleSums
+	microBatchTreeSum split.MicroBatchTreeSum
 }
 
 func NewNormalisation(s Shape) *Normalisation {
@@ -108,13 +108,13 @@ func (n *Normalisation) Bytes(cuts []int) int {
 	}
 	// bytes of the float64 accumulators and the float32 stack that sum over
 	// micro-batches
-	sums := 2 * n.numChannels * (8 + 4*split.StackDepth(cuts))
+	sums := 2 * n.numChannels * (8 + 4*split.MaxTreeStackDepth(cuts))
 	return 4*n.planeStride*(units*(numCoefficientPlanes+2)+2*n.numPixelBlocks(examples*n.shape.Pixels)) + 8*units*numUnitChannelArrays*n.numChannels + sums
 }
 
 func (n *Normalisation) Forward(p *threads.Pool, cuts []int, scale, shift []float32, activation Activation, x, z, y tensor.Maps) {
 	const op = "Normalisation.Forward"
-	y.Check(op, "y", tensor.LastCut(op, cuts)*n.shape.Pixels, n.numChannels)
+	y.CheckSize(op, "y", tensor.CheckedBatchSize(op, cuts)*n.shape.Pixels, n.numChannels)
 	n.runForward(p, op, cuts, scale, shift, n.forwardPass(activation, x, z, y))
 }
 
@@ -122,10 +122,10 @@ func (n *Normalisation) Forward(p *threads.Pool, cuts []int, scale, shift []floa
 // and the normalisation's coefficients. It then runs resultPass to write the
 // normalised output, unless that pass has no output maps.
 func (n *Normalisation) runForward(p *threads.Pool, op string, cuts []int, scale, shift []float32, resultPass channelwisePass) {
-	tensor.LastCut(op, cuts)
-	tensor.Length(op, "shift", len(shift), n.numChannels)
+	tensor.CheckedBatchSize(op, cuts)
+	tensor.CheckLength(op, "shift", len(shift), n.numChannels)
 	if scale != nil {
-		tensor.Length(op, "scale", len(scale), n.numChannels)
+		tensor.CheckLength(op, "scale", len(scale), n.numChannels)
 	}
 	n.divideIntoUnits(cuts)
 	n.beginOrResumeReduction(n.momentsPass(resultPass.operands[operandX]))
@@ -153,7 +153,7 @@ func (n *Normalisation) beginOrResumeReduction(pass channelwisePass) {
 
 func (n *Normalisation) Backward(p *threads.Pool, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
 	const op = "Normalisation.Backward"
-	gy.Check(op, "gy", tensor.LastCut(op, n.cuts)*n.shape.Pixels, n.numChannels)
+	gy.CheckSize(op, "gy", tensor.CheckedBatchSize(op, n.cuts)*n.shape.Pixels, n.numChannels)
 	activationGrad, inputGrad := n.backwardPasses(activation, x, z, gy, gx, add)
 	n.beginOrResumeReduction(activationGrad)
 	n.resultPass = inputGrad
@@ -162,8 +162,8 @@ func (n *Normalisation) Backward(p *threads.Pool, activation Activation, x, z, g
 
 func (n *Normalisation) BackwardGiven(p *threads.Pool, cuts []int, forward *Channelwise, variance []float32, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
 	const op = "Normalisation.BackwardGiven"
-	gy.Check(op, "gy", tensor.LastCut(op, cuts)*n.shape.Pixels, n.numChannels)
-	tensor.Length(op, "variance", len(variance), n.numChannels)
+	gy.CheckSize(op, "gy", tensor.CheckedBatchSize(op, cuts)*n.shape.Pixels, n.numChannels)
+	tensor.CheckLength(op, "variance", len(variance), n.numChannels)
 	n.divideIntoUnits(cuts)
 	inverse := n.statsUnits[0].invStdDev
 	for c, v := range variance {
@@ -284,10 +284,10 @@ func (j *sharedUnitJob) Do(th *threads.Thread, task int) { j.sharedUnit.computeP
 // channels among parallel tasks.
 func (n *Normalisation) finalizeSharedUnit(p *threads.Pool) {
 	size := max(float64sPerCacheLine/n.channelsPerNormGroup(), 1) * n.channelsPerNormGroup()
-	groups := split.Even(n.numChannels, size).Parts
-	n.channelBlocksByTask = split.Partition{N: groups, Parts: min(groups, p.Threads(), (len(n.sharedUnit.blockSums)+channelCostInAdditions*n.numChannels)/minAdditionsPerFinalizeTask+1)}
+	groups := split.EvenPartition(n.numChannels, size).NumParts
+	n.channelBlocksByTask = split.Partition{NumItems: groups, NumParts: min(groups, p.Threads(), (len(n.sharedUnit.blockSums)+channelCostInAdditions*n.numChannels)/minAdditionsPerFinalizeTask+1)}
 	n.channelsPerBlock = size
-	p.Run(n.channelBlocksByTask.Parts, (*finalizeChannelsJob)(n))
+	p.Run(n.channelBlocksByTask.NumParts, (*finalizeChannelsJob)(n))
 }
 
 const (
@@ -319,5 +319,5 @@ func (n *Normalisation) channelsPerNormGroup() int {
 type finalizeChannelsJob Normalisation
 
 func (j *finalizeChannelsJob) Do(_ *threads.Thread, task int) {
-	j.sharedUnit.finalizeChannels(j.channelsPerBlock*j.channelBlocksByTask.From(task), min(j.channelsPerBlock*j.channelBlocksByTask.From(task+1), j.numChannels))
+	j.sharedUnit.finalizeChannels(j.channelsPerBlock*j.channelBlocksByTask.PartStart(task), min(j.channelsPerBlock*j.channelBlocksByTask.PartStart(task+1), j.numChannels))
 }

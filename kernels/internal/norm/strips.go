@@ -39,7 +39,7 @@ type pixelBlockProgress struct {
 	numReportedValues atomic.Int64
 	// sweepSummedEndPixel is the end of the last pixel range that the
 	// convolution's own loops sum through strips.Sweep, counted from the start
-	// of the block. Finished must not sum that range again.
+	// of the block. OnStripFinished must not sum that range again.
 	sweepSummedEndPixel int
 }
 
@@ -53,7 +53,7 @@ func (s *pixelSpan) setPixelRange(f rowLayout, low, high int) {
 
 // A fusedStripPass is a pass of a normalisation or a gate that a neighbouring
 // convolution can run strip by strip, on small ranges of pixels in the cache. A
-// pass that computes a result is the Formula of a strips.Input. A pass that
+// pass that computes a result is the LazyProducer of a strips.Input. A pass that
 // computes per-channel sums is the Listener of a strips.Sink.
 type fusedStripPass struct {
 	channelwisePass
@@ -73,26 +73,26 @@ func (p *fusedStripPass) spansFromPixel(pixel int) []*pixelSpan {
 // convolution computes lazily whenever it loads a strip of pixels.
 func (p *fusedStripPass) asLazyInput() strips.Input {
 	if p.formula == formInput {
-		return strips.Input{Maps: p.operands[operandGrad], Second: p.operands[operandX], Formula: p}
+		return strips.Input{Maps: p.operands[operandGrad], SecondOperand: p.operands[operandX], LazyProducer: p}
 	}
-	return strips.Input{Maps: p.operands[operandX], Formula: p}
+	return strips.Input{Maps: p.operands[operandX], LazyProducer: p}
 }
 
-func (p *fusedStripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
+func (p *fusedStripPass) ComputeStrip(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
 	a, g := columnArgsOfThread(th), p.operands[operandGrad]
-	dense := s.Channels == p.numChannels && dst.Pitch == p.numChannels && p.operands[operandX].Pitch == p.numChannels && (g.V == nil || g.Pitch == p.numChannels)
-	for spans, end := p.spansFromPixel(s.Pixel), s.Pixel+s.Pixels; s.Pixel < end; spans = spans[1:] {
+	dense := s.NumChannels == p.numChannels && dst.Pitch == p.numChannels && p.operands[operandX].Pitch == p.numChannels && (g.V == nil || g.Pitch == p.numChannels)
+	for spans, end := p.spansFromPixel(s.FirstPixel), s.FirstPixel+s.NumPixels; s.FirstPixel < end; spans = spans[1:] {
 		u := spans[0]
-		n := min(end, u.endPixel) - s.Pixel
+		n := min(end, u.endPixel) - s.FirstPixel
 		if dense {
 			rest := n % p.pixelsPerRow
-			p.fillRows(a, u.coefficients, dst, 0, strips.Strip{Pixel: s.Pixel, Pixels: n / p.pixelsPerRow, Channel: 0, Channels: p.floatsPerRow()}, p.pixelsPerRow)
-			p.fillRows(a, u.coefficients, dst, n-rest, strips.Strip{Pixel: s.Pixel + n - rest, Pixels: 1, Channel: 0, Channels: rest * p.numChannels}, 0)
+			p.fillRows(a, u.coefficients, dst, 0, strips.Strip{FirstPixel: s.FirstPixel, NumPixels: n / p.pixelsPerRow, FirstChannel: 0, NumChannels: p.floatsPerRow()}, p.pixelsPerRow)
+			p.fillRows(a, u.coefficients, dst, n-rest, strips.Strip{FirstPixel: s.FirstPixel + n - rest, NumPixels: 1, FirstChannel: 0, NumChannels: rest * p.numChannels}, 0)
 		} else {
-			p.fillRows(a, u.coefficients, dst, 0, strips.Strip{Pixel: s.Pixel, Pixels: n, Channel: s.Channel, Channels: s.Channels}, 1)
+			p.fillRows(a, u.coefficients, dst, 0, strips.Strip{FirstPixel: s.FirstPixel, NumPixels: n, FirstChannel: s.FirstChannel, NumChannels: s.NumChannels}, 1)
 		}
-		if s.Pixel += n; s.Pixel < end {
-			dst = dst.From(n)
+		if s.FirstPixel += n; s.FirstPixel < end {
+			dst = dst.FromPixel(n)
 		}
 	}
 	*a = columns{}
@@ -103,17 +103,17 @@ func (p *fusedStripPass) Fill(th *threads.Thread, dst tensor.Maps, s strips.Stri
 // s.Channel of pixel s.Pixel. fillRows writes the results to dst, beginning
 // with pixel dstPixel.
 func (p *fusedStripPass) fillRows(a *columns, coefficients []float32, dst tensor.Maps, dstPixel int, s strips.Strip, pixelStep int) {
-	if s.Pixels*s.Channels == 0 {
+	if s.NumPixels*s.NumChannels == 0 {
 		return
 	}
-	a.plane, a.rows, a.slope = uintptr(4*p.planeStride), uintptr(s.Pixels), p.activation.Slope
-	a.table, a.n = unsafe.Pointer(&coefficients[s.Channel]), uintptr(s.Channels)
+	a.plane, a.rows, a.slope = uintptr(4*p.planeStride), uintptr(s.NumPixels), p.activation.Slope
+	a.table, a.n = unsafe.Pointer(&coefficients[s.FirstChannel]), uintptr(s.NumChannels)
 	for _, i := range [...]int{operandX, operandGrad} {
 		if m := &p.operands[i]; m.V != nil {
-			a.setOperand(i, m.At(s.Pixel, s.Channel), pixelStep*m.Pitch)
+			a.setOperand(i, m.Address(s.FirstPixel, s.FirstChannel), pixelStep*m.Pitch)
 		}
 	}
-	a.setOperand(operandResult, dst.At(dstPixel, 0), pixelStep*dst.Pitch)
+	a.setOperand(operandResult, dst.Address(dstPixel, 0), pixelStep*dst.Pitch)
 	a.runActiveLoop(p.formula, p.activation.Kind)
 }
 
@@ -125,18 +125,18 @@ func (p *fusedStripPass) resetProgress() {
 	}
 }
 
-func (*fusedStripPass) Begin() {}
+func (*fusedStripPass) OnSamplesWritten() {}
 
-// Finished adds a finished strip of a convolution's output to the per-channel
+// OnStripFinished adds a finished strip of a convolution's output to the per-channel
 // sums. It sums the strip immediately if the strip has all channels and
 // directly follows the summed part of its pixel block. Otherwise the thread
 // that reports the block's last values sums the rest of the block. Either way,
 // each block is summed in the order of its pixels, so the result is
 // deterministic.
-func (p *fusedStripPass) Finished(th *threads.Thread, s strips.Strip) {
-	for q := range p.splitAtPixelBlocks(s.Pixel, s.Pixels) {
+func (p *fusedStripPass) OnStripFinished(th *threads.Thread, s strips.Strip) {
+	for q := range p.splitAtPixelBlocks(s.FirstPixel, s.NumPixels) {
 		at := &q.span.progressByBlock[q.blockIndex]
-		switch continues := s.Channels == p.numChannels && at.finishedPrefixPixels.Load() == int64(q.startInBlock); {
+		switch continues := s.NumChannels == p.numChannels && at.finishedPrefixPixels.Load() == int64(q.startInBlock); {
 		case continues && at.sweepSummedEndPixel == q.endInBlock:
 			at.finishedPrefixPixels.Store(int64(q.endInBlock))
 		case continues:
@@ -145,7 +145,7 @@ func (p *fusedStripPass) Finished(th *threads.Thread, s strips.Strip) {
 		// On amd64, this atomic addition also acts as a fence for the
 		// non-temporal stores of the strips.Sweep loops, so that the thread
 		// that sums the block sees their values.
-		if at.numReportedValues.Add(int64((q.endInBlock-q.startInBlock)*s.Channels)) == int64(q.blockPixels*p.numChannels) {
+		if at.numReportedValues.Add(int64((q.endInBlock-q.startInBlock)*s.NumChannels)) == int64(q.blockPixels*p.numChannels) {
 			p.advanceBlockSums(th, q.span, q.blockIndex, q.blockPixels)
 		}
 	}
@@ -193,7 +193,7 @@ func (p *fusedStripPass) advanceBlockSums(th *threads.Thread, u *pixelSpan, bloc
 	if finishedPixels = min(finishedPixels, size); low == finishedPixels {
 		return
 	}
-	sums, high := tensor.Plane(u.blockSums, block, 2*p.planeStride), finishedPixels
+	sums, high := tensor.NthSlice(u.blockSums, block, 2*p.planeStride), finishedPixels
 	if low == 0 {
 		clear(sums)
 	}
@@ -218,8 +218,8 @@ func (p *fusedStripPass) advanceBlockSums(th *threads.Thread, u *pixelSpan, bloc
 const minUnitPixelsForFusedMoments = 2048
 
 func (n *Normalisation) Input(cuts []int, x tensor.Maps) strips.Sink {
-	pixels := tensor.LastCut("Normalisation.Input", cuts) * n.shape.Pixels
-	x.Check("Normalisation.Input", "x", pixels, n.numChannels)
+	pixels := tensor.CheckedBatchSize("Normalisation.Input", cuts) * n.shape.Pixels
+	x.CheckSize("Normalisation.Input", "x", pixels, n.numChannels)
 	n.divideIntoUnits(cuts)
 	if n.reductionStartedBySink = pixels >= minUnitPixelsForFusedMoments*len(n.statsUnits); !n.reductionStartedBySink {
 		return strips.Sink{Maps: x}
@@ -230,7 +230,7 @@ func (n *Normalisation) Input(cuts []int, x tensor.Maps) strips.Sink {
 		samples := n.statsUnits[i].meanSamplePixels()
 		n.meanSamplePixels = append(n.meanSamplePixels, samples[:]...)
 	}
-	return strips.Sink{Maps: x, Samples: n.meanSamplePixels, Listener: (*momentsListener)(n)}
+	return strips.Sink{Maps: x, SamplePixels: n.meanSamplePixels, Listener: (*momentsListener)(n)}
 }
 
 // A momentsListener is a Normalisation in the role of a strips.Listener on the
@@ -239,14 +239,14 @@ func (n *Normalisation) Input(cuts []int, x tensor.Maps) strips.Sink {
 // and the variance.
 type momentsListener Normalisation
 
-func (m *momentsListener) Begin() {
+func (m *momentsListener) OnSamplesWritten() {
 	for i := range m.statsUnits {
 		m.statsUnits[i].setEstimatedMeans()
 	}
 }
 
-func (m *momentsListener) Finished(th *threads.Thread, s strips.Strip) {
-	m.reductionPass.Finished(th, s)
+func (m *momentsListener) OnStripFinished(th *threads.Thread, s strips.Strip) {
+	m.reductionPass.OnStripFinished(th, s)
 }
 
 func (n *Normalisation) Output(p *threads.Pool, cuts []int, scale, shift []float32, activation Activation, x tensor.Maps) strips.Input {
@@ -260,16 +260,16 @@ func (n *Normalisation) OutputGradient(activation Activation, x, gy tensor.Maps)
 	activationGrad.checkOperandSizes("Normalisation.OutputGradient", n.statsUnits[len(n.statsUnits)-1].endPixel)
 	n.beginReduction(activationGrad)
 	n.reductionStartedBySink = true
-	return strips.Sink{Maps: gy, Read: x, Listener: &n.reductionPass}
+	return strips.Sink{Maps: gy, ListenerOperand: x, Listener: &n.reductionPass}
 }
 
 func (n *Normalisation) InputGradient(p *threads.Pool, activation Activation, x, z, gy, gx tensor.Maps) strips.Input {
 	_, inputGrad := n.backwardPasses(activation, x, z, gy, gx, false)
-	inputGrad.checkOperandSizes("Normalisation.InputGradient", tensor.LastCut("Normalisation.InputGradient", n.cuts)*n.shape.Pixels)
+	inputGrad.checkOperandSizes("Normalisation.InputGradient", tensor.CheckedBatchSize("Normalisation.InputGradient", n.cuts)*n.shape.Pixels)
 	n.Backward(p, activation, x, z, gy, tensor.Maps{}, false)
 	n.lazyInputGrad = materialiseJob{fusedStripPass: fusedStripPass{inputGrad, n.unitSpans}}
 	gradient := n.lazyInputGrad.asLazyInput()
-	gradient.Store = &n.lazyInputGrad
+	gradient.Materialiser = &n.lazyInputGrad
 	return gradient
 }
 
@@ -278,9 +278,9 @@ func (n *Normalisation) InputGradient(p *threads.Pool, activation Activation, x,
 // lazily. Each task computes one block of pixels.
 type materialiseJob struct{ fusedStripPass }
 
-// Store computes the normalisation's whole input gradient on the thread pool,
-// and returns the feature maps that hold it. It implements strips.Storer.
-func (j *materialiseJob) Store(p *threads.Pool) tensor.Maps {
+// Materialise computes the normalisation's whole input gradient on the thread pool,
+// and returns the feature maps that hold it. It implements strips.Materialiser.
+func (j *materialiseJob) Materialise(p *threads.Pool) tensor.Maps {
 	p.Run(j.numPixelBlocks(j.spans[len(j.spans)-1].endPixel), j)
 	return j.operands[operandResult]
 }

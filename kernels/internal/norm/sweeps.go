@@ -10,7 +10,7 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// This file implements strips.Sweeper for fusedStripPass, so that a convolution
+// This file implements strips.FusedLoopProvider for fusedStripPass, so that a convolution
 // can call the inner loops of a normalisation or a gate from its own loops, 16
 // channels at a time.
 
@@ -22,13 +22,13 @@ import (
 // strips.Sweep.
 var sweepLoops isa.Table[[numLoopFormulas][NumActivationKinds]func(s *strips.Sweep)]
 
-func (p *fusedStripPass) CanSweep() bool {
+func (p *fusedStripPass) SupportsFusedLoops() bool {
 	for _, m := range p.sweepOperands() {
-		if m.Pitch != p.numChannels || uintptr(m.At(0, 0))%floats.Alignment != 0 {
+		if m.Pitch != p.numChannels || uintptr(m.Address(0, 0))%floats.Alignment != 0 {
 			return false
 		}
 	}
-	return p.numChannels%tensor.VectorGroup == 0 && sweepLoops.Active()[p.formula][p.activation.Kind] != nil
+	return p.numChannels%tensor.MaxVectorFloats == 0 && sweepLoops.Active()[p.formula][p.activation.Kind] != nil
 }
 
 // sweepOperands returns the two feature maps that the pass's strips.Sweep loops
@@ -41,16 +41,16 @@ func (p *fusedStripPass) sweepOperands() [2]*tensor.Maps {
 	return [2]*tensor.Maps{&p.operands[operandX], &p.operands[operandX]}
 }
 
-func (p *fusedStripPass) Sweeps(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
+func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
 	// add appends to list a strips.Sweep loop that processes every step-th
 	// pixel of [low, high), with the coefficients of u.
 	add := func(u *pixelSpan, low, high, step int) *strips.Sweep {
 		m := p.sweepOperands()
 		list = append(list, strips.Sweep{
-			Loop: sweepLoops.Active()[p.formula][p.activation.Kind], Maps: [2]unsafe.Pointer{m[0].At(low, 0), m[1].At(low, 0)},
-			Memory: unsafe.Pointer(&local[(low-pixel)*tensor.VectorGroup]), MapStep: uintptr(4 * step * p.numChannels), LocalStep: uintptr(4 * step * tensor.VectorGroup),
+			Loop: sweepLoops.Active()[p.formula][p.activation.Kind], Maps: [2]unsafe.Pointer{m[0].Address(low, 0), m[1].Address(low, 0)},
+			Memory: unsafe.Pointer(&local[(low-pixel)*tensor.MaxVectorFloats]), MapStep: uintptr(4 * step * p.numChannels), LocalStep: uintptr(4 * step * tensor.MaxVectorFloats),
 			Pixels: uintptr((high - low + step - 1) / step), Table: unsafe.Pointer(&u.coefficients[0]), Plane: uintptr(4 * p.planeStride),
-			Fetch: strips.LineFetchOf(th),
+			Fetch: strips.ThreadPrefetchQueue(th),
 		})
 		return &list[len(list)-1]
 	}
@@ -65,12 +65,12 @@ func (p *fusedStripPass) Sweeps(th *threads.Thread, list []strips.Sweep, local [
 		if at.finishedPrefixPixels.Load() != int64(q.startInBlock) || q.startInBlock%p.pixelsPerRow != 0 || q.endInBlock%p.pixelsPerRow != 0 && q.endInBlock < q.blockPixels {
 			// These pixels cannot continue the pixel block's running sums in
 			// order. So the loop only stores the pixels, and its sums are
-			// discarded. Finished sums the pixels later.
+			// discarded. OnStripFinished sums the pixels later.
 			s := add(q.span, low, high, 1)
 			s.Loop, s.Sums = sweepLoops.Active()[formMoments][Identity], discardedSumsBuffer(th, p.planeStride)
 			continue
 		}
-		sums := tensor.Plane(q.span.blockSums, q.blockIndex, 2*p.planeStride)
+		sums := tensor.NthSlice(q.span.blockSums, q.blockIndex, 2*p.planeStride)
 		at.sweepSummedEndPixel = q.endInBlock
 		if q.startInBlock == 0 {
 			clear(sums)
@@ -83,10 +83,10 @@ func (p *fusedStripPass) Sweeps(th *threads.Thread, list []strips.Sweep, local [
 	return list
 }
 
-func (m *momentsListener) CanSweep() bool { return m.reductionPass.CanSweep() }
+func (m *momentsListener) SupportsFusedLoops() bool { return m.reductionPass.SupportsFusedLoops() }
 
-func (m *momentsListener) Sweeps(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
-	return m.reductionPass.Sweeps(th, list, local, pixel, pixels)
+func (m *momentsListener) AppendFusedLoops(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
+	return m.reductionPass.AppendFusedLoops(th, list, local, pixel, pixels)
 }
 
 var discardedSumsByThread = threads.NewLocal[[]float32]()

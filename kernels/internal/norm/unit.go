@@ -40,7 +40,7 @@ const numUnitChannelArrays = 4
 func (u *statisticsUnit) setPixelRange(n *Normalisation, low, high int) {
 	if u.plan == nil {
 		v := make([]float64, numUnitChannelArrays*n.numChannels)
-		u.channelSums, u.channelProductSums, u.variance, u.invStdDev = tensor.Plane(v, 0, n.numChannels), tensor.Plane(v, 1, n.numChannels), tensor.Plane(v, 2, n.numChannels), tensor.Plane(v, 3, n.numChannels)
+		u.channelSums, u.channelProductSums, u.variance, u.invStdDev = tensor.NthSlice(v, 0, n.numChannels), tensor.NthSlice(v, 1, n.numChannels), tensor.NthSlice(v, 2, n.numChannels), tensor.NthSlice(v, 3, n.numChannels)
 		u.plan, u.coefficients = n, floats.Aligned(numCoefficientPlanes*n.planeStride)
 	}
 	u.pixelSpan.setPixelRange(n.rowLayout, low, high)
@@ -108,7 +108,7 @@ func (u *statisticsUnit) backwardFrozenPixelBlock(th *threads.Thread, i int) {
 	low := u.firstPixel + i*n.pixelsPerBlock
 	high, summing, final := min(low+n.pixelsPerBlock, u.endPixel), n.reductionPass.channelwisePass, n.resultPass
 	summing.coefficients, final.coefficients = n.frozenCoefficients, n.frozenCoefficients
-	summing.runPixels(th, low, high, tensor.Plane(u.blockSums, i, 2*n.planeStride))
+	summing.runPixels(th, low, high, tensor.NthSlice(u.blockSums, i, 2*n.planeStride))
 	if final.operands[operandResult].V != nil {
 		final.runPixels(th, low, high, nil)
 	}
@@ -138,7 +138,7 @@ func (u *statisticsUnit) meanSamplePixels() (pixels [4]int) {
 // for the first len(mean) channels of x.
 func (u *statisticsUnit) estimateMeans(x tensor.Maps, mean []float32) {
 	samples := u.meanSamplePixels()
-	pixel := func(i int) []float32 { return x.From(samples[i]).V[:len(mean)] }
+	pixel := func(i int) []float32 { return x.FromPixel(samples[i]).V[:len(mean)] }
 	a, b, c, d := pixel(0), pixel(1), pixel(2), pixel(3)
 	for i := range mean {
 		mean[i] = ((a[i] + b[i]) + (c[i] + d[i])) / 4

@@ -77,9 +77,9 @@ func (j *adaptiveJob) chooseLoop() (Op, loopVariant) {
 
 func (j *adaptiveJob) Do(th *threads.Thread, task int) {
 	example, first := task/j.tasksPerExample(), task%j.tasksPerExample()*maxChannelsPerAdaptiveTask
-	in, channels := j.in.From(example*j.H*j.W).Window(first), min(maxChannelsPerAdaptiveTask, j.C-first)
+	in, channels := j.in.FromPixel(example*j.H*j.W).ChannelWindow(first), min(maxChannelsPerAdaptiveTask, j.C-first)
 	if j.backward {
-		in.Clear(0, j.H*j.W, channels)
+		in.ClearPixels(0, j.H*j.W, channels)
 	}
 	op, v := j.chooseLoop()
 	a := &scratchByThread.Of(th).loopArgs
@@ -89,9 +89,9 @@ func (j *adaptiveJob) Do(th *threads.Thread, task int) {
 			w0, w1 := AdaptiveWindow(ow, j.W, j.OutW)
 			pixel := (example*j.OutH+oh)*j.OutW + ow
 			*a = windows{
-				x: in.At(h0*j.W+w0, 0), xCol: uintptr(4 * in.Pitch), xSeg: uintptr(4 * in.Pitch * (j.W - w1 + w0)),
-				y: j.out.At(pixel, first), rows: h1 - h0, cols: w1 - w0, pixels: 1, n: channels,
-				kCol: 1, count: float32((h1 - h0) * (w1 - w0)), add: isa.Flag(j.backward),
+				x: in.Address(h0*j.W+w0, 0), xCol: uintptr(4 * in.Pitch), xSeg: uintptr(4 * in.Pitch * (j.W - w1 + w0)),
+				y: j.out.Address(pixel, first), rows: h1 - h0, cols: w1 - w0, pixels: 1, n: channels,
+				kCol: 1, count: float32((h1 - h0) * (w1 - w0)), add: isa.BoolToUintptr(j.backward),
 			}
 			if v == wide {
 				a.arg = unsafe.Pointer(&j.argmax[wideArgmaxBytes*(pixel*j.C+first)])

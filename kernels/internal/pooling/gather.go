@@ -80,7 +80,7 @@ func (j *poolingJob) divideGradsByWindowSize(th *threads.Thread, example, low, h
 			_, _, run := s.windowColumnRun(ow)
 			pixel := (oh-top)*j.outW + ow
 			*a = windows{
-				x: j.out.At(to.firstPixel+pixel, 0), xStep: uintptr(4 * j.out.Pitch), y: to.At(pixel, 0), yStep: uintptr(4 * s.C),
+				x: j.out.Address(to.firstPixel+pixel, 0), xStep: uintptr(4 * j.out.Pitch), y: to.Address(pixel, 0), yStep: uintptr(4 * s.C),
 				rows: 1, cols: 1, pixels: run, n: s.C, count: float32(s.AverageDivisor(oh, ow)),
 			}
 			a.runLoop(Avg, plain)
@@ -104,9 +104,9 @@ func (j *poolingJob) gatherInputGradRow(a *windows, grads outputGradView, exampl
 			rest := j.outW - w1 + w0
 			*a = windows{
 				xCol: uintptr(4 * grads.Pitch), xSeg: uintptr(4 * grads.Pitch * rest), xStep: uintptr(4 * grads.Pitch),
-				y: j.in.At((example*s.H+ih)*s.W+iw, 0), yStep: uintptr(4 * j.in.Pitch * s.StrideW),
+				y: j.in.Address((example*s.H+ih)*s.W+iw, 0), yStep: uintptr(4 * j.in.Pitch * s.StrideW),
 				argCol: uintptr(s.C), argSeg: uintptr(s.C * rest), argStep: uintptr(s.C),
-				pixels: 1, n: s.C, add: isa.Flag(j.accumulate),
+				pixels: 1, n: s.C, add: isa.BoolToUintptr(j.accumulate),
 				k:    int32((ih+s.PadH-h0*s.StrideH)*s.KW + iw + s.PadW - w0*s.StrideW),
 				kCol: int32(-s.StrideW),
 				kSeg: int32(-s.StrideH*s.KW + s.StrideW*(w1-w0)),
@@ -117,7 +117,7 @@ func (j *poolingJob) gatherInputGradRow(a *windows, grads outputGradView, exampl
 				a.pixels += min((s.W-1-iw)/s.StrideW, j.outW-w1)
 			}
 			if pixel := (example*j.outH+h0)*j.outW + w0; h0 < h1 && w0 < w1 {
-				a.x, a.rows, a.cols = grads.At(pixel-grads.firstPixel, 0), h1-h0, w1-w0
+				a.x, a.rows, a.cols = grads.Address(pixel-grads.firstPixel, 0), h1-h0, w1-w0
 				if j.argmax != nil {
 					a.arg = unsafe.Pointer(&j.argmax[pixel*s.C])
 				}
@@ -140,7 +140,7 @@ func (j *poolingJob) maxBackwardRowWideArgmax(sums []blockedSum, example, ih int
 		first := uint32((ih + s.PadH - oh*s.StrideH) * s.KW)
 		for ow := range j.outW {
 			pixel := (example*j.outH+oh)*j.outW + ow
-			for c, g := range j.out.From(pixel).V[:s.C] {
+			for c, g := range j.out.FromPixel(pixel).V[:s.C] {
 				if kw := binary.LittleEndian.Uint32(j.argmax[wideArgmaxBytes*(pixel*s.C+c):]) - first; kw < uint32(s.KW) {
 					sums[(ow*s.StrideW+int(kw)-s.PadW)*s.C+c].add(g)
 				}
@@ -148,7 +148,7 @@ func (j *poolingJob) maxBackwardRowWideArgmax(sums []blockedSum, example, ih int
 		}
 	}
 	for iw := range s.W {
-		gx, of := j.in.From((example*s.H+ih)*s.W + iw).V[:s.C], tensor.Plane(sums, iw, s.C)
+		gx, of := j.in.FromPixel((example*s.H+ih)*s.W + iw).V[:s.C], tensor.NthSlice(sums, iw, s.C)
 		for c := range gx {
 			if j.accumulate {
 				gx[c] += of[c].total()

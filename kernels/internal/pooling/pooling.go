@@ -186,7 +186,7 @@ func (j *poolingJob) isGatherBackward() bool { return j.op == MaxBackward || j.o
 var MinNonTemporalFloats = 1 << 23
 
 func (j *poolingJob) usesNonTemporalStores() bool {
-	return !j.accumulate && j.numExamples*j.shape.In() >= MinNonTemporalFloats && j.in.Pitch%tensor.VectorGroup == 0 && j.shape.C%tensor.VectorGroup == 0 &&
+	return !j.accumulate && j.numExamples*j.shape.In() >= MinNonTemporalFloats && j.in.Pitch%tensor.MaxVectorFloats == 0 && j.shape.C%tensor.MaxVectorFloats == 0 &&
 		uintptr(unsafe.Pointer(unsafe.SliceData(j.in.V)))%floats.Alignment == 0
 }
 
@@ -234,13 +234,13 @@ func (j *poolingJob) runWindowRow(a *windows, example, oh int) {
 		k := (h0+s.PadH-oh*s.StrideH)*s.KW + w0 + s.PadW - ow*s.StrideW
 		pixel := (example*j.outH+oh)*j.outW + ow
 		*a = windows{
-			x:    j.in.At((example*s.H+h0)*s.W+w0, 0),
+			x:    j.in.Address((example*s.H+h0)*s.W+w0, 0),
 			xCol: uintptr(4 * j.in.Pitch), xSeg: uintptr(4 * j.in.Pitch * (s.W - w1 + w0)),
 			xStep: uintptr(4 * j.in.Pitch * s.StrideW), below: uintptr(4 * j.in.Pitch * s.StrideH * s.W),
-			y: j.out.At(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
+			y: j.out.Address(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
 			rows: h1 - h0, cols: w1 - w0, pixels: run, n: s.C,
 			k: int32(k), kCol: 1, kSeg: int32(s.KW - w1 + w0),
-			count: float32(s.AverageDivisor(oh, ow)), add: isa.Flag(j.accumulate),
+			count: float32(s.AverageDivisor(oh, ow)), add: isa.BoolToUintptr(j.accumulate),
 		}
 		if s.ReLU {
 			a.none = none
@@ -261,7 +261,7 @@ func (j *poolingJob) zeroUncoveredInputGrad(a *windows, example, oh int) {
 	s := &j.shape
 	empty := func(ih, iw, pixels int) {
 		if pixels > 0 {
-			*a = windows{y: j.in.At((example*s.H+ih)*s.W+iw, 0), yStep: uintptr(4 * j.in.Pitch), pixels: pixels, n: s.C, add: isa.Flag(j.accumulate)}
+			*a = windows{y: j.in.Address((example*s.H+ih)*s.W+iw, 0), yStep: uintptr(4 * j.in.Pitch), pixels: pixels, n: s.C, add: isa.BoolToUintptr(j.accumulate)}
 			a.runLoop(AvgBackward, plain)
 		}
 	}

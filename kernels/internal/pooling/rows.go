@@ -31,7 +31,7 @@ func (s Shape) SupportsLazyMaxGradient() bool {
 }
 
 // A LazyMaxPoolGradient lazily computes the input gradient of max pooling from the
-// output gradient Gy and the argmax indices Arg. It is a strips.Formula, so a
+// output gradient Gy and the argmax indices Arg. It is a strips.LazyProducer, so a
 // convolution can read that gradient without storing it. Each requested strip
 // must consist of whole image rows.
 type LazyMaxPoolGradient struct {
@@ -40,25 +40,25 @@ type LazyMaxPoolGradient struct {
 	Arg []uint8
 }
 
-func (g *LazyMaxPoolGradient) Fill(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
+func (g *LazyMaxPoolGradient) ComputeStrip(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
 	a, outH, outW, pitch := &scratchByThread.Of(th).loopArgs, g.OutH(), g.OutW(), uintptr(4*dst.Pitch)
-	for done := 0; done < s.Pixels; {
-		row := (s.Pixel + done) / g.W
+	for done := 0; done < s.NumPixels; {
+		row := (s.FirstPixel + done) / g.W
 		oh, kh := row%g.H/g.KH, row%g.H%g.KH
 		rows, covered := 1, 0
 		if oh < outH {
-			rows, covered = min(g.KH-kh, (s.Pixels-done)/g.W), outW*g.KW
+			rows, covered = min(g.KH-kh, (s.NumPixels-done)/g.W), outW*g.KW
 			pixel := (row/g.H*outH + oh) * outW
 			*a = windows{
-				x: dst.At(done, 0), xCol: pitch, xSeg: pitch * uintptr(g.W-g.KW), xStep: pitch * uintptr(g.KW),
-				y: g.Gy.At(pixel, s.Channel), yStep: uintptr(4 * g.Gy.Pitch),
-				arg: unsafe.Pointer(&g.Arg[pixel*g.C+s.Channel]), argStep: uintptr(g.C),
-				rows: rows, cols: g.KW, pixels: outW, n: s.Channels, k: int32(kh * g.KW), kCol: 1,
+				x: dst.Address(done, 0), xCol: pitch, xSeg: pitch * uintptr(g.W-g.KW), xStep: pitch * uintptr(g.KW),
+				y: g.Gy.Address(pixel, s.FirstChannel), yStep: uintptr(4 * g.Gy.Pitch),
+				arg: unsafe.Pointer(&g.Arg[pixel*g.C+s.FirstChannel]), argStep: uintptr(g.C),
+				rows: rows, cols: g.KW, pixels: outW, n: s.NumChannels, k: int32(kh * g.KW), kCol: 1,
 			}
 			a.runLoop(MaxSpread, a.fastestVariant(MaxSpread, plain))
 		}
 		for range rows {
-			dst.Clear(done+covered, done+g.W, s.Channels)
+			dst.ClearPixels(done+covered, done+g.W, s.NumChannels)
 			done += g.W
 		}
 	}

@@ -138,10 +138,10 @@ func (w *windows) maxPoolGeneric(variant loopVariant) {
 	for i := range w.pixels {
 		for c := range w.n {
 			at, k := uintptr(i)*w.xStep, w.k
-			best, where := *isa.At(w.x, at, c), k
+			best, where := *isa.Float32At(w.x, at, c), k
 			for range w.rows {
 				for range w.cols {
-					if v := *isa.At(w.x, at, c); v > best || v != v {
+					if v := *isa.Float32At(w.x, at, c); v > best || v != v {
 						best, where = v, k
 					}
 					at, k = at+w.xCol, k+w.kCol
@@ -154,7 +154,7 @@ func (w *windows) maxPoolGeneric(variant loopVariant) {
 				}
 				w.storeArgmax(variant, i, c, where)
 			}
-			*isa.At(w.y, uintptr(i)*w.yStep, c) = best
+			*isa.Float32At(w.y, uintptr(i)*w.yStep, c) = best
 		}
 	}
 }
@@ -193,12 +193,12 @@ func (w *windows) scatterGradientsGeneric(variant loopVariant) {
 			for range w.cols {
 				for c := range w.n {
 					var sum float32
-					if g := *isa.At(w.y, uintptr(i)*w.yStep, c); w.arg == nil {
+					if g := *isa.Float32At(w.y, uintptr(i)*w.yStep, c); w.arg == nil {
 						sum += g / w.count
 					} else if w.loadArgmax(variant, i, c) == k {
 						sum += g
 					}
-					w.storeOrAccumulate(isa.At(w.x, at, c), sum)
+					w.storeOrAccumulate(isa.Float32At(w.x, at, c), sum)
 				}
 				at, k = at+w.xCol, k+w.kCol
 			}
@@ -219,7 +219,7 @@ func (w *windows) storeOrAccumulate(result *float32, v float32) {
 func (w *windows) reduceEachWindow(f func(w *windows, pixel, c int) float32) {
 	for i := range w.pixels {
 		for c := range w.n {
-			w.storeOrAccumulate(isa.At(w.y, uintptr(i)*w.yStep, c), f(w, i, c))
+			w.storeOrAccumulate(isa.Float32At(w.y, uintptr(i)*w.yStep, c), f(w, i, c))
 		}
 	}
 }
@@ -231,7 +231,7 @@ func (w *windows) windowSum(i, c int) float32 {
 	at := uintptr(i) * w.xStep
 	for range w.rows {
 		for range w.cols {
-			sum.add(*isa.At(w.x, at, c))
+			sum.add(*isa.Float32At(w.x, at, c))
 			at += w.xCol
 		}
 		at += w.xSeg
@@ -245,7 +245,7 @@ func (w *windows) sumGradsWithMatchingArgmax(i, c int) float32 {
 	for range w.rows {
 		for range w.cols {
 			if int32(*w.argmaxByteAt(arg)) == k {
-				sum.add(*isa.At(w.x, at, c))
+				sum.add(*isa.Float32At(w.x, at, c))
 			}
 			at, arg, k = at+w.xCol, arg+int(w.argCol), k+w.kCol
 		}
@@ -264,7 +264,7 @@ type blockedSum struct {
 }
 
 func (s *blockedSum) add(v float32) {
-	if s.numTermsInBlock == split.Piece {
+	if s.numTermsInBlock == split.MaxKBlockSize {
 		s.finishBlock()
 	}
 	s.currentBlockSum += v

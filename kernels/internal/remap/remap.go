@@ -94,12 +94,12 @@ func (j *remapJob) Do(th *threads.Thread, task int) {
 // rowOfCopy returns one image row of an example's remapped copy. The copy combines copy a of the
 // vertical axis with copy b of the horizontal axis.
 func (j *remapJob) rowOfCopy(example, a, b, row int) tensor.Maps {
-	return j.copies.From(((example*j.NumCopies()+a*len(j.Columns.RunsByCopy)+b)*j.Rows.DstSize + row) * j.Columns.DstSize)
+	return j.copies.FromPixel(((example*j.NumCopies()+a*len(j.Columns.RunsByCopy)+b)*j.Rows.DstSize + row) * j.Columns.DstSize)
 }
 
 // sourcePixels returns a strided view of the pixels that the run r reads from a row of the source image.
 func (j *remapJob) sourcePixels(r CopyRun, row tensor.Maps) tensor.Maps {
-	return tensor.Maps{V: row.From(r.SrcStart).V, Pitch: row.Pitch * j.Columns.SrcStride}
+	return tensor.Maps{V: row.FromPixel(r.SrcStart).V, Pitch: row.Pitch * j.Columns.SrcStride}
 }
 
 // sourcePosition returns the source position from which a position of the copy with the given index is
@@ -121,37 +121,37 @@ func (j *remapJob) gatherRow(th *threads.Thread, i int) {
 	image, row := i/j.Rows.DstSize, i%j.Rows.DstSize
 	example, a := image/len(j.Rows.RunsByCopy), image%len(j.Rows.RunsByCopy)
 	sourceRow, inside := j.Rows.sourcePosition(a, row)
-	from := j.source.From((example*j.Rows.SrcSize + sourceRow) * j.Columns.SrcSize)
+	from := j.source.FromPixel((example*j.Rows.SrcSize + sourceRow) * j.Columns.SrcSize)
 	for b, runs := range j.Columns.RunsByCopy {
 		if !inside {
 			runs = nil
 		}
 		to, done := j.rowOfCopy(example, a, b, row), 0
 		for _, r := range runs {
-			to.Clear(done, r.DstStart, j.Channels)
-			elementwise.Copy(th, r.Length, j.Channels, j.sourcePixels(r, from), to.From(r.DstStart))
+			to.ClearPixels(done, r.DstStart, j.Channels)
+			elementwise.CopyMapsOnThread(th, r.Length, j.Channels, j.sourcePixels(r, from), to.FromPixel(r.DstStart))
 			done = r.DstStart + r.Length
 		}
-		to.Clear(done, j.Columns.DstSize, j.Channels)
+		to.ClearPixels(done, j.Columns.DstSize, j.Channels)
 	}
 }
 
 func (j *remapJob) scatterRow(th *threads.Thread, i int) {
-	j.sumCopiesOfRow(th, i, j.source.From(i*j.Columns.SrcSize))
+	j.sumCopiesOfRow(th, i, j.source.FromPixel(i*j.Columns.SrcSize))
 }
 
 func (j *remapJob) scatterAddRow(th *threads.Thread, i int) {
 	width := j.Columns.SrcSize
 	sums := tensor.Maps{V: th.Space(width * j.Channels), Pitch: j.Channels}
 	j.sumCopiesOfRow(th, i, sums)
-	elementwise.AddMapsOnThread(th, width, j.Channels, sums, j.source.From(i*width))
+	elementwise.AddMapsOnThread(th, width, j.Channels, sums, j.source.FromPixel(i*width))
 }
 
 // sumCopiesOfRow sets sums to the gradient of source row i: for each pixel, the sum of all its copies. i
 // counts the rows of all examples.
 func (j *remapJob) sumCopiesOfRow(th *threads.Thread, i int, sums tensor.Maps) {
 	example, row, step := i/j.Rows.SrcSize, i%j.Rows.SrcSize, j.Rows.SrcStride
-	sums.Clear(0, j.Columns.SrcSize, j.Channels)
+	sums.ClearPixels(0, j.Columns.SrcSize, j.Channels)
 	for a, runs := range j.Rows.RunsByCopy {
 		for _, r := range runs {
 			if offset := row - r.SrcStart; offset >= 0 && offset < r.Length*step && offset%step == 0 {
@@ -167,7 +167,7 @@ func (j *remapJob) addRow(th *threads.Thread, example, a, row int, sums tensor.M
 	for b, runs := range j.Columns.RunsByCopy {
 		from := j.rowOfCopy(example, a, b, row)
 		for _, r := range runs {
-			elementwise.AddMapsOnThread(th, r.Length, j.Channels, from.From(r.DstStart), j.sourcePixels(r, sums))
+			elementwise.AddMapsOnThread(th, r.Length, j.Channels, from.FromPixel(r.DstStart), j.sourcePixels(r, sums))
 		}
 	}
 }

@@ -10,72 +10,76 @@ import "math"
 
 // A Partition divides the range [0, NumItems) into NumParts consecutive parts,
 // whose lengths differ by at most 1.
-type Partition struct{ N, Parts int }
+type Partition struct{ NumItems, NumParts int }
 
-// Even divides n items evenly into the fewest parts that each have at most
+// EvenPartition divides n items evenly into the fewest parts that each have at most
 // maxPartLength items.
-func Even(n, maxPartLength int) Partition {
+func EvenPartition(n, maxPartLength int) Partition {
 	return Partition{n, (n + maxPartLength - 1) / maxPartLength}
 }
 
-// From returns the index of the first item of part i. The part ends where part i+1 begins.
-func (p Partition) From(i int) int { return i * p.N / p.Parts }
+// PartStart returns the index of the first item of part i. The part ends where part i+1 begins.
+func (p Partition) PartStart(i int) int { return i * p.NumItems / p.NumParts }
 
 // Part returns the index of the first item of part i, and the part's length.
-func (p Partition) Part(i int) (start, length int) { return p.From(i), p.From(i+1) - p.From(i) }
+func (p Partition) Part(i int) (start, length int) {
+	return p.PartStart(i), p.PartStart(i+1) - p.PartStart(i)
+}
 
-// Longest returns the length of the partition's longest part.
-func (p Partition) Longest() int { return (p.N + p.Parts - 1) / p.Parts }
+// MaxPartLength returns the length of the partition's longest part.
+func (p Partition) MaxPartLength() int { return (p.NumItems + p.NumParts - 1) / p.NumParts }
 
 // partStartingAt returns the index of the partition's part whose first item is
 // start.
 func (p Partition) partStartingAt(start int) int {
-	i := start * p.Parts / p.N
-	for p.From(i) < start {
+	i := start * p.NumParts / p.NumItems
+	for p.PartStart(i) < start {
 		i++
 	}
 	return i
 }
 
-// Balanced reports whether the given number of equally long tasks keeps the threads busy for at least
+// IsLoadBalanced reports whether the given number of equally long tasks keeps the threads busy for at least
 // four fifths of the time.
-func Balanced(tasks, threads int) bool { return 4*Even(tasks, threads).Parts*threads <= 5*tasks }
+func IsLoadBalanced(tasks, threads int) bool {
+	return 4*EvenPartition(tasks, threads).NumParts*threads <= 5*tasks
+}
 
 // A Tiling divides a range into tiles of the same lengths as a Partition's parts, but puts the longer
 // tiles first. So it can locate a tile without an integer division, which would delay a micro-kernel.
-type Tiling struct{ Parts, shortLength, Longer int }
+type Tiling struct{ NumTiles, shortLength, NumLongTiles int }
 
 func NewTiling(n, maxTileLength int) Tiling {
-	parts := Even(n, maxTileLength).Parts
+	parts := EvenPartition(n, maxTileLength).NumParts
 	return Tiling{parts, n / parts, n % parts}
 }
 
-// Part returns the index of the first item of tile i, and the tile's length.
-func (t Tiling) Part(i int) (start, length int) {
-	if i < t.Longer {
+// Tile returns the index of the first item of tile i, and the tile's length.
+func (t Tiling) Tile(i int) (start, length int) {
+	if i < t.NumLongTiles {
 		return i * (t.shortLength + 1), t.shortLength + 1
 	}
-	return i*t.shortLength + t.Longer, t.shortLength
+	return i*t.shortLength + t.NumLongTiles, t.shortLength
 }
 
-// Length returns the total length of all tiles.
-func (t Tiling) Length() int { return t.Parts*t.shortLength + t.Longer }
+// TotalLength returns the total length of all tiles.
+func (t Tiling) TotalLength() int { return t.NumTiles*t.shortLength + t.NumLongTiles }
 
-// Alike returns how many consecutive tiles, beginning with tile i, have the same length as tile i.
-func (t Tiling) Alike(i int) int {
-	if i < t.Longer {
-		return t.Longer - i
+// NumSameLengthTiles returns how many consecutive tiles, beginning with tile i, have the same length as tile i.
+func (t Tiling) NumSameLengthTiles(i int) int {
+	if i < t.NumLongTiles {
+		return t.NumLongTiles - i
 	}
-	return t.Parts - i
+	return t.NumTiles - i
 }
 
-// Grid divides a GEMM output of rows × panels into a grid with at most one cell for each thread. It
+// CheapestThreadGrid divides a GEMM output of rows × panels into a grid with at most one cell for each thread. It
 // returns the partitions of the rows and of the panels for which the largest cell has the lowest cost.
-func Grid(threads, rows, panels int, cost func(rows, panels int) int) (rowPartition, panelPartition Partition) {
+func CheapestThreadGrid(threads, rows, panels int, cost func(rows, panels int) int) (rowPartition, panelPartition Partition) {
 	minCost := math.MaxInt
 	for n := 1; n <= min(threads, panels); n++ {
 		a, b := Partition{rows, min(threads/n, rows)}, Partition{panels, n}
-		if c := cost(a.Longest(), b.Longest()); c < minCost {
+		if c := cost(a.MaxPartLength(), b.MaxPartLength()); c < minCost {
 			rowPartition, panelPartition, minCost = a, b, c
 		}
 	}

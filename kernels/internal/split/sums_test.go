@@ -13,8 +13,8 @@ func TestTreeStep(t *testing.T) {
 			if cuts[m] == cuts[m+1] {
 				continue
 			}
-			depth, additions := TreeStep(cuts, m)
-			if depth != len(stack) || depth >= StackDepth(cuts) {
+			depth, additions := TreeSumStackStep(cuts, m)
+			if depth != len(stack) || depth >= MaxTreeStackDepth(cuts) {
 				t.Fatalf("cuts %v: micro-batch %d has a depth of %d on the stack %v", cuts, m, depth, stack)
 			}
 			stack = append(stack, string(rune('0'+m)))

@@ -25,8 +25,8 @@ type lineRun struct{ at, end uintptr }
 
 var prefetchByThread = threads.NewLocal[LineFetch]()
 
-// LineFetchOf returns the thread's software prefetch queue.
-func LineFetchOf(th *threads.Thread) *LineFetch { return prefetchByThread.Of(th) }
+// ThreadPrefetchQueue returns the thread's software prefetch queue.
+func ThreadPrefetchQueue(th *threads.Thread) *LineFetch { return prefetchByThread.Of(th) }
 
 // Clear empties the prefetch queue.
 func (f *LineFetch) Clear() { f.at, f.end, f.waiting = 0, 0, 0 }

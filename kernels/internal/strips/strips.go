@@ -19,7 +19,7 @@ import (
 // A Strip is a rectangle of feature maps: NumPixels consecutive pixels from
 // FirstPixel on, and NumChannels channels from FirstChannel on. The pixel index
 // counts the pixels of all examples.
-type Strip struct{ Pixel, Pixels, Channel, Channels int }
+type Strip struct{ FirstPixel, NumPixels, FirstChannel, NumChannels int }
 
 // An Input is the feature maps that a convolution reads. They are either stored
 // in memory, or a LazyProducer computes each strip on demand from other stored
@@ -28,57 +28,57 @@ type Input struct {
 	// Maps holds the stored input values. For a lazily computed input, Maps
 	// is the producer's first operand, which has the same shape.
 	tensor.Maps
-	// Second is the second operand of a lazily computed input, or empty. A
+	// SecondOperand is the second operand of a lazily computed input, or empty. A
 	// convolution algorithm may prefetch both operands.
-	Second tensor.Maps
-	// Formula computes the convolution's input on demand. It is nil if the
+	SecondOperand tensor.Maps
+	// LazyProducer computes the convolution's input on demand. It is nil if the
 	// values are stored.
-	Formula Formula
-	// Store writes a lazily computed gradient to memory. It is nil for other
+	LazyProducer LazyProducer
+	// Materialiser writes a lazily computed gradient to memory. It is nil for other
 	// inputs.
-	Store Materialiser
+	Materialiser Materialiser
 }
 
-// A Formula computes a convolution's input on demand: ComputeStrip writes the
+// A LazyProducer computes a convolution's input on demand: ComputeStrip writes the
 // values of the strip s to dst. Several threads call ComputeStrip concurrently.
-type Formula interface {
-	Fill(th *threads.Thread, dst tensor.Maps, s Strip)
+type LazyProducer interface {
+	ComputeStrip(th *threads.Thread, dst tensor.Maps, s Strip)
 }
 
 // A Materialiser writes a lazily computed Input to memory: Materialise computes all
 // values in one pass, and returns them.
 type Materialiser interface {
-	Store(p *threads.Pool) tensor.Maps
+	Materialise(p *threads.Pool) tensor.Maps
 }
 
-// Stored reports whether x.Maps holds the input values themselves. If not, a
+// IsMaterialised reports whether x.Maps holds the input values themselves. If not, a
 // convolution algorithm must get the values through LoadStrip.
-func (x *Input) Stored() bool { return x.Formula == nil }
+func (x *Input) IsMaterialised() bool { return x.LazyProducer == nil }
 
-// Load copies or computes the strip s of the convolution's input. It writes
+// LoadStrip copies or computes the strip s of the convolution's input. It writes
 // only the first s.NumChannels channels of the first s.NumPixels pixels of dst,
 // which must not overlap an operand. th is the calling thread. A strip may span
 // image rows and examples, and may be loaded any number of times.
-func (x *Input) Load(th *threads.Thread, dst tensor.Maps, s Strip) {
-	if x.Stored() {
-		elementwise.Copy(th, s.Pixels, s.Channels, x.From(s.Pixel).Window(s.Channel), dst)
+func (x *Input) LoadStrip(th *threads.Thread, dst tensor.Maps, s Strip) {
+	if x.IsMaterialised() {
+		elementwise.CopyMapsOnThread(th, s.NumPixels, s.NumChannels, x.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), dst)
 	} else {
-		x.Formula.Fill(th, dst, s)
+		x.LazyProducer.ComputeStrip(th, dst, s)
 	}
 }
 
-// LoadRow fills dst with pixels of one image row of the input, beginning at
+// LoadPaddedRow fills dst with pixels of one image row of the input, beginning at
 // firstColumn, which may be negative. Pixels outside of the row become zero
 // padding.
-func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, firstColumn int) {
-	n := row.Channels
+func (x *Input) LoadPaddedRow(th *threads.Thread, dst []float32, row Strip, firstColumn int) {
+	n := row.NumChannels
 	pixels, from := len(dst)/n, max(firstColumn, 0)
 	before := min(max(-firstColumn, 0), pixels)
-	inside := max(0, min(pixels-before, row.Pixels-from))
+	inside := max(0, min(pixels-before, row.NumPixels-from))
 	clear(dst[:before*n])
 	clear(dst[(before+inside)*n:])
 	if inside > 0 {
-		x.Load(th, tensor.Maps{V: dst[before*n:], Pitch: n}, Strip{row.Pixel + from, inside, row.Channel, n})
+		x.LoadStrip(th, tensor.Maps{V: dst[before*n:], Pitch: n}, Strip{row.FirstPixel + from, inside, row.FirstChannel, n})
 	}
 }
 
@@ -89,40 +89,40 @@ func (x *Input) LoadRow(th *threads.Thread, dst []float32, row Strip, firstColum
 // that were not reported.
 type Sink struct {
 	tensor.Maps
-	// Samples lists a few output pixels, in ascending order, that the listener
+	// SamplePixels lists a few output pixels, in ascending order, that the listener
 	// needs before the first strip is reported, such as those from which a
 	// normalisation estimates the mean. An algorithm that reports strips first
 	// writes all channels of these pixels, for example by computing their rows,
 	// and then calls ReportSamplesWritten. It later computes and reports them
 	// again with the other pixels. The sinks of gradients have no such pixels.
-	Samples []int
-	// Read holds other feature maps that the listener reads for each strip, or
+	SamplePixels []int
+	// ListenerOperand holds other feature maps that the listener reads for each strip, or
 	// is empty. The convolution should prefetch them.
-	Read     tensor.Maps
-	Listener Listener
+	ListenerOperand tensor.Maps
+	Listener        Listener
 }
 
 // A Listener processes a convolution's finished output strips while they are in
 // the cache. Several threads call OnStripFinished concurrently.
 type Listener interface {
-	Begin()
-	Finished(th *threads.Thread, s Strip)
+	OnSamplesWritten()
+	OnStripFinished(th *threads.Thread, s Strip)
 }
 
-// Begin tells the listener that the convolution has written the output pixels
+// ReportSamplesWritten tells the listener that the convolution has written the output pixels
 // in Sink.SamplePixels. Call it once, outside of the thread pool's tasks,
 // before the first call of ReportFinishedStrip.
-func (y *Sink) Begin() {
+func (y *Sink) ReportSamplesWritten() {
 	if y.Listener != nil {
-		y.Listener.Begin()
+		y.Listener.OnSamplesWritten()
 	}
 }
 
-// Finished tells the listener that the output strip s has its final values. The algorithm must neither
+// ReportFinishedStrip tells the listener that the output strip s has its final values. The algorithm must neither
 // read nor write the strip again, because the listener may change it. Strips may come in any order and
 // size, but must not overlap. th is the calling thread.
-func (y *Sink) Finished(th *threads.Thread, s Strip) {
+func (y *Sink) ReportFinishedStrip(th *threads.Thread, s Strip) {
 	if y.Listener != nil {
-		y.Listener.Finished(th, s)
+		y.Listener.OnStripFinished(th, s)
 	}
 }

@@ -28,27 +28,27 @@ type Sweep struct {
 	Fetch              *LineFetch
 }
 
-// A Sweeper is a LazyProducer or a Listener that can provide its inner loops as
+// A FusedLoopProvider is a LazyProducer or a Listener that can provide its inner loops as
 // values of type Sweep, for a convolution to call from its own loops.
-type Sweeper interface {
-	// CanSweep reports whether the layout of the feature maps and the
+type FusedLoopProvider interface {
+	// SupportsFusedLoops reports whether the layout of the feature maps and the
 	// instruction set allow a convolution to call the fused layer's inner loops
 	// (Sweep) directly.
-	CanSweep() bool
-	// Sweeps appends to list the fused layer's inner loops that cover the given
+	SupportsFusedLoops() bool
+	// AppendFusedLoops appends to list the fused layer's inner loops that cover the given
 	// range of pixels, and returns the list. The loops of a LazyProducer write
 	// to the buffer local. The loops of a Listener read local, and write the
 	// sink's maps with non-temporal stores, which avoids loading their old
 	// contents. After the loops have run for all channels, the convolution
 	// reports the strip as usual.
-	Sweeps(th *threads.Thread, list []Sweep, local []float32, firstPixel, pixels int) []Sweep
+	AppendFusedLoops(th *threads.Thread, list []Sweep, local []float32, firstPixel, pixels int) []Sweep
 }
 
-// SweeperOf returns v, which is a LazyProducer, a Listener or nil, as a
+// AsFusedLoopProvider returns v, which is a LazyProducer, a Listener or nil, as a
 // FusedLoopProvider. It returns nil if a convolution cannot call v's inner
 // loops directly.
-func SweeperOf(v any) Sweeper {
-	if s, ok := v.(Sweeper); ok && s.CanSweep() {
+func AsFusedLoopProvider(v any) FusedLoopProvider {
+	if s, ok := v.(FusedLoopProvider); ok && s.SupportsFusedLoops() {
 		return s
 	}
 	return nil

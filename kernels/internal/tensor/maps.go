@@ -19,29 +19,29 @@ type Maps struct {
 	Pitch int
 }
 
-// Window returns a view of the feature maps m that begins at firstChannel. The
+// ChannelWindow returns a view of the feature maps m that begins at firstChannel. The
 // view shares m's memory and pixel stride.
-func (m Maps) Window(firstChannel int) Maps { return Maps{m.V[firstChannel:], m.Pitch} }
+func (m Maps) ChannelWindow(firstChannel int) Maps { return Maps{m.V[firstChannel:], m.Pitch} }
 
-// From returns a view of the feature maps m that begins at the given pixel.
-func (m Maps) From(pixel int) Maps { return Maps{m.V[pixel*m.Pitch:], m.Pitch} }
+// FromPixel returns a view of the feature maps m that begins at the given pixel.
+func (m Maps) FromPixel(pixel int) Maps { return Maps{m.V[pixel*m.Pitch:], m.Pitch} }
 
-// At returns the address of one channel of one pixel in the feature maps.
-func (m Maps) At(pixel, channel int) unsafe.Pointer {
+// Address returns the address of one channel of one pixel in the feature maps.
+func (m Maps) Address(pixel, channel int) unsafe.Pointer {
 	return unsafe.Pointer(&m.V[pixel*m.Pitch+channel])
 }
 
-// Holds reports whether m's slice is long enough for the given numbers of
+// HasRoomFor reports whether m's slice is long enough for the given numbers of
 // pixels and channels.
-func (m Maps) Holds(pixels, channels int) bool {
+func (m Maps) HasRoomFor(pixels, channels int) bool {
 	return pixels <= 0 || len(m.V) >= (pixels-1)*m.Pitch+channels
 }
 
-// Check panics unless m's stride and length suffice for the given numbers of
+// CheckSize panics unless m's stride and length suffice for the given numbers of
 // pixels and channels. op and name identify the operation and the argument in
 // the message.
-func (m Maps) Check(op, name string, pixels, channels int) {
-	if m.Pitch < channels || !m.Holds(pixels, channels) {
+func (m Maps) CheckSize(op, name string, pixels, channels int) {
+	if m.Pitch < channels || !m.HasRoomFor(pixels, channels) {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements at a pitch of %d, want %d pixels of %d channels",
 			op, name, len(m.V), m.Pitch, pixels, channels))
 	}
@@ -59,8 +59,8 @@ func (m Maps) CopyTo(dst Maps, pixels, channels int) {
 	}
 }
 
-// Clear sets the first channels of the pixels [low, high) to zero.
-func (m Maps) Clear(low, high, channels int) {
+// ClearPixels sets the first channels of the pixels [low, high) to zero.
+func (m Maps) ClearPixels(low, high, channels int) {
 	if m.Pitch == channels {
 		clear(m.V[low*channels : high*channels])
 		return
@@ -70,20 +70,20 @@ func (m Maps) Clear(low, high, channels int) {
 	}
 }
 
-// VectorGroup is the number of floats in the widest SIMD vector, that of AVX-512. Packed operands are
+// MaxVectorFloats is the number of floats in the widest SIMD vector, that of AVX-512. Packed operands are
 // padded to a multiple of it.
-const VectorGroup = 16
+const MaxVectorFloats = 16
 
-// Round16 returns n rounded up to a multiple of 16, the number of floats in the widest SIMD vector.
-func Round16(n int) int { return (n + 15) &^ 15 }
+// RoundUp16 returns n rounded up to a multiple of 16, the number of floats in the widest SIMD vector.
+func RoundUp16(n int) int { return (n + 15) &^ 15 }
 
 // LaneSums holds the 16 partial sums of a vectorised reduction. Element i of the input belongs to
 // partial sum i mod 16.
-type LaneSums [VectorGroup]float32
+type LaneSums [MaxVectorFloats]float32
 
 // Total reduces the 16 partial sums to one. It repeatedly adds the upper half of them to the lower half.
 func (s LaneSums) Total() float32 {
-	for half := VectorGroup / 2; half > 0; half /= 2 {
+	for half := MaxVectorFloats / 2; half > 0; half /= 2 {
 		for i := range half {
 			s[i] += s[half+i]
 		}
@@ -91,12 +91,12 @@ func (s LaneSums) Total() float32 {
 	return s[0]
 }
 
-// Plane treats v as consecutive slices of size elements, and returns the i-th slice.
-func Plane[T any](v []T, i, size int) []T { return v[i*size:][:size] }
+// NthSlice treats v as consecutive slices of size elements, and returns the i-th slice.
+func NthSlice[T any](v []T, i, size int) []T { return v[i*size:][:size] }
 
-// PackRow copies n elements of src, which are srcStride apart, to the start of
+// PackPaddedRow copies n elements of src, which are srcStride apart, to the start of
 // dst. It fills the rest of dst with zeros.
-func PackRow(dst, src []float32, n, srcStride int) {
+func PackPaddedRow(dst, src []float32, n, srcStride int) {
 	clear(dst[n:])
 	if srcStride == 1 {
 		copy(dst[:n], src)
@@ -113,22 +113,22 @@ func PackRow(dst, src []float32, n, srcStride int) {
 // added. Then the input Residual is added, and the result is clamped to
 // ClampMin and ClampMax.
 type Epilogue struct {
-	Add      bool
-	Bias     []float32 // the bias as PadBias returns it, or nil for no bias
-	Shortcut Maps      // the residual input, or empty if there is none
-	Low      float32   // lower clamp of the result: 0 for ReLU, NoLow for none
-	High     float32   // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
+	Accumulate bool
+	Bias       []float32 // the bias as PadBias returns it, or nil for no bias
+	Residual   Maps      // the residual input, or empty if there is none
+	ClampMin   float32   // lower clamp of the result: 0 for ReLU, NoClampMin for none
+	ClampMax   float32   // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
 }
 
-// NoLow is the value of an epilogue's lower clamp that clamps nothing: −∞.
-var NoLow = float32(math.Inf(-1))
+// NoClampMin is the value of an epilogue's lower clamp that clamps nothing: −∞.
+var NoClampMin = float32(math.Inf(-1))
 
-// LowOf returns the lower clamp of an epilogue: 0 if relu is true, and −∞ otherwise.
-func LowOf(relu bool) float32 {
+// ClampMinFor returns the lower clamp of an epilogue: 0 if relu is true, and −∞ otherwise.
+func ClampMinFor(relu bool) float32 {
 	if relu {
 		return 0
 	}
-	return NoLow
+	return NoClampMin
 }
 
 // PadBias copies the bias of a layer's outputs to *buffer, and pads it with
@@ -142,7 +142,7 @@ func PadBias(buffer *[]float32, outputs int, bias []float32, positiveZeros bool)
 	if bias == nil && !positiveZeros {
 		return nil
 	}
-	*buffer = floats.GrownAligned(*buffer, outputs+VectorGroup)
+	*buffer = floats.GrownAligned(*buffer, outputs+MaxVectorFloats)
 	padded := *buffer
 	clear(padded[copy(padded, bias):])
 	for i := 0; positiveZeros && i < outputs; i++ {

@@ -11,56 +11,56 @@ type Conv struct {
 	NoBias                       bool
 }
 
-func (s Conv) OutH() int    { return (s.H+2*s.PadH+s.ExtraH-s.KH)/s.StrideH + 1 }
-func (s Conv) OutW() int    { return (s.W+2*s.PadW+s.ExtraW-s.KW)/s.StrideW + 1 }
-func (s Conv) In() int      { return s.C * s.H * s.W }
-func (s Conv) Out() int     { return s.O * s.OutH() * s.OutW() }
-func (s Conv) Weights() int { return s.O * (s.C / s.GroupCount()) * s.KH * s.KW }
-func (s Conv) FLOPs() int   { return 2 * s.Weights() * s.OutH() * s.OutW() }
+func (s Conv) OutH() int           { return (s.H+2*s.PadH+s.ExtraH-s.KH)/s.StrideH + 1 }
+func (s Conv) OutW() int           { return (s.W+2*s.PadW+s.ExtraW-s.KW)/s.StrideW + 1 }
+func (s Conv) InputElements() int  { return s.C * s.H * s.W }
+func (s Conv) OutputElements() int { return s.O * s.OutH() * s.OutW() }
+func (s Conv) NumWeights() int     { return s.O * (s.C / s.GroupCount()) * s.KH * s.KW }
+func (s Conv) FLOPs() int          { return 2 * s.NumWeights() * s.OutH() * s.OutW() }
 
-// Multiplications returns the multiply-adds for one example in each of the three passes of a direct
+// MultiplyAddsPerExample returns the multiply-adds for one example in each of the three passes of a direct
 // convolution.
-func (s Conv) Multiplications() (forward, backwardData, backwardWeights int) {
+func (s Conv) MultiplyAddsPerExample() (forward, backwardData, backwardWeights int) {
 	return s.FLOPs() / 2, s.FLOPs() / 2, s.FLOPs() / 2
 }
 
 // GroupCount returns the number of groups of the convolution, which is 1 if Groups is unset.
 func (s Conv) GroupCount() int { return max(s.Groups, 1) }
 
-// Depthwise reports whether the convolution has several groups that each have one input and one output
+// IsDepthwise reports whether the convolution has several groups that each have one input and one output
 // channel.
-func (s Conv) Depthwise() bool { return s.Groups > 1 && s.Groups == s.C && s.Groups == s.O }
+func (s Conv) IsDepthwise() bool { return s.Groups > 1 && s.Groups == s.C && s.Groups == s.O }
 
-// Pointwise reports whether pixel p of the output depends only on pixel p of the input.
-func (s Conv) Pointwise() bool {
+// IsPointwise reports whether pixel p of the output depends only on pixel p of the input.
+func (s Conv) IsPointwise() bool {
 	return s.KH*s.KW == 1 && s.StrideH == 1 && s.StrideW == 1 && s.PadH+s.ExtraH == 0 && s.PadW+s.ExtraW == 0
 }
 
-// DirectName returns the display name of the direct convolution algorithm for s: "1×1" or "direct".
-func (s Conv) DirectName() string {
+// DirectAlgorithmName returns the display name of the direct convolution algorithm for s: "1×1" or "direct".
+func (s Conv) DirectAlgorithmName() string {
 	if s.KH*s.KW == 1 {
 		return "1×1"
 	}
 	return "direct"
 }
 
-// Group returns the shape of a single group of the grouped convolution s.
-func (s Conv) Group() Conv {
+// SingleGroupShape returns the shape of a single group of the grouped convolution s.
+func (s Conv) SingleGroupShape() Conv {
 	s.C, s.O, s.Groups = s.C/s.GroupCount(), s.O/s.GroupCount(), 0
 	return s
 }
 
-// Examples returns how many examples a tensor with the given number of elements
+// CountExamples returns how many examples a tensor with the given number of elements
 // holds. It panics if that number is not a multiple of exampleSize.
-func Examples(op, name string, elements, exampleSize int) int {
+func CountExamples(op, name string, elements, exampleSize int) int {
 	if elements%exampleSize != 0 {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements, no multiple of %d an example", op, name, elements, exampleSize))
 	}
 	return elements / exampleSize
 }
 
-// Length panics unless got equals want. got is the length of the argument name of the operation op.
-func Length(op, name string, got, want int) {
+// CheckLength panics unless got equals want. got is the length of the argument name of the operation op.
+func CheckLength(op, name string, got, want int) {
 	if got != want {
 		panic(fmt.Sprintf("kernels: %s: %s has %d elements, want %d", op, name, got, want))
 	}
@@ -74,10 +74,10 @@ func CheckMinLength(op, name string, got, want int) {
 	}
 }
 
-// LastCut validates the micro-batch boundaries cuts, and returns the number of examples, which is the
+// CheckedBatchSize validates the micro-batch boundaries cuts, and returns the number of examples, which is the
 // last boundary. It panics unless the boundaries start at 0 and never decrease, the number of
 // micro-batches is a power of two, and there is at least one example.
-func LastCut(op string, cuts []int) int {
+func CheckedBatchSize(op string, cuts []int) int {
 	m := len(cuts) - 1
 	ok := m >= 1 && m&(m-1) == 0 && cuts[0] == 0 && cuts[m] > 0
 	for i := 0; ok && i < m; i++ {
@@ -89,22 +89,22 @@ func LastCut(op string, cuts []int) int {
 	return cuts[m]
 }
 
-// A PhaseOf describes one phase of a strided convolution's backward-data pass along one axis. A phase is
+// A StridePhase describes one phase of a strided convolution's backward-data pass along one axis. A phase is
 // the input positions that are congruent modulo the stride. The same kernel taps reach all of them, so
 // their gradient is a convolution of stride 1 over the output gradient.
-type PhaseOf struct {
-	To, N         int // the first input position of the phase, and the number of its positions, a stride apart
-	First         int // the first output position that contributes to the phase's first input position
-	Taps, LastTap int // the number of kernel taps that reach the phase, and the index of the last one
+type StridePhase struct {
+	FirstInputPosition, NumInputPositions int // the first input position of the phase, and the number of its positions, a stride apart
+	FirstOutputPosition                   int // the first output position that contributes to the phase's first input position
+	NumTaps, LastTap                      int // the number of kernel taps that reach the phase, and the index of the last one
 }
 
-// PhaseLines splits one axis of a strided convolution's input into phases, one for each remainder modulo
+// StridePhases splits one axis of a strided convolution's input into phases, one for each remainder modulo
 // the stride. It omits the phases that have no input position or no kernel tap.
-func PhaseLines(size, kernel, stride, pad int) (phases []PhaseOf) {
+func StridePhases(size, kernel, stride, pad int) (phases []StridePhase) {
 	for a := range min(stride, kernel) {
 		q := (pad - a + stride - 1) / stride
 		if to, taps := q*stride+a-pad, (kernel-1-a)/stride+1; to < size {
-			phases = append(phases, PhaseOf{To: to, N: (size-1-to)/stride + 1, First: q - (taps - 1), Taps: taps, LastTap: a + (taps-1)*stride})
+			phases = append(phases, StridePhase{FirstInputPosition: to, NumInputPositions: (size-1-to)/stride + 1, FirstOutputPosition: q - (taps - 1), NumTaps: taps, LastTap: a + (taps-1)*stride})
 		}
 	}
 	return phases

@@ -26,8 +26,8 @@ const minQuantisedTiles = 9
 // at one Winograd point, in float32 words. Quantised weights take about half as
 // many words, plus one for their scale.
 func (cp *convolutionPass) packedFloatsPerOutput() int {
-	if cp.Gemm.Integer {
-		return integer.Floats(cp.inChannels)
+	if cp.Gemm.IsInt16 {
+		return integer.QuantisedVectorFloats(cp.inChannels)
 	}
 	return cp.inChannels
 }
@@ -38,17 +38,17 @@ type quantiseWeightsJob convolutionPass
 
 func (j *quantiseWeightsJob) Do(th *threads.Thread, task int) {
 	cp := (*convolutionPass)(j)
-	o, size := task*cp.Gemm.Cols, cp.unquantisedPanelFloats()
+	o, size := task*cp.Gemm.TileWidth, cp.unquantisedPanelFloats()
 	planes, width := th.Space(cp.quantiseScratchFloats())[transformScratchFloats+cp.packScratchFloats():], cp.panelWidth(o)
 	cp.transformWeightPanel(th, o, 0, cp.inChannels, planes, size)
 	for point := range pointsPerTile {
-		integer.Columns(th, tensor.Maps{V: cp.weightPanel(point, o), Pitch: width}, integer.Plain(unsafe.Pointer(&planes[point*size]), width, width, cp.inChannels))
+		integer.QuantiseColumns(th, tensor.Maps{V: cp.weightPanel(point, o), Pitch: width}, integer.NewSingleRunMatrix(unsafe.Pointer(&planes[point*size]), width, width, cp.inChannels))
 	}
 }
 
 // unquantisedPanelFloats returns the size of one panel of transformed float32
 // weights at one Winograd point, before they are quantised.
-func (cp *convolutionPass) unquantisedPanelFloats() int { return cp.inChannels*cp.Gemm.Cols + 16 }
+func (cp *convolutionPass) unquantisedPanelFloats() int { return cp.inChannels*cp.Gemm.TileWidth + 16 }
 
 func (cp *convolutionPass) quantiseScratchFloats() int {
 	return transformScratchFloats + cp.packScratchFloats() + pointsPerTile*cp.unquantisedPanelFloats()
@@ -58,17 +58,17 @@ func (cp *convolutionPass) quantiseScratchFloats() int {
 // quantised inputs at one Winograd point. It is 0 if the pass computes in
 // float32.
 func (cp *convolutionPass) quantisedInputFloats() int {
-	if !cp.Gemm.Integer {
+	if !cp.Gemm.IsInt16 {
 		return 0
 	}
-	return tensor.Round16(cp.tileBlocks.Longest() * integer.Pitch(cp.inChannels))
+	return tensor.RoundUp16(cp.tileBlocks.MaxPartLength() * integer.QuantisedRowStride(cp.inChannels))
 }
 
 // quantiseInputs converts the block's transformed inputs at one Winograd point
 // to 16-bit integers. It omits the edge tiles that do not need that point.
 func (cp *convolutionPass) quantiseInputs(th *threads.Thread, b *tileBlock, point int) {
 	if first, tiles := b.iterator.rowsNeedingPoint(point); tiles > 0 {
-		integer.Rows(th, b.quantisedInputs, integer.Plain(b.transformedInputs.address(point, first, 0), tiles, b.transformedInputs.tileStride, cp.inChannels))
+		integer.QuantiseRows(th, b.quantisedInputs, integer.NewSingleRunMatrix(b.transformedInputs.address(point, first, 0), tiles, b.transformedInputs.tileStride, cp.inChannels))
 	}
 }
 
@@ -76,7 +76,7 @@ func (cp *convolutionPass) quantiseInputs(th *threads.Thread, b *tileBlock, poin
 // at all 36 points. m holds the tiles of the given K blocks. quantiseTiles does
 // nothing if the weight gradient is computed in float32.
 func (g *weightGradient) quantiseTiles(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock) {
-	for point := 0; g.gemm.Integer && point < pointsPerTile; point++ {
+	for point := 0; g.gemm.IsInt16 && point < pointsPerTile; point++ {
 		g.quantiseTilesAtPoint(th, m, kBlocks, point)
 	}
 }
@@ -87,7 +87,7 @@ func (g *weightGradient) quantiseTilesAtPoint(th *threads.Thread, m *transformed
 		for _, kb := range kBlocks {
 			dst := tensor.Maps{V: b.data[point*b.pointStride+(kb.firstTile-kBlocks[0].firstTile)*b.tileStride:], Pitch: b.tileStride}
 			if runs, run, period := g.neededTileRuns(point, kb.numTiles); run > 0 {
-				integer.Columns(th, dst, integer.Matrix{First: dst.At(0, 0), N: m.channelBlockWidth(c), Step: b.tileStride, Runs: runs, RunStep: period * b.tileStride, Run: run})
+				integer.QuantiseColumns(th, dst, integer.SourceMatrix{Data: dst.Address(0, 0), NumVectors: m.channelBlockWidth(c), RowStride: b.tileStride, RunsPerVector: runs, RunStride: period * b.tileStride, RunLength: run})
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (j *quantiseTileGroupJob) Do(th *threads.Thread, point int) {
 // an output matrix of rows × columns.
 func chooseGEMMKernels(quantised bool, rows, columns int) *gemm.Kernels {
 	if quantised {
-		return gemm.Integers()
+		return gemm.ActiveInt16Kernels()
 	}
-	return gemm.Active().Shaped(rows, columns)
+	return gemm.Active().WithBestTileShape(rows, columns)
 }

@@ -24,20 +24,20 @@ func (cp *convolutionPass) packWeights(p *threads.Pool, w []float32) {
 	}
 	cp.packedWeights = floats.GrownAligned(cp.packedWeights, pointsPerTile*cp.weightFloatsPerPoint)
 	cp.unpackedWeights = w
-	if cp.Gemm.Integer {
+	if cp.Gemm.IsInt16 {
 		p.Reserve(cp.quantiseScratchFloats())
 		p.Run(cp.numPanels(), (*quantiseWeightsJob)(cp))
 	} else {
 		p.Reserve(transformScratchFloats + cp.packScratchFloats())
-		cp.packChannelPartition = split.Even(cp.inChannels, 4*packChannelBlockSize)
-		cp.packChannelPartition.Parts = max(cp.packChannelPartition.Parts, p.Parts(cp.numPanels(), cp.inChannels/packChannelBlockSize))
-		p.Run(cp.numPanels()*cp.packChannelPartition.Parts, (*packWeightsJob)(cp))
+		cp.packChannelPartition = split.EvenPartition(cp.inChannels, 4*packChannelBlockSize)
+		cp.packChannelPartition.NumParts = max(cp.packChannelPartition.NumParts, p.Parts(cp.numPanels(), cp.inChannels/packChannelBlockSize))
+		p.Run(cp.numPanels()*cp.packChannelPartition.NumParts, (*packWeightsJob)(cp))
 	}
 	cp.unpackedWeights = nil
 }
 
 func (cp *convolutionPass) packScratchFloats() int {
-	return 2 * cp.kernelSize * cp.kernelSize * packChannelBlockSize * cp.Gemm.Cols
+	return 2 * cp.kernelSize * cp.kernelSize * packChannelBlockSize * cp.Gemm.TileWidth
 }
 
 // A packWeightsJob is the thread pool job that transforms and packs the
@@ -47,8 +47,8 @@ type packWeightsJob convolutionPass
 func (j *packWeightsJob) Do(th *threads.Thread, task int) {
 	cp := (*convolutionPass)(j)
 	slices := cp.packChannelPartition
-	o, slice := task/slices.Parts*cp.Gemm.Cols, task%slices.Parts
-	cp.transformWeightPanel(th, o, slices.From(slice), slices.From(slice+1), cp.packedWeights[o*cp.inChannels:], cp.weightFloatsPerPoint)
+	o, slice := task/slices.NumParts*cp.Gemm.TileWidth, task%slices.NumParts
+	cp.transformWeightPanel(th, o, slices.PartStart(slice), slices.PartStart(slice+1), cp.packedWeights[o*cp.inChannels:], cp.weightFloatsPerPoint)
 }
 
 // transformWeightPanel applies Winograd's filter transform to the weights of
@@ -114,9 +114,9 @@ const maxOnTheFlyBlockTiles = 64
 // enlarges the blocks of tiles.
 func (cp *convolutionPass) optimiseForSmallBatches() {
 	switch {
-	case !cp.Gemm.Integer && !cp.weightsFitL3() && cp.kernelSize == 3 && cp.grid.tilesPerImage() <= maxOnTheFlyBlockTiles:
+	case !cp.Gemm.IsInt16 && !cp.weightsFitL3() && cp.kernelSize == 3 && cp.grid.tilesPerImage() <= maxOnTheFlyBlockTiles:
 		cp.TransformsWeightsOnTheFly, cp.Gemm, cp.MaxTilesPerBlock = true, gemm.Active(), maxOnTheFlyBlockTiles
-	case pointsPerTile*cp.weightFloatsPerPoint > 3*gemm.CacheFloats:
+	case pointsPerTile*cp.weightFloatsPerPoint > 3*gemm.L2OperandBudgetFloats:
 		cp.MaxTilesPerBlock = max(cp.MaxTilesPerBlock, maxOnTheFlyBlockTiles)
 	}
 }
@@ -124,7 +124,7 @@ func (cp *convolutionPass) optimiseForSmallBatches() {
 // channelKBlocks returns how the sum over the input channels is divided into K
 // blocks, each of which is one FMA chain.
 func (cp *convolutionPass) channelKBlocks() split.Partition {
-	return split.Even(cp.inChannels, MaxKBlockChannels)
+	return split.EvenPartition(cp.inChannels, MaxKBlockChannels)
 }
 
 // untransformedWeights returns the packed but untransformed weights of the K
@@ -136,10 +136,10 @@ func (cp *convolutionPass) untransformedWeights(firstOutput, firstChannel int) [
 }
 
 func (cp *convolutionPass) packUntransformed(p *threads.Pool, w []float32) {
-	cp.packedWeights = floats.GrownAligned(cp.packedWeights, cp.kernelSize*cp.kernelSize*cp.inChannels*tensor.Round16(cp.outChannels))
+	cp.packedWeights = floats.GrownAligned(cp.packedWeights, cp.kernelSize*cp.kernelSize*cp.inChannels*tensor.RoundUp16(cp.outChannels))
 	cp.unpackedWeights = w
 	p.Reserve(cp.packScratchFloats())
-	p.Run(cp.numPanels()*cp.channelKBlocks().Parts, (*packUntransformedJob)(cp))
+	p.Run(cp.numPanels()*cp.channelKBlocks().NumParts, (*packUntransformedJob)(cp))
 	cp.unpackedWeights = nil
 }
 
@@ -150,13 +150,13 @@ type packUntransformedJob convolutionPass
 
 func (j *packUntransformedJob) Do(th *threads.Thread, task int) {
 	cp := (*convolutionPass)(j)
-	o, taps := task/cp.channelKBlocks().Parts*cp.Gemm.Cols, cp.kernelSize*cp.kernelSize
-	k, n := cp.channelKBlocks().Part(task % cp.channelKBlocks().Parts)
+	o, taps := task/cp.channelKBlocks().NumParts*cp.Gemm.TileWidth, cp.kernelSize*cp.kernelSize
+	k, n := cp.channelKBlocks().Part(task % cp.channelKBlocks().NumParts)
 	space, width, u := th.Space(cp.packScratchFloats()), cp.panelWidth(o), cp.untransformedWeights(o, k)
 	for first := 0; first < n; first += packChannelBlockSize {
 		depth := min(packChannelBlockSize, n-first)
 		cp.gatherWeights(th, space, o, k+first, depth)
-		cp.Gemm.Pack(th, gemm.PanelGather{
+		cp.Gemm.PackPanels(th, gemm.PanelGather{
 			Src: unsafe.Pointer(&space[0]), SrcRow: uintptr(4 * taps * width),
 			Dst: unsafe.Pointer(&u[first*width]), DstPanel: uintptr(4 * n * width),
 			Rows: uintptr(depth), Panels: uintptr(taps), Width: uintptr(width / 16),
@@ -173,15 +173,15 @@ func (cp *convolutionPass) onTheFlyTransformLayout() (inputs, products, weights 
 	layout := func(rows, channels int) transformedTiles {
 		return transformedTiles{numTiles: rows, paddedChannels: channels, channelsPerBlock: channels}
 	}
-	tiles, channels := cp.tileBlocks.Longest(), cp.channelKBlocks().Longest()
-	return layout(tiles, tensor.Round16(channels)), layout(tiles, cp.Gemm.Cols), layout(channels, cp.Gemm.Cols)
+	tiles, channels := cp.tileBlocks.MaxPartLength(), cp.channelKBlocks().MaxPartLength()
+	return layout(tiles, tensor.RoundUp16(channels)), layout(tiles, cp.Gemm.TileWidth), layout(channels, cp.Gemm.TileWidth)
 }
 
 // onTheFlyTransformScratchFloats returns how much scratch memory a task needs if the pass
 // transforms its weights on the fly.
 func (cp *convolutionPass) onTheFlyTransformScratchFloats() int {
 	v, m, u := cp.onTheFlyTransformLayout()
-	return tileScratchFloats + u.sizeInFloats() + m.sizeInFloats() + cp.channelKBlocks().Parts*v.sizeInFloats()
+	return tileScratchFloats + u.sizeInFloats() + m.sizeInFloats() + cp.channelKBlocks().NumParts*v.sizeInFloats()
 }
 
 // An onTheFlyWeightsConvJob is the thread pool job of a pass that transforms
@@ -198,24 +198,24 @@ func (j *onTheFlyWeightsConvJob) Do(th *threads.Thread, task int) {
 	memory, kBlocks, size := m.data[m.sizeInFloats():], cp.channelKBlocks(), v.sizeInFloats()
 	inputs := func(kBlock int) transformedTiles {
 		_, n := kBlocks.Part(kBlock)
-		p, _ := allocTransformedTiles(memory[kBlock*size:], v.numTiles, n, tensor.Round16(n))
+		p, _ := allocTransformedTiles(memory[kBlock*size:], v.numTiles, n, tensor.RoundUp16(n))
 		// Do not limit the slice's length, because accumulateKBlock prefetches
 		// past the last point's matrix.
 		p.data = memory[kBlock*size:]
 		return p
 	}
 	b, weights := tileBlock{products: m.channelBlock(0)}, u.channelBlock(0)
-	b.firstTile, b.numTiles = cp.tileBlocks.Part(task / cp.panelTaskPartition.Parts)
+	b.firstTile, b.numTiles = cp.tileBlocks.Part(task / cp.panelTaskPartition.NumParts)
 	b.iterator = cp.grid.iterateTiles(b.firstTile, b.numTiles).groupedByEdgeKind()
-	for i := range kBlocks.Parts {
+	for i := range kBlocks.NumParts {
 		in, to := cp.in.channelWindow(kBlocks.Part(i)), inputs(i)
 		in.transformTiles(ts, space, b.iterator, &to)
 	}
-	first, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.Parts)
+	first, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.NumParts)
 	for panel := first; panel < first+panels; panel++ {
-		b.firstOutput = panel * cp.Gemm.Cols
+		b.firstOutput = panel * cp.Gemm.TileWidth
 		b.endOutput = b.firstOutput + cp.panelWidth(b.firstOutput)
-		for i := range kBlocks.Parts {
+		for i := range kBlocks.NumParts {
 			from := inputs(i)
 			b.transformedInputs = from.channelBlock(0)
 			cp.transformKBlockWeights(&ts.transformArgs, space, b.firstOutput, i, &weights)
@@ -248,17 +248,17 @@ func (cp *convolutionPass) accumulateKBlock(t *gemm.Tile, b *tileBlock, kBlock i
 	width := b.endOutput - b.firstOutput
 	*t = gemm.Tile{
 		ARow: uintptr(4 * b.transformedInputs.tileStride), BStep: uintptr(4 * width), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride),
-		K: uintptr(n), Segs: 1, Low: tensor.NoLow,
+		K: uintptr(n), Segs: 1, Low: tensor.NoClampMin,
 	}
-	iterations, next := split.Even(b.numTiles, cp.Gemm.Rows).Parts*cp.Gemm.Iterations(n), cp.untransformedWeights(b.firstOutput, k+n)
-	t.Fetch[0].Spread(next[:min(len(next), cp.kernelSize*cp.kernelSize*(n+1)*width)], pointsPerTile*iterations*5/6)
+	iterations, next := split.EvenPartition(b.numTiles, cp.Gemm.TileHeight).NumParts*cp.Gemm.PrefetchIterations(n), cp.untransformedWeights(b.firstOutput, k+n)
+	t.Fetch[0].SetRange(next[:min(len(next), cp.kernelSize*cp.kernelSize*(n+1)*width)], pointsPerTile*iterations*5/6)
 	for point := range pointsPerTile {
 		first, tiles := b.iterator.rowsNeedingPoint(point)
 		if tiles == 0 {
 			continue
 		}
-		if next := b.transformedInputs.data[(point+1)*b.transformedInputs.pointStride:]; b.numTiles > cp.Gemm.Rows {
-			t.Fetch[1].Spread(next[:min(len(next), b.transformedInputs.pointStride)], iterations)
+		if next := b.transformedInputs.data[(point+1)*b.transformedInputs.pointStride:]; b.numTiles > cp.Gemm.TileHeight {
+			t.Fetch[1].SetRange(next[:min(len(next), b.transformedInputs.pointStride)], iterations)
 		}
 		t.B = weights.address(point, 0, 0)
 		cp.runGEMM(t, width, tiles, b.transformedInputs.address(point, first, 0), b.products.address(point, first, 0), kBlock > 0)

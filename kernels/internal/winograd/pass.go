@@ -77,12 +77,12 @@ const (
 )
 
 func (cp *convolutionPass) planLayout(quantised bool) {
-	cp.Gemm = chooseGEMMKernels(quantised, gemm.ManyRows, cp.outChannels)
+	cp.Gemm = chooseGEMMKernels(quantised, gemm.TileHeightCommonMultiple, cp.outChannels)
 	cp.grid = newTileGrid(cp.out.imageH, cp.out.imageW, 7-cp.kernelSize)
 	cp.out.grid, cp.out.patchSize = cp.grid, cp.grid.tileSize
 	cp.in.grid, cp.in.patchSize, cp.in.transformKind = cp.grid, 6, Inputs6
-	cp.weightFloatsPerPoint = cp.packedFloatsPerOutput()*tensor.Round16(cp.outChannels) + 16
-	cp.MaxTilesPerBlock = max(36, targetTileBlockFloats/(pointsPerTile*tensor.Round16(max(cp.inChannels, cp.outChannels))))
+	cp.weightFloatsPerPoint = cp.packedFloatsPerOutput()*tensor.RoundUp16(cp.outChannels) + 16
+	cp.MaxTilesPerBlock = max(36, targetTileBlockFloats/(pointsPerTile*tensor.RoundUp16(max(cp.inChannels, cp.outChannels))))
 	if !cp.weightsFitL3() {
 		cp.MaxTilesPerBlock = (cp.weightFloatsPerPoint + cp.weightFloatsPerPoint/4) / (cp.inChannels + cp.outChannels + 32)
 	}
@@ -100,7 +100,7 @@ func (cp *convolutionPass) weightsFitL3() bool {
 // weightsFitL2 reports whether the transformed weights are small enough to stay
 // in the L2 cache, so that they need no prefetching.
 func (cp *convolutionPass) weightsFitL2() bool {
-	return pointsPerTile*cp.weightFloatsPerPoint <= gemm.CacheFloats/2
+	return pointsPerTile*cp.weightFloatsPerPoint <= gemm.L2OperandBudgetFloats/2
 }
 
 // uses16x16Kernel reports whether the GEMMs use squareRows, the special
@@ -109,12 +109,14 @@ func (cp *convolutionPass) uses16x16Kernel() bool {
 	return cp.inChannels == 16 && cp.outChannels <= 16 && loops.Active().squareRows != nil
 }
 
-func (cp *convolutionPass) numPanels() int { return (cp.outChannels + cp.Gemm.Cols - 1) / cp.Gemm.Cols }
+func (cp *convolutionPass) numPanels() int {
+	return (cp.outChannels + cp.Gemm.TileWidth - 1) / cp.Gemm.TileWidth
+}
 
 // panelWidth returns the number of columns, a multiple of 16, of the weight
 // panel that begins at the output channel firstOutput.
 func (cp *convolutionPass) panelWidth(firstOutput int) int {
-	return min(cp.Gemm.Cols, tensor.Round16(cp.outChannels-firstOutput))
+	return min(cp.Gemm.TileWidth, tensor.RoundUp16(cp.outChannels-firstOutput))
 }
 
 // scratchLayout returns the shapes, without memory, of a tile block's
@@ -124,14 +126,14 @@ func (cp *convolutionPass) panelWidth(firstOutput int) int {
 // cache.
 func (cp *convolutionPass) scratchLayout() (inputs, products transformedTiles, inputsOffset int) {
 	layout := func(channels int) transformedTiles {
-		p := transformedTiles{numTiles: cp.tileBlocks.Longest(), paddedChannels: channels, channelsPerBlock: channels}
+		p := transformedTiles{numTiles: cp.tileBlocks.MaxPartLength(), paddedChannels: channels, channelsPerBlock: channels}
 		if channels%128 == 0 {
 			p.rowPaddingFloats = 16
 		}
 		return p
 	}
-	outputs := min(cp.Gemm.Cols*cp.panelTaskPartition.Longest(), tensor.Round16(cp.outChannels))
-	inputs, products = layout(tensor.Round16(cp.inChannels)), layout(outputs)
+	outputs := min(cp.Gemm.TileWidth*cp.panelTaskPartition.MaxPartLength(), tensor.RoundUp16(cp.outChannels))
+	inputs, products = layout(tensor.RoundUp16(cp.inChannels)), layout(outputs)
 	return inputs, products, max(products.pointMatrixFloats(products.channelsPerBlock), products.sizeInFloats()-inputs.sizeInFloats()+inputs.pointMatrixFloats(inputs.channelsPerBlock))
 }
 
@@ -147,7 +149,7 @@ func (cp *convolutionPass) packedWeightBytes() int {
 	if cp.TransformsWeightsOnTheFly {
 		planes = cp.kernelSize * cp.kernelSize
 	}
-	return 4 * (planes*cp.weightFloatsPerPoint + tensor.Round16(cp.outChannels))
+	return 4 * (planes*cp.weightFloatsPerPoint + tensor.RoundUp16(cp.outChannels))
 }
 
 // run convolves the feature maps x of a batch with the packed weights, applies
@@ -160,10 +162,10 @@ func (cp *convolutionPass) run(p *threads.Pool, examples int, x tensor.Maps, e t
 	cp.partitionWork(examples*cp.grid.tilesPerImage(), p.Threads())
 	if cp.TransformsWeightsOnTheFly {
 		p.Reserve(cp.onTheFlyTransformScratchFloats())
-		p.Run(cp.tileBlocks.Parts*cp.panelTaskPartition.Parts, (*onTheFlyWeightsConvJob)(cp))
+		p.Run(cp.tileBlocks.NumParts*cp.panelTaskPartition.NumParts, (*onTheFlyWeightsConvJob)(cp))
 	} else {
 		p.Reserve(cp.scratchFloats())
-		p.Run(cp.blockTaskPartition.Parts*cp.panelTaskPartition.Parts, (*tileBlocksJob)(cp))
+		p.Run(cp.blockTaskPartition.NumParts*cp.panelTaskPartition.NumParts, (*tileBlocksJob)(cp))
 	}
 	cp.in.maps, cp.out.maps, cp.Epilogue = tensor.Maps{}, tensor.Maps{}, tensor.Epilogue{}
 }
@@ -177,15 +179,15 @@ const weightLoadCostInTiles = 16
 // thread's tiles into as few blocks as possible. If there are few tiles, it
 // also divides the output channels among the threads.
 func (cp *convolutionPass) partitionWork(tiles, threads int) {
-	cp.tileBlocks, cp.panelTaskPartition = split.Grid(threads, tiles, cp.numPanels(), func(tiles, panels int) int {
-		return (tiles + weightLoadCostInTiles) * (cp.Gemm.Cols*panels + transformCostInProducts)
+	cp.tileBlocks, cp.panelTaskPartition = split.CheapestThreadGrid(threads, tiles, cp.numPanels(), func(tiles, panels int) int {
+		return (tiles + weightLoadCostInTiles) * (cp.Gemm.TileWidth*panels + transformCostInProducts)
 	})
-	cp.tileBlocks.Parts *= split.Even(cp.tileBlocks.Longest(), cp.MaxTilesPerBlock).Parts
-	cp.blockTaskPartition = split.Partition{N: cp.tileBlocks.Parts, Parts: min(cp.tileBlocks.Parts, 8*threads)}
+	cp.tileBlocks.NumParts *= split.EvenPartition(cp.tileBlocks.MaxPartLength(), cp.MaxTilesPerBlock).NumParts
+	cp.blockTaskPartition = split.Partition{NumItems: cp.tileBlocks.NumParts, NumParts: min(cp.tileBlocks.NumParts, 8*threads)}
 	// Use a single task, because a block of tiles prefetches the next block
 	// only within the same task.
 	if threads == 1 {
-		cp.blockTaskPartition.Parts = 1
+		cp.blockTaskPartition.NumParts = 1
 	}
 }
 
@@ -216,9 +218,9 @@ type tileBlock struct {
 
 func (j *tileBlocksJob) Do(th *threads.Thread, task int) {
 	cp := (*convolutionPass)(j)
-	first, blocks := cp.blockTaskPartition.Part(task / cp.panelTaskPartition.Parts)
-	panel, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.Parts)
-	from, end := panel*cp.Gemm.Cols, min((panel+panels)*cp.Gemm.Cols, tensor.Round16(cp.outChannels))
+	first, blocks := cp.blockTaskPartition.Part(task / cp.panelTaskPartition.NumParts)
+	panel, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.NumParts)
+	from, end := panel*cp.Gemm.TileWidth, min((panel+panels)*cp.Gemm.TileWidth, tensor.RoundUp16(cp.outChannels))
 	ts, space := threadStates.Of(th), th.Space(cp.scratchFloats())
 	inputs, products, offset := cp.scratchLayout()
 	inputs.data, products.data = space[tileScratchFloats+offset:], space[tileScratchFloats:]
@@ -240,20 +242,20 @@ func (j *tileBlocksJob) Do(th *threads.Thread, task int) {
 // the feature maps if the cache has room for them, and otherwise the
 // transformed inputs of the next point.
 func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b *tileBlock) {
-	*t = gemm.Tile{ARow: uintptr(4 * b.transformedInputs.tileStride), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride), Segs: 1, Low: tensor.NoLow}
-	panelIterations := split.Even(b.numTiles, cp.Gemm.Rows).Parts * cp.Gemm.Iterations(cp.Gemm.Depth(cp.inChannels))
+	*t = gemm.Tile{ARow: uintptr(4 * b.transformedInputs.tileStride), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride), Segs: 1, Low: tensor.NoClampMin}
+	panelIterations := split.EvenPartition(b.numTiles, cp.Gemm.TileHeight).NumParts * cp.Gemm.PrefetchIterations(cp.Gemm.NumKSteps(cp.inChannels))
 	if cp.uses16x16Kernel() {
 		panelIterations = max(1, b.numTiles/8*2)
 	}
-	iterations := panelIterations * split.Even(b.endOutput-b.firstOutput, cp.Gemm.Cols).Parts
+	iterations := panelIterations * split.EvenPartition(b.endOutput-b.firstOutput, cp.Gemm.TileWidth).NumParts
 	middle := max(1, pointsPerTile*(b.endOutput-b.firstOutput)/(b.endOutput-b.firstOutput+cp.inChannels))
 	for point := range pointsPerTile {
-		if cp.Gemm.Integer {
+		if cp.Gemm.IsInt16 {
 			cp.quantiseInputs(th, b, point)
 		}
 		switch {
 		case !cp.weightsFitL3():
-			t.Fetch[1].Spread(tensor.Plane(b.transformedInputs.data, min(point+1, pointsPerTile-1), b.transformedInputs.pointStride), iterations)
+			t.Fetch[1].SetRange(tensor.NthSlice(b.transformedInputs.data, min(point+1, pointsPerTile-1), b.transformedInputs.pointStride), iterations)
 		case cp.weightsFitL2():
 			if point == 0 {
 				cp.prefetchOutputs(&t.Fetch[1], b, pointsPerTile*iterations)
@@ -264,13 +266,13 @@ func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b
 		case point == middle:
 			cp.prefetchNextInputs(&t.Fetch[1], b, (pointsPerTile-middle)*iterations)
 		}
-		for o := b.firstOutput; o < b.endOutput; o += cp.Gemm.Cols {
-			switch next := o + cp.Gemm.Cols; {
+		for o := b.firstOutput; o < b.endOutput; o += cp.Gemm.TileWidth {
+			switch next := o + cp.Gemm.TileWidth; {
 			case cp.weightsFitL2():
 			case next < b.endOutput:
-				t.Fetch[0].Spread(cp.weightPanel(point, next), panelIterations)
-			case len(cp.packedWeights) > gemm.CacheFloats/2:
-				t.Fetch[0].Spread(cp.weightPanel((point+1)%pointsPerTile, b.firstOutput), panelIterations)
+				t.Fetch[0].SetRange(cp.weightPanel(point, next), panelIterations)
+			case len(cp.packedWeights) > gemm.L2OperandBudgetFloats/2:
+				t.Fetch[0].SetRange(cp.weightPanel((point+1)%pointsPerTile, b.firstOutput), panelIterations)
 			}
 			cp.multiplyPanel(t, b, point, o)
 		}
@@ -285,8 +287,8 @@ func (cp *convolutionPass) prefetchOutputs(f *gemm.Prefetch, b *tileBlock, itera
 	out := cp.out.channelWindow(b.firstOutput, b.endOutput-b.firstOutput)
 	// Prefetch the residual input rather than the output, because a load
 	// that misses the cache stalls the core longer than a store does.
-	if cp.Shortcut.V != nil {
-		out.maps = cp.Shortcut.Window(b.firstOutput)
+	if cp.Residual.V != nil {
+		out.maps = cp.Residual.ChannelWindow(b.firstOutput)
 	}
 	out.prefetch(f, b.firstTile, b.firstTile+b.numTiles, iterations)
 }
@@ -316,17 +318,17 @@ func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firs
 	if cp.uses16x16Kernel() {
 		t.A, t.B, t.C, t.K = b.transformedInputs.address(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
 		loops.Active().squareRows(t)
-		t.Fetch[0].Renew()
-		t.Fetch[1].Renew()
+		t.Fetch[0].AdvanceIfStripDone()
+		t.Fetch[1].AdvanceIfStripDone()
 		return
 	}
 	t.BStep = uintptr(4 * width)
-	if cp.Gemm.Integer {
-		t.ARow, t.B, t.K = uintptr(4*integer.Pitch(cp.inChannels)), unsafe.Pointer(&u[0]), uintptr(integer.Pairs(cp.inChannels))
+	if cp.Gemm.IsInt16 {
+		t.ARow, t.B, t.K = uintptr(4*integer.QuantisedRowStride(cp.inChannels)), unsafe.Pointer(&u[0]), uintptr(integer.NumInt16Pairs(cp.inChannels))
 		cp.runGEMM(t, width, tiles, unsafe.Pointer(&b.quantisedInputs[0]), c, false)
 		return
 	}
-	for i := range kBlocks.Parts {
+	for i := range kBlocks.NumParts {
 		k, n := kBlocks.Part(i)
 		t.B, t.K = unsafe.Pointer(&u[k*width]), uintptr(n)
 		cp.runGEMM(t, width, tiles, b.transformedInputs.address(point, first, k), c, i > 0)
@@ -337,15 +339,15 @@ func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firs
 // Winograd tile, by the weight panel in t.B. It writes the product to c, or
 // adds it to c if accumulate is true.
 func (cp *convolutionPass) runGEMM(t *gemm.Tile, width, tiles int, a, c unsafe.Pointer, accumulate bool) {
-	f, rows := &cp.Gemm.TileRows[width/16], split.NewTiling(tiles, cp.Gemm.Rows)
+	f, rows := &cp.Gemm.TileRows[width/16], split.NewTiling(tiles, cp.Gemm.TileHeight)
 	t.Init = nil
-	for j := 0; j < rows.Parts; {
-		row, height := rows.Part(j)
+	for j := 0; j < rows.NumTiles; {
+		row, height := rows.Tile(j)
 		t.A, t.C = unsafe.Add(a, row*int(t.ARow)), unsafe.Add(c, row*int(t.CRow))
 		if accumulate {
 			t.Init = t.C
 		}
-		j += t.Run(cp.Gemm, f[height], rows.Alike(j), nil)
+		j += t.RunTiles(cp.Gemm, f[height], rows.NumSameLengthTiles(j), nil)
 	}
 }
 
@@ -355,11 +357,11 @@ func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *
 	step, y := cp.grid.tileSize, &cp.out
 	f := loops.Active().transforms[Outputs2+step-2]
 	*t = transform{
-		temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients, low: cp.Low,
+		temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients, low: cp.ClampMin,
 		srcRow: uintptr(4 * 6 * b.products.pointStride), srcColumn: uintptr(4 * b.products.pointStride),
 	}
 	t.dstRow, t.dstColumn = uintptr(4*y.imageW*y.maps.Pitch), uintptr(4*y.maps.Pitch)
-	t.shortcutRow, t.shortcutColumn = uintptr(4*y.imageW*cp.Shortcut.Pitch), uintptr(4*cp.Shortcut.Pitch)
+	t.shortcutRow, t.shortcutColumn = uintptr(4*y.imageW*cp.Residual.Pitch), uintptr(4*cp.Residual.Pitch)
 	whole, w := min(b.endOutput, cp.outChannels&^15), b.iterator
 	t.groups = uintptr((whole - b.firstOutput) / 16)
 	for w.next() {
@@ -383,13 +385,13 @@ func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *
 // channel of the output maps. It also sets the values that t adds: the existing
 // output or the bias, and the residual input.
 func (cp *convolutionPass) setOutputPointers(t *transform, pixel, channel int) {
-	t.dst = cp.out.maps.At(pixel, channel)
-	if cp.Add {
+	t.dst = cp.out.maps.Address(pixel, channel)
+	if cp.Accumulate {
 		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
 	} else if cp.Bias != nil {
 		t.init = unsafe.Pointer(&cp.Bias[channel])
 	}
-	if cp.Shortcut.V != nil {
-		t.shortcut = cp.Shortcut.At(pixel, channel)
+	if cp.Residual.V != nil {
+		t.shortcut = cp.Residual.Address(pixel, channel)
 	}
 }

@@ -173,7 +173,7 @@ type transformedTiles struct {
 // allocTransformedTiles places a buffer for Winograd-transformed tiles at the
 // start of memory. It returns the buffer and the rest of memory.
 func allocTransformedTiles(memory []float32, tiles, channels, channelsPerBlock int) (transformedTiles, []float32) {
-	m := transformedTiles{numTiles: tiles, paddedChannels: tensor.Round16(channels), channelsPerBlock: channelsPerBlock}
+	m := transformedTiles{numTiles: tiles, paddedChannels: tensor.RoundUp16(channels), channelsPerBlock: channelsPerBlock}
 	n := m.sizeInFloats()
 	m.data = memory[:n]
 	return m, memory[n:]
@@ -189,7 +189,7 @@ func (m *transformedTiles) sizeInFloats() (n int) {
 // transformedTilesFloats returns how many floats allocTransformedTiles takes
 // for the given numbers of tiles and channels.
 func transformedTilesFloats(tiles, channels, channelsPerBlock int) int {
-	m := transformedTiles{numTiles: tiles, paddedChannels: tensor.Round16(channels), channelsPerBlock: channelsPerBlock}
+	m := transformedTiles{numTiles: tiles, paddedChannels: tensor.RoundUp16(channels), channelsPerBlock: channelsPerBlock}
 	return m.sizeInFloats()
 }
 
@@ -294,7 +294,7 @@ func (ip *imagePatches) bufferChannelTail(t *transform, patch []float32, firstEl
 	for i := range ip.patchSize {
 		for j := range ip.patchSize {
 			if t.isInsideImage(i, j) {
-				tensor.PackRow(tensor.Plane(patch, i*ip.patchSize+j, 16), ip.maps.V[firstElement+(i*ip.imageW+j)*ip.maps.Pitch:], ip.channels%16, 1)
+				tensor.PackPaddedRow(tensor.NthSlice(patch, i*ip.patchSize+j, 16), ip.maps.V[firstElement+(i*ip.imageW+j)*ip.maps.Pitch:], ip.channels%16, 1)
 			}
 		}
 	}
@@ -305,7 +305,7 @@ func (ip *imagePatches) bufferChannelTail(t *transform, patch []float32, firstEl
 // [firstTile, endTile) touch, except those that earlier tiles have touched.
 func (ip *imagePatches) prefetch(f *gemm.Prefetch, firstTile, endTile, iterations int) {
 	if low, high := ip.pixelEndOfTiles(firstTile), ip.pixelEndOfTiles(endTile); low < high {
-		f.Maps(ip.maps.From(low), high-low, ip.channels, iterations)
+		f.SetFeatureMaps(ip.maps.FromPixel(low), high-low, ip.channels, iterations)
 	}
 }
 
@@ -322,6 +322,6 @@ func (ip *imagePatches) pixelEndOfTiles(endTile int) int {
 // channelWindow returns the same image patches, restricted to at most n
 // channels from firstChannel on.
 func (ip imagePatches) channelWindow(firstChannel, n int) imagePatches {
-	ip.maps, ip.channels = ip.maps.Window(firstChannel), min(n, ip.channels-firstChannel)
+	ip.maps, ip.channels = ip.maps.ChannelWindow(firstChannel), min(n, ip.channels-firstChannel)
 	return ip
 }

@@ -230,7 +230,7 @@ func genericTransform(t *transform, kind, channel int) {
 	for j := range s.NumInputs {
 		for i := range s.NumInputs {
 			if output || t.isInsideImage(i, j) {
-				v[j][i] = *isa.At(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, channel)
+				v[j][i] = *isa.Float32At(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, channel)
 			}
 		}
 		s.Apply(&v[j], &w[j])
@@ -247,16 +247,16 @@ func genericTransform(t *transform, kind, channel int) {
 					continue
 				}
 				if t.init != nil {
-					u = *isa.At(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, channel) + u
+					u = *isa.Float32At(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, channel) + u
 				}
 				if t.shortcut != nil {
-					u += *isa.At(t.shortcut, uintptr(i)*t.shortcutRow+uintptr(j)*t.shortcutColumn, channel)
+					u += *isa.Float32At(t.shortcut, uintptr(i)*t.shortcutRow+uintptr(j)*t.shortcutColumn, channel)
 				}
 				if t.low > u {
 					u = t.low
 				}
 			}
-			*isa.At(t.dst, uintptr(i)*t.dstRow+uintptr(j)*t.dstColumn, channel) = u
+			*isa.Float32At(t.dst, uintptr(i)*t.dstRow+uintptr(j)*t.dstColumn, channel) = u
 		}
 	}
 }

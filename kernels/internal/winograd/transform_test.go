@@ -30,7 +30,7 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 		src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (n + 3)), srcColumn: uintptr(4 * s.NumInputs * (n + 3)),
 		dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * s.NumOutputs * (n + 5)), dstColumn: uintptr(4 * (n + 5)),
 		temp: unsafe.Pointer(&make([]float32, transformScratchFloats)[0]), constants: &transformCoefficients,
-		groups: uintptr(c.groups), low: tensor.NoLow,
+		groups: uintptr(c.groups), low: tensor.NoClampMin,
 	}
 	switch c.init {
 	case 1:
@@ -49,11 +49,11 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 }
 
 func TestTransforms(t *testing.T) {
-	kerneltest.EachAssembly(t, func(t *testing.T) {
+	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 		for form := range numTransformKinds {
 			for i := range 18 {
 				c := transformCase{form: form, groups: i%4 + 1, init: i % 3, relu: i%2 == 0, seed: uint32(i)}
-				kerneltest.SameBits(t, fmt.Sprintf("%+v", c), c.run(loops.Active().transforms[form]), c.run(loops[isa.Generic].transforms[form]))
+				kerneltest.AssertSameBits(t, fmt.Sprintf("%+v", c), c.run(loops.Active().transforms[form]), c.run(loops[isa.Generic].transforms[form]))
 			}
 		}
 	})
@@ -98,7 +98,7 @@ func BenchmarkTransforms(b *testing.B) {
 				t := transform{
 					src: unsafe.Pointer(&src[0]), srcRow: 6 * 80 * 4, srcColumn: 80 * 4,
 					dst: unsafe.Pointer(&dst[0]), dstRow: 6 * 80 * 4, dstColumn: 80 * 4,
-					temp: unsafe.Pointer(&floats.Aligned(transformScratchFloats)[0]), constants: &transformCoefficients, groups: 4, low: tensor.NoLow,
+					temp: unsafe.Pointer(&floats.Aligned(transformScratchFloats)[0]), constants: &transformCoefficients, groups: 4, low: tensor.NoClampMin,
 				}
 				for b.Loop() {
 					impl.transforms[form](&t)

@@ -134,18 +134,20 @@ func newWeightGradient(s tensor.Conv, quantised bool) weightGradient {
 	}
 }
 
-func (g *weightGradient) numPanels() int { return (g.shape.O + g.gemm.Cols - 1) / g.gemm.Cols }
+func (g *weightGradient) numPanels() int {
+	return (g.shape.O + g.gemm.TileWidth - 1) / g.gemm.TileWidth
+}
 
 // inChannelsPerBlock returns the number of input channels, a multiple of 16, in
 // one block of the weight gradient and of the transformed tiles of x.
 func (g *weightGradient) inChannelsPerBlock() int {
-	groups := split.Even(tensor.Round16(g.shape.C)/16, maxChannelVectorsPerBlock)
-	return 16 * ((groups.N + groups.Parts - 1) / groups.Parts)
+	groups := split.EvenPartition(tensor.RoundUp16(g.shape.C)/16, maxChannelVectorsPerBlock)
+	return 16 * ((groups.NumItems + groups.NumParts - 1) / groups.NumParts)
 }
 
 // sumMatrixFloats returns the size of one weight block's gradient sums at a
 // single Winograd point or kernel tap, with one cache line of padding.
-func (g *weightGradient) sumMatrixFloats() int { return g.inChannelsPerBlock()*g.gemm.Cols + 16 }
+func (g *weightGradient) sumMatrixFloats() int { return g.inChannelsPerBlock()*g.gemm.TileWidth + 16 }
 
 func (g *weightGradient) pointSumFloats() int { return pointsPerTile * g.sumMatrixFloats() }
 
@@ -156,7 +158,7 @@ func (g *weightGradient) tapSumFloats() int { return g.shape.KH * g.shape.KW * g
 // top entry of the deepest case, because pushMicroBatchSum adds that sum to the
 // entries below without storing it there.
 func (g *weightGradient) treeStackFloats() int {
-	return max(split.StackDepth(g.cuts)-1, 1) * g.tapSumFloats()
+	return max(split.MaxTreeStackDepth(g.cuts)-1, 1) * g.tapSumFloats()
 }
 
 // run computes the weight gradient gw and, unless gb is nil, the bias gradient.
@@ -194,11 +196,11 @@ func (g *weightGradient) listKBlocks() {
 	tiles := g.x.grid.tilesPerImage()
 	// A K block is either several whole examples or a part of one example,
 	// so examples or parts is 1.
-	examples, parts := max(g.kBlockTileLimit/tiles, 1), split.Even(tiles, g.kBlockTileLimit).Parts
+	examples, parts := max(g.kBlockTileLimit/tiles, 1), split.EvenPartition(tiles, g.kBlockTileLimit).NumParts
 	for m, high := range g.cuts[1:] {
-		depth, additions := split.TreeStep(g.cuts, m)
+		depth, additions := split.TreeSumStackStep(g.cuts, m)
 		for e := g.cuts[m]; e < high; e += examples {
-			some := split.Partition{N: min(examples, high-e) * tiles, Parts: parts}
+			some := split.Partition{NumItems: min(examples, high-e) * tiles, NumParts: parts}
 			for i := range parts {
 				first, n := some.Part(i)
 				kb := tileKBlock{firstTile: e*tiles + first, numTiles: n, startsMicroBatch: e == g.cuts[m] && i == 0, treeStackDepth: depth}
@@ -234,12 +236,12 @@ type weightBlockSums struct {
 
 // gemmRowTiling divides the rows of a rows × width matrix of gradient sums into
 // micro-kernel tiles. Only the special 16×16 micro-kernel has a tile with more
-// than gemm.MaxRows rows.
+// than gemm.MaxTileHeight rows.
 func (g *weightGradient) gemmRowTiling(rows, width int) split.Tiling {
-	if rows == 16 && width == 16 && !g.gemm.Integer && loops.Active().squareColumns != nil {
+	if rows == 16 && width == 16 && !g.gemm.IsInt16 && loops.Active().squareColumns != nil {
 		return split.NewTiling(rows, rows)
 	}
-	return split.NewTiling(rows, g.gemm.Rows)
+	return split.NewTiling(rows, g.gemm.TileHeight)
 }
 
 // accumulatePoints adds the products of some K blocks of one micro-batch to the
@@ -249,13 +251,13 @@ func (g *weightGradient) gemmRowTiling(rows, width int) split.Tiling {
 func (g *weightGradient) accumulatePoints(t *gemm.Tile, s *weightBlockSums, xTiles, gyTiles transformedBlock, firstTile int, kBlocks []tileKBlock, firstPoint, endPoint int) {
 	size, rows, f := g.sumMatrixFloats(), g.gemmRowTiling(s.numInChannels, s.panelWidth), &g.gemm.TileColumns[s.panelWidth/16]
 	t.ARow, t.AStep, t.BStep = 4, uintptr(4*xTiles.tileStride), uintptr(4*gyTiles.tileStride)
-	t.CRow, t.InitRow, t.Low = uintptr(4*s.panelWidth), uintptr(4*s.panelWidth), tensor.NoLow
+	t.CRow, t.InitRow, t.Low = uintptr(4*s.panelWidth), uintptr(4*s.panelWidth), tensor.NoClampMin
 	tiles := countTiles(kBlocks)
-	iterations := rows.Parts * g.gemm.Iterations(g.gemm.Depth(tiles))
+	iterations := rows.NumTiles * g.gemm.PrefetchIterations(g.gemm.NumKSteps(tiles))
 	for point := firstPoint; point < endPoint; point++ {
 		if next, skipped := point+1, kBlocks[0].firstTile-firstTile; next < endPoint && !g.tilesStayCached {
-			t.Fetch[0].Spread(gyTiles.data[next*gyTiles.pointStride+skipped*gyTiles.tileStride:][:tiles*gyTiles.tileStride], iterations)
-			t.Fetch[1].Spread(xTiles.data[next*xTiles.pointStride+skipped*xTiles.tileStride:][:tiles*xTiles.tileStride], iterations)
+			t.Fetch[0].SetRange(gyTiles.data[next*gyTiles.pointStride+skipped*gyTiles.tileStride:][:tiles*gyTiles.tileStride], iterations)
+			t.Fetch[1].SetRange(xTiles.data[next*xTiles.pointStride+skipped*xTiles.tileStride:][:tiles*xTiles.tileStride], iterations)
 		}
 		sums := s.pointSums[point*size:][:s.numInChannels*s.panelWidth]
 		for _, kb := range kBlocks {
@@ -266,17 +268,17 @@ func (g *weightGradient) accumulatePoints(t *gemm.Tile, s *weightBlockSums, xTil
 			}
 			a := xTiles.address(point, kb.firstTile-firstTile, 0)
 			t.B, t.Init = gyTiles.address(point, kb.firstTile-firstTile, 0), nil
-			for i := 0; i < rows.Parts; {
-				r, n := rows.Part(i)
+			for i := 0; i < rows.NumTiles; {
+				r, n := rows.Tile(i)
 				t.A, t.C = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*s.panelWidth])
 				if !kb.startsMicroBatch {
 					t.Init = t.C
 				}
 				kernel := loops.Active().squareColumns
-				if n <= gemm.MaxRows {
+				if n <= gemm.MaxTileHeight {
 					kernel = f[n]
 				}
-				i += t.Run(g.gemm, kernel, rows.Alike(i), nil)
+				i += t.RunTiles(g.gemm, kernel, rows.NumSameLengthTiles(i), nil)
 			}
 		}
 	}
@@ -303,8 +305,8 @@ func (g *weightGradient) neededTileRuns(point, tiles int) (runs, runLength, peri
 // the edge tiles that do not need the point.
 func (g *weightGradient) setReductionRange(t *gemm.Tile, point, tiles int) {
 	runs, run, period := g.neededTileRuns(point, tiles)
-	if g.gemm.Integer {
-		t.K, t.Segs = uintptr(g.gemm.Depth(runs*run)), 1
+	if g.gemm.IsInt16 {
+		t.K, t.Segs = uintptr(g.gemm.NumKSteps(runs*run)), 1
 		return
 	}
 	t.K, t.Segs = uintptr(run), uintptr(runs)
@@ -356,8 +358,8 @@ func (g *weightGradient) pushMicroBatchSum(th *threads.Thread, s *weightBlockSum
 // tapSumFloats floats.
 func (g *weightGradient) writeGradients(th *threads.Thread, s *weightBlockSums, temp []float32) {
 	n := g.shape.KH * g.shape.KW
-	sums := gemm.TapSums{V: s.treeStack, Taps: n, Step: g.sumMatrixFloats(), Channels: s.numInChannels, Width: s.panelWidth, Outputs: min(s.panelWidth, g.shape.O-s.firstOutput)}
-	sums.Write(th, g.gemm, g.gw[(s.firstOutput*g.shape.C+s.firstInChannel)*n:], g.shape.C*n, n, temp)
+	sums := gemm.WeightGradientPanel{Sums: s.treeStack, NumTaps: n, TapStride: g.sumMatrixFloats(), InChannels: s.numInChannels, PanelWidth: s.panelWidth, OutChannels: min(s.panelWidth, g.shape.O-s.firstOutput)}
+	sums.WriteOIHW(th, g.gemm, g.gw[(s.firstOutput*g.shape.C+s.firstInChannel)*n:], g.shape.C*n, n, temp)
 }
 
 // A biasGradient computes only the gradient of a convolution's bias:
@@ -374,22 +376,22 @@ type biasGradient struct {
 	// gy is the output gradient of the current call. The fields below belong to
 	// that call too.
 	gy      tensor.Maps
-	kBlocks []split.Summand
+	kBlocks []split.TreeSumKBlock
 	// kBlockSums holds the partial bias gradients, as [K block][output
 	// channel]. The channels are padded to whole GEMM panels.
 	kBlockSums []float32
 }
 
 func (g *biasGradient) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []float32) {
-	g.gy, g.kBlocks = gy, split.NewPixelPieces(g.shape).Summands(g.kBlocks, cuts)
+	g.gy, g.kBlocks = gy, split.NewPixelKBlockLayout(g.shape).ListKBlocks(g.kBlocks, cuts)
 	g.kBlockSums = floats.GrownAligned(g.kBlockSums, len(g.kBlocks)*g.paddedOutputs())
-	p.Reserve(split.Piece * g.gemm.Cols)
+	p.Reserve(split.MaxKBlockSize * g.gemm.TileWidth)
 	p.Run(len(g.kBlocks), (*biasGradientJob)(g))
-	sum := func(i int) []float32 { return tensor.Plane(g.kBlockSums, i, g.paddedOutputs()) }
+	sum := func(i int) []float32 { return tensor.NthSlice(g.kBlockSums, i, g.paddedOutputs()) }
 	for i := range g.kBlocks {
 		// The summation tree's stack reuses the memory of the K blocks that
 		// have already been added.
-		g.kBlocks[i].Push(p.Caller(), sum(i), sum)
+		g.kBlocks[i].AddToTreeStack(p.Caller(), sum(i), sum)
 	}
 	copy(gb, g.kBlockSums)
 	g.gy = tensor.Maps{}
@@ -398,7 +400,7 @@ func (g *biasGradient) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []flo
 // paddedOutputs returns the number of output channels, rounded up to whole GEMM
 // panels.
 func (g *biasGradient) paddedOutputs() int {
-	return split.Even(g.shape.O, g.gemm.Cols).Parts * g.gemm.Cols
+	return split.EvenPartition(g.shape.O, g.gemm.TileWidth).NumParts * g.gemm.TileWidth
 }
 
 // A biasGradientJob is the thread pool job of the bias gradient. Each task sums
@@ -407,16 +409,16 @@ type biasGradientJob biasGradient
 
 func (j *biasGradientJob) Do(th *threads.Thread, task int) {
 	g := (*biasGradient)(j)
-	q, cols := g.kBlocks[task], g.gemm.Cols
+	q, cols := g.kBlocks[task], g.gemm.TileWidth
 	t := &threadStates.Of(th).tile
 	for o := 0; o < g.shape.O; o += cols {
 		*t = gemm.Tile{
-			A: unsafe.Pointer(&gemm.One[0]), B: g.gy.At(q.P, o), BStep: uintptr(4 * g.gy.Pitch),
-			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutputs()+o]), K: uintptr(q.Pixels()), Segs: 1, Low: tensor.NoLow,
+			A: unsafe.Pointer(&gemm.OnesVector[0]), B: g.gy.Address(q.FirstPixel, o), BStep: uintptr(4 * g.gy.Pitch),
+			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutputs()+o]), K: uintptr(q.NumPixels()), Segs: 1, Low: tensor.NoClampMin,
 		}
 		if present := g.shape.O - o; present < cols {
-			copied := th.Space(split.Piece * cols)
-			g.gemm.GatherPanel(th, copied, g.gy.From(q.P).Window(o), q.Pixels(), present, cols)
+			copied := th.Space(split.MaxKBlockSize * cols)
+			g.gemm.PackPixelsIntoPanel(th, copied, g.gy.FromPixel(q.FirstPixel).ChannelWindow(o), q.NumPixels(), present, cols)
 			t.B, t.BStep = unsafe.Pointer(&copied[0]), uintptr(4*cols)
 		}
 		g.gemm.TileColumns[cols/16][1](t)

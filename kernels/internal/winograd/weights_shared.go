@@ -45,8 +45,8 @@ const tileGroupFloatsPerThread = 64 << 10
 // transforms. The cost model makes sharing a quarter slower, because cores then
 // read what other cores have written.
 func (g *weightGradient) shouldShareTransforms(threads int) bool {
-	part := weightPartCost(16*g.inChannelPartition.Longest(), g.gemm.Cols*g.panelPartition.Longest())
-	return 4*threads*part > 5*weightPartCost(tensor.Round16(g.shape.C), g.gemm.Cols*g.numPanels())
+	part := weightPartCost(16*g.inChannelPartition.MaxPartLength(), g.gemm.TileWidth*g.panelPartition.MaxPartLength())
+	return 4*threads*part > 5*weightPartCost(tensor.RoundUp16(g.shape.C), g.gemm.TileWidth*g.numPanels())
 }
 
 // parallelisesOverPoints reports whether the GEMM tasks are single Winograd
@@ -54,7 +54,7 @@ func (g *weightGradient) shouldShareTransforms(threads int) bool {
 // leave threads idle.
 func (g *weightGradient) parallelisesOverPoints() bool {
 	n := g.pool.Threads()
-	return 7*split.Even(g.numWeightBlocks(), n).Parts*n > 8*g.numWeightBlocks()
+	return 7*split.EvenPartition(g.numWeightBlocks(), n).NumParts*n > 8*g.numWeightBlocks()
 }
 
 // targetTilesPerGroup returns about how many Winograd tiles the threads
@@ -86,7 +86,7 @@ func (g *weightGradient) runSharedTransforms() {
 			carried = g.numWeightBlocks() * g.blockAccumulatorFloats()
 		}
 	}
-	memory := p.Shared(carried + transformedTilesFloats(maxTiles, g.shape.C, g.inChannelsPerBlock()) + transformedTilesFloats(maxTiles, g.shape.O, g.gemm.Cols))
+	memory := p.Shared(carried + transformedTilesFloats(maxTiles, g.shape.C, g.inChannelsPerBlock()) + transformedTilesFloats(maxTiles, g.shape.O, g.gemm.TileWidth))
 	if carried > 0 {
 		tg.carriedSums = memory[:carried]
 	}
@@ -95,10 +95,10 @@ func (g *weightGradient) runSharedTransforms() {
 		tg.kBlocks, rest = g.nextSharedTileGroup(rest)
 		tiles, free := countTiles(tg.kBlocks), memory[carried:]
 		tg.xTiles, free = allocTransformedTiles(free, tiles, g.shape.C, g.inChannelsPerBlock())
-		tg.gyTiles, _ = allocTransformedTiles(free, tiles, g.shape.O, g.gemm.Cols)
-		tg.isLast, tg.transformPartition = len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, 2*p.Threads())}
-		p.Run(2*tg.transformPartition.Parts, (*transformTilesJob)(g))
-		if g.gemm.Integer {
+		tg.gyTiles, _ = allocTransformedTiles(free, tiles, g.shape.O, g.gemm.TileWidth)
+		tg.isLast, tg.transformPartition = len(rest) == 0, split.Partition{NumItems: tiles, NumParts: min(tiles, 2*p.Threads())}
+		p.Run(2*tg.transformPartition.NumParts, (*transformTilesJob)(g))
+		if g.gemm.IsInt16 {
 			p.Run(pointsPerTile, (*quantiseTileGroupJob)(g))
 		}
 		g.multiplyTileGroup()
@@ -109,13 +109,13 @@ func (g *weightGradient) runSharedTransforms() {
 func (g *weightGradient) multiplyTileGroup() {
 	p, tg := g.pool, &g.currentGroup
 	if !g.parallelisesOverPoints() {
-		tg.workPartition = split.Partition{N: g.numWeightBlocks(), Parts: min(g.numWeightBlocks(), 4*p.Threads())}
-		p.Run(tg.workPartition.Parts, (*accumulateBlocksJob)(g))
+		tg.workPartition = split.Partition{NumItems: g.numWeightBlocks(), NumParts: min(g.numWeightBlocks(), 4*p.Threads())}
+		p.Run(tg.workPartition.NumParts, (*accumulateBlocksJob)(g))
 		return
 	}
 	units := pointsPerTile * g.numWeightBlocks()
-	tg.workPartition = split.Partition{N: units, Parts: min(units, 3*p.Threads())}
-	p.Run(tg.workPartition.Parts, (*accumulatePointsJob)(g))
+	tg.workPartition = split.Partition{NumItems: units, NumParts: min(units, 3*p.Threads())}
+	p.Run(tg.workPartition.NumParts, (*accumulatePointsJob)(g))
 	if tg.kBlocks[len(tg.kBlocks)-1].endsMicroBatch {
 		p.Run(g.numWeightBlocks(), (*finishMicroBatchJob)(g))
 	}
@@ -140,9 +140,9 @@ func (g *weightGradient) blockSumsForTileGroup(th *threads.Thread, block int) we
 	space := th.Space(g.tileGroupScratchFloats())
 	accumulators := space[tileScratchFloats+g.tapSumFloats():]
 	if g.currentGroup.carriedSums != nil {
-		accumulators = tensor.Plane(g.currentGroup.carriedSums, block, g.blockAccumulatorFloats())
+		accumulators = tensor.NthSlice(g.currentGroup.carriedSums, block, g.blockAccumulatorFloats())
 	}
-	s := g.newBlockSums(block/g.numPanels()*g.inChannelsPerBlock(), block%g.numPanels()*g.gemm.Cols, nil)
+	s := g.newBlockSums(block/g.numPanels()*g.inChannelsPerBlock(), block%g.numPanels()*g.gemm.TileWidth, nil)
 	s.pointSums, s.treeStack = accumulators[:g.pointSumFloats()], accumulators[g.pointSumFloats():]
 	s.transformScratch, s.tapScratch = space[:transformScratchFloats], space[tileScratchFloats:][:g.tapSumFloats()]
 	return s
@@ -155,8 +155,8 @@ type transformTilesJob weightGradient
 
 func (j *transformTilesJob) Do(th *threads.Thread, task int) {
 	tg, from, to := &j.currentGroup, &j.x, &j.currentGroup.xTiles
-	if task >= tg.transformPartition.Parts {
-		task, from, to = task-tg.transformPartition.Parts, &j.gy, &tg.gyTiles
+	if task >= tg.transformPartition.NumParts {
+		task, from, to = task-tg.transformPartition.NumParts, &j.gy, &tg.gyTiles
 	}
 	first, n := tg.transformPartition.Part(task)
 	tiles := j.x.grid.iterateTiles(tg.kBlocks[0].firstTile+first, n)
@@ -171,7 +171,7 @@ type accumulateBlocksJob weightGradient
 
 func (j *accumulateBlocksJob) Do(th *threads.Thread, task int) {
 	g, tg, t := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).tile
-	for i := tg.workPartition.From(task); i < tg.workPartition.From(task+1); i++ {
+	for i := tg.workPartition.PartStart(task); i < tg.workPartition.PartStart(task+1); i++ {
 		s := g.blockSumsForTileGroup(th, i)
 		var run []tileKBlock
 		for runs := tg.kBlocks; len(runs) > 0; {
@@ -190,7 +190,7 @@ type accumulatePointsJob weightGradient
 
 func (j *accumulatePointsJob) Do(th *threads.Thread, task int) {
 	g, tg, t := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).tile
-	for i := tg.workPartition.From(task); i < tg.workPartition.From(task+1); i++ {
+	for i := tg.workPartition.PartStart(task); i < tg.workPartition.PartStart(task+1); i++ {
 		s, point := g.blockSumsForTileGroup(th, i%g.numWeightBlocks()), i/g.numWeightBlocks()
 		g.accumulatePoints(t, &s, tg.xTiles.channelBlock(s.firstInChannel), tg.gyTiles.channelBlock(s.firstOutput), tg.kBlocks[0].firstTile, tg.kBlocks, point, point+1)
 	}

@@ -72,23 +72,23 @@ const maxSquaresPerTaskSide = 2
 // block of few tiles, and there must be a square of 16×16 weights for each
 // thread. The kernel exists only in float32, and not for every instruction set.
 func (g *weightGradient) shouldUseShortBatchKernel(threads int) bool {
-	squares := tensor.Round16(g.shape.C) / 16 * tensor.Round16(g.shape.O) / 16
+	squares := tensor.RoundUp16(g.shape.C) / 16 * tensor.RoundUp16(g.shape.O) / 16
 	fewTiles := g.longestKBlockTiles <= g.MaxShortBatchTiles && len(g.kBlocks) == g.numMicroBatches()
-	return fewTiles && squares >= threads && !g.gemm.Integer && loops.Active().short[g.shape.KH] != nil
+	return fewTiles && squares >= threads && !g.gemm.IsInt16 && loops.Active().short[g.shape.KH] != nil
 }
 
 // squareTreeStackFloats returns the size of the summation tree's stack for one
 // square of the weights, which has 16 input and 16 output channels.
 func (g *weightGradient) squareTreeStackFloats() int {
-	return split.StackDepth(g.cuts) * 16 * g.shape.KH * g.shape.KW * 16
+	return split.MaxTreeStackDepth(g.cuts) * 16 * g.shape.KH * g.shape.KW * 16
 }
 
 func (g *weightGradient) runShortBatches() {
-	p, tg, c, o := g.pool, &g.currentGroup, tensor.Round16(g.shape.C), tensor.Round16(g.shape.O)
-	g.inSquarePartition, g.outSquarePartition = split.Even(c/16, maxSquaresPerTaskSide), split.Even(o/16, maxSquaresPerTaskSide)
+	p, tg, c, o := g.pool, &g.currentGroup, tensor.RoundUp16(g.shape.C), tensor.RoundUp16(g.shape.O)
+	g.inSquarePartition, g.outSquarePartition = split.EvenPartition(c/16, maxSquaresPerTaskSide), split.EvenPartition(o/16, maxSquaresPerTaskSide)
 	if p.Threads() > 1 {
-		g.outSquarePartition.Parts = max(g.outSquarePartition.Parts, p.Parts(g.inSquarePartition.Parts, o/16))
-		g.inSquarePartition.Parts = max(g.inSquarePartition.Parts, p.Parts(g.outSquarePartition.Parts, c/16))
+		g.outSquarePartition.NumParts = max(g.outSquarePartition.NumParts, p.Parts(g.inSquarePartition.NumParts, o/16))
+		g.inSquarePartition.NumParts = max(g.inSquarePartition.NumParts, p.Parts(g.outSquarePartition.NumParts, c/16))
 	}
 	maxTiles, carried := min(max(g.targetTilesPerGroup(), g.longestKBlockTiles), countTiles(g.kBlocks)), 0
 	if maxTiles < countTiles(g.kBlocks) {
@@ -101,9 +101,9 @@ func (g *weightGradient) runShortBatches() {
 		tiles := countTiles(tg.kBlocks)
 		tg.xTiles = transformedTiles{data: memory[carried:], numTiles: tiles, paddedChannels: c, channelsPerBlock: 16, isTileMajor: true}
 		tg.gyTiles = transformedTiles{data: tg.xTiles.data[c/16*tiles*tileMajorStrideFloats:], numTiles: tiles, paddedChannels: o, channelsPerBlock: 16, isTileMajor: true}
-		tg.carriedSums, tg.isLast, tg.transformPartition = memory[:carried], len(rest) == 0, split.Partition{N: tiles, Parts: min(tiles, max(p.Threads(), tiles*c/2048))}
-		p.Run(2*tg.transformPartition.Parts, (*shortBatchTransformJob)(g))
-		p.Run(g.inSquarePartition.Parts*g.outSquarePartition.Parts, (*shortBatchGradientJob)(g))
+		tg.carriedSums, tg.isLast, tg.transformPartition = memory[:carried], len(rest) == 0, split.Partition{NumItems: tiles, NumParts: min(tiles, max(p.Threads(), tiles*c/2048))}
+		p.Run(2*tg.transformPartition.NumParts, (*shortBatchTransformJob)(g))
+		p.Run(g.inSquarePartition.NumParts*g.outSquarePartition.NumParts, (*shortBatchGradientJob)(g))
 	}
 	*tg = tileGroup{}
 }
@@ -111,7 +111,7 @@ func (g *weightGradient) runShortBatches() {
 // shortBatchTaskFloats returns how much scratch memory each task needs if the
 // weight gradient uses the fused kernel for short micro-batches.
 func (g *weightGradient) shortBatchTaskFloats() int {
-	return max(tileScratchFloats, shortBatchScratchFloats+g.inSquarePartition.Longest()*g.outSquarePartition.Longest()*g.squareTreeStackFloats())
+	return max(tileScratchFloats, shortBatchScratchFloats+g.inSquarePartition.MaxPartLength()*g.outSquarePartition.MaxPartLength()*g.squareTreeStackFloats())
 }
 
 // A shortBatchTransformJob transforms the tiles of x and gy like a
@@ -124,13 +124,13 @@ func (j *shortBatchTransformJob) Do(th *threads.Thread, task int) {
 	(*transformTilesJob)(j).Do(th, task)
 	g, to := (*weightGradient)(j), &j.currentGroup.gyTiles
 	var blank [16]float32
-	if task < g.currentGroup.transformPartition.Parts {
+	if task < g.currentGroup.transformPartition.NumParts {
 		to = &j.currentGroup.xTiles
 		for i := range blank {
 			blank[i] = float32(math.Copysign(0, -1))
 		}
 	}
-	first, n := g.currentGroup.transformPartition.Part(task % g.currentGroup.transformPartition.Parts)
+	first, n := g.currentGroup.transformPartition.Part(task % g.currentGroup.transformPartition.NumParts)
 	for point := range pointsPerTile {
 		_, run, period := g.neededTileRuns(point, to.numTiles)
 		for tile := first; tile < first+n && run < period; tile++ {
@@ -148,11 +148,11 @@ type shortBatchGradientJob weightGradient
 
 func (j *shortBatchGradientJob) Do(th *threads.Thread, task int) {
 	g, tg, s, space := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).shortBatchArgs, th.Space((*weightGradient)(j).shortBatchTaskFloats())
-	row, rows := g.inSquarePartition.Part(task / g.outSquarePartition.Parts)
-	column, columns := g.outSquarePartition.Part(task % g.outSquarePartition.Parts)
+	row, rows := g.inSquarePartition.Part(task / g.outSquarePartition.NumParts)
+	column, columns := g.outSquarePartition.Part(task % g.outSquarePartition.NumParts)
 	taps, stacks, kernel := g.shape.KH*g.shape.KW, space[shortBatchScratchFloats:], loops.Active().short[g.shape.KH]
 	if len(tg.carriedSums) > 0 {
-		stacks = tg.carriedSums[(row*g.outSquarePartition.N+column*rows)*g.squareTreeStackFloats():]
+		stacks = tg.carriedSums[(row*g.outSquarePartition.NumItems+column*rows)*g.squareTreeStackFloats():]
 	}
 	// The kernel call for each square of 16×16 weights prefetches an equal
 	// share of the next micro-batch's transformed tiles.
@@ -169,7 +169,7 @@ func (j *shortBatchGradientJob) Do(th *threads.Thread, task int) {
 		}
 		for c := range columns {
 			for r := range rows {
-				stack := tensor.Plane(stacks, c*rows+r, g.squareTreeStackFloats())
+				stack := tensor.NthSlice(stacks, c*rows+r, g.squareTreeStackFloats())
 				s.v = unsafe.Pointer(&tg.xTiles.data[((row+r)*tg.xTiles.numTiles+tile)*tileMajorStrideFloats])
 				s.d = unsafe.Pointer(&tg.gyTiles.data[((column+c)*tg.gyTiles.numTiles+tile)*tileMajorStrideFloats])
 				s.vAhead, s.dAhead = uintptr(s.v)+vNext+uintptr(c)*vShare, uintptr(s.d)+dNext+uintptr(r)*dShare

@@ -19,7 +19,7 @@ import (
 // and each micro-batch must have enough K blocks to keep all threads busy.
 func (g *weightGradient) shouldUseSplitK(threads int) bool {
 	kBlocks := len(g.kBlocks) / g.numMicroBatches()
-	return 3*g.shape.C*g.shape.O <= (g.shape.C+g.shape.O)*g.longestKBlockTiles && split.Balanced(kBlocks, threads)
+	return 3*g.shape.C*g.shape.O <= (g.shape.C+g.shape.O)*g.longestKBlockTiles && split.IsLoadBalanced(kBlocks, threads)
 }
 
 func (g *weightGradient) runSplitK() {
@@ -32,10 +32,10 @@ func (g *weightGradient) runSplitK() {
 	for rest := g.kBlocks; len(rest) > 0; {
 		for run, rest = splitOffMicroBatch(rest); len(run) > 0; {
 			tg.kBlocks, run = run[:min(maxKBlocks, len(run))], run[min(maxKBlocks, len(run)):]
-			tg.workPartition = split.Partition{N: len(tg.kBlocks), Parts: min(len(tg.kBlocks), 2*p.Threads())}
-			p.Run(tg.workPartition.Parts, (*splitKJob)(g))
-			tg.workPartition = split.Partition{N: pointsPerTile * g.numWeightBlocks(), Parts: min(pointsPerTile*g.numWeightBlocks(), p.Threads())}
-			p.Run(tg.workPartition.Parts, (*reduceKBlocksJob)(g))
+			tg.workPartition = split.Partition{NumItems: len(tg.kBlocks), NumParts: min(len(tg.kBlocks), 2*p.Threads())}
+			p.Run(tg.workPartition.NumParts, (*splitKJob)(g))
+			tg.workPartition = split.Partition{NumItems: pointsPerTile * g.numWeightBlocks(), NumParts: min(pointsPerTile*g.numWeightBlocks(), p.Threads())}
+			p.Run(tg.workPartition.NumParts, (*reduceKBlocksJob)(g))
 		}
 		tg.isLast = len(rest) == 0
 		p.Run(g.numWeightBlocks(), (*finishMicroBatchJob)(g))
@@ -54,7 +54,7 @@ func (j *splitKJob) Do(th *threads.Thread, task int) {
 	for i := first; i < first+n; i++ {
 		alone := g.currentGroup.kBlocks[i]
 		alone.startsMicroBatch = true
-		g.transformAndAccumulate(th, alone, g.currentGroup.kBlocks[i+1:first+n], tensor.Plane(g.partialSums, i, g.allPointSumFloats()))
+		g.transformAndAccumulate(th, alone, g.currentGroup.kBlocks[i+1:first+n], tensor.NthSlice(g.partialSums, i, g.allPointSumFloats()))
 	}
 	threadStates.Of(th).tile = gemm.Tile{}
 }
@@ -66,7 +66,7 @@ type reduceKBlocksJob weightGradient
 
 func (j *reduceKBlocksJob) Do(th *threads.Thread, task int) {
 	g, tg, size := (*weightGradient)(j), &j.currentGroup, (*weightGradient)(j).sumMatrixFloats()
-	for unit := tg.workPartition.From(task); unit < tg.workPartition.From(task+1); unit++ {
+	for unit := tg.workPartition.PartStart(task); unit < tg.workPartition.PartStart(task+1); unit++ {
 		total := tg.carriedSums[unit/pointsPerTile*g.blockAccumulatorFloats()+unit%pointsPerTile*size:][:size]
 		for i, kb := range tg.kBlocks {
 			if sums := g.partialSums[i*g.allPointSumFloats()+unit*size:][:size]; kb.startsMicroBatch {

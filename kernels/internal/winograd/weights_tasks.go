@@ -50,7 +50,7 @@ func (g *weightGradient) numWeightBlocks() int {
 // and numerous enough to keep the threads busy to the end.
 func (g *weightGradient) shouldRunPerMicroBatch(threads int) bool {
 	n := g.numMicroBatches()
-	return split.Balanced(n, threads) && countTiles(g.kBlocks)/n >= g.MinTilesPerMicroBatchTask
+	return split.IsLoadBalanced(n, threads) && countTiles(g.kBlocks)/n >= g.MinTilesPerMicroBatchTask
 }
 
 // numMicroBatches returns the number of non-empty micro-batches in the current
@@ -61,7 +61,7 @@ func (g *weightGradient) numMicroBatches() int { return len(g.firstKBlockByMicro
 // transformed tiles of one K block and the gradient sums of all weights.
 func (g *weightGradient) microBatchScratchFloats() int {
 	n := g.longestKBlockTiles
-	return tileScratchFloats + transformedTilesFloats(n, g.shape.C, g.inChannelsPerBlock()) + transformedTilesFloats(n, g.gemm.Cols, g.gemm.Cols) + g.allPointSumFloats()
+	return tileScratchFloats + transformedTilesFloats(n, g.shape.C, g.inChannelsPerBlock()) + transformedTilesFloats(n, g.gemm.TileWidth, g.gemm.TileWidth) + g.allPointSumFloats()
 }
 
 func (g *weightGradient) runPerMicroBatch() {
@@ -85,7 +85,7 @@ func (j *microBatchJob) Do(th *threads.Thread, task int) {
 		g.transformAndAccumulate(th, kb, kBlocks[i+1:], sums)
 	}
 	threadStates.Of(th).tile = gemm.Tile{}
-	for o := 0; o < g.shape.O; o += g.gemm.Cols {
+	for o := 0; o < g.shape.O; o += g.gemm.TileWidth {
 		for c := 0; c < g.shape.C; c += g.inChannelsPerBlock() {
 			s := g.newBlockSums(c, o, sums)
 			s.treeStack, s.transformScratch = g.microBatchGradient(&s, task), scratch[:transformScratchFloats]
@@ -103,9 +103,9 @@ func (g *weightGradient) transformAndAccumulate(th *threads.Thread, kb tileKBloc
 	v, rest := allocTransformedTiles(rest[tileScratchFloats:], kb.numTiles, g.shape.C, g.inChannelsPerBlock())
 	g.x.transformTiles(ts, scratch, tiles, &v)
 	g.quantiseTiles(th, &v, []tileKBlock{kb})
-	for o := 0; o < g.shape.O; o += g.gemm.Cols {
-		gy := g.gy.channelWindow(o, g.gemm.Cols)
-		d, _ := allocTransformedTiles(rest, kb.numTiles, gy.channels, tensor.Round16(gy.channels))
+	for o := 0; o < g.shape.O; o += g.gemm.TileWidth {
+		gy := g.gy.channelWindow(o, g.gemm.TileWidth)
+		d, _ := allocTransformedTiles(rest, kb.numTiles, gy.channels, tensor.RoundUp16(gy.channels))
 		gy.transformTiles(ts, scratch, tiles, &d)
 		g.quantiseTiles(th, &d, []tileKBlock{kb})
 		if g.tilesStayCached {
@@ -122,15 +122,15 @@ func (g *weightGradient) transformAndAccumulate(th *threads.Thread, kb tileKBloc
 // thread transforms next. These are the next panel of gy in the same K block
 // or, after the last panel, x and gy of the following K block.
 func (g *weightGradient) prefetchNextTiles(t *gemm.Tile, kb tileKBlock, following []tileKBlock, firstOutput int) {
-	iterations := pointsPerTile * g.gemmRowTiling(g.shape.C, min(g.gemm.Cols, tensor.Round16(g.shape.O-firstOutput))).Parts * g.gemm.Iterations(g.gemm.Depth(kb.numTiles))
-	if firstOutput += g.gemm.Cols; firstOutput >= g.shape.O {
+	iterations := pointsPerTile * g.gemmRowTiling(g.shape.C, min(g.gemm.TileWidth, tensor.RoundUp16(g.shape.O-firstOutput))).NumTiles * g.gemm.PrefetchIterations(g.gemm.NumKSteps(kb.numTiles))
+	if firstOutput += g.gemm.TileWidth; firstOutput >= g.shape.O {
 		if len(following) == 0 {
 			return
 		}
 		firstOutput, kb = 0, following[0]
 		g.x.prefetch(&t.Fetch[1], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
 	}
-	gy := g.gy.channelWindow(firstOutput, g.gemm.Cols)
+	gy := g.gy.channelWindow(firstOutput, g.gemm.TileWidth)
 	gy.prefetch(&t.Fetch[0], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
 }
 
@@ -142,7 +142,7 @@ func (g *weightGradient) newBlockSums(firstInChannel, firstOutput int, sums []fl
 	size := g.pointSumFloats()
 	s := weightBlockSums{
 		firstInChannel: firstInChannel, numInChannels: min(g.inChannelsPerBlock(), g.shape.C-firstInChannel),
-		firstOutput: firstOutput, panelWidth: min(g.gemm.Cols, tensor.Round16(g.shape.O-firstOutput)),
+		firstOutput: firstOutput, panelWidth: min(g.gemm.TileWidth, tensor.RoundUp16(g.shape.O-firstOutput)),
 	}
 	if sums != nil {
 		s.pointSums = sums[g.weightBlockIndex(&s)*size:][:size]
@@ -151,7 +151,7 @@ func (g *weightGradient) newBlockSums(firstInChannel, firstOutput int, sums []fl
 }
 
 func (g *weightGradient) weightBlockIndex(s *weightBlockSums) int {
-	return s.firstInChannel/g.inChannelsPerBlock()*g.numPanels() + s.firstOutput/g.gemm.Cols
+	return s.firstInChannel/g.inChannelsPerBlock()*g.numPanels() + s.firstOutput/g.gemm.TileWidth
 }
 
 // microBatchGradient returns the buffer for the gradient of the weight block s
@@ -168,7 +168,7 @@ type reduceMicroBatchesJob weightGradient
 
 func (j *reduceMicroBatchesJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
-	s := g.newBlockSums(task/g.numPanels()*g.inChannelsPerBlock(), task%g.numPanels()*g.gemm.Cols, nil)
+	s := g.newBlockSums(task/g.numPanels()*g.inChannelsPerBlock(), task%g.numPanels()*g.gemm.TileWidth, nil)
 	// Each entry of the summation tree's stack accumulates in place, in the
 	// buffer of the first micro-batch of its subtree.
 	var stack [bits.UintSize][]float32
@@ -198,8 +198,8 @@ const transformCostInProducts = 32
 // along the input channels and the panels of output channels. It chooses the
 // division with the lowest estimated time.
 func (g *weightGradient) partitionWeights(threads int) {
-	g.inChannelPartition, g.panelPartition = split.Grid(threads, tensor.Round16(g.shape.C)/16, g.numPanels(), func(groups, panels int) int {
-		return weightPartCost(16*groups, g.gemm.Cols*panels)
+	g.inChannelPartition, g.panelPartition = split.CheapestThreadGrid(threads, tensor.RoundUp16(g.shape.C)/16, g.numPanels(), func(groups, panels int) int {
+		return weightPartCost(16*groups, g.gemm.TileWidth*panels)
 	})
 }
 
@@ -220,7 +220,7 @@ func (g *weightGradient) measurePartMemory() {
 		group, rest = splitOffTileGroup(rest, g.maxTilesPerPartGroup())
 		g.maxGroupTiles = max(g.maxGroupTiles, countTiles(group))
 		if len(rest) > 0 {
-			g.carriedChannelBlocks = (16*g.inChannelPartition.Longest() + g.inChannelsPerBlock() - 1) / g.inChannelsPerBlock()
+			g.carriedChannelBlocks = (16*g.inChannelPartition.MaxPartLength() + g.inChannelsPerBlock() - 1) / g.inChannelsPerBlock()
 		}
 		if !group[len(group)-1].endsMicroBatch {
 			g.carriedPointSumFloats = g.pointSumFloats()
@@ -242,9 +242,9 @@ func (g *weightGradient) carriedFloatsPerBlock() int {
 // partMemoryFloats returns how much of the pool's shared memory one task of
 // runPerWeightPart needs, for its carried sums and its transformed tiles.
 func (g *weightGradient) partMemoryFloats() int {
-	panels := g.panelPartition.Longest()
+	panels := g.panelPartition.MaxPartLength()
 	return g.carriedChannelBlocks*panels*g.carriedFloatsPerBlock() +
-		transformedTilesFloats(g.maxGroupTiles, panels*g.gemm.Cols, g.gemm.Cols) +
+		transformedTilesFloats(g.maxGroupTiles, panels*g.gemm.TileWidth, g.gemm.TileWidth) +
 		transformedTilesFloats(g.maxMicroBatchRunTiles, g.inChannelsPerBlock(), g.inChannelsPerBlock())
 }
 
@@ -256,7 +256,7 @@ func (g *weightGradient) partScratchFloats() int {
 
 func (g *weightGradient) runPerWeightPart() {
 	g.measurePartMemory()
-	parts := g.inChannelPartition.Parts * g.panelPartition.Parts
+	parts := g.inChannelPartition.NumParts * g.panelPartition.NumParts
 	g.partMemory = g.pool.Shared(parts * g.partMemoryFloats())
 	g.pool.Reserve(g.partScratchFloats())
 	g.pool.Run(parts, (*weightPartsJob)(g))
@@ -266,7 +266,7 @@ func (g *weightGradient) runPerWeightPart() {
 // runPerWeightPart should transform in one tile group, so that its transformed
 // gy stays within MaxTransformedGyFloats.
 func (g *weightGradient) maxTilesPerPartGroup() int {
-	return g.MaxTransformedGyFloats / (pointsPerTile * g.gemm.Cols * g.panelPartition.Longest())
+	return g.MaxTransformedGyFloats / (pointsPerTile * g.gemm.TileWidth * g.panelPartition.MaxPartLength())
 }
 
 // splitOffTileGroup splits the K blocks of one tile group, with at most about
@@ -312,16 +312,16 @@ type weightPartsJob weightGradient
 
 func (j *weightPartsJob) Do(th *threads.Thread, task int) {
 	g := (*weightGradient)(j)
-	row, panel := task/g.panelPartition.Parts, task%g.panelPartition.Parts
+	row, panel := task/g.panelPartition.NumParts, task%g.panelPartition.NumParts
 	p := weightPart{
 		gradient: g, thread: th, threadState: threadStates.Of(th),
-		firstInChannel: 16 * g.inChannelPartition.From(row), endInChannel: min(16*g.inChannelPartition.From(row+1), g.shape.C),
-		firstOutput: g.gemm.Cols * g.panelPartition.From(panel), endOutput: min(g.gemm.Cols*g.panelPartition.From(panel+1), g.shape.O),
+		firstInChannel: 16 * g.inChannelPartition.PartStart(row), endInChannel: min(16*g.inChannelPartition.PartStart(row+1), g.shape.C),
+		firstOutput: g.gemm.TileWidth * g.panelPartition.PartStart(panel), endOutput: min(g.gemm.TileWidth*g.panelPartition.PartStart(panel+1), g.shape.O),
 	}
 	scratch, memory := th.Space(g.partScratchFloats()), g.partMemory[task*g.partMemoryFloats():][:g.partMemoryFloats()]
 	p.scratch, scratch = scratch[:tileScratchFloats], scratch[tileScratchFloats:]
 	p.pointSums, p.tapScratch = scratch[:g.pointSumFloats()], scratch[g.pointSumFloats():]
-	carried := g.carriedChannelBlocks * g.panelPartition.Longest() * g.carriedFloatsPerBlock()
+	carried := g.carriedChannelBlocks * g.panelPartition.MaxPartLength() * g.carriedFloatsPerBlock()
 	p.carriedSums, p.tileMemory = memory[:carried], memory[carried:]
 	for rest := g.kBlocks; len(rest) > 0; {
 		var group []tileKBlock
@@ -361,7 +361,7 @@ type weightPart struct {
 func (p *weightPart) accumulateTileGroup(group []tileKBlock, isLastGroup bool) {
 	g, first := p.gradient, group[0].firstTile
 	gy := g.gy.channelWindow(p.firstOutput, p.endOutput-p.firstOutput)
-	d, rest := allocTransformedTiles(p.tileMemory, countTiles(group), gy.channels, g.gemm.Cols)
+	d, rest := allocTransformedTiles(p.tileMemory, countTiles(group), gy.channels, g.gemm.TileWidth)
 	gy.transformTiles(p.threadState, p.scratch, g.x.grid.iterateTiles(first, countTiles(group)), &d)
 	g.quantiseTiles(p.thread, &d, group)
 	for c := p.firstInChannel; c < p.endInChannel; c += g.inChannelsPerBlock() {
@@ -370,10 +370,10 @@ func (p *weightPart) accumulateTileGroup(group []tileKBlock, isLastGroup bool) {
 		for runs := group; len(runs) > 0; {
 			run, runs = splitOffMicroBatch(runs)
 			begin, tiles := run[0].firstTile, countTiles(run)
-			v, _ := allocTransformedTiles(rest, tiles, x.channels, tensor.Round16(x.channels))
+			v, _ := allocTransformedTiles(rest, tiles, x.channels, tensor.RoundUp16(x.channels))
 			x.transformTiles(p.threadState, p.scratch, g.x.grid.iterateTiles(begin, tiles), &v)
 			g.quantiseTiles(p.thread, &v, run)
-			for o := p.firstOutput; o < p.endOutput; o += g.gemm.Cols {
+			for o := p.firstOutput; o < p.endOutput; o += g.gemm.TileWidth {
 				s, b := p.blockSums(c, x.channels, o), d.channelBlock(o-p.firstOutput)
 				b.data = b.data[(begin-first)*b.tileStride:]
 				g.accumulatePoints(&p.threadState.tile, &s, v.channelBlock(0), b, begin, run, 0, pointsPerTile)
@@ -388,13 +388,13 @@ func (p *weightPart) accumulateTileGroup(group []tileKBlock, isLastGroup bool) {
 // firstOutput.
 func (p *weightPart) blockSums(firstInChannel, numInChannels, firstOutput int) weightBlockSums {
 	g := p.gradient
-	i := (firstOutput - p.firstOutput) / g.gemm.Cols
+	i := (firstOutput - p.firstOutput) / g.gemm.TileWidth
 	if g.carriedChannelBlocks > 1 {
-		i += (firstInChannel - p.firstInChannel) / g.inChannelsPerBlock() * g.panelPartition.Longest()
+		i += (firstInChannel - p.firstInChannel) / g.inChannelsPerBlock() * g.panelPartition.MaxPartLength()
 	}
 	carried := p.carriedSums[i*g.carriedFloatsPerBlock():][:g.carriedFloatsPerBlock()]
 	s := weightBlockSums{
-		firstInChannel: firstInChannel, numInChannels: numInChannels, firstOutput: firstOutput, panelWidth: min(g.gemm.Cols, tensor.Round16(g.shape.O-firstOutput)),
+		firstInChannel: firstInChannel, numInChannels: numInChannels, firstOutput: firstOutput, panelWidth: min(g.gemm.TileWidth, tensor.RoundUp16(g.shape.O-firstOutput)),
 		pointSums: p.pointSums, treeStack: carried[g.carriedPointSumFloats:], tapScratch: p.tapScratch, transformScratch: p.scratch[:transformScratchFloats],
 	}
 	if g.carriedPointSumFloats > 0 {

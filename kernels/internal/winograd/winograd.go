@@ -89,7 +89,7 @@ type isaKernels struct {
 	// 16×16 matrix B. It uses only the fields A, B, C, K and Fetch, and makes
 	// two prefetch iterations for every 6 or 8 rows. squareColumns is a
 	// micro-kernel for column-major A with a tile of 16 rows.
-	squareRows, squareColumns gemm.Micro
+	squareRows, squareColumns gemm.MicroKernel
 	// short holds the fused weight gradient kernels for micro-batches with few
 	// tiles, indexed by the convolution's kernel size (3 or 5). Missing kernels
 	// are nil. shortIterations is how many prefetch iterations such a kernel
@@ -161,7 +161,7 @@ func New(s tensor.Conv, mixedPrecision bool) *Plan {
 		out:                   imagePatches{channels: s.C, imageH: s.H, imageW: s.W},
 		inChannelWeightStride: k * k * s.C, outChannelWeightStride: k * k, flipsKernel: true,
 	}
-	integers := mixedPrecision && integer.Pays(s.C, s.C, s.O) && s.O <= integer.MaxDepth
+	integers := mixedPrecision && integer.ShouldQuantise(s.C, s.C, s.O) && s.O <= integer.MaxVectorLength
 	w.ForwardPass.planLayout(integers)
 	w.BackwardDataPass.planLayout(integers)
 	w.WeightGradient = newWeightGradient(s, integers && w.ForwardPass.grid.tilesPerImage() >= minQuantisedTiles)
@@ -175,10 +175,10 @@ func (w *Plan) Name() string {
 	return "Winograd F(4×4,3×3)"
 }
 
-// Integers reports which of the three passes quantise their GEMM operands to
+// QuantisedPasses reports which of the three passes quantise their GEMM operands to
 // 16-bit integers.
-func (w *Plan) Integers() (forward, backwardData, backwardWeights bool) {
-	return w.ForwardPass.Gemm.Integer, w.BackwardDataPass.Gemm.Integer, w.WeightGradient.gemm.Integer
+func (w *Plan) QuantisedPasses() (forward, backwardData, backwardWeights bool) {
+	return w.ForwardPass.Gemm.IsInt16, w.BackwardDataPass.Gemm.IsInt16, w.WeightGradient.gemm.IsInt16
 }
 
 func (w *Plan) Pack(p *threads.Pool, weights []float32, backward bool) {
@@ -197,26 +197,26 @@ func (w *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts 
 		w.WeightGradient.run(p, x.Maps, gy.Maps, cuts, gw, gb)
 	}
 	if gx.V != nil {
-		w.BackwardDataPass.run(p, examples, gy.Maps, tensor.Epilogue{Add: accumulate, Low: tensor.NoLow}, gx.Maps)
+		w.BackwardDataPass.run(p, examples, gy.Maps, tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}, gx.Maps)
 	}
 }
 
-func (*Plan) Strips() bool                 { return false }
-func (*Plan) Fuses(e tensor.Epilogue) bool { return e.High == 0 }
-func (w *Plan) Compact()                   { w.ForwardPass.optimiseForSmallBatches() }
+func (*Plan) SupportsStripFusion() bool              { return false }
+func (*Plan) CanFuseEpilogue(e tensor.Epilogue) bool { return e.ClampMax == 0 }
+func (w *Plan) PrepareForInference()                 { w.ForwardPass.optimiseForSmallBatches() }
 
-func (w *Plan) Share(from any) {
+func (w *Plan) ShareWeights(from any) {
 	forward, packed := &w.ForwardPass, &from.(*Plan).ForwardPass
 	forward.Gemm, forward.TransformsWeightsOnTheFly, forward.MaxTilesPerBlock, forward.packedWeights = packed.Gemm, packed.TransformsWeightsOnTheFly, packed.MaxTilesPerBlock, packed.packedWeights
 	w.BackwardDataPass.packedWeights = from.(*Plan).BackwardDataPass.packedWeights
 }
 
-func (w *Plan) Multiplications() (forward, backwardData, backwardWeights int) {
+func (w *Plan) MultiplyAddsPerExample() (forward, backwardData, backwardWeights int) {
 	pairs := w.shape.C * w.shape.O
 	return pairs * w.ForwardPass.grid.neededPointsPerImage(), pairs * w.BackwardDataPass.grid.neededPointsPerImage(), pairs * w.ForwardPass.grid.tilesPerImage() * pointsPerTile
 }
 
-func (w *Plan) Bytes([]int) int {
+func (w *Plan) MemoryBytes([]int) int {
 	return w.ForwardPass.packedWeightBytes() + w.BackwardDataPass.packedWeightBytes()
 }
 

@@ -1,5 +1,5 @@
-// Package kerneltest has the test helpers that package kernels and its internal packages share. EachImpl
-// runs a test with each instruction set, Noise generates test data, and kerneltest.SameBits compares
+// Package kerneltest has the test helpers that package kernels and its internal packages share. EachISA
+// runs a test with each instruction set, Noise generates test data, and kerneltest.AssertSameBits compares
 // results exactly.
 package kerneltest
 
@@ -19,10 +19,10 @@ func NewPool(t testing.TB, n int) *threads.Pool {
 	return p
 }
 
-// EachImpl runs f with each instruction set, including the generic Go one. It reports the instruction
+// EachISA runs f with each instruction set, including the generic Go one. It reports the instruction
 // sets that this CPU lacks as skipped.
-func EachImpl(t *testing.T, f func(t *testing.T)) {
-	EachAssembly(t, f)
+func EachISA(t *testing.T, f func(t *testing.T)) {
+	EachAssemblyISA(t, f)
 	if !skip.Bochs.On() { // under the Bochs emulator, the much faster AVX2 serves as the reference
 		withImpl(t, isa.Generic.String(), f)
 	}
@@ -31,9 +31,9 @@ func EachImpl(t *testing.T, f func(t *testing.T)) {
 // AssemblyISANames lists the instruction sets of all architectures that have assembly kernels.
 var AssemblyISANames = []string{"avx512", "avx2", "neon"}
 
-// EachAssembly runs f with each instruction set that has assembly kernels. It omits the generic Go
+// EachAssemblyISA runs f with each instruction set that has assembly kernels. It omits the generic Go
 // kernels.
-func EachAssembly(t *testing.T, f func(t *testing.T)) {
+func EachAssemblyISA(t *testing.T, f func(t *testing.T)) {
 	for _, name := range AssemblyISANames {
 		withImpl(t, name, f)
 	}
@@ -63,9 +63,9 @@ func (z *Noise) Floats(n int) []float32 {
 	return v
 }
 
-// Sparse returns n pseudo-random multiples of ½ in [−1, 1]. They include many ties, and many zeros of
+// FloatsWithTiesAndZeros returns n pseudo-random multiples of ½ in [−1, 1]. They include many ties, and many zeros of
 // both signs.
-func (z *Noise) Sparse(n int) []float32 {
+func (z *Noise) FloatsWithTiesAndZeros(n int) []float32 {
 	v := z.Floats(n)
 	for i := range v {
 		v[i] = float32(math.Round(float64(v[i]*2))) / 2
@@ -73,8 +73,8 @@ func (z *Noise) Sparse(n int) []float32 {
 	return v
 }
 
-// SameBits fails the test unless got and want are bit-identical.
-func SameBits(t *testing.T, name string, got, want []float32) {
+// AssertSameBits fails the test unless got and want are bit-identical.
+func AssertSameBits(t *testing.T, name string, got, want []float32) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("%s: %d elements, want %d", name, len(got), len(want))
@@ -87,8 +87,8 @@ func SameBits(t *testing.T, name string, got, want []float32) {
 	}
 }
 
-// Stale returns n NaNs. As an output buffer, it reveals any element that an operation fails to overwrite.
-func Stale(n int) []float32 {
+// NaNBuffer returns n NaNs. As an output buffer, it reveals any element that an operation fails to overwrite.
+func NaNBuffer(n int) []float32 {
 	v := make([]float32, n)
 	for i := range v {
 		v[i] = float32(math.NaN())
@@ -113,9 +113,9 @@ func ThreadCounts() []int {
 	return []int{1, 2, 3}
 }
 
-// CutsFrom returns pseudo-random boundaries that divide n examples among 1, 2, 4 or 8 micro-batches. Some
+// RandomMicroBatchCuts returns pseudo-random boundaries that divide n examples among 1, 2, 4 or 8 micro-batches. Some
 // micro-batches may be empty.
-func CutsFrom(n int, seed uint32) []int {
+func RandomMicroBatchCuts(n int, seed uint32) []int {
 	z := Noise(seed)
 	m := 1 << (seed % 4)
 	cuts := make([]int, m+1)
