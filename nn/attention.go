@@ -65,6 +65,9 @@ func (l dotProductAttention) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &attentionOp{in, kernels.NewAttention(in.numPixels(), l.attention.Heads, in.C/l.attention.Heads)}, nil
 }
 
+// attentionOp is the operator of multi-head scaled dot-product attention. Each
+// input token holds its query, key and value, so the output has a third of the
+// input's channels.
 type attentionOp struct {
 	shape Shape
 	plan  *kernels.Attention

@@ -25,6 +25,8 @@ func (l ChannelShuffle) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &channelShuffleOp{in, l.Groups}, checkGroups(in, l.Groups)
 }
 
+// channelShuffleOp is the operator that interleaves groups of channels, as in
+// ShuffleNet. Its backward pass is the inverse shuffle.
 type channelShuffleOp struct {
 	shape  Shape
 	groups int

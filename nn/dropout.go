@@ -57,6 +57,9 @@ func (l Dropout) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return d, nil
 }
 
+// dropoutOp is the operator of element-wise dropout. It draws each example's
+// mask from that example's own random stream, so the mask does not depend on
+// threads or workers.
 type dropoutOp struct {
 	shape Shape
 	rate  float32

@@ -13,6 +13,8 @@ var flattenSchema = newLayerSchema(Flatten{}, Shape{2, 3, 4}, "Flattens each exa
 
 func (Flatten) buildOp(_ *opBuilder, in Shape) (operator, error) { return flattenOp{in}, nil }
 
+// flattenOp is the operator that turns NHWC feature maps into one vector per
+// example, in PyTorch's channel-major order.
 type flattenOp struct{ inShape Shape }
 
 func (f flattenOp) outShape() Shape { return Shape{f.inShape.Len(), 1, 1} }

@@ -54,6 +54,8 @@ func (l Gate) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return g, nil
 }
 
+// gateOp is the operator that multiplies its input, or a shortcut branch's
+// output, by multipliers that another branch computes from the same input.
 type gateOp struct {
 	// gateBranch computes the gate's multipliers, and shortcut computes the
 	// values that they multiply. shortcut is nil if the gate multiplies its

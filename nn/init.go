@@ -21,6 +21,8 @@ type Init struct {
 	bias      float64
 }
 
+// initScheme names a rule for drawing a layer's initial weights, such as Xavier
+// or He initialisation.
 type initScheme int
 
 const (
@@ -172,6 +174,8 @@ func (ini initializer) scaleAt(i int) float64 {
 	return ini.scale
 }
 
+// distribution says how the initial values of one parameter tensor are
+// generated, once a scheme has fixed their scale.
 type distribution int
 
 const (

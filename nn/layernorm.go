@@ -35,6 +35,8 @@ func (l LayerNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}, nil
 }
 
+// layerNormOp is the operator that normalises each pixel or token over its
+// channels, and then applies a learned scale and shift.
 type layerNormOp struct {
 	shape        Shape
 	plan         *kernels.LayerNormalisation

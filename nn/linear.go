@@ -46,6 +46,8 @@ func (l Linear) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return op, nil
 }
 
+// linearOp is the operator of a fully connected layer. Its kernel plan holds
+// the weights packed for GEMM.
 type linearOp struct {
 	geometry      kernels.Linear
 	plan          *kernels.FullyConnected

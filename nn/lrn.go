@@ -33,6 +33,8 @@ func (l LRN) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &lrnOp{shape: in, settings: n}, n.Check()
 }
 
+// lrnOp is the operator of AlexNet's local response normalisation across
+// neighbouring channels. It has no parameters.
 type lrnOp struct {
 	shape    Shape
 	settings kernels.LRN

@@ -21,6 +21,8 @@ func (l Offset) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &offsetOp{channelAffineOp: newChannelAffineOp(in, 1, kernels.FusedActivation{}), value: l.Value}, nil
 }
 
+// offsetOp is the operator that adds one constant to all values. It reuses the
+// kernel for per-channel affine transforms.
 type offsetOp struct {
 	*channelAffineOp
 	value float32

@@ -82,6 +82,8 @@ func (l Pad) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &padOp{s, kernels.NewPadding(s)}, nil
 }
 
+// padOp is the operator of a standalone padding layer, which adds a border to
+// each feature map.
 type padOp struct {
 	geometry kernels.Pad2D
 	plan     *kernels.Padding

@@ -101,6 +101,8 @@ func poolKernelAndStride(s kernels.Pool2D) (kernel, stride Sides) {
 	return Sides{s.KH, s.KW}, Sides{s.StrideH, s.StrideW}
 }
 
+// maxPoolOp is the operator of max pooling. It records where each window's
+// maximum lies, so that the backward pass can route the gradient there.
 type maxPoolOp struct {
 	geometry      kernels.Pool2D
 	argmaxIndices []uint8
@@ -208,6 +210,8 @@ func globalPoolGeometry(in Shape) kernels.Pool2D {
 	return kernels.Pool2D{C: in.C, H: in.H, W: in.W, KH: in.H, KW: in.W, StrideH: 1, StrideW: 1}
 }
 
+// avgPoolOp is the operator of average pooling. It keeps no state between the
+// forward and the backward pass.
 type avgPoolOp struct{ geometry kernels.Pool2D }
 
 func (a *avgPoolOp) outShape() Shape {

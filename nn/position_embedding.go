@@ -45,6 +45,9 @@ func (l PositionEmbedding) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}, nil
 }
 
+// positionEmbeddingOp is the operator that turns a grid of patches into a
+// vision transformer's tokens: it prepends the class token and adds the learned
+// position embeddings.
 type positionEmbeddingOp struct {
 	patchGrid                      Shape
 	plan                           *kernels.Positions

@@ -47,6 +47,8 @@ func (l RBF) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return r, nil
 }
 
+// rbfOp is the operator of LeNet-5's output layer of radial basis functions,
+// which compares its input with one centre for each class.
 type rbfOp struct {
 	geometry     kernels.RBF
 	fixedCentres []float32

@@ -38,6 +38,8 @@ func (l Slice) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &channelSliceOp{in, l.Start, end - l.Start}, nil
 }
 
+// channelSliceOp is the operator that copies a contiguous range of its input's
+// channels to its output.
 type channelSliceOp struct {
 	inShape                   Shape
 	firstChannel, numChannels int

@@ -95,6 +95,9 @@ func newSqueezeExciteOp(in Shape, excitation *opChain) *squeezeExciteOp {
 	return &squeezeExciteOp{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.numPixels()), excitation: excitation}
 }
 
+// squeezeExciteOp is the operator of a squeeze-and-excitation block. It
+// averages each channel over the image, computes a scale from those means with
+// a small network, and multiplies each channel by its scale.
 type squeezeExciteOp struct {
 	epilogue
 	deferredResults

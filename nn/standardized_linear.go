@@ -64,6 +64,8 @@ func inverseStdDev(variance float32) float32 {
 	return float32(1 / math.Sqrt(float64(variance)+defaultEpsilon))
 }
 
+// standardizedLinearOp is the operator of a fully connected layer that first
+// standardises each input feature with a stored mean and variance.
 type standardizedLinearOp struct {
 	linear                *linearOp
 	mean, variance        paramRange

@@ -25,6 +25,8 @@ func (TokenPool) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return &tokenPoolOp{in, patches}, patches.Check()
 }
 
+// tokenPoolOp is the operator that concatenates a vision transformer's class
+// token with the mean of its patch tokens.
 type tokenPoolOp struct {
 	inShape      Shape
 	patchPooling kernels.Pool2D

@@ -25,6 +25,8 @@ func (l Unflatten) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	return unflattenOp{flattenOp{Shape{in.C / pixels, l.Height, l.Width}}}, nil
 }
 
+// unflattenOp is the operator that reshapes each example's vector into feature
+// maps. It runs flattenOp in reverse.
 type unflattenOp struct{ inverse flattenOp }
 
 func (u unflattenOp) outShape() Shape  { return u.inverse.inShape }
