@@ -189,9 +189,9 @@ func (c *callInterceptor) auditCall(ctx context.Context, method string, req, rep
 	case *api.SubmitSweepRequest:
 		submitted, _ := reply.(*api.SweepRecord)
 		about = submitted.GetSweep()
+	case *api.PlaceSetRequest:
 		// Leave out the dataset's location. An allowed location is in the Raft log anyway, and a rejected
 		// location may contain a secret.
-	case *api.PlaceSetRequest:
 		about = digest.Of(req.Manifest).String()
 	case *api.TokensEnable: // the request contains private keys, so it is not logged
 	case proto.Message:

@@ -38,7 +38,7 @@ const (
 	ledgerRowsPerBackupPart = 1024
 )
 
-// operationsService implements the gRPC service api.Operations: backups, and the host report for
+// operationsService implements the gRPC service api.OperationsServer: backups, and the host report for
 // `coordinator doctor`.
 type operationsService struct {
 	api.UnimplementedOperationsServer

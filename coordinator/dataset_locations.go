@@ -22,7 +22,7 @@ import (
 // dataset, but a quorum stores only its manifest. A coordinator reads the shards from that location on
 // demand, and stores only their indexes.
 
-// datasetLocationService implements the gRPC service api.Places. It records and looks up the shared
+// datasetLocationService implements the gRPC service api.PlacesServer. It records and looks up the shared
 // folder or S3 prefix from which a dataset is read in place.
 type datasetLocationService struct {
 	api.UnimplementedPlacesServer

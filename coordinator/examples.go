@@ -20,7 +20,7 @@ import (
 // that has only labels and digests; images have a separate limit in bytes.
 const maxExamplesPerRequest = 1 << 16
 
-// exampleService implements the gRPC service api.Examples. It lets workers fetch individual training
+// exampleService implements the gRPC service api.ExamplesServer. It lets workers fetch individual training
 // examples instead of complete shards.
 type exampleService struct {
 	api.UnimplementedExamplesServer

@@ -25,9 +25,9 @@ import (
 	"convoy/internal/system/disk"
 )
 
-// featureCacheService implements the gRPC service api.Features. Features are the outputs of a network's
-// frozen layers. The service divides their extraction among a job's workers, and caches the results. It
-// is safe for concurrent use.
+// featureCacheService implements the gRPC service api.FeaturesServer. Features are the outputs of a
+// network's frozen layers. The service divides their extraction among a job's workers, and caches the
+// results. It is safe for concurrent use.
 type featureCacheService struct {
 	api.UnimplementedFeaturesServer
 	shards          *shardService

@@ -38,8 +38,9 @@ const (
 	foldResultRetryDelay = time.Second
 )
 
-// crossValidationService implements the gRPC service api.Folds. On the leader, it computes the held-out
-// predictions of each finished cross-validation, one job at a time, in the goroutine of runEvaluations.
+// crossValidationService implements the gRPC service api.FoldsServer. On the leader, it computes the
+// held-out predictions of each finished cross-validation, one job at a time, in the goroutine of
+// runEvaluations.
 //
 // A quorum stores the predictions as a content-addressed blob, and the Raft log records their metrics.
 // The predictions file in the job's folder is a cache of that blob. If the Raft log's version is older

@@ -24,8 +24,8 @@ import (
 // Raft entry deletes. It keeps both messages small when a cluster has very many jobs.
 const maxJobsOrDatasetsPerCall = 1000
 
-// storageService implements the gRPC service api.Storage: disk usage, the deletion of jobs and
-// datasets, and the retention policy.
+// storageService implements the gRPC service api.StorageServer: disk usage, the
+// deletion of jobs and datasets, and the retention policy.
 type storageService struct {
 	api.UnimplementedStorageServer
 	*serviceBase

@@ -17,8 +17,8 @@ import (
 	"convoy/job"
 )
 
-// jobService implements the gRPC services api.Jobs and api.Experiments. leaderForwarder routes the
-// methods in leaderMethods to the Raft leader before they reach this service.
+// jobService implements the gRPC services api.JobsServer and api.ExperimentsServer. leaderForwarder routes
+// the methods in leaderMethods to the Raft leader before they reach this service.
 type jobService struct {
 	api.UnimplementedJobsServer
 	api.UnimplementedExperimentsServer

@@ -22,7 +22,7 @@ import (
 // idle process.
 const keyRefreshInterval = 6 * coalesce.Period
 
-// keyService implements the gRPC service api.Keys, which renews and revokes TLS keys. It also keeps
+// keyService implements the gRPC service api.KeysServer, which renews and revokes TLS keys. It also keeps
 // this coordinator's own key current.
 type keyService struct {
 	api.UnimplementedKeysServer

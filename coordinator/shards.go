@@ -28,9 +28,9 @@ import (
 // left for the other fields.
 const maxShardBytes = maxMessageBytes - 64<<10
 
-// shardService stores and serves the datasets on this coordinator's disk, and fetches missing shards
-// from other coordinators. It implements the gRPC services api.Shards, api.Disks, api.FileNames and
-// api.Patches. It is safe for concurrent use.
+// shardService stores and serves the datasets on this coordinator's disk, and fetches missing shards from
+// other coordinators. It implements the gRPC services api.ShardsServer, api.DisksServer,
+// api.FileNamesServer and api.PatchesServer. It is safe for concurrent use.
 type shardService struct {
 	api.UnimplementedShardsServer
 	api.UnimplementedDisksServer
@@ -171,9 +171,9 @@ func (s *shardService) handleReadError(err error) error {
 		return status.FromContextError(err).Err()
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.Errorf(codes.DeadlineExceeded, "coordinator %s is still reading shards: their disk or place is slow, or does not answer", s.cfg.ID)
+	case errors.Is(err, shardstore.ErrExternalLocation):
 		// The message names no coordinator, so that a client sees the errors of all coordinators as the
 		// same.
-	case errors.Is(err, shardstore.ErrExternalLocation):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)

@@ -25,7 +25,7 @@ const (
 	teacherSwarmIdleTimeout = time.Minute
 )
 
-// swarmService implements the gRPC service api.Swarms. In a swarm, workers download data from each
+// swarmService implements the gRPC service api.SwarmsServer. In a swarm, workers download data from each
 // other, as in BitTorrent, which relieves the coordinator's network link. There are swarms for training
 // states, cached features and teacher models.
 type swarmService struct {

@@ -19,8 +19,8 @@ import (
 	"convoy/ps/control"
 )
 
-// tokenService implements the gRPC services api.Tokens and api.People. It creates and revokes join
-// tokens, and issues TLS keys in exchange for them.
+// tokenService implements the gRPC services api.TokensServer and api.PeopleServer. It creates and revokes
+// join tokens, and issues TLS keys in exchange for them.
 type tokenService struct {
 	api.UnimplementedTokensServer
 	api.UnimplementedPeopleServer

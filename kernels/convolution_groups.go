@@ -82,7 +82,7 @@ func (g *perGroupConvolution) packGroup(p *threads.Pool, i int) {
 }
 
 func (g *perGroupConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	if n > 0 { // Maps.ChannelWindow would panic on the empty maps of an empty batch
+	if n > 0 { // tensor.Maps.ChannelWindow would panic on the empty maps of an empty batch
 		g.runAllGroups(p, groupedConvArgs{computeGroup: (*perGroupConvolution).forwardGroup, numExamples: n, x: x.Maps, yOrGy: y.Maps, epilogue: e})
 	}
 }

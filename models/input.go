@@ -10,7 +10,7 @@ import (
 // leaves normalisation to the model (job.NormalizeAuto), pixel values are
 // mapped to the model's own range, or divided by 255 if the model defines no
 // range. A model with its own range also pads images that are smaller than
-// Model.Input, unless the job sets a padding.
+// zoo.Model.Input, unless the job sets a padding.
 func InputOf(r job.Recipe) (job.Input, error) {
 	m, err := Of(r)
 	if err != nil {

@@ -36,8 +36,11 @@
 //     state.
 //   - I3: a quorum held the gradient of each committed step when the leader
 //     proposed the commit.
-//   - No training step waits for a disk: Raft commits steps asynchronously,
-//     while the workers compute later steps.
+//   - A training step does not wait for its own commit: Raft commits steps
+//     asynchronously, while the workers compute later steps. A slow disk stops
+//     training only if 64 published steps are uncommitted, or the oldest has
+//     been uncommitted for a second. Only a job's final test also waits for a
+//     checkpoint.
 //
 // A training state is a pure function of the step and the job's recipe
 // (network, data, hyperparameters and seed). So a change of leader cannot

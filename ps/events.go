@@ -125,9 +125,9 @@ func (r *Replica) handleForeignMessage(m bus.Message) {
 	// This replica has not applied the log entry with the cluster's UID
 	// yet, so it cannot judge the message.
 	case r.control.ClusterUID() == "":
-		// The message is from this cluster. Either this replica is still
-		// replaying its Raft log, or the sender has not yet learned the new UID
-		// after a disaster recovery.
+	// The message is from this cluster. Either this replica is still
+	// replaying its Raft log, or the sender has not yet learned the new UID
+	// after a disaster recovery.
 	case lineage.IsSameOrLaterGeneration(uid, m.Cluster):
 	case m.Cluster != "":
 		r.messenger.handleForeignCluster()

@@ -15,7 +15,7 @@ func triggerFailpointsBeforeEvent(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Continue:
 		failpoint.Pass(failpoint.BeforeApply)
-	case protocol.Received:
+	case protocol.MessageReceived:
 		switch {
 		case ev.GetPartial() != nil:
 			failpoint.Pass(failpoint.BeforePartial)
@@ -34,7 +34,7 @@ func triggerFailpointsAfterEvent(jobID string, ev protocol.Event, applied bool) 
 		failpoint.Pass(failpoint.AfterApply)
 		failpoint.PassIn(jobID, failpoint.Update)
 	}
-	if received, ok := ev.(protocol.Received); ok && received.GetPartial() != nil {
+	if received, ok := ev.(protocol.MessageReceived); ok && received.GetPartial() != nil {
 		failpoint.Pass(failpoint.AfterPartial)
 	}
 }

@@ -207,11 +207,11 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.JobRecordChanged:
 		d.updateRecordAndPruneCheckpoints(ev.Job)
-	case protocol.FetchedGradient:
+	case protocol.GradientFetched:
 		if ev.Err == nil {
 			d.metrics.CountRepairs(metrics.LabelGradient, 1)
 		}
-	case protocol.FetchedState:
+	case protocol.StateFetched:
 		if ev.Err == nil {
 			d.metrics.CountRepairs(metrics.LabelTrainState, 1)
 		}
@@ -278,7 +278,7 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 		d.send(a)
 	case protocol.SendDirect:
 		d.messenger.sendDirect(a.Step, a.To, a.Message)
-	case protocol.Connect:
+	case protocol.SetDirectPeers:
 		d.messenger.setDirectPeers(d.jobID(), a.Peers)
 	case protocol.JobLogLine:
 		d.jobLog.write(d.jobID(), a.Line, a.Text)
@@ -316,14 +316,14 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 	case protocol.FetchGradient:
 		d.callReplica(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			g, err := state.FetchGradient(ctx, c, d.jobID(), a.Step)
-			return protocol.FetchedGradient{Gradient: g, Err: err}
-		}, func(err error) protocol.Event { return protocol.FetchedGradient{Err: err} })
+			return protocol.GradientFetched{Gradient: g, Err: err}
+		}, func(err error) protocol.Event { return protocol.GradientFetched{Err: err} })
 	case protocol.FetchState:
 		blank := d.machine.TrainState().NewEmptyState()
 		d.callReplica(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			got, err := state.FetchState(ctx, c, &api.FetchStateRequest{Job: d.jobID()}, func() *optim.State { return blank })
-			return protocol.FetchedState{Snapshot: got, Err: err}
-		}, func(err error) protocol.Event { return protocol.FetchedState{Err: err} })
+			return protocol.StateFetched{Snapshot: got, Err: err}
+		}, func(err error) protocol.Event { return protocol.StateFetched{Err: err} })
 	case protocol.ComputeMetrics:
 		d.goTask(func() { d.postEvent(a.Run()) })
 	case protocol.CopyState:

@@ -178,7 +178,7 @@ func (j *jobManager) routeMessage(m bus.Message) error {
 	if h := m.GetHello(); h != nil {
 		err := j.registry.handleHeartbeat(m, h)
 		if err == nil {
-			j.dispatch(protocol.Received{Message: m})
+			j.dispatch(protocol.MessageReceived{Message: m})
 		}
 		return err
 	}
@@ -189,7 +189,7 @@ func (j *jobManager) routeMessage(m bus.Message) error {
 	if d == nil {
 		return bus.WrongJob
 	}
-	d.handleEvent(protocol.Received{Message: m})
+	d.handleEvent(protocol.MessageReceived{Message: m})
 	return nil
 }
 

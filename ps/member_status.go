@@ -68,9 +68,9 @@ func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldRespo
 	switch at := s.peerMonitor.addressIfAliveButUnreachable(m.ID); {
 	case at != "" && resp.GetReplica() != m.ID:
 		return unreachablePeerMessage(s.cfg.ReplicaID, at)
+	case s.cfg.Raft.MembersAnnounceAddresses && strings.Contains(reason, keys.ErrOtherAuthority.Error()):
 		// Compare the error's text, because gRPC does not preserve the type of
 		// a TLS error.
-	case s.cfg.Raft.MembersAnnounceAddresses && strings.Contains(reason, keys.ErrOtherAuthority.Error()):
 		return "has the key of another cluster: " + s.rejoinAdvice()
 	case resp == nil:
 		return fmt.Sprintf("does not answer (%s): start it, or if it is lost %s", reason, ifLost)

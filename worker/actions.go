@@ -19,7 +19,7 @@ func (w *Worker) executeAction(a Action) {
 		w.publish(a)
 	case SendDirect:
 		w.sendDirect(a)
-	case Connect:
+	case SetDirectPeers:
 		w.peerMesh.SetPeers(w.gate.clusterUID, a.Peers)
 	case ContinueEarlyUpdate:
 		w.startTask(func(context.Context) { w.postEvent(a) })
@@ -47,7 +47,7 @@ func (w *Worker) executeAction(a Action) {
 	case FetchState:
 		current, skipSwarm := w.currentJob, w.fellBehindAfterStateFetch()
 		w.runJobTask(a.JobID, func(ctx context.Context) Event { return w.fetchState(ctx, a.JobID, current, skipSwarm) })
-	case QueryCoordinatorStatus:
+	case QueryReplicaStatus:
 		w.startStatusQuery(a.JobID)
 	case FetchGradient:
 		w.runJobTask(a.JobID, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })

@@ -21,7 +21,7 @@ const (
 )
 
 // An allGatherRoute describes how this worker forwards reduced gradient chunks under one plan. It does not
-// depend on the training state, so a worker that has just become a spare can still forward chunks.
+// depend on the training state, so a worker that has just gone on standby can still forward chunks.
 type allGatherRoute struct {
 	term, planVersion uint64
 	// layout says which workers sum, relay and receive each gradient chunk. It
@@ -97,7 +97,7 @@ func (m *Machine) updateConnections() {
 	}
 	if !slices.Equal(all, m.connectedPeers) {
 		m.connectedPeers = all
-		m.outbox.Add(Connect{Peers: all})
+		m.outbox.Add(SetDirectPeers{Peers: all})
 	}
 }
 

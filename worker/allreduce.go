@@ -86,8 +86,8 @@ func checkAllReduceLayout(layout *api.Exchange, microBatches, denseFloats int) e
 	for i, s := range layout.Sources {
 		n := wire.NodeFromProto(s)
 		if len(layout.Groups) > 0 && n == (tree.Node{}) {
-			// The leader blanks the all-reduce inputs that this worker need not
-			// know, so an empty entry is valid. See wire.ExchangeForWorker.
+			// The leader blanks the all-reduce inputs that this worker need not know, so
+			// an empty entry is valid. See wire.AllReduceLayoutForWorker.
 			continue
 		}
 		if int(s.Worker) >= len(layout.Workers) || !n.Valid(microBatches) || n.Low < end {
@@ -113,7 +113,7 @@ func (m *Machine) restartAllReduceIfStale() {
 	t := ts.Step()
 	planUsesAllReduce := layout.GetOwners() > 0 && t >= m.plan.firstStep
 	if planUsesAllReduce && t < m.job.StepSequence.Len() && ts.GradientLen(t) > 0 {
-		if err := checkAllReduceLayout(layout, m.job.Recipe.MicroBatches, ts.GradientForm().Sums); err != nil {
+		if err := checkAllReduceLayout(layout, m.job.Recipe.MicroBatches, ts.GradientLayout().Sums); err != nil {
 			m.outbox.Add(bus.Rejection{MessageKind: "plan", SenderID: m.plan.leaderID, Err: err})
 		} else {
 			m.beginAllReduce(layout)
@@ -142,7 +142,7 @@ func (m *Machine) beginAllReduce(layout *api.Exchange) {
 // sums the chunk. It also broadcasts the inputs and output gradients of large
 // fully connected layers, which are not summed.
 func (m *Machine) scatterPartialGradients() {
-	e, denseFloats := &m.allReduce, m.trainState.GradientForm().Sums
+	e, denseFloats := &m.allReduce, m.trainState.GradientLayout().Sums
 	for i := range e.partials {
 		s := &e.partials[i]
 		result := m.results.findResult(s.block)
@@ -177,7 +177,7 @@ func (m *Machine) broadcastGradientFactors(sourceIndex int, result *blockResult)
 		owner = sourceIndex % int(layout.Owners)
 		via = wire.ReducingWorkerIndex(layout, wire.ReductionLevelOfInput(layout, sourceIndex), owner)
 	}
-	form, before := m.trainState.GradientForm(), 0
+	form, before := m.trainState.GradientLayout(), 0
 	if result.Block.Low > 0 {
 		before = state.ExampleCount(m.job.StepSequence, result.Step, 0, result.Block.Low)
 	}
@@ -235,7 +235,8 @@ func (m *Machine) postponeChunk(msg bus.Message) {
 // worker must sum. Once all inputs have delivered that chunk, the worker passes
 // the sum on: as a group's relay it sends the sum to the chunk's owner, and as
 // the owner it broadcasts the mean. A chunk of a future plan or step is
-// postponed. A chunk of a past plan or step is rejected, and so is a duplicate.
+// postponed. A chunk of a past plan is rejected with bus.StaleTerm, even within
+// one Raft term. A chunk of a past step and a duplicate are rejected too.
 func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) error {
 	e, t := &m.allReduce, uint64(m.trainState.Step())
 	planOrder := m.compareWithCurrentPlan(msg.Term, header.Plan)

@@ -81,7 +81,7 @@ func (m *Machine) handleStateMismatch(err error) {
 	if m.stateMismatchCount > 1 {
 		m.jobBlockedReason = "its state differed from the leader's twice: test this machine's memory, then start the worker again"
 	}
-	m.stepAfterFetchedGradient, m.stateInvalid = 0, true
+	m.stepAfterFetchedGradient, m.stateDiverged = 0, true
 	m.requestStateFetch()
 }
 
@@ -99,20 +99,20 @@ func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
 	return err
 }
 
-// handleCoordinatorStatus handles a coordinator's response about the current leader. It also detects a cluster
-// whose Raft terms have restarted. The worker would otherwise reject that cluster's leader as stale forever.
-func (m *Machine) handleCoordinatorStatus(r *api.HeldResponse) {
+// handleReplicaStatus handles a replica's response about the current leader. It also detects a cluster
+// whose Raft terms have restarted. The worker would otherwise reject that cluster's leader as stale
+// forever.
+func (m *Machine) handleReplicaStatus(r *api.HeldResponse) {
 	if r.Cluster == m.cfg.ClusterName && r.Uid != "" {
 		if lineage.AreKnownAndDifferent(m.clusterUID, r.Uid) {
 			m.resetForNewCluster()
 		}
 		m.clusterUID = r.Uid
 	}
-	// After a leader change, the worker ends its role as a spare or as the
-	// only worker, because a leader of an older release would never end
-	// that role.
+	// After a leader change, the worker ends its standby or its role as the only
+	// worker, because a leader of an older release would never end either.
 	if r.Leader != "" && r.Term > m.outbox.Term {
-		m.plan.isSpare, m.plan.isSoleWorker = false, false
+		m.plan.isOnStandby, m.plan.isSoleWorker = false, false
 	}
 	if r.Leader != "" && r.Term < m.outbox.Term && m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout {
 		m.outbox.Add(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
@@ -149,7 +149,7 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 	m.earlyStopStep = cmp.Or(int(min(h.StopStep, h.Step)), m.earlyStopStep)
 	if chain := m.trainState.ChainHash(); m.leaderStep == m.trainState.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.blocksInProgress) == 0 {
 		m.outbox.Add(logs.Event("the leader has another state, fetching it", zap.String("job", m.outbox.JobID), zap.Int("step", m.leaderStep)))
-		m.stateInvalid = true
+		m.stateDiverged = true
 		m.requestStateFetch()
 		return nil
 	}
@@ -160,8 +160,10 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 	return nil
 }
 
-// sendLastGradientToLeader sends the most recently applied gradient to a new leader that is one step behind, so
-// that the step need not be computed again. This is safe, because the gradient of a step is deterministic.
+// sendLastGradientToLeader sends the most recently applied gradient to a new leader that is one step
+// behind, which can save computing that step again. This is safe, because the gradient of a step is
+// deterministic. A worker that lacks the gradient of the leader's step fetches a snapshot instead. While a
+// computation runs, the function does nothing, and a later leader heartbeat tries again.
 func (m *Machine) sendLastGradientToLeader(leader string) {
 	g := m.trainState.LastGradient()
 	if m.cfg.Mutations.WithholdGradientFromNewLeader {
@@ -172,7 +174,7 @@ func (m *Machine) sendLastGradientToLeader(leader string) {
 			// The worker is ahead of the leader, but does not have the gradient
 			// that the leader needs next. So the worker rolls back to the leader's
 			// state.
-			m.stateInvalid = true
+			m.stateDiverged = true
 			m.requestStateFetch()
 		}
 		return
@@ -207,9 +209,9 @@ func (m *Machine) catchUpIfBehind() {
 func (m *Machine) requestStateFetch() {
 	switch {
 	case m.trainState == nil || m.catchUpFetchInFlight:
+	case m.memoryLimits.OnlyOneStateFits && m.jobBlockedReason == "":
 		// A worker that is blocked by a problem must not rejoin the job,
 		// because rejoining would clear the report of that problem.
-	case m.memoryLimits.OnlyOneStateFits && m.jobBlockedReason == "":
 		m.rejoinJob()
 	default:
 		m.catchUpFetchInFlight = true

@@ -29,8 +29,8 @@ func (l *poolLock) acquire() {
 	l.mu.Lock()
 	select {
 	case <-l.waiterSignal:
-		// The previous holder of the lock has already consumed the token that
-		// announced this waiter.
+	// The previous holder of the lock has already consumed the token that
+	// announced this waiter.
 	default:
 	}
 }

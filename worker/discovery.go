@@ -92,7 +92,7 @@ func (w *Worker) handleStatusResponse(response *api.HeldResponse, err error) {
 	w.statusQuery.lastQueryFailed = false
 	w.gate.HandleStatusResponse(w.uptime(), response)
 	w.logProblem(cmp.Or(w.gate.BlockedReason(w.uptime()), w.gate.problemFromCoordinator))
-	w.handleEvent(CoordinatorStatusReceived{response})
+	w.handleEvent(ReplicaStatusReceived{response})
 	w.preferLeaderNATS(response)
 }
 

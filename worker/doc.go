@@ -42,14 +42,21 @@
 // (discovery.go).
 //
 // The new leader sends a plan with a higher Raft term, and from then on the worker rejects the plans and
-// heartbeats of the old term (Machine.handlePlan). The worker then compares its step with the step in the
-// new leader's heartbeat (Machine.handleLeaderHeartbeat):
+// heartbeats of the old term (Machine.handlePlan). That plan also makes the worker send its stored results
+// again, unless the worker is behind the plan's first step (Machine.sendResults). The worker computes only
+// the blocks that it does not have yet.
 //
-//   - At the same step, the worker sends its stored results again, and computes only the blocks that it
-//     does not have yet (Machine.sendResults).
+// Independently of the plan, the worker compares its step with the step in each leader heartbeat
+// (Machine.handleLeaderHeartbeat):
+//
+//   - At the same step, the worker compares the chain hashes. If they differ, it replaces its state with a
+//     replica's.
 //   - One step ahead, the worker has applied a gradient that the new leader never received. It sends that
-//     gradient to the leader, so the step is not computed again (Machine.sendLastGradientToLeader).
-//   - Further ahead, or with another chain hash, the worker replaces its state with a replica's.
+//     gradient to the leader, but only while it is not computing, and at most once per
+//     minGradientToLeaderInterval (Machine.sendLastGradientToLeader). Meanwhile the other workers may
+//     compute the step again, with the same result.
+//   - Further ahead, or without that gradient, the worker replaces its state with a replica's once it is
+//     not computing.
 //   - Behind the leader, the worker fetches the missing gradient, or a snapshot if it is several steps
 //     behind (Machine.catchUpIfBehind).
 //
@@ -57,15 +64,20 @@
 //
 // Workers do not watch each other. The step stays incomplete, so no process applies anything, until the
 // leader's failure detector (package ps/protocol) notices the missing heartbeats. The leader then sends a
-// new plan, which divides the dead worker's micro-batches and chunks among the others. Each worker keeps
-// its finished results, and computes only the micro-batches that are new to it
-// (stepResults.blocksToCompute).
+// new plan, which divides all micro-batches and chunks again among the remaining workers, so this worker's
+// share can move too. In a round of local SGD, the plan normally moves only the dead worker's
+// micro-batches. Each worker keeps its finished results, and computes only the micro-batches that are new
+// to it (stepResults.blocksToCompute).
 //
 // An all-reduce restarts under the new plan (Machine.restartAllReduceIfStale). The chunk owners discard
 // their unfinished sums and reject chunks of the old plan, and the workers scatter their stored partial
-// gradients again. Reduced chunks that have already arrived stay valid, because every plan sums in the same
-// fixed tree and so gives the same bits. If the dead worker's last chunk reached the leader but not this
-// worker, this worker fetches the gradient from a replica (Machine.catchUpIfBehind).
+// gradients again. Workers and followers keep the reduced chunks that have already arrived, because every
+// plan sums in the same fixed tree and so gives the same bits, and the ledger row verifies the complete
+// gradient. The leader discards its reduced chunks, because it makes that row, and must make it from the
+// results that it has accepted.
+//
+// If the dead worker's last chunk reached the leader but not this worker, the step ends without a restart,
+// and this worker fetches the gradient from a replica (Machine.catchUpIfBehind).
 //
 // # When a gradient or a chunk arrives twice
 //
@@ -74,7 +86,7 @@
 //   - In an all-reduce, an owner has one slot for each chunk of each input, and rejects a second copy
 //     (chunkReducer.addChunk). So no partial gradient is summed twice.
 //   - Chunks of the averaged gradient are copied to their offsets in a buffer, never added. A repeated
-//     chunk changes nothing.
+//     chunk does not change the buffered floats.
 //   - state.TrainState applies gradient t only to state t, and advances to t+1 in the same call. After
 //     that it rejects every chunk and row of step t. It cannot skip a step either, so a lost gradient must
 //     be fetched. The comment of package cluster/state has the details.

@@ -117,9 +117,10 @@ type (
 		JobID string
 		Err   error
 	}
-	// CoordinatorStatusReceived is the event that delivers a coordinator's response to a status
-	// query: the cluster's identity, the current leader and its Raft term.
-	CoordinatorStatusReceived struct{ Response *api.HeldResponse }
+	// ReplicaStatusReceived is the event that delivers a replica's response to a
+	// QueryReplicaStatus action: the cluster's identity, the current leader and
+	// its Raft term.
+	ReplicaStatusReceived struct{ Response *api.HeldResponse }
 	// WarningChanged is the event that sets the non-fatal problem that the
 	// worker's heartbeats report. An empty Text clears the warning.
 	WarningChanged struct{ Text string }
@@ -137,9 +138,9 @@ type (
 	Action = any
 	// Send is the action that publishes a message on the bus.
 	Send = wire.Send
-	// Connect is the action that replaces the list of peers to which the worker
+	// SetDirectPeers is the action that replaces the list of peers to which the worker
 	// keeps direct TCP connections.
-	Connect = wire.SetDirectPeers
+	SetDirectPeers = wire.SetDirectPeers
 	// SendDirect is the action that sends a message of a training step over
 	// direct TCP connections instead of the bus.
 	SendDirect = wire.SendDirect
@@ -209,9 +210,9 @@ type (
 		// on, and so must download the features that other workers compute.
 		NeedsAllFeatures bool
 	}
-	// QueryCoordinatorStatus is the action that asks any coordinator for the current leader and
-	// the cluster's identity.
-	QueryCoordinatorStatus struct{ JobID string }
+	// QueryReplicaStatus is the action that asks any replica for the current
+	// leader and the cluster's identity.
+	QueryReplicaStatus struct{ JobID string }
 	// JobLogLine is the action that writes a line to the worker's log.
 	JobLogLine = logs.Line
 )

@@ -65,7 +65,7 @@ func (m *Machine) recordQuarantinedWorkers(all []*api.Quarantined) {
 // worker's state differed from the leader's, and after a worker was quarantined.
 func (m *Machine) featureCacheGeneration() int {
 	n := m.stateMismatchCount + len(m.featureSharing.quarantinedIncarnations)
-	if m.stateInvalid {
+	if m.stateDiverged {
 		// A mismatch with the leader's state invalidates the feature cache only
 		// once the diverged state has been replaced.
 		n--

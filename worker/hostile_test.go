@@ -130,8 +130,8 @@ func FuzzMachine(f *testing.F) {
 			d.settle(fetched)
 		}
 		m := ts.Job().Recipe.MicroBatches
-		if r := &d.m.results; len(d.m.messagesAwaitingSnapshot) > maxPostponedMessages || len(d.m.postponedBlockRequests) > maxPostponedRequests || len(r.requestedRanges) > m || len(r.crossCheckBlocks) > 2*m || len(r.computed) > 4*m {
-			t.Errorf("%d early messages, %d wants, %d ranges, %d copies, %d results", len(d.m.messagesAwaitingSnapshot), len(d.m.postponedBlockRequests), len(r.requestedRanges), len(r.crossCheckBlocks), len(r.computed))
+		if r := &d.m.results; len(d.m.messagesAwaitingSnapshot) > maxPostponedMessages || len(d.m.postponedBlockRequests) > maxPostponedRequests || len(r.requestedRanges) > m || len(r.redundantCopyBlocks) > 2*m || len(r.computed) > 4*m {
+			t.Errorf("%d early messages, %d wants, %d ranges, %d copies, %d results", len(d.m.messagesAwaitingSnapshot), len(d.m.postponedBlockRequests), len(r.requestedRanges), len(r.redundantCopyBlocks), len(r.computed))
 		}
 	})
 }

@@ -17,9 +17,9 @@ func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
 		want  time.Duration
 	}{
 		{Tick{}, joblessTickInterval},
-		{CoordinatorStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
-		{CoordinatorStatusReceived{&api.HeldResponse{}}, joblessTickInterval},
-		{CoordinatorStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
+		{ReplicaStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
+		{ReplicaStatusReceived{&api.HeldResponse{}}, joblessTickInterval},
+		{ReplicaStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
 		{MessageReceived{plan}, wire.TickInterval},
 	} {
 		if m.Step(0, c.event); m.TickInterval() != c.want {
@@ -37,7 +37,7 @@ func TestWorkerTakesThePlansOfARestoredCluster(t *testing.T) {
 		uid           string
 		version, want uint64
 	}{{"old", 7, 7}, {"old", 1, 7}, {"", 1, 7}, {"old.restored", 1, 1}} {
-		m.Step(0, CoordinatorStatusReceived{&api.HeldResponse{Cluster: "x", Uid: c.uid, Leader: "a", Term: 2}})
+		m.Step(0, ReplicaStatusReceived{&api.HeldResponse{Cluster: "x", Uid: c.uid, Leader: "a", Term: 2}})
 		if plan(c.version); m.plan.version != c.want {
 			t.Errorf("after plan %d of cluster %q it has plan %d, want %d", c.version, c.uid, m.plan.version, c.want)
 		}

@@ -73,10 +73,11 @@ func gradientRecipeAndStep(msg bus.Message) (recipe []byte, step uint64, ok bool
 }
 
 // handlePlan adopts a plan (an assignment of micro-batches) from the leader,
-// unless its Raft term or version is older than the current plan's. This is how
-// a worker switches to a new leader after the old leader has died. If the plan
-// names another job, the worker switches to that job. If it names no job, the
-// worker leaves its job.
+// unless its Raft term or version is older than the current plan's. It rejects
+// both kinds of old plan with bus.StaleTerm. Adopting a plan is how a worker
+// switches to a new leader after the old leader has died. If the plan names
+// another job, the worker switches to that job. If it names no job, the worker
+// leaves its job.
 func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
 	if term < m.outbox.Term || (term == m.outbox.Term && p.Version < m.plan.version) {
 		return bus.StaleTerm
@@ -103,7 +104,7 @@ func (m *Machine) leaveJob() {
 	if m.outbox.JobID != "" {
 		m.outbox.Add(ReleaseJob{})
 	}
-	m.outbox.JobID, m.job, m.isSpare, m.unsubscribedFromGradients = "", nil, false, false
+	m.outbox.JobID, m.job, m.isOnStandby, m.unsubscribedFromGradients = "", nil, false, false
 	m.joinInFlight, m.catchUpFetchInFlight, m.jobBlockedReason, m.stateMismatchCount, m.consecutivePanics, m.blockedByPanic = false, false, "", 0, 0, false
 	m.featureSharing = featureSharingState{}
 	m.dropState()
@@ -111,7 +112,7 @@ func (m *Machine) leaveJob() {
 
 // dropState discards the training state, with the results, requests and buffered messages of its step.
 func (m *Machine) dropState() {
-	m.trainState, m.messagesAwaitingSnapshot, m.pendingSnapshot, m.stateInvalid = nil, nil, nil, false
+	m.trainState, m.messagesAwaitingSnapshot, m.pendingSnapshot, m.stateDiverged = nil, nil, nil, false
 	m.leaderStep, m.leaderGradientsSent, m.earlyStopStep, m.messageLossDetector = 0, 0, 0, wire.LossDetector{}
 	m.results, m.postponedBlockRequests, m.allReduce, m.postponedChunks = stepResults{}, nil, allReduceState{}, nil
 }
@@ -128,8 +129,8 @@ func (m *Machine) handleJobPrepared(ev JobPrepared) {
 	// The leader has moved the worker off this job while the job was
 	// loading, so the result is ignored.
 	case ev.JobID != m.outbox.JobID:
-		// The worker left the job and joined it again, and the other attempt to
-		// load the job has already succeeded.
+	// The worker left the job and joined it again, and the other attempt to
+	// load the job has already succeeded.
 	case m.job != nil:
 	case ev.Err != nil:
 		m.handleJoinFailure(ev.Err)
@@ -138,7 +139,7 @@ func (m *Machine) handleJobPrepared(ev JobPrepared) {
 		m.jobBlockedReason, m.blockedByPanic = "", false
 		m.featureSharing = featureSharingState{enabled: ev.HasSharedFeatureExtraction, quarantinedIncarnations: map[string]bool{}}
 		m.allowEarlyUpdate, m.memoryLimits = ev.AllowEarlyUpdate, ev.MemoryLimits
-		m.joinInFlight = !m.plan.isSpare
+		m.joinInFlight = !m.plan.isOnStandby
 		if m.joinInFlight {
 			m.outbox.Add(FetchState{m.outbox.JobID})
 		}
@@ -179,7 +180,7 @@ func (m *Machine) handleFetchedState(ev StateFetched) {
 // replays the gradients that arrived during the download. No computation may be running.
 func (m *Machine) installSnapshot() {
 	snapshot := m.pendingSnapshot
-	m.pendingSnapshot, m.joinInFlight, m.isSpare = nil, false, false
+	m.pendingSnapshot, m.joinInFlight, m.isOnStandby = nil, false, false
 	if m.trainState == nil {
 		m.trainState, m.joinedAtStep = state.NewTrainState(m.job, snapshot.State, snapshot.Step, snapshot.ChainHash), snapshot.Step
 		m.trainState.UseThreads(m.cfg.OptimizerThreadPool)
@@ -207,12 +208,12 @@ func (m *Machine) installSnapshot() {
 		m.sendHeartbeat(false)
 		return
 	}
-	if snapshot.Step <= m.trainState.Step() && !m.stateInvalid {
+	if snapshot.Step <= m.trainState.Step() && !m.stateDiverged {
 		// Ignore the snapshot, because the worker's own training state is valid
 		// and at least as recent.
 		return
 	}
-	m.stateInvalid = false
+	m.stateDiverged = false
 	// Discard the stored partial gradients, which may have been computed
 	// from a diverged state of the same step.
 	m.results = stepResults{}

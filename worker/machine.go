@@ -127,10 +127,10 @@ type Machine struct {
 	// worker's current Raft term and plan.
 	clusterUID string
 	plan       workPlan
-	// isSpare is set when the worker drops its training state because the
-	// leader keeps it as a spare. It is cleared when the worker installs a
+	// isOnStandby is set when the worker drops its training state because the
+	// leader has put it on standby. It is cleared when the worker installs a
 	// snapshot.
-	isSpare bool
+	isOnStandby bool
 	// unsubscribedFromGradients is true while the worker has cancelled its bus
 	// subscription to the job's gradients.
 	unsubscribedFromGradients bool
@@ -147,8 +147,8 @@ type Machine struct {
 	// worker has memory to compute at once.
 	maxBlockMicroBatches int
 	memoryLimits         MemoryLimits
-	// trainState holds the job's parameters and optimizer state. It is nil
-	// until the first snapshot is installed, and while the worker is a spare.
+	// trainState holds the job's parameters and optimizer state. It is nil until
+	// the first snapshot is installed, and while the worker is on standby.
 	trainState *state.TrainState
 	// joinedAtStep is the training step of the first snapshot that the worker
 	// installed for this job.
@@ -212,9 +212,9 @@ type Machine struct {
 	// waiting.
 	pendingSnapshot      *state.Snapshot
 	catchUpFetchInFlight bool
-	// stateInvalid is true if the worker's training state has diverged from the
+	// stateDiverged is true if the worker's training state has diverged from the
 	// leader's. Even a snapshot of an earlier step then replaces it.
-	stateInvalid        bool
+	stateDiverged       bool
 	messageLossDetector wire.LossDetector
 	// leaderStep is the training step that the leader reported in its last
 	// heartbeat.
@@ -283,8 +283,8 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		m.totalComputeTime += m.outbox.Now - m.computeStartedAt
 	case JobPanicked:
 		m.handleJobPanicked(ev)
-	case CoordinatorStatusReceived:
-		m.handleCoordinatorStatus(ev.Response)
+	case ReplicaStatusReceived:
+		m.handleReplicaStatus(ev.Response)
 		m.isRegisteredWithoutJob = m.outbox.JobID == "" && ev.Response.Heard
 		if !m.isRegisteredWithoutJob {
 			// No heartbeat leaves the worker until a coordinator has answered a
@@ -324,7 +324,7 @@ func (m *Machine) handleTick() {
 	}
 	if m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout && m.outbox.Now-m.statusQueriedAt >= queryInterval {
 		m.statusQueriedAt = m.outbox.Now
-		m.outbox.Add(QueryCoordinatorStatus{m.outbox.JobID})
+		m.outbox.Add(QueryReplicaStatus{m.outbox.JobID})
 	}
 	if m.outbox.Now-m.heartbeatSentAt >= heartbeatInterval {
 		m.sendHeartbeat(false)
@@ -347,7 +347,7 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 		Plan: m.plan.version, Leaving: leaving, Problem: m.jobBlockedReason, Panicked: m.blockedByPanic && m.jobBlockedReason != "", Warning: m.warning,
 		UpNanos: uint64(m.outbox.Now), ComputeNanos: uint64(spent), Memory: m.cfg.MemoryBytes,
 		Received: m.busBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
-		Ranges: true, OwnSum: m.cfg.CanReuseOwnGradient, Alone: m.computesEntireBatch(), Reserve: m.isSpare, Idle: m.isSpare && m.plan.isSpare,
+		Ranges: true, OwnSum: m.cfg.CanReuseOwnGradient, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
 		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
 	}
 	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.JobID != "" {
@@ -412,7 +412,7 @@ func (m *Machine) advanceJob() {
 		m.sendResults()
 		return
 	}
-	if m.becomeSpareIfPlanned() {
+	if m.goOnStandbyIfPlanned() {
 		return
 	}
 	needsState := m.outbox.JobID != "" && m.trainState == nil
@@ -479,7 +479,7 @@ func (m *Machine) handleBlockComputed(ev BlockComputed) {
 
 // handleBlockRequest handles the leader's request to send or compute a range of
 // micro-batches, or to recompute another worker's block of micro-batches as a
-// cross-check. A request for a future step is postponed, because it may
+// redundant copy. A request for a future step is postponed, because it may
 // overtake the gradient of the current step.
 func (m *Machine) handleBlockRequest(request *api.Want) error {
 	n := wire.NodeFromProto(request)
@@ -493,7 +493,7 @@ func (m *Machine) handleBlockRequest(request *api.Want) error {
 	case request.Step != uint64(t):
 		return bus.WrongStep
 	case request.Copy:
-		m.results.requestCrossCheck(n)
+		m.results.requestRedundantCopy(n)
 	default:
 		m.results.requestRange(n)
 	}

@@ -23,9 +23,9 @@ type workPlan struct {
 	// wantPredictions is true if the results of evaluation steps must include
 	// each example's predictions.
 	wantPredictions bool
-	// isSpare is true if the leader keeps this worker as a spare. A spare drops
-	// its training state and receives no gradients.
-	isSpare bool
+	// isOnStandby is true if the leader has put this worker on standby. A standby
+	// worker computes nothing, drops its training state and receives no gradients.
+	isOnStandby bool
 	// isSoleWorker is true if this worker computes the entire batch, and so
 	// need not receive gradients.
 	isSoleWorker bool
@@ -38,7 +38,7 @@ type workPlan struct {
 func planFromProto(p *api.Plan) workPlan {
 	plan := workPlan{
 		version: p.Version, leaderID: p.Leader, firstStep: int(p.Step), allReduceLayout: p.Exchange, wantPredictions: p.Answers,
-		isSpare: p.Reserve, isSoleWorker: p.Alone, evenShareMicroBatches: int(p.EvenShare),
+		isOnStandby: p.Reserve, isSoleWorker: p.Alone, evenShareMicroBatches: int(p.EvenShare),
 	}
 	for _, r := range p.Ranges {
 		plan.microBatchRanges = append(plan.microBatchRanges, wire.NodeFromProto(r))
@@ -49,12 +49,12 @@ func planFromProto(p *api.Plan) workPlan {
 	return plan
 }
 
-// becomeSpareIfPlanned drops the training state if the leader's plan makes this
-// worker a spare, and reports whether the worker is a spare. The job stays
-// loaded. When a later plan activates the worker, it fetches a snapshot as if
-// it were joining.
-func (m *Machine) becomeSpareIfPlanned() bool {
-	if !m.plan.isSpare || m.job == nil || m.jobBlockedReason != "" {
+// goOnStandbyIfPlanned drops the training state if the leader's plan puts this
+// worker on standby, and reports whether the worker is on standby. The job
+// stays loaded. When a later plan activates the worker, it fetches a snapshot
+// as if it were joining.
+func (m *Machine) goOnStandbyIfPlanned() bool {
+	if !m.plan.isOnStandby || m.job == nil || m.jobBlockedReason != "" {
 		return false
 	}
 	if m.pendingSnapshot != nil {
@@ -62,7 +62,7 @@ func (m *Machine) becomeSpareIfPlanned() bool {
 	}
 	hadState := m.trainState != nil
 	m.dropState()
-	m.isSpare = true
+	m.isOnStandby = true
 	if hadState {
 		m.sendHeartbeat(false)
 	}
@@ -78,10 +78,10 @@ func (m *Machine) computesEntireBatch() bool {
 }
 
 // updateGradientSubscription subscribes to the job's gradients or unsubscribes,
-// as needed. A spare worker needs no gradients, nor does a worker that computes
-// the entire batch.
+// as needed. A standby worker needs no gradients, nor does a worker that
+// computes the entire batch.
 func (m *Machine) updateGradientSubscription() {
-	if unsubscribed := m.isSpare && m.plan.isSpare || m.computesEntireBatch(); unsubscribed != m.unsubscribedFromGradients {
+	if unsubscribed := m.isOnStandby && m.plan.isOnStandby || m.computesEntireBatch(); unsubscribed != m.unsubscribedFromGradients {
 		m.unsubscribedFromGradients = unsubscribed
 		m.outbox.Add(SetGradientSubscription{!unsubscribed})
 	}

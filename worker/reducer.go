@@ -22,8 +22,8 @@ type chunkReducer struct {
 	trainState *state.TrainState
 	layout     *api.Exchange
 	// hierarchyLevel is the index of the group of workers whose chunks this
-	// reducer sums. It is wire.Top if the reducer computes the final sum of the
-	// all-reduce.
+	// reducer sums. It is wire.FinalReductionLevel if the reducer computes the
+	// final sum of the all-reduce.
 	hierarchyLevel int
 	mutations      Mutations
 	// expectedInputs lists, in ascending order, the inputs of the all-reduce
@@ -58,7 +58,7 @@ func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset i
 	case header.Chunk >= r.layout.Chunks:
 		return nil, 0, fmt.Errorf("chunk %d of %d", header.Chunk, r.layout.Chunks)
 	}
-	offset, end := wire.ChunkRange(r.layout, r.trainState.GradientForm().Sums, int(header.Chunk))
+	offset, end := wire.ChunkRange(r.layout, r.trainState.GradientLayout().Sums, int(header.Chunk))
 	addends, begun := r.receivedByChunk[int(header.Chunk)]
 	switch {
 	case len(msg.Data) != end-offset || offset == end:
@@ -126,6 +126,6 @@ func (r *chunkReducer) sumSubtree(dst []float32, offset int, n tree.Node, addend
 	}
 	floats.Sum(dst, low, high)
 	if r.trainState.Job().Recipe.BFloat16() && !r.mutations.SkipBF16Rounding {
-		r.trainState.GradientForm().RoundBF16(dst, offset)
+		r.trainState.GradientLayout().RoundBF16(dst, offset)
 	}
 }

@@ -25,10 +25,10 @@ type stepResults struct {
 	// requestedRanges lists the micro-batches that the leader has requested in
 	// this step in addition to the worker's regular assignment.
 	requestedRanges []tree.Node
-	// crossCheckBlocks lists blocks of micro-batches that the worker must
+	// redundantCopyBlocks lists the blocks of micro-batches that the worker must
 	// recompute without splitting or merging them, because the leader compares
 	// each result with another worker's result for the same block.
-	crossCheckBlocks []tree.Node
+	redundantCopyBlocks []tree.Node
 }
 
 // A blockResult is the partial gradient or the predictions of one block of micro-batches, with the progress
@@ -86,7 +86,7 @@ func (r *stepResults) add(c BlockComputed, computeTime time.Duration) {
 		return
 	}
 	r.computed = append(r.computed, &blockResult{BlockComputed: c, computeTime: computeTime})
-	if slices.Contains(r.crossCheckBlocks, c.Block) {
+	if slices.Contains(r.redundantCopyBlocks, c.Block) {
 		r.markForResend(func(result *blockResult) bool { return result.Block == c.Block })
 	}
 }
@@ -95,8 +95,8 @@ func (r *stepResults) add(c BlockComputed, computeTime time.Duration) {
 // worker must still compute in this step. They cover the assigned and the
 // requested micro-batches, except for those that already have a result or have
 // no examples. The blocks are aligned to unit micro-batches, and have at most
-// maxMicroBatches each. Blocks that the leader wants recomputed as a
-// cross-check follow at the end.
+// maxMicroBatches each. Blocks that the leader wants recomputed as redundant
+// copies follow at the end.
 func (r *stepResults) blocksToCompute(seq job.Sequence, ranges []tree.Node, unit, maxMicroBatches int) []tree.Node {
 	// open lists the micro-batches that have no result yet. Micro-batches
 	// are computed in groups of size unit, and open has only the first
@@ -123,7 +123,7 @@ func (r *stepResults) blocksToCompute(seq job.Sequence, ranges []tree.Node, unit
 		}
 		open = open[run:]
 	}
-	for _, n := range r.crossCheckBlocks {
+	for _, n := range r.redundantCopyBlocks {
 		pending := r.findResult(n) == nil && !slices.Contains(blocks, n)
 		if n.High-n.Low <= maxMicroBatches && pending && state.ExampleCount(seq, r.step, n.Low, n.High) > 0 {
 			blocks = append(blocks, n)
@@ -138,14 +138,14 @@ func (r *stepResults) findResult(n tree.Node) *blockResult {
 	return lists.Find(r.computed, func(result *blockResult) bool { return result.Block == n })
 }
 
-// requestCrossCheck handles the leader's request to recompute the block of
+// requestRedundantCopy handles the leader's request to recompute the block of
 // micro-batches n, for comparison with another worker's result. It schedules n
 // to be computed in one piece, or to be sent again if n has a result already.
-func (r *stepResults) requestCrossCheck(n tree.Node) {
+func (r *stepResults) requestRedundantCopy(n tree.Node) {
 	if r.findResult(n) != nil {
 		r.markForResend(func(result *blockResult) bool { return result.Block == n })
-	} else if !slices.Contains(r.crossCheckBlocks, n) {
-		r.crossCheckBlocks = append(r.crossCheckBlocks, n)
+	} else if !slices.Contains(r.redundantCopyBlocks, n) {
+		r.redundantCopyBlocks = append(r.redundantCopyBlocks, n)
 	}
 }
 
@@ -271,9 +271,9 @@ func (m *Machine) sendDeliveryProbes() {
 	for _, result := range m.results.computed {
 		switch {
 		case !result.resendRequested || result.sentInTerm != m.outbox.Term || result.sentChunks == 0:
+		case len(result.Data) == 0 || m.cfg.Mutations.ResendWithoutProbe:
 			// A result without floats is as small as a probe message, so the worker
 			// resends it without probing.
-		case len(result.Data) == 0 || m.cfg.Mutations.ResendWithoutProbe:
 			result.sentInTerm = 0
 		default:
 			m.outbox.Send(bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{

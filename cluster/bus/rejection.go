@@ -9,14 +9,21 @@ type RejectReason string
 // These are the reasons for rejecting a message. Some rejections also occur in a healthy cluster, because
 // a message may arrive late, be resent as a precaution, or come from a leader that was just replaced.
 const (
-	WrongCluster   RejectReason = "cluster"    // the message is from another cluster that has the same name
-	WrongJob       RejectReason = "job"        // the message is for a job other than the receiver's current job
-	WrongRecipe    RejectReason = "recipe"     // the message is for a job with the same name but other settings
-	WrongStep      RejectReason = "step"       // the message is for a step that is finished or too far ahead
-	WrongChainHash RejectReason = "chain"      // the message was computed from another training state (its chain hash differs)
-	StaleTerm      RejectReason = "term"       // the message belongs to a deposed leader or a superseded plan
-	WrongSender    RejectReason = "sender"     // the sender does not take part in the job
-	Duplicate      RejectReason = "duplicate"  // the receiver already has this message
+	WrongCluster   RejectReason = "cluster" // the message is from another cluster that has the same name
+	WrongJob       RejectReason = "job"     // the message is for a job other than the receiver's current job
+	WrongRecipe    RejectReason = "recipe"  // the message is for a job with the same name but other settings
+	WrongStep      RejectReason = "step"    // the message is for a step that is finished or too far ahead
+	WrongChainHash RejectReason = "chain"   // the message was computed from another training state (its chain hash differs)
+	// StaleTerm means that the sender and the receiver disagree about the leader or about its plan. The
+	// message is from another Raft term, belongs to another version of the plan, or is meant for the leader
+	// but has reached a follower. It also labels a worker's result in the wrong reduction mode: a digest
+	// while the leader sums the gradients, or floats during an all-reduce.
+	StaleTerm   RejectReason = "term"
+	WrongSender RejectReason = "sender" // the sender does not take part in the job
+	// Duplicate means that the receiver does not need the message, usually because it already has the
+	// message, or another worker's result for the same micro-batches. During an all-reduce, it also labels
+	// a first result that the leader has not requested from that worker.
+	Duplicate      RejectReason = "duplicate"
 	DigestMismatch RejectReason = "digest"     // the gradient does not match the digest in its ledger row
 	Malformed      RejectReason = "malformed"  // the message has impossible numbers, names or lengths
 	Unexpected     RejectReason = "unexpected" // the receiver does not handle this kind of message

@@ -20,8 +20,10 @@
 //
 // The bus may lose and reorder messages, and retransmissions and new leaders repeat them.
 //
-//   - A chunk that arrives twice changes nothing. Chunks are copied to their offsets, never added, and
-//     elements that have already arrived are skipped (Reassembler.AddChunk, rangeAssembler.addRange).
+//   - A chunk that arrives twice does not change the buffered floats. Chunks are copied to their offsets,
+//     never added, and elements that have already arrived are skipped (Reassembler.AddChunk,
+//     rangeAssembler.addRange). A repeated chunk 0 does replace the buffered row, and a sender that uses
+//     another number of chunks restarts the reassembly (TrainState.AddChunk).
 //   - A gradient that arrives twice is rejected. Apply accepts only gradient t for state t, and advances to
 //     t+1 in the same call. From then on, every chunk and row of step t fails with bus.WrongStep
 //     (TrainState.checkRecipeAndStep).
@@ -37,14 +39,15 @@
 //
 // # When the leader or a worker dies
 //
-// A TrainState does not know who leads. The gradient of a step is deterministic, so it may come from the old
-// leader, from a new leader or from a replica. If the leader dies while it sends a gradient, the state stays
-// at t until the gradient has been sent again. If a worker has applied a gradient that the new leader never
-// received, TrainState.LastGradient still has it, and the worker sends it to that leader.
+// A TrainState does not know who leads. The gradient of a step is deterministic, so it may come from the
+// old leader, from a new leader or from a replica. If the leader dies while it sends a gradient, the state
+// stays at t until the gradient has been sent again. If a worker has applied a gradient that the new leader
+// never received, TrainState.LastGradient still has it, and the worker can send it to that leader.
 //
-// If a worker dies during an all-reduce, the gradient stays incomplete, and is not applied. The leader's next
-// plan restarts the all-reduce, perhaps with other chunk boundaries. The elements that have already arrived
-// stay valid, and the new chunks fill the gaps.
+// If a worker dies during an all-reduce, the gradient stays incomplete, and is not applied. The leader's
+// next plan restarts the all-reduce, perhaps with other chunk boundaries. Followers and workers keep the
+// elements that have already arrived, and the new chunks fill the gaps. The leader has no row to verify
+// those elements against, so it discards them (TrainState.DropReducedChunks).
 //
 // If the local state differs from the leader's, NextGradient returns ErrStateDiffers for the next row, and
 // the caller fetches a snapshot. The comments of packages worker and ps/protocol describe both sides of the

@@ -50,8 +50,8 @@ func (g *Gradient) Step() int { return int(g.LedgerRow.Step) }
 //   - Callers never see a partial update: an early update is undone before the
 //     state is read.
 type TrainState struct {
-	job           *Job
-	gradientForms *GradientForms
+	job             *Job
+	gradientLayouts *GradientLayouts
 	// microBatchBounds caches the example offsets at which the current step's
 	// micro-batches begin and end. It is empty until the offsets are needed.
 	microBatchBounds []int
@@ -126,7 +126,7 @@ func NewTrainStateWithoutLedger(j *Job, s *optim.State) *TrainState {
 }
 
 func newTrainState(j *Job, s *optim.State) *TrainState {
-	return &TrainState{job: j, gradientForms: NewGradientForms(j.Recipe, s.Tensors()), optimizer: optim.New(j.UpdateRule, nil), incomingByStep: map[int]*incomingGradient{}, maxBufferedGradients: MaxBufferedGradients}
+	return &TrainState{job: j, gradientLayouts: NewGradientLayouts(j.Recipe, s.Tensors()), optimizer: optim.New(j.UpdateRule, nil), incomingByStep: map[int]*incomingGradient{}, maxBufferedGradients: MaxBufferedGradients}
 }
 
 func (ts *TrainState) isStateDigestDue() bool {
@@ -202,22 +202,22 @@ func (ts *TrainState) DropLedgerRowsBefore(step int) {
 	}
 }
 
-// GradientForm returns the layout of the current step's gradient.
-func (ts *TrainState) GradientForm() *gradient.Form { return ts.gradientForms.ForStep(ts.step) }
+// GradientLayout returns the layout of the current step's gradient.
+func (ts *TrainState) GradientLayout() *gradient.Form { return ts.gradientLayouts.ForStep(ts.step) }
 
-// GradientForms returns the layouts of the job's gradients in all training stages.
-func (ts *TrainState) GradientForms() *GradientForms { return ts.gradientForms }
+// GradientLayouts returns the layouts of the job's gradients in all training stages.
+func (ts *TrainState) GradientLayouts() *GradientLayouts { return ts.gradientLayouts }
 
 // gradientVector wraps the floats of the current step's gradient with their
 // layout and micro-batch boundaries. data is empty for an evaluation step.
 func (ts *TrainState) gradientVector(data []float32) gradient.Vector {
 	if len(data) == 0 {
-		return gradient.Vector{Form: ts.GradientForm()}
+		return gradient.Vector{Form: ts.GradientLayout()}
 	}
 	if len(ts.microBatchBounds) == 0 {
 		ts.microBatchBounds = ts.job.StepSequence.Cuts(ts.microBatchBounds, ts.step, 0, ts.job.Recipe.MicroBatches)
 	}
-	return gradient.Vector{Form: ts.GradientForm(), Cuts: ts.microBatchBounds, Data: data}
+	return gradient.Vector{Form: ts.GradientLayout(), Cuts: ts.microBatchBounds, Data: data}
 }
 
 // GradientLen returns the number of floats in the gradient of the given step.
@@ -227,15 +227,19 @@ func (ts *TrainState) GradientLen(stepIndex int) int {
 	if step.Evaluation {
 		return 0
 	}
-	return ts.gradientForms.ForStep(stepIndex).Len(step.Examples)
+	return ts.gradientLayouts.ForStep(stepIndex).Len(step.Examples)
 }
 
 // AddChunk buffers a chunk of an averaged gradient, and the ledger row that
 // comes with chunk 0. It returns how many different chunks of that step have
 // arrived.
 //
-// A chunk that arrives twice changes nothing, and returns bus.Duplicate. A
-// chunk of a step that has already been applied returns bus.WrongStep. Other
+// A chunk that arrives twice leaves the buffered floats unchanged, and returns
+// the count with bus.Duplicate. The ledger row of a repeated chunk 0 still
+// replaces the buffered row. A chunk that announces another number of chunks is
+// not a duplicate: it discards the chunks so far, and restarts the reassembly.
+//
+// A chunk of a step that has already been applied returns bus.WrongStep. Other
 // unneeded or malformed chunks are dropped with an error too, which may be a
 // bus.RejectReason.
 func (ts *TrainState) AddChunk(c *api.Gradient, data []float32) (receivedChunkCount int, err error) {
@@ -418,9 +422,9 @@ func (ts *TrainState) Apply(g *Gradient) {
 		ts.updateStateDigest()
 	case len(g.Data) > 0:
 		ts.stateDigest = ts.optimizer.Apply(ts.state, v, at, due)
+	case !evaluated:
 		// An evaluation step changes neither the parameters nor their digest,
 		// so only other steps update the digest.
-	case !evaluated:
 		ts.updateStateDigest()
 	}
 	ts.dropPastSteps()
@@ -461,7 +465,7 @@ func (ts *TrainState) AverageGradient(mean []float32, writeSum optim.Total, sums
 // before the rest of the sum has arrived. writeSum supplies the summed
 // gradient. AverageGradientRange reports whether all elements of the range are finite.
 func (ts *TrainState) AverageGradientRange(part []float32, offset int, writeSum optim.Total) (finite bool) {
-	return ts.optimizer.MeanPart(ts.job.Recipe.BFloat16(), ts.GradientForm(), part, offset, writeSum, ts.job.StepSequence.At(ts.step).Examples)
+	return ts.optimizer.MeanPart(ts.job.Recipe.BFloat16(), ts.GradientLayout(), part, offset, writeSum, ts.job.StepSequence.At(ts.step).Examples)
 }
 
 func (ts *TrainState) buildLedgerRow(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {

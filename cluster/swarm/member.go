@@ -128,9 +128,9 @@ func (m *member) isUsableSource(now time.Duration) bool {
 	switch {
 	case m.hasLeft || m.Address == "" || now < m.backoffUntil:
 		return false
+	case m.isTrustedSource():
 		// A source with a record of timely transfers may have more late
 		// transfers, because its receivers may be the slow side.
-	case m.isTrustedSource():
 		return m.lateSendsInFlight < maxInboundConns-maxParallelTransfers && (!m.lastReceiveWasLate || m.countLateIncoming() == 0)
 	}
 	return m.lateSendsInFlight < maxParallelTransfers && !m.lastReceiveWasLate

@@ -411,9 +411,9 @@ func (s *scheduler) scheduleFromCoordinator(m *member) bool {
 		return s.scheduleRarestPiece(nil, m, s.allPieces, nil)
 	case m.needsTrustedSource():
 		return s.scheduleRarestPiece(nil, m, s.allPieces, s.piecesAtTrustedSources)
+	case s.hasDownloadingSource && !m.isUsableSource(s.now):
 		// This worker could not serve the piece to others, so the coordinator
 		// saves its bandwidth for a downloading worker that can.
-	case s.hasDownloadingSource && !m.isUsableSource(s.now):
 		return false
 	}
 	return s.scheduleRarestPiece(nil, m, s.allPieces, s.availablePieces)

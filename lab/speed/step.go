@@ -222,7 +222,7 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 		pass:   net.NewPass(pool),
 		batch:  randomBatch(net, o.Batch, o.MicroBatches),
 	}
-	s.batch.Form = s.keeper.GradientForm()
+	s.batch.Form = s.keeper.GradientLayout()
 	s.grad = make([]float32, s.keeper.GradientLen(steadyState))
 	s.keeper.UseThreads(pool)
 	return s

@@ -51,9 +51,9 @@ func trialOutcome(r *api.JobRecord) api.Outcome {
 		return api.Outcome_OUTCOME_CANCELLED
 	case r.Phase.Ended():
 		return api.Outcome_OUTCOME_FAILED
+	case WaitsAtRung(r) && !r.Active:
 		// An inactive trial at a rung has its checkpoint recorded. So it counts
 		// as waiting for the sweep's decision, even if a user has paused it.
-	case WaitsAtRung(r) && !r.Active:
 		return api.Outcome_OUTCOME_WAITING
 	}
 	return api.Outcome_OUTCOME_PENDING

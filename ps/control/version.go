@@ -88,9 +88,9 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 		version = PersonalTokensLogVersion
 	case e.GetDataCommit().GetPlace() != "":
 		version = 5
+	case e.GetTokensEnable() != nil:
 		// The other kinds of token entries need no case, because they can only
 		// follow a TokensEnable entry.
-	case e.GetTokensEnable() != nil:
 		version = JoinTokensLogVersion
 	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
 		version = 2

@@ -129,9 +129,9 @@ func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
 		switch {
 		case leaderReduces && w.OnLeaderHost:
 			up, down = 0, 0
+		case len(workers) == 1:
 			// A job's only worker computes the whole gradient itself, so it need
 			// not receive the gradient.
-		case len(workers) == 1:
 			down = 0
 		}
 		leader.Up, leader.Down = leader.Up+up, leader.Down+down

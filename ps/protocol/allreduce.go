@@ -22,56 +22,60 @@ import (
 // sum the partial gradients among themselves, and send the leader only a digest
 // of each. The digests are enough to track progress and to compare redundant
 // results. The leader receives the summed gradient like every other process,
-// and publishes only the step's ledger row.
+// and publishes only the step's ledger row. The file also has the functions
+// that choose between all-reduce and summing on the leader, and announce the
+// plan in either case.
 
 // usesAllReduce reports whether the workers sum the current step's gradient
 // among themselves under the current plan.
 func (l *leader) usesAllReduce() bool {
-	return l.scheduler.plan.exchange.GetOwners() > 0 && l.machine.trainState.GradientLen(l.machine.trainState.Step()) > 0
+	return l.scheduler.plan.allReduceLayout.GetOwners() > 0 && l.machine.trainState.GradientLen(l.machine.trainState.Step()) > 0
 }
 
-// planReduction decides who sums the gradients from the given step on: the
-// leader, or the workers by all-reduce. It then sends the work plan to the
-// workers if the plan has changed.
-func (l *leader) planReduction(step int) {
-	x, maxSenders := l.chooseExchange(step), 0
+// planReductionAndAnnounce decides who sums the gradients from the given step
+// on: the leader, or the workers by all-reduce. In both cases it then sends the
+// work plan to the workers, if the plan has changed.
+func (l *leader) planReductionAndAnnounce(step int) {
+	x, maxSenders := l.chooseAllReduceLayout(step), 0
 	if limit := int(l.machine.record.Submit.Needs.GetSummed()); l.reduction.fallbackReason != "" && limit < len(l.machine.workers) {
 		maxSenders = limit
 	}
 	if maxSenders != l.scheduler.maxLeaderSumWorkers {
 		l.scheduler.maxLeaderSumWorkers = maxSenders
 		l.scheduler.replan(step, 0)
-		x = l.chooseExchange(step)
+		x = l.chooseAllReduceLayout(step)
 	}
-	if !proto.Equal(x, l.scheduler.plan.exchange) {
-		l.scheduler.setExchange(x, step)
+	if !proto.Equal(x, l.scheduler.plan.allReduceLayout) {
+		l.scheduler.setAllReduceLayout(x, step)
 	}
-	if summary := l.reduction.summary(l.scheduler.plan.exchange); summary != l.reductionSummary {
+	if summary := l.reduction.summary(l.scheduler.plan.allReduceLayout); summary != l.reductionSummary {
 		l.reductionSummary = summary
 		l.machine.out.Log(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, summary)
 	}
 	l.scheduler.announcePlan()
 }
 
-// chooseExchange returns the layout of the all-reduce for the scheduler's plan from a step on, or nil if
-// the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
-func (l *leader) chooseExchange(step int) *api.Exchange {
-	s, form := &l.scheduler, l.machine.trainState.GradientForms().ForStep(step)
+// chooseAllReduceLayout returns the layout of the all-reduce for the scheduler's plan from a step on, or
+// nil if the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
+func (l *leader) chooseAllReduceLayout(step int) *api.Exchange {
+	s, form := &l.scheduler, l.machine.trainState.GradientLayouts().ForStep(step)
 	s.leaderMustSum = l.reduction.policy.audited || !l.reduction.policy.worthAllReduce(len(l.machine.workers), form)
-	return l.reduction.planExchange(reductionRequest{
+	return l.reduction.planAllReduceLayout(reductionRequest{
 		step: step, committedSteps: int(l.machine.record.Committed), gradientLayout: form,
 		assigned: s.plan.assigned, sampledWorkers: s.plan.sampledWorkers,
 		workersLimited: s.maxLeaderSumWorkers > 0, preferLeader: s.selector.PrefersLeaderReduce(),
 	})
 }
 
-// replanReduction issues a new version of the plan in the middle of a step. If
-// the step uses all-reduce, the leader drops the digests that it has collected,
-// because the partial gradients behind them may have died with a worker. The
-// remaining workers then report their results again.
-func (l *leader) replanReduction() {
+// reviseAndAnnouncePlan sends the workers a new version of the plan in the
+// middle of a step, whether the leader or an all-reduce sums the gradients. If
+// the step uses all-reduce before or after the change, the leader drops the
+// results and reduced chunks that it has collected: the partial gradients
+// behind their digests may have died with a worker. The remaining workers then
+// report their results again.
+func (l *leader) reviseAndAnnouncePlan() {
 	l.scheduler.beginPlanRevision(l.machine.trainState.Step())
-	l.planReduction(l.machine.trainState.Step())
+	l.planReductionAndAnnounce(l.machine.trainState.Step())
 	if l.isCollecting() && (l.results.usesAllReduce || l.usesAllReduce()) {
 		l.results.restart(l.usesAllReduce())
 		l.scheduler.resetStepProgress()
@@ -102,6 +106,8 @@ func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 	case !l.isCollecting() || p.Step != uint64(l.results.step):
 		return bus.WrongStep
 	case msg.Term != l.machine.out.Term || p.Plan != l.scheduler.plan.version:
+		// StaleTerm also covers a reduced chunk of another plan in the same Raft
+		// term.
 		return bus.StaleTerm
 	case !l.scheduler.plan.isChunkOwner(msg.From):
 		return bus.WrongSender
@@ -120,14 +126,14 @@ func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contribution) *state.Gradient {
 	ts := l.machine.trainState
 	if !slices.Equal(shares, l.plannedAllReduceInputs()) && !l.machine.cfg.mutations.keepStaleAllReduceSources {
-		x := proto.CloneOf(l.scheduler.plan.exchange)
+		x := proto.CloneOf(l.scheduler.plan.allReduceLayout)
 		// This cannot fail, because validatePartial accepts results only from
 		// workers in the all-reduce.
 		setSources(x, shares)
 		if len(x.Groups) > 0 {
 			l.reduction.assignGroups(x, l.reduction.reducerCount)
 		}
-		l.scheduler.setExchange(x, ts.Step())
+		l.scheduler.setAllReduceLayout(x, ts.Step())
 		l.scheduler.announcePlan()
 		l.dropReducedChunks()
 		return nil
@@ -137,11 +143,11 @@ func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contrib
 		l.retryIfStalled()
 		return nil
 	}
-	if !optim.Finite(ts.GradientForm(), g.Data) || isNaNOrInf(total.lossAndCounts.Loss) {
+	if !optim.Finite(ts.GradientLayout(), g.Data) || isNaNOrInf(total.lossAndCounts.Loss) {
 		// A worker may have added wrongly, so the leader sums this step's
 		// gradients itself.
 		l.reduction.leaderSumsBeforeStep = ts.Step() + 1
-		l.replanReduction()
+		l.reviseAndAnnouncePlan()
 		return nil
 	}
 	l.reduction.suspensionBackoff = 0
@@ -154,7 +160,7 @@ func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contrib
 // the current plan sums. It omits blocks of micro-batches that have no examples
 // in this step.
 func (l *leader) plannedAllReduceInputs() (all []contribution) {
-	x := l.scheduler.plan.exchange
+	x := l.scheduler.plan.allReduceLayout
 	for _, s := range x.Sources {
 		if n := (tree.Node{Low: int(s.Low), High: int(s.High)}); l.results.exampleCount(n) > 0 {
 			all = append(all, contribution{x.Workers[s.Worker].Id, n})
@@ -177,7 +183,7 @@ func (l *leader) retryIfStalled() {
 	l.results.allReduceStalled = true
 	l.machine.out.Log(logs.Event("chunks lost", zap.Int("step", l.results.step)),
 		"step %d: chunks between workers were lost, and are sent again", l.results.step)
-	l.replanReduction()
+	l.reviseAndAnnouncePlan()
 }
 
 // idleConnectionTimeout is how long a replica keeps its direct connection to a
@@ -206,7 +212,7 @@ func (m *Machine) updateDirectConnections() {
 			peers = append(peers, mesh.Peer{Name: bus.WorkerInbox(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
 		}
 	}
-	if !m.trainState.GradientForms().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
+	if !m.trainState.GradientLayouts().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
 		peers = nil
 	}
 	if m.leader != nil {
@@ -214,6 +220,6 @@ func (m *Machine) updateDirectConnections() {
 	}
 	if !slices.Equal(peers, m.directPeers) {
 		m.directPeers = peers
-		m.out.Add(Connect{Peers: peers})
+		m.out.Add(SetDirectPeers{Peers: peers})
 	}
 }

@@ -31,8 +31,8 @@ func fanning(t *testing.T) (m *Machine, sent int) {
 	return m, len(bodies[*api.Envelope_Gradient](m.out.Actions()))
 }
 
-func credit(from string, chunks uint32) Received {
-	return Received{bus.Message{Envelope: &api.Envelope{
+func credit(from string, chunks uint32) MessageReceived {
+	return MessageReceived{bus.Message{Envelope: &api.Envelope{
 		Job: toyjob.ID, From: from, Body: &api.Envelope_Credit{Credit: &api.Credit{Chunks: chunks}},
 	}}}
 }

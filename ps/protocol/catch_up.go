@@ -39,7 +39,7 @@ func (m *Machine) handleReplicaStatus(r *api.HeldResponse) {
 		return
 	}
 	if r.Replica == m.leaderID && r.Ready && m.trainState != nil {
-		m.leaderStep = int(r.Step)
+		m.leaderGradientsSent = int(r.Step)
 		m.sendAck()
 	}
 }
@@ -48,12 +48,12 @@ func (m *Machine) handleReplicaStatus(r *api.HeldResponse) {
 // the loss detector is sure that it is lost and not merely delayed.
 func (m *Machine) catchUpIfBehind() {
 	r, t := &m.catchUp, m.trainState.Step()
-	upToDate := m.leaderStep <= t && !r.stateDiverged
+	upToDate := m.leaderGradientsSent <= t && !r.stateDiverged
 	switch {
 	case r.fetchInFlight || !m.isRunning() || upToDate:
 		r.lossDetector.Reset()
-	case r.lossDetector.ShouldFetch(m.out.Now, m.trainState, m.leaderStep, m.directBytesReceived):
-		m.fetchMissing(m.leaderID, m.leaderStep)
+	case r.lossDetector.ShouldFetch(m.out.Now, m.trainState, m.leaderGradientsSent, m.directBytesReceived):
+		m.fetchMissing(m.leaderID, m.leaderGradientsSent)
 	}
 }
 
@@ -73,7 +73,7 @@ func (m *Machine) fetchMissing(from string, target int) {
 func (m *Machine) handleFetchResult(ev Event) {
 	m.catchUp.fetchInFlight = false
 	switch ev := ev.(type) {
-	case FetchedGradient:
+	case GradientFetched:
 		m.catchUp.gradientUnavailable = ev.Err != nil
 		if ev.Err == nil {
 			g := ev.Gradient
@@ -82,7 +82,7 @@ func (m *Machine) handleFetchResult(ev Event) {
 			}
 			m.trainState.AddGradient(g)
 		}
-	case FetchedState:
+	case StateFetched:
 		if ev.Err != nil {
 			m.out.Log(logs.Event("state not fetched, trying again", zap.Error(ev.Err)), "cannot fetch the state, trying again: %v", ev.Err)
 			return
@@ -96,7 +96,7 @@ func (m *Machine) handleFetchResult(ev Event) {
 
 // restoreFetchedState replaces this replica's training state with a snapshot
 // from another replica, and acknowledges the new step.
-func (m *Machine) restoreFetchedState(ev FetchedState) {
+func (m *Machine) restoreFetchedState(ev StateFetched) {
 	m.out.Log(logs.Event("state fetched", zap.Int("step", ev.Step)), "joined at step %d with a fetched state", ev.Step)
 	m.trainState.Restore(ev.State, ev.Step, ev.ChainHash, ev.UncommittedLedgerRows)
 	m.dropCommittedRows()

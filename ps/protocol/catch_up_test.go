@@ -18,7 +18,7 @@ func TestNoRepairOfWhatArrives(t *testing.T) {
 	m.Step(now, BecameFollower{Term: 2, Leader: "r2"})
 	from := func(e *api.Envelope, data []float32) []Action {
 		e.Term, e.Job, e.From = 2, toyjob.ID, "r2"
-		return m.Step(now, Received{bus.Message{Envelope: e, Data: data}})
+		return m.Step(now, MessageReceived{bus.Message{Envelope: e, Data: data}})
 	}
 	const chunks = 8
 	g := toyGradient(m, chunks)

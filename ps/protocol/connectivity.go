@@ -51,12 +51,12 @@ type connectivity struct {
 // connectivityContext is the state of the job that is needed to interpret the
 // workers' reports of missing connections.
 type connectivityContext struct {
-	// exchange is the layout of the all-reduce in the current plan, or nil if
-	// there is none.
-	exchange *api.Exchange
-	// exchangeIndexByWorker maps each worker's ID to its index in the
+	// allReduceLayout is the layout of the all-reduce in the current plan, or nil
+	// if there is none.
+	allReduceLayout *api.Exchange
+	// allReduceIndexByWorker maps each worker's ID to its index in the
 	// all-reduce's list of workers.
-	exchangeIndexByWorker map[string]int
+	allReduceIndexByWorker map[string]int
 	// assigned says which worker computes which micro-batches in the current
 	// plan.
 	assigned division.Plan
@@ -72,9 +72,9 @@ type connectivityContext struct {
 // worker process. It is discarded when the worker restarts.
 type peerReachability struct {
 	incarnation string
-	// inExchangeSince is when the worker became part of the all-reduce's
+	// inAllReduceLayoutSince is when the worker became part of the all-reduce's
 	// layout, or 0 if it is not part of it.
-	inExchangeSince time.Duration
+	inAllReduceLayoutSince time.Duration
 	// missingPeersSince is when the worker began to report peers that it cannot
 	// reach, or 0 if it reports none.
 	missingPeersSince time.Duration
@@ -129,8 +129,8 @@ func (c *connectivity) update(job connectivityContext) (changed bool) {
 			c.byWorker[id] = &peerReachability{incarnation: w.Heartbeat.Incarnation}
 		}
 		p := c.byWorker[id]
-		_, listed := job.exchangeIndexByWorker[id]
-		p.inExchangeSince, p.missingPeersSince = conditionStartTime(p.inExchangeSince, now, listed), conditionStartTime(p.missingPeersSince, now, listed && len(w.Heartbeat.Unreached) > 0)
+		_, listed := job.allReduceIndexByWorker[id]
+		p.inAllReduceLayoutSince, p.missingPeersSince = conditionStartTime(p.inAllReduceLayoutSince, now, listed), conditionStartTime(p.missingPeersSince, now, listed && len(w.Heartbeat.Unreached) > 0)
 		if p.missingPeersSince > 0 && c.isReportCredible(p, job) {
 			reporting = append(reporting, id)
 		}
@@ -169,21 +169,21 @@ func conditionStartTime(before, now time.Duration, holds bool) time.Duration {
 // all-reduce is making progress, or if they have been missing for long.
 func (c *connectivity) isReportCredible(p *peerReachability, job connectivityContext) bool {
 	missingForLong := c.out.Now-p.missingPeersSince > missingConnectionTimeout
-	allReduceIsMoving := job.exchange.GetOwners() > 0 && !job.trafficStopped
+	allReduceIsMoving := job.allReduceLayout.GetOwners() > 0 && !job.trafficStopped
 	return !allReduceIsMoving || p.outboundOnlyReason != "" || missingForLong
 }
 
 // mayRetryPartitioned reports whether a partitioned worker should be tried again: a connection test has
 // found no missing peer, or the worker's backoff has expired.
 func (c *connectivity) mayRetryPartitioned(p *peerReachability, job connectivityContext) bool {
-	passedConnectionTest := c.isReportComplete(p) && job.exchange.Owners == 0
+	passedConnectionTest := c.isReportComplete(p) && job.allReduceLayout.Owners == 0
 	return passedConnectionTest || c.out.Now-p.partitionSeenAt > p.retryBackoff
 }
 
 // isReportComplete reports whether a worker has been part of the all-reduce for
 // long enough to have reported all its missing connections.
 func (c *connectivity) isReportComplete(p *peerReachability) bool {
-	return p.inExchangeSince > 0 && c.out.Now-p.inExchangeSince > connectivityReportDelay
+	return p.inAllReduceLayoutSince > 0 && c.out.Now-p.inAllReduceLayoutSince > connectivityReportDelay
 }
 
 // outboundOnlyReason returns a text that says which replica cannot dial a
@@ -203,7 +203,7 @@ func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) st
 		return id + " accepts no direct connections"
 	case lacks(c.out.SenderID):
 		return describe(c.out.SenderID)
-	case len(h.Unreached) > 0 && len(job.exchange.GetGroups()) == 0:
+	case len(h.Unreached) > 0 && len(job.allReduceLayout.GetGroups()) == 0:
 		for _, follower := range job.followers() {
 			if !lacks(follower.id) {
 				continue

@@ -165,7 +165,7 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 			d.expireStaleEntries()
 			d.allocateWorkers()
 		}
-	case Received:
+	case MessageReceived:
 		d.handleWorkerHeartbeat(ev.Message)
 	case JobsChanged:
 		d.allocateWorkers()
@@ -249,7 +249,7 @@ func (d *Dispatcher) handleWorkerHeartbeat(msg bus.Message) {
 	}
 	switch current := d.machineByWorker[id]; {
 	case current != nil && current == assigned:
-		d.out.Add(DeliverToJob{current.job.ID, Received{msg}})
+		d.out.Add(DeliverToJob{current.job.ID, MessageReceived{msg}})
 	case current == nil && d.role == roleLeader && msg.Job != "":
 		d.sendEmptyPlan(id, h)
 	}
@@ -277,7 +277,7 @@ func (d *Dispatcher) assignWorker(id string, to *Machine) {
 	}
 	if w := d.workers[id]; to != nil {
 		d.machineByWorker[id] = to
-		d.out.Add(DeliverToJob{to.job.ID, Received{bus.Message{Envelope: &api.Envelope{
+		d.out.Add(DeliverToJob{to.job.ID, MessageReceived{bus.Message{Envelope: &api.Envelope{
 			From: id, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Heartbeat},
 		}}}})
 	}

@@ -23,11 +23,31 @@
 // gradient, its loss and its workers. The chain hash is the running hash of all
 // gradient digests, and so identifies a training state.
 //
+// # Protobuf names
+//
+// The messages of package api have other names than the code's terms:
+//
+//   - Hello: a worker heartbeat.
+//   - Head: a leader heartbeat.
+//   - Partial: one chunk of a worker's result, or its digest in an all-reduce.
+//   - Part: a reduced chunk, or gradient factors, broadcast in an all-reduce.
+//   - Want: the leader's request for a block, either lost or a redundant copy.
+//   - Gauge: a message of a bandwidth probe.
+//   - Held: the gRPC call that returns a replica's status.
+//   - Answers: the per-example predictions of an evaluation.
+//   - Exchange: the all-reduce layout.
+//   - Share: a contribution, which is one block and the worker that computes it.
+//   - reserve: standby. A standby worker is a spare that holds no training state.
+//   - node: a block.
+//
 // # The components of the leader
 //
 // The leader owns the order of a step, and its components decide the rest. No
-// component has a pointer to the leader or to the Machine, and no two point to
-// each other.
+// component has a field that points to the leader or to the Machine, and no two
+// point to each other. Components do share the Machine's outbox, members and
+// workers, and three narrow callbacks reach the Machine:
+// scheduler.gradientLayouts and bandwidthProbes.currentStep read its training
+// state, and bandwidthProbes.reconnect updates its direct connections.
 //
 //   - stateRecovery finds the most advanced training state after an election.
 //   - scheduler decides which worker computes which micro-batches. It owns a
@@ -50,9 +70,10 @@
 //
 // The leader starts a job once a quorum has computed the same initial state.
 // leader.handlePartial then collects each step's partial gradients, and
-// leader.reduceResults sums them. leader.mayPublish enforces the quorum-ack rule:
-// gradient t is published only after a quorum holds gradient t-1 in memory.
-// Raft commits the steps afterwards, in batches, while training continues.
+// leader.reduceResults sums them. leader.mayPublish enforces the quorum-ack
+// rule: gradient t is published only after a quorum holds gradient t-1 in
+// memory. Raft commits the steps afterwards, in batches, while training
+// continues. Publication stops if the commits lag by 64 steps or by a second.
 //
 // Finished chunks of a gradient are broadcast while workers still compute the
 // rest (early_send.go). A worker that has computed a whole step gets only the
@@ -60,37 +81,48 @@
 //
 // # All-reduce
 //
-// For large gradients the plan includes an api.Exchange. It lists the partial
-// gradients to sum, which it calls sources, and the worker that owns each chunk.
-// The leader gets only a digest of each partial gradient (allreduce.go). Under a
-// new plan the all-reduce begins again, from the partial gradients that the
-// workers keep. With many workers it is hierarchical: a relay sums one owner's
-// chunks within a group, and passes the result back (groups.go).
+// For large gradients the plan includes an all-reduce layout (api.Exchange). It
+// lists the partial gradients to sum, which it calls sources, and the worker
+// that owns each chunk. The leader gets only a digest of each partial gradient
+// (allreduce.go). Under a new plan the all-reduce begins again, from the
+// partial gradients that the workers keep. With many workers it is
+// hierarchical: a relay sums one owner's chunks within a group, and passes the
+// result back (groups.go).
 //
 // # When a worker dies
 //
-//   - livenessTracker.isFailed notices the missing heartbeats. leader.replan then
-//     gives the worker's micro-batches and all-reduce chunks to the others. They
-//     compute the same bits, so the step's result does not change.
-//   - In a round of local SGD, the other workers keep the blocks that they have begun.
+//   - livenessTracker.isFailed notices the missing heartbeats, once the network
+//     is idle or the worker has missed a whole step. leader.replan then divides
+//     all micro-batches and all-reduce chunks again among the remaining
+//     workers, whose own shares can move too. Any worker computes the same
+//     bits, so the step's result does not change.
+//   - In a round of local SGD, the other workers keep their shares instead, and
+//     divide only the dead worker's micro-batches (scheduler.repairRoundPlan).
 //   - If two workers disagree about a block, a third decides, and the outvoted
 //     worker is quarantined. Without a decision the job ends as suspect.
 //   - A job fails if every worker panics at the same step (crash_loops.go), or if
-//     workers keep dying at that step (worker_losses.go).
+//     workers keep dying at that step (crash_loop_deaths.go).
 //
 // # When the leader dies
 //
 // Raft elects another replica, whose Machine gets the event [BecameLeader].
-// leader.recoverState fetches the most advanced training state from a quorum. The
-// new leader then sends its own plan, and the workers resend their partial
-// gradients, unless one offers the gradient that the old leader had published.
-// At most one step is repeated. Every replica keeps the ledger rows of uncommitted
-// steps, so the new leader can propose them.
+// leader.recoverState fetches the most advanced training state from a quorum.
+// The new leader then sends its own plan, which makes the workers resend their
+// partial gradients. An idle worker that has applied the old leader's last
+// gradient offers that gradient, which also completes the step. Every replica
+// keeps the ledger rows of uncommitted steps, so the new leader can propose
+// them.
+//
+// At most one step is repeated, provided that the quorum that responds has kept
+// its memory, and overlaps the quorum that acknowledged the gradients.
+// Otherwise the job continues from the most advanced state that is left, at
+// worst from a checkpoint.
 //
 // # Duplicate and lost messages
 //
-//   - leader.validatePartial rejects a partial gradient of another step or training
-//     state, and stepResults.addChunk drops one that arrives twice.
+//   - leader.validatePartial rejects a partial gradient of another step or
+//     training state, and stepResults.addChunk drops one that arrives twice. If
+//     accepted blocks overlap, stepResults.sumSubtree adds only the largest.
 //   - A state.TrainState applies only the gradient of its own next step, so a
 //     published gradient that arrives twice is applied once.
 //   - scheduler.requestLostResults asks an idle worker for its missing results.

@@ -11,7 +11,7 @@ import (
 )
 
 // underWay is a worker's result in chunks of 10 floats, in the order of backward.
-func underWay(m *Machine, id string, n tree.Node) (events []Received) {
+func underWay(m *Machine, id string, n tree.Node) (events []MessageReceived) {
 	k := m.trainState
 	data, sums := toyjob.Partial(m.job, k.Step(), n, k.State().Params)
 	chain, chunks := k.ChainHash(), state.ChunkCount(len(data), 10)
@@ -25,7 +25,7 @@ func underWay(m *Machine, id string, n tree.Node) (events []Received) {
 			p.LossSum, p.Correct, p.Top5, p.Examples = sums.Loss, uint32(sums.Correct), uint32(sums.Top5), uint32(sums.Examples)
 		}
 		e := &api.Envelope{From: id, Job: toyjob.ID, Term: 1, Body: &api.Envelope_Partial{Partial: p}}
-		events = append(events, Received{bus.Message{Envelope: e, Data: data[low:high]}})
+		events = append(events, MessageReceived{bus.Message{Envelope: e, Data: data[low:high]}})
 	}
 	return events
 }

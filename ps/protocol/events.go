@@ -23,9 +23,9 @@ type (
 	// leader sends a gradient before it spends time on applying the gradient
 	// itself.
 	Continue struct{}
-	// Received delivers a message from the message bus or from a direct
+	// MessageReceived delivers a message from the message bus or from a direct
 	// connection.
-	Received struct{ bus.Message }
+	MessageReceived struct{ bus.Message }
 	// StatePrepared delivers the job's first training state on this replica:
 	// the initial parameters, or those of a checkpoint.
 	StatePrepared struct{ TrainState *state.TrainState }
@@ -56,15 +56,15 @@ type (
 	// ReplicaStatusReceived delivers one replica's response to a
 	// QueryReplicaStatus action.
 	ReplicaStatusReceived struct{ Response *api.HeldResponse }
-	// FetchedGradient is the response to a FetchGradient action: the gradient,
+	// GradientFetched is the response to a FetchGradient action: the gradient,
 	// or the error of the gRPC call.
-	FetchedGradient struct {
+	GradientFetched struct {
 		Gradient *state.Gradient
 		Err      error
 	}
-	// FetchedState is the response to a FetchState action: a snapshot of
+	// StateFetched is the response to a FetchState action: a snapshot of
 	// another replica's training state, or the error of the gRPC call.
-	FetchedState struct {
+	StateFetched struct {
 		*state.Snapshot
 		Err error
 	}
@@ -79,8 +79,8 @@ type (
 
 // AckEvent wraps an acknowledgement that arrived over gRPC as a bus message, so
 // that the machine handles both routes alike.
-func AckEvent(a *api.Ack) Received {
-	return Received{bus.Message{Envelope: &api.Envelope{
+func AckEvent(a *api.Ack) MessageReceived {
+	return MessageReceived{bus.Message{Envelope: &api.Envelope{
 		Job: a.Job, From: a.Replica, Term: a.Term, Body: &api.Envelope_Ack{Ack: a},
 	}}}
 }
@@ -94,12 +94,12 @@ type (
 	Action = any
 	// Send publishes a message on the message bus.
 	Send = wire.Send
-	// SendDirect sends a message to one peer over a direct TCP connection,
-	// bypassing the message bus.
+	// SendDirect sends a message to each peer in a list, over direct TCP
+	// connections, bypassing the message bus.
 	SendDirect = wire.SendDirect
-	// Connect replaces the set of peers to which this replica keeps direct TCP
-	// connections.
-	Connect = wire.SetDirectPeers
+	// SetDirectPeers replaces the set of peers to which this replica keeps direct
+	// TCP connections.
+	SetDirectPeers = wire.SetDirectPeers
 	// SendAckOverGRPC sends an acknowledgement to the leader over gRPC. A
 	// follower uses it while it hears nothing from the leader over NATS.
 	SendAckOverGRPC struct {

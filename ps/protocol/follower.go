@@ -12,8 +12,9 @@ import (
 	"convoy/ps/wire"
 )
 
-// applyReceivedGradients applies all complete gradients that this follower has
-// buffered, in step order. It acknowledges each gradient before applying it,
+// applyReceivedGradients applies all complete gradients that this replica has
+// buffered, in step order. It runs on a follower, and on a new leader until
+// state recovery is done. It acknowledges each gradient before applying it,
 // because the leader only needs to know that the gradient is in this replica's
 // memory.
 //
@@ -54,7 +55,7 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 	case h.Step > uint64(m.job.StepSequence.Len()):
 		return bus.WrongStep
 	}
-	m.leaderHeardAt, m.leaderStep = m.out.Now, wire.GradientsSent(h)
+	m.leaderHeardAt, m.leaderGradientsSent = m.out.Now, wire.GradientsSent(h)
 	if h.Leader == m.leaderID {
 		m.leaderPeakDelay.Observe(m.out.Now, m.leaderDelayMeter.Measure(&m.out, h.UpNanos))
 	}

@@ -77,13 +77,13 @@ func TestRefusals(t *testing.T) {
 		}, bus.Unexpected},
 	} {
 		m := leading(t, 0)
-		got := refusals(m.Step(wire.TickInterval, Received{c.message(m.TrainState())}))
+		got := refusals(m.Step(wire.TickInterval, MessageReceived{c.message(m.TrainState())}))
 		if (c.want == nil) != (len(got) == 0) || (len(got) > 0 && (len(got) > 1 || got[0].Reason() != c.want)) {
 			t.Errorf("%s: refused as %v, want %v", name, got, c.want)
 		}
 	}
 	m := leading(t, 0)
-	twice := Received{partialFrom("w1", m.TrainState(), tree.Node{Low: 0, High: 2})}
+	twice := MessageReceived{partialFrom("w1", m.TrainState(), tree.Node{Low: 0, High: 2})}
 	m.Step(wire.TickInterval, twice)
 	if got := refusals(m.Step(wire.TickInterval, twice)); len(got) != 1 || !errors.Is(got[0].Err, bus.Duplicate) {
 		t.Errorf("the same again: refused as %v", got)
@@ -135,7 +135,7 @@ func FuzzMachine(f *testing.F) {
 		now := time.Duration(0)
 		for _, msg := range wiretest.Messages(stream) {
 			now += 3 * wire.TickInterval
-			settle(m, now, Received{msg})
+			settle(m, now, MessageReceived{msg})
 			settle(m, now, Tick{})
 		}
 		checkBounds(t, m)
@@ -181,6 +181,6 @@ func TestQuarantinesAreBounded(t *testing.T) {
 	for i := range 2 * maxWorkers {
 		all = append(all, &api.Quarantined{Worker: time.Duration(i).String()})
 	}
-	m.Step(wire.TickInterval, Received{sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{Leader: "r2", Quarantined: all}}}, nil)})
+	m.Step(wire.TickInterval, MessageReceived{sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{Leader: "r2", Quarantined: all}}}, nil)})
 	checkBounds(t, m)
 }

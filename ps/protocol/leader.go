@@ -19,9 +19,9 @@ import (
 	"convoy/ps/wire"
 )
 
-// Training runs ahead of Raft's commits, so that no step waits for a disk.
-// These two limits make the leader stop publishing gradients if the commits
-// fall too far behind.
+// Training runs ahead of Raft's commits, so that a step does not normally wait
+// for a disk. These two limits make the leader stop publishing gradients if the
+// commits fall too far behind.
 const (
 	// maxUncommittedSteps is how many published steps may be uncommitted. It
 	// bounds the ledger rows that replicas keep in memory.
@@ -43,8 +43,10 @@ const (
 //  5. Propose the steps that a quorum holds to Raft (proposer.go).
 //
 // All other decisions belong to the components in its fields. A component gets
-// what it needs as arguments or through a small interface, and has no pointer
-// to the leader or to the Machine.
+// what it needs as arguments or through a small interface, and has no field
+// that points to the leader or to the Machine. Only three callbacks, which
+// newLeader and newProber create, reach the Machine: they read the gradient
+// layouts and the current step, and update the direct connections.
 //
 // A Machine creates a new leader for each term, and only the Machine's
 // goroutine uses it. Invariants: nothing is published or proposed before
@@ -135,7 +137,7 @@ func newLeader(m *Machine) *leader {
 		out: &m.out, job: m.job, submission: m.record.Submit, metricsMode: m.record.Measuring,
 		members: &m.members, workers: m.workers, quarantine: m.cfg.Quarantined,
 		profiles: m.cfg.Profiles, lastPlanVersion: m.cfg.LastPlanVersion,
-		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastSentAt, gradientLayouts: func() *state.GradientForms { return m.trainState.GradientForms() },
+		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastSentAt, gradientLayouts: func() *state.GradientLayouts { return m.trainState.GradientLayouts() },
 		connectivity:             connectivity{out: &m.out, workers: m.workers, byWorker: map[string]*peerReachability{}},
 		prober:                   l.newProber(),
 		reassignmentTextByWorker: map[string]string{}, barrierWaitByWorker: map[string]time.Duration{}, loggedSpareReasons: map[string]selection.SpareReason{},
@@ -201,23 +203,23 @@ func (l *leader) tick() {
 // or failed, or their direct connections have changed.
 //
 // This is where the death of a worker is handled. Once the failure detector
-// declares the worker failed, the scheduler divides the micro-batches among the
-// remaining workers, and replanReduction sends them the new plan. Partial
-// gradients that the leader already has stay valid, unless the step uses
-// all-reduce, which starts again.
+// declares the worker failed, the scheduler divides all micro-batches again
+// among the remaining workers, and reviseAndAnnouncePlan sends them the new
+// plan. Partial gradients that the leader already has stay valid, unless the
+// step uses all-reduce, which starts again.
 func (l *leader) replan() {
 	s := &l.scheduler
 	changed := s.connectivity.update(connectivityContext{
-		exchange: s.plan.exchange, exchangeIndexByWorker: s.plan.exchangeIndexByWorker, assigned: s.plan.assigned,
+		allReduceLayout: s.plan.allReduceLayout, allReduceIndexByWorker: s.plan.allReduceIndexByWorker, assigned: s.plan.assigned,
 		followers:      func() []gradientReceiver { return l.acks.activeFollowers(l.machine.out.Now) },
 		trafficStopped: l.liveness.noTrafficFor(trafficStoppedTimeout),
 	})
 	connectivityChanged := changed && s.plan.version > 0
 	s.replan(l.machine.trainState.Step(), int(l.machine.record.Committed))
-	lostReducer := func() bool { return l.reduction.hasLostReducer(s.plan.exchange) }
-	lostConnection := func() bool { return connectivityChanged && l.reduction.lacksConnection(s.plan.exchange) }
+	lostReducer := func() bool { return l.reduction.hasLostReducer(s.plan.allReduceLayout) }
+	lostConnection := func() bool { return connectivityChanged && l.reduction.lacksConnection(s.plan.allReduceLayout) }
 	if s.plan.needsAnnouncement || lostReducer() || lostConnection() {
-		l.replanReduction()
+		l.reviseAndAnnouncePlan()
 	}
 }
 
@@ -312,7 +314,7 @@ func (l *leader) takeExistingGradient() {
 // for the step of the current training state.
 func (l *leader) beginStep() {
 	ts, before := l.machine.trainState, l.results
-	l.results = newStepResults(l.machine.stepSequence(), ts.Step(), ts.GradientForm())
+	l.results = newStepResults(l.machine.stepSequence(), ts.Step(), ts.GradientLayout())
 	l.results.mutations, l.results.usesAllReduce = l.machine.cfg.mutations, l.usesAllReduce()
 	l.dropReducedChunks()
 	l.expectPredictions()
@@ -410,10 +412,12 @@ func meanGradient(ts *state.TrainState, root *blockResult) (g *state.Gradient, f
 // mayPublish reports whether the leader may broadcast the current step's
 // gradient. It enforces the quorum-ack rule: gradient t is published only after
 // a quorum has acknowledged holding gradient t-1 in memory. So a crash of the
-// leader loses at most one step, and no step waits for a disk.
+// leader loses at most one step, as long as the other replicas keep their
+// memory, and the rule needs no write to a disk.
 //
 // Publication also waits while the broadcast queue is full, while the job is
-// ending, and while Raft's commits lag too far behind.
+// ending, while the final test awaits the last checkpoint, and while Raft's
+// commits lag too far behind (maxUncommittedSteps, maxCommitLag).
 func (l *leader) mayPublish() bool {
 	t, committed := l.machine.trainState.Step(), int(l.machine.record.Committed)
 	quorumHoldsPrevious := l.acks.gradientsHeldByQuorum(t) >= t || l.machine.cfg.mutations.publishWithoutQuorumAck
@@ -439,7 +443,7 @@ func (l *leader) publish() {
 	}
 	l.scheduler.rebalance(t + 1)
 	if l.scheduler.plan.version > 0 {
-		l.planReduction(t + 1)
+		l.planReductionAndAnnounce(t + 1)
 	}
 	if l.gradientWasAllReduced {
 		l.broadcast.sendRowOnly(g.LedgerRow)
@@ -507,15 +511,17 @@ func (l *leader) validatePartial(worker string, p *api.Partial, data []float32) 
 		return bus.WrongRecipe
 	case !acceptsResults || p.Step != uint64(ts.Step()):
 		return bus.WrongStep
+	case l.results.sequence.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0:
 		// After an early stop, the final test takes the number of the next
 		// training step. This result is from that training step.
-	case l.results.sequence.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0:
 		return bus.WrongStep
 	case !bytes.Equal(p.Chain, chain[:]) && !l.machine.cfg.mutations.skipChainCheck:
 		return bus.WrongChainHash
 	case quarantined || w == nil || l.isExcludedFromSum(worker):
 		return bus.WrongSender
 	case l.results.usesAllReduce && !l.wasAskedFor(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
+		// The leader has not requested these micro-batches from this worker.
+		// That counts as a duplicate, even if it is the block's first result.
 		return bus.Duplicate
 	}
 	return nil
@@ -566,7 +572,7 @@ func (l *leader) handleWorkerHeartbeat(id string) {
 	case l.scheduler.plan.version == 0:
 		l.scheduler.takeNewPlanVersion()
 	default:
-		l.replanReduction()
+		l.reviseAndAnnouncePlan()
 	}
 	l.scheduler.sendPlanIfMissing(id, l.machine.trainState.Step())
 }

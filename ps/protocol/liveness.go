@@ -6,6 +6,11 @@ import (
 	"convoy/ps/wire"
 )
 
+// minQueueingMargin is the smallest margin for queueing delay that extends the
+// leader's timeouts. A smaller margin is ignored, because every timeout already
+// allows for the small delays of a busy machine.
+const minQueueingMargin = 100 * time.Millisecond
+
 // livenessTracker is the leader's failure detector. It distinguishes workers
 // that have failed from workers whose heartbeats only wait in a network queue.
 // On a saturated link a false alarm makes things worse, because other workers
@@ -14,8 +19,9 @@ import (
 // measured queueing delay.
 type livenessTracker struct {
 	out *wire.Outbox
-	// workerTimeout is how long a worker may be silent before it is declared
-	// failed, not counting the margin for queueing delay.
+	// workerTimeout is the shortest silence after which a worker can be declared
+	// failed, not counting the margin for queueing delay. isFailed has the other
+	// condition.
 	workerTimeout time.Duration
 	// queueingDelay is the longest time that a recent worker heartbeat has
 	// spent in network queues.
@@ -79,8 +85,7 @@ func (t *livenessTracker) recordChunkProgress(w *Worker) {
 func (t *livenessTracker) timedOut(since, limit time.Duration) bool {
 	step := max(t.stepStartedAt-t.previousStepStartedAt, t.lastChunkAt-t.stepStartedAt)
 	margin := min(t.queueingDelay.TimeoutMargin(t.out.Now), wire.DirectConnectionStallTimeout+2*step)
-	// Every timeout already allows for the small delays of a busy machine.
-	if margin < minStragglerTimeout {
+	if margin < minQueueingMargin {
 		margin = 0
 	}
 	return t.out.Now-since > limit+margin
@@ -99,9 +104,9 @@ func (t *livenessTracker) isSilentFor(w *Worker, limit time.Duration) bool {
 }
 
 // isFailed reports whether a worker counts as failed: it has been silent for
-// the worker timeout although the network is idle, or it has been silent for a
-// whole step. isFailed stores that decision in w, where it stays until the
-// worker is heard again.
+// the worker timeout, and either no gradient chunk has moved for as long, or
+// the silence began before the previous step. isFailed stores that decision in
+// w, where it stays until the worker is heard again.
 func (t *livenessTracker) isFailed(w *Worker) bool {
 	if t.isSilentFor(w, t.workerTimeout) && (t.noTrafficFor(t.workerTimeout) || max(w.HeartbeatAt, w.lastChunkAt) < t.previousStepStartedAt) {
 		w.declaredFailed = true

@@ -66,8 +66,11 @@ type MachineConfig struct {
 	// GroupSize is the maximum number of partial gradients that one relay
 	// worker sums in a hierarchical all-reduce. Zero means 32.
 	GroupSize int
-	// WorkerTimeout is how long a worker may be silent before its micro-batches
-	// are reassigned to other workers. Zero means 300 ms.
+	// WorkerTimeout is the shortest silence after which a worker can be declared
+	// failed, and its micro-batches reassigned. Silence alone is not enough:
+	// either no gradient chunk of the job has moved for as long, or the worker has
+	// been silent since before the previous step began (livenessTracker.isFailed).
+	// Queueing delay extends the timeout. Zero means 300 ms.
 	WorkerTimeout time.Duration
 	// Quarantined lists the workers that were caught computing wrong results.
 	// All jobs of the replica share the list. Nil starts an empty list.
@@ -145,9 +148,11 @@ type Machine struct {
 	// leaderHeardAt is when this follower last received a heartbeat or a
 	// gradient chunk from the leader over the message bus.
 	leaderHeardAt time.Duration
-	// leaderStep is the number of gradients that the leader reports as sent. A
-	// follower that has applied fewer has missed a gradient.
-	leaderStep int
+	// leaderGradientsSent is the number of gradients that the leader's last
+	// heartbeat reports as sent, or the leader's step if the follower has polled
+	// the leader over gRPC since. A follower that has applied fewer has missed a
+	// gradient.
+	leaderGradientsSent int
 	// leaderDelayMeter measures how long each of the leader's heartbeats has
 	// waited in network queues.
 	leaderDelayMeter wire.QueueDelayMeter
@@ -188,7 +193,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	case Tick:
 		m.tick(ev.DirectBytesReceived)
 	case Continue:
-	case Received:
+	case MessageReceived:
 		m.receiveMessage(ev.Message)
 	case StatePrepared:
 		m.trainState = ev.TrainState
@@ -213,7 +218,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		if ev.Term != m.out.Term || ev.Leader != m.leaderID {
 			m.catchUp = catchUpState{stateDiverged: m.catchUp.stateDiverged}
 			m.out.Term, m.leaderID, m.leader = ev.Term, ev.Leader, nil
-			m.leaderHeardAt, m.leaderStep, m.leaderDelayMeter = m.out.Now, 0, wire.QueueDelayMeter{}
+			m.leaderHeardAt, m.leaderGradientsSent, m.leaderDelayMeter = m.out.Now, 0, wire.QueueDelayMeter{}
 		}
 	case MembersChanged:
 		m.members.nonVoters = ev.Joining
@@ -237,7 +242,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		}
 	case ReplicaStatusReceived:
 		m.handleReplicaStatus(ev.Response)
-	case FetchedGradient, FetchedState:
+	case GradientFetched, StateFetched:
 		m.handleFetchResult(ev)
 	case MetricsComputed:
 		if m.leader != nil {
@@ -309,7 +314,8 @@ func (m *Machine) receiveMessage(msg bus.Message) {
 }
 
 // handleMessage routes a bus message to its handler. It returns the reason if
-// the message is rejected.
+// the message is rejected. A follower rejects a message that is meant for the
+// leader with bus.StaleTerm, whatever the message's Raft term.
 func (m *Machine) handleMessage(msg bus.Message) error {
 	if msg.GetHello() != nil {
 		return m.handleWorkerHeartbeat(msg)
@@ -376,7 +382,9 @@ func (m *Machine) handleWorkerHeartbeat(msg bus.Message) error {
 }
 
 // handleAck validates a replica's acknowledgement, which may have come over the
-// bus or over gRPC, and passes it to the leader role.
+// bus or over gRPC, and passes it to the leader role. It returns bus.StaleTerm
+// if this replica is not the leader, or if the acknowledgement is from a later
+// Raft term.
 func (m *Machine) handleAck(a *api.Ack) error {
 	end := uint64(m.job.StepSequence.Len())
 	switch {

@@ -50,8 +50,8 @@ func leadingOn(t *testing.T, r job.Recipe, chunkFloats int, changes ...func(*api
 	return m
 }
 
-func hello(id string, step uint64) Received {
-	return Received{bus.Message{Envelope: &api.Envelope{
+func hello(id string, step uint64) MessageReceived {
+	return MessageReceived{bus.Message{Envelope: &api.Envelope{
 		From: id, Job: toyjob.ID, Term: 1,
 		Body: &api.Envelope_Hello{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion, Ready: true, Ranges: true, Step: step}},
 	}}}

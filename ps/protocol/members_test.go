@@ -24,7 +24,7 @@ func gradientOf(m *Machine) *state.Gradient {
 }
 
 // acked is an ack for the first received gradients.
-func acked(id string, received int) Received {
+func acked(id string, received int) MessageReceived {
 	return AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: uint64(received)})
 }
 

@@ -130,7 +130,7 @@ func (m *Machine) StepTiming() *api.Timing {
 	if enough := m.leader.scheduler.usefulWorkerCount(); enough < len(m.workers) {
 		t.EnoughWorkers = uint32(enough)
 	}
-	t.Leader, t.LeaderSums = m.cfg.Self, m.leader.scheduler.plan.exchange.GetOwners() == 0
+	t.Leader, t.LeaderSums = m.cfg.Self, m.leader.scheduler.plan.allReduceLayout.GetOwners() == 0
 	if link := m.leader.scheduler.prober.links.leaderLink(); link.IsSlow() {
 		t.SlowLeaderBandwidth = 8 * slowerDirectionRate(link)
 	}
@@ -175,9 +175,9 @@ func (l *leader) busiestLinkBytes() uint64 {
 	if !remote {
 		return 0
 	}
-	form, width := l.machine.trainState.GradientForm(), steptime.WireBytesPerFloat(l.machine.job.Recipe.BFloat16())
+	form, width := l.machine.trainState.GradientLayout(), steptime.WireBytesPerFloat(l.machine.job.Recipe.BFloat16())
 	whole, others := form.Len(l.machine.job.Recipe.Batch), len(l.machine.members.voters)-1
-	if l.scheduler.plan.exchange.GetOwners() > 0 {
+	if l.scheduler.plan.allReduceLayout.GetOwners() > 0 {
 		return uint64(width * 2 * whole)
 	}
 	// The leader's link carries the gradient once for each other NATS server,

@@ -106,7 +106,7 @@ func TestCommitCoversWhatAMajorityHolds(t *testing.T) {
 		m.trainState.Apply(toyGradient(m, 1))
 		m.leader.proposer.uncommittedSteps = append(m.leader.proposer.uncommittedSteps, publishedStep{m.trainState.Step() - 1, now, 0})
 	}
-	ack := func(id string, n uint64) Received {
+	ack := func(id string, n uint64) MessageReceived {
 		return AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, Received: n, Applied: n})
 	}
 	if c := proposed(ack("r2", 2)); c != nil {

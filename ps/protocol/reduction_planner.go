@@ -149,12 +149,12 @@ func (p allReducePolicy) worthAllReduce(workers int, form *gradient.Form) bool {
 	return workers > 1 && form.Sums > 0 && workers*form.Len(p.batchSize) >= p.minFloats
 }
 
-// planExchange returns the layout of the all-reduce for the requested steps, or
-// nil if the workers need no direct connections. If all-reduce would be
-// worthwhile but is not possible yet, the layout has no chunk owners. The
+// planAllReduceLayout returns the layout of the all-reduce for the requested
+// steps, or nil if the workers need no direct connections. If all-reduce would
+// be worthwhile but is not possible yet, the layout has no chunk owners. The
 // workers then only test their connections, while the leader sums the
 // gradients.
-func (rp *reductionPlanner) planExchange(req reductionRequest) *api.Exchange {
+func (rp *reductionPlanner) planAllReduceLayout(req reductionRequest) *api.Exchange {
 	rp.fallbackReason, rp.senders = "", nil
 	if !rp.policy.worthAllReduce(len(rp.workers), req.gradientLayout) {
 		return nil
@@ -182,12 +182,12 @@ func (rp *reductionPlanner) planExchange(req reductionRequest) *api.Exchange {
 	slices.SortStableFunc(members, func(a, b string) int {
 		return int(rp.connectivity.reachabilityOf(b) - rp.connectivity.reachabilityOf(a))
 	})
-	return rp.exchangeWithoutOwners(members[:min(len(members), 2*rp.groupSize)])
+	return rp.allReduceLayoutWithoutOwners(members[:min(len(members), 2*rp.groupSize)])
 }
 
-// exchangeWithoutOwners returns an all-reduce layout that lists the given
+// allReduceLayoutWithoutOwners returns an all-reduce layout that lists the given
 // workers and all replicas, but assigns no chunks yet.
-func (rp *reductionPlanner) exchangeWithoutOwners(ids []string) *api.Exchange {
+func (rp *reductionPlanner) allReduceLayoutWithoutOwners(ids []string) *api.Exchange {
 	return &api.Exchange{
 		Replicas: slices.Concat(rp.members.voters, rp.members.nonVoters),
 		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: rp.workers[id].Heartbeat.Address} }),
@@ -209,7 +209,7 @@ func (rp *reductionPlanner) layOutAllReduce(req reductionRequest, healthy, catch
 	} else {
 		reducers, weights = rp.chooseChunkOwners(req, healthy, shares, len(catchingUp), allCanRelay)
 	}
-	x := rp.exchangeWithoutOwners(slices.Concat(reducers, lists.Where(healthy, func(id string) bool { return !containsSorted(reducers, id) }), catchingUp))
+	x := rp.allReduceLayoutWithoutOwners(slices.Concat(reducers, lists.Where(healthy, func(id string) bool { return !containsSorted(reducers, id) }), catchingUp))
 	if !setSources(x, shares) {
 		return nil
 	}

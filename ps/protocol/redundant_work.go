@@ -319,9 +319,9 @@ func (rw *redundantWork) pursueCheck(v faultHandler, c *blockCheck) {
 		// A sampled audit must not delay the step for longer than one more
 		// result takes.
 		c.outcome = outcomeAbandoned
+	case slow:
 		// A live worker still owes its result. If the result was lost,
 		// requestLostResults asks for it again.
-	case slow:
 		c.lastExpectedAt = rw.out.Now
 	case rw.out.Now-max(c.waitingSince, c.lastExpectedAt) <= tieBreakTimeout:
 	case rw.scheduler.anyWorkerInEarlierRound(c.waitingSince):

@@ -82,7 +82,7 @@ func TestAuditsOfSomeAreGivenUp(t *testing.T) {
 	s.pass(20 * time.Millisecond)
 	s.sends("w1", 0, 2)
 	s.publishesNothing("copies are asked for", s.sends("w2", 2, 4))
-	row := s.publishes(s.pass(leaderSilenceTimeout + 2*wire.TickInterval))
+	row := s.publishes(s.pass(unknownSpeedStragglerTimeout + 2*wire.TickInterval))
 	if row.Audited != 0 {
 		t.Errorf("%d audited", row.Audited)
 	}
@@ -94,7 +94,7 @@ func TestLostResultsOfAGivenUpAudit(t *testing.T) {
 	s := newStory(t, 2, func(s *api.JobSubmit) { s.Audit = 0.9999 })
 	s.next()
 	s.sends("w2", 2, 4)
-	s.pass(4 * leaderSilenceTimeout)
+	s.pass(4 * unknownSpeedStragglerTimeout)
 	if c := s.m.leader.redundancy.findCheck(tree.Node{Low: 0, High: 2}); c == nil || !c.isClosed() {
 		t.Fatal("the audit of [0,2) is not given up")
 	}
@@ -107,7 +107,7 @@ func TestAuditedShare(t *testing.T) {
 	s := newStory(t, 1, func(s *api.JobSubmit) { s.Audit = 0.25 })
 	count := 0
 	for step := range 1000 {
-		s.m.leader.redundancy.results = newStepResults(job.Sequence{Train: 40000, Test: 5, Epochs: 1, Batch: 10, MicroBatches: 4}, step, s.m.trainState.GradientForm())
+		s.m.leader.redundancy.results = newStepResults(job.Sequence{Train: 40000, Test: 5, Epochs: 1, Batch: 10, MicroBatches: 4}, step, s.m.trainState.GradientLayout())
 		for _, n := range tree.Cover(1, 4) {
 			if s.m.leader.redundancy.isSelectedForAudit(n) {
 				count++

@@ -9,6 +9,12 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
+// initialRetransmitTimeout is how long an idle worker's result may be missing
+// before the leader first asks for it again. The wait doubles with each further
+// request. A shorter timeout repairs a loss sooner, but asks more often for
+// chunks that are only queued.
+const initialRetransmitTimeout = 100 * time.Millisecond
+
 // maxRetransmitInterval caps the exponential backoff between two requests for a
 // worker's lost results, so that even a very lossy network delays a step only
 // briefly.
@@ -43,7 +49,7 @@ func (s *scheduler) requestLostResults(copies func(worker string) []tree.Node) {
 		if !followsCurrentPlan || !idleAtCurrentStep {
 			continue
 		}
-		since, wait := max(s.workStartedAt(), s.progress.lastChunkAtByWorker[id], s.progress.requestedAtByWorker[id]), minStragglerTimeout
+		since, wait := max(s.workStartedAt(), s.progress.lastChunkAtByWorker[id], s.progress.requestedAtByWorker[id]), initialRetransmitTimeout
 		if before != nil && before.requestedAt >= since {
 			since, wait = before.requestedAt, before.timeout
 		}
@@ -92,7 +98,7 @@ func (l *leader) handleLossProbe(worker string, p *api.Probe) error {
 		if r := l.scheduler.progress.retransmitByWorker[worker]; r != nil {
 			// The probe came through, so the chunks were lost rather than queued.
 			// Reset the backoff.
-			r.timeout = minStragglerTimeout
+			r.timeout = initialRetransmitTimeout
 		}
 	}
 	l.sendCredit(worker, c)

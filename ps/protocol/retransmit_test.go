@@ -17,10 +17,10 @@ import (
 func TestLostResultsAreAskedForAgain(t *testing.T) {
 	s := newStory(t, 2, nil)
 	s.sends("w2", 2, 4)
-	s.expect("one that computes", wants(s.pass(minStragglerTimeout+wire.TickInterval), "w1"), nil)
+	s.expect("one that computes", wants(s.pass(initialRetransmitTimeout+wire.TickInterval), "w1"), nil)
 	s.expect("it has sent it in vain", s.idles("w1"), []string{"[0,2)"})
 	s.expect("w2 owes nothing", s.idles("w2"), nil)
-	for wait := 2 * minStragglerTimeout; wait < 8*maxRetransmitInterval; wait *= 2 {
+	for wait := 2 * initialRetransmitTimeout; wait < 8*maxRetransmitInterval; wait *= 2 {
 		s.pass(min(wait, maxRetransmitInterval))
 		s.expect("too soon", s.idles("w1"), nil)
 		s.pass(wire.TickInterval)
@@ -39,7 +39,7 @@ func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 		e := proto.CloneOf(whole.Envelope)
 		e.GetPartial().Chunk, e.GetPartial().Chunks = uint32(i), chunks
 		low, high := state.ChunkRange(len(whole.Data), chunks, i)
-		return s.step(Received{bus.Message{Envelope: e, Data: whole.Data[low:high]}})
+		return s.step(MessageReceived{bus.Message{Envelope: e, Data: whole.Data[low:high]}})
 	}
 	for i := range chunks - 1 {
 		bring(i)
@@ -47,6 +47,6 @@ func TestALossDoesNotSlowTheNextRequest(t *testing.T) {
 	s.pass(time.Second)
 	s.expect("its last chunk was lost", s.idles("w1"), []string{"[0,2)"})
 	s.publishes(bring(chunks - 1))
-	s.pass(minStragglerTimeout + wire.TickInterval)
+	s.pass(initialRetransmitTimeout + wire.TickInterval)
 	s.expect("the next loss", s.idles("w1"), []string{"[0,2)"})
 }

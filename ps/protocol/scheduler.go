@@ -70,7 +70,7 @@ type scheduler struct {
 	// lastGradientSentAt returns when the broadcast of the last gradient ended.
 	// Workers cannot start the next step before that.
 	lastGradientSentAt func() time.Duration
-	gradientLayouts    func() *state.GradientForms
+	gradientLayouts    func() *state.GradientLayouts
 
 	// outgoingPlanVersion is the version in the plan messages that the
 	// scheduler sends, including the empty plans that invite workers before the
@@ -140,12 +140,12 @@ type workPlan struct {
 	// standbyWorkers are the sorted IDs of the spare workers that hold no
 	// training state and receive no gradients.
 	standbyWorkers []string
-	// exchange is the layout of the all-reduce. If it is nil or has no chunk
-	// owners, the leader sums the partial gradients.
-	exchange *api.Exchange
-	// exchangeIndexByWorker maps each worker's ID to its index in the
+	// allReduceLayout is the layout of the all-reduce. If it is nil or has no
+	// chunk owners, the leader sums the partial gradients.
+	allReduceLayout *api.Exchange
+	// allReduceIndexByWorker maps each worker's ID to its index in the
 	// all-reduce's list of workers.
-	exchangeIndexByWorker map[string]int
+	allReduceIndexByWorker map[string]int
 	// eligibleWorkers are the sorted IDs of the workers that could compute when
 	// the plan was made. A change of that set causes a new plan.
 	eligibleWorkers []string
@@ -176,8 +176,8 @@ type workPlan struct {
 // isChunkOwner reports whether the plan's all-reduce makes a worker sum some
 // chunks of the gradient.
 func (p *workPlan) isChunkOwner(id string) bool {
-	i, is := p.exchangeIndexByWorker[id]
-	return is && i < int(p.exchange.Owners)
+	i, is := p.allReduceIndexByWorker[id]
+	return is && i < int(p.allReduceLayout.Owners)
 }
 
 // isHealthy reports whether a worker can be given micro-batches: it is alive
@@ -431,11 +431,11 @@ func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
 
-// setExchange revises the plan with a new layout of the all-reduce from the
+// setAllReduceLayout revises the plan with a new layout of the all-reduce from the
 // given step on. x is nil if the leader sums the gradients.
-func (s *scheduler) setExchange(x *api.Exchange, step int) {
+func (s *scheduler) setAllReduceLayout(x *api.Exchange, step int) {
 	s.beginPlanRevision(step)
-	s.plan.exchange, s.plan.exchangeIndexByWorker = x, workerIndexByID(x)
+	s.plan.allReduceLayout, s.plan.allReduceIndexByWorker = x, workerIndexByID(x)
 }
 
 // beginPlanRevision gives the plan a new version that applies from the given
@@ -550,10 +550,10 @@ func (s *scheduler) sendPlan(id string, step int) {
 	if len(p.Ranges) > 0 {
 		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().MaxEvenShare(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assigned))))
 	}
-	if i, takesPart := s.plan.exchangeIndexByWorker[id]; takesPart && !p.Reserve {
-		p.Exchange = s.plan.exchange
+	if i, takesPart := s.plan.allReduceIndexByWorker[id]; takesPart && !p.Reserve {
+		p.Exchange = s.plan.allReduceLayout
 		if s.workers[id] != nil && s.workers[id].Heartbeat.Relays {
-			p.Exchange = wire.ExchangeForWorker(p.Exchange, i)
+			p.Exchange = wire.AllReduceLayoutForWorker(p.Exchange, i)
 		}
 	}
 	s.out.Send(bus.WorkerInbox(s.out.ClusterID, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})

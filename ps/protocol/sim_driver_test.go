@@ -174,7 +174,7 @@ func (r *simDriver) carryOut(a Action) {
 	case SendDirect:
 		a.Message.Cluster = simUID
 		r.sendDirect(a)
-	case Connect:
+	case SetDirectPeers:
 		r.wanted = a.Peers
 		r.reconnect()
 	case JobLogLine:
@@ -234,7 +234,7 @@ func (r *simDriver) fetchGradient(a FetchGradient) {
 	give := func(g *state.Gradient, err error) func() {
 		return func() {
 			if r.runner == runner {
-				r.step(FetchedGradient{g, err})
+				r.step(GradientFetched{g, err})
 			}
 		}
 	}
@@ -270,7 +270,7 @@ func (r *simDriver) fetchState(a FetchState) {
 				if best := r.job.bestStep(); err == nil && int(r.status().Step) < best && best < c.Step {
 					r.mayLackBest = true
 				}
-				r.step(FetchedState{c, err})
+				r.step(StateFetched{c, err})
 			}
 		}
 	}

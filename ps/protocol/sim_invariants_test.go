@@ -287,7 +287,7 @@ func (v *invariants) workerMemory(k *simWorker) {
 	v.bound(k.id, "early addends", length(k.machine, "postponedChunks"), maxEarly)
 	v.bound(k.id, "results", length(k.machine, "results", "computed"), 2*k.job.Recipe.MicroBatches)
 	v.bound(k.id, "wanted nodes", length(k.machine, "results", "requestedRanges"), wantedAtMost)
-	v.bound(k.id, "wanted copies", length(k.machine, "results", "crossCheckBlocks"), 2*k.job.Recipe.MicroBatches)
+	v.bound(k.id, "wanted copies", length(k.machine, "results", "redundantCopyBlocks"), 2*k.job.Recipe.MicroBatches)
 	v.bound(k.id, "wants of steps that come", length(k.machine, "postponedBlockRequests"), wantedAtMost)
 }
 

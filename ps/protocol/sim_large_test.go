@@ -99,7 +99,7 @@ func TestThousandWorkers(t *testing.T) {
 		}
 		sim.inject = func(_ *process, a any) bool {
 			switch a := a.(type) {
-			case worker.Connect:
+			case worker.SetDirectPeers:
 				if len(a.Peers) > 0 && a.Peers[0].Address == "" { // a worker's, which begin with the replicas
 					connections = max(connections, len(a.Peers))
 				}

@@ -280,13 +280,13 @@ func (r *simReplica) received(m bus.Message) {
 	switch s := r.driver(m.Job); {
 	case m.CheckClusterID(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClusters:
 	case m.GetHello() != nil:
-		r.dispatch(Received{m})
+		r.dispatch(MessageReceived{m})
 		r.sim.invariants.seated(r, m.From)
 	case s != nil:
 		if m.GetPart() != nil {
 			s.partBytes += uint64(4 * len(m.Data))
 		}
-		s.step(Received{m})
+		s.step(MessageReceived{m})
 	}
 }
 

@@ -105,7 +105,7 @@ func (k *simWorker) locate() {
 		answer := r.about()
 		return func() {
 			k.gate.HandleStatusResponse(k.clock(), answer)
-			k.step(worker.CoordinatorStatusReceived{Response: answer})
+			k.step(worker.ReplicaStatusReceived{Response: answer})
 		}
 	}, func() {})
 }
@@ -140,7 +140,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 		if k.gate.StampAndAllowOutgoing(k.clock(), a.Message) {
 			k.sendDirect(a)
 		}
-	case worker.Connect:
+	case worker.SetDirectPeers:
 		k.connect(a.Peers)
 	case worker.ContinueEarlyUpdate:
 		k.later(time.Millisecond, func() { k.step(a) })
@@ -164,7 +164,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 			}
 			return func() { k.step(worker.GradientFetched{JobID: a.JobID, Gradient: g}) }
 		}, func() { k.step(worker.GradientFetched{JobID: a.JobID, Err: errNobody}) })
-	case worker.QueryCoordinatorStatus:
+	case worker.QueryReplicaStatus:
 		k.locate()
 	case worker.ComputeBlocks:
 		k.computes, k.truth = k.job, sim.replicas[0].driver(k.job.ID).job.truth

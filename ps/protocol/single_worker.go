@@ -21,7 +21,7 @@ func (s *scheduler) computesWholeStep(id string) bool {
 		return false
 	}
 	hasOnlyBlock := p.BlockCount() == 1 && p[0].WorkerID == id && w.hasMemoryFor(p[0].Blocks[0])
-	return hasOnlyBlock && s.plan.exchange.GetOwners() == 0
+	return hasOnlyBlock && s.plan.allReduceLayout.GetOwners() == 0
 }
 
 // receivesOnlyRows reports whether a worker may have unsubscribed from the

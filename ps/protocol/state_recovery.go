@@ -65,9 +65,11 @@ func (l *leader) handleReplicaStatus(r *api.HeldResponse) {
 // recoverState fetches what the leader lacks from that voter, and returns
 // false.
 //
-// By the quorum-ack rule (see mayPublish), every quorum includes a replica that
-// holds all published gradients except perhaps the last one. So at most one
-// step must be computed again.
+// By the quorum-ack rule (see mayPublish), every quorum of the same voters
+// includes a replica that has received all published gradients except perhaps
+// the last one. So at most one step must be computed again, provided that the
+// responding quorum has kept its memory. A voter that has restarted holds only
+// its checkpoint, and then more steps may be repeated, even committed ones.
 func (l *leader) recoverState() bool {
 	a, responded := &l.recovery, 1
 	for _, id := range l.machine.members.otherVoters() {

@@ -24,7 +24,12 @@ import (
 // The leader owns one stepResults for each step. Invariant: at most one result
 // is accepted for each block, normally the first that is complete. A later
 // result is dropped, unless it was requested as a redundant copy for
-// comparison. So each micro-batch enters the gradient exactly once.
+// comparison.
+//
+// Accepted blocks can still overlap: after a new plan, a block and one of its
+// children may both have a result. sumSubtree takes only the largest accepted
+// block on each path from the root, and so each micro-batch enters the gradient
+// exactly once.
 type stepResults struct {
 	sequence job.Sequence
 	step     int
@@ -52,8 +57,9 @@ type stepResults struct {
 	// allReduceStalled is true if this step's all-reduce has already stalled
 	// and been retried.
 	allReduceStalled bool
-	// accepted has, for each block of micro-batches, the complete result that
-	// enters the step's sum.
+	// accepted has, for each block of micro-batches, the complete result that the
+	// leader has accepted. A result enters the step's sum unless a larger accepted
+	// block contains its block.
 	accepted map[tree.Node]*blockResult
 	// incomplete has the results of which some chunks are still missing. A
 	// completed result moves to accepted or redundantCopies.
@@ -161,6 +167,8 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 	first := c.accepted[n]
 	switch {
 	case c.usesAllReduce != (len(p.Digest) == len(digest.Gradient{})):
+		// The worker follows a plan with the other reduction mode: it has sent a
+		// digest instead of floats, or the reverse. StaleTerm covers plans too.
 		return 0, false, bus.StaleTerm
 	case !n.Valid(c.sequence.MicroBatches):
 		return 0, false, fmt.Errorf("%v is not a node of the tree over %d micro-batches", n, c.sequence.MicroBatches)
@@ -360,9 +368,10 @@ func (c *stepResults) hasNoResults(n tree.Node) bool {
 }
 
 // sumSubtree sums the results that pick returns for the blocks within n, in the
-// order of the fixed tree. It appends each result's worker and block to shares.
-// A block without examples is skipped rather than added as zeros, which would
-// turn -0 into +0.
+// order of the fixed tree. It does not descend below a block that has a result,
+// so no micro-batch is added twice even if blocks overlap. It appends each used
+// result's worker and block to shares. A block without examples is skipped
+// rather than added as zeros, which would turn -0 into +0.
 func (c *stepResults) sumSubtree(n tree.Node, pick func(tree.Node) *blockResult, shares *[]contribution) *blockResult {
 	if c.exampleCount(n) == 0 {
 		if c.mutations.sumEmptyMicroBatches {
@@ -397,8 +406,8 @@ func (c *stepResults) lazySum(left, right *blockResult) *blockResult {
 	}}
 }
 
-// total returns the sum of all accepted results, and which worker contributed
-// which block. The results must cover the whole step.
+// total returns the step's sum from the largest accepted blocks, and which
+// worker contributed which block. The results must cover the whole step.
 func (c *stepResults) total() (root *blockResult, shares []contribution) {
 	return c.sumSubtree(c.rootBlock(), func(n tree.Node) *blockResult { return c.accepted[n] }, &shares), shares
 }

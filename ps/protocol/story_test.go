@@ -105,14 +105,14 @@ func (s *story) pass(d time.Duration) (actions []Action) {
 }
 
 // result is a worker's whole result of a node at the machine's step.
-func (s *story) result(id string, n tree.Node, spoilt bool) Received {
+func (s *story) result(id string, n tree.Node, spoilt bool) MessageReceived {
 	k := s.m.trainState
 	data, sums := toyjob.Partial(s.m.job, k.Step(), n, k.State().Params)
 	if spoilt {
 		flipBit(data, &sums, 1)
 	}
 	chain := k.ChainHash()
-	return Received{bus.Message{Envelope: &api.Envelope{From: id, Job: toyjob.ID, Term: 1, Body: &api.Envelope_Partial{Partial: &api.Partial{
+	return MessageReceived{bus.Message{Envelope: &api.Envelope{From: id, Job: toyjob.ID, Term: 1, Body: &api.Envelope_Partial{Partial: &api.Partial{
 		RecipeHash: s.m.job.RecipeHash[:], Step: uint64(k.Step()), Chain: chain[:], Low: uint32(n.Low), High: uint32(n.High), Chunks: 1,
 		LossSum: sums.Loss, Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples),
 	}}}, Data: data}}

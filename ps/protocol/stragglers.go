@@ -21,6 +21,19 @@ const (
 	// maxStragglerTimeoutDoublings is how often minStragglerTimeout may be
 	// doubled for a worker that keeps finishing before its backups.
 	maxStragglerTimeoutDoublings = 2
+	// unknownSpeedStragglerTimeout is the straggler timeout of a worker whose
+	// speed has not been measured, so that it has no expected time. A shorter
+	// timeout gives up sooner on that worker's result, and a longer one lets a
+	// stuck worker delay the step for longer.
+	unknownSpeedStragglerTimeout = 500 * time.Millisecond
+	// stragglerNetworkIdleTimeout is how long no gradient chunk may have moved
+	// on any link before a late worker can count as a straggler. While chunks
+	// move, the late result may only be queued, and a backup would add traffic.
+	stragglerNetworkIdleTimeout = 100 * time.Millisecond
+	// stragglerSilenceTimeout is how long a late worker may be silent before the
+	// leader disregards its last heartbeat, which may say that the worker only
+	// waits for the network. It exceeds the workers' heartbeat interval.
+	stragglerSilenceTimeout = 100 * time.Millisecond
 	// stragglerLogInterval is the minimum time between two log lines about the
 	// same straggler, so that a slow worker does not flood the job's log.
 	stragglerLogInterval = 10 * time.Second
@@ -32,7 +45,7 @@ const (
 // earlier steps.
 func (s *scheduler) stragglerTimeout(id string, expected time.Duration) time.Duration {
 	if expected == 0 {
-		return leaderSilenceTimeout
+		return unknownSpeedStragglerTimeout
 	}
 	floor := minStragglerTimeout
 	if w := s.workers[id]; w != nil {
@@ -74,11 +87,11 @@ func (s *scheduler) overdueBlocks() (all []overdueBlock) {
 // chunks still move, and for a while if the worker reports that it waits for
 // the previous gradient or has finished computing.
 func (s *scheduler) mayBeDelayedByNetwork(id string) bool {
-	if !s.liveness.noTrafficFor(minStragglerTimeout) {
+	if !s.liveness.noTrafficFor(stragglerNetworkIdleTimeout) {
 		return true
 	}
 	w := s.workers[id]
-	if w == nil || s.liveness.isSilentFor(w, minStragglerTimeout) {
+	if w == nil || s.liveness.isSilentFor(w, stragglerSilenceTimeout) {
 		return false
 	}
 	isNotComputing := w.Heartbeat.Idle || int(w.Heartbeat.Step) < s.results.step

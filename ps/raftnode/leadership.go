@@ -71,8 +71,8 @@ func (n *Node) WatchLeadership(ctx context.Context, onPoll func(), onChange func
 			return
 		case <-observed:
 		case <-quiescenceEnded:
-			// Poll as well, because Raft drops observations when the channel is
-			// full.
+		// Poll as well, because Raft drops observations when the channel is
+		// full.
 		case <-time.After(pause):
 		}
 	}

@@ -49,9 +49,9 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	case <-time.After(wait + time.Second):
 		// A Raft future may never complete (hashicorp/raft #498), so the wait
 		// needs its own timeout.
-	case <-time.After(wait + time.Second):
 		return errors.New("append to the Raft log: no answer in time; it may have been appended")
 	}
 }

@@ -72,10 +72,11 @@ func WorkerID(x *api.Exchange, worker int) string {
 	return x.Workers[worker].GetId()
 }
 
-// ExchangeForWorker returns the part of the all-reduce layout x that one worker
-// needs. The result names only the peers to which that worker must connect.
-// Other entries are blanked rather than removed, so all indexes stay valid.
-func ExchangeForWorker(x *api.Exchange, worker int) *api.Exchange {
+// AllReduceLayoutForWorker returns the part of the all-reduce layout x that one
+// worker needs. The result names only the peers to which that worker must
+// connect. Other entries are blanked rather than removed, so all indexes stay
+// valid.
+func AllReduceLayoutForWorker(x *api.Exchange, worker int) *api.Exchange {
 	if x.Owners == 0 || len(x.Groups) == 0 && worker < int(x.Owners) {
 		return x
 	}

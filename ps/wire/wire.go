@@ -114,10 +114,10 @@ type Outbox struct {
 	// Outgoing messages carry this term.
 	Term uint64
 
-	// bfloat16Forms holds the job's gradient layouts if gradients are sent as
-	// bfloat16. It is nil if gradients are sent as float32.
-	bfloat16Forms *state.GradientForms
-	actions       []any
+	// bfloat16GradientLayouts holds the job's gradient layouts if gradients are
+	// sent as bfloat16. It is nil if gradients are sent as float32.
+	bfloat16GradientLayouts *state.GradientLayouts
+	actions                 []any
 	// runningSince is the time at which the process last resumed after a
 	// suspension, which is detected as a long gap between two events.
 	runningSince time.Duration
@@ -126,9 +126,9 @@ type Outbox struct {
 // SetVectorFormat makes the outbox send gradients as bfloat16 or as float32, as
 // the job of the training state ts specifies.
 func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
-	o.bfloat16Forms = nil
+	o.bfloat16GradientLayouts = nil
 	if ts.Job().Recipe.BFloat16() {
-		o.bfloat16Forms = ts.GradientForms()
+		o.bfloat16GradientLayouts = ts.GradientLayouts()
 	}
 }
 
@@ -172,9 +172,9 @@ func (o *Outbox) SendFloats(subject string, e *api.Envelope, first int, data []f
 // attached at full precision.
 func (o *Outbox) BuildMessage(e *api.Envelope, first int, data []float32, buffer *floats.Buffer) bus.Message {
 	e.Job, e.From, e.Term = o.JobID, o.SenderID, o.Term
-	e.Bf16 = len(data) > 0 && o.bfloat16Forms != nil && !e.GetPartial().GetAnswers()
+	e.Bf16 = len(data) > 0 && o.bfloat16GradientLayouts != nil && !e.GetPartial().GetAnswers()
 	if end := first + len(data); e.Bf16 {
-		form := o.bfloat16Forms.ForStep(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
+		form := o.bfloat16GradientLayouts.ForStep(int(max(e.GetGradient().GetStep(), e.GetPartial().GetStep(), e.GetAddend().GetStep(), e.GetPart().GetStep())))
 		for s := form.Statistic(first, end); s.First < end; s = form.Statistic(s.End, end) {
 			e.Exact = append(e.Exact, &api.Exact{First: uint32(s.First - first), Values: slices.Clone(data[s.First-first : s.End-first])})
 		}
@@ -204,9 +204,12 @@ func (o *Outbox) SendLedgerRow(subject string, row *api.StepRow) {
 }
 
 // ReceiveChunk adds a received gradient chunk to the training state ts. It
-// returns how many chunks of that gradient have arrived, or 0 if the chunk was
-// rejected. If sendCredits is true, it also sends the sender a flow-control
-// acknowledgement after every ChunksPerCredit chunks.
+// returns how many different chunks of that gradient have arrived. The count is
+// 0 if the chunk is malformed, or belongs to another job or to a step that ts
+// does not accept. A duplicate chunk, or a chunk whose ledger row is rejected,
+// returns the positive count together with an error. If sendCredits is true, it
+// also sends the sender a flow-control acknowledgement after every
+// ChunksPerCredit chunks.
 func (o *Outbox) ReceiveChunk(ts *state.TrainState, detector *LossDetector, msg bus.Message, sendCredits bool) (chunkCount int, err error) {
 	c := msg.GetGradient()
 	chunkCount, err = ts.AddChunk(c, msg.Data)

@@ -325,7 +325,7 @@ func (d *Plan) newBackwardPhase(rowPhase, columnPhase tensor.StridePhase) Correl
 }
 
 // run computes the input gradient gx from the output gradient gy, for all
-// stride phases. If e.Add is set, it adds the result to gx.
+// stride phases. If e.Accumulate is set, it adds the result to gx.
 func (ps *backwardDataPhases) run(p *threads.Pool, examples int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
 	list := *ps
 	if examples == 0 || !list.canFusePhases() {

@@ -317,10 +317,10 @@ func (p *channelwisePass) runPixelsAccumulating(th *threads.Thread, low, high in
 	*a = columns{}
 }
 
-// runRows calls the pass's inner loop once, on s.Pixels rows of s.Channels
-// floats. The first row begins at channel 0 of pixel s.Pixel, and the rows are
-// pixelStep pixels apart. The loop accumulates into sums from column s.Channel
-// on.
+// runRows calls the pass's inner loop once, on s.NumPixels rows of
+// s.NumChannels floats. The first row begins at channel 0 of pixel
+// s.FirstPixel, and the rows are pixelStep pixels apart. The loop accumulates
+// into sums from column s.FirstChannel on.
 func (p *channelwisePass) runRows(a *columns, s strips.Strip, pixelStep int, sums []float32) {
 	if s.NumPixels*s.NumChannels == 0 {
 		return

@@ -98,10 +98,10 @@ func (p *fusedStripPass) ComputeStrip(th *threads.Thread, dst tensor.Maps, s str
 	*a = columns{}
 }
 
-// fillRows calls the pass's inner loop once, on s.Pixels rows of s.Channels
-// floats that are pixelStep pixels apart. The first row begins at channel
-// s.Channel of pixel s.Pixel. fillRows writes the results to dst, beginning
-// with pixel dstPixel.
+// fillRows calls the pass's inner loop once, on s.NumPixels rows of
+// s.NumChannels floats that are pixelStep pixels apart. The first row begins at
+// channel s.FirstChannel of pixel s.FirstPixel. fillRows writes the results to
+// dst, beginning with pixel dstPixel.
 func (p *fusedStripPass) fillRows(a *columns, coefficients []float32, dst tensor.Maps, dstPixel int, s strips.Strip, pixelStep int) {
 	if s.NumPixels*s.NumChannels == 0 {
 		return

@@ -96,9 +96,9 @@ func (r *LocationReader) currentLocation(ctx context.Context) *place.DatasetLoca
 	}
 	switch name, err := r.queryLocation(ctx); {
 	case err != nil:
+	case name == "":
 		// The dataset has been uploaded to the coordinators in the meantime, so
 		// the warning about its unreadable location is cleared.
-	case name == "":
 		r.onReadResult(nil)
 	default:
 		return r.openLocation(name)

@@ -39,7 +39,8 @@ const (
 )
 
 // workerLosses tracks the workers that have died at one step of a job, and
-// those that are attempting that step now.
+// those that are attempting that step now. It serves only to detect a crash
+// loop: leader.replan reassigns a dead worker's micro-batches.
 type workerLosses struct {
 	// attemptByWorker has the workers that are currently working on the step,
 	// by worker ID.
