@@ -2102,7 +2102,7 @@ type HeldRequest struct {
 	Verify        bool                   `protobuf:"varint,3,opt,name=verify,proto3" json:"verify,omitempty"`          // request verified
 	Worker        string                 `protobuf:"bytes,4,opt,name=worker,proto3" json:"worker,omitempty"`           // ID of the worker that asks, empty for other callers
 	Incarnation   string                 `protobuf:"bytes,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // new at every start of the worker
-	Problem       string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`         // why the worker cannot say hello over NATS, empty if it can
+	Problem       string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`         // why the worker cannot send heartbeats over NATS, empty if it can
 	From          *Member                `protobuf:"bytes,130,opt,name=from,proto3" json:"from,omitempty"`             // the coordinator that greets, at its present addresses
 	Uid           string                 `protobuf:"bytes,131,opt,name=uid,proto3" json:"uid,omitempty"`               // of its cluster, empty if it does not know it
 	unknownFields protoimpl.UnknownFields
@@ -2280,7 +2280,7 @@ type HeldResponse struct {
 	Verified      bool                   `protobuf:"varint,12,opt,name=verified,proto3" json:"verified,omitempty"`                                                                     // the replica leads, and a majority has confirmed it since the request
 	Cluster       string                 `protobuf:"bytes,13,opt,name=cluster,proto3" json:"cluster,omitempty"`                                                                        // the cluster's name
 	Uid           string                 `protobuf:"bytes,14,opt,name=uid,proto3" json:"uid,omitempty"`                                                                                // unique ID of this cluster, empty until its first leader has created it
-	Heard         bool                   `protobuf:"varint,15,opt,name=heard,proto3" json:"heard,omitempty"`                                                                           // whether this replica receives the asking worker's hellos over NATS
+	Heard         bool                   `protobuf:"varint,15,opt,name=heard,proto3" json:"heard,omitempty"`                                                                           // whether this replica receives the asking worker's heartbeats over NATS
 	Problem       string                 `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`                                                                        // a problem of this replica or its environment, empty if there is none
 	Memory        uint64                 `protobuf:"varint,17,opt,name=memory,proto3" json:"memory,omitempty"`                                                                         // bytes of memory that its process may use; 0 if unknown
 	LogVersion    uint32                 `protobuf:"varint,18,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`                                               // the newest that it understands; 0 means 1

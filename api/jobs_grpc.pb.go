@@ -1098,7 +1098,7 @@ type ReplicasClient interface {
 	// FetchState sends one consistent state with the rows that are not yet
 	// committed.
 	FetchState(ctx context.Context, in *FetchStateRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[StatePiece], error)
-	// Acknowledge delivers a receipt to the leader if NATS does not.
+	// Acknowledge delivers a replica's Ack to the leader if NATS does not.
 	Acknowledge(ctx context.Context, in *Ack, opts ...grpc.CallOption) (*AckResponse, error)
 	// FetchRows sends the ledger's rows that this replica has.
 	FetchRows(ctx context.Context, in *RowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LedgerRow], error)
@@ -1249,7 +1249,7 @@ type ReplicasServer interface {
 	// FetchState sends one consistent state with the rows that are not yet
 	// committed.
 	FetchState(*FetchStateRequest, grpc.ServerStreamingServer[StatePiece]) error
-	// Acknowledge delivers a receipt to the leader if NATS does not.
+	// Acknowledge delivers a replica's Ack to the leader if NATS does not.
 	Acknowledge(context.Context, *Ack) (*AckResponse, error)
 	// FetchRows sends the ledger's rows that this replica has.
 	FetchRows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error

@@ -4431,8 +4431,8 @@ func (x *StepRow) GetMeasured() *Measured {
 	return nil
 }
 
-// Ack is a receipt. The sender has the gradients of all steps before received,
-// and has applied those before applied.
+// Ack is a replica's acknowledgement. The sender has the gradients of all steps
+// before received, and has applied those before applied.
 type Ack struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Job              string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`

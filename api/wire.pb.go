@@ -1327,7 +1327,8 @@ func (x *Gauge) GetGapNanos() uint64 {
 	return 0
 }
 
-// Want asks a worker to send lost nodes of [low, high) again.
+// Want asks a worker for its results for the micro-batches [low, high). The
+// worker sends those that it has again, and computes the others.
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`

@@ -53,7 +53,7 @@ func serve(dir string) (stop func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := worker.New(worker.Config{ID: "w1", Cluster: "convoy", Threads: 1, Cache: dir + "/cache", Transport: server.Carrier(), Replicas: cl.Connections, Log: zap.NewNop()})
+	w, err := worker.New(worker.Config{ID: "w1", ClusterName: "convoy", Threads: 1, CacheDir: dir + "/cache", Transport: server.Transport(), CoordinatorConns: cl.Connections, Log: zap.NewNop()})
 	if err != nil {
 		return nil, err
 	}

@@ -161,25 +161,25 @@ func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 		t.Fatal(err)
 	}
 	defer computer.StopDataLoader()
-	keeper := state.NewTrainState(j, initial, 0, digest.Sum{})
-	keeper.UseThreads(pool)
+	trainState := state.NewTrainState(j, initial, 0, digest.Sum{})
+	trainState.UseThreads(pool)
 	root := tree.Node{Low: 0, High: recipe.MicroBatches}
-	gradient := make([]float32, keeper.GradientLen(0))
+	gradient := make([]float32, trainState.GradientLen(0))
 	for step := range j.StepSequence.Len() {
 		computer.Schedule(step, []tree.Node{root})
 		if j.StepSequence.At(step).Evaluation {
-			sums := computer.ComputeBlock(keeper.State().Params, step, root, nil, nil)
+			sums := computer.ComputeBlock(trainState.State().Params, step, root, nil, nil)
 			accuracy = float64(sums.Correct) / float64(sums.Examples)
-			keeper.Apply(&state.Gradient{LedgerRow: keeper.NewLedgerRow(nil, sums)})
+			trainState.Apply(&state.Gradient{LedgerRow: trainState.NewLedgerRow(nil, sums)})
 			continue
 		}
-		g := gradient[:keeper.GradientLen(step)]
-		row, finite := keeper.AverageGradient(g, nil, computer.ComputeBlock(keeper.State().Params, step, root, g, nil))
+		g := gradient[:trainState.GradientLen(step)]
+		row, finite := trainState.AverageGradient(g, nil, computer.ComputeBlock(trainState.State().Params, step, root, g, nil))
 		if !finite {
 			t.Fatalf("step %d is not finite", step)
 		}
-		keeper.Apply(&state.Gradient{LedgerRow: row, Data: g})
-		keeper.DropLedgerRowsBefore(keeper.Step())
+		trainState.Apply(&state.Gradient{LedgerRow: row, Data: g})
+		trainState.DropLedgerRowsBefore(trainState.Step())
 	}
 	return accuracy
 }

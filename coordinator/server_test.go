@@ -154,7 +154,7 @@ func TestInProcess(t *testing.T) {
 		t.Error(err)
 	}
 	if _, ok := s.Transport().(*bus.InProcessTransport); !ok || s.Addr() != inProcessAddress {
-		t.Errorf("carrier %T, address %s: want no network", s.Transport(), s.Addr())
+		t.Errorf("transport %T, address %s: want no network", s.Transport(), s.Addr())
 	}
 	services, err := grpc_reflection_v1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
 	if err == nil {

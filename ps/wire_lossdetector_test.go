@@ -13,7 +13,7 @@ import (
 	"convoy/ps/wire"
 )
 
-// keeperWith returns a keeper at step 0 that has so many of its gradient's 2 floats as parts.
+// keeperWith returns a training state at step 0 that has so many of its gradient's 2 floats as parts.
 func keeperWith(t *testing.T, floats int) *state.TrainState {
 	t.Helper()
 	j := state.NewJob("job-1", job.Recipe{

@@ -400,7 +400,7 @@ func TestAnswersOfAnotherJobAreIgnored(t *testing.T) {
 	d.step(StateFetched{JobID: testID, Snapshot: leaderState(1).Snapshot()}, JobPrepared{JobID: testID, Err: errors.New("late")},
 		GradientFetched{JobID: testID, Err: errors.New("late")})
 	if d.m.trainState != nil || d.m.jobBlockedReason != "" || !d.m.joinInFlight || len(asked[FetchState](d.got)) != 0 {
-		t.Errorf("keeper %v, problem %q, joining %v", d.m.trainState, d.m.jobBlockedReason, d.m.joinInFlight)
+		t.Errorf("trainState %v, problem %q, joining %v", d.m.trainState, d.m.jobBlockedReason, d.m.joinInFlight)
 	}
 	home := planFor(1, 2, 0, 0)
 	home.Job = ""

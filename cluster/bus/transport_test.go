@@ -87,7 +87,7 @@ func testDelivers(t *testing.T, a, b Transport) {
 		}
 	}
 	if !a.Connected() {
-		t.Error("the carrier works and says that it is not connected")
+		t.Error("the transport works and says that it is not connected")
 	}
 }
 
@@ -218,13 +218,13 @@ func testClose(t *testing.T, a, _ Transport) {
 	}
 	unsubscribe()
 	if err := a.Publish(HeartbeatSubject("x", "w1"), plan(1)); !errors.Is(err, ErrClosed) {
-		t.Errorf("publish on a closed carrier: %v", err)
+		t.Errorf("publish on a closed transport: %v", err)
 	}
 	if _, err := a.Subscribe(HeartbeatSubject("x", "w1"), func(Message) {}); !errors.Is(err, ErrClosed) {
-		t.Errorf("subscribe on a closed carrier: %v", err)
+		t.Errorf("subscribe on a closed transport: %v", err)
 	}
 	if a.Connected() {
-		t.Error("a closed carrier says that it is connected")
+		t.Error("a closed transport says that it is connected")
 	}
 }
 

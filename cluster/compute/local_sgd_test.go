@@ -89,17 +89,17 @@ optimizer: `
 		for _, tensor := range net.Tensors() {
 			copy(s.Params[tensor.Offset:], g.Initial[tensor.Name])
 		}
-		keeper, root := state.NewTrainState(c.job, s, 0, digest.Sum{}), tree.Node{High: 2}
+		trainState, root := state.NewTrainState(c.job, s, 0, digest.Sum{}), tree.Node{High: 2}
 		for step, round := range want.Rounds {
 			change := make([]float32, c.GradientLen(step, root))
 			c.Schedule(step, []tree.Node{root})
-			sums := c.ComputeBlock(keeper.State().Params, step, root, change, nil)
-			row, _ := keeper.AverageGradient(change, nil, sums)
-			keeper.Apply(&state.Gradient{LedgerRow: row, Data: change})
+			sums := c.ComputeBlock(trainState.State().Params, step, root, change, nil)
+			row, _ := trainState.AverageGradient(change, nil, sums)
+			trainState.Apply(&state.Gradient{LedgerRow: row, Data: change})
 			where := fmt.Sprintf("%s, round %d: ", want.Optimizer, step)
 			golden.Near(t, where+"loss", []float32{float32(sums.Loss / float64(sums.Examples))}, []float32{round.Loss}, 1e-6)
 			for _, tensor := range net.Tensors() {
-				golden.Near(t, where+tensor.Name, keeper.State().Params[tensor.Offset:][:tensor.Len], round.State[tensor.Name], 1e-5)
+				golden.Near(t, where+tensor.Name, trainState.State().Params[tensor.Offset:][:tensor.Len], round.State[tensor.Name], 1e-5)
 			}
 		}
 	}

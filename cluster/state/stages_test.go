@@ -79,7 +79,7 @@ func TestStagesBeginAgain(t *testing.T) {
 			t.Fatalf("state %d has another model than a new optimizer gives", ts.Step())
 		}
 		if sum := ts.StateDigest(); !sum.IsZero() && sum != ts.State().Digest() {
-			t.Fatalf("state %d has another digest than the keeper says", ts.Step())
+			t.Fatalf("state %d has another digest than the training state says", ts.Step())
 		}
 	}
 	if got := ts.StateDigest().String(); got != want {

@@ -194,12 +194,12 @@ func stepFLOPs(net *nn.Net) int {
 
 // A stepper takes step after step on the same examples.
 type stepper struct {
-	pool   *threads.Pool
-	keeper *state.TrainState
-	pass   *nn.Pass
-	batch  nn.Batch
-	grad   []float32
-	loss   float64 // mean of the last step
+	pool       *threads.Pool
+	trainState *state.TrainState
+	pass       *nn.Pass
+	batch      nn.Batch
+	grad       []float32
+	loss       float64 // mean of the last step
 }
 
 // steadyState is the state to start measuring from, because a job computes the digests of
@@ -217,14 +217,14 @@ func newStepper(net *nn.Net, pool *kernels.Pool, o StepOptions) *stepper {
 	initial := models.Zeros(net, j.UpdateRule)
 	net.Init(seed, initial.Params)
 	s := &stepper{
-		pool:   (*threads.Pool)(pool),
-		keeper: state.NewTrainState(j, initial, steadyState, digest.Sum{}),
-		pass:   net.NewPass(pool),
-		batch:  randomBatch(net, o.Batch, o.MicroBatches),
+		pool:       (*threads.Pool)(pool),
+		trainState: state.NewTrainState(j, initial, steadyState, digest.Sum{}),
+		pass:       net.NewPass(pool),
+		batch:      randomBatch(net, o.Batch, o.MicroBatches),
 	}
-	s.batch.Form = s.keeper.GradientLayout()
-	s.grad = make([]float32, s.keeper.GradientLen(steadyState))
-	s.keeper.UseThreads(pool)
+	s.batch.Form = s.trainState.GradientLayout()
+	s.grad = make([]float32, s.trainState.GradientLen(steadyState))
+	s.trainState.UseThreads(pool)
 	return s
 }
 
@@ -243,12 +243,12 @@ func randomBatch(net *nn.Net, n, m int) nn.Batch {
 }
 
 func (s *stepper) step() {
-	s.batch.Step = s.keeper.Step()
-	sums := s.pass.Gradient(s.keeper.State().Params, s.batch, s.grad)
+	s.batch.Step = s.trainState.Step()
+	sums := s.pass.Gradient(s.trainState.State().Params, s.batch, s.grad)
 	s.pool.Begin("mean and digest of the gradient", "")
-	row, _ := s.keeper.AverageGradient(s.grad, nil, digest.Sums(sums))
+	row, _ := s.trainState.AverageGradient(s.grad, nil, digest.Sums(sums))
 	s.pool.Begin("update", "")
-	s.keeper.Apply(&state.Gradient{LedgerRow: row, Data: s.grad})
-	s.keeper.DropLedgerRowsBefore(s.keeper.Step())
+	s.trainState.Apply(&state.Gradient{LedgerRow: row, Data: s.grad})
+	s.trainState.DropLedgerRowsBefore(s.trainState.Step())
 	s.loss = sums.Loss / float64(sums.Examples)
 }

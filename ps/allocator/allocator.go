@@ -21,7 +21,7 @@
 // Start reading at Decide. shares.go computes how many workers each job gets,
 // with the help of matching.go. assign.go and swap.go then choose the
 // individual workers, and waitreasons.go explains why jobs wait. The tests are
-// in the parent folder, in allocator_test.go:
+// in ps/allocator_test.go:
 //
 //	go test ./ps -run 'TestShares|JobsSay|DecisionsSettle|LineGoes'
 package allocator

@@ -14,7 +14,7 @@
 //
 // Start reading at scan.go, where a Scan schedules the probes. Its result for
 // each machine is a [Link] (bandwidth.go). probesize.go decides how much data a
-// probe sends. The tests are in the parent folder, in bandwidth_test.go:
+// probe sends. The tests are in ps/bandwidth_test.go:
 //
 //	go test ./ps -run 'Scan|BusyCores|ClosedHost|CongestedLink'
 package bandwidth

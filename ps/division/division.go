@@ -17,8 +17,8 @@
 // Start reading at division.go, where a [Batch] makes a [Plan] for some
 // workers. estimate.go has the cost model, owners.go balances the all-reduce,
 // groups.go forms its relay groups, and reassign.go replaces lost workers in
-// the middle of a step. The tests are in the parent folder, in
-// division_test.go:
+// the middle of a step. The tests are in
+// ps/division_test.go:
 //
 //	go test ./ps -run 'Divide|Fastest|MendKeeps|NoLinkCarries'
 package division

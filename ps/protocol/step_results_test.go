@@ -245,7 +245,7 @@ func FuzzPartial(f *testing.F) {
 }
 
 // A worker sends results while it computes, with pauses between them. The pauses do not
-// count for the speed of the carrier.
+// count for the speed of the transport.
 func TestSpeedOfTheCarrier(t *testing.T) {
 	seq := job.Sequence{Train: 8, Test: 5, Epochs: 1, Batch: 8, MicroBatches: 1}
 	form := &gradient.Form{Sums: 12000}

@@ -31,8 +31,8 @@
 //   - propose.go chooses the next set of workers to try.
 //   - summary.go describes the result to users.
 //
-// The simulations in ps/protocol exercise this package, and selection_test.go
-// in the parent folder has unit tests:
+// The simulations in ps/protocol exercise this package, and ps/selection_test.go
+// has unit tests:
 //
 //	go test ./ps -run 'SomeWorkerAlwaysComputes|AWorkerReturnsOnce'
 package selection

@@ -12,7 +12,7 @@
 //     (api.Exchange).
 //   - probe.go sends and times bandwidth probes.
 //
-// The tests are in the parent folder, in wire_*_test.go:
+// The tests are in the parent folder, in files whose names begin with wire_:
 //
 //	go test ./ps -run 'TestClock|DelayRises|MissingIs|MissingWaits|WeightedChunks|ViewsAgree'
 package wire

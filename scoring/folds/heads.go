@@ -167,11 +167,11 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 	defer c.Close()
 	c.PreloadFeatureCache(func(k int) (int32, []float32) { return labels[k], h.features[kept[k]] })
 	copy(h.params, h.initial.Params)
-	keeper := state.NewTrainStateWithoutLedger(j, optim.StateFor(r, h.initial.Layout, h.params))
-	if err := train(ctx, c, keeper, nil); err != nil {
+	trainState := state.NewTrainStateWithoutLedger(j, optim.StateFor(r, h.initial.Layout, h.params))
+	if err := train(ctx, c, trainState, nil); err != nil {
 		return nil, err
 	}
-	return h.head(keeper.State().Model()).rescaled(r.OutputScales(m.Scales), h.set.Manifest.Scales), nil
+	return h.head(trainState.State().Model()).rescaled(r.OutputScales(m.Scales), h.set.Manifest.Scales), nil
 }
 
 func (h *Heads) final(context.Context) (model, error) {

@@ -81,17 +81,17 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 	if err != nil {
 		return nil, err
 	}
-	keeper := state.NewTrainStateWithoutLedger(state.NewJob("", r), initial)
-	c, err := compute.New(ctx, keeper.Job(), net, set, nil, j.Pool)
+	trainState := state.NewTrainStateWithoutLedger(state.NewJob("", r), initial)
+	c, err := compute.New(ctx, trainState.Job(), net, set, nil, j.Pool)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
 	c.AbandonWhen(ctx.Done())
-	if err := errors.Join(train(ctx, c, keeper, func(share float64) { j.Progress(fold, share) }), set.Err()); err != nil {
+	if err := errors.Join(train(ctx, c, trainState, func(share float64) { j.Progress(fold, share) }), set.Err()); err != nil {
 		return nil, err
 	}
-	trained, err := j.predictor(r, set.Manifest, net.NewInference(keeper.State().Model(), r.Views(keeper.Step())), net.Classes())
+	trained, err := j.predictor(r, set.Manifest, net.NewInference(trainState.State().Model(), r.Views(trainState.Step())), net.Classes())
 	return trained.rescaled(r.OutputScales(set.Manifest.Scales), j.Set.Manifest.Scales), err
 }
 

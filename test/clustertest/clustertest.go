@@ -49,7 +49,7 @@ type Config struct {
 	ChunkFloats int      // of a chunk on the wire; 0 means the default
 	DataMemory  int64    // bytes of shards that a worker holds, and keeps on disk; 0 means the default
 	Places      []string // that all processes may read
-	// Wrap puts something between a worker and its carrier; nil: nothing.
+	// Wrap puts something between a worker and its transport; nil: nothing.
 	Wrap func(worker string, c bus.Transport) bus.Transport
 }
 
@@ -206,7 +206,7 @@ func (c *Cluster) AddWorkerWith(change func(*worker.Config)) string {
 	w, err := worker.New(cfg)
 	c.Must(err, "worker %s", id)
 	c.Workers[id] = run(w.Run)
-	c.Workers[id].carrier, c.Workers[id].Metrics = own, &cfg.Metrics.Process
+	c.Workers[id].transport, c.Workers[id].Metrics = own, &cfg.Metrics.Process
 	return id
 }
 

@@ -40,7 +40,7 @@ func (p *pace) timeOf(job string, step int) time.Duration {
 	return stepTime
 }
 
-// paced is the carrier of a worker that is slow without using a core. Most stories wait for an
+// paced is the transport of a worker that is slow without using a core. Most stories wait for an
 // election or a timeout while their job runs. A job at full speed would fill the cores
 // meanwhile, or end before its fault strikes.
 type paced struct {

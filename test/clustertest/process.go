@@ -17,9 +17,9 @@ type Process struct {
 	Err     error
 	Metrics *metrics.Process
 
-	kill    context.CancelCauseFunc
-	carrier bus.Transport // a worker's own, to close; nil otherwise
-	server  *coordinator.Server
+	kill      context.CancelCauseFunc
+	transport bus.Transport // a worker's own, to close; nil otherwise
+	server    *coordinator.Server
 }
 
 func run(f func(context.Context) error) *Process {
@@ -35,8 +35,8 @@ func run(f func(context.Context) error) *Process {
 func (p *Process) stop(cause error) {
 	p.kill(cause)
 	<-p.Ended
-	if p.carrier != nil {
-		p.Err = errors.Join(p.Err, p.carrier.Close())
+	if p.transport != nil {
+		p.Err = errors.Join(p.Err, p.transport.Close())
 	}
 }
 

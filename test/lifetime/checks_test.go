@@ -54,7 +54,7 @@ func (w *world) checkCoordinators() (identity string) {
 					return fmt.Errorf("it says %v, %v", h, err)
 				}
 				identity, newest = cmp.Or(identity, h.Uid), max(newest, h.Applied)
-				if w.origin = cmp.Or(w.origin, lineage.Origin(h.Uid)); h.Uid != identity || lineage.Origin(h.Uid) != w.origin {
+				if w.origin = cmp.Or(w.origin, lineage.WithoutGeneration(h.Uid)); h.Uid != identity || lineage.WithoutGeneration(h.Uid) != w.origin {
 					w.t.Fatalf("%s belongs to cluster %s, others to %s, which began as %s", c.name, h.Uid, identity, w.origin)
 				}
 				return nil

@@ -37,7 +37,7 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 		t.Skip("`make monitoring` runs this test")
 	}
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1, Keys: true})
-	c.Workers["w1"].Metrics.Release("test")
+	c.Workers["w1"].Metrics.RegisterBuildInfo("test")
 	submit := func(file string) string { return c.Submit(file, clustertest.Small()) }
 	validated, err := clustertest.Small().WithValidation(t.Context(), job.ValidationUnit/10, nil)
 	c.Must(err, "set validation examples aside")

@@ -166,7 +166,7 @@ func work(net *nn.Net, examples int) float64 {
 		}
 	}
 	w = w*float64(examples) + 500*float64(net.NumParams())
-	if resolve.Whitens(net) {
+	if resolve.StartsWithWhitening(net) {
 		patch := float64(net.Layers()[0].Out.C / 2)
 		w += 200 * patch * patch * patch
 	}

@@ -40,7 +40,7 @@ func (s *sample) run(net *nn.Net, dir string) error {
 	r := loaded.Recipe
 	initial, err := models.Initial(r)
 	if err == nil && loaded.Initial != nil {
-		err = state.Load(r, loaded.Initial, initial)
+		err = state.LoadStartState(r, loaded.Initial, initial)
 	}
 	if err != nil {
 		return err
@@ -52,14 +52,14 @@ func (s *sample) run(net *nn.Net, dir string) error {
 			return err
 		}
 	}
-	keeper := state.NewTrainState(state.NewJob("", r), initial, 0, digest.Sum{})
-	keeper.UseThreads(pool)
-	if err := s.train(keeper, net, pool); err != nil {
+	trainState := state.NewTrainState(state.NewJob("", r), initial, 0, digest.Sum{})
+	trainState.UseThreads(pool)
+	if err := s.train(trainState, net, pool); err != nil {
 		return err
 	}
 	path := filepath.Join(dir, "model.safetensors")
-	meta := checkpoint.Meta{Recipe: r, Step: keeper.Step(), Chain: keeper.Chain(), Digest: keeper.State().Digest()}
-	if _, err := checkpoint.Write(path, keeper.State(), meta); err != nil {
+	meta := checkpoint.Meta{Recipe: r, Step: trainState.Step(), Chain: trainState.ChainHash(), Digest: trainState.State().Digest()}
+	if _, err := checkpoint.Write(path, trainState.State(), meta); err != nil {
 		return err
 	}
 	for _, format := range []string{weights.ONNX, weights.Safetensors} {
@@ -73,27 +73,27 @@ func (s *sample) run(net *nn.Net, dir string) error {
 
 // train computes each step twice, and compares the bits: whole on one thread, and in halves on
 // the pool's threads.
-func (s *sample) train(keeper *state.TrainState, net *nn.Net, pool *kernels.Pool) error {
-	j := keeper.Job()
+func (s *sample) train(trainState *state.TrainState, net *nn.Net, pool *kernels.Pool) error {
+	j := trainState.Job()
 	alone, err := compute.New(context.Background(), j, net, s.set, nil, kernels.NewPool(1))
 	if err != nil {
 		return err
 	}
-	defer alone.Stop()
+	defer alone.StopDataLoader()
 	shared, err := compute.New(context.Background(), j, net, s.set, nil, pool)
 	if err != nil {
 		return err
 	}
-	defer shared.Stop()
+	defer shared.StopDataLoader()
 	root, overflow := tree.Node{High: j.Recipe.MicroBatches}, errNotFinite
-	for t := range j.Sequence.Len() {
+	for t := range j.StepSequence.Len() {
 		halves := []tree.Node{root}
 		if root.High > j.Recipe.Unit() {
 			left, right := root.Children()
-			halves = slices.DeleteFunc([]tree.Node{left, right}, func(n tree.Node) bool { return state.ExampleCount(j.Sequence, t, n.Low, n.High) == 0 })
+			halves = slices.DeleteFunc([]tree.Node{left, right}, func(n tree.Node) bool { return state.ExampleCount(j.StepSequence, t, n.Low, n.High) == 0 })
 		}
-		grad, sums := gradientOf(alone, keeper, root)
-		other, otherSums := gradientOf(shared, keeper, halves...)
+		grad, sums := gradientOf(alone, trainState, root)
+		other, otherSums := gradientOf(shared, trainState, halves...)
 		if math.IsNaN(sums.Loss-sums.Loss) || slices.ContainsFunc(grad, func(v float32) bool { return math.IsNaN(float64(v - v)) }) {
 			return fmt.Errorf("step %d: %w", t, overflow)
 		}
@@ -103,19 +103,19 @@ func (s *sample) train(keeper *state.TrainState, net *nn.Net, pool *kernels.Pool
 		if sums != otherSums || !bytes.Equal(floats.Bytes(grad), floats.Bytes(other)) {
 			return fmt.Errorf("step %d: the whole gives %+v, the halves %+v, and gradients %g apart", t, sums, otherSums, distance(grad, other))
 		}
-		row := keeper.NewRow(nil, sums)
+		row := trainState.NewLedgerRow(nil, sums)
 		if len(grad) > 0 {
-			row, _ = keeper.Mean(grad, nil, sums) // it is finite
+			row, _ = trainState.AverageGradient(grad, nil, sums) // it is finite
 		}
-		keeper.Apply(&state.Gradient{Row: row, Data: grad})
+		trainState.Apply(&state.Gradient{LedgerRow: row, Data: grad})
 	}
 	return nil
 }
 
-// gradientOf computes one or two nodes of the keeper's step, and adds them. Like a worker, it
+// gradientOf computes one or two nodes of the training state's step, and adds them. Like a worker, it
 // takes each part of a gradient as soon as that is final.
-func gradientOf(c *compute.Computer, keeper *state.TrainState, nodes ...tree.Node) (total []float32, sums digest.Sums) {
-	t, form := keeper.Step(), keeper.Form()
+func gradientOf(c *compute.Computer, trainState *state.TrainState, nodes ...tree.Node) (total []float32, sums digest.Sums) {
+	t, form := trainState.Step(), trainState.GradientLayout()
 	c.Schedule(t, nodes)
 	for _, n := range nodes {
 		grad := slices.Repeat([]float32{float32(math.NaN())}, c.GradientLen(t, n))
@@ -125,7 +125,7 @@ func gradientOf(c *compute.Computer, keeper *state.TrainState, nodes ...tree.Nod
 			copy(sent[from:end], grad[from:])
 			end = from
 		}
-		s := c.ComputeBlock(c.Params(keeper.State(), t), t, n, grad, send)
+		s := c.ComputeBlock(c.ParamsForStep(trainState.State(), t), t, n, grad, send)
 		send(0)
 		sums = digest.Sums{Loss: sums.Loss + s.Loss, Correct: sums.Correct + s.Correct, Top5: sums.Top5 + s.Top5, Examples: sums.Examples + s.Examples}
 		if len(total) == 0 {
@@ -133,7 +133,7 @@ func gradientOf(c *compute.Computer, keeper *state.TrainState, nodes ...tree.Nod
 			continue
 		}
 		tree.Add(total[:form.Sums], sent[:form.Sums])
-		if total = append(total, form.Rows(sent)...); keeper.Job().Recipe.BFloat16() {
+		if total = append(total, form.Rows(sent)...); trainState.Job().Recipe.BFloat16() {
 			form.RoundBF16(total, 0)
 		}
 	}

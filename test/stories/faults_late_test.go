@@ -16,7 +16,7 @@ import (
 	"convoy/test/clustertest"
 )
 
-// stopped is a carrier that a worker hangs on while it is stopped, as the whole
+// stopped is a transport that a worker hangs on while it is stopped, as the whole
 // process does on SIGSTOP: what it would have sent goes out when it wakes.
 type stopped struct {
 	bus.Transport
@@ -29,7 +29,7 @@ func (s *stopped) Publish(subject string, m bus.Message) error {
 	return s.Transport.Publish(subject, m)
 }
 
-// spoils is a carrier whose worker computes wrongly: a bit of its results is
+// spoils is a transport whose worker computes wrongly: a bit of its results is
 // flipped before they are sent.
 type spoils struct{ bus.Transport }
 

@@ -22,7 +22,7 @@ import (
 	"convoy/worker"
 )
 
-// changing is a carrier that may change or refuse each partial.
+// changing is a transport that may change or refuse each partial.
 type changing struct {
 	bus.Transport
 	change func(*bus.Message) error
@@ -123,9 +123,9 @@ func firstEnd(t *testing.T, o *server.Options, payload int32) string {
 	ctx, stop := context.WithTimeout(t.Context(), patience.Limit)
 	defer stop()
 	as := func(user string) []string { return []string{"nats://" + user + ":p@" + nats.Addr().String()} }
-	carrier, err := bus.Dial(ctx, bus.Options{URLs: as("worker")})
+	transport, err := bus.Dial(ctx, bus.Options{URLs: as("worker")})
 	must(err, "dial NATS")
-	defer func() { must(carrier.Close(), "close the carrier") }()
+	defer func() { must(transport.Close(), "close the transport") }()
 	s, err := coordinator.Open(coordinator.Config{Cluster: clustertest.Name, Dir: t.TempDir(), Listen: "127.0.0.1:0", NATS: as("coordinator")})
 	must(err, "open the coordinator")
 	cl, err := client.Dial(s.Addr(), client.Options{})
@@ -141,7 +141,7 @@ func firstEnd(t *testing.T, o *server.Options, payload int32) string {
 	running.Go(func() { ends <- s.Run(ctx) })
 	for _, id := range []string{"w1", "w2"} { // a single one needs no gradients
 		// The leader measures no link on loopback, so the first long message is a worker's.
-		w, err := worker.New(worker.Config{ID: id, ClusterName: clustertest.Name, Transport: carrier, ListenAddress: "127.0.0.1:0", CoordinatorConns: cl.Connections, Log: zap.NewNop()})
+		w, err := worker.New(worker.Config{ID: id, ClusterName: clustertest.Name, Transport: transport, ListenAddress: "127.0.0.1:0", CoordinatorConns: cl.Connections, Log: zap.NewNop()})
 		must(err, "set up a worker")
 		running.Go(func() { ends <- w.Run(ctx) })
 	}

@@ -71,9 +71,9 @@ func TestIdleConnectionsLockNobodyOut(t *testing.T) {
 
 	ring := authority.Key(keys.Worker, "w")
 	connect := func(id string) {
-		carrier, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: id, DialTimeout: patience.Limit, RelayAddresses: func() []string { return []string{address} }})
+		transport, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: id, DialTimeout: patience.Limit, RelayAddresses: func() []string { return []string{address} }})
 		must(err, "connect to NATS")
-		must(carrier.Close(), "close the carrier")
+		must(transport.Close(), "close the transport")
 		cl, err := client.Dial(address, client.Options{Keys: ring, Timeout: patience.Limit})
 		must(err, "dial")
 		must(errors.Join(cl.Health(ctx), cl.Close()), "call the coordinator")

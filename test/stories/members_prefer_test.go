@@ -26,10 +26,10 @@ func TestAWorkerMovesToThePreferredCoordinator(t *testing.T) {
 	defer stop()
 	connect := func(o bus.Options, through ...string) *bus.NATS {
 		o.RelayAddresses, o.DialTimeout = func() []string { return through }, patience.Limit
-		carrier, err := bus.DialWithRetry(ctx, o)
+		transport, err := bus.DialWithRetry(ctx, o)
 		must(err, "connect to NATS")
-		t.Cleanup(func() { must(carrier.Close(), "close the carrier") })
-		return carrier
+		t.Cleanup(func() { must(transport.Close(), "close the transport") })
+		return transport
 	}
 	worker, inbox := connect(bus.Options{TLSKeys: authority.Key(keys.Worker, "w"), WorkerID: "w-1"}, addresses...), bus.WorkerInbox(clustertest.Name, "w-1")
 	var last atomic.Uint64

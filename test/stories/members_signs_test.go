@@ -85,10 +85,10 @@ func TestWorkersThatCannotTakePart(t *testing.T) {
 	elsewhere, err := embedded.Start(embedded.Options{})
 	c.Must(err, "another NATS server")
 	t.Cleanup(elsewhere.Shutdown)
-	carrier, err := bus.Dial(context.Background(), bus.Options{URLs: []string{elsewhere.ClientURL()}})
+	transport, err := bus.Dial(context.Background(), bus.Options{URLs: []string{elsewhere.ClientURL()}})
 	c.Must(err, "dial it")
-	t.Cleanup(func() { c.Must(carrier.Close(), "close") })
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Transport = carrier })
+	t.Cleanup(func() { c.Must(transport.Close(), "close") })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.Transport = transport })
 	waitSign(c, "w2", "--nats")
 
 	c.AddWorkerWith(func(cfg *worker.Config) { // below a file there is no folder, for root neither

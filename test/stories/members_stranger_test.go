@@ -49,11 +49,11 @@ func TestAWorkerWaitsPastASecondCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
 	defer cancel()
 	await := func(log *zap.Logger, addresses ...string) error {
-		carrier, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: "w-1", Log: log, RelayAddresses: func() []string { return addresses }})
+		transport, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: "w-1", Log: log, RelayAddresses: func() []string { return addresses }})
 		if err != nil {
 			return err
 		}
-		return carrier.Close()
+		return transport.Close()
 	}
 	if err := await(nil, stranger); !errors.Is(err, keys.ErrOtherAuthority) {
 		t.Fatalf("with no other address: %v, want the other authority", err)

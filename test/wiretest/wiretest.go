@@ -1,5 +1,5 @@
 // Package wiretest turns bytes into messages off the bus, for fuzz targets of what
-// takes them: whatever the bytes, the messages are such as carriers deliver.
+// takes them: whatever the bytes, the messages are such as transports deliver.
 package wiretest
 
 import (

@@ -10,16 +10,16 @@ import (
 	"convoy/worker"
 )
 
-// Work runs a worker until ctx ends. It sets the carrier of cfg, and the address for all-reduce if
+// Work runs a worker until ctx ends. It sets the transport of cfg, and the address for all-reduce if
 // other machines can take part.
 func Work(ctx context.Context, server *coordinator.Server, cfg worker.Config) error {
-	carrier, release, err := server.OpenWorkerTransport(ctx, cfg.ID)
+	transport, release, err := server.OpenWorkerTransport(ctx, cfg.ID)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	cfg.Transport = carrier
+	cfg.Transport = transport
 	if server.WorkerListenHost() != "" {
 		cfg.ListenAddress = net.JoinHostPort(server.WorkerListenHost(), "0")
 	}

@@ -22,10 +22,10 @@ import (
 // machine is a cluster in one process: it computes all micro-batches as a worker does, and
 // applies their gradient as a replica does.
 type machine struct {
-	computer *compute.Computer
-	keeper   *state.TrainState
-	root     tree.Node
-	grad     []float32
+	computer   *compute.Computer
+	trainState *state.TrainState
+	root       tree.Node
+	grad       []float32
 }
 
 // afford returns an error if a machine for a recipe does not fit into memory, with state 0, the
@@ -63,10 +63,10 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 	// The cache is its own and starts empty, so it trusts no worker's features.
 	features := min(compute.DefaultFeatureCacheBytes, host.Memory()/16)
 	computer.UseFeatureCache(compute.NewFeatureCache(features), features)
-	keeper := state.NewTrainState(j, from.state, from.step, chain)
-	keeper.UseThreads(pool)
+	trainState := state.NewTrainState(j, from.state, from.step, chain)
+	trainState.UseThreads(pool)
 	return &machine{
-		computer: computer, keeper: keeper,
+		computer: computer, trainState: trainState,
 		root: tree.Node{Low: 0, High: j.Recipe.MicroBatches},
 	}, nil
 }
@@ -83,23 +83,23 @@ func (m *machine) learnFrom(ctx context.Context, open func(context.Context) (*co
 // compute computes the next step and returns its row. The job stops early at state stop, unless
 // that is 0. An evaluation gets its Measured if measured is true, a final test with the thresholds.
 func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.StepRow {
-	t := m.keeper.Step()
-	if m.keeper.ApplyEarlyStop(stop) {
+	t := m.trainState.Step()
+	if m.trainState.ApplyEarlyStop(stop) {
 		m.computer.SetEarlyStopStep(stop)
 	}
 	m.computer.Schedule(t, []tree.Node{m.root})
-	j, length := m.keeper.Job(), m.keeper.GradientLen(t)
+	j, length := m.trainState.Job(), m.trainState.GradientLen(t)
 	m.grad = slices.Grow(m.grad[:0], length)[:length]
 	out := m.grad
 	if length == 0 && measured {
 		out = make([]float32, m.computer.PredictionsLen(t, m.root))
 	}
-	sums := m.computer.ComputeBlock(m.computer.ParamsForStep(m.keeper.State(), t), t, m.root, out, nil)
+	sums := m.computer.ComputeBlock(m.computer.ParamsForStep(m.trainState.State(), t), t, m.root, out, nil)
 	if length > 0 {
-		row, _ := m.keeper.AverageGradient(m.grad, nil, sums) // records only have finite gradients
+		row, _ := m.trainState.AverageGradient(m.grad, nil, sums) // records only have finite gradients
 		return row
 	}
-	row := m.keeper.NewLedgerRow(nil, sums)
+	row := m.trainState.NewLedgerRow(nil, sums)
 	if measured { // answers that are not valid give an empty Measured, which differs from any record
 		row.Measured = cmp.Or(state.ComputeMetrics(&j.Recipe, j.StepSequence.At(t), out, thresholds), &api.Measured{})
 	}
@@ -108,8 +108,8 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 
 // apply applies the step that compute has just computed.
 func (m *machine) apply(row *api.StepRow) {
-	m.keeper.Apply(&state.Gradient{LedgerRow: row, Data: m.grad})
-	m.keeper.DropLedgerRowsBefore(m.keeper.Step()) // rows need no commit here
+	m.trainState.Apply(&state.Gradient{LedgerRow: row, Data: m.grad})
+	m.trainState.DropLedgerRowsBefore(m.trainState.Step()) // rows need no commit here
 }
 
 // ledgerRow converts a computed row to the ledger's form, without workers and times.

@@ -47,7 +47,7 @@ func through(t testing.TB, r job.Recipe, s *core.Set, from *optim.State) (*optim
 		rows = append(rows, m.compute(0, false, nil))
 		m.apply(rows[len(rows)-1])
 	}
-	return m.keeper.State(), rows
+	return m.trainState.State(), rows
 }
 
 func initial(t testing.TB, r job.Recipe) *optim.State {

@@ -280,7 +280,7 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 		if err := cmp.Or(context.Cause(life), set.Err()); err != nil { // the lazy set failed, so its examples are invalid
 			return fmt.Errorf("step %d: %w", t, err)
 		}
-		computed := ledgerRow(row, m.keeper.Job().StepSequence.At(t))
+		computed := ledgerRow(row, m.trainState.Job().StepSequence.At(t))
 		if report.First = differenceOf(t, compare(rec.rows[t], computed)); report.First != nil {
 			return nil
 		}
@@ -288,7 +288,7 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 		if t >= report.From {
 			report.Verified++
 		}
-		if report.First = r.compareState(rec, t+1, m.keeper.StateDigest()); report.First != nil {
+		if report.First = r.compareState(rec, t+1, m.trainState.StateDigest()); report.First != nil {
 			return nil
 		}
 		o.Progress(t+1-from.step, report.To-from.step)

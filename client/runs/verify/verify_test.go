@@ -106,7 +106,7 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 		if row.Measured != nil {
 			thresholds = row.Measured.Thresholds
 		}
-		next := digest.Next(m.keeper.ChainHash(), digest.Gradient(row.GradientDigest))
+		next := digest.Next(m.trainState.ChainHash(), digest.Gradient(row.GradientDigest))
 		row.ChainNext = next[:]
 		if len(entry.Rows) == 0 {
 			entry = &api.StepCommit{First: row.Step, ChainBefore: row.Chain, Workers: []string{"w1"}}
@@ -122,8 +122,8 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 		}
 		m.apply(row)
 		if at := step + 1; at == 8 || at == 16 {
-			about := checkpoint.Meta{Recipe: r, Step: at, Chain: m.keeper.ChainHash(), Digest: m.keeper.State().Digest()}
-			if _, err := checkpoint.Write(run.file(at), m.keeper.State(), about); err != nil {
+			about := checkpoint.Meta{Recipe: r, Step: at, Chain: m.trainState.ChainHash(), Digest: m.trainState.State().Digest()}
+			if _, err := checkpoint.Write(run.file(at), m.trainState.State(), about); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -140,11 +140,11 @@ func startWorker(t *testing.T, address, natsURL string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	carrier, err := bus.Dial(t.Context(), bus.Options{URLs: []string{natsURL}})
+	transport, err := bus.Dial(t.Context(), bus.Options{URLs: []string{natsURL}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := worker.New(worker.Config{ID: "w1", ClusterName: "convoy", Threads: 1, CacheDir: t.TempDir(), Transport: carrier, CoordinatorConns: cl.Connections, Log: zap.NewNop()})
+	w, err := worker.New(worker.Config{ID: "w1", ClusterName: "convoy", Threads: 1, CacheDir: t.TempDir(), Transport: transport, CoordinatorConns: cl.Connections, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func startWorker(t *testing.T, address, natsURL string) {
 	go func() { ended <- w.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		if err := errors.Join(<-ended, carrier.Close(), cl.Close()); err != nil {
+		if err := errors.Join(<-ended, transport.Close(), cl.Close()); err != nil {
 			t.Error(err)
 		}
 	})

@@ -162,16 +162,16 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 }
 
 func runWorker(ctx context.Context, cl *client.Client, cfg worker.Config) error {
-	carrier, err := bus.DialWithRetry(ctx, bus.Options{RelayAddresses: cl.Known, ClientName: cfg.ClusterName + " worker " + cfg.ID, TLSKeys: cfg.TLSKeys, WorkerID: cfg.ID, Log: cfg.Log})
+	transport, err := bus.DialWithRetry(ctx, bus.Options{RelayAddresses: cl.Known, ClientName: cfg.ClusterName + " worker " + cfg.ID, TLSKeys: cfg.TLSKeys, WorkerID: cfg.ID, Log: cfg.Log})
 	if err != nil {
 		return err
 	}
-	cfg.Transport, cfg.ListenAddress = carrier, net.JoinHostPort(carrier.LocalIP(), "0")
+	cfg.Transport, cfg.ListenAddress = transport, net.JoinHostPort(transport.LocalIP(), "0")
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)
 	}
-	return errors.Join(err, carrier.Close())
+	return errors.Join(err, transport.Close())
 }
 
 // replicate runs a replica at an address of this node, until the owner removes it from the cluster.

@@ -23,7 +23,7 @@ func (everywhere) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv6zero, Port: 
 func TestACoordinatorFollowsItsMachinesAddress(t *testing.T) {
 	const gone = "198.51.100.7:7070" // reserved for documentation
 	present := gone                  // a machine without a route has nothing better
-	if ip := port.Toward(nil); ip != "" {
+	if ip := port.LocalIPForReaching(nil); ip != "" {
 		present = net.JoinHostPort(ip, "7070")
 	}
 	for name, test := range map[string]struct {

@@ -194,18 +194,18 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 	if f.join != "" {
 		nats.RelayAddresses = cl.Known
 	}
-	carrier, err := bus.DialWithRetry(ctx, nats)
+	transport, err := bus.DialWithRetry(ctx, nats)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	cfg.Transport, cfg.ListenAddress = carrier, f.peerAddress(carrier.LocalIP())
+	cfg.Transport, cfg.ListenAddress = transport, f.peerAddress(transport.LocalIP())
 	w, err := worker.New(cfg)
 	if err == nil {
 		err = w.Run(ctx)
 	}
-	return errors.Join(err, carrier.Close())
+	return errors.Join(err, transport.Close())
 }
 
 // openKey returns the key or nil, and chooses a name that it allows. A key from a token has the
