@@ -260,7 +260,7 @@ func (e *gradientExpander) computeBlock(o, rows, column, width int) {
 		x := e.packedInputs[(column-i)*e.numExamples+i:]
 		for q := range tiles.NumParts {
 			r, count := tiles.Part(q)
-			e.treeTileArgs.Next, e.treeTileArgs.NextStep = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
+			e.treeTileArgs.NextBPrefetchOffset, e.treeTileArgs.NextBPrefetchStride = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
 			e.computeTile((o+r)*e.shape.I+column, e.gy[e.numExamples*r:], count, x, e.panelWidth, e.blockSums[r*gradientBlockStride+width-(end-column):], n)
 		}
 		column += n
@@ -288,19 +288,19 @@ func (e *gradientExpander) expandBiases(low, high int) {
 // writes past the last column of c, up to the end of a vector.
 func (e *gradientExpander) computeTile(at int, a []float32, rows int, b []float32, pitch int, c []float32, width int) {
 	e.treeTileArgs = gemm.TreeTile{
-		A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * rows),
-		B: unsafe.Pointer(&b[0]), BStep: uintptr(4 * pitch),
-		C: unsafe.Pointer(&c[0]), CRow: 4 * gradientBlockStride,
-		Leaves: unsafe.Pointer(&e.summationTreeLeaves[0]), Count: uintptr(len(e.summationTreeLeaves)), Stack: unsafe.Pointer(&e.treeStack[0]),
-		Next: e.treeTileArgs.Next, NextStep: e.treeTileArgs.NextStep,
+		A: unsafe.Pointer(&a[0]), AKStride: uintptr(4 * rows),
+		B: unsafe.Pointer(&b[0]), BKStride: uintptr(4 * pitch),
+		C: unsafe.Pointer(&c[0]), CRowStride: 4 * gradientBlockStride,
+		Leaves: unsafe.Pointer(&e.summationTreeLeaves[0]), NumLeaves: uintptr(len(e.summationTreeLeaves)), PartialSumStack: unsafe.Pointer(&e.treeStack[0]),
+		NextBPrefetchOffset: e.treeTileArgs.NextBPrefetchOffset, NextBPrefetchStride: e.treeTileArgs.NextBPrefetchStride,
 	}
 	// Prefetch the parameters that the tile will update. A row that is computed completely may extend
 	// past the parameters of this call, and is then not prefetched.
 	if first := at + e.gradientToParamOffset; e.rule != nil && first >= 0 && first+width <= e.paramEndIndex {
-		e.treeTileArgs.AheadRow = uintptr(4 * e.shape.I)
-		e.treeTileArgs.Ahead[0] = unsafe.Pointer(&e.updateBlock.Params[first])
+		e.treeTileArgs.PrefetchRowStride = uintptr(4 * e.shape.I)
+		e.treeTileArgs.MatricesToPrefetch[0] = unsafe.Pointer(&e.updateBlock.Params[first])
 		if len(e.updateBlock.Slots) > 0 {
-			e.treeTileArgs.Ahead[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
+			e.treeTileArgs.MatricesToPrefetch[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
 		}
 	}
 	e.gemm.RunTreeTile(&e.treeTileArgs, rows, (width+tensor.MaxVectorFloats-1)&^(tensor.MaxVectorFloats-1))
@@ -310,10 +310,10 @@ func (e *gradientExpander) computeTile(at int, a []float32, rows int, b []float3
 // gradientDst, or updates the parameters with them. at is the gradient index of the first sum.
 func (e *gradientExpander) writeOrApply(sums []float32, at, count, width int) {
 	r, block := &e.loopArgs, unsafe.Pointer(&sums[0])
-	*r = elementwise.Rows{X: block, XRow: 4 * gradientBlockStride, Y: block, YRow: 4 * gradientBlockStride, Rows: uintptr(count), N: uintptr(width)}
-	r.S[0] = float32(e.numExamples)
+	*r = elementwise.Rows{X: block, XRowStride: 4 * gradientBlockStride, Y: block, YRowStride: 4 * gradientBlockStride, NumRows: uintptr(count), RowLength: uintptr(width)}
+	r.Scalars[0] = float32(e.numExamples)
 	if e.rule == nil {
-		r.Y, r.YRow = unsafe.Pointer(&e.gradientDst[at-e.firstGradientIndex]), uintptr(4*e.shape.I)
+		r.Y, r.YRowStride = unsafe.Pointer(&e.gradientDst[at-e.firstGradientIndex]), uintptr(4*e.shape.I)
 	}
 	if !e.scaleIncludesDivision {
 		r.Apply(elementwise.OpDivide)

@@ -18,38 +18,38 @@ import (
 
 // genericSparse returns the reference for the loops with some of the panels of an implementation.
 func genericSparse(panel, fewest, most int) gemm.SparseKernels {
-	v := gemm.SparseKernels{SparsePanel: panel, MaskRows: genericMaskRows, MaskColumns: genericMaskColumns, FindInfinite: genericFindInfinite}
+	v := gemm.SparseKernels{SparsePanelColumns: panel, BuildRowNonZeroMasks: genericMaskRows, BuildColumnNonZeroMasks: genericMaskColumns, FindNonFinite: genericFindInfinite}
 	for panels := fewest; panels <= most; panels++ {
-		v.SparseRows[panels] = func(s *gemm.SparseRows) { computeSparse(s, false, panel, panels*panel) }
-		v.SparseColumns[panels] = func(s *gemm.SparseRows) { computeSparse(s, true, panel, panels*panel) }
+		v.SparseRowMajorA[panels] = func(s *gemm.SparseRows) { computeSparse(s, false, panel, panels*panel) }
+		v.SparseColumnMajorA[panels] = func(s *gemm.SparseRows) { computeSparse(s, true, panel, panels*panel) }
 	}
 	return v
 }
 
 func genericMaskRows(m *gemm.MaskScan) {
-	for r := range m.Rows {
-		mask := unsafe.Slice((*byte)(unsafe.Add(m.Mask, r*m.MaskStep)), 2*m.Groups)
+	for r := range m.NumRows {
+		mask := unsafe.Slice((*byte)(unsafe.Add(m.NonZeroMasks, r*m.MaskStride)), 2*m.ColumnsDiv16)
 		clear(mask)
-		for j := range 16 * int(m.Groups) {
-			mask[j/8] |= byte(isa.BoolToUintptr(*isa.Float32At(m.X, r*m.XRow, j) != 0)) << (j % 8)
+		for j := range 16 * int(m.ColumnsDiv16) {
+			mask[j/8] |= byte(isa.BoolToUintptr(*isa.Float32At(m.X, r*m.XRowStride, j) != 0)) << (j % 8)
 		}
 	}
 }
 
 func genericMaskColumns(m *gemm.MaskScan) {
-	for j := range 16 * int(m.Groups) {
-		group, word := uintptr(j/16)*m.MaskStep, uint32(0)
-		for r, offset := range unsafe.Slice(m.Offsets, m.Rows) {
+	for j := range 16 * int(m.ColumnsDiv16) {
+		group, word := uintptr(j/16)*m.MaskStride, uint32(0)
+		for r, offset := range unsafe.Slice(m.RowOffsets, m.NumRows) {
 			v := *isa.Float32At(m.X, offset, j)
-			*isa.Float32At(m.Copy, group, 16*r+j%16), word = v, word|uint32(isa.BoolToUintptr(v != 0))<<r
+			*isa.Float32At(m.PackedColumns, group, 16*r+j%16), word = v, word|uint32(isa.BoolToUintptr(v != 0))<<r
 		}
-		*(*uint32)(unsafe.Pointer(isa.Float32At(m.Mask, group, j%16))) = word
+		*(*uint32)(unsafe.Pointer(isa.Float32At(m.NonZeroMasks, group, j%16))) = word
 	}
 }
 
 func genericFindInfinite(m *gemm.MaskScan) {
-	for _, v := range unsafe.Slice((*float32)(m.X), 16*m.Groups) {
-		m.Infinite |= uint32(isa.BoolToUintptr(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
+	for _, v := range unsafe.Slice((*float32)(m.X), 16*m.ColumnsDiv16) {
+		m.FoundNonFinite |= uint32(isa.BoolToUintptr(math.IsNaN(float64(v)) || math.IsInf(float64(v), 0)))
 	}
 }
 
@@ -58,31 +58,31 @@ func computeSparse(s *gemm.SparseRows, ofColumns bool, panel, columns int) {
 	if ofColumns {
 		half = 64
 	}
-	for r := range s.Rows {
+	for r := range s.NumRows {
 		var mask uint64
 		for i := range uintptr(8) {
-			mask |= uint64(*(*byte)(unsafe.Add(s.Mask, r*s.MaskRow+i/4*half+i%4))) << (8 * i)
+			mask |= uint64(*(*byte)(unsafe.Add(s.NonZeroMasks, r*s.MaskRowStride+i/4*half+i%4))) << (8 * i)
 		}
 		for j := range columns {
-			carry, inPanel := isa.Float32At(s.Carry, 0, int(r)*columns+j), uintptr(j/panel)*s.Panel
+			carry, inPanel := isa.Float32At(s.PartialSums, 0, int(r)*columns+j), uintptr(j/panel)*s.PanelStride
 			chain := func(mask uint64) (sum float32) {
-				if s.Continues != 0 {
+				if s.ResumesPartialSums != 0 {
 					sum = *carry
 				}
 				for k := range gemm.SparseKStepsPerCall {
 					switch {
 					case mask>>k&1 == 0:
 					case ofColumns:
-						sum = isa.FMA(*isa.Float32At(t.A, r*t.ARow, 16*k), *isa.Float32At(t.B, 0, k*columns+j), sum)
+						sum = isa.FMA(*isa.Float32At(t.A, r*t.ARowStride, 16*k), *isa.Float32At(t.B, 0, k*columns+j), sum)
 					default:
-						sum = isa.FMA(*isa.Float32At(t.A, r*t.ARow, k), *isa.Float32At(t.B, inPanel, k*panel+j%panel), sum)
+						sum = isa.FMA(*isa.Float32At(t.A, r*t.ARowStride, k), *isa.Float32At(t.B, inPanel, k*panel+j%panel), sum)
 					}
 				}
 				return sum
 			}
-			sum := chain(mask & s.All)
+			sum := chain(mask & s.ValidKMask)
 			if math.Float32bits(sum) == 1<<31 {
-				sum = chain(s.All)
+				sum = chain(s.ValidKMask)
 			}
 			switch {
 			case t.C == nil:
@@ -131,7 +131,7 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 	active.SparseMaxNonZeroPercent, active.WiderTileVariants = 0, nil
 	f(nil)
 	for n, counted := range all {
-		if counted.SparsePanel != counted.TileWidth || n >= references && !cpu.X86.HasBMI1 {
+		if counted.SparsePanelColumns != counted.TileWidth || n >= references && !cpu.X86.HasBMI1 {
 			continue
 		}
 		calls := &sparseCalls{reference: n < references}
@@ -143,8 +143,8 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 			}
 		}
 		counted.SparseKernels = new(*counted.SparseKernels)
-		count(&counted.SparseRows, &calls.rows)
-		count(&counted.SparseColumns, &calls.columns)
+		count(&counted.SparseRowMajorA, &calls.rows)
+		count(&counted.SparseColumnMajorA, &calls.columns)
 		counted.SparseMaxNonZeroPercent, counted.WiderTileVariants = percent, nil
 		*active = counted
 		f(calls)
@@ -219,7 +219,7 @@ func TestSparseTraining(t *testing.T) {
 // Kernels, strides, groups, micro-batches and threads by chance, with the machine's own loops.
 func TestSparseByChance(t *testing.T) {
 	skip.Long(t)
-	if gemm.Active().MaskRows == nil {
+	if gemm.Active().BuildRowNonZeroMasks == nil {
 		t.Skip("this machine has no such loops")
 	}
 	r := rand.New(rand.NewPCG(1, 2))

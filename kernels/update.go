@@ -91,16 +91,16 @@ func Approach(x, y []float32, share float32) {
 func Descend(b *Block, momentum float32, nesterov bool) {
 	r, pitch := &b.loopArgs, uintptr(4*b.Pitch)
 	*r = elementwise.Rows{
-		G: unsafe.Pointer(&b.Grad[0]), GRow: uintptr(4 * b.GradPitch),
-		Y: unsafe.Pointer(&b.Params[b.First]), YRow: pitch,
-		Rows: uintptr(b.Rows), N: uintptr(b.Len),
-		S: [4]float32{b.LR, b.Decay, momentum, b.Scale},
+		G: unsafe.Pointer(&b.Grad[0]), GRowStride: uintptr(4 * b.GradPitch),
+		Y: unsafe.Pointer(&b.Params[b.First]), YRowStride: pitch,
+		NumRows: uintptr(b.Rows), RowLength: uintptr(b.Len),
+		Scalars: [4]float32{b.LR, b.Decay, momentum, b.Scale},
 	}
 	op := elementwise.OpUpdate
 	if momentum == 0 {
-		r.X, r.XRow = r.Y, r.YRow // without momentum, the loop does not read the velocity operand X
+		r.X, r.XRowStride = r.Y, r.YRowStride // without momentum, the loop does not read the velocity operand X
 	} else {
-		r.X, r.XRow = unsafe.Pointer(&b.Slots[0][b.First]), pitch
+		r.X, r.XRowStride = unsafe.Pointer(&b.Slots[0][b.First]), pitch
 		op = elementwise.OpUpdateMomentum
 		if nesterov {
 			op = elementwise.OpUpdateNesterov
@@ -126,8 +126,8 @@ func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 		decay, keep = 0, 1-float32(b.LR*b.Decay)
 	}
 	r := b.twoSlotLoopArgs()
-	r.S = [4]float32{b.LR * b.Own[0], decay, keep, b.Scale}
-	r.More = [6]float32{1 - beta1, beta2, 1 - beta2, b.Own[1], epsilon}
+	r.Scalars = [4]float32{b.LR * b.Own[0], decay, keep, b.Scale}
+	r.ExtraOptimizerScalars = [6]float32{1 - beta1, beta2, 1 - beta2, b.Own[1], epsilon}
 	r.Apply(elementwise.OpAdam)
 }
 
@@ -142,8 +142,8 @@ func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 // otherwise decay into subnormal numbers, which some processors multiply very slowly.
 func Adadelta(b *Block, rho, epsilon float32) {
 	r := b.twoSlotLoopArgs()
-	r.S = [4]float32{b.LR, b.Decay, 0x1p-100, b.Scale}
-	r.More = [6]float32{rho, 1 - rho, epsilon}
+	r.Scalars = [4]float32{b.LR, b.Decay, 0x1p-100, b.Scale}
+	r.ExtraOptimizerScalars = [6]float32{rho, 1 - rho, epsilon}
 	r.Apply(elementwise.OpAdadelta)
 }
 
@@ -152,10 +152,10 @@ func Adadelta(b *Block, rho, epsilon float32) {
 func (b *Block) twoSlotLoopArgs() *elementwise.Rows {
 	pitch := uintptr(4 * b.Pitch)
 	b.loopArgs = elementwise.Rows{
-		G: unsafe.Pointer(&b.Grad[0]), GRow: uintptr(4 * b.GradPitch),
-		Y: unsafe.Pointer(&b.Params[b.First]), YRow: pitch,
-		X: unsafe.Pointer(&b.Slots[0][b.First]), Z: unsafe.Pointer(&b.Slots[1][b.First]), XRow: pitch,
-		Rows: uintptr(b.Rows), N: uintptr(b.Len),
+		G: unsafe.Pointer(&b.Grad[0]), GRowStride: uintptr(4 * b.GradPitch),
+		Y: unsafe.Pointer(&b.Params[b.First]), YRowStride: pitch,
+		X: unsafe.Pointer(&b.Slots[0][b.First]), SecondOptimizerState: unsafe.Pointer(&b.Slots[1][b.First]), XRowStride: pitch,
+		NumRows: uintptr(b.Rows), RowLength: uintptr(b.Len),
 	}
 	return &b.loopArgs
 }

@@ -144,10 +144,10 @@ func (u *updateState) stripView(all []float32, p matrixStrip) tensor.Maps {
 // runElementwise runs the elementwise loop op on the strip p, with the inputs x and g and the output y.
 func (u *updateState) runElementwise(op elementwise.Op, p matrixStrip, x, g, y tensor.Maps, scalars [4]float32) {
 	u.loopArgs = elementwise.Rows{
-		X: unsafe.Pointer(&x.V[0]), XRow: uintptr(4 * x.Pitch),
-		G: unsafe.Pointer(&g.V[0]), GRow: uintptr(4 * g.Pitch),
-		Y: unsafe.Pointer(&y.V[0]), YRow: uintptr(4 * y.Pitch),
-		Rows: uintptr(p.Rows), N: uintptr(p.Columns), S: scalars,
+		X: unsafe.Pointer(&x.V[0]), XRowStride: uintptr(4 * x.Pitch),
+		G: unsafe.Pointer(&g.V[0]), GRowStride: uintptr(4 * g.Pitch),
+		Y: unsafe.Pointer(&y.V[0]), YRowStride: uintptr(4 * y.Pitch),
+		NumRows: uintptr(p.Rows), RowLength: uintptr(p.Columns), Scalars: scalars,
 	}
 	u.loopArgs.Apply(op)
 }

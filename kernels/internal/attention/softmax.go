@@ -14,9 +14,9 @@ import (
 // columns (tensor.MaxVectorFloats) of two [key][query] matrices, so each column
 // is one query. internal/gen depends on the layout.
 type softmaxColumns struct {
-	weights, scores unsafe.Pointer
-	pitch, rows     uintptr // the row stride in bytes, and the number of rows (keys)
-	scale           float32
+	attentionWeights, scores unsafe.Pointer
+	rowStride, numKeys       uintptr // the row stride in bytes, and the number of rows (keys)
+	scoreScale               float32
 }
 
 // softmaxKernels holds the softmax loops of one instruction set. softmax replaces the scores by
@@ -50,15 +50,15 @@ const minSoftmaxExponent = -40
 func (a *softmaxColumns) forward() {
 	for c := range tensor.MaxVectorFloats {
 		largest := *isa.Float32At(a.scores, 0, c)
-		for r := range a.rows {
-			if s := *isa.Float32At(a.scores, r*a.pitch, c); s > largest {
+		for r := range a.numKeys {
+			if s := *isa.Float32At(a.scores, r*a.rowStride, c); s > largest {
 				largest = s
 			}
 		}
 		var sum float32
-		for r := range a.rows {
-			s := isa.Float32At(a.scores, r*a.pitch, c)
-			u := float32((*s - largest) * a.scale)
+		for r := range a.numKeys {
+			s := isa.Float32At(a.scores, r*a.rowStride, c)
+			u := float32((*s - largest) * a.scoreScale)
 			if minSoftmaxExponent > u {
 				u = minSoftmaxExponent
 			}
@@ -67,8 +67,8 @@ func (a *softmaxColumns) forward() {
 			sum += *s
 		}
 		inverse := 1 / sum
-		for r := range a.rows {
-			*isa.Float32At(a.scores, r*a.pitch, c) *= inverse
+		for r := range a.numKeys {
+			*isa.Float32At(a.scores, r*a.rowStride, c) *= inverse
 		}
 	}
 }
@@ -77,12 +77,12 @@ func (a *softmaxColumns) forward() {
 func (a *softmaxColumns) backward() {
 	for c := range tensor.MaxVectorFloats {
 		var mean float32
-		for r := range a.rows {
-			mean = isa.FMA(*isa.Float32At(a.weights, r*a.pitch, c), *isa.Float32At(a.scores, r*a.pitch, c), mean)
+		for r := range a.numKeys {
+			mean = isa.FMA(*isa.Float32At(a.attentionWeights, r*a.rowStride, c), *isa.Float32At(a.scores, r*a.rowStride, c), mean)
 		}
-		for r := range a.rows {
-			g := isa.Float32At(a.scores, r*a.pitch, c)
-			*g = float32((*g-mean)**isa.Float32At(a.weights, r*a.pitch, c)) * a.scale
+		for r := range a.numKeys {
+			g := isa.Float32At(a.scores, r*a.rowStride, c)
+			*g = float32((*g-mean)**isa.Float32At(a.attentionWeights, r*a.rowStride, c)) * a.scoreScale
 		}
 	}
 }

@@ -218,7 +218,7 @@ type FilterState struct {
 // that are queued for the thread th. Call it on that thread before
 // Pass.ConvolveRows.
 func (f *FilterState) AttachPrefetchQueue(th *threads.Thread) {
-	f.args.fetch = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
+	f.args.prefetchQueue = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
 }
 
 // A phaseRows is a range of output rows of one stride phase that is ready to be
@@ -250,13 +250,13 @@ func (d *Pass) PrepareRows(f *FilterState, p *stridePhase, ring *RowRing, firstR
 // the weights and the bias.
 func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, weightChannel, localChannel, numChannels int) {
 	a, shape, lanes := &f.args, &r.rowLayout, d.kernels.lanes
-	a.channels, a.whole = uintptr(4*numChannels), uintptr(4*(numChannels&^(lanes-1)))
-	a.rows, a.vector = uintptr(r.numRows), uintptr(4*d.totalTaps*lanes)
-	a.inPixel, a.outPixel = uintptr(4*shape.linePixelStep*r.inputRing.pitch), uintptr(4*r.outPixelStride)
-	a.linesRow = unsafe.Sizeof(a.rows) * uintptr(d.inGeometry.strideH*shape.linesPerKernelRow)
-	a.low, a.high = e.ClampMin, e.ClampMax
+	a.channelBytes, a.fullVectorChannelBytes = uintptr(4*numChannels), uintptr(4*(numChannels&^(lanes-1)))
+	a.numOutputRows, a.weightsChannelVectorStride = uintptr(r.numRows), uintptr(4*d.totalTaps*lanes)
+	a.inputPixelStride, a.outputPixelStride = uintptr(4*shape.linePixelStep*r.inputRing.pitch), uintptr(4*r.outPixelStride)
+	a.offsetTableRowStride = unsafe.Sizeof(a.numOutputRows) * uintptr(d.inGeometry.strideH*shape.linesPerKernelRow)
+	a.clampMin, a.clampMax = e.ClampMin, e.ClampMax
 	if e.ClampMax == 0 {
-		a.high = float32(math.Inf(1))
+		a.clampMax = float32(math.Inf(1))
 	}
 	a.bias = nil
 	if e.Bias != nil {
@@ -265,20 +265,20 @@ func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, we
 	tiles := split.NewTiling(r.columns.NumInputPositions, MaxTilePixels)
 	for i, k := range r.kBlocks {
 		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstTap+k.FirstKernelRow*r.columns.NumTaps+k.FirstProductInRow)*lanes])
-		a.lines, a.depth = unsafe.Pointer(&f.RowOffsets[k.FirstKernelRow*shape.linesPerKernelRow+k.FirstProductInRow]), uintptr(k.NumKernelRows*min(k.ProductsPerRow, shape.linesPerKernelRow))
-		a.add, a.bounded = isa.BoolToUintptr(e.Accumulate || i > 0), isa.BoolToUintptr(e.ClampMin != tensor.NoClampMin && i == len(r.kBlocks)-1)
-		for tile := 0; tile < tiles.NumTiles; tile += int(a.tiles) {
+		a.inputRowOffsets, a.numInputRowsPerSum = unsafe.Pointer(&f.RowOffsets[k.FirstKernelRow*shape.linesPerKernelRow+k.FirstProductInRow]), uintptr(k.NumKernelRows*min(k.ProductsPerRow, shape.linesPerKernelRow))
+		a.addsToOutput, a.clampsOutput = isa.BoolToUintptr(e.Accumulate || i > 0), isa.BoolToUintptr(e.ClampMin != tensor.NoClampMin && i == len(r.kBlocks)-1)
+		for tile := 0; tile < tiles.NumTiles; tile += int(a.tilesPerRow) {
 			q, pixels := tiles.Tile(tile)
-			a.tiles = uintptr(tiles.NumTiles - tile)
+			a.tilesPerRow = uintptr(tiles.NumTiles - tile)
 			if tile < tiles.NumLongTiles {
-				a.tiles = uintptr(tiles.NumLongTiles)
+				a.tilesPerRow = uintptr(tiles.NumLongTiles)
 			}
-			a.in, a.out = unsafe.Pointer(&r.inputRing.data[q*d.inGeometry.strideW*r.inputRing.pitch+localChannel]), unsafe.Pointer(&r.out[q*r.outPixelStride+localChannel])
-			a.inTile, a.outSkip = uintptr(pixels*shape.stride)*a.inPixel, uintptr(4*(r.outRowStride-int(a.tiles)*pixels*r.outPixelStride))
+			a.input, a.output = unsafe.Pointer(&r.inputRing.data[q*d.inGeometry.strideW*r.inputRing.pitch+localChannel]), unsafe.Pointer(&r.out[q*r.outPixelStride+localChannel])
+			a.inputTileStride, a.outputRowSkipBytes = uintptr(pixels*shape.stride)*a.inputPixelStride, uintptr(4*(r.outRowStride-int(a.tilesPerRow)*pixels*r.outPixelStride))
 			if f.recording != nil {
-				f.recording.filterCalls = append(f.recording.filterCalls, recordedCall[depthwiseFilter]{shape.filter[pixels], *a})
+				f.recording.filterCalls = append(f.recording.filterCalls, recordedCall[depthwiseFilter]{shape.convByTilePixels[pixels], *a})
 			} else {
-				shape.filter[pixels](a)
+				shape.convByTilePixels[pixels](a)
 			}
 		}
 	}

@@ -119,9 +119,9 @@ func (t *taskState) replayForAllChannels(rec *recordedLoops) {
 		for i := range rec.weightGradientCalls {
 			c := &rec.weightGradientCalls[i]
 			if a := &c.args; block > 0 {
-				a.x, a.gy, a.sums = unsafe.Add(a.x, xs), unsafe.Add(a.gy, ins), unsafe.Add(a.sums, sums)
-				if a.bias != unsafe.Pointer(&t.discardedBiasSums) {
-					a.bias = unsafe.Add(a.bias, sums)
+				a.input, a.outputGrad, a.weightGrad = unsafe.Add(a.input, xs), unsafe.Add(a.outputGrad, ins), unsafe.Add(a.weightGrad, sums)
+				if a.biasGrad != unsafe.Pointer(&t.discardedBiasSums) {
+					a.biasGrad = unsafe.Add(a.biasGrad, sums)
 				}
 			}
 			c.kernel(&c.args)
@@ -129,7 +129,7 @@ func (t *taskState) replayForAllChannels(rec *recordedLoops) {
 		for i := range rec.filterCalls {
 			c := &rec.filterCalls[i]
 			if a := &c.args; block > 0 {
-				a.in, a.weights = unsafe.Add(a.in, ins), unsafe.Add(a.weights, weights)
+				a.input, a.weights = unsafe.Add(a.input, ins), unsafe.Add(a.weights, weights)
 				if a.bias != nil {
 					a.bias = unsafe.Add(a.bias, vectorBytes)
 				}
@@ -143,7 +143,7 @@ func (t *taskState) replayForAllChannels(rec *recordedLoops) {
 func runSweeps(list []strips.Sweep, channelOffsetBytes, bufferOffsetBytes int) {
 	for i := range list {
 		s := &list[i]
-		s.Channel, s.Local = uintptr(channelOffsetBytes), uintptr(bufferOffsetBytes)
+		s.ChannelByteOffset, s.LocalBufferByteOffset = uintptr(channelOffsetBytes), uintptr(bufferOffsetBytes)
 		s.Loop(s)
 	}
 }

@@ -276,9 +276,9 @@ type taskState struct {
 func (j *convolutionJob) beginTask(th *threads.Thread, channelBlock int) (*taskState, []float32) {
 	t, scratch := taskStatesByThread.Of(th), th.Space(j.scratchFloats)
 	*t = taskState{convolutionJob: j, thread: th, firstChannel: 16 * j.channelBlocks.PartStart(channelBlock), inRows: j.inRing, xRows: j.xRing}
-	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlocks.PartStart(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().fetchPixels
+	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlocks.PartStart(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().prefetchPixels
 	t.AttachPrefetchQueue(th)
-	t.prefetcher.threadQueue, t.weightGradientArgs.fetch = strips.ThreadPrefetchQueue(th), t.args.fetch
+	t.prefetcher.threadQueue, t.weightGradientArgs.prefetchQueue = strips.ThreadPrefetchQueue(th), t.args.prefetchQueue
 	t.RowOffsets, scratch = AllocOffsetTable(scratch, j.numOffsetTables*j.offsetTableLen)
 	t.xRowOffsets, scratch = AllocOffsetTable(scratch, j.xOffsetTableLen)
 	t.stagedOutput = scratch[:j.stagingFloats]

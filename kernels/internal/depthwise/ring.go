@@ -210,15 +210,15 @@ func (sp *stripPrefetcher) addRows(m tensor.Maps, b rowRange, height, width, fir
 	if m.V == nil || n == 0 {
 		return
 	}
-	f := pixelFetch{at: uintptr(m.Address(first, firstChannel)), pitch: uintptr(4 * m.Pitch)}
+	f := pixelFetch{firstPixelAddress: uintptr(m.Address(first, firstChannel)), pixelStride: uintptr(4 * m.Pitch)}
 	if m.Pitch-channels <= maxPrefetchGapFloats && maxUnsplitRowFloats() > 0 {
 		sp.threadQueue.Push(m.Address(first, firstChannel), n*m.Pitch)
 		return
 	}
-	f.lines = uintptr(tensor.RoundUp16(channels) / 16)
+	f.cacheLinesPerPixel = uintptr(tensor.RoundUp16(channels) / 16)
 	if m.Pitch == channels {
 		const linesPerRun = 4 // cache lines that are prefetched as if they were one pixel
-		f.pitch, f.lines, n = linesPerRun*floats.Alignment, linesPerRun, (n*channels+16*linesPerRun-1)/(16*linesPerRun)
+		f.pixelStride, f.cacheLinesPerPixel, n = linesPerRun*floats.Alignment, linesPerRun, (n*channels+16*linesPerRun-1)/(16*linesPerRun)
 	}
 	sp.streams[sp.numStreams] = prefetchStream{f, uintptr(n), uintptr((n + sp.expectedBursts - 1) / sp.expectedBursts)}
 	sp.numStreams++
@@ -230,10 +230,10 @@ func (sp *stripPrefetcher) issueBurst() {
 	sp.burstsIssued++
 	for i := range sp.numStreams {
 		m := &sp.streams[i]
-		if m.pixels = min(m.remainingPixels, m.pixelsPerBurst); m.pixels > 0 {
+		if m.numPixels = min(m.remainingPixels, m.pixelsPerBurst); m.numPixels > 0 {
 			sp.prefetchKernel(&m.pixelFetch)
-			m.at += m.pixels * m.pitch
-			m.remainingPixels -= m.pixels
+			m.firstPixelAddress += m.numPixels * m.pixelStride
+			m.remainingPixels -= m.numPixels
 		}
 	}
 }

@@ -19,85 +19,85 @@ import (
 // rows of a depthwise convolution, one tile of adjacent pixels at a time. For
 // each channel c, output row r and pixel q, the kernel computes
 //
-//	sum          = Σ in[lines[r][i]][q·stride+j][c] · w[i][j][c], one FMA chain from +0 over (i, j)
-//	out[r][q][c] = min(high, max(low, init + sum))
+//	sum             = Σ input[inputRowOffsets[r][i]][q·stride+j][c] · weights[i][j][c], one FMA chain from +0 over (i, j)
+//	output[r][q][c] = min(clampMax, max(clampMin, init + sum))
 //
-// If add is 1, init is the existing value of out. Otherwise init is the bias,
-// unless that is nil.
+// If addsToOutput is 1, init is the existing value of output. Otherwise init is
+// the bias, unless that is nil.
 type depthwiseFilter struct {
-	in, out unsafe.Pointer
-	// lines points to a table of byte offsets from in. Each offset locates the
-	// input pixels under one row of the convolution kernel.
-	lines unsafe.Pointer
+	input, output unsafe.Pointer
+	// inputRowOffsets points to a table of byte offsets from input. Each offset
+	// locates the input pixels under one row of the convolution kernel.
+	inputRowOffsets unsafe.Pointer
 	// weights points to the packed weights, [vector of channels][kernel
 	// row][kernel column][lane]. bias points to one float for each channel, or
 	// is nil.
 	weights, bias unsafe.Pointer
 
-	// channels is the size in bytes of all channels to compute. whole is the
-	// size in bytes of those channels that fill complete SIMD vectors. Only the
-	// output may end within a vector; the other operands are read in whole
-	// vectors.
-	channels, whole uintptr
-	// rows is the number of output rows, tiles is the number of pixel tiles in
-	// each row, and depth is the number of input lines (kernel rows) in each
-	// sum. All are at least 1.
-	rows, tiles, depth uintptr
-	// inPixel and inTile are the byte strides between the input's pixels, and
-	// between the inputs of successive tiles.
-	inPixel, inTile uintptr
-	// outPixel is the byte stride between output pixels. outSkip is the
-	// distance in bytes from the end of an output row's last tile to the start
-	// of the next output row.
-	outPixel, outSkip uintptr
-	// linesRow is the byte stride between output rows in the offset table
-	// lines. vector is the byte stride between vectors of channels in the
-	// packed weights.
-	linesRow, vector uintptr
-	// add and bounded are flags, 0 or 1. With add, the kernel adds its sums to
-	// the existing output. With bounded, it clamps the results to low and high.
-	add, bounded uintptr
-	low, high    float32
-	// fetch points to the thread's strips.LineFetch, the queue of memory ranges
-	// that the kernel prefetches while it computes.
-	fetch unsafe.Pointer
+	// channelBytes is the size in bytes of all channels to compute.
+	// fullVectorChannelBytes is the size in bytes of those channels that fill
+	// complete SIMD vectors. Only the output may end within a vector; the other
+	// operands are read in whole vectors.
+	channelBytes, fullVectorChannelBytes uintptr
+	// numOutputRows is the number of output rows, tilesPerRow is the number of
+	// pixel tiles in each row, and numInputRowsPerSum is the number of input
+	// lines (kernel rows) in each sum. All are at least 1.
+	numOutputRows, tilesPerRow, numInputRowsPerSum uintptr
+	// inputPixelStride and inputTileStride are the byte strides between the
+	// input's pixels, and between the inputs of successive tiles.
+	inputPixelStride, inputTileStride uintptr
+	// outputPixelStride is the byte stride between output pixels.
+	// outputRowSkipBytes is the distance in bytes from the end of an output
+	// row's last tile to the start of the next output row.
+	outputPixelStride, outputRowSkipBytes uintptr
+	// offsetTableRowStride is the byte stride between output rows in the offset
+	// table inputRowOffsets. weightsChannelVectorStride is the byte stride
+	// between vectors of channels in the packed weights.
+	offsetTableRowStride, weightsChannelVectorStride uintptr
+	// addsToOutput and clampsOutput are flags, 0 or 1. With addsToOutput, the
+	// kernel adds its sums to the existing output. With clampsOutput, it clamps
+	// the results to clampMin and clampMax.
+	addsToOutput, clampsOutput uintptr
+	clampMin, clampMax         float32
+	// prefetchQueue points to the thread's strips.LineFetch, the queue of
+	// memory ranges that the kernel prefetches while it computes.
+	prefetchQueue unsafe.Pointer
 }
 
 // A depthwiseSums is the argument of the SIMD kernel that accumulates the
 // weight and bias gradients of a depthwise convolution, for one vector of
-// channels. The kernel continues the FMA chains in sums. For each output row r,
-// and then each pixel q, it computes
+// channels. The kernel continues the FMA chains in weightGrad. For each output
+// row r, and then each pixel q, it computes
 //
-//	sums[i][j][c] += gy[gyLines[r]][q][c] · x[lines[r][i]][q·stride+j][c]
-//	bias[c]       += gy[gyLines[r]][q][c]
+//	weightGrad[i][j][c] += outputGrad[outputGradRowOffsets[r]][q][c] · input[inputRowOffsets[r][i]][q·stride+j][c]
+//	biasGrad[c]         += outputGrad[outputGradRowOffsets[r]][q][c]
 type depthwiseSums struct {
-	x, gy unsafe.Pointer
-	// lines and gyLines point to tables of byte offsets, which locate the image
-	// rows within the input x and the output gradient gy.
-	lines, gyLines unsafe.Pointer
-	sums, bias     unsafe.Pointer
+	input, outputGrad unsafe.Pointer
+	// inputRowOffsets and outputGradRowOffsets point to tables of byte offsets,
+	// which locate the image rows within the input and the output gradient.
+	inputRowOffsets, outputGradRowOffsets unsafe.Pointer
+	weightGrad, biasGrad                  unsafe.Pointer
 
-	// rows and pixels are the height and width of the output gradient region
-	// over which the kernel sums. Both are at least 1.
-	rows, pixels    uintptr
-	xPixel, gyPixel uintptr
-	// xBack is (stride − kernel width)·xPixel. After reading the inputs under
-	// the kernel at one output pixel, a pointer into x advances by this many
-	// bytes to reach those of the next pixel.
-	xBack uintptr
-	// linesRow is the byte stride between output rows in the offset table
-	// lines.
-	linesRow uintptr
-	// fetch points to the thread's strips.LineFetch, the queue of memory ranges
-	// that the kernel prefetches while it computes.
-	fetch unsafe.Pointer
+	// numOutputRows and outputPixelsPerRow are the height and width of the
+	// output gradient region over which the kernel sums. Both are at least 1.
+	numOutputRows, outputPixelsPerRow       uintptr
+	inputPixelStride, outputGradPixelStride uintptr
+	// inputBytesToNextWindow is (stride − kernel width)·inputPixelStride. After
+	// reading the inputs under the kernel at one output pixel, a pointer into
+	// input advances by this many bytes to reach those of the next pixel.
+	inputBytesToNextWindow uintptr
+	// offsetTableRowStride is the byte stride between output rows in the offset
+	// table inputRowOffsets.
+	offsetTableRowStride uintptr
+	// prefetchQueue points to the thread's strips.LineFetch, the queue of
+	// memory ranges that the kernel prefetches while it computes.
+	prefetchQueue unsafe.Pointer
 }
 
 // A pixelFetch is the argument of the kernel that prefetches pixels into the L2
-// cache. The first pixel has the address at, and the pixels are pitch bytes
-// apart. The field pixels is their number, and lines is the number of cache
-// lines to prefetch of each pixel.
-type pixelFetch struct{ at, pitch, pixels, lines uintptr }
+// cache. The first pixel is at firstPixelAddress, and the pixels are
+// pixelStride bytes apart.
+type pixelFetch struct{ firstPixelAddress, pixelStride, numPixels, cacheLinesPerPixel uintptr }
 
 const (
 	// maxKernelWidth is the widest convolution kernel that can have specialised
@@ -118,24 +118,24 @@ const (
 // kernelVariants holds the depthwise SIMD kernels for one kernel width and one
 // stride. internal/gen depends on the names of the fields.
 type kernelVariants struct {
-	// filter holds the convolution kernels, indexed by the number of output
-	// pixels in a tile.
-	filter [MaxTilePixels + 1]func(a *depthwiseFilter)
-	// sums holds the weight gradient kernels, indexed by how many rows of the
-	// convolution kernel they accumulate.
-	sums [MaxWeightGradientRows + 1]func(a *depthwiseSums)
-	// mostLines is the highest valid index of the weight gradient kernels in
-	// sums, which the number of vector registers limits. It is 0 if there are
-	// no such kernels.
-	mostLines int
+	// convByTilePixels holds the convolution kernels, indexed by the number of
+	// output pixels in a tile.
+	convByTilePixels [MaxTilePixels + 1]func(a *depthwiseFilter)
+	// weightGradByKernelRows holds the weight gradient kernels, indexed by how
+	// many rows of the convolution kernel they accumulate.
+	weightGradByKernelRows [MaxWeightGradientRows + 1]func(a *depthwiseSums)
+	// maxWeightGradRows is the highest valid index of the weight gradient
+	// kernels in weightGradByKernelRows, which the number of vector registers
+	// limits. It is 0 if there are no such kernels.
+	maxWeightGradRows int
 }
 
 // isaKernels holds the depthwise SIMD kernels of one instruction set, indexed by
 // kernel width and stride. internal/gen depends on the names of the fields.
 type isaKernels struct {
-	lanes       int
-	fetchPixels func(a *pixelFetch)
-	depthwise   [maxKernelWidth + 1][MaxStride + 1]kernelVariants
+	lanes            int
+	prefetchPixels   func(a *pixelFetch)
+	byWidthAndStride [maxKernelWidth + 1][MaxStride + 1]kernelVariants
 }
 
 // A kernelRowLayout says how the SIMD kernels process one row of the
@@ -161,11 +161,11 @@ type kernelRowLayout struct {
 // specialised ones, it falls back to the kernels of width 1.
 func (v *isaKernels) chooseRowLayout(kernelWidth, stride int, forWeightGradient bool) kernelRowLayout {
 	if kernelWidth <= maxKernelWidth && stride <= MaxStride {
-		if loops := &v.depthwise[kernelWidth][stride]; loops.mostLines > 0 || loops.filter[1] != nil && !forWeightGradient {
+		if loops := &v.byWidthAndStride[kernelWidth][stride]; loops.maxWeightGradRows > 0 || loops.convByTilePixels[1] != nil && !forWeightGradient {
 			return kernelRowLayout{loops, kernelWidth, stride, 1, 1}
 		}
 	}
-	return kernelRowLayout{&v.depthwise[1][1], 1, 1, kernelWidth, stride}
+	return kernelRowLayout{&v.byWidthAndStride[1][1], 1, 1, kernelWidth, stride}
 }
 
 var loops = isa.Table[isaKernels]{isa.Generic: genericKernels()}
@@ -182,16 +182,16 @@ func maxUnsplitRowFloats() int {
 }
 
 func genericKernels() isaKernels {
-	v := isaKernels{lanes: 1, fetchPixels: func(*pixelFetch) {}}
+	v := isaKernels{lanes: 1, prefetchPixels: func(*pixelFetch) {}}
 	for columns := range uintptr(maxKernelWidth + 1) {
 		for stride := range uintptr(MaxStride + 1) {
-			loops := &v.depthwise[columns][stride]
+			loops := &v.byWidthAndStride[columns][stride]
 			for pixels := range uintptr(MaxTilePixels + 1) {
-				loops.filter[pixels] = func(a *depthwiseFilter) { a.computeGeneric(columns, stride, pixels) }
+				loops.convByTilePixels[pixels] = func(a *depthwiseFilter) { a.computeGeneric(columns, stride, pixels) }
 			}
-			loops.mostLines = MaxWeightGradientRows
+			loops.maxWeightGradRows = MaxWeightGradientRows
 			for lines := range uintptr(MaxWeightGradientRows + 1) {
-				loops.sums[lines] = func(a *depthwiseSums) { a.computeGeneric(columns, stride, lines) }
+				loops.weightGradByKernelRows[lines] = func(a *depthwiseSums) { a.computeGeneric(columns, stride, lines) }
 			}
 		}
 	}
@@ -205,47 +205,47 @@ func offsetTableEntry(table unsafe.Pointer, startByte, i uintptr) uintptr {
 }
 
 func (a *depthwiseFilter) computeGeneric(kernelWidth, stride, tilePixels uintptr) {
-	for c := range a.channels / 4 {
-		for r := range a.rows {
-			for q := range a.tiles * tilePixels {
+	for c := range a.channelBytes / 4 {
+		for r := range a.numOutputRows {
+			for q := range a.tilesPerRow * tilePixels {
 				var sum float32
-				for i := range a.depth {
-					line := offsetTableEntry(a.lines, r*a.linesRow, i)
+				for i := range a.numInputRowsPerSum {
+					line := offsetTableEntry(a.inputRowOffsets, r*a.offsetTableRowStride, i)
 					for j := range kernelWidth {
-						sum = isa.FMA(*isa.Float32At(a.in, line+(q*stride+j)*a.inPixel, int(c)), *isa.Float32At(a.weights, c*a.vector, int(i*kernelWidth+j)), sum)
+						sum = isa.FMA(*isa.Float32At(a.input, line+(q*stride+j)*a.inputPixelStride, int(c)), *isa.Float32At(a.weights, c*a.weightsChannelVectorStride, int(i*kernelWidth+j)), sum)
 					}
 				}
-				a.applyEpilogue(isa.Float32At(a.out, (r*a.tiles*tilePixels+q)*a.outPixel+r*a.outSkip, int(c)), int(c), sum)
+				a.applyEpilogue(isa.Float32At(a.output, (r*a.tilesPerRow*tilePixels+q)*a.outputPixelStride+r*a.outputRowSkipBytes, int(c)), int(c), sum)
 			}
 		}
 	}
 }
 
 func (a *depthwiseFilter) applyEpilogue(out *float32, channel int, sum float32) {
-	if a.add != 0 {
+	if a.addsToOutput != 0 {
 		sum += *out
 	} else if a.bias != nil {
 		sum += *isa.Float32At(a.bias, 0, channel)
 	}
-	if a.bounded != 0 && a.low > sum {
-		sum = a.low
+	if a.clampsOutput != 0 && a.clampMin > sum {
+		sum = a.clampMin
 	}
-	if a.bounded != 0 && a.high < sum {
-		sum = a.high
+	if a.clampsOutput != 0 && a.clampMax < sum {
+		sum = a.clampMax
 	}
 	*out = sum
 }
 
 func (a *depthwiseSums) computeGeneric(kernelWidth, stride, lines uintptr) {
-	for r := range a.rows {
-		for q := range a.pixels {
-			g := *isa.Float32At(a.gy, offsetTableEntry(a.gyLines, 0, r)+q*a.gyPixel, 0)
-			*isa.Float32At(a.bias, 0, 0) += g
+	for r := range a.numOutputRows {
+		for q := range a.outputPixelsPerRow {
+			g := *isa.Float32At(a.outputGrad, offsetTableEntry(a.outputGradRowOffsets, 0, r)+q*a.outputGradPixelStride, 0)
+			*isa.Float32At(a.biasGrad, 0, 0) += g
 			for i := range lines {
-				line := offsetTableEntry(a.lines, r*a.linesRow, i)
+				line := offsetTableEntry(a.inputRowOffsets, r*a.offsetTableRowStride, i)
 				for j := range kernelWidth {
-					sum := isa.Float32At(a.sums, 0, int(i*kernelWidth+j))
-					*sum = isa.FMA(*isa.Float32At(a.x, line+(q*stride+j)*a.xPixel, 0), g, *sum)
+					sum := isa.Float32At(a.weightGrad, 0, int(i*kernelWidth+j))
+					*sum = isa.FMA(*isa.Float32At(a.input, line+(q*stride+j)*a.inputPixelStride, 0), g, *sum)
 				}
 			}
 		}

@@ -73,22 +73,22 @@ func (t *taskState) accumulateWeightGradient(strip *rowStrip, startsKBlock bool,
 	x := t.xRowRange(strip)
 	t.xRows.fillRowOffsets(t.xRowOffsets[:(x.high-x.low)*shape.linesPerKernelRow], x.low, strip.firstColumn*s.StrideW-s.PadW, shape.linesPerKernelRow)
 	t.inRows.fillRowOffsets(t.RowOffsets[:rows], strip.low, strip.firstColumn, 1)
-	a.gyLines, a.rows, a.pixels = unsafe.Pointer(&t.RowOffsets[0]), uintptr(rows), uintptr(strip.width)
-	a.xPixel, a.gyPixel = uintptr(4*shape.linePixelStep*t.xRows.pitch), uintptr(4*t.inRows.pitch)
-	a.xBack, a.linesRow = uintptr(shape.stride-shape.tapsPerLine)*a.xPixel, unsafe.Sizeof(a.rows)*uintptr(s.StrideH*shape.linesPerKernelRow)
-	groups := split.NewTiling(s.KH*shape.linesPerKernelRow, shape.mostLines)
+	a.outputGradRowOffsets, a.numOutputRows, a.outputPixelsPerRow = unsafe.Pointer(&t.RowOffsets[0]), uintptr(rows), uintptr(strip.width)
+	a.inputPixelStride, a.outputGradPixelStride = uintptr(4*shape.linePixelStep*t.xRows.pitch), uintptr(4*t.inRows.pitch)
+	a.inputBytesToNextWindow, a.offsetTableRowStride = uintptr(shape.stride-shape.tapsPerLine)*a.inputPixelStride, unsafe.Sizeof(a.numOutputRows)*uintptr(s.StrideH*shape.linesPerKernelRow)
+	groups := split.NewTiling(s.KH*shape.linesPerKernelRow, shape.maxWeightGradRows)
 	for c := 0; c < channels; c += lanes {
-		a.x, a.gy = unsafe.Pointer(&t.xRows.data[c]), unsafe.Pointer(&t.inRows.data[c])
-		a.bias = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
+		a.input, a.outputGrad = unsafe.Pointer(&t.xRows.data[c]), unsafe.Pointer(&t.inRows.data[c])
+		a.biasGrad = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
 		for i := range groups.NumTiles {
 			line, n := groups.Tile(i)
-			a.lines, a.sums = unsafe.Pointer(&t.xRowOffsets[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.tapsPerLine*lanes])
+			a.inputRowOffsets, a.weightGrad = unsafe.Pointer(&t.xRowOffsets[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.tapsPerLine*lanes])
 			if t.recording != nil {
-				t.recording.weightGradientCalls = append(t.recording.weightGradientCalls, recordedCall[depthwiseSums]{shape.sums[n], *a})
+				t.recording.weightGradientCalls = append(t.recording.weightGradientCalls, recordedCall[depthwiseSums]{shape.weightGradByKernelRows[n], *a})
 			} else {
-				shape.sums[n](a)
+				shape.weightGradByKernelRows[n](a)
 			}
-			a.bias = unsafe.Pointer(&t.discardedBiasSums)
+			a.biasGrad = unsafe.Pointer(&t.discardedBiasSums)
 		}
 		if c%16 == 0 {
 			t.prefetcher.issueBurst()

@@ -130,7 +130,7 @@ func (g *weightGradient) quantiseInputs(b *weightBlock, kBlock split.PixelKBlock
 // copy.
 func (g *weightGradient) quantiseGradientPanel(b *weightBlock, kBlock split.PixelKBlock, t *gemm.Tile, width int) {
 	integer.QuantiseColumns(b.threadState.thread, tensor.Maps{V: b.quantisedGy, Pitch: width}, integer.SourceMatrix{
-		Data: t.B, NumVectors: width, RowStride: int(t.BStep / 4), RunsPerVector: 1, RunLength: kBlock.NumPixels(),
+		Data: t.B, NumVectors: width, RowStride: int(t.BKStride / 4), RunsPerVector: 1, RunLength: kBlock.NumPixels(),
 	})
-	t.B, t.BStep = unsafe.Pointer(&b.quantisedGy[0]), uintptr(4*width)
+	t.B, t.BKStride = unsafe.Pointer(&b.quantisedGy[0]), uintptr(4*width)
 }

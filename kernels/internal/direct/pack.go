@@ -24,7 +24,7 @@ func (c *Correlation) Pack(p *threads.Pool, w []float32) {
 	c.packedWeights = floats.GrownAligned(c.packedWeights, gemm.PaddedColumns(c.outChannels, c.gemm.TileWidth)*c.packedFloatsPerOutput())
 	p.Reserve(c.transposeScratchFloats())
 	c.unpackedWeights = w
-	c.canSkipZeros, c.skipsPadding = c.supportsSparseKernels(), c.paddingWorthSkipping && !c.gemm.IsInt16 && c.gemm.FindInfinite != nil
+	c.canSkipZeros, c.skipsPadding = c.supportsSparseKernels(), c.paddingWorthSkipping && !c.gemm.IsInt16 && c.gemm.FindNonFinite != nil
 	p.Run((c.outChannels+c.gemm.TileWidth-1)/c.gemm.TileWidth, (*packWeightsJob)(c))
 	c.unpackedWeights = nil
 	for i := range p.Threads() {
@@ -108,9 +108,9 @@ func (c *Correlation) packPanelByTransposing(th *threads.Thread, panel []float32
 		n := min(16, c.inChannels-channel)
 		c.gemm.TransposeTo(th, present, n*taps, c.unpackedWeights[firstOutput*c.weightStrides.outChannel+channel*taps:], c.weightStrides.outChannel, temp, width)
 		c.gemm.PackPanels(th, gemm.PanelGather{
-			Src: unsafe.Pointer(&temp[0]), SrcRow: uintptr(4 * taps * width),
-			Dst: unsafe.Pointer(&panel[channel*width]), DstPanel: uintptr(4 * c.inChannels * width),
-			Rows: uintptr(n), Panels: uintptr(taps), Width: uintptr(width / 16),
+			Src: unsafe.Pointer(&temp[0]), SrcRowStride: uintptr(4 * taps * width),
+			Dst: unsafe.Pointer(&panel[channel*width]), DstPanelStride: uintptr(4 * c.inChannels * width),
+			NumRows: uintptr(n), NumPanels: uintptr(taps), PanelColumnsDiv16: uintptr(width / 16),
 		})
 	}
 }

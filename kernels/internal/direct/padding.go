@@ -68,10 +68,10 @@ func computedProductsPercent(s tensor.Conv, backward bool) int {
 func (c *Correlation) skipPaddingRows(b *pixelBlock, row *pixelRow, k split.KBlock, weights unsafe.Pointer) int {
 	t, above := b.tile, max(row.paddingRowsAbove-k.FirstKernelRow, 0)
 	if above >= k.NumKernelRows || k.FirstKernelRow >= c.kh-row.paddingRowsBelow {
-		t.B, t.K, t.Segs = weights, 1, 1
+		t.B, t.KPerSegment, t.NumKSegments = weights, 1, 1
 		return 0
 	}
-	t.B, t.K, t.Segs = unsafe.Add(weights, above*k.ProductsPerRow*int(t.BStep)), uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows-above)
+	t.B, t.KPerSegment, t.NumKSegments = unsafe.Add(weights, above*k.ProductsPerRow*int(t.BKStride)), uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows-above)
 	return above * b.inRowBytes
 }
 

@@ -67,10 +67,10 @@ func (c *Correlation) computeNonZeroMask(ts *threadState, memory []float32) {
 	for i, outRow := range b.rows {
 		for row := range c.kh {
 			ts.maskScan = gemm.MaskScan{
-				X: unsafe.Add(outRow.input, row*b.inRowBytes), XRow: uintptr(b.inPixelBytes), Rows: uintptr(width), Groups: uintptr(run / 2),
-				Mask: unsafe.Add(b.nonZeroMask, (i*width*c.kh+row)*run), MaskStep: uintptr(c.kh * run),
+				X: unsafe.Add(outRow.input, row*b.inRowBytes), XRowStride: uintptr(b.inPixelBytes), NumRows: uintptr(width), ColumnsDiv16: uintptr(run / 2),
+				NonZeroMasks: unsafe.Add(b.nonZeroMask, (i*width*c.kh+row)*run), MaskStride: uintptr(c.kh * run),
 			}
-			c.gemm.MaskRows(&ts.maskScan)
+			c.gemm.BuildRowNonZeroMasks(&ts.maskScan)
 		}
 	}
 }
@@ -88,8 +88,8 @@ func (c *Correlation) sparsePrefetchIterations(b *pixelBlock) int {
 func (c *Correlation) computeSparsePanelGroup(ts *threadState, groups split.Partition, group int) {
 	b, s := &ts.pixelBlock, &ts.sparseArgs
 	panel, panels := groups.Part(group)
-	s.Tile.ARow, s.AAhead = uintptr(b.inPixelBytes), gemm.SparsePrefetchDistanceRows*uintptr(b.inPixelBytes)
-	s.Panel, s.MaskRow = uintptr(4*c.gemm.TileWidth*c.reductionLength()), uintptr(c.kh*c.maskBytesPerKernelRow())
+	s.Tile.ARowStride, s.APrefetchDistanceBytes = uintptr(b.inPixelBytes), gemm.SparsePrefetchDistanceRows*uintptr(b.inPixelBytes)
+	s.PanelStride, s.MaskRowStride = uintptr(4*c.gemm.TileWidth*c.reductionLength()), uintptr(c.kh*c.maskBytesPerKernelRow())
 	for i, p := range c.kBlocks {
 		for row := p.FirstKernelRow; row < p.FirstKernelRow+p.NumKernelRows; row++ {
 			for k := p.FirstProductInRow &^ 7; k < p.FirstProductInRow+p.ProductsPerRow; k += gemm.SparseKStepsPerCall { // start at a byte boundary of the non-zero mask
@@ -115,22 +115,22 @@ func (c *Correlation) accumulateSparseChunk(ts *threadState, chunk sparseChunk) 
 	n := min(left, gemm.SparseKStepsPerCall)
 	begins, ends := chunk.kernelRow == p.FirstKernelRow && chunk.firstProduct <= p.FirstProductInRow, chunk.kernelRow == p.FirstKernelRow+p.NumKernelRows-1 && n == left
 	t.B = unsafe.Pointer(&c.packedWeights[chunk.firstOutput*c.reductionLength()+first*cols])
-	s.BAhead = uintptr(t.B) + uintptr(4*cols*n)
+	s.BPrefetchAddress = uintptr(t.B) + uintptr(4*cols*n)
 	if first+n == c.reductionLength() {
-		s.BAhead += uintptr(chunk.numPanels-1) * s.Panel
+		s.BPrefetchAddress += uintptr(chunk.numPanels-1) * s.PanelStride
 	}
 	for j, row := range b.rows {
-		t.A, s.Mask = unsafe.Add(row.input, chunk.kernelRow*b.inRowBytes+4*chunk.firstProduct), unsafe.Add(b.nonZeroMask, j*width*int(s.MaskRow)+first/8)
-		s.BRows = 0
+		t.A, s.NonZeroMasks = unsafe.Add(row.input, chunk.kernelRow*b.inRowBytes+4*chunk.firstProduct), unsafe.Add(b.nonZeroMask, j*width*int(s.MaskRowStride)+first/8)
+		s.NumBRowsToPrefetch = 0
 		if b.weightsUncached || !c.weightsFitCache() {
-			s.BRows = uintptr(max(gemm.SparseKStepsPerCall-j*width, 0))
+			s.NumBRowsToPrefetch = uintptr(max(gemm.SparseKStepsPerCall-j*width, 0))
 		}
 		s.SetKRange(max(p.FirstProductInRow-chunk.firstProduct, 0), n, begins, &b.sparsePartialSums[j*width*columns])
 		if ends {
 			c.setSparseKBlockOutput(b, t, row, chunk.firstOutput, chunk.kBlockIndex)
 		}
-		s.Run(c.gemm.SparseRows[chunk.numPanels], width, columns, b.prefetchQueue)
-		s.BAhead += uintptr(4 * cols * width)
+		s.Run(c.gemm.SparseRowMajorA[chunk.numPanels], width, columns, b.prefetchQueue)
+		s.BPrefetchAddress += uintptr(4 * cols * width)
 	}
 }
 
@@ -138,12 +138,12 @@ func (c *Correlation) accumulateSparseChunk(ts *threadState, chunk sparseChunk) 
 // tile t, so that the micro-kernel adds the finished K block to the row's
 // output channels from firstOutput on.
 func (c *Correlation) setSparseKBlockOutput(b *pixelBlock, t *gemm.Tile, row pixelRow, firstOutput, kBlock int) {
-	t.C, t.CRow = unsafe.Add(row.output, 4*(firstOutput-b.firstOutChannel)), uintptr(b.outPixelBytes)
+	t.C, t.CRowStride = unsafe.Add(row.output, 4*(firstOutput-b.firstOutChannel)), uintptr(b.outPixelBytes)
 	if c.setEpilogue(t, firstOutput, kBlock) {
-		t.Init = t.C
+		t.Addend = t.C
 	}
 	if kBlock == len(c.kBlocks)-1 && row.residual != nil {
-		t.Shortcut, t.ShortcutRow = unsafe.Add(row.residual, 4*firstOutput), uintptr(b.residualPixelBytes)
+		t.Residual, t.ResidualRowStride = unsafe.Add(row.residual, 4*firstOutput), uintptr(b.residualPixelBytes)
 	}
 }
 
@@ -204,10 +204,10 @@ func (g *weightGradient) accumulateKernelRowsSparse(b *weightBlock, kBlock split
 func (g *weightGradient) computeNonZeroMask(b *weightBlock, x unsafe.Pointer, pixels int) {
 	for p := 0; p < pixels; p += 32 {
 		b.threadState.maskScan = gemm.MaskScan{
-			X: x, Offsets: &b.pixelByteOffsets[p], Rows: uintptr(min(32, pixels-p)), Groups: uintptr(b.kernelRowWeights / 16),
-			Mask: unsafe.Pointer(&b.sparseInputs[p/32*16]), Copy: unsafe.Pointer(&b.sparseInputs[16*(split.MaxKBlockSize/32+p)]), MaskStep: 4 * sparseInputGroupFloats,
+			X: x, RowOffsets: &b.pixelByteOffsets[p], NumRows: uintptr(min(32, pixels-p)), ColumnsDiv16: uintptr(b.kernelRowWeights / 16),
+			NonZeroMasks: unsafe.Pointer(&b.sparseInputs[p/32*16]), PackedColumns: unsafe.Pointer(&b.sparseInputs[16*(split.MaxKBlockSize/32+p)]), MaskStride: 4 * sparseInputGroupFloats,
 		}
-		g.gemm.MaskColumns(&b.threadState.maskScan)
+		g.gemm.BuildColumnNonZeroMasks(&b.threadState.maskScan)
 	}
 }
 
@@ -221,20 +221,20 @@ func (g *weightGradient) accumulateSparsePanelGroup(b *weightBlock, kBlock split
 	if !g.gemm.AllFinite(b.threadState.thread, gy, pixels*columns) {
 		b.markAllInputsNonZero()
 	}
-	t.ARow, t.CRow, s.MaskRow, s.AAhead, s.Panel = 4, uintptr(4*cols), 4, 4*sparseInputGroupFloats, uintptr(4*cols*b.kernelRows*b.kernelRowWeights)
+	t.ARowStride, t.CRowStride, s.MaskRowStride, s.APrefetchDistanceBytes, s.PanelStride = 4, uintptr(4*cols), 4, 4*sparseInputGroupFloats, uintptr(4*cols*b.kernelRows*b.kernelRowWeights)
 	for k := 0; k < pixels; k += gemm.SparseKStepsPerCall {
 		t.B = unsafe.Add(gy, uintptr(k)*step)
 		for r := 0; r < b.kernelRowWeights; r += 16 {
 			group := b.sparseInputs[r/16*sparseInputGroupFloats:]
-			t.A, s.Mask = unsafe.Pointer(&group[16*(split.MaxKBlockSize/32+k)]), unsafe.Pointer(&group[k/32*16])
+			t.A, s.NonZeroMasks = unsafe.Pointer(&group[16*(split.MaxKBlockSize/32+k)]), unsafe.Pointer(&group[k/32*16])
 			s.SetKRange(0, min(pixels-k, gemm.SparseKStepsPerCall), k == 0, &b.sparsePartialSums[r*columns])
 			if k+gemm.SparseKStepsPerCall >= pixels {
 				t.C = unsafe.Pointer(&b.gradientSums[(firstOutput*b.kernelRows+kernelRow*cols)*b.kernelRowWeights+r*cols])
 				if b.accumulates {
-					t.Init, t.InitRow = t.C, t.CRow
+					t.Addend, t.AddendRowStride = t.C, t.CRowStride
 				}
 			}
-			s.Run(g.gemm.SparseColumns[panels], 16, columns, &b.threadState.prefetchQueue)
+			s.Run(g.gemm.SparseColumnMajorA[panels], 16, columns, &b.threadState.prefetchQueue)
 		}
 	}
 }

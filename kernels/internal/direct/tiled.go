@@ -227,9 +227,9 @@ func (j *correlationJob) Do(th *threads.Thread, task int) {
 // block's rows, and the micro-kernel tiles of each row.
 func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
 	t, width := b.tile, gemm.PanelWidth(c.outChannels-firstOutput, c.gemm.TileWidth)
-	t.CRow, t.ShortcutRow = uintptr(b.outPixelBytes), uintptr(b.residualPixelBytes)
+	t.CRowStride, t.ResidualRowStride = uintptr(b.outPixelBytes), uintptr(b.residualPixelBytes)
 	if missing := firstOutput + width - c.outChannels; missing > 0 && (missing != 8 || !c.usesHalfVectorTiles(firstOutput, width)) {
-		t.Present = uintptr(16 - missing)
+		t.ValidTailColumns = uintptr(16 - missing)
 	}
 	for i := range c.kBlocks {
 		f, in, accumulate := c.setTileKBlock(b, firstOutput, width, i)
@@ -245,63 +245,63 @@ func (c *Correlation) computePanel(b *pixelBlock, firstOutput int) {
 				q, n := b.rowTiling.Tile(j)
 				t.A, t.C = unsafe.Add(a, q*b.inPixelBytes), unsafe.Add(out, q*b.outPixelBytes)
 				if accumulate {
-					t.Init = t.C
+					t.Addend = t.C
 				}
 				if addsResidual {
-					t.Shortcut = unsafe.Add(row.residual, 4*firstOutput+q*b.residualPixelBytes)
+					t.Residual = unsafe.Add(row.residual, 4*firstOutput+q*b.residualPixelBytes)
 				}
 				j += t.RunTiles(c.gemm, f[n], b.rowTiling.NumSameLengthTiles(j), b.prefetchQueue)
 			}
 		}
 	}
-	t.Present = 0
+	t.ValidTailColumns = 0
 }
 
 // setTileKBlock sets the micro-kernel arguments in b.tile for one K block of
 // the weight panel that begins at the output channel firstOutput. It returns
 // the micro-kernels, indexed by tile height, and the byte offset from a pixel's
 // first input to the K block's first input. If accumulate is true, the caller
-// must set Tile.Init to Tile.C.
+// must set Tile.Addend to Tile.C.
 func (c *Correlation) setTileKBlock(b *pixelBlock, firstOutput, width, kBlock int) (f *[gemm.MaxTileHeight + 1]gemm.MicroKernel, inputOffsetBytes int, accumulate bool) {
 	t, k := b.tile, c.kBlocks[kBlock]
 	weights := c.packedWeights[firstOutput*c.packedFloatsPerOutput()+(k.FirstKernelRow*c.kw*c.inChannels+k.FirstProductInRow)*width:]
-	t.B, t.BStep = unsafe.Pointer(&weights[0]), uintptr(4*width)
+	t.B, t.BKStride = unsafe.Pointer(&weights[0]), uintptr(4*width)
 	if size := k.NumKernelRows * k.ProductsPerRow * width; b.weightsUncached || !c.weightsFitCache() {
-		t.Fetch[1].SetRange(weights[size:min(2*size, len(weights))], c.prefetchIterations(b, k.NumKernelRows, k.ProductsPerRow))
+		t.PrefetchStreams[1].SetRange(weights[size:min(2*size, len(weights))], c.prefetchIterations(b, k.NumKernelRows, k.ProductsPerRow))
 	}
 	const step = 4
-	f = &c.gemm.TileRows[width/16]
+	f = &c.gemm.TileRowMajorA[width/16]
 	if c.usesHalfVectorTiles(firstOutput, width) {
-		f = &c.gemm.TileHalves[width/16]
+		f = &c.gemm.TileOmitLast8Columns[width/16]
 	}
-	t.ARow, t.AStep, t.ASeg = uintptr(b.inPixelBytes), step, uintptr(b.inRowBytes-step*k.ProductsPerRow)
-	t.K, t.Segs = uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows)
+	t.ARowStride, t.AKStride, t.ASegmentSkipBytes = uintptr(b.inPixelBytes), step, uintptr(b.inRowBytes-step*k.ProductsPerRow)
+	t.KPerSegment, t.NumKSegments = uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows)
 	return f, k.FirstKernelRow*b.inRowBytes + step*k.FirstProductInRow, c.setEpilogue(t, firstOutput, kBlock)
 }
 
 // setEpilogue sets the epilogue of the tile t for one K block. The first K
 // block adds the bias, unless the call accumulates into the output, and only
 // the last K block clamps. setEpilogue clears the residual input. If accumulate
-// is true, the caller must set t.Init to t.C, so that the sums are added to the
-// output.
+// is true, the caller must set t.Addend to t.C, so that the sums are added to
+// the output.
 func (c *Correlation) setEpilogue(t *gemm.Tile, firstOutput, kBlock int) (accumulate bool) {
-	t.Init, t.InitRow, t.Shortcut, t.Low, t.High = nil, 0, nil, tensor.NoClampMin, 0
+	t.Addend, t.AddendRowStride, t.Residual, t.ClampMin, t.ClampMax = nil, 0, nil, tensor.NoClampMin, 0
 	if kBlock == len(c.kBlocks)-1 {
-		t.Low, t.High = c.call.ClampMin, c.call.ClampMax
+		t.ClampMin, t.ClampMax = c.call.ClampMin, c.call.ClampMax
 	}
 	if accumulate = kBlock > 0 || c.call.Accumulate; accumulate {
-		t.InitRow = t.CRow
+		t.AddendRowStride = t.CRowStride
 	} else if c.call.Bias != nil {
-		t.Init = unsafe.Pointer(&c.call.Bias[firstOutput])
+		t.Addend = unsafe.Pointer(&c.call.Bias[firstOutput])
 	}
 	return accumulate
 }
 
 // usesHalfVectorTiles reports whether the weight panel at firstOutput uses the
-// micro-kernels that omit the last 8 columns (gemm's TileHalves), because these
-// columns are only padding.
+// micro-kernels that omit the last 8 columns (gemm's TileOmitLast8Columns),
+// because these columns are only padding.
 func (c *Correlation) usesHalfVectorTiles(firstOutput, width int) bool {
-	return firstOutput+width-8 >= c.outChannels && c.gemm.TileHalves[width/16][1] != nil
+	return firstOutput+width-8 >= c.outChannels && c.gemm.TileOmitLast8Columns[width/16][1] != nil
 }
 
 // prefetchIterations returns how many loop iterations the micro-kernels make

@@ -327,14 +327,14 @@ func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.Pixel
 	if g.gemm.IsInt16 {
 		x, k = g.quantiseInputs(b, kBlock, rows, x), integer.NumInt16Pairs(k)
 	}
-	t.AStep, t.ASeg, t.Low = uintptr(4*x.pixelStride), uintptr(4*(x.outputRowStride-kBlock.PixelsPerRow*x.pixelStride)), tensor.NoClampMin
-	t.K, t.Segs = uintptr(kBlock.PixelsPerRow), uintptr(kBlock.NumImageRows)
-	if t.ASeg == 0 {
-		t.K, t.Segs = uintptr(k), 1
+	t.AKStride, t.ASegmentSkipBytes, t.ClampMin = uintptr(4*x.pixelStride), uintptr(4*(x.outputRowStride-kBlock.PixelsPerRow*x.pixelStride)), tensor.NoClampMin
+	t.KPerSegment, t.NumKSegments = uintptr(kBlock.PixelsPerRow), uintptr(kBlock.NumImageRows)
+	if t.ASegmentSkipBytes == 0 {
+		t.KPerSegment, t.NumKSegments = uintptr(k), 1
 	}
 	for o := 0; o < b.outChannels; o += g.gemm.TileWidth {
 		width := gemm.PanelWidth(b.outChannels-o, g.gemm.TileWidth)
-		t.B, t.BStep = g.gradientPanel(b, kBlock, o, width, rows*b.kernelRowTiling.NumTiles)
+		t.B, t.BKStride = g.gradientPanel(b, kBlock, o, width, rows*b.kernelRowTiling.NumTiles)
 		if g.gemm.IsInt16 {
 			g.quantiseGradientPanel(b, kBlock, t, width)
 		}
@@ -343,13 +343,13 @@ func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.Pixel
 			g.accumulateTransposedPanel(b, o, firstRow, rows, x)
 			return
 		}
-		f := &g.gemm.TileColumns[width/16]
-		t.ARow, t.CRow, t.InitRow = 4, uintptr(4*width), uintptr(4*width)
+		f := &g.gemm.TileColumnMajorA[width/16]
+		t.ARowStride, t.CRowStride, t.AddendRowStride = 4, uintptr(4*width), uintptr(4*width)
 		for row := range rows {
 			sums := b.gradientSums[(o*b.kernelRows+(firstRow+row)*width)*b.kernelRowWeights:]
 			for i := 0; i < b.kernelRowTiling.NumTiles; {
 				r, n := b.kernelRowTiling.Tile(i)
-				t.A = unsafe.Add(x.base, 4*row*x.kernelRowStride+r*int(t.ARow))
+				t.A = unsafe.Add(x.base, 4*row*x.kernelRowStride+r*int(t.ARowStride))
 				i += g.accumulateTiles(b, f[n], b.kernelRowTiling.NumSameLengthTiles(i), &sums[r*width])
 			}
 		}
@@ -361,9 +361,9 @@ func (g *weightGradient) accumulateKernelRows(b *weightBlock, kBlock split.Pixel
 // it has computed.
 func (g *weightGradient) accumulateTiles(b *weightBlock, f gemm.MicroKernel, maxTiles int, sums *float32) int {
 	t := &b.threadState.tile
-	t.C, t.Init = unsafe.Pointer(sums), nil
+	t.C, t.Addend = unsafe.Pointer(sums), nil
 	if b.accumulates {
-		t.Init = t.C
+		t.Addend = t.C
 	}
 	return t.RunTiles(g.gemm, f, maxTiles, &b.threadState.prefetchQueue)
 }
@@ -373,8 +373,8 @@ func (g *weightGradient) accumulateTiles(b *weightBlock, f gemm.MicroKernel, max
 // several independent FMA chains advance at a time.
 func (g *weightGradient) accumulateBiasGradient(b *weightBlock, kBlock split.PixelKBlock) {
 	t, sums := &b.threadState.tile, b.gradientSums[gemm.PaddedColumns(b.outChannels, g.gemm.TileWidth)*b.kernelRows*b.kernelRowWeights:]
-	t.B, t.BStep, t.K, t.Segs, t.Low = unsafe.Pointer(&gemm.OnesVector), 0, uintptr(kBlock.NumPixels()), 1, tensor.NoClampMin
-	t.ARow, t.CRow, t.InitRow = 4*16, 4*16, 4*16
+	t.B, t.BKStride, t.KPerSegment, t.NumKSegments, t.ClampMin = unsafe.Pointer(&gemm.OnesVector), 0, uintptr(kBlock.NumPixels()), 1, tensor.NoClampMin
+	t.ARowStride, t.CRowStride, t.AddendRowStride = 4*16, 4*16, 4*16
 	for o := 0; o < b.outChannels; {
 		rows := min(max((b.outChannels-o)/16, 1), g.gemm.TileHeight)
 		if b.outChannels-o <= g.gemm.TileWidth {
@@ -382,8 +382,8 @@ func (g *weightGradient) accumulateBiasGradient(b *weightBlock, kBlock split.Pix
 		} else if g.computesGyLazily() {
 			rows = min(rows, g.gemm.TileWidth/16)
 		}
-		t.A, t.AStep = g.gradientPanel(b, kBlock, o, 16*rows, 1)
-		g.accumulateTiles(b, gemm.Active().TileChannels[1][rows], 1, &sums[o])
+		t.A, t.AKStride = g.gradientPanel(b, kBlock, o, 16*rows, 1)
+		g.accumulateTiles(b, gemm.Active().TileSeparateAPerColumn[1][rows], 1, &sums[o])
 		o += 16 * rows
 	}
 }

@@ -48,14 +48,14 @@ func (g *weightGradient) isPanelTransposed(b *weightBlock, firstOutput int) bool
 func (g *weightGradient) accumulateTransposedPanel(b *weightBlock, firstOutput, firstRow, rows int, x kBlockInputs) {
 	t, k, outputs, pitch := &b.threadState.tile, b.transposedKernels, b.outChannels-firstOutput, tensor.RoundUp16(b.kernelRowWeights)
 	gy, tiles := t.B, split.NewTiling(outputs, k.TileHeight)
-	t.AStep, t.BStep = t.BStep, t.AStep
-	t.ASeg, t.BSeg = 0, t.ASeg
-	t.ARow, t.CRow, t.InitRow = 4, uintptr(4*pitch), uintptr(4*pitch)
+	t.AKStride, t.BKStride = t.BKStride, t.AKStride
+	t.ASegmentSkipBytes, t.BSegmentSkipBytes = 0, t.ASegmentSkipBytes
+	t.ARowStride, t.CRowStride, t.AddendRowStride = 4, uintptr(4*pitch), uintptr(4*pitch)
 	for row := range rows {
 		sums := b.gradientSums[firstOutput*b.kernelRows*b.kernelRowWeights+(firstRow+row)*outputs*pitch:]
 		for column := 0; column < b.kernelRowWeights; column += k.TileWidth {
 			t.B = unsafe.Add(x.base, 4*(row*x.kernelRowStride+column))
-			f := &k.TileColumns[gemm.PanelWidth(b.kernelRowWeights-column, k.TileWidth)/16]
+			f := &k.TileColumnMajorA[gemm.PanelWidth(b.kernelRowWeights-column, k.TileWidth)/16]
 			for i := 0; i < tiles.NumTiles; {
 				r, n := tiles.Tile(i)
 				t.A = unsafe.Add(gy, 4*r)
@@ -63,7 +63,7 @@ func (g *weightGradient) accumulateTransposedPanel(b *weightBlock, firstOutput, 
 			}
 		}
 	}
-	t.BSeg = 0
+	t.BSegmentSkipBytes = 0
 }
 
 // writeTransposedPanel copies the gradient sums of the block's transposed last

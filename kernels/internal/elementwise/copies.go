@@ -70,16 +70,16 @@ func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []
 		}
 		return
 	}
-	loop := copyLoops.Active().fromMaps
+	loop := copyLoops.Active().nhwcToNCHW
 	if t.toNHWC {
-		loop = copyLoops.Active().toMaps
+		loop = copyLoops.Active().nchwToNHWC
 	}
 	for c, channels := range coverWithFours(t.c) {
 		for pixel, pixels := range coverWithFours(count) {
 			*a = transposed{
-				planes: unsafe.Pointer(&planes[c*t.pixels+first+pixel]), planeStep: uintptr(4 * t.pixels),
-				maps: maps.Address(first+pixel, c), pixelStep: uintptr(4 * maps.Pitch),
-				channels: channels, pixels: pixels,
+				nchw: unsafe.Pointer(&planes[c*t.pixels+first+pixel]), nchwChannelStride: uintptr(4 * t.pixels),
+				nhwc: maps.Address(first+pixel, c), nhwcPixelStride: uintptr(4 * maps.Pitch),
+				channelsDiv4: channels, pixelsDiv4: pixels,
 			}
 			loop(a)
 		}
@@ -122,35 +122,35 @@ func (t *transposeJob) copyChannel(maps tensor.Maps, plane []float32, first, c i
 	}
 }
 
-// transposed is the argument of the inner loops that convert between NCHW (planes) and NHWC (maps).
+// transposed is the argument of the inner loops that convert between NCHW and NHWC.
 // internal/gen depends on its layout.
 type transposed struct {
-	planes    unsafe.Pointer
-	planeStep uintptr // stride between channels in the NCHW data, in bytes
-	maps      unsafe.Pointer
-	pixelStep uintptr // stride between pixels in the NHWC data, in bytes
-	channels  int     // number of channels, divided by 4
-	pixels    int     // number of pixels, divided by 4
+	nchw              unsafe.Pointer
+	nchwChannelStride uintptr // stride between channels in the NCHW data, in bytes
+	nhwc              unsafe.Pointer
+	nhwcPixelStride   uintptr // stride between pixels in the NHWC data, in bytes
+	channelsDiv4      int     // number of channels, divided by 4
+	pixelsDiv4        int     // number of pixels, divided by 4
 }
 
-// transposeKernels holds one instruction set's loops from NCHW to NHWC (toMaps) and back (fromMaps).
+// transposeKernels holds one instruction set's loops from NCHW to NHWC and back.
 type transposeKernels struct {
-	toMaps, fromMaps func(a *transposed)
+	nchwToNHWC, nhwcToNCHW func(a *transposed)
 }
 
 var copyLoops = isa.Table[transposeKernels]{isa.Generic: {
-	toMaps: func(a *transposed) {
+	nchwToNHWC: func(a *transposed) {
 		a.forEachElement(func(plane, pixel *float32) { *pixel = *plane })
 	},
-	fromMaps: func(a *transposed) {
+	nhwcToNCHW: func(a *transposed) {
 		a.forEachElement(func(plane, pixel *float32) { *plane = *pixel })
 	},
 }}
 
 func (a *transposed) forEachElement(f func(plane, pixel *float32)) {
-	for c := range 4 * a.channels {
-		for i := range 4 * a.pixels {
-			f(isa.Float32At(a.planes, uintptr(c)*a.planeStep, i), isa.Float32At(a.maps, uintptr(i)*a.pixelStep, c))
+	for c := range 4 * a.channelsDiv4 {
+		for i := range 4 * a.pixelsDiv4 {
+			f(isa.Float32At(a.nchw, uintptr(c)*a.nchwChannelStride, i), isa.Float32At(a.nhwc, uintptr(i)*a.nhwcPixelStride, c))
 		}
 	}
 }

@@ -16,17 +16,17 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Rows is the argument of an elementwise inner loop. The loop computes a matrix Y of Rows × N elements
-// from the matrices X and G. Binary operations and gradients use G as their second operand. The
+// Rows is the argument of an elementwise inner loop. The loop computes a matrix Y of NumRows × RowLength
+// elements from the matrices X and G. Binary operations and gradients use G as their second operand. The
 // optimizers update the parameters Y and the state X with the gradient G. internal/gen depends on the
 // layout.
 type Rows struct {
-	X, G, Y          unsafe.Pointer
-	XRow, GRow, YRow uintptr // the row strides of X, G and Y, in bytes
-	Rows, N          uintptr
-	S                [4]float32     // scalar arguments, such as the learning rate; their meaning depends on the Op
-	More             [6]float32     // further scalar arguments, for Adam and Adadelta
-	Z                unsafe.Pointer // the second state of Adam or Adadelta, with X's row stride; else nil
+	X, G, Y                            unsafe.Pointer
+	XRowStride, GRowStride, YRowStride uintptr // the row strides of X, G and Y, in bytes
+	NumRows, RowLength                 uintptr
+	Scalars                            [4]float32     // scalar arguments, such as the learning rate; their meaning depends on the Op
+	ExtraOptimizerScalars              [6]float32     // further scalar arguments, for Adam and Adadelta
+	SecondOptimizerState               unsafe.Pointer // the second state of Adam or Adadelta, with X's row stride; else nil
 }
 
 // An Op selects an elementwise inner loop. The first values are the forward and backward loops of the
@@ -82,9 +82,9 @@ func genericKernels() elementwiseKernels {
 
 // mapElements computes Y = f(X, G) for each element in pure Go. If G is nil, f receives 0 in its place.
 func (r *Rows) mapElements(f func(x, g float32) float32) {
-	for i := range r.Rows {
-		x, g, y := i*r.XRow, i*r.GRow, i*r.YRow
-		for j := range int(r.N) {
+	for i := range r.NumRows {
+		x, g, y := i*r.XRowStride, i*r.GRowStride, i*r.YRowStride
+		for j := range int(r.RowLength) {
 			var second float32
 			if r.G != nil {
 				second = *isa.Float32At(r.G, g, j)
@@ -133,17 +133,17 @@ func (j *elementwiseJob) Do(th *threads.Thread, task int) {
 	}
 	r := loopArgs.Of(th)
 	*r = Rows{
-		X: j.x.Address(low, 0), XRow: uintptr(4 * j.x.Pitch),
-		Y: j.y.Address(low, 0), YRow: uintptr(4 * j.y.Pitch),
-		Rows: uintptr(count), N: uintptr(j.c),
+		X: j.x.Address(low, 0), XRowStride: uintptr(4 * j.x.Pitch),
+		Y: j.y.Address(low, 0), YRowStride: uintptr(4 * j.y.Pitch),
+		NumRows: uintptr(count), RowLength: uintptr(j.c),
 	}
 	dense := j.x.Pitch == j.c && j.y.Pitch == j.c
 	if j.g.V != nil {
-		r.G, r.GRow = j.g.Address(low, 0), uintptr(4*j.g.Pitch)
+		r.G, r.GRowStride = j.g.Address(low, 0), uintptr(4*j.g.Pitch)
 		dense = dense && j.g.Pitch == j.c
 	}
 	if dense {
-		r.Rows, r.N = 1, uintptr(count*j.c)
+		r.NumRows, r.RowLength = 1, uintptr(count*j.c)
 	}
 	r.Apply(j.op)
 }
@@ -172,35 +172,35 @@ func CopyMapsOnThread(th *threads.Thread, pixels, c int, x, y tensor.Maps) {
 	}
 	_, _ = x.Address(pixels-1, c-1), y.Address(pixels-1, c-1) // panics if x or y is too short, because the assembly loop checks no bounds
 	r := loopArgs.Of(th)
-	r.X, r.XRow = x.Address(0, 0), uintptr(4*x.Pitch)
-	r.Y, r.YRow = y.Address(0, 0), uintptr(4*y.Pitch)
-	r.Rows, r.N = uintptr(pixels), uintptr(c)
+	r.X, r.XRowStride = x.Address(0, 0), uintptr(4*x.Pitch)
+	r.Y, r.YRowStride = y.Address(0, 0), uintptr(4*y.Pitch)
+	r.NumRows, r.RowLength = uintptr(pixels), uintptr(c)
 	r.Apply(OpCopy)
 	r.X, r.Y = nil, nil
 }
 
 func genericCopy(r *Rows) {
-	for i := range r.Rows {
-		copy(unsafe.Slice(isa.Float32At(r.Y, i*r.YRow, 0), r.N), unsafe.Slice(isa.Float32At(r.X, i*r.XRow, 0), r.N))
+	for i := range r.NumRows {
+		copy(unsafe.Slice(isa.Float32At(r.Y, i*r.YRowStride, 0), r.RowLength), unsafe.Slice(isa.Float32At(r.X, i*r.XRowStride, 0), r.RowLength))
 	}
 }
 
 func genericDivide(r *Rows) {
-	r.mapElements(func(x, _ float32) float32 { return x / r.S[0] })
+	r.mapElements(func(x, _ float32) float32 { return x / r.Scalars[0] })
 }
 
 func genericLerp(r *Rows) {
-	r.G, r.GRow = r.Y, r.YRow
-	r.mapElements(func(x, y float32) float32 { return y + float32(r.S[0]*(x-y)) })
+	r.G, r.GRowStride = r.Y, r.YRowStride
+	r.mapElements(func(x, y float32) float32 { return y + float32(r.Scalars[0]*(x-y)) })
 }
 
 func genericAdam(r *Rows) {
-	rate, decay, keep, scale := r.S[0], r.S[1], r.S[2], r.S[3]
-	new1, old2, new2, unbias, epsilon := r.More[0], r.More[1], r.More[2], r.More[3], r.More[4]
-	for row := range r.Rows {
-		for i := range int(r.N) {
-			p, m, v := isa.Float32At(r.Y, row*r.YRow, i), isa.Float32At(r.X, row*r.XRow, i), isa.Float32At(r.Z, row*r.XRow, i)
-			g := float32(scale**isa.Float32At(r.G, row*r.GRow, i)) + float32(decay**p)
+	rate, decay, keep, scale := r.Scalars[0], r.Scalars[1], r.Scalars[2], r.Scalars[3]
+	new1, old2, new2, unbias, epsilon := r.ExtraOptimizerScalars[0], r.ExtraOptimizerScalars[1], r.ExtraOptimizerScalars[2], r.ExtraOptimizerScalars[3], r.ExtraOptimizerScalars[4]
+	for row := range r.NumRows {
+		for i := range int(r.RowLength) {
+			p, m, v := isa.Float32At(r.Y, row*r.YRowStride, i), isa.Float32At(r.X, row*r.XRowStride, i), isa.Float32At(r.SecondOptimizerState, row*r.XRowStride, i)
+			g := float32(scale**isa.Float32At(r.G, row*r.GRowStride, i)) + float32(decay**p)
 			*m += float32(new1 * (g - *m))
 			*v = float32(old2**v) + float32(float32(new2*g)*g)
 			root := float32(math.Sqrt(float64(*v)))
@@ -210,12 +210,12 @@ func genericAdam(r *Rows) {
 }
 
 func genericAdadelta(r *Rows) {
-	lr, decay, floor, scale := r.S[0], r.S[1], r.S[2], r.S[3]
-	old, fresh, epsilon := r.More[0], r.More[1], r.More[2]
-	for row := range r.Rows {
-		for i := range int(r.N) {
-			p, v, u := isa.Float32At(r.Y, row*r.YRow, i), isa.Float32At(r.X, row*r.XRow, i), isa.Float32At(r.Z, row*r.XRow, i)
-			g := float32(scale**isa.Float32At(r.G, row*r.GRow, i)) + float32(decay**p)
+	lr, decay, floor, scale := r.Scalars[0], r.Scalars[1], r.Scalars[2], r.Scalars[3]
+	old, fresh, epsilon := r.ExtraOptimizerScalars[0], r.ExtraOptimizerScalars[1], r.ExtraOptimizerScalars[2]
+	for row := range r.NumRows {
+		for i := range int(r.RowLength) {
+			p, v, u := isa.Float32At(r.Y, row*r.YRowStride, i), isa.Float32At(r.X, row*r.XRowStride, i), isa.Float32At(r.SecondOptimizerState, row*r.XRowStride, i)
+			g := float32(scale**isa.Float32At(r.G, row*r.GRowStride, i)) + float32(decay**p)
 			*v = max(float32(old**v)+float32(float32(fresh*g)*g), floor)
 			d := float32(math.Sqrt(float64((*u+epsilon)/(*v+epsilon)))) * g
 			*u = max(float32(old**u)+float32(float32(fresh*d)*d), floor)
@@ -225,15 +225,15 @@ func genericAdadelta(r *Rows) {
 }
 
 func genericSGD(r *Rows, momentum, decay, nesterov bool) {
-	lr, d, mu, scale := r.S[0], r.S[1], r.S[2], r.S[3]
-	for row := range r.Rows {
-		for i := range int(r.N) {
-			p, v := isa.Float32At(r.Y, row*r.YRow, i), float32(scale**isa.Float32At(r.G, row*r.GRow, i))
+	lr, d, mu, scale := r.Scalars[0], r.Scalars[1], r.Scalars[2], r.Scalars[3]
+	for row := range r.NumRows {
+		for i := range int(r.RowLength) {
+			p, v := isa.Float32At(r.Y, row*r.YRowStride, i), float32(scale**isa.Float32At(r.G, row*r.GRowStride, i))
 			if decay {
 				v += float32(d * *p)
 			}
 			if momentum {
-				g, velocity := v, isa.Float32At(r.X, row*r.XRow, i)
+				g, velocity := v, isa.Float32At(r.X, row*r.XRowStride, i)
 				v = float32(mu**velocity) + g
 				*velocity = v
 				if nesterov {
@@ -256,9 +256,9 @@ func RunWithScalar(name string, op Op, x, y []float32, s float32) {
 	for low := 0; low < len(x); low += threads.TaskFloats {
 		*r = Rows{
 			X: unsafe.Pointer(&x[low]), Y: unsafe.Pointer(&y[low]),
-			Rows: 1, N: uintptr(min(threads.TaskFloats, len(x)-low)),
+			NumRows: 1, RowLength: uintptr(min(threads.TaskFloats, len(x)-low)),
 		}
-		r.S[0] = s
+		r.Scalars[0] = s
 		r.Apply(op)
 	}
 	loopArgsPool.Put(r)
@@ -271,7 +271,7 @@ var loopArgsPool = sync.Pool{New: func() any { return new(Rows) }}
 // AddTo computes dst[i] += v[i].
 func AddTo(th *threads.Thread, dst, v []float32) {
 	r := loopArgs.Of(th)
-	*r = Rows{X: unsafe.Pointer(&v[0]), G: unsafe.Pointer(&dst[0]), Y: unsafe.Pointer(&dst[0]), Rows: 1, N: uintptr(len(v))}
+	*r = Rows{X: unsafe.Pointer(&v[0]), G: unsafe.Pointer(&dst[0]), Y: unsafe.Pointer(&dst[0]), NumRows: 1, RowLength: uintptr(len(v))}
 	r.Apply(OpAdd)
 	*r = Rows{}
 }
@@ -298,17 +298,17 @@ func (j *dropoutJob) Do(th *threads.Thread, task int) {
 	r := loopArgs.Of(th)
 	*r = Rows{
 		X: unsafe.Pointer(&j.x[low]), G: unsafe.Pointer(&j.keepMask[low]), Y: unsafe.Pointer(&j.y[low]),
-		Rows: 1, N: uintptr(min(threads.TaskFloats, len(j.x)-low)),
+		NumRows: 1, RowLength: uintptr(min(threads.TaskFloats, len(j.x)-low)),
 	}
-	r.S[0] = j.scale
+	r.Scalars[0] = j.scale
 	r.Apply(OpDropout)
 }
 
 func genericDropout(r *Rows) {
-	for i := range int(r.N) {
+	for i := range int(r.RowLength) {
 		var v float32
 		if *(*uint8)(unsafe.Add(r.G, i)) != 0 {
-			v = *isa.Float32At(r.X, 0, i) * r.S[0]
+			v = *isa.Float32At(r.X, 0, i) * r.Scalars[0]
 		}
 		*isa.Float32At(r.Y, 0, i) = v
 	}

@@ -54,8 +54,8 @@ func init() {
 	Loops[isa.AVX2][OpAdam] = isa.Typed[Rows](simd.AdamRowsAVX2)
 	Loops[isa.AVX2][OpAdadelta] = isa.Typed[Rows](simd.AdadeltaRowsAVX2)
 	Loops[isa.AVX2][OpApproach] = isa.Typed[Rows](simd.ApproachRowsAVX2)
-	copyLoops[isa.AVX512].toMaps = isa.Typed[transposed](simd.PlanesToMapsAVX512)
-	copyLoops[isa.AVX512].fromMaps = isa.Typed[transposed](simd.MapsToPlanesAVX512)
-	copyLoops[isa.AVX2].toMaps = isa.Typed[transposed](simd.PlanesToMapsAVX2)
-	copyLoops[isa.AVX2].fromMaps = isa.Typed[transposed](simd.MapsToPlanesAVX2)
+	copyLoops[isa.AVX512].nchwToNHWC = isa.Typed[transposed](simd.PlanesToMapsAVX512)
+	copyLoops[isa.AVX512].nhwcToNCHW = isa.Typed[transposed](simd.MapsToPlanesAVX512)
+	copyLoops[isa.AVX2].nchwToNHWC = isa.Typed[transposed](simd.PlanesToMapsAVX2)
+	copyLoops[isa.AVX2].nhwcToNCHW = isa.Typed[transposed](simd.MapsToPlanesAVX2)
 }

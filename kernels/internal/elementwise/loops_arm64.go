@@ -32,6 +32,6 @@ func init() {
 	Loops[isa.NEON][OpAdam] = isa.Typed[Rows](simd.AdamRowsNEON)
 	Loops[isa.NEON][OpAdadelta] = isa.Typed[Rows](simd.AdadeltaRowsNEON)
 	Loops[isa.NEON][OpApproach] = isa.Typed[Rows](simd.ApproachRowsNEON)
-	copyLoops[isa.NEON].toMaps = isa.Typed[transposed](simd.PlanesToMapsNEON)
-	copyLoops[isa.NEON].fromMaps = isa.Typed[transposed](simd.MapsToPlanesNEON)
+	copyLoops[isa.NEON].nchwToNHWC = isa.Typed[transposed](simd.PlanesToMapsNEON)
+	copyLoops[isa.NEON].nhwcToNCHW = isa.Typed[transposed](simd.MapsToPlanesNEON)
 }

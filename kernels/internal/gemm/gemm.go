@@ -141,57 +141,58 @@ var OnesVector = [16]float32{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 // A Tile is the argument of a GEMM micro-kernel. For each row r and column j of a tile with 16 to 64
 // columns, the micro-kernel computes
 //
-//	sum     = Σ A[r][k] · B[k][j], one FMA chain from +0 over Segs segments of K products each
-//	C[r][j] = max(Low, Init[r][j] + sum)      (without Init[r][j] if Init is nil)
+//	sum     = Σ A[r][k] · B[k][j], one FMA chain from +0 over NumKSegments segments of KPerSegment products each
+//	C[r][j] = max(ClampMin, Addend[r][j] + sum)      (without Addend[r][j] if Addend is nil)
 //
-// where max(Low, v) is Low if Low > v, else v. The columns of B, C and Init are contiguous, and the rows
-// of B are BStep bytes apart. There is a micro-kernel for each of these layouts of A:
+// where max(ClampMin, v) is ClampMin if ClampMin > v, else v. The columns of B, C and Addend are
+// contiguous, and the rows of B are BKStride bytes apart. There is a micro-kernel for each of these
+// layouts of A:
 //
-//   - Rows: A is row-major, and its rows are ARow bytes apart.
+//   - Rows: A is row-major, and its rows are ARowStride bytes apart.
 //   - Long rows: the same, but the micro-kernel prefetches the next K block of each row, and ignores
-//     Fetch.
+//     PrefetchStreams.
 //   - Halves: like rows, but without the last 8 columns, as for 24 outputs. Wide tiles lack this layout.
-//   - Columns: A is column-major, and successive k are AStep bytes apart.
-//   - Channels: each column j has its own A[r][k][j]. j is contiguous, r has the stride ARow, and k has
-//     the stride AStep.
+//   - Columns: A is column-major, and successive k are AKStride bytes apart.
+//   - Channels: each column j has its own A[r][k][j]. j is contiguous, r has the stride ARowStride, and
+//     k has the stride AKStride.
 //
-// The layouts rows, halves and channels add the residual Shortcut[r][j] before the maximum, and clamp
-// the result to High. Rows and halves access only those columns of C, Init and Shortcut that Present
+// The layouts rows, halves and channels add Residual[r][j] before the maximum, and clamp the result to
+// ClampMax. Rows and halves access only those columns of C, Addend and Residual that ValidTailColumns
 // includes.
 //
 // At the end of a segment, the pointers into A and B lie after the segment's last k. They then advance
-// by ASeg and BSeg bytes. All strides are in bytes. Only the micro-kernel's own loads may form pointers
-// outside of a slice.
+// by ASegmentSkipBytes and BSegmentSkipBytes. All strides are in bytes. Only the micro-kernel's own
+// loads may form pointers outside of a slice.
 //
-// While the field below is not 0, the micro-kernel decrements it, advances A, C, Init and Shortcut by
+// While numTilesBelow is not 0, the micro-kernel decrements it, advances A, C, Addend and Residual by
 // the tile's rows, and computes that tile too. This saves calls, whose overhead matters if the sums are
 // short.
 //
 // internal/gen depends on the layout of this struct.
 type Tile struct {
-	A       unsafe.Pointer
-	ARow    uintptr // stride between the rows of A, in bytes
-	AStep   uintptr // stride between successive k in A, in bytes
-	ASeg    uintptr // bytes that A skips between two segments of the sum
-	B       unsafe.Pointer
-	BStep   uintptr // stride between successive k in B, in bytes
-	BSeg    uintptr // bytes that B skips between two segments of the sum
-	C       unsafe.Pointer
-	CRow    uintptr        // stride between the rows of C, in bytes
-	Init    unsafe.Pointer // added to the sums: C itself to accumulate, the bias with an InitRow of 0, or nil
-	InitRow uintptr
-	K       uintptr // number of products in each segment of the sum, at least 1
-	Segs    uintptr // number of segments of the sum, at least 1
-	Low     float32 // lower clamp of the result: 0 for ReLU, tensor.NoClampMin for none
-	High    float32 // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
+	A                 unsafe.Pointer
+	ARowStride        uintptr // stride between the rows of A, in bytes
+	AKStride          uintptr // stride between successive k in A, in bytes
+	ASegmentSkipBytes uintptr // bytes that A skips between two segments of the sum
+	B                 unsafe.Pointer
+	BKStride          uintptr // stride between successive k in B, in bytes
+	BSegmentSkipBytes uintptr // bytes that B skips between two segments of the sum
+	C                 unsafe.Pointer
+	CRowStride        uintptr        // stride between the rows of C, in bytes
+	Addend            unsafe.Pointer // added to the sums: C itself to accumulate, the bias with an AddendRowStride of 0, or nil
+	AddendRowStride   uintptr
+	KPerSegment       uintptr // number of products in each segment of the sum, at least 1
+	NumKSegments      uintptr // number of segments of the sum, at least 1
+	ClampMin          float32 // lower clamp of the result: 0 for ReLU, tensor.NoClampMin for none
+	ClampMax          float32 // upper clamp of the result: 6 for ReLU6, 0 for none; requires a lower clamp
 
-	Shortcut    unsafe.Pointer // the residual input that is added to the result, or nil
-	ShortcutRow uintptr
-	Present     uintptr // how many of the tile's last 16 columns exist in C, or 0 for all
-	below       uintptr // number of further tiles below this one that the same call computes
+	Residual          unsafe.Pointer // the residual input that is added to the result, or nil
+	ResidualRowStride uintptr
+	ValidTailColumns  uintptr // how many of the tile's last 16 columns exist in C, or 0 for all
+	numTilesBelow     uintptr // number of further tiles below this one that the same call computes
 	//lint:ignore U1000 Only the assembly uses it.
-	cEnd  uintptr // address at which the micro-kernel stops prefetching C
-	Fetch [2]Prefetch
+	cPrefetchEnd    uintptr // address at which the micro-kernel stops prefetching C
+	PrefetchStreams [2]Prefetch
 }
 
 // A MicroKernel is a GEMM micro-kernel for one tile size.
@@ -203,52 +204,52 @@ type microKernelTable [5][MaxTileHeight + 1]MicroKernel
 
 // tileKernels holds one instruction set's GEMM micro-kernels for each layout of A that Tile describes.
 type tileKernels struct {
-	TileRows, TileLongRows, TileColumns, TileChannels, TileHalves microKernelTable
+	TileRowMajorA, TileRowMajorPrefetchingA, TileColumnMajorA, TileSeparateAPerColumn, TileOmitLast8Columns microKernelTable
 }
 
 var tileLoops = isa.Table[tileKernels]{isa.Generic: genericTiles()}
 
 func genericTiles() (g tileKernels) {
-	for nv := 1; nv < len(g.TileRows); nv++ {
+	for nv := 1; nv < len(g.TileRowMajorA); nv++ {
 		for rows := 1; rows <= MaxTileHeight; rows++ {
-			g.TileRows[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARow, 4, 0) }
-			g.TileHalves[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv-8, t.ARow, 4, 0) }
-			g.TileColumns[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, 4, t.AStep, 0) }
-			g.TileChannels[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARow, t.AStep, 4) }
+			g.TileRowMajorA[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARowStride, 4, 0) }
+			g.TileOmitLast8Columns[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv-8, t.ARowStride, 4, 0) }
+			g.TileColumnMajorA[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, 4, t.AKStride, 0) }
+			g.TileSeparateAPerColumn[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARowStride, t.AKStride, 4) }
 		}
 	}
-	g.TileLongRows = g.TileRows
+	g.TileRowMajorPrefetchingA = g.TileRowMajorA
 	return g
 }
 
 // genericTile is the pure Go GEMM micro-kernel for every layout and tile size. aRow, aStep and aColumn
 // are the byte strides of A[r][k][j] along r, k and j.
 func genericTile(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
-	if t.Present != 0 {
-		cols = tensor.RoundUp16(cols) - 16 + int(t.Present)
+	if t.ValidTailColumns != 0 {
+		cols = tensor.RoundUp16(cols) - 16 + int(t.ValidTailColumns)
 	}
 	t.forEachTile(rows, func() { t.computeGeneric(rows, cols, aRow, aStep, aColumn) })
 }
 
 // forEachTile calls compute for the current tile, and again for each of the t.below tiles under it.
 func (t *Tile) forEachTile(rows int, compute func()) {
-	for compute(); t.below > 0; t.below-- {
+	for compute(); t.numTilesBelow > 0; t.numTilesBelow-- {
 		t.advanceRows(rows)
 		compute()
 	}
 }
 
-// advanceRows moves the tile's pointers A, C, Init and Shortcut down by the given number of rows.
+// advanceRows moves the tile's pointers A, C, Addend and Residual down by the given number of rows.
 func (t *Tile) advanceRows(rows int) {
 	down := func(p *unsafe.Pointer, row uintptr) {
 		if *p != nil {
 			*p = unsafe.Add(*p, rows*int(row))
 		}
 	}
-	down(&t.A, t.ARow)
-	down(&t.C, t.CRow)
-	down(&t.Init, t.InitRow)
-	down(&t.Shortcut, t.ShortcutRow)
+	down(&t.A, t.ARowStride)
+	down(&t.C, t.CRowStride)
+	down(&t.Addend, t.AddendRowStride)
+	down(&t.Residual, t.ResidualRowStride)
 }
 
 func (t *Tile) computeGeneric(rows, cols int, aRow, aStep, aColumn uintptr) {
@@ -256,42 +257,42 @@ func (t *Tile) computeGeneric(rows, cols int, aRow, aStep, aColumn uintptr) {
 		for j := range cols {
 			var sum float32
 			a, b := uintptr(r)*aRow+uintptr(j)*aColumn, uintptr(0)
-			for range t.Segs {
-				for range t.K {
+			for range t.NumKSegments {
+				for range t.KPerSegment {
 					sum = isa.FMA(*isa.Float32At(t.A, a, 0), *isa.Float32At(t.B, b, j), sum)
 					a += aStep
-					b += t.BStep
+					b += t.BKStride
 				}
-				a += t.ASeg
-				b += t.BSeg
+				a += t.ASegmentSkipBytes
+				b += t.BSegmentSkipBytes
 			}
 			t.ApplyEpilogue(r, j, sum)
 		}
 	}
 }
 
-// ApplyEpilogue adds Init and the residual input to the sum of row r and column j, clamps the result, and
-// stores it in C.
+// ApplyEpilogue adds Addend and the residual input to the sum of row r and column j, clamps the result,
+// and stores it in C.
 func (t *Tile) ApplyEpilogue(r, j int, sum float32) {
-	if t.Init != nil {
-		sum = *isa.Float32At(t.Init, uintptr(r)*t.InitRow, j) + sum
+	if t.Addend != nil {
+		sum = *isa.Float32At(t.Addend, uintptr(r)*t.AddendRowStride, j) + sum
 	}
 	t.clampAndStore(r, j, sum)
 }
 
-// clampAndStore adds the residual input to the sum of row r and column j, clamps the result to Low and
-// High, and stores it in C.
+// clampAndStore adds the residual input to the sum of row r and column j, clamps the result to ClampMin
+// and ClampMax, and stores it in C.
 func (t *Tile) clampAndStore(r, j int, sum float32) {
-	if t.Shortcut != nil {
-		sum += *isa.Float32At(t.Shortcut, uintptr(r)*t.ShortcutRow, j)
+	if t.Residual != nil {
+		sum += *isa.Float32At(t.Residual, uintptr(r)*t.ResidualRowStride, j)
 	}
-	if t.Low > sum {
-		sum = t.Low
+	if t.ClampMin > sum {
+		sum = t.ClampMin
 	}
-	if t.High != 0 && t.High < sum {
-		sum = t.High
+	if t.ClampMax != 0 && t.ClampMax < sum {
+		sum = t.ClampMax
 	}
-	*isa.Float32At(t.C, uintptr(r)*t.CRow, j) = sum
+	*isa.Float32At(t.C, uintptr(r)*t.CRowStride, j) = sum
 }
 
 // RunTiles computes up to maxTiles vertically adjacent GEMM tiles with the
@@ -299,8 +300,8 @@ func (t *Tile) clampAndStore(r, j int, sum float32) {
 // prefetch stream reaches the end of its range, and starts the stream's next
 // range. queue may be nil.
 func (t *Tile) RunTiles(ks *Kernels, kernel MicroKernel, maxTiles int, queue *PrefetchQueue) int {
-	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.Segs)*ks.PrefetchIterations(int(t.K)), queue)
-	t.below = uintptr(maxTiles - 1)
+	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.NumKSegments)*ks.PrefetchIterations(int(t.KPerSegment)), queue)
+	t.numTilesBelow = uintptr(maxTiles - 1)
 	kernel(t)
 	queue.AdvanceFinishedStreams(t)
 	return maxTiles
@@ -309,9 +310,9 @@ func (t *Tile) RunTiles(ks *Kernels, kernel MicroKernel, maxTiles int, queue *Pr
 // tilesUntilPrefetchRenewal returns how many of n tiles can run before a prefetch stream finishes its
 // range and needs the next one. Each tile makes the given number of prefetch iterations.
 func (t *Tile) tilesUntilPrefetchRenewal(n, iterations int, queue *PrefetchQueue) int {
-	for i := range t.Fetch {
-		if p := &t.Fetch[i]; p.at < p.end && (p.remainingStrips > 0 || queue != nil && queue.pending[i].end != 0) {
-			n = min(n, int((p.end-p.at-1)/(p.step*uintptr(iterations)))+1)
+	for i := range t.PrefetchStreams {
+		if p := &t.PrefetchStreams[i]; p.nextAddress < p.endAddress && (p.remainingStrips > 0 || queue != nil && queue.pending[i].endAddress != 0) {
+			n = min(n, int((p.endAddress-p.nextAddress-1)/(p.bytesPerIteration*uintptr(iterations)))+1)
 		}
 	}
 	return n

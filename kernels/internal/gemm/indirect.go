@@ -12,36 +12,36 @@ import (
 // the columns. q is a power of two, up to the length of a vector. So the tile computes q interleaved
 // matrix products. For each row r and column j,
 //
-//	sum             = Σ A[rows[r].A + products[k]][j mod q] · B[k][j], one FMA chain
-//	C[rows[r].C][j] = min(High, max(Low, init + sum))
+//	sum                             = Σ A[rowOffsets[r].AByteOffset + kOffsets[k]][j mod q] · B[k][j], one FMA chain
+//	C[rowOffsets[r].CByteOffset][j] = min(ClampMax, max(ClampMin, init + sum))
 //
-// The chain starts at +0, or with Resume at the contents of C. With Add, init is the contents of C.
-// Otherwise init is Init[j], unless Init is nil. Of the embedded Tile, the micro-kernel uses A, B,
-// BStep, C, Init, Low, High and Fetch.
+// The chain starts at +0, or with ResumesFromC at the contents of C. With AddsToC, init is the contents
+// of C. Otherwise init is Addend[j], unless Addend is nil. Of the embedded Tile, the micro-kernel uses
+// A, B, BKStride, C, Addend, ClampMin, ClampMax and PrefetchStreams.
 //
 // internal/gen depends on the layout.
 type IndirectTile struct {
 	Tile
-	Resume, Add uintptr // flags (0 or 1): start the FMA chain from C; add the finished sum to C
+	ResumesFromC, AddsToC uintptr // flags (0 or 1): start the FMA chain from C; add the finished sum to C
 
-	rows     unsafe.Pointer // points to an IndirectRow for each row of the tiles
-	products unsafe.Pointer // points to the byte offset in A for each step of k
-	// wholeEnd is the address in the table products after the last complete unrolled iteration. end is
-	// the address after the table's last entry.
-	wholeEnd, end uintptr
+	rowOffsets unsafe.Pointer // points to an IndirectRow for each row of the tiles
+	kOffsets   unsafe.Pointer // points to the byte offset in A for each step of k
+	// kOffsetsUnrolledEnd is the address in the table kOffsets after the last complete unrolled
+	// iteration. kOffsetsEnd is the address after the table's last entry.
+	kOffsetsUnrolledEnd, kOffsetsEnd uintptr
 }
 
 // An IndirectRow holds the byte offsets of one GEMM row in the input A and in the output C. internal/gen
 // depends on the layout.
-type IndirectRow struct{ A, C uintptr }
+type IndirectRow struct{ AByteOffset, CByteOffset uintptr }
 
 // IndirectKernels holds the indirect GEMM micro-kernels (see IndirectTile) of one instruction set.
 type IndirectKernels struct {
-	Lanes         int // number of floats in a SIMD vector
-	Rows, Vectors int // height of the largest tile, and its width in vectors
-	// tiles holds the micro-kernels. The indices are log₂ of the floats in an element of A, the tile's
-	// width in vectors, and 1 for a tile of half the height or else 0.
-	tiles [5][4][2]func(t *IndirectTile)
+	Lanes                       int // number of floats in a SIMD vector
+	MaxTileRows, MaxTileVectors int // height of the largest tile, and its width in vectors
+	// microKernels holds the micro-kernels. The indices are log₂ of the floats in an element of A, the
+	// tile's width in vectors, and 1 for a tile of half the height or else 0.
+	microKernels [5][4][2]func(t *IndirectTile)
 }
 
 // indirectUnrollFactor is the number of steps of k in one iteration of the indirect micro-kernels'
@@ -55,7 +55,7 @@ func ActiveIndirectKernels() *IndirectKernels { return indirectLoops.Active() }
 
 // PadRowsToTiles appends copies of the last row until the rows fill complete tiles of full or half height.
 func (ks *IndirectKernels) PadRowsToTiles(rows []IndirectRow) []IndirectRow {
-	for len(rows)%(ks.Rows/2) != 0 {
+	for len(rows)%(ks.MaxTileRows/2) != 0 {
 		rows = append(rows, rows[len(rows)-1])
 	}
 	return rows
@@ -64,7 +64,7 @@ func (ks *IndirectKernels) PadRowsToTiles(rows []IndirectRow) []IndirectRow {
 // PrefetchIterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
 // makes for the given numbers of rows and of products in each sum.
 func (ks *IndirectKernels) PrefetchIterations(rows, products int) int {
-	return (rows + ks.Rows - 1) / ks.Rows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
+	return (rows + ks.MaxTileRows - 1) / ks.MaxTileRows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
 }
 
 // Run computes an indirect GEMM for all rows, and for as many columns as the
@@ -73,19 +73,19 @@ func (ks *IndirectKernels) PrefetchIterations(rows, products int) int {
 // A, which IndirectTile calls q.
 func (ks *IndirectKernels) Run(t *IndirectTile, floatsPerElement, vectors int, rows []IndirectRow, productOffsets []uintptr, queue *PrefetchQueue) {
 	const size = unsafe.Sizeof(productOffsets[0])
-	t.products = unsafe.Pointer(&productOffsets[0])
-	t.wholeEnd = uintptr(t.products) + size*uintptr(len(productOffsets)&^(indirectUnrollFactor-1))
-	t.end = uintptr(t.products) + size*uintptr(len(productOffsets))
-	f, iterations := &ks.tiles[bits.TrailingZeros(uint(floatsPerElement))][vectors], (len(productOffsets)+indirectUnrollFactor-1)/indirectUnrollFactor
-	for tiles := int(uint32(len(rows)) / uint32(ks.Rows)); tiles > 0; {
+	t.kOffsets = unsafe.Pointer(&productOffsets[0])
+	t.kOffsetsUnrolledEnd = uintptr(t.kOffsets) + size*uintptr(len(productOffsets)&^(indirectUnrollFactor-1))
+	t.kOffsetsEnd = uintptr(t.kOffsets) + size*uintptr(len(productOffsets))
+	f, iterations := &ks.microKernels[bits.TrailingZeros(uint(floatsPerElement))][vectors], (len(productOffsets)+indirectUnrollFactor-1)/indirectUnrollFactor
+	for tiles := int(uint32(len(rows)) / uint32(ks.MaxTileRows)); tiles > 0; {
 		n := t.tilesUntilPrefetchRenewal(tiles, iterations, queue)
-		t.rows, t.below = unsafe.Pointer(&rows[0]), uintptr(n-1)
+		t.rowOffsets, t.numTilesBelow = unsafe.Pointer(&rows[0]), uintptr(n-1)
 		f[0](t)
 		queue.AdvanceFinishedStreams(&t.Tile)
-		rows, tiles = rows[n*ks.Rows:], tiles-n
+		rows, tiles = rows[n*ks.MaxTileRows:], tiles-n
 	}
 	if len(rows) > 0 {
-		t.rows = unsafe.Pointer(&rows[0])
+		t.rowOffsets = unsafe.Pointer(&rows[0])
 		f[1](t)
 		queue.AdvanceFinishedStreams(&t.Tile)
 	}
@@ -93,11 +93,11 @@ func (ks *IndirectKernels) Run(t *IndirectTile, floatsPerElement, vectors int, r
 
 func genericIndirect() IndirectKernels {
 	const lanes, rows = 4, 2 // half-height tiles then have one row, so padding never repeats a row
-	g := IndirectKernels{Lanes: lanes, Rows: rows, Vectors: 3}
-	for log := range g.tiles {
-		for vectors := range g.tiles[log] {
+	g := IndirectKernels{Lanes: lanes, MaxTileRows: rows, MaxTileVectors: 3}
+	for log := range g.microKernels {
+		for vectors := range g.microKernels[log] {
 			for half := range 2 {
-				g.tiles[log][vectors][half] = func(t *IndirectTile) { t.computeIndirectGeneric(1<<log, rows>>half, lanes*vectors) }
+				g.microKernels[log][vectors][half] = func(t *IndirectTile) { t.computeIndirectGeneric(1<<log, rows>>half, lanes*vectors) }
 			}
 		}
 	}
@@ -105,22 +105,22 @@ func genericIndirect() IndirectKernels {
 }
 
 func (t *IndirectTile) computeIndirectGeneric(floatsPerElement, rows, columns int) {
-	products := unsafe.Slice((*uintptr)(t.products), (t.end-uintptr(t.products))/unsafe.Sizeof(t.end))
-	for _, row := range unsafe.Slice((*IndirectRow)(t.rows), rows*int(t.below+1)) {
-		to := Tile{C: unsafe.Add(t.C, row.C), Init: t.Init, Low: t.Low, High: t.High}
-		if t.Add != 0 {
-			to.Init = to.C
+	products := unsafe.Slice((*uintptr)(t.kOffsets), (t.kOffsetsEnd-uintptr(t.kOffsets))/unsafe.Sizeof(t.kOffsetsEnd))
+	for _, row := range unsafe.Slice((*IndirectRow)(t.rowOffsets), rows*int(t.numTilesBelow+1)) {
+		to := Tile{C: unsafe.Add(t.C, row.CByteOffset), Addend: t.Addend, ClampMin: t.ClampMin, ClampMax: t.ClampMax}
+		if t.AddsToC != 0 {
+			to.Addend = to.C
 		}
 		for j := range columns {
 			var sum float32
-			if t.Resume != 0 {
+			if t.ResumesFromC != 0 {
 				sum = *isa.Float32At(to.C, 0, j)
 			}
 			for k, offset := range products {
-				sum = isa.FMA(*isa.Float32At(t.A, row.A+offset, j&(floatsPerElement-1)), *isa.Float32At(t.B, uintptr(k)*t.BStep, j), sum)
+				sum = isa.FMA(*isa.Float32At(t.A, row.AByteOffset+offset, j&(floatsPerElement-1)), *isa.Float32At(t.B, uintptr(k)*t.BKStride, j), sum)
 			}
 			to.ApplyEpilogue(0, j, sum)
 		}
 	}
-	t.below = 0
+	t.numTilesBelow = 0
 }

@@ -10,13 +10,13 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// ActiveInt16Kernels returns the GEMM micro-kernels for operands that package integer has quantised to 16 bits.
-// They support row-major and column-major A, and one segment. The rows of B must be contiguous. Tile.K
-// counts pairs of integers. The dequantisation scales follow the pairs as one more k. A micro-kernel
-// computes
+// ActiveInt16Kernels returns the GEMM micro-kernels for operands that package integer has quantised to
+// 16 bits. They support row-major and column-major A, and one segment. The rows of B must be contiguous.
+// Tile.KPerSegment counts pairs of integers. The dequantisation scales follow the pairs as one more k. A
+// micro-kernel computes
 //
 //	sum     = Σ A[r][k] · B[k][j], exactly
-//	C[r][j] = Init[r][j] + float32(sum) · scale of A[r] · scale of B[j]
+//	C[r][j] = Addend[r][j] + float32(sum) · scale of A[r] · scale of B[j]
 //
 // and then adds the residual input and clamps, as for float32. For row-major A, the addition and the
 // last multiplication are one FMA. For column-major A they are not, so that adding the product to C
@@ -30,8 +30,8 @@ func IntegersAreFaster() bool {
 	return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && cpu.X86.HasAVX512VNNI
 }
 
-// NumKSteps returns the value of Tile.K for a sum of the given number of products. Integer micro-kernels
-// compute two products in each step of k.
+// NumKSteps returns the value of Tile.KPerSegment for a sum of the given number of products. Integer
+// micro-kernels compute two products in each step of k.
 func (ks *Kernels) NumKSteps(products int) int {
 	if ks.IsInt16 {
 		return (products + 1) / 2
@@ -69,10 +69,10 @@ var IntegerKernelsByISA = func() (sets isa.Table[[]*Kernels]) {
 }()
 
 func genericIntegerTiles() (g tileKernels) {
-	for nv := 1; nv < len(g.TileRows); nv++ {
+	for nv := 1; nv < len(g.TileRowMajorA); nv++ {
 		for rows := 1; rows <= MaxTileHeight; rows++ {
-			g.TileRows[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, t.ARow, 4, true) }) }
-			g.TileColumns[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, 4, t.AStep, false) }) }
+			g.TileRowMajorA[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, t.ARowStride, 4, true) }) }
+			g.TileColumnMajorA[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, 4, t.AKStride, false) }) }
 		}
 	}
 	return g
@@ -81,18 +81,18 @@ func genericIntegerTiles() (g tileKernels) {
 func (t *Tile) computeIntegers(rows, cols int, aRow, aStep uintptr, useFMA bool) {
 	for r := range uintptr(rows) {
 		var sums [64]int32
-		for k := range t.K {
+		for k := range t.KPerSegment {
 			a := *(*[2]int16)(unsafe.Add(t.A, r*aRow+k*aStep))
 			for j, b := range unsafe.Slice((*[2]int16)(unsafe.Add(t.B, k*uintptr(4*cols))), cols) {
 				sums[j] += int32(a[0])*int32(b[0]) + int32(a[1])*int32(b[1])
 			}
 		}
 		for j, sum := range sums[:cols] {
-			v, unit := float32(sum)**isa.Float32At(t.A, r*aRow+t.K*aStep, 0), *isa.Float32At(t.B, t.K*uintptr(4*cols), j)
-			if t.Init == nil || !useFMA {
+			v, unit := float32(sum)**isa.Float32At(t.A, r*aRow+t.KPerSegment*aStep, 0), *isa.Float32At(t.B, t.KPerSegment*uintptr(4*cols), j)
+			if t.Addend == nil || !useFMA {
 				t.ApplyEpilogue(int(r), j, float32(v*unit))
 			} else {
-				t.clampAndStore(int(r), j, isa.FMA(v, unit, *isa.Float32At(t.Init, r*t.InitRow, j)))
+				t.clampAndStore(int(r), j, isa.FMA(v, unit, *isa.Float32At(t.Addend, r*t.AddendRowStride, j)))
 			}
 		}
 	}

@@ -19,9 +19,9 @@ func TestTranspose(t *testing.T) {
 				run := func(f func(m *matrices)) []float32 {
 					dst := kerneltest.NaNBuffer(16 * columns * (16*rows + 5))
 					f(&matrices{
-						src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (16*columns + 3)),
-						dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * (16*rows + 5)),
-						rows: uintptr(rows), columns: uintptr(columns),
+						src: unsafe.Pointer(&src[0]), srcRowStride: uintptr(4 * (16*columns + 3)),
+						dst: unsafe.Pointer(&dst[0]), dstRowStride: uintptr(4 * (16*rows + 5)),
+						rowsDiv16: uintptr(rows), columnsDiv16: uintptr(columns),
 					})
 					return dst
 				}
@@ -42,13 +42,13 @@ func TestGatherPanels(t *testing.T) {
 					run := func(f func(g *PanelGather)) []float32 {
 						dst := kerneltest.NaNBuffer(panels * (16*width*rows + 5))
 						f(&PanelGather{
-							Src: unsafe.Pointer(&src[0]), SrcRow: uintptr(4 * columns),
-							Dst: unsafe.Pointer(&dst[0]), DstPanel: uintptr(4 * (16*width*rows + 5)),
-							Rows: uintptr(rows), Panels: uintptr(panels), Width: uintptr(width),
+							Src: unsafe.Pointer(&src[0]), SrcRowStride: uintptr(4 * columns),
+							Dst: unsafe.Pointer(&dst[0]), DstPanelStride: uintptr(4 * (16*width*rows + 5)),
+							NumRows: uintptr(rows), NumPanels: uintptr(panels), PanelColumnsDiv16: uintptr(width),
 						})
 						return dst
 					}
-					kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().gather), run(KernelsByISA[isa.Generic].gather))
+					kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().packPanels), run(KernelsByISA[isa.Generic].packPanels))
 				}
 			}
 		}
@@ -67,10 +67,10 @@ func TestTrees(t *testing.T) {
 				run := func(i *Kernels) []float32 {
 					c, stack := floats.Aligned(rows*96), floats.Aligned(TreeStackFloats(cut, Active()))
 					i.RunTreeTile(&TreeTile{
-						A: unsafe.Pointer(&a[0]), AStep: uintptr(4 * (rows + 2)),
-						B: unsafe.Pointer(&b[0]), BStep: 4 * 90,
-						C: unsafe.Pointer(&c[0]), CRow: 4 * 96, Stream: uintptr(rows % 2),
-						Leaves: unsafe.Pointer(&leaves[0]), Count: uintptr(len(leaves)), Stack: unsafe.Pointer(&stack[0]),
+						A: unsafe.Pointer(&a[0]), AKStride: uintptr(4 * (rows + 2)),
+						B: unsafe.Pointer(&b[0]), BKStride: 4 * 90,
+						C: unsafe.Pointer(&c[0]), CRowStride: 4 * 96, UsesNonTemporalStores: uintptr(rows % 2),
+						Leaves: unsafe.Pointer(&leaves[0]), NumLeaves: uintptr(len(leaves)), PartialSumStack: unsafe.Pointer(&stack[0]),
 					}, rows, columns)
 					return c
 				}
@@ -90,10 +90,10 @@ func BenchmarkTree(b *testing.B) {
 				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
 				leaves, width := SummationTreeLeaves(nil, cuts), panels*impl.TileWidth
 				x, y, z, stack := floats.Aligned(8*n*impl.TileHeight), floats.Aligned(8*n*width), floats.Aligned(impl.TileHeight*width), floats.Aligned(TreeStackFloats(cuts, impl))
-				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), Count: 8, Stack: unsafe.Pointer(&stack[0])}
+				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), NumLeaves: 8, PartialSumStack: unsafe.Pointer(&stack[0])}
 				for b.Loop() {
-					t.A, t.AStep, t.B, t.BStep = unsafe.Pointer(&x[0]), uintptr(4*impl.TileHeight), unsafe.Pointer(&y[0]), uintptr(4*width)
-					t.C, t.CRow = unsafe.Pointer(&z[0]), uintptr(4*width)
+					t.A, t.AKStride, t.B, t.BKStride = unsafe.Pointer(&x[0]), uintptr(4*impl.TileHeight), unsafe.Pointer(&y[0]), uintptr(4*width)
+					t.C, t.CRowStride = unsafe.Pointer(&z[0]), uintptr(4*width)
 					impl.RunTreeTile(&t, impl.TileHeight, width)
 				}
 				b.ReportMetric(float64(2*8*n*impl.TileHeight*width)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")

@@ -9,25 +9,25 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// matrices is the argument of the transposition kernel, which computes dst[c][r] = src[r][c] for 16·rows
-// × 16·columns floats. srcRow and dstRow are the row strides in bytes. internal/gen depends on the
-// layout.
+// matrices is the argument of the transposition kernel, which computes dst[c][r] = src[r][c] for
+// 16·rowsDiv16 × 16·columnsDiv16 floats. srcRowStride and dstRowStride are the row strides in bytes.
+// internal/gen depends on the layout.
 type matrices struct {
-	src, dst       unsafe.Pointer
-	srcRow, dstRow uintptr
-	rows, columns  uintptr // the source's height and width, divided by 16; at least 1
+	src, dst                   unsafe.Pointer
+	srcRowStride, dstRowStride uintptr
+	rowsDiv16, columnsDiv16    uintptr // the source's height and width, divided by 16; at least 1
 }
 
-// PanelGather is the argument of the packing kernel, which copies a matrix of Rows × Panels·16·Width
-// floats into panels of 16·Width columns. The float in row r and column 16·Width·p+j goes to the address
-// Dst + p·DstPanel + 4·(16·Width·r+j). The strides SrcRow and DstPanel are in bytes. internal/gen
-// depends on the layout.
+// PanelGather is the argument of the packing kernel, which copies a matrix of NumRows × NumPanels·w
+// floats into panels of w = 16·PanelColumnsDiv16 columns. The float in row r and column w·p+j goes to
+// the address Dst + p·DstPanelStride + 4·(w·r+j). The strides SrcRowStride and DstPanelStride are in
+// bytes. internal/gen depends on the layout.
 type PanelGather struct {
-	Src                 unsafe.Pointer
-	SrcRow              uintptr
-	Dst                 unsafe.Pointer
-	DstPanel            uintptr
-	Rows, Panels, Width uintptr // numbers of rows and panels, and a panel's columns divided by 16; all ≥ 1
+	Src                                   unsafe.Pointer
+	SrcRowStride                          uintptr
+	Dst                                   unsafe.Pointer
+	DstPanelStride                        uintptr
+	NumRows, NumPanels, PanelColumnsDiv16 uintptr // numbers of rows and panels, and a panel's columns divided by 16; all ≥ 1
 }
 
 var (
@@ -39,7 +39,7 @@ var (
 func (ks *Kernels) PackPanels(th *threads.Thread, g PanelGather) {
 	arg := gatherArgs.Of(th)
 	*arg = g
-	ks.gather(arg)
+	ks.packPanels(arg)
 	*arg = PanelGather{}
 }
 
@@ -54,46 +54,46 @@ func (ks *Kernels) PackPixelsIntoPanel(th *threads.Thread, dst []float32, m tens
 		return
 	}
 	ks.PackPanels(th, PanelGather{
-		Src: m.Address(0, 0), SrcRow: uintptr(4 * m.Pitch), Dst: unsafe.Pointer(&dst[0]),
-		Rows: uintptr(pixels), Panels: 1, Width: uintptr(panelWidth / 16),
+		Src: m.Address(0, 0), SrcRowStride: uintptr(4 * m.Pitch), Dst: unsafe.Pointer(&dst[0]),
+		NumRows: uintptr(pixels), NumPanels: 1, PanelColumnsDiv16: uintptr(panelWidth / 16),
 	})
 }
 
 // matrixKernels holds one instruction set's transposition kernel, packing kernel and TreeTile
 // micro-kernels.
 type matrixKernels struct {
-	transpose func(m *matrices)
-	gather    func(g *PanelGather)
-	// trees holds the TreeTile micro-kernels, indexed by the tile's columns divided by 16, and by its
-	// rows.
-	trees [3][MaxTileHeight + 1]func(t *TreeTile)
+	transpose  func(m *matrices)
+	packPanels func(g *PanelGather)
+	// treeReductionGEMM holds the TreeTile micro-kernels, indexed by the tile's columns divided by 16,
+	// and by its rows.
+	treeReductionGEMM [3][MaxTileHeight + 1]func(t *TreeTile)
 }
 
 var matrixLoops = isa.Table[matrixKernels]{isa.Generic: genericMatrixKernels()}
 
 func genericMatrixKernels() matrixKernels {
-	g := matrixKernels{transpose: genericTranspose, gather: genericGather}
+	g := matrixKernels{transpose: genericTranspose, packPanels: genericGather}
 	for nv := 1; nv <= 2; nv++ {
 		for rows := 1; rows <= MaxTileHeight; rows++ {
-			g.trees[nv][rows] = func(t *TreeTile) { genericTree(t, rows, 16*nv) }
+			g.treeReductionGEMM[nv][rows] = func(t *TreeTile) { genericTree(t, rows, 16*nv) }
 		}
 	}
 	return g
 }
 
 func genericTranspose(m *matrices) {
-	for r := range 16 * m.rows {
-		for c := range 16 * m.columns {
-			*isa.Float32At(m.dst, c*m.dstRow, int(r)) = *isa.Float32At(m.src, r*m.srcRow, int(c))
+	for r := range 16 * m.rowsDiv16 {
+		for c := range 16 * m.columnsDiv16 {
+			*isa.Float32At(m.dst, c*m.dstRowStride, int(r)) = *isa.Float32At(m.src, r*m.srcRowStride, int(c))
 		}
 	}
 }
 
 func genericGather(g *PanelGather) {
-	width := 16 * g.Width
-	for r := range g.Rows {
-		for c := range g.Panels * width {
-			*isa.Float32At(g.Dst, c/width*g.DstPanel, int(r*width+c%width)) = *isa.Float32At(g.Src, r*g.SrcRow, int(c))
+	width := 16 * g.PanelColumnsDiv16
+	for r := range g.NumRows {
+		for c := range g.NumPanels * width {
+			*isa.Float32At(g.Dst, c/width*g.DstPanelStride, int(r*width+c%width)) = *isa.Float32At(g.Src, r*g.SrcRowStride, int(c))
 		}
 	}
 }
@@ -106,9 +106,9 @@ func (ks *Kernels) TransposeTo(th *threads.Thread, rows, columns int, src []floa
 		for r, height := range coverWithSixteens(rows) {
 			for c, width := range coverWithSixteens(columns) {
 				*m = matrices{
-					src: unsafe.Pointer(&src[r*srcPitch+c]), srcRow: uintptr(4 * srcPitch),
-					dst: unsafe.Pointer(&dst[c*dstPitch+r]), dstRow: uintptr(4 * dstPitch),
-					rows: uintptr(height), columns: uintptr(width),
+					src: unsafe.Pointer(&src[r*srcPitch+c]), srcRowStride: uintptr(4 * srcPitch),
+					dst: unsafe.Pointer(&dst[c*dstPitch+r]), dstRowStride: uintptr(4 * dstPitch),
+					rowsDiv16: uintptr(height), columnsDiv16: uintptr(width),
 				}
 				ks.transpose(m)
 			}
@@ -176,9 +176,9 @@ func (s *WeightGradientPanel) WriteOIHW(th *threads.Thread, ks *Kernels, gw []fl
 		n := min(group, s.InChannels-c)
 		rows := temp[:n*s.NumTaps*s.PanelWidth]
 		ks.PackPanels(th, PanelGather{
-			Src: unsafe.Pointer(&s.Sums[c*s.PanelWidth]), SrcRow: uintptr(4 * s.TapStride),
-			Dst: unsafe.Pointer(&rows[0]), DstPanel: uintptr(4 * s.NumTaps * s.PanelWidth),
-			Rows: uintptr(s.NumTaps), Panels: uintptr(n), Width: uintptr(s.PanelWidth / 16),
+			Src: unsafe.Pointer(&s.Sums[c*s.PanelWidth]), SrcRowStride: uintptr(4 * s.TapStride),
+			Dst: unsafe.Pointer(&rows[0]), DstPanelStride: uintptr(4 * s.NumTaps * s.PanelWidth),
+			NumRows: uintptr(s.NumTaps), NumPanels: uintptr(n), PanelColumnsDiv16: uintptr(s.PanelWidth / 16),
 		})
 		ks.TransposeTo(th, n*s.NumTaps, s.OutChannels, rows, s.PanelWidth, gw[c*kernelTaps:], pitch)
 	}

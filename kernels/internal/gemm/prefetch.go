@@ -12,12 +12,13 @@ import (
 // A Prefetch is a prefetch stream: a range of memory that micro-kernels load into the L2 cache while they
 // compute, for use by later calls. Without it, a core would first compute and then wait for memory.
 //
-// In each iteration of its loop, a micro-kernel checks whether at is below end. If so, it prefetches
-// 1+more pairs of cache lines from the address at, and advances at by step bytes. The next call
-// continues there. The zero value prefetches nothing. internal/gen depends on the layout.
+// In each iteration of its loop, a micro-kernel checks whether nextAddress is below endAddress. If so,
+// it prefetches 1+extraCacheLinePairs pairs of cache lines from nextAddress, and advances that address
+// by bytesPerIteration bytes. The next call continues there. The zero value prefetches nothing.
+// internal/gen depends on the layout.
 type Prefetch struct {
-	at, step, end uintptr // the next address to prefetch, its increment in bytes, and the end address
-	more          uintptr // pairs of cache lines to prefetch in each iteration, minus 1; below maxPairs
+	nextAddress, bytesPerIteration, endAddress uintptr // the next address to prefetch, its increment in bytes, and the end address
+	extraCacheLinePairs                        uintptr // pairs of cache lines to prefetch in each iteration, minus 1; below maxPairs
 
 	// A channel window of wider feature maps is not contiguous. It is prefetched in strips of a few cache
 	// lines' width. Each loop iteration prefetches the strip's part of one pixel.
@@ -36,10 +37,10 @@ const maxPairs = 4
 // SetRange sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
 // there are too few iterations, it prefetches only the beginning of v.
 func (f *Prefetch) SetRange(v []float32, iterations int) {
-	f.at, f.remainingStrips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
-	f.end = f.at + uintptr(4*len(v))
-	f.step = uintptr(min(4*len(v)/iterations+1, maxPairs*PrefetchUnitBytes))
-	f.more = (max(f.step, 2) - 2) / PrefetchUnitBytes // the −2 compensates for step having been rounded up
+	f.nextAddress, f.remainingStrips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
+	f.endAddress = f.nextAddress + uintptr(4*len(v))
+	f.bytesPerIteration = uintptr(min(4*len(v)/iterations+1, maxPairs*PrefetchUnitBytes))
+	f.extraCacheLinePairs = (max(f.bytesPerIteration, 2) - 2) / PrefetchUnitBytes // the −2 compensates for step having been rounded up
 }
 
 // SetFeatureMaps sets the stream to prefetch the first channels of some pixels of m,
@@ -51,17 +52,17 @@ func (f *Prefetch) SetFeatureMaps(m tensor.Maps, pixels, channels, iterations in
 	if 4*channels < 3*m.Pitch {
 		pairs := split.EvenPartition(4*channels, PrefetchUnitBytes).NumParts
 		across := split.EvenPartition(pairs, min(split.EvenPartition(pairs*pixels, iterations).NumParts, maxPairs))
-		f.step, f.more, f.stripStartAddress, f.remainingStrips = uintptr(4*m.Pitch), uintptr(across.MaxPartLength()-1), f.at, across.NumParts-1
+		f.bytesPerIteration, f.extraCacheLinePairs, f.stripStartAddress, f.remainingStrips = uintptr(4*m.Pitch), uintptr(across.MaxPartLength()-1), f.nextAddress, across.NumParts-1
 	}
 }
 
 // AdvanceIfStripDone starts the prefetch stream's next strip if the current strip is finished. Call it between calls
 // of micro-kernels.
 func (f *Prefetch) AdvanceIfStripDone() {
-	if f.remainingStrips > 0 && f.at >= f.end {
+	if f.remainingStrips > 0 && f.nextAddress >= f.endAddress {
 		f.remainingStrips--
-		f.stripStartAddress += (1 + f.more) * PrefetchUnitBytes
-		f.at = f.stripStartAddress
+		f.stripStartAddress += (1 + f.extraCacheLinePairs) * PrefetchUnitBytes
+		f.nextAddress = f.stripStartAddress
 	}
 }
 
@@ -83,7 +84,7 @@ type PrefetchQueue struct{ pending [2]Prefetch }
 // feature maps second. It spreads both over the given number of loop
 // iterations. The strip and either of the maps may be empty.
 func (q *PrefetchQueue) ScheduleStrip(t *Tile, stream int, first, second tensor.Maps, s strips.Strip, iterations int) {
-	t.Fetch[stream], q.pending[stream] = Prefetch{}, Prefetch{}
+	t.PrefetchStreams[stream], q.pending[stream] = Prefetch{}, Prefetch{}
 	if s.NumPixels <= 0 || first.V == nil {
 		return
 	}
@@ -91,16 +92,16 @@ func (q *PrefetchQueue) ScheduleStrip(t *Tile, stream int, first, second tensor.
 		iterations = (iterations + 1) / 2
 		q.pending[stream].SetFeatureMaps(second.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
 	}
-	t.Fetch[stream].SetFeatureMaps(first.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
+	t.PrefetchStreams[stream].SetFeatureMaps(first.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
 }
 
 // AdvanceFinishedStreams moves each finished prefetch stream of t on to its next strip, or to its queued range. Call it
 // between calls of micro-kernels. q may be nil.
 func (q *PrefetchQueue) AdvanceFinishedStreams(t *Tile) {
-	for i := range t.Fetch {
-		f := &t.Fetch[i]
+	for i := range t.PrefetchStreams {
+		f := &t.PrefetchStreams[i]
 		f.AdvanceIfStripDone()
-		if f.at >= f.end && q != nil && q.pending[i].end != 0 {
+		if f.nextAddress >= f.endAddress && q != nil && q.pending[i].endAddress != 0 {
 			*f, q.pending[i] = q.pending[i], Prefetch{}
 		}
 	}

@@ -33,54 +33,56 @@ const (
 // SparseRows is the argument of a sparse micro-kernel, which loops over tiles of one row and several
 // panels. It differs from a dense micro-kernel (see Tile) in these ways:
 //
-//   - The sum includes the k whose bits are set in All. A[r][k] must be zero unless bit k of the row's
-//     non-zero mask is set, and B must be finite.
-//   - If Continues is 1, the FMA chains continue from Carry, [rows][columns]. If Tile.C is nil, the
-//     unfinished sums are stored in Carry.
+//   - The sum includes the k whose bits are set in ValidKMask. A[r][k] must be zero unless bit k of the
+//     row's non-zero mask is set, and B must be finite.
+//   - If ResumesPartialSums is 1, the FMA chains continue from PartialSums, [rows][columns]. If Tile.C
+//     is nil, the unfinished sums are stored in PartialSums.
 //   - For row-major A, B consists of panels [k][columns of a panel], and a row's mask has 8 bytes.
-//   - For column-major A, A is [k][16] and B is [k][columns]. C and Init consist of panels. A row's mask
-//     is two words that are 64 bytes apart.
+//   - For column-major A, A is [k][16] and B is [k][columns]. C and Addend consist of panels. A row's
+//     mask is two words that are 64 bytes apart.
 //
 // internal/gen depends on the layout of this struct.
 type SparseRows struct {
-	Tile          Tile           // must be the first field, so that the assembly can use the offsets of a Tile
-	Rows          uintptr        // number of rows of A to process, at least 1
-	Panel         uintptr        // the stride between panels, in bytes
-	All           uint64         // bit k is set for each step of k that belongs to the sum
-	Mask, Carry   unsafe.Pointer // the rows' non-zero masks; the unfinished sums between calls
-	MaskRow       uintptr        // stride between the rows' non-zero masks, in bytes
-	Continues     uintptr        // 1 to continue the sums from Carry, 0 to start them at +0
-	AAhead        uintptr        // distance in bytes from the current row of A to the data to prefetch
-	BAhead, BRows uintptr        // for row-major A: the first BRows rows each prefetch one k of the next B, at BAhead
+	Tile                                 Tile           // must be the first field, so that the assembly can use the offsets of a Tile
+	NumRows                              uintptr        // number of rows of A to process, at least 1
+	PanelStride                          uintptr        // the stride between panels, in bytes
+	ValidKMask                           uint64         // bit k is set for each step of k that belongs to the sum
+	NonZeroMasks, PartialSums            unsafe.Pointer // the rows' non-zero masks; the unfinished sums between calls
+	MaskRowStride                        uintptr        // stride between the rows' non-zero masks, in bytes
+	ResumesPartialSums                   uintptr        // 1 to continue the sums from PartialSums, 0 to start them at +0
+	APrefetchDistanceBytes               uintptr        // distance in bytes from the current row of A to the data to prefetch
+	BPrefetchAddress, NumBRowsToPrefetch uintptr        // for row-major A: the first NumBRowsToPrefetch rows each prefetch one k of the next B, at BPrefetchAddress
 }
 
-// MaskScan is the argument of the loops that scan rows of 16·Groups floats of X. The loops build the
-// non-zero masks for the sparse micro-kernels, or look for infinities:
+// MaskScan is the argument of the loops that scan rows of 16·ColumnsDiv16 floats of X. The loops build
+// the non-zero masks for the sparse micro-kernels, or look for infinities:
 //
-//   - MaskRows sets bit j of row r of Mask unless X[r][j] is zero. The rows are XRow bytes apart in X,
-//     and MaskStep bytes apart in Mask.
-//   - MaskColumns takes at most 32 rows, which begin Offsets[r] bytes after X. For each column j, it
-//     sets bit r of a word unless X[r][j] is zero. It also copies each group of 16 columns to Copy, as
-//     [r][16]. The groups are MaskStep bytes apart in Mask and in Copy.
-//   - FindInfinite takes one row, and sets Infinite to a non-zero value if an element is not finite.
+//   - BuildRowNonZeroMasks sets bit j of row r of NonZeroMasks unless X[r][j] is zero. The rows are
+//     XRowStride bytes apart in X, and MaskStride bytes apart in NonZeroMasks.
+//   - BuildColumnNonZeroMasks takes at most 32 rows, which begin RowOffsets[r] bytes after X. For each
+//     column j, it sets bit r of a word unless X[r][j] is zero. It also copies each group of 16 columns
+//     to PackedColumns, as [r][16]. The groups are MaskStride bytes apart in NonZeroMasks and in
+//     PackedColumns.
+//   - FindNonFinite takes one row, and sets FoundNonFinite to a non-zero value if an element is not
+//     finite.
 //
 // internal/gen depends on the layout of this struct.
 type MaskScan struct {
-	X            unsafe.Pointer
-	XRow         uintptr
-	Offsets      *uintptr
-	Mask, Copy   unsafe.Pointer
-	MaskStep     uintptr
-	Rows, Groups uintptr // number of rows, and of 16-float groups in each row; both at least 1
-	Infinite     uint32
+	X                           unsafe.Pointer
+	XRowStride                  uintptr
+	RowOffsets                  *uintptr
+	NonZeroMasks, PackedColumns unsafe.Pointer
+	MaskStride                  uintptr
+	NumRows, ColumnsDiv16       uintptr // number of rows, and of 16-float groups in each row; both at least 1
+	FoundNonFinite              uint32
 }
 
 // SparseKernels holds one instruction set's sparse micro-kernels and their scan loops. Only amd64 has
 // them.
 type SparseKernels struct {
-	SparsePanel                         int // number of columns in a packed panel of B for the sparse micro-kernels
-	MaskRows, MaskColumns, FindInfinite func(m *MaskScan)
-	SparseRows, SparseColumns           SparseKernelTable
+	SparsePanelColumns                                           int // number of columns in a packed panel of B for the sparse micro-kernels
+	BuildRowNonZeroMasks, BuildColumnNonZeroMasks, FindNonFinite func(m *MaskScan)
+	SparseRowMajorA, SparseColumnMajorA                          SparseKernelTable
 }
 
 var (
@@ -96,15 +98,15 @@ type SparseKernelTable [maxSparsePanels + 1]func(s *SparseRows)
 // SparsePanelGroups divides the packed panels of the given number of output columns into ranges that each fit one
 // sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle these outputs.
 func (ks *Kernels) SparsePanelGroups(outputs int) split.Partition {
-	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanel != ks.TileWidth || outputs%ks.TileWidth != 0 {
+	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanelColumns != ks.TileWidth || outputs%ks.TileWidth != 0 {
 		return split.Partition{}
 	}
 	widest := maxSparsePanels
-	for ks.SparseRows[widest] == nil {
+	for ks.SparseRowMajorA[widest] == nil {
 		widest--
 	}
 	spans := split.EvenPartition(outputs/ks.TileWidth, widest)
-	if ks.SparseRows[spans.NumItems/spans.NumParts] == nil {
+	if ks.SparseRowMajorA[spans.NumItems/spans.NumParts] == nil {
 		return split.Partition{}
 	}
 	return spans
@@ -113,10 +115,10 @@ func (ks *Kernels) SparsePanelGroups(outputs int) split.Partition {
 // AllFinite reports whether the n floats at v include no infinity and no NaN. n must be a multiple of 16.
 func (ks *Kernels) AllFinite(th *threads.Thread, v unsafe.Pointer, n int) bool {
 	m := scanArgs.Of(th)
-	*m = MaskScan{X: v, Groups: uintptr(n / 16)}
-	ks.FindInfinite(m)
+	*m = MaskScan{X: v, ColumnsDiv16: uintptr(n / 16)}
+	ks.FindNonFinite(m)
 	m.X = nil
-	return m.Infinite == 0
+	return m.FoundNonFinite == 0
 }
 
 // ShouldSkipZeros samples the input x, and reports whether x has enough zeros for the sparse micro-kernels to
@@ -144,8 +146,8 @@ func (ks *Kernels) ShouldSkipZeros(th *threads.Thread, x *strips.Input, pixels, 
 // that the unfinished sums are stored in carry.
 func (s *SparseRows) SetKRange(first, end int, startFromZero bool, carry *float32) {
 	t := &s.Tile
-	s.All, s.Continues, s.Carry = (1<<end-1)&^(1<<first-1), isa.BoolToUintptr(!startFromZero), unsafe.Pointer(carry)
-	t.C, t.Init, t.InitRow, t.Shortcut, t.ShortcutRow, t.Low, t.High = nil, nil, 0, nil, 0, tensor.NoClampMin, 0
+	s.ValidKMask, s.ResumesPartialSums, s.PartialSums = (1<<end-1)&^(1<<first-1), isa.BoolToUintptr(!startFromZero), unsafe.Pointer(carry)
+	t.C, t.Addend, t.AddendRowStride, t.Residual, t.ResidualRowStride, t.ClampMin, t.ClampMax = nil, nil, 0, nil, 0, tensor.NoClampMin, 0
 }
 
 // Run computes numRows rows with a sparse micro-kernel. Each row counts as one
@@ -154,13 +156,13 @@ func (s *SparseRows) SetKRange(first, end int, startFromZero bool, carry *float3
 func (s *SparseRows) Run(kernel func(*SparseRows), numRows, columns int, queue *PrefetchQueue) {
 	for t := &s.Tile; ; {
 		rows := t.tilesUntilPrefetchRenewal(numRows, 1, queue)
-		s.Rows = uintptr(rows)
+		s.NumRows = uintptr(rows)
 		kernel(s)
 		queue.AdvanceFinishedStreams(t)
 		if numRows -= rows; numRows == 0 {
 			return
 		}
 		t.advanceRows(rows)
-		s.Mask, s.Carry = unsafe.Add(s.Mask, rows*int(s.MaskRow)), unsafe.Add(s.Carry, 4*rows*columns)
+		s.NonZeroMasks, s.PartialSums = unsafe.Add(s.NonZeroMasks, rows*int(s.MaskRowStride)), unsafe.Add(s.PartialSums, 4*rows*columns)
 	}
 }

@@ -32,28 +32,28 @@ func (c tileCase) run(f MicroKernel) []float32 {
 	a, b := z.Floats(2*rows*k+c.cols), z.Floats((k+1)*(c.cols+3))
 	out, bias := z.Floats(rows*(c.cols+5)), z.Floats(c.cols)
 	t := Tile{
-		A: unsafe.Pointer(&a[0]), ARow: uintptr(4 * k), AStep: uintptr(4 * c.rows), ASeg: uintptr(4 * c.skip),
-		B: unsafe.Pointer(&b[0]), BStep: uintptr(4 * (c.cols + 3)), BSeg: uintptr(4 * c.skip * (c.cols + 3)),
-		C: unsafe.Pointer(&out[0]), CRow: uintptr(4 * (c.cols + 5)),
-		K: uintptr(c.k), Segs: uintptr(c.segs), Low: tensor.NoClampMin, below: uintptr(c.below), Present: uintptr(c.present),
+		A: unsafe.Pointer(&a[0]), ARowStride: uintptr(4 * k), AKStride: uintptr(4 * c.rows), ASegmentSkipBytes: uintptr(4 * c.skip),
+		B: unsafe.Pointer(&b[0]), BKStride: uintptr(4 * (c.cols + 3)), BSegmentSkipBytes: uintptr(4 * c.skip * (c.cols + 3)),
+		C: unsafe.Pointer(&out[0]), CRowStride: uintptr(4 * (c.cols + 5)),
+		KPerSegment: uintptr(c.k), NumKSegments: uintptr(c.segs), ClampMin: tensor.NoClampMin, numTilesBelow: uintptr(c.below), ValidTailColumns: uintptr(c.present),
 	}
 	if c.columns {
-		t.ASeg *= uintptr(c.rows)
+		t.ASegmentSkipBytes *= uintptr(c.rows)
 	}
 	switch c.init {
 	case 1:
-		t.Init, t.InitRow = t.C, t.CRow
+		t.Addend, t.AddendRowStride = t.C, t.CRowStride
 	case 2:
-		t.Init = unsafe.Pointer(&bias[0])
+		t.Addend = unsafe.Pointer(&bias[0])
 	}
 	if c.relu {
-		t.Low = 0
+		t.ClampMin = 0
 	}
 	if c.relu && c.high {
-		t.High = 0.5
+		t.ClampMax = 0.5
 	}
 	if c.shortcut {
-		t.Shortcut, t.ShortcutRow = unsafe.Pointer(&z.Floats(rows * (c.cols + 1))[0]), uintptr(4*(c.cols+1))
+		t.Residual, t.ResidualRowStride = unsafe.Pointer(&z.Floats(rows * (c.cols + 1))[0]), uintptr(4*(c.cols+1))
 	}
 	f(&t)
 	return out
@@ -61,16 +61,16 @@ func (c tileCase) run(f MicroKernel) []float32 {
 
 func TestTiles(t *testing.T) {
 	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
-		checkTiles(t, &Active().TileRows, &KernelsByISA[isa.Generic].TileRows, false, true, 16)
-		checkTiles(t, &Active().TileLongRows, &KernelsByISA[isa.Generic].TileLongRows, false, false, 1)
-		checkTiles(t, &Active().TileHalves, &KernelsByISA[isa.Generic].TileHalves, false, true, 8)
-		checkTiles(t, &Active().TileColumns, &KernelsByISA[isa.Generic].TileColumns, true, false, 1)
-		checkTiles(t, &Active().TileChannels, &KernelsByISA[isa.Generic].TileChannels, true, true, 1)
+		checkTiles(t, &Active().TileRowMajorA, &KernelsByISA[isa.Generic].TileRowMajorA, false, true, 16)
+		checkTiles(t, &Active().TileRowMajorPrefetchingA, &KernelsByISA[isa.Generic].TileRowMajorPrefetchingA, false, false, 1)
+		checkTiles(t, &Active().TileOmitLast8Columns, &KernelsByISA[isa.Generic].TileOmitLast8Columns, false, true, 8)
+		checkTiles(t, &Active().TileColumnMajorA, &KernelsByISA[isa.Generic].TileColumnMajorA, true, false, 1)
+		checkTiles(t, &Active().TileSeparateAPerColumn, &KernelsByISA[isa.Generic].TileSeparateAPerColumn, true, true, 1)
 	})
 }
 
 // checkTiles compares all micro-kernels of a form. fuses says that it has a high and a shortcut.
-// endings is how many values of Present it takes.
+// endings is how many values of ValidTailColumns it takes.
 func checkTiles(t *testing.T, fast, slow *microKernelTable, columns, fuses bool, endings int) {
 	t.Helper()
 	for groups := range fast {
@@ -96,12 +96,12 @@ func TestPrefetchEndsWithItsIterations(t *testing.T) {
 	a, c := floats.Aligned(k), floats.Aligned(16)
 	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 		later := floats.Aligned(calls*Active().PrefetchIterations(k)*3*PrefetchUnitBytes/4 - 1) // three pairs of lines in an iteration
-		arg := Tile{A: unsafe.Pointer(&a[0]), B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), K: k, Segs: 1}
-		f := &arg.Fetch[1]
+		arg := Tile{A: unsafe.Pointer(&a[0]), B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), KPerSegment: k, NumKSegments: 1}
+		f := &arg.PrefetchStreams[1]
 		f.SetRange(later, calls*Active().PrefetchIterations(k))
 		for call := 1; call <= calls; call++ {
-			Active().TileRows[1][1](&arg)
-			if done := f.at >= f.end; done != (call == calls) {
+			Active().TileRowMajorA[1][1](&arg)
+			if done := f.nextAddress >= f.endAddress; done != (call == calls) {
 				t.Errorf("after %d of %d calls, done is %v", call, calls, done)
 			}
 		}
@@ -113,17 +113,17 @@ func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 	const k, tiles = 16, 12
 	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
 		a, c := floats.Aligned(tiles*k), floats.Aligned(tiles*16)
-		arg := Tile{A: unsafe.Pointer(&a[0]), ARow: 4 * k, B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), CRow: 4 * 16, K: k, Segs: 1}
+		arg := Tile{A: unsafe.Pointer(&a[0]), ARowStride: 4 * k, B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), CRowStride: 4 * 16, KPerSegment: k, NumKSegments: 1}
 		var queue PrefetchQueue
 		m := tensor.Maps{V: floats.Aligned(64 * 16), Pitch: 16}
 		queue.ScheduleStrip(&arg, 0, m, m, strips.Strip{FirstPixel: 0, NumPixels: 64, FirstChannel: 0, NumChannels: 16}, tiles*Active().PrefetchIterations(k))
-		if n := arg.RunTiles(Active(), Active().TileRows[1][1], tiles, &queue); n != tiles/2 {
+		if n := arg.RunTiles(Active(), Active().TileRowMajorA[1][1], tiles, &queue); n != tiles/2 {
 			t.Errorf("the first maps are fetched in %d tiles, want %d", n, tiles/2)
 		}
-		if f := arg.Fetch[0]; f.at >= f.end {
+		if f := arg.PrefetchStreams[0]; f.nextAddress >= f.endAddress {
 			t.Error("the prefetch has not gone on to the second maps")
 		}
-		if n := arg.RunTiles(Active(), Active().TileRows[1][1], tiles/2+1, &queue); n != tiles/2+1 {
+		if n := arg.RunTiles(Active(), Active().TileRowMajorA[1][1], tiles/2+1, &queue); n != tiles/2+1 {
 			t.Errorf("with no maps waiting, a run has %d tiles, want all %d", n, tiles/2+1)
 		}
 	})
@@ -133,15 +133,15 @@ func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 func BenchmarkTiles(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
 		impl := &KernelsByISA[set]
-		for form, table := range []*microKernelTable{&impl.TileRows, &impl.TileColumns} {
+		for form, table := range []*microKernelTable{&impl.TileRowMajorA, &impl.TileColumnMajorA} {
 			for _, rows := range []int{impl.TileHeight, (impl.TileHeight + 1) / 2, 3, 1} {
 				b.Run(fmt.Sprintf("%s/%s/%dx%d", set, []string{"rows", "columns"}[form], rows, impl.TileWidth), func(b *testing.B) {
 					const k = 128
 					x, y, z := floats.Aligned(MaxTileHeight*k), floats.Aligned(impl.TileWidth*k), floats.Aligned(MaxTileHeight*impl.TileWidth)
 					t := Tile{
-						A: unsafe.Pointer(&x[0]), ARow: 4 * k, AStep: uintptr(4 * rows),
-						B: unsafe.Pointer(&y[0]), BStep: uintptr(4 * impl.TileWidth),
-						C: unsafe.Pointer(&z[0]), CRow: uintptr(4 * impl.TileWidth), K: k, Segs: 1, Low: tensor.NoClampMin,
+						A: unsafe.Pointer(&x[0]), ARowStride: 4 * k, AKStride: uintptr(4 * rows),
+						B: unsafe.Pointer(&y[0]), BKStride: uintptr(4 * impl.TileWidth),
+						C: unsafe.Pointer(&z[0]), CRowStride: uintptr(4 * impl.TileWidth), KPerSegment: k, NumKSegments: 1, ClampMin: tensor.NoClampMin,
 					}
 					f := table[impl.TileWidth/16][rows]
 					for b.Loop() {

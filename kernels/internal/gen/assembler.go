@@ -123,7 +123,7 @@ func (a *assembler) allocIntReg() intReg {
 
 // releaseIntRegs returns general-purpose registers to the assembler's free
 // list.
-func (a *assembler) releaseIntRegs(p ...intReg) { a.freeIntRegs = append(p, a.freeIntRegs...) }
+func (a *assembler) releaseIntRegs(regs ...intReg) { a.freeIntRegs = append(regs, a.freeIntRegs...) }
 
 // allocVecReg allocates a vector register. It panics if none is free.
 func (a *assembler) allocVecReg() vecReg {
@@ -146,7 +146,7 @@ func (a *assembler) allocVecRegs(n int) []vecReg {
 }
 
 // releaseVecRegs returns vector registers to the assembler's free list.
-func (a *assembler) releaseVecRegs(v ...vecReg) { a.freeVecRegs = append(v, a.freeVecRegs...) }
+func (a *assembler) releaseVecRegs(regs ...vecReg) { a.freeVecRegs = append(regs, a.freeVecRegs...) }
 
 func (a *assembler) loadIntOperand(dst intReg, srcOperand string) {
 	a.emitPerArch("MOVQ %s, %s", "MOVD %s, %s", srcOperand, dst)
@@ -164,26 +164,27 @@ func (a *assembler) storeArg(argOffset int, src intReg) {
 	a.emitPerArch("MOVQ %s, %v", "MOVD %s, %v", src, memAt(a.argStructPtr, argOffset))
 }
 
-// ifBelowArg emits body behind a branch. The code runs only if the register p
-// is less than the unsigned field at argOffset of the kernel's argument struct.
-func (a *assembler) ifBelowArg(p intReg, argOffset int, body func()) {
+// ifRegBelowArgField emits body behind a branch. The code runs only if
+// value is less than the unsigned field at argOffset of the kernel's
+// argument struct.
+func (a *assembler) ifRegBelowArgField(value intReg, argOffset int, body func()) {
 	skip := a.newLabel()
 	if a.isARM64() {
 		q := a.loadArg(argOffset)
-		a.emitLine("CMP %s, %s", q, p)
+		a.emitLine("CMP %s, %s", q, value)
 		a.emitLine("BHS %s", skip)
 		a.releaseIntRegs(q)
 	} else {
-		a.emitLine("CMPQ %s, %v", p, memAt(a.argStructPtr, argOffset))
+		a.emitLine("CMPQ %s, %v", value, memAt(a.argStructPtr, argOffset))
 		a.emitLine("JCC %s", skip)
 	}
 	body()
 	a.placeLabel(skip)
 }
 
-// jumpIfArgBelow jumps to label if the unsigned field at argOffset of the
+// jumpIfArgFieldBelow jumps to label if the unsigned field at argOffset of the
 // kernel's argument struct is less than limit.
-func (a *assembler) jumpIfArgBelow(argOffset, limit int, label string) {
+func (a *assembler) jumpIfArgFieldBelow(argOffset, limit int, label string) {
 	if a.isARM64() {
 		p := a.loadArg(argOffset)
 		a.emitLine("CMP $%d, %s", limit, p)
@@ -196,15 +197,15 @@ func (a *assembler) jumpIfArgBelow(argOffset, limit int, label string) {
 }
 
 // ifBothBitsClear emits body behind a branch. The code runs only if the bits
-// numbered bit1 and bit2 of the register p are both 0. Both numbers must be
+// numbered bit1 and bit2 of the register flags are both 0. Both numbers must be
 // below 31.
-func (a *assembler) ifBothBitsClear(p intReg, bit1, bit2 int, body func()) {
+func (a *assembler) ifBothBitsClear(flags intReg, bit1, bit2 int, body func()) {
 	skip := a.newLabel()
 	if a.isARM64() {
-		a.emitLine("TBNZ $%d, %s, %s", bit1, p, skip)
-		a.emitLine("TBNZ $%d, %s, %s", bit2, p, skip)
+		a.emitLine("TBNZ $%d, %s, %s", bit1, flags, skip)
+		a.emitLine("TBNZ $%d, %s, %s", bit2, flags, skip)
 	} else {
-		a.emitLine("TESTL $%d, %s", 1<<bit1|1<<bit2, p)
+		a.emitLine("TESTL $%d, %s", 1<<bit1|1<<bit2, flags)
 		a.emitLine("JNE %s", skip)
 	}
 	body()
@@ -222,17 +223,17 @@ func (a *assembler) loadArg(argOffset int) intReg {
 // moveInt copies one general-purpose register to another.
 func (a *assembler) moveInt(to, from intReg) { a.emitPerArch("MOVQ %s, %s", "MOVD %s, %s", from, to) }
 
-// addConst adds the constant n to the general-purpose register p. It emits
+// addConst adds the constant n to the general-purpose register dst. It emits
 // nothing if n is 0.
-func (a *assembler) addConst(p intReg, n int) {
+func (a *assembler) addConst(dst intReg, n int) {
 	switch {
 	case n == 0:
 	case a.isARM64() && n < 0:
-		a.emitLine("SUB $%d, %s, %s", -n, p, p)
+		a.emitLine("SUB $%d, %s, %s", -n, dst, dst)
 	case a.isARM64():
-		a.emitLine("ADD $%d, %s, %s", n, p, p)
+		a.emitLine("ADD $%d, %s, %s", n, dst, dst)
 	default:
-		a.emitLine("ADDQ $%d, %s", n, p)
+		a.emitLine("ADDQ $%d, %s", n, dst)
 	}
 }
 
@@ -246,9 +247,9 @@ func (a *assembler) subInt(dst, src intReg) {
 	a.emitPerArch("SUBQ %s, %s", "SUB %s, %s, %[2]s", src, dst)
 }
 
-// shiftLeft multiplies the general-purpose register p by 2ⁿ.
-func (a *assembler) shiftLeft(p intReg, n int) {
-	a.emitPerArch("SHLQ $%d, %s", "LSL $%d, %s, %[2]s", n, p)
+// shiftLeft multiplies the general-purpose register reg by 2ⁿ.
+func (a *assembler) shiftLeft(reg intReg, n int) {
+	a.emitPerArch("SHLQ $%d, %s", "LSL $%d, %s, %[2]s", n, reg)
 }
 
 // newLabel returns a jump label that is unique within the kernel. Call
@@ -262,9 +263,9 @@ func (a *assembler) placeLabel(label string) { fmt.Fprintf(a.code, "%s:\n", labe
 
 func (a *assembler) jump(label string) { a.emitLine("JMP %s", label) }
 
-// jumpIfZero jumps to label if the general-purpose register p is 0.
-func (a *assembler) jumpIfZero(p intReg, label string) {
-	a.emitPerArch("TESTQ %s, %[1]s; JEQ %s", "CBZ %s, %s", p, label)
+// jumpIfZero jumps to label if the general-purpose register reg is 0.
+func (a *assembler) jumpIfZero(reg intReg, label string) {
+	a.emitPerArch("TESTQ %s, %[1]s; JEQ %s", "CBZ %s, %s", reg, label)
 }
 
 // loadArgJumpIfZero loads the field at argOffset of the kernel's argument
@@ -309,13 +310,13 @@ func (a *assembler) interleaveInstructions(numBodies int, body func(i int)) {
 	}
 }
 
-// unrolledLoop emits a loop that is unrolled n times, and a remainder loop.
-// count is a register with the number of iterations; it may start at 0, and
-// ends at 0. While at least n iterations remain, the main loop runs body(0) …
-// body(n−1) and advance(n). The remainder loop runs body(0) and advance(1) for
-// each remaining iteration.
-func (a *assembler) unrolledLoop(count intReg, n int, body func(unrollIndex int), advance func(n int)) {
-	a.unrolledLoopWithMainBody(count, n, func() { forEachIndex(n, body) }, body, advance)
+// unrolledLoop emits a loop that is unrolled unrollFactor times, and a
+// remainder loop. count is a register with the number of iterations; it may
+// start at 0, and ends at 0. While at least unrollFactor iterations remain, the
+// main loop runs body(0) … body(unrollFactor−1) and advance(unrollFactor). The
+// remainder loop runs body(0) and advance(1) for each remaining iteration.
+func (a *assembler) unrolledLoop(count intReg, unrollFactor int, body func(unrollIndex int), advance func(unrollFactor int)) {
+	a.unrolledLoopWithMainBody(count, unrollFactor, func() { forEachIndex(unrollFactor, body) }, body, advance)
 }
 
 func forEachIndex(n int, body func(i int)) {
@@ -324,28 +325,28 @@ func forEachIndex(n int, body func(i int)) {
 	}
 }
 
-// unrolledLoopWithMainBody emits a main loop that is unrolled n times, and a
-// remainder loop. Unlike in unrolledLoop, the caller's mainBody emits all n
-// iterations of the main loop together.
-func (a *assembler) unrolledLoopWithMainBody(count intReg, n int, mainBody func(), remainderBody func(unrollIndex int), advance func(n int)) {
-	a.unrolledMainLoop(count, n, mainBody, advance)
+// unrolledLoopWithMainBody emits a main loop that is unrolled unrollFactor
+// times, and a remainder loop. Unlike in unrolledLoop, the caller's mainBody
+// emits all unrollFactor iterations of the main loop together.
+func (a *assembler) unrolledLoopWithMainBody(count intReg, unrollFactor int, mainBody func(), remainderBody func(unrollIndex int), advance func(unrollFactor int)) {
+	a.unrolledMainLoop(count, unrollFactor, mainBody, advance)
 	a.remainderLoop(count, func() {}, remainderBody, advance)
 }
 
 // unrolledMainLoop emits the main part of an unrolled loop. count is a register
-// with the number of iterations. While count is at least n, the loop runs body
-// and advance(n), and subtracts n. The remainder stays in count. If n is 1, no
-// code is emitted.
-func (a *assembler) unrolledMainLoop(count intReg, n int, body func(), advance func(n int)) {
-	if n > 1 {
+// with the number of iterations. While count is at least unrollFactor, the loop
+// runs body and advance(unrollFactor), and subtracts unrollFactor. The
+// remainder stays in count. If unrollFactor is 1, no code is emitted.
+func (a *assembler) unrolledMainLoop(count intReg, unrollFactor int, body func(), advance func(unrollFactor int)) {
+	if unrollFactor > 1 {
 		many, few := a.newLabel(), a.newLabel()
-		a.emitPerArch("SUBQ $%d, %s; JLT %s; PCALIGN $32", "SUBS $%d, %s, %[2]s; BLT %s", n, count, few)
+		a.emitPerArch("SUBQ $%d, %s; JLT %s; PCALIGN $32", "SUBS $%d, %s, %[2]s; BLT %s", unrollFactor, count, few)
 		a.placeLabel(many)
 		body()
-		advance(n)
-		a.decrementAndJump(count, n, many, false)
+		advance(unrollFactor)
+		a.decrementAndJump(count, unrollFactor, many, false)
 		a.placeLabel(few)
-		a.addConst(count, n)
+		a.addConst(count, unrollFactor)
 	}
 }
 

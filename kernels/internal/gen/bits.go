@@ -11,10 +11,10 @@ import (
 // This file adds instructions to the assembler: integer arithmetic,
 // comparisons, loads and stores of bytes, and loads from constant pools.
 
-// shiftRight divides the general-purpose register p by 2ⁿ. p must not be
+// shiftRight divides the general-purpose register reg by 2ⁿ. reg must not be
 // negative.
-func (a *assembler) shiftRight(p intReg, n int) {
-	a.emitPerArch("SHRQ $%d, %s", "LSR $%d, %s, %[2]s", n, p)
+func (a *assembler) shiftRight(reg intReg, n int) {
+	a.emitPerArch("SHRQ $%d, %s", "LSR $%d, %s, %[2]s", n, reg)
 }
 
 // addArg adds the 64-bit field at argOffset of the kernel's argument struct to
@@ -40,9 +40,10 @@ func (a *assembler) clampMax(v, upperBound, tmp vecReg) {
 	}
 }
 
-// jumpIfNegative jumps to label if the general-purpose register p is negative.
-func (a *assembler) jumpIfNegative(p intReg, label string) {
-	a.emitPerArch("TESTQ %s, %[1]s; JLT %s", "TBNZ $63, %s, %s", p, label)
+// jumpIfNegative jumps to label if the general-purpose register reg is
+// negative.
+func (a *assembler) jumpIfNegative(reg intReg, label string) {
+	a.emitPerArch("TESTQ %s, %[1]s; JLT %s", "TBNZ $63, %s, %s", reg, label)
 }
 
 // compareEqualInts sets the mask dst in the lanes in which x and y are equal as
@@ -55,10 +56,10 @@ func (a *assembler) compareEqualInts(dst maskReg, x, y vecReg) {
 	}
 }
 
-// compareKeepsMax sets the mask dst in the lanes in which the running maximum
+// maskWhereMaxStays sets the mask dst in the lanes in which the running maximum
 // stays unchanged: candidate is not greater than currentMax, and candidate is
 // not a NaN. It overwrites tmp.
-func (a *assembler) compareKeepsMax(dst maskReg, candidate, currentMax vecReg, tmp maskReg) {
+func (a *assembler) maskWhereMaxStays(dst maskReg, candidate, currentMax vecReg, tmp maskReg) {
 	const ordered, notGreater = 7, 0x1a
 	switch a.lanes {
 	case 16:
@@ -127,7 +128,7 @@ type constantPool struct {
 // emitConstantPool writes a table of read-only constants into the assembly
 // file. In namesAndValues, each name is followed by its value, a float32 or a
 // uint32.
-func (w *groupWriter) emitConstantPool(name string, namesAndValues ...any) *constantPool {
+func (w *kernelGroupWriter) emitConstantPool(name string, namesAndValues ...any) *constantPool {
 	p := &constantPool{name + w.funcNameSuffix, map[string]int{}}
 	var text strings.Builder
 	for i := 0; i < len(namesAndValues); i += 2 {

@@ -23,7 +23,7 @@ const channelwisePrefetchDistanceBytes = 2048
 // emitChannelwiseKernels emits the per-channel kernels of package norm, such as
 // those of batch normalisation: the statistics, the forward pass with a fused
 // activation, and both passes of the gradient.
-func emitChannelwiseKernels(w *groupWriter) {
+func emitChannelwiseKernels(w *kernelGroupWriter) {
 	constants := emitExpConstantPool(w, fusedActivationConstants...)
 	for _, f := range []struct {
 		name, operands   string
@@ -36,17 +36,17 @@ func emitChannelwiseKernels(w *groupWriter) {
 		{"ValueOfSum", "xzy", fusedActivations, false, interleavedRows.normaliseAndActivate},
 		{"Slope", "xg", fusedActivations, true, interleavedRows.activationBackwardAndSums},
 		{"SlopeOfSum", "xzg", fusedActivations, true, interleavedRows.activationBackwardAndSums},
-		{"Input", "xgy", fusedActivations[:1], false, func(g interleavedRows) { g.inputGradient(false) }},
-		{"InputAdded", "xgy", fusedActivations[:1], false, func(g interleavedRows) { g.inputGradient(true) }},
+		{"Input", "xgy", fusedActivations[:1], false, func(g interleavedRows) { g.normInputGradient(false) }},
+		{"InputAdded", "xgy", fusedActivations[:1], false, func(g interleavedRows) { g.normInputGradient(true) }},
 	} {
 		for kind, c := range f.fusedActivations {
-			kernel := func(rows string, emit func(k *channelwiseKernel)) {
-				w.emitKernel(fmt.Sprintf("[form%s][%d].%s", f.name, kind, rows), rows+"Columns"+f.name+c.name, "a *columns", func(a *assembler) {
+			kernel := func(entry, namePrefix string, emit func(k *channelwiseKernel)) {
+				w.emitKernel(fmt.Sprintf("[form%s][%d].%s", f.name, kind, entry), namePrefix+"Columns"+f.name+c.name, "a *columns", func(a *assembler) {
 					emit(&channelwiseKernel{activationEmitter: newActivationEmitter(a, constants, c), access: a.fullVectorAccess(), operandLetters: f.operands, accumulatesSums: f.summing, emitFormula: f.body})
 				})
 			}
-			kernel("whole", (*channelwiseKernel).emit)
-			kernel("ragged", (*channelwiseKernel).emitForAnyRowLength)
+			kernel("forRowsMultipleOf16", "whole", (*channelwiseKernel).emit)
+			kernel("forAnyRowLength", "ragged", (*channelwiseKernel).emitForAnyRowLength)
 		}
 	}
 }
@@ -60,16 +60,16 @@ type channelwiseKernel struct {
 	*activationEmitter
 	operandLetters  string
 	accumulatesSums bool
-	// copiesInputToY is true if the kernel also writes the operand that it sums
-	// to the output y, with non-temporal stores.
-	copiesInputToY                                    bool
-	emitFormula                                       func(g interleavedRows)
-	ptrByOperand, rowStrideByOperand                  map[rune]intReg
-	coefficientsPtr, planeStride, tmpPtr, loopCounter intReg
-	// sumsPtr points to the per-channel sums. planeStrideTimes3 holds the byte
-	// offset of the fourth array of coefficients. A kernel allocates at most
-	// one of these two registers.
-	sumsPtr, planeStrideTimes3 intReg
+	// storesSummedOperandToY is true if the kernel also writes the operand that
+	// it sums to the output y, with non-temporal stores.
+	storesSummedOperandToY                                      bool
+	emitFormula                                                 func(g interleavedRows)
+	ptrByOperand, rowStrideByOperand                            map[rune]intReg
+	coefficientsPtr, perChannelArrayStride, tmpPtr, loopCounter intReg
+	// sumsPtr points to the per-channel sums. perChannelArrayStrideTimes3 holds
+	// the byte offset of the fourth array of coefficients. A kernel allocates
+	// at most one of these two registers.
+	sumsPtr, perChannelArrayStrideTimes3 intReg
 	// oneRowAtATime is true if the kernel does not interleave the instructions
 	// of several rows.
 	oneRowAtATime bool
@@ -79,9 +79,9 @@ type channelwiseKernel struct {
 	// access loads and stores the current vector of the feature maps. It is
 	// masked for the tail of a row.
 	access fullOrMaskedAccess
-	// rowInGroup is the index of the row being emitted, among the rows whose
-	// instructions are interleaved.
-	rowInGroup int
+	// interleavedRowIndex is the index of the row being emitted, among the rows
+	// whose instructions are interleaved.
+	interleavedRowIndex int
 	// xMinusMean holds the current input vector minus its per-channel means.
 	xMinusMean vecReg
 	prefetcher queuePrefetcher
@@ -111,7 +111,7 @@ type interleavedRows []*channelwiseKernel
 // stride and base + 2·stride.
 const maxInterleavedRows = 3
 
-func operandFieldOffset(field string, operand rune) int {
+func channelwiseOperandFieldOffset(field string, operand rune) int {
 	return offsetOf("columns."+field) + 8*strings.IndexRune(channelwiseOperandLetters, operand)
 }
 
@@ -120,15 +120,15 @@ func operandFieldOffset(field string, operand rune) int {
 func (k *channelwiseKernel) initRegisters() (rowCounter intReg) {
 	k.ptrByOperand, k.rowStrideByOperand = map[rune]intReg{}, map[rune]intReg{}
 	for _, operand := range k.operandLetters {
-		k.ptrByOperand[operand] = k.loadArg(operandFieldOffset("maps", operand))
+		k.ptrByOperand[operand] = k.loadArg(channelwiseOperandFieldOffset("operands", operand))
 	}
-	rowCounter = k.loadArg(offsetOf("columns.rows"))
+	rowCounter = k.loadArg(offsetOf("columns.numRows"))
 	k.loopCounter, k.coefficientsPtr = k.allocIntReg(), k.allocIntReg()
-	k.planeStride, k.tmpPtr, k.xMinusMean = k.loadArg(offsetOf("columns.plane")), k.allocIntReg(), k.allocVecReg()
+	k.perChannelArrayStride, k.tmpPtr, k.xMinusMean = k.loadArg(offsetOf("columns.perChannelArrayStride")), k.allocIntReg(), k.allocVecReg()
 	if k.accumulatesSums {
 		k.sumsPtr = k.allocIntReg()
 	} else {
-		k.initPlaneStrideTimes3()
+		k.initArrayStrideTimes3()
 	}
 	return rowCounter
 }
@@ -137,15 +137,15 @@ func (k *channelwiseKernel) initRegisters() (rowCounter intReg) {
 // columns.
 func (k *channelwiseKernel) emit() {
 	rows := k.initRegisters()
-	k.oneRowAtATime = k.targetISA.name != "avx2" || !k.activation.isExpensive() && !k.accumulatesSums || len(k.freeIntRegs) < len(k.operandLetters)
+	k.oneRowAtATime = k.targetISA.name != "avx2" || !k.activation.needsManyInstructions() && !k.accumulatesSums || len(k.freeIntRegs) < len(k.operandLetters)
 	if !k.oneRowAtATime {
 		for _, operand := range k.operandLetters {
-			k.rowStrideByOperand[operand] = k.loadArg(offsetOf("columns.n"))
+			k.rowStrideByOperand[operand] = k.loadArg(offsetOf("columns.rowLength"))
 			k.shiftLeft(k.rowStrideByOperand[operand], 2)
-			k.addArg(k.rowStrideByOperand[operand], operandFieldOffset("skips", operand))
+			k.addArg(k.rowStrideByOperand[operand], channelwiseOperandFieldOffset("rowSkipBytes", operand))
 		}
 	}
-	k.prefetcher = k.newQueuePrefetcher(offsetOf("columns.fetch"))
+	k.prefetcher = k.newQueuePrefetcher(offsetOf("columns.prefetchQueue"))
 	if k.oneRowAtATime {
 		k.countedLoop(rows, func() { k.computeRows(1) })
 	} else {
@@ -155,13 +155,13 @@ func (k *channelwiseKernel) emit() {
 	k.prefetcher.saveAndRelease()
 }
 
-// initPlaneStrideTimes3 computes the byte offset of the fourth array of
+// initArrayStrideTimes3 computes the byte offset of the fourth array of
 // per-channel coefficients. Only gradient kernels on amd64 need a register for
 // it, because an x86 address cannot scale an index by 3.
-func (k *channelwiseKernel) initPlaneStrideTimes3() {
+func (k *channelwiseKernel) initArrayStrideTimes3() {
 	if strings.Contains(k.operandLetters, "g") && !k.isARM64() {
-		k.planeStrideTimes3 = k.allocIntReg()
-		k.emitLine("LEAQ %v, %s", memOperand{base: k.planeStride, index: k.planeStride, scale: 2}, k.planeStrideTimes3)
+		k.perChannelArrayStrideTimes3 = k.allocIntReg()
+		k.emitLine("LEAQ %v, %s", memOperand{base: k.perChannelArrayStride, index: k.perChannelArrayStride, scale: 2}, k.perChannelArrayStrideTimes3)
 	}
 }
 
@@ -169,11 +169,11 @@ func (k *channelwiseKernel) initPlaneStrideTimes3() {
 // first column. It sets loopCounter to the row's length divided by
 // columnsPerIteration.
 func (k *channelwiseKernel) beginRow(columnsPerIteration int) {
-	k.loadInt(k.coefficientsPtr, k.argStructPtr, offsetOf("columns.table"))
+	k.loadInt(k.coefficientsPtr, k.argStructPtr, offsetOf("columns.channelCoefficients"))
 	if k.accumulatesSums {
-		k.loadInt(k.sumsPtr, k.argStructPtr, offsetOf("columns.sums"))
+		k.loadInt(k.sumsPtr, k.argStructPtr, offsetOf("columns.channelSums"))
 	}
-	k.loadInt(k.loopCounter, k.argStructPtr, offsetOf("columns.n"))
+	k.loadInt(k.loopCounter, k.argStructPtr, offsetOf("columns.rowLength"))
 	k.shiftRight(k.loopCounter, bits.TrailingZeros(uint(columnsPerIteration)))
 }
 
@@ -201,11 +201,11 @@ func (k *channelwiseKernel) computeRows(numRows int) {
 		// Pace the prefetches by the iteration's estimated cycles, at about 2.5
 		// instructions in a cycle. Even a long iteration prefetches at most one
 		// cache line for each row that it computes.
-		k.prefetcher.prefetchForCycles(min(strings.Count(text, "\n")*2/5+2, numRows*memoryCyclesPerCacheLine))
+		k.prefetcher.prefetchCyclesWorthOfLines(min(strings.Count(text, "\n")*2/5+2, numRows*memoryCyclesPerCacheLine))
 		k.prefetchAndAdvanceColumns(numRows, cacheLineBytes)
 	})
 	for _, operand := range k.operandLetters {
-		k.addArg(k.ptrByOperand[operand], operandFieldOffset("skips", operand))
+		k.addArg(k.ptrByOperand[operand], channelwiseOperandFieldOffset("rowSkipBytes", operand))
 		forEachIndex(numRows-1, func(int) { k.addInt(k.ptrByOperand[operand], k.rowStrideByOperand[operand]) })
 	}
 }
@@ -234,7 +234,7 @@ func (k *channelwiseKernel) compute16Columns(numRows int) {
 	for i := range g {
 		g[i] = k.cloneRowWithVirtualRegs(i, i%numRows, i/numRows*k.vectorBytes())
 	}
-	if k.activation.isExpensive() {
+	if k.activation.needsManyInstructions() {
 		numRows = len(g)
 	}
 	for part := range slices.Chunk(g, numRows) {
@@ -247,7 +247,7 @@ func (k *channelwiseKernel) compute16Columns(numRows int) {
 // registers, so that the copies' instructions can be interleaved.
 func (k *channelwiseKernel) cloneRowWithVirtualRegs(copyIndex, row, offset int) *channelwiseKernel {
 	c := *k
-	c.activationEmitter, c.rowInGroup, c.vectorByteOffset, c.xMinusMean = k.cloneWithVirtualRegs(copyIndex), row, offset, virtualRegister(k.xMinusMean, copyIndex)
+	c.activationEmitter, c.interleavedRowIndex, c.vectorByteOffset, c.xMinusMean = k.cloneWithVirtualRegs(copyIndex), row, offset, virtualRegister(k.xMinusMean, copyIndex)
 	return &c
 }
 
@@ -264,7 +264,7 @@ func (k *channelwiseKernel) scratchVecRegs() (free []vecReg) {
 }
 
 func (k *channelwiseKernel) operandAddress(operand rune) memOperand {
-	return k.addressInRow(k.ptrByOperand[operand], operand, k.rowInGroup, k.vectorByteOffset)
+	return k.addressInRow(k.ptrByOperand[operand], operand, k.interleavedRowIndex, k.vectorByteOffset)
 }
 
 // addressInRow returns the address base + row·stride + offset, where stride is
@@ -276,22 +276,22 @@ func (k *channelwiseKernel) addressInRow(base intReg, operand rune, row, offset 
 	return memOperand{base, k.rowStrideByOperand[operand], row, offset}
 }
 
-// addressInPlane returns the address of the current vector in one plane, which
-// is an array of per-channel coefficients or sums. base points into plane 0.
-// The address is valid only until the next call, because arm64 computes it in a
-// temporary register.
-func (k *channelwiseKernel) addressInPlane(base intReg, plane int) memOperand {
-	if plane == 0 {
+// perChannelArrayAddress returns the address of the current vector in one
+// plane, which is an array of per-channel coefficients or sums. base points
+// into plane 0. The address is valid only until the next call, because arm64
+// computes it in a temporary register.
+func (k *channelwiseKernel) perChannelArrayAddress(base intReg, arrayIndex int) memOperand {
+	if arrayIndex == 0 {
 		return memAt(base, k.vectorByteOffset)
 	}
-	if !k.isARM64() && plane == 3 {
-		return memOperand{base, k.planeStrideTimes3, 1, k.vectorByteOffset}
+	if !k.isARM64() && arrayIndex == 3 {
+		return memOperand{base, k.perChannelArrayStrideTimes3, 1, k.vectorByteOffset}
 	}
 	if !k.isARM64() {
-		return memOperand{base, k.planeStride, plane, k.vectorByteOffset}
+		return memOperand{base, k.perChannelArrayStride, arrayIndex, k.vectorByteOffset}
 	}
 	k.moveInt(k.tmpPtr, base)
-	forEachIndex(plane, func(int) { k.addInt(k.tmpPtr, k.planeStride) })
+	forEachIndex(arrayIndex, func(int) { k.addInt(k.tmpPtr, k.perChannelArrayStride) })
 	return memAt(k.tmpPtr, k.vectorByteOffset)
 }
 
@@ -300,19 +300,19 @@ func (k *channelwiseKernel) addressInPlane(base intReg, plane int) memOperand {
 // interleaved, amd64 uses amd64Mnemonic with a memory operand. Otherwise
 // registerOp gets the coefficients in a register, whose load the interleaved
 // rows share.
-func (k *channelwiseKernel) applyCoefficient(amd64Mnemonic string, plane int, dst, x vecReg, registerOp func(dst, x, y vecReg)) {
+func (k *channelwiseKernel) applyCoefficient(amd64Mnemonic string, arrayIndex int, dst, x vecReg, registerOp func(dst, x, y vecReg)) {
 	if k.oneRowAtATime && !k.isARM64() {
-		k.emitLine("%s %v, %s, %s", amd64Mnemonic, k.addressInPlane(k.coefficientsPtr, plane), k.vecRegName(x), k.vecRegName(dst))
+		k.emitLine("%s %v, %s, %s", amd64Mnemonic, k.perChannelArrayAddress(k.coefficientsPtr, arrayIndex), k.vecRegName(x), k.vecRegName(dst))
 		return
 	}
-	registerOp(dst, x, k.loadFromPlane(k.coefficientsPtr, plane))
+	registerOp(dst, x, k.loadFromPerChannelArray(k.coefficientsPtr, arrayIndex))
 }
 
-// loadFromPlane returns a register with the current vector of one array of
-// per-channel coefficients. If that vector is not pinned to a register, it is
-// loaded into tmp[0].
-func (k *channelwiseKernel) loadFromPlane(base intReg, plane int) vecReg {
-	m := k.addressInPlane(base, plane)
+// loadFromPerChannelArray returns a register with the current vector of one
+// array of per-channel coefficients. If that vector is not pinned to a
+// register, it is loaded into tmp[0].
+func (k *channelwiseKernel) loadFromPerChannelArray(base intReg, arrayIndex int) vecReg {
+	m := k.perChannelArrayAddress(base, arrayIndex)
 	if v, ok := k.pinnedRegByAddress[m]; ok {
 		return v
 	}
@@ -322,17 +322,18 @@ func (k *channelwiseKernel) loadFromPlane(base intReg, plane int) vecReg {
 
 // scaleAndShift computes preActivation = (x − mean)·scale + shift with one FMA,
 // and adds the residual input if the kernel has one. The per-channel scales are
-// in the coefficient array scalePlane, and the shifts are in the next array.
-func (k *channelwiseKernel) scaleAndShift(scalePlane int) {
+// in the coefficient array scaleArrayIndex, and the shifts are in the next
+// array.
+func (k *channelwiseKernel) scaleAndShift(scaleArrayIndex int) {
 	if k.oneRowAtATime {
-		k.load(k.preActivation, k.addressInPlane(k.coefficientsPtr, scalePlane+1))
-		k.applyCoefficient("VFMADD231PS", scalePlane, k.preActivation, k.xMinusMean, k.fma)
+		k.load(k.preActivation, k.perChannelArrayAddress(k.coefficientsPtr, scaleArrayIndex+1))
+		k.applyCoefficient("VFMADD231PS", scaleArrayIndex, k.preActivation, k.xMinusMean, k.fma)
 	} else {
-		factor := k.loadFromPlane(k.coefficientsPtr, scalePlane)
-		if v, ok := k.pinnedRegByAddress[k.addressInPlane(k.coefficientsPtr, scalePlane+1)]; ok {
+		factor := k.loadFromPerChannelArray(k.coefficientsPtr, scaleArrayIndex)
+		if v, ok := k.pinnedRegByAddress[k.perChannelArrayAddress(k.coefficientsPtr, scaleArrayIndex+1)]; ok {
 			k.copyVec(k.preActivation, v)
 		} else {
-			k.load(k.preActivation, k.addressInPlane(k.coefficientsPtr, scalePlane+1))
+			k.load(k.preActivation, k.perChannelArrayAddress(k.coefficientsPtr, scaleArrayIndex+1))
 		}
 		k.fma(k.preActivation, k.xMinusMean, factor)
 	}
@@ -345,7 +346,7 @@ func (k *channelwiseKernel) scaleAndShift(scalePlane int) {
 // means into the register xMinusMean.
 func (k *channelwiseKernel) subtractMean() {
 	k.access.load(k.xMinusMean, k.operandAddress('x'))
-	if k.copiesInputToY && !strings.Contains(k.operandLetters, "g") {
+	if k.storesSummedOperandToY && !strings.Contains(k.operandLetters, "g") {
 		k.storeNonTemporal(k.xMinusMean, k.operandAddress('y'))
 	}
 	k.applyCoefficient("VSUBPS", 0, k.xMinusMean, k.xMinusMean, k.subVec)
@@ -366,36 +367,36 @@ func (k *channelwiseKernel) sumsInRegisters() []vecReg {
 	if !k.access.isFullVector() {
 		return k.tailVectorSums
 	}
-	if sum, ok := k.pinnedRegByAddress[k.addressInPlane(k.sumsPtr, 0)]; ok {
-		return []vecReg{sum, k.pinnedRegByAddress[k.addressInPlane(k.sumsPtr, 1)]}
+	if sum, ok := k.pinnedRegByAddress[k.perChannelArrayAddress(k.sumsPtr, 0)]; ok {
+		return []vecReg{sum, k.pinnedRegByAddress[k.perChannelArrayAddress(k.sumsPtr, 1)]}
 	}
 	return nil
 }
 
-// accumulateSums updates two per-channel sums: it adds v to the first, and v·(x
-// − mean) to the second. It adds the group's rows in order, so interleaving
-// does not change the reduction order.
-func (g interleavedRows) accumulateSums(v func(k *channelwiseKernel) vecReg) {
+// accumulateSums updates two per-channel sums: it adds summand to the first,
+// and summand·(x − mean) to the second. It adds the group's rows in order, so
+// interleaving does not change the reduction order.
+func (g interleavedRows) accumulateSums(summand func(k *channelwiseKernel) vecReg) {
 	if next := slices.IndexFunc(g, func(k *channelwiseKernel) bool { return k.vectorByteOffset != g[0].vectorByteOffset }); next > 0 {
-		g[:next].accumulateSums(v)
-		g[next:].accumulateSums(v)
+		g[:next].accumulateSums(summand)
+		g[next:].accumulateSums(summand)
 		return
 	}
 	k, s := g[0], g[0].tmp[0]
 	if held := k.sumsInRegisters(); held != nil {
-		k.addVec(held[0], v(k), held[0])
-		k.fma(held[1], v(k), k.xMinusMean)
+		k.addVec(held[0], summand(k), held[0])
+		k.fma(held[1], summand(k), k.xMinusMean)
 		return
 	}
-	k.addMem(s, v(k), k.addressInPlane(k.sumsPtr, 0), s)
+	k.addMem(s, summand(k), k.perChannelArrayAddress(k.sumsPtr, 0), s)
 	for _, row := range g[1:] {
-		k.addVec(s, v(row), s)
+		k.addVec(s, summand(row), s)
 	}
-	k.store(s, k.addressInPlane(k.sumsPtr, 0))
-	products := k.addressInPlane(k.sumsPtr, 1)
+	k.store(s, k.perChannelArrayAddress(k.sumsPtr, 0))
+	products := k.perChannelArrayAddress(k.sumsPtr, 1)
 	k.load(s, products)
 	for _, row := range g {
-		k.fma(s, v(row), row.xMinusMean)
+		k.fma(s, summand(row), row.xMinusMean)
 	}
 	k.store(s, products)
 }
@@ -422,13 +423,13 @@ func (g interleavedRows) activationBackwardAndSums() {
 			k.scaleAndShift(1)
 			k.activation.backward(k.activationEmitter)
 		}
-		if k.copiesInputToY {
+		if k.storesSummedOperandToY {
 			k.storeNonTemporal(k.grad, k.operandAddress('y'))
 		} else if k.activation.backward != nil {
 			k.access.store(k.grad, k.operandAddress('g'))
 		}
 	})
-	if len(g) > 1 && g[0].activation.isExpensive() {
+	if len(g) > 1 && g[0].activation.needsManyInstructions() {
 		// Compute x − mean again, because an expensive activation leaves no
 		// registers to keep it.
 		g.subtractMeanAndApply(func(*channelwiseKernel) {})
@@ -436,7 +437,7 @@ func (g interleavedRows) activationBackwardAndSums() {
 	g.accumulateSums(func(k *channelwiseKernel) vecReg { return k.grad })
 }
 
-func (g interleavedRows) inputGradient(addToOutput bool) {
+func (g interleavedRows) normInputGradient(addToOutput bool) {
 	g.subtractMeanAndApply(func(k *channelwiseKernel) {
 		k.scaleAndShift(3)
 		k.access.load(k.grad, k.operandAddress('g'))
@@ -448,9 +449,10 @@ func (g interleavedRows) inputGradient(addToOutput bool) {
 	})
 }
 
-// emitMomentsKernel emits the kernel that sums x − mean and its square over all
-// rows, for 32 channels. The sums stay in registers throughout the loop.
-func emitMomentsKernel(w *groupWriter) {
+// emitBatchNormMomentsKernel emits the kernel that sums x − mean and its square
+// over all rows, for 32 channels. The sums stay in registers throughout the
+// loop.
+func emitBatchNormMomentsKernel(w *kernelGroupWriter) {
 	w.emitKernel("", "stripMoments", "s *stripSums", func(a *assembler) {
 		n := 32 / a.lanes
 		means, sums, products, centred := a.allocVecRegs(n), a.allocVecRegs(n), a.allocVecRegs(n), a.allocVecReg()
@@ -462,8 +464,8 @@ func emitMomentsKernel(w *groupWriter) {
 			a.zero(sums[i])
 			a.zero(products[i])
 		})
-		x, step := a.loadArg(offsetOf("stripSums.x")), a.loadArg(offsetOf("stripSums.step"))
-		a.countedLoop(a.loadArg(offsetOf("stripSums.rows")), func() {
+		x, step := a.loadArg(offsetOf("stripSums.x")), a.loadArg(offsetOf("stripSums.pixelStride"))
+		a.countedLoop(a.loadArg(offsetOf("stripSums.numPixels")), func() {
 			forEachIndex(n, func(i int) {
 				a.load(centred, memAt(x, i*a.vectorBytes()))
 				a.subVec(centred, centred, means[i])
@@ -473,8 +475,8 @@ func emitMomentsKernel(w *groupWriter) {
 			a.addInt(x, step)
 		})
 		forEachIndex(n, func(i int) {
-			a.store(sums[i], field("sums", i))
-			a.store(products[i], field("products", i))
+			a.store(sums[i], field("deviationSums", i))
+			a.store(products[i], field("squaredDeviationSums", i))
 		})
 	})
 }

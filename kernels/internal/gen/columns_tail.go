@@ -11,17 +11,17 @@ import "math/bits"
 // without a mask, which is safe because their arrays are padded.
 func (k *channelwiseKernel) emitForAnyRowLength() {
 	rows := k.initRegisters()
-	last := k.tailVectorAccess(k.loadArg(offsetOf("columns.n")))
+	last := k.tailVectorAccess(k.loadArg(offsetOf("columns.rowLength")))
 	k.oneRowAtATime = true
 	if k.accumulatesSums {
 		k.tailVectorSums = k.allocVecRegs(2)
 		k.loadOrStoreTailSums(last, last.load)
 	}
-	k.prefetcher = k.newQueuePrefetcher(offsetOf("columns.fetch"))
+	k.prefetcher = k.newQueuePrefetcher(offsetOf("columns.prefetchQueue"))
 	k.countedLoop(rows, func() {
 		k.beginRow(k.lanes)
 		k.unrolledLoop(k.loopCounter, 1, func(int) { k.emitFormula(interleavedRows{k}) }, func(int) {
-			k.prefetcher.prefetchForCycles(memoryCyclesPerCacheLine / 3)
+			k.prefetcher.prefetchCyclesWorthOfLines(memoryCyclesPerCacheLine / 3)
 			k.prefetchAndAdvanceColumns(1, k.vectorBytes())
 		})
 		k.access = last
@@ -29,7 +29,7 @@ func (k *channelwiseKernel) emitForAnyRowLength() {
 		for _, operand := range k.operandLetters {
 			k.prefetchOperand(operand, 1)
 			k.emitPerArch("LEAQ (%s)(%s*4), %[1]s", "ADD %[2]s<<2, %[1]s, %[1]s", k.ptrByOperand[operand], last.partialLaneCount)
-			k.addArg(k.ptrByOperand[operand], operandFieldOffset("skips", operand))
+			k.addArg(k.ptrByOperand[operand], channelwiseOperandFieldOffset("rowSkipBytes", operand))
 		}
 	})
 	k.prefetcher.saveAndRelease()
@@ -46,7 +46,7 @@ func (k *channelwiseKernel) loadOrStoreTailSums(tail fullOrMaskedAccess, loadOrS
 		k.shiftLeft(k.loopCounter, bits.TrailingZeros(uint(k.vectorBytes())))
 		k.addInt(k.sumsPtr, k.loopCounter)
 		for plane, v := range k.tailVectorSums {
-			loadOrStore(v, k.addressInPlane(k.sumsPtr, plane))
+			loadOrStore(v, k.perChannelArrayAddress(k.sumsPtr, plane))
 		}
 	})
 }

@@ -5,14 +5,14 @@ package main
 // emitLayoutConversionKernels emits the kernels that convert feature maps
 // between NCHW and NHWC. They copy blocks of 4 channels × 4 pixels, which every
 // instruction set can transpose in 128-bit registers.
-func emitLayoutConversionKernels(w *groupWriter) {
-	w.emitKernel(".toMaps", "planesToMaps", "a *transposed", func(a *assembler) { emitLayoutConversion(a, true) })
-	w.emitKernel(".fromMaps", "mapsToPlanes", "a *transposed", func(a *assembler) { emitLayoutConversion(a, false) })
+func emitLayoutConversionKernels(w *kernelGroupWriter) {
+	w.emitKernel(".nchwToNHWC", "planesToMaps", "a *transposed", func(a *assembler) { emitLayoutConversion(a, true) })
+	w.emitKernel(".nhwcToNCHW", "mapsToPlanes", "a *transposed", func(a *assembler) { emitLayoutConversion(a, false) })
 }
 
 func emitLayoutConversion(a *assembler, toNHWC bool) {
-	planes, maps := a.loadArg(offsetOf("transposed.planes")), a.loadArg(offsetOf("transposed.maps"))
-	planeStep, pixelStep := a.loadArg(offsetOf("transposed.planeStep")), a.loadArg(offsetOf("transposed.pixelStep"))
+	planes, maps := a.loadArg(offsetOf("transposed.nchw")), a.loadArg(offsetOf("transposed.nhwc"))
+	planeStep, pixelStep := a.loadArg(offsetOf("transposed.nchwChannelStride")), a.loadArg(offsetOf("transposed.nhwcPixelStride"))
 	plane, pixel, p, count := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocIntReg()
 	block := a.allocVecRegs(4)
 	// moveBlock loads or stores the four rows of a 4×4 block. It calls f with
@@ -27,10 +27,10 @@ func emitLayoutConversion(a *assembler, toNHWC bool) {
 			}
 		}
 	}
-	a.countedLoop(a.loadArg(offsetOf("transposed.channels")), func() {
+	a.countedLoop(a.loadArg(offsetOf("transposed.channelsDiv4")), func() {
 		a.moveInt(plane, planes)
 		a.moveInt(pixel, maps)
-		a.loadInt(count, a.argStructPtr, offsetOf("transposed.pixels"))
+		a.loadInt(count, a.argStructPtr, offsetOf("transposed.pixelsDiv4"))
 		a.countedLoop(count, func() {
 			if toNHWC {
 				moveBlock(plane, planeStep, a.load4Floats)

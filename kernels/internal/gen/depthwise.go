@@ -8,19 +8,19 @@ const (
 	// maxDepthwiseTilePixels is the most output pixels in one register tile of
 	// a depthwise convolution. It must equal the limit in package depthwise.
 	maxDepthwiseTilePixels = 8
-	// maxDepthwiseKernelRowsPerCall is the most filter rows whose weight
+	// maxDepthwiseWeightGradRows is the most filter rows whose weight
 	// gradients one call of a depthwise kernel accumulates. It must equal the
 	// limit in package depthwise.
-	maxDepthwiseKernelRowsPerCall = 5
+	maxDepthwiseWeightGradRows = 5
 )
 
 // emitDepthwiseKernels emits the kernels of depthwise convolutions, for each
 // supported filter width and stride. The even widths serve the input gradient
 // of a convolution with stride 2, which is split into phases that each use
 // every second filter tap.
-func emitDepthwiseKernels(w *groupWriter) {
-	w.setTableEntry(".lanes", w.lanes)
-	w.emitKernel(".fetchPixels", "fetchPixels", "a *pixelFetch", emitPixelPrefetch)
+func emitDepthwiseKernels(w *kernelGroupWriter) {
+	w.setDispatchTableEntry(".lanes", w.lanes)
+	w.emitKernel(".prefetchPixels", "fetchPixels", "a *pixelFetch", emitPixelPrefetchKernel)
 	for _, columns := range []int{1, 2, 3, 4, 5, 7, 9, 11} {
 		emitDepthwiseKernelsForShape(w, columns, 1)
 		if columns == 3 || columns == 5 || columns == 7 {
@@ -29,47 +29,47 @@ func emitDepthwiseKernels(w *groupWriter) {
 	}
 }
 
-func emitDepthwiseKernelsForShape(w *groupWriter, kernelWidth, stride int) {
-	name, entry := fmt.Sprintf("depthwise%dStride%d", kernelWidth, stride), fmt.Sprintf(".depthwise[%d][%d]", kernelWidth, stride)
+func emitDepthwiseKernelsForShape(w *kernelGroupWriter, kernelWidth, stride int) {
+	name, entry := fmt.Sprintf("depthwise%dStride%d", kernelWidth, stride), fmt.Sprintf(".byWidthAndStride[%d][%d]", kernelWidth, stride)
 	for pixels := 1; pixels <= maxDepthwiseTilePixels; pixels++ {
-		w.emitKernel(fmt.Sprintf("%s.filter[%d]", entry, pixels), fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *assembler) {
+		w.emitKernel(fmt.Sprintf("%s.convByTilePixels[%d]", entry, pixels), fmt.Sprintf("%sTile%d", name, pixels), "a *depthwiseFilter", func(a *assembler) {
 			newDepthwiseConvKernel(a, kernelWidth, stride, pixels).emit()
 		})
 	}
 	maxLines := 0
-	for lines := 1; kernelWidth%2 == 1 && lines <= maxDepthwiseKernelRowsPerCall && (kernelWidth == 1 || lines <= kernelWidth); lines++ {
+	for lines := 1; kernelWidth%2 == 1 && lines <= maxDepthwiseWeightGradRows && (kernelWidth == 1 || lines <= kernelWidth); lines++ {
 		if tile := depthwiseWeightGradTilePixels(w.targetISA, kernelWidth, stride, lines); tile > 0 {
-			w.emitKernel(fmt.Sprintf("%s.sums[%d]", entry, lines), fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *assembler) {
+			w.emitKernel(fmt.Sprintf("%s.weightGradByKernelRows[%d]", entry, lines), fmt.Sprintf("%sSums%d", name, lines), "a *depthwiseSums", func(a *assembler) {
 				newDepthwiseWeightGradKernel(a, kernelWidth, stride, lines).emit(tile)
 			})
 			maxLines = lines
 		}
 	}
-	w.setTableEntry(entry+".mostLines", maxLines)
+	w.setDispatchTableEntry(entry+".maxWeightGradRows", maxLines)
 }
 
-func emitPixelPrefetch(a *assembler) {
-	pixel, p, lines := a.loadArg(offsetOf("pixelFetch.at")), a.allocIntReg(), a.allocIntReg()
-	a.countedLoop(a.loadArg(offsetOf("pixelFetch.pixels")), func() {
+func emitPixelPrefetchKernel(a *assembler) {
+	pixel, p, lines := a.loadArg(offsetOf("pixelFetch.firstPixelAddress")), a.allocIntReg(), a.allocIntReg()
+	a.countedLoop(a.loadArg(offsetOf("pixelFetch.numPixels")), func() {
 		a.moveInt(p, pixel)
-		a.loadInt(lines, a.argStructPtr, offsetOf("pixelFetch.lines"))
+		a.loadInt(lines, a.argStructPtr, offsetOf("pixelFetch.cacheLinesPerPixel"))
 		a.countedLoop(lines, func() {
 			a.prefetchL2(memAt(p, 0))
 			a.addConst(p, cacheLineBytes)
 		})
-		a.addArg(pixel, offsetOf("pixelFetch.pitch"))
+		a.addArg(pixel, offsetOf("pixelFetch.pixelStride"))
 	})
 }
 
-// prefetchAfterTile advances the thread's prefetch queue by as many bytes as
-// memory delivers while a depthwise tile is computed. The field at
+// prefetchFromQueueForTile advances the thread's prefetch queue by as many
+// bytes as memory delivers while a depthwise tile is computed. The field at
 // queueArgOffset of the argument struct points to the queue. The kernels with
 // the most filter rows have no free registers for this, and do not prefetch.
-func (a *assembler) prefetchAfterTile(queueArgOffset, pixels, productsPerPixel int) {
+func (a *assembler) prefetchFromQueueForTile(queueArgOffset, pixels, productsPerPixel int) {
 	f := a.newQueuePrefetcher(queueArgOffset)
 	// Estimate the tile's time as two multiply-adds in a cycle, plus about
 	// two cycles of overhead for each pixel.
-	f.prefetchForCycles(pixels * (productsPerPixel + 4) / 2)
+	f.prefetchCyclesWorthOfLines(pixels * (productsPerPixel + 4) / 2)
 	f.saveAndRelease()
 }
 
@@ -106,7 +106,7 @@ func newDepthwiseConvKernel(a *assembler, kernelWidth, stride, tilePixels int) *
 		assembler: a, kernelWidth: kernelWidth, stride: stride, accumulators: a.allocVecRegs(tilePixels), tapWeights: a.allocVecRegs(min(kernelWidth, a.numVecRegs-tilePixels-1)), input: a.allocVecReg(),
 		channelByteOffset: a.allocIntReg(), weightsPtr: a.loadArg(depthwiseConvFieldOffset("weights")), inputRowOffsetsPtr: a.allocIntReg(),
 		inputPtr: a.allocIntReg(), outputPtr: a.allocIntReg(), tmpPtr: a.allocIntReg(),
-		inputPixelStride: a.loadArg(depthwiseConvFieldOffset("inPixel")), outputPixelStride: a.loadArg(depthwiseConvFieldOffset("outPixel")),
+		inputPixelStride: a.loadArg(depthwiseConvFieldOffset("inputPixelStride")), outputPixelStride: a.loadArg(depthwiseConvFieldOffset("outputPixelStride")),
 	}
 }
 
@@ -114,24 +114,24 @@ func (k *depthwiseConvKernel) emit() {
 	rows, tiles, again := k.allocIntReg(), k.allocIntReg(), k.newLabel()
 	k.subInt(k.channelByteOffset, k.channelByteOffset)
 	k.placeLabel(again)
-	k.loadChannelPtr(k.outputPtr, "out")
-	k.loadInt(k.inputRowOffsetsPtr, k.argStructPtr, depthwiseConvFieldOffset("lines"))
-	k.loadInt(rows, k.argStructPtr, depthwiseConvFieldOffset("rows"))
+	k.loadChannelPtr(k.outputPtr, "output")
+	k.loadInt(k.inputRowOffsetsPtr, k.argStructPtr, depthwiseConvFieldOffset("inputRowOffsets"))
+	k.loadInt(rows, k.argStructPtr, depthwiseConvFieldOffset("numOutputRows"))
 	k.countedLoop(rows, func() {
-		k.loadChannelPtr(k.inputPtr, "in")
-		k.loadInt(tiles, k.argStructPtr, depthwiseConvFieldOffset("tiles"))
+		k.loadChannelPtr(k.inputPtr, "input")
+		k.loadInt(tiles, k.argStructPtr, depthwiseConvFieldOffset("tilesPerRow"))
 		k.countedLoop(tiles, func() {
 			k.accumulateTile()
-			k.prefetchAfterTile(depthwiseConvFieldOffset("fetch"), len(k.accumulators), k.kernelWidth*k.kernelWidth)
+			k.prefetchFromQueueForTile(depthwiseConvFieldOffset("prefetchQueue"), len(k.accumulators), k.kernelWidth*k.kernelWidth)
 			k.epilogue()
-			k.addArg(k.inputPtr, depthwiseConvFieldOffset("inTile"))
+			k.addArg(k.inputPtr, depthwiseConvFieldOffset("inputTileStride"))
 		})
-		k.addArg(k.outputPtr, depthwiseConvFieldOffset("outSkip"))
-		k.addArg(k.inputRowOffsetsPtr, depthwiseConvFieldOffset("linesRow"))
+		k.addArg(k.outputPtr, depthwiseConvFieldOffset("outputRowSkipBytes"))
+		k.addArg(k.inputRowOffsetsPtr, depthwiseConvFieldOffset("offsetTableRowStride"))
 	})
-	k.addArg(k.weightsPtr, depthwiseConvFieldOffset("vector"))
+	k.addArg(k.weightsPtr, depthwiseConvFieldOffset("weightsChannelVectorStride"))
 	k.addConst(k.channelByteOffset, k.vectorBytes())
-	k.ifBelowArg(k.channelByteOffset, depthwiseConvFieldOffset("channels"), func() { k.jump(again) })
+	k.ifRegBelowArgField(k.channelByteOffset, depthwiseConvFieldOffset("channelBytes"), func() { k.jump(again) })
 }
 
 // loadChannelPtr points dst at the current vector of channels in a feature map.
@@ -144,7 +144,7 @@ func (k *depthwiseConvKernel) loadChannelPtr(dst intReg, field string) {
 // accumulateTile zeroes the accumulators, and sums the products of all filter
 // taps for one tile of output pixels of a depthwise convolution.
 func (k *depthwiseConvKernel) accumulateTile() {
-	w, line, depth := k.allocIntReg(), k.allocIntReg(), k.loadArg(depthwiseConvFieldOffset("depth"))
+	w, line, depth := k.allocIntReg(), k.allocIntReg(), k.loadArg(depthwiseConvFieldOffset("numInputRowsPerSum"))
 	defer k.releaseIntRegs(w, line, depth)
 	k.moveInt(w, k.weightsPtr)
 	k.moveInt(line, k.inputRowOffsetsPtr)
@@ -174,22 +174,23 @@ func (k *depthwiseConvKernel) accumulateTile() {
 }
 
 // forEachOutput calls access with each accumulator of the tile, and advances
-// the pointer p by one output pixel after each call. It emits one variant for
-// full vectors, and a masked variant for a partial last vector of channels.
-func (k *depthwiseConvKernel) forEachOutput(p intReg, access func(part fullOrMaskedAccess, sum vecReg)) {
+// the pointer outputPtr by one output pixel after each call. It emits one
+// variant for full vectors, and a masked variant for a partial last vector of
+// channels.
+func (k *depthwiseConvKernel) forEachOutput(outputPtr intReg, access func(part fullOrMaskedAccess, sum vecReg)) {
 	all := func(part fullOrMaskedAccess) {
 		for _, v := range k.accumulators {
 			access(part, v)
-			k.addInt(p, k.outputPixelStride)
+			k.addInt(outputPtr, k.outputPixelStride)
 		}
 	}
 	done := k.newLabel()
-	k.ifBelowArg(k.channelByteOffset, depthwiseConvFieldOffset("whole"), func() {
+	k.ifRegBelowArgField(k.channelByteOffset, depthwiseConvFieldOffset("fullVectorChannelBytes"), func() {
 		all(k.fullVectorAccess())
 		k.jump(done)
 	})
 	k.releaseVecRegs(k.input) // frees a vector register for the mask of the channel tail
-	count := k.loadArg(depthwiseConvFieldOffset("channels"))
+	count := k.loadArg(depthwiseConvFieldOffset("channelBytes"))
 	k.shiftRight(count, 2)
 	last := k.tailVectorAccess(count)
 	all(last)
@@ -203,7 +204,7 @@ func (k *depthwiseConvKernel) forEachOutput(p intReg, access func(part fullOrMas
 // stores them.
 func (k *depthwiseConvKernel) epilogue() {
 	tmp, bias, bounds, store := k.tapWeights[0], k.newLabel(), k.newLabel(), k.newLabel()
-	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("add"), bias)
+	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("addsToOutput"), bias)
 	k.moveInt(k.tmpPtr, k.outputPtr)
 	k.forEachOutput(k.tmpPtr, func(part fullOrMaskedAccess, sum vecReg) { part.addMem(sum, sum, memAt(k.tmpPtr, 0), tmp) })
 	k.jump(bounds)
@@ -215,12 +216,12 @@ func (k *depthwiseConvKernel) epilogue() {
 		k.addVec(v, v, tmp)
 	}
 	k.placeLabel(bounds)
-	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("bounded"), store)
-	k.broadcast(tmp, memAt(k.argStructPtr, depthwiseConvFieldOffset("low")))
+	k.loadArgJumpIfZero(k.tmpPtr, depthwiseConvFieldOffset("clampsOutput"), store)
+	k.broadcast(tmp, memAt(k.argStructPtr, depthwiseConvFieldOffset("clampMin")))
 	for _, v := range k.accumulators {
 		k.clampMin(v, tmp, k.input)
 	}
-	k.broadcast(tmp, memAt(k.argStructPtr, depthwiseConvFieldOffset("high")))
+	k.broadcast(tmp, memAt(k.argStructPtr, depthwiseConvFieldOffset("clampMax")))
 	for _, v := range k.accumulators {
 		k.clampMax(v, tmp, k.input)
 	}
@@ -236,9 +237,9 @@ type depthwiseWeightGradKernel struct {
 	kernelWidth, stride int
 	accumulators        []vecReg
 	biasGrad, input     vecReg
-	// outputGrads is a ring of registers with the latest output gradients:
+	// outputGradRing is a ring of registers with the latest output gradients:
 	// those that are multiplied by the current input column.
-	outputGrads []vecReg
+	outputGradRing []vecReg
 
 	inputRowPtrs                            []intReg
 	outputGradPtr                           intReg
@@ -263,9 +264,9 @@ func depthwiseWeightGradTilePixels(t *targetISA, kernelWidth, stride, kernelRows
 func newDepthwiseWeightGradKernel(a *assembler, kernelWidth, stride, kernelRows int) *depthwiseWeightGradKernel {
 	k := &depthwiseWeightGradKernel{
 		assembler: a, kernelWidth: kernelWidth, stride: stride, accumulators: a.allocVecRegs(kernelRows * kernelWidth), biasGrad: a.allocVecReg(), input: a.allocVecReg(),
-		outputGradPtr: a.allocIntReg(), inputPixelStride: a.loadArg(depthwiseWeightGradFieldOffset("xPixel")), outputGradPixelStride: a.loadArg(depthwiseWeightGradFieldOffset("gyPixel")),
+		outputGradPtr: a.allocIntReg(), inputPixelStride: a.loadArg(depthwiseWeightGradFieldOffset("inputPixelStride")), outputGradPixelStride: a.loadArg(depthwiseWeightGradFieldOffset("outputGradPixelStride")),
 	}
-	k.outputGrads = a.allocVecRegs(min(len(a.freeVecRegs), kernelWidth))
+	k.outputGradRing = a.allocVecRegs(min(len(a.freeVecRegs), kernelWidth))
 	for range kernelRows {
 		k.inputRowPtrs = append(k.inputRowPtrs, a.allocIntReg())
 	}
@@ -274,35 +275,35 @@ func newDepthwiseWeightGradKernel(a *assembler, kernelWidth, stride, kernelRows 
 
 func (k *depthwiseWeightGradKernel) emit(tilePixels int) {
 	k.forEachAccumulator(k.load)
-	lines, gyLines, pixels := k.loadArg(depthwiseWeightGradFieldOffset("lines")), k.loadArg(depthwiseWeightGradFieldOffset("gyLines")), k.allocIntReg()
-	k.countedLoop(k.loadArg(depthwiseWeightGradFieldOffset("rows")), func() {
+	lines, gyLines, pixels := k.loadArg(depthwiseWeightGradFieldOffset("inputRowOffsets")), k.loadArg(depthwiseWeightGradFieldOffset("outputGradRowOffsets")), k.allocIntReg()
+	k.countedLoop(k.loadArg(depthwiseWeightGradFieldOffset("numOutputRows")), func() {
 		for i, p := range k.inputRowPtrs {
 			k.loadInt(p, lines, 8*i)
-			k.addArg(p, depthwiseWeightGradFieldOffset("x"))
+			k.addArg(p, depthwiseWeightGradFieldOffset("input"))
 		}
 		k.loadInt(k.outputGradPtr, gyLines, 0)
-		k.addArg(k.outputGradPtr, depthwiseWeightGradFieldOffset("gy"))
-		k.loadInt(pixels, k.argStructPtr, depthwiseWeightGradFieldOffset("pixels"))
+		k.addArg(k.outputGradPtr, depthwiseWeightGradFieldOffset("outputGrad"))
+		k.loadInt(pixels, k.argStructPtr, depthwiseWeightGradFieldOffset("outputPixelsPerRow"))
 		k.unrolledLoopWithMainBody(pixels, tilePixels, func() {
 			k.accumulateTile(tilePixels)
-			k.prefetchAfterTile(depthwiseWeightGradFieldOffset("fetch"), tilePixels, len(k.accumulators))
+			k.prefetchFromQueueForTile(depthwiseWeightGradFieldOffset("prefetchQueue"), tilePixels, len(k.accumulators))
 		}, func(int) { k.accumulateTile(1) }, func(int) {
 			for _, p := range k.inputRowPtrs {
-				k.addArg(p, depthwiseWeightGradFieldOffset("xBack"))
+				k.addArg(p, depthwiseWeightGradFieldOffset("inputBytesToNextWindow"))
 			}
 		})
-		k.addArg(lines, depthwiseWeightGradFieldOffset("linesRow"))
+		k.addArg(lines, depthwiseWeightGradFieldOffset("offsetTableRowStride"))
 		k.addConst(gyLines, 8)
 	})
 	k.forEachAccumulator(k.store)
 }
 
 func (k *depthwiseWeightGradKernel) forEachAccumulator(f func(v vecReg, m memOperand)) {
-	k.loadInt(k.outputGradPtr, k.argStructPtr, depthwiseWeightGradFieldOffset("sums"))
+	k.loadInt(k.outputGradPtr, k.argStructPtr, depthwiseWeightGradFieldOffset("weightGrad"))
 	for i, v := range k.accumulators {
 		f(v, memAt(k.outputGradPtr, i*k.vectorBytes()))
 	}
-	k.loadInt(k.outputGradPtr, k.argStructPtr, depthwiseWeightGradFieldOffset("bias"))
+	k.loadInt(k.outputGradPtr, k.argStructPtr, depthwiseWeightGradFieldOffset("biasGrad"))
 	f(k.biasGrad, memAt(k.outputGradPtr, 0))
 }
 
@@ -312,16 +313,16 @@ func (k *depthwiseWeightGradKernel) forEachAccumulator(f func(v vecReg, m memOpe
 func (k *depthwiseWeightGradKernel) accumulateTile(pixels int) {
 	for column := range (pixels-1)*k.stride + k.kernelWidth {
 		if q := column / k.stride; column%k.stride == 0 && q < pixels {
-			k.load(k.outputGrads[q%len(k.outputGrads)], memAt(k.outputGradPtr, 0))
+			k.load(k.outputGradRing[q%len(k.outputGradRing)], memAt(k.outputGradPtr, 0))
 			k.addInt(k.outputGradPtr, k.outputGradPixelStride)
-			k.addVec(k.biasGrad, k.biasGrad, k.outputGrads[q%len(k.outputGrads)])
+			k.addVec(k.biasGrad, k.biasGrad, k.outputGradRing[q%len(k.outputGradRing)])
 		}
 		for i, p := range k.inputRowPtrs {
 			k.load(k.input, memAt(p, 0))
 			k.addInt(p, k.inputPixelStride)
 			for q := range pixels {
 				if j := column - q*k.stride; j >= 0 && j < k.kernelWidth {
-					k.fma(k.accumulators[i*k.kernelWidth+j], k.input, k.outputGrads[q%len(k.outputGrads)])
+					k.fma(k.accumulators[i*k.kernelWidth+j], k.input, k.outputGradRing[q%len(k.outputGradRing)])
 				}
 			}
 		}

@@ -2,14 +2,11 @@
 
 package main
 
-import (
-	"math/bits"
-	"strings"
-)
+import "math/bits"
 
 // emitElementwiseKernels emits the kernels of package elementwise: activations
 // and their gradients, arithmetic, dropout and the optimizers' updates.
-func emitElementwiseKernels(w *groupWriter) {
+func emitElementwiseKernels(w *kernelGroupWriter) {
 	exp := emitExpConstantPool(w)
 	emitAt := func(index, name, operands string, unroll int, setup func(k *elementwiseKernel) func(u int)) {
 		w.emitKernel("["+index+"]", name+"Rows", "r *Rows", func(a *assembler) {
@@ -33,7 +30,7 @@ func emitElementwiseKernels(w *groupWriter) {
 	emit("Multiply", "xgy", 4, (*elementwiseKernel).setupMultiply)
 	emit("Copy", "xy", 4, (*elementwiseKernel).setupCopy)
 	emit("Dropout", "xgy", 4, (*elementwiseKernel).setupDropout)
-	emit("Divide", "xy", 2, (*elementwiseKernel).setupDivide)
+	emit("Divide", "xy", 2, (*elementwiseKernel).setupDivideByScalar)
 	for _, u := range []sgdVariant{
 		{},
 		{hasWeightDecay: true},
@@ -60,16 +57,16 @@ type elementwiseKernel struct {
 	// elementwise.Rows.
 	operandLetters  string
 	expConstantPool *constantPool
-	// xPtr, gradPtr, yPtr and optimizerState2Ptr point to the first vector of
-	// the current loop iteration, in the operands X, G, Y and Z of
+	// xPtr, operandGPtr, yPtr and secondOptimizerStatePtr point to the first
+	// vector of the current loop iteration, in the operands X, G, Y and Z of
 	// elementwise.Rows.
-	xPtr, gradPtr, yPtr, optimizerState2Ptr intReg
+	xPtr, operandGPtr, yPtr, secondOptimizerStatePtr intReg
 	// access loads and stores the current vector of each operand. It is masked
 	// for the tail of a row.
 	access fullOrMaskedAccess
-	// gradIsByteMask is true if the operand g has one byte for each element
+	// operandGIsByteMask is true if the operand g has one byte for each element
 	// instead of a float, as dropout's mask does.
-	gradIsByteMask bool
+	operandGIsByteMask bool
 	// emitUnrolledBody emits all vectors of an unrolled loop iteration
 	// together. If it is nil, the vectors are emitted one after another.
 	emitUnrolledBody func()
@@ -77,7 +74,7 @@ type elementwiseKernel struct {
 
 func (k *elementwiseKernel) emit(unrollFactor int, setup func(k *elementwiseKernel) func(vectorIndex int)) {
 	body := setup(k)
-	groups, rows, count := k.loadArg(offsetOf("rows.n")), k.loadArg(offsetOf("rows.rows")), k.allocIntReg()
+	groups, rows, count := k.loadArg(offsetOf("rows.rowLength")), k.loadArg(offsetOf("rows.numRows")), k.allocIntReg()
 	k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 	type operand struct {
 		first   intReg
@@ -87,13 +84,16 @@ func (k *elementwiseKernel) emit(unrollFactor int, setup func(k *elementwiseKern
 	}
 	var list []operand
 	for _, o := range k.operandLetters {
-		current, size := map[rune]*intReg{'x': &k.xPtr, 'g': &k.gradPtr, 'y': &k.yPtr, 'z': &k.optimizerState2Ptr}[o], k.vectorBytes()
-		if o == 'g' && k.gradIsByteMask {
+		current, size := map[rune]*intReg{'x': &k.xPtr, 'g': &k.operandGPtr, 'y': &k.yPtr, 'z': &k.secondOptimizerStatePtr}[o], k.vectorBytes()
+		if o == 'g' && k.operandGIsByteMask {
 			size = k.lanes
 		}
 		*current = k.allocIntReg()
-		row := strings.Replace(string(o), "z", "x", 1) + "Row" // the operand z uses the row stride of the operand x
-		list = append(list, operand{k.loadArg(offsetOf("rows." + string(o))), current, offsetOf("rows." + row), size})
+		field, row := string(o), string(o)+"RowStride"
+		if o == 'z' {
+			field, row = "secondOptimizerState", "xRowStride" // the operand z uses the row stride of the operand x
+		}
+		list = append(list, operand{k.loadArg(offsetOf("rows." + field)), current, offsetOf("rows." + row), size})
 	}
 	k.countedLoop(rows, func() {
 		k.moveInt(count, groups)
@@ -109,7 +109,7 @@ func (k *elementwiseKernel) emit(unrollFactor int, setup func(k *elementwiseKern
 				k.addConst(*o.current, n*o.bytes)
 			}
 		})
-		k.loadInt(count, k.argStructPtr, offsetOf("rows.n"))
+		k.loadInt(count, k.argStructPtr, offsetOf("rows.rowLength"))
 		// Allocate the mask for the row's tail only after the main loop, which
 		// may need that register.
 		k.access = k.tailVectorAccess(count)
@@ -141,7 +141,7 @@ func (k *elementwiseKernel) setupReLUBackward() func(vectorIndex int) {
 	k.zero(zero)
 	return func(vectorIndex int) {
 		k.access.load(y, k.vectorAt(k.xPtr, vectorIndex))
-		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(g, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.compare(above, "gt", y, zero)
 		k.copyMaskedOrZero(g, above, g)
 		k.access.store(g, k.vectorAt(k.yPtr, vectorIndex))
@@ -151,8 +151,8 @@ func (k *elementwiseKernel) setupReLUBackward() func(vectorIndex int) {
 // setupActivation prepares the forward loop of the activation function f. The
 // unrolled loop interleaves the given number of vectors. The returned function
 // emits a single vector, for the remainder of a row.
-func (k *elementwiseKernel) setupActivation(f *expActivation, vectors int) func(vectorIndex int) {
-	e, x := k.newExpEmitter(k.expConstantPool, k.constantsToKeepInRegisters(f.constantNames)...), k.allocVecRegs(vectors)
+func (k *elementwiseKernel) setupActivation(f *expActivation, numVectors int) func(vectorIndex int) {
+	e, x := k.newExpEmitter(k.expConstantPool, k.constantsToKeepInRegisters(f.constantNames)...), k.allocVecRegs(numVectors)
 	some := func(x []vecReg) {
 		for vectorIndex, v := range x {
 			k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
@@ -174,7 +174,7 @@ func (k *elementwiseKernel) setupActivationBackward(f *expActivation) func(vecto
 	return func(vectorIndex int) {
 		k.access.load(y, k.vectorAt(k.xPtr, vectorIndex))
 		f.derivativeFromOutput(e, y, tmp)
-		k.access.load(tmp, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(tmp, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.mulVec(y, tmp, y)
 		k.access.store(y, k.vectorAt(k.yPtr, vectorIndex))
 	}
@@ -183,7 +183,7 @@ func (k *elementwiseKernel) setupActivationBackward(f *expActivation) func(vecto
 func (k *elementwiseKernel) setupAdd() func(vectorIndex int) {
 	v, tmp := k.allocVecReg(), k.allocVecReg()
 	return func(vectorIndex int) {
-		k.access.load(v, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(v, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.access.addMem(v, v, k.vectorAt(k.xPtr, vectorIndex), tmp)
 		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
@@ -193,7 +193,7 @@ func (k *elementwiseKernel) setupMultiply() func(vectorIndex int) {
 	v, factor := k.allocVecReg(), k.allocVecReg()
 	return func(vectorIndex int) {
 		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
-		k.access.load(factor, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(factor, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.mulVec(v, v, factor)
 		k.access.store(v, k.vectorAt(k.yPtr, vectorIndex))
 	}
@@ -208,12 +208,12 @@ func (k *elementwiseKernel) setupCopy() func(vectorIndex int) {
 }
 
 func (k *elementwiseKernel) setupDropout() func(vectorIndex int) {
-	k.gradIsByteMask = true
+	k.operandGIsByteMask = true
 	zero, scale, v, b, dropped := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocMaskReg()
 	k.zero(zero)
-	k.broadcast(scale, memAt(k.argStructPtr, offsetOf("rows.s")))
+	k.broadcast(scale, memAt(k.argStructPtr, offsetOf("rows.scalars")))
 	return func(vectorIndex int) {
-		k.access.loadBytesToLanes(b, memAt(k.gradPtr, vectorIndex*k.lanes))
+		k.access.loadBytesToLanes(b, memAt(k.operandGPtr, vectorIndex*k.lanes))
 		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
 		k.compareEqualInts(dropped, b, zero)
 		k.mulVec(v, v, scale)
@@ -222,9 +222,9 @@ func (k *elementwiseKernel) setupDropout() func(vectorIndex int) {
 	}
 }
 
-func (k *elementwiseKernel) setupDivide() func(vectorIndex int) {
+func (k *elementwiseKernel) setupDivideByScalar() func(vectorIndex int) {
 	n, v := k.allocVecReg(), k.allocVecReg()
-	k.broadcast(n, memAt(k.argStructPtr, offsetOf("rows.s")))
+	k.broadcast(n, memAt(k.argStructPtr, offsetOf("rows.scalars")))
 	return func(vectorIndex int) {
 		k.access.load(v, k.vectorAt(k.xPtr, vectorIndex))
 		k.divVec(v, v, n)
@@ -257,11 +257,11 @@ func (s sgdVariant) setup(k *elementwiseKernel) func(vectorIndex int) {
 	}
 	lr, decay, momentum, scale := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
 	for i, v := range []vecReg{lr, decay, momentum, scale} {
-		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.s")+4*i))
+		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.scalars")+4*i))
 	}
 	p, g, v := k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
 	return func(vectorIndex int) {
-		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(g, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.mulVec(g, scale, g)
 		k.access.load(p, k.vectorAt(k.yPtr, vectorIndex))
 		if s.hasWeightDecay {
@@ -292,12 +292,12 @@ func (s sgdVariant) setup(k *elementwiseKernel) func(vectorIndex int) {
 func (k *elementwiseKernel) setupAdam() func(vectorIndex int) {
 	s := k.allocVecRegs(9)
 	for i, v := range s {
-		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.s")+4*i))
+		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.scalars")+4*i))
 	}
 	rate, decay, keep, scale, new1, old2, new2, unbias, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6], s[7], s[8]
 	p, g, m, v, tmp := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
 	return func(vectorIndex int) {
-		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(g, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.access.load(p, k.vectorAt(k.yPtr, vectorIndex))
 		k.mulVec(g, scale, g)
 		k.mulVec(tmp, decay, p)
@@ -309,12 +309,12 @@ func (k *elementwiseKernel) setupAdam() func(vectorIndex int) {
 		k.addVec(m, m, tmp)
 		k.access.store(m, k.vectorAt(k.xPtr, vectorIndex))
 
-		k.access.load(v, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
+		k.access.load(v, k.vectorAt(k.secondOptimizerStatePtr, vectorIndex))
 		k.mulVec(v, old2, v)
 		k.mulVec(tmp, new2, g)
 		k.mulVec(tmp, tmp, g)
 		k.addVec(v, v, tmp)
-		k.access.store(v, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
+		k.access.store(v, k.vectorAt(k.secondOptimizerStatePtr, vectorIndex))
 
 		k.sqrt(v, v)
 		k.mulVec(v, unbias, v)
@@ -333,7 +333,7 @@ func (k *elementwiseKernel) setupAdam() func(vectorIndex int) {
 func (k *elementwiseKernel) setupAdadelta() func(vectorIndex int) {
 	s := k.allocVecRegs(7)
 	for i, v := range s {
-		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.s")+4*i))
+		k.broadcast(v, memAt(k.argStructPtr, offsetOf("rows.scalars")+4*i))
 	}
 	lr, decay, minMeanSquare, scale, old, fresh, epsilon := s[0], s[1], s[2], s[3], s[4], s[5], s[6]
 	p, g, squares, steps, tmp := k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
@@ -346,21 +346,21 @@ func (k *elementwiseKernel) setupAdadelta() func(vectorIndex int) {
 		k.access.store(mean, place)
 	}
 	return func(vectorIndex int) {
-		k.access.load(g, k.vectorAt(k.gradPtr, vectorIndex))
+		k.access.load(g, k.vectorAt(k.operandGPtr, vectorIndex))
 		k.access.load(p, k.vectorAt(k.yPtr, vectorIndex))
 		k.mulVec(g, scale, g)
 		k.mulVec(tmp, decay, p)
 		k.addVec(g, g, tmp)
 
 		k.access.load(squares, k.vectorAt(k.xPtr, vectorIndex))
-		k.access.load(steps, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
+		k.access.load(steps, k.vectorAt(k.secondOptimizerStatePtr, vectorIndex))
 		addSquare(squares, k.vectorAt(k.xPtr, vectorIndex))
 		k.addVec(squares, squares, epsilon)
 		k.addVec(tmp, steps, epsilon)
 		k.divVec(tmp, tmp, squares)
 		k.sqrt(tmp, tmp)
 		k.mulVec(g, tmp, g)
-		addSquare(steps, k.vectorAt(k.optimizerState2Ptr, vectorIndex))
+		addSquare(steps, k.vectorAt(k.secondOptimizerStatePtr, vectorIndex))
 
 		k.mulVec(g, lr, g)
 		k.subVec(p, p, g)
@@ -370,7 +370,7 @@ func (k *elementwiseKernel) setupAdadelta() func(vectorIndex int) {
 
 func (k *elementwiseKernel) setupLerp() func(vectorIndex int) {
 	share, x, y := k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
-	k.broadcast(share, memAt(k.argStructPtr, offsetOf("rows.s")))
+	k.broadcast(share, memAt(k.argStructPtr, offsetOf("rows.scalars")))
 	return func(vectorIndex int) {
 		k.access.load(x, k.vectorAt(k.xPtr, vectorIndex))
 		k.access.load(y, k.vectorAt(k.yPtr, vectorIndex))

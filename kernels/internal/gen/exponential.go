@@ -18,7 +18,7 @@ type expEmitter struct {
 // emitExpConstantPool writes the constants of exp, sigmoid and tanh into the
 // assembly file, followed by the caller's further constants. A group of kernels
 // calls it once for each instruction set.
-func emitExpConstantPool(w *groupWriter, extraNamesAndValues ...any) *constantPool {
+func emitExpConstantPool(w *kernelGroupWriter, extraNamesAndValues ...any) *constantPool {
 	const ln2High = 0x1.62e43p-1
 	return w.emitConstantPool("exponential", append([]any{
 		"sign", uint32(1 << 31),
@@ -42,15 +42,15 @@ func emitExpConstantPool(w *groupWriter, extraNamesAndValues ...any) *constantPo
 	}, extraNamesAndValues...)...)
 }
 
-// newExpEmitter loads the address of the constant pool p into a general-purpose
-// register. It also broadcasts each constant of constantsInRegisters into its
-// own vector register.
-func (a *assembler) newExpEmitter(p *constantPool, constantsInRegisters ...string) *expEmitter {
-	e := &expEmitter{assembler: a, pool: p, poolPtr: a.allocIntReg(), regByConstant: map[string]vecReg{}}
-	a.loadPoolAddress(e.poolPtr, p)
+// newExpEmitter loads the address of the constant pool into a
+// general-purpose register. It also broadcasts each constant of
+// constantsInRegisters into its own vector register.
+func (a *assembler) newExpEmitter(pool *constantPool, constantsInRegisters ...string) *expEmitter {
+	e := &expEmitter{assembler: a, pool: pool, poolPtr: a.allocIntReg(), regByConstant: map[string]vecReg{}}
+	a.loadPoolAddress(e.poolPtr, pool)
 	for _, name := range constantsInRegisters {
 		v := a.allocVecReg()
-		a.broadcastConstant(v, e.poolPtr, p, name)
+		a.broadcastConstant(v, e.poolPtr, pool, name)
 		e.regByConstant[name] = v
 	}
 	return e

@@ -32,9 +32,9 @@ var fusedActivations = []fusedActivation{
 		k.zeroGradUnlessGreater(k.constantReg(k.tmp[0], "six"), k.preActivation)
 	}},
 	{"Leaky", nil, func(k *activationEmitter) { k.applyLeakySlope(k.preActivation) }, func(k *activationEmitter) { k.applyLeakySlope(k.grad) }},
-	gatedActivation("SiLU", sigmoidConstantNames, (*activationEmitter).siluGate),
-	gatedActivation("GELU", append([]string{"sign", "one", "minusHalf", "normalLow", "density", "b1", "b2", "b3", "b4"}, expConstantNames...), (*activationEmitter).normalCDFGate),
-	gatedActivation("GELUTanh", append([]string{"geluLinear"}, sigmoidConstantNames...), (*activationEmitter).geluTanhGate),
+	selfGatedActivation("SiLU", sigmoidConstantNames, (*activationEmitter).siluGate),
+	selfGatedActivation("GELU", append([]string{"sign", "one", "minusHalf", "normalLow", "density", "b1", "b2", "b3", "b4"}, expConstantNames...), (*activationEmitter).normalCDFGate),
+	selfGatedActivation("GELUTanh", append([]string{"geluLinear"}, sigmoidConstantNames...), (*activationEmitter).geluTanhGate),
 	{"HardSigmoid", hardSigmoidConstantNames, func(k *activationEmitter) {
 		k.hardSigmoidGate(false)
 		k.copyVec(k.preActivation, k.gate)
@@ -42,7 +42,7 @@ var fusedActivations = []fusedActivation{
 		k.hardSigmoidDerivative()
 		k.mulVec(k.grad, k.grad, k.gateDerivative)
 	}},
-	gatedActivation("HardSwish", hardSigmoidConstantNames, (*activationEmitter).hardSigmoidGate),
+	selfGatedActivation("HardSwish", hardSigmoidConstantNames, (*activationEmitter).hardSigmoidGate),
 }
 
 var hardSigmoidConstantNames = []string{"three", "minusThree", "six", "sixth"}
@@ -81,7 +81,7 @@ type activationEmitter struct {
 
 func newActivationEmitter(a *assembler, constants *constantPool, activation fusedActivation) *activationEmitter {
 	kept := activation.constantNames
-	if activation.isExpensive() {
+	if activation.needsManyInstructions() {
 		kept = a.constantsToKeepInRegisters(kept)
 	}
 	k := &activationEmitter{
@@ -92,9 +92,9 @@ func newActivationEmitter(a *assembler, constants *constantPool, activation fuse
 	return k
 }
 
-// isExpensive reports whether the activation needs a long sequence of
+// needsManyInstructions reports whether the activation needs a long sequence of
 // instructions, as GELU does, rather than one or two clamps, as ReLU does.
-func (c fusedActivation) isExpensive() bool { return len(c.constantNames) > 1 }
+func (c fusedActivation) needsManyInstructions() bool { return len(c.constantNames) > 1 }
 
 // cloneWithVirtualRegs returns a copy of the emitter whose working registers
 // are virtual. Each copyIndex has its own registers, so that the copies'
@@ -120,15 +120,15 @@ func (e *activationEmitter) zeroGradUnlessGreater(x, y vecReg) {
 // applyLeakySlope multiplies v by leaky ReLU's negative slope, except in the
 // lanes in which the pre-activation value is positive.
 func (e *activationEmitter) applyLeakySlope(v vecReg) {
-	e.broadcast(e.tmp[0], memAt(e.argStructPtr, offsetOf("columns.slope")))
+	e.broadcast(e.tmp[0], memAt(e.argStructPtr, offsetOf("columns.leakyReLUSlope")))
 	e.mulVec(e.tmp[0], e.tmp[0], v)
 	e.compare(e.compareMask, "gt", e.preActivation, e.zeroVec)
 	e.blend(v, e.compareMask, v, e.tmp[0])
 }
 
-// gatedActivation returns an activation of the form u·gate(u), such as SiLU or
-// GELU. emitGate computes gate(u) and, on request, the gate's derivative.
-func gatedActivation(name string, constantNames []string, emitGate func(k *activationEmitter, withDerivative bool)) fusedActivation {
+// selfGatedActivation returns an activation of the form u·gate(u), such as SiLU
+// or GELU. emitGate computes gate(u) and, on request, the gate's derivative.
+func selfGatedActivation(name string, constantNames []string, emitGate func(k *activationEmitter, withDerivative bool)) fusedActivation {
 	return fusedActivation{name, constantNames, func(k *activationEmitter) {
 		emitGate(k, false)
 		k.mulVec(k.preActivation, k.preActivation, k.gate)

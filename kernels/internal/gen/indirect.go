@@ -12,18 +12,18 @@ const indirectGEMMUnrollFactor = 4
 // emitIndirectGEMMKernels emits the indirect GEMM micro-kernels, which address
 // A through tables of offsets (see gemm.IndirectTile). Each row of a tile
 // occupies a general-purpose register for its pointer.
-func emitIndirectGEMMKernels(w *groupWriter) {
+func emitIndirectGEMMKernels(w *kernelGroupWriter) {
 	rows, widest := 8, 3
 	if w.numVecRegs < 32 {
 		rows, widest = 6, 2
 	}
-	w.setTableEntry(".Lanes", w.lanes)
-	w.setTableEntry(".Rows", rows)
-	w.setTableEntry(".Vectors", widest)
+	w.setDispatchTableEntry(".Lanes", w.lanes)
+	w.setDispatchTableEntry(".MaxTileRows", rows)
+	w.setDispatchTableEntry(".MaxTileVectors", widest)
 	for log := 0; 1<<log <= w.lanes; log++ {
 		for width := 1; width <= widest; width++ {
 			for half := range 2 {
-				entry, name := fmt.Sprintf(".tiles[%d][%d][%d]", log, width, half), fmt.Sprintf("indirect%dx%dBy%d", rows>>half, width*w.lanes, 1<<log)
+				entry, name := fmt.Sprintf(".microKernels[%d][%d][%d]", log, width, half), fmt.Sprintf("indirect%dx%dBy%d", rows>>half, width*w.lanes, 1<<log)
 				w.emitKernel(entry, name, "t *IndirectTile", func(a *assembler) { newIndirectGEMMKernel(a, rows>>half, width, 1<<log).emit() })
 			}
 		}
@@ -37,17 +37,17 @@ type indirectGEMMKernel struct {
 	// floatsPerAElement is the number of floats in one element of the operand
 	// A. The micro-kernel repeats these floats across the lanes of a vector.
 	floatsPerAElement int
-	// offsetTablePtr points to the next entry in the table that gives the byte
+	// kOffsetTablePtr points to the next entry in the table that gives the byte
 	// offset in A for each step of k. aByteOffset holds that offset. Outside
 	// the loop over k, both registers serve as temporaries.
-	offsetTablePtr, aByteOffset intReg
+	kOffsetTablePtr, aByteOffset intReg
 }
 
 func newIndirectGEMMKernel(a *assembler, rows, vectorsPerRow, floatsPerAElement int) *indirectGEMMKernel {
 	k := &indirectGEMMKernel{gemmKernel: gemmKernel{assembler: a, tileRows: rows, vectorsPerRow: vectorsPerRow}, floatsPerAElement: floatsPerAElement}
 	k.accumulators, k.bVectors, k.tmp = a.allocVecRegs(rows*vectorsPerRow), a.allocVecRegs(vectorsPerRow), a.allocVecRegs(2)
 	forEachIndex(rows, func(int) { k.aRowPtrs = append(k.aRowPtrs, a.allocIntReg()) })
-	k.offsetTablePtr, k.aByteOffset = a.allocIntReg(), a.allocIntReg()
+	k.kOffsetTablePtr, k.aByteOffset = a.allocIntReg(), a.allocIntReg()
 	return k
 }
 
@@ -56,17 +56,17 @@ func (k *indirectGEMMKernel) emit() {
 	k.loadPrefetchStreamPtrs()
 	k.placeLabel(again)
 	k.zero(k.accumulators...)
-	k.ifArgNonZero("indirectTile.resume", func() {
-		k.loadRowPtrs("tile.c", "indirectRow.c")
+	k.ifArgNonZero("indirectTile.resumesFromC", func() {
+		k.loadRowPtrs("tile.c", "indirectRow.cByteOffset")
 		k.forEachAccumulator(k.load)
 	})
 	k.accumulateTile()
 	k.indirectEpilogue()
-	k.loadArgJumpIfZero(k.aByteOffset, offsetOf("tile.below"), done)
+	k.loadArgJumpIfZero(k.aByteOffset, offsetOf("tile.numTilesBelow"), done)
 	k.addConst(k.aByteOffset, -1)
-	k.storeArg(offsetOf("tile.below"), k.aByteOffset)
-	k.addConst(k.offsetTablePtr, k.tileRows*sizeOf("indirectRow"))
-	k.storeArg(offsetOf("indirectTile.rows"), k.offsetTablePtr)
+	k.storeArg(offsetOf("tile.numTilesBelow"), k.aByteOffset)
+	k.addConst(k.kOffsetTablePtr, k.tileRows*sizeOf("indirectRow"))
+	k.storeArg(offsetOf("indirectTile.rowOffsets"), k.kOffsetTablePtr)
 	k.jump(again)
 	k.placeLabel(done)
 	k.savePrefetchStreamPtrs()
@@ -84,12 +84,12 @@ func (k *indirectGEMMKernel) ifArgNonZero(field string, body func()) {
 
 // loadRowPtrs points the tile's row registers into the matrix A or C, by adding
 // each row's entry in the table of row offsets to the matrix's address. It
-// leaves the address of that table in offsetTablePtr.
+// leaves the address of that table in kOffsetTablePtr.
 func (k *indirectGEMMKernel) loadRowPtrs(matrixField, rowOffsetField string) {
-	k.loadInt(k.offsetTablePtr, k.argStructPtr, offsetOf("indirectTile.rows"))
+	k.loadInt(k.kOffsetTablePtr, k.argStructPtr, offsetOf("indirectTile.rowOffsets"))
 	k.loadInt(k.aByteOffset, k.argStructPtr, offsetOf(matrixField))
 	for i, p := range k.aRowPtrs {
-		k.loadInt(p, k.offsetTablePtr, i*sizeOf("indirectRow")+offsetOf(rowOffsetField))
+		k.loadInt(p, k.kOffsetTablePtr, i*sizeOf("indirectRow")+offsetOf(rowOffsetField))
 		k.addInt(p, k.aByteOffset)
 	}
 }
@@ -101,24 +101,24 @@ func (k *indirectGEMMKernel) forEachAccumulator(f func(v vecReg, m memOperand)) 
 }
 
 func (k *indirectGEMMKernel) accumulateTile() {
-	k.loadRowPtrs("tile.a", "indirectRow.a")
+	k.loadRowPtrs("tile.a", "indirectRow.aByteOffset")
 	k.bPtr = k.loadArg(offsetOf("tile.b"))
 	defer k.releaseIntRegs(k.bPtr)
-	k.loadInt(k.offsetTablePtr, k.argStructPtr, offsetOf("indirectTile.products"))
+	k.loadInt(k.kOffsetTablePtr, k.argStructPtr, offsetOf("indirectTile.kOffsets"))
 	until := func(end string, n int, first func()) {
 		again := k.newLabel()
 		k.placeLabel(again)
-		k.ifBelowArg(k.offsetTablePtr, offsetOf(end), func() {
+		k.ifRegBelowArgField(k.kOffsetTablePtr, offsetOf(end), func() {
 			first()
 			forEachIndex(n, k.accumulateIndirectKStep)
-			k.addConst(k.offsetTablePtr, 8*n)
+			k.addConst(k.kOffsetTablePtr, 8*n)
 			k.jump(again)
 		})
 	}
-	until("indirectTile.wholeEnd", indirectGEMMUnrollFactor, k.advancePrefetchStreams)
-	k.ifBelowArg(k.offsetTablePtr, offsetOf("indirectTile.end"), func() {
+	until("indirectTile.kOffsetsUnrolledEnd", indirectGEMMUnrollFactor, k.advancePrefetchStreams)
+	k.ifRegBelowArgField(k.kOffsetTablePtr, offsetOf("indirectTile.kOffsetsEnd"), func() {
 		k.advancePrefetchStreams()
-		until("indirectTile.end", 1, func() {})
+		until("indirectTile.kOffsetsEnd", 1, func() {})
 	})
 }
 
@@ -126,11 +126,11 @@ func (k *indirectGEMMKernel) accumulateTile() {
 // step's offset in A from entry kOffset of the offset table, and adds the
 // products with a row of B to the accumulators.
 func (k *indirectGEMMKernel) accumulateIndirectKStep(kOffset int) {
-	k.loadInt(k.aByteOffset, k.offsetTablePtr, 8*kOffset)
+	k.loadInt(k.aByteOffset, k.kOffsetTablePtr, 8*kOffset)
 	for j, v := range k.bVectors {
 		k.load(v, memAt(k.bPtr, j*k.vectorBytes()))
 	}
-	k.addArg(k.bPtr, offsetOf("tile.bStep"))
+	k.addArg(k.bPtr, offsetOf("tile.bKStride"))
 	for i, row := range k.aRowPtrs {
 		k.withIndexedAddress(row, k.aByteOffset, func(m memOperand) { k.broadcastFloatTuple(k.tmp[i%2], m, k.floatsPerAElement) })
 		for j, b := range k.bVectors {
@@ -143,13 +143,13 @@ func (k *indirectGEMMKernel) accumulateIndirectKStep(kOffset int) {
 // the results, and stores them in C. It loads all rows of C before it stores
 // any, because a padded tile repeats its last row.
 func (k *indirectGEMMKernel) indirectEpilogue() {
-	k.loadRowPtrs("tile.c", "indirectRow.c")
+	k.loadRowPtrs("tile.c", "indirectRow.cByteOffset")
 	added := k.newLabel()
-	k.ifArgNonZero("indirectTile.add", func() {
+	k.ifArgNonZero("indirectTile.addsToC", func() {
 		k.forEachAccumulator(k.addMemToAccumulator)
 		k.jump(added)
 	})
-	k.ifArgNonZero("tile.init", func() {
+	k.ifArgNonZero("tile.addend", func() {
 		k.forEachAccumulator(func(v vecReg, m memOperand) { k.addMemToAccumulator(v, memAt(k.aByteOffset, m.offset)) })
 	})
 	k.placeLabel(added)

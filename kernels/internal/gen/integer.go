@@ -7,14 +7,14 @@ import "fmt"
 // emitInt16GEMMKernels emits the GEMM micro-kernels for operands that are
 // quantised to 16-bit integers (see gemm.ActiveInt16Kernels). These micro-kernels do not
 // need VNNI.
-func emitInt16GEMMKernels(w *groupWriter) { emitInt16GEMMVariant(w, "integer", false) }
+func emitInt16GEMMKernels(w *kernelGroupWriter) { emitInt16GEMMTileShapes(w, "integer", false) }
 
 // emitVNNIGEMMKernels emits the 16-bit integer GEMM micro-kernels for
 // processors with VNNI. They exist only for AVX-512, because Go's assembler has
 // only that encoding of VNNI.
-func emitVNNIGEMMKernels(w *groupWriter) {
+func emitVNNIGEMMKernels(w *kernelGroupWriter) {
 	if w.name == "avx512" {
-		emitInt16GEMMVariant(w, "vnni", true)
+		emitInt16GEMMTileShapes(w, "vnni", true)
 	}
 }
 
@@ -22,11 +22,11 @@ func emitVNNIGEMMKernels(w *groupWriter) {
 // 16-bit integer GEMM tile: first for 16 columns, then for 32 columns.
 var maxInt16TileRowsByISA = map[string][]int{"avx512": {12, 12}, "avx2": {6, 3}, "neon": {3}}
 
-func emitInt16GEMMVariant(w *groupWriter, namePrefix string, useVNNI bool) {
+func emitInt16GEMMTileShapes(w *kernelGroupWriter, namePrefix string, useVNNI bool) {
 	for _, layout := range []matrixALayout{layoutRowMajor, layoutColumnMajor} {
 		for i, rows := range maxInt16TileRowsByISA[w.name] {
 			for c, r := i+1, 1; r <= rows; r++ {
-				w.emitKernel(fmt.Sprintf(".Tile%s[%d][%d]", layout, c, r), fmt.Sprintf("%s%s%dx%d", namePrefix, layout, r, 16*c), "t *Tile", func(a *assembler) {
+				w.emitKernel(fmt.Sprintf(".Tile%s[%d][%d]", tableFieldSuffixByLayout[layout], c, r), fmt.Sprintf("%s%s%dx%d", namePrefix, layout, r, 16*c), "t *Tile", func(a *assembler) {
 					k := newInt16GEMMKernel(a, r, c, layout, useVNNI)
 					k.loopOverTiles(k.computeTile)
 				})
@@ -42,11 +42,11 @@ func emitInt16GEMMVariant(w *groupWriter, namePrefix string, useVNNI bool) {
 type int16GEMMKernel struct {
 	*gemmKernel
 	useVNNI bool
-	// upperHalfAccumulators is used only on NEON, which keeps separate sums for
-	// the two products of an int16 pair until the end. So a vector of columns
-	// needs two registers: accumulators has the lower half of the columns, and
-	// this field has the upper half.
-	upperHalfAccumulators []vecReg
+	// neonUpperHalfAccumulators is used only on NEON, which keeps separate sums
+	// for the two products of an int16 pair until the end. So a vector of
+	// columns needs two registers: accumulators has the lower half of the
+	// columns, and this field has the upper half.
+	neonUpperHalfAccumulators []vecReg
 	// readsBFromMemory is true if the accumulators leave no registers for the
 	// GEMM operand B. The multiplications then read B as memory operands, and
 	// bVectors holds the broadcast elements of A instead.
@@ -64,7 +64,7 @@ func newInt16GEMMKernel(a *assembler, rows, columnsDiv16 int, layout matrixALayo
 		k.tmp = a.allocVecRegs(2)
 	}
 	if a.isARM64() {
-		k.upperHalfAccumulators = a.allocVecRegs(len(k.accumulators))
+		k.neonUpperHalfAccumulators = a.allocVecRegs(len(k.accumulators))
 	}
 	return k
 }
@@ -72,7 +72,7 @@ func newInt16GEMMKernel(a *assembler, rows, columnsDiv16 int, layout matrixALayo
 func (k *int16GEMMKernel) computeTile() {
 	k.prefetchResidual()
 	k.zero(k.accumulators...)
-	k.zero(k.upperHalfAccumulators...)
+	k.zero(k.neonUpperHalfAccumulators...)
 	k.loadOperandPtrsAndStrides()
 	k.initPrefetching()
 	count := k.allocIntReg()
@@ -81,7 +81,7 @@ func (k *int16GEMMKernel) computeTile() {
 	if k.aLayout == layoutColumnMajor && !k.isARM64() {
 		k.emitLine("LEAQ (%s)(%[1]s*2), %s", k.aStride, k.aStrideTimes3)
 	}
-	k.loadInt(count, k.argStructPtr, offsetOf("tile.k"))
+	k.loadInt(count, k.argStructPtr, offsetOf("tile.kPerSegment"))
 	_, columns := k.tallestTileShape()
 	n := 8 / columns
 	advance := func(n int) {
@@ -95,9 +95,9 @@ func (k *int16GEMMKernel) computeTile() {
 	k.remainderLoop(count, k.prefetchForIteration, func(int) { k.accumulateKStep(0, 1) }, advance)
 	k.savePrefetchStreamPtrs()
 	k.releaseIntRegs(count)
-	k.convertAndApplyRowScales()
+	k.dequantiseWithRowScales()
 	if k.aLayout == layoutRowMajor {
-		k.applyColumnScalesAndAddInit()
+		k.scaleColumnsAndAddInitialValues()
 		k.addResidualClampAndStore()
 	} else {
 		k.applyColumnScales()
@@ -108,7 +108,7 @@ func (k *int16GEMMKernel) computeTile() {
 // addressInA returns the address of a pair of int16 in the GEMM operand A: in
 // the given row, at step kOffset of the unrolled loop iteration.
 func (k *int16GEMMKernel) addressInA(row, kOffset int) memOperand {
-	m := k.elementOfA(row, kOffset)
+	m := k.addressOfAElement(row, kOffset)
 	switch {
 	case k.aLayout == layoutRowMajor || k.isARM64() || kOffset%4 == 0:
 	case kOffset%4 == 3:
@@ -157,8 +157,8 @@ func (k *int16GEMMKernel) accumulateRow(row int, aPair vecReg) {
 	for j, b := range k.bVectors {
 		switch {
 		case k.isARM64():
-			k.emitARM64Word(0x0e608000, k.accumulators[first+j], aPair, b)          // NEON SMLAL: widening multiply-add of the lower int16 lanes
-			k.emitARM64Word(0x4e608000, k.upperHalfAccumulators[first+j], aPair, b) // NEON SMLAL2: widening multiply-add of the upper int16 lanes
+			k.emitARM64Word(0x0e608000, k.accumulators[first+j], aPair, b)              // NEON SMLAL: widening multiply-add of the lower int16 lanes
+			k.emitARM64Word(0x4e608000, k.neonUpperHalfAccumulators[first+j], aPair, b) // NEON SMLAL2: widening multiply-add of the upper int16 lanes
 		case k.useVNNI:
 			k.binaryOp("VPDPWSSD", 0, k.accumulators[first+j], aPair, b)
 		default:
@@ -181,19 +181,19 @@ func (k *int16GEMMKernel) accumulateWithBInMemory(kOffset int) {
 	}
 }
 
-// convertAndApplyRowScales converts the integer accumulators to float32, and
+// dequantiseWithRowScales converts the integer accumulators to float32, and
 // multiplies them by the dequantisation scales of A's rows. It also loads the
 // scales of B's columns into bVectors. In both operands, the scales follow the
 // last k.
-func (k *int16GEMMKernel) convertAndApplyRowScales() {
+func (k *int16GEMMKernel) dequantiseWithRowScales() {
 	for i, v := range k.accumulators {
 		if i%k.vectorsPerRow == 0 {
 			k.broadcast(k.tmp[0], k.addressInA(i/k.vectorsPerRow, 0))
 		}
 		if k.isARM64() {
-			k.emitARM64Word(0x4ea0bc00, v, v, k.upperHalfAccumulators[i]) // NEON ADDP: adds each pair of adjacent integer lanes
+			k.emitARM64Word(0x4ea0bc00, v, v, k.neonUpperHalfAccumulators[i]) // NEON ADDP: adds each pair of adjacent integer lanes
 		}
-		k.convertLanes("VCVTDQ2PS", 0x4e21d800, v) // the NEON opcode is SCVTF: converts int32 to float32
+		k.convertFloatInt32Lanes("VCVTDQ2PS", 0x4e21d800, v) // the NEON opcode is SCVTF: converts int32 to float32
 		k.mulVec(v, v, k.tmp[0])
 	}
 	forEachIndex(k.vectorsPerRow, func(j int) { k.load(k.bVectors[j], k.addressInB(j, 0)) })
@@ -205,12 +205,12 @@ func (k *int16GEMMKernel) applyColumnScales() {
 	}
 }
 
-// applyColumnScalesAndAddInit multiplies the accumulators by the dequantisation
-// scales of B's columns, and adds the tile's initial values in the same FMA. If
-// Tile.Init is nil, it only multiplies.
-func (k *int16GEMMKernel) applyColumnScalesAndAddInit() {
+// scaleColumnsAndAddInitialValues multiplies the accumulators by the
+// dequantisation scales of B's columns, and adds the tile's initial values in
+// the same FMA. If Tile.Addend is nil, it only multiplies.
+func (k *int16GEMMKernel) scaleColumnsAndAddInitialValues() {
 	done, i := k.newLabel(), 0
-	k.ifOperandNotNil("tile.init", func(p, row intReg) {
+	k.ifOperandNotNil("tile.addend", func(p, row intReg) {
 		k.forEachTileVector(p, row, func(v vecReg, m memOperand) {
 			if unit := k.bVectors[i%k.vectorsPerRow]; k.isARM64() {
 				k.load(k.tmp[0], m)
@@ -226,10 +226,10 @@ func (k *int16GEMMKernel) applyColumnScalesAndAddInit() {
 	k.placeLabel(done)
 }
 
-// convertLanes emits an instruction that converts the lanes of v between
-// float32 and int32, in place. The conversion rounds to nearest, with ties to
-// even.
-func (a *assembler) convertLanes(amd64Mnemonic string, arm64Opcode uint32, v vecReg) {
+// convertFloatInt32Lanes emits an instruction that converts the lanes of v
+// between float32 and int32, in place. The conversion rounds to nearest, with
+// ties to even.
+func (a *assembler) convertFloatInt32Lanes(amd64Mnemonic string, arm64Opcode uint32, v vecReg) {
 	if a.isARM64() {
 		a.emitARM64Word(arm64Opcode, v, v, 0)
 	} else {

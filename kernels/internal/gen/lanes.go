@@ -8,33 +8,32 @@ import "fmt"
 // in the SIMD lanes: one float32 for each example.
 const bytesPer16Lanes = 64
 
-// maxLaneWeightGradTaps is the most adjacent filter taps whose weight gradients
-// one micro-kernel of package lanes computes. It must equal the limit in that
-// package.
-const maxLaneWeightGradTaps = 5
+// maxBatchInLanesWeightGradTaps is the most adjacent filter taps whose weight
+// gradients one micro-kernel of package lanes computes. It must equal the limit
+// in that package.
+const maxBatchInLanesWeightGradTaps = 5
 
 // emitBatchInLanesKernels emits the convolution and pooling kernels of package
 // lanes, whose SIMD lanes hold 16 examples of a batch.
-func emitBatchInLanesKernels(w *groupWriter) {
+func emitBatchInLanesKernels(w *kernelGroupWriter) {
 	maxOutputs := 6
 	if w.numVecRegs == 16 {
 		maxOutputs = 3
 	}
-	w.setTableEntry(".laneWidth", w.lanes)
-	w.setTableEntry(".laneMost", maxOutputs)
-	for _, pooled := range []string{"", "Max"} {
+	w.setDispatchTableEntry(".vectorLanes", w.lanes)
+	w.setDispatchTableEntry(".maxConvChannels", maxOutputs)
+	for _, form := range []struct{ entry, suffix string }{{"convByChannels", ""}, {"convAndMaxPool", "Max"}} {
 		for o := 1; o <= maxOutputs; o++ {
-			w.emitKernel(fmt.Sprintf(".laneTile%s[%d]", pooled, o), fmt.Sprintf("laneTile%s%d", pooled, o), "t *laneTile", func(a *assembler) { newLaneConvKernel(a, o).emit(pooled != "") })
+			w.emitKernel(fmt.Sprintf(".%s[%d]", form.entry, o), fmt.Sprintf("laneTile%s%d", form.suffix, o), "t *laneTile", func(a *assembler) { newBatchInLanesConvKernel(a, o).emit(form.suffix != "") })
 		}
 	}
-	w.emitLaneWeightGradKernels()
-	w.emitLanePoolingKernels()
-	for _, op := range []string{"Load", "Save"} {
-		w.emitKernel(".lane"+op, "lane"+op, "b *laneBlocks", func(a *assembler) { emitBatchLaneTranspose(a, op == "Load") })
-	}
+	w.emitBatchInLanesWeightGrad()
+	w.emitBatchInLanesPooling()
+	w.emitKernel(".transposeToLanes", "laneLoad", "b *laneBlocks", func(a *assembler) { emitBatchInLanesTranspose(a, true) })
+	w.emitKernel(".transposeFromLanes", "laneSave", "b *laneBlocks", func(a *assembler) { emitBatchInLanesTranspose(a, false) })
 	w.emitToomCookKernels()
 	for log := 2; log <= 4; log++ {
-		w.emitKernel(fmt.Sprintf(".laneFold[%d]", log), fmt.Sprintf("laneFold%d", 1<<log), "f *laneFold", func(a *assembler) { emitLaneSumReduction(a, 1<<log) })
+		w.emitKernel(fmt.Sprintf(".horizontalSumByLog2Lanes[%d]", log), fmt.Sprintf("laneFold%d", 1<<log), "f *laneFold", func(a *assembler) { emitHorizontalSumKernel(a, 1<<log) })
 	}
 }
 
@@ -100,10 +99,10 @@ func (s *pixelPtrs2x2) advanceByReg(bytes intReg) {
 	}
 }
 
-// A laneConvKernel emits a convolution micro-kernel whose SIMD lanes hold
-// different examples, and holds its register assignment. A tile is a few output
-// channels of a 2×2 block of pixels.
-type laneConvKernel struct {
+// A batchInLanesConvKernel emits a convolution micro-kernel whose SIMD lanes
+// hold different examples, and holds its register assignment. A tile is a few
+// output channels of a 2×2 block of pixels.
+type batchInLanesConvKernel struct {
 	*assembler
 	numOutputChannels int
 	// accumulators holds the tile's sums, indexed by 4·(output channel) +
@@ -116,54 +115,54 @@ type laneConvKernel struct {
 	tmpIntReg    intReg
 }
 
-func newLaneConvKernel(a *assembler, numOutputChannels int) *laneConvKernel {
-	k := &laneConvKernel{assembler: a, numOutputChannels: numOutputChannels}
+func newBatchInLanesConvKernel(a *assembler, numOutputChannels int) *batchInLanesConvKernel {
+	k := &batchInLanesConvKernel{assembler: a, numOutputChannels: numOutputChannels}
 	k.accumulators, k.weights = a.allocVecRegs(4*numOutputChannels), a.allocVecRegs(numOutputChannels)
 	k.tmp = a.allocVecRegs(min(2, len(a.freeVecRegs)))
 	return k
 }
 
-func (k *laneConvKernel) emit(fuseMaxPool bool) {
-	start, y, tiles := k.loadArg(offsetOf("laneTile.x")), k.loadArg(offsetOf("laneTile.y")), k.loadArg(offsetOf("laneTile.tiles"))
+func (k *batchInLanesConvKernel) emit(fuseMaxPool bool) {
+	start, y, tiles := k.loadArg(offsetOf("laneTile.x")), k.loadArg(offsetOf("laneTile.y")), k.loadArg(offsetOf("laneTile.numTiles"))
 	var arg intReg
 	if fuseMaxPool {
-		arg = k.loadArg(offsetOf("laneTile.arg"))
+		arg = k.loadArg(offsetOf("laneTile.argmax"))
 	}
 	k.pixelPtrs, k.weightsPtr, k.tmpIntReg = k.newPixelPtrs2x2(), k.allocIntReg(), k.allocIntReg()
 	planes, rows, taps := k.allocIntReg(), k.allocIntReg(), k.tmpIntReg
 	k.countedLoop(tiles, func() {
 		k.zero(k.accumulators...)
-		k.pixelPtrs.setTopLeft(start, offsetOf("laneTile.xCol"), offsetOf("laneTile.xRow"))
-		k.loadInt(k.weightsPtr, k.argStructPtr, offsetOf("laneTile.w"))
-		k.loadInt(planes, k.argStructPtr, offsetOf("laneTile.planes"))
+		k.pixelPtrs.setTopLeft(start, offsetOf("laneTile.xColumnStride"), offsetOf("laneTile.xRowStride"))
+		k.loadInt(k.weightsPtr, k.argStructPtr, offsetOf("laneTile.weights"))
+		k.loadInt(planes, k.argStructPtr, offsetOf("laneTile.numInputChannels"))
 		k.countedLoop(planes, func() {
-			k.loadInt(rows, k.argStructPtr, offsetOf("laneTile.rows"))
+			k.loadInt(rows, k.argStructPtr, offsetOf("laneTile.numKernelRows"))
 			k.countedLoop(rows, func() {
-				k.loadInt(taps, k.argStructPtr, offsetOf("laneTile.taps"))
+				k.loadInt(taps, k.argStructPtr, offsetOf("laneTile.numKernelColumns"))
 				k.countedLoop(taps, k.accumulateTap)
-				k.advanceInputAndWeightPtrs(offsetOf("laneTile.xRowSkip"), offsetOf("laneTile.wRowSkip"))
+				k.advanceInputAndWeightPtrs(offsetOf("laneTile.xKernelRowSkipBytes"), offsetOf("laneTile.weightsKernelRowSkipBytes"))
 			})
-			k.advanceInputAndWeightPtrs(offsetOf("laneTile.xPlaneSkip"), offsetOf("laneTile.wPlaneSkip"))
+			k.advanceInputAndWeightPtrs(offsetOf("laneTile.xChannelSkipBytes"), offsetOf("laneTile.weightsChannelSkipBytes"))
 		})
-		k.addArg(start, offsetOf("laneTile.xNext"))
+		k.addArg(start, offsetOf("laneTile.xTileStride"))
 		if fuseMaxPool {
 			k.maxPoolEpilogue(y, arg, planes, rows)
 			k.addConst(arg, bytesPer16Lanes)
 		} else {
 			k.epilogue(y, planes)
 		}
-		k.addArg(y, offsetOf("laneTile.yNext"))
+		k.addArg(y, offsetOf("laneTile.yTileStride"))
 	})
 }
 
 // addArg adds the field at argOffset of the kernel's argument struct to the
 // register dst. It overwrites tmpIntReg instead of allocating a register.
-func (k *laneConvKernel) addArg(dst intReg, argOffset int) {
+func (k *batchInLanesConvKernel) addArg(dst intReg, argOffset int) {
 	k.loadInt(k.tmpIntReg, k.argStructPtr, argOffset)
 	k.addInt(dst, k.tmpIntReg)
 }
 
-func (k *laneConvKernel) advanceInputAndWeightPtrs(inputSkipArgOffset, weightSkipArgOffset int) {
+func (k *batchInLanesConvKernel) advanceInputAndWeightPtrs(inputSkipArgOffset, weightSkipArgOffset int) {
 	k.loadInt(k.tmpIntReg, k.argStructPtr, inputSkipArgOffset)
 	k.pixelPtrs.advanceByReg(k.tmpIntReg)
 	k.addArg(k.weightsPtr, weightSkipArgOffset)
@@ -172,7 +171,7 @@ func (k *laneConvKernel) advanceInputAndWeightPtrs(inputSkipArgOffset, weightSki
 // accumulateTap adds the products of one filter tap to the accumulators of all
 // pixels and output channels, and advances the input and weight pointers to the
 // next tap.
-func (k *laneConvKernel) accumulateTap() {
+func (k *batchInLanesConvKernel) accumulateTap() {
 	for o, w := range k.weights {
 		k.broadcast(w, memAt(k.weightsPtr, 4*o))
 	}
@@ -189,22 +188,22 @@ func (k *laneConvKernel) accumulateTap() {
 
 // forEachOutputPixel calls f for each output channel o and each pixel q of the
 // 2×2 tile, with its address in the output tile at y.
-func (k *laneConvKernel) forEachOutputPixel(y intReg, f func(o, q int, m memOperand)) {
-	k.pixelPtrs.setTopLeft(y, offsetOf("laneTile.yCol"), offsetOf("laneTile.yRow"))
+func (k *batchInLanesConvKernel) forEachOutputPixel(y intReg, f func(o, q int, m memOperand)) {
+	k.pixelPtrs.setTopLeft(y, offsetOf("laneTile.yColumnStride"), offsetOf("laneTile.yRowStride"))
 	for o := range k.numOutputChannels {
 		for q := range 4 {
 			f(o, q, k.pixelPtrs.pixelAddress(q))
 		}
 		if o < k.numOutputChannels-1 {
-			k.loadInt(k.tmpIntReg, k.argStructPtr, offsetOf("laneTile.yO"))
+			k.loadInt(k.tmpIntReg, k.argStructPtr, offsetOf("laneTile.yChannelStride"))
 			k.pixelPtrs.advanceByReg(k.tmpIntReg)
 		}
 	}
 }
 
-func (k *laneConvKernel) epilogue(outputPtr, tmpPtr intReg) {
+func (k *batchInLanesConvKernel) epilogue(outputPtr, tmpPtr intReg) {
 	whole := k.newLabel()
-	k.loadArgJumpIfZero(tmpPtr, offsetOf("laneTile.add"), whole)
+	k.loadArgJumpIfZero(tmpPtr, offsetOf("laneTile.addsToOutput"), whole)
 	k.forEachOutputPixel(outputPtr, func(o, q int, m memOperand) { k.addMem(k.accumulators[4*o+q], k.accumulators[4*o+q], m, k.tmp[0]) })
 	k.placeLabel(whole)
 	k.loadInt(tmpPtr, k.argStructPtr, offsetOf("laneTile.bias"))
@@ -215,14 +214,14 @@ func (k *laneConvKernel) epilogue(outputPtr, tmpPtr intReg) {
 		}
 	}
 	low := k.weights[0]
-	k.broadcast(low, memAt(k.argStructPtr, offsetOf("laneTile.low")))
+	k.broadcast(low, memAt(k.argStructPtr, offsetOf("laneTile.clampMin")))
 	k.forEachOutputPixel(outputPtr, func(o, q int, m memOperand) {
 		k.clampMin(k.accumulators[4*o+q], low, k.tmp[0])
 		k.store(k.accumulators[4*o+q], m)
 	})
 }
 
-func (k *laneConvKernel) maxPoolEpilogue(outputPtr, argmaxPtr, outputCursor, argmaxCursor intReg) {
+func (k *batchInLanesConvKernel) maxPoolEpilogue(outputPtr, argmaxPtr, outputCursor, argmaxCursor intReg) {
 	k.releaseVecRegs(k.weights...)
 	k.releaseVecRegs(k.tmp...)
 	bias := k.weightsPtr
@@ -232,16 +231,16 @@ func (k *laneConvKernel) maxPoolEpilogue(outputPtr, argmaxPtr, outputCursor, arg
 	constant, tmp, won := k.allocVecReg(), k.allocVecReg(), k.allocMaskReg()
 	for o := range k.numOutputChannels {
 		v := k.accumulators[4*o : 4*o+4]
-		k.maxAndArgmaxOf4(v, constant, won, tmp, offsetOf("laneTile.one"))
+		k.maxAndArgmaxOf4(v, constant, won, tmp, offsetOf("laneTile.argmaxIndex1"))
 		k.broadcast(constant, memAt(bias, 4*o))
 		k.addVec(v[0], v[0], constant)
-		k.broadcast(constant, memAt(k.argStructPtr, offsetOf("laneTile.low")))
+		k.broadcast(constant, memAt(k.argStructPtr, offsetOf("laneTile.clampMin")))
 		k.clampMin(v[0], constant, tmp)
 		k.store(v[0], memAt(outputCursor, 0))
 		k.store(v[1], memAt(argmaxCursor, 0))
 		if o < k.numOutputChannels-1 {
-			k.addArg(outputCursor, offsetOf("laneTile.yO"))
-			k.addArg(argmaxCursor, offsetOf("laneTile.argO"))
+			k.addArg(outputCursor, offsetOf("laneTile.yChannelStride"))
+			k.addArg(argmaxCursor, offsetOf("laneTile.argmaxChannelStride"))
 		}
 	}
 	k.releaseMaskRegs(won)
@@ -253,40 +252,40 @@ func (k *laneConvKernel) maxPoolEpilogue(outputPtr, argmaxPtr, outputCursor, arg
 // and of v[1] to the index of the first maximum, as a float. The kernel's
 // argument struct must have the floats 1, 2 and 3 at indexFloatsArgOffset.
 func (a *assembler) maxAndArgmaxOf4(v []vecReg, tmpConstant vecReg, tmpMask maskReg, tmp vecReg, indexFloatsArgOffset int) {
-	a.compareReplacesMax(tmpMask, v[1], v[0], tmp)
+	a.maskWhereNewMax(tmpMask, v[1], v[0], tmp)
 	a.blend(v[0], tmpMask, v[1], v[0])
 	a.broadcast(tmpConstant, memAt(a.argStructPtr, indexFloatsArgOffset))
 	a.copyMaskedOrZero(v[1], tmpMask, tmpConstant)
-	a.compareReplacesMax(tmpMask, v[3], v[2], tmp)
+	a.maskWhereNewMax(tmpMask, v[3], v[2], tmp)
 	a.blend(v[2], tmpMask, v[3], v[2])
 	a.broadcast(v[3], memAt(a.argStructPtr, indexFloatsArgOffset+4))
 	a.broadcast(tmpConstant, memAt(a.argStructPtr, indexFloatsArgOffset+8))
 	a.blend(v[3], tmpMask, tmpConstant, v[3])
-	a.compareReplacesMax(tmpMask, v[2], v[0], tmp)
+	a.maskWhereNewMax(tmpMask, v[2], v[0], tmp)
 	a.blend(v[0], tmpMask, v[2], v[0])
 	a.blend(v[1], tmpMask, v[3], v[1])
 }
 
-// emitLaneWeightGradKernels emits the micro-kernels for a convolution's weight
+// emitBatchInLanesWeightGrad emits the micro-kernels for a convolution's weight
 // gradient with examples in the SIMD lanes. There is one for each number of
 // filter taps, and each number of output channels that fits in the registers.
-func (w *groupWriter) emitLaneWeightGradKernels() {
-	for taps := 1; taps <= maxLaneWeightGradTaps; taps++ {
+func (w *kernelGroupWriter) emitBatchInLanesWeightGrad() {
+	for taps := 1; taps <= maxBatchInLanesWeightGradTaps; taps++ {
 		outputs := min(6, (w.numVecRegs-1)/taps-1)
 		if w.numVecRegs == 32 {
 			outputs = min(6, (w.numVecRegs-2)/taps-1)
 		}
-		w.setTableEntry(fmt.Sprintf(".laneSumMost[%d]", taps), outputs)
+		w.setDispatchTableEntry(fmt.Sprintf(".maxWeightGradChannels[%d]", taps), outputs)
 		for o := 1; o <= outputs; o++ {
-			w.emitKernel(fmt.Sprintf(".laneSum[%d][%d]", taps, o), fmt.Sprintf("laneSum%dx%d", o, taps), "s *laneSum", func(a *assembler) { newLaneWeightGradKernel(a, o, taps).emit() })
+			w.emitKernel(fmt.Sprintf(".weightGradByTapsAndChannels[%d][%d]", taps, o), fmt.Sprintf("laneSum%dx%d", o, taps), "s *laneSum", func(a *assembler) { newBatchInLanesWeightGradKernel(a, o, taps).emit() })
 		}
 	}
 }
 
-// A laneWeightGradKernel emits a micro-kernel for a convolution's weight
-// gradient whose SIMD lanes hold different examples, and holds its register
-// assignment.
-type laneWeightGradKernel struct {
+// A batchInLanesWeightGradKernel emits a micro-kernel for a convolution's
+// weight gradient whose SIMD lanes hold different examples, and holds its
+// register assignment.
+type batchInLanesWeightGradKernel struct {
 	*assembler
 	numOutputChannels, numTaps int
 	// accumulators holds the weight gradients, indexed by (output
@@ -299,23 +298,23 @@ type laneWeightGradKernel struct {
 	outputGradChannelStride intReg
 }
 
-func newLaneWeightGradKernel(a *assembler, numOutputChannels, numTaps int) *laneWeightGradKernel {
-	k := &laneWeightGradKernel{assembler: a, numOutputChannels: numOutputChannels, numTaps: numTaps}
+func newBatchInLanesWeightGradKernel(a *assembler, numOutputChannels, numTaps int) *batchInLanesWeightGradKernel {
+	k := &batchInLanesWeightGradKernel{assembler: a, numOutputChannels: numOutputChannels, numTaps: numTaps}
 	k.accumulators, k.inputs = a.allocVecRegs(numOutputChannels*numTaps), a.allocVecRegs(numTaps)
 	k.tmp = a.allocVecRegs(min(2, len(a.freeVecRegs)))
 	return k
 }
 
-func (k *laneWeightGradKernel) emit() {
+func (k *batchInLanesWeightGradKernel) emit() {
 	k.zero(k.accumulators...)
-	outPtr, channelStride := k.loadArg(offsetOf("laneSum.out")), k.loadArg(offsetOf("laneSum.outO"))
+	outPtr, channelStride := k.loadArg(offsetOf("laneSum.weightGrad")), k.loadArg(offsetOf("laneSum.weightGradOutChannelStride"))
 	k.forEachAccumulator(outPtr, channelStride, func(_ vecReg, m memOperand) { k.prefetchL1(m) })
 	k.releaseIntRegs(outPtr, channelStride)
-	x, step := k.loadArg(offsetOf("laneSum.x")), k.loadArg(offsetOf("laneSum.xStep"))
+	x, step := k.loadArg(offsetOf("laneSum.input")), k.loadArg(offsetOf("laneSum.inputStridePerOutputPixel"))
 	k.loadOutputGradPtrs()
-	rows, cols, tmp := k.loadArg(offsetOf("laneSum.rows")), k.allocIntReg(), k.allocIntReg()
+	rows, cols, tmp := k.loadArg(offsetOf("laneSum.numOutputRows")), k.allocIntReg(), k.allocIntReg()
 	k.countedLoop(rows, func() {
-		k.loadInt(cols, k.argStructPtr, offsetOf("laneSum.cols"))
+		k.loadInt(cols, k.argStructPtr, offsetOf("laneSum.numOutputColumns"))
 		k.countedLoop(cols, func() {
 			for i, v := range k.inputs {
 				k.load(v, memAt(x, bytesPer16Lanes*i))
@@ -332,9 +331,9 @@ func (k *laneWeightGradKernel) emit() {
 				k.addConst(p, bytesPer16Lanes)
 			}
 		})
-		k.loadInt(tmp, k.argStructPtr, offsetOf("laneSum.xRowSkip"))
+		k.loadInt(tmp, k.argStructPtr, offsetOf("laneSum.inputRowSkipBytes"))
 		k.addInt(x, tmp)
-		k.loadInt(tmp, k.argStructPtr, offsetOf("laneSum.gRowSkip"))
+		k.loadInt(tmp, k.argStructPtr, offsetOf("laneSum.outputGradRowSkipBytes"))
 		for _, p := range k.outputGradPtrs {
 			k.addInt(p, tmp)
 		}
@@ -344,8 +343,8 @@ func (k *laneWeightGradKernel) emit() {
 
 // loadOutputGradPtrs allocates and sets the registers that address the channels
 // of the output gradient.
-func (k *laneWeightGradKernel) loadOutputGradPtrs() {
-	k.outputGradPtrs, k.outputGradChannelStride = []intReg{k.loadArg(offsetOf("laneSum.g"))}, k.loadArg(offsetOf("laneSum.gO"))
+func (k *batchInLanesWeightGradKernel) loadOutputGradPtrs() {
+	k.outputGradPtrs, k.outputGradChannelStride = []intReg{k.loadArg(offsetOf("laneSum.outputGrad"))}, k.loadArg(offsetOf("laneSum.outputGradChannelStride"))
 	next := func(from intReg) intReg {
 		p := k.allocIntReg()
 		k.moveInt(p, from)
@@ -366,7 +365,7 @@ func (k *laneWeightGradKernel) loadOutputGradPtrs() {
 
 // outputGradAddress returns the address of the current pixel in one channel of
 // the output gradient.
-func (k *laneWeightGradKernel) outputGradAddress(channel int) memOperand {
+func (k *batchInLanesWeightGradKernel) outputGradAddress(channel int) memOperand {
 	switch {
 	case k.isARM64():
 		return memAt(k.outputGradPtrs[channel], 0)
@@ -380,17 +379,17 @@ func (k *laneWeightGradKernel) outputGradAddress(channel int) memOperand {
 	return memOperand{base: k.outputGradPtrs[0], index: k.outputGradChannelStride, scale: channel}
 }
 
-func (k *laneWeightGradKernel) storeAccumulators(outPtr, channelStride, tmp intReg) {
+func (k *batchInLanesWeightGradKernel) storeAccumulators(outPtr, channelStride, tmp intReg) {
 	whole := k.newLabel()
-	k.loadInt(channelStride, k.argStructPtr, offsetOf("laneSum.outO"))
-	k.loadArgJumpIfZero(tmp, offsetOf("laneSum.add"), whole)
+	k.loadInt(channelStride, k.argStructPtr, offsetOf("laneSum.weightGradOutChannelStride"))
+	k.loadArgJumpIfZero(tmp, offsetOf("laneSum.addsToWeightGrad"), whole)
 	k.forEachAccumulator(outPtr, channelStride, func(v vecReg, m memOperand) { k.addMem(v, v, m, k.tmp[0]) })
 	k.placeLabel(whole)
 	k.forEachAccumulator(outPtr, channelStride, k.store)
 }
 
-func (k *laneWeightGradKernel) forEachAccumulator(outPtr, channelStride intReg, f func(v vecReg, m memOperand)) {
-	k.loadInt(outPtr, k.argStructPtr, offsetOf("laneSum.out"))
+func (k *batchInLanesWeightGradKernel) forEachAccumulator(outPtr, channelStride intReg, f func(v vecReg, m memOperand)) {
+	k.loadInt(outPtr, k.argStructPtr, offsetOf("laneSum.weightGrad"))
 	for o := range k.numOutputChannels {
 		for i := range k.numTaps {
 			f(k.accumulators[o*k.numTaps+i], memAt(outPtr, bytesPer16Lanes*i))

@@ -4,9 +4,9 @@ package main
 
 import "strings"
 
-// A lanePoolingKernel emits a forward or backward kernel of 2×2 pooling whose
-// SIMD lanes hold different examples, and holds its register assignment.
-type lanePoolingKernel struct {
+// A batchInLanesPoolingKernel emits a forward or backward kernel of 2×2 pooling
+// whose SIMD lanes hold different examples, and holds its register assignment.
+type batchInLanesPoolingKernel struct {
 	*assembler
 	windowPixels         []vecReg
 	tmpConstant, tmp     vecReg
@@ -15,44 +15,47 @@ type lanePoolingKernel struct {
 	// unpooledRowPtrs point to the two rows of the current 2×2 window, in the
 	// pooling's input or its gradient.
 	unpooledRowPtrs [2]intReg
-	// activationRowPtrs point to the two rows of the current 2×2 window in the
-	// saved output of the activation. The slice is nil unless a backward kernel
-	// needs the activation's derivative.
-	activationRowPtrs []intReg
+	// savedActivationRowPtrs point to the two rows of the current 2×2 window in
+	// the saved output of the activation. The slice is nil unless a backward
+	// kernel needs the activation's derivative.
+	savedActivationRowPtrs []intReg
 }
 
-// emitLanePoolingKernels emits the forward and backward kernels of 2×2 max and
+// emitBatchInLanesPooling emits the forward and backward kernels of 2×2 max and
 // average pooling, with examples in the SIMD lanes. Average pooling has
 // variants with a fused activation function.
-func (w *groupWriter) emitLanePoolingKernels() {
-	emit := func(name, activation string, op func(k *lanePoolingKernel) func(laneByteOffset int)) {
-		entry := ".lane" + name
+func (w *kernelGroupWriter) emitBatchInLanesPooling() {
+	emit := func(entry, name, activation string, op func(k *batchInLanesPoolingKernel) func(laneByteOffset int)) {
 		if activation != "" {
 			entry += "[elementwise." + activation + "]"
 		}
 		w.emitKernel(entry, "lane"+name+strings.TrimPrefix(activation, "Identity"), "w *laneWindows", func(a *assembler) {
-			k := newLanePoolingKernel(a)
+			k := newBatchInLanesPoolingKernel(a)
 			k.emit(op(k))
 		})
 	}
-	emit("Pool", "", func(k *lanePoolingKernel) func(laneByteOffset int) { return k.maxPool })
-	emit("Route", "", func(k *lanePoolingKernel) func(laneByteOffset int) { return k.maxPoolBackward })
+	emit(".maxPool", "Pool", "", func(k *batchInLanesPoolingKernel) func(laneByteOffset int) { return k.maxPool })
+	emit(".maxPoolBackward", "Route", "", func(k *batchInLanesPoolingKernel) func(laneByteOffset int) { return k.maxPoolBackward })
 	exp := emitExpConstantPool(w)
-	emit("Average", "Identity", func(k *lanePoolingKernel) func(laneByteOffset int) { return k.avgPool })
+	emit(".activateAndAvgPool", "Average", "Identity", func(k *batchInLanesPoolingKernel) func(laneByteOffset int) { return k.avgPool })
 	for _, f := range expActivations {
-		emit("Average", f.name, func(k *lanePoolingKernel) func(laneByteOffset int) { return k.setupActivationAndAvgPool(&f, exp) })
+		emit(".activateAndAvgPool", "Average", f.name, func(k *batchInLanesPoolingKernel) func(laneByteOffset int) {
+			return k.setupActivationAndAvgPool(&f, exp)
+		})
 	}
-	emit("Scatter", "Identity", func(k *lanePoolingKernel) func(laneByteOffset int) { return k.avgPoolBackward })
-	emit("Scatter", "ReLU", (*lanePoolingKernel).setupAvgPoolReLUBackward)
+	emit(".avgPoolBackward", "Scatter", "Identity", func(k *batchInLanesPoolingKernel) func(laneByteOffset int) { return k.avgPoolBackward })
+	emit(".avgPoolBackward", "Scatter", "ReLU", (*batchInLanesPoolingKernel).setupAvgPoolReLUBackward)
 	for _, f := range expActivations {
-		emit("Scatter", f.name, func(k *lanePoolingKernel) func(laneByteOffset int) { return k.setupAvgPoolActivationBackward(&f, exp) })
+		emit(".avgPoolBackward", "Scatter", f.name, func(k *batchInLanesPoolingKernel) func(laneByteOffset int) {
+			return k.setupAvgPoolActivationBackward(&f, exp)
+		})
 	}
 }
 
-func newLanePoolingKernel(a *assembler) *lanePoolingKernel {
-	return &lanePoolingKernel{
+func newBatchInLanesPoolingKernel(a *assembler) *batchInLanesPoolingKernel {
+	return &batchInLanesPoolingKernel{
 		assembler: a, windowPixels: a.allocVecRegs(4), tmpConstant: a.allocVecReg(), tmp: a.allocVecReg(), compareMask: a.allocMaskReg(),
-		pooledPtr: a.allocIntReg(), argmaxPtr: a.loadArg(offsetOf("laneWindows.arg")),
+		pooledPtr: a.allocIntReg(), argmaxPtr: a.loadArg(offsetOf("laneWindows.argmax")),
 		unpooledRowPtrs: [2]intReg{a.allocIntReg(), a.allocIntReg()},
 	}
 }
@@ -60,38 +63,38 @@ func newLanePoolingKernel(a *assembler) *lanePoolingKernel {
 // emit emits the loop over all 2×2 pooling windows of one channel. The 16
 // examples may need several vectors. emitWindow computes one window for one of
 // these vectors, which begins laneByteOffset bytes after the first example.
-func (k *lanePoolingKernel) emit(emitWindow func(laneByteOffset int)) {
-	small, big := k.loadArg(offsetOf("laneWindows.small")), k.loadArg(offsetOf("laneWindows.big"))
+func (k *batchInLanesPoolingKernel) emit(emitWindow func(laneByteOffset int)) {
+	small, big := k.loadArg(offsetOf("laneWindows.pooled")), k.loadArg(offsetOf("laneWindows.unpooled"))
 	var y intReg
-	if k.activationRowPtrs != nil {
-		y = k.loadArg(offsetOf("laneWindows.y"))
+	if k.savedActivationRowPtrs != nil {
+		y = k.loadArg(offsetOf("laneWindows.savedActivation"))
 	}
-	rows, cols := k.loadArg(offsetOf("laneWindows.rows")), k.allocIntReg()
+	rows, cols := k.loadArg(offsetOf("laneWindows.numWindowRows")), k.allocIntReg()
 	tmp := cols
 	k.countedLoop(rows, func() {
 		k.moveInt(k.pooledPtr, small)
-		k.loadInt(tmp, k.argStructPtr, offsetOf("laneWindows.smallRow"))
+		k.loadInt(tmp, k.argStructPtr, offsetOf("laneWindows.pooledRowStride"))
 		k.addInt(small, tmp)
-		k.takeNextTwoRows(k.unpooledRowPtrs[:], big, tmp, offsetOf("laneWindows.bigRow"))
-		k.takeNextTwoRows(k.activationRowPtrs, y, tmp, offsetOf("laneWindows.yRow"))
-		k.loadInt(cols, k.argStructPtr, offsetOf("laneWindows.cols"))
+		k.pointAtNextTwoRows(k.unpooledRowPtrs[:], big, tmp, offsetOf("laneWindows.unpooledRowStride"))
+		k.pointAtNextTwoRows(k.savedActivationRowPtrs, y, tmp, offsetOf("laneWindows.savedActivationRowStride"))
+		k.loadInt(cols, k.argStructPtr, offsetOf("laneWindows.numWindowColumns"))
 		k.countedLoop(cols, func() {
 			for laneByteOffset := 0; laneByteOffset < bytesPer16Lanes; laneByteOffset += k.vectorBytes() {
 				emitWindow(laneByteOffset)
 			}
 			k.addConst(k.pooledPtr, bytesPer16Lanes)
 			k.addConst(k.argmaxPtr, bytesPer16Lanes)
-			for _, p := range append(k.unpooledRowPtrs[:], k.activationRowPtrs...) {
+			for _, p := range append(k.unpooledRowPtrs[:], k.savedActivationRowPtrs...) {
 				k.addConst(p, 2*bytesPer16Lanes)
 			}
 		})
 	})
 }
 
-// takeNextTwoRows points the two registers rowPtrs at the row at cursor and at
-// the following row, and advances cursor past both rows. It emits nothing if
+// pointAtNextTwoRows points the two registers rowPtrs at the row at cursor and
+// at the following row, and advances cursor past both rows. It emits nothing if
 // rowPtrs is empty.
-func (k *lanePoolingKernel) takeNextTwoRows(rowPtrs []intReg, cursor, tmp intReg, rowStrideArgOffset int) {
+func (k *batchInLanesPoolingKernel) pointAtNextTwoRows(rowPtrs []intReg, cursor, tmp intReg, rowStrideArgOffset int) {
 	if len(rowPtrs) == 0 {
 		return
 	}
@@ -105,7 +108,7 @@ func (k *lanePoolingKernel) takeNextTwoRows(rowPtrs []intReg, cursor, tmp intReg
 // pixelAddress returns the address of one pixel of the current 2×2 pooling
 // window, plus laneByteOffset. The pixels are numbered 0 to 3, in row-major
 // order.
-func (k *lanePoolingKernel) pixelAddress(pixel, laneByteOffset int) memOperand {
+func (k *batchInLanesPoolingKernel) pixelAddress(pixel, laneByteOffset int) memOperand {
 	return windowPixelAddress(k.unpooledRowPtrs[:], pixel, laneByteOffset)
 }
 
@@ -113,28 +116,28 @@ func windowPixelAddress(rowPtrs []intReg, pixel, laneByteOffset int) memOperand 
 	return memAt(rowPtrs[pixel/2], pixel%2*bytesPer16Lanes+laneByteOffset)
 }
 
-func (k *lanePoolingKernel) loadWindow(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) loadWindow(laneByteOffset int) {
 	for q, v := range k.windowPixels {
 		k.load(v, k.pixelAddress(q, laneByteOffset))
 	}
 }
 
-func (k *lanePoolingKernel) broadcastArg(argOffset int) vecReg {
+func (k *batchInLanesPoolingKernel) broadcastArg(argOffset int) vecReg {
 	k.broadcast(k.tmpConstant, memAt(k.argStructPtr, argOffset))
 	return k.tmpConstant
 }
 
-func (k *lanePoolingKernel) maxPool(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) maxPool(laneByteOffset int) {
 	v := k.windowPixels[0]
 	k.loadWindow(laneByteOffset)
-	k.maxAndArgmaxOf4(k.windowPixels, k.tmpConstant, k.compareMask, k.tmp, offsetOf("laneWindows.one"))
+	k.maxAndArgmaxOf4(k.windowPixels, k.tmpConstant, k.compareMask, k.tmp, offsetOf("laneWindows.argmaxIndex1"))
 	k.addVec(v, v, k.broadcastArg(offsetOf("laneWindows.bias")))
-	k.clampMin(v, k.broadcastArg(offsetOf("laneWindows.low")), k.tmp)
+	k.clampMin(v, k.broadcastArg(offsetOf("laneWindows.clampMin")), k.tmp)
 	k.store(v, memAt(k.pooledPtr, laneByteOffset))
 	k.store(k.windowPixels[1], memAt(k.argmaxPtr, laneByteOffset))
 }
 
-func (k *lanePoolingKernel) avgPool(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) avgPool(laneByteOffset int) {
 	k.loadWindow(laneByteOffset)
 	k.storeWindowMean(laneByteOffset)
 }
@@ -142,7 +145,7 @@ func (k *lanePoolingKernel) avgPool(laneByteOffset int) {
 // setupActivationAndAvgPool returns a function that emits one window of 2×2
 // average pooling with a fused activation. The code applies f to the four
 // pixels in place, and stores their mean.
-func (k *lanePoolingKernel) setupActivationAndAvgPool(f *expActivation, exp *constantPool) func(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) setupActivationAndAvgPool(f *expActivation, exp *constantPool) func(laneByteOffset int) {
 	e := k.newExpEmitter(exp, k.constantsToKeepInRegisters(f.constantNames)...)
 	return func(laneByteOffset int) {
 		k.loadWindow(laneByteOffset)
@@ -156,16 +159,16 @@ func (k *lanePoolingKernel) setupActivationAndAvgPool(f *expActivation, exp *con
 
 // storeWindowMean computes the mean of the four vectors in windowPixels, and
 // stores it in the pooled output.
-func (k *lanePoolingKernel) storeWindowMean(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) storeWindowMean(laneByteOffset int) {
 	v := k.windowPixels[0]
 	k.addVec(v, v, k.windowPixels[1])
 	k.addVec(k.windowPixels[2], k.windowPixels[2], k.windowPixels[3])
 	k.addVec(v, v, k.windowPixels[2])
-	k.mulVec(v, v, k.broadcastArg(offsetOf("laneWindows.quarter")))
+	k.mulVec(v, v, k.broadcastArg(offsetOf("laneWindows.avgPoolScale")))
 	k.store(v, memAt(k.pooledPtr, laneByteOffset))
 }
 
-func (k *lanePoolingKernel) maxPoolBackward(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) maxPoolBackward(laneByteOffset int) {
 	small, arg, v := k.windowPixels[0], k.windowPixels[1], k.windowPixels[2]
 	k.load(small, memAt(k.pooledPtr, laneByteOffset))
 	k.load(arg, memAt(k.argmaxPtr, laneByteOffset))
@@ -173,7 +176,7 @@ func (k *lanePoolingKernel) maxPoolBackward(laneByteOffset int) {
 	for q := range 4 {
 		place := k.tmpConstant
 		if q > 0 {
-			place = k.broadcastArg(offsetOf("laneWindows.one") + 4*(q-1))
+			place = k.broadcastArg(offsetOf("laneWindows.argmaxIndex1") + 4*(q-1))
 		}
 		k.compare(k.compareMask, "eq", arg, place)
 		k.copyMaskedOrZero(v, k.compareMask, small)
@@ -181,10 +184,10 @@ func (k *lanePoolingKernel) maxPoolBackward(laneByteOffset int) {
 	}
 }
 
-func (k *lanePoolingKernel) avgPoolBackward(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) avgPoolBackward(laneByteOffset int) {
 	v := k.windowPixels[0]
 	k.load(v, memAt(k.pooledPtr, laneByteOffset))
-	k.mulVec(v, v, k.broadcastArg(offsetOf("laneWindows.quarter")))
+	k.mulVec(v, v, k.broadcastArg(offsetOf("laneWindows.avgPoolScale")))
 	for q := range 4 {
 		k.store(v, k.pixelAddress(q, laneByteOffset))
 	}
@@ -192,20 +195,20 @@ func (k *lanePoolingKernel) avgPoolBackward(laneByteOffset int) {
 
 // allocActivationRowPtrs allocates two row pointers, so that the backward
 // pooling loop also walks the saved output of the activation.
-func (k *lanePoolingKernel) allocActivationRowPtrs() {
-	k.activationRowPtrs = []intReg{k.allocIntReg(), k.allocIntReg()}
+func (k *batchInLanesPoolingKernel) allocActivationRowPtrs() {
+	k.savedActivationRowPtrs = []intReg{k.allocIntReg(), k.allocIntReg()}
 }
 
-func (k *lanePoolingKernel) setupAvgPoolReLUBackward() func(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) setupAvgPoolReLUBackward() func(laneByteOffset int) {
 	k.allocActivationRowPtrs()
 	zero := k.allocVecReg()
 	k.zero(zero)
 	return func(laneByteOffset int) {
 		g, y := k.windowPixels[0], k.windowPixels[1]
 		k.load(g, memAt(k.pooledPtr, laneByteOffset))
-		k.mulVec(g, g, k.broadcastArg(offsetOf("laneWindows.quarter")))
+		k.mulVec(g, g, k.broadcastArg(offsetOf("laneWindows.avgPoolScale")))
 		for q := range 4 {
-			k.load(y, windowPixelAddress(k.activationRowPtrs, q, laneByteOffset))
+			k.load(y, windowPixelAddress(k.savedActivationRowPtrs, q, laneByteOffset))
 			k.compare(k.compareMask, "gt", y, zero)
 			k.copyMaskedOrZero(y, k.compareMask, g)
 			k.store(y, k.pixelAddress(q, laneByteOffset))
@@ -217,15 +220,15 @@ func (k *lanePoolingKernel) setupAvgPoolReLUBackward() func(laneByteOffset int) 
 // pass of one 2×2 average pooling window and of the activation f before it.
 // Each pixel gets a quarter of the pooled gradient, times f's derivative at
 // that pixel.
-func (k *lanePoolingKernel) setupAvgPoolActivationBackward(f *expActivation, exp *constantPool) func(laneByteOffset int) {
+func (k *batchInLanesPoolingKernel) setupAvgPoolActivationBackward(f *expActivation, exp *constantPool) func(laneByteOffset int) {
 	k.allocActivationRowPtrs()
 	e := k.newExpEmitter(exp, f.derivativeConstantNames...)
 	return func(laneByteOffset int) {
 		g := k.tmp
 		k.load(g, memAt(k.pooledPtr, laneByteOffset))
-		k.mulVec(g, g, k.broadcastArg(offsetOf("laneWindows.quarter")))
+		k.mulVec(g, g, k.broadcastArg(offsetOf("laneWindows.avgPoolScale")))
 		for q, y := range k.windowPixels {
-			k.load(y, windowPixelAddress(k.activationRowPtrs, q, laneByteOffset))
+			k.load(y, windowPixelAddress(k.savedActivationRowPtrs, q, laneByteOffset))
 			f.derivativeFromOutput(e, y, k.tmpConstant)
 			k.mulVec(y, g, y)
 			k.store(y, k.pixelAddress(q, laneByteOffset))
@@ -243,16 +246,16 @@ func (a *assembler) horizontalAddPairs(dst, x, y vecReg) {
 	}
 }
 
-// emitBatchLaneTranspose emits a kernel that copies four examples into the
+// emitBatchInLanesTranspose emits a kernel that copies four examples into the
 // layout with examples in the SIMD lanes, or back if toLanes is false. It
 // transposes blocks of 4 examples × 4 pixels.
-func emitBatchLaneTranspose(a *assembler, toLanes bool) {
+func emitBatchInLanesTranspose(a *assembler, toLanes bool) {
 	var examples []intReg
 	for i := range 4 {
-		examples = append(examples, a.loadArg(offsetOf("laneBlocks.examples")+8*i))
+		examples = append(examples, a.loadArg(offsetOf("laneBlocks.nchwExamples")+8*i))
 	}
-	lanes, rows := a.loadArg(offsetOf("laneBlocks.lanes")), a.loadArg(offsetOf("laneBlocks.rows"))
-	exampleSkip, lanesSkip := a.loadArg(offsetOf("laneBlocks.exampleSkip")), a.loadArg(offsetOf("laneBlocks.lanesSkip"))
+	lanes, rows := a.loadArg(offsetOf("laneBlocks.batchInLanes")), a.loadArg(offsetOf("laneBlocks.numRows"))
+	exampleSkip, lanesSkip := a.loadArg(offsetOf("laneBlocks.nchwRowSkipBytes")), a.loadArg(offsetOf("laneBlocks.batchInLanesRowSkipBytes"))
 	cols, v := a.allocIntReg(), a.allocVecRegs(4)
 	block := func() {
 		from, to := func(i int) memOperand { return memAt(examples[i], 0) }, func(i int) memOperand { return memAt(lanes, bytesPer16Lanes*i) }
@@ -268,7 +271,7 @@ func emitBatchLaneTranspose(a *assembler, toLanes bool) {
 		a.addConst(lanes, 4*bytesPer16Lanes)
 	}
 	a.countedLoop(rows, func() {
-		a.loadInt(cols, a.argStructPtr, offsetOf("laneBlocks.cols"))
+		a.loadInt(cols, a.argStructPtr, offsetOf("laneBlocks.columnsDiv4"))
 		a.countedLoop(cols, block)
 		for _, p := range examples {
 			a.addInt(p, exampleSkip)
@@ -277,11 +280,11 @@ func emitBatchLaneTranspose(a *assembler, toLanes bool) {
 	})
 }
 
-// emitLaneSumReduction emits a kernel that sums the first numLanes lanes of
+// emitHorizontalSumKernel emits a kernel that sums the first numLanes lanes of
 // each 16-lane vector in an array, pairwise in a binary tree. Each loop
 // iteration reduces four such vectors.
-func emitLaneSumReduction(a *assembler, numLanes int) {
-	x, y, n := a.loadArg(offsetOf("laneFold.x")), a.loadArg(offsetOf("laneFold.y")), a.loadArg(offsetOf("laneFold.n"))
+func emitHorizontalSumKernel(a *assembler, numLanes int) {
+	x, y, n := a.loadArg(offsetOf("laneFold.vectors")), a.loadArg(offsetOf("laneFold.sums")), a.loadArg(offsetOf("laneFold.numVectors"))
 	rows := make([][]vecReg, 4)
 	for i := range rows {
 		rows[i] = a.allocVecRegs(numLanes / 4)

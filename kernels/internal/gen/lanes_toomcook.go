@@ -17,7 +17,7 @@ const (
 // emitToomCookKernels emits the transforms of the Toom-Cook (one-dimensional
 // Winograd) convolution: the evaluation of a polynomial at nine points, and the
 // interpolation from these values. The SIMD lanes hold different examples.
-func (w *groupWriter) emitToomCookKernels() {
+func (w *kernelGroupWriter) emitToomCookKernels() {
 	for _, form := range []struct {
 		name string
 		emit func(k *toomCookKernel)
@@ -26,7 +26,7 @@ func (w *groupWriter) emitToomCookKernels() {
 		{"Interpolate", (*toomCookKernel).interpolate},
 	} {
 		for _, n := range []int{5, 9} {
-			w.emitKernel(fmt.Sprintf(".lane%s[lanePoints%d]", form.name, n), fmt.Sprintf("lane%s%d", form.name, n), "p *lanePoints", func(a *assembler) { newToomCookKernel(a, n).emit(form.emit) })
+			w.emitKernel(fmt.Sprintf(".toomCook%s[lanePoints%d]", form.name, n), fmt.Sprintf("lane%s%d", form.name, n), "p *lanePoints", func(a *assembler) { newToomCookKernel(a, n).emit(form.emit) })
 		}
 	}
 }
@@ -36,27 +36,27 @@ func (w *groupWriter) emitToomCookKernels() {
 // assignment.
 type toomCookKernel struct {
 	*assembler
-	numCoefficients                int
-	inputs                         []vecReg
-	evenSum, oddSum, tmp           vecReg
-	bias, lowerClamp               vecReg
-	factorTablePtr, srcPtr, dstPtr intReg
-	srcStride, dstStride           intReg
+	numCoefficients                    int
+	inputs                             []vecReg
+	evenPowersSum, oddPowersSum, tmp   vecReg
+	bias, lowerClamp                   vecReg
+	transformMatrixPtr, srcPtr, dstPtr intReg
+	srcStride, dstStride               intReg
 }
 
 func newToomCookKernel(a *assembler, numCoefficients int) *toomCookKernel {
 	return &toomCookKernel{
-		assembler: a, numCoefficients: numCoefficients, inputs: a.allocVecRegs(maxToomCookCoefficients), evenSum: a.allocVecReg(), oddSum: a.allocVecReg(), tmp: a.allocVecReg(), bias: a.allocVecReg(), lowerClamp: a.allocVecReg(),
-		factorTablePtr: a.loadArg(offsetOf("lanePoints.table")), srcPtr: a.allocIntReg(), dstPtr: a.allocIntReg(),
-		srcStride: a.loadArg(offsetOf("lanePoints.xStep")), dstStride: a.loadArg(offsetOf("lanePoints.yStep")),
+		assembler: a, numCoefficients: numCoefficients, inputs: a.allocVecRegs(maxToomCookCoefficients), evenPowersSum: a.allocVecReg(), oddPowersSum: a.allocVecReg(), tmp: a.allocVecReg(), bias: a.allocVecReg(), lowerClamp: a.allocVecReg(),
+		transformMatrixPtr: a.loadArg(offsetOf("lanePoints.transformMatrix")), srcPtr: a.allocIntReg(), dstPtr: a.allocIntReg(),
+		srcStride: a.loadArg(offsetOf("lanePoints.xElementStride")), dstStride: a.loadArg(offsetOf("lanePoints.yElementStride")),
 	}
 }
 
 func (k *toomCookKernel) emit(transform func(k *toomCookKernel)) {
-	x, y, n := k.loadArg(offsetOf("lanePoints.x")), k.loadArg(offsetOf("lanePoints.y")), k.loadArg(offsetOf("lanePoints.n"))
-	xNext, yNext := k.loadArg(offsetOf("lanePoints.xNext")), k.loadArg(offsetOf("lanePoints.yNext"))
+	x, y, n := k.loadArg(offsetOf("lanePoints.x")), k.loadArg(offsetOf("lanePoints.y")), k.loadArg(offsetOf("lanePoints.numTransforms"))
+	xNext, yNext := k.loadArg(offsetOf("lanePoints.xStrideBetweenTransforms")), k.loadArg(offsetOf("lanePoints.yStrideBetweenTransforms"))
 	k.broadcast(k.bias, memAt(k.argStructPtr, offsetOf("lanePoints.bias")))
-	k.broadcast(k.lowerClamp, memAt(k.argStructPtr, offsetOf("lanePoints.low")))
+	k.broadcast(k.lowerClamp, memAt(k.argStructPtr, offsetOf("lanePoints.clampMin")))
 	k.countedLoop(n, func() {
 		k.moveInt(k.srcPtr, x)
 		k.moveInt(k.dstPtr, y)
@@ -84,24 +84,24 @@ func (k *toomCookKernel) storeAndAdvance(v vecReg) {
 // from the table of factors. The first product is a plain multiplication, and
 // the others are added by FMAs.
 func (k *toomCookKernel) weightedSum(dst vecReg, terms []vecReg, factorOffsets []int) {
-	k.broadcast(dst, memAt(k.factorTablePtr, factorOffsets[0]))
+	k.broadcast(dst, memAt(k.transformMatrixPtr, factorOffsets[0]))
 	k.mulVec(dst, dst, terms[0])
 	for i, v := range terms[1:] {
-		k.fmaBroadcast(dst, v, memAt(k.factorTablePtr, factorOffsets[i+1]), k.tmp)
+		k.fmaBroadcast(dst, v, memAt(k.transformMatrixPtr, factorOffsets[i+1]), k.tmp)
 	}
 }
 
-// hasNonZeroFactor reports whether the Toom-Cook transform has a non-zero
+// isMatrixEntryNonZero reports whether the Toom-Cook transform has a non-zero
 // factor for a polynomial's coefficient at a pair of points ±p. Pair 0 stands
 // for the single point 0.
-func (k *toomCookKernel) hasNonZeroFactor(pointPair, coefficient int) bool {
+func (k *toomCookKernel) isMatrixEntryNonZero(pointPair, coefficient int) bool {
 	if pointPair == 0 {
 		return coefficient == 0 || coefficient%2 == 0 && k.numCoefficients == maxToomCookCoefficients
 	}
 	return coefficient > 0 || k.numCoefficients < maxToomCookCoefficients
 }
 
-func toomCookFactorOffset(pointPair, coefficient int) int {
+func toomCookMatrixEntryOffset(pointPair, coefficient int) int {
 	return 4 * (pointPair*maxToomCookCoefficients + coefficient)
 }
 
@@ -116,19 +116,19 @@ func (k *toomCookKernel) evaluate() {
 		var terms [2][]vecReg
 		var offsets [2][]int
 		for i, v := range x {
-			if k.hasNonZeroFactor(pair, i) {
-				terms[i%2], offsets[i%2] = append(terms[i%2], v), append(offsets[i%2], toomCookFactorOffset(pair, i))
+			if k.isMatrixEntryNonZero(pair, i) {
+				terms[i%2], offsets[i%2] = append(terms[i%2], v), append(offsets[i%2], toomCookMatrixEntryOffset(pair, i))
 			}
 		}
-		k.weightedSum(k.evenSum, terms[0], offsets[0])
+		k.weightedSum(k.evenPowersSum, terms[0], offsets[0])
 		if pair == 0 {
-			k.storeAndAdvance(k.evenSum)
+			k.storeAndAdvance(k.evenPowersSum)
 			continue
 		}
-		k.weightedSum(k.oddSum, terms[1], offsets[1])
-		k.addVec(k.tmp, k.evenSum, k.oddSum)
+		k.weightedSum(k.oddPowersSum, terms[1], offsets[1])
+		k.addVec(k.tmp, k.evenPowersSum, k.oddPowersSum)
 		k.storeAndAdvance(k.tmp)
-		k.subVec(k.tmp, k.evenSum, k.oddSum)
+		k.subVec(k.tmp, k.evenPowersSum, k.oddPowersSum)
 		k.storeAndAdvance(k.tmp)
 	}
 }
@@ -149,17 +149,17 @@ func (k *toomCookKernel) interpolate() {
 		var terms []vecReg
 		var offsets []int
 		for pair := range numToomCookPointPairs + 1 {
-			if k.hasNonZeroFactor(pair, i) {
-				terms, offsets = append(terms, k.inputs[max(0, 2*pair-1+i%2)]), append(offsets, toomCookFactorOffset(pair, i))
+			if k.isMatrixEntryNonZero(pair, i) {
+				terms, offsets = append(terms, k.inputs[max(0, 2*pair-1+i%2)]), append(offsets, toomCookMatrixEntryOffset(pair, i))
 			}
 		}
-		k.weightedSum(k.evenSum, terms, offsets)
+		k.weightedSum(k.evenPowersSum, terms, offsets)
 		if k.numCoefficients == maxToomCookCoefficients {
-			k.addMem(k.evenSum, k.evenSum, memAt(k.dstPtr, 0), k.tmp)
+			k.addMem(k.evenPowersSum, k.evenPowersSum, memAt(k.dstPtr, 0), k.tmp)
 		} else {
-			k.addVec(k.evenSum, k.evenSum, k.bias)
-			k.clampMin(k.evenSum, k.lowerClamp, k.tmp)
+			k.addVec(k.evenPowersSum, k.evenPowersSum, k.bias)
+			k.clampMin(k.evenPowersSum, k.lowerClamp, k.tmp)
 		}
-		k.storeAndAdvance(k.evenSum)
+		k.storeAndAdvance(k.evenPowersSum)
 	}
 }

@@ -86,7 +86,7 @@ func structFieldOffsets(structName string) map[string]int {
 }
 
 // offsetOf returns the byte offset of a field in a kernel's argument struct,
-// given a name such as "tile.aRow". The name is case-insensitive.
+// given a name such as "tile.aRowStride". The name is case-insensitive.
 func offsetOf(structDotField string) int {
 	name, field, _ := strings.Cut(structDotField, ".")
 	offset, ok := structFieldOffsets(name)[strings.ToLower(field)]

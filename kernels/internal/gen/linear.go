@@ -11,13 +11,13 @@ import (
 // need besides the plain GEMM: matrix transposition, packing into panels, and
 // the micro-kernels that sum weight gradients over micro-batches in a fixed
 // tree.
-func emitPackingAndTreeGEMMKernels(w *groupWriter) {
+func emitPackingAndTreeGEMMKernels(w *kernelGroupWriter) {
 	w.emitKernel(".transpose", "transpose", "m *matrices", emitMatrixTranspose)
-	w.emitKernel(".gather", "gatherPanels", "p *PanelGather", emitPanelPacking)
+	w.emitKernel(".packPanels", "gatherPanels", "p *PanelGather", emitPanelPacking)
 	rows, columns := w.tallestTileShape()
 	for c := 1; c <= columns; c++ {
 		for r := 1; r <= rows; r++ {
-			w.emitKernel(fmt.Sprintf(".trees[%d][%d]", c, r), fmt.Sprintf("tree%dx%d", r, 16*c), "t *TreeTile", func(a *assembler) { emitTreeReductionGEMM(a, r, c) })
+			w.emitKernel(fmt.Sprintf(".treeReductionGEMM[%d][%d]", c, r), fmt.Sprintf("tree%dx%d", r, 16*c), "t *TreeTile", func(a *assembler) { emitTreeReductionGEMM(a, r, c) })
 		}
 	}
 }
@@ -26,8 +26,8 @@ func emitPackingAndTreeGEMMKernels(w *groupWriter) {
 // whose side is the length of a SIMD vector.
 func emitMatrixTranspose(a *assembler) {
 	src, dst := a.loadArg(offsetOf("matrices.src")), a.loadArg(offsetOf("matrices.dst"))
-	srcRow, dstRow := a.loadArg(offsetOf("matrices.srcRow")), a.loadArg(offsetOf("matrices.dstRow"))
-	columns := a.loadArg(offsetOf("matrices.columns"))
+	srcRow, dstRow := a.loadArg(offsetOf("matrices.srcRowStride")), a.loadArg(offsetOf("matrices.dstRowStride"))
+	columns := a.loadArg(offsetOf("matrices.columnsDiv16"))
 	squares := bits.Len(uint(16/a.lanes)) - 1 // log₂ of the number of vectors that hold 16 floats
 	if squares > 0 {
 		a.shiftLeft(columns, squares)
@@ -37,7 +37,7 @@ func emitMatrixTranspose(a *assembler) {
 	a.countedLoop(columns, func() {
 		a.moveInt(s, src)
 		a.moveInt(d, dst)
-		a.loadInt(rows, a.argStructPtr, offsetOf("matrices.rows"))
+		a.loadInt(rows, a.argStructPtr, offsetOf("matrices.rowsDiv16"))
 		if squares > 0 {
 			a.shiftLeft(rows, squares)
 		}
@@ -68,17 +68,17 @@ func (a *assembler) transposeSquareBlock(rows, tmp []vecReg) []vecReg {
 	// The transposition first interleaves the floats of each pair of
 	// adjacent rows.
 	for i := 0; i < len(rows); i += 2 {
-		a.unpackLanes("PS", false, tmp[i], rows[i], rows[i+1])
-		a.unpackLanes("PS", true, tmp[i+1], rows[i], rows[i+1])
+		a.interleaveLanes("PS", false, tmp[i], rows[i], rows[i+1])
+		a.interleaveLanes("PS", true, tmp[i+1], rows[i], rows[i+1])
 	}
 	// The second stage completes a 4×4 transposition within each 128-bit
 	// lane. There, rows[i+j] then holds column j of the original rows i to
 	// i+3.
 	for i := 0; i < len(rows); i += 4 {
-		a.unpackLanes("PD", false, rows[i], tmp[i], tmp[i+2])
-		a.unpackLanes("PD", true, rows[i+1], tmp[i], tmp[i+2])
-		a.unpackLanes("PD", false, rows[i+2], tmp[i+1], tmp[i+3])
-		a.unpackLanes("PD", true, rows[i+3], tmp[i+1], tmp[i+3])
+		a.interleaveLanes("PD", false, rows[i], tmp[i], tmp[i+2])
+		a.interleaveLanes("PD", true, rows[i+1], tmp[i], tmp[i+2])
+		a.interleaveLanes("PD", false, rows[i+2], tmp[i+1], tmp[i+3])
+		a.interleaveLanes("PD", true, rows[i+3], tmp[i+1], tmp[i+3])
 	}
 	switch a.lanes {
 	case 8:
@@ -107,11 +107,11 @@ func (a *assembler) transposeSquareBlock(rows, tmp []vecReg) []vecReg {
 	return rows
 }
 
-// unpackLanes interleaves the elements of x and y into dst, like UNPCKL and
+// interleaveLanes interleaves the elements of x and y into dst, like UNPCKL and
 // UNPCKH on x86. It takes the lower or the upper half of each 128-bit lane. The
 // elements are floats if elementSuffix is "PS", and pairs of floats if it is
 // "PD".
-func (a *assembler) unpackLanes(elementSuffix string, upperHalf bool, dst, x, y vecReg) {
+func (a *assembler) interleaveLanes(elementSuffix string, upperHalf bool, dst, x, y vecReg) {
 	if a.isARM64() {
 		op := uint32(0x4e803800) // NEON ZIP1: interleaves the lower 32-bit lanes of two vectors
 		if elementSuffix == "PD" {
@@ -134,9 +134,9 @@ func (a *assembler) unpackLanes(elementSuffix string, upperHalf bool, dst, x, y 
 // by row. The rows are too far apart for the hardware prefetcher, so the kernel
 // prefetches eight rows ahead.
 func emitPanelPacking(a *assembler) {
-	src, srcRow := a.loadArg(offsetOf("panelGather.src")), a.loadArg(offsetOf("panelGather.srcRow"))
-	dst, dstPanel := a.loadArg(offsetOf("panelGather.dst")), a.loadArg(offsetOf("panelGather.dstPanel"))
-	rows, panels, width := a.loadArg(offsetOf("panelGather.rows")), a.allocIntReg(), a.allocIntReg()
+	src, srcRow := a.loadArg(offsetOf("panelGather.src")), a.loadArg(offsetOf("panelGather.srcRowStride"))
+	dst, dstPanel := a.loadArg(offsetOf("panelGather.dst")), a.loadArg(offsetOf("panelGather.dstPanelStride"))
+	rows, panels, width := a.loadArg(offsetOf("panelGather.numRows")), a.allocIntReg(), a.allocIntReg()
 	from, to, p, ahead := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocIntReg()
 	v := a.allocVecRegs(16 / a.lanes)
 	a.countedLoop(rows, func() {
@@ -145,10 +145,10 @@ func emitPanelPacking(a *assembler) {
 		a.shiftLeft(ahead, 3)
 		a.addInt(ahead, src)
 		a.moveInt(to, dst)
-		a.loadInt(panels, a.argStructPtr, offsetOf("panelGather.panels"))
+		a.loadInt(panels, a.argStructPtr, offsetOf("panelGather.numPanels"))
 		a.countedLoop(panels, func() {
 			a.moveInt(p, to)
-			a.loadInt(width, a.argStructPtr, offsetOf("panelGather.width"))
+			a.loadInt(width, a.argStructPtr, offsetOf("panelGather.panelColumnsDiv16"))
 			a.countedLoop(width, func() {
 				a.prefetchL2(memAt(ahead, 0))
 				a.addConst(ahead, 64)
@@ -164,7 +164,7 @@ func emitPanelPacking(a *assembler) {
 			a.addInt(to, dstPanel)
 		})
 		a.addInt(src, srcRow)
-		a.loadInt(width, a.argStructPtr, offsetOf("panelGather.width"))
+		a.loadInt(width, a.argStructPtr, offsetOf("panelGather.panelColumnsDiv16"))
 		a.shiftLeft(width, 6)
 		a.addInt(dst, width)
 	})
@@ -177,11 +177,11 @@ func emitPanelPacking(a *assembler) {
 func emitTreeReductionGEMM(a *assembler, rows, columnsDiv16 int) {
 	k := newGEMMKernel(a, rows, columnsDiv16, layoutColumnMajor)
 	ap, b := k.aRowPtrs[0], a.loadArg(offsetOf("treeTile.b"))
-	k.bPtr, k.bStride, k.aStride = a.allocIntReg(), a.loadArg(offsetOf("treeTile.bStep")), a.loadArg(offsetOf("treeTile.aStep"))
-	c, groups := a.loadArg(offsetOf("treeTile.c")), a.loadArg(offsetOf("treeTile.groups"))
+	k.bPtr, k.bStride, k.aStride = a.allocIntReg(), a.loadArg(offsetOf("treeTile.bKStride")), a.loadArg(offsetOf("treeTile.aKStride"))
+	c, groups := a.loadArg(offsetOf("treeTile.c")), a.loadArg(offsetOf("treeTile.numColumnTiles"))
 	tree := treeReductionRegs{leafPtr: a.allocIntReg(), numLeavesRemaining: a.allocIntReg(), stackTopPtr: a.allocIntReg(), loopCounter: a.allocIntReg()}
 	if tree.prefetchesNextB = rows > 8 && columnsDiv16 == 2; tree.prefetchesNextB {
-		tree.nextBPrefetchPtr = a.loadArg(offsetOf("treeTile.next"))
+		tree.nextBPrefetchPtr = a.loadArg(offsetOf("treeTile.nextBPrefetchOffset"))
 		a.addInt(tree.nextBPrefetchPtr, b)
 	}
 	a.countedLoop(groups, func() {
@@ -189,11 +189,11 @@ func emitTreeReductionGEMM(a *assembler, rows, columnsDiv16 int) {
 		a.moveInt(k.bPtr, b)
 		a.loadInt(ap, a.argStructPtr, offsetOf("treeTile.a"))
 		a.loadInt(tree.leafPtr, a.argStructPtr, offsetOf("treeTile.leaves"))
-		a.loadInt(tree.numLeavesRemaining, a.argStructPtr, offsetOf("treeTile.count"))
-		a.loadInt(tree.stackTopPtr, a.argStructPtr, offsetOf("treeTile.stack"))
+		a.loadInt(tree.numLeavesRemaining, a.argStructPtr, offsetOf("treeTile.numLeaves"))
+		a.loadInt(tree.stackTopPtr, a.argStructPtr, offsetOf("treeTile.partialSumStack"))
 		if n := len(k.accumulators); n <= len(a.freeVecRegs) {
 			second := a.allocVecRegs(n)
-			k.reduceLeavesWithTopInRegisters(tree, second)
+			k.reduceLeavesWithStackTopInRegs(tree, second)
 			a.releaseVecRegs(second...)
 		} else {
 			k.reduceLeaves(tree)
@@ -203,7 +203,7 @@ func emitTreeReductionGEMM(a *assembler, rows, columnsDiv16 int) {
 		a.addConst(c, k.vectorsPerRow*a.vectorBytes())
 	})
 	cached := a.newLabel()
-	a.loadArgJumpIfZero(tree.loopCounter, offsetOf("treeTile.stream"), cached)
+	a.loadArgJumpIfZero(tree.loopCounter, offsetOf("treeTile.usesNonTemporalStores"), cached)
 	a.storeFence()
 	a.placeLabel(cached)
 }
@@ -221,18 +221,18 @@ type treeReductionRegs struct {
 
 // prefetchMatricesUsedNext prefetches parts of up to two matrices that the
 // caller uses after the GEMM, such as the parameters to update
-// (gemm.TreeTile.Ahead). It prefetches the elements that correspond to the
-// output tile at cTilePtr.
+// (gemm.TreeTile.MatricesToPrefetch). It prefetches the elements that
+// correspond to the output tile at cTilePtr.
 func (k *gemmKernel) prefetchMatricesUsedNext(cTilePtr intReg, tree treeReductionRegs) {
 	const line = 64
 	none := k.newLabel()
 	p, row := tree.leafPtr, tree.numLeavesRemaining
-	for _, matrix := range []int{offsetOf("treeTile.ahead"), offsetOf("treeTile.ahead") + 8} {
+	for _, matrix := range []int{offsetOf("treeTile.matricesToPrefetch"), offsetOf("treeTile.matricesToPrefetch") + 8} {
 		k.loadArgJumpIfZero(p, matrix, none)
 		k.loadInt(row, k.argStructPtr, offsetOf("treeTile.c"))
 		k.addInt(p, cTilePtr)
 		k.subInt(p, row)
-		k.loadInt(row, k.argStructPtr, offsetOf("treeTile.aheadRow"))
+		k.loadInt(row, k.argStructPtr, offsetOf("treeTile.prefetchRowStride"))
 		for i := range k.tileRows {
 			for j := 0; j < k.vectorsPerRow*k.vectorBytes(); j += line {
 				k.prefetchL2(memAt(p, j))
@@ -255,8 +255,8 @@ func (k *gemmKernel) reduceLeaves(tree treeReductionRegs) {
 	k.placeLabel(next)
 	k.pushAccumulators(tree)
 	k.placeLabel(first)
-	k.accumulateLeaf(tree)
-	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.additions"))
+	k.accumulateLeafKBlock(tree)
+	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.numPartialSumsToAdd"))
 	k.jumpIfZero(tree.loopCounter, whole)
 	k.countedLoop(tree.loopCounter, func() { k.popAndAddToAccumulators(tree) })
 	k.placeLabel(whole)
@@ -264,31 +264,31 @@ func (k *gemmKernel) reduceLeaves(tree treeReductionRegs) {
 	k.decrementAndJump(tree.numLeavesRemaining, 1, next, true)
 }
 
-// reduceLeavesWithTopInRegisters emits the loop over the leaves of the
+// reduceLeavesWithStackTopInRegs emits the loop over the leaves of the
 // summation tree, and keeps the top of the stack of partial sums in the
 // accumulator registers. A leaf that is added to that top is computed in a
 // second set of registers, leafAccumulators.
-func (k *gemmKernel) reduceLeavesWithTopInRegisters(tree treeReductionRegs, leafAccumulators []vecReg) {
+func (k *gemmKernel) reduceLeavesWithStackTopInRegs(tree treeReductionRegs, leafAccumulators []vecReg) {
 	first, next, apart, done, more := k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel(), k.newLabel()
 	k.jump(first)
 	k.placeLabel(apart)
 	k.pushAccumulators(tree)
 	k.placeLabel(first)
-	k.accumulateLeaf(tree)
+	k.accumulateLeafKBlock(tree)
 	k.placeLabel(next)
 	k.addConst(tree.leafPtr, sizeOf("treeLeaf"))
 	k.decrementAndJump(tree.numLeavesRemaining, 1, more, true)
 	k.jump(done)
 	k.placeLabel(more)
-	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.additions"))
+	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.numPartialSumsToAdd"))
 	k.jumpIfZero(tree.loopCounter, apart)
 	k.accumulators, leafAccumulators = leafAccumulators, k.accumulators
-	k.accumulateLeaf(tree)
+	k.accumulateLeafKBlock(tree)
 	k.accumulators, leafAccumulators = leafAccumulators, k.accumulators
 	for i, v := range k.accumulators {
 		k.addVec(v, v, leafAccumulators[i])
 	}
-	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.additions"))
+	k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.numPartialSumsToAdd"))
 	k.addConst(tree.loopCounter, -1)
 	k.jumpIfZero(tree.loopCounter, next)
 	k.countedLoop(tree.loopCounter, func() { k.popAndAddToAccumulators(tree) })
@@ -296,12 +296,12 @@ func (k *gemmKernel) reduceLeavesWithTopInRegisters(tree treeReductionRegs, leaf
 	k.placeLabel(done)
 }
 
-// accumulateLeaf zeroes the GEMM accumulators, and then sums the products of
-// the current leaf of the summation tree, which is one K block.
-func (k *gemmKernel) accumulateLeaf(tree treeReductionRegs) {
+// accumulateLeafKBlock zeroes the GEMM accumulators, and then sums the products
+// of the current leaf of the summation tree, which is one K block.
+func (k *gemmKernel) accumulateLeafKBlock(tree treeReductionRegs) {
 	k.zero(k.accumulators...)
 	sum := func(step func(u int)) {
-		k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.k"))
+		k.loadInt(tree.loopCounter, tree.leafPtr, offsetOf("treeLeaf.numProducts"))
 		k.unrolledLoop(tree.loopCounter, 4, step, k.advanceARowPtrs)
 	}
 	if !tree.prefetchesNextB {
@@ -309,12 +309,12 @@ func (k *gemmKernel) accumulateLeaf(tree treeReductionRegs) {
 		return
 	}
 	plain, done := k.newLabel(), k.newLabel()
-	k.loadArgJumpIfZero(tree.loopCounter, offsetOf("treeTile.nextStep"), plain)
+	k.loadArgJumpIfZero(tree.loopCounter, offsetOf("treeTile.nextBPrefetchStride"), plain)
 	sum(func(u int) {
 		k.prefetchL2(memAt(tree.nextBPrefetchPtr, 0))
 		// Read the prefetch stride from memory, because no register is free to
 		// hold it.
-		k.emitLine("ADDQ %d(%s), %s", offsetOf("treeTile.nextStep"), k.argStructPtr, tree.nextBPrefetchPtr)
+		k.emitLine("ADDQ %d(%s), %s", offsetOf("treeTile.nextBPrefetchStride"), k.argStructPtr, tree.nextBPrefetchPtr)
 		k.accumulateKStep(u)
 	})
 	k.jump(done)
@@ -347,12 +347,12 @@ func (k *gemmKernel) popAndAddToAccumulators(tree treeReductionRegs) {
 func (k *gemmKernel) storeReducedTile(cTilePtr, tmpPtr, tmp intReg) {
 	stored, plain := k.newLabel(), k.newLabel()
 	k.moveInt(tmpPtr, cTilePtr)
-	k.loadArgJumpIfZero(tmp, offsetOf("treeTile.stream"), plain)
-	k.loadInt(tmp, k.argStructPtr, offsetOf("treeTile.cRow"))
+	k.loadArgJumpIfZero(tmp, offsetOf("treeTile.usesNonTemporalStores"), plain)
+	k.loadInt(tmp, k.argStructPtr, offsetOf("treeTile.cRowStride"))
 	k.forEachTileVector(tmpPtr, tmp, k.storeNonTemporal)
 	k.jump(stored)
 	k.placeLabel(plain)
-	k.loadInt(tmp, k.argStructPtr, offsetOf("treeTile.cRow"))
+	k.loadInt(tmp, k.argStructPtr, offsetOf("treeTile.cRowStride"))
 	k.forEachTileVector(tmpPtr, tmp, k.store)
 	k.placeLabel(stored)
 }

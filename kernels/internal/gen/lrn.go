@@ -6,7 +6,7 @@ import "math/bits"
 
 // emitLRNKernels emits the forward and backward kernels of local response
 // normalisation (LRN).
-func emitLRNKernels(w *groupWriter) {
+func emitLRNKernels(w *kernelGroupWriter) {
 	for _, form := range []string{"lrnForward", "lrnGradients", "lrnBackward"} {
 		w.emitKernel("["+form+"]", form, "a *channels", func(a *assembler) {
 			k := &lrnKernel{assembler: a, passName: form}
@@ -19,19 +19,19 @@ func emitLRNKernels(w *groupWriter) {
 // holds its register assignment. The kernel computes the channels of one pixel.
 type lrnKernel struct {
 	*assembler
-	passName                                      string
-	windowStartPtr, loopCounter, windowCursor     intReg
-	alphaOverSize, backwardScale, biasK           vecReg
-	windowSum, tmp, sqrtOfBase, input, outputGrad vecReg
+	passName                                                 string
+	windowStartPtr, loopCounter, windowCursor                intReg
+	alphaOverSize, backwardScale, biasK                      vecReg
+	windowSum, tmp, sqrtOfDenominatorBase, input, outputGrad vecReg
 }
 
 func (k *lrnKernel) emit() {
 	k.alphaOverSize, k.backwardScale, k.biasK = k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
-	k.broadcast(k.alphaOverSize, memAt(k.argStructPtr, offsetOf("channels.share")))
-	k.broadcast(k.backwardScale, memAt(k.argStructPtr, offsetOf("channels.factor")))
-	k.broadcast(k.biasK, memAt(k.argStructPtr, offsetOf("channels.k")))
-	k.windowSum, k.tmp, k.sqrtOfBase, k.input, k.outputGrad = k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
-	k.windowStartPtr = k.loadArg(offsetOf("channels.xTaps"))
+	k.broadcast(k.alphaOverSize, memAt(k.argStructPtr, offsetOf("channels.alphaOverSize")))
+	k.broadcast(k.backwardScale, memAt(k.argStructPtr, offsetOf("channels.crossChannelGradScale")))
+	k.broadcast(k.biasK, memAt(k.argStructPtr, offsetOf("channels.biasK")))
+	k.windowSum, k.tmp, k.sqrtOfDenominatorBase, k.input, k.outputGrad = k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
+	k.windowStartPtr = k.loadArg(offsetOf("channels.xWindowStart"))
 	moving := []intReg{k.windowStartPtr, k.loadArg(offsetOf("channels.x"))}
 	operand := func(offset int) intReg {
 		p := k.loadArg(offset)
@@ -41,14 +41,14 @@ func (k *lrnKernel) emit() {
 	var body func()
 	switch k.passName {
 	case "lrnForward":
-		y := operand(offsetOf("channels.y"))
+		y := operand(offsetOf("channels.result"))
 		body = func() {
 			k.computeDenominator(moving[1])
 			k.divVec(k.input, k.input, k.tmp)
 			k.store(k.input, memAt(y, 0))
 		}
 	case "lrnGradients":
-		gy, r, q := operand(offsetOf("channels.gy")), operand(offsetOf("channels.r")), operand(offsetOf("channels.q"))
+		gy, r, q := operand(offsetOf("channels.outputGrad")), operand(offsetOf("channels.crossChannelTerms")), operand(offsetOf("channels.directGradTerms"))
 		body = func() {
 			k.computeDenominator(moving[1])
 			k.load(k.outputGrad, memAt(gy, 0))
@@ -60,8 +60,8 @@ func (k *lrnKernel) emit() {
 			k.store(k.outputGrad, memAt(q, 0))
 		}
 	case "lrnBackward":
-		k.loadInt(k.windowStartPtr, k.argStructPtr, offsetOf("channels.rTaps"))
-		y, q := operand(offsetOf("channels.y")), operand(offsetOf("channels.q"))
+		k.loadInt(k.windowStartPtr, k.argStructPtr, offsetOf("channels.crossChannelWindowStart"))
+		y, q := operand(offsetOf("channels.result")), operand(offsetOf("channels.directGradTerms"))
 		body = func() {
 			k.zero(k.windowSum)
 			k.loopOverChannelWindow(func() { k.addMem(k.windowSum, k.windowSum, memAt(k.windowCursor, 0), k.tmp) })
@@ -72,7 +72,7 @@ func (k *lrnKernel) emit() {
 			k.store(k.tmp, memAt(y, 0))
 		}
 	}
-	groups := k.loadArg(offsetOf("channels.n"))
+	groups := k.loadArg(offsetOf("channels.numChannels"))
 	k.loopCounter, k.windowCursor = k.allocIntReg(), k.allocIntReg()
 	k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 	k.countedLoop(groups, func() {
@@ -88,7 +88,7 @@ func (k *lrnKernel) emit() {
 // neighbour in windowCursor.
 func (k *lrnKernel) loopOverChannelWindow(body func()) {
 	k.moveInt(k.windowCursor, k.windowStartPtr)
-	k.loadInt(k.loopCounter, k.argStructPtr, offsetOf("channels.taps"))
+	k.loadInt(k.loopCounter, k.argStructPtr, offsetOf("channels.channelWindowSize"))
 	k.countedLoop(k.loopCounter, func() {
 		body()
 		k.addConst(k.windowCursor, 4)
@@ -107,8 +107,8 @@ func (k *lrnKernel) computeDenominator(inputPtr intReg) {
 	k.copyVec(k.tmp, k.biasK)
 	k.fma(k.tmp, k.alphaOverSize, k.windowSum)
 	k.copyVec(k.windowSum, k.tmp)
-	k.sqrt(k.sqrtOfBase, k.windowSum)
-	k.sqrt(k.tmp, k.sqrtOfBase)
-	k.mulVec(k.tmp, k.sqrtOfBase, k.tmp)
+	k.sqrt(k.sqrtOfDenominatorBase, k.windowSum)
+	k.sqrt(k.tmp, k.sqrtOfDenominatorBase)
+	k.mulVec(k.tmp, k.sqrtOfDenominatorBase, k.tmp)
 	k.load(k.input, memAt(inputPtr, 0))
 }

@@ -18,8 +18,8 @@
 // A kernel takes one pointer, to an argument struct of the package that uses
 // it. The comment of that struct defines what the kernel computes. gen reads
 // the struct's layout from the source code, and refers to the fields by name in
-// strings such as "tile.aRow". So renaming such a struct or field requires a
-// change here.
+// strings such as "tile.aRowStride". So renaming such a struct or field
+// requires a change here.
 //
 // Start with kernelGroups (main.go), then read assembler.go, and softmax.go as
 // a short example. These files are shared by all groups:
@@ -52,11 +52,11 @@ import (
 type kernelGroup struct {
 	name string
 	// packageDir is the directory of the package that calls the group's
-	// kernels, relative to kernels. isaTableName names that package's dispatch
-	// table for them.
-	packageDir, isaTableName string
+	// kernels, relative to kernels. dispatchTableName names that package's
+	// dispatch table for them.
+	packageDir, dispatchTableName string
 	// emit emits all kernels of the group for one instruction set.
-	emit func(w *groupWriter)
+	emit func(w *kernelGroupWriter)
 }
 
 var kernelGroups = []kernelGroup{
@@ -65,11 +65,11 @@ var kernelGroups = []kernelGroup{
 	{"pooling", "internal/pooling", "loops", emitPoolingKernels},
 	{"lrn", "internal/norm", "lrnLoops", emitLRNKernels},
 	{"columns", "internal/norm", "columnLoops", emitChannelwiseKernels},
-	{"sweeps", "internal/norm", "sweepLoops", emitSweepKernels},
+	{"sweeps", "internal/norm", "sweepLoops", emitConvFusedNormKernels},
 	{"pixels", "internal/norm", "pixelLoops", emitLayerNormKernels},
 	{"copies", "internal/elementwise", "copyLoops", emitLayoutConversionKernels},
-	{"peak", ".", "peaks", emitPeakBenchmarks},
-	{"moments", "internal/norm", "momentLoops", emitMomentsKernel},
+	{"peak", ".", "peaks", emitPeakThroughputBenchmarks},
+	{"moments", "internal/norm", "momentLoops", emitBatchNormMomentsKernel},
 	{"tile", "internal/gemm", "tileLoops", emitGEMMKernels},
 	{"indirect", "internal/gemm", "indirectLoops", emitIndirectGEMMKernels},
 	{"shuffle", "internal/interleaved", "shuffleLoops", emitChannelShuffleKernel},
@@ -100,9 +100,9 @@ func writeFilesForArch(arch string) error {
 		code := ""
 		for i := range targetISAs {
 			if targetISAs[i].goarch == arch {
-				w := &groupWriter{targetISA: &targetISAs[i], isaTableName: g.isaTableName}
+				w := &kernelGroupWriter{targetISA: &targetISAs[i], dispatchTableName: g.dispatchTableName}
 				g.emit(w)
-				tables[g.packageDir] += w.tableAssignments.String()
+				tables[g.packageDir] += w.dispatchTableAssignments.String()
 				code += w.assembly.String()
 				declarations += w.goDeclarations.String()
 			}
@@ -137,19 +137,20 @@ func writeFormattedGoFile(file, text string) error {
 	return os.WriteFile(file, source, 0o644)
 }
 
-// A groupWriter collects the generated source of one group of kernels for one
-// instruction set: the assembly, the Go declarations of its functions, and the
-// assignments that fill the dispatch table.
-type groupWriter struct {
+// A kernelGroupWriter collects the generated source of one group of kernels for
+// one instruction set: the assembly, the Go declarations of its functions, and
+// the assignments that fill the dispatch table.
+type kernelGroupWriter struct {
 	*targetISA
-	isaTableName                               string
-	assembly, goDeclarations, tableAssignments strings.Builder
+	dispatchTableName                                  string
+	assembly, goDeclarations, dispatchTableAssignments strings.Builder
 }
 
-// setTableEntry generates a Go statement that assigns value to an entry of this
-// instruction set's dispatch table. entry is a selector such as ".trees[1][4]".
-func (w *groupWriter) setTableEntry(entry string, value any) {
-	fmt.Fprintf(&w.tableAssignments, "%s[isa.%s]%s = %v\n", w.isaTableName, w.funcNameSuffix, entry, value)
+// setDispatchTableEntry generates a Go statement that assigns value to an entry
+// of this instruction set's dispatch table. entry is a selector such as
+// ".treeReductionGEMM[1][4]".
+func (w *kernelGroupWriter) setDispatchTableEntry(entry string, value any) {
+	fmt.Fprintf(&w.dispatchTableAssignments, "%s[isa.%s]%s = %v\n", w.dispatchTableName, w.funcNameSuffix, entry, value)
 }
 
 // emitKernel emits one assembly function, whose instructions come from body,
@@ -157,7 +158,7 @@ func (w *groupWriter) setTableEntry(entry string, value any) {
 // name is name plus the instruction set's suffix. parameter declares the
 // function's only parameter as the calling package sees it: a pointer, such as
 // "t *Tile".
-func (w *groupWriter) emitKernel(tableEntry, name, parameter string, body func(a *assembler)) {
+func (w *kernelGroupWriter) emitKernel(tableEntry, name, parameter string, body func(a *assembler)) {
 	function := strings.ToUpper(name[:1]) + name[1:] + w.funcNameSuffix
 	a := newAssembler(w.targetISA, function)
 	argument, pointee, _ := strings.Cut(parameter, " *")
@@ -171,5 +172,5 @@ func (w *groupWriter) emitKernel(tableEntry, name, parameter string, body func(a
 	}
 	fmt.Fprintf(&w.assembly, "\n// func %s(%s)\nTEXT ·%s(SB), %s-8\n%s", function, parameter, function, frame, a.code.String())
 	fmt.Fprintf(&w.goDeclarations, "\n//go:noescape\nfunc %s(%s unsafe.Pointer)\n", function, argument)
-	w.setTableEntry(tableEntry, fmt.Sprintf("isa.Typed[%s](simd.%s)", pointee, function))
+	w.setDispatchTableEntry(tableEntry, fmt.Sprintf("isa.Typed[%s](simd.%s)", pointee, function))
 }

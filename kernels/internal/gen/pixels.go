@@ -8,9 +8,9 @@ const layerNormPrefetchDistanceBytes = 1024
 
 // emitLayerNormKernels emits the forward and backward kernels of layer
 // normalisation, which normalises the channels of each pixel.
-func emitLayerNormKernels(w *groupWriter) {
-	w.emitKernel(".normalisePixels", "normalisePixels", "a *pixelRows", func(a *assembler) { emitLayerNormLoop(a, (*layerNormKernel).forward) })
-	w.emitKernel(".differentiatePixels", "differentiatePixels", "a *pixelRows", func(a *assembler) { emitLayerNormLoop(a, (*layerNormKernel).backward) })
+func emitLayerNormKernels(w *kernelGroupWriter) {
+	w.emitKernel(".forward", "normalisePixels", "a *pixelRows", func(a *assembler) { emitLayerNormLoop(a, (*layerNormKernel).forward) })
+	w.emitKernel(".backward", "differentiatePixels", "a *pixelRows", func(a *assembler) { emitLayerNormLoop(a, (*layerNormKernel).backward) })
 }
 
 // A layerNormKernel emits a kernel of layer normalisation, and holds its
@@ -34,18 +34,18 @@ type layerNormKernel struct {
 func emitLayerNormLoop(a *assembler, body func(k *layerNormKernel)) {
 	field := func(name string) int { return offsetOf("pixelRows." + name) }
 	k := &layerNormKernel{
-		assembler: a, inputPtr: a.loadArg(field("x")), outputGradPtr: a.loadArg(field("g")), resultPtr: a.loadArg(field("y")),
-		validChannelMaskPtr: a.loadArg(field("table")), scalePtr: a.loadArg(field("table")), rowBytes: a.loadArg(field("plane")), loopCounter: a.allocIntReg(),
+		assembler: a, inputPtr: a.loadArg(field("x")), outputGradPtr: a.loadArg(field("outputGrad")), resultPtr: a.loadArg(field("result")),
+		validChannelMaskPtr: a.loadArg(field("maskScaleAndShift")), scalePtr: a.loadArg(field("maskScaleAndShift")), rowBytes: a.loadArg(field("paddedPixelBytes")), loopCounter: a.allocIntReg(),
 		numChannels: a.allocVecReg(), mean: a.allocVecReg(), invStdDev: a.allocVecReg(), xHat: a.allocVecReg(), tmp1: a.allocVecReg(), tmp2: a.allocVecReg(), accumulators: a.allocVecRegs(16 / a.lanes),
 	}
 	k.addInt(k.scalePtr, k.rowBytes)
-	k.broadcast(k.numChannels, memAt(a.argStructPtr, field("channels")))
-	k.countedLoop(a.loadArg(field("rows")), func() {
+	k.broadcast(k.numChannels, memAt(a.argStructPtr, field("numChannels")))
+	k.countedLoop(a.loadArg(field("numPixels")), func() {
 		k.computeMeanAndInvStdDev()
 		body(k)
-		k.addArg(k.inputPtr, field("xRow"))
-		k.addArg(k.outputGradPtr, field("gRow"))
-		k.addArg(k.resultPtr, field("yRow"))
+		k.addArg(k.inputPtr, field("xPixelStride"))
+		k.addArg(k.outputGradPtr, field("outputGradPixelStride"))
+		k.addArg(k.resultPtr, field("resultPixelStride"))
 	})
 }
 
@@ -70,13 +70,13 @@ func (k *layerNormKernel) loopOverRow(body func(i, offset int), advancedPtrs ...
 // meanOverChannels adds the 16 partial sums in sums, divides the total by the
 // number of channels, and puts the result in all lanes of dst.
 func (k *layerNormKernel) meanOverChannels(dst vecReg, sums []vecReg) {
-	k.divVec(dst, k.horizontalSum16(sums, k.tmp1), k.numChannels)
+	k.divVec(dst, k.sumAcrossLanes(sums, k.tmp1), k.numChannels)
 }
 
-// horizontalSum16 adds the 16 lanes of sums, in the same reduction order as
+// sumAcrossLanes adds the 16 lanes of sums, in the same reduction order as
 // tensor.LaneSums.Total. It returns sums[0], which then has the total in all
 // lanes. It overwrites tmp.
-func (a *assembler) horizontalSum16(sums []vecReg, tmp vecReg) vecReg {
+func (a *assembler) sumAcrossLanes(sums []vecReg, tmp vecReg) vecReg {
 	for half := len(sums) / 2; half > 0; half /= 2 {
 		forEachIndex(half, func(i int) { a.addVec(sums[i], sums[i], sums[half+i]) })
 	}
@@ -129,7 +129,7 @@ func (k *layerNormKernel) computeMeanAndInvStdDev() {
 	k.broadcast(k.tmp1, memAt(k.argStructPtr, offsetOf("pixelRows.epsilon")))
 	k.addVec(k.tmp2, k.tmp2, k.tmp1)
 	k.sqrt(k.tmp2, k.tmp2)
-	k.broadcast(k.tmp1, memAt(k.argStructPtr, offsetOf("pixelRows.one")))
+	k.broadcast(k.tmp1, memAt(k.argStructPtr, offsetOf("pixelRows.constantOne")))
 	k.divVec(k.invStdDev, k.tmp1, k.tmp2)
 }
 
@@ -141,9 +141,9 @@ func (k *layerNormKernel) loadAndNormalise(offset int) {
 	k.mulVec(k.xHat, k.xHat, k.invStdDev)
 }
 
-// allocNextPlanePtr allocates a register that points to the per-channel array
-// after the one at p, such as the shifts after the scales.
-func (k *layerNormKernel) allocNextPlanePtr(p intReg) intReg {
+// allocPtrToNextChannelArray allocates a register that points to the
+// per-channel array after the one at p, such as the shifts after the scales.
+func (k *layerNormKernel) allocPtrToNextChannelArray(p intReg) intReg {
 	next := k.allocIntReg()
 	k.moveInt(next, p)
 	k.addInt(next, k.rowBytes)
@@ -151,7 +151,7 @@ func (k *layerNormKernel) allocNextPlanePtr(p intReg) intReg {
 }
 
 func (k *layerNormKernel) forward() {
-	shift := k.allocNextPlanePtr(k.scalePtr)
+	shift := k.allocPtrToNextChannelArray(k.scalePtr)
 	k.loopOverRow(func(_, offset int) {
 		k.loadAndNormalise(offset)
 		k.load(k.tmp2, memAt(shift, offset))
@@ -161,8 +161,8 @@ func (k *layerNormKernel) forward() {
 }
 
 func (k *layerNormKernel) backward() {
-	gscale := k.loadArg(offsetOf("pixelRows.sums"))
-	gshift, gradSums, gradXHatSums := k.allocNextPlanePtr(gscale), k.accumulators, k.allocVecRegs(len(k.accumulators))
+	gscale := k.loadArg(offsetOf("pixelRows.scaleAndShiftGrads"))
+	gshift, gradSums, gradXHatSums := k.allocPtrToNextChannelArray(gscale), k.accumulators, k.allocVecRegs(len(k.accumulators))
 	scaled := func(offset int) {
 		k.load(k.tmp1, memAt(k.scalePtr, offset))
 		k.mulVec(k.tmp2, k.tmp2, k.tmp1)

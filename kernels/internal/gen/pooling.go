@@ -4,22 +4,22 @@ package main
 
 import "math/bits"
 
-// maxPoolingTermsPerPartialSum is the number of terms after which average
+// avgPoolTermsPerPartialSum is the number of terms after which average
 // pooling starts a new partial sum, to limit the rounding error. It must equal
 // split.MaxKBlockSize, the size of a K block.
-const maxPoolingTermsPerPartialSum = 256
+const avgPoolTermsPerPartialSum = 256
 
 // emitPoolingKernels emits the forward and backward kernels of max and average
 // pooling on NHWC feature maps.
-func emitPoolingKernels(w *groupWriter) {
+func emitPoolingKernels(w *kernelGroupWriter) {
 	for _, k := range []poolingKernel{
 		{opName: "Max", computesMax: true},
 		{opName: "MaxArg", computesMax: true, usesArgmax: true},
 		{opName: "MaxBackward", usesArgmax: true, isBackward: true},
-		{opName: "MaxSpread", usesArgmax: true, isBackward: true, scattersGradient: true},
+		{opName: "MaxSpread", usesArgmax: true, isBackward: true, scattersGradientToWindow: true},
 		{opName: "Avg"},
 		{opName: "AvgBackward", isBackward: true},
-		{opName: "AvgSpread", isBackward: true, scattersGradient: true},
+		{opName: "AvgSpread", isBackward: true, scattersGradientToWindow: true},
 	} {
 		emit := func(variant string) {
 			w.emitKernel("["+k.opName+"]["+variant+"]", variant+"Pool"+k.opName, "w *windows", func(a *assembler) {
@@ -28,7 +28,7 @@ func emitPoolingKernels(w *groupWriter) {
 			})
 		}
 		emit("plain")
-		if k.computesMax || k.scattersGradient {
+		if k.computesMax || k.scattersGradientToWindow {
 			emit("square")
 		}
 		if k.isBackward {
@@ -60,18 +60,18 @@ type poolingKernel struct {
 	// They always overwrite their destination, and never add to it.
 	windowIs2x2 bool
 	isBackward  bool
-	// scattersGradient is true for the backward kernels of pooling windows that
-	// do not overlap. They read one output gradient, and write the input
-	// gradient of its whole window.
-	scattersGradient bool
+	// scattersGradientToWindow is true for the backward kernels of pooling
+	// windows that do not overlap. They read one output gradient, and write the
+	// input gradient of its whole window.
+	scattersGradientToWindow bool
 	// usesNonTemporalStores is true if the kernel's stores bypass the cache.
 	// Such a kernel always overwrites its destination, and never adds to it.
 	usesNonTemporalStores bool
 
-	// windowPtr, pixelPtr and argmaxPtr point to channel 0 of the current
-	// pooling window, of the pixel that belongs to this window, and of the
-	// positions of the maxima.
-	windowPtr, pixelPtr, argmaxPtr intReg
+	// windowPtr, pixelPairedWithWindowPtr and argmaxPtr point to channel 0 of
+	// the current pooling window, of the pixel that belongs to this window, and
+	// of the positions of the maxima.
+	windowPtr, pixelPairedWithWindowPtr, argmaxPtr intReg
 	// channelByteOffset and argmaxByteOffset locate the current block of
 	// channels within a pixel, in the feature maps and in the positions of the
 	// maxima.
@@ -89,9 +89,9 @@ type poolingKernel struct {
 	// termsLeftInPartialSum counts down the window pixels that still fit in the
 	// current partial sum. It is "" for kernels that do not split their sums.
 	termsLeftInPartialSum intReg
-	// partialSumTotals holds the total of a pooling window's finished partial
-	// sums, for each vector of channels.
-	partialSumTotals []vecReg
+	// finishedPartialSumTotals holds the total of a pooling window's finished
+	// partial sums, for each vector of channels.
+	finishedPartialSumTotals []vecReg
 }
 
 // vectorsPerChannelBlock returns how many vectors of channels the pooling
@@ -105,30 +105,30 @@ func (k *poolingKernel) vectorsPerChannelBlock() int {
 
 func (k *poolingKernel) emit() {
 	k.accumulators, k.pixelValue, k.tmp, k.compareMask, k.tmpMask = k.allocVecRegs(k.vectorsPerChannelBlock()), k.allocVecReg(), k.allocVecReg(), k.allocMaskReg(), k.allocMaskReg()
-	k.tailAccess = k.tailVectorAccess(k.loadArg(offsetOf("windows.n")))
-	if !k.computesMax && !k.usesArgmax && !k.scattersGradient {
-		k.termsLeftInPartialSum, k.partialSumTotals = k.allocIntReg(), k.allocVecRegs(k.vectorsPerChannelBlock())
+	k.tailAccess = k.tailVectorAccess(k.loadArg(offsetOf("windows.numChannels")))
+	if !k.computesMax && !k.usesArgmax && !k.scattersGradientToWindow {
+		k.termsLeftInPartialSum, k.finishedPartialSumTotals = k.allocIntReg(), k.allocVecRegs(k.vectorsPerChannelBlock())
 	}
 	if k.usesArgmax {
 		k.argmax = k.allocVecRegs(k.vectorsPerChannelBlock())
 		k.indexInWindow, k.indexStepPerColumn, k.indexSkipAtRowEnd = k.allocVecReg(), k.allocVecReg(), k.allocVecReg()
-		k.broadcast(k.indexStepPerColumn, memAt(k.argStructPtr, offsetOf("windows.kCol")))
-		k.broadcast(k.indexSkipAtRowEnd, memAt(k.argStructPtr, offsetOf("windows.kSeg")))
+		k.broadcast(k.indexStepPerColumn, memAt(k.argStructPtr, offsetOf("windows.argmaxIndexColumnStep")))
+		k.broadcast(k.indexSkipAtRowEnd, memAt(k.argStructPtr, offsetOf("windows.argmaxIndexRowSkip")))
 	}
-	k.windowPtr, k.pixelPtr = k.loadArg(offsetOf("windows.x")), k.loadArg(offsetOf("windows.y"))
+	k.windowPtr, k.pixelPairedWithWindowPtr = k.loadArg(offsetOf("windows.x")), k.loadArg(offsetOf("windows.y"))
 	if k.usesArgmax {
-		k.argmaxPtr, k.argmaxByteOffset, k.argmaxCursor = k.loadArg(offsetOf("windows.arg")), k.allocIntReg(), k.allocIntReg()
+		k.argmaxPtr, k.argmaxByteOffset, k.argmaxCursor = k.loadArg(offsetOf("windows.argmax")), k.allocIntReg(), k.allocIntReg()
 	}
 	k.channelByteOffset, k.windowCursor, k.rowCounter, k.columnCounter = k.allocIntReg(), k.allocIntReg(), k.allocIntReg(), k.allocIntReg()
-	pixels, groups := k.loadArg(offsetOf("windows.pixels")), k.allocIntReg()
+	pixels, groups := k.loadArg(offsetOf("windows.numWindows")), k.allocIntReg()
 	k.countedLoop(pixels, func() {
-		k.loadInt(groups, k.argStructPtr, offsetOf("windows.n"))
+		k.loadInt(groups, k.argStructPtr, offsetOf("windows.numChannels"))
 		k.shiftRight(groups, bits.TrailingZeros(uint(k.lanes)))
 		k.loopOverChannels(groups)
-		k.addArg(k.windowPtr, offsetOf("windows.xStep"))
-		k.addArg(k.pixelPtr, offsetOf("windows.yStep"))
+		k.addArg(k.windowPtr, offsetOf("windows.xWindowStride"))
+		k.addArg(k.pixelPairedWithWindowPtr, offsetOf("windows.yPixelStride"))
 		if k.usesArgmax {
-			k.addArg(k.argmaxPtr, offsetOf("windows.argStep"))
+			k.addArg(k.argmaxPtr, offsetOf("windows.argmaxWindowStride"))
 		}
 	})
 	if k.usesNonTemporalStores {
@@ -192,24 +192,24 @@ func (k *poolingKernel) computeWindow(numVectors int) {
 	} else {
 		k.loopOverWindow(numVectors)
 	}
-	if !k.scattersGradient {
+	if !k.scattersGradientToWindow {
 		k.storeWindowResults(numVectors)
 	}
 }
 
 func (k *poolingKernel) loopOverWindow(numVectors int) {
 	none := k.newLabel()
-	k.loadArgJumpIfZero(k.rowCounter, offsetOf("windows.rows"), none)
+	k.loadArgJumpIfZero(k.rowCounter, offsetOf("windows.windowHeight"), none)
 	k.countedLoop(k.rowCounter, func() {
-		k.loadInt(k.columnCounter, k.argStructPtr, offsetOf("windows.cols"))
+		k.loadInt(k.columnCounter, k.argStructPtr, offsetOf("windows.windowWidth"))
 		k.countedLoop(k.columnCounter, func() {
 			for vectorIndex := range numVectors {
 				k.visitWindowPixel(vectorIndex)
 			}
 			k.flushPartialSumIfFull(numVectors)
-			k.advanceInWindow(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.indexStepPerColumn)
+			k.advanceInWindow(offsetOf("windows.xColumnStride"), offsetOf("windows.argmaxColumnStride"), k.indexStepPerColumn)
 		})
-		k.advanceInWindow(offsetOf("windows.xSeg"), offsetOf("windows.argSeg"), k.indexSkipAtRowEnd)
+		k.advanceInWindow(offsetOf("windows.xWindowRowSkipBytes"), offsetOf("windows.argmaxWindowRowSkipBytes"), k.indexSkipAtRowEnd)
 	})
 	k.placeLabel(none)
 }
@@ -217,7 +217,7 @@ func (k *poolingKernel) loopOverWindow(numVectors int) {
 // visit2x2Window visits the four pixels of a 2×2 pooling window without a loop.
 // It also prefetches the window below into the L2 cache.
 func (k *poolingKernel) visit2x2Window(numVectors int) {
-	k.loadInt(k.columnCounter, k.argStructPtr, offsetOf("windows.below"))
+	k.loadInt(k.columnCounter, k.argStructPtr, offsetOf("windows.offsetToWindowBelow"))
 	for i := range 4 {
 		for vectorIndex := range numVectors {
 			if vectorIndex*k.vectorBytes()%cacheLineBytes == 0 {
@@ -233,10 +233,10 @@ func (k *poolingKernel) visit2x2Window(numVectors int) {
 			}
 		}
 		if i < 3 {
-			k.advanceInWindow(offsetOf("windows.xCol"), offsetOf("windows.argCol"), k.indexStepPerColumn)
+			k.advanceInWindow(offsetOf("windows.xColumnStride"), offsetOf("windows.argmaxColumnStride"), k.indexStepPerColumn)
 		}
 		if i == 1 {
-			k.addArg(k.windowCursor, offsetOf("windows.xSeg"))
+			k.addArg(k.windowCursor, offsetOf("windows.xWindowRowSkipBytes"))
 		}
 	}
 }
@@ -249,14 +249,14 @@ func (k *poolingKernel) beginWindow(numVectors int) {
 		k.addInt(k.argmaxCursor, k.argmaxByteOffset)
 	}
 	if k.usesArgmax {
-		k.broadcast(k.indexInWindow, memAt(k.argStructPtr, offsetOf("windows.k")))
+		k.broadcast(k.indexInWindow, memAt(k.argStructPtr, offsetOf("windows.firstArgmaxIndex")))
 	}
 	if !k.computesMax && !k.usesArgmax {
-		k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("windows.count")))
+		k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("windows.avgPoolDivisor")))
 	}
 	switch {
-	case k.scattersGradient:
-		k.loadGradients(numVectors)
+	case k.scattersGradientToWindow:
+		k.loadOutputGradients(numVectors)
 	case k.computesMax:
 		for vectorIndex := range numVectors {
 			k.access.load(k.accumulators[vectorIndex], memAt(k.windowCursor, vectorIndex*k.vectorBytes()))
@@ -267,17 +267,18 @@ func (k *poolingKernel) beginWindow(numVectors int) {
 	case k.usesArgmax:
 		k.zero(k.accumulators[:numVectors]...)
 	default:
-		k.zero(k.partialSumTotals[:numVectors]...)
+		k.zero(k.finishedPartialSumTotals[:numVectors]...)
 		k.beginPartialSum(numVectors)
 	}
 }
 
-// loadGradients loads the output gradients that a backward kernel scatters over
-// a pooling window. Max pooling also loads the positions of the maxima, and
-// average pooling divides by the window's size. It adds each gradient to +0,
-// because an input gradient is defined as a sum that starts at +0.
-func (k *poolingKernel) loadGradients(numVectors int) {
-	k.moveInt(k.rowCounter, k.pixelPtr)
+// loadOutputGradients loads the output gradients that a backward kernel
+// scatters over a pooling window. Max pooling also loads the positions of the
+// maxima, and average pooling divides by the window's size. It adds each
+// gradient to +0, because an input gradient is defined as a sum that starts at
+// +0.
+func (k *poolingKernel) loadOutputGradients(numVectors int) {
+	k.moveInt(k.rowCounter, k.pixelPairedWithWindowPtr)
 	k.addInt(k.rowCounter, k.channelByteOffset)
 	k.zero(k.pixelValue)
 	for vectorIndex, sum := range k.accumulators[:numVectors] {
@@ -296,7 +297,7 @@ func (k *poolingKernel) loadGradients(numVectors int) {
 
 func (k *poolingKernel) beginPartialSum(numVectors int) {
 	k.zero(k.accumulators[:numVectors]...)
-	k.emitPerArch("MOVQ $%d, %s", "MOVD $%d, %s", maxPoolingTermsPerPartialSum, k.termsLeftInPartialSum)
+	k.emitPerArch("MOVQ $%d, %s", "MOVD $%d, %s", avgPoolTermsPerPartialSum, k.termsLeftInPartialSum)
 }
 
 // flushPartialSumIfFull counts one term of a pooling window's sum. If the
@@ -310,7 +311,7 @@ func (k *poolingKernel) flushPartialSumIfFull(numVectors int) {
 	open := k.newLabel()
 	k.decrementAndJump(k.termsLeftInPartialSum, 1, open, true)
 	forEachIndex(numVectors, func(vectorIndex int) {
-		k.addVec(k.partialSumTotals[vectorIndex], k.partialSumTotals[vectorIndex], k.accumulators[vectorIndex])
+		k.addVec(k.finishedPartialSumTotals[vectorIndex], k.finishedPartialSumTotals[vectorIndex], k.accumulators[vectorIndex])
 	})
 	k.beginPartialSum(numVectors)
 	k.placeLabel(open)
@@ -321,7 +322,7 @@ func (k *poolingKernel) flushPartialSumIfFull(numVectors int) {
 // the pixel's index within the window.
 func (k *poolingKernel) advanceInWindow(strideArgOffset, argmaxStrideArgOffset int, indexStep vecReg) {
 	k.addArg(k.windowCursor, strideArgOffset)
-	if k.usesArgmax && k.isBackward && !k.scattersGradient {
+	if k.usesArgmax && k.isBackward && !k.scattersGradientToWindow {
 		k.addArg(k.argmaxCursor, argmaxStrideArgOffset)
 	}
 	if k.usesArgmax {
@@ -333,14 +334,14 @@ func (k *poolingKernel) advanceInWindow(strideArgOffset, argmaxStrideArgOffset i
 // pooling window. It updates the running maximum or sum. A kernel that scatters
 // gradients writes the pixel's gradient instead.
 func (k *poolingKernel) visitWindowPixel(vectorIndex int) {
-	if k.scattersGradient {
+	if k.scattersGradientToWindow {
 		k.scatterGradient(vectorIndex)
 		return
 	}
 	k.access.load(k.pixelValue, memAt(k.windowCursor, vectorIndex*k.vectorBytes()))
 	switch {
 	case k.computesMax:
-		k.compareKeepsMax(k.compareMask, k.pixelValue, k.accumulators[vectorIndex], k.tmpMask)
+		k.maskWhereMaxStays(k.compareMask, k.pixelValue, k.accumulators[vectorIndex], k.tmpMask)
 		k.blend(k.accumulators[vectorIndex], k.compareMask, k.accumulators[vectorIndex], k.pixelValue)
 		if k.usesArgmax {
 			k.blend(k.argmax[vectorIndex], k.compareMask, k.argmax[vectorIndex], k.indexInWindow)
@@ -368,15 +369,15 @@ func (k *poolingKernel) scatterGradient(vectorIndex int) {
 // average pooling first divides the sums by the window's size. Max pooling for
 // training also stores the positions of the maxima.
 func (k *poolingKernel) storeWindowResults(numVectors int) {
-	k.moveInt(k.windowCursor, k.pixelPtr)
+	k.moveInt(k.windowCursor, k.pixelPairedWithWindowPtr)
 	k.addInt(k.windowCursor, k.channelByteOffset)
 	for vectorIndex := range numVectors {
 		if k.termsLeftInPartialSum != "" {
-			k.addVec(k.accumulators[vectorIndex], k.partialSumTotals[vectorIndex], k.accumulators[vectorIndex])
+			k.addVec(k.accumulators[vectorIndex], k.finishedPartialSumTotals[vectorIndex], k.accumulators[vectorIndex])
 		}
 		switch {
 		case k.computesMax && k.usesArgmax:
-			k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("windows.none")))
+			k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("windows.noGradientArgmaxMask")))
 			k.or(k.tmp, k.tmp, k.argmax[vectorIndex])
 			k.zero(k.pixelValue)
 			k.compare(k.compareMask, "gt", k.accumulators[vectorIndex], k.pixelValue)
@@ -403,7 +404,7 @@ func (k *poolingKernel) storeOrAccumulate(v vecReg, m memOperand) {
 	}
 	if k.isBackward && !k.windowIs2x2 {
 		set := k.newLabel()
-		k.jumpIfArgBelow(offsetOf("windows.add"), 1, set)
+		k.jumpIfArgFieldBelow(offsetOf("windows.addsToInputGrad"), 1, set)
 		k.access.addMem(v, v, m, k.tmp)
 		k.placeLabel(set)
 	}

@@ -27,19 +27,19 @@ func (a *assembler) newQueuePrefetcher(queueArgOffset int) queuePrefetcher {
 		return queuePrefetcher{}
 	}
 	f := queuePrefetcher{a, a.loadArg(queueArgOffset), a.allocIntReg()}
-	a.loadInt(f.nextAddress, f.queuePtr, prefetchQueueFieldOffset("at"))
+	a.loadInt(f.nextAddress, f.queuePtr, prefetchQueueFieldOffset("nextAddress"))
 	return f
 }
 
-// prefetchForCycles prefetches as many bytes into the L2 cache as memory
-// delivers in the given number of CPU cycles. If the current address range is
-// finished, it first takes the next range from the prefetch queue.
-func (f queuePrefetcher) prefetchForCycles(cycles int) {
+// prefetchCyclesWorthOfLines prefetches as many bytes into the L2 cache as
+// memory delivers in the given number of CPU cycles. If the current address
+// range is finished, it first takes the next range from the prefetch queue.
+func (f queuePrefetcher) prefetchCyclesWorthOfLines(cycles int) {
 	if f.assembler == nil {
 		return
 	}
 	bytes, running, done := cycles*cacheLineBytes/memoryCyclesPerCacheLine, f.newLabel(), f.newLabel()
-	end, waiting := memAt(f.queuePtr, prefetchQueueFieldOffset("end")), memAt(f.queuePtr, prefetchQueueFieldOffset("waiting"))
+	end, waiting := memAt(f.queuePtr, prefetchQueueFieldOffset("endAddress")), memAt(f.queuePtr, prefetchQueueFieldOffset("waitingRunsTopOffset"))
 	f.emitLine("CMPQ %s, %v", f.nextAddress, end)
 	f.emitLine("JCS %s", running)
 	f.emitLine("CMPQ %v, $0", waiting)
@@ -47,11 +47,11 @@ func (f queuePrefetcher) prefetchForCycles(cycles int) {
 	f.emitLine("SUBQ $%d, %v", sizeOf("lineRun"), waiting)
 	ofRun := func(field string) {
 		f.emitLine("MOVQ %v, %s", waiting, f.nextAddress)
-		f.emitLine("MOVQ %v, %s", memOperand{f.queuePtr, f.nextAddress, 1, prefetchQueueFieldOffset("runs") + offsetOf(field)}, f.nextAddress)
+		f.emitLine("MOVQ %v, %s", memOperand{f.queuePtr, f.nextAddress, 1, prefetchQueueFieldOffset("waitingRuns") + offsetOf(field)}, f.nextAddress)
 	}
-	ofRun("lineRun.end")
+	ofRun("lineRun.endAddress")
 	f.emitLine("MOVQ %s, %v", f.nextAddress, end)
-	ofRun("lineRun.at")
+	ofRun("lineRun.startAddress")
 	f.placeLabel(running)
 	for offset := 0; offset < bytes; offset += cacheLineBytes {
 		f.prefetchL2(memAt(f.nextAddress, offset))
@@ -64,7 +64,7 @@ func (f queuePrefetcher) prefetchForCycles(cycles int) {
 // queue, and frees the prefetcher's registers.
 func (f queuePrefetcher) saveAndRelease() {
 	if f.assembler != nil {
-		f.emitLine("MOVQ %s, %v", f.nextAddress, memAt(f.queuePtr, prefetchQueueFieldOffset("at")))
+		f.emitLine("MOVQ %s, %v", f.nextAddress, memAt(f.queuePtr, prefetchQueueFieldOffset("nextAddress")))
 		f.releaseIntRegs(f.queuePtr, f.nextAddress)
 	}
 }

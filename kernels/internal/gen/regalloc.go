@@ -28,15 +28,15 @@ const firstVirtualRegister = 100
 // register allocation. The value begins at the instruction that defines it, and
 // ends when an instruction overwrites the register without reading it.
 type virtualRegValue struct {
-	// pendingLoad is the load instruction that must be emitted before the
+	// deferredLoad is the load instruction that must be emitted before the
 	// value's next use. It is nil if the value does not wait in memory.
-	pendingLoad *instruction
+	deferredLoad *instruction
 	// modifiedByFMA is true if an FMA instruction updates the value in place,
 	// so that the value cannot share its register with a duplicate load.
 	modifiedByFMA bool
-	// duplicateOf is the value of an identical load just before this value's
-	// load, or nil. Instructions then read that earlier value instead.
-	duplicateOf *virtualRegValue
+	// duplicateLoadOf is the value of an identical load just before this
+	// value's load, or nil. Instructions then read that earlier value instead.
+	duplicateLoadOf *virtualRegValue
 	// pendingReaderIndices lists the instructions that read the value and are
 	// not emitted yet, by their index in the code.
 	pendingReaderIndices []int
@@ -50,9 +50,9 @@ type instruction struct {
 	mnemonic      string
 	operands      []string
 	operandValues []*virtualRegValue
-	// definesValue is true if the instruction overwrites a virtual register,
-	// its last operand, with a new value.
-	definesValue bool
+	// definesNewVirtualRegValue is true if the instruction overwrites a virtual
+	// register, its last operand, with a new value.
+	definesNewVirtualRegValue bool
 }
 
 // withRegisterAllocation emits body, and replaces the virtual vector registers
@@ -79,7 +79,7 @@ func parseInstructions(text string) (code []*instruction) {
 		for i, operand := range in.operands {
 			var v vecReg
 			if _, err := fmt.Sscanf(operand, "Y%d", &v); err == nil && v >= firstVirtualRegister && i == len(in.operands)-1 {
-				if in.definesValue = !strings.HasPrefix(op, "VFM") && !strings.HasPrefix(op, "VFNM"); in.definesValue {
+				if in.definesNewVirtualRegValue = !strings.HasPrefix(op, "VFM") && !strings.HasPrefix(op, "VFNM"); in.definesNewVirtualRegValue {
 					values[v] = new(virtualRegValue)
 				} else {
 					values[v].modifiedByFMA = true
@@ -93,7 +93,7 @@ func parseInstructions(text string) (code []*instruction) {
 }
 
 func (in *instruction) isLoad() bool {
-	return in.definesValue && len(in.operands) == 2 && strings.Contains(in.operands[0], "(")
+	return in.definesNewVirtualRegValue && len(in.operands) == 2 && strings.Contains(in.operands[0], "(")
 }
 
 // mergeDuplicateLoads lets consecutive loads from the same address share one
@@ -106,8 +106,8 @@ func mergeDuplicateLoads(code []*instruction) {
 		if !in.isLoad() {
 			last = nil
 			for i, v := range in.operandValues {
-				if v != nil && v.duplicateOf != nil {
-					in.operandValues[i] = v.duplicateOf
+				if v != nil && v.duplicateLoadOf != nil {
+					in.operandValues[i] = v.duplicateLoadOf
 				}
 			}
 			for _, v := range in.inputValues() {
@@ -117,11 +117,11 @@ func mergeDuplicateLoads(code []*instruction) {
 		}
 		switch v := in.operandValues[1]; {
 		case v.modifiedByFMA:
-			v.pendingLoad, last = in, nil
+			v.deferredLoad, last = in, nil
 		case last != nil && last.mnemonic == in.mnemonic && last.operands[0] == in.operands[0]:
-			v.duplicateOf = last.operandValues[1]
+			v.duplicateLoadOf = last.operandValues[1]
 		default:
-			v.pendingLoad, last = in, in
+			v.deferredLoad, last = in, in
 		}
 	}
 }
@@ -130,7 +130,7 @@ func mergeDuplicateLoads(code []*instruction) {
 // reads.
 func (in *instruction) inputValues() []*virtualRegValue {
 	values := slices.Clone(in.operandValues)
-	if in.definesValue {
+	if in.definesNewVirtualRegValue {
 		values = values[:len(values)-1]
 	}
 	return slices.DeleteFunc(values, func(v *virtualRegValue) bool { return v == nil })
@@ -153,14 +153,14 @@ type registerAllocator struct {
 func (r *registerAllocator) emit(in *instruction) {
 	// If only this instruction reads a loaded value, fold the load into the
 	// instruction as a memory operand. The value then needs no register.
-	if v := in.operandValues[0]; len(in.operands) == 3 && v != nil && v.pendingLoad != nil && v.pendingLoad.mnemonic == "VMOVUPS" && len(v.pendingReaderIndices) == 1 {
-		in.operands[0], in.operandValues[0] = v.pendingLoad.operands[0], nil
+	if v := in.operandValues[0]; len(in.operands) == 3 && v != nil && v.deferredLoad != nil && v.deferredLoad.mnemonic == "VMOVUPS" && len(v.pendingReaderIndices) == 1 {
+		in.operands[0], in.operandValues[0] = v.deferredLoad.operands[0], nil
 	}
 	for _, v := range in.inputValues() {
-		if v.pendingLoad != nil {
+		if v.deferredLoad != nil {
 			r.assignRegister(v)
-			r.emitLine("%s %s, Y%d", v.pendingLoad.mnemonic, v.pendingLoad.operands[0], v.physicalReg)
-			v.pendingLoad = nil
+			r.emitLine("%s %s, Y%d", v.deferredLoad.mnemonic, v.deferredLoad.operands[0], v.physicalReg)
+			v.deferredLoad = nil
 		}
 	}
 	for _, v := range in.inputValues() {
@@ -168,7 +168,7 @@ func (r *registerAllocator) emit(in *instruction) {
 			r.releaseRegister(v)
 		}
 	}
-	if in.definesValue {
+	if in.definesNewVirtualRegValue {
 		r.assignRegister(in.operandValues[len(in.operandValues)-1])
 	}
 	for i, v := range in.operandValues {
@@ -205,6 +205,6 @@ func (r *registerAllocator) spill(v *virtualRegValue) {
 	r.numSpillSlots++
 	r.stackFrameBytes = max(r.stackFrameBytes, (r.numSpillSlots+1)*r.vectorBytes())
 	r.store(v.physicalReg, slot)
-	v.pendingLoad = &instruction{mnemonic: "VMOVUPS", operands: []string{slot.String()}}
+	v.deferredLoad = &instruction{mnemonic: "VMOVUPS", operands: []string{slot.String()}}
 	r.releaseRegister(v)
 }

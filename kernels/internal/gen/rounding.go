@@ -9,17 +9,17 @@ import (
 
 // emitQuantisationKernels emits the kernels of package integer, which quantise
 // the rows or columns of a GEMM operand to 16-bit integers.
-func emitQuantisationKernels(w *groupWriter) {
+func emitQuantisationKernels(w *kernelGroupWriter) {
 	constants := w.emitConstantPool("rounding", "one", float32(1), "infinity", float32(math.Inf(1)), "lowHalf", uint32(0xffff))
 	kernel := func(entry, name string, body func(k quantisationKernel)) {
 		w.emitKernel(entry, name, "a *rounding", func(a *assembler) { body(quantisationKernel{a, constants}) })
 	}
-	kernel(".measureRows", "measureRows", quantisationKernel.computeRowNormsAndScales)
-	kernel(".roundRows", "roundRows", quantisationKernel.quantiseRows)
+	kernel(".computeRowScales", "measureRows", quantisationKernel.computeRowNormsAndScales)
+	kernel(".quantiseRows", "roundRows", quantisationKernel.quantiseRows)
 	for groups := 1; groups <= 2; groups++ {
 		vectors := 16 * groups / w.lanes
-		kernel(fmt.Sprintf(".measureColumns[%d]", groups), fmt.Sprint("measureColumns", 16*groups), func(k quantisationKernel) { k.computeColumnNormsAndScales(vectors) })
-		kernel(fmt.Sprintf(".roundColumns[%d]", groups), fmt.Sprint("roundColumns", 16*groups), func(k quantisationKernel) { k.quantiseColumns(vectors) })
+		kernel(fmt.Sprintf(".computeColumnScales[%d]", groups), fmt.Sprint("measureColumns", 16*groups), func(k quantisationKernel) { k.computeColumnNormsAndScales(vectors) })
+		kernel(fmt.Sprintf(".quantiseColumns[%d]", groups), fmt.Sprint("roundColumns", 16*groups), func(k quantisationKernel) { k.quantiseColumns(vectors) })
 	}
 }
 
@@ -54,14 +54,14 @@ func (k quantisationKernel) storeFirstLane(v vecReg, m memOperand) {
 // runs body for each group of 16 floats, and advances rowPtrs. It skips the
 // gaps between a row's contiguous runs.
 func (k quantisationKernel) loopOverRowElements(rowPtrs []intReg, body func()) {
-	runs, groups := k.loadArgField("runs"), k.allocIntReg()
+	runs, groups := k.loadArgField("runsPerRow"), k.allocIntReg()
 	k.countedLoop(runs, func() {
-		k.loadInt(groups, k.argStructPtr, quantisationFieldOffset("groups"))
+		k.loadInt(groups, k.argStructPtr, quantisationFieldOffset("runLengthDiv16"))
 		k.countedLoop(groups, func() {
 			body()
 			forEachIndex(len(rowPtrs), func(i int) { k.addConst(rowPtrs[i], 64) })
 		})
-		forEachIndex(len(rowPtrs), func(i int) { k.addArg(rowPtrs[i], quantisationFieldOffset("gap")) })
+		forEachIndex(len(rowPtrs), func(i int) { k.addArg(rowPtrs[i], quantisationFieldOffset("runGapBytes")) })
 	})
 	k.releaseIntRegs(runs, groups)
 }
@@ -70,13 +70,13 @@ func (k quantisationKernel) loopOverRowElements(rowPtrs []intReg, body func()) {
 // row's quantisation scales. It interleaves four rows, because one row has too
 // few FMA chains to hide their latency.
 func (k quantisationKernel) computeRowNormsAndScales() {
-	src, n, out, width := k.loadArgField("src"), k.loadArgField("n"), k.copyArgStructPtr(), 16/k.lanes
+	src, n, out, width := k.loadArgField("src"), k.loadArgField("numRowsOrRowPairs"), k.copyArgStructPtr(), 16/k.lanes
 	measure := func(rows int) {
 		var p []intReg
 		for i := range rows {
 			p = append(p, k.allocIntReg())
 			k.moveInt(p[i], src)
-			k.addArg(src, quantisationFieldOffset("srcStep"))
+			k.addArg(src, quantisationFieldOffset("srcRowStride"))
 		}
 		sums, x := k.allocVecRegs(rows*width), k.allocVecReg()
 		k.zero(sums...)
@@ -87,13 +87,13 @@ func (k quantisationKernel) computeRowNormsAndScales() {
 			}
 		})
 		forEachIndex(rows, func(i int) {
-			k.storeFirstLane(k.horizontalSum16(sums[i*width:][:width], x), memAt(out, quantisationFieldOffset("squares")+4*i))
+			k.storeFirstLane(k.sumAcrossLanes(sums[i*width:][:width], x), memAt(out, quantisationFieldOffset("squaredNorms")+4*i))
 		})
 		k.releaseIntRegs(p...)
 		k.releaseVecRegs(append(sums, x)...)
 	}
 	k.unrolledLoopWithMainBody(n, 4, func() { measure(4) }, func(int) { measure(1) }, func(rows int) { k.addConst(out, 4*rows) })
-	k.loadInt(n, k.argStructPtr, quantisationFieldOffset("n"))
+	k.loadInt(n, k.argStructPtr, quantisationFieldOffset("numRowsOrRowPairs"))
 	k.addConst(n, 15)
 	k.shiftRight(n, 4)
 	k.computeScales(func(group func()) { k.countedLoop(n, group) })
@@ -109,12 +109,12 @@ func (k quantisationKernel) computeScales(forEachGroupOf16 func(group func())) {
 	k.loadPoolAddress(table, k.constants)
 	k.broadcastConstant(one, table, k.constants, "one")
 	k.broadcastConstant(infinity, table, k.constants, "infinity")
-	k.broadcast(epsilon, memAt(k.argStructPtr, quantisationFieldOffset("leastSquares")))
-	k.broadcast(radius, memAt(k.argStructPtr, quantisationFieldOffset("radius")))
+	k.broadcast(epsilon, memAt(k.argStructPtr, quantisationFieldOffset("squaredNormEpsilon")))
+	k.broadcast(radius, memAt(k.argStructPtr, quantisationFieldOffset("targetNorm")))
 	k.zero(regular)
 	forEachGroupOf16(func() {
 		for range 16 / k.lanes {
-			k.load(v, memAt(p, quantisationFieldOffset("squares")))
+			k.load(v, memAt(p, quantisationFieldOffset("squaredNorms")))
 			k.compare(holds, "gt", v, epsilon)
 			k.copyMaskedOrZero(tmp, holds, one)
 			k.compare(holds, "gt", infinity, v)
@@ -123,13 +123,13 @@ func (k quantisationKernel) computeScales(forEachGroupOf16 func(group func())) {
 			k.addVec(v, v, epsilon)
 			k.sqrt(v, v)
 			k.divVec(tmp, radius, v)
-			k.store(tmp, memAt(p, quantisationFieldOffset("scales")))
+			k.store(tmp, memAt(p, quantisationFieldOffset("quantisationScales")))
 			k.divVec(tmp, v, radius)
-			k.store(tmp, memAt(p, quantisationFieldOffset("units")))
+			k.store(tmp, memAt(p, quantisationFieldOffset("dequantisationScales")))
 			k.addConst(p, k.vectorBytes())
 		}
 	})
-	k.storeFirstLane(k.horizontalSum16([]vecReg{regular}, tmp), memAt(k.argStructPtr, quantisationFieldOffset("regular")))
+	k.storeFirstLane(k.sumAcrossLanes([]vecReg{regular}, tmp), memAt(k.argStructPtr, quantisationFieldOffset("numNormsInRange")))
 }
 
 // scaleAndRound multiplies the floats at the address m by scale, and rounds the
@@ -141,26 +141,26 @@ func (k quantisationKernel) scaleAndRound(v vecReg, m memOperand, scale vecReg) 
 	} else {
 		k.emitLine("VMULPS %v, %s, %s", m, k.vecRegName(scale), k.vecRegName(v))
 	}
-	k.convertLanes("VCVTPS2DQ", 0x4e21a800, v) // the NEON opcode is FCVTNS: rounds float32 to int32
+	k.convertFloatInt32Lanes("VCVTPS2DQ", 0x4e21a800, v) // the NEON opcode is FCVTNS: rounds float32 to int32
 }
 
 func (k quantisationKernel) quantiseRows() {
 	src, dst, in, from, to := k.loadArgField("src"), k.loadArgField("dst"), k.copyArgStructPtr(), k.allocIntReg(), k.allocIntReg()
 	x, scale := k.allocVecRegs(16/k.lanes), k.allocVecReg()
-	k.countedLoop(k.loadArgField("n"), func() {
+	k.countedLoop(k.loadArgField("numRowsOrRowPairs"), func() {
 		k.moveInt(from, src)
 		k.moveInt(to, dst)
-		k.broadcast(scale, memAt(in, quantisationFieldOffset("scales")))
+		k.broadcast(scale, memAt(in, quantisationFieldOffset("quantisationScales")))
 		k.loopOverRowElements([]intReg{from}, func() {
 			forEachIndex(len(x), func(i int) { k.scaleAndRound(x[i], memAt(from, i*k.vectorBytes()), scale) })
 			k.storeAsInt16(x, to)
 			k.addConst(to, 32)
 		})
-		k.broadcast(scale, memAt(in, quantisationFieldOffset("units")))
+		k.broadcast(scale, memAt(in, quantisationFieldOffset("dequantisationScales")))
 		k.storeFirstLane(scale, memAt(to, 0))
 		k.addConst(in, 4)
-		k.addArg(src, quantisationFieldOffset("srcStep"))
-		k.addArg(dst, quantisationFieldOffset("dstStep"))
+		k.addArg(src, quantisationFieldOffset("srcRowStride"))
+		k.addArg(dst, quantisationFieldOffset("dstRowStride"))
 	})
 }
 
@@ -182,11 +182,11 @@ func (k quantisationKernel) storeAsInt16(x []vecReg, dst intReg) {
 	}
 }
 
-// loopOverColumnPairs emits a loop down the columns of a matrix, two rows at a
-// time. body receives pointers to both rows, or to only one for an unpaired
-// last row.
-func (k quantisationKernel) loopOverColumnPairs(body func(elements []intReg)) {
-	src, offsets, n, p := k.loadArgField("src"), k.loadArgField("offsets"), k.loadArgField("n"), []intReg{k.allocIntReg(), k.allocIntReg()}
+// loopDownColumnsByRowPairs emits a loop down the columns of a matrix, two rows
+// at a time. body receives pointers to both rows, or to only one for an
+// unpaired last row.
+func (k quantisationKernel) loopDownColumnsByRowPairs(body func(elements []intReg)) {
+	src, offsets, n, p := k.loadArgField("src"), k.loadArgField("srcRowOffsets"), k.loadArgField("numRowsOrRowPairs"), []intReg{k.allocIntReg(), k.allocIntReg()}
 	pair := func(elements []intReg) {
 		for i, e := range elements {
 			k.loadInt(e, offsets, 8*i)
@@ -196,7 +196,7 @@ func (k quantisationKernel) loopOverColumnPairs(body func(elements []intReg)) {
 	}
 	k.unrolledLoop(n, 1, func(int) { pair(p) }, func(int) { k.addConst(offsets, 16) })
 	even := k.newLabel()
-	k.loadArgJumpIfZero(n, quantisationFieldOffset("odd"), even)
+	k.loadArgJumpIfZero(n, quantisationFieldOffset("hasUnpairedLastRow"), even)
 	pair(p[:1])
 	k.placeLabel(even)
 }
@@ -205,7 +205,7 @@ func (k quantisationKernel) computeColumnNormsAndScales(vectorsPerRow int) {
 	sums, seen, x := k.allocVecRegs(2*vectorsPerRow), k.allocVecRegs(vectorsPerRow), k.allocVecReg()
 	k.zero(sums...)
 	k.zero(seen...)
-	k.loopOverColumnPairs(func(elements []intReg) {
+	k.loopDownColumnsByRowPairs(func(elements []intReg) {
 		for i, sum := range sums[:len(elements)*vectorsPerRow] {
 			k.load(x, memAt(elements[i/vectorsPerRow], i%vectorsPerRow*k.vectorBytes()))
 			k.fma(sum, x, x)
@@ -220,21 +220,21 @@ func (k quantisationKernel) computeColumnNormsAndScales(vectorsPerRow int) {
 		k.addVec(v, v, sums[vectorsPerRow+j])
 		k.compare(empty, "eq", seen[j], x)
 		k.blend(v, empty, one, v)
-		k.store(v, memAt(k.argStructPtr, quantisationFieldOffset("squares")+j*k.vectorBytes()))
+		k.store(v, memAt(k.argStructPtr, quantisationFieldOffset("squaredNorms")+j*k.vectorBytes()))
 	}
 	k.releaseVecRegs(append(sums, x)...)
 	k.computeScales(func(group func()) { forEachIndex(vectorsPerRow*k.lanes/16, func(int) { group() }) })
 }
 
 func (k quantisationKernel) quantiseColumns(vectorsPerRow int) {
-	dst, step, table := k.loadArgField("dst"), k.loadArgField("dstStep"), k.allocIntReg()
+	dst, step, table := k.loadArgField("dst"), k.loadArgField("dstRowStride"), k.allocIntReg()
 	scales, first, second, lowHalf := k.allocVecRegs(vectorsPerRow), k.allocVecRegs(vectorsPerRow), k.allocVecReg(), k.allocVecReg()
 	k.loadPoolAddress(table, k.constants)
 	k.broadcastConstant(lowHalf, table, k.constants, "lowHalf")
 	forEachIndex(vectorsPerRow, func(j int) {
-		k.load(scales[j], memAt(k.argStructPtr, quantisationFieldOffset("scales")+j*k.vectorBytes()))
+		k.load(scales[j], memAt(k.argStructPtr, quantisationFieldOffset("quantisationScales")+j*k.vectorBytes()))
 	})
-	k.loopOverColumnPairs(func(elements []intReg) {
+	k.loopDownColumnsByRowPairs(func(elements []intReg) {
 		for j, v := range first {
 			k.scaleAndRound(v, memAt(elements[0], j*k.vectorBytes()), scales[j])
 			if len(elements) == 1 || k.lanes != 8 {
@@ -255,7 +255,7 @@ func (k quantisationKernel) quantiseColumns(vectorsPerRow int) {
 		k.addInt(dst, step)
 	})
 	for j := range vectorsPerRow {
-		k.load(second, memAt(k.argStructPtr, quantisationFieldOffset("units")+j*k.vectorBytes()))
+		k.load(second, memAt(k.argStructPtr, quantisationFieldOffset("dequantisationScales")+j*k.vectorBytes()))
 		k.store(second, memAt(dst, j*k.vectorBytes()))
 	}
 }

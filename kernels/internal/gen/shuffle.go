@@ -9,7 +9,7 @@ const shufflePixelsPerIteration = 4
 // emitChannelShuffleKernel emits the kernel that permutes the channels of each
 // pixel, four pixels at a time. If fewer than four pixels remain, the kernel
 // repeats the last pixel.
-func emitChannelShuffleKernel(w *groupWriter) {
+func emitChannelShuffleKernel(w *kernelGroupWriter) {
 	w.emitKernel("", "shuffleChannels", "s *shuffledPixels", func(a *assembler) {
 		src, dst := []intReg{a.loadArg(offsetOf("shuffledPixels.src"))}, []intReg{a.loadArg(offsetOf("shuffledPixels.dst"))}
 		for len(src) < shufflePixelsPerIteration {
@@ -22,32 +22,32 @@ func emitChannelShuffleKernel(w *groupWriter) {
 		follow := func(i, other int, more func()) {
 			a.moveInt(src[i], src[other])
 			a.moveInt(dst[i], dst[other])
-			a.ifBelowArg(src[i], offsetOf("shuffledPixels.last"), func() {
-				a.addArg(src[i], offsetOf("shuffledPixels.srcPixel"))
-				a.addArg(dst[i], offsetOf("shuffledPixels.dstPixel"))
+			a.ifRegBelowArgField(src[i], offsetOf("shuffledPixels.lastSrcPixel"), func() {
+				a.addArg(src[i], offsetOf("shuffledPixels.srcPixelStride"))
+				a.addArg(dst[i], offsetOf("shuffledPixels.dstPixelStride"))
 				more()
 			})
 		}
 		again := a.newLabel()
 		a.placeLabel(again)
 		forEachIndex(shufflePixelsPerIteration-1, func(i int) { follow(i+1, i, func() {}) })
-		emitChannelShuffleSteps(a, src, dst)
+		emitChannelPermutationLoop(a, src, dst)
 		follow(0, shufflePixelsPerIteration-1, func() { a.jump(again) })
 	})
 }
 
-// emitChannelShuffleSteps emits the loop that permutes all channels of a few
+// emitChannelPermutationLoop emits the loop that permutes all channels of a few
 // pixels. The loop assembles each output vector in one or more steps, each of
 // which takes some lanes from one source vector.
-func emitChannelShuffleSteps(a *assembler, srcPixelPtrs, dstPixelPtrs []intReg) {
+func emitChannelPermutationLoop(a *assembler, srcPixelPtrs, dstPixelPtrs []intReg) {
 	results, index, tmp, taken := a.allocVecRegs(len(srcPixelPtrs)), a.allocVecReg(), a.allocVecReg(), a.allocMaskReg()
 	step, offset := a.loadArg(offsetOf("shuffledPixels.steps")), a.allocIntReg()
-	a.countedLoop(a.loadArg(offsetOf("shuffledPixels.vectors")), func() {
+	a.countedLoop(a.loadArg(offsetOf("shuffledPixels.vectorsPerPixel")), func() {
 		more := a.newLabel()
 		a.zero(results...)
 		a.placeLabel(more)
-		a.load(index, memAt(step, offsetOf("shuffleStep.index")))
-		a.loadInt(offset, step, offsetOf("shuffleStep.from"))
+		a.load(index, memAt(step, offsetOf("shuffleStep.permuteIndices")))
+		a.loadInt(offset, step, offsetOf("shuffleStep.srcByteOffset"))
 		if a.lanes == 16 {
 			a.emitLine("VPMOVD2M %s, K%d", a.vecRegName(index), taken)
 		}
@@ -67,7 +67,7 @@ func emitChannelShuffleSteps(a *assembler, srcPixelPtrs, dstPixelPtrs []intReg) 
 				}
 			})
 		}
-		a.loadInt(offset, step, offsetOf("shuffleStep.to"))
+		a.loadInt(offset, step, offsetOf("shuffleStep.dstByteOffset"))
 		a.addConst(step, sizeOf("shuffleStep"))
 		a.jumpIfNegative(offset, more)
 		for i, v := range results {

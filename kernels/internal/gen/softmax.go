@@ -4,7 +4,7 @@ package main
 
 // emitSoftmaxKernels emits the forward and backward kernels of the softmax in
 // scaled dot-product attention.
-func emitSoftmaxKernels(w *groupWriter) {
+func emitSoftmaxKernels(w *kernelGroupWriter) {
 	constants := emitExpConstantPool(w, "lowest", float32(-40))
 	w.emitKernel(".softmax", "softmax", "a *softmaxColumns", func(a *assembler) { newSoftmaxKernel(a).forward(constants) })
 	w.emitKernel(".softmaxGradient", "softmaxGradient", "a *softmaxColumns", func(a *assembler) { newSoftmaxKernel(a).backward() })
@@ -26,10 +26,10 @@ func softmaxFieldOffset(name string) int { return offsetOf("softmaxColumns." + n
 
 func newSoftmaxKernel(a *assembler) *softmaxKernel {
 	k := &softmaxKernel{
-		assembler: a, attentionWeightsPtr: a.allocIntReg(), scoresPtr: a.allocIntReg(), rowStride: a.loadArg(softmaxFieldOffset("pitch")), rowCounter: a.allocIntReg(),
+		assembler: a, attentionWeightsPtr: a.allocIntReg(), scoresPtr: a.allocIntReg(), rowStride: a.loadArg(softmaxFieldOffset("rowStride")), rowCounter: a.allocIntReg(),
 		scoreScale: a.allocVecReg(), columnSums: a.allocVecRegs(16 / a.lanes), rowScores: a.allocVecRegs(16 / a.lanes),
 	}
-	k.broadcast(k.scoreScale, memAt(a.argStructPtr, softmaxFieldOffset("scale")))
+	k.broadcast(k.scoreScale, memAt(a.argStructPtr, softmaxFieldOffset("scoreScale")))
 	k.zero(k.columnSums...)
 	return k
 }
@@ -38,9 +38,9 @@ func newSoftmaxKernel(a *assembler) *softmaxKernel {
 // vector i of each row into rowScores[i], and calls body with that vector's
 // addresses in the matrices of weights and scores.
 func (k *softmaxKernel) loopOverRows(body func(i int, weights, scores memOperand)) {
-	k.loadInt(k.attentionWeightsPtr, k.argStructPtr, softmaxFieldOffset("weights"))
+	k.loadInt(k.attentionWeightsPtr, k.argStructPtr, softmaxFieldOffset("attentionWeights"))
 	k.loadInt(k.scoresPtr, k.argStructPtr, softmaxFieldOffset("scores"))
-	k.loadInt(k.rowCounter, k.argStructPtr, softmaxFieldOffset("rows"))
+	k.loadInt(k.rowCounter, k.argStructPtr, softmaxFieldOffset("numKeys"))
 	k.countedLoop(k.rowCounter, func() {
 		k.interleaveInstructions(len(k.rowScores), func(i int) {
 			k.load(k.rowScores[i], memAt(k.scoresPtr, i*k.vectorBytes()))

@@ -17,7 +17,7 @@ const (
 // emitSparseGEMMKernels emits the GEMM micro-kernels that skip the zeros of A,
 // and the loops that build their non-zero masks. These kernels exist only on
 // amd64.
-func emitSparseGEMMKernels(w *groupWriter) {
+func emitSparseGEMMKernels(w *kernelGroupWriter) {
 	if w.goarch != "amd64" {
 		return
 	}
@@ -25,13 +25,13 @@ func emitSparseGEMMKernels(w *groupWriter) {
 	if w.lanes == 16 {
 		panel, minPanels, maxPanels = 64, 2, 2
 	}
-	w.setTableEntry(".SparsePanel", panel)
-	w.emitKernel(".MaskRows", "maskRows", "m *MaskScan", emitRowNonZeroMasks)
-	w.emitKernel(".MaskColumns", "maskColumns", "m *MaskScan", emitColumnNonZeroMasks)
-	w.emitKernel(".FindInfinite", "findInfinite", "m *MaskScan", emitNonFiniteCheck)
+	w.setDispatchTableEntry(".SparsePanelColumns", panel)
+	w.emitKernel(".BuildRowNonZeroMasks", "maskRows", "m *MaskScan", emitRowNonZeroMasks)
+	w.emitKernel(".BuildColumnNonZeroMasks", "maskColumns", "m *MaskScan", emitColumnNonZeroMasks)
+	w.emitKernel(".FindNonFinite", "findInfinite", "m *MaskScan", emitNonFiniteCheck)
 	for _, layout := range []matrixALayout{layoutRowMajor, layoutColumnMajor} {
 		for panels := minPanels; panels <= maxPanels; panels++ {
-			w.emitKernel(fmt.Sprintf(".Sparse%s[%d]", layout, panels), fmt.Sprintf("sparse%s%d", layout, panels*panel), "s *SparseRows", func(a *assembler) {
+			w.emitKernel(fmt.Sprintf(".Sparse%s[%d]", tableFieldSuffixByLayout[layout], panels), fmt.Sprintf("sparse%s%d", layout, panels*panel), "s *SparseRows", func(a *assembler) {
 				newSparseGEMMKernel(a, layout, panels, panel).emit()
 			})
 		}
@@ -54,32 +54,32 @@ func (a *assembler) moveMaskToInt(dst intReg, k maskReg) {
 	}
 }
 
-// loopOverRowVectors emits a loop over the groups of 16 floats in a row that a
+// loopOverMaskScanRow emits a loop over the groups of 16 floats in a row that a
 // gemm.MaskScan describes. For each group, it emits body for each vector, moves
-// the row pointer x to the next group, and emits advance.
-func (a *assembler) loopOverRowVectors(x intReg, body func(i int, x memOperand), advance func()) {
-	groups := a.loadArg(maskScanFieldOffset("groups"))
+// the row pointer rowPtr to the next group, and emits advance.
+func (a *assembler) loopOverMaskScanRow(rowPtr intReg, body func(i int, x memOperand), advance func()) {
+	groups := a.loadArg(maskScanFieldOffset("columnsDiv16"))
 	a.countedLoop(groups, func() {
-		forEachIndex(16/a.lanes, func(i int) { body(i, memAt(x, i*a.vectorBytes())) })
-		a.addConst(x, cacheLineBytes)
+		forEachIndex(16/a.lanes, func(i int) { body(i, memAt(rowPtr, i*a.vectorBytes())) })
+		a.addConst(rowPtr, cacheLineBytes)
 		advance()
 	})
 }
 
 func emitRowNonZeroMasks(a *assembler) {
-	row, mask, x, to := a.loadArg(maskScanFieldOffset("x")), a.loadArg(maskScanFieldOffset("mask")), a.allocIntReg(), a.allocIntReg()
+	row, mask, x, to := a.loadArg(maskScanFieldOffset("x")), a.loadArg(maskScanFieldOffset("nonZeroMasks")), a.allocIntReg(), a.allocIntReg()
 	bits, zero, k := a.allocIntReg(), a.allocVecReg(), a.allocMaskReg()
 	a.zero(zero)
-	a.countedLoop(a.loadArg(maskScanFieldOffset("rows")), func() {
+	a.countedLoop(a.loadArg(maskScanFieldOffset("numRows")), func() {
 		a.moveInt(x, row)
 		a.moveInt(to, mask)
-		a.loopOverRowVectors(x, func(i int, x memOperand) {
+		a.loopOverMaskScanRow(x, func(i int, x memOperand) {
 			a.emitLine("VCMPPS $%d, %v, %s, %s", vcmppsNotEqual, x, a.vecRegName(zero), a.maskRegName(k))
 			a.moveMaskToInt(bits, k)
 			a.emitLine("%s %s, %v", map[int]string{8: "MOVB", 16: "MOVW"}[a.lanes], bits, memAt(to, i))
 		}, func() { a.addConst(to, 2) })
-		a.addArg(row, maskScanFieldOffset("xRow"))
-		a.addArg(mask, maskScanFieldOffset("maskStep"))
+		a.addArg(row, maskScanFieldOffset("xRowStride"))
+		a.addArg(mask, maskScanFieldOffset("maskStride"))
 	})
 }
 
@@ -89,26 +89,26 @@ func emitRowNonZeroMasks(a *assembler) {
 func emitNonFiniteCheck(a *assembler) {
 	found, v, bits, k := a.allocVecRegs(16/a.lanes), a.allocVecReg(), a.allocIntReg(), a.allocMaskReg()
 	a.zero(found...)
-	a.loopOverRowVectors(a.loadArg(maskScanFieldOffset("x")), func(i int, x memOperand) {
+	a.loopOverMaskScanRow(a.loadArg(maskScanFieldOffset("x")), func(i int, x memOperand) {
 		a.load(v, x)
 		a.subVec(v, v, v)
 		a.or(found[i], found[i], v)
 	}, func() {})
 	a.emitLine("VCMPPS $%d, %s, %s, %s", vcmppsUnordered, a.vecRegName(found[0]), a.vecRegName(found[len(found)-1]), a.maskRegName(k))
 	a.moveMaskToInt(bits, k)
-	a.emitLine("MOVL %s, %v", bits, memAt(a.argStructPtr, maskScanFieldOffset("infinite")))
+	a.emitLine("MOVL %s, %v", bits, memAt(a.argStructPtr, maskScanFieldOffset("foundNonFinite")))
 }
 
 // emitColumnNonZeroMasks emits a kernel that builds a bit mask of the non-zero
 // elements in each column of a matrix, and also packs the columns. The kernel
 // visits the rows from last to first, and shifts each row's bit into the masks.
 func emitColumnNonZeroMasks(a *assembler) {
-	x, mask, copies, offsets := a.loadArg(maskScanFieldOffset("x")), a.loadArg(maskScanFieldOffset("mask")), a.loadArg(maskScanFieldOffset("copy")), a.loadArg(maskScanFieldOffset("offsets"))
+	x, mask, copies, offsets := a.loadArg(maskScanFieldOffset("x")), a.loadArg(maskScanFieldOffset("nonZeroMasks")), a.loadArg(maskScanFieldOffset("packedColumns")), a.loadArg(maskScanFieldOffset("rowOffsets"))
 	rows, from, to, words, v, zero, k := a.allocIntReg(), a.allocIntReg(), a.allocIntReg(), a.allocVecRegs(16/a.lanes), a.allocVecReg(), a.allocVecReg(), a.allocMaskReg()
 	a.zero(zero)
-	a.countedLoop(a.loadArg(maskScanFieldOffset("groups")), func() {
+	a.countedLoop(a.loadArg(maskScanFieldOffset("columnsDiv16")), func() {
 		a.zero(words...)
-		a.loadInt(rows, a.argStructPtr, maskScanFieldOffset("rows"))
+		a.loadInt(rows, a.argStructPtr, maskScanFieldOffset("numRows"))
 		a.moveInt(to, rows)
 		a.shiftLeft(to, 6)
 		a.addInt(to, copies)
@@ -132,8 +132,8 @@ func emitColumnNonZeroMasks(a *assembler) {
 		})
 		forEachIndex(len(words), func(i int) { a.store(words[i], memAt(mask, i*a.vectorBytes())) })
 		a.addConst(x, cacheLineBytes)
-		a.addArg(mask, maskScanFieldOffset("maskStep"))
-		a.addArg(copies, maskScanFieldOffset("maskStep"))
+		a.addArg(mask, maskScanFieldOffset("maskStride"))
+		a.addArg(copies, maskScanFieldOffset("maskStride"))
 	})
 }
 
@@ -147,7 +147,7 @@ type sparseGEMMKernel struct {
 	// rowIndex counts the rows of A from 0. The next three registers point to
 	// the current row's elements, non-zero mask and unfinished sums. bBasePtr
 	// points to the start of B.
-	rowIndex, aRowPtr, nonZeroMaskPtr, carriedSumsPtr, bBasePtr intReg
+	rowIndex, aRowPtr, nonZeroMaskPtr, carriedPartialSumsPtr, bBasePtr intReg
 }
 
 func sparseGEMMFieldOffset(name string) int { return offsetOf("sparseRows." + name) }
@@ -156,7 +156,7 @@ func newSparseGEMMKernel(a *assembler, layout matrixALayout, numPanels, panelCol
 	k := &sparseGEMMKernel{gemmKernel: &gemmKernel{assembler: a, tileRows: 1, vectorsPerRow: numPanels * panelColumns / a.lanes, aLayout: layout}, vectorsPerPanel: panelColumns / a.lanes}
 	k.accumulators, k.bVectors, k.tmp = a.allocVecRegs(k.vectorsPerRow), a.allocVecRegs(1), a.allocVecRegs(1)
 	k.rowIndex, k.aRowPtr, k.bBasePtr = a.allocIntReg(), a.loadArg(offsetOf("tile.a")), a.loadArg(offsetOf("tile.b"))
-	k.nonZeroMaskPtr, k.carriedSumsPtr = a.loadArg(sparseGEMMFieldOffset("mask")), a.loadArg(sparseGEMMFieldOffset("carry"))
+	k.nonZeroMaskPtr, k.carriedPartialSumsPtr = a.loadArg(sparseGEMMFieldOffset("nonZeroMasks")), a.loadArg(sparseGEMMFieldOffset("partialSums"))
 	k.epilogueAddresser = k
 	return k
 }
@@ -165,18 +165,18 @@ func newSparseGEMMKernel(a *assembler, layout matrixALayout, numPanels, panelCol
 // epilogue operand, such as the residual input. If the operand is nil, so is
 // the pointer, because the operand's row stride is then 0.
 func (k *sparseGEMMKernel) loadFirstRowPtr(operandField string) intReg {
-	p := k.loadArg(offsetOf(operandField + "Row"))
+	p := k.loadArg(offsetOf(operandField + "RowStride"))
 	k.emitLine("IMULQ %s, %s", k.rowIndex, p)
 	k.addArg(p, offsetOf(operandField))
 	return p
 }
 
-func (k *sparseGEMMKernel) vectorInRow(rowPtr intReg, vectorIndex int) memOperand {
+func (k *sparseGEMMKernel) vectorAddressInRow(rowPtr intReg, vectorIndex int) memOperand {
 	if k.aLayout == layoutRowMajor {
 		return memAt(rowPtr, vectorIndex*k.vectorBytes())
 	}
 	if vectorIndex > 0 && vectorIndex%k.vectorsPerPanel == 0 {
-		k.addArg(rowPtr, sparseGEMMFieldOffset("panel"))
+		k.addArg(rowPtr, sparseGEMMFieldOffset("panelStride"))
 	}
 	return memAt(rowPtr, vectorIndex%k.vectorsPerPanel*k.vectorBytes())
 }
@@ -191,13 +191,13 @@ func (k *sparseGEMMKernel) emit() {
 	k.placeLabel(exact)
 	k.emitLine("CMPQ %v, $0", memAt(k.argStructPtr, offsetOf("tile.c")))
 	k.emitLine("JNE %s", ends)
-	forEachIndex(k.vectorsPerRow, func(j int) { k.store(k.accumulators[j], memAt(k.carriedSumsPtr, j*k.vectorBytes())) })
+	forEachIndex(k.vectorsPerRow, func(j int) { k.store(k.accumulators[j], memAt(k.carriedPartialSumsPtr, j*k.vectorBytes())) })
 	k.placeLabel(next)
-	k.addArg(k.aRowPtr, offsetOf("tile.aRow"))
-	k.addArg(k.nonZeroMaskPtr, sparseGEMMFieldOffset("maskRow"))
-	k.addConst(k.carriedSumsPtr, k.vectorsPerRow*k.vectorBytes())
+	k.addArg(k.aRowPtr, offsetOf("tile.aRowStride"))
+	k.addArg(k.nonZeroMaskPtr, sparseGEMMFieldOffset("maskRowStride"))
+	k.addConst(k.carriedPartialSumsPtr, k.vectorsPerRow*k.vectorBytes())
 	k.addConst(k.rowIndex, 1)
-	k.ifBelowArg(k.rowIndex, sparseGEMMFieldOffset("rows"), func() { k.jump(again) })
+	k.ifRegBelowArgField(k.rowIndex, sparseGEMMFieldOffset("numRows"), func() { k.jump(again) })
 	k.jump(done)
 
 	k.placeLabel(ends)
@@ -223,14 +223,14 @@ func (k *sparseGEMMKernel) loadNonZeroMask(dst intReg) {
 		k.emitLine("ORQ %s, %s", high, dst)
 		k.releaseIntRegs(high)
 	}
-	k.emitLine("ANDQ %v, %s", memAt(k.argStructPtr, sparseGEMMFieldOffset("all")), dst)
+	k.emitLine("ANDQ %v, %s", memAt(k.argStructPtr, sparseGEMMFieldOffset("validKMask")), dst)
 }
 
 // prefetchInputs prefetches a later row of the sparse GEMM's operand A, and
 // advances the prefetch streams. For row-major A, it also prefetches one row of
 // the next call's B.
 func (k *sparseGEMMKernel) prefetchInputs() {
-	p := k.loadArg(sparseGEMMFieldOffset("aAhead"))
+	p := k.loadArg(sparseGEMMFieldOffset("aPrefetchDistanceBytes"))
 	defer k.releaseIntRegs(p)
 	// Column-major A is stored in blocks of 16 rows. Each row prefetches
 	// one sixteenth of the next block.
@@ -245,12 +245,12 @@ func (k *sparseGEMMKernel) prefetchInputs() {
 	if k.aLayout == layoutColumnMajor {
 		return
 	}
-	k.ifBelowArg(k.rowIndex, sparseGEMMFieldOffset("bRows"), func() {
+	k.ifRegBelowArgField(k.rowIndex, sparseGEMMFieldOffset("numBRowsToPrefetch"), func() {
 		k.emitLine("IMUL3Q $%d, %s, %s", k.vectorsPerPanel*k.vectorBytes(), k.rowIndex, p)
-		k.addArg(p, sparseGEMMFieldOffset("bAhead"))
+		k.addArg(p, sparseGEMMFieldOffset("bPrefetchAddress"))
 		for range k.vectorsPerRow / k.vectorsPerPanel {
 			forEachIndex(k.vectorsPerPanel*k.vectorBytes()/cacheLineBytes, func(i int) { k.prefetchL2(memAt(p, i*cacheLineBytes)) })
-			k.addArg(p, sparseGEMMFieldOffset("panel"))
+			k.addArg(p, sparseGEMMFieldOffset("panelStride"))
 		}
 	})
 }
@@ -261,12 +261,12 @@ func (k *sparseGEMMKernel) prefetchOutputs() {
 	fetch := func(p, step intReg) {
 		forEachIndex(sparsePrefetchDistanceRows, func(int) { k.addInt(p, step) })
 		for j := 0; j < k.vectorsPerRow; j += cacheLineBytes / k.vectorBytes() {
-			k.prefetchL1(k.vectorInRow(p, j))
+			k.prefetchL1(k.vectorAddressInRow(p, j))
 		}
 	}
 	k.ifOperandNotNil("tile.c", fetch)
 	if k.supportsResidualAndUpperClamp() {
-		k.ifOperandNotNil("tile.shortcut", fetch)
+		k.ifOperandNotNil("tile.residual", fetch)
 	}
 }
 
@@ -282,16 +282,16 @@ func (k *sparseGEMMKernel) accumulateRow(skipZeros bool) {
 		k.loadNonZeroMask(bits)
 		k.prefetchInputs()
 	} else {
-		k.loadInt(bits, k.argStructPtr, sparseGEMMFieldOffset("all"))
+		k.loadInt(bits, k.argStructPtr, sparseGEMMFieldOffset("validKMask"))
 	}
-	k.jumpIfArgBelow(sparseGEMMFieldOffset("continues"), 1, begins)
-	forEachIndex(k.vectorsPerRow, func(j int) { k.load(k.accumulators[j], memAt(k.carriedSumsPtr, j*k.vectorBytes())) })
+	k.jumpIfArgFieldBelow(sparseGEMMFieldOffset("resumesPartialSums"), 1, begins)
+	forEachIndex(k.vectorsPerRow, func(j int) { k.load(k.accumulators[j], memAt(k.carriedPartialSumsPtr, j*k.vectorBytes())) })
 	k.jump(begun)
 	k.placeLabel(begins)
 	forEachIndex(k.vectorsPerRow, func(j int) { k.zero(k.accumulators[j]) })
 	k.placeLabel(begun)
 	k.jumpIfZero(bits, done)
-	k.loadInt(panel, k.argStructPtr, sparseGEMMFieldOffset("panel"))
+	k.loadInt(panel, k.argStructPtr, sparseGEMMFieldOffset("panelStride"))
 	k.emitLine("PCALIGN $32")
 	k.placeLabel(again)
 	k.emitLine("TZCNTQ %s, %s", bits, i)

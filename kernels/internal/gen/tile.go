@@ -6,10 +6,10 @@ import "fmt"
 
 const cacheLineBytes = 64
 
-// maxPrefetchLinePairs is the most pairs of cache lines that a GEMM
+// maxPrefetchLinePairsPerIteration is the most pairs of cache lines that a GEMM
 // micro-kernel prefetches for one stream in one loop iteration. It must equal
 // the limit in package gemm.
-const maxPrefetchLinePairs = 4
+const maxPrefetchLinePairsPerIteration = 4
 
 // A matrixALayout says how a GEMM micro-kernel reads its operand A. gemm.Tile
 // describes the layouts. The string becomes part of the generated function's
@@ -17,12 +17,22 @@ const maxPrefetchLinePairs = 4
 type matrixALayout string
 
 const (
-	layoutRowMajor              matrixALayout = "Rows"
-	layoutLongRowMajor          matrixALayout = "LongRows"
-	layoutColumnMajor           matrixALayout = "Columns"
-	layoutPerChannel            matrixALayout = "Channels"
-	layoutRowMajorMinus8Columns matrixALayout = "Halves" // row-major A; the output tile omits its last 8 columns
+	layoutRowMajor                 matrixALayout = "Rows"
+	layoutRowMajorPrefetchingA     matrixALayout = "LongRows"
+	layoutColumnMajor              matrixALayout = "Columns"
+	layoutSeparateAPerColumn       matrixALayout = "Channels"
+	layoutRowMajorOmitLast8Outputs matrixALayout = "Halves" // row-major A; the output tile omits its last 8 columns
 )
+
+// tableFieldSuffixByLayout gives the end of the name of the field that holds a
+// layout's micro-kernels in the dispatch tables of package gemm.
+var tableFieldSuffixByLayout = map[matrixALayout]string{
+	layoutRowMajor:                 "RowMajorA",
+	layoutRowMajorPrefetchingA:     "RowMajorPrefetchingA",
+	layoutColumnMajor:              "ColumnMajorA",
+	layoutSeparateAPerColumn:       "SeparateAPerColumn",
+	layoutRowMajorOmitLast8Outputs: "OmitLast8Columns",
+}
 
 // tallestTileShape returns the shape of the instruction set's tallest GEMM
 // tile: its number of rows, and its number of columns divided by 16.
@@ -35,16 +45,16 @@ func (t *targetISA) tallestTileShape() (rows, columnsDiv16 int) {
 
 // emitGEMMKernels emits the float32 GEMM micro-kernels, one for each layout of
 // A and each supported tile size.
-func emitGEMMKernels(w *groupWriter) {
+func emitGEMMKernels(w *kernelGroupWriter) {
 	rows, columns := w.tallestTileShape()
-	for _, layout := range []matrixALayout{layoutRowMajor, layoutLongRowMajor, layoutColumnMajor, layoutPerChannel, layoutRowMajorMinus8Columns} {
+	for _, layout := range []matrixALayout{layoutRowMajor, layoutRowMajorPrefetchingA, layoutColumnMajor, layoutSeparateAPerColumn, layoutRowMajorOmitLast8Outputs} {
 		widest := columns
-		if w.lanes == 16 && layout != layoutLongRowMajor && layout != layoutRowMajorMinus8Columns {
+		if w.lanes == 16 && layout != layoutRowMajorPrefetchingA && layout != layoutRowMajorOmitLast8Outputs {
 			widest = 4
 		}
 		for c := 1; c <= widest; c++ {
 			for r := 1; r <= min(rows, (w.numVecRegs-2)/c-1); r++ {
-				w.emitKernel(fmt.Sprintf(".Tile%s[%d][%d]", layout, c, r), fmt.Sprintf("tile%s%dx%d", layout, r, 16*c), "t *Tile", func(a *assembler) {
+				w.emitKernel(fmt.Sprintf(".Tile%s[%d][%d]", tableFieldSuffixByLayout[layout], c, r), fmt.Sprintf("tile%s%dx%d", layout, r, 16*c), "t *Tile", func(a *assembler) {
 					newGEMMKernel(a, r, c, layout).emit()
 				})
 			}
@@ -73,24 +83,24 @@ type gemmKernel struct {
 	// aStride holds the byte stride between the rows of A. For column-major A,
 	// it holds the stride between successive k.
 	aStride intReg
-	// prefetchPtrs hold the next address of each of the tile's two prefetch
-	// streams.
-	prefetchPtrs [2]intReg
+	// prefetchStreamPtrs hold the next address of each of the tile's two
+	// prefetch streams.
+	prefetchStreamPtrs [2]intReg
 	// cPrefetchPtr points to the next row of the output matrix C to prefetch.
 	cPrefetchPtr  intReg
 	bPtr, bStride intReg
-	// rowsShareLastVector is true if each row of the GEMM tile ends with half a
-	// vector. Two rows then share one accumulator for these columns until the
-	// sums are complete. The even row has the lower lanes, and the next row has
-	// the lanes of upperHalfMask.
-	rowsShareLastVector bool
-	upperHalfMask       maskReg
-	epilogueAddresser   epilogueAddresser
-	// numFullVectorsInC applies if the output matrix C ends within the tile, so
-	// that tailAccess is partial. A row of C then has this many full vectors,
-	// followed by the lanes of tailAccess.
-	numFullVectorsInC int
-	tailAccess        fullOrMaskedAccess
+	// rowPairsShareLastVector is true if each row of the GEMM tile ends with
+	// half a vector. Two rows then share one accumulator for these columns
+	// until the sums are complete. The even row has the lower lanes, and the
+	// next row has the lanes of upperHalfMask.
+	rowPairsShareLastVector bool
+	upperHalfMask           maskReg
+	epilogueAddresser       epilogueAddresser
+	// fullVectorsBeforeColumnTail applies if the output matrix C ends within
+	// the tile, so that tailAccess is partial. A row of C then has this many
+	// full vectors, followed by the lanes of tailAccess.
+	fullVectorsBeforeColumnTail int
+	tailAccess                  fullOrMaskedAccess
 }
 
 // An epilogueAddresser computes the addresses that a GEMM micro-kernel's
@@ -101,17 +111,17 @@ type epilogueAddresser interface {
 	// of an operand. operandField names the operand's field in the argument
 	// struct, such as "tile.c".
 	loadFirstRowPtr(operandField string) intReg
-	// vectorInRow returns the address of one vector in the operand's row at
-	// rowPtr. Callers must visit a row's vectors in ascending order, because
-	// vectorInRow may advance rowPtr.
-	vectorInRow(rowPtr intReg, vectorIndex int) memOperand
+	// vectorAddressInRow returns the address of one vector in the operand's row
+	// at rowPtr. Callers must visit a row's vectors in ascending order, because
+	// vectorAddressInRow may advance rowPtr.
+	vectorAddressInRow(rowPtr intReg, vectorIndex int) memOperand
 }
 
 func (k *gemmKernel) loadFirstRowPtr(operandField string) intReg {
 	return k.loadArg(offsetOf(operandField))
 }
 
-func (k *gemmKernel) vectorInRow(rowPtr intReg, vectorIndex int) memOperand {
+func (k *gemmKernel) vectorAddressInRow(rowPtr intReg, vectorIndex int) memOperand {
 	return memAt(rowPtr, vectorIndex*k.vectorBytes())
 }
 
@@ -127,8 +137,8 @@ func newGEMMKernel(a *assembler, rows, columnsDiv16 int, layout matrixALayout) *
 func newGEMMKernelWithoutTemporaries(a *assembler, rows, columnsDiv16 int, layout matrixALayout) *gemmKernel {
 	k := &gemmKernel{assembler: a, tileRows: rows, vectorsPerRow: columnsDiv16 * 16 / a.lanes, aLayout: layout}
 	k.epilogueAddresser = k
-	if layout == layoutRowMajorMinus8Columns {
-		k.vectorsPerRow, k.rowsShareLastVector = k.vectorsPerRow-8/a.lanes, a.lanes == 16
+	if layout == layoutRowMajorOmitLast8Outputs {
+		k.vectorsPerRow, k.rowPairsShareLastVector = k.vectorsPerRow-8/a.lanes, a.lanes == 16
 	}
 	k.accumulators, k.bVectors = a.allocVecRegs(rows*k.vectorsPerRow), a.allocVecRegs(k.vectorsPerRow)
 	n := 1
@@ -148,7 +158,7 @@ func newGEMMKernelWithoutTemporaries(a *assembler, rows, columnsDiv16 int, layou
 // epilogue can add a residual input, and clamp the result from above as ReLU6
 // does.
 func (k *gemmKernel) supportsResidualAndUpperClamp() bool {
-	return k.aLayout != layoutLongRowMajor && k.aLayout != layoutColumnMajor
+	return k.aLayout != layoutRowMajorPrefetchingA && k.aLayout != layoutColumnMajor
 }
 
 func (k *gemmKernel) emit() { k.loopOverTiles(k.computeTile) }
@@ -169,27 +179,27 @@ func (k *gemmKernel) loopOverTiles(emitTile func()) {
 // to doneLabel instead.
 func (k *gemmKernel) advanceToTileBelow(doneLabel string) {
 	p, rows := k.aRowPtrs[0], k.bPtr
-	k.loadArgJumpIfZero(p, offsetOf("tile.below"), doneLabel)
+	k.loadArgJumpIfZero(p, offsetOf("tile.numTilesBelow"), doneLabel)
 	k.addConst(p, -1)
-	k.storeArg(offsetOf("tile.below"), p)
-	fields := []string{"tile.a", "tile.c", "tile.init"}
+	k.storeArg(offsetOf("tile.numTilesBelow"), p)
+	fields := []string{"tile.a", "tile.c", "tile.addend"}
 	if k.supportsResidualAndUpperClamp() {
-		fields = append(fields, "tile.shortcut")
+		fields = append(fields, "tile.residual")
 	}
 	for _, field := range fields {
 		none := k.newLabel()
 		k.loadArgJumpIfZero(p, offsetOf(field), none)
-		k.loadTileHeightBytes(rows, field+"Row")
+		k.loadTileRowsTimesStride(rows, field+"RowStride")
 		k.addInt(p, rows)
 		k.storeArg(offsetOf(field), p)
 		k.placeLabel(none)
 	}
 }
 
-// loadTileHeightBytes sets dst to the tile's number of rows times an operand's
-// row stride in bytes. rowStrideField names the stride's field in the argument
-// struct.
-func (k *gemmKernel) loadTileHeightBytes(dst intReg, rowStrideField string) {
+// loadTileRowsTimesStride sets dst to the tile's number of rows times an
+// operand's row stride in bytes. rowStrideField names the stride's field in the
+// argument struct.
+func (k *gemmKernel) loadTileRowsTimesStride(dst intReg, rowStrideField string) {
 	if !k.isARM64() {
 		k.emitLine("IMUL3Q $%d, %v, %s", k.tileRows, memAt(k.argStructPtr, offsetOf(rowStrideField)), dst)
 		return
@@ -204,31 +214,31 @@ func (k *gemmKernel) loadTileHeightBytes(dst intReg, rowStrideField string) {
 func (k *gemmKernel) computeTile() {
 	// The per-channel layout does not prefetch the residual input, because
 	// its sums are too short to hide the memory latency.
-	if k.aLayout != layoutPerChannel {
+	if k.aLayout != layoutSeparateAPerColumn {
 		k.prefetchResidual()
 	}
 	k.zero(k.accumulators...)
-	if k.rowsShareLastVector {
+	if k.rowPairsShareLastVector {
 		k.upperHalfMask = k.allocMaskReg()
 		k.emitLine("MOVL $0xff00, %s", k.aRowPtrs[0])
 		k.emitLine("KMOVW %s, K%d", k.aRowPtrs[0], k.upperHalfMask)
 	}
 	k.loadOperandPtrsAndStrides()
 	k.initPrefetching()
-	segs, count := k.loadArg(offsetOf("tile.segs")), k.allocIntReg()
+	segs, count := k.loadArg(offsetOf("tile.numKSegments")), k.allocIntReg()
 	k.countedLoop(segs, func() {
 		k.deriveARowPtrs(count)
-		k.loadInt(count, k.argStructPtr, offsetOf("tile.k"))
+		k.loadInt(count, k.argStructPtr, offsetOf("tile.kPerSegment"))
 		k.loopOverK(count)
-		k.addArg(k.aRowPtrs[0], offsetOf("tile.aSeg"))
-		k.addArg(k.bPtr, offsetOf("tile.bSeg"))
+		k.addArg(k.aRowPtrs[0], offsetOf("tile.aSegmentSkipBytes"))
+		k.addArg(k.bPtr, offsetOf("tile.bSegmentSkipBytes"))
 	})
 	k.savePrefetchStreamPtrs()
 	k.releaseIntRegs(segs, count)
-	for i := 1; k.rowsShareLastVector && i < k.tileRows; i += 2 {
+	for i := 1; k.rowPairsShareLastVector && i < k.tileRows; i += 2 {
 		k.emitLine("VEXTRACTF32X8 $1, %s, Y%d", k.vecRegName(k.accumulators[i*k.vectorsPerRow-1]), k.accumulators[(i+1)*k.vectorsPerRow-1])
 	}
-	if k.aLayout == layoutRowMajor || k.aLayout == layoutRowMajorMinus8Columns {
+	if k.aLayout == layoutRowMajor || k.aLayout == layoutRowMajorOmitLast8Outputs {
 		k.epilogueWithColumnTail()
 	} else {
 		k.epilogue()
@@ -247,11 +257,11 @@ func (k *gemmKernel) prefetchResidual() {
 // operands A and B from the argument struct into registers.
 func (k *gemmKernel) loadOperandPtrsAndStrides() {
 	k.loadInt(k.aRowPtrs[0], k.argStructPtr, offsetOf("tile.a"))
-	k.bPtr, k.bStride = k.loadArg(offsetOf("tile.b")), k.loadArg(offsetOf("tile.bStep"))
+	k.bPtr, k.bStride = k.loadArg(offsetOf("tile.b")), k.loadArg(offsetOf("tile.bKStride"))
 	if k.aLayout == layoutColumnMajor {
-		k.aStride = k.loadArg(offsetOf("tile.aStep"))
+		k.aStride = k.loadArg(offsetOf("tile.aKStride"))
 	} else {
-		k.aStride = k.loadArg(offsetOf("tile.aRow"))
+		k.aStride = k.loadArg(offsetOf("tile.aRowStride"))
 	}
 }
 
@@ -260,12 +270,12 @@ func (k *gemmKernel) loadOperandPtrsAndStrides() {
 // of iterations must match gemm.Kernels.PrefetchIterations. The per-channel layout is
 // not unrolled.
 func (k *gemmKernel) loopOverK(count intReg) {
-	if k.aLayout == layoutPerChannel {
+	if k.aLayout == layoutSeparateAPerColumn {
 		k.countedLoop(count, func() {
 			k.prefetchForIteration()
 			k.accumulateKStep(0)
 			for _, p := range k.aRowPtrs {
-				k.addArg(p, offsetOf("tile.aStep"))
+				k.addArg(p, offsetOf("tile.aKStride"))
 			}
 		})
 		return
@@ -302,10 +312,10 @@ func (k *gemmKernel) deriveARowPtrs(tmp intReg) {
 	}
 }
 
-// elementOfA returns the address of the element of A in the given row of the
-// tile, kOffset steps after the current k. Column-major A ignores kOffset,
+// addressOfAElement returns the address of the element of A in the given row of
+// the tile, kOffset steps after the current k. Column-major A ignores kOffset,
 // because its pointer advances with every step.
-func (k *gemmKernel) elementOfA(row, kOffset int) memOperand {
+func (k *gemmKernel) addressOfAElement(row, kOffset int) memOperand {
 	switch {
 	case k.aLayout == layoutColumnMajor:
 		return memAt(k.aRowPtrs[0], 4*row)
@@ -320,7 +330,7 @@ func (k *gemmKernel) elementOfA(row, kOffset int) memOperand {
 // accumulateKStep emits one step of k in a GEMM micro-kernel: it loads a row of
 // B, and adds its products with a column of A to the accumulators.
 func (k *gemmKernel) accumulateKStep(kOffset int) {
-	if k.rowsShareLastVector {
+	if k.rowPairsShareLastVector {
 		k.accumulateKStepForRowPairs(kOffset)
 		return
 	}
@@ -329,18 +339,18 @@ func (k *gemmKernel) accumulateKStep(kOffset int) {
 	}
 	k.addInt(k.bPtr, k.bStride)
 	for i := range k.tileRows {
-		if k.aLayout == layoutPerChannel {
+		if k.aLayout == layoutSeparateAPerColumn {
 			for j, b := range k.bVectors {
-				k.fmaMem(k.accumulators[i*k.vectorsPerRow+j], b, k.elementOfA(i, j*k.lanes), k.tmp[j%2])
+				k.fmaMem(k.accumulators[i*k.vectorsPerRow+j], b, k.addressOfAElement(i, j*k.lanes), k.tmp[j%2])
 			}
 			continue
 		}
 		if k.vectorsPerRow == 1 {
-			k.fmaBroadcast(k.accumulators[i], k.bVectors[0], k.elementOfA(i, kOffset), k.tmp[i%2])
+			k.fmaBroadcast(k.accumulators[i], k.bVectors[0], k.addressOfAElement(i, kOffset), k.tmp[i%2])
 			continue
 		}
 		tmp := k.tmp[i%2]
-		k.broadcast(tmp, k.elementOfA(i, kOffset))
+		k.broadcast(tmp, k.addressOfAElement(i, kOffset))
 		for j, b := range k.bVectors {
 			k.fma(k.accumulators[i*k.vectorsPerRow+j], tmp, b)
 		}
@@ -358,7 +368,7 @@ func (k *gemmKernel) accumulateKStepForRowPairs(kOffset int) {
 	k.emitLine("VBROADCASTF32X8 %v, %s", memAt(k.bPtr, last*k.vectorBytes()), k.vecRegName(k.bVectors[last]))
 	k.addInt(k.bPtr, k.bStride)
 	for i := range k.tileRows {
-		k.broadcast(k.tmp[i%2], k.elementOfA(i, kOffset))
+		k.broadcast(k.tmp[i%2], k.addressOfAElement(i, kOffset))
 		forEachIndex(last, func(j int) { k.fma(k.accumulators[i*k.vectorsPerRow+j], k.tmp[i%2], k.bVectors[j]) })
 		if i%2 == 1 {
 			k.blend(k.tmp[0], k.upperHalfMask, k.tmp[1], k.tmp[0])
@@ -381,14 +391,14 @@ func (k *gemmKernel) advanceARowPtrs(kSteps int) {
 }
 
 func (k *gemmKernel) loadPrefetchStreamPtrs() {
-	for i := range k.prefetchPtrs {
-		k.prefetchPtrs[i] = k.loadArg(offsetOf("tile.fetch") + i*sizeOf("prefetch") + offsetOf("prefetch.at"))
+	for i := range k.prefetchStreamPtrs {
+		k.prefetchStreamPtrs[i] = k.loadArg(offsetOf("tile.prefetchStreams") + i*sizeOf("prefetch") + offsetOf("prefetch.nextAddress"))
 	}
 }
 
 func (k *gemmKernel) savePrefetchStreamPtrs() {
-	for i, p := range k.prefetchPtrs {
-		k.storeArg(offsetOf("tile.fetch")+i*sizeOf("prefetch")+offsetOf("prefetch.at"), p)
+	for i, p := range k.prefetchStreamPtrs {
+		k.storeArg(offsetOf("tile.prefetchStreams")+i*sizeOf("prefetch")+offsetOf("prefetch.nextAddress"), p)
 	}
 }
 
@@ -396,9 +406,9 @@ func (k *gemmKernel) initPrefetching() {
 	k.loadPrefetchStreamPtrs()
 	k.cPrefetchPtr = k.loadArg(offsetOf("tile.c"))
 	end := k.allocIntReg()
-	k.loadTileHeightBytes(end, "tile.cRow")
+	k.loadTileRowsTimesStride(end, "tile.cRowStride")
 	k.addInt(end, k.cPrefetchPtr)
-	k.storeArg(offsetOf("tile.cEnd"), end)
+	k.storeArg(offsetOf("tile.cPrefetchEnd"), end)
 	k.releaseIntRegs(end)
 }
 
@@ -407,15 +417,15 @@ func (k *gemmKernel) initPrefetching() {
 // in the cache. Without that prefetch, the stores to C would fill the store
 // buffer and stall the next tile.
 func (k *gemmKernel) prefetchForIteration() {
-	k.ifBelowArg(k.cPrefetchPtr, offsetOf("tile.cEnd"), func() {
+	k.ifRegBelowArgField(k.cPrefetchPtr, offsetOf("tile.cPrefetchEnd"), func() {
 		for j := 0; j < k.vectorsPerRow*k.vectorBytes(); j += cacheLineBytes {
 			k.prefetchL1(memAt(k.cPrefetchPtr, j))
 		}
-		k.addArg(k.cPrefetchPtr, offsetOf("tile.cRow"))
+		k.addArg(k.cPrefetchPtr, offsetOf("tile.cRowStride"))
 	})
-	if k.aLayout == layoutLongRowMajor {
+	if k.aLayout == layoutRowMajorPrefetchingA {
 		const kBlockSize = 256
-		forEachIndex(k.tileRows, func(i int) { k.prefetchL1(k.elementOfA(i, kBlockSize)) })
+		forEachIndex(k.tileRows, func(i int) { k.prefetchL1(k.addressOfAElement(i, kBlockSize)) })
 		return
 	}
 	k.advancePrefetchStreams()
@@ -425,18 +435,18 @@ func (k *gemmKernel) prefetchForIteration() {
 // (gemm.Prefetch). Each unfinished stream prefetches some pairs of cache lines
 // into the L2 cache, and advances its address.
 func (k *gemmKernel) advancePrefetchStreams() {
-	for i, p := range k.prefetchPtrs {
-		f := offsetOf("tile.fetch") + i*sizeOf("prefetch")
-		k.ifBelowArg(p, f+offsetOf("prefetch.end"), func() {
+	for i, p := range k.prefetchStreamPtrs {
+		f := offsetOf("tile.prefetchStreams") + i*sizeOf("prefetch")
+		k.ifRegBelowArgField(p, f+offsetOf("prefetch.endAddress"), func() {
 			done := k.newLabel()
-			for pair := range maxPrefetchLinePairs {
+			for pair := range maxPrefetchLinePairsPerIteration {
 				if pair > 0 {
-					k.jumpIfArgBelow(f+offsetOf("prefetch.more"), pair, done)
+					k.jumpIfArgFieldBelow(f+offsetOf("prefetch.extraCacheLinePairs"), pair, done)
 				}
 				forEachIndex(2, func(line int) { k.prefetchL2(memAt(p, (2*pair+line)*cacheLineBytes)) })
 			}
 			k.placeLabel(done)
-			k.addArg(p, f+offsetOf("prefetch.step"))
+			k.addArg(p, f+offsetOf("prefetch.bytesPerIteration"))
 		})
 	}
 }

@@ -9,19 +9,19 @@ import "slices"
 // stores them.
 
 // epilogueWithColumnTail emits the GEMM epilogue for an output matrix that may
-// end within the tile's last 16 columns (gemm.Tile.Present). It emits a masked
-// variant for each vector in which the columns can end, and a variant for full
-// tiles.
+// end within the tile's last 16 columns (gemm.Tile.ValidTailColumns). It emits
+// a masked variant for each vector in which the columns can end, and a variant
+// for full tiles.
 func (k *gemmKernel) epilogueWithColumnTail() {
 	all, done, present := k.newLabel(), k.newLabel(), k.aRowPtrs[0]
-	k.loadArgJumpIfZero(present, offsetOf("tile.present"), all)
+	k.loadArgJumpIfZero(present, offsetOf("tile.validTailColumns"), all)
 	k.releaseVecRegs(k.tmp[1]) // frees a vector register for the mask of the column tail
 	k.tailAccess = k.tailVectorAccess(present)
 	first := (k.vectorsPerRow - 1) &^ (16/k.lanes - 1)
-	for k.numFullVectorsInC = k.vectorsPerRow - 1; k.numFullVectorsInC >= first; k.numFullVectorsInC-- {
+	for k.fullVectorsBeforeColumnTail = k.vectorsPerRow - 1; k.fullVectorsBeforeColumnTail >= first; k.fullVectorsBeforeColumnTail-- {
 		fewer := k.newLabel()
-		if k.numFullVectorsInC > first {
-			k.jumpIfArgBelow(offsetOf("tile.present"), (k.numFullVectorsInC-first)*k.lanes, fewer)
+		if k.fullVectorsBeforeColumnTail > first {
+			k.jumpIfArgFieldBelow(offsetOf("tile.validTailColumns"), (k.fullVectorsBeforeColumnTail-first)*k.lanes, fewer)
 		}
 		k.epilogue()
 		k.jump(done)
@@ -33,16 +33,16 @@ func (k *gemmKernel) epilogueWithColumnTail() {
 	k.placeLabel(done)
 }
 
-// withValidLanes calls f with a full or masked access to those lanes of an
+// withInBoundsLanes calls f with a full or masked access to those lanes of an
 // accumulator whose columns exist in the output matrix. If none of the columns
 // exist, it does not call f.
-func (k *gemmKernel) withValidLanes(accumulator vecReg, f func(lanes fullOrMaskedAccess)) {
+func (k *gemmKernel) withInBoundsLanes(accumulator vecReg, f func(lanes fullOrMaskedAccess)) {
 	switch j := slices.Index(k.accumulators, accumulator) % k.vectorsPerRow; {
-	case k.tailAccess.isFullVector() || j < k.numFullVectorsInC:
+	case k.tailAccess.isFullVector() || j < k.fullVectorsBeforeColumnTail:
 		f(k.fullVectorAccess())
-	case j == k.numFullVectorsInC && k.isARM64():
+	case j == k.fullVectorsBeforeColumnTail && k.isARM64():
 		k.tailAccess.ifAnyLanes(func() { f(k.tailAccess) })
-	case j == k.numFullVectorsInC:
+	case j == k.fullVectorsBeforeColumnTail:
 		f(k.tailAccess)
 	}
 }
@@ -51,12 +51,12 @@ func (k *gemmKernel) withValidLanes(accumulator vecReg, f func(lanes fullOrMaske
 // residual input to the GEMM accumulators, clamps the results, and stores them
 // in C.
 func (k *gemmKernel) epilogue() {
-	k.ifOperandNotNil("tile.init", func(p, row intReg) { k.forEachTileVector(p, row, k.addMemToAccumulator) })
+	k.ifOperandNotNil("tile.addend", func(p, row intReg) { k.forEachTileVector(p, row, k.addMemToAccumulator) })
 	k.addResidualClampAndStore()
 }
 
 func (k *gemmKernel) addMemToAccumulator(v vecReg, m memOperand) {
-	k.withValidLanes(v, func(lanes fullOrMaskedAccess) { lanes.addMem(v, v, m, k.bVectors[0]) })
+	k.withInBoundsLanes(v, func(lanes fullOrMaskedAccess) { lanes.addMem(v, v, m, k.bVectors[0]) })
 }
 
 // addResidualClampAndStore adds the residual input to the GEMM accumulators,
@@ -64,21 +64,21 @@ func (k *gemmKernel) addMemToAccumulator(v vecReg, m memOperand) {
 func (k *gemmKernel) addResidualClampAndStore() {
 	k.forEachResidualVector(k.addMemToAccumulator)
 	k.clampAccumulators()
-	p, row := k.epilogueAddresser.loadFirstRowPtr("tile.c"), k.loadArg(offsetOf("tile.cRow"))
+	p, row := k.epilogueAddresser.loadFirstRowPtr("tile.c"), k.loadArg(offsetOf("tile.cRowStride"))
 	k.forEachTileVector(p, row, func(v vecReg, m memOperand) {
-		k.withValidLanes(v, func(lanes fullOrMaskedAccess) { lanes.store(v, m) })
+		k.withInBoundsLanes(v, func(lanes fullOrMaskedAccess) { lanes.store(v, m) })
 	})
 	k.releaseIntRegs(p, row)
 }
 
-// clampAccumulators clamps the GEMM accumulators to the bounds Tile.Low and
-// Tile.High, which implement ReLU and ReLU6.
+// clampAccumulators clamps the GEMM accumulators to the bounds Tile.ClampMin
+// and Tile.ClampMax, which implement ReLU and ReLU6.
 func (k *gemmKernel) clampAccumulators() {
 	const noLow = -1 << 23 // the bits of the float32 −∞, which means no lower clamp
 	clamped := k.newLabel()
-	k.clampToBound("tile.low", noLow, clamped, k.clampMin)
+	k.clampToBound("tile.clampMin", noLow, clamped, k.clampMin)
 	if k.supportsResidualAndUpperClamp() {
-		k.clampToBound("tile.high", 0, clamped, k.clampMax)
+		k.clampToBound("tile.clampMax", 0, clamped, k.clampMax)
 	}
 	k.placeLabel(clamped)
 }
@@ -88,7 +88,7 @@ func (k *gemmKernel) clampAccumulators() {
 // tile has a residual input.
 func (k *gemmKernel) forEachResidualVector(f func(v vecReg, m memOperand)) {
 	if k.supportsResidualAndUpperClamp() {
-		k.ifOperandNotNil("tile.shortcut", func(p, row intReg) { k.forEachTileVector(p, row, f) })
+		k.ifOperandNotNil("tile.residual", func(p, row intReg) { k.forEachTileVector(p, row, f) })
 	}
 }
 
@@ -98,7 +98,7 @@ func (k *gemmKernel) forEachResidualVector(f func(v vecReg, m memOperand)) {
 func (k *gemmKernel) ifOperandNotNil(field string, f func(p, rowStride intReg)) {
 	p, none := k.epilogueAddresser.loadFirstRowPtr(field), k.newLabel()
 	k.jumpIfZero(p, none)
-	rowStride := k.loadArg(offsetOf(field + "Row"))
+	rowStride := k.loadArg(offsetOf(field + "RowStride"))
 	f(p, rowStride)
 	k.placeLabel(none)
 	k.releaseIntRegs(p, rowStride)
@@ -128,8 +128,8 @@ func (k *gemmKernel) forEachTileVector(rowPtr, rowStride intReg, f func(v vecReg
 	half.lanes /= 2
 	for i := range k.tileRows {
 		for j := range k.vectorsPerRow {
-			m := k.epilogueAddresser.vectorInRow(rowPtr, j)
-			if k.rowsShareLastVector && j == k.vectorsPerRow-1 && k.tailAccess.isFullVector() {
+			m := k.epilogueAddresser.vectorAddressInRow(rowPtr, j)
+			if k.rowPairsShareLastVector && j == k.vectorsPerRow-1 && k.tailAccess.isFullVector() {
 				k.targetISA = &half
 			}
 			f(k.accumulators[i*k.vectorsPerRow+j], m)

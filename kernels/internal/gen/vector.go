@@ -284,11 +284,11 @@ func (a *assembler) compare(dst maskReg, relation string, x, y vecReg) {
 	a.emitLine("VCMPPS $%d, %s, %s, %s", predicate, a.vecRegName(y), a.vecRegName(x), a.maskRegName(dst))
 }
 
-// compareReplacesMax sets the mask dst in the lanes in which candidate becomes
+// maskWhereNewMax sets the mask dst in the lanes in which candidate becomes
 // the new maximum: currentMax ≥ candidate is false, and currentMax is not a
 // NaN. So the first of equal values wins, and so does the first NaN. It may
 // overwrite tmp.
-func (a *assembler) compareReplacesMax(dst maskReg, candidate, currentMax, tmp vecReg) {
+func (a *assembler) maskWhereNewMax(dst maskReg, candidate, currentMax, tmp vecReg) {
 	switch a.lanes {
 	case 16:
 		a.emitLine("VCMPPS $0x19, Z%d, Z%d, K%d", candidate, currentMax, dst)            // predicate NGE_UQ: not currentMax ≥ candidate

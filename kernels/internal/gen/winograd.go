@@ -11,7 +11,7 @@ import (
 
 // emitWinogradKernels emits the kernels of Winograd convolutions: the input,
 // filter and output transforms, the 16×16 GEMMs, and the fused weight gradient.
-func emitWinogradKernels(w *groupWriter) {
+func emitWinogradKernels(w *kernelGroupWriter) {
 	emitWinogradGEMM16x16Kernels(w)
 	emitWinogradWeightGradKernels(w)
 	emit := func(form string, transform winogradTransform1D) {
@@ -31,10 +31,10 @@ func emitWinogradKernels(w *groupWriter) {
 			// The transforms with even sizes read or write feature maps. So they
 			// need a variant for tiles that extend beyond the image's border.
 			if transform.numInputs%2 == 0 && transform.numOutputs%2 == 0 {
-				outside, inside := a.loadArg(offsetOf("transform.outside")), a.newLabel()
+				outside, inside := a.loadArg(offsetOf("transform.outOfBoundsBits")), a.newLabel()
 				if output {
 					whole := a.newLabel()
-					a.jumpIfArgBelow(offsetOf("transform.rest"), 1, whole)
+					a.jumpIfArgFieldBelow(offsetOf("transform.numTailChannels"), 1, whole)
 					variant(outside, (*winogradTransformKernel).emitChannelTail)
 					a.emitReturn()
 					a.placeLabel(whole)
@@ -96,7 +96,7 @@ const maxWinogradIntermediatesInRegisters = 18
 func (k *winogradTransformKernel) keepsIntermediatesInRegisters() bool { return k.numVecRegs == 32 }
 
 func (k *winogradTransformKernel) emit() {
-	groups := k.initRegisters("transform.groups")
+	groups := k.initRegisters("transform.channelsDiv16")
 	k.shiftLeft(groups, bits.TrailingZeros(uint(16/k.lanes)))
 	k.countedLoop(groups, k.transformChannelVector)
 }
@@ -105,8 +105,8 @@ func (k *winogradTransformKernel) emit() {
 // channels of a pixel, which are fewer than 16. It masks the partial last
 // vector.
 func (k *winogradTransformKernel) emitChannelTail() {
-	last := k.tailVectorAccess(k.loadArg(offsetOf("transform.rest")))
-	vectors := k.initRegisters("transform.rest")
+	last := k.tailVectorAccess(k.loadArg(offsetOf("transform.numTailChannels")))
+	vectors := k.initRegisters("transform.numTailChannels")
 	if k.lanes < 16 {
 		k.shiftRight(vectors, bits.TrailingZeros(uint(k.lanes)))
 		k.unrolledLoop(vectors, 1, func(int) { k.transformChannelVector() }, func(int) {})
@@ -122,7 +122,7 @@ func (k *winogradTransformKernel) initRegisters(countField string) intReg {
 	k.constantsPtr, k.channelByteOffset, k.tmp = k.loadArg(offsetOf("transform.constants")), k.allocIntReg(), k.allocVecReg()
 	k.subInt(k.channelByteOffset, k.channelByteOffset)
 	if !k.keepsIntermediatesInRegisters() {
-		k.scratchPtr = k.loadArg(offsetOf("transform.temp"))
+		k.scratchPtr = k.loadArg(offsetOf("transform.scratch"))
 	}
 	k.preloadConstants()
 	return k.loadArg(offsetOf(countField))
@@ -179,10 +179,10 @@ func (k *winogradTransformKernel) ifInBounds(outOfBoundsBits intReg, row, column
 	k.ifBothBitsClear(outOfBoundsBits, row, 8+column, body)
 }
 
-// stridedAddresses holds the registers that address six elements with a
+// sixStridedAddresses holds the registers that address six elements with a
 // constant stride, such as a row or column of a Winograd tile. Pointers to the
 // elements 0 and 3 reach the other elements by adding the stride once or twice.
-type stridedAddresses struct {
+type sixStridedAddresses struct {
 	*assembler
 	element0Ptr, element3Ptr, stride intReg
 	// tmpPtr is used only on arm64, which computes an element's address in this
@@ -190,11 +190,11 @@ type stridedAddresses struct {
 	tmpPtr intReg
 }
 
-// newStridedAddresses sets up the registers that address six equally spaced
+// newSixStridedAddresses sets up the registers that address six equally spaced
 // elements, starting at the pointer first. strideField names the field of the
 // argument struct that has their distance in bytes.
-func (a *assembler) newStridedAddresses(first intReg, strideField string) stridedAddresses {
-	s := stridedAddresses{assembler: a, element0Ptr: first, element3Ptr: a.allocIntReg(), stride: a.loadArg(offsetOf(strideField))}
+func (a *assembler) newSixStridedAddresses(first intReg, strideField string) sixStridedAddresses {
+	s := sixStridedAddresses{assembler: a, element0Ptr: first, element3Ptr: a.allocIntReg(), stride: a.loadArg(offsetOf(strideField))}
 	if a.isARM64() {
 		s.tmpPtr = a.allocIntReg()
 		a.emitLine("ADD %s<<1, %s, %s", s.stride, s.stride, s.element3Ptr)
@@ -208,7 +208,7 @@ func (a *assembler) newStridedAddresses(first intReg, strideField string) stride
 // address returns the address of element i of the six strided elements. It is
 // valid only until the next call, because arm64 computes it in a temporary
 // register.
-func (s stridedAddresses) address(i int) memOperand {
+func (s sixStridedAddresses) address(i int) memOperand {
 	base := []intReg{s.element0Ptr, s.element3Ptr}[i/3]
 	switch {
 	case i%3 == 0:
@@ -222,14 +222,14 @@ func (s stridedAddresses) address(i int) memOperand {
 
 // advance moves the addresses of all six strided elements by the distance in
 // the register bytes.
-func (s stridedAddresses) advance(bytes intReg) {
+func (s sixStridedAddresses) advance(bytes intReg) {
 	s.addInt(s.element0Ptr, bytes)
 	s.addInt(s.element3Ptr, bytes)
 }
 
 // releaseRegisters frees the address and stride registers, including the
-// pointer that the caller passed to newStridedAddresses.
-func (s stridedAddresses) releaseRegisters() {
+// pointer that the caller passed to newSixStridedAddresses.
+func (s sixStridedAddresses) releaseRegisters() {
 	s.releaseIntRegs(s.element0Ptr, s.element3Ptr, s.stride)
 	if s.isARM64() {
 		s.releaseIntRegs(s.tmpPtr)
@@ -240,14 +240,14 @@ func (s stridedAddresses) releaseRegisters() {
 // transform, which transforms each column of the source tile. It computes only
 // the rows resultRows of the intermediate result.
 func (k *winogradTransformKernel) transformColumns(resultRows []int) {
-	first, column := k.loadArg(offsetOf("transform.src")), k.loadArg(offsetOf("transform.srcColumn"))
+	first, column := k.loadArg(offsetOf("transform.src")), k.loadArg(offsetOf("transform.srcColumnStride"))
 	k.addInt(first, k.channelByteOffset)
 	if k.srcOutOfBoundsBits != "" {
-		k.addArg(first, offsetOf("transform.origin"))
+		k.addArg(first, offsetOf("transform.srcByteOffset"))
 	}
-	src := k.newStridedAddresses(first, "transform.srcRow")
+	src := k.newSixStridedAddresses(first, "transform.srcRowStride")
 	for j := range k.numInputs {
-		results := k.computeOutputs(resultRows, func(i int) vecReg {
+		results := k.compute1DTransformOutputs(resultRows, func(i int) vecReg {
 			v := k.allocVecReg()
 			if k.srcOutOfBoundsBits != "" {
 				k.zero(v)
@@ -291,14 +291,14 @@ const winogradOutputPrefetchDistanceBytes = 128
 // It transforms the given rows of the column pass's result, and stores them in
 // the destination.
 func (k *winogradTransformKernel) transformRows(rows []int) {
-	first, row := k.loadArg(offsetOf("transform.dst")), k.loadArg(offsetOf("transform.dstRow"))
+	first, row := k.loadArg(offsetOf("transform.dst")), k.loadArg(offsetOf("transform.dstRowStride"))
 	k.addInt(first, k.channelByteOffset)
-	dst, current := k.newStridedAddresses(first, "transform.dstColumn"), 0
+	dst, current := k.newSixStridedAddresses(first, "transform.dstColumnStride"), 0
 	for _, i := range rows {
 		for ; current < i; current++ {
 			dst.advance(row)
 		}
-		u := k.computeOutputs(k.allOutputIndices(), func(j int) vecReg {
+		u := k.compute1DTransformOutputs(k.allOutputIndices(), func(j int) vecReg {
 			if k.keepsIntermediatesInRegisters() {
 				return k.columnPassResults[i][j]
 			}
@@ -326,28 +326,29 @@ func (k *winogradTransformKernel) transformRows(rows []int) {
 // rowEpilogue adds the initial values and the residual input to one row of a
 // Winograd output tile, and applies the lower clamp, which implements ReLU.
 func (k *winogradTransformKernel) rowEpilogue(row int, outputs []vecReg) {
-	k.addOperandRow("transform.init", row, outputs)
-	k.addOperandRow("transform.shortcut", row, outputs)
+	k.addEpilogueOperandRow("transform.addend", row, outputs)
+	k.addEpilogueOperandRow("transform.residual", row, outputs)
 	tmp := k.allocVecReg()
-	k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("transform.low")))
+	k.broadcast(k.tmp, memAt(k.argStructPtr, offsetOf("transform.clampMin")))
 	for _, v := range outputs {
 		k.clampMin(v, k.tmp, tmp)
 	}
 	k.releaseVecRegs(tmp)
 }
 
-// addOperandRow adds one row of the initial values or of the residual input to
-// a row of a Winograd output tile. operandField names the operand's pointer in
-// the argument struct. If that pointer is nil, the code adds nothing.
-func (k *winogradTransformKernel) addOperandRow(operandField string, row int, outputs []vecReg) {
+// addEpilogueOperandRow adds one row of the initial values or of the residual
+// input to a row of a Winograd output tile. operandField names the operand's
+// pointer in the argument struct. If that pointer is nil, the code adds
+// nothing.
+func (k *winogradTransformKernel) addEpilogueOperandRow(operandField string, row int, outputs []vecReg) {
 	none, p := k.newLabel(), k.loadArg(offsetOf(operandField))
 	k.jumpIfZero(p, none)
 	k.addInt(p, k.channelByteOffset)
-	step := k.loadArg(offsetOf(operandField + "Row"))
+	step := k.loadArg(offsetOf(operandField + "RowStride"))
 	for range row {
 		k.addInt(p, step)
 	}
-	k.loadInt(step, k.argStructPtr, offsetOf(operandField+"Column"))
+	k.loadInt(step, k.argStructPtr, offsetOf(operandField+"ColumnStride"))
 	for j, v := range outputs {
 		k.ifInBounds(k.dstOutOfBoundsBits, row, j, func() { k.access.addMem(v, v, memAt(p, 0), k.tmp) })
 		if j < len(outputs)-1 {
@@ -404,7 +405,7 @@ func emitRowMajorGEMM16x16(a *assembler) {
 		forEachIndex(rows*width, func(i int) { a.store(sums[i], memAt(pc, i*a.vectorBytes())) })
 	}
 	fetcher.loadPrefetchStreamPtrs()
-	a.unrolledLoopWithMainBody(a.loadArg(offsetOf("tile.k")), rows, func() { multiply(rows, 2) }, func(int) { multiply(1, 0) }, func(n int) {
+	a.unrolledLoopWithMainBody(a.loadArg(offsetOf("tile.kPerSegment")), rows, func() { multiply(rows, 2) }, func(int) { multiply(1, 0) }, func(n int) {
 		a.addConst(pa, n*winogradBlockRowBytes)
 		a.addConst(pc, n*winogradBlockRowBytes)
 	})
@@ -413,9 +414,9 @@ func emitRowMajorGEMM16x16(a *assembler) {
 
 // emitWinogradGEMM16x16Kernels emits the specialised GEMM kernels for Winograd
 // convolutions with 16 input channels and 16 output channels.
-func emitWinogradGEMM16x16Kernels(w *groupWriter) {
-	w.emitKernel(".squareRows", "squareRows", "t *gemm.Tile", emitRowMajorGEMM16x16)
+func emitWinogradGEMM16x16Kernels(w *kernelGroupWriter) {
+	w.emitKernel(".rowMajorGEMM16x16", "squareRows", "t *gemm.Tile", emitRowMajorGEMM16x16)
 	if w.lanes == winogradBlockChannels {
-		w.emitKernel(".squareColumns", "squareColumns", "t *gemm.Tile", func(a *assembler) { newGEMMKernel(a, winogradBlockChannels, 1, layoutColumnMajor).emit() })
+		w.emitKernel(".columnMajorGEMM16x16", "squareColumns", "t *gemm.Tile", func(a *assembler) { newGEMMKernel(a, winogradBlockChannels, 1, layoutColumnMajor).emit() })
 	}
 }

@@ -8,10 +8,10 @@ package main
 // the powers of a and b to the output transform, and the last three entries to
 // the filter transform.
 const (
-	winogradOffsetA2TimesB2 = 4 * iota
-	winogradOffsetMinusA2MinusB2
-	winogradOffsetMinusA2
-	winogradOffsetMinusB2
+	winogradOffsetASqTimesBSq = 4 * iota
+	winogradOffsetMinusASqMinusBSq
+	winogradOffsetMinusASquared
+	winogradOffsetMinusBSquared
 	winogradOffsetPointA
 	winogradOffsetPointB
 	winogradOffsetAPow2
@@ -73,16 +73,16 @@ func (x *exprNode) timesConstantPlus(constantOffset int, y *exprNode) *exprNode 
 	return &exprNode{op: exprFMA, left: x, constantOffset: constantOffset, right: y}
 }
 
-// countUse counts one use of the expression node x, which may be nil. At the
-// first use, it recursively counts a use of each operand, and then calls visit.
-// So visit sees the nodes in evaluation order.
-func (x *exprNode) countUse(visit func(node *exprNode)) {
+// countUseAndVisitPostOrder counts one use of the expression node x, which may
+// be nil. At the first use, it recursively counts a use of each operand, and
+// then calls visit. So visit sees the nodes in evaluation order.
+func (x *exprNode) countUseAndVisitPostOrder(visit func(node *exprNode)) {
 	if x == nil {
 		return
 	}
 	if x.remainingUses++; x.remainingUses == 1 {
-		x.left.countUse(visit)
-		x.right.countUse(visit)
+		x.left.countUseAndVisitPostOrder(visit)
+		x.right.countUseAndVisitPostOrder(visit)
 		visit(x)
 	}
 }
@@ -109,7 +109,7 @@ func (tr winogradTransform1D) nodesInEvaluationOrder(outputIndices []int) (nodes
 	}
 	all := tr.buildOutputExprs(d, tr.numOutputs)
 	for _, i := range outputIndices {
-		all[i].countUse(func(node *exprNode) { nodes = append(nodes, node) })
+		all[i].countUseAndVisitPostOrder(func(node *exprNode) { nodes = append(nodes, node) })
 		outputs = append(outputs, all[i])
 	}
 	return nodes, outputs
@@ -130,12 +130,12 @@ var winogradIndependentPointSets = [][]int{{0, 1, 2}, {3, 4, 5}}
 // B, which maps six input pixels to values at the six interpolation points.
 func winogradInputTransform() winogradTransform1D {
 	return winogradTransform1D{6, 6, func(d []*exprNode, _ int) []*exprNode {
-		ea, oa := d[2].timesConstantPlus(winogradOffsetMinusB2, d[4]), d[1].timesConstantPlus(winogradOffsetMinusB2, d[3]).timesConstant(winogradOffsetPointA)
-		eb, ob := d[2].timesConstantPlus(winogradOffsetMinusA2, d[4]), d[1].timesConstantPlus(winogradOffsetMinusA2, d[3]).timesConstant(winogradOffsetPointB)
+		ea, oa := d[2].timesConstantPlus(winogradOffsetMinusBSquared, d[4]), d[1].timesConstantPlus(winogradOffsetMinusBSquared, d[3]).timesConstant(winogradOffsetPointA)
+		eb, ob := d[2].timesConstantPlus(winogradOffsetMinusASquared, d[4]), d[1].timesConstantPlus(winogradOffsetMinusASquared, d[3]).timesConstant(winogradOffsetPointB)
 		return []*exprNode{
-			d[0].timesConstantPlus(winogradOffsetA2TimesB2, d[2].timesConstantPlus(winogradOffsetMinusA2MinusB2, d[4])),
+			d[0].timesConstantPlus(winogradOffsetASqTimesBSq, d[2].timesConstantPlus(winogradOffsetMinusASqMinusBSq, d[4])),
 			ea.plus(oa), ea.minus(oa), eb.plus(ob), eb.minus(ob),
-			d[1].timesConstantPlus(winogradOffsetA2TimesB2, d[3].timesConstantPlus(winogradOffsetMinusA2MinusB2, d[5])),
+			d[1].timesConstantPlus(winogradOffsetASqTimesBSq, d[3].timesConstantPlus(winogradOffsetMinusASqMinusBSq, d[5])),
 		}
 	}, winogradIndependentPointSets}
 }
@@ -169,11 +169,11 @@ func winogradFilterTransform(numTaps int) winogradTransform1D {
 	}, winogradIndependentPointSets}
 }
 
-// computeOutputs emits the given outputs of the one-dimensional Winograd
-// transform, and returns their registers, which the caller must release.
-// loadInput returns a register with input i. computeOutputs releases or reuses
-// that register.
-func (k *winogradTransformKernel) computeOutputs(outputIndices []int, loadInput func(i int) vecReg) (registers []vecReg) {
+// compute1DTransformOutputs emits the given outputs of the one-dimensional
+// Winograd transform, and returns their registers, which the caller must
+// release. loadInput returns a register with input i. compute1DTransformOutputs
+// releases or reuses that register.
+func (k *winogradTransformKernel) compute1DTransformOutputs(outputIndices []int, loadInput func(i int) vecReg) (registers []vecReg) {
 	nodes, results := k.nodesInEvaluationOrder(outputIndices)
 	for _, node := range nodes {
 		if node.op == exprInput {
@@ -193,7 +193,7 @@ func (k *winogradTransformKernel) computeOutputs(outputIndices []int, loadInput 
 // number by a trial run whose code is discarded.
 func (k *winogradTransformKernel) numVecRegsNeeded() int {
 	trial := &winogradTransformKernel{assembler: newAssembler(k.targetISA, k.funcName), winogradTransform1D: k.winogradTransform1D}
-	trial.computeOutputs(k.allOutputIndices(), func(int) vecReg { return trial.allocVecReg() })
+	trial.compute1DTransformOutputs(k.allOutputIndices(), func(int) vecReg { return trial.allocVecReg() })
 	return trial.peakVecRegsInUse
 }
 

@@ -63,7 +63,7 @@ func (m *SourceMatrix) VectorLength() int { return m.RunsPerVector * m.RunLength
 // own.
 type quantiser struct {
 	rounding
-	columnOffsets []uintptr // byte offset of each element of a column; rounding.offsets points here
+	columnOffsets []uintptr // byte offset of each element of a column; rounding.srcRowOffsets points here
 	offsetsLayout [4]int    // the strides and run counts of the matrix for which columnOffsets was built
 }
 
@@ -78,15 +78,15 @@ const l1BudgetFloats = 4 << 10
 // returns.
 func QuantiseRows(th *threads.Thread, dst []float32, m SourceMatrix) {
 	q, v, pitch := quantisers.Of(th), loops.Active(), QuantisedRowStride(m.VectorLength())
-	q.radius, q.leastSquares, q.srcStep, q.dstStep = quantisedNorm, squaredNormEpsilon, uintptr(4*m.RowStride), uintptr(4*pitch)
-	q.runs, q.groups, q.gap = uintptr(m.RunsPerVector), uintptr(m.RunLength/tensor.MaxVectorFloats), uintptr(4*(m.RunStride-m.RunLength))
+	q.targetNorm, q.squaredNormEpsilon, q.srcRowStride, q.dstRowStride = quantisedNorm, squaredNormEpsilon, uintptr(4*m.RowStride), uintptr(4*pitch)
+	q.runsPerRow, q.runLengthDiv16, q.runGapBytes = uintptr(m.RunsPerVector), uintptr(m.RunLength/tensor.MaxVectorFloats), uintptr(4*(m.RunStride-m.RunLength))
 	rowsPerCall := min(max(l1BudgetFloats/m.VectorLength()&^3, 4), maxVectorsPerCall)
 	for first := 0; first < m.NumVectors; first += rowsPerCall {
 		n := min(rowsPerCall, m.NumVectors-first)
-		q.src, q.dst, q.n = unsafe.Add(m.Data, 4*first*m.RowStride), unsafe.Pointer(&dst[first*pitch:][:n*pitch][0]), uintptr(n)
-		v.measureRows(&q.rounding)
+		q.src, q.dst, q.numRowsOrRowPairs = unsafe.Add(m.Data, 4*first*m.RowStride), unsafe.Pointer(&dst[first*pitch:][:n*pitch][0]), uintptr(n)
+		v.computeRowScales(&q.rounding)
 		q.recomputeScalesInFloat64(&m, n, m.RowStride, 1)
-		v.roundRows(&q.rounding)
+		v.quantiseRows(&q.rounding)
 	}
 	q.src, q.dst = nil, nil
 }
@@ -97,15 +97,15 @@ func QuantiseRows(th *threads.Thread, dst []float32, m SourceMatrix) {
 func QuantiseColumns(th *threads.Thread, dst tensor.Maps, m SourceMatrix) {
 	q, v := quantisers.Of(th), loops.Active()
 	q.buildColumnOffsets(&m)
-	q.radius, q.leastSquares, q.dstStep = quantisedNorm, squaredNormEpsilon, uintptr(4*dst.Pitch)
-	q.offsets, q.n, q.odd = unsafe.Pointer(&q.columnOffsets[0]), uintptr(m.VectorLength()/2), uintptr(m.VectorLength()%2)
+	q.targetNorm, q.squaredNormEpsilon, q.dstRowStride = quantisedNorm, squaredNormEpsilon, uintptr(4*dst.Pitch)
+	q.srcRowOffsets, q.numRowsOrRowPairs, q.hasUnpairedLastRow = unsafe.Pointer(&q.columnOffsets[0]), uintptr(m.VectorLength()/2), uintptr(m.VectorLength()%2)
 	dst.CheckSize("integer.Columns", "dst", QuantisedVectorFloats(m.VectorLength()), m.NumVectors)
 	for first := 0; first < m.NumVectors; first += maxVectorsPerCall {
 		n := min(maxVectorsPerCall, m.NumVectors-first)
 		q.src, q.dst = unsafe.Add(m.Data, 4*first), dst.Address(0, first)
-		v.measureColumns[n/tensor.MaxVectorFloats](&q.rounding)
+		v.computeColumnScales[n/tensor.MaxVectorFloats](&q.rounding)
 		q.recomputeScalesInFloat64(&m, n, 1, m.RowStride)
-		v.roundColumns[n/tensor.MaxVectorFloats](&q.rounding)
+		v.quantiseColumns[n/tensor.MaxVectorFloats](&q.rounding)
 	}
 	q.src, q.dst = nil, nil
 }
@@ -130,10 +130,10 @@ const minVectorNorm = 1e-33
 // recomputeScalesInFloat64 corrects the quantisation scales of those of the n vectors whose sum of
 // squares has overflowed or underflowed in float32.
 func (q *quantiser) recomputeScalesInFloat64(m *SourceMatrix, n, vectorStep, elementStep int) {
-	if q.regular >= float32(tensor.RoundUp16(n)) {
+	if q.numNormsInRange >= float32(tensor.RoundUp16(n)) {
 		return
 	}
-	for j, squares := range q.squares[:n] {
+	for j, squares := range q.squaredNorms[:n] {
 		if isSquaredNormInRange(squares) {
 			continue
 		}
@@ -146,9 +146,9 @@ func (q *quantiser) recomputeScalesInFloat64(m *SourceMatrix, n, vectorStep, ele
 			}
 		}
 		length := max(math.Sqrt(sum), minVectorNorm)
-		q.scales[j], q.units[j] = float32(quantisedNorm/length), float32(length/quantisedNorm)
+		q.quantisationScales[j], q.dequantisationScales[j] = float32(quantisedNorm/length), float32(length/quantisedNorm)
 		if math.IsInf(length, 0) {
-			q.units[j] = float32(math.NaN()) // the quantised values are undefined, so all their products must become NaN
+			q.dequantisationScales[j] = float32(math.NaN()) // the quantised values are undefined, so all their products must become NaN
 		}
 	}
 }

@@ -10,10 +10,10 @@ import (
 )
 
 func init() {
-	loops[isa.NEON].measureRows = isa.Typed[rounding](simd.MeasureRowsNEON)
-	loops[isa.NEON].roundRows = isa.Typed[rounding](simd.RoundRowsNEON)
-	loops[isa.NEON].measureColumns[1] = isa.Typed[rounding](simd.MeasureColumns16NEON)
-	loops[isa.NEON].roundColumns[1] = isa.Typed[rounding](simd.RoundColumns16NEON)
-	loops[isa.NEON].measureColumns[2] = isa.Typed[rounding](simd.MeasureColumns32NEON)
-	loops[isa.NEON].roundColumns[2] = isa.Typed[rounding](simd.RoundColumns32NEON)
+	loops[isa.NEON].computeRowScales = isa.Typed[rounding](simd.MeasureRowsNEON)
+	loops[isa.NEON].quantiseRows = isa.Typed[rounding](simd.RoundRowsNEON)
+	loops[isa.NEON].computeColumnScales[1] = isa.Typed[rounding](simd.MeasureColumns16NEON)
+	loops[isa.NEON].quantiseColumns[1] = isa.Typed[rounding](simd.RoundColumns16NEON)
+	loops[isa.NEON].computeColumnScales[2] = isa.Typed[rounding](simd.MeasureColumns32NEON)
+	loops[isa.NEON].quantiseColumns[2] = isa.Typed[rounding](simd.RoundColumns32NEON)
 }

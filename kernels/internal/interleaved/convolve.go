@@ -191,7 +191,7 @@ func (s *convolutionTask) listPixelOffsets(ts *threadState, f *stridePhase, firs
 			in := row*columns.paddedInSize + f.columns.FirstOutputPosition - columns.firstPaddedInput
 			out := (top+i*rows.outStride-firstRow)*columns.outSize + f.columns.FirstInputPosition
 			for range f.columns.NumInputPositions {
-				list = append(list, gemm.IndirectRow{A: uintptr(4 * in * s.inLayout.pitch), C: uintptr(4 * out * s.outLayout.pitch)})
+				list = append(list, gemm.IndirectRow{AByteOffset: uintptr(4 * in * s.inLayout.pitch), CByteOffset: uintptr(4 * out * s.outLayout.pitch)})
 				in, out = in+columns.inStride, out+columns.outStride
 			}
 		}
@@ -204,21 +204,21 @@ func (s *convolutionTask) listPixelOffsets(ts *threadState, f *stridePhase, firs
 // phase f with the indirect GEMM micro-kernels, and applies the epilogue.
 func (s *convolutionTask) runPhaseGEMM(ts *threadState, f *stridePhase, pixels []gemm.IndirectRow) {
 	t, width, lanes := &ts.tile, s.outLayout.bundleFloats, s.kernels.Lanes
-	t.BStep, t.Resume, t.Init = uintptr(4*width), 0, nil
+	t.BKStride, t.ResumesFromC, t.Addend = uintptr(4*width), 0, nil
 	for bundle := range s.numBundles {
 		t.A = unsafe.Pointer(&s.window.data[bundle*s.inLayout.bundleFloats])
 		for panel := range s.panels.NumTiles {
 			vector, vectors := s.panels.Tile(panel)
 			t.C = unsafe.Pointer(&s.blockOutputs[bundle*width+vector*lanes])
 			if s.Bias != nil {
-				t.Init = unsafe.Pointer(&s.Bias[bundle*width+vector*lanes])
+				t.Addend = unsafe.Pointer(&s.Bias[bundle*width+vector*lanes])
 			}
 			first := 0
 			for i, k := range f.kBlocks {
 				t.B = unsafe.Pointer(&f.packedWeights[(bundle*len(f.inputByteOffsets)+first)*width+vector*lanes])
-				t.Add, t.Low, t.High = isa.BoolToUintptr(i > 0 || s.Accumulate), tensor.NoClampMin, 0
+				t.AddsToC, t.ClampMin, t.ClampMax = isa.BoolToUintptr(i > 0 || s.Accumulate), tensor.NoClampMin, 0
 				if i == len(f.kBlocks)-1 {
-					t.Low, t.High = s.ClampMin, s.ClampMax
+					t.ClampMin, t.ClampMax = s.ClampMin, s.ClampMax
 				}
 				s.kernels.Run(t, s.groupsPerBundle, vectors, pixels, f.inputByteOffsets[first:][:k.NumKernelRows*k.ProductsPerRow], &ts.prefetchQueue)
 				first += k.NumKernelRows * k.ProductsPerRow

@@ -66,7 +66,7 @@ func (d passGeometry) withCheapestBundleSize(groups int) (best passGeometry) {
 // of interleaved groups, in eighths of a CPU cycle. It counts an FMA for each
 // output vector, and a load of the input for each weight panel.
 func (d *passGeometry) multiplyAddCost() int {
-	return 4*d.outputVectorsPerBundle() + 3*split.EvenPartition(d.outputVectorsPerBundle(), d.kernels.Vectors).NumParts
+	return 4*d.outputVectorsPerBundle() + 3*split.EvenPartition(d.outputVectorsPerBundle(), d.kernels.MaxTileVectors).NumParts
 }
 
 // shuffleStepCost is the estimated time of one vector permutation in a channel

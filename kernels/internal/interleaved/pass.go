@@ -42,7 +42,7 @@ type stridePhase struct {
 }
 
 func newPass(d *passGeometry, bundles int, in, out channelLayout) *slabPass {
-	p := &slabPass{passGeometry: d, inLayout: in, outLayout: out, numBundles: bundles, panels: split.NewTiling(d.outputVectorsPerBundle(), d.kernels.Vectors)}
+	p := &slabPass{passGeometry: d, inLayout: in, outLayout: out, numBundles: bundles, panels: split.NewTiling(d.outputVectorsPerBundle(), d.kernels.MaxTileVectors)}
 	for _, o := range p.outLayout.channelByPosition {
 		if o >= 0 {
 			o = (out.firstChannel+o-o%d.groupOutChannels)*d.weightsPerOutput() + o%d.groupOutChannels*d.outChannelWeightStride

@@ -25,27 +25,28 @@ type (
 	// some lanes of one source vector into the result vector that is being
 	// assembled.
 	shuffleStep struct {
-		// index selects the source lane, or none, for each lane of the result
-		// vector. encodePermuteIndex defines the encoding.
-		index [16]int32
-		// from is the byte offset of the source vector within the source pixel.
-		from int
-		// to is the byte offset within the destination pixel at which to store
-		// the result vector. It is −1 if further steps must complete that
-		// vector first.
-		to int
+		// permuteIndices selects the source lane, or none, for each lane of the
+		// result vector. encodePermuteIndex defines the encoding.
+		permuteIndices [16]int32
+		// srcByteOffset is the byte offset of the source vector within the
+		// source pixel.
+		srcByteOffset int
+		// dstByteOffset is the byte offset within the destination pixel at
+		// which to store the result vector. It is −1 if further steps must
+		// complete that vector first.
+		dstByteOffset int
 	}
 	// A shuffledPixels is the argument of the SIMD kernel that applies a
 	// channel shuffle to a range of pixels.
 	shuffledPixels struct {
-		// src and last point to the first and the last source pixel. dst points
-		// to the first destination pixel.
-		src, last, dst unsafe.Pointer
-		// srcPixel and dstPixel are the strides between pixels in the source
-		// and the destination, in bytes.
-		srcPixel, dstPixel uintptr
-		steps              *shuffleStep
-		vectors, lanes     int
+		// src and lastSrcPixel point to the first and the last source pixel.
+		// dst points to the first destination pixel.
+		src, lastSrcPixel, dst unsafe.Pointer
+		// srcPixelStride and dstPixelStride are the strides between pixels in
+		// the source and the destination, in bytes.
+		srcPixelStride, dstPixelStride uintptr
+		steps                          *shuffleStep
+		vectorsPerPixel, lanes         int
 	}
 )
 
@@ -68,16 +69,16 @@ func newShuffle(sources []int, sourceChannels int) channelShuffle {
 			if lowest := max(slices.Max(pending)+1-lanes, 0); slices.ContainsFunc(pending, func(c int) bool { return lowest <= c && c < from }) {
 				from = lowest // an unaligned load covers more of the pending channels
 			}
-			step := shuffleStep{from: 4 * from, to: -1}
+			step := shuffleStep{srcByteOffset: 4 * from, dstByteOffset: -1}
 			for lane, channel := range pending {
-				step.index[lane] = encodePermuteIndex(channel - from)
+				step.permuteIndices[lane] = encodePermuteIndex(channel - from)
 				if channel >= from {
 					pending[lane] = -1
 				}
 			}
 			s.steps = append(s.steps, step)
 		}
-		s.steps[len(s.steps)-1].to = 4 * to
+		s.steps[len(s.steps)-1].dstByteOffset = 4 * to
 	}
 	return s
 }
@@ -101,24 +102,24 @@ func encodePermuteIndex(lane int) int32 {
 // run permutes the channels of the given number of pixels, at least one, from
 // src to dst. It writes the pixels in ascending order.
 func (s *channelShuffle) run(a *shuffledPixels, dst, src tensor.Maps, pixels int) {
-	a.src, a.last, a.dst = src.Address(0, 0), src.Address(pixels-1, 0), dst.Address(0, 0)
-	a.srcPixel, a.dstPixel = uintptr(4*src.Pitch), uintptr(4*dst.Pitch)
-	a.steps, a.vectors, a.lanes = &s.steps[0], s.vectorsPerPixel, s.lanes
+	a.src, a.lastSrcPixel, a.dst = src.Address(0, 0), src.Address(pixels-1, 0), dst.Address(0, 0)
+	a.srcPixelStride, a.dstPixelStride = uintptr(4*src.Pitch), uintptr(4*dst.Pitch)
+	a.steps, a.vectorsPerPixel, a.lanes = &s.steps[0], s.vectorsPerPixel, s.lanes
 	s.kernel(a)
 }
 
 func (a *shuffledPixels) computeGeneric() {
-	for pixel := range (uintptr(a.last)-uintptr(a.src))/a.srcPixel + 1 {
+	for pixel := range (uintptr(a.lastSrcPixel)-uintptr(a.src))/a.srcPixelStride + 1 {
 		var result [tensor.MaxVectorFloats]float32
-		for i, done := 1, 0; done < a.vectors; i++ {
+		for i, done := 1, 0; done < a.vectorsPerPixel; i++ {
 			step := &unsafe.Slice(a.steps, i)[i-1]
-			for lane, index := range step.index[:a.lanes] {
+			for lane, index := range step.permuteIndices[:a.lanes] {
 				if index < 0 {
-					result[lane] = *isa.Float32At(a.src, pixel*a.srcPixel+uintptr(step.from), int(uint8(index)))
+					result[lane] = *isa.Float32At(a.src, pixel*a.srcPixelStride+uintptr(step.srcByteOffset), int(uint8(index)))
 				}
 			}
-			if step.to >= 0 {
-				copy(unsafe.Slice(isa.Float32At(a.dst, pixel*a.dstPixel+uintptr(step.to), 0), a.lanes), result[:])
+			if step.dstByteOffset >= 0 {
+				copy(unsafe.Slice(isa.Float32At(a.dst, pixel*a.dstPixelStride+uintptr(step.dstByteOffset), 0), a.lanes), result[:])
 				clear(result[:])
 				done++
 			}

@@ -183,7 +183,7 @@ func (t *weightGradientTask) sumKBlock(kBlock split.PixelKBlock, sums []float32)
 		t.outLayout.loadInterleaved(t.threadState, t.interleavedGy, &t.gy, low*t.columns.outSize+column, rows*kBlock.PixelsPerRow)
 		t.prefetchNextRows(low, high)
 		tile := &t.threadState.tile
-		tile.Resume, tile.Add, tile.Init, tile.Low = isa.BoolToUintptr(i > 0), 0, nil, tensor.NoClampMin
+		tile.ResumesFromC, tile.AddsToC, tile.Addend, tile.ClampMin = isa.BoolToUintptr(i > 0), 0, nil, tensor.NoClampMin
 		t.accumulateWeightGradient(t.listInputOffsets(low, high, column, kBlock.PixelsPerRow), sums)
 		if t.gb != nil {
 			t.accumulateBiasGradient(rows*kBlock.PixelsPerRow, sums[len(t.phases[0].packedWeights):])
@@ -233,10 +233,10 @@ func (t *weightGradientTask) listInputOffsets(firstRow, endRow, firstColumn, num
 func (t *weightGradientTask) accumulateWeightGradient(inputOffsets []uintptr, sums []float32) {
 	tile, rows, width := &t.threadState.tile, t.threadState.rowOffsets[:0], t.outLayout.bundleFloats
 	for k, offset := range t.phases[0].inputByteOffsets {
-		rows = append(rows, gemm.IndirectRow{A: offset, C: uintptr(4 * k * width)})
+		rows = append(rows, gemm.IndirectRow{AByteOffset: offset, CByteOffset: uintptr(4 * k * width)})
 	}
 	size := len(rows) * width
-	rows, tile.BStep = t.kernels.PadRowsToTiles(rows), uintptr(4*t.outLayout.pitch)
+	rows, tile.BKStride = t.kernels.PadRowsToTiles(rows), uintptr(4*t.outLayout.pitch)
 	for bundle := range t.numBundles {
 		tile.A = unsafe.Pointer(&t.window.data[bundle*t.inLayout.bundleFloats])
 		for panel := range t.panels.NumTiles {
@@ -254,12 +254,12 @@ func (t *weightGradientTask) accumulateWeightGradient(inputOffsets []uintptr, su
 func (t *weightGradientTask) accumulateBiasGradient(pixels int, sums []float32) {
 	tile, rows, products := &t.threadState.tile, t.threadState.rowOffsets[:0], t.threadState.productOffsets[:pixels]
 	for i := 0; i < t.outLayout.floatsPerPixel; i += t.kernels.Lanes {
-		rows = append(rows, gemm.IndirectRow{A: uintptr(4 * i), C: uintptr(4 * i)})
+		rows = append(rows, gemm.IndirectRow{AByteOffset: uintptr(4 * i), CByteOffset: uintptr(4 * i)})
 	}
 	for i := range products {
 		products[i] = uintptr(4 * i * t.outLayout.pitch)
 	}
 	tile.A, tile.C = unsafe.Pointer(&t.interleavedGy[0]), unsafe.Pointer(&sums[0])
-	tile.B, tile.BStep = unsafe.Pointer(&gemm.OnesVector), 0
+	tile.B, tile.BKStride = unsafe.Pointer(&gemm.OnesVector), 0
 	t.kernels.Run(tile, t.kernels.Lanes, 1, t.kernels.PadRowsToTiles(rows), products, &t.threadState.prefetchQueue)
 }

@@ -91,7 +91,7 @@ func (b *stageBackwardPass) computeConvAndParamGrads() {
 		b.subsampleBackward()
 	}
 	taps := split.EvenPartition(b.Conv.KW, maxTapsPerCall)
-	panels := split.EvenPartition(b.Conv.O, loops.Active().laneSumMost[taps.MaxPartLength()])
+	panels := split.EvenPartition(b.Conv.O, loops.Active().maxWeightGradChannels[taps.MaxPartLength()])
 	for i := range panels.NumParts {
 		o, outputs := panels.Part(i)
 		for j := range b.weightGradKBlocks.NumParts {
@@ -147,12 +147,12 @@ func (b *stageBackwardPass) computeConvGrad(r weightGradKBlock) {
 		}
 		b.setPoolingArgs(b.threadArgs, gy.pixelAddress(0, o, r.firstRow/2, 0), gy, g.pixelAddress(0, o, r.firstScratchRow, 0), g, r.numRows/2)
 		if b.Pooling == MaxPooled {
-			b.poolingArgs.arg = b.argmax.pixelAddress(b.groupIndex, o, r.firstRow/2, 0)
-			loops.Active().laneRoute(&b.poolingArgs)
+			b.poolingArgs.argmax = b.argmax.pixelAddress(b.groupIndex, o, r.firstRow/2, 0)
+			loops.Active().maxPoolBackward(&b.poolingArgs)
 			continue
 		}
-		b.poolingArgs.y, b.poolingArgs.yRow = b.activatedConv.pixelAddress(b.groupIndex, o, r.firstRow, 0), uintptr(b.activatedConv.rowBytes())
-		loops.Active().laneScatter[b.Activation](&b.poolingArgs)
+		b.poolingArgs.savedActivation, b.poolingArgs.savedActivationRowStride = b.activatedConv.pixelAddress(b.groupIndex, o, r.firstRow, 0), uintptr(b.activatedConv.rowBytes())
+		loops.Active().avgPoolBackward[b.Activation](&b.poolingArgs)
 	}
 }
 
@@ -177,15 +177,15 @@ func (b *stageBackwardPass) clearConvGradPadding() {
 // gradient, and gyMaps and gxMaps give their row strides.
 func (b *stageBackwardPass) activationBackward(a elementwise.Activation, y *laneMaps, gy unsafe.Pointer, gyMaps *laneMaps, gx unsafe.Pointer, gxMaps *laneMaps, o, firstRow, numRows int) {
 	b.elementwiseArgs = elementwise.Rows{
-		X: y.pixelAddress(b.groupIndex, o, firstRow, 0), XRow: uintptr(y.rowBytes()),
-		G: gy, GRow: uintptr(gyMaps.rowBytes()), Y: gx, YRow: uintptr(gxMaps.rowBytes()),
-		Rows: uintptr(numRows), N: uintptr(y.w * numLanes),
+		X: y.pixelAddress(b.groupIndex, o, firstRow, 0), XRowStride: uintptr(y.rowBytes()),
+		G: gy, GRowStride: uintptr(gyMaps.rowBytes()), Y: gx, YRowStride: uintptr(gxMaps.rowBytes()),
+		NumRows: uintptr(numRows), RowLength: uintptr(y.w * numLanes),
 	}
 	if a != elementwise.Identity {
 		elementwise.Loops.Active()[a.BackwardOp()](&b.elementwiseArgs)
 	} else if gx != gy {
 		for r := range uintptr(numRows) {
-			copy(unsafe.Slice(isa.Float32At(gx, r*b.elementwiseArgs.YRow, 0), b.elementwiseArgs.N), unsafe.Slice(isa.Float32At(gy, r*b.elementwiseArgs.GRow, 0), b.elementwiseArgs.N))
+			copy(unsafe.Slice(isa.Float32At(gx, r*b.elementwiseArgs.YRowStride, 0), b.elementwiseArgs.RowLength), unsafe.Slice(isa.Float32At(gy, r*b.elementwiseArgs.GRowStride, 0), b.elementwiseArgs.RowLength))
 		}
 	}
 }
@@ -201,28 +201,28 @@ func (b *stageBackwardPass) accumulateBiasGrad(r weightGradKBlock) {
 	}
 	s := &b.weightGradArgs
 	*s = laneSum{
-		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*vectorBytes),
-		rows: uintptr(r.numRows), cols: uintptr(g.w), outO: vectorBytes, add: r.accumulate,
-		x: unsafe.Pointer(&gemm.OnesVector), g: g.pixelAddress(0, r.firstChannel, row, 0), out: b.paramGradAddress(b.Conv.NumWeights() + r.firstChannel),
+		outputGradChannelStride: uintptr(g.planeBytes()), outputGradRowSkipBytes: uintptr(g.rowBytes() - g.w*vectorBytes),
+		numOutputRows: uintptr(r.numRows), numOutputColumns: uintptr(g.w), weightGradOutChannelStride: vectorBytes, addsToWeightGrad: r.accumulate,
+		input: unsafe.Pointer(&gemm.OnesVector), outputGrad: g.pixelAddress(0, r.firstChannel, row, 0), weightGrad: b.paramGradAddress(b.Conv.NumWeights() + r.firstChannel),
 	}
-	s.runOnAllLanes(loops.Active().laneSum[1][r.numChannels])
+	s.runOnAllLanes(loops.Active().weightGradByTapsAndChannels[1][r.numChannels])
 }
 
 // accumulateWeightGrad adds one K block to each example's weight gradient: the
 // products of the convolution's output gradient with its input. In each kernel
 // row, it covers the given number of taps, beginning with column kw.
 func (b *stageBackwardPass) accumulateWeightGrad(r weightGradKBlock, kw, taps int) {
-	c, g, s, f := b.Conv, &b.convScratch, &b.weightGradArgs, loops.Active().laneSum[taps][r.numChannels]
+	c, g, s, f := b.Conv, &b.convScratch, &b.weightGradArgs, loops.Active().weightGradByTapsAndChannels[taps][r.numChannels]
 	step, row := c.StrideW*vectorBytes, c.StrideH*b.paddedInput.rowBytes()
 	*s = laneSum{
-		xStep: uintptr(step), xRowSkip: uintptr(row - g.w*step),
-		gO: uintptr(g.planeBytes()), gRowSkip: uintptr(g.rowBytes() - g.w*vectorBytes),
-		rows: uintptr(r.numRows), cols: uintptr(g.w), outO: uintptr(c.C * c.KH * c.KW * vectorBytes), add: r.accumulate,
+		inputStridePerOutputPixel: uintptr(step), inputRowSkipBytes: uintptr(row - g.w*step),
+		outputGradChannelStride: uintptr(g.planeBytes()), outputGradRowSkipBytes: uintptr(g.rowBytes() - g.w*vectorBytes),
+		numOutputRows: uintptr(r.numRows), numOutputColumns: uintptr(g.w), weightGradOutChannelStride: uintptr(c.C * c.KH * c.KW * vectorBytes), addsToWeightGrad: r.accumulate,
 	}
 	for k := range c.C * c.KH {
 		ch, kh := k/c.KH, k%c.KH
-		s.x = b.paddedInput.pixelAddress(b.groupIndex, ch, r.firstRow*c.StrideH+kh-c.PadH, kw-c.PadW)
-		s.g, s.out = g.pixelAddress(0, r.firstChannel, r.firstScratchRow, 0), b.paramGradAddress((r.firstChannel*c.C*c.KH+k)*c.KW+kw)
+		s.input = b.paddedInput.pixelAddress(b.groupIndex, ch, r.firstRow*c.StrideH+kh-c.PadH, kw-c.PadW)
+		s.outputGrad, s.weightGrad = g.pixelAddress(0, r.firstChannel, r.firstScratchRow, 0), b.paramGradAddress((r.firstChannel*c.C*c.KH+k)*c.KW+kw)
 		s.runOnAllLanes(f)
 	}
 }
@@ -243,8 +243,8 @@ func (b *stageBackwardPass) computeInputGrad() {
 		clear(gx.data[:gx.floatsPerExample()*numLanes])
 	}
 	b.tileArgs = laneTile{
-		xNext: 2 * vectorBytes, low: tensor.NoClampMin, bias: unsafe.Pointer(&negativeZeroBias),
-		yNext: uintptr(2 * c.StrideW * vectorBytes), yO: uintptr(gx.planeBytes()),
+		xTileStride: 2 * vectorBytes, clampMin: tensor.NoClampMin, bias: unsafe.Pointer(&negativeZeroBias),
+		yTileStride: uintptr(2 * c.StrideW * vectorBytes), yChannelStride: uintptr(gx.planeBytes()),
 	}
 	at := 0
 	for _, ph := range b.inputGradPhases[0] {
@@ -263,13 +263,13 @@ func (b *stageBackwardPass) computeInputGrad() {
 // tiles that need the same kernel taps share one call of the micro-kernel.
 func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase, p weightPanel, weightOffset int) {
 	t, gx, row := &b.tileArgs, &b.gx, b.convScratch.rowBytes()
-	t.xRow, t.yRow = uintptr(row), uintptr(rowPhase.stride*gx.rowBytes())
+	t.xRowStride, t.yRowStride = uintptr(row), uintptr(rowPhase.stride*gx.rowBytes())
 	if rowPhase.NumInputPositions == 1 {
-		t.xRow, t.yRow = 0, 0
+		t.xRowStride, t.yRowStride = 0, 0
 	}
-	t.xCol, t.yCol = vectorBytes, uintptr(colPhase.stride*vectorBytes)
+	t.xColumnStride, t.yColumnStride = vectorBytes, uintptr(colPhase.stride*vectorBytes)
 	if colPhase.NumInputPositions == 1 {
-		t.xCol, t.yCol = 0, 0
+		t.xColumnStride, t.yColumnStride = 0, 0
 	}
 	for i := 0; i < rowPhase.NumInputPositions; i += 2 {
 		i := max(0, min(i, rowPhase.NumInputPositions-2))
@@ -277,22 +277,22 @@ func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase
 		if top >= bottom {
 			continue
 		}
-		t.rows = uintptr(bottom - top)
-		t.xPlaneSkip = uintptr(b.convScratch.planeBytes() - (bottom-top)*row)
-		t.wPlaneSkip = uintptr(4 * (rowPhase.NumTaps - bottom + top) * colPhase.NumTaps * p.numChannels)
+		t.numKernelRows = uintptr(bottom - top)
+		t.xChannelSkipBytes = uintptr(b.convScratch.planeBytes() - (bottom-top)*row)
+		t.weightsChannelSkipBytes = uintptr(4 * (rowPhase.NumTaps - bottom + top) * colPhase.NumTaps * p.numChannels)
 		for j := 0; j < colPhase.NumInputPositions; {
 			first := max(0, min(j, colPhase.NumInputPositions-2))
 			left, right := colPhase.tapRangeOfPixelPair(first)
-			t.tiles, j = 1, j+2
+			t.numTiles, j = 1, j+2
 			for l, r := colPhase.tapRangeOfPixelPair(j); j+2 <= colPhase.NumInputPositions && l == left && r == right; l, r = colPhase.tapRangeOfPixelPair(j) {
-				t.tiles, j = t.tiles+1, j+2
+				t.numTiles, j = t.numTiles+1, j+2
 			}
 			if left >= right {
 				continue
 			}
-			t.taps = uintptr(right - left)
-			t.xRowSkip = uintptr(row - (right-left)*vectorBytes)
-			t.wRowSkip = uintptr(4 * (colPhase.NumTaps - right + left) * p.numChannels)
+			t.numKernelColumns = uintptr(right - left)
+			t.xKernelRowSkipBytes = uintptr(row - (right-left)*vectorBytes)
+			t.weightsKernelRowSkipBytes = uintptr(4 * (colPhase.NumTaps - right + left) * p.numChannels)
 			t.y = gx.pixelAddress(0, p.firstChannel, rowPhase.FirstInputPosition+i*rowPhase.stride, colPhase.FirstInputPosition+first*colPhase.stride)
 			b.runInputGradKBlocks(p, rowPhase.FirstOutputPosition+i+top, colPhase.FirstOutputPosition+first+left, weightOffset+(top*colPhase.NumTaps+left)*p.numChannels, rowPhase.NumTaps*colPhase.NumTaps*p.numChannels)
 		}
@@ -307,12 +307,12 @@ func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase
 func (b *stageBackwardPass) runInputGradKBlocks(p weightPanel, row, col, weightOffset, weightStride int) {
 	t, outputs, y := &b.tileArgs, b.channelsPerKBlock(), b.tileArgs.y
 	for o := 0; o < b.Conv.O; o += outputs {
-		t.planes, t.add = uintptr(min(outputs, b.Conv.O-o)), 0
+		t.numInputChannels, t.addsToOutput = uintptr(min(outputs, b.Conv.O-o)), 0
 		if o > 0 {
-			t.add = 1
+			t.addsToOutput = 1
 		}
-		t.x, t.w, t.y = b.convScratch.pixelAddress(0, o, row, col), unsafe.Pointer(&b.inputGradWeights[weightOffset+o*weightStride]), y
-		t.runOnAllLanes(loops.Active().laneTile[p.numChannels])
+		t.x, t.weights, t.y = b.convScratch.pixelAddress(0, o, row, col), unsafe.Pointer(&b.inputGradWeights[weightOffset+o*weightStride]), y
+		t.runOnAllLanes(loops.Active().convByChannels[p.numChannels])
 	}
 }
 
@@ -421,8 +421,8 @@ func (r gradientTreeReducer) sumOneMicroBatch(m *microBatchPlacement, dst []floa
 	whole := 0
 	if log := bits.Len(uint(present)) - 1; present == 1<<log && log >= 2 {
 		if whole = len(dst) &^ 3; whole > 0 {
-			r.laneReduceArgs = laneFold{x: unsafe.Pointer(&x[m.firstLane]), y: unsafe.Pointer(&dst[0]), n: uintptr(whole)}
-			loops.Active().laneFold[log](&r.laneReduceArgs)
+			r.laneReduceArgs = laneFold{vectors: unsafe.Pointer(&x[m.firstLane]), sums: unsafe.Pointer(&dst[0]), numVectors: uintptr(whole)}
+			loops.Active().horizontalSumByLog2Lanes[log](&r.laneReduceArgs)
 		}
 	}
 	for i := whole; i < len(dst); i++ {
@@ -449,7 +449,7 @@ func (r gradientTreeReducer) addExampleGroups(m *microBatchPlacement, count int)
 		more := r.paramGradsOfGroup(group, count)
 		if rest >= numLanes {
 			r.elementwiseArgs = elementwise.Rows{
-				X: unsafe.Pointer(&more[0]), G: unsafe.Pointer(&x[0]), Y: unsafe.Pointer(&sum[0]), Rows: 1, N: uintptr(count * numLanes),
+				X: unsafe.Pointer(&more[0]), G: unsafe.Pointer(&x[0]), Y: unsafe.Pointer(&sum[0]), NumRows: 1, RowLength: uintptr(count * numLanes),
 			}
 			elementwise.Loops.Active()[elementwise.OpAdd](&r.elementwiseArgs)
 		} else {

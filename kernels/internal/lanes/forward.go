@@ -72,7 +72,7 @@ func (s *stagePlan) forward(t *threadArgs, group int, scratch []float32) {
 			s.convolveRowBand(t, group, row, &s.activatedConv, group, row, scratch, false)
 			for o := range s.Conv.O {
 				s.setPoolingArgs(t, s.averagePoolOutput().pixelAddress(group, o, row/2, 0), s.averagePoolOutput(), s.activatedConv.pixelAddress(group, o, row, 0), &s.activatedConv, band/2)
-				loops.Active().laneAverage[s.unfusedActivation()](&t.poolingArgs)
+				loops.Active().activateAndAvgPool[s.unfusedActivation()](&t.poolingArgs)
 			}
 			if s.Pooling == Subsampled {
 				for r := range band / 2 {
@@ -87,9 +87,9 @@ func (s *stagePlan) forward(t *threadArgs, group int, scratch []float32) {
 			s.convolveRowBand(t, group, row, &t.convScratch, 0, 0, scratch, true)
 			for o := range s.Conv.O {
 				s.setPoolingArgs(t, s.output.pixelAddress(group, o, row/2, 0), s.output, t.convScratch.pixelAddress(0, o, 0, 0), &t.convScratch, band/2)
-				t.poolingArgs.arg = s.argmax.pixelAddress(group, o, row/2, 0)
-				t.poolingArgs.bias, t.poolingArgs.low = s.bias[o], s.lowerClamp()
-				loops.Active().lanePool(&t.poolingArgs)
+				t.poolingArgs.argmax = s.argmax.pixelAddress(group, o, row/2, 0)
+				t.poolingArgs.bias, t.poolingArgs.clampMin = s.bias[o], s.lowerClamp()
+				loops.Active().maxPool(&t.poolingArgs)
 			}
 			s.activateRows(t, s.unfusedActivation(), s.output, group, row/2, band/2)
 		}
@@ -121,10 +121,10 @@ func (s *stagePlan) initTileArgs(t *laneTile) {
 	c := s.Conv
 	row, plane := s.paddedInput.rowBytes(), s.paddedInput.planeBytes()
 	*t = laneTile{
-		xCol: uintptr(c.StrideW * vectorBytes), xRow: uintptr(c.StrideH * row), xNext: uintptr(2 * c.StrideW * vectorBytes),
-		xRowSkip: uintptr(row - c.KW*vectorBytes), xPlaneSkip: uintptr(plane - c.KH*row),
-		taps: uintptr(c.KW), rows: uintptr(c.KH),
-		one: 1, two: 2, three: 3,
+		xColumnStride: uintptr(c.StrideW * vectorBytes), xRowStride: uintptr(c.StrideH * row), xTileStride: uintptr(2 * c.StrideW * vectorBytes),
+		xKernelRowSkipBytes: uintptr(row - c.KW*vectorBytes), xChannelSkipBytes: uintptr(plane - c.KH*row),
+		numKernelColumns: uintptr(c.KW), numKernelRows: uintptr(c.KH),
+		argmaxIndex1: 1, argmaxIndex2: 2, argmaxIndex3: 3,
 	}
 }
 
@@ -135,24 +135,24 @@ func (s *stagePlan) initTileArgs(t *laneTile) {
 func (s *stagePlan) convolveRowPair(thread *threadArgs, group, row int, y *laneMaps, yGroup, yRow int, skipEpilogue bool) {
 	t := &thread.tileArgs
 	s.initTileArgs(t)
-	t.yRow, t.yO = uintptr(y.rowBytes()), uintptr(y.planeBytes())
+	t.yRowStride, t.yChannelStride = uintptr(y.rowBytes()), uintptr(y.planeBytes())
 	if s.convH == 1 {
-		t.xRow, t.yRow = 0, 0
+		t.xRowStride, t.yRowStride = 0, 0
 	}
 	for _, p := range s.forwardPanels {
-		t.yCol, t.yNext = vectorBytes, 2*vectorBytes
-		if t.tiles = uintptr(s.convW / 2); t.tiles > 0 {
+		t.yColumnStride, t.yTileStride = vectorBytes, 2*vectorBytes
+		if t.numTiles = uintptr(s.convW / 2); t.numTiles > 0 {
 			s.runForwardKBlocks(t, p, group, row, 0, y.pixelAddress(yGroup, p.firstChannel, yRow, 0), skipEpilogue)
 		}
 		if s.convW%2 == 0 {
 			continue
 		}
-		t.tiles = 1
+		t.numTiles = 1
 		if s.convW > 1 {
 			s.runForwardKBlocks(t, p, group, row, s.convW-2, y.pixelAddress(yGroup, p.firstChannel, yRow, s.convW-2), skipEpilogue)
 			continue
 		}
-		t.xCol, t.yCol = 0, 0
+		t.xColumnStride, t.yColumnStride = 0, 0
 		s.runForwardKBlocks(t, p, group, row, 0, y.pixelAddress(yGroup, p.firstChannel, yRow, 0), skipEpilogue)
 	}
 }
@@ -165,17 +165,17 @@ func (s *stagePlan) runForwardKBlocks(t *laneTile, p weightPanel, group, row, co
 	channels := s.channelsPerKBlock()
 	for c := 0; c < s.Conv.C; c += channels {
 		last := c+channels >= s.Conv.C
-		t.planes, t.low, t.add, t.bias = uintptr(min(channels, s.Conv.C-c)), tensor.NoClampMin, 0, unsafe.Pointer(&negativeZeroBias)
+		t.numInputChannels, t.clampMin, t.addsToOutput, t.bias = uintptr(min(channels, s.Conv.C-c)), tensor.NoClampMin, 0, unsafe.Pointer(&negativeZeroBias)
 		if c > 0 {
-			t.add = 1
+			t.addsToOutput = 1
 		}
 		if last && !skipEpilogue {
-			t.low, t.bias = s.lowerClamp(), unsafe.Pointer(&s.bias[p.firstChannel])
+			t.clampMin, t.bias = s.lowerClamp(), unsafe.Pointer(&s.bias[p.firstChannel])
 		}
-		t.w = unsafe.Pointer(&s.forwardWeights[p.weightOffset+c*s.Conv.KH*s.Conv.KW*p.numChannels])
+		t.weights = unsafe.Pointer(&s.forwardWeights[p.weightOffset+c*s.Conv.KH*s.Conv.KW*p.numChannels])
 		t.x = s.paddedInput.pixelAddress(group, c, row*s.Conv.StrideH-s.Conv.PadH, col*s.Conv.StrideW-s.Conv.PadW)
 		t.y = y
-		t.runOnAllLanes(loops.Active().laneTile[p.numChannels])
+		t.runOnAllLanes(loops.Active().convByChannels[p.numChannels])
 	}
 }
 
@@ -185,14 +185,14 @@ func (s *stagePlan) runForwardKBlocks(t *laneTile, p weightPanel, group, row, co
 func (s *stagePlan) convolveAndMaxPoolRow(thread *threadArgs, group, row int) {
 	t, y := &thread.tileArgs, s.output
 	s.initTileArgs(t)
-	t.yNext, t.yO, t.argO = vectorBytes, uintptr(y.planeBytes()), uintptr(s.argmax.planeBytes())
-	t.tiles, t.planes = uintptr(y.w), uintptr(s.Conv.C)
-	t.low = s.lowerClamp()
+	t.yTileStride, t.yChannelStride, t.argmaxChannelStride = vectorBytes, uintptr(y.planeBytes()), uintptr(s.argmax.planeBytes())
+	t.numTiles, t.numInputChannels = uintptr(y.w), uintptr(s.Conv.C)
+	t.clampMin = s.lowerClamp()
 	for _, p := range s.forwardPanels {
-		t.w, t.bias = unsafe.Pointer(&s.forwardWeights[p.weightOffset]), unsafe.Pointer(&s.bias[p.firstChannel])
+		t.weights, t.bias = unsafe.Pointer(&s.forwardWeights[p.weightOffset]), unsafe.Pointer(&s.bias[p.firstChannel])
 		t.x = s.paddedInput.pixelAddress(group, 0, 2*row*s.Conv.StrideH-s.Conv.PadH, -s.Conv.PadW)
-		t.y, t.arg = y.pixelAddress(group, p.firstChannel, row, 0), s.argmax.pixelAddress(group, p.firstChannel, row, 0)
-		t.runOnAllLanes(loops.Active().laneTileMax[p.numChannels])
+		t.y, t.argmax = y.pixelAddress(group, p.firstChannel, row, 0), s.argmax.pixelAddress(group, p.firstChannel, row, 0)
+		t.runOnAllLanes(loops.Active().convAndMaxPool[p.numChannels])
 	}
 }
 
@@ -202,8 +202,8 @@ func (s *stagePlan) convolveAndMaxPoolRow(thread *threadArgs, group, row int) {
 // window's top-left pixel in unpooledMaps.
 func (s *stagePlan) setPoolingArgs(t *threadArgs, pooled unsafe.Pointer, pooledMaps *laneMaps, unpooled unsafe.Pointer, unpooledMaps *laneMaps, rows int) {
 	t.poolingArgs = laneWindows{
-		small: pooled, smallRow: uintptr(pooledMaps.rowBytes()), big: unpooled, bigRow: uintptr(unpooledMaps.rowBytes()),
-		rows: uintptr(rows), cols: uintptr(pooledMaps.w), quarter: 0.25, one: 1, two: 2, three: 3,
+		pooled: pooled, pooledRowStride: uintptr(pooledMaps.rowBytes()), unpooled: unpooled, unpooledRowStride: uintptr(unpooledMaps.rowBytes()),
+		numWindowRows: uintptr(rows), numWindowColumns: uintptr(pooledMaps.w), avgPoolScale: 0.25, argmaxIndex1: 1, argmaxIndex2: 2, argmaxIndex3: 3,
 	}
 }
 
@@ -226,7 +226,7 @@ func (s *stagePlan) activateRows(t *threadArgs, a elementwise.Activation, y *lan
 	op := a.ForwardOp()
 	for c := range y.c {
 		p, row := y.pixelAddress(group, c, firstRow, 0), uintptr(y.rowBytes())
-		t.elementwiseArgs = elementwise.Rows{X: p, XRow: row, Y: p, YRow: row, Rows: uintptr(numRows), N: uintptr(y.w * numLanes)}
+		t.elementwiseArgs = elementwise.Rows{X: p, XRowStride: row, Y: p, YRowStride: row, NumRows: uintptr(numRows), RowLength: uintptr(y.w * numLanes)}
 		elementwise.Loops.Active()[op](&t.elementwiseArgs)
 	}
 }

@@ -409,7 +409,7 @@ func splitIntoPanels(panels []weightPanel, channels, maxPerPanel, weightsPerChan
 func (s *stagePlan) packForwardWeights(w []float32) {
 	c := s.Conv
 	taps := c.C * c.KH * c.KW
-	s.forwardPanels = splitIntoPanels(s.forwardPanels, c.O, loops.Active().laneMost, taps)
+	s.forwardPanels = splitIntoPanels(s.forwardPanels, c.O, loops.Active().maxConvChannels, taps)
 	s.forwardWeights = floats.GrownAligned(s.forwardWeights, len(w))
 	for _, p := range s.forwardPanels {
 		to := s.forwardWeights[p.weightOffset:]
@@ -465,7 +465,7 @@ func (p stridePhase) tapRangeOfPixelPair(i int) (low, high int) {
 // multiply.
 func (s *stagePlan) packInputGradWeights(w []float32) {
 	c := s.Conv
-	s.inputGradPanels = splitIntoPanels(s.inputGradPanels, c.C, loops.Active().laneMost, 0)
+	s.inputGradPanels = splitIntoPanels(s.inputGradPanels, c.C, loops.Active().maxConvChannels, 0)
 	s.inputGradWeights = floats.GrownAligned(s.inputGradWeights, len(w))
 	at := 0
 	for _, ph := range s.inputGradPhases[0] {

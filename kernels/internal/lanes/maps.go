@@ -137,20 +137,20 @@ func (m *laneMaps) transposeExamples(b *laneBlocks, group int, g *exampleIndexBy
 // four SIMD lanes that begin at firstLane. It transposes blocks of 4 pixels × 4
 // examples, and skips the last width%4 pixels of each row.
 func (m *laneMaps) transpose4x4Blocks(b *laneBlocks, group, firstLane int, examples *[4][]float32, rows, width int, toLanes bool) {
-	f := loops.Active().laneSave
+	f := loops.Active().transposeFromLanes
 	if toLanes {
-		f = loops.Active().laneLoad
+		f = loops.Active().transposeToLanes
 	}
 	perPlane := m.h
 	if rows == 1 {
 		perPlane = 1
 	}
-	*b = laneBlocks{rows: uintptr(perPlane), cols: uintptr(width / 4), exampleSkip: uintptr(4 * (width % 4))}
-	b.lanesSkip = uintptr((width%4 + 2*m.padW) * vectorBytes)
+	*b = laneBlocks{numRows: uintptr(perPlane), columnsDiv4: uintptr(width / 4), nchwRowSkipBytes: uintptr(4 * (width % 4))}
+	b.batchInLanesRowSkipBytes = uintptr((width%4 + 2*m.padW) * vectorBytes)
 	for c := 0; c < rows; c += perPlane {
-		b.lanes = advanceUnlessNil(m.pixelAddress(group, c/perPlane, 0, 0), 4*firstLane)
+		b.batchInLanes = advanceUnlessNil(m.pixelAddress(group, c/perPlane, 0, 0), 4*firstLane)
 		for i, example := range examples {
-			b.examples[i] = unsafe.Pointer(&example[c*width])
+			b.nchwExamples[i] = unsafe.Pointer(&example[c*width])
 		}
 		f(b)
 	}

@@ -32,52 +32,52 @@ const (
 // 16 examples in the lanes. The generated files loops_*.go fill it at start-up,
 // by field name.
 type microKernels struct {
-	// laneWidth is the number of floats in a SIMD register. One call of a
+	// vectorLanes is the number of floats in a SIMD register. One call of a
 	// convolution, weight-gradient or Toom-Cook micro-kernel computes only this
 	// many of the 16 examples.
-	laneWidth int
-	// laneMost is the highest number of channels that this instruction set's
-	// convolution micro-kernels compute in one call.
-	laneMost int
-	// laneSumMost is the highest number of output channels that this instruction
-	// set's weight-gradient micro-kernels compute in one call. Its index is the
-	// number of kernel taps.
-	laneSumMost [maxTapsPerCall + 1]int
-	// laneTile holds the convolution micro-kernels, indexed by the number of
-	// channels that they compute.
-	laneTile [maxChannelsPerCall + 1]func(t *laneTile)
-	// laneTileMax holds the convolution micro-kernels that include 2×2 max
+	vectorLanes int
+	// maxConvChannels is the highest number of channels that this instruction
+	// set's convolution micro-kernels compute in one call.
+	maxConvChannels int
+	// maxWeightGradChannels is the highest number of output channels that this
+	// instruction set's weight-gradient micro-kernels compute in one call. Its
+	// index is the number of kernel taps.
+	maxWeightGradChannels [maxTapsPerCall + 1]int
+	// convByChannels holds the convolution micro-kernels, indexed by the number
+	// of channels that they compute.
+	convByChannels [maxChannelsPerCall + 1]func(t *laneTile)
+	// convAndMaxPool holds the convolution micro-kernels that include 2×2 max
 	// pooling, indexed by the number of channels that they compute.
-	laneTileMax [maxChannelsPerCall + 1]func(t *laneTile)
-	// laneSum holds the weight-gradient micro-kernels, indexed by their numbers
-	// of kernel taps and of output channels.
-	laneSum [maxTapsPerCall + 1][maxChannelsPerCall + 1]func(s *laneSum)
-	// lanePool computes 2×2 max pooling, and stores the position of each maximum
+	convAndMaxPool [maxChannelsPerCall + 1]func(t *laneTile)
+	// weightGradByTapsAndChannels holds the weight-gradient micro-kernels,
+	// indexed by their numbers of kernel taps and of output channels.
+	weightGradByTapsAndChannels [maxTapsPerCall + 1][maxChannelsPerCall + 1]func(s *laneSum)
+	// maxPool computes 2×2 max pooling, and stores the position of each maximum
 	// (argmax).
-	lanePool func(w *laneWindows)
-	// laneRoute computes the backward pass of 2×2 max pooling: it routes each
-	// window's gradient to the position of the window's maximum.
-	laneRoute func(w *laneWindows)
-	// laneAverage holds, for each activation, a loop that applies the activation
-	// and then 2×2 average pooling. The entry for ReLU is unused, because the
-	// convolution micro-kernels apply ReLU themselves.
-	laneAverage [elementwise.NumActivations]func(w *laneWindows)
-	// laneScatter holds, for each activation, a loop that computes the backward
-	// pass of 2×2 average pooling and of the activation before it.
-	laneScatter [elementwise.NumActivations]func(w *laneWindows)
-	// laneEvaluate holds the Toom-Cook transforms from 5 or 9 coefficients to
-	// values at the nine points, and laneInterpolate holds the transposed
-	// transforms. The index is lanePoints5 or lanePoints9.
-	laneEvaluate, laneInterpolate [numTransformSizes]func(p *lanePoints)
-	// laneLoad transposes four examples from NCHW layout into four SIMD lanes of
-	// the feature maps.
-	laneLoad func(b *laneBlocks)
-	// laneSave transposes four SIMD lanes of the feature maps back into four
-	// examples in NCHW layout.
-	laneSave func(b *laneBlocks)
-	// laneFold holds the horizontal sums over 4, 8 and 16 lanes of a vector. Its
-	// index is log₂ of the number of lanes.
-	laneFold [5]func(f *laneFold)
+	maxPool func(w *laneWindows)
+	// maxPoolBackward computes the backward pass of 2×2 max pooling: it routes
+	// each window's gradient to the position of the window's maximum.
+	maxPoolBackward func(w *laneWindows)
+	// activateAndAvgPool holds, for each activation, a loop that applies the
+	// activation and then 2×2 average pooling. The entry for ReLU is unused,
+	// because the convolution micro-kernels apply ReLU themselves.
+	activateAndAvgPool [elementwise.NumActivations]func(w *laneWindows)
+	// avgPoolBackward holds, for each activation, a loop that computes the
+	// backward pass of 2×2 average pooling and of the activation before it.
+	avgPoolBackward [elementwise.NumActivations]func(w *laneWindows)
+	// toomCookEvaluate holds the Toom-Cook transforms from 5 or 9 coefficients
+	// to values at the nine points, and toomCookInterpolate holds the
+	// transposed transforms. The index is lanePoints5 or lanePoints9.
+	toomCookEvaluate, toomCookInterpolate [numTransformSizes]func(p *lanePoints)
+	// transposeToLanes transposes four examples from NCHW layout into four SIMD
+	// lanes of the feature maps.
+	transposeToLanes func(b *laneBlocks)
+	// transposeFromLanes transposes four SIMD lanes of the feature maps back
+	// into four examples in NCHW layout.
+	transposeFromLanes func(b *laneBlocks)
+	// horizontalSumByLog2Lanes holds the horizontal sums over 4, 8 and 16 lanes
+	// of a vector. Its index is log₂ of the number of lanes.
+	horizontalSumByLog2Lanes [5]func(f *laneFold)
 }
 
 // A laneTile is the argument of a convolution micro-kernel, which computes the
@@ -85,138 +85,141 @@ type microKernels struct {
 // is 2×2 pixels of the result. For each tile, each of a few channels o and each
 // of the tile's four pixels q, the micro-kernel computes
 //
-//	sum[o][q] = Σ x[plane][row][tap, from pixel q on] · w[plane][row][tap][o]
+//	sum[o][q] = Σ x[plane][row][tap, from pixel q on] · weights[plane][row][tap][o]
 //
 // in one FMA chain from +0 over (plane, row, tap). A plane is a channel of x.
 // The plain micro-kernels then store
 //
-//	y[o][q] = max(low, ((y[o][q] if add) + sum[o][q]) + bias[o])
+//	y[o][q] = max(clampMin, ((y[o][q] if addsToOutput) + sum[o][q]) + bias[o])
 //
 // The micro-kernels with max pooling take the first maximum m of the four sums
 // and its position q, and store
 //
-//	y[o] = max(low, m + bias[o]), arg[o] = q
+//	y[o] = max(clampMin, m + bias[o]), argmax[o] = q
 //
-// All strides are in bytes. The pointers x and w advance by one tap after each
-// product. They also advance by their skips after the last tap of a row and
-// after the last row of a plane. internal/gen depends on the names and the
+// All strides are in bytes. The pointers x and weights advance by one tap after
+// each product. They also advance by their skips after the last tap of a row
+// and after the last row of a plane. internal/gen depends on the names and the
 // layout of the fields.
 type laneTile struct {
 	x unsafe.Pointer
-	// xCol and xRow are the byte offsets in the convolution's input x from one
-	// pixel of a 2×2 tile to the tile's next column and next row.
-	xCol, xRow uintptr
-	xNext      uintptr // stride in the convolution's input x from one 2×2 tile to the next, in bytes
-	// xRowSkip and xPlaneSkip are the bytes that the input pointer x skips after
-	// each kernel row and after each input channel.
-	xRowSkip, xPlaneSkip uintptr
-	w                    unsafe.Pointer
-	// wRowSkip and wPlaneSkip are the bytes that the weight pointer w skips
-	// after each kernel row and after each input channel. They omit the taps
-	// that would read outside of x.
-	wRowSkip, wPlaneSkip uintptr
-	// taps, rows and planes are the numbers of kernel columns, kernel rows and
-	// input channels over which the micro-kernel sums. Each is at least 1.
-	taps, rows, planes uintptr
-	tiles              uintptr // number of adjacent 2×2 output tiles that one call computes, at least 1
-	y                  unsafe.Pointer
-	// yCol, yRow, yNext and yO are the byte strides of the result y: between the
-	// two columns of a 2×2 tile, between its two rows, between tiles, and
-	// between channels.
-	yCol, yRow, yNext, yO uintptr
-	// arg receives the argmax of max pooling: the position of each 2×2 tile's
-	// maximum, 0 to 3, as a float. The vectors of successive tiles are
+	// xColumnStride and xRowStride are the byte offsets in the convolution's
+	// input x from one pixel of a 2×2 tile to the tile's next column and next
+	// row.
+	xColumnStride, xRowStride uintptr
+	xTileStride               uintptr // stride in the convolution's input x from one 2×2 tile to the next, in bytes
+	// xKernelRowSkipBytes and xChannelSkipBytes are the bytes that the input
+	// pointer x skips after each kernel row and after each input channel.
+	xKernelRowSkipBytes, xChannelSkipBytes uintptr
+	weights                                unsafe.Pointer
+	// weightsKernelRowSkipBytes and weightsChannelSkipBytes are the bytes that
+	// the weight pointer skips after each kernel row and after each input
+	// channel. They omit the taps that would read outside of x.
+	weightsKernelRowSkipBytes, weightsChannelSkipBytes uintptr
+	// numKernelColumns, numKernelRows and numInputChannels are the numbers of
+	// kernel columns, kernel rows and input channels over which the
+	// micro-kernel sums. Each is at least 1.
+	numKernelColumns, numKernelRows, numInputChannels uintptr
+	numTiles                                          uintptr // number of adjacent 2×2 output tiles that one call computes, at least 1
+	y                                                 unsafe.Pointer
+	// yColumnStride, yRowStride, yTileStride and yChannelStride are the byte
+	// strides of the result y: between the two columns of a 2×2 tile, between
+	// its two rows, between tiles, and between channels.
+	yColumnStride, yRowStride, yTileStride, yChannelStride uintptr
+	// argmax receives the argmax of max pooling: the position of each 2×2
+	// tile's maximum, 0 to 3, as a float. The vectors of successive tiles are
 	// contiguous.
-	arg  unsafe.Pointer
-	argO uintptr        // stride between the channels of the argmax output arg, in bytes
-	bias unsafe.Pointer // the bias of each output channel, or negativeZeroBias to add no bias
-	add  uintptr        // 1 to add the sums to the existing output y, 0 to overwrite y
-	low  float32        // lower clamp of the result: 0 for ReLU, tensor.NoClampMin for none
-	// one, two and three hold the constants 1, 2 and 3, which the assembly of
-	// max pooling stores as argmax positions.
-	one, two, three float32
+	argmax              unsafe.Pointer
+	argmaxChannelStride uintptr        // stride between the channels of the argmax output, in bytes
+	bias                unsafe.Pointer // the bias of each output channel, or negativeZeroBias to add no bias
+	addsToOutput        uintptr        // 1 to add the sums to the existing output y, 0 to overwrite y
+	clampMin            float32        // lower clamp of the result: 0 for ReLU, tensor.NoClampMin for none
+	// argmaxIndex1, argmaxIndex2 and argmaxIndex3 hold the constants 1, 2 and
+	// 3, which the assembly of max pooling stores as argmax positions.
+	argmaxIndex1, argmaxIndex2, argmaxIndex3 float32
 }
 
 // A laneSum is the argument of a weight-gradient micro-kernel, which has one
-// example in each SIMD lane. x is the convolution's input, and g is the
-// gradient of its output. For a few output channels o and adjacent kernel taps
-// k, the micro-kernel computes
+// example in each SIMD lane. For a few output channels o and adjacent kernel
+// taps k, the micro-kernel computes
 //
-//	out[o][k] = (out[o][k] if add) + Σ g[o][row][col] · x[row][col, from tap k on]
+//	weightGrad[o][k] = (weightGrad[o][k] if addsToWeightGrad) + Σ outputGrad[o][row][col] · input[row][col, from tap k on]
 //
 // in one FMA chain from +0 over (row, col). All strides are in bytes. After
-// each product, x advances by xStep and g by one pixel. After each row, both
-// also advance by their skips. internal/gen depends on the names and the layout
-// of the fields.
+// each product, input advances by inputStridePerOutputPixel and outputGrad by
+// one pixel. After each row, both also advance by their skips. internal/gen
+// depends on the names and the layout of the fields.
 type laneSum struct {
-	x        unsafe.Pointer
-	xStep    uintptr // bytes that the input pointer x advances for each pixel of the output gradient
-	xRowSkip uintptr // bytes that the input pointer x skips after each row of the output gradient
-	g        unsafe.Pointer
-	gO       uintptr // stride between the channels of the output gradient g, in bytes
-	gRowSkip uintptr // bytes that the pointer into the output gradient g skips after each row
-	// rows and cols are the height and width of the part of the output gradient
-	// over which the micro-kernel sums. Each is at least 1.
-	rows, cols uintptr
-	out        unsafe.Pointer
-	outO       uintptr // stride between the output channels of the weight gradient out, in bytes
-	add        uintptr // 1 to add the sums to the existing weight gradient, 0 to overwrite it
+	input                     unsafe.Pointer
+	inputStridePerOutputPixel uintptr // bytes that the input pointer advances for each pixel of the output gradient
+	inputRowSkipBytes         uintptr // bytes that the input pointer skips after each row of the output gradient
+	outputGrad                unsafe.Pointer
+	outputGradChannelStride   uintptr // stride between the channels of the output gradient, in bytes
+	outputGradRowSkipBytes    uintptr // bytes that the pointer into the output gradient skips after each row
+	// numOutputRows and numOutputColumns are the height and width of the part
+	// of the output gradient over which the micro-kernel sums. Each is at least
+	// 1.
+	numOutputRows, numOutputColumns uintptr
+	weightGrad                      unsafe.Pointer
+	weightGradOutChannelStride      uintptr // stride between the output channels of the weight gradient, in bytes
+	addsToWeightGrad                uintptr // 1 to add the sums to the existing weight gradient, 0 to overwrite it
 }
 
 // A laneWindows is the argument of the 2×2 pooling loops, for one channel with
-// 16 examples in the lanes. small is the pooled feature map, and big is the
-// unpooled one; in the backward pass they are the gradients. Window (row, col)
-// connects the value of small at (row, col) with the four pixels a, b, c and d
-// of big at rows 2·row and 2·row+1 and columns 2·col and 2·col+1.
+// 16 examples in the lanes. pooled and unpooled are the feature maps after and
+// before pooling; in the backward pass they are the gradients. Window (row,
+// col) connects the value of pooled at (row, col) with the four pixels a, b, c
+// and d of unpooled at rows 2·row and 2·row+1 and columns 2·col and 2·col+1.
 //
-//   - lanePool computes small = max(low, m + bias), where m is the window's
-//     first maximum. It stores the position of m in arg.
-//   - laneRoute writes small to the pixel whose position is in arg, and +0 to
-//     the other three pixels.
-//   - laneAverage applies the activation to the pixels in place, and computes
-//     small = ((a+b)+(c+d))/4.
-//   - laneScatter writes small/4 · act′ to each pixel. It computes the
-//     derivative act′ from the pixel's activated value in y.
+//   - maxPool computes pooled = max(clampMin, m + bias), where m is the
+//     window's first maximum. It stores the position of m in argmax.
+//   - maxPoolBackward writes pooled to the pixel whose position is in argmax,
+//     and +0 to the other three pixels.
+//   - activateAndAvgPool applies the activation to the pixels in place, and
+//     computes pooled = ((a+b)+(c+d))/4.
+//   - avgPoolBackward writes pooled/4 · act′ to each pixel. It computes the
+//     derivative act′ from the pixel's activated value in savedActivation.
 //
 // All strides are in bytes. internal/gen depends on the names and the layout of
 // the fields.
 type laneWindows struct {
-	small      unsafe.Pointer // the pooled feature map, or its gradient, with one value for each 2×2 window
-	smallRow   uintptr        // stride between the rows of the pooled feature map, in bytes
-	arg        unsafe.Pointer // the argmax of each 2×2 pooling window, without gaps between the rows
-	big        unsafe.Pointer // the feature map before pooling, or its gradient
-	bigRow     uintptr        // stride between the rows of the feature map before pooling, in bytes
-	rows, cols uintptr        // numbers of rows and columns of 2×2 pooling windows, each at least 1
-	y          unsafe.Pointer // the activation's saved output, for the backward pass of average pooling
-	yRow       uintptr
-	quarter    float32 // the constant 0.25, by which the assembly of 2×2 average pooling multiplies
-	bias, low  float32 // the bias that max pooling adds to each maximum, and the result's lower clamp
-	// one, two and three hold the constants 1, 2 and 3, which the assembly of
-	// max pooling uses as argmax positions.
-	one, two, three float32
+	pooled                          unsafe.Pointer // the pooled feature map, or its gradient, with one value for each 2×2 window
+	pooledRowStride                 uintptr        // stride between the rows of the pooled feature map, in bytes
+	argmax                          unsafe.Pointer // the argmax of each 2×2 pooling window, without gaps between the rows
+	unpooled                        unsafe.Pointer // the feature map before pooling, or its gradient
+	unpooledRowStride               uintptr        // stride between the rows of the feature map before pooling, in bytes
+	numWindowRows, numWindowColumns uintptr        // numbers of rows and columns of 2×2 pooling windows, each at least 1
+	savedActivation                 unsafe.Pointer // the activation's saved output, for the backward pass of average pooling
+	savedActivationRowStride        uintptr
+	avgPoolScale                    float32 // the constant 0.25, by which the assembly of 2×2 average pooling multiplies
+	bias, clampMin                  float32 // the bias that max pooling adds to each maximum, and the result's lower clamp
+	// argmaxIndex1, argmaxIndex2 and argmaxIndex3 hold the constants 1, 2 and
+	// 3, which the assembly of max pooling uses as argmax positions.
+	argmaxIndex1, argmaxIndex2, argmaxIndex3 float32
 }
 
 // A laneBlocks is the argument of the loops that transpose four examples
 // between NCHW layout and four SIMD lanes, in blocks of 4 pixels × 4 examples.
-// Each pointer in examples has the contiguous pixels of one example. In lanes,
-// the four examples' values of each pixel are adjacent. laneLoad copies from
-// examples to lanes, and laneSave copies from lanes to examples. internal/gen
-// depends on the names and the layout of the fields.
+// Each pointer in nchwExamples has the contiguous pixels of one example. In
+// batchInLanes, the four examples' values of each pixel are adjacent.
+// transposeToLanes copies from nchwExamples to batchInLanes, and
+// transposeFromLanes copies back. internal/gen depends on the names and the
+// layout of the fields.
 type laneBlocks struct {
-	examples    [4]unsafe.Pointer
-	exampleSkip uintptr // bytes that the pointers into the NCHW examples skip after each row
-	lanes       unsafe.Pointer
-	lanesSkip   uintptr // bytes that the pointer into the transposed feature maps skips after each row
-	rows, cols  uintptr // number of image rows to transpose, and of 4-pixel blocks in a row; each at least 1
+	nchwExamples             [4]unsafe.Pointer
+	nchwRowSkipBytes         uintptr // bytes that the pointers into the NCHW examples skip after each row
+	batchInLanes             unsafe.Pointer
+	batchInLanesRowSkipBytes uintptr // bytes that the pointer into the transposed feature maps skips after each row
+	numRows, columnsDiv4     uintptr // number of image rows to transpose, and of 4-pixel blocks in a row; each at least 1
 }
 
-// A laneFold is the argument of a horizontal-sum loop. For each of n 16-lane
-// vectors at x, the loop adds 4, 8 or 16 adjacent lanes as a binary tree, and
-// stores the sum as one float in y. n must be a multiple of 4. internal/gen
-// depends on the names and the layout of the fields.
+// A laneFold is the argument of a horizontal-sum loop. For each of numVectors
+// vectors of 16 lanes, the loop adds 4, 8 or 16 adjacent lanes as a binary
+// tree, and stores the sum as one float in sums. numVectors must be a multiple
+// of 4. internal/gen depends on the names and the layout of the fields.
 type laneFold struct {
-	x, y unsafe.Pointer
-	n    uintptr
+	vectors, sums unsafe.Pointer
+	numVectors    uintptr
 }
 
 // advanceUnlessNil returns the pointer p advanced by the given number of bytes,
@@ -233,18 +236,18 @@ func advanceUnlessNil(p unsafe.Pointer, bytes int) unsafe.Pointer {
 // advances the pointers in t between the calls, and does not restore them.
 func (t *laneTile) runOnAllLanes(f func(t *laneTile)) {
 	f(t)
-	for done := loops.Active().laneWidth; done < numLanes; done += loops.Active().laneWidth {
-		by := 4 * loops.Active().laneWidth
-		t.x, t.y, t.arg = advanceUnlessNil(t.x, by), advanceUnlessNil(t.y, by), advanceUnlessNil(t.arg, by)
+	for done := loops.Active().vectorLanes; done < numLanes; done += loops.Active().vectorLanes {
+		by := 4 * loops.Active().vectorLanes
+		t.x, t.y, t.argmax = advanceUnlessNil(t.x, by), advanceUnlessNil(t.y, by), advanceUnlessNil(t.argmax, by)
 		f(t)
 	}
 }
 
 func (s *laneSum) runOnAllLanes(f func(s *laneSum)) {
 	f(s)
-	for done := loops.Active().laneWidth; done < numLanes; done += loops.Active().laneWidth {
-		by := 4 * loops.Active().laneWidth
-		s.x, s.g, s.out = advanceUnlessNil(s.x, by), advanceUnlessNil(s.g, by), advanceUnlessNil(s.out, by)
+	for done := loops.Active().vectorLanes; done < numLanes; done += loops.Active().vectorLanes {
+		by := 4 * loops.Active().vectorLanes
+		s.input, s.outputGrad, s.weightGrad = advanceUnlessNil(s.input, by), advanceUnlessNil(s.outputGrad, by), advanceUnlessNil(s.weightGrad, by)
 		f(s)
 	}
 }
@@ -261,54 +264,54 @@ var loops = isa.Table[microKernels]{isa.Generic: newGenericMicroKernels()}
 
 func newGenericMicroKernels() microKernels {
 	v := microKernels{
-		laneWidth: numLanes, laneMost: maxChannelsPerCall,
-		lanePool: genericMaxPool, laneRoute: genericMaxPoolBackward,
-		laneLoad: func(b *laneBlocks) { b.forEachElement(func(lanes, example *float32) { *lanes = *example }) },
-		laneSave: func(b *laneBlocks) { b.forEachElement(func(lanes, example *float32) { *example = *lanes }) },
+		vectorLanes: numLanes, maxConvChannels: maxChannelsPerCall,
+		maxPool: genericMaxPool, maxPoolBackward: genericMaxPoolBackward,
+		transposeToLanes:   func(b *laneBlocks) { b.forEachElement(func(lanes, example *float32) { *lanes = *example }) },
+		transposeFromLanes: func(b *laneBlocks) { b.forEachElement(func(lanes, example *float32) { *example = *lanes }) },
 	}
 	for i, f := range elementwise.GenericActivations {
-		v.laneAverage[i] = func(w *laneWindows) { w.genericAveragePool(f.Forward) }
-		v.laneScatter[i] = func(w *laneWindows) { w.genericAveragePoolBackward(f.Backward) }
+		v.activateAndAvgPool[i] = func(w *laneWindows) { w.genericAveragePool(f.Forward) }
+		v.avgPoolBackward[i] = func(w *laneWindows) { w.genericAveragePoolBackward(f.Backward) }
 	}
 	for o := 1; o <= maxChannelsPerCall; o++ {
-		v.laneTile[o] = func(t *laneTile) { t.computeGeneric(o, false) }
-		v.laneTileMax[o] = func(t *laneTile) { t.computeGeneric(o, true) }
+		v.convByChannels[o] = func(t *laneTile) { t.computeGeneric(o, false) }
+		v.convAndMaxPool[o] = func(t *laneTile) { t.computeGeneric(o, true) }
 		for k := 1; k <= maxTapsPerCall; k++ {
-			v.laneSumMost[k] = maxChannelsPerCall
-			v.laneSum[k][o] = func(s *laneSum) { s.computeGeneric(o, k) }
+			v.maxWeightGradChannels[k] = maxChannelsPerCall
+			v.weightGradByTapsAndChannels[k][o] = func(s *laneSum) { s.computeGeneric(o, k) }
 		}
 	}
 	for form, n := range [numTransformSizes]int{toomCookTaps, numToomCookPoints} {
-		v.laneEvaluate[form] = func(p *lanePoints) { p.genericEvaluate(n) }
-		v.laneInterpolate[form] = func(p *lanePoints) { p.genericInterpolate(n) }
+		v.toomCookEvaluate[form] = func(p *lanePoints) { p.genericEvaluate(n) }
+		v.toomCookInterpolate[form] = func(p *lanePoints) { p.genericInterpolate(n) }
 	}
 	for n := 4; n <= numLanes; n *= 2 {
-		v.laneFold[bits.Len(uint(n))-1] = func(f *laneFold) { f.computeGeneric(n) }
+		v.horizontalSumByLog2Lanes[bits.Len(uint(n))-1] = func(f *laneFold) { f.computeGeneric(n) }
 	}
 	return v
 }
 
 func (t *laneTile) computeGeneric(outputs int, maxPool bool) {
-	for i := range t.tiles {
+	for i := range t.numTiles {
 		for o := range outputs {
 			bias := *isa.Float32At(t.bias, 0, o)
 			var sums [4]laneVector
 			var y [4]*laneVector
 			for q := range sums {
 				right, down := uintptr(q&1), uintptr(q>>1)
-				t.accumulateProducts(&sums[q], i*t.xNext+right*t.xCol+down*t.xRow, outputs, o)
-				y[q] = vectorAt(t.y, i*t.yNext+uintptr(o)*t.yO+right*t.yCol+down*t.yRow)
-				if t.add != 0 {
+				t.accumulateProducts(&sums[q], i*t.xTileStride+right*t.xColumnStride+down*t.xRowStride, outputs, o)
+				y[q] = vectorAt(t.y, i*t.yTileStride+uintptr(o)*t.yChannelStride+right*t.yColumnStride+down*t.yRowStride)
+				if t.addsToOutput != 0 {
 					sums[q] = addVectors(y[q], &sums[q])
 				}
 			}
 			if maxPool {
-				maxAndArgmaxOfFour(&sums, y[0], vectorAt(t.arg, i*vectorBytes+uintptr(o)*t.argO))
-				addBiasAndClamp(y[0], y[0], bias, t.low)
+				maxAndArgmaxOfFour(&sums, y[0], vectorAt(t.argmax, i*vectorBytes+uintptr(o)*t.argmaxChannelStride))
+				addBiasAndClamp(y[0], y[0], bias, t.clampMin)
 				continue
 			}
 			for q := range sums {
-				addBiasAndClamp(&sums[q], y[q], bias, t.low)
+				addBiasAndClamp(&sums[q], y[q], bias, t.clampMin)
 			}
 		}
 	}
@@ -338,21 +341,21 @@ func addBiasAndClamp(v, y *laneVector, bias, low float32) {
 // bytes after t.x. outputs is the number of channels in the weight panel.
 func (t *laneTile) accumulateProducts(s *laneVector, xOffset uintptr, outputs, o int) {
 	var w uintptr
-	for range t.planes {
-		for range t.rows {
-			for range t.taps {
-				f := *isa.Float32At(t.w, w, o)
+	for range t.numInputChannels {
+		for range t.numKernelRows {
+			for range t.numKernelColumns {
+				f := *isa.Float32At(t.weights, w, o)
 				for l, v := range vectorAt(t.x, xOffset) {
 					s[l] = isa.FMA(v, f, s[l])
 				}
 				xOffset += vectorBytes
 				w += uintptr(4 * outputs)
 			}
-			xOffset += t.xRowSkip
-			w += t.wRowSkip
+			xOffset += t.xKernelRowSkipBytes
+			w += t.weightsKernelRowSkipBytes
 		}
-		xOffset += t.xPlaneSkip
-		w += t.wPlaneSkip
+		xOffset += t.xChannelSkipBytes
+		w += t.weightsChannelSkipBytes
 	}
 }
 
@@ -375,21 +378,21 @@ func (s *laneSum) computeGeneric(outputs, taps int) {
 	for o := range outputs {
 		for k := range taps {
 			var sum laneVector
-			x, g := uintptr(k*vectorBytes), uintptr(o)*s.gO
-			for range s.rows {
-				for range s.cols {
-					v := vectorAt(s.x, x)
-					for l, f := range vectorAt(s.g, g) {
+			x, g := uintptr(k*vectorBytes), uintptr(o)*s.outputGradChannelStride
+			for range s.numOutputRows {
+				for range s.numOutputColumns {
+					v := vectorAt(s.input, x)
+					for l, f := range vectorAt(s.outputGrad, g) {
 						sum[l] = isa.FMA(f, v[l], sum[l])
 					}
-					x += s.xStep
+					x += s.inputStridePerOutputPixel
 					g += vectorBytes
 				}
-				x += s.xRowSkip
-				g += s.gRowSkip
+				x += s.inputRowSkipBytes
+				g += s.outputGradRowSkipBytes
 			}
-			out := vectorAt(s.out, uintptr(o)*s.outO+uintptr(k*vectorBytes))
-			if s.add != 0 {
+			out := vectorAt(s.weightGrad, uintptr(o)*s.weightGradOutChannelStride+uintptr(k*vectorBytes))
+			if s.addsToWeightGrad != 0 {
 				sum = addVectors(out, &sum)
 			}
 			*out = sum
@@ -401,17 +404,17 @@ func (s *laneSum) computeGeneric(outputs, taps int) {
 // value, its argmax (nil if w has no argmax buffer), and its four pixels in
 // row-major order.
 func (w *laneWindows) forEachWindow(f func(small, arg *laneVector, q [4]*laneVector)) {
-	for row := range w.rows {
-		for col := range w.cols {
+	for row := range w.numWindowRows {
+		for col := range w.numWindowColumns {
 			var arg *laneVector
-			if w.arg != nil {
-				arg = vectorAt(w.arg, (row*w.cols+col)*vectorBytes)
+			if w.argmax != nil {
+				arg = vectorAt(w.argmax, (row*w.numWindowColumns+col)*vectorBytes)
 			}
-			up, left := 2*row*w.bigRow, 2*col*vectorBytes
-			down, right := up+w.bigRow, left+vectorBytes
-			f(vectorAt(w.small, row*w.smallRow+col*vectorBytes), arg, [4]*laneVector{
-				vectorAt(w.big, up+left), vectorAt(w.big, up+right),
-				vectorAt(w.big, down+left), vectorAt(w.big, down+right),
+			up, left := 2*row*w.unpooledRowStride, 2*col*vectorBytes
+			down, right := up+w.unpooledRowStride, left+vectorBytes
+			f(vectorAt(w.pooled, row*w.pooledRowStride+col*vectorBytes), arg, [4]*laneVector{
+				vectorAt(w.unpooled, up+left), vectorAt(w.unpooled, up+right),
+				vectorAt(w.unpooled, down+left), vectorAt(w.unpooled, down+right),
 			})
 		}
 	}
@@ -420,7 +423,7 @@ func (w *laneWindows) forEachWindow(f func(small, arg *laneVector, q [4]*laneVec
 func genericMaxPool(w *laneWindows) {
 	w.forEachWindow(func(small, arg *laneVector, q [4]*laneVector) {
 		maxAndArgmaxOfFour(&[4]laneVector{*q[0], *q[1], *q[2], *q[3]}, small, arg)
-		addBiasAndClamp(small, small, w.bias, w.low)
+		addBiasAndClamp(small, small, w.bias, w.clampMin)
 	})
 }
 
@@ -450,7 +453,7 @@ func (w *laneWindows) genericAveragePool(activate func(x, _ float32) float32) {
 
 func (w *laneWindows) genericAveragePoolBackward(activationBackward func(y, g float32) float32) {
 	y := *w
-	y.big, y.bigRow = w.y, w.yRow
+	y.unpooled, y.unpooledRowStride = w.savedActivation, w.savedActivationRowStride
 	var activated [][4]*laneVector
 	y.forEachWindow(func(_, _ *laneVector, q [4]*laneVector) { activated = append(activated, q) })
 	w.forEachWindow(func(small, _ *laneVector, q [4]*laneVector) {
@@ -468,22 +471,22 @@ func (w *laneWindows) genericAveragePoolBackward(activationBackward func(y, g fl
 // in the NCHW example.
 func (b *laneBlocks) forEachElement(f func(lanes, example *float32)) {
 	var at, lanes uintptr
-	for range b.rows {
-		for range 4 * b.cols {
-			for e, p := range b.examples {
-				f(isa.Float32At(b.lanes, lanes, e), isa.Float32At(p, at, 0))
+	for range b.numRows {
+		for range 4 * b.columnsDiv4 {
+			for e, p := range b.nchwExamples {
+				f(isa.Float32At(b.batchInLanes, lanes, e), isa.Float32At(p, at, 0))
 			}
 			at += 4
 			lanes += vectorBytes
 		}
-		at += b.exampleSkip
-		lanes += b.lanesSkip
+		at += b.nchwRowSkipBytes
+		lanes += b.batchInLanesRowSkipBytes
 	}
 }
 
 func (f *laneFold) computeGeneric(lanes int) {
-	for i := range f.n {
-		v := *vectorAt(f.x, i*vectorBytes)
-		*isa.Float32At(f.y, 4*i, 0) = sumLanesAsTree(&v, 0, lanes)
+	for i := range f.numVectors {
+		v := *vectorAt(f.vectors, i*vectorBytes)
+		*isa.Float32At(f.sums, 4*i, 0) = sumLanesAsTree(&v, 0, lanes)
 	}
 }

@@ -94,43 +94,43 @@ const (
 )
 
 // A lanePoints is the argument of the Toom-Cook transform loops. A loop applies
-// n transforms between a polynomial's coefficients and its values at nine
-// points, with one example in each SIMD lane. For each pair q of points ±p,
-// e[q] sums the even powers and o[q] the odd powers. With t[q] as row q of the
-// matrix table, laneEvaluate computes
+// numTransforms transforms between a polynomial's coefficients and its values
+// at nine points, with one example in each SIMD lane. For each pair q of points
+// ±p, e[q] sums the even powers and o[q] the odd powers. With t[q] as row q of
+// transformMatrix, toomCookEvaluate computes
 //
 //	e[q] = Σ t[q][i]·x[i] over even i, o[q] = Σ t[q][i]·x[i] over odd i
 //	y[0] = e[0], y[2q−1] = e[q] + o[q], y[2q] = e[q] − o[q]
 //
-// laneInterpolate computes the transposed transform,
+// toomCookInterpolate computes the transposed transform,
 //
 //	e[0] = x[0], e[q] = x[2q−1] + x[2q], o[q] = x[2q−1] − x[2q]
 //	v[i] = Σ t[q][i]·(e[q] for even i, o[q] for odd i)
 //
-// and then stores y[i] = max(low, v[i] + bias) for 5 coefficients, or y[i] =
-// v[i] + y[i] for 9. The first product of each sum is rounded, and the others
+// and then stores y[i] = max(clampMin, v[i] + bias) for 5 coefficients, or y[i]
+// = v[i] + y[i] for 9. The first product of each sum is rounded, and the others
 // are added by an FMA chain. All strides are in bytes. internal/gen depends on
 // the names and the layout of the fields.
 type lanePoints struct {
 	x unsafe.Pointer
-	// xStep is the byte stride between the input elements of one Toom-Cook
-	// transform. xNext is the byte stride between the inputs of successive
-	// transforms.
-	xStep, xNext uintptr
-	y            unsafe.Pointer
-	// yStep is the byte stride between the output elements of one Toom-Cook
-	// transform. yNext is the byte stride between the outputs of successive
-	// transforms.
-	yStep, yNext uintptr
-	n            uintptr // number of Toom-Cook transforms that one call computes, at least 1
-	table        *toomCookMatrix
-	bias, low    float32
+	// xElementStride is the byte stride between the input elements of one
+	// Toom-Cook transform. xStrideBetweenTransforms is the byte stride between
+	// the inputs of successive transforms.
+	xElementStride, xStrideBetweenTransforms uintptr
+	y                                        unsafe.Pointer
+	// yElementStride is the byte stride between the output elements of one
+	// Toom-Cook transform. yStrideBetweenTransforms is the byte stride between
+	// the outputs of successive transforms.
+	yElementStride, yStrideBetweenTransforms uintptr
+	numTransforms                            uintptr // number of Toom-Cook transforms that one call computes, at least 1
+	transformMatrix                          *toomCookMatrix
+	bias, clampMin                           float32
 }
 
 func (p *lanePoints) runOnAllLanes(f func(p *lanePoints)) {
 	f(p)
-	for done := loops.Active().laneWidth; done < numLanes; done += loops.Active().laneWidth {
-		p.x, p.y = advanceUnlessNil(p.x, 4*loops.Active().laneWidth), advanceUnlessNil(p.y, 4*loops.Active().laneWidth)
+	for done := loops.Active().vectorLanes; done < numLanes; done += loops.Active().vectorLanes {
+		p.x, p.y = advanceUnlessNil(p.x, 4*loops.Active().vectorLanes), advanceUnlessNil(p.y, 4*loops.Active().vectorLanes)
 		f(p)
 	}
 }
@@ -201,13 +201,13 @@ func (t *toomCookMatrix) interpolate(x *[numToomCookPoints]float32, y []float32)
 
 func (p *lanePoints) genericEvaluate(numCoefficients int) {
 	x := make([]float32, numCoefficients)
-	for i := range p.n {
+	for i := range p.numTransforms {
 		for l := range numLanes {
 			for k := range x {
-				x[k] = *isa.Float32At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
+				x[k] = *isa.Float32At(p.x, i*p.xStrideBetweenTransforms+uintptr(k)*p.xElementStride, l)
 			}
-			for k, v := range p.table.evaluate(x) {
-				*isa.Float32At(p.y, i*p.yNext+uintptr(k)*p.yStep, l) = v
+			for k, v := range p.transformMatrix.evaluate(x) {
+				*isa.Float32At(p.y, i*p.yStrideBetweenTransforms+uintptr(k)*p.yElementStride, l) = v
 			}
 		}
 	}
@@ -216,20 +216,20 @@ func (p *lanePoints) genericEvaluate(numCoefficients int) {
 func (p *lanePoints) genericInterpolate(numCoefficients int) {
 	var x [numToomCookPoints]float32
 	y := make([]float32, numCoefficients)
-	for i := range p.n {
+	for i := range p.numTransforms {
 		for l := range numLanes {
 			for k := range x {
-				x[k] = *isa.Float32At(p.x, i*p.xNext+uintptr(k)*p.xStep, l)
+				x[k] = *isa.Float32At(p.x, i*p.xStrideBetweenTransforms+uintptr(k)*p.xElementStride, l)
 			}
-			p.table.interpolate(&x, y)
+			p.transformMatrix.interpolate(&x, y)
 			for k, v := range y {
-				to := isa.Float32At(p.y, i*p.yNext+uintptr(k)*p.yStep, l)
+				to := isa.Float32At(p.y, i*p.yStrideBetweenTransforms+uintptr(k)*p.yElementStride, l)
 				if numCoefficients == numToomCookPoints {
 					*to = v + *to
 					continue
 				}
-				if v += p.bias; p.low > v {
-					v = p.low
+				if v += p.bias; p.clampMin > v {
+					v = p.clampMin
 				}
 				*to = v
 			}
@@ -293,7 +293,7 @@ type toomCookForwardBuffers struct{ transformedInput, transformedOutput laneMaps
 func (s *stagePlan) toomCookForwardLayout() toomCookForwardBuffers {
 	return toomCookForwardBuffers{
 		transformedInput:  newToomCookMaps(s.Conv.C, s.toomCookTilesPerRow, s.Conv.H),
-		transformedOutput: newToomCookMaps(min(s.Conv.O, loops.Active().laneMost), s.toomCookTilesPerRow, s.convH),
+		transformedOutput: newToomCookMaps(min(s.Conv.O, loops.Active().maxConvChannels), s.toomCookTilesPerRow, s.convH),
 	}
 }
 
@@ -323,7 +323,7 @@ func (s *stagePlan) toomCookBackwardLayout() toomCookBackwardBuffers {
 	return toomCookBackwardBuffers{
 		transformedInput:      newToomCookMaps(c.C, s.toomCookTilesPerRow, c.H),
 		transformedConvGrad:   newToomCookMaps(c.O, s.toomCookTilesPerRow, s.convH+2),
-		transformedInputGrad:  newToomCookMaps(min(c.C, loops.Active().laneMost), s.toomCookTilesPerRow, c.H),
+		transformedInputGrad:  newToomCookMaps(min(c.C, loops.Active().maxConvChannels), s.toomCookTilesPerRow, c.H),
 		transformedWeightGrad: laneMaps{c: min(c.O, maxChannelsPerCall) * c.C, h: numToomCookPoints, w: c.KH},
 	}
 }
@@ -341,12 +341,12 @@ func (m *toomCookBackwardBuffers) useScratch(scratch []float32) {
 func (s *stagePlan) transformInputs(t *threadArgs, group int, values *laneMaps) {
 	p := &t.toomCookArgs
 	*p = lanePoints{
-		xStep: vectorBytes, xNext: uintptr(s.paddedInput.rowBytes()), yStep: uintptr(values.planeBytes()), yNext: vectorBytes,
-		n: uintptr(s.paddedInput.h), table: &inputTransform,
+		xElementStride: vectorBytes, xStrideBetweenTransforms: uintptr(s.paddedInput.rowBytes()), yElementStride: uintptr(values.planeBytes()), yStrideBetweenTransforms: vectorBytes,
+		numTransforms: uintptr(s.paddedInput.h), transformMatrix: &inputTransform,
 	}
 	for i := range values.h {
 		p.x, p.y = s.paddedInput.pixelAddress(group, i/s.toomCookTilesPerRow, 0, i%s.toomCookTilesPerRow*toomCookTileWidth), values.pixelAddress(0, 0, i, 0)
-		p.runOnAllLanes(loops.Active().laneEvaluate[lanePoints9])
+		p.runOnAllLanes(loops.Active().toomCookEvaluate[lanePoints9])
 	}
 }
 
@@ -359,31 +359,31 @@ func (s *stagePlan) convolveToomCook(thread *threadArgs, group int, y *laneMaps,
 	m.transformedOutput.useScratch(m.transformedInput.useScratch(scratch))
 	s.transformInputs(thread, group, &m.transformedInput)
 	*t = laneTile{
-		xCol: vectorBytes, xRow: uintptr(m.transformedInput.rowBytes()), xNext: 2 * vectorBytes,
-		xPlaneSkip: uintptr(s.toomCookTilesPerRow*m.transformedInput.rowBytes() - c.KH*vectorBytes),
-		taps:       uintptr(c.KH), rows: 1, planes: uintptr(c.C), tiles: uintptr(s.convH / 2),
-		yCol: vectorBytes, yRow: uintptr(m.transformedOutput.rowBytes()), yNext: 2 * vectorBytes, yO: uintptr(s.toomCookTilesPerRow * m.transformedOutput.rowBytes()),
-		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoClampMin,
+		xColumnStride: vectorBytes, xRowStride: uintptr(m.transformedInput.rowBytes()), xTileStride: 2 * vectorBytes,
+		xChannelSkipBytes: uintptr(s.toomCookTilesPerRow*m.transformedInput.rowBytes() - c.KH*vectorBytes),
+		numKernelColumns:  uintptr(c.KH), numKernelRows: 1, numInputChannels: uintptr(c.C), numTiles: uintptr(s.convH / 2),
+		yColumnStride: vectorBytes, yRowStride: uintptr(m.transformedOutput.rowBytes()), yTileStride: 2 * vectorBytes, yChannelStride: uintptr(s.toomCookTilesPerRow * m.transformedOutput.rowBytes()),
+		bias: unsafe.Pointer(&negativeZeroBias), clampMin: tensor.NoClampMin,
 	}
 	for _, panel := range s.forwardPanels {
 		for i := range numToomCookPoints {
 			for tile := 0; tile < s.toomCookTilesPerRow; tile += toomCookTilesPerCall {
-				t.w = unsafe.Pointer(&s.forwardWeights[panel.weightOffset+i*c.C*c.KH*panel.numChannels])
+				t.weights = unsafe.Pointer(&s.forwardWeights[panel.weightOffset+i*c.C*c.KH*panel.numChannels])
 				t.x, t.y = m.transformedInput.pixelAddress(0, i, tile, 0), m.transformedOutput.pixelAddress(0, i, tile, 0)
-				t.runOnAllLanes(loops.Active().laneTile[panel.numChannels])
+				t.runOnAllLanes(loops.Active().convByChannels[panel.numChannels])
 			}
 		}
 		*p = lanePoints{
-			xStep: uintptr(m.transformedOutput.planeBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: uintptr(y.rowBytes()),
-			n: uintptr(s.convH), table: &outputTransform, bias: negativeZeroBias[0], low: tensor.NoClampMin,
+			xElementStride: uintptr(m.transformedOutput.planeBytes()), xStrideBetweenTransforms: vectorBytes, yElementStride: vectorBytes, yStrideBetweenTransforms: uintptr(y.rowBytes()),
+			numTransforms: uintptr(s.convH), transformMatrix: &outputTransform, bias: negativeZeroBias[0], clampMin: tensor.NoClampMin,
 		}
 		for i := range panel.numChannels * s.toomCookTilesPerRow {
 			o := panel.firstChannel + i/s.toomCookTilesPerRow
 			if !skipEpilogue {
-				p.bias, p.low = s.bias[o], s.lowerClamp()
+				p.bias, p.clampMin = s.bias[o], s.lowerClamp()
 			}
 			p.x, p.y = m.transformedOutput.pixelAddress(0, 0, i, 0), y.pixelAddress(yGroup, o, 0, i%s.toomCookTilesPerRow*toomCookTileWidth)
-			p.runOnAllLanes(loops.Active().laneInterpolate[lanePoints5])
+			p.runOnAllLanes(loops.Active().toomCookInterpolate[lanePoints5])
 		}
 	}
 }
@@ -396,17 +396,17 @@ func (b *stageBackwardPass) computeWeightGradToomCook() {
 	m, p := &b.toomCookBuffers, &b.toomCookArgs
 	b.transformInputs(b.threadArgs, b.groupIndex, &m.transformedInput)
 	*p = lanePoints{
-		xStep: vectorBytes, xNext: uintptr(b.convScratch.rowBytes()), yStep: uintptr(m.transformedConvGrad.planeBytes()), yNext: vectorBytes,
-		n: uintptr(b.convH + 2), table: &outputTransform,
+		xElementStride: vectorBytes, xStrideBetweenTransforms: uintptr(b.convScratch.rowBytes()), yElementStride: uintptr(m.transformedConvGrad.planeBytes()), yStrideBetweenTransforms: vectorBytes,
+		numTransforms: uintptr(b.convH + 2), transformMatrix: &outputTransform,
 	}
 	// the output gradient's padding rows are zero, so their transforms are
 	// too
 	for i := range m.transformedConvGrad.h {
 		p.x, p.y = b.convScratch.pixelAddress(0, i/b.toomCookTilesPerRow, -1, i%b.toomCookTilesPerRow*toomCookTileWidth), m.transformedConvGrad.pixelAddress(0, 0, i, 0)
-		p.runOnAllLanes(loops.Active().laneEvaluate[lanePoints5])
+		p.runOnAllLanes(loops.Active().toomCookEvaluate[lanePoints5])
 	}
 	taps := split.EvenPartition(b.Conv.KH, maxTapsPerCall)
-	panels := split.EvenPartition(b.Conv.O, loops.Active().laneSumMost[taps.MaxPartLength()])
+	panels := split.EvenPartition(b.Conv.O, loops.Active().maxWeightGradChannels[taps.MaxPartLength()])
 	for i := range panels.NumParts {
 		o, outputs := panels.Part(i)
 		for j := range numToomCookPoints {
@@ -424,15 +424,15 @@ func (b *stageBackwardPass) computeWeightGradToomCook() {
 // output channels beginning with o, and numKernelRows kernel rows beginning
 // with kh.
 func (b *stageBackwardPass) sumWeightGradAtPoint(point, o, numChannels, kh, numKernelRows int) {
-	c, m, s, f := b.Conv, &b.toomCookBuffers, &b.weightGradArgs, loops.Active().laneSum[numKernelRows][numChannels]
+	c, m, s, f := b.Conv, &b.toomCookBuffers, &b.weightGradArgs, loops.Active().weightGradByTapsAndChannels[numKernelRows][numChannels]
 	*s = laneSum{
-		xStep: vectorBytes, xRowSkip: uintptr(m.transformedInput.rowBytes() - b.convH*vectorBytes),
-		gO: uintptr(b.toomCookTilesPerRow * m.transformedConvGrad.rowBytes()), gRowSkip: uintptr(m.transformedConvGrad.rowBytes() - b.convH*vectorBytes),
-		rows: uintptr(b.toomCookTilesPerRow), cols: uintptr(b.convH), outO: uintptr(c.C * m.transformedWeightGrad.planeBytes()),
+		inputStridePerOutputPixel: vectorBytes, inputRowSkipBytes: uintptr(m.transformedInput.rowBytes() - b.convH*vectorBytes),
+		outputGradChannelStride: uintptr(b.toomCookTilesPerRow * m.transformedConvGrad.rowBytes()), outputGradRowSkipBytes: uintptr(m.transformedConvGrad.rowBytes() - b.convH*vectorBytes),
+		numOutputRows: uintptr(b.toomCookTilesPerRow), numOutputColumns: uintptr(b.convH), weightGradOutChannelStride: uintptr(c.C * m.transformedWeightGrad.planeBytes()),
 	}
 	for ch := range c.C {
-		s.x, s.g = m.transformedInput.pixelAddress(0, point, ch*b.toomCookTilesPerRow, kh), m.transformedConvGrad.pixelAddress(0, point, o*b.toomCookTilesPerRow, 1)
-		s.out = m.transformedWeightGrad.pixelAddress(0, ch, point, kh)
+		s.input, s.outputGrad = m.transformedInput.pixelAddress(0, point, ch*b.toomCookTilesPerRow, kh), m.transformedConvGrad.pixelAddress(0, point, o*b.toomCookTilesPerRow, 1)
+		s.weightGrad = m.transformedWeightGrad.pixelAddress(0, ch, point, kh)
 		s.runOnAllLanes(f)
 	}
 }
@@ -442,12 +442,12 @@ func (b *stageBackwardPass) sumWeightGradAtPoint(point, o, numChannels, kh, numK
 func (b *stageBackwardPass) interpolateWeightGrad(o, numChannels int) {
 	c, m, p := b.Conv, &b.toomCookBuffers, &b.toomCookArgs
 	*p = lanePoints{
-		xStep: uintptr(m.transformedWeightGrad.rowBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: toomCookTaps * vectorBytes,
-		n: uintptr(c.KH), table: &kernelTransform, bias: negativeZeroBias[0], low: tensor.NoClampMin,
+		xElementStride: uintptr(m.transformedWeightGrad.rowBytes()), xStrideBetweenTransforms: vectorBytes, yElementStride: vectorBytes, yStrideBetweenTransforms: toomCookTaps * vectorBytes,
+		numTransforms: uintptr(c.KH), transformMatrix: &kernelTransform, bias: negativeZeroBias[0], clampMin: tensor.NoClampMin,
 	}
 	for i := range numChannels * c.C {
 		p.x, p.y = m.transformedWeightGrad.pixelAddress(0, i, 0, 0), b.paramGradAddress((o*c.C+i)*c.KH*toomCookTaps)
-		p.runOnAllLanes(loops.Active().laneInterpolate[lanePoints5])
+		p.runOnAllLanes(loops.Active().toomCookInterpolate[lanePoints5])
 	}
 }
 
@@ -458,21 +458,21 @@ func (b *stageBackwardPass) computeInputGradToomCook() {
 	c, m, t, p, gx := b.Conv, &b.toomCookBuffers, &b.tileArgs, &b.toomCookArgs, &b.gx
 	clear(gx.data[:gx.floatsPerExample()*numLanes])
 	*t = laneTile{
-		xCol: vectorBytes, xRow: uintptr(m.transformedConvGrad.rowBytes()), xNext: 2 * vectorBytes, rows: 1, planes: uintptr(c.O),
-		yCol: vectorBytes, yRow: uintptr(m.transformedInputGrad.rowBytes()), yNext: 2 * vectorBytes, yO: uintptr(b.toomCookTilesPerRow * m.transformedInputGrad.rowBytes()),
-		bias: unsafe.Pointer(&negativeZeroBias), low: tensor.NoClampMin,
+		xColumnStride: vectorBytes, xRowStride: uintptr(m.transformedConvGrad.rowBytes()), xTileStride: 2 * vectorBytes, numKernelRows: 1, numInputChannels: uintptr(c.O),
+		yColumnStride: vectorBytes, yRowStride: uintptr(m.transformedInputGrad.rowBytes()), yTileStride: 2 * vectorBytes, yChannelStride: uintptr(b.toomCookTilesPerRow * m.transformedInputGrad.rowBytes()),
+		bias: unsafe.Pointer(&negativeZeroBias), clampMin: tensor.NoClampMin,
 	}
 	for _, panel := range b.inputGradPanels {
 		for i := range numToomCookPoints {
 			b.sumInputGradAtPoint(i, panel)
 		}
 		*p = lanePoints{
-			xStep: uintptr(m.transformedInputGrad.planeBytes()), xNext: vectorBytes, yStep: vectorBytes, yNext: uintptr(gx.rowBytes()),
-			n: uintptr(c.H), table: &inputTransform,
+			xElementStride: uintptr(m.transformedInputGrad.planeBytes()), xStrideBetweenTransforms: vectorBytes, yElementStride: vectorBytes, yStrideBetweenTransforms: uintptr(gx.rowBytes()),
+			numTransforms: uintptr(c.H), transformMatrix: &inputTransform,
 		}
 		for i := range panel.numChannels * b.toomCookTilesPerRow {
 			p.x, p.y = m.transformedInputGrad.pixelAddress(0, 0, i, 0), gx.pixelAddress(0, panel.firstChannel+i/b.toomCookTilesPerRow, 0, i%b.toomCookTilesPerRow*toomCookTileWidth)
-			p.runOnAllLanes(loops.Active().laneInterpolate[lanePoints9])
+			p.runOnAllLanes(loops.Active().toomCookInterpolate[lanePoints9])
 		}
 	}
 }
@@ -485,17 +485,17 @@ func (b *stageBackwardPass) sumInputGradAtPoint(point int, panel weightPanel) {
 	for row := 0; row < c.H; {
 		first := row
 		top, bottom := rows.tapRangeOfPixelPair(row)
-		t.tiles = 0
+		t.numTiles = 0
 		for low, high := top, bottom; row < c.H && low == top && high == bottom; low, high = rows.tapRangeOfPixelPair(row) {
-			t.tiles, row = t.tiles+1, row+2
+			t.numTiles, row = t.numTiles+1, row+2
 		}
-		t.taps = uintptr(bottom - top)
-		t.xPlaneSkip = uintptr(b.toomCookTilesPerRow*m.transformedConvGrad.rowBytes() - (bottom-top)*vectorBytes)
-		t.wPlaneSkip = uintptr(4 * (c.KH - bottom + top) * panel.numChannels)
+		t.numKernelColumns = uintptr(bottom - top)
+		t.xChannelSkipBytes = uintptr(b.toomCookTilesPerRow*m.transformedConvGrad.rowBytes() - (bottom-top)*vectorBytes)
+		t.weightsChannelSkipBytes = uintptr(4 * (c.KH - bottom + top) * panel.numChannels)
 		for tile := 0; tile < b.toomCookTilesPerRow; tile += toomCookTilesPerCall {
-			t.w = unsafe.Pointer(&b.inputGradWeights[panel.weightOffset+(point*c.O*c.KH+top)*panel.numChannels])
+			t.weights = unsafe.Pointer(&b.inputGradWeights[panel.weightOffset+(point*c.O*c.KH+top)*panel.numChannels])
 			t.x, t.y = m.transformedConvGrad.pixelAddress(0, point, tile, 1+rows.FirstOutputPosition+first+top), m.transformedInputGrad.pixelAddress(0, point, tile, first)
-			t.runOnAllLanes(loops.Active().laneTile[panel.numChannels])
+			t.runOnAllLanes(loops.Active().convByChannels[panel.numChannels])
 		}
 	}
 }

@@ -31,7 +31,7 @@ func gatherByIndex(dst, src []float32, indices []int32) {
 // computing the indices takes longer than transforming the weights, and many
 // threads wait while one thread packs.
 func (s *stagePlan) planToomCookPacking() {
-	c, maxChannelsPerPanel := s.Conv, loops.Active().laneMost
+	c, maxChannelsPerPanel := s.Conv, loops.Active().maxConvChannels
 	s.forwardPanels, s.inputGradPanels = splitIntoPanels(nil, c.O, maxChannelsPerPanel, numToomCookPoints*c.C*c.KH), splitIntoPanels(nil, c.C, maxChannelsPerPanel, numToomCookPoints*c.O*c.KH)
 	order := func(panels []weightPanel, planes int, row func(column, plane, kh int) int) (list []int32) {
 		for _, p := range panels {

@@ -277,16 +277,16 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 		for q := range tiles.NumParts {
 			r, rows := tiles.Part(q)
 			l.prepareTreeTile(t, gy, o, r, rows, stack)
-			t.B, t.BStep, t.Stream = unsafe.Pointer(b), uintptr(4*bStep), stream
-			t.C, t.CRow = unsafe.Pointer(&args.gw[(o+r)*s.I+i]), uintptr(4*s.I)
+			t.B, t.BKStride, t.UsesNonTemporalStores = unsafe.Pointer(b), uintptr(4*bStep), stream
+			t.C, t.CRowStride = unsafe.Pointer(&args.gw[(o+r)*s.I+i]), uintptr(4*s.I)
 			l.gemm.RunTreeTile(t, rows, width)
 		}
 	}
 	for q := range tiles.NumParts {
 		r, rows := tiles.Part(q)
 		l.prepareTreeTile(t, gy, o, r, rows, stack)
-		t.B, t.BStep = unsafe.Pointer(&l.inputTails[0]), 4*16
-		t.C, t.CRow = unsafe.Pointer(&last[0]), 4*16
+		t.B, t.BKStride = unsafe.Pointer(&l.inputTails[0]), 4*16
+		t.C, t.CRowStride = unsafe.Pointer(&last[0]), 4*16
 		l.gemm.RunTreeTile(t, rows, 16)
 		for i := range rows {
 			left := copy(args.gw[(o+r+i)*s.I+whole:(o+r+i+1)*s.I], last[16*i:])
@@ -307,7 +307,7 @@ func (l *Plan) prepareTreeTile(t *gemm.TreeTile, gy []float32, o, r, rows int, s
 		a, pitch = &l.args.gy[o+r], l.shape.O
 	}
 	*t = gemm.TreeTile{
-		A: unsafe.Pointer(a), AStep: uintptr(4 * pitch),
-		Leaves: unsafe.Pointer(&l.summationTreeLeaves[0]), Count: uintptr(len(l.summationTreeLeaves)), Stack: unsafe.Pointer(&stack[0]),
+		A: unsafe.Pointer(a), AKStride: uintptr(4 * pitch),
+		Leaves: unsafe.Pointer(&l.summationTreeLeaves[0]), NumLeaves: uintptr(len(l.summationTreeLeaves)), PartialSumStack: unsafe.Pointer(&stack[0]),
 	}
 }

@@ -60,25 +60,25 @@ func (j *forwardJob) Do(th *threads.Thread, task int) {
 	space := th.Space(outputs * gemm.PaddedColumns(last-first, l.gemm.TileWidth))
 	l.fillBias(space, first, last, o, outputs)
 	t := tileArgs.Of(th)
-	*t = gemm.Tile{ARow: uintptr(4 * s.I), Segs: 1, Low: tensor.NoClampMin}
+	*t = gemm.Tile{ARowStride: uintptr(4 * s.I), NumKSegments: 1, ClampMin: tensor.NoClampMin}
 	tiles := split.EvenPartition(outputs, l.gemm.TileHeight)
 	for i := 0; i < s.I; i += split.MaxKBlockSize {
-		t.K = uintptr(min(split.MaxKBlockSize, s.I-i))
+		t.KPerSegment = uintptr(min(split.MaxKBlockSize, s.I-i))
 		if i+split.MaxKBlockSize >= s.I {
-			t.Low = args.lowerBound
+			t.ClampMin = args.lowerBound
 		}
 		for e := first; e < last; e += l.gemm.TileWidth {
 			width := gemm.PanelWidth(args.numExamples-e, l.gemm.TileWidth)
-			t.BStep, t.CRow, t.InitRow = uintptr(4*width), uintptr(4*width), uintptr(4*width)
+			t.BKStride, t.CRowStride, t.AddendRowStride = uintptr(4*width), uintptr(4*width), uintptr(4*width)
 			t.B = unsafe.Pointer(&l.transposedInputs[e*s.I+i*width])
 			for q := range tiles.NumParts {
 				r, rows := tiles.Part(q)
 				t.A, t.C = unsafe.Pointer(&args.w[(o+r)*s.I+i]), unsafe.Pointer(&space[(e-first)*outputs+r*width])
-				t.Init = nil
+				t.Addend = nil
 				if i > 0 || args.b != nil {
-					t.Init = t.C
+					t.Addend = t.C
 				}
-				l.gemm.TileLongRows[width/16][rows](t)
+				l.gemm.TileRowMajorPrefetchingA[width/16][rows](t)
 			}
 		}
 	}
@@ -132,21 +132,21 @@ func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 	n, examples := args.examplePartition.Part(task % args.examplePartition.NumParts)
 	space := th.Space(l.backwardDataScratchFloats())
 	t := tileArgs.Of(th)
-	*t = gemm.Tile{ARow: uintptr(4 * l.shape.O), Segs: 1, Low: tensor.NoClampMin, CRow: uintptr(4 * l.shape.I)}
+	*t = gemm.Tile{ARowStride: uintptr(4 * l.shape.O), NumKSegments: 1, ClampMin: tensor.NoClampMin, CRowStride: uintptr(4 * l.shape.I)}
 	whole := min(panels, l.shape.I/cols-first)
 	for o := 0; o < l.shape.O && whole > 0; o += split.MaxKBlockSize {
 		rows, i := min(split.MaxKBlockSize, l.shape.O-o), first*cols
 		b, bStep, panel := unsafe.Pointer(&args.w[o*l.shape.I+i]), 4*l.shape.I, 4*cols
 		if examples > maxTilesWithoutPacking*l.gemm.TileHeight && !l.weightsFitCache() {
 			l.gemm.PackPanels(th, gemm.PanelGather{
-				Src: b, SrcRow: uintptr(bStep), Dst: unsafe.Pointer(&space[0]), DstPanel: uintptr(4 * rows * cols),
-				Rows: uintptr(rows), Panels: uintptr(whole), Width: uintptr(cols / 16),
+				Src: b, SrcRowStride: uintptr(bStep), Dst: unsafe.Pointer(&space[0]), DstPanelStride: uintptr(4 * rows * cols),
+				NumRows: uintptr(rows), NumPanels: uintptr(whole), PanelColumnsDiv16: uintptr(cols / 16),
 			})
 			b, bStep, panel = unsafe.Pointer(&space[0]), 4*cols, 4*rows*cols
 		}
 		l.prefetchWeights(t, o, i, whole, examples)
 		for q := range whole {
-			t.B, t.BStep = unsafe.Add(b, q*panel), uintptr(bStep)
+			t.B, t.BKStride = unsafe.Add(b, q*panel), uintptr(bStep)
 			t.C = unsafe.Pointer(&args.gx[n*l.shape.I+i+q*cols])
 			l.accumulateInputGradientTiles(t, n, examples, o, cols)
 		}
@@ -167,25 +167,25 @@ func (l *Plan) prefetchWeights(t *gemm.Tile, o, i, panels, examples int) {
 		o, i = 0, i+width
 	}
 	if !l.weightsFitCache() && i < l.shape.I {
-		t.Fetch[0].SetFeatureMaps(tensor.Maps{V: l.args.w[o*l.shape.I+i:], Pitch: l.shape.I}, min(split.MaxKBlockSize, l.shape.O-o), min(width, l.shape.I-i), iterations)
+		t.PrefetchStreams[0].SetFeatureMaps(tensor.Maps{V: l.args.w[o*l.shape.I+i:], Pitch: l.shape.I}, min(split.MaxKBlockSize, l.shape.O-o), min(width, l.shape.I-i), iterations)
 	}
 }
 
 // accumulateInputGradientTiles adds one K block of the layer's outputs, beginning at output o, to one panel of the
 // input gradient. It covers the given number of examples, beginning with example n.
 func (l *Plan) accumulateInputGradientTiles(t *gemm.Tile, n, examples, o, width int) {
-	t.K = uintptr(min(split.MaxKBlockSize, l.shape.O-o))
-	t.InitRow = t.CRow
+	t.KPerSegment = uintptr(min(split.MaxKBlockSize, l.shape.O-o))
+	t.AddendRowStride = t.CRowStride
 	c := t.C
 	tiles := split.EvenPartition(examples, l.gemm.TileHeight)
 	for q := range tiles.NumParts {
 		r, rows := tiles.Part(q)
-		t.A, t.C = unsafe.Pointer(&l.args.gy[(n+r)*l.shape.O+o]), unsafe.Add(c, r*int(t.CRow))
-		t.Init = nil
+		t.A, t.C = unsafe.Pointer(&l.args.gy[(n+r)*l.shape.O+o]), unsafe.Add(c, r*int(t.CRowStride))
+		t.Addend = nil
 		if o > 0 {
-			t.Init = t.C
+			t.Addend = t.C
 		}
-		t.RunTiles(l.gemm, l.gemm.TileRows[width/16][rows], 1, nil)
+		t.RunTiles(l.gemm, l.gemm.TileRowMajorA[width/16][rows], 1, nil)
 	}
 }
 
@@ -200,8 +200,8 @@ func (l *Plan) backwardDataRemainder(t *gemm.Tile, space []float32, n, examples,
 			row := b[k*width:][:width]
 			clear(row[copy(row, l.args.w[(o+k)*s.I+i:][:present]):])
 		}
-		t.B, t.BStep = unsafe.Pointer(&b[0]), uintptr(4*width)
-		t.C, t.CRow = unsafe.Pointer(&c[0]), uintptr(4*width)
+		t.B, t.BKStride = unsafe.Pointer(&b[0]), uintptr(4*width)
+		t.C, t.CRowStride = unsafe.Pointer(&c[0]), uintptr(4*width)
 		l.accumulateInputGradientTiles(t, n, examples, o, width)
 	}
 	for r := range examples {

@@ -106,21 +106,21 @@ var tileArgs = threads.NewLocal[gemm.Tile]()
 // begins at the given column.
 func (w *Workspace) multiplyPanel(c, a Matrix, b PackedPanels, column int, add bool) {
 	t := tileArgs.Of(w.Thread)
-	row, step, micros := a.Pitch, 1, &w.gemm.TileRows
+	row, step, micros := a.Pitch, 1, &w.gemm.TileRowMajorA
 	if a.transposed {
-		row, step, micros = 1, a.Pitch, &w.gemm.TileColumns
+		row, step, micros = 1, a.Pitch, &w.gemm.TileColumnMajorA
 	}
-	*t = gemm.Tile{ARow: uintptr(4 * row), AStep: uintptr(4 * step), CRow: uintptr(4 * c.Pitch), InitRow: uintptr(4 * c.Pitch), Segs: 1, Low: tensor.NoClampMin}
+	*t = gemm.Tile{ARowStride: uintptr(4 * row), AKStride: uintptr(4 * step), CRowStride: uintptr(4 * c.Pitch), AddendRowStride: uintptr(4 * c.Pitch), NumKSegments: 1, ClampMin: tensor.NoClampMin}
 	rows, blocks := split.NewTiling(a.Rows, w.gemm.TileHeight), split.EvenPartition(b.depth, split.MaxKBlockSize)
 	width := gemm.PanelWidth(b.columns-column, w.gemm.TileWidth)
 	for block := range blocks.NumParts {
 		k, n := blocks.Part(block)
-		t.B, t.BStep, t.K = unsafe.Pointer(&b.packed[column*b.depth+k*width]), uintptr(4*width), uintptr(n)
+		t.B, t.BKStride, t.KPerSegment = unsafe.Pointer(&b.packed[column*b.depth+k*width]), uintptr(4*width), uintptr(n)
 		for i := 0; i < rows.NumTiles; {
 			first, height := rows.Tile(i)
-			t.A, t.C, t.Init = unsafe.Pointer(&a.V[first*row+k*step]), c.Address(first, column), nil
+			t.A, t.C, t.Addend = unsafe.Pointer(&a.V[first*row+k*step]), c.Address(first, column), nil
 			if add || block > 0 {
-				t.Init = t.C
+				t.Addend = t.C
 			}
 			i += t.RunTiles(w.gemm, micros[width/16][height], rows.NumSameLengthTiles(i), nil)
 		}

@@ -13,26 +13,26 @@ import (
 )
 
 // A columns is the argument of the inner loops of Channelwise, Normalisation
-// and Gate. A loop treats its feature maps as a matrix of rows × n floats. A
-// column is a channel, and has its own coefficients and sums. internal/gen
-// depends on the names and the layout of the fields.
+// and Gate. A loop treats its feature maps as a matrix of numRows × rowLength
+// floats. A column is a channel, and has its own coefficients and sums.
+// internal/gen depends on the names and the layout of the fields.
 type columns struct {
-	maps  [numOperands]unsafe.Pointer
-	skips [numOperands]uintptr // for each operand, the bytes between the end of a row and the next row
-	// table points to the per-channel coefficients, such as mean, scale and
-	// shift. sums points to the two per-channel accumulators of a reduction.
-	// Each coefficient and accumulator is a separate array.
-	table, sums unsafe.Pointer
-	plane       uintptr        // stride between the per-channel arrays within table and sums, in bytes
-	rows, n     uintptr        // number of rows that the loop processes, and number of floats in each row
-	slope       float32        // the negative slope of a leaky ReLU
-	fetch       unsafe.Pointer // the thread's software prefetch queue, a *strips.LineFetch
+	operands     [numOperands]unsafe.Pointer
+	rowSkipBytes [numOperands]uintptr // for each operand, the bytes between the end of a row and the next row
+	// channelCoefficients points to the per-channel coefficients, such as mean,
+	// scale and shift. channelSums points to the two per-channel accumulators
+	// of a reduction. Each coefficient and accumulator is a separate array.
+	channelCoefficients, channelSums unsafe.Pointer
+	perChannelArrayStride            uintptr        // stride between the per-channel arrays within channelCoefficients and channelSums, in bytes
+	numRows, rowLength               uintptr        // number of rows that the loop processes, and number of floats in each row
+	leakyReLUSlope                   float32        // the negative slope of a leaky ReLU
+	prefetchQueue                    unsafe.Pointer // the thread's software prefetch queue, a *strips.LineFetch
 }
 
 // setOperand points one operand of the inner loop at the address first, with
 // rows that are pitch floats apart. The row length a.n must already be set.
 func (a *columns) setOperand(operand int, first unsafe.Pointer, pitch int) {
-	a.maps[operand], a.skips[operand] = first, 4*(uintptr(pitch)-a.n)
+	a.operands[operand], a.rowSkipBytes[operand] = first, 4*(uintptr(pitch)-a.rowLength)
 }
 
 // These constants index the feature maps of a normalisation's inner loop: the
@@ -109,8 +109,8 @@ func (f loopFormula) variantIf(addsOperand bool) loopFormula {
 // indexed by formula and by activation. The formulas for the statistics and for
 // the input gradient need only the identity activation.
 type columnLoopTable [numLoopFormulas][NumActivationKinds]struct {
-	whole  func(a *columns) // the loop for rows whose length is a multiple of 16 floats
-	ragged func(a *columns) // the loop for rows of any length, which handles a partial last SIMD vector
+	forRowsMultipleOf16 func(a *columns) // the loop for rows whose length is a multiple of 16 floats
+	forAnyRowLength     func(a *columns) // the loop for rows of any length, which handles a partial last SIMD vector
 }
 
 var (
@@ -122,21 +122,21 @@ var (
 // normalisation loops, with the thread's prefetch queue already set in it.
 func columnArgsOfThread(th *threads.Thread) *columns {
 	a := columnArgsByThread.Of(th)
-	a.fetch = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
+	a.prefetchQueue = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
 	return a
 }
 
 func genericColumnLoops() (v columnLoopTable) {
 	for f := range loopFormula(numLoopFormulas) {
 		for kind := range Kind(NumActivationKinds) {
-			v[f][kind].whole = func(a *columns) {
-				for i := range a.rows {
-					for j := range int(a.n) {
-						a.computeElementGeneric(f, Activation{kind, a.slope}, i, j)
+			v[f][kind].forRowsMultipleOf16 = func(a *columns) {
+				for i := range a.numRows {
+					for j := range int(a.rowLength) {
+						a.computeElementGeneric(f, Activation{kind, a.leakyReLUSlope}, i, j)
 					}
 				}
 			}
-			v[f][kind].ragged = v[f][kind].whole
+			v[f][kind].forAnyRowLength = v[f][kind].forRowsMultipleOf16
 		}
 	}
 	return v
@@ -146,21 +146,21 @@ func genericColumnLoops() (v columnLoopTable) {
 // on a, with the instruction set in use. It may modify the pointers and lengths
 // in a.
 func (a *columns) runActiveLoop(f loopFormula, kind Kind) {
-	loops, rest := &columnLoops.Active()[f][kind], a.n%tensor.MaxVectorFloats
+	loops, rest := &columnLoops.Active()[f][kind], a.rowLength%tensor.MaxVectorFloats
 	switch {
 	case rest == 0:
-		loops.whole(a)
-	case isa.Active == isa.AVX2 && kind >= SiLU && a.n > rest:
+		loops.forRowsMultipleOf16(a)
+	case isa.Active == isa.AVX2 && kind >= SiLU && a.rowLength > rest:
 		// On AVX2, only the loop for whole vectors interleaves the long
 		// instruction chains of activations such as SiLU and GELU. So that loop
 		// computes all columns except the remainder of each row.
-		whole := a.n - rest
+		whole := a.rowLength - rest
 		a.restrictToColumns(0, whole)
-		loops.whole(a)
+		loops.forRowsMultipleOf16(a)
 		a.restrictToColumns(whole, rest)
-		loops.ragged(a)
+		loops.forAnyRowLength(a)
 	default:
-		loops.ragged(a)
+		loops.forAnyRowLength(a)
 	}
 }
 
@@ -168,27 +168,29 @@ func (a *columns) runActiveLoop(f loopFormula, kind Kind) {
 // n columns of each row. It advances all pointers by first columns from their
 // current position.
 func (a *columns) restrictToColumns(first, n uintptr) {
-	for _, p := range [...]*unsafe.Pointer{&a.maps[operandX], &a.maps[operandResidual], &a.maps[operandGrad], &a.maps[operandResult], &a.table, &a.sums} {
+	for _, p := range [...]*unsafe.Pointer{&a.operands[operandX], &a.operands[operandResidual], &a.operands[operandGrad], &a.operands[operandResult], &a.channelCoefficients, &a.channelSums} {
 		if *p != nil {
 			*p = unsafe.Add(*p, 4*first)
 		}
 	}
-	for i := range a.skips {
-		a.skips[i] += 4 * (a.n - n)
+	for i := range a.rowSkipBytes {
+		a.rowSkipBytes[i] += 4 * (a.rowLength - n)
 	}
-	a.n = n
+	a.rowLength = n
 }
 
 // computeElementGeneric computes the loop formula f for the element in row i
 // and column j, in pure Go. It is the reference for the assembly loops of
 // normalisation.
 func (a *columns) computeElementGeneric(f loopFormula, activation Activation, i uintptr, j int) {
-	value := func(m int) *float32 { return isa.Float32At(a.maps[m], i*(4*a.n+a.skips[m]), j) }
-	coefficient := func(plane uintptr) float32 { return *isa.Float32At(a.table, plane*a.plane, j) }
+	value := func(m int) *float32 { return isa.Float32At(a.operands[m], i*(4*a.rowLength+a.rowSkipBytes[m]), j) }
+	coefficient := func(plane uintptr) float32 {
+		return *isa.Float32At(a.channelCoefficients, plane*a.perChannelArrayStride, j)
+	}
 	d := *value(operandX) - coefficient(planeMean)
 	sum := func(v float32) {
-		*isa.Float32At(a.sums, 0, j) += v
-		products := isa.Float32At(a.sums, a.plane, j)
+		*isa.Float32At(a.channelSums, 0, j) += v
+		products := isa.Float32At(a.channelSums, a.perChannelArrayStride, j)
 		*products = isa.FMA(v, d, *products)
 	}
 	u := isa.FMA(d, coefficient(planeScale), coefficient(planeShift))
@@ -325,9 +327,9 @@ func (p *channelwisePass) runRows(a *columns, s strips.Strip, pixelStep int, sum
 	if s.NumPixels*s.NumChannels == 0 {
 		return
 	}
-	*a = columns{table: unsafe.Pointer(&p.coefficients[0]), plane: uintptr(4 * p.planeStride), rows: uintptr(s.NumPixels), n: uintptr(s.NumChannels), slope: p.activation.Slope, fetch: a.fetch}
+	*a = columns{channelCoefficients: unsafe.Pointer(&p.coefficients[0]), perChannelArrayStride: uintptr(4 * p.planeStride), numRows: uintptr(s.NumPixels), rowLength: uintptr(s.NumChannels), leakyReLUSlope: p.activation.Slope, prefetchQueue: a.prefetchQueue}
 	if sums != nil {
-		a.sums = unsafe.Pointer(&sums[s.FirstChannel])
+		a.channelSums = unsafe.Pointer(&sums[s.FirstChannel])
 	}
 	for i := range p.operands {
 		if m := &p.operands[i]; m.V != nil {

@@ -139,14 +139,14 @@ type layerNormJob LayerNormalisation
 func (j *layerNormJob) Do(th *threads.Thread, task int) {
 	low, high := j.pixelBlocks[task][0], j.pixelBlocks[task][1]
 	a := layerNormArgsByThread.Of(th)
-	*a = pixelRows{table: unsafe.Pointer(&j.coefficients[0]), plane: uintptr(4 * j.paddedChannels), channels: float32(j.numChannels), epsilon: j.epsilon, one: 1}
+	*a = pixelRows{maskScaleAndShift: unsafe.Pointer(&j.coefficients[0]), paddedPixelBytes: uintptr(4 * j.paddedChannels), numChannels: float32(j.numChannels), epsilon: j.epsilon, constantOne: 1}
 	// The forward loop does not read the output gradient gy, so the input x
 	// serves as a placeholder.
-	loop, gy := pixelLoops.Active().normalisePixels, j.x
+	loop, gy := pixelLoops.Active().forward, j.x
 	if j.gy.V != nil {
 		sums := tensor.NthSlice(j.paramGradsByBlock, task, 2*j.paddedChannels)
 		clear(sums)
-		loop, gy, a.sums = pixelLoops.Active().differentiatePixels, j.gy, unsafe.Pointer(&sums[0])
+		loop, gy, a.scaleAndShiftGrads = pixelLoops.Active().backward, j.gy, unsafe.Pointer(&sums[0])
 	}
 	if j.numChannels == j.paddedChannels {
 		a.setOperands(high-low, j.x.FromPixel(low), gy.FromPixel(low), j.out.FromPixel(low))
@@ -181,22 +181,24 @@ func (j *layerNormJob) runOnPaddedCopies(th *threads.Thread, low, high int, loop
 // row holds the channels of one pixel, padded to a multiple of 16. internal/gen
 // depends on the names and the layout of the fields.
 type pixelRows struct {
-	// x is the layer normalisation's input, and g is its output gradient. y
-	// receives the result: the output in the forward pass, and the input
+	// x is the layer normalisation's input, and outputGrad is its output
+	// gradient. result receives the output in the forward pass, and the input
 	// gradient in the backward pass.
-	x, g, y          unsafe.Pointer
-	xRow, gRow, yRow uintptr // strides between the pixels of x, g and y, in bytes
-	// table points to the layer normalisation's per-channel mask, scale and
-	// shift. sums points to the per-channel accumulators for the gradient of the
-	// scale, followed by those for the shift.
-	table, sums unsafe.Pointer
-	// plane is the size of one pixel's padded channels in bytes. It is also the
-	// stride between the per-channel arrays within table and sums.
-	plane    uintptr
-	rows     uintptr
-	channels float32 // number of channels without padding, the divisor of each pixel's mean and variance
-	epsilon  float32
-	one      float32 // the constant 1, which the assembly divides by the standard deviation
+	x, outputGrad, result                                  unsafe.Pointer
+	xPixelStride, outputGradPixelStride, resultPixelStride uintptr // strides between the pixels of x, outputGrad and result, in bytes
+	// maskScaleAndShift points to the layer normalisation's per-channel mask,
+	// scale and shift. scaleAndShiftGrads points to the per-channel
+	// accumulators for the gradient of the scale, followed by those for the
+	// shift.
+	maskScaleAndShift, scaleAndShiftGrads unsafe.Pointer
+	// paddedPixelBytes is the size of one pixel's padded channels in bytes. It
+	// is also the stride between the per-channel arrays within
+	// maskScaleAndShift and scaleAndShiftGrads.
+	paddedPixelBytes uintptr
+	numPixels        uintptr
+	numChannels      float32 // number of channels without padding, the divisor of each pixel's mean and variance
+	epsilon          float32
+	constantOne      float32 // the constant 1, which the assembly divides by the standard deviation
 }
 
 // These constants index the per-channel arrays (planes) of a layer
@@ -214,15 +216,14 @@ const (
 // setOperands points the layer normalisation loop at the given number of pixels
 // of the input x, the output gradient g and the result y.
 func (a *pixelRows) setOperands(rows int, x, g, y tensor.Maps) {
-	a.x, a.g, a.y, a.rows = x.Address(0, 0), g.Address(0, 0), y.Address(0, 0), uintptr(rows)
-	a.xRow, a.gRow, a.yRow = uintptr(4*x.Pitch), uintptr(4*g.Pitch), uintptr(4*y.Pitch)
+	a.x, a.outputGrad, a.result, a.numPixels = x.Address(0, 0), g.Address(0, 0), y.Address(0, 0), uintptr(rows)
+	a.xPixelStride, a.outputGradPixelStride, a.resultPixelStride = uintptr(4*x.Pitch), uintptr(4*g.Pitch), uintptr(4*y.Pitch)
 }
 
 // A layerNormLoopTable holds one instruction set's inner loops of layer
-// normalisation: normalisePixels for the forward pass, and differentiatePixels
-// for the backward pass.
+// normalisation.
 type layerNormLoopTable struct {
-	normalisePixels, differentiatePixels func(a *pixelRows)
+	forward, backward func(a *pixelRows)
 }
 
 var (
@@ -234,7 +235,7 @@ var (
 // row has one float for each padded channel, and is a pixel or a per-channel
 // array of coefficients or sums.
 func (a *pixelRows) rowAt(p unsafe.Pointer, i, strideBytes uintptr) []float32 {
-	return unsafe.Slice(isa.Float32At(p, i*strideBytes, 0), a.plane/4)
+	return unsafe.Slice(isa.Float32At(p, i*strideBytes, 0), a.paddedPixelBytes/4)
 }
 
 // meanAndInvStdDev returns the mean of one pixel's channels x, and their
@@ -244,18 +245,18 @@ func (a *pixelRows) meanAndInvStdDev(x []float32) (mean, invStdDev float32) {
 	for c, v := range x {
 		sums[c%tensor.MaxVectorFloats] += v
 	}
-	mean = sums.Total() / a.channels
-	for c, present := range a.rowAt(a.table, layerNormPlaneChannelMask, a.plane) {
+	mean = sums.Total() / a.numChannels
+	for c, present := range a.rowAt(a.maskScaleAndShift, layerNormPlaneChannelMask, a.paddedPixelBytes) {
 		d := isa.FMA(-mean, present, x[c])
 		squares[c%tensor.MaxVectorFloats] = isa.FMA(d, d, squares[c%tensor.MaxVectorFloats])
 	}
-	return mean, a.one / float32(math.Sqrt(float64(squares.Total()/a.channels+a.epsilon)))
+	return mean, a.constantOne / float32(math.Sqrt(float64(squares.Total()/a.numChannels+a.epsilon)))
 }
 
 func (a *pixelRows) layerNormForwardGeneric() {
-	scale, shift := a.rowAt(a.table, layerNormPlaneScale, a.plane), a.rowAt(a.table, layerNormPlaneShift, a.plane)
-	for i := range a.rows {
-		x, y := a.rowAt(a.x, i, a.xRow), a.rowAt(a.y, i, a.yRow)
+	scale, shift := a.rowAt(a.maskScaleAndShift, layerNormPlaneScale, a.paddedPixelBytes), a.rowAt(a.maskScaleAndShift, layerNormPlaneShift, a.paddedPixelBytes)
+	for i := range a.numPixels {
+		x, y := a.rowAt(a.x, i, a.xPixelStride), a.rowAt(a.result, i, a.resultPixelStride)
 		mean, inverse := a.meanAndInvStdDev(x)
 		for c, v := range x {
 			y[c] = isa.FMA(float32((v-mean)*inverse), scale[c], shift[c])
@@ -264,9 +265,9 @@ func (a *pixelRows) layerNormForwardGeneric() {
 }
 
 func (a *pixelRows) layerNormBackwardGeneric() {
-	scale, gscale, gshift := a.rowAt(a.table, layerNormPlaneScale, a.plane), a.rowAt(a.sums, 0, a.plane), a.rowAt(a.sums, 1, a.plane)
-	for i := range a.rows {
-		x, g, y := a.rowAt(a.x, i, a.xRow), a.rowAt(a.g, i, a.gRow), a.rowAt(a.y, i, a.yRow)
+	scale, gscale, gshift := a.rowAt(a.maskScaleAndShift, layerNormPlaneScale, a.paddedPixelBytes), a.rowAt(a.scaleAndShiftGrads, 0, a.paddedPixelBytes), a.rowAt(a.scaleAndShiftGrads, 1, a.paddedPixelBytes)
+	for i := range a.numPixels {
+		x, g, y := a.rowAt(a.x, i, a.xPixelStride), a.rowAt(a.outputGrad, i, a.outputGradPixelStride), a.rowAt(a.result, i, a.resultPixelStride)
 		mean, inverse := a.meanAndInvStdDev(x)
 		var gradSums, productSums tensor.LaneSums
 		for c, v := range x {
@@ -275,7 +276,7 @@ func (a *pixelRows) layerNormBackwardGeneric() {
 			gradSums[c%tensor.MaxVectorFloats] += scaled
 			productSums[c%tensor.MaxVectorFloats] = isa.FMA(scaled, h, productSums[c%tensor.MaxVectorFloats])
 		}
-		meanGrad, meanProduct := gradSums.Total()/a.channels, productSums.Total()/a.channels
+		meanGrad, meanProduct := gradSums.Total()/a.numChannels, productSums.Total()/a.numChannels
 		for c, v := range x {
 			y[c] = isa.FMA(-float32((v-mean)*inverse), meanProduct, float32(g[c]*scale[c])-meanGrad) * inverse
 		}

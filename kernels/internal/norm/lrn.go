@@ -66,7 +66,8 @@ func (j *lrnJob) windowSize() int { return min(j.params.Size, 2*j.paddedChannels
 
 // numLRNScratchRows is the number of per-channel scratch rows of local response
 // normalisation. The rows hold the input x, the output gradient gy, the result,
-// and the backward pass's two intermediate terms, channels.r and channels.q.
+// and the backward pass's two intermediate terms, channels.crossChannelTerms
+// and channels.directGradTerms.
 const numLRNScratchRows = 5
 
 func (j *lrnJob) Do(th *threads.Thread, task int) {
@@ -91,17 +92,17 @@ func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i
 	size := j.windowSize()
 	copy(rows[0][size:], j.x.V[i*j.x.Pitch:][:j.numChannels])
 	*a = channels{
-		x: unsafe.Pointer(&rows[0][size]), xTaps: unsafe.Pointer(&rows[0][size-size/2]),
-		r: unsafe.Pointer(&rows[3][size]), rTaps: unsafe.Pointer(&rows[3][size-(size-1)/2]),
-		q: unsafe.Pointer(&rows[4][0]),
-		n: j.paddedChannels(), taps: size,
-		share: j.params.Alpha / float32(j.params.Size), k: j.params.K, factor: -2 * float32(j.params.Alpha*j.params.Beta) / float32(j.params.Size),
+		x: unsafe.Pointer(&rows[0][size]), xWindowStart: unsafe.Pointer(&rows[0][size-size/2]),
+		crossChannelTerms: unsafe.Pointer(&rows[3][size]), crossChannelWindowStart: unsafe.Pointer(&rows[3][size-(size-1)/2]),
+		directGradTerms: unsafe.Pointer(&rows[4][0]),
+		numChannels:     j.paddedChannels(), channelWindowSize: size,
+		alphaOverSize: j.params.Alpha / float32(j.params.Size), biasK: j.params.K, crossChannelGradScale: -2 * float32(j.params.Alpha*j.params.Beta) / float32(j.params.Size),
 		lrnParams: &j.params,
 	}
 	y := j.y.V[i*j.y.Pitch:][:j.numChannels]
-	a.y = unsafe.Pointer(&y[0])
+	a.result = unsafe.Pointer(&y[0])
 	if j.numChannels != j.paddedChannels() {
-		a.y = unsafe.Pointer(&rows[2][0])
+		a.result = unsafe.Pointer(&rows[2][0])
 	}
 	loops := lrnLoops.Active()
 	if j.params.Beta != 0.75 {
@@ -113,7 +114,7 @@ func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i
 			copy(rows[1], gy)
 			gy = rows[1]
 		}
-		a.gy = unsafe.Pointer(&gy[0])
+		a.outputGrad = unsafe.Pointer(&gy[0])
 		loops[lrnGradients](a)
 		loops[lrnBackward](a)
 	} else {
@@ -125,27 +126,28 @@ func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i
 }
 
 // A channels is the argument of an inner loop of local response normalisation
-// (LRN), which computes n channels of one pixel in whole SIMD vectors. Below, d
-// is the base of the denominator, K + Alpha/Size · Σ x². internal/gen depends
-// on the names and the layout of the fields.
+// (LRN), which computes numChannels channels of one pixel in whole SIMD
+// vectors. Below, d is the base of the denominator, K + Alpha/Size · Σ x².
+// internal/gen depends on the names and the layout of the fields.
 type channels struct {
-	// x points to channel 0 of the LRN's input. xTaps points to the start of
-	// channel 0's sliding window over the channels, which lies in the zero
-	// padding before x.
-	x, xTaps unsafe.Pointer
-	gy, y    unsafe.Pointer
-	// r points to the terms gy·x/d^(Beta+1) that the LRN's backward pass sums
-	// over neighbouring channels, where d^Beta is the LRN's denominator. rTaps
-	// points to the start of channel 0's window over them.
-	r, rTaps unsafe.Pointer
-	// q points to the first term of the LRN's input gradient: gy divided by the
-	// LRN's denominator.
-	q      unsafe.Pointer
-	n      int     // number of channels that the LRN loop computes, a multiple of 16
-	taps   int     // number of neighbouring channels in each of the LRN's sums
-	share  float32 // Alpha/Size, the factor of the sum of squares in the LRN's denominator
-	k      float32 // K, the additive constant in the LRN's denominator
-	factor float32 // −2·Alpha·Beta/Size, the factor of the cross-channel term in the LRN's input gradient
+	// x points to channel 0 of the LRN's input. xWindowStart points to the
+	// start of channel 0's sliding window over the channels, which lies in the
+	// zero padding before x.
+	x, xWindowStart    unsafe.Pointer
+	outputGrad, result unsafe.Pointer
+	// crossChannelTerms points to the terms outputGrad·x/d^(Beta+1) that the
+	// LRN's backward pass sums over neighbouring channels, where d^Beta is the
+	// LRN's denominator. crossChannelWindowStart points to the start of channel
+	// 0's window over them.
+	crossChannelTerms, crossChannelWindowStart unsafe.Pointer
+	// directGradTerms points to the first term of the LRN's input gradient:
+	// outputGrad divided by the LRN's denominator.
+	directGradTerms       unsafe.Pointer
+	numChannels           int     // number of channels that the LRN loop computes, a multiple of 16
+	channelWindowSize     int     // number of neighbouring channels in each of the LRN's sums
+	alphaOverSize         float32 // Alpha/Size, the factor of the sum of squares in the LRN's denominator
+	biasK                 float32 // K, the additive constant in the LRN's denominator
+	crossChannelGradScale float32 // −2·Alpha·Beta/Size, the factor of the cross-channel term in the LRN's input gradient
 	// lrnParams gives the generic Go loops the LRN's exponent Beta. The assembly
 	// assumes a Beta of 0.75.
 	lrnParams *LRN
@@ -173,26 +175,26 @@ type lrnLoopTable [numLRNLoops]func(a *channels)
 
 var lrnLoops = isa.Table[lrnLoopTable]{isa.Generic: {
 	lrnForward: func(a *channels) {
-		for c := range a.n {
+		for c := range a.numChannels {
 			_, power := a.lrnDenominator(c)
-			*isa.Float32At(a.y, 0, c) = *isa.Float32At(a.x, 0, c) / power
+			*isa.Float32At(a.result, 0, c) = *isa.Float32At(a.x, 0, c) / power
 		}
 	},
 	lrnGradients: func(a *channels) {
-		for c := range a.n {
+		for c := range a.numChannels {
 			d, power := a.lrnDenominator(c)
-			gy := *isa.Float32At(a.gy, 0, c)
-			*isa.Float32At(a.r, 0, c) = float32(gy*(*isa.Float32At(a.x, 0, c)/power)) / d
-			*isa.Float32At(a.q, 0, c) = gy / power
+			gy := *isa.Float32At(a.outputGrad, 0, c)
+			*isa.Float32At(a.crossChannelTerms, 0, c) = float32(gy*(*isa.Float32At(a.x, 0, c)/power)) / d
+			*isa.Float32At(a.directGradTerms, 0, c) = gy / power
 		}
 	},
 	lrnBackward: func(a *channels) {
-		for c := range a.n {
+		for c := range a.numChannels {
 			var sum float32
-			for i := range a.taps {
-				sum += *isa.Float32At(a.rTaps, 0, c+i)
+			for i := range a.channelWindowSize {
+				sum += *isa.Float32At(a.crossChannelWindowStart, 0, c+i)
 			}
-			*isa.Float32At(a.y, 0, c) = isa.FMA(float32(a.factor**isa.Float32At(a.x, 0, c)), sum, *isa.Float32At(a.q, 0, c))
+			*isa.Float32At(a.result, 0, c) = isa.FMA(float32(a.crossChannelGradScale**isa.Float32At(a.x, 0, c)), sum, *isa.Float32At(a.directGradTerms, 0, c))
 		}
 	},
 }}
@@ -202,11 +204,11 @@ var lrnLoops = isa.Table[lrnLoopTable]{isa.Generic: {
 // channel.
 func (a *channels) lrnDenominator(c int) (d, power float32) {
 	var sum float32
-	for i := range a.taps {
-		v := *isa.Float32At(a.xTaps, 0, c+i)
+	for i := range a.channelWindowSize {
+		v := *isa.Float32At(a.xWindowStart, 0, c+i)
 		sum = isa.FMA(v, v, sum)
 	}
-	d = isa.FMA(a.share, sum, a.k)
+	d = isa.FMA(a.alphaOverSize, sum, a.biasK)
 	return d, a.lrnParams.PowerOfBeta(d)
 }
 

@@ -57,14 +57,14 @@ func MeasureChannels[P any](p *threads.Pool, layers []P, planOf func(P) *Normali
 const channelsPerStrip = 32
 
 // A stripSums is the argument of the inner loop that computes batch statistics
-// for 32 channels. With d = x − mean, the loop sums d into sums and d² into
-// products, in the same order as formMoments. internal/gen depends on the names
-// and the layout of the fields.
+// for 32 channels. With d = x − mean, the loop sums d into deviationSums and d²
+// into squaredDeviationSums, in the same order as formMoments. internal/gen
+// depends on the names and the layout of the fields.
 type stripSums struct {
-	mean, sums, products [channelsPerStrip]float32
-	x                    unsafe.Pointer
-	rows                 uintptr // number of pixels that the statistics loop sums, at least 1
-	step                 uintptr // stride between the pixels that the statistics loop reads from x, in bytes
+	mean, deviationSums, squaredDeviationSums [channelsPerStrip]float32
+	x                                         unsafe.Pointer
+	numPixels                                 uintptr // number of pixels that the statistics loop sums, at least 1
+	pixelStride                               uintptr // stride between the pixels that the statistics loop reads from x, in bytes
 }
 
 var (
@@ -76,11 +76,11 @@ var (
 func (s *stripSums) computeGeneric() {
 	for c, mean := range s.mean {
 		var sum, products float32
-		for i := range s.rows {
-			d := *isa.Float32At(s.x, i*s.step, c) - mean
+		for i := range s.numPixels {
+			d := *isa.Float32At(s.x, i*s.pixelStride, c) - mean
 			sum, products = sum+d, isa.FMA(d, d, products)
 		}
-		s.sums[c], s.products[c] = sum, products
+		s.deviationSums[c], s.squaredDeviationSums[c] = sum, products
 	}
 }
 
@@ -146,7 +146,7 @@ func (s *sharedMomentsTask) writeBlockSums(u, sameLayoutUnit *statisticsUnit) {
 			of := func(u *statisticsUnit, plane int) []float32 {
 				return u.blockSums[(2*i+plane)*u.plan.planeStride+pixel*u.plan.numChannels+s.firstChannel:][:s.numChannels]
 			}
-			sums, products := s.sums[:], s.products[:]
+			sums, products := s.deviationSums[:], s.squaredDeviationSums[:]
 			if sameLayoutUnit != nil {
 				sums, products = of(sameLayoutUnit, 0), of(sameLayoutUnit, 1)
 			} else {
@@ -162,11 +162,11 @@ func (s *sharedMomentsTask) writeBlockSums(u, sameLayoutUnit *statisticsUnit) {
 // over every step-th pixel of [low, high). It overwrites s.sums and s.products.
 func (s *sharedMomentsTask) sumStridedPixels(low, high, step int) {
 	if low >= high {
-		clear(s.sums[:])
-		clear(s.products[:])
+		clear(s.deviationSums[:])
+		clear(s.squaredDeviationSums[:])
 		return
 	}
 	s.x = unsafe.Pointer(&s.packedPixels[(low-s.firstPixel)*channelsPerStrip])
-	s.rows, s.step = uintptr((high-low+step-1)/step), uintptr(4*step*channelsPerStrip)
+	s.numPixels, s.pixelStride = uintptr((high-low+step-1)/step), uintptr(4*step*channelsPerStrip)
 	(*momentLoops.Active())(s.stripSums)
 }

@@ -106,8 +106,8 @@ func (p *fusedStripPass) fillRows(a *columns, coefficients []float32, dst tensor
 	if s.NumPixels*s.NumChannels == 0 {
 		return
 	}
-	a.plane, a.rows, a.slope = uintptr(4*p.planeStride), uintptr(s.NumPixels), p.activation.Slope
-	a.table, a.n = unsafe.Pointer(&coefficients[s.FirstChannel]), uintptr(s.NumChannels)
+	a.perChannelArrayStride, a.numRows, a.leakyReLUSlope = uintptr(4*p.planeStride), uintptr(s.NumPixels), p.activation.Slope
+	a.channelCoefficients, a.rowLength = unsafe.Pointer(&coefficients[s.FirstChannel]), uintptr(s.NumChannels)
 	for _, i := range [...]int{operandX, operandGrad} {
 		if m := &p.operands[i]; m.V != nil {
 			a.setOperand(i, m.Address(s.FirstPixel, s.FirstChannel), pixelStep*m.Pitch)

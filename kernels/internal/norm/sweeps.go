@@ -47,10 +47,10 @@ func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Swee
 	add := func(u *pixelSpan, low, high, step int) *strips.Sweep {
 		m := p.sweepOperands()
 		list = append(list, strips.Sweep{
-			Loop: sweepLoops.Active()[p.formula][p.activation.Kind], Maps: [2]unsafe.Pointer{m[0].Address(low, 0), m[1].Address(low, 0)},
-			Memory: unsafe.Pointer(&local[(low-pixel)*tensor.MaxVectorFloats]), MapStep: uintptr(4 * step * p.numChannels), LocalStep: uintptr(4 * step * tensor.MaxVectorFloats),
-			Pixels: uintptr((high - low + step - 1) / step), Table: unsafe.Pointer(&u.coefficients[0]), Plane: uintptr(4 * p.planeStride),
-			Fetch: strips.ThreadPrefetchQueue(th),
+			Loop: sweepLoops.Active()[p.formula][p.activation.Kind], FeatureMaps: [2]unsafe.Pointer{m[0].Address(low, 0), m[1].Address(low, 0)},
+			LocalBuffer: unsafe.Pointer(&local[(low-pixel)*tensor.MaxVectorFloats]), FeatureMapPixelStride: uintptr(4 * step * p.numChannels), LocalBufferPixelStride: uintptr(4 * step * tensor.MaxVectorFloats),
+			NumPixels: uintptr((high - low + step - 1) / step), ChannelCoefficients: unsafe.Pointer(&u.coefficients[0]), PerChannelArrayStride: uintptr(4 * p.planeStride),
+			PrefetchQueue: strips.ThreadPrefetchQueue(th),
 		})
 		return &list[len(list)-1]
 	}
@@ -67,7 +67,7 @@ func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Swee
 			// order. So the loop only stores the pixels, and its sums are
 			// discarded. OnStripFinished sums the pixels later.
 			s := add(q.span, low, high, 1)
-			s.Loop, s.Sums = sweepLoops.Active()[formMoments][Identity], discardedSumsBuffer(th, p.planeStride)
+			s.Loop, s.ChannelSums = sweepLoops.Active()[formMoments][Identity], discardedSumsBuffer(th, p.planeStride)
 			continue
 		}
 		sums := tensor.NthSlice(q.span.blockSums, q.blockIndex, 2*p.planeStride)
@@ -77,7 +77,7 @@ func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Swee
 		}
 		for i := range min(p.pixelsPerRow, high-low) {
 			s := add(q.span, low+i, high, p.pixelsPerRow)
-			s.Sums = unsafe.Pointer(&sums[i*p.numChannels])
+			s.ChannelSums = unsafe.Pointer(&sums[i*p.numChannels])
 		}
 	}
 	return list

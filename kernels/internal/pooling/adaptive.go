@@ -89,12 +89,12 @@ func (j *adaptiveJob) Do(th *threads.Thread, task int) {
 			w0, w1 := AdaptiveWindow(ow, j.W, j.OutW)
 			pixel := (example*j.OutH+oh)*j.OutW + ow
 			*a = windows{
-				x: in.Address(h0*j.W+w0, 0), xCol: uintptr(4 * in.Pitch), xSeg: uintptr(4 * in.Pitch * (j.W - w1 + w0)),
-				y: j.out.Address(pixel, first), rows: h1 - h0, cols: w1 - w0, pixels: 1, n: channels,
-				kCol: 1, count: float32((h1 - h0) * (w1 - w0)), add: isa.BoolToUintptr(j.backward),
+				x: in.Address(h0*j.W+w0, 0), xColumnStride: uintptr(4 * in.Pitch), xWindowRowSkipBytes: uintptr(4 * in.Pitch * (j.W - w1 + w0)),
+				y: j.out.Address(pixel, first), windowHeight: h1 - h0, windowWidth: w1 - w0, numWindows: 1, numChannels: channels,
+				argmaxIndexColumnStep: 1, avgPoolDivisor: float32((h1 - h0) * (w1 - w0)), addsToInputGrad: isa.BoolToUintptr(j.backward),
 			}
 			if v == wide {
-				a.arg = unsafe.Pointer(&j.argmax[wideArgmaxBytes*(pixel*j.C+first)])
+				a.argmax = unsafe.Pointer(&j.argmax[wideArgmaxBytes*(pixel*j.C+first)])
 			}
 			a.runLoop(op, v)
 		}

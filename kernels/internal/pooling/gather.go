@@ -76,12 +76,12 @@ func (j *poolingJob) divideGradsByWindowSize(th *threads.Thread, example, low, h
 	_, end := coveringWindows(high-1, s.StrideH, s.PadH, s.KH, j.outH)
 	to := outputGradView{tensor.Maps{V: th.Space((end - top) * j.outW * s.C), Pitch: s.C}, (example*j.outH + top) * j.outW}
 	for oh := top; oh < end; oh++ {
-		for ow := 0; ow < j.outW; ow += a.pixels {
+		for ow := 0; ow < j.outW; ow += a.numWindows {
 			_, _, run := s.windowColumnRun(ow)
 			pixel := (oh-top)*j.outW + ow
 			*a = windows{
-				x: j.out.Address(to.firstPixel+pixel, 0), xStep: uintptr(4 * j.out.Pitch), y: to.Address(pixel, 0), yStep: uintptr(4 * s.C),
-				rows: 1, cols: 1, pixels: run, n: s.C, count: float32(s.AverageDivisor(oh, ow)),
+				x: j.out.Address(to.firstPixel+pixel, 0), xWindowStride: uintptr(4 * j.out.Pitch), y: to.Address(pixel, 0), yPixelStride: uintptr(4 * s.C),
+				windowHeight: 1, windowWidth: 1, numWindows: run, numChannels: s.C, avgPoolDivisor: float32(s.AverageDivisor(oh, ow)),
 			}
 			a.runLoop(Avg, plain)
 		}
@@ -97,29 +97,29 @@ func (j *poolingJob) gatherInputGradRow(a *windows, grads outputGradView, exampl
 	s := &j.shape
 	h0, h1 := coveringWindows(ih, s.StrideH, s.PadH, s.KH, j.outH)
 	for phase := range min(s.StrideW, s.W) {
-		for iw := phase; iw < s.W; iw += a.pixels * s.StrideW {
+		for iw := phase; iw < s.W; iw += a.numWindows * s.StrideW {
 			w0, w1 := coveringWindows(iw, s.StrideW, s.PadW, s.KW, j.outW)
 			// output pixels to skip from one row of covering pooling windows to the
 			// next
 			rest := j.outW - w1 + w0
 			*a = windows{
-				xCol: uintptr(4 * grads.Pitch), xSeg: uintptr(4 * grads.Pitch * rest), xStep: uintptr(4 * grads.Pitch),
-				y: j.in.Address((example*s.H+ih)*s.W+iw, 0), yStep: uintptr(4 * j.in.Pitch * s.StrideW),
-				argCol: uintptr(s.C), argSeg: uintptr(s.C * rest), argStep: uintptr(s.C),
-				pixels: 1, n: s.C, add: isa.BoolToUintptr(j.accumulate),
-				k:    int32((ih+s.PadH-h0*s.StrideH)*s.KW + iw + s.PadW - w0*s.StrideW),
-				kCol: int32(-s.StrideW),
-				kSeg: int32(-s.StrideH*s.KW + s.StrideW*(w1-w0)),
+				xColumnStride: uintptr(4 * grads.Pitch), xWindowRowSkipBytes: uintptr(4 * grads.Pitch * rest), xWindowStride: uintptr(4 * grads.Pitch),
+				y: j.in.Address((example*s.H+ih)*s.W+iw, 0), yPixelStride: uintptr(4 * j.in.Pitch * s.StrideW),
+				argmaxColumnStride: uintptr(s.C), argmaxWindowRowSkipBytes: uintptr(s.C * rest), argmaxWindowStride: uintptr(s.C),
+				numWindows: 1, numChannels: s.C, addsToInputGrad: isa.BoolToUintptr(j.accumulate),
+				firstArgmaxIndex:      int32((ih+s.PadH-h0*s.StrideH)*s.KW + iw + s.PadW - w0*s.StrideW),
+				argmaxIndexColumnStep: int32(-s.StrideW),
+				argmaxIndexRowSkip:    int32(-s.StrideH*s.KW + s.StrideW*(w1-w0)),
 			}
 			// the image's left edge removes none of the pooling windows that cover
 			// pixel iw
 			if iw+s.PadW+s.StrideW >= s.KW {
-				a.pixels += min((s.W-1-iw)/s.StrideW, j.outW-w1)
+				a.numWindows += min((s.W-1-iw)/s.StrideW, j.outW-w1)
 			}
 			if pixel := (example*j.outH+h0)*j.outW + w0; h0 < h1 && w0 < w1 {
-				a.x, a.rows, a.cols = grads.Address(pixel-grads.firstPixel, 0), h1-h0, w1-w0
+				a.x, a.windowHeight, a.windowWidth = grads.Address(pixel-grads.firstPixel, 0), h1-h0, w1-w0
 				if j.argmax != nil {
-					a.arg = unsafe.Pointer(&j.argmax[pixel*s.C])
+					a.argmax = unsafe.Pointer(&j.argmax[pixel*s.C])
 				}
 			}
 			a.runLoop(j.op, j.variant)

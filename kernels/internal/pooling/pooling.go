@@ -234,19 +234,19 @@ func (j *poolingJob) runWindowRow(a *windows, example, oh int) {
 		k := (h0+s.PadH-oh*s.StrideH)*s.KW + w0 + s.PadW - ow*s.StrideW
 		pixel := (example*j.outH+oh)*j.outW + ow
 		*a = windows{
-			x:    j.in.Address((example*s.H+h0)*s.W+w0, 0),
-			xCol: uintptr(4 * j.in.Pitch), xSeg: uintptr(4 * j.in.Pitch * (s.W - w1 + w0)),
-			xStep: uintptr(4 * j.in.Pitch * s.StrideW), below: uintptr(4 * j.in.Pitch * s.StrideH * s.W),
-			y: j.out.Address(pixel, 0), yStep: uintptr(4 * j.out.Pitch),
-			rows: h1 - h0, cols: w1 - w0, pixels: run, n: s.C,
-			k: int32(k), kCol: 1, kSeg: int32(s.KW - w1 + w0),
-			count: float32(s.AverageDivisor(oh, ow)), add: isa.BoolToUintptr(j.accumulate),
+			x:             j.in.Address((example*s.H+h0)*s.W+w0, 0),
+			xColumnStride: uintptr(4 * j.in.Pitch), xWindowRowSkipBytes: uintptr(4 * j.in.Pitch * (s.W - w1 + w0)),
+			xWindowStride: uintptr(4 * j.in.Pitch * s.StrideW), offsetToWindowBelow: uintptr(4 * j.in.Pitch * s.StrideH * s.W),
+			y: j.out.Address(pixel, 0), yPixelStride: uintptr(4 * j.out.Pitch),
+			windowHeight: h1 - h0, windowWidth: w1 - w0, numWindows: run, numChannels: s.C,
+			firstArgmaxIndex: int32(k), argmaxIndexColumnStep: 1, argmaxIndexRowSkip: int32(s.KW - w1 + w0),
+			avgPoolDivisor: float32(s.AverageDivisor(oh, ow)), addsToInputGrad: isa.BoolToUintptr(j.accumulate),
 		}
 		if s.ReLU {
-			a.none = none
+			a.noGradientArgmaxMask = none
 		}
 		if j.argmax != nil {
-			a.arg, a.argStep = unsafe.Pointer(&j.argmax[pixel*argStep]), uintptr(argStep)
+			a.argmax, a.argmaxWindowStride = unsafe.Pointer(&j.argmax[pixel*argStep]), uintptr(argStep)
 		}
 		a.runLoop(j.op, a.fastestVariant(j.op, j.variant))
 		ow += run
@@ -261,7 +261,7 @@ func (j *poolingJob) zeroUncoveredInputGrad(a *windows, example, oh int) {
 	s := &j.shape
 	empty := func(ih, iw, pixels int) {
 		if pixels > 0 {
-			*a = windows{y: j.in.Address((example*s.H+ih)*s.W+iw, 0), yStep: uintptr(4 * j.in.Pitch), pixels: pixels, n: s.C, add: isa.BoolToUintptr(j.accumulate)}
+			*a = windows{y: j.in.Address((example*s.H+ih)*s.W+iw, 0), yPixelStride: uintptr(4 * j.in.Pitch), numWindows: pixels, numChannels: s.C, addsToInputGrad: isa.BoolToUintptr(j.accumulate)}
 			a.runLoop(AvgBackward, plain)
 		}
 	}

@@ -50,10 +50,10 @@ func (g *LazyMaxPoolGradient) ComputeStrip(th *threads.Thread, dst tensor.Maps, 
 			rows, covered = min(g.KH-kh, (s.NumPixels-done)/g.W), outW*g.KW
 			pixel := (row/g.H*outH + oh) * outW
 			*a = windows{
-				x: dst.Address(done, 0), xCol: pitch, xSeg: pitch * uintptr(g.W-g.KW), xStep: pitch * uintptr(g.KW),
-				y: g.Gy.Address(pixel, s.FirstChannel), yStep: uintptr(4 * g.Gy.Pitch),
-				arg: unsafe.Pointer(&g.Arg[pixel*g.C+s.FirstChannel]), argStep: uintptr(g.C),
-				rows: rows, cols: g.KW, pixels: outW, n: s.NumChannels, k: int32(kh * g.KW), kCol: 1,
+				x: dst.Address(done, 0), xColumnStride: pitch, xWindowRowSkipBytes: pitch * uintptr(g.W-g.KW), xWindowStride: pitch * uintptr(g.KW),
+				y: g.Gy.Address(pixel, s.FirstChannel), yPixelStride: uintptr(4 * g.Gy.Pitch),
+				argmax: unsafe.Pointer(&g.Arg[pixel*g.C+s.FirstChannel]), argmaxWindowStride: uintptr(g.C),
+				windowHeight: rows, windowWidth: g.KW, numWindows: outW, numChannels: s.NumChannels, firstArgmaxIndex: int32(kh * g.KW), argmaxIndexColumnStep: 1,
 			}
 			a.runLoop(MaxSpread, a.fastestVariant(MaxSpread, plain))
 		}

@@ -9,8 +9,8 @@ import (
 )
 
 // A windows is the argument of a pooling inner loop. The loop processes a run
-// of pixels of y, with n channels each. Each pixel of y corresponds to a window
-// of rows × cols pixels of x.
+// of pixels of y, with numChannels channels each. Each pixel of y corresponds
+// to a window of windowHeight × windowWidth pixels of x.
 //
 // In the forward pass, x is the pooling's input and y is its output. The
 // scattering backward loops read the output gradient from y, and write the
@@ -20,34 +20,35 @@ import (
 // All strides are in bytes. internal/gen depends on the names and the layout of
 // the fields.
 type windows struct {
-	x     unsafe.Pointer
-	xCol  uintptr // stride between the columns of a pooling window in x, in bytes
-	xSeg  uintptr // bytes that x skips after the last column of a pooling window's row, to reach its next row
-	xStep uintptr // stride between successive pooling windows in x, in bytes
-	below uintptr // byte offset from a pooling window to the window below it, which the 2×2 loops prefetch
-	y     unsafe.Pointer
-	yStep uintptr
-	// arg is the argmax buffer of max pooling. For each element of the pooling's
-	// output, it holds the position of the maximum within the window, kh·KW +
-	// kw.
-	arg unsafe.Pointer
-	// argCol, argSeg and argStep are the byte strides of the argmax buffer:
-	// between the columns of a window, after the last column of a window's row,
-	// and between windows.
-	argCol, argSeg, argStep uintptr
-	rows, cols              int
-	pixels                  int // number of pooling windows, and so of pixels of y, that one call processes
-	n                       int // number of channels that the pooling loop processes in each pixel
-	// k is the argmax index, kh·KW + kw, of the first pixel that the pooling
-	// loop visits in a window. The loop adds kCol to the index after each pixel,
-	// and also kSeg after each row.
-	k, kCol, kSeg int32
-	// none is a mask that max pooling ORs into the argmax of each output that is
-	// not positive. It has all argmax bits set if the backward pass includes a
-	// preceding ReLU, and is 0 otherwise.
-	none  int32
-	add   uintptr // 1 if pooling's backward pass adds to the existing input gradient, 0 if it overwrites it
-	count float32 // the divisor of average pooling: the number of pixels that a window counts
+	x                   unsafe.Pointer
+	xColumnStride       uintptr // stride between the columns of a pooling window in x, in bytes
+	xWindowRowSkipBytes uintptr // bytes that x skips after the last column of a pooling window's row, to reach its next row
+	xWindowStride       uintptr // stride between successive pooling windows in x, in bytes
+	offsetToWindowBelow uintptr // byte offset from a pooling window to the window below it, which the 2×2 loops prefetch
+	y                   unsafe.Pointer
+	yPixelStride        uintptr
+	// argmax is the argmax buffer of max pooling. For each element of the
+	// pooling's output, it holds the position of the maximum within the window,
+	// kh·KW + kw.
+	argmax unsafe.Pointer
+	// argmaxColumnStride, argmaxWindowRowSkipBytes and argmaxWindowStride are
+	// the byte strides of the argmax buffer: between the columns of a window,
+	// after the last column of a window's row, and between windows.
+	argmaxColumnStride, argmaxWindowRowSkipBytes, argmaxWindowStride uintptr
+	windowHeight, windowWidth                                        int
+	numWindows                                                       int // number of pooling windows, and so of pixels of y, that one call processes
+	numChannels                                                      int // number of channels that the pooling loop processes in each pixel
+	// firstArgmaxIndex is the argmax index, kh·KW + kw, of the first pixel that
+	// the pooling loop visits in a window. The loop adds argmaxIndexColumnStep
+	// to the index after each pixel, and also argmaxIndexRowSkip after each
+	// row.
+	firstArgmaxIndex, argmaxIndexColumnStep, argmaxIndexRowSkip int32
+	// noGradientArgmaxMask is a mask that max pooling ORs into the argmax of
+	// each output that is not positive. It has all argmax bits set if the
+	// backward pass includes a preceding ReLU, and is 0 otherwise.
+	noGradientArgmaxMask int32
+	addsToInputGrad      uintptr // 1 if pooling's backward pass adds to the existing input gradient, 0 if it overwrites it
+	avgPoolDivisor       float32 // the divisor of average pooling: the number of pixels that a window counts
 }
 
 // Op selects a pooling inner loop: max or average pooling, forward or backward.
@@ -124,7 +125,7 @@ func genericLoops() (all loopTable) {
 // windows, if v is plain and that loop can compute op on w. Otherwise it
 // returns v. op must not be a gathering backward loop.
 func (w *windows) fastestVariant(op Op, v loopVariant) loopVariant {
-	if v == plain && op != Avg && w.rows == 2 && w.cols == 2 && w.kSeg == 0 && w.add == 0 {
+	if v == plain && op != Avg && w.windowHeight == 2 && w.windowWidth == 2 && w.argmaxIndexRowSkip == 0 && w.addsToInputGrad == 0 {
 		return square
 	}
 	return v
@@ -135,31 +136,31 @@ func (w *windows) fastestVariant(op Op, v loopVariant) loopVariant {
 func (w *windows) runLoop(op Op, v loopVariant) { loops.Active()[op][v](w) }
 
 func (w *windows) maxPoolGeneric(variant loopVariant) {
-	for i := range w.pixels {
-		for c := range w.n {
-			at, k := uintptr(i)*w.xStep, w.k
+	for i := range w.numWindows {
+		for c := range w.numChannels {
+			at, k := uintptr(i)*w.xWindowStride, w.firstArgmaxIndex
 			best, where := *isa.Float32At(w.x, at, c), k
-			for range w.rows {
-				for range w.cols {
+			for range w.windowHeight {
+				for range w.windowWidth {
 					if v := *isa.Float32At(w.x, at, c); v > best || v != v {
 						best, where = v, k
 					}
-					at, k = at+w.xCol, k+w.kCol
+					at, k = at+w.xColumnStride, k+w.argmaxIndexColumnStep
 				}
-				at, k = at+w.xSeg, k+w.kSeg
+				at, k = at+w.xWindowRowSkipBytes, k+w.argmaxIndexRowSkip
 			}
-			if w.arg != nil {
+			if w.argmax != nil {
 				if !(best > 0) {
-					where |= w.none
+					where |= w.noGradientArgmaxMask
 				}
 				w.storeArgmax(variant, i, c, where)
 			}
-			*isa.Float32At(w.y, uintptr(i)*w.yStep, c) = best
+			*isa.Float32At(w.y, uintptr(i)*w.yPixelStride, c) = best
 		}
 	}
 }
 
-func (w *windows) argmaxByteAt(offset int) *uint8 { return (*uint8)(unsafe.Add(w.arg, offset)) }
+func (w *windows) argmaxByteAt(offset int) *uint8 { return (*uint8)(unsafe.Add(w.argmax, offset)) }
 
 // loadArgmax returns the stored position of the maximum within pooling window
 // i, for channel c.
@@ -167,19 +168,19 @@ func (w *windows) loadArgmax(variant loopVariant, i, c int) int32 {
 	if variant == wide {
 		return int32(binary.LittleEndian.Uint32(w.wideArgmaxSlice(i, c)))
 	}
-	return int32(*w.argmaxByteAt(i*int(w.argStep) + c))
+	return int32(*w.argmaxByteAt(i*int(w.argmaxWindowStride) + c))
 }
 
 func (w *windows) storeArgmax(variant loopVariant, i, c int, k int32) {
 	if variant == wide {
 		binary.LittleEndian.PutUint32(w.wideArgmaxSlice(i, c), uint32(k))
 	} else {
-		*w.argmaxByteAt(i*int(w.argStep) + c) = uint8(k)
+		*w.argmaxByteAt(i*int(w.argmaxWindowStride) + c) = uint8(k)
 	}
 }
 
 func (w *windows) wideArgmaxSlice(i, c int) []uint8 {
-	return unsafe.Slice(w.argmaxByteAt(i*int(w.argStep)+wideArgmaxBytes*c), wideArgmaxBytes)
+	return unsafe.Slice(w.argmaxByteAt(i*int(w.argmaxWindowStride)+wideArgmaxBytes*c), wideArgmaxBytes)
 }
 
 // scatterGradientsGeneric is the scattering backward loop of pooling in pure
@@ -187,28 +188,28 @@ func (w *windows) wideArgmaxSlice(i, c int) []uint8 {
 // argmax buffer. Without an argmax buffer it computes average pooling, and
 // gives each position an equal share.
 func (w *windows) scatterGradientsGeneric(variant loopVariant) {
-	for i := range w.pixels {
-		at, k := uintptr(i)*w.xStep, w.k
-		for range w.rows {
-			for range w.cols {
-				for c := range w.n {
+	for i := range w.numWindows {
+		at, k := uintptr(i)*w.xWindowStride, w.firstArgmaxIndex
+		for range w.windowHeight {
+			for range w.windowWidth {
+				for c := range w.numChannels {
 					var sum float32
-					if g := *isa.Float32At(w.y, uintptr(i)*w.yStep, c); w.arg == nil {
-						sum += g / w.count
+					if g := *isa.Float32At(w.y, uintptr(i)*w.yPixelStride, c); w.argmax == nil {
+						sum += g / w.avgPoolDivisor
 					} else if w.loadArgmax(variant, i, c) == k {
 						sum += g
 					}
 					w.storeOrAccumulate(isa.Float32At(w.x, at, c), sum)
 				}
-				at, k = at+w.xCol, k+w.kCol
+				at, k = at+w.xColumnStride, k+w.argmaxIndexColumnStep
 			}
-			at, k = at+w.xSeg, k+w.kSeg
+			at, k = at+w.xWindowRowSkipBytes, k+w.argmaxIndexRowSkip
 		}
 	}
 }
 
 func (w *windows) storeOrAccumulate(result *float32, v float32) {
-	if w.add != 0 {
+	if w.addsToInputGrad != 0 {
 		v += *result
 	}
 	*result = v
@@ -217,39 +218,39 @@ func (w *windows) storeOrAccumulate(result *float32, v float32) {
 // reduceEachWindow calls f to reduce each pooling window and channel to one
 // value. It stores the value in y, or adds it to y if w.add is set.
 func (w *windows) reduceEachWindow(f func(w *windows, pixel, c int) float32) {
-	for i := range w.pixels {
-		for c := range w.n {
-			w.storeOrAccumulate(isa.Float32At(w.y, uintptr(i)*w.yStep, c), f(w, i, c))
+	for i := range w.numWindows {
+		for c := range w.numChannels {
+			w.storeOrAccumulate(isa.Float32At(w.y, uintptr(i)*w.yPixelStride, c), f(w, i, c))
 		}
 	}
 }
 
-func (w *windows) windowMean(i, c int) float32 { return w.windowSum(i, c) / w.count }
+func (w *windows) windowMean(i, c int) float32 { return w.windowSum(i, c) / w.avgPoolDivisor }
 
 func (w *windows) windowSum(i, c int) float32 {
 	var sum blockedSum
-	at := uintptr(i) * w.xStep
-	for range w.rows {
-		for range w.cols {
+	at := uintptr(i) * w.xWindowStride
+	for range w.windowHeight {
+		for range w.windowWidth {
 			sum.add(*isa.Float32At(w.x, at, c))
-			at += w.xCol
+			at += w.xColumnStride
 		}
-		at += w.xSeg
+		at += w.xWindowRowSkipBytes
 	}
 	return sum.total()
 }
 
 func (w *windows) sumGradsWithMatchingArgmax(i, c int) float32 {
 	var sum blockedSum
-	at, arg, k := uintptr(i)*w.xStep, i*int(w.argStep)+c, w.k
-	for range w.rows {
-		for range w.cols {
+	at, arg, k := uintptr(i)*w.xWindowStride, i*int(w.argmaxWindowStride)+c, w.firstArgmaxIndex
+	for range w.windowHeight {
+		for range w.windowWidth {
 			if int32(*w.argmaxByteAt(arg)) == k {
 				sum.add(*isa.Float32At(w.x, at, c))
 			}
-			at, arg, k = at+w.xCol, arg+int(w.argCol), k+w.kCol
+			at, arg, k = at+w.xColumnStride, arg+int(w.argmaxColumnStride), k+w.argmaxIndexColumnStep
 		}
-		at, arg, k = at+w.xSeg, arg+int(w.argSeg), k+w.kSeg
+		at, arg, k = at+w.xWindowRowSkipBytes, arg+int(w.argmaxWindowRowSkipBytes), k+w.argmaxIndexRowSkip
 	}
 	return sum.total()
 }

@@ -15,13 +15,14 @@ import (
 //
 // internal/gen depends on the layout.
 type LineFetch struct {
-	at, end uintptr // the address range that remains to be prefetched of the current run
-	waiting uintptr // the used size of runs, in bytes; these runs start in last-in, first-out order
-	runs    [6]lineRun
+	nextAddress, endAddress uintptr // the address range that remains to be prefetched of the current run
+	waitingRunsTopOffset    uintptr // the used size of waitingRuns, in bytes; these runs start in last-in, first-out order
+	waitingRuns             [6]lineRun
 }
 
-// A lineRun is a range of addresses, [at, end), that waits to be prefetched.
-type lineRun struct{ at, end uintptr }
+// A lineRun is a range of addresses, [startAddress, endAddress), that waits to
+// be prefetched.
+type lineRun struct{ startAddress, endAddress uintptr }
 
 var prefetchByThread = threads.NewLocal[LineFetch]()
 
@@ -29,12 +30,12 @@ var prefetchByThread = threads.NewLocal[LineFetch]()
 func ThreadPrefetchQueue(th *threads.Thread) *LineFetch { return prefetchByThread.Of(th) }
 
 // Clear empties the prefetch queue.
-func (f *LineFetch) Clear() { f.at, f.end, f.waiting = 0, 0, 0 }
+func (f *LineFetch) Clear() { f.nextAddress, f.endAddress, f.waitingRunsTopOffset = 0, 0, 0 }
 
 // Push queues the given number of floats at the address first for prefetching, before all ranges that are
 // already waiting.
 func (f *LineFetch) Push(first unsafe.Pointer, floats int) {
 	const size = unsafe.Sizeof(lineRun{})
-	f.runs[f.waiting/size] = lineRun{uintptr(first), uintptr(first) + uintptr(4*floats)}
-	f.waiting += size
+	f.waitingRuns[f.waitingRunsTopOffset/size] = lineRun{uintptr(first), uintptr(first) + uintptr(4*floats)}
+	f.waitingRunsTopOffset += size
 }

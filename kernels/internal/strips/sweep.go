@@ -12,20 +12,20 @@ import (
 // only these 16 channels. So a convolution can pass 16 channels through all its
 // fused loops while they are in the L1 cache.
 //
-// The convolution sets Channel and Local for each call. Offsets and strides are
-// in bytes. internal/gen depends on the layout.
+// The convolution sets ChannelByteOffset and LocalBufferByteOffset for each
+// call. Offsets and strides are in bytes. internal/gen depends on the layout.
 type Sweep struct {
-	Loop    func(*Sweep)
-	Channel uintptr // byte offset of the 16 channels to process, which is added to Maps, Table and Sums
-	Local   uintptr // byte offset into the local buffer, which is added to Memory
+	Loop                  func(*Sweep)
+	ChannelByteOffset     uintptr // byte offset of the 16 channels to process, which is added to FeatureMaps, ChannelCoefficients and ChannelSums
+	LocalBufferByteOffset uintptr // byte offset into the local buffer, which is added to LocalBuffer
 
-	Maps               [2]unsafe.Pointer
-	Memory             unsafe.Pointer // the local buffer, with 16 channels for each pixel
-	MapStep, LocalStep uintptr        // strides between pixels in the feature maps and in the local buffer
-	Pixels             uintptr
-	Table, Sums        unsafe.Pointer // the per-channel coefficients, and the per-channel sums of a listener
-	Plane              uintptr        // stride between the per-channel arrays within Table and Sums, in bytes
-	Fetch              *LineFetch
+	FeatureMaps                                   [2]unsafe.Pointer
+	LocalBuffer                                   unsafe.Pointer // the local buffer, with 16 channels for each pixel
+	FeatureMapPixelStride, LocalBufferPixelStride uintptr        // strides between pixels in the feature maps and in the local buffer
+	NumPixels                                     uintptr
+	ChannelCoefficients, ChannelSums              unsafe.Pointer // the per-channel coefficients, and the per-channel sums of a listener
+	PerChannelArrayStride                         uintptr        // stride between the per-channel arrays within ChannelCoefficients and ChannelSums, in bytes
+	PrefetchQueue                                 *LineFetch
 }
 
 // A FusedLoopProvider is a LazyProducer or a Listener that can provide its inner loops as

@@ -11,11 +11,11 @@ import (
 )
 
 func init() {
-	loops[isa.AVX512].squareRows = isa.Typed[gemm.Tile](simd.SquareRowsAVX512)
-	loops[isa.AVX512].squareColumns = isa.Typed[gemm.Tile](simd.SquareColumnsAVX512)
-	loops[isa.AVX512].short[3] = isa.Typed[shortSums](simd.ShortSums3AVX512)
-	loops[isa.AVX512].short[5] = isa.Typed[shortSums](simd.ShortSums5AVX512)
-	loops[isa.AVX512].shortIterations = 24
+	loops[isa.AVX512].rowMajorGEMM16x16 = isa.Typed[gemm.Tile](simd.SquareRowsAVX512)
+	loops[isa.AVX512].columnMajorGEMM16x16 = isa.Typed[gemm.Tile](simd.SquareColumnsAVX512)
+	loops[isa.AVX512].fusedWeightGradByKernelSize[3] = isa.Typed[shortSums](simd.ShortSums3AVX512)
+	loops[isa.AVX512].fusedWeightGradByKernelSize[5] = isa.Typed[shortSums](simd.ShortSums5AVX512)
+	loops[isa.AVX512].fusedPrefetchesPerTile = 24
 	loops[isa.AVX512].transforms[Inputs6] = isa.Typed[transform](simd.TransformInputs6AVX512)
 	loops[isa.AVX512].transforms[Outputs2] = isa.Typed[transform](simd.TransformOutputs2AVX512)
 	loops[isa.AVX512].transforms[Kernel2] = isa.Typed[transform](simd.TransformKernel2AVX512)
@@ -25,10 +25,10 @@ func init() {
 	loops[isa.AVX512].transforms[Kernel4] = isa.Typed[transform](simd.TransformKernel4AVX512)
 	loops[isa.AVX512].transforms[Outputs5] = isa.Typed[transform](simd.TransformOutputs5AVX512)
 	loops[isa.AVX512].transforms[Kernel5] = isa.Typed[transform](simd.TransformKernel5AVX512)
-	loops[isa.AVX2].squareRows = isa.Typed[gemm.Tile](simd.SquareRowsAVX2)
-	loops[isa.AVX2].short[3] = isa.Typed[shortSums](simd.ShortSums3AVX2)
-	loops[isa.AVX2].short[5] = isa.Typed[shortSums](simd.ShortSums5AVX2)
-	loops[isa.AVX2].shortIterations = 96
+	loops[isa.AVX2].rowMajorGEMM16x16 = isa.Typed[gemm.Tile](simd.SquareRowsAVX2)
+	loops[isa.AVX2].fusedWeightGradByKernelSize[3] = isa.Typed[shortSums](simd.ShortSums3AVX2)
+	loops[isa.AVX2].fusedWeightGradByKernelSize[5] = isa.Typed[shortSums](simd.ShortSums5AVX2)
+	loops[isa.AVX2].fusedPrefetchesPerTile = 96
 	loops[isa.AVX2].transforms[Inputs6] = isa.Typed[transform](simd.TransformInputs6AVX2)
 	loops[isa.AVX2].transforms[Outputs2] = isa.Typed[transform](simd.TransformOutputs2AVX2)
 	loops[isa.AVX2].transforms[Kernel2] = isa.Typed[transform](simd.TransformKernel2AVX2)

@@ -11,10 +11,10 @@ import (
 )
 
 func init() {
-	loops[isa.NEON].squareRows = isa.Typed[gemm.Tile](simd.SquareRowsNEON)
-	loops[isa.NEON].short[3] = isa.Typed[shortSums](simd.ShortSums3NEON)
-	loops[isa.NEON].short[5] = isa.Typed[shortSums](simd.ShortSums5NEON)
-	loops[isa.NEON].shortIterations = 96
+	loops[isa.NEON].rowMajorGEMM16x16 = isa.Typed[gemm.Tile](simd.SquareRowsNEON)
+	loops[isa.NEON].fusedWeightGradByKernelSize[3] = isa.Typed[shortSums](simd.ShortSums3NEON)
+	loops[isa.NEON].fusedWeightGradByKernelSize[5] = isa.Typed[shortSums](simd.ShortSums5NEON)
+	loops[isa.NEON].fusedPrefetchesPerTile = 96
 	loops[isa.NEON].transforms[Inputs6] = isa.Typed[transform](simd.TransformInputs6NEON)
 	loops[isa.NEON].transforms[Outputs2] = isa.Typed[transform](simd.TransformOutputs2NEON)
 	loops[isa.NEON].transforms[Kernel2] = isa.Typed[transform](simd.TransformKernel2NEON)

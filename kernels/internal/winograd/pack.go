@@ -60,9 +60,9 @@ func (cp *convolutionPass) transformWeightPanel(th *threads.Thread, firstOutput,
 	taps, width := space[transformScratchFloats:], cp.panelWidth(firstOutput)
 	t := &threadStates.Of(th).transformArgs
 	*t = transform{
-		srcRow: uintptr(4 * cp.kernelSize * width), srcColumn: uintptr(4 * width), groups: uintptr(width / 16),
-		dstRow: uintptr(4 * 6 * pointStride), dstColumn: uintptr(4 * pointStride),
-		temp: unsafe.Pointer(&space[0]), constants: &transformCoefficients,
+		srcRowStride: uintptr(4 * cp.kernelSize * width), srcColumnStride: uintptr(4 * width), channelsDiv16: uintptr(width / 16),
+		dstRowStride: uintptr(4 * 6 * pointStride), dstColumnStride: uintptr(4 * pointStride),
+		scratch: unsafe.Pointer(&space[0]), constants: &transformCoefficients,
 	}
 	for k := firstChannel; k < endChannel; k += packChannelBlockSize {
 		depth := min(packChannelBlockSize, endChannel-k)
@@ -157,9 +157,9 @@ func (j *packUntransformedJob) Do(th *threads.Thread, task int) {
 		depth := min(packChannelBlockSize, n-first)
 		cp.gatherWeights(th, space, o, k+first, depth)
 		cp.Gemm.PackPanels(th, gemm.PanelGather{
-			Src: unsafe.Pointer(&space[0]), SrcRow: uintptr(4 * taps * width),
-			Dst: unsafe.Pointer(&u[first*width]), DstPanel: uintptr(4 * n * width),
-			Rows: uintptr(depth), Panels: uintptr(taps), Width: uintptr(width / 16),
+			Src: unsafe.Pointer(&space[0]), SrcRowStride: uintptr(4 * taps * width),
+			Dst: unsafe.Pointer(&u[first*width]), DstPanelStride: uintptr(4 * n * width),
+			NumRows: uintptr(depth), NumPanels: uintptr(taps), PanelColumnsDiv16: uintptr(width / 16),
 		})
 	}
 }
@@ -232,9 +232,9 @@ func (cp *convolutionPass) transformKBlockWeights(t *transform, scratch []float3
 	k, n := cp.channelKBlocks().Part(kBlock)
 	tap := n * cp.panelWidth(firstOutput)
 	*t = transform{
-		src: unsafe.Pointer(&cp.untransformedWeights(firstOutput, k)[0]), srcRow: uintptr(4 * cp.kernelSize * tap), srcColumn: uintptr(4 * tap),
-		dst: to.address(0, 0, 0), dstRow: uintptr(4 * 6 * to.pointStride), dstColumn: uintptr(4 * to.pointStride),
-		groups: uintptr(tap / 16), temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients,
+		src: unsafe.Pointer(&cp.untransformedWeights(firstOutput, k)[0]), srcRowStride: uintptr(4 * cp.kernelSize * tap), srcColumnStride: uintptr(4 * tap),
+		dst: to.address(0, 0, 0), dstRowStride: uintptr(4 * 6 * to.pointStride), dstColumnStride: uintptr(4 * to.pointStride),
+		channelsDiv16: uintptr(tap / 16), scratch: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients,
 	}
 	loops.Active().transforms[Kernel2+cp.kernelSize-2](t)
 	*t = transform{}
@@ -247,18 +247,18 @@ func (cp *convolutionPass) accumulateKBlock(t *gemm.Tile, b *tileBlock, kBlock i
 	k, n := cp.channelKBlocks().Part(kBlock)
 	width := b.endOutput - b.firstOutput
 	*t = gemm.Tile{
-		ARow: uintptr(4 * b.transformedInputs.tileStride), BStep: uintptr(4 * width), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride),
-		K: uintptr(n), Segs: 1, Low: tensor.NoClampMin,
+		ARowStride: uintptr(4 * b.transformedInputs.tileStride), BKStride: uintptr(4 * width), CRowStride: uintptr(4 * b.products.tileStride), AddendRowStride: uintptr(4 * b.products.tileStride),
+		KPerSegment: uintptr(n), NumKSegments: 1, ClampMin: tensor.NoClampMin,
 	}
 	iterations, next := split.EvenPartition(b.numTiles, cp.Gemm.TileHeight).NumParts*cp.Gemm.PrefetchIterations(n), cp.untransformedWeights(b.firstOutput, k+n)
-	t.Fetch[0].SetRange(next[:min(len(next), cp.kernelSize*cp.kernelSize*(n+1)*width)], pointsPerTile*iterations*5/6)
+	t.PrefetchStreams[0].SetRange(next[:min(len(next), cp.kernelSize*cp.kernelSize*(n+1)*width)], pointsPerTile*iterations*5/6)
 	for point := range pointsPerTile {
 		first, tiles := b.iterator.rowsNeedingPoint(point)
 		if tiles == 0 {
 			continue
 		}
 		if next := b.transformedInputs.data[(point+1)*b.transformedInputs.pointStride:]; b.numTiles > cp.Gemm.TileHeight {
-			t.Fetch[1].SetRange(next[:min(len(next), b.transformedInputs.pointStride)], iterations)
+			t.PrefetchStreams[1].SetRange(next[:min(len(next), b.transformedInputs.pointStride)], iterations)
 		}
 		t.B = weights.address(point, 0, 0)
 		cp.runGEMM(t, width, tiles, b.transformedInputs.address(point, first, 0), b.products.address(point, first, 0), kBlock > 0)

@@ -103,10 +103,10 @@ func (cp *convolutionPass) weightsFitL2() bool {
 	return pointsPerTile*cp.weightFloatsPerPoint <= gemm.L2OperandBudgetFloats/2
 }
 
-// uses16x16Kernel reports whether the GEMMs use squareRows, the special
+// uses16x16Kernel reports whether the GEMMs use rowMajorGEMM16x16, the special
 // micro-kernel for 16 input channels and at most 16 output channels.
 func (cp *convolutionPass) uses16x16Kernel() bool {
-	return cp.inChannels == 16 && cp.outChannels <= 16 && loops.Active().squareRows != nil
+	return cp.inChannels == 16 && cp.outChannels <= 16 && loops.Active().rowMajorGEMM16x16 != nil
 }
 
 func (cp *convolutionPass) numPanels() int {
@@ -242,7 +242,7 @@ func (j *tileBlocksJob) Do(th *threads.Thread, task int) {
 // the feature maps if the cache has room for them, and otherwise the
 // transformed inputs of the next point.
 func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b *tileBlock) {
-	*t = gemm.Tile{ARow: uintptr(4 * b.transformedInputs.tileStride), CRow: uintptr(4 * b.products.tileStride), InitRow: uintptr(4 * b.products.tileStride), Segs: 1, Low: tensor.NoClampMin}
+	*t = gemm.Tile{ARowStride: uintptr(4 * b.transformedInputs.tileStride), CRowStride: uintptr(4 * b.products.tileStride), AddendRowStride: uintptr(4 * b.products.tileStride), NumKSegments: 1, ClampMin: tensor.NoClampMin}
 	panelIterations := split.EvenPartition(b.numTiles, cp.Gemm.TileHeight).NumParts * cp.Gemm.PrefetchIterations(cp.Gemm.NumKSteps(cp.inChannels))
 	if cp.uses16x16Kernel() {
 		panelIterations = max(1, b.numTiles/8*2)
@@ -255,24 +255,24 @@ func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b
 		}
 		switch {
 		case !cp.weightsFitL3():
-			t.Fetch[1].SetRange(tensor.NthSlice(b.transformedInputs.data, min(point+1, pointsPerTile-1), b.transformedInputs.pointStride), iterations)
+			t.PrefetchStreams[1].SetRange(tensor.NthSlice(b.transformedInputs.data, min(point+1, pointsPerTile-1), b.transformedInputs.pointStride), iterations)
 		case cp.weightsFitL2():
 			if point == 0 {
-				cp.prefetchOutputs(&t.Fetch[1], b, pointsPerTile*iterations)
-				cp.prefetchNextInputs(&t.Fetch[0], b, pointsPerTile*iterations)
+				cp.prefetchOutputs(&t.PrefetchStreams[1], b, pointsPerTile*iterations)
+				cp.prefetchNextInputs(&t.PrefetchStreams[0], b, pointsPerTile*iterations)
 			}
 		case point == 0:
-			cp.prefetchOutputs(&t.Fetch[1], b, middle*iterations)
+			cp.prefetchOutputs(&t.PrefetchStreams[1], b, middle*iterations)
 		case point == middle:
-			cp.prefetchNextInputs(&t.Fetch[1], b, (pointsPerTile-middle)*iterations)
+			cp.prefetchNextInputs(&t.PrefetchStreams[1], b, (pointsPerTile-middle)*iterations)
 		}
 		for o := b.firstOutput; o < b.endOutput; o += cp.Gemm.TileWidth {
 			switch next := o + cp.Gemm.TileWidth; {
 			case cp.weightsFitL2():
 			case next < b.endOutput:
-				t.Fetch[0].SetRange(cp.weightPanel(point, next), panelIterations)
+				t.PrefetchStreams[0].SetRange(cp.weightPanel(point, next), panelIterations)
 			case len(cp.packedWeights) > gemm.L2OperandBudgetFloats/2:
-				t.Fetch[0].SetRange(cp.weightPanel((point+1)%pointsPerTile, b.firstOutput), panelIterations)
+				t.PrefetchStreams[0].SetRange(cp.weightPanel((point+1)%pointsPerTile, b.firstOutput), panelIterations)
 			}
 			cp.multiplyPanel(t, b, point, o)
 		}
@@ -316,21 +316,21 @@ func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firs
 	u, width := cp.weightPanel(point, firstOutput), cp.panelWidth(firstOutput)
 	kBlocks, c := cp.channelKBlocks(), b.products.address(point, first, firstOutput-b.firstOutput)
 	if cp.uses16x16Kernel() {
-		t.A, t.B, t.C, t.K = b.transformedInputs.address(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
-		loops.Active().squareRows(t)
-		t.Fetch[0].AdvanceIfStripDone()
-		t.Fetch[1].AdvanceIfStripDone()
+		t.A, t.B, t.C, t.KPerSegment = b.transformedInputs.address(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
+		loops.Active().rowMajorGEMM16x16(t)
+		t.PrefetchStreams[0].AdvanceIfStripDone()
+		t.PrefetchStreams[1].AdvanceIfStripDone()
 		return
 	}
-	t.BStep = uintptr(4 * width)
+	t.BKStride = uintptr(4 * width)
 	if cp.Gemm.IsInt16 {
-		t.ARow, t.B, t.K = uintptr(4*integer.QuantisedRowStride(cp.inChannels)), unsafe.Pointer(&u[0]), uintptr(integer.NumInt16Pairs(cp.inChannels))
+		t.ARowStride, t.B, t.KPerSegment = uintptr(4*integer.QuantisedRowStride(cp.inChannels)), unsafe.Pointer(&u[0]), uintptr(integer.NumInt16Pairs(cp.inChannels))
 		cp.runGEMM(t, width, tiles, unsafe.Pointer(&b.quantisedInputs[0]), c, false)
 		return
 	}
 	for i := range kBlocks.NumParts {
 		k, n := kBlocks.Part(i)
-		t.B, t.K = unsafe.Pointer(&u[k*width]), uintptr(n)
+		t.B, t.KPerSegment = unsafe.Pointer(&u[k*width]), uintptr(n)
 		cp.runGEMM(t, width, tiles, b.transformedInputs.address(point, first, k), c, i > 0)
 	}
 }
@@ -339,13 +339,13 @@ func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firs
 // Winograd tile, by the weight panel in t.B. It writes the product to c, or
 // adds it to c if accumulate is true.
 func (cp *convolutionPass) runGEMM(t *gemm.Tile, width, tiles int, a, c unsafe.Pointer, accumulate bool) {
-	f, rows := &cp.Gemm.TileRows[width/16], split.NewTiling(tiles, cp.Gemm.TileHeight)
-	t.Init = nil
+	f, rows := &cp.Gemm.TileRowMajorA[width/16], split.NewTiling(tiles, cp.Gemm.TileHeight)
+	t.Addend = nil
 	for j := 0; j < rows.NumTiles; {
 		row, height := rows.Tile(j)
-		t.A, t.C = unsafe.Add(a, row*int(t.ARow)), unsafe.Add(c, row*int(t.CRow))
+		t.A, t.C = unsafe.Add(a, row*int(t.ARowStride)), unsafe.Add(c, row*int(t.CRowStride))
 		if accumulate {
-			t.Init = t.C
+			t.Addend = t.C
 		}
 		j += t.RunTiles(cp.Gemm, f[height], rows.NumSameLengthTiles(j), nil)
 	}
@@ -357,23 +357,23 @@ func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *
 	step, y := cp.grid.tileSize, &cp.out
 	f := loops.Active().transforms[Outputs2+step-2]
 	*t = transform{
-		temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients, low: cp.ClampMin,
-		srcRow: uintptr(4 * 6 * b.products.pointStride), srcColumn: uintptr(4 * b.products.pointStride),
+		scratch: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients, clampMin: cp.ClampMin,
+		srcRowStride: uintptr(4 * 6 * b.products.pointStride), srcColumnStride: uintptr(4 * b.products.pointStride),
 	}
-	t.dstRow, t.dstColumn = uintptr(4*y.imageW*y.maps.Pitch), uintptr(4*y.maps.Pitch)
-	t.shortcutRow, t.shortcutColumn = uintptr(4*y.imageW*cp.Residual.Pitch), uintptr(4*cp.Residual.Pitch)
+	t.dstRowStride, t.dstColumnStride = uintptr(4*y.imageW*y.maps.Pitch), uintptr(4*y.maps.Pitch)
+	t.residualRowStride, t.residualColumnStride = uintptr(4*y.imageW*cp.Residual.Pitch), uintptr(4*cp.Residual.Pitch)
 	whole, w := min(b.endOutput, cp.outChannels&^15), b.iterator
-	t.groups = uintptr((whole - b.firstOutput) / 16)
+	t.channelsDiv16 = uintptr((whole - b.firstOutput) / 16)
 	for w.next() {
 		pixel := (w.example*y.imageH+w.y)*y.imageW + w.x
-		t.outside = outOfBoundsMask(step, w.y, y.imageH) | outOfBoundsMask(step, w.x, y.imageW)<<8
+		t.outOfBoundsBits = outOfBoundsMask(step, w.y, y.imageH) | outOfBoundsMask(step, w.x, y.imageW)<<8
 		if whole > b.firstOutput {
-			t.src, t.rest = b.products.address(0, w.matrixRow, 0), 0
+			t.src, t.numTailChannels = b.products.address(0, w.matrixRow, 0), 0
 			cp.setOutputPointers(t, pixel, b.firstOutput)
 			f(t)
 		}
 		if whole < b.endOutput {
-			t.src, t.rest = b.products.address(0, w.matrixRow, whole-b.firstOutput), uintptr(cp.outChannels-whole)
+			t.src, t.numTailChannels = b.products.address(0, w.matrixRow, whole-b.firstOutput), uintptr(cp.outChannels-whole)
 			cp.setOutputPointers(t, pixel, whole)
 			f(t)
 		}
@@ -387,11 +387,11 @@ func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *
 func (cp *convolutionPass) setOutputPointers(t *transform, pixel, channel int) {
 	t.dst = cp.out.maps.Address(pixel, channel)
 	if cp.Accumulate {
-		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
+		t.addend, t.addendRowStride, t.addendColumnStride = t.dst, t.dstRowStride, t.dstColumnStride
 	} else if cp.Bias != nil {
-		t.init = unsafe.Pointer(&cp.Bias[channel])
+		t.addend = unsafe.Pointer(&cp.Bias[channel])
 	}
 	if cp.Residual.V != nil {
-		t.shortcut = cp.Residual.Address(pixel, channel)
+		t.residual = cp.Residual.Address(pixel, channel)
 	}
 }

@@ -259,26 +259,26 @@ type imagePatches struct {
 // that the iterator w visits, and writes the results to the buffer to.
 func (ip *imagePatches) transformTiles(ts *threadState, scratch []float32, w tileIterator, to *transformedTiles) {
 	f, t, pitch := loops.Active().transforms[ip.transformKind], &ts.transformArgs, ip.maps.Pitch
-	*t = transform{temp: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients}
+	*t = transform{scratch: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients}
 	for c := 0; c < to.paddedChannels; c += to.channelsPerBlock {
 		b, width, w := to.channelBlock(c), to.channelBlockWidth(c), w
-		t.dstRow, t.dstColumn = uintptr(4*6*b.pointStride), uintptr(4*b.pointStride)
+		t.dstRowStride, t.dstColumnStride = uintptr(4*6*b.pointStride), uintptr(4*b.pointStride)
 		for w.next() {
 			y, x := w.y-ip.padH, w.x-ip.padW
 			first := ((w.example*ip.imageH+y)*ip.imageW+x)*pitch + c
 			valid := min(max(first, 0), len(ip.maps.V)-1)
-			t.src, t.srcRow, t.srcColumn = unsafe.Pointer(&ip.maps.V[valid]), uintptr(4*ip.imageW*pitch), uintptr(4*pitch)
-			t.outside, t.origin = outOfBoundsMask(ip.patchSize, y, ip.imageH)|outOfBoundsMask(ip.patchSize, x, ip.imageW)<<8, uintptr(4*(first-valid))
-			t.dst, t.groups = b.address(0, w.matrixRow, 0), uintptr(width/16)
+			t.src, t.srcRowStride, t.srcColumnStride = unsafe.Pointer(&ip.maps.V[valid]), uintptr(4*ip.imageW*pitch), uintptr(4*pitch)
+			t.outOfBoundsBits, t.srcByteOffset = outOfBoundsMask(ip.patchSize, y, ip.imageH)|outOfBoundsMask(ip.patchSize, x, ip.imageW)<<8, uintptr(4*(first-valid))
+			t.dst, t.channelsDiv16 = b.address(0, w.matrixRow, 0), uintptr(width/16)
 			// If the channels are not a multiple of 16, the extra SIMD lanes
 			// harmlessly read the floats that follow. At the end of the feature
 			// maps nothing follows, so the last channels go through a buffer.
 			if c+width > ip.channels && first+(ip.patchSize-1)*(ip.imageW+1)*pitch+width > len(ip.maps.V) {
-				if t.groups--; t.groups > 0 {
+				if t.channelsDiv16--; t.channelsDiv16 > 0 {
 					f(t)
 				}
 				ip.bufferChannelTail(t, scratch[transformScratchFloats:][:patchBufferFloats], first+width-16)
-				t.dst, t.groups = b.address(0, w.matrixRow, width-16), 1
+				t.dst, t.channelsDiv16 = b.address(0, w.matrixRow, width-16), 1
 			}
 			f(t)
 		}
@@ -298,7 +298,7 @@ func (ip *imagePatches) bufferChannelTail(t *transform, patch []float32, firstEl
 			}
 		}
 	}
-	t.src, t.srcRow, t.srcColumn, t.origin = unsafe.Pointer(&patch[0]), uintptr(4*16*ip.patchSize), 4*16, 0
+	t.src, t.srcRowStride, t.srcColumnStride, t.srcByteOffset = unsafe.Pointer(&patch[0]), uintptr(4*16*ip.patchSize), 4*16, 0
 }
 
 // prefetch sets the stream f to prefetch the image rows that the tiles

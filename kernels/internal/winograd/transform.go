@@ -8,57 +8,61 @@ import (
 )
 
 // A transform is the argument of a two-dimensional Winograd transform kernel.
-// For each of groups·16 channels, the kernel transforms a square of values with
-// a one-dimensional transform f, first each column and then each row:
+// For each of channelsDiv16·16 channels, the kernel transforms a square of
+// values with a one-dimensional transform f, first each column and then each
+// row:
 //
-//	v[i][j]   = src at i·srcRow + j·srcColumn
+//	v[i][j]   = src at i·srcRowStride + j·srcColumnStride
 //	column j: w[·][j] = f(v[·][j])
 //	row i:    u[i][·] = f(w[i][·])
-//	dst at i·dstRow + j·dstColumn = max(low, init at i·initRow + j·initColumn + u[i][j])
+//	dst at i·dstRowStride + j·dstColumnStride = max(clampMin, addend at i·addendRowStride + j·addendColumnStride + u[i][j])
 //
-// Only Outputs2 and Outputs4 use init and low, and init may be nil for none.
-// Before the maximum, they also add the residual input, shortcut at
-// i·shortcutRow + j·shortcutColumn, unless shortcut is nil. Strides are in
-// bytes, and the channels are contiguous.
+// Only Outputs2 and Outputs4 use addend and clampMin, and addend may be nil for
+// none. Before the maximum, they also add the residual input at
+// i·residualRowStride + j·residualColumnStride, unless residual is nil. Strides
+// are in bytes, and the channels are contiguous.
 //
-// Bit i of outside says that row i lies outside of the image, and bit 8+j says
-// the same of column j. At these positions, Outputs2 and Outputs4 do not access
-// dst, init or shortcut, and Inputs6, Kernel2 and Kernel4 use zeros instead of
-// src. For the other kinds of transform, outside must be 0.
+// Bit i of outOfBoundsBits says that row i lies outside of the image, and bit
+// 8+j says the same of column j. At these positions, Outputs2 and Outputs4 do
+// not access dst, addend or residual, and Inputs6, Kernel2 and Kernel4 use
+// zeros instead of src. For the other kinds of transform, outOfBoundsBits must
+// be 0.
 //
 // internal/gen depends on the names and the layout of this struct.
 type transform struct {
-	src                         unsafe.Pointer
-	srcRow, srcColumn           uintptr
-	dst                         unsafe.Pointer
-	dstRow, dstColumn           uintptr
-	init                        unsafe.Pointer
-	initRow, initColumn         uintptr
-	shortcut                    unsafe.Pointer
-	shortcutRow, shortcutColumn uintptr
-	// temp points to transformScratchFloats floats, for the results of the
+	src                                     unsafe.Pointer
+	srcRowStride, srcColumnStride           uintptr
+	dst                                     unsafe.Pointer
+	dstRowStride, dstColumnStride           uintptr
+	addend                                  unsafe.Pointer
+	addendRowStride, addendColumnStride     uintptr
+	residual                                unsafe.Pointer
+	residualRowStride, residualColumnStride uintptr
+	// scratch points to transformScratchFloats floats, for the results of the
 	// transform's column pass.
-	temp      unsafe.Pointer
+	scratch   unsafe.Pointer
 	constants *winogradConstants
-	// groups is the number of channels to transform, divided by 16. It is at
-	// least 1, unless rest is set.
-	groups uintptr
-	// rest is 0, or a number of channels below 16 that the kernel transforms
-	// instead of groups·16. It serves the last channels of an output. Only
-	// Outputs2 and Outputs4 support it.
-	rest uintptr
-	// outside is a bit mask of the tile's rows (from bit 0) and columns (from
-	// bit 8) that lie outside of the image.
-	outside uintptr
-	// origin is a byte offset that the kernel adds to src. It lets src remain a
-	// valid Go pointer when the tile begins outside of the feature maps. It is
-	// 0 if the whole tile is inside the image.
-	origin uintptr
-	low    float32
-	_      float32
+	// channelsDiv16 is the number of channels to transform, divided by 16. It
+	// is at least 1, unless numTailChannels is set.
+	channelsDiv16 uintptr
+	// numTailChannels is 0, or a number of channels below 16 that the kernel
+	// transforms instead of channelsDiv16·16. It serves the last channels of an
+	// output. Only Outputs2 and Outputs4 support it.
+	numTailChannels uintptr
+	// outOfBoundsBits is a bit mask of the tile's rows (from bit 0) and columns
+	// (from bit 8) that lie outside of the image.
+	outOfBoundsBits uintptr
+	// srcByteOffset is a byte offset that the kernel adds to src. It lets src
+	// remain a valid Go pointer when the tile begins outside of the feature
+	// maps. It is 0 if the whole tile is inside the image.
+	srcByteOffset uintptr
+	clampMin      float32
+	_             float32
 }
 
-func (t *transform) isInsideImage(row, column int) bool { return t.outside&(1<<row|1<<(8+column)) == 0 }
+func (t *transform) isInsideImage(row, column int) bool {
+	return t.outOfBoundsBits&(1<<row|1<<(8+column)) == 0
+}
 
 // outOfBoundsMask returns a mask with one bit for each of a tile's tileSize
 // rows or columns, which begin at the image position first. A bit is set if its
@@ -215,7 +219,7 @@ var loops = isa.Table[isaKernels]{isa.Generic: {transforms: genericTransforms()}
 func genericTransforms() (f [numTransformKinds]func(t *transform)) {
 	for kind := range f {
 		f[kind] = func(t *transform) {
-			for lane := range int(cmp.Or(t.rest, 16*t.groups)) {
+			for lane := range int(cmp.Or(t.numTailChannels, 16*t.channelsDiv16)) {
 				genericTransform(t, kind, lane)
 			}
 		}
@@ -230,7 +234,7 @@ func genericTransform(t *transform, kind, channel int) {
 	for j := range s.NumInputs {
 		for i := range s.NumInputs {
 			if output || t.isInsideImage(i, j) {
-				v[j][i] = *isa.Float32At(t.src, t.origin+uintptr(i)*t.srcRow+uintptr(j)*t.srcColumn, channel)
+				v[j][i] = *isa.Float32At(t.src, t.srcByteOffset+uintptr(i)*t.srcRowStride+uintptr(j)*t.srcColumnStride, channel)
 			}
 		}
 		s.Apply(&v[j], &w[j])
@@ -246,17 +250,17 @@ func genericTransform(t *transform, kind, channel int) {
 				if !t.isInsideImage(i, j) {
 					continue
 				}
-				if t.init != nil {
-					u = *isa.Float32At(t.init, uintptr(i)*t.initRow+uintptr(j)*t.initColumn, channel) + u
+				if t.addend != nil {
+					u = *isa.Float32At(t.addend, uintptr(i)*t.addendRowStride+uintptr(j)*t.addendColumnStride, channel) + u
 				}
-				if t.shortcut != nil {
-					u += *isa.Float32At(t.shortcut, uintptr(i)*t.shortcutRow+uintptr(j)*t.shortcutColumn, channel)
+				if t.residual != nil {
+					u += *isa.Float32At(t.residual, uintptr(i)*t.residualRowStride+uintptr(j)*t.residualColumnStride, channel)
 				}
-				if t.low > u {
-					u = t.low
+				if t.clampMin > u {
+					u = t.clampMin
 				}
 			}
-			*isa.Float32At(t.dst, uintptr(i)*t.dstRow+uintptr(j)*t.dstColumn, channel) = u
+			*isa.Float32At(t.dst, uintptr(i)*t.dstRowStride+uintptr(j)*t.dstColumnStride, channel) = u
 		}
 	}
 }

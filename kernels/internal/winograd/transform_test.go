@@ -27,22 +27,22 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 	n := 16 * c.groups
 	src, dst, bias := z.Floats(s.NumInputs*s.NumInputs*(n+3)), z.Floats(s.NumOutputs*s.NumOutputs*(n+5)), z.Floats(n)
 	t := transform{
-		src: unsafe.Pointer(&src[0]), srcRow: uintptr(4 * (n + 3)), srcColumn: uintptr(4 * s.NumInputs * (n + 3)),
-		dst: unsafe.Pointer(&dst[0]), dstRow: uintptr(4 * s.NumOutputs * (n + 5)), dstColumn: uintptr(4 * (n + 5)),
-		temp: unsafe.Pointer(&make([]float32, transformScratchFloats)[0]), constants: &transformCoefficients,
-		groups: uintptr(c.groups), low: tensor.NoClampMin,
+		src: unsafe.Pointer(&src[0]), srcRowStride: uintptr(4 * (n + 3)), srcColumnStride: uintptr(4 * s.NumInputs * (n + 3)),
+		dst: unsafe.Pointer(&dst[0]), dstRowStride: uintptr(4 * s.NumOutputs * (n + 5)), dstColumnStride: uintptr(4 * (n + 5)),
+		scratch: unsafe.Pointer(&make([]float32, transformScratchFloats)[0]), constants: &transformCoefficients,
+		channelsDiv16: uintptr(c.groups), clampMin: tensor.NoClampMin,
 	}
 	switch c.init {
 	case 1:
-		t.init, t.initRow, t.initColumn = t.dst, t.dstRow, t.dstColumn
+		t.addend, t.addendRowStride, t.addendColumnStride = t.dst, t.dstRowStride, t.dstColumnStride
 	case 2:
-		t.init = unsafe.Pointer(&bias[0])
+		t.addend = unsafe.Pointer(&bias[0])
 	}
 	if c.seed%4 < 2 {
-		t.shortcut, t.shortcutRow, t.shortcutColumn = unsafe.Pointer(&z.Floats(s.NumOutputs * s.NumOutputs * (n + 1))[0]), uintptr(4*(n+1)), uintptr(4*s.NumOutputs*(n+1))
+		t.residual, t.residualRowStride, t.residualColumnStride = unsafe.Pointer(&z.Floats(s.NumOutputs * s.NumOutputs * (n + 1))[0]), uintptr(4*(n+1)), uintptr(4*s.NumOutputs*(n+1))
 	}
 	if c.relu {
-		t.low = 0
+		t.clampMin = 0
 	}
 	f(&t)
 	return dst
@@ -96,9 +96,9 @@ func BenchmarkTransforms(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/%d→%d", set, s.NumInputs, s.NumOutputs), func(b *testing.B) {
 				src, dst := floats.Aligned(36*80), floats.Aligned(36*80)
 				t := transform{
-					src: unsafe.Pointer(&src[0]), srcRow: 6 * 80 * 4, srcColumn: 80 * 4,
-					dst: unsafe.Pointer(&dst[0]), dstRow: 6 * 80 * 4, dstColumn: 80 * 4,
-					temp: unsafe.Pointer(&floats.Aligned(transformScratchFloats)[0]), constants: &transformCoefficients, groups: 4, low: tensor.NoClampMin,
+					src: unsafe.Pointer(&src[0]), srcRowStride: 6 * 80 * 4, srcColumnStride: 80 * 4,
+					dst: unsafe.Pointer(&dst[0]), dstRowStride: 6 * 80 * 4, dstColumnStride: 80 * 4,
+					scratch: unsafe.Pointer(&floats.Aligned(transformScratchFloats)[0]), constants: &transformCoefficients, channelsDiv16: 4, clampMin: tensor.NoClampMin,
 				}
 				for b.Loop() {
 					impl.transforms[form](&t)

@@ -238,7 +238,7 @@ type weightBlockSums struct {
 // micro-kernel tiles. Only the special 16×16 micro-kernel has a tile with more
 // than gemm.MaxTileHeight rows.
 func (g *weightGradient) gemmRowTiling(rows, width int) split.Tiling {
-	if rows == 16 && width == 16 && !g.gemm.IsInt16 && loops.Active().squareColumns != nil {
+	if rows == 16 && width == 16 && !g.gemm.IsInt16 && loops.Active().columnMajorGEMM16x16 != nil {
 		return split.NewTiling(rows, rows)
 	}
 	return split.NewTiling(rows, g.gemm.TileHeight)
@@ -249,32 +249,32 @@ func (g *weightGradient) gemmRowTiling(rows, width int) split.Tiling {
 // [firstPoint, endPoint). xTiles and gyTiles hold the transformed tiles,
 // beginning with the tile firstTile.
 func (g *weightGradient) accumulatePoints(t *gemm.Tile, s *weightBlockSums, xTiles, gyTiles transformedBlock, firstTile int, kBlocks []tileKBlock, firstPoint, endPoint int) {
-	size, rows, f := g.sumMatrixFloats(), g.gemmRowTiling(s.numInChannels, s.panelWidth), &g.gemm.TileColumns[s.panelWidth/16]
-	t.ARow, t.AStep, t.BStep = 4, uintptr(4*xTiles.tileStride), uintptr(4*gyTiles.tileStride)
-	t.CRow, t.InitRow, t.Low = uintptr(4*s.panelWidth), uintptr(4*s.panelWidth), tensor.NoClampMin
+	size, rows, f := g.sumMatrixFloats(), g.gemmRowTiling(s.numInChannels, s.panelWidth), &g.gemm.TileColumnMajorA[s.panelWidth/16]
+	t.ARowStride, t.AKStride, t.BKStride = 4, uintptr(4*xTiles.tileStride), uintptr(4*gyTiles.tileStride)
+	t.CRowStride, t.AddendRowStride, t.ClampMin = uintptr(4*s.panelWidth), uintptr(4*s.panelWidth), tensor.NoClampMin
 	tiles := countTiles(kBlocks)
 	iterations := rows.NumTiles * g.gemm.PrefetchIterations(g.gemm.NumKSteps(tiles))
 	for point := firstPoint; point < endPoint; point++ {
 		if next, skipped := point+1, kBlocks[0].firstTile-firstTile; next < endPoint && !g.tilesStayCached {
-			t.Fetch[0].SetRange(gyTiles.data[next*gyTiles.pointStride+skipped*gyTiles.tileStride:][:tiles*gyTiles.tileStride], iterations)
-			t.Fetch[1].SetRange(xTiles.data[next*xTiles.pointStride+skipped*xTiles.tileStride:][:tiles*xTiles.tileStride], iterations)
+			t.PrefetchStreams[0].SetRange(gyTiles.data[next*gyTiles.pointStride+skipped*gyTiles.tileStride:][:tiles*gyTiles.tileStride], iterations)
+			t.PrefetchStreams[1].SetRange(xTiles.data[next*xTiles.pointStride+skipped*xTiles.tileStride:][:tiles*xTiles.tileStride], iterations)
 		}
 		sums := s.pointSums[point*size:][:s.numInChannels*s.panelWidth]
 		for _, kb := range kBlocks {
 			g.setReductionRange(t, point, kb.numTiles)
-			if t.K == 0 {
+			if t.KPerSegment == 0 {
 				clear(sums)
 				break
 			}
 			a := xTiles.address(point, kb.firstTile-firstTile, 0)
-			t.B, t.Init = gyTiles.address(point, kb.firstTile-firstTile, 0), nil
+			t.B, t.Addend = gyTiles.address(point, kb.firstTile-firstTile, 0), nil
 			for i := 0; i < rows.NumTiles; {
 				r, n := rows.Tile(i)
 				t.A, t.C = unsafe.Add(a, 4*r), unsafe.Pointer(&sums[r*s.panelWidth])
 				if !kb.startsMicroBatch {
-					t.Init = t.C
+					t.Addend = t.C
 				}
-				kernel := loops.Active().squareColumns
+				kernel := loops.Active().columnMajorGEMM16x16
 				if n <= gemm.MaxTileHeight {
 					kernel = f[n]
 				}
@@ -306,11 +306,11 @@ func (g *weightGradient) neededTileRuns(point, tiles int) (runs, runLength, peri
 func (g *weightGradient) setReductionRange(t *gemm.Tile, point, tiles int) {
 	runs, run, period := g.neededTileRuns(point, tiles)
 	if g.gemm.IsInt16 {
-		t.K, t.Segs = uintptr(g.gemm.NumKSteps(runs*run)), 1
+		t.KPerSegment, t.NumKSegments = uintptr(g.gemm.NumKSteps(runs*run)), 1
 		return
 	}
-	t.K, t.Segs = uintptr(run), uintptr(runs)
-	t.ASeg, t.BSeg = uintptr(period-run)*t.AStep, uintptr(period-run)*t.BStep
+	t.KPerSegment, t.NumKSegments = uintptr(run), uintptr(runs)
+	t.ASegmentSkipBytes, t.BSegmentSkipBytes = uintptr(period-run)*t.AKStride, uintptr(period-run)*t.BKStride
 }
 
 // finishKBlocks runs after the GEMMs of some K blocks for one weight block. If
@@ -338,10 +338,10 @@ func (g *weightGradient) pushMicroBatchSum(th *threads.Thread, s *weightBlockSum
 		sum = taps(lastKBlock.treeStackDepth)
 	}
 	*t = transform{
-		src: unsafe.Pointer(&s.pointSums[0]), srcRow: uintptr(4 * 6 * size), srcColumn: uintptr(4 * size),
-		dst: unsafe.Pointer(&sum[0]), dstRow: uintptr(4 * k * size), dstColumn: uintptr(4 * size),
-		temp: unsafe.Pointer(&s.transformScratch[0]), constants: &transformCoefficients,
-		groups: uintptr(s.numInChannels * s.panelWidth / 16),
+		src: unsafe.Pointer(&s.pointSums[0]), srcRowStride: uintptr(4 * 6 * size), srcColumnStride: uintptr(4 * size),
+		dst: unsafe.Pointer(&sum[0]), dstRowStride: uintptr(4 * k * size), dstColumnStride: uintptr(4 * size),
+		scratch: unsafe.Pointer(&s.transformScratch[0]), constants: &transformCoefficients,
+		channelsDiv16: uintptr(s.numInChannels * s.panelWidth / 16),
 	}
 	loops.Active().transforms[Outputs2+k-2](t)
 	*t = transform{}
@@ -413,15 +413,15 @@ func (j *biasGradientJob) Do(th *threads.Thread, task int) {
 	t := &threadStates.Of(th).tile
 	for o := 0; o < g.shape.O; o += cols {
 		*t = gemm.Tile{
-			A: unsafe.Pointer(&gemm.OnesVector[0]), B: g.gy.Address(q.FirstPixel, o), BStep: uintptr(4 * g.gy.Pitch),
-			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutputs()+o]), K: uintptr(q.NumPixels()), Segs: 1, Low: tensor.NoClampMin,
+			A: unsafe.Pointer(&gemm.OnesVector[0]), B: g.gy.Address(q.FirstPixel, o), BKStride: uintptr(4 * g.gy.Pitch),
+			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutputs()+o]), KPerSegment: uintptr(q.NumPixels()), NumKSegments: 1, ClampMin: tensor.NoClampMin,
 		}
 		if present := g.shape.O - o; present < cols {
 			copied := th.Space(split.MaxKBlockSize * cols)
 			g.gemm.PackPixelsIntoPanel(th, copied, g.gy.FromPixel(q.FirstPixel).ChannelWindow(o), q.NumPixels(), present, cols)
-			t.B, t.BStep = unsafe.Pointer(&copied[0]), uintptr(4*cols)
+			t.B, t.BKStride = unsafe.Pointer(&copied[0]), uintptr(4*cols)
 		}
-		g.gemm.TileColumns[cols/16][1](t)
+		g.gemm.TileColumnMajorA[cols/16][1](t)
 	}
 	*t = gemm.Tile{}
 }

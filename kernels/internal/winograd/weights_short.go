@@ -19,32 +19,32 @@ import (
 
 // A shortSums is the argument of the fused weight gradient kernel for one
 // micro-batch with few Winograd tiles. The kernel sums the products of the
-// transformed tiles v and d at all 36 points. It transforms the sums to a
-// square of weight gradients, [16 input channels][kernel taps][16 output
-// channels]. It then pops additions squares from the summation tree's stack,
-// adds them, and pushes the result. internal/gen depends on the names and the
-// layout.
+// tiles transformedInput and transformedOutputGrad at all 36 points. It
+// transforms the sums to a square of weight gradients, [16 input
+// channels][kernel taps][16 output channels]. It then pops numPartialSumsToAdd
+// squares from the summation tree's stack, adds them, and pushes the result.
+// internal/gen depends on the names and the layout.
 type shortSums struct {
-	// v and d point to the transformed tiles of the input x and of the output
-	// gradient gy, as [tile][36 points][16 channels]. The tiles are
-	// tileMajorStrideFloats apart.
-	v, d unsafe.Pointer
-	// tiles is the number of Winograd tiles in the micro-batch, and bytes is
-	// their total size in each of the two operands.
-	tiles, bytes uintptr
-	// stack points to the first free entry of the summation tree's stack. Each
-	// entry holds the weight gradients of 16×16 channels.
-	stack     unsafe.Pointer
-	additions uintptr
-	// temp points to shortBatchScratchFloats floats, for the kernel's
+	// transformedInput and transformedOutputGrad point to the transformed tiles
+	// of the input x and of the output gradient gy, as [tile][36 points][16
+	// channels]. The tiles are tileMajorStrideFloats apart.
+	transformedInput, transformedOutputGrad unsafe.Pointer
+	// numTiles is the number of Winograd tiles in the micro-batch, and
+	// bytesPerOperand is their total size in each of the two operands.
+	numTiles, bytesPerOperand uintptr
+	// partialSumStack points to the first free entry of the summation tree's
+	// stack. Each entry holds the weight gradients of 16×16 channels.
+	partialSumStack     unsafe.Pointer
+	numPartialSumsToAdd uintptr
+	// scratch points to shortBatchScratchFloats floats, for the kernel's
 	// intermediate results.
-	temp      unsafe.Pointer
+	scratch   unsafe.Pointer
 	constants *winogradConstants
-	// vAhead and dAhead are the addresses of the next transformed tiles of x
-	// and gy to prefetch. In each iteration, the kernel prefetches one cache
-	// line at each address, and advances the addresses by vStep and dStep
-	// bytes.
-	vAhead, vStep, dAhead, dStep uintptr
+	// inputPrefetchAddress and outputGradPrefetchAddress are the addresses of
+	// the next transformed tiles of x and gy to prefetch. In each iteration,
+	// the kernel prefetches one cache line at each address, and advances the
+	// addresses by inputPrefetchStride and outputGradPrefetchStride bytes.
+	inputPrefetchAddress, inputPrefetchStride, outputGradPrefetchAddress, outputGradPrefetchStride uintptr
 }
 
 const (
@@ -74,7 +74,7 @@ const maxSquaresPerTaskSide = 2
 func (g *weightGradient) shouldUseShortBatchKernel(threads int) bool {
 	squares := tensor.RoundUp16(g.shape.C) / 16 * tensor.RoundUp16(g.shape.O) / 16
 	fewTiles := g.longestKBlockTiles <= g.MaxShortBatchTiles && len(g.kBlocks) == g.numMicroBatches()
-	return fewTiles && squares >= threads && !g.gemm.IsInt16 && loops.Active().short[g.shape.KH] != nil
+	return fewTiles && squares >= threads && !g.gemm.IsInt16 && loops.Active().fusedWeightGradByKernelSize[g.shape.KH] != nil
 }
 
 // squareTreeStackFloats returns the size of the summation tree's stack for one
@@ -150,18 +150,18 @@ func (j *shortBatchGradientJob) Do(th *threads.Thread, task int) {
 	g, tg, s, space := (*weightGradient)(j), &j.currentGroup, &threadStates.Of(th).shortBatchArgs, th.Space((*weightGradient)(j).shortBatchTaskFloats())
 	row, rows := g.inSquarePartition.Part(task / g.outSquarePartition.NumParts)
 	column, columns := g.outSquarePartition.Part(task % g.outSquarePartition.NumParts)
-	taps, stacks, kernel := g.shape.KH*g.shape.KW, space[shortBatchScratchFloats:], loops.Active().short[g.shape.KH]
+	taps, stacks, kernel := g.shape.KH*g.shape.KW, space[shortBatchScratchFloats:], loops.Active().fusedWeightGradByKernelSize[g.shape.KH]
 	if len(tg.carriedSums) > 0 {
 		stacks = tg.carriedSums[(row*g.outSquarePartition.NumItems+column*rows)*g.squareTreeStackFloats():]
 	}
 	// The kernel call for each square of 16×16 weights prefetches an equal
 	// share of the next micro-batch's transformed tiles.
-	step := uintptr(4 * tileMajorStrideFloats / loops.Active().shortIterations)
-	*s = shortSums{temp: unsafe.Pointer(&space[0]), constants: &transformCoefficients, vStep: step/uintptr(columns) + 1, dStep: step/uintptr(rows) + 1}
+	step := uintptr(4 * tileMajorStrideFloats / loops.Active().fusedPrefetchesPerTile)
+	*s = shortSums{scratch: unsafe.Pointer(&space[0]), constants: &transformCoefficients, inputPrefetchStride: step/uintptr(columns) + 1, outputGradPrefetchStride: step/uintptr(rows) + 1}
 	for i, kb := range tg.kBlocks {
-		s.tiles, s.bytes, s.additions = uintptr(kb.numTiles), uintptr(4*tileMajorStrideFloats*kb.numTiles), uintptr(kb.treeAdditions)
+		s.numTiles, s.bytesPerOperand, s.numPartialSumsToAdd = uintptr(kb.numTiles), uintptr(4*tileMajorStrideFloats*kb.numTiles), uintptr(kb.treeAdditions)
 		tile, last := kb.firstTile-tg.kBlocks[0].firstTile, i == len(tg.kBlocks)-1
-		vNext, dNext, vShare, dShare := s.bytes, s.bytes, s.bytes/uintptr(columns), s.bytes/uintptr(rows)
+		vNext, dNext, vShare, dShare := s.bytesPerOperand, s.bytesPerOperand, s.bytesPerOperand/uintptr(columns), s.bytesPerOperand/uintptr(rows)
 		// After the tile group's last micro-batch, prefetch the tiles of the
 		// first micro-batch for the next task.
 		if last {
@@ -170,10 +170,10 @@ func (j *shortBatchGradientJob) Do(th *threads.Thread, task int) {
 		for c := range columns {
 			for r := range rows {
 				stack := tensor.NthSlice(stacks, c*rows+r, g.squareTreeStackFloats())
-				s.v = unsafe.Pointer(&tg.xTiles.data[((row+r)*tg.xTiles.numTiles+tile)*tileMajorStrideFloats])
-				s.d = unsafe.Pointer(&tg.gyTiles.data[((column+c)*tg.gyTiles.numTiles+tile)*tileMajorStrideFloats])
-				s.vAhead, s.dAhead = uintptr(s.v)+vNext+uintptr(c)*vShare, uintptr(s.d)+dNext+uintptr(r)*dShare
-				s.stack = unsafe.Pointer(&stack[kb.treeStackDepth*16*taps*16])
+				s.transformedInput = unsafe.Pointer(&tg.xTiles.data[((row+r)*tg.xTiles.numTiles+tile)*tileMajorStrideFloats])
+				s.transformedOutputGrad = unsafe.Pointer(&tg.gyTiles.data[((column+c)*tg.gyTiles.numTiles+tile)*tileMajorStrideFloats])
+				s.inputPrefetchAddress, s.outputGradPrefetchAddress = uintptr(s.transformedInput)+vNext+uintptr(c)*vShare, uintptr(s.transformedOutputGrad)+dNext+uintptr(r)*dShare
+				s.partialSumStack = unsafe.Pointer(&stack[kb.treeStackDepth*16*taps*16])
 				kernel(s)
 				if channel, o := 16*(row+r), 16*(column+c); last && tg.isLast {
 					g.gemm.TransposeTo(th, min(16, g.shape.C-channel)*taps, min(16, g.shape.O-o), stack, 16, g.gw[(o*g.shape.C+channel)*taps:], g.shape.C*taps)

@@ -128,10 +128,10 @@ func (g *weightGradient) prefetchNextTiles(t *gemm.Tile, kb tileKBlock, followin
 			return
 		}
 		firstOutput, kb = 0, following[0]
-		g.x.prefetch(&t.Fetch[1], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
+		g.x.prefetch(&t.PrefetchStreams[1], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
 	}
 	gy := g.gy.channelWindow(firstOutput, g.gemm.TileWidth)
-	gy.prefetch(&t.Fetch[0], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
+	gy.prefetch(&t.PrefetchStreams[0], kb.firstTile, kb.firstTile+kb.numTiles, iterations)
 }
 
 // newBlockSums describes the weight block that begins at the given input and

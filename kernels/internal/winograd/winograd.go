@@ -80,22 +80,23 @@ type Plan struct {
 // lacks. internal/gen depends on the names of the fields.
 type isaKernels struct {
 	transforms [numTransformKinds]func(t *transform)
-	// squareRows and squareColumns are GEMM micro-kernels for layers with 16
-	// input and 16 output channels, or nil if the instruction set lacks them.
-	// On such layers, the general micro-kernels spend as many instructions on
-	// loops and addresses as on products.
+	// rowMajorGEMM16x16 and columnMajorGEMM16x16 are GEMM micro-kernels for
+	// layers with 16 input and 16 output channels, or nil if the instruction
+	// set lacks them. On such layers, the general micro-kernels spend as many
+	// instructions on loops and addresses as on products.
 	//
-	// squareRows multiplies Tile.K contiguous rows of 16 floats by a contiguous
-	// 16×16 matrix B. It uses only the fields A, B, C, K and Fetch, and makes
-	// two prefetch iterations for every 6 or 8 rows. squareColumns is a
-	// micro-kernel for column-major A with a tile of 16 rows.
-	squareRows, squareColumns gemm.MicroKernel
-	// short holds the fused weight gradient kernels for micro-batches with few
-	// tiles, indexed by the convolution's kernel size (3 or 5). Missing kernels
-	// are nil. shortIterations is how many prefetch iterations such a kernel
-	// makes for each tile.
-	short           [6]func(s *shortSums)
-	shortIterations int
+	// rowMajorGEMM16x16 multiplies Tile.KPerSegment contiguous rows of 16
+	// floats by a contiguous 16×16 matrix B. It uses only the fields A, B, C,
+	// KPerSegment and PrefetchStreams, and makes two prefetch iterations for
+	// every 6 or 8 rows. columnMajorGEMM16x16 is a micro-kernel for
+	// column-major A with a tile of 16 rows.
+	rowMajorGEMM16x16, columnMajorGEMM16x16 gemm.MicroKernel
+	// fusedWeightGradByKernelSize holds the fused weight gradient kernels for
+	// micro-batches with few tiles, indexed by the convolution's kernel size (3
+	// or 5). Missing kernels are nil. fusedPrefetchesPerTile is how many
+	// prefetch iterations such a kernel makes for each tile.
+	fusedWeightGradByKernelSize [6]func(s *shortSums)
+	fusedPrefetchesPerTile      int
 }
 
 const (
