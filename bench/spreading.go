@@ -24,7 +24,7 @@ import (
 func spreadingPart() part {
 	return part{
 		name: "spreading", subjects: []string{"start", "join"}, measure: spreading,
-		columns: append(labels("case", "workers"), figure("busiest coordinator: state, MB", metrics.LabelTrainState), figure("features", metrics.LabelFeatures),
+		columns: append(labels("case", "workers"), figure("busiest coordinator: state, MB", metrics.LabelTrainState), figure("features", metrics.LabelCachedFeatures),
 			figure("both", "both"), ratio("÷ with 8 workers", "both", "fewest"), figure("all coordinators", "all")),
 	}
 }
@@ -127,7 +127,7 @@ func addSent(pages map[string]string, r row) error {
 		if err != nil {
 			return err
 		}
-		sent["both"] = sent[metrics.LabelTrainState] + sent[metrics.LabelFeatures]
+		sent["both"] = sent[metrics.LabelTrainState] + sent[metrics.LabelCachedFeatures]
 		all += sent["both"]
 		if sent["both"] > busiest["both"] {
 			busiest = sent
@@ -136,7 +136,7 @@ func addSent(pages map[string]string, r row) error {
 	if busiest == nil {
 		return errors.New("no coordinator counts what it sends: an earlier release can be measured only as the workers")
 	}
-	for _, figure := range []string{metrics.LabelTrainState, metrics.LabelFeatures, "both"} {
+	for _, figure := range []string{metrics.LabelTrainState, metrics.LabelCachedFeatures, "both"} {
 		r.add(figure, busiest[figure])
 	}
 	r.add("all", all)

@@ -139,7 +139,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 }
 
 func (c *Client) connect(address string) (replica, error) {
-	conn, err := rpc.Connect(address, c.keys, c.dialer,
+	conn, err := rpc.NewClientConn(address, c.keys, c.dialer,
 		grpc.WithChainUnaryInterceptor(explainCalls), grpc.WithChainStreamInterceptor(explainStreams),
 		grpc.WithPerRPCCredentials(c.behalf), grpc.WithPerRPCCredentials(&c.identity),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))

@@ -16,7 +16,7 @@ func TestLaterGenerationsContinueEarlierOnes(t *testing.T) {
 	line := []string{origin, recovered, restored, wrongClock, lineage.NextGenerationID(wrongClock)}
 	for i, uid := range line {
 		for j, other := range line {
-			if lineage.IsSameOrLaterGeneration(uid, other) != (i >= j) || lineage.IsLaterGeneration(uid, other) != (i > j) || lineage.AreKnownAndDifferent(uid, other) != (i != j) {
+			if lineage.IsSameOrLaterGeneration(uid, other) != (i >= j) || lineage.IsLaterGeneration(uid, other) != (i > j) || lineage.AreKnownAndDifferentClusterIDs(uid, other) != (i != j) {
 				t.Errorf("%s is generation %d, and compares wrongly with generation %d, %s", uid, i, j, other)
 			}
 		}

@@ -47,9 +47,9 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			c.of.RegisterBuildInfo("v1")
 			c.of.RegisterTLSKeyExpiry(time.Now)
-			c.of.CountRepairs(metrics.LabelTrainState, 2)
+			c.of.CountRefetchedObjects(metrics.LabelTrainState, 2)
 			c.of.CountRejectedMessage("partial", "step")
-			c.of.RegisterTransport(func() metrics.TransportStats { return metrics.TransportStats{SentBytes: 7} })
+			c.of.RegisterTransportMetrics(func() metrics.TransportStats { return metrics.TransportStats{SentBytes: 7} })
 			page := pageOf(c.of)
 			shown, listed := names(page, `(?m)^# TYPE (convoy_\w+) `), names(c.listed, "(?m)^\\| `(convoy_\\w+)` ")
 			if len(shown) == 0 || !slices.Equal(shown, listed) {

@@ -25,7 +25,7 @@ func (m machine) rows(r job.Recipe, costs []steptime.StageCost) (rows []*api.Led
 	seq, random, cached, at := r.Sequence(), rand.New(rand.NewPCG(1, 2)), map[[3]int]bool{}, int64(1e18)
 	var order []int
 	for t := range seq.Len() {
-		step, frozen, ms := seq.At(t), costs[r.StageAt(t).Index].Training.FrozenLayerMACs > 0, 0.0
+		step, frozen, ms := seq.At(t), costs[r.StageAt(t).Index].PerTrainingExample.FrozenLayerMACs > 0, 0.0
 		if step.Index == 0 {
 			order = random.Perm(seq.Train)
 		}
@@ -58,8 +58,8 @@ func (m machine) rows(r job.Recipe, costs []steptime.StageCost) (rows []*api.Led
 }
 
 func TestTimeLeft(t *testing.T) {
-	head := steptime.StageCost{Training: steptime.ExampleCost{UncacheableMACs: 0.003, FrozenLayerMACs: 1}, Evaluation: steptime.ExampleCost{UncacheableMACs: 0.001, FrozenLayerMACs: 1}}
-	whole := steptime.StageCost{Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}}
+	head := steptime.StageCost{PerTrainingExample: steptime.ExampleCost{UncacheableMACs: 0.003, FrozenLayerMACs: 1}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: 0.001, FrozenLayerMACs: 1}}
+	whole := steptime.StageCost{PerTrainingExample: steptime.ExampleCost{UncacheableMACs: 3}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: 1}}
 	staged := func(epochs float32) func(*job.Recipe) {
 		return func(r *job.Recipe) { r.Stages = []job.Stage{{Epochs: epochs}, {}} }
 	}
@@ -107,8 +107,8 @@ func TestTimeLeft(t *testing.T) {
 // TestTimeLeftWithExtraction: 3,560 images take 30 ms each before the first step, and the second stage three times that.
 func TestTimeLeftWithExtraction(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 2560, Test: 1000}, Epochs: 3, Batch: 64, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
-	shared := steptime.ExampleCost{FrozenLayerMACs: 1, IsCachePrefilled: true}
-	costs := []steptime.StageCost{{Training: shared, Evaluation: shared, FeatureExtractionMACs: 3560}, {Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}}}
+	shared := steptime.ExampleCost{FrozenLayerMACs: 1, IsFeatureCachePrefilled: true}
+	costs := []steptime.StageCost{{PerTrainingExample: shared, PerEvaluationExample: shared, FeatureExtractionMACs: 3560}, {PerTrainingExample: steptime.ExampleCost{UncacheableMACs: 3}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: 1}}}
 	p := pace.NewTimeLeftEstimator(r, costs, false)
 	const each = 30 * time.Millisecond
 	rest := (3*2560 + 1000) * each
@@ -116,7 +116,7 @@ func TestTimeLeftWithExtraction(t *testing.T) {
 		t.Errorf("%v left in the middle of the extraction, want %v", got, want)
 	}
 	withTeacher := slices.Clone(costs)
-	withTeacher[0].TeacherMACs = 80_000
+	withTeacher[0].TeacherLogitPassMACs = 80_000
 	taught := pace.NewTimeLeftEstimator(r, withTeacher, false)
 	if got, want := taught.TimeLeftDuringExtraction(true, 0.25, 0.5, 20_000*each), (40_000+3560)*each+rest; (got - want).Abs() > time.Second {
 		t.Errorf("%v left in the middle of a teacher's pass, want %v", got, want)
@@ -134,10 +134,10 @@ func TestTimeLeftWithExtraction(t *testing.T) {
 // each. The second stage takes 8,000.
 func TestWorkDone(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 2000, Test: 2000}, Epochs: 3, Batch: 100, MicroBatches: 4, Stages: []job.Stage{{Epochs: 2}, {}}}
-	shared := steptime.ExampleCost{FrozenLayerMACs: 1, IsCachePrefilled: true}
+	shared := steptime.ExampleCost{FrozenLayerMACs: 1, IsFeatureCachePrefilled: true}
 	work := pace.NewProgressCalculator(r, []steptime.StageCost{
-		{Training: shared, Evaluation: shared, TeacherMACs: 1000, FeatureExtractionMACs: 1000},
-		{Training: steptime.ExampleCost{UncacheableMACs: 3}, Evaluation: steptime.ExampleCost{UncacheableMACs: 1}},
+		{PerTrainingExample: shared, PerEvaluationExample: shared, TeacherLogitPassMACs: 1000, FeatureExtractionMACs: 1000},
+		{PerTrainingExample: steptime.ExampleCost{UncacheableMACs: 3}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: 1}},
 	})
 	for name, c := range map[string]struct {
 		step       int

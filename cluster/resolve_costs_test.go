@@ -22,13 +22,13 @@ func TestCostsFollowTheFeatureCache(t *testing.T) {
 		t.Fatalf("%d stages", len(c))
 	}
 	head, shifted, all := c[0], c[1], c[2]
-	if head.Training.FrozenLayerMACs < 10*head.Training.UncacheableMACs || head.UpdateMACs >= all.UpdateMACs {
+	if head.PerTrainingExample.FrozenLayerMACs < 10*head.PerTrainingExample.UncacheableMACs || head.OptimizerAndMessageMACsPerStep >= all.OptimizerAndMessageMACsPerStep {
 		t.Errorf("the head: %+v", head)
 	}
-	if shifted.Training.FrozenLayerMACs > 0 || shifted.Evaluation != head.Evaluation {
+	if shifted.PerTrainingExample.FrozenLayerMACs > 0 || shifted.PerEvaluationExample != head.PerEvaluationExample {
 		t.Errorf("the head on shifted images: %+v", shifted)
 	}
-	if all.Evaluation.FrozenLayerMACs > 0 || all.Training.UncacheableMACs != 3*(head.Evaluation.UncacheableMACs+head.Evaluation.FrozenLayerMACs) {
+	if all.PerEvaluationExample.FrozenLayerMACs > 0 || all.PerTrainingExample.UncacheableMACs != 3*(head.PerEvaluationExample.UncacheableMACs+head.PerEvaluationExample.FrozenLayerMACs) {
 		t.Errorf("all layers: %+v", all)
 	}
 }

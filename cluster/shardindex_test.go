@@ -29,7 +29,7 @@ func TestShardIndexDamage(t *testing.T) {
 	set, err := core.Import(core.Manifest{Name: "ramps", Classes: 3, Channels: 1, Height: 2, Width: 3}, ramps(3), ramps(1))
 	must(t, err)
 	dir, shard := t.TempDir(), set.Manifest.Shards[0]
-	store, err := shardstore.OpenTrusted(dir)
+	store, err := shardstore.OpenAllowingRecordedLocations(dir)
 	must(t, err)
 	content, err := set.Shard(shard)
 	must(t, errors.Join(err, store.Put(shard.Digest(), content)))
@@ -77,7 +77,7 @@ func TestShardIndexForeignContent(t *testing.T) {
 	x := shardindex.New(t.TempDir(), nil)
 	for _, magic := range []string{"convoyS1", "convoyS2", "convoyS3", `{"name":`} {
 		for _, fill := range []byte{0, 1, 0xff} {
-			if _, err := x.AddShard([32]byte{}, append([]byte(magic), bytes.Repeat([]byte{fill}, 100)...)); err == nil {
+			if _, err := x.WriteIndexFile([32]byte{}, append([]byte(magic), bytes.Repeat([]byte{fill}, 100)...)); err == nil {
 				t.Errorf("%s with bytes of %d is a shard", magic, fill)
 			}
 		}

@@ -15,9 +15,9 @@ import (
 	"convoy/ps/control"
 )
 
-// forwardAdmitRequest sends the request of an applicant, a process that wants a TLS key for its join
+// forwardTokenRedemption sends the request of an applicant, a process that wants a TLS key for its join
 // token, to the leader. It calls this coordinator's own gRPC API, which forwards the call.
-func (e *netEndpoints) forwardAdmitRequest(ctx context.Context, req *api.AdmitRequest) *api.AdmitResponse {
+func (e *netEndpoints) forwardTokenRedemption(ctx context.Context, req *api.AdmitRequest) *api.AdmitResponse {
 	conn, err := e.peerConns.getConn(e.Addr())
 	var resp *api.AdmitResponse
 	if err == nil {
@@ -34,7 +34,7 @@ func (e *netEndpoints) forwardAdmitRequest(ctx context.Context, req *api.AdmitRe
 
 // Admit issues a TLS certificate to an applicant that presents a valid join token. A repeated request
 // gets the same certificate, and does not count as another use of the token.
-func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.AdmitResponse, error) {
+func (s *joinTokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.AdmitResponse, error) {
 	t, err := admission.ParseToken(req.GetToken())
 	if err != nil {
 		return nil, invalidArgument(err)
@@ -52,8 +52,8 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 		if err != nil {
 			return nil, err
 		}
-		issued := control.FindKey(state, request.Serial())
-		if err := checkToken(t, issuer, state, issued, s.replica.FSM().TokenRecordsLost()); err != nil {
+		issued := control.FindIssuedKey(state, request.Serial())
+		if err := checkJoinToken(t, issuer, state, issued, s.replica.FSM().TokenRecordsLostInRestore()); err != nil {
 			return nil, err
 		}
 		if issued != nil {
@@ -67,8 +67,8 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 			return nil, err
 		}
 		key := &api.KeyRecord{Name: name.name, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
-		use := &api.TokenUse{Token: t.PublicRecord(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.availability == nameUnused && s.replica.FSM().HasLogVersion(control.PersonalTokensLogVersion)}
-		if name.availability == nameOfReplacedCoordinator {
+		use := &api.TokenUse{Token: t.PublicRecord(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.grantReason == keyNameUnused && s.replica.FSM().LogVersionAtLeast(control.PersonalTokensLogVersion)}
+		if name.grantReason == keyNameOfReplacedCoordinator {
 			if err := s.revokeCredentialsByName(ctx, name.name); err != nil {
 				return nil, err
 			}
@@ -80,11 +80,11 @@ func (s *tokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*api.A
 	return nil, status.FromContextError(ctx.Err()).Err()
 }
 
-// checkToken returns a PermissionDenied error if the join token t does not entitle the applicant to a
+// checkJoinToken returns a PermissionDenied error if the join token t does not entitle the applicant to a
 // key. issued is the key that an earlier request of the applicant got, or nil. recordsLost is true if
 // the cluster was restored from a backup without token records.
-func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, issued *api.KeyRecord, recordsLost bool) error {
-	known, used := control.FindToken(state, t.ID)
+func checkJoinToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, previouslyIssued *api.KeyRecord, tokenRecordsLost bool) error {
+	known, used := control.FindJoinToken(state, t.ID)
 	advice := fmt.Sprintf("ask an admin for a new one from `coordinator token create --role %s`", t.Role)
 	if known.GetName() != "" {
 		advice = fmt.Sprintf("get a new one from `coordinator token create --name %s`, as that person or as an admin", known.Name)
@@ -97,13 +97,13 @@ func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, is
 		reason = "is revoked: " + advice
 	case time.Now().After(t.ExpiresAt):
 		reason = fmt.Sprintf("expired at %s UTC: %s", t.ExpiresAt.UTC().Format(time.DateTime), advice)
-	case known == nil && t.Origin() == admission.OriginCluster:
+	case known == nil && t.Origin() == admission.OriginRunningCluster:
 		reason = "was made by another cluster with the same authority, or after the backup that this cluster was restored from: check the address, or " + advice
-	case known == nil && t.Origin() == admission.OriginUnknown && recordsLost:
+	case known == nil && t.Origin() == admission.OriginUnknown && tokenRecordsLost:
 		reason = "may have been revoked or used up, because this cluster was restored from a backup without the records of its tokens: " + advice
-	case issued != nil && issued.Role != string(t.Role):
+	case previouslyIssued != nil && previouslyIssued.Role != string(t.Role):
 		reason = "is for another role than the key that was sent with it: use an empty folder"
-	case t.MaxUses > 0 && used >= uint32(t.MaxUses) && issued.GetToken() != t.ID:
+	case t.MaxUses > 0 && used >= uint32(t.MaxUses) && previouslyIssued.GetToken() != t.ID:
 		reason = fmt.Sprintf("is used up (%d of %d uses): %s", used, t.MaxUses, advice)
 	default:
 		return nil
@@ -113,7 +113,7 @@ func checkToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, is
 
 // issueCertificate signs the certificate for a key that the Raft log has recorded. The response also
 // lists the coordinators' addresses.
-func (s *tokenService) issueCertificate(issuer keys.Issuer, k *api.KeyRecord, request keys.Request) (_ *api.AdmitResponse, err error) {
+func (s *joinTokenService) issueCertificate(issuer keys.Issuer, k *api.KeyRecord, request keys.Request) (_ *api.AdmitResponse, err error) {
 	if s.cfg.Keys.Revoked(k.Serial) {
 		return nil, status.Errorf(codes.PermissionDenied, "the key of %s is revoked: remove its folder, and join again", k.Name)
 	}

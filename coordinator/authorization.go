@@ -45,11 +45,11 @@ func callerIdentity(ctx context.Context) keys.Identity {
 // certificate, or else the name that the client claims. A local run always uses the claimed name. If
 // such a run accepts remote workers, it calls with its coordinator's key, and that must not change the
 // job's record.
-func (s *jobService) resolveJobOwner(ctx context.Context, claimed string) string {
+func (s *jobService) resolveJobOwner(ctx context.Context, claimedOwner string) string {
 	if s.cfg.InProcess {
-		return claimed
+		return claimedOwner
 	}
-	return cmp.Or(callerIdentity(ctx).Name, claimed)
+	return cmp.Or(callerIdentity(ctx).Name, claimedOwner)
 }
 
 // authorizeRole rejects a call unless the caller's role may use the method. It runs before the request
@@ -59,7 +59,7 @@ func (c *callInterceptor) authorizeRole(ctx context.Context, info *tap.Info) (co
 		return ctx, nil
 	}
 	who := callerIdentity(ctx)
-	p, known := methodPolicies[info.FullMethodName]
+	p, known := accessPolicyByMethod[info.FullMethodName]
 	switch {
 	case !known:
 		return nil, status.Errorf(codes.Unimplemented, "unknown method %.80q", info.FullMethodName)
@@ -115,7 +115,7 @@ func (c *callInterceptor) checkOwnership(ctx context.Context, method string, req
 	if namesWorker && who.Role != "" && !who.Works(held.Worker) {
 		return status.Errorf(codes.PermissionDenied, "the key of %v is not for worker %.80q", who, held.Worker)
 	}
-	if who.Role != keys.User || !methodPolicies[method].ownerOnly {
+	if who.Role != keys.User || !accessPolicyByMethod[method].ownerOnly {
 		return nil
 	}
 	fsm := c.replica.FSM()
@@ -154,7 +154,7 @@ func (s *serviceBase) datasetReadFilter(ctx context.Context) func(manifest strin
 	owned := map[string]bool{}
 	for _, r := range s.replica.FSM().Jobs() {
 		if r.Submit.Owner == who.Name {
-			for _, name := range control.AllManifestsOf(r) {
+			for _, name := range control.AllManifestDigestsOf(r) {
 				owned[name] = true
 			}
 		}
@@ -164,9 +164,9 @@ func (s *serviceBase) datasetReadFilter(ctx context.Context) func(manifest strin
 
 // checkCallerOwns returns a PermissionDenied error if the caller has the role User and is not the owner
 // of a job or sweep. description names the job or sweep in the error.
-func checkCallerOwns(ctx context.Context, description, owner string) error {
+func checkCallerOwns(ctx context.Context, resourceName, owner string) error {
 	if who := callerIdentity(ctx); who.Role == keys.User && who.Name != owner {
-		return status.Errorf(codes.PermissionDenied, "%s belongs to %s, not to %s: ask its owner or an admin", description, cmp.Or(owner, "nobody"), who.Name)
+		return status.Errorf(codes.PermissionDenied, "%s belongs to %s, not to %s: ask its owner or an admin", resourceName, cmp.Or(owner, "nobody"), who.Name)
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func (c *callInterceptor) auditCall(ctx context.Context, method string, req, rep
 	who := callerIdentity(ctx)
 	dry, hasDryRun := req.(interface{ GetDryRun() bool })
 	isDryRun := hasDryRun && dry.GetDryRun()
-	isAudited := methodPolicies[method].audited && who.Role != ""
+	isAudited := accessPolicyByMethod[method].audited && who.Role != ""
 	if isDryRun || !isAudited || status.Code(err) == codes.NotFound {
 		return
 	}

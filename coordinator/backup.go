@@ -33,9 +33,9 @@ const (
 	// backupRetryDelay is the wait between two attempts of a backup. It gives the FSM time to record
 	// the checkpoint that replaces a deleted file.
 	backupRetryDelay = 100 * time.Millisecond
-	// ledgerRowsPerBackupPart is how many ledger rows a backup collects in memory before it writes
+	// backupLedgerRowBatchSize is how many ledger rows a backup collects in memory before it writes
 	// them. A part can be longer, because it ends only where the rows' RecordChain hash changes.
-	ledgerRowsPerBackupPart = 1024
+	backupLedgerRowBatchSize = 1024
 )
 
 // operationsService implements the gRPC service api.OperationsServer: backups, and the host report for
@@ -53,7 +53,7 @@ type operationsService struct {
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.FileStreamWriter{Stream: ss}, rpc.MaxFilePieceBytes)
 	format := backup.MinFormatVersionFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().JoinTokenState())
-	head := backup.Header{FormatVersion: format, ClusterName: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, StartedAt: time.Now().UTC(), ProtocolsShareOnePort: s.cfg.OnePort}
+	head := backup.Head{FormatVersion: format, ClusterName: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, StartedAt: time.Now().UTC(), ProtocolsShareOnePort: s.cfg.OnePort}
 	c := backupCopier{s, backup.NewWriter(out, head)}
 	// Send the header immediately, because the client's timeout for the first message is short.
 	if err := out.Flush(); err != nil {
@@ -61,7 +61,7 @@ func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreaming
 	}
 	for attempt := 1; ; attempt++ {
 		state, at := s.replica.FSM().State(), time.Now()
-		stripIssuerKeys(state.Tokens)
+		stripCAPrivateKeys(state.Tokens)
 		missing := c.copyFiles(ctx, state)
 		switch {
 		case c.writer.Err() != nil:
@@ -78,9 +78,9 @@ func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreaming
 	}
 }
 
-// stripIssuerKeys removes the certificate authority's private keys from the token state, so that a
+// stripCAPrivateKeys removes the certificate authority's private keys from the token state, so that a
 // backup holds no secrets of the authority. Only its pin (fingerprint) remains. tokens may be nil.
-func stripIssuerKeys(tokens *api.TokenState) {
+func stripCAPrivateKeys(tokens *api.TokenState) {
 	if tokens == nil {
 		return
 	}
@@ -108,10 +108,10 @@ func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missin
 		}
 		missing = cmp.Or(missing, c.copyCheckpoints(ctx, j), c.copyLedger(j))
 	}
-	for _, sum := range backup.IncludedDatasets(state) {
+	for _, sum := range backup.DatasetManifestsToBackUp(state) {
 		err := c.writer.AddDataset(c.shards.store.Store, state, sum)
 		if err != nil && c.replica.FSM().Datasets()[sum].StoredOnQuorum {
-			err = cmp.Or(c.shards.fetchMissingData(ctx, sum), c.writer.AddDataset(c.shards.store.Store, state, sum))
+			err = cmp.Or(c.shards.fetchMissingManifestAndShards(ctx, sum), c.writer.AddDataset(c.shards.store.Store, state, sum))
 		}
 		if err != nil {
 			missing = cmp.Or(missing, fmt.Errorf("data set %.8s (%w)", sum, err))
@@ -125,7 +125,7 @@ func (c backupCopier) copyFiles(ctx context.Context, state *api.Control) (missin
 func (c backupCopier) copyCheckpoints(ctx context.Context, jobs ...*api.JobRecord) (missing error) {
 	files := map[*api.CheckpointRecord]*os.File{}
 	for _, j := range jobs {
-		for _, record := range backup.IncludedCheckpoints(j) {
+		for _, record := range backup.NewestAndBestCheckpoints(j) {
 			if !c.writer.HasCheckpoint(record.Job, record.Step) {
 				files[record] = c.openCheckpoint(record)
 			}
@@ -176,7 +176,7 @@ func (c backupCopier) copyLedger(j *api.JobRecord) error {
 			cause = err
 			break
 		}
-		if n := len(part); n >= ledgerRowsPerBackupPart && !bytes.Equal(row.RecordChain, part[n-1].RecordChain) {
+		if n := len(part); n >= backupLedgerRowBatchSize && !bytes.Equal(row.RecordChain, part[n-1].RecordChain) {
 			c.writer.AddLedgerRows(j, part)
 			part = nil
 		}
@@ -199,7 +199,7 @@ func (c backupCopier) copyEventLogs(ctx context.Context, jobs []*api.JobRecord, 
 		members = slices.DeleteFunc(members, func(m raftnode.Member) bool {
 			callCtx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 			defer cancel()
-			lines = append(lines, c.fetchMemberLog(callCtx, m, j.Submit.Job)...)
+			lines = append(lines, c.fetchJobLogFromMember(callCtx, m, j.Submit.Job)...)
 			return callCtx.Err() != nil
 		})
 		lines = slices.DeleteFunc(lines, func(l *api.LogLine) bool { return !j.Phase.Ended() && l.UnixNanos > until.UnixNano() })

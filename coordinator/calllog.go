@@ -11,9 +11,9 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// logFieldNames maps the field names of the gRPC logging interceptor to the names in Convoy's log.
+// logFieldNameByGRPCName maps the field names of the gRPC logging interceptor to the names in Convoy's log.
 // Fields that are not listed are dropped.
-var logFieldNames = map[string]string{"grpc.method": "call", "grpc.code": "result", "grpc.error": "error", "peer.address": "from"}
+var logFieldNameByGRPCName = map[string]string{"grpc.method": "call", "grpc.code": "result", "grpc.error": "error", "peer.address": "from"}
 
 // logCall writes a message of the gRPC logging interceptor to the coordinator's zap logger.
 func (c *callInterceptor) logCall(_ context.Context, level logging.Level, msg string, fields ...any) {
@@ -23,7 +23,7 @@ func (c *callInterceptor) logCall(_ context.Context, level logging.Level, msg st
 	}
 	if line := c.log.Check(zapLevel, msg); line != nil {
 		line.Write(logs.Foreign(fields, func(key string, value any) (zap.Field, bool) {
-			return zap.String(logFieldNames[key], fmt.Sprint(value)), logFieldNames[key] != ""
+			return zap.String(logFieldNameByGRPCName[key], fmt.Sprint(value)), logFieldNameByGRPCName[key] != ""
 		})...)
 	}
 }

@@ -52,11 +52,11 @@ func (s *jobService) CancelSweep(ctx context.Context, req *api.SweepRequest) (*a
 // proposeCancel proposes a Raft entry that cancels jobs, and waits while the jobs save their final
 // checkpoints. Some jobs may still be saving near the call's deadline. If clientWillRetry is true,
 // those jobs continue to save. Otherwise proposeCancel ends them without a checkpoint.
-func (s *jobService) proposeCancel(ctx context.Context, e *api.Entry, clientWillRetry bool, jobs ...string) error {
+func (s *jobService) proposeCancel(ctx context.Context, e *api.Entry, clientWillRetry bool, jobIDs ...string) error {
 	if err := s.propose(ctx, e); err != nil {
 		return err
 	}
-	terminating, err := s.waitForTermination(ctx, jobs...)
+	terminating, err := s.waitWhileJobsTerminating(ctx, jobIDs...)
 	if err != nil || clientWillRetry {
 		return err
 	}
@@ -68,19 +68,19 @@ func (s *jobService) proposeCancel(ctx context.Context, e *api.Entry, clientWill
 	return nil
 }
 
-// waitForTermination waits until none of the jobs is terminating. It waits for at most three quarters
+// waitWhileJobsTerminating waits until none of the jobs is terminating. It waits for at most three quarters
 // of the time to the call's deadline, so that the response can still arrive. It returns the jobs that
 // are still terminating then.
-func (s *jobService) waitForTermination(ctx context.Context, jobs ...string) (terminating []string, err error) {
+func (s *jobService) waitWhileJobsTerminating(ctx context.Context, jobIDs ...string) (terminating []string, err error) {
 	var timeout <-chan time.Time
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.After(time.Until(deadline) * 3 / 4)
 	}
 	for {
 		changed := s.replica.Changed()
-		jobs = slices.DeleteFunc(jobs, func(id string) bool { return s.replica.FSM().Job(id).GetEnding() == nil })
+		jobIDs = slices.DeleteFunc(jobIDs, func(id string) bool { return s.replica.FSM().Job(id).GetEnding() == nil })
 		switch {
-		case len(jobs) == 0:
+		case len(jobIDs) == 0:
 			return nil, nil
 		case !s.replica.IsLeader():
 			return nil, errLeaderMoved
@@ -88,7 +88,7 @@ func (s *jobService) waitForTermination(ctx context.Context, jobs ...string) (te
 		select {
 		case <-changed:
 		case <-timeout:
-			return jobs, nil
+			return jobIDs, nil
 		case <-ctx.Done():
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}

@@ -122,8 +122,8 @@ type Config struct {
 	// transport carries the bus messages between this coordinator, the other replicas and the workers.
 	// Open creates it, unless a test has supplied one.
 	transport bus.Transport
-	// dialGRPC connects to a coordinator's gRPC address. Tests and in-process clusters use it to avoid TCP.
-	dialGRPC func(ctx context.Context, address string) (net.Conn, error)
+	// dialCoordinator connects to a coordinator's gRPC address. Tests and in-process clusters use it to avoid TCP.
+	dialCoordinator func(ctx context.Context, address string) (net.Conn, error)
 	// openReplica lets tests supply a fake replica. If it is nil, Open creates a *ps.Replica.
 	openReplica func(cfg Config, raftListener net.Listener, p *connPool) (replica, error)
 }
@@ -135,9 +135,9 @@ const (
 	// election. A longer wait delays the error when the cluster has no quorum.
 	defaultLeaderWait = 5 * time.Second
 	inProcessAddress  = "in-process"
-	// inProcessBufferBytes is the buffer size of an in-memory gRPC connection. A smaller buffer makes
+	// inProcessConnBufferBytes is the buffer size of an in-memory gRPC connection. A smaller buffer makes
 	// the sender of a shard block more often, and a larger one costs memory for each connection.
-	inProcessBufferBytes = 1 << 20
+	inProcessConnBufferBytes = 1 << 20
 )
 
 // validateAndFillDefaults returns a copy of the configuration with the defaults filled in, or an error
@@ -227,39 +227,39 @@ func listenTCP(purpose, address string) (net.Listener, error) {
 
 // openListeners opens the listeners for gRPC and Raft, and sets the advertised address. raft is nil if
 // no separate Raft address is configured.
-func (c *Config) openListeners() (grpcListener, raft net.Listener, err error) {
+func (c *Config) openListeners() (grpcListener, raftListener net.Listener, err error) {
 	if c.isStandalone() && c.OnePort {
 		selfAddress := c.Listener.Addr().String()
 		// The Raft log of a local run records the same address whether or not remote workers may join.
 		c.Advertise = inProcessAddress
-		c.dialGRPC = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, selfAddress) }
+		c.dialCoordinator = func(ctx context.Context, _ string) (net.Conn, error) { return rpc.DialTCP(ctx, selfAddress) }
 		return c.Listener, nil, nil
 	}
 	if c.isStandalone() {
-		memory := bufconn.Listen(inProcessBufferBytes)
+		memory := bufconn.Listen(inProcessConnBufferBytes)
 		c.Advertise = inProcessAddress
-		c.dialGRPC = func(ctx context.Context, _ string) (net.Conn, error) { return memory.DialContext(ctx) }
+		c.dialCoordinator = func(ctx context.Context, _ string) (net.Conn, error) { return memory.DialContext(ctx) }
 		return memory, nil, nil
 	}
-	if c.dialGRPC == nil {
-		c.dialGRPC = rpc.DialTCP
+	if c.dialCoordinator == nil {
+		c.dialCoordinator = rpc.DialTCP
 	}
 	if grpcListener = c.Listener; grpcListener == nil {
 		if grpcListener, err = ListenGRPC(c.Listen); err != nil {
 			return nil, nil, err
 		}
 	}
-	if raft = c.RaftListener; raft == nil && c.RaftListen != "" {
-		if raft, err = listenTCP("Raft", c.RaftListen); err != nil {
+	if raftListener = c.RaftListener; raftListener == nil && c.RaftListen != "" {
+		if raftListener, err = listenTCP("Raft", c.RaftListen); err != nil {
 			return nil, nil, errors.Join(err, grpcListener.Close())
 		}
 	}
 	if c.OnePort {
-		c.Advertise = cmp.Or(c.Advertise, port.ReachableAddress(grpcListener.Addr()))
+		c.Advertise = cmp.Or(c.Advertise, port.AddressToAdvertise(grpcListener.Addr()))
 		c.Members, c.hasExplicitAdvertiseAddress = []raftnode.Member{{ID: c.ID, Address: c.Advertise, RaftAddress: c.Advertise}}, true
 	}
 	c.Advertise = cmp.Or(c.Advertise, replaceWildcardHost(grpcListener.Addr().String()))
-	return grpcListener, raft, nil
+	return grpcListener, raftListener, nil
 }
 
 // replaceWildcardHost returns address with a wildcard host, such as 0.0.0.0 or "", replaced by the host

@@ -17,9 +17,9 @@ import (
 	"convoy/keys"
 )
 
-// maxMessageBytes limits the size of a gRPC message. The largest message carries a dataset's manifest,
+// maxGRPCMessageBytes limits the size of a gRPC message. The largest message carries a dataset's manifest,
 // so the limit is the largest manifest plus 1 MiB for the other fields.
-const maxMessageBytes = core.MaxManifestBytes + 1<<20
+const maxGRPCMessageBytes = core.MaxManifestBytes + 1<<20
 
 // connPool caches one gRPC client connection for each coordinator address. It is safe for concurrent
 // use.
@@ -43,8 +43,8 @@ func (p *connPool) getConn(address string) (grpc.ClientConnInterface, error) {
 	if c, ok := p.connsByAddress[address]; ok {
 		return c, nil
 	}
-	c, err := rpc.Connect(address, p.keyRing, p.dial, grpc.WithPerRPCCredentials(p),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)))
+	c, err := rpc.NewClientConn(address, p.keyRing, p.dial, grpc.WithPerRPCCredentials(p),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCMessageBytes), grpc.MaxCallSendMsgSize(maxGRPCMessageBytes)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}

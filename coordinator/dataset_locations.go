@@ -22,19 +22,19 @@ import (
 // dataset, but a quorum stores only its manifest. A coordinator reads the shards from that location on
 // demand, and stores only their indexes.
 
-// datasetLocationService implements the gRPC service api.PlacesServer. It records and looks up the shared
+// externalDatasetService implements the gRPC service api.PlacesServer. It records and looks up the shared
 // folder or S3 prefix from which a dataset is read in place.
-type datasetLocationService struct {
+type externalDatasetService struct {
 	api.UnimplementedPlacesServer
 	*jobService
 }
 
-func (s datasetLocationService) FindSet(_ context.Context, req *api.FindSetRequest) (*api.FindSetResponse, error) {
+func (s externalDatasetService) FindSet(_ context.Context, req *api.FindSetRequest) (*api.FindSetResponse, error) {
 	sum, err := parseDigest(req.GetManifestDigest())
 	return &api.FindSetResponse{Place: s.replica.FSM().Datasets()[sum].ExternalLocation}, err
 }
 
-func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetRequest) (*api.PlaceSetResponse, error) {
+func (s externalDatasetService) PlaceSet(ctx context.Context, req *api.PlaceSetRequest) (*api.PlaceSetResponse, error) {
 	m, err := parseManifest(req.GetManifest())
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 		reply.Stored = true
 		return reply, nil
 	case req.GetPlace() == "":
-		return reply, cmp.Or(s.replicateAndCommitDataset(ctx, m, set.DeletionCount), s.shards.syncDatasetLocations())
+		return reply, cmp.Or(s.replicateAndCommitDataset(ctx, m, set.DeletionCount), s.shards.copyDatasetLocationsFromFSM())
 	}
 	location, err := s.openAndProbeLocation(ctx, m, req.GetPlace())
 	if errors.Is(err, place.ErrOutsideAllowlist) {
@@ -73,13 +73,13 @@ func (s datasetLocationService) PlaceSet(ctx context.Context, req *api.PlaceSetR
 		return nil, err
 	}
 	s.log.Info("data set is read in place", zap.String("data", m.Name), zap.String("path", location.PathOrURL))
-	return reply, s.shards.syncDatasetLocations()
+	return reply, s.shards.copyDatasetLocationsFromFSM()
 }
 
 // openAndProbeLocation opens a shared folder or S3 prefix, and checks that the first shard of the
 // dataset m can be read there.
-func (s datasetLocationService) openAndProbeLocation(ctx context.Context, m core.Manifest, name string) (*place.DatasetLocation, error) {
-	location, err := s.cfg.allowedDatasetLocations.Open(name)
+func (s externalDatasetService) openAndProbeLocation(ctx context.Context, m core.Manifest, locationName string) (*place.DatasetLocation, error) {
+	location, err := s.cfg.allowedDatasetLocations.Open(locationName)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (s datasetLocationService) openAndProbeLocation(ctx context.Context, m core
 
 // storeManifestOnQuorum returns once this coordinator and a quorum of the coordinators have stored a
 // dataset's manifest.
-func (s datasetLocationService) storeManifestOnQuorum(ctx context.Context, m core.Manifest, deletionCount uint64) error {
+func (s externalDatasetService) storeManifestOnQuorum(ctx context.Context, m core.Manifest, deletionCount uint64) error {
 	if err := s.storage.checkQuorumDiskSpace(ctx, "a new job", 0); err != nil {
 		return err
 	}
@@ -101,16 +101,16 @@ func (s datasetLocationService) storeManifestOnQuorum(ctx context.Context, m cor
 	if _, err := s.shards.StoreManifest(ctx, request); err != nil {
 		return err
 	}
-	return s.shards.callQuorum(ctx, client.ManifestLimit(quorumWriteTimeout, request.Manifest), "the manifest is stored", "start the coordinators that are missing and submit again",
+	return s.shards.callAllAndAwaitQuorum(ctx, client.ManifestLimit(quorumWriteTimeout, request.Manifest), "the manifest is stored", "start the coordinators that are missing and submit again",
 		func(ctx context.Context, c peerStoreClient) error {
 			_, err := c.StoreManifest(ctx, request)
 			return err
 		})
 }
 
-// syncDatasetLocations copies each dataset's location, a shared folder or S3 prefix, from the FSM to
+// copyDatasetLocationsFromFSM copies each dataset's location, a shared folder or S3 prefix, from the FSM to
 // the local shard store.
-func (s *shardService) syncDatasetLocations() (err error) {
+func (s *shardService) copyDatasetLocationsFromFSM() (err error) {
 	s.locationSyncMu.Lock()
 	defer s.locationSyncMu.Unlock()
 	for sum, set := range s.replica.FSM().Datasets() {
@@ -119,9 +119,9 @@ func (s *shardService) syncDatasetLocations() (err error) {
 	return err
 }
 
-// isReadInPlace reports whether a dataset's shards are read from a shared folder or S3 prefix, instead
+// isExternalDataset reports whether a dataset's shards are read from a shared folder or S3 prefix, instead
 // of being stored on the coordinators.
-func (s *shardService) isReadInPlace(manifest digest.Sum) bool {
+func (s *shardService) isExternalDataset(manifest digest.Sum) bool {
 	return s.replica.FSM().Datasets()[manifest].ExternalLocation != ""
 }
 

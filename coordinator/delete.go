@@ -49,8 +49,8 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 		// Deleting a cross-validation also deletes the jobs of its folds.
 		for _, r := range append(fsm.FoldJobs(r.Submit.Job), r) {
 			if id := r.Submit.Job; fsm.IsJobDeletable(r) && !slices.Contains(ids, id) {
-				j := storedJob{JobRecord: r, diskBytes: s.jobSizes.diskBytes(s.cfg.Dir, r)}
-				ids, reply.Jobs, reply.Bytes = append(ids, id), append(reply.Jobs, j.usage()), reply.Bytes+j.diskBytes
+				j := jobDiskUsage{JobRecord: r, diskBytes: s.jobDiskUsageCache.diskBytes(s.cfg.Dir, r)}
+				ids, reply.Jobs, reply.Bytes = append(ids, id), append(reply.Jobs, j.toProto()), reply.Bytes+j.diskBytes
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func (s *storageService) DeleteData(ctx context.Context, req *api.DeleteDataRequ
 func (v *storageInventory) unusedFoldDatasets(manifest string) (copies []*api.SetUsage) {
 	for _, j := range v.jobs {
 		set, stored := v.datasetsByDigest[j.DataSet]
-		isFoldCopy := stored && j.crossValidationJob.GetDataSet() == manifest
+		isFoldCopy := stored && j.crossValidationParent.GetDataSet() == manifest
 		if isFoldCopy && set.NeededBy == "" && !slices.Contains(copies, set.SetUsage) {
 			copies = append(copies, set.SetUsage)
 		}
@@ -173,19 +173,19 @@ func (v *storageInventory) unusedFoldDatasets(manifest string) (copies []*api.Se
 // blob matches only if no dataset does.
 func (v *storageInventory) findDatasetToDelete(name string) (*api.SetUsage, error) {
 	const minDigestPrefixLen = 8
-	matches := slices.DeleteFunc(v.datasetsLargestFirst(), func(s storedDataset) bool {
+	matches := slices.DeleteFunc(v.datasetsLargestFirst(), func(s datasetDiskUsage) bool {
 		matchesName := name != "" && s.Name == name
 		matchesDigest := len(name) >= minDigestPrefixLen && strings.HasPrefix(s.Manifest, name)
 		return !matchesName && !matchesDigest
 	})
-	if datasets := slices.DeleteFunc(slices.Clone(matches), storedDataset.IsBlob); len(datasets) > 0 {
+	if datasets := slices.DeleteFunc(slices.Clone(matches), datasetDiskUsage.IsBlob); len(datasets) > 0 {
 		matches = datasets
 	}
 	switch {
 	case len(matches) == 1:
 		return matches[0].SetUsage, nil
 	case len(matches) > 1:
-		choices := versions.FormatVersionList(lists.Map(matches, func(s storedDataset) *api.SetUsage { return s.SetUsage }))
+		choices := versions.FormatVersionList(lists.Map(matches, func(s datasetDiskUsage) *api.SetUsage { return s.SetUsage }))
 		return nil, status.Errorf(codes.NotFound, "%q matches %d data sets, %s: give the manifest that `coordinator data list` shows", name, len(matches), choices)
 	case core.Builtin(name):
 		return nil, status.Errorf(codes.FailedPrecondition, "data set %s is built in and takes no space: `coordinator data list` shows the stored sets", name)
@@ -196,17 +196,17 @@ func (v *storageInventory) findDatasetToDelete(name string) (*api.SetUsage, erro
 // deleteDataset proposes a Raft entry that deletes a dataset. policy is the retention policy that
 // selected the dataset, or nil if a user asked for the deletion. It fails if a new job needs the
 // dataset.
-func (s *storageService) deleteDataset(ctx context.Context, set *api.SetUsage, policy *api.Retention) error {
-	sum, err := digest.Parse(set.Manifest)
+func (s *storageService) deleteDataset(ctx context.Context, dataset *api.SetUsage, policy *api.Retention) error {
+	sum, err := digest.Parse(dataset.Manifest)
 	if err == nil {
-		err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataDelete{DataDelete: &api.DataDelete{Manifest: set.Manifest, Deletions: set.Deletions, Policy: policy}}})
+		err = s.propose(ctx, &api.Entry{Body: &api.Entry_DataDelete{DataDelete: &api.DataDelete{Manifest: dataset.Manifest, Deletions: dataset.Deletions, Policy: policy}}})
 	}
 	if err != nil {
 		return err
 	}
-	if s.replica.FSM().Datasets()[sum].DeletionCount == set.Deletions {
-		return status.Errorf(codes.Aborted, "a new job needs %s: wait until it has ended", set.Title())
+	if s.replica.FSM().Datasets()[sum].DeletionCount == dataset.Deletions {
+		return status.Errorf(codes.Aborted, "a new job needs %s: wait until it has ended", dataset.Title())
 	}
-	s.log.Info("data set deleted", zap.String("data", set.Name), zap.String("manifest", set.Manifest), zap.Bool("retention", policy != nil))
+	s.log.Info("data set deleted", zap.String("data", dataset.Name), zap.String("manifest", dataset.Manifest), zap.Bool("retention", policy != nil))
 	return nil
 }

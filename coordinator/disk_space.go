@@ -72,8 +72,8 @@ func queryDiskSpace(ctx context.Context, c peerStoreClient) (*api.DiskSpace, err
 	return c.Space(ctx, &api.SpaceRequest{})
 }
 
-// queryAllDisks returns the disk space of every coordinator, sorted by the coordinator's ID.
-func (s *shardService) queryAllDisks(ctx context.Context) (all []*api.DiskSpace) {
+// queryClusterDiskSpace returns the disk space of every coordinator, sorted by the coordinator's ID.
+func (s *shardService) queryClusterDiskSpace(ctx context.Context) (all []*api.DiskSpace) {
 	for _, a := range callAllMembers(ctx, s, diskQueryTimeout, queryDiskSpace, nil) {
 		if a.err != nil {
 			a.value = &api.DiskSpace{Replica: a.ID, Problem: "does not answer"}
@@ -137,7 +137,7 @@ func (s *storageService) describeHowToFreeSpace(ctx context.Context) string {
 	return strings.Join(advice, "; ") + "; see `coordinator job usage` and `coordinator data list`"
 }
 
-func (c Config) reserveFilePath() string { return filepath.Join(c.Dir, rundir.Reserve) }
+func (c Config) ballastFilePath() string { return filepath.Join(c.Dir, rundir.Reserve) }
 
 // monitorDiskSpace logs a warning when the disk is nearly full, and maintains the ballast file of
 // Config.Reserve. It returns when ctx ends.
@@ -145,7 +145,7 @@ func (s *storageService) monitorDiskSpace(ctx context.Context) {
 	var lastWarning logs.Line
 	for {
 		if s.cfg.Reserve {
-			if err := disk.Reserve(s.cfg.reserveFilePath()); err != nil {
+			if err := disk.Reserve(s.cfg.ballastFilePath()); err != nil {
 				s.log.Debug("no reserve on the disk", zap.Error(err))
 			}
 		}

@@ -11,7 +11,7 @@
 //
 // Server only opens, runs and stops the components. Each gRPC service has its own type, which also
 // has the service's background work. The main ones are jobService, shardService, storageService,
-// keyService, tokenService and operationsService. They share one serviceBase. Every call passes
+// tlsKeyService, joinTokenService and operationsService. They share one serviceBase. Every call passes
 // through leaderForwarder (forward.go) and callInterceptor (authorization.go).
 //
 // A client may call any coordinator. A follower forwards the call to the Raft leader. If there is no

@@ -34,8 +34,8 @@ func (c Config) NATSAddresses() (all []string) {
 
 // natsAddress returns the host:port of a NATS URL, or "" if server is not a URL. It replaces a wildcard
 // host with the coordinator's advertised host.
-func (c Config) natsAddress(server string) string {
-	u, err := url.Parse(server)
+func (c Config) natsAddress(serverURL string) string {
+	u, err := url.Parse(serverURL)
 	if err != nil || u.Host == "" {
 		return ""
 	}

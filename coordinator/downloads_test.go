@@ -25,7 +25,7 @@ func (imageServer) FetchExamples(_ context.Context, req *api.FetchExamplesReques
 // A response occupies its download slot until it is sent, or until its receiver has gone.
 func TestDownloadsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, listener := newDownloadLimiter(2), bufconn.Listen(1<<10)
+		d, listener := newDatasetResponseLimiter(2), bufconn.Listen(1<<10)
 		server := grpc.NewServer(grpc.ForceServerCodecV2(d), grpc.UnaryInterceptor(d.interceptUnary))
 		api.RegisterExamplesServer(server, imageServer{})
 		go func() { _ = server.Serve(listener) }() // it ends with Stop
@@ -65,7 +65,7 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		leave()
 		expect("after they have gone", 0)
 		stall(t.Context())
-		time.Sleep(2 * downloadSlotTimeout)
+		time.Sleep(2 * maxResponseSlotHoldTime)
 		expect("after the limit", 0)
 	})
 }

@@ -24,22 +24,22 @@ type netEndpoints struct {
 	acceptsNATSRoutes bool
 }
 
-func (e *netEndpoints) openListeners() (raft net.Listener, err error) {
-	if e.grpcListener, raft, err = e.cfg.openListeners(); err != nil {
+func (e *netEndpoints) openListeners() (raftListener net.Listener, err error) {
+	if e.grpcListener, raftListener, err = e.cfg.openListeners(); err != nil {
 		return nil, err
 	}
 	socket := e.grpcListener
 	e.cleanupFuncs = append(e.cleanupFuncs, func() error { return closeListener(socket) })
 	if e.cfg.Keys != nil {
-		if raft != nil {
-			raft = lobby.Listener(raft)
+		if raftListener != nil {
+			raftListener = lobby.Listener(raftListener)
 		}
-		raft = e.multiplexPort(raft)
+		raftListener = e.multiplexPort(raftListener)
 	}
-	if raft != nil {
-		e.cleanupFuncs = append(e.cleanupFuncs, func() error { return closeListener(raft) })
+	if raftListener != nil {
+		e.cleanupFuncs = append(e.cleanupFuncs, func() error { return closeListener(raftListener) })
 	}
-	return raft, nil
+	return raftListener, nil
 }
 
 // closeListener closes a listener. It is no error if gRPC or Raft has already closed the listener.
@@ -50,7 +50,7 @@ func closeListener(l net.Listener) error {
 	return nil
 }
 
-func (e *netEndpoints) openTransport() error {
+func (e *netEndpoints) openBusTransport() error {
 	switch {
 	case e.cfg.transport != nil:
 		return nil
@@ -98,7 +98,7 @@ func (e *netEndpoints) AdvertisedAddress() string { return e.cfg.Advertise }
 // Dial connects to the gRPC API at an address. A standalone in-process Server ignores the address, and
 // connects to itself.
 func (e *netEndpoints) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return e.cfg.dialGRPC(ctx, address)
+	return e.cfg.dialCoordinator(ctx, address)
 }
 
 // Transport returns the transport of the replica's bus messages. Workers in the same process may share
@@ -108,7 +108,7 @@ func (e *netEndpoints) Transport() bus.Transport { return e.cfg.transport }
 // WorkerListenHost returns the IP address on which a worker in this process should listen, so that remote workers
 // can reach it. It returns "" if the coordinator has no socket.
 func (e *netEndpoints) WorkerListenHost() string {
-	address := port.ReachableAddress(e.grpcListener.Addr())
+	address := port.AddressToAdvertise(e.grpcListener.Addr())
 	if host, _, _ := net.SplitHostPort(e.cfg.Advertise); port.IsLocalIP(host) {
 		return host
 	}

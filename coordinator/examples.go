@@ -20,14 +20,14 @@ import (
 // that has only labels and digests; images have a separate limit in bytes.
 const maxExamplesPerRequest = 1 << 16
 
-// exampleService implements the gRPC service api.ExamplesServer. It lets workers fetch individual training
+// datasetExampleService implements the gRPC service api.ExamplesServer. It lets workers fetch individual training
 // examples instead of complete shards.
-type exampleService struct {
+type datasetExampleService struct {
 	api.UnimplementedExamplesServer
 	shards *shardService
 }
 
-func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExamplesRequest) (*api.FetchExamplesResponse, error) {
+func (s *datasetExampleService) FetchExamples(ctx context.Context, req *api.FetchExamplesRequest) (*api.FetchExamplesResponse, error) {
 	shards, count := make([]digest.Sum, len(req.GetShards())), 0
 	for k, wanted := range req.GetShards() {
 		var err error
@@ -63,12 +63,12 @@ func (s *exampleService) FetchExamples(ctx context.Context, req *api.FetchExampl
 
 // readShardExamples reads the requested examples of one shard. imageBytes is a counter that all shards of
 // the request share, and that limits the total size of the images.
-func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchExamplesRequest, shard digest.Sum, indices []uint32, imageBytes *atomic.Int64) (*api.FetchExamplesResponse, error) {
+func (s *datasetExampleService) readShardExamples(ctx context.Context, req *api.FetchExamplesRequest, shard digest.Sum, indices []uint32, imageBytes *atomic.Int64) (*api.FetchExamplesResponse, error) {
 	found, err := s.shards.index.LookupExamples(ctx, shard, lists.Map(indices, func(i uint32) int { return int(i) }))
 	if errors.Is(err, shardindex.ErrExampleOutOfRange) {
 		return nil, invalidArgument(err)
 	} else if err != nil {
-		return nil, s.shards.handleReadError(err)
+		return nil, s.shards.handleShardReadError(err)
 	}
 	reply := &api.FetchExamplesResponse{}
 	for k, e := range found {
@@ -87,7 +87,7 @@ func (s *exampleService) readShardExamples(ctx context.Context, req *api.FetchEx
 		}
 		image, err := s.shards.store.ReadImage(ctx, place.ImageRef{ShardDigest: shard, IndexInShard: int(indices[k]), Offset: e.Offset, Size: e.Size, ImageDigest: e.Sum})
 		if err != nil {
-			return nil, s.shards.handleReadError(err)
+			return nil, s.shards.handleShardReadError(err)
 		}
 		reply.Images = append(reply.Images, image)
 	}

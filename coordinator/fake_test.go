@@ -335,7 +335,7 @@ func (c *cluster) start(id string, all []raftnode.Member, wait time.Duration) {
 	s, err := Open(Config{
 		ID: id, Dir: c.t.TempDir(), Listener: c.network.listen(id), Members: all, LeaderWait: wait,
 		RaftListener: bufconn.Listen(1), // the fakes have no Raft
-		transport:    bus.NewInProcessTransport(), dialGRPC: c.network.dial,
+		transport:    bus.NewInProcessTransport(), dialCoordinator: c.network.dial,
 		openReplica: func(Config, net.Listener, *connPool) (replica, error) { return f, nil },
 	})
 	if err != nil {
@@ -346,7 +346,7 @@ func (c *cluster) start(id string, all []raftnode.Member, wait time.Duration) {
 	go func() { ended <- s.Run(ctx) }()
 	c.servers[id], c.fakes[id] = s, f
 	c.stops[id] = sync.OnceFunc(func() {
-		cancel(ps.ErrKilled)
+		cancel(ps.ErrSimulatedCrash)
 		if err := <-ended; err != nil {
 			c.t.Errorf("replica %s: %v", id, err)
 		}

@@ -34,9 +34,9 @@ type featureCacheService struct {
 	cache           *features.Cache
 	cleanupRequests chan struct{} // signalled when a worker is quarantined or the datasets change
 
-	// deletionsAtLastGC is the cluster's total count of dataset deletions at the last garbage
+	// datasetDeletionsAtLastGC is the cluster's total count of dataset deletions at the last garbage
 	// collection of the feature cache. Only the goroutine of runCacheCleanup uses it.
-	deletionsAtLastGC uint64
+	datasetDeletionsAtLastGC uint64
 }
 
 func openFeatureCacheService(shards *shardService) *featureCacheService {
@@ -82,7 +82,7 @@ func (s *featureCacheService) ShareFeatures(ctx context.Context, req *api.ShareF
 	for _, f := range reply.Features {
 		bytes += len(f.Values)
 	}
-	s.shards.cfg.Metrics.CountSentBytes(metrics.LabelFeatures, bytes)
+	s.shards.cfg.Metrics.CountSentBytes(metrics.LabelCachedFeatures, bytes)
 	return reply, nil
 }
 
@@ -94,7 +94,7 @@ func (s *featureCacheService) listExamples(manifest digest.Sum, split string) (a
 		return nil, fmt.Errorf("data set %.12s is deleted", manifest)
 	}
 	// The context needs no deadline, because each fetch from a peer has its own timeout.
-	if err := s.shards.fetchMissingData(context.Background(), manifest); err != nil {
+	if err := s.shards.fetchMissingManifestAndShards(context.Background(), manifest); err != nil {
 		return nil, err
 	}
 	m, err := s.shards.store.Manifest(manifest)
@@ -149,20 +149,20 @@ func (s *featureCacheService) runCacheCleanup(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		err := s.cache.PurgeIdleAndQuarantined()
+		err := s.cache.PurgeIdlePassesAndQuarantined()
 		if pause == featureCleanupInterval {
 			waitingSince = time.Now()
 		}
 		pause = featureCleanupInterval
 		switch deletionCount := s.countDatasetDeletions(); {
-		case deletionCount == s.deletionsAtLastGC:
+		case deletionCount == s.datasetDeletionsAtLastGC:
 		case s.shards.replica.NotReadyReason() != "" && time.Since(waitingSince) < featureCleanupInterval:
 			pause = minShardAntiEntropyInterval
 		default:
-			failed := s.cache.CollectGarbage(func() (features.ImageDigestSet, error) { return s.listStoredImages(ctx) })
+			failed := s.cache.CollectGarbage(func() (features.ImageDigestSet, error) { return s.committedImageDigests(ctx) })
 			err = errors.Join(err, failed)
 			if failed == nil {
-				s.deletionsAtLastGC = deletionCount
+				s.datasetDeletionsAtLastGC = deletionCount
 			}
 		}
 		if err != nil && ctx.Err() == nil {
@@ -184,11 +184,11 @@ func (s *featureCacheService) countDatasetDeletions() (n uint64) {
 	return n
 }
 
-// listStoredImages returns the digests of the images in all committed datasets. Garbage collection
+// committedImageDigests returns the digests of the images in all committed datasets. Garbage collection
 // keeps only the features of these images. Unreadable shards are skipped, so that one damaged dataset
 // cannot block the collection. Shards in a shared folder or in S3 are not read: if features had been
 // extracted from such a shard, its index would be on this disk.
-func (s *featureCacheService) listStoredImages(ctx context.Context) (features.ImageDigestSet, error) {
+func (s *featureCacheService) committedImageDigests(ctx context.Context) (features.ImageDigestSet, error) {
 	images := features.ImageDigestSet{}
 	for _, sum := range s.shards.committedDatasets() {
 		m, err := s.shards.store.Manifest(sum)
@@ -196,7 +196,7 @@ func (s *featureCacheService) listStoredImages(ctx context.Context) (features.Im
 			continue
 		}
 		for _, shard := range m.Shards {
-			if !s.shards.index.HasShard(shard.Digest()) && !s.shards.store.Has(shard.Digest()) {
+			if !s.shards.index.HasIndexFile(shard.Digest()) && !s.shards.store.Has(shard.Digest()) {
 				continue
 			}
 			examples, _ := s.shards.index.AllExamples(ctx, shard) // an unreadable shard contributes no examples

@@ -25,7 +25,7 @@ func (s *shardService) PutNames(ctx context.Context, list *api.NameList) (*api.P
 	if _, err := s.StoreNames(ctx, list); err != nil {
 		return nil, err
 	}
-	return &api.PutNamesResponse{}, s.callQuorum(ctx, peerCallTimeout, "the file names are stored", "submit a job with the data set again", func(ctx context.Context, c peerStoreClient) error {
+	return &api.PutNamesResponse{}, s.callAllAndAwaitQuorum(ctx, peerCallTimeout, "the file names are stored", "submit a job with the data set again", func(ctx context.Context, c peerStoreClient) error {
 		_, err := c.StoreNames(ctx, list)
 		return err
 	})
@@ -46,13 +46,13 @@ func (s *shardService) StoreNames(_ context.Context, req *api.NameList) (*api.Pu
 	defer s.fileRemovalMu.RUnlock()
 	m, err := s.store.Manifest(sum)
 	if err != nil {
-		return nil, s.handleReadError(err)
+		return nil, s.handleShardReadError(err)
 	}
 	if err := m.CheckNames(req.GetPacked()); err != nil {
 		return nil, invalidArgument(err)
 	}
 	if err := s.store.PutPackedNames(sum, req.GetPacked()); err != nil {
-		return nil, s.writeErrorStatus(err)
+		return nil, s.statusForWriteError(err)
 	}
 	return &api.PutNamesResponse{}, nil
 }
@@ -67,14 +67,14 @@ func (s *shardService) FetchNames(_ context.Context, req *api.FetchNamesRequest)
 	}
 	packed, err := s.store.PackedNames(sum)
 	if err != nil {
-		return nil, s.handleReadError(err)
+		return nil, s.handleShardReadError(err)
 	}
 	return &api.NameList{Digest: sum[:], Packed: packed}, nil
 }
 
-// maxFileNamesRetryDelay caps the backoff between two attempts to fetch a dataset's file names. Some
+// maxFileNameListFetchBackoff caps the backoff between two attempts to fetch a dataset's file names. Some
 // datasets have no file names at all, so the attempts never end and must become rare.
-const maxFileNamesRetryDelay = 10 * time.Minute
+const maxFileNameListFetchBackoff = 10 * time.Minute
 
 // runFileNamesAntiEntropy fetches the datasets' lists of file names that are missing here from other
 // coordinators, until ctx ends. It backs off exponentially for each dataset.
@@ -90,17 +90,17 @@ func (s *shardService) runFileNamesAntiEntropy(ctx context.Context) {
 				b.firstAttemptAt = time.Now()
 			}
 			if time.Now().After(b.nextAttemptAt) {
-				_ = s.fetchFileNames(ctx, sum) // a dataset need not have file names
-				b.nextAttemptAt = time.Now().Add(min(time.Since(b.firstAttemptAt), maxFileNamesRetryDelay))
+				_ = s.fetchDatasetFileNames(ctx, sum) // a dataset need not have file names
+				b.nextAttemptAt = time.Now().Add(min(time.Since(b.firstAttemptAt), maxFileNameListFetchBackoff))
 			}
 			backoffs[sum] = b
 		}
 	}
 }
 
-// fetchFileNames copies a dataset's list of file names from another coordinator, unless the list is
+// fetchDatasetFileNames copies a dataset's list of file names from another coordinator, unless the list is
 // here already.
-func (s *shardService) fetchFileNames(ctx context.Context, manifestDigest digest.Sum) error {
+func (s *shardService) fetchDatasetFileNames(ctx context.Context, manifestDigest digest.Sum) error {
 	if s.store.NamesBytes(manifestDigest) > 0 {
 		return nil
 	}

@@ -54,7 +54,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	if _, err := cl.Submit(c.ctx(), client.Submission{RequestID: "request-of-a-test-06", File: []byte(mnistJob), Data: set}); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := leader.storage.buildInventory().datasetBytes, set.Manifest.Bytes()+int64(len(packed)); got != want {
+	if got, want := leader.storage.buildInventory().totalDatasetBytes, set.Manifest.Bytes()+int64(len(packed)); got != want {
 		t.Errorf("the set has %d bytes, want %d with its names", got, want)
 	}
 
@@ -67,7 +67,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 
 	// A coordinator that the submission has not reached asks the others.
 	late := c.servers["r2"]
-	if err := cmp.Or(late.shards.fetchMissingData(c.ctx(), sum), late.shards.fetchFileNames(c.ctx(), sum)); err != nil {
+	if err := cmp.Or(late.shards.fetchMissingManifestAndShards(c.ctx(), sum), late.shards.fetchDatasetFileNames(c.ctx(), sum)); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := cl.FileNames(c.ctx(), set.Manifest.ForRecipe()); !bytes.Equal(got, packed) || err != nil {
@@ -75,7 +75,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 
 	var file bytes.Buffer
-	w, dir := backup.NewWriter(&file, backup.Header{FormatVersion: backup.MinFormatVersionFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
+	w, dir := backup.NewWriter(&file, backup.Head{FormatVersion: backup.MinFormatVersionFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
 	if err := cmp.Or(w.AddDataset(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
 		t.Fatal(err)
 	}

@@ -16,11 +16,11 @@ import (
 
 // Other users of the host must not read datasets, checkpoints and logs. A coordinator's data folder,
 // whose usual entries are knownDataFolderEntries, is private as a whole. In the folder of `coordinator
-// train` only privateRunSubfolders are private, so that the user can share the model, the result and
+// train` only ownerOnlyRunSubfolders are private, so that the user can share the model, the result and
 // the plots. The plots need the class names in data/manifests, which therefore stays readable.
 var (
 	knownDataFolderEntries = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, rundir.Key, rundir.Authority, keys.RevokedFile, keys.SiteFile, "lost+found"}
-	privateRunSubfolders   = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
+	ownerOnlyRunSubfolders = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
 )
 
 // restrictFolderPermissions denies other users of the host access to the data folder, whatever the
@@ -29,7 +29,7 @@ func (c Config) restrictFolderPermissions() error {
 	if !c.InProcess {
 		return host.Private(c.Dir, knownDataFolderEntries...)
 	}
-	private := privateRunSubfolders
+	private := ownerOnlyRunSubfolders
 	if rundir.Exists(filepath.Join(c.Dir, rundir.Cache)) { // only the runs of older releases have a cache subfolder
 		private = append(slices.Clip(private), rundir.Cache)
 	}
@@ -41,10 +41,10 @@ func (c Config) restrictFolderPermissions() error {
 	return nil
 }
 
-// resetDistributedRunMembers makes this coordinator the only Raft member when a distributed run is
+// becomeSoleMemberOnResume makes this coordinator the only Raft member when a distributed run is
 // resumed. The other replicas ran in a scheduler allocation that has ended, and their data folders are
 // gone. A step that only those replicas held is computed again, with the same result.
-func (c Config) resetDistributedRunMembers() error {
+func (c Config) becomeSoleMemberOnResume() error {
 	if !c.InProcess || len(c.Join) > 0 || !rundir.IsDistributed(c.Dir) {
 		return nil
 	}

@@ -27,20 +27,20 @@ import (
 )
 
 const (
-	// maxHeldOutResponseBytes limits the part of the predictions file that one HeldOut response
+	// maxHeldOutPredictionChunkBytes limits the part of the predictions file that one HeldOut response
 	// carries. It keeps the response well below gRPC's message limit.
-	maxHeldOutResponseBytes = 1 << 20
-	// heldOutPollInterval is how long a HeldOut call waits for the predictions before it returns only
+	maxHeldOutPredictionChunkBytes = 1 << 20
+	// heldOutPredictionsLongPollTime is how long a HeldOut call waits for the predictions before it returns only
 	// the progress. It sets the rate at which a client polls.
-	heldOutPollInterval = 200 * time.Millisecond
-	// foldResultRetryDelay is the wait after a quorum failed to store a cross-validation's result. It
+	heldOutPredictionsLongPollTime = 200 * time.Millisecond
+	// crossValidationCommitRetryDelay is the wait after a quorum failed to store a cross-validation's result. It
 	// keeps the retries from spinning while coordinators are down.
-	foldResultRetryDelay = time.Second
+	crossValidationCommitRetryDelay = time.Second
 )
 
 // crossValidationService implements the gRPC service api.FoldsServer. On the leader, it computes the
 // held-out predictions of each finished cross-validation, one job at a time, in the goroutine of
-// runEvaluations.
+// runPredictionTasks.
 //
 // A quorum stores the predictions as a content-addressed blob, and the Raft log records their metrics.
 // The predictions file in the job's folder is a cache of that blob. If the Raft log's version is older
@@ -51,23 +51,23 @@ type crossValidationService struct {
 	features *featureCacheService
 	wakeup   chan struct{}
 
-	mu sync.Mutex // guards evaluationsByJob
-	// evaluationsByJob holds the evaluations that are queued or running, and the failed evaluations
+	mu sync.Mutex // guards predictionTasksByJob
+	// predictionTasksByJob holds the evaluations that are queued or running, and the failed evaluations
 	// whose error no client has received yet.
-	evaluationsByJob map[string]*foldEvaluation
+	predictionTasksByJob map[string]*heldOutPredictionTask
 }
 
-// A foldEvaluation is the task of loading or computing the held-out predictions of one cross-validation
+// A heldOutPredictionTask is the task of loading or computing the held-out predictions of one cross-validation
 // job, and of writing them to the job's folder.
-type foldEvaluation struct {
-	jobID     string
-	jobRecord *api.JobRecord
-	foldsDone atomic.Uint32 // how many folds have been evaluated so far
-	done      chan struct{}
-	err       error // the evaluation's error; read it only after done is closed
+type heldOutPredictionTask struct {
+	jobID              string
+	jobRecord          *api.JobRecord
+	evaluatedFoldCount atomic.Uint32 // how many folds have been evaluated so far
+	done               chan struct{}
+	err                error // the evaluation's error; read it only after done is closed
 }
 
-func (e *foldEvaluation) isDone() bool {
+func (e *heldOutPredictionTask) isDone() bool {
 	select {
 	case <-e.done:
 		return true
@@ -77,7 +77,7 @@ func (e *foldEvaluation) isDone() bool {
 }
 
 func newCrossValidationService(jobs *jobService, features *featureCacheService) *crossValidationService {
-	return &crossValidationService{jobs: jobs, features: features, wakeup: make(chan struct{}, 1), evaluationsByJob: map[string]*foldEvaluation{}}
+	return &crossValidationService{jobs: jobs, features: features, wakeup: make(chan struct{}, 1), predictionTasksByJob: map[string]*heldOutPredictionTask{}}
 }
 
 func (s *crossValidationService) predictionsPath(jobID string) string {
@@ -93,20 +93,20 @@ func (s *crossValidationService) HeldOut(ctx context.Context, req *api.HeldOutRe
 	if !s.hasTrainedFinalModel(record) {
 		return nil, status.Errorf(codes.FailedPrecondition, "job %s is not a finished cross-validation: submit it with --folds, and wait for its end", j.Job)
 	}
-	if reply, err := readPredictionsAt(s.predictionsPath(j.Job), req.GetOffset()); !errors.Is(err, fs.ErrNotExist) {
+	if reply, err := readPredictionsFileChunk(s.predictionsPath(j.Job), req.GetOffset()); !errors.Is(err, fs.ErrNotExist) {
 		return reply, err
 	}
 	if !s.allFoldJobsEnded(j.Job) {
-		sleep.For(ctx, heldOutPollInterval)
+		sleep.For(ctx, heldOutPredictionsLongPollTime)
 		return &api.HeldOutResponse{}, nil
 	}
-	e := s.getOrQueueEvaluation(record)
+	e := s.getOrQueuePredictionTask(record)
 	select {
 	case <-e.done:
-		s.dropEvaluation(e) // if the evaluation failed, the next call starts a new one
-		return &api.HeldOutResponse{Done: e.foldsDone.Load()}, e.err
-	case <-time.After(heldOutPollInterval):
-		return &api.HeldOutResponse{Done: e.foldsDone.Load()}, nil
+		s.dropPredictionTask(e) // if the evaluation failed, the next call starts a new one
+		return &api.HeldOutResponse{Done: e.evaluatedFoldCount.Load()}, e.err
+	case <-time.After(heldOutPredictionsLongPollTime):
+		return &api.HeldOutResponse{Done: e.evaluatedFoldCount.Load()}, nil
 	}
 }
 
@@ -124,62 +124,62 @@ func (s *crossValidationService) allFoldJobsEnded(jobID string) bool {
 	return !slices.ContainsFunc(s.jobs.replica.FSM().FoldJobs(jobID), func(r *api.JobRecord) bool { return !r.Phase.Ended() })
 }
 
-func readPredictionsAt(path string, offset uint64) (*api.HeldOutResponse, error) {
+func readPredictionsFileChunk(path string, offset uint64) (*api.HeldOutResponse, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	size, err := f.Seek(0, io.SeekEnd)
-	content, failed := io.ReadAll(io.NewSectionReader(f, int64(min(offset, uint64(size))), maxHeldOutResponseBytes))
+	content, failed := io.ReadAll(io.NewSectionReader(f, int64(min(offset, uint64(size))), maxHeldOutPredictionChunkBytes))
 	return &api.HeldOutResponse{Size: uint64(size), Content: content}, errors.Join(err, failed, f.Close())
 }
 
-// getOrQueueEvaluation returns the pending evaluation of a job's folds. If there is none, it queues a
-// new evaluation for runEvaluations.
-func (s *crossValidationService) getOrQueueEvaluation(r *api.JobRecord) *foldEvaluation {
+// getOrQueuePredictionTask returns the pending evaluation of a job's folds. If there is none, it queues a
+// new evaluation for runPredictionTasks.
+func (s *crossValidationService) getOrQueuePredictionTask(r *api.JobRecord) *heldOutPredictionTask {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	jobID := r.Submit.Job
-	if s.evaluationsByJob[jobID] == nil {
-		s.evaluationsByJob[jobID] = &foldEvaluation{jobID: jobID, jobRecord: r, done: make(chan struct{})}
+	if s.predictionTasksByJob[jobID] == nil {
+		s.predictionTasksByJob[jobID] = &heldOutPredictionTask{jobID: jobID, jobRecord: r, done: make(chan struct{})}
 		select {
 		case s.wakeup <- struct{}{}:
 		default:
 		}
 	}
-	return s.evaluationsByJob[jobID]
+	return s.predictionTasksByJob[jobID]
 }
 
-func (s *crossValidationService) dropEvaluation(e *foldEvaluation) {
+func (s *crossValidationService) dropPredictionTask(e *heldOutPredictionTask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.evaluationsByJob[e.jobID] == e {
-		delete(s.evaluationsByJob, e.jobID)
+	if s.predictionTasksByJob[e.jobID] == e {
+		delete(s.predictionTasksByJob, e.jobID)
 	}
 }
 
-// nextEvaluation returns the evaluation to run next, or nil. Evaluations that clients have requested
+// nextPredictionTask returns the evaluation to run next, or nil. Evaluations that clients have requested
 // come first. The other unevaluated jobs follow newest first, so that a recent job does not wait behind
 // a backlog that an older release has left.
-func (s *crossValidationService) nextEvaluation() *foldEvaluation {
+func (s *crossValidationService) nextPredictionTask() *heldOutPredictionTask {
 	s.mu.Lock()
-	for _, e := range s.evaluationsByJob {
+	for _, e := range s.predictionTasksByJob {
 		if !e.isDone() {
 			s.mu.Unlock()
 			return e
 		}
 	}
 	s.mu.Unlock()
-	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && fsm.HasLogVersion(control.CrossValidationLogVersion) {
+	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && fsm.LogVersionAtLeast(control.CrossValidationLogVersion) {
 		for _, r := range slices.Backward(fsm.JobsAwaitingFoldEvaluation()) {
 			if !s.allFoldJobsEnded(r.Submit.Job) {
 				continue
 			}
-			e := s.getOrQueueEvaluation(r)
+			e := s.getOrQueuePredictionTask(r)
 			// An earlier evaluation failed, and its failure did not reach the Raft log. Start again.
 			if e.isDone() {
-				s.dropEvaluation(e)
-				e = s.getOrQueueEvaluation(r)
+				s.dropPredictionTask(e)
+				e = s.getOrQueuePredictionTask(r)
 			}
 			return e
 		}
@@ -187,11 +187,11 @@ func (s *crossValidationService) nextEvaluation() *foldEvaluation {
 	return nil
 }
 
-// runEvaluations evaluates the folds of cross-validations, one job at a time, until ctx ends.
-func (s *crossValidationService) runEvaluations(ctx context.Context) {
+// runPredictionTasks evaluates the folds of cross-validations, one job at a time, until ctx ends.
+func (s *crossValidationService) runPredictionTasks(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.jobs.replica.Changed()
-		e := s.nextEvaluation()
+		e := s.nextPredictionTask()
 		if e == nil {
 			select {
 			case <-changed:
@@ -202,12 +202,12 @@ func (s *crossValidationService) runEvaluations(ctx context.Context) {
 		}
 		err := s.evaluateAndCommit(ctx, e)
 		if e.err == nil || errors.Is(e.err, errLeaderMoved) {
-			s.dropEvaluation(e)
+			s.dropPredictionTask(e)
 		}
 		close(e.done)
 		if err != nil && ctx.Err() == nil {
 			s.jobs.rateLimitedLog.Warn("the result of the folds is not stored yet, trying again", zap.String("job", e.jobID), zap.Error(err))
-			sleep.For(ctx, foldResultRetryDelay)
+			sleep.For(ctx, crossValidationCommitRetryDelay)
 		}
 	}
 }
@@ -216,7 +216,7 @@ func (s *crossValidationService) runEvaluations(ctx context.Context) {
 // Raft log. It sets e.err if the predictions cannot be obtained. It returns an error only if the
 // recording failed and must be retried. It stops early if this coordinator loses leadership, or if the
 // job is deleted or ends without success.
-func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *foldEvaluation) error {
+func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *heldOutPredictionTask) error {
 	fsm := s.jobs.replica.FSM()
 	ctx, stop := s.jobs.contextWhile(ctx, func() bool {
 		r := fsm.Job(e.jobID)
@@ -236,7 +236,7 @@ func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *foldE
 		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.jobID, err)
 	}
 	switch {
-	case stored.GetManifest() != "" || !fsm.HasLogVersion(control.CrossValidationLogVersion):
+	case stored.GetManifest() != "" || !fsm.LogVersionAtLeast(control.CrossValidationLogVersion):
 		return nil
 	case err != nil:
 		return s.proposeFailure(ctx, e.jobID, err)
@@ -247,7 +247,7 @@ func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *foldE
 // loadOrComputePredictions returns a job's held-out predictions. It reads the file in the job's folder
 // if that is intact. Otherwise it loads the replicated copy or computes the predictions, and writes the
 // file.
-func (s *crossValidationService) loadOrComputePredictions(ctx context.Context, e *foldEvaluation, stored *api.CrossValidation) ([]byte, error) {
+func (s *crossValidationService) loadOrComputePredictions(ctx context.Context, e *heldOutPredictionTask, stored *api.CrossValidation) ([]byte, error) {
 	path := s.predictionsPath(e.jobID)
 	content, err := os.ReadFile(path)
 	if err == nil {

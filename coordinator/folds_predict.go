@@ -22,7 +22,7 @@ import (
 
 // computePredictionsJSON computes a cross-validation's held-out predictions, and returns them as the
 // content of the file held-out.json.
-func (s *crossValidationService) computePredictionsJSON(ctx context.Context, e *foldEvaluation) (_ []byte, err error) {
+func (s *crossValidationService) computePredictionsJSON(ctx context.Context, e *heldOutPredictionTask) (_ []byte, err error) {
 	defer func() {
 		if cause := recover(); cause != nil { // a panic in one job must not crash the coordinator
 			err = fmt.Errorf("panic: %v", cause)
@@ -55,7 +55,7 @@ func (s *crossValidationService) checkFoldJobsFinished(jobID string, r job.Recip
 	return nil
 }
 
-func (s *crossValidationService) predictHeldOut(ctx context.Context, e *foldEvaluation, pool *kernels.Pool) (*folds.HeldOut, error) {
+func (s *crossValidationService) predictHeldOut(ctx context.Context, e *heldOutPredictionTask, pool *kernels.Pool) (*folds.HeldOut, error) {
 	r, err := s.jobs.replica.FSM().Recipe(e.jobRecord)
 	if err == nil && folds.NeedJobs(r) {
 		err = s.checkFoldJobsFinished(e.jobID, r)
@@ -63,7 +63,7 @@ func (s *crossValidationService) predictHeldOut(ctx context.Context, e *foldEval
 	if err != nil {
 		return nil, err
 	}
-	shards, done := s.jobs.shards, func() { e.foldsDone.Add(1) }
+	shards, done := s.jobs.shards, func() { e.evaluatedFoldCount.Add(1) }
 	m, err := s.fetchDatasetManifest(ctx, r.Data.Manifest)
 	if err != nil {
 		return nil, err
@@ -74,9 +74,9 @@ func (s *crossValidationService) predictHeldOut(ctx context.Context, e *foldEval
 	}
 	if folds.NeedJobs(r) {
 		files := folds.Files{Set: set, Pool: pool, Folds: make([]string, m.Folds)}
-		files.Final, err = s.waitForModelFile(ctx, e.jobID)
+		files.Final, err = s.waitForFinalCheckpoint(ctx, e.jobID)
 		for fold := 0; fold < m.Folds && err == nil; fold++ {
-			files.Folds[fold], err = s.waitForModelFile(ctx, job.FoldID(e.jobID, fold))
+			files.Folds[fold], err = s.waitForFinalCheckpoint(ctx, job.FoldID(e.jobID, fold))
 		}
 		if err != nil {
 			return nil, err
@@ -105,7 +105,7 @@ func (s *crossValidationService) fetchDatasetManifest(ctx context.Context, hexDi
 	if s.jobs.shards.isDatasetDeleted(sum) {
 		return core.Manifest{}, errors.New("its data set or its pretrained weights were deleted: train again")
 	}
-	if err := s.jobs.shards.fetchMissingData(ctx, sum); err != nil {
+	if err := s.jobs.shards.fetchMissingManifestAndShards(ctx, sum); err != nil {
 		return core.Manifest{}, err
 	}
 	return s.jobs.shards.store.Manifest(sum)
@@ -121,9 +121,9 @@ func (s *crossValidationService) openBlob(ctx context.Context, hexDigest string)
 	return core.OpenBlob(m, func(sha digest.Sum) ([]byte, error) { return s.jobs.shards.readOrFetchShard(ctx, sha) })
 }
 
-// waitForModelFile returns the path of a trained job's last checkpoint. It waits for up to a minute
+// waitForFinalCheckpoint returns the path of a trained job's last checkpoint. It waits for up to a minute
 // while the replica fetches the file from other coordinators.
-func (s *crossValidationService) waitForModelFile(ctx context.Context, jobID string) (string, error) {
+func (s *crossValidationService) waitForFinalCheckpoint(ctx context.Context, jobID string) (string, error) {
 	for began := time.Now(); ; {
 		if path, _, here := s.jobs.replica.NewestCheckpoint(jobID); here {
 			return path, nil

@@ -15,7 +15,7 @@ import (
 // submitFoldJobs submits the jobs that train the folds of the cross-validation job id. The fold jobs
 // enter the Raft log before the main job, so a main job that exists has all its folds. A repeated call
 // submits only the fold jobs that are missing.
-func (s *jobService) submitFoldJobs(ctx context.Context, req *api.SubmitRequest, id string, r job.Recipe) error {
+func (s *jobService) submitFoldJobs(ctx context.Context, req *api.SubmitRequest, parentJobID string, r job.Recipe) error {
 	want := 0
 	if folds.NeedJobs(r) {
 		want = r.Data.Folds
@@ -31,7 +31,7 @@ func (s *jobService) submitFoldJobs(ctx context.Context, req *api.SubmitRequest,
 		if err != nil {
 			return status.Errorf(status.Code(err), "fold %d: %s", fold+1, status.Convert(err).Message())
 		}
-		t.submitEntry.Job, foldJobs[fold] = job.FoldID(id, fold), t
+		t.submitEntry.Job, foldJobs[fold] = job.FoldID(parentJobID, fold), t
 	}
 	if err := s.commitJobInputs(ctx, foldJobs); err != nil {
 		return err
@@ -44,7 +44,7 @@ func (s *jobService) submitFoldJobs(ctx context.Context, req *api.SubmitRequest,
 			return err
 		}
 		if s.findJobByRequestID(t.submitEntry.RequestId) == nil { // the FSM ignored the entry: the dataset was deleted meanwhile
-			return status.Errorf(codes.Aborted, "job %s was not accepted: submit it again", id)
+			return status.Errorf(codes.Aborted, "job %s was not accepted: submit it again", parentJobID)
 		}
 	}
 	return nil

@@ -21,20 +21,20 @@ import (
 	"convoy/keys"
 )
 
-// These gRPC metadata keys mark calls between coordinators. forwardedHeader marks a call that a
+// These gRPC metadata keys mark calls between coordinators. forwardedToLeaderHeader marks a call that a
 // coordinator has forwarded to the presumed leader. Such a call is never forwarded again, which
-// prevents forwarding loops. noForwardHeader marks a call that the receiver must handle itself, even as
+// prevents forwarding loops. handleLocallyHeader marks a call that the receiver must handle itself, even as
 // a follower.
 const (
-	forwardedHeader = "convoy-hop"
-	noForwardHeader = "convoy-local"
+	forwardedToLeaderHeader = "convoy-hop"
+	handleLocallyHeader     = "convoy-local"
 )
 
 // leaderRetryDelay is how long a coordinator waits for a change of leader before it retries the leader
 // that it knows. A change of leader ends the wait early, so the delay only paces the retries.
 const leaderRetryDelay = 50 * time.Millisecond
 
-// leaderMethods lists the gRPC methods that the Raft leader handles. A follower forwards them.
+// leaderRoutedMethods lists the gRPC methods that the Raft leader handles. A follower forwards them.
 //
 // If servedWithoutLeader is set, a coordinator that finds no leader handles the call itself. The
 // response of Cluster then says that there is no leader, and the response of Model says which step its
@@ -47,7 +47,7 @@ const leaderRetryDelay = 50 * time.Millisecond
 // PlaceSet finds nothing to do. TransferLeader names the old leader. A second deletion finds a
 // tombstone, and a second Admit finds the key that it has issued. A second CreateToken leaves an extra
 // token whose secret no caller receives. The other methods are idempotent.
-var leaderMethods = map[string]struct{ servedWithoutLeader, linearizable bool }{
+var leaderRoutedMethods = map[string]struct{ servedWithoutLeader, linearizable bool }{
 	api.Jobs_Submit_FullMethodName:       {linearizable: true},
 	api.Jobs_List_FullMethodName:         {linearizable: true},
 	api.Jobs_Status_FullMethodName:       {linearizable: true},
@@ -98,7 +98,7 @@ var leaderMethods = map[string]struct{ servedWithoutLeader, linearizable bool }{
 	api.Storage_Retain_FullMethodName:     {linearizable: true},
 }
 
-// leaderForwarder is the gRPC interceptor that routes the calls in leaderMethods to the Raft leader,
+// leaderForwarder is the gRPC interceptor that routes the calls in leaderRoutedMethods to the Raft leader,
 // and retries them across elections. It has no mutable state, so it is safe for concurrent use.
 type leaderForwarder struct {
 	selfID  string
@@ -119,11 +119,11 @@ type leaderForwarder struct {
 var errLeaderMoved = errors.New("leadership has moved")
 
 func (f *leaderForwarder) interceptUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if _, ok := leaderMethods[info.FullMethod]; !ok || hasHeader(ctx, noForwardHeader) {
+	if _, ok := leaderRoutedMethods[info.FullMethod]; !ok || hasHeader(ctx, handleLocallyHeader) {
 		return handler(ctx, req)
 	}
 	var reply any
-	err := f.callAtLeader(ctx, info.FullMethod, &streamProgress{}, func(ctx context.Context) (err error) {
+	err := f.callAtLeader(ctx, info.FullMethod, &streamResumeState{}, func(ctx context.Context) (err error) {
 		reply, err = handler(ctx, req)
 		return err
 	}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -142,7 +142,7 @@ func (f *leaderForwarder) interceptUnary(ctx context.Context, req any, info *grp
 
 func (f *leaderForwarder) interceptStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	ctx := ss.Context()
-	if _, ok := leaderMethods[info.FullMethod]; !ok || hasHeader(ctx, noForwardHeader) {
+	if _, ok := leaderRoutedMethods[info.FullMethod]; !ok || hasHeader(ctx, handleLocallyHeader) {
 		return handler(srv, ss)
 	}
 	req, _, err := newRequestAndResponse(info.FullMethod)
@@ -152,22 +152,22 @@ func (f *leaderForwarder) interceptStream(srv any, ss grpc.ServerStream, info *g
 	if err := ss.RecvMsg(req); err != nil {
 		return err
 	}
-	progress := newStreamProgress(req)
+	progress := newStreamResumeState(req)
 	return f.callAtLeader(ctx, info.FullMethod, progress, func(context.Context) error {
-		return handler(srv, &resumableStream{ServerStream: ss, bufferedRequest: req, progress: progress})
+		return handler(srv, &resumableStream{ServerStream: ss, bufferedRequest: req, resumeState: progress})
 	}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		return relayStream(ctx, conn, info.FullMethod, req, &resumableStream{ServerStream: ss, progress: progress})
+		return relayStream(ctx, conn, info.FullMethod, req, &resumableStream{ServerStream: ss, resumeState: progress})
 	})
 }
 
 // callAtLeader runs a call at the Raft leader. It calls handleLocally if this replica is the leader,
 // and forward otherwise. It retries while the leadership moves or the leader is unreachable. It gives
 // up after leaderWaitTimeout without progress, or shortly before the call's deadline.
-func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progress *streamProgress,
+func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progress *streamResumeState,
 	handleLocally func(context.Context) error, forward func(context.Context, grpc.ClientConnInterface) error,
 ) error {
-	forwarded := hasHeader(ctx, forwardedHeader)
-	leaderless := leaderMethods[method].servedWithoutLeader && !forwarded
+	forwarded := hasHeader(ctx, forwardedToLeaderHeader)
+	leaderless := leaderRoutedMethods[method].servedWithoutLeader && !forwarded
 	wait := f.leaderWaitTimeout
 	if leaderless {
 		wait = min(wait, time.Second)
@@ -185,7 +185,7 @@ func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progr
 		hasRemoteLeader := id != "" && id != f.selfID && address != ""
 		switch {
 		case f.replica.IsLeader():
-			if !leaderMethods[method].linearizable || f.replica.ConfirmLeadership(ctx) == nil {
+			if !leaderRoutedMethods[method].linearizable || f.replica.ConfirmLeadership(ctx) == nil {
 				err = handleLocally(ctx)
 			}
 		case !forwarded && hasRemoteLeader:
@@ -197,7 +197,7 @@ func (f *leaderForwarder) callAtLeader(ctx context.Context, method string, progr
 		case ctx.Err() != nil:
 			return status.FromContextError(ctx.Err()).Err()
 		case forwarded:
-			return f.notLeaderError("coordinator %s does not lead: ask it again without %s", f.selfID, forwardedHeader)
+			return f.notLeaderError("coordinator %s does not lead: ask it again without %s", f.selfID, forwardedToLeaderHeader)
 		case !progress.prepareResume():
 			return f.notLeaderError("coordinator %s lost the leader in the middle of the answer: ask again", f.selfID)
 		case progress.messagesSent > before:
@@ -237,7 +237,7 @@ func (f *leaderForwarder) callRemoteLeader(ctx context.Context, id, address stri
 			}
 		}
 	})
-	err = call(metadata.AppendToOutgoingContext(ctx, forwardedHeader, "1", keys.CallerHeader, callerIdentity(ctx).String()), conn)
+	err = call(metadata.AppendToOutgoingContext(ctx, forwardedToLeaderHeader, "1", keys.CallerHeader, callerIdentity(ctx).String()), conn)
 	if err != nil && errors.Is(context.Cause(ctx), errLeaderMoved) {
 		err = errLeaderMoved
 	}

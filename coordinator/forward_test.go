@@ -157,7 +157,7 @@ func testCallsDoNotGoInCircles(t *testing.T) {
 	_, err := c.jobs("r1").List(c.ctx(), &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
 
-	ctx := metadata.AppendToOutgoingContext(c.ctx(), forwardedHeader, "1")
+	ctx := metadata.AppendToOutgoingContext(c.ctx(), forwardedToLeaderHeader, "1")
 	_, err = c.jobs("r1").List(ctx, &api.ListRequest{})
 	wantCode(t, err, codes.Unavailable)
 	if text := status.Convert(err).Message(); !strings.Contains(text, "coordinator r1 does not lead") {
@@ -231,7 +231,7 @@ func testWatchIsPaced(t *testing.T) {
 			break
 		}
 	}
-	if most := 2 + int(time.Since(begin)/minWatchInterval); n > most {
+	if most := 2 + int(time.Since(begin)/minWatchUpdateInterval); n > most {
 		t.Errorf("%d statuses in %v, want at most %d", n, time.Since(begin), most)
 	}
 }
@@ -276,7 +276,7 @@ func TestRowsGoOnAtTheNextLeader(t *testing.T) {
 }
 
 func TestNotesDropWhatTheClientHas(t *testing.T) {
-	n := newStreamProgress(&api.LogsRequest{})
+	n := newStreamResumeState(&api.LogsRequest{})
 	line := func(replica string, nanos int64) *api.LogLine {
 		return &api.LogLine{Replica: replica, UnixNanos: nanos}
 	}
@@ -299,7 +299,7 @@ func TestNotesDropWhatTheClientHas(t *testing.T) {
 }
 
 func TestModelIsNotResumed(t *testing.T) {
-	n := newStreamProgress(&api.JobRequest{})
+	n := newStreamResumeState(&api.JobRequest{})
 	if !n.prepareResume() {
 		t.Error("a call that sent nothing cannot go on")
 	}

@@ -61,7 +61,7 @@ func (s *shardService) Collect(_ context.Context, req *api.CollectRequest) (*api
 	s.fileRemovalMu.Lock()
 	defer s.fileRemovalMu.Unlock()
 	if err := errors.Join(s.store.RemoveAbandoned(committed, time.Now()), s.index.RemoveOrphanedFiles()); err != nil {
-		return nil, s.handleReadError(err)
+		return nil, s.handleShardReadError(err)
 	}
 	return &api.CollectResponse{}, nil
 }
@@ -109,7 +109,7 @@ func (s *shardService) collectAbandonedUploads(ctx context.Context) error {
 // this coordinator is the leader. It returns when ctx ends.
 func (s *storageService) runGarbageCollector(ctx context.Context) {
 	var lastCollectedAt time.Time
-	for s.sleep(ctx, retentionInterval) == nil {
+	for s.sleep(ctx, retentionEnforcementInterval) == nil {
 		if !s.replica.IsLeader() {
 			continue
 		}

@@ -29,26 +29,26 @@ const maxJobsOrDatasetsPerCall = 1000
 type storageService struct {
 	api.UnimplementedStorageServer
 	*serviceBase
-	shards           *shardService
-	jobSizes         jobSizeCache
-	versionDiffCache sync.Map // maps a pair of manifest digests to their *api.SetChange
+	shards                  *shardService
+	jobDiskUsageCache       jobDiskUsageCache
+	datasetVersionDiffCache sync.Map // maps a pair of manifest digests to their *api.SetChange
 }
 
-// storedJob is a job with its size on this coordinator's disk.
-type storedJob struct {
+// jobDiskUsage is a job with its size on this coordinator's disk.
+type jobDiskUsage struct {
 	*api.JobRecord
-	diskBytes           int64
-	exemptFromRetention bool           // the retention policy must not delete the job
-	crossValidationJob  *api.JobRecord // the cross-validation of which this job is a fold, or nil
+	diskBytes             int64
+	exemptFromRetention   bool           // the retention policy must not delete the job
+	crossValidationParent *api.JobRecord // the cross-validation of which this job is a fold, or nil
 }
 
-func (j storedJob) usage() *api.JobUsage {
+func (j jobDiskUsage) toProto() *api.JobUsage {
 	return &api.JobUsage{Job: j.Submit.Job, Phase: j.Phase, Owner: j.Submit.Owner, EndedUnixNanos: j.EndedUnixNanos, Bytes: j.diskBytes, Blob: j.StartSet}
 }
 
-// storedDataset is the disk usage of one committed dataset or blob (stored weights). The built-in
+// datasetDiskUsage is the disk usage of one committed dataset or blob (stored weights). The built-in
 // dataset has none.
-type storedDataset struct {
+type datasetDiskUsage struct {
 	*api.SetUsage
 	committedAt time.Time
 	bytesByFile map[string]int64 // the size of each shard, by digest, and of the list of file names
@@ -57,16 +57,16 @@ type storedDataset struct {
 // storageInventory is a snapshot of the jobs and datasets that a cluster stores, with their sizes. Each
 // caller builds its own inventory, so it needs no lock.
 type storageInventory struct {
-	jobs             []storedJob // each job's diskBytes is 0 until measureJobSizes sets it
-	datasetsByDigest map[string]storedDataset
-	refCountByFile   map[string]int // how many datasets share each file
-	datasetBytes     int64
-	blobCount        uint32 // how many entries of datasetsByDigest are stored weights, not datasets
+	jobs              []jobDiskUsage // each job's diskBytes is 0 until measureJobSizes sets it
+	datasetsByDigest  map[string]datasetDiskUsage
+	refCountByFile    map[string]int // how many datasets share each file
+	totalDatasetBytes int64
+	blobCount         uint32 // how many entries of datasetsByDigest are stored weights, not datasets
 }
 
 func (s *storageService) buildInventory() *storageInventory {
 	fsm := s.replica.FSM()
-	v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
+	v := &storageInventory{datasetsByDigest: map[string]datasetDiskUsage{}, refCountByFile: map[string]int{}}
 	// The stored predictions of a cross-validation count as part of its job, and not as a dataset.
 	records, results := fsm.Jobs(), map[string]bool{}
 	for _, r := range records {
@@ -84,17 +84,17 @@ func (s *storageService) buildInventory() *storageInventory {
 		set.OwnBytes = v.exclusiveBytes(set)
 	}
 	v.linkDatasetVersions()
-	v.jobs = make([]storedJob, 0, len(records))
+	v.jobs = make([]jobDiskUsage, 0, len(records))
 	for _, r := range records {
 		v.addJob(r, fsm.IsJobDeletable(r), fsm.ParentJobOfFold(r.Submit.Job))
 	}
 	return v
 }
 
-func (v *storageInventory) addDataset(manifest string, set control.DatasetInfo, m core.Manifest) {
-	stored := storedDataset{
-		SetUsage:    &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: set.DeletionCount, UploadedUnixNanos: set.CommittedUnixNanos, UsedUnixNanos: max(set.CommittedUnixNanos, set.LastUsedUnixNanos)},
-		committedAt: time.Unix(0, set.CommittedUnixNanos), bytesByFile: map[string]int64{},
+func (v *storageInventory) addDataset(manifest string, dataset control.DatasetInfo, m core.Manifest) {
+	stored := datasetDiskUsage{
+		SetUsage:    &api.SetUsage{Manifest: manifest, Name: m.Name, Deletions: dataset.DeletionCount, UploadedUnixNanos: dataset.CommittedUnixNanos, UsedUnixNanos: max(dataset.CommittedUnixNanos, dataset.LastDeletedJobUseUnixNanos)},
+		committedAt: time.Unix(0, dataset.CommittedUnixNanos), bytesByFile: map[string]int64{},
 	}
 	if m.IsBlob() {
 		stored.Kind, v.blobCount = api.SetKind_SET_KIND_BLOB, v.blobCount+1
@@ -103,8 +103,8 @@ func (v *storageInventory) addDataset(manifest string, set control.DatasetInfo, 
 		stored.SeveralLabels = m.Target == job.TargetSeveral
 		stored.Examples, stored.Unlabelled = uint32(m.Train+m.Val+m.Test), uint32(m.Unlabelled)
 	}
-	stored.Place = set.ExternalLocation
-	if set.ExternalLocation != "" {
+	stored.Place = dataset.ExternalLocation
+	if dataset.ExternalLocation != "" {
 		v.addFile(stored, manifest, int64(len(m.Canonical())))
 	} else {
 		for _, shard := range m.Shards {
@@ -116,25 +116,25 @@ func (v *storageInventory) addDataset(manifest string, set control.DatasetInfo, 
 
 // addFile adds a file's size to a dataset. A file that several datasets share counts only once in the
 // inventory's total.
-func (v *storageInventory) addFile(set storedDataset, name string, bytes int64) {
-	if _, counted := set.bytesByFile[name]; counted {
+func (v *storageInventory) addFile(dataset datasetDiskUsage, name string, bytes int64) {
+	if _, counted := dataset.bytesByFile[name]; counted {
 		return
 	}
-	set.bytesByFile[name] = bytes
-	set.Bytes += bytes
+	dataset.bytesByFile[name] = bytes
+	dataset.Bytes += bytes
 	if v.refCountByFile[name]++; v.refCountByFile[name] == 1 {
-		v.datasetBytes += bytes
+		v.totalDatasetBytes += bytes
 	}
 }
 
 func (v *storageInventory) addJob(r *api.JobRecord, deletable bool, crossValidationJob *api.JobRecord) {
-	v.jobs = append(v.jobs, storedJob{JobRecord: r, exemptFromRetention: !deletable || control.HasKeepTag(r), crossValidationJob: crossValidationJob})
-	for _, name := range control.AllManifestsOf(r) {
-		if set, ok := v.datasetsByDigest[name]; ok {
-			set.Jobs++
-			set.UsedUnixNanos = max(set.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)
-			if !deletable && (set.NeededBy == "" || !r.Phase.Ended()) {
-				set.NeededBy = cmp.Or(crossValidationJob, r).Submit.Job
+	v.jobs = append(v.jobs, jobDiskUsage{JobRecord: r, exemptFromRetention: !deletable || control.HasKeepTag(r), crossValidationParent: crossValidationJob})
+	for _, name := range control.AllManifestDigestsOf(r) {
+		if dataset, ok := v.datasetsByDigest[name]; ok {
+			dataset.Jobs++
+			dataset.UsedUnixNanos = max(dataset.UsedUnixNanos, r.SubmittedUnixNanos, r.EndedUnixNanos)
+			if !deletable && (dataset.NeededBy == "" || !r.Phase.Ended()) {
+				dataset.NeededBy = cmp.Or(crossValidationJob, r).Submit.Job
 			}
 		}
 	}
@@ -142,8 +142,8 @@ func (v *storageInventory) addJob(r *api.JobRecord, deletable bool, crossValidat
 
 // exclusiveBytes returns the size of the files that only this dataset uses. Deleting the dataset frees
 // that many bytes.
-func (v *storageInventory) exclusiveBytes(set storedDataset) (bytes int64) {
-	for name, n := range set.bytesByFile {
+func (v *storageInventory) exclusiveBytes(dataset datasetDiskUsage) (bytes int64) {
+	for name, n := range dataset.bytesByFile {
 		if v.refCountByFile[name] == 1 {
 			bytes += n
 		}
@@ -158,21 +158,21 @@ func (v *storageInventory) totalJobBytes() (n int64) {
 	return n
 }
 
-func (v *storageInventory) jobsLargestFirst() []storedJob {
-	return slices.SortedFunc(slices.Values(v.jobs), func(a, b storedJob) int {
+func (v *storageInventory) jobsLargestFirst() []jobDiskUsage {
+	return slices.SortedFunc(slices.Values(v.jobs), func(a, b jobDiskUsage) int {
 		return cmp.Or(cmp.Compare(b.diskBytes, a.diskBytes), cmp.Compare(a.Number, b.Number))
 	})
 }
 
-func (v *storageInventory) datasetsLargestFirst() []storedDataset {
-	return slices.SortedFunc(maps.Values(v.datasetsByDigest), func(a, b storedDataset) int {
+func (v *storageInventory) datasetsLargestFirst() []datasetDiskUsage {
+	return slices.SortedFunc(maps.Values(v.datasetsByDigest), func(a, b datasetDiskUsage) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Manifest, b.Manifest))
 	})
 }
 
-// jobSizeCache caches the disk usage of the ended jobs whose folders have stopped changing. mu guards
+// jobDiskUsageCache caches the disk usage of the ended jobs whose folders have stopped changing. mu guards
 // the map.
-type jobSizeCache struct {
+type jobDiskUsageCache struct {
 	mu               sync.Mutex
 	bytesByJobNumber map[uint64]int64
 }
@@ -183,17 +183,17 @@ const jobFolderSettleTime = 10 * time.Second
 
 // measureJobSizes sets diskBytes for each job. It stops with an error if ctx ends. The sizes of ended
 // jobs stay cached, so the next call gets further.
-func (s *storageService) measureJobSizes(ctx context.Context, jobs []storedJob) error {
+func (s *storageService) measureJobSizes(ctx context.Context, jobs []jobDiskUsage) error {
 	for i, j := range jobs {
 		if err := ctx.Err(); err != nil {
 			return status.FromContextError(err).Err()
 		}
-		jobs[i].diskBytes = s.jobSizes.diskBytes(s.cfg.Dir, j.JobRecord)
+		jobs[i].diskBytes = s.jobDiskUsageCache.diskBytes(s.cfg.Dir, j.JobRecord)
 	}
 	return nil
 }
 
-func (c *jobSizeCache) diskBytes(dir string, j *api.JobRecord) int64 {
+func (c *jobDiskUsageCache) diskBytes(dir string, j *api.JobRecord) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, known := c.bytesByJobNumber[j.Number]
@@ -215,12 +215,12 @@ func (c *jobSizeCache) diskBytes(dir string, j *api.JobRecord) int64 {
 
 func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api.UsageResponse, error) {
 	v := s.buildInventory()
-	reply := &api.UsageResponse{Disks: s.shards.queryAllDisks(ctx)}
+	reply := &api.UsageResponse{Disks: s.shards.queryClusterDiskSpace(ctx)}
 	if req.GetSets() {
-		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.datasetsByDigest)), v.blobCount, v.datasetBytes
-		reply.Sets = lists.Map(usagePage(v.datasetsLargestFirst(), req), func(set storedDataset) *api.SetUsage { return set.SetUsage })
+		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.datasetsByDigest)), v.blobCount, v.totalDatasetBytes
+		reply.Sets = lists.Map(paginateDiskUsage(v.datasetsLargestFirst(), req), func(set datasetDiskUsage) *api.SetUsage { return set.SetUsage })
 		if req.GetCompare() {
-			s.fillVersionDiffs(ctx, reply.Sets)
+			s.fillDatasetVersionDiffs(ctx, reply.Sets)
 		}
 		return reply, nil
 	}
@@ -228,11 +228,11 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 		return nil, err
 	}
 	reply.Count, reply.Bytes = uint32(len(v.jobs)), v.totalJobBytes()
-	reply.Jobs = lists.Map(usagePage(v.jobsLargestFirst(), req), storedJob.usage)
+	reply.Jobs = lists.Map(paginateDiskUsage(v.jobsLargestFirst(), req), jobDiskUsage.toProto)
 	return reply, nil
 }
 
-func usagePage[T any](all []T, req *api.UsageRequest) []T {
+func paginateDiskUsage[T any](all []T, req *api.UsageRequest) []T {
 	all = all[min(uint32(len(all)), req.GetOffset()):]
 	return all[:min(uint32(len(all)), cmp.Or(req.GetLimit(), maxJobsOrDatasetsPerCall), maxJobsOrDatasetsPerCall)]
 }

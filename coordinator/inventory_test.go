@@ -16,7 +16,7 @@ func TestDataSetThatResemblesABlob(t *testing.T) {
 	}
 	weights, images := blob.Manifest(), blob.Manifest()
 	images.Classes = 2
-	v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
+	v := &storageInventory{datasetsByDigest: map[string]datasetDiskUsage{}, refCountByFile: map[string]int{}}
 	finds := func(name string, want core.Manifest, kind api.SetKind) {
 		t.Helper()
 		if set, err := v.findDatasetToDelete(name); err != nil || set.Manifest != want.Digest().String() || set.Kind != kind {

@@ -18,7 +18,7 @@ import (
 )
 
 // jobService implements the gRPC services api.JobsServer and api.ExperimentsServer. leaderForwarder routes
-// the methods in leaderMethods to the Raft leader before they reach this service.
+// the methods in leaderRoutedMethods to the Raft leader before they reach this service.
 type jobService struct {
 	api.UnimplementedJobsServer
 	api.UnimplementedExperimentsServer
@@ -53,18 +53,18 @@ func (s *jobService) Resume(ctx context.Context, req *api.TurnRequest) (*api.Job
 // findJobAndPauseResumeCount finds the job to pause or resume. It also returns the job's count of
 // pauses and resumes as the client saw it, or the current count if the client sent none. The request
 // takes effect only if that count is still current, so a retry cannot undo a later change.
-func (s *jobService) findJobAndPauseResumeCount(req *api.TurnRequest, verb string) (j *api.JobStatus, turn uint64, err error) {
+func (s *jobService) findJobAndPauseResumeCount(req *api.TurnRequest, verb string) (j *api.JobStatus, pauseResumeCount uint64, err error) {
 	if j, err = s.jobStatus(req.GetJob()); err != nil {
 		return nil, 0, err
 	}
 	if j.GetPhase().Ended() {
 		return nil, 0, status.Errorf(codes.FailedPrecondition, "job %s has ended and cannot be %s: submit it again to train once more", j.GetJob(), verb)
 	}
-	turn = j.GetTurn()
+	pauseResumeCount = j.GetTurn()
 	if req.Turn != nil {
-		turn = req.GetTurn()
+		pauseResumeCount = req.GetTurn()
 	}
-	return j, turn, nil
+	return j, pauseResumeCount, nil
 }
 
 func isPausedOrPausing(j *api.JobStatus) bool {
@@ -78,7 +78,7 @@ func (s *jobService) proposeJobChange(ctx context.Context, j *api.JobStatus, e *
 	if err := s.propose(ctx, e); err != nil {
 		return nil, err
 	}
-	if _, err := s.waitForTermination(ctx, j.GetJob()); err != nil {
+	if _, err := s.waitWhileJobsTerminating(ctx, j.GetJob()); err != nil {
 		return nil, err
 	}
 	return s.jobStatus(j.GetJob())
@@ -111,7 +111,7 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 			}
 		}
 	}
-	reply := &api.MissingShardsResponse{Placed: s.shards.isReadInPlace(m.Digest())}
+	reply := &api.MissingShardsResponse{Placed: s.shards.isExternalDataset(m.Digest())}
 	need := s.quorumSize()
 	var missing int64 // total bytes of the shards to upload
 	for _, shard := range m.Shards {
@@ -128,7 +128,7 @@ func (s *jobService) MissingShards(ctx context.Context, req *api.MissingShardsRe
 }
 
 func (s *jobService) PutShard(ctx context.Context, req *api.PutShardRequest) (*api.PutShardResponse, error) {
-	if _, err := checkShard(req); err != nil {
+	if _, err := validateUploadedShard(req); err != nil {
 		return nil, err
 	}
 	if err := s.shards.putShardOnQuorum(ctx, nil, req); err != nil {

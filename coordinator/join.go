@@ -33,7 +33,7 @@ type clusterJoiner struct {
 // checkFolderAndJoin returns an error if the data folder belongs to another coordinator. If Config.Join
 // is set, it also checks that the folder fits the cluster at those addresses, and records that
 // cluster's identity in a new folder.
-func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
+func (j *clusterJoiner) checkFolderAndJoin(raftListener net.Listener) error {
 	folder, err := ps.ReadIdentity(j.cfg.Dir)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
 	if len(j.cfg.Join) == 0 || j.cfg.Rejoins || boundByKey {
 		return nil
 	}
-	cluster, err := j.callJoinAddresses(getClusterStatus)
+	cluster, err := j.tryJoinAddressesInTurn(getClusterStatus)
 	switch {
 	case err != nil && folder.ClusterUID != "":
 		j.log.Warn("the cluster does not answer; continuing as the member that this folder belongs to", zap.Error(err))
@@ -54,14 +54,14 @@ func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
 	case err != nil:
 		return err
 	}
-	if err := j.checkCanJoin(cluster, folder, raft); err != nil {
+	if err := j.checkCanJoin(cluster, folder, raftListener); err != nil {
 		return err
 	}
 	if folder.ClusterUID != "" {
 		return nil
 	}
 	if j.cfg.OnePort {
-		if err := j.addSelfAsMember(raft); err != nil {
+		if err := j.addSelfAsMember(raftListener); err != nil {
 			return err
 		}
 	}
@@ -70,9 +70,9 @@ func (j *clusterJoiner) checkFolderAndJoin(raft net.Listener) error {
 
 // addSelfAsMember asks the cluster to add this coordinator as a Raft member. It appends the addresses
 // of all existing members to Config.Join.
-func (j *clusterJoiner) addSelfAsMember(raft net.Listener) error {
-	self := j.cfg.selfMember(raft)
-	cluster, err := j.callJoinAddresses(func(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
+func (j *clusterJoiner) addSelfAsMember(raftListener net.Listener) error {
+	self := j.cfg.selfMember(raftListener)
+	cluster, err := j.tryJoinAddressesInTurn(func(ctx context.Context, c api.JobsClient) (*api.ClusterStatus, error) {
 		return c.AddReplica(ctx, &api.AddReplicaRequest{Id: self.ID, Address: self.Address, RaftAddress: self.RaftAddress})
 	})
 	for _, r := range cluster.GetReplicas() {
@@ -90,9 +90,9 @@ func getClusterStatus(ctx context.Context, c api.JobsClient) (*api.ClusterStatus
 	return c.Cluster(ctx, &api.ClusterRequest{})
 }
 
-// callJoinAddresses tries a call at each address in Config.Join, until the call succeeds, fails for
+// tryJoinAddressesInTurn tries a call at each address in Config.Join, until the call succeeds, fails for
 // good, or joinTimeout has passed.
-func (j *clusterJoiner) callJoinAddresses(call clusterStatusCall) (*api.ClusterStatus, error) {
+func (j *clusterJoiner) tryJoinAddressesInTurn(call clusterStatusCall) (*api.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	for pause := time.Tick(200 * time.Millisecond); ; {
@@ -132,37 +132,37 @@ func (j *clusterJoiner) callJoinAddress(ctx context.Context, address string, cal
 // checkCanJoin returns an error if this process or its data folder is incompatible with the cluster. If
 // the cluster already lists this coordinator under other host names, checkCanJoin copies those
 // addresses into the configuration.
-func (j *clusterJoiner) checkCanJoin(cluster *api.ClusterStatus, folder ps.Identity, raft net.Listener) error {
+func (j *clusterJoiner) checkCanJoin(cluster *api.ClusterStatus, folderIdentity ps.Identity, raftListener net.Listener) error {
 	switch dir := j.cfg.Dir; {
 	case cluster.Cluster != j.cfg.Cluster:
 		return fmt.Errorf("the cluster at %s is named %s, but this coordinator has --cluster %s: use the same name", strings.Join(j.cfg.Join, ","), cluster.Cluster, j.cfg.Cluster)
 	case cluster.ArithmeticVersion != job.ArithmeticVersion:
 		return fmt.Errorf("the cluster has arithmetic version %d, this coordinator %d: run the same release everywhere", cluster.ArithmeticVersion, job.ArithmeticVersion)
-	case folder.ClusterUID != "" && folder.ClusterUID != cluster.Uid:
-		return fmt.Errorf("data folder %s belongs to another cluster (%s): use an empty folder", dir, folder.ClusterName)
-	case folder.ClusterUID == "" && raftnode.HasLog(dir):
+	case folderIdentity.ClusterUID != "" && folderIdentity.ClusterUID != cluster.Uid:
+		return fmt.Errorf("data folder %s belongs to another cluster (%s): use an empty folder", dir, folderIdentity.ClusterName)
+	case folderIdentity.ClusterUID == "" && raftnode.HasLog(dir):
 		return fmt.Errorf("data folder %s has the log of a cluster that cannot be joined: use an empty folder", dir)
 	}
 	for _, r := range cluster.Replicas {
 		if r.Id == j.cfg.ID {
-			return j.checkAndUseListedAddresses(r, raft)
+			return j.adoptListedOwnAddresses(r, raftListener)
 		}
 	}
-	if self := j.cfg.selfMember(raft); !j.cfg.OnePort {
+	if self := j.cfg.selfMember(raftListener); !j.cfg.OnePort {
 		j.log.Warn("this coordinator waits to be added to the cluster",
 			zap.String("advice", fmt.Sprintf("coordinator cluster add %s=%s/%s --addr %s", self.ID, self.Address, self.RaftAddress, j.cfg.Join[0])))
 	}
 	return nil
 }
 
-// checkAndUseListedAddresses returns an error if the member that the cluster lists under this
+// adoptListedOwnAddresses returns an error if the member that the cluster lists under this
 // coordinator's ID is a different process. Otherwise it copies the member's addresses into the
 // configuration.
-func (j *clusterJoiner) checkAndUseListedAddresses(listed *api.ReplicaStatus, raft net.Listener) error {
-	self := j.cfg.selfMember(raft)
+func (j *clusterJoiner) adoptListedOwnAddresses(listed *api.ReplicaStatus, raftListener net.Listener) error {
+	self := j.cfg.selfMember(raftListener)
 	raftNamed := len(j.cfg.Members) > 0 && j.cfg.Members[0].RaftAddress != ""
 	switch {
-	case !matchesOwnAddress(listed.Address, self.Address, j.cfg.hasExplicitAdvertiseAddress, j.grpcListener) || !matchesOwnAddress(listed.RaftAddress, self.RaftAddress, raftNamed, raft):
+	case !matchesOwnAddress(listed.Address, self.Address, j.cfg.hasExplicitAdvertiseAddress, j.grpcListener) || !matchesOwnAddress(listed.RaftAddress, self.RaftAddress, raftNamed, raftListener):
 		return fmt.Errorf("the cluster has a coordinator %s at %s/%s, this one is at %s/%s: give this one another name, or remove that one first with `coordinator cluster remove %s`",
 			self.ID, listed.Address, listed.RaftAddress, self.Address, self.RaftAddress, self.ID)
 	case listed.Reachable:

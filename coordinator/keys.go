@@ -17,22 +17,22 @@ import (
 	"convoy/keys"
 )
 
-// keyRefreshInterval is how often a coordinator rereads its TLS key's folder, and renews the key if
+// tlsKeyRefreshInterval is how often a coordinator rereads its TLS key's folder, and renews the key if
 // that is due. It is a multiple of coalesce.Period, so that the check causes no extra wake-up in an
 // idle process.
-const keyRefreshInterval = 6 * coalesce.Period
+const tlsKeyRefreshInterval = 6 * coalesce.Period
 
-// keyService implements the gRPC service api.KeysServer, which renews and revokes TLS keys. It also keeps
+// tlsKeyService implements the gRPC service api.KeysServer, which renews and revokes TLS keys. It also keeps
 // this coordinator's own key current.
-type keyService struct {
+type tlsKeyService struct {
 	api.UnimplementedKeysServer
 	*serviceBase
-	tokens *tokenService
+	tokens *joinTokenService
 }
 
 var errTLSDisabled = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
 
-func (s *keyService) Refresh(ctx context.Context, req *api.RefreshRequest) (reply *api.RefreshResponse, err error) {
+func (s *tlsKeyService) Refresh(ctx context.Context, req *api.RefreshRequest) (reply *api.RefreshResponse, err error) {
 	if s.cfg.Keys == nil {
 		return nil, errTLSDisabled
 	}
@@ -45,7 +45,7 @@ func (s *keyService) Refresh(ctx context.Context, req *api.RefreshRequest) (repl
 	return reply, nil
 }
 
-func (s *keyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.RevokeResponse, error) {
+func (s *tlsKeyService) Revoke(ctx context.Context, req *api.KeysRevoke) (*api.RevokeResponse, error) {
 	if s.cfg.Keys == nil {
 		return nil, errTLSDisabled
 	}
@@ -74,10 +74,10 @@ func (s *serviceBase) proposeRevocationList(ctx context.Context, list []byte) er
 	return nil
 }
 
-// checkOwnKey returns an error unless the configured TLS key is valid and belongs to this coordinator.
+// checkOwnTLSKey returns an error unless the configured TLS key is valid and belongs to this coordinator.
 // It first loads the data folder's copy of the revocation lists, because revocations must apply before
 // Raft has replayed its log.
-func (s *keyService) checkOwnKey() error {
+func (s *tlsKeyService) checkOwnTLSKey() error {
 	ring := s.cfg.Keys
 	if ring == nil {
 		return nil
@@ -92,7 +92,7 @@ func (s *keyService) checkOwnKey() error {
 	return ring.Valid(keys.Coordinator)
 }
 
-func (s *keyService) refreshTLSKey() {
+func (s *tlsKeyService) refreshTLSKey() {
 	if err := s.cfg.Keys.Refresh(); err != nil {
 		s.rateLimitedLog.Warn("refresh the key", zap.Error(err))
 	}
@@ -100,8 +100,8 @@ func (s *keyService) refreshTLSKey() {
 
 // runKeyMaintenance applies the key revocations in the Raft log, and renews this coordinator's TLS key.
 // It returns when ctx ends, or with an error when that key is revoked.
-func (s *keyService) runKeyMaintenance(ctx context.Context) error {
-	next := coalesce.After(keyRefreshInterval)
+func (s *tlsKeyService) runKeyMaintenance(ctx context.Context) error {
+	next := coalesce.After(tlsKeyRefreshInterval)
 	for applied := 0; ; {
 		changed := s.replica.Changed()
 		if lists := s.replica.FSM().KeyRevocationLists(); len(lists) > applied {
@@ -119,7 +119,7 @@ func (s *keyService) runKeyMaintenance(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-next:
-			next = coalesce.After(keyRefreshInterval)
+			next = coalesce.After(tlsKeyRefreshInterval)
 			s.refreshTLSKey()
 		case <-ctx.Done():
 			return nil
@@ -127,7 +127,7 @@ func (s *keyService) runKeyMaintenance(ctx context.Context) error {
 	}
 }
 
-func (s *serviceBase) onKeyRejected(from net.Addr, err error) {
+func (s *serviceBase) onPeerTLSKeyRejected(from net.Addr, err error) {
 	s.cfg.Metrics.CountRejectedCall("unknown", "key")
 	s.rateLimitedLog.Warn("connection refused", zap.Stringer("from", from), zap.Error(err))
 }

@@ -41,7 +41,7 @@ func (s *jobService) List(_ context.Context, req *api.ListRequest) (*api.ListRes
 		}
 		records = records[i+1:]
 	}
-	jobs := s.fillJobPage(records)
+	jobs := s.jobStatusesFittingPage(records)
 	return &api.ListResponse{Jobs: jobs, More: len(jobs) < len(records)}, nil
 }
 
@@ -59,13 +59,13 @@ func (s *jobService) queryJobs(records []*api.JobRecord, jobQuery *api.JobQuery,
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
-	jobs := s.fillJobPage(page.Records)
+	jobs := s.jobStatusesFittingPage(page.Records)
 	return &api.ListResponse{Jobs: jobs, Queried: true, NextPageToken: page.TokenAfter(len(jobs)), Total: uint64(page.Total)}, nil
 }
 
-// fillJobPage returns the statuses of as many leading records as fit into maxJobPageBytes. The first
+// jobStatusesFittingPage returns the statuses of as many leading records as fit into maxJobPageBytes. The first
 // record is always included.
-func (s *jobService) fillJobPage(records []*api.JobRecord) (jobs []*api.JobStatus) {
+func (s *jobService) jobStatusesFittingPage(records []*api.JobRecord) (jobs []*api.JobStatus) {
 	size := 0
 	for i, r := range records {
 		j := s.replica.JobStatusOf(r)

@@ -17,7 +17,7 @@ func TestAdmissionByMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, recipe, err := resolveJob(file, core.Digits().Manifest)
+	_, recipe, err := resolveJobFile(file, core.Digits().Manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,11 +26,11 @@ func TestAdmissionByMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	admit := func(submit *api.JobSubmit, coordinator int64, workers ...int64) error {
-		r := memorySnapshot{log: zap.NewNop(), coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: 1 << 40}, {ID: "b", LimitBytes: coordinator}, {ID: "c"}}}
+		r := clusterMemoryLimits{log: zap.NewNop(), coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: 1 << 40}, {ID: "b", LimitBytes: coordinator}, {ID: "c"}}}
 		for _, memory := range workers {
 			r.workers = append(r.workers, ps.ProcessMemoryLimit{ID: "w", IsWorker: true, LimitBytes: memory})
 		}
-		return r.checkAndRecordJobNeeds(submit, recipe, 1)
+		return r.checkAndRecordJobMemory(submit, recipe, 1)
 	}
 	wantError(t, admit(&api.JobSubmit{}, need.CoordinatorFor(1)-1), "on coordinator b")
 	wantError(t, admit(&api.JobSubmit{WorkersMin: 3}, need.CoordinatorFor(2)), "on coordinator b")
@@ -61,24 +61,24 @@ func TestAThousandWorkersFitIntoACoordinator(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, recipe, err := resolveJob(file, core.Digits().Manifest)
+	_, recipe, err := resolveJobFile(file, core.Digits().Manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
 	admit := func(workers int, memory int64) *api.JobSubmit {
-		r := memorySnapshot{log: zap.NewNop(), supportsFanInLimit: true, coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: memory}}, workers: make([]ps.ProcessMemoryLimit, workers)}
+		r := clusterMemoryLimits{log: zap.NewNop(), supportsGradientFanInLimit: true, coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: memory}}, workers: make([]ps.ProcessMemoryLimit, workers)}
 		submit := &api.JobSubmit{}
-		if err := r.checkAndRecordJobNeeds(submit, recipe, 1); err != nil {
+		if err := r.checkAndRecordJobMemory(submit, recipe, 1); err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("%d workers, %d bytes: %v", workers, memory, submit.Needs)
 		return submit
 	}
-	few, many, small := admit(baseLeaderFanIn, 32e9), admit(1000, 32e9), admit(1000, 4e9)
-	if many.WorkersMax != 0 || many.Needs.Summed != baseLeaderFanIn || many.Needs.Coordinator != few.Needs.Coordinator || many.Needs.Coordinator > 32e9*4/5 {
+	few, many, small := admit(minLeaderGradientFanInLimit, 32e9), admit(1000, 32e9), admit(1000, 4e9)
+	if many.WorkersMax != 0 || many.Needs.Summed != minLeaderGradientFanInLimit || many.Needs.Coordinator != few.Needs.Coordinator || many.Needs.Coordinator > 32e9*4/5 {
 		t.Errorf("with 32 GB: %v", many)
 	}
-	if small.WorkersMax != 0 || small.Needs.Summed >= baseLeaderFanIn || small.Needs.Coordinator > 4e9 {
+	if small.WorkersMax != 0 || small.Needs.Summed >= minLeaderGradientFanInLimit || small.Needs.Coordinator > 4e9 {
 		t.Errorf("with 4 GB: %v", small)
 	}
 }

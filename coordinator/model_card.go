@@ -31,7 +31,7 @@ func (s *shardService) measureCentredObjectSize(ctx context.Context, m core.Mani
 	}
 	box := figure.BoxOf(m.Height, m.Width, set.Split(core.SampleSplit(m)))
 	if err := context.Cause(ctx); err != nil {
-		if s.isReadInPlace(m.Digest()) {
+		if s.isExternalDataset(m.Digest()) {
 			return 0, status.Errorf(codes.FailedPrecondition, "coordinator %s cannot read %s: %v", s.cfg.ID, m.Title(), err)
 		}
 		return 0, status.Errorf(codes.Unavailable, "read the test examples of %s: %v: submit again", m.Title(), err)

@@ -31,11 +31,11 @@ import (
 // Each further dataset lengthens the list of image hashes that must be read and sent.
 const maxPatchBaseDatasets = 3
 
-// choosePatchBases returns the local datasets that probably share images with the dataset m, so that
+// choosePatchBaseDatasets returns the local datasets that probably share images with the dataset m, so that
 // patches can refer to those images. Datasets with the same name come first, and newer before older.
 // The list of their image hashes may take at most 1 % of missingBytes, so a dataset of tiny images gets
 // no bases.
-func (s *shardService) choosePatchBases(ctx context.Context, m core.Manifest, missingBytes int64) (bases []core.Manifest) {
+func (s *shardService) choosePatchBaseDatasets(ctx context.Context, m core.Manifest, missingBytes int64) (bases []core.Manifest) {
 	if m.IsBlob() || missingBytes == 0 {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (s *shardService) choosePatchBases(ctx context.Context, m core.Manifest, mi
 	})
 	budget := missingBytes / 100
 	for _, c := range all {
-		listed := int64(c.Train+c.Val+c.Test) * shardpatch.MaxListBytesPerImage
+		listed := int64(c.Train+c.Val+c.Test) * shardpatch.MaxHashListBytesPerImage
 		if len(bases) < maxPatchBaseDatasets && listed <= budget && len(s.store.Lacking(c.Manifest)) < len(c.Shards) {
 			bases, budget = append(bases, c.Manifest), budget-listed
 		}
@@ -79,9 +79,9 @@ func hasSameImageSize(base, m core.Manifest) bool {
 	return base.Photos.Side == m.Photos.Side && (m.HasPhotos() || base.ImageBytes() == m.ImageBytes())
 }
 
-// listImages calls yield with the image hashes of each shard of the datasets. It skips the shards that
+// listImageHashes calls yield with the image hashes of each shard of the datasets. It skips the shards that
 // are missing or unreadable on this coordinator.
-func (s *shardService) listImages(ctx context.Context, datasets []core.Manifest, yield func(*api.ShardImages) error) error {
+func (s *shardService) listImageHashes(ctx context.Context, datasets []core.Manifest, yield func(*api.ShardImages) error) error {
 	for _, m := range datasets {
 		for _, shard := range m.Shards {
 			if err := ctx.Err(); err != nil {
@@ -106,7 +106,7 @@ func (s *shardService) listImages(ctx context.Context, datasets []core.Manifest,
 func (s *shardService) indexKnownImages(ctx context.Context, datasets []core.Manifest) *shardpatch.ReceiverImageIndex {
 	known := &shardpatch.ReceiverImageIndex{}
 	// The error is ignored, because an incomplete index only makes the patches larger.
-	_ = s.listImages(ctx, datasets, func(list *api.ShardImages) error {
+	_ = s.listImageHashes(ctx, datasets, func(list *api.ShardImages) error {
 		known.AddShardImages(list)
 		return nil
 	})
@@ -119,12 +119,12 @@ func (s *shardService) KnownImages(req *api.KnownImagesRequest, stream grpc.Serv
 		return err
 	}
 	ctx := stream.Context()
-	return s.listImages(ctx, s.choosePatchBases(ctx, m, min(req.GetMissingBytes(), m.Bytes())), stream.Send)
+	return s.listImageHashes(ctx, s.choosePatchBaseDatasets(ctx, m, min(req.GetMissingBytes(), m.Bytes())), stream.Send)
 }
 
-// applyPatch reconstructs a complete shard from a patch and from the local shards that the patch refers
+// rebuildShardFromPatch reconstructs a complete shard from a patch and from the local shards that the patch refers
 // to.
-func (s *shardService) applyPatch(patch *api.Patch) (*api.PutShardRequest, error) {
+func (s *shardService) rebuildShardFromPatch(patch *api.Patch) (*api.PutShardRequest, error) {
 	sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShardBytes)
 	if errors.Is(err, shardpatch.ErrInvalid) {
 		return nil, status.Errorf(codes.InvalidArgument, "%v: send the whole shard", err)
@@ -135,7 +135,7 @@ func (s *shardService) applyPatch(patch *api.Patch) (*api.PutShardRequest, error
 }
 
 func (s *shardService) PutPatch(ctx context.Context, patch *api.Patch) (*api.PutPatchResponse, error) {
-	shard, err := s.applyPatch(patch)
+	shard, err := s.rebuildShardFromPatch(patch)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (s *shardService) PutPatch(ctx context.Context, patch *api.Patch) (*api.Put
 }
 
 func (s *shardService) StorePatch(ctx context.Context, patch *api.Patch) (*api.PutPatchResponse, error) {
-	shard, err := s.applyPatch(patch)
+	shard, err := s.rebuildShardFromPatch(patch)
 	if err == nil {
 		_, err = s.StoreShard(ctx, shard)
 	}
@@ -153,7 +153,7 @@ func (s *shardService) StorePatch(ctx context.Context, patch *api.Patch) (*api.P
 // putShardOnQuorum stores a shard on a quorum of the coordinators. If patch is not nil, it tries to
 // send the patch instead of the complete shard.
 func (s *shardService) putShardOnQuorum(ctx context.Context, patch *api.Patch, shard *api.PutShardRequest) error {
-	return s.callQuorum(ctx, quorumWriteTimeout, "the shard is stored", "start the coordinators that are missing and send it again",
+	return s.callAllAndAwaitQuorum(ctx, quorumWriteTimeout, "the shard is stored", "start the coordinators that are missing and send it again",
 		func(ctx context.Context, c peerStoreClient) error { return c.sendPatchOrShard(ctx, patch, shard) })
 }
 
@@ -204,7 +204,7 @@ func (s *shardService) FetchPatches(req *api.FetchPatchesRequest, stream grpc.Se
 // coordinators. It returns the shards that are still missing.
 func (s *shardService) fetchShardsAsPatches(ctx context.Context, m core.Manifest) (missing []core.Shard) {
 	missing = s.store.Lacking(m)
-	bases := s.choosePatchBases(ctx, m, core.Manifest{Shards: missing}.Bytes())
+	bases := s.choosePatchBaseDatasets(ctx, m, core.Manifest{Shards: missing}.Bytes())
 	for _, other := range s.otherMembers() {
 		if len(bases) == 0 || len(missing) == 0 {
 			break
@@ -246,7 +246,7 @@ func (s *shardService) fetchPatchesFrom(ctx context.Context, c peerStoreClient, 
 			if err := s.storeAndIndexShard(sum, content); err != nil {
 				return err
 			}
-			s.cfg.Metrics.CountRepairs(metrics.LabelShard, 1)
+			s.cfg.Metrics.CountRefetchedObjects(metrics.LabelShard, 1)
 		}
 		idleTimer.Reset(peerCallTimeout)
 	}

@@ -122,7 +122,9 @@ func testPatchesReachThoseThatMissedTheUpload(t *testing.T) {
 			}
 			return r1.sendShards(c.ctx(), to, grown.Manifest, digestsOf(grown.Manifest.Shards))
 		},
-		"r3": func() error { return c.servers["r3"].shards.fetchMissingData(c.ctx(), grown.Manifest.Digest()) },
+		"r3": func() error {
+			return c.servers["r3"].shards.fetchMissingManifestAndShards(c.ctx(), grown.Manifest.Digest())
+		},
 	} {
 		before := c.network.bytes.Load()
 		if err := move(); err != nil || len(c.servers[id].shards.store.Lacking(grown.Manifest)) > 0 {
@@ -164,7 +166,7 @@ func testTinyImagesTravelInWholeShards(t *testing.T) {
 	c := startCluster(t, 1)
 	c.upload("r1", version(t, 28, 0))
 	grown := version(t, 28, 1).Manifest
-	if bases := c.servers["r1"].shards.choosePatchBases(c.ctx(), grown, grown.Bytes()); len(bases) > 0 {
+	if bases := c.servers["r1"].shards.choosePatchBaseDatasets(c.ctx(), grown, grown.Bytes()); len(bases) > 0 {
 		t.Errorf("%d sets are searched for images of 784 bytes", len(bases))
 	}
 }

@@ -21,7 +21,7 @@ import (
 // keys.
 
 // unrevokedKeys returns the records of the TLS keys that have a name and are not revoked, oldest first.
-func (s *tokenService) unrevokedKeys(state *api.TokenState, name string) []*api.KeyRecord {
+func (s *joinTokenService) unrevokedKeys(state *api.TokenState, name string) []*api.KeyRecord {
 	return lists.Where(state.Keys, func(k *api.KeyRecord) bool { return k.Name == name && !s.cfg.Keys.Revoked(k.Serial) })
 }
 
@@ -32,7 +32,7 @@ func unspentPersonalTokens(state *api.TokenState) []*api.TokenRecord {
 		if t.Name == "" || t.Revoked {
 			return false
 		}
-		_, used := control.FindToken(state, t.Id)
+		_, used := control.FindJoinToken(state, t.Id)
 		return t.Uses == 0 || used < t.Uses
 	})
 }
@@ -41,7 +41,7 @@ func isTokenExpired(t *api.TokenRecord) bool { return time.Now().After(time.Unix
 
 func isHumanRole(role keys.Role) bool { return slices.Contains(humanRoles, role) }
 
-func (s *tokenService) CreatePersonalToken(ctx context.Context, req *api.PersonalTokenRequest) (*api.CreateTokenResponse, error) {
+func (s *joinTokenService) CreatePersonalToken(ctx context.Context, req *api.PersonalTokenRequest) (*api.CreateTokenResponse, error) {
 	s.keyNamesMu.Lock()
 	defer s.keyNamesMu.Unlock()
 	state, _, err := s.tokenStateAndIssuer()
@@ -69,7 +69,7 @@ func (s *tokenService) CreatePersonalToken(ctx context.Context, req *api.Persona
 		return nil, status.Errorf(codes.PermissionDenied, "%v may not make a token for %v: ask an admin, or make your own with `coordinator token create --name %s`", who, person, who.Name)
 	case who.Role == keys.User && unknown:
 		return nil, status.Errorf(codes.PermissionDenied, "the cluster has no record of the key of %v: ask an admin to run `coordinator token create --name %s`", who, who.Name)
-	case person.Name == certAuthorityName || s.isMember(person.Name):
+	case person.Name == caAdminIdentityName || s.isMember(person.Name):
 		return nil, status.Errorf(codes.AlreadyExists, "the name %s belongs to the cluster or one of its coordinators: choose another one", person.Name)
 	case processKey != nil:
 		return nil, status.Errorf(codes.AlreadyExists, "a %s has the name %s: choose another one, or free it with `coordinator cluster evict %[2]s`", processKey.Role, person.Name)
@@ -79,14 +79,14 @@ func (s *tokenService) CreatePersonalToken(ctx context.Context, req *api.Persona
 
 // Evict revokes all TLS keys and personal tokens of the named people or processes. It validates all
 // names before it revokes anything.
-func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.TokenList, error) {
+func (s *joinTokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.TokenList, error) {
 	s.keyNamesMu.Lock()
 	defer s.keyNamesMu.Unlock()
 	state, _, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return nil, err
 	}
-	known := s.replica.FSM().OwnerNames()
+	known := s.replica.FSM().JobOwnerNames()
 	for _, k := range state.Keys {
 		known[k.Name] = true
 	}
@@ -98,7 +98,7 @@ func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.T
 		switch {
 		case s.isMember(name):
 			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s is a member: remove it first with `coordinator cluster remove %[1]s`", name)
-		case name == certAuthorityName || !known[name] && !mayHaveKey:
+		case name == caAdminIdentityName || !known[name] && !mayHaveKey:
 			return nil, status.Errorf(codes.NotFound, "there is no key %.32q: `coordinator token list` shows the names, and `coordinator keys revoke` revokes a hand-made key that it lacks", name)
 		}
 	}
@@ -110,7 +110,7 @@ func (s *tokenService) Evict(ctx context.Context, req *api.EvictRequest) (*api.T
 
 // revokeCredentialsByName revokes the personal tokens and all TLS keys of the names, including keys
 // that have no record in the Raft log. The caller must hold keyNamesMu.
-func (s *tokenService) revokeCredentialsByName(ctx context.Context, names ...string) error {
+func (s *joinTokenService) revokeCredentialsByName(ctx context.Context, names ...string) error {
 	state := s.replica.FSM().JoinTokenState()
 	var serials [][]byte
 	for _, name := range names {
@@ -123,21 +123,21 @@ func (s *tokenService) revokeCredentialsByName(ctx context.Context, names ...str
 // revokeDerivedCredentials revokes the personal tokens that the holders of the revoked keys could have
 // created, and the keys that were issued for those tokens. Otherwise the thief of a key that was made
 // offline could keep access after `keys revoke`. The caller must hold keyNamesMu.
-func (s *tokenService) revokeDerivedCredentials(ctx context.Context, revoked [][]byte) error {
+func (s *joinTokenService) revokeDerivedCredentials(ctx context.Context, revokedKeySerials [][]byte) error {
 	state, _, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return nil // a cluster without join tokens has no derived credentials
 	}
 	var names []string
 	for _, k := range state.Keys {
-		if !s.cfg.Keys.Revoked(k.Serial) && slices.ContainsFunc(revoked, func(serial []byte) bool { return bytes.Equal(serial, k.Serial) }) {
+		if !s.cfg.Keys.Revoked(k.Serial) && slices.ContainsFunc(revokedKeySerials, func(serial []byte) bool { return bytes.Equal(serial, k.Serial) }) {
 			names = append(names, k.Name)
 		}
 	}
 	var serials [][]byte
 	for _, name := range names {
 		for _, k := range s.unrevokedKeys(state, name) {
-			if t, _ := control.FindToken(state, k.Token); t.GetName() != "" {
+			if t, _ := control.FindJoinToken(state, k.Token); t.GetName() != "" {
 				serials = append(serials, k.Serial)
 			}
 		}
@@ -147,16 +147,16 @@ func (s *tokenService) revokeDerivedCredentials(ctx context.Context, revoked [][
 
 // revokeTokensAndKeys revokes the personal tokens of the names, and then the TLS keys with the serial
 // numbers.
-func (s *tokenService) revokeTokensAndKeys(ctx context.Context, names []string, serials [][]byte) error {
+func (s *joinTokenService) revokeTokensAndKeys(ctx context.Context, names []string, keySerials [][]byte) error {
 	state, issuer, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return err
 	}
 	theirs := lists.Where(unspentPersonalTokens(state), func(t *api.TokenRecord) bool { return slices.Contains(names, t.Name) })
-	if err := s.revokeTokens(ctx, theirs); err != nil || len(serials) == 0 {
+	if err := s.revokeTokens(ctx, theirs); err != nil || len(keySerials) == 0 {
 		return err
 	}
-	list, err := issuer.Revocation(serials...)
+	list, err := issuer.Revocation(keySerials...)
 	if err == nil {
 		err = s.proposeRevocationList(ctx, list)
 	}

@@ -16,16 +16,16 @@ import (
 // multiplexPort serves gRPC, token admission, NATS and NATS routes on the gRPC API's port. It needs TLS
 // keys. It returns the listener for Raft: with Config.OnePort a listener on the same port, and
 // otherwise raft itself.
-func (e *netEndpoints) multiplexPort(raft net.Listener) net.Listener {
+func (e *netEndpoints) multiplexPort(raftListener net.Listener) net.Listener {
 	e.portMux = port.NewMux(e.grpcListener)
 	e.grpcListener = e.portMux.Listen(port.GRPC)
-	e.portMux.Handle(port.TokenJoin, (&admission.Server{TLSKeys: e.cfg.Keys, DecideJoinRequest: e.forwardAdmitRequest, OnJoinFailed: e.onKeyRejected}).Serve)
+	e.portMux.Handle(port.JoinWithToken, (&admission.JoinServer{TLSKeys: e.cfg.Keys, DecideJoinRequest: e.forwardTokenRedemption, OnJoinFailed: e.onPeerTLSKeyRejected}).Serve)
 	e.portMux.HandleWithProxy(port.NATS, e.dialNATS)
 	e.portMux.HandleWithProxy(port.NATSRoute, e.dialNATSRoute)
 	if e.cfg.OnePort && !e.cfg.isStandalone() {
 		return e.portMux.Listen(port.Raft)
 	}
-	return raft
+	return raftListener
 }
 
 // dialNATS connects to this coordinator's NATS server, to relay a client's connection. The relayed
@@ -55,8 +55,8 @@ func (e *netEndpoints) dialNATSRoute(ctx context.Context) (net.Conn, error) {
 	return dialNATSURL(ctx, address)
 }
 
-func dialNATSURL(ctx context.Context, text string) (net.Conn, error) {
-	u, err := url.Parse(strings.TrimSpace(text))
+func dialNATSURL(ctx context.Context, serverURL string) (net.Conn, error) {
+	u, err := url.Parse(strings.TrimSpace(serverURL))
 	if err != nil {
 		return nil, err
 	}

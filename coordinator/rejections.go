@@ -12,17 +12,17 @@ import (
 	"convoy/cluster/metrics"
 )
 
-// rejectionCounter is a gRPC stats handler that counts rejected calls in the metrics. Unlike an
+// rejectedRPCCounter is a gRPC stats handler that counts rejected calls in the metrics. Unlike an
 // interceptor, it also sees the calls that never reach a handler: unknown methods, oversized messages,
 // and messages that cannot be decoded.
-type rejectionCounter struct{ metrics *metrics.Replica }
+type rejectedRPCCounter struct{ metrics *metrics.Replica }
 
-// methodContextKey is the context key under which rejectionCounter stores the method name of a gRPC call.
+// methodContextKey is the context key under which rejectedRPCCounter stores the method name of a gRPC call.
 type methodContextKey struct{}
 
 // TagRPC stores the call's method name in the context. A method that is not in Convoy's API is stored
 // as "unknown", so that callers cannot create arbitrary metric labels.
-func (r rejectionCounter) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Context {
+func (r rejectedRPCCounter) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Context {
 	method := "unknown"
 	if _, _, err := newRequestAndResponse(info.FullMethodName); err == nil && strings.HasPrefix(info.FullMethodName, "/"+string(api.File_jobs_proto.Package())+".") {
 		method = info.FullMethodName
@@ -36,7 +36,7 @@ var rejectionReasonByCode = map[codes.Code]string{
 }
 
 // HandleRPC counts a finished call as rejected if rejectionReasonByCode lists its status code.
-func (r rejectionCounter) HandleRPC(ctx context.Context, s stats.RPCStats) {
+func (r rejectedRPCCounter) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	end, ok := s.(*stats.End)
 	if !ok {
 		return
@@ -52,9 +52,9 @@ func (r rejectionCounter) HandleRPC(ctx context.Context, s stats.RPCStats) {
 }
 
 // TagConn implements stats.Handler, and does nothing.
-func (rejectionCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+func (rejectedRPCCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
 	return ctx
 }
 
 // HandleConn implements stats.Handler, and does nothing.
-func (rejectionCounter) HandleConn(context.Context, stats.ConnStats) {}
+func (rejectedRPCCounter) HandleConn(context.Context, stats.ConnStats) {}

@@ -26,7 +26,7 @@ func (raw) Unmarshal([]byte, any) error   { return nil }
 func (raw) Name() string                  { return "proto" }
 func (c *cluster) call(method string, b []byte) error {
 	var answer []byte
-	return c.conn("r1").Invoke(c.ctx(), method, b, &answer, grpc.ForceCodec(raw{}), grpc.MaxCallSendMsgSize(2*maxMessageBytes))
+	return c.conn("r1").Invoke(c.ctx(), method, b, &answer, grpc.ForceCodec(raw{}), grpc.MaxCallSendMsgSize(2*maxGRPCMessageBytes))
 }
 
 // TestHostileCallsAreRefusedAndCounted sends garbage to every method, oversized messages, and calls
@@ -55,7 +55,7 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 			}
 		}
 	}
-	if err := c.call(api.Jobs_Status_FullMethodName, make([]byte, maxMessageBytes+1)); err == nil {
+	if err := c.call(api.Jobs_Status_FullMethodName, make([]byte, maxGRPCMessageBytes+1)); err == nil {
 		t.Error("a call that is too long is taken")
 	}
 	if err := c.call("/convoy.v1.Jobs/Nothing-of-the-kind", nil); err == nil {

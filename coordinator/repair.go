@@ -22,18 +22,18 @@ import (
 // frequent FSM changes and failing fetches from causing a busy loop.
 const minShardAntiEntropyInterval = time.Second
 
-// antiEntropyResult is the outcome of one check for missing shards: the datasets that the FSM listed at
+// missingShardCheckResult is the outcome of one check for missing shards: the datasets that the FSM listed at
 // that time, and a description of the missing shards, or "".
-type antiEntropyResult struct {
+type missingShardCheckResult struct {
 	checkedDatasets map[digest.Sum]control.DatasetInfo
 	missingSummary  string
 }
 
-// missingDataSummary describes the dataset shards that this coordinator is missing, or returns "" if it
+// describeMissingShards describes the dataset shards that this coordinator is missing, or returns "" if it
 // has all of them. If the datasets have changed since the last check, it reports that a check is
 // pending.
-func (s *shardService) missingDataSummary() string {
-	if result := s.lastAntiEntropy.Load(); result != nil && maps.Equal(result.checkedDatasets, s.replica.FSM().Datasets()) {
+func (s *shardService) describeMissingShards() string {
+	if result := s.lastMissingShardCheck.Load(); result != nil && maps.Equal(result.checkedDatasets, s.replica.FSM().Datasets()) {
 		return result.missingSummary
 	}
 	return "a check of its data sets"
@@ -60,7 +60,7 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 		complete, missing := true, ""
 		datasets := s.replica.FSM().Datasets()
 		if !maps.Equal(datasets, cleaned) {
-			err := errors.Join(s.syncDatasetLocations(), s.removeDeletedDatasets(datasets))
+			err := errors.Join(s.copyDatasetLocationsFromFSM(), s.removeDeletedDatasets(datasets))
 			s.features.requestCleanup()
 			if complete = err == nil; complete {
 				cleaned = datasets
@@ -73,12 +73,12 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 			if !datasets[sum].StoredOnQuorum || s.isBuiltinDataset(sum) {
 				continue
 			}
-			err := s.fetchMissingData(ctx, sum)
+			err := s.fetchMissingManifestAndShards(ctx, sum)
 			// Verify after the first fetch, which may have brought the manifest. Then fetch the corrupt
 			// shards again.
 			if err == nil && !verified[sum] {
 				verified[sum] = s.verifyShardDigests(ctx, sum)
-				err = s.fetchMissingData(ctx, sum)
+				err = s.fetchMissingManifestAndShards(ctx, sum)
 			}
 			if err != nil {
 				complete, missing = false, fmt.Sprintf("shards of data set %.8s", sum)
@@ -89,7 +89,7 @@ func (s *shardService) runShardAntiEntropy(ctx context.Context) error {
 				s.log.Warn("data set is not complete here yet, trying again", zap.String("manifest", sum.String()), zap.Error(err))
 			}
 		}
-		s.lastAntiEntropy.Store(&antiEntropyResult{datasets, missing})
+		s.lastMissingShardCheck.Store(&missingShardCheckResult{datasets, missing})
 		if complete {
 			select {
 			case <-changed:
@@ -122,16 +122,16 @@ func (s *shardService) verifyShardDigests(ctx context.Context, manifestDigest di
 	return true
 }
 
-// fetchMissingData fetches a dataset's manifest and shards from other coordinators, if they are missing
+// fetchMissingManifestAndShards fetches a dataset's manifest and shards from other coordinators, if they are missing
 // here. For a dataset that is read from a shared folder or S3, it fetches only the manifest.
-func (s *shardService) fetchMissingData(ctx context.Context, manifestDigest digest.Sum) error {
+func (s *shardService) fetchMissingManifestAndShards(ctx context.Context, manifestDigest digest.Sum) error {
 	m, err := s.store.Manifest(manifestDigest)
 	if errors.Is(err, core.ErrMissing) {
 		if m, err = s.fetchManifest(ctx, manifestDigest); err == nil {
 			err = s.store.PutManifest(m)
 		}
 	}
-	if err != nil || s.isReadInPlace(manifestDigest) {
+	if err != nil || s.isExternalDataset(manifestDigest) {
 		return err
 	}
 	return s.fetchMissingShards(ctx, m)
@@ -152,7 +152,7 @@ func (s *shardService) fetchMissingShards(ctx context.Context, m core.Manifest) 
 
 // sendShards sends the listed shards of the dataset m to another coordinator.
 func (s *shardService) sendShards(ctx context.Context, to peerStoreClient, m core.Manifest, shardDigests [][]byte) error {
-	known := s.indexKnownImages(ctx, s.choosePatchBases(ctx, m, m.Bytes()*int64(len(shardDigests))/int64(len(m.Shards))))
+	known := s.indexKnownImages(ctx, s.choosePatchBaseDatasets(ctx, m, m.Bytes()*int64(len(shardDigests))/int64(len(m.Shards))))
 	for _, sum := range shardDigests {
 		sha, err := parseDigest(sum)
 		if err != nil {
@@ -179,7 +179,7 @@ func (s *shardService) fetchManifest(ctx context.Context, manifestDigest digest.
 			err = fmt.Errorf("it sent a manifest of digest %.8s", m.Digest())
 		}
 		if err == nil {
-			s.cfg.Metrics.CountRepairs(metrics.LabelManifest, 1)
+			s.cfg.Metrics.CountRefetchedObjects(metrics.LabelManifest, 1)
 		}
 		return err
 	})
@@ -208,7 +208,7 @@ func (s *shardService) fetchShard(ctx context.Context, shardDigest digest.Sum) e
 		if err := s.storeAndIndexShard(shardDigest, reply.GetData()); err != nil {
 			return err
 		}
-		s.cfg.Metrics.CountRepairs(metrics.LabelShard, 1)
+		s.cfg.Metrics.CountRefetchedObjects(metrics.LabelShard, 1)
 		return nil
 	})
 }

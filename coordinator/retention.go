@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// retentionInterval is how often the leader applies the retention policy. Each pass lists all jobs
+	// retentionEnforcementInterval is how often the leader applies the retention policy. Each pass lists all jobs
 	// and datasets. A longer interval lets the disk exceed the policy's limits for longer.
-	retentionInterval = 30 * time.Second
+	retentionEnforcementInterval = 30 * time.Second
 	// retentionGracePeriod is how long retention spares a job after its end, and a dataset after its
 	// upload. The job's user may still be downloading the model, and the dataset's job is about to be
 	// submitted.
@@ -44,7 +44,7 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 	for i, j := range jobs {
 		due.Bytes += j.diskBytes
 		if i < maxJobsOrDatasetsPerCall {
-			due.Jobs = append(due.Jobs, j.usage())
+			due.Jobs = append(due.Jobs, j.toProto())
 		}
 	}
 	for _, set := range datasets {
@@ -68,7 +68,7 @@ func (s *storageService) applyRetention(ctx context.Context, grace time.Duration
 		return err
 	}
 	for batch := range slices.Chunk(jobs, maxJobsOrDatasetsPerCall) {
-		ids := lists.Map(batch, func(j storedJob) string { return j.Submit.Job })
+		ids := lists.Map(batch, func(j jobDiskUsage) string { return j.Submit.Job })
 		if err := s.deleteJobs(ctx, ids, policy); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (s *storageService) applyRetention(ctx context.Context, grace time.Duration
 	return nil
 }
 
-func (s *storageService) selectForDeletion(ctx context.Context, p *api.Retention, grace time.Duration) ([]storedJob, []*api.SetUsage, error) {
+func (s *storageService) selectForDeletion(ctx context.Context, p *api.Retention, grace time.Duration) ([]jobDiskUsage, []*api.SetUsage, error) {
 	if proto.Size(p) == 0 {
 		return nil, nil, nil
 	}
@@ -105,29 +105,29 @@ type retentionPass struct {
 
 	// foldJobsByParent lists the fold jobs of each cross-validation. They are deleted with their parent
 	// job, and do not count towards the policy's limit of jobs.
-	foldJobsByParent map[string][]storedJob
-	remainingBytes   int64 // the disk usage after the deletions selected so far
-	jobsToDelete     []storedJob
-	datasetsToDelete []*api.SetUsage
+	foldJobsByParent        map[string][]jobDiskUsage
+	usedBytesAfterDeletions int64 // the disk usage after the deletions selected so far
+	jobsToDelete            []jobDiskUsage
+	datasetsToDelete        []*api.SetUsage
 }
 
 // selectJobsAndDatasets selects what to delete, least recently used first. In that order a dataset
 // comes after all jobs that used it.
 func (p *retentionPass) selectJobsAndDatasets() {
-	p.remainingBytes = p.totalJobBytes() + p.datasetBytes
-	p.foldJobsByParent = map[string][]storedJob{}
+	p.usedBytesAfterDeletions = p.totalJobBytes() + p.totalDatasetBytes
+	p.foldJobsByParent = map[string][]jobDiskUsage{}
 	for _, j := range p.jobs {
-		if id := j.crossValidationJob.GetSubmit().GetJob(); id != "" && !j.exemptFromRetention {
+		if id := j.crossValidationParent.GetSubmit().GetJob(); id != "" && !j.exemptFromRetention {
 			p.foldJobsByParent[id] = append(p.foldJobsByParent[id], j)
 		}
 	}
-	p.jobs = slices.DeleteFunc(p.jobs, func(j storedJob) bool { return j.exemptFromRetention || j.crossValidationJob != nil })
-	slices.SortStableFunc(p.jobs, func(a, b storedJob) int { return cmp.Compare(a.EndedUnixNanos, b.EndedUnixNanos) })
+	p.jobs = slices.DeleteFunc(p.jobs, func(j jobDiskUsage) bool { return j.exemptFromRetention || j.crossValidationParent != nil })
+	slices.SortStableFunc(p.jobs, func(a, b jobDiskUsage) int { return cmp.Compare(a.EndedUnixNanos, b.EndedUnixNanos) })
 	datasets := p.datasetsLargestFirst()
-	slices.SortStableFunc(datasets, func(a, b storedDataset) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
+	slices.SortStableFunc(datasets, func(a, b datasetDiskUsage) int { return cmp.Compare(a.UsedUnixNanos, b.UsedUnixNanos) })
 	for i, j := range p.jobs {
 		for ; len(datasets) > 0 && datasets[0].UsedUnixNanos < j.EndedUnixNanos; datasets = datasets[1:] {
-			p.markDatasetIfExpired(datasets[0])
+			p.markUnusedDatasetIfOverLimit(datasets[0])
 		}
 		surplus := p.policy.MaxJobs > 0 && int64(len(p.jobs)-i) > p.policy.MaxJobs
 		if (surplus || p.exceedsSizeOrAge(j.EndedUnixNanos)) && p.now.Sub(time.Unix(0, j.EndedUnixNanos)) >= p.gracePeriod {
@@ -135,29 +135,29 @@ func (p *retentionPass) selectJobsAndDatasets() {
 		}
 	}
 	for _, set := range datasets {
-		p.markDatasetIfExpired(set)
+		p.markUnusedDatasetIfOverLimit(set)
 	}
 }
 
 // exceedsSizeOrAge reports whether the remaining disk usage exceeds the policy's size limit, or a job
 // or dataset that was last used at lastUsedNanos exceeds its age limit.
 func (p *retentionPass) exceedsSizeOrAge(lastUsedNanos int64) bool {
-	tooLarge := p.policy.MaxBytes > 0 && p.remainingBytes > p.policy.MaxBytes
+	tooLarge := p.policy.MaxBytes > 0 && p.usedBytesAfterDeletions > p.policy.MaxBytes
 	tooOld := p.policy.MaxAgeSeconds > 0 && p.now.Sub(time.Unix(0, lastUsedNanos)).Seconds() > float64(p.policy.MaxAgeSeconds)
 	return tooLarge || tooOld
 }
 
-func (p *retentionPass) markJobForDeletion(j storedJob) {
+func (p *retentionPass) markJobForDeletion(j jobDiskUsage) {
 	for _, fold := range p.foldJobsByParent[j.Submit.Job] {
 		p.markJobForDeletion(fold)
 	}
-	p.jobsToDelete, p.remainingBytes = append(p.jobsToDelete, j), p.remainingBytes-j.diskBytes
+	p.jobsToDelete, p.usedBytesAfterDeletions = append(p.jobsToDelete, j), p.usedBytesAfterDeletions-j.diskBytes
 	if set, ok := p.datasetsByDigest[j.DataSet]; ok {
-		if set.Jobs--; set.Jobs == 0 && j.crossValidationJob != nil {
+		if set.Jobs--; set.Jobs == 0 && j.crossValidationParent != nil {
 			p.markDatasetForDeletion(set)
 		}
 	}
-	for _, name := range control.BlobManifestsOf(j.JobRecord) {
+	for _, name := range control.BlobManifestDigestsOf(j.JobRecord) {
 		if blob, ok := p.datasetsByDigest[name]; ok {
 			if blob.Jobs--; blob.Jobs == 0 {
 				p.markDatasetForDeletion(blob)
@@ -166,19 +166,19 @@ func (p *retentionPass) markJobForDeletion(j storedJob) {
 	}
 }
 
-func (p *retentionPass) markDatasetIfExpired(set storedDataset) {
-	_, remains := p.datasetsByDigest[set.Manifest]
-	isUnused := remains && set.Jobs == 0
-	if isUnused && p.exceedsSizeOrAge(set.UsedUnixNanos) && p.now.Sub(set.committedAt) >= p.gracePeriod {
-		p.markDatasetForDeletion(set)
+func (p *retentionPass) markUnusedDatasetIfOverLimit(dataset datasetDiskUsage) {
+	_, remains := p.datasetsByDigest[dataset.Manifest]
+	isUnused := remains && dataset.Jobs == 0
+	if isUnused && p.exceedsSizeOrAge(dataset.UsedUnixNanos) && p.now.Sub(dataset.committedAt) >= p.gracePeriod {
+		p.markDatasetForDeletion(dataset)
 	}
 }
 
-func (p *retentionPass) markDatasetForDeletion(set storedDataset) {
-	set.OwnBytes = p.exclusiveBytes(set)
-	p.datasetsToDelete, p.remainingBytes = append(p.datasetsToDelete, set.SetUsage), p.remainingBytes-set.OwnBytes
-	delete(p.datasetsByDigest, set.Manifest)
-	for name := range set.bytesByFile {
+func (p *retentionPass) markDatasetForDeletion(dataset datasetDiskUsage) {
+	dataset.OwnBytes = p.exclusiveBytes(dataset)
+	p.datasetsToDelete, p.usedBytesAfterDeletions = append(p.datasetsToDelete, dataset.SetUsage), p.usedBytesAfterDeletions-dataset.OwnBytes
+	delete(p.datasetsByDigest, dataset.Manifest)
+	for name := range dataset.bytesByFile {
 		p.refCountByFile[name]--
 	}
 }

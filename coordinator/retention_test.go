@@ -22,7 +22,7 @@ func TestRetentionChooses(t *testing.T) {
 		{MaxAgeSeconds: 801}: "", {MaxAgeSeconds: 799}: "bX", {MaxAgeSeconds: 1}: "bcX",
 		{MaxBytes: 1250}: "", {MaxBytes: 1240}: "b", {MaxBytes: 1140}: "bX", {MaxBytes: 1139}: "bcX", {MaxBytes: 1}: "bcX",
 	} {
-		v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
+		v := &storageInventory{datasetsByDigest: map[string]datasetDiskUsage{}, refCountByFile: map[string]int{}}
 		for _, name := range []string{"X", "Y"} {
 			v.addDataset(name, control.DatasetInfo{}, core.Manifest{Shards: []core.Shard{{SHA256: name, Bytes: 100}, {SHA256: "both", Bytes: 1000}}})
 		}
@@ -59,7 +59,7 @@ func TestRetentionTakesACrossValidationWhole(t *testing.T) {
 		tags    []string
 		want    string
 	}{{2, nil, ""}, {1, nil, " a-fold1 a-fold2 a copy1 copy2"}, {1, []string{control.RetentionKeepTag}, ""}} {
-		v := &storageInventory{datasetsByDigest: map[string]storedDataset{}, refCountByFile: map[string]int{}}
+		v := &storageInventory{datasetsByDigest: map[string]datasetDiskUsage{}, refCountByFile: map[string]int{}}
 		a := &api.JobRecord{Submit: &api.JobSubmit{Job: "a"}, EndedUnixNanos: 3, Tags: c.tags}
 		for fold := range 2 {
 			set := fmt.Sprint("copy", fold+1)

@@ -9,31 +9,31 @@ import (
 	"convoy/keys"
 )
 
-// methodPolicy says who may call a gRPC method in a cluster with TLS keys. Coordinators may call every
+// rpcAccessPolicy says who may call a gRPC method in a cluster with TLS keys. Coordinators may call every
 // method, because they forward the calls of others.
-type methodPolicy struct {
+type rpcAccessPolicy struct {
 	allowedRoles []keys.Role
 	ownerOnly    bool // a user may call it only for that user's own job, sweep or dataset
 	audited      bool // each call is written to the audit log, with the caller's name
 }
 
 var (
-	clientRoles = []keys.Role{keys.Worker, keys.User, keys.Admin}
-	humanRoles  = []keys.Role{keys.User, keys.Admin}
-	adminRoles  = []keys.Role{keys.Admin}
-	workerRoles = []keys.Role{keys.Worker}
+	workerAndHumanRoles = []keys.Role{keys.Worker, keys.User, keys.Admin}
+	humanRoles          = []keys.Role{keys.User, keys.Admin}
+	adminRoles          = []keys.Role{keys.Admin}
+	workerRoles         = []keys.Role{keys.Worker}
 )
 
-// methodPolicies has the access policy of every gRPC method. Calls of a method that is not listed are
+// accessPolicyByMethod has the access policy of every gRPC method. Calls of a method that is not listed are
 // rejected.
-var methodPolicies = map[string]methodPolicy{
-	api.Jobs_Status_FullMethodName:             {allowedRoles: clientRoles},
-	api.Operations_Machine_FullMethodName:      {allowedRoles: clientRoles},
-	api.Replicas_Held_FullMethodName:           {allowedRoles: clientRoles},
-	api.Keys_Refresh_FullMethodName:            {allowedRoles: clientRoles},
-	grpc_health_v1.Health_Check_FullMethodName: {allowedRoles: clientRoles},
-	grpc_health_v1.Health_Watch_FullMethodName: {allowedRoles: clientRoles},
-	grpc_health_v1.Health_List_FullMethodName:  {allowedRoles: clientRoles},
+var accessPolicyByMethod = map[string]rpcAccessPolicy{
+	api.Jobs_Status_FullMethodName:             {allowedRoles: workerAndHumanRoles},
+	api.Operations_Machine_FullMethodName:      {allowedRoles: workerAndHumanRoles},
+	api.Replicas_Held_FullMethodName:           {allowedRoles: workerAndHumanRoles},
+	api.Keys_Refresh_FullMethodName:            {allowedRoles: workerAndHumanRoles},
+	grpc_health_v1.Health_Check_FullMethodName: {allowedRoles: workerAndHumanRoles},
+	grpc_health_v1.Health_Watch_FullMethodName: {allowedRoles: workerAndHumanRoles},
+	grpc_health_v1.Health_List_FullMethodName:  {allowedRoles: workerAndHumanRoles},
 
 	api.Jobs_List_FullMethodName:              {allowedRoles: humanRoles},
 	api.Jobs_Watch_FullMethodName:             {allowedRoles: humanRoles},
@@ -113,6 +113,6 @@ var methodPolicies = map[string]methodPolicy{
 
 	// FetchShard needs no ownership check: a caller can learn a shard's digest only from the dataset's
 	// manifest, and FetchManifest checks the owner.
-	api.Shards_FetchManifest_FullMethodName: {allowedRoles: clientRoles, ownerOnly: true},
-	api.Shards_FetchShard_FullMethodName:    {allowedRoles: clientRoles},
+	api.Shards_FetchManifest_FullMethodName: {allowedRoles: workerAndHumanRoles, ownerOnly: true},
+	api.Shards_FetchShard_FullMethodName:    {allowedRoles: workerAndHumanRoles},
 }

@@ -43,7 +43,7 @@ type Server struct {
 	crossValidation *crossValidationService
 	storage         *storageService
 	jobs            *jobService
-	keys            *keyService
+	keys            *tlsKeyService
 	joiner          *clusterJoiner
 	grpc            *grpc.Server
 	health          *health.Server
@@ -59,13 +59,13 @@ func Open(cfg Config) (_ *Server, err error) {
 	cfg.Log = cfg.Log.With(zap.String("replica", cfg.ID))
 	n := &serviceBase{cfg: cfg, log: cfg.Log, rateLimitedLog: logs.Seldom(cfg.Log, 10*time.Second), measureDisk: cfg.measureDisk, stopping: make(chan struct{})}
 	s := &Server{serviceBase: n, netEndpoints: &netEndpoints{serviceBase: n}}
-	s.keys = &keyService{serviceBase: n, tokens: &tokenService{serviceBase: n, endpoints: s.netEndpoints}}
+	s.keys = &tlsKeyService{serviceBase: n, tokens: &joinTokenService{serviceBase: n, endpoints: s.netEndpoints}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.releaseResources())
 		}
 	}()
-	if cfg.Reserve && disk.Release(cfg.reserveFilePath()) {
+	if cfg.Reserve && disk.Release(cfg.ballastFilePath()) {
 		s.log.Warn("the disk is full, so its reserve is released", zap.String("advice", disk.Advice))
 	}
 	unlock, err := rundir.LockFolder(cfg.Dir)
@@ -76,24 +76,24 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := cfg.restrictFolderPermissions(); err != nil {
 		return nil, err
 	}
-	if err := cfg.resetDistributedRunMembers(); err != nil {
+	if err := cfg.becomeSoleMemberOnResume(); err != nil {
 		return nil, err
 	}
-	if err := s.keys.checkOwnKey(); err != nil {
+	if err := s.keys.checkOwnTLSKey(); err != nil {
 		return nil, err
 	}
 	if s.shards, err = openShardService(n); err != nil {
 		return nil, err
 	}
 	s.features = openFeatureCacheService(s.shards)
-	s.storage = &storageService{serviceBase: n, shards: s.shards, jobSizes: jobSizeCache{bytesByJobNumber: map[uint64]int64{}}}
+	s.storage = &storageService{serviceBase: n, shards: s.shards, jobDiskUsageCache: jobDiskUsageCache{bytesByJobNumber: map[uint64]int64{}}}
 	s.jobs = &jobService{serviceBase: n, shards: s.shards, storage: s.storage}
 	s.crossValidation = newCrossValidationService(s.jobs, s.features)
 	raft, err := s.openListeners()
 	if err != nil {
 		return nil, err
 	}
-	s.peerConns = &connPool{dial: s.cfg.dialGRPC, keyRing: s.cfg.Keys, clusterUID: s.clusterUID}
+	s.peerConns = &connPool{dial: s.cfg.dialCoordinator, keyRing: s.cfg.Keys, clusterUID: s.clusterUID}
 	s.cleanupFuncs = append(s.cleanupFuncs, s.peerConns.close)
 	if s.cfg.restoredFSMSnapshot, err = s.cfg.loadRestoredState(); err != nil {
 		return nil, err
@@ -102,10 +102,10 @@ func Open(cfg Config) (_ *Server, err error) {
 	if err := s.joiner.checkFolderAndJoin(raft); err != nil {
 		return nil, err
 	}
-	if err := s.openTransport(); err != nil {
+	if err := s.openBusTransport(); err != nil {
 		return nil, err
 	}
-	s.cfg.describeMissingShards, s.cfg.fetchMissingShards, s.cfg.onWorkerQuarantined = s.shards.missingDataSummary, s.shards.fetchMissingData, s.features.onWorkerQuarantined
+	s.cfg.describeMissingShards, s.cfg.fetchMissingShards, s.cfg.onWorkerQuarantined = s.shards.describeMissingShards, s.shards.fetchMissingManifestAndShards, s.features.onWorkerQuarantined
 	open := s.cfg.openReplica
 	if open == nil {
 		// Only a real replica gets a thread pool. The pool's threads spin on the clock, which would
@@ -132,13 +132,13 @@ func (s *Server) initGRPCServer() {
 	calls := logging.LoggerFunc(interceptor.logCall)
 	finished := []logging.Option{logging.WithLogOnEvents(logging.FinishCall), logging.WithLevels(logLevelForCode)}
 	panics := recovery.WithRecoveryHandlerContext(interceptor.handlePanic)
-	limiter := newDownloadLimiter(maxConcurrentDownloads)
+	limiter := newDatasetResponseLimiter(maxInFlightDatasetResponses)
 	s.grpc = grpc.NewServer(
-		grpc.MaxRecvMsgSize(maxMessageBytes), grpc.MaxSendMsgSize(maxMessageBytes),
+		grpc.MaxRecvMsgSize(maxGRPCMessageBytes), grpc.MaxSendMsgSize(maxGRPCMessageBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-		grpc.Creds(s.cfg.Keys.Credentials(s.onKeyRejected)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.authorizeRole),
-		grpc.StatsHandler(rejectionCounter{s.cfg.Metrics}), grpc.ForceServerCodecV2(limiter),
+		grpc.Creds(s.cfg.Keys.Credentials(s.onPeerTLSKeyRejected)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.authorizeRole),
+		grpc.StatsHandler(rejectedRPCCounter{s.cfg.Metrics}), grpc.ForceServerCodecV2(limiter),
 		grpc.ChainUnaryInterceptor(limiter.interceptUnary,
 			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.checkClusterUIDUnary, f.interceptUnary, interceptor.authorizeUnary),
 		grpc.ChainStreamInterceptor(
@@ -154,8 +154,8 @@ func (s *Server) initGRPCServer() {
 	api.RegisterTokensServer(s.grpc, s.keys.tokens)
 	api.RegisterPeopleServer(s.grpc, s.keys.tokens)
 	api.RegisterShardsServer(s.grpc, s.shards)
-	api.RegisterExamplesServer(s.grpc, &exampleService{shards: s.shards})
-	api.RegisterPlacesServer(s.grpc, datasetLocationService{jobService: s.jobs})
+	api.RegisterExamplesServer(s.grpc, &datasetExampleService{shards: s.shards})
+	api.RegisterPlacesServer(s.grpc, externalDatasetService{jobService: s.jobs})
 	api.RegisterFeaturesServer(s.grpc, s.features)
 	api.RegisterSwarmsServer(s.grpc, newSwarmService(s.serviceBase, s.features))
 	api.RegisterFoldsServer(s.grpc, s.crossValidation)
@@ -196,7 +196,7 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	group.Go(func() error { return s.shards.runShardAntiEntropy(ctx) })
 	group.Go(func() error { s.features.runCacheCleanup(ctx); return nil })
-	group.Go(func() error { s.crossValidation.runEvaluations(ctx); return nil })
+	group.Go(func() error { s.crossValidation.runPredictionTasks(ctx); return nil })
 	group.Go(func() error { s.watchHealth(ctx); return nil })
 	if s.cfg.Keys != nil {
 		group.Go(func() error { return s.keys.runKeyMaintenance(ctx) })
@@ -213,12 +213,12 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	group.Go(func() error {
 		<-ctx.Done()
-		s.stopGRPCServer(!errors.Is(context.Cause(ctx), ps.ErrKilled))
+		s.stopGRPCServer(!errors.Is(context.Cause(ctx), ps.ErrSimulatedCrash))
 		return nil
 	})
 	s.log.Info("serving", zap.String("address", s.Addr()), zap.String("path", s.cfg.Dir))
 	err := group.Wait()
-	if _, absent := os.Stat(s.cfg.reserveFilePath()); platform.Full(err) && absent == nil {
+	if _, absent := os.Stat(s.cfg.ballastFilePath()); platform.Full(err) && absent == nil {
 		err = fmt.Errorf("%w; it has a reserve and can start on the full disk; then %s", err, disk.Advice)
 	}
 	return errors.Join(err, s.releaseResources())

@@ -26,7 +26,7 @@ import (
 
 // maxShardBytes limits the size of a shard, so that the shard fits into one gRPC message with 64 KiB
 // left for the other fields.
-const maxShardBytes = maxMessageBytes - 64<<10
+const maxShardBytes = maxGRPCMessageBytes - 64<<10
 
 // shardService stores and serves the datasets on this coordinator's disk, and fetches missing shards from
 // other coordinators. It implements the gRPC services api.ShardsServer, api.DisksServer,
@@ -40,25 +40,25 @@ type shardService struct {
 	store                 *shardstore.Store
 	index                 *shardindex.Index
 	features              *featureCacheService
-	builtinManifestDigest digest.Sum                        // identifies the built-in digits dataset
-	antiEntropyTrigger    chan struct{}                     // wakes runShardAntiEntropy to fetch missing shards
-	lastAntiEntropy       atomic.Pointer[antiEntropyResult] // the last check for missing shards; nil before the first
+	builtinManifestDigest digest.Sum                              // identifies the built-in digits dataset
+	antiEntropyTrigger    chan struct{}                           // wakes runShardAntiEntropy to fetch missing shards
+	lastMissingShardCheck atomic.Pointer[missingShardCheckResult] // the last check for missing shards; nil before the first
 	// fileRemovalMu keeps garbage collection apart from writes. Removing files takes the write lock.
 	// Storing a manifest or a list of file names takes the read lock.
 	fileRemovalMu  sync.RWMutex
-	locationSyncMu sync.Mutex // serialises the calls of syncDatasetLocations
+	locationSyncMu sync.Mutex // serialises the calls of copyDatasetLocationsFromFSM
 }
 
 // openShardService opens the shard store, and removes the incomplete files that a crash has left in it.
 // The caller must have locked the data folder.
-func openShardService(n *serviceBase) (*shardService, error) {
-	store, err := shardstore.Open(filepath.Join(n.cfg.Dir, rundir.Data), n.cfg.allowedDatasetLocations)
+func openShardService(base *serviceBase) (*shardService, error) {
+	store, err := shardstore.Open(filepath.Join(base.cfg.Dir, rundir.Data), base.cfg.allowedDatasetLocations)
 	if err != nil {
 		return nil, err
 	}
-	store.OnExternalReadError = n.cfg.Unreadable
-	index := shardindex.New(filepath.Join(n.cfg.Dir, rundir.Data, "indexes"), store)
-	return &shardService{serviceBase: n, store: store, index: index, builtinManifestDigest: core.Digits().Manifest.Digest(), antiEntropyTrigger: make(chan struct{}, 1)}, store.Sweep()
+	store.OnPermanentExternalReadError = base.cfg.Unreadable
+	index := shardindex.New(filepath.Join(base.cfg.Dir, rundir.Data, "indexes"), store)
+	return &shardService{serviceBase: base, store: store, index: index, builtinManifestDigest: core.Digits().Manifest.Digest(), antiEntropyTrigger: make(chan struct{}, 1)}, store.Sweep()
 }
 
 // isBuiltinDataset reports whether a manifest digest is that of the built-in dataset. Every process
@@ -77,7 +77,7 @@ func (s *shardService) FetchManifest(_ context.Context, req *api.FetchManifestRe
 		return nil, status.Errorf(codes.NotFound, "data set %.12s was deleted from the cluster: a job that is submitted with it uploads it again", sum)
 	}
 	if err != nil {
-		return nil, s.handleReadError(err)
+		return nil, s.handleShardReadError(err)
 	}
 	return &api.FetchManifestResponse{Manifest: m.Canonical()}, nil
 }
@@ -100,7 +100,7 @@ func (s *shardService) FetchShard(ctx context.Context, req *api.FetchShardReques
 		err = s.store.ReadShardRange(ctx, sum, b, int64(req.GetOffset()))
 	}
 	if err != nil {
-		return nil, s.handleReadError(err)
+		return nil, s.handleShardReadError(err)
 	}
 	return &api.FetchShardResponse{Data: b}, nil
 }
@@ -111,13 +111,13 @@ func (s *shardService) StoreManifest(_ context.Context, req *api.StoreManifestRe
 		return nil, err
 	}
 	if err := s.pinAndStoreManifest(m, req.GetDeletions()); err != nil {
-		return nil, s.writeErrorStatus(err)
+		return nil, s.statusForWriteError(err)
 	}
 	return &api.PutShardResponse{}, nil
 }
 
 func (s *shardService) StoreShard(_ context.Context, req *api.PutShardRequest) (*api.PutShardResponse, error) {
-	sum, err := checkShard(req)
+	sum, err := validateUploadedShard(req)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (s *shardService) StoreShard(_ context.Context, req *api.PutShardRequest) (
 		return nil, status.Errorf(codes.ResourceExhausted, "%s: %s", lowSpaceMessage(d), disk.Advice)
 	}
 	if err := s.storeAndIndexShard(sum, req.GetData()); err != nil {
-		return nil, s.writeErrorStatus(err)
+		return nil, s.statusForWriteError(err)
 	}
 	return &api.PutShardResponse{}, nil
 }
@@ -138,7 +138,7 @@ func (s *shardService) storeAndIndexShard(shardDigest digest.Sum, content []byte
 	if err == nil && (!s.cfg.InProcess || s.cfg.OnePort) {
 		// The error is ignored: the manifest of stored weights is uploaded as a shard too, and has no
 		// examples.
-		_, _ = s.index.AddShard(shardDigest, content)
+		_, _ = s.index.WriteIndexFile(shardDigest, content)
 	}
 	return err
 }
@@ -159,9 +159,9 @@ func (s *shardService) Lacking(_ context.Context, req *api.MissingShardsRequest)
 	return reply, nil
 }
 
-// handleReadError converts an error of the shard store into a gRPC status. If data is missing, it also
+// handleShardReadError converts an error of the shard store into a gRPC status. If data is missing, it also
 // triggers a check that fetches the data from other coordinators.
-func (s *shardService) handleReadError(err error) error {
+func (s *shardService) handleShardReadError(err error) error {
 	if errors.Is(err, core.ErrMissing) {
 		s.triggerAntiEntropy()
 		return status.Errorf(codes.NotFound, "coordinator %s: %v: ask another coordinator", s.cfg.ID, err)
@@ -171,7 +171,7 @@ func (s *shardService) handleReadError(err error) error {
 		return status.FromContextError(err).Err()
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.Errorf(codes.DeadlineExceeded, "coordinator %s is still reading shards: their disk or place is slow, or does not answer", s.cfg.ID)
-	case errors.Is(err, shardstore.ErrExternalLocation):
+	case errors.Is(err, shardstore.ErrExternalReadFailed):
 		// The message names no coordinator, so that a client sees the errors of all coordinators as the
 		// same.
 		return status.Error(codes.FailedPrecondition, err.Error())
@@ -179,7 +179,7 @@ func (s *shardService) handleReadError(err error) error {
 	return status.Errorf(codes.Internal, "coordinator %s: %v", s.cfg.ID, err)
 }
 
-func (s *shardService) writeErrorStatus(err error) error {
+func (s *shardService) statusForWriteError(err error) error {
 	return writeErrorCause(err).Attach(status.Errorf(codes.Internal, "coordinator %s: %v: look at its disk and send it again", s.cfg.ID, err))
 }
 
@@ -191,9 +191,9 @@ func parseDigest(b []byte) (digest.Sum, error) {
 	return sum, nil
 }
 
-// checkShard returns an uploaded shard's digest. It returns an error if the shard is empty or too
+// validateUploadedShard returns an uploaded shard's digest. It returns an error if the shard is empty or too
 // large, or if its content does not match the digest.
-func checkShard(req *api.PutShardRequest) (digest.Sum, error) {
+func validateUploadedShard(req *api.PutShardRequest) (digest.Sum, error) {
 	sum, err := parseDigest(req.GetSha256())
 	if err != nil {
 		return digest.Sum{}, err

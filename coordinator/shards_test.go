@@ -208,7 +208,7 @@ func TestTheLongestManifest(t *testing.T) {
 		t.Errorf("submit: %.300v, want that the shards are missing", err)
 	}
 	sum := digest.Of(manifest)
-	back, err := api.NewShardsClient(c.conn("r1")).FetchManifest(c.ctx(), &api.FetchManifestRequest{Digest: sum[:]}, grpc.MaxCallRecvMsgSize(maxMessageBytes))
+	back, err := api.NewShardsClient(c.conn("r1")).FetchManifest(c.ctx(), &api.FetchManifestRequest{Digest: sum[:]}, grpc.MaxCallRecvMsgSize(maxGRPCMessageBytes))
 	if err != nil || digest.Of(back.GetManifest()) != sum {
 		t.Errorf("fetch: %.300v, %d bytes", err, len(back.GetManifest()))
 	}

@@ -12,41 +12,41 @@ import (
 	"convoy/api"
 )
 
-// streamProgress records what a streaming call has sent to its client, so that the stream can resume at
+// streamResumeState records what a streaming call has sent to its client, so that the stream can resume at
 // the next leader without duplicates. Only the call's goroutine uses it.
-type streamProgress struct {
-	messagesSent        int
-	fileTransferStarted bool             // a file transfer cannot resume at another leader
-	rowsRequest         *api.RowsRequest // its From advances, so a retry asks only for the unsent ledger rows
+type streamResumeState struct {
+	messagesSent            int
+	fileTransferStarted     bool             // a file transfer cannot resume at another leader
+	unsentLedgerRowsRequest *api.RowsRequest // its From advances, so a retry asks only for the unsent ledger rows
 
 	// Each replica's log lines arrive in the order of their timestamps, so the last timestamp shows
 	// which lines the client has. Several lines can share a timestamp. If the leader changes between
 	// such lines, the later lines are lost.
-	lastLogNanosByReplica   map[string]int64 // the timestamp of each replica's last log line sent
-	logCutoffNanosByReplica map[string]int64 // a copy of lastLogNanosByReplica from the last retry
+	lastLogNanosByReplica        map[string]int64 // the timestamp of each replica's last log line sent
+	resumeAfterLogNanosByReplica map[string]int64 // a copy of lastLogNanosByReplica from the last retry
 }
 
-// newStreamProgress returns the progress tracker for a streaming call. If req asks for ledger rows, the
+// newStreamResumeState returns the progress tracker for a streaming call. If req asks for ledger rows, the
 // tracker advances req.From as rows are sent.
-func newStreamProgress(req any) *streamProgress {
+func newStreamResumeState(req any) *streamResumeState {
 	rows, _ := req.(*api.RowsRequest)
-	return &streamProgress{rowsRequest: rows, lastLogNanosByReplica: map[string]int64{}}
+	return &streamResumeState{unsentLedgerRowsRequest: rows, lastLogNanosByReplica: map[string]int64{}}
 }
 
 // recordIfUnsent records a message that is about to be sent. It returns false if the client already has
 // the message, which must then be dropped. Watch needs no tracking, because it resumes with the job's
 // newest status.
-func (p *streamProgress) recordIfUnsent(m any) bool {
+func (p *streamResumeState) recordIfUnsent(m any) bool {
 	switch m := m.(type) {
 	case *api.Piece:
 		p.fileTransferStarted = true
 	case *api.LedgerRow:
-		if m.Step < p.rowsRequest.From {
+		if m.Step < p.unsentLedgerRowsRequest.From {
 			return false
 		}
-		p.rowsRequest.From = m.Step + 1
+		p.unsentLedgerRowsRequest.From = m.Step + 1
 	case *api.LogLine:
-		if floor, ok := p.logCutoffNanosByReplica[m.Replica]; ok && m.UnixNanos <= floor {
+		if floor, ok := p.resumeAfterLogNanosByReplica[m.Replica]; ok && m.UnixNanos <= floor {
 			return false
 		}
 		p.lastLogNanosByReplica[m.Replica] = m.UnixNanos
@@ -57,8 +57,8 @@ func (p *streamProgress) recordIfUnsent(m any) bool {
 
 // prepareResume prepares to retry the streaming call at another leader. It returns false if the call
 // cannot resume, because part of a file has been sent.
-func (p *streamProgress) prepareResume() bool {
-	p.logCutoffNanosByReplica = maps.Clone(p.lastLogNanosByReplica)
+func (p *streamResumeState) prepareResume() bool {
+	p.resumeAfterLogNanosByReplica = maps.Clone(p.lastLogNanosByReplica)
 	return !p.fileTransferStarted
 }
 
@@ -67,7 +67,7 @@ func (p *streamProgress) prepareResume() bool {
 type resumableStream struct {
 	grpc.ServerStream
 	bufferedRequest proto.Message
-	progress        *streamProgress
+	resumeState     *streamResumeState
 }
 
 func (s *resumableStream) RecvMsg(m any) error {
@@ -80,7 +80,7 @@ func (s *resumableStream) RecvMsg(m any) error {
 }
 
 func (s *resumableStream) SendMsg(m any) error {
-	if !s.progress.recordIfUnsent(m) {
+	if !s.resumeState.recordIfUnsent(m) {
 		return nil
 	}
 	return s.ServerStream.SendMsg(m)

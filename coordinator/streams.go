@@ -26,15 +26,15 @@ import (
 )
 
 const (
-	// minWatchInterval is the shortest time between two updates of a Watch stream. A job changes with
+	// minWatchUpdateInterval is the shortest time between two updates of a Watch stream. A job changes with
 	// every step, so without it a fast job would flood its watchers.
-	minWatchInterval = 100 * time.Millisecond
-	// logPollInterval is the time between two reads of a job's event logs for a client that follows
+	minWatchUpdateInterval = 100 * time.Millisecond
+	// jobLogPollInterval is the time between two reads of a job's event logs for a client that follows
 	// them. Each read fetches the complete log from every coordinator.
-	logPollInterval = 300 * time.Millisecond
-	// logFetchTimeout limits the wait for one coordinator's event log, so that a coordinator that hangs
+	jobLogPollInterval = 300 * time.Millisecond
+	// jobLogFetchTimeout limits the wait for one coordinator's event log, so that a coordinator that hangs
 	// does not hold back the lines of the others for long.
-	logFetchTimeout = 2 * time.Second
+	jobLogFetchTimeout = 2 * time.Second
 )
 
 // Watch streams a job's status after every change, until the job has ended. If the leadership moves,
@@ -68,7 +68,7 @@ func streamChanges[M proto.Message](s *serviceBase, ss grpc.ServerStream, read f
 		if ended {
 			return nil
 		}
-		if err := s.sleep(ss.Context(), minWatchInterval); err != nil {
+		if err := s.sleep(ss.Context(), minWatchUpdateInterval); err != nil {
 			return err
 		}
 		select {
@@ -114,7 +114,7 @@ func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[ap
 		if !req.GetFollow() || j.GetPhase().Ended() {
 			return nil
 		}
-		if err := s.sleep(ss.Context(), logPollInterval); err != nil {
+		if err := s.sleep(ss.Context(), jobLogPollInterval); err != nil {
 			return err
 		}
 		if !s.replica.IsLeader() {
@@ -125,14 +125,14 @@ func (s *jobService) Logs(req *api.LogsRequest, ss grpc.ServerStreamingServer[ap
 
 // fetchNewLogLines returns a job's new event log lines from all coordinators that respond, sorted by
 // time. sentLinesByReplica counts the lines that each coordinator has delivered so far, and is updated.
-func (s *jobService) fetchNewLogLines(ctx context.Context, job string, sentLinesByReplica map[string]int) []*api.LogLine {
-	ctx, cancel := context.WithTimeout(ctx, logFetchTimeout)
+func (s *jobService) fetchNewLogLines(ctx context.Context, jobID string, sentLinesByReplica map[string]int) []*api.LogLine {
+	ctx, cancel := context.WithTimeout(ctx, jobLogFetchTimeout)
 	defer cancel()
 	all := s.members()
 	found := make([][]*api.LogLine, len(all))
 	var calls sync.WaitGroup
 	for i, m := range all {
-		calls.Go(func() { found[i] = s.fetchMemberLog(ctx, m, job) })
+		calls.Go(func() { found[i] = s.fetchJobLogFromMember(ctx, m, jobID) })
 	}
 	calls.Wait()
 	var lines []*api.LogLine
@@ -160,10 +160,10 @@ func sortAndDedupLogLines(lines []*api.LogLine) []*api.LogLine {
 	return lines
 }
 
-// fetchMemberLog returns the lines that one coordinator has written to a job's event log. It ignores
+// fetchJobLogFromMember returns the lines that one coordinator has written to a job's event log. It ignores
 // errors, because the merged log is useful even without the lines of a coordinator that is down.
-func (s *serviceBase) fetchMemberLog(ctx context.Context, m raftnode.Member, job string) []*api.LogLine {
-	req, c := &api.JobRequest{Job: job}, &logLineCollector{ctx: ctx}
+func (s *serviceBase) fetchJobLogFromMember(ctx context.Context, m raftnode.Member, jobID string) []*api.LogLine {
+	req, c := &api.JobRequest{Job: jobID}, &logLineCollector{ctx: ctx}
 	if m.ID == s.cfg.ID {
 		_ = s.replica.FetchLog(req, c)
 	} else if conn, err := s.peerConns.getConn(m.Address); err == nil {
@@ -202,13 +202,13 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 	}
 	step, sum := j.Checkpoint(req.GetBest())
 	path, record, here := find(j.GetJob())
-	if here && (record.GetStep() >= step || hasHeader(ss.Context(), noForwardHeader)) {
+	if here && (record.GetStep() >= step || hasHeader(ss.Context(), handleLocallyHeader)) {
 		return s.sendCheckpointFile(path, record.GetSha256(), ss)
 	}
 	if sum == "" && !here {
 		return status.Errorf(codes.FailedPrecondition, "%s", j.NoCheckpoint())
 	}
-	if hasHeader(ss.Context(), noForwardHeader) {
+	if hasHeader(ss.Context(), handleLocallyHeader) {
 		return status.Errorf(codes.NotFound, "coordinator %s has no checkpoint of job %s", s.cfg.ID, j.GetJob())
 	}
 	for _, m := range s.otherMembers() {
@@ -225,12 +225,12 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 // relayCheckpointFrom streams a checkpoint from the coordinator m to the client, and checks that its
 // SHA-256 is want. If sent is true, the client has received part of the file, so the caller cannot try
 // another source.
-func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest, want string, ss grpc.ServerStreamingServer[api.Piece]) (sent bool, err error) {
+func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest, wantSHA256 string, ss grpc.ServerStreamingServer[api.Piece]) (sent bool, err error) {
 	conn, err := s.peerConns.getConn(m.Address)
 	if err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ss.Context(), noForwardHeader, "1"))
+	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ss.Context(), handleLocallyHeader, "1"))
 	defer cancel()
 	stream, err := api.NewJobsClient(conn).Model(ctx, req)
 	if err != nil {
@@ -242,7 +242,7 @@ func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest,
 		sum.Write(piece.GetData()) // writing to a hash never fails
 		return ss.Send(piece)
 	})
-	if err == nil && hex.EncodeToString(sum.Sum(nil)) != want {
+	if err == nil && hex.EncodeToString(sum.Sum(nil)) != wantSHA256 {
 		err = status.Errorf(codes.DataLoss, "coordinator %s sent another checkpoint than the recorded one: ask again", m.ID)
 	}
 	return sent, err
@@ -250,7 +250,7 @@ func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest,
 
 // sendCheckpointFile streams a local checkpoint file, and returns a DataLoss error if its SHA-256 is
 // not want.
-func (s *jobService) sendCheckpointFile(path string, want []byte, ss grpc.ServerStreamingServer[api.Piece]) error {
+func (s *jobService) sendCheckpointFile(path string, wantSHA256 []byte, ss grpc.ServerStreamingServer[api.Piece]) error {
 	sum := sha256.New()
 	f, err := os.Open(path)
 	if err == nil {
@@ -259,7 +259,7 @@ func (s *jobService) sendCheckpointFile(path string, want []byte, ss grpc.Server
 	switch {
 	case errors.As(err, new(*fs.PathError)):
 		return status.Errorf(codes.Internal, "coordinator %s: %v: ask again", s.cfg.ID, err)
-	case err == nil && !bytes.Equal(sum.Sum(nil), want):
+	case err == nil && !bytes.Equal(sum.Sum(nil), wantSHA256):
 		return status.Errorf(codes.DataLoss, "coordinator %s: checkpoint %s is not the file that was recorded: its disk damaged it; take the file from another coordinator", s.cfg.ID, path)
 	}
 	return err

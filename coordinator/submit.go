@@ -30,14 +30,14 @@ import (
 
 var requestIDPattern = regexp.MustCompile(`^[0-9a-z-]{16,64}$`)
 
-// maxRaftEntryBytes limits the size of a Raft entry that submits jobs, so that the entry commits
+// maxSubmitEntryBytes limits the size of a Raft entry that submits jobs, so that the entry commits
 // quickly. The largest entries list a network layer by layer twice: in the user's job file, and in the
 // resolved configuration (the recipe).
-const maxRaftEntryBytes = 256 << 10
+const maxSubmitEntryBytes = 256 << 10
 
-// maxOwnerNameBytes limits the length of a job owner's name and of a sweep's name, which are stored in
+// maxOwnerOrSweepNameBytes limits the length of a job owner's name and of a sweep's name, which are stored in
 // the Raft log and shown in lists.
-const maxOwnerNameBytes = 128
+const maxOwnerOrSweepNameBytes = 128
 
 // Submit validates a job, makes sure that a quorum of the coordinators stores its data, and proposes
 // the job to the Raft log. Submit is idempotent: a request with the same request ID returns the same
@@ -82,7 +82,7 @@ func (s *jobService) validateJob(ctx context.Context, req *api.SubmitRequest) (t
 	if t.manifest, err = resolveManifest(file, req.GetManifest()); err != nil {
 		return t, invalidArgument(err)
 	}
-	if file, t.recipe, err = resolveJob(file, t.manifest); err != nil {
+	if file, t.recipe, err = resolveJobFile(file, t.manifest); err != nil {
 		return t, invalidArgument(err)
 	}
 	entry, err := s.buildSubmitEntry(ctx, req.GetRequestId(), req.GetOwner(), file, t.recipe, req)
@@ -90,7 +90,7 @@ func (s *jobService) validateJob(ctx context.Context, req *api.SubmitRequest) (t
 		return t, err
 	}
 	t.submitEntry = entry.GetJobSubmit()
-	return t, s.snapshotClusterMemory(ctx).checkAndRecordJobNeeds(t.submitEntry, t.recipe, 1)
+	return t, s.queryClusterMemoryLimits(ctx).checkAndRecordJobMemory(t.submitEntry, t.recipe, 1)
 }
 
 // findJobByRequestID returns the job that an earlier Submit call with this request ID created, or nil.
@@ -107,9 +107,9 @@ func checkRequestID(id string) error {
 	return nil
 }
 
-// resolveJob fills in the defaults of a job file, and returns the file with its recipe, the settings
+// resolveJobFile fills in the defaults of a job file, and returns the file with its recipe, the settings
 // that determine the model. It fails if the client has not loaded the weights that the job names.
-func resolveJob(file job.File, m core.Manifest) (job.File, job.Recipe, error) {
+func resolveJobFile(file job.File, m core.Manifest) (job.File, job.Recipe, error) {
 	file, recipe, err := resolve.Job(file, m)
 	if err == nil {
 		err = resolve.CheckWeightsLoaded(file, recipe)
@@ -137,9 +137,9 @@ func resolveManifest(file job.File, clientManifest []byte) (core.Manifest, error
 	return m, err
 }
 
-// maxDuplicateReportBytes limits api.Copies, the client's report on images that are duplicated between
+// maxDuplicateImageReportBytes limits api.Copies, the client's report on images that are duplicated between
 // a dataset's splits. The report is stored in the Raft log, and needs only a few sentences and paths.
-const maxDuplicateReportBytes = 16 << 10
+const maxDuplicateImageReportBytes = 16 << 10
 
 // clientDatasetStats is the part of a submit request that holds the client's measurements of the
 // dataset: duplicates, aspect ratios and warnings.
@@ -150,7 +150,7 @@ type clientDatasetStats interface {
 }
 
 // buildSubmitEntry validates the rest of a submit request, and returns the Raft entry that creates the
-// job. Two fields are set later: the memory needs by checkAndRecordJobNeeds, and the model card's
+// job. Two fields are set later: the memory needs by checkAndRecordJobMemory, and the model card's
 // FigureBox by commitJobInputs.
 func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner string, file job.File, recipe job.Recipe, stats clientDatasetStats) (*api.Entry, error) {
 	copies, ratios := stats.GetCopies(), stats.GetAspectRatios()
@@ -160,8 +160,8 @@ func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner stri
 	if n := len(strings.Join(stats.GetDataWarnings(), "\n")); n > api.MaxDataWarningBytes {
 		return nil, status.Errorf(codes.InvalidArgument, "data_warnings: %d bytes, want at most %d", n, api.MaxDataWarningBytes)
 	}
-	if n := proto.Size(copies); n > maxDuplicateReportBytes {
-		return nil, status.Errorf(codes.InvalidArgument, "copies: %d bytes, want at most %d", n, maxDuplicateReportBytes)
+	if n := proto.Size(copies); n > maxDuplicateImageReportBytes {
+		return nil, status.Errorf(codes.InvalidArgument, "copies: %d bytes, want at most %d", n, maxDuplicateImageReportBytes)
 	}
 	if d := recipe.Data; int64(copies.GetValidation()) > int64(d.Val) || int64(copies.GetTest()) > int64(d.Test) {
 		return nil, status.Errorf(codes.InvalidArgument, "%d validation and %d test examples are copies, of %d and %d: count them in the job's data set", copies.GetValidation(), copies.GetTest(), d.Val, d.Test)
@@ -175,8 +175,8 @@ func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner stri
 	if file.Priority > 0 && callerIdentity(ctx).Role == keys.User {
 		return nil, status.Errorf(codes.PermissionDenied, "priority %d would take workers from other users: give 0 or less, or ask an admin to submit the job", file.Priority)
 	}
-	if len(owner) > maxOwnerNameBytes || strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return nil, status.Errorf(codes.InvalidArgument, "owner %.80q: want at most %d bytes of printable text: set CONVOY_USER to such a name", owner, maxOwnerNameBytes)
+	if len(owner) > maxOwnerOrSweepNameBytes || strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return nil, status.Errorf(codes.InvalidArgument, "owner %.80q: want at most %d bytes of printable text: set CONVOY_USER to such a name", owner, maxOwnerOrSweepNameBytes)
 	}
 	if _, deleted := s.replica.FSM().JobIDForRequest(requestID); deleted {
 		return nil, status.Error(codes.AlreadyExists, "the job of this request has ended and was deleted: submit again with a new request id")
@@ -189,8 +189,8 @@ func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner stri
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
 		Card: &api.CardFacts{Background: file.Data.Background, Files: copies.GetFiles()}, AspectRatios: ratios, DataWarnings: stats.GetDataWarnings(),
 	}}}
-	if n := proto.Size(entry); n > maxRaftEntryBytes {
-		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxRaftEntryBytes)
+	if n := proto.Size(entry); n > maxSubmitEntryBytes {
+		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxSubmitEntryBytes)
 	}
 	return entry, nil
 }
@@ -231,7 +231,7 @@ func (s *jobService) replicateDataset(ctx context.Context, m core.Manifest, dele
 		if gatherErr == nil {
 			gatherErr = s.shards.fetchMissingShards(ctx, m)
 		}
-		err := s.shards.callQuorum(ctx, client.ManifestLimit(quorumWriteTimeout, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
+		err := s.shards.callAllAndAwaitQuorum(ctx, client.ManifestLimit(quorumWriteTimeout, manifest), "the upload of "+m.Title()+" is complete", "send the shards that MissingShards lists, and submit again",
 			func(ctx context.Context, c peerStoreClient) error {
 				if _, err := c.StoreManifest(ctx, &api.StoreManifestRequest{Manifest: manifest, Deletions: deletionCount}); err != nil {
 					return err
@@ -252,9 +252,9 @@ func (s *jobService) replicateDataset(ctx context.Context, m core.Manifest, dele
 	return &api.DataCommit{ManifestDigest: sum[:], Deletions: deletionCount}, nil
 }
 
-// commitInitialState commits the pretrained weights or the saved training state from which a job
+// commitStartingWeights commits the pretrained weights or the saved training state from which a job
 // starts, if it has any. It returns an error if they do not fit the job's network.
-func (s *jobService) commitInitialState(ctx context.Context, r job.Recipe) error {
+func (s *jobService) commitStartingWeights(ctx context.Context, r job.Recipe) error {
 	start := r.Stored()
 	if start == (job.Start{}) {
 		return nil
@@ -267,7 +267,7 @@ func (s *jobService) commitInitialState(ctx context.Context, r job.Recipe) error
 	if err != nil {
 		return invalidArgument(err)
 	}
-	if err := state.VerifyStartBlob(r, blob, net.NumParams()); err != nil {
+	if err := state.VerifyWarmStartBlob(r, blob, net.NumParams()); err != nil {
 		return invalidArgument(err)
 	}
 	return nil
@@ -288,7 +288,7 @@ func (s *jobService) commitBlob(ctx context.Context, stored job.Start, descripti
 		return nil, err
 	}
 	// A blob that was committed earlier may still be missing on this coordinator, so fetch it.
-	if err = s.shards.fetchMissingData(ctx, m.Digest()); err == nil {
+	if err = s.shards.fetchMissingManifestAndShards(ctx, m.Digest()); err == nil {
 		blob, err = s.shards.store.Blob(m.Digest())
 	}
 	if err != nil {

@@ -43,8 +43,8 @@ type teacherSwarm struct {
 	lastJoinedAt time.Time
 }
 
-func newSwarmService(n *serviceBase, features *featureCacheService) *swarmService {
-	return &swarmService{serviceBase: n, features: features, teacherSwarms: map[digest.Sum]teacherSwarm{}}
+func newSwarmService(base *serviceBase, features *featureCacheService) *swarmService {
+	return &swarmService{serviceBase: base, features: features, teacherSwarms: map[digest.Sum]teacherSwarm{}}
 }
 
 func (s *swarmService) JoinSwarm(stream swarm.JoinStream) error {
@@ -86,7 +86,7 @@ func (s *swarmService) findSwarm(ctx context.Context, wanted *api.SwarmWanted) (
 		if found = s.features.cache.SwarmForSession(wanted.Features); found == nil {
 			err = status.Errorf(codes.FailedPrecondition, "coordinator %s has no such pass", s.cfg.ID)
 		}
-		return found, metrics.LabelFeatures, err
+		return found, metrics.LabelCachedFeatures, err
 	}
 	found, err = s.replica.TrainStateSwarm(ctx, wanted.Job)
 	return found, metrics.LabelTrainState, err
@@ -94,9 +94,9 @@ func (s *swarmService) findSwarm(ctx context.Context, wanted *api.SwarmWanted) (
 
 // getOrCreateTeacherSwarm returns the swarm in which workers download a job's teacher model from each
 // other. The pieces that they exchange are the model's shards in this coordinator's store.
-func (s *swarmService) getOrCreateTeacherSwarm(job string) (*swarm.Swarm, error) {
-	errNoTeacher := status.Errorf(codes.FailedPrecondition, "coordinator %s has no teacher of job %.80q: ask another one", s.cfg.ID, job)
-	record, store := s.replica.FSM().Job(job), s.features.shards.store
+func (s *swarmService) getOrCreateTeacherSwarm(jobID string) (*swarm.Swarm, error) {
+	errNoTeacher := status.Errorf(codes.FailedPrecondition, "coordinator %s has no teacher of job %.80q: ask another one", s.cfg.ID, jobID)
+	record, store := s.replica.FSM().Job(jobID), s.features.shards.store
 	if record == nil {
 		return nil, errNoTeacher
 	}

@@ -52,8 +52,8 @@ func checkSweep(req *api.SubmitSweepRequest) error {
 	if n := len(req.GetTrials()); n < 1 || n > job.MaxTrials {
 		return fmt.Errorf("the sweep has %d trials: want 1 to %d", n, job.MaxTrials)
 	}
-	if name := plan.GetName(); name == "" || len(name) > maxOwnerNameBytes || !printable.Is(name) {
-		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwnerNameBytes)
+	if name := plan.GetName(); name == "" || len(name) > maxOwnerOrSweepNameBytes || !printable.Is(name) {
+		return fmt.Errorf("the sweep's name %.80q: want 1 to %d bytes of printable text", name, maxOwnerOrSweepNameBytes)
 	}
 	if !slices.Contains(target.MetricNames(), plan.GetMetric()) {
 		return fmt.Errorf("the sweep's metric %.80q: want one of %s", plan.GetMetric(), strings.Join(target.MetricNames(), ", "))
@@ -80,12 +80,12 @@ type validatedJob struct {
 	manifest    core.Manifest
 }
 
-func (s *jobService) submitSweep(ctx context.Context, id string, req *api.SubmitSweepRequest) error {
-	trials, err := s.validateTrials(ctx, id, req)
+func (s *jobService) submitSweep(ctx context.Context, sweepID string, req *api.SubmitSweepRequest) error {
+	trials, err := s.validateTrials(ctx, sweepID, req)
 	if err != nil {
 		return err
 	}
-	parts, err := splitSweepIntoEntries(id, req, trials)
+	parts, err := splitSweepIntoEntries(sweepID, req, trials)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (s *jobService) submitSweep(ctx context.Context, id string, req *api.Submit
 			return err
 		}
 	}
-	s.log.Info("sweep submitted", zap.String("sweep", id), zap.Int("count", len(trials)))
+	s.log.Info("sweep submitted", zap.String("sweep", sweepID), zap.Int("count", len(trials)))
 	return nil
 }
 
@@ -113,7 +113,7 @@ func (s *jobService) commitJobInputs(ctx context.Context, jobs []validatedJob) (
 			if err := s.ensureDatasetCommitted(ctx, t.manifest); err != nil {
 				return err
 			}
-			if err := s.commitInitialState(ctx, t.recipe); err != nil {
+			if err := s.commitStartingWeights(ctx, t.recipe); err != nil {
 				return err
 			}
 			if err := s.commitTeacherModel(ctx, t.recipe, t.manifest); err != nil {
@@ -133,8 +133,8 @@ func (s *jobService) commitJobInputs(ctx context.Context, jobs []validatedJob) (
 
 // validateTrials validates each trial of a sweep as Submit validates a job. It parses each manifest
 // only once, and queries the cluster's memory only once.
-func (s *jobService) validateTrials(ctx context.Context, id string, req *api.SubmitSweepRequest) ([]validatedJob, error) {
-	manifests, memory := map[uint32]core.Manifest{}, s.snapshotClusterMemory(ctx)
+func (s *jobService) validateTrials(ctx context.Context, sweepID string, req *api.SubmitSweepRequest) ([]validatedJob, error) {
+	manifests, memory := map[uint32]core.Manifest{}, s.queryClusterMemoryLimits(ctx)
 	check := func(given *api.TrialRequest) (t validatedJob, err error) {
 		file, err := job.Parse(given.GetJobFile(), "job file")
 		if err = cmp.Or(err, file.CheckTrial()); err != nil {
@@ -146,7 +146,7 @@ func (s *jobService) validateTrials(ctx context.Context, id string, req *api.Sub
 			}
 			manifests[given.Manifest] = t.manifest
 		}
-		if file, t.recipe, err = resolveJob(file, t.manifest); err != nil {
+		if file, t.recipe, err = resolveJobFile(file, t.manifest); err != nil {
 			return t, err
 		}
 		if err := t.recipe.Data.CheckMetric(req.Plan.Metric); err != nil {
@@ -157,7 +157,7 @@ func (s *jobService) validateTrials(ctx context.Context, id string, req *api.Sub
 			return t, err
 		}
 		t.submitEntry = entry.GetJobSubmit()
-		return t, memory.checkAndRecordJobNeeds(t.submitEntry, t.recipe, len(req.Trials))
+		return t, memory.checkAndRecordJobMemory(t.submitEntry, t.recipe, len(req.Trials))
 	}
 	trials := make([]validatedJob, len(req.Trials))
 	for i, given := range req.Trials {
@@ -169,14 +169,14 @@ func (s *jobService) validateTrials(ctx context.Context, id string, req *api.Sub
 			return nil, status.Errorf(codes.InvalidArgument, "trial %d: %s", i+1, status.Convert(err).Message())
 		}
 		// A client's request ID cannot contain a slash, so the trial's request ID is unique.
-		t.submitEntry.Job, t.submitEntry.RequestId = job.TrialID(id, i+1, len(trials)), fmt.Sprintf("%s/%d", req.RequestId, i+1)
+		t.submitEntry.Job, t.submitEntry.RequestId = job.TrialID(sweepID, i+1, len(trials)), fmt.Sprintf("%s/%d", req.RequestId, i+1)
 		trials[i] = t
 	}
 	return trials, nil
 }
 
 // splitSweepIntoEntries divides a sweep's trials into parts that each fit into one Raft entry.
-func splitSweepIntoEntries(id string, req *api.SubmitSweepRequest, trials []validatedJob) (parts []*api.SweepPart, err error) {
+func splitSweepIntoEntries(sweepID string, req *api.SubmitSweepRequest, trials []validatedJob) (parts []*api.SweepPart, err error) {
 	// framingBytes is an upper bound for the protobuf tags and lengths around a trial or a part, plus
 	// the FigureBox field that is set later.
 	const framingBytes = 32
@@ -185,12 +185,12 @@ func splitSweepIntoEntries(id string, req *api.SubmitSweepRequest, trials []vali
 	for i, t := range trials {
 		row := &api.Trial{Values: req.Trials[i].Values}
 		trialBytes := proto.Size(t.submitEntry) + proto.Size(row) + framingBytes
-		if part == nil || size+trialBytes > maxRaftEntryBytes {
-			part = &api.SweepPart{First: uint32(i), Sweep: &api.SweepRecord{Sweep: id, RequestId: req.RequestId, Owner: req.Owner, Plan: req.Plan}}
+		if part == nil || size+trialBytes > maxSubmitEntryBytes {
+			part = &api.SweepPart{First: uint32(i), Sweep: &api.SweepRecord{Sweep: sweepID, RequestId: req.RequestId, Owner: req.Owner, Plan: req.Plan}}
 			parts, size = append(parts, part), proto.Size(part)+framingBytes
 		}
-		if size += trialBytes; size > maxRaftEntryBytes {
-			return nil, status.Errorf(codes.InvalidArgument, "trial %d takes %d bytes of the log, at most %d: shorten model.layers", i+1, size, maxRaftEntryBytes)
+		if size += trialBytes; size > maxSubmitEntryBytes {
+			return nil, status.Errorf(codes.InvalidArgument, "trial %d takes %d bytes of the log, at most %d: shorten model.layers", i+1, size, maxSubmitEntryBytes)
 		}
 		part.Jobs, part.Sweep.Trials, part.Last = append(part.Jobs, t.submitEntry), append(part.Sweep.Trials, row), i == len(trials)-1
 	}

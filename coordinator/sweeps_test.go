@@ -44,7 +44,7 @@ func TestSweepPartsFitTheLog(t *testing.T) {
 	parts, err := splitSweepIntoEntries("s", sweepRequest(n), slices.Repeat([]validatedJob{{submitEntry: &api.JobSubmit{JobFile: make([]byte, 1500)}}}, n))
 	next := 0
 	for _, p := range parts {
-		if size := proto.Size(p); size > maxRaftEntryBytes || int(p.First) != next || p.Last != (next+len(p.Jobs) == n) {
+		if size := proto.Size(p); size > maxSubmitEntryBytes || int(p.First) != next || p.Last != (next+len(p.Jobs) == n) {
 			t.Errorf("after %d trials: %d bytes, first %d, last %t", next, size, p.First, p.Last)
 		}
 		next += len(p.Jobs)

@@ -19,9 +19,9 @@ import (
 	"convoy/ps/control"
 )
 
-// tokenService implements the gRPC services api.TokensServer and api.PeopleServer. It creates and revokes
+// joinTokenService implements the gRPC services api.TokensServer and api.PeopleServer. It creates and revokes
 // join tokens, and issues TLS keys in exchange for them.
-type tokenService struct {
+type joinTokenService struct {
 	api.UnimplementedTokensServer
 	api.UnimplementedPeopleServer
 	*serviceBase
@@ -31,11 +31,11 @@ type tokenService struct {
 	keyNamesMu sync.Mutex
 }
 
-var errTokensDisabled = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
+var errJoinTokensDisabled = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
 
 // tokenStateAndIssuer returns the FSM's records of join tokens and keys, and the certificate authority
 // that signs them. It returns an error if the cluster has not enabled tokens.
-func (s *tokenService) tokenStateAndIssuer() (*api.TokenState, keys.Issuer, error) {
+func (s *joinTokenService) tokenStateAndIssuer() (*api.TokenState, keys.Issuer, error) {
 	if s.cfg.Keys == nil {
 		return nil, keys.Issuer{}, errTLSDisabled
 	}
@@ -43,12 +43,12 @@ func (s *tokenService) tokenStateAndIssuer() (*api.TokenState, keys.Issuer, erro
 	issuer, err := keys.ImportIssuer(state.GetIssuer())
 	// The Raft log may hold a previous certificate authority, which must not be used.
 	if err != nil || issuer.Pin() != s.cfg.Keys.Pin() {
-		return nil, keys.Issuer{}, errTokensDisabled
+		return nil, keys.Issuer{}, errJoinTokensDisabled
 	}
 	return state, issuer, nil
 }
 
-func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) (*api.TokenList, error) {
+func (s *joinTokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) (*api.TokenList, error) {
 	if s.cfg.Keys == nil {
 		return nil, errTLSDisabled
 	}
@@ -63,7 +63,7 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 			return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s would keep the authority's key in its store: %v", s.cfg.ID, err)
 		}
 	}
-	if err != nil || slices.ContainsFunc(req.Keys, func(k *api.KeyRecord) bool { return control.FindKey(state, k.Serial) == nil }) {
+	if err != nil || slices.ContainsFunc(req.Keys, func(k *api.KeyRecord) bool { return control.FindIssuedKey(state, k.Serial) == nil }) {
 		if err := s.propose(ctx, &api.Entry{Body: &api.Entry_TokensEnable{TokensEnable: req}}); err != nil {
 			return nil, err
 		}
@@ -71,19 +71,19 @@ func (s *tokenService) EnableTokens(ctx context.Context, req *api.TokensEnable) 
 	return s.ListTokens(ctx, nil)
 }
 
-func (s *tokenService) CreateToken(ctx context.Context, req *api.CreateTokenRequest) (*api.CreateTokenResponse, error) {
+func (s *joinTokenService) CreateToken(ctx context.Context, req *api.CreateTokenRequest) (*api.CreateTokenResponse, error) {
 	return s.issueToken(ctx, keys.Role(req.GetRole()), req, "")
 }
 
 // issueToken creates a join token with the lifetime and the number of uses in terms, and records it in
 // the Raft log. If name is not empty, the token is personal: it issues keys only for that name.
-func (s *tokenService) issueToken(ctx context.Context, role keys.Role, terms *api.CreateTokenRequest, name string) (*api.CreateTokenResponse, error) {
+func (s *joinTokenService) issueToken(ctx context.Context, role keys.Role, terms *api.CreateTokenRequest, name string) (*api.CreateTokenResponse, error) {
 	for {
 		_, issuer, err := s.tokenStateAndIssuer()
 		if err != nil {
 			return nil, err
 		}
-		t, err := admission.NewToken(issuer, admission.OriginCluster, role, terms.GetValidSeconds(), int(terms.GetUses()))
+		t, err := admission.NewToken(issuer, admission.OriginRunningCluster, role, terms.GetValidSeconds(), int(terms.GetUses()))
 		if err != nil {
 			return nil, invalidArgument(err)
 		}
@@ -91,18 +91,18 @@ func (s *tokenService) issueToken(ctx context.Context, role keys.Role, terms *ap
 		record.Name = name
 		// Try again if the ID is taken. Tokens with equal terms that are created in the same second
 		// share only a million possible IDs.
-		if known, _ := control.FindToken(s.replica.FSM().JoinTokenState(), t.ID); known == nil {
+		if known, _ := control.FindJoinToken(s.replica.FSM().JoinTokenState(), t.ID); known == nil {
 			return &api.CreateTokenResponse{Token: t.TextWithSecret()}, s.propose(ctx, &api.Entry{Body: &api.Entry_TokenPut{TokenPut: record}})
 		}
 	}
 }
 
-func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api.TokenList, error) {
+func (s *joinTokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api.TokenList, error) {
 	state, _, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return nil, err
 	}
-	list := &api.TokenList{Tokens: state.Tokens, Keys: state.Keys, Owners: slices.Sorted(maps.Keys(s.replica.FSM().OwnerNames()))}
+	list := &api.TokenList{Tokens: state.Tokens, Keys: state.Keys, Owners: slices.Sorted(maps.Keys(s.replica.FSM().JobOwnerNames()))}
 	for _, k := range state.Keys {
 		if s.cfg.Keys.Revoked(k.Serial) {
 			list.RevokedSerials = append(list.RevokedSerials, k.Serial)
@@ -114,16 +114,16 @@ func (s *tokenService) ListTokens(context.Context, *api.ListTokensRequest) (*api
 // RevokeTokens revokes join tokens by their IDs or their full texts. It looks up all tokens before it
 // revokes any. A token that was created offline and never used is not in the Raft log, so it needs its
 // full text.
-func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRequest) (*api.TokenList, error) {
+func (s *joinTokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRequest) (*api.TokenList, error) {
 	state, issuer, err := s.tokenStateAndIssuer()
 	if err != nil {
 		return nil, err
 	}
 	var revoked []*api.TokenRecord
 	for _, text := range req.GetTokens() {
-		known, _ := control.FindToken(state, text)
+		known, _ := control.FindJoinToken(state, text)
 		if t, err := admission.ParseToken(text); err == nil && t.Verify(issuer) {
-			known, _ = control.FindToken(state, t.ID)
+			known, _ = control.FindJoinToken(state, t.ID)
 			known = cmp.Or(known, t.PublicRecord())
 		}
 		if known == nil {
@@ -138,7 +138,7 @@ func (s *tokenService) RevokeTokens(ctx context.Context, req *api.RevokeTokensRe
 	return s.ListTokens(ctx, nil)
 }
 
-func (s *tokenService) revokeTokens(ctx context.Context, records []*api.TokenRecord) error {
+func (s *joinTokenService) revokeTokens(ctx context.Context, records []*api.TokenRecord) error {
 	for _, t := range records {
 		t = proto.CloneOf(t)
 		t.Revoked = true

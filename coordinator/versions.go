@@ -28,16 +28,16 @@ func (v *storageInventory) linkDatasetVersions() {
 	}
 }
 
-// versionDiffTimeout limits how long one Usage call spends comparing the versions of datasets. Shards
+// datasetVersionDiffTimeout limits how long one Usage call spends comparing the versions of datasets. Shards
 // that an older release stored must be indexed first, which can be slow. The next call continues that
 // indexing.
-const versionDiffTimeout = 3 * time.Second
+const datasetVersionDiffTimeout = 3 * time.Second
 
-// fillVersionDiffs sets, for each dataset, how many images were added and removed since its previous
+// fillDatasetVersionDiffs sets, for each dataset, how many images were added and removed since its previous
 // version. The caller must be allowed to read both versions, because the counts could reveal whether
 // another user's dataset contains an image.
-func (s *storageService) fillVersionDiffs(ctx context.Context, datasets []*api.SetUsage) {
-	ctx, cancel := context.WithTimeout(ctx, versionDiffTimeout)
+func (s *storageService) fillDatasetVersionDiffs(ctx context.Context, datasets []*api.SetUsage) {
+	ctx, cancel := context.WithTimeout(ctx, datasetVersionDiffTimeout)
 	defer cancel()
 	readable := s.datasetReadFilter(ctx)
 	for _, set := range datasets {
@@ -45,10 +45,10 @@ func (s *storageService) fillVersionDiffs(ctx context.Context, datasets []*api.S
 			continue
 		}
 		pair := [2]string{set.Previous, set.Manifest}
-		if known, has := s.versionDiffCache.Load(pair); has {
+		if known, has := s.datasetVersionDiffCache.Load(pair); has {
 			set.Change = known.(*api.SetChange)
 		} else if set.Change = s.shards.diffDatasets(ctx, set.Previous, set.Manifest); set.Change != nil {
-			s.versionDiffCache.Store(pair, set.Change)
+			s.datasetVersionDiffCache.Store(pair, set.Change)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (s *shardService) diffDatasets(ctx context.Context, before, after string) *
 		}
 		m.Shards = lists.Where(m.Shards, func(s core.Shard) bool { return s.Split != core.NumbersSplit })
 		unseen := len(m.Shards)
-		err = s.listImages(ctx, []core.Manifest{m}, func(list *api.ShardImages) error {
+		err = s.listImageHashes(ctx, []core.Manifest{m}, func(list *api.ShardImages) error {
 			for _, hash := range list.Hashes {
 				surplus[hash] += sign
 			}

@@ -57,14 +57,14 @@ type Form struct {
 	// means and variances, such as batch normalisation's, instead of gradients.
 	Statistics []Span
 
-	// frozenSpans lists the ranges of frozen parameters in ascending order. A
+	// frozenParamRanges lists the ranges of frozen parameters in ascending order. A
 	// gradient vector has no elements for these parameters.
-	frozenSpans []frozenSpan
+	frozenParamRanges []frozenParamRange
 }
 
-// A frozenSpan is a range of consecutive frozen parameters in the parameter
+// A frozenParamRange is a range of consecutive frozen parameters in the parameter
 // vector.
-type frozenSpan struct {
+type frozenParamRange struct {
 	Span
 	// cumulativeFrozenParams is the number of frozen parameters in this range
 	// and in all earlier ones.
@@ -92,20 +92,20 @@ type Product struct {
 func (p Product) Len() int { return p.Out * (p.In + 1) }
 
 const (
-	// minWeightsForFactoring is the number of weights that a fully connected
+	// minWeightsToFactorGradient is the number of weights that a fully connected
 	// layer needs before its gradient may be sent as per-example inputs and
 	// output gradients instead of as a dense matrix.
-	minWeightsForFactoring = 1 << 16
-	// minFactorCompressionRatio is how many times smaller than the dense weight
+	minWeightsToFactorGradient = 1 << 16
+	// minDenseToFactoredSizeRatio is how many times smaller than the dense weight
 	// gradient a layer's per-example inputs and output gradients must be to be
 	// sent in its place. The saving must be large, because every process spends
 	// time recomputing the weight gradient.
-	minFactorCompressionRatio = 8
-	// minLinkFloatsSaved is the number of floats (4 MB) that sending a layer's
+	minDenseToFactoredSizeRatio = 8
+	// minNetworkFloatsSavedToFactor is the number of floats (4 MB) that sending a layer's
 	// gradient in factored form must save on a worker's network link in each
 	// step, to pay for the time that recomputing the weight gradient takes.
 	// Only ForLinks uses this limit.
-	minLinkFloatsSaved = 1 << 20
+	minNetworkFloatsSavedToFactor = 1 << 20
 )
 
 // New returns the gradient layout for the given tensors and for steps of at
@@ -113,7 +113,7 @@ const (
 // per-example inputs and output gradients if these take at most an eighth of
 // the size of its dense weight gradient.
 func New(layout []Tensor, batchSize int) *Form {
-	return newForm(layout, func(t Tensor) bool { return isWorthFactoring(t, batchSize) })
+	return newForm(layout, func(t Tensor) bool { return isGradientWorthFactoring(t, batchSize) })
 }
 
 // ForLinks returns a gradient layout like New, but also stores a fully
@@ -123,7 +123,7 @@ func New(layout []Tensor, batchSize int) *Form {
 // a partial gradient and as the total.
 func ForLinks(layout []Tensor, batchSize int) *Form {
 	return newForm(layout, func(t Tensor) bool {
-		return isWorthFactoring(t, batchSize) || (2*t.Len()-minLinkFloatsSaved)/(t.Dims[0]+t.Dims[1]) >= batchSize
+		return isGradientWorthFactoring(t, batchSize) || (2*t.Len()-minNetworkFloatsSavedToFactor)/(t.Dims[0]+t.Dims[1]) >= batchSize
 	})
 }
 
@@ -154,31 +154,31 @@ func newForm(layout []Tensor, shouldFactor func(weights Tensor) bool) *Form {
 // appendFrozenParams records, while the Form is being built, that the next n
 // parameters are frozen and so have no gradient. The caller advances f.Params.
 func (f *Form) appendFrozenParams(n int) {
-	if len(f.frozenSpans) == 0 || f.frozenSpans[len(f.frozenSpans)-1].End < f.Params {
-		f.frozenSpans = append(f.frozenSpans, frozenSpan{Span{f.Params, f.Params}, f.Params - f.Unfrozen(f.Params)})
+	if len(f.frozenParamRanges) == 0 || f.frozenParamRanges[len(f.frozenParamRanges)-1].End < f.Params {
+		f.frozenParamRanges = append(f.frozenParamRanges, frozenParamRange{Span{f.Params, f.Params}, f.Params - f.Unfrozen(f.Params)})
 	}
-	last := &f.frozenSpans[len(f.frozenSpans)-1]
+	last := &f.frozenParamRanges[len(f.frozenParamRanges)-1]
 	last.End, last.cumulativeFrozenParams = last.End+n, last.cumulativeFrozenParams+n
 }
 
 // Unfrozen returns how many of the parameters [0, endParam) are not frozen.
 func (f *Form) Unfrozen(endParam int) int {
-	i := sort.Search(len(f.frozenSpans), func(i int) bool { return f.frozenSpans[i].First >= endParam })
+	i := sort.Search(len(f.frozenParamRanges), func(i int) bool { return f.frozenParamRanges[i].First >= endParam })
 	if i == 0 {
 		return endParam
 	}
-	return max(endParam, f.frozenSpans[i-1].End) - f.frozenSpans[i-1].cumulativeFrozenParams
+	return max(endParam, f.frozenParamRanges[i-1].End) - f.frozenParamRanges[i-1].cumulativeFrozenParams
 }
 
 // Frozen returns the first range of consecutive frozen parameters within
 // [firstParam, endParam). If there is none, Frozen returns the empty span at
 // endParam.
 func (f *Form) Frozen(firstParam, endParam int) Span {
-	i := sort.Search(len(f.frozenSpans), func(i int) bool { return f.frozenSpans[i].End > firstParam })
-	if i == len(f.frozenSpans) {
+	i := sort.Search(len(f.frozenParamRanges), func(i int) bool { return f.frozenParamRanges[i].End > firstParam })
+	if i == len(f.frozenParamRanges) {
 		return Span{endParam, endParam}
 	}
-	return f.frozenSpans[i].clampTo(firstParam, endParam)
+	return f.frozenParamRanges[i].clampTo(firstParam, endParam)
 }
 
 // clampTo returns the intersection of the span with [low, high). The span must
@@ -187,12 +187,12 @@ func (s Span) clampTo(low, high int) Span {
 	return Span{min(high, max(low, s.First)), min(high, s.End)}
 }
 
-// isWorthFactoring reports whether a fully connected layer is large enough, and
+// isGradientWorthFactoring reports whether a fully connected layer is large enough, and
 // the batch small enough, to send each example's input and output gradient
 // instead of the dense weight gradient.
-func isWorthFactoring(weights Tensor, batchSize int) bool {
+func isGradientWorthFactoring(weights Tensor, batchSize int) bool {
 	n := weights.Len()
-	return n >= minWeightsForFactoring && n/minFactorCompressionRatio/(weights.Dims[0]+weights.Dims[1]) >= batchSize
+	return n >= minWeightsToFactorGradient && n/minDenseToFactoredSizeRatio/(weights.Dims[0]+weights.Dims[1]) >= batchSize
 }
 
 // Len returns the number of floats in a gradient vector for numExamples

@@ -48,7 +48,7 @@ func Freeze(layout []Tensor, layerNames ...string) ([]Tensor, error) {
 		last, upTo := strings.CutPrefix(name, "..")
 		found := false
 		for i, t := range slices.Backward(layout) {
-			named := matchesLayerName(last, t.Layer())
+			named := patternSelectsLayer(last, t.Layer())
 			// The name "backbone" selects layers by position, because a module that
 			// is itself named "backbone" may contain the head.
 			if last == Backbone {
@@ -70,9 +70,9 @@ func Freeze(layout []Tensor, layerNames ...string) ([]Tensor, error) {
 
 func isGlobPattern(name string) bool { return strings.ContainsAny(name, "*?") }
 
-// matchesLayerName reports whether name, which may be a glob pattern, selects
+// patternSelectsLayer reports whether name, which may be a glob pattern, selects
 // the layer or a module that contains the layer.
-func matchesLayerName(name, layer string) bool {
+func patternSelectsLayer(name, layer string) bool {
 	if !isGlobPattern(name) {
 		return layer == name || strings.HasPrefix(layer, name+".")
 	}

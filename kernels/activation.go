@@ -70,16 +70,16 @@ func ScaledTanhBackward(p *Pool, pixels, c int, y, gy, gx Maps) {
 	p.activationBackward("ScaledTanhBackward", ScaledTanh, pixels, c, y, gy, gx)
 }
 
-func (p *Pool) activationForward(name string, a Activation, pixels, c int, x, y Maps) {
-	x.checkSize(name, "x", pixels, c)
-	y.checkSize(name, "y", pixels, c)
+func (p *Pool) activationForward(op string, a Activation, pixels, c int, x, y Maps) {
+	x.checkSize(op, "x", pixels, c)
+	y.checkSize(op, "y", pixels, c)
 	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).ForwardOp(), pixels, c, x.toInternal(), tensor.Maps{}, y.toInternal())
 }
 
-func (p *Pool) activationBackward(name string, a Activation, pixels, c int, y, gy, gx Maps) {
-	y.checkSize(name, "y", pixels, c)
-	gy.checkSize(name, "gy", pixels, c)
-	gx.checkSize(name, "gx", pixels, c)
+func (p *Pool) activationBackward(op string, a Activation, pixels, c int, y, gy, gx Maps) {
+	y.checkSize(op, "y", pixels, c)
+	gy.checkSize(op, "gy", pixels, c)
+	gx.checkSize(op, "gx", pixels, c)
 	elementwise.RunParallel(p.threadPool(), elementwise.Activation(a).BackwardOp(), pixels, c, y.toInternal(), gy.toInternal(), gx.toInternal())
 }
 
@@ -92,7 +92,7 @@ type FusedActivation struct {
 }
 
 func (a FusedActivation) toInternal() norm.Activation {
-	return norm.Activation{Kind: norm.Kind(a.Kind), Slope: a.Slope}
+	return norm.Activation{Kind: norm.ActivationKind(a.Kind), Slope: a.Slope}
 }
 
 // A FusedKind selects the activation function of a FusedActivation.

@@ -17,7 +17,7 @@ func AffineForward(p *Pool, pixels, c int, x Maps, scale, shift []float32, y Map
 	tensor.CheckLength(op, "shift", len(shift), c)
 	pixelsPerTask := max(1, threads.TaskFloats/max(c, 1))
 	j := affineJobs.Of(p.threadPool().Caller())
-	j.affineArgs = affineArgs{channels: c, x: x, y: y, scale: scale, shift: shift, pixelsPerTask: pixelsPerTask, totalPixels: pixels}
+	j.affineArgs = affineArgs{channels: c, x: x, yOrGx: y, scale: scale, shift: shift, pixelsPerTask: pixelsPerTask, totalPixels: pixels}
 	p.threadPool().Run((pixels+pixelsPerTask-1)/pixelsPerTask, (*affineForwardJob)(j))
 	j.affineArgs = affineArgs{}
 }
@@ -43,13 +43,13 @@ func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []
 	tensor.CheckLength(op, "gscale", len(gscale), c)
 	tensor.CheckLength(op, "gshift", len(gshift), c)
 	j := affineJobs.Of(p.threadPool().Caller())
-	j.perExampleSums = floats.Grown(j.perExampleSums, 2*c*n)
-	j.affineArgs = affineArgs{channels: c, x: x, gy: gy, y: gx, scale: scale, pixelsPerTask: pixels, totalPixels: n * pixels}
+	j.paramGradsByExample = floats.Grown(j.paramGradsByExample, 2*c*n)
+	j.affineArgs = affineArgs{channels: c, x: x, gy: gy, yOrGx: gx, scale: scale, pixelsPerTask: pixels, totalPixels: n * pixels}
 	p.threadPool().Run(n, (*affineBackwardJob)(j))
 	j.affineArgs = affineArgs{}
-	sums := j.treeSum.Sum(cuts, 2*c, func(low, high int, total []float64) {
+	sums := j.microBatchTreeSum.Sum(cuts, 2*c, func(low, high int, total []float64) {
 		for n := low; n < high; n++ {
-			for i, v := range tensor.NthSlice(j.perExampleSums, n, 2*c) {
+			for i, v := range tensor.NthSlice(j.paramGradsByExample, n, 2*c) {
 				total[i] += v
 			}
 		}
@@ -63,8 +63,8 @@ func AffineBackward(p *Pool, pixels, c int, x, gy Maps, scale []float32, cuts []
 // are reused from call to call.
 type affineJob struct {
 	affineArgs
-	perExampleSums []float64 // for each example, the channels' gradients of scale and then of shift
-	treeSum        split.MicroBatchTreeSum
+	paramGradsByExample []float64 // for each example, the channels' gradients of scale and then of shift
+	microBatchTreeSum   split.MicroBatchTreeSum
 }
 
 var affineJobs = threads.NewLocal[affineJob]()
@@ -73,7 +73,7 @@ var affineJobs = threads.NewLocal[affineJob]()
 // pass, y receives the input gradient gx.
 type affineArgs struct {
 	channels                   int
-	x, gy, y                   Maps
+	x, gy, yOrGx               Maps
 	scale, shift               []float32
 	pixelsPerTask, totalPixels int
 }
@@ -83,7 +83,7 @@ type affineForwardJob affineJob
 
 func (j *affineForwardJob) Do(_ *threads.Thread, task int) {
 	for q := task * j.pixelsPerTask; q < min((task+1)*j.pixelsPerTask, j.totalPixels); q++ {
-		x, y := j.x.V[q*j.x.Pitch:][:j.channels], j.y.V[q*j.y.Pitch:][:j.channels]
+		x, y := j.x.V[q*j.x.Pitch:][:j.channels], j.yOrGx.V[q*j.yOrGx.Pitch:][:j.channels]
 		for i, s := range j.scale {
 			y[i] = float32(s*x[i]) + j.shift[i]
 		}
@@ -93,12 +93,12 @@ func (j *affineForwardJob) Do(_ *threads.Thread, task int) {
 // An affineBackwardJob is an affineJob whose tasks compute AffineBackward.
 type affineBackwardJob affineJob
 
-func (j *affineBackwardJob) Do(_ *threads.Thread, n int) {
-	sums := j.perExampleSums[2*j.channels*n:][:2*j.channels]
+func (j *affineBackwardJob) Do(_ *threads.Thread, example int) {
+	sums := j.paramGradsByExample[2*j.channels*example:][:2*j.channels]
 	clear(sums)
 	products, plain := sums[:j.channels], sums[j.channels:]
-	for q := n * j.pixelsPerTask; q < (n+1)*j.pixelsPerTask; q++ {
-		x, g, gx := j.x.V[q*j.x.Pitch:][:j.channels], j.gy.V[q*j.gy.Pitch:][:j.channels], j.y.V[q*j.y.Pitch:][:j.channels]
+	for q := example * j.pixelsPerTask; q < (example+1)*j.pixelsPerTask; q++ {
+		x, g, gx := j.x.V[q*j.x.Pitch:][:j.channels], j.gy.V[q*j.gy.Pitch:][:j.channels], j.yOrGx.V[q*j.yOrGx.Pitch:][:j.channels]
 		for i, s := range j.scale {
 			v := g[i]
 			products[i] += float64(float64(v) * float64(x[i]))

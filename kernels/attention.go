@@ -16,8 +16,8 @@ import (
 // An attention weight is never below e⁻⁴⁰ times the largest weight of the same query. An Attention is
 // not safe for concurrent use.
 type Attention struct {
-	tokens, channels int
-	plan             *attention.Plan
+	tokens, outputChannels int
+	plan                   *attention.Plan
 }
 
 // NewAttention returns the self-attention over a sequence of the given number of tokens. depth is the
@@ -32,8 +32,8 @@ func NewAttention(tokens, heads, depth int) *Attention {
 // Forward computes the attention output y for n examples. x and y may be channel windows of wider maps.
 func (a *Attention) Forward(p *Pool, n int, x, y Maps) {
 	const op = "Attention.Forward"
-	x.checkSize(op, "x", n*a.tokens, 3*a.channels)
-	y.checkSize(op, "y", n*a.tokens, a.channels)
+	x.checkSize(op, "x", n*a.tokens, 3*a.outputChannels)
+	y.checkSize(op, "y", n*a.tokens, a.outputChannels)
 	a.plan.Forward(p.threadPool(), n, x.toInternal(), y.toInternal())
 }
 
@@ -41,8 +41,8 @@ func (a *Attention) Forward(p *Pool, n int, x, y Maps) {
 // of wider maps. gx must not overlap x or gy.
 func (a *Attention) Backward(p *Pool, n int, x, gy, gx Maps) {
 	const op = "Attention.Backward"
-	x.checkSize(op, "x", n*a.tokens, 3*a.channels)
-	gy.checkSize(op, "gy", n*a.tokens, a.channels)
-	gx.checkSize(op, "gx", n*a.tokens, 3*a.channels)
+	x.checkSize(op, "x", n*a.tokens, 3*a.outputChannels)
+	gy.checkSize(op, "gy", n*a.tokens, a.outputChannels)
+	gx.checkSize(op, "gx", n*a.tokens, 3*a.outputChannels)
 	a.plan.Backward(p.threadPool(), n, x.toInternal(), gy.toInternal(), gx.toInternal())
 }

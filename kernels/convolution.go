@@ -24,16 +24,16 @@ import (
 // [O][C / Groups][KH][KW]. The input x must be dense (a Pitch of C) unless the kernel is 1×1. y, gy and
 // gx may be channel windows of wider maps. The package of each algorithm documents its summation order.
 type Convolution struct {
-	shape          Conv
-	mixedPrecision bool
-	algorithm      algorithm
-	activator      *norm.Activator // applies activations that the algorithm cannot fuse; created on first use
+	shape             Conv
+	mixedPrecision    bool
+	algorithm         convAlgorithm
+	fallbackActivator *norm.InPlaceActivator // applies activations that the algorithm cannot fuse; created on first use
 }
 
-// An algorithm implements the three passes of a convolution: forward, backward-data and
+// An convAlgorithm implements the three passes of a convolution: forward, backward-data and
 // backward-weights. Convolution validates all lengths before it calls the algorithm, and documents the
 // methods that have no comment here.
-type algorithm interface {
+type convAlgorithm interface {
 	Name() string
 	MemoryBytes(cuts []int) int
 	MultiplyAddsPerExample() (forward, backwardData, backwardWeights int)
@@ -49,11 +49,11 @@ type algorithm interface {
 	Pack(p *threads.Pool, w []float32, backward bool)
 	ShareWeights(from any) // reuses the packed weights of from, an algorithm of the same type and shape
 
-	Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink)
+	Forward(p *threads.Pool, n int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput)
 	// Backward computes the weight gradient unless gw is nil, and the input gradient unless gx is empty.
 	// Both passes are one call, so that they can share each strip of gy that is loaded. If an input is
 	// computed lazily, gx must not overlap any input.
-	Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool)
+	Backward(p *threads.Pool, n int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, add bool)
 }
 
 // NewConvolution plans the convolution s, and panics if s.Check returns an
@@ -71,33 +71,33 @@ func NewMixedConvolution(s Conv, onlyDirect bool) *Convolution {
 	return newConvolution(s, onlyDirect, true)
 }
 
-func newConvolution(s Conv, onlyDirect, mixed bool) *Convolution {
+func newConvolution(s Conv, onlyDirect, mixedPrecision bool) *Convolution {
 	panicOnError(s.Check())
 	if s.Dilated() {
-		return &Convolution{shape: s, mixedPrecision: mixed, algorithm: newDilatedConvolution(s, onlyDirect, mixed)}
+		return &Convolution{shape: s, mixedPrecision: mixedPrecision, algorithm: newDilatedConvolution(s, onlyDirect, mixedPrecision)}
 	}
-	return &Convolution{shape: s, mixedPrecision: mixed, algorithm: chooseAlgorithm(s.toInternal(), onlyDirect, mixed)}
+	return &Convolution{shape: s, mixedPrecision: mixedPrecision, algorithm: chooseConvAlgorithm(s.toInternal(), onlyDirect, mixedPrecision)}
 }
 
-// chooseAlgorithm selects the convolution algorithm from the shape of one example only. Algorithms round
+// chooseConvAlgorithm selects the convolution algorithm from the shape of one example only. Algorithms round
 // differently, so every host must make the same choice for every batch size.
-func chooseAlgorithm(s tensor.Conv, onlyDirect, mixed bool) algorithm {
+func chooseConvAlgorithm(s tensor.Conv, onlyDirect, mixedPrecision bool) convAlgorithm {
 	switch {
 	case s.IsDepthwise():
 		return depthwise.New(s)
-	case s.GroupCount() > 1 && interleaved.ShouldInterleaveGroups(s) && isDirectFloat32(chooseAlgorithm(s.SingleGroupShape(), onlyDirect, mixed)):
+	case s.GroupCount() > 1 && interleaved.ShouldInterleaveGroups(s) && isDirectFloat32(chooseConvAlgorithm(s.SingleGroupShape(), onlyDirect, mixedPrecision)):
 		return interleaved.NewGroupedConvolution(s)
 	case s.GroupCount() > 1:
-		return newPerGroupConvolution(s, func(s tensor.Conv) algorithm { return chooseAlgorithm(s, onlyDirect, mixed) })
+		return newPerGroupConvolution(s, func(s tensor.Conv) convAlgorithm { return chooseConvAlgorithm(s, onlyDirect, mixedPrecision) })
 	case !onlyDirect && winograd.IsFasterThanDirect(s):
-		return winograd.New(s, mixed)
+		return winograd.New(s, mixedPrecision)
 	}
-	return direct.New(s, mixed)
+	return direct.New(s, mixedPrecision)
 }
 
 // isDirectFloat32 reports whether a is the direct convolution without integer quantisation. Only then
 // does package interleaved, which computes several groups at once, give bit-identical results.
-func isDirectFloat32(a algorithm) bool {
+func isDirectFloat32(a convAlgorithm) bool {
 	d, ok := a.(*direct.Plan)
 	return ok && !d.UsesQuantisation()
 }
@@ -157,7 +157,7 @@ func (c *Convolution) Share(from *Convolution) {
 // count within the group.
 func (c *Convolution) Forward(p *Pool, n int, x Maps, b []float32, relu bool, y Maps) {
 	const op = "Convolution.Forward"
-	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, relu), strips.Sink{Maps: y.toInternal()})
+	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, relu), strips.ConvOutput{Maps: y.toInternal()})
 }
 
 // Fuses reports whether ForwardFused can apply the activation a with this plan's algorithm.
@@ -181,19 +181,19 @@ func (c *Convolution) ForwardFused(p *Pool, n int, x Maps, b []float32, a FusedA
 	low, high, clamps := a.toInternal().ClampBounds()
 	if e := (tensor.Epilogue{Residual: z.toInternal(), ClampMin: low, ClampMax: high}); clamps && c.algorithm.CanFuseEpilogue(e) {
 		e.Bias = padBias(op, p, c.shape.O, b, true)
-		c.forward(op, p, n, Source{Maps: x}, e, strips.Sink{Maps: y.toInternal()})
+		c.forward(op, p, n, Source{Maps: x}, e, strips.ConvOutput{Maps: y.toInternal()})
 		return
 	}
-	if c.activator == nil {
-		c.activator = norm.NewActivator(c.shape.O)
+	if c.fallbackActivator == nil {
+		c.fallbackActivator = norm.NewInPlaceActivator(c.shape.O)
 	}
-	defer c.activator.ReleaseMaps()
-	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, false), c.activator.Sink(a.toInternal(), z.toInternal(), y.toInternal()))
+	defer c.fallbackActivator.ReleaseMaps()
+	c.forward(op, p, n, Source{Maps: x}, c.biasReLUEpilogue(op, p, b, false), c.fallbackActivator.WrapConvOutput(a.toInternal(), z.toInternal(), y.toInternal()))
 }
 
 // forward checks the arguments and runs the forward pass for all exported variants of Forward. The
 // variants differ in the epilogue e, and in the layers that are fused into the input x and the output y.
-func (c *Convolution) forward(op string, p *Pool, n int, x Source, e tensor.Epilogue, y strips.Sink) {
+func (c *Convolution) forward(op string, p *Pool, n int, x Source, e tensor.Epilogue, y strips.ConvOutput) {
 	c.checkInput(op, n, x)
 	y.CheckSize(op, "y", n*c.shape.OutH()*c.shape.OutW(), c.shape.O)
 	c.algorithm.Forward(p.threadPool(), n, x.toStripInput(), e, y)
@@ -224,7 +224,7 @@ func padBias(op string, p *Pool, outputs int, b []float32, positiveZeros bool) [
 // added to gx.
 func (c *Convolution) BackwardData(p *Pool, n int, gy, gx Maps, add bool) {
 	c.checkBackwardDataArgs("Convolution.BackwardData", n, gy, gx)
-	c.algorithm.Backward(p.threadPool(), n, strips.Input{}, strips.Input{Maps: gy.toInternal()}, nil, nil, nil, strips.Sink{Maps: gx.toInternal()}, add)
+	c.algorithm.Backward(p.threadPool(), n, strips.ConvInput{}, strips.ConvInput{Maps: gy.toInternal()}, nil, nil, nil, strips.ConvOutput{Maps: gx.toInternal()}, add)
 }
 
 func (c *Convolution) checkBackwardDataArgs(op string, n int, gy, gx Maps) {
@@ -245,7 +245,7 @@ func (c *Convolution) BackwardWeights(p *Pool, x, gy Maps, cuts []int, gw, gb []
 	const op = "Convolution.BackwardWeights"
 	n := tensor.CheckedBatchSize(op, cuts)
 	c.checkBackwardWeightsArgs(op, n, Source{Maps: x}, gy, gw, gb)
-	c.algorithm.Backward(p.threadPool(), n, strips.Input{Maps: x.toInternal()}, strips.Input{Maps: gy.toInternal()}, cuts, gw, gb, strips.Sink{}, false)
+	c.algorithm.Backward(p.threadPool(), n, strips.ConvInput{Maps: x.toInternal()}, strips.ConvInput{Maps: gy.toInternal()}, cuts, gw, gb, strips.ConvOutput{}, false)
 }
 
 func (c *Convolution) checkBackwardWeightsArgs(op string, n int, x Source, gy Maps, gw, gb []float32) {

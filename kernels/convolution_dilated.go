@@ -15,133 +15,133 @@ import (
 // example of an undilated convolution. That convolution may use any other algorithm, which then
 // determines the rounding.
 type dilatedConvolution struct {
-	algorithm                     // the undilated convolution that runs on the sub-images
-	shape                         Conv
-	inputToPhases, outputToPhases remap.PixelMap // space-to-batch copies for the layer's input and output
-	// inputPhases and outputPhases are scratch memory for the space-to-batch
+	convAlgorithm                         // the undilated convolution that runs on the sub-images
+	shape                                 Conv
+	inputSpaceToBatch, outputSpaceToBatch remap.PixelMap // space-to-batch copies for the layer's input and output
+	// inputSubImages and outputSubImages are scratch memory for the space-to-batch
 	// sub-images of the dilated convolution's input and output, or for their
 	// gradients.
-	inputPhases, outputPhases []float32
-	phaseCutsBuffer           []int
+	inputSubImages, outputSubImages []float32
+	subImageMicroBatchCutsBuffer    []int
 }
 
-// dilationPhases describes, along one axis, how space-to-batch splits a dilated convolution into
+// spaceToBatchAxis describes, along one axis, how space-to-batch splits a dilated convolution into
 // sub-images (phases). Output position o belongs to phase o mod outputPeriod. All phases have the size of
 // the first phase. So a later phase may end with an unused output, whose gradient is zero.
-type dilationPhases struct {
-	outputPeriod, numPhases int
-	inputSize, stride, pad  int // geometry of the undilated convolution that runs on each sub-image
-	outputSize              int // output positions of each sub-image
+type spaceToBatchAxis struct {
+	outputPeriod, numSubImages                             int
+	subImageInputSize, subImageConvStride, subImageConvPad int // geometry of the undilated convolution that runs on each sub-image
+	subImageOutputSize                                     int // output positions of each sub-image
 }
 
-func (a convAxis) dilationPhases() (p dilationPhases) {
+func (a convAxis) spaceToBatchAxis() (p spaceToBatchAxis) {
 	gcd := a.stride
 	for rest := a.dilation; rest > 0; {
 		gcd, rest = rest, gcd%rest
 	}
-	p.outputPeriod, p.stride = a.dilation/gcd, a.stride/gcd
-	p.numPhases, p.outputSize = min(p.outputPeriod, a.outputSize()), (a.outputSize()+p.outputPeriod-1)/p.outputPeriod
-	padded := (p.outputSize-1)*p.stride + a.kernelSize
+	p.outputPeriod, p.subImageConvStride = a.dilation/gcd, a.stride/gcd
+	p.numSubImages, p.subImageOutputSize = min(p.outputPeriod, a.outputSize()), (a.outputSize()+p.outputPeriod-1)/p.outputPeriod
+	padded := (p.subImageOutputSize-1)*p.subImageConvStride + a.kernelSize
 	// Zero padding that all sub-images have at both ends is not copied. It becomes the padding of the
 	// undilated convolution, which computes no gradient for it.
-	leading := (a.pad - (p.numPhases-1)*a.stride + a.dilation - 1) / a.dilation
+	leading := (a.pad - (p.numSubImages-1)*a.stride + a.dilation - 1) / a.dilation
 	trailing := padded - (a.pad+a.inputSize+a.dilation-1)/a.dilation
-	p.pad = max(0, min(leading, trailing, (padded-1)/2))
-	p.inputSize = padded - 2*p.pad
+	p.subImageConvPad = max(0, min(leading, trailing, (padded-1)/2))
+	p.subImageInputSize = padded - 2*p.subImageConvPad
 	return p
 }
 
-// phaseRemapAxes returns, for one axis, the positions of the input and of the output that each
+// spaceToBatchRemapAxes returns, for one axis, the positions of the input and of the output that each
 // space-to-batch sub-image (phase) is copied from.
-func (a convAxis) phaseRemapAxes() (in, out remap.Axis) {
-	p := a.dilationPhases()
-	in = remap.Axis{SrcSize: a.inputSize, DstSize: p.inputSize, SrcStride: a.dilation}
-	out = remap.Axis{SrcSize: a.outputSize(), DstSize: p.outputSize, SrcStride: p.outputPeriod}
-	for i := range p.numPhases {
-		in.RunsByCopy = append(in.RunsByCopy, in.ClippedRun(i*a.stride-a.pad+p.pad*a.dilation))
-		out.RunsByCopy = append(out.RunsByCopy, out.ClippedRun(i))
+func (a convAxis) spaceToBatchRemapAxes() (in, out remap.Axis) {
+	p := a.spaceToBatchAxis()
+	in = remap.Axis{SrcSize: a.inputSize, DstSize: p.subImageInputSize, SrcStride: a.dilation}
+	out = remap.Axis{SrcSize: a.outputSize(), DstSize: p.subImageOutputSize, SrcStride: p.outputPeriod}
+	for i := range p.numSubImages {
+		in.RunsByOutputImage = append(in.RunsByOutputImage, in.ClippedRun(i*a.stride-a.pad+p.subImageConvPad*a.dilation))
+		out.RunsByOutputImage = append(out.RunsByOutputImage, out.ClippedRun(i))
 	}
 	return in, out
 }
 
-// checkDilationPhaseSizes returns an error if the space-to-batch copies of one example's input or output
-// would exceed maxExampleValues.
-func (s Conv) checkDilationPhaseSizes() error {
+// checkSpaceToBatchSizes returns an error if the space-to-batch copies of one example's input or output
+// would exceed maxElementsPerExample.
+func (s Conv) checkSpaceToBatchSizes() error {
 	const remedy = "take smaller images, fewer channels or a smaller dilation"
-	v, h := s.verticalAxis().dilationPhases(), s.horizontalAxis().dilationPhases()
+	v, h := s.verticalAxis().spaceToBatchAxis(), s.horizontalAxis().spaceToBatchAxis()
 	return cmp.Or(
-		checkSizeLimit(maxExampleValues, "its input in phases", remedy, s.C, v.numPhases*(v.inputSize+2*v.pad), h.numPhases*(h.inputSize+2*h.pad)),
-		checkSizeLimit(maxExampleValues, "its output in phases", remedy, s.O, v.numPhases*v.outputSize, h.numPhases*h.outputSize))
+		checkSizeLimit(maxElementsPerExample, "its input in phases", remedy, s.C, v.numSubImages*(v.subImageInputSize+2*v.subImageConvPad), h.numSubImages*(h.subImageInputSize+2*h.subImageConvPad)),
+		checkSizeLimit(maxElementsPerExample, "its output in phases", remedy, s.O, v.numSubImages*v.subImageOutputSize, h.numSubImages*h.subImageOutputSize))
 }
 
-func newDilatedConvolution(s Conv, onlyDirect, mixed bool) *dilatedConvolution {
-	phase, v, h := s.toInternal(), s.verticalAxis().dilationPhases(), s.horizontalAxis().dilationPhases()
-	phase.H, phase.StrideH, phase.PadH = v.inputSize, v.stride, v.pad
-	phase.W, phase.StrideW, phase.PadW = h.inputSize, h.stride, h.pad
-	d := &dilatedConvolution{algorithm: chooseAlgorithm(phase, onlyDirect, mixed), shape: s, inputToPhases: remap.PixelMap{Channels: s.C}, outputToPhases: remap.PixelMap{Channels: s.O}}
-	d.inputToPhases.Rows, d.outputToPhases.Rows = s.verticalAxis().phaseRemapAxes()
-	d.inputToPhases.Columns, d.outputToPhases.Columns = s.horizontalAxis().phaseRemapAxes()
+func newDilatedConvolution(s Conv, onlyDirect, mixedPrecision bool) *dilatedConvolution {
+	phase, v, h := s.toInternal(), s.verticalAxis().spaceToBatchAxis(), s.horizontalAxis().spaceToBatchAxis()
+	phase.H, phase.StrideH, phase.PadH = v.subImageInputSize, v.subImageConvStride, v.subImageConvPad
+	phase.W, phase.StrideW, phase.PadW = h.subImageInputSize, h.subImageConvStride, h.subImageConvPad
+	d := &dilatedConvolution{convAlgorithm: chooseConvAlgorithm(phase, onlyDirect, mixedPrecision), shape: s, inputSpaceToBatch: remap.PixelMap{Channels: s.C}, outputSpaceToBatch: remap.PixelMap{Channels: s.O}}
+	d.inputSpaceToBatch.Rows, d.outputSpaceToBatch.Rows = s.verticalAxis().spaceToBatchRemapAxes()
+	d.inputSpaceToBatch.Columns, d.outputSpaceToBatch.Columns = s.horizontalAxis().spaceToBatchRemapAxes()
 	return d
 }
 
 func (*dilatedConvolution) SupportsStripFusion() bool            { return false }
 func (*dilatedConvolution) CanFuseEpilogue(tensor.Epilogue) bool { return false }
 func (d *dilatedConvolution) ShareWeights(from any) {
-	d.algorithm.ShareWeights(from.(*dilatedConvolution).algorithm)
+	d.convAlgorithm.ShareWeights(from.(*dilatedConvolution).convAlgorithm)
 }
 
 func (d *dilatedConvolution) MultiplyAddsPerExample() (int, int, int) {
-	forward, data, weights := d.algorithm.MultiplyAddsPerExample()
-	return d.inputToPhases.NumCopies() * forward, d.inputToPhases.NumCopies() * data, d.inputToPhases.NumCopies() * weights
+	forward, data, weights := d.convAlgorithm.MultiplyAddsPerExample()
+	return d.inputSpaceToBatch.OutputImagesPerExample() * forward, d.inputSpaceToBatch.OutputImagesPerExample() * data, d.inputSpaceToBatch.OutputImagesPerExample() * weights
 }
 
 func (d *dilatedConvolution) MemoryBytes(cuts []int) int {
-	return d.algorithm.MemoryBytes(d.phaseCuts(cuts)) + 4*cuts[len(cuts)-1]*(d.inputToPhases.FloatsPerExample()+d.outputToPhases.FloatsPerExample())
+	return d.convAlgorithm.MemoryBytes(d.microBatchCutsInSubImages(cuts)) + 4*cuts[len(cuts)-1]*(d.inputSpaceToBatch.OutputFloatsPerExample()+d.outputSpaceToBatch.OutputFloatsPerExample())
 }
 
-// phaseCuts converts micro-batch boundaries from examples to space-to-batch sub-images (phases). The
+// microBatchCutsInSubImages converts micro-batch boundaries from examples to space-to-batch sub-images (phases). The
 // result is valid until the next call.
-func (d *dilatedConvolution) phaseCuts(cuts []int) []int {
-	d.phaseCutsBuffer = d.phaseCutsBuffer[:0]
+func (d *dilatedConvolution) microBatchCutsInSubImages(cuts []int) []int {
+	d.subImageMicroBatchCutsBuffer = d.subImageMicroBatchCutsBuffer[:0]
 	for _, cut := range cuts {
-		d.phaseCutsBuffer = append(d.phaseCutsBuffer, cut*d.inputToPhases.NumCopies())
+		d.subImageMicroBatchCutsBuffer = append(d.subImageMicroBatchCutsBuffer, cut*d.inputSpaceToBatch.OutputImagesPerExample())
 	}
-	return d.phaseCutsBuffer
+	return d.subImageMicroBatchCutsBuffer
 }
 
-// phaseBuffers returns scratch memory for the space-to-batch copies of n examples' input and output.
-func (d *dilatedConvolution) phaseBuffers(n int) (x, y tensor.Maps) {
-	d.inputPhases, d.outputPhases = floats.GrownAligned(d.inputPhases, n*d.inputToPhases.FloatsPerExample()), floats.GrownAligned(d.outputPhases, n*d.outputToPhases.FloatsPerExample())
-	return tensor.Maps{V: d.inputPhases, Pitch: d.shape.C}, tensor.Maps{V: d.outputPhases, Pitch: d.shape.O}
+// spaceToBatchBuffers returns scratch memory for the space-to-batch copies of n examples' input and output.
+func (d *dilatedConvolution) spaceToBatchBuffers(n int) (x, y tensor.Maps) {
+	d.inputSubImages, d.outputSubImages = floats.GrownAligned(d.inputSubImages, n*d.inputSpaceToBatch.OutputFloatsPerExample()), floats.GrownAligned(d.outputSubImages, n*d.outputSpaceToBatch.OutputFloatsPerExample())
+	return tensor.Maps{V: d.inputSubImages, Pitch: d.shape.C}, tensor.Maps{V: d.outputSubImages, Pitch: d.shape.O}
 }
 
-// maxForwardPhaseFloats limits the space-to-batch copies that a dilated forward pass holds at a time,
+// maxForwardSpaceToBatchFloats limits the space-to-batch copies that a dilated forward pass holds at a time,
 // unless one example needs more. The limit keeps the copies in the cache, and keeps the larger batches of
 // evaluations from needing much more memory than training. A lower limit means more, smaller passes.
-const maxForwardPhaseFloats = 1 << 20
+const maxForwardSpaceToBatchFloats = 1 << 20
 
-func (d *dilatedConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	examplesPerPass := max(1, maxForwardPhaseFloats/(d.inputToPhases.FloatsPerExample()+d.outputToPhases.FloatsPerExample()))
+func (d *dilatedConvolution) Forward(p *threads.Pool, n int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput) {
+	examplesPerPass := max(1, maxForwardSpaceToBatchFloats/(d.inputSpaceToBatch.OutputFloatsPerExample()+d.outputSpaceToBatch.OutputFloatsPerExample()))
 	for first := 0; first < n; first += examplesPerPass {
 		count := min(examplesPerPass, n-first)
-		in, out := d.phaseBuffers(count)
-		d.inputToPhases.Gather(p, count, x.Maps.FromPixel(first*d.shape.H*d.shape.W), in)
-		d.algorithm.Forward(p, count*d.inputToPhases.NumCopies(), strips.Input{Maps: in}, e, strips.Sink{Maps: out})
-		d.outputToPhases.Scatter(p, count, out, y.Maps.FromPixel(first*d.shape.OutH()*d.shape.OutW()), false)
+		in, out := d.spaceToBatchBuffers(count)
+		d.inputSpaceToBatch.Gather(p, count, x.Maps.FromPixel(first*d.shape.H*d.shape.W), in)
+		d.convAlgorithm.Forward(p, count*d.inputSpaceToBatch.OutputImagesPerExample(), strips.ConvInput{Maps: in}, e, strips.ConvOutput{Maps: out})
+		d.outputSpaceToBatch.ScatterSum(p, count, out, y.Maps.FromPixel(first*d.shape.OutH()*d.shape.OutW()), false)
 	}
 }
 
 // Backward computes the weight gradient before the input gradient, so that the space-to-batch copies of
 // x and of gx can share one buffer.
-func (d *dilatedConvolution) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
-	in, out := d.phaseBuffers(n)
-	d.outputToPhases.Gather(p, n, gy.Maps, out)
+func (d *dilatedConvolution) Backward(p *threads.Pool, n int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, add bool) {
+	in, out := d.spaceToBatchBuffers(n)
+	d.outputSpaceToBatch.Gather(p, n, gy.Maps, out)
 	if gw != nil {
-		d.inputToPhases.Gather(p, n, x.Maps, in)
-		d.algorithm.Backward(p, n*d.inputToPhases.NumCopies(), strips.Input{Maps: in}, strips.Input{Maps: out}, d.phaseCuts(cuts), gw, gb, strips.Sink{}, false)
+		d.inputSpaceToBatch.Gather(p, n, x.Maps, in)
+		d.convAlgorithm.Backward(p, n*d.inputSpaceToBatch.OutputImagesPerExample(), strips.ConvInput{Maps: in}, strips.ConvInput{Maps: out}, d.microBatchCutsInSubImages(cuts), gw, gb, strips.ConvOutput{}, false)
 	}
 	if gx.V != nil {
-		d.algorithm.Backward(p, n*d.inputToPhases.NumCopies(), strips.Input{}, strips.Input{Maps: out}, nil, nil, nil, strips.Sink{Maps: in}, false)
-		d.inputToPhases.Scatter(p, n, in, gx.Maps, add)
+		d.convAlgorithm.Backward(p, n*d.inputSpaceToBatch.OutputImagesPerExample(), strips.ConvInput{}, strips.ConvInput{Maps: out}, nil, nil, nil, strips.ConvOutput{Maps: in}, false)
+		d.inputSpaceToBatch.ScatterSum(p, n, in, gx.Maps, add)
 	}
 }

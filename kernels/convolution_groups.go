@@ -11,11 +11,11 @@ import (
 // Each group uses a channel window of x and of y, and its own rows of the weights. It handles the cases
 // that package interleaved does not: wide groups, and groups that use Winograd's algorithm or integers.
 type perGroupConvolution struct {
-	groupShape      tensor.Conv
-	numGroups       int
-	chooseAlgorithm func(s tensor.Conv) algorithm
-	groupAlgorithms []algorithm // has only the first group's algorithm until planAllGroups runs
-	currentCall     groupedConvArgs
+	groupShape        tensor.Conv
+	numGroups         int
+	newGroupAlgorithm func(s tensor.Conv) convAlgorithm
+	groupAlgorithms   []convAlgorithm // has only the first group's algorithm until planAllGroups runs
+	currentCall       groupedConvArgs
 }
 
 // groupedConvArgs holds the arguments of the running call of a grouped convolution, and the function that
@@ -32,14 +32,14 @@ type groupedConvArgs struct {
 }
 
 // newPerGroupConvolution plans the grouped convolution s. choose returns the algorithm for one group.
-func newPerGroupConvolution(s tensor.Conv, choose func(s tensor.Conv) algorithm) algorithm {
-	return &perGroupConvolution{groupShape: s.SingleGroupShape(), numGroups: s.Groups, chooseAlgorithm: choose, groupAlgorithms: []algorithm{choose(s.SingleGroupShape())}}
+func newPerGroupConvolution(s tensor.Conv, choose func(s tensor.Conv) convAlgorithm) convAlgorithm {
+	return &perGroupConvolution{groupShape: s.SingleGroupShape(), numGroups: s.Groups, newGroupAlgorithm: choose, groupAlgorithms: []convAlgorithm{choose(s.SingleGroupShape())}}
 }
 
 // planAllGroups returns the algorithm of each convolution group, and first creates the missing ones.
-func (g *perGroupConvolution) planAllGroups() []algorithm {
+func (g *perGroupConvolution) planAllGroups() []convAlgorithm {
 	for len(g.groupAlgorithms) < g.numGroups {
-		g.groupAlgorithms = append(g.groupAlgorithms, g.chooseAlgorithm(g.groupShape))
+		g.groupAlgorithms = append(g.groupAlgorithms, g.newGroupAlgorithm(g.groupShape))
 	}
 	return g.groupAlgorithms
 }
@@ -77,28 +77,28 @@ func (g *perGroupConvolution) Pack(p *threads.Pool, w []float32, backward bool) 
 	g.runAllGroups(p, groupedConvArgs{computeGroup: (*perGroupConvolution).packGroup, weightsOrGradient: w, packForBackward: backward})
 }
 
-func (g *perGroupConvolution) packGroup(p *threads.Pool, i int) {
-	g.groupAlgorithms[i].Pack(p, tensor.NthSlice(g.currentCall.weightsOrGradient, i, g.groupShape.NumWeights()), g.currentCall.packForBackward)
+func (g *perGroupConvolution) packGroup(p *threads.Pool, group int) {
+	g.groupAlgorithms[group].Pack(p, tensor.NthSlice(g.currentCall.weightsOrGradient, group, g.groupShape.NumWeights()), g.currentCall.packForBackward)
 }
 
-func (g *perGroupConvolution) Forward(p *threads.Pool, n int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+func (g *perGroupConvolution) Forward(p *threads.Pool, n int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput) {
 	if n > 0 { // tensor.Maps.ChannelWindow would panic on the empty maps of an empty batch
 		g.runAllGroups(p, groupedConvArgs{computeGroup: (*perGroupConvolution).forwardGroup, numExamples: n, x: x.Maps, yOrGy: y.Maps, epilogue: e})
 	}
 }
 
-func (g *perGroupConvolution) forwardGroup(p *threads.Pool, i int) {
+func (g *perGroupConvolution) forwardGroup(p *threads.Pool, group int) {
 	c, e := &g.currentCall, g.currentCall.epilogue
 	if e.Bias != nil {
-		e.Bias = e.Bias[i*g.groupShape.O:]
+		e.Bias = e.Bias[group*g.groupShape.O:]
 	}
 	if e.Residual.V != nil {
-		e.Residual = e.Residual.ChannelWindow(i * g.groupShape.O)
+		e.Residual = e.Residual.ChannelWindow(group * g.groupShape.O)
 	}
-	g.groupAlgorithms[i].Forward(p, c.numExamples, strips.Input{Maps: c.x.ChannelWindow(i * g.groupShape.C)}, e, strips.Sink{Maps: c.yOrGy.ChannelWindow(i * g.groupShape.O)})
+	g.groupAlgorithms[group].Forward(p, c.numExamples, strips.ConvInput{Maps: c.x.ChannelWindow(group * g.groupShape.C)}, e, strips.ConvOutput{Maps: c.yOrGy.ChannelWindow(group * g.groupShape.O)})
 }
 
-func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, add bool) {
+func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, add bool) {
 	if n > 0 {
 		g.runAllGroups(p, groupedConvArgs{
 			computeGroup: (*perGroupConvolution).backwardGroup, numExamples: n, x: x.Maps, yOrGy: gy.Maps, gx: gx.Maps,
@@ -107,19 +107,19 @@ func (g *perGroupConvolution) Backward(p *threads.Pool, n int, x, gy strips.Inpu
 	}
 }
 
-func (g *perGroupConvolution) backwardGroup(p *threads.Pool, i int) {
+func (g *perGroupConvolution) backwardGroup(p *threads.Pool, group int) {
 	c := g.currentCall
 	if c.weightsOrGradient != nil {
-		c.x, c.weightsOrGradient = c.x.ChannelWindow(i*g.groupShape.C), tensor.NthSlice(c.weightsOrGradient, i, g.groupShape.NumWeights())
+		c.x, c.weightsOrGradient = c.x.ChannelWindow(group*g.groupShape.C), tensor.NthSlice(c.weightsOrGradient, group, g.groupShape.NumWeights())
 	}
 	if c.gb != nil {
-		c.gb = tensor.NthSlice(c.gb, i, g.groupShape.O)
+		c.gb = tensor.NthSlice(c.gb, group, g.groupShape.O)
 	}
 	if c.gx.V != nil {
-		c.gx = c.gx.ChannelWindow(i * g.groupShape.C)
+		c.gx = c.gx.ChannelWindow(group * g.groupShape.C)
 	}
-	gy := strips.Input{Maps: c.yOrGy.ChannelWindow(i * g.groupShape.O)}
-	g.groupAlgorithms[i].Backward(p, c.numExamples, strips.Input{Maps: c.x}, gy, c.microBatchCuts, c.weightsOrGradient, c.gb, strips.Sink{Maps: c.gx}, c.epilogue.Accumulate)
+	gy := strips.ConvInput{Maps: c.yOrGy.ChannelWindow(group * g.groupShape.O)}
+	g.groupAlgorithms[group].Backward(p, c.numExamples, strips.ConvInput{Maps: c.x}, gy, c.microBatchCuts, c.weightsOrGradient, c.gb, strips.ConvOutput{Maps: c.gx}, c.epilogue.Accumulate)
 }
 
 func (*perGroupConvolution) SupportsStripFusion() bool { return false }

@@ -58,7 +58,7 @@ func TestLargeGroups(t *testing.T) {
 		t.Run(name(s), func(t *testing.T) {
 			skip.Case(t, i < 2)
 			kerneltest.EachAssemblyISA(t, func(t *testing.T) {
-				separate := newPerGroupConvolution(s.toInternal(), func(s tensor.Conv) algorithm { return direct.New(s, false) })
+				separate := newPerGroupConvolution(s.toInternal(), func(s tensor.Conv) convAlgorithm { return direct.New(s, false) })
 				want := allDirections(newPool(t, 2), &Convolution{shape: s, algorithm: separate})
 				for _, threads := range []int{1, 3, 16} {
 					c := NewConvolution(s, true)
@@ -91,7 +91,7 @@ func TestFewOutputs(t *testing.T) {
 		{C: 1, H: 9, W: 131, O: 2, KH: 7, KW: 11, StrideH: 1, StrideW: 2, PadW: 4},
 	} {
 		kerneltest.EachISA(t, func(t *testing.T) {
-			if interleaved.NewImageBandConvolution(s.toInternal(), false, 100) == nil || interleaved.NewImageBandConvolution(s.toInternal(), true, 100) == nil {
+			if interleaved.NewVerticalBandConvolution(s.toInternal(), false, 100) == nil || interleaved.NewVerticalBandConvolution(s.toInternal(), true, 100) == nil {
 				t.Errorf("%+v has no bands", s)
 			}
 		})

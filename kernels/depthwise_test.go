@@ -35,9 +35,9 @@ func (d *doubling) ComputeStrip(_ *threads.Thread, dst tensor.Maps, s strips.Str
 	}
 }
 
-func (d *doubling) source() Source { return Source{d.Maps, strips.Input{LazyProducer: d}} }
+func (d *doubling) source() Source { return Source{d.Maps, strips.ConvInput{LazyProducer: d}} }
 
-func (d *doubling) OnSamplesWritten() {
+func (d *doubling) OnMeanSamplePixelsWritten() {
 	d.begun()
 	d.started.Store(true)
 }
@@ -86,11 +86,11 @@ func checkDepthwiseStrips(t *testing.T, s Conv, n int, seed uint32, threads int)
 				same(t, "a sample", got.toInternal().FromPixel(q).V[:s.C], plain.toInternal().FromPixel(q).V[:s.C])
 			}
 		}
-		d.ForwardStrips(p, n, x.source(), b, false, Sink{got.Maps, strips.Sink{SamplePixels: samples, Listener: got}})
+		d.ForwardStrips(p, n, x.source(), b, false, Sink{got.Maps, strips.ConvOutput{MeanSamplePixels: samples, Listener: got}})
 		same(t, "y", got.V, y.V)
 		got = &doubling{Maps: gx0.clone(), begun: func() {}}
 		gotW, gotB := kerneltest.NaNBuffer(len(w)), kerneltest.NaNBuffer(s.C)
-		d.BackwardStrips(p, x.source(), gy.source(), cuts, gotW, gotB, Sink{got.Maps, strips.Sink{Listener: got}}, add)
+		d.BackwardStrips(p, x.source(), gy.source(), cuts, gotW, gotB, Sink{got.Maps, strips.ConvOutput{Listener: got}}, add)
 		if threads > 1 && !got.started.Swap(true) { // threads that divide the channels leave all to the listener's owner
 			got.OnStripFinished(nil, strips.Strip{FirstPixel: 0, NumPixels: in, FirstChannel: 0, NumChannels: s.C})
 		}
@@ -154,7 +154,7 @@ func TestEachDepthwiseLoop(t *testing.T) {
 		columns, stride := loop[0], loop[1]
 		for i := range depthwise.MaxTilePixels {
 			s := depthwiseConv(17+i%3, 0, i*stride+columns, columns, stride, 0)
-			s.KH = 1 + i%depthwise.MaxWeightGradientRows
+			s.KH = 1 + i%depthwise.MaxWeightGradKernelRowsPerCall
 			s.H = s.KH + stride
 			checkDepthwiseStrips(t, s, 1, uint32(i), 1)
 		}

@@ -19,15 +19,15 @@ import (
 // Deprecated: only package nn needs it.
 type Source struct {
 	Maps       // the stored values, or the same-shaped maps from which they are computed
-	stripInput strips.Input
+	stripInput strips.ConvInput
 }
 
 // Stored reports whether x.Maps holds the input values themselves, so that nothing is computed lazily.
 func (x *Source) Stored() bool { return x.stripInput.IsMaterialised() }
 
-func sourceOf(x strips.Input) Source { return Source{Maps(x.Maps), x} }
+func sourceOf(x strips.ConvInput) Source { return Source{Maps(x.Maps), x} }
 
-func (x Source) toStripInput() strips.Input {
+func (x Source) toStripInput() strips.ConvInput {
 	x.stripInput.Maps = tensor.Maps(x.Maps)
 	return x.stripInput
 }
@@ -38,12 +38,12 @@ func (x Source) toStripInput() strips.Input {
 // Deprecated: only package nn needs it.
 type Sink struct {
 	Maps
-	stripSink strips.Sink
+	stripSink strips.ConvOutput
 }
 
-func sinkOf(y strips.Sink) Sink { return Sink{Maps(y.Maps), y} }
+func sinkOf(y strips.ConvOutput) Sink { return Sink{Maps(y.Maps), y} }
 
-func (y Sink) toStripSink() strips.Sink {
+func (y Sink) toStripSink() strips.ConvOutput {
 	y.stripSink.Maps = tensor.Maps(y.Maps)
 	return y.stripSink
 }
@@ -78,7 +78,7 @@ func (c *Convolution) BackwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb [
 		c.checkBackwardDataArgs(op, n, gy.Maps, gx.Maps)
 	}
 	if !g.IsMaterialised() && (!c.Strips() || slicesOverlap(gy.V, gx.V)) {
-		g = strips.Input{Maps: g.Materialiser.Materialise(p.threadPool())}
+		g = strips.ConvInput{Maps: g.Materialiser.Materialise(p.threadPool())}
 	}
 	c.algorithm.Backward(p.threadPool(), n, x.toStripInput(), g, cuts, gw, gb, gx.toStripSink(), add)
 }
@@ -110,7 +110,7 @@ func (l *FullyConnected) Fix() { l.plan.PrepareForInference() }
 //
 // Deprecated: only package nn needs it.
 func (w *Channelwise) Output(pixels int, a FusedActivation, x Maps) Source {
-	return sourceOf(w.plan.Output(pixels, a.toInternal(), x.toInternal()))
+	return sourceOf(w.plan.LazyOutput(pixels, a.toInternal(), x.toInternal()))
 }
 
 // Output returns the result of Gate.Forward, without a residual input, as a Source that a convolution
@@ -118,7 +118,7 @@ func (w *Channelwise) Output(pixels int, a FusedActivation, x Maps) Source {
 //
 // Deprecated: only package nn needs it.
 func (g *Gate) Output(factors []float32, a FusedActivation, x Maps) Source {
-	return sourceOf(g.plan.Output(factors, a.toInternal(), x.toInternal()))
+	return sourceOf(g.plan.LazyOutput(factors, a.toInternal(), x.toInternal()))
 }
 
 // OutputGradient wraps the gate's output gradient gy in a Sink. The following layer writes gy through the
@@ -127,7 +127,7 @@ func (g *Gate) Output(factors []float32, a FusedActivation, x Maps) Source {
 //
 // Deprecated: only package nn needs it.
 func (g *Gate) OutputGradient(factors []float32, a FusedActivation, x, gy Maps) Sink {
-	return sinkOf(g.plan.OutputGradient(factors, a.toInternal(), x.toInternal(), gy.toInternal()))
+	return sinkOf(g.plan.OutputGradSink(factors, a.toInternal(), x.toInternal(), gy.toInternal()))
 }
 
 // Input wraps the normalisation's input x in a Sink. The preceding convolution writes x through the Sink,
@@ -136,7 +136,7 @@ func (g *Gate) OutputGradient(factors []float32, a FusedActivation, x, gy Maps) 
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) Input(cuts []int, x Maps) Sink {
-	return sinkOf(n.plan.Input(cuts, x.toInternal()))
+	return sinkOf(n.plan.InputMomentsSink(cuts, x.toInternal()))
 }
 
 // Output returns the result of Normalisation.Forward, without a residual input, as a Source that a
@@ -145,7 +145,7 @@ func (n *Normalisation) Input(cuts []int, x Maps) Sink {
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, a FusedActivation, x Maps) Source {
-	return sourceOf(n.plan.Output(p.threadPool(), cuts, scale, shift, a.toInternal(), x.toInternal()))
+	return sourceOf(n.plan.LazyOutput(p.threadPool(), cuts, scale, shift, a.toInternal(), x.toInternal()))
 }
 
 // OutputGradient wraps the normalisation's output gradient gy in a Sink. The following layer writes gy
@@ -156,7 +156,7 @@ func (n *Normalisation) Output(p *Pool, cuts []int, scale, shift []float32, a Fu
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) OutputGradient(a FusedActivation, x, gy Maps) Sink {
-	return sinkOf(n.plan.OutputGradient(a.toInternal(), x.toInternal(), gy.toInternal()))
+	return sinkOf(n.plan.OutputGradSink(a.toInternal(), x.toInternal(), gy.toInternal()))
 }
 
 // InputGradient is like Backward with add set to false, but returns the gradient of x as a Source that a
@@ -165,7 +165,7 @@ func (n *Normalisation) OutputGradient(a FusedActivation, x, gy Maps) Sink {
 //
 // Deprecated: only package nn needs it.
 func (n *Normalisation) InputGradient(p *Pool, a FusedActivation, x, z, gy, gx Maps) Source {
-	return sourceOf(n.plan.InputGradient(p.threadPool(), a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal()))
+	return sourceOf(n.plan.BackwardWithLazyInputGrad(p.threadPool(), a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal()))
 }
 
 // MeasureChannels computes the batch statistics of the channels [first, end) of x once, for several
@@ -176,7 +176,7 @@ func (n *Normalisation) InputGradient(p *Pool, a FusedActivation, x, z, gy, gx M
 //
 // Deprecated: only package nn needs it.
 func MeasureChannels(p *Pool, plans []*Normalisation, cuts []int, x Maps, first, end int) {
-	norm.MeasureChannels(p.threadPool(), plans, func(n *Normalisation) *norm.Normalisation { return n.plan }, cuts, x.toInternal(), first, end)
+	norm.ComputeSharedBatchMoments(p.threadPool(), plans, func(n *Normalisation) *norm.Normalisation { return n.plan }, cuts, x.toInternal(), first, end)
 }
 
 // A PooledConvolution fuses a convolution with the max pooling after it, as in the stem of a ResNet. It
@@ -187,7 +187,7 @@ func MeasureChannels(p *Pool, plans []*Normalisation, cuts []int, x Maps, first,
 type PooledConvolution struct {
 	conv      *Convolution
 	poolShape Pool2D
-	plan      *direct.PooledConvolution
+	plan      *direct.FusedConvMaxPool
 }
 
 // NewPooledConvolution fuses the convolution c with the max pooling s. Each call uses the weights that c
@@ -201,7 +201,7 @@ func NewPooledConvolution(c *Convolution, s Pool2D) *PooledConvolution {
 		panic(fmt.Sprintf("kernels: NewPooledConvolution: %+v does not pool the output of %+v", s, c.shape))
 	}
 	if d, ok := c.algorithm.(*direct.Plan); ok && d.ShouldFusePooling(s.toInternal()) {
-		return &PooledConvolution{c, s, direct.NewPooledConvolution(d, s.toInternal())}
+		return &PooledConvolution{c, s, direct.NewFusedConvMaxPool(d, s.toInternal())}
 	}
 	return nil
 }
@@ -282,14 +282,14 @@ func NewMixedInvertedResidual(stages []Stage, addsResidual bool) *InvertedResidu
 	return newInvertedResidual(stages, addsResidual, true)
 }
 
-func newInvertedResidual(stages []Stage, addsResidual, mixed bool) *InvertedResidual {
-	var inner []direct.Stage
+func newInvertedResidual(stages []Stage, addsResidual, mixedPrecision bool) *InvertedResidual {
+	var inner []direct.InvertedResidualStage
 	for _, s := range stages {
 		panicOnError(s.Check())
 		if s.Dilated() {
 			return nil
 		}
-		inner = append(inner, direct.Stage{Conv: s.toInternal(), Activation: s.Activation.toInternal(), MixedPrecision: mixed})
+		inner = append(inner, direct.InvertedResidualStage{Conv: s.toInternal(), Activation: s.Activation.toInternal(), MixedPrecision: mixedPrecision})
 	}
 	if plan := direct.NewInvertedResidual(inner, addsResidual); plan != nil {
 		return &InvertedResidual{plan}

@@ -11,12 +11,12 @@ import (
 )
 
 // Variable is the name of the environment variable that selects the kernels' instruction set.
-const Variable = isa.Variable
+const Variable = isa.OverrideEnvVariable
 
 // CheckVariable returns an error if CONVOY_KERNELS names an instruction set that this CPU lacks, or an
 // unknown one. In that case the kernels use the fastest available instruction set.
 func CheckVariable() error {
-	_, err := isa.Choose(os.Getenv(Variable))
+	_, err := isa.SetByNameOrFastest(os.Getenv(Variable))
 	return err
 }
 
@@ -24,9 +24,9 @@ func CheckVariable() error {
 // neon or generic.
 func Implementation() string { return isa.Active.String() }
 
-// peakLoops holds the micro-benchmarks that measure a core's peak arithmetic throughput and its clock.
+// peakFLOPSBenchmarks holds the micro-benchmarks that measure a core's peak arithmetic throughput and its clock.
 // They work only on registers. The argument of each loop is its number of repetitions.
-type peakLoops struct {
+type peakFLOPSBenchmarks struct {
 	fma            func(n *uintptr) // runs independent chains of fused multiply-adds
 	flops          int              // floating-point operations in one repetition of the FMA benchmark loop
 	integers, vnni func(n *uintptr) // do twice as many multiply-adds as fma, on 16-bit integers; vnni needs AVX-512
@@ -34,7 +34,7 @@ type peakLoops struct {
 	cycles         int              // CPU cycles in one repetition of the clock loop, or 0 if there is none
 }
 
-var peaks = isa.Table[peakLoops]{isa.Generic: {fma: genericPeakFMA, integers: genericPeakIntegers, flops: 2 * 4}}
+var peaks = isa.Table[peakFLOPSBenchmarks]{isa.Generic: {fma: genericPeakFMA, integers: genericPeakIntegers, flops: 2 * 4}}
 
 // benchmarkSink receives the results of the generic peak benchmarks, so that the compiler cannot remove
 // their loops as dead code.

@@ -12,7 +12,7 @@ import (
 
 // IntegersPay reports whether this processor multiplies 16-bit integers faster than float32, with the
 // implementation in use. That holds for AVX2, and for AVX-512 with VNNI.
-func IntegersPay() bool { return gemm.IntegersAreFaster() }
+func IntegersPay() bool { return gemm.Int16IsFasterThanFloat32() }
 
 // An IntegerConvolution computes the forward pass of a 1×1 convolution in 16-bit integers. It quantises
 // each pixel's vector of channels, and each output's vector of weights, to multiples of 1/32700 of the
@@ -31,7 +31,7 @@ type IntegerConvolution struct {
 // Deprecated: only package nn needs it.
 func NewIntegerConvolution(s Conv) *IntegerConvolution {
 	panicOnError(s.Check())
-	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxVectorLength || s.C%16 != 0 || s.O%32 != 0 {
+	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxQuantisedVectorLength || s.C%16 != 0 || s.O%32 != 0 {
 		return nil
 	}
 	return &IntegerConvolution{s, direct.NewQuantisedForward(s.toInternal())}
@@ -63,5 +63,5 @@ func (c *IntegerConvolution) Forward(p *Pool, n int, x Maps, b []float32, y Maps
 	x.checkSize(op, "x", pixels, c.shape.C)
 	y.checkSize(op, "y", pixels, c.shape.O)
 	e := tensor.Epilogue{Bias: padBias(op, p, c.shape.O, b, true), ClampMin: tensor.NoClampMin}
-	c.plan.Run(p.threadPool(), n, strips.Input{Maps: x.toInternal()}, e, strips.Sink{Maps: y.toInternal()})
+	c.plan.Run(p.threadPool(), n, strips.ConvInput{Maps: x.toInternal()}, e, strips.ConvOutput{Maps: y.toInternal()})
 }

@@ -16,7 +16,7 @@ import (
 // eachIntegerImpl is kerneltest.EachISA with each variant of the integer micro-kernels.
 func eachIntegerImpl(t *testing.T, f func(t *testing.T)) {
 	kerneltest.EachISA(t, func(t *testing.T) {
-		variants := gemm.IntegerKernelsByISA.Active()
+		variants := gemm.Int16KernelVariantsByISA.Active()
 		all := *variants
 		defer func() { *variants = all }()
 		for i := range all {
@@ -31,7 +31,7 @@ func TestVNNI(t *testing.T) {
 	skip.InstructionSet(t, "avx512vnni", cpu.X86.HasAVX512VNNI && slices.Contains(isa.Available, isa.AVX512), func(t *testing.T) {
 		defer func(set isa.Set) { isa.Active = set }(isa.Active)
 		isa.Active = isa.AVX512
-		if n := len(*gemm.IntegerKernelsByISA.Active()); n != 2 || !IntegersPay() {
+		if n := len(*gemm.Int16KernelVariantsByISA.Active()); n != 2 || !IntegersPay() {
 			t.Errorf("AVX-512 has %d variants, and integers pay: %t", n, IntegersPay())
 		}
 	})

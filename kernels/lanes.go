@@ -31,7 +31,7 @@ func (s LaneStage) toInternal() lanes.Stage {
 
 // Biases returns how many parameters the stage has in addition to its weights. They are a bias for each
 // output channel, followed by the coefficients and the shifts if the pooling is Subsampled.
-func (s LaneStage) Biases() int { return s.toInternal().Biases() }
+func (s LaneStage) Biases() int { return s.toInternal().NumBiases() }
 
 // Fits reports whether Lanes accepts the stage. The answer depends only on the geometry of one
 // example. The convolution must have one group, no dilation, at most 16 channels on either side, a kernel
@@ -40,11 +40,11 @@ func (s LaneStage) Biases() int { return s.toInternal().Biases() }
 // together, so that those of 16 examples stay in a second-level cache. Beyond that the direct
 // algorithm is as fast. Pooling needs an output of at least 2×2.
 func (s LaneStage) Fits() bool {
-	return s.Conv.Check() == nil && !s.Conv.Dilated() && s.toInternal().Fits()
+	return s.Conv.Check() == nil && !s.Conv.Dilated() && s.toInternal().IsSupported()
 }
 
 // Out returns the shape of one example's output, [O][H][W].
-func (s LaneStage) Out() (o, h, w int) { return s.toInternal().Out() }
+func (s LaneStage) Out() (o, h, w int) { return s.toInternal().OutputShape() }
 
 // Lanes computes the first stages of a network with few channels. It vectorises over the batch: each lane
 // of a SIMD vector holds one of 16 examples. A task takes a group of 16 examples through all stages,
@@ -120,10 +120,10 @@ func NewLanes(stages []LaneStage) *Lanes {
 
 // Pack copies the weights [O][C][KH][KW] of each stage into the plan for Forward and, if
 // backward is set, for Backward.
-func (l *Lanes) Pack(w [][]float32, backward bool) { l.plan.Pack(w, backward) }
+func (l *Lanes) Pack(w [][]float32, backward bool) { l.plan.PackWeights(w, backward) }
 
 // Share makes l use the packed weights of from, another plan of the same stages. See Convolution.Share.
-func (l *Lanes) Share(from *Lanes) { l.plan.Share(from.plan) }
+func (l *Lanes) Share(from *Lanes) { l.plan.ShareWeights(from.plan) }
 
 // Forward computes y, the output [N][O][H][W] of the last stage, from the images x, [N][C][H][W]. b has
 // the biases of each stage, and cuts are the boundaries of the micro-batches. The plan keeps the
@@ -140,4 +140,4 @@ func (l *Lanes) Backward(p *Pool, gy []float32, gw, gb [][]float32) {
 }
 
 // Bytes returns how many bytes of memory the plan holds for training on n examples.
-func (l *Lanes) Bytes(n int) int { return l.plan.Bytes(n) }
+func (l *Lanes) Bytes(n int) int { return l.plan.MemoryBytes(n) }

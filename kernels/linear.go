@@ -68,17 +68,17 @@ func (l *FullyConnected) BackwardWeights(p *Pool, x, gy []float32, cuts []int, g
 // The sums are over N examples, and are bit-identical to those of FullyConnected.BackwardWeights. After
 // Set, several goroutines may call Write and Apply concurrently.
 type LinearFactors struct {
-	shape               Linear
-	gemm                *gemm.Kernels
-	numExamples         int
-	factorRows          []float32 // one row for each example: the layer's input x, then its output gradient gy
-	factorRowStride     int
-	panelWidth          int       // columns of x in a packed panel, which stays in L1 for many weight rows
-	packedInputs        []float32 // x as [⌈I/panelWidth⌉][example][panelWidth], plus one vector of slack
-	tileRows            int       // rows of the weight gradient that one micro-kernel call computes
-	biasInputs          []float32 // a 1 for each example, so that the bias gradient is a GEMM too
-	summationTreeLeaves []gemm.TreeLeaf
-	treeStackFloats     int
+	shape                  Linear
+	gemm                   *gemm.Kernels
+	numExamples            int
+	inputAndOutputGradRows []float32 // one row for each example: the layer's input x, then its output gradient gy
+	exampleRowStride       int
+	panelWidth             int       // columns of x in a packed panel, which stays in L1 for many weight rows
+	packedInputs           []float32 // x as [⌈I/panelWidth⌉][example][panelWidth], plus one vector of slack
+	tileRows               int       // rows of the weight gradient that one micro-kernel call computes
+	onesForBiasGradient    []float32 // a 1 for each example, so that the bias gradient is a GEMM too
+	summationTreeLeaves    []gemm.TreeLeaf
+	summationStackFloats   int
 }
 
 // NewLinearFactors returns an empty factored gradient for the layer s. Call Set before using it.
@@ -94,16 +94,16 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 	const op = "LinearFactors.Set"
 	f.numExamples = tensor.CheckedBatchSize(op, cuts)
 	tensor.CheckMinLength(op, "rows", len(rows), (f.numExamples-1)*pitch+f.shape.I+f.shape.O)
-	f.factorRows, f.factorRowStride, f.panelWidth = rows, pitch, max(32, min(targetPanelFloats/f.numExamples, 128)&^15)
-	f.tileRows = f.gemm.TreeTileRows()
+	f.inputAndOutputGradRows, f.exampleRowStride, f.panelWidth = rows, pitch, max(32, min(targetInputPanelFloats/f.numExamples, 128)&^15)
+	f.tileRows = f.gemm.PreferredTreeSumTileRows()
 	if f.numExamples >= minExamplesForLargeTiles {
 		f.tileRows = f.gemm.TileHeight
 	}
 	f.summationTreeLeaves = gemm.SummationTreeLeaves(f.summationTreeLeaves, cuts)
-	f.treeStackFloats = gemm.TreeStackFloats(cuts, f.gemm)
-	f.biasInputs = floats.GrownAligned(f.biasInputs, f.numExamples)
-	for i := range f.biasInputs {
-		f.biasInputs[i] = 1
+	f.summationStackFloats = gemm.SummationStackFloats(cuts, f.gemm)
+	f.onesForBiasGradient = floats.GrownAligned(f.onesForBiasGradient, f.numExamples)
+	for i := range f.onesForBiasGradient {
+		f.onesForBiasGradient[i] = 1
 	}
 	panels := (f.shape.I + f.panelWidth - 1) / f.panelWidth
 	f.packedInputs = floats.GrownAligned(f.packedInputs, panels*f.numExamples*f.panelWidth+tensor.MaxVectorFloats)
@@ -116,17 +116,17 @@ func (f *LinearFactors) Set(rows []float32, pitch int, cuts []int) {
 }
 
 const (
-	// targetPanelFloats is the target size of one packed panel of a layer's inputs: half of an L1 cache.
+	// targetInputPanelFloats is the target size of one packed panel of a layer's inputs: half of an L1 cache.
 	// A much larger panel would be evicted between the tiles that reuse it.
-	targetPanelFloats = 4 << 10
+	targetInputPanelFloats = 4 << 10
 	// minExamplesForLargeTiles is the batch size from which a factored gradient uses the largest GEMM
 	// tiles. With so many examples, the arithmetic takes longer than loading the parameters. The packed
 	// panels then have 32 columns.
-	minExamplesForLargeTiles = targetPanelFloats / 32
-	// tilesPerGradientBlock limits the height, in GEMM tiles, of the blocks in
+	minExamplesForLargeTiles = targetInputPanelFloats / 32
+	// maxGradientBlockHeightInTiles limits the height, in GEMM tiles, of the blocks in
 	// which a factored weight gradient is computed. Such a block, and the
 	// parameters that it updates, must fit the L2 cache.
-	tilesPerGradientBlock = 12
+	maxGradientBlockHeightInTiles = 12
 	// gradientBlockColumns limits the width of the blocks in which a factored
 	// weight gradient is computed, so that a block and the parameters that it
 	// updates fit the L2 cache.
@@ -150,66 +150,66 @@ func (f *LinearFactors) Write(dst []float32, first int) {
 // the gradient, beginning at index firstGradient, without storing them.
 func (f *LinearFactors) Apply(r Rule, s Scalars, params []float32, slots [][]float32, firstParam, n, firstGradient int) {
 	e := f.acquireExpander(firstGradient)
-	e.rule = r
-	e.updateBlock = Block{Scalars: s, Params: params, Slots: slots, Pitch: f.shape.I, GradPitch: gradientBlockStride}
-	e.updateBlock.checkLengths("LinearFactors.Apply", firstParam+n)
+	e.optimizerRule = r
+	e.optimizerBlock = Block{Scalars: s, Params: params, Slots: slots, Pitch: f.shape.I, GradPitch: gradientBlockStride}
+	e.optimizerBlock.checkLengths("LinearFactors.Apply", firstParam+n)
 	e.gradientToParamOffset, e.paramEndIndex = firstParam-firstGradient, firstParam+n
-	if e.scaleIncludesDivision = e.numExamples&(e.numExamples-1) == 0 && s.Scale == 1; e.scaleIncludesDivision {
-		e.updateBlock.Scale = 1 / float32(e.numExamples) // the batch size is a power of two, so this equals a division
+	if e.scaleDividesByBatchSize = e.numExamples&(e.numExamples-1) == 0 && s.Scale == 1; e.scaleDividesByBatchSize {
+		e.optimizerBlock.Scale = 1 / float32(e.numExamples) // the batch size is a power of two, so this equals a division
 	}
 	e.expandRange(firstGradient, firstGradient+n)
 	e.release()
 }
 
-// A gradientExpander computes a range of a factored gradient (LinearFactors), in blocks that stay in the
+// A factoredGradExpander computes a range of a factored gradient (LinearFactors), in blocks that stay in the
 // cache. It either stores each block, or updates the parameters with it. One call of Write or Apply owns
-// the expander, and takes it from expanderPool.
-type gradientExpander struct {
+// the expander, and takes it from factoredGradExpanderPool.
+type factoredGradExpander struct {
 	*LinearFactors
-	firstGradientIndex    int       // index, in the layer's gradient, of gradientDst[0]
-	gradientDst           []float32 // receives the gradient; nil if rule updates the parameters instead
-	rule                  Rule
-	updateBlock           Block
-	gradientToParamOffset int  // added to a gradient index, it gives the index in updateBlock.Params
-	paramEndIndex         int  // index after the last parameter to update
-	scaleIncludesDivision bool // updateBlock.Scale already divides by the number of examples
+	firstGradientIndex      int       // index, in the layer's gradient, of gradientDst[0]
+	gradientDst             []float32 // receives the gradient; nil if rule updates the parameters instead
+	optimizerRule           Rule
+	optimizerBlock          Block
+	gradientToParamOffset   int  // added to a gradient index, it gives the index in optimizerBlock.Params
+	paramEndIndex           int  // index after the last parameter to update
+	scaleDividesByBatchSize bool // optimizerBlock.Scale already divides by the number of examples
 
-	gy, blockSums, treeStack []float32 // packed output gradients; one block of the gradient; the tree sum's stack
-	treeTileArgs             gemm.TreeTile
-	loopArgs                 elementwise.Rows
+	packedOutputGrads, gradientBlockSums, summationTreeStack []float32 // packed output gradients; one block of the gradient; the tree sum's stack
+	treeTileArgs                                             gemm.TreeTile
+	divideLoopArgs                                           elementwise.Rows
 }
 
-var expanderPool = sync.Pool{New: func() any { return new(gradientExpander) }}
+var factoredGradExpanderPool = sync.Pool{New: func() any { return new(factoredGradExpander) }}
 
-func (f *LinearFactors) acquireExpander(first int) *gradientExpander {
-	e := expanderPool.Get().(*gradientExpander)
-	e.LinearFactors, e.firstGradientIndex = f, first
-	e.blockSums = floats.GrownAligned(e.blockSums, tilesPerGradientBlock*f.gemm.TileHeight*gradientBlockStride)
-	e.treeStack = floats.GrownAligned(e.treeStack, f.treeStackFloats)
+func (f *LinearFactors) acquireExpander(firstGradient int) *factoredGradExpander {
+	e := factoredGradExpanderPool.Get().(*factoredGradExpander)
+	e.LinearFactors, e.firstGradientIndex = f, firstGradient
+	e.gradientBlockSums = floats.GrownAligned(e.gradientBlockSums, maxGradientBlockHeightInTiles*f.gemm.TileHeight*gradientBlockStride)
+	e.summationTreeStack = floats.GrownAligned(e.summationTreeStack, f.summationStackFloats)
 	return e
 }
 
-func (e *gradientExpander) release() {
-	*e = gradientExpander{gy: e.gy, blockSums: e.blockSums, treeStack: e.treeStack}
-	expanderPool.Put(e)
+func (e *factoredGradExpander) release() {
+	*e = factoredGradExpander{packedOutputGrads: e.packedOutputGrads, gradientBlockSums: e.gradientBlockSums, summationTreeStack: e.summationTreeStack}
+	factoredGradExpanderPool.Put(e)
 }
 
 // expandRange computes the gradient elements [low, high), and stores or applies them. The weights come
 // first in the gradient, and the biases follow.
-func (e *gradientExpander) expandRange(low, high int) {
+func (e *factoredGradExpander) expandRange(low, high int) {
 	weights := e.shape.Weights()
 	if low < min(high, weights) {
-		e.expandWeights(low, min(high, weights))
+		e.expandWeightGradients(low, min(high, weights))
 	}
-	e.expandBiases(max(low, weights)-weights, high-weights)
+	e.expandBiasGradients(max(low, weights)-weights, high-weights)
 }
 
-// expandWeights computes the weight gradients [low, high), and stores or applies them. If the range
+// expandWeightGradients computes the weight gradients [low, high), and stores or applies them. If the range
 // starts or ends within a row, it still computes that complete row together with the others. A separate
 // pass would read all inputs x for only one row.
-func (e *gradientExpander) expandWeights(low, high int) {
+func (e *factoredGradExpander) expandWeightGradients(low, high int) {
 	in := e.shape.I
-	blocks := split.EvenPartition((high-1)/in+1-low/in, tilesPerGradientBlock*e.gemm.TreeTileRows())
+	blocks := split.EvenPartition((high-1)/in+1-low/in, maxGradientBlockHeightInTiles*e.gemm.PreferredTreeSumTileRows())
 	for i := range blocks.NumParts {
 		o, rows := blocks.Part(i)
 		o += low / in
@@ -217,14 +217,14 @@ func (e *gradientExpander) expandWeights(low, high int) {
 		for column := 0; column < in; column += gradientBlockColumns {
 			width := min(gradientBlockColumns, in-column)
 			e.computeBlock(o, rows, column, width)
-			e.emitBlockWithin(low, high, o*in+column, rows, width)
+			e.storeOrApplyBlockInRange(low, high, o*in+column, rows, width)
 		}
 	}
 }
 
-// emitBlockWithin stores or applies those elements of the computed gradient block whose indices are in
+// storeOrApplyBlockInRange stores or applies those elements of the computed gradient block whose indices are in
 // [low, high). at is the index of the block's first element in the layer's gradient.
-func (e *gradientExpander) emitBlockWithin(low, high, at, rows, width int) {
+func (e *factoredGradExpander) storeOrApplyBlockInRange(low, high, at, rows, width int) {
 	for r := 0; r < rows; {
 		row := at + r*e.shape.I
 		first, end, count := max(row, low), min(row+width, high), 1
@@ -232,7 +232,7 @@ func (e *gradientExpander) emitBlockWithin(low, high, at, rows, width int) {
 			count = min(rows-r, (high-end)/e.shape.I+1)
 		}
 		if first < end {
-			e.writeOrApply(e.blockSums[r*gradientBlockStride+first-row:], first, count, end-first)
+			e.averageThenStoreOrApply(e.gradientBlockSums[r*gradientBlockStride+first-row:], first, count, end-first)
 		}
 		r += count
 	}
@@ -240,18 +240,18 @@ func (e *gradientExpander) emitBlockWithin(low, high, at, rows, width int) {
 
 // packOutputGradients copies the output gradients of some output features, beginning with feature o, to
 // e.gy. Each GEMM tile's part becomes contiguous, as [example][tile row].
-func (e *gradientExpander) packOutputGradients(o, rows int) {
-	e.gy = floats.GrownAligned(e.gy, e.numExamples*rows)
+func (e *factoredGradExpander) packOutputGradients(o, rows int) {
+	e.packedOutputGrads = floats.GrownAligned(e.packedOutputGrads, e.numExamples*rows)
 	tiles := split.EvenPartition(rows, e.tileRows)
 	for q := range tiles.NumParts {
 		r, n := tiles.Part(q)
-		gemm.PackColumns(e.gy[e.numExamples*r:], n, e.factorRows[e.shape.I+o+r:], e.factorRowStride, e.numExamples)
+		gemm.PackSubmatrix(e.packedOutputGrads[e.numExamples*r:], n, e.inputAndOutputGradRows[e.shape.I+o+r:], e.exampleRowStride, e.numExamples)
 	}
 }
 
-// computeBlock computes a block of the weight gradient into blockSums, one packed panel of the inputs at
+// computeBlock computes a block of the weight gradient into gradientBlockSums, one packed panel of the inputs at
 // a time. Each tile prefetches a share of the next panel.
-func (e *gradientExpander) computeBlock(o, rows, column, width int) {
+func (e *factoredGradExpander) computeBlock(o, rows, column, width int) {
 	tiles := split.EvenPartition(rows, e.tileRows)
 	share := (4*e.panelWidth + tiles.NumParts - 1) / tiles.NumParts // bytes of the next panel that one tile prefetches per example
 	for end := column + width; column < end; {
@@ -261,24 +261,24 @@ func (e *gradientExpander) computeBlock(o, rows, column, width int) {
 		for q := range tiles.NumParts {
 			r, count := tiles.Part(q)
 			e.treeTileArgs.NextBPrefetchOffset, e.treeTileArgs.NextBPrefetchStride = uintptr(e.numExamples*(4*e.panelWidth+q*share)), uintptr(share)
-			e.computeTile((o+r)*e.shape.I+column, e.gy[e.numExamples*r:], count, x, e.panelWidth, e.blockSums[r*gradientBlockStride+width-(end-column):], n)
+			e.computeTile((o+r)*e.shape.I+column, e.packedOutputGrads[e.numExamples*r:], count, x, e.panelWidth, e.gradientBlockSums[r*gradientBlockStride+width-(end-column):], n)
 		}
 		column += n
 	}
 }
 
-// expandBiases computes the bias gradients of the outputs [low, high), and stores or applies them. It
+// expandBiasGradients computes the bias gradients of the outputs [low, high), and stores or applies them. It
 // treats the biases as one more row of weights, whose inputs are all 1.
-func (e *gradientExpander) expandBiases(low, high int) {
+func (e *factoredGradExpander) expandBiasGradients(low, high int) {
 	for low < high {
-		e.gy = floats.GrownAligned(e.gy, e.numExamples*gradientBlockColumns)
+		e.packedOutputGrads = floats.GrownAligned(e.packedOutputGrads, e.numExamples*gradientBlockColumns)
 		width := min(high-low, gradientBlockColumns)
 		for n := range e.numExamples {
-			copy(e.gy[n*gradientBlockColumns:][:width], e.factorRows[n*e.factorRowStride+e.shape.I+low:])
+			copy(e.packedOutputGrads[n*gradientBlockColumns:][:width], e.inputAndOutputGradRows[n*e.exampleRowStride+e.shape.I+low:])
 		}
 		at := e.shape.Weights() + low
-		e.computeTile(at, e.biasInputs, 1, e.gy, gradientBlockColumns, e.blockSums, width)
-		e.writeOrApply(e.blockSums, at, 1, width)
+		e.computeTile(at, e.onesForBiasGradient, 1, e.packedOutputGrads, gradientBlockColumns, e.gradientBlockSums, width)
+		e.averageThenStoreOrApply(e.gradientBlockSums, at, 1, width)
 		low += width
 	}
 }
@@ -286,40 +286,40 @@ func (e *gradientExpander) expandBiases(low, high int) {
 // computeTile computes the GEMM tile c = aᵀ·b of the gradient. at is the gradient index of the tile's
 // first element. a is [example][rows], and the rows of b are pitch floats apart. The micro-kernel also
 // writes past the last column of c, up to the end of a vector.
-func (e *gradientExpander) computeTile(at int, a []float32, rows int, b []float32, pitch int, c []float32, width int) {
+func (e *factoredGradExpander) computeTile(at int, a []float32, rows int, b []float32, pitch int, c []float32, width int) {
 	e.treeTileArgs = gemm.TreeTile{
 		A: unsafe.Pointer(&a[0]), AKStride: uintptr(4 * rows),
 		B: unsafe.Pointer(&b[0]), BKStride: uintptr(4 * pitch),
 		C: unsafe.Pointer(&c[0]), CRowStride: 4 * gradientBlockStride,
-		Leaves: unsafe.Pointer(&e.summationTreeLeaves[0]), NumLeaves: uintptr(len(e.summationTreeLeaves)), PartialSumStack: unsafe.Pointer(&e.treeStack[0]),
+		Leaves: unsafe.Pointer(&e.summationTreeLeaves[0]), NumLeaves: uintptr(len(e.summationTreeLeaves)), PartialSumStack: unsafe.Pointer(&e.summationTreeStack[0]),
 		NextBPrefetchOffset: e.treeTileArgs.NextBPrefetchOffset, NextBPrefetchStride: e.treeTileArgs.NextBPrefetchStride,
 	}
 	// Prefetch the parameters that the tile will update. A row that is computed completely may extend
 	// past the parameters of this call, and is then not prefetched.
-	if first := at + e.gradientToParamOffset; e.rule != nil && first >= 0 && first+width <= e.paramEndIndex {
+	if first := at + e.gradientToParamOffset; e.optimizerRule != nil && first >= 0 && first+width <= e.paramEndIndex {
 		e.treeTileArgs.PrefetchRowStride = uintptr(4 * e.shape.I)
-		e.treeTileArgs.MatricesToPrefetch[0] = unsafe.Pointer(&e.updateBlock.Params[first])
-		if len(e.updateBlock.Slots) > 0 {
-			e.treeTileArgs.MatricesToPrefetch[1] = unsafe.Pointer(&e.updateBlock.Slots[0][first])
+		e.treeTileArgs.MatricesToPrefetch[0] = unsafe.Pointer(&e.optimizerBlock.Params[first])
+		if len(e.optimizerBlock.Slots) > 0 {
+			e.treeTileArgs.MatricesToPrefetch[1] = unsafe.Pointer(&e.optimizerBlock.Slots[0][first])
 		}
 	}
-	e.gemm.RunTreeTile(&e.treeTileArgs, rows, (width+tensor.MaxVectorFloats-1)&^(tensor.MaxVectorFloats-1))
+	e.gemm.RunTreeSumTile(&e.treeTileArgs, rows, (width+tensor.MaxVectorFloats-1)&^(tensor.MaxVectorFloats-1))
 }
 
-// writeOrApply divides count rows of gradient sums by the number of examples. It then stores them in
+// averageThenStoreOrApply divides count rows of gradient sums by the number of examples. It then stores them in
 // gradientDst, or updates the parameters with them. at is the gradient index of the first sum.
-func (e *gradientExpander) writeOrApply(sums []float32, at, count, width int) {
-	r, block := &e.loopArgs, unsafe.Pointer(&sums[0])
+func (e *factoredGradExpander) averageThenStoreOrApply(sums []float32, at, count, width int) {
+	r, block := &e.divideLoopArgs, unsafe.Pointer(&sums[0])
 	*r = elementwise.Rows{X: block, XRowStride: 4 * gradientBlockStride, Y: block, YRowStride: 4 * gradientBlockStride, NumRows: uintptr(count), RowLength: uintptr(width)}
 	r.Scalars[0] = float32(e.numExamples)
-	if e.rule == nil {
+	if e.optimizerRule == nil {
 		r.Y, r.YRowStride = unsafe.Pointer(&e.gradientDst[at-e.firstGradientIndex]), uintptr(4*e.shape.I)
 	}
-	if !e.scaleIncludesDivision {
+	if !e.scaleDividesByBatchSize {
 		r.Apply(elementwise.OpDivide)
 	}
-	if e.rule != nil {
-		e.updateBlock.Rows, e.updateBlock.Len, e.updateBlock.First, e.updateBlock.Grad = count, width, at+e.gradientToParamOffset, sums
-		e.rule.Update(&e.updateBlock)
+	if e.optimizerRule != nil {
+		e.optimizerBlock.Rows, e.optimizerBlock.Len, e.optimizerBlock.First, e.optimizerBlock.Grad = count, width, at+e.gradientToParamOffset, sums
+		e.optimizerRule.Update(&e.optimizerBlock)
 	}
 }

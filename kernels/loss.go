@@ -43,8 +43,8 @@ func SmoothedCrossEntropy(smoothing float32) func(p *Pool, classes int, logits [
 type exampleLossFunc func(x []float32, label int, scratch []float64, gx []float32) (loss float64)
 
 // runLossJob checks the arguments, and computes the losses and gradients of all examples on the pool. The
-// caller has set either j.lossFunc and j.lowestWins, or j.binaryTargets. The predicted class has the
-// greatest output, or the smallest with lowestWins. Ties go to the first class.
+// caller has set either j.lossFunc and j.predictsArgmin, or j.binaryTargets. The predicted class has the
+// greatest output, or the smallest with predictsArgmin. Ties go to the first class.
 func (p *Pool) runLossJob(op string, j lossJob, classes int, x []float32, labels []int32, losses []float64, gx []float32) (hits Hits) {
 	if classes < 1 {
 		panic(fmt.Sprintf("kernels: %s: %d classes", op, classes))
@@ -65,36 +65,36 @@ func (p *Pool) runLossJob(op string, j lossJob, classes int, x []float32, labels
 		}
 	}
 	p.threadPool().Reserve(2 * classes)
-	j.classes, j.examplesPerTask = classes, max(1, lossOutputsPerTask/classes)
-	j.x, j.gx, j.labels, j.losses = x, gx, labels, losses
+	j.classes, j.examplesPerTask = classes, max(1, networkOutputsPerLossTask/classes)
+	j.networkOutputs, j.networkOutputGrads, j.labels, j.losses = x, gx, labels, losses
 	tasks, job := (n+j.examplesPerTask-1)/j.examplesPerTask, lossJobs.Of(p.threadPool().Caller())
-	j.hitsByTask = floats.Grown(job.hitsByTask, tasks)
+	j.topKHitsByTask = floats.Grown(job.topKHitsByTask, tasks)
 	*job = j
 	p.threadPool().Run(tasks, job)
-	for _, h := range j.hitsByTask {
+	for _, h := range j.topKHitsByTask {
 		hits.Add(h)
 	}
-	*job = lossJob{hitsByTask: j.hitsByTask}
+	*job = lossJob{topKHitsByTask: j.topKHitsByTask}
 	return hits
 }
 
-// lossOutputsPerTask is about how many network outputs one thread pool task of a loss handles. Much
+// networkOutputsPerLossTask is about how many network outputs one thread pool task of a loss handles. Much
 // smaller tasks would cost more to schedule than to compute. Much larger tasks would leave threads idle.
-const lossOutputsPerTask = 512
+const networkOutputsPerLossTask = 512
 
 // A lossJob is the thread pool job that computes a loss function for a batch. Each task handles a range
 // of examples.
 type lossJob struct {
-	lossFunc      exampleLossFunc
-	lowestWins    bool          // the predicted class is the one with the smallest output
-	binaryTargets BinaryTargets // the targets of binary cross-entropy, used if lossFunc is nil
+	lossFunc       exampleLossFunc
+	predictsArgmin bool          // the predicted class is the one with the smallest output
+	binaryTargets  BinaryTargets // the targets of binary cross-entropy, used if lossFunc is nil
 
-	classes         int
-	examplesPerTask int
-	x, gx           []float32
-	labels          []int32
-	losses          []float64
-	hitsByTask      []Hits
+	classes                            int
+	examplesPerTask                    int
+	networkOutputs, networkOutputGrads []float32
+	labels                             []int32
+	losses                             []float64
+	topKHitsByTask                     []Hits
 }
 
 var lossJobs = threads.NewLocal[lossJob]()
@@ -103,24 +103,24 @@ func (j *lossJob) Do(th *threads.Thread, task int) {
 	scratch := reinterpretAsFloat64(th.Space(2 * j.classes))
 	var hits Hits
 	for i := task * j.examplesPerTask; i < min((task+1)*j.examplesPerTask, len(j.labels)); i++ {
-		x, label := tensor.NthSlice(j.x, i, j.classes), int(j.labels[i])
+		x, label := tensor.NthSlice(j.networkOutputs, i, j.classes), int(j.labels[i])
 		var gx []float32
-		if j.gx != nil {
-			gx = tensor.NthSlice(j.gx, i, j.classes)
+		if j.networkOutputGrads != nil {
+			gx = tensor.NthSlice(j.networkOutputGrads, i, j.classes)
 		}
 		if j.lossFunc == nil {
 			j.losses[i] = j.binaryTargets.exampleLoss(x, label, gx, &hits)
 			continue
 		}
-		hits.countExample(x, label, j.lowestWins)
+		hits.countIfTopKCorrect(x, label, j.predictsArgmin)
 		j.losses[i] = j.lossFunc(x, label, scratch, gx)
 	}
-	j.hitsByTask[task] = hits
+	j.topKHitsByTask[task] = hits
 }
 
-// shiftedExponentials writes exp(x[j] − top) to exps, where top is the maximum of x. It returns top and
+// maxShiftedExponentials writes exp(x[j] − top) to exps, where top is the maximum of x. It returns top and
 // the sum of the exponentials, which is the denominator of the softmax.
-func shiftedExponentials(x []float32, exps []float64) (top, sum float64) {
+func maxShiftedExponentials(x []float32, exps []float64) (top, sum float64) {
 	greatest := x[0]
 	for _, v := range x {
 		if v > greatest {
@@ -137,7 +137,7 @@ func shiftedExponentials(x []float32, exps []float64) (top, sum float64) {
 }
 
 func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
-	top, sum := shiftedExponentials(x, exps)
+	top, sum := maxShiftedExponentials(x, exps)
 	at := float64(x[label])
 	if gx != nil {
 		for j, e := range exps[:len(gx)] {
@@ -152,7 +152,7 @@ func crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 
 type labelSmoothing float64
 
 func (s labelSmoothing) crossEntropy(x []float32, label int, exps []float64, gx []float32) float64 {
-	top, sum := shiftedExponentials(x, exps)
+	top, sum := maxShiftedExponentials(x, exps)
 	loss, spread := fmath.Log(sum), float64(s)/float64(len(x))
 	for j, v := range x {
 		target := spread
@@ -185,14 +185,14 @@ func (h *Hits) Add(other Hits) {
 	h.Top5 += other.Top5
 }
 
-// countExample updates the top-1 and top-5 counts for one example, whose network outputs are x.
-func (h *Hits) countExample(x []float32, label int, lowestWins bool) {
+// countIfTopKCorrect updates the top-1 and top-5 counts for one example, whose network outputs are x.
+func (h *Hits) countIfTopKCorrect(x []float32, label int, predictsArgmin bool) {
 	best, better := 0, 0
 	for i, v := range x {
-		if isBetterOutput(v, x[best], lowestWins) {
+		if classScoreRanksHigher(v, x[best], predictsArgmin) {
 			best = i
 		}
-		if isBetterOutput(v, x[label], lowestWins) {
+		if classScoreRanksHigher(v, x[label], predictsArgmin) {
 			better++
 		}
 	}
@@ -204,10 +204,10 @@ func (h *Hits) countExample(x []float32, label int, lowestWins bool) {
 	}
 }
 
-// isBetterOutput reports whether the network output v ranks above w: v is greater, or with lowestWins
+// classScoreRanksHigher reports whether the network output v ranks above w: v is greater, or with predictsArgmin
 // smaller.
-func isBetterOutput(v, w float32, lowestWins bool) bool {
-	return lowestWins && v < w || !lowestWins && v > w
+func classScoreRanksHigher(v, w float32, predictsArgmin bool) bool {
+	return predictsArgmin && v < w || !predictsArgmin && v > w
 }
 
 // BinaryTargets describes how BinaryCrossEntropy turns an example's label into a target for each class.
@@ -283,10 +283,10 @@ func (t *BinaryTargets) exampleLoss(x []float32, label int, gx []float32, hits *
 // It computes in float64, over j in order. gy is then rounded to float32. The
 // arguments and the result are as in SoftmaxCrossEntropy.
 func SquaredDistance(p *Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) Hits {
-	return p.runLossJob("SquaredDistance", lossJob{lossFunc: squaredDistance}, classes, y, labels, losses, gy)
+	return p.runLossJob("SquaredDistance", lossJob{lossFunc: squaredDistanceToOneHot}, classes, y, labels, losses, gy)
 }
 
-func squaredDistance(y []float32, label int, _ []float64, gy []float32) (loss float64) {
+func squaredDistanceToOneHot(y []float32, label int, _ []float64, gy []float32) (loss float64) {
 	for j, v := range y {
 		d := float64(v)
 		if j == label {
@@ -311,10 +311,10 @@ func squaredDistance(y []float32, label int, _ []float64, gy []float32) (loss fl
 //	losses[n] = y[l]
 //	gy[n][j]  = 1 if j = l, else 0
 func RightPenalty(p *Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) Hits {
-	return p.runLossJob("RightPenalty", lossJob{lossFunc: labelPenalty, lowestWins: true}, classes, y, labels, losses, gy)
+	return p.runLossJob("RightPenalty", lossJob{lossFunc: correctClassOutputLoss, predictsArgmin: true}, classes, y, labels, losses, gy)
 }
 
-func labelPenalty(y []float32, label int, _ []float64, gy []float32) float64 {
+func correctClassOutputLoss(y []float32, label int, _ []float64, gy []float32) float64 {
 	loss := float64(y[label])
 	if gy != nil {
 		clear(gy)
@@ -340,10 +340,10 @@ const RubbishPenalty = 1
 // with exponents relative to the smallest penalty, and sums over j in order. gy is then rounded to
 // float32.
 func DiscriminativePenalty(p *Pool, classes int, y []float32, labels []int32, losses []float64, gy []float32) Hits {
-	return p.runLossJob("DiscriminativePenalty", lossJob{lossFunc: discriminativePenalty, lowestWins: true}, classes, y, labels, losses, gy)
+	return p.runLossJob("DiscriminativePenalty", lossJob{lossFunc: leNetMaxPosteriorLoss, predictsArgmin: true}, classes, y, labels, losses, gy)
 }
 
-func discriminativePenalty(y []float32, label int, exps []float64, gy []float32) float64 {
+func leNetMaxPosteriorLoss(y []float32, label int, exps []float64, gy []float32) float64 {
 	minPenalty := float32(RubbishPenalty)
 	for _, v := range y {
 		if v < minPenalty {

@@ -75,8 +75,8 @@ func TestTop5Ties(t *testing.T) {
 		}
 	}
 	var least Hits
-	least.countExample([]float32{1, 2, 3, 4, 5, 6}, 4, true)
-	least.countExample([]float32{1, 2, 3, 4, 5, 6}, 5, true)
+	least.countIfTopKCorrect([]float32{1, 2, 3, 4, 5, 6}, 4, true)
+	least.countIfTopKCorrect([]float32{1, 2, 3, 4, 5, 6}, 5, true)
 	if least != (Hits{0, 1}) {
 		t.Errorf("where the least is the best: %+v", least)
 	}

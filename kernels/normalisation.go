@@ -34,7 +34,7 @@ func NewNormalisation(s Norm) *Normalisation {
 }
 
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
-func (n *Normalisation) Bytes(cuts []int) int { return n.plan.Bytes(cuts) }
+func (n *Normalisation) Bytes(cuts []int) int { return n.plan.MemoryBytes(cuts) }
 
 // Forward computes the normalised and activated output y. cuts are the boundaries of the micro-batches.
 // scale is [C], or nil for ones. z is the residual input, or empty if there is none. All maps may be
@@ -55,19 +55,21 @@ func (n *Normalisation) Backward(p *Pool, a FusedActivation, x, z, gy, gx Maps, 
 // is the Channelwise that has applied these statistics. The gradient of x then depends on no sum over
 // the batch, so BackwardGiven reads the feature maps only once.
 func (n *Normalisation) BackwardGiven(p *Pool, cuts []int, forward *Channelwise, variance []float32, a FusedActivation, x, z, gy, gx Maps, add bool) {
-	n.plan.BackwardGiven(p.threadPool(), cuts, forward.plan, variance, a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
+	n.plan.BackwardWithFrozenStats(p.threadPool(), cuts, forward.plan, variance, a.toInternal(), x.toInternal(), z.toInternal(), gy.toInternal(), gx.toInternal(), add)
 }
 
 // Gradients writes the gradients of scale and shift. Call it after Backward or BackwardGiven. It adds the
 // micro-batches in the fixed tree of tree.Sum. gscale may be nil.
-func (n *Normalisation) Gradients(gscale, gshift []float32) { n.plan.Gradients(gscale, gshift) }
+func (n *Normalisation) Gradients(gscale, gshift []float32) {
+	n.plan.WriteScaleAndShiftGrads(gscale, gshift)
+}
 
 // Statistics writes the sums from which the caller updates a batch normalisation's running statistics.
 // Call it after Forward. It multiplies the mean and the unbiased variance of each micro-batch by the
 // number of its examples, and adds the micro-batches in the fixed tree of tree.Sum. A micro-batch with a
 // single value for each channel has no variance, so it contributes fallbackVariance instead.
 func (n *Normalisation) Statistics(fallbackVariance, mean, variance []float32) {
-	n.plan.Statistics(fallbackVariance, mean, variance)
+	n.plan.WriteSumsForRunningStats(fallbackVariance, mean, variance)
 }
 
 // A Channelwise applies a per-channel affine transform, adds a residual input z, and applies an
@@ -77,16 +79,16 @@ func (n *Normalisation) Statistics(fallbackVariance, mean, variance []float32) {
 //
 // It serves for activations, residual additions, and normalisation with known statistics. It is not safe
 // for concurrent use.
-type Channelwise struct{ plan *norm.Channelwise }
+type Channelwise struct{ plan *norm.ChannelAffine }
 
 // NewChannelwise returns the plan for c channels, with mean and shift 0 and the same scale for
 // all channels.
 func NewChannelwise(c int, scale float32) *Channelwise {
-	return &Channelwise{norm.NewChannelwise(c, scale)}
+	return &Channelwise{norm.NewChannelAffine(c, scale)}
 }
 
 // Set copies the mean, scale and shift of each channel into the plan.
-func (w *Channelwise) Set(mean, scale, shift []float32) { w.plan.Set(mean, scale, shift) }
+func (w *Channelwise) Set(mean, scale, shift []float32) { w.plan.SetCoefficients(mean, scale, shift) }
 
 // Forward computes y = activation(affine(x) + z). z is the residual input, or empty if there is none. All
 // maps may be channel windows of wider maps. y may be the same memory as x.
@@ -113,19 +115,19 @@ func (w *Channelwise) Backward(p *Pool, pixels int, a FusedActivation, x, z, gy,
 // A sum over the pixels of an example is cut into blocks that depend only on the example's shape. Where
 // several pixels lie side by side in a row of vectors, each of these positions has its own running sum
 // within a block. The running sums are added in order, and then the blocks are added in order.
-type Gate struct{ plan *norm.Gate }
+type Gate struct{ plan *norm.SqueezeExciteGate }
 
 // NewGate returns a Gate for examples with c channels and the given number of pixels.
 func NewGate(c, pixels int) *Gate {
-	return &Gate{norm.NewGate(c, pixels)}
+	return &Gate{norm.NewSqueezeExciteGate(c, pixels)}
 }
 
 // Bytes returns how many bytes of memory the plan holds for n examples.
-func (g *Gate) Bytes(n int) int { return g.plan.Bytes(n) }
+func (g *Gate) Bytes(n int) int { return g.plan.MemoryBytes(n) }
 
 // Means computes the global average pooling of x: means[n][c] = Σ x / pixels.
 func (g *Gate) Means(p *Pool, x Maps, means []float32) {
-	g.plan.Means(p.threadPool(), x.toInternal(), means)
+	g.plan.GlobalAveragePool(p.threadPool(), x.toInternal(), means)
 }
 
 // Forward computes y = activation(x·factors + z). z is the residual input, or empty if there is none. y
@@ -166,7 +168,9 @@ func NewLayerNormalisation(c int, epsilon float32) *LayerNormalisation {
 
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts. pixels
 // is the number of pixels of one example.
-func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int { return n.plan.Bytes(pixels, cuts) }
+func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int {
+	return n.plan.MemoryBytes(pixels, cuts)
+}
 
 // Forward normalises the given number of pixels of x, and writes them to y. x and y may be channel
 // windows of wider maps.

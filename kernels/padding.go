@@ -43,7 +43,7 @@ func (s Pad2D) Check() error {
 	if err := cmp.Or(s.verticalAxis().check("rows"), s.horizontalAxis().check("columns")); err != nil {
 		return err
 	}
-	return checkSizeLimit(maxExampleValues, "its output", smallerInputAdvice, s.C, s.OutH(), s.OutW())
+	return checkSizeLimit(maxElementsPerExample, "its output", smallerInputAdvice, s.C, s.OutH(), s.OutW())
 }
 
 // An axisPadding describes the padding of a Pad2D along one axis, vertical or horizontal.
@@ -55,32 +55,32 @@ type axisPadding struct {
 func (s Pad2D) verticalAxis() axisPadding   { return axisPadding{s.Top, s.H, s.Bottom, s.Mode} }
 func (s Pad2D) horizontalAxis() axisPadding { return axisPadding{s.Left, s.W, s.Right, s.Mode} }
 
-// uncroppedSize returns how many input positions remain after negative padding has cropped the axis.
-func (p axisPadding) uncroppedSize() int {
+// inputSizeAfterCropping returns how many input positions remain after negative padding has cropped the axis.
+func (p axisPadding) inputSizeAfterCropping() int {
 	return min(p.padBefore, 0) + p.inputSize + min(p.padAfter, 0)
 }
 
-func (p axisPadding) check(unit string) error {
+func (p axisPadding) check(rowsOrColumns string) error {
 	switch widest := max(p.padBefore, p.padAfter); {
-	case p.uncroppedSize() < 1:
-		return fmt.Errorf("it crops all %d %s: crop fewer, or take larger images", p.inputSize, unit)
+	case p.inputSizeAfterCropping() < 1:
+		return fmt.Errorf("it crops all %d %s: crop fewer, or take larger images", p.inputSize, rowsOrColumns)
 	case p.mode == PadReflect && widest >= p.inputSize:
-		return fmt.Errorf("it reflects %d of %d %s: pad by at most %d, or take larger images", widest, p.inputSize, unit, p.inputSize-1)
-	case p.mode == PadCircular && widest > p.uncroppedSize():
-		return fmt.Errorf("it wraps %d of %d %s around: pad by at most %[2]d, or take larger images", widest, p.uncroppedSize(), unit)
+		return fmt.Errorf("it reflects %d of %d %s: pad by at most %d, or take larger images", widest, p.inputSize, rowsOrColumns, p.inputSize-1)
+	case p.mode == PadCircular && widest > p.inputSizeAfterCropping():
+		return fmt.Errorf("it wraps %d of %d %s around: pad by at most %[2]d, or take larger images", widest, p.inputSizeAfterCropping(), rowsOrColumns)
 	}
 	return nil
 }
 
-// sourcePositions returns the input positions that are copied into the padding, at the given distance
+// paddingSourcePositions returns the input positions that are copied into the padding, at the given distance
 // before the input's start and after its end.
-func (p axisPadding) sourcePositions(distance int) (before, after int) {
+func (p axisPadding) paddingSourcePositions(distance int) (before, after int) {
 	switch p.mode {
 	case PadReflect:
 		return distance, p.inputSize - 1 - distance
 	case PadCircular:
 		first := max(-p.padBefore, 0)
-		return first + p.uncroppedSize() - distance, first + distance - 1
+		return first + p.inputSizeAfterCropping() - distance, first + distance - 1
 	}
 	return 0, p.inputSize - 1
 }
@@ -89,15 +89,15 @@ func (p axisPadding) remapAxis() remap.Axis {
 	a := remap.Axis{SrcSize: p.inputSize, DstSize: p.padBefore + p.inputSize + p.padAfter, SrcStride: 1}
 	var runs []remap.CopyRun
 	for distance := p.padBefore; p.mode != PadZeros && distance > 0; distance-- {
-		from, _ := p.sourcePositions(distance)
+		from, _ := p.paddingSourcePositions(distance)
 		runs = append(runs, remap.CopyRun{DstStart: p.padBefore - distance, SrcStart: from, Length: 1})
 	}
 	runs = append(runs, a.ClippedRun(-p.padBefore)...)
 	for distance := 1; p.mode != PadZeros && distance <= p.padAfter; distance++ {
-		_, from := p.sourcePositions(distance)
+		_, from := p.paddingSourcePositions(distance)
 		runs = append(runs, remap.CopyRun{DstStart: p.padBefore + p.inputSize - 1 + distance, SrcStart: from, Length: 1})
 	}
-	a.RunsByCopy = [][]remap.CopyRun{runs}
+	a.RunsByOutputImage = [][]remap.CopyRun{runs}
 	return a
 }
 
@@ -125,7 +125,7 @@ func (d *Padding) Forward(p *Pool, n int, x, y Maps) {
 // pixels that copy the input pixel, in row-major order from +0. With add, the sum is added to gx.
 func (d *Padding) Backward(p *Pool, n int, gy, gx Maps, add bool) {
 	d.checkSizes("Padding.Backward", n, gx, gy)
-	d.pixelMap.Scatter(p.threadPool(), n, gy.toInternal(), gx.toInternal(), add)
+	d.pixelMap.ScatterSum(p.threadPool(), n, gy.toInternal(), gx.toInternal(), add)
 }
 
 func (d *Padding) checkSizes(op string, n int, in, out Maps) {

@@ -27,7 +27,7 @@ func TestPooledConvolution(t *testing.T) {
 			conv.Pack(p, w, false)
 			conv.Forward(p, n, x, b, i%2 == 0, between)
 			MaxPoolForward(p, pooled, n, between, want, nil)
-			strips := &PooledConvolution{conv, pooled, direct.NewPooledConvolution(conv.algorithm.(*direct.Plan), pooled.toInternal())}
+			strips := &PooledConvolution{conv, pooled, direct.NewFusedConvMaxPool(conv.algorithm.(*direct.Plan), pooled.toInternal())}
 			strips.plan.PooledRowsPerStrip = 1 + (i+1)%3
 			strips.Forward(p, n, x, b, i%2 == 0, got)
 			kerneltest.AssertSameBits(t, name(c), got.V, want.V)

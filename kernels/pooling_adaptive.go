@@ -29,22 +29,22 @@ func (s AdaptivePool2D) Check() error {
 	}
 	return cmp.Or(
 		checkSizeLimit(maxTensorElements, "its input", smallerInputAdvice, s.C, s.H, s.W),
-		checkSizeLimit(maxExampleValues, "its output", "take a smaller size, or fewer channels before it", s.C, s.OutH, s.OutW))
+		checkSizeLimit(maxElementsPerExample, "its output", "take a smaller size, or fewer channels before it", s.C, s.OutH, s.OutW))
 }
 
 // ArgBytes returns the size of one example's argmax buffer (the argument arg). It is 0 for average
 // pooling.
-func (s AdaptivePool2D) ArgBytes() int { return pooling.Adaptive(s).ArgBytes() }
+func (s AdaptivePool2D) ArgBytes() int { return pooling.AdaptiveShape(s).ArgmaxBytesPerExample() }
 
 // Regular returns the ordinary pooling that has the same windows as the adaptive pooling s, if there is
 // one. Ordinary pooling is faster.
 func (s AdaptivePool2D) Regular() (Pool2D, bool) {
-	kh, strideH, rows := uniformKernelAndStride(s.H, s.OutH)
-	kw, strideW, columns := uniformKernelAndStride(s.W, s.OutW)
+	kh, strideH, rows := equivalentFixedPoolWindow(s.H, s.OutH)
+	kw, strideW, columns := equivalentFixedPoolWindow(s.W, s.OutW)
 	return Pool2D{C: s.C, H: s.H, W: s.W, KH: kh, KW: kw, StrideH: strideH, StrideW: strideW}, rows && columns
 }
 
-func uniformKernelAndStride(inputs, outputs int) (kernel, stride int, ok bool) {
+func equivalentFixedPoolWindow(inputs, outputs int) (kernel, stride int, ok bool) {
 	_, kernel = AdaptiveWindow(0, inputs, outputs)
 	stride = max(inputs/outputs, 1)
 	for i := range outputs {
@@ -76,5 +76,5 @@ func (s AdaptivePool2D) run(op string, p *Pool, n int, in, out Maps, arg []uint8
 	if arg != nil || backward {
 		tensor.CheckLength(op, "arg", len(arg), n*s.ArgBytes())
 	}
-	pooling.Adaptive(s).Run(p.threadPool(), n, in.toInternal(), out.toInternal(), arg, backward)
+	pooling.AdaptiveShape(s).Run(p.threadPool(), n, in.toInternal(), out.toInternal(), arg, backward)
 }

@@ -60,9 +60,9 @@ func FuzzPooling(f *testing.F) {
 
 // TestPoolingPastTheCache: gradients of many maps are stored in another way.
 func TestPoolingPastTheCache(t *testing.T) {
-	before := pooling.MinNonTemporalFloats
-	defer func() { pooling.MinNonTemporalFloats = before }()
-	pooling.MinNonTemporalFloats = 1
+	before := pooling.MinNonTemporalGradFloats
+	defer func() { pooling.MinNonTemporalGradFloats = before }()
+	pooling.MinNonTemporalGradFloats = 1
 	kerneltest.EachISA(t, func(t *testing.T) {
 		for i, s := range poolings {
 			if s.C%16 != 0 {

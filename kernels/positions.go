@@ -20,11 +20,11 @@ import (
 // embedding is [1 + side²][c]. resized is the embedding's grid of side×side positions, interpolated to
 // h×w as by PyTorch's interpolate with mode bicubic. A Positions is not safe for concurrent use.
 type Positions struct {
-	c, h, w, embeddingSide int
-	tokenEmbeddings        []float32 // [token][c]: the resized embedding, with the class token added to row 0
-	tokenSums              []float64 // float64 accumulators for the channels of one token
-	treeSum                split.MicroBatchTreeSum
-	x, y                   tensor.Maps // the input and output of the running Forward call
+	channels, patchRows, patchColumns, learnedGridSide int
+	resizedPositionEmbeddings                          []float32 // [token][c]: the resized embedding, with the class token added to row 0
+	interpolationAccumulators                          []float64 // float64 accumulators for the channels of one token
+	microBatchTreeSum                                  split.MicroBatchTreeSum
+	x, y                                               tensor.Maps // the input and output of the running Forward call
 }
 
 // NewPositions plans the position embedding of h×w patches with c channels. The learned embedding has a
@@ -33,51 +33,53 @@ func NewPositions(c, h, w, side int) *Positions {
 	if min(c, h, w, side) < 1 {
 		panic(fmt.Sprintf("kernels: positions of %d×%d patches with %d channels, from a side of %d", h, w, c, side))
 	}
-	return &Positions{c: c, h: h, w: w, embeddingSide: side}
+	return &Positions{channels: c, patchRows: h, patchColumns: w, learnedGridSide: side}
 }
 
-func (e *Positions) numTokens() int       { return 1 + e.h*e.w }
-func (e *Positions) embeddingFloats() int { return (1 + e.embeddingSide*e.embeddingSide) * e.c }
+func (e *Positions) numTokens() int { return 1 + e.patchRows*e.patchColumns }
+func (e *Positions) learnedEmbeddingFloats() int {
+	return (1 + e.learnedGridSide*e.learnedGridSide) * e.channels
+}
 
 // Bytes returns about how much memory the plan holds for micro-batches with the boundaries cuts.
 func (e *Positions) Bytes(cuts []int) int {
-	return 4*e.numTokens()*e.c + 4*e.embeddingFloats()*(2+split.MaxTreeStackDepth(cuts))
+	return 4*e.numTokens()*e.channels + 4*e.learnedEmbeddingFloats()*(2+split.MaxTreeStackDepth(cuts))
 }
 
 // Pack resizes the position embedding in float64, adds the class token, and keeps the result for Forward.
 func (e *Positions) Pack(class, embedding []float32) {
 	const op = "Positions.Pack"
-	tensor.CheckLength(op, "class", len(class), e.c)
-	tensor.CheckLength(op, "embedding", len(embedding), e.embeddingFloats())
-	e.tokenEmbeddings, e.tokenSums = floats.GrownAligned(e.tokenEmbeddings, e.numTokens()*e.c), floats.Grown(e.tokenSums, e.c)
+	tensor.CheckLength(op, "class", len(class), e.channels)
+	tensor.CheckLength(op, "embedding", len(embedding), e.learnedEmbeddingFloats())
+	e.resizedPositionEmbeddings, e.interpolationAccumulators = floats.GrownAligned(e.resizedPositionEmbeddings, e.numTokens()*e.channels), floats.Grown(e.interpolationAccumulators, e.channels)
 	for t := range e.numTokens() {
-		clear(e.tokenSums)
-		e.forEachEmbeddingRow(t, func(position int, weight float64) {
-			for i, v := range tensor.NthSlice(embedding, position, e.c) {
-				e.tokenSums[i] += float64(weight * float64(v))
+		clear(e.interpolationAccumulators)
+		e.forEachInterpolationTap(t, func(position int, weight float64) {
+			for i, v := range tensor.NthSlice(embedding, position, e.channels) {
+				e.interpolationAccumulators[i] += float64(weight * float64(v))
 			}
 		})
-		for i, v := range e.tokenSums {
-			e.tokenEmbeddings[t*e.c+i] = float32(v)
+		for i, v := range e.interpolationAccumulators {
+			e.resizedPositionEmbeddings[t*e.channels+i] = float32(v)
 		}
 	}
 	for i, v := range class {
-		e.tokenEmbeddings[i] += v
+		e.resizedPositionEmbeddings[i] += v
 	}
 }
 
-// forEachEmbeddingRow calls f with each row of the learned position embedding that contributes to a
+// forEachInterpolationTap calls f with each row of the learned position embedding that contributes to a
 // token, and with the row's interpolation weight.
-func (e *Positions) forEachEmbeddingRow(token int, f func(position int, weight float64)) {
+func (e *Positions) forEachInterpolationTap(token int, f func(position int, weight float64)) {
 	if token == 0 {
 		f(0, 1)
 		return
 	}
-	rows, columns := bicubicTaps((token-1)/e.w, e.h, e.embeddingSide), bicubicTaps((token-1)%e.w, e.w, e.embeddingSide)
+	rows, columns := bicubicTaps((token-1)/e.patchColumns, e.patchRows, e.learnedGridSide), bicubicTaps((token-1)%e.patchColumns, e.patchColumns, e.learnedGridSide)
 	for _, r := range rows {
 		for _, c := range columns {
 			if weight := float64(r.weight * c.weight); weight != 0 {
-				f(1+r.sourceIndex*e.embeddingSide+c.sourceIndex, weight)
+				f(1+r.sourceIndex*e.learnedGridSide+c.sourceIndex, weight)
 			}
 		}
 	}
@@ -111,8 +113,8 @@ func bicubicTaps(i, n, side int) (taps [4]interpolationTap) {
 // Pack. x and y may be channel windows of wider maps.
 func (e *Positions) Forward(p *Pool, n int, x, y Maps) {
 	const op = "Positions.Forward"
-	x.checkSize(op, "x", n*e.h*e.w, e.c)
-	y.checkSize(op, "y", n*e.numTokens(), e.c)
+	x.checkSize(op, "x", n*e.patchRows*e.patchColumns, e.channels)
+	y.checkSize(op, "y", n*e.numTokens(), e.channels)
 	e.x, e.y = x.toInternal(), y.toInternal()
 	p.threadPool().Run(n, (*positionEmbeddingJob)(e))
 	e.x, e.y = tensor.Maps{}, tensor.Maps{}
@@ -122,10 +124,10 @@ func (e *Positions) Forward(p *Pool, n int, x, y Maps) {
 type positionEmbeddingJob Positions
 
 func (j *positionEmbeddingJob) Do(th *threads.Thread, task int) {
-	patches := j.h * j.w
+	patches := j.patchRows * j.patchColumns
 	y := j.y.FromPixel(task * (1 + patches))
-	tensor.Maps{V: j.tokenEmbeddings, Pitch: j.c}.CopyTo(y, 1+patches, j.c)
-	elementwise.AddMaps(th.Alone(), patches, j.c, j.x.FromPixel(task*patches), y.FromPixel(1))
+	tensor.Maps{V: j.resizedPositionEmbeddings, Pitch: j.channels}.CopyTo(y, 1+patches, j.channels)
+	elementwise.AddMaps(th.Alone(), patches, j.channels, j.x.FromPixel(task*patches), y.FromPixel(1))
 }
 
 // Backward returns the gradient of the position embedding, given the gradient gy of the tokens. The first
@@ -133,19 +135,19 @@ func (j *positionEmbeddingJob) Do(th *threads.Thread, task int) {
 // micro-batches are added in the fixed tree of tree.Sum. The result is valid until the next call.
 func (e *Positions) Backward(cuts []int, gy Maps) []float32 {
 	const op = "Positions.Backward"
-	gy.checkSize(op, "gy", tensor.CheckedBatchSize(op, cuts)*e.numTokens(), e.c)
-	e.tokenSums = floats.Grown(e.tokenSums, e.c)
-	return e.treeSum.Sum(cuts, e.embeddingFloats(), func(low, high int, total []float64) {
+	gy.checkSize(op, "gy", tensor.CheckedBatchSize(op, cuts)*e.numTokens(), e.channels)
+	e.interpolationAccumulators = floats.Grown(e.interpolationAccumulators, e.channels)
+	return e.microBatchTreeSum.Sum(cuts, e.learnedEmbeddingFloats(), func(low, high int, total []float64) {
 		for t := range e.numTokens() {
-			clear(e.tokenSums)
+			clear(e.interpolationAccumulators)
 			for n := low; n < high; n++ {
-				for i, g := range gy.toInternal().FromPixel(n*e.numTokens() + t).V[:e.c] {
-					e.tokenSums[i] += float64(g)
+				for i, g := range gy.toInternal().FromPixel(n*e.numTokens() + t).V[:e.channels] {
+					e.interpolationAccumulators[i] += float64(g)
 				}
 			}
-			e.forEachEmbeddingRow(t, func(position int, weight float64) {
-				sums := tensor.NthSlice(total, position, e.c)
-				for i, g := range e.tokenSums {
+			e.forEachInterpolationTap(t, func(position int, weight float64) {
+				sums := tensor.NthSlice(total, position, e.channels)
+				for i, g := range e.interpolationAccumulators {
 					sums[i] += float64(weight * g)
 				}
 			})

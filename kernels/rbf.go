@@ -26,7 +26,7 @@ func (s RBF) Weights() int { return s.O * s.I }
 func RBFForward(p *Pool, s RBF, n int, x, w, y []float32) {
 	const op = "RBFForward"
 	s.checkArgs(op, n, x, w, y)
-	p.runRBFJob(rbfJob{runTask: (*rbfJob).forward, shape: s, numTasks: n, x: x, w: w, yOrGy: y})
+	p.runRBFJob(rbfJob{runTask: (*rbfJob).forward, shape: s, numTasks: n, x: x, centres: w, yOrGy: y})
 }
 
 // RBFBackwardData computes the gradient of x from gy, the gradient of y:
@@ -38,7 +38,7 @@ func RBFBackwardData(p *Pool, s RBF, n int, x, w, gy, gx []float32) {
 	const op = "RBFBackwardData"
 	s.checkArgs(op, n, x, w, gy)
 	tensor.CheckLength(op, "gx", len(gx), n*s.I)
-	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardData, shape: s, numTasks: n, x: x, w: w, yOrGy: gy, gradientDst: gx})
+	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardData, shape: s, numTasks: n, x: x, centres: w, yOrGy: gy, gradientDst: gx})
 }
 
 // RBFBackwardWeights computes the gradient of w from gy, the gradient of y:
@@ -53,7 +53,7 @@ func RBFBackwardWeights(p *Pool, s RBF, x, w, gy []float32, cuts []int, gw []flo
 	s.checkArgs(op, tensor.CheckedBatchSize(op, cuts), x, w, gy)
 	tensor.CheckLength(op, "gw", len(gw), s.Weights())
 	p.threadPool().Reserve((2 + split.MaxTreeStackDepth(cuts)) * s.I)
-	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardWeights, shape: s, numTasks: s.O, x: x, w: w, yOrGy: gy, gradientDst: gw, microBatchCuts: cuts})
+	p.runRBFJob(rbfJob{runTask: (*rbfJob).backwardWeights, shape: s, numTasks: s.O, x: x, centres: w, yOrGy: gy, gradientDst: gw, microBatchCuts: cuts})
 }
 
 func (s RBF) checkArgs(op string, n int, x, w, y []float32) {
@@ -71,7 +71,7 @@ type rbfJob struct {
 	runTask        func(j *rbfJob, th *threads.Thread, task int)
 	shape          RBF
 	numTasks       int
-	x, w           []float32
+	x, centres     []float32
 	yOrGy          []float32 // the output, or in the backward passes the output gradient
 	gradientDst    []float32 // the input gradient, or in the backward-weights pass the weight gradient
 	microBatchCuts []int
@@ -88,11 +88,11 @@ func (p *Pool) runRBFJob(j rbfJob) {
 
 func (j *rbfJob) Do(th *threads.Thread, task int) { j.runTask(j, th, task) }
 
-func (j *rbfJob) forward(_ *threads.Thread, n int) {
-	x, y := tensor.NthSlice(j.x, n, j.shape.I), tensor.NthSlice(j.yOrGy, n, j.shape.O)
+func (j *rbfJob) forward(_ *threads.Thread, example int) {
+	x, y := tensor.NthSlice(j.x, example, j.shape.I), tensor.NthSlice(j.yOrGy, example, j.shape.O)
 	for o := range y {
 		sum := 0.0
-		for i, c := range tensor.NthSlice(j.w, o, j.shape.I) {
+		for i, c := range tensor.NthSlice(j.centres, o, j.shape.I) {
 			d := float64(x[i]) - float64(c)
 			sum += float64(d * d)
 		}
@@ -100,28 +100,28 @@ func (j *rbfJob) forward(_ *threads.Thread, n int) {
 	}
 }
 
-func (j *rbfJob) backwardData(_ *threads.Thread, n int) {
-	x, gy, gx := tensor.NthSlice(j.x, n, j.shape.I), tensor.NthSlice(j.yOrGy, n, j.shape.O), tensor.NthSlice(j.gradientDst, n, j.shape.I)
+func (j *rbfJob) backwardData(_ *threads.Thread, example int) {
+	x, gy, gx := tensor.NthSlice(j.x, example, j.shape.I), tensor.NthSlice(j.yOrGy, example, j.shape.O), tensor.NthSlice(j.gradientDst, example, j.shape.I)
 	for i, v := range x {
 		sum := 0.0
 		for o, g := range gy {
-			sum += float64(2 * float64(g) * (float64(v) - float64(j.w[o*j.shape.I+i])))
+			sum += float64(2 * float64(g) * (float64(v) - float64(j.centres[o*j.shape.I+i])))
 		}
 		gx[i] = float32(sum)
 	}
 }
 
-func (j *rbfJob) backwardWeights(th *threads.Thread, o int) {
+func (j *rbfJob) backwardWeights(th *threads.Thread, centreIndex int) {
 	width := j.shape.I
 	space := th.Space((2 + split.MaxTreeStackDepth(j.microBatchCuts)) * width)
-	centre, s := tensor.NthSlice(j.w, o, width), split.MicroBatchTreeSum{MicroBatchTotal: reinterpretAsFloat64(space[:2*width]), TreeStack: space[2*width:]}
+	centre, s := tensor.NthSlice(j.centres, centreIndex, width), split.MicroBatchTreeSum{MicroBatchTotal: reinterpretAsFloat64(space[:2*width]), TreeStack: space[2*width:]}
 	gradient := s.Sum(j.microBatchCuts, width, func(low, high int, sums []float64) {
 		for n := low; n < high; n++ {
-			g, x := 2*float64(j.yOrGy[n*j.shape.O+o]), tensor.NthSlice(j.x, n, width)
+			g, x := 2*float64(j.yOrGy[n*j.shape.O+centreIndex]), tensor.NthSlice(j.x, n, width)
 			for i, c := range centre {
 				sums[i] += float64(g * (float64(c) - float64(x[i])))
 			}
 		}
 	})
-	copy(tensor.NthSlice(j.gradientDst, o, width), gradient)
+	copy(tensor.NthSlice(j.gradientDst, centreIndex, width), gradient)
 }

@@ -106,8 +106,8 @@ func (s Conv) Check() error {
 		return fmt.Errorf("convolution stride %d×%d: each must be at least 1", s.StrideH, s.StrideW)
 	case s.PadH < 0 || s.PadW < 0:
 		return fmt.Errorf("convolution padding %d×%d: each must be at least 0", s.PadH, s.PadW)
-	case min(s.DilationH, s.DilationW) < 0 || max(s.DilationH, s.DilationW) > maxExampleValues:
-		return fmt.Errorf("convolution dilation %d×%d: each must be between 1 and %d", s.DilationH, s.DilationW, maxExampleValues)
+	case min(s.DilationH, s.DilationW) < 0 || max(s.DilationH, s.DilationW) > maxElementsPerExample:
+		return fmt.Errorf("convolution dilation %d×%d: each must be between 1 and %d", s.DilationH, s.DilationW, maxElementsPerExample)
 	case min(s.ExtraH, s.ExtraW) < 0:
 		return fmt.Errorf("extra padding %d×%d: each must be at least 0", s.ExtraH, s.ExtraW)
 	case max(s.ExtraH, s.ExtraW) > 0 && !s.TakesExtra():
@@ -118,13 +118,13 @@ func (s Conv) Check() error {
 		return TooSmall{"dilated kernel", spanH, spanW, h, w}
 	}
 	err := cmp.Or(
-		checkSizeLimit(maxExampleValues, "its input with the padding", smallerInputAdvice, s.C, h, w),
-		checkSizeLimit(maxExampleValues, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
+		checkSizeLimit(maxElementsPerExample, "its input with the padding", smallerInputAdvice, s.C, h, w),
+		checkSizeLimit(maxElementsPerExample, "its output", "take fewer channels, a larger stride or smaller images", s.O, s.OutH(), s.OutW()),
 		checkSizeLimit(maxTensorElements, "its tensor of weights", "take fewer channels or a smaller kernel", s.O, s.C/s.toInternal().GroupCount(), s.KH, s.KW))
 	if err != nil || !s.Dilated() {
 		return err
 	}
-	return s.checkDilationPhaseSizes()
+	return s.checkSpaceToBatchSizes()
 }
 
 // OutH is the height of the output.
@@ -156,8 +156,8 @@ func (s Linear) Check() error {
 	}
 	const fewerInputs, fewerOutputs = "pool the maps before it", "take fewer outputs"
 	return cmp.Or(
-		checkSizeLimit(maxExampleValues, "its input", fewerInputs, s.I, 1, 1),
-		checkSizeLimit(maxExampleValues, "its output", fewerOutputs, s.O, 1, 1),
+		checkSizeLimit(maxElementsPerExample, "its input", fewerInputs, s.I, 1, 1),
+		checkSizeLimit(maxElementsPerExample, "its output", fewerOutputs, s.O, 1, 1),
 		checkSizeLimit(maxTensorElements, "its tensor of weights", fewerOutputs+", or "+fewerInputs, s.O, s.I))
 }
 
@@ -206,17 +206,17 @@ func (s Pool2D) OutH() int { return s.toInternal().OutH() }
 func (s Pool2D) OutW() int { return s.toInternal().OutW() }
 
 // In is the number of elements of one example's input.
-func (s Pool2D) In() int { return s.toInternal().In() }
+func (s Pool2D) In() int { return s.toInternal().InputElements() }
 
 // Out is the number of elements of one example's output.
-func (s Pool2D) Out() int { return s.toInternal().Out() }
+func (s Pool2D) Out() int { return s.toInternal().OutputElements() }
 
 // Count returns average pooling's divisor for the output (oh, ow). It is the number of the window's
 // pixels that lie in the input, or with CountPad in the padded input.
 func (s Pool2D) Count(oh, ow int) int { return (*pooling.Shape)(&s).AverageDivisor(oh, ow) }
 
 // ArgBytes returns the size of max pooling's argmax buffer (the argument arg) for one example.
-func (s Pool2D) ArgBytes() int { return s.toInternal().ArgBytes() }
+func (s Pool2D) ArgBytes() int { return s.toInternal().ArgmaxBytesPerExample() }
 
 func (s Pool2D) toInternal() pooling.Shape { return pooling.Shape(s) }
 
@@ -226,9 +226,9 @@ const (
 	// maxTensorElements keeps the products of dimensions within an int, and max pooling's argmax
 	// positions within 32 bits.
 	maxTensorElements = math.MaxInt32
-	// maxExampleValues limits the size of one example's input and output in a convolution or a fully
+	// maxElementsPerExample limits the size of one example's input and output in a convolution or a fully
 	// connected layer. It thereby bounds the memory for the copies that each thread makes of them.
-	maxExampleValues = 1 << 27
+	maxElementsPerExample = 1 << 27
 )
 
 const smallerInputAdvice = "take smaller images, less padding, or fewer channels before it"

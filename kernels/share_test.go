@@ -23,13 +23,13 @@ func TestCompactWeightsAreShared(t *testing.T) {
 		plain.Forward(p, n, x, b, true, want)
 		kerneltest.EachISA(t, func(t *testing.T) {
 			packed, c, got := newWinogradPlan(s, false, true), newWinogradPlan(s, false, false), before.clone()
-			parts := []algorithm{packed.algorithm}
+			parts := []convAlgorithm{packed.algorithm}
 			if g, ok := packed.algorithm.(*perGroupConvolution); ok {
 				parts = g.planAllGroups()
 			}
 			for _, a := range parts {
 				q := &a.(*winograd.Plan).ForwardPass
-				q.TransformsWeightsOnTheFly, q.Gemm = true, gemm.Active()
+				q.TransformsWeightsOnTheFly, q.GEMMKernels = true, gemm.Active()
 			}
 			packed.Pack(p, w, false)
 			c.Share(packed)

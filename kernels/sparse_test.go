@@ -117,14 +117,14 @@ func eachSparse(percent int, f func(calls *sparseCalls)) {
 	defer func() { *active = before }()
 	var all []gemm.Kernels
 	if !skip.Bochs.On() {
-		narrow, wide := gemm.KernelsByISA[isa.Generic], gemm.KernelsByISA[isa.Generic]
+		narrow, wide := gemm.Float32KernelsByISA[isa.Generic], gemm.Float32KernelsByISA[isa.Generic]
 		narrow.TileWidth, narrow.SparseKernels, wide.TileWidth, wide.SparseKernels = 16, new(genericSparse(16, 3, 6)), 64, new(genericSparse(64, 2, 2))
 		all = append(all, narrow, wide)
 	}
 	references := len(all)
 	for _, set := range isa.Available {
-		all = append(all, gemm.KernelsByISA[set])
-		for _, i := range gemm.KernelsByISA[set].WiderTileVariants {
+		all = append(all, gemm.Float32KernelsByISA[set])
+		for _, i := range gemm.Float32KernelsByISA[set].WiderTileVariants {
 			all = append(all, *i)
 		}
 	}
@@ -159,7 +159,7 @@ func sameWhenSparse(t *testing.T, what any, outputs int, weights bool, compute f
 	eachSparse(100, func(calls *sparseCalls) {
 		if calls == nil {
 			want = compute()
-		} else if gemm.Active().SparsePanelGroups(outputs).NumParts > 0 {
+		} else if gemm.Active().GroupPanelsIntoSparseTiles(outputs).NumParts > 0 {
 			for j, got := range compute() {
 				kerneltest.AssertSameBits(t, name([]any{what, calls, j}), got, want[j])
 			}

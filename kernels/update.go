@@ -52,7 +52,7 @@ func (b *Block) checkLengths(op string, end int) {
 	}
 }
 
-var blockPool = sync.Pool{New: func() any { return new(Block) }}
+var optimizerBlockPool = sync.Pool{New: func() any { return new(Block) }}
 
 // Apply runs the optimizer r on len(grad) elements of params and of each optimizer slot, beginning at
 // index first. It runs on the caller's goroutine. Updating a vector in several ranges is bit-identical
@@ -61,12 +61,12 @@ func Apply(r Rule, s Scalars, params []float32, slots [][]float32, first int, gr
 	if len(grad) == 0 {
 		return
 	}
-	b := blockPool.Get().(*Block)
+	b := optimizerBlockPool.Get().(*Block)
 	b.Scalars, b.Rows, b.Len, b.Pitch, b.GradPitch = s, 1, len(grad), 0, 0
 	b.Params, b.Slots, b.First, b.Grad = params, slots, first, grad
 	b.checkLengths("Apply", first+len(grad))
 	r.Update(b)
-	blockPool.Put(b)
+	optimizerBlockPool.Put(b)
 }
 
 // Divide computes y[i] = x[i]/n on the caller's goroutine. It divides, rather than multiplying by 1/n. y
@@ -125,7 +125,7 @@ func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 	if decoupled {
 		decay, keep = 0, 1-float32(b.LR*b.Decay)
 	}
-	r := b.twoSlotLoopArgs()
+	r := b.twoStateOptimizerLoopArgs()
 	r.Scalars = [4]float32{b.LR * b.Own[0], decay, keep, b.Scale}
 	r.ExtraOptimizerScalars = [6]float32{1 - beta1, beta2, 1 - beta2, b.Own[1], epsilon}
 	r.Apply(elementwise.OpAdam)
@@ -141,15 +141,15 @@ func Adam(b *Block, beta1, beta2, epsilon float32, decoupled bool) {
 // v and u are the first two slots. They are clamped to at least 2⁻¹⁰⁰. For a dead unit they would
 // otherwise decay into subnormal numbers, which some processors multiply very slowly.
 func Adadelta(b *Block, rho, epsilon float32) {
-	r := b.twoSlotLoopArgs()
+	r := b.twoStateOptimizerLoopArgs()
 	r.Scalars = [4]float32{b.LR, b.Decay, 0x1p-100, b.Scale}
 	r.ExtraOptimizerScalars = [6]float32{rho, 1 - rho, epsilon}
 	r.Apply(elementwise.OpAdadelta)
 }
 
-// twoSlotLoopArgs returns the arguments of the elementwise loop for an optimizer with two state vectors,
+// twoStateOptimizerLoopArgs returns the arguments of the elementwise loop for an optimizer with two state vectors,
 // such as Adam. The caller fills in the scalars.
-func (b *Block) twoSlotLoopArgs() *elementwise.Rows {
+func (b *Block) twoStateOptimizerLoopArgs() *elementwise.Rows {
 	pitch := uintptr(4 * b.Pitch)
 	b.loopArgs = elementwise.Rows{
 		G: unsafe.Pointer(&b.Grad[0]), GRowStride: uintptr(4 * b.GradPitch),

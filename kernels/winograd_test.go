@@ -40,7 +40,7 @@ var winogradConvs = []Conv{
 // newWinogradPlan forces Winograd, with tasks of whole micro-batches or small blocks
 // where asked.
 func newWinogradPlan(s Conv, batches, small bool) *Convolution {
-	plan := func(s tensor.Conv) algorithm { return winogradPlan(s, batches, small) }
+	plan := func(s tensor.Conv) convAlgorithm { return winogradPlan(s, batches, small) }
 	if s.Groups > 1 {
 		return &Convolution{shape: s, algorithm: newPerGroupConvolution(s.toInternal(), plan)}
 	}
@@ -58,7 +58,7 @@ func winogradPlan(s tensor.Conv, batches, small bool) *winograd.Plan {
 	}
 	w.WeightGradient.MinTilesPerMicroBatchTask = math.MaxInt
 	if batches {
-		w.WeightGradient.MinTilesPerMicroBatchTask, w.WeightGradient.MaxShortBatchTiles = 0, 0
+		w.WeightGradient.MinTilesPerMicroBatchTask, w.WeightGradient.MaxShortMicroBatchTiles = 0, 0
 	}
 	return w
 }

@@ -10,45 +10,45 @@ import (
 	"convoy/nn"
 )
 
-// applyBalancedInit rescales a network's random initial parameters in place, to
+// rebalanceInitialWeights rescales a network's random initial parameters in place, to
 // implement job.InitBalanced. It scales each layer's weights to a mean square
 // of gain ÷ fan-in, so that activations keep their scale through many layers
 // (He et al., "Delving deep into rectifiers", 2015, equation 10).
 //
 // After a ReLU, no input is negative, so the activations of all images become
-// alike over many layers. To keep them distinct, applyBalancedInit subtracts
+// alike over many layers. To keep them distinct, rebalanceInitialWeights subtracts
 // half of the mean from each output unit's weights. Because sigmoid(x) = (1 +
 // tanh(x/2))/2, it doubles the weights before and after a sigmoid, and sets the
 // next biases to cancel the sigmoid's mean output of ½. The last layer gets
 // small weights, so that all classes start with equal scores.
-func applyBalancedInit(net *nn.Net, params []float32) {
+func rebalanceInitialWeights(net *nn.Net, params []float32) {
 	var main, auxiliary []nn.Info
 	for _, l := range net.Layers() {
 		if l.Auxiliary {
 			auxiliary = append(auxiliary, l)
 			continue
 		}
-		applyBalancedInitToLayers(net, collectWeightedLayers(auxiliary, "relu"), params)
+		rebalanceLayerWeights(net, collectConvAndLinearLayers(auxiliary, "relu"), params)
 		main, auxiliary = append(main, l), nil
 	}
-	applyBalancedInitToLayers(net, collectWeightedLayers(main, ""), params)
+	rebalanceLayerWeights(net, collectConvAndLinearLayers(main, ""), params)
 }
 
-// A weightedLayer is a convolution or a fully connected layer, together with
+// A convOrLinearLayer is a convolution or a fully connected layer, together with
 // the activations before and after it, which determine the scale of its initial
 // weights.
-type weightedLayer struct {
+type convOrLinearLayer struct {
 	nn.Info
 	// inputActivation and outputActivation are the activations before and after
 	// the layer: "relu", "sigmoid", or "" for any other activation or none.
 	inputActivation, outputActivation string
 }
 
-func collectWeightedLayers(layers []nn.Info, inputActivation string) (list []weightedLayer) {
+func collectConvAndLinearLayers(layers []nn.Info, inputActivation string) (list []convOrLinearLayer) {
 	for _, l := range layers {
 		switch l.Type {
 		case "conv", "linear":
-			list = append(list, weightedLayer{Info: l, inputActivation: inputActivation})
+			list = append(list, convOrLinearLayer{Info: l, inputActivation: inputActivation})
 			inputActivation = ""
 		case "relu", "sigmoid":
 			if n := len(list); n > 0 && list[n-1].outputActivation == "" {
@@ -62,7 +62,7 @@ func collectWeightedLayers(layers []nn.Info, inputActivation string) (list []wei
 	return list
 }
 
-func applyBalancedInitToLayers(net *nn.Net, layers []weightedLayer, params []float32) {
+func rebalanceLayerWeights(net *nn.Net, layers []convOrLinearLayer, params []float32) {
 	outputLayer := len(layers) - 1
 	for ; outputLayer > 0 && layers[outputLayer].canInitAsIdentity(); outputLayer-- {
 		weights, biases := layerWeightsAndBiases(net, layers[outputLayer].Name, params)
@@ -96,14 +96,14 @@ func applyBalancedInitToLayers(net *nn.Net, layers []weightedLayer, params []flo
 // each class score through unchanged. That holds for a 1×1 convolution with as
 // many outputs as inputs and a ReLU, as at the end of the Network in Network
 // architecture.
-func (l weightedLayer) canInitAsIdentity() bool {
+func (l convOrLinearLayer) canInitAsIdentity() bool {
 	return l.outputActivation == "relu" && l.Params == l.Out.C*(l.Out.C+1)
 }
 
 // rescaleInitialParams scales the layer's random weights to a mean square of
 // gain ÷ fan-in, corrected for the preceding activation. It sets the biases so
 // that the layer's mean output is meanOutput.
-func (l weightedLayer) rescaleInitialParams(net *nn.Net, params []float32, gain, meanOutput float64) {
+func (l convOrLinearLayer) rescaleInitialParams(net *nn.Net, params []float32, gain, meanOutput float64) {
 	weights, biases := layerWeightsAndBiases(net, l.Name, params)
 	inputs := len(weights) / len(biases)
 	// centringFraction is the fraction of each output unit's mean weight

@@ -41,12 +41,12 @@ type Budget struct {
 }
 
 const (
-	// minBufferedGradients is the number of gradients of later steps that every worker can buffer. A
+	// minBufferedFutureGradients is the number of gradients of later steps that every worker can buffer. A
 	// worker's minimum memory includes them.
-	minBufferedGradients = 1
-	// maxBufferedGradients limits how many gradients of later steps a worker buffers, however much memory
+	minBufferedFutureGradients = 1
+	// maxBufferedFutureGradients limits how many gradients of later steps a worker buffers, however much memory
 	// it has. It bounds Budget.Ahead and Budget.Early.
-	maxBufferedGradients = 8
+	maxBufferedFutureGradients = 8
 )
 
 // BudgetOf divides a worker's memory for the job with recipe r, using at most
@@ -55,7 +55,7 @@ const (
 // the minimum, BudgetOf returns the budget for the minimum.
 func BudgetOf(net *nn.Net, r job.Recipe, threads int, memoryBytes int64) Budget {
 	e := newMemoryEstimator(net, r)
-	need := e.estimateNeed()
+	need := e.estimateMinMemory()
 	spare := max(0, memoryBytes-need.Worker)
 	b := Budget{Widest: e.recipe.MicroBatches, Bytes: need.Worker}
 	// take reserves the worker's spare memory for up to maxItems items of
@@ -66,7 +66,7 @@ func BudgetOf(net *nn.Net, r job.Recipe, threads int, memoryBytes int64) Budget 
 		return int(n)
 	}
 	b.Threads = min(threads, 2) + take(threads-2, e.scratchBytesPerThread())
-	for b.Widest > e.minMemoryMicroBatchesPerBlock && take(1, e.computeBytes(b.Widest)-e.minComputeBytes) == 0 {
+	for b.Widest > e.blockSizeForMinMemory && take(1, e.gradientComputationBytes(b.Widest)-e.minGradientComputationBytes) == 0 {
 		b.Widest /= 2
 	}
 	included, wanted := max(1, e.examplesPerPass(b.Widest)/4), min(net.EvaluatedAtOnce(b.Threads), max(r.Data.Val, r.Data.Test))
@@ -74,28 +74,28 @@ func BudgetOf(net *nn.Net, r job.Recipe, threads int, memoryBytes int64) Budget 
 	if n := included + take(wanted-included, e.evalBytesPerExample()); n < wanted || split > 0 && take(1, split) == 0 {
 		b.Evaluated = n
 	}
-	b.Ahead = minBufferedGradients + take(maxBufferedGradients-minBufferedGradients, e.gradientBytes)
-	b.Early = int(min(maxBufferedGradients, int64(b.Ahead)+max(0, e.computeBytes(b.Widest)-e.stateBytes-2*e.gradientBytes)/max(1, e.gradientBytes)))
-	b.Copy = take(1, e.stateBytes) == 1
+	b.Ahead = minBufferedFutureGradients + take(maxBufferedFutureGradients-minBufferedFutureGradients, e.gradientBytes)
+	b.Early = int(min(maxBufferedFutureGradients, int64(b.Ahead)+max(0, e.gradientComputationBytes(b.Widest)-e.trainingStateBytes-2*e.gradientBytes)/max(1, e.gradientBytes)))
+	b.Copy = take(1, e.trainingStateBytes) == 1
 	// The feature cache gets at most half of the spare memory, because the
 	// rest of the machine needs memory too.
 	b.Features = min(e.featureCacheBytes(), spare/2)
 	spare, b.Bytes = spare-b.Features, b.Bytes+b.Features
-	b.Data = dataCacheLimitBytes(need.Data, need.Set, spare)
+	b.Data = dataSetCacheLimitBytes(need.Data, need.Set, spare)
 	b.Bytes += min(spare, need.Set-need.Data)
 	return b
 }
 
-// dataCacheLimitBytes returns how many bytes of a data set a worker may cache.
+// dataSetCacheLimitBytes returns how many bytes of a data set a worker may cache.
 // minBytes and fullyCachedBytes are Need.Data and Need.Set, and spareBytes is
 // the free memory beyond minBytes. If the whole set does not fit, half of the
 // spare memory stays free for the operating system's page cache, which then
 // holds the data files.
-func dataCacheLimitBytes(minBytes, fullyCachedBytes, spareBytes int64) int64 {
+func dataSetCacheLimitBytes(minBytes, fullyCachedBytes, spareBytes int64) int64 {
 	if minBytes+spareBytes >= fullyCachedBytes {
 		return fullyCachedBytes
 	}
-	return minBytes - min(minBytes/2, 2*targetShardBytes) + spareBytes/2
+	return minBytes - min(minBytes/2, 2*nominalDataShardBytes) + spareBytes/2
 }
 
 // Widest returns the maximum number of micro-batches that a worker with the
@@ -109,5 +109,5 @@ func Widest(net *nn.Net, r job.Recipe, memoryBytes int64) int {
 // a time has enough memory left for a second copy of the training state.
 func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memoryBytes int64) bool {
 	e := newMemoryEstimator(net, r)
-	return e.estimateNeed().Worker-e.minComputeBytes+e.computeBytes(microBatches)+e.stateBytes <= memoryBytes
+	return e.estimateMinMemory().Worker-e.minGradientComputationBytes+e.gradientComputationBytes(microBatches)+e.trainingStateBytes <= memoryBytes
 }

@@ -47,7 +47,7 @@ type Features struct {
 // EachBytes returns the memory for one feature cache entry (one view of one
 // example): the values, the overhead of a map entry, and an allowance for
 // uncollected garbage.
-func (f Features) EachBytes() int64 { return (floatBytes*int64(f.Cut.Shape.Len()) + 96) / 8 * 9 }
+func (f Features) EachBytes() int64 { return (bytesPerFloat32*int64(f.Cut.Shape.Len()) + 96) / 8 * 9 }
 
 // Bytes returns the memory that the feature cache needs to hold these features
 // for all examples and views.
@@ -65,26 +65,26 @@ func (e memoryEstimator) featureCacheBytes() (bytes int64) {
 	return bytes
 }
 
-// minMACsPerCachedValue is the number of multiply-adds that each float in the
+// minMACsSavedPerCachedFloat is the number of multiply-adds that each float in the
 // feature cache must save to be worth its memory. A whitening layer, for
 // example, is recomputed as fast as its cached output is read.
-const minMACsPerCachedValue = 32
+const minMACsSavedPerCachedFloat = 32
 
 // CutOf returns the point in the network, after its frozen first layers, at
 // which training or evaluation steps can start from cached features. It returns
 // the zero Cut if those layers are too cheap for caching to pay.
 func CutOf(net *nn.Net, evaluation bool) nn.Cut {
-	if cut := net.Cut(!evaluation); cut.MACs >= minMACsPerCachedValue*cut.Shape.Len() {
+	if cut := net.Cut(!evaluation); cut.MACs >= minMACsSavedPerCachedFloat*cut.Shape.Len() {
 		return cut
 	}
 	return nn.Cut{}
 }
 
 const (
-	// minMACsToShareFeatures is the cost of the frozen layers, in multiply-adds per example, from which
+	// minFrozenMACsToShareFeatures is the cost of the frozen layers, in multiply-adds per example, from which
 	// workers exchange cached features instead of each computing them. Computing an example's features
 	// must take clearly longer than sending them.
-	minMACsToShareFeatures = 4 << 20
+	minFrozenMACsToShareFeatures = 4 << 20
 	// maxSharedFeatureBytesPerExample limits the size of one example's cached features if workers are to
 	// exchange them. The features should be no larger than a photo.
 	maxSharedFeatureBytesPerExample = 64 << 10
@@ -95,7 +95,7 @@ const (
 // computing them. It is false for the built-in data set, whose examples the
 // coordinators do not know.
 func (f Features) isWorthSharingAcrossWorkers(r job.Recipe) bool {
-	return f.Cut.MACs >= minMACsToShareFeatures && floatBytes*f.Cut.Shape.Len()*f.Versions <= maxSharedFeatureBytesPerExample && r.Data.Name != builtin.Name
+	return f.Cut.MACs >= minFrozenMACsToShareFeatures && bytesPerFloat32*f.Cut.Shape.Len()*f.Versions <= maxSharedFeatureBytesPerExample && r.Data.Name != builtin.Name
 }
 
 // Repeats reports whether the data augmentation a does nothing beyond
@@ -131,7 +131,7 @@ func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
 			// least one epoch for each cached version of an example. A shorter
 			// stage would never use some entries.
 			f.Shared = f.isWorthSharingAcrossWorkers(r) && s.End-s.First >= f.Versions*per
-			all = addOrMergeFeatures(all, f, frozenOperatorsByStage)
+			all = addOrMergeCachedFeatures(all, f, frozenOperatorsByStage)
 		}
 		if first < end && !r.Data.Untested() {
 			views := r.Views((end-seq.Before)*seq.PerEpoch() - 1)
@@ -140,10 +140,10 @@ func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
 			// covers the frozen ones, and may round their values. Evaluation
 			// features are then not shared between workers.
 			f.Shared = f.isWorthSharingAcrossWorkers(r) && (len(r.Stages) > 0 || r.Optimizer.Average == job.Average{})
-			all = addOrMergeFeatures(all, f, frozenOperatorsByStage)
+			all = addOrMergeCachedFeatures(all, f, frozenOperatorsByStage)
 			if f.Shared && r.Data.Val > 0 && end == seq.Epochs {
 				f.Final, f.Examples = true, r.Data.Test
-				all = addOrMergeFeatures(all, f, frozenOperatorsByStage)
+				all = addOrMergeCachedFeatures(all, f, frozenOperatorsByStage)
 			}
 		}
 	}
@@ -153,11 +153,11 @@ func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
 	return all, nil
 }
 
-// addOrMergeFeatures records that the latest training stage in
+// addOrMergeCachedFeatures records that the latest training stage in
 // frozenOperatorsByStage uses the cached features f. If the list all already
 // has the same features from an earlier stage, and they are still valid, their
 // lifetime is extended. Otherwise f is appended.
-func addOrMergeFeatures(all []Features, f Features, frozenOperatorsByStage []int) []Features {
+func addOrMergeCachedFeatures(all []Features, f Features, frozenOperatorsByStage []int) []Features {
 	if f.Cut.Operators == 0 {
 		return all
 	}

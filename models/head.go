@@ -13,23 +13,23 @@ import (
 
 // findHeadLayer returns the network's last layer with parameters, and the
 // parameter-free layers that follow it. It ignores auxiliary classifiers.
-func findHeadLayer(net *nn.Net) (last nn.Info, after []nn.Info) {
+func findHeadLayer(net *nn.Net) (head nn.Info, layersAfterHead []nn.Info) {
 	for _, l := range net.Layers() {
 		switch {
 		case l.Auxiliary:
 		case l.Params > 0:
-			last, after = l, nil
+			head, layersAfterHead = l, nil
 		default:
-			after = append(after, l)
+			layersAfterHead = append(layersAfterHead, l)
 		}
 	}
-	return last, after
+	return head, layersAfterHead
 }
 
-// A headRule holds the constraints and the initialisation for a network's final
+// A taskHeadPolicy holds the constraints and the initialisation for a network's final
 // layers that depend on the task: single-label classification, multi-label
 // classification or regression.
-type headRule struct {
+type taskHeadPolicy struct {
 	// forbiddenFinalLayerTypes lists the activations that must not follow the
 	// network's head, because their output range is too narrow for the task.
 	forbiddenFinalLayerTypes []string
@@ -40,14 +40,14 @@ type headRule struct {
 
 // These activation types have a limited output range, so a network that ends in
 // one cannot produce every logit or regression value. Each of
-// boundedActivations is bounded at least from below.
+// lowerBoundedActivations is bounded at least from below.
 var (
-	nonNegativeActivations = []string{"relu", "relu6", "sigmoid", "hard_sigmoid"}
-	boundedActivations     = append([]string{"tanh", "scaled_tanh", "gelu", "silu", "hard_swish"}, nonNegativeActivations...)
+	nonNegativeActivations  = []string{"relu", "relu6", "sigmoid", "hard_sigmoid"}
+	lowerBoundedActivations = append([]string{"tanh", "scaled_tanh", "gelu", "silu", "hard_swish"}, nonNegativeActivations...)
 )
 
-func headRuleOf(kind target.Kind) headRule {
-	return target.Choose(kind, headRule{}, headRule{nonNegativeActivations, initMultiLabelPriorBias}, headRule{boundedActivations, zeroInitRegressionHead})
+func headPolicyForTask(kind target.Kind) taskHeadPolicy {
+	return target.Choose(kind, taskHeadPolicy{}, taskHeadPolicy{nonNegativeActivations, initMultiLabelPriorBias}, taskHeadPolicy{lowerBoundedActivations, zeroInitRegressionHead})
 }
 
 // checkFinalActivations returns an error if the network ends in an activation
@@ -65,7 +65,7 @@ func checkFinalActivations(net *nn.Net, r job.Recipe) error {
 	for _, l := range after {
 		final := fmt.Sprintf("the final layer %s (%s)", l.Name, l.Type)
 		switch {
-		case slices.Contains(headRuleOf(kind).forbiddenFinalLayerTypes, l.Type):
+		case slices.Contains(headPolicyForTask(kind).forbiddenFinalLayerTypes, l.Type):
 			return kind.Refuse(target.OwnLoss, final)
 		case slices.Contains(nonNegativeActivations, l.Type) && outputs.NumHeadOutputs(net) < net.Classes():
 			return fmt.Errorf("%s gives no negative values, but a single output needs them, as a logit or as a standardised target: remove that layer", final)

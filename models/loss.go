@@ -25,16 +25,16 @@ func lossForRecipe(r job.Recipe) nn.Loss {
 	// Binary cross-entropy on a single logit equals cross-entropy over two
 	// classes, so pos_weight becomes part of the positive class's weight.
 	if positive, ok := outputs.SingleLogitClass(r.Layers); ok && r.Loss == job.LossBinary {
-		l.Of, l.Weight, l.PosWeight = nn.CrossEntropy{Smoothing: r.LabelSmoothing}, twoClassWeights(c.Weight), nil
-		l.Weight[positive] *= twoClassWeights(c.PosWeight)[positive]
+		l.Of, l.Weight, l.PosWeight = nn.CrossEntropy{Smoothing: r.LabelSmoothing}, expandToTwoClassWeights(c.Weight), nil
+		l.Weight[positive] *= expandToTwoClassWeights(c.PosWeight)[positive]
 	}
 	return l
 }
 
-// twoClassWeights expands a loss's weight list to exactly two class weights. An
+// expandToTwoClassWeights expands a loss's weight list to exactly two class weights. An
 // empty list gives both classes the weight 1, and a single weight applies to
 // both.
-func twoClassWeights(weights []float32) []float32 {
+func expandToTwoClassWeights(weights []float32) []float32 {
 	if len(weights) == 0 {
 		return []float32{1, 1}
 	}

@@ -9,7 +9,7 @@ import (
 	"convoy/optim"
 )
 
-const floatBytes = 4
+const bytesPerFloat32 = 4
 
 // A memoryEstimator holds the sizes of a job's main data structures, from which
 // all memory estimates for coordinators and workers are derived. It does not
@@ -22,7 +22,7 @@ type memoryEstimator struct {
 	net    *nn.Net
 	recipe job.Recipe
 
-	stateBytes int64
+	trainingStateBytes int64
 	// gradientBytes is the size of the gradient vector for a whole batch.
 	gradientBytes int64
 	// partialGradientBytes is the size of the dense part of one partial
@@ -36,49 +36,49 @@ type memoryEstimator struct {
 	// muonScratchBytes is the scratch memory that each thread needs for the
 	// Muon optimizer's matrix updates. It is 0 for other optimizers.
 	muonScratchBytes int64
-	// maxBlocksPerStep is the largest number of blocks (ranges of
+	// maxPartialGradientsPerStep is the largest number of blocks (ranges of
 	// micro-batches, each with its own partial gradient) into which a step can
 	// be divided.
-	maxBlocksPerStep int
+	maxPartialGradientsPerStep int
 	// reductionTreeDepth is the number of levels of additions in the binary
 	// tree that sums a step's partial gradients.
 	reductionTreeDepth int
 
-	// minMemoryMicroBatchesPerBlock is the number of micro-batches that a
+	// blockSizeForMinMemory is the number of micro-batches that a
 	// worker must compute at a time to need the least memory.
-	minMemoryMicroBatchesPerBlock int
-	// minComputeBytes is the least memory with which one worker can compute a
-	// whole batch: the result of computeBytes for
-	// minMemoryMicroBatchesPerBlock.
-	minComputeBytes int64
+	blockSizeForMinMemory int
+	// minGradientComputationBytes is the least memory with which one worker can compute a
+	// whole batch: the result of gradientComputationBytes for
+	// blockSizeForMinMemory.
+	minGradientComputationBytes int64
 }
 
 func newMemoryEstimator(net *nn.Net, r job.Recipe) memoryEstimator {
-	net = withCommonFrozenTensors(net, r.Stages)
+	net = withTensorsFrozenInAllStages(net, r.Stages)
 	form := r.Form(net.Layout())
 	r.MicroBatches = max(1, r.MicroBatches)
 	e := memoryEstimator{
-		net: net, recipe: r, maxBlocksPerStep: max(1, r.MicroBatches/r.Unit()),
-		stateBytes:    floatBytes * maxStateFloats(form, r),
-		gradientBytes: floatBytes * int64(form.Len(r.Batch)), partialGradientBytes: floatBytes * int64(form.Sums),
-		expandedGradientCacheBytes: floatBytes * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
+		net: net, recipe: r, maxPartialGradientsPerStep: max(1, r.MicroBatches/r.Unit()),
+		trainingStateBytes: bytesPerFloat32 * maxTrainingStateFloats(form, r),
+		gradientBytes:      bytesPerFloat32 * int64(form.Len(r.Batch)), partialGradientBytes: bytesPerFloat32 * int64(form.Sums),
+		expandedGradientCacheBytes: bytesPerFloat32 * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
 	}
 	_, scratch := optim.MatrixCost(optim.RuleOf(r.Optimizer), net.Layout())
-	e.muonScratchBytes = floatBytes * int64(scratch)
-	e.reductionTreeDepth = bits.Len(uint(e.maxBlocksPerStep)) - 1
+	e.muonScratchBytes = bytesPerFloat32 * int64(scratch)
+	e.reductionTreeDepth = bits.Len(uint(e.maxPartialGradientsPerStep)) - 1
 	// Computing fewer micro-batches at a time needs less memory for
 	// activations, but yields more partial gradients, which are all kept until
 	// the step ends. Try each size to find the minimum.
 	for width := r.MicroBatches; width >= min(r.Unit(), r.MicroBatches); width /= 2 {
-		if bytes := e.computeBytes(width); e.minMemoryMicroBatchesPerBlock == 0 || bytes < e.minComputeBytes {
-			e.minMemoryMicroBatchesPerBlock, e.minComputeBytes = width, bytes
+		if bytes := e.gradientComputationBytes(width); e.blockSizeForMinMemory == 0 || bytes < e.minGradientComputationBytes {
+			e.blockSizeForMinMemory, e.minGradientComputationBytes = width, bytes
 		}
 	}
 	return e
 }
 
-func (e memoryEstimator) estimateNeed() Need {
-	nodes, fetched := e.recipe.MicroBatches/e.minMemoryMicroBatchesPerBlock, 2*e.maxShardBytes()
+func (e memoryEstimator) estimateMinMemory() Need {
+	nodes, fetched := e.recipe.MicroBatches/e.blockSizeForMinMemory, 2*e.maxDataShardBytes()
 	n := Need{
 		// A coordinator's minimum memory covers:
 		//   - the training state, a copy that is being written or sent, and
@@ -90,27 +90,27 @@ func (e memoryEstimator) estimateNeed() Need {
 		//   - the copies of a data shard that is being uploaded;
 		//   - an evaluation's outputs three times: as partial results, joined,
 		//     and recomputed by a second worker.
-		Coordinator: ProcessBytes + e.stateBytes*9/4 + 3*e.gradientBytes + e.expandedGradientCacheBytes + 2*e.muonScratchBytes + 5*e.maxShardBytes() + 3*e.evalOutputBytes(),
+		Coordinator: ProcessBytes + e.trainingStateBytes*9/4 + 3*e.gradientBytes + e.expandedGradientCacheBytes + 2*e.muonScratchBytes + 5*e.maxDataShardBytes() + 3*e.evalPredictionBytes(),
 		FirstWorker: int64(nodes-1) * e.partialGradientBytes,
 		// Each additional worker adds a boundary between two workers' ranges of
 		// micro-batches, which causes up to one more partial gradient on each
 		// level of the reduction tree. A worker may also recompute another
 		// worker's partial gradient, and download a data shard.
 		EachWorker: int64(max(1, e.reductionTreeDepth))*e.partialGradientBytes + fetched,
-		AllWorkers: int64(2*e.maxBlocksPerStep-nodes)*e.partialGradientBytes + int64(e.maxBlocksPerStep)*fetched,
+		AllWorkers: int64(2*e.maxPartialGradientsPerStep-nodes)*e.partialGradientBytes + int64(e.maxPartialGradientsPerStep)*fetched,
 		Company:    e.multiWorkerOverheadBytes(),
 	}
-	n.Data, n.Set = e.workerDataBytes()
-	n.Worker = ProcessBytes + e.minComputeBytes + n.Company + n.Data + 2*e.evalOutputBytes() + e.classBalancingBytes() + e.teacherModelBytes()
+	n.Data, n.Set = e.workerDataSetBytes()
+	n.Worker = ProcessBytes + e.minGradientComputationBytes + n.Company + n.Data + 2*e.evalPredictionBytes() + e.classBalancingBytes() + e.teacherModelBytes()
 	return n
 }
 
-// evalOutputBytes returns the size of the per-example predictions for the
+// evalPredictionBytes returns the size of the per-example predictions for the
 // larger of the validation and test sets. A worker holds these predictions a
 // second time as encoded messages.
-func (e memoryEstimator) evalOutputBytes() int64 {
+func (e memoryEstimator) evalPredictionBytes() int64 {
 	d := e.recipe.Data
-	return floatBytes * int64(d.Answers().Row()) * int64(max(d.Val, d.Test))
+	return bytesPerFloat32 * int64(d.Answers().Row()) * int64(max(d.Val, d.Test))
 }
 
 // classBalancingBytes estimates a worker's memory for class-balanced sampling
@@ -136,19 +136,19 @@ func (e memoryEstimator) checkpointBacklogBytes(intervalSteps int) int64 {
 	if intervalSteps > 0 {
 		between = max(1, int64(intervalSteps)*int64(r.Batch))
 	}
-	if 3*float64(between)*float64(e.net.MACs()) > 2000*float64(e.stateBytes) {
+	if 3*float64(between)*float64(e.net.MACs()) > 2000*float64(e.trainingStateBytes) {
 		return 0
 	}
 	later := (int64(r.Epochs)*epoch - 1) / max(1, between)
-	return min(2, max(0, later)) * e.stateBytes
+	return min(2, max(0, later)) * e.trainingStateBytes
 }
 
-// computeBytes returns the memory that a single worker needs to compute the
+// gradientComputationBytes returns the memory that a single worker needs to compute the
 // gradient of a whole batch, microBatchesPerBlock micro-batches at a time.
-func (e memoryEstimator) computeBytes(microBatchesPerBlock int) int64 {
+func (e memoryEstimator) gradientComputationBytes(microBatchesPerBlock int) int64 {
 	results := e.gradientBytes + int64(e.recipe.MicroBatches/microBatchesPerBlock-1)*e.partialGradientBytes
 	if e.recipe.Simulated() > 0 {
-		return e.stateBytes + e.gradientBytes + results
+		return e.trainingStateBytes + e.gradientBytes + results
 	}
 	examples := e.examplesPerPass(microBatchesPerBlock)
 	m := e.net.Memory(examples, e.microBatchesPerPass(microBatchesPerBlock))
@@ -157,7 +157,7 @@ func (e memoryEstimator) computeBytes(microBatchesPerBlock int) int64 {
 	next := int64(examples) * e.inputBytesPerExample()
 	// The 20% margin covers the scratch memory of two threads, an evaluation
 	// with a quarter as many examples at a time, and uncollected garbage.
-	return (e.stateBytes+e.localSGDBytes(microBatchesPerBlock)+e.gradientBytes+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
+	return (e.trainingStateBytes+e.localSGDOverheadBytes(microBatchesPerBlock)+e.gradientBytes+int64(m.Packed+m.Activations+m.Gradients))/5*6 + results + next
 }
 
 // microBatchesPerPass returns how many micro-batches go through one forward and
@@ -170,16 +170,16 @@ func (e memoryEstimator) microBatchesPerPass(microBatchesPerBlock int) int {
 	return microBatchesPerBlock
 }
 
-// localSGDBytes returns a worker's extra memory for local SGD: a copy of the
+// localSGDOverheadBytes returns a worker's extra memory for local SGD: a copy of the
 // parameters, the local optimizer's state, and one pseudo-gradient for each
 // level of the reduction tree over microBatchesPerBlock micro-batches. It
 // returns 0 for synchronous SGD.
-func (e memoryEstimator) localSGDBytes(microBatchesPerBlock int) int64 {
+func (e memoryEstimator) localSGDOverheadBytes(microBatchesPerBlock int) int64 {
 	if !e.recipe.Local() {
 		return 0
 	}
 	vectors := len(optim.ReplicaRule(e.recipe).Slots()) + bits.Len(uint(microBatchesPerBlock)) - 1
-	return floatBytes*int64(e.net.NumParams()) + int64(vectors)*e.partialGradientBytes
+	return bytesPerFloat32*int64(e.net.NumParams()) + int64(vectors)*e.partialGradientBytes
 }
 
 // multiWorkerOverheadBytes returns the memory that a worker needs only if the
@@ -187,9 +187,9 @@ func (e memoryEstimator) localSGDBytes(microBatchesPerBlock int) int64 {
 // range of micro-batches, the other workers' contributions to the chunks that
 // this worker sums in an all-reduce, and buffered gradients of later steps.
 func (e memoryEstimator) multiWorkerOverheadBytes() int64 {
-	nodes := e.recipe.MicroBatches / e.minMemoryMicroBatchesPerBlock
-	uneven, addends := max(0, e.reductionTreeDepth-nodes), min(e.maxBlocksPerStep, nodes+e.reductionTreeDepth)/2
-	return int64(uneven+addends)*e.partialGradientBytes + minBufferedGradients*e.gradientBytes
+	nodes := e.recipe.MicroBatches / e.blockSizeForMinMemory
+	uneven, addends := max(0, e.reductionTreeDepth-nodes), min(e.maxPartialGradientsPerStep, nodes+e.reductionTreeDepth)/2
+	return int64(uneven+addends)*e.partialGradientBytes + minBufferedFutureGradients*e.gradientBytes
 }
 
 // examplesPerPass returns the number of examples in one forward and backward
@@ -198,7 +198,9 @@ func (e memoryEstimator) examplesPerPass(microBatchesPerBlock int) int {
 	return max(1, (e.recipe.Batch*e.microBatchesPerPass(microBatchesPerBlock)+e.recipe.MicroBatches-1)/e.recipe.MicroBatches)
 }
 
-func (e memoryEstimator) inputBytesPerExample() int64 { return floatBytes * int64(e.net.Input().Len()) }
+func (e memoryEstimator) inputBytesPerExample() int64 {
+	return bytesPerFloat32 * int64(e.net.Input().Len())
+}
 
 // scratchBytesPerThread estimates the scratch memory of one compute thread.
 // Most of it holds partial sums of a convolution's weight gradient. The
@@ -218,7 +220,7 @@ func (e memoryEstimator) scratchBytesPerThread() int64 {
 			largest = max(largest, l.Conv.Weights())
 		}
 	}
-	return 2<<20 + 4*floatBytes*int64(largest) + e.muonScratchBytes
+	return 2<<20 + 4*bytesPerFloat32*int64(largest) + e.muonScratchBytes
 }
 
 // evalBytesPerExample returns the memory that an evaluation needs for each
@@ -226,27 +228,27 @@ func (e memoryEstimator) scratchBytesPerThread() int64 {
 // and the mean of the outputs over the test-time augmentation views.
 func (e memoryEstimator) evalBytesPerExample() int64 {
 	one, two := e.net.Memory(1, 1), e.net.Memory(2, 1)
-	return int64(two.Activations-one.Activations) + 2*e.inputBytesPerExample() + floatBytes*int64(e.net.Classes())
+	return int64(two.Activations-one.Activations) + 2*e.inputBytesPerExample() + bytesPerFloat32*int64(e.net.Classes())
 }
 
 // These constants mirror how package data stores a data set, for estimating its
 // memory.
 const (
-	// targetShardBytes is the size of a data set's shards. A shard is larger
+	// nominalDataShardBytes is the size of a data set's shards. A shard is larger
 	// only if a single image exceeds this size.
-	targetShardBytes = 4_000_000
-	labelBytes       = 2
-	// indexBytesPerExample is the size of each example's entry in the in-memory
+	nominalDataShardBytes = 4_000_000
+	bytesPerStoredLabel   = 2
+	// dataSetIndexBytesPerExample is the size of each example's entry in the in-memory
 	// index of a data set that is not cached completely.
-	indexBytesPerExample = 8
-	// offsetBytesPerPhoto is the additional index memory for each example in a
+	dataSetIndexBytesPerExample = 8
+	// offsetIndexBytesPerPhoto is the additional index memory for each example in a
 	// data set of photos, which stores each photo's offset.
-	offsetBytesPerPhoto = 4
+	offsetIndexBytesPerPhoto = 4
 )
 
 func (e memoryEstimator) storedExampleBytes() int64 {
 	d := e.recipe.Data
-	return int64(d.Channels)*int64(d.Height)*int64(d.Width) + labelBytes
+	return int64(d.Channels)*int64(d.Height)*int64(d.Width) + bytesPerStoredLabel
 }
 
 func (e memoryEstimator) dataSetBytes() int64 { return e.numDataSetExamples() * e.storedExampleBytes() }
@@ -255,20 +257,20 @@ func (e memoryEstimator) numDataSetExamples() int64 {
 	return int64(e.recipe.Data.Train) + int64(e.recipe.Data.Val) + int64(e.recipe.Data.Test)
 }
 
-// maxShardBytes returns the size of the largest data shard that is sent over
+// maxDataShardBytes returns the size of the largest data shard that is sent over
 // the network. It returns 0 for the built-in data set, which each worker
 // generates itself.
-func (e memoryEstimator) maxShardBytes() int64 {
+func (e memoryEstimator) maxDataShardBytes() int64 {
 	if e.recipe.Data.Name == builtin.Name {
 		return 0
 	}
-	return min(e.dataSetBytes(), max(targetShardBytes, e.storedExampleBytes()))
+	return min(e.dataSetBytes(), max(nominalDataShardBytes, e.storedExampleBytes()))
 }
 
-// workerDataBytes returns a worker's memory for the data set: the minimum, and
+// workerDataSetBytes returns a worker's memory for the data set: the minimum, and
 // the amount needed to cache the whole set. Both figures include two shards in
 // transit.
-func (e memoryEstimator) workerDataBytes() (minBytes, fullyCachedBytes int64) {
+func (e memoryEstimator) workerDataSetBytes() (minBytes, fullyCachedBytes int64) {
 	switch isBuiltin := e.recipe.Data.Name == builtin.Name; {
 	case isBuiltin && e.recipe.Simulated() > 0:
 		return 0, 0
@@ -279,10 +281,10 @@ func (e memoryEstimator) workerDataBytes() (minBytes, fullyCachedBytes int64) {
 	}
 	// The extra eighth allows for Go's garbage collector, which lets about
 	// 10% of garbage accumulate.
-	fullyCachedBytes = e.dataSetBytes()/8*9 + 2*e.maxShardBytes()
-	index := int64(indexBytesPerExample)
+	fullyCachedBytes = e.dataSetBytes()/8*9 + 2*e.maxDataShardBytes()
+	index := int64(dataSetIndexBytesPerExample)
 	if e.recipe.Data.Photos != (job.Reduction{}) {
-		index += offsetBytesPerPhoto
+		index += offsetIndexBytesPerPhoto
 	}
-	return min(fullyCachedBytes, e.numDataSetExamples()*index+4*e.maxShardBytes()), fullyCachedBytes
+	return min(fullyCachedBytes, e.numDataSetExamples()*index+4*e.maxDataShardBytes()), fullyCachedBytes
 }

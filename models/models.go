@@ -65,7 +65,7 @@ func (m Model) withChannelDivisor(divisor string) (Model, error) {
 	}
 	d, err := strconv.Atoi(divisor)
 	if err != nil || !slices.Contains(m.Divisors, d) || strconv.Itoa(d) != divisor {
-		return Model{}, fmt.Errorf("model %s/%s: the channels can be divided by %s", m.Name, divisor, formatAlternatives(m.Divisors))
+		return Model{}, fmt.Errorf("model %s/%s: the channels can be divided by %s", m.Name, divisor, formatNumbersWithOr(m.Divisors))
 	}
 	divided := m.Divided
 	m.Name += "/" + divisor
@@ -74,8 +74,8 @@ func (m Model) withChannelDivisor(divisor string) (Model, error) {
 	return m, nil
 }
 
-// formatAlternatives formats numbers as "2, 4 or 8".
-func formatAlternatives(numbers []int) string {
+// formatNumbersWithOr formats numbers as "2, 4 or 8".
+func formatNumbersWithOr(numbers []int) string {
 	var s strings.Builder
 	for i, n := range numbers {
 		switch {

@@ -62,7 +62,7 @@ func NeedWithCheckpoints(r job.Recipe, intervalSteps int) (Need, error) {
 		return Need{}, err
 	}
 	e := newMemoryEstimator(net, r)
-	n := e.estimateNeed()
+	n := e.estimateMinMemory()
 	n.Backlog = e.checkpointBacklogBytes(intervalSteps)
 	return n, nil
 }
@@ -127,7 +127,7 @@ func (n Need) spareBytes(memoryBytes int64, numWorkers int) int64 {
 // workers share when they run in the coordinator's process. memoryBytes is the
 // memory of that process.
 func (n Need) SharedData(memoryBytes int64, numWorkers int) int64 {
-	return dataCacheLimitBytes(n.Data, n.Set, max(0, n.spareBytes(memoryBytes, numWorkers))/2)
+	return dataSetCacheLimitBytes(n.Data, n.Set, max(0, n.spareBytes(memoryBytes, numWorkers))/2)
 }
 
 // Share returns the memory budget, in bytes, of each worker when numWorkers

@@ -42,7 +42,7 @@ func TestNeed(t *testing.T) {
 		}
 		e := newMemoryEstimator(net, r)
 		for what, pair := range map[string][2]int64{
-			"coordinator": {e.estimateNeed().Coordinator, c.coordinator}, "worker": {ProcessBytes + e.computeBytes(r.MicroBatches), c.all}, "small worker": {ProcessBytes + e.minComputeBytes, c.each},
+			"coordinator": {e.estimateMinMemory().Coordinator, c.coordinator}, "worker": {ProcessBytes + e.gradientComputationBytes(r.MicroBatches), c.all}, "small worker": {ProcessBytes + e.minGradientComputationBytes, c.each},
 		} {
 			if ratio := float64(pair[0]>>20) / float64(pair[1]); pair[1] > 0 && math.Abs(ratio-1) > 0.1 {
 				t.Errorf("%q: %s needs %d MiB, measured %d", c.file, what, pair[0]>>20, pair[1])
@@ -60,9 +60,9 @@ func TestNeedOfRounds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b, vector := newMemoryEstimator(net, plain), newMemoryEstimator(net, local), int64(floatBytes*net.NumParams())
-	if more := b.estimateNeed().Worker - a.estimateNeed().Worker; b.stateBytes != 2*vector || more < 2*vector || more > 3*vector {
-		t.Errorf("a state of %d bytes, and %d more for a worker; the parameters have %d", b.stateBytes, more, vector)
+	a, b, vector := newMemoryEstimator(net, plain), newMemoryEstimator(net, local), int64(bytesPerFloat32*net.NumParams())
+	if more := b.estimateMinMemory().Worker - a.estimateMinMemory().Worker; b.trainingStateBytes != 2*vector || more < 2*vector || more > 3*vector {
+		t.Errorf("a state of %d bytes, and %d more for a worker; the parameters have %d", b.trainingStateBytes, more, vector)
 	}
 }
 
@@ -75,12 +75,12 @@ func TestBudget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	need := newMemoryEstimator(net, r).estimateNeed()
+	need := newMemoryEstimator(net, r).estimateMinMemory()
 	if few, all := BudgetOf(net, r, 64, need.Worker+100<<20), BudgetOf(net, r, 64, 8<<30); few.Threads <= 2 || few.Threads > 12 || all.Threads != 64 {
 		t.Errorf("of 64 threads, %d compute with little memory and %d with much", few.Threads, all.Threads)
 	}
 	last := BudgetOf(net, r, 2, need.Worker)
-	if last.Widest == r.MicroBatches || last.Evaluated == 0 || last.Ahead != minBufferedGradients || last.Copy || last.Data > 16<<20 || last.Data < 2*targetShardBytes {
+	if last.Widest == r.MicroBatches || last.Evaluated == 0 || last.Ahead != minBufferedFutureGradients || last.Copy || last.Data > 16<<20 || last.Data < 2*nominalDataShardBytes {
 		t.Errorf("with the least memory: %+v", last)
 	}
 	for memory := need.Worker; memory < 8<<30; memory += 128 << 20 {
@@ -90,7 +90,7 @@ func TestBudget(t *testing.T) {
 		}
 		last = now
 	}
-	if last.Widest != r.MicroBatches || last.Evaluated != 0 || last.Ahead != maxBufferedGradients || !last.Copy || last.Data < 70000*256*256 {
+	if last.Widest != r.MicroBatches || last.Evaluated != 0 || last.Ahead != maxBufferedFutureGradients || !last.Copy || last.Data < 70000*256*256 {
 		t.Errorf("with much memory: %+v", last)
 	}
 	if err := Fits("worker w", need.Worker, need.Worker); err != nil {
@@ -109,8 +109,8 @@ func TestBudgetOfASplit(t *testing.T) {
 		t.Fatal(err)
 	}
 	e, split := newMemoryEstimator(net, r), int64(net.SplitMemory(128, 8, 4))
-	least := ProcessBytes + e.computeBytes(8) + split
-	for memory := e.estimateNeed().Worker; memory < 2*least; memory += 32 << 20 {
+	least := ProcessBytes + e.gradientComputationBytes(8) + split
+	for memory := e.estimateMinMemory().Worker; memory < 2*least; memory += 32 << 20 {
 		if b := BudgetOf(net, r, 4, memory); b.Bytes > memory || b.Evaluated == 0 && b.Widest == 8 && b.Bytes < least {
 			t.Fatalf("with %d MiB %+v, but a split needs %d MiB", memory>>20, b, least>>20)
 		}
@@ -160,8 +160,8 @@ func TestBacklog(t *testing.T) {
 	}
 	for _, c := range []struct{ train, every, states int }{{60000, 0, 0}, {60000, 1000, 0}, {60000, 2, 2}, {64, 0, 1}, {64, 4, 0}} {
 		r.Data.Train = c.train
-		if e := newMemoryEstimator(net, r); e.checkpointBacklogBytes(c.every) != int64(c.states)*e.stateBytes {
-			t.Errorf("%+v: %d bytes, a state has %d", c, e.checkpointBacklogBytes(c.every), e.stateBytes)
+		if e := newMemoryEstimator(net, r); e.checkpointBacklogBytes(c.every) != int64(c.states)*e.trainingStateBytes {
+			t.Errorf("%+v: %d bytes, a state has %d", c, e.checkpointBacklogBytes(c.every), e.trainingStateBytes)
 		}
 	}
 }

@@ -21,31 +21,31 @@ import (
 // layers. It adds the auxiliary classifiers and applies the weight
 // initialisation scheme, if the recipe asks for them.
 func Of(r job.Recipe) (Model, error) {
-	m, err := modelWithAuxiliaryClassifiers(r)
+	m, err := modelWithOptionalAuxHeads(r)
 	if err != nil || r.Init == "" || r.Init == job.InitBalanced {
 		return m, err
 	}
-	return m.withInit(r.Init)
+	return m.withInitScheme(r.Init)
 }
 
-// initByName maps the values of the job-file key model.init to weight
+// initSchemeByName maps the values of the job-file key model.init to weight
 // initialisation schemes. job.InitBalanced is not listed, because
-// applyBalancedInit implements it.
-var initByName = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
+// rebalanceInitialWeights implements it.
+var initSchemeByName = map[string]nn.Init{job.InitHe: nn.He, job.InitLeCun: nn.LeCun, job.InitIdentity: nn.Identity}
 
-// withInit returns the model with the named weight initialisation scheme in
+// withInitScheme returns the model with the named weight initialisation scheme in
 // place of the default, Xavier. It returns an error for a built-in model whose
 // layers all prescribe their own initialisation.
-func (m Model) withInit(init string) (Model, error) {
+func (m Model) withInitScheme(schemeName string) (Model, error) {
 	layers := m.Layers
-	if own := layers(2); m.Name != job.Listed && reflect.DeepEqual(own, own.Initialised(initByName[init])) {
+	if own := layers(2); m.Name != job.Listed && reflect.DeepEqual(own, own.Initialised(initSchemeByName[schemeName])) {
 		return Model{}, fmt.Errorf("model %s has the initial weights of its authors: leave out model.init", m.Name)
 	}
-	m.Layers = func(classes int) nn.Chain { return layers(classes).Initialised(initByName[init]) }
+	m.Layers = func(classes int) nn.Chain { return layers(classes).Initialised(initSchemeByName[schemeName]) }
 	return m, nil
 }
 
-func modelWithAuxiliaryClassifiers(r job.Recipe) (Model, error) {
+func modelWithOptionalAuxHeads(r job.Recipe) (Model, error) {
 	m, err := baseModelForRecipe(r)
 	if err != nil || !r.Auxiliary {
 		return m, err
@@ -168,9 +168,9 @@ func Initial(r job.Recipe) (*optim.State, error) {
 // the head specially for multi-label and regression targets.
 func adjustInitialParams(net *nn.Net, r job.Recipe, params []float32) {
 	if r.Init == job.InitBalanced {
-		applyBalancedInit(net, params)
+		rebalanceInitialWeights(net, params)
 	}
-	if start := headRuleOf(r.Data.Kind()).initHeadParams; start != nil {
+	if start := headPolicyForTask(r.Data.Kind()).initHeadParams; start != nil {
 		start(net, params)
 	}
 }
@@ -178,16 +178,16 @@ func adjustInitialParams(net *nn.Net, r job.Recipe, params []float32) {
 // Zeros allocates a training state for the network and the update rule r, with
 // all parameters and optimizer state set to zero.
 func Zeros(net *nn.Net, r optim.Rule) *optim.State {
-	return optim.StateOf(r, optimizerLayout(net), floats.Make(net.NumParams()))
+	return optim.StateOf(r, paramTensorsForOptimizer(net), floats.Make(net.NumParams()))
 }
 
 // ZerosOf allocates a zeroed training state for a job. Unlike ZerosFor, it
 // takes the job's network, as ForRecipe has built it.
 func ZerosOf(net *nn.Net, r job.Recipe) *optim.State {
-	return optim.StateFor(r, optimizerLayout(net), floats.Make(net.NumParams()))
+	return optim.StateFor(r, paramTensorsForOptimizer(net), floats.Make(net.NumParams()))
 }
 
-func optimizerLayout(net *nn.Net) []optim.Tensor {
+func paramTensorsForOptimizer(net *nn.Net) []optim.Tensor {
 	return lists.Map(net.Layout(), func(t gradient.Tensor) optim.Tensor { return optim.Tensor(t) })
 }
 

@@ -43,10 +43,10 @@ func checkStages(net *nn.Net, stages []job.Stage) error {
 	return nil
 }
 
-// withCommonFrozenTensors returns the network with only those tensors frozen
+// withTensorsFrozenInAllStages returns the network with only those tensors frozen
 // that every training stage freezes. No stage needs more memory than this
 // network, so it gives an upper bound for memory estimates.
-func withCommonFrozenTensors(net *nn.Net, stages []job.Stage) *nn.Net {
+func withTensorsFrozenInAllStages(net *nn.Net, stages []job.Stage) *nn.Net {
 	if len(stages) == 0 {
 		return net
 	}
@@ -68,10 +68,10 @@ func withCommonFrozenTensors(net *nn.Net, stages []job.Stage) *nn.Net {
 	return net
 }
 
-// maxStateFloats returns the number of floats in a job's largest training state
+// maxTrainingStateFloats returns the number of floats in a job's largest training state
 // (parameters and optimizer state) over all its training stages. form must be
-// the gradient layout of the network that withCommonFrozenTensors returns.
-func maxStateFloats(form *gradient.Form, r job.Recipe) int64 {
+// the gradient layout of the network that withTensorsFrozenInAllStages returns.
+func maxTrainingStateFloats(form *gradient.Form, r job.Recipe) int64 {
 	params, slots := int64(form.Params), int64(len(optim.RuleFor(r).Slots()))
 	if len(r.Stages) == 0 {
 		return params * (1 + slots)

@@ -21,9 +21,9 @@ type Auxiliary struct {
 	Weight float32
 }
 
-func (l Auxiliary) String() string { return fmt.Sprintf("Auxiliary, weight %v", l.Weight) }
-func (Auxiliary) typeName() string { return "auxiliary" }
-func (Auxiliary) markComposite()   {}
+func (l Auxiliary) String() string  { return fmt.Sprintf("Auxiliary, weight %v", l.Weight) }
+func (Auxiliary) typeName() string  { return "auxiliary" }
+func (Auxiliary) isCompositeLayer() {}
 
 func (l Auxiliary) withDefaultInit(i Init) Layer { return Auxiliary{l.Chain.Initialised(i), l.Weight} }
 
@@ -31,32 +31,32 @@ func (l Auxiliary) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Weight > 0) || math.IsInf(float64(l.Weight), 0) {
 		return nil, fmt.Errorf("layer %s (%s): want a finite weight above 0", b.layerName(), l)
 	}
-	inputNeedsGrad, field, first := b.needsInputGrad, b.receptiveField, len(b.layerInfos)
+	inputNeedsGrad, field, first := b.needsInputGrad, b.receptiveField, len(b.layerSummaries)
 	chain, err := l.Chain.buildChain(b, in)
 	if err != nil {
 		return nil, err
 	}
 	b.needsInputGrad, b.receptiveField = inputNeedsGrad, field
-	for _, info := range b.layerInfos[first:] {
+	for _, info := range b.layerSummaries[first:] {
 		info.Auxiliary = true
 	}
-	a := &auxiliaryOp{layerName: b.layerName(), shape: in, classifier: chain, lossWeight: l.Weight}
+	a := &auxiliaryClassifierOp{layerName: b.layerName(), passThroughShape: in, classifier: chain, lossWeight: l.Weight}
 	if _, a.computeLoss, err = buildLossOrDefault(b.options.Loss, a.classifier.lastOp()); err != nil {
 		return nil, fmt.Errorf("layer %s (%s): %w", b.layerName(), l, err)
 	}
-	b.auxiliaryOps = append(b.auxiliaryOps, a)
+	b.auxiliaryClassifierOps = append(b.auxiliaryClassifierOps, a)
 	return a, nil
 }
 
-// auxiliaryOp is the operator of an auxiliary classifier. It runs both the
+// auxiliaryClassifierOp is the operator of an auxiliary classifier. It runs both the
 // classifier's forward and backward pass during the main network's backward
 // pass, so an evaluation never computes the classifier.
-type auxiliaryOp struct {
-	layerName   string
-	shape       Shape
-	classifier  *opChain
-	lossWeight  float32
-	computeLoss lossFunc
+type auxiliaryClassifierOp struct {
+	layerName        string
+	passThroughShape Shape
+	classifier       *opChain
+	lossWeight       float32
+	computeLoss      lossFunc
 
 	// logits holds the auxiliary classifier's outputs, and gradLogits the
 	// gradient of the loss with respect to them.
@@ -66,32 +66,32 @@ type auxiliaryOp struct {
 
 // checkOutputShape returns an error unless the auxiliary classifier's output
 // has the same shape as the main network's output.
-func (a *auxiliaryOp) checkOutputShape(network Shape) error {
-	if end := a.classifier.outShape(); end != network {
-		return fmt.Errorf("the auxiliary classifier at layer %s ends in %v, the network in %v: they must be equal", a.layerName, end, network)
+func (a *auxiliaryClassifierOp) checkOutputShape(mainOutputShape Shape) error {
+	if end := a.classifier.outShape(); end != mainOutputShape {
+		return fmt.Errorf("the auxiliary classifier at layer %s ends in %v, the network in %v: they must be equal", a.layerName, end, mainOutputShape)
 	}
 	return nil
 }
 
-func (a *auxiliaryOp) outShape() Shape { return a.shape }
-func (a *auxiliaryOp) traits() opTraits {
-	return opTraits{outputAliasesInput: true, backwardNeeds: backwardNeedsOutputValues}
+func (a *auxiliaryClassifierOp) outShape() Shape { return a.passThroughShape }
+func (a *auxiliaryClassifierOp) traits() opTraits {
+	return opTraits{outputAliasesInput: true, outputNeededByBackward: backwardNeedsOutputValues}
 }
 
-func (a *auxiliaryOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+func (a *auxiliaryClassifierOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	return 0, 2 * bytesPerFloat * microBatchOffsets[len(microBatchOffsets)-1] * a.classifier.outShape().Len()
 }
 
-func (a *auxiliaryOp) forward(r *runContext, x, y kernels.Maps) {
-	if !sharesMemory(x, y) {
-		kernels.CopyMaps(r.pool, r.numExamples*a.shape.numPixels(), a.shape.C, x, y)
+func (a *auxiliaryClassifierOp) forward(r *runContext, x, y kernels.Maps) {
+	if !startAtSameAddress(x, y) {
+		kernels.CopyMaps(r.pool, r.numExamples*a.passThroughShape.numPixels(), a.passThroughShape.C, x, y)
 	}
 }
 
-func (a *auxiliaryOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
+func (a *auxiliaryClassifierOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
 	wanted := gx.V != nil
-	if wanted && !sharesMemory(gy, gx) {
-		kernels.CopyMaps(r.pool, r.numExamples*a.shape.numPixels(), a.shape.C, gy, gx)
+	if wanted && !startAtSameAddress(gy, gx) {
+		kernels.CopyMaps(r.pool, r.numExamples*a.passThroughShape.numPixels(), a.passThroughShape.C, gy, gx)
 	}
 	end := a.classifier.outShape()
 	y, g := r.mapsInBuffer(&a.logits, end), r.mapsInBuffer(&a.gradLogits, end)

@@ -47,14 +47,14 @@ func (l BatchNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Momentum >= 0 && l.Momentum <= 1) {
 		return nil, fmt.Errorf("a momentum of %v: want one above 0 and at most 1", l.Momentum)
 	}
-	measuring, err := buildNormOp(b, in, 0, l.Epsilon, !l.NoScale)
+	measuring, err := buildBatchOrGroupNormOp(b, in, 0, l.Epsilon, !l.NoScale)
 	if err != nil {
 		return nil, err
 	}
 	momentum := cmp.Or(l.Momentum, defaultBatchNormMomentum)
 	return &batchNormOp{
-		normOp: measuring, runningStatsPlan: kernels.NewChannelwise(in.C, 1),
-		runningMean: b.addRunningStat("running_mean", 0, momentum, in.C), runningVar: b.addRunningStat("running_var", 1, momentum, in.C),
+		batchOrGroupNormOp: measuring, runningStatsNormKernel: kernels.NewChannelwise(in.C, 1),
+		runningMean: b.addRunningStatTensor("running_mean", 0, momentum, in.C), runningVar: b.addRunningStatTensor("running_var", 1, momentum, in.C),
 	}, nil
 }
 
@@ -62,36 +62,36 @@ func (l BatchNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 // with the statistics of each micro-batch. In evaluations, or if its statistics
 // are frozen, it uses the running mean and variance.
 type batchNormOp struct {
-	*normOp
+	*batchOrGroupNormOp
 	runningMean, runningVar paramRange
-	runningStatsPlan        *kernels.Channelwise
-	channelScales           []float32
+	runningStatsNormKernel  *kernels.Channelwise
+	gammaOverRunningStdDev  []float32
 }
 
 func (n *batchNormOp) usesBatchStats(r *runContext) bool { return r.training && !n.runningMean.frozen }
 
-func (n *batchNormOp) packWeights(r *runContext) {
+func (n *batchNormOp) prepareWeights(r *runContext) {
 	if !n.usesBatchStats(r) {
-		n.computeChannelScales(r)
-		n.runningStatsPlan.Set(n.runningMean.slice(r.params), n.channelScales, n.shift.slice(r.params))
+		n.foldGammaWithRunningVar(r)
+		n.runningStatsNormKernel.Set(n.runningMean.slice(r.params), n.gammaOverRunningStdDev, n.shift.slice(r.params))
 	}
 }
 
-func (n *batchNormOp) computeChannelScales(r *runContext) {
-	n.channelScales = floats.Grown(n.channelScales, n.geometry.C)
+func (n *batchNormOp) foldGammaWithRunningVar(r *runContext) {
+	n.gammaOverRunningStdDev = floats.Grown(n.gammaOverRunningStdDev, n.geometry.C)
 	scale := n.scale.slice(r.params)
 	for c, variance := range n.runningVar.slice(r.params) {
 		factor := 1 / math.Sqrt(float64(variance)+float64(n.geometry.Epsilon))
 		if scale != nil {
 			factor *= float64(scale[c])
 		}
-		n.channelScales[c] = float32(factor)
+		n.gammaOverRunningStdDev[c] = float32(factor)
 	}
 }
 
-func (n *batchNormOp) inputSink(r *runContext, x kernels.Maps) kernels.Sink {
+func (n *batchNormOp) fusedInputSink(r *runContext, x kernels.Maps) kernels.Sink {
 	if n.usesBatchStats(r) {
-		return n.normOp.inputSink(r, x)
+		return n.batchOrGroupNormOp.fusedInputSink(r, x)
 	}
 	return kernels.Sink{Maps: x}
 }
@@ -99,29 +99,29 @@ func (n *batchNormOp) inputSink(r *runContext, x kernels.Maps) kernels.Sink {
 func (n *batchNormOp) forward(r *runContext, x, y kernels.Maps) {
 	switch pixels := r.numExamples * n.geometry.Pixels; {
 	case n.usesBatchStats(r):
-		n.normOp.forward(r, x, y)
+		n.batchOrGroupNormOp.forward(r, x, y)
 		// The backward pass may stop before it reaches this frozen layer, so
 		// write the batch statistics in the forward pass.
 		if n.shift.frozen {
-			n.writeBatchStats(r)
+			n.writeBatchStatsToGradBuffer(r)
 		}
 	case n.defersOutput:
-		n.deferredOutput = n.runningStatsPlan.Output(pixels, n.activation, x)
+		n.deferredOutput = n.runningStatsNormKernel.Output(pixels, n.activation, x)
 	default:
-		n.runningStatsPlan.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
+		n.runningStatsNormKernel.Forward(r.pool, pixels, n.activation, x, n.shortcut, y)
 	}
 }
 
-// writeBatchStats writes the micro-batches' means and variances into the
+// writeBatchStatsToGradBuffer writes the micro-batches' means and variances into the
 // gradient vector, at the positions of the running mean and variance. The
 // update step computes the new running statistics from them.
-func (n *batchNormOp) writeBatchStats(r *runContext) {
-	n.plan.Statistics(n.runningVar.slice(r.params), r.paramGrad(n.runningMean), r.paramGrad(n.runningVar))
+func (n *batchNormOp) writeBatchStatsToGradBuffer(r *runContext) {
+	n.kernelPlan.Statistics(n.runningVar.slice(r.params), r.paramGrad(n.runningMean), r.paramGrad(n.runningVar))
 }
 
-func (n *batchNormOp) gradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink {
+func (n *batchNormOp) fusedGradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink {
 	if n.usesBatchStats(r) {
-		return n.normOp.gradOutputSink(r, x, gy)
+		return n.batchOrGroupNormOp.fusedGradOutputSink(r, x, gy)
 	}
 	return kernels.Sink{Maps: gy}
 }
@@ -130,12 +130,12 @@ func (n *batchNormOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumul
 	n.deferredGradInput = kernels.Source{Maps: gx}
 	switch {
 	case n.usesBatchStats(r):
-		n.normOp.backward(r, x, y, gy, gx, accumulate)
-		n.writeBatchStats(r)
+		n.batchOrGroupNormOp.backward(r, x, y, gy, gx, accumulate)
+		n.writeBatchStatsToGradBuffer(r)
 	case n.shift.frozen:
-		n.runningStatsPlan.Backward(r.pool, r.numExamples*n.geometry.Pixels, n.activation, x, n.shortcut, gy, gx, accumulate)
+		n.runningStatsNormKernel.Backward(r.pool, r.numExamples*n.geometry.Pixels, n.activation, x, n.shortcut, gy, gx, accumulate)
 	default:
-		n.plan.BackwardGiven(r.pool, r.microBatchOffsets, n.runningStatsPlan, n.runningVar.slice(r.params), n.activation, x, n.shortcut, gy, gx, accumulate)
-		n.plan.Gradients(r.paramGrad(n.scale), r.paramGrad(n.shift))
+		n.kernelPlan.BackwardGiven(r.pool, r.microBatchOffsets, n.runningStatsNormKernel, n.runningVar.slice(r.params), n.activation, x, n.shortcut, gy, gx, accumulate)
+		n.kernelPlan.Gradients(r.paramGrad(n.scale), r.paramGrad(n.shift))
 	}
 }

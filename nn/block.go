@@ -11,7 +11,7 @@ func (l Block) String() string { return fmt.Sprintf("Block of %d", len(l.Layers)
 func (Block) typeName() string { return "block" }
 
 var blockSchema = newLayerSchema(Block{Chain{Sigmoid{}, Block{Chain{Linear{Out: 2}}}}}, Shape{3, 1, 1}, "Groups layers, like nn.Sequential. Layer j of block i is named i.j.",
-	layersAttribute("layers", func(l *Block) *Chain { return &l.Layers }, "The layers, in order."),
+	nestedLayersAttribute("layers", func(l *Block) *Chain { return &l.Layers }, "The layers, in order."),
 )
 
 func (l Block) withDefaultInit(i Init) Layer                     { return Block{l.Layers.Initialised(i)} }

@@ -12,23 +12,23 @@ import (
 // j of branch i is named i.j.
 type Branches []Chain
 
-func (l Branches) String() string { return fmt.Sprintf("Branches, %d of them", len(l)) }
-func (Branches) typeName() string { return "branches" }
-func (Branches) markComposite()   {}
+func (l Branches) String() string  { return fmt.Sprintf("Branches, %d of them", len(l)) }
+func (Branches) typeName() string  { return "branches" }
+func (Branches) isCompositeLayer() {}
 
 func (l Branches) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return l.buildBranches(b, in, func(i int, bind func() error) error { return b.withNameScope(strconv.Itoa(i), bind) })
 }
 
-// namedBranches is like Branches, but does not prefix layer names with the
+// unnumberedBranches is like Branches, but does not prefix layer names with the
 // branch number, because each branch's layers are explicitly named.
-type namedBranches Branches
+type unnumberedBranches Branches
 
-func (l namedBranches) String() string { return Branches(l).String() }
-func (namedBranches) typeName() string { return "branches" }
-func (namedBranches) markComposite()   {}
+func (l unnumberedBranches) String() string  { return Branches(l).String() }
+func (unnumberedBranches) typeName() string  { return "branches" }
+func (unnumberedBranches) isCompositeLayer() {}
 
-func (l namedBranches) buildOp(b *opBuilder, in Shape) (operator, error) {
+func (l unnumberedBranches) buildOp(b *opBuilder, in Shape) (operator, error) {
 	return Branches(l).buildBranches(b, in, func(_ int, bind func() error) error { return bind() })
 }
 
@@ -39,7 +39,7 @@ func (l Branches) buildBranches(b *opBuilder, in Shape, inBranchScope func(i int
 	if len(l) == 0 {
 		return nil, fmt.Errorf("layer %s (%s): give it at least one branch", b.layerName(), l)
 	}
-	br := &branchesOp{}
+	br := &concatBranchesOp{}
 	// Every branch starts from the same input, so save the builder's state
 	// for that input.
 	inputNeedsGrad, field := b.needsInputGrad, b.receptiveField
@@ -52,12 +52,12 @@ func (l Branches) buildBranches(b *opBuilder, in Shape, inBranchScope func(i int
 			return nil, err
 		}
 		s := chain.outShape()
-		if i > 0 && (s.H != br.shape.H || s.W != br.shape.W) {
+		if i > 0 && (s.H != br.outputShape.H || s.W != br.outputShape.W) {
 			return nil, fmt.Errorf("layer %s (%s), input %v: branch %d ends in %v, branch 0 in %v: heights and widths must be equal",
-				b.layerName(), l, in, i, s, br.chains[0].outShape())
+				b.layerName(), l, in, i, s, br.branchChains[0].outShape())
 		}
-		br.chains = append(br.chains, chain)
-		br.shape = Shape{br.shape.C + s.C, s.H, s.W}
+		br.branchChains = append(br.branchChains, chain)
+		br.outputShape = Shape{br.outputShape.C + s.C, s.H, s.W}
 		outputNeedsGrad = outputNeedsGrad || b.needsInputGrad
 		widest = widest.union(b.receptiveField)
 	}
@@ -65,28 +65,28 @@ func (l Branches) buildBranches(b *opBuilder, in Shape, inBranchScope func(i int
 	return br, nil
 }
 
-// branchesOp runs parallel branches and concatenates their outputs without
+// concatBranchesOp runs parallel branches and concatenates their outputs without
 // copying. Each branch writes directly into its range of the output's channels,
 // and reads its output gradient from the same range.
-type branchesOp struct {
-	chains []*opChain
-	// shape is the shape of the concatenated output of all branches.
-	shape Shape
+type concatBranchesOp struct {
+	branchChains []*opChain
+	// outputShape is the shape of the concatenated output of all branches.
+	outputShape Shape
 }
 
-func (b *branchesOp) outShape() Shape { return b.shape }
+func (b *concatBranchesOp) outShape() Shape { return b.outputShape }
 
-func (b *branchesOp) traits() opTraits {
+func (b *concatBranchesOp) traits() opTraits {
 	t := opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
-	for _, c := range b.chains {
-		t.backwardNeeds = max(t.backwardNeeds, c.traits().backwardNeeds)
+	for _, c := range b.branchChains {
+		t.outputNeededByBackward = max(t.outputNeededByBackward, c.traits().outputNeededByBackward)
 	}
 	return t
 }
 
-func (b *branchesOp) forward(r *runContext, x, y kernels.Maps) {
+func (b *concatBranchesOp) forward(r *runContext, x, y kernels.Maps) {
 	first := 0
-	for _, c := range b.chains {
+	for _, c := range b.branchChains {
 		c.forward(r, x, y.Window(first))
 		first += c.outShape().C
 	}
@@ -94,9 +94,9 @@ func (b *branchesOp) forward(r *runContext, x, y kernels.Maps) {
 
 // backward runs each branch's backward pass, and sums the branches' input
 // gradients into gx in branch order.
-func (b *branchesOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
+func (b *concatBranchesOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
 	first := 0
-	for i, c := range b.chains {
+	for i, c := range b.branchChains {
 		c.backward(r, x, y.Window(first), gy.Window(first), gx, accumulate || i > 0)
 		first += c.outShape().C
 	}

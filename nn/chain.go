@@ -21,9 +21,9 @@ func (l Chain) String() string {
 
 func (Chain) typeName() string { return "chain" }
 
-// namedLayers returns the chain's layers, with nested Chains flattened. Each
+// flattenToNamedLayers returns the chain's layers, with nested Chains flattened. Each
 // layer has its explicit name, or else its position as its name.
-func (l Chain) namedLayers() (members []Named) {
+func (l Chain) flattenToNamedLayers() (members []Named) {
 	l.forEachLayer("", func(layer Layer, name string) {
 		members = append(members, Named{cmp.Or(name, strconv.Itoa(len(members))), layer})
 	})
@@ -33,7 +33,7 @@ func (l Chain) namedLayers() (members []Named) {
 // flattenBlocks returns the chain's layers and their dotted names, with each
 // Block replaced recursively by the layers inside it.
 func (l Chain) flattenBlocks() (layers []Layer, names []string) {
-	for _, m := range l.namedLayers() {
+	for _, m := range l.flattenToNamedLayers() {
 		block, ok := m.Layer.(Block)
 		if !ok {
 			layers, names = append(layers, m.Layer), append(names, m.Name)
@@ -47,9 +47,9 @@ func (l Chain) flattenBlocks() (layers []Layer, names []string) {
 	return layers, names
 }
 
-// A layerSequence is a wrapper, namely a Chain or a Named, whose layers are
+// A inlinedLayerSequence is a wrapper, namely a Chain or a Named, whose layers are
 // inlined into the enclosing Chain.
-type layerSequence interface {
+type inlinedLayerSequence interface {
 	// forEachLayer calls f with each layer of the sequence and that layer's
 	// name. Layers without an explicit name get the name argument.
 	forEachLayer(name string, f func(l Layer, name string))
@@ -57,7 +57,7 @@ type layerSequence interface {
 
 func (l Chain) forEachLayer(name string, f func(l Layer, name string)) {
 	for _, layer := range l {
-		if s, ok := layer.(layerSequence); ok {
+		if s, ok := layer.(inlinedLayerSequence); ok {
 			s.forEachLayer(name, f)
 		} else {
 			f(layer, name)
@@ -107,16 +107,16 @@ type opChain struct {
 	// needsInputGrad is true if the backward pass must compute the gradient of
 	// the chain's input.
 	needsInputGrad bool
-	// firstForwardNode is the index of the node at which the forward pass
+	// forwardStartNodeIndex is the index of the node at which the forward pass
 	// starts. It is above 0 if the input is cached features of the frozen first
 	// layers.
-	firstForwardNode int
-	// firstBackwardNode is the lowest index of a node that the backward pass
+	forwardStartNodeIndex int
+	// lowestBackwardNodeIndex is the lowest index of a node that the backward pass
 	// visits. No operator before that node is trained.
-	firstBackwardNode int
-	// gradBufferLens holds, for each of the two alternating gradient buffers,
+	lowestBackwardNodeIndex int
+	// gradBufferFloatsPerExample holds, for each of the two alternating gradient buffers,
 	// the number of floats per example that this chain needs in that buffer.
-	gradBufferLens [2]int
+	gradBufferFloatsPerExample [2]int
 }
 
 // An opNode is one element of an opChain: an operator, together with its
@@ -131,13 +131,13 @@ type opNode struct {
 	// innerChains are the operator chains nested in this node's operator, such
 	// as the branches of a residual block.
 	innerChains []*opChain
-	// firstLayer is the first of the layers that this node computes. It is nil
+	// firstSourceLayer is the first of the layers that this node computes. It is nil
 	// for a helper node inside a composite layer, such as a residual block's
 	// addition.
-	firstLayer Layer
-	// layerInfos holds the model-summary entries of all layers that this node
+	firstSourceLayer Layer
+	// layerSummaries holds the model-summary entries of all layers that this node
 	// computes.
-	layerInfos []*Info
+	layerSummaries []*Info
 	// appliedRewrites lists the graph rewrites that have changed this node.
 	appliedRewrites   []*graphRewrite
 	inShape, outShape Shape
@@ -156,22 +156,22 @@ type opNode struct {
 	// usesRNG is true if the node draws random numbers in training, as dropout
 	// does.
 	usesRNG bool
-	// hasWeights is true if the node has a weight tensor, not only per-channel
+	// hasWeightTensor is true if the node has a weight tensor, not only per-channel
 	// scales and biases. It is false for an auxiliary classifier.
-	hasWeights bool
+	hasWeightTensor bool
 
 	traits opTraits
-	// skipsOutputBuffer is true if the node needs no output buffer, because its
+	// needsNoOutputBuffer is true if the node needs no output buffer, because its
 	// output overwrites its input or is never stored.
-	skipsOutputBuffer bool
-	// writesIntoNextOutput is true if the node writes its output directly into
+	needsNoOutputBuffer bool
+	// writesIntoNextNodesOutput is true if the node writes its output directly into
 	// the first channels of the next node's output, which saves a dense block a
 	// copy. The two output gradients share memory in the same way.
-	writesIntoNextOutput bool
-	// gradBufferIndex selects which of the two alternating gradient buffers (0
-	// or 1) receives the node's input gradient. The value inPlaceGradBuffer
+	writesIntoNextNodesOutput bool
+	// gradInputBufferIndex selects which of the two alternating gradient buffers (0
+	// or 1) receives the node's input gradient. The value inPlaceGradBufferIndex
 	// means that the input gradient overwrites the output gradient.
-	gradBufferIndex int
+	gradInputBufferIndex int
 
 	// input and output are the node's feature maps in the current pass. The
 	// forward pass sets them, and the backward pass reads them.
@@ -185,7 +185,7 @@ type opNode struct {
 // forward-only operator instead of the operators of this node and the next
 // node.
 func (node *opNode) usesForwardOnlyOp(r *runContext) bool {
-	return node.forwardOnlyOp != nil && node.forwardOnlyOp.appliesToPass(r)
+	return node.forwardOnlyOp != nil && node.forwardOnlyOp.isActiveInPass(r)
 }
 
 // walkChains calls f with this operator chain, and then recursively with every
@@ -199,10 +199,10 @@ func (c *opChain) walkChains(f func(c *opChain)) {
 	}
 }
 
-// findFirstBackwardNode returns the lowest index of a node that the backward
+// findLowestBackwardNode returns the lowest index of a node that the backward
 // pass must visit. That is 0 if the chain's input gradient is needed, and
 // otherwise the first trainable node, or len(c.nodes) if there is none.
-func (c *opChain) findFirstBackwardNode() (i int) {
+func (c *opChain) findLowestBackwardNode() (i int) {
 	for !c.needsInputGrad && i < len(c.nodes) && !c.nodes[i].requiresGrad {
 		i++
 	}
@@ -213,7 +213,7 @@ func (c *opChain) findFirstBackwardNode() (i int) {
 // weight tensor, or 0 if no node has one.
 func (c *opChain) lastNodeWithWeights() int {
 	i := len(c.nodes) - 1
-	for i > 0 && !c.nodes[i].hasWeights {
+	for i > 0 && !c.nodes[i].hasWeightTensor {
 		i--
 	}
 	return i
@@ -228,41 +228,41 @@ func (c *opChain) planBuffers() {
 			inner.planBuffers()
 		}
 		node.traits, node.outputBuffer = node.op.traits(), new([]float32)
-		node.skipsOutputBuffer = node.skipsOutputBuffer || !node.writesIntoNextOutput && c.canOverwriteInput(i)
+		node.needsNoOutputBuffer = node.needsNoOutputBuffer || !node.writesIntoNextNodesOutput && c.canOverwriteInput(i)
 	}
-	if c.firstBackwardNode = c.findFirstBackwardNode(); c.firstBackwardNode < len(c.nodes) {
+	if c.lowestBackwardNodeIndex = c.findLowestBackwardNode(); c.lowestBackwardNodeIndex < len(c.nodes) {
 		c.planGradBuffers()
 	}
 }
 
-// inPlaceGradBuffer is the opNode.gradBufferIndex of a node whose input
+// inPlaceGradBufferIndex is the opNode.gradInputBufferIndex of a node whose input
 // gradient overwrites its output gradient, and so needs no buffer.
-const inPlaceGradBuffer = -1
+const inPlaceGradBufferIndex = -1
 
 func (c *opChain) planGradBuffers() {
 	// strided is true while the current gradient may be a channel range of
 	// wider feature maps, and therefore not contiguous.
 	bufferIndex, strided := 0, c.nestingDepth > 0
 	take := func(s Shape) (taken int) {
-		c.gradBufferLens[bufferIndex] = max(c.gradBufferLens[bufferIndex], s.Len())
+		c.gradBufferFloatsPerExample[bufferIndex] = max(c.gradBufferFloatsPerExample[bufferIndex], s.Len())
 		bufferIndex, strided = bufferIndex^1, false
 		return bufferIndex ^ 1
 	}
 	if c.requiresContiguousOutput() {
 		take(c.outShape())
 	}
-	for i := len(c.nodes) - 1; i >= c.firstBackwardNode; i-- {
+	for i := len(c.nodes) - 1; i >= c.lowestBackwardNodeIndex; i-- {
 		node := c.nodes[i]
 		needsContiguous := i > 0 && strided && !c.nodes[i-1].traits.acceptsStridedOutput
 		switch {
-		case i == c.firstBackwardNode && !c.needsInputGrad:
-		case i > 0 && c.nodes[i-1].writesIntoNextOutput:
-			node.gradBufferIndex, strided = inPlaceGradBuffer, true
+		case i == c.lowestBackwardNodeIndex && !c.needsInputGrad:
+		case i > 0 && c.nodes[i-1].writesIntoNextNodesOutput:
+			node.gradInputBufferIndex, strided = inPlaceGradBufferIndex, true
 		case node.traits.outputAliasesInput, node.traits.canRunInPlace && !needsContiguous, node.traits.canOverwriteGradOutput && !strided:
-			node.gradBufferIndex = inPlaceGradBuffer
+			node.gradInputBufferIndex = inPlaceGradBufferIndex
 		case i == 0 && (node.traits.canAccumulateGradInput || c.nestingDepth == 0):
 		default:
-			node.gradBufferIndex = take(node.inShape)
+			node.gradInputBufferIndex = take(node.inShape)
 		}
 	}
 }
@@ -276,10 +276,10 @@ func (c *opChain) canOverwriteInput(nodeIndex int) bool {
 		return true
 	}
 	for nodeIndex--; t.canRunInPlace && nodeIndex >= 0; nodeIndex-- {
-		if need := c.nodes[nodeIndex].traits.backwardNeeds; need == backwardNeedsOutputValues || need == backwardNeedsOutputSigns && !t.keepsPositiveInputsPositive {
+		if need := c.nodes[nodeIndex].traits.outputNeededByBackward; need == backwardNeedsOutputValues || need == backwardNeedsOutputSigns && !t.keepsPositiveInputsPositive {
 			return false
 		}
-		if !c.nodes[nodeIndex].skipsOutputBuffer {
+		if !c.nodes[nodeIndex].needsNoOutputBuffer {
 			return true
 		}
 	}
@@ -299,7 +299,7 @@ func (c *opChain) requiresContiguousOutput() bool {
 // provides.
 func (c *opChain) hasOutputBuffer(nodeIndex int) bool {
 	if node := c.nodes[nodeIndex]; nodeIndex < len(c.nodes)-1 || node.traits.outputAliasesInput {
-		return !node.skipsOutputBuffer && !node.writesIntoNextOutput
+		return !node.needsNoOutputBuffer && !node.writesIntoNextNodesOutput
 	}
 	return c.requiresContiguousOutput()
 }
@@ -312,8 +312,8 @@ func (c *opChain) lastOp() operator { return c.nodes[len(c.nodes)-1].op }
 func (c *opChain) traits() opTraits {
 	t := opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 	for i := len(c.nodes) - 1; i >= 0; i-- {
-		t.backwardNeeds = max(t.backwardNeeds, c.nodes[i].traits.backwardNeeds)
-		if !c.nodes[i].skipsOutputBuffer {
+		t.outputNeededByBackward = max(t.outputNeededByBackward, c.nodes[i].traits.outputNeededByBackward)
+		if !c.nodes[i].needsNoOutputBuffer {
 			break
 		}
 	}
@@ -343,7 +343,7 @@ func (c *opChain) toInputLayout(r *runContext, images []float32, buffer *[]float
 }
 
 func (c *opChain) forward(r *runContext, x, y kernels.Maps) {
-	if x, ok := c.forwardRange(c.firstForwardNode, len(c.nodes), r, x, y); ok && !sharesMemory(x, y) {
+	if x, ok := c.forwardRange(c.forwardStartNodeIndex, len(c.nodes), r, x, y); ok && !startAtSameAddress(x, y) {
 		kernels.CopyMaps(r.pool, r.numExamples*c.outShape().numPixels(), c.outShape().C, x, y)
 	}
 }
@@ -357,7 +357,7 @@ func (c *opChain) forwardRange(firstNode, endNode int, r *runContext, x, y kerne
 			return x, false
 		}
 		node := c.nodes[i]
-		r.beginPhase(node, "forward")
+		r.notifyPoolOfPhaseStart(node, "forward")
 		op, out := node.op, c.assignInputAndOutput(i, r, x, y)
 		if node.usesForwardOnlyOp(r) {
 			i++
@@ -365,7 +365,7 @@ func (c *opChain) forwardRange(firstNode, endNode int, r *runContext, x, y kerne
 		}
 		op.forward(r, x, out)
 		if r.forwardHook != nil {
-			r.forwardHook(node.layerInfos[0].Name, node.outShape, out)
+			r.forwardHook(node.layerSummaries[0].Name, node.outShape, out)
 		}
 		x = out
 	}
@@ -381,7 +381,7 @@ func (c *opChain) assignInputAndOutput(i int, r *runContext, x, y kernels.Maps) 
 	switch {
 	case i == len(c.nodes)-1 && (node.traits.acceptsStridedOutput || y.Pitch == node.outShape.C):
 		node.output = y
-	case node.writesIntoNextOutput:
+	case node.writesIntoNextNodesOutput:
 		node.output = c.assignInputAndOutput(i+1, r, x, y)
 	case c.hasOutputBuffer(i):
 		node.output = r.mapsInBuffer(node.outputBuffer, node.outShape)
@@ -392,7 +392,7 @@ func (c *opChain) assignInputAndOutput(i int, r *runContext, x, y kernels.Maps) 
 }
 
 func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
-	if c.firstBackwardNode == len(c.nodes) {
+	if c.lowestBackwardNodeIndex == len(c.nodes) {
 		return
 	}
 	if out := c.outShape(); c.requiresContiguousOutput() && gy.Pitch != out.C {
@@ -400,27 +400,27 @@ func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate 
 		gy = r.activationGradMaps(c.nestingDepth, 0, out)
 		kernels.CopyMaps(r.pool, r.numExamples*out.numPixels(), out.C, strided, gy)
 	}
-	for i := len(c.nodes) - 1; i >= c.firstBackwardNode; i-- {
+	for i := len(c.nodes) - 1; i >= c.lowestBackwardNodeIndex; i-- {
 		if c.nestingDepth == 0 && r.isCancelled() {
 			return
 		}
 		node := c.nodes[i]
-		r.beginPhase(node, "backward")
+		r.notifyPoolOfPhaseStart(node, "backward")
 		to, adds := kernels.Maps{}, false
 		switch {
-		case i == c.firstBackwardNode && !c.needsInputGrad:
+		case i == c.lowestBackwardNodeIndex && !c.needsInputGrad:
 		case i == 0 && (node.traits.canAccumulateGradInput || !accumulate):
 			to, adds = gx, accumulate
 		case node.traits.outputAliasesInput:
 			to = kernels.Maps{V: gy.V, Pitch: node.inShape.C}
-		case node.gradBufferIndex == inPlaceGradBuffer:
+		case node.gradInputBufferIndex == inPlaceGradBufferIndex:
 			to = gy
 		default:
-			to = r.activationGradMaps(c.nestingDepth, node.gradBufferIndex, node.inShape)
+			to = r.activationGradMaps(c.nestingDepth, node.gradInputBufferIndex, node.inShape)
 		}
 		node.op.backward(r, node.input, node.output, gy, to, adds)
 		if c.nestingDepth == 0 && node.requiresGrad {
-			r.reportGradComplete(node.paramOffset)
+			r.reportGradSuffixComplete(node.paramOffset)
 		}
 		if i == 0 && accumulate && !adds && c.needsInputGrad {
 			kernels.AddMaps(r.pool, r.numExamples*node.inShape.numPixels(), node.inShape.C, to, gx)

@@ -18,11 +18,11 @@ func (l ChannelShuffle) String() string { return fmt.Sprintf("ChannelShuffle, gr
 func (ChannelShuffle) typeName() string { return "channel_shuffle" }
 
 var channelShuffleSchema = newLayerSchema(ChannelShuffle{Groups: 2}, Shape{6, 2, 3}, "Interleaves groups of channels, like nn.ChannelShuffle.",
-	channelsAttribute("groups", func(l *ChannelShuffle) *int { return &l.Groups }, "Number of groups."),
+	channelCountAttribute("groups", func(l *ChannelShuffle) *int { return &l.Groups }, "Number of groups."),
 )
 
 func (l ChannelShuffle) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &channelShuffleOp{in, l.Groups}, checkGroups(in, l.Groups)
+	return &channelShuffleOp{in, l.Groups}, checkGroupsDivideChannels(in, l.Groups)
 }
 
 // channelShuffleOp is the operator that interleaves groups of channels, as in

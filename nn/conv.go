@@ -47,14 +47,14 @@ type Conv struct {
 	KernelHW, StrideHW, PadHW, DilationHW Sides
 }
 
-func (l Conv) kernelSize() Sides   { return l.KernelHW.orSquare(l.Kernel) }
-func (l Conv) strideSize() Sides   { return l.StrideHW.orSquare(cmp.Or(l.Stride, 1)) }
-func (l Conv) padSize() Sides      { return l.PadHW.orSquare(l.Pad) }
-func (l Conv) dilationSize() Sides { return l.DilationHW.orSquare(l.Dilation) }
+func (l Conv) kernelSize() Sides   { return l.KernelHW.orSquareIfZero(l.Kernel) }
+func (l Conv) strideSize() Sides   { return l.StrideHW.orSquareIfZero(cmp.Or(l.Stride, 1)) }
+func (l Conv) padSize() Sides      { return l.PadHW.orSquareIfZero(l.Pad) }
+func (l Conv) dilationSize() Sides { return l.DilationHW.orSquareIfZero(l.Dilation) }
 
 func (l Conv) String() string {
 	s := fmt.Sprintf("Conv %d, kernel %s", l.Out, l.kernelSize().formatHxW())
-	s += l.strideSize().formatSetting("stride", squareSides(1)) + l.padSize().formatSetting("padding", squareSides(0)) + l.dilationSize().formatSetting("dilation", squareSides(1))
+	s += l.strideSize().formatUnlessDefault("stride", squareSides(1)) + l.padSize().formatUnlessDefault("padding", squareSides(0)) + l.dilationSize().formatUnlessDefault("dilation", squareSides(1))
 	if l.Groups != 0 && l.Groups != 1 {
 		s += fmt.Sprintf(", groups %d", l.Groups)
 	}
@@ -67,19 +67,19 @@ func (l Conv) String() string {
 func (Conv) typeName() string { return "conv" }
 
 var convSchema = newLayerSchema(Conv{Out: 3, Kernel: 3}, Shape{2, 5, 4}, "2D convolution, like nn.Conv2d. It is depthwise if groups and out equal the number of input channels.",
-	channelsAttribute("out", func(l *Conv) *int { return &l.Out }, "Output channels."),
-	sidesAttribute("kernel", 1, func(l *Conv) (*int, *Sides) { return &l.Kernel, &l.KernelHW }, "Size of the kernel."),
-	sidesAttribute("stride", 1, func(l *Conv) (*int, *Sides) { return &l.Stride, &l.StrideHW }, "Step between windows.").withDefault(func(l *Conv) { l.Stride = 1 }),
-	sidesAttribute("padding", 0, func(l *Conv) (*int, *Sides) { return &l.Pad, &l.PadHW }, "Zero padding on each side.").withZeroDefault(),
-	channelsAttribute("groups", func(l *Conv) *int { return &l.Groups }, "Groups of channels that are convolved separately.").withDefault(func(l *Conv) { l.Groups = 1 }),
+	channelCountAttribute("out", func(l *Conv) *int { return &l.Out }, "Output channels."),
+	heightWidthAttribute("kernel", 1, func(l *Conv) (*int, *Sides) { return &l.Kernel, &l.KernelHW }, "Size of the kernel."),
+	heightWidthAttribute("stride", 1, func(l *Conv) (*int, *Sides) { return &l.Stride, &l.StrideHW }, "Step between windows.").withDefault(func(l *Conv) { l.Stride = 1 }),
+	heightWidthAttribute("padding", 0, func(l *Conv) (*int, *Sides) { return &l.Pad, &l.PadHW }, "Zero padding on each side.").withZeroDefault(),
+	channelCountAttribute("groups", func(l *Conv) *int { return &l.Groups }, "Groups of channels that are convolved separately.").withDefault(func(l *Conv) { l.Groups = 1 }),
 	attributeSchema[Conv]{
 		name: "table", validValuesText: "rows of X and dots with slashes between them, such as XX./.XX",
 		description:  "Which input channels (rows) each output channel (column) sees; X is a connection.",
 		fieldPointer: func(l *Conv) any { return &l.Table },
-		validate:     func(l *Conv) error { return l.Table.checkRows(l.Out) },
+		validate:     func(l *Conv) error { return l.Table.checkRowSyntax(l.Out) },
 	}.withZeroDefault(),
 	boolAttribute("bias", func(l *Conv) *Off { return (*Off)(&l.NoBias) }, "Adds a trained bias to each channel."),
-	sidesAttribute("dilation", 1, func(l *Conv) (*int, *Sides) { return &l.Dilation, &l.DilationHW }, "Distance between the kernel's taps.").withImpliedDefault("1"),
+	heightWidthAttribute("dilation", 1, func(l *Conv) (*int, *Sides) { return &l.Dilation, &l.DilationHW }, "Distance between the kernel's taps.").withDefaultOmittedOnWrite("1"),
 )
 
 // Geometry returns the convolution's dimensions for an input of shape in, in
@@ -105,21 +105,21 @@ func (l Conv) checkInputShape(in Shape) error {
 	return l.Table.checkChannelCounts(in.C, l.Out)
 }
 
-// convParams locates a convolution's weights and bias in the flat parameter
-// vector. sparseTable is nil unless the convolution has a connection Table.
-type convParams struct {
-	weights, bias paramRange
-	sparseTable   *sparseConnections
+// convParamRanges locates a convolution's weights and bias in the flat parameter
+// vector. sparseConnections is nil unless the convolution has a connection Table.
+type convParamRanges struct {
+	weights, bias     paramRange
+	sparseConnections *sparseConvConnections
 }
 
-func (l Conv) addParams(b *opBuilder, in Shape) (p convParams) {
+func (l Conv) allocateParamRanges(b *opBuilder, in Shape) (p convParamRanges) {
 	kernel := l.kernelSize()
 	k, groups := kernel.H*kernel.W, cmp.Or(l.Groups, 1)
 	c, out := in.C/groups, l.Out/groups
 	w, z := l.Init.initializersFor(c*k, out*k)
 	if l.Table != nil {
-		p.sparseTable, w = l.Table.buildConnections(l.Out, k, l.Init)
-		p.weights = b.addParam("weight", gradient.Weight, w, len(p.sparseTable.connectedKernelIndices), kernel.H, kernel.W)
+		p.sparseConnections, w = l.Table.buildConnections(l.Out, k, l.Init)
+		p.weights = b.addParamTensor("weight", gradient.Weight, w, len(p.sparseConnections.connectedKernelIndices), kernel.H, kernel.W)
 	} else {
 		if l.Init == Identity && groups == 1 {
 			w.dirac = diracInit{in.C, kernel}
@@ -128,10 +128,10 @@ func (l Conv) addParams(b *opBuilder, in Shape) (p convParams) {
 		if l.Matrix && k == 1 {
 			dims = dims[:2]
 		}
-		p.weights = b.addParam("weight", gradient.Weight, w, dims...)
+		p.weights = b.addParamTensor("weight", gradient.Weight, w, dims...)
 	}
 	if !l.NoBias {
-		p.bias = b.addParam("bias", gradient.Bias, z, l.Out)
+		p.bias = b.addParamTensor("bias", gradient.Bias, z, l.Out)
 	}
 	return p
 }
@@ -139,36 +139,36 @@ func (l Conv) addParams(b *opBuilder, in Shape) (p convParams) {
 // denseWeights returns the convolution's full weight tensor. If the convolution
 // has a connection table, the weights of unconnected channel pairs are filled
 // in as zeros.
-func (p *convParams) denseWeights(params []float32) []float32 {
+func (p *convParamRanges) denseWeights(params []float32) []float32 {
 	w := p.weights.slice(params)
-	if p.sparseTable != nil {
-		return p.sparseTable.expandToDense(w)
+	if p.sparseConnections != nil {
+		return p.sparseConnections.expandToDense(w)
 	}
 	return w
 }
 
 // weightGradBuffer returns the buffer into which the kernels write the
 // convolution's weight gradient. With a connection table this is a temporary
-// dense buffer, from which gatherSparseGrad then copies the connected weights'
+// dense buffer, from which gatherConnectedWeightGrads then copies the connected weights'
 // gradients.
-func (p *convParams) weightGradBuffer(r *runContext) []float32 {
-	if p.sparseTable != nil {
-		p.sparseTable.denseGrad = floats.Grown(p.sparseTable.denseGrad, p.sparseTable.numDenseWeights)
-		return p.sparseTable.denseGrad
+func (p *convParamRanges) weightGradBuffer(r *runContext) []float32 {
+	if p.sparseConnections != nil {
+		p.sparseConnections.denseGrad = floats.Grown(p.sparseConnections.denseGrad, p.sparseConnections.numDenseWeights)
+		return p.sparseConnections.denseGrad
 	}
 	return r.paramGrad(p.weights)
 }
 
-func (p *convParams) gatherSparseGrad(r *runContext) {
-	if p.sparseTable != nil {
-		p.sparseTable.gatherConnectedGrad(r.paramGrad(p.weights))
+func (p *convParamRanges) gatherConnectedWeightGrads(r *runContext) {
+	if p.sparseConnections != nil {
+		p.sparseConnections.gatherConnectedGrad(r.paramGrad(p.weights))
 	}
 }
 
 // countMACs returns the convolution's multiply-adds for one example. Channel
 // pairs that a connection table leaves unconnected do not count.
-func (p *convParams) countMACs(s kernels.Conv) int {
-	if p.sparseTable != nil {
+func (p *convParamRanges) countMACs(s kernels.Conv) int {
+	if p.sparseConnections != nil {
 		return p.weights.size() * s.OutH() * s.OutW()
 	}
 	return s.FLOPs() / 2
@@ -179,7 +179,7 @@ func (l Conv) buildOp(b *opBuilder, in Shape) (operator, error) {
 		return nil, err
 	}
 	s := l.Geometry(in)
-	return &convOp{geometry: s, plan: b.options.newConvPlan(s), needsInputGrad: b.needsInputGrad, convParams: l.addParams(b, in)}, nil
+	return &convOp{geometry: s, kernelPlan: b.options.newConvPlan(s), needsInputGrad: b.needsInputGrad, convParamRanges: l.allocateParamRanges(b, in)}, nil
 }
 
 // newConvPlan chooses the kernels for the convolution s, according to the
@@ -194,9 +194,9 @@ func (o Options) newConvPlan(s kernels.Conv) *kernels.Convolution {
 // convOp is the operator of a Conv layer. Graph rewrites can fuse a ReLU and
 // the work of neighbouring operators into it.
 type convOp struct {
-	geometry kernels.Conv
-	plan     *kernels.Convolution
-	convParams
+	geometry   kernels.Conv
+	kernelPlan *kernels.Convolution
+	convParamRanges
 	// needsInputGrad is true if the convolution's backward pass must compute
 	// the input gradient.
 	needsInputGrad bool
@@ -207,39 +207,40 @@ type convOp struct {
 	// derivative of the fused ReLU, so that the convolution's backward pass
 	// skips it.
 	nextOpAppliesReLUGrad bool
-	fusedNeighbours
+	convFusedNeighbours
 }
 
 func (c *convOp) outShape() Shape { return Shape{c.geometry.O, c.geometry.OutH(), c.geometry.OutW()} }
 
-func (c *convOp) kernelAndStride() (kernel, stride Sides) {
+func (c *convOp) receptiveWindowAndStride() (kernel, stride Sides) {
 	kernel.H, kernel.W = c.geometry.Span()
 	return kernel, Sides{c.geometry.StrideH, c.geometry.StrideW}
 }
 
 func (c *convOp) fillSummaryInfo(i *Info) {
-	i.Conv, i.MACs, i.Algorithm, i.Sparse = &c.geometry, c.countMACs(c.geometry), c.plan.Algorithm(), c.sparseTable != nil
+	i.Conv, i.MACs, i.Algorithm, i.Sparse = &c.geometry, c.countMACs(c.geometry), c.kernelPlan.Algorithm(), c.sparseConnections != nil
 }
 
 func (c *convOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
-	return c.plan.Bytes(microBatchOffsets) + c.sparseTable.memoryBytes(), 0
+	return c.kernelPlan.Bytes(microBatchOffsets) + c.sparseConnections.memoryBytes(), 0
 }
 
 func (c *convOp) traits() opTraits {
 	t := opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 	if c.fusesReLU && !c.nextOpAppliesReLUGrad {
-		t.backwardNeeds = backwardNeedsOutputSigns
+		t.outputNeededByBackward = backwardNeedsOutputSigns
 	}
 	return t
 }
 
-func (c *convOp) packWeights(r *runContext) {
-	c.plan.Pack(r.pool, c.denseWeights(r.params), r.training && c.needsInputGrad)
+func (c *convOp) prepareWeights(r *runContext) {
+	c.kernelPlan.Pack(r.pool, c.denseWeights(r.params), r.training && c.needsInputGrad)
 }
-func (c *convOp) sharePackedWeights(from weightPacker) { c.plan.Share(from.(*convOp).plan) }
+
+func (c *convOp) sharePackedWeights(from weightPacker) { c.kernelPlan.Share(from.(*convOp).kernelPlan) }
 
 func (c *convOp) forward(r *runContext, x, y kernels.Maps) {
-	c.plan.ForwardStrips(r.pool, r.numExamples, deferredOrStoredMaps(c.deferredInput, x), c.bias.slice(r.params), c.fusesReLU, c.outputSink(r, y))
+	c.kernelPlan.ForwardStrips(r.pool, r.numExamples, deferredOrStoredMaps(c.deferredInput, x), c.bias.slice(r.params), c.fusesReLU, c.outputSink(r, y))
 }
 
 func (c *convOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
@@ -254,8 +255,8 @@ func (c *convOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate b
 	if c.needsInputGrad {
 		to = c.gradInputSink(r, gx)
 	}
-	c.plan.BackwardStrips(r.pool, deferredOrStoredMaps(c.deferredInput, x), deferredOrStoredMaps(c.deferredGradOutput, gy), r.microBatchOffsets, gw, gb, to, accumulate)
+	c.kernelPlan.BackwardStrips(r.pool, deferredOrStoredMaps(c.deferredInput, x), deferredOrStoredMaps(c.deferredGradOutput, gy), r.microBatchOffsets, gw, gb, to, accumulate)
 	if !c.weights.frozen {
-		c.gatherSparseGrad(r)
+		c.gatherConnectedWeightGrads(r)
 	}
 }

@@ -69,16 +69,16 @@ func (l Custom) buildOp(b *opBuilder, in Shape) (operator, error) {
 	case f.Forward == nil || f.Backward == nil:
 		return nil, errors.New("it has no Forward or no Backward")
 	}
-	c := &customOp{function: f, inShape: in, paramValues: make([][]float32, len(f.Params)), allParamsRange: paramRange{start: b.numParams, frozen: b.frozenLayerNames[b.layerName()]}}
+	c := &customOp{userFunction: f, inShape: in, paramValues: make([][]float32, len(f.Params)), allParamsRange: paramRange{start: b.numParams, frozen: b.frozenLayerNames[b.layerName()]}}
 	for _, p := range f.Params {
-		init := initializer{scale: p.Start}
+		init := initializer{constantOrSpread: p.Start}
 		if p.Spread != 0 {
-			init = initializer{distribution: distUniform, scale: p.Spread}
+			init = initializer{distribution: distUniform, constantOrSpread: p.Spread}
 		}
-		c.paramRanges = append(c.paramRanges, b.addParam(p.Name, p.Role, init, p.Dims...))
+		c.paramRanges = append(c.paramRanges, b.addParamTensor(p.Name, p.Role, init, p.Dims...))
 	}
 	c.allParamsRange.end = b.numParams
-	c.forwardTask, c.backwardTask, c.copyGradTask = c.forwardExample, c.backwardMicroBatch, c.copyMicroBatchGrad
+	c.forwardExampleTask, c.backwardMicroBatchTask, c.copyMicroBatchGradTask = c.forwardExample, c.backwardMicroBatch, c.copyMicroBatchGrad
 	return c, nil
 }
 
@@ -87,8 +87,8 @@ func (l Custom) buildOp(b *opBuilder, in Shape) (operator, error) {
 // accumulates its own parameter gradient, and the fixed reduction tree then
 // sums those gradients.
 type customOp struct {
-	function Function
-	inShape  Shape
+	userFunction Function
+	inShape      Shape
 	// allParamsRange is the range of the flat parameter vector that covers all
 	// of the custom layer's tensors.
 	allParamsRange paramRange
@@ -104,10 +104,10 @@ type customOp struct {
 	microBatchGrads                                      []microBatchGrad
 	// treeSumScratch holds the partial sums while the micro-batches' gradients
 	// are added in the reduction tree.
-	treeSumScratch [][]float32
-	forwardTask    func(example int)
-	backwardTask   func(m int)
-	copyGradTask   func(m int, dst []float32) bool
+	treeSumScratch         [][]float32
+	forwardExampleTask     func(example int)
+	backwardMicroBatchTask func(m int)
+	copyMicroBatchGradTask func(m int, dst []float32) bool
 }
 
 // A microBatchGrad is the gradient of a custom layer's parameters, summed over
@@ -118,45 +118,45 @@ type microBatchGrad struct {
 	gradsByParam [][]float32
 }
 
-func (c *customOp) outShape() Shape  { return c.function.Out }
+func (c *customOp) outShape() Shape  { return c.userFunction.Out }
 func (c *customOp) traits() opTraits { return opTraits{} }
 
 func (c *customOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	m := len(microBatchOffsets) - 1
-	return bytesPerFloat * (m + bits.Len(uint(m)) - 1) * c.allParamsRange.size(), 2 * bytesPerFloat * microBatchOffsets[m] * (c.inShape.Len() + c.function.Out.Len())
+	return bytesPerFloat * (m + bits.Len(uint(m)) - 1) * c.allParamsRange.size(), 2 * bytesPerFloat * microBatchOffsets[m] * (c.inShape.Len() + c.userFunction.Out.Len())
 }
 
-func (c *customOp) packWeights(r *runContext) {
+func (c *customOp) prepareWeights(r *runContext) {
 	for i, w := range c.paramRanges {
 		c.paramValues[i] = w.slice(r.params)
 	}
 }
 
-// exampleValues returns the slice of the batch buffer v that holds example i.
+// sliceForExample returns the slice of the batch buffer v that holds example i.
 // Each example has shape s.
-func exampleValues(v []float32, i int, s Shape) []float32 { return v[i*s.Len() : (i+1)*s.Len()] }
+func sliceForExample(v []float32, i int, s Shape) []float32 { return v[i*s.Len() : (i+1)*s.Len()] }
 
 func (c *customOp) forward(r *runContext, x, y kernels.Maps) {
-	in, out := c.inShape, c.function.Out
+	in, out := c.inShape, c.userFunction.Out
 	kernels.MapsToNCHW(r.pool, r.numExamples, in.C, in.numPixels(), x, r.mapsInBuffer(&c.inputNCHW, in).V)
 	r.mapsInBuffer(&c.outputNCHW, out)
-	r.pool.Run(r.numExamples, c.forwardTask)
+	r.pool.Run(r.numExamples, c.forwardExampleTask)
 	kernels.NCHWToMaps(r.pool, r.numExamples, out.C, out.numPixels(), c.outputNCHW[:r.numExamples*out.Len()], y)
 }
 
 func (c *customOp) forwardExample(i int) {
-	c.function.Forward(c.paramValues, exampleValues(c.inputNCHW, i, c.inShape), exampleValues(c.outputNCHW, i, c.function.Out))
+	c.userFunction.Forward(c.paramValues, sliceForExample(c.inputNCHW, i, c.inShape), sliceForExample(c.outputNCHW, i, c.userFunction.Out))
 }
 
 func (c *customOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
-	in, out, m := c.inShape, c.function.Out, len(r.microBatchOffsets)-1
+	in, out, m := c.inShape, c.userFunction.Out, len(r.microBatchOffsets)-1
 	kernels.MapsToNCHW(r.pool, r.numExamples, out.C, out.numPixels(), gy, r.mapsInBuffer(&c.gradOutputNCHW, out).V)
 	r.mapsInBuffer(&c.gradInputNCHW, in)
 	c.growGradBuffers(m)
 	c.activeRun = r
-	r.pool.Run(m, c.backwardTask)
+	r.pool.Run(m, c.backwardMicroBatchTask)
 	if c.allParamsRange.size() > 0 {
-		tree.Sum(tree.Node{High: m}, r.paramGrad(c.allParamsRange), c.treeSumScratch, c.copyGradTask)
+		tree.Sum(tree.Node{High: m}, r.paramGrad(c.allParamsRange), c.treeSumScratch, c.copyMicroBatchGradTask)
 	}
 	c.activeRun = nil
 	if gx.V != nil {
@@ -183,9 +183,9 @@ func (c *customOp) backwardMicroBatch(microBatch int) {
 	g := c.microBatchGrads[microBatch]
 	clear(g.flatGrad)
 	for i := c.activeRun.microBatchOffsets[microBatch]; i < c.activeRun.microBatchOffsets[microBatch+1]; i++ {
-		gx := exampleValues(c.gradInputNCHW, i, c.inShape)
+		gx := sliceForExample(c.gradInputNCHW, i, c.inShape)
 		clear(gx)
-		c.function.Backward(c.paramValues, exampleValues(c.inputNCHW, i, c.inShape), exampleValues(c.outputNCHW, i, c.function.Out), exampleValues(c.gradOutputNCHW, i, c.function.Out), gx, g.gradsByParam)
+		c.userFunction.Backward(c.paramValues, sliceForExample(c.inputNCHW, i, c.inShape), sliceForExample(c.outputNCHW, i, c.userFunction.Out), sliceForExample(c.gradOutputNCHW, i, c.userFunction.Out), gx, g.gradsByParam)
 	}
 }
 

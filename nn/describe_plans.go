@@ -12,10 +12,10 @@ func init() { netplan.Of = func(net any) *netplan.Plan { return net.(*Net).descr
 // in inference, and the graph rewrites that produced them. `model summary
 // --plan` prints the result.
 func (n *Net) describePlans() *netplan.Plan {
-	inference, _ := n.planInference()
-	p := &netplan.Plan{Training: n.planOps(forTraining).describeOps(), Inference: inference.describeOps(), Rewrites: []netplan.Rewrite{}}
+	inference, _ := n.buildInferenceOps()
+	p := &netplan.Plan{Training: n.buildOptimisedOps(forTraining).describeOps(), Inference: inference.describeOps(), Rewrites: []netplan.Rewrite{}}
 	all := slices.Concat(p.Training, p.Inference)
-	for _, r := range n.rewrites {
+	for _, r := range n.enabledGraphRewrites {
 		if slices.ContainsFunc(all, func(o netplan.Operator) bool { return slices.Contains(o.Rewrites, r.name) }) {
 			p.Rewrites = append(p.Rewrites, netplan.Rewrite{Name: r.name, Effect: r.description, DecidesBits: r.changesRounding})
 		}
@@ -30,7 +30,7 @@ func (c *opChain) describeOps() (list []netplan.Operator) {
 		o := netplan.Operator{Depth: c.nestingDepth, Algorithms: []string{}, Rewrites: []string{}}
 		o.Input = [3]int{node.inShape.C, node.inShape.H, node.inShape.W}
 		o.Output = [3]int{node.outShape.C, node.outShape.H, node.outShape.W}
-		for _, info := range node.layerInfos {
+		for _, info := range node.layerSummaries {
 			o.Layers, o.Types = append(o.Layers, info.Name), append(o.Types, info.Type)
 			if info.Algorithm != "" && info.Algorithm != algorithmFused {
 				o.Algorithms = append(o.Algorithms, info.Algorithm)

@@ -37,9 +37,9 @@ func checkDropRate(rate float32) error {
 	return nil
 }
 
-// dropRateResolution is the number of steps to which a dropout rate is
+// numDropRateLevels is the number of steps to which a dropout rate is
 // quantised. Each keep-or-drop decision uses 16 random bits.
-const dropRateResolution = 1 << 16
+const numDropRateLevels = 1 << 16
 
 func (l Dropout) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if err := checkDropRate(l.Rate); err != nil {
@@ -48,12 +48,12 @@ func (l Dropout) buildOp(b *opBuilder, in Shape) (operator, error) {
 	words := (in.Len() + 1) / 2
 	// All dropout layers draw from one random stream per example, and that
 	// stream has a limited length.
-	if words > rng.MaxWords-b.numDropoutRNGWords {
-		return nil, fmt.Errorf("the dropout layers up to this one have %d values, the limit is %d: put them after poolings, or take fewer", 2*b.numDropoutRNGWords+in.Len(), 2*rng.MaxWords)
+	if words > rng.MaxWords-b.dropoutRandomWordsPerExample {
+		return nil, fmt.Errorf("the dropout layers up to this one have %d values, the limit is %d: put them after poolings, or take fewer", 2*b.dropoutRandomWordsPerExample+in.Len(), 2*rng.MaxWords)
 	}
-	d := &dropoutOp{shape: in, rate: l.Rate, keepThreshold: uint32(l.Rate * dropRateResolution), rngWordOffset: b.numDropoutRNGWords}
+	d := &dropoutOp{shape: in, rate: l.Rate, keepThreshold: uint32(l.Rate * numDropRateLevels), randomStreamWordOffset: b.dropoutRandomWordsPerExample}
 	d.drawMaskTask = d.drawMask
-	b.numDropoutRNGWords += words
+	b.dropoutRandomWordsPerExample += words
 	return d, nil
 }
 
@@ -66,9 +66,9 @@ type dropoutOp struct {
 	// keepThreshold is the dropout rate scaled to 16 bits. A value is kept if
 	// its 16 random bits are at least keepThreshold.
 	keepThreshold uint32
-	// rngWordOffset is the number of 32-bit words of each example's random
+	// randomStreamWordOffset is the number of 32-bit words of each example's random
 	// stream that earlier dropout layers consume. This layer skips those words.
-	rngWordOffset int
+	randomStreamWordOffset int
 
 	// keepMask is the dropout mask of the current pass, in NHWC order: 1 for a
 	// value that is kept, and 0 for a value that is dropped.
@@ -96,7 +96,7 @@ func (d *dropoutOp) forward(r *runContext, x, y kernels.Maps) {
 		r.pool.Run(r.numExamples, d.drawMaskTask)
 		d.activeRun = nil
 		kernels.Dropout(r.pool, d.rate, d.keepMask, x.V, y.V)
-	case !sharesMemory(x, y):
+	case !startAtSameAddress(x, y):
 		kernels.CopyMaps(r.pool, r.numExamples*d.shape.numPixels(), d.shape.C, x, y)
 	}
 }
@@ -105,14 +105,14 @@ func (d *dropoutOp) forward(r *runContext, x, y kernels.Maps) {
 // depends only on the seed, the step and the example's position in the batch.
 func (d *dropoutOp) drawMask(example int) {
 	n, r := d.shape.Len(), d.activeRun
-	s := rng.At(r.seed, rng.Dropout, uint64(r.step), uint64(r.firstExampleIndex+example))
-	s.Skip(d.rngWordOffset)
+	s := rng.At(r.seed, rng.Dropout, uint64(r.step), uint64(r.offsetInGlobalBatch+example))
+	s.Skip(d.randomStreamWordOffset)
 	keep := d.keepMask[example*n : (example+1)*n]
 	for i := 0; i < n; i += 2 {
 		bits := s.Uint32()
-		keep[i] = dropoutKeepFlag(bits%dropRateResolution, d.keepThreshold)
+		keep[i] = dropoutKeepFlag(bits%numDropRateLevels, d.keepThreshold)
 		if i+1 < n {
-			keep[i+1] = dropoutKeepFlag(bits/dropRateResolution, d.keepThreshold)
+			keep[i+1] = dropoutKeepFlag(bits/numDropRateLevels, d.keepThreshold)
 		}
 	}
 }

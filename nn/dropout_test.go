@@ -41,7 +41,7 @@ func TestDropoutMask(t *testing.T) {
 		if part := float64(zeros) / float64(len(y)); math.Abs(part-float64(rate)) > 0.01 {
 			t.Errorf("rate %v drops %v of the values", rate, part)
 		}
-		later := dropped(t, rate, 10, func(r *runContext, _ *dropoutOp) { r.firstExampleIndex += 20 })
+		later := dropped(t, rate, 10, func(r *runContext, _ *dropoutOp) { r.offsetInGlobalBatch += 20 })
 		if !sameBits(later, y[20*1000:]) {
 			t.Errorf("rate %v: an example's mask depends on the examples before it", rate)
 		}
@@ -50,8 +50,8 @@ func TestDropoutMask(t *testing.T) {
 	for name, change := range map[string]func(r *runContext, d *dropoutOp){
 		"seed":    func(r *runContext, _ *dropoutOp) { r.seed++ },
 		"step":    func(r *runContext, _ *dropoutOp) { r.step++ },
-		"example": func(r *runContext, _ *dropoutOp) { r.firstExampleIndex++ },
-		"layer":   func(_ *runContext, d *dropoutOp) { d.rngWordOffset += 500 },
+		"example": func(r *runContext, _ *dropoutOp) { r.offsetInGlobalBatch++ },
+		"layer":   func(_ *runContext, d *dropoutOp) { d.randomStreamWordOffset += 500 },
 	} {
 		equal := 0
 		for i, v := range dropped(t, 0.5, 3, change) {
@@ -73,11 +73,11 @@ func TestDropoutLayersDiffer(t *testing.T) {
 	b := newOpBuilder(Options{}, nil)
 	for i, want := range []int{0, 13, 26} {
 		op, err := Dropout{Rate: 0.5}.buildOp(b, Shape{25, 1, 1})
-		if err != nil || op.(*dropoutOp).rngWordOffset != want {
-			t.Errorf("layer %d begins at word %d, want %d (%v)", i, op.(*dropoutOp).rngWordOffset, want, err)
+		if err != nil || op.(*dropoutOp).randomStreamWordOffset != want {
+			t.Errorf("layer %d begins at word %d, want %d (%v)", i, op.(*dropoutOp).randomStreamWordOffset, want, err)
 		}
 	}
-	b.numDropoutRNGWords = rng.MaxWords - 12
+	b.dropoutRandomWordsPerExample = rng.MaxWords - 12
 	if _, err := (Dropout{Rate: 0.5}).buildOp(b, Shape{25, 1, 1}); err == nil {
 		t.Error("more random numbers than a stream has")
 	}

@@ -27,8 +27,8 @@ func (p *Pass) Piece() int { return p.evalSubBatchSize }
 // number.
 func (n *Net) EvaluatedAtOnce(numThreads int) int {
 	subBatchSize := n.NewPass(nil).evalSubBatchSize
-	teams, examples := n.forwardTeamLimits(numThreads, subBatchSize)
-	if n.paramsFitInCache() {
+	teams, examples := n.forwardThreadTeamLimits(numThreads, subBatchSize)
+	if n.paramsFitInCPUCache() {
 		return max(subBatchSize, teams*examples)
 	}
 	// The first thread team's buffers grow to a full sub-batch whenever
@@ -68,17 +68,17 @@ func (p *Pass) EvaluateBlocks(params []float32, microBatchOffsets []int, batches
 // outputs over the test-time augmentations before it computes the loss.
 func (v *Viewer) EvaluateBlocks(params []float32, microBatchOffsets []int, batches iter.Seq[Batch]) Sums {
 	p, n := v.pass, microBatchOffsets[len(microBatchOffsets)-1]
-	p.checkParamsAndOffsets(params, microBatchOffsets, n)
+	p.checkParamsAndMicroBatches(params, microBatchOffsets, n)
 	p.beginPass(params, false)
 	p.exampleLosses = floats.Grown(p.exampleLosses, n)
 	var hits kernels.Hits
-	at, size := 0, v.valuesPerExample()
+	at, size := 0, v.inputFloatsPerExample()
 	for b := range batches {
 		end := at + len(b.Labels)
 		if end > n || len(b.Images) != len(b.Labels)*size {
 			panic(fmt.Sprintf("nn: a block of %d labels and %d values after %d of %d examples, want %v each", len(b.Labels), len(b.Images), at, n, p.inputShape()))
 		}
-		hits.Add(p.evaluate(v.views, b, p.exampleLosses[at:end]))
+		hits.Add(p.evaluate(v.testTimeAugmentations, b, p.exampleLosses[at:end]))
 		at = end
 	}
 	if at != n {
@@ -89,49 +89,49 @@ func (v *Viewer) EvaluateBlocks(params []float32, microBatchOffsets []int, batch
 }
 
 // An evaluationState holds the inputs and results of one call of Pass.evaluate,
-// which all thread teams share. hitsMu guards hits. Each team writes a separate
+// which all thread teams share. topKCountsMu guards hits. Each team writes a separate
 // range of exampleLosses.
 type evaluationState struct {
-	views         Views
-	batch         Batch
-	exampleLosses []float64
-	hitsMu        sync.Mutex
-	hits          kernels.Hits
-	// evaluateFunc caches the method value of evaluateSubBatch, so that an
+	testTimeAugmentations Views
+	batch                 Batch
+	exampleLosses         []float64
+	topKCountsMu          sync.Mutex
+	topKCounts            kernels.Hits
+	// evaluateSubBatchFunc caches the method value of evaluateSubBatch, so that an
 	// evaluation does not allocate a closure.
-	evaluateFunc func(team *Pass, low, high int)
+	evaluateSubBatchFunc func(team *Pass, low, high int)
 }
 
 // evaluate runs the forward pass on batch b in sub-batches. It writes each
 // example's loss to losses, and returns the top-1 and top-5 counts.
 func (p *Pass) evaluate(views Views, b Batch, losses []float64) kernels.Hits {
 	e := &p.evaluation
-	if e.evaluateFunc == nil {
-		e.evaluateFunc = e.evaluateSubBatch
+	if e.evaluateSubBatchFunc == nil {
+		e.evaluateSubBatchFunc = e.evaluateSubBatch
 	}
-	e.views, e.batch, e.exampleLosses, e.hits = views, b, losses, kernels.Hits{}
-	p.forEachSubBatch(len(b.Labels), p.ops.firstForwardNode, len(p.ops.nodes), e.evaluateFunc)
+	e.testTimeAugmentations, e.batch, e.exampleLosses, e.topKCounts = views, b, losses, kernels.Hits{}
+	p.forEachSubBatch(len(b.Labels), p.ops.forwardStartNodeIndex, len(p.ops.nodes), e.evaluateSubBatchFunc)
 	e.batch, e.exampleLosses = Batch{}, nil
-	return e.hits
+	return e.topKCounts
 }
 
 func (e *evaluationState) evaluateSubBatch(team *Pass, low, high int) {
 	b := e.batch.Slice(low, high)
-	b.waitForExamples(team.run.pool)
-	outputs, hits := team.forwardAveragingViews(e.views, b.Images, b.Labels, e.exampleLosses[low:high])
-	team.reportScores(b, outputs)
-	e.hitsMu.Lock()
-	defer e.hitsMu.Unlock()
-	e.hits.Add(hits)
+	b.waitUntilExamplesLoaded(team.run.pool)
+	outputs, hits := team.forwardAveragingViews(e.testTimeAugmentations, b.Images, b.Labels, e.exampleLosses[low:high])
+	team.passScoresToCallback(b, outputs)
+	e.topKCountsMu.Lock()
+	defer e.topKCountsMu.Unlock()
+	e.topKCounts.Add(hits)
 }
 
-// reportScores passes each example's class scores to the callback b.Scored, if
+// passScoresToCallback passes each example's class scores to the callback b.Scored, if
 // that is set. It converts outputs to scores in place.
-func (p *Pass) reportScores(b Batch, outputs []float32) {
+func (p *Pass) passScoresToCallback(b Batch, outputs []float32) {
 	if b.Scored == nil {
 		return
 	}
-	p.ops.outputsToScores(outputs)
+	p.ops.negateOutputsIfDistances(outputs)
 	for i, classes := 0, p.net.Classes(); i*classes < len(outputs); i++ {
 		b.Scored(b.First+i, outputs[i*classes:][:classes])
 	}

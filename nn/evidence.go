@@ -29,30 +29,30 @@ const maxSaliencyMapSide = 16
 // no position in the image, so its contribution is spread evenly, and the map's
 // mean is the score.
 func (r *Run) Evidence(image []float32, class int) (saliencyMap []float32, height, width int, err error) {
-	e := r.runExposingFeatures().teamEngines[0]
+	e := r.selfOrFeatureExposingRun().engineByThreadTeam[0]
 	f := e.inference
 	switch {
 	case len(image) != f.net.inShape.Len():
 		panic(fmt.Sprintf("nn: evidence in an image of %d values, want %v", len(image), f.net.inShape))
 	case class < 0 || class >= f.net.Classes():
 		return nil, 0, 0, fmt.Errorf("the network has no class %d: its classes are 0 to %d", class, f.net.Classes()-1)
-	case f.lastSpatialNodeIndex < 0:
+	case f.lastSpatialInputNodeIndex < 0:
 		return nil, 0, 0, errors.New("the network's input is a single pixel, so there is no map of where it looked")
 	}
-	s := e.ops.inputShapeAt(f.lastSpatialNodeIndex)
-	grid := e.ops.spatialGridOf(s)
+	s := e.ops.inputShapeAt(f.lastSpatialInputNodeIndex)
+	grid := e.ops.pixelOrPatchGridOf(s)
 	classTokenLen := s.Len() - grid.Len()
 	height, width = min(grid.H, maxSaliencyMapSide), min(grid.W, maxSaliencyMapSide)
 	saliencyMap = make([]float32, height*width)
-	y, ok := e.forward(0, f.lastSpatialNodeIndex, 1, e.prepareInput(augmentedView{}, image, 1))
+	y, ok := e.forward(0, f.lastSpatialInputNodeIndex, 1, e.prepareInput(augmentedView{}, image, 1))
 	if !ok {
 		return saliencyMap, height, width, nil
 	}
 	maps := slices.Clone(y.V[:s.Len()])
 	var fullScore [1]float32
-	e.scoreOccluded(maps, s, fullScore[:], class, func(int, []float32) {})
+	e.scoreOccludedFeatureMaps(maps, s, fullScore[:], class, func(int, []float32) {})
 	for row := range height {
-		e.scoreOccluded(maps, s, saliencyMap[row*width:][:width], class, func(column int, maps []float32) {
+		e.scoreOccludedFeatureMaps(maps, s, saliencyMap[row*width:][:width], class, func(column int, maps []float32) {
 			left, right := column*grid.W/width, (column+1)*grid.W/width
 			for y := row * grid.H / height; y < (row+1)*grid.H/height; y++ {
 				clear(maps[classTokenLen+(y*grid.W+left)*s.C:][:(right-left)*s.C])
@@ -68,11 +68,11 @@ func (r *Run) Evidence(image []float32, class int) (saliencyMap []float32, heigh
 	return saliencyMap, height, width, nil
 }
 
-// spatialGridOf returns the two-dimensional grid that feature maps of the given
+// pixelOrPatchGridOf returns the two-dimensional grid that feature maps of the given
 // shape form over the image. For a vision transformer's row of tokens, that is
 // the grid of patches, without the class token. For other feature maps it is
 // their own shape.
-func (c *opChain) spatialGridOf(maps Shape) Shape {
+func (c *opChain) pixelOrPatchGridOf(maps Shape) Shape {
 	grid := maps
 	c.walkChains(func(c *opChain) {
 		for _, node := range c.nodes {
@@ -97,22 +97,22 @@ func shiftToMean(values []float32, mean float32) {
 	}
 }
 
-// scoreOccluded makes len(scores) copies of the last feature maps, and lets
+// scoreOccludedFeatureMaps makes len(scores) copies of the last feature maps, and lets
 // occlude mask a part of each copy. It then runs the remaining layers, and
 // writes each copy's score for class to scores.
-func (e *inferenceEngine) scoreOccluded(maps []float32, s Shape, scores []float32, class int, occlude func(i int, maps []float32)) {
+func (e *inferenceEngine) scoreOccludedFeatureMaps(maps []float32, s Shape, scores []float32, class int, occlude func(i int, maps []float32)) {
 	e.run.numExamples = len(scores)
 	x := e.run.mapsInBuffer(&e.lateLayersInput, s)
 	for i := range scores {
-		copy(exampleValues(x.V, i, s), maps)
-		occlude(i, exampleValues(x.V, i, s))
+		copy(sliceForExample(x.V, i, s), maps)
+		occlude(i, sliceForExample(x.V, i, s))
 	}
-	y, ok := e.forward(e.inference.lastSpatialNodeIndex, len(e.ops.nodes), len(scores), x)
+	y, ok := e.forward(e.inference.lastSpatialInputNodeIndex, len(e.ops.nodes), len(scores), x)
 	if !ok {
 		return
 	}
 	for i := range scores {
 		scores[i] = y.V[i*e.ops.outShape().C+class]
 	}
-	e.ops.outputsToScores(scores)
+	e.ops.negateOutputsIfDistances(scores)
 }

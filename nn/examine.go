@@ -35,18 +35,18 @@ func (v *Viewer) Examine(params, images []float32, labels []int32, losses []floa
 		labels, losses = make([]int32, n), make([]float64, n)
 	}
 	p.beginPass(params, false)
-	p.forEachSubBatch(n, p.ops.firstForwardNode, len(p.ops.nodes), func(team *Pass, low, high int) {
-		outputs, _ := team.forwardAveragingViews(v.views, images[low*size:high*size], labels[low:high], losses[low:high])
+	p.forEachSubBatch(n, p.ops.forwardStartNodeIndex, len(p.ops.nodes), func(team *Pass, low, high int) {
+		outputs, _ := team.forwardAveragingViews(v.testTimeAugmentations, images[low*size:high*size], labels[low:high], losses[low:high])
 		copy(scores[low*classes:], outputs)
 	})
 	p.run.params = nil
-	p.ops.outputsToScores(scores)
+	p.ops.negateOutputsIfDistances(scores)
 }
 
-// outputsToScores converts the network's outputs in place to scores, for which
+// negateOutputsIfDistances converts the network's outputs in place to scores, for which
 // higher is better. It negates the distances of a final RBF layer, and leaves
 // logits unchanged.
-func (c *opChain) outputsToScores(outputs []float32) {
+func (c *opChain) negateOutputsIfDistances(outputs []float32) {
 	if c.lastOp().traits().lowestOutputIsBest {
 		for i := range outputs {
 			outputs[i] = -outputs[i]

@@ -35,10 +35,12 @@ type Cut struct {
 // cached: before the first layer that is trained or updates running statistics.
 // If training is true, the position also lies before the first layer that drops
 // values at random, such as dropout or stochastic depth.
-func (n *Net) Cut(training bool) Cut { return n.planOps(forTraining).lastFrozenCut(training) }
+func (n *Net) Cut(training bool) Cut {
+	return n.buildOptimisedOps(forTraining).latestFeatureCacheCut(training)
+}
 
-func (c *opChain) lastFrozenCut(training bool) (cut Cut) {
-	end := c.firstBackwardNode
+func (c *opChain) latestFeatureCacheCut(training bool) (cut Cut) {
+	end := c.lowestBackwardNodeIndex
 	if i := slices.IndexFunc(c.nodes[:end], func(node *opNode) bool { return node.updatesRunningStats || training && node.usesRNG }); i >= 0 {
 		end = i
 	}
@@ -53,12 +55,12 @@ func (c *opChain) lastFrozenCut(training bool) (cut Cut) {
 	return cut
 }
 
-// shareFrozenBuffers makes the frozen blocks before the first trained layer
+// shareFrozenActivationBuffers makes the frozen blocks before the first trained layer
 // share their internal activation buffers. No backward pass reads those
 // buffers, and reusing them keeps the feature maps in the CPU cache.
-func (c *opChain) shareFrozenBuffers() {
+func (c *opChain) shareFrozenActivationBuffers() {
 	var buffers []*[]float32
-	for _, block := range c.nodes[:c.firstBackwardNode] {
+	for _, block := range c.nodes[:c.lowestBackwardNodeIndex] {
 		used := 0
 		for _, inner := range block.innerChains {
 			inner.walkChains(func(c *opChain) {
@@ -80,33 +82,33 @@ func (c *opChain) shareFrozenBuffers() {
 // in the network's frozen first layers. Pass.StartAt and Pass.HoldFrozen change
 // it, and all thread teams share it.
 type frozenPrefixState struct {
-	// startCut is the position after the frozen layers at which forward passes
+	// cachedFeatureCut is the position after the frozen layers at which forward passes
 	// start, from cached features. The zero value is the network's input.
 	// Pass.StartAt sets it.
-	startCut Cut
-	// numHoldFrozenCalls counts the calls of Pass.HoldFrozen, and serves as a
+	cachedFeatureCut Cut
+	// frozenParamsVersion counts the calls of Pass.HoldFrozen, and serves as a
 	// version number of the frozen layers' parameters. While it is 0, every
 	// pass packs the frozen weights again.
-	numHoldFrozenCalls int
+	frozenParamsVersion int
 }
 
 // HoldFrozen promises that the parameters of the frozen first layers stay the
 // same until HoldFrozen is called again. The Pass then packs those weights
 // once, instead of in every pass. Training passes and evaluations may use
 // different frozen parameters.
-func (p *Pass) HoldFrozen() { p.frozenPrefix.numHoldFrozenCalls++ }
+func (p *Pass) HoldFrozen() { p.frozenPrefix.frozenParamsVersion++ }
 
 // StartAt makes the Pass skip the frozen layers before c, which must lie no
 // later than the result of Net.Cut. From then on, Batch.Images holds the cached
 // features at c instead of images. For a Viewer, it holds the features of every
 // augmented view of each example. The results do not change.
-func (p *Pass) StartAt(c Cut) { p.frozenPrefix.startCut = c }
+func (p *Pass) StartAt(c Cut) { p.frozenPrefix.cachedFeatureCut = c }
 
 // inputShape returns the shape of one example that the Pass takes as input: the
 // cached features if StartAt has set a cut, and otherwise the image.
 func (p *Pass) inputShape() Shape {
-	if p.frozenPrefix.startCut.Operators > 0 {
-		return p.frozenPrefix.startCut.Shape
+	if p.frozenPrefix.cachedFeatureCut.Operators > 0 {
+		return p.frozenPrefix.cachedFeatureCut.Shape
 	}
 	return p.net.inShape
 }
@@ -129,17 +131,17 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	r.params, r.training = params, training
 	p.packNodeWeights(0, cuts[len(cuts)-1].Operators)
 	teams, subBatchSize := p.planSubBatches(len(b.Labels))
-	rounds, views := (len(b.Labels)+teams*subBatchSize-1)/(teams*subBatchSize), v.views.enumerate()
+	rounds, views := (len(b.Labels)+teams*subBatchSize-1)/(teams*subBatchSize), v.testTimeAugmentations.enumerate()
 	for low, n := 0, 0; rounds > 0; low, rounds = low+n, rounds-1 {
 		n = (len(b.Labels) - low + rounds - 1) / rounds
-		values := p.computeFeatures(b.Slice(low, low+n), views, cuts)
+		values := p.computeFrozenPrefixFeatures(b.Slice(low, low+n), views, cuts)
 		for k := range views {
 			for c, cut := range cuts {
 				if r.isCancelled() {
 					return
 				}
 				for i := range n {
-					visit(c, low+i, k, exampleValues(values, i, cut.Shape))
+					visit(c, low+i, k, sliceForExample(values, i, cut.Shape))
 				}
 				values = values[n*cut.Shape.Len():]
 			}
@@ -147,22 +149,22 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	}
 }
 
-// computeFeatures runs the frozen first layers on each augmented view of batch
+// computeFrozenPrefixFeatures runs the frozen first layers on each augmented view of batch
 // b. It returns the feature maps at each of the given cuts, in the order
 // [view][cut][example].
-func (p *Pass) computeFeatures(b Batch, views []augmentedView, cuts []Cut) []float32 {
+func (p *Pass) computeFrozenPrefixFeatures(b Batch, views []augmentedView, cuts []Cut) []float32 {
 	n, each := len(b.Labels), 0
 	for _, cut := range cuts {
 		each += cut.Shape.Len()
 	}
-	p.featureBuffer = floats.Grown(p.featureBuffer, len(views)*n*each)
+	p.frozenPrefixOutputs = floats.Grown(p.frozenPrefixOutputs, len(views)*n*each)
 	p.forEachSubBatch(n, 0, cuts[len(cuts)-1].Operators, func(team *Pass, low, high int) {
-		r, subBatch, to := &team.run, b.Slice(low, high), p.featureBuffer
-		subBatch.waitForExamples(r.pool)
+		r, subBatch, to := &team.run, b.Slice(low, high), p.frozenPrefixOutputs
+		subBatch.waitUntilExamplesLoaded(r.pool)
 		r.numExamples, r.singleMicroBatchOffsets[1], r.microBatchOffsets = high-low, high-low, r.singleMicroBatchOffsets[:]
 		defer func() { r.microBatchOffsets = nil }()
 		for _, view := range views {
-			x, first := team.toInputLayout(team.applyView(view, subBatch.Images, r.numExamples)), 0
+			x, first := team.toInputLayout(team.applyTestTimeAugmentation(view, subBatch.Images, r.numExamples)), 0
 			for _, cut := range cuts {
 				x, _ = team.ops.forwardRange(first, cut.Operators, r, x, kernels.Maps{})
 				if r.isCancelled() {
@@ -174,5 +176,5 @@ func (p *Pass) computeFeatures(b Batch, views []augmentedView, cuts []Cut) []flo
 			}
 		}
 	})
-	return p.featureBuffer
+	return p.frozenPrefixOutputs
 }

@@ -22,20 +22,20 @@ func (f flattenOp) traits() opTraits {
 	return opTraits{outputAliasesInput: f.inShape.C == 1 || f.inShape.numPixels() == 1}
 }
 
-func (f flattenOp) kernelAndStride() (Sides, Sides) {
+func (f flattenOp) receptiveWindowAndStride() (Sides, Sides) {
 	return Sides{f.inShape.H, f.inShape.W}, squareSides(1)
 }
 
 // forward reorders the NHWC input x into NCHW vectors. It copies nothing if y
 // aliases x, which happens only if both layouts are the same.
 func (f flattenOp) forward(r *runContext, x, y kernels.Maps) {
-	if !sharesMemory(x, y) {
+	if !startAtSameAddress(x, y) {
 		kernels.MapsToNCHW(r.pool, r.numExamples, f.inShape.C, f.inShape.numPixels(), x, y.V)
 	}
 }
 
 func (f flattenOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
-	if gx.V != nil && !sharesMemory(gy, gx) {
+	if gx.V != nil && !startAtSameAddress(gy, gx) {
 		kernels.NCHWToMaps(r.pool, r.numExamples, f.inShape.C, f.inShape.numPixels(), gy.V, gx)
 	}
 }

@@ -42,19 +42,19 @@ func (n *Net) WithLayout(layout []gradient.Tensor) (*Net, error) {
 			frozen[t.Layer()] = true
 		}
 	}
-	return buildNet(n.model, n.inShape, n.options, frozen)
+	return buildNet(n.layers, n.inShape, n.options, frozen)
 }
 
-// nameCoversLayer reports whether name equals the dotted layer name layer, or
+// isLayerOrAncestorName reports whether name equals the dotted layer name layer, or
 // names a block that contains that layer. For example, "3" covers "3.1".
-func nameCoversLayer(name, layer string) bool {
+func isLayerOrAncestorName(name, layer string) bool {
 	return layer == name || strings.HasPrefix(layer, name+".")
 }
 
 // zeroFrozenGrads sets the gradients of frozen tensors to 0 in g. It does
 // nothing if g's layout omits the frozen tensors.
 func (n *Net) zeroFrozenGrads(g gradBuffer) {
-	if len(n.frozenLayerNames) == 0 || g.form != nil && g.form.Sums < g.form.Params {
+	if len(n.frozenLayerNames) == 0 || g.layout != nil && g.layout.Sums < g.layout.Params {
 		return
 	}
 	for _, t := range n.tensors {

@@ -17,13 +17,13 @@ type Gate struct {
 	Shortcut Chain
 }
 
-func (Gate) String() string   { return "Gate" }
-func (Gate) typeName() string { return "gate" }
-func (Gate) markComposite()   {}
+func (Gate) String() string    { return "Gate" }
+func (Gate) typeName() string  { return "gate" }
+func (Gate) isCompositeLayer() {}
 
 var gateSchema = newLayerSchema(Gate{Layers: Chain{Conv{Out: 3, Kernel: 1}, Sigmoid{}}}, Shape{3, 2, 3}, "Multiplies its input by the output of its layers, as in channel or spatial attention.",
-	layersAttribute("layers", func(l *Gate) *Chain { return &l.Layers }, "Compute a factor for each channel, for each pixel or for each value."),
-	layersAttribute("shortcut", func(l *Gate) *Chain { return &l.Shortcut }, "Layers whose output is multiplied instead of the input.").withZeroDefault(),
+	nestedLayersAttribute("layers", func(l *Gate) *Chain { return &l.Layers }, "Compute a factor for each channel, for each pixel or for each value."),
+	nestedLayersAttribute("shortcut", func(l *Gate) *Chain { return &l.Shortcut }, "Layers whose output is multiplied instead of the input.").withZeroDefault(),
 )
 
 func (l Gate) withDefaultInit(i Init) Layer {
@@ -35,7 +35,7 @@ func (l Gate) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gateOp{gateBranch: main, shortcut: shortcut, shape: in}
+	g := &gateOp{gateBranch: main, valueBranch: shortcut, shape: in}
 	if shortcut != nil {
 		g.shape = shortcut.outShape()
 	}
@@ -43,7 +43,7 @@ func (l Gate) buildOp(b *opBuilder, in Shape) (operator, error) {
 	switch s := g.shape; main.outShape() {
 	case s, Shape{1, s.H, s.W}:
 	case Shape{s.C, 1, 1}:
-		if _, squeezes := main.nodes[0].firstLayer.(GlobalAvgPool); squeezes && shortcut == nil && len(main.nodes) > 1 {
+		if _, squeezes := main.nodes[0].firstSourceLayer.(GlobalAvgPool); squeezes && shortcut == nil && len(main.nodes) > 1 {
 			main.nodes = main.nodes[1:]
 			return newSqueezeExciteOp(in, main), nil
 		}
@@ -60,14 +60,14 @@ type gateOp struct {
 	// gateBranch computes the gate's multipliers, and shortcut computes the
 	// values that they multiply. shortcut is nil if the gate multiplies its
 	// input.
-	gateBranch, shortcut *opChain
-	shape                Shape
+	gateBranch, valueBranch *opChain
+	shape                   Shape
 	// perChannelPlan is the kernel for a gate with one multiplier per channel.
 	// It is nil for a gate with multipliers per pixel or per value.
 	perChannelPlan *kernels.Gate
 
-	gateValues, gradGateValues []float32
-	shortcutOutput             []float32
+	gateMultipliers, gradGateMultipliers []float32
+	valueBranchOutput                    []float32
 	// broadcastBuffer holds a spatial gate's per-pixel multipliers, repeated
 	// for every channel. The backward pass also uses it for the gradient of
 	// those repeated multipliers.
@@ -82,7 +82,7 @@ func (g *gateOp) isPerPixel() bool { return g.gateBranch.outShape().C < g.shape.
 
 func (g *gateOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	n, values := microBatchOffsets[len(microBatchOffsets)-1], 2*g.gateBranch.outShape().Len()
-	if g.shortcut != nil {
+	if g.valueBranch != nil {
 		values += g.shape.Len()
 	}
 	if g.isPerPixel() {
@@ -94,20 +94,20 @@ func (g *gateOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBy
 	return packedBytes, bytesPerFloat * n * values
 }
 
-// operands returns the two feature maps that the gate multiplies. values is the
+// valuesAndMultipliers returns the two feature maps that the gate multiplies. values is the
 // input x or the shortcut's output, and factors is the gate branch's output.
-func (g *gateOp) operands(r *runContext, x kernels.Maps) (values, factors kernels.Maps) {
-	if g.shortcut != nil {
-		x = r.mapsInBuffer(&g.shortcutOutput, g.shape)
+func (g *gateOp) valuesAndMultipliers(r *runContext, x kernels.Maps) (values, factors kernels.Maps) {
+	if g.valueBranch != nil {
+		x = r.mapsInBuffer(&g.valueBranchOutput, g.shape)
 	}
-	return x, r.mapsInBuffer(&g.gateValues, g.gateBranch.outShape())
+	return x, r.mapsInBuffer(&g.gateMultipliers, g.gateBranch.outShape())
 }
 
 func (g *gateOp) forward(r *runContext, x, y kernels.Maps) {
-	values, factors := g.operands(r, x)
+	values, factors := g.valuesAndMultipliers(r, x)
 	g.gateBranch.forward(r, x, factors)
-	if g.shortcut != nil {
-		g.shortcut.forward(r, x, values)
+	if g.valueBranch != nil {
+		g.valueBranch.forward(r, x, values)
 	}
 	g.applyGate(r, values, factors, y)
 }
@@ -126,8 +126,8 @@ func (g *gateOp) applyGate(r *runContext, values, factors, y kernels.Maps) {
 }
 
 func (g *gateOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
-	values, factors := g.operands(r, x)
-	gfactors, pixels := r.mapsInBuffer(&g.gradGateValues, g.gateBranch.outShape()), r.numExamples*g.shape.numPixels()
+	values, factors := g.valuesAndMultipliers(r, x)
+	gfactors, pixels := r.mapsInBuffer(&g.gradGateMultipliers, g.gateBranch.outShape()), r.numExamples*g.shape.numPixels()
 	switch {
 	case g.perChannelPlan != nil:
 		g.perChannelPlan.BackwardFactors(r.pool, factors.V, kernels.FusedActivation{}, values, kernels.Maps{}, gy, gfactors.V)
@@ -141,8 +141,8 @@ func (g *gateOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate b
 	g.applyGate(r, gy, factors, gy)
 	g.gateBranch.backward(r, x, factors, gfactors, gx, accumulate)
 	switch {
-	case g.shortcut != nil:
-		g.shortcut.backward(r, x, values, gy, gx, true)
+	case g.valueBranch != nil:
+		g.valueBranch.backward(r, x, values, gy, gx, true)
 	case gx.V != nil:
 		kernels.AddMaps(r.pool, pixels, g.shape.C, gy, gx)
 	}

@@ -86,7 +86,7 @@ func TestChannelDropoutDropsWholeChannels(t *testing.T) {
 	if got := float64(dropped) / float64(n*in.C); math.Abs(got-rate) > 0.03 {
 		t.Errorf("%v of the channels are dropped, want %v", got, rate)
 	}
-	if first := exampleValues(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, exampleValues(y, 1, in)) {
+	if first := sliceForExample(y, 0, in); slices.Max(first) == slices.Min(first) || slices.Equal(first, sliceForExample(y, 1, in)) {
 		t.Error("channels or examples share their random numbers")
 	}
 	if !slices.Equal(gx, y) {
@@ -109,7 +109,7 @@ func TestStochasticDepthDraws(t *testing.T) {
 	if got := 1 - float64(len(kept))/n; math.Abs(got-rate) > 0.02 {
 		t.Errorf("%v of the examples are dropped, want %v", got, rate)
 	}
-	if later := draw(0, func(r *runContext) { r.firstExampleIndex += 20 }); !slices.Equal(later[:n-20], first[20:]) {
+	if later := draw(0, func(r *runContext) { r.offsetInGlobalBatch += 20 }); !slices.Equal(later[:n-20], first[20:]) {
 		t.Error("an example's fate depends on where its block begins")
 	}
 	for name, other := range map[string][]bool{
@@ -157,7 +157,7 @@ func TestStochasticDepthLeavesEvaluationsAlone(t *testing.T) {
 	if !sameBits(got, want) {
 		t.Errorf("the scores are %v, want %v", got, want)
 	}
-	if op, _ := net.planInference(); len(op.nodes[1].op.(*residualOp).mainBranch.nodes) != 1 {
+	if op, _ := net.buildInferenceOps(); len(op.nodes[1].op.(*residualOp).mainBranch.nodes) != 1 {
 		t.Error("inference does not compute the first block and its sum as one operator")
 	}
 	p, before, after := net.NewPass(pool(t, 2)), make([]float32, len(params)), make([]float32, len(params))

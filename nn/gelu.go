@@ -31,5 +31,5 @@ func (l GELU) fusedActivation() kernels.FusedActivation {
 }
 
 func (l GELU) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
+	return newConstantScaleOp(in, 1, l.fusedActivation()), nil
 }

@@ -113,7 +113,7 @@ func TestDrawnWindows(t *testing.T) {
 			skip.Case(t, seed < 2*windowPatterns)
 			net, plain := drawWindows(t, seed)
 			checkWindows(t, net, plain)
-			other, err := Build(net.model, net.inShape, Options{Mixed: seed%2 == 0, Int16: true})
+			other, err := Build(net.layers, net.inShape, Options{Mixed: seed%2 == 0, Int16: true})
 			if err == nil && seed%4 > 1 {
 				other, err = other.Freeze(net.Layers()[0].Name)
 			}

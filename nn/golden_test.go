@@ -31,28 +31,28 @@ func (g *given) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
 
 func TestGoldenConcat(t *testing.T) {
 	golden.Each(t, "concat_*", func(t *testing.T, c golden.Case) {
-		var b branchesOp
+		var b concatBranchesOp
 		for i := 0; c.Has(fmt.Sprintf("x%d", i)); i++ {
 			name := fmt.Sprintf("x%d", i)
 			d := c.Dims(name)
 			s := Shape{d[1], d[2], d[3]}
 			g := &given{s, c.F32(name), make([]float32, len(c.F32(name)))}
-			b.chains = append(b.chains, &opChain{needsInputGrad: true, nodes: []*opNode{{op: g, layerInfos: []*Info{{}}, traits: g.traits(), outShape: s}}})
-			b.shape = Shape{b.shape.C + s.C, s.H, s.W}
+			b.branchChains = append(b.branchChains, &opChain{needsInputGrad: true, nodes: []*opNode{{op: g, layerSummaries: []*Info{{}}, traits: g.traits(), outShape: s}}})
+			b.outputShape = Shape{b.outputShape.C + s.C, s.H, s.W}
 		}
 		r := runContext{pool: pool(t, 2), numExamples: c.Dims("y")[0]}
 		turned := func(v []float32) kernels.Maps {
-			m := kernels.Maps{V: make([]float32, len(v)), Pitch: b.shape.C}
-			kernels.NCHWToMaps(r.pool, r.numExamples, b.shape.C, b.shape.numPixels(), v, m)
+			m := kernels.Maps{V: make([]float32, len(v)), Pitch: b.outputShape.C}
+			kernels.NCHWToMaps(r.pool, r.numExamples, b.outputShape.C, b.outputShape.numPixels(), v, m)
 			return m
 		}
-		y := kernels.Maps{V: make([]float32, len(c.F32("y"))), Pitch: b.shape.C}
+		y := kernels.Maps{V: make([]float32, len(c.F32("y"))), Pitch: b.outputShape.C}
 		b.forward(&r, kernels.Maps{}, y)
 		b.backward(&r, kernels.Maps{}, y, turned(c.F32("gy")), kernels.Maps{}, false)
 		if !sameBits(y.V, turned(c.F32("y")).V) {
 			t.Error("the outputs are not joined")
 		}
-		for i, inner := range b.chains {
+		for i, inner := range b.branchChains {
 			c.Near(t, fmt.Sprintf("gx%d", i), inner.nodes[0].op.(*given).gy, 0)
 		}
 	})

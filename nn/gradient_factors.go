@@ -29,14 +29,14 @@ func (n *Net) Form(batchSize int) *gradient.Form { return gradient.New(n.Layout(
 // output gradient) of those fully connected layers whose gradient is sent in
 // factored form.
 type gradBuffer struct {
-	// form is the layout of the gradient vector. If it is nil, the gradient has
+	// layout is the layout of the gradient vector. If it is nil, the gradient has
 	// the layout of the parameters, and no layer's gradient is factored.
-	form        *gradient.Form
+	layout      *gradient.Form
 	summedGrads []float32
-	// factorRows has one row per example. A row holds that example's input and
+	// perExampleGradFactors has one row per example. A row holds that example's input and
 	// output gradient for each fully connected layer whose weight gradient is
 	// sent in factored form.
-	factorRows []float32
+	perExampleGradFactors []float32
 }
 
 // newGradBuffer splits the gradient vector grad into its summed part and its
@@ -56,8 +56,8 @@ func newGradBuffer(form *gradient.Form, grad []float32, numParams, numExamples i
 // sliceExamples returns a view of the gradient buffer whose per-example rows
 // are restricted to the examples [low, high). The summed part stays the same.
 func (g gradBuffer) sliceExamples(low, high int) gradBuffer {
-	if g.form != nil {
-		g.factorRows = g.factorRows[low*g.form.Row : high*g.form.Row]
+	if g.layout != nil {
+		g.perExampleGradFactors = g.perExampleGradFactors[low*g.layout.Row : high*g.layout.Row]
 	}
 	return g
 }
@@ -70,42 +70,42 @@ func (r *runContext) paramGrad(w paramRange) []float32 {
 	case w.frozen:
 		r.scratch = floats.Grown(r.scratch, w.size())
 		return r.scratch
-	case r.grad.form != nil && w.size() > 0:
-		w.start, w.end = r.grad.form.Window(w.start, w.end)
+	case r.grad.layout != nil && w.size() > 0:
+		w.start, w.end = r.grad.layout.Window(w.start, w.end)
 	}
 	return w.slice(r.grad.summedGrads)
 }
 
-// completeGradOffset converts a parameter index to an offset in the gradient
+// gradOffsetCompleteFrom converts a parameter index to an offset in the gradient
 // vector. Once the backward pass has finished all parameters from
 // firstCompleteParam on, the gradient vector is complete from the returned
 // offset to its end.
-func (g gradBuffer) completeGradOffset(firstCompleteParam int) int {
-	if g.form == nil {
+func (g gradBuffer) gradOffsetCompleteFrom(firstCompleteParam int) int {
+	if g.layout == nil {
 		return firstCompleteParam
 	}
-	return g.form.Final(firstCompleteParam, len(g.factorRows)/max(g.form.Row, 1))
+	return g.layout.Final(firstCompleteParam, len(g.perExampleGradFactors)/max(g.layout.Row, 1))
 }
 
-// factoredLayerOf returns where the fully connected layer with the weights w
+// gradFactorLayoutOf returns where the fully connected layer with the weights w
 // stores its gradient factors: each example's input and output gradient. It
 // returns nil if that layer writes an ordinary weight gradient.
-func (g gradBuffer) factoredLayerOf(w paramRange) *gradient.Product {
-	if g.form != nil {
-		for i := range g.form.Products {
-			if g.form.Products[i].First == w.start {
-				return &g.form.Products[i]
+func (g gradBuffer) gradFactorLayoutOf(w paramRange) *gradient.Product {
+	if g.layout != nil {
+		for i := range g.layout.Products {
+			if g.layout.Products[i].First == w.start {
+				return &g.layout.Products[i]
 			}
 		}
 	}
 	return nil
 }
 
-// writeGradFactors copies each example's input x and output gradient gy of the
+// writePerExampleGradFactors copies each example's input x and output gradient gy of the
 // fully connected layer p into that example's row of the gradient vector. The
 // receiver of the gradient multiplies the two to get the weight gradient.
-func (r *runContext) writeGradFactors(p *gradient.Product, x, gy kernels.Maps) {
-	row := r.grad.factorRows[p.At:]
-	kernels.CopyMaps(r.pool, r.numExamples, p.In, x, kernels.Maps{V: row, Pitch: r.grad.form.Row})
-	kernels.CopyMaps(r.pool, r.numExamples, p.Out, gy, kernels.Maps{V: row[p.In:], Pitch: r.grad.form.Row})
+func (r *runContext) writePerExampleGradFactors(p *gradient.Product, x, gy kernels.Maps) {
+	row := r.grad.perExampleGradFactors[p.At:]
+	kernels.CopyMaps(r.pool, r.numExamples, p.In, x, kernels.Maps{V: row, Pitch: r.grad.layout.Row})
+	kernels.CopyMaps(r.pool, r.numExamples, p.Out, gy, kernels.Maps{V: row[p.In:], Pitch: r.grad.layout.Row})
 }

@@ -95,7 +95,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 		}
 		return sum
 	}
-	op.packWeights(m)
+	op.prepareWeights(m)
 	objective()
 	gx := kernels.Maps{V: make([]float32, len(x.V)), Pitch: in.C}
 	backward(gx, false)
@@ -104,10 +104,10 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	b, _ := bindInBranch(t, layer, in, true)
 	for _, p := range b.tensors {
 		if p.Role != gradient.Statistic && !p.Frozen {
-			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { op.packWeights(m); return objective() })
+			compare(t, p.Name, grad[p.Offset:][:p.Len], m.params[p.Offset:][:p.Len], func() float64 { op.prepareWeights(m); return objective() })
 		}
 	}
-	op.packWeights(m)
+	op.prepareWeights(m)
 	objective()
 	if op.traits().canAccumulateGradInput {
 		sum := append([]float32(nil), gx.V...)
@@ -121,7 +121,7 @@ func checkGradient(t *testing.T, layer Layer, in Shape) {
 	// Without the input's gradient the parameters' is the same.
 	alone, op := bound(t, layer, in, false)
 	alone.numExamples, alone.microBatchOffsets, alone.labels, alone.exampleLosses = m.numExamples, m.microBatchOffsets, m.labels, m.exampleLosses
-	op.packWeights(alone)
+	op.prepareWeights(alone)
 	op.forward(alone, x, y)
 	op.backward(alone, x, y, kernels.Maps{V: gy, Pitch: y.Pitch}, kernels.Maps{}, false)
 	if !sameBits(alone.grad.summedGrads, grad) {
@@ -135,7 +135,7 @@ type branch struct {
 	chain *opChain
 }
 
-func (b branch) packWeights(r *runContext) {
+func (b branch) prepareWeights(r *runContext) {
 	new(weightPackingJob).packAll(b.chain.appendWeightPackers(nil, 0, 1, r), r)
 }
 
@@ -149,7 +149,7 @@ func bindInBranch(t *testing.T, layer Layer, in Shape, below bool) (*opBuilder, 
 		t.Fatal(err)
 	}
 	c := &opChain{nodes: []*opNode{node}, nestingDepth: 1, needsInputGrad: below}
-	(&Net{rewrites: allRewrites}).applyRewrites(c, forTraining)
+	(&Net{enabledGraphRewrites: allRewrites}).applyRewrites(c, forTraining)
 	return b, branch{node.op, c}
 }
 
@@ -158,7 +158,7 @@ func bound(t *testing.T, layer Layer, in Shape, below bool) (*runContext, branch
 	b, op := bindInBranch(t, layer, in, below)
 	return &runContext{
 		sharedTargets: &Targets{},
-		pool:          pool(t, 2), training: true, step: 3, firstExampleIndex: 5,
+		pool:          pool(t, 2), training: true, step: 3, offsetInGlobalBatch: 5,
 		params: uniform(b.numParams, 1), grad: gradBuffer{summedGrads: uniform(b.numParams, 2)},
 	}, op
 }

@@ -18,18 +18,18 @@ func (l GroupNorm) String() string { return fmt.Sprintf("GroupNorm, groups %d", 
 func (GroupNorm) typeName() string { return "groupnorm" }
 
 var groupNormSchema = newLayerSchema(GroupNorm{Groups: 2, Epsilon: 0.01}, Shape{6, 3, 2}, "Group normalisation: normalises each group of channels of each example.",
-	channelsAttribute("groups", func(l *GroupNorm) *int { return &l.Groups }, "Number of groups."),
+	channelCountAttribute("groups", func(l *GroupNorm) *int { return &l.Groups }, "Number of groups."),
 	epsilonAttribute(func(l *GroupNorm) *float32 { return &l.Epsilon }),
 )
 
 func (l GroupNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
-	if err := checkGroups(in, l.Groups); err != nil {
+	if err := checkGroupsDivideChannels(in, l.Groups); err != nil {
 		return nil, err
 	}
-	return buildNormOp(b, in, l.Groups, l.Epsilon, true)
+	return buildBatchOrGroupNormOp(b, in, l.Groups, l.Epsilon, true)
 }
 
-func checkGroups(in Shape, groups int) error {
+func checkGroupsDivideChannels(in Shape, groups int) error {
 	if groups < 1 || in.C%groups != 0 {
 		return fmt.Errorf("%d channels in %d groups: the groups must divide the channels", in.C, groups)
 	}

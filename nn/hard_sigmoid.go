@@ -14,5 +14,5 @@ func (HardSigmoid) fusedActivation() kernels.FusedActivation {
 var hardSigmoidSchema = newLayerSchema(HardSigmoid{}, Shape{8, 3, 4}, "Hard sigmoid activation: min(max(x + 3, 0), 6)/6.")
 
 func (l HardSigmoid) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
+	return newConstantScaleOp(in, 1, l.fusedActivation()), nil
 }

@@ -15,5 +15,5 @@ func (HardSwish) fusedActivation() kernels.FusedActivation {
 var hardSwishSchema = newLayerSchema(HardSwish{}, Shape{8, 3, 4}, "Hard swish activation: x·min(max(x + 3, 0), 6)/6.")
 
 func (l HardSwish) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
+	return newConstantScaleOp(in, 1, l.fusedActivation()), nil
 }

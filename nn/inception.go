@@ -25,16 +25,16 @@ func (l Inception) String() string {
 	return fmt.Sprintf("Inception %d, %d to %d, %d to %d, %d", l.Conv1, l.Reduce3, l.Conv3, l.Reduce5, l.Conv5, l.Proj)
 }
 
-func (Inception) typeName() string { return "inception" }
-func (Inception) markComposite()   {}
+func (Inception) typeName() string  { return "inception" }
+func (Inception) isCompositeLayer() {}
 
 var inceptionSchema = newLayerSchema(Inception{1, 2, 1, 1, 2, 1}, Shape{2, 2, 1}, "GoogLeNet's Inception module with four branches. A ReLU follows each convolution.",
-	channelsAttribute("1x1", func(l *Inception) *int { return &l.Conv1 }, "Channels of the 1×1 branch."),
-	channelsAttribute("3x3_reduce", func(l *Inception) *int { return &l.Reduce3 }, "Channels of the 1×1 convolution before the 3×3 one."),
-	channelsAttribute("3x3", func(l *Inception) *int { return &l.Conv3 }, "Channels of the 3×3 branch."),
-	channelsAttribute("5x5_reduce", func(l *Inception) *int { return &l.Reduce5 }, "Channels of the 1×1 convolution before the 5×5 one."),
-	channelsAttribute("5x5", func(l *Inception) *int { return &l.Conv5 }, "Channels of the 5×5 branch."),
-	channelsAttribute("pool_proj", func(l *Inception) *int { return &l.Proj }, "Channels of the pooling branch."),
+	channelCountAttribute("1x1", func(l *Inception) *int { return &l.Conv1 }, "Channels of the 1×1 branch."),
+	channelCountAttribute("3x3_reduce", func(l *Inception) *int { return &l.Reduce3 }, "Channels of the 1×1 convolution before the 3×3 one."),
+	channelCountAttribute("3x3", func(l *Inception) *int { return &l.Conv3 }, "Channels of the 3×3 branch."),
+	channelCountAttribute("5x5_reduce", func(l *Inception) *int { return &l.Reduce5 }, "Channels of the 1×1 convolution before the 5×5 one."),
+	channelCountAttribute("5x5", func(l *Inception) *int { return &l.Conv5 }, "Channels of the 5×5 branch."),
+	channelCountAttribute("pool_proj", func(l *Inception) *int { return &l.Proj }, "Channels of the pooling branch."),
 )
 
 // branches returns the layers of the Inception module's four parallel branches.

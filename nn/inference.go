@@ -18,31 +18,31 @@ type Inference struct {
 	params         []float32
 	augmentedViews []augmentedView
 
-	// packedWeightOwners are operators that own the packed weights, which all
+	// opsOwningPackedWeights are operators that own the packed weights, which all
 	// Runs share and only read. These operators never run a forward pass
 	// themselves.
-	packedWeightOwners []weightPacker
-	packOnce           sync.Once
-	batching           inferenceBatching
+	opsOwningPackedWeights []weightPacker
+	packOnce               sync.Once
+	batching               inferenceBatching
 
 	// headNodeIndex is the index of the classifier head: the network's last
 	// node that has weights.
 	headNodeIndex int
-	// featureShape is the shape of the classifier head's input, from which the
+	// headInputShape is the shape of the classifier head's input, from which the
 	// embeddings are taken.
-	featureShape Shape
+	headInputShape Shape
 	// headIsFullInputConv is true if the classifier head is a convolution whose
 	// kernel covers its whole input.
 	headIsFullInputConv bool
-	// lastSpatialNodeIndex is the index of the network's last node whose input
+	// lastSpatialInputNodeIndex is the index of the network's last node whose input
 	// has more than one pixel, or -1 if there is none. Saliency maps are
 	// computed on that input.
-	lastSpatialNodeIndex int
-	// unfusedVariant returns the same network without the fused operator that
+	lastSpatialInputNodeIndex int
+	// featureExposingVariant returns the same network without the fused operator that
 	// vectorises the first layers across images. It is nil unless that operator
 	// hides the embeddings or the last feature maps, which Run.Features and
 	// Run.Evidence need.
-	unfusedVariant func() *Inference
+	featureExposingVariant func() *Inference
 }
 
 // NewInference prepares the network for prediction with the given parameters,
@@ -52,24 +52,24 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 	if len(params) != n.numParams {
 		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), n.numParams))
 	}
-	f := &Inference{net: n, params: params, augmentedViews: views.enumerate(), lastSpatialNodeIndex: -1}
-	op, packers := n.planInference()
-	f.packedWeightOwners, f.batching, f.headNodeIndex = packers, newInferenceBatching(op, n.numParams), op.lastNodeWithWeights()
+	f := &Inference{net: n, params: params, augmentedViews: views.enumerate(), lastSpatialInputNodeIndex: -1}
+	op, packers := n.buildInferenceOps()
+	f.opsOwningPackedWeights, f.batching, f.headNodeIndex = packers, newInferenceBatching(op, n.numParams), op.lastNodeWithWeights()
 	if g := &f.batching; n.options.Int16 {
 		g.maxLateLayersBatchSize = max(g.earlyLayersBatchSize, min(g.maxLateLayersBatchSize, n.int16SubBatchSize()))
 	}
 	nodes := op.nodes
 	for i, node := range nodes {
 		if node.inShape.numPixels() > 1 {
-			f.lastSpatialNodeIndex = i
+			f.lastSpatialInputNodeIndex = i
 		}
 	}
-	f.featureShape = nodes[f.headNodeIndex].inShape
+	f.headInputShape = nodes[f.headNodeIndex].inShape
 	_, f.headIsFullInputConv = nodes[f.headNodeIndex].op.(*fullInputConvOp)
-	if _, hides := nodes[0].op.(*imagePerLaneConvsOp); hides && min(f.headNodeIndex, f.lastSpatialNodeIndex) <= 0 {
+	if _, hides := nodes[0].op.(*imagePerLaneConvsOp); hides && min(f.headNodeIndex, f.lastSpatialInputNodeIndex) <= 0 {
 		unfused := *n
 		unfused.options.Freezable = true
-		f.unfusedVariant = sync.OnceValue(func() *Inference { return unfused.NewInference(params, views) })
+		f.featureExposingVariant = sync.OnceValue(func() *Inference { return unfused.NewInference(params, views) })
 	}
 	return f
 }
@@ -78,12 +78,12 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 // computes for one image.
 func (inf *Inference) FeatureLen() int {
 	switch {
-	case inf.unfusedVariant != nil:
-		return inf.unfusedVariant().FeatureLen()
+	case inf.featureExposingVariant != nil:
+		return inf.featureExposingVariant().FeatureLen()
 	case inf.headIsFullInputConv:
-		return inf.featureShape.Len()
+		return inf.headInputShape.Len()
 	}
-	return inf.featureShape.C
+	return inf.headInputShape.C
 }
 
 // A Run holds the buffers and the thread pool with which one caller runs an
@@ -95,18 +95,18 @@ func (inf *Inference) FeatureLen() int {
 type Run struct {
 	inference *Inference
 	pool      *kernels.Pool
-	// teamEngines holds one inference engine for each thread team. All but the
+	// engineByThreadTeam holds one inference engine for each thread team. All but the
 	// first are nil until their team first runs.
-	teamEngines []*inferenceEngine
-	// unfusedRun runs Inference.unfusedVariant, the less fused network that
+	engineByThreadTeam []*inferenceEngine
+	// featureExposingRun runs Inference.featureExposingVariant, the less fused network that
 	// exposes embeddings and feature maps. It is nil until it is first needed.
-	unfusedRun *Run
-	cancelCh   <-chan struct{}
+	featureExposingRun *Run
+	cancelCh           <-chan struct{}
 
-	// request holds the input images and the result buffer of the inference
+	// currentRequest holds the input images and the result buffer of the inference
 	// call in progress.
-	request                   inferenceRequest
-	numImages, numImageGroups int
+	currentRequest             inferenceRequest
+	numImages, numImageBatches int
 }
 
 // NewRun returns a Run that computes on the thread pool. Several Runs can share
@@ -115,14 +115,14 @@ type Run struct {
 func (inf *Inference) NewRun(pool *kernels.Pool) *Run {
 	inf.packOnce.Do(func() {
 		r := &runContext{pool: pool, params: inf.params}
-		for _, p := range inf.packedWeightOwners {
+		for _, p := range inf.opsOwningPackedWeights {
 			if _, ok := p.(packedWeightSharer); ok {
-				p.packWeights(r)
+				p.prepareWeights(r)
 			}
 		}
 	})
-	r := &Run{inference: inf, pool: pool, teamEngines: make([]*inferenceEngine, pool.Threads())}
-	r.teamEngines[0] = inf.newEngine(pool)
+	r := &Run{inference: inf, pool: pool, engineByThreadTeam: make([]*inferenceEngine, pool.Threads())}
+	r.engineByThreadTeam[0] = inf.newEngine(pool)
 	return r
 }
 
@@ -130,29 +130,29 @@ func (inf *Inference) NewRun(pool *kernels.Pool) *Run {
 // skip all remaining layers, and their results are undefined. Setting another
 // channel, or nil, makes the Run usable again.
 func (r *Run) AbandonWhen(done <-chan struct{}) {
-	r.cancelCh, r.teamEngines[0].run.cancelCh = done, done
+	r.cancelCh, r.engineByThreadTeam[0].run.cancelCh = done, done
 }
 
-// runExposingFeatures returns a Run that stores the embeddings and the last
+// selfOrFeatureExposingRun returns a Run that stores the embeddings and the last
 // feature maps in memory. That is r itself, unless a fused operator hides those
 // values. Then it is a Run of the less fused network.
-func (r *Run) runExposingFeatures() *Run {
-	if r.inference.unfusedVariant == nil {
+func (r *Run) selfOrFeatureExposingRun() *Run {
+	if r.inference.featureExposingVariant == nil {
 		return r
 	}
-	if r.unfusedRun == nil {
-		r.unfusedRun = r.inference.unfusedVariant().NewRun(r.pool)
+	if r.featureExposingRun == nil {
+		r.featureExposingRun = r.inference.featureExposingVariant().NewRun(r.pool)
 	}
-	r.unfusedRun.AbandonWhen(r.cancelCh)
-	return r.unfusedRun
+	r.featureExposingRun.AbandonWhen(r.cancelCh)
+	return r.featureExposingRun
 }
 
 // Scores computes the class scores [N][Classes] of images [N][C][H][W].
 // Pass.Examine defines the scores.
 func (r *Run) Scores(images, scores []float32) {
-	op := r.teamEngines[0].ops
-	r.serveRequest(inferenceRequest{images: images, results: scores, endNodeIndex: len(op.nodes), resultsPerImage: op.outShape().C})
-	op.outputsToScores(scores)
+	op := r.engineByThreadTeam[0].ops
+	r.runInference(inferenceRequest{images: images, results: scores, endNodeIndex: len(op.nodes), resultsPerImage: op.outShape().C})
+	op.negateOutputsIfDistances(scores)
 }
 
 // LossesFor computes each example's loss from the class scores that Scores
@@ -163,7 +163,7 @@ func (r *Run) LossesFor(scores []float32, labels []int32, t Targets, losses []fl
 	outputs := slices.Clone(scores)
 	// Converting outputs to scores at most negates them, so the same call
 	// converts the scores back to outputs.
-	r.teamEngines[0].ops.outputsToScores(outputs)
+	r.engineByThreadTeam[0].ops.negateOutputsIfDistances(outputs)
 	r.inference.net.computeLoss(r.pool, r.inference.net.Classes(), outputs, labels, t, losses, nil)
 }
 
@@ -172,32 +172,32 @@ func (r *Run) LossesFor(scores []float32, labels []int32, t Targets, losses []fl
 // layer is a convolution that slides over feature maps, the embedding is the
 // mean of each input channel.
 func (r *Run) Features(images, features []float32) {
-	r = r.runExposingFeatures()
-	r.serveRequest(inferenceRequest{images: images, results: features, endNodeIndex: r.inference.headNodeIndex, resultsPerImage: r.inference.FeatureLen(), wantsFeatures: true})
+	r = r.selfOrFeatureExposingRun()
+	r.runInference(inferenceRequest{images: images, results: features, endNodeIndex: r.inference.headNodeIndex, resultsPerImage: r.inference.FeatureLen(), wantsEmbeddings: true})
 }
 
-func (r *Run) serveRequest(q inferenceRequest) {
+func (r *Run) runInference(q inferenceRequest) {
 	in, g, n := r.inference.net.inShape, r.inference.batching, len(q.results)/q.resultsPerImage
 	if len(q.results) != n*q.resultsPerImage || len(q.images) != n*in.Len() {
 		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.results), in, q.resultsPerImage))
 	}
-	teams := max(min(r.pool.Threads(), n/g.minImagesPerTeam), 1)
-	r.request, r.numImages, r.numImageGroups = q, n, min((n+teams*g.maxLateLayersBatchSize-1)/(teams*g.maxLateLayersBatchSize)*teams, n)
+	teams := max(min(r.pool.Threads(), n/g.minImagesPerThreadTeam), 1)
+	r.currentRequest, r.numImages, r.numImageBatches = q, n, min((n+teams*g.maxLateLayersBatchSize-1)/(teams*g.maxLateLayersBatchSize)*teams, n)
 	pool := (*threads.Pool)(r.pool)
 	pool.Begin("teams", "")
-	pool.Teams(teams, r.numImageGroups, (*imageGroupJob)(r))
-	r.request, r.teamEngines[0].run.pool = inferenceRequest{}, r.pool
+	pool.Teams(teams, r.numImageBatches, (*inferenceThreadTeamJob)(r))
+	r.currentRequest, r.engineByThreadTeam[0].run.pool = inferenceRequest{}, r.pool
 }
 
-// An imageGroupJob adapts a Run to threads.TeamJob. Each work item is one group
+// An inferenceThreadTeamJob adapts a Run to threads.TeamJob. Each work item is one group
 // of the request's images, which one thread team takes through the network.
-type imageGroupJob Run
+type inferenceThreadTeamJob Run
 
-func (j *imageGroupJob) Item(pool *threads.Pool, team, i int) {
-	if j.teamEngines[team] == nil {
-		j.teamEngines[team] = j.inference.newEngine((*kernels.Pool)(pool))
+func (j *inferenceThreadTeamJob) Item(pool *threads.Pool, team, i int) {
+	if j.engineByThreadTeam[team] == nil {
+		j.engineByThreadTeam[team] = j.inference.newEngine((*kernels.Pool)(pool))
 	}
-	e := j.teamEngines[team]
+	e := j.engineByThreadTeam[team]
 	e.run.pool, e.run.cancelCh = (*kernels.Pool)(pool), j.cancelCh
-	e.computeImageGroup(&j.request, i*j.numImages/j.numImageGroups, (i+1)*j.numImages/j.numImageGroups)
+	e.inferImageBatch(&j.currentRequest, i*j.numImages/j.numImageBatches, (i+1)*j.numImages/j.numImageBatches)
 }

@@ -11,18 +11,18 @@ type inferenceBatching struct {
 	// earlyLayersBatchSize is the number of images that inference runs through
 	// the network's early layers at a time.
 	earlyLayersBatchSize int
-	// firstLateLayerNode is the index of the first node whose weights are
+	// firstLateLayerNodeIndex is the index of the first node whose weights are
 	// larger than both its feature maps and half of an L2 cache. From this node
 	// on, inference uses the batch size of the late layers.
-	firstLateLayerNode int
+	firstLateLayerNodeIndex int
 	// maxLateLayersBatchSize is the maximum number of images that inference
 	// runs through the network's late layers at a time.
 	maxLateLayersBatchSize int
-	// minImagesPerTeam is the minimum number of images for which inference
+	// minImagesPerThreadTeam is the minimum number of images for which inference
 	// forms a separate thread team. With fewer images, it is faster to divide
 	// each layer among the threads, so that each thread reads only its part of
 	// the weights.
-	minImagesPerTeam int
+	minImagesPerThreadTeam int
 }
 
 const (
@@ -37,9 +37,9 @@ const (
 	// layers, for networks whose feature maps are so small that more images
 	// would fit into the CPU cache.
 	maxEarlyLayersBatchSize = 64
-	// maxCacheableParams is the number of parameters above which a network's
+	// maxParamsFittingCPUCache is the number of parameters above which a network's
 	// weights fit into no CPU cache, and must be read from main memory.
-	maxCacheableParams = 16 << 20
+	maxParamsFittingCPUCache = 16 << 20
 	// memoryBoundMACsPerParam is the number of multiply-adds per parameter below
 	// which a network is memory-bound if its weights exceed the CPU cache:
 	// reading a weight then takes longer than computing with it.
@@ -52,14 +52,14 @@ const (
 // newInferenceBatching divides the network's operators c into early and late
 // layers, and chooses an inference batch size for each part.
 func newInferenceBatching(c *opChain, numParams int) inferenceBatching {
-	g, largest := inferenceBatching{firstLateLayerNode: len(c.nodes), minImagesPerTeam: 2}, 1
+	g, largest := inferenceBatching{firstLateLayerNodeIndex: len(c.nodes), minImagesPerThreadTeam: 2}, 1
 	for i, node := range c.nodes {
 		end := numParams
 		if i+1 < len(c.nodes) {
 			end = c.nodes[i+1].paramOffset
 		}
 		if end-node.paramOffset > max(node.inShape.Len()+node.outShape.Len(), maxEarlyLayersActivationFloats) {
-			g.firstLateLayerNode = i
+			g.firstLateLayerNodeIndex = i
 			break
 		}
 		largest = max(largest, node.inShape.Len(), node.outShape.Len())
@@ -68,8 +68,8 @@ func newInferenceBatching(c *opChain, numParams int) inferenceBatching {
 	for _, node := range c.nodes {
 		macs += node.forwardMACs
 	}
-	if numParams > maxCacheableParams && macs < memoryBoundMACsPerParam*numParams {
-		g.minImagesPerTeam = minLateLayersBatchSize
+	if numParams > maxParamsFittingCPUCache && macs < memoryBoundMACsPerParam*numParams {
+		g.minImagesPerThreadTeam = minLateLayersBatchSize
 	}
 	g.earlyLayersBatchSize = min(max(maxEarlyLayersActivationFloats/largest, 1), maxEarlyLayersBatchSize)
 	if _, ok := c.nodes[0].op.(*imagePerLaneConvsOp); ok {

@@ -24,20 +24,20 @@ type inferenceEngine struct {
 }
 
 func (inf *Inference) newEngine(pool *kernels.Pool) *inferenceEngine {
-	op, packers := inf.net.planInference()
+	op, packers := inf.net.buildInferenceOps()
 	e := &inferenceEngine{inference: inf, ops: op, run: runContext{pool: pool, params: inf.params}}
 	for i, p := range packers {
-		shareOrPackWeights(p, inf.packedWeightOwners[i], &e.run)
+		shareOrPackWeights(p, inf.opsOwningPackedWeights[i], &e.run)
 	}
 	return e
 }
 
-// planInference builds the network's operators for the forward pass only. It
+// buildInferenceOps builds the network's operators for the forward pass only. It
 // also returns the operators that pack weights, in the same order in every
 // call. In inference, only the next operator reads an output. So all chains of
 // one nesting depth write into the same few buffers, which stay in the CPU
 // cache.
-func (n *Net) planInference() (op *opChain, packers []weightPacker) {
+func (n *Net) buildInferenceOps() (op *opChain, packers []weightPacker) {
 	type buffers struct {
 		// Consecutive operators write their outputs to these two buffers
 		// alternately.
@@ -45,7 +45,7 @@ func (n *Net) planInference() (op *opChain, packers []weightPacker) {
 		shortcut []float32
 	}
 	var depths []*buffers
-	op = n.planOps(forInference)
+	op = n.buildOptimisedOps(forInference)
 	op.walkChains(func(c *opChain) {
 		if c.nestingDepth == len(depths) {
 			depths = append(depths, &buffers{})
@@ -58,7 +58,7 @@ func (n *Net) planInference() (op *opChain, packers []weightPacker) {
 			switch op := node.op.(type) {
 			case *residualOp:
 				op.shortcutBuffer = &shared.shortcut
-			case *auxiliaryOp:
+			case *auxiliaryClassifierOp:
 				// An auxiliary classifier runs only in the backward pass, so inference
 				// drops it.
 				node.innerChains = nil
@@ -76,13 +76,13 @@ func (n *Net) planInference() (op *opChain, packers []weightPacker) {
 type inferenceRequest struct {
 	images, results               []float32
 	endNodeIndex, resultsPerImage int
-	wantsFeatures                 bool
+	wantsEmbeddings               bool
 }
 
-// computeImageGroup computes the results for the request's images [low, high),
+// inferImageBatch computes the results for the request's images [low, high),
 // averaged over the test-time augmentations. The range holds at most
 // maxLateLayersBatchSize images.
-func (e *inferenceEngine) computeImageGroup(q *inferenceRequest, low, high int) {
+func (e *inferenceEngine) inferImageBatch(q *inferenceRequest, low, high int) {
 	f, size := e.inference, e.inference.net.inShape.Len()
 	mean := q.results[low*q.resultsPerImage : high*q.resultsPerImage]
 	clear(mean)
@@ -91,15 +91,15 @@ func (e *inferenceEngine) computeImageGroup(q *inferenceRequest, low, high int) 
 		if !ok {
 			return
 		}
-		if q.wantsFeatures {
-			y = e.toFeatureVectors(y)
+		if q.wantsEmbeddings {
+			y = e.toEmbeddings(y)
 		}
 		if len(f.augmentedViews) == 1 {
 			copy(mean, y.V)
 			return
 		}
 		for i := range mean {
-			mean[i] += float32(view.weightInMean * y.V[i])
+			mean[i] += float32(view.averagingWeight * y.V[i])
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (e *inferenceEngine) forwardEarlyAndLateLayers(view augmentedView, images [
 	if numImages <= g.earlyLayersBatchSize {
 		return e.forward(0, endNode, numImages, e.prepareInput(view, images, numImages))
 	}
-	late := min(g.firstLateLayerNode, endNode)
+	late := min(g.firstLateLayerNodeIndex, endNode)
 	s := e.ops.inputShapeAt(late)
 	e.run.numExamples = numImages
 	all := e.run.mapsInBuffer(&e.lateLayersInput, s)
@@ -141,10 +141,10 @@ func (c *opChain) inputShapeAt(nodeIndex int) Shape {
 // in the layout that the network's first operator reads.
 func (e *inferenceEngine) prepareInput(view augmentedView, images []float32, n int) kernels.Maps {
 	in := e.inference.net.inShape
-	if view.shiftPixels != 0 || view.flip {
+	if view.diagonalShiftPixels != 0 || view.flipsHorizontally {
 		e.augmentedImages = floats.Grown(e.augmentedImages, len(images))
 		for i := range n {
-			view.transformImage(exampleValues(e.augmentedImages, i, in), exampleValues(images, i, in), in)
+			view.transformImage(sliceForExample(e.augmentedImages, i, in), sliceForExample(images, i, in), in)
 		}
 		images = e.augmentedImages
 	}
@@ -160,11 +160,11 @@ func (e *inferenceEngine) forward(firstNode, endNode, numImages int, x kernels.M
 	return e.ops.forwardRange(firstNode, endNode, &e.run, x, e.run.mapsInBuffer(&e.outputBuffer, e.ops.outShape()))
 }
 
-// toFeatureVectors turns x, the input of the classifier head, into one
+// toEmbeddings turns x, the input of the classifier head, into one
 // embedding vector per image. It flattens x if the head's kernel covers its
 // whole input, and otherwise averages each channel.
-func (e *inferenceEngine) toFeatureVectors(x kernels.Maps) kernels.Maps {
-	r, s := &e.run, e.inference.featureShape
+func (e *inferenceEngine) toEmbeddings(x kernels.Maps) kernels.Maps {
+	r, s := &e.run, e.inference.headInputShape
 	y := r.mapsInBuffer(&e.outputBuffer, Shape{e.inference.FeatureLen(), 1, 1})
 	if e.inference.headIsFullInputConv {
 		kernels.MapsToNCHW(r.pool, r.numExamples, s.C, s.numPixels(), x, y.V)

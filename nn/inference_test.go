@@ -22,7 +22,7 @@ func checkInference(t *testing.T, net *Net, views Views, counts ...int) {
 	images, want := uniform(most*net.Input().Len(), 2), make([]float32, most*net.Classes())
 	net.NewPass(pool(t, 1)).Viewer(views).Examine(params, images, nil, nil, want)
 	f := net.NewInference(params, views)
-	f.batching = inferenceBatching{earlyLayersBatchSize: 2, firstLateLayerNode: max(f.lastSpatialNodeIndex, 0), maxLateLayersBatchSize: 3, minImagesPerTeam: 1}
+	f.batching = inferenceBatching{earlyLayersBatchSize: 2, firstLateLayerNodeIndex: max(f.lastSpatialInputNodeIndex, 0), maxLateLayersBatchSize: 3, minImagesPerThreadTeam: 1}
 	for threads := 1; threads <= 3; threads++ {
 		r := f.NewRun(pool(t, threads))
 		for _, n := range counts {

@@ -14,11 +14,11 @@ import (
 // An Init is a scheme for initialising a layer's weights and biases. The zero
 // value is Xavier initialisation.
 type Init struct {
-	rule initScheme
-	// deviation is the standard deviation of the initial weights in the
+	scheme initScheme
+	// gaussianStdDev is the standard deviation of the initial weights in the
 	// Gaussian scheme. Other schemes ignore it.
-	deviation float64
-	bias      float64
+	gaussianStdDev float64
+	initialBias    float64
 }
 
 // initScheme names a rule for drawing a layer's initial weights, such as Xavier
@@ -39,31 +39,31 @@ var (
 	// Xavier draws weights uniformly from ±√(6/(fanIn+fanOut)), and sets biases
 	// to 0 (Glorot and Bengio, "Understanding the difficulty of training deep
 	// feedforward neural networks", 2010, equation 16).
-	Xavier = Init{rule: schemeXavier}
+	Xavier = Init{scheme: schemeXavier}
 
 	// He draws weights from a normal distribution with variance 2/fanIn, and
 	// sets biases to 0 (He, Zhang, Ren and Sun, "Delving deep into rectifiers",
 	// 2015, equation 10).
-	He = Init{rule: schemeHe}
+	He = Init{scheme: schemeHe}
 
 	// LeCun draws weights uniformly from ±2.4/fanIn, and sets biases to 0
 	// (LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
 	// document recognition", 1998, appendix A).
-	LeCun = Init{rule: schemeLeCun}
+	LeCun = Init{scheme: schemeLeCun}
 
 	// HeFanOut is He initialisation with the variance 2/fanOut (He et al.,
 	// 2015, equation 14), as in torchvision's networks.
-	HeFanOut = Init{rule: schemeHeFanOut}
+	HeFanOut = Init{scheme: schemeHeFanOut}
 
 	// Uniform draws weights uniformly from ±1/√fanIn, which is PyTorch's
 	// default, and sets biases to 0.
-	Uniform = Init{rule: schemeUniform}
+	Uniform = Init{scheme: schemeUniform}
 
 	// Identity initialises weights like Uniform, except in a convolution
 	// without groups. There the first output channels get identity (Dirac)
 	// kernels, which pass the input channels on unchanged (Jordan, "94% on
 	// CIFAR-10 in 3.29 seconds on a single GPU", 2024, section 3.3).
-	Identity = Init{rule: schemeIdentity}
+	Identity = Init{scheme: schemeIdentity}
 )
 
 // Gaussian returns an initialisation scheme that draws weights from a normal
@@ -75,21 +75,21 @@ func Gaussian(weightStdDev, bias float64) Init { return Init{schemeGaussian, wei
 // layer, in which each output has fanIn inputs and each input feeds fanOut
 // outputs.
 func (i Init) initializersFor(fanIn, fanOut int) (weights, bias initializer) {
-	switch i.rule {
+	switch i.scheme {
 	case schemeHe:
-		weights = initializer{distribution: distNormal, scale: math.Sqrt(2 / float64(fanIn))}
+		weights = initializer{distribution: distNormal, constantOrSpread: math.Sqrt(2 / float64(fanIn))}
 	case schemeHeFanOut:
-		weights = initializer{distribution: distNormal, scale: math.Sqrt(2 / float64(fanOut))}
+		weights = initializer{distribution: distNormal, constantOrSpread: math.Sqrt(2 / float64(fanOut))}
 	case schemeUniform, schemeIdentity:
-		weights = initializer{distribution: distUniform, scale: 1 / math.Sqrt(float64(fanIn))}
+		weights = initializer{distribution: distUniform, constantOrSpread: 1 / math.Sqrt(float64(fanIn))}
 	case schemeGaussian:
-		weights = initializer{distribution: distNormal, scale: i.deviation}
+		weights = initializer{distribution: distNormal, constantOrSpread: i.gaussianStdDev}
 	case schemeLeCun:
-		weights = initializer{distribution: distUniform, scale: 2.4 / float64(fanIn)}
+		weights = initializer{distribution: distUniform, constantOrSpread: 2.4 / float64(fanIn)}
 	default:
-		weights = initializer{distribution: distUniform, scale: math.Sqrt(6 / float64(fanIn+fanOut))}
+		weights = initializer{distribution: distUniform, constantOrSpread: math.Sqrt(6 / float64(fanIn+fanOut))}
 	}
-	return weights, initializer{scale: i.bias}
+	return weights, initializer{constantOrSpread: i.initialBias}
 }
 
 // Initialised returns a copy of the chain in which every layer without its own
@@ -133,10 +133,10 @@ func (l Linear) withDefaultInit(i Init) Layer {
 // An initializer generates the initial values of one parameter tensor: a
 // constant, random numbers or preset values.
 type initializer struct {
-	distribution distribution
-	// scale is the value of a constant initializer, the bound of a uniform
+	distribution initDistribution
+	// constantOrSpread is the value of a constant initializer, the bound of a uniform
 	// distribution, or the standard deviation of a normal distribution.
-	scale float64
+	constantOrSpread float64
 	// blockScales, if not nil, replaces scale with a separate scale for each
 	// run of valuesPerBlock elements. Convolutions with a connection table need
 	// that, because their kernels differ in fan-in and fan-out.
@@ -165,23 +165,23 @@ func (d diracInit) writeIdentityKernels(weights []float32) {
 	}
 }
 
-// scaleAt returns the initializer's scale (the constant, uniform bound or
+// constantOrSpreadAt returns the initializer's scale (the constant, uniform bound or
 // standard deviation) for element i of the tensor.
-func (ini initializer) scaleAt(i int) float64 {
+func (ini initializer) constantOrSpreadAt(i int) float64 {
 	if ini.blockScales != nil {
 		return ini.blockScales[i/ini.valuesPerBlock]
 	}
-	return ini.scale
+	return ini.constantOrSpread
 }
 
-// distribution says how the initial values of one parameter tensor are
+// initDistribution says how the initial values of one parameter tensor are
 // generated, once a scheme has fixed their scale.
-type distribution int
+type initDistribution int
 
 const (
 	// distConstant initialises every element of a tensor to the initializer's
 	// scale.
-	distConstant distribution = iota
+	distConstant initDistribution = iota
 	// distUniform draws a tensor's initial values uniformly from [−scale,
 	// scale].
 	distUniform
@@ -194,7 +194,7 @@ const (
 )
 
 // fillTensor writes a tensor's initial values to v, beginning with the tensor's
-// element first, which must be a multiple of rngWordsPerBlock. tensorIndex is
+// element first, which must be a multiple of rngWordsPerCounter. tensorIndex is
 // the tensor's position in the network, and selects the random stream together
 // with seed.
 func (ini initializer) fillTensor(v []float32, seed, tensorIndex uint64, first int) {
@@ -204,39 +204,39 @@ func (ini initializer) fillTensor(v []float32, seed, tensorIndex uint64, first i
 	}
 	if ini.distribution == distConstant {
 		for j := range v {
-			v[j] = float32(ini.scaleAt(first + j))
+			v[j] = float32(ini.constantOrSpreadAt(first + j))
 		}
 		return
 	}
-	for j := 0; j < len(v); j += rngWordsPerBlock {
-		s := rng.At(seed, rng.Initial, tensorIndex, uint64((first+j)/rngWordsPerBlock))
-		ini.drawRandomValues(v[j:min(j+rngWordsPerBlock, len(v))], first+j, &s)
+	for j := 0; j < len(v); j += rngWordsPerCounter {
+		s := rng.At(seed, rng.Initial, tensorIndex, uint64((first+j)/rngWordsPerCounter))
+		ini.drawRandomValues(v[j:min(j+rngWordsPerCounter, len(v))], first+j, &s)
 	}
 }
 
 // drawRandomValues fills v with uniform or normal initial values from the
-// random stream s. v holds at most rngWordsPerBlock elements of a tensor,
+// random stream s. v holds at most rngWordsPerCounter elements of a tensor,
 // beginning with element first.
 func (ini initializer) drawRandomValues(v []float32, first int, s *rng.Stream) {
 	for k := 0; k < len(v); k++ {
 		if ini.distribution == distUniform {
-			v[k] = float32(ini.scaleAt(first+k) * (float64(2*s.Float32()) - 1))
+			v[k] = float32(ini.constantOrSpreadAt(first+k) * (float64(2*s.Float32()) - 1))
 			continue
 		}
 		x, y := s.Normals()
-		v[k] = float32(ini.scaleAt(first+k) * x)
+		v[k] = float32(ini.constantOrSpreadAt(first+k) * x)
 		if k++; k < len(v) {
-			v[k] = float32(ini.scaleAt(first+k) * y)
+			v[k] = float32(ini.constantOrSpreadAt(first+k) * y)
 		}
 	}
 }
 
 const (
-	// rngWordsPerBlock is the number of 32-bit words that the counter-based
+	// rngWordsPerCounter is the number of 32-bit words that the counter-based
 	// random number generator produces at a time.
-	rngWordsPerBlock = 4
+	rngWordsPerCounter = 4
 	// initElementsPerTask is the number of tensor elements that one parallel
-	// task initialises. It must be a multiple of rngWordsPerBlock.
+	// task initialises. It must be a multiple of rngWordsPerCounter.
 	initElementsPerTask = 1 << 16
 )
 

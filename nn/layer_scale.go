@@ -27,14 +27,14 @@ type LayerScale struct {
 	Tensor string
 }
 
-const defaultLayerScale = 1e-6
+const defaultLayerScaleInitValue = 1e-6
 
 func (LayerScale) String() string   { return "LayerScale" }
 func (LayerScale) typeName() string { return "layer_scale" }
 
 var layerScaleSchema = newLayerSchema(LayerScale{Initial: 0.5}, Shape{5, 3, 2}, "Multiplies each channel by a trained factor.",
 	floatAttribute("initial", "above 0", func(v float32) bool { return v > 0 }, func(l *LayerScale) *float32 { return &l.Initial }, "Initial value of the factors.").
-		withDefault(func(l *LayerScale) { l.Initial = defaultLayerScale }),
+		withDefault(func(l *LayerScale) { l.Initial = defaultLayerScaleInitValue }),
 )
 
 func (l LayerScale) buildOp(b *opBuilder, in Shape) (operator, error) {
@@ -46,9 +46,9 @@ func (l LayerScale) buildOp(b *opBuilder, in Shape) (operator, error) {
 		defer func() { b.layerNamePath = fullPath }()
 	}
 	return &layerScaleOp{
-		channelAffineOp: newChannelAffineOp(in, 1, kernels.FusedActivation{}),
+		constantScaleOp: newConstantScaleOp(in, 1, kernels.FusedActivation{}),
 		backwardPlan:    kernels.NewNormalisation(kernels.Norm{C: in.C, Pixels: in.numPixels()}),
-		gamma:           b.addParam(cmp.Or(l.Tensor, "gamma"), gradient.Scale, initializer{scale: float64(cmp.Or(l.Initial, defaultLayerScale))}, in.C),
+		gamma:           b.addParamTensor(cmp.Or(l.Tensor, "gamma"), gradient.Scale, initializer{constantOrSpread: float64(cmp.Or(l.Initial, defaultLayerScaleInitValue))}, in.C),
 	}, nil
 }
 
@@ -56,7 +56,7 @@ func (l LayerScale) buildOp(b *opBuilder, in Shape) (operator, error) {
 // normalisation kernels, with a fixed mean of 0, a fixed variance of 1 and no
 // shift.
 type layerScaleOp struct {
-	*channelAffineOp
+	*constantScaleOp
 	backwardPlan *kernels.Normalisation
 	gamma        paramRange
 	// zeros and ones are per-channel constants that the normalisation kernels
@@ -68,18 +68,18 @@ func (s *layerScaleOp) memoryBytes(microBatchOffsets []int) (packedBytes, activa
 	return s.backwardPlan.Bytes(microBatchOffsets), 0
 }
 
-func (s *layerScaleOp) packWeights(r *runContext) {
+func (s *layerScaleOp) prepareWeights(r *runContext) {
 	if s.zeros == nil {
-		s.zeros, s.ones = make([]float32, s.shape.C), slices.Repeat([]float32{1}, s.shape.C)
+		s.zeros, s.ones = make([]float32, s.outputShape.C), slices.Repeat([]float32{1}, s.outputShape.C)
 	}
-	s.plan.Set(s.zeros, s.gamma.slice(r.params), s.zeros)
+	s.kernelPlan.Set(s.zeros, s.gamma.slice(r.params), s.zeros)
 }
 
 func (s *layerScaleOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
 	if s.gamma.frozen {
-		s.channelAffineOp.backward(r, x, y, gy, gx, accumulate)
+		s.constantScaleOp.backward(r, x, y, gy, gx, accumulate)
 		return
 	}
-	s.backwardPlan.BackwardGiven(r.pool, r.microBatchOffsets, s.plan, s.ones, s.activation, x, s.shortcut, gy, gx, accumulate)
+	s.backwardPlan.BackwardGiven(r.pool, r.microBatchOffsets, s.kernelPlan, s.ones, s.activation, x, s.shortcut, gy, gx, accumulate)
 	s.backwardPlan.Gradients(r.paramGrad(s.gamma), nil)
 }

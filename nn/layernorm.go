@@ -29,9 +29,9 @@ func (l LayerNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 		return nil, fmt.Errorf("an epsilon of %v: want one above 0", l.Epsilon)
 	}
 	return &layerNormOp{
-		shape: in, plan: kernels.NewLayerNormalisation(in.C, cmp.Or(l.Epsilon, defaultEpsilon)),
-		scale: b.addParam("weight", gradient.Scale, initializer{scale: 1}, in.C),
-		shift: b.addParam("bias", gradient.Bias, initializer{}, in.C),
+		shape: in, kernelPlan: kernels.NewLayerNormalisation(in.C, cmp.Or(l.Epsilon, defaultNormEpsilon)),
+		scale: b.addParamTensor("weight", gradient.Scale, initializer{constantOrSpread: 1}, in.C),
+		shift: b.addParamTensor("bias", gradient.Bias, initializer{}, in.C),
 	}, nil
 }
 
@@ -39,7 +39,7 @@ func (l LayerNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 // channels, and then applies a learned scale and shift.
 type layerNormOp struct {
 	shape        Shape
-	plan         *kernels.LayerNormalisation
+	kernelPlan   *kernels.LayerNormalisation
 	scale, shift paramRange
 }
 
@@ -49,16 +49,16 @@ func (n *layerNormOp) traits() opTraits {
 }
 
 func (n *layerNormOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
-	return n.plan.Bytes(n.shape.numPixels(), microBatchOffsets), 0
+	return n.kernelPlan.Bytes(n.shape.numPixels(), microBatchOffsets), 0
 }
 
 func (n *layerNormOp) forward(r *runContext, x, y kernels.Maps) {
-	n.plan.Forward(r.pool, r.numExamples*n.shape.numPixels(), n.scale.slice(r.params), n.shift.slice(r.params), x, y)
+	n.kernelPlan.Forward(r.pool, r.numExamples*n.shape.numPixels(), n.scale.slice(r.params), n.shift.slice(r.params), x, y)
 }
 
 func (n *layerNormOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V == nil {
 		gx = gy
 	}
-	n.plan.Backward(r.pool, n.shape.numPixels(), r.microBatchOffsets, n.scale.slice(r.params), x, gy, gx, r.paramGrad(n.scale), r.paramGrad(n.shift))
+	n.kernelPlan.Backward(r.pool, n.shape.numPixels(), r.microBatchOffsets, n.scale.slice(r.params), x, gy, gx, r.paramGrad(n.scale), r.paramGrad(n.shift))
 }

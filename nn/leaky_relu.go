@@ -27,5 +27,5 @@ func (l LeakyReLU) fusedActivation() kernels.FusedActivation {
 }
 
 func (l LeakyReLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
+	return newConstantScaleOp(in, 1, l.fusedActivation()), nil
 }

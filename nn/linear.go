@@ -24,7 +24,7 @@ func (l Linear) String() string {
 func (Linear) typeName() string { return "linear" }
 
 var linearSchema = newLayerSchema(Linear{Out: 5}, Shape{7, 1, 1}, "Fully connected layer. Its input must be a flat vector.",
-	channelsAttribute("out", func(l *Linear) *int { return &l.Out }, "Number of outputs."),
+	channelCountAttribute("out", func(l *Linear) *int { return &l.Out }, "Number of outputs."),
 	boolAttribute("bias", func(l *Linear) *Off { return (*Off)(&l.NoBias) }, "Adds a trained bias to each output."),
 )
 
@@ -37,11 +37,11 @@ func (l Linear) buildOp(b *opBuilder, in Shape) (operator, error) {
 		return nil, err
 	}
 	weights, bias := l.Init.initializersFor(s.I, s.O)
-	op := &linearOp{geometry: s, plan: kernels.NewFullyConnected(s), needsInputGrad: b.needsInputGrad}
+	op := &linearOp{geometry: s, kernelPlan: kernels.NewFullyConnected(s), needsInputGrad: b.needsInputGrad}
 	if l.NoBias {
-		op.weights = b.addParam("weight", gradient.Weight, weights, s.O, s.I)
+		op.weights = b.addParamTensor("weight", gradient.Weight, weights, s.O, s.I)
 	} else {
-		op.weights, op.bias = b.addLinearWeights(weights, s.O, s.I), b.addParam("bias", gradient.Bias, bias, s.O)
+		op.weights, op.bias = b.addLinearWeights(weights, s.O, s.I), b.addParamTensor("bias", gradient.Bias, bias, s.O)
 	}
 	return op, nil
 }
@@ -50,7 +50,7 @@ func (l Linear) buildOp(b *opBuilder, in Shape) (operator, error) {
 // the weights packed for GEMM.
 type linearOp struct {
 	geometry      kernels.Linear
-	plan          *kernels.FullyConnected
+	kernelPlan    *kernels.FullyConnected
 	weights, bias paramRange
 	// needsInputGrad is true if the fully connected layer's backward pass must
 	// compute the input gradient.
@@ -67,33 +67,38 @@ func (l *linearOp) fillSummaryInfo(i *Info) {
 }
 
 func (l *linearOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
-	return l.plan.Bytes(microBatchOffsets[len(microBatchOffsets)-1]), 0
+	return l.kernelPlan.Bytes(microBatchOffsets[len(microBatchOffsets)-1]), 0
 }
 
 func (l *linearOp) traits() opTraits {
 	if l.fusesReLU {
-		return opTraits{backwardNeeds: backwardNeedsOutputSigns}
+		return opTraits{outputNeededByBackward: backwardNeedsOutputSigns}
 	}
 	return opTraits{}
 }
 
-func (l *linearOp) packWeights(r *runContext)            { l.plan.Pack(r.pool, l.weights.slice(r.params)) }
-func (l *linearOp) sharePackedWeights(from weightPacker) { l.plan.Share(from.(*linearOp).plan) }
+func (l *linearOp) prepareWeights(r *runContext) {
+	l.kernelPlan.Pack(r.pool, l.weights.slice(r.params))
+}
+
+func (l *linearOp) sharePackedWeights(from weightPacker) {
+	l.kernelPlan.Share(from.(*linearOp).kernelPlan)
+}
 
 func (l *linearOp) forward(r *runContext, x, y kernels.Maps) {
-	l.plan.Forward(r.pool, r.numExamples, x.V, l.weights.slice(r.params), l.bias.slice(r.params), l.fusesReLU, y.V)
+	l.kernelPlan.Forward(r.pool, r.numExamples, x.V, l.weights.slice(r.params), l.bias.slice(r.params), l.fusesReLU, y.V)
 }
 
 func (l *linearOp) backward(r *runContext, x, y, gy, gx kernels.Maps, _ bool) {
 	if l.fusesReLU {
 		kernels.ReLUBackward(r.pool, r.numExamples, l.geometry.O, y, gy, gy)
 	}
-	if p := r.grad.factoredLayerOf(l.weights); p != nil {
-		r.writeGradFactors(p, x, gy)
+	if p := r.grad.gradFactorLayoutOf(l.weights); p != nil {
+		r.writePerExampleGradFactors(p, x, gy)
 	} else if !l.weights.frozen {
-		l.plan.BackwardWeights(r.pool, x.V, gy.V, r.microBatchOffsets, r.paramGrad(l.weights), r.paramGrad(l.bias))
+		l.kernelPlan.BackwardWeights(r.pool, x.V, gy.V, r.microBatchOffsets, r.paramGrad(l.weights), r.paramGrad(l.bias))
 	}
 	if l.needsInputGrad {
-		l.plan.BackwardData(r.pool, r.numExamples, gy.V, l.weights.slice(r.params), gx.V)
+		l.kernelPlan.BackwardData(r.pool, r.numExamples, gy.V, l.weights.slice(r.params), gx.V)
 	}
 }

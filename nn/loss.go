@@ -68,9 +68,9 @@ func (l CrossEntropy) buildLossFunc(lastOp operator) (lossFunc, error) {
 	return withClassWeights(kernels.SoftmaxCrossEntropy), nil
 }
 
-func checkLabelSmoothing(share float32) error {
-	if !(share >= 0 && share < 1) {
-		return fmt.Errorf("label smoothing %v: want 0 to below 1", share)
+func checkLabelSmoothing(smoothing float32) error {
+	if !(smoothing >= 0 && smoothing < 1) {
+		return fmt.Errorf("label smoothing %v: want 0 to below 1", smoothing)
 	}
 	return nil
 }

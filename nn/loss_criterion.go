@@ -60,11 +60,11 @@ func (l *Criterion) buildLossFunc(lastOp operator) (lossFunc, error) {
 	}
 	switch l.Of.(type) {
 	case CrossEntropy:
-		return l.newLossFunc(plain, l.crossEntropy), nil
+		return l.newBatchLossFunc(plain, l.crossEntropy), nil
 	case BinaryCrossEntropy:
-		return l.newLossFunc(withArgmaxHitsIfSingleLabel(plain), l.reduceOverOutputs(l.binaryCrossEntropyTerm)), nil
+		return l.newBatchLossFunc(withArgmaxHitsIfSingleLabel(plain), l.sumOrAverageOverOutputs(l.binaryCrossEntropyTerm)), nil
 	case Regression:
-		return l.newLossFunc(plain, l.reduceOverOutputs(l.regressionTerm)), nil
+		return l.newBatchLossFunc(plain, l.sumOrAverageOverOutputs(l.regressionTerm)), nil
 	}
 	return nil, fmt.Errorf("PyTorch has no such loss: take one such as %s", CrossEntropy{})
 }
@@ -81,10 +81,10 @@ func withArgmaxHitsIfSingleLabel(binary lossFunc) lossFunc {
 	}
 }
 
-// newLossFunc returns a loss function for a batch. That function takes each
+// newBatchLossFunc returns a loss function for a batch. That function takes each
 // example's loss and gradient from exampleLoss, scaled by the class weight and
 // Batch.Scale, and takes the top-1 and top-5 counts from countHits.
-func (l *Criterion) newLossFunc(countHits lossFunc, exampleLoss exampleLossFunc) lossFunc {
+func (l *Criterion) newBatchLossFunc(countHits lossFunc, exampleLoss exampleLossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, labels []int32, t Targets, losses []float64, gy []float32) kernels.Hits {
 		hits := countHits(p, classes, y, labels, Targets{Sets: t.Sets, Numbers: t.Numbers}, losses, nil)
 		z, weights, scale := make([]float64, classes), l.Weight, cmp.Or(t.lossScale, 1)
@@ -163,10 +163,10 @@ func softmaxBackward(probabilities, gradient []float64) {
 	}
 }
 
-// reduceOverOutputs returns a per-example loss function that evaluates term for
+// sumOrAverageOverOutputs returns a per-example loss function that evaluates term for
 // each output j, and weights the terms. It sums the terms if l.Sum is set, and
 // averages them otherwise.
-func (l *Criterion) reduceOverOutputs(term func(z []float64, j int, label int32, t Targets) (loss, slope float64)) exampleLossFunc {
+func (l *Criterion) sumOrAverageOverOutputs(term func(z []float64, j int, label int32, t Targets) (loss, slope float64)) exampleLossFunc {
 	return func(z []float64, label int32, t Targets, weights []float32) (sum float64) {
 		for j := range z {
 			w := outputWeightOrOne(weights, j)

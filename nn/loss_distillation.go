@@ -37,10 +37,10 @@ type Lesson struct {
 // on the teacher's logits.
 const NoLabel = -1
 
-// hardLabelWeight is the weight of the true label's loss when a labelled
+// distillationHardLabelWeight is the weight of the true label's loss when a labelled
 // example is trained by distillation. The teacher's term gets the remaining
 // weight.
-const hardLabelWeight = 0.5
+const distillationHardLabelWeight = 0.5
 
 // distillationState holds the teacher's logits for the current training pass,
 // and the buffers for computing the distillation loss.
@@ -51,19 +51,19 @@ type distillationState struct {
 	studentLoss Loss
 
 	hardLabels                         []int32
-	labelSets                          [][]int32
+	hardMultiLabelSets                 [][]int32
 	teacherLogits, studentLogitsOrGrad []float64
 }
 
-// wrapLoss returns a loss function that blends the hard-label loss f with the
+// blendWithDistillationLoss returns a loss function that blends the hard-label loss f with the
 // distillation loss. The returned function takes keys of Teaching.Lessons in
 // place of labels.
-func (d *distillationState) wrapLoss(f lossFunc) lossFunc {
+func (d *distillationState) blendWithDistillationLoss(f lossFunc) lossFunc {
 	return func(p *kernels.Pool, classes int, y []float32, keys []int32, targets Targets, losses []float64, gy []float32) kernels.Hits {
 		targets = d.resolveHardLabels(keys, targets)
 		hits := f(p, classes, y, d.hardLabels, targets, losses, gy)
 		for i, key := range keys {
-			lesson, share := d.Lessons[key], hardLabelWeight
+			lesson, share := d.Lessons[key], distillationHardLabelWeight
 			outputs, gradient := y[i*classes:][:classes], gy[i*classes:][:classes]
 			if lesson.Label == NoLabel {
 				share = 0
@@ -82,13 +82,13 @@ func (d *distillationState) wrapLoss(f lossFunc) lossFunc {
 // returns the Targets for those labels, which for multi-label data hold one
 // label set per example.
 func (d *distillationState) resolveHardLabels(keys []int32, given Targets) Targets {
-	d.hardLabels, d.labelSets = floats.Grown(d.hardLabels, len(keys)), d.labelSets[:0]
+	d.hardLabels, d.hardMultiLabelSets = floats.Grown(d.hardLabels, len(keys)), d.hardMultiLabelSets[:0]
 	for i, key := range keys {
 		switch lesson := d.Lessons[key]; {
 		case given.Sets != nil && lesson.Label == NoLabel:
-			d.hardLabels[i], d.labelSets = int32(i), append(d.labelSets, positiveClasses(lesson.Scores))
+			d.hardLabels[i], d.hardMultiLabelSets = int32(i), append(d.hardMultiLabelSets, classesWithPositiveLogit(lesson.Scores))
 		case given.Sets != nil:
-			d.hardLabels[i], d.labelSets = int32(i), append(d.labelSets, given.Sets[lesson.Label])
+			d.hardLabels[i], d.hardMultiLabelSets = int32(i), append(d.hardMultiLabelSets, given.Sets[lesson.Label])
 		case lesson.Label == NoLabel:
 			d.hardLabels[i] = int32(max(0, slices.Index(lesson.Scores, slices.Max(lesson.Scores))))
 		default:
@@ -96,14 +96,14 @@ func (d *distillationState) resolveHardLabels(keys []int32, given Targets) Targe
 		}
 	}
 	if given.Sets != nil {
-		given.Sets = d.labelSets
+		given.Sets = d.hardMultiLabelSets
 	}
 	return given
 }
 
-// positiveClasses returns the classes whose logit is above 0, which are a
+// classesWithPositiveLogit returns the classes whose logit is above 0, which are a
 // multi-label prediction.
-func positiveClasses(scores []float32) (classes []int32) {
+func classesWithPositiveLogit(scores []float32) (classes []int32) {
 	for class, score := range scores {
 		if score > 0 {
 			classes = append(classes, int32(class))
@@ -131,11 +131,11 @@ func (d *distillationState) distillationLoss(teacherLogits, studentOutputs []flo
 	if _, binary := d.studentLoss.(BinaryCrossEntropy); binary {
 		for c := range teacherLogits {
 			teacher, student := [2]float64{d.teacherLogits[c]}, [2]float64{d.studentLogitsOrGrad[c]}
-			loss += kullbackLeibler(teacher[:], student[:])
+			loss += klDivergenceOfLogits(teacher[:], student[:])
 			d.studentLogitsOrGrad[c] = student[0]
 		}
 	} else {
-		loss = kullbackLeibler(d.teacherLogits, d.studentLogitsOrGrad)
+		loss = klDivergenceOfLogits(d.teacherLogits, d.studentLogitsOrGrad)
 	}
 	for c := range d.studentLogitsOrGrad {
 		d.studentLogitsOrGrad[c] *= sign * temperature
@@ -143,10 +143,10 @@ func (d *distillationState) distillationLoss(teacherLogits, studentOutputs []flo
 	return float64(temperature*temperature) * loss
 }
 
-// kullbackLeibler returns KL(softmax(teacher) ‖ softmax(student)) for two
+// klDivergenceOfLogits returns KL(softmax(teacher) ‖ softmax(student)) for two
 // vectors of logits. It overwrites student with the gradient of that divergence
 // with respect to the student's logits.
-func kullbackLeibler(teacher, student []float64) (sum float64) {
+func klDivergenceOfLogits(teacher, student []float64) (sum float64) {
 	ofTeacher, ofStudent := logSumExp(teacher), logSumExp(student)
 	for c := range teacher {
 		logQ, logP := teacher[c]-ofTeacher, student[c]-ofStudent

@@ -39,7 +39,7 @@ func TestTaughtGradients(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := (&distillationState{Teaching: lessonsFor(5, 5), studentLoss: c.loss}).wrapLoss(net.computeLoss)
+			f := (&distillationState{Teaching: lessonsFor(5, 5), studentLoss: c.loss}).blendWithDistillationLoss(net.computeLoss)
 			checkLossGradient(t, func(p *kernels.Pool, classes int, y []float32, keys []int32, _ Targets, losses []float64, gy []float32) kernels.Hits {
 				if gy == nil {
 					gy = make([]float32, len(y))

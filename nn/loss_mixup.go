@@ -37,7 +37,7 @@ type mixupState struct {
 func (r *runContext) computeLoss(f lossFunc, classes int, y []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
 	m, t := &r.mixup, r.currentTargets()
 	if r.distillation.Teaching != nil {
-		f = r.distillation.wrapLoss(f)
+		f = r.distillation.blendWithDistillationLoss(f)
 	}
 	hits := f(r.pool, classes, y, labels, t, losses, gy)
 	if m.secondLabels == nil {

@@ -22,7 +22,7 @@ func (l LRN) String() string {
 func (LRN) typeName() string { return "lrn" }
 
 var lrnSchema = newLayerSchema(LRN{Size: 3, Alpha: 0.5, Beta: 0.75, K: 2}, Shape{5, 2, 3}, "Local response normalisation: x ÷ (k + alpha·mean of x²)^beta.",
-	channelsAttribute("size", func(l *LRN) *int { return &l.Size }, "Neighbouring channels in the mean."),
+	channelCountAttribute("size", func(l *LRN) *int { return &l.Size }, "Neighbouring channels in the mean."),
 	floatAttribute("alpha", "0 or more", func(v float32) bool { return v >= 0 }, func(l *LRN) *float32 { return &l.Alpha }, "Factor of the mean, as in PyTorch."),
 	floatAttribute("beta", "from 0 to 16", func(v float32) bool { return v >= 0 && v <= 16 }, func(l *LRN) *float32 { return &l.Beta }, "The exponent."),
 	floatAttribute("k", "above 0", func(v float32) bool { return v > 0 }, func(l *LRN) *float32 { return &l.K }, "The constant term."),

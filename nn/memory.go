@@ -33,7 +33,7 @@ const bytesPerFloat = 4
 // two.
 func (n *Net) Memory(examples, microBatches int) Memory {
 	cuts := tree.Cuts(examples, microBatches)
-	op := n.planOps(forTraining)
+	op := n.buildOptimisedOps(forTraining)
 	m := Memory{Parameters: bytesPerFloat * n.numParams, Gradient: bytesPerFloat * n.Form(examples).Len(examples)}
 	m.Packed, m.Activations = op.memoryBytes(cuts)
 	images := n.inShape.Len()
@@ -46,7 +46,7 @@ func (n *Net) Memory(examples, microBatches int) Memory {
 	// needs, keyed by nesting depth and buffer index.
 	sides := map[[2]int]int{}
 	op.walkChains(func(c *opChain) {
-		for side, values := range c.gradBufferLens {
+		for side, values := range c.gradBufferFloatsPerExample {
 			key := [2]int{c.nestingDepth, side}
 			sides[key] = max(sides[key], values)
 		}

@@ -93,7 +93,7 @@ func TestFrozenLayers(t *testing.T) {
 		frozen, got := gradientWithout(names...)
 		var travelling []float32
 		for _, x := range frozen.Tensors() {
-			named := slices.ContainsFunc(append(names, norms...), func(n string) bool { return nameCoversLayer(n, x.Name) || n == Backbone && x.Name != "10.weight" })
+			named := slices.ContainsFunc(append(names, norms...), func(n string) bool { return isLayerOrAncestorName(n, x.Name) || n == Backbone && x.Name != "10.weight" })
 			want := make([]float32, x.Len)
 			if !named {
 				want, travelling = all[x.Offset:][:x.Len], append(travelling, got[x.Offset:][:x.Len]...)

@@ -17,5 +17,5 @@ var multiplySchema = newLayerSchema(Multiply{Factor: 0.3}, Shape{2, 3, 4}, "Mult
 )
 
 func (l Multiply) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, l.Factor, kernels.FusedActivation{}), nil
+	return newConstantScaleOp(in, l.Factor, kernels.FusedActivation{}), nil
 }

@@ -142,13 +142,13 @@ type Options struct {
 // buffers. A Net does not change after Build, so goroutines may share it. Use a
 // Pass to train or evaluate it, and an Inference to predict.
 type Net struct {
-	model             Chain
-	options           Options
-	inShape, outShape Shape
-	tensors           []tensorWithInit
-	layerInfos        []*Info
-	rewrites          []*graphRewrite
-	numParams         int
+	layers               Chain
+	options              Options
+	inShape, outShape    Shape
+	tensors              []tensorWithInit
+	layerSummaries       []*Info
+	enabledGraphRewrites []*graphRewrite
+	numParams            int
 	// frozenLayerNames is the set of the names of the network's frozen layers
 	// and frozen running statistics.
 	frozenLayerNames map[string]bool
@@ -181,14 +181,14 @@ func buildNet(model Chain, in Shape, o Options, frozenLayerNames map[string]bool
 	if b.numTrainableParams == 0 {
 		return nil, errors.New("the network has no parameters: add a Conv or Linear layer")
 	}
-	for _, a := range b.auxiliaryOps {
+	for _, a := range b.auxiliaryClassifierOps {
 		if err := a.checkOutputShape(out); err != nil {
 			return nil, err
 		}
 	}
-	n := &Net{model: model, options: o, inShape: in, outShape: out, tensors: b.tensors, layerInfos: b.layerInfos, numParams: b.numParams, frozenLayerNames: b.frozenLayerNames, rewrites: allRewrites}
+	n := &Net{layers: model, options: o, inShape: in, outShape: out, tensors: b.tensors, layerSummaries: b.layerSummaries, numParams: b.numParams, frozenLayerNames: b.frozenLayerNames, enabledGraphRewrites: allRewrites}
 	// The graph rewrites also record the algorithm of each fused layer in
-	// layerInfos.
+	// layerSummaries.
 	n.applyRewrites(op, forTraining)
 	if n.loss, n.computeLoss, err = buildLossOrDefault(o.Loss, op.lastOp()); err != nil {
 		return nil, err
@@ -227,7 +227,7 @@ func (n *Net) NumParams() int { return n.numParams }
 // variances. Papers and PyTorch do not count them as parameters.
 func (n *Net) NumStatistics() int {
 	statistics := n.numParams
-	for _, i := range n.layerInfos {
+	for _, i := range n.layerSummaries {
 		statistics -= i.Params
 	}
 	return statistics
@@ -246,7 +246,7 @@ func (n *Net) Tensors() []Tensor {
 // Layers returns a summary entry for each of the network's layers, in order.
 // Consecutive layers with the same name share one entry.
 func (n *Net) Layers() (list []Info) {
-	for _, i := range n.layerInfos {
+	for _, i := range n.layerSummaries {
 		if last := len(list) - 1; last >= 0 && list[last].Name == i.Name {
 			list[last].mergeNextLayer(*i)
 		} else {
@@ -258,14 +258,14 @@ func (n *Net) Layers() (list []Info) {
 
 // MACs returns the multiply-adds of one example's forward pass during training, in
 // convolutions and fully connected layers.
-func (n *Net) MACs() int { return totalMACs(n.layerInfos) }
+func (n *Net) MACs() int { return totalMACs(n.layerSummaries) }
 
 // IntegerShare returns the fraction, from 0 to 1, of the network's
 // multiply-adds that belongs to layers which use 16-bit integers under
 // Options.Mixed. The result does not depend on whether that option is set.
 func (n *Net) IntegerShare() float64 {
 	macs := 0
-	for _, i := range n.layerInfos {
+	for _, i := range n.layerSummaries {
 		if i.Conv == nil {
 			continue
 		}

@@ -25,7 +25,7 @@ func throughFrom(from Shape, r *runContext, op branch, x, gy []float32) (y, gx [
 	}
 	y = slices.Repeat([]float32{1e9}, r.numExamples*to.Len())
 	in, out := maps(from, x), maps(to, y)
-	op.packWeights(r)
+	op.prepareWeights(r)
 	op.forward(r, in, out)
 	kernels.MapsToNCHW(r.pool, r.numExamples, to.C, to.numPixels(), out, y)
 	if !r.training {

@@ -20,13 +20,13 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, layerName str
 		panic(fmt.Sprintf("nn: observe %d parameters and an image of %d values, want %d and %v", len(params), len(image), n.numParams, n.inShape))
 	}
 	unfused := *n
-	unfused.rewrites = []*graphRewrite{&fullInputConvToLinear}
+	unfused.enabledGraphRewrites = []*graphRewrite{&fullInputConvToLinear}
 	p := unfused.NewPass(pool)
 	p.run.numExamples = 1
 	var shape Shape
 	var values []float32
 	p.run.forwardHook = func(layer string, s Shape, y kernels.Maps) {
-		if nameCoversLayer(layerName, layer) {
+		if isLayerOrAncestorName(layerName, layer) {
 			shape, values = s, make([]float32, s.Len())
 			kernels.MapsToNCHW(pool, 1, s.C, s.numPixels(), y, values)
 		}

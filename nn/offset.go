@@ -18,23 +18,23 @@ var offsetSchema = newLayerSchema(Offset{Value: 0.3}, Shape{2, 3, 4}, "Adds a co
 )
 
 func (l Offset) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &offsetOp{channelAffineOp: newChannelAffineOp(in, 1, kernels.FusedActivation{}), value: l.Value}, nil
+	return &addConstantOp{constantScaleOp: newConstantScaleOp(in, 1, kernels.FusedActivation{}), value: l.Value}, nil
 }
 
-// offsetOp is the operator that adds one constant to all values. It reuses the
+// addConstantOp is the operator that adds one constant to all values. It reuses the
 // kernel for per-channel affine transforms.
-type offsetOp struct {
-	*channelAffineOp
+type addConstantOp struct {
+	*constantScaleOp
 	value float32
-	// planInitialised is true once the kernel plan has received its per-channel
+	// kernelConstantsLoaded is true once the kernel plan has received its per-channel
 	// constants. They are set on first use, so that building a network does not
 	// allocate them.
-	planInitialised bool
+	kernelConstantsLoaded bool
 }
 
-func (o *offsetOp) packWeights(*runContext) {
-	if c := o.shape.C; !o.planInitialised {
-		o.plan.Set(make([]float32, c), slices.Repeat([]float32{1}, c), slices.Repeat([]float32{o.value}, c))
-		o.planInitialised = true
+func (o *addConstantOp) prepareWeights(*runContext) {
+	if c := o.outputShape.C; !o.kernelConstantsLoaded {
+		o.kernelPlan.Set(make([]float32, c), slices.Repeat([]float32{1}, c), slices.Repeat([]float32{o.value}, c))
+		o.kernelConstantsLoaded = true
 	}
 }

@@ -32,27 +32,27 @@ type opBuilder struct {
 	frozenLayerNames map[string]bool
 
 	tensors []tensorWithInit
-	// layerInfos holds one model-summary entry for each layer built so far,
+	// layerSummaries holds one model-summary entry for each layer built so far,
 	// even if several layers share a name.
-	layerInfos   []*Info
-	auxiliaryOps []*auxiliaryOp
-	numParams    int
+	layerSummaries         []*Info
+	auxiliaryClassifierOps []*auxiliaryClassifierOp
+	numParams              int
 	// numTrainableParams counts the parameters allocated so far that are
 	// neither frozen nor running statistics.
 	numTrainableParams int
-	// numRunningStats counts the elements of the parameter vector allocated so
+	// numRunningStatElements counts the elements of the parameter vector allocated so
 	// far that are running means or variances.
-	numRunningStats int
-	// numDropoutRNGWords counts the 32-bit random numbers per example that the
+	numRunningStatElements int
+	// dropoutRandomWordsPerExample counts the 32-bit random numbers per example that the
 	// dropout layers built so far consume.
-	numDropoutRNGWords int
+	dropoutRandomWordsPerExample int
 	// innerChains collects the operator chains nested in the layer being built,
 	// such as the branches of a residual block.
 	innerChains []*opChain
 }
 
 func newOpBuilder(o Options, frozenLayerNames map[string]bool) *opBuilder {
-	b := &opBuilder{options: o, receptiveField: singlePixelField, frozenLayerNames: map[string]bool{}}
+	b := &opBuilder{options: o, receptiveField: singlePixelReceptiveField, frozenLayerNames: map[string]bool{}}
 	maps.Copy(b.frozenLayerNames, frozenLayerNames)
 	return b
 }
@@ -83,9 +83,9 @@ func (pr paramRange) slice(v []float32) []float32 {
 	return v[pr.start:pr.end:pr.end]
 }
 
-// addParam allocates the next range of the flat parameter vector to a tensor of
+// addParamTensor allocates the next range of the flat parameter vector to a tensor of
 // the layer being built.
-func (b *opBuilder) addParam(name string, role gradient.Role, init initializer, dims ...int) paramRange {
+func (b *opBuilder) addParamTensor(name string, role gradient.Role, init initializer, dims ...int) paramRange {
 	n := gradient.Tensor{Dims: dims}.Len()
 	w := paramRange{b.numParams, b.numParams + n, b.frozenLayerNames[b.layerName()]}
 	if role == gradient.Statistic {
@@ -106,17 +106,17 @@ func (b *opBuilder) addParam(name string, role gradient.Role, init initializer, 
 // factors: each example's input and output gradient. The bias [out] must be the
 // next tensor that is allocated.
 func (b *opBuilder) addLinearWeights(init initializer, out, in int) paramRange {
-	w := b.addParam("weight", gradient.Weight, init, out, in)
+	w := b.addParamTensor("weight", gradient.Weight, init, out, in)
 	b.tensors[len(b.tensors)-1].Factors = !w.frozen
 	return w
 }
 
-// addRunningStat allocates a tensor of n running statistics, such as a
+// addRunningStatTensor allocates a tensor of n running statistics, such as a
 // BatchNorm's running mean, in the flat parameter vector.
-func (b *opBuilder) addRunningStat(name string, initial float64, momentum float32, n int) paramRange {
-	w := b.addParam(name, gradient.Statistic, initializer{scale: initial}, n)
+func (b *opBuilder) addRunningStatTensor(name string, initial float64, momentum float32, n int) paramRange {
+	w := b.addParamTensor(name, gradient.Statistic, initializer{constantOrSpread: initial}, n)
 	b.tensors[len(b.tensors)-1].Momentum = momentum
-	b.numRunningStats += n
+	b.numRunningStatElements += n
 	return w
 }
 
@@ -141,7 +141,7 @@ func (b *opBuilder) withNameScope(name string, f func() error) error {
 
 // A compositeLayer is a layer that consists of other layers, such as a residual
 // block. The model summary lists its inner layers instead.
-type compositeLayer interface{ markComposite() }
+type compositeLayer interface{ isCompositeLayer() }
 
 // buildNode builds the operator of layer l for inputs of shape in, and wraps it
 // in a node for an operator chain. The current layer path is the layer's name.
@@ -158,15 +158,15 @@ func (b *opBuilder) buildNode(l Layer, in Shape) (*opNode, error) {
 	}
 	info, requiresGrad := &Info{Name: b.layerName(), Type: l.typeName()}, b.numTrainableParams > before.numTrainableParams
 	if !isComposite {
-		info = b.addOpToSummary(l, op, b.numParams-before.numParams-(b.numRunningStats-before.numRunningStats))
+		info = b.addOpToSummary(l, op, b.numParams-before.numParams-(b.numRunningStatElements-before.numRunningStatElements))
 		b.needsInputGrad = b.needsInputGrad || requiresGrad
 	}
 	_, isAuxiliary := l.(Auxiliary)
 	hasWeights := slices.ContainsFunc(b.tensors[len(before.tensors):], func(p tensorWithInit) bool { return p.Role == gradient.Weight })
 	updatesRunningStats := slices.ContainsFunc(b.tensors[len(before.tensors):], func(p tensorWithInit) bool { return p.Role == gradient.Statistic && !p.Frozen })
 	node := &opNode{
-		op: op, firstLayer: l, layerInfos: []*Info{info}, innerChains: b.innerChains, inShape: in, outShape: op.outShape(), paramOffset: before.numParams, numParams: b.numParams - before.numParams,
-		forwardMACs: totalMACs(b.layerInfos[len(before.layerInfos):]), requiresGrad: requiresGrad, updatesRunningStats: updatesRunningStats, usesRNG: b.numDropoutRNGWords > before.numDropoutRNGWords, hasWeights: hasWeights && !isAuxiliary,
+		op: op, firstSourceLayer: l, layerSummaries: []*Info{info}, innerChains: b.innerChains, inShape: in, outShape: op.outShape(), paramOffset: before.numParams, numParams: b.numParams - before.numParams,
+		forwardMACs: totalMACs(b.layerSummaries[len(before.layerSummaries):]), requiresGrad: requiresGrad, updatesRunningStats: updatesRunningStats, usesRNG: b.dropoutRandomWordsPerExample > before.dropoutRandomWordsPerExample, hasWeightTensor: hasWeights && !isAuxiliary,
 	}
 	b.innerChains = before.innerChains
 	return node, nil
@@ -177,7 +177,7 @@ func (b *opBuilder) buildNode(l Layer, in Shape) (*opNode, error) {
 // receptive field.
 func (b *opBuilder) addOpToSummary(l Layer, op operator, numParams int) *Info {
 	if o, ok := op.(slidingWindowOp); ok {
-		b.receptiveField = b.receptiveField.afterKernel(o.kernelAndStride())
+		b.receptiveField = b.receptiveField.afterKernel(o.receptiveWindowAndStride())
 	}
 	info := Info{Out: op.outShape(), Params: numParams}
 	if o, ok := op.(summaryInfoFiller); ok {
@@ -191,7 +191,7 @@ func (b *opBuilder) addOpToSummary(l Layer, op operator, numParams int) *Info {
 func (b *opBuilder) addToSummary(l Layer, i Info) *Info {
 	i.Name, i.Layer, i.Type = b.layerName(), l.String(), l.typeName()
 	i.ReceptiveField, i.Stride = b.receptiveField.maxSizeAndStride()
-	b.layerInfos = append(b.layerInfos, &i)
+	b.layerSummaries = append(b.layerSummaries, &i)
 	return &i
 }
 

@@ -24,7 +24,7 @@ type operator interface {
 	// forward computes the operator's output y from its input x, for
 	// r.numExamples examples. x and y stay unchanged until the backward pass is
 	// done, unless the next operator overwrites y in place (see
-	// opTraits.backwardNeeds).
+	// opTraits.outputNeededByBackward).
 	forward(r *runContext, x, y kernels.Maps)
 	// backward computes the operator's gradients from the output gradient gy.
 	// It writes the parameter gradients into r.grad, and the input gradient to
@@ -67,9 +67,9 @@ type opTraits struct {
 	// an RBF layer. The predicted class then has the lowest output, not the
 	// highest.
 	lowestOutputIsBest bool
-	// backwardNeeds says how much of the forward output the operator's backward
+	// outputNeededByBackward says how much of the forward output the operator's backward
 	// pass reads: nothing, the signs, or the values.
-	backwardNeeds backwardOutputNeed
+	outputNeededByBackward backwardOutputNeed
 }
 
 // A backwardOutputNeed says how much of an operator's forward output its
@@ -92,7 +92,7 @@ type summaryInfoFiller interface{ fillSummaryInfo(i *Info) }
 // A slidingWindowOp is an operator that computes each output value from a
 // spatial window of its input, as a convolution or pooling does. Its kernel
 // size and stride determine the receptive field.
-type slidingWindowOp interface{ kernelAndStride() (kernel, stride Sides) }
+type slidingWindowOp interface{ receptiveWindowAndStride() (kernel, stride Sides) }
 
 // A memoryReporter is an operator that allocates memory of its own, in addition
 // to the memory of any nested operators. memoryBytes returns the operator's
@@ -103,8 +103,8 @@ type memoryReporter interface {
 }
 
 // A weightPacker is an operator that converts its weights to the kernels'
-// layout. packWeights runs once per pass, before the operator's forward pass.
-type weightPacker interface{ packWeights(r *runContext) }
+// layout. prepareWeights runs once per pass, before the operator's forward pass.
+type weightPacker interface{ prepareWeights(r *runContext) }
 
 // A packedWeightSharer is an operator that can reuse the weights packed by its
 // counterpart in another instance of the same network, such as another thread
@@ -117,11 +117,11 @@ type packedWeightSharer interface{ sharePackedWeights(from weightPacker) }
 type opWithEpilogue interface{ getEpilogue() *epilogue }
 
 // A forwardOnlyFusedOp replaces two consecutive operators in passes where
-// neither runs backward, such as evaluations. appliesToPass reports whether the
+// neither runs backward, such as evaluations. isActiveInPass reports whether the
 // current pass is such a pass. The two original operators keep their nodes and
 // buffers for all other passes, so later graph rewrites must not fuse or
 // separate the two.
 type forwardOnlyFusedOp interface {
 	operator
-	appliesToPass(r *runContext) bool
+	isActiveInPass(r *runContext) bool
 }

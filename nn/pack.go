@@ -41,7 +41,7 @@ func shareOrPackWeights(dst, from weightPacker, r *runContext) {
 	if s, ok := dst.(packedWeightSharer); ok {
 		s.sharePackedWeights(from)
 	} else {
-		dst.packWeights(r)
+		dst.prepareWeights(r)
 	}
 }
 
@@ -49,18 +49,18 @@ func shareOrPackWeights(dst, from weightPacker, r *runContext) {
 // the mode (training or evaluation), for which a frozen node's weights were
 // packed. The node packs again only if either changes.
 type packedWeightsVersion struct {
-	numHoldFrozenCalls int
-	packedForTraining  bool
+	frozenParamsVersion  int
+	packedInTrainingMode bool
 }
 
 // packNodeWeights packs the weights of the nodes [firstNode, endNode) into the
 // kernels' layout. It skips frozen nodes whose packed weights are still valid
 // (see HoldFrozen).
 func (p *Pass) packNodeWeights(firstNode, endNode int) {
-	version, list := packedWeightsVersion{p.frozenPrefix.numHoldFrozenCalls, p.run.training}, p.activeWeightPackers[:0]
+	version, list := packedWeightsVersion{p.frozenPrefix.frozenParamsVersion, p.run.training}, p.activeWeightPackers[:0]
 	for i := firstNode; i < endNode; i++ {
 		frozen := i < len(p.packedVersionByFrozenNode)
-		if frozen && version.numHoldFrozenCalls > 0 && p.packedVersionByFrozenNode[i] == version {
+		if frozen && version.frozenParamsVersion > 0 && p.packedVersionByFrozenNode[i] == version {
 			continue
 		}
 		list = p.ops.appendWeightPackers(list, i, i+1, &p.run)
@@ -69,14 +69,14 @@ func (p *Pass) packNodeWeights(firstNode, endNode int) {
 		}
 	}
 	p.activeWeightPackers = list
-	p.packingJob.packAll(list, &p.run)
+	p.weightPackingJob.packAll(list, &p.run)
 }
 
 // A weightPackingJob packs the weights of many layers in parallel. First all
 // threads cooperate on each large layer. Then each thread packs whole small
 // layers, because a small layer has too little work to divide.
 type weightPackingJob struct {
-	smallLayers []nodeWeightPacker
+	smallLayerPackers []nodeWeightPacker
 	// threadContexts holds a separate runContext for each thread, so that
 	// threads which pack small layers do not share scratch memory.
 	threadContexts []runContext
@@ -92,16 +92,16 @@ func (j *weightPackingJob) packAll(list []nodeWeightPacker, r *runContext) {
 	for _, p := range list {
 		total += p.node.numParams
 	}
-	j.smallLayers = j.smallLayers[:0]
+	j.smallLayerPackers = j.smallLayerPackers[:0]
 	for _, p := range list {
 		if p.node.numParams > max(total/(4*n), minParamsForParallelPacking) {
-			r.beginPhase(p.node, "packing")
-			p.packWeights(r)
+			r.notifyPoolOfPhaseStart(p.node, "packing")
+			p.prepareWeights(r)
 		} else {
-			j.smallLayers = append(j.smallLayers, p)
+			j.smallLayerPackers = append(j.smallLayerPackers, p)
 		}
 	}
-	slices.SortFunc(j.smallLayers, func(a, b nodeWeightPacker) int { return b.node.numParams - a.node.numParams })
+	slices.SortFunc(j.smallLayerPackers, func(a, b nodeWeightPacker) int { return b.node.numParams - a.node.numParams })
 	if len(j.threadContexts) < n {
 		j.threadContexts = make([]runContext, n)
 	}
@@ -110,7 +110,7 @@ func (j *weightPackingJob) packAll(list []nodeWeightPacker, r *runContext) {
 	}
 	pool := (*threads.Pool)(r.pool)
 	pool.Begin("small layers", "packing")
-	pool.Run(len(j.smallLayers), j)
+	pool.Run(len(j.smallLayerPackers), j)
 	for i := range j.threadContexts {
 		j.threadContexts[i].params = nil
 	}
@@ -121,5 +121,5 @@ func (j *weightPackingJob) packAll(list []nodeWeightPacker, r *runContext) {
 func (j *weightPackingJob) Do(th *threads.Thread, task int) {
 	r := &j.threadContexts[th.Index]
 	r.pool = (*kernels.Pool)(th.Alone())
-	j.smallLayers[task].packWeights(r)
+	j.smallLayerPackers[task].prepareWeights(r)
 }

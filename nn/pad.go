@@ -55,7 +55,7 @@ func (m *PadMode) UnmarshalText(text []byte) error {
 func (l Pad) String() string {
 	s := "Pad " + l.Mode.String()
 	for i, side := range []int{l.Top, l.Bottom, l.Left, l.Right} {
-		s += squareSides(side).formatSetting([]string{"top", "bottom", "left", "right"}[i], Sides{})
+		s += squareSides(side).formatUnlessDefault([]string{"top", "bottom", "left", "right"}[i], Sides{})
 	}
 	return s
 }
@@ -71,7 +71,7 @@ var padSchema = newLayerSchema(Pad{Top: 2, Bottom: 1, Left: -1, Right: 2, Mode: 
 )
 
 func padSideAttribute(name string, field func(*Pad) *int, meaning string) attributeSchema[Pad] {
-	return intAttribute(name, -maxWindowSize, maxWindowSize, field, meaning+"; a negative number crops.").withZeroDefault()
+	return intAttribute(name, -maxKernelStrideOrPadSize, maxKernelStrideOrPadSize, field, meaning+"; a negative number crops.").withZeroDefault()
 }
 
 func (l Pad) buildOp(_ *opBuilder, in Shape) (operator, error) {
@@ -85,8 +85,8 @@ func (l Pad) buildOp(_ *opBuilder, in Shape) (operator, error) {
 // padOp is the operator of a standalone padding layer, which adds a border to
 // each feature map.
 type padOp struct {
-	geometry kernels.Pad2D
-	plan     *kernels.Padding
+	geometry   kernels.Pad2D
+	kernelPlan *kernels.Padding
 }
 
 func (p *padOp) outShape() Shape { return Shape{p.geometry.C, p.geometry.OutH(), p.geometry.OutW()} }
@@ -96,11 +96,11 @@ func (p *padOp) traits() opTraits {
 }
 
 func (p *padOp) forward(r *runContext, x, y kernels.Maps) {
-	p.plan.Forward(r.pool, r.numExamples, x, y)
+	p.kernelPlan.Forward(r.pool, r.numExamples, x, y)
 }
 
 func (p *padOp) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate bool) {
 	if gx.V != nil {
-		p.plan.Backward(r.pool, r.numExamples, gy, gx, accumulate)
+		p.kernelPlan.Backward(r.pool, r.numExamples, gy, gx, accumulate)
 	}
 }

@@ -75,10 +75,10 @@ func (b Batch) Slice(low, high int) Batch {
 	return b
 }
 
-// waitForExamples blocks until all examples of the batch are loaded. It calls
+// waitUntilExamplesLoaded blocks until all examples of the batch are loaded. It calls
 // b.Ready from the pool's threads, so that they prepare the examples in
 // parallel.
-func (b *Batch) waitForExamples(pool *kernels.Pool) {
+func (b *Batch) waitUntilExamplesLoaded(pool *kernels.Pool) {
 	if b.Ready == nil {
 		return
 	}
@@ -121,14 +121,14 @@ type runContext struct {
 	// training is true in a training pass, and false in evaluation and
 	// inference.
 	training bool
-	// onGradComplete is the caller's Batch.Final, or nil. The backward pass
+	// onGradSuffixComplete is the caller's Batch.Final, or nil. The backward pass
 	// calls it with the offset from which the gradient vector is complete.
-	onGradComplete func(from int)
-	// progressReporter receives the progress of the backward pass instead of
-	// onGradComplete, if several thread teams compute the batch.
-	progressReporter        backwardProgressReporter
-	seed                    uint64
-	step, firstExampleIndex int
+	onGradSuffixComplete func(from int)
+	// backwardProgress receives the progress of the backward pass instead of
+	// onGradSuffixComplete, if several thread teams compute the batch.
+	backwardProgress          backwardProgressReporter
+	seed                      uint64
+	step, offsetInGlobalBatch int
 	// labels holds each example's label. It is set only during a training pass.
 	labels []int32
 	// exampleLosses holds each example's loss, to which auxiliary classifiers
@@ -168,11 +168,11 @@ func (r *runContext) effectiveMicroBatchOffsets() []int {
 	return r.singleMicroBatchOffsets[:]
 }
 
-// beginPhase tells the thread pool that a node is about to start a phase such
+// notifyPoolOfPhaseStart tells the thread pool that a node is about to start a phase such
 // as "forward" or "backward". The pool uses this point to record timings, and
 // to add idle threads of other teams to this team.
-func (r *runContext) beginPhase(node *opNode, phase string) {
-	(*threads.Pool)(r.pool).Begin(node.layerInfos[0].Name, phase)
+func (r *runContext) notifyPoolOfPhaseStart(node *opNode, phase string) {
+	(*threads.Pool)(r.pool).Begin(node.layerSummaries[0].Name, phase)
 }
 
 func (r *runContext) isCancelled() bool {
@@ -184,16 +184,16 @@ func (r *runContext) isCancelled() bool {
 	}
 }
 
-// reportGradComplete reports that the backward pass has finished the gradients
+// reportGradSuffixComplete reports that the backward pass has finished the gradients
 // of all parameters from firstCompleteParam on. It calls Batch.Final, or
-// notifies the splitGradient if several thread teams compute the batch.
-func (r *runContext) reportGradComplete(firstCompleteParam int) {
+// notifies the splitBatchGradientJob if several thread teams compute the batch.
+func (r *runContext) reportGradSuffixComplete(firstCompleteParam int) {
 	switch {
 	case firstCompleteParam == 0 || r.isCancelled():
-	case r.progressReporter.splitGradient != nil:
-		r.progressReporter.splitGradient.onBlockProgress(r.progressReporter.block, firstCompleteParam, r.pool)
-	case r.onGradComplete != nil:
-		r.onGradComplete(r.grad.completeGradOffset(firstCompleteParam))
+	case r.backwardProgress.gradientJob != nil:
+		r.backwardProgress.gradientJob.onBlockBackwardProgress(r.backwardProgress.block, firstCompleteParam, r.pool)
+	case r.onGradSuffixComplete != nil:
+		r.onGradSuffixComplete(r.grad.gradOffsetCompleteFrom(firstCompleteParam))
 	}
 }
 
@@ -218,9 +218,9 @@ func (r *runContext) activationGradMaps(nestingDepth, bufferIndex int, s Shape) 
 	return r.mapsInBuffer(&r.activationGradBuffers[nestingDepth][bufferIndex], s)
 }
 
-// sharesMemory reports whether the feature maps x and y begin at the same
+// startAtSameAddress reports whether the feature maps x and y begin at the same
 // address, as they do when an operator works in place.
-func sharesMemory(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
+func startAtSameAddress(x, y kernels.Maps) bool { return &x.V[0] == &y.V[0] }
 
 // A Pass runs a network's forward and backward passes, for training and
 // evaluation. It owns the operators, the packed weights and the activation
@@ -246,9 +246,9 @@ type Pass struct {
 	imagesNHWC []float32
 	logits     []float32
 	gradLogits []float32
-	// featureBuffer holds the outputs of the frozen first layers that
-	// computeFeatures returns.
-	featureBuffer []float32
+	// frozenPrefixOutputs holds the outputs of the frozen first layers that
+	// computeFrozenPrefixFeatures returns.
+	frozenPrefixOutputs []float32
 	// augmentedInputs holds one test-time augmentation of the input examples.
 	// meanLogitsOverViews holds the logits averaged over all augmentations.
 	augmentedInputs, meanLogitsOverViews []float32
@@ -264,24 +264,24 @@ type Pass struct {
 	// activeWeightPackers lists the operators whose packed weights the current
 	// call prepares or uses.
 	activeWeightPackers []nodeWeightPacker
-	packingJob          weightPackingJob
+	weightPackingJob    weightPackingJob
 
-	teams           threadTeams
-	splitGradient   splitGradient
-	forwardWorkload subBatchWorkload
-	evaluation      evaluationState
+	teams                   threadTeams
+	splitBatchGradientJob   splitBatchGradientJob
+	forwardSubBatchWorkload subBatchWorkload
+	evaluation              evaluationState
 }
 
 // NewPass returns a Pass that trains or evaluates the network on the given
 // thread pool. Several Passes can share one pool if only one of them computes
 // at a time.
 func (n *Net) NewPass(pool *kernels.Pool) *Pass {
-	op := n.planOps(forTraining)
-	op.shareFrozenBuffers()
+	op := n.buildOptimisedOps(forTraining)
+	op.shareFrozenActivationBuffers()
 	_, activations := op.memoryBytes([]int{0, 1})
 	subBatchSize := max(1, min(maxEvalSubBatchExamples, maxEvalActivationBytes/max(1, activations)))
 	return &Pass{
-		net: n, ops: op, pool: pool, evalSubBatchSize: subBatchSize, frozenPrefix: &frozenPrefixState{}, packedVersionByFrozenNode: make([]packedWeightsVersion, op.lastFrozenCut(false).Operators),
+		net: n, ops: op, pool: pool, evalSubBatchSize: subBatchSize, frozenPrefix: &frozenPrefixState{}, packedVersionByFrozenNode: make([]packedWeightsVersion, op.latestFeatureCacheCut(false).Operators),
 		run: runContext{pool: pool, sharedTargets: &Targets{}},
 	}
 }
@@ -308,29 +308,29 @@ func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
 		return Sums{}
 	}
 	p.beginPass(params, true)
-	defer func() { p.run.params, p.run.onGradComplete = nil, nil }()
+	defer func() { p.run.params, p.run.onGradSuffixComplete = nil, nil }()
 	if blocks := p.numBatchBlocks(b); blocks > 1 {
-		return p.splitGradient.computeGradient(p, blocks, b, to)
+		return p.splitBatchGradientJob.computeGradient(p, blocks, b, to)
 	}
-	p.run.onGradComplete, p.run.progressReporter = b.Final, backwardProgressReporter{}
-	return p.gradientOnOneTeam(b, to)
+	p.run.onGradSuffixComplete, p.run.backwardProgress = b.Final, backwardProgressReporter{}
+	return p.gradientOnOneThreadTeam(b, to)
 }
 
-// gradientOnOneTeam runs the forward and backward pass of batch b on a single
+// gradientOnOneThreadTeam runs the forward and backward pass of batch b on a single
 // thread team, and writes the gradient to grad. The batch must not be empty,
 // and the weights must already be packed.
-func (p *Pass) gradientOnOneTeam(b Batch, grad gradBuffer) Sums {
+func (p *Pass) gradientOnOneThreadTeam(b Batch, grad gradBuffer) Sums {
 	n := len(b.Labels)
 	r := &p.run
-	b.waitForExamples(r.pool)
+	b.waitUntilExamplesLoaded(r.pool)
 	r.grad, r.microBatchOffsets, r.lossScale = grad, b.Cuts, b.Scale
 	p.net.zeroFrozenGrads(r.grad)
-	r.seed, r.step, r.firstExampleIndex = b.Seed, b.Step, b.First
+	r.seed, r.step, r.offsetInGlobalBatch = b.Seed, b.Step, b.First
 	p.gradLogits = floats.Grown(p.gradLogits, n*p.net.Classes())
 	p.exampleLosses = floats.Grown(p.exampleLosses, n)
 	r.labels, r.exampleLosses, r.mixup.secondLabels = b.Labels, p.exampleLosses, b.Second
 	r.distillation.Teaching, r.distillation.studentLoss = b.Teaching, unwrapCriterion(p.net.loss)
-	hits := p.forward(b.Images, b.Labels, p.exampleLosses, p.gradLogits)
+	hits := p.forwardAndLoss(b.Images, b.Labels, p.exampleLosses, p.gradLogits)
 	p.ops.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gradLogits, Pitch: p.net.Classes()}, kernels.Maps{}, false)
 	r.grad, r.microBatchOffsets, r.labels, r.exampleLosses, r.mixup.secondLabels, r.distillation.Teaching = gradBuffer{}, nil, nil, nil, nil, nil
 	return p.sumMetrics(hits, b.Cuts)
@@ -340,14 +340,14 @@ func (p *Pass) gradientOnOneTeam(b Batch, grad gradBuffer) Sums {
 // next forward pass, and packs the weights into the kernels' layout.
 func (p *Pass) beginPass(params []float32, training bool) {
 	p.run.params, p.run.training = params, training
-	p.ops.firstForwardNode = p.frozenPrefix.startCut.Operators
-	p.packNodeWeights(p.ops.firstForwardNode, len(p.ops.nodes))
+	p.ops.forwardStartNodeIndex = p.frozenPrefix.cachedFeatureCut.Operators
+	p.packNodeWeights(p.ops.forwardStartNodeIndex, len(p.ops.nodes))
 }
 
-// forward runs the network on images, and writes each example's loss to losses.
+// forwardAndLoss runs the network on images, and writes each example's loss to losses.
 // Unless gy is nil, it writes the gradient of the logits to gy. It returns the
 // top-1 and top-5 counts.
-func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
+func (p *Pass) forwardAndLoss(images []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
 	r := &p.run
 	r.numExamples = len(labels)
 	y := r.mapsInBuffer(&p.logits, p.net.outShape)
@@ -360,7 +360,7 @@ func (p *Pass) forward(images []float32, labels []int32, losses []float64, gy []
 // operator that runs. Cached features are already NHWC, whereas images may need
 // a conversion.
 func (p *Pass) inputMaps(values []float32) kernels.Maps {
-	if start := p.frozenPrefix.startCut; start.Operators > 0 {
+	if start := p.frozenPrefix.cachedFeatureCut; start.Operators > 0 {
 		return kernels.Maps{V: values, Pitch: start.Shape.C}
 	}
 	return p.toInputLayout(values)
@@ -382,14 +382,14 @@ func (p *Pass) checkBatch(params []float32, b Batch) int {
 	if b.Second != nil && len(b.Second) != n {
 		panic(fmt.Sprintf("nn: %d second labels for %d labels", len(b.Second), n))
 	}
-	p.checkParamsAndOffsets(params, b.Cuts, n)
+	p.checkParamsAndMicroBatches(params, b.Cuts, n)
 	return n
 }
 
-// checkParamsAndOffsets panics unless params has the network's number of
+// checkParamsAndMicroBatches panics unless params has the network's number of
 // parameters, and microBatchOffsets divides numExamples examples into a
 // power-of-two number of micro-batches.
-func (p *Pass) checkParamsAndOffsets(params []float32, microBatchOffsets []int, numExamples int) {
+func (p *Pass) checkParamsAndMicroBatches(params []float32, microBatchOffsets []int, numExamples int) {
 	m := len(microBatchOffsets) - 1
 	if len(params) != p.net.numParams {
 		panic(fmt.Sprintf("nn: %d parameters, want %d", len(params), p.net.numParams))

@@ -22,16 +22,16 @@ var allRewrites = []*graphRewrite{
 	&fuseReLU,
 	&fuseActivation,
 	&fuseResidualAdd,
-	&skipStochasticDepth,
+	&skipStochasticDepthInEval,
 	&fuseReLUGradIntoPool,
-	&shareDenseBlockStats,
-	&fuseNeighboursIntoConv,
+	&shareDenseBlockBatchNormStats,
+	&fuseNormsAndGatesIntoConv,
 	&fuseStemConvPool,
 	&fuseConvEpilogue,
 	&fuseInvertedResidual,
-	&fuseConvPool,
+	&fuseConvMaxPool,
 	&elideDenseBlockInputCopy,
-	&compactInferenceWeights,
+	&packWeightsForSmallBatches,
 }
 
 // A graphRewrite is an optimisation pass over a network's operators. It fuses
@@ -65,11 +65,11 @@ const (
 	forTrainingAndInference = forTraining | forInference
 )
 
-// planOps builds a new instance of the network's operators, and applies the
+// buildOptimisedOps builds a new instance of the network's operators, and applies the
 // graph rewrites for the given mode. The instance shares no buffers with other
 // instances.
-func (n *Net) planOps(mode planMode) *opChain {
-	c, err := n.model.buildChain(newOpBuilder(n.options, n.frozenLayerNames), n.inShape)
+func (n *Net) buildOptimisedOps(mode planMode) *opChain {
+	c, err := n.layers.buildChain(newOpBuilder(n.options, n.frozenLayerNames), n.inShape)
 	if err != nil {
 		panic("nn: a network that was built does not bind: " + err.Error())
 	}
@@ -80,7 +80,7 @@ func (n *Net) planOps(mode planMode) *opChain {
 // applyRewrites applies the network's graph rewrites for the given mode to a
 // chain of unfused operators, and then plans the chain's buffers.
 func (n *Net) applyRewrites(chain *opChain, mode planMode) {
-	for _, r := range n.rewrites {
+	for _, r := range n.enabledGraphRewrites {
 		if r.modes&mode == 0 {
 			continue
 		}
@@ -143,13 +143,13 @@ func (s rewriteSite) recordRewrite(numNodes int) {
 func (s rewriteSite) fuseNodes(numNodes int, op operator) {
 	node := s.nodes[s.nodeIndex]
 	for _, next := range s.nodes[s.nodeIndex+1:][:numNodes-1] {
-		for _, info := range next.layerInfos {
+		for _, info := range next.layerSummaries {
 			// A layer that already names an algorithm, such as a convolution, keeps
 			// that name in the model summary.
 			info.Algorithm = cmp.Or(info.Algorithm, algorithmFused)
 		}
-		node.layerInfos, node.innerChains, node.appliedRewrites = append(node.layerInfos, next.layerInfos...), append(node.innerChains, next.innerChains...), append(node.appliedRewrites, next.appliedRewrites...)
-		node.requiresGrad, node.usesRNG, node.hasWeights = node.requiresGrad || next.requiresGrad, node.usesRNG || next.usesRNG, node.hasWeights || next.hasWeights
+		node.layerSummaries, node.innerChains, node.appliedRewrites = append(node.layerSummaries, next.layerSummaries...), append(node.innerChains, next.innerChains...), append(node.appliedRewrites, next.appliedRewrites...)
+		node.requiresGrad, node.usesRNG, node.hasWeightTensor = node.requiresGrad || next.requiresGrad, node.usesRNG || next.usesRNG, node.hasWeightTensor || next.hasWeightTensor
 		node.updatesRunningStats = node.updatesRunningStats || next.updatesRunningStats
 		node.outShape, node.forwardMACs, node.numParams = next.outShape, node.forwardMACs+next.forwardMACs, node.numParams+next.numParams
 	}

@@ -20,7 +20,7 @@ var fuseActivation = graphRewrite{
 	name: "activation", modes: forTrainingAndInference,
 	description: "a normalisation, scaling or sum computes the activation behind it",
 	apply: func(s rewriteSite) {
-		next, ok := s.nodeAt(1).firstLayer.(fusableActivation)
+		next, ok := s.nodeAt(1).firstSourceLayer.(fusableActivation)
 		if !ok {
 			return
 		}
@@ -28,7 +28,7 @@ var fuseActivation = graphRewrite{
 		if res, ok := op.(*residualOp); ok {
 			res.mainBranch.nodes = append(res.mainBranch.nodes, s.nodes[s.nodeIndex+1])
 			s.nodes = slices.Delete(s.nodes, s.nodeIndex+1, s.nodeIndex+2)
-		} else if e := epilogueWithoutActivation(op); e != nil {
+		} else if e := epilogueIfNoActivationYet(op); e != nil {
 			e.activation = next.fusedActivation()
 			s.fuseNodes(2, op)
 		}

@@ -1,18 +1,18 @@
 package nn
 
-var compactInferenceWeights = graphRewrite{
+var packWeightsForSmallBatches = graphRewrite{
 	name: "compact", modes: forInference,
 	description: "weights that never change are packed for few images, where that pays",
 	apply: func(s rewriteSite) {
 		switch op := s.nodeAt(0).op.(type) {
 		case *convOp:
-			op.plan.Compact()
+			op.kernelPlan.Compact()
 		case convEpilogueOp:
-			op.plan.Compact()
+			op.kernelPlan.Compact()
 		case *convBatchNormOp:
-			op.conv.plan.Compact()
+			op.conv.kernelPlan.Compact()
 		case *linearOp:
-			op.plan.Fix()
+			op.kernelPlan.Fix()
 		default:
 			return
 		}

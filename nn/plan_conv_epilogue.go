@@ -6,8 +6,8 @@ var fuseConvEpilogue = graphRewrite{
 	name: "conv-epilogue", modes: forInference,
 	description: "a convolution without a normalisation computes the activation or sum behind it",
 	apply: func(s rewriteSite) {
-		c, next, ok := matchOpPair[*convOp, *channelAffineOp](s)
-		if ok && next.multiplier == 1 && !c.fusesReLU && c.plan.Fuses(next.activation) && !s.wouldFuseHeadLayer(2) {
+		c, next, ok := matchOpPair[*convOp, *constantScaleOp](s)
+		if ok && next.multiplier == 1 && !c.fusesReLU && c.kernelPlan.Fuses(next.activation) && !s.wouldFuseHeadLayer(2) {
 			s.fuseNodes(2, convEpilogueOp{c, &next.epilogue})
 		}
 	},
@@ -26,5 +26,5 @@ func (op convEpilogueOp) sharePackedWeights(from weightPacker) {
 }
 
 func (op convEpilogueOp) forward(r *runContext, x, y kernels.Maps) {
-	op.plan.ForwardFused(r.pool, r.numExamples, x, op.bias.slice(r.params), op.epilogue.activation, op.epilogue.shortcut, y)
+	op.kernelPlan.ForwardFused(r.pool, r.numExamples, x, op.bias.slice(r.params), op.epilogue.activation, op.epilogue.shortcut, y)
 }

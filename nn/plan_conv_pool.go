@@ -2,7 +2,7 @@ package nn
 
 import "convoy/kernels"
 
-var fuseConvPool = graphRewrite{
+var fuseConvMaxPool = graphRewrite{
 	name: "conv-pool", modes: forInference,
 	description: "a convolution with large maps computes the max pooling behind it, strip by strip",
 	apply: func(s rewriteSite) {
@@ -22,7 +22,7 @@ var fuseConvPool = graphRewrite{
 		if c == nil || !ok {
 			return
 		}
-		if plan := kernels.NewPooledConvolution(c.plan, pool.geometry); plan != nil {
+		if plan := kernels.NewPooledConvolution(c.kernelPlan, pool.geometry); plan != nil {
 			s.fuseNodes(2, convMaxPoolOp{op, relu, plan, pool.outShape()})
 		}
 	},
@@ -44,16 +44,16 @@ func (op *convBatchNormOp) biasValues(*runContext) []float32 { return op.foldedB
 // one operator for inference.
 type convMaxPoolOp struct {
 	poolableConv
-	fusesReLU bool
-	plan      *kernels.PooledConvolution
-	shape     Shape
+	fusesReLU   bool
+	kernelPlan  *kernels.PooledConvolution
+	outputShape Shape
 }
 
-func (op convMaxPoolOp) outShape() Shape { return op.shape }
+func (op convMaxPoolOp) outShape() Shape { return op.outputShape }
 func (op convMaxPoolOp) sharePackedWeights(from weightPacker) {
 	op.poolableConv.sharePackedWeights(from.(convMaxPoolOp).poolableConv)
 }
 
 func (op convMaxPoolOp) forward(r *runContext, x, y kernels.Maps) {
-	op.plan.Forward(r.pool, r.numExamples, x, op.biasValues(r), op.fusesReLU, y)
+	op.kernelPlan.Forward(r.pool, r.numExamples, x, op.biasValues(r), op.fusesReLU, y)
 }

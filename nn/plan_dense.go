@@ -9,11 +9,11 @@ var elideDenseBlockInputCopy = graphRewrite{
 	name: "dense-input", modes: forTrainingAndInference,
 	description: "the layer before an inner dense block writes into the block's output",
 	apply: func(s rewriteSite) {
-		before, _, ok := matchOpPair[operator, *denseBlockOp](s)
+		before, _, ok := matchOpPair[operator, *denseNetBlockOp](s)
 		if !ok || s.nestingDepth == 0 || !before.traits().acceptsStridedOutput {
 			return
 		}
-		s.nodes[s.nodeIndex].writesIntoNextOutput = true
+		s.nodes[s.nodeIndex].writesIntoNextNodesOutput = true
 		s.recordRewrite(2)
 	},
 }

@@ -18,7 +18,7 @@ var foldBatchNormIntoConv = graphRewrite{
 		if !ok {
 			return
 		}
-		f := &convBatchNormOp{batchNormOp: n, conv: c, epiloguePlan: kernels.NewChannelwise(n.geometry.C, 1)}
+		f := &convBatchNormOp{batchNormOp: n, conv: c, separateEpiloguePlan: kernels.NewChannelwise(n.geometry.C, 1)}
 		if s.mode == forInference {
 			s.fuseNodes(2, f)
 			return
@@ -26,8 +26,8 @@ var foldBatchNormIntoConv = graphRewrite{
 		// If a residual addition follows, its shortcut may still need this
 		// operator's backward pass. Training must then not use the folded
 		// operator.
-		next := epilogueWithoutActivation(s.nodeAt(2).op)
-		f.appliesInTraining = !c.needsInputGrad && c.weights.frozen && n.shift.frozen && n.runningMean.frozen && (next == nil || !next.addsShortcut)
+		next := epilogueIfNoActivationYet(s.nodeAt(2).op)
+		f.alsoUsedInTraining = !c.needsInputGrad && c.weights.frozen && n.shift.frozen && n.runningMean.frozen && (next == nil || !next.addsShortcut)
 		s.nodes[s.nodeIndex].forwardOnlyOp = f
 		s.recordRewrite(2)
 	},
@@ -39,22 +39,22 @@ var foldBatchNormIntoConv = graphRewrite{
 type convBatchNormOp struct {
 	*batchNormOp
 	conv *convOp
-	// appliesInTraining is true if training uses the folded convolution too,
+	// alsoUsedInTraining is true if training uses the folded convolution too,
 	// because the convolution, the batch normalisation and all earlier layers
 	// are frozen.
-	appliesInTraining bool
-	// epiloguePlan applies the residual addition and the activation in a
+	alsoUsedInTraining bool
+	// separateEpiloguePlan applies the residual addition and the activation in a
 	// separate pass, if the convolution's kernel cannot fuse them.
-	epiloguePlan *kernels.Channelwise
-	foldedBias   []float32
+	separateEpiloguePlan *kernels.Channelwise
+	foldedBias           []float32
 }
 
-func (op *convBatchNormOp) appliesToPass(r *runContext) bool {
-	return !r.training || op.appliesInTraining
+func (op *convBatchNormOp) isActiveInPass(r *runContext) bool {
+	return !r.training || op.alsoUsedInTraining
 }
 
-func (op *convBatchNormOp) packWeights(r *runContext) {
-	op.conv.plan.Pack(r.pool, op.foldWeightsAndBias(r), false)
+func (op *convBatchNormOp) prepareWeights(r *runContext) {
+	op.conv.kernelPlan.Pack(r.pool, op.foldWeightsAndBias(r), false)
 }
 
 func (op *convBatchNormOp) sharePackedWeights(from weightPacker) {
@@ -66,12 +66,12 @@ func (op *convBatchNormOp) sharePackedWeights(from weightPacker) {
 // stores the resulting bias in op.foldedBias, and returns the weights
 // multiplied by each output channel's scale. The returned slice is r.scratch.
 func (op *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
-	op.computeChannelScales(r)
+	op.foldGammaWithRunningVar(r)
 	weights, bias := op.conv.denseWeights(r.params), op.conv.bias.slice(r.params)
 	mean, shift := op.runningMean.slice(r.params), op.shift.slice(r.params)
 	r.scratch, op.foldedBias = floats.Grown(r.scratch, len(weights)), floats.Grown(op.foldedBias, op.geometry.C)
 	size := len(weights) / op.geometry.C
-	for c, factor := range op.channelScales {
+	for c, factor := range op.gammaOverRunningStdDev {
 		scaled := r.scratch[c*size:][:size]
 		for i, w := range weights[c*size:][:size] {
 			scaled[i] = factor * w
@@ -89,7 +89,7 @@ func (op *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
 // output in y, even if the unfolded normalisation defers its output to the next
 // convolution. In that case y is the buffer of the convolution's node.
 func (op *convBatchNormOp) forward(r *runContext, x, y kernels.Maps) {
-	plan, in := op.conv.plan, deferredOrStoredMaps(op.conv.deferredInput, x)
+	plan, in := op.conv.kernelPlan, deferredOrStoredMaps(op.conv.deferredInput, x)
 	op.deferredOutput = kernels.Source{Maps: y}
 	relu := op.activation.Kind == kernels.FusedReLU && !op.addsShortcut
 	finishes := op.addsShortcut || !relu && op.activation.Kind != kernels.FusedIdentity
@@ -99,6 +99,6 @@ func (op *convBatchNormOp) forward(r *runContext, x, y kernels.Maps) {
 	}
 	plan.ForwardStrips(r.pool, r.numExamples, in, op.foldedBias, relu, kernels.Sink{Maps: y})
 	if finishes {
-		op.epiloguePlan.Forward(r.pool, r.numExamples*op.geometry.Pixels, op.activation, y, op.shortcut, y)
+		op.separateEpiloguePlan.Forward(r.pool, r.numExamples*op.geometry.Pixels, op.activation, y, op.shortcut, y)
 	}
 }

@@ -19,7 +19,7 @@ var foldPadIntoConv = graphRewrite{
 			return
 		}
 		if joined, ok := foldPaddingIntoGeometry(c.geometry, pad.geometry); ok {
-			c.geometry, c.plan = joined, s.net.options.newConvPlan(joined)
+			c.geometry, c.kernelPlan = joined, s.net.options.newConvPlan(joined)
 			s.nodes[s.nodeIndex].forwardOnlyOp = s.nodeAt(1).forwardOnlyOp
 			s.fuseNodes(2, s.nodeAt(1).op)
 		}

@@ -16,8 +16,8 @@ var quantiseConvToInt16 = graphRewrite{
 			return
 		}
 		if plan := kernels.NewIntegerConvolution(c.geometry); plan != nil {
-			l.layerInfos[0].Algorithm = "int16"
-			s.fuseNodes(1, &int16ConvOp{floatConv: c, plan: plan, appliesInTraining: !c.needsInputGrad && c.weights.frozen})
+			l.layerSummaries[0].Algorithm = "int16"
+			s.fuseNodes(1, &int16ConvOp{floatConv: c, kernelPlan: plan, alsoUsedInTraining: !c.needsInputGrad && c.weights.frozen})
 		}
 	},
 }
@@ -26,40 +26,40 @@ var quantiseConvToInt16 = graphRewrite{
 // integer kernels if no backward pass reaches it, and the float32 convolution
 // otherwise.
 type int16ConvOp struct {
-	floatConv *convOp
-	plan      *kernels.IntegerConvolution
-	// appliesInTraining is true if training uses the 16-bit integer kernels
+	floatConv  *convOp
+	kernelPlan *kernels.IntegerConvolution
+	// alsoUsedInTraining is true if training uses the 16-bit integer kernels
 	// too, because this convolution and all earlier layers are frozen.
-	appliesInTraining bool
+	alsoUsedInTraining bool
 }
 
-func (c *int16ConvOp) outShape() Shape                  { return c.floatConv.outShape() }
-func (c *int16ConvOp) traits() opTraits                 { return c.floatConv.traits() }
-func (c *int16ConvOp) appliesToPass(r *runContext) bool { return !r.training || c.appliesInTraining }
+func (c *int16ConvOp) outShape() Shape                   { return c.floatConv.outShape() }
+func (c *int16ConvOp) traits() opTraits                  { return c.floatConv.traits() }
+func (c *int16ConvOp) isActiveInPass(r *runContext) bool { return !r.training || c.alsoUsedInTraining }
 
 func (c *int16ConvOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
-	if !c.appliesInTraining {
+	if !c.alsoUsedInTraining {
 		packedBytes, activationBytes = c.floatConv.memoryBytes(microBatchOffsets)
 	}
-	return packedBytes + c.plan.Bytes(), activationBytes
+	return packedBytes + c.kernelPlan.Bytes(), activationBytes
 }
 
-func (c *int16ConvOp) packWeights(r *runContext) {
-	if c.appliesToPass(r) {
-		c.plan.Pack(r.pool, c.floatConv.denseWeights(r.params))
+func (c *int16ConvOp) prepareWeights(r *runContext) {
+	if c.isActiveInPass(r) {
+		c.kernelPlan.Pack(r.pool, c.floatConv.denseWeights(r.params))
 	} else {
-		c.floatConv.packWeights(r)
+		c.floatConv.prepareWeights(r)
 	}
 }
 
 func (c *int16ConvOp) sharePackedWeights(from weightPacker) {
-	c.plan.Share(from.(*int16ConvOp).plan)
+	c.kernelPlan.Share(from.(*int16ConvOp).kernelPlan)
 	c.floatConv.sharePackedWeights(from.(*int16ConvOp).floatConv)
 }
 
 func (c *int16ConvOp) forward(r *runContext, x, y kernels.Maps) {
-	if c.appliesToPass(r) {
-		c.plan.Forward(r.pool, r.numExamples, x, c.floatConv.bias.slice(r.params), y)
+	if c.isActiveInPass(r) {
+		c.kernelPlan.Forward(r.pool, r.numExamples, x, c.floatConv.bias.slice(r.params), y)
 	} else {
 		c.floatConv.forward(r, x, y)
 	}

@@ -106,7 +106,7 @@ func TestIntegersTakeSingleImages(t *testing.T) {
 	const most = 7
 	params, images, want := initial(net), uniform(most*net.Input().Len(), 2), make([]float32, most*net.Classes())
 	f := net.NewInference(params, Views{})
-	if teams, size := net.forwardTeamLimits(3, maxEvalSubBatchExamples); f.batching.maxLateLayersBatchSize != 1 || teams != 3 || size != 1 {
+	if teams, size := net.forwardThreadTeamLimits(3, maxEvalSubBatchExamples); f.batching.maxLateLayersBatchSize != 1 || teams != 3 || size != 1 {
 		t.Fatalf("groups of %d images, and %d teams with pieces of %d", f.batching.maxLateLayersBatchSize, teams, size)
 	}
 	net.NewPass(pool(t, 1)).Examine(params, images, nil, nil, want)

@@ -29,16 +29,16 @@ var fuseInvertedResidual = graphRewrite{
 		})
 		slices.SortStableFunc(filters, func(a, b *opNode) int { return cmp.Compare(b.inShape.Len(), a.inShape.Len()) })
 		for _, filter := range filters {
-			fuseAroundDepthwise(s, slices.Index(s.nodes, filter))
+			fuseConvsAroundDepthwise(s, slices.Index(s.nodes, filter))
 		}
 	},
 }
 
-// fuseAroundDepthwise fuses the depthwise convolution at index depthwiseNode
+// fuseConvsAroundDepthwise fuses the depthwise convolution at index depthwiseNode
 // with as many adjacent convolutions as form an inverted residual block.
 // depthwiseNode is −1 if the convolution already belongs to another fused
 // block.
-func fuseAroundDepthwise(s rewriteSite, depthwiseNode int) {
+func fuseConvsAroundDepthwise(s rewriteSite, depthwiseNode int) {
 	for _, span := range [][2]int{{depthwiseNode - 1, 3}, {depthwiseNode - 1, 2}, {depthwiseNode, 2}} {
 		first, n := span[0], span[1]
 		s.nodeIndex = first
@@ -62,7 +62,7 @@ func newInvertedResidualOp(nodes []*opNode, mixedPrecision bool) *invertedResidu
 		f, ok := node.op.(*convBatchNormOp)
 		// The fused kernel matches direct convolution bit for bit. Replacing
 		// another algorithm, such as Winograd's, would change the rounding.
-		if !ok || !f.conv.plan.Direct() {
+		if !ok || !f.conv.kernelPlan.Direct() {
 			return nil
 		}
 		layers, stages = append(layers, f), append(stages, kernels.Stage{Conv: f.conv.geometry, Activation: f.activation})
@@ -85,21 +85,21 @@ type invertedResidualOp struct {
 	// The embedded operator is the block's last convolution. An enclosing
 	// residual block sets the shortcut in that operator's epilogue.
 	*convBatchNormOp
-	convs []*convBatchNormOp
-	plan  *kernels.InvertedResidual
+	convs      []*convBatchNormOp
+	kernelPlan *kernels.InvertedResidual
 }
 
 func (op *invertedResidualOp) sharePackedWeights(from weightPacker) {
-	op.plan = from.(*invertedResidualOp).plan
+	op.kernelPlan = from.(*invertedResidualOp).kernelPlan
 }
 
-func (op *invertedResidualOp) packWeights(r *runContext) {
+func (op *invertedResidualOp) prepareWeights(r *runContext) {
 	for i, l := range op.convs {
 		weights := l.foldWeightsAndBias(r)
-		op.plan.Pack(r.pool, i, weights, l.foldedBias)
+		op.kernelPlan.Pack(r.pool, i, weights, l.foldedBias)
 	}
 }
 
 func (op *invertedResidualOp) forward(r *runContext, x, y kernels.Maps) {
-	op.plan.Forward(r.pool, r.numExamples, x, op.shortcut, y)
+	op.kernelPlan.Forward(r.pool, r.numExamples, x, op.shortcut, y)
 }

@@ -55,7 +55,7 @@ func TestInvertedResidualsHaveTheBitsOfEvaluations(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			net := build(t, c.layers, c.in)
-			if op, _ := net.planInference(); !slices.Equal(invertedBlocks(op), c.want) {
+			if op, _ := net.buildInferenceOps(); !slices.Equal(invertedBlocks(op), c.want) {
 				t.Errorf("blocks of %v layers, want %v", invertedBlocks(op), c.want)
 			}
 			checkInference(t, net, Views{}, 1, 4)

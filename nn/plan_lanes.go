@@ -19,8 +19,8 @@ var vectoriseConvsAcrossImages = graphRewrite{
 		op, taken := &imagePerLaneConvsOp{}, 0
 		var stages []kernels.LaneStage
 		var convs []*Info
-		for stage, params, n := matchLaneStage(s.nodes); n > 0; stage, params, n = matchLaneStage(s.nodes[taken:]) {
-			stages, op.convs, convs = append(stages, stage), append(op.convs, params), append(convs, s.nodes[taken].layerInfos[0])
+		for stage, params, n := matchImagePerLaneConvStage(s.nodes); n > 0; stage, params, n = matchImagePerLaneConvStage(s.nodes[taken:]) {
+			stages, op.convParamRanges, convs = append(stages, stage), append(op.convParamRanges, params), append(convs, s.nodes[taken].layerSummaries[0])
 			taken += n
 		}
 		if taken == 0 {
@@ -30,7 +30,7 @@ var vectoriseConvsAcrossImages = graphRewrite{
 			taken++
 		}
 		n := len(stages)
-		op.plan, op.shape, convs[0].Stages = kernels.NewLanes(stages), s.nodes[taken-1].outShape, stages
+		op.kernelPlan, op.outputShape, convs[0].Stages = kernels.NewLanes(stages), s.nodes[taken-1].outShape, stages
 		op.stageWeights, op.stageBiases, op.stageWeightGrads, op.stageBiasGrads = make([][]float32, n), make([][]float32, n), make([][]float32, n), make([][]float32, n)
 		s.fuseNodes(taken, op)
 		for _, info := range convs {
@@ -39,18 +39,18 @@ var vectoriseConvsAcrossImages = graphRewrite{
 	},
 }
 
-// matchLaneStage matches the first nodes against one stage of the
+// matchImagePerLaneConvStage matches the first nodes against one stage of the
 // image-per-lane kernels: a convolution with a bias, and its activation and
 // pooling. It returns the stage, its parameters and the number of matched
 // nodes. numNodes is 0 if the nodes form no stage that those kernels support.
-func matchLaneStage(nodes []*opNode) (s kernels.LaneStage, p convParams, numNodes int) {
+func matchImagePerLaneConvStage(nodes []*opNode) (s kernels.LaneStage, p convParamRanges, numNodes int) {
 	for _, node := range nodes {
 		if c, ok := node.op.(*convOp); ok && numNodes == 0 && !c.geometry.NoBias {
-			s.Conv, p = c.geometry, c.convParams
-		} else if numNodes == 0 || !tryAddToLaneStage(&s, node.firstLayer) {
+			s.Conv, p = c.geometry, c.convParamRanges
+		} else if numNodes == 0 || !tryFuseIntoImagePerLaneStage(&s, node.firstSourceLayer) {
 			break
 		}
-		if sub, ok := node.op.(*subsampleOp); ok {
+		if sub, ok := node.op.(*trainablePoolingOp); ok {
 			// The kernels expect the Subsample layer's scale and shift directly
 			// after the convolution's bias, in one slice.
 			p.bias.end = sub.shift.end
@@ -63,19 +63,19 @@ func matchLaneStage(nodes []*opNode) (s kernels.LaneStage, p convParams, numNode
 	return s, p, numNodes
 }
 
-// laneActivations maps a layer's type name to the corresponding activation of
+// imagePerLaneActivationByName maps a layer's type name to the corresponding activation of
 // the image-per-lane convolution kernels. Those kernels support no other
 // activations.
-var laneActivations = map[string]kernels.Activation{
+var imagePerLaneActivationByName = map[string]kernels.Activation{
 	"relu": kernels.ReLU, "sigmoid": kernels.Sigmoid, "tanh": kernels.Tanh, "scaled_tanh": kernels.ScaledTanh,
 }
 
-// tryAddToLaneStage fuses the activation or pooling layer l into s, a
+// tryFuseIntoImagePerLaneStage fuses the activation or pooling layer l into s, a
 // convolution stage of the image-per-lane kernels. It returns false if the
 // stage cannot compute l at this position.
-func tryAddToLaneStage(s *kernels.LaneStage, l Layer) bool {
-	activation, activates := laneActivations[l.typeName()]
-	switch pooling := lanePoolingOf(l); {
+func tryFuseIntoImagePerLaneStage(s *kernels.LaneStage, l Layer) bool {
+	activation, activates := imagePerLaneActivationByName[l.typeName()]
+	switch pooling := imagePerLanePoolingOf(l); {
 	case activates && s.Pooling == kernels.Unpooled && s.Activation == kernels.Identity:
 		s.Activation = activation
 	case activates && s.Pooling == kernels.Subsampled && s.After == kernels.Identity:
@@ -88,10 +88,10 @@ func tryAddToLaneStage(s *kernels.LaneStage, l Layer) bool {
 	return true
 }
 
-// lanePoolingOf returns the kind of pooling with which the image-per-lane
+// imagePerLanePoolingOf returns the kind of pooling with which the image-per-lane
 // kernels compute layer l. It returns kernels.Unpooled unless l is a supported
 // 2×2 pooling with stride 2.
-func lanePoolingOf(l Layer) kernels.Pooling {
+func imagePerLanePoolingOf(l Layer) kernels.Pooling {
 	switch l {
 	case MaxPool{Kernel: 2}, MaxPool{Kernel: 2, Stride: 2}:
 		return kernels.MaxPooled
@@ -108,10 +108,10 @@ func lanePoolingOf(l Layer) kernels.Pooling {
 // their activations and poolings, as one fused operator. It vectorises across
 // the batch: each SIMD lane computes a different image.
 type imagePerLaneConvsOp struct {
-	plan *kernels.Lanes
-	// shape is the output shape of the last fused layer.
-	shape Shape
-	convs []convParams
+	kernelPlan *kernels.Lanes
+	// outputShape is the output shape of the last fused layer.
+	outputShape     Shape
+	convParamRanges []convParamRanges
 
 	// These slices hold the weights, the biases and their gradients in the
 	// current pass, with one element for each fused convolution.
@@ -121,17 +121,17 @@ type imagePerLaneConvsOp struct {
 	outputNCHW, gradOutputNCHW []float32
 }
 
-func (o *imagePerLaneConvsOp) outShape() Shape  { return o.shape }
+func (o *imagePerLaneConvsOp) outShape() Shape  { return o.outputShape }
 func (o *imagePerLaneConvsOp) traits() opTraits { return opTraits{takesNCHWInput: true} }
 
 func (o *imagePerLaneConvsOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	n := microBatchOffsets[len(microBatchOffsets)-1]
-	activationBytes = o.plan.Bytes(n)
+	activationBytes = o.kernelPlan.Bytes(n)
 	if o.needsLayoutConversion() {
-		activationBytes += 2 * bytesPerFloat * n * o.shape.Len()
+		activationBytes += 2 * bytesPerFloat * n * o.outputShape.Len()
 	}
-	for i := range o.convs {
-		packedBytes += o.convs[i].sparseTable.memoryBytes()
+	for i := range o.convParamRanges {
+		packedBytes += o.convParamRanges[i].sparseConnections.memoryBytes()
 	}
 	return packedBytes, activationBytes
 }
@@ -140,43 +140,43 @@ func (o *imagePerLaneConvsOp) memoryBytes(microBatchOffsets []int) (packedBytes,
 // converted to NHWC for the next operator. With one channel or one pixel, both
 // layouts are the same.
 func (o *imagePerLaneConvsOp) needsLayoutConversion() bool {
-	return o.shape.C > 1 && o.shape.numPixels() > 1
+	return o.outputShape.C > 1 && o.outputShape.numPixels() > 1
 }
 
-func (o *imagePerLaneConvsOp) packWeights(r *runContext) {
-	for i := range o.convs {
-		o.stageWeights[i], o.stageBiases[i] = o.convs[i].denseWeights(r.params), o.convs[i].bias.slice(r.params)
+func (o *imagePerLaneConvsOp) prepareWeights(r *runContext) {
+	for i := range o.convParamRanges {
+		o.stageWeights[i], o.stageBiases[i] = o.convParamRanges[i].denseWeights(r.params), o.convParamRanges[i].bias.slice(r.params)
 	}
-	o.plan.Pack(o.stageWeights, r.training)
+	o.kernelPlan.Pack(o.stageWeights, r.training)
 }
 
 func (o *imagePerLaneConvsOp) sharePackedWeights(from weightPacker) {
-	o.plan.Share(from.(*imagePerLaneConvsOp).plan)
+	o.kernelPlan.Share(from.(*imagePerLaneConvsOp).kernelPlan)
 	copy(o.stageBiases, from.(*imagePerLaneConvsOp).stageBiases)
 }
 
 func (o *imagePerLaneConvsOp) forward(r *runContext, x, y kernels.Maps) {
 	cuts := r.effectiveMicroBatchOffsets()
 	if !o.needsLayoutConversion() {
-		o.plan.Forward(r.pool, cuts, x.V, o.stageBiases, y.V)
+		o.kernelPlan.Forward(r.pool, cuts, x.V, o.stageBiases, y.V)
 		return
 	}
-	planes := r.mapsInBuffer(&o.outputNCHW, o.shape)
-	o.plan.Forward(r.pool, cuts, x.V, o.stageBiases, planes.V)
-	kernels.NCHWToMaps(r.pool, r.numExamples, o.shape.C, o.shape.numPixels(), planes.V, y)
+	planes := r.mapsInBuffer(&o.outputNCHW, o.outputShape)
+	o.kernelPlan.Forward(r.pool, cuts, x.V, o.stageBiases, planes.V)
+	kernels.NCHWToMaps(r.pool, r.numExamples, o.outputShape.C, o.outputShape.numPixels(), planes.V, y)
 }
 
 func (o *imagePerLaneConvsOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
 	if o.needsLayoutConversion() {
-		planes := r.mapsInBuffer(&o.gradOutputNCHW, o.shape)
-		kernels.MapsToNCHW(r.pool, r.numExamples, o.shape.C, o.shape.numPixels(), gy, planes.V)
+		planes := r.mapsInBuffer(&o.gradOutputNCHW, o.outputShape)
+		kernels.MapsToNCHW(r.pool, r.numExamples, o.outputShape.C, o.outputShape.numPixels(), gy, planes.V)
 		gy = planes
 	}
-	for i := range o.convs {
-		o.stageWeightGrads[i], o.stageBiasGrads[i] = o.convs[i].weightGradBuffer(r), r.paramGrad(o.convs[i].bias)
+	for i := range o.convParamRanges {
+		o.stageWeightGrads[i], o.stageBiasGrads[i] = o.convParamRanges[i].weightGradBuffer(r), r.paramGrad(o.convParamRanges[i].bias)
 	}
-	o.plan.Backward(r.pool, gy.V, o.stageWeightGrads, o.stageBiasGrads)
-	for i := range o.convs {
-		o.convs[i].gatherSparseGrad(r)
+	o.kernelPlan.Backward(r.pool, gy.V, o.stageWeightGrads, o.stageBiasGrads)
+	for i := range o.convParamRanges {
+		o.convParamRanges[i].gatherConnectedWeightGrads(r)
 	}
 }

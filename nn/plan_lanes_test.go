@@ -26,7 +26,7 @@ func TestLanesTakeTheBeginning(t *testing.T) {
 		{"no convolution first", Chain{Dropout{Rate: 0.5}, five, Flatten{}, Linear{Out: 3}}, Shape{1, 9, 9}, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			op, ok := build(t, c.model, c.in).planOps(forTraining).nodes[0].op.(*imagePerLaneConvsOp)
+			op, ok := build(t, c.model, c.in).buildOptimisedOps(forTraining).nodes[0].op.(*imagePerLaneConvsOp)
 			if c.taken == 0 {
 				if ok {
 					t.Errorf("the lanes take %v", op.outShape())

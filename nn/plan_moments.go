@@ -2,19 +2,19 @@ package nn
 
 import "convoy/kernels"
 
-// shareDenseBlockStats is the graph rewrite that lets a DenseNet block compute
+// shareDenseBlockBatchNormStats is the graph rewrite that lets a DenseNet block compute
 // each channel's mean and variance only once. The batch normalisations at the
 // start of the block's layers and directly after the block read the same
 // channels, so they share those statistics.
-var shareDenseBlockStats = graphRewrite{
+var shareDenseBlockBatchNormStats = graphRewrite{
 	name: "shared-moments", modes: forTraining,
 	description: "a dense block measures each channel once for all its batch normalisations",
 	apply: func(s rewriteSite) {
-		d, ok := s.nodeAt(0).op.(*denseBlockOp)
+		d, ok := s.nodeAt(0).op.(*denseNetBlockOp)
 		if !ok {
 			return
 		}
-		var m denseBlockNorms
+		var m denseNetBlockBatchNorms
 		for _, c := range d.layerChains {
 			m.addIfBatchNorm(c.nodes[0].op)
 		}
@@ -26,16 +26,16 @@ var shareDenseBlockStats = graphRewrite{
 	},
 }
 
-// denseBlockNorms lists the batch normalisations that read the channels of one
+// denseNetBlockBatchNorms lists the batch normalisations that read the channels of one
 // DenseNet block, and that share those channels' statistics.
-type denseBlockNorms struct {
+type denseNetBlockBatchNorms struct {
 	norms []*batchNormOp
-	// activePlans is a reusable list of the normalisation kernels that need the
+	// plansNeedingStats is a reusable list of the normalisation kernels that need the
 	// channel statistics being computed.
-	activePlans []*kernels.Normalisation
+	plansNeedingStats []*kernels.Normalisation
 }
 
-func (d *denseBlockNorms) addIfBatchNorm(op operator) {
+func (d *denseNetBlockBatchNorms) addIfBatchNorm(op operator) {
 	if n, ok := op.(*batchNormOp); ok {
 		d.norms = append(d.norms, n)
 	}
@@ -44,17 +44,17 @@ func (d *denseBlockNorms) addIfBatchNorm(op operator) {
 // computeChannelStats computes the mean and variance of the newly written
 // channels [firstChannel, endChannel) of a dense block's output y. It passes
 // them to all batch normalisations that will read those channels.
-func (d *denseBlockNorms) computeChannelStats(r *runContext, y kernels.Maps, firstChannel, endChannel int) {
+func (d *denseNetBlockBatchNorms) computeChannelStats(r *runContext, y kernels.Maps, firstChannel, endChannel int) {
 	// Share statistics only in a full training pass, which has labels.
 	// Viewer.Features may stop before the last normalisation uses them.
 	if r.labels == nil {
 		return
 	}
-	d.activePlans = d.activePlans[:0]
+	d.plansNeedingStats = d.plansNeedingStats[:0]
 	for _, n := range d.norms {
 		if n.geometry.C >= endChannel && n.usesBatchStats(r) {
-			d.activePlans = append(d.activePlans, n.plan)
+			d.plansNeedingStats = append(d.plansNeedingStats, n.kernelPlan)
 		}
 	}
-	kernels.MeasureChannels(r.pool, d.activePlans, r.microBatchOffsets, y, firstChannel, endChannel)
+	kernels.MeasureChannels(r.pool, d.plansNeedingStats, r.microBatchOffsets, y, firstChannel, endChannel)
 }

@@ -14,7 +14,7 @@ var moveAvgPoolBeforeConv = graphRewrite{
 		}
 		first, second := s.nodes[s.nodeIndex], s.nodes[s.nodeIndex+1]
 		pool.geometry.C, mix.geometry.H, mix.geometry.W = mix.geometry.C, second.outShape.H, second.outShape.W
-		mix.plan = s.net.options.newConvPlan(mix.geometry)
+		mix.kernelPlan = s.net.options.newConvPlan(mix.geometry)
 		second.inShape, second.outShape, first.inShape, first.outShape = first.inShape, pool.outShape(), pool.outShape(), second.outShape
 		s.nodes[s.nodeIndex], s.nodes[s.nodeIndex+1] = second, first
 		s.recordRewrite(2)

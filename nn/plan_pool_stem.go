@@ -17,52 +17,52 @@ var fuseStemConvPool = graphRewrite{
 		if !ok || c.needsInputGrad || c.weights.frozen || c.fusesReLU != c.nextOpAppliesReLUGrad {
 			return
 		}
-		if plan := kernels.NewPooledConvolution(c.plan, pool.geometry); plan != nil && plan.Trains() {
-			s.nodes[s.nodeIndex].op, s.nodes[s.nodeIndex+1].op = stemConvOp{c}, stemPoolOp{pool, c, s.nodes[s.nodeIndex], plan}
+		if plan := kernels.NewPooledConvolution(c.kernelPlan, pool.geometry); plan != nil && plan.Trains() {
+			s.nodes[s.nodeIndex].op, s.nodes[s.nodeIndex+1].op = evalOnlyStemConvOp{c}, fusedStemConvPoolOp{pool, c, s.nodes[s.nodeIndex], plan}
 			s.recordRewrite(2)
 		}
 	},
 }
 
-// stemConvOp is a network's first convolution after fusion with its max
-// pooling. It runs only in evaluations. In training, the following stemPoolOp
+// evalOnlyStemConvOp is a network's first convolution after fusion with its max
+// pooling. It runs only in evaluations. In training, the following fusedStemConvPoolOp
 // computes both layers.
-type stemConvOp struct{ *convOp }
+type evalOnlyStemConvOp struct{ *convOp }
 
-func (c stemConvOp) sharePackedWeights(from weightPacker) {
-	c.convOp.sharePackedWeights(from.(stemConvOp).convOp)
+func (c evalOnlyStemConvOp) sharePackedWeights(from weightPacker) {
+	c.convOp.sharePackedWeights(from.(evalOnlyStemConvOp).convOp)
 }
 
-func (c stemConvOp) forward(r *runContext, x, y kernels.Maps) {
+func (c evalOnlyStemConvOp) forward(r *runContext, x, y kernels.Maps) {
 	if !r.training {
 		c.convOp.forward(r, x, y)
 	}
 }
 
-func (stemConvOp) backward(_ *runContext, _, _, _, _ kernels.Maps, _ bool) {}
+func (evalOnlyStemConvOp) backward(_ *runContext, _, _, _, _ kernels.Maps, _ bool) {}
 
-// stemPoolOp computes a network's first convolution together with its max
+// fusedStemConvPoolOp computes a network's first convolution together with its max
 // pooling in training, without storing the feature maps between them. In
 // evaluations it computes only the pooling.
-type stemPoolOp struct {
+type fusedStemConvPoolOp struct {
 	*maxPoolOp
 	conv *convOp
 	// convNode is the node of the fused first convolution, from which the
 	// pooling operator takes the convolution's input.
-	convNode *opNode
-	plan     *kernels.PooledConvolution
+	convNode   *opNode
+	kernelPlan *kernels.PooledConvolution
 }
 
-func (p stemPoolOp) forward(r *runContext, x, y kernels.Maps) {
+func (p fusedStemConvPoolOp) forward(r *runContext, x, y kernels.Maps) {
 	if !r.training {
 		p.maxPoolOp.forward(r, x, y)
 		return
 	}
 	p.argmaxIndices = floats.Grown(p.argmaxIndices, r.numExamples*p.geometry.ArgBytes())
-	p.plan.ForwardArg(r.pool, r.numExamples, p.convNode.input, p.conv.biasValues(r), p.conv.fusesReLU, y, p.argmaxIndices)
+	p.kernelPlan.ForwardArg(r.pool, r.numExamples, p.convNode.input, p.conv.biasValues(r), p.conv.fusesReLU, y, p.argmaxIndices)
 }
 
-func (p stemPoolOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
-	p.plan.BackwardWeights(r.pool, p.convNode.input, gy, p.argmaxIndices, r.microBatchOffsets, p.conv.weightGradBuffer(r), r.paramGrad(p.conv.bias))
-	p.conv.gatherSparseGrad(r)
+func (p fusedStemConvPoolOp) backward(r *runContext, _, _, gy, _ kernels.Maps, _ bool) {
+	p.kernelPlan.BackwardWeights(r.pool, p.convNode.input, gy, p.argmaxIndices, r.microBatchOffsets, p.conv.weightGradBuffer(r), r.paramGrad(p.conv.bias))
+	p.conv.gatherConnectedWeightGrads(r)
 }

@@ -10,7 +10,7 @@ var fuseReLU = graphRewrite{
 	name: "relu", modes: forTrainingAndInference,
 	description: "a convolution or linear layer computes the ReLU behind it",
 	apply: func(s rewriteSite) {
-		if op, ok := s.nodeAt(0).op.(reluFuser); ok && s.nodeAt(1).firstLayer == (ReLU{}) {
+		if op, ok := s.nodeAt(0).op.(reluFuser); ok && s.nodeAt(1).firstSourceLayer == (ReLU{}) {
 			op.enableFusedReLU()
 			s.fuseNodes(2, s.nodeAt(0).op)
 		}

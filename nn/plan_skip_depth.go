@@ -2,16 +2,16 @@ package nn
 
 import "convoy/kernels"
 
-// skipStochasticDepth is the graph rewrite that bypasses the stochastic depth
+// skipStochasticDepthInEval is the graph rewrite that bypasses the stochastic depth
 // at the end of a residual block's main branch in evaluation and inference,
 // where it drops nothing. The rewrite applies only if the preceding operator
 // can take over the residual addition.
-var skipStochasticDepth = graphRewrite{
+var skipStochasticDepthInEval = graphRewrite{
 	name: "skip-depth", modes: forTrainingAndInference,
 	description: "stochastic depth is left out; in training only for evaluations",
 	apply: func(s rewriteSite) {
 		res, ok := s.nodeAt(0).op.(*residualOp)
-		if !ok || res.epilogueBeforeAdd() == nil {
+		if !ok || res.epilogueThatCanFuseAdd() == nil {
 			return
 		}
 		switch _, drops := res.mainBranch.lastOp().(*structuredDropoutOp); {
@@ -31,9 +31,9 @@ type stochasticDepthResidualOp struct{ *residualOp }
 
 func (s stochasticDepthResidualOp) forward(r *runContext, x, y kernels.Maps) {
 	if !r.training {
-		nodes, sum, e := s.mainBranch.nodes, s.addEpilogue, s.epilogueBeforeAdd()
-		defer func(own epilogue) { s.mainBranch.nodes, s.addEpilogue, *e = nodes, sum, own }(*e)
-		s.mainBranch.nodes, s.addEpilogue, *e = nodes[:len(nodes)-1], e, *sum
+		nodes, sum, e := s.mainBranch.nodes, s.shortcutAddEpilogue, s.epilogueThatCanFuseAdd()
+		defer func(own epilogue) { s.mainBranch.nodes, s.shortcutAddEpilogue, *e = nodes, sum, own }(*e)
+		s.mainBranch.nodes, s.shortcutAddEpilogue, *e = nodes[:len(nodes)-1], e, *sum
 	}
 	s.residualOp.forward(r, x, y)
 }

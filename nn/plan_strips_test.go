@@ -36,7 +36,7 @@ func TestStripsKeepTheBits(t *testing.T) {
 			t.Fatal(err)
 		}
 		params, b := initial(net), batchOf(net, 5, 2)
-		plain, p := net.without(&fuseNeighboursIntoConv).NewPass(pool(t, 1)), net.NewPass(pool(t, 3))
+		plain, p := net.without(&fuseNormsAndGatesIntoConv).NewPass(pool(t, 1)), net.NewPass(pool(t, 3))
 		_, stored := plain.ops.memoryBytes(b.Cuts)
 		if _, left := p.ops.memoryBytes(b.Cuts); left >= stored {
 			t.Errorf("frozen %v: %d bytes of activations, want fewer than %d", frozen, left, stored)

@@ -11,7 +11,7 @@ import (
 // without returns the network with some rewrites switched off.
 func (n *Net) without(off ...*graphRewrite) *Net {
 	plain := *n
-	plain.rewrites = slices.DeleteFunc(slices.Clone(n.rewrites), func(r *graphRewrite) bool { return slices.Contains(off, r) })
+	plain.enabledGraphRewrites = slices.DeleteFunc(slices.Clone(n.enabledGraphRewrites), func(r *graphRewrite) bool { return slices.Contains(off, r) })
 	return &plain
 }
 

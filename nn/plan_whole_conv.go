@@ -12,13 +12,13 @@ var fullInputConvToLinear = graphRewrite{
 	apply: func(s rewriteSite) {
 		l := s.nodeAt(0)
 		c, ok := l.op.(*convOp)
-		if !ok || s.net.options.Direct || c.sparseTable != nil || c.geometry.Groups > 1 || !kernelCoversInput(c.geometry) {
+		if !ok || s.net.options.Direct || c.sparseConnections != nil || c.geometry.Groups > 1 || !kernelCoversInput(c.geometry) {
 			return
 		}
 		flat := kernels.Linear{I: l.inShape.Len(), O: c.geometry.O}
-		w := &fullInputConvOp{linearOp: linearOp{geometry: flat, plan: kernels.NewFullyConnected(flat), needsInputGrad: c.needsInputGrad, weights: c.weights, bias: c.bias}, inShape: l.inShape}
-		l.layerInfos[0].Conv = nil
-		w.fillSummaryInfo(l.layerInfos[0])
+		w := &fullInputConvOp{linearOp: linearOp{geometry: flat, kernelPlan: kernels.NewFullyConnected(flat), needsInputGrad: c.needsInputGrad, weights: c.weights, bias: c.bias}, inShape: l.inShape}
+		l.layerSummaries[0].Conv = nil
+		w.fillSummaryInfo(l.layerSummaries[0])
 		s.fuseNodes(1, w)
 	},
 }
@@ -44,7 +44,7 @@ type fullInputConvOp struct {
 }
 
 func (op *fullInputConvOp) sharePackedWeights(from weightPacker) {
-	op.plan.Share(from.(*fullInputConvOp).plan)
+	op.kernelPlan.Share(from.(*fullInputConvOp).kernelPlan)
 }
 
 func (op *fullInputConvOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {

@@ -27,40 +27,40 @@ type MaxPool struct {
 	KernelHW, StrideHW, PadHW Sides
 }
 
-func (l MaxPool) String() string { return "MaxPool " + l.poolFieldPointers().String() }
+func (l MaxPool) String() string { return "MaxPool " + l.fieldPointers().String() }
 func (MaxPool) typeName() string { return "maxpool" }
 
 var maxPoolSchema = newLayerSchema(MaxPool{Kernel: 3, Stride: 2, Pad: 1}, Shape{2, 5, 6}, "Max pooling.",
-	poolAttributes((*MaxPool).poolFieldPointers)...,
+	poolAttributes((*MaxPool).fieldPointers)...,
 )
 
-// poolFields points to the settings that MaxPool and AvgPool have in common, so
+// poolingFieldPointers points to the settings that MaxPool and AvgPool have in common, so
 // that one implementation can read and set them for both layers.
-type poolFields struct {
+type poolingFieldPointers struct {
 	kernel, stride, pad       *int
 	kernelHW, strideHW, padHW *Sides
 	ceilMode                  *bool
 }
 
-func (l *MaxPool) poolFieldPointers() poolFields {
-	return poolFields{&l.Kernel, &l.Stride, &l.Pad, &l.KernelHW, &l.StrideHW, &l.PadHW, &l.Ceil}
+func (l *MaxPool) fieldPointers() poolingFieldPointers {
+	return poolingFieldPointers{&l.Kernel, &l.Stride, &l.Pad, &l.KernelHW, &l.StrideHW, &l.PadHW, &l.Ceil}
 }
 
-func (f poolFields) resolveSizes() (kernel, stride, pad Sides) {
-	kernel = f.kernelHW.orSquare(*f.kernel)
-	return kernel, cmp.Or(f.strideHW.orSquare(*f.stride), kernel), f.padHW.orSquare(*f.pad)
+func (f poolingFieldPointers) resolveSizes() (kernel, stride, pad Sides) {
+	kernel = f.kernelHW.orSquareIfZero(*f.kernel)
+	return kernel, cmp.Or(f.strideHW.orSquareIfZero(*f.stride), kernel), f.padHW.orSquareIfZero(*f.pad)
 }
 
-func (f poolFields) String() string {
+func (f poolingFieldPointers) String() string {
 	kernel, stride, pad := f.resolveSizes()
-	s := kernel.formatHxW() + stride.formatSetting("stride", kernel) + pad.formatSetting("padding", squareSides(0))
+	s := kernel.formatHxW() + stride.formatUnlessDefault("stride", kernel) + pad.formatUnlessDefault("padding", squareSides(0))
 	if *f.ceilMode {
 		s += ", ceil mode"
 	}
 	return s
 }
 
-func (f poolFields) geometry(in Shape) kernels.Pool2D {
+func (f poolingFieldPointers) geometry(in Shape) kernels.Pool2D {
 	kernel, stride, pad := f.resolveSizes()
 	return kernels.Pool2D{
 		C: in.C, H: in.H, W: in.W, KH: kernel.H, KW: kernel.W,
@@ -70,24 +70,24 @@ func (f poolFields) geometry(in Shape) kernels.Pool2D {
 
 // poolAttributes returns the job-file attributes that all pooling layers share
 // (kernel, stride, padding and ceil_mode), followed by extra.
-func poolAttributes[L Layer](fields func(*L) poolFields, extra ...attributeSchema[L]) []attributeSchema[L] {
-	stride := sidesAttribute("stride", 1, func(l *L) (*int, *Sides) { return fields(l).stride, fields(l).strideHW }, "Step between windows.")
+func poolAttributes[L Layer](fields func(*L) poolingFieldPointers, extra ...attributeSchema[L]) []attributeSchema[L] {
+	stride := heightWidthAttribute("stride", 1, func(l *L) (*int, *Sides) { return fields(l).stride, fields(l).strideHW }, "Step between windows.")
 	stride.defaultFromAttribute = "kernel"
 	stride.setDefault = func(l *L) {
 		f := fields(l)
 		*f.stride, *f.strideHW = *f.kernel, *f.kernelHW
 	}
 	return append([]attributeSchema[L]{
-		sidesAttribute("kernel", 1, func(l *L) (*int, *Sides) { return fields(l).kernel, fields(l).kernelHW }, "Size of the window."),
+		heightWidthAttribute("kernel", 1, func(l *L) (*int, *Sides) { return fields(l).kernel, fields(l).kernelHW }, "Size of the window."),
 		stride,
-		sidesAttribute("padding", 0, func(l *L) (*int, *Sides) { return fields(l).pad, fields(l).padHW }, "Padding on each side, at most half the kernel size.").withZeroDefault(),
-		boolAttribute("ceil_mode", func(l *L) *bool { return fields(l).ceilMode }, "Rounds the output's size up, so the last window may be partial.").withImpliedDefault("false"),
+		heightWidthAttribute("padding", 0, func(l *L) (*int, *Sides) { return fields(l).pad, fields(l).padHW }, "Padding on each side, at most half the kernel size.").withZeroDefault(),
+		boolAttribute("ceil_mode", func(l *L) *bool { return fields(l).ceilMode }, "Rounds the output's size up, so the last window may be partial.").withDefaultOmittedOnWrite("false"),
 	}, extra...)
 }
 
 // Geometry returns the max pooling's dimensions for an input of shape in, in
 // the form that package kernels takes.
-func (l MaxPool) Geometry(in Shape) kernels.Pool2D { return l.poolFieldPointers().geometry(in) }
+func (l MaxPool) Geometry(in Shape) kernels.Pool2D { return l.fieldPointers().geometry(in) }
 
 func (l MaxPool) buildOp(b *opBuilder, in Shape) (operator, error) {
 	s := l.Geometry(in)
@@ -115,7 +115,8 @@ type maxPoolOp struct {
 func (m *maxPoolOp) outShape() Shape {
 	return Shape{m.geometry.C, m.geometry.OutH(), m.geometry.OutW()}
 }
-func (m *maxPoolOp) kernelAndStride() (Sides, Sides) { return poolKernelAndStride(m.geometry) }
+
+func (m *maxPoolOp) receptiveWindowAndStride() (Sides, Sides) { return poolKernelAndStride(m.geometry) }
 
 func (m *maxPoolOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
@@ -160,18 +161,18 @@ type AvgPool struct {
 	KernelHW, StrideHW, PadHW Sides
 }
 
-func (l *AvgPool) poolFieldPointers() poolFields {
-	return poolFields{&l.Kernel, &l.Stride, &l.Pad, &l.KernelHW, &l.StrideHW, &l.PadHW, &l.Ceil}
+func (l *AvgPool) fieldPointers() poolingFieldPointers {
+	return poolingFieldPointers{&l.Kernel, &l.Stride, &l.Pad, &l.KernelHW, &l.StrideHW, &l.PadHW, &l.Ceil}
 }
 
 func (l AvgPool) String() string {
-	return "AvgPool " + l.poolFieldPointers().String() + formatOmittedPart(l.ExcludePad, "padding in the mean")
+	return "AvgPool " + l.fieldPointers().String() + formatOmittedPart(l.ExcludePad, "padding in the mean")
 }
 
 func (AvgPool) typeName() string { return "avgpool" }
 
 var avgPoolSchema = newLayerSchema(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{2, 5, 4}, "Average pooling.",
-	poolAttributes((*AvgPool).poolFieldPointers,
+	poolAttributes((*AvgPool).fieldPointers,
 		boolAttribute("count_include_pad", func(l *AvgPool) *Off { return (*Off)(&l.ExcludePad) }, "Counts the padding's zeros in the mean."),
 	)...,
 )
@@ -179,7 +180,7 @@ var avgPoolSchema = newLayerSchema(AvgPool{Kernel: 3, Stride: 1, Pad: 1}, Shape{
 // Geometry returns the average pooling's dimensions for an input of shape in,
 // in the form that package kernels takes.
 func (l AvgPool) Geometry(in Shape) kernels.Pool2D {
-	s := l.poolFieldPointers().geometry(in)
+	s := l.fieldPointers().geometry(in)
 	s.CountPad = !l.ExcludePad
 	return s
 }
@@ -221,7 +222,8 @@ func (a *avgPoolOp) outShape() Shape {
 func (a *avgPoolOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
-func (a *avgPoolOp) kernelAndStride() (Sides, Sides) { return poolKernelAndStride(a.geometry) }
+
+func (a *avgPoolOp) receptiveWindowAndStride() (Sides, Sides) { return poolKernelAndStride(a.geometry) }
 
 func (a *avgPoolOp) forward(r *runContext, x, y kernels.Maps) {
 	kernels.AvgPoolForward(r.pool, a.geometry, r.numExamples, x, y)

@@ -21,28 +21,28 @@ type AdaptiveAvgPool struct {
 type AdaptiveMaxPool AdaptiveAvgPool
 
 func (l AdaptiveAvgPool) String() string {
-	return "AdaptiveAvgPool to " + l.SizeHW.orSquare(l.Size).formatHxW()
+	return "AdaptiveAvgPool to " + l.SizeHW.orSquareIfZero(l.Size).formatHxW()
 }
 
 func (l AdaptiveMaxPool) String() string {
-	return "AdaptiveMaxPool to " + l.SizeHW.orSquare(l.Size).formatHxW()
+	return "AdaptiveMaxPool to " + l.SizeHW.orSquareIfZero(l.Size).formatHxW()
 }
 
 func (AdaptiveAvgPool) typeName() string { return "adaptive_avgpool" }
 func (AdaptiveMaxPool) typeName() string { return "adaptive_maxpool" }
 
 var adaptiveAvgPoolSchema = newLayerSchema(AdaptiveAvgPool{Size: 3}, Shape{2, 5, 2}, "Average pooling to a fixed size, like nn.AdaptiveAvgPool2d.",
-	sidesAttribute("size", 1, func(l *AdaptiveAvgPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output."),
+	heightWidthAttribute("size", 1, func(l *AdaptiveAvgPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output."),
 )
 
 var adaptiveMaxPoolSchema = newLayerSchema(AdaptiveMaxPool{Size: 3}, Shape{2, 2, 5}, "Max pooling to a fixed size, like nn.AdaptiveMaxPool2d.",
-	sidesAttribute("size", 1, func(l *AdaptiveMaxPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output; 1 is global max pooling."),
+	heightWidthAttribute("size", 1, func(l *AdaptiveMaxPool) (*int, *Sides) { return &l.Size, &l.SizeHW }, "Size of the output; 1 is global max pooling."),
 )
 
 // Geometry returns the adaptive average pooling's dimensions for an input of
 // shape in, in the form that package kernels takes.
 func (l AdaptiveAvgPool) Geometry(in Shape) kernels.AdaptivePool2D {
-	size := l.SizeHW.orSquare(l.Size)
+	size := l.SizeHW.orSquareIfZero(l.Size)
 	return kernels.AdaptivePool2D{C: in.C, H: in.H, W: in.W, OutH: size.H, OutW: size.W}
 }
 
@@ -91,7 +91,7 @@ func (a *adaptivePoolOp) outShape() Shape {
 }
 func (a *adaptivePoolOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
 
-func (a *adaptivePoolOp) kernelAndStride() (kernel, stride Sides) {
+func (a *adaptivePoolOp) receptiveWindowAndStride() (kernel, stride Sides) {
 	largest := func(inputs, outputs int) (size int) {
 		for i := range outputs {
 			low, high := kernels.AdaptiveWindow(i, inputs, outputs)

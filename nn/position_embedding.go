@@ -27,21 +27,21 @@ func (l PositionEmbedding) String() string {
 }
 func (PositionEmbedding) typeName() string { return "position_embedding" }
 
-const maxPositionGridSide = 256
+const maxPositionEmbeddingGridSide = 256
 
 var positionEmbeddingSchema = newLayerSchema(PositionEmbedding{Side: 4}, Shape{2, 3, 5}, "Turns maps of patches into a row of tokens: puts a class token first, and adds a trained vector for each position.",
-	intAttribute("side", 1, maxPositionGridSide, func(l *PositionEmbedding) *int { return &l.Side }, "Side of the square of trained positions. They are interpolated for other maps."),
+	intAttribute("side", 1, maxPositionEmbeddingGridSide, func(l *PositionEmbedding) *int { return &l.Side }, "Side of the square of trained positions. They are interpolated for other maps."),
 )
 
 func (l PositionEmbedding) buildOp(b *opBuilder, in Shape) (operator, error) {
-	if l.Side < 1 || l.Side > maxPositionGridSide {
-		return nil, fmt.Errorf("a side of %d: want 1 to %d", l.Side, maxPositionGridSide)
+	if l.Side < 1 || l.Side > maxPositionEmbeddingGridSide {
+		return nil, fmt.Errorf("a side of %d: want 1 to %d", l.Side, maxPositionEmbeddingGridSide)
 	}
-	random := initializer{distribution: distNormal, scale: 0.02}
+	random := initializer{distribution: distNormal, constantOrSpread: 0.02}
 	return &positionEmbeddingOp{
-		patchGrid: in, plan: kernels.NewPositions(in.C, in.H, in.W, l.Side),
-		classToken:         b.addParam("cls_token", gradient.Bias, random, 1, 1, in.C),
-		positionEmbeddings: b.addParam("position_embeddings", gradient.Bias, random, 1, 1+l.Side*l.Side, in.C),
+		patchGrid: in, kernelPlan: kernels.NewPositions(in.C, in.H, in.W, l.Side),
+		classToken:         b.addParamTensor("cls_token", gradient.Bias, random, 1, 1, in.C),
+		positionEmbeddings: b.addParamTensor("position_embeddings", gradient.Bias, random, 1, 1+l.Side*l.Side, in.C),
 	}, nil
 }
 
@@ -50,7 +50,7 @@ func (l PositionEmbedding) buildOp(b *opBuilder, in Shape) (operator, error) {
 // position embeddings.
 type positionEmbeddingOp struct {
 	patchGrid                      Shape
-	plan                           *kernels.Positions
+	kernelPlan                     *kernels.Positions
 	classToken, positionEmbeddings paramRange
 }
 
@@ -58,33 +58,33 @@ func (e *positionEmbeddingOp) outShape() Shape {
 	return Shape{e.patchGrid.C, 1, 1 + e.patchGrid.numPixels()}
 }
 func (e *positionEmbeddingOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
-func (e *positionEmbeddingOp) kernelAndStride() (Sides, Sides) {
+func (e *positionEmbeddingOp) receptiveWindowAndStride() (Sides, Sides) {
 	return squareSides(max(e.patchGrid.H, e.patchGrid.W)), squareSides(1)
 }
 
 func (e *positionEmbeddingOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
-	return e.plan.Bytes(microBatchOffsets), 0
+	return e.kernelPlan.Bytes(microBatchOffsets), 0
 }
 
-func (e *positionEmbeddingOp) packWeights(r *runContext) {
-	e.plan.Pack(e.classToken.slice(r.params), e.positionEmbeddings.slice(r.params))
+func (e *positionEmbeddingOp) prepareWeights(r *runContext) {
+	e.kernelPlan.Pack(e.classToken.slice(r.params), e.positionEmbeddings.slice(r.params))
 }
 
 func (e *positionEmbeddingOp) forward(r *runContext, x, y kernels.Maps) {
-	e.plan.Forward(r.pool, r.numExamples, x, y)
+	e.kernelPlan.Forward(r.pool, r.numExamples, x, y)
 }
 
 func (e *positionEmbeddingOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if !e.positionEmbeddings.frozen {
-		sums := e.plan.Backward(r.microBatchOffsets, gy)
+		sums := e.kernelPlan.Backward(r.microBatchOffsets, gy)
 		copy(r.paramGrad(e.classToken), sums)
 		copy(r.paramGrad(e.positionEmbeddings), sums)
 	}
 	for i, patches := 0, e.patchGrid.numPixels(); i < r.numExamples && gx.V != nil; i++ {
-		kernels.CopyMaps(r.pool, patches, e.patchGrid.C, mapsFromPixel(gy, i*(1+patches)+1), mapsFromPixel(gx, i*patches))
+		kernels.CopyMaps(r.pool, patches, e.patchGrid.C, mapsStartingAtPixel(gy, i*(1+patches)+1), mapsStartingAtPixel(gx, i*patches))
 	}
 }
 
-// mapsFromPixel returns a view of the NHWC feature maps m that begins at the
+// mapsStartingAtPixel returns a view of the NHWC feature maps m that begins at the
 // given pixel. Pixels are counted across all examples.
-func mapsFromPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }
+func mapsStartingAtPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }

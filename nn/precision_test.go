@@ -80,7 +80,7 @@ func TestMixedPrecisionGradient(t *testing.T) {
 			t.Errorf("%d threads give another gradient", threads)
 		}
 	}
-	net.rewrites = slices.DeleteFunc(slices.Clone(allRewrites), func(r *graphRewrite) bool { return !r.changesRounding })
+	net.enabledGraphRewrites = slices.DeleteFunc(slices.Clone(allRewrites), func(r *graphRewrite) bool { return !r.changesRounding })
 	if got, _ := divided(net.NewPass(pool(t, 2)), params, b); !sameBits(got, want) {
 		t.Error("the plain operators give another gradient, in halves of the batch")
 	}

@@ -41,7 +41,7 @@ func (l RBF) buildOp(b *opBuilder, in Shape) (operator, error) {
 		r.fixedCentres = append(r.fixedCentres, code...)
 	}
 	if l.Trainable {
-		w := b.addParam("weight", gradient.Weight, initializer{distribution: distPresetValues, presetValues: r.fixedCentres}, l.Out, in.C)
+		w := b.addParamTensor("weight", gradient.Weight, initializer{distribution: distPresetValues, presetValues: r.fixedCentres}, l.Out, in.C)
 		r.trainableCentres = &w
 	}
 	return r, nil

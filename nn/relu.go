@@ -14,32 +14,32 @@ func (ReLU) fusedActivation() kernels.FusedActivation {
 var reluSchema = newLayerSchema(ReLU{}, Shape{2, 3, 4}, "ReLU activation: max(x, 0).")
 
 func (ReLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &elementwiseOp{in, backwardNeedsOutputSigns, kernels.ReLUForward, kernels.ReLUBackward}, nil
+	return &activationOp{in, backwardNeedsOutputSigns, kernels.ReLUForward, kernels.ReLUBackward}, nil
 }
 
-// elementwiseOp applies an element-wise activation whose derivative can be
+// activationOp applies an element-wise activation whose derivative can be
 // computed from its output, such as ReLU, sigmoid or tanh. So the operator can
 // run in place.
-type elementwiseOp struct {
+type activationOp struct {
 	shape Shape
-	// backwardNeeds says whether the activation's derivative needs the output's
+	// outputNeededByBackward says whether the activation's derivative needs the output's
 	// values or only their signs.
-	backwardNeeds  backwardOutputNeed
-	forwardKernel  func(p *kernels.Pool, pixels, c int, x, y kernels.Maps)
-	backwardKernel func(p *kernels.Pool, pixels, c int, y, gy, gx kernels.Maps)
+	outputNeededByBackward backwardOutputNeed
+	forwardKernel          func(p *kernels.Pool, pixels, c int, x, y kernels.Maps)
+	backwardKernel         func(p *kernels.Pool, pixels, c int, y, gy, gx kernels.Maps)
 }
 
-func (e *elementwiseOp) outShape() Shape { return e.shape }
+func (e *activationOp) outShape() Shape { return e.shape }
 
-func (e *elementwiseOp) traits() opTraits {
-	return opTraits{acceptsStridedOutput: true, canRunInPlace: true, backwardNeeds: e.backwardNeeds, keepsPositiveInputsPositive: e.backwardNeeds == backwardNeedsOutputSigns}
+func (e *activationOp) traits() opTraits {
+	return opTraits{acceptsStridedOutput: true, canRunInPlace: true, outputNeededByBackward: e.outputNeededByBackward, keepsPositiveInputsPositive: e.outputNeededByBackward == backwardNeedsOutputSigns}
 }
 
-func (e *elementwiseOp) forward(r *runContext, x, y kernels.Maps) {
+func (e *activationOp) forward(r *runContext, x, y kernels.Maps) {
 	e.forwardKernel(r.pool, r.numExamples*e.shape.numPixels(), e.shape.C, x, y)
 }
 
-func (e *elementwiseOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
+func (e *activationOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil {
 		e.backwardKernel(r.pool, r.numExamples*e.shape.numPixels(), e.shape.C, y, gy, gx)
 	}

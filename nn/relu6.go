@@ -14,5 +14,5 @@ func (ReLU6) fusedActivation() kernels.FusedActivation {
 var relu6Schema = newLayerSchema(ReLU6{}, Shape{8, 4, 5}, "ReLU6 activation: min(max(x, 0), 6).")
 
 func (l ReLU6) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
+	return newConstantScaleOp(in, 1, l.fusedActivation()), nil
 }

@@ -22,13 +22,13 @@ type Residual struct {
 	Shortcut Chain
 }
 
-func (Residual) String() string   { return "Residual" }
-func (Residual) typeName() string { return "residual" }
-func (Residual) markComposite()   {}
+func (Residual) String() string    { return "Residual" }
+func (Residual) typeName() string  { return "residual" }
+func (Residual) isCompositeLayer() {}
 
 var residualSchema = newLayerSchema(Residual{Layers: Chain{Linear{Out: 3}, Tanh{}}}, Shape{3, 1, 1}, "Residual block, which adds its input to the output of its layers.",
-	layersAttribute("layers", func(l *Residual) *Chain { return &l.Layers }, "The main branch."),
-	layersAttribute("shortcut", func(l *Residual) *Chain { return &l.Shortcut }, "Layers of the skip connection, named i.downsample.j.").withZeroDefault(),
+	nestedLayersAttribute("layers", func(l *Residual) *Chain { return &l.Layers }, "The main branch."),
+	nestedLayersAttribute("shortcut", func(l *Residual) *Chain { return &l.Shortcut }, "Layers of the skip connection, named i.downsample.j.").withZeroDefault(),
 )
 
 func (l Residual) withDefaultInit(i Init) Layer {
@@ -42,8 +42,8 @@ func (l Residual) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}
 	add := b.newIdentityNode("add", main.outShape())
 	main.nodes = append(main.nodes, add)
-	res, added := &residualOp{mainBranch: main, shortcut: shortcut, addEpilogue: epilogueWithoutActivation(add.op), shortcutBuffer: new([]float32)}, in
-	res.addEpilogue.addsShortcut = true
+	res, added := &residualOp{mainBranch: main, shortcut: shortcut, shortcutAddEpilogue: epilogueIfNoActivationYet(add.op), shortcutBuffer: new([]float32)}, in
+	res.shortcutAddEpilogue.addsShortcut = true
 	if shortcut != nil {
 		added = shortcut.outShape()
 		// If the shortcut needs a gradient, the addition's backward pass must
@@ -70,15 +70,15 @@ func (l Residual) buildBranches(b *opBuilder, in Shape) (main, shortcut *opChain
 	}
 	outputNeedsGrad, widest := b.needsInputGrad, b.receptiveField
 	b.needsInputGrad, b.receptiveField = inputNeedsGrad, field
-	shortcut, err = l.namedShortcut().buildChain(b, in)
+	shortcut, err = l.shortcutAsDownsampleBlock().buildChain(b, in)
 	b.needsInputGrad, b.receptiveField = b.needsInputGrad || outputNeedsGrad, widest.union(b.receptiveField)
 	return main, shortcut, err
 }
 
-// namedShortcut returns the layers of the skip connection inside a block named
+// shortcutAsDownsampleBlock returns the layers of the skip connection inside a block named
 // "downsample", as in torchvision. If the first of those layers is already
 // Named, it returns them unchanged.
-func (l Residual) namedShortcut() Chain {
+func (l Residual) shortcutAsDownsampleBlock() Chain {
 	if _, named := l.Shortcut[0].(Named); named {
 		return l.Shortcut
 	}
@@ -93,7 +93,7 @@ type residualOp struct {
 	// mainBranch and shortcut are the two branches of the residual block.
 	// shortcut is nil for an identity skip connection.
 	mainBranch, shortcut *opChain
-	addEpilogue          *epilogue
+	shortcutAddEpilogue  *epilogue
 	// shortcutBuffer stores the output of the skip connection's layers until
 	// the main branch adds it.
 	shortcutBuffer *[]float32
@@ -113,20 +113,20 @@ func (op *residualOp) memoryBytes(microBatchOffsets []int) (packedBytes, activat
 }
 
 func (op *residualOp) forward(r *runContext, x, y kernels.Maps) {
-	op.addEpilogue.shortcut = x
+	op.shortcutAddEpilogue.shortcut = x
 	if op.shortcut != nil {
-		op.addEpilogue.shortcut = r.mapsInBuffer(op.shortcutBuffer, op.outShape())
-		op.shortcut.forward(r, x, op.addEpilogue.shortcut)
+		op.shortcutAddEpilogue.shortcut = r.mapsInBuffer(op.shortcutBuffer, op.outShape())
+		op.shortcut.forward(r, x, op.shortcutAddEpilogue.shortcut)
 	}
 	op.mainBranch.forward(r, x, y)
 }
 
 func (op *residualOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
-	over := gx.V != nil && sharesMemory(gy, gx)
+	over := gx.V != nil && startAtSameAddress(gy, gx)
 	op.mainBranch.backward(r, x, y, gy, gx, accumulate || over)
 	switch {
 	case op.shortcut != nil:
-		op.shortcut.backward(r, x, op.addEpilogue.shortcut, gy, gx, true)
+		op.shortcut.backward(r, x, op.shortcutAddEpilogue.shortcut, gy, gx, true)
 	case gx.V != nil && !over:
 		kernels.AddMaps(r.pool, r.numExamples*op.outShape().numPixels(), op.outShape().C, gy, gx)
 	}

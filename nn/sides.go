@@ -14,8 +14,8 @@ type Sides struct{ H, W int }
 
 func squareSides(n int) Sides { return Sides{n, n} }
 
-// orSquare returns s, or a height and width of n if s is the zero value.
-func (s Sides) orSquare(n int) Sides { return cmp.Or(s, squareSides(n)) }
+// orSquareIfZero returns s, or a height and width of n if s is the zero value.
+func (s Sides) orSquareIfZero(n int) Sides { return cmp.Or(s, squareSides(n)) }
 
 // String formats the height and width as a job file does: "3" if they are
 // equal, and otherwise like "[1, 7]".
@@ -29,9 +29,9 @@ func (s Sides) String() string {
 // formatHxW formats the height and width like "1×7".
 func (s Sides) formatHxW() string { return fmt.Sprintf("%d×%d", s.H, s.W) }
 
-// formatSetting formats a layer setting for the model summary, such as ",
+// formatUnlessDefault formats a layer setting for the model summary, such as ",
 // stride 2". It returns an empty string if s is zero or equals the default.
-func (s Sides) formatSetting(name string, byDefault Sides) string {
+func (s Sides) formatUnlessDefault(name string, byDefault Sides) string {
 	if s == (Sides{}) || s == byDefault {
 		return ""
 	}
@@ -40,7 +40,7 @@ func (s Sides) formatSetting(name string, byDefault Sides) string {
 
 // Sides returns the height and width of an attribute that accepts either one
 // number or [height, width]. a.HW must not be nil.
-func (a Attribute) Sides() Sides { return a.HW.orSquare(*a.Value.(*int)) }
+func (a Attribute) Sides() Sides { return a.HW.orSquareIfZero(*a.Value.(*int)) }
 
 // SetSides sets the height and width of an attribute that accepts either one
 // number or [height, width]. Equal values are stored as one number. a.HW must
@@ -53,17 +53,17 @@ func (a Attribute) SetSides(s Sides) {
 	}
 }
 
-// sidesAttribute defines a layer attribute, such as a kernel size, that is
+// heightWidthAttribute defines a layer attribute, such as a kernel size, that is
 // either one number or [height, width]. Each value must be from low to
-// maxWindowSize.
-func sidesAttribute[L Layer](name string, low int, fields func(*L) (*int, *Sides), meaning string) attributeSchema[L] {
-	a := intAttribute(name, low, maxWindowSize, func(l *L) *int { n, _ := fields(l); return n }, meaning)
+// maxKernelStrideOrPadSize.
+func heightWidthAttribute[L Layer](name string, low int, fields func(*L) (*int, *Sides), meaning string) attributeSchema[L] {
+	a := intAttribute(name, low, maxKernelStrideOrPadSize, func(l *L) *int { n, _ := fields(l); return n }, meaning)
 	a.validValuesText += ", or [height, width]"
-	a.sidesPointer = func(l *L) *Sides { _, hw := fields(l); return hw }
+	a.heightWidthFieldPointer = func(l *L) *Sides { _, hw := fields(l); return hw }
 	a.validate = func(l *L) error {
 		n, hw := fields(l)
-		if s := hw.orSquare(*n); min(s.H, s.W) < low || max(s.H, s.W) > maxWindowSize {
-			return fmt.Errorf("%v: want %d to %d", s, low, maxWindowSize)
+		if s := hw.orSquareIfZero(*n); min(s.H, s.W) < low || max(s.H, s.W) > maxKernelStrideOrPadSize {
+			return fmt.Errorf("%v: want %d to %d", s, low, maxKernelStrideOrPadSize)
 		}
 		return nil
 	}

@@ -15,5 +15,5 @@ func (SiLU) fusedActivation() kernels.FusedActivation {
 var siluSchema = newLayerSchema(SiLU{}, Shape{2, 3, 4}, "SiLU (swish) activation: x·sigmoid(x).")
 
 func (l SiLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return newChannelAffineOp(in, 1, l.fusedActivation()), nil
+	return newConstantScaleOp(in, 1, l.fusedActivation()), nil
 }

@@ -174,15 +174,15 @@ type attributeSchema[L Layer] struct {
 	validate                                                 func(*L) error
 	// setDefault sets the attribute to its default in a layer. It is nil if the
 	// attribute is required.
-	setDefault     func(*L)
-	sidesPointer   func(*L) *Sides
-	impliedDefault string
+	setDefault              func(*L)
+	heightWidthFieldPointer func(*L) *Sides
+	omittedDefaultText      string
 }
 
 func (a attributeSchema[L]) bindToLayer(l *L) Attribute {
-	b := Attribute{Name: a.name, Meaning: a.description, Want: a.validValuesText, DefaultFrom: a.defaultFromAttribute, Implied: a.impliedDefault, Value: a.fieldPointer(l), Check: func() error { return a.validate(l) }}
-	if a.sidesPointer != nil {
-		b.HW = a.sidesPointer(l)
+	b := Attribute{Name: a.name, Meaning: a.description, Want: a.validValuesText, DefaultFrom: a.defaultFromAttribute, Implied: a.omittedDefaultText, Value: a.fieldPointer(l), Check: func() error { return a.validate(l) }}
+	if a.heightWidthFieldPointer != nil {
+		b.HW = a.heightWidthFieldPointer(l)
 	}
 	if a.setDefault != nil {
 		b.Default = func() { a.setDefault(l) }
@@ -201,13 +201,13 @@ func (a attributeSchema[L]) withDefault(setDefault func(*L)) attributeSchema[L] 
 // files, and defaults to its zero value.
 func (a attributeSchema[L]) withZeroDefault() attributeSchema[L] { return a.withDefault(func(*L) {}) }
 
-// withImpliedDefault returns a copy of the attribute that is optional, and is
+// withDefaultOmittedOnWrite returns a copy of the attribute that is optional, and is
 // never written out while it has the default value text. So an attribute can be
 // added to a released layer type without changing existing job files or stored
 // jobs.
-func (a attributeSchema[L]) withImpliedDefault(text string) attributeSchema[L] {
+func (a attributeSchema[L]) withDefaultOmittedOnWrite(text string) attributeSchema[L] {
 	given := a
-	a.impliedDefault = text
+	a.omittedDefaultText = text
 	a.validate = func(l *L) error {
 		if given.bindToLayer(l).IsZero() {
 			return nil
@@ -222,9 +222,9 @@ func (a attributeSchema[L]) withImpliedDefault(text string) attributeSchema[L] {
 // overflows an int. Each layer's buildOp checks the resulting shapes.
 const (
 	maxChannels = 1 << 16
-	// maxWindowSize limits a layer's kernel size, stride, padding and dilation,
+	// maxKernelStrideOrPadSize limits a layer's kernel size, stride, padding and dilation,
 	// in pixels.
-	maxWindowSize = 1 << 12
+	maxKernelStrideOrPadSize = 1 << 12
 )
 
 // intAttribute defines an integer attribute of a layer, whose valid values
@@ -239,9 +239,9 @@ func intAttribute[L Layer](name string, low, high int, field func(*L) *int, mean
 	}}
 }
 
-// channelsAttribute defines a layer attribute that counts channels, from 1 to
+// channelCountAttribute defines a layer attribute that counts channels, from 1 to
 // maxChannels.
-func channelsAttribute[L Layer](name string, field func(*L) *int, meaning string) attributeSchema[L] {
+func channelCountAttribute[L Layer](name string, field func(*L) *int, meaning string) attributeSchema[L] {
 	return intAttribute(name, 1, maxChannels, field, meaning)
 }
 
@@ -280,10 +280,10 @@ func (o *Off) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// layersAttribute defines an attribute whose value is a list of nested layers.
+// nestedLayersAttribute defines an attribute whose value is a list of nested layers.
 // It validates nothing, because each nested layer's own attributes are
 // validated.
-func layersAttribute[L Layer](name string, field func(*L) *Chain, meaning string) attributeSchema[L] {
+func nestedLayersAttribute[L Layer](name string, field func(*L) *Chain, meaning string) attributeSchema[L] {
 	return uncheckedAttribute(name, "list of layers", field, meaning)
 }
 

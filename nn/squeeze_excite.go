@@ -40,11 +40,11 @@ func (l SqueezeExcite) String() string {
 	return fmt.Sprintf("SqueezeExcite %d, %v, %v", l.Hidden, activation, gate)
 }
 
-func (SqueezeExcite) typeName() string { return "squeeze_excite" }
-func (SqueezeExcite) markComposite()   {}
+func (SqueezeExcite) typeName() string  { return "squeeze_excite" }
+func (SqueezeExcite) isCompositeLayer() {}
 
 var squeezeExciteSchema = newLayerSchema(SqueezeExcite{Hidden: 2, SiLU: true}, Shape{5, 2, 3}, "Squeeze-and-excitation: scales each channel by sigmoid(fc2(relu(fc1(means of the channels)))).",
-	channelsAttribute("hidden", func(l *SqueezeExcite) *int { return &l.Hidden }, "Outputs of fc1."),
+	channelCountAttribute("hidden", func(l *SqueezeExcite) *int { return &l.Hidden }, "Outputs of fc1."),
 	boolAttribute("silu", func(l *SqueezeExcite) *bool { return &l.SiLU }, "Uses silu instead of relu."),
 	boolAttribute("hard", func(l *SqueezeExcite) *bool { return &l.Hard }, "Uses hard_sigmoid instead of sigmoid."),
 )
@@ -92,7 +92,7 @@ func (l SqueezeExcite) buildOp(b *opBuilder, in Shape) (operator, error) {
 }
 
 func newSqueezeExciteOp(in Shape, excitation *opChain) *squeezeExciteOp {
-	return &squeezeExciteOp{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.numPixels()), excitation: excitation}
+	return &squeezeExciteOp{epilogue: epilogue{outputShape: in}, kernelPlan: kernels.NewGate(in.C, in.numPixels()), excitation: excitation}
 }
 
 // squeezeExciteOp is the operator of a squeeze-and-excitation block. It
@@ -100,9 +100,9 @@ func newSqueezeExciteOp(in Shape, excitation *opChain) *squeezeExciteOp {
 // a small network, and multiplies each channel by its scale.
 type squeezeExciteOp struct {
 	epilogue
-	deferredResults
-	fusedProducer
-	plan       *kernels.Gate
+	lazyOutputAndGradInput
+	fusedPredecessor
+	kernelPlan *kernels.Gate
 	excitation *opChain
 
 	// These buffers hold each channel's mean and scale factor, and their
@@ -118,31 +118,31 @@ func (s *squeezeExciteOp) perChannelMaps(r *runContext, buffer *[]float32) kerne
 
 func (s *squeezeExciteOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	n := microBatchOffsets[len(microBatchOffsets)-1]
-	return s.plan.Bytes(n), 4 * bytesPerFloat * n * s.shape.C
+	return s.kernelPlan.Bytes(n), 4 * bytesPerFloat * n * s.outputShape.C
 }
 
 func (s *squeezeExciteOp) forward(r *runContext, x, y kernels.Maps) {
 	means, factors := s.perChannelMaps(r, &s.channelMeans), s.perChannelMaps(r, &s.channelScales)
-	s.plan.Means(r.pool, x, means.V)
+	s.kernelPlan.Means(r.pool, x, means.V)
 	s.excitation.forward(r, means, factors)
 	if s.defersOutput {
-		s.deferredOutput = s.plan.Output(factors.V, s.activation, x)
+		s.deferredOutput = s.kernelPlan.Output(factors.V, s.activation, x)
 	} else {
-		s.plan.Forward(r.pool, factors.V, s.activation, x, s.shortcut, y)
+		s.kernelPlan.Forward(r.pool, factors.V, s.activation, x, s.shortcut, y)
 	}
 }
 
-func (s *squeezeExciteOp) gradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink {
-	return s.plan.OutputGradient(s.perChannelMaps(r, &s.channelScales).V, s.activation, x, gy)
+func (s *squeezeExciteOp) fusedGradOutputSink(r *runContext, x, gy kernels.Maps) kernels.Sink {
+	return s.kernelPlan.OutputGradient(s.perChannelMaps(r, &s.channelScales).V, s.activation, x, gy)
 }
 
 func (s *squeezeExciteOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
 	means, factors := s.perChannelMaps(r, &s.channelMeans), s.perChannelMaps(r, &s.channelScales)
 	gmeans, gfactors := s.perChannelMaps(r, &s.gradChannelMeans), s.perChannelMaps(r, &s.gradChannelScales)
-	s.plan.BackwardFactors(r.pool, factors.V, s.activation, x, s.shortcut, gy, gfactors.V)
+	s.kernelPlan.BackwardFactors(r.pool, factors.V, s.activation, x, s.shortcut, gy, gfactors.V)
 	s.excitation.backward(r, means, factors, gfactors, gmeans, false)
 	if gx.V != nil && s.excitation.needsInputGrad {
-		kernels.Divide(gmeans.V, gmeans.V, float32(s.shape.numPixels()))
-		s.plan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.gradInputSink(r, gx), accumulate)
+		kernels.Divide(gmeans.V, gmeans.V, float32(s.outputShape.numPixels()))
+		s.kernelPlan.BackwardData(r.pool, factors.V, gmeans.V, gy, s.gradInputSink(r, gx), accumulate)
 	}
 }

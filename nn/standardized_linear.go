@@ -31,7 +31,7 @@ func (StandardizedLinear) typeName() string { return "standardized_linear" }
 
 var standardizedLinearSchema = newLayerSchema(StandardizedLinear{Out: 5}, Shape{7, 1, 1},
 	"A last fully connected layer that standardises its inputs by their mean and variance over all training steps.",
-	channelsAttribute("out", func(l *StandardizedLinear) *int { return &l.Out }, "Number of outputs."),
+	channelCountAttribute("out", func(l *StandardizedLinear) *int { return &l.Out }, "Number of outputs."),
 )
 
 func (l StandardizedLinear) buildOp(b *opBuilder, in Shape) (operator, error) {
@@ -40,8 +40,8 @@ func (l StandardizedLinear) buildOp(b *opBuilder, in Shape) (operator, error) {
 		return nil, err
 	}
 	return &standardizedLinearOp{
-		linear: op.(*linearOp), scaler: kernels.NewChannelwise(in.C, 1),
-		mean: b.addRunningStat("input_mean", 0, 0, in.C), variance: b.addRunningStat("input_var", 1, 0, in.C),
+		linear: op.(*linearOp), standardisationKernel: kernels.NewChannelwise(in.C, 1),
+		inputMean: b.addRunningStatTensor("input_mean", 0, 0, in.C), inputVariance: b.addRunningStatTensor("input_var", 1, 0, in.C),
 	}, nil
 }
 
@@ -61,23 +61,23 @@ func (l StandardizedLinear) Fold(weights, bias, mean, variance []float32) (folde
 }
 
 func inverseStdDev(variance float32) float32 {
-	return float32(1 / math.Sqrt(float64(variance)+defaultEpsilon))
+	return float32(1 / math.Sqrt(float64(variance)+defaultNormEpsilon))
 }
 
 // standardizedLinearOp is the operator of a fully connected layer that first
 // standardises each input feature with a stored mean and variance.
 type standardizedLinearOp struct {
-	linear                *linearOp
-	mean, variance        paramRange
-	scaler                *kernels.Channelwise
-	inverseStdDevs, zeros []float32
+	linear                     *linearOp
+	inputMean, inputVariance   paramRange
+	standardisationKernel      *kernels.Channelwise
+	inverseStdDevs, zeroShifts []float32
 	// standardisedInput holds the input after standardisation to mean 0 and
 	// variance 1, which the fully connected operator reads.
 	standardisedInput []float32
-	// treeSumBuffers holds the input statistics while they are summed over the
+	// inputStatsTreeSumBuffers holds the input statistics while they are summed over the
 	// micro-batches. The first buffer gets the total, and each further buffer
 	// serves one level of the reduction tree.
-	treeSumBuffers [][]float32
+	inputStatsTreeSumBuffers [][]float32
 }
 
 func (s *standardizedLinearOp) outShape() Shape         { return s.linear.outShape() }
@@ -89,13 +89,13 @@ func (s *standardizedLinearOp) memoryBytes(microBatchOffsets []int) (packedBytes
 	return packedBytes, 4 * s.linear.geometry.I * microBatchOffsets[len(microBatchOffsets)-1]
 }
 
-func (s *standardizedLinearOp) packWeights(r *runContext) {
-	s.linear.packWeights(r)
-	s.inverseStdDevs, s.zeros = floats.Grown(s.inverseStdDevs, s.linear.geometry.I), floats.Grown(s.zeros, s.linear.geometry.I)
-	for i, variance := range s.variance.slice(r.params) {
-		s.inverseStdDevs[i], s.zeros[i] = inverseStdDev(variance), 0
+func (s *standardizedLinearOp) prepareWeights(r *runContext) {
+	s.linear.prepareWeights(r)
+	s.inverseStdDevs, s.zeroShifts = floats.Grown(s.inverseStdDevs, s.linear.geometry.I), floats.Grown(s.zeroShifts, s.linear.geometry.I)
+	for i, variance := range s.inputVariance.slice(r.params) {
+		s.inverseStdDevs[i], s.zeroShifts[i] = inverseStdDev(variance), 0
 	}
-	s.scaler.Set(s.mean.slice(r.params), s.inverseStdDevs, s.zeros)
+	s.standardisationKernel.Set(s.inputMean.slice(r.params), s.inverseStdDevs, s.zeroShifts)
 }
 
 func (s *standardizedLinearOp) standardisedInputMaps(r *runContext) kernels.Maps {
@@ -103,30 +103,30 @@ func (s *standardizedLinearOp) standardisedInputMaps(r *runContext) kernels.Maps
 }
 
 func (s *standardizedLinearOp) forward(r *runContext, x, y kernels.Maps) {
-	s.scaler.Forward(r.pool, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, s.standardisedInputMaps(r))
+	s.standardisationKernel.Forward(r.pool, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, s.standardisedInputMaps(r))
 	s.linear.forward(r, s.standardisedInputMaps(r), y)
 }
 
 func (s *standardizedLinearOp) backward(r *runContext, x, y, gy, gx kernels.Maps, _ bool) {
-	if !s.mean.frozen {
-		s.writeInputStats(r, x)
+	if !s.inputMean.frozen {
+		s.writeInputStatsToGradBuffer(r, x)
 	}
 	s.linear.backward(r, s.standardisedInputMaps(r), y, gy, gx, false)
 	if s.linear.needsInputGrad {
-		s.scaler.Backward(r.pool, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, gx, gx, false)
+		s.standardisationKernel.Backward(r.pool, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, gx, gx, false)
 	}
 }
 
-// writeInputStats sums the inputs x, and their squared deviations from the
+// writeInputStatsToGradBuffer sums the inputs x, and their squared deviations from the
 // running mean, over all examples. It writes the sums into the gradient vector,
 // from which the update step computes the new running mean and variance.
-func (s *standardizedLinearOp) writeInputStats(r *runContext, x kernels.Maps) {
-	mean, variance := s.mean.slice(r.params), s.variance.slice(r.params)
+func (s *standardizedLinearOp) writeInputStatsToGradBuffer(r *runContext, x kernels.Maps) {
+	mean, variance := s.inputMean.slice(r.params), s.inputVariance.slice(r.params)
 	n, all := len(mean), tree.Node{High: len(r.microBatchOffsets) - 1}
-	for len(s.treeSumBuffers) < bits.Len(uint(all.High)) {
-		s.treeSumBuffers = append(s.treeSumBuffers, make([]float32, 2*n))
+	for len(s.inputStatsTreeSumBuffers) < bits.Len(uint(all.High)) {
+		s.inputStatsTreeSumBuffers = append(s.inputStatsTreeSumBuffers, make([]float32, 2*n))
 	}
-	tree.Sum(all, s.treeSumBuffers[0], s.treeSumBuffers[1:], func(m int, sums []float32) bool {
+	tree.Sum(all, s.inputStatsTreeSumBuffers[0], s.inputStatsTreeSumBuffers[1:], func(m int, sums []float32) bool {
 		clear(sums)
 		for e := r.microBatchOffsets[m]; e < r.microBatchOffsets[m+1]; e++ {
 			for i, v := range x.V[e*x.Pitch:][:n] {
@@ -139,6 +139,6 @@ func (s *standardizedLinearOp) writeInputStats(r *runContext, x kernels.Maps) {
 		}
 		return r.microBatchOffsets[m] < r.microBatchOffsets[m+1]
 	})
-	copy(r.paramGrad(s.mean), s.treeSumBuffers[0][:n])
-	copy(r.paramGrad(s.variance), s.treeSumBuffers[0][n:])
+	copy(r.paramGrad(s.inputMean), s.inputStatsTreeSumBuffers[0][:n])
+	copy(r.paramGrad(s.inputVariance), s.inputStatsTreeSumBuffers[0][n:])
 }

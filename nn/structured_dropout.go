@@ -12,35 +12,35 @@ import (
 // dropRate).
 type structuredDropoutOp struct {
 	epilogue
-	plan     *kernels.Gate
-	dropRate float32
-	// drawsPerExample is the number of random keep-or-drop decisions per
+	kernelPlan *kernels.Gate
+	dropRate   float32
+	// dropDecisionsPerExample is the number of random keep-or-drop decisions per
 	// example: 1 for stochastic depth, or the number of channels for channel
 	// dropout.
-	drawsPerExample int
-	// rngWordOffset is the number of 32-bit words of each example's random
+	dropDecisionsPerExample int
+	// randomStreamWordOffset is the number of 32-bit words of each example's random
 	// stream that earlier dropout layers consume. This layer skips those words.
-	rngWordOffset int
+	randomStreamWordOffset int
 	// channelMultipliers is the dropout mask of the current pass, [N][C]: the
 	// factor for each channel of each example, which is 0 for a dropped
 	// channel.
 	channelMultipliers []float32
 }
 
-func newStructuredDropoutOp(b *opBuilder, in Shape, rate float32, drawsPerExample int) (operator, error) {
-	d := &structuredDropoutOp{epilogue: epilogue{shape: in}, plan: kernels.NewGate(in.C, in.numPixels()), dropRate: rate, drawsPerExample: drawsPerExample, rngWordOffset: b.numDropoutRNGWords}
+func newStructuredDropoutOp(b *opBuilder, in Shape, rate float32, dropDecisionsPerExample int) (operator, error) {
+	d := &structuredDropoutOp{epilogue: epilogue{outputShape: in}, kernelPlan: kernels.NewGate(in.C, in.numPixels()), dropRate: rate, dropDecisionsPerExample: dropDecisionsPerExample, randomStreamWordOffset: b.dropoutRandomWordsPerExample}
 	if rate == 0 {
 		return d, nil
 	}
-	if drawsPerExample > rng.MaxWords-b.numDropoutRNGWords {
+	if dropDecisionsPerExample > rng.MaxWords-b.dropoutRandomWordsPerExample {
 		return nil, fmt.Errorf("the dropout layers before it use all %d random values of an example: put them after poolings, or take fewer", 2*rng.MaxWords)
 	}
-	b.numDropoutRNGWords += drawsPerExample
+	b.dropoutRandomWordsPerExample += dropDecisionsPerExample
 	return d, nil
 }
 
 func (d *structuredDropoutOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
-	return d.plan.Bytes(microBatchOffsets[len(microBatchOffsets)-1]), bytesPerFloat * microBatchOffsets[len(microBatchOffsets)-1] * d.shape.C
+	return d.kernelPlan.Bytes(microBatchOffsets[len(microBatchOffsets)-1]), bytesPerFloat * microBatchOffsets[len(microBatchOffsets)-1] * d.outputShape.C
 }
 
 // drawMultipliers writes one example's per-channel dropout factors: 0 for a
@@ -50,8 +50,8 @@ func (d *structuredDropoutOp) drawMultipliers(r *runContext, example int, factor
 	var s rng.Stream
 	factor, draws := float32(1), 0
 	if r.training && d.dropRate > 0 {
-		s, draws = rng.At(r.seed, rng.Dropout, uint64(r.step), uint64(r.firstExampleIndex+example)), d.drawsPerExample
-		s.Skip(d.rngWordOffset)
+		s, draws = rng.At(r.seed, rng.Dropout, uint64(r.step), uint64(r.offsetInGlobalBatch+example)), d.dropDecisionsPerExample
+		s.Skip(d.randomStreamWordOffset)
 	}
 	for c := range factors {
 		switch {
@@ -66,19 +66,19 @@ func (d *structuredDropoutOp) drawMultipliers(r *runContext, example int, factor
 }
 
 func (d *structuredDropoutOp) forward(r *runContext, x, y kernels.Maps) {
-	pixel := Shape{d.shape.C, 1, 1}
+	pixel := Shape{d.outputShape.C, 1, 1}
 	d.channelMultipliers = r.mapsInBuffer(&d.channelMultipliers, pixel).V
 	for i := range r.numExamples {
-		d.drawMultipliers(r, i, exampleValues(d.channelMultipliers, i, pixel))
+		d.drawMultipliers(r, i, sliceForExample(d.channelMultipliers, i, pixel))
 	}
-	d.plan.Forward(r.pool, d.channelMultipliers, d.activation, x, d.shortcut, y)
+	d.kernelPlan.Forward(r.pool, d.channelMultipliers, d.activation, x, d.shortcut, y)
 }
 
 func (d *structuredDropoutOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
 	if d.activation.Kind != kernels.FusedIdentity {
-		d.plan.BackwardFactors(r.pool, d.channelMultipliers, d.activation, x, d.shortcut, gy, nil)
+		d.kernelPlan.BackwardFactors(r.pool, d.channelMultipliers, d.activation, x, d.shortcut, gy, nil)
 	}
 	if gx.V != nil {
-		d.plan.BackwardData(r.pool, d.channelMultipliers, nil, gy, kernels.Sink{Maps: gx}, accumulate)
+		d.kernelPlan.BackwardData(r.pool, d.channelMultipliers, nil, gy, kernels.Sink{Maps: gx}, accumulate)
 	}
 }

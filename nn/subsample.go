@@ -44,32 +44,32 @@ func (l Subsample) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if err := geometry.Check(); err != nil {
 		return nil, err
 	}
-	s := &subsampleOp{shape: Shape{in.C, in.H / 2, in.W / 2}, coefficientMultiplier: 4}
+	s := &trainablePoolingOp{outputShape: Shape{in.C, in.H / 2, in.W / 2}, meanToSumMultiplier: 4}
 	s.pooling = &avgPoolOp{geometry: geometry}
 	if l.Max {
-		s.pooling, s.coefficientMultiplier = &maxPoolOp{geometry: geometry, needsInputGrad: b.needsInputGrad}, 1
+		s.pooling, s.meanToSumMultiplier = &maxPoolOp{geometry: geometry, needsInputGrad: b.needsInputGrad}, 1
 	}
 	w, z := l.Init.initializersFor(4, 1)
-	s.scale, s.shift = b.addParam("weight", gradient.Scale, w, in.C), b.addParam("bias", gradient.Bias, z, in.C)
+	s.scale, s.shift = b.addParamTensor("weight", gradient.Scale, w, in.C), b.addParamTensor("bias", gradient.Bias, z, in.C)
 	s.scaledCoefficients = make([]float32, in.C)
 	return s, nil
 }
 
-// subsampleOp computes LeNet-5's trainable 2×2 pooling. Instead of each
+// trainablePoolingOp computes LeNet-5's trainable 2×2 pooling. Instead of each
 // window's sum, it takes the window's mean and multiplies the coefficient by 4.
 // Both steps are exact, because 4 is a power of two.
-type subsampleOp struct {
-	// shape is the shape of the pooled output.
-	shape   Shape
-	pooling operator
-	// coefficientMultiplier scales the trained coefficients. It is 4 with
+type trainablePoolingOp struct {
+	// outputShape is the shape of the pooled output.
+	outputShape Shape
+	pooling     operator
+	// meanToSumMultiplier scales the trained coefficients. It is 4 with
 	// average pooling, to turn a 2×2 window's mean into its sum, and 1 with max
 	// pooling.
-	coefficientMultiplier float32
-	scale, shift          paramRange
+	meanToSumMultiplier float32
+	scale, shift        paramRange
 
 	// scaledCoefficients holds each channel's trained coefficient times
-	// coefficientMultiplier.
+	// meanToSumMultiplier.
 	scaledCoefficients []float32
 	pooledBuffer       []float32
 	// pooledMaps holds the mean or maximum of each pooling window, which the
@@ -77,33 +77,36 @@ type subsampleOp struct {
 	pooledMaps kernels.Maps
 }
 
-func (s *subsampleOp) outShape() Shape { return s.shape }
-func (s *subsampleOp) traits() opTraits {
+func (s *trainablePoolingOp) outShape() Shape { return s.outputShape }
+func (s *trainablePoolingOp) traits() opTraits {
 	return opTraits{acceptsStridedOutput: true, canAccumulateGradInput: true}
 }
-func (s *subsampleOp) kernelAndStride() (Sides, Sides) { return squareSides(2), squareSides(2) }
 
-func (s *subsampleOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
+func (s *trainablePoolingOp) receptiveWindowAndStride() (Sides, Sides) {
+	return squareSides(2), squareSides(2)
+}
+
+func (s *trainablePoolingOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBytes int) {
 	if h, ok := s.pooling.(memoryReporter); ok {
 		packedBytes, activationBytes = h.memoryBytes(microBatchOffsets)
 	}
-	return packedBytes, activationBytes + bytesPerFloat*microBatchOffsets[len(microBatchOffsets)-1]*s.shape.Len()
+	return packedBytes, activationBytes + bytesPerFloat*microBatchOffsets[len(microBatchOffsets)-1]*s.outputShape.Len()
 }
 
-func (s *subsampleOp) forward(r *runContext, x, y kernels.Maps) {
-	s.pooledMaps = r.mapsInBuffer(&s.pooledBuffer, s.shape)
+func (s *trainablePoolingOp) forward(r *runContext, x, y kernels.Maps) {
+	s.pooledMaps = r.mapsInBuffer(&s.pooledBuffer, s.outputShape)
 	s.pooling.forward(r, x, s.pooledMaps)
 	for i, v := range s.scale.slice(r.params) {
-		s.scaledCoefficients[i] = s.coefficientMultiplier * v
+		s.scaledCoefficients[i] = s.meanToSumMultiplier * v
 	}
-	kernels.AffineForward(r.pool, r.numExamples*s.shape.numPixels(), s.shape.C, s.pooledMaps, s.scaledCoefficients, s.shift.slice(r.params), y)
+	kernels.AffineForward(r.pool, r.numExamples*s.outputShape.numPixels(), s.outputShape.C, s.pooledMaps, s.scaledCoefficients, s.shift.slice(r.params), y)
 }
 
-func (s *subsampleOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
+func (s *trainablePoolingOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
 	scale := r.paramGrad(s.scale)
-	kernels.AffineBackward(r.pool, s.shape.numPixels(), s.shape.C, s.pooledMaps, gy, s.scaledCoefficients, r.microBatchOffsets, gy, scale, r.paramGrad(s.shift))
+	kernels.AffineBackward(r.pool, s.outputShape.numPixels(), s.outputShape.C, s.pooledMaps, gy, s.scaledCoefficients, r.microBatchOffsets, gy, scale, r.paramGrad(s.shift))
 	for i := range scale {
-		scale[i] *= s.coefficientMultiplier
+		scale[i] *= s.meanToSumMultiplier
 	}
 	s.pooling.backward(r, x, s.pooledMaps, gy, gx, accumulate)
 }

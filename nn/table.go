@@ -26,9 +26,9 @@ func (t *Table) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// checkRows returns an error unless each row of the connection table has
+// checkRowSyntax returns an error unless each row of the connection table has
 // exactly one X or dot for each output channel.
-func (t Table) checkRows(outChannels int) error {
+func (t Table) checkRowSyntax(outChannels int) error {
 	for _, row := range t {
 		if len(row) != outChannels || strings.Trim(row, "X.") != "" {
 			return fmt.Errorf("%.40q: want rows of %d characters, X or a dot for each output, with slashes between them", strings.Join(t, "/"), outChannels)
@@ -50,7 +50,7 @@ func (t Table) checkChannelCounts(in, out int) error {
 		}
 	}
 	for o := range out {
-		if t.countInputs(o) == 0 {
+		if t.countConnectedInputs(o) == 0 {
 			return fmt.Errorf("output %d sees no channel: give its column of the table an X", o)
 		}
 	}
@@ -61,9 +61,9 @@ func (t Table) checkChannelCounts(in, out int) error {
 // to the output channel.
 func (t Table) isConnected(outChannel, inChannel int) bool { return t[inChannel][outChannel] == 'X' }
 
-// countInputs returns the number of input channels that the connection table
+// countConnectedInputs returns the number of input channels that the connection table
 // connects to outChannel.
-func (t Table) countInputs(outChannel int) (n int) {
+func (t Table) countConnectedInputs(outChannel int) (n int) {
 	for c := range t {
 		if t.isConnected(outChannel, c) {
 			n++
@@ -72,14 +72,14 @@ func (t Table) countInputs(outChannel int) (n int) {
 	return n
 }
 
-func (t Table) countOutputs(inChannel int) int { return strings.Count(t[inChannel], "X") }
+func (t Table) countConnectedOutputs(inChannel int) int { return strings.Count(t[inChannel], "X") }
 
-// sparseConnections converts between the stored weights of a convolution with a
+// sparseConvConnections converts between the stored weights of a convolution with a
 // connection table and a dense weight tensor. Only the kernels of connected
 // channel pairs are parameters, ordered by output channel and then by input
 // channel. The convolution computes with the dense tensor, in which all other
 // kernels are 0.
-type sparseConnections struct {
+type sparseConvConnections struct {
 	// connectedKernelIndices holds the index in the dense weight tensor of each
 	// connected channel pair's kernel: outChannel·numInChannels + inChannel.
 	connectedKernelIndices []int
@@ -96,18 +96,18 @@ type sparseConnections struct {
 // buildConnections returns the sparse weight layout of a convolution with this
 // connection table, and the initializer for its weights. Each kernel is
 // initialised with the fan-in and fan-out of its own channel pair.
-func (t Table) buildConnections(outChannels, weightsPerKernel int, i Init) (*sparseConnections, initializer) {
-	c := &sparseConnections{weightsPerKernel: weightsPerKernel, numDenseWeights: outChannels * len(t) * weightsPerKernel}
+func (t Table) buildConnections(outChannels, weightsPerKernel int, i Init) (*sparseConvConnections, initializer) {
+	c := &sparseConvConnections{weightsPerKernel: weightsPerKernel, numDenseWeights: outChannels * len(t) * weightsPerKernel}
 	weights, outputs := initializer{valuesPerBlock: weightsPerKernel}, make([]int, len(t))
 	for channel := range t {
-		outputs[channel] = t.countOutputs(channel)
+		outputs[channel] = t.countConnectedOutputs(channel)
 	}
 	for o := range outChannels {
-		inputs := t.countInputs(o)
+		inputs := t.countConnectedInputs(o)
 		for channel := range t {
 			if t.isConnected(o, channel) {
 				w, _ := i.initializersFor(inputs*weightsPerKernel, outputs[channel]*weightsPerKernel)
-				weights.distribution, weights.blockScales = w.distribution, append(weights.blockScales, w.scale)
+				weights.distribution, weights.blockScales = w.distribution, append(weights.blockScales, w.constantOrSpread)
 				c.connectedKernelIndices = append(c.connectedKernelIndices, o*len(t)+channel)
 			}
 		}
@@ -118,7 +118,7 @@ func (t Table) buildConnections(outChannels, weightsPerKernel int, i Init) (*spa
 // expandToDense scatters the kernels of the connected channel pairs into a
 // dense convolution weight tensor, and returns that tensor. All other kernels
 // are 0.
-func (c *sparseConnections) expandToDense(connected []float32) []float32 {
+func (c *sparseConvConnections) expandToDense(connected []float32) []float32 {
 	if c.denseWeights == nil {
 		c.denseWeights = make([]float32, c.numDenseWeights)
 	}
@@ -130,7 +130,7 @@ func (c *sparseConnections) expandToDense(connected []float32) []float32 {
 
 // gatherConnectedGrad copies the weight gradients of the connected channel
 // pairs from the dense gradient c.denseGrad into connected.
-func (c *sparseConnections) gatherConnectedGrad(connected []float32) {
+func (c *sparseConvConnections) gatherConnectedGrad(connected []float32) {
 	for i, k := range c.connectedKernelIndices {
 		copy(connected[i*c.weightsPerKernel:][:c.weightsPerKernel], c.denseGrad[k*c.weightsPerKernel:])
 	}
@@ -139,7 +139,7 @@ func (c *sparseConnections) gatherConnectedGrad(connected []float32) {
 // memoryBytes returns the size of the dense weight tensor and its gradient, in
 // bytes. It returns 0 for a nil receiver, which is a convolution without a
 // connection table.
-func (c *sparseConnections) memoryBytes() int {
+func (c *sparseConvConnections) memoryBytes() int {
 	if c == nil {
 		return 0
 	}

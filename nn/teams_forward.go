@@ -7,14 +7,14 @@ type subBatchWorkload struct {
 	computeSubBatch            func(team *Pass, low, high int)
 }
 
-func (w *subBatchWorkload) computeItem(team *Pass, i int) {
+func (w *subBatchWorkload) computeWorkItem(team *Pass, i int) {
 	w.computeSubBatch(team, i*w.numExamples/w.numSubBatches, (i+1)*w.numExamples/w.numSubBatches)
 }
 
 // planSubBatches returns how many thread teams compute a forward-only pass over
 // numExamples examples, and how many examples each team takes at a time.
 func (p *Pass) planSubBatches(numExamples int) (numTeams, subBatchSize int) {
-	maxTeams, subBatchSize := p.net.forwardTeamLimits(p.pool.Threads(), p.evalSubBatchSize)
+	maxTeams, subBatchSize := p.net.forwardThreadTeamLimits(p.pool.Threads(), p.evalSubBatchSize)
 	if p.pool.Threads() == 1 {
 		return 1, subBatchSize
 	}
@@ -38,7 +38,7 @@ func (p *Pass) planSubBatches(numExamples int) (numTeams, subBatchSize int) {
 func (p *Pass) forEachSubBatch(numExamples, firstNode, endNode int, compute func(team *Pass, low, high int)) {
 	teams, size := p.planSubBatches(numExamples)
 	rounds := (numExamples + teams*size - 1) / (teams * size)
-	p.forwardWorkload = subBatchWorkload{numExamples, min(numExamples, rounds*teams), compute}
-	defer func() { p.forwardWorkload.computeSubBatch = nil }()
-	p.runInTeams(teams, p.forwardWorkload.numSubBatches, firstNode, endNode, &p.forwardWorkload)
+	p.forwardSubBatchWorkload = subBatchWorkload{numExamples, min(numExamples, rounds*teams), compute}
+	defer func() { p.forwardSubBatchWorkload.computeSubBatch = nil }()
+	p.runOnThreadTeams(teams, p.forwardSubBatchWorkload.numSubBatches, firstNode, endNode, &p.forwardSubBatchWorkload)
 }

@@ -10,14 +10,14 @@ import (
 	"convoy/kernels"
 )
 
-// A splitGradient computes the gradient of a batch that is split into blocks
+// A splitBatchGradientJob computes the gradient of a batch that is split into blocks
 // (aligned ranges of micro-batches), which thread teams compute in parallel. It
 // adds the blocks' gradients in the order of the fixed reduction tree, so the
 // result is bit-identical to that of the unsplit batch.
 //
 // It belongs to one Pass, which reuses it for every batch. While the teams run,
 // each team writes only its own block, and mu guards the summation.
-type splitGradient struct {
+type splitBatchGradientJob struct {
 	pass      *Pass
 	batch     Batch
 	totalGrad gradBuffer
@@ -29,7 +29,7 @@ type splitGradient struct {
 
 	// mu is held by the thread team that sums the completed part of the blocks'
 	// gradients and reports it to Batch.Final. While the teams run, mu guards
-	// the offsets of the summation and elementsPerTask.
+	// the offsets of the summation and elementsPerSumTask.
 	mu sync.Mutex
 	// summedFromOffset is the offset from which totalGrad holds the sum of all
 	// blocks' gradients. It decreases as the backward pass proceeds.
@@ -37,13 +37,13 @@ type splitGradient struct {
 	// reportedFromOffset is the lowest offset from which the gradient vector
 	// has been reported as complete to Batch.Final.
 	reportedFromOffset int
-	// sumStartOffset is the first gradient element of the summation in
-	// progress, which adds the elements [sumStartOffset, summedFromOffset) of
+	// currentSumStartOffset is the first gradient element of the summation in
+	// progress, which adds the elements [currentSumStartOffset, summedFromOffset) of
 	// all blocks.
-	sumStartOffset int
-	// elementsPerTask is the number of gradient elements that each parallel
+	currentSumStartOffset int
+	// elementsPerSumTask is the number of gradient elements that each parallel
 	// task of the summation in progress adds.
-	elementsPerTask int
+	elementsPerSumTask int
 }
 
 // A batchBlock is an aligned range of a batch's micro-batches that one thread
@@ -57,10 +57,10 @@ type batchBlock struct {
 	// gradient vector.
 	gradStorage []float32
 	metrics     Sums
-	// firstCompleteGradParam is the progress of the block's backward pass: the
+	// gradCompleteFromParam is the progress of the block's backward pass: the
 	// gradients of all parameters from this index on are complete. Other thread
 	// teams read it.
-	firstCompleteGradParam atomic.Int64
+	gradCompleteFromParam atomic.Int64
 }
 
 // A blockGradAddition is one step of the reduction tree over a batch's blocks:
@@ -70,12 +70,12 @@ type blockGradAddition struct{ dst, src *batchBlock }
 // computeGradient splits batch b into numBlocks blocks, computes them on
 // parallel thread teams, and sums their gradients into grad. It returns the
 // summed loss and prediction counts. p must already have packed the weights.
-func (g *splitGradient) computeGradient(p *Pass, numBlocks int, b Batch, grad gradBuffer) Sums {
+func (g *splitBatchGradientJob) computeGradient(p *Pass, numBlocks int, b Batch, grad gradBuffer) Sums {
 	g.pass, g.batch, g.totalGrad = p, b, grad
-	g.summedFromOffset, g.reportedFromOffset = len(grad.summedGrads), len(grad.summedGrads)+len(grad.factorRows)
+	g.summedFromOffset, g.reportedFromOffset = len(grad.summedGrads), len(grad.summedGrads)+len(grad.perExampleGradFactors)
 	g.splitIntoBlocks(numBlocks)
-	defer g.releaseCallerBuffers()
-	p.runInTeams(numBlocks, numBlocks, p.ops.firstForwardNode, len(p.ops.nodes), g)
+	defer g.dropCallerBufferReferences()
+	p.runOnThreadTeams(numBlocks, numBlocks, p.ops.forwardStartNodeIndex, len(p.ops.nodes), g)
 	g.sumBlockGrads(p.pool, 0)
 	for _, a := range g.treeAdditions {
 		a.dst.metrics.add(a.src.metrics)
@@ -86,7 +86,7 @@ func (g *splitGradient) computeGradient(p *Pass, numBlocks int, b Batch, grad gr
 // splitIntoBlocks divides the batch's micro-batches evenly among numBlocks
 // blocks, and assigns each block a gradient buffer. It also lists the additions
 // that sum the blocks' gradients.
-func (g *splitGradient) splitIntoBlocks(numBlocks int) {
+func (g *splitBatchGradientJob) splitIntoBlocks(numBlocks int) {
 	if cap(g.blocks) < numBlocks {
 		g.blocks = make([]batchBlock, numBlocks)
 	}
@@ -100,9 +100,9 @@ func (g *splitGradient) splitIntoBlocks(numBlocks int) {
 		}
 		block.batch, block.grad = g.batch.Slice(low, high), g.totalGrad.sliceExamples(low, high)
 		block.batch.Cuts = blockCuts
-		block.firstCompleteGradParam.Store(0)
+		block.gradCompleteFromParam.Store(0)
 		if low < high {
-			block.firstCompleteGradParam.Store(int64(g.pass.net.numParams))
+			block.gradCompleteFromParam.Store(int64(g.pass.net.numParams))
 		}
 		if 0 < low && low < high {
 			block.gradStorage = floats.GrownAligned(block.gradStorage, len(g.totalGrad.summedGrads))
@@ -116,7 +116,7 @@ func (g *splitGradient) splitIntoBlocks(numBlocks int) {
 // of the blocks [low, high). That is the first non-empty block, or nil if all
 // are empty. If recordAdditions is true, it also appends the reduction tree's
 // additions to g.treeAdditions.
-func (g *splitGradient) accumulatorBlock(low, high int, recordAdditions bool) *batchBlock {
+func (g *splitBatchGradientJob) accumulatorBlock(low, high int, recordAdditions bool) *batchBlock {
 	if high-low == 1 {
 		if block := &g.blocks[low]; len(block.batch.Labels) > 0 {
 			return block
@@ -130,9 +130,9 @@ func (g *splitGradient) accumulatorBlock(low, high int, recordAdditions bool) *b
 	return cmp.Or(left, right)
 }
 
-// releaseCallerBuffers drops all references to the caller's batch and gradient
+// dropCallerBufferReferences drops all references to the caller's batch and gradient
 // vector, so that the Pass does not keep them alive after the call.
-func (g *splitGradient) releaseCallerBuffers() {
+func (g *splitBatchGradientJob) dropCallerBufferReferences() {
 	g.batch, g.totalGrad = Batch{}, gradBuffer{}
 	for i := range g.blocks {
 		block := &g.blocks[i]
@@ -140,32 +140,32 @@ func (g *splitGradient) releaseCallerBuffers() {
 	}
 }
 
-func (g *splitGradient) computeItem(team *Pass, i int) {
+func (g *splitBatchGradientJob) computeWorkItem(team *Pass, i int) {
 	block := &g.blocks[i]
 	if len(block.batch.Labels) == 0 {
 		return
 	}
-	team.run.progressReporter = backwardProgressReporter{}
+	team.run.backwardProgress = backwardProgressReporter{}
 	if g.batch.Final != nil {
-		team.run.progressReporter = backwardProgressReporter{g, block}
+		team.run.backwardProgress = backwardProgressReporter{g, block}
 	}
-	block.metrics = team.gradientOnOneTeam(block.batch, block.grad)
+	block.metrics = team.gradientOnOneThreadTeam(block.batch, block.grad)
 }
 
 // A backwardProgressReporter says where a thread team reports the progress of
 // its block's backward pass. It is the zero value unless several teams compute
 // a gradient that is streamed through Batch.Final.
 type backwardProgressReporter struct {
-	splitGradient *splitGradient
-	block         *batchBlock
+	gradientJob *splitBatchGradientJob
+	block       *batchBlock
 }
 
-// onBlockProgress records that a block's backward pass has finished all
+// onBlockBackwardProgress records that a block's backward pass has finished all
 // parameters from firstCompleteParam on. Once all blocks have finished a part
 // of the gradient, the last thread team to finish sums that part and reports it
 // to Batch.Final.
-func (g *splitGradient) onBlockProgress(block *batchBlock, firstCompleteParam int, team *kernels.Pool) {
-	block.firstCompleteGradParam.Store(int64(firstCompleteParam))
+func (g *splitBatchGradientJob) onBlockBackwardProgress(block *batchBlock, firstCompleteParam int, team *kernels.Pool) {
+	block.gradCompleteFromParam.Store(int64(firstCompleteParam))
 	if !g.mu.TryLock() {
 		// Another thread team is summing gradients. A later call covers this
 		// layer's gradient too, so do not wait.
@@ -173,9 +173,9 @@ func (g *splitGradient) onBlockProgress(block *batchBlock, firstCompleteParam in
 	}
 	defer g.mu.Unlock()
 	for i := range g.blocks {
-		firstCompleteParam = max(firstCompleteParam, int(g.blocks[i].firstCompleteGradParam.Load()))
+		firstCompleteParam = max(firstCompleteParam, int(g.blocks[i].gradCompleteFromParam.Load()))
 	}
-	from := g.totalGrad.completeGradOffset(firstCompleteParam)
+	from := g.totalGrad.gradOffsetCompleteFrom(firstCompleteParam)
 	if from >= g.reportedFromOffset {
 		return
 	}
@@ -190,33 +190,33 @@ func (g *splitGradient) onBlockProgress(block *batchBlock, firstCompleteParam in
 }
 
 const (
-	// minSumTaskElements is the minimum number of gradient elements that one
+	// minElementsPerGradSumTask is the minimum number of gradient elements that one
 	// parallel task sums across the blocks of a batch. It keeps a short
 	// gradient from being divided into tiny tasks.
-	minSumTaskElements = 1 << 10
-	// maxSumTaskElements is the maximum number of gradient elements that one
+	minElementsPerGradSumTask = 1 << 10
+	// maxElementsPerGradSumTask is the maximum number of gradient elements that one
 	// parallel task sums across the blocks of a batch, so that the task's
 	// elements of all blocks stay in the CPU cache.
-	maxSumTaskElements = 8 << 10
+	maxElementsPerGradSumTask = 8 << 10
 )
 
 // sumBlockGrads adds the blocks' gradients into totalGrad, in parallel on pool.
 // It sums the elements from startOffset up to the part that earlier calls have
 // already summed.
-func (g *splitGradient) sumBlockGrads(pool *kernels.Pool, startOffset int) {
+func (g *splitBatchGradientJob) sumBlockGrads(pool *kernels.Pool, startOffset int) {
 	p, n := (*threads.Pool)(pool), g.summedFromOffset-startOffset
 	p.Begin("sum of the teams' gradients", "")
-	g.sumStartOffset, g.elementsPerTask = startOffset, min(max(n/(2*p.Threads())&^15, minSumTaskElements), maxSumTaskElements)
-	p.Run((n+g.elementsPerTask-1)/g.elementsPerTask, g)
+	g.currentSumStartOffset, g.elementsPerSumTask = startOffset, min(max(n/(2*p.Threads())&^15, minElementsPerGradSumTask), maxElementsPerGradSumTask)
+	p.Run((n+g.elementsPerSumTask-1)/g.elementsPerSumTask, g)
 	g.summedFromOffset = startOffset
 }
 
 // Do sums one range of gradient elements across all blocks of the batch, in the
 // order of the reduction tree. The thread pool calls it for each task of
 // sumBlockGrads.
-func (g *splitGradient) Do(th *threads.Thread, task int) {
-	low := g.sumStartOffset + task*g.elementsPerTask
-	n := min(g.elementsPerTask, g.summedFromOffset-low)
+func (g *splitBatchGradientJob) Do(th *threads.Thread, task int) {
+	low := g.currentSumStartOffset + task*g.elementsPerSumTask
+	n := min(g.elementsPerSumTask, g.summedFromOffset-low)
 	part := func(of *batchBlock) kernels.Maps { return kernels.Maps{V: of.grad.summedGrads[low:][:n], Pitch: n} }
 	for _, a := range g.treeAdditions {
 		kernels.AddMaps((*kernels.Pool)(th.Alone()), 1, n, part(a.src), part(a.dst))

@@ -58,7 +58,7 @@ func TestNodesOfABatch(t *testing.T) {
 func undivided(t *testing.T, net *Net, params []float32, b Batch, length int) ([]float32, Sums) {
 	p, grad := net.NewPass(pool(t, 1)), make([]float32, length)
 	p.beginPass(params, true)
-	return grad, p.gradientOnOneTeam(b, newGradBuffer(b.Form, grad, net.numParams, len(b.Labels)))
+	return grad, p.gradientOnOneThreadTeam(b, newGradBuffer(b.Form, grad, net.numParams, len(b.Labels)))
 }
 
 // TestTeamsKeepTheBits: a pass goes from teams to one team and back as the size of a worker's node
@@ -143,8 +143,8 @@ func TestTeamsEvaluateAsOneThreadDoes(t *testing.T) {
 	want := net.NewPass(pool(t, 1)).Evaluate(params, b)
 	for _, threads := range []int{2, 7, 16} {
 		p := net.NewPass(pool(t, threads))
-		if got := p.Evaluate(params, b); got != want || len(p.teams.passes) < 2 {
-			t.Errorf("%d threads in %d teams: %+v, want %+v", threads, len(p.teams.passes), got, want)
+		if got := p.Evaluate(params, b); got != want || len(p.teams.passByTeam) < 2 {
+			t.Errorf("%d threads in %d teams: %+v, want %+v", threads, len(p.teams.passByTeam), got, want)
 		}
 	}
 }

@@ -22,31 +22,31 @@ func (TokenPool) buildOp(_ *opBuilder, in Shape) (operator, error) {
 		return nil, errors.New("it takes one row of at least two tokens: put PositionEmbedding before it")
 	}
 	patches := globalPoolGeometry(Shape{in.C, 1, in.W - 1})
-	return &tokenPoolOp{in, patches}, patches.Check()
+	return &classAndMeanTokenOp{in, patches}, patches.Check()
 }
 
-// tokenPoolOp is the operator that concatenates a vision transformer's class
+// classAndMeanTokenOp is the operator that concatenates a vision transformer's class
 // token with the mean of its patch tokens.
-type tokenPoolOp struct {
-	inShape      Shape
-	patchPooling kernels.Pool2D
+type classAndMeanTokenOp struct {
+	inShape           Shape
+	patchMeanGeometry kernels.Pool2D
 }
 
-func (t *tokenPoolOp) outShape() Shape  { return Shape{2 * t.inShape.C, 1, 1} }
-func (t *tokenPoolOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
+func (t *classAndMeanTokenOp) outShape() Shape  { return Shape{2 * t.inShape.C, 1, 1} }
+func (t *classAndMeanTokenOp) traits() opTraits { return opTraits{acceptsStridedOutput: true} }
 
-func (t *tokenPoolOp) forward(r *runContext, x, y kernels.Maps) {
+func (t *classAndMeanTokenOp) forward(r *runContext, x, y kernels.Maps) {
 	for i := range r.numExamples {
-		tokens, features := mapsFromPixel(x, i*t.inShape.W), mapsFromPixel(y, i)
+		tokens, features := mapsStartingAtPixel(x, i*t.inShape.W), mapsStartingAtPixel(y, i)
 		copy(features.V[:t.inShape.C], tokens.V)
-		kernels.AvgPoolForward(r.pool, t.patchPooling, 1, mapsFromPixel(tokens, 1), features.Window(t.inShape.C))
+		kernels.AvgPoolForward(r.pool, t.patchMeanGeometry, 1, mapsStartingAtPixel(tokens, 1), features.Window(t.inShape.C))
 	}
 }
 
-func (t *tokenPoolOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
+func (t *classAndMeanTokenOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	for i := 0; i < r.numExamples && gx.V != nil; i++ {
-		tokens, features := mapsFromPixel(gx, i*t.inShape.W), mapsFromPixel(gy, i)
+		tokens, features := mapsStartingAtPixel(gx, i*t.inShape.W), mapsStartingAtPixel(gy, i)
 		copy(tokens.V[:t.inShape.C], features.V)
-		kernels.AvgPoolBackward(r.pool, t.patchPooling, 1, features.Window(t.inShape.C), mapsFromPixel(tokens, 1), false)
+		kernels.AvgPoolBackward(r.pool, t.patchMeanGeometry, 1, features.Window(t.inShape.C), mapsStartingAtPixel(tokens, 1), false)
 	}
 }

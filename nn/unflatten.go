@@ -27,17 +27,17 @@ func (l Unflatten) buildOp(_ *opBuilder, in Shape) (operator, error) {
 
 // unflattenOp is the operator that reshapes each example's vector into feature
 // maps. It runs flattenOp in reverse.
-type unflattenOp struct{ inverse flattenOp }
+type unflattenOp struct{ inverseFlatten flattenOp }
 
-func (u unflattenOp) outShape() Shape  { return u.inverse.inShape }
-func (u unflattenOp) traits() opTraits { return u.inverse.traits() }
+func (u unflattenOp) outShape() Shape  { return u.inverseFlatten.inShape }
+func (u unflattenOp) traits() opTraits { return u.inverseFlatten.traits() }
 
 func (u unflattenOp) forward(r *runContext, x, y kernels.Maps) {
-	u.inverse.backward(r, y, x, x, y, false)
+	u.inverseFlatten.backward(r, y, x, x, y, false)
 }
 
 func (u unflattenOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil {
-		u.inverse.forward(r, gy, gx)
+		u.inverseFlatten.forward(r, gy, gx)
 	}
 }

@@ -26,9 +26,9 @@ type Views struct {
 // and an optional horizontal flip, with its weight in the average of the
 // network's outputs.
 type augmentedView struct {
-	shiftPixels  int
-	flip         bool
-	weightInMean float32
+	diagonalShiftPixels int
+	flipsHorizontally   bool
+	averagingWeight     float32
 }
 
 // Len returns the number of views of each image that test-time augmentation
@@ -36,14 +36,14 @@ type augmentedView struct {
 func (v Views) Len() int { return len(v.enumerate()) }
 
 func (v Views) enumerate() []augmentedView {
-	list := []augmentedView{{weightInMean: 1}}
+	list := []augmentedView{{averagingWeight: 1}}
 	if v.Shift != 0 {
-		list = []augmentedView{{weightInMean: 0.5}, {shiftPixels: -v.Shift, weightInMean: 0.25}, {shiftPixels: v.Shift, weightInMean: 0.25}}
+		list = []augmentedView{{averagingWeight: 0.5}, {diagonalShiftPixels: -v.Shift, averagingWeight: 0.25}, {diagonalShiftPixels: v.Shift, averagingWeight: 0.25}}
 	}
 	if v.Flip {
 		for i := range list {
-			list[i].weightInMean /= 2
-			list = append(list, augmentedView{list[i].shiftPixels, true, list[i].weightInMean})
+			list[i].averagingWeight /= 2
+			list = append(list, augmentedView{list[i].diagonalShiftPixels, true, list[i].averagingWeight})
 		}
 	}
 	return list
@@ -56,35 +56,37 @@ func (v Views) Each(s Shape, visit func(weight float32, rows, columns []int)) {
 	for _, view := range v.enumerate() {
 		rows, columns := make([]int, s.H), make([]int, s.W)
 		for y := range rows {
-			rows[y] = view.shiftedIndex(y, s.H)
+			rows[y] = view.sourceIndexAfterShift(y, s.H)
 		}
 		for x := range columns {
-			columns[x] = view.shiftedIndex(x, s.W)
+			columns[x] = view.sourceIndexAfterShift(x, s.W)
 		}
-		if view.flip {
+		if view.flipsHorizontally {
 			slices.Reverse(columns)
 		}
-		visit(view.weightInMean, rows, columns)
+		visit(view.averagingWeight, rows, columns)
 	}
 }
 
-// shiftedIndex returns the source row or column for position i of a shifted
+// sourceIndexAfterShift returns the source row or column for position i of a shifted
 // image. The result is clamped to [0, n), which replicates the image's edges.
-func (v augmentedView) shiftedIndex(i, n int) int { return min(max(i+v.shiftPixels, 0), n-1) }
+func (v augmentedView) sourceIndexAfterShift(i, n int) int {
+	return min(max(i+v.diagonalShiftPixels, 0), n-1)
+}
 
 // transformImage writes the shifted and possibly flipped copy of the image src
 // to dst. Both images are [C][H][W] with shape s.
 func (v augmentedView) transformImage(dst, src []float32, s Shape) {
 	for row := range s.C * s.H {
 		y := row % s.H
-		from := row - y + v.shiftedIndex(y, s.H)
+		from := row - y + v.sourceIndexAfterShift(y, s.H)
 		in, out := src[from*s.W:][:s.W], dst[row*s.W:][:s.W]
 		for x := range out {
 			at := x
-			if v.flip {
+			if v.flipsHorizontally {
 				at = s.W - 1 - x
 			}
-			out[at] = in[v.shiftedIndex(x, s.W)]
+			out[at] = in[v.sourceIndexAfterShift(x, s.W)]
 		}
 	}
 }
@@ -93,28 +95,28 @@ func (v augmentedView) transformImage(dst, src []float32, s Shape) {
 // each shifted or mirrored view of an image, and averages the outputs. It uses
 // the buffers of its Pass, so it is not safe for concurrent use.
 type Viewer struct {
-	pass  *Pass
-	views Views
+	pass                  *Pass
+	testTimeAugmentations Views
 }
 
 // Viewer returns a Viewer that evaluates with p and with the test-time
 // augmentations v.
-func (p *Pass) Viewer(v Views) *Viewer { return &Viewer{pass: p, views: v} }
+func (p *Pass) Viewer(v Views) *Viewer { return &Viewer{pass: p, testTimeAugmentations: v} }
 
-// valuesPerExample returns the number of input floats per example that the
+// inputFloatsPerExample returns the number of input floats per example that the
 // Viewer expects: one image, or the cached features of every augmented view.
-func (v *Viewer) valuesPerExample() int {
+func (v *Viewer) inputFloatsPerExample() int {
 	size := v.pass.inputShape().Len()
-	if v.pass.frozenPrefix.startCut.Operators > 0 && v.views != (Views{}) {
-		size *= v.views.Len()
+	if v.pass.frozenPrefix.cachedFeatureCut.Operators > 0 && v.testTimeAugmentations != (Views{}) {
+		size *= v.testTimeAugmentations.Len()
 	}
 	return size
 }
 
-// applyView returns n images with the view's test-time shift and flip applied.
+// applyTestTimeAugmentation returns n images with the view's test-time shift and flip applied.
 // If the view changes nothing, it returns images itself.
-func (p *Pass) applyView(view augmentedView, images []float32, n int) []float32 {
-	if view.shiftPixels == 0 && !view.flip {
+func (p *Pass) applyTestTimeAugmentation(view augmentedView, images []float32, n int) []float32 {
+	if view.diagonalShiftPixels == 0 && !view.flipsHorizontally {
 		return images
 	}
 	in := p.net.inShape
@@ -124,9 +126,9 @@ func (p *Pass) applyView(view augmentedView, images []float32, n int) []float32 
 	return drawn
 }
 
-// gatherViewFeatures copies the cached features of one augmented view into a
+// gatherCachedFeaturesOfView copies the cached features of one augmented view into a
 // contiguous batch. features holds all views, in the order [example][view].
-func (p *Pass) gatherViewFeatures(viewIndex int, features []float32, numExamples int) []float32 {
+func (p *Pass) gatherCachedFeaturesOfView(viewIndex int, features []float32, numExamples int) []float32 {
 	size, all := p.inputShape().Len(), len(features)/numExamples
 	p.augmentedInputs = floats.Grown(p.augmentedInputs, numExamples*size)
 	for i := range numExamples {
@@ -141,19 +143,19 @@ func (p *Pass) gatherViewFeatures(viewIndex int, features []float32, numExamples
 func (p *Pass) forwardAveragingViews(views Views, images []float32, labels []int32, losses []float64) ([]float32, kernels.Hits) {
 	n, classes := len(labels), p.net.Classes()
 	if views == (Views{}) {
-		hits := p.forward(images, labels, losses, nil)
+		hits := p.forwardAndLoss(images, labels, losses, nil)
 		return p.logits[:n*classes], hits
 	}
 	p.meanLogitsOverViews = floats.Grown(p.meanLogitsOverViews, n*classes)
 	clear(p.meanLogitsOverViews)
 	for k, view := range views.enumerate() {
-		if p.frozenPrefix.startCut.Operators > 0 {
-			p.forward(p.gatherViewFeatures(k, images, n), labels, losses, nil)
+		if p.frozenPrefix.cachedFeatureCut.Operators > 0 {
+			p.forwardAndLoss(p.gatherCachedFeaturesOfView(k, images, n), labels, losses, nil)
 		} else {
-			p.forward(p.applyView(view, images, n), labels, losses, nil)
+			p.forwardAndLoss(p.applyTestTimeAugmentation(view, images, n), labels, losses, nil)
 		}
 		for i := range p.meanLogitsOverViews {
-			p.meanLogitsOverViews[i] += float32(view.weightInMean * p.logits[i])
+			p.meanLogitsOverViews[i] += float32(view.averagingWeight * p.logits[i])
 		}
 	}
 	return p.meanLogitsOverViews, p.run.computeLoss(p.net.computeLoss, classes, p.meanLogitsOverViews, labels, losses, nil)

@@ -30,7 +30,7 @@ var whitenSchema = newLayerSchema(Whiten{Kernel: 2}, Shape{1, 3, 4}, "A first co
 func (l Whiten) buildOp(b *opBuilder, in Shape) (operator, error) {
 	patch := in.C * l.Kernel * l.Kernel
 	switch {
-	case len(b.layerInfos) > 0:
+	case len(b.layerSummaries) > 0:
 		return nil, errors.New("it whitens the images themselves: make it the first layer")
 	case patch > maxWhitenPatchValues:
 		return nil, fmt.Errorf("its patches have %d values, at most %d can be whitened: take a smaller kernel", patch, maxWhitenPatchValues)

@@ -20,13 +20,13 @@ type Widen struct {
 }
 
 func (l Widen) String() string {
-	return fmt.Sprintf("Widen %d%s", l.Out, squareSides(l.Stride).formatSetting("stride", squareSides(1)))
+	return fmt.Sprintf("Widen %d%s", l.Out, squareSides(l.Stride).formatUnlessDefault("stride", squareSides(1)))
 }
 func (Widen) typeName() string { return "widen" }
 
 var widenSchema = newLayerSchema(Widen{Out: 5, Stride: 2}, Shape{2, 5, 4}, "A shortcut without parameters: skips rows and columns, and adds channels of zeros.",
-	channelsAttribute("out", func(l *Widen) *int { return &l.Out }, "Output channels."),
-	intAttribute("stride", 1, maxWindowSize, func(l *Widen) *int { return &l.Stride }, "Keeps every Nth row and column.").withDefault(func(l *Widen) { l.Stride = 1 }),
+	channelCountAttribute("out", func(l *Widen) *int { return &l.Out }, "Output channels."),
+	intAttribute("stride", 1, maxKernelStrideOrPadSize, func(l *Widen) *int { return &l.Stride }, "Keeps every Nth row and column.").withDefault(func(l *Widen) { l.Stride = 1 }),
 )
 
 func (l Widen) buildOp(_ *opBuilder, in Shape) (operator, error) {
@@ -34,25 +34,27 @@ func (l Widen) buildOp(_ *opBuilder, in Shape) (operator, error) {
 		return nil, fmt.Errorf("it cannot remove channels: give it at least %d", in.C)
 	}
 	s := AvgPool{Kernel: 1, Stride: l.Stride}.Geometry(in)
-	return &widenOp{avgPoolOp{s}, l.Out, (l.Out - in.C) / 2}, s.Check()
+	return &zeroPadShortcutOp{avgPoolOp{s}, l.Out, (l.Out - in.C) / 2}, s.Check()
 }
 
-// widenOp computes ResNet's parameter-free shortcut. It zeroes its output, and
+// zeroPadShortcutOp computes ResNet's parameter-free shortcut. It zeroes its output, and
 // then copies the subsampled input into a range of the output's channels, by
 // means of a strided 1×1 average pooling.
-type widenOp struct {
+type zeroPadShortcutOp struct {
 	avgPoolOp
-	outChannels, firstInputChannel int
+	outChannels, numLeadingZeroChannels int
 }
 
-func (w *widenOp) outShape() Shape  { return Shape{w.outChannels, w.geometry.OutH(), w.geometry.OutW()} }
-func (w *widenOp) traits() opTraits { return opTraits{canAccumulateGradInput: true} }
+func (w *zeroPadShortcutOp) outShape() Shape {
+	return Shape{w.outChannels, w.geometry.OutH(), w.geometry.OutW()}
+}
+func (w *zeroPadShortcutOp) traits() opTraits { return opTraits{canAccumulateGradInput: true} }
 
-func (w *widenOp) forward(r *runContext, x, y kernels.Maps) {
+func (w *zeroPadShortcutOp) forward(r *runContext, x, y kernels.Maps) {
 	clear(y.V[:r.numExamples*w.outShape().Len()])
-	w.avgPoolOp.forward(r, x, y.Window(w.firstInputChannel))
+	w.avgPoolOp.forward(r, x, y.Window(w.numLeadingZeroChannels))
 }
 
-func (w *widenOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
-	w.avgPoolOp.backward(r, x, y, gy.Window(w.firstInputChannel), gx, accumulate)
+func (w *zeroPadShortcutOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate bool) {
+	w.avgPoolOp.backward(r, x, y, gy.Window(w.numLeadingZeroChannels), gx, accumulate)
 }

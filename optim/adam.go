@@ -31,7 +31,7 @@ type Adam struct {
 	ClipNorm float32
 }
 
-func newAdamRule(o job.Optimizer) Rule {
+func newAdamOrAMSGrad(o job.Optimizer) Rule {
 	if o.AMSGrad {
 		return amsgrad{newAdam(o)}
 	}
@@ -56,7 +56,7 @@ func (o Adam) MaxNorm() float32 { return o.ClipNorm }
 // corrections for the first moment and for the square root of the second
 // moment.
 func (o Adam) At(s Step, role gradient.Role) kernels.Scalars {
-	scalars, n := baseScalars(s, role, o.WeightDecay, o.WeightsOnly), s.optimizerStepCount()
+	scalars, n := commonStepHyperparameters(s, role, o.WeightDecay, o.WeightsOnly), s.optimizerStepCount()
 	scalars.Own[0] = float32(1 / (1 - fmath.Power(float64(o.Beta1), n)))
 	scalars.Own[1] = float32(1 / math.Sqrt(1-fmath.Power(float64(o.Beta2), n)))
 	return scalars

@@ -8,11 +8,11 @@ import (
 	"convoy/kernels"
 )
 
-// adaptiveSettings holds the hyperparameters that Adagrad, Adadelta and RMSprop
+// adaptiveLRHyperparameters holds the hyperparameters that Adagrad, Adadelta and RMSprop
 // share. These optimizers divide the gradient by the square root of its
 // accumulated squares, without bias correction. In their formulas, g =
 // clip·grad + weight_decay·p.
-type adaptiveSettings struct {
+type adaptiveLRHyperparameters struct {
 	// squareAvgDecay is the decay rate of the moving average of squared
 	// gradients (RMSprop's alpha, Adadelta's rho). epsilon keeps the update's
 	// denominator above zero.
@@ -21,23 +21,23 @@ type adaptiveSettings struct {
 	decayWeightsOnly        bool
 }
 
-func newAdaptiveSettings(o job.Optimizer) adaptiveSettings {
-	a := adaptiveSettings{weightDecay: o.WeightDecay, clipNorm: o.ClipNorm, decayWeightsOnly: !o.DecayBiases}
+func newAdaptiveLRHyperparameters(o job.Optimizer) adaptiveLRHyperparameters {
+	a := adaptiveLRHyperparameters{weightDecay: o.WeightDecay, clipNorm: o.ClipNorm, decayWeightsOnly: !o.DecayBiases}
 	_, a.squareAvgDecay, a.epsilon = o.Moments()
 	return a
 }
 
-func (a adaptiveSettings) MaxNorm() float32 { return a.clipNorm }
+func (a adaptiveLRHyperparameters) MaxNorm() float32 { return a.clipNorm }
 
-func (a adaptiveSettings) At(s Step, role gradient.Role) kernels.Scalars {
-	return baseScalars(s, role, a.weightDecay, a.decayWeightsOnly)
+func (a adaptiveLRHyperparameters) At(s Step, role gradient.Role) kernels.Scalars {
+	return commonStepHyperparameters(s, role, a.weightDecay, a.decayWeightsOnly)
 }
 
 // adagrad is torch.optim.Adagrad (Duchi, Hazan and Singer, 2011):
 //
 //	sum = sum + g²
 //	p = p − lr·g/(√sum + epsilon)
-type adagrad struct{ adaptiveSettings }
+type adagrad struct{ adaptiveLRHyperparameters }
 
 func (adagrad) Slots() []string { return []string{"sum"} }
 
@@ -54,7 +54,7 @@ func (o adagrad) Update(b *kernels.Block) {
 
 // adadelta is the update rule of torch.optim.Adadelta (Zeiler, 2012). See
 // kernels.Adadelta for the formulas.
-type adadelta struct{ adaptiveSettings }
+type adadelta struct{ adaptiveLRHyperparameters }
 
 func (adadelta) Slots() []string { return []string{"square_avg", "acc_delta"} }
 
@@ -69,7 +69,7 @@ func (o adadelta) Update(b *kernels.Block) { kernels.Adadelta(b, o.squareAvgDeca
 // v is the moving average of the squared gradient g². m is the moving average
 // of g for centered RMSprop, and 0 otherwise.
 type rmsprop struct {
-	adaptiveSettings
+	adaptiveLRHyperparameters
 	momentum float32
 	centered bool
 }

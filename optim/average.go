@@ -25,7 +25,7 @@ func (s *State) Model() []float32 {
 	case s.emaModelBuffer == nil:
 		s.emaModelBuffer = slices.Clone(s.Params)
 	}
-	s.scatterSlotToParams(average, s.emaModelBuffer)
+	s.scatterSlotToParamPositions(average, s.emaModelBuffer)
 	return s.emaModelBuffer
 }
 
@@ -72,8 +72,8 @@ type emaUpdate struct {
 	// newParamsWeight is the weight of the updated parameters in their
 	// exponential moving average, that is, 1 − decay. 0 leaves the average
 	// unchanged in this step.
-	newParamsWeight float32
-	isLookahead     bool
+	newParamsWeight      float32
+	isLookaheadOptimizer bool
 }
 
 // emaUpdateForStep returns how a step changes the exponential moving average of
@@ -83,7 +83,7 @@ func emaUpdateForStep(r Rule, s *State, step Step) emaUpdate {
 	if !ok {
 		return emaUpdate{}
 	}
-	a := emaUpdate{needsInit: !isEMAInitialised(s.Slots[len(s.Slots)-1]), isLookahead: rule.Lookahead}
+	a := emaUpdate{needsInit: !isEMAInitialised(s.Slots[len(s.Slots)-1]), isLookaheadOptimizer: rule.Lookahead}
 	// A round of local SGD spans several steps, so it applies all EMA updates
 	// that fall due in those steps at once. Lookahead is applied at most once:
 	// separate updates would each undo the same fraction of their interval's
@@ -103,7 +103,7 @@ func emaUpdateForStep(r Rule, s *State, step Step) emaUpdate {
 // updates the range. The range must be entirely frozen or entirely trainable.
 func (u *emaUpdate) initRangeIfNeeded(s *State, low, high int) {
 	if u.needsInit {
-		copy(s.vectorRange(len(s.Slots), low, high), s.Params[low:])
+		copy(s.paramsOrSlotRange(len(s.Slots), low, high), s.Params[low:])
 	}
 }
 
@@ -114,9 +114,9 @@ func (u *emaUpdate) updateRange(s *State, low, high int) {
 	if u.newParamsWeight == 0 {
 		return
 	}
-	average := s.vectorRange(len(s.Slots), low, high)
+	average := s.paramsOrSlotRange(len(s.Slots), low, high)
 	kernels.Approach(s.Params[low:high], average, u.newParamsWeight)
-	if u.isLookahead {
+	if u.isLookaheadOptimizer {
 		copy(s.Params[low:high], average)
 	}
 }

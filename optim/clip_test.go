@@ -16,7 +16,7 @@ import (
 func TestClip(t *testing.T) {
 	pool := kernels.NewPool(3)
 	defer pool.Close()
-	for _, n := range []int{1, 37, digest.LeafFloats, minLeavesForParallelRun*digest.LeafFloats + 77} {
+	for _, n := range []int{1, 37, digest.LeafFloats, minDigestLeavesToParallelise*digest.LeafFloats + 77} {
 		grad := wave(n, 5)
 		norm := 0.0
 		for _, g := range grad {
@@ -43,7 +43,7 @@ func TestClip(t *testing.T) {
 		}
 	}
 	whole, clipped := New(SGD{}, pool), New(SGD{ClipNorm: 1}, pool)
-	grad := wave(minLeavesForParallelRun*digest.LeafFloats, 1)
+	grad := wave(minDigestLeavesToParallelise*digest.LeafFloats, 1)
 	plain := allocs.Steady(func() { whole.Gradient(gradient.Summed(grad), digest.Sums{}) })
 	if a := allocs.Steady(func() { clipped.Gradient(gradient.Summed(grad), digest.Sums{}) }); a != plain && !skip.Race.On() {
 		t.Errorf("%v allocations in a gradient's digest and norm, %v in its digest", a, plain)

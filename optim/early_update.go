@@ -8,7 +8,7 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// earlyUpdate tracks an optimizer step that Optimizer.Ahead began before the
+// speculativeUpdate tracks an optimizer step that Optimizer.Ahead began before the
 // whole gradient had been received, with the old values needed to undo it. The
 // step is divided into the same parallel tasks as in Optimizer.Apply. Each task
 // is a range of parameters. With Muon, the only early tasks are the row blocks
@@ -16,7 +16,7 @@ import (
 //
 // An Optimizer has at most one early update in progress. Apply completes it,
 // and Undo reverts it.
-type earlyUpdate struct {
+type speculativeUpdate struct {
 	// state is the training state that Ahead has partly updated. It is nil if
 	// no early update is in progress.
 	state *State
@@ -28,25 +28,25 @@ type earlyUpdate struct {
 	// doneByTask says, for each parallel task of the optimizer step, whether
 	// Ahead has already updated the task's parameters.
 	doneByTask []bool
-	// selectedTasks lists the tasks (parameter ranges whose gradient has been
+	// readyTasksToRun lists the tasks (parameter ranges whose gradient has been
 	// received) that the current call of Ahead runs.
-	selectedTasks []int
-	// undoVectors holds the values that the parameters (index 0) and each
+	readyTasksToRun []int
+	// stateBackupsForUndo holds the values that the parameters (index 0) and each
 	// optimizer state vector had before the early update, so that Undo can
 	// restore them. Only the ranges of finished tasks are valid.
-	undoVectors [][]float32
+	stateBackupsForUndo [][]float32
 }
 
 // The work in one call of Optimizer.Ahead is limited by a count of
 // multiply-adds (MACs), not by a clock, so that simulated clusters are
 // deterministic.
 const (
-	// updateMACsPerParam is the estimated cost of backing up and updating one
+	// updateCostInMACsPerParam is the estimated cost of backing up and updating one
 	// parameter: 100 multiply-adds take about as long.
-	updateMACsPerParam = 100
-	// maxAheadMACsPerThread limits each thread's multiply-adds in one call of
+	updateCostInMACsPerParam = 100
+	// maxSpeculativeMACsPerThread limits each thread's multiply-adds in one call of
 	// Optimizer.Ahead, so that the call returns after about 5 ms.
-	maxAheadMACsPerThread = 200_000_000
+	maxSpeculativeMACsPerThread = 200_000_000
 )
 
 // Ahead begins the optimizer step of Apply while the gradient g is still being
@@ -65,46 +65,48 @@ const (
 // weight gradients of factored layers instead.
 func (o *Optimizer) Ahead(s *State, g gradient.Vector, step Step, hasArrived func(first, end int) bool) (hasMoreWork bool) {
 	if o.rule.MaxNorm() != 0 {
-		return o.computeGradientNormEarly(s, g, hasArrived)
+		return o.accumulateNormOfArrivedParts(s, g, hasArrived)
 	}
 	o.beginUpdate(s, g, step)
 	defer o.clearCallState()
-	u := &o.earlyUpdate
+	u := &o.speculativeUpdate
 	if u.state == nil {
 		u.doneByTask = o.resetTaskDoneFlags(u.doneByTask)
 	}
 	factorsArrived := len(g.Data) > g.Sums && hasArrived(g.Sums, len(g.Data))
-	hasMoreWork = o.selectReadyTasks(u.doneByTask, hasArrived, factorsArrived)
-	if len(u.selectedTasks) == 0 {
+	hasMoreWork = o.selectTasksWithArrivedGradient(u.doneByTask, hasArrived, factorsArrived)
+	if len(u.readyTasksToRun) == 0 {
 		return false
 	}
 	u.state, u.step = s, step
 	if factorsArrived && !u.hasLoadedFactors(g) {
-		o.factoredLayers.loadFactors(g)
+		o.factoredGradientLayers.loadFactors(g)
 		u.loadedGradientFactorsAddr = &g.Data[g.Sums]
 	}
-	u.undoVectors = floats.Grown(u.undoVectors, 1+o.numSlots)
-	for i, v := range u.undoVectors {
+	u.stateBackupsForUndo = floats.Grown(u.stateBackupsForUndo, 1+o.numSlots)
+	for i, v := range u.stateBackupsForUndo {
 		if n := len(s.paramsOrSlot(i)); len(v) < n {
-			u.undoVectors[i] = floats.Make(n)
+			u.stateBackupsForUndo[i] = floats.Make(n)
 		}
 	}
 	o.shouldHashState = false
-	o.runEarlyTasks(len(u.selectedTasks), o.earlyUpdateFunc)
+	o.runSpeculativeTasks(len(u.readyTasksToRun), o.speculativeUpdateFunc)
 	return hasMoreWork
 }
 
-// earlyTasksAreMuonBlocks reports whether each parallel task of Ahead is a row
+// speculativeTasksAreMuonBlocks reports whether each parallel task of Ahead is a row
 // block of a Muon weight matrix, rather than a fixed-size range of the
 // parameter vector.
-func (o *Optimizer) earlyTasksAreMuonBlocks() bool { return o.muon != nil && o.rule.MaxNorm() == 0 }
+func (o *Optimizer) speculativeTasksAreMuonBlocks() bool {
+	return o.muon != nil && o.rule.MaxNorm() == 0
+}
 
 // resetTaskDoneFlags returns one false flag for each parallel task of an
 // optimizer step. It reuses the memory of done.
 func (o *Optimizer) resetTaskDoneFlags(done []bool) []bool {
-	tasks := (digest.Leaves(o.factoredLayers.form.Params) + o.factoredLayers.leavesPerTask() - 1) / o.factoredLayers.leavesPerTask()
-	if o.earlyTasksAreMuonBlocks() {
-		tasks = len(o.muonBlocks)
+	tasks := (digest.Leaves(o.factoredGradientLayers.gradientLayout.Params) + o.factoredGradientLayers.digestLeavesPerTask() - 1) / o.factoredGradientLayers.digestLeavesPerTask()
+	if o.speculativeTasksAreMuonBlocks() {
+		tasks = len(o.muonRowBlocks)
 	}
 	done = floats.Grown(done, tasks)
 	clear(done)
@@ -114,17 +116,17 @@ func (o *Optimizer) resetTaskDoneFlags(done []bool) []bool {
 // taskParamRange returns the range [low, high) of the parameter vector that one
 // parallel task of Ahead processes.
 func (o *Optimizer) taskParamRange(task int) (low, high int) {
-	if o.earlyTasksAreMuonBlocks() {
-		return o.muonBlocks[task].firstParam, o.muonBlocks[task].endParam
+	if o.speculativeTasksAreMuonBlocks() {
+		return o.muonRowBlocks[task].firstParam, o.muonRowBlocks[task].endParam
 	}
-	return o.factoredLayers.taskParamRange(task, o.factoredLayers.form.Params)
+	return o.factoredGradientLayers.taskParamRange(task, o.factoredGradientLayers.gradientLayout.Params)
 }
 
-func (o *Optimizer) runEarlyTasks(count int, task func(int)) {
-	if o.earlyTasksAreMuonBlocks() {
+func (o *Optimizer) runSpeculativeTasks(count int, task func(int)) {
+	if o.speculativeTasksAreMuonBlocks() {
 		o.runMuonBlockTasks(count, task)
 	} else {
-		o.runLeafTasks(count*o.factoredLayers.leavesPerTask(), o.factoredLayers.leavesPerTask(), task)
+		o.runTasksOverDigestLeaves(count*o.factoredGradientLayers.digestLeavesPerTask(), o.factoredGradientLayers.digestLeavesPerTask(), task)
 	}
 }
 
@@ -132,57 +134,57 @@ func (o *Optimizer) runEarlyTasks(count int, task func(int)) {
 // the parameters and the optimizer state. It does nothing if no such step is in
 // progress.
 func (o *Optimizer) Undo() {
-	u := &o.earlyUpdate
+	u := &o.speculativeUpdate
 	if u.state == nil {
 		return
 	}
-	o.runEarlyTasks(len(u.doneByTask), func(task int) {
+	o.runSpeculativeTasks(len(u.doneByTask), func(task int) {
 		if u.doneByTask[task] {
 			low, high := o.taskParamRange(task)
-			for i := range u.undoVectors {
-				copy(u.state.vectorRange(i, low, high), u.undoVectorFrom(i, low))
+			for i := range u.stateBackupsForUndo {
+				copy(u.state.paramsOrSlotRange(i, low, high), u.undoBackupFromParam(i, low))
 			}
 		}
 	})
 	u.reset()
 }
 
-// selectReadyTasks chooses the tasks for one call of Ahead, and stores them in
-// earlyUpdate.selectedTasks. It picks unfinished tasks whose gradient has been
-// received, up to the limit maxAheadMACsPerThread, and stops early only when
+// selectTasksWithArrivedGradient chooses the tasks for one call of Ahead, and stores them in
+// speculativeUpdate.readyTasksToRun. It picks unfinished tasks whose gradient has been
+// received, up to the limit maxSpeculativeMACsPerThread, and stops early only when
 // every thread has the same number of tasks. It reports whether the limit left
 // out a ready task.
-func (o *Optimizer) selectReadyTasks(doneByTask []bool, hasArrived func(first, end int) bool, factorsArrived bool) (hasMoreWork bool) {
-	u, total, threads := &o.earlyUpdate, 0, o.numThreads()
-	u.selectedTasks = u.selectedTasks[:0]
+func (o *Optimizer) selectTasksWithArrivedGradient(doneByTask []bool, hasArrived func(first, end int) bool, factorsArrived bool) (hasMoreWork bool) {
+	u, total, threads := &o.speculativeUpdate, 0, o.numThreads()
+	u.readyTasksToRun = u.readyTasksToRun[:0]
 	for task := range doneByTask {
 		if doneByTask[task] || o.state.isRangeFrozenInStage(o.taskParamRange(task)) {
 			continue
 		}
-		work, arrived := o.taskCostIfReady(task, hasArrived, factorsArrived)
+		work, arrived := o.taskCostIfGradientArrived(task, hasArrived, factorsArrived)
 		if !arrived {
 			continue
 		}
-		if n := len(u.selectedTasks); n > 0 && n%threads == 0 && total/threads+work > maxAheadMACsPerThread {
+		if n := len(u.readyTasksToRun); n > 0 && n%threads == 0 && total/threads+work > maxSpeculativeMACsPerThread {
 			return true
 		}
-		u.selectedTasks, total = append(u.selectedTasks, task), total+work
+		u.readyTasksToRun, total = append(u.readyTasksToRun, task), total+work
 	}
 	return false
 }
 
-// taskCostIfReady reports whether the gradient for a task's parameter range has
+// taskCostIfGradientArrived reports whether the gradient for a task's parameter range has
 // been received and, if so, returns the estimated cost of the task in
 // multiply-adds. factorsArrived says whether the per-example factors of fully
 // connected layers have been received.
-func (o *Optimizer) taskCostIfReady(task int, hasArrived func(first, end int) bool, factorsArrived bool) (macs int, arrived bool) {
+func (o *Optimizer) taskCostIfGradientArrived(task int, hasArrived func(first, end int) bool, factorsArrived bool) (macs int, arrived bool) {
 	low, high := o.taskParamRange(task)
-	macs = (high - low) * updateMACsPerParam
-	if o.earlyTasksAreMuonBlocks() {
-		macs += int(o.muonBlocks[task].MACs(o.muon.matrixSettings.Iterations))
+	macs = (high - low) * updateCostInMACsPerParam
+	if o.speculativeTasksAreMuonBlocks() {
+		macs += int(o.muonRowBlocks[task].MACs(o.muon.orthogonalisationSettings.Iterations))
 	}
 	for low < high {
-		end, layer := o.factoredLayers.nextSegment(low, high)
+		end, layer := o.factoredGradientLayers.nextFactoredOrDenseSegment(low, high)
 		if layer != nil {
 			macs, arrived = macs+(end-low)*o.grad.Examples(), factorsArrived
 		} else {
@@ -197,51 +199,51 @@ func (o *Optimizer) taskCostIfReady(task int, hasArrived func(first, end int) bo
 	return macs, true
 }
 
-// saveAndUpdateSelectedTask runs the i-th task that Ahead has selected: it
+// backUpAndUpdateTaskParams runs the i-th task that Ahead has selected: it
 // backs up the task's parameters and optimizer state for Undo, and then applies
 // the optimizer step to them.
-func (o *Optimizer) saveAndUpdateSelectedTask(i int) {
-	u := &o.earlyUpdate
-	task := u.selectedTasks[i]
+func (o *Optimizer) backUpAndUpdateTaskParams(i int) {
+	u := &o.speculativeUpdate
+	task := u.readyTasksToRun[i]
 	low, high := o.taskParamRange(task)
-	for i := range u.undoVectors {
-		copy(u.undoVectorFrom(i, low), u.state.vectorRange(i, low, high))
+	for i := range u.stateBackupsForUndo {
+		copy(u.undoBackupFromParam(i, low), u.state.paramsOrSlotRange(i, low, high))
 	}
-	if o.earlyTasksAreMuonBlocks() {
+	if o.speculativeTasksAreMuonBlocks() {
 		o.updateMuonBlock(task)
 	} else {
-		o.updateAndHashTaskLeaves(task)
+		o.updateAndHashTaskRange(task)
 	}
 	u.doneByTask[task] = true
 }
 
-// undoVectorFrom returns the undo backup of the parameters (vectorIndex 0) or
+// undoBackupFromParam returns the undo backup of the parameters (vectorIndex 0) or
 // of optimizer state vector vectorIndex−1, starting at the element that belongs
 // to the given parameter.
-func (u *earlyUpdate) undoVectorFrom(vectorIndex, parameter int) []float32 {
+func (u *speculativeUpdate) undoBackupFromParam(vectorIndex, parameter int) []float32 {
 	if vectorIndex > 0 {
-		parameter = u.state.slotOffset(parameter)
+		parameter = u.state.paramIndexToSlotIndex(parameter)
 	}
-	return u.undoVectors[vectorIndex][parameter:]
+	return u.stateBackupsForUndo[vectorIndex][parameter:]
 }
 
 // isTaskDone reports whether Optimizer.Ahead has already updated the task's
 // parameters in the current step.
-func (u *earlyUpdate) isTaskDone(task int) bool { return u.state != nil && u.doneByTask[task] }
+func (u *speculativeUpdate) isTaskDone(task int) bool { return u.state != nil && u.doneByTask[task] }
 
 // hasLoadedFactors reports whether Optimizer.Ahead has already loaded g's
 // per-example inputs and output gradients into the kernels that compute weight
 // gradients from them.
-func (u *earlyUpdate) hasLoadedFactors(g gradient.Vector) bool {
+func (u *speculativeUpdate) hasLoadedFactors(g gradient.Vector) bool {
 	return u.loadedGradientFactorsAddr != nil && u.loadedGradientFactorsAddr == &g.Data[g.Sums]
 }
 
 // panicIfOtherUpdatePending panics if Optimizer.Ahead has begun an update of a
 // different state or step, and that update is neither finished nor undone.
-func (u *earlyUpdate) panicIfOtherUpdatePending(s *State, step Step) {
+func (u *speculativeUpdate) panicIfOtherUpdatePending(s *State, step Step) {
 	if u.state != nil && (u.state != s || u.step != step) {
 		panic(fmt.Sprintf("optim: step %+v of state %p while step %+v of state %p is ahead: call Undo first", step, s, u.step, u.state))
 	}
 }
 
-func (u *earlyUpdate) reset() { u.state, u.loadedGradientFactorsAddr = nil, nil }
+func (u *speculativeUpdate) reset() { u.state, u.loadedGradientFactorsAddr = nil, nil }

@@ -14,11 +14,11 @@ import (
 // Optimizer therefore expands the gradient once and caches it. It can then also
 // begin while the rest of the gradient is still arriving.
 
-// minBatchForExpansionCache is the smallest batch size for which the Optimizer
+// minBatchToCacheDenseGradient is the smallest batch size for which the Optimizer
 // caches the weight gradients that it computes from per-example inputs and
 // output gradients. For smaller batches, recomputing the weight gradients takes
 // about as long as writing and reading the cache.
-const minBatchForExpansionCache = 256
+const minBatchToCacheDenseGradient = 256
 
 // expandedGradientCache holds the weight gradients that the Optimizer computed
 // from one step's per-example inputs and output gradients (the factors) to find
@@ -26,9 +26,9 @@ const minBatchForExpansionCache = 256
 // to one Optimizer, and holds at most one gradient.
 type expandedGradientCache struct {
 	enabled bool
-	// sourceFactorsAddr identifies the gradient that is cached, by the address
+	// sourceGradFactorsAddr identifies the gradient that is cached, by the address
 	// of its first per-example factor. It is nil if the cache is empty.
-	sourceFactorsAddr *float32
+	sourceGradFactorsAddr *float32
 	// isComplete is true once the whole gradient has been expanded into the
 	// cache and its norm computed. The next norm computation then starts afresh
 	// even if its gradient has the same address, because gradient buffers are
@@ -58,7 +58,7 @@ func (o *Optimizer) KeepProducts() { o.expandedGradientCache.enabled = true }
 // norm, if no layer's gradient is factored, or if the batch is too small for
 // caching to pay.
 func KeptFloats(r Rule, f *gradient.Form, batchSize int) int {
-	if r.MaxNorm() == 0 || len(f.Products) == 0 || batchSize < minBatchForExpansionCache {
+	if r.MaxNorm() == 0 || len(f.Products) == 0 || batchSize < minBatchToCacheDenseGradient {
 		return 0
 	}
 	last := f.Products[len(f.Products)-1]
@@ -75,7 +75,7 @@ func (o *Optimizer) shouldCacheExpandedGradient(g gradient.Vector) bool {
 // isForGradient reports whether the cached weight gradients were computed from
 // g, judging by g's address.
 func (c *expandedGradientCache) isForGradient(g gradient.Vector) bool {
-	return len(g.Data) > g.Sums && c.sourceFactorsAddr == &g.Data[g.Sums]
+	return len(g.Data) > g.Sums && c.sourceGradFactorsAddr == &g.Data[g.Sums]
 }
 
 // gradientRange returns the part of the cache that holds the gradient of
@@ -84,39 +84,39 @@ func (c *expandedGradientCache) gradientRange(low, high int) []float32 {
 	return c.values[low-c.firstParam : high-c.firstParam]
 }
 
-// prepareGradientNorm sets up the buffers for the parallel tasks that compute
-// the norm of the gradient g. It does nothing if computeGradientNormEarly has
+// prepareGradientNormBuffers sets up the buffers for the parallel tasks that compute
+// the norm of the gradient g. It does nothing if accumulateNormOfArrivedParts has
 // already begun that computation for g.
-func (o *Optimizer) prepareGradientNorm(g gradient.Vector) {
+func (o *Optimizer) prepareGradientNormBuffers(g gradient.Vector) {
 	c := &o.expandedGradientCache
 	if c.isForGradient(g) && !c.isComplete {
 		return
 	}
-	o.factoredLayers.loadFactors(g)
+	o.factoredGradientLayers.loadFactors(g)
 	o.gradSquareSumByLeaf = floats.Grown(o.gradSquareSumByLeaf, digest.Leaves(g.Params))
-	c.sourceFactorsAddr, c.isComplete = nil, false
+	c.sourceGradFactorsAddr, c.isComplete = nil, false
 	if !o.shouldCacheExpandedGradient(g) {
 		return
 	}
 	if n := KeptFloats(o.rule, g.Form, g.Examples()); len(c.values) < n {
 		c.values = floats.Make(n)
 	}
-	c.sourceFactorsAddr, c.firstParam, c.doneByTask = &g.Data[g.Sums], g.Products[0].First, o.resetTaskDoneFlags(c.doneByTask)
+	c.sourceGradFactorsAddr, c.firstParam, c.doneByTask = &g.Data[g.Sums], g.Products[0].First, o.resetTaskDoneFlags(c.doneByTask)
 }
 
-// computeGradientNormEarly implements Ahead for update rules that clip by norm,
+// accumulateNormOfArrivedParts implements Ahead for update rules that clip by norm,
 // which cannot update any parameter before the whole gradient is known. It does
 // a bounded amount of work on the norm of the partly received gradient g,
 // caches the weight gradients that it expands, and reports whether more work is
 // ready. It does not modify s.
-func (o *Optimizer) computeGradientNormEarly(s *State, g gradient.Vector, hasArrived func(first, end int) bool) (hasMoreWork bool) {
+func (o *Optimizer) accumulateNormOfArrivedParts(s *State, g gradient.Vector, hasArrived func(first, end int) bool) (hasMoreWork bool) {
 	if !o.shouldCacheExpandedGradient(g) || !hasArrived(g.Sums, len(g.Data)) {
 		return false
 	}
 	o.state, o.grad = s, g
 	defer o.clearCallState()
-	o.prepareGradientNorm(g)
-	hasMoreWork = o.selectReadyTasks(o.expandedGradientCache.doneByTask, hasArrived, true)
-	o.runLeafTasks(len(o.earlyUpdate.selectedTasks)*o.factoredLayers.leavesPerTask(), o.factoredLayers.leavesPerTask(), func(i int) { o.sumTaskSquaresOnce(o.earlyUpdate.selectedTasks[i]) })
+	o.prepareGradientNormBuffers(g)
+	hasMoreWork = o.selectTasksWithArrivedGradient(o.expandedGradientCache.doneByTask, hasArrived, true)
+	o.runTasksOverDigestLeaves(len(o.speculativeUpdate.readyTasksToRun)*o.factoredGradientLayers.digestLeavesPerTask(), o.factoredGradientLayers.digestLeavesPerTask(), func(i int) { o.sumTaskGradSquaresIfNeeded(o.speculativeUpdate.readyTasksToRun[i]) })
 	return hasMoreWork
 }

@@ -27,7 +27,7 @@ func TestKeptProducts(t *testing.T) {
 		o.KeepProducts()
 		want := StateOf(rule, network, wave(form.Params, 1))
 		got, memory := want.Snapshot().State(), make([]float32, form.Len(300))
-		for step, examples := range []int{minBatchForExpansionCache, 300, 300, 8, minBatchForExpansionCache} {
+		for step, examples := range []int{minBatchToCacheDenseGradient, 300, 300, 8, minBatchToCacheDenseGradient} {
 			g := gradient.Vector{Form: form, Cuts: []int{0, 5, examples}, Data: wave(form.Len(examples), step)}
 			a, at := arriving(g, r), Step{Before: step, LR: 0.1, Clip: 1}
 			if step == 2 { // another gradient was checked there, and dropped
@@ -46,7 +46,7 @@ func TestKeptProducts(t *testing.T) {
 			if _, clip := o.Gradient(a.Vector, digest.Sums{}); clip != at.Clip {
 				t.Fatalf("step %d: the clip factor is %g, want %g", step, clip, at.Clip)
 			}
-			if examples >= minBatchForExpansionCache {
+			if examples >= minBatchToCacheDenseGradient {
 				clear(form.Rows(a.Data)) // the update must not multiply again
 			}
 			if o.Apply(got, a.Vector, at, true) != plain.Apply(want, g, at, true) {
@@ -72,7 +72,7 @@ func BenchmarkClipped(b *testing.B) {
 			return norm, host.OwnTime(func() { o.Apply(s, g, at, false) })
 		}
 		o.KeepProducts()
-		step(minBatchForExpansionCache / 32) // the first time memory has to be found
+		step(minBatchToCacheDenseGradient / 32) // the first time memory has to be found
 		for _, workers := range []int{1, 8, 16, 64} {
 			for _, keep := range []bool{false, true} {
 				b.Run(fmt.Sprintf("inputs=%d/workers=%d/kept=%t", inputs, workers, keep), func(b *testing.B) {

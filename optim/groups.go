@@ -44,8 +44,8 @@ type paramGroups struct {
 // A paramGroupUpdate is one parameter group's update rule in the current step,
 // with the step's hyperparameters for each tensor role (weight, bias or scale).
 type paramGroupUpdate struct {
-	rule          Rule
-	scalarsByRole [gradient.Statistic]kernels.Scalars
+	rule                        Rule
+	hyperparametersByTensorRole [gradient.Statistic]kernels.Scalars
 }
 
 func newParamGroups(r Rule) paramGroups {
@@ -61,7 +61,7 @@ func newParamGroups(r Rule) paramGroups {
 func (g *paramGroups) prepareStep(r Rule, s *State, step Step) {
 	g.updateByGroup = g.updateByGroup[:0]
 	if g.recipe == nil {
-		g.addRuleUpdate(r, step)
+		g.appendUpdateForRule(r, step)
 		return
 	}
 	if g.groupIndexByTensor == nil {
@@ -69,22 +69,22 @@ func (g *paramGroups) prepareStep(r Rule, s *State, step Step) {
 		// error is ignored here, because models.ForRecipe reports it.
 		g.groupIndexByTensor, _ = g.recipe.GroupsOf(s.Tensors())
 	}
-	g.addGroupUpdate(job.ParameterGroup{}, step)
+	g.appendUpdateForGroup(job.ParameterGroup{}, step)
 	for _, group := range g.recipe.ParameterGroups {
-		g.addGroupUpdate(group, step)
+		g.appendUpdateForGroup(group, step)
 	}
 }
 
-func (g *paramGroups) addGroupUpdate(group job.ParameterGroup, step Step) {
+func (g *paramGroups) appendUpdateForGroup(group job.ParameterGroup, step Step) {
 	o := g.recipe.OptimizerAt(group, step.Before, step.LR)
 	step.LR = o.LR
-	g.addRuleUpdate(ruleWithoutEMA(o), step)
+	g.appendUpdateForRule(ruleWithoutEMA(o), step)
 }
 
-func (g *paramGroups) addRuleUpdate(r Rule, step Step) {
+func (g *paramGroups) appendUpdateForRule(r Rule, step Step) {
 	u := paramGroupUpdate{rule: r}
-	for role := range u.scalarsByRole {
-		u.scalarsByRole[role] = r.At(step, gradient.Role(role))
+	for role := range u.hyperparametersByTensorRole {
+		u.hyperparametersByTensorRole[role] = r.At(step, gradient.Role(role))
 	}
 	g.updateByGroup = append(g.updateByGroup, u)
 }

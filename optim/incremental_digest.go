@@ -6,10 +6,10 @@ import (
 	"convoy/internal/numeric/floats"
 )
 
-// incrementalDigest holds the hashes and sums of squares that Optimizer.Arrived has
+// incrementalGradientDigest holds the hashes and sums of squares that Optimizer.Arrived has
 // computed for the received parts of an incomplete gradient. The next call of
 // Optimizer.Gradient reuses them for the gradient's digest and norm.
-type incrementalDigest struct {
+type incrementalGradientDigest struct {
 	// gradientAddr identifies the gradient that the precomputed hashes belong
 	// to, by the address of its first element. It is nil if nothing has been
 	// precomputed.
@@ -17,10 +17,10 @@ type incrementalDigest struct {
 	// isLeafHashed says, for each 64 KiB leaf of the gradient vector, whether
 	// leafDigests holds the leaf's hash.
 	isLeafHashed []bool
-	// isLeafSquareSummed says, for each 64 KiB leaf of the parameter vector,
+	// hasSquareSumByLeaf says, for each 64 KiB leaf of the parameter vector,
 	// whether squareSumByLeaf holds the sum of the squares of that leaf's
 	// gradient.
-	isLeafSquareSummed []bool
+	hasSquareSumByLeaf []bool
 	leafDigests        []digest.Leaf
 	squareSumByLeaf    []float64
 }
@@ -32,10 +32,10 @@ type incrementalDigest struct {
 // not change before that call. hasArrived reports whether elements [first, end)
 // of g.Data have been received.
 func (o *Optimizer) Arrived(g gradient.Vector, hasArrived func(first, end int) bool) {
-	d := &o.incrementalDigest
+	d := &o.incrementalGradientDigest
 	if !d.isForGradient(g) {
 		hashed, squared := digest.Leaves(len(g.Data)), digest.Leaves(g.Params)
-		d.gradientAddr, d.isLeafHashed, d.isLeafSquareSummed = &g.Data[0], make([]bool, hashed), make([]bool, squared)
+		d.gradientAddr, d.isLeafHashed, d.hasSquareSumByLeaf = &g.Data[0], make([]bool, hashed), make([]bool, squared)
 		d.leafDigests, d.squareSumByLeaf = floats.Grown(d.leafDigests, hashed), floats.Grown(d.squareSumByLeaf, squared)
 	}
 	for i, done := range d.isLeafHashed {
@@ -44,26 +44,26 @@ func (o *Optimizer) Arrived(g gradient.Vector, hasArrived func(first, end int) b
 		}
 	}
 	// The gradient norm is needed only for clipping. If a layer's gradient
-	// is factored, computeGradientNormEarly precomputes the norm instead.
+	// is factored, accumulateNormOfArrivedParts precomputes the norm instead.
 	if o.rule.MaxNorm() == 0 || len(g.Products) > 0 {
 		return
 	}
 	o.grad = g
 	defer o.clearCallState()
-	o.factoredLayers.setForm(g.Form)
-	for i, done := range d.isLeafSquareSummed {
+	o.factoredGradientLayers.rebuildForGradientLayout(g.Form)
+	for i, done := range d.hasSquareSumByLeaf {
 		if done {
 			continue
 		}
-		if _, whole := o.taskCostIfReady(i, hasArrived, false); whole {
-			o.sumTaskSquares(i, d.squareSumByLeaf, false)
-			d.isLeafSquareSummed[i] = true
+		if _, whole := o.taskCostIfGradientArrived(i, hasArrived, false); whole {
+			o.sumTaskGradSquares(i, d.squareSumByLeaf, false)
+			d.hasSquareSumByLeaf[i] = true
 		}
 	}
 }
 
 // isForGradient reports whether the precomputed hashes belong to the gradient
 // g, judging by g's address and length.
-func (d *incrementalDigest) isForGradient(g gradient.Vector) bool {
+func (d *incrementalGradientDigest) isForGradient(g gradient.Vector) bool {
 	return len(g.Data) > 0 && d.gradientAddr == &g.Data[0] && len(d.isLeafHashed) == digest.Leaves(len(g.Data))
 }

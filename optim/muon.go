@@ -13,8 +13,8 @@ import (
 // All other tensors are updated by AdamW, at a fraction of the learning rate.
 type muonRule struct {
 	Adam
-	matrixSettings muon.Settings
-	maxBlockRows   int
+	orthogonalisationSettings muon.Settings
+	maxBlockRows              int
 }
 
 const (
@@ -34,9 +34,9 @@ const (
 )
 
 func newMuon(o job.Optimizer) Rule {
-	m := muonRule{Adam: newAdam(o), matrixSettings: muon.Settings{Momentum: o.Momentum, Nesterov: o.Nesterov}}
+	m := muonRule{Adam: newAdam(o), orthogonalisationSettings: muon.Settings{Momentum: o.Momentum, Nesterov: o.Nesterov}}
 	m.Decoupled = true
-	m.matrixSettings.Iterations, m.maxBlockRows = o.Orthogonalisation()
+	m.orthogonalisationSettings.Iterations, m.maxBlockRows = o.Orthogonalisation()
 	return m
 }
 
@@ -56,7 +56,7 @@ func unwrapMuonRule(r Rule) *muonRule {
 		return unwrapMuonRule(r.Rule)
 	case paramGroupRule:
 		return unwrapMuonRule(r.Rule)
-	case roleOverrideRule:
+	case biasAndScaleOverrideRule:
 		return unwrapMuonRule(r.Rule)
 	}
 	return nil
@@ -64,7 +64,7 @@ func unwrapMuonRule(r Rule) *muonRule {
 
 func isMultiDimWeight(t Tensor) bool { return t.Role == gradient.Weight && len(t.Dims) > 1 }
 
-func matrixShape(t Tensor) muon.Shape {
+func flattenedMatrixShape(t Tensor) muon.Shape {
 	return muon.Shape{Rows: t.Dims[0], Columns: t.Len() / t.Dims[0]}
 }
 
@@ -78,7 +78,7 @@ func isMuonMatrix(layout []Tensor, i int) bool {
 		return false
 	}
 	hidden := slices.ContainsFunc(layout[:i], isMultiDimWeight) && slices.ContainsFunc(layout[i+1:], isMultiDimWeight)
-	return hidden && min(matrixShape(t).Rows, matrixShape(t).Columns) >= minMuonMatrixDim
+	return hidden && min(flattenedMatrixShape(t).Rows, flattenedMatrixShape(t).Columns) >= minMuonMatrixDim
 }
 
 // muonAdamLRFactorFor returns the learning-rate multiplier for a tensor that
@@ -87,7 +87,7 @@ func muonAdamLRFactorFor(t Tensor) float32 {
 	if !isMultiDimWeight(t) {
 		return muonAdamLRFactor
 	}
-	return muonAdamLRFactor * muonAdamReferenceFanIn / float32(max(muonAdamReferenceFanIn, matrixShape(t).Columns))
+	return muonAdamLRFactor * muonAdamReferenceFanIn / float32(max(muonAdamReferenceFanIn, flattenedMatrixShape(t).Columns))
 }
 
 // splitIntoRowBlocks divides a weight matrix into blocks of rows that Muon
@@ -121,8 +121,8 @@ func MatrixCost(r Rule, layout []gradient.Tensor) (macs int64, scratchFloats int
 		if t.Frozen || !isMuonMatrix(tensors, i) {
 			continue
 		}
-		m.splitIntoRowBlocks(matrixShape(t), func(_ int, block muon.Shape) {
-			macs += block.MACs(m.matrixSettings.Iterations)
+		m.splitIntoRowBlocks(flattenedMatrixShape(t), func(_ int, block muon.Shape) {
+			macs += block.MACs(m.orthogonalisationSettings.Iterations)
 			floats := block.ScratchFloats()
 			if t.Factors {
 				floats += block.Rows * block.Columns

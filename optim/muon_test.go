@@ -44,7 +44,7 @@ func TestMuonDividesTheTensors(t *testing.T) {
 				kernels.Apply(adamW, adamW.At(Step{Before: step, LR: 0.5 * c.share, Clip: 1}, gradient.Weight), want.Params, want.Slots, low, g.Data[low:low+n])
 			}
 			for i := range c.blocks {
-				s, first, end := matrixShape(c.layout[0]), low+i*n/c.blocks, low+(i+1)*n/c.blocks
+				s, first, end := flattenedMatrixShape(c.layout[0]), low+i*n/c.blocks, low+(i+1)*n/c.blocks
 				s.Rows /= c.blocks
 				muon.Settings{Momentum: 0.8, Iterations: 5}.Update(s, kernels.Scalars{Scale: 1, LR: 0.5, Decay: 0.1}, want.Params[first:end], want.Slots[0][first:end], g.Data[first:end])
 			}

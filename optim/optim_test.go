@@ -96,7 +96,7 @@ var optimizers = []SGD{
 // TestOptimizer: whole states, shared out by leaves, get the bits and the digests
 // that they get otherwise.
 func TestOptimizer(t *testing.T) {
-	const n = minLeavesForParallelRun*digest.LeafFloats + 77
+	const n = minDigestLeavesToParallelise*digest.LeafFloats + 77
 	pool := kernels.NewPool(3)
 	crowd := kernels.NewPool(16) // divides leaves into pieces
 	defer crowd.Close()

@@ -32,17 +32,17 @@ type Optimizer struct {
 	muon     *muonRule
 	numSlots int
 	runner   Runner
-	// hashGradientLeafFunc and the other fields that end in Func hold the
+	// averageAndHashGradLeafFunc and the other fields that end in Func hold the
 	// Optimizer's methods that the thread pool runs. New binds the methods
 	// once, so that a training step allocates no closures.
-	hashGradientLeafFunc, sumSquaresFunc, updateAndHashStateFunc func(task int)
-	computeMeanPieceFunc, updateStatePieceFunc                   func(i int)
-	earlyUpdateFunc, updateMuonBlockFunc                         func(i int)
-	paramGroups                                                  paramGroups
-	earlyUpdate                                                  earlyUpdate
-	expandedGradientCache                                        expandedGradientCache
-	incrementalDigest                                            incrementalDigest
-	stageDigestCache                                             stageDigestCache
+	averageAndHashGradLeafFunc, sumGradSquaresFunc, updateAndHashStateFunc func(task int)
+	averageGradientPieceFunc, updateStatePieceFunc                         func(i int)
+	speculativeUpdateFunc, updateMuonBlockFunc                             func(i int)
+	paramGroups                                                            paramGroups
+	speculativeUpdate                                                      speculativeUpdate
+	expandedGradientCache                                                  expandedGradientCache
+	incrementalGradientDigest                                              incrementalGradientDigest
+	stageDigestCache                                                       stageDigestCache
 
 	// state is the training state that the Optimizer's current call updates or
 	// hashes. This field and the following ones pass the arguments and results
@@ -50,22 +50,22 @@ type Optimizer struct {
 	state *State
 	// paramSpans divides the parameter vector into consecutive ranges that the
 	// current step updates with the same hyperparameters.
-	paramSpans []paramSpan
-	muonBlocks []muonBlock
-	ema        emaUpdate
-	grad       gradient.Vector
-	// factoredLayers computes the weight gradients of the fully connected
+	paramSpans    []uniformUpdateSpan
+	muonRowBlocks []muonRowBlock
+	ema           emaUpdate
+	grad          gradient.Vector
+	// factoredGradientLayers computes the weight gradients of the fully connected
 	// layers for which the current gradient holds only per-example inputs and
 	// output gradients.
-	factoredLayers factoredLayers
-	// writeGradientSum writes the summed gradient that the Optimizer is
+	factoredGradientLayers factoredGradientLayers
+	// fillWithGradientSum writes the summed gradient that the Optimizer is
 	// averaging into grad. It is nil if grad already holds the sum.
-	writeGradientSum Total
-	// meanDivisor is the number of examples by which the Optimizer divides the
+	fillWithGradientSum Total
+	// gradientMeanDivisor is the number of examples by which the Optimizer divides the
 	// summed gradient. It is 0 if the gradient is already a mean.
-	meanDivisor                        float32
+	gradientMeanDivisor                float32
 	roundToBF16                        bool
-	sawNonFinite                       atomic.Bool
+	sawNonFiniteGradient               atomic.Bool
 	shouldUpdateState, shouldHashState bool
 	// leafDigestsByVector holds the hash of each 64 KiB leaf of the vectors
 	// being hashed. Index 0 is for the parameters or the gradient, and index
@@ -83,23 +83,23 @@ type Optimizer struct {
 // concurrently for different ranges.
 type Total func(dst []float32, first int)
 
-// minLeavesForParallelRun is the smallest amount of work, in 64 KiB leaves of a
+// minDigestLeavesToParallelise is the smallest amount of work, in 64 KiB leaves of a
 // vector, that is worth dividing among a few threads. Less work runs on the
 // calling goroutine, unless the thread pool is large.
-const minLeavesForParallelRun = 8
+const minDigestLeavesToParallelise = 8
 
-// factorMagnitudeLimitLog2 bounds the per-example inputs and output gradients
+// maxGradFactorMagnitudeLog2 bounds the per-example inputs and output gradients
 // (the factors) that are sent in place of a fully connected layer's weight
 // gradient. A factor of magnitude 2^50 or more counts as not finite. Below that
 // limit, the sum of the factors' products cannot overflow float32.
-const factorMagnitudeLimitLog2 = 50
+const maxGradFactorMagnitudeLog2 = 50
 
 // New returns an Optimizer for the update rule r that divides its work among
 // runner's threads. If runner is nil, all work runs on the calling goroutine.
 func New(r Rule, runner Runner) *Optimizer {
 	o := &Optimizer{rule: r, paramGroups: newParamGroups(r), numSlots: len(r.Slots()), runner: runner, leafDigestsByVector: make([][]digest.Leaf, 1)}
-	o.hashGradientLeafFunc, o.sumSquaresFunc, o.updateAndHashStateFunc = o.averageAndHashGradientLeaf, o.sumTaskSquaresOnce, o.updateAndHashTaskLeaves
-	o.earlyUpdateFunc, o.computeMeanPieceFunc, o.updateStatePieceFunc = o.saveAndUpdateSelectedTask, o.computeMeanPiece, o.updateStatePiece
+	o.averageAndHashGradLeafFunc, o.sumGradSquaresFunc, o.updateAndHashStateFunc = o.averageAndHashGradientLeaf, o.sumTaskGradSquaresIfNeeded, o.updateAndHashTaskRange
+	o.speculativeUpdateFunc, o.averageGradientPieceFunc, o.updateStatePieceFunc = o.backUpAndUpdateTaskParams, o.averageGradientPiece, o.updateStatePiece
 	o.muon, o.updateMuonBlockFunc = unwrapMuonRule(r), o.updateMuonBlock
 	return o
 }
@@ -112,25 +112,25 @@ func (o *Optimizer) Apply(s *State, g gradient.Vector, step Step, wantDigest boo
 	o.beginUpdate(s, g, step)
 	defer o.clearCallState()
 	if !o.expandedGradientCache.isComplete || !o.expandedGradientCache.isForGradient(g) {
-		o.expandedGradientCache.sourceFactorsAddr = nil
+		o.expandedGradientCache.sourceGradFactorsAddr = nil
 	}
-	if o.expandedGradientCache.sourceFactorsAddr == nil && !o.earlyUpdate.hasLoadedFactors(g) {
-		o.factoredLayers.loadFactors(g)
+	if o.expandedGradientCache.sourceGradFactorsAddr == nil && !o.speculativeUpdate.hasLoadedFactors(g) {
+		o.factoredGradientLayers.loadFactors(g)
 	}
 	if o.muon != nil {
-		o.runMuonBlockTasks(len(o.muonBlocks), o.updateMuonBlockFunc)
-		o.earlyUpdate.reset()
+		o.runMuonBlockTasks(len(o.muonRowBlocks), o.updateMuonBlockFunc)
+		o.speculativeUpdate.reset()
 	}
-	o.shouldHashState = wantDigest && s.stage == nil
-	if n := len(s.Params); o.shouldSplitLeaves(n) && len(g.Products) == 0 && o.earlyUpdate.state == nil {
-		o.runner.Run(numLeafPieces(n), o.updateStatePieceFunc)
+	o.shouldHashState = wantDigest && s.currentTrainingStage == nil
+	if n := len(s.Params); o.shouldUseSubLeafTasks(n) && len(g.Products) == 0 && o.speculativeUpdate.state == nil {
+		o.runner.Run(numDigestLeafPieces(n), o.updateStatePieceFunc)
 		o.shouldUpdateState = false
 	}
 	if o.shouldUpdateState || o.shouldHashState {
 		o.updateAndHashState()
 	}
-	o.earlyUpdate.reset()
-	o.expandedGradientCache.sourceFactorsAddr = nil
+	o.speculativeUpdate.reset()
+	o.expandedGradientCache.sourceGradFactorsAddr = nil
 	if wantDigest {
 		stateDigest = o.finishStateDigest()
 	}
@@ -144,14 +144,14 @@ func (o *Optimizer) beginUpdate(s *State, g gradient.Vector, step Step) {
 	if g.Params != len(s.Params) || len(g.Data) != g.Len(g.Examples()) || len(s.Slots) != o.numSlots {
 		panic(fmt.Sprintf("optim: a gradient of %d with %d floats for %d parameters, %d slots for %d", g.Params, len(g.Data), len(s.Params), len(s.Slots), o.numSlots))
 	}
-	o.earlyUpdate.panicIfOtherUpdatePending(s, step)
+	o.speculativeUpdate.panicIfOtherUpdatePending(s, step)
 	o.state, o.grad, o.shouldUpdateState = s, g, true
 	o.buildParamSpans(step)
-	if o.earlyUpdate.state == nil {
+	if o.speculativeUpdate.state == nil {
 		o.ema = emaUpdateForStep(o.rule, s, step)
 	}
-	o.factoredLayers.setForm(g.Form)
-	s.pruneSnapshots()
+	o.factoredGradientLayers.rebuildForGradientLayout(g.Form)
+	s.untrackFinishedSnapshots()
 }
 
 func (o *Optimizer) clearCallState() { o.state, o.grad = nil, gradient.Vector{} }
@@ -159,7 +159,7 @@ func (o *Optimizer) clearCallState() { o.state, o.grad = nil, gradient.Vector{} 
 // Digest returns the same hash of the training state as s.Digest, but computes
 // it with the Optimizer's threads and buffers.
 func (o *Optimizer) Digest(s *State) digest.Sum {
-	o.state, o.shouldUpdateState, o.shouldHashState = s, false, s.stage == nil
+	o.state, o.shouldUpdateState, o.shouldHashState = s, false, s.currentTrainingStage == nil
 	if o.shouldHashState {
 		o.updateAndHashState()
 	}
@@ -173,17 +173,17 @@ func (o *Optimizer) Digest(s *State) digest.Sum {
 // to clip its norm. The factor is 1 if g needs no clipping.
 func (o *Optimizer) Gradient(g gradient.Vector, sums digest.Sums) (gradDigest digest.Gradient, clipFactor float32) {
 	o.grad = g
-	if !o.incrementalDigest.isForGradient(g) || o.meanDivisor != 0 {
-		o.incrementalDigest.gradientAddr = nil
+	if !o.incrementalGradientDigest.isForGradient(g) || o.gradientMeanDivisor != 0 {
+		o.incrementalGradientDigest.gradientAddr = nil
 	}
-	defer func() { o.incrementalDigest.gradientAddr = nil }()
+	defer func() { o.incrementalGradientDigest.gradientAddr = nil }()
 	count := digest.Leaves(len(g.Data))
 	o.leafDigestsByVector[0] = floats.Grown(o.leafDigestsByVector[0], count)
-	if o.meanDivisor != 0 && o.shouldSplitLeaves(len(g.Data)) {
-		o.runner.Run(numLeafPieces(len(g.Data)), o.computeMeanPieceFunc)
-		o.meanDivisor = 0
+	if o.gradientMeanDivisor != 0 && o.shouldUseSubLeafTasks(len(g.Data)) {
+		o.runner.Run(numDigestLeafPieces(len(g.Data)), o.averageGradientPieceFunc)
+		o.gradientMeanDivisor = 0
 	}
-	o.runLeafTasks(count, 1, o.hashGradientLeafFunc)
+	o.runTasksOverDigestLeaves(count, 1, o.averageAndHashGradLeafFunc)
 	o.grad = gradient.Vector{}
 	return digest.OfGradientLeaves(o.leafDigestsByVector[0], sums), o.clipNormFactor(g, 1)
 }
@@ -202,8 +202,8 @@ func (o *Optimizer) clipNormFactor(g gradient.Vector, divisor int) float32 {
 		return 1
 	}
 	o.grad = g
-	o.prepareGradientNorm(g)
-	o.runLeafTasks(len(o.gradSquareSumByLeaf), o.factoredLayers.leavesPerTask(), o.sumSquaresFunc)
+	o.prepareGradientNormBuffers(g)
+	o.runTasksOverDigestLeaves(len(o.gradSquareSumByLeaf), o.factoredGradientLayers.digestLeavesPerTask(), o.sumGradSquaresFunc)
 	o.grad, o.expandedGradientCache.isComplete = gradient.Vector{}, true
 	total := 0.0
 	for _, s := range o.gradSquareSumByLeaf {
@@ -222,30 +222,30 @@ func (o *Optimizer) clipNormFactor(g gradient.Vector, divisor int) float32 {
 // gradients that will be computed from per-example factors (see package
 // gradient).
 func (o *Optimizer) Mean(roundToBF16 bool, g gradient.Vector, writeSum Total, sums digest.Sums) (gradDigest digest.Gradient, clipFactor float32, finite bool) {
-	o.meanDivisor, o.writeGradientSum, o.roundToBF16 = float32(sums.Examples), writeSum, roundToBF16
-	o.sawNonFinite.Store(false)
+	o.gradientMeanDivisor, o.fillWithGradientSum, o.roundToBF16 = float32(sums.Examples), writeSum, roundToBF16
+	o.sawNonFiniteGradient.Store(false)
 	gradDigest, clipFactor = o.Gradient(g, sums)
-	o.meanDivisor, o.writeGradientSum = 0, nil
-	return gradDigest, clipFactor, !o.sawNonFinite.Load()
+	o.gradientMeanDivisor, o.fillWithGradientSum = 0, nil
+	return gradDigest, clipFactor, !o.sawNonFiniteGradient.Load()
 }
 
 // MeanPart computes one range of the mean gradient that Mean would compute: it
 // writes len(dst) elements, starting at index offset, to dst. It reports
 // whether those elements are finite, by the same test as Mean.
 func (o *Optimizer) MeanPart(roundToBF16 bool, f *gradient.Form, dst []float32, offset int, writeSum Total, numExamples int) (finite bool) {
-	o.meanDivisor, o.writeGradientSum, o.roundToBF16, o.grad = float32(numExamples), writeSum, roundToBF16, gradient.Vector{Form: f}
-	o.sawNonFinite.Store(false)
-	o.computeMeanRange(dst, offset)
-	o.meanDivisor, o.writeGradientSum, o.grad = 0, nil, gradient.Vector{}
-	return !o.sawNonFinite.Load()
+	o.gradientMeanDivisor, o.fillWithGradientSum, o.roundToBF16, o.grad = float32(numExamples), writeSum, roundToBF16, gradient.Vector{Form: f}
+	o.sawNonFiniteGradient.Store(false)
+	o.averageGradientRange(dst, offset)
+	o.gradientMeanDivisor, o.fillWithGradientSum, o.grad = 0, nil, gradient.Vector{}
+	return !o.sawNonFiniteGradient.Load()
 }
 
-// runLeafTasks divides numLeaves digest leaves (64 KiB pieces of a vector) into
-// tasks of leavesPerTask leaves, and calls task with each task's index. It uses
+// runTasksOverDigestLeaves divides numLeaves digest leaves (64 KiB pieces of a vector) into
+// tasks of digestLeavesPerTask leaves, and calls task with each task's index. It uses
 // the thread pool only if there is enough work.
-func (o *Optimizer) runLeafTasks(numLeaves, leavesPerTask int, task func(int)) {
-	tasks := (numLeaves + leavesPerTask - 1) / leavesPerTask
-	if o.runner != nil && (numLeaves >= minLeavesForParallelRun || tasks > 1 && o.numThreads() >= minThreadsForSmallTasks) {
+func (o *Optimizer) runTasksOverDigestLeaves(numLeaves, digestLeavesPerTask int, task func(int)) {
+	tasks := (numLeaves + digestLeavesPerTask - 1) / digestLeavesPerTask
+	if o.runner != nil && (numLeaves >= minDigestLeavesToParallelise || tasks > 1 && o.numThreads() >= minThreadsToSplitDigestLeaves) {
 		o.runner.Run(tasks, task)
 		return
 	}
@@ -258,30 +258,30 @@ func (o *Optimizer) runLeafTasks(numLeaves, leavesPerTask int, task func(int)) {
 // the gradient is still a sum, it first replaces the leaf by its mean. It
 // reuses the hash if Arrived has already computed it.
 func (o *Optimizer) averageAndHashGradientLeaf(i int) {
-	if d := &o.incrementalDigest; d.gradientAddr != nil && d.isLeafHashed[i] {
+	if d := &o.incrementalGradientDigest; d.gradientAddr != nil && d.isLeafHashed[i] {
 		o.leafDigestsByVector[0][i] = d.leafDigests[i]
 		return
 	}
 	v := digest.LeafAt(o.grad.Data, i)
-	if o.meanDivisor != 0 {
-		o.computeMeanRange(v, i*digest.LeafFloats)
+	if o.gradientMeanDivisor != 0 {
+		o.averageGradientRange(v, i*digest.LeafFloats)
 	}
 	o.leafDigestsByVector[0][i] = digest.LeafOf(v)
 }
 
-// computeMeanRange writes len(dst) elements of the mean gradient, starting at
-// index offset, to dst. It sets sawNonFinite if an element is not finite.
-func (o *Optimizer) computeMeanRange(dst []float32, offset int) {
-	if o.writeGradientSum != nil {
-		o.writeGradientSum(dst, offset)
+// averageGradientRange writes len(dst) elements of the mean gradient, starting at
+// index offset, to dst. It sets sawNonFiniteGradient if an element is not finite.
+func (o *Optimizer) averageGradientRange(dst []float32, offset int) {
+	if o.fillWithGradientSum != nil {
+		o.fillWithGradientSum(dst, offset)
 	}
 	n := max(0, min(len(dst), o.grad.Sums-offset))
-	kernels.Divide(dst[:n], dst[:n], o.meanDivisor)
+	kernels.Divide(dst[:n], dst[:n], o.gradientMeanDivisor)
 	if o.roundToBF16 {
 		o.grad.RoundBF16(dst, offset)
 	}
 	if !isGradientFinite(dst[:n], dst[n:]) {
-		o.sawNonFinite.Store(true)
+		o.sawNonFiniteGradient.Store(true)
 	}
 }
 
@@ -294,7 +294,7 @@ func Finite(f *gradient.Form, meanGradient []float32) bool {
 }
 
 func isGradientFinite(sums, factorRows []float32) bool {
-	return floats.Finite(sums) && floats.Below(factorRows, factorMagnitudeLimitLog2)
+	return floats.Finite(sums) && floats.Below(factorRows, maxGradFactorMagnitudeLog2)
 }
 
 // updateAndHashState makes one parallel pass over the training state. It
@@ -310,18 +310,18 @@ func (o *Optimizer) updateAndHashState() {
 			o.leafDigestsByVector[i] = floats.Grown(o.leafDigestsByVector[i], count)
 		}
 	}
-	o.runLeafTasks(count, o.factoredLayers.leavesPerTask(), o.updateAndHashStateFunc)
+	o.runTasksOverDigestLeaves(count, o.factoredGradientLayers.digestLeavesPerTask(), o.updateAndHashStateFunc)
 }
 
-// updateAndHashTaskLeaves does one task's part of updateAndHashState: it
+// updateAndHashTaskRange does one task's part of updateAndHashState: it
 // updates the task's range of parameters and optimizer state, and then hashes
 // that range while it is still in the CPU cache.
-func (o *Optimizer) updateAndHashTaskLeaves(task int) {
-	first, end := o.factoredLayers.taskParamRange(task, len(o.state.Params))
+func (o *Optimizer) updateAndHashTaskRange(task int) {
+	first, end := o.factoredGradientLayers.taskParamRange(task, len(o.state.Params))
 	leaf, last := first/digest.LeafFloats, digest.Leaves(end)
-	if o.shouldUpdateState && !o.earlyUpdate.isTaskDone(task) && !o.state.isRangeFrozenInStage(first, end) {
+	if o.shouldUpdateState && !o.speculativeUpdate.isTaskDone(task) && !o.state.isRangeFrozenInStage(first, end) {
 		for i := leaf; i < last; i++ {
-			o.state.copyLeafToSnapshots(i)
+			o.state.copyDigestLeafToSnapshots(i)
 		}
 		o.updateParamRange(first, end)
 	}
@@ -339,7 +339,7 @@ func (o *Optimizer) updateAndHashTaskLeaves(task int) {
 // finishStateDigest returns the digest of the whole training state, by
 // combining the hashes of the state's 64 KiB leaves.
 func (o *Optimizer) finishStateDigest() digest.Sum {
-	if o.state.stage != nil {
+	if o.state.currentTrainingStage != nil {
 		return o.stateDigestInStage()
 	}
 	o.hashedVectors = append(o.hashedVectors[:0], digest.Hashed{Name: "params", Len: len(o.state.Params), Leaves: o.leafDigestsByVector[0]})

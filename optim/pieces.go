@@ -8,14 +8,14 @@ import "convoy/digest"
 // passes: the first does the arithmetic in pieces smaller than a leaf, and the
 // second hashes the leaves.
 const (
-	// floatsPerLeafPiece is the number of floats in one task when a vector is
+	// floatsPerDigestLeafPiece is the number of floats in one task when a vector is
 	// too short to give each thread whole 64 KiB digest leaves.
-	floatsPerLeafPiece = digest.LeafFloats / 8
-	// minThreadsForSmallTasks is the smallest thread pool for which the
+	floatsPerDigestLeafPiece = digest.LeafFloats / 8
+	// minThreadsToSplitDigestLeaves is the smallest thread pool for which the
 	// Optimizer divides short vectors into small parallel tasks. With fewer
 	// threads, the speed-up does not pay for moving the values between CPU
 	// caches.
-	minThreadsForSmallTasks = 8
+	minThreadsToSplitDigestLeaves = 8
 )
 
 // numThreads returns the size of the Optimizer's thread pool, or 1 if there is
@@ -27,32 +27,32 @@ func (o *Optimizer) numThreads() int {
 	return 1
 }
 
-// shouldSplitLeaves reports whether a vector of numFloats floats should be
+// shouldUseSubLeafTasks reports whether a vector of numFloats floats should be
 // processed in tasks smaller than a 64 KiB digest leaf. That is the case if the
 // thread pool is large and the vector is too short to give each thread two
 // leaves.
-func (o *Optimizer) shouldSplitLeaves(numFloats int) bool {
-	return o.numThreads() >= minThreadsForSmallTasks && numFloats > floatsPerLeafPiece && digest.Leaves(numFloats) < 2*o.numThreads()
+func (o *Optimizer) shouldUseSubLeafTasks(numFloats int) bool {
+	return o.numThreads() >= minThreadsToSplitDigestLeaves && numFloats > floatsPerDigestLeafPiece && digest.Leaves(numFloats) < 2*o.numThreads()
 }
 
-func numLeafPieces(numFloats int) int {
-	return (numFloats + floatsPerLeafPiece - 1) / floatsPerLeafPiece
+func numDigestLeafPieces(numFloats int) int {
+	return (numFloats + floatsPerDigestLeafPiece - 1) / floatsPerDigestLeafPiece
 }
 
-// computeMeanPiece computes piece i of the mean gradient. Each piece has
-// floatsPerLeafPiece elements.
-func (o *Optimizer) computeMeanPiece(i int) {
-	o.computeMeanRange(o.grad.Data[i*floatsPerLeafPiece:min((i+1)*floatsPerLeafPiece, len(o.grad.Data))], i*floatsPerLeafPiece)
+// averageGradientPiece computes piece i of the mean gradient. Each piece has
+// floatsPerDigestLeafPiece elements.
+func (o *Optimizer) averageGradientPiece(i int) {
+	o.averageGradientRange(o.grad.Data[i*floatsPerDigestLeafPiece:min((i+1)*floatsPerDigestLeafPiece, len(o.grad.Data))], i*floatsPerDigestLeafPiece)
 }
 
 // updateStatePiece applies the optimizer step to piece i of the parameter
-// vector; each piece has floatsPerLeafPiece parameters. The gradient must be
+// vector; each piece has floatsPerDigestLeafPiece parameters. The gradient must be
 // dense (no layer sent as per-example factors), and Ahead must not have begun
 // the step.
 func (o *Optimizer) updateStatePiece(i int) {
-	first, end := i*floatsPerLeafPiece, min((i+1)*floatsPerLeafPiece, len(o.state.Params))
+	first, end := i*floatsPerDigestLeafPiece, min((i+1)*floatsPerDigestLeafPiece, len(o.state.Params))
 	if !o.state.isRangeFrozenInStage(first, end) {
-		o.state.copyLeafToSnapshots(first / digest.LeafFloats)
+		o.state.copyDigestLeafToSnapshots(first / digest.LeafFloats)
 		o.updateParamRange(first, end)
 	}
 }

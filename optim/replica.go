@@ -46,14 +46,14 @@ func (o localSGDOuterRule) At(Step, gradient.Role) kernels.Scalars {
 // one round to the next, so one Replica can be reused for all micro-batches and
 // rounds of a training stage. It is not safe for concurrent use.
 type Replica struct {
-	optimizer *Optimizer
-	state     *State
-	form      *gradient.Form
-	// numLocalSteps counts the optimizer steps that the Replica has taken in
+	optimizer      *Optimizer
+	state          *State
+	gradientLayout *gradient.Form
+	// numLocalStepsDone counts the optimizer steps that the Replica has taken in
 	// the current round of local SGD.
-	numLocalSteps int
+	numLocalStepsDone int
 
-	batchNormMomentum float32
+	minBatchNormMomentum float32
 }
 
 // ReplicaRule returns the inner update rule of local SGD, which replicas use
@@ -66,16 +66,16 @@ func ReplicaRule(r job.Recipe) Rule { return recipeRuleWithoutEMA(r) }
 // params; later rounds refresh only the trainable parameters. runner is the
 // thread pool, and may be nil.
 func NewReplica(r job.Recipe, layout []gradient.Tensor, params []float32, runner Runner) *Replica {
-	rule, trained := ReplicaRule(r), &stageLayout{gradientForm: r.Form(layout)}
+	rule, trained := ReplicaRule(r), &trainingStageLayout{gradientLayout: r.Form(layout)}
 	for _, t := range layout {
 		trained.tensors = append(trained.tensors, Tensor(t))
 	}
-	s := &State{Layout: trained.tensors, Params: floats.Make(len(params)), Names: rule.Slots(), stage: trained}
+	s := &State{Layout: trained.tensors, Params: floats.Make(len(params)), Names: rule.Slots(), currentTrainingStage: trained}
 	copy(s.Params, params)
 	for range s.Names {
-		s.Slots = append(s.Slots, floats.Make(trained.gradientForm.Sums))
+		s.Slots = append(s.Slots, floats.Make(trained.gradientLayout.Sums))
 	}
-	return &Replica{optimizer: New(rule, runner), state: s, form: trained.gradientForm, batchNormMomentum: r.Optimizer.BatchNormMomentum}
+	return &Replica{optimizer: New(rule, runner), state: s, gradientLayout: trained.gradientLayout, minBatchNormMomentum: r.Optimizer.BatchNormMomentum}
 }
 
 // Begin starts a round of local SGD: it copies the trainable parameters from
@@ -85,7 +85,7 @@ func (r *Replica) Begin(roundStartParams []float32) {
 	for _, slot := range r.state.Slots {
 		clear(slot)
 	}
-	r.numLocalSteps = 0
+	r.numLocalStepsDone = 0
 }
 
 // Params returns the replica's current parameters, with which the next local
@@ -99,12 +99,12 @@ func (r *Replica) Step(gradientSum []float32, numExamples int, lr float32) {
 	// Only the running statistics are divided by the number of examples here.
 	// For all other elements, the division is folded into the clip factor,
 	// which saves a pass over memory.
-	n, g := float32(numExamples), gradient.Vector{Form: r.form, Data: gradientSum}
-	for _, s := range r.form.Statistics {
+	n, g := float32(numExamples), gradient.Vector{Form: r.gradientLayout, Data: gradientSum}
+	for _, s := range r.gradientLayout.Statistics {
 		kernels.Divide(gradientSum[s.First:s.End], gradientSum[s.First:s.End], n)
 	}
-	r.optimizer.Apply(r.state, g, Step{Before: r.numLocalSteps, LR: lr, Clip: r.optimizer.clipNormFactor(g, numExamples) / n, BatchNormMomentum: r.batchNormMomentum}, false)
-	r.numLocalSteps++
+	r.optimizer.Apply(r.state, g, Step{Before: r.numLocalStepsDone, LR: lr, Clip: r.optimizer.clipNormFactor(g, numExamples) / n, BatchNormMomentum: r.minBatchNormMomentum}, false)
+	r.numLocalStepsDone++
 }
 
 // Change writes the pseudo-gradient of the current local SGD round, scaled like

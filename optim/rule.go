@@ -94,17 +94,17 @@ func (s Step) optimizerStepCount() int { return s.Before - s.Missed + 1 }
 // ruleConstructorByType maps each value of a job file's optimizer.type to the
 // constructor of that optimizer's update rule.
 var ruleConstructorByType = map[string]func(job.Optimizer) Rule{
-	job.OptimizerSGD:   newSGDRule,
-	job.OptimizerAdam:  newAdamRule,
-	job.OptimizerAdamW: newAdamRule,
+	job.OptimizerSGD:   newPlainOrDampenedSGD,
+	job.OptimizerAdam:  newAdamOrAMSGrad,
+	job.OptimizerAdamW: newAdamOrAMSGrad,
 	job.OptimizerMuon:  newMuon,
 
 	job.OptimizerAdamax:   func(o job.Optimizer) Rule { return adamax{newAdam(o)} },
 	job.OptimizerNAdam:    func(o job.Optimizer) Rule { return nadam{newAdam(o)} },
 	job.OptimizerRAdam:    func(o job.Optimizer) Rule { return radam{newAdam(o)} },
-	job.OptimizerRMSprop:  func(o job.Optimizer) Rule { return rmsprop{newAdaptiveSettings(o), o.Momentum, o.Centered} },
-	job.OptimizerAdadelta: func(o job.Optimizer) Rule { return adadelta{newAdaptiveSettings(o)} },
-	job.OptimizerAdagrad:  func(o job.Optimizer) Rule { return adagrad{newAdaptiveSettings(o)} },
+	job.OptimizerRMSprop:  func(o job.Optimizer) Rule { return rmsprop{newAdaptiveLRHyperparameters(o), o.Momentum, o.Centered} },
+	job.OptimizerAdadelta: func(o job.Optimizer) Rule { return adadelta{newAdaptiveLRHyperparameters(o)} },
+	job.OptimizerAdagrad:  func(o job.Optimizer) Rule { return adagrad{newAdaptiveLRHyperparameters(o)} },
 }
 
 // Check returns an error if o.Type is not the name of a supported optimizer.
@@ -124,7 +124,7 @@ func RuleOf(o job.Optimizer) Rule { return withEMA(ruleWithoutEMA(o), o.Average)
 func ruleWithoutEMA(o job.Optimizer) Rule {
 	r := ruleConstructorByType[cmp.Or(o.Type, job.OptimizerSGD)](o)
 	if o.Bias != (job.Role{}) || o.Scale != (job.Role{}) {
-		r = roleOverrideRule{r, o.Bias, o.Scale}
+		r = biasAndScaleOverrideRule{r, o.Bias, o.Scale}
 	}
 	if o.ClipValue != 0 {
 		r = clipByValueRule{r, o.ClipValue}
@@ -132,14 +132,14 @@ func ruleWithoutEMA(o job.Optimizer) Rule {
 	return r
 }
 
-// roleOverrideRule wraps an update rule to give biases and normalisation scales
+// biasAndScaleOverrideRule wraps an update rule to give biases and normalisation scales
 // their own learning-rate factor and weight decay.
-type roleOverrideRule struct {
+type biasAndScaleOverrideRule struct {
 	Rule
 	biasOverrides, scaleOverrides job.Role
 }
 
-func (b roleOverrideRule) At(s Step, role gradient.Role) kernels.Scalars {
+func (b biasAndScaleOverrideRule) At(s Step, role gradient.Role) kernels.Scalars {
 	var overrides job.Role
 	switch role {
 	case gradient.Bias:
@@ -152,10 +152,10 @@ func (b roleOverrideRule) At(s Step, role gradient.Role) kernels.Scalars {
 	return scalars
 }
 
-// baseScalars returns the per-step hyperparameters that all optimizers share:
+// commonStepHyperparameters returns the per-step hyperparameters that all optimizers share:
 // the gradient's clip factor, the learning rate and the weight decay. If
 // weightsOnly is true, biases and normalisation scales get no weight decay.
-func baseScalars(s Step, role gradient.Role, weightDecay float32, weightsOnly bool) kernels.Scalars {
+func commonStepHyperparameters(s Step, role gradient.Role, weightDecay float32, weightsOnly bool) kernels.Scalars {
 	if weightsOnly && role != gradient.Weight {
 		weightDecay = 0
 	}

@@ -56,7 +56,7 @@ func (o SGD) MaxNorm() float32 { return o.ClipNorm }
 // At returns SGD's learning rate, weight decay and gradient clip factor in step
 // s, for tensors of the given role.
 func (o SGD) At(s Step, role gradient.Role) kernels.Scalars {
-	return baseScalars(s, role, o.WeightDecay, o.WeightsOnly)
+	return commonStepHyperparameters(s, role, o.WeightDecay, o.WeightsOnly)
 }
 
 // Update applies one SGD step to the parameters in b and to their velocity.
@@ -69,7 +69,7 @@ type dampenedSGD struct {
 	dampening float32
 }
 
-func newSGDRule(o job.Optimizer) Rule {
+func newPlainOrDampenedSGD(o job.Optimizer) Rule {
 	if o.Dampening != 0 && o.Momentum != 0 {
 		return dampenedSGD{newSGD(o), o.Dampening}
 	}

@@ -13,8 +13,8 @@ import (
 
 // TestSnapshots: each stays what it was, whoever copies which leaf, while the state goes on.
 func TestSnapshots(t *testing.T) {
-	const n = 3*minLeavesForParallelRun*digest.LeafFloats + 77
-	pool := kernels.NewPool(minThreadsForSmallTasks)
+	const n = 3*minDigestLeavesToParallelise*digest.LeafFloats + 77
+	pool := kernels.NewPool(minThreadsToSplitDigestLeaves)
 	defer pool.Close()
 	for _, runner := range []Runner{nil, pool} {
 		o := SGD{Momentum: 0.9}
@@ -50,8 +50,8 @@ func TestDroppedSnapshot(t *testing.T) {
 	c := s.Snapshot()
 	c.Drop()
 	New(SGD{}, nil).Apply(s, gradient.Summed(wave(5, 2)), Step{LR: 0.1, Clip: 1}, false)
-	if c.numUncopiedLeaves.Load() != 1 || len(s.pendingSnapshots) != 0 {
-		t.Errorf("%d leaves left, %d snapshots wait", c.numUncopiedLeaves.Load(), len(s.pendingSnapshots))
+	if c.numUncopiedDigestLeaves.Load() != 1 || len(s.pendingSnapshots) != 0 {
+		t.Errorf("%d leaves left, %d snapshots wait", c.numUncopiedDigestLeaves.Load(), len(s.pendingSnapshots))
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 	"convoy/kernels"
 )
 
-// A paramSpan is a range of the parameter vector that an optimizer step updates
+// A uniformUpdateSpan is a range of the parameter vector that an optimizer step updates
 // with the same rule and hyperparameters. The range begins where the previous
-// paramSpan ends, and ends before endParam.
-type paramSpan struct {
+// uniformUpdateSpan ends, and ends before endParam.
+type uniformUpdateSpan struct {
 	endParam int
 	tensorUpdate
 }
@@ -22,45 +22,45 @@ type tensorUpdate struct {
 	isFrozen, isRunningStatistic bool
 	// isMuonMatrix is true if Muon updates the tensor as a matrix, in
 	// updateMuonBlock. The element-wise update then skips the tensor.
-	isMuonMatrix bool
-	group        *paramGroupUpdate
-	scalars      kernels.Scalars
+	isMuonMatrix    bool
+	group           *paramGroupUpdate
+	hyperparameters kernels.Scalars
 }
 
 // buildParamSpans computes each tensor's hyperparameters for an optimizer step,
 // and merges adjacent tensors with equal hyperparameters into one entry of
-// o.paramSpans. For Muon, it also lists the matrix row blocks in o.muonBlocks.
+// o.paramSpans. For Muon, it also lists the matrix row blocks in o.muonRowBlocks.
 func (o *Optimizer) buildParamSpans(step Step) {
 	o.paramGroups.prepareStep(o.rule, o.state, step)
 	end := 0
-	o.paramSpans, o.muonBlocks = o.paramSpans[:0], o.muonBlocks[:0]
-	layout := o.state.trainingLayout()
+	o.paramSpans, o.muonRowBlocks = o.paramSpans[:0], o.muonRowBlocks[:0]
+	layout := o.state.currentStageTensors()
 	for i, t := range layout {
 		end += t.Len()
-		s := paramSpan{endParam: end}
+		s := uniformUpdateSpan{endParam: end}
 		switch {
 		case t.Frozen:
 			s.isFrozen = true
 			// In local SGD, the replicas have already updated the running mean or
 			// variance, so the mean of their values replaces the old value.
 		case t.Role == gradient.Statistic && step.Round > 0:
-			s.isRunningStatistic, s.scalars.LR = true, 1
+			s.isRunningStatistic, s.hyperparameters.LR = true, 1
 		case t.Role == gradient.Statistic && t.Momentum == 0:
-			s.isRunningStatistic, s.scalars.LR = true, 1/float32(step.Before+1)
+			s.isRunningStatistic, s.hyperparameters.LR = true, 1/float32(step.Before+1)
 		case t.Role == gradient.Statistic:
-			s.isRunningStatistic, s.scalars.LR = true, max(t.Momentum, step.BatchNormMomentum)
+			s.isRunningStatistic, s.hyperparameters.LR = true, max(t.Momentum, step.BatchNormMomentum)
 		default:
 			s.group = o.paramGroups.updateForTensor(i)
-			s.scalars = s.group.scalarsByRole[t.Role]
-			s.scalars.LR *= cmp.Or(t.LRFactor, 1)
+			s.hyperparameters = s.group.hyperparametersByTensorRole[t.Role]
+			s.hyperparameters.LR *= cmp.Or(t.LRFactor, 1)
 			if t.NoDecay {
-				s.scalars.Decay = 0
+				s.hyperparameters.Decay = 0
 			}
 			s.isMuonMatrix = o.muon != nil && isMuonMatrix(layout, i)
 			if s.isMuonMatrix {
-				o.addMuonBlocks(t, end-t.Len(), s.scalars)
+				o.addMuonBlocks(t, end-t.Len(), s.hyperparameters)
 			} else if o.muon != nil {
-				s.scalars.LR *= muonAdamLRFactorFor(t)
+				s.hyperparameters.LR *= muonAdamLRFactorFor(t)
 			}
 		}
 		if n := len(o.paramSpans); n > 0 && o.paramSpans[n-1].tensorUpdate == s.tensorUpdate {
@@ -92,7 +92,7 @@ func (o *Optimizer) updateParamRange(low, high int) {
 
 // applyRuleToSpan runs the optimizer's update rule on parameters [low, high),
 // which must lie within the span s and so share the same hyperparameters.
-func (o *Optimizer) applyRuleToSpan(s *paramSpan, low, high int) {
+func (o *Optimizer) applyRuleToSpan(s *uniformUpdateSpan, low, high int) {
 	rule := kernels.Rule(runningStatisticsRule{})
 	if !s.isRunningStatistic {
 		rule = s.group.rule
@@ -100,18 +100,18 @@ func (o *Optimizer) applyRuleToSpan(s *paramSpan, low, high int) {
 	// gap counts the frozen parameters before low that have no optimizer
 	// state. Skipping that many parameters aligns the parameters' indices
 	// with those of the optimizer state.
-	gap := low - o.state.slotOffset(low)
+	gap := low - o.state.paramIndexToSlotIndex(low)
 	params := o.state.Params[gap:]
 	for low < high {
-		end, layer := o.factoredLayers.nextSegment(low, high)
+		end, layer := o.factoredGradientLayers.nextFactoredOrDenseSegment(low, high)
 		switch {
 		case layer == nil:
 			first, last := o.grad.Window(low, end)
-			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.grad.Data[first:last])
-		case o.expandedGradientCache.sourceFactorsAddr != nil:
-			kernels.Apply(rule, s.scalars, params, o.state.Slots, low-gap, o.expandedGradientCache.gradientRange(low, end))
+			kernels.Apply(rule, s.hyperparameters, params, o.state.Slots, low-gap, o.grad.Data[first:last])
+		case o.expandedGradientCache.sourceGradFactorsAddr != nil:
+			kernels.Apply(rule, s.hyperparameters, params, o.state.Slots, low-gap, o.expandedGradientCache.gradientRange(low, end))
 		default:
-			layer.Apply(rule, s.scalars, params, o.state.Slots, low-gap, end-low, low-layer.firstParam)
+			layer.Apply(rule, s.hyperparameters, params, o.state.Slots, low-gap, end-low, low-layer.firstParam)
 		}
 		low = end
 	}

@@ -9,13 +9,13 @@ import (
 	"convoy/job"
 )
 
-// A stageLayout describes which tensors are trained in one stage of a
+// A trainingStageLayout describes which tensors are trained in one stage of a
 // multi-stage job, for example a stage that trains only the head. During the
 // stage, the optimizer state has elements only for the trained tensors, and the
 // other parameters do not change.
-type stageLayout struct {
-	tensors      []Tensor
-	gradientForm *gradient.Form
+type trainingStageLayout struct {
+	tensors        []Tensor
+	gradientLayout *gradient.Form
 }
 
 // StateFor returns the initial training state of the job with recipe r, as
@@ -26,7 +26,7 @@ func StateFor(r job.Recipe, layout []Tensor, params []float32) *State {
 		return StateOf(RuleFor(r), layout, params)
 	}
 	s := StateOf(SGD{}, layout, params)
-	s.stagedRecipe = &r
+	s.multiStageRecipe = &r
 	return s
 }
 
@@ -35,26 +35,26 @@ func StateFor(r job.Recipe, layout []Tensor, params []float32) *State {
 // the job has no stages, or if s is already within a stage. It panics if the
 // stage's settings do not match the network's tensors.
 func (s *State) Enter(step int) {
-	if s.stagedRecipe == nil || s.stage != nil {
+	if s.multiStageRecipe == nil || s.currentTrainingStage != nil {
 		return
 	}
-	if err := s.enterStage(step); err != nil {
+	if err := s.enterStageAtStep(step); err != nil {
 		panic("optim: " + err.Error())
 	}
 }
 
-func (s *State) enterStage(t int) error {
-	layout, err := s.stagedRecipe.StageAt(t).Layout(s.Tensors())
+func (s *State) enterStageAtStep(t int) error {
+	layout, err := s.multiStageRecipe.StageAt(t).Layout(s.Tensors())
 	if err != nil {
 		return err
 	}
-	s.stage = &stageLayout{gradientForm: s.stagedRecipe.Form(layout)}
+	s.currentTrainingStage = &trainingStageLayout{gradientLayout: s.multiStageRecipe.Form(layout)}
 	for _, t := range layout {
-		s.stage.tensors = append(s.stage.tensors, Tensor(t))
+		s.currentTrainingStage.tensors = append(s.currentTrainingStage.tensors, Tensor(t))
 	}
-	s.Names = RuleFor(*s.stagedRecipe).Slots()
+	s.Names = RuleFor(*s.multiStageRecipe).Slots()
 	for range s.Names {
-		s.Slots = append(s.Slots, floats.Make(s.slotOffset(len(s.Params))))
+		s.Slots = append(s.Slots, floats.Make(s.paramIndexToSlotIndex(len(s.Params))))
 	}
 	return nil
 }
@@ -66,14 +66,16 @@ func (s *State) enterStage(t int) error {
 func (s *State) Leave(isLastStage bool) {
 	if average := s.emaParams(); isLastStage && average != nil {
 		for i := range digest.Leaves(len(s.Params)) {
-			s.copyLeafToSnapshots(i)
+			s.copyDigestLeafToSnapshots(i)
 		}
-		s.scatterSlotToParams(average, s.Params)
+		s.scatterSlotToParamPositions(average, s.Params)
 	}
 	s.dropStageAndSlots()
 }
 
-func (s *State) dropStageAndSlots() { s.stage, s.Names, s.Slots, s.emaModelBuffer = nil, nil, nil, nil }
+func (s *State) dropStageAndSlots() {
+	s.currentTrainingStage, s.Names, s.Slots, s.emaModelBuffer = nil, nil, nil, nil
+}
 
 // Reshape allocates the optimizer state that a multi-stage job has before the
 // given step, so that a checkpoint of that step can be loaded into s. It does
@@ -82,58 +84,58 @@ func (s *State) Reshape(r job.Recipe, step int) error {
 	if len(r.Stages) == 0 {
 		return nil
 	}
-	s.stagedRecipe = &r
+	s.multiStageRecipe = &r
 	if s.dropStageAndSlots(); r.BetweenStages(step) {
 		return nil
 	}
-	return s.enterStage(step)
+	return s.enterStageAtStep(step)
 }
 
 // Slotted returns the tensors that have optimizer state, in order. Within a
 // stage of a multi-stage job, those are the tensors that the stage trains.
 // Otherwise they are all tensors.
 func (s *State) Slotted() []Tensor {
-	if s.stage == nil {
+	if s.currentTrainingStage == nil {
 		return s.Layout
 	}
-	return slices.DeleteFunc(slices.Clone(s.stage.tensors), func(t Tensor) bool { return t.Frozen })
+	return slices.DeleteFunc(slices.Clone(s.currentTrainingStage.tensors), func(t Tensor) bool { return t.Frozen })
 }
 
-// trainingLayout returns the tensor descriptions that optimizer steps use:
+// currentStageTensors returns the tensor descriptions that optimizer steps use:
 // those of the current training stage, with its frozen flags and learning-rate
 // factors, or s.Layout if no stage is active.
-func (s *State) trainingLayout() []Tensor {
-	if s.stage == nil {
+func (s *State) currentStageTensors() []Tensor {
+	if s.currentTrainingStage == nil {
 		return s.Layout
 	}
-	return s.stage.tensors
+	return s.currentTrainingStage.tensors
 }
 
-// slotOffset converts an index in the parameter vector to an index in an
+// paramIndexToSlotIndex converts an index in the parameter vector to an index in an
 // optimizer state vector, which omits the parameters that the current training
 // stage freezes. For a frozen parameter, it returns the index of the next
 // trained one.
-func (s *State) slotOffset(parameter int) int {
-	if s.stage == nil {
+func (s *State) paramIndexToSlotIndex(parameter int) int {
+	if s.currentTrainingStage == nil {
 		return parameter
 	}
-	return s.stage.gradientForm.Unfrozen(parameter)
+	return s.currentTrainingStage.gradientLayout.Unfrozen(parameter)
 }
 
 // isRangeFrozenInStage reports whether the current training stage freezes all
 // of parameters [low, high). Such parameters have no optimizer state and keep
 // their values.
 func (s *State) isRangeFrozenInStage(low, high int) bool {
-	return s.slotOffset(low) == s.slotOffset(high)
+	return s.paramIndexToSlotIndex(low) == s.paramIndexToSlotIndex(high)
 }
 
-// scatterSlotToParams copies an optimizer state vector, which omits frozen
+// scatterSlotToParamPositions copies an optimizer state vector, which omits frozen
 // parameters, to the matching positions of the full-length parameter vector
 // dst. The frozen positions of dst keep their values.
-func (s *State) scatterSlotToParams(slot, dst []float32) {
+func (s *State) scatterSlotToParamPositions(slot, dst []float32) {
 	for low := 0; low < len(dst); {
-		frozen := s.stage.gradientForm.Frozen(low, len(dst))
-		copy(dst[low:frozen.First], slot[s.slotOffset(low):])
+		frozen := s.currentTrainingStage.gradientLayout.Frozen(low, len(dst))
+		copy(dst[low:frozen.First], slot[s.paramIndexToSlotIndex(low):])
 		low = frozen.End
 	}
 }
@@ -142,7 +144,7 @@ func (s *State) scatterSlotToParams(slot, dst []float32) {
 // duration of one training stage, so that frozen parameters are hashed only
 // once.
 type stageDigestCache struct {
-	stage         *stageLayout
+	stage         *trainingStageLayout
 	hashedVectors []digest.Hashed
 }
 
@@ -151,17 +153,17 @@ type stageDigestCache struct {
 // parameters.
 func (o *Optimizer) stateDigestInStage() digest.Sum {
 	s, d := o.state, &o.stageDigestCache
-	known := d.stage == s.stage
+	known := d.stage == s.currentTrainingStage
 	if !known {
-		d.stage, d.hashedVectors = s.stage, nil
+		d.stage, d.hashedVectors = s.currentTrainingStage, nil
 		for i, name := range append([]string{"params"}, s.Names...) {
 			n := len(s.paramsOrSlot(i))
 			d.hashedVectors = append(d.hashedVectors, digest.Hashed{Name: name, Len: n, Leaves: make([]digest.Leaf, digest.Leaves(n))})
 		}
 	}
-	o.runLeafTasks(len(d.hashedVectors[0].Leaves), 1, func(leaf int) {
+	o.runTasksOverDigestLeaves(len(d.hashedVectors[0].Leaves), 1, func(leaf int) {
 		for i, h := range d.hashedVectors {
-			if leaf < len(h.Leaves) && (i > 0 || !known || !s.isRangeFrozenInStage(s.leafParamRange(leaf))) {
+			if leaf < len(h.Leaves) && (i > 0 || !known || !s.isRangeFrozenInStage(s.digestLeafParamRange(leaf))) {
 				h.Leaves[leaf] = digest.LeafOf(digest.LeafAt(s.paramsOrSlot(i), leaf))
 			}
 		}

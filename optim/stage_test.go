@@ -20,7 +20,7 @@ func TestStageUpdatesByDepth(t *testing.T) {
 	}
 	s := StateFor(r, layout, make([]float32, 4))
 	s.Enter(0)
-	New(RuleOf(r.Optimizer), nil).Apply(s, gradient.Vector{Form: s.stage.gradientForm, Data: []float32{1, 2, 3}}, Step{LR: 8, Clip: 1}, false)
+	New(RuleOf(r.Optimizer), nil).Apply(s, gradient.Vector{Form: s.currentTrainingStage.gradientLayout, Data: []float32{1, 2, 3}}, Step{LR: 8, Clip: 1}, false)
 	if !slices.Equal(s.Params, []float32{-1, 0, -8, -24}) || !slices.Equal(s.Slots[0], []float32{1, 2, 3}) {
 		t.Errorf("parameters %v, velocity %v", s.Params, s.Slots)
 	}
@@ -36,7 +36,7 @@ func TestStageOfAStandardizedHead(t *testing.T) {
 	}, []float32{8, 8, 100})
 	s.Enter(0)
 	for step, measured := range []float32{1, 3, 8} {
-		New(RuleOf(r.Optimizer), nil).Apply(s, gradient.Vector{Form: s.stage.gradientForm, Data: []float32{0, 0, measured}}, Step{Before: step, LR: 1, Clip: 1}, false)
+		New(RuleOf(r.Optimizer), nil).Apply(s, gradient.Vector{Form: s.currentTrainingStage.gradientLayout, Data: []float32{0, 0, measured}}, Step{Before: step, LR: 1, Clip: 1}, false)
 	}
 	if !slices.Equal(s.Params, []float32{8, 1, 4}) {
 		t.Errorf("parameters %v", s.Params)

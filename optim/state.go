@@ -60,12 +60,12 @@ type State struct {
 	// overwriting it.
 	pendingSnapshots []*Snapshot
 
-	// stagedRecipe is the job's configuration if the job has several training
+	// multiStageRecipe is the job's configuration if the job has several training
 	// stages, and nil otherwise.
-	stagedRecipe *job.Recipe
-	// stage describes which tensors the current training stage trains. It is
+	multiStageRecipe *job.Recipe
+	// currentTrainingStage describes which tensors the current training stage trains. It is
 	// nil between two stages, and in a job without stages.
-	stage *stageLayout
+	currentTrainingStage *trainingStageLayout
 	// emaModelBuffer is the buffer in which Model merges the frozen parameters
 	// with the exponential moving average of the trained ones. It is used only
 	// within a training stage.
@@ -93,8 +93,8 @@ func StateOf(r Rule, layout []Tensor, params []float32) *State {
 // Blank allocates a zeroed training state for the same job as s, into which a
 // checkpoint or a transferred state can be loaded.
 func (s *State) Blank() *State {
-	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), stagedRecipe: s.stagedRecipe}
-	if s.stagedRecipe != nil {
+	blank := &State{Layout: s.Layout, Params: floats.Make(len(s.Params)), multiStageRecipe: s.multiStageRecipe}
+	if s.multiStageRecipe != nil {
 		return blank
 	}
 	blank.Names = s.Names
@@ -106,7 +106,7 @@ func (s *State) Blank() *State {
 
 // Bytes returns the size of the parameters and the optimizer state, in bytes.
 func (s *State) Bytes() int64 {
-	return 4 * (int64(len(s.Params)) + int64(len(s.Slots))*int64(s.slotOffset(len(s.Params))))
+	return 4 * (int64(len(s.Params)) + int64(len(s.Slots))*int64(s.paramIndexToSlotIndex(len(s.Params))))
 }
 
 // Inherit initialises s from the training state of an earlier run of the same
@@ -118,7 +118,7 @@ func (s *State) Bytes() int64 {
 func (s *State) Inherit(previous *State) {
 	s.Params = previous.Params
 	for i, name := range s.Names {
-		if j := slices.Index(previous.Names, name); j >= 0 && previous.stage == nil {
+		if j := slices.Index(previous.Names, name); j >= 0 && previous.currentTrainingStage == nil {
 			s.Slots[i] = previous.Slots[j]
 		}
 	}
@@ -155,20 +155,20 @@ func (s *State) paramsOrSlot(vectorIndex int) []float32 {
 	return s.Slots[vectorIndex-1]
 }
 
-// vectorRange returns the elements that belong to parameters [low, high),
+// paramsOrSlotRange returns the elements that belong to parameters [low, high),
 // either in the parameter vector (vectorIndex 0) or in optimizer state vector
 // vectorIndex−1.
-func (s *State) vectorRange(vectorIndex, low, high int) []float32 {
+func (s *State) paramsOrSlotRange(vectorIndex, low, high int) []float32 {
 	if vectorIndex == 0 {
 		return s.Params[low:high]
 	}
-	return s.Slots[vectorIndex-1][s.slotOffset(low):s.slotOffset(high)]
+	return s.Slots[vectorIndex-1][s.paramIndexToSlotIndex(low):s.paramIndexToSlotIndex(high)]
 }
 
-// leafParamRange returns the range [low, high) of the parameters in digest leaf
+// digestLeafParamRange returns the range [low, high) of the parameters in digest leaf
 // i. A leaf is a 64 KiB piece of the parameter vector that is hashed
 // separately.
-func (s *State) leafParamRange(i int) (low, high int) {
+func (s *State) digestLeafParamRange(i int) (low, high int) {
 	return i * digest.LeafFloats, min((i+1)*digest.LeafFloats, len(s.Params))
 }
 

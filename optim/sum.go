@@ -15,16 +15,16 @@ import (
 func (o *Optimizer) ApplySum(s *State, gradientSum []float32, numExamples int, step Step) {
 	g := gradient.Vector{Form: s.Form(math.MaxInt), Data: gradientSum} // A huge batch size selects a dense gradient for every layer.
 	if g.Sums < len(gradientSum) {
-		g.Data = dropFrozen(g.Form, gradientSum)
+		g.Data = dropFrozenParamGradients(g.Form, gradientSum)
 	}
 	_, step.Clip, _ = o.Mean(false, g, nil, digest.Sums{Examples: numExamples})
 	o.Apply(s, g, step, false)
 }
 
-// dropFrozen removes the elements of frozen parameters from the gradient v, in
+// dropFrozenParamGradients removes the elements of frozen parameters from the gradient v, in
 // place, and returns the shortened vector. v must have one element for each
 // parameter.
-func dropFrozen(f *gradient.Form, v []float32) []float32 {
+func dropFrozenParamGradients(f *gradient.Form, v []float32) []float32 {
 	kept := v[:0]
 	for low := 0; low < len(v); {
 		frozen := f.Frozen(low, len(v))

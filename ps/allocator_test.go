@@ -14,13 +14,13 @@ import (
 
 // cluster has one worker for each letter, which names its job; "-" is none. Its jobs are active,
 // are called a, b, c and so on, and can use eight workers.
-func cluster(workers string, jobs int) allocator.Cluster {
-	c := allocator.Cluster{ReplicaMemoryLimitBytes: 100}
+func cluster(workers string, jobs int) allocator.ClusterSnapshot {
+	c := allocator.ClusterSnapshot{ReplicaMemoryLimitBytes: 100}
 	for i, jobID := range strings.Split(workers, "") {
 		c.Workers = append(c.Workers, allocator.Worker{ID: fmt.Sprint("w", i), CurrentJobID: strings.Trim(jobID, "-"), MemoryBytes: 1})
 	}
 	for i := range jobs {
-		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), QueuePosition: allocator.QueuePosition{JobNumber: uint64(i)}, Active: true, MinWorkers: 1, InitialWorkerCount: 1, MaxUsefulWorkers: 8, ComputeFraction: 1, ReplicaMemoryBytes: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: string(rune('a' + i)), QueuePosition: allocator.QueuePosition{JobNumber: uint64(i)}, Admitted: true, MinWorkers: 1, FirstGrantWorkerCount: 1, MaxUsefulWorkers: 8, ComputeFraction: 1, ReplicaMemoryBytes: 1})
 	}
 	return c
 }
@@ -40,28 +40,30 @@ func TestShares(t *testing.T) {
 		"a sweep is one": {"abca", 4, func(j []allocator.Job, _ []allocator.Worker) {
 			j[0].SweepID, j[1].SweepID, j[2].SweepID = "s", "s", "s"
 		}, "abdd"},
-		"the greater gain":  {"ab-", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].ComputeFraction = 0.3 }, "abb"},
-		"no gain":           {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) { j[0].MaxUsefulWorkers, w[0].IsSpare = 1, true }, "babb"},
+		"the greater gain": {"ab-", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].ComputeFraction = 0.3 }, "abb"},
+		"no gain": {"aabb", 2, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].MaxUsefulWorkers, w[0].IsSpareInCurrentJob = 1, true
+		}, "babb"},
 		"a reserve":         {"a--", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].MaxUsefulWorkers, j[0].MaxWorkers = 1, 2 }, "aa-"},
-		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].InitialWorkerCount = 3 }, "aaab"},
-		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].MinWorkers, j[0].InitialWorkerCount = 3, 3 }, "bb"},
+		"a minimum is kept": {"aaab", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].FirstGrantWorkerCount = 3 }, "aaab"},
+		"passing":           {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[0].MinWorkers, j[0].FirstGrantWorkerCount = 3, 3 }, "bb"},
 		"the large worker":  {"a-", 2, func(j []allocator.Job, w []allocator.Worker) { j[1].WorkerMemoryBytes, w[0].MemoryBytes = 2, 2 }, "ba"},
 		"the fastest cores": {"---", 1, func(j []allocator.Job, w []allocator.Worker) {
 			j[0].MaxUsefulWorkers, j[0].MaxWorkers, w[1].RelativeSpeed = 1, 1, 2
 		}, "-a-"},
 		"a good link for the small job": {"aaa", 2, func(j []allocator.Job, w []allocator.Worker) {
-			j[1].MaxUsefulWorkers, w[0].IsSpare, w[0].LinkBytesPerSecond, w[1].LinkBytesPerSecond = 1, true, 1e6, 1e8
+			j[1].MaxUsefulWorkers, w[0].IsSpareInCurrentJob, w[0].LinkBytesPerSecond, w[1].LinkBytesPerSecond = 1, true, 1e6, 1e8
 		}, "aba"},
 		"a short job keeps its worker": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
 			j[0].MaxUsefulWorkers, j[0].MaxWorkers, w[1].RelativeSpeed = 1, 1, 2
 		}, "a-"},
 		"a long job changes it": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].RelativeSpeed = 1, 1, true, 2
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].HasTimeLeftForWorkerSwap, w[1].RelativeSpeed = 1, 1, true, 2
 		}, "-a"},
 		"but not for a little": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
-			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].LongRunning, w[1].RelativeSpeed = 1, 1, true, 1.3
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].HasTimeLeftForWorkerSwap, w[1].RelativeSpeed = 1, 1, true, 1.3
 		}, "a-"},
-		"before admission": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Active = false }, "aa"},
+		"before admission": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Admitted = false }, "aa"},
 	} {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)
@@ -78,7 +80,7 @@ func TestShares(t *testing.T) {
 func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 	c := cluster("aa", 5)
 	c.Jobs[0].Priority, c.Jobs[0].MaxUsefulWorkers = 1, 1
-	c.Jobs[1].ReplicaMemoryBytes, c.Jobs[1].Active = 100, false
+	c.Jobs[1].ReplicaMemoryBytes, c.Jobs[1].Admitted = 100, false
 	c.Jobs[2].WorkerMemoryBytes = 2 << 30
 	for jobID, want := range map[string]string{
 		"b": "of memory on the coordinators: in use by a and 1 more",
@@ -91,7 +93,7 @@ func TestJobsSayWhatTheyWaitFor(t *testing.T) {
 	}
 }
 
-func drawCluster(t *rapid.T) allocator.Cluster {
+func drawCluster(t *rapid.T) allocator.ClusterSnapshot {
 	draw := func(low, high int) int { return rapid.IntRange(low, high).Draw(t, "") }
 	c := cluster(strings.Repeat("-", draw(1, 7)), draw(1, 7))
 	c.ReplicaMemoryLimitBytes = int64(draw(3, 9))
@@ -100,16 +102,16 @@ func drawCluster(t *rapid.T) allocator.Cluster {
 	}
 	for i := range c.Jobs {
 		j := &c.Jobs[i]
-		j.Active, j.Priority, j.Owner, j.MaxUsefulWorkers, j.InitialWorkerCount = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
-		j.MinWorkers, j.ReplicaMemoryBytes, j.WorkerMemoryBytes, j.ComputeFraction = draw(1, j.InitialWorkerCount), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
+		j.Admitted, j.Priority, j.Owner, j.MaxUsefulWorkers, j.FirstGrantWorkerCount = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
+		j.MinWorkers, j.ReplicaMemoryBytes, j.WorkerMemoryBytes, j.ComputeFraction = draw(1, j.FirstGrantWorkerCount), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
 	}
 	return c
 }
 
 // executeAction applies a decision, and reports whether that changed anything.
-func carryOut(c allocator.Cluster, d allocator.Decision) (changed bool) {
+func carryOut(c allocator.ClusterSnapshot, d allocator.Decision) (changed bool) {
 	for i, j := range c.Jobs {
-		c.Jobs[i].Active = slices.Contains(d.JobsToAdmit, j.ID) || j.Active && !slices.Contains(d.JobsToEvict, j.ID)
+		c.Jobs[i].Admitted = slices.Contains(d.JobsToAdmit, j.ID) || j.Admitted && !slices.Contains(d.JobsToEvict, j.ID)
 	}
 	for i, jobID := range d.JobIDByWorkerIndex {
 		if slices.Contains(d.JobsToEvict, jobID) {
@@ -130,7 +132,7 @@ func TestDecisionsSettle(t *testing.T) {
 			for round := 0; carryOut(c, allocator.Decide(c)); round++ {
 				taken := int64(0)
 				for _, j := range c.Jobs {
-					if j.Active {
+					if j.Admitted {
 						taken += j.ReplicaMemoryBytes
 					}
 				}
@@ -151,11 +153,11 @@ func BenchmarkDecide(b *testing.B) {
 }
 
 func TestLineGoesByPriorityAndThenByOwner(t *testing.T) {
-	c := allocator.Cluster{Workers: []allocator.Worker{{ID: "w", CurrentJobID: "a1"}}}
+	c := allocator.ClusterSnapshot{Workers: []allocator.Worker{{ID: "w", CurrentJobID: "a1"}}}
 	for i, id := range []string{"a1", "c1", "a2", "a3", "b1", "b2"} {
-		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], QueuePosition: allocator.QueuePosition{JobNumber: uint64(i)}, MinWorkers: 1, InitialWorkerCount: 1, MaxUsefulWorkers: 1})
+		c.Jobs = append(c.Jobs, allocator.Job{ID: id, Owner: id[:1], QueuePosition: allocator.QueuePosition{JobNumber: uint64(i)}, MinWorkers: 1, FirstGrantWorkerCount: 1, MaxUsefulWorkers: 1})
 	}
-	c.Jobs[0].Active, c.Jobs[1].Priority = true, -1
+	c.Jobs[0].Admitted, c.Jobs[1].Priority = true, -1
 	if got, want := allocator.Decide(c).NextWaitingJobIDs, []string{"b1", "a2", "b2", "a3", "c1"}; !slices.Equal(got, want) {
 		t.Errorf("line %v, want %v", got, want)
 	}

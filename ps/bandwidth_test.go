@@ -18,11 +18,11 @@ func scanLinks(t *testing.T, rates []float64, direct bool, disturb func(bandwidt
 		waves++
 		for i, p := range probes {
 			if slices.ContainsFunc(probes[:i], func(o bandwidth.Probe) bool {
-				return o.EndpointHosts[0] == p.EndpointHosts[0] || o.EndpointHosts[1] == p.EndpointHosts[1]
+				return o.SenderAndReceiverHosts[0] == p.SenderAndReceiverHosts[0] || o.SenderAndReceiverHosts[1] == p.SenderAndReceiverHosts[1]
 			}) {
 				t.Fatalf("the probes %v share a link", probes)
 			}
-			s.RecordResult(p, disturb(p)*min(rates[p.EndpointHosts[0]], rates[p.EndpointHosts[1]]))
+			s.RecordResult(p, disturb(p)*min(rates[p.SenderAndReceiverHosts[0]], rates[p.SenderAndReceiverHosts[1]]))
 		}
 	}
 	for host := range hosts {
@@ -55,17 +55,17 @@ func TestBusyCoresAreNotASlowLink(t *testing.T) {
 	received := 0
 	for name, disturb := range map[string]func(bandwidth.Probe) float64{
 		"the probes of a host scatter": func(p bandwidth.Probe) float64 {
-			if p.EndpointHosts[1] != 2 {
+			if p.SenderAndReceiverHosts[1] != 2 {
 				return 1
 			}
 			received++
 			return []float64{0.3, 0.5, 0.2, 0.9}[received-1]
 		},
 		"all short probes of a host wait": func(p bandwidth.Probe) float64 {
-			return map[bool]float64{true: 0.2, false: 0.9}[!p.LongDuration && slices.Contains(p.EndpointHosts[:], 2)]
+			return map[bool]float64{true: 0.2, false: 0.9}[!p.IsLongProbe && slices.Contains(p.SenderAndReceiverHosts[:], 2)]
 		},
 		"one probe seems too fast": func(p bandwidth.Probe) float64 {
-			return map[bool]float64{true: 2.5, false: 0.9}[!p.LongDuration && p.EndpointHosts == [2]int{1, 2}]
+			return map[bool]float64{true: 2.5, false: 0.9}[!p.IsLongProbe && p.SenderAndReceiverHosts == [2]int{1, 2}]
 		},
 	} {
 		if slow, _ := scanLinks(t, slices.Repeat([]float64{30}, 5), true, disturb); slow != nil {
@@ -80,7 +80,7 @@ func TestAClosedHostIsComparedWithTheLeader(t *testing.T) {
 	s := bandwidth.NewScan([]bandwidth.Host{{}, {Dialable: true}, {Dialable: true}, {}}, true)
 	for probes, _ := s.NextProbes(); len(probes) > 0; probes, _ = s.NextProbes() {
 		for _, p := range probes {
-			s.RecordResult(p, min(rates[p.EndpointHosts[0]], rates[p.EndpointHosts[1]]))
+			s.RecordResult(p, min(rates[p.SenderAndReceiverHosts[0]], rates[p.SenderAndReceiverHosts[1]]))
 		}
 	}
 	if closed, open := s.Link(3), s.Link(1); closed.RateForPlanning(bandwidth.Uplink) != 100 || !open.IsSlow() {
@@ -93,10 +93,10 @@ func TestACongestedLinkGetsASecondChance(t *testing.T) {
 	s, congested := bandwidth.NewScan([]bandwidth.Host{{}, {Dialable: true}, {Dialable: true}, {Dialable: true}}, true), true
 	for probes, _ := s.NextProbes(); len(probes) > 0; probes, _ = s.NextProbes() {
 		for _, p := range probes {
-			if congested && slices.Contains(p.EndpointHosts[:], 3) {
+			if congested && slices.Contains(p.SenderAndReceiverHosts[:], 3) {
 				s.RecordFailure(p)
 			} else {
-				s.RecordResult(p, min(rates[p.EndpointHosts[0]], rates[p.EndpointHosts[1]]))
+				s.RecordResult(p, min(rates[p.SenderAndReceiverHosts[0]], rates[p.SenderAndReceiverHosts[1]]))
 			}
 		}
 		congested = false

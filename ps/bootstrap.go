@@ -30,7 +30,7 @@ type bootstrapper struct {
 	node     *raftnode.Node
 	members  *memberList
 	identity *identityFile
-	policy   protocol.Bootstrap
+	policy   protocol.BootstrapDecider
 
 	// waitReason tells users why this replica cannot yet create or join a
 	// cluster. It is nil before the first poll of the peers, and once the
@@ -62,22 +62,22 @@ const (
 	// the same lasting problem, so that the problem stays visible without
 	// flooding the log.
 	warningRepeatInterval = time.Minute
-	// maxBootstrapListenTimePerPoll limits how much one poll adds to the time
+	// maxListenTimeCreditPerPoll limits how much one poll adds to the time
 	// that a replica has spent listening for an existing cluster before it
 	// bootstraps a new one. Without the limit, a suspended process would count
 	// time in which it could not hear its peers.
-	maxBootstrapListenTimePerPoll = protocol.BootstrapListenTime / 4
-	// replaceMemberTimeout limits the two Raft membership changes, a removal
+	maxListenTimeCreditPerPoll = protocol.MinUptimeBeforeBootstrap / 4
+	// removeAndReAddSelfTimeout limits the two Raft membership changes, a removal
 	// and an addition, with which a replica that has lost its log rejoins as a
 	// non-voter.
-	replaceMemberTimeout = 15 * time.Second
+	removeAndReAddSelfTimeout = 15 * time.Second
 )
 
 // BackupMismatchError returns the error for a replica whose data folder dir was
 // restored from a backup, but whose Raft leader did not start from the same
 // backup.
-func BackupMismatchError(leader, dir string) error {
-	return fmt.Errorf("the leader %s did not begin with the backup in %s: stop all coordinators, restore the same file into a new folder on each, and start them with the same --peers", leader, dir)
+func BackupMismatchError(leaderID, dir string) error {
+	return fmt.Errorf("the leader %s did not begin with the backup in %s: stop all coordinators, restore the same file into a new folder on each, and start them with the same --peers", leaderID, dir)
 }
 
 // describeWaitReason tells users why a replica that started without a Raft log
@@ -90,7 +90,7 @@ func (b *bootstrapper) describeWaitReason() string {
 	if why := b.waitReason.Load(); why != nil {
 		return *why
 	}
-	return "lacks " + raftnode.LogNameInStatusMessages
+	return "lacks " + raftnode.RaftLogDisplayName
 }
 
 // run polls the peer coordinators and carries out the bootstrap decision. It
@@ -101,21 +101,21 @@ func (b *bootstrapper) run(ctx context.Context) error {
 	for _, address := range b.cfg.JoinAddresses {
 		b.peerIDByAddress[address] = ""
 	}
-	b.addPeers(b.cfg.Raft.InitialMembers)
+	b.addPeersToPoll(b.cfg.Raft.InitialMembers)
 	var d protocol.BootstrapDecision
 	var running, listened time.Duration
 	for started := time.Now(); b.node.IsJoining() && ctx.Err() == nil; {
 		now := time.Since(started)
-		running, listened = now, listened+min(now-running, maxBootstrapListenTimePerPoll)
-		b.addPeers(b.members.readFromRaft())
+		running, listened = now, listened+min(now-running, maxListenTimeCreditPerPoll)
+		b.addPeersToPoll(b.members.readFromRaft())
 		peers, pollErr := b.pollPeers(ctx, d.Action == protocol.BootstrapConfirmLeader)
-		d = b.policy.Decide(listened, b.node.LogState(), peers)
+		d = b.policy.Decide(listened, b.node.LogCompleteness(), peers)
 		switch d.Action {
 		case protocol.BootstrapNewCluster:
 			return b.bootstrapNewCluster(ctx)
 		case protocol.BootstrapFollow:
 			return b.joinCluster(ctx, d.Leader)
-		case protocol.BootstrapReplaceMember:
+		case protocol.BootstrapRemoveAndReaddSelf:
 			pollErr = b.removeAndReAddSelf(ctx, d)
 		case protocol.BootstrapWrongCluster:
 			if b.policy.RestoredFromBackup {
@@ -145,8 +145,8 @@ func (b *bootstrapper) recordWaitReason(reason string, cause error, elapsed time
 	}
 }
 
-func (b *bootstrapper) addPeers(list []raftnode.Member) {
-	for _, m := range list {
+func (b *bootstrapper) addPeersToPoll(peers []raftnode.Member) {
+	for _, m := range peers {
 		if m.ID != b.cfg.ReplicaID && m.ID != "" {
 			// Older releases stored only a member's Raft address in the Raft log,
 			// and not its gRPC address.
@@ -161,7 +161,7 @@ func (b *bootstrapper) addPeers(list []raftnode.Member) {
 // of the failed calls. If verifyLeader is true, a leader confirms its
 // leadership with a quorum before it answers.
 func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers []protocol.PolledPeer, pollErr error) {
-	b.addPeers(b.node.RejectedCallers())
+	b.addPeersToPoll(b.node.PeersRejectedWhileJoining())
 	addresses := slices.Sorted(maps.Keys(b.peerIDByAddress))
 	responses, errs := make([]*api.HeldResponse, len(addresses)), make([]error, len(addresses))
 	var asked sync.WaitGroup
@@ -176,9 +176,9 @@ func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers 
 		if h != nil && !listed[h.Replica] {
 			listed[h.Replica], peers = true, append(peers, protocol.PolledPeer{ID: h.Replica, Address: addresses[i], Status: h})
 		}
-		b.addPeers(membersInResponse(h))
+		b.addPeersToPoll(membersInResponse(h))
 	}
-	b.addPeers(b.node.RejectedCallers())
+	b.addPeersToPoll(b.node.PeersRejectedWhileJoining())
 	for _, address := range slices.Sorted(maps.Keys(b.peerIDByAddress)) {
 		i, id := slices.Index(addresses, address), b.peerIDByAddress[address]
 		if !listed[id] && (id != "" || responses[i] == nil) {
@@ -208,7 +208,7 @@ func (b *bootstrapper) bootstrapNewCluster(ctx context.Context) error {
 	b.cfg.Log.Info("no cluster exists, so a new one begins")
 	for founded := time.Now(); ctx.Err() == nil; sleepWithJitter(ctx, 0) {
 		if peers, _ := b.pollPeers(ctx, false); b.policy.MayCampaign(time.Since(founded), peers) {
-			return b.node.AllowElections()
+			return b.node.AllowCampaigning()
 		}
 	}
 	return nil
@@ -218,15 +218,15 @@ func (b *bootstrapper) bootstrapNewCluster(ctx context.Context) error {
 // and waits until the replica has applied the leader's log. It first writes the
 // leader's cluster UID into the data folder, so that no other cluster can
 // append to this replica's log.
-func (b *bootstrapper) joinCluster(ctx context.Context, leader *api.HeldResponse) error {
-	if b.policy.ClusterUID == "" && leader.Uid != "" {
-		if err := b.identity.write(Identity{ReplicaID: b.cfg.ReplicaID, ClusterName: b.cfg.ClusterName, ClusterUID: leader.Uid}); err != nil {
+func (b *bootstrapper) joinCluster(ctx context.Context, leaderStatus *api.HeldResponse) error {
+	if b.policy.ClusterUID == "" && leaderStatus.Uid != "" {
+		if err := b.identity.write(Identity{ReplicaID: b.cfg.ReplicaID, ClusterName: b.cfg.ClusterName, ClusterUID: leaderStatus.Uid}); err != nil {
 			return err
 		}
 	}
 	b.waitReason.Store(nil)
-	b.cfg.Log.Info("joining the cluster without a vote", zap.String("leader", leader.Replica))
-	b.node.StartFollowing(leader.Term, leader.Applied)
+	b.cfg.Log.Info("joining the cluster without a vote", zap.String("leader", leaderStatus.Replica))
+	b.node.StartFollowing(leaderStatus.Term, leaderStatus.Applied)
 	for ; ctx.Err() == nil; sleepWithJitter(ctx, 0) {
 		if joined, err := b.node.TryFinishJoining(); joined || err != nil {
 			return err
@@ -241,19 +241,19 @@ func (b *bootstrapper) joinCluster(ctx context.Context, leader *api.HeldResponse
 // nothing if another process with this replica's name answers at the member's
 // address.
 func (b *bootstrapper) removeAndReAddSelf(ctx context.Context, d protocol.BootstrapDecision) error {
-	if h, err := b.pollAddress(ctx, d.Member.Address, false); err != nil || h.Replica != b.cfg.ReplicaID || !protocol.MayHaveLostLog(h) {
+	if h, err := b.pollAddress(ctx, d.OwnMemberRecord.Address, false); err != nil || h.Replica != b.cfg.ReplicaID || !protocol.MayHaveLostLog(h) {
 		return err
 	}
 	conn, err := b.cfg.Dial(d.Leader.LeaderAddress)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, replaceMemberTimeout)
+	ctx, cancel := context.WithTimeout(ctx, removeAndReAddSelfTimeout)
 	defer cancel()
 	leader := api.NewJobsClient(conn)
 	_, err = leader.RemoveReplica(ctx, &api.RemoveReplicaRequest{Id: b.cfg.ReplicaID})
 	if err == nil {
-		_, err = leader.AddReplica(ctx, &api.AddReplicaRequest{Id: b.cfg.ReplicaID, Address: d.Member.Address, RaftAddress: d.Member.RaftAddress})
+		_, err = leader.AddReplica(ctx, &api.AddReplicaRequest{Id: b.cfg.ReplicaID, Address: d.OwnMemberRecord.Address, RaftAddress: d.OwnMemberRecord.RaftAddress})
 	}
 	return err
 }

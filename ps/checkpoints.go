@@ -40,7 +40,7 @@ type checkpointStore struct {
 	control       *control.FSM
 	members       *memberList
 	jobLog        *jobEventLog
-	folderCleaner *folderCleaner
+	folderCleaner *jobFolderCleaner
 	// onDamagedFile is called with the job's ID when a checkpoint file fails
 	// its digest check, so that anti-entropy fetches the file again.
 	onDamagedFile func(jobID string)
@@ -56,7 +56,7 @@ type checkpointStore struct {
 	fetchMu sync.Mutex
 	// lastDiskFullErr is the error of the most recent checkpoint download that
 	// ran out of disk space. Downloads return it without trying until
-	// diskFullBackoff has passed.
+	// diskFullDownloadBackoff has passed.
 	lastDiskFullErr error
 	lastDiskFullAt  time.Time
 	// bytesBeingWritten is the total size of the checkpoints that are being
@@ -65,9 +65,9 @@ type checkpointStore struct {
 	bytesBeingWritten atomic.Int64
 }
 
-// diskFullBackoff is how long a replica starts no checkpoint download after one
+// diskFullDownloadBackoff is how long a replica starts no checkpoint download after one
 // has run out of disk space, so that retries do not keep filling the disk.
-const diskFullBackoff = 5 * time.Second
+const diskFullDownloadBackoff = 5 * time.Second
 
 // NewestCheckpoint returns the path and record of a job's newest checkpoint that the
 // Raft log has recorded. ok is true only if the file is on this replica's disk
@@ -122,7 +122,7 @@ func (c *checkpointStore) write(ctx context.Context, jobID string, s *optim.Stat
 		}
 	}
 	defer c.bytesBeingWritten.Add(-size)
-	err = c.folderCleaner.writeUnlessDeleted(jobID, func() (err error) {
+	err = c.folderCleaner.writeUnlessJobDeleted(jobID, func() (err error) {
 		sha, err = checkpoint.Write(c.path(jobID, uint64(meta.Step)), s, meta)
 		return err
 	})
@@ -145,7 +145,7 @@ func (c *checkpointStore) fetchIfMissing(ctx context.Context, jobID string, reco
 	if record == nil {
 		return nil // the Raft log has recorded no such checkpoint
 	}
-	return c.folderCleaner.writeUnlessDeleted(jobID, func() error { return c.downloadAndInstall(ctx, jobID, record) })
+	return c.folderCleaner.writeUnlessJobDeleted(jobID, func() error { return c.downloadAndInstall(ctx, jobID, record) })
 }
 
 func (c *checkpointStore) downloadAndInstall(ctx context.Context, jobID string, record *api.CheckpointRecord) error {
@@ -163,7 +163,7 @@ func (c *checkpointStore) downloadAndInstall(ctx context.Context, jobID string, 
 	if checkpoint.Verify(path, sum) == nil {
 		return nil
 	}
-	if time.Since(c.lastDiskFullAt) < diskFullBackoff {
+	if time.Since(c.lastDiskFullAt) < diskFullDownloadBackoff {
 		return c.lastDiskFullErr
 	}
 	errs := []error{fmt.Errorf("no other reachable replica has the checkpoint at step %d", step)}
@@ -172,7 +172,7 @@ func (c *checkpointStore) downloadAndInstall(ctx context.Context, jobID string, 
 			return c.fetchFrom(ctx, m, &api.FetchCheckpointRequest{Job: jobID, Step: step}, to)
 		})
 		if err == nil {
-			c.metrics.CountRepairs(metrics.LabelCheckpoint, 1)
+			c.metrics.CountRefetchedObjects(metrics.LabelCheckpoint, 1)
 			c.jobLog.write(jobID, logs.Event("checkpoint fetched", zap.Uint64("step", step), zap.String("peer", m.ID)),
 				fmt.Sprintf("the checkpoint at step %d was missing or damaged here: it is fetched from %s", step, m.ID))
 			return nil

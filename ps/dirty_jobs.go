@@ -11,9 +11,9 @@ import (
 // anti-entropy must check in its next pass. It is safe for concurrent use, and
 // the zero value requests a check of all jobs.
 type dirtyJobSet struct {
-	// appliedIndex is the Raft index of the last log entry that the FSM has
+	// appliedRaftIndex is the Raft index of the last log entry that the FSM has
 	// applied.
-	appliedIndex atomic.Uint64
+	appliedRaftIndex atomic.Uint64
 
 	mu sync.Mutex
 	// maybeDamagedByJob has a key for each job whose files need a check. The
@@ -26,7 +26,7 @@ type dirtyJobSet struct {
 	fullScanScheduled bool
 }
 
-func (s *dirtyJobSet) recordChange(c control.Change) {
+func (s *dirtyJobSet) recordAppliedEntry(c control.Change) {
 	for _, j := range c.UpdatedJobs {
 		s.add(j.Submit.Job, false)
 	}
@@ -38,7 +38,7 @@ func (s *dirtyJobSet) recordChange(c control.Change) {
 	if c.RaftIndex == 0 {
 		s.fullScanScheduled = false
 	} else {
-		s.appliedIndex.Store(c.RaftIndex)
+		s.appliedRaftIndex.Store(c.RaftIndex)
 	}
 }
 
@@ -46,13 +46,13 @@ func (s *dirtyJobSet) recordChange(c control.Change) {
 // next anti-entropy pass verifies the job's files again.
 func (s *dirtyJobSet) markDamaged(jobID string) { s.add(jobID, true) }
 
-func (s *dirtyJobSet) add(jobID string, damaged bool) {
+func (s *dirtyJobSet) add(jobID string, maybeDamaged bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.maybeDamagedByJob == nil {
 		s.maybeDamagedByJob = map[string]bool{}
 	}
-	s.maybeDamagedByJob[jobID] = s.maybeDamagedByJob[jobID] || damaged
+	s.maybeDamagedByJob[jobID] = s.maybeDamagedByJob[jobID] || maybeDamaged
 }
 
 func (s *dirtyJobSet) drain() (maybeDamagedByJob map[string]bool, needsFullScan bool) {

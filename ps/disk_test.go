@@ -67,7 +67,7 @@ func newToyJob() *toyJob {
 // work sends a step's partial as soon as the one before is over, and again with
 // each head.
 func (toy *toyJob) work(transport bus.Transport) (stop func(), err error) {
-	return transport.Subscribe(bus.GradientSubject(toyCluster, toyjob.ID), func(m bus.Message) {
+	return transport.Subscribe(bus.JobBroadcastSubject(toyCluster, toyjob.ID), func(m bus.Message) {
 		next := uint64(0)
 		switch {
 		case m.GetHead() != nil:
@@ -85,8 +85,8 @@ func (toy *toyJob) work(transport bus.Transport) (stop func(), err error) {
 			h.Cluster = m.Cluster
 			p.Envelope = proto.CloneOf(p.Envelope)
 			p.Cluster = m.Cluster
-			_ = transport.Publish(bus.HeartbeatSubject(toyCluster, "w1"), h)
-			_ = transport.Publish(bus.ReplicaInbox(toyCluster, "r1"), p)
+			_ = transport.Publish(bus.WorkerHeartbeatSubject(toyCluster, "w1"), h)
+			_ = transport.Publish(bus.ReplicaInboxSubject(toyCluster, "r1"), p)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func widths(workers []division.Worker, p division.Plan) string {
 	for _, w := range workers {
 		text := "-"
 		if blocks := p.BlocksOf(w.ID); blocks != nil {
-			text = fmt.Sprint(division.Share{Blocks: blocks}.MicroBatchCount())
+			text = fmt.Sprint(division.WorkerShare{Blocks: blocks}.MicroBatchCount())
 		}
 		all = append(all, text)
 	}
@@ -38,7 +38,7 @@ func widths(workers []division.Worker, p division.Plan) string {
 }
 
 // check fails unless a plan has each micro-batch once, in nodes of whole units.
-func check(t *rapid.T, b division.Batch, p division.Plan) {
+func check(t *rapid.T, b division.StepCostModel, p division.Plan) {
 	seen := make([]int, b.MicroBatchCount)
 	for _, s := range p {
 		for _, n := range s.Blocks {
@@ -55,9 +55,9 @@ func check(t *rapid.T, b division.Batch, p division.Plan) {
 	}
 }
 
-func drawBatch(t *rapid.T, logMost int) division.Batch {
+func drawBatch(t *rapid.T, logMost int) division.StepCostModel {
 	logM := rapid.IntRange(0, logMost).Draw(t, "log M")
-	return division.Batch{MicroBatchCount: 1 << logM, MinMicroBatchesPerBlock: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
+	return division.StepCostModel{MicroBatchCount: 1 << logM, MinMicroBatchesPerBlock: 1 << rapid.IntRange(0, min(logM, 2)).Draw(t, "log unit")}
 }
 
 func TestDivideEvenly(t *testing.T) {
@@ -70,15 +70,15 @@ func TestDivideEvenly(t *testing.T) {
 			t.Fatalf("%v leaves workers out", p)
 		}
 		for _, s := range p {
-			if s.MicroBatchCount() > b.MaxEvenShare(len(workers)) {
-				t.Fatalf("%v has a share above %d", p, b.MaxEvenShare(len(workers)))
+			if s.MicroBatchCount() > b.LargestShareOfEvenSplit(len(workers)) {
+				t.Fatalf("%v has a share above %d", p, b.LargestShareOfEvenSplit(len(workers)))
 			}
 			if workers[0].NeedsContiguousShare && len(division.MergeAdjacentBlocks(s.Blocks)) != 1 || !workers[0].NeedsContiguousShare && len(s.Blocks) != bits.OnesCount(uint(s.MicroBatchCount())) {
 				t.Fatalf("%v has too many blocks for %s", p, s.WorkerID)
 			}
 		}
 	})
-	if got := widths(equal(5), division.Batch{MicroBatchCount: 16, MinMicroBatchesPerBlock: 1}.EvenPlan(equal(5))); got != "2 2 4 4 4" {
+	if got := widths(equal(5), division.StepCostModel{MicroBatchCount: 16, MinMicroBatchesPerBlock: 1}.EvenPlan(equal(5))); got != "2 2 4 4 4" {
 		t.Errorf("five workers get %s", got)
 	}
 }
@@ -106,7 +106,7 @@ func TestDivideFastest(t *testing.T) {
 		{"in units by speed", []float64{1, 3}, 1024, 0, "768 256"},
 	} {
 		workers := workersOf(c.each...)
-		if got := widths(workers, division.Batch{MicroBatchCount: c.m, MinMicroBatchesPerBlock: 1, SendSecondsPerPartial: c.node}.FastestPlan(workers)); got != c.want {
+		if got := widths(workers, division.StepCostModel{MicroBatchCount: c.m, MinMicroBatchesPerBlock: 1, SendSecondsPerPartial: c.node}.FastestPlan(workers)); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
@@ -123,13 +123,13 @@ func TestFastestIsBest(t *testing.T) {
 		}
 		p := b.FastestPlan(workers)
 		check(t, b, p)
-		if got, want := b.StepSeconds(p, workers), exhaustive(b, workers, b.MicroBatchCount); got != want {
+		if got, want := b.SlowestWorkerSeconds(p, workers), exhaustive(b, workers, b.MicroBatchCount); got != want {
 			t.Fatalf("the slowest of %v takes %g, the best plan %g", p, got, want)
 		}
 	})
 }
 
-func exhaustive(b division.Batch, workers []division.Worker, left int) float64 {
+func exhaustive(b division.StepCostModel, workers []division.Worker, left int) float64 {
 	best := math.Inf(1)
 	if len(workers) == 0 && left == 0 {
 		return 0
@@ -156,7 +156,7 @@ func TestMendKeepsWhatWasBegun(t *testing.T) {
 			}
 		}
 	})
-	b := division.Batch{MicroBatchCount: 8, MinMicroBatchesPerBlock: 1}
+	b := division.StepCostModel{MicroBatchCount: 8, MinMicroBatchesPerBlock: 1}
 	if got := widths(equal(4), b.ReassignLostBlocks(b.EvenPlan(equal(4)), equal(3))); got != "3 3 2 -" {
 		t.Errorf("without the fourth worker the shares are %s", got)
 	}
@@ -181,8 +181,8 @@ func busiest(p division.Plan, workers []division.Worker) (most float64) {
 func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 	for _, n := range []int{3, 5, 6, 7, 12} {
 		for _, m := range []int{8, 16, 32, 64} {
-			b := division.Batch{MicroBatchCount: m, MinMicroBatchesPerBlock: 1, SendSecondsPerPartial: 0.064}
-			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.MaxEvenShare(n))}, n)...)
+			b := division.StepCostModel{MicroBatchCount: m, MinMicroBatchesPerBlock: 1, SendSecondsPerPartial: 0.064}
+			workers := workersOf(slices.Repeat([]float64{0.25 / float64(b.LargestShareOfEvenSplit(n))}, n)...)
 			p := b.EvenPlan(workers)
 			if m > 16 {
 				p = b.FastestPlan(workers)
@@ -198,8 +198,8 @@ func TestNoLinkCarriesMoreThanThreeGradients(t *testing.T) {
 func TestFastestUsesManyWorkers(t *testing.T) {
 	workers := equal(256)
 	workers[7].SecondsPerMicroBatch = 2
-	b := division.Batch{MicroBatchCount: 1024, MinMicroBatchesPerBlock: 1}
-	if p := b.FastestPlan(workers); len(p) != len(workers) || b.StepSeconds(p, workers) != 5 {
-		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.StepSeconds(p, workers), len(workers))
+	b := division.StepCostModel{MicroBatchCount: 1024, MinMicroBatchesPerBlock: 1}
+	if p := b.FastestPlan(workers); len(p) != len(workers) || b.SlowestWorkerSeconds(p, workers) != 5 {
+		t.Errorf("%d workers take %g s, want %d and 5 s", len(p), b.SlowestWorkerSeconds(p, workers), len(workers))
 	}
 }

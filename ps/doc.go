@@ -27,7 +27,7 @@
 // goroutine runs all code that is not safe for concurrent use: the Raft role
 // (leadership), the workerRegistry, and the jobManager with one jobDriver for
 // each active job. Background tasks change the Raft membership
-// (membershipManager) and fetch missing files (antiEntropy).
+// (membershipManager) and fetch missing files (jobFileAntiEntropy).
 //
 // # Guarantees
 //

@@ -20,9 +20,9 @@ type eventLoop struct {
 	// eventLoop.run has returned.
 	done chan struct{}
 
-	// ctx is the context of the replica's background tasks. It is cancelled
+	// tasksCtx is the context of the replica's background tasks. It is cancelled
 	// when the replica stops.
-	ctx         context.Context
+	tasksCtx    context.Context
 	cancelTasks context.CancelCauseFunc
 	tasks       sync.WaitGroup
 }
@@ -38,7 +38,7 @@ var errReplicaStopping = errors.New("the replica is stopping; ask another one")
 
 func newEventLoop() *eventLoop {
 	l := &eventLoop{inbox: make(chan func(), maxQueuedLoopFuncs), done: make(chan struct{})}
-	l.ctx, l.cancelTasks = context.WithCancelCause(context.Background())
+	l.tasksCtx, l.cancelTasks = context.WithCancelCause(context.Background())
 	return l
 }
 
@@ -87,9 +87,9 @@ func (l *eventLoop) post(f func()) {
 	}
 }
 
-// call runs f on the event loop's goroutine and waits until f has returned. It
+// postAndWait runs f on the event loop's goroutine and waits until f has returned. It
 // returns an error if the event loop stops or ctx ends first.
-func (l *eventLoop) call(ctx context.Context, f func()) error {
+func (l *eventLoop) postAndWait(ctx context.Context, f func()) error {
 	ran := make(chan struct{})
 	l.post(func() { f(); close(ran) })
 	select {
@@ -104,4 +104,4 @@ func (l *eventLoop) call(ctx context.Context, f func()) error {
 
 // goTask runs f in a new goroutine, with a context that is cancelled when the
 // replica stops. Replica.Run waits for all such goroutines before it returns.
-func (l *eventLoop) goTask(f func(ctx context.Context)) { l.tasks.Go(func() { f(l.ctx) }) }
+func (l *eventLoop) goTask(f func(ctx context.Context)) { l.tasks.Go(func() { f(l.tasksCtx) }) }

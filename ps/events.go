@@ -17,9 +17,9 @@ import (
 // This file routes events to the replica's components: changes of the Raft
 // membership and leader, applied log entries, bus messages and timer ticks.
 
-// watchRaft posts each change of the Raft membership or leader to the event
+// watchLeaderAndMembers posts each change of the Raft membership or leader to the event
 // loop. It returns when ctx ends.
-func (r *Replica) watchRaft(ctx context.Context) {
+func (r *Replica) watchLeaderAndMembers(ctx context.Context) {
 	r.node.WatchLeadership(ctx, func() {
 		if !slices.Equal(r.memberList.readFromRaft(), r.memberList.Members()) {
 			r.loop.post(r.refreshMembers)
@@ -76,14 +76,14 @@ func (r *Replica) handleAppliedEntry(c control.Change) {
 	r.scheduleFileMaintenance(c)
 	r.loop.post(func() {
 		r.changeNotifier.markChanged()
-		r.jobs.appliedIndex = max(r.jobs.appliedIndex, c.RaftIndex)
+		r.jobs.appliedRaftIndex = max(r.jobs.appliedRaftIndex, c.RaftIndex)
 		if len(c.CommittedLedgerRows) > 0 {
 			r.jobs.updateTimeLeft(c.UpdatedJobs[0].Submit.Job, c.CommittedLedgerRows)
 		}
 		for _, record := range c.UpdatedJobs {
-			if text := phaseChangeMessage(record); text != "" && r.leadership.role.IsLeader {
+			if text := jobPhaseChangeLogText(record); text != "" && r.leadership.role.IsLeader {
 				r.jobLog.writeLine(record.Submit.Job, logs.Event("job changed phase", zap.String("phase", record.Phase.Name()), zap.Uint64("step", record.Committed)),
-					&api.LogLine{Text: text, Ending: control.EndingOf(record)})
+					&api.LogLine{Text: text, Ending: control.TerminalStatusOf(record)})
 			}
 		}
 		r.jobs.reconcileDrivers()
@@ -98,29 +98,29 @@ func (r *Replica) handleMessage(m bus.Message) {
 	// back to it. Drop those.
 	if m.From == r.cfg.ReplicaID && m.GetGradient() != nil {
 		m.Buffer.Release()
-		r.messenger.countRejection(m.NewRejection(bus.Duplicate))
+		r.messenger.countRejectedMessage(m.NewRejection(bus.DuplicateOrUnneeded))
 		return
 	}
 	r.loop.post(func() {
 		defer m.Buffer.Release()
 		// The release with log version 1 puts no cluster UID into its messages,
 		// so accept those during a rolling upgrade.
-		fromOlderRelease := m.Cluster == "" && r.control.AllowsVersion1Peers()
+		fromOlderRelease := m.Cluster == "" && r.control.AllowsLogVersion1Peers()
 		if err := m.CheckClusterID(r.control.ClusterUID()); err != nil && !fromOlderRelease {
-			r.messenger.countRejection(m.NewRejection(err))
-			r.handleForeignMessage(m)
+			r.messenger.countRejectedMessage(m.NewRejection(err))
+			r.handleClusterUIDMismatch(m)
 			return
 		}
 		if err := r.jobs.routeMessage(m); err != nil {
-			r.messenger.countRejection(m.NewRejection(err))
+			r.messenger.countRejectedMessage(m.NewRejection(err))
 		}
 	})
 }
 
-// handleForeignMessage diagnoses a message that was rejected because it lacks
+// handleClusterUIDMismatch diagnoses a message that was rejected because it lacks
 // this cluster's UID. It warns of another cluster with the same name, or
 // records that the sending worker runs an older release.
-func (r *Replica) handleForeignMessage(m bus.Message) {
+func (r *Replica) handleClusterUIDMismatch(m bus.Message) {
 	switch uid := r.ClusterUID(); {
 	// This replica has not applied the log entry with the cluster's UID
 	// yet, so it cannot judge the message.
@@ -130,7 +130,7 @@ func (r *Replica) handleForeignMessage(m bus.Message) {
 	// after a disaster recovery.
 	case lineage.IsSameOrLaterGeneration(uid, m.Cluster):
 	case m.Cluster != "":
-		r.messenger.handleForeignCluster()
+		r.messenger.recordClusterNameClash()
 	case m.GetHello() != nil:
 		r.registry.recordProblem(m.From, m.GetHello().GetIncarnation(), "it is of an earlier release: run the same release everywhere")
 	}
@@ -167,5 +167,5 @@ func (r *Replica) isIdle() bool {
 		return false
 	}
 	_, joining := r.memberList.votersAndJoining()
-	return len(joining) == 0 && r.control.HasLogVersion(control.MaxLogVersion)
+	return len(joining) == 0 && r.control.LogVersionAtLeast(control.MaxLogVersion)
 }

@@ -29,8 +29,8 @@ func triggerFailpointsBeforeEvent(ev protocol.Event) {
 // after a job's state machine has handled ev, and before the driver executes
 // the resulting actions. applied is true if the event advanced the training
 // state by a step.
-func triggerFailpointsAfterEvent(jobID string, ev protocol.Event, applied bool) {
-	if applied {
+func triggerFailpointsAfterEvent(jobID string, ev protocol.Event, stepApplied bool) {
+	if stepApplied {
 		failpoint.Pass(failpoint.AfterApply)
 		failpoint.PassIn(jobID, failpoint.Update)
 	}

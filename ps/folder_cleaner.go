@@ -19,20 +19,20 @@ import (
 	"convoy/ps/control"
 )
 
-// folderCleaner removes the folders of deleted jobs from this replica's disk,
+// jobFolderCleaner removes the folders of deleted jobs from this replica's disk,
 // in a background task. It removes a folder only if the FSM has a tombstone for
 // the job, and never because the FSM does not know the job. So it is safe
 // however far the FSM lags behind the Raft log.
-type folderCleaner struct {
+type jobFolderCleaner struct {
 	dataDir string
 	control *control.FSM
 	loop    *eventLoop
 	ledgers *ledgerStore
 	log     *zap.Logger
 
-	// deletedFoldersRemoved is true if no deleted job is known to have a folder
+	// allDeletedJobsCleanedUp is true if no deleted job is known to have a folder
 	// on disk. Setting it to false requests another cleanup pass.
-	deletedFoldersRemoved atomic.Bool
+	allDeletedJobsCleanedUp atomic.Bool
 }
 
 // FSM returns the Raft state machine, with the log entries that this replica
@@ -45,9 +45,9 @@ func (r *Replica) FSM() *control.FSM { return r.control }
 // not active.
 func (r *Replica) scheduleFileMaintenance(c control.Change) {
 	if c.RaftIndex == 0 || len(c.DeletedJobIDs) > 0 {
-		r.folderCleaner.deletedFoldersRemoved.Store(false)
+		r.folderCleaner.allDeletedJobsCleanedUp.Store(false)
 	}
-	r.dirtyJobs.recordChange(c)
+	r.dirtyJobs.recordAppliedEntry(c)
 	for _, j := range c.UpdatedJobs {
 		if !j.Active && j.Start != nil {
 			r.ledgers.enqueue(func() { r.ledgers.closeIfUnused(j.Submit.Job) })
@@ -59,17 +59,17 @@ func (r *Replica) scheduleFileMaintenance(c control.Change) {
 // before or during the write.
 var errJobDeleted = errors.New("the job was deleted")
 
-// writeUnlessDeleted calls write, which writes into a job's folder, unless the
+// writeUnlessJobDeleted calls write, which writes into a job's folder, unless the
 // job is deleted. If the job is deleted during the write, the folder may vanish
-// or be created again. writeUnlessDeleted then requests another cleanup pass.
+// or be created again. writeUnlessJobDeleted then requests another cleanup pass.
 // In both cases it returns errJobDeleted.
-func (f *folderCleaner) writeUnlessDeleted(jobID string, write func() error) error {
+func (f *jobFolderCleaner) writeUnlessJobDeleted(jobID string, write func() error) error {
 	if f.control.IsJobDeleted(jobID) {
 		return errJobDeleted
 	}
 	err := write()
 	if f.control.IsJobDeleted(jobID) {
-		f.deletedFoldersRemoved.Store(false)
+		f.allDeletedJobsCleanedUp.Store(false)
 		return errJobDeleted
 	}
 	return err
@@ -77,24 +77,24 @@ func (f *folderCleaner) writeUnlessDeleted(jobID string, write func() error) err
 
 // run removes the folders of deleted jobs whenever a cleanup has been
 // requested, and retries after errors. It returns when ctx ends.
-func (f *folderCleaner) run(ctx context.Context) {
+func (f *jobFolderCleaner) run(ctx context.Context) {
 	for pause := time.Duration(0); sleep.For(ctx, pause); {
 		pause = coalesce.Until(time.Now(), coalesce.Period)
-		if !f.deletedFoldersRemoved.Swap(true) {
+		if !f.allDeletedJobsCleanedUp.Swap(true) {
 			if err := f.removeDeletedJobFolders(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errReplicaStopping) {
 				f.log.Warn("files of a deleted job not removed, trying again", zap.Error(err))
-				f.deletedFoldersRemoved.Store(false)
+				f.allDeletedJobsCleanedUp.Store(false)
 				pause = 5 * time.Second
 			}
 		}
 	}
 }
 
-func (f *folderCleaner) removeDeletedJobFolders(ctx context.Context) error {
+func (f *jobFolderCleaner) removeDeletedJobFolders(ctx context.Context) error {
 	// The event loop and the ledger goroutine both create job folders. Wait
 	// until both have finished their queued work, so that neither creates a
 	// folder again after its removal.
-	if err := errors.Join(f.loop.call(ctx, func() {}), f.ledgers.enqueueAndWait(f.ledgers.dropDeletedJobs)); err != nil {
+	if err := errors.Join(f.loop.postAndWait(ctx, func() {}), f.ledgers.enqueueAndWait(f.ledgers.dropDeletedJobs)); err != nil {
 		return err
 	}
 	jobs, err := os.ReadDir(filepath.Join(f.dataDir, rundir.Jobs))
@@ -112,7 +112,7 @@ func (f *folderCleaner) removeDeletedJobFolders(ctx context.Context) error {
 // jobs' folders. It must be called before any job runs. It skips ended jobs,
 // because the next download of such a job's missing checkpoint reuses the
 // leftover temporary file.
-func (f *folderCleaner) removeTemporaryFiles() error {
+func (f *jobFolderCleaner) removeTemporaryFiles() error {
 	jobs, err := os.ReadDir(filepath.Join(f.dataDir, rundir.Jobs))
 	errs := []error{err}
 	for _, e := range jobs {

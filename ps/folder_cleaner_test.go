@@ -28,7 +28,7 @@ func whileLeading(t *testing.T, dir string, do func(*Replica) error) {
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)
 	go func() { stopped <- r.Run(ctx) }()
-	for changed := r.Changed(); !r.IsLeader() || !r.control.HasLogVersion(2); changed = r.Changed() {
+	for changed := r.Changed(); !r.IsLeader() || !r.control.LogVersionAtLeast(2); changed = r.Changed() {
 		<-changed
 	}
 	err = errors.Join(do(r), r.folderCleaner.removeDeletedJobFolders(ctx))
@@ -45,7 +45,7 @@ func TestDeletedFolderStaysAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	whileLeading(t, dir, func(r *Replica) error {
-		err := r.folderCleaner.writeUnlessDeleted(toyjob.ID, func() error {
+		err := r.folderCleaner.writeUnlessJobDeleted(toyjob.ID, func() error {
 			return errors.Join(os.ErrNotExist, r.Propose(t.Context(), &api.Entry{Body: &api.Entry_JobDelete{JobDelete: &api.JobDelete{Jobs: []string{toyjob.ID}}}}))
 		})
 		if !errors.Is(err, errJobDeleted) {

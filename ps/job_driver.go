@@ -28,9 +28,9 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// jobDriverConfig has the replica's configuration and the shared components that
+// jobDriverDeps has the replica's configuration and the shared components that
 // every jobDriver uses.
-type jobDriverConfig struct {
+type jobDriverDeps struct {
 	cfg       Config
 	loop      *eventLoop
 	clock     func() time.Duration
@@ -58,11 +58,11 @@ type jobDriverConfig struct {
 // loop's goroutine owns the driver. Slow work runs in background tasks, which
 // post their results back as events. A closed driver ignores all events.
 type jobDriver struct {
-	jobDriverConfig
-	job     *state.Job
-	machine *protocol.Machine
-	jobDir  string
-	record  *api.JobRecord
+	jobDriverDeps
+	job          *state.Job
+	stateMachine *protocol.Machine
+	jobDir       string
+	record       *api.JobRecord
 	// committedChainHashes maps a step to the chain hash (the running hash of
 	// all gradients) after that step, as the ledger records it. It covers the
 	// steps that were committed after the loaded checkpoint, so that the state
@@ -75,24 +75,24 @@ type jobDriver struct {
 	// its committed steps. It is nil until the training state is loaded.
 	timeLeftEstimator *pace.TimeLeftEstimator
 	// timeLeft is the latest estimate of the time until the job finishes.
-	timeLeft               time.Duration
-	featureExtractionStart featureExtractionStart
-	stepTiming             *api.Timing
-	stepTimingUpdatedAt    time.Duration
-	messageRejections      stepRejections
+	timeLeft                  time.Duration
+	featureExtractionBaseline featureExtractionBaseline
+	stepTiming                *api.Timing
+	stepTimingUpdatedAt       time.Duration
+	messageRejections         stepMessageRejections
 
 	// ctx is the context of the job's background tasks. It is cancelled when
 	// the driver is closed.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// unsubscribe ends the driver's bus subscription to the job's gradient
+	// unsubscribeFromGradients ends the driver's bus subscription to the job's gradient
 	// messages.
-	unsubscribe func()
-	// releaseBufferPool ends this job's use of the process-wide pool of float
+	unsubscribeFromGradients func()
+	// endBufferPoolUse ends this job's use of the process-wide pool of float
 	// buffers. When no job uses the pool, its free buffers are left to the
 	// garbage collector.
-	releaseBufferPool func()
-	closed            bool
+	endBufferPoolUse func()
+	closed           bool
 	// trainStateLoadStarted is true once the driver has started the background
 	// task that loads the job's training state. It ensures that the task runs
 	// only once.
@@ -103,7 +103,7 @@ type jobDriver struct {
 // job's gradient messages, and starts the task that writes checkpoints. The
 // driver calls onFailure on the event loop if the job cannot continue on this
 // replica.
-func newJobDriver(cfg jobDriverConfig, record *api.JobRecord, onFailure func(jobID string, err error)) (*jobDriver, error) {
+func newJobDriver(cfg jobDriverDeps, record *api.JobRecord, onFailure func(jobID string, err error)) (*jobDriver, error) {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
 	if err == nil {
 		err = optim.Check(recipe.Optimizer)
@@ -112,25 +112,25 @@ func newJobDriver(cfg jobDriverConfig, record *api.JobRecord, onFailure func(job
 		return nil, err
 	}
 	d := &jobDriver{
-		jobDriverConfig: cfg, job: state.NewJob(record.Submit.Job, recipe), record: record, onFailure: onFailure,
+		jobDriverDeps: cfg, job: state.NewJob(record.Submit.Job, recipe), record: record, onFailure: onFailure,
 		jobDir: rundir.Job(cfg.cfg.DataDir, record.Submit.Job), checkpointRequests: make(chan protocol.WriteCheckpoint, 1),
 	}
 	if err := os.MkdirAll(rundir.Checkpoints(d.jobDir), 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the job: %w; give a data folder that this user may write", err)
 	}
 	voters, joining := d.members.votersAndJoining()
-	d.machine = protocol.NewMachine(protocol.MachineConfig{
+	d.stateMachine = protocol.NewMachine(protocol.MachineConfig{
 		Cluster: d.cfg.ClusterName, Self: d.cfg.ReplicaID, Voters: voters, Joining: joining,
-		ChunkFloats: d.cfg.ChunkFloats,
-		Quarantined: d.registry.quarantined, LastPlanVersion: &d.registry.lastPlanVersion, Profiles: &d.registry.speedProfiles, Addresses: d.registry.hostAddresses,
-		CommittedChain: func(t int) (digest.Sum, bool) { c, ok := d.committedChainHashes[t]; return c, ok },
+		ChunkFloats: d.cfg.FloatsPerGradientChunk,
+		Quarantined: d.registry.quarantined, LastPlanVersion: &d.registry.lastWorkPlanVersion, Profiles: &d.registry.speedProfiles, HostAddresses: d.registry.localHostAddresses,
+		CommittedChainHashAfter: func(t int) (digest.Sum, bool) { c, ok := d.committedChainHashes[t]; return c, ok },
 	}, d.job, record)
-	d.unsubscribe, err = d.cfg.Transport.Subscribe(bus.GradientSubject(d.cfg.ClusterName, d.job.ID), d.handleMessage)
+	d.unsubscribeFromGradients, err = d.cfg.Transport.Subscribe(bus.JobBroadcastSubject(d.cfg.ClusterName, d.job.ID), d.handleMessage)
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to the job's gradients: %w", err)
 	}
-	d.ctx, d.cancel = context.WithCancel(d.loop.ctx)
-	d.releaseBufferPool = floats.Keep()
+	d.ctx, d.cancel = context.WithCancel(d.loop.tasksCtx)
+	d.endBufferPoolUse = floats.Keep()
 	d.goTask(d.writeCheckpoints)
 	return d, nil
 }
@@ -144,9 +144,9 @@ func (d *jobDriver) jobID() string { return d.job.ID }
 func (d *jobDriver) close() {
 	d.closed = true
 	d.cancel()
-	d.releaseBufferPool()
+	d.endBufferPoolUse()
 	d.messenger.setDirectPeers(d.jobID(), nil)
-	d.loop.goTask(func(context.Context) { d.unsubscribe() })
+	d.loop.goTask(func(context.Context) { d.unsubscribeFromGradients() })
 }
 
 // goTask runs f in a background goroutine. If f panics, goTask recovers and
@@ -190,10 +190,10 @@ func (d *jobDriver) handleRoleChange(role raftnode.LeadershipState) {
 		record := d.record
 		d.goTask(func() { d.loadTrainState(record) })
 	}
-	d.handleEvent(roleEvent(role))
+	d.handleEvent(leadershipEventFor(role))
 }
 
-func roleEvent(role raftnode.LeadershipState) protocol.Event {
+func leadershipEventFor(role raftnode.LeadershipState) protocol.Event {
 	if role.IsLeader {
 		return protocol.BecameLeader{Term: role.Term}
 	}
@@ -209,11 +209,11 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 		d.updateRecordAndPruneCheckpoints(ev.Job)
 	case protocol.GradientFetched:
 		if ev.Err == nil {
-			d.metrics.CountRepairs(metrics.LabelGradient, 1)
+			d.metrics.CountRefetchedObjects(metrics.LabelGradient, 1)
 		}
 	case protocol.StateFetched:
 		if ev.Err == nil {
-			d.metrics.CountRepairs(metrics.LabelTrainState, 1)
+			d.metrics.CountRefetchedObjects(metrics.LabelTrainState, 1)
 		}
 	}
 	for ev != nil && !d.closed {
@@ -222,7 +222,7 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 		now := time.Now()
 		var actions []protocol.Action
 		err := panics.Catch(func() {
-			actions = d.machine.Step(d.clock(), ev)
+			actions = d.stateMachine.Step(d.clock(), ev)
 			triggerFailpointsAfterEvent(d.jobID(), ev, d.currentStep() > stepBefore)
 		})
 		if err != nil {
@@ -242,7 +242,7 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 				d.executeAction(a, now)
 			}
 		}
-		if d.currentStep() > stepBefore && !d.machine.IsLeader() {
+		if d.currentStep() > stepBefore && !d.stateMachine.IsLeader() {
 			failpoint.Pass(failpoint.AfterReceipt)
 		}
 		if ev != nil {
@@ -260,7 +260,7 @@ func (d *jobDriver) trainState() *state.TrainState {
 	if d == nil {
 		return nil
 	}
-	return d.machine.TrainState()
+	return d.stateMachine.TrainState()
 }
 
 // currentStep returns the number of steps that this replica has applied to the
@@ -275,15 +275,15 @@ func (d *jobDriver) currentStep() int {
 func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 	switch a := a.(type) {
 	case protocol.Send:
-		d.send(a)
+		d.publishMessage(a)
 	case protocol.SendDirect:
-		d.messenger.sendDirect(a.Step, a.To, a.Message)
+		d.messenger.sendDirectToWorkers(a.Step, a.To, a.Message)
 	case protocol.SetDirectPeers:
 		d.messenger.setDirectPeers(d.jobID(), a.Peers)
 	case protocol.JobLogLine:
 		d.jobLog.write(d.jobID(), a.Line, a.Text)
 	case bus.Rejection:
-		d.handleRejection(a)
+		d.handleRejectedMessage(a)
 	case protocol.Propose:
 		// A commit entry gives each step's publication time relative to the
 		// entry's timestamp. So the timestamp must be the time at which the
@@ -297,7 +297,7 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 			d.postEvent(protocol.ProposalApplied{})
 		})
 	case protocol.SendAckOverGRPC:
-		d.callReplica(a.To, replicaCallTimeout, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
+		d.callReplicaAsync(a.To, replicaCallTimeout, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			// An error is ignored, because the follower soon sends the leader
 			// another ack.
 			_, _ = c.Acknowledge(ctx, a.Ack)
@@ -305,7 +305,7 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 		}, nil)
 	case protocol.QueryReplicaStatus:
 		for _, id := range a.Replicas {
-			d.callReplica(id, replicaCallTimeout, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
+			d.callReplicaAsync(id, replicaCallTimeout, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 				resp, err := c.Held(ctx, &api.HeldRequest{Job: d.jobID()})
 				if err != nil {
 					return nil // the state machine repeats an unanswered status query
@@ -314,19 +314,19 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 			}, nil)
 		}
 	case protocol.FetchGradient:
-		d.callReplica(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
+		d.callReplicaAsync(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			g, err := state.FetchGradient(ctx, c, d.jobID(), a.Step)
 			return protocol.GradientFetched{Gradient: g, Err: err}
 		}, func(err error) protocol.Event { return protocol.GradientFetched{Err: err} })
 	case protocol.FetchState:
-		blank := d.machine.TrainState().NewEmptyState()
-		d.callReplica(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
+		blank := d.stateMachine.TrainState().NewEmptyState()
+		d.callReplicaAsync(a.From, 0, func(ctx context.Context, c api.ReplicasClient) protocol.Event {
 			got, err := state.FetchState(ctx, c, &api.FetchStateRequest{Job: d.jobID()}, func() *optim.State { return blank })
 			return protocol.StateFetched{Snapshot: got, Err: err}
 		}, func(err error) protocol.Event { return protocol.StateFetched{Err: err} })
 	case protocol.ComputeMetrics:
 		d.goTask(func() { d.postEvent(a.Run()) })
-	case protocol.CopyState:
+	case protocol.CopySnapshotInBackground:
 		d.goTask(func() { a.State.State() })
 	case protocol.WriteCheckpoint:
 		// This send never blocks: the channel has one slot, and the state
@@ -342,12 +342,12 @@ func (d *jobDriver) executeAction(a protocol.Action, decidedAt time.Time) {
 // machine repeats those calls.
 const replicaCallTimeout = time.Second
 
-// callReplica runs call against another replica's gRPC API in a background
+// callReplicaAsync runs call against another replica's gRPC API in a background
 // task, and posts the resulting event, if not nil, to the job's state machine.
-// If the replica cannot be dialled, callReplica posts the event from
+// If the replica cannot be dialled, callReplicaAsync posts the event from
 // onDialError, which may be nil. A timeout of 0 sets no deadline, and is for
 // calls that enforce their own.
-func (d *jobDriver) callReplica(replica string, timeout time.Duration, call func(context.Context, api.ReplicasClient) protocol.Event, onDialError func(error) protocol.Event) {
+func (d *jobDriver) callReplicaAsync(replicaID string, timeout time.Duration, call func(context.Context, api.ReplicasClient) protocol.Event, onDialError func(error) protocol.Event) {
 	d.goTask(func() {
 		ctx, cancel := d.ctx, context.CancelFunc(func() {})
 		if timeout > 0 {
@@ -355,7 +355,7 @@ func (d *jobDriver) callReplica(replica string, timeout time.Duration, call func
 		}
 		defer cancel()
 		var ev protocol.Event
-		if c, err := d.members.client(d.members.address(replica)); err == nil {
+		if c, err := d.members.client(d.members.address(replicaID)); err == nil {
 			ev = call(ctx, c)
 		} else if onDialError != nil {
 			ev = onDialError(err)
@@ -366,11 +366,11 @@ func (d *jobDriver) callReplica(replica string, timeout time.Duration, call func
 	})
 }
 
-// send publishes one of the job's messages on the bus, and records a rejection
+// publishMessage publishes one of the job's messages on the bus, and records a rejection
 // by the bus. It triggers failpoints before and after the message with a step's
 // row (its summary and digests), because that message completes the publication
 // of the step's gradient.
-func (d *jobDriver) send(a protocol.Send) {
+func (d *jobDriver) publishMessage(a protocol.Send) {
 	row := a.Message.ClosingRow() != nil
 	if row {
 		failpoint.Pass(failpoint.BeforePublish)
@@ -431,7 +431,7 @@ func (d *jobDriver) writeCheckpoints() {
 				return
 			}
 			saved := w.State.State()
-			meta := checkpoint.Meta{Recipe: d.job.Recipe, Step: w.Step, Chain: w.Chain, Digest: saved.Digest(), Card: card}
+			meta := checkpoint.Meta{Recipe: d.job.Recipe, Step: w.Step, Chain: w.ChainHash, Digest: saved.Digest(), Card: card}
 			begun := time.Now()
 			sha, err := d.checkpoints.write(d.ctx, d.jobID(), saved, meta)
 			if errors.Is(err, errJobDeleted) || errors.Is(err, context.Canceled) {

@@ -20,9 +20,9 @@ import (
 	"convoy/ps/wire"
 )
 
-// jobFailure records why an active job could not start or continue on this
+// localJobFailure records why an active job could not start or continue on this
 // replica, and when the replica will try again.
-type jobFailure struct {
+type localJobFailure struct {
 	retryAt time.Time
 	// outOfMemoryReason explains why the job does not fit into this process's
 	// memory. It is "" for other kinds of failure.
@@ -43,7 +43,7 @@ type jobFailure struct {
 // messages rejected both here and on another voter.
 func (j *jobManager) handleJobFailure(jobID string, err error) {
 	caught, panicked := errors.AsType[*panics.Error](err)
-	failure := jobFailure{retryAt: time.Now().Add(leaderTransferBackoff), mayRecurOnOtherReplicas: panicked || errors.Is(err, errMessagesRejected), failedAtStep: -1}
+	failure := localJobFailure{retryAt: time.Now().Add(leaderTransferBackoff), mayRecurOnOtherReplicas: panicked || errors.Is(err, errMessagesRejected), failedAtStep: -1}
 	if ts := j.driverOf(jobID).trainState(); ts != nil {
 		failure.failedAtStep = ts.Step()
 	}
@@ -67,26 +67,26 @@ func (j *jobManager) handleJobFailure(jobID string, err error) {
 	})
 }
 
-// peerFailureWaitTime is how long a leader on which a job has panicked waits
+// delayBeforePeerFailureCheck is how long a leader on which a job has panicked waits
 // before it asks whether the job has failed on other voters too. If the voters
 // reach the same panic only later, the leader transfers leadership, and the
 // next leader fails the job.
-const peerFailureWaitTime = 500 * time.Millisecond
+const delayBeforePeerFailureCheck = 500 * time.Millisecond
 
-// failsOnAnotherVoter waits for peerFailureWaitTime, and then reports whether
+// failsOnAnotherVoter waits for delayBeforePeerFailureCheck, and then reports whether
 // the job has also panicked, or had its messages rejected, on at least one
 // other Raft voter.
 func (j *jobManager) failsOnAnotherVoter(ctx context.Context, jobID string) bool {
-	if !sleep.For(ctx, peerFailureWaitTime) {
+	if !sleep.For(ctx, delayBeforePeerFailureCheck) {
 		return false
 	}
 	return slices.ContainsFunc(j.members.queryStatuses(ctx, j.members.otherVoters(), &api.HeldRequest{Job: jobID}), (*api.HeldResponse).GetPanicked)
 }
 
-// hasRecurringFailure reports whether the job has panicked or had its messages
+// hasUnresolvedJobFailure reports whether the job has panicked or had its messages
 // rejected on this replica, and has not advanced past the step of that failure
 // since.
-func (j *jobManager) hasRecurringFailure(jobID string) bool {
+func (j *jobManager) hasUnresolvedJobFailure(jobID string) bool {
 	failure, ts := j.failuresByJob[jobID], j.driverOf(jobID).trainState()
 	return failure.mayRecurOnOtherReplicas && (ts == nil || ts.Step() <= failure.failedAtStep)
 }
@@ -108,7 +108,7 @@ func (j *jobManager) proposeJobFailed(ctx context.Context, jobID string, reason 
 // only if the need exceeds the limit by more than a quarter.
 func (j *jobManager) checkJobFitsMemory(record *api.JobRecord) error {
 	recipe, err := job.ParseRecipe(record.Submit.Recipe)
-	if err != nil || j.cfg.CheckJobFitsMemory == nil || j.cfg.CheckJobFitsMemory(recipe, j.cfg.ReplicaID, memoryWithHeadroom(j.cfg.MemoryLimitBytes)) == nil {
+	if err != nil || j.cfg.CheckJobFitsMemory == nil || j.cfg.CheckJobFitsMemory(recipe, j.cfg.ReplicaID, memoryLimitPlusTolerance(j.cfg.MemoryLimitBytes)) == nil {
 		// An invalid recipe also passes this check, because newJobDriver
 		// reports the parse error.
 		return nil
@@ -116,7 +116,9 @@ func (j *jobManager) checkJobFitsMemory(record *api.JobRecord) error {
 	return j.cfg.CheckJobFitsMemory(recipe, j.cfg.ReplicaID, j.cfg.MemoryLimitBytes)
 }
 
-func memoryWithHeadroom(memoryBytes int64) int64 { return min(memoryBytes, math.MaxInt64/2) / 4 * 5 }
+func memoryLimitPlusTolerance(memoryBytes int64) int64 {
+	return min(memoryBytes, math.MaxInt64/2) / 4 * 5
+}
 
 // handleOutOfMemoryJob handles an active job that does not fit into this
 // process's memory. A single-job replica stops with an error. A follower skips
@@ -136,15 +138,15 @@ func (j *jobManager) handleOutOfMemoryJob(record *api.JobRecord, reason error) {
 	if !j.leadership.role.IsLeader {
 		// A follower checks again at the next tick, because it may become the
 		// leader at any time, and must then act on the job.
-		j.failuresByJob[jobID] = jobFailure{retryAt: time.Now().Add(wire.TickInterval), outOfMemoryReason: reason.Error()}
+		j.failuresByJob[jobID] = localJobFailure{retryAt: time.Now().Add(wire.TickInterval), outOfMemoryReason: reason.Error()}
 		return
 	}
-	j.failuresByJob[jobID] = jobFailure{retryAt: time.Now().Add(leaderTransferBackoff), outOfMemoryReason: reason.Error()}
+	j.failuresByJob[jobID] = localJobFailure{retryAt: time.Now().Add(leaderTransferBackoff), outOfMemoryReason: reason.Error()}
 	j.loop.goTask(func(ctx context.Context) {
 		recipe, err := job.ParseRecipe(record.Submit.Recipe)
 		voters, votersWithMemory := j.members.otherVoters(), 0
 		for i, resp := range j.members.queryStatuses(ctx, voters, &api.HeldRequest{}) {
-			if err == nil && resp != nil && j.cfg.CheckJobFitsMemory(recipe, voters[i].ID, memoryWithHeadroom(int64(resp.Memory))) == nil {
+			if err == nil && resp != nil && j.cfg.CheckJobFitsMemory(recipe, voters[i].ID, memoryLimitPlusTolerance(int64(resp.Memory))) == nil {
 				votersWithMemory++
 			}
 		}

@@ -23,7 +23,7 @@ import (
 // workers to jobs. Only the event loop's goroutine may access its mutable
 // state.
 type jobManager struct {
-	jobDriverConfig
+	jobDriverDeps
 	control    *control.FSM
 	leadership *leadership
 	// isReplayingLog reports whether the Raft log, as it was on disk at
@@ -35,20 +35,20 @@ type jobManager struct {
 	driversByJob map[string]*jobDriver
 	// failuresByJob has, by job ID, the latest failure of each active job that
 	// could not start or continue on this replica.
-	failuresByJob map[string]jobFailure
-	// appliedIndex is the Raft index of the last applied log entry that the
+	failuresByJob map[string]localJobFailure
+	// appliedRaftIndex is the Raft index of the last applied log entry that the
 	// event loop has been told of.
-	appliedIndex uint64
-	memberPoll   memberPollState
+	appliedRaftIndex uint64
+	capabilityPoll   capabilityPollState
 }
 
-func newJobManager(cfg jobDriverConfig, fsm *control.FSM, l *leadership, isReplayingLog func(uint64) bool) *jobManager {
-	j := &jobManager{jobDriverConfig: cfg, control: fsm, leadership: l, isReplayingLog: isReplayingLog, driversByJob: map[string]*jobDriver{}, failuresByJob: map[string]jobFailure{}}
+func newJobManager(cfg jobDriverDeps, fsm *control.FSM, l *leadership, isReplayingLog func(uint64) bool) *jobManager {
+	j := &jobManager{jobDriverDeps: cfg, control: fsm, leadership: l, isReplayingLog: isReplayingLog, driversByJob: map[string]*jobDriver{}, failuresByJob: map[string]localJobFailure{}}
 	j.dispatcher = protocol.NewDispatcher(protocol.DispatcherConfig{
-		Cluster: j.cfg.ClusterName, Self: j.cfg.ReplicaID, Quarantined: j.registry.quarantined, LastPlanVersion: &j.registry.lastPlanVersion, Profiles: &j.registry.speedProfiles,
-		FSM: fsm, Machine: j.stateMachineOf,
+		Cluster: j.cfg.ClusterName, Self: j.cfg.ReplicaID, Quarantined: j.registry.quarantined, LastPlanVersion: &j.registry.lastWorkPlanVersion, Profiles: &j.registry.speedProfiles,
+		FSM: fsm, JobMachineOf: j.stateMachineOf,
 	})
-	j.updateJobMemoryLimit(nil)
+	j.updateTotalJobMemoryBudget(nil)
 	return j
 }
 
@@ -58,7 +58,7 @@ func newJobManager(cfg jobDriverConfig, fsm *control.FSM, l *leadership, isRepla
 // replays its Raft log, because the job records are then out of date and may
 // name files that have been removed.
 func (j *jobManager) reconcileDrivers() {
-	if j.isReplayingLog(j.appliedIndex) {
+	if j.isReplayingLog(j.appliedRaftIndex) {
 		return
 	}
 	changed := false
@@ -68,7 +68,7 @@ func (j *jobManager) reconcileDrivers() {
 			changed = true
 		}
 	}
-	maps.DeleteFunc(j.failuresByJob, func(jobID string, _ jobFailure) bool { return !j.control.Job(jobID).GetActive() })
+	maps.DeleteFunc(j.failuresByJob, func(jobID string, _ localJobFailure) bool { return !j.control.Job(jobID).GetActive() })
 	for _, record := range j.control.ActiveJobs() {
 		switch d := j.driversByJob[record.Submit.Job]; {
 		case d == nil && time.Now().After(j.failuresByJob[record.Submit.Job].retryAt):
@@ -81,7 +81,7 @@ func (j *jobManager) reconcileDrivers() {
 		}
 	}
 	if changed {
-		j.dispatch(protocol.JobsChanged{})
+		j.stepDispatcher(protocol.RunningJobsChanged{})
 	}
 }
 
@@ -90,7 +90,7 @@ func (j *jobManager) startDriver(record *api.JobRecord) {
 		j.handleOutOfMemoryJob(record, err)
 		return
 	}
-	d, err := newJobDriver(j.jobDriverConfig, record, j.handleJobFailure)
+	d, err := newJobDriver(j.jobDriverDeps, record, j.handleJobFailure)
 	if err != nil {
 		j.handleJobFailure(record.Submit.Job, err)
 		return
@@ -119,15 +119,15 @@ func (j *jobManager) driverOf(jobID string) *jobDriver { return j.driversByJob[j
 
 func (j *jobManager) stateMachineOf(jobID string) *protocol.Machine {
 	if d := j.driversByJob[jobID]; d != nil {
-		return d.machine
+		return d.stateMachine
 	}
 	return nil
 }
 
-// dispatch passes an event to the dispatcher, the state machine that admits
+// stepDispatcher passes an event to the dispatcher, the state machine that admits
 // jobs and assigns workers to them, and executes the actions that the
 // dispatcher returns.
-func (j *jobManager) dispatch(ev protocol.Event) {
+func (j *jobManager) stepDispatcher(ev protocol.Event) {
 	for _, a := range j.dispatcher.Step(j.clock(), ev) {
 		switch a := a.(type) {
 		case protocol.DeliverToJob:
@@ -158,7 +158,7 @@ func (j *jobManager) handleRoleChange() {
 	for _, d := range j.driversByJob {
 		d.handleRoleChange(j.leadership.role)
 	}
-	j.dispatch(roleEvent(j.leadership.role))
+	j.stepDispatcher(leadershipEventFor(j.leadership.role))
 }
 
 // handleMembersChanged tells each job's state machine which replicas are
@@ -178,7 +178,7 @@ func (j *jobManager) routeMessage(m bus.Message) error {
 	if h := m.GetHello(); h != nil {
 		err := j.registry.handleHeartbeat(m, h)
 		if err == nil {
-			j.dispatch(protocol.MessageReceived{Message: m})
+			j.stepDispatcher(protocol.MessageReceived{Message: m})
 		}
 		return err
 	}
@@ -200,10 +200,10 @@ func (j *jobManager) tick() {
 	j.abandonJobsStalledByRejections()
 	j.reconcileDrivers()
 	if !j.cfg.Transport.Connected() {
-		j.dispatch(protocol.BusDisconnected{})
+		j.stepDispatcher(protocol.BusDisconnected{})
 	}
-	j.dispatch(protocol.Tick{})
-	j.pollMembers()
+	j.stepDispatcher(protocol.Tick{})
+	j.pollMemberCapabilities()
 }
 
 // trainStateStepsByJob returns, by job ID, the current step of each training
@@ -230,10 +230,10 @@ func (j *jobManager) describeMissingTrainState() string {
 	return ""
 }
 
-// assignedBlocks returns the ranges of micro-batches that are assigned to a
+// assignedMicroBatches returns the ranges of micro-batches that are assigned to a
 // worker, and how long the worker's gradients have waited for those of slower
 // workers. It returns zero values for a worker without a job.
-func (j *jobManager) assignedBlocks(worker string) (ranges []tree.Node, waited time.Duration) {
+func (j *jobManager) assignedMicroBatches(worker string) (ranges []tree.Node, waited time.Duration) {
 	if m := j.stateMachineOf(j.dispatcher.JobOf(worker)); m != nil {
 		return m.AssignedMicroBatches(worker)
 	}
@@ -261,10 +261,10 @@ func (j *jobManager) logLostWorker(worker, text string) {
 	}
 }
 
-// phaseChangeMessage returns the line for a job's event log when the job has
+// jobPhaseChangeLogText returns the line for a job's event log when the job has
 // ended, has paused, or has gone back into the queue. It returns "" if the job
 // is running or newly queued, or if r is nil.
-func phaseChangeMessage(r *api.JobRecord) string {
+func jobPhaseChangeLogText(r *api.JobRecord) string {
 	switch r.GetPhase() {
 	case api.Phase_PHASE_FINISHED:
 		return fmt.Sprintf("finished after %d steps: state %x", r.Committed, r.LastDigest)
@@ -280,7 +280,7 @@ func phaseChangeMessage(r *api.JobRecord) string {
 		if r.Trained {
 			return fmt.Sprintf("waiting for its folds after %d committed steps", r.Committed)
 		}
-		if control.WaitsAtRung(r) {
+		if control.TrialWaitsAtRung(r) {
 			return fmt.Sprintf("waiting for its sweep after %d committed steps", r.Committed)
 		}
 		if r.RestStep > 0 {

@@ -71,7 +71,7 @@ func (g *group) open(id string, l net.Listener) {
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
 	g.all[id], g.kill[id] = r, func() {
-		cancel(ErrKilled)
+		cancel(ErrSimulatedCrash)
 		if err := <-ended; err != nil {
 			g.t.Error(err)
 		}
@@ -146,7 +146,7 @@ func TestOldRecordsAreLeftAlone(t *testing.T) {
 	g.kill["r3"]()
 	g.restart("r1")
 	r = g.all["r1"]
-	if err := r.loop.call(t.Context(), func() {
+	if err := r.loop.postAndWait(t.Context(), func() {
 		if r.control.Job(toyjob.ID).Phase.Ended() || len(r.jobs.driversByJob) > 0 {
 			t.Error("it takes up a job that its log has cancelled")
 		}
@@ -158,7 +158,7 @@ func TestOldRecordsAreLeftAlone(t *testing.T) {
 
 func TestTheLogOfASuspectJobEndsWithTheEvidence(t *testing.T) {
 	r := &api.JobRecord{Phase: api.Phase_PHASE_SUSPECT, Reason: "w1 and w2 differ"}
-	if text := phaseChangeMessage(r); text != "ended after 0 committed steps: w1 and w2 differ" {
+	if text := jobPhaseChangeLogText(r); text != "ended after 0 committed steps: w1 and w2 differ" {
 		t.Errorf("its log ends with %q", text)
 	}
 }

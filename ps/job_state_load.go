@@ -53,7 +53,7 @@ func (d *jobDriver) loadTrainState(record *api.JobRecord) {
 		for _, file := range saved {
 			d.handleEvent(file)
 		}
-		d.handleEvent(protocol.StatePrepared{TrainState: ts})
+		d.handleEvent(protocol.InitialStateLoaded{TrainState: ts})
 	})
 }
 
@@ -133,7 +133,7 @@ func fileDigest(path string) (digest.Sum, error) {
 func (d *jobDriver) newInitialTrainState(record *api.JobRecord) (*state.TrainState, error) {
 	first, err := d.buildInitialState()
 	if errors.Is(err, core.ErrMissing) {
-		first, err = d.fetchBlobAndBuildInitialState(err)
+		first, err = d.fetchWeightsAndBuildState(err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("initial state: %w", err)
@@ -145,17 +145,17 @@ func (d *jobDriver) newInitialTrainState(record *api.JobRecord) (*state.TrainSta
 	return state.NewTrainState(d.job, first, 0, chain), nil
 }
 
-// blobFetchRetryPeriod is how long a replica keeps retrying a failed download
+// startWeightsFetchRetryWindow is how long a replica keeps retrying a failed download
 // of the stored weights from which a job starts. The replicas that have the
 // weights may be restarting.
-const blobFetchRetryPeriod = 10 * time.Second
+const startWeightsFetchRetryWindow = 10 * time.Second
 
-// fetchBlobAndBuildInitialState downloads the blob with the job's starting
+// fetchWeightsAndBuildState downloads the blob with the job's starting
 // weights from other replicas, and then builds the initial state. It is for a
 // replica whose copy of the blob is missing or corrupt: only a quorum is sure
 // to have the blob when a job starts. It returns missingErr if there is no
 // replica to download from.
-func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.State, error) {
+func (d *jobDriver) fetchWeightsAndBuildState(missingErr error) (*optim.State, error) {
 	manifest, err := digest.Parse(d.job.Recipe.Stored().Manifest)
 	if err != nil || d.cfg.FetchBlob == nil || len(d.members.others()) == 0 {
 		return nil, missingErr
@@ -175,7 +175,7 @@ func (d *jobDriver) fetchBlobAndBuildInitialState(missingErr error) (*optim.Stat
 		if failingSince.IsZero() {
 			failingSince = time.Now()
 		}
-		if time.Since(failingSince) > blobFetchRetryPeriod || !sleep.For(d.ctx, repairRetryInterval) {
+		if time.Since(failingSince) > startWeightsFetchRetryWindow || !sleep.For(d.ctx, repairRetryInterval) {
 			return nil, err
 		}
 	}
@@ -194,7 +194,7 @@ func (d *jobDriver) buildInitialState() (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	blob, err := state.OpenStartBlob(store, d.job.Recipe.Stored())
+	blob, err := state.OpenWarmStartBlob(store, d.job.Recipe.Stored())
 	if err != nil {
 		return nil, err
 	}
@@ -203,8 +203,8 @@ func (d *jobDriver) buildInitialState() (*optim.State, error) {
 		return nil, err
 	}
 	state.MarkWeightsAbsent(first.Params)
-	if err := state.LoadStartState(d.job.Recipe, blob, first); err != nil {
+	if err := state.LoadWarmStartState(d.job.Recipe, blob, first); err != nil {
 		return nil, err
 	}
-	return first, d.cfg.InitMissingParams(d.job.Recipe, first.Params)
+	return first, d.cfg.InitNonPretrainedParams(d.job.Recipe, first.Params)
 }

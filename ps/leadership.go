@@ -41,10 +41,10 @@ type leadership struct {
 	// than the event loop may read.
 	atomicRole atomic.Pointer[raftnode.LeadershipState]
 
-	// natsConnectedAt is the last tick at which this replica was connected to
+	// lastNATSHealthyAt is the last tick at which this replica was connected to
 	// NATS or was not the leader. It marks the start of a leader's NATS outage.
 	// Only the event loop may access it.
-	natsConnectedAt time.Time
+	lastNATSHealthyAt time.Time
 	// lastTransferAttemptAt is when this replica last tried to transfer
 	// leadership because it had lost NATS. Only the event loop may access it.
 	lastTransferAttemptAt time.Time
@@ -146,10 +146,10 @@ const (
 func (l *leadership) transferIfNATSLost() {
 	now := time.Now()
 	if l.isNATSConnected() || !l.role.IsLeader {
-		l.natsConnectedAt = now
+		l.lastNATSHealthyAt = now
 		return
 	}
-	if now.Sub(l.natsConnectedAt) < maxLeaderNATSOutage || now.Sub(l.lastTransferAttemptAt) < leaderTransferBackoff || len(l.members.otherVoters()) == 0 {
+	if now.Sub(l.lastNATSHealthyAt) < maxLeaderNATSOutage || now.Sub(l.lastTransferAttemptAt) < leaderTransferBackoff || len(l.members.otherVoters()) == 0 {
 		return
 	}
 	l.lastTransferAttemptAt = now

@@ -160,17 +160,17 @@ func (l *ledgerStore) flushPendingRows(job *api.JobRecord) {
 		delete(l.writeErrByJob, jobID)
 		return
 	}
-	l.reportDiskError(jobID, err)
+	l.failReplicaOnDiskError(jobID, err)
 	l.writeErrByJob[jobID] = err
 	l.log.Error("ledger rows not written, trying again with the next ones",
 		zap.String("job", jobID), zap.Uint64("step", rows[0].Step), zap.Error(err))
 }
 
-// reportDiskError stops the replica if err is a disk error, because after a
+// failReplicaOnDiskError stops the replica if err is a disk error, because after a
 // failed write or fsync a later success would not prove that the data is
 // durable. It ignores the errors of a deleted job, whose folder may vanish
 // during a write.
-func (l *ledgerStore) reportDiskError(jobID string, err error) {
+func (l *ledgerStore) failReplicaOnDiskError(jobID string, err error) {
 	if errors.Is(err, ledger.ErrDiskWrite) && !l.control.IsJobDeleted(jobID) {
 		l.onDiskError(err)
 	}
@@ -203,7 +203,7 @@ func (l *ledgerStore) backfillRows(job *api.JobRecord, led *openLedger, endStep 
 		if err := led.append(rows...); err != nil {
 			return err
 		}
-		l.metrics.CountRepairs(metrics.LabelLedgerRow, len(rows))
+		l.metrics.CountRefetchedObjects(metrics.LabelLedgerRow, len(rows))
 		return nil
 	})
 }
@@ -240,14 +240,14 @@ func (l *ledgerStore) getOrOpen(job *api.JobRecord) (*openLedger, error) {
 // replaceDamagedLedger renames a corrupt ledger file by appending ".damaged",
 // and opens an empty ledger in its place. The replica later refills the new
 // ledger from the Raft log and from other replicas.
-func (l *ledgerStore) replaceDamagedLedger(jobID string, chain digest.Sum, damage error) (*ledger.Ledger, error) {
+func (l *ledgerStore) replaceDamagedLedger(jobID string, initialChainHash digest.Sum, damage error) (*ledger.Ledger, error) {
 	aside := l.path(jobID) + ".damaged"
 	if err := robustio.Rename(l.path(jobID), aside); err != nil {
 		return nil, fmt.Errorf("%w, and cannot be set aside: %w; %w", damage, err, ledger.ErrDiskWrite)
 	}
 	l.log.Warn("the ledger is damaged; it is set aside, and its rows are fetched from the other replicas",
 		zap.String("job", jobID), zap.String("path", aside), zap.Error(damage))
-	return ledger.Open(l.path(jobID), chain)
+	return ledger.Open(l.path(jobID), initialChainHash)
 }
 
 // syncAll writes and fsyncs all ledger rows that have been queued so far. It
@@ -264,7 +264,7 @@ func (l *ledgerStore) syncAll() error {
 		}
 		for jobID, led := range l.openLedgersByJob {
 			failed := led.sync()
-			l.reportDiskError(jobID, failed)
+			l.failReplicaOnDiskError(jobID, failed)
 			err = errors.Join(err, failed)
 		}
 		return err
@@ -339,7 +339,7 @@ func (l *ledgerStore) openForReading(job *api.JobRecord, fetchMissing bool) (led
 			err = l.backfillRows(job, led, job.Committed)
 		}
 		if err != nil {
-			l.reportDiskError(jobID, err)
+			l.failReplicaOnDiskError(jobID, err)
 			l.closeIfUnused(jobID)
 			return err
 		}
@@ -395,7 +395,7 @@ func (l *ledgerStore) closeIfUnused(jobID string) {
 	if led := l.openLedgersByJob[jobID]; led != nil && led.readerCount == 0 && !l.control.Job(jobID).GetActive() {
 		if err := l.closeLedger(jobID, led); err != nil {
 			l.writeErrByJob[jobID] = err
-			l.reportDiskError(jobID, err)
+			l.failReplicaOnDiskError(jobID, err)
 		}
 	}
 }

@@ -13,23 +13,23 @@ import (
 	"convoy/ps/protocol"
 )
 
-// memberPollState is the state of the periodic poll that asks the other
+// capabilityPollState is the state of the periodic poll that asks the other
 // replicas for their memory limit and for the newest Raft log format version
 // that they support. Only the event loop may access it.
-type memberPollState struct {
+type capabilityPollState struct {
 	inFlight   bool
 	lastPollAt time.Time
-	// memoryBytesByMember has the last reported memory limit of each other
+	// memoryLimitBytesByMember has the last reported memory limit of each other
 	// replica, by replica ID. 0 means unknown.
-	memoryBytesByMember map[string]int64
+	memoryLimitBytesByMember map[string]int64
 }
 
 const (
-	// memberPollInterval is the normal time between two polls of the other
+	// memberCapabilityPollInterval is the normal time between two polls of the other
 	// replicas' memory limits and supported log versions. Those values change
 	// rarely, so the poll can be slow.
-	memberPollInterval = 10 * time.Second
-	// logVersionUpgradePollInterval replaces memberPollInterval on the leader
+	memberCapabilityPollInterval = 10 * time.Second
+	// logVersionUpgradePollInterval replaces memberCapabilityPollInterval on the leader
 	// while the Raft log's format version is older than this release supports.
 	// It is short, so that the leader raises the version soon after the last
 	// replica is upgraded.
@@ -44,22 +44,22 @@ const (
 // format version, and how to complete the rolling upgrade.
 const clusterNotUpgradedMessage = "a coordinator has an earlier release or has not answered since the upgrade: upgrade and start it, or remove it"
 
-// pollMembers runs at each tick, and periodically asks the other replicas for
+// pollMemberCapabilities runs at each tick, and periodically asks the other replicas for
 // their memory limits and supported log versions. Once all replicas support
 // this release's log version, the leader proposes the upgrade. Followers poll
 // too, because they may become the leader at any moment and then need the
 // memory limits.
-func (j *jobManager) pollMembers() {
-	role, interval := j.leadership.role, memberPollInterval
-	upgrades := role.IsLeader && !j.control.HasLogVersion(control.MaxLogVersion)
+func (j *jobManager) pollMemberCapabilities() {
+	role, interval := j.leadership.role, memberCapabilityPollInterval
+	upgrades := role.IsLeader && !j.control.LogVersionAtLeast(control.MaxLogVersion)
 	if upgrades {
 		interval = logVersionUpgradePollInterval
 	}
-	if j.memberPoll.inFlight || role.LeaderID == "" || time.Since(j.memberPoll.lastPollAt) < interval {
+	if j.capabilityPoll.inFlight || role.LeaderID == "" || time.Since(j.capabilityPoll.lastPollAt) < interval {
 		return
 	}
-	j.memberPoll.inFlight = true
-	members, before := j.members.others(), j.memberPoll.memoryBytesByMember
+	j.capabilityPoll.inFlight = true
+	members, before := j.members.others(), j.capabilityPoll.memoryLimitBytesByMember
 	j.loop.goTask(func(ctx context.Context) {
 		responses, memory := j.members.queryStatuses(ctx, members, &api.HeldRequest{}), map[string]int64{}
 		for i, m := range members {
@@ -75,16 +75,16 @@ func (j *jobManager) pollMembers() {
 			_ = j.propose(ctx, &api.Entry{Body: upgrade})
 		}
 		j.loop.post(func() {
-			j.memberPoll = memberPollState{lastPollAt: time.Now(), memoryBytesByMember: memory}
-			j.updateJobMemoryLimit(memory)
+			j.capabilityPoll = capabilityPollState{lastPollAt: time.Now(), memoryLimitBytesByMember: memory}
+			j.updateTotalJobMemoryBudget(memory)
 		})
 	})
 }
 
-// updateJobMemoryLimit tells the dispatcher how much memory the active jobs may
+// updateTotalJobMemoryBudget tells the dispatcher how much memory the active jobs may
 // use in total. Every replica keeps the state of every active job, so the
 // replica with the smallest known memory limit determines that amount.
-func (j *jobManager) updateJobMemoryLimit(memoryBytesByMember map[string]int64) {
+func (j *jobManager) updateTotalJobMemoryBudget(memoryBytesByMember map[string]int64) {
 	minBytes := j.cfg.MemoryLimitBytes
 	for _, m := range memoryBytesByMember {
 		if m > 0 && (minBytes == 0 || m < minBytes) {
@@ -94,7 +94,7 @@ func (j *jobManager) updateJobMemoryLimit(memoryBytesByMember map[string]int64) 
 	// Jobs get four fifths of the available memory. The rest is headroom
 	// for the garbage collector and for the FSM's job records.
 	if minBytes > 0 {
-		j.dispatch(protocol.ReplicaMemoryChanged{Bytes: max(1, (minBytes-j.cfg.IdleMemoryBytes)/5*4)})
+		j.stepDispatcher(protocol.ReplicaMemoryLimitChanged{Bytes: max(1, (minBytes-j.cfg.BaselineMemoryBytes)/5*4)})
 	}
 }
 
@@ -114,7 +114,7 @@ func (l *leadership) awaitLogVersionForEntry(ctx context.Context, e *api.Entry) 
 	// A replica of the release with log version 1 would skip the steps of a job
 	// whose recipe it cannot parse. So a job submission waits for log version
 	// 2, which shows that all replicas are upgraded.
-	if e.GetJobSubmit() != nil && l.control.AllowsVersion1Peers() && !alone {
+	if e.GetJobSubmit() != nil && l.control.AllowsLogVersion1Peers() && !alone {
 		needs = max(needs, 2)
 	}
 	return l.awaitLogVersion(ctx, needs)
@@ -124,13 +124,13 @@ func (l *leadership) awaitLogVersionForEntry(ctx context.Context, e *api.Entry) 
 // version. It returns an error after logVersionUpgradeTimeout, or when ctx
 // ends.
 func (l *leadership) awaitLogVersion(ctx context.Context, version uint32) error {
-	if l.control.HasLogVersion(version) {
+	if l.control.LogVersionAtLeast(version) {
 		return nil
 	}
 	limit := time.After(logVersionUpgradeTimeout)
 	for {
 		changed := l.notifier.Changed()
-		if l.control.HasLogVersion(version) {
+		if l.control.LogVersionAtLeast(version) {
 			return nil
 		}
 		select {

@@ -28,7 +28,7 @@ const (
 // replicaStatuses queries all members concurrently, and returns one row of the
 // cluster status for each. A row has the member's step in the job jobID, and
 // any problem, such as no response or a wrong identity.
-func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode.Member, jobID, leader string) []*api.ReplicaStatus {
+func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode.Member, jobID, leaderID string) []*api.ReplicaStatus {
 	rows, responses := make([]*api.ReplicaStatus, len(members)), make([]*api.HeldResponse, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
@@ -38,7 +38,7 @@ func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode
 		}
 		asked.Go(func() {
 			resp, err := s.members.queryStatus(ctx, m, &api.HeldRequest{Job: jobID, Complete: !m.Voter})
-			rows[i].Problem = s.noResponseReason(m, resp, err, leader)
+			rows[i].Problem = s.noResponseReason(m, resp, err, leaderID)
 			if rows[i].Problem == "" {
 				responses[i] = resp
 			}
@@ -48,7 +48,7 @@ func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode
 	for i, m := range members {
 		if responses[i] != nil {
 			fillReplicaStatus(rows[i], m, responses[i], jobID)
-			rows[i].Problem = cmp.Or(describeUnreachability(responses[i], responses), rows[i].Problem)
+			rows[i].Problem = cmp.Or(describeWhoCannotReach(responses[i], responses), rows[i].Problem)
 		}
 	}
 	return rows
@@ -57,12 +57,12 @@ func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode
 // noResponseReason explains to the operator why the status call to the member m
 // failed, or was answered by a different replica or cluster, and says what to
 // do. It returns "" if the member itself answered.
-func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldResponse, err error, leader string) string {
+func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldResponse, err error, leaderID string) string {
 	reason := status.Convert(err).Message()
 	ifLost := "run `coordinator cluster remove " + m.ID + "`"
 	// Without a Raft leader no member can be removed, so give different
 	// advice.
-	if leader == "" {
+	if leaderID == "" {
 		ifLost = "run `coordinator doctor` for the next step"
 	}
 	switch at := s.peerMonitor.addressIfAliveButUnreachable(m.ID); {
@@ -92,11 +92,11 @@ func (s *statusReporter) rejoinAdvice() string {
 	return first + "--join or --peers"
 }
 
-// describeUnreachability returns a message that names the members that have
+// describeWhoCannotReach returns a message that names the members that have
 // failed to reach the running replica target for peerUnreachableTimeout. all
 // has the members' status responses. The result is "" if every member reaches
 // target.
-func describeUnreachability(target *api.HeldResponse, all []*api.HeldResponse) string {
+func describeWhoCannotReach(target *api.HeldResponse, all []*api.HeldResponse) string {
 	var by []string
 	for _, h := range all {
 		if min(time.Duration(h.GetUnreachedMs()[target.Replica])*time.Millisecond, peerUptime(target)) >= peerUnreachableTimeout {
@@ -130,7 +130,7 @@ func fillReplicaStatus(r *api.ReplicaStatus, m raftnode.Member, resp *api.HeldRe
 	case resp.Lacks != "":
 		r.Problem = "lacks " + resp.Lacks
 	default:
-		r.Stage = memberStageReady
+		r.Stage = memberStageReadyForPromotion
 	}
 	r.Problem = cmp.Or(r.Problem, resp.Problem)
 }

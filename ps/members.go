@@ -116,21 +116,21 @@ var errWrongPeerAtAddress = errors.New("another coordinator answers at its addre
 // with a timeout of one second. If o.ID is empty, it accepts a response from
 // any coordinator at o.Address. Otherwise a response from another replica or
 // cluster gives errWrongPeerAtAddress.
-func (m *memberList) queryStatus(ctx context.Context, o raftnode.Member, req *api.HeldRequest) (*api.HeldResponse, error) {
+func (m *memberList) queryStatus(ctx context.Context, member raftnode.Member, req *api.HeldRequest) (*api.HeldResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if o.ID == m.selfID {
+	if member.ID == m.selfID {
 		return m.queryLocalStatus(ctx, req)
 	}
-	c, err := m.client(o.Address)
+	c, err := m.client(member.Address)
 	if err != nil {
 		return nil, err
 	}
 	resp, err := c.Held(ctx, req)
-	if err != nil || o.ID == "" {
+	if err != nil || member.ID == "" {
 		return resp, err
 	}
-	if resp.Replica != o.ID || lineage.AreKnownAndDifferent(resp.Uid, m.clusterUID()) {
+	if resp.Replica != member.ID || lineage.AreKnownAndDifferentClusterIDs(resp.Uid, m.clusterUID()) {
 		return resp, errWrongPeerAtAddress
 	}
 	return resp, nil
@@ -139,10 +139,10 @@ func (m *memberList) queryStatus(ctx context.Context, o raftnode.Member, req *ap
 // queryStatuses asks the members in list for their status, concurrently. It
 // returns the responses in the order of list, with nil for each call that
 // failed.
-func (m *memberList) queryStatuses(ctx context.Context, list []raftnode.Member, req *api.HeldRequest) []*api.HeldResponse {
-	responses := make([]*api.HeldResponse, len(list))
+func (m *memberList) queryStatuses(ctx context.Context, members []raftnode.Member, req *api.HeldRequest) []*api.HeldResponse {
+	responses := make([]*api.HeldResponse, len(members))
 	var asked sync.WaitGroup
-	for i, o := range list {
+	for i, o := range members {
 		asked.Go(func() {
 			if resp, err := m.queryStatus(ctx, o, req); err == nil {
 				responses[i] = resp
@@ -174,6 +174,6 @@ func memberFromProto(m *api.Member) raftnode.Member {
 
 // membersInResponse returns the cluster members that another replica lists in
 // its status response. h may be nil.
-func membersInResponse(h *api.HeldResponse) []raftnode.Member {
-	return lists.Map(h.GetMembers(), memberFromProto)
+func membersInResponse(resp *api.HeldResponse) []raftnode.Member {
+	return lists.Map(resp.GetMembers(), memberFromProto)
 }

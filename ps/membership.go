@@ -59,7 +59,7 @@ func (mm *membershipManager) AddMember(ctx context.Context, added raftnode.Membe
 		}
 	}
 	added.Voter = false
-	return mm.commitChange(ctx, "added "+added.ID, func(ctx context.Context) error { return mm.node.PutMember(ctx, added) })
+	return mm.commitChange(ctx, "added "+added.ID, func(ctx context.Context) error { return mm.node.AddOrUpdateMember(ctx, added) })
 }
 
 // RemoveMember removes a replica from the Raft cluster, or does nothing if the
@@ -121,7 +121,7 @@ func (mm *membershipManager) checkQuorumWithout(ctx context.Context, replicaID s
 		for i, resp := range mm.members.queryStatuses(ctx, remaining, &api.HeldRequest{}) {
 			if resp == nil {
 				silent = append(silent, remaining[i].ID)
-			} else if !sameMembers(resp.Members, mm.members.Members()) {
+			} else if !sameMemberIDsAndSuffrage(resp.Members, mm.members.Members()) {
 				behind = append(behind, remaining[i].ID)
 			}
 		}
@@ -142,10 +142,10 @@ func (mm *membershipManager) checkQuorumWithout(ctx context.Context, replicaID s
 	}
 }
 
-// sameMembers reports whether the member list in a replica's status response
+// sameMemberIDsAndSuffrage reports whether the member list in a replica's status response
 // has the same IDs and voting rights as members, in the same order.
-func sameMembers(answer []*api.Member, members []raftnode.Member) bool {
-	return slices.EqualFunc(answer, members, func(a *api.Member, m raftnode.Member) bool { return a.Id == m.ID && a.Voter == m.Voter })
+func sameMemberIDsAndSuffrage(reported []*api.Member, members []raftnode.Member) bool {
+	return slices.EqualFunc(reported, members, func(a *api.Member, m raftnode.Member) bool { return a.Id == m.ID && a.Voter == m.Voter })
 }
 
 // commitChange performs one Raft membership change by calling applyChange, and
@@ -162,7 +162,7 @@ func (mm *membershipManager) commitChange(ctx context.Context, description strin
 		return status.Errorf(codes.FailedPrecondition, "change the members of the cluster: %v: look at `coordinator cluster status`, start what is missing and ask again", err)
 	}
 	mm.log.Info("members changed", zap.String("text", description))
-	return mm.loop.call(ctx, mm.refreshMembers)
+	return mm.loop.postAndWait(ctx, mm.refreshMembers)
 }
 
 // updateOwnAddress writes this leader's current addresses into the Raft
@@ -191,7 +191,7 @@ func (mm *membershipManager) updateMemberAddress(ctx context.Context, moved raft
 		if !mm.leadership.IsLeader() {
 			return
 		}
-		err := mm.commitChange(ctx, "moved "+m.ID, func(ctx context.Context) error { return mm.node.PutMember(ctx, m) })
+		err := mm.commitChange(ctx, "moved "+m.ID, func(ctx context.Context) error { return mm.node.AddOrUpdateMember(ctx, m) })
 		if err != nil && ctx.Err() == nil {
 			mm.log.Warn("the cluster's log keeps an earlier address of a coordinator", zap.String("peer", m.ID), zap.Error(err))
 		}

@@ -20,7 +20,7 @@ func TestWhoKnowsTheMembers(t *testing.T) {
 		"before b was added":    {now[:1], false},
 		"nothing":               {nil, false},
 	} {
-		if got := sameMembers(lists.Map(c.list, memberToProto), now); got != c.want {
+		if got := sameMemberIDsAndSuffrage(lists.Map(c.list, memberToProto), now); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}

@@ -34,10 +34,10 @@ type messenger struct {
 	// directPeersByJob lists, by job ID, the workers to which this replica
 	// keeps direct TCP connections. Only the event loop may access it.
 	directPeersByJob map[string][]mesh.Peer
-	// lastForeignMessageAt is when the last message from another cluster with
+	// lastNameClashMessageAt is when the last message from another cluster with
 	// the same name arrived, as time since the replica's start. 0 means never.
 	// Only the event loop may access it.
-	lastForeignMessageAt time.Duration
+	lastNameClashMessageAt time.Duration
 }
 
 // subscribe subscribes receive to the bus messages that are addressed to this
@@ -45,7 +45,7 @@ type messenger struct {
 // gradients separately. Call unsubscribe even if subscribe returns an error.
 func (m *messenger) subscribe(receive func(bus.Message)) (unsubscribe func(), err error) {
 	unsubscribe = func() {}
-	for _, subject := range []string{bus.ReplicaInbox(m.clusterName, m.replicaID), bus.AllHeartbeatSubjects(m.clusterName)} {
+	for _, subject := range []string{bus.ReplicaInboxSubject(m.clusterName, m.replicaID), bus.WorkerHeartbeatWildcard(m.clusterName)} {
 		stop, err := m.transport.Subscribe(subject, receive)
 		if err != nil {
 			return unsubscribe, fmt.Errorf("subscribe to %s: %w", subject, err)
@@ -65,9 +65,9 @@ func (m *messenger) publish(subject string, msg bus.Message) error {
 	return err
 }
 
-func (m *messenger) sendDirect(step int, to []string, msg bus.Message) {
+func (m *messenger) sendDirectToWorkers(step int, workers []string, msg bus.Message) {
 	msg.Cluster = m.clusterUID()
-	m.workerMesh.Send(step, to, msg)
+	m.workerMesh.Send(step, workers, msg)
 }
 
 // setDirectPeers sets the workers to which this replica keeps direct TCP
@@ -87,45 +87,45 @@ func (m *messenger) directBytesReceived(jobID string) uint64 {
 	return m.workerMesh.BytesReceivedFrom(m.directPeersByJob[jobID])
 }
 
-// countRejection counts a rejected incoming message in the replica's metrics,
+// countRejectedMessage counts a rejected incoming message in the replica's metrics,
 // and logs it at debug level.
-func (m *messenger) countRejection(r bus.Rejection) {
+func (m *messenger) countRejectedMessage(r bus.Rejection) {
 	m.metrics.CountRejectedMessage(r.MessageKind, string(r.Reason()))
 	m.log.Debug("message refused", zap.String("kind", r.MessageKind), zap.String("from", r.SenderID), zap.Error(r.Err))
 }
 
-// foreignClusterWarningTTL is how long the cluster status warns of another
+// clusterNameClashWarningTTL is how long the cluster status warns of another
 // cluster with the same name, after the last message from that cluster.
-const foreignClusterWarningTTL = time.Minute
+const clusterNameClashWarningTTL = time.Minute
 
-// handleForeignCluster records that a message has arrived from another cluster
+// recordClusterNameClash records that a message has arrived from another cluster
 // with the same name and NATS server. For the first such message after a quiet
 // period, it logs a warning and notifies the other cluster. It runs on the
 // event loop.
-func (m *messenger) handleForeignCluster() {
+func (m *messenger) recordClusterNameClash() {
 	now := m.clock()
-	if m.lastForeignMessageAt == 0 || now-m.lastForeignMessageAt > foreignClusterWarningTTL {
-		m.log.Warn("another cluster has the same name", zap.String("text", m.nameClashMessage()))
+	if m.lastNameClashMessageAt == 0 || now-m.lastNameClashMessageAt > clusterNameClashWarningTTL {
+		m.log.Warn("another cluster has the same name", zap.String("text", m.clusterNameClashWarning()))
 		// Publish a dummy worker heartbeat with this cluster's UID, so that the
 		// other cluster detects the name clash too. It may otherwise never
 		// receive a message from this cluster.
-		_ = m.publish(bus.HeartbeatSubject(m.clusterName, m.replicaID), bus.Message{Envelope: &api.Envelope{
+		_ = m.publish(bus.WorkerHeartbeatSubject(m.clusterName, m.replicaID), bus.Message{Envelope: &api.Envelope{
 			From: m.replicaID, Body: &api.Envelope_Hello{Hello: &api.Hello{Leaving: true}},
 		}})
 	}
-	m.lastForeignMessageAt = max(now, 1)
+	m.lastNameClashMessageAt = max(now, 1)
 }
 
 // describeRecentNameClash returns a warning if another cluster with the same
-// name has sent a message within foreignClusterWarningTTL, and "" otherwise. It
+// name has sent a message within clusterNameClashWarningTTL, and "" otherwise. It
 // runs on the event loop.
 func (m *messenger) describeRecentNameClash() string {
-	if m.lastForeignMessageAt > 0 && m.clock()-m.lastForeignMessageAt < foreignClusterWarningTTL {
-		return m.nameClashMessage()
+	if m.lastNameClashMessageAt > 0 && m.clock()-m.lastNameClashMessageAt < clusterNameClashWarningTTL {
+		return m.clusterNameClashWarning()
 	}
 	return ""
 }
 
-func (m *messenger) nameClashMessage() string {
+func (m *messenger) clusterNameClashWarning() string {
 	return fmt.Sprintf("another cluster has the same name and NATS server: both are called %s; their messages are kept apart, but start one of them with another --cluster, its workers too", m.clusterName)
 }

@@ -27,19 +27,19 @@ type modelCardBuilder struct {
 	recipe job.Recipe
 	// dataStoreDir is the folder in which this replica stores datasets and
 	// their manifests.
-	dataStoreDir string
-	resolveInput func(job.Recipe) (job.Input, error)
-	ledgers      *ledgerStore
-	jobLog       *jobEventLog
+	dataStoreDir              string
+	resolveInputPreprocessing func(job.Recipe) (job.Input, error)
+	ledgers                   *ledgerStore
+	jobLog                    *jobEventLog
 
-	// manifest caches the manifest of the job's dataset. It is nil until
+	// datasetManifest caches the manifest of the job's dataset. It is nil until
 	// readManifest succeeds.
-	manifest *core.Manifest
+	datasetManifest *core.Manifest
 }
 
 func (d *jobDriver) newModelCardBuilder() *modelCardBuilder {
 	return &modelCardBuilder{
-		jobID: d.jobID(), recipe: d.job.Recipe, dataStoreDir: filepath.Join(d.cfg.DataDir, rundir.Data), resolveInput: d.cfg.ResolveModelInput,
+		jobID: d.jobID(), recipe: d.job.Recipe, dataStoreDir: filepath.Join(d.cfg.DataDir, rundir.Data), resolveInputPreprocessing: d.cfg.ResolveInputPreprocessing,
 		ledgers: d.ledgers, jobLog: d.jobLog,
 	}
 }
@@ -60,28 +60,28 @@ func (b *modelCardBuilder) build(ctx context.Context, record *api.JobRecord, ste
 	err := b.retryRead(ctx, step, func() (err error) {
 		err = b.readManifest()
 		if err == nil {
-			thresholds, err = b.validationThresholds(record, step)
+			thresholds, err = b.labelDecisionThresholds(record, step)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	in, err := b.resolveInput(b.recipe)
+	in, err := b.resolveInputPreprocessing(b.recipe)
 	if err != nil {
 		return nil, err
 	}
-	mean, std, err := core.InputMoments(*b.manifest, in)
+	mean, std, err := core.InputMoments(*b.datasetManifest, in)
 	if err != nil {
 		return nil, err
 	}
-	made := card.New(b.recipe, step, in, b.manifest.NamesOfClasses(), mean, std)
+	made := card.New(b.recipe, step, in, b.datasetManifest.NamesOfClasses(), mean, std)
 	facts := record.Submit.Card
 	if made.Input.Background == card.BackgroundAuto && facts.Background != "" {
 		made.Input.Background = facts.Background
 	}
 	made.Input.Figure.Box, made.Thresholds = int(facts.FigureBox), thresholds
-	made.Scales = b.recipe.OutputScales(b.manifest.Scales)
+	made.Scales = b.recipe.OutputScales(b.datasetManifest.Scales)
 	if record.DescribesFiles {
 		made.Input.Files, err = coding.Parse(facts.Files)
 		if err != nil {
@@ -110,23 +110,23 @@ func (b *modelCardBuilder) retryRead(ctx context.Context, step int, read func() 
 }
 
 func (b *modelCardBuilder) readManifest() error {
-	if b.manifest != nil {
+	if b.datasetManifest != nil {
 		return nil
 	}
 	m, err := readDatasetManifest(b.dataStoreDir, b.recipe.Data)
 	if err != nil {
 		return fmt.Errorf("the names of its classes are not here yet: %w", err)
 	}
-	b.manifest = &m
+	b.datasetManifest = &m
 	return nil
 }
 
-// validationThresholds returns the per-label decision thresholds from the
+// labelDecisionThresholds returns the per-label decision thresholds from the
 // validation pass that ended at step. It returns nil if no validation ended
 // there, or if the job's task has no thresholds. The job record keeps the
 // thresholds only until the next validation is committed or the job ends. After
 // that, they are read from the job's ledger.
-func (b *modelCardBuilder) validationThresholds(record *api.JobRecord, step int) ([]float32, error) {
+func (b *modelCardBuilder) labelDecisionThresholds(record *api.JobRecord, step int) ([]float32, error) {
 	seq := b.recipe.Sequence()
 	if !b.recipe.Data.Kind().Has(target.Thresholds) || seq.Val == 0 || !seq.EndsEpoch(step) {
 		return nil, nil

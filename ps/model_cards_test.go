@@ -20,7 +20,7 @@ func TestCardWaitsForTheManifest(t *testing.T) {
 	}
 	c := &modelCardBuilder{
 		recipe: job.Default().Recipe(set.Manifest.ForRecipe()), dataStoreDir: t.TempDir(),
-		resolveInput: func(job.Recipe) (job.Input, error) { return job.Input{Normalize: job.NormalizeUnit}, nil },
+		resolveInputPreprocessing: func(job.Recipe) (job.Input, error) { return job.Input{Normalize: job.NormalizeUnit}, nil },
 	}
 	record := &api.JobRecord{Submit: &api.JobSubmit{Card: &api.CardFacts{Background: "black"}}}
 	ended, cancel := context.WithCancel(t.Context())

@@ -88,7 +88,7 @@ func newPeerMonitor(cfg Config, node *raftnode.Node, members *memberList, l *lea
 }
 
 // run pings the other members periodically. It returns an error that wraps
-// ErrRemoved if the cluster was recovered or restored without this replica, and
+// ErrRemovedFromCluster if the cluster was recovered or restored without this replica, and
 // returns nil when ctx ends.
 func (p *peerMonitor) run(ctx context.Context) error {
 	var pinged []raftnode.Member
@@ -155,7 +155,7 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 	// Skip the check for a replica that is joining or was just restored
 	// from a backup. The bootstrapper checks that such a replica is in the
 	// right cluster.
-	if p.node.IsJoining() || p.cfg.Raft.SeedSnapshot != nil {
+	if p.node.IsJoining() || p.cfg.Raft.InitialFSMSnapshot != nil {
 		return nil
 	}
 	for _, m := range members {
@@ -172,7 +172,7 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 // this replica.
 func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses map[string]*api.HeldResponse) (allReachable bool) {
 	maps.DeleteFunc(responses, func(_ string, h *api.HeldResponse) bool {
-		return lineage.AreKnownAndDifferent(h.Uid, p.members.clusterUID())
+		return lineage.AreKnownAndDifferentClusterIDs(h.Uid, p.members.clusterUID())
 	})
 	allReachable = len(members) > 0
 	for _, h := range responses {
@@ -232,8 +232,8 @@ func (p *peerMonitor) recordContact(from *api.Member, others []*api.Member) {
 // always adds to resp this replica's addresses, its uptime, and how long it has
 // failed to reach each unreachable member.
 func (p *peerMonitor) handlePing(ctx context.Context, req *api.HeldRequest, resp *api.HeldResponse) {
-	genuine := p.cfg.Raft.Keys == nil || keys.PeerOf(ctx).Identity == keys.Identity{Role: keys.Coordinator, Name: req.From.GetId()}
-	if req.From != nil && genuine && !lineage.AreKnownAndDifferent(req.Uid, p.members.clusterUID()) {
+	genuine := p.cfg.Raft.TLSKeyRing == nil || keys.PeerOf(ctx).Identity == keys.Identity{Role: keys.Coordinator, Name: req.From.GetId()}
+	if req.From != nil && genuine && !lineage.AreKnownAndDifferentClusterIDs(req.Uid, p.members.clusterUID()) {
 		p.recordContact(req.From, nil)
 	}
 	resp.Self, resp.RunningMs, resp.UnreachedMs = memberToProto(p.node.Self()), uint64(time.Since(p.startedAt).Milliseconds()), map[string]uint64{}

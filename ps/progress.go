@@ -12,11 +12,11 @@ import (
 	"convoy/ps/protocol"
 )
 
-// progressSnapshot has the live information about jobs that is not in the Raft
+// jobProgressSnapshot has the live information about jobs that is not in the Raft
 // log, such as current steps, throughput and reasons for waiting. The event
 // loop creates each snapshot and never changes it afterwards, so status
 // requests read it without a lock.
-type progressSnapshot struct {
+type jobProgressSnapshot struct {
 	progressByJob map[string]*jobProgress
 	// waitReasonByJob explains, by job ID, why the dispatcher gives a job no
 	// workers.
@@ -31,7 +31,7 @@ type progressSnapshot struct {
 // job with a nonzero throughput. Such a snapshot must be renewed even without a
 // change, because a stalled job causes no change and would keep showing its old
 // throughput.
-func (a *progressSnapshot) isStale() bool {
+func (a *jobProgressSnapshot) isStale() bool {
 	for _, p := range a.progressByJob {
 		if p.imagesPerSecond > 0 {
 			return time.Since(a.takenAt) > time.Second
@@ -43,13 +43,13 @@ func (a *progressSnapshot) isStale() bool {
 // snapshotProgress collects the current progress of all running jobs into a new
 // snapshot. It also updates the Prometheus gauges for workers in use, commit
 // lag, and active and queued jobs. It runs on the event loop.
-func (j *jobManager) snapshotProgress() *progressSnapshot {
-	a := &progressSnapshot{progressByJob: map[string]*jobProgress{}, waitReasonByJob: j.dispatcher.WaitReasons(), nextQueuedJobIDs: j.dispatcher.QueueFront(), takenAt: time.Now()}
+func (j *jobManager) snapshotProgress() *jobProgressSnapshot {
+	a := &jobProgressSnapshot{progressByJob: map[string]*jobProgress{}, waitReasonByJob: j.dispatcher.WaitReasonByJobID(), nextQueuedJobIDs: j.dispatcher.NextWaitingJobIDs(), takenAt: time.Now()}
 	planned, lag := 0, 0
 	for jobID, d := range j.driversByJob {
 		p := d.currentProgress()
 		a.progressByJob[jobID], p.waitReason = p, cmp.Or(a.waitReasonByJob[jobID], p.waitReason)
-		planned, lag = planned+p.plannedWorkerCount, max(lag, p.step-int(d.record.Committed))
+		planned, lag = planned+p.assignedWorkerCount, max(lag, p.step-int(d.record.Committed))
 	}
 	j.metrics.WorkersInPlans.Set(float64(planned))
 	j.metrics.CommitLagSteps.Set(float64(lag))
@@ -63,64 +63,64 @@ func (j *jobManager) snapshotProgress() *progressSnapshot {
 type jobProgress struct {
 	step            int
 	trainingMetrics protocol.TrainingMetrics
-	// plannedWorkerCount is the number of workers to which the leader has
+	// assignedWorkerCount is the number of workers to which the leader has
 	// assigned the job's micro-batches.
-	plannedWorkerCount int
+	assignedWorkerCount int
 	// waitReason tells users why the job is not computing, for example because
 	// it has too few workers. It is "" if the job is not waiting.
 	waitReason string
-	// gradientReductionText tells users whether the leader or an all-reduce among the
+	// reductionModeText tells users whether the leader or an all-reduce among the
 	// workers sums the job's gradients. It is "" on a follower.
-	gradientReductionText string
-	// workerScalingText tells users what a step costs and how much more workers would
+	reductionModeText string
+	// scalingEstimateText tells users what a step costs and how much more workers would
 	// speed the job up. It is "" until the leader has measured that.
-	workerScalingText     string
-	bandwidthProbePending bool
-	imagesPerSecond       float64
-	stepTiming            *api.Timing
-	timeLeft              time.Duration
-	featureExtraction     *api.Extraction
+	scalingEstimateText       string
+	bandwidthProbePending     bool
+	imagesPerSecond           float64
+	stepTiming                *api.Timing
+	timeLeft                  time.Duration
+	featureExtractionProgress *api.Extraction
 }
 
 // currentProgress returns the job's current step, metrics, throughput and
 // estimated remaining time on this replica. It runs on the event loop.
 func (d *jobDriver) currentProgress() *jobProgress {
-	p := &jobProgress{gradientReductionText: d.machine.ReductionSummary(), workerScalingText: d.machine.ScalingSummary(), bandwidthProbePending: d.machine.IsBandwidthProbePending(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
+	p := &jobProgress{reductionModeText: d.stateMachine.ReductionSummary(), scalingEstimateText: d.stateMachine.ScalingSummary(), bandwidthProbePending: d.stateMachine.IsBandwidthProbePending(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
 	if ts := d.trainState(); ts != nil {
-		p.step, p.trainingMetrics = ts.Step(), d.machine.TrainingMetrics()
+		p.step, p.trainingMetrics = ts.Step(), d.stateMachine.TrainingMetrics()
 		p.imagesPerSecond = d.throughput.observe(time.Now(), imagesBeforeStep(ts.Job().StepSequence, ts.Step()))
 	}
-	p.plannedWorkerCount, p.waitReason = d.machine.PlanStatus()
-	if p.plannedWorkerCount == 0 && p.waitReason != "" {
+	p.assignedWorkerCount, p.waitReason = d.stateMachine.WorkerCountAndWaitReason()
+	if p.assignedWorkerCount == 0 && p.waitReason != "" {
 		p.waitReason += d.registry.describeProblemReports()
 	}
-	p.featureExtraction = d.machine.FeatureExtractionProgress()
-	if p.featureExtraction == nil {
-		d.featureExtractionStart = featureExtractionStart{}
+	p.featureExtractionProgress = d.stateMachine.FeatureExtractionProgress()
+	if p.featureExtractionProgress == nil {
+		d.featureExtractionBaseline = featureExtractionBaseline{}
 	} else if d.timeLeftEstimator != nil {
-		p.timeLeft = d.featureExtractionStart.estimateTimeLeft(d.clock(), p.featureExtraction, d.timeLeftEstimator)
+		p.timeLeft = d.featureExtractionBaseline.estimateJobTimeLeft(d.clock(), p.featureExtractionProgress, d.timeLeftEstimator)
 	}
 	return p
 }
 
-// featureExtractionStart is the baseline from which the speed of a job's
+// featureExtractionBaseline is the baseline from which the speed of a job's
 // feature extraction is measured. In that phase the workers precompute the
 // outputs of frozen layers or of a teacher model. The baseline has the first
 // nonzero progress that was observed, and the time of that observation.
-type featureExtractionStart struct {
+type featureExtractionBaseline struct {
 	observedAt    time.Duration
 	firstProgress *api.Extraction
 }
 
-// estimateTimeLeft estimates the job's remaining time from the speed of its
+// estimateJobTimeLeft estimates the job's remaining time from the speed of its
 // feature extraction, whose current progress is x. It resets the baseline e if
 // the extraction has just begun, has restarted, or has switched between the
 // teacher and the job's own model.
-func (e *featureExtractionStart) estimateTimeLeft(now time.Duration, x *api.Extraction, p *pace.TimeLeftEstimator) time.Duration {
-	if e.firstProgress.GetDone() == 0 || x.Done < e.firstProgress.Done || x.Teacher != e.firstProgress.Teacher {
-		*e = featureExtractionStart{now, x}
+func (e *featureExtractionBaseline) estimateJobTimeLeft(now time.Duration, progress *api.Extraction, estimator *pace.TimeLeftEstimator) time.Duration {
+	if e.firstProgress.GetDone() == 0 || progress.Done < e.firstProgress.Done || progress.Teacher != e.firstProgress.Teacher {
+		*e = featureExtractionBaseline{now, progress}
 	}
-	return p.TimeLeftDuringExtraction(x.Teacher, float64(e.firstProgress.Done)/float64(x.Total), float64(x.Done)/float64(x.Total), now-e.observedAt)
+	return estimator.TimeLeftDuringExtraction(progress.Teacher, float64(e.firstProgress.Done)/float64(progress.Total), float64(progress.Done)/float64(progress.Total), now-e.observedAt)
 }
 
 // maxLedgerRowsForTimeEstimate is how many of a resumed job's latest committed
@@ -132,8 +132,8 @@ const maxLedgerRowsForTimeEstimate = 4096
 // with the durations of the latest committed steps in the job's ledger.
 func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.TimeLeftEstimator {
 	var costs []steptime.StageCost
-	if d.cfg.StepTimeCosts != nil {
-		costs = d.cfg.StepTimeCosts(d.job.Recipe)
+	if d.cfg.TrainingStageCosts != nil {
+		costs = d.cfg.TrainingStageCosts(d.job.Recipe)
 	}
 	p := pace.NewTimeLeftEstimator(d.job.Recipe, costs, d.cfg.SingleJobMode)
 	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
@@ -168,7 +168,7 @@ const stepTimingRefreshInterval = 500 * time.Millisecond
 // no measurement is available.
 func (d *jobDriver) stepTimeBreakdown() *api.Timing {
 	if d.stepTiming == nil || d.clock()-d.stepTimingUpdatedAt >= stepTimingRefreshInterval {
-		d.stepTiming, d.stepTimingUpdatedAt = d.machine.StepTiming(), d.clock()
+		d.stepTiming, d.stepTimingUpdatedAt = d.stateMachine.AverageStepTiming(), d.clock()
 		if d.stepTiming != nil {
 			// In local training the workers run inside this process, so no bytes
 			// cross a network link.
@@ -183,12 +183,12 @@ func (d *jobDriver) stepTimeBreakdown() *api.Timing {
 
 func (p *jobProgress) applyToStatus(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
-	j.Reason, j.Workers, j.ImagesPerSecond = p.waitReason, uint32(p.plannedWorkerCount), p.imagesPerSecond
-	j.Sums, j.Scaling, j.Extraction, j.MeasuresLinks = p.gradientReductionText, p.workerScalingText, p.featureExtraction, p.bandwidthProbePending
+	j.Reason, j.Workers, j.ImagesPerSecond = p.waitReason, uint32(p.assignedWorkerCount), p.imagesPerSecond
+	j.Sums, j.Scaling, j.Extraction, j.MeasuresLinks = p.reductionModeText, p.scalingEstimateText, p.featureExtractionProgress, p.bandwidthProbePending
 	if p.waitReason == "" {
 		j.Timing = p.stepTiming
 	}
-	if p.waitReason == "" && p.plannedWorkerCount > 0 {
+	if p.waitReason == "" && p.assignedWorkerCount > 0 {
 		j.SecondsLeft = p.timeLeft.Seconds()
 	}
 	f := p.trainingMetrics
@@ -223,11 +223,11 @@ const throughputWindow = 3 * time.Second
 // time now, and returns the throughput in images per second. It returns 0 for a
 // stalled job: one whose count has not grown for throughputWindow, and for
 // three times the average interval between samples.
-func (s *throughputMeter) observe(now time.Time, images int) float64 {
-	if n := len(s.samples); n == 0 || images < s.samples[n-1].totalImages {
-		s.samples = []throughputSample{{now, images}}
-	} else if last := s.samples[n-1]; images > last.totalImages && now.Sub(last.takenAt) >= 100*time.Millisecond {
-		s.samples = append(s.samples, throughputSample{now, images})
+func (s *throughputMeter) observe(now time.Time, totalImages int) float64 {
+	if n := len(s.samples); n == 0 || totalImages < s.samples[n-1].totalImages {
+		s.samples = []throughputSample{{now, totalImages}}
+	} else if last := s.samples[n-1]; totalImages > last.totalImages && now.Sub(last.takenAt) >= 100*time.Millisecond {
+		s.samples = append(s.samples, throughputSample{now, totalImages})
 	}
 	for len(s.samples) > 2 && s.samples[len(s.samples)-1].takenAt.Sub(s.samples[1].takenAt) > throughputWindow {
 		s.samples = s.samples[1:]

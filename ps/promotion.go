@@ -21,9 +21,9 @@ import (
 // that a voter must have, it is "ready". Then the leader promotes it, and it is
 // a "voter".
 const (
-	memberStageJoining = "joining"
-	memberStageReady   = "ready"
-	memberStageVoter   = "voter"
+	memberStageJoining           = "joining"
+	memberStageReadyForPromotion = "ready"
+	memberStageVoter             = "voter"
 )
 
 // promotionPollInterval is the minimum time between two polls in which the
@@ -89,7 +89,7 @@ func (mm *membershipManager) promoteToVoter(ctx context.Context, m raftnode.Memb
 		return nil
 	}
 	m.Voter = true
-	return mm.commitChange(ctx, m.ID+" votes", func(ctx context.Context) error { return mm.node.PutMember(ctx, m) })
+	return mm.commitChange(ctx, m.ID+" votes", func(ctx context.Context) error { return mm.node.AddOrUpdateMember(ctx, m) })
 }
 
 // demoteVotersWithoutLog periodically looks for voters that have lost their

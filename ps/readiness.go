@@ -103,7 +103,7 @@ func (r *readinessProbe) checkCaughtUp(ctx context.Context) {
 	for range 2 {
 		if !answered {
 			r.lagReason.Store(new("gets no answer from the leader"))
-		} else if r.loop.call(ctx, func() { r.updateLagReason(target) }) == nil && r.NotReadyReason() == "" {
+		} else if r.loop.postAndWait(ctx, func() { r.updateLagReason(target) }) == nil && r.NotReadyReason() == "" {
 			return
 		}
 		sleep.For(ctx, catchUpPollInterval)
@@ -151,8 +151,8 @@ func (r *readinessProbe) updateLagReason(target protocol.PromotionTarget) {
 			behind = cmp.Or(r.jobs.describeOutOfMemoryJob(), fmt.Sprintf("does not hold the state of job %s yet", id))
 		}
 	}
-	if r.node.AppliedIndex() < target.AppliedIndex || r.jobs.isReplayingLog(r.jobs.appliedIndex) {
-		behind = "has not applied " + raftnode.LogNameInStatusMessages + " yet"
+	if r.node.AppliedIndex() < target.AppliedIndex || r.jobs.isReplayingLog(r.jobs.appliedRaftIndex) {
+		behind = "has not applied " + raftnode.RaftLogDisplayName + " yet"
 	}
 	r.lagReason.Store(&behind)
 	if behind == "" {

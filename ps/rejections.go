@@ -12,9 +12,9 @@ import (
 // because the bus or the leader keeps rejecting the job's messages.
 var errMessagesRejected = errors.New("its messages are refused")
 
-// stepRejections records the rejections of a job's messages since the job last
+// stepMessageRejections records the rejections of a job's messages since the job last
 // advanced to a new step. They show whether the job is stuck permanently.
-type stepRejections struct {
+type stepMessageRejections struct {
 	stalledStep int
 	bus.RejectionTracker
 }
@@ -28,12 +28,12 @@ func (j *jobManager) publish(subject string, m bus.Message) {
 	}
 }
 
-// handleRejection counts an incoming message that the job's state machine has
+// handleRejectedMessage counts an incoming message that the job's state machine has
 // rejected. If the message is a partial gradient that would be rejected again
 // on every resend, the method also records the rejection as a possible cause of
 // a permanent stall.
-func (d *jobDriver) handleRejection(r bus.Rejection) {
-	d.messenger.countRejection(r)
+func (d *jobDriver) handleRejectedMessage(r bus.Rejection) {
+	d.messenger.countRejectedMessage(r)
 	if r.MessageKind == "partial" && slices.Contains([]bus.RejectReason{bus.Malformed, bus.WrongRecipe, bus.WrongChainHash}, r.Reason()) {
 		d.messageRejections.Record(d.clock(), fmt.Errorf("the results of worker %s do not fit the job (%w): run the same release everywhere, and test that machine", r.SenderID, r.Err))
 	}
@@ -49,8 +49,8 @@ func (j *jobManager) abandonJobsStalledByRejections() {
 	for jobID, d := range j.driversByJob {
 		d.messageRejections.Record(j.clock(), late)
 		leadsStalledJob := j.leadership.role.IsLeader && d.trainState() != nil && d.currentStep() == d.messageRejections.stalledStep
-		if !leadsStalledJob || j.registry.hasBusyWorker(jobID) {
-			d.messageRejections = stepRejections{stalledStep: d.currentStep()}
+		if !leadsStalledJob || j.registry.hasWorkerComputingJob(jobID) {
+			d.messageRejections = stepMessageRejections{stalledStep: d.currentStep()}
 		}
 		switch err := d.messageRejections.PersistentError(); {
 		case errors.Is(err, bus.ErrUnrecoverableRejection):
@@ -61,12 +61,12 @@ func (j *jobManager) abandonJobsStalledByRejections() {
 	}
 }
 
-// hasBusyWorker reports whether a recent heartbeat shows that at least one
+// hasWorkerComputingJob reports whether a recent heartbeat shows that at least one
 // worker is computing for the job.
-func (reg *workerRegistry) hasBusyWorker(jobID string) bool {
+func (reg *workerRegistry) hasWorkerComputingJob(jobID string) bool {
 	for _, w := range reg.workers {
 		computesJob := w.Job == jobID && w.Heartbeat.Ready && !w.Heartbeat.Idle
-		if computesJob && reg.clock()-w.HeartbeatAt < maxRecentHeartbeatAge {
+		if computesJob && reg.clock()-w.HeartbeatAt < maxLiveWorkerHeartbeatAge {
 			return true
 		}
 	}

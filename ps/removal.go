@@ -14,43 +14,43 @@ import (
 	"convoy/ps/raftnode"
 )
 
-// ErrRemoved is wrapped by the error of Replica.Run when this replica has been
+// ErrRemovedFromCluster is wrapped by the error of Replica.Run when this replica has been
 // removed from the Raft cluster, or when the cluster was recovered without it.
-var ErrRemoved = errors.New("the cluster has removed this coordinator, which stops: its data folder may be deleted; to take it back, `coordinator cluster add` it and start it again")
+var ErrRemovedFromCluster = errors.New("the cluster has removed this coordinator, which stops: its data folder may be deleted; to take it back, `coordinator cluster add` it and start it again")
 
-// supersededClusterError returns an error that matches ErrRemoved, for a
+// supersededClusterError returns an error that matches ErrRemovedFromCluster, for a
 // replica whose cluster was recovered or restored from a backup without it.
 // successorID and address identify a coordinator of the new cluster.
 func supersededClusterError(successorID, address string) error {
 	return failure.Mark(fmt.Errorf("coordinator %s at %s continues this cluster from a recovery or a backup, so this one stops: "+
-		"delete its data folder, and let it join again; if the recovery was a mistake, stop %[1]s and start this one again", successorID, address), ErrRemoved)
+		"delete its data folder, and let it join again; if the recovery was a mistake, stop %[1]s and start this one again", successorID, address), ErrRemovedFromCluster)
 }
 
-// removalCheckDelay is how long a member may be without a Raft leader before it
+// leaderlessTimeBeforeRemovalCheck is how long a member may be without a Raft leader before it
 // asks the other replicas whether it has been removed. The delay avoids those
 // queries during an ordinary election.
-const removalCheckDelay = 2 * time.Second
+const leaderlessTimeBeforeRemovalCheck = 2 * time.Second
 
-// removalWatcher detects that this replica has been removed from the cluster.
+// selfRemovalWatcher detects that this replica has been removed from the cluster.
 // Raft does not tell a removed server reliably: at best the server receives a
 // configuration without itself, which may be uncommitted. So the watcher asks
 // the other replicas, and trusts only the member list of a leader that a quorum
 // has just confirmed. It runs in one background task.
-type removalWatcher struct {
+type selfRemovalWatcher struct {
 	members       *memberList
 	currentLeader func() (id, address string, term uint64)
-	// startedWithJoin is true if the replica was started with addresses of a
+	// hasJoinAddresses is true if the replica was started with addresses of a
 	// cluster to join. Such a replica may still be waiting to be added, so its
 	// absence from the member list does not imply a removal.
-	startedWithJoin bool
+	hasJoinAddresses bool
 }
 
 // run checks periodically whether this replica has been removed from the
-// cluster, and returns ErrRemoved if so. It returns nil when ctx ends.
-func (w *removalWatcher) run(ctx context.Context) error {
+// cluster, and returns ErrRemovedFromCluster if so. It returns nil when ctx ends.
+func (w *selfRemovalWatcher) run(ctx context.Context) error {
 	known := map[string]raftnode.Member{}
 	first := w.members.Members()
-	wasMember := !w.startedWithJoin && len(first) > 0
+	wasMember := !w.hasJoinAddresses && len(first) > 0
 	var doubtSince time.Time
 	for coalesce.Sleep(ctx, coalesce.Period) {
 		for _, m := range w.members.others() {
@@ -69,11 +69,11 @@ func (w *removalWatcher) run(ctx context.Context) error {
 		case doubtSince.IsZero():
 			doubtSince = time.Now()
 		}
-		if isMember && time.Since(doubtSince) < removalCheckDelay {
+		if isMember && time.Since(doubtSince) < leaderlessTimeBeforeRemovalCheck {
 			continue
 		}
 		if w.isRemoved(ctx, known) {
-			return ErrRemoved
+			return ErrRemovedFromCluster
 		}
 	}
 	return nil
@@ -84,7 +84,7 @@ func (w *removalWatcher) run(ctx context.Context) error {
 // members that the responses name to known. It ignores a replica whose cluster
 // has no UID yet, because that may be a member that lost its data folder and
 // bootstrapped a new cluster.
-func (w *removalWatcher) isRemoved(ctx context.Context, known map[string]raftnode.Member) bool {
+func (w *selfRemovalWatcher) isRemoved(ctx context.Context, known map[string]raftnode.Member) bool {
 	asked := slices.Collect(maps.Values(known))
 	for _, resp := range w.members.queryStatuses(ctx, asked, &api.HeldRequest{Verify: true}) {
 		// The first release reports neither a cluster name nor a UID, and its

@@ -58,22 +58,22 @@ type Config struct {
 	// step. The result must depend only on the job's recipe (network,
 	// hyperparameters and seed), so that all replicas compute the same state.
 	NewInitialState func(job.Recipe) (*optim.State, error)
-	// InitMissingParams initializes the elements of params that the job's pretrained
+	// InitNonPretrainedParams initializes the elements of params that the job's pretrained
 	// weights did not supply. It gives them the values that Config.NewInitialState
 	// would.
-	InitMissingParams func(r job.Recipe, params []float32) error
+	InitNonPretrainedParams func(r job.Recipe, params []float32) error
 	// NewZeroState returns a zero-filled training state (parameters and optimizer
 	// slots) with the shape that a job's recipe needs. The replica reads
 	// checkpoints into such a state.
 	NewZeroState func(job.Recipe) (*optim.State, error)
-	// ResolveModelInput returns the input preprocessing settings of a job's recipe, with
+	// ResolveInputPreprocessing returns the input preprocessing settings of a job's recipe, with
 	// the model's defaults filled in. The replica writes them into the model
 	// card of each checkpoint.
-	ResolveModelInput func(job.Recipe) (job.Input, error)
-	// StepTimeCosts returns the compute cost of each training stage of a job's recipe,
+	ResolveInputPreprocessing func(job.Recipe) (job.Input, error)
+	// TrainingStageCosts returns the compute cost of each training stage of a job's recipe,
 	// which the replica uses to estimate the job's remaining time. If the
 	// function is nil, all stages count as equally expensive.
-	StepTimeCosts func(job.Recipe) []steptime.StageCost
+	TrainingStageCosts func(job.Recipe) []steptime.StageCost
 	// CheckJobFitsMemory returns an error if the job with recipe r does not fit into the
 	// memory of the coordinator named id. memory is that coordinator's limit in
 	// bytes, or 0 if unknown. If the function is nil, every job fits.
@@ -81,16 +81,16 @@ type Config struct {
 	// MemoryLimitBytes is the number of bytes of memory that this process may use, or 0
 	// if unknown.
 	MemoryLimitBytes int64
-	// IdleMemoryBytes is the number of bytes of memory that a coordinator process
+	// BaselineMemoryBytes is the number of bytes of memory that a coordinator process
 	// needs while it runs no jobs.
-	IdleMemoryBytes int64
+	BaselineMemoryBytes int64
 	// SingleJobMode is true if the replica exists only to run a single job, as in
 	// local training. Such a replica stops with an error if the job does not
 	// fit into its memory.
 	SingleJobMode bool
-	// ChunkFloats is the number of gradient values that one message carries. 0
+	// FloatsPerGradientChunk is the number of gradient values that one message carries. 0
 	// selects the default.
-	ChunkFloats int
+	FloatsPerGradientChunk int
 	// ThreadPool is the thread pool that parallelizes arithmetic on whole parameter
 	// and gradient vectors. Nil means one thread.
 	ThreadPool optim.Runner
@@ -113,10 +113,10 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// ErrKilled simulates a crash. If it is the cancellation cause of the context
+// ErrSimulatedCrash simulates a crash. If it is the cancellation cause of the context
 // passed to Replica.Run, a leader stops without first transferring Raft
 // leadership.
-var ErrKilled = errors.New("killed")
+var ErrSimulatedCrash = errors.New("killed")
 
 // Replica is one member of the Raft-replicated parameter server. Replica itself
 // only creates, connects and stops its components, and routes events to them.
@@ -139,18 +139,18 @@ type Replica struct {
 	identity      identityFile
 	ledgers       *ledgerStore
 	jobLog        *jobEventLog
-	antiEntropy   *antiEntropy
+	antiEntropy   *jobFileAntiEntropy
 	bootstrapper  *bootstrapper
 	peerMonitor   *peerMonitor
 	dirtyJobs     dirtyJobSet
-	folderCleaner *folderCleaner
+	folderCleaner *jobFolderCleaner
 	workerMesh    *mesh.Mesh
 	messenger     *messenger
 	registry      *workerRegistry
 	jobs          *jobManager
-	// removalErrs receives an error from a background task that finds that the
+	// removedFromClusterErrs receives an error from a background task that finds that the
 	// cluster continues without this replica. Run then returns that error.
-	removalErrs chan error
+	removedFromClusterErrs chan error
 	// fatalErrs holds the first unrecoverable error, such as a failed disk
 	// write. Run then stops the replica and returns that error.
 	fatalErrs chan error
@@ -173,25 +173,25 @@ func Open(cfg Config) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	startsOwnCluster := cfg.Raft.SeedSnapshot != nil || cfg.SingleJobMode
+	startsOwnCluster := cfg.Raft.InitialFSMSnapshot != nil || cfg.SingleJobMode
 	folderWasUsed := func() bool { return identity.ClusterUID != "" || hasJobFolders(cfg.DataDir) }
 	cfg.Raft.ClusterExists = len(cfg.JoinAddresses) > 0 || !startsOwnCluster && folderWasUsed()
 	r := &Replica{
 		cfg: cfg, loop: newEventLoop(), changeNotifier: newChangeNotifier(), identity: identityFile{dataDir: cfg.DataDir, overridesUIDInRaftLog: !cfg.SingleJobMode || len(cfg.JoinAddresses) > 0},
-		removalErrs: make(chan error, 2), fatalErrs: make(chan error, 1),
+		removedFromClusterErrs: make(chan error, 2), fatalErrs: make(chan error, 1),
 	}
 	r.identity.current.Store(&identity)
-	r.workerMesh, err = mesh.Open(mesh.Options{SelfName: bus.ReplicaInbox(cfg.ClusterName, cfg.ReplicaID), OnMessage: r.handleMessage, TLSKeys: cfg.Raft.Keys, Log: cfg.Log})
+	r.workerMesh, err = mesh.Open(mesh.Options{SelfName: bus.ReplicaInboxSubject(cfg.ClusterName, cfg.ReplicaID), OnMessage: r.handleMessage, TLSKeys: cfg.Raft.TLSKeyRing, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
 	bus.RegisterMetrics(cfg.Transport, &cfg.Metrics.Process, r.workerMesh)
 	r.memberList = &memberList{selfID: cfg.ReplicaID, clusterUID: r.ClusterUID, dial: cfg.Dial}
 	r.memberList.cachedMembers.Store(&[]raftnode.Member{})
-	r.ledgers = newLedgerStore(r.loop.ctx, cfg.DataDir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
+	r.ledgers = newLedgerStore(r.loop.tasksCtx, cfg.DataDir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
 	r.control = control.New(r.handleAppliedEntry, r.ledgers.syncAll)
 	r.ledgers.control = r.control
-	r.folderCleaner = &folderCleaner{dataDir: cfg.DataDir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
+	r.folderCleaner = &jobFolderCleaner{dataDir: cfg.DataDir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}
 	r.node, err = raftnode.Open(cfg.Raft, raftnode.Environment{
 		NodeID: cfg.ReplicaID, DataDir: cfg.DataDir, FSM: r.control, Logger: cfg.Log, OnWriteFailure: r.fail, ClusterID: r.ClusterUID, IdentifyPeer: r.memberList.identifyPeer,
 	})
@@ -230,11 +230,11 @@ func (r *Replica) createComponents() {
 		dataDir: cfg.DataDir, control: r.control, members: r.memberList, jobLog: r.jobLog, metrics: cfg.Metrics, log: cfg.Log,
 		folderCleaner: r.folderCleaner, onDamagedFile: r.dirtyJobs.markDamaged, waitsForDiskSpace: !cfg.SingleJobMode,
 	}
-	r.antiEntropy = &antiEntropy{
+	r.antiEntropy = &jobFileAntiEntropy{
 		node: r.node, control: r.control, ledgers: r.ledgers, checkpoints: r.checkpointStore, dirtyJobs: &r.dirtyJobs,
 		writeIdentityFile: r.writeIdentityFile, describeMissingDatasets: cfg.DescribeMissingDatasets, log: cfg.Log,
 	}
-	r.jobs = newJobManager(jobDriverConfig{
+	r.jobs = newJobManager(jobDriverDeps{
 		cfg: cfg, loop: r.loop, clock: clock, members: r.memberList, messenger: r.messenger, handleMessage: r.handleMessage,
 		propose: r.leadership.Propose, registry: r.registry, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog,
 		notifier: r.changeNotifier, failReplica: r.fail, metrics: cfg.Metrics, log: cfg.Log,
@@ -244,12 +244,12 @@ func (r *Replica) createComponents() {
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.memberList, leadership: r.leadership, registry: r.registry, jobs: r.jobs,
 		peerMonitor: r.peerMonitor, classNames: &classNameCache{dataStoreDir: filepath.Join(cfg.DataDir, rundir.Data)},
 	}
-	r.statusReporter.latestProgress.Store(&progressSnapshot{})
+	r.statusReporter.latestProgress.Store(&jobProgressSnapshot{})
 	r.bootstrapper = &bootstrapper{
 		cfg: cfg, node: r.node, members: r.memberList, identity: &r.identity,
-		policy: protocol.Bootstrap{
-			Self: cfg.ReplicaID, Addresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
-			ClusterUID: r.ClusterUID(), RestoredFromBackup: cfg.Raft.SeedSnapshot != nil,
+		policy: protocol.BootstrapDecider{
+			Self: cfg.ReplicaID, SelfAddresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
+			ClusterUID: r.ClusterUID(), RestoredFromBackup: cfg.Raft.InitialFSMSnapshot != nil,
 		},
 	}
 	r.readinessProbe = &readinessProbe{loop: r.loop, node: r.node, members: r.memberList, leadership: r.leadership, notifier: r.changeNotifier, jobs: r.jobs, bootstrapper: r.bootstrapper}
@@ -257,10 +257,10 @@ func (r *Replica) createComponents() {
 		cfg: cfg, loop: r.loop, node: r.node, control: r.control, members: r.memberList, leadership: r.leadership, messenger: r.messenger,
 		registry: r.registry, jobs: r.jobs, ledgers: r.ledgers, checkpoints: r.checkpointStore, jobLog: r.jobLog, antiEntropy: r.antiEntropy,
 		bootstrapper: r.bootstrapper, readiness: r.readinessProbe, peerMonitor: r.peerMonitor,
-		snapshotLimiter: newSnapshotLimiter(cfg.MemoryLimitBytes),
+		stateSnapshotLimiter: newTrainStateSnapshotLimiter(cfg.MemoryLimitBytes),
 	}
 	r.memberList.queryLocalStatus = r.replicaService.Held
-	cfg.Metrics.RegisterClusterMetrics(r.statusReporter.scrapeMetrics)
+	cfg.Metrics.RegisterClusterMetrics(r.statusReporter.clusterMetricsIfLeader)
 }
 
 // ClusterUID returns the cluster's unique ID, or "" if the cluster has none yet. After
@@ -290,11 +290,11 @@ func (r *Replica) fail(err error) {
 }
 
 // Run runs the replica until ctx ends, the disk fails, or the cluster removes
-// this replica. After a removal, the error wraps ErrRemoved. When ctx ends or
+// this replica. After a removal, the error wraps ErrRemovedFromCluster. When ctx ends or
 // the disk fails, a leader first transfers Raft leadership, unless the
-// context's cause is ErrKilled.
+// context's cause is ErrSimulatedCrash.
 func (r *Replica) Run(ctx context.Context) error {
-	r.jobs.cfg.ChunkFloats = state.ChunkFloatsForTransport(r.cfg.Transport, r.cfg.ChunkFloats)
+	r.jobs.cfg.FloatsPerGradientChunk = state.ChunkFloatsForTransport(r.cfg.Transport, r.cfg.FloatsPerGradientChunk)
 	unsubscribe, err := r.messenger.subscribe(r.handleMessage)
 	var fatalErr error
 	if err == nil {
@@ -318,13 +318,13 @@ func (r *Replica) Run(ctx context.Context) error {
 	return nil
 }
 
-// startRemovalWatcher runs watch in a background task. If watch returns an
+// startSelfRemovalWatcher runs watch in a background task. If watch returns an
 // error, the replica concludes that it is not a cluster member any more, and
 // Run returns that error.
-func (r *Replica) startRemovalWatcher(watch func(context.Context) error) {
+func (r *Replica) startSelfRemovalWatcher(watch func(context.Context) error) {
 	r.loop.goTask(func(ctx context.Context) {
 		if err := watch(ctx); err != nil {
-			r.removalErrs <- err
+			r.removedFromClusterErrs <- err
 		}
 	})
 }
@@ -333,7 +333,7 @@ func (r *Replica) startRemovalWatcher(watch func(context.Context) error) {
 // until the replica must stop and the event loop has ended. fatalErr is the
 // error passed to Replica.fail, such as a disk error. err reports a removal
 // from the cluster.
-func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
+func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, removalErr error) {
 	var group errgroup.Group
 	loopCtx, stopLoop := context.WithCancel(context.Background())
 	r.jobs.reconcileDrivers()
@@ -341,15 +341,15 @@ func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
 		r.loop.run(loopCtx, r.tick, r.changeNotifier.hasPendingChange, r.jobs.stopAllDrivers)
 		return nil
 	})
-	group.Go(func() error { r.watchRaft(loopCtx); return nil })
-	watch := &removalWatcher{members: r.memberList, currentLeader: r.leadership.Leader, startedWithJoin: len(r.cfg.JoinAddresses) > 0}
-	r.startRemovalWatcher(watch.run)
+	group.Go(func() error { r.watchLeaderAndMembers(loopCtx); return nil })
+	watch := &selfRemovalWatcher{members: r.memberList, currentLeader: r.leadership.Leader, hasJoinAddresses: len(r.cfg.JoinAddresses) > 0}
+	r.startSelfRemovalWatcher(watch.run)
 	if !r.cfg.SingleJobMode && !r.node.IsStandalone() {
-		r.startRemovalWatcher(r.peerMonitor.run)
+		r.startSelfRemovalWatcher(r.peerMonitor.run)
 	}
 	r.loop.goTask(func(ctx context.Context) {
-		if err := r.bootstrapper.run(ctx); err != nil {
-			r.fail(err)
+		if removalErr := r.bootstrapper.run(ctx); removalErr != nil {
+			r.fail(removalErr)
 		}
 	})
 	r.loop.goTask(r.readinessProbe.run)
@@ -360,14 +360,14 @@ func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, err error) {
 	r.loop.goTask(r.membershipManager.watchMovedMembers)
 	select {
 	case <-ctx.Done():
-		if !errors.Is(context.Cause(ctx), ErrKilled) {
+		if !errors.Is(context.Cause(ctx), ErrSimulatedCrash) {
 			r.leadership.transferToAnyVoter()
 		}
 	case fatalErr = <-r.fatalErrs:
 		r.cfg.Log.Error("this replica stops, the others go on", zap.Error(fatalErr))
 		r.leadership.transferToAnyVoter()
-	case err = <-r.removalErrs:
+	case removalErr = <-r.removedFromClusterErrs:
 	}
 	stopLoop()
-	return fatalErr, errors.Join(err, group.Wait())
+	return fatalErr, errors.Join(removalErr, group.Wait())
 }

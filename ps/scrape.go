@@ -17,30 +17,30 @@ const (
 	// maxActiveJobsInMetrics limits the number of active jobs that have their
 	// own Prometheus time series.
 	maxActiveJobsInMetrics = 250
-	// maxInactiveJobsInMetrics limits the jobs with their own Prometheus time
+	// maxMetricsJobsPerInactiveGroup limits the jobs with their own Prometheus time
 	// series in each of three groups: waiting, failed, and otherwise ended.
 	// Failed jobs have a separate quota, so that other jobs can never crowd out
 	// a failure.
-	maxInactiveJobsInMetrics = 50
+	maxMetricsJobsPerInactiveGroup = 50
 	// endedJobMetricsTTL is how long a job keeps its Prometheus time series
 	// after it has ended, so that scrapes and alerts can see the outcome.
 	endedJobMetricsTTL = time.Hour
 )
 
-// scrapeMetrics returns the cluster-wide metrics for a Prometheus scrape, or
+// clusterMetricsIfLeader returns the cluster-wide metrics for a Prometheus scrape, or
 // nil if this replica is not the Raft leader. It makes no network calls, and
 // occupies the event loop only to count the workers and to see which jobs are
 // computing.
-func (s *statusReporter) scrapeMetrics() *metrics.ClusterSnapshot {
+func (s *statusReporter) clusterMetricsIfLeader() *metrics.ClusterSnapshot {
 	var workers metrics.WorkerCounts
 	computing := map[string]bool{}
 	readWorkers := func() {
 		workers = s.registry.countByState(s.jobs.dispatcher.JobOf)
 		for id, d := range s.jobs.driversByJob {
-			computing[id] = d.machine.RoundInProgress()
+			computing[id] = d.stateMachine.IsLocalSGDRoundInProgress()
 		}
 	}
-	if !s.leadership.IsLeader() || s.loop.call(s.loop.ctx, readWorkers) != nil {
+	if !s.leadership.IsLeader() || s.loop.postAndWait(s.loop.tasksCtx, readWorkers) != nil {
 		return nil
 	}
 	voters, _ := s.members.votersAndJoining()
@@ -49,19 +49,19 @@ func (s *statusReporter) scrapeMetrics() *metrics.ClusterSnapshot {
 	c := &metrics.ClusterSnapshot{JobCountByPhase: phases, WorkerCounts: workers, VoterCount: len(voters), WebhookEnabled: reports.Enabled, PendingWebhookCount: reports.PendingCalls}
 	for _, r := range shown {
 		j := s.JobStatusOf(r)
-		c.Jobs = append(c.Jobs, metrics.JobSnapshot{JobStatus: j, WaitingForOtherJobs: allocator.IsWaitingForOtherJobs(j.Reason), InLocalSGDRound: computing[j.Job]})
+		c.Jobs = append(c.Jobs, metrics.JobSnapshot{JobStatus: j, WaitingForOccupiedWorkers: allocator.IsWaitingForOtherJobs(j.Reason), InLocalSGDRound: computing[j.Job]})
 	}
 	return c
 }
 
 // selectJobsForMetrics returns the jobs that get their own Prometheus time
 // series, and the number of all jobs in each phase.
-func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.JobRecord, phases map[api.Phase]int) {
+func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.JobRecord, countByPhase map[api.Phase]int) {
 	var active, waiting, failed, ended []*api.JobRecord
-	phases = map[api.Phase]int{}
+	countByPhase = map[api.Phase]int{}
 	since := now.Add(-endedJobMetricsTTL).UnixNano()
 	for _, r := range all {
-		phases[r.Phase]++
+		countByPhase[r.Phase]++
 		switch {
 		case r.Active:
 			active = append(active, r)
@@ -79,9 +79,9 @@ func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.Job
 		slices.SortFunc(group, func(a, b *api.JobRecord) int {
 			return cmp.Or(cmp.Compare(b.EndedUnixNanos, a.EndedUnixNanos), cmp.Compare(a.Number, b.Number))
 		})
-		shown = append(shown, group[:min(len(group), maxInactiveJobsInMetrics)]...)
+		shown = append(shown, group[:min(len(group), maxMetricsJobsPerInactiveGroup)]...)
 	}
-	return shown, phases
+	return shown, countByPhase
 }
 
 // countByState counts the workers that are quarantined, unfit for any job,

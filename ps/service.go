@@ -26,24 +26,24 @@ import (
 type replicaService struct {
 	api.UnimplementedReplicasServer
 
-	cfg             Config
-	loop            *eventLoop
-	node            *raftnode.Node
-	control         *control.FSM
-	members         *memberList
-	leadership      *leadership
-	messenger       *messenger
-	registry        *workerRegistry
-	jobs            *jobManager
-	ledgers         *ledgerStore
-	checkpoints     *checkpointStore
-	jobLog          *jobEventLog
-	antiEntropy     *antiEntropy
-	snapshotLimiter snapshotLimiter
-	transferGroups  transferGroups
-	bootstrapper    *bootstrapper
-	peerMonitor     *peerMonitor
-	readiness       *readinessProbe
+	cfg                      Config
+	loop                     *eventLoop
+	node                     *raftnode.Node
+	control                  *control.FSM
+	members                  *memberList
+	leadership               *leadership
+	messenger                *messenger
+	registry                 *workerRegistry
+	jobs                     *jobManager
+	ledgers                  *ledgerStore
+	checkpoints              *checkpointStore
+	jobLog                   *jobEventLog
+	antiEntropy              *jobFileAntiEntropy
+	stateSnapshotLimiter     trainStateSnapshotLimiter
+	trainStateTransferGroups trainStateTransferGroups
+	bootstrapper             *bootstrapper
+	peerMonitor              *peerMonitor
+	readiness                *readinessProbe
 }
 
 // Held is the replica's status RPC. The response has the replica's identity,
@@ -53,7 +53,7 @@ type replicaService struct {
 func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.HeldResponse, error) {
 	resp := &api.HeldResponse{
 		Replica: s.cfg.ReplicaID, Cluster: s.cfg.ClusterName, Uid: s.members.clusterUID(), Nats: s.cfg.Transport.Connected(), Memory: uint64(s.cfg.MemoryLimitBytes),
-		LogVersion: control.MaxLogVersion, Release: s.cfg.ReleaseVersion, Page: s.cfg.WebUI, LogState: s.node.LogState(), Unready: s.readiness.NotReadyReason(),
+		LogVersion: control.MaxLogVersion, Release: s.cfg.ReleaseVersion, Page: s.cfg.WebUI, LogState: s.node.LogCompleteness(), Unready: s.readiness.NotReadyReason(),
 	}
 	if req.Verify {
 		resp.Verified = s.leadership.ConfirmLeadership(ctx) == nil
@@ -67,15 +67,15 @@ func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.H
 	if req.Complete {
 		resp.Applied, resp.Lacks = s.node.AppliedIndex(), s.antiEntropy.describeMissingData()
 	}
-	err := s.loop.call(ctx, func() {
+	err := s.loop.postAndWait(ctx, func() {
 		role := s.leadership.role
 		resp.Leader, resp.Term, resp.LeaderAddress = role.LeaderID, role.Term, s.members.address(role.LeaderID)
 		if req.Worker == "" {
 			resp.Problem, resp.Steps = cmp.Or(s.bootstrapper.describeWaitReason(), s.messenger.describeRecentNameClash(), s.jobs.describeOutOfMemoryJob()), s.jobs.trainStateStepsByJob()
 		} else {
-			s.registry.fillWorkerResponse(req, resp)
+			s.registry.answerWorkerStatusRequest(req, resp)
 		}
-		s.fillJobResponse(req, resp)
+		s.addJobStateToStatus(req, resp)
 	})
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
@@ -83,15 +83,15 @@ func (s *replicaService) Held(ctx context.Context, req *api.HeldRequest) (*api.H
 	return resp, nil
 }
 
-// fillJobResponse adds the requested job's details to a status response: the
+// addJobStateToStatus adds the requested job's details to a status response: the
 // step and hash of this replica's training state, and whether the job has
 // failed here. It runs on the event loop.
-func (s *replicaService) fillJobResponse(req *api.HeldRequest, resp *api.HeldResponse) {
+func (s *replicaService) addJobStateToStatus(req *api.HeldRequest, resp *api.HeldResponse) {
 	if ts := s.jobs.driverOf(req.Job).trainState(); ts != nil {
 		chain := ts.ChainHash()
 		resp.Ready, resp.Step, resp.Chain = true, uint64(ts.Step()), chain[:]
 	}
-	resp.Panicked = s.jobs.hasRecurringFailure(req.Job)
+	resp.Panicked = s.jobs.hasUnresolvedJobFailure(req.Job)
 	if req.Complete && resp.Lacks == "" {
 		resp.Lacks = s.jobs.describeMissingTrainState()
 	}
@@ -103,9 +103,9 @@ func (s *replicaService) fillJobResponse(req *api.HeldRequest, resp *api.HeldRes
 // the whole training state.
 func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.ServerStreamingServer[api.GradientPiece]) error {
 	var g *state.Gradient
-	err := s.loop.call(out.Context(), func() {
+	err := s.loop.postAndWait(out.Context(), func() {
 		if d := s.jobs.driverOf(req.Job); d != nil {
-			g = d.machine.RetainedGradient(int(req.Step))
+			g = d.stateMachine.LastAppliedGradientIfStep(int(req.Step))
 		}
 	})
 	if err != nil {
@@ -122,8 +122,8 @@ func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.S
 // replica or a worker. Workers download large states through TrainStateSwarm
 // instead, unless they run an older release.
 func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
-	done, err := s.reserveSnapshotMemory(out.Context(), req)
-	if errors.Is(err, errBusySendingSnapshot) {
+	done, err := s.reserveStateSnapshotMemory(out.Context(), req)
+	if errors.Is(err, errBusySendingTrainState) {
 		return status.Errorf(codes.ResourceExhausted, "replica %s: %v", s.cfg.ReplicaID, err)
 	}
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *replicaService) readRows(jobID string, firstStep uint64, fetchMissing b
 	if record := s.control.Job(jobID); record != nil {
 		// The job record may already count steps whose rows the FSM has not yet
 		// passed to the ledgerStore. Wait for those rows.
-		s.ledgers.control.AwaitOnChange()
+		s.ledgers.control.WaitForOnChangeCallback()
 		return s.ledgers.readRows(record, firstStep, fetchMissing)
 	}
 	return func(func(*api.LedgerRow, error) bool) {}

@@ -12,45 +12,45 @@ import (
 	"convoy/api"
 )
 
-// largeSnapshotBytes is the size from which a snapshot of a training state
+// minLargeStateSnapshotBytes is the size from which a snapshot of a training state
 // counts as large, because sending it saturates a network link for a noticeable
 // time: about 64 ms at 1 Gbit/s.
-const largeSnapshotBytes = 8 << 20
+const minLargeStateSnapshotBytes = 8 << 20
 
-var errBusySendingSnapshot = errors.New("it is sending a state to another process")
+var errBusySendingTrainState = errors.New("it is sending a state to another process")
 
-// snapshotLimiter limits the memory of the training state snapshots that this
-// replica is sending to other processes. Each transferGroup holds one snapshot,
+// trainStateSnapshotLimiter limits the memory of the training state snapshots that this
+// replica is sending to other processes. Each trainStateTransferGroup holds one snapshot,
 // and so does each FetchState call. The limiter is safe for concurrent use.
-type snapshotLimiter struct {
+type trainStateSnapshotLimiter struct {
 	budgetBytes int64
 	freeBytes   *semaphore.Weighted
 	// largeSnapshotsInFlight counts the snapshots of at least
-	// largeSnapshotBytes that are being sent or are waiting for memory.
+	// minLargeStateSnapshotBytes that are being sent or are waiting for memory.
 	largeSnapshotsInFlight *atomic.Int32
 }
 
-// newSnapshotLimiter returns a limiter that lets training state snapshots use a
+// newTrainStateSnapshotLimiter returns a limiter that lets training state snapshots use a
 // tenth of memoryBytes, the process's memory limit. A limit of 0 means unknown,
 // and imposes no bound. A snapshot that exceeds the whole budget is sent while
 // no other snapshot is.
-func newSnapshotLimiter(memoryBytes int64) snapshotLimiter {
+func newTrainStateSnapshotLimiter(memoryBytes int64) trainStateSnapshotLimiter {
 	memoryBytes = cmp.Or(memoryBytes, math.MaxInt64)
-	return snapshotLimiter{memoryBytes / 10, semaphore.NewWeighted(memoryBytes / 10), new(atomic.Int32)}
+	return trainStateSnapshotLimiter{memoryBytes / 10, semaphore.NewWeighted(memoryBytes / 10), new(atomic.Int32)}
 }
 
 // acquire blocks until the memory budget allows a snapshot of the given size.
 // If unlessBusy is true and the snapshot is large, acquire fails with
-// errBusySendingSnapshot while another large snapshot is in flight. Call done
+// errBusySendingTrainState while another large snapshot is in flight. Call done
 // after the snapshot has been sent.
-func (s snapshotLimiter) acquire(ctx context.Context, bytes int64, unlessBusy bool) (done func(), err error) {
+func (s trainStateSnapshotLimiter) acquire(ctx context.Context, bytes int64, failIfBusy bool) (release func(), err error) {
 	var large int32
-	if bytes >= largeSnapshotBytes {
+	if bytes >= minLargeStateSnapshotBytes {
 		large = 1
 	}
 	taken := min(bytes, s.budgetBytes)
-	if s.largeSnapshotsInFlight.Add(large) > 1 && large > 0 && unlessBusy {
-		err = errBusySendingSnapshot
+	if s.largeSnapshotsInFlight.Add(large) > 1 && large > 0 && failIfBusy {
+		err = errBusySendingTrainState
 	} else {
 		err = s.freeBytes.Acquire(ctx, taken)
 	}
@@ -64,11 +64,11 @@ func (s snapshotLimiter) acquire(ctx context.Context, bytes int64, unlessBusy bo
 	}, nil
 }
 
-// reserveSnapshotMemory blocks until the memory budget allows a snapshot of the
+// reserveStateSnapshotMemory blocks until the memory budget allows a snapshot of the
 // requested job's training state. Call done after the snapshot has been sent.
-func (s *replicaService) reserveSnapshotMemory(ctx context.Context, req *api.FetchStateRequest) (done func(), err error) {
+func (s *replicaService) reserveStateSnapshotMemory(ctx context.Context, req *api.FetchStateRequest) (release func(), err error) {
 	var bytes int64
-	err = s.loop.call(ctx, func() {
+	err = s.loop.postAndWait(ctx, func() {
 		if ts := s.jobs.driverOf(req.Job).trainState(); ts != nil {
 			bytes = ts.StateBytes()
 		}
@@ -76,5 +76,5 @@ func (s *replicaService) reserveSnapshotMemory(ctx context.Context, req *api.Fet
 	if err != nil {
 		return nil, err
 	}
-	return s.snapshotLimiter.acquire(ctx, bytes, req.UnlessBusy)
+	return s.stateSnapshotLimiter.acquire(ctx, bytes, req.UnlessBusy)
 }

@@ -10,7 +10,7 @@ import (
 
 func TestCopiesOfStatesWaitForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSnapshotLimiter(1000)
+		s := newTrainStateSnapshotLimiter(1000)
 		send := func(bytes int64, want bool) (done func()) {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -29,14 +29,14 @@ func TestCopiesOfStatesWaitForRoom(t *testing.T) {
 		large := send(500, true)
 		send(1, false)
 		large()
-		s = newSnapshotLimiter(0)
+		s = newTrainStateSnapshotLimiter(0)
 		send(1<<40, true)
 		send(1<<40, true)
 	})
 }
 
 func TestBusyWithALargeState(t *testing.T) {
-	s := newSnapshotLimiter(0)
+	s := newTrainStateSnapshotLimiter(0)
 	send := func(bytes int64, unlessBusy bool, want error) (done func()) {
 		t.Helper()
 		done, err := s.acquire(t.Context(), bytes, unlessBusy)
@@ -45,13 +45,13 @@ func TestBusyWithALargeState(t *testing.T) {
 		}
 		return done
 	}
-	send(largeSnapshotBytes-1, true, nil)
-	first := send(largeSnapshotBytes, true, nil)
-	send(largeSnapshotBytes, true, errBusySendingSnapshot)
-	second := send(largeSnapshotBytes, false, nil)
-	send(largeSnapshotBytes-1, true, nil)
+	send(minLargeStateSnapshotBytes-1, true, nil)
+	first := send(minLargeStateSnapshotBytes, true, nil)
+	send(minLargeStateSnapshotBytes, true, errBusySendingTrainState)
+	second := send(minLargeStateSnapshotBytes, false, nil)
+	send(minLargeStateSnapshotBytes-1, true, nil)
 	first()
-	send(largeSnapshotBytes, true, errBusySendingSnapshot)
+	send(minLargeStateSnapshotBytes, true, errBusySendingTrainState)
 	second()
-	send(largeSnapshotBytes, true, nil)
+	send(minLargeStateSnapshotBytes, true, nil)
 }

@@ -38,7 +38,7 @@ type statusReporter struct {
 
 	// latestProgress is the most recent snapshot of the jobs' live progress.
 	// The event loop replaces it after each change, and it is never nil.
-	latestProgress atomic.Pointer[progressSnapshot]
+	latestProgress atomic.Pointer[jobProgressSnapshot]
 }
 
 // Jobs returns the FSM's records of all jobs, in the order of submission.
@@ -58,7 +58,7 @@ func (s *statusReporter) Job(jobID string) (*api.JobStatus, bool) {
 // replica.
 func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 	j := &api.JobStatus{
-		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.EndingOf(record).GetCause(),
+		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.TerminalStatusOf(record).GetCause(),
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
 		Step: record.Committed, Committed: record.Committed,
 		HasTrainLoss: record.HasTrainLoss, TrainLoss: record.TrainLoss,
@@ -92,7 +92,7 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Reason += fmt.Sprintf("; the steps after step %d were not saved", record.Checkpoint.GetStep())
 	case record.Phase == api.Phase_PHASE_PAUSED:
 		j.Reason = fmt.Sprintf("paused: `coordinator job resume %s` lets it go on", j.Job)
-	case record.Phase == api.Phase_PHASE_QUEUED && control.WaitsAtRung(record):
+	case record.Phase == api.Phase_PHASE_QUEUED && control.TrialWaitsAtRung(record):
 		j.Reason = s.control.RungWaitReason(record)
 	case record.Phase == api.Phase_PHASE_QUEUED && !record.Active:
 		j.Reason = cmp.Or(now.waitReasonByJob[j.Job], s.defaultQueueWaitReason())
@@ -108,7 +108,7 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Place = uint32(slices.Index(s.latestProgress.Load().nextQueuedJobIDs, j.Job) + 1)
 	}
 	if recipe.CrossValidates() {
-		applyFoldsToStatus(j, record, s.control.FoldJobs(j.Job))
+		mergeFoldJobsIntoStatus(j, record, s.control.FoldJobs(j.Job))
 	}
 	top5 := recipe.Data.Classes > 5 && recipe.Data.Kind().Has(target.Ranking)
 	j.HasTestTop5, j.HasValidationTop5 = j.HasTest && top5, j.Validation != nil && top5
@@ -129,7 +129,7 @@ func (s *statusReporter) defaultQueueWaitReason() string {
 	switch active := oldestActiveJobID(s.control); {
 	case active == "":
 		return "waiting for its turn"
-	case !s.control.HasLogVersion(2):
+	case !s.control.LogVersionAtLeast(2):
 		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, clusterNotUpgradedMessage)
 	default:
 		return fmt.Sprintf("waiting for its turn while job %s runs", active)
@@ -152,7 +152,7 @@ func finishedJobStatusText(r *api.JobRecord, stop job.EarlyStop) string {
 		}
 		all = append(all, fmt.Sprintf("stopped early: the %s %s has not improved%s since epoch %d", api.SplitOf(r.Validation), apitext.Words(stop.Metric), by, r.Standing.Improved.GetEpoch()))
 	}
-	if control.UnrecordedBestCheckpointStep(r) > 0 {
+	if control.PendingBestCheckpointStep(r) > 0 {
 		all = append(all, fmt.Sprintf("epoch %d was the best, but the coordinators that held it failed: submit the job again for its checkpoint", r.Standing.Best.Epoch))
 	}
 	return strings.Join(all, "; ")
@@ -170,9 +170,9 @@ func (s *statusReporter) ClusterStatus(ctx context.Context) *api.ClusterStatus {
 	running := oldestActiveJobID(s.control)
 	// The call fails if the replica is stopping or ctx ends. The status
 	// then lacks the leader and the workers, but still lists the replicas.
-	_ = s.loop.call(ctx, func() {
+	_ = s.loop.postAndWait(ctx, func() {
 		c.Leader, c.Term = s.leadership.role.LeaderID, s.leadership.role.Term
-		c.Workers = s.registry.workerStatuses(s.jobs.assignedBlocks)
+		c.Workers = s.registry.workerStatuses(s.jobs.assignedMicroBatches)
 	})
 	members := s.members.Members()
 	if len(members) == 0 {
@@ -202,7 +202,7 @@ func (s *statusReporter) MemoryLimits(ctx context.Context) []ProcessMemoryLimit 
 		}
 	}
 	// The error is ignored: a replica that is stopping reports no workers.
-	_ = s.loop.call(ctx, func() { all = append(all, s.registry.memoryLimits()...) })
+	_ = s.loop.postAndWait(ctx, func() { all = append(all, s.registry.memoryLimits()...) })
 	return all
 }
 

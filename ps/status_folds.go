@@ -9,11 +9,11 @@ import (
 	"convoy/internal/lists"
 )
 
-// applyFoldsToStatus extends the status j of a cross-validation's parent job to
+// mergeFoldJobsIntoStatus extends the status j of a cross-validation's parent job to
 // cover its fold jobs. The parent is shown as running or pausing as long as any
 // fold job is, and as running while the trained folds are evaluated. The
 // function also adds the cross-validation's result, once there is one.
-func applyFoldsToStatus(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
+func mergeFoldJobsIntoStatus(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
 	anyFold := func(phase api.Phase) bool {
 		return slices.ContainsFunc(folds, func(r *api.JobRecord) bool { return r.Phase == phase })
 	}

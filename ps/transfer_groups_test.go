@@ -8,7 +8,7 @@ import (
 )
 
 func TestWavesShareNoOlderState(t *testing.T) {
-	var all transferGroups
+	var all trainStateTransferGroups
 	g, _, first := all.join("job-1", trainStateInfo{step: 3})
 	if gathered, _, again := all.join("job-1", trainStateInfo{step: 4}); !first || again || gathered != g {
 		t.Fatal("a worker does not join the wave that is gathering")
@@ -19,7 +19,7 @@ func TestWavesShareNoOlderState(t *testing.T) {
 			t.Errorf("a worker that asked at step %d does not get state 5", step)
 		}
 	}
-	if !g.isOutdated(trainStateInfo{step: 5, chainHash: digest.Sum{1}}) {
+	if !g.hasOutdatedSnapshot(trainStateInfo{step: 5, chainHash: digest.Sum{1}}) {
 		t.Error("a state of another chain is shared")
 	}
 	next, before, first := all.join("job-1", trainStateInfo{step: 6})

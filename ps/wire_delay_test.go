@@ -65,7 +65,7 @@ func TestClockIgnoresWhatIsNoQueue(t *testing.T) {
 }
 
 func TestDelayRisesAtOnceAndFades(t *testing.T) {
-	var d wire.PeakDelay
+	var d wire.PeakQueueDelay
 	for _, s := range []struct{ now, waited, margin time.Duration }{
 		{0, 0, 0},
 		{0, 400, 800},

@@ -45,11 +45,11 @@ func TestMissingIsLateAfter(t *testing.T) {
 		"parts crawl":     {floats: 1, sent: 1, bytesFor: busy, want: busy + wire.DirectConnectionStallTimeout},
 		"far behind":      {floats: 1, sent: state.MaxBufferedGradients, bytesFor: busy, want: wire.MissingGradientFetchDelay},
 	} {
-		var m wire.LossDetector
+		var m wire.MissingGradientDetector
 		ts := keeperWith(t, c.floats)
 		for passed := time.Duration(0); passed <= c.want+wire.TickInterval; passed += wire.TickInterval {
 			if passed <= c.chunksFor {
-				m.Reset()
+				m.ResetWaitTimer()
 			}
 			if late := m.ShouldFetch(time.Minute+passed, ts, c.sent, uint64(min(passed, c.bytesFor))); late != (passed > c.want) {
 				t.Errorf("%s: late after %v: %v, want it after %v", name, passed, late, c.want)
@@ -60,7 +60,7 @@ func TestMissingIsLateAfter(t *testing.T) {
 }
 
 func TestMissingWaitsAgainForEachStep(t *testing.T) {
-	var m wire.LossDetector
+	var m wire.MissingGradientDetector
 	ts := keeperWith(t, 0)
 	m.ShouldFetch(time.Second, ts, 2, 0)
 	ts.Restore(ts.State(), 1, ts.ChainHash(), nil)

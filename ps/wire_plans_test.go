@@ -19,7 +19,7 @@ func TestWeightedChunks(t *testing.T) {
 		x := &api.Exchange{Weights: weights, Chunks: uint32(owners * turns)}
 		at, all, own := 0, 0, make([]int, owners)
 		for i := range int(x.Chunks) {
-			first, end := wire.ChunkRange(x, sums, i)
+			first, end := wire.AllReduceChunkRange(x, sums, i)
 			if first != at || end < first {
 				t.Fatalf("chunk %d is [%d,%d), after %d", i, first, end, at)
 			}

@@ -32,11 +32,11 @@ func TestViewsAgree(t *testing.T) {
 		var last []string
 		for i := range workers {
 			for j := range workers {
-				if (wire.WorkerID(wire.AllReduceLayoutForWorker(x, i), j) == "") != (wire.WorkerID(wire.AllReduceLayoutForWorker(x, j), i) == "") {
+				if (wire.WorkerIDAtIndex(wire.AllReduceLayoutForWorker(x, i), j) == "") != (wire.WorkerIDAtIndex(wire.AllReduceLayoutForWorker(x, j), i) == "") {
 					t.Errorf("%d groups: only one of workers %d and %d names the other", len(c.groups), i, j)
 				}
 			}
-			if name := wire.WorkerID(wire.AllReduceLayoutForWorker(x, workers-1), i); name != "" {
+			if name := wire.WorkerIDAtIndex(wire.AllReduceLayoutForWorker(x, workers-1), i); name != "" {
 				last = append(last, name)
 			}
 		}

@@ -35,14 +35,14 @@ type workerRegistry struct {
 	quarantined protocol.Quarantine
 	// speedProfiles has the workers' compute speeds and network bandwidths, as
 	// this replica has measured them.
-	speedProfiles protocol.Profiles
-	// hostAddresses are the IP addresses of this replica's machine. They
+	speedProfiles protocol.WorkerProfiles
+	// localHostAddresses are the IP addresses of this replica's machine. They
 	// identify the workers that run on the same machine.
-	hostAddresses []netip.Addr
-	// lastPlanVersion is the version number of the most recent plan (assignment
+	localHostAddresses []netip.Addr
+	// lastWorkPlanVersion is the version number of the most recent plan (assignment
 	// of micro-batches to workers) that this replica made. All jobs share this
 	// counter.
-	lastPlanVersion uint64
+	lastWorkPlanVersion uint64
 
 	// problemReports has the latest problem of each worker process that cannot
 	// take part in jobs. The key is the worker's name, a space, and its
@@ -87,9 +87,9 @@ const (
 	// worker repeats its report every second, so a few missed reports do not
 	// hide the problem.
 	problemReportTTL = 5 * time.Second
-	// maxRecentHeartbeatAge is the age up to which a worker's last heartbeat
+	// maxLiveWorkerHeartbeatAge is the age up to which a worker's last heartbeat
 	// shows that the worker is alive and that NATS delivers its messages.
-	maxRecentHeartbeatAge = 2 * time.Second
+	maxLiveWorkerHeartbeatAge = 2 * time.Second
 	// maxTrackedProblemWorkers limits the number of problem reports, and
 	// separately the number of lost workers, that the registry keeps. Any
 	// process can claim to be a worker, so the limit protects the replica's
@@ -100,7 +100,7 @@ const (
 func newWorkerRegistry(clock func() time.Duration, n *changeNotifier, log *zap.Logger) *workerRegistry {
 	return &workerRegistry{
 		clock: clock, notifier: n, log: log,
-		workers: protocol.Workers{}, quarantined: protocol.Quarantine{}, hostAddresses: localHostAddresses(),
+		workers: protocol.Workers{}, quarantined: protocol.Quarantine{}, localHostAddresses: localHostAddresses(),
 		problemReports: map[string]*workerProblemReport{}, lostWorkers: map[string]*lostWorker{},
 	}
 }
@@ -108,14 +108,14 @@ func newWorkerRegistry(clock func() time.Duration, n *changeNotifier, log *zap.L
 // localHostAddresses returns the IP addresses of this machine. If they cannot
 // be read, it returns none, and workers on this machine are then treated as
 // remote.
-func localHostAddresses() (own []netip.Addr) {
+func localHostAddresses() (addresses []netip.Addr) {
 	all, _ := net.InterfaceAddrs()
 	for _, a := range all {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			own = append(own, prefix.Addr().Unmap())
+			addresses = append(addresses, prefix.Addr().Unmap())
 		}
 	}
-	return own
+	return addresses
 }
 
 // handleHeartbeat records a worker's heartbeat, or removes the worker if the
@@ -167,16 +167,16 @@ func (reg *workerRegistry) recordProblem(worker, incarnation, problem string) {
 	reg.notifier.markChanged()
 }
 
-// fillWorkerResponse answers a worker's status request over gRPC. The response
+// answerWorkerStatusRequest answers a worker's status request over gRPC. The response
 // says whether the worker's heartbeats arrive over NATS, and why the worker
 // gets no job, if there is a reason. The method also records a problem that the
 // request reports.
-func (reg *workerRegistry) fillWorkerResponse(req *api.HeldRequest, resp *api.HeldResponse) {
+func (reg *workerRegistry) answerWorkerStatusRequest(req *api.HeldRequest, resp *api.HeldResponse) {
 	if req.Problem != "" {
 		reg.recordProblem(req.Worker, req.Incarnation, req.Problem)
 	}
 	if w := reg.workers[req.Worker]; w != nil && w.Heartbeat.Incarnation == req.Incarnation {
-		resp.Heard = reg.clock()-w.HeartbeatAt < maxRecentHeartbeatAge
+		resp.Heard = reg.clock()-w.HeartbeatAt < maxLiveWorkerHeartbeatAge
 		resp.Problem = reg.unfitReason(req.Worker, w)
 	}
 }
@@ -265,11 +265,11 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 }
 
 // memoryLimits returns the memory limit of each worker whose last heartbeat is
-// younger than maxRecentHeartbeatAge.
+// younger than maxLiveWorkerHeartbeatAge.
 func (reg *workerRegistry) memoryLimits() []ProcessMemoryLimit {
 	var all []ProcessMemoryLimit
 	for _, name := range slices.Sorted(maps.Keys(reg.workers)) {
-		if w := reg.workers[name]; reg.clock()-w.HeartbeatAt < maxRecentHeartbeatAge {
+		if w := reg.workers[name]; reg.clock()-w.HeartbeatAt < maxLiveWorkerHeartbeatAge {
 			all = append(all, ProcessMemoryLimit{ID: name, IsWorker: true, LimitBytes: int64(w.Heartbeat.Memory)})
 		}
 	}

@@ -67,7 +67,7 @@ func ShardsIn(ctx context.Context, dir string) func(digest.Sum) ([]byte, error) 
 		if _, err := os.Stat(filepath.Join(dir, "shards")); err != nil { // opening would make it
 			return nil, err
 		}
-		return shardstore.OpenTrusted(dir)
+		return shardstore.OpenAllowingRecordedLocations(dir)
 	})
 	return func(sha digest.Sum) ([]byte, error) {
 		store, err := open()
@@ -128,5 +128,5 @@ func Start(dir string, from job.Start) (*core.Blob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state %s to start from: %w", from.State, err)
 	}
-	return state.OpenStartBlob(store.Store, from)
+	return state.OpenWarmStartBlob(store.Store, from)
 }

@@ -34,7 +34,7 @@ func storeAround(dir, manifest string) (*shardstore.Store, *core.Manifest, error
 	for range runDepth {
 		store := filepath.Join(dir, rundir.Data)
 		if _, err := os.Stat(filepath.Join(store, manifestsDir, sum.String())); err == nil {
-			s, err := shardstore.OpenTrusted(store)
+			s, err := shardstore.OpenAllowingRecordedLocations(store)
 			if err != nil {
 				return nil, nil, err
 			}

@@ -141,7 +141,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 	for n := range s.Workers {
 		id := s.workerID(n + 1)
 		cfg := worker.Config{
-			ID: id, ClusterName: runs.ClusterName, Threads: s.Threads, ColocatedWorkerCount: s.Workers, OpenDataset: sets.open, AllowedDatasetLocations: sets.places, FeatureCache: kept(), EvaluationScores: s.scores,
+			ID: id, ClusterName: runs.ClusterName, Threads: s.Threads, ColocatedWorkerCount: s.Workers, OpenDataset: sets.open, AllowedDatasetLocations: sets.places, FeatureCache: kept(), EvaluationOutputCache: s.scores,
 			TLSKeys: ring, CoordinatorConns: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return localworker.Work(ctx, server, cfg) })

@@ -99,8 +99,8 @@ var (
 type session struct {
 	Options  // Dir is empty until the folder is made, unless the caller has named it
 	source   gather.Opener
-	movedTo  string                        // the new place of a resumed run's set, or ""
-	scores   *compute.EvaluationScoreCache // of the cluster's workers
+	movedTo  string                         // the new place of a resumed run's set, or ""
+	scores   *compute.EvaluationOutputCache // of the cluster's workers
 	emitting sync.Mutex
 	seen     notice.Seen
 	told     notice.List

@@ -48,7 +48,7 @@ func rowsOf(t *testing.T, file, classes string, s *Source) (rows, record string)
 	net, err := models.ForRecipe(j.Recipe)
 	must(err)
 	first := &optim.State{Params: make([]float32, net.NumParams())}
-	must(state.LoadStartState(j.Recipe, j.Initial, first))
+	must(state.LoadWarmStartState(j.Recipe, j.Initial, first))
 	last := layersOf(net, first.Params)[1]
 	biases := last.tensor("bias").values
 	for i, w := range last.tensor("weight").values {

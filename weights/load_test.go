@@ -54,7 +54,7 @@ func loaded(t *testing.T, file string, s *Source) (Job, []float32) {
 	must(err)
 	first, err := models.Initial(j.Recipe)
 	must(err)
-	must(state.LoadStartState(j.Recipe, j.Initial, first))
+	must(state.LoadWarmStartState(j.Recipe, j.Initial, first))
 	return j, first.Params
 }
 

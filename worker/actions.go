@@ -21,16 +21,16 @@ func (w *Worker) executeAction(a Action) {
 		w.sendDirect(a)
 	case SetDirectPeers:
 		w.peerMesh.SetPeers(w.gate.clusterUID, a.Peers)
-	case ContinueEarlyUpdate:
+	case ContinueEarlyOptimizerUpdate:
 		w.startTask(func(context.Context) { w.postEvent(a) })
 	case JobLogLine:
 		a.Write(w.cfg.Log, zap.InfoLevel)
 	case bus.Rejection:
 		w.onMessageRejected(a)
 	case PrepareJob:
-		prepareCtx, meter := w.jobSlot.prepareContext(w.ctx), &stream.Meter{BytesCounter: w.cfg.Metrics.DatasetBytesDownloaded}
+		prepareCtx, meter := w.jobSlot.prepareContext(w.ctx), &stream.DataLoadMeter{DownloadedBytesMetric: w.cfg.Metrics.DatasetBytesDownloaded}
 		w.dataLoadMeter = meter
-		w.runJobTask(a.JobID, func(context.Context) Event {
+		w.startJobTaskAndPostEvent(a.JobID, func(context.Context) Event {
 			failpoint.PassIn(a.JobID, failpoint.Build)
 			return w.prepareJob(prepareCtx, a.JobID, meter)
 		})
@@ -46,17 +46,17 @@ func (w *Worker) executeAction(a Action) {
 		}
 	case FetchState:
 		current, skipSwarm := w.currentJob, w.fellBehindAfterStateFetch()
-		w.runJobTask(a.JobID, func(ctx context.Context) Event { return w.fetchState(ctx, a.JobID, current, skipSwarm) })
+		w.startJobTaskAndPostEvent(a.JobID, func(ctx context.Context) Event { return w.fetchState(ctx, a.JobID, current, skipSwarm) })
 	case QueryReplicaStatus:
 		w.startStatusQuery(a.JobID)
 	case FetchGradient:
-		w.runJobTask(a.JobID, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
+		w.startJobTaskAndPostEvent(a.JobID, func(ctx context.Context) Event { return w.fetchGradient(ctx, a) })
 	case ComputeBlocks:
 		w.recorder.onComputeStarted(a.Step)
 		current := w.currentJob
 		w.startTask(func(context.Context) { w.runComputation(current, a) })
 	case ExtractFeatures:
-		w.recorder.endPhase(w.recorder.metrics.WaitSeconds)
+		w.recorder.addPhaseTimeToCounter(w.recorder.metrics.WaitSeconds)
 		current := w.currentJob
 		w.startTask(func(context.Context) { w.runExtraction(current, a) })
 	case SetGradientSubscription:

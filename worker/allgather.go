@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// staleRouteTTL is how long an all-gather route is kept after the leader
+	// oldAllGatherRouteTTL is how long an all-gather route is kept after the leader
 	// has replaced its plan and its last chunk has passed. The next plan can
 	// arrive while chunks of the previous gradient still need to be forwarded.
-	staleRouteTTL = 5 * time.Second
+	oldAllGatherRouteTTL = 5 * time.Second
 	// maxAllGatherRoutes limits the all-gather routes that are kept, including the current plan's. It bounds the
 	// number of open connections when plans change quickly.
 	maxAllGatherRoutes = 3
@@ -27,21 +27,21 @@ type allGatherRoute struct {
 	// layout says which workers sum, relay and receive each gradient chunk. It
 	// is nil if the leader's plan has no all-reduce.
 	layout *api.Exchange
-	// selfIndex is this worker's rank in the all-reduce (its index in
+	// selfRank is this worker's rank in the all-reduce (its index in
 	// layout.Workers), or −1 if it takes no part.
-	selfIndex  int
+	selfRank   int
 	peers      []mesh.Peer
 	lastUsedAt time.Duration
 }
 
-// layoutPeers returns the replicas and workers to which an all-reduce layout requires direct connections.
-func layoutPeers(cluster string, layout *api.Exchange) (all []mesh.Peer) {
+// allReducePeers returns the replicas and workers to which an all-reduce layout requires direct connections.
+func allReducePeers(cluster string, layout *api.Exchange) (all []mesh.Peer) {
 	for _, id := range layout.GetReplicas() {
-		all = append(all, mesh.Peer{Name: bus.ReplicaInbox(cluster, id)})
+		all = append(all, mesh.Peer{Name: bus.ReplicaInboxSubject(cluster, id)})
 	}
 	for _, w := range layout.GetWorkers() {
 		if w.GetId() != "" {
-			all = append(all, mesh.Peer{Name: bus.WorkerInbox(cluster, w.Id), Address: w.Address})
+			all = append(all, mesh.Peer{Name: bus.WorkerInboxSubject(cluster, w.Id), Address: w.Address})
 		}
 	}
 	return all
@@ -58,8 +58,8 @@ func (m *Machine) currentRoute() *allGatherRoute {
 // addRouteForPlan adds the all-gather route of a newly received plan, and updates the direct connections.
 func (m *Machine) addRouteForPlan() {
 	layout, before := m.plan.allReduceLayout, m.currentRoute()
-	r := &allGatherRoute{term: m.outbox.Term, planVersion: m.plan.version, layout: layout, peers: layoutPeers(m.cfg.ClusterName, layout)}
-	r.selfIndex = slices.IndexFunc(layout.GetWorkers(), func(p *api.Peer) bool { return p.GetId() == m.cfg.WorkerID })
+	r := &allGatherRoute{term: m.outbox.Term, planVersion: m.plan.version, layout: layout, peers: allReducePeers(m.cfg.ClusterName, layout)}
+	r.selfRank = slices.IndexFunc(layout.GetWorkers(), func(p *api.Peer) bool { return p.GetId() == m.cfg.WorkerID })
 	if m.trainState != nil && len(layout.GetWorkers()) < len(before.layout.GetWorkers()) {
 		m.messageLossDetector.NoteSenderLost(m.trainState.Step())
 	}
@@ -68,20 +68,20 @@ func (m *Machine) addRouteForPlan() {
 		return old.layout.GetOwners() == 0 || old.term == r.term && old.planVersion == r.planVersion
 	})
 	m.allGatherRoutes = append(m.allGatherRoutes[max(0, len(m.allGatherRoutes)-maxAllGatherRoutes+1):], r)
-	m.updateConnections()
+	m.updateDirectPeers()
 }
 
-// expireRoutes drops the oldest all-gather route of an earlier plan once it has been unused for staleRouteTTL.
-func (m *Machine) expireRoutes() {
-	if len(m.allGatherRoutes) > 1 && m.outbox.Now-m.allGatherRoutes[0].lastUsedAt > staleRouteTTL {
+// expireOldestAllGatherRoute drops the oldest all-gather route of an earlier plan once it has been unused for oldAllGatherRouteTTL.
+func (m *Machine) expireOldestAllGatherRoute() {
+	if len(m.allGatherRoutes) > 1 && m.outbox.Now-m.allGatherRoutes[0].lastUsedAt > oldAllGatherRouteTTL {
 		m.allGatherRoutes = m.allGatherRoutes[1:]
-		m.updateConnections()
+		m.updateDirectPeers()
 	}
 }
 
-// updateConnections asks the driver for direct connections to exactly the peers that the all-gather routes
+// updateDirectPeers asks the driver for direct connections to exactly the peers that the all-gather routes
 // and the bandwidth probes need, if that list has changed.
-func (m *Machine) updateConnections() {
+func (m *Machine) updateDirectPeers() {
 	var all []mesh.Peer
 	for _, r := range slices.Backward(m.allGatherRoutes) {
 		for _, p := range r.peers {
@@ -95,21 +95,21 @@ func (m *Machine) updateConnections() {
 			all = append(all, p)
 		}
 	}
-	if !slices.Equal(all, m.connectedPeers) {
-		m.connectedPeers = all
+	if !slices.Equal(all, m.wantedDirectPeers) {
+		m.wantedDirectPeers = all
 		m.outbox.Add(SetDirectPeers{Peers: all})
 	}
 }
 
-func hasPeer(all []mesh.Peer, name string) bool {
-	return slices.ContainsFunc(all, func(p mesh.Peer) bool { return p.Name == name })
+func hasPeer(peers []mesh.Peer, name string) bool {
+	return slices.ContainsFunc(peers, func(p mesh.Peer) bool { return p.Name == name })
 }
 
 // unreachablePeers returns the peers of the current plan to which the worker has no direct connection. It
 // returns at most wire.MaxUnreachablePeers names.
 func (m *Machine) unreachablePeers() (names []string) {
 	for _, p := range m.currentRoute().peers {
-		if len(names) < wire.MaxUnreachablePeers && slices.Contains(m.lastTick.UnreachablePeers, p.Name) {
+		if len(names) < wire.MaxReportedUnreachablePeers && slices.Contains(m.lastTick.UnreachablePeers, p.Name) {
 			names = append(names, p.Name)
 		}
 	}
@@ -118,17 +118,17 @@ func (m *Machine) unreachablePeers() (names []string) {
 
 // relayChunk forwards a reduced chunk whose sender has asked for forwarding. It returns false if the chunk
 // belongs to a plan that has not arrived yet.
-func (m *Machine) relayChunk(msg bus.Message, p *api.Part) bool {
-	i := slices.IndexFunc(m.allGatherRoutes, func(r *allGatherRoute) bool { return r.term == msg.Term && r.planVersion == p.Plan })
+func (m *Machine) relayChunk(msg bus.Message, header *api.Part) bool {
+	i := slices.IndexFunc(m.allGatherRoutes, func(r *allGatherRoute) bool { return r.term == msg.Term && r.planVersion == header.Plan })
 	if i < 0 {
-		return m.compareWithCurrentPlan(msg.Term, p.Plan) <= 0
+		return m.compareWithCurrentPlan(msg.Term, header.Plan) <= 0
 	}
-	r, owner := m.allGatherRoutes[i], int(p.Owner)
+	r, owner := m.allGatherRoutes[i], int(header.Owner)
 	r.lastUsedAt = m.outbox.Now
 	switch {
-	case p.Owner >= r.layout.GetOwners():
-	case p.Pass == api.Pass_PASS_TO_GROUP:
-		m.forwardChunk(r, msg, owner, api.Pass_PASS_NONE, r.receiversFor(owner), false)
+	case header.Owner >= r.layout.GetOwners():
+	case header.Pass == api.Pass_PASS_TO_GROUP:
+		m.forwardChunk(r, msg, owner, api.Pass_PASS_NONE, r.receiverRanksForOwner(owner), false)
 	default:
 		m.routeChunkViaOwner(r, msg, owner, owner)
 	}
@@ -141,14 +141,14 @@ func (m *Machine) relayChunk(msg bus.Message, p *api.Part) bool {
 // to the relay of each group of workers.
 func (m *Machine) routeChunkViaOwner(r *allGatherRoute, msg bus.Message, ownerIndex, viaWorkerIndex int) {
 	layout := r.layout
-	if viaWorkerIndex == r.selfIndex {
+	if viaWorkerIndex == r.selfRank {
 		viaWorkerIndex = ownerIndex
 	}
-	if viaWorkerIndex != r.selfIndex {
+	if viaWorkerIndex != r.selfRank {
 		m.forwardChunk(r, msg, ownerIndex, api.Pass_PASS_TO_OWNER, []int{viaWorkerIndex}, false)
 		return
 	}
-	m.forwardChunk(r, msg, ownerIndex, api.Pass_PASS_NONE, r.receiversFor(ownerIndex), true)
+	m.forwardChunk(r, msg, ownerIndex, api.Pass_PASS_NONE, r.receiverRanksForOwner(ownerIndex), true)
 	var relays []int
 	for group := range layout.Groups {
 		relays = append(relays, wire.ReducingWorkerIndex(layout, group, ownerIndex))
@@ -157,10 +157,10 @@ func (m *Machine) routeChunkViaOwner(r *allGatherRoute, msg bus.Message, ownerIn
 	m.forwardChunk(r, msg, ownerIndex, api.Pass_PASS_TO_GROUP, slices.Compact(relays), false)
 }
 
-// receiversFor returns the workers to which this worker delivers the gradient
+// receiverRanksForOwner returns the workers to which this worker delivers the gradient
 // chunks that the given chunk owner has summed. If the all-reduce has no groups
 // of workers, the owner delivers to all workers itself.
-func (r *allGatherRoute) receiversFor(chunkOwnerIndex int) (workers []int) {
+func (r *allGatherRoute) receiverRanksForOwner(chunkOwnerIndex int) (workers []int) {
 	layout := r.layout
 	if len(layout.Groups) == 0 {
 		for i := range layout.Workers {
@@ -168,7 +168,7 @@ func (r *allGatherRoute) receiversFor(chunkOwnerIndex int) (workers []int) {
 		}
 	}
 	for group, g := range layout.Groups {
-		if wire.ReducingWorkerIndex(layout, group, chunkOwnerIndex) == r.selfIndex {
+		if wire.ReducingWorkerIndex(layout, group, chunkOwnerIndex) == r.selfRank {
 			for _, i := range g.Receivers {
 				workers = append(workers, int(i))
 			}
@@ -184,12 +184,12 @@ func (m *Machine) forwardChunk(r *allGatherRoute, msg bus.Message, ownerIndex in
 	var to []string
 	if includeReplicas {
 		for _, id := range r.layout.Replicas {
-			to = append(to, bus.ReplicaInbox(m.cfg.ClusterName, id))
+			to = append(to, bus.ReplicaInboxSubject(m.cfg.ClusterName, id))
 		}
 	}
 	for _, i := range workers {
-		if id := wire.WorkerID(r.layout, i); id != "" && i != r.selfIndex {
-			to = append(to, bus.WorkerInbox(m.cfg.ClusterName, id))
+		if id := wire.WorkerIDAtIndex(r.layout, i); id != "" && i != r.selfRank {
+			to = append(to, bus.WorkerInboxSubject(m.cfg.ClusterName, id))
 		}
 	}
 	if len(to) == 0 {

@@ -23,12 +23,12 @@ type allReduceState struct {
 	// It is nil if the step has no all-reduce, because the leader sums the
 	// partial gradients.
 	layout *api.Exchange
-	// selfIndex is this worker's rank in the all-reduce (its index in
+	// selfRank is this worker's rank in the all-reduce (its index in
 	// layout.Workers), or −1 if it takes no part.
-	selfIndex int
-	// partials tracks the partial gradients that this worker contributes to the
+	selfRank int
+	// ownPartialGradients tracks the partial gradients that this worker contributes to the
 	// all-reduce.
-	partials []outgoingPartial
+	ownPartialGradients []outgoingPartialGradient
 	// reducersByLevel holds this worker's reducer for each level of a
 	// hierarchical all-reduce: a group of workers, or the top. A reducer is
 	// created when its first chunk arrives.
@@ -42,13 +42,13 @@ type allReduceID struct {
 	chainHash         digest.Sum
 }
 
-// outgoingPartial tracks how much of one partial gradient this worker has sent
+// outgoingPartialGradient tracks how much of one partial gradient this worker has sent
 // to the chunk owners, the workers that sum the chunks in an all-reduce.
-type outgoingPartial struct {
-	// sourceIndex is the position of this partial gradient among the inputs
+type outgoingPartialGradient struct {
+	// allReduceInputIndex is the position of this partial gradient among the inputs
 	// (Sources) of the all-reduce.
-	sourceIndex int
-	block       tree.Node
+	allReduceInputIndex int
+	block               tree.Node
 	// unsentChunks is the number of the partial gradient's chunks that remain
 	// to be sent. Chunks are sent from last to first, so chunks [0,
 	// unsentChunks) remain.
@@ -56,10 +56,10 @@ type outgoingPartial struct {
 	gradientFactorsSent bool
 }
 
-// maxChunkOwnerWeight limits the weight that sets how much of the gradient one
+// maxChunkOwnerShareWeight limits the weight that sets how much of the gradient one
 // worker sums in an all-reduce. It keeps the products of weights and gradient
 // sizes within 64 bits.
-const maxChunkOwnerWeight = 1 << 16
+const maxChunkOwnerShareWeight = 1 << 16
 
 // checkAllReduceLayout validates the layout of an all-reduce that the leader
 // has sent in a plan. The job has the given number of micro-batches, and the
@@ -70,13 +70,13 @@ func checkAllReduceLayout(layout *api.Exchange, microBatches, denseFloats int) e
 	}
 	if w := layout.Weights; len(w) > 0 {
 		matchOwners := len(w) == int(layout.Owners) && layout.Chunks%layout.Owners == 0
-		if !matchOwners || slices.Max(w) == 0 || slices.Max(w) > maxChunkOwnerWeight {
+		if !matchOwners || slices.Max(w) == 0 || slices.Max(w) > maxChunkOwnerShareWeight {
 			return fmt.Errorf("%d owners of %d chunks have %d weights of up to %d", layout.Owners, layout.Chunks, len(w), slices.Max(w))
 		}
 	}
 	end := 0
 	for _, g := range layout.Groups {
-		n := wire.NodeFromProto(g)
+		n := wire.BlockFromProto(g)
 		if onlyReceives := (tree.Node{Low: microBatches, High: microBatches}); !n.Valid(microBatches) && n != onlyReceives || n.Low < end {
 			return fmt.Errorf("%v is a group, after micro-batch %d", n, end)
 		}
@@ -84,7 +84,7 @@ func checkAllReduceLayout(layout *api.Exchange, microBatches, denseFloats int) e
 	}
 	end = 0
 	for i, s := range layout.Sources {
-		n := wire.NodeFromProto(s)
+		n := wire.BlockFromProto(s)
 		if len(layout.Groups) > 0 && n == (tree.Node{}) {
 			// The leader blanks the all-reduce inputs that this worker need not know, so
 			// an empty entry is valid. See wire.AllReduceLayoutForWorker.
@@ -129,10 +129,10 @@ func (m *Machine) restartAllReduceIfStale() {
 
 func (m *Machine) beginAllReduce(layout *api.Exchange) {
 	e := &m.allReduce
-	e.layout, e.selfIndex, e.reducersByLevel = layout, m.currentRoute().selfIndex, map[int]*chunkReducer{}
+	e.layout, e.selfRank, e.reducersByLevel = layout, m.currentRoute().selfRank, map[int]*chunkReducer{}
 	for i, s := range layout.Sources {
-		if int(s.Worker) == e.selfIndex && s.High > 0 {
-			e.partials = append(e.partials, outgoingPartial{sourceIndex: i, block: wire.NodeFromProto(s), unsentChunks: int(layout.Chunks)})
+		if int(s.Worker) == e.selfRank && s.High > 0 {
+			e.ownPartialGradients = append(e.ownPartialGradients, outgoingPartialGradient{allReduceInputIndex: i, block: wire.BlockFromProto(s), unsentChunks: int(layout.Chunks)})
 		}
 	}
 }
@@ -143,23 +143,23 @@ func (m *Machine) beginAllReduce(layout *api.Exchange) {
 // fully connected layers, which are not summed.
 func (m *Machine) scatterPartialGradients() {
 	e, denseFloats := &m.allReduce, m.trainState.GradientLayout().Sums
-	for i := range e.partials {
-		s := &e.partials[i]
+	for i := range e.ownPartialGradients {
+		s := &e.ownPartialGradients[i]
 		result := m.results.findResult(s.block)
-		if result == nil || result.FinishedFromOffset > denseFloats {
+		if result == nil || result.GradientFinalFromOffset > denseFloats {
 			continue
 		}
 		if !s.gradientFactorsSent {
 			s.gradientFactorsSent = true
-			m.broadcastGradientFactors(s.sourceIndex, result)
+			m.broadcastGradientFactors(s.allReduceInputIndex, result)
 		}
 		for ; s.unsentChunks > 0; s.unsentChunks-- {
-			low, high := wire.ChunkRange(e.layout, denseFloats, s.unsentChunks-1)
-			if low < result.FinishedFromOffset && !m.cfg.Mutations.SendUnfinishedChunks {
+			low, high := wire.AllReduceChunkRange(e.layout, denseFloats, s.unsentChunks-1)
+			if low < result.GradientFinalFromOffset && !m.cfg.Mutations.SendUnfinishedChunks {
 				break
 			}
 			if low < high {
-				m.sendToReducer(s.sourceIndex, s.unsentChunks-1, low, result.Data[low:high], result.Buffer)
+				m.sendToReducer(s.allReduceInputIndex, s.unsentChunks-1, low, result.GradientOrPredictions[low:high], result.Buffer)
 			}
 		}
 	}
@@ -171,7 +171,7 @@ func (m *Machine) scatterPartialGradients() {
 // owners) are connected to all processes, so any other worker sends its factors
 // through an owner.
 func (m *Machine) broadcastGradientFactors(sourceIndex int, result *blockResult) {
-	layout, owner := m.allReduce.layout, m.allReduce.selfIndex
+	layout, owner := m.allReduce.layout, m.allReduce.selfRank
 	via := owner
 	if owner >= int(layout.Owners) {
 		owner = sourceIndex % int(layout.Owners)
@@ -182,7 +182,7 @@ func (m *Machine) broadcastGradientFactors(sourceIndex int, result *blockResult)
 		before = state.ExampleCount(m.job.StepSequence, result.Step, 0, result.Block.Low)
 	}
 	first := form.Len(before)
-	for part := range slices.Chunk(form.Rows(result.Data), state.ChunkFloatsForAllReduce(m.cfg.ChunkFloats)) {
+	for part := range slices.Chunk(form.Rows(result.GradientOrPredictions), state.ChunkFloatsForAllReduce(m.cfg.ChunkFloats)) {
 		m.broadcastChunk(owner, via, first, part, result.Buffer)
 		first += len(part)
 	}
@@ -195,8 +195,8 @@ func (m *Machine) sendToReducer(inputIndex, chunkIndex, offset int, data []float
 	msg := m.outbox.BuildMessage(&api.Envelope{Body: &api.Envelope_Addend{Addend: &api.Addend{
 		Step: uint64(m.trainState.Step()), Chain: chain[:], Plan: m.plan.version, Source: uint32(inputIndex), Chunk: uint32(chunkIndex),
 	}}}, offset, data, buffer)
-	if to := wire.ReducingWorkerIndex(e.layout, wire.ReductionLevelOfInput(e.layout, inputIndex), chunkIndex%int(e.layout.Owners)); to != e.selfIndex {
-		m.outbox.Add(SendDirect{Step: m.trainState.Step(), To: []string{bus.WorkerInbox(m.cfg.ClusterName, wire.WorkerID(e.layout, to))}, Message: msg})
+	if to := wire.ReducingWorkerIndex(e.layout, wire.ReductionLevelOfInput(e.layout, inputIndex), chunkIndex%int(e.layout.Owners)); to != e.selfRank {
+		m.outbox.Add(SendDirect{Step: m.trainState.Step(), To: []string{bus.WorkerInboxSubject(m.cfg.ClusterName, wire.WorkerIDAtIndex(e.layout, to))}, Message: msg})
 		return
 	}
 	m.handleMessage(msg)
@@ -242,7 +242,7 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 	planOrder := m.compareWithCurrentPlan(msg.Term, header.Plan)
 	switch {
 	case planOrder < 0 && !m.cfg.Mutations.AcceptStalePlanChunks:
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	case header.Step < t || header.Step > t+state.MaxBufferedGradients:
 		return bus.WrongStep
 	case planOrder > 0 || header.Step > t:
@@ -251,11 +251,11 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 	case string(header.Chain) != string(e.id.chainHash[:]):
 		return bus.WrongChainHash
 	case e.layout == nil:
-		return bus.Unexpected
+		return bus.UnexpectedKind
 	}
 	level, owner := wire.ReductionLevelOfInput(e.layout, int(min(header.Source, math.MaxInt32))), int(header.Chunk%e.layout.Owners)
-	if e.selfIndex < 0 || wire.ReducingWorkerIndex(e.layout, level, owner) != e.selfIndex {
-		return bus.Unexpected
+	if e.selfRank < 0 || wire.ReducingWorkerIndex(e.layout, level, owner) != e.selfRank {
+		return bus.UnexpectedKind
 	}
 	if e.reducersByLevel[level] == nil {
 		e.reducersByLevel[level] = newChunkReducer(m.trainState, e.layout, level, m.cfg.Mutations)
@@ -278,10 +278,10 @@ func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) 
 // more slices may be ready, it asks the driver for an event that continues the
 // update.
 func (m *Machine) maybeStartOptimizerEarly() {
-	updatesEarly := m.allowEarlyUpdate && m.allReduce.layout != nil
-	busy := len(m.blocksInProgress) > 0 || m.earlyUpdateEventPending
-	if updatesEarly && !busy && m.trainState.UpdateFromArrivedChunks() {
-		m.earlyUpdateEventPending = true
-		m.outbox.Add(ContinueEarlyUpdate{})
+	updatesEarly := m.allowEarlyOptimizerUpdate && m.allReduce.layout != nil
+	busy := len(m.blocksInProgress) > 0 || m.earlyOptimizerEventPending
+	if updatesEarly && !busy && m.trainState.RunOptimizerOnArrivedChunks() {
+		m.earlyOptimizerEventPending = true
+		m.outbox.Add(ContinueEarlyOptimizerUpdate{})
 	}
 }

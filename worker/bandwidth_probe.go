@@ -25,20 +25,20 @@ const (
 // bandwidthProbeState is the worker's state for the probes with which the leader measures the bandwidth
 // of links. A probe is a burst of messages whose arrival times the receiver measures.
 type bandwidthProbeState struct {
-	burstTimer    wire.BandwidthProbeTimer
-	peers         []mesh.Peer
-	lastRequestAt time.Duration
+	burstTimer      wire.BandwidthProbeTimer
+	peers           []mesh.Peer
+	lastPeerAddedAt time.Duration
 }
 
 // handleBandwidthProbe handles a message of a bandwidth probe. If the message is part of an incoming burst,
 // the worker times it and reports the result to the leader. Otherwise the message is the leader's request
 // to connect to a peer, to send a burst, or both.
 func (m *Machine) handleBandwidthProbe(msg bus.Message, probe *api.Gauge) error {
-	leader := bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID)
+	leader := bus.ReplicaInboxSubject(m.cfg.ClusterName, m.plan.leaderID)
 	switch {
 	case probe.Messages > 0:
 		if result := m.bandwidthProbe.burstTimer.ObserveMessage(m.outbox.Now, msg); result != nil {
-			m.outbox.SendProbeControl(leader, result)
+			m.outbox.SendProbeRequestOrResult(leader, result)
 		}
 		return nil
 	case msg.From != m.plan.leaderID:
@@ -59,13 +59,13 @@ func (m *Machine) handleBandwidthProbe(msg bus.Message, probe *api.Gauge) error 
 func (m *Machine) addProbePeer(peer mesh.Peer) {
 	p := &m.bandwidthProbe
 	others := slices.DeleteFunc(p.peers, func(o mesh.Peer) bool { return o.Name == peer.Name })
-	p.peers, p.lastRequestAt = append(others[max(0, len(others)-maxBandwidthProbePeers+1):], peer), m.outbox.Now
-	m.updateConnections()
+	p.peers, p.lastPeerAddedAt = append(others[max(0, len(others)-maxBandwidthProbePeers+1):], peer), m.outbox.Now
+	m.updateDirectPeers()
 }
 
 func (m *Machine) expireProbePeers() {
-	if p := &m.bandwidthProbe; len(p.peers) > 0 && m.outbox.Now-p.lastRequestAt > probeConnectionTTL {
+	if p := &m.bandwidthProbe; len(p.peers) > 0 && m.outbox.Now-p.lastPeerAddedAt > probeConnectionTTL {
 		p.peers = nil
-		m.updateConnections()
+		m.updateDirectPeers()
 	}
 }

@@ -26,7 +26,7 @@ func (m *Machine) handleFetchedGradient(ev GradientFetched) {
 		m.requestStateFetch()
 	} else if m.trainState != nil {
 		m.trainState.AddGradient(ev.Gradient)
-		m.stepAfterFetchedGradient = ev.Gradient.Step() + 1
+		m.fetchedGradientStepPlusOne = ev.Gradient.Step() + 1
 	}
 }
 
@@ -71,7 +71,7 @@ func (m *Machine) handleStateMismatch(err error) {
 		// Another fetch is running. catchUpIfBehind fetches the discarded
 		// gradient after that fetch has ended.
 		return
-	case m.stepAfterFetchedGradient != t+1:
+	case m.fetchedGradientStepPlusOne != t+1:
 		m.catchUpFetchInFlight = true
 		m.outbox.Add(FetchGradient{m.outbox.JobID, t})
 		return
@@ -81,20 +81,20 @@ func (m *Machine) handleStateMismatch(err error) {
 	if m.stateMismatchCount > 1 {
 		m.jobBlockedReason = "its state differed from the leader's twice: test this machine's memory, then start the worker again"
 	}
-	m.stepAfterFetchedGradient, m.stateDiverged = 0, true
+	m.fetchedGradientStepPlusOne, m.stateDiverged = 0, true
 	m.requestStateFetch()
 }
 
-func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
-	if c.Row != nil {
-		m.stepAfterFetchedGradient = 0
+func (m *Machine) handleGradientChunk(msg bus.Message, chunk *api.Gradient) error {
+	if chunk.Row != nil {
+		m.fetchedGradientStepPlusOne = 0
 	}
-	_, err := m.outbox.ReceiveChunk(m.trainState, &m.messageLossDetector, msg, true)
+	_, err := m.outbox.StoreChunkAndSendCredit(m.trainState, &m.messageLossDetector, msg, true)
 	// A growing count of received bytes tells the leader that the worker's link
 	// is still busy. So a gradient's last chunk, which carries the ledger row,
 	// is not counted.
-	if err == nil && c.Row == nil {
-		m.busBytesReceived += uint64(4 * len(msg.Data))
+	if err == nil && chunk.Row == nil {
+		m.busGradientBytesReceived += uint64(4 * len(msg.Data))
 	}
 	return err
 }
@@ -102,21 +102,21 @@ func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
 // handleReplicaStatus handles a replica's response about the current leader. It also detects a cluster
 // whose Raft terms have restarted. The worker would otherwise reject that cluster's leader as stale
 // forever.
-func (m *Machine) handleReplicaStatus(r *api.HeldResponse) {
-	if r.Cluster == m.cfg.ClusterName && r.Uid != "" {
-		if lineage.AreKnownAndDifferent(m.clusterUID, r.Uid) {
+func (m *Machine) handleReplicaStatus(response *api.HeldResponse) {
+	if response.Cluster == m.cfg.ClusterName && response.Uid != "" {
+		if lineage.AreKnownAndDifferentClusterIDs(m.clusterUID, response.Uid) {
 			m.resetForNewCluster()
 		}
-		m.clusterUID = r.Uid
+		m.clusterUID = response.Uid
 	}
 	// After a leader change, the worker ends its standby or its role as the only
 	// worker, because a leader of an older release would never end either.
-	if r.Leader != "" && r.Term > m.outbox.Term {
+	if response.Leader != "" && response.Term > m.outbox.Term {
 		m.plan.isOnStandby, m.plan.isSoleWorker = false, false
 	}
-	if r.Leader != "" && r.Term < m.outbox.Term && m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout {
-		m.outbox.Add(logs.Event("following a leader of an earlier term", zap.String("leader", r.Leader), zap.Uint64("term", r.Term)))
-		m.outbox.Term, m.plan = r.Term, workPlan{}
+	if response.Leader != "" && response.Term < m.outbox.Term && m.outbox.Now-m.leaderHeardAt >= leaderSilenceTimeout {
+		m.outbox.Add(logs.Event("following a leader of an earlier term", zap.String("leader", response.Leader), zap.Uint64("term", response.Term)))
+		m.outbox.Term, m.plan = response.Term, workPlan{}
 	}
 }
 
@@ -129,33 +129,33 @@ func (m *Machine) resetForNewCluster() {
 	m.leaveJob()
 	m.outbox.Term, m.plan = 0, workPlan{}
 	m.allGatherRoutes = nil
-	m.updateConnections()
+	m.updateDirectPeers()
 }
 
 // handleLeaderHeartbeat records the leader's step, and compares it with the worker's step. If the two have
 // different states at the same step, the worker fetches a snapshot. If the leader is behind, as it can be
 // after an election, the worker offers it the last gradient.
-func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
+func (m *Machine) handleLeaderHeartbeat(term uint64, heartbeat *api.Head) error {
 	switch {
 	case term < m.outbox.Term:
-		return bus.StaleTerm
-	case !bytes.Equal(h.RecipeHash, m.job.RecipeHash[:]):
+		return bus.WrongTermOrPlan
+	case !bytes.Equal(heartbeat.RecipeHash, m.job.RecipeHash[:]):
 		return bus.WrongRecipe
-	case h.Step > uint64(m.job.StepSequence.Len()):
+	case heartbeat.Step > uint64(m.job.StepSequence.Len()):
 		return bus.WrongStep
 	}
-	m.leaderHeardAt, m.leaderStep, m.leaderGradientsSent = m.outbox.Now, int(h.Step), wire.GradientsSent(h)
-	m.recordQuarantinedWorkers(h.Quarantined)
-	m.earlyStopStep = cmp.Or(int(min(h.StopStep, h.Step)), m.earlyStopStep)
-	if chain := m.trainState.ChainHash(); m.leaderStep == m.trainState.Step() && !bytes.Equal(h.Chain, chain[:]) && len(m.blocksInProgress) == 0 {
+	m.leaderHeardAt, m.leaderStep, m.leaderGradientsSent = m.outbox.Now, int(heartbeat.Step), wire.GradientsSentCount(heartbeat)
+	m.recordQuarantinedWorkers(heartbeat.Quarantined)
+	m.earlyStopStep = cmp.Or(int(min(heartbeat.StopStep, heartbeat.Step)), m.earlyStopStep)
+	if chain := m.trainState.ChainHash(); m.leaderStep == m.trainState.Step() && !bytes.Equal(heartbeat.Chain, chain[:]) && len(m.blocksInProgress) == 0 {
 		m.outbox.Add(logs.Event("the leader has another state, fetching it", zap.String("job", m.outbox.JobID), zap.Int("step", m.leaderStep)))
 		m.stateDiverged = true
 		m.requestStateFetch()
 		return nil
 	}
-	if m.leaderStep < m.trainState.Step() && m.outbox.Now-m.gradientSentToNewLeaderAt > minGradientToLeaderInterval {
+	if m.leaderStep < m.trainState.Step() && m.outbox.Now-m.gradientSentToNewLeaderAt > minLastGradientSendInterval {
 		m.gradientSentToNewLeaderAt = m.outbox.Now
-		m.sendLastGradientToLeader(h.Leader)
+		m.sendLastGradientToLeader(heartbeat.Leader)
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (m *Machine) sendLastGradientToLeader(leader string) {
 		}
 		return
 	}
-	to := bus.ReplicaInbox(m.cfg.ClusterName, leader)
+	to := bus.ReplicaInboxSubject(m.cfg.ClusterName, leader)
 	for i := int(g.LedgerRow.Chunks) - 1; i >= 0; i-- {
 		m.outbox.SendChunk(to, g, i)
 	}
@@ -194,7 +194,7 @@ func (m *Machine) catchUpIfBehind() {
 	t := m.trainState.Step()
 	switch {
 	case m.catchUpFetchInFlight || m.leaderGradientsSent <= t:
-		m.messageLossDetector.Reset()
+		m.messageLossDetector.ResetWaitTimer()
 	case !m.messageLossDetector.ShouldFetch(m.outbox.Now, m.trainState, m.leaderGradientsSent, m.lastTick.DirectBytesReceived):
 	case m.leaderStep == t+1:
 		m.catchUpFetchInFlight = true

@@ -12,19 +12,21 @@ import (
 	"convoy/internal/system/panics"
 )
 
-// poolLock is a mutex for the worker's compute thread pool. It is needed because a job that the worker has
+// computePoolLock is a mutex for the worker's compute thread pool. It is needed because a job that the worker has
 // left may still be computing when the next job begins. Unlike with sync.Mutex, the holder can see that
 // another goroutine is waiting, and can then stop optional work such as prefetching.
-type poolLock struct {
+type computePoolLock struct {
 	mu sync.Mutex
 	// waiterSignal holds a token while a goroutine waits for the lock of the
 	// compute thread pool.
 	waiterSignal chan struct{}
 }
 
-func newPoolLock() poolLock { return poolLock{waiterSignal: make(chan struct{}, 1)} }
+func newComputePoolLock() computePoolLock {
+	return computePoolLock{waiterSignal: make(chan struct{}, 1)}
+}
 
-func (l *poolLock) acquire() {
+func (l *computePoolLock) acquire() {
 	l.waiterSignal <- struct{}{}
 	l.mu.Lock()
 	select {
@@ -35,10 +37,10 @@ func (l *poolLock) acquire() {
 	}
 }
 
-func (l *poolLock) release() { l.mu.Unlock() }
+func (l *computePoolLock) release() { l.mu.Unlock() }
 
 // isHeld reports whether a computation holds the pool's lock.
-func (l *poolLock) isHeld() bool {
+func (l *computePoolLock) isHeld() bool {
 	if l.mu.TryLock() {
 		l.mu.Unlock()
 		return false
@@ -47,42 +49,42 @@ func (l *poolLock) isHeld() bool {
 }
 
 // isContended reports whether another goroutine is waiting for the pool's lock.
-func (l *poolLock) isContended() bool { return len(l.waiterSignal) > 0 }
+func (l *computePoolLock) isContended() bool { return len(l.waiterSignal) > 0 }
 
-// prefetchDelay is how long a worker waits for its next computation before it
+// idleTimeBeforePrefetch is how long a worker waits for its next computation before it
 // starts to prefetch inputs. A leader in the same process finishes a small
 // network's step within that time. Prefetching meanwhile would take the
 // leader's core, and would load the inputs into the wrong CPU cache.
-const prefetchDelay = 300 * time.Microsecond
+const idleTimeBeforePrefetch = 300 * time.Microsecond
 
-// waitBrieflyForContender waits up to prefetchDelay for another goroutine to request the pool's lock, and reports
+// waitBrieflyForContender waits up to idleTimeBeforePrefetch for another goroutine to request the pool's lock, and reports
 // whether such a request came.
-func (l *poolLock) waitBrieflyForContender() bool {
+func (l *computePoolLock) waitBrieflyForContender() bool {
 	select {
 	case <-l.waiterSignal:
 		return true
-	case <-time.After(prefetchDelay):
+	case <-time.After(idleTimeBeforePrefetch):
 		return false
 	}
 }
 
 // runComputation computes the requested blocks of micro-batches, and posts the results as events. Then,
 // while the leader finishes the step, it prefetches the inputs that the same plan needs in the next step.
-func (w *Worker) runComputation(lj *loadedJob, c ComputeBlocks) {
+func (w *Worker) runComputation(lj *loadedJob, action ComputeBlocks) {
 	// Read the total time spent waiting for data before taking the pool's
 	// lock, because a prefetch may hold that lock while it waits for
 	// examples.
 	waited := lj.dataLoadMeter.TotalWait()
-	lj.poolLock.acquire()
-	defer lj.poolLock.release()
-	w.runOnPool(lj, func() {
-		lj.computer.SetEarlyStopStep(c.EarlyStopStep)
-		lj.computer.SetSimulatedTiming(c.EvenShareMicroBatches, c.SchedulingDelay)
-		lj.dropStaleFeatures(c.FeatureCacheGeneration)
-		lj.computer.SetAssignedBlocks(c.AssignedRanges)
-		lj.computer.Schedule(c.Step, c.Blocks)
-		failpoint.Step(lj.ctx, lj.job.ID, c.Step)
-		lj.computeBlocks(lj.ctx, c, func(done BlockComputed) {
+	lj.computePoolLock.acquire()
+	defer lj.computePoolLock.release()
+	w.runPoolWorkCatchingPanics(lj, func() {
+		lj.computer.SetEarlyStopStep(action.EarlyStopStep)
+		lj.computer.SetSimulatedTiming(action.EvenShareMicroBatches, action.CPUWaitTime)
+		lj.dropStaleFeatures(action.FeatureCacheGeneration)
+		lj.computer.SetAssignedBlocks(action.AssignedMicroBatchRanges)
+		lj.computer.Schedule(action.Step, action.Blocks)
+		failpoint.Step(lj.ctx, lj.job.ID, action.Step)
+		lj.computeBlocks(lj.ctx, action, func(done BlockComputed) {
 			done.DataWaitTime = lj.dataLoadMeter.TotalWait() - waited
 			w.postEvent(done)
 		})
@@ -95,8 +97,8 @@ func (w *Worker) runComputation(lj *loadedJob, c ComputeBlocks) {
 		lj.computer.StopDataLoader()
 		return
 	}
-	if !lj.poolLock.waitBrieflyForContender() {
-		w.runOnPool(lj, func() { lj.computer.PrefetchWhileIdle(lj.poolLock.isContended) })
+	if !lj.computePoolLock.waitBrieflyForContender() {
+		w.runPoolWorkCatchingPanics(lj, func() { lj.computer.PrefetchWhileIdle(lj.computePoolLock.isContended) })
 	}
 }
 
@@ -110,14 +112,14 @@ func (lj *loadedJob) dropStaleFeatures(generation int) {
 	}
 }
 
-// runOnPool runs f, which uses the compute thread pool, unless the worker has left the job. If f panics,
-// runOnPool cancels the job, resets the pool for the next job, and reports the panic to the state machine.
-func (w *Worker) runOnPool(lj *loadedJob, f func()) {
+// runPoolWorkCatchingPanics runs f, which uses the compute thread pool, unless the worker has left the job. If f panics,
+// runPoolWorkCatchingPanics cancels the job, resets the pool for the next job, and reports the panic to the state machine.
+func (w *Worker) runPoolWorkCatchingPanics(lj *loadedJob, f func()) {
 	if lj.ctx.Err() != nil {
 		return
 	}
 	err := panics.Catch(f)
-	w.cfg.Metrics.FeatureExtractionImages.Add(float64(lj.computer.TakeForwardedImageCount()))
+	w.cfg.Metrics.FeatureExtractionImages.Add(float64(lj.computer.TakeFrozenOrTeacherImageCount()))
 	if err == nil {
 		return
 	}
@@ -135,21 +137,21 @@ func (w *Worker) runOnPool(lj *loadedJob, f func()) {
 // computeBlocks computes the blocks of micro-batches one after the other. For each block it posts the
 // finished tail of the gradient during the backward pass, and then the complete result. Each result gets a
 // separate buffer, because the bus and a leader in the same process share that memory.
-func (lj *loadedJob) computeBlocks(ctx context.Context, c ComputeBlocks, post func(BlockComputed)) {
-	for _, n := range c.Blocks {
+func (lj *loadedJob) computeBlocks(ctx context.Context, action ComputeBlocks, post func(BlockComputed)) {
+	for _, n := range action.Blocks {
 		if ctx.Err() != nil {
 			return
 		}
-		done := BlockComputed{Step: c.Step, Block: n}
-		length := lj.computer.GradientLen(c.Step, n)
-		if c.WantPredictions {
-			length = lj.computer.PredictionsLen(c.Step, n)
+		done := BlockComputed{Step: action.Step, Block: n}
+		length := lj.computer.GradientLen(action.Step, n)
+		if action.WantPredictions {
+			length = lj.computer.PredictionsLen(action.Step, n)
 		}
 		if length > 0 {
 			done.Buffer = floats.GetBuffer(length)
-			done.Data = done.Buffer.Floats
+			done.GradientOrPredictions = done.Buffer.Floats
 		}
-		done.LossAndCounts = lj.computer.ComputeBlock(lj.computer.ParamsForStep(c.State, c.Step), c.Step, n, done.Data, newProgressCallback(ctx, c, done, post))
+		done.LossAndCounts = lj.computer.ComputeBlock(lj.computer.ParamsForStep(action.State, action.Step), action.Step, n, done.GradientOrPredictions, newBackwardProgressCallback(ctx, action, done, post))
 		if ctx.Err() != nil {
 			// The job was cancelled during the computation, so the partial gradient
 			// is invalid and is not posted.
@@ -159,12 +161,12 @@ func (lj *loadedJob) computeBlocks(ctx context.Context, c ComputeBlocks, post fu
 	}
 }
 
-// newProgressCallback returns a callback for the backward pass. The callback posts the unfinished result
+// newBackwardProgressCallback returns a callback for the backward pass. The callback posts the unfinished result
 // whenever another chunk of the gradient is final, so that sending overlaps with computation. It is nil if
 // the result fits in one chunk, or holds predictions instead of a gradient.
-func newProgressCallback(ctx context.Context, c ComputeBlocks, progress BlockComputed, post func(BlockComputed)) func(finalFromOffset int) {
-	chunks := state.ChunkCount(len(progress.Data), c.ChunkFloats)
-	if chunks < 2 || c.WantPredictions {
+func newBackwardProgressCallback(ctx context.Context, action ComputeBlocks, progress BlockComputed, post func(BlockComputed)) func(finalFromOffset int) {
+	chunks := state.ChunkCount(len(progress.GradientOrPredictions), action.ChunkFloats)
+	if chunks < 2 || action.WantPredictions {
 		return nil
 	}
 	// last is the index of the highest gradient chunk that the backward
@@ -178,13 +180,13 @@ func newProgressCallback(ctx context.Context, c ComputeBlocks, progress BlockCom
 			return
 		}
 		before := last
-		for state.ChunkStart(len(progress.Data), chunks, last) >= finalFromOffset {
+		for state.ChunkStart(len(progress.GradientOrPredictions), chunks, last) >= finalFromOffset {
 			last--
 		}
 		// Progress is posted only if another gradient chunk is finished. A
 		// cancelled job posts nothing, because its results are invalid.
 		if last < before && ctx.Err() == nil {
-			progress.FinishedFromOffset = finalFromOffset
+			progress.GradientFinalFromOffset = finalFromOffset
 			post(progress)
 		}
 	}

@@ -75,7 +75,7 @@ func TestJobsTakeTurns(t *testing.T) {
 // TestPoolLock: the holder of the lock sees that another goroutine waits. Once that one has
 // the lock, nobody waits.
 func TestPoolLock(t *testing.T) {
-	turn := newPoolLock()
+	turn := newComputePoolLock()
 	turn.acquire()
 	for range 3 {
 		if turn.isContended() || turn.waitBrieflyForContender() {
@@ -99,12 +99,12 @@ func TestPoolLock(t *testing.T) {
 func TestEarly(t *testing.T) {
 	ctx, end := context.WithCancel(context.Background())
 	var posted []int
-	post := func(c BlockComputed) { posted = append(posted, c.FinishedFromOffset) }
-	part := BlockComputed{Data: make([]float32, 40)}
-	if newProgressCallback(ctx, ComputeBlocks{ChunkFloats: 40}, part, post) != nil {
+	post := func(c BlockComputed) { posted = append(posted, c.GradientFinalFromOffset) }
+	part := BlockComputed{GradientOrPredictions: make([]float32, 40)}
+	if newBackwardProgressCallback(ctx, ComputeBlocks{ChunkFloats: 40}, part, post) != nil {
 		t.Error("one chunk is posted before it is final")
 	}
-	final := newProgressCallback(ctx, ComputeBlocks{ChunkFloats: 10}, part, post)
+	final := newBackwardProgressCallback(ctx, ComputeBlocks{ChunkFloats: 10}, part, post)
 	for _, from := range []int{40, 31, 30, 25, 7} {
 		final(from)
 	}

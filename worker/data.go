@@ -37,7 +37,7 @@ func (d jobDataset) waitForLoads() {
 // openDataset opens a job's dataset, which stays usable until lifetime ends and takes at most the given
 // bytes of memory. It streams single examples, unless they are tiny or the coordinators do not support
 // streaming. In those cases it loads complete shards.
-func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMemoryBytes int64, meter *stream.Meter) (d jobDataset, err error) {
+func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMemoryBytes int64, meter *stream.DataLoadMeter) (d jobDataset, err error) {
 	w.onDirectDatasetReadResult(nil)
 	if w.cfg.OpenDataset != nil {
 		d.set, d.lazyShards, err = w.cfg.OpenDataset(ctx, lifetime, r)
@@ -51,16 +51,16 @@ func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMem
 		if err != nil {
 			return d, err
 		}
-		direct, err := stream.NewLocationReader(ctx, m.Digest(), w.cfg.CoordinatorConns, w.allowedDatasetLocations, w.onDirectDatasetReadResult)
+		direct, err := stream.NewDirectDatasetReader(ctx, m.Digest(), w.cfg.CoordinatorConns, w.allowedDatasetLocations, w.onDirectDatasetReadResult)
 		if err != nil {
 			return d, err
 		}
 		if direct != nil {
 			sets.Shortcut = direct
 		}
-		if stream.ShouldStream(m, direct != nil) && stream.IsSupported(ctx, w.cfg.CoordinatorConns()) {
+		if stream.ShouldStream(m, direct != nil) && stream.CoordinatorsCanStream(ctx, w.cfg.CoordinatorConns()) {
 			d.stream = stream.New(lifetime, m, stream.Options{
-				CoordinatorConns: sets.Replicas, LocationReader: direct, MaxMemoryBytes: sets.Memory, DiskCache: w.openCache(), MaxDiskCacheBytes: sets.CacheBytes,
+				CoordinatorConns: sets.Replicas, DirectReader: direct, MaxMemoryBytes: sets.Memory, DiskCache: w.openShardCache(), MaxDiskCacheBytes: sets.CacheBytes,
 				Meter: meter, OnFetchFailed: sets.Trouble, OnCacheWriteResult: sets.Cached,
 			})
 			d.set = core.FromRecords(lifetime, m, d.stream)
@@ -74,7 +74,7 @@ func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMem
 
 // newShardClient returns a client that downloads datasets as complete shards, within this worker's limits
 // for memory and disk cache.
-func (w *Worker) newShardClient(maxMemoryBytes int64, meter *stream.Meter) client.Sets {
+func (w *Worker) newShardClient(maxMemoryBytes int64, meter *stream.DataLoadMeter) client.Sets {
 	loaded := int64(0)
 	return client.Sets{
 		Replicas: w.cfg.CoordinatorConns, Cache: w.cfg.CacheDir, CacheBytes: w.cfg.MaxCacheBytes, Store: w.cfg.ShardCache, Memory: min(maxMemoryBytes, w.cfg.MaxDatasetMemoryBytes),
@@ -102,12 +102,12 @@ func (w *Worker) onDirectDatasetReadResult(err error) {
 			w.cfg.Log.Warn("this worker cannot read the data set at its place, and asks the coordinators", zap.Error(err))
 		}
 		w.warnings.datasetLocationWarning = text
-		w.updateWarning()
+		w.updateHeartbeatWarning()
 	})
 }
 
-// openCache returns the store in which client.Sets caches shards, or nil if the worker has no usable cache.
-func (w *Worker) openCache() client.ShardCache {
+// openShardCache returns the store in which client.Sets caches shards, or nil if the worker has no usable cache.
+func (w *Worker) openShardCache() client.ShardCache {
 	if w.cfg.ShardCache != nil || w.cfg.CacheDir == "" {
 		return w.cfg.ShardCache
 	}

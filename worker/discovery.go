@@ -48,21 +48,21 @@ type statusQueryState struct {
 
 // startStatusQuery asks the coordinators for the current leader, in the background. If the worker cannot
 // take part, it tells every coordinator why, because a user may ask any of them for the cluster's status.
-func (w *Worker) startStatusQuery(job string) {
+func (w *Worker) startStatusQuery(jobID string) {
 	if w.statusQuery.queryInFlight {
 		return
 	}
 	w.statusQuery.queryInFlight, w.statusQuery.lastQueryAt = true, time.Now()
-	request := &api.HeldRequest{Job: job, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Problem: w.gate.BlockedReason(w.uptime())}
+	request := &api.HeldRequest{Job: jobID, Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Problem: w.gate.BlockedReason(w.uptime())}
 	w.startTask(func(ctx context.Context) {
-		response, err := w.queryCoordinators(ctx, request)
+		response, err := w.queryCoordinatorStatus(ctx, request)
 		w.runInEventLoop(func() { w.handleStatusResponse(response, err) })
 	})
 }
 
-// queryCoordinators returns the first successful response to a status request. If the request reports a
-// problem, queryCoordinators first sends it to all coordinators.
-func (w *Worker) queryCoordinators(ctx context.Context, request *api.HeldRequest) (*api.HeldResponse, error) {
+// queryCoordinatorStatus returns the first successful response to a status request. If the request reports a
+// problem, queryCoordinatorStatus first sends it to all coordinators.
+func (w *Worker) queryCoordinatorStatus(ctx context.Context, request *api.HeldRequest) (*api.HeldResponse, error) {
 	ask := func(ctx context.Context, conn grpc.ClientConnInterface) (*api.HeldResponse, error) {
 		return api.NewReplicasClient(conn).Held(ctx, request)
 	}
@@ -83,15 +83,15 @@ func (w *Worker) queryCoordinators(ctx context.Context, request *api.HeldRequest
 func (w *Worker) handleStatusResponse(response *api.HeldResponse, err error) {
 	w.statusQuery.queryInFlight = false
 	if err != nil {
-		w.gate.HandleNoResponse()
+		w.gate.HandleStatusQueryFailure()
 		if w.ctx.Err() == nil {
-			w.logNoResponse(err)
+			w.logCoordinatorsUnreachable(err)
 		}
 		return
 	}
 	w.statusQuery.lastQueryFailed = false
 	w.gate.HandleStatusResponse(w.uptime(), response)
-	w.logProblem(cmp.Or(w.gate.BlockedReason(w.uptime()), w.gate.problemFromCoordinator))
+	w.logClusterJoinProblem(cmp.Or(w.gate.BlockedReason(w.uptime()), w.gate.problemFromCoordinator))
 	w.handleEvent(ReplicaStatusReceived{response})
 	w.preferLeaderNATS(response)
 }
@@ -109,18 +109,18 @@ func (w *Worker) preferLeaderNATS(response *api.HeldResponse) {
 	}
 }
 
-// logNoResponse logs that no coordinator responds. The error text may differ for each query, for example in
+// logCoordinatorsUnreachable logs that no coordinator responds. The error text may differ for each query, for example in
 // the port of a failed DNS lookup, so a changed error does not cause a new log line.
-func (w *Worker) logNoResponse(cause error) {
+func (w *Worker) logCoordinatorsUnreachable(cause error) {
 	if q := &w.statusQuery; !q.lastQueryFailed || time.Since(q.problemLoggedAt) >= problemLogInterval {
 		q.lastQueryFailed = true
-		w.logProblem("no coordinator answers, trying again (" + cause.Error() + "): start one, or name others with --join or --addr")
+		w.logClusterJoinProblem("no coordinator answers, trying again (" + cause.Error() + "): start one, or name others with --join or --addr")
 	}
 }
 
-// logProblem logs why the worker cannot take part in the cluster. It logs whenever the problem changes or
+// logClusterJoinProblem logs why the worker cannot take part in the cluster. It logs whenever the problem changes or
 // ends, and every problemLogInterval while the problem persists.
-func (w *Worker) logProblem(problem string) {
+func (w *Worker) logClusterJoinProblem(problem string) {
 	q := &w.statusQuery
 	switch {
 	case problem == q.loggedProblem && (problem == "" || time.Since(q.problemLoggedAt) < problemLogInterval):

@@ -47,7 +47,7 @@ func (w *Worker) onCacheWriteResult(err error) {
 			w.cfg.Log.Warn("this worker goes on without its cache", zap.String("path", w.cfg.CacheDir), zap.String("error", text))
 		}
 		w.warnings.cacheWriteWarning = text
-		w.updateWarning()
+		w.updateHeartbeatWarning()
 	})
 }
 
@@ -61,9 +61,9 @@ type activeWarnings struct {
 	datasetLocationWarning string
 }
 
-// updateWarning passes the combined text of the active warnings to the state machine if it has changed.
-func (w *Worker) updateWarning() {
-	if text := truncateProblemText(strings.Trim(w.warnings.cacheWriteWarning+"; "+w.warnings.datasetLocationWarning, "; ")); text != w.machine.warning {
+// updateHeartbeatWarning passes the combined text of the active warnings to the state machine if it has changed.
+func (w *Worker) updateHeartbeatWarning() {
+	if text := truncateProblemText(strings.Trim(w.warnings.cacheWriteWarning+"; "+w.warnings.datasetLocationWarning, "; ")); text != w.machine.heartbeatWarning {
 		w.handleEvent(WarningChanged{text})
 	}
 }

@@ -53,7 +53,7 @@
 //     replica's.
 //   - One step ahead, the worker has applied a gradient that the new leader never received. It sends that
 //     gradient to the leader, but only while it is not computing, and at most once per
-//     minGradientToLeaderInterval (Machine.sendLastGradientToLeader). Meanwhile the other workers may
+//     minLastGradientSendInterval (Machine.sendLastGradientToLeader). Meanwhile the other workers may
 //     compute the step again, with the same result.
 //   - Further ahead, or without that gradient, the worker replaces its state with a replica's once it is
 //     not computing.

@@ -32,10 +32,10 @@ type (
 		UnreachablePeers []string
 		DataLoadingStats *api.Loading
 	}
-	// ContinueEarlyUpdate is both an action and an event. The state machine returns it to
+	// ContinueEarlyOptimizerUpdate is both an action and an event. The state machine returns it to
 	// run the next slice of an optimizer update later. The driver queues it
 	// behind the waiting events, and passes it back.
-	ContinueEarlyUpdate struct{}
+	ContinueEarlyOptimizerUpdate struct{}
 	// MessageReceived is the event that delivers a message from the bus or from a
 	// direct connection.
 	MessageReceived struct{ bus.Message }
@@ -48,10 +48,10 @@ type (
 		// MaxBlockMicroBatches is the largest number of micro-batches that the
 		// worker has memory to compute at once. 0 means no limit.
 		MaxBlockMicroBatches int
-		// AllowEarlyUpdate lets the optimizer update parameters while the rest of
+		// AllowEarlyOptimizerUpdate lets the optimizer update parameters while the rest of
 		// the gradient is still arriving. That needs memory for a second copy
 		// of the training state.
-		AllowEarlyUpdate bool
+		AllowEarlyOptimizerUpdate bool
 		// HasSharedFeatureExtraction is true if some training stage begins with a pass in
 		// which the workers together compute the outputs of frozen layers or of
 		// a teacher model.
@@ -80,12 +80,12 @@ type (
 	BlockComputed struct {
 		Step  int
 		Block tree.Node
-		// Data is the partial gradient of the computed micro-batches, or their
+		// GradientOrPredictions is the partial gradient of the computed micro-batches, or their
 		// predictions in an evaluation step.
-		Data []float32
-		// FinishedFromOffset is the offset from which the backward pass has finished the
+		GradientOrPredictions []float32
+		// GradientFinalFromOffset is the offset from which the backward pass has finished the
 		// partial gradient. 0 means that the entire result is complete.
-		FinishedFromOffset int
+		GradientFinalFromOffset int
 		// Buffer is the pooled, reference-counted memory that holds the
 		// result's floats, or nil.
 		Buffer *floats.Buffer
@@ -171,11 +171,11 @@ type (
 		// EarlyStopStep is the step at which early stopping ends the job, or 0.
 		EarlyStopStep int
 		Blocks        []tree.Node
-		// AssignedRanges lists the micro-batches that the leader has assigned
+		// AssignedMicroBatchRanges lists the micro-batches that the leader has assigned
 		// to this worker. Later steps have the same ranges, so their examples
 		// can be prefetched.
-		AssignedRanges []tree.Node
-		State          *optim.State
+		AssignedMicroBatchRanges []tree.Node
+		State                    *optim.State
 		// ChunkFloats is the number of gradient floats in one message. The
 		// computation reports progress only when another whole chunk is
 		// finished.
@@ -191,10 +191,10 @@ type (
 		// sleep of a simulated computation.
 		EvenShareMicroBatches int
 
-		// SchedulingDelay is how long the event loop has just waited for a CPU
+		// CPUWaitTime is how long the event loop has just waited for a CPU
 		// core. The driver sets it, and a simulated computation sleeps that
 		// much less.
-		SchedulingDelay time.Duration
+		CPUWaitTime time.Duration
 	}
 	// ExtractFeatures is the action that computes one batch of a feature
 	// extraction: the pass in which the job's workers together compute the

@@ -50,7 +50,7 @@ const (
 
 // A featureExtraction is this worker's state in a pass over the dataset that computes the outputs of a
 // training stage's frozen layers, or of a teacher, once for the whole cluster. The leader hands out the
-// examples; its side is in package coordinator. The worker's poolLock guards a featureExtraction.
+// examples; its side is in package coordinator. The worker's computePoolLock guards a featureExtraction.
 type featureExtraction struct {
 	trainingStage, featureCacheGeneration int
 	// isTeacherPass is true if this pass computes the logits of the
@@ -78,9 +78,9 @@ type featureTables []*compute.SharedFeatures
 // runExtraction executes one ExtractFeatures action. It computes the features of the examples that the
 // previous action claimed from the leader, while the newly claimed examples are prefetched.
 func (w *Worker) runExtraction(lj *loadedJob, action ExtractFeatures) {
-	lj.poolLock.acquire()
-	defer lj.poolLock.release()
-	w.runOnPool(lj, func() {
+	lj.computePoolLock.acquire()
+	defer lj.computePoolLock.release()
+	w.runPoolWorkCatchingPanics(lj, func() {
 		lj.dropStaleFeatures(action.FeatureCacheGeneration)
 		if e := lj.extraction; e == nil || e.needsRestart(action) {
 			lj.stopFeatureDownloads()
@@ -93,7 +93,7 @@ func (w *Worker) runExtraction(lj *loadedJob, action ExtractFeatures) {
 		// When the pass that computes the teacher's logits ends, start the pass
 		// that computes the outputs of the frozen layers.
 		if e := lj.extraction; done.Finished && e.isTeacherPass {
-			w.reportExcludedExamples(lj, e.request)
+			w.reportOutOfDistributionCount(lj, e.request)
 			lj.extraction = w.beginExtraction(lj, action, false)
 			lj.extraction.missingTeacherLogits, done.Finished = !action.NeedsAllFeatures, len(lj.extraction.tables) == 0
 		}
@@ -127,7 +127,7 @@ func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeac
 	// The worker only says that it can download features from a
 	// peer-to-peer swarm. The leader decides whether to use one, because
 	// only the leader knows the total size of the features.
-	e.request.Swarm = w.shouldUseSwarm(swarm.MinDownloadBytes)
+	e.request.Swarm = w.shouldUseSwarm(swarm.MinBytesForSwarmDownload)
 	for _, s := range e.tables {
 		e.request.Shelves = append(e.request.Shelves, &api.FeatureShelf{Key: s.CacheKey[:], Split: s.SplitName, Floats: uint32(s.FloatsPerExample)})
 		want := max(minExamplesPerFeatureClaim, lj.memoryBudget.Threads*max(4, int(featureClaimMACsPerThread/float64(s.MACsPerExample()))))
@@ -145,28 +145,28 @@ func (w *Worker) exchangeAndExtractFeatures(lj *loadedJob, e *featureExtraction,
 		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
 	})
 	if err == nil {
-		err = e.storeResponse(reply)
+		err = e.cacheResponseFeatures(reply)
 	}
 	if err != nil {
 		return nil, w.handleShareFeaturesFailure(lj, e, err)
 	}
 	e.consecutiveFailures, req.Session, req.Cursor, req.Delivered = 0, reply.Session, reply.Cursor, nil
-	w.updateFeatureDownload(lj, e, reply)
+	w.startOrStopFeatureDownload(lj, e, reply)
 	if reply.Done == reply.Total {
 		// The feature extraction is complete, so this worker need not compute
 		// the examples that it has claimed.
 		req.Held = nil
 		if reply.Swarm {
-			return nil, e.download.endsWithin(featureDownloadWait) && e.download.err == nil
+			return nil, e.download.waitUntilDone(featureDownloadWait) && e.download.err == nil
 		}
 		return nil, len(reply.Features) == 0
 	}
 	if lj.dataset.stream != nil {
-		e.forEachTable(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
+		e.groupExamplesByTable(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
 			lj.dataset.stream.PrefetchExamples(s.SplitName, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
 		})
 	}
-	e.forEachTable(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
+	e.groupExamplesByTable(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
 		deliver := func(i int, values []float32) {
 			req.Delivered = append(req.Delivered, &api.Feature{Example: uint32(first + i), Values: floats.Bytes(values)})
 		}
@@ -203,19 +203,19 @@ func (w *Worker) handleShareFeaturesFailure(lj *loadedJob, e *featureExtraction,
 
 // findTable returns the feature table that contains the example with the given pass-wide number, and the
 // number of that table's first example. The table is nil if the number is out of range.
-func (tables featureTables) findTable(example uint32) (_ *compute.SharedFeatures, first int) {
+func (tables featureTables) findTable(example uint32) (_ *compute.SharedFeatures, firstExample int) {
 	for _, s := range tables {
-		if int(example) < first+s.NumExamples {
-			return s, first
+		if int(example) < firstExample+s.NumExamples {
+			return s, firstExample
 		}
-		first += s.NumExamples
+		firstExample += s.NumExamples
 	}
-	return nil, first
+	return nil, firstExample
 }
 
-// forEachTable splits the examples into runs that lie in one feature table, and calls f for each run. f gets
+// groupExamplesByTable splits the examples into runs that lie in one feature table, and calls f for each run. f gets
 // the examples' indices within the table, and the pass-wide number of the table's first example.
-func (e *featureExtraction) forEachTable(examples []uint32, f func(s *compute.SharedFeatures, indices []int, first int)) {
+func (e *featureExtraction) groupExamplesByTable(examples []uint32, f func(s *compute.SharedFeatures, indices []int, first int)) {
 	for len(examples) > 0 {
 		s, first := e.tables.findTable(examples[0])
 		var indices []int
@@ -228,8 +228,8 @@ func (e *featureExtraction) forEachTable(examples []uint32, f func(s *compute.Sh
 
 var errMismatchedFeatures = errors.New("the leader's answer does not fit the job")
 
-// storeResponse validates the leader's ShareFeatures response, and caches the features that it contains.
-func (e *featureExtraction) storeResponse(reply *api.ShareFeaturesResponse) error {
+// cacheResponseFeatures validates the leader's ShareFeatures response, and caches the features that it contains.
+func (e *featureExtraction) cacheResponseFeatures(reply *api.ShareFeaturesResponse) error {
 	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.tables.findTable(example); return s == nil }) {
 		return errMismatchedFeatures
 	}

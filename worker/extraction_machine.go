@@ -53,8 +53,8 @@ func (m *Machine) handleFeaturesExtracted(ev FeaturesExtracted) {
 
 // recordQuarantinedWorkers records the workers that the leader has quarantined for wrong results. This worker may
 // have downloaded features from them, so each new entry invalidates the feature cache.
-func (m *Machine) recordQuarantinedWorkers(all []*api.Quarantined) {
-	for _, q := range all {
+func (m *Machine) recordQuarantinedWorkers(quarantined []*api.Quarantined) {
+	for _, q := range quarantined {
 		if m.featureSharing.enabled && len(m.featureSharing.quarantinedIncarnations) < maxPostponedRequests {
 			m.featureSharing.quarantinedIncarnations[q.Incarnation] = true
 		}

@@ -29,25 +29,25 @@ type featureDownload struct {
 	cancel              context.CancelFunc
 	// done is closed when the feature download has ended, after seed or err has
 	// been set.
-	done chan struct{}
-	seed *swarm.Seed
-	err  error
+	done        chan struct{}
+	pieceServer *swarm.PieceServer
+	err         error
 
 	tables featureTables
 	// examplesByPiece records which examples each downloaded piece contained,
 	// so that the worker can rebuild the piece for other workers. The lock of
 	// the swarm.Seed guards it.
-	examplesByPiece map[int][]labelledExample
+	examplesByPiece map[int][]exampleIndexAndLabel
 }
 
-// A labelledExample identifies one example of a feature extraction pass, with
+// A exampleIndexAndLabel identifies one example of a feature extraction pass, with
 // its label.
-type labelledExample struct{ exampleIndex, label uint32 }
+type exampleIndexAndLabel struct{ exampleIndex, label uint32 }
 
-// updateFeatureDownload starts the peer-to-peer download that the leader's response offers, and stops a
+// startOrStopFeatureDownload starts the peer-to-peer download that the leader's response offers, and stops a
 // download from an earlier session. If a download has failed, it asks the leader to send the features in
 // its responses instead.
-func (w *Worker) updateFeatureDownload(lj *loadedJob, e *featureExtraction, reply *api.ShareFeaturesResponse) {
+func (w *Worker) startOrStopFeatureDownload(lj *loadedJob, e *featureExtraction, reply *api.ShareFeaturesResponse) {
 	if e.download != nil && e.download.extractionSessionID != reply.Session {
 		e.download.stop()
 		e.download, e.request.Swarm = nil, true
@@ -62,14 +62,14 @@ func (w *Worker) updateFeatureDownload(lj *loadedJob, e *featureExtraction, repl
 	}
 }
 
-func (w *Worker) startFeatureDownload(lj *loadedJob, into featureTables, session uint64) *featureDownload {
+func (w *Worker) startFeatureDownload(lj *loadedJob, tables featureTables, session uint64) *featureDownload {
 	ctx, cancel := context.WithCancel(lj.ctx)
-	d := &featureDownload{extractionSessionID: session, cancel: cancel, done: make(chan struct{}), tables: into, examplesByPiece: map[int][]labelledExample{}}
+	d := &featureDownload{extractionSessionID: session, cancel: cancel, done: make(chan struct{}), tables: tables, examplesByPiece: map[int][]exampleIndexAndLabel{}}
 	wanted := w.newSwarmRequest(lj.job.ID)
 	wanted.Features = session
 	w.startTask(func(context.Context) {
 		defer close(d.done)
-		d.seed, d.err = client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
+		d.pieceServer, d.err = client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.PieceServer, error) {
 			// The worker tries each coordinator in turn. Only the leader knows the
 			// feature extraction, so the other coordinators fail the call.
 			return w.swarmPeer.Fetch(ctx, conn, wanted, d)
@@ -79,10 +79,10 @@ func (w *Worker) startFeatureDownload(lj *loadedJob, into featureTables, session
 }
 
 // hasFailed reports, without blocking, whether the feature download has ended with an error.
-func (d *featureDownload) hasFailed() bool { return d.endsWithin(0) && d.err != nil }
+func (d *featureDownload) hasFailed() bool { return d.waitUntilDone(0) && d.err != nil }
 
-// endsWithin waits up to limit for the feature download to end, and reports whether it has ended.
-func (d *featureDownload) endsWithin(limit time.Duration) bool {
+// waitUntilDone waits up to limit for the feature download to end, and reports whether it has ended.
+func (d *featureDownload) waitUntilDone(limit time.Duration) bool {
 	select {
 	case <-d.done:
 		return true
@@ -100,11 +100,11 @@ func (d *featureDownload) endsWithin(limit time.Duration) bool {
 func (d *featureDownload) stop() {
 	d.cancel()
 	<-d.done
-	d.seed.Stop()
+	d.pieceServer.Stop()
 }
 
 // stopFeatureDownloads stops all feature downloads of the job. Call it before cached features are dropped.
-// The caller must hold poolLock.
+// The caller must hold computePoolLock.
 func (lj *loadedJob) stopFeatureDownloads() {
 	for _, d := range lj.featureDownloads {
 		d.stop()
@@ -119,9 +119,9 @@ func (d *featureDownload) PutPiece(piece int, data []byte) error {
 	if err := proto.Unmarshal(data, &got); err != nil {
 		return err
 	}
-	var examples []labelledExample
+	var examples []exampleIndexAndLabel
 	for _, f := range got.Features {
-		examples = append(examples, labelledExample{f.Example, f.Label})
+		examples = append(examples, exampleIndexAndLabel{f.Example, f.Label})
 	}
 	d.examplesByPiece[piece] = examples
 	return d.tables.storeFeatures(got.Features)

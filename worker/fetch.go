@@ -31,16 +31,16 @@ const (
 	busyReplicaRetryInterval = 20 * time.Millisecond
 )
 
-// staleSnapshotWindow is the time after the download of a snapshot in which a
+// snapshotRefetchWindow is the time after the download of a snapshot in which a
 // second download shows that the first snapshot was already outdated when it
 // arrived. The second download then bypasses the peer-to-peer swarm.
-const staleSnapshotWindow = 5 * time.Second
+const snapshotRefetchWindow = 5 * time.Second
 
 // fellBehindAfterStateFetch reports whether the worker needs a snapshot again right after it fetched one. The
 // job's steps may then be so short that a snapshot from a peer-to-peer swarm always arrives too late,
 // because a single closed port can delay a swarm.
 func (w *Worker) fellBehindAfterStateFetch() bool {
-	return w.machine.trainState != nil && w.currentJob != nil && time.Since(w.currentJob.stateFetchedAt) < staleSnapshotWindow
+	return w.machine.trainState != nil && w.currentJob != nil && time.Since(w.currentJob.stateFetchedAt) < snapshotRefetchWindow
 }
 
 // fetchState downloads a snapshot of the job's state, through a peer-to-peer swarm if the state is large and
@@ -51,7 +51,7 @@ func (w *Worker) fetchState(ctx context.Context, jobID string, lj *loadedJob, sk
 		return StateFetched{JobID: jobID, Err: errors.New("the job is not joined")}
 	}
 	newEmptyState := func() *optim.State { return models.ZerosOf(lj.net, lj.job.Recipe) }
-	var seed *swarm.Seed
+	var seed *swarm.PieceServer
 	got, err := fetchFromIdleReplica(ctx, w.cfg.CoordinatorConns, func(ctx context.Context, from grpc.ClientConnInterface, unlessBusy bool) (got *state.Snapshot, err error) {
 		if err := cmp.Or(lj.ctx.Err(), lj.gradientSubscription.reconcile()); err != nil {
 			return nil, err
@@ -93,9 +93,9 @@ func fetchFromIdleReplica(ctx context.Context, replicas func() []grpc.ClientConn
 	}
 }
 
-func (w *Worker) fetchGradient(ctx context.Context, f FetchGradient) Event {
+func (w *Worker) fetchGradient(ctx context.Context, action FetchGradient) Event {
 	g, err := client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*state.Gradient, error) {
-		return state.FetchGradient(ctx, api.NewReplicasClient(conn), f.JobID, f.Step)
+		return state.FetchGradient(ctx, api.NewReplicasClient(conn), action.JobID, action.Step)
 	})
-	return GradientFetched{JobID: f.JobID, Gradient: g, Err: err}
+	return GradientFetched{JobID: action.JobID, Gradient: g, Err: err}
 }

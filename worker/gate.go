@@ -65,7 +65,7 @@ func (g *MessageGate) HandleStatusResponse(now time.Duration, r *api.HeldRespons
 	case r.GetCluster() == "":
 		g.wrongClusterReason = "the coordinators are of an earlier release: run the same release everywhere"
 	case r.GetCluster() != g.ClusterName:
-		g.wrongClusterReason = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", formatMemberAddresses(r), r.GetCluster(), r.GetCluster())
+		g.wrongClusterReason = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", formatCoordinatorAddresses(r), r.GetCluster(), r.GetCluster())
 	case r.GetUid() != "" && r.GetUid() != g.clusterUID:
 		g.clusterUID = r.GetUid()
 	}
@@ -76,14 +76,14 @@ func (g *MessageGate) HandleStatusResponse(now time.Duration, r *api.HeldRespons
 	}
 }
 
-// HandleNoResponse clears the problems that earlier status responses showed, because no coordinator
+// HandleStatusQueryFailure clears the problems that earlier status responses showed, because no coordinator
 // responds. Other coordinators may be started at the same addresses.
-func (g *MessageGate) HandleNoResponse() {
+func (g *MessageGate) HandleStatusQueryFailure() {
 	g.wrongClusterReason, g.problemFromCoordinator, g.heartbeatsLostSince = "", "", 0
 }
 
-// formatMemberAddresses returns " at " and the coordinators' addresses, or "" if the response has none.
-func formatMemberAddresses(r *api.HeldResponse) string {
+// formatCoordinatorAddresses returns " at " and the coordinators' addresses, or "" if the response has none.
+func formatCoordinatorAddresses(r *api.HeldResponse) string {
 	var list []string
 	for _, m := range r.GetMembers() {
 		if m.GetAddress() != "" {
@@ -116,14 +116,14 @@ func (g *MessageGate) hasOlderDuplicateWorker(now time.Duration) bool {
 	return g.duplicateWorkerSeenAt > 0 && now-g.duplicateWorkerSeenAt < duplicateWorkerTimeout
 }
 
-func (g *MessageGate) isOpen(now time.Duration) bool {
+func (g *MessageGate) allowsOutgoingMessages(now time.Duration) bool {
 	return g.clusterUID != "" && g.wrongClusterReason == "" && !g.hasOlderDuplicateWorker(now)
 }
 
 // StampAndAllowOutgoing stamps an outgoing message with the cluster's unique ID, and reports whether it may be sent.
 func (g *MessageGate) StampAndAllowOutgoing(now time.Duration, m bus.Message) bool {
 	m.Cluster = g.clusterUID
-	return g.isOpen(now)
+	return g.allowsOutgoingMessages(now)
 }
 
 // CheckIncoming returns the reason to reject an incoming message, or nil. It accepts a worker heartbeat only if that

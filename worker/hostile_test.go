@@ -32,9 +32,9 @@ func TestRefusals(t *testing.T) {
 		want    error
 	}{
 		"fine":                   {leaderHeartbeat(ts), nil},
-		"a former leader's plan": {planFor(0, 9, 0, 4), bus.StaleTerm},
-		"a former plan":          {planFor(1, 6, 0, 4), bus.StaleTerm},
-		"another job's":          {other("job-0", planFor(1, 6, 0, 4)), bus.StaleTerm},
+		"a former leader's plan": {planFor(0, 9, 0, 4), bus.WrongTermOrPlan},
+		"a former plan":          {planFor(1, 6, 0, 4), bus.WrongTermOrPlan},
+		"another job's":          {other("job-0", planFor(1, 6, 0, 4)), bus.WrongTermOrPlan},
 		"another job":            {other("job-0", leaderHeartbeat(ts)), bus.WrongJob},
 		"another recipe":         {from("r1", 1, &api.Envelope{Body: &api.Envelope_Row{Row: &api.StepRow{Step: 2}}}, nil), bus.WrongRecipe},
 		"a step that is done": {
@@ -44,7 +44,7 @@ func TestRefusals(t *testing.T) {
 		"too few floats":     {short, bus.Malformed},
 		"no micro-batches":   {want(&api.Want{Step: 2, Low: 3, High: 3}), bus.Malformed},
 		"of an earlier step": {want(&api.Want{Step: 1, High: 4}), bus.WrongStep},
-		"a receipt":          {from("r1", 1, &api.Envelope{Body: &api.Envelope_Ack{Ack: &api.Ack{}}}, nil), bus.Unexpected},
+		"a receipt":          {from("r1", 1, &api.Envelope{Body: &api.Envelope_Ack{Ack: &api.Ack{}}}, nil), bus.UnexpectedKind},
 	} {
 		d := joined(t, ts, 0, 0, 0)
 		d.step(planFor(1, 7, 0, 0))
@@ -81,7 +81,7 @@ func TestWantsAreBounded(t *testing.T) {
 	for range 3 {
 		for width := 1; width <= 8; width++ {
 			for low := 0; low+width <= 8; low++ {
-				r.requestRange(tree.Node{Low: low, High: low + width})
+				r.handleMicroBatchRequest(tree.Node{Low: low, High: low + width})
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func (d *driver) settle(ev Event) {
 			for _, n := range c.Blocks {
 				done := computed(c.Step, n.Low, n.High)
 				if d.m.job.StepSequence.At(c.Step).Evaluation {
-					done.Data = nil
+					done.GradientOrPredictions = nil
 				}
 				done.LossAndCounts = digest.Sums{Examples: state.ExampleCount(d.m.job.StepSequence, c.Step, n.Low, n.High)}
 				events = append(events, done)

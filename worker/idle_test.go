@@ -16,9 +16,9 @@ func TestWorkerIdlesOnlyWhileItIsHeardAndHasNoJob(t *testing.T) {
 		event Event
 		want  time.Duration
 	}{
-		{Tick{}, joblessTickInterval},
+		{Tick{}, unregisteredTickInterval},
 		{ReplicaStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
-		{ReplicaStatusReceived{&api.HeldResponse{}}, joblessTickInterval},
+		{ReplicaStatusReceived{&api.HeldResponse{}}, unregisteredTickInterval},
 		{ReplicaStatusReceived{&api.HeldResponse{Heard: true}}, wire.IdleTickInterval},
 		{MessageReceived{plan}, wire.TickInterval},
 	} {

@@ -21,19 +21,19 @@ type MemoryLimits struct {
 	// buffer, in addition to the gradient that it needs next. 0 means the
 	// default.
 	MaxBufferedGradients int
-	// MaxGradientsBeforeFirstSnapshot is how many gradients, in addition to the
+	// MaxBufferedGradientsOnJoin is how many gradients, in addition to the
 	// newest one, the worker may buffer while it downloads its first snapshot.
 	// 0 means the default.
-	MaxGradientsBeforeFirstSnapshot int
+	MaxBufferedGradientsOnJoin int
 	// OnlyOneStateFits is true if the worker has no memory for a second copy of
 	// the training state. It must then free its state before it fetches a
 	// snapshot.
 	OnlyOneStateFits bool
 }
 
-// bufferUntilFirstState buffers gradient chunks and ledger rows that arrive while the worker fetches its
+// bufferUntilFirstSnapshot buffers gradient chunks and ledger rows that arrive while the worker fetches its
 // first snapshot. It keeps only the most recent steps, which the worker needs to catch up from the snapshot.
-func (m *Machine) bufferUntilFirstState(msg bus.Message) error {
+func (m *Machine) bufferUntilFirstSnapshot(msg bus.Message) error {
 	recipe, step, ok := gradientRecipeAndStep(msg)
 	switch {
 	case !ok:
@@ -53,14 +53,14 @@ func (m *Machine) bufferUntilFirstState(msg bus.Message) error {
 	m.messagesAwaitingSnapshot = append(m.messagesAwaitingSnapshot, msg)
 	m.messagesAwaitingSnapshot = slices.DeleteFunc(m.messagesAwaitingSnapshot, func(old bus.Message) bool {
 		_, s, _ := gradientRecipeAndStep(old)
-		return s < step && step-s > uint64(cmp.Or(m.memoryLimits.MaxGradientsBeforeFirstSnapshot, state.MaxBufferedGradients))
+		return s < step && step-s > uint64(cmp.Or(m.memoryLimits.MaxBufferedGradientsOnJoin, state.MaxBufferedGradients))
 	})
 	return nil
 }
 
 // gradientRecipeAndStep returns the recipe hash (the hash of the job's settings) and the step of a gradient
 // chunk or a ledger row. ok is false for all other messages.
-func gradientRecipeAndStep(msg bus.Message) (recipe []byte, step uint64, ok bool) {
+func gradientRecipeAndStep(msg bus.Message) (recipeHash []byte, step uint64, ok bool) {
 	switch body := msg.Body.(type) {
 	case *api.Envelope_Gradient:
 		return body.Gradient.GetRecipeHash(), body.Gradient.GetStep(), true
@@ -80,7 +80,7 @@ func gradientRecipeAndStep(msg bus.Message) (recipe []byte, step uint64, ok bool
 // leaves its job.
 func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
 	if term < m.outbox.Term || (term == m.outbox.Term && p.Version < m.plan.version) {
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	}
 	m.leaderHeardAt, m.isRegisteredWithoutJob = m.outbox.Now, false
 	m.outbox.Term = term
@@ -99,7 +99,7 @@ func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
 }
 
 // leaveJob discards all that the state machine holds for its job. A background computation may still be
-// running, so advanceJob installs no new state before that computation has ended.
+// running, so runReadyJobWork installs no new state before that computation has ended.
 func (m *Machine) leaveJob() {
 	if m.outbox.JobID != "" {
 		m.outbox.Add(ReleaseJob{})
@@ -113,7 +113,7 @@ func (m *Machine) leaveJob() {
 // dropState discards the training state, with the results, requests and buffered messages of its step.
 func (m *Machine) dropState() {
 	m.trainState, m.messagesAwaitingSnapshot, m.pendingSnapshot, m.stateDiverged = nil, nil, nil, false
-	m.leaderStep, m.leaderGradientsSent, m.earlyStopStep, m.messageLossDetector = 0, 0, 0, wire.LossDetector{}
+	m.leaderStep, m.leaderGradientsSent, m.earlyStopStep, m.messageLossDetector = 0, 0, 0, wire.MissingGradientDetector{}
 	m.results, m.postponedBlockRequests, m.allReduce, m.postponedChunks = stepResults{}, nil, allReduceState{}, nil
 }
 
@@ -138,7 +138,7 @@ func (m *Machine) handleJobPrepared(ev JobPrepared) {
 		m.job, m.maxBlockMicroBatches = ev.Job, cmp.Or(ev.MaxBlockMicroBatches, ev.Job.Recipe.MicroBatches)
 		m.jobBlockedReason, m.blockedByPanic = "", false
 		m.featureSharing = featureSharingState{enabled: ev.HasSharedFeatureExtraction, quarantinedIncarnations: map[string]bool{}}
-		m.allowEarlyUpdate, m.memoryLimits = ev.AllowEarlyUpdate, ev.MemoryLimits
+		m.allowEarlyOptimizerUpdate, m.memoryLimits = ev.AllowEarlyOptimizerUpdate, ev.MemoryLimits
 		m.joinInFlight = !m.plan.isOnStandby
 		if m.joinInFlight {
 			m.outbox.Add(FetchState{m.outbox.JobID})
@@ -188,10 +188,10 @@ func (m *Machine) installSnapshot() {
 		// factors. Those jobs make no early optimizer updates, so the cache can
 		// use the memory that is reserved for a second training state.
 		if !m.memoryLimits.OnlyOneStateFits {
-			m.trainState.CacheFactorProducts()
+			m.trainState.EnableFactorProductCache()
 		}
 		m.trainState.LimitBufferedGradients(cmp.Or(m.memoryLimits.MaxBufferedGradients, state.MaxBufferedGradients))
-		m.outbox.SetVectorFormat(m.trainState)
+		m.outbox.SetGradientPrecision(m.trainState)
 		// The worker has a state, so it stops reporting the error of an earlier
 		// failed download of a snapshot.
 		m.jobBlockedReason = ""

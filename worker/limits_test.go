@@ -38,7 +38,7 @@ func TestGradientsAheadAreLimited(t *testing.T) {
 	}
 	for early, want := range map[int]int{3: 4, 2: 0} {
 		d := newDriver(t, 0)
-		d.step(planFor(1, 1, 0, 0), JobPrepared{JobID: testID, Job: ts.Job(), MemoryLimits: MemoryLimits{MaxBufferedGradients: 1, MaxGradientsBeforeFirstSnapshot: early}})
+		d.step(planFor(1, 1, 0, 0), JobPrepared{JobID: testID, Job: ts.Job(), MemoryLimits: MemoryLimits{MaxBufferedGradients: 1, MaxBufferedGradientsOnJoin: early}})
 		d.step(gradients...)
 		if len(d.m.messagesAwaitingSnapshot) != early+1 {
 			t.Errorf("with room for %d more, it keeps %d gradients", early, len(d.m.messagesAwaitingSnapshot))
@@ -54,7 +54,7 @@ func TestGradientsAheadAreLimited(t *testing.T) {
 
 func TestOneJobHasTheMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turn, got := newJobSlot(), make(chan error, 1)
+		turn, got := newExclusiveJobSlot(), make(chan error, 1)
 		wait := func() {
 			wanted := turn.prepareContext(t.Context())
 			go func() { got <- turn.acquire(wanted) }()

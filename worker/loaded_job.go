@@ -28,7 +28,7 @@ import (
 // A loadedJob holds the resources that a worker needs to compute for one job:
 // the dataset, the network bound to a thread pool, and the subscription to the
 // job's gradients. A background task builds it, and then hands it to the event
-// loop. poolLock guards computer, featureCacheGeneration, extraction and
+// loop. computePoolLock guards computer, featureCacheGeneration, extraction and
 // featureDownloads.
 type loadedJob struct {
 	job          *state.Job
@@ -56,11 +56,11 @@ type loadedJob struct {
 	ctx           context.Context
 	cancel        context.CancelFunc
 	dataset       jobDataset
-	dataLoadMeter *stream.Meter
+	dataLoadMeter *stream.DataLoadMeter
 
-	// poolLock points to the worker's lock for the compute thread pool, which
+	// computePoolLock points to the worker's lock for the compute thread pool, which
 	// all jobs share.
-	poolLock *poolLock
+	computePoolLock *computePoolLock
 	// releaseResources waits for the job's data loads, frees the thread pool's
 	// scratch memory, and lets the next job use the worker's memory.
 	releaseResources func()
@@ -72,19 +72,19 @@ func (w *Worker) newLoadedJob(ctx context.Context, j *state.Job, net *nn.Net, d 
 	if err != nil {
 		return nil, err
 	}
-	c.SetScoreCache(w.cfg.EvaluationScores)
+	c.SetEvaluationOutputCache(w.cfg.EvaluationOutputCache)
 	if d.stream != nil {
 		c.SetPrefetcher(d.stream)
 	}
-	return &loadedJob{job: j, net: net, computer: c, dataset: d, poolLock: &w.poolLock}, nil
+	return &loadedJob{job: j, net: net, computer: c, dataset: d, computePoolLock: &w.computePoolLock}, nil
 }
 
 // close cancels the job, waits until its computations and data loads have stopped, and frees its resources.
 func (lj *loadedJob) close() {
 	lj.cancel()
 	lj.gradientSubscription.close()
-	lj.poolLock.acquire()
-	defer lj.poolLock.release()
+	lj.computePoolLock.acquire()
+	defer lj.computePoolLock.release()
 	lj.stopFeatureDownloads()
 	lj.computer.Close()
 	lj.releaseBufferPool()
@@ -96,7 +96,7 @@ func (lj *loadedJob) close() {
 // It subscribes to the job's gradients before the state is fetched, so that no gradient is missed between
 // the two. If the NATS servers learn of the subscription too late, the state machine fetches the missed
 // gradients.
-func (w *Worker) prepareJob(ctx context.Context, jobID string, meter *stream.Meter) Event {
+func (w *Worker) prepareJob(ctx context.Context, jobID string, meter *stream.DataLoadMeter) Event {
 	lj, err := w.loadJob(ctx, jobID, meter)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -105,7 +105,7 @@ func (w *Worker) prepareJob(ctx context.Context, jobID string, meter *stream.Met
 		return JobPrepared{JobID: jobID, Err: err}
 	}
 	b := lj.memoryBudget
-	return preparedJobEvent{JobPrepared{JobID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, AllowEarlyUpdate: w.shouldUpdateEarly(lj), HasSharedFeatureExtraction: lj.computer.HasSharedFeatures(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
+	return preparedJobEvent{JobPrepared{JobID: jobID, Job: lj.job, MaxBlockMicroBatches: b.Widest, AllowEarlyOptimizerUpdate: w.shouldStartOptimizerEarly(lj), HasSharedFeatureExtraction: lj.computer.HasSharedFeatures(), MemoryLimits: MemoryLimits{b.Ahead, b.Early, !b.Copy}}, lj}
 }
 
 // fetchRecipe asks a coordinator for the job's recipe: its network, dataset, hyperparameters and seed.
@@ -121,7 +121,7 @@ func (w *Worker) fetchRecipe(ctx context.Context, jobID string) (job.Recipe, err
 
 // loadJob waits until the previous job has released the worker's memory. It then opens the job's dataset,
 // builds its network and subscribes to its gradients.
-func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.Meter) (*loadedJob, error) {
+func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.DataLoadMeter) (*loadedJob, error) {
 	recipe, err := w.fetchRecipe(ctx, jobID)
 	if err != nil {
 		return nil, err
@@ -163,13 +163,13 @@ func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.Meter)
 	}
 	lj.ctx, lj.cancel, lj.memoryBudget, lj.releaseResources, lj.dataLoadMeter = lifetime, cancel, budget, free, meter
 	if budget.Evaluated > 0 {
-		lj.computer.LimitEvaluation(budget.Evaluated)
+		lj.computer.LimitEvaluationBatchSize(budget.Evaluated)
 	}
 	// A running computation is abandoned when the worker leaves the job,
 	// because the next job needs the cores.
-	lj.computer.AbandonWhen(lifetime.Done())
+	lj.computer.SetCancelChannel(lifetime.Done())
 	lj.gradientSubscription.subscribe = func() (func(), error) {
-		return w.cfg.Transport.Subscribe(bus.GradientSubject(w.cfg.ClusterName, jobID), w.receiveMessage)
+		return w.cfg.Transport.Subscribe(bus.JobBroadcastSubject(w.cfg.ClusterName, jobID), w.receiveMessage)
 	}
 	if err := lj.gradientSubscription.reconcile(); err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func (w *Worker) poolForJob(jobID string, threadCount int) (pool *kernels.Pool, 
 }
 
 // memoryBudget divides this worker's memory among the needs of a job. It returns an error if the job does
-// not fit. The caller must hold the jobSlot.
+// not fit. The caller must hold the exclusiveJobSlot.
 func (w *Worker) memoryBudget(net *nn.Net, r job.Recipe) (models.Budget, error) {
 	need, err := models.NeedOf(r)
 	if err != nil {
@@ -201,24 +201,24 @@ func (w *Worker) memoryBudget(net *nn.Net, r job.Recipe) (models.Budget, error) 
 	switch {
 	case w.cfg.ColocatedWorkerCount > 0:
 		memory = need.Share(memory, w.cfg.ColocatedWorkerCount)
-	case !builtin && w.jobSlot.retainedDatasetBytes > 0:
-		who, memory = who+" (without the built-in digits, which it keeps until it is restarted)", memory-w.jobSlot.retainedDatasetBytes
+	case !builtin && w.jobSlot.residentBuiltinDatasetBytes > 0:
+		who, memory = who+" (without the built-in digits, which it keeps until it is restarted)", memory-w.jobSlot.residentBuiltinDatasetBytes
 	}
 	if err := models.Fits(who, need.Worker, memory); err != nil {
 		return models.Budget{}, err
 	}
 	if builtin {
-		w.jobSlot.retainedDatasetBytes = max(w.jobSlot.retainedDatasetBytes, need.Data)
+		w.jobSlot.residentBuiltinDatasetBytes = max(w.jobSlot.residentBuiltinDatasetBytes, need.Data)
 	}
 	return models.BudgetOf(net, r, threads.Usable(w.cfg.Threads), memory), nil
 }
 
-// shouldUpdateEarly reports whether the optimizer should start an update while
+// shouldStartOptimizerEarly reports whether the optimizer should start an update while
 // the gradient is still arriving. An early update copies the state in every
 // step, so it needs memory for a second state. It is faster only on a real
 // network: on loopback the cores themselves move the chunks, and the copy would
 // slow them down.
-func (w *Worker) shouldUpdateEarly(lj *loadedJob) bool {
+func (w *Worker) shouldStartOptimizerEarly(lj *loadedJob) bool {
 	address, err := netip.ParseAddrPort(w.peerMesh.ListenAddress())
 	return err == nil && !address.Addr().IsLoopback() && lj.memoryBudget.Copy
 }

@@ -30,13 +30,13 @@ const (
 	// tick intervals, the query falls on every fourth Tick despite timer
 	// jitter.
 	idleStatusQueryInterval = wire.IdleTickInterval * 7 / 2
-	// joblessTickInterval is the time between Ticks while a worker has no job, and no coordinator has yet
+	// unregisteredTickInterval is the time between Ticks while a worker has no job, and no coordinator has yet
 	// confirmed that its heartbeats arrive. Each Tick sends a heartbeat, so the worker is noticed quickly.
-	joblessTickInterval = 100 * time.Millisecond
-	// minGradientToLeaderInterval is the minimum time between two transfers of the
+	unregisteredTickInterval = 100 * time.Millisecond
+	// minLastGradientSendInterval is the minimum time between two transfers of the
 	// worker's last applied gradient to a new leader that lacks it. Without
 	// this limit, each leader heartbeat would trigger another transfer.
-	minGradientToLeaderInterval = 250 * time.Millisecond
+	minLastGradientSendInterval = 250 * time.Millisecond
 	// joinRetryDelay is the pause after a failed attempt to join a job. Each attempt may open the dataset
 	// and fetch a snapshot, so a worker must not retry in a tight loop.
 	joinRetryDelay = 2 * time.Second
@@ -67,10 +67,10 @@ type MachineConfig struct {
 	// ChunkFloats is the number of gradient floats in one message. 0 selects
 	// the default of package state.
 	ChunkFloats int
-	// CanReuseOwnGradient tells the leader that this worker can keep a gradient that it has
+	// CanKeepGradientIfSoleWorker tells the leader that this worker can keep a gradient that it has
 	// computed alone. The leader then need not send that gradient back over the
 	// network.
-	CanReuseOwnGradient bool
+	CanKeepGradientIfSoleWorker bool
 	// OptimizerThreadPool parallelises optimizer updates and digests of the training state. No other code may use it. If
 	// it is nil, that work runs in the state machine's goroutine.
 	OptimizerThreadPool optim.Runner
@@ -89,9 +89,9 @@ type Mutations struct {
 	// SendUnfinishedChunks is a test mutation: the worker sends gradient chunks before the
 	// backward pass has finished them.
 	SendUnfinishedChunks bool
-	// ResendWithoutProbe is a test mutation: the worker retransmits a requested partial
+	// ResendWithoutLossProbe is a test mutation: the worker retransmits a requested partial
 	// gradient without first probing whether it was really lost.
-	ResendWithoutProbe bool
+	ResendWithoutLossProbe bool
 	// AcceptForeignCluster is a test mutation: the worker accepts messages from other
 	// clusters.
 	AcceptForeignCluster bool
@@ -165,9 +165,9 @@ type Machine struct {
 	// consecutivePanics counts the panics in this job since the worker last
 	// completed a training step.
 	consecutivePanics int
-	// warning describes a non-fatal problem that the worker's heartbeats
+	// heartbeatWarning describes a non-fatal problem that the worker's heartbeats
 	// report, or is "".
-	warning string
+	heartbeatWarning string
 
 	featureSharing featureSharingState
 	bandwidthProbe bandwidthProbeState
@@ -176,9 +176,9 @@ type Machine struct {
 	// with one route for each plan of the leader. The current plan's route is
 	// last. Earlier routes stay until they expire.
 	allGatherRoutes []*allGatherRoute
-	// connectedPeers lists the processes to which the worker keeps direct TCP
+	// wantedDirectPeers lists the processes to which the worker keeps direct TCP
 	// connections, for all-reduces and bandwidth probes.
-	connectedPeers []mesh.Peer
+	wantedDirectPeers []mesh.Peer
 	// lastTick is the most recent timer event. It carries the statistics of
 	// direct connections and data loading that heartbeats report.
 	lastTick  Tick
@@ -186,12 +186,12 @@ type Machine struct {
 	// postponedChunks buffers all-reduce chunks that arrived before the worker
 	// reached their step or received their plan.
 	postponedChunks []bus.Message
-	// allowEarlyUpdate lets the optimizer update parameters while the rest of
+	// allowEarlyOptimizerUpdate lets the optimizer update parameters while the rest of
 	// the gradient is still arriving.
-	allowEarlyUpdate bool
-	// earlyUpdateEventPending is true while the state machine waits for the
+	allowEarlyOptimizerUpdate bool
+	// earlyOptimizerEventPending is true while the state machine waits for the
 	// event that it has requested to run the next slice of an optimizer update.
-	earlyUpdateEventPending bool
+	earlyOptimizerEventPending bool
 
 	// blocksInProgress lists the blocks of micro-batches that are being
 	// computed in the background. It is nil while the worker is idle, and has
@@ -215,7 +215,7 @@ type Machine struct {
 	// stateDiverged is true if the worker's training state has diverged from the
 	// leader's. Even a snapshot of an earlier step then replaces it.
 	stateDiverged       bool
-	messageLossDetector wire.LossDetector
+	messageLossDetector wire.MissingGradientDetector
 	// leaderStep is the training step that the leader reported in its last
 	// heartbeat.
 	leaderStep int
@@ -225,9 +225,9 @@ type Machine struct {
 	// earlyStopStep is the step at which the leader ends the job by early
 	// stopping, or 0.
 	earlyStopStep int
-	// busBytesReceived counts the gradient bytes that the worker has received
+	// busGradientBytesReceived counts the gradient bytes that the worker has received
 	// over the message bus.
-	busBytesReceived          uint64
+	busGradientBytesReceived  uint64
 	gradientSentToNewLeaderAt time.Duration
 	heartbeatSentAt           time.Duration
 	// leaderHeardAt is when the worker last received a plan or a heartbeat from
@@ -240,10 +240,10 @@ type Machine struct {
 	// coordinator has confirmed that the worker's heartbeats arrive. The worker
 	// then ticks less often.
 	isRegisteredWithoutJob bool
-	// stepAfterFetchedGradient is t+1 if the worker has fetched gradient t and
+	// fetchedGradientStepPlusOne is t+1 if the worker has fetched gradient t and
 	// its ledger row from a replica, whose response is authoritative. It is
 	// reset to 0 when a ledger row arrives over the bus.
-	stepAfterFetchedGradient int
+	fetchedGradientStepPlusOne int
 	// stateMismatchCount is how often in this job the worker's training state
 	// has differed from the leader's.
 	stateMismatchCount int
@@ -263,8 +263,8 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	case Tick:
 		m.lastTick = ev
 		m.handleTick()
-	case ContinueEarlyUpdate:
-		m.earlyUpdateEventPending = false
+	case ContinueEarlyOptimizerUpdate:
+		m.earlyOptimizerEventPending = false
 		m.maybeStartOptimizerEarly()
 	case MessageReceived:
 		m.handleMessage(ev.Message)
@@ -292,14 +292,14 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 			m.sendHeartbeat(false)
 		}
 	case WarningChanged:
-		m.warning = truncateProblemText(ev.Text)
+		m.heartbeatWarning = truncateProblemText(ev.Text)
 	case ShutdownRequested:
 		m.sendHeartbeat(true)
 		return m.outbox.Actions()
 	default:
 		panic(fmt.Sprintf("worker: unknown event %T", ev))
 	}
-	m.advanceJob()
+	m.runReadyJobWork()
 	m.updateGradientSubscription()
 	return m.outbox.Actions()
 }
@@ -312,11 +312,11 @@ func (m *Machine) TickInterval() time.Duration {
 	case m.isRegisteredWithoutJob:
 		return wire.IdleTickInterval
 	}
-	return joblessTickInterval
+	return unregisteredTickInterval
 }
 
 func (m *Machine) handleTick() {
-	m.expireRoutes()
+	m.expireOldestAllGatherRoute()
 	m.expireProbePeers()
 	queryInterval := leaderSilenceTimeout
 	if m.isRegisteredWithoutJob {
@@ -344,10 +344,10 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 	}
 	h := &api.Hello{
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
-		Plan: m.plan.version, Leaving: leaving, Problem: m.jobBlockedReason, Panicked: m.blockedByPanic && m.jobBlockedReason != "", Warning: m.warning,
+		Plan: m.plan.version, Leaving: leaving, Problem: m.jobBlockedReason, Panicked: m.blockedByPanic && m.jobBlockedReason != "", Warning: m.heartbeatWarning,
 		UpNanos: uint64(m.outbox.Now), ComputeNanos: uint64(spent), Memory: m.cfg.MemoryBytes,
-		Received: m.busBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
-		Ranges: true, OwnSum: m.cfg.CanReuseOwnGradient, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
+		Received: m.busGradientBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
+		Ranges: true, OwnSum: m.cfg.CanKeepGradientIfSoleWorker, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
 		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
 	}
 	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.JobID != "" {
@@ -357,7 +357,7 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 		h.Extraction = m.featureSharing.progress
 		h.Ready, h.Step, h.Idle = true, uint64(m.trainState.Step()), len(m.blocksInProgress) == 0
 	}
-	m.outbox.Send(bus.HeartbeatSubject(m.cfg.ClusterName, m.cfg.WorkerID), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
+	m.outbox.Send(bus.WorkerHeartbeatSubject(m.cfg.ClusterName, m.cfg.WorkerID), &api.Envelope{Body: &api.Envelope_Hello{Hello: h}})
 }
 
 func (m *Machine) handleMessage(msg bus.Message) {
@@ -382,7 +382,7 @@ func (m *Machine) dispatchMessage(msg bus.Message) error {
 		return nil
 	}
 	if m.trainState == nil {
-		return m.bufferUntilFirstState(msg)
+		return m.bufferUntilFirstSnapshot(msg)
 	}
 	switch body := msg.Body.(type) {
 	case *api.Envelope_Head:
@@ -390,7 +390,7 @@ func (m *Machine) dispatchMessage(msg bus.Message) error {
 	case *api.Envelope_Gradient:
 		return m.handleGradientChunk(msg, body.Gradient)
 	case *api.Envelope_Row:
-		m.stepAfterFetchedGradient = 0
+		m.fetchedGradientStepPlusOne = 0
 		return m.trainState.AddLedgerRow(body.Row)
 	case *api.Envelope_Part:
 		return m.trainState.AddReducedChunk(body.Part, msg.Data)
@@ -401,13 +401,13 @@ func (m *Machine) dispatchMessage(msg bus.Message) error {
 	case *api.Envelope_Credit:
 		return m.results.handleFlowControlCredit(body.Credit)
 	}
-	return bus.Unexpected
+	return bus.UnexpectedKind
 }
 
-// advanceJob runs after each event, and does all work that has become possible: it joins the job, installs a
+// runReadyJobWork runs after each event, and does all work that has become possible: it joins the job, installs a
 // fetched snapshot, applies gradients, sends results and starts the next computation. While a computation
-// reads the training state, advanceJob only sends results.
-func (m *Machine) advanceJob() {
+// reads the training state, runReadyJobWork only sends results.
+func (m *Machine) runReadyJobWork() {
 	if len(m.blocksInProgress) > 0 {
 		m.sendResults()
 		return
@@ -445,7 +445,7 @@ func (m *Machine) advanceJob() {
 		m.results.resetForStep(m.trainState.Step())
 		m.allReduce = allReduceState{}
 	}
-	m.beginStepIfNew()
+	m.resetResultsIfStepChanged()
 	m.sendResults()
 	m.startComputation()
 }
@@ -463,7 +463,7 @@ func (m *Machine) startComputation() {
 		return
 	}
 	m.blocksInProgress, m.computeStartedAt = blocks, m.outbox.Now
-	c := ComputeBlocks{Step: t, EarlyStopStep: seq.Stop, Blocks: blocks, AssignedRanges: m.plan.microBatchRanges, State: m.trainState.State(), ChunkFloats: m.cfg.ChunkFloats, FeatureCacheGeneration: m.featureCacheGeneration()}
+	c := ComputeBlocks{Step: t, EarlyStopStep: seq.Stop, Blocks: blocks, AssignedMicroBatchRanges: m.plan.microBatchRanges, State: m.trainState.State(), ChunkFloats: m.cfg.ChunkFloats, FeatureCacheGeneration: m.featureCacheGeneration()}
 	c.WantPredictions, c.EvenShareMicroBatches = m.plan.wantPredictions && seq.At(t).Evaluation && !seq.At(t).Blank, m.plan.evenShareMicroBatches
 	m.outbox.Add(c)
 }
@@ -474,7 +474,7 @@ func (m *Machine) handleBlockComputed(ev BlockComputed) {
 	}
 	m.results.add(ev, m.outbox.Now-m.computeStartedAt)
 	m.sendResults()
-	m.useOwnGradient(ev)
+	m.useOwnGradientIfEntireBatch(ev)
 }
 
 // handleBlockRequest handles the leader's request to send or compute a range of
@@ -482,35 +482,35 @@ func (m *Machine) handleBlockComputed(ev BlockComputed) {
 // redundant copy. A request for a future step is postponed, because it may
 // overtake the gradient of the current step.
 func (m *Machine) handleBlockRequest(request *api.Want) error {
-	n := wire.NodeFromProto(request)
+	n := wire.BlockFromProto(request)
 	t, all := m.trainState.Step(), m.job.Recipe.MicroBatches
 	outOfRange := request.Low >= request.High || n.High > all
 	switch {
-	case outOfRange || request.Copy && !m.isComputableBlock(n):
+	case outOfRange || request.Copy && !m.isValidMicroBatchBlock(n):
 		return fmt.Errorf("%v of %d micro-batches are wanted", n, all)
 	case request.Step > uint64(t) && request.Step <= uint64(t+state.MaxBufferedGradients) && len(m.postponedBlockRequests) < maxPostponedRequests:
 		m.postponedBlockRequests = append(m.postponedBlockRequests, request)
 	case request.Step != uint64(t):
 		return bus.WrongStep
 	case request.Copy:
-		m.results.requestRedundantCopy(n)
+		m.results.handleRedundantCopyRequest(n)
 	default:
-		m.results.requestRange(n)
+		m.results.handleMicroBatchRequest(n)
 	}
 	return nil
 }
 
-// isComputableBlock reports whether the range of micro-batches n is a node of
+// isValidMicroBatchBlock reports whether the range of micro-batches n is a node of
 // the job's fixed reduction tree, and is no smaller than the smallest range
 // that the job computes at once.
-func (m *Machine) isComputableBlock(n tree.Node) bool {
+func (m *Machine) isValidMicroBatchBlock(n tree.Node) bool {
 	return n.Valid(m.job.Recipe.MicroBatches) && n.High-n.Low >= m.job.Recipe.Unit()
 }
 
-// beginStepIfNew discards the worker's stored partial gradients once the
+// resetResultsIfStepChanged discards the worker's stored partial gradients once the
 // training state has moved to another step. It then replays the leader's
 // requests that were postponed until that step.
-func (m *Machine) beginStepIfNew() {
+func (m *Machine) resetResultsIfStepChanged() {
 	if m.results.step == m.trainState.Step() {
 		return
 	}

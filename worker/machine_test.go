@@ -135,7 +135,7 @@ func partials(actions []Action) (all []*api.Partial) {
 }
 
 func computed(step, low, high int) BlockComputed {
-	return BlockComputed{Step: step, Block: tree.Node{Low: low, High: high}, Data: make([]float32, testFloats), LossAndCounts: digest.Sums{Examples: 1}}
+	return BlockComputed{Step: step, Block: tree.Node{Low: low, High: high}, GradientOrPredictions: make([]float32, testFloats), LossAndCounts: digest.Sums{Examples: 1}}
 }
 
 // A plan for a job makes a worker join, fetch the state, compute and send.
@@ -286,14 +286,14 @@ func TestOfferToALeaderThatIsBehind(t *testing.T) {
 	}
 	rows := 0
 	for _, s := range asked[Send](d.step(behind[1])) {
-		if row := s.Message.ClosingRow(); row != nil && row.Step == 1 && s.Subject == bus.ReplicaInbox("c", "r1") {
+		if row := s.Message.ClosingRow(); row != nil && row.Step == 1 && s.Subject == bus.ReplicaInboxSubject("c", "r1") {
 			rows++
 		}
 	}
 	if rows != 1 || len(asked[FetchState](d.got)) != 0 {
 		t.Errorf("one step behind: %v", d.got)
 	}
-	d.now += 2 * minGradientToLeaderInterval
+	d.now += 2 * minLastGradientSendInterval
 	if len(asked[FetchState](d.step(behind[0]))) != 1 {
 		t.Errorf("two steps behind: %v", d.got)
 	}

@@ -13,20 +13,20 @@ type metricsRecorder struct {
 	// lastComputedStep is the last training step that the step counter has
 	// counted. It is −1 until the worker has computed a step of the job.
 	lastComputedStep int
-	// phaseStartedAt is when the worker began its current phase of computing or
+	// computeOrWaitStartedAt is when the worker began its current phase of computing or
 	// waiting. It is zero while the worker has no job.
-	phaseStartedAt time.Time
+	computeOrWaitStartedAt time.Time
 }
 
 // onJobJoined counts a joined job, and starts the clock for computing and waiting time.
 func (r *metricsRecorder) onJobJoined() {
 	r.metrics.JobsJoined.Inc()
-	r.lastComputedStep, r.phaseStartedAt = -1, time.Now()
+	r.lastComputedStep, r.computeOrWaitStartedAt = -1, time.Now()
 }
 
 // onJobReleased stops measuring the worker's computing and waiting time,
 // because the worker has left its job.
-func (r *metricsRecorder) onJobReleased() { r.phaseStartedAt = time.Time{} }
+func (r *metricsRecorder) onJobReleased() { r.computeOrWaitStartedAt = time.Time{} }
 
 // onComputeStarted adds the time since the last computation to the worker's
 // waiting-time metric. It also increments the step counter, once for each
@@ -36,14 +36,14 @@ func (r *metricsRecorder) onComputeStarted(step int) {
 		r.lastComputedStep = step
 		r.metrics.StepsComputed.Inc()
 	}
-	r.endPhase(r.metrics.WaitSeconds)
+	r.addPhaseTimeToCounter(r.metrics.WaitSeconds)
 }
 
-// endPhase adds the seconds of the current computing or waiting phase to a counter, and starts a new phase.
-func (r *metricsRecorder) endPhase(secondsCounter interface{ Add(float64) }) {
-	if now := time.Now(); !r.phaseStartedAt.IsZero() {
-		secondsCounter.Add(now.Sub(r.phaseStartedAt).Seconds())
-		r.phaseStartedAt = now
+// addPhaseTimeToCounter adds the seconds of the current computing or waiting phase to a counter, and starts a new phase.
+func (r *metricsRecorder) addPhaseTimeToCounter(secondsCounter interface{ Add(float64) }) {
+	if now := time.Now(); !r.computeOrWaitStartedAt.IsZero() {
+		secondsCounter.Add(now.Sub(r.computeOrWaitStartedAt).Seconds())
+		r.computeOrWaitStartedAt = now
 	}
 }
 
@@ -53,16 +53,16 @@ func (w *Worker) recordEventMetrics(ev Event) {
 	case BlockComputed:
 		w.recorder.metrics.ImagesProcessed.Add(float64(ev.LossAndCounts.Examples))
 	case ComputationFinished:
-		w.recorder.endPhase(w.recorder.metrics.ComputeSeconds)
+		w.recorder.addPhaseTimeToCounter(w.recorder.metrics.ComputeSeconds)
 	case GradientFetched:
 		if ev.Err == nil {
-			w.recorder.metrics.CountRepairs(metrics.LabelGradient, 1)
+			w.recorder.metrics.CountRefetchedObjects(metrics.LabelGradient, 1)
 		}
 	case StateFetched:
 		// The repair metric counts only snapshots that replace a state, not the
 		// snapshot with which the worker joins a job.
 		if ev.Err == nil && w.machine.trainState != nil {
-			w.recorder.metrics.CountRepairs(metrics.LabelTrainState, 1)
+			w.recorder.metrics.CountRefetchedObjects(metrics.LabelTrainState, 1)
 		}
 	}
 }

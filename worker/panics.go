@@ -32,19 +32,19 @@ func (m *Machine) handleJobPanicked(ev JobPanicked) {
 }
 
 // logPanic logs a job's panic with its stack trace, and returns the event that reports the panic.
-func (w *Worker) logPanic(job string, err *panics.Error) Event {
-	w.cfg.Log.Error("a job has panicked: please report it", zap.String("job", job), zap.Error(err), zap.String("text", err.Stack))
-	return JobPanicked{JobID: job, Err: err}
+func (w *Worker) logPanic(jobID string, err *panics.Error) Event {
+	w.cfg.Log.Error("a job has panicked: please report it", zap.String("job", jobID), zap.Error(err), zap.String("text", err.Stack))
+	return JobPanicked{JobID: jobID, Err: err}
 }
 
-// runJobTask runs f in the background, and posts the event that f returns,
-// unless that is nil. If f panics, runJobTask posts an event that reports the
+// startJobTaskAndPostEvent runs f in the background, and posts the event that f returns,
+// unless that is nil. If f panics, startJobTaskAndPostEvent posts an event that reports the
 // panic instead.
-func (w *Worker) runJobTask(job string, f func(context.Context) Event) {
+func (w *Worker) startJobTaskAndPostEvent(jobID string, f func(context.Context) Event) {
 	w.startTask(func(ctx context.Context) {
 		var ev Event
 		if err := panics.Catch(func() { ev = f(ctx) }); err != nil {
-			ev = w.logPanic(job, err)
+			ev = w.logPanic(jobID, err)
 		}
 		if ev != nil {
 			w.postEvent(ev)

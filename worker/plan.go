@@ -41,10 +41,10 @@ func planFromProto(p *api.Plan) workPlan {
 		isOnStandby: p.Reserve, isSoleWorker: p.Alone, evenShareMicroBatches: int(p.EvenShare),
 	}
 	for _, r := range p.Ranges {
-		plan.microBatchRanges = append(plan.microBatchRanges, wire.NodeFromProto(r))
+		plan.microBatchRanges = append(plan.microBatchRanges, wire.BlockFromProto(r))
 	}
 	if len(plan.microBatchRanges) == 0 {
-		plan.microBatchRanges = []tree.Node{wire.NodeFromProto(p)}
+		plan.microBatchRanges = []tree.Node{wire.BlockFromProto(p)}
 	}
 	return plan
 }
@@ -87,14 +87,14 @@ func (m *Machine) updateGradientSubscription() {
 	}
 }
 
-// useOwnGradient turns this worker's result into the step's gradient if the result covers the entire batch.
+// useOwnGradientIfEntireBatch turns this worker's result into the step's gradient if the result covers the entire batch.
 // The gradient is still applied only after the leader's ledger row has confirmed it.
-func (m *Machine) useOwnGradient(c BlockComputed) {
+func (m *Machine) useOwnGradientIfEntireBatch(c BlockComputed) {
 	if !m.computesEntireBatch() {
 		return
 	}
-	coversBatch := c.FinishedFromOffset == 0 && c.Block == (tree.Node{High: m.job.Recipe.MicroBatches})
+	coversBatch := c.GradientFinalFromOffset == 0 && c.Block == (tree.Node{High: m.job.Recipe.MicroBatches})
 	if coversBatch && !m.trainState.Job().StepSequence.At(c.Step).Evaluation {
-		m.trainState.SetGradientFromBatchSum(c.Data)
+		m.trainState.SetGradientFromBatchSum(c.GradientOrPredictions)
 	}
 }

@@ -21,11 +21,11 @@ import (
 type chunkReducer struct {
 	trainState *state.TrainState
 	layout     *api.Exchange
-	// hierarchyLevel is the index of the group of workers whose chunks this
+	// workerGroupIndex is the index of the group of workers whose chunks this
 	// reducer sums. It is wire.FinalReductionLevel if the reducer computes the
 	// final sum of the all-reduce.
-	hierarchyLevel int
-	mutations      Mutations
+	workerGroupIndex int
+	mutations        Mutations
 	// expectedInputs lists, in ascending order, the inputs of the all-reduce
 	// that this reducer must wait for. Inputs without examples in this step are
 	// left out.
@@ -36,10 +36,10 @@ type chunkReducer struct {
 	receivedByChunk map[int][]bus.Message
 }
 
-func newChunkReducer(ts *state.TrainState, layout *api.Exchange, level int, mutations Mutations) *chunkReducer {
-	r := &chunkReducer{trainState: ts, layout: layout, hierarchyLevel: level, mutations: mutations, receivedByChunk: map[int][]bus.Message{}}
+func newChunkReducer(ts *state.TrainState, layout *api.Exchange, workerGroupIndex int, mutations Mutations) *chunkReducer {
+	r := &chunkReducer{trainState: ts, layout: layout, workerGroupIndex: workerGroupIndex, mutations: mutations, receivedByChunk: map[int][]bus.Message{}}
 	for i := range len(layout.Sources) + len(layout.Groups) {
-		if n := wire.InputMicroBatchRange(layout, i); n.Low < n.High && wire.ReductionLevelOfInput(layout, i) == level && state.ExampleCount(ts.Job().StepSequence, ts.Step(), n.Low, n.High) > 0 {
+		if n := wire.InputMicroBatchRange(layout, i); n.Low < n.High && wire.ReductionLevelOfInput(layout, i) == workerGroupIndex && state.ExampleCount(ts.Job().StepSequence, ts.Step(), n.Low, n.High) > 0 {
 			r.expectedInputs = append(r.expectedInputs, i)
 		}
 	}
@@ -53,12 +53,12 @@ func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset i
 	header := msg.GetAddend()
 	position, expected := slices.BinarySearch(r.expectedInputs, int(header.Source))
 	switch {
-	case !expected || wire.WorkerID(r.layout, wire.SendingWorkerIndex(r.layout, int(header.Source), int(header.Chunk%r.layout.Owners))) != msg.From:
+	case !expected || wire.WorkerIDAtIndex(r.layout, wire.SendingWorkerIndex(r.layout, int(header.Source), int(header.Chunk%r.layout.Owners))) != msg.From:
 		return nil, 0, bus.WrongSender
 	case header.Chunk >= r.layout.Chunks:
 		return nil, 0, fmt.Errorf("chunk %d of %d", header.Chunk, r.layout.Chunks)
 	}
-	offset, end := wire.ChunkRange(r.layout, r.trainState.GradientLayout().Sums, int(header.Chunk))
+	offset, end := wire.AllReduceChunkRange(r.layout, r.trainState.GradientLayout().Sums, int(header.Chunk))
 	addends, begun := r.receivedByChunk[int(header.Chunk)]
 	switch {
 	case len(msg.Data) != end-offset || offset == end:
@@ -67,7 +67,7 @@ func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset i
 		addends = make([]bus.Message, len(r.expectedInputs))
 		r.receivedByChunk[int(header.Chunk)] = addends
 	case len(addends) == 0 || addends[position].Envelope != nil:
-		return nil, 0, bus.Duplicate
+		return nil, 0, bus.DuplicateOrUnneeded
 	}
 	msg.Buffer.Retain()
 	addends[position] = msg
@@ -77,7 +77,7 @@ func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset i
 	total = floats.GetBuffer(end - offset)
 	root := tree.Node{Low: 0, High: r.trainState.Job().Recipe.MicroBatches}
 	sum := func(dst []float32, offset int) { r.sumSubtree(dst, offset, root, addends) }
-	if r.hierarchyLevel == wire.FinalReductionLevel {
+	if r.workerGroupIndex == wire.FinalReductionLevel {
 		// The worker ignores whether the mean is finite, because the leader
 		// checks the gradient for NaN and Inf.
 		r.trainState.AverageGradientRange(total.Floats, offset, sum)

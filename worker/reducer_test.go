@@ -55,7 +55,7 @@ func TestOwnerAddsInTheTree(t *testing.T) {
 		layout := &api.Exchange{Workers: []*api.Peer{{Id: "w2"}}, Owners: 1, Chunks: 1 + r.Uint32N(5), Sources: randomCover(r, root)}
 		o, chunks, got := newChunkReducer(ts, layout, wire.FinalReductionLevel, Mutations{}), int(layout.Chunks), make([]float32, testFloats)
 		for _, i := range r.Perm(len(layout.Sources) * chunks) {
-			sum := treeSum(ts, seed, wire.NodeFromProto(layout.Sources[i/chunks]))
+			sum := treeSum(ts, seed, wire.BlockFromProto(layout.Sources[i/chunks]))
 			if sum == nil {
 				continue
 			}

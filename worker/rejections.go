@@ -23,7 +23,7 @@ func (w *Worker) onPublishFailed(subject string, err error) {
 func (w *Worker) onMessageRejected(m bus.Rejection) {
 	w.recorder.metrics.CountRejectedMessage(m.MessageKind, string(m.Reason()))
 	w.cfg.Log.Debug("message refused", zap.String("kind", m.MessageKind), zap.String("from", m.SenderID), zap.Error(m.Err))
-	if ts := w.machine.trainState; m.SenderID == "" && ts != nil && w.machine.stepAfterFetchedGradient == ts.Step()+1 {
+	if ts := w.machine.trainState; m.SenderID == "" && ts != nil && w.machine.fetchedGradientStepPlusOne == ts.Step()+1 {
 		w.rejectionTracker.Record(w.uptime(), fmt.Errorf("it cannot apply the gradient of step %d: %w: test the memory of this machine and of the leader", ts.Step(), m.Err))
 	}
 }
@@ -43,6 +43,6 @@ func (w *Worker) reportExitCause(ctx context.Context, cause error) error {
 	request := &api.HeldRequest{Worker: w.cfg.ID, Incarnation: w.gate.Incarnation, Problem: truncateProblemText("it has left: " + cause.Error())}
 	// The report to the coordinators is best effort. The error that the
 	// worker returns names the cause of its exit too.
-	_, _ = w.queryCoordinators(ctx, request)
+	_, _ = w.queryCoordinatorStatus(ctx, request)
 	return fmt.Errorf("worker %s: %w", w.cfg.ID, cause)
 }

@@ -50,9 +50,9 @@ type blockResult struct {
 	// digestSentInAllReduce identifies the all-reduce during which the worker
 	// last sent this result's digest to the leader.
 	digestSentInAllReduce allReduceID
-	// leafDigests holds the hashes of the fixed-size slices of the partial
+	// gradientSliceDigests holds the hashes of the fixed-size slices of the partial
 	// gradient that the backward pass has finished, last slice first.
-	leafDigests []digest.Leaf
+	gradientSliceDigests []digest.Leaf
 	// resendRequested is true if the leader has asked for this result again.
 	resendRequested bool
 	// computeTime is the time from the start of the background computation
@@ -79,8 +79,8 @@ func (r *stepResults) add(c BlockComputed, computeTime time.Duration) {
 	if result := r.findResult(c.Block); result != nil {
 		// The partial gradient is being computed again, so the hashes of its
 		// slices are stale.
-		if c.FinishedFromOffset > result.FinishedFromOffset || c.Buffer != result.Buffer {
-			result.leafDigests = nil
+		if c.GradientFinalFromOffset > result.GradientFinalFromOffset || c.Buffer != result.Buffer {
+			result.gradientSliceDigests = nil
 		}
 		result.BlockComputed, result.computeTime = c, computeTime
 		return
@@ -138,10 +138,10 @@ func (r *stepResults) findResult(n tree.Node) *blockResult {
 	return lists.Find(r.computed, func(result *blockResult) bool { return result.Block == n })
 }
 
-// requestRedundantCopy handles the leader's request to recompute the block of
+// handleRedundantCopyRequest handles the leader's request to recompute the block of
 // micro-batches n, for comparison with another worker's result. It schedules n
 // to be computed in one piece, or to be sent again if n has a result already.
-func (r *stepResults) requestRedundantCopy(n tree.Node) {
+func (r *stepResults) handleRedundantCopyRequest(n tree.Node) {
 	if r.findResult(n) != nil {
 		r.markForResend(func(result *blockResult) bool { return result.Block == n })
 	} else if !slices.Contains(r.redundantCopyBlocks, n) {
@@ -149,9 +149,9 @@ func (r *stepResults) requestRedundantCopy(n tree.Node) {
 	}
 }
 
-// requestRange handles the leader's request for the micro-batches n. Stored results that overlap n are
+// handleMicroBatchRequest handles the leader's request for the micro-batches n. Stored results that overlap n are
 // marked to be sent again, and the remaining micro-batches are scheduled for computation.
-func (r *stepResults) requestRange(n tree.Node) {
+func (r *stepResults) handleMicroBatchRequest(n tree.Node) {
 	r.markForResend(func(result *blockResult) bool { return result.Block.Overlaps(n) })
 	within := func(a, b tree.Node) bool { return b.Low <= a.Low && a.High <= b.High }
 	if slices.ContainsFunc(r.requestedRanges, func(e tree.Node) bool { return within(n, e) }) {
@@ -180,7 +180,7 @@ func (r *stepResults) markForResend(matches func(*blockResult) bool) {
 // handleFlowControlCredit records how many chunks of a result the leader has acknowledged. If the leader reports that
 // chunks of the current attempt were lost, the result is sent again from the start.
 func (r *stepResults) handleFlowControlCredit(c *api.Credit) error {
-	result := r.findResult(wire.NodeFromProto(c))
+	result := r.findResult(wire.BlockFromProto(c))
 	if result == nil || uint64(result.Step) != c.Step {
 		return bus.WrongStep
 	}
@@ -217,24 +217,24 @@ func (m *Machine) sendResultDigests() {
 		// that it has received. If the step switches back, the worker must send
 		// them all again.
 		result.sentInTerm = 0
-		result.hashFinishedGradientLeaves()
+		result.hashFinishedGradientSlices()
 		upToDate := result.digestSentInAllReduce == m.allReduce.id && !result.resendRequested
-		if result.FinishedFromOffset > 0 || result.discardedByTestMutation || upToDate {
+		if result.GradientFinalFromOffset > 0 || result.discardedByTestMutation || upToDate {
 			continue
 		}
 		result.digestSentInAllReduce, result.resendRequested, result.discardedByTestMutation = m.allReduce.id, false, m.cfg.Mutations.DiscardSentResults
-		leaves := slices.Clone(result.leafDigests)
+		leaves := slices.Clone(result.gradientSliceDigests)
 		slices.Reverse(leaves)
 		sum := digest.OfGradientLeaves(leaves, result.LossAndCounts)
-		m.sendPartial(result, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
+		m.sendResultMessageToLeader(result, &api.Partial{Chunks: 1, Digest: sum[:]}, 0, nil, nil)
 	}
 }
 
-// hashFinishedGradientLeaves hashes the fixed-size slices (leaves) of the gradient that the backward pass has finished,
+// hashFinishedGradientSlices hashes the fixed-size slices (leaves) of the gradient that the backward pass has finished,
 // so that little hashing remains when the block is complete.
-func (result *blockResult) hashFinishedGradientLeaves() {
-	for i := digest.Leaves(len(result.Data)) - 1 - len(result.leafDigests); i >= 0 && i*digest.LeafFloats >= result.FinishedFromOffset; i-- {
-		result.leafDigests = append(result.leafDigests, digest.LeafOf(digest.LeafAt(result.Data, i)))
+func (result *blockResult) hashFinishedGradientSlices() {
+	for i := digest.Leaves(len(result.GradientOrPredictions)) - 1 - len(result.gradientSliceDigests); i >= 0 && i*digest.LeafFloats >= result.GradientFinalFromOffset; i-- {
+		result.gradientSliceDigests = append(result.gradientSliceDigests, digest.LeafOf(digest.LeafAt(result.GradientOrPredictions, i)))
 	}
 }
 
@@ -244,7 +244,7 @@ func (result *blockResult) hashFinishedGradientLeaves() {
 // of them. For flow control, it stops when a result has wire.FlowControlWindowChunks
 // unacknowledged chunks.
 func (m *Machine) sendResultsToLeader() {
-	m.sendDeliveryProbes()
+	m.probeForLostResults()
 	for _, r := range m.results.computed {
 		if r.discardedByTestMutation {
 			continue
@@ -253,8 +253,8 @@ func (m *Machine) sendResultsToLeader() {
 			r.sentInTerm, r.sentChunks, r.ackedChunks = m.outbox.Term, 0, 0
 			r.sendAttempt++
 		}
-		chunks := max(1, state.ChunkCount(len(r.Data), m.cfg.ChunkFloats))
-		for ; r.sentChunks < chunks && (r.isNextChunkFinal(chunks) || m.cfg.Mutations.SendUnfinishedChunks); r.sentChunks++ {
+		chunks := max(1, state.ChunkCount(len(r.GradientOrPredictions), m.cfg.ChunkFloats))
+		for ; r.sentChunks < chunks && (r.isNextChunkReady(chunks) || m.cfg.Mutations.SendUnfinishedChunks); r.sentChunks++ {
 			if r.sentChunks >= r.ackedChunks+wire.FlowControlWindowChunks {
 				return
 			}
@@ -264,19 +264,19 @@ func (m *Machine) sendResultsToLeader() {
 	}
 }
 
-// sendDeliveryProbes handles results that the leader has requested again. Their chunks may only be waiting in a
+// probeForLostResults handles results that the leader has requested again. Their chunks may only be waiting in a
 // queue, so the worker sends a small probe message behind them. It resends a result only if the leader gets
 // the probe and still lacks chunks.
-func (m *Machine) sendDeliveryProbes() {
+func (m *Machine) probeForLostResults() {
 	for _, result := range m.results.computed {
 		switch {
 		case !result.resendRequested || result.sentInTerm != m.outbox.Term || result.sentChunks == 0:
-		case len(result.Data) == 0 || m.cfg.Mutations.ResendWithoutProbe:
+		case len(result.GradientOrPredictions) == 0 || m.cfg.Mutations.ResendWithoutLossProbe:
 			// A result without floats is as small as a probe message, so the worker
 			// resends it without probing.
 			result.sentInTerm = 0
 		default:
-			m.outbox.Send(bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
+			m.outbox.Send(bus.ReplicaInboxSubject(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Probe{Probe: &api.Probe{
 				Step: uint64(result.Step), Low: uint32(result.Block.Low), High: uint32(result.Block.High), Sent: uint32(result.sentChunks), Attempt: result.sendAttempt,
 			}}})
 		}
@@ -284,27 +284,27 @@ func (m *Machine) sendDeliveryProbes() {
 	}
 }
 
-// isNextChunkFinal reports whether the backward pass has finished the next chunk that is to be sent.
-func (result *blockResult) isNextChunkFinal(chunks int) bool {
-	return state.ChunkStart(len(result.Data), chunks, chunks-1-result.sentChunks) >= result.FinishedFromOffset
+// isNextChunkReady reports whether the backward pass has finished the next chunk that is to be sent.
+func (result *blockResult) isNextChunkReady(chunkCount int) bool {
+	return state.ChunkStart(len(result.GradientOrPredictions), chunkCount, chunkCount-1-result.sentChunks) >= result.GradientFinalFromOffset
 }
 
 // sendNextChunk sends the next chunk of a partial gradient to the leader. Chunk
 // 0 is sent last, and carries the loss and the example counts.
-func (m *Machine) sendNextChunk(result *blockResult, chunks int) {
-	i := chunks - 1 - result.sentChunks
-	low, high := state.ChunkRange(len(result.Data), chunks, i)
-	m.sendPartial(result, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunks)}, low, result.Data[low:high], result.Buffer)
+func (m *Machine) sendNextChunk(result *blockResult, chunkCount int) {
+	i := chunkCount - 1 - result.sentChunks
+	low, high := state.ChunkRange(len(result.GradientOrPredictions), chunkCount, i)
+	m.sendResultMessageToLeader(result, &api.Partial{Chunk: uint32(i), Chunks: uint32(chunkCount)}, low, result.GradientOrPredictions[low:high], result.Buffer)
 }
 
-// sendPartial sends one message of a partial gradient to the leader. It first
+// sendResultMessageToLeader sends one message of a partial gradient to the leader. It first
 // fills in the header fields of p that all messages of that result share.
-func (m *Machine) sendPartial(result *blockResult, p *api.Partial, offset int, data []float32, buffer *floats.Buffer) {
+func (m *Machine) sendResultMessageToLeader(result *blockResult, p *api.Partial, offset int, data []float32, buffer *floats.Buffer) {
 	chain := m.trainState.ChainHash()
 	p.RecipeHash, p.Step, p.Chain = m.job.RecipeHash[:], uint64(result.Step), chain[:]
 	p.Low, p.High, p.ComputeNanos = uint32(result.Block.Low), uint32(result.Block.High), uint64(result.computeTime)
 	p.DataNanos = uint64(min(result.DataWaitTime, result.computeTime))
 	p.LossSum, p.Correct, p.Top5, p.Examples = result.LossAndCounts.Loss, uint32(result.LossAndCounts.Correct), uint32(result.LossAndCounts.Top5), uint32(result.LossAndCounts.Examples)
 	p.Answers = len(data) > 0 && m.trainState.Job().StepSequence.At(result.Step).Evaluation
-	m.outbox.SendFloats(bus.ReplicaInbox(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, offset, data, buffer)
+	m.outbox.SendFloats(bus.ReplicaInboxSubject(m.cfg.ClusterName, m.plan.leaderID), &api.Envelope{Body: &api.Envelope_Partial{Partial: p}}, offset, data, buffer)
 }

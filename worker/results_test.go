@@ -149,15 +149,15 @@ func TestPartialsUnderWay(t *testing.T) {
 			t.Errorf("sent chunks %v, want %v", got, want)
 		}
 	}
-	part.FinishedFromOffset = 31
+	part.GradientFinalFromOffset = 31
 	d.step(part)
 	chunks()
-	part.FinishedFromOffset = 20
+	part.GradientFinalFromOffset = 20
 	d.step(part, part)
 	chunks(3, 2)
 	d.step(planFor(2, 1, 0, 4))
 	chunks(3, 2)
-	part.FinishedFromOffset = 0
+	part.GradientFinalFromOffset = 0
 	d.step(part, ComputationFinished{}, Tick{})
 	chunks(1, 0)
 	if len(asked[ComputeBlocks](d.got)) != 0 {

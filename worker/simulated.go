@@ -17,7 +17,7 @@ func (w *Worker) stepMachineMeasuringCPUWait(ev Event) (actions []Action) {
 	busyTime := host.OwnTime(func() { actions = w.stepMachine(ev) })
 	for i, a := range actions {
 		if c, is := a.(ComputeBlocks); is {
-			c.SchedulingDelay = max(0, time.Since(began)-busyTime)
+			c.CPUWaitTime = max(0, time.Since(began)-busyTime)
 			actions[i] = c
 		}
 	}

@@ -15,10 +15,10 @@ import (
 
 // newSwarmPeer returns this worker's endpoint for peer-to-peer downloads. The endpoint shares the port of the
 // worker's direct connections.
-func (w *Worker) newSwarmPeer() *swarm.Peer {
-	return &swarm.Peer{
+func (w *Worker) newSwarmPeer() *swarm.LocalPeer {
+	return &swarm.LocalPeer{
 		Dial: func(ctx context.Context, from swarm.Source) (net.Conn, error) {
-			return w.peerMesh.DialSideChannel(ctx, mesh.Peer{Name: bus.WorkerInbox(w.cfg.ClusterName, from.WorkerID), Address: from.Address})
+			return w.peerMesh.DialSideChannel(ctx, mesh.Peer{Name: bus.WorkerInboxSubject(w.cfg.ClusterName, from.WorkerID), Address: from.Address})
 		},
 		ReadPieceFallback: w.appendStatePiece,
 		OnPieceSent:       func(bytes int) { w.cfg.Metrics.BytesUploadedToPeers.Add(float64(bytes)) },
@@ -33,13 +33,13 @@ func (w *Worker) newSwarmPeer() *swarm.Peer {
 // peer-to-peer swarm. A swarm does not speed up small downloads, nor downloads
 // on an in-process bus, where the bytes cross no network link.
 func (w *Worker) shouldUseSwarm(bytes int64) bool {
-	return bytes >= swarm.MinDownloadBytes && bus.SerializesMessages(w.cfg.Transport)
+	return bytes >= swarm.MinBytesForSwarmDownload && bus.SerializesMessages(w.cfg.Transport)
 }
 
 // newSwarmRequest returns a request to join the peer-to-peer download of a job's state. Callers change it to
 // request features or a teacher instead.
-func (w *Worker) newSwarmRequest(job string) *api.SwarmWanted {
-	return &api.SwarmWanted{Job: job, Worker: w.cfg.ID, Address: cmp.Or(w.cfg.AdvertiseAddress, w.peerMesh.ListenAddress())}
+func (w *Worker) newSwarmRequest(jobID string) *api.SwarmWanted {
+	return &api.SwarmWanted{Job: jobID, Worker: w.cfg.ID, Address: cmp.Or(w.cfg.AdvertiseAddress, w.peerMesh.ListenAddress())}
 }
 
 // appendStatePiece serves a piece of this worker's training state to another worker. It appends the piece to

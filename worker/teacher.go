@@ -14,7 +14,7 @@ import (
 
 // fetchTeacher downloads the teacher model of a distillation job, and passes it to the job's
 // compute.Computer. It does nothing for other jobs.
-func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, meter *stream.Meter) error {
+func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, meter *stream.DataLoadMeter) error {
 	r := lj.job.Recipe
 	if !r.Taught() {
 		return nil
@@ -31,10 +31,10 @@ func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, mete
 	return lj.computer.LoadTeacher(blob)
 }
 
-// reportExcludedExamples tells the leader how many unlabelled examples are excluded from training on the basis
+// reportOutOfDistributionCount tells the leader how many unlabelled examples are excluded from training on the basis
 // of the teacher's logits. The count is only shown to users, so a failure is merely logged.
-func (w *Worker) reportExcludedExamples(lj *loadedJob, pass *api.ShareFeaturesRequest) {
-	req := &api.ShareFeaturesRequest{Job: pass.Job, Worker: pass.Worker, Incarnation: pass.Incarnation, Unfamiliar: uint32(lj.computer.CountOutOfDistributionExamples())}
+func (w *Worker) reportOutOfDistributionCount(lj *loadedJob, passRequest *api.ShareFeaturesRequest) {
+	req := &api.ShareFeaturesRequest{Job: passRequest.Job, Worker: passRequest.Worker, Incarnation: passRequest.Incarnation, Unfamiliar: uint32(lj.computer.CountOutOfDistributionExamples())}
 	if req.Unfamiliar == 0 {
 		return
 	}

@@ -22,18 +22,18 @@ import (
 // workers, which join the job at about the same time. The worker's memory budget includes that copy.
 const teacherSeedDuration = 10 * time.Second
 
-// blobSwarmContent receives a blob (a model that is stored in shards, like a
+// blobPieceStore receives a blob (a model that is stored in shards, like a
 // dataset) from a peer-to-peer swarm. It implements swarm.PieceStore, with one
 // shard as each piece.
-type blobSwarmContent struct {
+type blobPieceStore struct {
 	shards      []core.Shard
 	dataByShard [][]byte
-	meter       *stream.Meter
+	meter       *stream.DataLoadMeter
 }
 
-func (*blobSwarmContent) Prepare(*api.SwarmHead) error { return nil }
+func (*blobPieceStore) Prepare(*api.SwarmHead) error { return nil }
 
-func (b *blobSwarmContent) PutPiece(piece int, data []byte) error {
+func (b *blobPieceStore) PutPiece(piece int, data []byte) error {
 	if piece >= len(b.shards) || digest.Of(data) != b.shards[piece].Digest() {
 		return errors.New("it is not in the manifest")
 	}
@@ -42,22 +42,22 @@ func (b *blobSwarmContent) PutPiece(piece int, data []byte) error {
 	return nil
 }
 
-func (b *blobSwarmContent) AppendPiece(buffer []byte, piece int) []byte {
+func (b *blobPieceStore) AppendPiece(buffer []byte, piece int) []byte {
 	return append(buffer, b.dataByShard[piece]...)
 }
 
 // fetchTeacherFromSwarm downloads the teacher model from other workers, and
 // returns it with all shards in memory. If the peer-to-peer download fails, it
 // returns fallback, which downloads the shards from the coordinators.
-func (w *Worker) fetchTeacherFromSwarm(ctx, lifetime context.Context, job string, fallback *core.Blob, meter *stream.Meter) (*core.Blob, error) {
-	m, wanted := fallback.Manifest(), w.newSwarmRequest(job)
+func (w *Worker) fetchTeacherFromSwarm(ctx, lifetime context.Context, jobID string, fallback *core.Blob, meter *stream.DataLoadMeter) (*core.Blob, error) {
+	m, wanted := fallback.Manifest(), w.newSwarmRequest(jobID)
 	wanted.Teacher = true
-	into := &blobSwarmContent{m.Shards, make([][]byte, len(m.Shards)), meter}
-	seed, err := client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.Seed, error) {
+	into := &blobPieceStore{m.Shards, make([][]byte, len(m.Shards)), meter}
+	seed, err := client.Ask(ctx, w.cfg.CoordinatorConns, 0, func(ctx context.Context, conn grpc.ClientConnInterface) (*swarm.PieceServer, error) {
 		return w.swarmPeer.Fetch(ctx, conn, wanted, into)
 	})
 	if err != nil {
-		w.cfg.Log.Info("the teacher is not passed on, so a coordinator sends it", zap.String("job", job), zap.Error(err))
+		w.cfg.Log.Info("the teacher is not passed on, so a coordinator sends it", zap.String("job", jobID), zap.Error(err))
 		return fallback, nil
 	}
 	w.startTask(func(context.Context) {

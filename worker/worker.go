@@ -62,9 +62,9 @@ type Config struct {
 	// FeatureCache caches the outputs of frozen layers. The workers of one process can share a cache, unless they
 	// audit each other's results. If it is nil, the worker creates a cache with the default limit.
 	FeatureCache *compute.FeatureCache
-	// EvaluationScores, if not nil, records the network's outputs for each example in
+	// EvaluationOutputCache, if not nil, records the network's outputs for each example in
 	// evaluation steps.
-	EvaluationScores *compute.EvaluationScoreCache
+	EvaluationOutputCache *compute.EvaluationOutputCache
 	// MemoryBytes is how many bytes this process may use. 0 means the limit that the operating system reports.
 	MemoryBytes int64
 	// ColocatedWorkerCount is the number of workers in this process if the process also runs a coordinator. They then
@@ -127,14 +127,14 @@ type Worker struct {
 	machine *Machine
 	// peerMesh manages the worker's direct TCP connections to other workers and
 	// to replicas.
-	peerMesh    *mesh.Mesh
-	swarmPeer   *swarm.Peer
-	gate        *MessageGate
-	statusQuery statusQueryState
-	computePool *kernels.Pool
-	poolLock    poolLock
-	jobSlot     *jobSlot
-	eventQueue  chan func()
+	peerMesh        *mesh.Mesh
+	swarmPeer       *swarm.LocalPeer
+	gate            *MessageGate
+	statusQuery     statusQueryState
+	computePool     *kernels.Pool
+	computePoolLock computePoolLock
+	jobSlot         *exclusiveJobSlot
+	eventQueue      chan func()
 	// done is closed when the worker stops. That unblocks goroutines that wait
 	// to queue an event.
 	done            chan struct{}
@@ -147,7 +147,7 @@ type Worker struct {
 	currentJob *loadedJob
 	// dataLoadMeter collects the download and wait statistics for the dataset
 	// of the worker's job. It is nil while no job is loaded or loading.
-	dataLoadMeter *stream.Meter
+	dataLoadMeter *stream.DataLoadMeter
 	// eventStartedNanos is the worker's uptime when the event loop began to
 	// handle its current event. It is 0 between events.
 	eventStartedNanos atomic.Int64
@@ -177,7 +177,7 @@ func New(cfg Config) (*Worker, error) {
 		cfg.Metrics = metrics.NewWorker()
 	}
 	cfg.ChunkFloats = state.ChunkFloatsForTransport(cfg.Transport, cfg.ChunkFloats)
-	w := &Worker{poolLock: newPoolLock(), jobSlot: newJobSlot(), recorder: metricsRecorder{metrics: cfg.Metrics}, cfg: cfg, eventQueue: make(chan func(), 1024), done: make(chan struct{}), startedAt: time.Now()}
+	w := &Worker{computePoolLock: newComputePoolLock(), jobSlot: newExclusiveJobSlot(), recorder: metricsRecorder{metrics: cfg.Metrics}, cfg: cfg, eventQueue: make(chan func(), 1024), done: make(chan struct{}), startedAt: time.Now()}
 	w.gate = &MessageGate{ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Incarnation: fmt.Sprintf("%016x-%s", w.startedAt.UnixNano(), rand.Text())}
 	var err error
 	w.allowedDatasetLocations, err = place.NewAllowlist(cfg.AllowedDatasetLocations...)
@@ -185,7 +185,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	w.swarmPeer = w.newSwarmPeer()
-	w.peerMesh, err = mesh.Open(mesh.Options{SelfName: bus.WorkerInbox(cfg.ClusterName, cfg.ID), ListenAddress: cfg.ListenAddress, OnMessage: w.receiveMessage, ServeSideChannel: w.swarmPeer.ServeConn, TLSKeys: cfg.TLSKeys, Log: cfg.Log})
+	w.peerMesh, err = mesh.Open(mesh.Options{SelfName: bus.WorkerInboxSubject(cfg.ClusterName, cfg.ID), ListenAddress: cfg.ListenAddress, OnMessage: w.receiveMessage, ServeSideChannel: w.swarmPeer.ServeConn, TLSKeys: cfg.TLSKeys, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +196,7 @@ func New(cfg Config) (*Worker, error) {
 	w.machine = NewMachine(MachineConfig{
 		MemoryBytes: uint64(cfg.MemoryBytes),
 		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
-		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.ListenAddress()), CanReuseOwnGradient: bus.SerializesMessages(cfg.Transport),
+		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.ListenAddress()), CanKeepGradientIfSoleWorker: bus.SerializesMessages(cfg.Transport),
 	})
 	w.ctx, w.cancelTasks = context.WithCancel(context.Background())
 	return w, nil
@@ -274,7 +274,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	select {
 	case <-cleanupDone:
 	case <-grace.C:
-		if !loopBusy && !w.poolLock.isHeld() {
+		if !loopBusy && !w.computePoolLock.isHeld() {
 			<-cleanupDone
 		}
 	}
@@ -290,7 +290,7 @@ func (w *Worker) Run(ctx context.Context) error {
 // the worker can detect another process with the same ID.
 func (w *Worker) subscribeToInbox() (unsubscribe func(), err error) {
 	unsubscribe = func() {}
-	for _, subject := range []string{bus.WorkerInbox(w.cfg.ClusterName, w.cfg.ID), bus.HeartbeatSubject(w.cfg.ClusterName, w.cfg.ID)} {
+	for _, subject := range []string{bus.WorkerInboxSubject(w.cfg.ClusterName, w.cfg.ID), bus.WorkerHeartbeatSubject(w.cfg.ClusterName, w.cfg.ID)} {
 		stop, err := w.cfg.Transport.Subscribe(subject, w.receiveMessage)
 		if err != nil {
 			return unsubscribe, err

@@ -65,7 +65,7 @@ func TestOnlyItsAuthorityMakesAToken(t *testing.T) {
 
 func TestTheTextKeepsTheOrigin(t *testing.T) {
 	a := testkeys.New(t)
-	for _, origin := range []TokenOrigin{OriginOffline, OriginCluster} {
+	for _, origin := range []TokenOrigin{OriginOffline, OriginRunningCluster} {
 		made, err := NewToken(a.Issuer, origin, keys.User, 60, 0)
 		must(t, err)
 		read, err := ParseToken(made.TextWithSecret())
@@ -111,7 +111,7 @@ func FuzzDoor(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		d := &Server{DecideJoinRequest: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
+		d := &JoinServer{DecideJoinRequest: func(_ context.Context, r *api.AdmitRequest) *api.AdmitResponse {
 			if proto.Size(r) > maxRequestBytes {
 				t.Errorf("a request of %d bytes", proto.Size(r))
 			}
@@ -133,7 +133,7 @@ func FuzzDoor(f *testing.F) {
 func TestFailedAttemptsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, refusal := 0, ""
-		d := &Server{DecideJoinRequest: func(context.Context, *api.AdmitRequest) *api.AdmitResponse {
+		d := &JoinServer{DecideJoinRequest: func(context.Context, *api.AdmitRequest) *api.AdmitResponse {
 			asked++
 			return &api.AdmitResponse{Refusal: refusal}
 		}}
@@ -169,8 +169,8 @@ func TestOnlyTheOwnClusterSeesTheToken(t *testing.T) {
 		server *tls.Config
 		want   string // "" if the token must arrive
 	}{
-		"its own cluster":      {port.TokenJoin.SetALPN(own.ApplicantsConfig()), ""},
-		"another cluster":      {port.TokenJoin.SetALPN(other.Key(keys.Coordinator, "b").ApplicantsConfig()), "another cluster"},
+		"its own cluster":      {port.JoinWithToken.SetALPN(own.ApplicantsConfig()), ""},
+		"another cluster":      {port.JoinWithToken.SetALPN(other.Key(keys.Coordinator, "b").ApplicantsConfig()), "another cluster"},
 		"a borrowed authority": {&tls.Config{Certificates: []tls.Certificate{*borrowed}}, "not a coordinator"},
 		"one of its workers":   {a.Key(keys.Worker, "w").ApplicantsConfig(), "not a coordinator"},
 		"an earlier release":   {port.GRPC.SetALPN(own.Config(keys.Roles()...)), "upgrade"},

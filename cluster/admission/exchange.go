@@ -28,17 +28,17 @@ const (
 	maxRequestBytes = 2 << 10
 	// maxResponseBytes limits a join response, which holds certificates and the coordinators' addresses.
 	maxResponseBytes = 64 << 10
-	// exchangeTimeout limits the whole join exchange on both sides, so that a stalled peer cannot hold the
+	// joinExchangeTimeout limits the whole join exchange on both sides, so that a stalled peer cannot hold the
 	// connection open. It must leave the coordinator time to decide on the request.
-	exchangeTimeout = 10 * time.Second
+	joinExchangeTimeout = 10 * time.Second
 	// dialTimeout limits the TCP connection attempt, so that an applicant does not spend all of
-	// exchangeTimeout on an unreachable coordinator.
+	// joinExchangeTimeout on an unreachable coordinator.
 	dialTimeout = 3 * time.Second
 )
 
-// Server is the coordinator's side of the join protocol. It reads applicants' requests, rate-limits failed
+// JoinServer is the coordinator's side of the join protocol. It reads applicants' requests, rate-limits failed
 // attempts, and leaves the decision to DecideJoinRequest. Serve may run concurrently for many connections.
-type Server struct {
+type JoinServer struct {
 	TLSKeys *keys.Ring
 	// DecideJoinRequest decides whether an applicant gets a certificate. To reject the request, it sets the Refusal
 	// field of the response.
@@ -51,17 +51,17 @@ type Server struct {
 
 // Serve handles one applicant's connection: it performs the TLS handshake, reads the join request and
 // writes the response. It is the handler for the protocol port.TokenJoin.
-func (s *Server) Serve(ctx context.Context, raw net.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+func (s *JoinServer) Serve(ctx context.Context, raw net.Conn) {
+	ctx, cancel := context.WithTimeout(ctx, joinExchangeTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	conn := tls.Server(raw, port.TokenJoin.SetALPN(s.TLSKeys.ApplicantsConfig()))
+	conn := tls.Server(raw, port.JoinWithToken.SetALPN(s.TLSKeys.ApplicantsConfig()))
 	if err := s.handleRequest(ctx, conn, raw.RemoteAddr()); err != nil {
 		s.OnJoinFailed(raw.RemoteAddr(), err)
 	}
 }
 
-func (s *Server) handleRequest(ctx context.Context, conn io.ReadWriter, from net.Addr) error {
+func (s *JoinServer) handleRequest(ctx context.Context, conn io.ReadWriter, from net.Addr) error {
 	request := &api.AdmitRequest{}
 	if err := (protodelim.UnmarshalOptions{MaxSize: maxRequestBytes}).UnmarshalFrom(bufio.NewReader(conn), request); err != nil {
 		return fmt.Errorf("read a newcomer's request: %w", err)
@@ -90,15 +90,15 @@ var ErrDenied = errors.New("denied")
 // RedeemToken sends a join request to the coordinator at address, and installs the returned certificate in the
 // applicant a. It also returns the local IP address of the connection. If request.Address has a wildcard
 // host such as 0.0.0.0, the coordinator is sent that local IP address instead.
-func RedeemToken(ctx context.Context, address string, a *keys.Applicant, request *api.AdmitRequest) (response *api.AdmitResponse, localIP string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+func RedeemToken(ctx context.Context, address string, applicant *keys.Applicant, request *api.AdmitRequest) (response *api.AdmitResponse, localIP string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, joinExchangeTimeout)
 	defer cancel()
 	raw, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, "", err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	conn := tls.Client(raw, port.TokenJoin.SetALPN(a.Config()))
+	conn := tls.Client(raw, port.JoinWithToken.SetALPN(applicant.Config()))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, "", explainHandshakeError(address, err)
 	}
@@ -119,7 +119,7 @@ func RedeemToken(ctx context.Context, address string, a *keys.Applicant, request
 	case response.Refusal != "":
 		return nil, "", NonRetryableError{failure.Mark(errors.New(response.Refusal), ErrDenied)}
 	}
-	if err := a.Accept(response.Certificate, response.Renewer); err != nil {
+	if err := applicant.Accept(response.Certificate, response.Renewer); err != nil {
 		return nil, "", NonRetryableError{failure.Mark(err, ErrDenied)}
 	}
 	return response, localIP, nil

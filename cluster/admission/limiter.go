@@ -22,8 +22,8 @@ const (
 // not grow with the number of callers. Successful attempts do not count, because a whole laboratory may
 // join from behind one NAT. The limiter is safe for concurrent use.
 type attemptLimiter struct {
-	mu         sync.Mutex
-	refilledAt [1024]time.Time // for each slot, the time at which its full burst of attempts is available again
+	mu                    sync.Mutex
+	fullyRefilledAtBySlot [1024]time.Time // for each slot, the time at which its full burst of attempts is available again
 }
 
 // slotFor returns the rate-limit slot of a caller's IP address. All IPv6 addresses of one /64 network
@@ -31,7 +31,7 @@ type attemptLimiter struct {
 func (l *attemptLimiter) slotFor(from net.Addr) *time.Time {
 	address, _ := netip.ParseAddrPort(from.String()) // addresses that are not IP addresses all share one slot
 	ip := address.Addr().Unmap().AsSlice()
-	return &l.refilledAt[crc32.ChecksumIEEE(ip[:min(len(ip), 8)])%uint32(len(l.refilledAt))]
+	return &l.fullyRefilledAtBySlot[crc32.ChecksumIEEE(ip[:min(len(ip), 8)])%uint32(len(l.fullyRefilledAtBySlot))]
 }
 
 // allowAttempt reports whether the caller's address may make a join attempt. If so, it charges the attempt

@@ -20,35 +20,35 @@ const (
 	// OriginOffline is the origin of tokens that were created from the certificate authority's folder. No
 	// cluster knows such a token before its first use.
 	OriginOffline
-	// OriginCluster is the origin of tokens that a running cluster issued. Such a token is valid only in a
+	// OriginRunningCluster is the origin of tokens that a running cluster issued. Such a token is valid only in a
 	// cluster whose Raft log has a record of it.
-	OriginCluster
+	OriginRunningCluster
 )
 
-// randomIDLength is the number of random characters at the start of a token's ID. The remaining
+// idRandomPrefixLength is the number of random characters at the start of a token's ID. The remaining
 // characters are a hash that encodes the TokenOrigin.
-const randomIDLength = tokenIDLength / 2
+const idRandomPrefixLength = tokenIDLength / 2
 
 // Origin returns the origin that is encoded in the token's ID. The result can be trusted only if the token
 // has passed Token.Verify.
 func (t Token) Origin() TokenOrigin {
-	for _, o := range []TokenOrigin{OriginCluster, OriginOffline} {
-		if t.ID == t.idWithOriginHash(t.ID[:randomIDLength], o) {
+	for _, o := range []TokenOrigin{OriginRunningCluster, OriginOffline} {
+		if t.ID == t.idWithOriginHash(t.ID[:idRandomPrefixLength], o) {
 			return o
 		}
 	}
 	return OriginUnknown
 }
 
-func (t Token) idWithOriginHash(random string, o TokenOrigin) string {
-	sum := sha256.Sum256(append(append(t.encodeSignedFields(), byte(o)), random...))
-	return (random + tokenEncoding.EncodeToString(sum[:]))[:tokenIDLength]
+func (t Token) idWithOriginHash(randomPrefix string, origin TokenOrigin) string {
+	sum := sha256.Sum256(append(append(t.encodeSignedFields(), byte(origin)), randomPrefix...))
+	return (randomPrefix + tokenEncoding.EncodeToString(sum[:]))[:tokenIDLength]
 }
 
-// chooseID picks a random token ID that encodes the origin o. The ID includes a hash of the token's other
-// fields, so those must be set first. chooseID retries if the hash happens to match another origin too.
-func (t *Token) chooseID(o TokenOrigin) {
-	for t.ID == "" || t.Origin() != o {
-		t.ID = t.idWithOriginHash(strings.ToLower(rand.Text()[:randomIDLength]), o)
+// generateIDWithOrigin picks a random token ID that encodes the origin o. The ID includes a hash of the token's other
+// fields, so those must be set first. generateIDWithOrigin retries if the hash happens to match another origin too.
+func (t *Token) generateIDWithOrigin(origin TokenOrigin) {
+	for t.ID == "" || t.Origin() != origin {
+		t.ID = t.idWithOriginHash(strings.ToLower(rand.Text()[:idRandomPrefixLength]), origin)
 	}
 }

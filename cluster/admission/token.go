@@ -39,7 +39,7 @@ const (
 // is "cv1-", the ID, "-", and the base32 encoding of:
 //
 //	16 bytes  the pin: a hash of the certificate of the cluster's certificate authority
-//	 1 byte   the role, as an index into tokenRoles
+//	 1 byte   the role, as an index into rolesByWireCode
 //	 4 bytes  the expiry time in Unix seconds
 //	 2 bytes  the maximum number of uses
 //	16 bytes  the secret: a MAC of the ID and the fields above
@@ -64,37 +64,37 @@ const (
 )
 
 var (
-	tokenRoles    = []keys.Role{keys.Coordinator, keys.Worker, keys.User, keys.Admin}
-	tokenEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+	rolesByWireCode = []keys.Role{keys.Coordinator, keys.Worker, keys.User, keys.Admin}
+	tokenEncoding   = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 )
 
 // CheckTokenParameters returns an error if a join token cannot have this role, lifetime or use limit.
-func CheckTokenParameters(role keys.Role, validSeconds int64, uses int) error {
+func CheckTokenParameters(role keys.Role, validSeconds int64, maxUses int) error {
 	switch {
-	case !slices.Contains(tokenRoles, role):
+	case !slices.Contains(rolesByWireCode, role):
 		return fmt.Errorf("role %.40q: want worker, coordinator, user or admin", role)
 	case validSeconds < 1 || validSeconds > int64(keys.AuthorityLifetime/time.Second):
 		return fmt.Errorf("a token must be valid for 1s to %.0fd", keys.AuthorityLifetime.Hours()/24)
-	case uses < 0 || uses > MaxTokenUses:
-		return fmt.Errorf("%d uses: want 1 to %d, or 0 for no limit", uses, MaxTokenUses)
+	case maxUses < 0 || maxUses > MaxTokenUses:
+		return fmt.Errorf("%d uses: want 1 to %d, or 0 for no limit", maxUses, MaxTokenUses)
 	}
 	return nil
 }
 
 // NewToken creates a join token that issuer signs, and that expires validSeconds from now. It returns an
 // error if admission.CheckTokenParameters rejects the role, the lifetime or the use limit.
-func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSeconds int64, uses int) (t Token, err error) {
-	if err := CheckTokenParameters(role, validSeconds, uses); err != nil {
+func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSeconds int64, maxUses int) (t Token, err error) {
+	if err := CheckTokenParameters(role, validSeconds, maxUses); err != nil {
 		return Token{}, err
 	}
-	t = Token{CAPin: issuer.Pin(), Role: role, ExpiresAt: time.Unix(time.Now().Unix()+validSeconds, 0), MaxUses: uint16(uses)}
-	t.chooseID(origin)
+	t = Token{CAPin: issuer.Pin(), Role: role, ExpiresAt: time.Unix(time.Now().Unix()+validSeconds, 0), MaxUses: uint16(maxUses)}
+	t.generateIDWithOrigin(origin)
 	t.secret, err = t.computeSecret(issuer)
 	return t, err
 }
 
 func (t Token) encodeSignedFields() []byte {
-	b := append(t.CAPin[:], byte(slices.Index(tokenRoles, t.Role)))
+	b := append(t.CAPin[:], byte(slices.Index(rolesByWireCode, t.Role)))
 	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(b, uint32(t.ExpiresAt.Unix())), t.MaxUses)
 }
 
@@ -134,11 +134,11 @@ func ParseToken(text string) (Token, error) {
 	if err != nil || !isValidTokenID(id) {
 		return Token{}, errMalformedToken
 	}
-	if len(b) != signedFieldBytes+secretBytes+1 || int(b[16]) >= len(tokenRoles) {
+	if len(b) != signedFieldBytes+secretBytes+1 || int(b[16]) >= len(rolesByWireCode) {
 		return Token{}, errMalformedToken
 	}
 	t := Token{
-		ID: id, CAPin: keys.Pin(b), Role: tokenRoles[b[16]], ExpiresAt: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
+		ID: id, CAPin: keys.Pin(b), Role: rolesByWireCode[b[16]], ExpiresAt: time.Unix(int64(binary.BigEndian.Uint32(b[17:])), 0),
 		MaxUses: binary.BigEndian.Uint16(b[21:]), secret: (*[secretBytes]byte)(b[signedFieldBytes:]),
 	}
 	if t.TextWithSecret() != text {

@@ -46,8 +46,8 @@ const LatestFormatVersion = 3
 // These older versions of the backup format are still written if they suffice, so that older releases can
 // restore the backup.
 const (
-	formatWithoutFileNames = 1 // this format stores neither the datasets' original file names nor tokens
-	formatWithoutTokens    = 2 // this format has file names, but no records of join tokens and issued keys
+	formatVersionWithoutFileNames = 1 // this format stores neither the datasets' original file names nor tokens
+	formatVersionWithoutTokens    = 2 // this format has file names, but no records of join tokens and issued keys
 )
 
 // MinFormatVersionFor returns the oldest backup format that can hold the given datasets and join-token records.
@@ -57,14 +57,14 @@ func MinFormatVersionFor(store *core.Store, manifestDigests []digest.Sum, tokens
 		return LatestFormatVersion
 	}
 	if slices.ContainsFunc(manifestDigests, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
-		return formatWithoutTokens
+		return formatVersionWithoutTokens
 	}
-	return formatWithoutFileNames
+	return formatVersionWithoutFileNames
 }
 
-// Header is the first entry of a backup archive. It records the format version, and which cluster and
+// Head is the first entry of a backup archive. It records the format version, and which cluster and
 // release wrote the backup at what time.
-type Header struct {
+type Head struct {
 	FormatVersion         int       `json:"format"`
 	ClusterName           string    `json:"cluster"`
 	ReleaseVersion        string    `json:"release"`
@@ -75,14 +75,14 @@ type Header struct {
 // These constants name the entries of the backup archive (see the package comment), and give the format of
 // one line in SHA256SUMS.
 const (
-	headerEntryName      = "convoy-backup.json"
-	stateEntryName       = "state"
-	checksumsEntryName   = "SHA256SUMS"
-	shardEntryPrefix     = rundir.Data + "/shards/"
-	manifestEntryPrefix  = rundir.Data + "/manifests/"
-	fileNamesEntryPrefix = rundir.Data + "/names/"
-	ledgerRowsFilePrefix = "rows-"
-	checksumLineFormat   = "%x  %s\n"
+	headerEntryName             = "convoy-backup.json"
+	fsmStateEntryName           = "state"
+	checksumsEntryName          = "SHA256SUMS"
+	shardEntryPrefix            = rundir.Data + "/shards/"
+	manifestEntryPrefix         = rundir.Data + "/manifests/"
+	datasetFileNamesEntryPrefix = rundir.Data + "/names/"
+	ledgerRowsFilePrefix        = "rows-"
+	checksumLineFormat          = "%x  %s\n"
 )
 
 func checkpointEntryName(job string, step uint64) string {
@@ -93,8 +93,8 @@ func eventLogEntryName(job string) string {
 	return filepath.ToSlash(rundir.Events(rundir.Job("", job)))
 }
 
-// IncludedCheckpoints returns the checkpoints of a job that a backup includes: the newest and the best.
-func IncludedCheckpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
+// NewestAndBestCheckpoints returns the checkpoints of a job that a backup includes: the newest and the best.
+func NewestAndBestCheckpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	if j.Checkpoint != nil {
 		all = append(all, j.Checkpoint)
 	}
@@ -104,9 +104,9 @@ func IncludedCheckpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	return all
 }
 
-// IncludedDatasets returns the manifest digests of the datasets that a backup includes: all datasets in the cluster's
+// DatasetManifestsToBackUp returns the manifest digests of the datasets that a backup includes: all datasets in the cluster's
 // state except the built-in one.
-func IncludedDatasets(state *api.Control) (all []digest.Sum) {
+func DatasetManifestsToBackUp(state *api.Control) (all []digest.Sum) {
 	builtin := core.Digits().Manifest.Digest()
 	for _, b := range state.Manifests {
 		if sum, ok := digest.FromBytes(b); ok && sum != builtin {
@@ -121,7 +121,7 @@ func IncludedDatasets(state *api.Control) (all []digest.Sum) {
 // for concurrent use.
 type Writer struct {
 	archive             *tar.Writer
-	header              Header
+	header              Head
 	checksumLines       []byte
 	writtenEntries      map[string]bool   // the names of the archive entries that have been written
 	ledgerRowCountByJob map[string]uint64 // the number of ledger rows that have been written, by job ID
@@ -132,7 +132,7 @@ type Writer struct {
 }
 
 // NewWriter starts a backup archive on the writer to, and writes the header as its first entry.
-func NewWriter(to io.Writer, header Header) *Writer {
+func NewWriter(to io.Writer, header Head) *Writer {
 	w := &Writer{archive: tar.NewWriter(to), header: header, writtenEntries: map[string]bool{}, ledgerRowCountByJob: map[string]uint64{}, datasetsWithoutShards: map[digest.Sum]bool{}}
 	text, err := json.Marshal(header)
 	w.recordError(err)
@@ -207,7 +207,7 @@ func (w *Writer) AddDataset(store *core.Store, state *api.Control, manifestDiges
 	if err != nil {
 		return err
 	}
-	for _, shard := range includedShards(state, manifestDigest, m.Shards) {
+	for _, shard := range shardsToBackUp(state, manifestDigest, m.Shards) {
 		if name := shardEntryPrefix + shard.SHA256; !w.writtenEntries[name] && w.err == nil {
 			b, err := store.Get(shard.Digest())
 			if err != nil {
@@ -218,17 +218,17 @@ func (w *Writer) AddDataset(store *core.Store, state *api.Control, manifestDiges
 	}
 	// A dataset is usable without its original file names, so a damaged list of names is skipped and does
 	// not fail the backup.
-	if names, _ := store.PackedNames(manifestDigest); w.header.FormatVersion > formatWithoutFileNames && m.CheckNames(names) == nil {
-		w.addBytes(fileNamesEntryPrefix+manifestDigest.String(), names)
+	if names, _ := store.PackedNames(manifestDigest); w.header.FormatVersion > formatVersionWithoutFileNames && m.CheckNames(names) == nil {
+		w.addBytes(datasetFileNamesEntryPrefix+manifestDigest.String(), names)
 	}
 	w.addBytes(manifestEntryPrefix+manifestDigest.String(), m.Canonical())
 	w.datasetsWithoutShards[manifestDigest] = state.Sets[manifestDigest.String()].GetPlace() != ""
 	return nil
 }
 
-// includedShards returns the shards of a dataset that a backup includes. That is all of them, or none if
+// shardsToBackUp returns the shards of a dataset that a backup includes. That is all of them, or none if
 // the cluster reads the dataset from a shared folder or S3.
-func includedShards(state *api.Control, manifestDigest digest.Sum, shards []core.Shard) []core.Shard {
+func shardsToBackUp(state *api.Control, manifestDigest digest.Sum, shards []core.Shard) []core.Shard {
 	if state.Sets[manifestDigest.String()].GetPlace() != "" {
 		return nil
 	}
@@ -238,7 +238,7 @@ func includedShards(state *api.Control, manifestDigest digest.Sum, shards []core
 // Finish writes the cluster's replicated state and the checksums, and closes the archive. All files that
 // the state refers to must have been added before.
 func (w *Writer) Finish(state *api.Control) error {
-	w.addMessage(stateEntryName, state)
+	w.addMessage(fsmStateEntryName, state)
 	w.addBytes(checksumsEntryName, w.checksumLines)
 	w.recordError(w.archive.Close())
 	return w.err

@@ -21,7 +21,7 @@ import (
 type restoreFolder struct {
 	dir           string
 	openLedgerJob string // the ID of the job whose ledger file is open, or "" if none is open
-	ledger        *ledger.Ledger
+	openLedger    *ledger.Ledger
 }
 
 func (f *restoreFolder) writeFile(name string, from io.Reader) error {
@@ -54,9 +54,9 @@ func (f *restoreFolder) appendLedgerRows(job string, chain digest.Sum, rows []*a
 		if err != nil {
 			return err
 		}
-		f.openLedgerJob, f.ledger = job, opened
+		f.openLedgerJob, f.openLedger = job, opened
 	}
-	return f.ledger.Append(rows...)
+	return f.openLedger.Append(rows...)
 }
 
 func (f *restoreFolder) closeLedger() error {
@@ -64,23 +64,23 @@ func (f *restoreFolder) closeLedger() error {
 		return nil
 	}
 	f.openLedgerJob = ""
-	return errors.Join(f.ledger.Sync(), f.ledger.Close())
+	return errors.Join(f.openLedger.Sync(), f.openLedger.Close())
 }
 
 // pruneAndSync removes the unpacked jobs, checkpoints and dataset files that are not listed in jobs and
 // files. It also syncs the remaining folders to disk.
-func (f *restoreFolder) pruneAndSync(jobs map[string]bool, files map[string]digest.Sum) error {
+func (f *restoreFolder) pruneAndSync(jobsToKeep map[string]bool, filesToKeep map[string]digest.Sum) error {
 	if f.dir == "" {
 		return nil
 	}
 	return fs.WalkDir(os.DirFS(f.dir), ".", func(name string, e fs.DirEntry, err error) error {
 		top, _, _ := strings.Cut(name, "/")
-		_, needed := files[name]
+		_, needed := filesToKeep[name]
 		switch full := filepath.Join(f.dir, name); {
 		case top != rundir.Jobs && top != rundir.Data:
 		case err != nil:
 			return err
-		case path.Dir(name) == rundir.Jobs && !jobs[e.Name()]:
+		case path.Dir(name) == rundir.Jobs && !jobsToKeep[e.Name()]:
 			if err := os.RemoveAll(full); err != nil {
 				return err
 			}

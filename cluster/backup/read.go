@@ -41,23 +41,23 @@ const (
 // These limits apply to the archive entries that are read completely into memory. They keep a corrupt size
 // field from exhausting the memory.
 const (
-	maxHeaderBytes      = 64 << 10
-	maxLedgerEntryBytes = 256 << 20
-	maxStateBytes       = 2<<30 - 1 // the maximum size of a protobuf message
+	maxHeaderBytes             = 64 << 10
+	maxLedgerArchiveEntryBytes = 256 << 20
+	maxFSMStateBytes           = 2<<30 - 1 // the maximum size of a protobuf message
 )
 
-// validEntryName matches the names of all archive entries between the header and the checksums. No name
+// validEntryNamePattern matches the names of all archive entries between the header and the checksums. No name
 // that it matches can escape the destination folder.
-var validEntryName = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
+var validEntryNamePattern = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
 
 // Metadata is the metadata of a backup: its header and the cluster's replicated state.
 type Metadata struct {
-	Header
+	Head
 	FSMState *api.Control
 }
 
 // archiveReader holds the state of one call of VerifyAndUnpack. It collects the digests, ledger
-// positions and shard lists of the entries, which verifyAndPrune finally compares with the cluster
+// positions and shard lists of the entries, which checkCompleteAndPruneExtras finally compares with the cluster
 // state in the backup.
 type archiveReader struct {
 	Metadata
@@ -74,7 +74,7 @@ func VerifyAndUnpack(ctx context.Context, from io.Reader, dir string) (Metadata,
 	r := &archiveReader{destination: restoreFolder{dir: dir}, digestsByEntry: map[string]digest.Sum{}, lastRowByJob: map[string]*api.LedgerRow{}, shardsByManifestEntry: map[string][]core.Shard{}}
 	err := errors.Join(r.readEntries(ctx, bufio.NewReaderSize(from, 1<<20)), r.destination.closeLedger())
 	if err == nil {
-		err = r.verifyAndPrune()
+		err = r.checkCompleteAndPruneExtras()
 	}
 	switch {
 	case err == nil, ctx.Err() != nil, errors.As(err, new(UnusableBackupError)), errors.As(err, new(*fs.PathError)), errors.Is(err, ledger.ErrDiskWrite):
@@ -135,13 +135,13 @@ func (r *archiveReader) readEntry(h *tar.Header, body io.Reader) error {
 	case h.Name == checksumsEntryName:
 		_, err := io.Copy(io.Discard, body)
 		return err
-	case twice || h.Typeflag != tar.TypeReg || !validEntryName.MatchString(h.Name):
+	case twice || h.Typeflag != tar.TypeReg || !validEntryNamePattern.MatchString(h.Name):
 		return fmt.Errorf("the entry %.120q does not belong in a backup", h.Name)
-	case h.Name == stateEntryName:
+	case h.Name == fsmStateEntryName:
 		r.FSMState = &api.Control{}
-		return readAndParseEntry(h, body, maxStateBytes, func(b []byte) error { return proto.Unmarshal(b, r.FSMState) })
+		return readAndParseEntry(h, body, maxFSMStateBytes, func(b []byte) error { return proto.Unmarshal(b, r.FSMState) })
 	case strings.HasPrefix(path.Base(h.Name), ledgerRowsFilePrefix):
-		return readAndParseEntry(h, body, maxLedgerEntryBytes, func(b []byte) error { return r.readLedgerRows(path.Base(path.Dir(h.Name)), b) })
+		return readAndParseEntry(h, body, maxLedgerArchiveEntryBytes, func(b []byte) error { return r.readLedgerRows(path.Base(path.Dir(h.Name)), b) })
 	case strings.HasPrefix(h.Name, manifestEntryPrefix):
 		return readAndParseEntry(h, body, core.MaxManifestBytes, func(b []byte) error {
 			m, err := core.ParseManifest(b)
@@ -171,7 +171,7 @@ func (r *archiveReader) readHeader(h *tar.Header, body io.Reader) error {
 		return errNotABackup
 	}
 	r.FormatVersion = LatestFormatVersion // the file is a backup, so later errors report it as damaged rather than as another kind of file
-	err := readAndParseEntry(h, body, maxHeaderBytes, func(b []byte) error { return json.Unmarshal(b, &r.Header) })
+	err := readAndParseEntry(h, body, maxHeaderBytes, func(b []byte) error { return json.Unmarshal(b, &r.Head) })
 	if r.FormatVersion > LatestFormatVersion {
 		return ErrNewerFormat
 	}
@@ -198,34 +198,34 @@ func (r *archiveReader) nextLedgerStep(job string) uint64 {
 	return 0
 }
 
-// verifyAndPrune checks that the archive had every ledger, checkpoint and dataset that the backup's cluster
+// checkCompleteAndPruneExtras checks that the archive had every ledger, checkpoint and dataset that the backup's cluster
 // state refers to, with the recorded digests. It then removes the unpacked files that the state does not
 // refer to.
-func (r *archiveReader) verifyAndPrune() error {
+func (r *archiveReader) checkCompleteAndPruneExtras() error {
 	if r.FSMState == nil {
 		return errors.New("it has no state")
 	}
 	jobs, needed := map[string]bool{}, map[string]digest.Sum{}
 	for _, j := range r.FSMState.Jobs {
 		id := j.GetSubmit().GetJob()
-		if strings.ContainsAny(id, `/\`) || !validEntryName.MatchString(eventLogEntryName(id)) || jobs[id] {
+		if strings.ContainsAny(id, `/\`) || !validEntryNamePattern.MatchString(eventLogEntryName(id)) || jobs[id] {
 			return fmt.Errorf("%.90q is not the ID of one job", id)
 		}
 		if r.nextLedgerStep(id) != j.Committed || !bytes.Equal(r.lastRowByJob[id].GetRecordChain(), j.RecordChain) {
 			return fmt.Errorf("the ledger of job %s does not end as recorded", id)
 		}
 		jobs[id] = true
-		for _, c := range IncludedCheckpoints(j) {
+		for _, c := range NewestAndBestCheckpoints(j) {
 			needed[checkpointEntryName(id, c.Step)], _ = digest.FromBytes(c.Sha256)
 		}
 	}
-	for _, sum := range IncludedDatasets(r.FSMState) {
+	for _, sum := range DatasetManifestsToBackUp(r.FSMState) {
 		name := manifestEntryPrefix + sum.String()
 		needed[name] = sum
-		if names, has := r.digestsByEntry[fileNamesEntryPrefix+sum.String()]; has {
-			needed[fileNamesEntryPrefix+sum.String()] = names
+		if names, has := r.digestsByEntry[datasetFileNamesEntryPrefix+sum.String()]; has {
+			needed[datasetFileNamesEntryPrefix+sum.String()] = names
 		}
-		for _, shard := range includedShards(r.FSMState, sum, r.shardsByManifestEntry[name]) {
+		for _, shard := range shardsToBackUp(r.FSMState, sum, r.shardsByManifestEntry[name]) {
 			needed[shardEntryPrefix+shard.SHA256] = shard.Digest()
 		}
 	}

@@ -41,30 +41,36 @@ var (
 type Stats struct {
 	PublishedMessages uint64 // number of messages that Publish accepted for sending
 	ReceivedMessages  uint64 // number of messages that were delivered to subscribers
-	LostMessages      uint64 // number of messages that Publish accepted but the transport could not send
-	DroppedMessages   uint64 // number of received messages discarded because a subscriber's queue was full
+	SendFailures      uint64 // number of messages that Publish accepted but the transport could not send
+	ReceiveQueueDrops uint64 // number of received messages discarded because a subscriber's queue was full
 	MalformedMessages uint64 // number of received messages that were corrupt or invalid
 	// SentBytes and ReceivedBytes count the bytes of encoded messages. They stay 0 for the in-process
 	// transport, which does not encode messages.
 	SentBytes, ReceivedBytes uint64
 }
 
-// ReplicaInbox returns the subject on which a parameter-server replica receives partial gradients and
+// ReplicaInboxSubject returns the subject on which a parameter-server replica receives partial gradients and
 // acknowledgements.
-func ReplicaInbox(cluster, replica string) string { return "cv." + cluster + ".r." + replica + ".in" }
+func ReplicaInboxSubject(cluster, replica string) string {
+	return "cv." + cluster + ".r." + replica + ".in"
+}
 
-// WorkerInbox returns the subject on which a worker receives the leader's work plans and requests.
-func WorkerInbox(cluster, worker string) string { return "cv." + cluster + ".w." + worker + ".in" }
+// WorkerInboxSubject returns the subject on which a worker receives the leader's work plans and requests.
+func WorkerInboxSubject(cluster, worker string) string {
+	return "cv." + cluster + ".w." + worker + ".in"
+}
 
-// GradientSubject returns the subject on which the leader broadcasts a job's gradients, ledger rows and
+// JobBroadcastSubject returns the subject on which the leader broadcasts a job's gradients, ledger rows and
 // leader heartbeats.
-func GradientSubject(cluster, job string) string { return "cv." + cluster + ".j." + job + ".g" }
+func JobBroadcastSubject(cluster, job string) string { return "cv." + cluster + ".j." + job + ".g" }
 
-// HeartbeatSubject returns the subject on which a worker publishes its heartbeats.
-func HeartbeatSubject(cluster, worker string) string { return "cv." + cluster + ".hello." + worker }
+// WorkerHeartbeatSubject returns the subject on which a worker publishes its heartbeats.
+func WorkerHeartbeatSubject(cluster, worker string) string {
+	return "cv." + cluster + ".hello." + worker
+}
 
-// AllHeartbeatSubjects returns the wildcard pattern that matches the heartbeat subjects of all workers.
-func AllHeartbeatSubjects(cluster string) string { return HeartbeatSubject(cluster, "*") }
+// WorkerHeartbeatWildcard returns the wildcard pattern that matches the heartbeat subjects of all workers.
+func WorkerHeartbeatWildcard(cluster string) string { return WorkerHeartbeatSubject(cluster, "*") }
 
 // maxNameLength limits the name of a cluster, replica, worker or job, in bytes. These names must fit
 // into NATS subjects, file names and printed tables.
@@ -91,9 +97,9 @@ func CheckName(name string) error {
 // checkSubject returns an error unless every dot-separated token of subject is a valid name. An empty
 // token or a space would corrupt the NATS protocol. If wildcards is true, as it is for subscriptions,
 // the token "*" is allowed too.
-func checkSubject(subject string, wildcards bool) error {
+func checkSubject(subject string, allowWildcards bool) error {
 	for word := range strings.SplitSeq(subject, ".") {
-		if word == "*" && wildcards {
+		if word == "*" && allowWildcards {
 			continue
 		}
 		if CheckName(word) != nil {

@@ -11,17 +11,17 @@ import (
 	"convoy/internal/system/logs"
 )
 
-// errNoServer marks a dial error that means no NATS server responded. Such a dial is worth retrying,
+// errNoServerResponded marks a dial error that means no NATS server responded. Such a dial is worth retrying,
 // unlike one that a server rejected.
-var errNoServer = errors.New("no connection")
+var errNoServerResponded = errors.New("no connection")
 
 const (
 	// firstDialTimeout limits the first attempt of DialWithRetry, unless Options.DialTimeout is set. It is
 	// short, so that the user soon sees a log line about the missing NATS server.
 	firstDialTimeout = 2 * time.Second
-	// waitLogInterval is the minimum time between two "waiting for NATS" log lines, so that a long
+	// waitingForServerLogInterval is the minimum time between two "waiting for NATS" log lines, so that a long
 	// outage does not flood the log.
-	waitLogInterval = time.Minute
+	waitingForServerLogInterval = time.Minute
 )
 
 // DialWithRetry connects to NATS like Dial, but retries for as long as no server responds, and periodically logs
@@ -56,12 +56,12 @@ func DialWithRetry(ctx context.Context, o Options) (*NATS, error) {
 }
 
 func dialUntilServerResponds(ctx context.Context, o Options) (*NATS, error) {
-	log := logs.Seldom(cmp.Or(o.Log, zap.NewNop()), waitLogInterval)
+	log := logs.Seldom(cmp.Or(o.Log, zap.NewNop()), waitingForServerLogInterval)
 	attempt := o
 	attempt.DialTimeout = cmp.Or(o.DialTimeout, firstDialTimeout)
 	for ; ; attempt = o {
 		transport, err := Dial(ctx, attempt)
-		if !errors.Is(err, errNoServer) {
+		if !errors.Is(err, errNoServerResponded) {
 			return transport, err
 		}
 		log.Warn("waiting for NATS", zap.Error(err))

@@ -20,16 +20,18 @@ import (
 //	         the float32 values, or only their upper 16 bits if they are sent as bfloat16
 //	         the envelope, an api.Envelope in protobuf encoding
 type Frame struct {
-	// Parts holds the frame as three slices, in wire order: the 12-byte prefix, the floats and the
+	// PrefixFloatsEnvelope holds the frame as three slices, in wire order: the 12-byte prefix, the floats and the
 	// protobuf envelope.
-	Parts [3][]byte
-	// Buffer is the reference-counted memory that holds the frame's floats, or nil. Release it after the
+	PrefixFloatsEnvelope [3][]byte
+	// FloatsBuffer is the reference-counted memory that holds the frame's floats, or nil. Release it after the
 	// last use of the frame.
-	Buffer *floats.Buffer
+	FloatsBuffer *floats.Buffer
 }
 
 // Len returns the total length of the encoded frame in bytes.
-func (f Frame) Len() int { return len(f.Parts[0]) + len(f.Parts[1]) + len(f.Parts[2]) }
+func (f Frame) Len() int {
+	return len(f.PrefixFloatsEnvelope[0]) + len(f.PrefixFloatsEnvelope[1]) + len(f.PrefixFloatsEnvelope[2])
+}
 
 // NewFrame encodes m as a frame for ReadFrame. m must have passed Message.Validate. The frame shares the
 // memory of m.Data, unless the floats are packed as bfloat16. The frame holds its own buffer reference,
@@ -37,7 +39,7 @@ func (f Frame) Len() int { return len(f.Parts[0]) + len(f.Parts[1]) + len(f.Part
 func NewFrame(m Message) (Frame, error) {
 	f, err := newFrameWithoutChecksum(m)
 	if err == nil {
-		binary.LittleEndian.PutUint64(f.Parts[0], frameChecksum(f.Parts[1], f.Parts[2]))
+		binary.LittleEndian.PutUint64(f.PrefixFloatsEnvelope[0], frameChecksum(f.PrefixFloatsEnvelope[1], f.PrefixFloatsEnvelope[2]))
 	}
 	return f, err
 }
@@ -57,7 +59,7 @@ func newFrameWithoutChecksum(m Message) (Frame, error) {
 		buffer.Retain()
 	}
 	binary.LittleEndian.PutUint32(prefix[checksumBytes:], uint32(len(envelope)))
-	return Frame{Parts: [3][]byte{prefix, data, envelope}, Buffer: buffer}, nil
+	return Frame{PrefixFloatsEnvelope: [3][]byte{prefix, data, envelope}, FloatsBuffer: buffer}, nil
 }
 
 // frameChecksum returns the checksum that NewFrame writes and ReadFrame verifies. It is the xxh3 hash of
@@ -80,9 +82,9 @@ func Encode(b []byte, m Message) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Buffer.Release()
+	defer f.FloatsBuffer.Release()
 	start := len(b)
-	for _, part := range f.Parts {
+	for _, part := range f.PrefixFloatsEnvelope {
 		b = append(b, part...)
 	}
 	binary.LittleEndian.PutUint64(b[start:], digest.Bytes(b[start+checksumBytes:]))
@@ -96,8 +98,8 @@ var ErrCorruptMessage = errors.New("damaged message")
 // ReadFrame reads a frame of the given length, as made by NewFrame, into a pooled buffer and decodes it.
 // The caller must release the returned message's Buffer.
 func ReadFrame(r io.Reader, length uint32) (Message, error) {
-	if length > MaxPayload {
-		return Message{}, fmt.Errorf("%w: a frame of %d bytes: want at most %d", ErrCorruptMessage, length, MaxPayload)
+	if length > MaxEncodedMessageBytes {
+		return Message{}, fmt.Errorf("%w: a frame of %d bytes: want at most %d", ErrCorruptMessage, length, MaxEncodedMessageBytes)
 	}
 	const start = 64 - framePrefixBytes // this offset aligns the frame's floats to a 64-byte cache line
 	buffer := floats.GetBuffer((start + int(length) + 3) / 4)
@@ -124,16 +126,16 @@ func Decode(frame []byte) (Message, error) {
 	return decodeFrame(frame, func(_, _ []byte) uint64 { return digest.Bytes(frame[checksumBytes:]) })
 }
 
-func decodeFrame(frame []byte, sum func(data, envelope []byte) uint64) (Message, error) {
-	if len(frame) < framePrefixBytes || len(frame) > MaxPayload {
-		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), framePrefixBytes, MaxPayload)
+func decodeFrame(frame []byte, checksum func(data, envelope []byte) uint64) (Message, error) {
+	if len(frame) < framePrefixBytes || len(frame) > MaxEncodedMessageBytes {
+		return Message{}, fmt.Errorf("a frame of %d bytes: want %d to %d", len(frame), framePrefixBytes, MaxEncodedMessageBytes)
 	}
 	length, rest := binary.LittleEndian.Uint32(frame[checksumBytes:]), frame[framePrefixBytes:]
 	if uint64(length) > uint64(len(rest)) {
 		return Message{}, fmt.Errorf("a head of %d bytes in a frame of %d", length, len(frame))
 	}
 	data, envelope := rest[:len(rest)-int(length)], rest[len(rest)-int(length):]
-	if got, want := sum(data, envelope), binary.LittleEndian.Uint64(frame); got != want {
+	if got, want := checksum(data, envelope), binary.LittleEndian.Uint64(frame); got != want {
 		return Message{}, fmt.Errorf("checksum of a frame of %d bytes is %016x, it says %016x: it was changed on its way", len(frame), got, want)
 	}
 	m := Message{Envelope: new(api.Envelope)}

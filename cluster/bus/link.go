@@ -43,14 +43,14 @@ type natsLink struct {
 
 	// The remaining fields are used only if coordinators relay the connection to NATS (Options.RelayAddresses).
 
-	// failedHandshakes counts the failed TLS handshakes with relays. Each failure rotates the list of
+	// failedRelayHandshakes counts the failed TLS handshakes with relays. Each failure rotates the list of
 	// addresses by one, so that the next attempt begins with another coordinator.
-	failedHandshakes     atomic.Int64
-	lastDialledAddress   atomic.Pointer[string] // the coordinator that last accepted a TCP connection
-	preferredCoordinator atomic.Pointer[string] // the address to dial first, as set by NATS.Prefer
-	// untrustedAddresses is the set of addresses whose server could not prove that it is a coordinator
+	failedRelayHandshakes     atomic.Int64
+	lastAcceptingRelayAddress atomic.Pointer[string] // the coordinator that last accepted a TCP connection
+	preferredRelayAddress     atomic.Pointer[string] // the address to dial first, as set by NATS.Prefer
+	// untrustedRelayAddresses is the set of addresses whose server could not prove that it is a coordinator
 	// of this cluster.
-	untrustedAddresses sync.Map
+	untrustedRelayAddresses sync.Map
 }
 
 // queuedMessage is a published message that waits in a link's send queue.
@@ -61,7 +61,7 @@ type queuedMessage struct {
 
 // newLink creates a NATS client connection and starts its send loop. It returns without waiting for the
 // server. firstConnected receives a value when the connection is established for the first time.
-func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, error) {
+func (n *NATS) newLink(linkName string, firstConnected chan<- struct{}) (*natsLink, error) {
 	l := &natsLink{
 		opts: n.opts, authErrLogLimiter: &n.authErrLogLimiter,
 		sendQueue: make(chan queuedMessage, maxSendQueueMessages),
@@ -74,11 +74,11 @@ func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, 
 	}
 	o := nats.GetDefaultOptions()
 	o.Servers = n.opts.URLs
-	o.Name = n.opts.ClientName + " " + kind
+	o.Name = n.opts.ClientName + " " + linkName
 	if n.opts.TLSKeys != nil {
 		o.User = n.opts.WorkerID
 	}
-	o.NoEcho = kind == bulkLinkName // the sender of a gradient chunk does not need a copy of it
+	o.NoEcho = linkName == bulkLinkName // the sender of a gradient chunk does not need a copy of it
 	o.RetryOnFailedConnect = true
 	o.MaxReconnect = -1
 	o.ReconnectWait = reconnectWait
@@ -107,7 +107,7 @@ func (n *NATS) newLink(kind string, firstConnected chan<- struct{}) (*natsLink, 
 	o.ReconnectErrCB = func(_ *nats.Conn, err error) { l.lastReconnectErr.Store(&err) } // nats.go calls this after each failed reconnection attempt
 	o.DisconnectedErrCB = func(*nats.Conn, error) { l.fatalErr.Store(nil); setConnected(false) }
 	o.ClosedCB = func(conn *nats.Conn) { // nats.go closes for good after a fatal error, such as an oversized message
-		if err := conn.LastError(); err != nil && n.logsConnectionChanges.Load() {
+		if err := conn.LastError(); err != nil && n.connectionLoggingEnabled.Load() {
 			l.fatalErr.Store(new(fmt.Errorf("the NATS server has ended the connection (%s): %w", RedactCredentials(err.Error()), ErrUnrecoverableRejection)))
 		}
 	}
@@ -142,12 +142,12 @@ func (n *NATS) runSendLoop(l *natsLink) {
 
 // drainSendQueue sends the messages that are still queued when the link closes, and waits until the
 // server has processed them. It stops taking messages from the queue after closeTimeout.
-func (n *NATS) drainSendQueue(l *natsLink, frame []byte) {
+func (n *NATS) drainSendQueue(l *natsLink, encodeBuffer []byte) {
 	deadline := time.Now().Add(closeTimeout)
 	for time.Now().Before(deadline) {
 		select {
 		case o := <-l.sendQueue:
-			frame = n.sendMessage(l, frame, o)
+			encodeBuffer = n.sendMessage(l, encodeBuffer, o)
 		default:
 			if err := l.flush(l.conn); err != nil {
 				n.opts.Log.Warn("the last messages to NATS may be lost", zap.Error(err))
@@ -159,22 +159,22 @@ func (n *NATS) drainSendQueue(l *natsLink, frame []byte) {
 
 // sendMessage encodes a queued message into the buffer frame and publishes it. A failure is counted and
 // logged. sendMessage returns the buffer, which may have grown, for reuse with the next message.
-func (n *NATS) sendMessage(l *natsLink, frame []byte, o queuedMessage) []byte {
-	l.socket.Load().awaitBacklog()
-	next, err := Encode(frame[:0], o.message)
-	o.message.Buffer.Release()
+func (n *NATS) sendMessage(l *natsLink, encodeBuffer []byte, queued queuedMessage) []byte {
+	l.socket.Load().awaitBacklogDrained()
+	next, err := Encode(encodeBuffer[:0], queued.message)
+	queued.message.Buffer.Release()
 	if err == nil {
-		frame, err = next, l.conn.Publish(o.subject, next)
+		encodeBuffer, err = next, l.conn.Publish(queued.subject, next)
 	}
 	if err != nil {
-		n.lostMessages.Add(1)
+		n.sendFailures.Add(1)
 		if events, allowed := n.sendErrLogLimiter.allow(); allowed {
-			n.opts.Log.Warn("messages to NATS are lost", zap.Int("count", events), zap.String("subject", o.subject), zap.Error(err))
+			n.opts.Log.Warn("messages to NATS are lost", zap.Int("count", events), zap.String("subject", queued.subject), zap.Error(err))
 		}
-		return frame
+		return encodeBuffer
 	}
-	n.sentBytes.Add(uint64(len(frame)))
-	return frame
+	n.sentBytes.Add(uint64(len(encodeBuffer)))
+	return encodeBuffer
 }
 
 // flush waits until the NATS server has processed all messages and subscriptions written so far, or
@@ -220,9 +220,9 @@ type natsSubscription struct {
 	unsubscribeOnce   sync.Once
 }
 
-// droppedMessages returns the number of messages that nats.go has discarded for this subscription
+// receiveQueueDrops returns the number of messages that nats.go has discarded for this subscription
 // because its receive queues were full.
-func (s *natsSubscription) droppedMessages() (total uint64) {
+func (s *natsSubscription) receiveQueueDrops() (total uint64) {
 	for _, sub := range s.linkSubscriptions {
 		if d, err := sub.Dropped(); err == nil {
 			total += uint64(d)
@@ -239,7 +239,7 @@ func (n *NATS) Subscribe(subject string, f func(Message)) (func(), error) {
 		return nil, err
 	}
 	if n.opts.TLSKeys != nil {
-		subject += anySenderSuffix
+		subject += anySenderSubjectSuffix
 	}
 	s, err := n.subscribe(subject, f)
 	if err != nil {
@@ -259,11 +259,11 @@ func (n *NATS) subscribe(subject string, f func(Message)) (*natsSubscription, er
 	}
 	s := new(natsSubscription)
 	var err error
-	s.linkSubscriptions[0], err = n.subscribeOnLink(n.controlLink, subject, s, f, maxPendingControlMessages, maxPendingControlBytes)
+	s.linkSubscriptions[0], err = n.subscribeOnLink(n.controlLink, subject, s, f, maxControlMessagesPerSubscriber, maxControlBytesPerSubscriber)
 	if err != nil {
 		return nil, err
 	}
-	s.linkSubscriptions[1], err = n.subscribeOnLink(n.bulkLink, subject+bulkSubjectSuffix, s, f, maxPendingBulkMessages, maxPendingBulkBytes)
+	s.linkSubscriptions[1], err = n.subscribeOnLink(n.bulkLink, subject+bulkSubjectSuffix, s, f, maxBulkMessagesPerSubscriber, maxBulkBytesPerSubscriber)
 	if err != nil {
 		_ = s.linkSubscriptions[0].Unsubscribe() // subscribing fails only on a closed connection, so this error adds nothing
 		return nil, err
@@ -272,13 +272,13 @@ func (n *NATS) subscribe(subject string, f func(Message)) (*natsSubscription, er
 	return s, nil
 }
 
-func (n *NATS) subscribeOnLink(l *natsLink, subject string, s *natsSubscription, f func(Message), messages, bytes int) (*nats.Subscription, error) {
+func (n *NATS) subscribeOnLink(l *natsLink, subject string, s *natsSubscription, f func(Message), maxPendingMessages, maxPendingBytes int) (*nats.Subscription, error) {
 	sub, err := l.conn.Subscribe(subject, func(raw *nats.Msg) {
 		m, err := n.decodeAndCheckSender(l, raw)
 		if err != nil {
 			n.malformedMessages.Add(1)
 			if l == n.bulkLink {
-				n.asyncRejection.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrCorruptMessage, err)))
+				n.pendingAsyncRejection.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrCorruptMessage, err)))
 			}
 			if events, allowed := n.malformedLogLimiter.allow(); allowed {
 				n.opts.Log.Warn("dropped malformed messages", zap.Int("count", events), zap.String("subject", raw.Subject), zap.Error(err))
@@ -294,7 +294,7 @@ func (n *NATS) subscribeOnLink(l *natsLink, subject string, s *natsSubscription,
 		}
 	})
 	if err == nil {
-		err = sub.SetPendingLimits(messages, bytes)
+		err = sub.SetPendingLimits(maxPendingMessages, maxPendingBytes)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
@@ -331,7 +331,7 @@ func (n *NATS) unsubscribe(s *natsSubscription) {
 // subscriber's callback has returned.
 func (n *NATS) endSubscription(s *natsSubscription) {
 	s.unsubscribeOnce.Do(func() {
-		n.droppedMessages.Add(s.droppedMessages())
+		n.receiveQueueDrops.Add(s.receiveQueueDrops())
 		for _, sub := range s.linkSubscriptions {
 			_ = sub.Unsubscribe() // Unsubscribe fails only on a closed connection, which has no subscriptions
 		}

@@ -5,28 +5,28 @@ import (
 	"sync/atomic"
 )
 
-// maxLocalQueueMessages is the capacity of each subscriber's queue in the in-process transport. Further
+// inProcessSubscriberQueueSize is the capacity of each subscriber's queue in the in-process transport. Further
 // messages are dropped. Credit-based flow control allows 16 chunks in flight for each receiver, and each
 // step adds one plan, one leader heartbeat and one ledger row. So a healthy process stays far below the
 // limit.
-const maxLocalQueueMessages = 1 << 14
+const inProcessSubscriberQueueSize = 1 << 14
 
 // InProcessTransport is the Transport for publishers and subscribers in the same process. All subscribers receive
 // the same Message without a copy, so there is no size limit. The transport is safe for concurrent use:
 // mu guards subscriptions and closed.
 type InProcessTransport struct {
 	mu            sync.RWMutex
-	subscriptions map[*localSubscription]struct{}
+	subscriptions map[*inProcessSubscription]struct{}
 	closed        bool
 
-	publishedMessages, receivedMessages, droppedMessages atomic.Uint64
+	publishedMessages, receivedMessages, receiveQueueDrops atomic.Uint64
 }
 
 var _ Transport = (*InProcessTransport)(nil)
 
-// localSubscription is one subscription of the in-process transport. It has a message queue, and a
+// inProcessSubscription is one subscription of the in-process transport. It has a message queue, and a
 // delivery goroutine that passes the queued messages to the subscriber's callback.
-type localSubscription struct {
+type inProcessSubscription struct {
 	subjectPattern string
 	queue          chan Message
 	quit           chan struct{} // closed to tell the delivery goroutine to stop
@@ -36,16 +36,16 @@ type localSubscription struct {
 
 // NewInProcessTransport returns an in-process transport without subscribers.
 func NewInProcessTransport() *InProcessTransport {
-	return &InProcessTransport{subscriptions: map[*localSubscription]struct{}{}}
+	return &InProcessTransport{subscriptions: map[*inProcessSubscription]struct{}{}}
 }
 
 // Publish adds m to the queue of every subscriber of subject. If a subscriber's queue is full, that
-// subscriber misses the message, and Stats.DroppedMessages counts the loss.
+// subscriber misses the message, and Stats.ReceiveQueueDrops counts the loss.
 func (l *InProcessTransport) Publish(subject string, m Message) error {
 	if err := checkSubject(subject, false); err != nil {
 		return err
 	}
-	if err := m.checkContent(); err != nil {
+	if err := m.validateExceptSize(); err != nil {
 		return err
 	}
 	l.mu.RLock()
@@ -63,7 +63,7 @@ func (l *InProcessTransport) Publish(subject string, m Message) error {
 		case s.queue <- m:
 		default:
 			m.Buffer.Release()
-			l.droppedMessages.Add(1)
+			l.receiveQueueDrops.Add(1)
 		}
 	}
 	m.Buffer.Release()
@@ -81,9 +81,9 @@ func (l *InProcessTransport) Subscribe(subject string, f func(Message)) (func(),
 	if l.closed {
 		return nil, ErrClosed
 	}
-	s := &localSubscription{
+	s := &inProcessSubscription{
 		subjectPattern: subject,
-		queue:          make(chan Message, maxLocalQueueMessages),
+		queue:          make(chan Message, inProcessSubscriberQueueSize),
 		quit:           make(chan struct{}),
 		done:           make(chan struct{}),
 	}
@@ -92,7 +92,7 @@ func (l *InProcessTransport) Subscribe(subject string, f func(Message)) (func(),
 	return func() { l.unsubscribe(s) }, nil
 }
 
-func (l *InProcessTransport) runDeliveryLoop(s *localSubscription, f func(Message)) {
+func (l *InProcessTransport) runDeliveryLoop(s *inProcessSubscription, f func(Message)) {
 	defer close(s.done)
 	for {
 		select {
@@ -110,7 +110,7 @@ func (l *InProcessTransport) runDeliveryLoop(s *localSubscription, f func(Messag
 	}
 }
 
-func (l *InProcessTransport) unsubscribe(s *localSubscription) {
+func (l *InProcessTransport) unsubscribe(s *inProcessSubscription) {
 	l.mu.Lock()
 	delete(l.subscriptions, s)
 	l.mu.Unlock()
@@ -118,7 +118,7 @@ func (l *InProcessTransport) unsubscribe(s *localSubscription) {
 }
 
 // stopAndWait stops the subscription's delivery goroutine, and waits until it has exited.
-func (s *localSubscription) stopAndWait() {
+func (s *inProcessSubscription) stopAndWait() {
 	s.stopOnce.Do(func() { close(s.quit) })
 	<-s.done
 }
@@ -144,5 +144,5 @@ func (l *InProcessTransport) Close() error {
 
 // Stats returns the numbers of messages that the transport has published, delivered and dropped.
 func (l *InProcessTransport) Stats() Stats {
-	return Stats{PublishedMessages: l.publishedMessages.Load(), ReceivedMessages: l.receivedMessages.Load(), DroppedMessages: l.droppedMessages.Load()}
+	return Stats{PublishedMessages: l.publishedMessages.Load(), ReceivedMessages: l.receivedMessages.Load(), ReceiveQueueDrops: l.receiveQueueDrops.Load()}
 }

@@ -22,9 +22,9 @@ type Message struct {
 	Buffer *floats.Buffer
 }
 
-// MaxPayload is the maximum length of an encoded message in bytes. The max_payload setting of the NATS
+// MaxEncodedMessageBytes is the maximum length of an encoded message in bytes. The max_payload setting of the NATS
 // server should allow this length; with a lower setting, vectors are sent in smaller chunks.
-const MaxPayload = 2 << 20
+const MaxEncodedMessageBytes = 2 << 20
 
 // An encoded message starts with a fixed-size prefix: an 8-byte checksum and the 4-byte length of the
 // protobuf envelope. The floats come before the variable-length envelope, so that they are aligned.
@@ -33,9 +33,9 @@ const (
 	framePrefixBytes = checksumBytes + 4
 )
 
-// carriesFloats reports whether m is of a kind that may have floats in Data: a chunk of a gradient, or a
+// mayCarryFloats reports whether m is of a kind that may have floats in Data: a chunk of a gradient, or a
 // message of a bandwidth probe.
-func (m Message) carriesFloats() bool {
+func (m Message) mayCarryFloats() bool {
 	if m.GetPartial() != nil || m.GetGradient() != nil {
 		return true
 	}
@@ -47,7 +47,7 @@ func (m Message) carriesFloats() bool {
 // (api.Probe). When one of those three arrives, any earlier chunk that is still missing is known to be
 // lost.
 func (m Message) IsBulk() bool {
-	if m.carriesFloats() {
+	if m.mayCarryFloats() {
 		return true
 	}
 	return m.GetRow() != nil || m.GetHead() != nil || m.GetProbe() != nil
@@ -71,21 +71,21 @@ func (m Message) frameBytes() int {
 //   - The name of the sender or of the job is invalid.
 //   - The message has floats, although its kind carries none.
 //   - The envelope declares bfloat16, but the floats have not been rounded to bfloat16.
-//   - The encoded message would exceed MaxPayload.
+//   - The encoded message would exceed MaxEncodedMessageBytes.
 //
 // The meaning of the body's fields is not validated.
 func (m Message) Validate() error {
-	if err := m.checkContent(); err != nil {
+	if err := m.validateExceptSize(); err != nil {
 		return err
 	}
-	if total := m.frameBytes(); total > MaxPayload {
-		return fmt.Errorf("a message of %d bytes is longer than %d: send smaller chunks", total, MaxPayload)
+	if total := m.frameBytes(); total > MaxEncodedMessageBytes {
+		return fmt.Errorf("a message of %d bytes is longer than %d: send smaller chunks", total, MaxEncodedMessageBytes)
 	}
 	return nil
 }
 
-// checkContent runs all validations of Message.Validate except the size limit.
-func (m Message) checkContent() error {
+// validateExceptSize runs all validations of Message.Validate except the size limit.
+func (m Message) validateExceptSize() error {
 	if m.Envelope == nil || m.Body == nil {
 		return errors.New("the message has no body")
 	}
@@ -97,11 +97,11 @@ func (m Message) checkContent() error {
 			return fmt.Errorf("job: %w", err)
 		}
 	}
-	if len(m.Data) > 0 && !m.carriesFloats() {
+	if len(m.Data) > 0 && !m.mayCarryFloats() {
 		return fmt.Errorf("%d floats follow a message of kind %T", len(m.Data), m.Body)
 	}
 	if m.Bf16 {
-		return m.checkBF16Floats()
+		return m.checkFloatsExactInBF16()
 	}
 	if len(m.Exact) > 0 {
 		return errors.New("the head has exact floats, but no floats are rounded")
@@ -109,9 +109,9 @@ func (m Message) checkContent() error {
 	return nil
 }
 
-// checkBF16Floats checks that all floats in m.Data are exactly representable as bfloat16. It exempts the
+// checkFloatsExactInBF16 checks that all floats in m.Data are exactly representable as bfloat16. It exempts the
 // ranges that the envelope carries at full precision (api.Exact), which must be ascending and in bounds.
-func (m Message) checkBF16Floats() error {
+func (m Message) checkFloatsExactInBF16() error {
 	next, rounded := 0, true
 	for _, e := range m.Exact {
 		if int64(e.First) < int64(next) || int64(e.First) > int64(len(m.Data)-len(e.Values)) {

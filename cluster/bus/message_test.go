@@ -134,7 +134,7 @@ func badMessages() map[string]Message {
 		"a job of two words":  {Envelope: &api.Envelope{Body: plan(1).Body, From: "c1", Job: "a b"}},
 		"floats after a plan": {Envelope: plan(1).Envelope, Data: []float32{1}},
 		"no bfloat16":         finer,
-		"longer than allowed": chunk("c1", 0, MaxPayload/4),
+		"longer than allowed": chunk("c1", 0, MaxEncodedMessageBytes/4),
 	}
 }
 
@@ -177,7 +177,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}{
 		"empty":             {nil, "a frame of 0 bytes"},
 		"eleven bytes":      {good[:11], "a frame of 11 bytes"},
-		"too long":          {make([]byte, MaxPayload+1), "a frame of"},
+		"too long":          {make([]byte, MaxEncodedMessageBytes+1), "a frame of"},
 		"head beyond frame": {alter(func(b []byte) []byte { binary.LittleEndian.PutUint32(b[checksumBytes:], math.MaxUint32); return b }), "a head of"},
 		"head not proto":    {envelopeFrame(0xff), "decode head"},
 		"head altered":      {alter(func(b []byte) []byte { b[len(b)-3] ^= 4; return b }), "checksum of a frame"},
@@ -210,7 +210,7 @@ func FuzzHead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if CheckName(m.From) != nil || m.NewRejection(Duplicate).MessageKind == "" {
+		if CheckName(m.From) != nil || m.NewRejection(DuplicateOrUnneeded).MessageKind == "" {
 			t.Fatalf("decoded %v", m)
 		}
 		if again, err := Decode(mustEncode(t, m)); err != nil || !sameMessage(again, m) {

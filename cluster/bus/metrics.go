@@ -14,15 +14,15 @@ func RegisterMetrics(c Transport, m *metrics.Process, sources ...StatsSource) {
 	if len(sources) == 0 {
 		return
 	}
-	m.RegisterTransport(func() (sum metrics.TransportStats) {
+	m.RegisterTransportMetrics(func() (sum metrics.TransportStats) {
 		for _, source := range sources {
 			s := source.Stats()
 			sum.SentMessages += s.PublishedMessages
 			sum.SentBytes += s.SentBytes
 			sum.ReceivedMessages += s.ReceivedMessages
 			sum.ReceivedBytes += s.ReceivedBytes
-			sum.LostMessages += s.LostMessages
-			sum.DroppedMessages += s.DroppedMessages
+			sum.SendFailures += s.SendFailures
+			sum.ReceiveQueueDrops += s.ReceiveQueueDrops
 			sum.MalformedMessages += s.MalformedMessages
 		}
 		return sum

@@ -40,19 +40,19 @@ const (
 	// maxReconnectJitter bounds the random delay that is added to reconnectWait, so that many clients do
 	// not reconnect at the same moment.
 	maxReconnectJitter = 200 * time.Millisecond
-	// lossLogInterval is the minimum time between two log lines about the same kind of failure, so that
+	// failureLogInterval is the minimum time between two log lines about the same kind of failure, so that
 	// a stream of lost messages does not flood the log.
-	lossLogInterval = 10 * time.Second
+	failureLogInterval = 10 * time.Second
 )
 
 // These limits bound the received messages that may wait for one subscriber's callback, on the control
 // and the bulk connection. Beyond a limit, nats.go drops messages. Lower limits would lose messages
 // whenever a subscriber falls briefly behind; higher limits let a stuck subscriber use more memory.
 const (
-	maxPendingControlMessages = 1 << 16
-	maxPendingControlBytes    = 64 << 20
-	maxPendingBulkMessages    = 1 << 20
-	maxPendingBulkBytes       = 256 << 20
+	maxControlMessagesPerSubscriber = 1 << 16
+	maxControlBytesPerSubscriber    = 64 << 20
+	maxBulkMessagesPerSubscriber    = 1 << 20
+	maxBulkBytesPerSubscriber       = 256 << 20
 )
 
 // maxSendQueueMessages is the capacity of each connection's send queue. When the queue is full, Publish
@@ -106,22 +106,22 @@ type NATS struct {
 	subscriptions map[*natsSubscription]struct{}
 	closed        bool
 
-	// logsConnectionChanges is true from the end of a successful Dial until Close. Outside that period,
+	// connectionLoggingEnabled is true from the end of a successful Dial until Close. Outside that period,
 	// connecting and disconnecting are expected, and are not reported.
-	logsConnectionChanges atomic.Bool
+	connectionLoggingEnabled atomic.Bool
 	// switchingRelay is true after NATS.Prefer has deliberately closed a connection to switch to another
 	// coordinator. It suppresses the warning about a lost connection.
 	switchingRelay    atomic.Bool
 	connectionLogMu   sync.Mutex // guards loggedAsConnected
 	loggedAsConnected bool       // the connection state that logConnectionChange last reported
 
-	// asyncRejection holds a rejection that no call of Publish could return: a publish that the server
+	// pendingAsyncRejection holds a rejection that no call of Publish could return: a publish that the server
 	// denied, or a corrupt bulk message. NATS.TakeAsyncRejection returns and clears it.
-	asyncRejection atomic.Pointer[error]
+	pendingAsyncRejection atomic.Pointer[error]
 
-	publishedMessages, receivedMessages              atomic.Uint64
-	lostMessages, droppedMessages, malformedMessages atomic.Uint64
-	sentBytes, receivedBytes                         atomic.Uint64
+	publishedMessages, receivedMessages                atomic.Uint64
+	sendFailures, receiveQueueDrops, malformedMessages atomic.Uint64
+	sentBytes, receivedBytes                           atomic.Uint64
 
 	malformedLogLimiter, sendErrLogLimiter logLimiter
 	authErrLogLimiter, asyncErrLogLimiter  logLimiter
@@ -180,7 +180,7 @@ func Dial(ctx context.Context, o Options) (*NATS, error) {
 		}
 		return nil, fmt.Errorf("connect to NATS at %s: %w", RedactURLs(o.URLs), err)
 	}
-	n.logsConnectionChanges.Store(true)
+	n.connectionLoggingEnabled.Store(true)
 	n.logConnectionChange()
 	return n, nil
 }
@@ -212,7 +212,7 @@ func (n *NATS) Publish(subject string, m Message) error {
 		return err
 	}
 	if n.opts.TLSKeys != nil {
-		subject += senderSuffix(n.opts.TLSKeys.Self().Role, m.From)
+		subject += senderSubjectSuffix(n.opts.TLSKeys.Self().Role, m.From)
 	}
 	l := n.controlLink
 	if m.IsBulk() {
@@ -250,20 +250,20 @@ func (n *NATS) LocalIP() string {
 	return host
 }
 
-// Stats returns the transport's message and byte counters. Stats.DroppedMessages may be slightly out of date.
+// Stats returns the transport's message and byte counters. Stats.ReceiveQueueDrops may be slightly out of date.
 func (n *NATS) Stats() Stats {
 	s := Stats{
 		PublishedMessages: n.publishedMessages.Load(),
 		ReceivedMessages:  n.receivedMessages.Load(),
-		LostMessages:      n.lostMessages.Load(),
-		DroppedMessages:   n.droppedMessages.Load(),
+		SendFailures:      n.sendFailures.Load(),
+		ReceiveQueueDrops: n.receiveQueueDrops.Load(),
 		MalformedMessages: n.malformedMessages.Load(),
 		SentBytes:         n.sentBytes.Load(), ReceivedBytes: n.receivedBytes.Load(),
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for sub := range n.subscriptions {
-		s.DroppedMessages += sub.droppedMessages()
+		s.ReceiveQueueDrops += sub.receiveQueueDrops()
 	}
 	return s
 }
@@ -280,7 +280,7 @@ func (n *NATS) Close() error {
 	subs := n.subscriptions
 	n.subscriptions = nil
 	n.mu.Unlock()
-	n.logsConnectionChanges.Store(false)
+	n.connectionLoggingEnabled.Store(false)
 	for s := range subs {
 		n.endSubscription(s)
 	}
@@ -299,7 +299,7 @@ func (n *NATS) closeLinks() {
 // logConnectionChange logs that the transport has connected to NATS or has lost its connection, if the
 // state differs from the state that was last logged.
 func (n *NATS) logConnectionChange() {
-	if !n.logsConnectionChanges.Load() {
+	if !n.connectionLoggingEnabled.Load() {
 		return
 	}
 	n.connectionLogMu.Lock()
@@ -324,11 +324,11 @@ func (n *NATS) handleAsyncError(sub *nats.Subscription, err error) {
 		}
 		return
 	}
-	subject := strings.TrimSuffix(strings.TrimSuffix(sub.Subject, bulkSubjectSuffix), anySenderSuffix)
+	subject := strings.TrimSuffix(strings.TrimSuffix(sub.Subject, bulkSubjectSuffix), anySenderSubjectSuffix)
 	n.opts.Log.Warn("a subscriber is too slow, messages were dropped", zap.String("subject", subject))
 }
 
-// logLimiter rate-limits one kind of log line to one line in each lossLogInterval, and counts the events
+// logLimiter rate-limits one kind of log line to one line in each failureLogInterval, and counts the events
 // in between. It is safe for concurrent use.
 type logLimiter struct {
 	mu             sync.Mutex
@@ -343,7 +343,7 @@ func (l *logLimiter) allow() (events int, allowed bool) {
 	defer l.mu.Unlock()
 	l.unloggedEvents++
 	if t := time.Now(); t.After(l.nextLogAt) {
-		events, l.unloggedEvents, l.nextLogAt = l.unloggedEvents, 0, t.Add(lossLogInterval)
+		events, l.unloggedEvents, l.nextLogAt = l.unloggedEvents, 0, t.Add(failureLogInterval)
 		return events, true
 	}
 	return 0, false

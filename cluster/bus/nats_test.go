@@ -27,7 +27,9 @@ type testServer struct {
 	stop func()
 }
 
-func startServer(t testing.TB, port int) testServer { return startLimited(t, port, MaxPayload) }
+func startServer(t testing.TB, port int) testServer {
+	return startLimited(t, port, MaxEncodedMessageBytes)
+}
 
 // startLimited starts a server that takes messages of the given size.
 func startLimited(t testing.TB, port int, payload int32) testServer {
@@ -85,8 +87,8 @@ func TestServerRestarts(t *testing.T) {
 	if host := n.LocalIP(); host != "127.0.0.1" {
 		t.Errorf("local host %q", host)
 	}
-	got := collect(t, n, GradientSubject("x", "j"))
-	publish(t, n, GradientSubject("x", "j"), plan(1))
+	got := collect(t, n, JobBroadcastSubject("x", "j"))
+	publish(t, n, JobBroadcastSubject("x", "j"), plan(1))
 	wait(t, got, "message before")
 
 	first.stop()
@@ -98,13 +100,13 @@ func TestServerRestarts(t *testing.T) {
 	}
 	// One of the two connections may notice a little later than the other; its queue
 	// would fill meanwhile without a pause.
-	for err := error(nil); !errors.Is(err, ErrDisconnected); err = n.Publish(GradientSubject("x", "j"), plan(2)) {
+	for err := error(nil); !errors.Is(err, ErrDisconnected); err = n.Publish(JobBroadcastSubject("x", "j"), plan(2)) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Millisecond)
 	}
-	late := collect(t, n, HeartbeatSubject("x", "w1")) // takes effect with the connection
+	late := collect(t, n, WorkerHeartbeatSubject("x", "w1")) // takes effect with the connection
 
 	defer startServer(t, first.port).stop()
 	if e := wait(t, events, "reconnect"); e.Message != up {
@@ -113,12 +115,12 @@ func TestServerRestarts(t *testing.T) {
 	other := dial(t, first.url, nil)
 	defer closeTransport(t, other)
 	for _, m := range []Message{plan(3), chunk("c1", 3, 5)} {
-		publish(t, other, GradientSubject("x", "j"), m)
+		publish(t, other, JobBroadcastSubject("x", "j"), m)
 		if r := wait(t, got, "message after"); !sameMessage(r, m) {
 			t.Errorf("received %v, want %v: nothing sent meanwhile may arrive", r, m)
 		}
 	}
-	publish(t, n, HeartbeatSubject("x", "w1"), plan(4))
+	publish(t, n, WorkerHeartbeatSubject("x", "w1"), plan(4))
 	wait(t, late, "message of the late subscription")
 }
 
@@ -131,7 +133,7 @@ func TestMalformedIsDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closeTransport(t, n)
-	got := collect(t, n, HeartbeatSubject("x", "w1"))
+	got := collect(t, n, WorkerHeartbeatSubject("x", "w1"))
 	raw, err := nats.Connect(s.url)
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +141,7 @@ func TestMalformedIsDropped(t *testing.T) {
 	defer raw.Close()
 	bad := [][]byte{nil, {1}, {255, 255, 255, 255}, make([]byte, 100), mustEncode(t, chunk("c1", 0, 3))[:60]}
 	for _, frame := range append(bad, mustEncode(t, plan(7))) {
-		if err := raw.Publish(HeartbeatSubject("x", "w1"), frame); err != nil {
+		if err := raw.Publish(WorkerHeartbeatSubject("x", "w1"), frame); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -162,7 +164,7 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 	defer closeTransport(t, n)
 	wait(t, events, "connection")
 	leave := make(chan struct{})
-	if _, err := n.Subscribe(HeartbeatSubject("x", "w1"), func(Message) { <-leave }); err != nil {
+	if _, err := n.Subscribe(WorkerHeartbeatSubject("x", "w1"), func(Message) { <-leave }); err != nil {
 		t.Fatal(err)
 	}
 	for sub := range n.subscriptions {
@@ -171,12 +173,12 @@ func TestSlowSubscriberIsTold(t *testing.T) {
 		}
 	}
 	for i := range uint64(100) {
-		publish(t, n, HeartbeatSubject("x", "w1"), plan(i))
+		publish(t, n, WorkerHeartbeatSubject("x", "w1"), plan(i))
 	}
-	if e := wait(t, events, "slow"); e.Message != slow || e.ContextMap()["subject"] != HeartbeatSubject("x", "w1") {
+	if e := wait(t, events, "slow"); e.Message != slow || e.ContextMap()["subject"] != WorkerHeartbeatSubject("x", "w1") {
 		t.Errorf("event %v of %q", e.Message, e.ContextMap()["subject"])
 	}
-	if n.Stats().DroppedMessages == 0 {
+	if n.Stats().ReceiveQueueDrops == 0 {
 		t.Error("nothing counted as dropped")
 	}
 	close(leave)
@@ -228,7 +230,7 @@ func TestPublishNeverBlocks(t *testing.T) {
 	m := chunk("c1", 0, 8<<10)
 	var full error
 	for full == nil {
-		full = n.Publish(GradientSubject("x", "j"), m)
+		full = n.Publish(JobBroadcastSubject("x", "j"), m)
 	}
 	if !errors.Is(full, ErrSendQueueFull) {
 		t.Errorf("a server that does not read: %v", full)
@@ -242,14 +244,14 @@ func TestPublishNeverBlocks(t *testing.T) {
 		t.Error(err)
 	}
 	closeTransport(t, n)
-	if n.Stats().LostMessages == 0 {
+	if n.Stats().SendFailures == 0 {
 		t.Error("queued messages that could not be sent are not counted as lost")
 	}
 }
 
 // shakeHands does a server's part until the client counts as connected.
 func shakeHands(c net.Conn) error {
-	if _, err := fmt.Fprintf(c, "INFO {\"server_id\":\"S\",\"proto\":1,\"max_payload\":%d}\r\n", MaxPayload); err != nil {
+	if _, err := fmt.Fprintf(c, "INFO {\"server_id\":\"S\",\"proto\":1,\"max_payload\":%d}\r\n", MaxEncodedMessageBytes); err != nil {
 		return err
 	}
 	lines := bufio.NewScanner(c)

@@ -3,12 +3,12 @@ package bus
 import "fmt"
 
 const (
-	// maxEnvelopeBytes is the space that is reserved in an encoded message for everything but the
+	// reservedEnvelopeBytes is the space that is reserved in an encoded message for everything but the
 	// floats. The largest envelope is the ledger row of a step that many workers have computed.
-	maxEnvelopeBytes = 16 << 10
-	// minPayloadBytes is the smallest payload limit that Dial accepts from a NATS server. It leaves at
+	reservedEnvelopeBytes = 16 << 10
+	// minServerPayloadLimitBytes is the smallest payload limit that Dial accepts from a NATS server. It leaves at
 	// least half of each message for floats.
-	minPayloadBytes = 2 * maxEnvelopeBytes
+	minServerPayloadLimitBytes = 2 * reservedEnvelopeBytes
 )
 
 // FloatsPerChunk returns the number of floats to send in each chunk of a vector. That is wantedFloats, or
@@ -19,7 +19,7 @@ func FloatsPerChunk(c Transport, wantedFloats int) int {
 	if !ok {
 		return wantedFloats
 	}
-	return min(wantedFloats, (limited.MaxPayloadBytes()-maxEnvelopeBytes)/4)
+	return min(wantedFloats, (limited.MaxPayloadBytes()-reservedEnvelopeBytes)/4)
 }
 
 // SerializesMessages reports whether the transport serialises messages into bytes, as NATS does. The in-process
@@ -34,14 +34,14 @@ func SerializesMessages(c Transport) bool {
 func (n *NATS) MaxPayloadBytes() int { return n.maxPayloadBytes }
 
 // initPayloadLimit sets the transport's message size limit to the lowest of both servers' limits and
-// MaxPayload. It returns an error if that limit is below minPayloadBytes.
+// MaxEncodedMessageBytes. It returns an error if that limit is below minServerPayloadLimitBytes.
 func (n *NATS) initPayloadLimit() error {
-	n.maxPayloadBytes = int(min(n.controlLink.conn.MaxPayload(), n.bulkLink.conn.MaxPayload(), MaxPayload))
-	if n.maxPayloadBytes < minPayloadBytes {
-		return fmt.Errorf("it takes messages of at most %d bytes: %s", n.maxPayloadBytes, raisePayloadAdvice)
+	n.maxPayloadBytes = int(min(n.controlLink.conn.MaxPayload(), n.bulkLink.conn.MaxPayload(), MaxEncodedMessageBytes))
+	if n.maxPayloadBytes < minServerPayloadLimitBytes {
+		return fmt.Errorf("it takes messages of at most %d bytes: %s", n.maxPayloadBytes, raiseMaxPayloadAdvice)
 	}
 	return nil
 }
 
-// raisePayloadAdvice is appended to errors about a NATS server whose message size limit is too low.
-const raisePayloadAdvice = "set `max_payload: 2MB` in the configuration of that nats-server and reload it"
+// raiseMaxPayloadAdvice is appended to errors about a NATS server whose message size limit is too low.
+const raiseMaxPayloadAdvice = "set `max_payload: 2MB` in the configuration of that nats-server and reload it"

@@ -15,13 +15,13 @@ func TestSmallPayload(t *testing.T) {
 	n, other := dial(t, s.url, nil), dial(t, s.url, nil)
 	defer closeTransport(t, n)
 	defer closeTransport(t, other)
-	got := collect(t, other, GradientSubject("x", "j"))
+	got := collect(t, other, JobBroadcastSubject("x", "j"))
 	size := FloatsPerChunk(n, 128<<10)
 	if size < 8<<10 || 4*size >= 64<<10 {
 		t.Fatalf("chunks of %d floats where the server takes 64 kB", size)
 	}
 	m := chunk("c1", 0, size)
-	publish(t, n, GradientSubject("x", "j"), m)
+	publish(t, n, JobBroadcastSubject("x", "j"), m)
 	if r := wait(t, got, "a chunk"); !sameMessage(r, m) {
 		t.Error("another chunk arrived")
 	}

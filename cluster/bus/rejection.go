@@ -14,19 +14,19 @@ const (
 	WrongRecipe    RejectReason = "recipe"  // the message is for a job with the same name but other settings
 	WrongStep      RejectReason = "step"    // the message is for a step that is finished or too far ahead
 	WrongChainHash RejectReason = "chain"   // the message was computed from another training state (its chain hash differs)
-	// StaleTerm means that the sender and the receiver disagree about the leader or about its plan. The
+	// WrongTermOrPlan means that the sender and the receiver disagree about the leader or about its plan. The
 	// message is from another Raft term, belongs to another version of the plan, or is meant for the leader
 	// but has reached a follower. It also labels a worker's result in the wrong reduction mode: a digest
 	// while the leader sums the gradients, or floats during an all-reduce.
-	StaleTerm   RejectReason = "term"
-	WrongSender RejectReason = "sender" // the sender does not take part in the job
-	// Duplicate means that the receiver does not need the message, usually because it already has the
+	WrongTermOrPlan RejectReason = "term"
+	WrongSender     RejectReason = "sender" // the sender does not take part in the job
+	// DuplicateOrUnneeded means that the receiver does not need the message, usually because it already has the
 	// message, or another worker's result for the same micro-batches. During an all-reduce, it also labels
 	// a first result that the leader has not requested from that worker.
-	Duplicate      RejectReason = "duplicate"
-	DigestMismatch RejectReason = "digest"     // the gradient does not match the digest in its ledger row
-	Malformed      RejectReason = "malformed"  // the message has impossible numbers, names or lengths
-	Unexpected     RejectReason = "unexpected" // the receiver does not handle this kind of message
+	DuplicateOrUnneeded RejectReason = "duplicate"
+	DigestMismatch      RejectReason = "digest"     // the gradient does not match the digest in its ledger row
+	Malformed           RejectReason = "malformed"  // the message has impossible numbers, names or lengths
+	UnexpectedKind      RejectReason = "unexpected" // the receiver does not handle this kind of message
 )
 
 // Error implements the error interface, so that a RejectReason can be returned as an error.

@@ -14,20 +14,20 @@ import (
 var ErrUnrecoverableRejection = errors.New("correct the NATS server's settings, and start this process again")
 
 const (
-	// persistentRejectionTime is how long message rejections must keep recurring before the process
+	// persistentRejectionThreshold is how long message rejections must keep recurring before the process
 	// gives up. The training protocol resends a message several times a second, so this time spans many
 	// attempts.
-	persistentRejectionTime = 5 * time.Second
-	// maxRejectionGap is the longest time between two rejections that still belong to the same series.
+	persistentRejectionThreshold = 5 * time.Second
+	// maxGapInRejectionSeries is the longest time between two rejections that still belong to the same series.
 	// After a longer gap the series starts again, so that rare rejections never count as persistent.
-	maxRejectionGap = 2 * persistentRejectionTime
+	maxGapInRejectionSeries = 2 * persistentRejectionThreshold
 )
 
 // RejectionTracker distinguishes persistent message rejections, which need an operator's attention, from
 // transient message loss, which the training protocol repairs. The zero value is ready to use. The type
 // has no lock, so one goroutine must own it.
 type RejectionTracker struct {
-	firstRejectedAt, lastRejectedAt time.Duration
+	seriesStartedAt, lastRejectedAt time.Duration
 	lastErr                         error
 }
 
@@ -37,8 +37,8 @@ func (r *RejectionTracker) Record(now time.Duration, err error) {
 	if err == nil || isTransientPublishError(err) {
 		return
 	}
-	if r.lastErr == nil || now-r.lastRejectedAt > maxRejectionGap {
-		r.firstRejectedAt = now
+	if r.lastErr == nil || now-r.lastRejectedAt > maxGapInRejectionSeries {
+		r.seriesStartedAt = now
 	}
 	r.lastRejectedAt, r.lastErr = now, err
 }
@@ -50,9 +50,9 @@ func isTransientPublishError(err error) bool {
 }
 
 // PersistentError returns the most recent rejection if rejections have recurred for at least
-// persistentRejectionTime. Otherwise it returns nil.
+// persistentRejectionThreshold. Otherwise it returns nil.
 func (r *RejectionTracker) PersistentError() error {
-	if r.lastRejectedAt-r.firstRejectedAt < persistentRejectionTime {
+	if r.lastRejectedAt-r.seriesStartedAt < persistentRejectionThreshold {
 		return nil
 	}
 	return r.lastErr
@@ -72,7 +72,7 @@ func TakeAsyncRejection(c Transport) error {
 // TakeAsyncRejection returns the unrecoverable error of either NATS connection, if there is one.
 // Otherwise it returns and clears the stored asynchronous rejection. bus.TakeAsyncRejection calls this method.
 func (n *NATS) TakeAsyncRejection() error {
-	for _, err := range []*error{n.controlLink.fatalErr.Load(), n.bulkLink.fatalErr.Load(), n.asyncRejection.Swap(nil)} {
+	for _, err := range []*error{n.controlLink.fatalErr.Load(), n.bulkLink.fatalErr.Load(), n.pendingAsyncRejection.Swap(nil)} {
 		if err != nil {
 			return *err
 		}
@@ -86,7 +86,7 @@ func (n *NATS) recordServerRejection(l *natsLink, err error) {
 	denied := errors.Is(err, nats.ErrPermissionViolation)
 	switch {
 	case denied && strings.Contains(err.Error(), "Publish"):
-		n.asyncRejection.Store(new(fmt.Errorf("%w: allow that subject in the NATS server's settings", err)))
+		n.pendingAsyncRejection.Store(new(fmt.Errorf("%w: allow that subject in the NATS server's settings", err)))
 	case denied || errors.Is(err, nats.ErrMaxSubscriptionsExceeded): // unrecoverable: nats.go resubscribes only after a reconnect
 		l.fatalErr.Store(new(fmt.Errorf("%w: %w", err, ErrUnrecoverableRejection)))
 	}
@@ -96,7 +96,7 @@ func (n *NATS) recordServerRejection(l *natsLink, err error) {
 // is connected. After a reconnect, that limit may be lower than the limit that Dial found.
 func (l *natsLink) checkMessageSize(m Message) error {
 	if limit := l.maxPayloadBytes.Load(); limit > 0 && int64(m.frameBytes()) > limit {
-		return fmt.Errorf("a message has %d bytes, and the NATS server takes at most %d: %s", m.frameBytes(), limit, raisePayloadAdvice)
+		return fmt.Errorf("a message has %d bytes, and the NATS server takes at most %d: %s", m.frameBytes(), limit, raiseMaxPayloadAdvice)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ const relayPlaceholderURL = "nats://coordinators"
 // every unreachable address slow down connecting.
 const dialStaggerDelay = 100 * time.Millisecond
 
-var errNoRelay = errors.New("the coordinator does not relay NATS: upgrade it, or name another one")
+var errRelayUnsupported = errors.New("the coordinator does not relay NATS: upgrade it, or name another one")
 
 // dialViaRelay connects to NATS through the first coordinator that accepts a TCP connection, and performs
 // the TLS handshake with the NATS server.
@@ -39,13 +39,13 @@ func (l *natsLink) dialViaRelay() (net.Conn, error) {
 	}
 	// Start at the next address after each failed handshake, because a frozen coordinator still accepts
 	// TCP connections and would otherwise be chosen every time.
-	first := int(l.failedHandshakes.Load()) % len(addresses)
+	first := int(l.failedRelayHandshakes.Load()) % len(addresses)
 	raw, address, err := dialFirstReachable(&l.dialer, slices.Concat(addresses[first:], addresses[:first]))
 	if err != nil {
 		return nil, err
 	}
 	s := l.newSocket(raw, raw.RemoteAddr().String())
-	l.lastDialledAddress.Store(&address)
+	l.lastAcceptingRelayAddress.Store(&address)
 	g := &greetingStripper{Conn: s}
 	err = s.SetReadDeadline(time.Now().Add(l.dialer.Timeout)) // nats.go clears this deadline after connecting
 	var conn net.Conn
@@ -53,11 +53,11 @@ func (l *natsLink) dialViaRelay() (net.Conn, error) {
 		conn, err = l.handshakeWithServer(s, g, newRelayTLSClient, func() []byte { return g.greeting })
 	}
 	if err != nil {
-		l.failedHandshakes.Add(1)
+		l.failedRelayHandshakes.Add(1)
 		s.abort()
 	}
 	if errors.Is(err, errUntrustedServer) {
-		l.untrustedAddresses.Store(address, true)
+		l.untrustedRelayAddresses.Store(address, true)
 	}
 	return conn, err
 }
@@ -70,16 +70,16 @@ func (n *NATS) Prefer(coordinatorAddress string) {
 		return
 	}
 	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
-		l.preferredCoordinator.Store(&coordinatorAddress)
-		l.failedHandshakes.Store(0)
-		if *l.lastDialledAddress.Load() != coordinatorAddress {
+		l.preferredRelayAddress.Store(&coordinatorAddress)
+		l.failedRelayHandshakes.Store(0)
+		if *l.lastAcceptingRelayAddress.Load() != coordinatorAddress {
 			n.switchingRelay.Store(true)
 			l.socket.Load().abort()
 		}
 	}
 }
 
-func (l *natsLink) preferredAddress() string { return *cmp.Or(l.preferredCoordinator.Load(), new("")) }
+func (l *natsLink) preferredAddress() string { return *cmp.Or(l.preferredRelayAddress.Load(), new("")) }
 
 // hasOtherRelaysToTry reports whether Dial should be retried after an authentication error, because some
 // coordinator addresses have not yet shown an untrusted certificate. For example, after a power cut, a
@@ -89,7 +89,7 @@ func (l *natsLink) hasOtherRelaysToTry(authErr error) bool {
 		return false
 	}
 	return slices.ContainsFunc(l.opts.RelayAddresses(), func(address string) bool {
-		_, untrusted := l.untrustedAddresses.Load(address)
+		_, untrusted := l.untrustedRelayAddresses.Load(address)
 		return !untrusted
 	})
 }
@@ -154,7 +154,7 @@ func (g *greetingStripper) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		} else if first[0] != 'I' {
-			return 0, errNoRelay
+			return 0, errRelayUnsupported
 		}
 		line, err := in.ReadSlice('\n')
 		if err != nil {
@@ -165,9 +165,9 @@ func (g *greetingStripper) Read(b []byte) (int, error) {
 	return g.afterGreeting.Read(b)
 }
 
-// relayedServerGreets reports whether the NATS server behind a coordinator's port sends its greeting. It
+// probeRelayedServerGreeting reports whether the NATS server behind a coordinator's port sends its greeting. It
 // starts a TLS handshake, because the port relays a connection only after a ClientHello.
-func relayedServerGreets(conn net.Conn, ring *keys.Ring) (greets bool) {
+func probeRelayedServerGreeting(conn net.Conn, ring *keys.Ring) (greets bool) {
 	g := &greetingStripper{Conn: conn}
 	_ = newRelayTLSClient(g, ring.Config(keys.Coordinator)).Handshake() // the handshake may fail: the greeting alone proves that the server is alive
 	return g.greeting != nil

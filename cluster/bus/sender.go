@@ -12,18 +12,18 @@ import (
 // appends its role and name to the subject. The NATS server's permissions let a worker append only its
 // own role and name, and the receiver compares them with the sender that the message claims.
 
-// anySenderSuffix is appended to a subscription's subject. Its two wildcards match the role and the name
+// anySenderSubjectSuffix is appended to a subscription's subject. Its two wildcards match the role and the name
 // that every sender appends to the subject.
-const anySenderSuffix = ".*.*"
+const anySenderSubjectSuffix = ".*.*"
 
-func senderSuffix(role keys.Role, name string) string { return "." + string(role) + "." + name }
+func senderSubjectSuffix(role keys.Role, name string) string { return "." + string(role) + "." + name }
 
 // SubjectsAllowedForWorker returns the NATS subject patterns to which an authenticated worker may publish and
 // subscribe. The worker's ID must have passed CheckName.
 func SubjectsAllowedForWorker(id string) (publish, subscribe []string) {
-	own := senderSuffix(keys.Worker, id)
-	return []string{HeartbeatSubject("*", id) + own, ReplicaInbox("*", "*") + own, ReplicaInbox("*", "*") + own + bulkSubjectSuffix},
-		[]string{HeartbeatSubject("*", id) + ".>", WorkerInbox("*", id) + ".>", GradientSubject("*", "*") + ".>"}
+	own := senderSubjectSuffix(keys.Worker, id)
+	return []string{WorkerHeartbeatSubject("*", id) + own, ReplicaInboxSubject("*", "*") + own, ReplicaInboxSubject("*", "*") + own + bulkSubjectSuffix},
+		[]string{WorkerHeartbeatSubject("*", id) + ".>", WorkerInboxSubject("*", id) + ".>", JobBroadcastSubject("*", "*") + ".>"}
 }
 
 // checkSender returns an error if the message claims another sender than the one authenticated by its
@@ -44,22 +44,22 @@ func (m Message) checkSender(subject string) error {
 func (m Message) workerMaySendTo(subject string) bool {
 	switch m.Body.(type) {
 	case *api.Envelope_Hello:
-		return matchesPattern(HeartbeatSubject("*", m.From), subject)
+		return matchesPattern(WorkerHeartbeatSubject("*", m.From), subject)
 	case *api.Envelope_Partial, *api.Envelope_Probe, *api.Envelope_Credit, *api.Envelope_Gauge,
 		*api.Envelope_Gradient, *api.Envelope_Row: // a worker may offer its last gradient and ledger row to a new leader
-		return matchesPattern(ReplicaInbox("*", "*"), subject)
+		return matchesPattern(ReplicaInboxSubject("*", "*"), subject)
 	}
 	return false
 }
 
-// InboxOwner returns the name of the replica or worker that owns an inbox subject (see ReplicaInbox and
-// WorkerInbox). It also reports whether the holder of the given TLS identity may act as that owner.
+// InboxOwner returns the name of the replica or worker that owns an inbox subject (see ReplicaInboxSubject and
+// WorkerInboxSubject). It also reports whether the holder of the given TLS identity may act as that owner.
 func InboxOwner(inbox string, key keys.Identity) (name string, allowed bool) {
 	_, name = cutLastToken(strings.TrimSuffix(inbox, ".in"))
-	if matchesPattern(ReplicaInbox("*", "*"), inbox) {
+	if matchesPattern(ReplicaInboxSubject("*", "*"), inbox) {
 		return name, key == keys.Identity{Role: keys.Coordinator, Name: name}
 	}
-	return name, key.Works(name) && matchesPattern(WorkerInbox("*", "*"), inbox)
+	return name, key.Works(name) && matchesPattern(WorkerInboxSubject("*", "*"), inbox)
 }
 
 func cutLastToken(subject string) (rest, token string) {

@@ -9,9 +9,9 @@ import (
 	"convoy/keys"
 )
 
-// backlogWriteBytes is the size of each write that drains a socket's backlog. Only a write of this full
+// backlogDrainChunkBytes is the size of each write that drains a socket's backlog. Only a write of this full
 // size counts as progress for the watchdog. A much larger size would make a slow link look stalled.
-const backlogWriteBytes = 128 << 10
+const backlogDrainChunkBytes = 128 << 10
 
 // socket wraps the network connection to a NATS server. It records read and write progress for the
 // watchdog, and its Write never blocks.
@@ -23,9 +23,9 @@ type socket struct {
 	serverAddress string          // the NATS server's host:port
 	ctx           context.Context // cancelled when the socket is closed
 	cancel        context.CancelFunc
-	// relayKeys is set if serverAddress is a coordinator's port that relays to NATS. A liveness probe
+	// relayTLSKeys is set if serverAddress is a coordinator's port that relays to NATS. A liveness probe
 	// needs the keys, because that port responds only after a TLS ClientHello.
-	relayKeys *keys.Ring
+	relayTLSKeys *keys.Ring
 
 	// The watchdog reads and clears these flags at each tick.
 	receivedSinceTick      atomic.Bool // bytes have arrived from the server since the last watchdog tick
@@ -33,11 +33,11 @@ type socket struct {
 	probeAnsweredSinceTick atomic.Bool // the server has greeted a probe connection since the last tick
 
 	// Only the watchdog goroutine uses these two counters.
-	silentTicks  int // consecutive watchdog ticks without a byte from the server on any connection
-	stalledTicks int // consecutive watchdog ticks without read or write progress on this socket
+	serverSilentTicks      int // consecutive watchdog ticks without a byte from the server on any connection
+	ticksWithoutIOProgress int // consecutive watchdog ticks without read or write progress on this socket
 
 	mu             sync.Mutex    // guards backlog and backlogDrained
-	backlog        []byte        // bytes that Write has accepted but the kernel has not yet taken
+	writeBacklog   []byte        // bytes that Write has accepted but the kernel has not yet taken
 	backlogDrained chan struct{} // closed when the backlog has been written; nil if there is no backlog
 }
 
@@ -72,7 +72,7 @@ func (l *natsLink) Dial(network, address string) (net.Conn, error) {
 func (l *natsLink) newSocket(conn net.Conn, server string) *socket {
 	s := &socket{Conn: conn, serverAddress: server}
 	if l.opts.RelayAddresses != nil {
-		s.relayKeys = l.opts.TLSKeys
+		s.relayTLSKeys = l.opts.TLSKeys
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	l.socket.Swap(s).abort()
@@ -88,7 +88,7 @@ func (s *socket) Read(b []byte) (int, error) {
 }
 
 // Write never blocks. It copies the bytes that the kernel does not accept immediately to a backlog, which
-// a background goroutine writes. To bound the backlog, call awaitBacklog before each message.
+// a background goroutine writes. To bound the backlog, call awaitBacklogDrained before each message.
 func (s *socket) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,15 +103,15 @@ func (s *socket) Write(b []byte) (int, error) {
 		s.backlogDrained = make(chan struct{})
 		go s.drainBacklog()
 	}
-	s.backlog = append(s.backlog, b[n:]...)
+	s.writeBacklog = append(s.writeBacklog, b[n:]...)
 	return len(b), nil
 }
 
 func (s *socket) drainBacklog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for done := 0; done < len(s.backlog); {
-		piece := s.backlog[done:min(len(s.backlog), done+backlogWriteBytes)]
+	for done := 0; done < len(s.writeBacklog); {
+		piece := s.writeBacklog[done:min(len(s.writeBacklog), done+backlogDrainChunkBytes)]
 		s.mu.Unlock()
 		_, err := s.Conn.Write(piece)
 		s.mu.Lock()
@@ -120,17 +120,17 @@ func (s *socket) drainBacklog() {
 			break
 		}
 		done += len(piece)
-		if len(piece) == backlogWriteBytes { // small writes prove no progress: the kernel buffers a ping even on a dead link
+		if len(piece) == backlogDrainChunkBytes { // small writes prove no progress: the kernel buffers a ping even on a dead link
 			s.wroteSinceTick.Store(true)
 		}
 	}
 	close(s.backlogDrained)
-	s.backlog, s.backlogDrained = s.backlog[:0], nil
+	s.writeBacklog, s.backlogDrained = s.writeBacklog[:0], nil
 }
 
-// awaitBacklog blocks until the socket's write backlog has been sent, or discarded after a write error.
+// awaitBacklogDrained blocks until the socket's write backlog has been sent, or discarded after a write error.
 // It does nothing if s is nil.
-func (s *socket) awaitBacklog() {
+func (s *socket) awaitBacklogDrained() {
 	if s == nil {
 		return
 	}

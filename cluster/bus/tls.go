@@ -24,14 +24,14 @@ type SecureConn struct {
 	batcher *tlsRecordBatcher
 }
 
-// TLSSide selects the client or the server side of a TLS handshake. It is tls.Client or tls.Server.
-type TLSSide func(net.Conn, *tls.Config) *tls.Conn
+// TLSClientOrServerFunc selects the client or the server side of a TLS handshake. It is tls.Client or tls.Server.
+type TLSClientOrServerFunc func(net.Conn, *tls.Config) *tls.Conn
 
 // HandshakeTLS performs a mutual TLS handshake on raw, and requires that the peer's certificate has one of
 // the given roles. If the handshake fails, raw is closed.
-func HandshakeTLS(ctx context.Context, raw net.Conn, side TLSSide, ring *keys.Ring, roles ...keys.Role) (*SecureConn, error) {
+func HandshakeTLS(ctx context.Context, raw net.Conn, side TLSClientOrServerFunc, ring *keys.Ring, allowedPeerRoles ...keys.Role) (*SecureConn, error) {
 	r := &tlsRecordBatcher{Conn: raw}
-	conn, err := ring.Handshake(ctx, side(r, ring.Config(roles...)))
+	conn, err := ring.Handshake(ctx, side(r, ring.Config(allowedPeerRoles...)))
 	if err != nil {
 		return nil, err
 	}
@@ -39,14 +39,14 @@ func HandshakeTLS(ctx context.Context, raw net.Conn, side TLSSide, ring *keys.Ri
 	return &SecureConn{conn, r}, nil
 }
 
-var errKeyRejected = errors.New("the other side refuses this key, which is revoked, has expired or has another role: see its log, and join again with a token or make a new key with `coordinator keys add`")
+var errOwnKeyRejectedByPeer = errors.New("the other side refuses this key, which is revoked, has expired or has another role: see its log, and join again with a token or make a new key with `coordinator keys add`")
 
 // Read reads decrypted bytes. It translates the peer's "bad certificate" alert into an error that tells
 // the user how to get a valid key.
 func (c *SecureConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if alert, is := errors.AsType[*net.OpError](err); is && alert.Err.Error() == "tls: bad certificate" { // crypto/tls does not export its alert type, so compare the text
-		err = errKeyRejected
+		err = errOwnKeyRejectedByPeer
 	}
 	return n, err
 }
@@ -90,17 +90,17 @@ func (r *tlsRecordBatcher) Write(b []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.writeBuffer = append(r.writeBuffer, b...)
-	return len(b), r.flushIfDue()
+	return len(b), r.flushIfFullOrNotBatching()
 }
 
 func (r *tlsRecordBatcher) setBatching(on bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.batching = on
-	return r.flushIfDue()
+	return r.flushIfFullOrNotBatching()
 }
 
-func (r *tlsRecordBatcher) flushIfDue() error {
+func (r *tlsRecordBatcher) flushIfFullOrNotBatching() error {
 	if len(r.writeBuffer) == 0 || r.batching && len(r.writeBuffer) < tlsRecordBatchBytes {
 		return nil
 	}

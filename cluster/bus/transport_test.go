@@ -72,10 +72,10 @@ func closeTransport(t *testing.T, c Transport) {
 func TestDelivers(t *testing.T) { eachTransport(t, testDelivers) }
 
 func testDelivers(t *testing.T, a, b Transport) {
-	got, own := collect(t, b, ReplicaInbox("x", "c1")), collect(t, a, ReplicaInbox("x", "c1"))
-	collect(t, b, ReplicaInbox("x", "c2")) // must not take anything away
+	got, own := collect(t, b, ReplicaInboxSubject("x", "c1")), collect(t, a, ReplicaInboxSubject("x", "c1"))
+	collect(t, b, ReplicaInboxSubject("x", "c2")) // must not take anything away
 	for _, m := range everyKind() {
-		publish(t, a, ReplicaInbox("x", "c1"), m)
+		publish(t, a, ReplicaInboxSubject("x", "c1"), m)
 		all := []<-chan Message{got, own}
 		if _, over := a.(*NATS); over && m.IsBulk() {
 			all = all[:1]
@@ -94,10 +94,10 @@ func testDelivers(t *testing.T, a, b Transport) {
 func TestWildcard(t *testing.T) { eachTransport(t, testWildcard) }
 
 func testWildcard(t *testing.T, a, b Transport) {
-	got := collect(t, b, AllHeartbeatSubjects("x"))
-	publish(t, a, HeartbeatSubject("y", "w9"), plan(9))
+	got := collect(t, b, WorkerHeartbeatWildcard("x"))
+	publish(t, a, WorkerHeartbeatSubject("y", "w9"), plan(9))
 	for v := range uint64(3) {
-		publish(t, a, HeartbeatSubject("x", fmt.Sprintf("w%d", v)), plan(v))
+		publish(t, a, WorkerHeartbeatSubject("x", fmt.Sprintf("w%d", v)), plan(v))
 		if m := wait(t, got, "hello"); m.GetPlan().Version != v {
 			t.Errorf("received %v, want version %d", m, v)
 		}
@@ -123,7 +123,7 @@ func testOrder(t *testing.T, a, b Transport) {
 	var inside atomic.Int32
 	done := make(chan struct{})
 	total := 0
-	_, err := b.Subscribe(GradientSubject("x", "j"), func(m Message) {
+	_, err := b.Subscribe(JobBroadcastSubject("x", "j"), func(m Message) {
 		defer inside.Add(-1)
 		if inside.Add(1) != 1 {
 			t.Error("two calls at once")
@@ -147,7 +147,7 @@ func testOrder(t *testing.T, a, b Transport) {
 			for k := range count {
 				p := plan(uint64(k))
 				p.From = from
-				if err := errors.Join(c.Publish(GradientSubject("x", "j"), chunk(from, uint32(k), 100+k)), c.Publish(GradientSubject("x", "j"), p)); err != nil {
+				if err := errors.Join(c.Publish(JobBroadcastSubject("x", "j"), chunk(from, uint32(k), 100+k)), c.Publish(JobBroadcastSubject("x", "j"), p)); err != nil {
 					t.Error(err)
 				}
 			}
@@ -161,18 +161,18 @@ func TestUnsubscribe(t *testing.T) { eachTransport(t, testUnsubscribe) }
 
 func testUnsubscribe(t *testing.T, a, b Transport) {
 	calls := make(chan Message, 16)
-	unsubscribe, err := b.Subscribe(WorkerInbox("x", "w1"), func(m Message) { calls <- m })
+	unsubscribe, err := b.Subscribe(WorkerInboxSubject("x", "w1"), func(m Message) { calls <- m })
 	if err != nil {
 		t.Fatal(err)
 	}
-	stays := collect(t, b, WorkerInbox("x", "w1"))
-	publish(t, a, WorkerInbox("x", "w1"), plan(1))
+	stays := collect(t, b, WorkerInboxSubject("x", "w1"))
+	publish(t, a, WorkerInboxSubject("x", "w1"), plan(1))
 	wait(t, calls, "first message")
 	wait(t, stays, "first message of the other")
 	unsubscribe()
 	unsubscribe() // twice does no harm
 	for _, m := range []Message{plan(2), chunk("c1", 0, 1)} {
-		publish(t, a, WorkerInbox("x", "w1"), m)
+		publish(t, a, WorkerInboxSubject("x", "w1"), m)
 		wait(t, stays, "second message of the other")
 	}
 	if len(calls) != 0 {
@@ -183,16 +183,16 @@ func testUnsubscribe(t *testing.T, a, b Transport) {
 func TestPublishRefuses(t *testing.T) { eachTransport(t, testPublishRejects) }
 
 func testPublishRejects(t *testing.T, a, b Transport) {
-	got := collect(t, b, HeartbeatSubject("x", "w1"))
+	got := collect(t, b, WorkerHeartbeatSubject("x", "w1"))
 	for name, m := range badMessages() {
 		if _, local := a.(*InProcessTransport); local && name == "longer than allowed" {
 			continue
 		}
-		if a.Publish(HeartbeatSubject("x", "w1"), m) == nil {
+		if a.Publish(WorkerHeartbeatSubject("x", "w1"), m) == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
-	for _, subject := range []string{"", "cv..in", "cv.a b", AllHeartbeatSubjects("x"), "cv.>"} {
+	for _, subject := range []string{"", "cv..in", "cv.a b", WorkerHeartbeatWildcard("x"), "cv.>"} {
 		if a.Publish(subject, plan(1)) == nil {
 			t.Errorf("subject %q: no error", subject)
 		}
@@ -200,7 +200,7 @@ func testPublishRejects(t *testing.T, a, b Transport) {
 	if _, err := b.Subscribe("cv.>", func(Message) {}); err == nil {
 		t.Error("subscription to cv.>: no error")
 	}
-	publish(t, a, HeartbeatSubject("x", "w1"), plan(5))
+	publish(t, a, WorkerHeartbeatSubject("x", "w1"), plan(5))
 	if m := wait(t, got, "good message"); m.GetPlan().GetVersion() != 5 {
 		t.Errorf("received %v", m)
 	}
@@ -209,7 +209,7 @@ func testPublishRejects(t *testing.T, a, b Transport) {
 func TestClose(t *testing.T) { eachTransport(t, testClose) }
 
 func testClose(t *testing.T, a, _ Transport) {
-	unsubscribe, err := a.Subscribe(HeartbeatSubject("x", "w1"), func(Message) {})
+	unsubscribe, err := a.Subscribe(WorkerHeartbeatSubject("x", "w1"), func(Message) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,10 +217,10 @@ func testClose(t *testing.T, a, _ Transport) {
 		closeTransport(t, a)
 	}
 	unsubscribe()
-	if err := a.Publish(HeartbeatSubject("x", "w1"), plan(1)); !errors.Is(err, ErrClosed) {
+	if err := a.Publish(WorkerHeartbeatSubject("x", "w1"), plan(1)); !errors.Is(err, ErrClosed) {
 		t.Errorf("publish on a closed transport: %v", err)
 	}
-	if _, err := a.Subscribe(HeartbeatSubject("x", "w1"), func(Message) {}); !errors.Is(err, ErrClosed) {
+	if _, err := a.Subscribe(WorkerHeartbeatSubject("x", "w1"), func(Message) {}); !errors.Is(err, ErrClosed) {
 		t.Errorf("subscribe on a closed transport: %v", err)
 	}
 	if a.Connected() {
@@ -231,9 +231,9 @@ func testClose(t *testing.T, a, _ Transport) {
 func TestLocalHandsOver(t *testing.T) {
 	l := NewInProcessTransport()
 	defer closeTransport(t, l)
-	got := collect(t, l, GradientSubject("x", "j"))
+	got := collect(t, l, JobBroadcastSubject("x", "j"))
 	m := chunk("c1", 0, 10)
-	publish(t, l, GradientSubject("x", "j"), m)
+	publish(t, l, JobBroadcastSubject("x", "j"), m)
 	if r := wait(t, got, "message"); r.Envelope != m.Envelope || &r.Data[0] != &m.Data[0] {
 		t.Error("the message was copied")
 	}
@@ -254,11 +254,11 @@ func TestLocalCountsWhatItDrops(t *testing.T) {
 	publish(t, l, "cv.x", plan(0))
 	wait(t, entered, "first call")
 	const more = 3
-	for range maxLocalQueueMessages + more {
+	for range inProcessSubscriberQueueSize + more {
 		publish(t, l, "cv.x", plan(1))
 	}
-	if s := l.Stats(); s.DroppedMessages != more || s.PublishedMessages != maxLocalQueueMessages+more+1 {
-		t.Errorf("%+v, want %d dropped of %d", s, more, maxLocalQueueMessages+more+1)
+	if s := l.Stats(); s.ReceiveQueueDrops != more || s.PublishedMessages != inProcessSubscriberQueueSize+more+1 {
+		t.Errorf("%+v, want %d dropped of %d", s, more, inProcessSubscriberQueueSize+more+1)
 	}
 	close(leave)
 }

@@ -46,7 +46,7 @@ func (l *natsLink) upgradeToTLS(s *socket) (net.Conn, error) {
 // handshakeWithServer performs the TLS handshake over raw, which is the socket s or a wrapper of it. The
 // returned connection first replays the NATS greeting to nats.go. greeting is called only after the
 // handshake, because a relayed server's greeting arrives during the handshake.
-func (l *natsLink) handshakeWithServer(s *socket, raw net.Conn, side TLSSide, greeting func() []byte) (net.Conn, error) {
+func (l *natsLink) handshakeWithServer(s *socket, raw net.Conn, side TLSClientOrServerFunc, greeting func() []byte) (net.Conn, error) {
 	conn, err := HandshakeTLS(s.ctx, raw, side, l.opts.TLSKeys, keys.Coordinator)
 	if errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return nil, err
@@ -67,7 +67,7 @@ type greetingReplayConn struct {
 
 func (c greetingReplayConn) Read(b []byte) (int, error) {
 	n, err := c.reader.Read(b)
-	if errors.Is(err, errKeyRejected) {
+	if errors.Is(err, errOwnKeyRejectedByPeer) {
 		err = c.link.recordAuthError(err)
 	}
 	return n, err
@@ -84,11 +84,11 @@ func (l *natsLink) recordAuthError(err error) error {
 }
 
 // explainDialFailure returns the error for a Dial that has timed out, with advice for the user. The error
-// wraps errNoServer if retrying may help.
+// wraps errNoServerResponded if retrying may help.
 func (n *NATS) explainDialFailure() error {
 	for _, l := range []*natsLink{n.controlLink, n.bulkLink} {
 		if err := l.lastAuthErr.Load(); err != nil && l.hasOtherRelaysToTry(*err) {
-			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errNoServer, n.opts.DialTimeout, *err)
+			return fmt.Errorf("%w within %v: start a coordinator at one of the addresses that do not answer; at another: %w", errNoServerResponded, n.opts.DialTimeout, *err)
 		} else if err != nil {
 			return *err
 		}
@@ -110,5 +110,5 @@ func (n *NATS) explainDialFailure() error {
 	if n.opts.RelayAddresses != nil {
 		remedy = "start a coordinator there, and let its port through the firewall"
 	}
-	return fmt.Errorf("%w within %v (%s): %s", errNoServer, n.opts.DialTimeout, RedactCredentials(err.Error()), remedy)
+	return fmt.Errorf("%w within %v (%s): %s", errNoServerResponded, n.opts.DialTimeout, RedactCredentials(err.Error()), remedy)
 }

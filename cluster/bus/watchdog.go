@@ -51,7 +51,7 @@ func startWatchdog(links ...*natsLink) (stop func()) {
 					open = append(open, s)
 				}
 			}
-			for _, s := range checkSocketLiveness(open) {
+			for _, s := range runWatchdogTick(open) {
 				running.Go(func() { s.probeServer(ctx) })
 			}
 			for _, l := range links {
@@ -67,28 +67,28 @@ func startWatchdog(links ...*natsLink) (stop func()) {
 	return func() { cancel(); running.Wait() }
 }
 
-// checkSocketLiveness runs one watchdog tick. It updates each socket's silence and stall counters, and
+// runWatchdogTick runs one watchdog tick. It updates each socket's silence and stall counters, and
 // closes the sockets that have reached a limit. It returns the sockets whose servers should be probed.
-func checkSocketLiveness(sockets []*socket) (toProbe []*socket) {
+func runWatchdogTick(sockets []*socket) (toProbe []*socket) {
 	var liveServers []string
 	for _, s := range sockets {
 		heard := s.receivedSinceTick.Swap(false)
 		if s.probeAnsweredSinceTick.Swap(false) || heard {
 			liveServers = append(liveServers, s.serverAddress)
 		}
-		s.stalledTicks++
+		s.ticksWithoutIOProgress++
 		if s.wroteSinceTick.Swap(false) || heard {
-			s.stalledTicks = 0
+			s.ticksWithoutIOProgress = 0
 		}
 	}
 	for _, s := range sockets {
-		s.silentTicks++
+		s.serverSilentTicks++
 		if slices.Contains(liveServers, s.serverAddress) {
-			s.silentTicks = 0
+			s.serverSilentTicks = 0
 		}
-		if s.silentTicks >= maxSilentTicks || s.stalledTicks >= maxStalledTicks {
+		if s.serverSilentTicks >= maxSilentTicks || s.ticksWithoutIOProgress >= maxStalledTicks {
 			s.abort()
-		} else if s.silentTicks >= silentTicksBeforeProbe {
+		} else if s.serverSilentTicks >= silentTicksBeforeProbe {
 			toProbe = append(toProbe, s)
 		}
 	}
@@ -98,7 +98,7 @@ func checkSocketLiveness(sockets []*socket) (toProbe []*socket) {
 // needsPing reports whether the socket has been quiet for so long that the watchdog should ping the
 // server. The pong shows that an idle server is still alive.
 func (s *socket) needsPing() bool {
-	return s.silentTicks >= silentTicksBeforePing || s.stalledTicks >= stalledTicksBeforePing
+	return s.serverSilentTicks >= silentTicksBeforePing || s.ticksWithoutIOProgress >= stalledTicksBeforePing
 }
 
 // probeServer opens a new connection to the NATS server, and records whether the server sends its
@@ -113,8 +113,8 @@ func (s *socket) probeServer(ctx context.Context) {
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // a close error does not affect the probe's result
 	var greeted bool
-	if s.relayKeys != nil {
-		greeted = relayedServerGreets(conn, s.relayKeys)
+	if s.relayTLSKeys != nil {
+		greeted = probeRelayedServerGreeting(conn, s.relayTLSKeys)
 	} else {
 		greeted = receivesGreeting(conn)
 	}

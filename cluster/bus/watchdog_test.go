@@ -38,7 +38,7 @@ func TestJudge(t *testing.T) {
 		rounds := 0
 		for ; rounds < never && both[0].ctx.Err() == nil; rounds++ {
 			c.round(both[0], both[1])
-			if doubtful := checkSocketLiveness(both); c.probe && len(doubtful) > 0 {
+			if doubtful := runWatchdogTick(both); c.probe && len(doubtful) > 0 {
 				doubtful[0].probeServer(t.Context())
 			}
 		}
@@ -64,7 +64,7 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 	bulk := n.bulkLink.socket.Load()
 	p.Set(func(string) proxy.Fate { return proxy.Hold })
 	for i := range uint32(32) {
-		publish(t, n, GradientSubject("x", "j"), chunk("c1", i, 128<<10))
+		publish(t, n, JobBroadcastSubject("x", "j"), chunk("c1", i, 128<<10))
 	}
 	if e := wait(t, events, "loss"); e.Message != down {
 		t.Fatalf("event %v of a frozen server", e.Message)
@@ -80,11 +80,11 @@ func TestOnlyQuietSocketsArePinged(t *testing.T) {
 	both := []*socket{{}, {}}
 	for round := 1; round <= stalledTicksBeforePing; round++ {
 		both[0].receivedSinceTick.Store(true)
-		if checkSocketLiveness(both); both[0].needsPing() || both[1].needsPing() != (round == stalledTicksBeforePing) {
+		if runWatchdogTick(both); both[0].needsPing() || both[1].needsPing() != (round == stalledTicksBeforePing) {
 			t.Errorf("round %d: pings on the used socket: %t, on the other: %t", round, both[0].needsPing(), both[1].needsPing())
 		}
 	}
-	if checkSocketLiveness(both); !both[0].needsPing() {
+	if runWatchdogTick(both); !both[0].needsPing() {
 		t.Error("a silent server is not pinged")
 	}
 }

@@ -17,13 +17,13 @@ import (
 // Rounding happens outside the kernels, which costs one pass over the gradient for each unit. The
 // statistics of batch normalisation are not rounded, because a chunk's header carries them exactly.
 func (c *Computer) computeBlockBF16(computeGradient gradientFunc, params []float32, t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
-	r := bf16Reduction{computer: c, computeGradient: computeGradient, params: params, batch: c.takeTrainingBatch(t, block), firstMicroBatch: block.Low, grad: grad, onFinal: onFinal}
+	r := bf16Reduction{computer: c, computeGradient: computeGradient, params: params, batch: c.takeTrainingBatch(t, block), firstMicroBatch: block.Low, grad: grad, onGradientFinal: onFinal}
 	r.microBatchBounds = append(r.microBatchBounds, r.batch.Cuts...)
 	if r.isEmpty(block) {
 		return digest.Sums{}
 	}
 	c.replaceImagesWithFeatures(params, &r.batch)
-	return r.reduceBlock(block, grad, nil, 0)
+	return r.computeBlockGradient(block, grad, nil, 0)
 }
 
 // A gradientFunc computes the gradient of a batch. It is nn.Pass.Gradient, or a simulation that sleeps.
@@ -45,9 +45,9 @@ type bf16Reduction struct {
 	// micro-batches begin and end.
 	microBatchBounds []int
 	grad             []float32
-	// onFinal tells the caller that grad[from:] is final and can be sent. It
+	// onGradientFinal tells the caller that grad[from:] is final and can be sent. It
 	// may be nil.
-	onFinal func(from int)
+	onGradientFinal func(from int)
 }
 
 // exampleRange returns the range [low, high) that the examples of a subtree of
@@ -61,7 +61,7 @@ func (r *bf16Reduction) isEmpty(block tree.Node) bool {
 	return low == high
 }
 
-// reduceBlock computes the partial gradient of a block of micro-batches in dst,
+// computeBlockGradient computes the partial gradient of a block of micro-batches in dst,
 // rounded to bfloat16. The block must have examples.
 //
 // leftSiblings are the finished partial gradients that lack only this block's
@@ -69,48 +69,48 @@ func (r *bf16Reduction) isEmpty(block tree.Node) bool {
 // micro-batches accumulates into all of them, so that all levels of the
 // reduction tree take one pass over memory. depth is the number of
 // rightSubtreeGradientBuffers in use.
-func (r *bf16Reduction) reduceBlock(block tree.Node, dst []float32, leftSiblings [][]float32, depth int) digest.Sums {
+func (r *bf16Reduction) computeBlockGradient(block tree.Node, dst []float32, leftSiblings [][]float32, depth int) digest.Sums {
 	if block.High-block.Low == r.computer.job.Recipe.Unit() {
-		return r.computeRoundedUnit(block, dst, leftSiblings)
+		return r.computeSmallestRoundedBlock(block, dst, leftSiblings)
 	}
 	left, right := block.Children()
 	switch {
 	case r.isEmpty(left):
-		return r.reduceBlock(right, dst, leftSiblings, depth)
+		return r.computeBlockGradient(right, dst, leftSiblings, depth)
 	case r.isEmpty(right):
-		return r.reduceBlock(left, dst, leftSiblings, depth)
+		return r.computeBlockGradient(left, dst, leftSiblings, depth)
 	}
-	sums := r.reduceBlock(left, dst, nil, depth)
+	sums := r.computeBlockGradient(left, dst, nil, depth)
 	low, high := r.exampleRange(right)
-	second := r.reduceBlock(right, r.computer.rightSubtreeGradientBuffer(depth, r.computer.gradientLayout.Len(high-low)), append(leftSiblings, dst), depth+1)
-	return addSums(sums, second)
+	second := r.computeBlockGradient(right, r.computer.rightSubtreeGradientBuffer(depth, r.computer.gradientLayout.Len(high-low)), append(leftSiblings, dst), depth+1)
+	return addLossAndCounts(sums, second)
 }
 
-func addSums(a, b digest.Sums) digest.Sums {
+func addLossAndCounts(a, b digest.Sums) digest.Sums {
 	return digest.Sums{Loss: a.Loss + b.Loss, Correct: a.Correct + b.Correct, Top5: a.Top5 + b.Top5, Examples: a.Examples + b.Examples}
 }
 
-// computeRoundedUnit computes the gradient of one unit, the smallest group of micro-batches that is rounded, and
+// computeSmallestRoundedBlock computes the gradient of one unit, the smallest group of micro-batches that is rounded, and
 // accumulates it into leftSiblings. The block's last unit accumulates layer by layer during its backward
-// pass, and reports through onFinal which part of the gradient is final.
-func (r *bf16Reduction) computeRoundedUnit(block tree.Node, dst []float32, leftSiblings [][]float32) digest.Sums {
+// pass, and reports through onGradientFinal which part of the gradient is final.
+func (r *bf16Reduction) computeSmallestRoundedBlock(block tree.Node, dst []float32, leftSiblings [][]float32) digest.Sums {
 	low, high := r.exampleRange(block)
 	b := r.batch.Slice(low, high)
-	b.Cuts = r.computer.bf16UnitMicroBatchBounds[:0]
+	b.Cuts = r.computer.bf16MicroBatchBoundsScratch[:0]
 	for _, cut := range r.microBatchBounds[block.Low-r.firstMicroBatch : block.High-r.firstMicroBatch+1] {
 		b.Cuts = append(b.Cuts, cut-low)
 	}
-	r.computer.bf16UnitMicroBatchBounds = b.Cuts
+	r.computer.bf16MicroBatchBoundsScratch = b.Cuts
 	dst = dst[:r.computer.gradientLayout.Len(high-low)]
 	// the gradient in dst[reducedFrom:] has been rounded to bfloat16 and
 	// added to leftSiblings
 	reducedFrom := len(dst)
-	if r.onFinal != nil && high == len(r.batch.Labels) {
+	if r.onGradientFinal != nil && high == len(r.batch.Labels) {
 		b.Final = func(from int) {
 			if from < reducedFrom {
 				r.roundAndAccumulate(dst[:reducedFrom], from, leftSiblings, low)
 				reducedFrom = from
-				r.onFinal(from)
+				r.onGradientFinal(from)
 			}
 		}
 	}

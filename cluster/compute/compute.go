@@ -27,22 +27,22 @@ type Computer struct {
 	// layers.
 	net            *nn.Net
 	gradientLayout *gradient.Form
-	pass           *nn.Pass
+	networkPass    *nn.Pass
 	loader         *dataLoader
 	// microBatchBounds is a reused buffer for the offsets at which the
 	// micro-batches of the current batch begin and end.
 	microBatchBounds []int
 
 	teacher          teacherRunner
-	targets          nn.Targets
+	lossTargets      nn.Targets
 	predictionWriter predictionWriter
 	// writePrediction is the method value of predictionWriter.writePrediction.
 	// It is bound once, so that an evaluation does not allocate a closure for
 	// each batch.
 	writePrediction func(example int, scores []float32)
-	// scoreCache stores the network's outputs for each evaluated example. It is
+	// evalOutputCache stores the network's outputs for each evaluated example. It is
 	// nil if the outputs are not kept.
-	scoreCache *EvaluationScoreCache
+	evalOutputCache *EvaluationOutputCache
 
 	// labelsForWeightedLoss holds the labels of all training examples. It is
 	// nil unless the loss is a mean weighted by class.
@@ -65,9 +65,9 @@ type Computer struct {
 	// image preprocessing. It is part of the key under which workers exchange
 	// cached features.
 	featureConfigDigest digest.Sum
-	// numForwardedImages counts the images that have run through frozen layers
-	// or the teacher network since the last call of Computer.TakeForwardedImageCount.
-	numForwardedImages int
+	// numFrozenOrTeacherImages counts the images that have run through frozen layers
+	// or the teacher network since the last call of Computer.TakeFrozenOrTeacherImageCount.
+	numFrozenOrTeacherImages int
 	// cacheQuotaBytes is the memory that this Computer adds to its job's quota
 	// in the feature cache.
 	cacheQuotaBytes int64
@@ -80,7 +80,7 @@ type Computer struct {
 	// gradient reduction tree. A buffer keeps a right subtree's partial
 	// gradient until that is added to the left subtree's.
 	rightSubtreeGradientBuffers [][]float32
-	bf16UnitMicroBatchBounds    []int
+	bf16MicroBatchBoundsScratch []int
 
 	// paramLayout lists the parameter tensors of the complete network.
 	paramLayout []gradient.Tensor
@@ -88,7 +88,7 @@ type Computer struct {
 	// local SGD. It is nil until the first round in each training stage.
 	localSGDReplica *optim.Replica
 
-	simulation simulation
+	simulation simulatedComputeState
 }
 
 // New returns a Computer for job j, whose network is net. The Computer needs exclusive use of pool during
@@ -111,44 +111,44 @@ func New(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, lazy *co
 	c.loader.jobID, c.loader.lazyDataset = j.ID, lazy
 	if j.Recipe.Simulated() > 0 && failpoint.Speeds() != (failpoint.Speed{}) {
 		c.simulation.clock.enableCPUContention()
-		if err := c.loader.enableFetchOnly(ctx); err != nil {
+		if err := c.loader.disableDecodingForSimulation(ctx); err != nil {
 			return nil, err
 		}
 	}
 	if c.featureConfigDigest, err = featureConfigDigestOf(j.Recipe, set.Manifest, in); err != nil {
 		return nil, err
 	}
-	if err := c.initTargets(ctx); err != nil {
+	if err := c.initLossTargets(ctx); err != nil {
 		return nil, err
 	}
-	if err := c.initLossReduction(ctx); err != nil {
+	if err := c.loadLabelsForWeightedLoss(ctx); err != nil {
 		return nil, err
 	}
 	if err := c.initStages(net, in); err != nil {
 		return nil, err
 	}
-	return c, c.initFrozenCutPoints(net)
+	return c, c.initFrozenPrefixCuts(net)
 }
 
 func newComputer(j *state.Job, net *nn.Net, set *core.Set, preprocessing *core.Preparation, pool *kernels.Pool) *Computer {
-	c := &Computer{job: j, net: net, paramLayout: net.Layout(), gradientLayout: j.Recipe.Form(net.Layout()), pass: net.NewPass(pool), loader: newDataLoader(j.Recipe, set, preprocessing, pool)}
+	c := &Computer{job: j, net: net, paramLayout: net.Layout(), gradientLayout: j.Recipe.Form(net.Layout()), networkPass: net.NewPass(pool), loader: newDataLoader(j.Recipe, set, preprocessing, pool)}
 	c.writePrediction = c.predictionWriter.writePrediction
 	return c
 }
 
-// AbandonWhen sets a cancellation channel. Once done is closed, ComputeBlock returns after the current
-// layer with an invalid result. Call AbandonWhen before the first ComputeBlock.
-func (c *Computer) AbandonWhen(done <-chan struct{}) {
+// SetCancelChannel sets a cancellation channel. Once done is closed, ComputeBlock returns after the current
+// layer with an invalid result. Call SetCancelChannel before the first ComputeBlock.
+func (c *Computer) SetCancelChannel(done <-chan struct{}) {
 	c.cancelCh = done
-	c.pass.AbandonWhen(done)
+	c.networkPass.AbandonWhen(done)
 }
 
-// LimitEvaluation saves memory by limiting how many examples an evaluation holds at a time, in all training
-// stages. Training passes then also do without their optional buffers (see nn.Pass.LimitEvaluation).
+// LimitEvaluationBatchSize saves memory by limiting how many examples an evaluation holds at a time, in all training
+// stages. Training passes then also do without their optional buffers (see nn.Pass.LimitEvaluationBatchSize).
 // Call it before the first Schedule.
-func (c *Computer) LimitEvaluation(maxExamples int) {
-	c.maxEvalExamples, c.loader.minForwardBatchSize = maxExamples, 0
-	c.pass.LimitEvaluation(maxExamples)
+func (c *Computer) LimitEvaluationBatchSize(maxExamples int) {
+	c.maxEvalExamples, c.loader.minForwardOnlyBatchSize = maxExamples, 0
+	c.networkPass.LimitEvaluation(maxExamples)
 }
 
 // Schedule tells the data loader which blocks of step t the caller computes next. Every block must have
@@ -156,15 +156,15 @@ func (c *Computer) LimitEvaluation(maxExamples int) {
 // prepared for an earlier schedule are discarded, unless the new schedule starts with the same examples.
 func (c *Computer) Schedule(t int, blocks []tree.Node) {
 	c.enterStageOfStep(t)
-	if c.simulatesWholeSteps() {
+	if c.simulatesWithoutLoadingData() {
 		microBatches := 0
 		for _, block := range blocks {
 			microBatches += block.High - block.Low
 		}
-		c.simulation.microBatchesPerStepTime = cmp.Or(c.simulation.evenShareMicroBatches, microBatches)
+		c.simulation.microBatchesInNominalStep = cmp.Or(c.simulation.evenShareMicroBatches, microBatches)
 		return
 	}
-	c.loader.setSchedule(t, blocks, c.pass.Piece())
+	c.loader.setSchedule(t, blocks, c.networkPass.Piece())
 }
 
 // GradientLen returns the number of floats in the partial gradient of a block
@@ -191,22 +191,22 @@ func (c *Computer) ParamsForStep(s *optim.State, t int) []float32 {
 //
 // A training step writes the sum of the examples' gradients to grad, in the
 // job's wire layout (gradient.Form) and without averaging. grad must have
-// length GradientLen. If onFinal is not nil, the backward pass calls it
+// length GradientLen. If onGradientFinal is not nil, the backward pass calls it
 // whenever grad[from:] has become final, so that the caller can start sending.
-// If the job rounds gradients to bfloat16, onFinal is called only during the
+// If the job rounds gradients to bfloat16, onGradientFinal is called only during the
 // block's last micro-batches.
 //
 // A round of local SGD writes the sum of its replicas' weight changes to grad.
 // An evaluation writes its predictions to grad, which must be empty or have
-// length PredictionsLen. Neither calls onFinal.
+// length PredictionsLen. Neither calls onGradientFinal.
 func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
-	c.pass.StartAt(c.loader.frozenCutPointForStep(t))
+	c.networkPass.StartAt(c.loader.frozenPrefixCutForStep(t))
 	switch {
 	case c.job.StepSequence.At(t).Blank:
 		return digest.Sums{Examples: state.ExampleCount(c.job.StepSequence, t, block.Low, block.High)}
-	case c.simulatesWholeSteps():
+	case c.simulatesWithoutLoadingData():
 		return c.simulateBlock(t, block, grad, onFinal)
-	case c.loader.fetchOnly && c.loader.frozenCutPointForStep(t).Operators == 0:
+	case c.loader.skipDecodingForSimulation && c.loader.frozenPrefixCutForStep(t).Operators == 0:
 		return c.simulateBlockPerImage(t, block, grad, onFinal)
 	case c.job.StepSequence.At(t).Evaluation:
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
@@ -217,19 +217,21 @@ func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad [
 		return c.computeLocalSGDRound(params, t, block, grad, 0)
 	}
 	if c.job.Recipe.BFloat16() {
-		return c.computeBlockBF16(c.pass.Gradient, params, t, block, grad, onFinal)
+		return c.computeBlockBF16(c.networkPass.Gradient, params, t, block, grad, onFinal)
 	}
 	b := c.takeTrainingBatch(t, block)
 	c.replaceImagesWithFeatures(params, &b)
 	b.Final = onFinal
-	return digest.Sums(c.pass.Gradient(params, b, grad))
+	return digest.Sums(c.networkPass.Gradient(params, b, grad))
 }
 
 // PrefetchWhileIdle uses the worker's idle time to prepare the first batch of the next step,
 // assuming that the worker keeps its assigned micro-batches. It returns early
 // when shouldStop returns true. The remaining examples are then prepared on
 // demand.
-func (c *Computer) PrefetchWhileIdle(shouldStop func() bool) { c.loader.prefetchNextBatch(shouldStop) }
+func (c *Computer) PrefetchWhileIdle(shouldStop func() bool) {
+	c.loader.prepareNextBatchOnPool(shouldStop)
+}
 
 // StopDataLoader cancels the data loader's preparation of examples, and waits for its
 // background goroutine. Afterwards nothing reads the dataset until the next
@@ -248,21 +250,21 @@ func (c *Computer) StopDataLoader() {
 // schedule.
 func (c *Computer) takeTrainingBatch(t int, block tree.Node) nn.Batch {
 	begin, _ := c.job.StepSequence.Positions(t, 0)
-	first, end := c.loader.blockPositions(t, block)
+	first, end := c.loader.exampleRangeOfBlock(t, block)
 	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, block), Seed: c.job.Recipe.Seed, Step: c.job.StepSequence.Overall(t), First: first - begin, Form: c.gradientLayout}
 	if first < end {
-		c.takeNextInputs(&b)
+		c.fillBatchFromLoader(&b)
 	}
 	return b
 }
 
-// takeNextInputs takes the next batch from the data loader, and sets b's images and labels to its buffers.
+// fillBatchFromLoader takes the next batch from the data loader, and sets b's images and labels to its buffers.
 // The buffers are valid only after b.Ready has been called for their examples.
-func (c *Computer) takeNextInputs(b *nn.Batch) {
+func (c *Computer) fillBatchFromLoader(b *nn.Batch) {
 	p, begin := c.loader.takeBatch(), b.First
 	b.Images, b.Labels, b.Teaching, b.Scale = p.images, p.labels, p.teacherTargets, c.lossScaleOf(p)
-	if len(p.secondLabels) > 0 {
-		b.Second = p.secondLabels
+	if len(p.secondLabelsOfMixedImages) > 0 {
+		b.Second = p.secondLabelsOfMixedImages
 	}
 	b.Ready = func(low, high int) { c.loader.ensurePrepared(p, low-begin, high-begin) }
 }
@@ -274,14 +276,14 @@ func (c *Computer) takeNextInputs(b *nn.Batch) {
 func (c *Computer) evaluateBlock(params []float32, t int, block tree.Node, predictions []float32) nn.Sums {
 	defer func() { c.predictionWriter.predictions = nil }()
 	cuts := c.microBatchBoundsOf(t, block)
-	_, end := c.loader.blockPositions(t, block)
-	return c.pass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
+	_, end := c.loader.exampleRangeOfBlock(t, block)
+	return c.networkPass.Viewer(c.job.Recipe.Views(t)).EvaluateBlocks(params, cuts, func(yield func(nn.Batch) bool) {
 		for remaining := cuts[len(cuts)-1]; remaining > 0; {
 			var b nn.Batch
-			c.takeNextInputs(&b)
+			c.fillBatchFromLoader(&b)
 			c.replaceImagesWithFeatures(params, &b)
 			if len(predictions) > 0 {
-				c.predictionWriter.predictions, c.predictionWriter.labels, b.Scored = predictions[len(predictions)-remaining*c.job.Recipe.Data.Answers().Row():], b.Labels, c.scoreCallback(t, end-remaining)
+				c.predictionWriter.predictions, c.predictionWriter.labels, b.Scored = predictions[len(predictions)-remaining*c.job.Recipe.Data.Answers().Row():], b.Labels, c.evalOutputCallback(t, end-remaining)
 			}
 			remaining -= len(b.Labels)
 			if !yield(b) {

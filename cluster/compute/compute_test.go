@@ -134,12 +134,12 @@ func TestFeedFollowsTheSchedule(t *testing.T) {
 		if want := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}; !slices.Equal(seen, want) {
 			t.Errorf("examples %v, want %v", seen, want)
 		}
-		f.prefetchNextBatch(neverStop)
-		if f.nextBatch.batch != f.schedule[len(f.schedule)-1] || f.nextBatch.step.Epoch != 1 {
-			t.Errorf("the first block of epoch 1 is not ahead, but %+v", f.nextBatch.batch)
+		f.prepareNextBatchOnPool(neverStop)
+		if f.nextBatch.batchRange != f.schedule[len(f.schedule)-1] || f.nextBatch.step.Epoch != 1 {
+			t.Errorf("the first block of epoch 1 is not ahead, but %+v", f.nextBatch.batchRange)
 		}
 		f.setSchedule(evaluation+1, []tree.Node{all}, 1) // a different batch than the prefetched one
-		if p := takePreparedBatch(f); len(p.labels) != 10 || p.firstPosition != 0 || p.images[0] != float32(p.order.At(0))/255 {
+		if p := takePreparedBatch(f); len(p.labels) != 10 || p.firstPosition != 0 || p.images[0] != float32(p.epochOrder.At(0))/255 {
 			t.Errorf("%d examples from %d", len(p.labels), p.firstPosition)
 		}
 		f.discardNextBatch()
@@ -193,7 +193,7 @@ func TestNodesSeeTheSameImages(t *testing.T) {
 						}
 					}
 				}
-				f.prefetchNextBatch(neverStop)
+				f.prepareNextBatchOnPool(neverStop)
 			}
 		}
 		for i, image := range images[0] {
@@ -216,15 +216,15 @@ func TestRestEnds(t *testing.T) {
 		f.hasIdleCores, f.nextBatch = false, f.currentBatch
 		f.setSchedule(0, all, 1)
 		left := tasks
-		f.prefetchNextBatch(func() bool { left--; return left < 0 })
-		for i := range f.nextBatch.taskStates {
-			if is := f.nextBatch.taskStates[i].Load() == taskDone; is != (i < tasks) {
+		f.prepareNextBatchOnPool(func() bool { left--; return left < 0 })
+		for i := range f.nextBatch.decodeTaskStates {
+			if is := f.nextBatch.decodeTaskStates[i].Load() == taskDone; is != (i < tasks) {
 				t.Errorf("task %d of %d is done: %t", i, tasks, is)
 			}
 		}
 		p := takePreparedBatch(f)
 		for k, got := range p.images {
-			if want := float32(p.order.At(k)) / 255; got != want {
+			if want := float32(p.epochOrder.At(k)) / 255; got != want {
 				t.Errorf("behind %d tasks example %d is %v, want %v", tasks, k, got, want)
 			}
 		}

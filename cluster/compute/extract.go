@@ -30,15 +30,15 @@ type SharedFeatures struct {
 
 	computer *Computer
 	table    *featureTable
-	// stepInStage is the number of any step in the training stage that uses
+	// anyStepOfStage is the number of any step in the training stage that uses
 	// these features.
-	stepInStage int
+	anyStepOfStage int
 }
 
 // HasSharedFeatures reports whether any training stage of the job has features that the workers compute once and
 // exchange. Call it after UseFeatureCache.
 func (c *Computer) HasSharedFeatures() bool {
-	return c.loader.featureCache != nil && !c.simulatesWholeSteps() && slices.ContainsFunc(c.cacheableFeatures, func(f models.Features) bool { return f.Shared })
+	return c.loader.featureCache != nil && !c.simulatesWithoutLoadingData() && slices.ContainsFunc(c.cacheableFeatures, func(f models.Features) bool { return f.Shared })
 }
 
 // SharedFeatures returns the features, one entry per split, that the workers exchange before the training
@@ -48,8 +48,8 @@ func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeature
 	c.enterStageOfStep(t)
 	stage, bytes := c.job.Recipe.StageAt(t).Index, int64(0)
 	for _, table := range c.loader.featureCache.tables {
-		if table.Shared && table.coversStage(stage) && table.Cut == c.loader.cutPointsByStage[stage].forStepKind(table.Evaluation) {
-			all = append(all, &SharedFeatures{SplitName: splitNameOf(c.placeholderStepFor(table)), NumExamples: table.Examples, FloatsPerExample: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, stepInStage: t})
+		if table.Shared && table.coversStage(stage) && table.Cut == c.loader.frozenPrefixCutsByStage[stage].forStepKind(table.Evaluation) {
+			all = append(all, &SharedFeatures{SplitName: splitNameOf(c.placeholderStepFor(table)), NumExamples: table.Examples, FloatsPerExample: table.Versions * table.Cut.Shape.Len(), computer: c, table: table, anyStepOfStage: t})
 			bytes += table.Bytes()
 		}
 	}
@@ -58,7 +58,7 @@ func (c *Computer) SharedFeatures(params []float32, t int) (all []*SharedFeature
 	}
 	frozen := c.frozenParamsDigest(params)
 	for _, s := range all {
-		s.CacheKey = digest.Of(fmt.Appendf(nil, "%s %s %v %t %d %v", c.featureConfigDigest, frozen, s.table.Cut, s.table.Evaluation, s.table.Versions, s.views()))
+		s.CacheKey = digest.Of(fmt.Appendf(nil, "%s %s %v %t %d %v", c.featureConfigDigest, frozen, s.table.Cut, s.table.Evaluation, s.table.Versions, s.testTimeAugmentations()))
 	}
 	return all
 }
@@ -97,9 +97,9 @@ func (c *Computer) frozenParamsDigest(params []float32) digest.Sum {
 	return digest.Sum(h.Sum(nil))
 }
 
-// views returns the test-time augmentations (flips and shifts) for which each example has features. The
+// testTimeAugmentations returns the test-time augmentations (flips and shifts) for which each example has features. The
 // zero value stands for the unchanged image only.
-func (s *SharedFeatures) views() nn.Views {
+func (s *SharedFeatures) testTimeAugmentations() nn.Views {
 	if r := s.computer.job.Recipe; s.table.Evaluation && s.table.Versions > 1 {
 		return nn.Views{Flip: r.Evaluation.Flip, Shift: r.Evaluation.Shift}
 	}
@@ -113,7 +113,7 @@ func (s *SharedFeatures) MACsPerExample() int { return s.table.Cut.MACs * s.tabl
 func (s *SharedFeatures) Put(index int, label int32, values []float32) {
 	size := s.table.Cut.Shape.Len()
 	for v := range s.table.Versions {
-		s.computer.loader.featureCache.putVariant(s.table, variantKey{int32(index), int32(v)}, cachedExample{values[v*size:][:size], label}, nil)
+		s.computer.loader.featureCache.putVariant(s.table, variantKey{int32(index), int32(v)}, cachedFeaturesAndLabel{values[v*size:][:size], label}, nil)
 	}
 }
 
@@ -132,19 +132,19 @@ func (s *SharedFeatures) Extract(params []float32, indices []int) (values [][]fl
 	if s.table.Teacher {
 		return s.extractTeacherLogits(indices)
 	}
-	c, views := s.computer, s.views()
-	c.loader.examplesPerEvalPass = c.pass.Piece()
+	c, views := s.computer, s.testTimeAugmentations()
+	c.loader.examplesPerEvalPass = c.networkPass.Piece()
 	for range indices {
 		values = append(values, make([]float32, s.FloatsPerExample))
 	}
-	p := &preparedBatch{batch: loaderBatch{step: s.stepInStage}, step: c.placeholderStepFor(s.table), cacheLookup: cacheLookup{table: s.table}}
+	p := &preparedBatch{batchRange: loaderBatchRange{step: s.anyStepOfStage}, step: c.placeholderStepFor(s.table), cacheLookup: cacheLookup{table: s.table}}
 	cuts, cacheFeatures := c.planFeatureCaching(p, s.table.Cut)
 	for variant := 0; variant < s.table.Versions; variant += views.Len() { // in training, the mirror image needs a separate forward pass
-		for first, size := 0, c.loader.forwardBatchSize(); first < len(indices); first += size {
+		for first, size := 0, c.loader.forwardOnlyBatchSize(); first < len(indices); first += size {
 			failpoint.PassIn(c.job.ID, failpoint.Extract)
 			b := s.inputBatch(p, indices[first:min(first+size, len(indices))], variant)
 			c.forwardFrozenLayers(views, params, !p.step.Evaluation, b, cuts, func(cutIndex, k, view int, features []float32) {
-				if cacheFeatures(cutIndex, k, view, cachedExample{features, b.Labels[k]}); cutIndex == len(cuts)-1 {
+				if cacheFeatures(cutIndex, k, view, cachedFeaturesAndLabel{features, b.Labels[k]}); cutIndex == len(cuts)-1 {
 					copy(values[first+k][(variant+view)*len(features):], features)
 				}
 			})
@@ -166,8 +166,8 @@ func (s *SharedFeatures) inputBatch(p *preparedBatch, indices []int, variant int
 		failpoint.PassIn(dl.jobID, failpoint.Examples)
 		for k := low; k < high; k++ {
 			one, image, label := indices[k:k+1], c.featureBuffer[k*size:][:size], c.labelBuffer[k:k+1]
-			switch inputs, epoch := dl.preprocessingForStep(s.stepInStage), 0; {
-			case dl.fetchOnly:
+			switch inputs, epoch := dl.preprocessingForStep(s.anyStepOfStage), 0; {
+			case dl.skipDecodingForSimulation:
 				dl.fetchWithoutDecoding(p.step, one, label)
 			case p.step.Evaluation:
 				dl.preprocessing.Evaluate(dl.evaluationSplit(p.step), one, image, label)

@@ -65,7 +65,7 @@ func TestExtract(t *testing.T) {
 			if !slices.Equal(f.run(t, 0, steps), want) {
 				t.Error("other bits")
 			}
-			if n := f.computers[0].TakeForwardedImageCount() + f.computers[1].TakeForwardedImageCount(); n > 0 {
+			if n := f.computers[0].TakeFrozenOrTeacherImageCount() + f.computers[1].TakeFrozenOrTeacherImageCount(); n > 0 {
 				t.Errorf("%d images passed the frozen layers again", n)
 			}
 		})

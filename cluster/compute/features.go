@@ -21,8 +21,8 @@ func (c *Computer) UseFeatureCache(cache *FeatureCache, quotaBytes int64) {
 // and the local SGD replica. Call it if the worker's parameters may have been corrupted.
 func (c *Computer) InvalidateCaches() {
 	c.StopDataLoader()
-	c.loader.currentBatch.batch, c.localSGDReplica = loaderBatch{}, nil
-	c.pass.HoldFrozen()
+	c.loader.currentBatch.batchRange, c.localSGDReplica = loaderBatchRange{}, nil
+	c.networkPass.HoldFrozen()
 	if rc := c.loader.featureCache; rc != nil {
 		rc.clearTables(func(*featureTable) bool { return true })
 	}
@@ -47,7 +47,7 @@ type cacheLookup struct {
 	// cachedVariants holds the features of the examples that were found in the
 	// feature cache, in batch order, with one entry for each test-time
 	// augmentation.
-	cachedVariants []cachedExample
+	cachedVariants []cachedFeaturesAndLabel
 	// missingPositions lists the positions in the batch of the examples that
 	// were not found in the feature cache.
 	missingPositions []int
@@ -84,9 +84,9 @@ func (ft *featureTable) coversStage(stage int) bool {
 // lookUpCachedFeatures looks up each example of batch p in the feature cache, and records the hits and misses in
 // p. It returns the number of misses, which must be decoded.
 func (dl *dataLoader) lookUpCachedFeatures(p *preparedBatch) int {
-	t, l, n := p.batch.step, &p.cacheLookup, p.batch.endExample-p.batch.firstExample
+	t, l, n := p.batchRange.step, &p.cacheLookup, p.batchRange.endExample-p.batchRange.firstExample
 	clear(l.cachedVariants)
-	*l = cacheLookup{dl.featureTableFor(t, dl.frozenCutPointForStep(t)), l.cachedVariants[:0], l.missingPositions[:0], l.missingKeys[:0]}
+	*l = cacheLookup{dl.featureTableFor(t, dl.frozenPrefixCutForStep(t)), l.cachedVariants[:0], l.missingPositions[:0], l.missingKeys[:0]}
 	if l.table == nil {
 		return n
 	}
@@ -94,7 +94,7 @@ func (dl *dataLoader) lookUpCachedFeatures(p *preparedBatch) int {
 	for k := range n {
 		v, ok := variantKey{exampleIndex: int32(p.exampleIndexAt(k))}, false
 		if !p.step.Evaluation && inputs.Mirrors(p.augmentationEpochAt(k), int(v.exampleIndex)) {
-			v.variant = 1
+			v.augmentationIndex = 1
 		}
 		if l.cachedVariants, ok = dl.featureCache.appendVariants(l.cachedVariants, l.table, v, views); !ok {
 			l.missingPositions, l.missingKeys = append(l.missingPositions, k), append(l.missingKeys, v)
@@ -103,9 +103,9 @@ func (dl *dataLoader) lookUpCachedFeatures(p *preparedBatch) int {
 	return len(l.missingPositions)
 }
 
-// positionInBatch returns the position in the batch of the k-th example that the data loader decodes.
+// batchPositionOfMiss returns the position in the batch of the k-th example that the data loader decodes.
 // Cache hits are not decoded, so the position can be greater than k.
-func (l *cacheLookup) positionInBatch(k int) int {
+func (l *cacheLookup) batchPositionOfMiss(k int) int {
 	if l.table == nil {
 		return k
 	}
@@ -125,14 +125,14 @@ func (dl *dataLoader) testTimeViewsForStep(t int) nn.Views {
 // if the step has no frozen first layers.
 func (c *Computer) replaceImagesWithFeatures(params []float32, b *nn.Batch) {
 	p := c.loader.currentBatch
-	cut := c.loader.frozenCutPointForStep(p.batch.step)
+	cut := c.loader.frozenPrefixCutForStep(p.batchRange.step)
 	if cut.Operators == 0 || b.Ready == nil { // Ready is nil if the batch has no examples
 		return
 	}
-	views := c.loader.testTimeViewsForStep(p.batch.step)
-	n, size, count := p.batch.endExample-p.batch.firstExample, cut.Shape.Len(), views.Len()
+	views := c.loader.testTimeViewsForStep(p.batchRange.step)
+	n, size, count := p.batchRange.endExample-p.batchRange.firstExample, cut.Shape.Len(), views.Len()
 	c.featureBuffer, c.labelBuffer = floats.Grown(c.featureBuffer, n*count*size), floats.Grown(c.labelBuffer, n)
-	set := func(position, view int, e cachedExample) {
+	set := func(position, view int, e cachedFeaturesAndLabel) {
 		copy(c.featureBuffer[(position*count+view)*size:], e.features)
 		c.labelBuffer[position] = e.label
 	}
@@ -153,9 +153,9 @@ func (c *Computer) replaceImagesWithFeatures(params []float32, b *nn.Batch) {
 	if len(b.Labels) > 0 {
 		cuts, cacheFeatures := c.planFeatureCaching(p, cut)
 		c.forwardFrozenLayers(views, params, !p.step.Evaluation, *b, cuts, func(cutIndex, k, view int, values []float32) {
-			e := cachedExample{values, p.labels[k]}
+			e := cachedFeaturesAndLabel{values, p.labels[k]}
 			if cacheFeatures(cutIndex, k, view, e); cuts[cutIndex] == cut {
-				set(p.positionInBatch(k), view, e)
+				set(p.batchPositionOfMiss(k), view, e)
 			}
 		})
 	}
@@ -166,18 +166,18 @@ func (c *Computer) replaceImagesWithFeatures(params []float32, b *nn.Batch) {
 // with each example's features at each of the cuts (points in the network). See
 // nn.Viewer.Features.
 func (c *Computer) forwardFrozenLayers(views nn.Views, params []float32, training bool, b nn.Batch, cuts []nn.Cut, visit func(cut, example, view int, values []float32)) {
-	c.numForwardedImages += len(b.Labels) * views.Len()
-	if c.loader.fetchOnly {
+	c.numFrozenOrTeacherImages += len(b.Labels) * views.Len()
+	if c.loader.skipDecodingForSimulation {
 		c.simulateFrozenForward(views, b, cuts, visit)
 	} else {
-		c.pass.Viewer(views).Features(params, training, b, cuts, visit)
+		c.networkPass.Viewer(views).Features(params, training, b, cuts, visit)
 	}
 }
 
-// TakeForwardedImageCount returns how many images have been run through frozen layers or the teacher since the last call,
+// TakeFrozenOrTeacherImageCount returns how many images have been run through frozen layers or the teacher since the last call,
 // and resets that count.
-func (c *Computer) TakeForwardedImageCount() (images int) {
-	images, c.numForwardedImages = c.numForwardedImages, 0
+func (c *Computer) TakeFrozenOrTeacherImageCount() (images int) {
+	images, c.numFrozenOrTeacherImages = c.numFrozenOrTeacherImages, 0
 	return images
 }
 
@@ -186,25 +186,25 @@ func (c *Computer) TakeForwardedImageCount() (images int) {
 //
 // The last cut is stageCut, at which the current training stage starts. Earlier cuts serve later stages,
 // which freeze fewer layers. Their features get only the memory that the current stage does not need.
-func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts []nn.Cut, cacheFeatures func(cutIndex, k, view int, e cachedExample)) {
+func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts []nn.Cut, cacheFeatures func(cutIndex, k, view int, e cachedFeaturesAndLabel)) {
 	if p.table == nil {
-		return []nn.Cut{stageCut}, func(int, int, int, cachedExample) {}
+		return []nn.Cut{stageCut}, func(int, int, int, cachedFeaturesAndLabel) {}
 	}
-	rc, stage := c.loader.featureCache, c.job.Recipe.StageAt(p.batch.step).Index
+	rc, stage := c.loader.featureCache, c.job.Recipe.StageAt(p.batchRange.step).Index
 	var tables, priorityTables []*featureTable
 	for _, table := range rc.tables {
 		switch {
 		case !table.coversStage(stage):
-		case table.Cut == c.loader.cutPointsByStage[stage].forStepKind(table.Evaluation) && table.Epoch > p.step.Epoch:
+		case table.Cut == c.loader.frozenPrefixCutsByStage[stage].forStepKind(table.Evaluation) && table.Epoch > p.step.Epoch:
 			priorityTables = append(priorityTables, table)
 		case table.Evaluation == p.step.Evaluation && table.Final == p.step.Final && table.Cut.Operators < stageCut.Operators:
 			cuts, tables = append(cuts, table.Cut), append(tables, table)
 		}
 	}
 	cuts, tables = append(cuts, stageCut), append(tables, p.table)
-	return cuts, func(cutIndex, k, view int, e cachedExample) {
+	return cuts, func(cutIndex, k, view int, e cachedFeaturesAndLabel) {
 		table, v := tables[cutIndex], p.missingKeys[k]
-		v.variant += int32(view)
+		v.augmentationIndex += int32(view)
 		switch {
 		case table.Epoch <= p.step.Epoch:
 		case slices.Contains(priorityTables, table):
@@ -215,37 +215,37 @@ func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts [
 	}
 }
 
-// stageCutPoints holds the points in the network at which the training steps and the evaluations of one training
+// frozenPrefixCuts holds the points in the network at which the training steps and the evaluations of one training
 // stage start. The layers before a cut are frozen, so their outputs can be cached.
-type stageCutPoints struct{ training, evaluation nn.Cut }
+type frozenPrefixCuts struct{ training, evaluation nn.Cut }
 
-// initFrozenCutPoints finds where the frozen first layers end in each training stage, and which of their outputs can
+// initFrozenPrefixCuts finds where the frozen first layers end in each training stage, and which of their outputs can
 // be cached. Call it after initStages.
-func (c *Computer) initFrozenCutPoints(fullNet *nn.Net) (err error) {
+func (c *Computer) initFrozenPrefixCuts(fullNet *nn.Net) (err error) {
 	stages := c.stages
 	if stages == nil {
 		stages = []stageNetwork{{net: fullNet}}
 	}
 	for _, s := range stages {
-		c.loader.cutPointsByStage = append(c.loader.cutPointsByStage, stageCutPoints{models.CutOf(s.net, false), models.CutOf(s.net, true)})
+		c.loader.frozenPrefixCutsByStage = append(c.loader.frozenPrefixCutsByStage, frozenPrefixCuts{models.CutOf(s.net, false), models.CutOf(s.net, true)})
 	}
-	c.pass.HoldFrozen()
+	c.networkPass.HoldFrozen()
 	c.cacheableFeatures, err = models.FeaturesOf(fullNet, c.job.Recipe)
 	return err
 }
 
-func (c stageCutPoints) forStepKind(evaluation bool) nn.Cut {
+func (c frozenPrefixCuts) forStepKind(evaluation bool) nn.Cut {
 	if evaluation {
 		return c.evaluation
 	}
 	return c.training
 }
 
-// frozenCutPointForStep returns the point in the network at which step t starts, behind the frozen first layers. The zero
+// frozenPrefixCutForStep returns the point in the network at which step t starts, behind the frozen first layers. The zero
 // Cut means that the step starts with the images.
-func (dl *dataLoader) frozenCutPointForStep(t int) nn.Cut {
-	if dl.cutPointsByStage == nil {
+func (dl *dataLoader) frozenPrefixCutForStep(t int) nn.Cut {
+	if dl.frozenPrefixCutsByStage == nil {
 		return nn.Cut{}
 	}
-	return dl.cutPointsByStage[dl.recipe.StageAt(t).Index].forStepKind(dl.stepSequence.At(t).Evaluation)
+	return dl.frozenPrefixCutsByStage[dl.recipe.StageAt(t).Index].forStepKind(dl.stepSequence.At(t).Evaluation)
 }

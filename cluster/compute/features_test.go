@@ -99,7 +99,7 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 }
 
 // fromImages makes a Computer pass every example through all layers.
-func fromImages(c *Computer) { c.loader.cutPointsByStage = nil }
+func fromImages(c *Computer) { c.loader.frozenPrefixCutsByStage = nil }
 
 // TestKeptFeatures: the feature cache changes no bit, whatever its limit, and an example passes the frozen
 // layers once for all Computers.

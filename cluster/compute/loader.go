@@ -38,41 +38,41 @@ type dataLoader struct {
 	preprocessingByAugmentation map[job.Augment]*core.Preparation
 	pool                        *kernels.Pool
 	orderCache                  epochOrderCache
-	// minForwardBatchSize is the minimum number of examples in a batch for
+	// minForwardOnlyBatchSize is the minimum number of examples in a batch for
 	// evaluation or feature extraction. 0 means no minimum.
-	minForwardBatchSize int
-	// examplesPerTask is the number of examples that one task of the data
+	minForwardOnlyBatchSize int
+	// examplesPerDecodeTask is the number of examples that one task of the data
 	// loader decodes and augments.
-	examplesPerTask int
+	examplesPerDecodeTask int
 	// hasIdleCores is true if the host has cores that the thread pool does not
 	// use. The data loader then prepares the next batch in the background.
 	hasIdleCores bool
 
-	// cutPointsByStage says, for each training stage, where in the network the
+	// frozenPrefixCutsByStage says, for each training stage, where in the network the
 	// frozen first layers end.
-	cutPointsByStage []stageCutPoints
+	frozenPrefixCutsByStage []frozenPrefixCuts
 	// featureCache is this job's part of the process's feature cache. It is nil
 	// if the job caches no features.
-	featureCache *recipeCache
+	featureCache *recipeFeatureCache
 
 	// runTeacher computes the teacher network's logits for the given training
 	// examples, for knowledge distillation. It is nil if the job has no
 	// teacher.
-	runTeacher func(indices []int, see func(index int, e cachedExample))
+	runTeacher func(indices []int, visit func(index int, e cachedFeaturesAndLabel))
 
 	// lazyDataset loads the dataset's shards on demand. It is nil if the
 	// complete dataset is in memory.
 	lazyDataset *core.Lazy
-	// lastPrefetchedWindow holds the epoch and the index of the shuffle window
+	// prefetchedEpochAndShuffleWindow holds the epoch and the index of the shuffle window
 	// whose shards the data loader prefetched last. The epoch is −1 before the
 	// first prefetch.
-	lastPrefetchedWindow [2]int
+	prefetchedEpochAndShuffleWindow [2]int
 
-	// fetchOnly is true on a simulated host, whose data loader fetches examples
+	// skipDecodingForSimulation is true on a simulated host, whose data loader fetches examples
 	// but does not decode them.
-	fetchOnly bool
+	skipDecodingForSimulation bool
 	// labelsBySplit holds the labels of all examples in each dataset split. It
-	// is nil unless the host is simulated (fetchOnly).
+	// is nil unless the host is simulated (skipDecodingForSimulation).
 	labelsBySplit map[string][]int32
 
 	// prefetcher downloads examples before the data loader reads them. It is
@@ -82,9 +82,9 @@ type dataLoader struct {
 	// computes in later steps. nil means that the worker keeps all scheduled
 	// micro-batches.
 	assignedBlocks []tree.Node
-	// announcedBatches is the set of upcoming batches whose examples the
+	// batchesSentToPrefetcher is the set of upcoming batches whose examples the
 	// prefetcher has been told to fetch.
-	announcedBatches map[loaderBatch]bool
+	batchesSentToPrefetcher map[loaderBatchRange]bool
 
 	// scheduledStep is the step that the last call of Computer.Schedule has
 	// announced to the data loader.
@@ -95,7 +95,7 @@ type dataLoader struct {
 	// examplesPerEvalPass is how many examples one forward pass of an
 	// evaluation computes.
 	examplesPerEvalPass int
-	schedule            []loaderBatch
+	schedule            []loaderBatchRange
 	// nextBatchIndex is the index, in the data loader's schedule, of the batch
 	// that takeBatch returns next.
 	nextBatchIndex int
@@ -104,16 +104,16 @@ type dataLoader struct {
 	// to the same buffers.
 	currentBatch, nextBatch *preparedBatch
 
-	// taskPanic holds the first panic of a task that prepares examples. Once it
+	// decodeTaskPanic holds the first panic of a task that prepares examples. Once it
 	// is set, the data loader is unusable.
-	taskPanic atomic.Pointer[panics.Error]
+	decodeTaskPanic atomic.Pointer[panics.Error]
 }
 
-// A loaderBatch identifies the examples that the data loader prepares together:
+// A loaderBatchRange identifies the examples that the data loader prepares together:
 // examples [firstExample, endExample) of one block of micro-batches. In
 // training it covers the complete block, or one local step of local SGD. An
 // evaluation splits a block into several loader batches to limit memory.
-type loaderBatch struct {
+type loaderBatchRange struct {
 	step                     int
 	block                    tree.Node
 	firstExample, endExample int
@@ -122,29 +122,29 @@ type loaderBatch struct {
 // A preparedBatch holds the network inputs and labels of one loader batch. Examples whose features are
 // cached are left out. The buffers grow as needed and are reused for later batches.
 type preparedBatch struct {
-	batch loaderBatch
-	step  job.Step
+	batchRange loaderBatchRange
+	step       job.Step
 	// firstPosition is the position of the batch's first example in the epoch's
 	// shuffled order, or in the evaluated dataset split.
 	firstPosition  int
-	order          core.Order
+	epochOrder     core.Order
 	exampleIndices []int
 	images         []float32
 	labels         []int32
 	cacheLookup
-	// secondLabels holds each example's second label under mixup or CutMix. It
+	// secondLabelsOfMixedImages holds each example's second label under mixup or CutMix. It
 	// is empty if the batch is not mixed.
-	secondLabels []nn.SecondLabel
+	secondLabelsOfMixedImages []nn.SecondLabel
 	// teacherTargets holds the teacher network's logits for the batch's
 	// examples. It is nil in an evaluation, and if the job has no teacher.
 	teacherTargets *nn.Teaching
 
-	// taskStates holds taskPending, taskRunning or taskDone for each task that
+	// decodeTaskStates holds taskPending, taskRunning or taskDone for each task that
 	// prepares a part of the batch. A task prepares as many examples as package
 	// nn requests at a time. The pool's threads and the background goroutine
 	// claim tasks by compare-and-swap.
-	taskStates   []atomic.Uint32
-	backgroundWG sync.WaitGroup
+	decodeTaskStates []atomic.Uint32
+	backgroundWG     sync.WaitGroup
 	// cancelled tells the data loader's background goroutine to start no
 	// further task for this batch.
 	cancelled atomic.Bool
@@ -152,13 +152,13 @@ type preparedBatch struct {
 
 func newDataLoader(r job.Recipe, set *core.Set, preprocessing *core.Preparation, pool *kernels.Pool) *dataLoader {
 	dl := &dataLoader{
-		lastPrefetchedWindow: [2]int{-1, 0}, recipe: r, preprocessingByAugmentation: map[job.Augment]*core.Preparation{r.Augment: preprocessing},
+		prefetchedEpochAndShuffleWindow: [2]int{-1, 0}, recipe: r, preprocessingByAugmentation: map[job.Augment]*core.Preparation{r.Augment: preprocessing},
 		stepSequence: r.Sequence(), dataset: set, preprocessing: preprocessing, pool: pool, orderCache: epochOrderCache{sampler: core.NewSampler(&set.Manifest, r, nil), epoch: -1},
 		hasIdleCores: threads.Cores() > pool.Threads(), currentBatch: &preparedBatch{},
-		examplesPerTask: threads.PerTask(preprocessing.Len(), nn.AtOnce),
+		examplesPerDecodeTask: threads.PerTask(preprocessing.Len(), nn.AtOnce),
 	}
 	if pool.Threads() > 1 {
-		dl.minForwardBatchSize = minExamplesPerThread * pool.Threads()
+		dl.minForwardOnlyBatchSize = minForwardOnlyExamplesPerThread * pool.Threads()
 	}
 	dl.nextBatch = dl.currentBatch
 	if dl.hasIdleCores {
@@ -167,17 +167,17 @@ func newDataLoader(r job.Recipe, set *core.Set, preprocessing *core.Preparation,
 	return dl
 }
 
-// targetForwardBatchBytes is the preferred size of the inputs of a forward-only batch. Larger batches would
+// targetForwardOnlyBatchBytes is the preferred size of the inputs of a forward-only batch. Larger batches would
 // leave the CPU cache between their preparation and the forward pass.
-const targetForwardBatchBytes = 2 << 20
+const targetForwardOnlyBatchBytes = 2 << 20
 
-// maxForwardBatchBytes limits the inputs of a forward-only batch even if the network could evaluate more
+// maxForwardOnlyBatchBytes limits the inputs of a forward-only batch even if the network could evaluate more
 // examples at a time. Each worker of a process would otherwise hold hundreds of MB of large images.
-const maxForwardBatchBytes = 10_000_000
+const maxForwardOnlyBatchBytes = 10_000_000
 
-// minExamplesPerThread is the minimum number of examples per thread in a forward-only batch. With fewer,
+// minForwardOnlyExamplesPerThread is the minimum number of examples per thread in a forward-only batch. With fewer,
 // the threads would often wait for each other. It overrides the byte limits, unless memory is short.
-const minExamplesPerThread = 4
+const minForwardOnlyExamplesPerThread = 4
 
 // setSchedule splits the given blocks of micro-batches in step t into loader
 // batches, and makes these the data loader's schedule. It appends the first
@@ -197,8 +197,8 @@ func (dl *dataLoader) setSchedule(t int, blocks []tree.Node, examplesPerEvalPass
 
 // batchesOf splits the given blocks of micro-batches in step t into the batches
 // that the data loader prepares, and yields these in order.
-func (dl *dataLoader) batchesOf(t int, blocks []tree.Node) iter.Seq[loaderBatch] {
-	return func(yield func(loaderBatch) bool) {
+func (dl *dataLoader) batchesOf(t int, blocks []tree.Node) iter.Seq[loaderBatchRange] {
+	return func(yield func(loaderBatchRange) bool) {
 		evaluation := dl.stepSequence.At(t).Evaluation
 		for _, block := range blocks {
 			if dl.recipe.Local() && !evaluation {
@@ -207,14 +207,14 @@ func (dl *dataLoader) batchesOf(t int, blocks []tree.Node) iter.Seq[loaderBatch]
 				}
 				continue
 			}
-			first, end := dl.blockPositions(t, block)
+			first, end := dl.exampleRangeOfBlock(t, block)
 			count := end - first
 			size := count
 			if evaluation {
-				size = dl.forwardBatchSize()
+				size = dl.forwardOnlyBatchSize()
 			}
 			for low := 0; low < count; low += size {
-				if !yield(loaderBatch{t, block, low, min(low+size, count)}) {
+				if !yield(loaderBatchRange{t, block, low, min(low+size, count)}) {
 					return
 				}
 			}
@@ -222,17 +222,17 @@ func (dl *dataLoader) batchesOf(t int, blocks []tree.Node) iter.Seq[loaderBatch]
 	}
 }
 
-// forwardBatchSize returns the number of examples in a forward-only batch, as used by evaluations and by
+// forwardOnlyBatchSize returns the number of examples in a forward-only batch, as used by evaluations and by
 // feature extraction.
-func (dl *dataLoader) forwardBatchSize() int {
-	size := max(1, targetForwardBatchBytes/4/dl.preprocessing.Len()/dl.examplesPerEvalPass) * dl.examplesPerEvalPass
-	return max(1, dl.minForwardBatchSize, min(size, maxForwardBatchBytes/4/dl.preprocessing.Len()))
+func (dl *dataLoader) forwardOnlyBatchSize() int {
+	size := max(1, targetForwardOnlyBatchBytes/4/dl.preprocessing.Len()/dl.examplesPerEvalPass) * dl.examplesPerEvalPass
+	return max(1, dl.minForwardOnlyBatchSize, min(size, maxForwardOnlyBatchBytes/4/dl.preprocessing.Len()))
 }
 
-// blockPositions returns the range [low, high) that the examples of a block of
+// exampleRangeOfBlock returns the range [low, high) that the examples of a block of
 // micro-batches occupy in the epoch's shuffled order, or in the evaluated
 // dataset split.
-func (dl *dataLoader) blockPositions(t int, block tree.Node) (low, high int) {
+func (dl *dataLoader) exampleRangeOfBlock(t int, block tree.Node) (low, high int) {
 	low, _ = dl.stepSequence.Positions(t, block.Low)
 	_, high = dl.stepSequence.Positions(t, block.High-1)
 	return low, high
@@ -247,16 +247,16 @@ func (dl *dataLoader) takeBatch() *preparedBatch {
 	dl.nextBatchIndex++
 	if dl.hasIdleCores && dl.initNextBatch() {
 		p := dl.nextBatch
-		p.backgroundWG.Go(func() { dl.runTasks(p, 0, len(p.taskStates), p.cancelled.Load) })
+		p.backgroundWG.Go(func() { dl.runDecodeTasks(p, 0, len(p.decodeTaskStates), p.cancelled.Load) })
 	}
 	return dl.currentBatch
 }
 
-// prefetchNextBatch prepares the next scheduled batch on the thread pool, until shouldStop returns true.
-func (dl *dataLoader) prefetchNextBatch(shouldStop func() bool) {
+// prepareNextBatchOnPool prepares the next scheduled batch on the thread pool, until shouldStop returns true.
+func (dl *dataLoader) prepareNextBatchOnPool(shouldStop func() bool) {
 	if dl.initNextBatch() {
 		p := dl.nextBatch
-		dl.pool.Run(len(p.taskStates), func(i int) { dl.runTasks(p, i, i+1, shouldStop) })
+		dl.pool.Run(len(p.decodeTaskStates), func(i int) { dl.runDecodeTasks(p, i, i+1, shouldStop) })
 	}
 }
 
@@ -267,36 +267,36 @@ func (dl *dataLoader) initNextBatch() bool {
 		return false
 	}
 	b, p := dl.schedule[dl.nextBatchIndex], dl.nextBatch
-	if p.batch == b {
+	if p.batchRange == b {
 		return true
 	}
 	dl.discardNextBatch()
-	dl.announceUpcomingExamples()
-	n := dl.locateBatch(p, b, true)
+	dl.prefetchUpcomingExamples()
+	n := dl.resolveBatchAndCountMisses(p, b, true)
 	if n > 0 && !p.step.Evaluation {
 		dl.prefetchShards(p)
 	}
 	p.exampleIndices, p.images, p.labels = floats.Grown(p.exampleIndices, n), floats.Grown(p.images, n*dl.preprocessing.Len()), floats.Grown(p.labels, n)
-	p.secondLabels = p.secondLabels[:0]
+	p.secondLabelsOfMixedImages = p.secondLabelsOfMixedImages[:0]
 	if !p.step.Evaluation && dl.preprocessingForStep(b.step).Mixes() {
-		p.secondLabels = floats.Grown(p.secondLabels, n)
+		p.secondLabelsOfMixedImages = floats.Grown(p.secondLabelsOfMixedImages, n)
 	}
-	p.taskStates = floats.Grown(p.taskStates, (n+dl.examplesPerTask-1)/dl.examplesPerTask)
-	for i := range p.taskStates {
-		p.taskStates[i].Store(taskPending)
+	p.decodeTaskStates = floats.Grown(p.decodeTaskStates, (n+dl.examplesPerDecodeTask-1)/dl.examplesPerDecodeTask)
+	for i := range p.decodeTaskStates {
+		p.decodeTaskStates[i].Store(taskPending)
 	}
 	p.cancelled.Store(false)
 	return true
 }
 
-// locateBatch sets p's step, position and example order to those of batch b. It returns how many examples
+// resolveBatchAndCountMisses sets p's step, position and example order to those of batch b. It returns how many examples
 // must be decoded because their features are not cached. willCompute is false if the batch is only
 // announced to the prefetcher; the teacher is then not run.
-func (dl *dataLoader) locateBatch(p *preparedBatch, b loaderBatch, willCompute bool) int {
-	low, _ := dl.blockPositions(b.step, b.block)
-	p.batch, p.step, p.firstPosition, p.teacherTargets = b, dl.stepSequence.At(b.step), low+b.firstExample, nil
+func (dl *dataLoader) resolveBatchAndCountMisses(p *preparedBatch, b loaderBatchRange, willCompute bool) int {
+	low, _ := dl.exampleRangeOfBlock(b.step, b.block)
+	p.batchRange, p.step, p.firstPosition, p.teacherTargets = b, dl.stepSequence.At(b.step), low+b.firstExample, nil
 	if !p.step.Evaluation {
-		p.order = dl.orderCache.forEpoch(p.step.Epoch)
+		p.epochOrder = dl.orderCache.forEpoch(p.step.Epoch)
 		if dl.runTeacher != nil {
 			dl.attachTeacherTargets(p, willCompute)
 		}
@@ -308,7 +308,7 @@ func (dl *dataLoader) locateBatch(p *preparedBatch, b loaderBatch, willCompute b
 func (dl *dataLoader) discardNextBatch() {
 	dl.nextBatch.cancelled.Store(true)
 	dl.nextBatch.backgroundWG.Wait()
-	dl.nextBatch.batch = loaderBatch{}
+	dl.nextBatch.batchRange = loaderBatchRange{}
 }
 
 // These are the states of a task that prepares a few examples of a batch.
@@ -321,29 +321,31 @@ const (
 // ensurePrepared returns once examples [low, high) of p are prepared. It runs the tasks that no other
 // goroutine has started, and waits for the rest. If any task has panicked, ensurePrepared panics too.
 func (dl *dataLoader) ensurePrepared(p *preparedBatch, low, high int) {
-	first, end := low/dl.examplesPerTask, (high+dl.examplesPerTask-1)/dl.examplesPerTask
-	dl.runTasks(p, first, end, neverStop)
-	for i := range p.taskStates[first:end] {
-		for p.taskStates[first+i].Load() != taskDone {
+	first, end := low/dl.examplesPerDecodeTask, (high+dl.examplesPerDecodeTask-1)/dl.examplesPerDecodeTask
+	dl.runDecodeTasks(p, first, end, neverStop)
+	for i := range p.decodeTaskStates[first:end] {
+		for p.decodeTaskStates[first+i].Load() != taskDone {
 			runtime.Gosched()
 		}
 	}
-	if err := dl.taskPanic.Load(); err != nil {
+	if err := dl.decodeTaskPanic.Load(); err != nil {
 		panic(err)
 	}
 }
 
 func neverStop() bool { return false }
 
-// runTasks claims and runs the pending tasks among [first, end) of batch p, until shouldStop returns true.
+// runDecodeTasks claims and runs the pending tasks among [first, end) of batch p, until shouldStop returns true.
 // A task that panics is marked as done, because other goroutines may be waiting for it.
-func (dl *dataLoader) runTasks(p *preparedBatch, first, end int, shouldStop func() bool) {
+func (dl *dataLoader) runDecodeTasks(p *preparedBatch, first, end int, shouldStop func() bool) {
 	for i := first; i < end && !shouldStop(); i++ {
-		if p.taskStates[i].CompareAndSwap(taskPending, taskRunning) {
-			if err := panics.Catch(func() { dl.prepareExamples(p, i*dl.examplesPerTask, min((i+1)*dl.examplesPerTask, len(p.labels))) }); err != nil {
-				dl.taskPanic.CompareAndSwap(nil, err)
+		if p.decodeTaskStates[i].CompareAndSwap(taskPending, taskRunning) {
+			if err := panics.Catch(func() {
+				dl.prepareExamples(p, i*dl.examplesPerDecodeTask, min((i+1)*dl.examplesPerDecodeTask, len(p.labels)))
+			}); err != nil {
+				dl.decodeTaskPanic.CompareAndSwap(nil, err)
 			}
-			p.taskStates[i].Store(taskDone)
+			p.decodeTaskStates[i].Store(taskDone)
 		}
 	}
 }
@@ -352,25 +354,25 @@ func (dl *dataLoader) runTasks(p *preparedBatch, first, end int, shouldStop func
 func (dl *dataLoader) prepareExamples(p *preparedBatch, low, high int) {
 	failpoint.PassIn(dl.jobID, failpoint.Examples)
 	for k := low; k < high; k++ {
-		p.exampleIndices[k] = p.exampleIndexAt(p.positionInBatch(k))
+		p.exampleIndices[k] = p.exampleIndexAt(p.batchPositionOfMiss(k))
 	}
 	size := dl.preprocessing.Len()
 	indices, images, labels := p.exampleIndices[low:high], p.images[low*size:high*size], p.labels[low:high]
 	switch {
-	case dl.fetchOnly:
+	case dl.skipDecodingForSimulation:
 		dl.fetchWithoutDecoding(p.step, indices, labels)
 		return
 	case p.step.Evaluation:
 		dl.preprocessing.Evaluate(dl.evaluationSplit(p.step), indices, images, labels)
 	case dl.recipe.Sampling != "" || dl.recipe.EpochExamples > 0: // an example may recur in an epoch, so each occurrence gets its own augmentation seed
 		for k := range indices {
-			dl.preprocessingForStep(p.batch.step).Train(dl.dataset.Train, p.augmentationEpochAt(p.positionInBatch(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
+			dl.preprocessingForStep(p.batchRange.step).Train(dl.dataset.Train, p.augmentationEpochAt(p.batchPositionOfMiss(low+k)), indices[k:k+1], images[k*size:][:size], labels[k:k+1])
 		}
 	default:
-		dl.preprocessingForStep(p.batch.step).Train(dl.dataset.Train, p.step.Epoch, indices, images, labels)
+		dl.preprocessingForStep(p.batchRange.step).Train(dl.dataset.Train, p.step.Epoch, indices, images, labels)
 	}
-	if len(p.secondLabels) > 0 {
-		dl.preprocessingForStep(p.batch.step).Mix(dl.dataset.Train, &p.order, p.step.Epoch, p.firstPosition+low, images, labels, p.secondLabels[low:high])
+	if len(p.secondLabelsOfMixedImages) > 0 {
+		dl.preprocessingForStep(p.batchRange.step).Mix(dl.dataset.Train, &p.epochOrder, p.step.Epoch, p.firstPosition+low, images, labels, p.secondLabelsOfMixedImages[low:high])
 	}
 }
 
@@ -388,13 +390,13 @@ func (p *preparedBatch) exampleIndexAt(position int) int {
 	if p.step.Evaluation {
 		return p.firstPosition + position
 	}
-	return p.order.At(p.firstPosition + position)
+	return p.epochOrder.At(p.firstPosition + position)
 }
 
 // augmentationEpochAt returns the epoch number that seeds the random augmentation of the training example
 // at a position in the batch.
 func (p *preparedBatch) augmentationEpochAt(position int) int {
-	return p.order.EpochAt(p.step.Epoch, p.firstPosition+position)
+	return p.epochOrder.EpochAt(p.step.Epoch, p.firstPosition+position)
 }
 
 // An epochOrderCache caches the shuffled order of the training examples for the most recently used epoch.
@@ -417,19 +419,19 @@ func (dl *dataLoader) prefetchShards(p *preparedBatch) {
 	if dl.lazyDataset == nil {
 		return
 	}
-	w := p.order.Window(p.firstPosition)
+	w := p.epochOrder.Window(p.firstPosition)
 	window := [2]int{p.step.Epoch, w}
-	if dl.lastPrefetchedWindow == window {
+	if dl.prefetchedEpochAndShuffleWindow == window {
 		return
 	}
-	shards := slices.Clone(p.order.Shards(w))
-	if w+1 < p.order.Windows() {
-		shards = append(shards, p.order.Shards(w+1)...)
+	shards := slices.Clone(p.epochOrder.Shards(w))
+	if w+1 < p.epochOrder.Windows() {
+		shards = append(shards, p.epochOrder.Shards(w+1)...)
 	} else if next := p.step.Epoch + 1; next < dl.stepSequence.Epochs {
 		order := dl.orderCache.sampler.Order(next)
 		shards = append(shards, order.Shards(0)...)
 	}
 	if dl.lazyDataset.Prefetch(shards) {
-		dl.lastPrefetchedWindow = window
+		dl.prefetchedEpochAndShuffleWindow = window
 	}
 }

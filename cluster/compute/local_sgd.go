@@ -30,7 +30,7 @@ func (c *Computer) computeLocalSGDRound(params []float32, t int, block tree.Node
 		sums = c.computeLocalSGDRound(params, t, left, dst, depth)
 	default:
 		sums, second = c.computeLocalSGDRound(params, t, left, dst, depth), c.rightSubtreeGradientBuffer(depth, len(dst))
-		sums = addSums(sums, c.computeLocalSGDRound(params, t, right, second, depth+1))
+		sums = addLossAndCounts(sums, c.computeLocalSGDRound(params, t, right, second, depth+1))
 	}
 	bfloat16 := c.job.Recipe.BFloat16() && block.High-block.Low >= c.job.Recipe.Unit()
 	c.parallelForVectorSegments(len(dst), func(leaf int) {
@@ -60,9 +60,9 @@ func (c *Computer) runLocalSteps(params []float32, t, replica int, dst []float32
 		}
 		c.microBatchBounds = append(c.microBatchBounds[:0], 0, high-low)
 		b := nn.Batch{Cuts: c.microBatchBounds, Seed: c.job.Recipe.Seed, Step: seq.Overall(t), First: low - begin, Form: c.gradientLayout}
-		c.takeNextInputs(&b)
+		c.fillBatchFromLoader(&b)
 		c.replaceImagesWithFeatures(params, &b)
-		sums = addSums(sums, digest.Sums(c.pass.Gradient(r.Params(), b, dst)))
+		sums = addLossAndCounts(sums, digest.Sums(c.networkPass.Gradient(r.Params(), b, dst)))
 		r.Step(dst, high-low, c.job.Recipe.LocalRate(t, k))
 	}
 	r.Change(dst, params, sums.Examples)
@@ -87,11 +87,11 @@ func (c *Computer) localSGDReplicaForRound(params []float32, t int) *optim.Repli
 // yieldLocalStepBatches yields one loader batch for each inner step of local
 // SGD, for each model replica in the block. It returns false if yield has
 // returned false.
-func (dl *dataLoader) yieldLocalStepBatches(t int, block tree.Node, yield func(loaderBatch) bool) bool {
-	first, _ := dl.blockPositions(t, block)
+func (dl *dataLoader) yieldLocalStepBatches(t int, block tree.Node, yield func(loaderBatchRange) bool) bool {
+	first, _ := dl.exampleRangeOfBlock(t, block)
 	for m := block.Low; m < block.High; m++ {
 		for k := range dl.stepSequence.Batches(t) {
-			if low, high := dl.stepSequence.LocalPositions(t, m, k); low < high && !yield(loaderBatch{t, block, low - first, high - first}) {
+			if low, high := dl.stepSequence.LocalPositions(t, m, k); low < high && !yield(loaderBatchRange{t, block, low - first, high - first}) {
 				return false
 			}
 		}

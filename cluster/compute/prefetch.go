@@ -42,30 +42,30 @@ const (
 	maxPrefetchExamples = 512
 )
 
-// announceUpcomingExamples tells the prefetcher which examples the next batches need, assuming that the
+// prefetchUpcomingExamples tells the prefetcher which examples the next batches need, assuming that the
 // worker keeps its blocks. It skips batches that were announced before, and examples with cached features.
-func (dl *dataLoader) announceUpcomingExamples() {
+func (dl *dataLoader) prefetchUpcomingExamples() {
 	if dl.prefetcher == nil {
 		return
 	}
-	before, window, count := dl.announcedBatches, dl.prefetcher.MaxPendingExamples(), 0
-	dl.announcedBatches = make(map[loaderBatch]bool, len(before))
+	before, window, count := dl.batchesSentToPrefetcher, dl.prefetcher.MaxPendingExamples(), 0
+	dl.batchesSentToPrefetcher = make(map[loaderBatchRange]bool, len(before))
 	var p preparedBatch
 	for b := range dl.upcomingBatches() {
 		n := b.endExample - b.firstExample
 		count += n
-		exceedsWindow := len(dl.announcedBatches) > 0 && count > window
-		exceedsLimit := len(dl.announcedBatches) > 1 && count > maxPrefetchExamples
+		exceedsWindow := len(dl.batchesSentToPrefetcher) > 0 && count > window
+		exceedsLimit := len(dl.batchesSentToPrefetcher) > 1 && count > maxPrefetchExamples
 		if exceedsWindow || exceedsLimit {
 			return
 		}
-		dl.announcedBatches[b] = true
+		dl.batchesSentToPrefetcher[b] = true
 		if before[b] {
 			continue
 		}
-		indices := make([]int, min(dl.locateBatch(&p, b, false), window))
+		indices := make([]int, min(dl.resolveBatchAndCountMisses(&p, b, false), window))
 		for k := range indices {
-			indices[k] = p.exampleIndexAt(p.positionInBatch(k))
+			indices[k] = p.exampleIndexAt(p.batchPositionOfMiss(k))
 		}
 		dl.prefetcher.PrefetchExamples(splitNameOf(p.step), indices)
 	}
@@ -73,8 +73,8 @@ func (dl *dataLoader) announceUpcomingExamples() {
 
 // upcomingBatches yields the remaining batches of the scheduled step, and then the batches of the worker's
 // assigned blocks in the next maxPrefetchSteps steps.
-func (dl *dataLoader) upcomingBatches() iter.Seq[loaderBatch] {
-	return func(yield func(loaderBatch) bool) {
+func (dl *dataLoader) upcomingBatches() iter.Seq[loaderBatchRange] {
+	return func(yield func(loaderBatchRange) bool) {
 		for _, b := range dl.schedule[dl.nextBatchIndex:] {
 			if b.step == dl.scheduledStep && !yield(b) {
 				return

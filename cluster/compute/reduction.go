@@ -20,7 +20,7 @@ func (c *Computer) lossScaleOf(p *preparedBatch) float64 {
 	case c.labelsForWeightedLoss != nil:
 		first, sum := c.job.StepSequence.First(p.step.Index), 0.0
 		for i := range examples {
-			sum += float64(criterion.Weight[int(c.labelsForWeightedLoss[p.order.At(first+i)])%len(criterion.Weight)])
+			sum += float64(criterion.Weight[int(c.labelsForWeightedLoss[p.epochOrder.At(first+i)])%len(criterion.Weight)])
 		}
 		if sum > 0 { // PyTorch gives NaN if all class weights in the batch are zero
 			return float64(examples) / sum
@@ -29,9 +29,9 @@ func (c *Computer) lossScaleOf(p *preparedBatch) float64 {
 	return 1
 }
 
-// initLossReduction reads the labels of all training examples if the loss is a weighted mean. That mean
+// loadLabelsForWeightedLoss reads the labels of all training examples if the loss is a weighted mean. That mean
 // divides by the class weights of all examples in a step, including those of other workers.
-func (c *Computer) initLossReduction(ctx context.Context) (err error) {
+func (c *Computer) loadLabelsForWeightedLoss(ctx context.Context) (err error) {
 	r := c.job.Recipe
 	if r.Criterion.Reduction != job.ReductionWeighted || len(r.Criterion.Weight) == 0 || r.Simulated() > 0 {
 		return nil

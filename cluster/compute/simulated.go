@@ -8,15 +8,15 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// simulation is the state of a Computer that sleeps instead of computing.
-type simulation struct {
+// simulatedComputeState is the state of a Computer that sleeps instead of computing.
+type simulatedComputeState struct {
 	clock simulatedClock
 	// evenShareMicroBatches is how many micro-batches each worker computes if a
 	// step is divided evenly, or 0 if that is unknown.
 	evenShareMicroBatches int
-	// microBatchesPerStepTime is the number of micro-batches for which the
+	// microBatchesInNominalStep is the number of micro-batches for which the
 	// Computer sleeps exactly the job's simulated step time.
-	microBatchesPerStepTime int
+	microBatchesInNominalStep int
 	// readyPointsByStage caches, for each training stage, the moments of a
 	// simulated backward pass at which more of the gradient becomes final.
 	readyPointsByStage map[int][]gradientReadyPoint
@@ -32,7 +32,7 @@ type simulation struct {
 // dedicated cores would have started that much earlier, so the sleep is that
 // much shorter.
 func (c *Computer) SetSimulatedTiming(evenShareMicroBatches int, cpuWait time.Duration) {
-	c.simulation.evenShareMicroBatches, c.simulation.clock.startDelay = evenShareMicroBatches, cpuWait
+	c.simulation.evenShareMicroBatches, c.simulation.clock.startLagToMakeUp = evenShareMicroBatches, cpuWait
 }
 
 // simulateBlock replaces ComputeBlock if the job simulates its computation. It only sleeps, in proportion to
@@ -49,7 +49,7 @@ func (c *Computer) simulateBlock(t int, block tree.Node, grad []float32, onFinal
 	if c.job.StepSequence.At(t).Evaluation {
 		microBatches = float64(block.High - block.Low) // a simulated evaluation takes as long as a training batch, whatever its size
 	}
-	batchTime := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.microBatchesPerStepTime, 1)))
+	batchTime := time.Duration(float64(r.Simulated()) * microBatches / float64(max(s.microBatchesInNominalStep, 1)))
 	defer s.clock.startComputation(grad)()
 	switch {
 	case r.Local() || c.job.StepSequence.At(t).Evaluation:
@@ -68,9 +68,9 @@ func (c *Computer) simulateBlock(t int, block tree.Node, grad []float32, onFinal
 	return digest.Sums{Examples: examples}
 }
 
-// simulateTrainingPass sleeps for passTime, in place of a forward and a backward pass. If onFinal is not nil,
+// simulateTrainingPass sleeps for passTime, in place of a forward and a backward pass. If onGradientFinal is not nil,
 // it is called at the moments when a real backward pass would have finished more of the gradient.
-func (c *Computer) simulateTrainingPass(passTime time.Duration, examples int, onFinal func(from int)) {
+func (c *Computer) simulateTrainingPass(passTime time.Duration, exampleCount int, onFinal func(from int)) {
 	var slept time.Duration
 	if onFinal != nil {
 		for _, r := range c.gradientReadyPointsOfStage() {
@@ -80,7 +80,7 @@ func (c *Computer) simulateTrainingPass(passTime time.Duration, examples int, on
 				return
 			}
 			slept = at
-			onFinal(c.gradientLayout.Final(r.firstFinalParam, examples))
+			onFinal(c.gradientLayout.Final(r.gradientFinalFromOffset, exampleCount))
 		}
 	}
 	c.simulation.clock.sleep(passTime - slept)

@@ -13,17 +13,17 @@ type gradientReadyPoint struct {
 	// timeFraction is the fraction of the simulated training pass's time that
 	// has elapsed, from 0 to 1.
 	timeFraction float64
-	// firstFinalParam is the offset in the parameter vector from which on all
+	// gradientFinalFromOffset is the offset in the parameter vector from which on all
 	// gradients are final.
-	firstFinalParam int
+	gradientFinalFromOffset int
 }
 
 // These constants model the time of a training pass. For ResNets, NiN and MobileNet, they predict when each
 // layer's gradient is final to within a tenth of the time of a real pass.
 const (
-	// macsPerActivation is the cost of one element of a layer's output, in multiply-adds. It accounts for
+	// modelledMACsPerOutputElement is the cost of one element of a layer's output, in multiply-adds. It accounts for
 	// normalisation, activation functions and pooling, which read and write each element.
-	macsPerActivation = 32
+	modelledMACsPerOutputElement = 32
 	// backwardToForwardRatio is the time of a layer's backward pass relative to its forward pass. Half of
 	// that time goes to the gradient of the layer's input.
 	backwardToForwardRatio = 1.75
@@ -34,9 +34,9 @@ const (
 type operatorCost struct {
 	// forwardMACs is the cost of the operator's forward pass, in multiply-adds.
 	forwardMACs float64
-	// firstTrainedParam is the offset of the operator's first trainable
+	// firstTrainableParamOffset is the offset of the operator's first trainable
 	// parameter in the parameter vector, or -1 if the operator has none.
-	firstTrainedParam int
+	firstTrainableParamOffset int
 }
 
 // gradientReadyPointsOf estimates the moments of a training pass at which more of the gradient is final, in
@@ -46,14 +46,14 @@ func gradientReadyPointsOf(net *nn.Net) (points []gradientReadyPoint) {
 	for _, o := range operators {
 		spent += o.forwardMACs
 	}
-	firstTrained := slices.IndexFunc(operators, func(o operatorCost) bool { return o.firstTrainedParam >= 0 })
+	firstTrained := slices.IndexFunc(operators, func(o operatorCost) bool { return o.firstTrainableParamOffset >= 0 })
 	if firstTrained < 0 {
 		return nil
 	}
 	for _, o := range slices.Backward(operators[firstTrained+1:]) {
 		spent += float64(backwardToForwardRatio * o.forwardMACs)
-		if o.firstTrainedParam >= 0 {
-			points = append(points, gradientReadyPoint{spent, o.firstTrainedParam})
+		if o.firstTrainableParamOffset >= 0 {
+			points = append(points, gradientReadyPoint{spent, o.firstTrainableParamOffset})
 		}
 	}
 	spent += float64(backwardToForwardRatio / 2 * operators[firstTrained].forwardMACs)
@@ -67,20 +67,20 @@ func operatorCosts(net *nn.Net) (operators []operatorCost) {
 	operatorOf := map[string]int{} // maps a layer's name to the index of its top-level operator
 	for _, o := range netplan.Of(net).Training {
 		if o.Depth == 0 {
-			operators = append(operators, operatorCost{firstTrainedParam: -1})
+			operators = append(operators, operatorCost{firstTrainableParamOffset: -1})
 		}
 		for _, layer := range o.Layers {
 			operatorOf[layer] = len(operators) - 1
 		}
 	}
 	for _, l := range net.Layers() {
-		operators[operatorOf[l.Name]].forwardMACs += float64(l.MACs + macsPerActivation*l.Out.Len())
+		operators[operatorOf[l.Name]].forwardMACs += float64(l.MACs + modelledMACsPerOutputElement*l.Out.Len())
 	}
 	for _, t := range slices.Backward(net.Tensors()) {
 		for name := t.Name; !t.Frozen && strings.Contains(name, "."); {
 			name = name[:strings.LastIndexByte(name, '.')]
 			if i, isLayer := operatorOf[name]; isLayer {
-				operators[i].firstTrainedParam = t.Offset
+				operators[i].firstTrainableParamOffset = t.Offset
 				break
 			}
 		}

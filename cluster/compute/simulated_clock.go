@@ -11,10 +11,10 @@ import (
 // Each sleep ends when the host would have finished on dedicated cores. So a sleep is shortened by the time
 // that the process has spent waiting for a core.
 type simulatedClock struct {
-	// startDelay is how much later the next simulated computation starts than
+	// startLagToMakeUp is how much later the next simulated computation starts than
 	// it would on dedicated cores. That computation's first sleep is shortened
 	// by this delay.
-	startDelay time.Duration
+	startLagToMakeUp time.Duration
 	// sleepDeadline is the time at which the latest sleep of the current
 	// simulated computation should end.
 	sleepDeadline time.Time
@@ -39,28 +39,28 @@ func (c *simulatedClock) enableCPUContention() {
 // startComputation starts timing a simulated computation, and zeroes its result within that time. The
 // returned function ends the computation, and records by how much the sleeps have overrun.
 func (c *simulatedClock) startComputation(result []float32) (stop func()) {
-	c.sleepDeadline = time.Now().Add(-c.startDelay)
+	c.sleepDeadline = time.Now().Add(-c.startLagToMakeUp)
 	clear(result)
 	if c.cpuTimePerCore != nil {
 		c.chargedCPUTimePerCore = c.cpuTimePerCore()
 	}
-	return func() { c.startDelay = max(0, time.Since(c.sleepDeadline)) }
+	return func() { c.startLagToMakeUp = max(0, time.Since(c.sleepDeadline)) }
 }
 
 // sleep simulates computing for the duration d. With CPU contention enabled, it sleeps longer by the CPU
 // time that the process has used meanwhile.
 func (c *simulatedClock) sleep(d time.Duration) {
-	c.advanceDeadline(d)
+	c.extendDeadlineAndSleep(d)
 	if c.cpuTimePerCore != nil {
 		before := c.chargedCPUTimePerCore
 		c.chargedCPUTimePerCore = c.cpuTimePerCore()
 		// CPU contention at most doubles the sleep, because a fair scheduler
 		// would give a real computation half of each core
-		c.advanceDeadline(min(c.chargedCPUTimePerCore-before, d))
+		c.extendDeadlineAndSleep(min(c.chargedCPUTimePerCore-before, d))
 	}
 }
 
-func (c *simulatedClock) advanceDeadline(d time.Duration) {
+func (c *simulatedClock) extendDeadlineAndSleep(d time.Duration) {
 	c.sleepDeadline = c.sleepDeadline.Add(d)
 	time.Sleep(time.Until(c.sleepDeadline))
 }

@@ -17,15 +17,15 @@ import (
 // cores. Examples are still fetched, features are still exchanged, and the layers behind frozen layers are
 // still computed. A sleep replaces only the decoding of an image and its pass through the network.
 
-// simulatesWholeSteps reports whether the Computer only sleeps for each step, without fetching any example.
-func (c *Computer) simulatesWholeSteps() bool {
-	return c.job.Recipe.Simulated() > 0 && !c.loader.fetchOnly
+// simulatesWithoutLoadingData reports whether the Computer only sleeps for each step, without fetching any example.
+func (c *Computer) simulatesWithoutLoadingData() bool {
+	return c.job.Recipe.Simulated() > 0 && !c.loader.skipDecodingForSimulation
 }
 
-// enableFetchOnly makes the data loader fetch examples without decoding them. It reads all labels in
+// disableDecodingForSimulation makes the data loader fetch examples without decoding them. It reads all labels in
 // advance, because the trainable layers need them, and reading a single example would decode its photo.
-func (dl *dataLoader) enableFetchOnly(ctx context.Context) error {
-	dl.fetchOnly = true
+func (dl *dataLoader) disableDecodingForSimulation(ctx context.Context) error {
+	dl.skipDecodingForSimulation = true
 	dl.labelsBySplit = map[string][]int32{}
 	for _, split := range []string{core.Train, core.Val, core.Test} {
 		labels, err := dl.dataset.Labels(ctx, split)
@@ -37,8 +37,8 @@ func (dl *dataLoader) enableFetchOnly(ctx context.Context) error {
 	return nil
 }
 
-// fetchExample waits until a streamed example has arrived, and returns its label without decoding the image.
-func (dl *dataLoader) fetchExample(split string, index int) int32 {
+// awaitExampleAndGetLabel waits until a streamed example has arrived, and returns its label without decoding the image.
+func (dl *dataLoader) awaitExampleAndGetLabel(split string, index int) int32 {
 	if dl.prefetcher != nil {
 		dl.prefetcher.Record(split, index, nil)
 	}
@@ -49,7 +49,7 @@ func (dl *dataLoader) fetchExample(split string, index int) int32 {
 // core.Preparation would, but no images.
 func (dl *dataLoader) fetchWithoutDecoding(step job.Step, indices []int, labels []int32) {
 	for k, index := range indices {
-		labels[k] = dl.fetchExample(splitNameOf(step), index)
+		labels[k] = dl.awaitExampleAndGetLabel(splitNameOf(step), index)
 		if dl.recipe.Taught() && !step.Evaluation { // with a teacher, the example's index replaces its label (see core.NumberExamples)
 			labels[k] = int32(index)
 		}
@@ -60,7 +60,7 @@ func (dl *dataLoader) fetchWithoutDecoding(step job.Step, indices []int, labels 
 // The features that it reports are all zero.
 func (c *Computer) simulateFrozenForward(views nn.Views, b nn.Batch, cuts []nn.Cut, visit func(cut, example, view int, values []float32)) {
 	b.Ready(b.First, b.First+len(b.Labels))
-	c.sleepForImages(len(b.Labels)*views.Len(), failpoint.Speeds().Forward)
+	c.simulateComputeForImages(len(b.Labels)*views.Len(), failpoint.Speeds().Forward)
 	for cutIndex, cut := range cuts {
 		zeros := make([]float32, cut.Shape.Len())
 		for k := range len(b.Labels) * views.Len() {
@@ -69,10 +69,10 @@ func (c *Computer) simulateFrozenForward(views nn.Views, b nn.Batch, cuts []nn.C
 	}
 }
 
-// sleepForImages simulates a pass over a number of images. It reports no part of a gradient early.
-func (c *Computer) sleepForImages(images int, timePerImage time.Duration) {
+// simulateComputeForImages simulates a pass over a number of images. It reports no part of a gradient early.
+func (c *Computer) simulateComputeForImages(imageCount int, timePerImage time.Duration) {
 	defer c.simulation.clock.startComputation(nil)()
-	c.simulation.clock.sleep(timePerImage * time.Duration(images))
+	c.simulation.clock.sleep(timePerImage * time.Duration(imageCount))
 }
 
 // simulateGradient sleeps in place of nn.Pass.Gradient, for the simulated training time of each example. The
@@ -106,7 +106,7 @@ func (c *Computer) simulateBlockPerImage(t int, block tree.Node, grad []float32,
 	for remaining := examples; remaining > 0 && !c.isCancelled(); {
 		p := c.loader.takeBatch()
 		c.loader.ensurePrepared(p, 0, len(p.labels))
-		c.sleepForImages(len(p.labels), timePerImage)
+		c.simulateComputeForImages(len(p.labels), timePerImage)
 		remaining -= len(p.labels)
 	}
 	clear(grad)

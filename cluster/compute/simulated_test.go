@@ -34,7 +34,7 @@ func TestReleasesAreThoseOfARealPass(t *testing.T) {
 		net.NewPass(pool).Gradient(make([]float32, net.NumParams()), b, make([]float32, net.NumParams()))
 
 		releases := gradientReadyPointsOf(net)
-		if got := lists.Map(releases, func(r gradientReadyPoint) int { return r.firstFinalParam }); !slices.Equal(got, want) {
+		if got := lists.Map(releases, func(r gradientReadyPoint) int { return r.gradientFinalFromOffset }); !slices.Equal(got, want) {
 			t.Errorf("%s: final from %v, but in a real pass from %v", name, got, want)
 		}
 		shares := lists.Map(releases, func(r gradientReadyPoint) float64 { return r.timeFraction })

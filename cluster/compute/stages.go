@@ -49,15 +49,15 @@ func (c *Computer) enterStageOfStep(t int) {
 	if i == c.stageIndex {
 		return
 	}
-	c.stageIndex, c.gradientLayout, c.pass = i, c.stages[i].gradientLayout, c.stages[i].net.NewPass(c.loader.pool)
+	c.stageIndex, c.gradientLayout, c.networkPass = i, c.stages[i].gradientLayout, c.stages[i].net.NewPass(c.loader.pool)
 	c.localSGDReplica = nil
-	c.pass.AbandonWhen(c.cancelCh)
-	c.pass.SetTargets(c.targets)
-	c.pass.HoldFrozen()
+	c.networkPass.AbandonWhen(c.cancelCh)
+	c.networkPass.SetTargets(c.lossTargets)
+	c.networkPass.HoldFrozen()
 	if rc := c.loader.featureCache; rc != nil {
 		rc.clearTables(func(table *featureTable) bool { return table.Last < i })
 	}
 	if c.maxEvalExamples > 0 {
-		c.pass.LimitEvaluation(c.maxEvalExamples)
+		c.networkPass.LimitEvaluation(c.maxEvalExamples)
 	}
 }

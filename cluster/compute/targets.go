@@ -9,9 +9,9 @@ import (
 	"convoy/nn"
 )
 
-// initTargets loads the table that maps labels to the targets of the loss. If the recipe samples by class
-// or weights its classes, initTargets also reads the labels of all training examples to count the classes.
-func (c *Computer) initTargets(ctx context.Context) error {
+// initLossTargets loads the table that maps labels to the targets of the loss. If the recipe samples by class
+// or weights its classes, initLossTargets also reads the labels of all training examples to count the classes.
+func (c *Computer) initLossTargets(ctx context.Context) error {
 	r, set := c.job.Recipe, c.loader.dataset
 	table, err := core.TargetsOf(ctx, set)
 	if err != nil {
@@ -19,7 +19,7 @@ func (c *Computer) initTargets(ctx context.Context) error {
 	}
 	scales := r.OutputScales(set.Manifest.Scales)
 	c.predictionWriter.targetTable, c.predictionWriter.decoder = table, target.Decoder{Kind: table.Kind, Scales: scales}
-	c.targets = nn.Targets{Sets: table.Sets, Numbers: table.Standardised(scales)}
+	c.lossTargets = nn.Targets{Sets: table.Sets, Numbers: table.Standardised(scales)}
 	if (r.SamplesClasses() || !r.ClassWeights.IsZero()) && r.Simulated() == 0 {
 		labels, err := set.Labels(ctx, core.Train)
 		if err != nil {
@@ -27,8 +27,8 @@ func (c *Computer) initTargets(ctx context.Context) error {
 		}
 		labels = labels[:set.Manifest.Labelled()]
 		c.loader.orderCache.sampler = core.NewSampler(&set.Manifest, r, labels)
-		c.targets.Weights = core.ClassWeights(set.Manifest, labels, r.ClassWeights, c.loader.orderCache.sampler.Balance)
+		c.lossTargets.Weights = core.ClassWeights(set.Manifest, labels, r.ClassWeights, c.loader.orderCache.sampler.Balance)
 	}
-	c.pass.SetTargets(c.targets)
+	c.networkPass.SetTargets(c.lossTargets)
 	return nil
 }

@@ -118,7 +118,7 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 					block := tree.Node{Low: low, High: low + 1}
 					c.Schedule(step, []tree.Node{block})
 					whole := c.loader.schedule[0]
-					c.loader.schedule = slices.Replace(c.loader.schedule, 0, 1, loaderBatch{step, block, 0, 3}, loaderBatch{step, block, 3, whole.endExample})
+					c.loader.schedule = slices.Replace(c.loader.schedule, 0, 1, loaderBatchRange{step, block, 0, 3}, loaderBatchRange{step, block, 3, whole.endExample})
 					answers := make([]float32, c.PredictionsLen(step, block))
 					c.ComputeBlock(params, step, block, answers, nil)
 					got = append(got, answers...)

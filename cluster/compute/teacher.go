@@ -21,7 +21,7 @@ import (
 // logits when workers exchange them.
 type teacherRunner struct {
 	cacheKey digest.Sum
-	pass     *teacher.ForwardPass
+	pass     *teacher.InferenceRunner
 }
 
 // LoadTeacher loads the teacher network for knowledge distillation from blob, which holds the teacher's model
@@ -32,9 +32,9 @@ func (c *Computer) LoadTeacher(blob *core.Blob) error {
 	if err != nil {
 		return err
 	}
-	c.teacher = teacherRunner{t.CacheKey, t.NewForwardPass(c.loader.pool)}
+	c.teacher = teacherRunner{t.LogitCacheKey, t.NewInferenceRunner(c.loader.pool)}
 	if r.Simulated() > 0 {
-		c.teacher.cacheKey = digest.Of(fmt.Append(nil, t.CacheKey, " simulated"))
+		c.teacher.cacheKey = digest.Of(fmt.Append(nil, t.LogitCacheKey, " simulated"))
 	}
 	c.loader.runTeacher = c.runTeacher
 	for _, inputs := range c.loader.preprocessingByAugmentation {
@@ -45,24 +45,24 @@ func (c *Computer) LoadTeacher(blob *core.Blob) error {
 
 // runTeacher computes the teacher's logits for the given training examples, caches them, and passes them
 // to visit.
-func (c *Computer) runTeacher(indices []int, visit func(index int, e cachedExample)) {
+func (c *Computer) runTeacher(indices []int, visit func(index int, e cachedFeaturesAndLabel)) {
 	dl, table := c.loader, c.loader.teacherTable()
-	keep := func(index int, label int32, a teacher.Logits) {
+	keep := func(index int, label int32, a teacher.LogitsWithOODFlag) {
 		if table != nil && !c.isCancelled() && dl.dataset.Err() == nil { // cache only valid logits, because other Computers read the table too
-			dl.featureCache.putVariant(table, variantKey{exampleIndex: int32(index)}, cachedExample{a, label}, nil)
+			dl.featureCache.putVariant(table, variantKey{exampleIndex: int32(index)}, cachedFeaturesAndLabel{a, label}, nil)
 		}
-		visit(index, cachedExample{a, label})
+		visit(index, cachedFeaturesAndLabel{a, label})
 	}
 	failpoint.PassIn(c.job.ID, failpoint.Extract)
-	c.numForwardedImages += len(indices)
-	if !dl.fetchOnly {
+	c.numFrozenOrTeacherImages += len(indices)
+	if !dl.skipDecodingForSimulation {
 		c.teacher.pass.ComputeLogits(dl.dataset, indices, c.cancelCh, keep)
 		return
 	}
 	for _, index := range indices {
-		keep(index, dl.fetchExample(core.Train, index), make(teacher.Logits, c.job.Recipe.Data.Classes+1))
+		keep(index, dl.awaitExampleAndGetLabel(core.Train, index), make(teacher.LogitsWithOODFlag, c.job.Recipe.Data.Classes+1))
 	}
-	c.sleepForImages(len(indices), failpoint.Speeds().Teacher)
+	c.simulateComputeForImages(len(indices), failpoint.Speeds().Teacher)
 }
 
 // teacherTable returns the feature table that caches the teacher's logits, or nil if they are not cached.
@@ -95,19 +95,19 @@ func (c *Computer) SharedTeacherLogits() *SharedFeatures {
 func (c *Computer) CountOutOfDistributionExamples() (count int) {
 	d := c.job.Recipe.Data
 	for index := d.Labelled(); index < d.Train; index++ {
-		if e, ok := c.loader.cachedTeacherLogits(index); ok && teacher.Logits(e.features).IsOutOfDistribution() {
+		if e, ok := c.loader.cachedTeacherLogits(index); ok && teacher.LogitsWithOODFlag(e.features).IsOutOfDistribution() {
 			count++
 		}
 	}
 	return count
 }
 
-func (dl *dataLoader) cachedTeacherLogits(index int) (e cachedExample, ok bool) {
+func (dl *dataLoader) cachedTeacherLogits(index int) (e cachedFeaturesAndLabel, ok bool) {
 	table := dl.teacherTable()
 	if table == nil {
 		return e, false
 	}
-	var buf [1]cachedExample
+	var buf [1]cachedFeaturesAndLabel
 	found, ok := dl.featureCache.appendVariants(buf[:0], table, variantKey{exampleIndex: int32(index)}, 1)
 	if ok {
 		e = found[0]
@@ -120,10 +120,10 @@ func (dl *dataLoader) cachedTeacherLogits(index int) (e cachedExample, ok bool) 
 // images. If mayRunTeacher is false, only cached logits are used, so the order
 // is only a guess that is good enough for prefetching.
 func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, mayRunTeacher bool) {
-	d, n := dl.recipe.Data, p.batch.endExample-p.batch.firstExample
+	d, n := dl.recipe.Data, p.batchRange.endExample-p.batchRange.firstExample
 	lessons, skipped, missing := make(map[int32]nn.Lesson, n), map[int]bool{}, map[int]bool{}
-	addLesson := func(index int, e cachedExample) {
-		logits := teacher.Logits(e.features)
+	addLesson := func(index int, e cachedFeaturesAndLabel) {
+		logits := teacher.LogitsWithOODFlag(e.features)
 		if index >= d.Labelled() {
 			e.label, skipped[index] = nn.NoLabel, logits.IsOutOfDistribution()
 		}
@@ -138,10 +138,10 @@ func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, mayRunTeacher bool)
 		return skipped[index]
 	}
 	low, high := p.firstPosition, p.firstPosition+n
-	if dl.preprocessingForStep(p.batch.step).Mixes() { // mixup may pair the first and the last example with neighbours outside the batch
+	if dl.preprocessingForStep(p.batchRange.step).Mixes() { // mixup may pair the first and the last example with neighbours outside the batch
 		low, high = max(0, low-1), min(dl.stepSequence.Train, high+1)
 	}
-	for order := core.Skipping(p.order, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, isSkipped); ; clear(missing) {
+	for order := core.Skipping(p.epochOrder, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, isSkipped); ; clear(missing) {
 		for position := low; position < high; position++ {
 			isSkipped(order.At(position))
 		}
@@ -150,12 +150,12 @@ func (dl *dataLoader) attachTeacherTargets(p *preparedBatch, mayRunTeacher bool)
 		}
 		dl.runTeacher(slices.Sorted(maps.Keys(missing)), addLesson)
 	}
-	p.order = core.Skipping(p.order, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, func(index int) bool { return skipped[index] })
+	p.epochOrder = core.Skipping(p.epochOrder, &dl.dataset.Manifest, dl.recipe.Seed, p.step.Epoch, func(index int) bool { return skipped[index] })
 	p.teacherTargets = &nn.Teaching{Temperature: dl.recipe.Teacher.Temperature, Lessons: lessons}
 }
 
 // extractTeacherLogits implements SharedFeatures.Extract for the table that holds the teacher's logits.
 func (s *SharedFeatures) extractTeacherLogits(indices []int) (values [][]float32) {
-	s.computer.runTeacher(indices, func(_ int, e cachedExample) { values = append(values, e.features) })
+	s.computer.runTeacher(indices, func(_ int, e cachedFeaturesAndLabel) { values = append(values, e.features) })
 	return values
 }

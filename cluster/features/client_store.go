@@ -13,9 +13,9 @@ import (
 // are computed again.
 type ClientStore struct {
 	store diskStore
-	// sessionID is a random part of the names of the feature files that this
+	// fileNameNonce is a random part of the names of the feature files that this
 	// client writes, so that each file has only one writer.
-	sessionID uint64
+	fileNameNonce uint64
 }
 
 // clientWriterName takes the place of a worker's name in the names of the feature files that a client writes.
@@ -66,5 +66,5 @@ func (f *ClientStore) StoreFeatures(key digest.Sum, images []digest.Sum, values 
 	for i, image := range images {
 		records = appendRecord(records, image, floats.Bytes(values[i]))
 	}
-	_, _ = appendToFile(f.store.filePath(key, clientWriterName, f.sessionID), records) // readers skip a partly written record, because it fails its checksum
+	_, _ = appendToFile(f.store.filePath(key, clientWriterName, f.fileNameNonce), records) // readers skip a partly written record, because it fails its checksum
 }

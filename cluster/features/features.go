@@ -79,7 +79,7 @@ type Options struct {
 	// bytes of feature files.
 	CheckFreeSpace func(bytes int64) error
 	// ListExamples lists the examples of one split of the dataset whose manifest has the given hash.
-	ListExamples func(manifest digest.Sum, split string) ([]Example, error)
+	ListExamples func(manifestDigest digest.Sum, split string) ([]Example, error)
 }
 
 // A Cache stores extracted features on the coordinator's disk, and coordinates the running extraction
@@ -93,9 +93,9 @@ type Cache struct {
 	// quarantinedIncarnationByWorker maps the name of a quarantined worker,
 	// whose results are not trusted, to the ID of that worker's process.
 	quarantinedIncarnationByWorker map[string]string
-	// workersToPurge is the set of quarantined workers whose feature files may
+	// workersWithFilesToPurge is the set of quarantined workers whose feature files may
 	// still be on disk.
-	workersToPurge map[string]bool
+	workersWithFilesToPurge map[string]bool
 
 	// filesMu protects the feature files. It is read-locked while the Cache
 	// handles a worker's request, and write-locked while the Cache deletes
@@ -119,13 +119,13 @@ type activePass struct {
 
 // New returns a Cache with no running passes. It does not access the disk.
 func New(o Options) *Cache {
-	return &Cache{opts: o, passesByID: map[digest.Sum]*activePass{}, quarantinedIncarnationByWorker: map[string]string{}, workersToPurge: map[string]bool{}}
+	return &Cache{opts: o, passesByID: map[digest.Sum]*activePass{}, quarantinedIncarnationByWorker: map[string]string{}, workersWithFilesToPurge: map[string]bool{}}
 }
 
 // QuarantineWorker quarantines one process (incarnation) of a worker, and reports
 // whether the process was not quarantined before. The Cache rejects that
 // process's requests, and no later call of Cache.HandleShareRequest returns any feature that
-// the worker has delivered. The method does not wait for the disk: Cache.PurgeIdleAndQuarantined
+// the worker has delivered. The method does not wait for the disk: Cache.PurgeIdlePassesAndQuarantined
 // deletes the files.
 func (c *Cache) QuarantineWorker(worker, incarnation string) (isNew bool) {
 	c.mu.Lock()
@@ -133,16 +133,16 @@ func (c *Cache) QuarantineWorker(worker, incarnation string) (isNew bool) {
 	if was, known := c.quarantinedIncarnationByWorker[worker]; known && was == incarnation {
 		return false
 	}
-	c.quarantinedIncarnationByWorker[worker], c.workersToPurge[worker] = incarnation, true
+	c.quarantinedIncarnationByWorker[worker], c.workersWithFilesToPurge[worker] = incarnation, true
 	return true
 }
 
-// PurgeIdleAndQuarantined drops idle extraction passes from memory, and deletes the feature files of quarantined workers. After
+// PurgeIdlePassesAndQuarantined drops idle extraction passes from memory, and deletes the feature files of quarantined workers. After
 // such a deletion, all passes restart from the remaining files.
-func (c *Cache) PurgeIdleAndQuarantined() error {
+func (c *Cache) PurgeIdlePassesAndQuarantined() error {
 	c.mu.Lock()
 	maps.DeleteFunc(c.passesByID, func(_ digest.Sum, pass *activePass) bool { return time.Since(pass.lastRequestAt) > idlePassTimeout })
-	clean := len(c.workersToPurge) == 0
+	clean := len(c.workersWithFilesToPurge) == 0
 	c.mu.Unlock()
 	if clean {
 		return nil
@@ -150,14 +150,14 @@ func (c *Cache) PurgeIdleAndQuarantined() error {
 	c.filesMu.Lock()
 	defer c.filesMu.Unlock()
 	c.mu.Lock()
-	workers := maps.Clone(c.workersToPurge)
+	workers := maps.Clone(c.workersWithFilesToPurge)
 	c.mu.Unlock()
 	for worker := range workers {
 		if err := diskStore(c.opts.Dir).removeWorkerFiles(worker); err != nil {
 			return fmt.Errorf("remove the features of %s, which is quarantined: %w", worker, err)
 		}
 		c.mu.Lock()
-		delete(c.workersToPurge, worker)
+		delete(c.workersWithFilesToPurge, worker)
 		clear(c.passesByID)
 		c.mu.Unlock()
 	}
@@ -170,10 +170,10 @@ func (c *Cache) PurgeIdleAndQuarantined() error {
 // nothing to do, the call blocks briefly. After an error the worker should
 // continue on its own.
 func (c *Cache) HandleShareRequest(ctx context.Context, manifest digest.Sum, req *api.ShareFeaturesRequest) (*api.ShareFeaturesResponse, error) {
-	if err := c.PurgeIdleAndQuarantined(); err != nil {
+	if err := c.PurgeIdlePassesAndQuarantined(); err != nil {
 		return nil, err
 	}
-	reply, changed, err := c.processRequest(manifest, req)
+	reply, changed, err := c.processShareFeaturesRequest(manifest, req)
 	if err == nil && len(req.Held)+len(reply.Claimed)+len(reply.Features) == 0 && reply.Done < reply.Total {
 		select {
 		case <-changed:
@@ -184,9 +184,9 @@ func (c *Cache) HandleShareRequest(ctx context.Context, manifest digest.Sum, req
 	return reply, err
 }
 
-// processRequest does the work of Cache.HandleShareRequest without blocking. The returned channel is closed when the next
+// processShareFeaturesRequest does the work of Cache.HandleShareRequest without blocking. The returned channel is closed when the next
 // features are delivered.
-func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
+func (c *Cache) processShareFeaturesRequest(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
 	c.filesMu.RLock()
 	defer c.filesMu.RUnlock()
 	pass, err := c.findOrCreatePass(manifest, req)
@@ -212,8 +212,8 @@ func (c *Cache) processRequest(manifest digest.Sum, req *api.ShareFeaturesReques
 		err = pass.addFeaturesToReply(reply, req.Client)
 	}
 	pass.publishPieces()
-	reply.Claimed, reply.Done = pass.renewAndExtendClaim(req, time.Now()), uint32(pass.numDone)
-	return reply, pass.deliveredCh, err
+	reply.Claimed, reply.Done = pass.renewAndExtendClaim(req, time.Now()), uint32(pass.numStoredExamples)
+	return reply, pass.featuresStoredCh, err
 }
 
 // findOrCreatePass validates a request, and returns the extraction pass that it belongs to. Jobs with the
@@ -255,7 +255,7 @@ func (c *Cache) startPass(manifest digest.Sum, tables []*api.FeatureShelf) (*ext
 		if totalBytes += int64(len(examples)) * int64(recordBytes(int(table.Floats))); totalBytes > c.opts.MaxDiskBytes {
 			return nil, fmt.Errorf("the features take more than the %s of the cache", host.Bytes(c.opts.MaxDiskBytes))
 		}
-		missingBytes += p.addTable(&featureTable{digest.Sum(table.Key), int(table.Floats)}, examples)
+		missingBytes += p.addTable(&featureTableSpec{digest.Sum(table.Key), int(table.Floats)}, examples)
 	}
 	p.totalRecordBytes = totalBytes
 	if missingBytes == 0 {

@@ -22,9 +22,9 @@ const (
 	// minClaimExamples is the size to which claims shrink near the end of a pass. Small claims let all workers
 	// finish together, but each claim costs a request.
 	minClaimExamples = 4
-	// maxDownloadBytes limits the features in one response, which may exceed it by one example. Other
+	// maxFeatureBytesPerResponse limits the features in one response, which may exceed it by one example. Other
 	// requests of the pass wait while these features are read from disk.
-	maxDownloadBytes = 2 << 20
+	maxFeatureBytesPerResponse = 2 << 20
 )
 
 // An extractionPass divides the examples of one feature extraction among workers, and collects their
@@ -32,15 +32,15 @@ const (
 // participation in the pass, with a random ID. The lock of the enclosing activePass guards all fields.
 type extractionPass struct {
 	store diskStore
-	// sessionID identifies this run of the extraction pass. It is random and
+	// fileNameNonce identifies this run of the extraction pass. It is random and
 	// never 0. A new ID tells the workers that the pass has restarted.
 	sessionID uint64
-	examples  []passExample
+	examples  []exampleExtractionState
 	// deliveryLog lists the examples whose features are stored, in order of
 	// delivery. An example recurs if its record on disk was lost and computed
 	// again.
-	deliveryLog []delivery
-	numDone     int
+	deliveryLog       []featureDelivery
+	numStoredExamples int
 	// numUnclaimed counts the examples whose features are neither stored nor
 	// assigned to a worker.
 	numUnclaimed int
@@ -49,51 +49,51 @@ type extractionPass struct {
 	// that have been claimed or finished since.
 	unclaimedStack []uint32
 	claimsByClient map[uint64]*workClaim
-	// maxDeliveryTime is the longest time so far between a worker's request and
+	// slowestDeliveryTime is the longest time so far between a worker's request and
 	// that worker's next delivery of features.
-	maxDeliveryTime time.Duration
-	numLostRecords  int
-	// deliveredCh wakes the workers' waiting requests. It is closed and
+	slowestDeliveryTime time.Duration
+	numLostRecords      int
+	// featuresStoredCh wakes the workers' waiting requests. It is closed and
 	// replaced whenever new features are stored.
-	deliveredCh chan struct{}
+	featuresStoredCh chan struct{}
 
 	// totalRecordBytes is the disk space that the feature records of all
 	// examples in the pass take.
 	totalRecordBytes int64
-	// directDownloadBytes is the total size of the features that the leader has
+	// bytesSentInResponses is the total size of the features that the leader has
 	// sent to workers in its responses.
-	directDownloadBytes int64
-	// firstSwarmClient is the client ID of the first worker that offered to
+	bytesSentInResponses int64
+	// firstSwarmCapableClientID is the client ID of the first worker that offered to
 	// download the features peer-to-peer, or 0 if none has.
-	firstSwarmClient uint64
-	// swarmSeeder publishes the finished features for peer-to-peer download. It
+	firstSwarmCapableClientID uint64
+	// piecePublisher publishes the finished features for peer-to-peer download. It
 	// is nil while the leader sends all features itself.
-	swarmSeeder *swarmSeeder
+	piecePublisher *swarmPiecePublisher
 }
 
-// A featureTable describes the features of one dataset split. Its key is the hash of the frozen weights
+// A featureTableSpec describes the features of one dataset split. Its key is the hash of the frozen weights
 // and the preprocessing.
-type featureTable struct {
+type featureTableSpec struct {
 	key              digest.Sum
 	floatsPerExample int
 }
 
-// A passExample is the state of one example in an extraction pass.
-type passExample struct {
+// A exampleExtractionState is the state of one example in an extraction pass.
+type exampleExtractionState struct {
 	Example
-	*featureTable
+	*featureTableSpec
 	// recordLocation says where the example's features are on disk, and is
 	// zero until they are stored
 	recordLocation
-	// claimedBy is the client ID of the worker that is computing the example's
+	// claimedByClientID is the client ID of the worker that is computing the example's
 	// features, or 0 if no worker is.
-	claimedBy uint64
+	claimedByClientID uint64
 }
 
-func (e *passExample) isUnclaimed() bool { return e.path == "" && e.claimedBy == 0 }
+func (e *exampleExtractionState) isUnclaimed() bool { return e.path == "" && e.claimedByClientID == 0 }
 
-// A delivery records which client computed the features of an example.
-type delivery struct {
+// A featureDelivery records which client computed the features of an example.
+type featureDelivery struct {
 	exampleIndex uint32
 	// clientID identifies the worker that computed the example's features. It
 	// is 0 if the features were already on disk when the extraction pass
@@ -111,12 +111,12 @@ type workClaim struct {
 
 // newExtractionPass returns a pass with a random session ID and no examples.
 func newExtractionPass(s diskStore) *extractionPass {
-	return &extractionPass{store: s, sessionID: maphash.String(maphash.MakeSeed(), "") | 1, claimsByClient: map[uint64]*workClaim{}, deliveredCh: make(chan struct{})}
+	return &extractionPass{store: s, sessionID: maphash.String(maphash.MakeSeed(), "") | 1, claimsByClient: map[uint64]*workClaim{}, featuresStoredCh: make(chan struct{})}
 }
 
 // addTable adds the examples of one feature table to the pass. Examples whose features are already on disk
 // count as done. It returns the disk space that the other examples will need.
-func (p *extractionPass) addTable(table *featureTable, examples []Example) (missingBytes int64) {
+func (p *extractionPass) addTable(table *featureTableSpec, examples []Example) (missingBytes int64) {
 	wanted := make(map[digest.Sum]bool, len(examples))
 	for _, e := range examples {
 		wanted[e.ImageDigest] = true
@@ -124,11 +124,11 @@ func (p *extractionPass) addTable(table *featureTable, examples []Example) (miss
 	found, first := p.store.findRecords(table.key, table.floatsPerExample, wanted), len(p.examples)
 	var unclaimed []uint32
 	for k, e := range examples {
-		p.examples = append(p.examples, passExample{Example: e, featureTable: table, recordLocation: found[e.ImageDigest]})
+		p.examples = append(p.examples, exampleExtractionState{Example: e, featureTableSpec: table, recordLocation: found[e.ImageDigest]})
 		if i := uint32(first + k); p.examples[i].isUnclaimed() {
 			unclaimed = append(unclaimed, i)
 		} else {
-			p.deliveryLog, p.numDone = append(p.deliveryLog, delivery{exampleIndex: i}), p.numDone+1
+			p.deliveryLog, p.numStoredExamples = append(p.deliveryLog, featureDelivery{exampleIndex: i}), p.numStoredExamples+1
 		}
 	}
 	slices.Reverse(unclaimed)
@@ -155,13 +155,13 @@ func (p *extractionPass) validateRequest(req *api.ShareFeaturesRequest) error {
 // It ignores examples that are done already.
 func (p *extractionPass) storeDeliveries(req *api.ShareFeaturesRequest, now time.Time) error {
 	if c := p.claimsByClient[req.Client]; c != nil && len(req.Delivered) > 0 {
-		p.maxDeliveryTime = max(p.maxDeliveryTime, now.Sub(c.renewedAt))
+		p.slowestDeliveryTime = max(p.slowestDeliveryTime, now.Sub(c.renewedAt))
 	}
 	for rest := req.Delivered; len(rest) > 0; {
-		table := p.examples[rest[0].Example].featureTable
+		table := p.examples[rest[0].Example].featureTableSpec
 		var records []byte
 		var fresh []uint32
-		for ; len(rest) > 0 && p.examples[rest[0].Example].featureTable == table; rest = rest[1:] {
+		for ; len(rest) > 0 && p.examples[rest[0].Example].featureTableSpec == table; rest = rest[1:] {
 			if f := rest[0]; p.examples[f.Example].path == "" && !slices.Contains(fresh, f.Example) {
 				records, fresh = appendRecord(records, p.examples[f.Example].ImageDigest, f.Values), append(fresh, f.Example)
 			}
@@ -176,11 +176,11 @@ func (p *extractionPass) storeDeliveries(req *api.ShareFeaturesRequest, now time
 		}
 		for k, i := range fresh {
 			p.tryClaimExample(i, req.Client)
-			p.examples[i].recordLocation, p.examples[i].claimedBy = recordLocation{path, offset + int64(k*recordBytes(table.floatsPerExample))}, 0
-			p.deliveryLog, p.numDone = append(p.deliveryLog, delivery{i, req.Client}), p.numDone+1
+			p.examples[i].recordLocation, p.examples[i].claimedByClientID = recordLocation{path, offset + int64(k*recordBytes(table.floatsPerExample))}, 0
+			p.deliveryLog, p.numStoredExamples = append(p.deliveryLog, featureDelivery{i, req.Client}), p.numStoredExamples+1
 		}
-		close(p.deliveredCh)
-		p.deliveredCh = make(chan struct{})
+		close(p.featuresStoredCh)
+		p.featuresStoredCh = make(chan struct{})
 	}
 	return nil
 }
@@ -191,12 +191,12 @@ func (p *extractionPass) tryClaimExample(exampleIndex uint32, client uint64) boo
 	if !p.examples[exampleIndex].isUnclaimed() {
 		return false
 	}
-	p.examples[exampleIndex].claimedBy, p.numUnclaimed = client, p.numUnclaimed-1
+	p.examples[exampleIndex].claimedByClientID, p.numUnclaimed = client, p.numUnclaimed-1
 	return true
 }
 
 func (p *extractionPass) requeueExample(exampleIndex uint32) {
-	p.examples[exampleIndex].recordLocation, p.examples[exampleIndex].claimedBy = recordLocation{}, 0
+	p.examples[exampleIndex].recordLocation, p.examples[exampleIndex].claimedByClientID = recordLocation{}, 0
 	p.unclaimedStack, p.numUnclaimed = append(p.unclaimedStack, exampleIndex), p.numUnclaimed+1
 }
 
@@ -205,7 +205,7 @@ func (p *extractionPass) requeueExample(exampleIndex uint32) {
 func (p *extractionPass) releaseClaim(client uint64) {
 	if c := p.claimsByClient[client]; c != nil {
 		for _, i := range slices.Backward(c.exampleIndices) {
-			if p.examples[i].claimedBy == client {
+			if p.examples[i].claimedByClientID == client {
 				p.requeueExample(i)
 			}
 		}
@@ -226,7 +226,7 @@ func (p *extractionPass) renewAndExtendClaim(req *api.ShareFeaturesRequest, now 
 	}
 	if p.numUnclaimed == 0 {
 		for _, client := range slices.Sorted(maps.Keys(p.claimsByClient)) {
-			if now.Sub(p.claimsByClient[client].renewedAt) > max(minClaimTimeout, claimTimeoutFactor*p.maxDeliveryTime) {
+			if now.Sub(p.claimsByClient[client].renewedAt) > max(minClaimTimeout, claimTimeoutFactor*p.slowestDeliveryTime) {
 				p.releaseClaim(client)
 			}
 		}
@@ -248,7 +248,7 @@ func (p *extractionPass) renewAndExtendClaim(req *api.ShareFeaturesRequest, now 
 func (p *extractionPass) addFeaturesToReply(reply *api.ShareFeaturesResponse, client uint64) error {
 	var from recordReader
 	defer from.close()
-	for bytes := 0; int(reply.Cursor) < len(p.deliveryLog) && bytes < maxDownloadBytes; reply.Cursor++ {
+	for bytes := 0; int(reply.Cursor) < len(p.deliveryLog) && bytes < maxFeatureBytesPerResponse; reply.Cursor++ {
 		d := p.deliveryLog[reply.Cursor]
 		e := &p.examples[d.exampleIndex]
 		if d.clientID == client || e.path == "" {
@@ -256,12 +256,12 @@ func (p *extractionPass) addFeaturesToReply(reply *api.ShareFeaturesResponse, cl
 		}
 		if values := from.readFeatures(e.recordLocation, e.ImageDigest, e.floatsPerExample); values != nil {
 			reply.Features, bytes = append(reply.Features, &api.Feature{Example: d.exampleIndex, Label: uint32(e.Label), Values: values}), bytes+len(values)
-			p.directDownloadBytes += int64(len(values))
+			p.bytesSentInResponses += int64(len(values))
 		} else if p.numLostRecords++; p.numLostRecords > len(p.examples) {
 			return errors.New("the features that are written cannot be read back")
 		} else {
 			p.requeueExample(d.exampleIndex)
-			p.numDone--
+			p.numStoredExamples--
 		}
 	}
 	return nil

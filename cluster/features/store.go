@@ -47,13 +47,13 @@ func recordBytes(numFloats int) int { return imageDigestBytes + 4*numFloats + ch
 // workerFilePrefix returns the prefix of the names of all files that hold a worker's features.
 func workerFilePrefix(worker string) string { return digest.Of([]byte(worker)).String()[:16] + "-" }
 
-func (s diskStore) filePath(key digest.Sum, worker string, session uint64) string {
-	return filepath.Join(string(s), key.String(), fmt.Sprintf("%s%016x", workerFilePrefix(worker), session))
+func (s diskStore) filePath(tableKey digest.Sum, worker string, sessionID uint64) string {
+	return filepath.Join(string(s), tableKey.String(), fmt.Sprintf("%s%016x", workerFilePrefix(worker), sessionID))
 }
 
 // findRecords scans the feature files under key, and returns the location of each wanted image's record. It
 // skips damaged records. For LRU eviction, it updates the modification time of each file with a match.
-func (s diskStore) findRecords(key digest.Sum, numFloats int, wanted map[digest.Sum]bool) map[digest.Sum]recordLocation {
+func (s diskStore) findRecords(key digest.Sum, numFloats int, wantedImages map[digest.Sum]bool) map[digest.Sum]recordLocation {
 	found, dir, size := map[digest.Sum]recordLocation{}, filepath.Join(string(s), key.String()), recordBytes(numFloats)
 	// the error is ignored, because workers compute any features that
 	// cannot be read again
@@ -69,7 +69,7 @@ func (s diskStore) findRecords(key digest.Sum, numFloats int, wanted map[digest.
 			if _, err := io.ReadFull(records, record); err != nil {
 				break
 			}
-			if id := digest.Sum(record); wanted[id] && hasValidChecksum(record) {
+			if id := digest.Sum(record); wantedImages[id] && hasValidChecksum(record) {
 				found[id], used = recordLocation{path, offset}, true
 			}
 		}

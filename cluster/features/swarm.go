@@ -20,21 +20,21 @@ const (
 	// maxEnlargedPieceBytes limits how far swarm pieces grow to meet targetPieceCount. A piece travels in one
 	// message.
 	maxEnlargedPieceBytes = 3 << 20
-	// maxPiecesPerRequest limits how many swarm pieces one request reads from disk and hashes. Without it, a
+	// maxPiecesPublishedPerRequest limits how many swarm pieces one request reads from disk and hashes. Without it, a
 	// request would block the pass for long if an earlier pass has left many features.
-	maxPiecesPerRequest = 32
+	maxPiecesPublishedPerRequest = 32
 )
 
 var errRecordLost = errors.New("a record of features is lost")
 
-// A swarmSeeder groups the finished examples of a running extraction pass into pieces, and publishes them in
+// A swarmPiecePublisher groups the finished examples of a running extraction pass into pieces, and publishes them in
 // a swarm, from which workers download them peer-to-peer. The lock of the activePass guards it.
-type swarmSeeder struct {
+type swarmPiecePublisher struct {
 	swarm      *swarm.Swarm
 	pieceBytes int
-	// pieceEnds holds, for each published piece of the peer-to-peer download,
+	// logEndIndexByPiece holds, for each published piece of the peer-to-peer download,
 	// the index in the pass's deliveryLog after the piece's last example.
-	pieceEnds []int
+	logEndIndexByPiece []int
 	// sealed is true once the seeder publishes no more pieces, because all
 	// examples are published or because reading a feature record has failed.
 	sealed bool
@@ -53,11 +53,11 @@ type swarmOffer struct {
 
 // SwarmForSession returns the peer-to-peer download of the extraction pass with the given session ID, or nil if that
 // pass has none.
-func (c *Cache) SwarmForSession(session uint64) *swarm.Swarm {
+func (c *Cache) SwarmForSession(sessionID uint64) *swarm.Swarm {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, pass := range c.passesByID {
-		if pass.swarmOffer.sessionID == session {
+		if pass.swarmOffer.sessionID == sessionID {
 			return pass.swarmOffer.swarm
 		}
 	}
@@ -69,36 +69,36 @@ func (c *Cache) SwarmForSession(session uint64) *swarm.Swarm {
 // clients. For a small pass, it is created only once direct downloads have
 // added up to enough bytes. The caller holds pass.mu.
 func (c *Cache) maybeOfferSwarm(pass *activePass, client uint64) bool {
-	if pass.firstSwarmClient == 0 {
-		pass.firstSwarmClient = client
+	if pass.firstSwarmCapableClientID == 0 {
+		pass.firstSwarmCapableClientID = client
 	}
-	if pass.swarmSeeder == nil && pass.firstSwarmClient != client && pass.totalRecordBytes+pass.directDownloadBytes >= swarm.MinDownloadBytes {
-		pass.swarmSeeder = &swarmSeeder{
+	if pass.piecePublisher == nil && pass.firstSwarmCapableClientID != client && pass.totalRecordBytes+pass.bytesSentInResponses >= swarm.MinBytesForSwarmDownload {
+		pass.piecePublisher = &swarmPiecePublisher{
 			swarm:      swarm.New(&api.SwarmHead{Name: fmt.Sprint("features ", pass.sessionID)}, pass.readPiece),
-			pieceBytes: max(swarm.PieceBytes(pass.totalRecordBytes), int(min(pass.totalRecordBytes/targetPieceCount, maxEnlargedPieceBytes))),
+			pieceBytes: max(swarm.PieceSizeForDownload(pass.totalRecordBytes), int(min(pass.totalRecordBytes/targetPieceCount, maxEnlargedPieceBytes))),
 		}
 		c.mu.Lock()
-		pass.swarmOffer = swarmOffer{pass.sessionID, pass.swarmSeeder.swarm}
+		pass.swarmOffer = swarmOffer{pass.sessionID, pass.piecePublisher.swarm}
 		c.mu.Unlock()
 	}
-	return pass.swarmSeeder != nil && pass.swarmSeeder.readErr == nil
+	return pass.piecePublisher != nil && pass.piecePublisher.readErr == nil
 }
 
 // publishPieces adds each completed piece of features to the swarm. Once all examples are done, it adds the
 // last, shorter piece and seals the swarm.
 func (p *extractionPass) publishPieces() {
-	s := p.swarmSeeder
-	for n := 0; s != nil && !s.sealed && n < maxPiecesPerRequest; n++ {
-		end, bytes := s.pieceStart(len(s.pieceEnds)), 0
+	s := p.piecePublisher
+	for n := 0; s != nil && !s.sealed && n < maxPiecesPublishedPerRequest; n++ {
+		end, bytes := s.logStartIndexOfPiece(len(s.logEndIndexByPiece)), 0
 		for ; end < len(p.deliveryLog) && bytes < s.pieceBytes; end++ {
 			bytes += 4 * p.examples[p.deliveryLog[end].exampleIndex].floatsPerExample
 		}
-		last := end == len(p.deliveryLog) && p.numDone == len(p.examples)
+		last := end == len(p.deliveryLog) && p.numStoredExamples == len(p.examples)
 		if bytes < s.pieceBytes && !last {
 			return
 		}
-		s.pieceEnds = append(s.pieceEnds, end)
-		piece, err := encodePiece(p.pieceExamples(len(s.pieceEnds) - 1))
+		s.logEndIndexByPiece = append(s.logEndIndexByPiece, end)
+		piece, err := readAndEncodeSwarmPiece(p.pieceExamples(len(s.logEndIndexByPiece) - 1))
 		if err != nil {
 			s.sealWithError(err)
 			return
@@ -110,28 +110,28 @@ func (p *extractionPass) publishPieces() {
 	}
 }
 
-// pieceStart returns the index in the pass's deliveryLog of a swarm piece's first example.
-func (s *swarmSeeder) pieceStart(piece int) int {
+// logStartIndexOfPiece returns the index in the pass's deliveryLog of a swarm piece's first example.
+func (s *swarmPiecePublisher) logStartIndexOfPiece(piece int) int {
 	if piece == 0 {
 		return 0
 	}
-	return s.pieceEnds[piece-1]
+	return s.logEndIndexByPiece[piece-1]
 }
 
-func (s *swarmSeeder) sealWithError(err error) {
+func (s *swarmPiecePublisher) sealWithError(err error) {
 	s.sealed, s.readErr = true, err
 	s.swarm.Seal(status.Error(codes.DataLoss, err.Error()))
 }
 
 // An indexedExample is a copy of an example's state, together with its index in the extraction pass.
 type indexedExample struct {
-	passExample
+	exampleExtractionState
 	indexInPass uint32
 }
 
 // pieceExamples returns a copy of the examples in a swarm piece, which the caller may use without the lock.
 func (p *extractionPass) pieceExamples(piece int) (all []indexedExample) {
-	for _, d := range p.deliveryLog[p.swarmSeeder.pieceStart(piece):p.swarmSeeder.pieceEnds[piece]] {
+	for _, d := range p.deliveryLog[p.piecePublisher.logStartIndexOfPiece(piece):p.piecePublisher.logEndIndexByPiece[piece]] {
 		all = append(all, indexedExample{p.examples[d.exampleIndex], d.exampleIndex})
 	}
 	return all
@@ -143,17 +143,17 @@ func (a *activePass) readPiece(piece int) ([]byte, error) {
 	a.mu.Lock()
 	examples := a.pieceExamples(piece)
 	a.mu.Unlock()
-	data, err := encodePiece(examples)
+	data, err := readAndEncodeSwarmPiece(examples)
 	if err != nil {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.swarmSeeder.sealWithError(err)
+		a.piecePublisher.sealWithError(err)
 	}
 	return data, err
 }
 
-// encodePiece reads the features of the given examples from disk, and marshals them as an api.FeaturePiece.
-func encodePiece(examples []indexedExample) ([]byte, error) {
+// readAndEncodeSwarmPiece reads the features of the given examples from disk, and marshals them as an api.FeaturePiece.
+func readAndEncodeSwarmPiece(examples []indexedExample) ([]byte, error) {
 	var from recordReader
 	defer from.close()
 	piece := &api.FeaturePiece{}

@@ -64,7 +64,7 @@ func TestFewFeaturesForManyWorkers(t *testing.T) {
 		}
 		sent += 4 * floats * len(reply.Features)
 	}
-	if sent == 0 || sent > swarm.MinDownloadBytes {
+	if sent == 0 || sent > swarm.MinBytesForSwarmDownload {
 		t.Errorf("the replies have %d bytes of features", sent)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"convoy/job"
 )
 
-// A StepLossSums holds the step number and the loss and accuracy sums of one step, which need not be committed yet.
-type StepLossSums interface {
+// A StepMetricSums holds the step number and the loss and accuracy sums of one step, which need not be committed yet.
+type StepMetricSums interface {
 	api.Sums
 	GetStep() uint64
 }
@@ -15,7 +15,7 @@ type StepLossSums interface {
 // step. It does not modify the previous status, which is nil before the first
 // evaluation. bestMetric names the metric that selects the best checkpoint, or
 // is empty if the job keeps none.
-func BestEpochStatusAfter(previous *api.Standing, row StepLossSums, recipe *job.Recipe, bestMetric string) *api.Standing {
+func BestEpochStatusAfter(previous *api.Standing, row StepMetricSums, recipe *job.Recipe, bestMetric string) *api.Standing {
 	step := recipe.Sequence().At(int(row.GetStep()))
 	if !step.Evaluation || step.Final || previous.GetStopStep() > 0 {
 		return previous

@@ -28,7 +28,7 @@ func RowsFromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, record
 		copy(g[:], r.GradientDigest)
 		chain = digest.Next(chain, g)
 		if len(r.Shares) > 0 {
-			workers, shares = compactWorkerTable(c.Workers, r.Shares)
+			workers, shares = dropUnusedWorkersAndReindex(c.Workers, r.Shares)
 		}
 		rows[i] = &api.LedgerRow{
 			Step: c.First + uint64(i), Evaluation: step.Evaluation, Validation: step.Validation, Final: step.Final, Blank: step.Blank, Epoch: uint32(step.Epoch) + 1,
@@ -40,9 +40,9 @@ func RowsFromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, record
 	return rows
 }
 
-// compactWorkerTable reduces a Raft entry's table of worker names to the workers that computed one step, in
+// dropUnusedWorkersAndReindex reduces a Raft entry's table of worker names to the workers that computed one step, in
 // order of first use. It returns the step's micro-batch assignments with indices into the reduced table.
-func compactWorkerTable(table []string, shares []*api.Share) (workers []string, renamed []*api.Share) {
+func dropUnusedWorkersAndReindex(table []string, shares []*api.Share) (workers []string, renamed []*api.Share) {
 	index := map[uint32]uint32{}
 	for _, s := range shares {
 		i, found := index[s.Worker]
@@ -85,12 +85,12 @@ func NextRecordChainHash(prev []byte, entry *api.StepCommit, unixNanos int64) []
 // A recordChainHasher hashes the rows of one Raft entry, to compute the next value of the record chain.
 type recordChainHasher struct{ h hash.Hash }
 
-func newRecordChainHasher(prev []byte, first uint64, chainBefore []byte, unixNanos int64) *recordChainHasher {
+func newRecordChainHasher(prev []byte, firstStep uint64, chainBefore []byte, unixNanos int64) *recordChainHasher {
 	r := &recordChainHasher{sha256.New()}
 	r.writeBytes([]byte("convoy record 2"))
 	r.writeBytes(prev)
 	r.writeUint(uint64(unixNanos))
-	r.writeUint(first)
+	r.writeUint(firstStep)
 	r.writeBytes(chainBefore)
 	return r
 }
@@ -121,13 +121,13 @@ func (r *recordChainHasher) writeRow(row hashedRow, workers []string, shares []*
 		r.writeUint(uint64(s.Low))
 		r.writeUint(uint64(s.High))
 	}
-	r.writeOptionalField("audited", row.GetAudited())
-	r.writeOptionalField("published", row.GetPublishedUs())
+	r.writeFieldIfNonZero("audited", row.GetAudited())
+	r.writeFieldIfNonZero("published", row.GetPublishedUs())
 }
 
-// writeOptionalField hashes a named value only if it is not zero. So rows without the field, such as those
+// writeFieldIfNonZero hashes a named value only if it is not zero. So rows without the field, such as those
 // of older releases, keep their hash.
-func (r *recordChainHasher) writeOptionalField(name string, n uint32) {
+func (r *recordChainHasher) writeFieldIfNonZero(name string, n uint32) {
 	if n > 0 {
 		r.writeBytes([]byte(name))
 		r.writeUint(uint64(n))
@@ -151,18 +151,18 @@ func (r *recordChainHasher) writeUint(u uint64) {
 type chainVerifier struct {
 	// nextStep is the step number that the next ledger row must have.
 	nextStep uint64
-	// resultChain is the running hash of the gradients of all steps before
+	// gradientChainHash is the running hash of the gradients of all steps before
 	// nextStep.
-	resultChain digest.Sum
+	gradientChainHash digest.Sum
 	// recordChain is the value of the ledger's audit hash chain after the last
 	// Raft entry whose rows have all been verified.
 	recordChain []byte
-	// entryHasher hashes the ledger rows of the Raft entry that is being
+	// raftEntryHasher hashes the ledger rows of the Raft entry that is being
 	// verified. It is nil between entries.
-	entryHasher *recordChainHasher
-	// entryFirstStep is the first step that the Raft entry under verification
+	raftEntryHasher *recordChainHasher
+	// raftEntryFirstStep is the first step that the Raft entry under verification
 	// commits.
-	entryFirstStep uint64
+	raftEntryFirstStep uint64
 	// entryRecordChain is the value of the audit hash chain that all ledger
 	// rows of the Raft entry under verification must store.
 	entryRecordChain []byte
@@ -171,12 +171,12 @@ type chainVerifier struct {
 // clone returns a deep copy of the verifier, which can check further rows without affecting the original.
 func (v *chainVerifier) clone() chainVerifier {
 	n := *v
-	if v.entryHasher != nil {
-		h, err := v.entryHasher.h.(hash.Cloner).Clone()
+	if v.raftEntryHasher != nil {
+		h, err := v.raftEntryHasher.h.(hash.Cloner).Clone()
 		if err != nil {
 			panic(err) // unreachable, because SHA-256 supports cloning
 		}
-		n.entryHasher = &recordChainHasher{h}
+		n.raftEntryHasher = &recordChainHasher{h}
 	}
 	return n
 }
@@ -193,28 +193,28 @@ func (v *chainVerifier) verifyRow(r *api.LedgerRow) error {
 	case len(r.StateDigest) != 0 && len(r.StateDigest) != len(digest.Sum{}):
 		return fmt.Errorf("step %d: a state's digest of %d bytes", r.Step, len(r.StateDigest))
 	}
-	after := digest.Next(v.resultChain, digest.Gradient(g))
+	after := digest.Next(v.gradientChainHash, digest.Gradient(g))
 	if !bytes.Equal(after[:], r.Chain) {
 		return &BrokenChainError{
-			r.Step, "chain", truncateDigest(r.Chain), after[:],
-			fmt.Sprintf("step %d: the row says chain %x, its gradient gives %s: the row is of another run or was altered", r.Step, truncateDigest(r.Chain), after),
+			r.Step, "chain", clampToDigestLength(r.Chain), after[:],
+			fmt.Sprintf("step %d: the row says chain %x, its gradient gives %s: the row is of another run or was altered", r.Step, clampToDigestLength(r.Chain), after),
 		}
 	}
-	if v.entryHasher == nil {
-		v.entryHasher, v.entryFirstStep, v.entryRecordChain = newRecordChainHasher(v.recordChain, r.Step, v.resultChain[:], r.UnixNanos), r.Step, r.RecordChain
+	if v.raftEntryHasher == nil {
+		v.raftEntryHasher, v.raftEntryFirstStep, v.entryRecordChain = newRecordChainHasher(v.recordChain, r.Step, v.gradientChainHash[:], r.UnixNanos), r.Step, r.RecordChain
 	}
 	if !bytes.Equal(v.entryRecordChain, r.RecordChain) {
 		return &BrokenChainError{
-			v.entryFirstStep, "record_chain", truncateDigest(v.entryRecordChain), v.entryHasher.sum(),
-			fmt.Sprintf("steps %d to %d: the rows do not give the record chain %x that they name: one of them was altered", v.entryFirstStep, r.Step-1, truncateDigest(v.entryRecordChain)),
+			v.raftEntryFirstStep, "record_chain", clampToDigestLength(v.entryRecordChain), v.raftEntryHasher.sum(),
+			fmt.Sprintf("steps %d to %d: the rows do not give the record chain %x that they name: one of them was altered", v.raftEntryFirstStep, r.Step-1, clampToDigestLength(v.entryRecordChain)),
 		}
 	}
-	v.entryHasher.writeRow(r, r.Workers, r.Shares)
-	if bytes.Equal(v.entryHasher.sum(), r.RecordChain) {
-		v.recordChain, v.entryHasher = r.RecordChain, nil
+	v.raftEntryHasher.writeRow(r, r.Workers, r.Shares)
+	if bytes.Equal(v.raftEntryHasher.sum(), r.RecordChain) {
+		v.recordChain, v.raftEntryHasher = r.RecordChain, nil
 	}
-	v.nextStep, v.resultChain = v.nextStep+1, after
+	v.nextStep, v.gradientChainHash = v.nextStep+1, after
 	return nil
 }
 
-func truncateDigest(b []byte) []byte { return b[:min(len(b), len(digest.Sum{}))] }
+func clampToDigestLength(b []byte) []byte { return b[:min(len(b), len(digest.Sum{}))] }

@@ -68,17 +68,17 @@ type EpochAggregator struct {
 	// It may be nil if the job has neither training stages nor local SGD. With
 	// local SGD, it lets each round count as its number of local steps.
 	Recipe *job.Recipe
-	// NumTrainingSteps is the number of training steps in all ledger rows added so
+	// NumTrainingBatches is the number of training steps in all ledger rows added so
 	// far.
-	NumTrainingSteps int
+	NumTrainingBatches int
 	// TotalStepTime is the total duration of the steps in all ledger rows added so far,
 	// without interruptions of the job.
 	TotalStepTime time.Duration
 
 	stopwatch StepTimer
-	// stepTimeAtEpochStart is the total duration of the steps before the
+	// totalTimeAtEpochStart is the total duration of the steps before the
 	// current epoch.
-	stepTimeAtEpochStart time.Duration
+	totalTimeAtEpochStart time.Duration
 	// epochTotals holds the loss and accuracy sums of the current epoch's
 	// training steps.
 	epochTotals trainingTotals
@@ -97,12 +97,12 @@ func (a *EpochAggregator) AddRow(row *api.LedgerRow) (e EpochMetrics, ended bool
 		return e, false
 	}
 	if !row.GetEvaluation() {
-		a.NumTrainingSteps += batches
+		a.NumTrainingBatches += batches
 		a.epochTotals.addRow(row)
 		return e, false
 	}
 	e = a.epochTotals.epochResult(row, stage)
-	e.Duration, a.stepTimeAtEpochStart, a.epochTotals = a.TotalStepTime-a.stepTimeAtEpochStart, a.TotalStepTime, trainingTotals{}
+	e.Duration, a.totalTimeAtEpochStart, a.epochTotals = a.TotalStepTime-a.totalTimeAtEpochStart, a.TotalStepTime, trainingTotals{}
 	return e, true
 }
 
@@ -124,13 +124,13 @@ func (t *trainingTotals) addRow(r *api.LedgerRow) {
 }
 
 // epochResult combines the accumulated training totals with the row of an epoch's evaluation.
-func (t *trainingTotals) epochResult(evaluation *api.LedgerRow, stage int) EpochMetrics {
+func (t *trainingTotals) epochResult(evaluationRow *api.LedgerRow, stage int) EpochMetrics {
 	n := float64(max(1, t.numExamples))
-	e := EpochMetrics{Number: int(evaluation.GetEpoch()), StageIndex: stage, TrainLoss: t.lossSum / n, TrainAccuracy: float64(t.numCorrect) / n}
-	if evaluation.GetValidation() {
-		e.Validation = api.ScoresOf(evaluation)
-	} else if !evaluation.GetBlank() {
-		e.Test = api.ScoresOf(evaluation)
+	e := EpochMetrics{Number: int(evaluationRow.GetEpoch()), StageIndex: stage, TrainLoss: t.lossSum / n, TrainAccuracy: float64(t.numCorrect) / n}
+	if evaluationRow.GetValidation() {
+		e.Validation = api.ScoresOf(evaluationRow)
+	} else if !evaluationRow.GetBlank() {
+		e.Test = api.ScoresOf(evaluationRow)
 	}
 	return e
 }

@@ -50,9 +50,9 @@ var ErrDiskWrite = errors.New("free or repair the disk, and start again")
 // A Ledger is the open, append-only file with one row for each committed step of a job. It is safe for
 // concurrent use. Its rows start at step 0, have no gaps, and continue both hash chains.
 type Ledger struct {
-	path         string
-	initialChain digest.Sum
-	tornBytes    int64
+	path               string
+	initialChainHash   digest.Sum
+	truncatedTailBytes int64
 
 	// mu guards the Ledger's fields below, and serialises writes to the ledger
 	// file.
@@ -69,9 +69,9 @@ type Ledger struct {
 	fatalErr error
 }
 
-// Open opens the ledger at path, and creates it if necessary. initialChain is
+// Open opens the ledger at path, and creates it if necessary. initialChainHash is
 // the initial value of the job's result chain (the running hash of its
-// gradients), which must match the file's header. If initialChain is zero, Open
+// gradients), which must match the file's header. If initialChainHash is zero, Open
 // accepts any existing ledger.
 //
 // Open truncates a record that a crash has left incomplete (see Ledger.TruncatedTailBytes).
@@ -115,12 +115,12 @@ func loadLedger(f ledgerFile, path string, size int64, initialChain digest.Sum) 
 	if err != nil {
 		return nil, err
 	}
-	l := &Ledger{path: path, file: f, initialChain: first}
-	if !initialChain.IsZero() && initialChain != l.initialChain {
-		return nil, fmt.Errorf("ledger %s belongs to a run that begins with chain %s, this one with %s: use another folder", path, l.initialChain, initialChain)
+	l := &Ledger{path: path, file: f, initialChainHash: first}
+	if !initialChain.IsZero() && initialChain != l.initialChainHash {
+		return nil, fmt.Errorf("ledger %s belongs to a run that begins with chain %s, this one with %s: use another folder", path, l.initialChainHash, initialChain)
 	}
-	l.rowOffsets, l.tailVerifier = []int64{int64(headerSize)}, chainVerifier{resultChain: l.initialChain}
-	if err := l.scanAndRepair(size); err != nil {
+	l.rowOffsets, l.tailVerifier = []int64{int64(headerSize)}, chainVerifier{gradientChainHash: l.initialChainHash}
+	if err := l.indexRowsAndTruncateTornTail(size); err != nil {
 		return nil, err
 	}
 	return l, nil
@@ -140,9 +140,9 @@ func readHeader(f io.ReaderAt, path string) (initialChain digest.Sum, err error)
 	return initialChain, nil
 }
 
-// scanAndRepair reads and verifies all rows, and records their offsets. It truncates a torn write at the end
+// indexRowsAndTruncateTornTail reads and verifies all rows, and records their offsets. It truncates a torn write at the end
 // of the file. Any other damage is an error.
-func (l *Ledger) scanAndRepair(size int64) error {
+func (l *Ledger) indexRowsAndTruncateTornTail(size int64) error {
 	in := io.NewSectionReader(l.file, 0, size)
 	for {
 		offset := l.rowOffsets[len(l.rowOffsets)-1]
@@ -151,7 +151,7 @@ func (l *Ledger) scanAndRepair(size int64) error {
 		case errors.Is(err, errIncompleteRecord) && size == offset:
 			return nil
 		case errors.Is(err, errIncompleteRecord) && !isFollowedByValidRecord(in, offset, size):
-			l.tornBytes = size - offset
+			l.truncatedTailBytes = size - offset
 			if err := errors.Join(l.file.Truncate(offset), l.file.Sync()); err != nil {
 				return fmt.Errorf("cut the torn tail of ledger %s: %w; %w", l.path, err, ErrDiskWrite)
 			}
@@ -216,10 +216,10 @@ func readRow(in io.ReaderAt, offset, size int64) (row *api.LedgerRow, end int64,
 
 // TruncatedTailBytes returns how many bytes of a torn write Open has truncated, which is 0 after a clean shutdown. The
 // caller should log the number, and append the rows from Ledger.NextStep on again.
-func (l *Ledger) TruncatedTailBytes() int64 { return l.tornBytes }
+func (l *Ledger) TruncatedTailBytes() int64 { return l.truncatedTailBytes }
 
 // InitialChainHash returns the initial value of the result chain, the hash chain over the job's gradients.
-func (l *Ledger) InitialChainHash() digest.Sum { return l.initialChain }
+func (l *Ledger) InitialChainHash() digest.Sum { return l.initialChainHash }
 
 // NextStep returns the step that the next appended row must have. It equals the number of rows.
 func (l *Ledger) NextStep() uint64 {
@@ -283,7 +283,7 @@ func (l *Ledger) checkMatchesStoredRow(r *api.LedgerRow) error {
 	}
 	if !proto.Equal(stored, r) {
 		return fmt.Errorf("step %d: the ledger has another row for this step (gradient %x, now %x): this replica and the sender have different logs",
-			r.Step, truncateDigest(stored.GradientDigest), truncateDigest(r.GradientDigest))
+			r.Step, clampToDigestLength(stored.GradientDigest), clampToDigestLength(r.GradientDigest))
 	}
 	return nil
 }
@@ -311,7 +311,7 @@ func (l *Ledger) Rows(from uint64) iter.Seq2[*api.LedgerRow, error] {
 		if from >= rows {
 			return
 		}
-		verifier, err := l.verifierBeforeEntry(offsets, from)
+		verifier, err := l.verifierAtRaftEntryStart(offsets, from)
 		for err == nil && verifier.nextStep < rows {
 			var row *api.LedgerRow
 			if row, err = l.readRowAt(offsets, verifier.nextStep); err != nil {
@@ -331,9 +331,9 @@ func (l *Ledger) Rows(from uint64) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
-// verifierBeforeEntry returns the state of the hash chains at the start of the Raft entry that committed step.
+// verifierAtRaftEntryStart returns the state of the hash chains at the start of the Raft entry that committed step.
 // It finds that start by reading backwards while the rows store the same record chain value.
-func (l *Ledger) verifierBeforeEntry(offsets []int64, step uint64) (chainVerifier, error) {
+func (l *Ledger) verifierAtRaftEntryStart(offsets []int64, step uint64) (chainVerifier, error) {
 	row, err := l.readRowAt(offsets, step)
 	if err != nil {
 		return chainVerifier{}, err
@@ -345,10 +345,10 @@ func (l *Ledger) verifierBeforeEntry(offsets []int64, step uint64) (chainVerifie
 		}
 		if !bytes.Equal(row.RecordChain, recordChain) {
 			result, _ := digest.FromBytes(row.Chain)
-			return chainVerifier{nextStep: step, resultChain: result, recordChain: row.RecordChain}, nil
+			return chainVerifier{nextStep: step, gradientChainHash: result, recordChain: row.RecordChain}, nil
 		}
 	}
-	return chainVerifier{resultChain: l.initialChain}, nil
+	return chainVerifier{gradientChainHash: l.initialChainHash}, nil
 }
 
 // Sync makes the appended rows durable. After a failed Sync the ledger accepts no more rows, because the

@@ -112,11 +112,11 @@ func TestRowsReadBack(t *testing.T) {
 	defer shut(t, again)
 	check(t, again, 0, rows)
 	if again.TruncatedTailBytes() != 0 || again.InitialChainHash() != start || !bytes.Equal(rows[len(rows)-1].Chain, chainOf(again)) {
-		t.Errorf("torn %d, begins with %s, ends with %s", again.TruncatedTailBytes(), again.InitialChainHash(), again.tailVerifier.resultChain)
+		t.Errorf("torn %d, begins with %s, ends with %s", again.TruncatedTailBytes(), again.InitialChainHash(), again.tailVerifier.gradientChainHash)
 	}
 }
 
-func chainOf(l *Ledger) []byte { c := l.tailVerifier.resultChain; return c[:] }
+func chainOf(l *Ledger) []byte { c := l.tailVerifier.gradientChainHash; return c[:] }
 
 func TestRowsAreWhole(t *testing.T) {
 	rows := run()

@@ -60,7 +60,7 @@ func visitVerifiedRows(f *os.File, path string, visit func(*api.LedgerRow) error
 	}
 	size := info.Size()
 	in := io.NewSectionReader(f, 0, size)
-	tail := chainVerifier{resultChain: initialChain}
+	tail := chainVerifier{gradientChainHash: initialChain}
 	for offset := int64(headerSize); ; {
 		row, end, err := readRow(in, offset, size)
 		if errors.Is(err, errIncompleteRecord) {

@@ -24,11 +24,11 @@ type StepTimer struct {
 }
 
 // A step without a recorded duration is assumed to include an interruption if it exceeds both thresholds:
-// it took longer than minInterruption, and its time per example is more than interruptionSlowdownFactor times
+// it took longer than minStepTimeToAssumeInterruption, and its time per example is more than interruptionSlowdownFactor times
 // that of the stage's previous step. Lower thresholds would mistake slow steps for interruptions.
 const (
-	minInterruption            = 3 * time.Second
-	interruptionSlowdownFactor = 10
+	minStepTimeToAssumeInterruption = 3 * time.Second
+	interruptionSlowdownFactor      = 10
 )
 
 // MeasureStep takes the next ledger row and the index of its training stage. It returns how long the job
@@ -51,7 +51,7 @@ func (w *StepTimer) MeasureStep(row *api.LedgerRow, stage int) (took, idle time.
 	} else {
 		w.trainTimePerExample = perExample
 	}
-	if usual > 0 && gap > minInterruption && perExample > interruptionSlowdownFactor*usual {
+	if usual > 0 && gap > minStepTimeToAssumeInterruption && perExample > interruptionSlowdownFactor*usual {
 		return 0, gap
 	}
 	return gap, 0

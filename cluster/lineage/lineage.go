@@ -35,8 +35,8 @@ const WrongClusterReason = "OTHER_CLUSTER"
 // The generation part of a cluster ID is its creation time in Unix milliseconds, as fixed-width
 // hexadecimal, followed by a random salt. The salt distinguishes generations that have the same time.
 const (
-	timestampHexDigits = 12
-	saltLength         = 10
+	generationTimeHexDigits = 12
+	generationSaltLength    = 10
 )
 
 // NewClusterID returns a random ID for a newly bootstrapped cluster.
@@ -64,8 +64,8 @@ func NextGenerationIDAt(clusterID string, at time.Time, salt string) string {
 		return salt[:26]
 	}
 	origin, generation, _ := strings.Cut(clusterID, ".")
-	before, _ := strconv.ParseInt(generation[:min(len(generation), timestampHexDigits)], 16, 64) // 0 if the cluster ID has no generation yet
-	return fmt.Sprintf("%s.%0*x%s", origin, timestampHexDigits, max(at.UnixMilli(), before+1), salt[:saltLength])
+	before, _ := strconv.ParseInt(generation[:min(len(generation), generationTimeHexDigits)], 16, 64) // 0 if the cluster ID has no generation yet
+	return fmt.Sprintf("%s.%0*x%s", origin, generationTimeHexDigits, max(at.UnixMilli(), before+1), salt[:generationSaltLength])
 }
 
 // IsSameOrLaterGeneration reports whether clusterID equals earlierID, or is a later generation of the same
@@ -80,5 +80,5 @@ func IsLaterGeneration(clusterID, earlierID string) bool {
 	return clusterID != earlierID && IsSameOrLaterGeneration(clusterID, earlierID)
 }
 
-// AreKnownAndDifferent reports whether two cluster IDs are both known (not empty) and are different.
-func AreKnownAndDifferent(a, b string) bool { return a != "" && b != "" && a != b }
+// AreKnownAndDifferentClusterIDs reports whether two cluster IDs are both known (not empty) and are different.
+func AreKnownAndDifferentClusterIDs(a, b string) bool { return a != "" && b != "" && a != b }

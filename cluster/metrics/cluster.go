@@ -21,8 +21,8 @@ type ClusterSnapshot struct {
 // JobSnapshot is the status of one job from which the per-job Prometheus time series are exported.
 type JobSnapshot struct {
 	*api.JobStatus
-	WaitingForOtherJobs bool // the job is waiting because other jobs occupy the workers that it needs
-	InLocalSGDRound     bool // the job's workers are computing a round of local SGD that is not overdue
+	WaitingForOccupiedWorkers bool // the job is waiting because other jobs occupy the workers that it needs
+	InLocalSGDRound           bool // the job's workers are computing a round of local SGD that is not overdue
 }
 
 // WorkerCounts holds the number of workers in each state; every worker counts in exactly one state. A worker
@@ -38,27 +38,27 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 const jobLabel = "job_id"
 
 var (
-	jobsByPhase    = newDesc("jobs", "Jobs that the cluster stores.", "phase")
-	workersByState = newDesc("workers", "Workers that the leader knows.", "state")
-	raftVoters     = newDesc("voters", "Coordinators that vote, up or down.")
-	webhookPending = newDesc("webhook_pending", "Ends of jobs that wait for the webhook.")
+	jobsByPhaseDesc         = newDesc("jobs", "Jobs that the cluster stores.", "phase")
+	workersByStateDesc      = newDesc("workers", "Workers that the leader knows.", "state")
+	raftVoterCountDesc      = newDesc("voters", "Coordinators that vote, up or down.")
+	pendingWebhookCountDesc = newDesc("webhook_pending", "Ends of jobs that wait for the webhook.")
 
-	jobPhase               = newDesc("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
-	jobStepsDone           = newDesc("job_step", "Steps done, with evaluations.", jobLabel)
-	jobStepsTotal          = newDesc("job_steps", "Steps of the whole job.", jobLabel)
-	jobCurrentEpoch        = newDesc("job_epoch", "Epoch of the last step, from 1.", jobLabel)
-	jobEpochsTotal         = newDesc("job_epochs", "Epochs of the whole job.", jobLabel)
-	jobTrainLoss           = newDesc("job_train_loss", "Loss of the last training step.", jobLabel)
-	jobTestLoss            = newDesc("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
-	jobTestAccuracy        = newDesc("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
-	jobValLoss             = newDesc("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
-	jobValAccuracy         = newDesc("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
-	jobTestMetric          = newDesc("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
-	jobValMetric           = newDesc("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
-	jobImagesPerSecond     = newDesc("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
-	jobWorkers             = newDesc("job_workers", "Workers in the job's plan.", jobLabel)
-	jobInLocalSGDRound     = newDesc("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
-	jobWaitingForOtherJobs = newDesc("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
+	jobPhase                      = newDesc("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
+	jobStepsDone                  = newDesc("job_step", "Steps done, with evaluations.", jobLabel)
+	jobStepsTotal                 = newDesc("job_steps", "Steps of the whole job.", jobLabel)
+	jobCurrentEpoch               = newDesc("job_epoch", "Epoch of the last step, from 1.", jobLabel)
+	jobEpochsTotal                = newDesc("job_epochs", "Epochs of the whole job.", jobLabel)
+	jobTrainLoss                  = newDesc("job_train_loss", "Loss of the last training step.", jobLabel)
+	jobTestLoss                   = newDesc("job_test_loss", "Loss of the last evaluation of the test examples.", jobLabel)
+	jobTestAccuracy               = newDesc("job_test_accuracy", "Accuracy of the last evaluation of the test examples, 0 to 1.", jobLabel)
+	jobValLoss                    = newDesc("job_validation_loss", "Loss of the last evaluation of the validation examples.", jobLabel)
+	jobValAccuracy                = newDesc("job_validation_accuracy", "Accuracy of the last evaluation of the validation examples, 0 to 1.", jobLabel)
+	jobExtraTestMetricsDesc       = newDesc("job_test_metric", "Further metrics of the last evaluation of the test examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobExtraValidationMetricsDesc = newDesc("job_validation_metric", "Further metrics of the last evaluation of the validation examples, such as macro_f1 or mae.", jobLabel, "metric")
+	jobImagesPerSecond            = newDesc("job_images_per_second", "Training examples a second, over the last seconds.", jobLabel)
+	jobWorkerCountDesc            = newDesc("job_workers", "Workers in the job's plan.", jobLabel)
+	jobInLocalSGDRound            = newDesc("job_in_round", "1 while workers compute a round of local steps that is not overdue.", jobLabel)
+	jobWaitingForOtherJobs        = newDesc("job_displaced", "1 while other jobs have the workers that the job needs.", jobLabel)
 )
 
 // RegisterClusterMetrics registers the cluster-wide metrics. snapshot is called at each Prometheus scrape, and must return
@@ -74,16 +74,16 @@ func (r *Replica) RegisterClusterMetrics(snapshot func() *ClusterSnapshot) {
 func (c *ClusterSnapshot) collect(out metricSink) {
 	for number := range api.Phase_name {
 		if p := api.Phase(number); p != api.Phase_PHASE_UNSPECIFIED {
-			out.sendGauge(jobsByPhase, float64(c.JobCountByPhase[p]), p.Name())
+			out.sendGauge(jobsByPhaseDesc, float64(c.JobCountByPhase[p]), p.Name())
 		}
 	}
 	w := c.WorkerCounts
 	for state, n := range map[string]int{"busy": w.Busy, "idle": w.Idle, "quarantined": w.Quarantined, "unfit": w.UnableToTrain, "lost": w.RecentlyLost} {
-		out.sendGauge(workersByState, float64(n), state)
+		out.sendGauge(workersByStateDesc, float64(n), state)
 	}
-	out.sendGauge(raftVoters, float64(c.VoterCount))
+	out.sendGauge(raftVoterCountDesc, float64(c.VoterCount))
 	if c.WebhookEnabled {
-		out.sendGauge(webhookPending, float64(c.PendingWebhookCount))
+		out.sendGauge(pendingWebhookCountDesc, float64(c.PendingWebhookCount))
 	}
 	for _, j := range c.Jobs {
 		j.collect(out)
@@ -112,17 +112,17 @@ func (j JobSnapshot) collect(out metricSink) {
 		out.sendGauge(jobValAccuracy, accuracy, j.Job)
 	}
 	for _, m := range j.TestMeasured.GetMetrics() {
-		out.sendGauge(jobTestMetric, m.Value, j.Job, m.Name)
+		out.sendGauge(jobExtraTestMetricsDesc, m.Value, j.Job, m.Name)
 	}
 	for _, m := range j.Validation.GetMeasured().GetMetrics() {
-		out.sendGauge(jobValMetric, m.Value, j.Job, m.Name)
+		out.sendGauge(jobExtraValidationMetricsDesc, m.Value, j.Job, m.Name)
 	}
 	if !j.Phase.Running() { // the mean throughput of a job that is not running would inflate the cluster's total
 		return
 	}
 	out.sendGauge(jobImagesPerSecond, j.ImagesPerSecond, j.Job)
-	out.sendGauge(jobWorkers, float64(j.Workers), j.Job)
-	out.sendGauge(jobWaitingForOtherJobs, boolToFloat(j.WaitingForOtherJobs), j.Job)
+	out.sendGauge(jobWorkerCountDesc, float64(j.Workers), j.Job)
+	out.sendGauge(jobWaitingForOtherJobs, boolToFloat(j.WaitingForOccupiedWorkers), j.Job)
 	out.sendGauge(jobInLocalSGDRound, boolToFloat(j.InLocalSGDRound), j.Job)
 }
 

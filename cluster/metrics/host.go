@@ -9,10 +9,10 @@ import (
 )
 
 var (
-	diskFreeBytes    = newDesc("disk_free_bytes", "Free space on the disk of the data folder.")
-	diskSizeBytes    = newDesc("disk_size_bytes", "Size of that disk.")
-	diskMinFreeBytes = newDesc("disk_min_free_bytes", "Free space below which new jobs and data are refused.")
-	keyExpiry        = newDesc("key_expiry_timestamp_seconds", "When the key in this process's folder expires unless it is renewed.")
+	diskFreeBytes         = newDesc("disk_free_bytes", "Free space on the disk of the data folder.")
+	diskSizeBytes         = newDesc("disk_size_bytes", "Size of that disk.")
+	diskMinFreeBytes      = newDesc("disk_min_free_bytes", "Free space below which new jobs and data are refused.")
+	tlsCertExpiryTimeDesc = newDesc("key_expiry_timestamp_seconds", "When the key in this process's folder expires unless it is renewed.")
 )
 
 // RegisterDiskMetrics registers the gauges for the disk that holds the coordinator's data folder. measure is called at
@@ -30,7 +30,7 @@ func (r *Replica) RegisterDiskMetrics(measure func() *api.DiskSpace) {
 // RegisterTLSKeyExpiry registers the gauge for the expiry time of the process's stored TLS certificate. Register the gauge
 // only once.
 func (p *Process) RegisterTLSKeyExpiry(expires func() time.Time) {
-	p.registry.MustRegister(collectorFunc(func(out metricSink) { out.sendGauge(keyExpiry, float64(expires().Unix())) }))
+	p.registry.MustRegister(collectorFunc(func(out metricSink) { out.sendGauge(tlsCertExpiryTimeDesc, float64(expires().Unix())) }))
 }
 
 // RegisterBuildInfo registers the metric convoy_build_info, whose label is the program's version. Register the

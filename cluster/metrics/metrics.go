@@ -34,25 +34,25 @@ const (
 // These constants and LabelTrainState are the values of the label "what" of convoy_sent_bytes_total. They
 // name the kind of data that a coordinator has sent.
 const (
-	LabelFeatures     = "features"
-	LabelTeacherModel = "teacher"
+	LabelCachedFeatures = "features"
+	LabelTeacherModel   = "teacher"
 )
 
 // Process holds a process's Prometheus registry, and the metrics that every kind of process exports. It is
 // safe for concurrent use.
 type Process struct {
 	registry         *prometheus.Registry
-	repairs          *prometheus.CounterVec
+	refetchedObjects *prometheus.CounterVec
 	rejectedMessages *prometheus.CounterVec
 }
 
 func newProcess() Process {
 	p := Process{
 		registry:         prometheus.NewRegistry(),
-		repairs:          newCounterVec("convoy_repairs_total", "What was fetched because it was lost or damaged here.", "what"),
+		refetchedObjects: newCounterVec("convoy_repairs_total", "What was fetched because it was lost or damaged here.", "what"),
 		rejectedMessages: newCounterVec("convoy_bus_refused_total", "Messages off the bus that were of no use.", "kind", "reason"),
 	}
-	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), p.repairs, p.rejectedMessages)
+	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), p.refetchedObjects, p.rejectedMessages)
 	return p
 }
 
@@ -73,9 +73,11 @@ func newGauge(name, help string) prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 }
 
-// CountRepairs counts n objects that were fetched again because they were lost or damaged. kind is the kind
+// CountRefetchedObjects counts n objects that were fetched again because they were lost or damaged. kind is the kind
 // of object, such as LabelGradient.
-func (p *Process) CountRepairs(kind string, n int) { p.repairs.WithLabelValues(kind).Add(float64(n)) }
+func (p *Process) CountRefetchedObjects(kind string, n int) {
+	p.refetchedObjects.WithLabelValues(kind).Add(float64(n))
+}
 
 // CountRejectedMessage counts a bus message that this process rejected. kind and reason must come from fixed
 // lists, because they become label values.
@@ -86,7 +88,7 @@ func (p *Process) CountRejectedMessage(kind, reason string) {
 // Replica holds the Prometheus metrics of a coordinator, which is one replica of the parameter server.
 type Replica struct {
 	Process
-	rejectedCalls, sentBytes *prometheus.CounterVec
+	rejectedRPCs, sentBytesByDataKind *prometheus.CounterVec
 
 	// CommitLagSteps is the number of training steps that this replica holds but Raft has not yet committed, for the
 	// job with the most such steps.
@@ -112,38 +114,38 @@ type Replica struct {
 func NewReplica() *Replica {
 	events := newCounterVec("convoy_webhook_events_total", "Ends of jobs for which the webhook was called here.", "result")
 	r := &Replica{
-		Process:           newProcess(),
-		WebhooksDelivered: events.WithLabelValues("delivered"),
-		WebhooksAbandoned: events.WithLabelValues("abandoned"),
-		rejectedCalls:     newCounterVec("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
-		sentBytes:         newCounterVec("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
-		CommitLagSteps:    newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
-		WorkersInPlans:    newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
-		ActiveJobs:        newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
-		QueuedJobs:        newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
-		IsLeader:          newGauge("convoy_leader", "1 on the leader, else 0."),
-		LeaderChanges:     newCounter("convoy_leader_changes_total", "Changes of the leader seen here."),
+		Process:             newProcess(),
+		WebhooksDelivered:   events.WithLabelValues("delivered"),
+		WebhooksAbandoned:   events.WithLabelValues("abandoned"),
+		rejectedRPCs:        newCounterVec("convoy_refused_total", "Calls that were refused for what they say.", "method", "reason"),
+		sentBytesByDataKind: newCounterVec("convoy_sent_bytes_total", "Bytes of states, features and teachers sent from here.", "what"),
+		CommitLagSteps:      newGauge("convoy_commit_lag_steps", "Steps held here that are not committed."),
+		WorkersInPlans:      newGauge("convoy_workers_planned", "Workers in the standing plans, on the leader."),
+		ActiveJobs:          newGauge("convoy_jobs_active", "Jobs whose states are kept here."),
+		QueuedJobs:          newGauge("convoy_jobs_queued", "Jobs that wait for their turn."),
+		IsLeader:            newGauge("convoy_leader", "1 on the leader, else 0."),
+		LeaderChanges:       newCounter("convoy_leader_changes_total", "Changes of the leader seen here."),
 		CheckpointSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "convoy_checkpoint_seconds", Help: "Time until a checkpoint is durable.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 	}
-	for _, kind := range []string{LabelTrainState, LabelFeatures, LabelTeacherModel} {
+	for _, kind := range []string{LabelTrainState, LabelCachedFeatures, LabelTeacherModel} {
 		r.CountSentBytes(kind, 0)
 	}
-	r.registry.MustRegister(events, r.rejectedCalls, r.sentBytes, r.CommitLagSteps, r.WorkersInPlans, r.ActiveJobs, r.QueuedJobs, r.IsLeader, r.LeaderChanges, r.CheckpointSeconds)
+	r.registry.MustRegister(events, r.rejectedRPCs, r.sentBytesByDataKind, r.CommitLagSteps, r.WorkersInPlans, r.ActiveJobs, r.QueuedJobs, r.IsLeader, r.LeaderChanges, r.CheckpointSeconds)
 	return r
 }
 
 // CountRejectedCall counts a gRPC call that this coordinator rejected. method and reason must come from fixed lists,
 // because they become label values.
 func (r *Replica) CountRejectedCall(method, reason string) {
-	r.rejectedCalls.WithLabelValues(method, reason).Inc()
+	r.rejectedRPCs.WithLabelValues(method, reason).Inc()
 }
 
 // CountSentBytes counts bytes that this coordinator has sent of data that many processes need. kind is the kind
 // of data: a snapshot of the training state, cached features or a teacher model.
 func (r *Replica) CountSentBytes(kind string, bytes int) {
-	r.sentBytes.WithLabelValues(kind).Add(float64(bytes))
+	r.sentBytesByDataKind.WithLabelValues(kind).Add(float64(bytes))
 }
 
 // Worker holds the Prometheus metrics of a worker process.

@@ -4,7 +4,7 @@
 //
 // The cost of steps differs by orders of magnitude: a classifier head trains on
 // cached features in microseconds, and the next stage trains all layers. So a
-// workModel (model.go) counts the multiply-adds of each step, and a [TimeLeftEstimator]
+// jobMACModel (model.go) counts the multiply-adds of each step, and a [TimeLeftEstimator]
 // (pace.go) measures the throughput separately for each kind of step. A kind
 // that has not run yet is assumed to have the throughput of the others.
 // Progress bars show the counted work itself, which a [ProgressCalculator] (work.go)
@@ -27,42 +27,42 @@ import (
 	"convoy/job"
 )
 
-// MinMeasuredTime is how much step time must be measured before the remaining time is estimated. An earlier estimate
+// MinMeasuredTimeForEstimate is how much step time must be measured before the remaining time is estimated. An earlier estimate
 // would mostly reflect the job's start-up.
-const MinMeasuredTime = time.Second
+const MinMeasuredTimeForEstimate = time.Second
 
 // A TimeLeftEstimator estimates the remaining time of one job from the durations of its finished steps. It is not safe for
 // concurrent use.
 type TimeLeftEstimator struct {
-	workModel
-	// sharesFeatureCache is true if all of the job's workers run in one process
+	jobMACModel
+	// workersShareFeatureCache is true if all of the job's workers run in one process
 	// and use one feature cache.
-	sharesFeatureCache bool
-	stopwatch          ledger.StepTimer
+	workersShareFeatureCache bool
+	stopwatch                ledger.StepTimer
 	// nextStep is the job's first step that has not finished.
-	nextStep         int
-	measuredTime     time.Duration
-	throughputByKind map[stepKind]throughputAverage
+	nextStep              int
+	totalMeasuredStepTime time.Duration
+	throughputByKind      map[stepKind]throughputAverage
 	// fallbackThroughput averages the throughput of all steps with a cold
 	// feature cache. The estimate uses it for the kinds of steps that have not
 	// been measured yet.
 	fallbackThroughput throughputAverage
-	// wasInterrupted is true if the job has been idle between two steps since
+	// interruptedSinceTrainingStep is true if the job has been idle between two steps since
 	// its last training step.
-	wasInterrupted bool
+	interruptedSinceTrainingStep bool
 }
 
 // NewTimeLeftEstimator returns an estimator of the remaining time for a job that has not
 // started. costs has one element for each training stage, or is empty if all
-// layers train throughout. sharesFeatureCache says that all workers run in one
+// layers train throughout. workersShareFeatureCache says that all workers run in one
 // process and use one feature cache.
 func NewTimeLeftEstimator(r job.Recipe, costs []steptime.StageCost, sharesFeatureCache bool) *TimeLeftEstimator {
-	return &TimeLeftEstimator{workModel: newWorkModel(r, costs), sharesFeatureCache: sharesFeatureCache, throughputByKind: map[stepKind]throughputAverage{}}
+	return &TimeLeftEstimator{jobMACModel: newJobMACModel(r, costs), workersShareFeatureCache: sharesFeatureCache, throughputByKind: map[stepKind]throughputAverage{}}
 }
 
-// minInterruption is the shortest idle time between two steps that counts as an interruption. Shorter gaps
+// minIdleTimeForInterruption is the shortest idle time between two steps that counts as an interruption. Shorter gaps
 // can result from imprecise timestamps in the ledger rows.
-const minInterruption = 100 * time.Millisecond
+const minIdleTimeForInterruption = 100 * time.Millisecond
 
 // AddRow updates the measured throughput with the ledger row of a finished step. It ignores rows that are not
 // newer than the last one.
@@ -72,7 +72,7 @@ func (e *TimeLeftEstimator) AddRow(row *api.LedgerRow) {
 	}
 	t := int(row.Step)
 	took, idle := e.stopwatch.MeasureStep(row, e.recipe.StageAt(t).Index)
-	e.nextStep, e.measuredTime, e.wasInterrupted = t+1, e.measuredTime+took, e.wasInterrupted || idle > minInterruption
+	e.nextStep, e.totalMeasuredStepTime, e.interruptedSinceTrainingStep = t+1, e.totalMeasuredStepTime+took, e.interruptedSinceTrainingStep || idle > minIdleTimeForInterruption
 	if row.Final { // after early stopping, the final test comes before the planned last step
 		e.nextStep = e.stepSequence.Len()
 	}
@@ -80,40 +80,40 @@ func (e *TimeLeftEstimator) AddRow(row *api.LedgerRow) {
 		return
 	}
 	if !row.Evaluation {
-		e.updateCacheModel(row, took)
+		e.inferFeatureCacheState(row, took)
 	}
 	l := e.stepWork(t)
 	e.throughputByKind[l.stepKind] = e.throughputByKind[l.stepKind].withSample(l.macs, took)
-	if !l.isCacheWarm {
+	if !l.isFeatureCacheWarm {
 		e.fallbackThroughput = e.fallbackThroughput.withSample(l.macs, took)
 	}
 }
 
-// updateCacheModel infers from a training step how many feature caches there are, and whether an interruption
+// inferFeatureCacheState infers from a training step how many feature caches there are, and whether an interruption
 // has emptied them. Pausing a job empties the caches and a change of leader does not. The row does not say
 // which happened, so the step's duration decides.
-func (e *TimeLeftEstimator) updateCacheModel(row *api.LedgerRow, stepTime time.Duration) {
-	if !e.sharesFeatureCache {
+func (e *TimeLeftEstimator) inferFeatureCacheState(row *api.LedgerRow, stepTime time.Duration) {
+	if !e.workersShareFeatureCache {
 		e.numFeatureCaches = max(1, len(row.Workers))
 	}
-	if e.wasInterrupted {
-		empty := e.workModel
-		empty.cachesEmptyAtStep = e.stepSequence.TrainingBefore(int(row.Step))
+	if e.interruptedSinceTrainingStep {
+		empty := e.jobMACModel
+		empty.featureCachesLastEmptyStep = e.stepSequence.TrainingBefore(int(row.Step))
 		if stepTime.Seconds() > e.estimateSeconds(empty.stepWork(int(row.Step)))/4 {
-			e.workModel = empty
+			e.jobMACModel = empty
 		}
 	}
-	e.wasInterrupted = false
+	e.interruptedSinceTrainingStep = false
 }
 
 // TimeLeft returns the estimated time until the job's last step ends, or 0 if there is no estimate yet. It does
 // not anticipate early stopping.
 func (e *TimeLeftEstimator) TimeLeft() time.Duration {
-	if e.measuredTime < MinMeasuredTime {
+	if e.totalMeasuredStepTime < MinMeasuredTimeForEstimate {
 		return 0
 	}
 	var seconds float64
-	for _, l := range e.workFromStep(e.nextStep) {
+	for _, l := range e.remainingWorkloads(e.nextStep) {
 		seconds += e.estimateSeconds(l)
 	}
 	return time.Duration(min(seconds, 1e9) * float64(time.Second))
@@ -124,12 +124,12 @@ func (e *TimeLeftEstimator) TimeLeft() time.Duration {
 // from startFraction to endFraction within the elapsed time. isTeacherPass says
 // that the running extraction computes the teacher's logits.
 func (e *TimeLeftEstimator) TimeLeftDuringExtraction(isTeacherPass bool, startFraction, endFraction float64, elapsed time.Duration) time.Duration {
-	work, before := e.extractionPassWork(e.recipe.StageAt(e.nextStep), isTeacherPass)
-	if endFraction <= startFraction || work == 0 || elapsed < MinMeasuredTime {
+	work, before := e.teacherOrFeaturePassMACs(e.recipe.StageAt(e.nextStep), isTeacherPass)
+	if endFraction <= startFraction || work == 0 || elapsed < MinMeasuredTimeForEstimate {
 		return e.TimeLeft()
 	}
 	during := *e
-	during.fallbackThroughput, during.measuredTime = throughputAverage{macs: (endFraction - startFraction) * work, seconds: elapsed.Seconds()}, elapsed
+	during.fallbackThroughput, during.totalMeasuredStepTime = throughputAverage{macs: (endFraction - startFraction) * work, seconds: elapsed.Seconds()}, elapsed
 	return max(0, during.TimeLeft()-time.Duration((before/work+endFraction)/(endFraction-startFraction)*float64(elapsed)))
 }
 

@@ -9,15 +9,15 @@ import (
 // ProgressCalculator computes a job's progress as the finished fraction of its multiply-adds. It measures no times, so it
 // needs only the job's status and not its ledger.
 type ProgressCalculator struct {
-	workModel
+	jobMACModel
 	totalMACs float64
 }
 
 // NewProgressCalculator returns the progress calculator for a job. costs has one element for each training stage, or is
 // empty if all layers train throughout.
 func NewProgressCalculator(r job.Recipe, costs []steptime.StageCost) ProgressCalculator {
-	p := ProgressCalculator{workModel: newWorkModel(r, costs)}
-	p.totalMACs = p.remainingWork(0)
+	p := ProgressCalculator{jobMACModel: newJobMACModel(r, costs)}
+	p.totalMACs = p.remainingMACs(0)
 	return p
 }
 
@@ -29,24 +29,24 @@ func (p ProgressCalculator) FractionDone(step int, extraction *api.Extraction) f
 	if step >= p.stepSequence.Len() {
 		return 1
 	}
-	return max(0, 1-(p.remainingWork(step)-p.finishedExtractionWork(step, extraction))/p.totalMACs)
+	return max(0, 1-(p.remainingMACs(step)-p.finishedFeatureExtractionMACs(step, extraction))/p.totalMACs)
 }
 
-// remainingWork returns the multiply-adds of step t and all later steps.
-func (p ProgressCalculator) remainingWork(t int) (work float64) {
-	for _, l := range p.workFromStep(t) {
+// remainingMACs returns the multiply-adds of step t and all later steps.
+func (p ProgressCalculator) remainingMACs(firstStep int) (work float64) {
+	for _, l := range p.remainingWorkloads(firstStep) {
 		work += l.macs
 	}
 	return work
 }
 
-// finishedExtractionWork returns the multiply-adds already done in the feature extraction that step t waits
+// finishedFeatureExtractionMACs returns the multiply-adds already done in the feature extraction that step t waits
 // for. A job that resumes within a training stage may repeat the extraction, which does not count as progress.
-func (p ProgressCalculator) finishedExtractionWork(t int, extraction *api.Extraction) float64 {
-	s := p.recipe.StageAt(t)
-	if extraction.GetTotal() == 0 || p.stepSequence.TrainingBefore(t) != s.First {
+func (p ProgressCalculator) finishedFeatureExtractionMACs(step int, extraction *api.Extraction) float64 {
+	s := p.recipe.StageAt(step)
+	if extraction.GetTotal() == 0 || p.stepSequence.TrainingBefore(step) != s.First {
 		return 0
 	}
-	work, before := p.extractionPassWork(s, extraction.Teacher)
+	work, before := p.teacherOrFeaturePassMACs(s, extraction.Teacher)
 	return before + float64(work*float64(extraction.Done)/float64(extraction.Total))
 }

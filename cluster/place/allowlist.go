@@ -17,9 +17,9 @@ import (
 // dataset location.
 const AllowlistFlagName = "data-place"
 
-// maxNameBytes limits the path or S3 address of a dataset location. Error messages that quote the location
+// maxLocationPathBytes limits the path or S3 address of a dataset location. Error messages that quote the location
 // must fit into a worker heartbeat.
-const maxNameBytes = 512
+const maxLocationPathBytes = 512
 
 // ErrOutsideAllowlist is wrapped by the error for a dataset location or a symbolic link that leads outside the
 // locations that the operator has allowed. The error does not reveal whether anything exists there.
@@ -30,7 +30,7 @@ var ErrOutsideAllowlist = errors.New("outside the places that the operator has a
 type Allowlist struct {
 	folders    []string
 	s3Prefixes []objects.Address
-	s3         s3ClientCache
+	s3Client   s3ClientCache
 }
 
 // NewAllowlist returns an allowlist of the given dataset locations: folders, and addresses such as
@@ -80,8 +80,8 @@ func (a *Allowlist) IsEmpty() bool { return len(a.folders)+len(a.s3Prefixes) == 
 // Open returns a reader for the dataset location that a job names, or an error that wraps place.ErrOutsideAllowlist
 // if the location is not allowed. Open performs no I/O.
 func (a *Allowlist) Open(name string) (*DatasetLocation, error) {
-	if len(name) > maxNameBytes || !printable.Is(name) {
-		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxNameBytes, ErrOutsideAllowlist)
+	if len(name) > maxLocationPathBytes || !printable.Is(name) {
+		return nil, fmt.Errorf("a name with control characters or more than %d bytes is %w", maxLocationPathBytes, ErrOutsideAllowlist)
 	}
 	if objects.IsAddress(name) {
 		at, err := objects.Parse(name)
@@ -92,7 +92,7 @@ func (a *Allowlist) Open(name string) (*DatasetLocation, error) {
 			return b.Bucket == at.Bucket && strings.HasPrefix(at.Prefix(), b.Prefix())
 		}
 		if isCanonicalS3Key(at.Key) && slices.ContainsFunc(a.s3Prefixes, has) {
-			return &DatasetLocation{PathOrURL: at.String(), files: s3Reader{at, &a.s3}}, nil
+			return &DatasetLocation{PathOrURL: at.String(), files: s3Reader{at, &a.s3Client}}, nil
 		}
 	}
 	for _, root := range a.folders {

@@ -113,8 +113,8 @@ func explainFileError(path string, err error) error {
 
 // s3Reader is the fileReader for a dataset that is stored under an S3 prefix.
 type s3Reader struct {
-	prefix objects.Address
-	s3     *s3ClientCache
+	prefix   objects.Address
+	s3Client *s3ClientCache
 }
 
 func (r s3Reader) displayPath(name string) string { return r.prefix.Join(name).String() }
@@ -135,7 +135,7 @@ func (r s3Reader) readAt(ctx context.Context, name string, p []byte, offset int6
 }
 
 func (r s3Reader) withClient(ctx context.Context, name string, use func(*objects.Client) error) error {
-	c, err := r.s3.client(ctx)
+	c, err := r.s3Client.client(ctx)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (r s3Reader) withClient(ctx context.Context, name string, use func(*objects
 	case errors.Is(err, objects.ErrChanged):
 		return changedFileError(r.displayPath(name))
 	case errors.Is(err, objects.ErrCredentials):
-		r.s3.onCredentialsRejected()
+		r.s3Client.discardClientUnlessRecent()
 		fallthrough
 	case errors.Is(err, objects.ErrNoBucket), errors.Is(err, objects.ErrUnreachable):
 		return locationWideError{err, strings.Replace(err.Error(), r.displayPath(name), r.prefix.String(), 1)}
@@ -190,7 +190,7 @@ func (c *s3ClientCache) client(ctx context.Context) (_ *objects.Client, err erro
 	return c.cachedClient, err
 }
 
-func (c *s3ClientCache) onCredentialsRejected() {
+func (c *s3ClientCache) discardClientUnlessRecent() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.createdAt) > minS3ClientLifetime {

@@ -53,9 +53,9 @@ const MaxParallelReads = 8
 type DatasetLocation struct {
 	PathOrURL string // the location's path or s3:// address, without "." and ".." elements
 
-	files              fileReader
-	lastShardWasPacked atomic.Bool // the last shard was found in pack files, so that layout is tried first
-	mismatchesByShard  sync.Map    // maps the digest of each shard that failed verification to a digestMismatch
+	files                   fileReader
+	lastShardWasPacked      atomic.Bool // the last shard was found in pack files, so that layout is tried first
+	digestMismatchesByShard sync.Map    // maps the digest of each shard that failed verification to a digestMismatch
 }
 
 // IsPermanentError reports whether an error from this package will persist if the read is retried. It
@@ -85,7 +85,7 @@ const (
 
 // ReadShard reads a shard from the dataset location, and verifies its content against the shard's digest.
 func (p *DatasetLocation) ReadShard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
-	known, _ := p.mismatchesByShard.Load(shardDigest)
+	known, _ := p.digestMismatchesByShard.Load(shardDigest)
 	last, _ := known.(digestMismatch)
 	if time.Since(last.detectedAt) < last.retryDelay {
 		return nil, last.err
@@ -109,7 +109,7 @@ func (p *DatasetLocation) ReadShard(ctx context.Context, shardDigest digest.Sum)
 	})
 	if mismatchErr != nil {
 		err = mismatchErr
-		p.mismatchesByShard.Store(shardDigest, digestMismatch{err, time.Now(), min(max(minMismatchRetryDelay, 2*last.retryDelay), maxMismatchRetryDelay)})
+		p.digestMismatchesByShard.Store(shardDigest, digestMismatch{err, time.Now(), min(max(minMismatchRetryDelay, 2*last.retryDelay), maxMismatchRetryDelay)})
 	}
 	if err != nil {
 		return nil, err
@@ -119,9 +119,9 @@ func (p *DatasetLocation) ReadShard(ctx context.Context, shardDigest digest.Sum)
 
 // findCorruptFile returns the name of the file to blame when a shard that was assembled from pack files
 // has the wrong digest. That is the first pack file with a modified image, or else the pack index.
-func findCorruptFile(x packs.Index, shard []byte, shardDigest digest.Sum) string {
-	rest := shard[len(x.Head):]
-	for _, e := range x.Examples {
+func findCorruptFile(packIndex packs.Index, shard []byte, shardDigest digest.Sum) string {
+	rest := shard[len(packIndex.Head):]
+	for _, e := range packIndex.Examples {
 		if digest.Of(rest[:e.Size]) != e.Sum {
 			return packsDir + e.Pack.String()
 		}
@@ -152,23 +152,23 @@ type ImageRef struct {
 }
 
 // ReadImage reads one example's image from the dataset location, and verifies it against the digest in e.
-func (p *DatasetLocation) ReadImage(ctx context.Context, e ImageRef) ([]byte, error) {
-	image := make([]byte, e.Size)
+func (p *DatasetLocation) ReadImage(ctx context.Context, ref ImageRef) ([]byte, error) {
+	image := make([]byte, ref.Size)
 	read := func(name string, offset int64) error {
 		err := p.files.readAt(ctx, name, image, offset)
-		if err == nil && digest.Of(image) != e.ImageDigest {
+		if err == nil && digest.Of(image) != ref.ImageDigest {
 			err = changedFileError(p.files.displayPath(name))
 		}
 		return err
 	}
-	err := p.readPlainOrPacked(func() error { return read(shardsDir+e.ShardDigest.String(), int64(e.Offset)) }, func() error {
-		index, record := packIndexesDir+e.ShardDigest.String(), make([]byte, packs.RecordBytes)
-		if err := p.files.readAt(ctx, index, record, packs.RecordAt(e.IndexInShard)); err != nil {
+	err := p.readPlainOrPacked(func() error { return read(shardsDir+ref.ShardDigest.String(), int64(ref.Offset)) }, func() error {
+		index, record := packIndexesDir+ref.ShardDigest.String(), make([]byte, packs.RecordBytes)
+		if err := p.files.readAt(ctx, index, record, packs.RecordAt(ref.IndexInShard)); err != nil {
 			return err
 		}
 		p.lastShardWasPacked.Store(true)
 		packed := packs.ParseRecord(record)
-		if packed.Sum != e.ImageDigest {
+		if packed.Sum != ref.ImageDigest {
 			return changedFileError(p.files.displayPath(index))
 		}
 		return read(packsDir+packed.Pack.String(), int64(packed.Offset))
@@ -217,8 +217,8 @@ func (p *DatasetLocation) readPackIndex(ctx context.Context, shardDigest digest.
 	return x, nil
 }
 
-func (p *DatasetLocation) readFromPacks(ctx context.Context, x packs.Index, b []byte, offset int64) error {
-	spans, err := x.Spans(b, offset)
+func (p *DatasetLocation) readFromPacks(ctx context.Context, packIndex packs.Index, b []byte, offset int64) error {
+	spans, err := packIndex.Spans(b, offset)
 	if err != nil {
 		return fmt.Errorf("%d bytes from %d on are not in a shard of %s: %w", len(b), offset, p.PathOrURL, err)
 	}

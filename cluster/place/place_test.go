@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 		root + "-private": false, root + "/../private": false, filepath.Dir(root): false, "data": false, "": false, root + "/a\nb": false,
 		"s3://b/data-private": false, "s3://b": false, "s3://b/data/../private": false, "s3://b/data//a": false, `s3://b/data/..\a`: false,
 		"s3://b2/data": false, "s3://whole/../b": false, "s3://id:secret@b/data": false, "https://b/data": false,
-		root + strings.Repeat("/a", maxNameBytes): false,
+		root + strings.Repeat("/a", maxLocationPathBytes): false,
 	} {
 		_, err := a.Open(name)
 		if want != (err == nil) || !want && (!errors.Is(err, ErrOutsideAllowlist) || strings.Contains(err.Error(), "secret")) {
@@ -105,7 +105,7 @@ func TestCorrectedProfile(t *testing.T) {
 		t.Fatalf("with a wrong key: %v", err)
 	}
 	use(s3test.AccessKey)
-	a.s3.createdAt = time.Time{}                 // as after minS3ClientLifetime
+	a.s3Client.createdAt = time.Time{}           // as after minS3ClientLifetime
 	_, _ = p.ReadShard(t.Context(), shardDigest) // the old client's last attempt
 	_, err = p.ReadShard(t.Context(), shardDigest)
 	must(t, err)

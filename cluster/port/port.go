@@ -27,11 +27,11 @@ type Protocol string
 
 // These are the protocols that share a coordinator's port.
 const (
-	GRPC      Protocol = "h2" // the default for clients that name no known protocol; gRPC tells them why they are rejected
-	Raft      Protocol = "convoy-raft"
-	NATS      Protocol = "convoy-nats"
-	NATSRoute Protocol = "convoy-route" // a route: a connection between two NATS servers
-	TokenJoin Protocol = "convoy-join"  // the exchange of a join token for a certificate (package admission)
+	GRPC          Protocol = "h2" // the default for clients that name no known protocol; gRPC tells them why they are rejected
+	Raft          Protocol = "convoy-raft"
+	NATS          Protocol = "convoy-nats"
+	NATSRoute     Protocol = "convoy-route" // a route: a connection between two NATS servers
+	JoinWithToken Protocol = "convoy-join"  // the exchange of a join token for a certificate (package admission)
 )
 
 // SetALPN sets p as the only ALPN protocol of the TLS configuration c, and returns c.
@@ -123,27 +123,27 @@ func (p *Mux) dispatchConn(ctx context.Context, raw net.Conn) {
 	serve(ctx, &replayConn{raw, seen})
 }
 
-var errClientHelloRead = errors.New("the ClientHello is read")
+var errAbortAfterClientHello = errors.New("the ClientHello is read")
 
 // peekClientHello reads a TLS ClientHello from conn without responding. It returns the offered ALPN
 // protocols, and all bytes that it consumed, so that the caller can replay them.
 func peekClientHello(conn net.Conn) (offered []string, seen []byte) {
-	r := &recordingConn{Conn: conn}
+	r := &readOnlyRecordingConn{Conn: conn}
 	_ = tls.Server(r, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		offered = hello.SupportedProtos
-		return nil, errClientHelloRead
+		return nil, errAbortAfterClientHello
 	}}).Handshake()
 	return offered, r.bytesRead
 }
 
-// recordingConn records the bytes that are read from a connection, and discards all writes. So crypto/tls
+// readOnlyRecordingConn records the bytes that are read from a connection, and discards all writes. So crypto/tls
 // can parse a ClientHello without sending anything to the client.
-type recordingConn struct {
+type readOnlyRecordingConn struct {
 	net.Conn
 	bytesRead []byte
 }
 
-func (r *recordingConn) Read(b []byte) (int, error) {
+func (r *readOnlyRecordingConn) Read(b []byte) (int, error) {
 	if len(r.bytesRead) == maxClientHelloBytes {
 		return 0, io.ErrUnexpectedEOF
 	}
@@ -152,7 +152,7 @@ func (r *recordingConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (r *recordingConn) Write(b []byte) (int, error) { return len(b), nil }
+func (r *readOnlyRecordingConn) Write(b []byte) (int, error) { return len(b), nil }
 
 // replayConn is a connection whose first bytes were already consumed to find its protocol. Read returns
 // those bytes again before it reads from the network.

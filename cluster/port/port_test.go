@@ -33,7 +33,7 @@ func hello(protocols ...string) []byte {
 // FuzzPeek checks that the port answers nothing, reads a bounded amount, and loses no byte. A relay
 // to a pipe of NATS also relies on this: only a TLS handshake record chooses a protocol.
 func FuzzPeek(f *testing.F) {
-	for _, seed := range [][]byte{hello(), hello("h2"), hello("other", string(NATS)), hello(string(TokenJoin))[:100], []byte("CONNECT {}\r\nSUB > 1\r\n"), bytes.Repeat([]byte{22, 3, 1, 0, 1, 1}, 9000)} {
+	for _, seed := range [][]byte{hello(), hello("h2"), hello("other", string(NATS)), hello(string(JoinWithToken))[:100], []byte("CONNECT {}\r\nSUB > 1\r\n"), bytes.Repeat([]byte{22, 3, 1, 0, 1, 1}, 9000)} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
@@ -84,7 +84,7 @@ func TestEachProtocolGetsItsConnections(t *testing.T) {
 	}{
 		{"G", hello("h2")},
 		{"G", hello()},
-		{"G", hello(string(TokenJoin))},
+		{"G", hello(string(JoinWithToken))},
 		{"G", []byte("PRI * HTTP/2.0\r\n")},
 		{"N", hello("other", string(NATS))},
 		{"R", hello(string(Raft))},

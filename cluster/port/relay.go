@@ -97,11 +97,11 @@ func (s *tlsRecordScanner) scanForEncryptedRecord(b []byte) bool {
 
 // copyAndClose writes the bytes in first to the connection to, and then copies everything that arrives on
 // the connection from. When the copy ends, it closes both connections.
-func copyAndClose(to, from net.Conn, first []byte) {
+func copyAndClose(to, from net.Conn, initialBytes []byte) {
 	defer closeQuietly(to)
 	defer closeQuietly(from)
-	if len(first) > 0 {
-		if _, err := to.Write(first); err != nil {
+	if len(initialBytes) > 0 {
+		if _, err := to.Write(initialBytes); err != nil {
 			return
 		}
 	}

@@ -41,8 +41,8 @@ func checkStoredDataset(f job.File, m core.Manifest, d job.Data) error {
 	return nil
 }
 
-// checkKeys checks the settings of job f, whose recipe is r, against each other and against the dataset.
-func checkKeys(f job.File, r job.Recipe) error {
+// checkJobSettings checks the settings of job f, whose recipe is r, against each other and against the dataset.
+func checkJobSettings(f job.File, r job.Recipe) error {
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return err
 	}
@@ -52,9 +52,9 @@ func checkKeys(f job.File, r job.Recipe) error {
 	return nil
 }
 
-// networkError prefixes an error from building the network with the position of the responsible key in the
+// networkErrorWithKeyPosition prefixes an error from building the network with the position of the responsible key in the
 // job file. It returns nil if err is nil.
-func networkError(f job.File, err error) error {
+func networkErrorWithKeyPosition(f job.File, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -64,10 +64,10 @@ func networkError(f job.File, err error) error {
 	return f.Errorf(f.ModelKey(), "%w", err)
 }
 
-// checkInput returns an error if the batch size is impossibly large, or if the dataset's images cannot be
+// checkBatchAndPreprocessing returns an error if the batch size is impossibly large, or if the dataset's images cannot be
 // preprocessed for the network.
-func checkInput(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
-	if limit := maxBatchSize(net); r.Batch > limit {
+func checkBatchAndPreprocessing(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
+	if limit := maxBatchSizeWithoutOverflow(net); r.Batch > limit {
 		return f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, limit)
 	}
 	input, err := models.InputOf(r)
@@ -80,8 +80,8 @@ func checkInput(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
 	return nil
 }
 
-// maxBatchSize returns the largest batch size for which estimates of the job's memory cannot overflow an int64.
-func maxBatchSize(net *nn.Net) int {
+// maxBatchSizeWithoutOverflow returns the largest batch size for which estimates of the job's memory cannot overflow an int64.
+func maxBatchSizeWithoutOverflow(net *nn.Net) int {
 	values := net.Input().Len()
 	for _, l := range net.Layers() {
 		values += l.Out.Len()

@@ -9,9 +9,9 @@ import (
 	"convoy/job"
 )
 
-// canonicalClassNames returns the job's class weights and positive class, with the class names spelled exactly
+// canonicalClassSettings returns the job's class weights and positive class, with the class names spelled exactly
 // as in the dataset.
-func canonicalClassNames(f job.File, classes []string) (*job.Spelling, error) {
+func canonicalClassSettings(f job.File, classes []string) (*job.Spelling, error) {
 	weights, err := canonicalClassWeights(f.ClassWeights, classes)
 	if err != nil {
 		return nil, f.Errorf("class_weights", "%w", err)

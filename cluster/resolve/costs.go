@@ -43,9 +43,9 @@ func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 		}
 		c := costWithoutFeatureCache(net, r)
 		for i, f := range features {
-			pass := &c.Training
+			pass := &c.PerTrainingExample
 			if f.Evaluation {
-				pass = &c.Evaluation
+				pass = &c.PerEvaluationExample
 			}
 			repeats := f.Evaluation || models.Repeats(s.Augmentation(r.Augment))
 			coversStage := f.First <= s.Index && s.Index <= f.Last
@@ -57,12 +57,12 @@ func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 				c.FeatureExtractionMACs, extracted[i] = c.FeatureExtractionMACs+float64(saved*float64(f.Examples*f.Versions)), true
 			}
 			if !f.Final {
-				*pass = steptime.ExampleCost{UncacheableMACs: pass.UncacheableMACs - saved, FrozenLayerMACs: saved, CacheFillStage: f.First, IsCachePrefilled: f.Shared}
+				*pass = steptime.ExampleCost{UncacheableMACs: pass.UncacheableMACs - saved, FrozenLayerMACs: saved, FeatureCacheFillStageIndex: f.First, IsFeatureCachePrefilled: f.Shared}
 			}
 		}
 		costs = append(costs, c)
 	}
-	costs[0].TeacherMACs = float64(r.Data.Train) * float64(models.TeacherAnswers(r).Cut.MACs)
+	costs[0].TeacherLogitPassMACs = float64(r.Data.Train) * float64(models.TeacherAnswers(r).Cut.MACs)
 	return costs
 }
 
@@ -70,11 +70,11 @@ func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 // costs twice the forward pass, and stops at the first trainable layer.
 func costWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.StageCost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
-	c := steptime.StageCost{Training: steptime.ExampleCost{UncacheableMACs: forward + backward}, Evaluation: steptime.ExampleCost{UncacheableMACs: forward}, UpdateMACs: messagingMACsPerStep}
-	c.UpdateMACs += muonUpdateMACs(optim.RuleFor(r), net.Layout())
+	c := steptime.StageCost{PerTrainingExample: steptime.ExampleCost{UncacheableMACs: forward + backward}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: forward}, OptimizerAndMessageMACsPerStep: messagingMACsPerStep}
+	c.OptimizerAndMessageMACsPerStep += muonUpdateMACs(optim.RuleFor(r), net.Layout())
 	for _, t := range net.Layout() {
 		if !t.Frozen {
-			c.UpdateMACs += float64(updateMACsPerParameter * int64(t.Len()))
+			c.OptimizerAndMessageMACsPerStep += float64(updateMACsPerParameter * int64(t.Len()))
 		}
 	}
 	return c

@@ -20,16 +20,16 @@ func (r Resolution) DefaultsNotes() notice.List {
 // PlanNotes returns notes for the user on the settings that plan_for has changed, and on how many hosts speed
 // the job up. It returns nil if the job does not set plan_for.
 func (r Resolution) PlanNotes() notice.List {
-	if r.planSearchResult == nil {
+	if r.tuningResult == nil {
 		return nil
 	}
-	f, baseline, best := r.File, r.planSearchResult.baseline, r.planSearchResult.fastest
-	keys := changedSettings(baseline.file, best.file)
+	f, baseline, best := r.File, r.tuningResult.baseline, r.tuningResult.fastest
+	keys := changedSettings(baseline.jobFile, best.jobFile)
 	changes := notice.Notef("plan_changes", "plan_for %d changes %s", f.PlanFor, cmp.Or(jobfacts.Describe(keys, !r.InSweep), "nothing"))
 	if f.PlanFor == 1 {
 		return notice.List{changes}
 	}
-	machines := best.usefulMachines(f.PlanFor)
+	machines := best.minMachinesForNearBestSpeed(f.PlanFor)
 	gain := fmt.Sprintf("%d machines are about %.1f times as fast as one without a plan", machines, baseline.totalSeconds(1)/best.totalSeconds(machines))
 	switch limit := baseline.scalingLimitReason(best); {
 	case machines == 1:
@@ -56,10 +56,10 @@ func changedSettings(baseline, planned job.File) (all []jobfacts.Change) {
 	return all
 }
 
-// usefulMachines returns the smallest number of hosts on which the job is almost as fast as on maxMachines.
-func (c planCandidate) usefulMachines(maxMachines int) int {
+// minMachinesForNearBestSpeed returns the smallest number of hosts on which the job is almost as fast as on maxMachines.
+func (c tuningCandidate) minMachinesForNearBestSpeed(maxMachines int) int {
 	machines := 1
-	for c.totalSeconds(machines) > minSpeedup*c.totalSeconds(maxMachines) {
+	for c.totalSeconds(machines) > minWorthwhileSpeedup*c.totalSeconds(maxMachines) {
 		machines++
 	}
 	return machines
@@ -67,14 +67,14 @@ func (c planCandidate) usefulMachines(maxMachines int) int {
 
 // scalingLimitReason explains to the user why more hosts would not help: why the baseline job c was not given
 // a larger batch than best has.
-func (c planCandidate) scalingLimitReason(best planCandidate) string {
-	switch reason := c.fixedBatchReason(); {
+func (c tuningCandidate) scalingLimitReason(best tuningCandidate) string {
+	switch reason := c.whyBatchSizeIsFixed(); {
 	case reason != "":
 		return "they need a larger batch, but " + reason
-	case c.toleratesBatch(2 * best.file.Batch):
+	case c.keepsAccuracyAtBatchSize(2 * best.jobFile.Batch):
 		return "exchanging gradients would take the time that they save"
-	case c.file.Gives("epochs"):
-		return fmt.Sprintf("%d examples and %d epochs are too few for a larger batch", c.recipe.Data.Train, c.file.Epochs)
+	case c.jobFile.Gives("epochs"):
+		return fmt.Sprintf("%d examples and %d epochs are too few for a larger batch", c.recipe.Data.Train, c.jobFile.Epochs)
 	}
 	return fmt.Sprintf("%d examples are too few for a larger batch", c.recipe.Data.Train)
 }

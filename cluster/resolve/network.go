@@ -16,17 +16,17 @@ import (
 	"convoy/optim"
 )
 
-// stepToUpdateTimeRatio is how many times as long as the Muon optimizer's update a complete step should take.
+// stepToMuonUpdateTimeRatio is how many times as long as the Muon optimizer's update a complete step should take.
 // It sets the smallest default batch, so that the update takes at most a tenth of the time.
-const stepToUpdateTimeRatio = 10
+const stepToMuonUpdateTimeRatio = 10
 
 // gatherNetworkFacts is the Gatherer that builds the job's network, and records its tensors and its size.
 func (r *Resolution) gatherNetworkFacts() error {
 	recipe := r.File.Recipe(*r.Facts.Data)
-	if err := checkKeys(r.File, recipe); err != nil {
+	if err := checkJobSettings(r.File, recipe); err != nil {
 		return err
 	}
-	facts := job.BuiltNetwork{WithLogit: expandSingleLogit(recipe, r.manifest.NamesOfClasses())}
+	facts := job.BuiltNetwork{WithLogit: expandSingleLogitToTwoClasses(recipe, r.manifest.NamesOfClasses())}
 	if facts.WithLogit != nil {
 		recipe.Layers = facts.WithLogit
 	}
@@ -38,10 +38,10 @@ func (r *Resolution) gatherNetworkFacts() error {
 		net, err = models.ForRecipe(recipe)
 	}
 	if err != nil {
-		return networkError(r.File, err)
+		return networkErrorWithKeyPosition(r.File, err)
 	}
 	facts.Layout, facts.Size = net.Layout(), networkSizeFacts(net)
-	r.Facts.Network, r.Net, r.netRecipe = &facts, net, recipe
+	r.Facts.Network, r.Net, r.recipeOfBuiltNet = &facts, net, recipe
 	return nil
 }
 
@@ -49,27 +49,27 @@ func (r *Resolution) gatherNetworkFacts() error {
 // network, unless the Resolution has already built the network for an
 // equivalent recipe.
 func (r *Resolution) buildNetwork() (err error) {
-	built := r.netRecipe
+	built := r.recipeOfBuiltNet
 	// job.Resolve sets these two recipe fields after the network is built,
 	// and they do not affect the network
 	built.LastBatch.Share, built.Weights.Loaded = r.Recipe.LastBatch.Share, r.Recipe.Weights.Loaded
 	if reflect.DeepEqual(built, r.Recipe) {
 		return nil
 	}
-	if err := checkKeys(r.File, r.Recipe); err != nil {
+	if err := checkJobSettings(r.File, r.Recipe); err != nil {
 		return err
 	}
 	if r.Net, err = models.ForRecipe(r.Recipe); err != nil {
-		return networkError(r.File, err)
+		return networkErrorWithKeyPosition(r.File, err)
 	}
-	r.netRecipe = r.Recipe
+	r.recipeOfBuiltNet = r.Recipe
 	return nil
 }
 
-// expandSingleLogit handles a binary classifier whose layer list ends in a single logit. It returns the layers
+// expandSingleLogitToTwoClasses handles a binary classifier whose layer list ends in a single logit. It returns the layers
 // extended to two class scores, and nil for any other network. The logit belongs to the positive class, or to
 // the second class if none is named. r must have been validated.
-func expandSingleLogit(r job.Recipe, classes []string) []job.Layer {
+func expandSingleLogitToTwoClasses(r job.Recipe, classes []string) []job.Layer {
 	if len(r.Layers) == 0 || !card.Binary(r.Data.Kind(), r.Data.Classes) {
 		return nil
 	}
@@ -91,7 +91,7 @@ func networkSizeFacts(net *nn.Net) jobfacts.Facts {
 		Layers:     len(lists.Where(layout, func(t gradient.Tensor) bool { return t.Role == gradient.Weight })),
 		Parameters: net.NumParams(),
 		Normalised: slices.ContainsFunc(layout, gradient.Tensor.OfBatches),
-		MinBatch:   int((stepToUpdateTimeRatio - 1) * update / max(1, 3*float64(net.MACs()))),
+		MinBatch:   int((stepToMuonUpdateTimeRatio - 1) * update / max(1, 3*float64(net.MACs()))),
 	}
 }
 

@@ -21,8 +21,8 @@ type ReferenceJob struct {
 	WeightsSource string
 }
 
-// errUnknownWeights means that a job cannot be resolved without reading its pretrained weights.
-var errUnknownWeights = errors.New("nothing is known about the job's weights")
+// errPretrainedWeightsNotRead means that a job cannot be resolved without reading its pretrained weights.
+var errPretrainedWeightsNotRead = errors.New("nothing is known about the job's weights")
 
 // ResolveSimilarJob resolves and checks another job on the trained job's dataset. The result shows what a flag changes. It
 // is not the exact recipe of the other job, which might store its images differently.
@@ -51,7 +51,7 @@ func presumedPretrainedConfig(f job.File) (*jobfacts.Published, error) {
 		return nil, nil
 	}
 	if m, _ := zoo.Find(f.Model); m.Pretrained == (zoo.Pin{}) || m.Pretrained.Address() != f.Weights.From {
-		return nil, errUnknownWeights
+		return nil, errPretrainedWeightsNotRead
 	}
 	m, err := models.Lookup(f.Model)
 	return &jobfacts.Published{Model: f.Model, Input: []string{fmt.Sprintf("input.resize=%dx%d", m.Input.H, m.Input.W), "input.fit=" + job.FitCrop}}, err

@@ -52,18 +52,18 @@ type Resolution struct {
 	Recipe job.Recipe
 	Net    *nn.Net
 
-	userFile  job.File
-	gatherers map[jobfacts.Need]Gatherer
+	userJobFile   job.File
+	factGatherers map[jobfacts.Need]Gatherer
 	// manifest describes the dataset that the job trains on. It is nil until
 	// SetData is called.
 	manifest *core.Manifest
-	// netRecipe is the validated recipe (job configuration) from which the
+	// recipeOfBuiltNet is the validated recipe (job configuration) from which the
 	// network in Net was built.
-	netRecipe job.Recipe
-	// planSearchResult holds the job's default and fastest settings for the
+	recipeOfBuiltNet job.Recipe
+	// tuningResult holds the job's default and fastest settings for the
 	// number of hosts in the job key plan_for. It is nil unless the job sets
 	// that key.
-	planSearchResult *planSearch
+	tuningResult *tuningResult
 }
 
 // A Gatherer looks up one fact that the defaults depend on, and stores it in r.Facts. When it is called,
@@ -72,7 +72,7 @@ type Gatherer func(r *Resolution) error
 
 // NewResolution returns a Resolution for a job file as the user wrote it, with no facts yet.
 func NewResolution(userFile job.File) Resolution {
-	return Resolution{File: userFile, userFile: userFile}
+	return Resolution{File: userFile, userJobFile: userFile}
 }
 
 // Job fills in the defaults of job file f for the dataset with manifest m, and returns the complete file and
@@ -94,8 +94,8 @@ func FillDefaultsUnchecked(f job.File, d job.Data) job.File {
 	return resolved
 }
 
-// FillDefaultsWithoutImages fills in the defaults that are chosen before a job's images are read. It reads no images.
-func FillDefaultsWithoutImages(f job.File) job.File {
+// FillDefaultsBeforeReadingImages fills in the defaults that are chosen before a job's images are read. It reads no images.
+func FillDefaultsBeforeReadingImages(f job.File) job.File {
 	// job.Resolve cannot fail here, because only facts about the job's
 	// inputs cause errors, and none are passed
 	resolved, _, _ := job.Resolve(f, job.Facts{Pending: jobfacts.NeedImages})
@@ -105,9 +105,9 @@ func FillDefaultsWithoutImages(f job.File) job.File {
 // Offer registers a function that can look up a fact. Resolve calls gather only if a default needs that fact.
 func (r *Resolution) Offer(fact jobfacts.Need, gather Gatherer) {
 	gatherers := map[jobfacts.Need]Gatherer{}
-	maps.Copy(gatherers, r.gatherers)
+	maps.Copy(gatherers, r.factGatherers)
 	gatherers[fact] = gather
-	r.gatherers = gatherers
+	r.factGatherers = gatherers
 	r.Facts.Pending |= fact
 }
 
@@ -115,9 +115,9 @@ func (r *Resolution) Offer(fact jobfacts.Need, gather Gatherer) {
 // defaults and validates the job.
 func (r *Resolution) SetData(m core.Manifest) {
 	r.manifest = &m
-	r.Offer(jobfacts.NeedTrainable, (*Resolution).gatherTrainability)
+	r.Offer(jobfacts.NeedTrainable, (*Resolution).testInheritedSettings)
 	r.Offer(jobfacts.NeedData, (*Resolution).gatherDataFacts)
-	r.Offer(jobfacts.NeedPlan, (*Resolution).searchPlan)
+	r.Offer(jobfacts.NeedPlan, (*Resolution).tuneForMachineCount)
 	r.Offer(jobfacts.NeedNetwork, (*Resolution).gatherNetworkFacts)
 }
 
@@ -125,7 +125,7 @@ func (r *Resolution) SetData(m core.Manifest) {
 // the rules ask for. If SetData has been called, Resolve also checks that the job can be trained.
 func (r *Resolution) Resolve() (err error) {
 	for {
-		if r.File, r.Trace, err = job.Resolve(r.userFile, r.Facts); err != nil {
+		if r.File, r.Trace, err = job.Resolve(r.userJobFile, r.Facts); err != nil {
 			return err
 		}
 		need := r.Trace.Needs
@@ -133,7 +133,7 @@ func (r *Resolution) Resolve() (err error) {
 			break
 		}
 		r.Facts.Pending &^= need
-		if err := r.gatherers[need](r); err != nil {
+		if err := r.factGatherers[need](r); err != nil {
 			return err
 		}
 		// measurements can change the job's training length, so search again
@@ -156,7 +156,7 @@ func (r *Resolution) checkTrainable() error {
 	if err := r.buildNetwork(); err != nil {
 		return err
 	}
-	if err := checkInput(r.File, r.Recipe, r.Net, *r.manifest); err != nil {
+	if err := checkBatchAndPreprocessing(r.File, r.Recipe, r.Net, *r.manifest); err != nil {
 		return err
 	}
 	r.Recipe = r.Recipe.WithFactors(r.Net.Layout())
@@ -170,13 +170,13 @@ func (r *Resolution) gatherDataFacts() (err error) {
 		return err
 	}
 	r.Facts.Data = &d
-	r.Facts.Spelling, err = canonicalClassNames(r.File, r.manifest.NamesOfClasses())
+	r.Facts.Spelling, err = canonicalClassSettings(r.File, r.manifest.NamesOfClasses())
 	return err
 }
 
-// gatherTrainability is the Gatherer that tests whether the job can be trained with the settings that it has
+// testInheritedSettings is the Gatherer that tests whether the job can be trained with the settings that it has
 // inherited so far from an earlier model. job.Resolve asks for this once for each group of inherited settings.
-func (r *Resolution) gatherTrainability() error {
+func (r *Resolution) testInheritedSettings() error {
 	_, _, err := Job(r.File, *r.manifest)
 	answers := map[string]bool{r.Trace.InheritedGroup: err == nil}
 	maps.Copy(answers, r.Facts.Trainable)

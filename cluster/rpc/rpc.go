@@ -25,9 +25,9 @@ import (
 	"convoy/keys"
 )
 
-// Connect returns a gRPC client connection to a coordinator. The connection is lazy: it dials at its first
+// NewClientConn returns a gRPC client connection to a coordinator. The connection is lazy: it dials at its first
 // call. If dial is nil, DialTCP is used.
-func Connect(address string, ring *keys.Ring, dial func(context.Context, string) (net.Conn, error), options ...grpc.DialOption) (*grpc.ClientConn, error) {
+func NewClientConn(address string, ring *keys.Ring, dial func(context.Context, string) (net.Conn, error), options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if dial == nil {
 		dial = DialTCP
 	}

@@ -32,9 +32,9 @@ import (
 // These constants give the byte offsets of the image digest and of the CRC within an index record, and the
 // size of a record.
 const (
-	digestOffset   = 3 * 4
-	checksumOffset = digestOffset + len(digest.Sum{})
-	recordBytes    = checksumOffset + 4
+	recordImageDigestOffset = 3 * 4
+	recordChecksumOffset    = recordImageDigestOffset + len(digest.Sum{})
+	recordBytes             = recordChecksumOffset + 4
 )
 
 // ErrExampleOutOfRange is wrapped by the error for an example number that is out of range for its shard.
@@ -45,33 +45,33 @@ var ErrExampleOutOfRange = errors.New("no such example")
 type Index struct {
 	dir   string
 	store *shardstore.Store
-	// buildLocks are striped locks that are held while a shard is read to build its index file. The
+	// stripedBuildLocks are striped locks that are held while a shard is read to build its index file. The
 	// first byte of the shard's digest selects the lock. So two callers never index the same shard at
 	// once, and at most 16 shards are in memory for indexing. The locks are channels so that waiting
 	// can be cancelled.
-	buildLocks [16]chan struct{}
+	stripedBuildLocks [16]chan struct{}
 }
 
 // New returns an Index that keeps its files in dir. The folder is created when the first file is written.
 func New(dir string, store *shardstore.Store) *Index {
 	x := &Index{dir: dir, store: store}
-	for i := range x.buildLocks {
-		x.buildLocks[i] = make(chan struct{}, 1)
+	for i := range x.stripedBuildLocks {
+		x.stripedBuildLocks[i] = make(chan struct{}, 1)
 	}
 	return x
 }
 
 func (x *Index) indexFilePath(shard digest.Sum) string { return filepath.Join(x.dir, shard.String()) }
 
-// HasShard reports whether an index file exists for the shard. It does not verify the file.
-func (x *Index) HasShard(shard digest.Sum) bool {
+// HasIndexFile reports whether an index file exists for the shard. It does not verify the file.
+func (x *Index) HasIndexFile(shard digest.Sum) bool {
 	_, err := os.Stat(x.indexFilePath(shard))
 	return err == nil
 }
 
-// AddShard writes the index file of a shard, whose content the caller must have verified, and returns the
+// WriteIndexFile writes the index file of a shard, whose content the caller must have verified, and returns the
 // shard's examples. A failure to write the file is not an error: the next lookup builds the file again.
-func (x *Index) AddShard(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
+func (x *Index) WriteIndexFile(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
 	all, err := core.ExamplesIn(content)
 	if err != nil {
 		return nil, fmt.Errorf("shard %.8s: %w", shard, err)
@@ -92,8 +92,8 @@ func (x *Index) AddShard(shard digest.Sum, content []byte) ([]core.StoredExample
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func recordChecksum(shard digest.Sum, i int, record []byte) uint32 {
-	return crc32.Update(crc32.Checksum(shard[:], castagnoli)+uint32(i), castagnoli, record[:checksumOffset])
+func recordChecksum(shard digest.Sum, exampleIndex int, record []byte) uint32 {
+	return crc32.Update(crc32.Checksum(shard[:], castagnoli)+uint32(exampleIndex), castagnoli, record[:recordChecksumOffset])
 }
 
 // LookupExamples returns the index records of the examples at the given positions within a shard. If the index
@@ -103,7 +103,7 @@ func (x *Index) LookupExamples(ctx context.Context, shard digest.Sum, indices []
 	if found, ok := x.readRecords(shard, indices); ok {
 		return found, nil
 	}
-	lock := x.buildLocks[int(shard[0])%len(x.buildLocks)]
+	lock := x.stripedBuildLocks[int(shard[0])%len(x.stripedBuildLocks)]
 	select {
 	case lock <- struct{}{}:
 		defer func() { <-lock }()
@@ -117,7 +117,7 @@ func (x *Index) LookupExamples(ctx context.Context, shard digest.Sum, indices []
 	if err != nil {
 		return nil, err
 	}
-	all, err := x.AddShard(shard, content)
+	all, err := x.WriteIndexFile(shard, content)
 	if err != nil {
 		return nil, err
 	}
@@ -160,10 +160,10 @@ func (x *Index) readRecords(shard digest.Sum, indices []int) (found []core.Store
 		for k, i := range indices[:n] {
 			record := records[k*recordBytes:]
 			number := func(at int) int { return int(binary.LittleEndian.Uint32(record[at:])) }
-			if uint32(number(checksumOffset)) != recordChecksum(shard, i, record) {
+			if uint32(number(recordChecksumOffset)) != recordChecksum(shard, i, record) {
 				return nil, false
 			}
-			found = append(found, core.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[digestOffset:])})
+			found = append(found, core.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[recordImageDigestOffset:])})
 		}
 		indices = indices[n:]
 	}

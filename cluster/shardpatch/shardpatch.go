@@ -28,8 +28,8 @@ import (
 	"convoy/digest"
 )
 
-// MaxListBytesPerImage is the maximum number of bytes that one image adds to the encoded result of ListImageHashes.
-const MaxListBytesPerImage = 12
+// MaxHashListBytesPerImage is the maximum number of bytes that one image adds to the encoded result of ListImageHashes.
+const MaxHashListBytesPerImage = 12
 
 // maxPatchPieces limits the number of pieces in one patch. Each piece can cause a file read, so the limit
 // bounds the I/O that a sender can make the receiver do.
@@ -77,8 +77,8 @@ func (k *ReceiverImageIndex) AddShardImages(list *api.ShardImages) {
 // BuildPatch encodes a shard's content as references to the receiver's images and as literal bytes for the
 // rest. The patch shares the memory of content. If the receiver has none of the images, the patch has no
 // base shards and contains the whole content.
-func (k *ReceiverImageIndex) BuildPatch(sha digest.Sum, content []byte) *api.Patch {
-	patch, bases := &api.Patch{Sha256: sha[:]}, map[uint32]uint32{}
+func (k *ReceiverImageIndex) BuildPatch(shardDigest digest.Sum, content []byte) *api.Patch {
+	patch, bases := &api.Patch{Sha256: shardDigest[:]}, map[uint32]uint32{}
 	var examples []core.StoredExample
 	if len(k.extentsByHash) > 0 {
 		examples, _ = core.ExamplesIn(content) // content that cannot be parsed into examples is sent in full

@@ -34,32 +34,32 @@ import (
 // after the manifest's digest, and contains the path or S3 address of the dataset.
 const locationRecordsDir = "places"
 
-// ErrExternalLocation marks the errors from reading a dataset in a shared folder or S3, as opposed to errors of the
+// ErrExternalReadFailed marks the errors from reading a dataset in a shared folder or S3, as opposed to errors of the
 // local store.
-var ErrExternalLocation = errors.New("a place cannot be read")
+var ErrExternalReadFailed = errors.New("a place cannot be read")
 
 // A Store is a local shard store that falls back to external dataset locations (shared folders or S3) for
 // the shards that it does not hold. It is safe for concurrent use.
 type Store struct {
 	*core.Store
-	// OnExternalReadError, if not nil, is called for each error from reading a shared folder or S3 that a retry
+	// OnPermanentExternalReadError, if not nil, is called for each error from reading a shared folder or S3 that a retry
 	// would not fix.
-	OnExternalReadError func(error)
+	OnPermanentExternalReadError func(error)
 
 	dir       string
 	allowlist *place.Allowlist
 
-	mu                  sync.Mutex                      // guards the two maps
-	locationsByManifest map[digest.Sum]string           // the path or S3 address of each external dataset
-	datasetsByManifest  map[digest.Sum]*externalDataset // caches the external datasets whose manifests have been read
+	mu                          sync.Mutex                      // guards the two maps
+	externalLocationsByManifest map[digest.Sum]string           // the path or S3 address of each external dataset
+	externalDatasetsByManifest  map[digest.Sum]*externalDataset // caches the external datasets whose manifests have been read
 }
 
 // An externalDataset is a dataset whose shards stay in a shared folder or S3. Exactly one of location and
-// notAllowedErr is set, depending on whether the operator allows this process to read the location.
+// allowlistErr is set, depending on whether the operator allows this process to read the location.
 type externalDataset struct {
-	shardDigests  map[digest.Sum]bool
-	location      *place.DatasetLocation
-	notAllowedErr error
+	shardDigests map[digest.Sum]bool
+	location     *place.DatasetLocation
+	allowlistErr error
 }
 
 // Open opens the shard store in dir, and creates missing folders. The store reads external datasets only
@@ -70,12 +70,12 @@ func Open(dir string, allowed *place.Allowlist) (*Store, error) {
 		return nil, err
 	}
 	names, err := ExternalLocations(dir)
-	return &Store{Store: store, dir: dir, allowlist: allowed, locationsByManifest: names, datasetsByManifest: map[digest.Sum]*externalDataset{}}, err
+	return &Store{Store: store, dir: dir, allowlist: allowed, externalLocationsByManifest: names, externalDatasetsByManifest: map[digest.Sum]*externalDataset{}}, err
 }
 
-// OpenTrusted opens a shard store in a folder that the user chose, and therefore trusts. Unlike Open it needs
+// OpenAllowingRecordedLocations opens a shard store in a folder that the user chose, and therefore trusts. Unlike Open it needs
 // no allowlist: it allows all external dataset locations that are recorded in the folder.
-func OpenTrusted(dir string) (*Store, error) {
+func OpenAllowingRecordedLocations(dir string) (*Store, error) {
 	names, err := ExternalLocations(dir)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func ExternalLocations(dir string) (map[digest.Sum]string, error) {
 func (s *Store) SetExternalLocation(manifest digest.Sum, location string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.locationsByManifest[manifest] == location {
+	if s.externalLocationsByManifest[manifest] == location {
 		return nil
 	}
 	path := filepath.Join(s.dir, locationRecordsDir, manifest.String())
@@ -118,14 +118,14 @@ func (s *Store) SetExternalLocation(manifest digest.Sum, location string) error 
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
-		delete(s.locationsByManifest, manifest)
+		delete(s.externalLocationsByManifest, manifest)
 	} else {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), platform.WriteFile(path, []byte(location), 0o644)); err != nil {
 			return err
 		}
-		s.locationsByManifest[manifest] = location
+		s.externalLocationsByManifest[manifest] = location
 	}
-	delete(s.datasetsByManifest, manifest)
+	delete(s.externalDatasetsByManifest, manifest)
 	return nil
 }
 
@@ -134,8 +134,8 @@ func (s *Store) SetExternalLocation(manifest digest.Sum, location string) error 
 func (s *Store) externalDatasetsWithShard(shardDigest digest.Sum) (all []*externalDataset) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, sum := range slices.SortedFunc(maps.Keys(s.locationsByManifest), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
-		if s.datasetsByManifest[sum] == nil {
+	for _, sum := range slices.SortedFunc(maps.Keys(s.externalLocationsByManifest), func(a, b digest.Sum) int { return slices.Compare(a[:], b[:]) }) {
+		if s.externalDatasetsByManifest[sum] == nil {
 			m, err := s.Manifest(sum)
 			if err != nil { // the manifest has not been downloaded yet; a later call tries again
 				continue
@@ -144,11 +144,11 @@ func (s *Store) externalDatasetsWithShard(shardDigest digest.Sum) (all []*extern
 			for _, shard := range m.Shards {
 				dataset.shardDigests[shard.Digest()] = true
 			}
-			dataset.location, dataset.notAllowedErr = s.allowlist.Open(s.locationsByManifest[sum])
-			s.datasetsByManifest[sum] = dataset
+			dataset.location, dataset.allowlistErr = s.allowlist.Open(s.externalLocationsByManifest[sum])
+			s.externalDatasetsByManifest[sum] = dataset
 		}
-		if s.datasetsByManifest[sum].shardDigests[shardDigest] {
-			all = append(all, s.datasetsByManifest[sum])
+		if s.externalDatasetsByManifest[sum].shardDigests[shardDigest] {
+			all = append(all, s.externalDatasetsByManifest[sum])
 		}
 	}
 	return all
@@ -160,16 +160,16 @@ func (s *Store) IsExternalShard(shardDigest digest.Sum) bool {
 	return len(s.externalDatasetsWithShard(shardDigest)) > 0 && !s.Has(shardDigest)
 }
 
-// fallBackToLocations handles the error storeErr from reading a shard in the local store. If the shard is
+// fallBackToExternalLocations handles the error storeErr from reading a shard in the local store. If the shard is
 // missing locally, it calls read for each external location that has the shard, until a call succeeds. If
 // all calls fail, it returns the first error. In all other cases it returns storeErr.
-func (s *Store) fallBackToLocations(storeErr error, shardDigest digest.Sum, read func(*place.DatasetLocation) error) error {
+func (s *Store) fallBackToExternalLocations(storeErr error, shardDigest digest.Sum, read func(*place.DatasetLocation) error) error {
 	if !errors.Is(storeErr, core.ErrMissing) {
 		return storeErr
 	}
 	var first error
 	for _, dataset := range s.externalDatasetsWithShard(shardDigest) {
-		err := dataset.notAllowedErr
+		err := dataset.allowlistErr
 		if err == nil {
 			if err = read(dataset.location); err == nil {
 				return nil
@@ -177,20 +177,20 @@ func (s *Store) fallBackToLocations(storeErr error, shardDigest digest.Sum, read
 		}
 		first = cmp.Or(first, err)
 	}
-	if place.IsPermanentError(first) && s.OnExternalReadError != nil {
-		s.OnExternalReadError(first)
+	if place.IsPermanentError(first) && s.OnPermanentExternalReadError != nil {
+		s.OnPermanentExternalReadError(first)
 	}
 	if first == nil {
 		return storeErr
 	}
-	return failure.Mark(first, ErrExternalLocation)
+	return failure.Mark(first, ErrExternalReadFailed)
 }
 
 // ReadShard returns the verified content of a shard, from the local store or from an external dataset. The
 // error wraps core.ErrMissing if neither has the shard.
 func (s *Store) ReadShard(ctx context.Context, shardDigest digest.Sum) (b []byte, err error) {
 	b, err = s.Get(shardDigest)
-	err = s.fallBackToLocations(err, shardDigest, func(p *place.DatasetLocation) (err error) {
+	err = s.fallBackToExternalLocations(err, shardDigest, func(p *place.DatasetLocation) (err error) {
 		b, err = p.ReadShard(ctx, shardDigest)
 		return err
 	})
@@ -200,7 +200,7 @@ func (s *Store) ReadShard(ctx context.Context, shardDigest digest.Sum) (b []byte
 // ReadShardRange fills b with the bytes of a shard, starting at offset. The bytes are not verified, because the
 // digest covers only the complete shard.
 func (s *Store) ReadShardRange(ctx context.Context, shardDigest digest.Sum, b []byte, offset int64) error {
-	return s.fallBackToLocations(s.ReadAt(shardDigest, b, offset), shardDigest, func(p *place.DatasetLocation) error { return p.ReadShardRange(ctx, shardDigest, b, offset) })
+	return s.fallBackToExternalLocations(s.ReadAt(shardDigest, b, offset), shardDigest, func(p *place.DatasetLocation) error { return p.ReadShardRange(ctx, shardDigest, b, offset) })
 }
 
 // ReadImage returns one example's verified image, from the local store or from an external dataset. If the
@@ -214,7 +214,7 @@ func (s *Store) ReadImage(ctx context.Context, e place.ImageRef) ([]byte, error)
 	if err == nil {
 		copy(image, content[e.Offset:])
 	}
-	err = s.fallBackToLocations(err, e.ShardDigest, func(p *place.DatasetLocation) (err error) {
+	err = s.fallBackToExternalLocations(err, e.ShardDigest, func(p *place.DatasetLocation) (err error) {
 		image, err = p.ReadImage(ctx, e)
 		return err
 	})

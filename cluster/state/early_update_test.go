@@ -27,7 +27,7 @@ func longTrainState() *TrainState {
 func updateAllEarly(ts *TrainState) bool {
 	before := ts.state.Digest()
 	for more := true; more; {
-		more = ts.UpdateFromArrivedChunks()
+		more = ts.RunOptimizerOnArrivedChunks()
 	}
 	return ts.state.Digest() != before
 }

@@ -46,6 +46,6 @@ func (f *GradientLayouts) ForStage(stage int) *gradient.Form { return f.layoutsB
 
 // Any reports whether the gradient layout of at least one training stage
 // satisfies the predicate.
-func (f *GradientLayouts) Any(has func(*gradient.Form) bool) bool {
-	return slices.ContainsFunc(f.layoutsByStage, has)
+func (f *GradientLayouts) Any(predicate func(*gradient.Form) bool) bool {
+	return slices.ContainsFunc(f.layoutsByStage, predicate)
 }

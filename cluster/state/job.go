@@ -30,10 +30,10 @@ func NewJob(id string, r job.Recipe) *Job {
 	return &Job{ID: id, Recipe: r, RecipeHash: r.Hash(), StepSequence: r.Sequence(), UpdateRule: optim.RuleFor(r)}
 }
 
-// optimizerStep returns the optimizer's inputs for step t: the learning rate,
+// optimizerInputsForStep returns the optimizer's inputs for step t: the learning rate,
 // the clip factor, and the step's position within the job or its training
 // stage.
-func (j *Job) optimizerStep(t int, lr, clip float32) optim.Step {
+func (j *Job) optimizerInputsForStep(t int, lr, clip float32) optim.Step {
 	s := j.StepSequence
 	at := optim.Step{Before: s.BatchesBefore(t), Steps: s.BatchesBefore(s.Len()), Missed: j.Recipe.Schedule.Start.Missed, LR: lr, Clip: clip}
 	at.BatchNormMomentum = j.Recipe.Optimizer.BatchNormMomentum

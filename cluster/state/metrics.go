@@ -8,12 +8,12 @@ import (
 	"convoy/job"
 )
 
-// ComputeMetrics returns the metrics for the predictions of an evaluation step,
+// ComputeEvaluationMetrics returns the metrics for the predictions of an evaluation step,
 // or nil if the predictions are not valid. thresholds are the decision
 // thresholds from the last validation, which only the final test uses. For a
-// multi-label dataset, ComputeMetrics sorts the examples for each class, which
+// multi-label dataset, ComputeEvaluationMetrics sorts the examples for each class, which
 // can take seconds.
-func ComputeMetrics(r *job.Recipe, step job.Step, predictions, thresholds []float32) *api.Measured {
+func ComputeEvaluationMetrics(r *job.Recipe, step job.Step, predictions, thresholds []float32) *api.Measured {
 	switch form := r.Data.Answers(); {
 	case !form.Valid(predictions):
 		return nil
@@ -26,10 +26,10 @@ func ComputeMetrics(r *job.Recipe, step job.Step, predictions, thresholds []floa
 	}
 }
 
-// CheckMetrics returns an error unless the evaluation metrics m, which may be
+// ValidateEvaluationMetrics returns an error unless the evaluation metrics m, which may be
 // nil, are possible for the given step. The check is needed because the
 // gradient's digest does not cover the metrics.
-func CheckMetrics(form measure.Form, step job.Step, m *api.Measured) error {
+func ValidateEvaluationMetrics(form measure.Form, step job.Step, m *api.Measured) error {
 	if m != nil && !step.Evaluation {
 		return errors.New("a training step has metrics")
 	}

@@ -22,15 +22,15 @@ type Reassembler struct {
 	buffer        *floats.Buffer
 	chunkReceived []bool
 	receivedCount int
-	// contiguousFromChunk is the lowest chunk index from which all chunks up to
+	// receivedSuffixFirstChunk is the lowest chunk index from which all chunks up to
 	// the end of the vector have arrived.
-	contiguousFromChunk int
+	receivedSuffixFirstChunk int
 }
 
 // NewReassembler returns an empty Reassembler for a vector that arrives in
 // chunkCount chunks.
 func NewReassembler(chunkCount int) *Reassembler {
-	return &Reassembler{chunkReceived: make([]bool, chunkCount), contiguousFromChunk: chunkCount}
+	return &Reassembler{chunkReceived: make([]bool, chunkCount), receivedSuffixFirstChunk: chunkCount}
 }
 
 // ChunkCount returns the total number of chunks of the vector, including those that
@@ -47,7 +47,7 @@ func (r *Reassembler) IsComplete() bool { return r.receivedCount == len(r.chunkR
 // ReceivedSuffixStart returns the lowest element offset from which the vector has
 // arrived up to its end. It is 0 if the vector is complete.
 func (r *Reassembler) ReceivedSuffixStart() int {
-	return ChunkStart(len(r.data), len(r.chunkReceived), r.contiguousFromChunk)
+	return ChunkStart(len(r.data), len(r.chunkReceived), r.receivedSuffixFirstChunk)
 }
 
 // Data returns the vector, in which only the chunks that have arrived are
@@ -83,8 +83,8 @@ func (r *Reassembler) AddChunk(vectorLen, chunkCount, chunkIndex int, chunk []fl
 	}
 	r.chunkReceived[chunkIndex] = true
 	r.receivedCount++
-	for r.contiguousFromChunk > 0 && r.chunkReceived[r.contiguousFromChunk-1] {
-		r.contiguousFromChunk--
+	for r.receivedSuffixFirstChunk > 0 && r.chunkReceived[r.receivedSuffixFirstChunk-1] {
+		r.receivedSuffixFirstChunk--
 	}
 	if chunkCount == 1 {
 		r.data = chunk

@@ -22,13 +22,13 @@ type rangeAssembler struct {
 	missingRanges []gradient.Span
 }
 
-func newRangeAssembler(n int) *rangeAssembler {
-	return &rangeAssembler{buffer: floats.GetBuffer(n), missingRanges: []gradient.Span{{First: 0, End: n}}}
+func newRangeAssembler(floatCount int) *rangeAssembler {
+	return &rangeAssembler{buffer: floats.GetBuffer(floatCount), missingRanges: []gradient.Span{{First: 0, End: floatCount}}}
 }
 
-// firstGapAfter returns the index of the first missing range of the gradient
+// firstGapIndexAtOrAfter returns the index of the first missing range of the gradient
 // that contains the given element or lies after it.
-func (a *rangeAssembler) firstGapAfter(element int) int {
+func (a *rangeAssembler) firstGapIndexAtOrAfter(element int) int {
 	i, _ := slices.BinarySearchFunc(a.missingRanges, element+1, func(s gradient.Span, end int) int { return s.End - end })
 	return i
 }
@@ -36,7 +36,7 @@ func (a *rangeAssembler) firstGapAfter(element int) int {
 // hasRange reports whether the gradient's elements [first, end) have all
 // arrived.
 func (a *rangeAssembler) hasRange(first, end int) bool {
-	i := a.firstGapAfter(first)
+	i := a.firstGapIndexAtOrAfter(first)
 	return i == len(a.missingRanges) || a.missingRanges[i].First >= end
 }
 
@@ -45,7 +45,7 @@ func (a *rangeAssembler) hasRange(first, end int) bool {
 func (a *rangeAssembler) addRange(offset int, data []float32) (isNew bool) {
 	end := offset + len(data)
 	for ; !a.hasRange(offset, end); isNew = true {
-		i := a.firstGapAfter(offset)
+		i := a.firstGapIndexAtOrAfter(offset)
 		s := a.missingRanges[i]
 		low, high := max(offset, s.First), min(end, s.End)
 		copy(a.buffer.Floats[low:high], data[low-offset:])
@@ -71,12 +71,12 @@ func (ts *TrainState) AddReducedChunk(p *api.Part, data []float32) error {
 	case len(data) == 0 || p.First > uint64(n) || len(data) > n-int(p.First):
 		return fmt.Errorf("%d floats at %d of gradient %d, which has %d", len(data), p.First, t, n)
 	}
-	in := ts.incomingFor(t)
+	in := ts.getOrCreateIncomingGradient(t)
 	if in.allReduceChunks == nil {
 		in.allReduceChunks = newRangeAssembler(n)
 	}
 	if !in.allReduceChunks.addRange(int(p.First), data) {
-		return bus.Duplicate
+		return bus.DuplicateOrUnneeded
 	}
 	if t == ts.step {
 		ts.optimizer.Arrived(ts.gradientVector(in.allReduceChunks.buffer.Floats), in.allReduceChunks.hasRange)
@@ -91,9 +91,9 @@ func (ts *TrainState) HasReducedChunks() bool {
 	return in != nil && in.allReduceChunks != nil
 }
 
-// AwaitsReducedChunks reports whether some all-reduce chunks of the current step's
+// HasIncompleteReducedGradient reports whether some all-reduce chunks of the current step's
 // gradient have arrived, and others are still missing.
-func (ts *TrainState) AwaitsReducedChunks() bool {
+func (ts *TrainState) HasIncompleteReducedGradient() bool {
 	return ts.HasReducedChunks() && len(ts.incomingByStep[ts.step].allReduceChunks.missingRanges) > 0
 }
 
@@ -105,14 +105,14 @@ func (ts *TrainState) SetGradientFromBatchSum(sum []float32) {
 	// The result of the check for NaN and Inf is ignored, because the
 	// leader checks the gradient.
 	ts.AverageGradientRange(mean.Floats, 0, func(dst []float32, first int) { copy(dst, sum[first:]) })
-	ts.incomingFor(ts.step).allReduceChunks = &rangeAssembler{buffer: mean}
+	ts.getOrCreateIncomingGradient(ts.step).allReduceChunks = &rangeAssembler{buffer: mean}
 }
 
 // TakeReducedGradient returns the current step's gradient if all its all-reduce chunks
 // have arrived, and removes it from the buffer. Otherwise it returns nil. The
 // returned gradient has no ledger row yet.
 func (ts *TrainState) TakeReducedGradient() *Gradient {
-	if !ts.HasReducedChunks() || ts.AwaitsReducedChunks() {
+	if !ts.HasReducedChunks() || ts.HasIncompleteReducedGradient() {
 		return nil
 	}
 	b := ts.incomingByStep[ts.step].allReduceChunks.buffer

@@ -132,10 +132,10 @@ func TestStagesUpdateAhead(t *testing.T) {
 			if err := ts.AddReducedChunk(&api.Part{RecipeHash: ts.Job().RecipeHash[:], Step: uint64(ts.Step()), Chain: chain[:]}, g.Data); err != nil {
 				t.Fatal(err)
 			}
-			if ts.UpdateFromArrivedChunks(); ts.State().Digest() != plain.State().Digest() {
+			if ts.RunOptimizerOnArrivedChunks(); ts.State().Digest() != plain.State().Digest() {
 				t.Fatalf("the update of state %d was not undone", ts.Step())
 			}
-			ts.UpdateFromArrivedChunks()
+			ts.RunOptimizerOnArrivedChunks()
 			parts := ts.TakeReducedGradient()
 			parts.LedgerRow = g.LedgerRow
 			ts.Apply(parts)

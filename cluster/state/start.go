@@ -14,16 +14,16 @@ import (
 	"convoy/optim"
 )
 
-// AbsentWeight marks the parameters that pretrained weights do not set. It is a
+// NoPretrainedWeightNaN marks the parameters that pretrained weights do not set. It is a
 // NaN, which no real weight can be.
-var AbsentWeight = math.Float32frombits(0x7fc00000)
+var NoPretrainedWeightNaN = math.Float32frombits(0x7fc00000)
 
-// MarkWeightsAbsent sets all parameters to AbsentWeight, the NaN that marks parameters
+// MarkWeightsAbsent sets all parameters to NoPretrainedWeightNaN, the NaN that marks parameters
 // without a pretrained value.
 func MarkWeightsAbsent(params []float32) {
 	threads.Split(len(params), 1<<19, func(low, high int) {
 		for i := low; i < high; i++ {
-			params[i] = AbsentWeight
+			params[i] = NoPretrainedWeightNaN
 		}
 	})
 }
@@ -36,9 +36,9 @@ func ToBlob(s *optim.State) (*core.Blob, error) {
 	return core.NewBlob(floats.Bytes(s.Params), lists.Map(s.Slots, floats.Bytes)...)
 }
 
-// OpenStartBlob opens the stored training state or pretrained weights from which a
+// OpenWarmStartBlob opens the stored training state or pretrained weights from which a
 // job starts.
-func OpenStartBlob(store *core.Store, from job.Start) (*core.Blob, error) {
+func OpenWarmStartBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	sum, err := digest.Parse(from.Manifest)
 	if err != nil {
 		return nil, err
@@ -50,13 +50,13 @@ func OpenStartBlob(store *core.Store, from job.Start) (*core.Blob, error) {
 	return blob, nil
 }
 
-// LoadStartState overwrites a job's freshly initialised state with the stored values from
+// LoadWarmStartState overwrites a job's freshly initialised state with the stored values from
 // which the job starts. blob is the blob that r.Stored names: the state of the
 // job that r continues, or pretrained weights. Parameters without a pretrained
 // value keep their initial values.
-func LoadStartState(r job.Recipe, blob *core.Blob, initial *optim.State) error {
+func LoadWarmStartState(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	vectors, continues := append([][]float32{initial.Params}, initial.Slots...), r.Schedule.Start != job.Start{}
-	return readStartBlob(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
+	return readWarmStartBlob(r, blob, len(initial.Params), initial.Names, func(vector, leaf int, values []float32) {
 		into := digest.LeafAt(vectors[vector], leaf)
 		if continues {
 			copy(into, values)
@@ -70,18 +70,18 @@ func LoadStartState(r job.Recipe, blob *core.Blob, initial *optim.State) error {
 	})
 }
 
-// VerifyStartBlob verifies the size and the digest of the stored state or pretrained
+// VerifyWarmStartBlob verifies the size and the digest of the stored state or pretrained
 // weights from which a job starts. It returns the error that loading them would
 // return for a network with paramCount parameters, without allocating a state.
-func VerifyStartBlob(r job.Recipe, blob *core.Blob, paramCount int) error {
-	return readStartBlob(r, blob, paramCount, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
+func VerifyWarmStartBlob(r job.Recipe, blob *core.Blob, paramCount int) error {
+	return readWarmStartBlob(r, blob, paramCount, optim.StateFor(r, nil, nil).Names, func(int, int, []float32) {})
 }
 
-// readStartBlob reads the stored state from which a job starts, and calls visit
+// readWarmStartBlob reads the stored state from which a job starts, and calls visit
 // for each fixed-size slice (leaf) of each vector. Vector 0 is the parameters,
 // and the optimizer's slots follow. Afterwards it verifies the digest of the
 // whole state.
-func readStartBlob(r job.Recipe, blob *core.Blob, paramCount int, slotNames []string, visit func(vector, leaf int, values []float32)) error {
+func readWarmStartBlob(r job.Recipe, blob *core.Blob, paramCount int, slotNames []string, visit func(vector, leaf int, values []float32)) error {
 	vectors := []digest.Hashed{{Name: "params", Len: paramCount}}
 	// Only the state of a continued job includes optimizer slots.
 	// Pretrained weights do not.

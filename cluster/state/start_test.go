@@ -38,29 +38,29 @@ func TestStoredStatesLoad(t *testing.T) {
 			}
 			start := job.Recipe{Schedule: job.Schedule{Start: job.Start{Epochs: 1, State: s.Digest().String(), Manifest: blob.Manifest().Digest().String()}}}
 			into := optim.StateOf(o, s.Layout, make([]float32, n))
-			if _, err := OpenStartBlob(store, start.Stored()); !errors.Is(err, core.ErrMissing) {
+			if _, err := OpenWarmStartBlob(store, start.Stored()); !errors.Is(err, core.ErrMissing) {
 				t.Errorf("%d parameters before they are stored: %v", n, err)
 			}
 			if err := store.PutBlob(blob); err != nil {
 				t.Fatal(err)
 			}
-			stored, err := OpenStartBlob(store, start.Stored())
+			stored, err := OpenWarmStartBlob(store, start.Stored())
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := LoadStartState(start, stored, into); err != nil || into.Digest() != s.Digest() {
+			if err := LoadWarmStartState(start, stored, into); err != nil || into.Digest() != s.Digest() {
 				t.Errorf("%d parameters: %v, digest %s, want %s", n, err, into.Digest(), s.Digest())
 			}
 			start.Optimizer = job.Optimizer{Momentum: o.Momentum}
-			if fits, longer := VerifyStartBlob(start, stored, n), VerifyStartBlob(start, stored, n+1); fits != nil || longer == nil {
+			if fits, longer := VerifyWarmStartBlob(start, stored, n), VerifyWarmStartBlob(start, stored, n+1); fits != nil || longer == nil {
 				t.Errorf("check %d parameters: %v, and one more: %v", n, fits, longer)
 			}
 			other := start
 			other.Schedule.Start.State = strings.Repeat("0a", 32)
-			if err := LoadStartState(other, stored, into); err == nil || !strings.Contains(err.Error(), "has the digest") {
+			if err := LoadWarmStartState(other, stored, into); err == nil || !strings.Contains(err.Error(), "has the digest") {
 				t.Errorf("another state's digest: %v", err)
 			}
-			if err := LoadStartState(start, blob, patterned(n+digest.LeafFloats, o)); err == nil || !strings.Contains(err.Error(), "same network") {
+			if err := LoadWarmStartState(start, blob, patterned(n+digest.LeafFloats, o)); err == nil || !strings.Contains(err.Error(), "same network") {
 				t.Errorf("a larger network: %v", err)
 			}
 		}
@@ -84,14 +84,14 @@ func TestBlobDigestsAreAsReleased(t *testing.T) {
 }
 
 func TestGivenWeightsReplaceInitialOnes(t *testing.T) {
-	given := &optim.State{Params: []float32{0, AbsentWeight, -7}}
+	given := &optim.State{Params: []float32{0, NoPretrainedWeightNaN, -7}}
 	blob, err := ToBlob(given)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &optim.State{Params: []float32{1, 2, 3}}
 	r := job.Recipe{Weights: job.Weights{Loaded: job.Loaded{Digest: given.Digest().String()}}}
-	if err := LoadStartState(r, blob, s); err != nil || [3]float32(s.Params) != [3]float32{0, 2, -7} {
+	if err := LoadWarmStartState(r, blob, s); err != nil || [3]float32(s.Params) != [3]float32{0, 2, -7} {
 		t.Error(s.Params, err)
 	}
 }

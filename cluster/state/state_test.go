@@ -77,7 +77,7 @@ func feed(t testing.TB, ts *TrainState, g *Gradient) {
 			break
 		}
 		c, data := chunk(g, i)
-		if _, err := ts.AddChunk(c, data); err != nil && !errors.Is(err, bus.Duplicate) {
+		if _, err := ts.AddChunk(c, data); err != nil && !errors.Is(err, bus.DuplicateOrUnneeded) {
 			t.Fatal(err)
 		}
 	}

@@ -70,10 +70,10 @@ type TrainState struct {
 	// maxBufferedGradients is how many steps beyond the current step this
 	// TrainState accepts gradients for.
 	maxBufferedGradients int
-	// earlyUpdateGradient is the unconfirmed gradient with which UpdateFromArrivedChunks
+	// earlyOptimizerUpdateGradient is the unconfirmed gradient with which RunOptimizerOnArrivedChunks
 	// has begun to change the parameters. It is nil if no early update is in
 	// progress.
-	earlyUpdateGradient *floats.Buffer
+	earlyOptimizerUpdateGradient *floats.Buffer
 	// lastGradient is the most recently applied gradient, or nil. It is kept
 	// for peers that missed it, such as a new leader.
 	lastGradient *Gradient
@@ -109,9 +109,9 @@ func (in *incomingGradient) completeData() ([]float32, *floats.Buffer) {
 // NewTrainState returns a TrainState that begins at the given step with s: the
 // initial state, a checkpoint, or a snapshot from a replica. The TrainState
 // takes ownership of s.
-func NewTrainState(j *Job, s *optim.State, step int, chain digest.Sum) *TrainState {
+func NewTrainState(j *Job, s *optim.State, step int, chainHash digest.Sum) *TrainState {
 	ts := newTrainState(j, s)
-	ts.Restore(s, step, chain, nil)
+	ts.Restore(s, step, chainHash, nil)
 	return ts
 }
 
@@ -138,11 +138,11 @@ func (ts *TrainState) isStateDigestDue() bool {
 // method of the TrainState runs.
 func (ts *TrainState) UseThreads(r optim.Runner) { ts.optimizer = optim.New(ts.job.UpdateRule, r) }
 
-// CacheFactorProducts lets the optimizer cache the weight gradients that it
+// EnableFactorProductCache lets the optimizer cache the weight gradients that it
 // computes from factors (the inputs and output gradients of large layers). That
 // saves time, and costs optim.KeptFloats floats of memory. Call it after
 // UseThreads, which replaces the optimizer.
-func (ts *TrainState) CacheFactorProducts() { ts.optimizer.KeepProducts() }
+func (ts *TrainState) EnableFactorProductCache() { ts.optimizer.KeepProducts() }
 
 // LimitBufferedGradients lowers the number of future steps whose gradients are
 // buffered, to save memory. The limit never exceeds MaxBufferedGradients.
@@ -153,12 +153,12 @@ func (ts *TrainState) LimitBufferedGradients(gradients int) {
 // Restore replaces the parameters, optimizer slots, step and chain hash with
 // those of a fetched snapshot. It keeps the buffered gradients of the
 // snapshot's step and of later steps.
-func (ts *TrainState) Restore(s *optim.State, step int, chain digest.Sum, rows []*api.StepRow) {
+func (ts *TrainState) Restore(s *optim.State, step int, chainHash digest.Sum, uncommittedRows []*api.StepRow) {
 	ts.undoEarlyUpdate()
 	if step < ts.job.StepSequence.Stop {
 		ts.job = ts.job.WithEarlyStop(0)
 	}
-	ts.state, ts.step, ts.chainHash, ts.lastGradient, ts.uncommittedRows = s, step, chain, nil, rows
+	ts.state, ts.step, ts.chainHash, ts.lastGradient, ts.uncommittedRows = s, step, chainHash, nil, uncommittedRows
 	ts.updateStateDigest()
 	ts.dropPastSteps()
 }
@@ -180,7 +180,7 @@ func (ts *TrainState) StateDigest() digest.Sum { return ts.stateDigest }
 
 // State returns the parameters and optimizer slots without copying them, after
 // undoing any early update. The caller may only read them, and not while Apply
-// or UpdateFromArrivedChunks runs.
+// or RunOptimizerOnArrivedChunks runs.
 func (ts *TrainState) State() *optim.State {
 	ts.undoEarlyUpdate()
 	return ts.state
@@ -249,7 +249,7 @@ func (ts *TrainState) AddChunk(c *api.Gradient, data []float32) (receivedChunkCo
 	if c.Chunks < 1 || c.Chunks > MaxChunks {
 		return 0, fmt.Errorf("gradient %d comes in %d chunks", c.Step, c.Chunks)
 	}
-	in := ts.incomingFor(int(c.Step))
+	in := ts.getOrCreateIncomingGradient(int(c.Step))
 	if in.singleSenderChunks == nil || in.singleSenderChunks.ChunkCount() != int(c.Chunks) {
 		// Start reassembling the gradient at its first chunk. Also start again
 		// if the number of chunks has changed, because another sender splits
@@ -264,7 +264,7 @@ func (ts *TrainState) AddChunk(c *api.Gradient, data []float32) (receivedChunkCo
 		err = ts.AddLedgerRow(c.Row)
 	}
 	if !isNew {
-		err = bus.Duplicate
+		err = bus.DuplicateOrUnneeded
 	}
 	return in.singleSenderChunks.ReceivedChunkCount(), err
 }
@@ -285,7 +285,7 @@ func (ts *TrainState) AddLedgerRow(r *api.StepRow) error {
 	if err := ts.checkRecipeAndStep(r.RecipeHash, r.Step); err != nil {
 		return err
 	}
-	ts.incomingFor(int(r.Step)).ledgerRow = r
+	ts.getOrCreateIncomingGradient(int(r.Step)).ledgerRow = r
 	return nil
 }
 
@@ -297,7 +297,7 @@ func (ts *TrainState) AddGradient(g *Gradient) {
 	}
 	whole := NewReassembler(1)
 	if _, err := whole.AddChunk(len(g.Data), 1, 0, g.Data); err == nil {
-		ts.incomingFor(g.Step()).singleSenderChunks = whole
+		ts.getOrCreateIncomingGradient(g.Step()).singleSenderChunks = whole
 	}
 }
 
@@ -319,7 +319,7 @@ func (ts *TrainState) acceptsStep(step uint64) bool {
 	return step >= uint64(ts.step) && step <= uint64(ts.step+ts.maxBufferedGradients) && step < uint64(ts.job.StepSequence.Len())
 }
 
-func (ts *TrainState) incomingFor(step int) *incomingGradient {
+func (ts *TrainState) getOrCreateIncomingGradient(step int) *incomingGradient {
 	in := ts.incomingByStep[step]
 	if in == nil {
 		in = &incomingGradient{}
@@ -354,7 +354,7 @@ func (ts *TrainState) NextGradient() (*Gradient, error) {
 
 func (ts *TrainState) verifyGradient(g *Gradient) error {
 	r := g.LedgerRow
-	sum, clip := ts.optimizer.Gradient(ts.gradientVector(g.Data), sumsFromRow(r))
+	sum, clip := ts.optimizer.Gradient(ts.gradientVector(g.Data), lossAndCountsFromLedgerRow(r))
 	next := digest.Next(ts.chainHash, sum)
 	switch {
 	case !bytes.Equal(r.Chain, ts.chainHash[:]):
@@ -388,7 +388,7 @@ func (ts *TrainState) checkLedgerRow(r *api.StepRow, clip float32, gradientLen i
 			return fmt.Errorf("its row gives micro-batches [%d,%d) to worker %d of %d", s.Low, s.High, s.Worker, len(r.Workers))
 		}
 	}
-	return CheckMetrics(ts.job.Recipe.Data.Answers(), ts.job.StepSequence.At(ts.step), r.Measured)
+	return ValidateEvaluationMetrics(ts.job.Recipe.Data.Answers(), ts.job.StepSequence.At(ts.step), r.Measured)
 }
 
 // Apply runs the optimizer with the current step's gradient, and advances the
@@ -399,12 +399,12 @@ func (ts *TrainState) Apply(g *Gradient) {
 	if g.Step() != ts.step {
 		panic(fmt.Sprintf("state: gradient %d applied to state %d", g.Step(), ts.step))
 	}
-	if g.Buffer != ts.earlyUpdateGradient {
+	if g.Buffer != ts.earlyOptimizerUpdateGradient {
 		ts.undoEarlyUpdate()
 	}
-	ts.earlyUpdateGradient = nil
+	ts.earlyOptimizerUpdateGradient = nil
 	evaluated, v := ts.job.StepSequence.At(ts.step).Evaluation, ts.gradientVector(g.Data)
-	at := ts.job.optimizerStep(ts.step, g.LedgerRow.LearningRate, g.LedgerRow.ClipFactor)
+	at := ts.job.optimizerInputsForStep(ts.step, g.LedgerRow.LearningRate, g.LedgerRow.ClipFactor)
 	if len(g.Data) > 0 {
 		ts.state.Enter(ts.step)
 	}
@@ -447,18 +447,18 @@ func (ts *TrainState) dropPastSteps() {
 // NewLedgerRow returns the ledger row (the record with digests, loss and learning
 // rate) for the current step and its averaged gradient. data is empty for an
 // evaluation step.
-func (ts *TrainState) NewLedgerRow(data []float32, sums digest.Sums) *api.StepRow {
-	g, clip := ts.optimizer.Gradient(ts.gradientVector(data), sums)
-	return ts.buildLedgerRow(g, clip, sums)
+func (ts *TrainState) NewLedgerRow(data []float32, lossAndCounts digest.Sums) *api.StepRow {
+	g, clip := ts.optimizer.Gradient(ts.gradientVector(data), lossAndCounts)
+	return ts.buildLedgerRow(g, clip, lossAndCounts)
 }
 
 // AverageGradient divides the sum of the current step's partial gradients by the number of
 // examples, rounds it to the wire format, and writes it to mean. It returns the
 // step's ledger row, and whether all elements are finite. writeSum supplies the
 // sum; if it is nil, mean must already hold the sum.
-func (ts *TrainState) AverageGradient(mean []float32, writeSum optim.Total, sums digest.Sums) (row *api.StepRow, finite bool) {
-	g, clip, finite := ts.optimizer.Mean(ts.job.Recipe.BFloat16(), ts.gradientVector(mean), writeSum, sums)
-	return ts.buildLedgerRow(g, clip, sums), finite
+func (ts *TrainState) AverageGradient(mean []float32, writeSum optim.Total, lossAndCounts digest.Sums) (row *api.StepRow, finite bool) {
+	g, clip, finite := ts.optimizer.Mean(ts.job.Recipe.BFloat16(), ts.gradientVector(mean), writeSum, lossAndCounts)
+	return ts.buildLedgerRow(g, clip, lossAndCounts), finite
 }
 
 // AverageGradientRange computes the range of the averaged gradient that begins at offset,
@@ -468,12 +468,12 @@ func (ts *TrainState) AverageGradientRange(part []float32, offset int, writeSum 
 	return ts.optimizer.MeanPart(ts.job.Recipe.BFloat16(), ts.GradientLayout(), part, offset, writeSum, ts.job.StepSequence.At(ts.step).Examples)
 }
 
-func (ts *TrainState) buildLedgerRow(sum digest.Gradient, clip float32, sums digest.Sums) *api.StepRow {
-	next := digest.Next(ts.chainHash, sum)
+func (ts *TrainState) buildLedgerRow(gradientDigest digest.Gradient, clip float32, lossAndCounts digest.Sums) *api.StepRow {
+	next := digest.Next(ts.chainHash, gradientDigest)
 	row := &api.StepRow{
 		RecipeHash: ts.job.RecipeHash[:], Step: uint64(ts.step),
-		Chain: bytes.Clone(ts.chainHash[:]), ChainNext: next[:], GradientDigest: sum[:],
-		LossSum: sums.Loss, Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples),
+		Chain: bytes.Clone(ts.chainHash[:]), ChainNext: next[:], GradientDigest: gradientDigest[:],
+		LossSum: lossAndCounts.Loss, Correct: uint32(lossAndCounts.Correct), Top5: uint32(lossAndCounts.Top5), Examples: uint32(lossAndCounts.Examples),
 		LearningRate: ts.job.Recipe.LearningRate(ts.step), ClipFactor: clip,
 	}
 	if !ts.stateDigest.IsZero() {
@@ -482,7 +482,7 @@ func (ts *TrainState) buildLedgerRow(sum digest.Gradient, clip float32, sums dig
 	return row
 }
 
-func sumsFromRow(r *api.StepRow) digest.Sums {
+func lossAndCountsFromLedgerRow(r *api.StepRow) digest.Sums {
 	return digest.Sums{Loss: r.LossSum, Correct: int(r.Correct), Top5: int(r.Top5), Examples: int(r.Examples)}
 }
 

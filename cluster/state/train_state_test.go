@@ -151,7 +151,7 @@ func TestAddChunkDrops(t *testing.T) {
 		}
 	}
 	same := func(*api.Gradient) {}
-	for i, want := range []error{nil, bus.Duplicate} {
+	for i, want := range []error{nil, bus.DuplicateOrUnneeded} {
 		if n, err := add(same); n != 1 || !errors.Is(err, want) {
 			t.Errorf("a good chunk for the %d. time: %d, %v", i+1, n, err)
 		}

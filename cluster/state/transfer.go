@@ -78,14 +78,14 @@ func (s *Snapshot) Send(send func(*api.StatePiece) error) error {
 // receive nothing. The whole download has no deadline, so that a large state
 // can arrive over a slow network.
 const (
-	// stateIdleTimeout is how long the download of a snapshot may receive
+	// snapshotFetchIdleTimeout is how long the download of a snapshot may receive
 	// nothing before it is abandoned. It is long, because the sender copies and
 	// hashes the state before it sends the first piece.
-	stateIdleTimeout = time.Minute
-	// gradientIdleTimeout is how long the download of a gradient may receive
+	snapshotFetchIdleTimeout = time.Minute
+	// gradientFetchIdleTimeout is how long the download of a gradient may receive
 	// nothing before it is abandoned. It is shorter than the timeout for a
 	// snapshot, because the sender has the gradient ready.
-	gradientIdleTimeout = 10 * time.Second
+	gradientFetchIdleTimeout = 10 * time.Second
 )
 
 // withIdleTimeout returns a context that is cancelled when resetTimer has not
@@ -103,9 +103,9 @@ func withIdleTimeout(ctx context.Context, timeout time.Duration) (_ context.Cont
 // FetchState downloads a snapshot of a job's training state from a replica, and
 // verifies its digest. It calls newEmptyState to allocate the state only if the
 // replica accepts the request. It gives up if nothing arrives for
-// stateIdleTimeout.
+// snapshotFetchIdleTimeout.
 func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, newEmptyState func() *optim.State) (*Snapshot, error) {
-	ctx, resetTimer, stop := withIdleTimeout(ctx, stateIdleTimeout)
+	ctx, resetTimer, stop := withIdleTimeout(ctx, snapshotFetchIdleTimeout)
 	defer stop()
 	stream, err := from.FetchState(ctx, req)
 	if err != nil {
@@ -122,7 +122,7 @@ func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStat
 		if piece.Vector > 0 {
 			// The snapshot includes optimizer slots, so its step lies within a
 			// training stage. Allocate that stage's slots.
-			into.Enter(int(min(header.Step, maxSteps)))
+			into.Enter(int(min(header.Step, maxValidSnapshotStep)))
 		}
 		n, err := copyPieceInto(append([][]float32{into.Params}, into.Slots...), piece)
 		arrived += n
@@ -141,7 +141,7 @@ func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStat
 	if sum := into.Digest(); !ok || string(sum[:]) != string(header.Digest) {
 		return nil, fmt.Errorf("fetch the state of step %d: it arrived with digest %s, its sender says %x", header.Step, sum, header.Digest)
 	}
-	if header.Step > maxSteps {
+	if header.Step > maxValidSnapshotStep {
 		return nil, fmt.Errorf("fetch the state: its step %d is beyond any job's last", header.Step)
 	}
 	return &Snapshot{State: into, Step: int(header.Step), ChainHash: chain, UncommittedLedgerRows: header.Rows}, nil
@@ -174,9 +174,9 @@ func (g *Gradient) Send(send func(*api.GradientPiece) error) error {
 	return nil
 }
 
-// maxSteps exceeds the number of steps of any valid job. A received snapshot
+// maxValidSnapshotStep exceeds the number of steps of any valid job. A received snapshot
 // with a higher step is rejected as malformed.
-const maxSteps = 1 << 41
+const maxValidSnapshotStep = 1 << 41
 
 // maxGradientFloats limits the size of a gradient that is downloaded from a
 // replica. It is far above the largest named network, which has 144 million
@@ -184,12 +184,12 @@ const maxSteps = 1 << 41
 const maxGradientFloats = 1 << 31
 
 // FetchGradient downloads the gradient of one step from a replica that still
-// has it. It gives up if nothing arrives for gradientIdleTimeout. It does not
+// has it. It gives up if nothing arrives for gradientFetchIdleTimeout. It does not
 // verify the gradient's digest; TrainState.NextGradient does.
-func FetchGradient(ctx context.Context, from api.ReplicasClient, job string, step int) (*Gradient, error) {
-	ctx, resetTimer, stop := withIdleTimeout(ctx, gradientIdleTimeout)
+func FetchGradient(ctx context.Context, from api.ReplicasClient, jobID string, step int) (*Gradient, error) {
+	ctx, resetTimer, stop := withIdleTimeout(ctx, gradientFetchIdleTimeout)
 	defer stop()
-	stream, err := from.FetchGradient(ctx, &api.FetchGradientRequest{Job: job, Step: uint64(step)})
+	stream, err := from.FetchGradient(ctx, &api.FetchGradientRequest{Job: jobID, Step: uint64(step)})
 	if err != nil {
 		return nil, fmt.Errorf("fetch gradient %d: %w", step, err)
 	}

@@ -21,14 +21,14 @@ import (
 // SwarmName returns the name of the peer-to-peer swarm that distributes this
 // snapshot. The name is derived from the job, the step, the chain hash and the
 // size, so equal snapshots have the same name.
-func (s *Snapshot) SwarmName(job string) string {
-	return fmt.Sprintf("state %s", digest.Of(fmt.Appendf(nil, "%q %d %x %d", job, s.Step, s.ChainHash[:], s.State.Bytes())))
+func (s *Snapshot) SwarmName(jobID string) string {
+	return fmt.Sprintf("state %s", digest.Of(fmt.Appendf(nil, "%q %d %x %d", jobID, s.Step, s.ChainHash[:], s.State.Bytes())))
 }
 
 // PieceCount returns the number of pieces into which a peer-to-peer swarm divides
 // the snapshot.
 func (s *Snapshot) PieceCount() int {
-	size := int64(swarm.PieceBytes(s.State.Bytes()))
+	size := int64(swarm.PieceSizeForDownload(s.State.Bytes()))
 	return int((s.State.Bytes() + size - 1) / size)
 }
 
@@ -36,7 +36,7 @@ func (s *Snapshot) PieceCount() int {
 // piece of a peer-to-peer download. A piece may span several vectors, such as
 // the parameters and an optimizer slot.
 func (s *Snapshot) pieceSlices(piece int) iter.Seq[[]byte] {
-	size := int64(swarm.PieceBytes(s.State.Bytes()))
+	size := int64(swarm.PieceSizeForDownload(s.State.Bytes()))
 	return func(yield func([]byte) bool) {
 		low, high := int64(piece)*size, int64(piece+1)*size
 		for _, v := range append([][]float32{s.State.Params}, s.State.Slots...) {
@@ -63,15 +63,15 @@ func (s *Snapshot) AppendPiece(buffer []byte, piece int) []byte {
 // early optimizer update is in progress. The snapshot is valid only until the
 // next call of a TrainState method.
 func (ts *TrainState) SnapshotWithoutCopy() *Snapshot {
-	if ts.earlyUpdateGradient != nil {
+	if ts.earlyOptimizerUpdateGradient != nil {
 		return nil
 	}
 	return &Snapshot{State: ts.state, Step: ts.step, ChainHash: ts.chainHash}
 }
 
-// A snapshotReceiver assembles a snapshot from the pieces of a peer-to-peer
+// A snapshotPieceStore assembles a snapshot from the pieces of a peer-to-peer
 // download. It implements swarm.PieceStore.
-type snapshotReceiver struct {
+type snapshotPieceStore struct {
 	Snapshot
 	newEmptyState  func() *optim.State
 	resetIdleTimer func()
@@ -80,9 +80,9 @@ type snapshotReceiver struct {
 
 // Prepare allocates the snapshot that the coordinator's header describes. It
 // returns an error if the header does not fit the job's model.
-func (r *snapshotReceiver) Prepare(head *api.SwarmHead) error {
+func (r *snapshotPieceStore) Prepare(head *api.SwarmHead) error {
 	chain, ok := digest.FromBytes(head.Chain)
-	if !ok || head.Step > maxSteps {
+	if !ok || head.Step > maxValidSnapshotStep {
 		return fmt.Errorf("the coordinator offers a state of step %d with a chain of %d bytes", head.Step, len(head.Chain))
 	}
 	r.Snapshot = Snapshot{State: r.newEmptyState(), Step: int(head.Step), ChainHash: chain}
@@ -99,7 +99,7 @@ func (r *snapshotReceiver) Prepare(head *api.SwarmHead) error {
 }
 
 // PutPiece copies a downloaded piece to its position in the snapshot.
-func (r *snapshotReceiver) PutPiece(piece int, data []byte) error {
+func (r *snapshotPieceStore) PutPiece(piece int, data []byte) error {
 	r.resetIdleTimer()
 	size, rest := 0, data
 	for part := range r.pieceSlices(piece) {
@@ -115,10 +115,10 @@ func (r *snapshotReceiver) PutPiece(piece int, data []byte) error {
 // FetchStateFromSwarm downloads a snapshot of a job's training state through a
 // peer-to-peer swarm. The returned Seed serves the snapshot to other workers,
 // so the caller must stop the Seed before it modifies the snapshot.
-func FetchStateFromSwarm(ctx context.Context, peer *swarm.Peer, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, newEmptyState func() *optim.State) (*Snapshot, *swarm.Seed, error) {
-	ctx, resetTimer, stop := withIdleTimeout(ctx, stateIdleTimeout)
+func FetchStateFromSwarm(ctx context.Context, peer *swarm.LocalPeer, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, newEmptyState func() *optim.State) (*Snapshot, *swarm.PieceServer, error) {
+	ctx, resetTimer, stop := withIdleTimeout(ctx, snapshotFetchIdleTimeout)
 	defer stop()
-	into := &snapshotReceiver{newEmptyState: newEmptyState, resetIdleTimer: resetTimer}
+	into := &snapshotPieceStore{newEmptyState: newEmptyState, resetIdleTimer: resetTimer}
 	seed, err := peer.Fetch(ctx, coordinator, wanted, into)
 	if err != nil {
 		return nil, nil, fmt.Errorf("fetch the state: %w", err)

@@ -18,7 +18,7 @@ func TestPiecesMakeTheState(t *testing.T) {
 		from.State.Params[i], from.State.Slots[0][i] = float32(i), float32(-i-1)
 	}
 	head := &api.SwarmHead{Step: 7, Chain: from.ChainHash[:], Bytes: uint64(from.State.Bytes())}
-	into := &snapshotReceiver{newEmptyState: newEmptyState, resetIdleTimer: func() {}}
+	into := &snapshotPieceStore{newEmptyState: newEmptyState, resetIdleTimer: func() {}}
 	if err := into.Prepare(head); err != nil {
 		t.Fatal(err)
 	}

@@ -162,10 +162,10 @@ func TestStatesMayTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts := trainStateAt(t, 3)
 		pieces := fakeReplica{states: sent(t, ts)}
-		if _, err := FetchState(t.Context(), &slowly{pieces, stateIdleTimeout - time.Second}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState); err != nil {
+		if _, err := FetchState(t.Context(), &slowly{pieces, snapshotFetchIdleTimeout - time.Second}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState); err != nil {
 			t.Errorf("a slow transfer is given up: %v", err)
 		}
-		_, err := FetchState(t.Context(), &slowly{pieces, stateIdleTimeout + time.Second}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState)
+		_, err := FetchState(t.Context(), &slowly{pieces, snapshotFetchIdleTimeout + time.Second}, &api.FetchStateRequest{Job: "job-1"}, ts.NewEmptyState)
 		if err == nil || !strings.Contains(err.Error(), "nothing came for 1m0s") {
 			t.Errorf("a silent transfer ends with %v", err)
 		}

@@ -28,7 +28,9 @@ import (
 func WorkUnitsPerStep(r job.Recipe) int { return r.MicroBatches / r.Unit() }
 
 // MaxUnitsPerWorker returns how many units of work the busiest worker gets if the units are divided evenly.
-func MaxUnitsPerWorker(units, workers int) int { return (units + workers - 1) / workers }
+func MaxUnitsPerWorker(microBatchGroups, workers int) int {
+	return (microBatchGroups + workers - 1) / workers
+}
 
 // MeanBatchesPerStep returns the mean number of batches in a training step. It is 1 unless the job uses local SGD.
 func MeanBatchesPerStep(r job.Recipe) float64 {

@@ -6,17 +6,17 @@ import "convoy/job"
 // converted to the multiply-adds that would take equally long. Package resolve
 // computes these costs.
 type StageCost struct {
-	Training, Evaluation ExampleCost
-	// UpdateMACs is the work of one optimizer step and its messages, in equivalent
+	PerTrainingExample, PerEvaluationExample ExampleCost
+	// OptimizerAndMessageMACsPerStep is the work of one optimizer step and its messages, in equivalent
 	// multiply-adds.
-	UpdateMACs float64
+	OptimizerAndMessageMACsPerStep float64
 	// FeatureExtractionMACs counts the multiply-adds of the feature extraction that the
 	// workers share before the training stage's first step.
 	FeatureExtractionMACs float64
-	// TeacherMACs counts the multiply-adds of computing the teacher network's
+	// TeacherLogitPassMACs counts the multiply-adds of computing the teacher network's
 	// logits for all training examples. It is 0 except in the first training
 	// stage.
-	TeacherMACs float64
+	TeacherLogitPassMACs float64
 }
 
 // ExampleCost is the work, in multiply-adds, of training on or evaluating one example.
@@ -27,12 +27,12 @@ type ExampleCost struct {
 	// FrozenLayerMACs counts the multiply-adds for one example in the frozen layers. A
 	// hit in the feature cache saves them.
 	FrozenLayerMACs float64
-	// CacheFillStage is the index of the training stage in which the feature
+	// FeatureCacheFillStageIndex is the index of the training stage in which the feature
 	// cache starts to collect the frozen layers' outputs.
-	CacheFillStage int
-	// IsCachePrefilled is true if a cluster-wide feature extraction fills the feature
+	FeatureCacheFillStageIndex int
+	// IsFeatureCachePrefilled is true if a cluster-wide feature extraction fills the feature
 	// cache before the training stage starts.
-	IsCachePrefilled bool
+	IsFeatureCachePrefilled bool
 }
 
 // TrainingStages returns the training stages of a job in order. A job without explicit stages has one.

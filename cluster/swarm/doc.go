@@ -36,16 +36,16 @@ const (
 	// MaxPieceBytes is the size limit of one piece of a peer-to-peer download.
 	// It lets a piece and its header fit into a gRPC message of 4 MiB.
 	MaxPieceBytes = 4<<20 - 4096
-	// MinDownloadBytes is the smallest download for which a peer-to-peer swarm is used.
+	// MinBytesForSwarmDownload is the smallest download for which a peer-to-peer swarm is used.
 	// For smaller downloads, the swarm's extra round trips cost more than it
 	// saves.
-	MinDownloadBytes = 1 << 20
+	MinBytesForSwarmDownload = 1 << 20
 )
 
-// PieceBytes returns the size of the pieces for a peer-to-peer download of
+// PieceSizeForDownload returns the size of the pieces for a peer-to-peer download of
 // total bytes. The coordinator and the workers each compute it for a snapshot,
 // so the formula must not change between releases.
-func PieceBytes(total int64) int {
+func PieceSizeForDownload(total int64) int {
 	const pieces, minBytes, maxBytes = 32, 128 << 10, 1 << 20
 	return int(min(max(total/pieces, minBytes), maxBytes))
 }

@@ -42,18 +42,18 @@ type PieceStore interface {
 // receives the coordinator's orders, and starts a goroutine for each piece that
 // must be fetched from another worker.
 type fetchSession struct {
-	peer            *Peer
-	stream          grpc.BidiStreamingClient[api.SwarmRequest, api.SwarmResponse]
-	pieceStore      PieceStore
-	seed            *Seed
-	cancelWithError context.CancelCauseFunc
-	transfers       sync.WaitGroup
+	localPeer         *LocalPeer
+	coordinatorStream grpc.BidiStreamingClient[api.SwarmRequest, api.SwarmResponse]
+	pieceStore        PieceStore
+	pieceServer       *PieceServer
+	cancelWithError   context.CancelCauseFunc
+	pieceFetchWG      sync.WaitGroup
 
 	// mu guards pendingFetches and idleConns. It also serialises the sending of
 	// reports on the gRPC stream.
 	mu             sync.Mutex
 	pendingFetches []*pendingFetch
-	// idleConns holds up to maxParallelTransfers unused connections to other
+	// idleConns holds up to maxTimelyTransfersPerWorker unused connections to other
 	// workers, for reuse by later piece downloads.
 	idleConns []*sourceConn
 }
@@ -89,7 +89,7 @@ var errOtherSourceWon = errors.New("another source was faster")
 // Fetch joins a swarm at a coordinator, and returns once store has all the
 // swarm's pieces. Other workers can download the pieces from store until the
 // caller stops the returned Seed.
-func (p *Peer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, store PieceStore) (*Seed, error) {
+func (p *LocalPeer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, store PieceStore) (*PieceServer, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	stream, err := api.NewSwarmsClient(coordinator).JoinSwarm(ctx)
@@ -109,21 +109,21 @@ func (p *Peer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, 
 	if err := store.Prepare(first.Head); err != nil {
 		return nil, err
 	}
-	f := &fetchSession{peer: p, stream: stream, pieceStore: store, seed: p.startSeeding(name, store.AppendPiece), cancelWithError: fail}
+	f := &fetchSession{localPeer: p, coordinatorStream: stream, pieceStore: store, pieceServer: p.startPieceServer(name, store.AppendPiece), cancelWithError: fail}
 	err = f.executeOrders(ctx)
 	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
 	fail(nil)
-	f.transfers.Wait()
+	f.pieceFetchWG.Wait()
 	for _, c := range f.idleConns {
 		c.close()
 	}
 	if err != nil {
-		f.seed.Stop()
+		f.pieceServer.Stop()
 		return nil, err
 	}
-	return f.seed, nil
+	return f.pieceServer, nil
 }
 
 // executeOrders fetches the pieces that the coordinator's orders name, until
@@ -131,7 +131,7 @@ func (p *Peer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, 
 // piece from, or contains the piece itself.
 func (f *fetchSession) executeOrders(ctx context.Context) error {
 	for {
-		next, err := f.stream.Recv()
+		next, err := f.coordinatorStream.Recv()
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
@@ -168,7 +168,7 @@ func (f *fetchSession) startPeerFetch(ctx context.Context, order *api.PieceOrder
 		c = f.idleConns[i]
 		f.idleConns = slices.Delete(f.idleConns, i, i+1)
 	}
-	f.transfers.Go(func() {
+	f.pieceFetchWG.Go(func() {
 		defer cancel(nil)
 		outcome := f.fetchAndVerify(ctx, c, from, order)
 		f.mu.Lock()
@@ -189,7 +189,7 @@ func (f *fetchSession) startPeerFetch(ctx context.Context, order *api.PieceOrder
 func (f *fetchSession) keepIdleConn(c *sourceConn) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.idleConns) >= maxParallelTransfers {
+	if len(f.idleConns) >= maxTimelyTransfersPerWorker {
 		return false
 	}
 	f.idleConns = append(f.idleConns, c)
@@ -206,19 +206,19 @@ func (f *fetchSession) fetchAndVerify(ctx context.Context, c *sourceConn, from S
 	}
 	reused := c.conn != nil
 	c.Source = from
-	err := f.readPiece(ctx, c, order.Piece)
+	err := f.downloadPiece(ctx, c, order.Piece)
 	connBroke := err != nil && !errors.Is(err, errPieceUnavailable) && !errors.Is(err, os.ErrDeadlineExceeded)
 	// The source worker closes idle connections. So if a reused connection
 	// breaks, the request is repeated once on a new connection.
 	if reused && connBroke {
 		c.close()
-		err = f.readPiece(ctx, c, order.Piece)
+		err = f.downloadPiece(ctx, c, order.Piece)
 	}
 	switch {
 	case err == nil && matchesDigest(order, c.buffer):
 		return api.PieceOutcome_PIECE_OUTCOME_ARRIVED
 	case err == nil:
-		f.peer.OnCorruptPiece(from)
+		f.localPeer.OnCorruptPiece(from)
 		return api.PieceOutcome_PIECE_OUTCOME_WRONG
 	case errors.Is(err, errPieceUnavailable):
 		return api.PieceOutcome_PIECE_OUTCOME_GONE
@@ -228,16 +228,16 @@ func (f *fetchSession) fetchAndVerify(ctx context.Context, c *sourceConn, from S
 	return api.PieceOutcome_PIECE_OUTCOME_FAILED
 }
 
-func (f *fetchSession) readPiece(ctx context.Context, c *sourceConn, piece uint32) (err error) {
+func (f *fetchSession) downloadPiece(ctx context.Context, c *sourceConn, piece uint32) (err error) {
 	if c.conn == nil {
 		dialing, cancel := context.WithTimeout(ctx, connIdleTimeout)
 		defer cancel()
-		c.conn, err = f.peer.Dial(dialing, c.Source)
+		c.conn, err = f.localPeer.Dial(dialing, c.Source)
 		if err != nil {
 			return err
 		}
 	}
-	c.buffer, err = requestPiece(ctx, c.conn, f.seed.swarmName, piece, c.buffer)
+	c.buffer, err = requestPiece(ctx, c.conn, f.pieceServer.swarmName, piece, c.buffer)
 	return err
 }
 
@@ -251,7 +251,7 @@ func (f *fetchSession) storePiece(order *api.PieceOrder, data []byte) api.PieceO
 		}
 	}
 	f.mu.Unlock()
-	seed, piece := f.seed, int(order.Piece)
+	seed, piece := f.pieceServer, int(order.Piece)
 	seed.mu.Lock()
 	defer seed.mu.Unlock()
 	if seed.heldPieces.has(piece) {
@@ -270,8 +270,8 @@ func (f *fetchSession) reportOutcome(order *api.PieceOrder, outcome api.PieceOut
 	defer f.mu.Unlock()
 	// No outcome is reported after the whole download has ended, because
 	// the coordinator would blame the source for the cancelled transfer.
-	if f.stream.Context().Err() == nil {
+	if f.coordinatorStream.Context().Err() == nil {
 		// If Send fails, the next Recv on the gRPC stream returns the error.
-		_ = f.stream.Send(&api.SwarmRequest{Report: &api.PieceReport{Id: order.Id, Outcome: outcome}})
+		_ = f.coordinatorStream.Send(&api.SwarmRequest{Report: &api.PieceReport{Id: order.Id, Outcome: outcome}})
 	}
 }

@@ -41,10 +41,10 @@ func (s *scheduler) recordTransferTime(t *transfer) {
 	default:
 		s.typicalTransferTime += min(took-s.typicalTransferTime, s.typicalTransferTime/64)
 	}
-	s.jitter -= s.jitter / 128
+	s.transferJitter -= s.transferJitter / 128
 	sourceIsFast := t.from == nil || s.isFastLink(t.from.fastestSendTime)
 	if took > s.lateThresholdWithoutJitter() && s.isFastLink(t.to.fastestReceiveTime) && sourceIsFast {
-		s.jitter = max(s.jitter, min(took, maxJitter))
+		s.transferJitter = max(s.transferJitter, min(took, maxJitter))
 	}
 	t.to.fastestReceiveTime = min(cmp.Or(t.to.fastestReceiveTime, took), took)
 	if t.from != nil {
@@ -61,7 +61,7 @@ func (s *scheduler) isFastLink(fastestTransferTime time.Duration) bool {
 // lateThreshold returns the duration after which a piece transfer counts as
 // late.
 func (s *scheduler) lateThreshold() time.Duration {
-	return max(s.lateThresholdWithoutJitter(), 2*s.jitter)
+	return max(s.lateThresholdWithoutJitter(), 2*s.transferJitter)
 }
 
 // lateThresholdWithoutJitter returns the duration after which a piece transfer

@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// maxParallelTransfers is how many pieces a worker receives at the same
+	// maxTimelyTransfersPerWorker is how many pieces a worker receives at the same
 	// time, and also how many it sends. Late transfers do not count, so one
 	// slow peer cannot stall a worker.
-	maxParallelTransfers = 2
+	maxTimelyTransfersPerWorker = 2
 	// maxIncomingTransfers limits all piece transfers to one worker, including
 	// late transfers. It keeps a worker with a slow link from occupying many
 	// sources.
@@ -35,10 +35,10 @@ const (
 	// With a score above this value, the receiver tries only one untrusted
 	// source at a time.
 	receiveFailurePenalty = 8
-	// maxTrustedSourceFailures is how many consecutive transfers from otherwise
+	// failuresUntilPartitioned is how many consecutive transfers from otherwise
 	// reliable workers may fail before the receiver counts as partitioned from
 	// its peers. It then gets all pieces from the coordinator.
-	maxTrustedSourceFailures = 3
+	failuresUntilPartitioned = 3
 )
 
 // A Source identifies a worker from which other workers may download pieces.
@@ -70,24 +70,24 @@ type member struct {
 	// lastReceiveWasLate is true if a piece transfer to this worker has been
 	// late, and none has been timely since.
 	lastReceiveWasLate bool
-	// lateSources lists the sources whose piece transfers to this worker were
+	// sourcesOfLateReceives lists the sources whose piece transfers to this worker were
 	// late since its last timely transfer. They are penalised if a timely
 	// transfer shows that this worker's own link is fast.
-	lateSources         []*member
-	receiveFailureScore int
+	sourcesOfLateReceives []*member
+	receiveFailureScore   int
 	// fastestReceiveTime is the duration of the shortest piece transfer to this
 	// worker. It is 0 before the first transfer has finished.
-	fastestReceiveTime    time.Duration
-	trustedSourceFailures int
+	fastestReceiveTime       time.Duration
+	failedFetchesFromTrusted int
 
 	timelySendsInFlight int
 	lateSendsInFlight   int
 	sourceReputation    int
 	// fastestSendTime is the duration of the shortest piece transfer from this
 	// worker. It is 0 before the first transfer has finished.
-	fastestSendTime time.Duration
-	backoffCount    int
-	backoffUntil    time.Duration
+	fastestSendTime    time.Duration
+	backoffCount       int
+	sourceBackoffUntil time.Duration
 }
 
 // A transfer is the scheduler's record of one piece that is being sent to one
@@ -119,21 +119,21 @@ func (m *member) needsTrustedSource() bool {
 
 // isPartitioned reports whether this worker seems unable to reach other
 // workers, and so gets all pieces from the coordinator.
-func (m *member) isPartitioned() bool { return m.trustedSourceFailures >= maxTrustedSourceFailures }
+func (m *member) isPartitioned() bool { return m.failedFetchesFromTrusted >= failuresUntilPartitioned }
 
 // isUsableSource reports whether other workers can rely on downloading this
 // worker's pieces. The worker must have an address, must not be in a backoff,
 // and must not have too many late transfers.
 func (m *member) isUsableSource(now time.Duration) bool {
 	switch {
-	case m.hasLeft || m.Address == "" || now < m.backoffUntil:
+	case m.hasLeft || m.Address == "" || now < m.sourceBackoffUntil:
 		return false
 	case m.isTrustedSource():
 		// A source with a record of timely transfers may have more late
 		// transfers, because its receivers may be the slow side.
-		return m.lateSendsInFlight < maxInboundConns-maxParallelTransfers && (!m.lastReceiveWasLate || m.countLateIncoming() == 0)
+		return m.lateSendsInFlight < maxInboundConns-maxTimelyTransfersPerWorker && (!m.lastReceiveWasLate || m.countLateIncoming() == 0)
 	}
-	return m.lateSendsInFlight < maxParallelTransfers && !m.lastReceiveWasLate
+	return m.lateSendsInFlight < maxTimelyTransfersPerWorker && !m.lastReceiveWasLate
 }
 
 // canSend reports whether this worker has the capacity to start sending another
@@ -142,13 +142,13 @@ func (m *member) canSend(now time.Duration) bool {
 	if m.isSeeder || !m.isTrustedSource() {
 		return m.timelySendsInFlight == 0 && m.isUsableSource(now)
 	}
-	return m.timelySendsInFlight < maxParallelTransfers && m.isUsableSource(now)
+	return m.timelySendsInFlight < maxTimelyTransfersPerWorker && m.isUsableSource(now)
 }
 
 // canReceive reports whether this worker still lacks pieces, and has the
 // capacity to start receiving another piece.
 func (m *member) canReceive() bool {
-	return !m.hasLeft && m.missingPieceCount > 0 && len(m.incomingTransfers) < min(maxParallelTransfers+m.countLateIncoming(), maxIncomingTransfers)
+	return !m.hasLeft && m.missingPieceCount > 0 && len(m.incomingTransfers) < min(maxTimelyTransfersPerWorker+m.countLateIncoming(), maxIncomingTransfers)
 }
 
 func (m *member) countLateIncoming() (n int) {
@@ -173,9 +173,9 @@ func (m *member) acceptsSource(from *member) bool {
 	return !slices.ContainsFunc(m.incomingTransfers, func(t *transfer) bool { return t.isLate && t.from == from })
 }
 
-// countIncoming returns the number of running transfers of the given piece to
+// countIncomingTransfersOfPiece returns the number of running transfers of the given piece to
 // this worker.
-func (m *member) countIncoming(piece int) (n int) {
+func (m *member) countIncomingTransfersOfPiece(piece int) (n int) {
 	for _, t := range m.incomingTransfers {
 		if t.piece == piece {
 			n++
@@ -193,7 +193,7 @@ func (m *member) hedgeLatePieces() {
 	}
 	for _, t := range m.incomingTransfers {
 		timely := func(other *transfer) bool { return other.piece == t.piece && !other.isLate }
-		if !m.heldPieces.has(t.piece) && !slices.ContainsFunc(m.incomingTransfers, timely) && m.countIncoming(t.piece) < maxIncomingTransfers-1 {
+		if !m.heldPieces.has(t.piece) && !slices.ContainsFunc(m.incomingTransfers, timely) && m.countIncomingTransfersOfPiece(t.piece) < maxIncomingTransfers-1 {
 			m.piecesToRequest.add(t.piece)
 		}
 	}
@@ -209,31 +209,31 @@ func (m *member) raiseReceiveFailureScore() {
 // shows that the worker's link is fast, so the sources of its earlier late
 // transfers were at fault, and lose reputation.
 func (m *member) recordTimelyReceive(now time.Duration) {
-	for _, from := range m.lateSources {
+	for _, from := range m.sourcesOfLateReceives {
 		from.sourceReputation = from.sourceReputation/2 - lateReputationPenalty
 		if from.sourceReputation < 0 {
-			from.backOff(now, lateSourceBackoff)
+			from.backOffAsSource(now, lateSourceBackoff)
 		}
 	}
-	m.lateSources, m.lastReceiveWasLate, m.receiveFailureScore = nil, false, max(0, m.receiveFailureScore-1)
+	m.sourcesOfLateReceives, m.lastReceiveWasLate, m.receiveFailureScore = nil, false, max(0, m.receiveFailureScore-1)
 }
 
 // recordLateReceive records that a piece transfer to this worker is late. It
 // does not penalise the source yet, because either side may be the slow one.
 func (m *member) recordLateReceive(from *member) {
 	m.lastReceiveWasLate = true
-	if from != nil && len(m.lateSources) < maxIncomingTransfers {
-		m.lateSources = append(m.lateSources, from)
+	if from != nil && len(m.sourcesOfLateReceives) < maxIncomingTransfers {
+		m.sourcesOfLateReceives = append(m.sourcesOfLateReceives, from)
 	}
 }
 
-// backOff resets this worker's reputation, and stops using it as a source of
+// backOffAsSource resets this worker's reputation, and stops using it as a source of
 // pieces for a while. The pause begins at initialBackoff, and doubles with each
 // consecutive backoff.
-func (m *member) backOff(now, initialBackoff time.Duration) {
+func (m *member) backOffAsSource(now, initialBackoff time.Duration) {
 	m.sourceReputation = 0
-	if now >= m.backoffUntil {
-		m.backoffUntil = now + initialBackoff<<min(m.backoffCount, 10)
+	if now >= m.sourceBackoffUntil {
+		m.sourceBackoffUntil = now + initialBackoff<<min(m.backoffCount, 10)
 		m.backoffCount++
 	}
 }

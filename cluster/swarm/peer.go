@@ -38,11 +38,11 @@ const (
 // and returns the result. It appends nothing if it does not have the piece.
 type PieceReader func(buffer []byte, piece int) []byte
 
-// A Peer is a worker's endpoint for all its peer-to-peer downloads. It fetches
+// A LocalPeer is a worker's endpoint for all its peer-to-peer downloads. It fetches
 // pieces, and serves pieces to other workers. Set its exported fields before
 // the first call. It is safe for concurrent use: mu guards seeds and
 // inboundConns.
-type Peer struct {
+type LocalPeer struct {
 	// Dial opens a connection to another worker that has pieces. That worker
 	// passes the connection to its Peer.ServeConn.
 	Dial func(context.Context, Source) (net.Conn, error)
@@ -57,18 +57,18 @@ type Peer struct {
 	// does not match its digest.
 	OnCorruptPiece func(Source)
 
-	mu    sync.Mutex
-	seeds []*Seed
+	mu           sync.Mutex
+	pieceServers []*PieceServer
 	// inboundConns lists the connections on which this worker serves pieces,
 	// from the least to the most recently used.
 	inboundConns []net.Conn
 }
 
-// A Seed serves the pieces that a worker has downloaded in one swarm to other
+// A PieceServer serves the pieces that a worker has downloaded in one swarm to other
 // workers, until Stop is called. It is safe for concurrent use. Its lock keeps
 // a piece from being stored while another piece is read.
-type Seed struct {
-	peer      *Peer
+type PieceServer struct {
+	localPeer *LocalPeer
 	swarmName string
 
 	mu         sync.RWMutex
@@ -78,32 +78,32 @@ type Seed struct {
 	readStoredPiece PieceReader
 }
 
-func (p *Peer) startSeeding(name string, read PieceReader) *Seed {
-	seed := &Seed{peer: p, swarmName: name, readStoredPiece: read}
+func (p *LocalPeer) startPieceServer(swarmName string, read PieceReader) *PieceServer {
+	seed := &PieceServer{localPeer: p, swarmName: swarmName, readStoredPiece: read}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.seeds = append(p.seeds, seed)
+	p.pieceServers = append(p.pieceServers, seed)
 	return seed
 }
 
 // Stop ends the serving of pieces to other workers. It returns once no read of
 // the pieces is in progress, and never waits for the network. s may be nil.
-func (s *Seed) Stop() {
+func (s *PieceServer) Stop() {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
 	s.readStoredPiece = nil
 	s.mu.Unlock()
-	s.peer.mu.Lock()
-	defer s.peer.mu.Unlock()
-	s.peer.seeds = slices.DeleteFunc(s.peer.seeds, func(other *Seed) bool { return other == s })
+	s.localPeer.mu.Lock()
+	defer s.localPeer.mu.Unlock()
+	s.localPeer.pieceServers = slices.DeleteFunc(s.localPeer.pieceServers, func(other *PieceServer) bool { return other == s })
 }
 
-func (s *Seed) appendPiece(buffer []byte, name string, piece int) []byte {
+func (s *PieceServer) appendPiece(buffer []byte, swarmName string, piece int) []byte {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.swarmName != name || s.readStoredPiece == nil || !s.heldPieces.has(piece) {
+	if s.swarmName != swarmName || s.readStoredPiece == nil || !s.heldPieces.has(piece) {
 		return buffer
 	}
 	return s.readStoredPiece(buffer, piece)
@@ -111,28 +111,28 @@ func (s *Seed) appendPiece(buffer []byte, name string, piece int) []byte {
 
 // appendPiece appends a piece of the named swarm to buffer, if this worker has
 // that piece.
-func (p *Peer) appendPiece(buffer []byte, name string, piece int) []byte {
+func (p *LocalPeer) appendPiece(buffer []byte, swarmName string, piece int) []byte {
 	p.mu.Lock()
-	seeds := slices.Clone(p.seeds)
+	seeds := slices.Clone(p.pieceServers)
 	p.mu.Unlock()
 	for _, seed := range seeds {
-		if longer := seed.appendPiece(buffer, name, piece); len(longer) > len(buffer) {
+		if longer := seed.appendPiece(buffer, swarmName, piece); len(longer) > len(buffer) {
 			return longer
 		}
 	}
 	if p.ReadPieceFallback == nil {
 		return buffer
 	}
-	return p.ReadPieceFallback(buffer, name, piece)
+	return p.ReadPieceFallback(buffer, swarmName, piece)
 }
 
 // ServeConn answers another worker's requests for pieces, until the connection
 // fails or stays idle. The caller must close the connection.
-func (p *Peer) ServeConn(conn net.Conn) {
-	defer p.trackConn(conn, false)
+func (p *LocalPeer) ServeConn(conn net.Conn) {
+	defer p.updateInboundConnLRU(conn, false)
 	var buffer []byte
 	for {
-		p.trackConn(conn, true)
+		p.updateInboundConnLRU(conn, true)
 		var request [5]byte
 		if _, err := io.ReadFull(idleTimeoutReader{conn}, request[:]); err != nil {
 			return
@@ -141,7 +141,7 @@ func (p *Peer) ServeConn(conn net.Conn) {
 		if _, err := io.ReadFull(idleTimeoutReader{conn}, name); err != nil {
 			return
 		}
-		p.trackConn(conn, true)
+		p.updateInboundConnLRU(conn, true)
 		piece := int(binary.LittleEndian.Uint32(request[:]) & math.MaxInt32)
 		buffer = p.appendPiece(append(buffer[:0], 0, 0, 0, 0), string(name), piece)
 		binary.LittleEndian.PutUint32(buffer, uint32(len(buffer)-4))
@@ -155,10 +155,10 @@ func (p *Peer) ServeConn(conn net.Conn) {
 	}
 }
 
-// trackConn marks an inbound connection as the most recently used, or forgets
+// updateInboundConnLRU marks an inbound connection as the most recently used, or forgets
 // it if isOpen is false. It closes the least recently used connection if there
 // are more than maxInboundConns.
-func (p *Peer) trackConn(conn net.Conn, isOpen bool) {
+func (p *LocalPeer) updateInboundConnLRU(conn net.Conn, isOpen bool) {
 	var oldest net.Conn
 	p.mu.Lock()
 	p.inboundConns = slices.DeleteFunc(p.inboundConns, func(c net.Conn) bool { return c == conn })
@@ -191,11 +191,11 @@ var errPieceUnavailable = errors.New("the source does not have the piece")
 
 // requestPiece downloads one piece of the named swarm from another worker, and
 // reuses buffer if it is large enough. It closes conn if ctx ends.
-func requestPiece(ctx context.Context, conn net.Conn, name string, piece uint32, buffer []byte) ([]byte, error) {
+func requestPiece(ctx context.Context, conn net.Conn, swarmName string, piece uint32, buffer []byte) ([]byte, error) {
 	// If ctx ends, closing the connection interrupts the blocked read.
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	request := append(binary.LittleEndian.AppendUint32(nil, piece), byte(len(name)))
-	if _, err := conn.Write(append(request, name...)); err != nil {
+	request := append(binary.LittleEndian.AppendUint32(nil, piece), byte(len(swarmName)))
+	if _, err := conn.Write(append(request, swarmName...)); err != nil {
 		return nil, err
 	}
 	var length [4]byte

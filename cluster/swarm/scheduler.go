@@ -15,14 +15,14 @@ const (
 	// at the same time. Late transfers do not count, so slow receivers cannot
 	// block the coordinator.
 	maxCoordinatorSendsInFlight = 3
-	// maxCoordinatorLateCount caps the count of the coordinator's consecutive
+	// coordinatorLateStreakCap caps the count of the coordinator's consecutive
 	// late transfers. Each counted transfer lengthens the time after which the
 	// coordinator's next transfer is late, so the cap bounds that time.
-	maxCoordinatorLateCount = 8
-	// maxReceiversPerSource is the number of downloading workers for each
+	coordinatorLateStreakCap = 8
+	// receiversPerSourceForOverload is the number of downloading workers for each
 	// usable source above which the sources count as overloaded. The
 	// coordinator then also sends pieces that workers already have.
-	maxReceiversPerSource = 4
+	receiversPerSourceForOverload = 4
 	// maxSearchCandidates limits how many workers the scheduler examines in one
 	// search for a source or a receiver, which bounds the cost in a large
 	// swarm. The next search continues with other workers.
@@ -44,10 +44,10 @@ type scheduler struct {
 	undispatchedTransfers []*transfer
 
 	members []*member
-	// searchCursor is the index of the member at which the last round-robin
+	// roundRobinMemberIndex is the index of the member at which the last round-robin
 	// search for a source or a receiver stopped.
-	searchCursor int
-	allPieces    pieceSet
+	roundRobinMemberIndex int
+	allPieces             pieceSet
 	// transferCountByPiece counts the transfers that have been scheduled for
 	// each piece. The piece with the lowest count is the rarest.
 	transferCountByPiece []int
@@ -56,39 +56,39 @@ type scheduler struct {
 	// typicalTransferTime is a moving estimate of the time to transfer one
 	// piece over a fast link. It is 0 before the first transfer has finished.
 	typicalTransferTime time.Duration
-	// jitter is the duration of the longest recent piece transfer between two
+	// transferJitter is the duration of the longest recent piece transfer between two
 	// fast links, and decays with each transfer. Such delays occur on machines
 	// whose cores are busy, and do not show a slow link.
-	jitter time.Duration
+	transferJitter time.Duration
 
 	// coordinatorSendsInFlight is the number of running piece transfers from
 	// the coordinator that are not late.
 	coordinatorSendsInFlight int
-	// coordinatorLateCount is the number of the coordinator's piece transfers
+	// coordinatorLateSendStreak is the number of the coordinator's piece transfers
 	// that were late since its last timely transfer.
-	coordinatorLateCount int
+	coordinatorLateSendStreak int
 	// lastCoordinatorSendTime is the duration of the last finished piece
 	// transfer from the coordinator.
 	lastCoordinatorSendTime time.Duration
-	// coordinatorTrialSends counts the pieces that the coordinator has sent
+	// coordinatorSpeedProbeCount counts the pieces that the coordinator has sent
 	// only to test whether it is faster than the workers.
-	coordinatorTrialSends int
+	coordinatorSpeedProbeCount int
 	// coordinatorHasNothingToSend is true if the last search found no piece
 	// that the coordinator should send. It suppresses further searches until a
 	// piece is added or the availability of pieces is recomputed.
 	coordinatorHasNothingToSend bool
 
-	// availablePieces holds the pieces that some usable worker can serve, or is
+	// piecesAtUsableSources holds the pieces that some usable worker can serve, or is
 	// about to receive. recomputeAvailability rebuilds the set, and each new
 	// transfer adds to it.
-	availablePieces pieceSet
+	piecesAtUsableSources pieceSet
 	// piecesAtTrustedSources holds the pieces that some usable worker with a
 	// record of timely transfers can serve, or is about to receive.
 	piecesAtTrustedSources pieceSet
-	// hasDownloadingSource is true if some worker that can serve pieces is
+	// anySourceStillDownloading is true if some worker that can serve pieces is
 	// itself still downloading.
-	hasDownloadingSource bool
-	// sourcesOverloaded is true if more than maxReceiversPerSource workers are
+	anySourceStillDownloading bool
+	// sourcesOverloaded is true if more than receiversPerSourceForOverload workers are
 	// downloading for each worker that can serve pieces.
 	sourcesOverloaded bool
 }
@@ -108,8 +108,8 @@ func (s *scheduler) addPiece(bytes int) {
 }
 
 // findMember returns the swarm member with the given worker ID, or nil.
-func (s *scheduler) findMember(worker string) *member {
-	if i := slices.IndexFunc(s.members, func(m *member) bool { return m.WorkerID == worker }); i >= 0 {
+func (s *scheduler) findMember(workerID string) *member {
+	if i := slices.IndexFunc(s.members, func(m *member) bool { return m.WorkerID == workerID }); i >= 0 {
 		return s.members[i]
 	}
 	return nil
@@ -143,7 +143,7 @@ func (s *scheduler) addMember(worker Source) *member {
 	m := &member{Source: worker, piecesToRequest: slices.Clone(s.allPieces), missingPieceCount: len(s.transferCountByPiece)}
 	s.members = append(s.members, m)
 	s.recomputeAvailability()
-	s.findSourcesFor(m, nil)
+	s.scheduleTransfersTo(m, nil)
 	s.fillCoordinatorSlots()
 	return m
 }
@@ -164,11 +164,11 @@ func (s *scheduler) endIncomingTransfers(m *member) {
 	}
 }
 
-// handleReport processes the outcome that worker m has reported for a piece
+// handleTransferOutcome processes the outcome that worker m has reported for a piece
 // transfer, and schedules the next transfers. It returns false if m has no such
 // transfer, or if the outcome is impossible for it.
-func (s *scheduler) handleReport(m *member, id uint64, outcome api.PieceOutcome) bool {
-	i := slices.IndexFunc(m.incomingTransfers, func(t *transfer) bool { return t.id == id })
+func (s *scheduler) handleTransferOutcome(m *member, transferID uint64, outcome api.PieceOutcome) bool {
+	i := slices.IndexFunc(m.incomingTransfers, func(t *transfer) bool { return t.id == transferID })
 	blamesSource := outcome != api.PieceOutcome_PIECE_OUTCOME_ARRIVED && outcome != api.PieceOutcome_PIECE_OUTCOME_OVERTAKEN
 	if i < 0 || m.incomingTransfers[i].from == nil && blamesSource {
 		return false
@@ -185,23 +185,23 @@ func (s *scheduler) handleReport(m *member, id uint64, outcome api.PieceOutcome)
 		t.from.Address = ""
 	default:
 		if t.from.isTrustedSource() {
-			m.trustedSourceFailures++
+			m.failedFetchesFromTrusted++
 		}
 		m.raiseReceiveFailureScore()
-		t.from.backOff(s.now, failedSourceBackoff)
+		t.from.backOffAsSource(s.now, failedSourceBackoff)
 	}
-	if !m.heldPieces.has(t.piece) && m.countIncoming(t.piece) == 0 {
+	if !m.heldPieces.has(t.piece) && m.countIncomingTransfersOfPiece(t.piece) == 0 {
 		m.piecesToRequest.add(t.piece)
 	}
 	m.hedgeLatePieces()
 	// Schedule the coordinator's transfers first, because the pieces that
 	// no worker has yet are the rarest.
 	s.fillCoordinatorSlots()
-	s.findSourcesFor(m, t.from)
+	s.scheduleTransfersTo(m, t.from)
 	s.scheduleFromCoordinator(m)
-	s.findReceiversFor(m)
+	s.scheduleTransfersFrom(m)
 	if t.from != nil {
-		s.findReceiversFor(t.from)
+		s.scheduleTransfersFrom(t.from)
 	}
 	return true
 }
@@ -233,7 +233,7 @@ func (s *scheduler) handleArrival(t *transfer) {
 			m.recordLateReceive(t.from)
 		}
 		if t.from != nil && s.isFastLink(m.fastestReceiveTime) && !s.isFastLink(t.from.fastestSendTime) {
-			t.from.backOff(s.now, lateSourceBackoff)
+			t.from.backOffAsSource(s.now, lateSourceBackoff)
 		}
 		return
 	}
@@ -246,14 +246,14 @@ func (s *scheduler) handleArrival(t *transfer) {
 	// The transfer was marked as late, but the late threshold has grown
 	// since. So its source is not blamed.
 	if t.isLate {
-		m.lateSources = slices.DeleteFunc(m.lateSources, func(from *member) bool { return from == t.from })
+		m.sourcesOfLateReceives = slices.DeleteFunc(m.sourcesOfLateReceives, func(from *member) bool { return from == t.from })
 	}
 	m.recordTimelyReceive(s.now)
 	if t.from == nil {
-		s.coordinatorLateCount = 0
+		s.coordinatorLateSendStreak = 0
 	} else {
 		t.from.sourceReputation = min(t.from.sourceReputation+1, maxSourceReputation)
-		t.from.backoffCount, m.trustedSourceFailures = 0, 0
+		t.from.backoffCount, m.failedFetchesFromTrusted = 0, 0
 	}
 }
 
@@ -268,7 +268,7 @@ func (s *scheduler) tick() {
 			// coordinator's own link is the bottleneck, starting more transfers
 			// would not help.
 			if t.from == nil {
-				limit *= time.Duration(1 + s.coordinatorLateCount)
+				limit *= time.Duration(1 + s.coordinatorLateSendStreak)
 			}
 			if !t.isLate && s.now-t.startedAt > limit {
 				s.markLate(t)
@@ -278,30 +278,30 @@ func (s *scheduler) tick() {
 	}
 	s.recomputeAvailability()
 	for _, m := range s.members {
-		s.findSourcesFor(m, nil)
+		s.scheduleTransfersTo(m, nil)
 		s.hedgeLatePiecesFromCoordinator(m)
 	}
 	s.fillCoordinatorSlots()
 }
 
 func (s *scheduler) markLate(t *transfer) {
-	s.adjustSendCount(t, -1)
+	s.adjustSendsInFlight(t, -1)
 	t.isLate = true
-	s.adjustSendCount(t, 1)
+	s.adjustSendsInFlight(t, 1)
 	t.to.recordLateReceive(t.from)
 	t.to.raiseReceiveFailureScore()
 	if t.from == nil {
-		s.coordinatorLateCount = min(s.coordinatorLateCount+1, maxCoordinatorLateCount)
+		s.coordinatorLateSendStreak = min(s.coordinatorLateSendStreak+1, coordinatorLateStreakCap)
 	}
 }
 
 // recomputeAvailability recomputes which pieces the usable workers can serve,
 // and whether those workers are overloaded.
 func (s *scheduler) recomputeAvailability() {
-	clear(s.availablePieces)
+	clear(s.piecesAtUsableSources)
 	clear(s.piecesAtTrustedSources)
 	sources, receivers := 0, 0
-	s.hasDownloadingSource, s.coordinatorHasNothingToSend = false, false
+	s.anySourceStillDownloading, s.coordinatorHasNothingToSend = false, false
 	for _, m := range s.members {
 		if m.missingPieceCount > 0 {
 			receivers++
@@ -309,38 +309,38 @@ func (s *scheduler) recomputeAvailability() {
 		if !m.isUsableSource(s.now) {
 			continue
 		}
-		sources, s.hasDownloadingSource = sources+1, s.hasDownloadingSource || m.missingPieceCount > 0
-		s.availablePieces.addAll(m.heldPieces)
+		sources, s.anySourceStillDownloading = sources+1, s.anySourceStillDownloading || m.missingPieceCount > 0
+		s.piecesAtUsableSources.addAll(m.heldPieces)
 		if m.isTrustedSource() {
 			s.piecesAtTrustedSources.addAll(m.heldPieces)
 		}
 		for _, t := range m.incomingTransfers {
-			s.markSoonAvailable(t)
+			s.countInFlightPieceAsAvailable(t)
 		}
 	}
-	s.sourcesOverloaded = receivers > maxReceiversPerSource*sources
+	s.sourcesOverloaded = receivers > receiversPerSourceForOverload*sources
 }
 
-// markSoonAvailable counts a piece as available because a transfer is
+// countInFlightPieceAsAvailable counts a piece as available because a transfer is
 // delivering it to a worker that can then serve it. Late transfers do not
 // count.
-func (s *scheduler) markSoonAvailable(t *transfer) {
+func (s *scheduler) countInFlightPieceAsAvailable(t *transfer) {
 	if t.isLate || !t.to.isUsableSource(s.now) {
 		return
 	}
-	s.availablePieces.add(t.piece)
+	s.piecesAtUsableSources.add(t.piece)
 	if t.to.isTrustedSource() {
 		s.piecesAtTrustedSources.add(t.piece)
 	}
 }
 
-// searchMembers calls try for the swarm members that satisfy isCandidate, until
+// tryMembersRoundRobin calls try for the swarm members that satisfy isCandidate, until
 // try returns false or maxSearchCandidates members have been tried. Each search
 // continues round robin where the last search stopped.
-func (s *scheduler) searchMembers(isCandidate, try func(*member) bool) {
+func (s *scheduler) tryMembersRoundRobin(isCandidate, try func(*member) bool) {
 	for remaining, tried := len(s.members), 0; remaining > 0 && tried < maxSearchCandidates; remaining-- {
-		s.searchCursor = (s.searchCursor + 1) % len(s.members)
-		if m := s.members[s.searchCursor]; isCandidate(m) {
+		s.roundRobinMemberIndex = (s.roundRobinMemberIndex + 1) % len(s.members)
+		if m := s.members[s.roundRobinMemberIndex]; isCandidate(m) {
 			tried++
 			if !try(m) {
 				return
@@ -349,27 +349,27 @@ func (s *scheduler) searchMembers(isCandidate, try func(*member) bool) {
 	}
 }
 
-// findSourcesFor schedules piece transfers to a receiver until the receiver has
+// scheduleTransfersTo schedules piece transfers to a receiver until the receiver has
 // no free capacity. It tries the previous source first, because the receiver
 // has a connection to it. It does not prefer a seeder, which is busy training,
 // so the load spreads over all seeders.
-func (s *scheduler) findSourcesFor(receiver, previousSource *member) {
+func (s *scheduler) scheduleTransfersTo(receiver, previousSource *member) {
 	if previousSource != nil && !previousSource.isSeeder {
 		s.scheduleTransferBetween(previousSource, receiver)
 	}
 	if receiver.canReceive() && !receiver.piecesToRequest.isEmpty() {
-		s.searchMembers(func(from *member) bool { return from.canSend(s.now) }, func(from *member) bool {
+		s.tryMembersRoundRobin(func(from *member) bool { return from.canSend(s.now) }, func(from *member) bool {
 			s.scheduleTransferBetween(from, receiver)
 			return receiver.canReceive()
 		})
 	}
 }
 
-// findReceiversFor schedules piece transfers from a worker until that worker
+// scheduleTransfersFrom schedules piece transfers from a worker until that worker
 // has no free capacity to send.
-func (s *scheduler) findReceiversFor(from *member) {
+func (s *scheduler) scheduleTransfersFrom(from *member) {
 	if from.canSend(s.now) {
-		s.searchMembers((*member).canReceive, func(m *member) bool {
+		s.tryMembersRoundRobin((*member).canReceive, func(m *member) bool {
 			s.scheduleTransferBetween(from, m)
 			return from.canSend(s.now)
 		})
@@ -389,8 +389,8 @@ func (s *scheduler) scheduleTransferBetween(from, to *member) {
 // coordinator.
 func (s *scheduler) fillCoordinatorSlots() {
 	for remaining := len(s.members); remaining > 0 && s.coordinatorSendsInFlight < maxCoordinatorSendsInFlight && !s.coordinatorHasNothingToSend; remaining-- {
-		s.searchCursor = (s.searchCursor + 1) % len(s.members)
-		if s.scheduleFromCoordinator(s.members[s.searchCursor]) {
+		s.roundRobinMemberIndex = (s.roundRobinMemberIndex + 1) % len(s.members)
+		if s.scheduleFromCoordinator(s.members[s.roundRobinMemberIndex]) {
 			remaining = len(s.members) + 1
 		}
 	}
@@ -407,16 +407,16 @@ func (s *scheduler) scheduleFromCoordinator(m *member) bool {
 	case s.sourcesOverloaded || m.isPartitioned():
 		return s.scheduleRarestPiece(nil, m, s.allPieces, nil)
 	case s.shouldTryCoordinatorAsSource(m) && !m.piecesToRequest.isEmpty():
-		s.coordinatorTrialSends++
+		s.coordinatorSpeedProbeCount++
 		return s.scheduleRarestPiece(nil, m, s.allPieces, nil)
 	case m.needsTrustedSource():
 		return s.scheduleRarestPiece(nil, m, s.allPieces, s.piecesAtTrustedSources)
-	case s.hasDownloadingSource && !m.isUsableSource(s.now):
+	case s.anySourceStillDownloading && !m.isUsableSource(s.now):
 		// This worker could not serve the piece to others, so the coordinator
 		// saves its bandwidth for a downloading worker that can.
 		return false
 	}
-	return s.scheduleRarestPiece(nil, m, s.allPieces, s.availablePieces)
+	return s.scheduleRarestPiece(nil, m, s.allPieces, s.piecesAtUsableSources)
 }
 
 // shouldTryCoordinatorAsSource reports whether the coordinator should send a
@@ -426,7 +426,7 @@ func (s *scheduler) scheduleFromCoordinator(m *member) bool {
 // pieces.
 func (s *scheduler) shouldTryCoordinatorAsSource(m *member) bool {
 	slowLink := m.lastReceiveWasLate && !s.isFastLink(m.fastestReceiveTime)
-	canAffordTrial := s.coordinatorSendsInFlight == 0 && s.coordinatorTrialSends <= len(s.transferCountByPiece)/8
+	canAffordTrial := s.coordinatorSendsInFlight == 0 && s.coordinatorSpeedProbeCount <= len(s.transferCountByPiece)/8
 	transfersAreSlow := lateThresholdFactor*s.typicalTransferTime > s.minLateThreshold()
 	coordinatorWasFaster := s.typicalTransferTime > s.lastCoordinatorSendTime+s.lastCoordinatorSendTime/4
 	trialMayHelp := !slowLink && transfersAreSlow && coordinatorWasFaster
@@ -471,8 +471,8 @@ func (s *scheduler) startTransfer(from, to *member, piece int) {
 	to.incomingTransfers, s.undispatchedTransfers = append(to.incomingTransfers, t), append(s.undispatchedTransfers, t)
 	to.piecesToRequest.remove(piece)
 	s.transferCountByPiece[piece]++
-	s.adjustSendCount(t, 1)
-	s.markSoonAvailable(t)
+	s.adjustSendsInFlight(t, 1)
+	s.countInFlightPieceAsAvailable(t)
 }
 
 func (s *scheduler) coordinatorCanSendTo(m *member) bool {
@@ -481,13 +481,13 @@ func (s *scheduler) coordinatorCanSendTo(m *member) bool {
 
 func (s *scheduler) endTransfer(t *transfer) {
 	t.to.incomingTransfers = slices.DeleteFunc(t.to.incomingTransfers, func(other *transfer) bool { return other == t })
-	s.adjustSendCount(t, -1)
+	s.adjustSendsInFlight(t, -1)
 }
 
-// adjustSendCount adds delta to the source's count of running transfers: to the
+// adjustSendsInFlight adds delta to the source's count of running transfers: to the
 // count of late transfers or of timely transfers, depending on t. Late
 // transfers from the coordinator are not counted.
-func (s *scheduler) adjustSendCount(t *transfer, delta int) {
+func (s *scheduler) adjustSendsInFlight(t *transfer, delta int) {
 	switch {
 	case t.from == nil && t.isLate:
 	case t.from == nil:

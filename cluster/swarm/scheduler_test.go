@@ -69,7 +69,7 @@ type network struct {
 
 // simulate brings ResNet-18 to some machines.
 func simulate(t *testing.T, machines []*simulatedHost) *network {
-	n := &network{t: t, machines: machines, coordinator: simulatedHost{up: gigabit}, size: PieceBytes(resNet18), random: rand.New(rand.NewPCG(1, 2))}
+	n := &network{t: t, machines: machines, coordinator: simulatedHost{up: gigabit}, size: PieceSizeForDownload(resNet18), random: rand.New(rand.NewPCG(1, 2))}
 	n.of = map[*member]*simulatedHost{nil: &n.coordinator}
 	for at := 0; at < resNet18; at += n.size {
 		n.addPiece(n.size)
@@ -168,7 +168,7 @@ func (n *network) ends(f *flow) bool {
 		to.hops[f.piece] = from.hops[f.piece] + 1
 		n.mostHops = max(n.mostHops, to.hops[f.piece])
 	}
-	if !n.handleReport(f.to, f.id, outcome) {
+	if !n.handleTransferOutcome(f.to, f.id, outcome) {
 		n.t.Fatalf("the report of transfer %d is refused", f.id)
 	}
 	if f.to.missingPieceCount == 0 && to.done == 0 {

@@ -22,25 +22,25 @@ type Swarm struct {
 	readPiece func(piece int) ([]byte, error)
 	createdAt time.Time
 
-	mu           sync.Mutex
-	scheduler    scheduler
-	pieceDigests []digest.Sum
-	sealed       bool
-	sealErr      error
-	outboxes     map[*member]*outbox
+	mu                  sync.Mutex
+	scheduler           scheduler
+	pieceDigests        []digest.Sum
+	sealed              bool
+	sealErr             error
+	orderQueuesByMember map[*member]*pieceOrderQueue
 	// tickTimer runs the scheduler's periodic check for late transfers. It is
 	// nil while no worker is downloading.
 	tickTimer *time.Timer
 }
 
-// An outbox queues the orders to fetch pieces that the coordinator has yet to
+// An pieceOrderQueue queues the orders to fetch pieces that the coordinator has yet to
 // send on one worker's gRPC stream.
-type outbox struct {
+type pieceOrderQueue struct {
 	orders []*api.PieceOrder
 	wakeup chan struct{}
 }
 
-func (o *outbox) wake() {
+func (o *pieceOrderQueue) wake() {
 	select {
 	case o.wakeup <- struct{}{}:
 	default:
@@ -51,13 +51,13 @@ func (o *outbox) wake() {
 // the coordinator sends itself. Calls of read may overlap, and the returned
 // bytes must not change.
 func New(head *api.SwarmHead, read func(piece int) ([]byte, error)) *Swarm {
-	return &Swarm{header: head, readPiece: read, createdAt: time.Now(), outboxes: map[*member]*outbox{}}
+	return &Swarm{header: head, readPiece: read, createdAt: time.Now(), orderQueuesByMember: map[*member]*pieceOrderQueue{}}
 }
 
-// updateScheduler runs f while it holds the swarm's lock, with the scheduler's
+// runSchedulerAndQueueOrders runs f while it holds the swarm's lock, with the scheduler's
 // clock up to date. It then queues an order for the receiver of each transfer
 // that f has scheduled.
-func (s *Swarm) updateScheduler(f func()) {
+func (s *Swarm) runSchedulerAndQueueOrders(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.scheduler.now = time.Since(s.createdAt)
@@ -67,7 +67,7 @@ func (s *Swarm) updateScheduler(f func()) {
 		if t.from != nil {
 			order.Worker, order.Address = t.from.WorkerID, t.from.Address
 		}
-		out := s.outboxes[t.to]
+		out := s.orderQueuesByMember[t.to]
 		out.orders = append(out.orders, order)
 		out.wake()
 	}
@@ -77,7 +77,7 @@ func (s *Swarm) updateScheduler(f func()) {
 // AddPiece appends a piece with the given digest and size to the content that the
 // swarm distributes. Workers may already have joined the swarm.
 func (s *Swarm) AddPiece(pieceDigest digest.Sum, bytes int) {
-	s.updateScheduler(func() {
+	s.runSchedulerAndQueueOrders(func() {
 		s.pieceDigests = append(s.pieceDigests, pieceDigest)
 		s.scheduler.addPiece(bytes)
 	})
@@ -87,12 +87,12 @@ func (s *Swarm) AddPiece(pieceDigest digest.Sum, bytes int) {
 // with all pieces can finish. If err is not nil, the workers' downloads fail
 // with that error.
 func (s *Swarm) Seal(err error) {
-	s.updateScheduler(func() {
+	s.runSchedulerAndQueueOrders(func() {
 		s.sealed = true
 		if s.sealErr == nil {
 			s.sealErr = err
 		}
-		for _, out := range s.outboxes {
+		for _, out := range s.orderQueuesByMember {
 			out.wake()
 		}
 	})
@@ -101,12 +101,12 @@ func (s *Swarm) Seal(err error) {
 // AddSeeders registers workers that already have all pieces as sources, although they
 // have not joined the swarm. Call it only after Seal.
 func (s *Swarm) AddSeeders(sources []Source) {
-	s.updateScheduler(func() { s.scheduler.addSeeders(sources) })
+	s.runSchedulerAndQueueOrders(func() { s.scheduler.addSeeders(sources) })
 }
 
 func (s *Swarm) tick() {
-	s.updateScheduler(func() {
-		if len(s.outboxes) == 0 {
+	s.runSchedulerAndQueueOrders(func() {
+		if len(s.orderQueuesByMember) == 0 {
 			s.tickTimer = nil
 			return
 		}
@@ -128,16 +128,16 @@ func (s *Swarm) Serve(ctx context.Context, stream JoinStream, worker Source, onP
 		return err
 	}
 	var m *member
-	out := &outbox{wakeup: make(chan struct{}, 1)}
-	s.updateScheduler(func() {
+	out := &pieceOrderQueue{wakeup: make(chan struct{}, 1)}
+	s.runSchedulerAndQueueOrders(func() {
 		m = s.scheduler.addMember(worker)
-		s.outboxes[m] = out
+		s.orderQueuesByMember[m] = out
 		if s.tickTimer == nil {
 			s.tickTimer = time.AfterFunc(tickInterval, s.tick)
 		}
 	})
-	defer s.updateScheduler(func() {
-		delete(s.outboxes, m)
+	defer s.runSchedulerAndQueueOrders(func() {
+		delete(s.orderQueuesByMember, m)
 		s.scheduler.endIncomingTransfers(m)
 		// A worker that has all pieces stays in the swarm as a source after its
 		// stream has ended. Any other worker is removed.
@@ -154,7 +154,7 @@ func (s *Swarm) Serve(ctx context.Context, stream JoinStream, worker Source, onP
 		var orders []*api.PieceOrder
 		var complete bool
 		var err error
-		s.updateScheduler(func() {
+		s.runSchedulerAndQueueOrders(func() {
 			orders, out.orders = out.orders, nil
 			complete, err = s.hasAllPieces(m), s.sealErr
 			if m.hasLeft {
@@ -203,10 +203,10 @@ func (s *Swarm) readReports(stream JoinStream, m *member) error {
 			return err
 		}
 		known := false
-		s.updateScheduler(func() {
-			known = s.scheduler.handleReport(m, req.Report.GetId(), req.Report.GetOutcome())
+		s.runSchedulerAndQueueOrders(func() {
+			known = s.scheduler.handleTransferOutcome(m, req.Report.GetId(), req.Report.GetOutcome())
 			if known && s.hasAllPieces(m) {
-				s.outboxes[m].wake()
+				s.orderQueuesByMember[m].wake()
 			}
 		})
 		if !known {

@@ -100,8 +100,8 @@ func (r *rig) publish(pause time.Duration) {
 	r.swarm.Seal(nil)
 }
 
-func (r *rig) newPeer() *Peer {
-	return &Peer{OnPieceSent: func(int) {}, OnCorruptPiece: func(Source) { r.wrong.Add(1) }, Dial: func(ctx context.Context, from Source) (net.Conn, error) {
+func (r *rig) newPeer() *LocalPeer {
+	return &LocalPeer{OnPieceSent: func(int) {}, OnCorruptPiece: func(Source) { r.wrong.Add(1) }, Dial: func(ctx context.Context, from Source) (net.Conn, error) {
 		answer, listens := r.answers.Load(from.Address)
 		if !listens {
 			<-ctx.Done()
@@ -117,7 +117,7 @@ func (r *rig) newPeer() *Peer {
 }
 
 // fetch runs a worker, and checks what it gets.
-func (r *rig) fetch(name string) *Seed {
+func (r *rig) fetch(name string) *PieceServer {
 	p, got := r.newPeer(), memory{}
 	r.answers.Store(name, p.ServeConn)
 	loan, err := p.Fetch(r.t.Context(), r.coordinator, &api.SwarmWanted{Worker: name, Address: name}, got)
@@ -156,7 +156,7 @@ func TestBadSources(t *testing.T) {
 		_, _ = conn.Write(append(binary.LittleEndian.AppendUint32(nil, testPiece), make([]byte, testPiece/2)...))
 	}
 	giving := func(piece []byte) func(net.Conn) {
-		return (&Peer{OnPieceSent: func(int) {}, ReadPieceFallback: func(buffer []byte, _ string, _ int) []byte { return append(buffer, piece...) }}).ServeConn
+		return (&LocalPeer{OnPieceSent: func(int) {}, ReadPieceFallback: func(buffer []byte, _ string, _ int) []byte { return append(buffer, piece...) }}).ServeConn
 	}
 	for name, answer := range map[string]func(net.Conn){
 		"closed port":   nil,
@@ -209,8 +209,8 @@ func TestCoordinatorFails(t *testing.T) {
 		inRig(t, func(r *rig) {
 			time.AfterFunc(time.Second, func() { fail(r) })
 			p := r.newPeer()
-			if _, err := p.Fetch(r.t.Context(), r.coordinator, &api.SwarmWanted{Worker: "w"}, memory{}); status.Code(err) != want || len(p.seeds) > 0 {
-				t.Errorf("%v and %d loans, want %v and none", err, len(p.seeds), want)
+			if _, err := p.Fetch(r.t.Context(), r.coordinator, &api.SwarmWanted{Worker: "w"}, memory{}); status.Code(err) != want || len(p.pieceServers) > 0 {
+				t.Errorf("%v and %d loans, want %v and none", err, len(p.pieceServers), want)
 			}
 		})
 	}
@@ -234,7 +234,7 @@ func TestReportWithoutOrder(t *testing.T) {
 
 func TestCallersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &Peer{}
+		p := &LocalPeer{}
 		var open atomic.Int64
 		for range 3 * maxInboundConns {
 			_, far := net.Pipe()

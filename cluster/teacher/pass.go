@@ -12,14 +12,14 @@ import (
 	"convoy/nn/onepass"
 )
 
-// imagesPerThread is the batch size of a teacher's forward pass, for each thread. A larger batch takes more
+// batchImagesPerThread is the batch size of a teacher's forward pass, for each thread. A larger batch takes more
 // memory, and with a smaller one the threads wait for each other more often.
-const imagesPerThread = 4
+const batchImagesPerThread = 4
 
-// A ForwardPass runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must not overlap.
-type ForwardPass struct {
-	teacher *Teacher
-	pool    *kernels.Pool
+// A InferenceRunner runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must not overlap.
+type InferenceRunner struct {
+	teacher    *Teacher
+	threadPool *kernels.Pool
 	// inferenceRun holds the teacher network's packed weights and activation
 	// buffers. It is created on first use, so that no weights are packed if all
 	// logits are cached.
@@ -38,25 +38,25 @@ type imageScratch struct {
 	resizedImage  prepare.Fitted
 }
 
-// NewForwardPass returns a ForwardPass that runs the teacher network, and needs exclusive
+// NewInferenceRunner returns a InferenceRunner that runs the teacher network, and needs exclusive
 // use of pool during its calls.
-func (t *Teacher) NewForwardPass(pool *kernels.Pool) *ForwardPass {
-	return &ForwardPass{teacher: t, pool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}
+func (t *Teacher) NewInferenceRunner(pool *kernels.Pool) *InferenceRunner {
+	return &InferenceRunner{teacher: t, threadPool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}
 }
 
 // ComputeLogits runs the teacher on the given training examples. It calls visit with each example's stored
 // label and logits, in the order of indices. The logits are invalid once done is closed.
-func (p *ForwardPass) ComputeLogits(set *core.Set, indices []int, done <-chan struct{}, visit func(index int, label int32, logits Logits)) {
+func (p *InferenceRunner) ComputeLogits(set *core.Set, indices []int, done <-chan struct{}, visit func(index int, label int32, logits LogitsWithOODFlag)) {
 	t, size := p.teacher, p.teacher.preprocessing.Len()
 	if p.inferenceRun.Run == nil {
-		p.inferenceRun = t.net.NewRun(p.pool)
+		p.inferenceRun = t.net.NewRun(p.threadPool)
 	}
 	p.inferenceRun.AbandonWhen(done)
-	for batch := range slices.Chunk(indices, imagesPerThread*p.pool.Threads()) {
+	for batch := range slices.Chunk(indices, batchImagesPerThread*p.threadPool.Threads()) {
 		n, width := len(batch), 0
 		labels := make([]int32, n)
 		p.inputBuffer, p.outputBuffer = floats.Grown(p.inputBuffer, n*size), floats.Grown(p.outputBuffer, n*t.numOutputs)
-		p.pool.Run(n, func(k int) { labels[k] = p.prepareInput(set, batch[k], p.inputBuffer[k*size:][:size]) })
+		p.threadPool.Run(n, func(k int) { labels[k] = p.prepareInput(set, batch[k], p.inputBuffer[k*size:][:size]) })
 		if summary := t.modelCard.Calibration.Summary; summary == nil {
 			p.inferenceRun.Scores(p.inputBuffer, p.outputBuffer)
 		} else {
@@ -72,7 +72,7 @@ func (p *ForwardPass) ComputeLogits(set *core.Set, indices []int, done <-chan st
 
 // prepareInput decodes a training example, preprocesses it as the teacher's model card specifies, and writes
 // the result to input. It returns the example's label.
-func (p *ForwardPass) prepareInput(set *core.Set, index int, input []float32) int32 {
+func (p *InferenceRunner) prepareInput(set *core.Set, index int, input []float32) int32 {
 	w := p.scratchPool.Get().(*imageScratch)
 	defer p.scratchPool.Put(w)
 	label := core.ReadImage(set, set.Train, index, &w.photo)

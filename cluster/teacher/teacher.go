@@ -8,7 +8,7 @@
 // Training a student is therefore an ordinary job whose recipe names the teacher's blob. Package compute
 // attaches the logits to each batch, and package nn has the distillation loss.
 //
-// Start reading at Open in teacher.go, and at ForwardPass.ComputeLogits in pass.go. The package is not public, and
+// Start reading at Open in teacher.go, and at InferenceRunner.ComputeLogits in pass.go. The package is not public, and
 // can change at any time. It is tested through the training of students:
 //
 //	go test ./train -run 'Student|Teacher'
@@ -37,16 +37,16 @@ import (
 
 // A Teacher is a trained network that provides soft targets for the examples of one dataset. It is immutable.
 type Teacher struct {
-	// CacheKey is the hash of everything that determines the teacher's logits for a stored image.
-	CacheKey digest.Sum
+	// LogitCacheKey is the hash of everything that determines the teacher's logits for a stored image.
+	LogitCacheKey digest.Sum
 
 	net           onepass.Inference
 	numOutputs    int
 	modelCard     *card.Card
 	preprocessing *prepare.Files
-	// outputByClass holds, for each class of the dataset, the index of the
+	// outputIndexByClass holds, for each class of the dataset, the index of the
 	// teacher network's output for that class.
-	outputByClass []int32
+	outputIndexByClass []int32
 }
 
 // PackModelBlob wraps a teacher's safetensors file in a blob, so that the cluster can store and transfer it. It also
@@ -84,7 +84,7 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest) (*T
 		return nil, err
 	}
 	t := &Teacher{modelCard: m.Card, numOutputs: m.Net.Classes()}
-	if t.outputByClass, err = MatchClassesToOutputs(m.Card, manifest); err != nil {
+	if t.outputIndexByClass, err = MatchClassesToOutputs(m.Card, manifest); err != nil {
 		return nil, err
 	}
 	if t.preprocessing, err = prepare.ForFiles(m.Card.Input, prepare.Options{}); err != nil {
@@ -100,7 +100,7 @@ func Open(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest) (*T
 	if manifest.HasPhotos() { // photos keep their own sizes, so students with any input size can share the logits
 		shape = shape[:1]
 	}
-	t.CacheKey = digest.Of(fmt.Appendf(nil, "teacher %s %v %v %d", loaded.Manifest, t.outputByClass, shape, job.ArithmeticVersion))
+	t.LogitCacheKey = digest.Of(fmt.Appendf(nil, "teacher %s %v %v %d", loaded.Manifest, t.outputIndexByClass, shape, job.ArithmeticVersion))
 	return t, nil
 }
 
@@ -125,30 +125,30 @@ func MatchClassesToOutputs(c *card.Card, manifest core.Manifest) ([]int32, error
 	return classes, nil
 }
 
-// Logits holds the teacher's temperature-scaled logit for each class of the dataset, followed by one flag.
+// LogitsWithOODFlag holds the teacher's temperature-scaled logit for each class of the dataset, followed by one flag.
 // The flag is 1 if the teacher finds the image out of distribution, and 0 otherwise.
-type Logits []float32
+type LogitsWithOODFlag []float32
 
 // ClassLogits returns the logit of each class, without the trailing out-of-distribution flag.
-func (l Logits) ClassLogits() []float32 { return l[:len(l)-1] }
+func (l LogitsWithOODFlag) ClassLogits() []float32 { return l[:len(l)-1] }
 
 // IsOutOfDistribution reports whether the image probably belongs to none of the teacher's classes.
-func (l Logits) IsOutOfDistribution() bool { return l[len(l)-1] != 0 }
+func (l LogitsWithOODFlag) IsOutOfDistribution() bool { return l[len(l)-1] != 0 }
 
 // calibratedLogits selects the teacher's outputs for the dataset's classes, and divides them by the
 // calibration temperature. It flags the image as out of distribution if its embedding (features) is too far
 // from the calibration data, or if a logit is not finite.
-func (t *Teacher) calibratedLogits(outputs, features []float32) Logits {
-	c, a := t.modelCard.Calibration, make(Logits, len(t.outputByClass)+1)
-	for class, output := range t.outputByClass {
+func (t *Teacher) calibratedLogits(outputs, features []float32) LogitsWithOODFlag {
+	c, a := t.modelCard.Calibration, make(LogitsWithOODFlag, len(t.outputIndexByClass)+1)
+	for class, output := range t.outputIndexByClass {
 		a[class] = outputs[output] / float32(cmp.Or(c.Temperature, 1))
 	}
 	if c.Summary != nil && !(c.Summary.Distance(features) <= c.MaxDistance) {
-		a[len(t.outputByClass)] = 1
+		a[len(t.outputIndexByClass)] = 1
 	}
 	if slices.ContainsFunc(a, func(v float32) bool { return math.IsNaN(float64(v)) || math.IsInf(float64(v), 0) }) {
 		clear(a) // a single image with non-finite logits must not end the job
-		a[len(t.outputByClass)] = 1
+		a[len(t.outputIndexByClass)] = 1
 	}
 	return a
 }

@@ -9,13 +9,13 @@ import (
 )
 
 // The coefficients of Muon's Newton-Schulz polynomial p. The iteration stores the scaled Gram matrix
-// S = polyScale·R instead of R, so that evaluating p needs no pass that scales a matrix:
+// S = sqrtQuadraticCoefficient·R instead of R, so that evaluating p needs no pass that scales a matrix:
 //
-//	p(R) = polyConstant·I + (S + polyShift·I)·S
+//	p(R) = newtonSchulzConstantTerm·I + (S + scaledLinearCoefficient·I)·S
 const (
-	polyConstant = 3.4445
-	polyScale    = 1.4253069844773791 // √2.0315, the root of the polynomial's quadratic coefficient
-	polyShift    = -4.775 / polyScale
+	newtonSchulzConstantTerm = 3.4445
+	sqrtQuadraticCoefficient = 1.4253069844773791 // √2.0315, the root of the polynomial's quadratic coefficient
+	scaledLinearCoefficient  = -4.775 / sqrtQuadraticCoefficient
 )
 
 // normEpsilon is added to the norm of the momentum matrix, so that normalising never divides by zero.
@@ -27,10 +27,10 @@ func newSquareMatrix(w *matrix.Workspace, n int) matrix.Matrix {
 	return w.NewMatrix(n, n|tensor.MaxVectorFloats)
 }
 
-// newtonSchulzFactor runs the Newton-Schulz iteration on s, the Gram matrix of the momentum X, and
+// orthogonalisingFactor runs the Newton-Schulz iteration on s, the Gram matrix of the momentum X, and
 // overwrites s. It returns the matrix Q for which Q·X ÷ norm is nearly orthogonal. ok is false if the
 // trace of s is not finite.
-func newtonSchulzFactor(w *matrix.Workspace, s matrix.Matrix, iterations int) (q matrix.Matrix, norm float64, ok bool) {
+func orthogonalisingFactor(w *matrix.Workspace, s matrix.Matrix, iterations int) (q matrix.Matrix, norm float64, ok bool) {
 	n, trace := s.Rows, 0.0
 	for i := range n {
 		trace += float64(s.V[i*s.Pitch+i])
@@ -41,40 +41,40 @@ func newtonSchulzFactor(w *matrix.Workspace, s matrix.Matrix, iterations int) (q
 	norm = math.Sqrt(trace) + normEpsilon
 	for i := range n {
 		row := s.FromPixel(i).V[:n]
-		kernels.Divide(row, row, float32(norm*norm/polyScale))
+		kernels.Divide(row, row, float32(norm*norm/sqrtQuadraticCoefficient))
 	}
 	q, z, spare := newSquareMatrix(w, n), newSquareMatrix(w, n), newSquareMatrix(w, n)
 	for i := range iterations {
-		evaluatePolynomial(*w, z, s, spare)
+		evalNewtonSchulzPolynomial(*w, z, s, spare)
 		w := *w
 		factor := w.PackPanels(z.Maps, n, n)
 		if i == 0 {
 			q, z = z, q
 		} else {
-			multiplySymmetric(w, spare, q, factor)
+			multiplyWithSymmetricResult(w, spare, q, factor)
 			q, spare = spare, q
 		}
 		if i < iterations-1 {
-			multiplySymmetric(w, spare, s, factor)
-			multiplySymmetric(w, s, spare, factor)
+			multiplyWithSymmetricResult(w, spare, s, factor)
+			multiplyWithSymmetricResult(w, s, spare, factor)
 		}
 	}
 	return q, norm, true
 }
 
-// evaluatePolynomial writes the Newton-Schulz polynomial of the scaled Gram matrix s to z. It overwrites
+// evalNewtonSchulzPolynomial writes the Newton-Schulz polynomial of the scaled Gram matrix s to z. It overwrites
 // spare.
-func evaluatePolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
+func evalNewtonSchulzPolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
 	copy(spare.V, s.V)
-	addDiagonal(spare, polyShift)
+	addDiagonal(spare, scaledLinearCoefficient)
 	panels := w.PackPanels(s.Maps, s.Rows, s.Rows)
-	multiplySymmetric(w, z, spare, panels)
-	addDiagonal(z, polyConstant)
+	multiplyWithSymmetricResult(w, z, spare, panels)
+	addDiagonal(z, newtonSchulzConstantTerm)
 }
 
-// multiplySymmetric computes the symmetric matrix c = a·b.
-func multiplySymmetric(w matrix.Workspace, c, a matrix.Matrix, b matrix.PackedPanels) {
-	w.MultiplyUpper(c, a, b, false)
+// multiplyWithSymmetricResult computes the symmetric matrix c = a·b.
+func multiplyWithSymmetricResult(w matrix.Workspace, c, a matrix.Matrix, b matrix.PackedPanels) {
+	w.MultiplyUpperTriangle(c, a, b, false)
 	w.MirrorUpper(c)
 }
 

@@ -51,16 +51,16 @@ func (s Shape) paddedShortSide() int { return tensor.RoundUp16(min(s.Rows, s.Col
 
 func (s Shape) longSide() int { return max(s.Rows, s.Columns) }
 
-// stripLength is how many rows or columns along a matrix's long side Muon processes at a time, so that
+// longSideStripLength is how many rows or columns along a matrix's long side Muon processes at a time, so that
 // they stay in the L2 cache. It sets the summation order of the Gram matrix, so changing it changes the
 // results.
-const stripLength = 192
+const longSideStripLength = 192
 
 // ScratchFloats returns how many floats of scratch memory Settings.Update needs for a matrix of this
 // shape.
 func (s Shape) ScratchFloats() int {
 	n := s.paddedShortSide()
-	return n*tensor.RoundUp16(s.longSide()) + 5*n*(n+tensor.MaxVectorFloats) + 2*n*stripLength
+	return n*tensor.RoundUp16(s.longSide()) + 5*n*(n+tensor.MaxVectorFloats) + 2*n*longSideStripLength
 }
 
 // MACs returns about how many multiply-adds Update takes.
@@ -82,54 +82,54 @@ func (m Settings) Update(s Shape, scalars kernels.Scalars, p, v, grad []float32)
 	tensor.CheckLength("muon.Update", "p", len(p), s.Rows*s.Columns)
 	tensor.CheckLength("muon.Update", "v", len(v), len(p))
 	tensor.CheckLength("muon.Update", "grad", len(grad), len(p))
-	u := updateStatePool.Get().(*updateState)
-	defer updateStatePool.Put(u)
+	u := matrixUpdateScratchPool.Get().(*matrixUpdateScratch)
+	defer matrixUpdateScratchPool.Put(u)
 	u.Settings, u.Shape, u.scalars = m, s, scalars
-	u.pool.Reserve(s.ScratchFloats())
-	w := matrix.NewWorkspace(u.pool.Caller(), gemm.Active(), s.ScratchFloats())
+	u.scratchOnlyThreadPool.Reserve(s.ScratchFloats())
+	w := matrix.NewWorkspace(u.scratchOnlyThreadPool.Caller(), gemm.Active(), s.ScratchFloats())
 	u.momentumStrips = w.NewMatrix(s.paddedShortSide(), tensor.RoundUp16(s.longSide())).V
 	gram := newSquareMatrix(&w, s.paddedShortSide())
-	for first := 0; first < s.longSide(); first += stripLength {
+	for first := 0; first < s.longSide(); first += longSideStripLength {
 		strip := u.stripAt(first)
 		u.updateVelocity(strip, v, grad)
 		u.accumulateGram(w, gram, strip)
 	}
 	w.MirrorUpper(gram)
-	q, norm, ok := newtonSchulzFactor(&w, gram, m.Iterations)
+	q, norm, ok := orthogonalisingFactor(&w, gram, m.Iterations)
 	scale := float32(math.Sqrt(max(1, float64(s.Rows)/float64(s.Columns))) / norm)
-	for first := 0; ok && first < s.longSide(); first += stripLength {
-		u.updateParams(w, q, u.stripAt(first), p, scale)
+	for first := 0; ok && first < s.longSide(); first += longSideStripLength {
+		u.applyOrthogonalisedMomentum(w, q, u.stripAt(first), p, scale)
 	}
 	u.loopArgs = elementwise.Rows{}
 }
 
-// An updateState holds the arguments and the scratch memory of one call of Settings.Update. The call
-// takes it from updateStatePool, and owns it until the call returns.
-type updateState struct {
+// An matrixUpdateScratch holds the arguments and the scratch memory of one call of Settings.Update. The call
+// takes it from matrixUpdateScratchPool, and owns it until the call returns.
+type matrixUpdateScratch struct {
 	Settings
 	Shape
-	scalars        kernels.Scalars
-	momentumStrips []float32     // the matrix X to orthogonalise, stored strip after strip
-	pool           *threads.Pool // a one-thread pool, used only for its scratch memory
-	loopArgs       elementwise.Rows
+	scalars               kernels.Scalars
+	momentumStrips        []float32     // the matrix X to orthogonalise, stored strip after strip
+	scratchOnlyThreadPool *threads.Pool // a one-thread pool, used only for its scratch memory
+	loopArgs              elementwise.Rows
 }
 
-var updateStatePool = sync.Pool{New: func() any { return &updateState{pool: threads.NewPoolOnDemand(1)} }}
+var matrixUpdateScratchPool = sync.Pool{New: func() any { return &matrixUpdateScratch{scratchOnlyThreadPool: threads.NewPoolOnDemand(1)} }}
 
-// A matrixStrip is a slice of up to stripLength rows or columns along the long side of a weight matrix.
-type matrixStrip struct {
+// A weightMatrixStrip is a slice of up to longSideStripLength rows or columns along the long side of a weight matrix.
+type weightMatrixStrip struct {
 	Shape
 	elementOffset int           // index of the strip's first element in the weights, velocity and gradient
 	momentum      matrix.Matrix // the strip's part of the matrix X to orthogonalise, padded with zeros
 }
 
 // stripAt returns the strip of the weight matrix that begins at index first of the matrix's long side.
-func (u *updateState) stripAt(first int) matrixStrip {
-	n, length := u.paddedShortSide(), min(stripLength, u.longSide()-first)
-	p := matrixStrip{Shape: Shape{u.Rows, length}, elementOffset: first}
+func (u *matrixUpdateScratch) stripAt(first int) weightMatrixStrip {
+	n, length := u.paddedShortSide(), min(longSideStripLength, u.longSide()-first)
+	p := weightMatrixStrip{Shape: Shape{u.Rows, length}, elementOffset: first}
 	p.momentum.Rows, p.momentum.Pitch = n, tensor.RoundUp16(length)
 	if u.isTall() {
-		p = matrixStrip{Shape: Shape{length, u.Columns}, elementOffset: first * u.Columns}
+		p = weightMatrixStrip{Shape: Shape{length, u.Columns}, elementOffset: first * u.Columns}
 		p.momentum.Rows, p.momentum.Pitch = length, n
 	}
 	p.momentum.V = u.momentumStrips[first*n:][:p.momentum.Rows*p.momentum.Pitch]
@@ -137,12 +137,12 @@ func (u *updateState) stripAt(first int) matrixStrip {
 }
 
 // stripView returns a view of the strip p within all, which is the weights, the velocity or the gradient.
-func (u *updateState) stripView(all []float32, p matrixStrip) tensor.Maps {
+func (u *matrixUpdateScratch) stripView(all []float32, p weightMatrixStrip) tensor.Maps {
 	return tensor.Maps{V: all[p.elementOffset:], Pitch: u.Columns}
 }
 
 // runElementwise runs the elementwise loop op on the strip p, with the inputs x and g and the output y.
-func (u *updateState) runElementwise(op elementwise.Op, p matrixStrip, x, g, y tensor.Maps, scalars [4]float32) {
+func (u *matrixUpdateScratch) runElementwise(op elementwise.Op, p weightMatrixStrip, x, g, y tensor.Maps, scalars [4]float32) {
 	u.loopArgs = elementwise.Rows{
 		X: unsafe.Pointer(&x.V[0]), XRowStride: uintptr(4 * x.Pitch),
 		G: unsafe.Pointer(&g.V[0]), GRowStride: uintptr(4 * g.Pitch),
@@ -154,7 +154,7 @@ func (u *updateState) runElementwise(op elementwise.Op, p matrixStrip, x, g, y t
 
 // updateVelocity updates the velocity of the strip p, and writes the strip's part of the matrix X to
 // orthogonalise. It reuses the SGD loop: a step from zero parameters with a learning rate of −1 yields X.
-func (u *updateState) updateVelocity(p matrixStrip, v, grad []float32) {
+func (u *matrixUpdateScratch) updateVelocity(p weightMatrixStrip, v, grad []float32) {
 	op, velocity := elementwise.OpUpdateMomentum, u.stripView(v, p)
 	if u.Nesterov {
 		op = elementwise.OpUpdateNesterov
@@ -163,17 +163,17 @@ func (u *updateState) updateVelocity(p matrixStrip, v, grad []float32) {
 	u.runElementwise(op, p, velocity, u.stripView(grad, p), p.momentum.Maps, [4]float32{-1, 0, u.Momentum, u.scalars.Scale})
 	// The velocity of a dead unit would decay into subnormal numbers, which some processors multiply 100
 	// times as slowly. Adding and then subtracting 2⁻³⁰ rounds the velocity to a multiple of 2⁻⁵⁴.
-	for i := range subnormalFlushRows {
-		u.runElementwise(elementwise.OpAdd, p, tensor.Maps{V: subnormalFlushRows[i][:p.Columns]}, velocity, velocity, [4]float32{})
+	for i := range subnormalFlushAddends {
+		u.runElementwise(elementwise.OpAdd, p, tensor.Maps{V: subnormalFlushAddends[i][:p.Columns]}, velocity, velocity, [4]float32{})
 	}
 }
 
-// MaxSide is the largest supported length of a weight matrix's shorter side.
-const MaxSide = 1024
+// MaxShortSide is the largest supported length of a weight matrix's shorter side.
+const MaxShortSide = 1024
 
-// subnormalFlushRows are a row of +2⁻³⁰ and a row of −2⁻³⁰. Adding both flushes tiny velocities to zero.
-var subnormalFlushRows = func() (rows [2][MaxSide]float32) {
-	for i := range MaxSide {
+// subnormalFlushAddends are a row of +2⁻³⁰ and a row of −2⁻³⁰. Adding both flushes tiny velocities to zero.
+var subnormalFlushAddends = func() (rows [2][MaxShortSide]float32) {
+	for i := range MaxShortSide {
 		rows[0][i], rows[1][i] = 0x1p-30, -0x1p-30
 	}
 	return rows
@@ -181,17 +181,17 @@ var subnormalFlushRows = func() (rows [2][MaxSide]float32) {
 
 // accumulateGram adds the contribution of the strip p to the upper triangle of the momentum's Gram
 // matrix.
-func (u *updateState) accumulateGram(w matrix.Workspace, gram matrix.Matrix, p matrixStrip) {
+func (u *matrixUpdateScratch) accumulateGram(w matrix.Workspace, gram matrix.Matrix, p weightMatrixStrip) {
 	if n := gram.Rows; u.isTall() {
-		w.MultiplyUpper(gram, p.momentum.Transposed(n), w.PackPanels(p.momentum.Maps, p.Rows, n), p.elementOffset > 0)
+		w.MultiplyUpperTriangle(gram, p.momentum.Transposed(n), w.PackPanels(p.momentum.Maps, p.Rows, n), p.elementOffset > 0)
 	} else {
-		w.MultiplyUpper(gram, p.momentum, w.PackTransposedPanels(p.momentum.Maps, n, p.momentum.Pitch), p.elementOffset > 0)
+		w.MultiplyUpperTriangle(gram, p.momentum, w.PackTransposedPanels(p.momentum.Maps, n, p.momentum.Pitch), p.elementOffset > 0)
 	}
 }
 
-// updateParams updates one strip of the weights with the orthogonalised momentum, scale·Q·X, and applies
+// applyOrthogonalisedMomentum updates one strip of the weights with the orthogonalised momentum, scale·Q·X, and applies
 // the weight decay.
-func (u *updateState) updateParams(w matrix.Workspace, q matrix.Matrix, p matrixStrip, params []float32, scale float32) {
+func (u *matrixUpdateScratch) applyOrthogonalisedMomentum(w matrix.Workspace, q matrix.Matrix, p weightMatrixStrip, params []float32, scale float32) {
 	var direction matrix.Matrix
 	if n := q.Rows; u.isTall() {
 		direction = w.Product(p.momentum, w.PackPanels(q.Maps, n, n))

@@ -86,7 +86,7 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 		return nil, err
 	}
 	defer s.computer.StopDataLoader()
-	s.computer.LimitEvaluation(evaluated)
+	s.computer.LimitEvaluationBatchSize(evaluated)
 
 	whole, costs := w.recipe.Sequence(), map[int]cost{}
 	least := s.narrowest(0, r.Unit())

@@ -123,15 +123,15 @@ func (s Step) loads() []division.LinkLoad {
 		workers[w].ID = strconv.Itoa(w)
 	}
 	rows := (s.bytes(s.batch) - s.bytes(0)) / s.bytes(0)
-	for w, share := range (division.Batch{MicroBatchCount: s.microBatches, MinMicroBatchesPerBlock: 1}).EvenPlan(workers) {
-		loads[w] = division.LinkLoad{PartialGradientCount: len(share.Blocks), FactorToDenseSizeRatio: rows * float64(share.MicroBatchCount()) / float64(s.microBatches)}
+	for w, share := range (division.StepCostModel{MicroBatchCount: s.microBatches, MinMicroBatchesPerBlock: 1}).EvenPlan(workers) {
+		loads[w] = division.LinkLoad{PartialGradientCount: len(share.Blocks), GradientFactorsToDenseRatio: rows * float64(share.MicroBatchCount()) / float64(s.microBatches)}
 	}
 	return loads
 }
 
 // partials returns the bytes of the sums and of the rows in all nodes of a worker.
 func (s Step) partials(load division.LinkLoad) (sums, rows float64) {
-	return float64(float64(load.PartialGradientCount) * s.bytes(0)), float64(load.FactorToDenseSizeRatio * s.bytes(0))
+	return float64(float64(load.PartialGradientCount) * s.bytes(0)), float64(load.GradientFactorsToDenseRatio * s.bytes(0))
 }
 
 // linkSeconds is the time that the busiest link needs.

@@ -18,17 +18,17 @@ import (
 // wraps the cause, and records nearby sizes that work.
 type Error struct {
 	error
-	nearestValidShapes []nn.Shape
-	nativeShape        nn.Shape
+	nearestValidShapes    []nn.Shape
+	modelNativeInputShape nn.Shape
 }
 
 // NewError wraps err in an Error, to mark it as caused by the size of the input
 // images. nearestValidShapes must contain at least one input shape that works.
-// nativeShape is the input shape that the network was designed for, or zero if
+// modelNativeInputShape is the input shape that the network was designed for, or zero if
 // that is unknown.
-func NewError(err error, nativeShape nn.Shape, nearestValidShapes ...nn.Shape) error {
-	nativeShape.C = nearestValidShapes[0].C
-	return Error{err, nearestValidShapes, nativeShape}
+func NewError(err error, modelNativeInputShape nn.Shape, nearestValidShapes ...nn.Shape) error {
+	modelNativeInputShape.C = nearestValidShapes[0].C
+	return Error{err, nearestValidShapes, modelNativeInputShape}
 }
 
 func (e Error) Unwrap() error { return e.error }
@@ -38,8 +38,8 @@ func (e Error) Unwrap() error { return e.error }
 // and value that select a given input shape.
 func (e Error) Remedy(formatFlag func(input nn.Shape) string) string {
 	remedy := strings.Join(slices.Compact(lists.Map(e.nearestValidShapes, formatFlag)), " or ")
-	if e.nativeShape.H > 0 && !slices.Contains(e.nearestValidShapes, e.nativeShape) {
-		remedy += ", or " + formatFlag(e.nativeShape) + " for the size that the network was designed for"
+	if e.modelNativeInputShape.H > 0 && !slices.Contains(e.nearestValidShapes, e.modelNativeInputShape) {
+		remedy += ", or " + formatFlag(e.modelNativeInputShape) + " for the size that the network was designed for"
 	}
 	return "use " + remedy
 }

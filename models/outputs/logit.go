@@ -20,12 +20,12 @@ import (
 	"convoy/nn"
 )
 
-// logitLayerName is the name of the layer that turns a binary classifier's
+// logitToTwoClassLayerName is the name of the layer that turns a binary classifier's
 // single logit z into the two class scores −z/2 and z/2. The softmax of these
 // scores is the sigmoid of z, so cross-entropy equals PyTorch's
 // BCEWithLogitsLoss, and all other code sees two classes. Unlike the scores 0
 // and z, both depend on the image, so both classes have a class activation map.
-const logitLayerName = "one_logit"
+const logitToTwoClassLayerName = "one_logit"
 
 // singleLogitToTwoClassLayer returns the layer that turns a single logit z into
 // two class scores: z/2 for the given class, which is 0 or 1, and −z/2 for the
@@ -33,7 +33,7 @@ const logitLayerName = "one_logit"
 func singleLogitToTwoClassLayer(class int) job.Layer {
 	scores := nn.Chain{nn.Multiply{Factor: -0.5}, nn.Multiply{Factor: -0.5}}
 	scores[class] = nn.Multiply{Factor: 0.5}
-	return job.List(nn.Chain{nn.Named{Name: logitLayerName, Layer: nn.Concat{Layers: scores}}})[0]
+	return job.List(nn.Chain{nn.Named{Name: logitToTwoClassLayerName, Layer: nn.Concat{Layers: scores}}})[0]
 }
 
 // WithSingleLogitHead converts a binary classifier with a single output into a network
@@ -67,7 +67,7 @@ func SingleLogitClass(layers []job.Layer) (class int, ok bool) {
 // binary classifier with a single logit (see WithSingleLogitHead), and otherwise the
 // number of classes.
 func NumHeadOutputs(net *nn.Net) int {
-	if layers := net.Layers(); strings.HasPrefix(layers[len(layers)-1].Name+".", logitLayerName+".") {
+	if layers := net.Layers(); strings.HasPrefix(layers[len(layers)-1].Name+".", logitToTwoClassLayerName+".") {
 		return 1
 	}
 	return net.Classes()

@@ -15,11 +15,11 @@ import (
 func IdentityScales(n int) []target.Scale { return slices.Repeat([]target.Scale{{Std: 1}}, n) }
 
 // A Head is the last layer with weights in a regression network. The network's
-// outputs are that layer's values times outputFactor plus outputOffset, so
+// outputs are that layer's values times postHeadMultiplier plus postHeadOffset, so
 // changing the layer's weights and bias can rescale the outputs.
 type Head struct {
-	Weights, Bias              nn.Tensor
-	outputFactor, outputOffset float64
+	Weights, Bias                      nn.Tensor
+	postHeadMultiplier, postHeadOffset float64
 }
 
 // FindRegressionHead returns the last layer with weights in the regression network net,
@@ -27,16 +27,16 @@ type Head struct {
 // layer if changing the head's weights cannot rescale the outputs to other
 // units, for example because an activation follows the head.
 func FindRegressionHead(layers nn.Chain, net *nn.Net) (Head, error) {
-	h := Head{outputFactor: 1}
+	h := Head{postHeadMultiplier: 1}
 	for _, l := range slices.Backward(flattenLayers(layers)) {
 		switch l := l.(type) {
 		case nn.Linear, nn.StandardizedLinear, nn.Conv, nn.BatchNorm:
 			err := h.findWeightsAndBias(net)
 			return h, err
 		case nn.Multiply:
-			h.outputFactor *= float64(l.Factor)
+			h.postHeadMultiplier *= float64(l.Factor)
 		case nn.Offset:
-			h.outputOffset += float64(h.outputFactor * float64(l.Value))
+			h.postHeadOffset += float64(h.postHeadMultiplier * float64(l.Value))
 		default:
 			if !commutesWithAffineMap(l) {
 				return h, fmt.Errorf("it ends in %.60v, and not in one linear layer", l)
@@ -102,6 +102,6 @@ func (h Head) ConvertTargetScales(params []float32, oldScales, newScales []targe
 		for k, w := range row {
 			row[k] = float32(gain * float64(w))
 		}
-		*bias = float32(float64(gain*float64(*bias)) + (float64((gain-1)*h.outputOffset)+shift)/h.outputFactor)
+		*bias = float32(float64(gain*float64(*bias)) + (float64((gain-1)*h.postHeadOffset)+shift)/h.postHeadMultiplier)
 	}
 }

@@ -63,6 +63,6 @@ func alexNet2012Layers(classes int) nn.Chain {
 
 // linearReLUDropout returns a fully connected layer followed by a ReLU and by
 // dropout with rate 0.5.
-func linearReLUDropout(out int) nn.Chain {
-	return nn.Chain{withReLU(nn.Linear{Out: out}), nn.Dropout{Rate: 0.5}}
+func linearReLUDropout(outFeatures int) nn.Chain {
+	return nn.Chain{withReLU(nn.Linear{Out: outFeatures}), nn.Dropout{Rate: 0.5}}
 }

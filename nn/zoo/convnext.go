@@ -30,12 +30,12 @@ type convNeXtConfig struct {
 	storesPointwiseConvAsLinear bool
 }
 
-func (c convNeXtConfig) model(size, programs string) Model {
+func (c convNeXtConfig) model(variantName, sourceLibraries string) Model {
 	names := torchvisionConvNeXtNames()
-	names.Timm = "convnext_" + size
+	names.Timm = "convnext_" + variantName
 	return Model{
-		Name:     "convnext-" + size,
-		Doc:      fmt.Sprintf("ConvNeXt (2022) with %d blocks, as in %s; 224×224 images", c.numBlocks(), programs),
+		Name:     "convnext-" + variantName,
+		Doc:      fmt.Sprintf("ConvNeXt (2022) with %d blocks, as in %s; 224×224 images", c.numBlocks(), sourceLibraries),
 		Defaults: Defaults{LR: 0.02, Momentum: 0.9, ClipNorm: 1, Schedule: "cosine", Init: "auto", Normalize: "dataset"},
 		Input:    imageNetInputShape,
 		Names:    names,
@@ -50,7 +50,7 @@ func (c convNeXtConfig) numBlocks() (n int) {
 	return n
 }
 
-var layerNorm = nn.LayerNorm{Epsilon: 1e-6}
+var layerNormEps1e6 = nn.LayerNorm{Epsilon: 1e-6}
 
 func (c convNeXtConfig) layers(classes int) nn.Chain {
 	var stages nn.Chain
@@ -58,7 +58,7 @@ func (c convNeXtConfig) layers(classes int) nn.Chain {
 	for s, depth := range c.blocksPerStage {
 		var downsample, blocks nn.Chain
 		if s > 0 {
-			downsample = nn.Chain{named("downsample", sequential(layerNorm, nn.Conv{Out: c.firstStageChannels << s, Kernel: 2, Stride: 2}))}
+			downsample = nn.Chain{named("downsample", sequential(layerNormEps1e6, nn.Conv{Out: c.firstStageChannels << s, Kernel: 2, Stride: 2}))}
 		}
 		for range depth {
 			blocks = append(blocks, c.block(c.firstStageChannels<<s, c.maxDropPathRate*float32(before)/float32(c.numBlocks()-1)))
@@ -67,9 +67,9 @@ func (c convNeXtConfig) layers(classes int) nn.Chain {
 		stages = append(stages, sequential(downsample, named("blocks", sequential(blocks))))
 	}
 	return nn.Chain{
-		named("stem", sequential(nn.Conv{Out: c.firstStageChannels, Kernel: 4, Stride: 4}, layerNorm)),
+		named("stem", sequential(nn.Conv{Out: c.firstStageChannels, Kernel: 4, Stride: 4}, layerNormEps1e6)),
 		named("stages", sequential(stages)),
-		named("head", sequential(globalPool, named("norm", layerNorm), named("fc", nn.Linear{Out: classes}))),
+		named("head", sequential(timmGlobalAvgPool, named("norm", layerNormEps1e6), named("fc", nn.Linear{Out: classes}))),
 	}.Initialised(nn.Gaussian(0.02, 0))
 }
 
@@ -79,7 +79,7 @@ func (c convNeXtConfig) layers(classes int) nn.Chain {
 func (c convNeXtConfig) block(width int, dropPathRate float32) nn.Residual {
 	layers := nn.Chain{
 		named("conv_dw", nn.Conv{Out: width, Kernel: 7, Pad: 3, Groups: width}),
-		named("norm", layerNorm),
+		named("norm", layerNormEps1e6),
 		named("mlp.fc1", nn.Conv{Out: 4 * width, Kernel: 1, Matrix: c.storesPointwiseConvAsLinear}),
 		named("mlp.act", nn.GELU{}),
 		named("mlp.fc2", nn.Conv{Out: width, Kernel: 1, Matrix: c.storesPointwiseConvAsLinear}),

@@ -43,28 +43,28 @@ var (
 		},
 	}
 
-	d2lStem       = sequential(nn.Conv{Out: 64, Kernel: 7, Stride: 2, Pad: 3}, withReLU(nn.BatchNorm{}), stemPool)
+	d2lStem       = sequential(nn.Conv{Out: 64, Kernel: 7, Stride: 2, Pad: 3}, withReLU(nn.BatchNorm{}), resNetStemMaxPool)
 	d2lDenseBlock = nn.DenseBlock{Layers: slices.Repeat(nn.Chain{sequential(withReLU(nn.BatchNorm{}), nn.Conv{Out: denseNetGrowthRate, Kernel: 3, Pad: 1})}, 4)}
 )
 
-func d2lResNetStage(out, stride int) nn.Block {
-	return sequential(named("0", d2lResidualBlock(out, stride)), named("1", d2lResidualBlock(out, 1)))
+func d2lResNetStage(outChannels, stride int) nn.Block {
+	return sequential(named("0", d2lResidualBlock(outChannels, stride)), named("1", d2lResidualBlock(outChannels, 1)))
 }
 
 // d2lResidualBlock returns the ResNet block of the book "Dive into Deep
 // Learning". Unlike torchvision's block, it has no batch normalisation in its
 // projection shortcut.
-func d2lResidualBlock(out, stride int) nn.Chain {
+func d2lResidualBlock(outChannels, stride int) nn.Chain {
 	sum := nn.Residual{Layers: nn.Chain{
-		convBatchNorm(1, nn.Conv{Out: out, Kernel: 3, Stride: stride, Pad: 1}), named("relu1", nn.ReLU{}),
-		convBatchNorm(2, nn.Conv{Out: out, Kernel: 3, Pad: 1}),
+		convBatchNorm(1, nn.Conv{Out: outChannels, Kernel: 3, Stride: stride, Pad: 1}), named("relu1", nn.ReLU{}),
+		convBatchNorm(2, nn.Conv{Out: outChannels, Kernel: 3, Pad: 1}),
 	}}
 	if stride > 1 {
-		sum.Shortcut = nn.Chain{named("conv3", nn.Conv{Out: out, Kernel: 1, Stride: stride})}
+		sum.Shortcut = nn.Chain{named("conv3", nn.Conv{Out: outChannels, Kernel: 1, Stride: stride})}
 	}
 	return withReLU(sum)
 }
 
-func d2lTransitionLayer(out int) nn.Block {
-	return sequential(withReLU(nn.BatchNorm{}), nn.Conv{Out: out, Kernel: 1}, nn.AvgPool{Kernel: 2})
+func d2lTransitionLayer(outChannels int) nn.Block {
+	return sequential(withReLU(nn.BatchNorm{}), nn.Conv{Out: outChannels, Kernel: 1}, nn.AvgPool{Kernel: 2})
 }

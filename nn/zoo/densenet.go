@@ -24,7 +24,7 @@ var denseNet121 = Model{
 	Layers: func(classes int) nn.Chain {
 		return nn.Chain{
 			named("features", sequential(
-				named("conv0", paddedConvNoBias(64, 7, 2)), batchNormReLU("0"), named("pool0", stemPool),
+				named("conv0", samePaddedConvNoBias(64, 7, 2)), batchNormReLU("0"), named("pool0", resNetStemMaxPool),
 				named("denseblock1", denseBlock(6)), named("transition1", denseNetTransition(128)),
 				named("denseblock2", denseBlock(12)), named("transition2", denseNetTransition(256)),
 				named("denseblock3", denseBlock(24)), named("transition3", denseNetTransition(512)),
@@ -42,16 +42,16 @@ func batchNormReLU(nameSuffix string) nn.Chain {
 	return nn.Chain{named("norm"+nameSuffix, nn.BatchNorm{}), named("relu"+nameSuffix, nn.ReLU{})}
 }
 
-func denseBlock(layers int) (d nn.DenseBlock) {
-	for i := range layers {
+func denseBlock(numLayers int) (d nn.DenseBlock) {
+	for i := range numLayers {
 		d.Layers = append(d.Layers, named(fmt.Sprint("denselayer", i+1), sequential(
-			batchNormReLU("1"), named("conv1", paddedConvNoBias(4*denseNetGrowthRate, 1, 1)),
-			batchNormReLU("2"), named("conv2", paddedConvNoBias(denseNetGrowthRate, 3, 1)),
+			batchNormReLU("1"), named("conv1", samePaddedConvNoBias(4*denseNetGrowthRate, 1, 1)),
+			batchNormReLU("2"), named("conv2", samePaddedConvNoBias(denseNetGrowthRate, 3, 1)),
 		)))
 	}
 	return d
 }
 
-func denseNetTransition(out int) nn.Block {
-	return sequential(batchNormReLU(""), named("conv", paddedConvNoBias(out, 1, 1)), named("pool", nn.AvgPool{Kernel: 2}))
+func denseNetTransition(outChannels int) nn.Block {
+	return sequential(batchNormReLU(""), named("conv", samePaddedConvNoBias(outChannels, 1, 1)), named("pool", nn.AvgPool{Kernel: 2}))
 }

@@ -33,9 +33,9 @@ const (
 	dinoPositionGridSide = 518 / 14
 )
 
-func (d dinoV2Config) model(size string, pin Pin) Model {
+func (d dinoV2Config) model(variantName string, pin Pin) Model {
 	return Model{
-		Name:     "dinov2-" + size,
+		Name:     "dinov2-" + variantName,
 		Doc:      fmt.Sprintf("DINOv2 (2023), a vision transformer with %d channels, as in Transformers; 224×224 images", d.embedDim),
 		Defaults: Defaults{LR: 0.02, Momentum: 0.9, ClipNorm: 1, Schedule: "cosine", Init: "auto", Normalize: "dataset"},
 		Input:    imageNetInputShape,
@@ -43,7 +43,7 @@ func (d dinoV2Config) model(size string, pin Pin) Model {
 		Names:    transformersDINOv2Names,
 		Layers:   d.layers,
 		Probe:    true,
-	}.withPublishedWeights("", fmt.Sprintf("dinov2 (width %d, %d blocks, %d heads)", d.embedDim, d.numBlocks, d.numHeads), pin)
+	}.withPretrainedWeights("", fmt.Sprintf("dinov2 (width %d, %d blocks, %d heads)", d.embedDim, d.numBlocks, d.numHeads), pin)
 }
 
 // transformersDINOv2Names converts two kinds of DINOv2 layer names from Hugging
@@ -67,7 +67,7 @@ func (d dinoV2Config) layers(classes int) nn.Chain {
 		named("embeddings.patch_embeddings.projection", nn.Conv{Out: d.embedDim, Kernel: dinoPatchSize, Stride: dinoPatchSize}),
 		named("embeddings", nn.PositionEmbedding{Side: dinoPositionGridSide}),
 		blocks,
-		named("layernorm", layerNorm),
+		named("layernorm", layerNormEps1e6),
 		named("pool", nn.TokenPool{}),
 		named("classifier", nn.StandardizedLinear{Out: classes}),
 	}.Initialised(nn.Gaussian(0.02, 0))
@@ -80,12 +80,12 @@ func (d dinoV2Config) transformerBlock() nn.Chain {
 	scale := nn.LayerScale{Initial: 1, Tensor: "lambda1"}
 	return nn.Chain{
 		nn.Residual{Layers: nn.Chain{
-			named("norm1", layerNorm),
+			named("norm1", layerNormEps1e6),
 			named("attention", nn.Attention{Heads: d.numHeads}),
 			named("layer_scale1", scale),
 		}},
 		nn.Residual{Layers: nn.Chain{
-			named("norm2", layerNorm),
+			named("norm2", layerNormEps1e6),
 			named("mlp.fc1", nn.Conv{Out: 4 * d.embedDim, Kernel: 1, Matrix: true}),
 			named("mlp.activation", nn.GELU{}),
 			named("mlp.fc2", nn.Conv{Out: d.embedDim, Kernel: 1, Matrix: true}),

@@ -24,25 +24,25 @@ var efficientNetB0 = Model{
 	Layers: func(classes int) nn.Chain {
 		const stem, blocks = 32, 16
 		stages, in, depth := timmStages{}, stem, 0
-		for _, row := range efficientNetTable {
-			for i, stride := 0, row.stride; i < row.repeats; i, stride = i+1, 1 {
+		for _, row := range efficientNetB0Stages {
+			for i, stride := 0, row.stride; i < row.numBlocks; i, stride = i+1, 1 {
 				gate := namedSqueezeExcite(nn.SqueezeExcite{Hidden: in / 4, SiLU: true})
-				layers := mbConv(in, depthwiseConv(in*row.expansion, row.kernel, stride), nn.SiLU{}, gate, row.out)
+				layers := mbConv(in, depthwiseConv(in*row.expansionRatio, row.kernelSize, stride), nn.SiLU{}, gate, row.outChannels)
 				if i > 0 {
 					layers = append(layers, named("drop_path", nn.StochasticDepth{Rate: 0.2 * float32(depth) / blocks}))
 				}
 				stages.addBlock(i == 0, i > 0, layers)
-				in, depth = row.out, depth+1
+				in, depth = row.outChannels, depth+1
 			}
 		}
-		head := nn.Chain{convNorm("conv_head", paddedConvNoBias(1280, 1, 1), "bn2", nn.SiLU{}), globalPool}
+		head := nn.Chain{namedConvBatchNorm("conv_head", samePaddedConvNoBias(1280, 1, 1), "bn2", nn.SiLU{}), timmGlobalAvgPool}
 		return stages.buildNetwork(stem, nn.SiLU{}, head, classes)
 	},
 }
 
-// efficientNetTable lists the MBConv stages of EfficientNet-B0, as in table 1
+// efficientNetB0Stages lists the MBConv stages of EfficientNet-B0, as in table 1
 // of the paper.
-var efficientNetTable = []struct{ expansion, kernel, out, repeats, stride int }{
+var efficientNetB0Stages = []struct{ expansionRatio, kernelSize, outChannels, numBlocks, stride int }{
 	{1, 3, 16, 1, 1},
 	{6, 3, 24, 2, 2},
 	{6, 5, 40, 2, 2},
@@ -56,7 +56,7 @@ var efficientNetTable = []struct{ expansion, kernel, out, repeats, stride int }{
 // EfficientNet layer names to timm's. torchvision counts the stem as stage 0,
 // so its stage numbers are higher by one.
 func torchvisionEfficientNetRenames() (renames []Rename) {
-	for stage := range efficientNetTable {
+	for stage := range efficientNetB0Stages {
 		renames = append(renames, Rename{fmt.Sprintf(`\bfeatures\.%d\.(\d+)\.block\.`, stage+1), fmt.Sprintf("blocks.%d.$1.", stage)})
 	}
 	return append(append(renames, torchvisionMBConvRenames...),

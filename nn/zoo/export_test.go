@@ -9,16 +9,16 @@ import (
 
 // GoldenResNet is a golden case's network of two blocks.
 func GoldenResNet(c golden.Case) nn.Chain {
-	first, _ := basicBlock(16, 1)
-	second, out := basicBlock(32, 2)
+	first, _ := basicBlockMainBranch(16, 1)
+	second, out := basicBlockMainBranch(32, 2)
 	var shortcut nn.Chain
 	if c.Has("param.layer.0.conv3.weight") {
-		first, _ = bottleneckBlock(16, 1)
-		second, out = bottleneckBlock(16, 2)
+		first, _ = bottleneckBlockMainBranch(16, 1)
+		second, out = bottleneckBlockMainBranch(16, 2)
 		shortcut = projectionShortcut(out, 1)
 	}
 	return nn.Chain{
-		convBatchNorm(1, paddedConvNoBias(16, 3, 1)),
+		convBatchNorm(1, samePaddedConvNoBias(16, 3, 1)),
 		nn.ReLU{},
 		named("layer.0", withReLU(nn.Residual{Layers: first, Shortcut: shortcut})),
 		named("layer.1", withReLU(nn.Residual{Layers: second, Shortcut: projectionShortcut(out, 2)})),

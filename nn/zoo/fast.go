@@ -19,10 +19,10 @@ type FastNet struct {
 	Deep bool
 }
 
-// maxFirstStagePixels is the largest area (height × width) that the feature
+// maxFastNetFirstStagePixels is the largest area (height × width) that the feature
 // maps may have when they enter the network's first stage. The stem downsamples
 // until they fit.
-const maxFirstStagePixels = 24 * 24
+const maxFastNetFirstStagePixels = 24 * 24
 
 // Layers returns the network's layers for the input shape in and a number of
 // classes. The larger the images, the more often the stem halves the
@@ -34,20 +34,20 @@ func (f FastNet) Layers(in nn.Shape, classes int) nn.Chain {
 		b.featureMapHeight, b.featureMapWidth = b.featureMapHeight/2+1, b.featureMapWidth/2+1
 		b.addConvBlock(nn.Conv{Out: f.Widths[0], Kernel: 2, Stride: 2, Pad: 1, NoBias: true}, false)
 	} else {
-		b.addConvBlock(paddedConvNoBias(f.Widths[0], 3, 1), false)
+		b.addConvBlock(samePaddedConvNoBias(f.Widths[0], 3, 1), false)
 	}
-	if b.canDownsampleAbove(maxFirstStagePixels) {
+	if b.exceedsPixelsAndCanHalve(maxFastNetFirstStagePixels) {
 		b.addMaxPool()
 	}
-	if f.Deep && !b.canDownsampleAbove(maxFirstStagePixels) {
-		b.addConvBlock(paddedConvNoBias(f.Widths[0], 3, 1), false)
+	if f.Deep && !b.exceedsPixelsAndCanHalve(maxFastNetFirstStagePixels) {
+		b.addConvBlock(samePaddedConvNoBias(f.Widths[0], 3, 1), false)
 	}
-	for b.canDownsampleAbove(maxFirstStagePixels) {
-		b.addConvBlock(paddedConvNoBias(f.Widths[0], 3, 1), true)
+	for b.exceedsPixelsAndCanHalve(maxFastNetFirstStagePixels) {
+		b.addConvBlock(samePaddedConvNoBias(f.Widths[0], 3, 1), true)
 	}
 	for _, width := range f.Widths[1:] {
-		b.addConvBlock(paddedConvNoBias(width, 3, 1), b.canDownsampleAbove(4*4))
-		b.addConvBlock(paddedConvNoBias(width, 3, 1), false)
+		b.addConvBlock(samePaddedConvNoBias(width, 3, 1), b.exceedsPixelsAndCanHalve(4*4))
+		b.addConvBlock(samePaddedConvNoBias(width, 3, 1), false)
 	}
 	return append(b.layers, nn.GlobalAvgPool{}, nn.Flatten{}, nn.Linear{Out: classes})
 }
@@ -59,9 +59,9 @@ type fastNetBuilder struct {
 	featureMapHeight, featureMapWidth int
 }
 
-// canDownsampleAbove reports whether the current feature maps have more than
+// exceedsPixelsAndCanHalve reports whether the current feature maps have more than
 // maxPixels pixels, and both of their sides are long enough to be halved.
-func (b *fastNetBuilder) canDownsampleAbove(maxPixels int) bool {
+func (b *fastNetBuilder) exceedsPixelsAndCanHalve(maxPixels int) bool {
 	return b.featureMapHeight*b.featureMapWidth > maxPixels && min(b.featureMapHeight, b.featureMapWidth) > 1
 }
 

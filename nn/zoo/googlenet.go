@@ -15,13 +15,13 @@ var googLeNet = Model{
 		return googLeNetLayers(classes, nn.Chain{})
 	},
 	Auxiliary: func(classes int) nn.Chain {
-		return googLeNetLayers(classes, googLeNetAuxiliary(classes))
+		return googLeNetLayers(classes, googLeNetAuxiliaryClassifier(classes))
 	},
 }
 
-// googLeNetAuxiliary returns one of GoogLeNet's two auxiliary classifiers,
+// googLeNetAuxiliaryClassifier returns one of GoogLeNet's two auxiliary classifiers,
 // whose loss has the weight 0.3.
-func googLeNetAuxiliary(classes int) nn.Layer {
+func googLeNetAuxiliaryClassifier(classes int) nn.Layer {
 	return nn.Auxiliary{Weight: 0.3, Chain: nn.Chain{
 		nn.AvgPool{Kernel: 5, Stride: 3},
 		withReLU(nn.Conv{Out: 128, Kernel: 1}),

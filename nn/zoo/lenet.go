@@ -2,13 +2,13 @@ package zoo
 
 import "convoy/nn"
 
-// leNetLayersFunc returns a constructor for the simplified LeNet-5 of modern
+// simplifiedLeNetConstructor returns a constructor for the simplified LeNet-5 of modern
 // textbooks, with the given activation and pooling layers. It follows figure 2
 // of LeCun, Bottou, Bengio and Haffner, "Gradient-based learning applied to
 // document recognition", 1998, but connects layer C3 to all input channels, has
 // a linear output layer, and pads 28×28 inputs by 2. It uses Xavier
 // initialisation.
-func leNetLayersFunc(activation, pool nn.Layer) func(classes int) nn.Chain {
+func simplifiedLeNetConstructor(activation, pool nn.Layer) func(classes int) nn.Chain {
 	return func(classes int) nn.Chain {
 		return nn.Chain{
 			nn.Conv{Out: 6, Kernel: 5, Pad: 2},
@@ -29,7 +29,7 @@ var leNet = Model{
 	Name:     "lenet",
 	Doc:      "LeNet-5 (1998) with sigmoids and average pooling; 28×28 grey images",
 	Defaults: balancedInitDefaults(0.1),
-	Layers:   leNetLayersFunc(nn.Sigmoid{}, nn.AvgPool{Kernel: 2}),
+	Layers:   simplifiedLeNetConstructor(nn.Sigmoid{}, nn.AvgPool{Kernel: 2}),
 	Input:    nn.Shape{C: 1, H: 28, W: 28},
 }
 
@@ -37,7 +37,7 @@ var leNetReLU = Model{
 	Name:     "lenet-relu",
 	Doc:      "LeNet-5 with today's ReLU and max pooling; learns many times faster",
 	Defaults: PlainSGDDefaults,
-	Layers:   leNetLayersFunc(nn.ReLU{}, nn.MaxPool{Kernel: 2}),
+	Layers:   simplifiedLeNetConstructor(nn.ReLU{}, nn.MaxPool{Kernel: 2}),
 	// Mapping pixel values to the fixed range −2 to 2 works as well as
 	// standardising with the data set's mean and standard deviation, and lets
 	// the model run without the data set.
@@ -49,6 +49,6 @@ var leNetBN = Model{
 	Name:     "lenet-bn",
 	Doc:      "LeNet-5 with batch normalisation (2015) before each sigmoid",
 	Defaults: batchNormDefaults(0.5, 2),
-	Layers:   leNetLayersFunc(nn.Chain{nn.BatchNorm{}, nn.Sigmoid{}}, nn.AvgPool{Kernel: 2}),
+	Layers:   simplifiedLeNetConstructor(nn.Chain{nn.BatchNorm{}, nn.Sigmoid{}}, nn.AvgPool{Kernel: 2}),
 	Input:    nn.Shape{C: 1, H: 28, W: 28},
 }

@@ -26,7 +26,7 @@ func buildLeNet5(classes int, trainCodes bool) nn.Chain {
 		withScaledTanh("S4", nn.Subsample{}),
 		withScaledTanh("C5", nn.Conv{Out: 120, Kernel: 5}),
 		withScaledTanh("F6", nn.Linear{Out: 84}),
-		nn.Named{Name: "OUTPUT", Layer: nn.RBF{Out: classes, Codes: rbfDigitCodes(classes), Trainable: trainCodes}},
+		nn.Named{Name: "OUTPUT", Layer: nn.RBF{Out: classes, Codes: rbfDigitCentres(classes), Trainable: trainCodes}},
 	}.Initialised(nn.LeCun)
 }
 
@@ -51,7 +51,7 @@ var leNet5C3Connections = nn.Table{
 var leNet5 = Model{
 	Name:     "lenet5",
 	Doc:      "LeNet-5 as published in 1998: subsampling that is trained, a sparse C3, RBF outputs; 32×32 grey digits",
-	Defaults: rbfOutputDefaults,
+	Defaults: leNet5RBFHyperparameters,
 	Layers:   leNet5Layers,
 	Input:    nn.Shape{C: 1, H: 32, W: 32},
 	// This pixel range gives LeNet-5's inputs a mean of about 0 and a
@@ -59,25 +59,25 @@ var leNet5 = Model{
 	Low: -0.1, High: 1.175,
 }
 
-var leNet5TrainableCodes = Model{
+var leNet5TrainableRBFCentres = Model{
 	Name:     "lenet5-codes",
 	Doc:      "lenet5 with the codes of its output trained too: 840 parameters more",
-	Defaults: rbfOutputDefaults,
+	Defaults: leNet5RBFHyperparameters,
 	Layers:   func(classes int) nn.Chain { return buildLeNet5(classes, true) },
 	Input:    leNet5.Input,
 	Low:      leNet5.Low, High: leNet5.High,
 }
 
-// rbfOutputDefaults are the default hyperparameters for the original LeNet-5,
+// leNet5RBFHyperparameters are the default hyperparameters for the original LeNet-5,
 // whose RBF outputs are penalties (distances) instead of logits.
-var rbfOutputDefaults = momentumSGDDefaults(0.016, 30, "auto")
+var leNet5RBFHyperparameters = momentumSGDDefaults(0.016, 30, "auto")
 
-// digitGlyphs holds the centres of LeNet-5's RBF output units: bitmaps of the
+// rbfDigitBitmaps holds the centres of LeNet-5's RBF output units: bitmaps of the
 // digits 0 to 9 with 7×12 pixels, whose last two rows are reserved for
 // descenders. The paper shows such bitmaps for all of ASCII, but only as a
 // picture (figure 3), so these bitmaps are redrawn from that picture.
 // Characters that are easily confused have similar bitmaps.
-const digitGlyphs = `
+const rbfDigitBitmaps = `
 ..###.. ...##.. .#####. ####### .....## ####### ..####. ####### .#####. .#####.
 .##.##. ..###.. ##...## .....## ....### ##..... .##.... .....## ##...## ##...##
 ##...## .####.. ##...## ....##. ...#### ##..... ##..... .....## ##...## ##...##
@@ -92,13 +92,13 @@ const digitGlyphs = `
 ....... ....... ....... ....... ....... ....... ....... ....... ....... .......
 `
 
-// rbfDigitCodes returns the centres of LeNet-5's RBF output units for the given
+// rbfDigitCentres returns the centres of LeNet-5's RBF output units for the given
 // number of classes, at most ten. Each centre is a digit's bitmap in row-major
 // order, with 1 for the foreground and −1 for the background.
-func rbfDigitCodes(classes int) [][]float32 {
+func rbfDigitCentres(classes int) [][]float32 {
 	values := map[rune]float32{'#': 1, '.': -1}
 	codes := make([][]float32, 10)
-	for i, row := range strings.Fields(digitGlyphs) {
+	for i, row := range strings.Fields(rbfDigitBitmaps) {
 		for _, pixel := range row {
 			codes[i%10] = append(codes[i%10], values[pixel])
 		}

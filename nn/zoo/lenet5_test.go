@@ -12,8 +12,8 @@ import (
 // TestDigitCodes prints the glyphs, and holds their size and how far apart they
 // are.
 func TestDigitCodes(t *testing.T) {
-	codes := rbfDigitCodes(10)
-	if len(codes) != 10 || len(rbfDigitCodes(3)) != 3 || len(rbfDigitCodes(11)) != 10 {
+	codes := rbfDigitCentres(10)
+	if len(codes) != 10 || len(rbfDigitCentres(3)) != 3 || len(rbfDigitCentres(11)) != 10 {
 		t.Fatalf("%d codes, want 10", len(codes))
 	}
 	for digit, code := range codes {
@@ -36,7 +36,7 @@ func TestDigitCodes(t *testing.T) {
 		}
 		t.Logf("%d\n%s", digit, glyph.String())
 		want := ""
-		for row := range strings.Lines(digitGlyphs[1:]) {
+		for row := range strings.Lines(rbfDigitBitmaps[1:]) {
 			want += row[8*digit:][:7] + "\n"
 		}
 		if glyph.String() != want {
@@ -78,11 +78,11 @@ func TestLeNet5(t *testing.T) {
 	if fixed != 840 || connections != 60 || net.Loss() != (nn.Discriminative{}) {
 		t.Errorf("%d fixed numbers, %d connections, loss %v; want 840, 60, rbf", fixed, connections, net.Loss())
 	}
-	trained, err := nn.Build(leNet5TrainableCodes.Layers(10), leNet5.Input, nn.Options{})
+	trained, err := nn.Build(leNet5TrainableRBFCentres.Layers(10), leNet5.Input, nn.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	params, codes := make([]float32, trained.NumParams()), rbfDigitCodes(10)
+	params, codes := make([]float32, trained.NumParams()), rbfDigitCentres(10)
 	trained.Init(3, params)
 	if got := params[60000:]; trained.NumParams() != 60840 || !slices.Equal(got, slices.Concat(codes...)) {
 		t.Errorf("%d parameters, the last of them %v, want 60,840 that end in the codes", trained.NumParams(), got)

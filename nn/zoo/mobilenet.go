@@ -36,25 +36,25 @@ var mobileNetV2 = Model{
 		{`^blocks\.`, "1."},
 	}},
 	Layers: func(classes int) nn.Chain {
-		features, in := nn.Chain{convBatchNormReLU6(paddedConvNoBias(32, 3, 2))}, 32
-		for _, row := range mobileNetV2Table {
-			features = append(features, sequential(invertedResidualLayers(in, row.expansion, row.out, row.stride)))
-			in = row.out
-			for range row.repeats - 1 {
-				features = append(features, nn.Residual{Layers: invertedResidualLayers(in, row.expansion, in, 1)})
+		features, in := nn.Chain{convBatchNormReLU6(samePaddedConvNoBias(32, 3, 2))}, 32
+		for _, row := range mobileNetV2Stages {
+			features = append(features, sequential(invertedResidualLayers(in, row.expansionRatio, row.outChannels, row.stride)))
+			in = row.outChannels
+			for range row.numBlocks - 1 {
+				features = append(features, nn.Residual{Layers: invertedResidualLayers(in, row.expansionRatio, in, 1)})
 			}
 		}
 		return nn.Chain{
-			named("features", sequential(features, convBatchNormReLU6(paddedConvNoBias(1280, 1, 1)))),
+			named("features", sequential(features, convBatchNormReLU6(samePaddedConvNoBias(1280, 1, 1)))),
 			named("avgpool", nn.GlobalAvgPool{}),
 			named("classifier", sequential(nn.Dropout{Rate: 0.2}, nn.Linear{Out: classes, Init: nn.Gaussian(0.01, 0)})),
 		}.Initialised(nn.HeFanOut)
 	},
 }
 
-// mobileNetV2Table lists MobileNetV2's stages of inverted residual blocks, as
+// mobileNetV2Stages lists MobileNetV2's stages of inverted residual blocks, as
 // in table 2 of the paper.
-var mobileNetV2Table = []struct{ expansion, out, repeats, stride int }{
+var mobileNetV2Stages = []struct{ expansionRatio, outChannels, numBlocks, stride int }{
 	{1, 16, 1, 1},
 	{6, 24, 2, 2},
 	{6, 32, 3, 2},
@@ -70,8 +70,8 @@ var mobileNetV2Table = []struct{ expansion, out, repeats, stride int }{
 // expansion convolution.
 func mobileNetV2ToTimmRenames() []Rename {
 	renames, n := []Rename{{`^features\.0\.0$`, "conv_stem"}, {`^features\.0\.1$`, "bn1"}, {`^classifier\.1$`, "classifier"}}, 1
-	for stage, row := range mobileNetV2Table {
-		for i := range row.repeats {
+	for stage, row := range mobileNetV2Stages {
+		for i := range row.numBlocks {
 			renames, n = append(renames, Rename{fmt.Sprintf(`^features\.%d\.conv\.`, n), fmt.Sprintf("blocks.%d.%d:", stage, i)}), n+1
 		}
 	}
@@ -97,20 +97,20 @@ func convBatchNormReLU6(c nn.Conv) nn.Block { return sequential(c, nn.BatchNorm{
 // invertedResidualLayers returns the layers of MobileNetV2's inverted residual
 // block (table 1 of the paper), without the skip connection: a 1×1 expansion, a
 // depthwise convolution, and a 1×1 projection without an activation.
-func invertedResidualLayers(in, expansion, out, stride int) nn.Chain {
+func invertedResidualLayers(inChannels, expansion, outChannels, stride int) nn.Chain {
 	var expand nn.Chain
 	if expansion > 1 {
-		expand = nn.Chain{convBatchNormReLU6(paddedConvNoBias(in*expansion, 1, 1))}
+		expand = nn.Chain{convBatchNormReLU6(samePaddedConvNoBias(inChannels*expansion, 1, 1))}
 	}
-	depthwise := depthwiseConv(in*expansion, 3, stride)
-	return nn.Chain{named("conv", sequential(expand, convBatchNormReLU6(depthwise), paddedConvNoBias(out, 1, 1), nn.BatchNorm{}))}
+	depthwise := depthwiseConv(inChannels*expansion, 3, stride)
+	return nn.Chain{named("conv", sequential(expand, convBatchNormReLU6(depthwise), samePaddedConvNoBias(outChannels, 1, 1), nn.BatchNorm{}))}
 }
 
 // depthwiseConv returns a depthwise convolution. Its initial weights follow
 // torchvision, whose fan-out ignores groups. With timm's larger initial
 // weights, short training runs learn less.
 func depthwiseConv(channels, kernel, stride int) nn.Conv {
-	c := paddedConvNoBias(channels, kernel, stride)
+	c := samePaddedConvNoBias(channels, kernel, stride)
 	c.Groups, c.Init = channels, nn.Gaussian(math.Sqrt(2/float64(kernel*kernel*channels)), 0)
 	return c
 }

@@ -56,11 +56,11 @@ var (
 // MobileNetV3, like one row of the paper's architecture tables.
 type mobileNetV3BlockSpec struct {
 	kernelSize, expandedChannels, outChannels int
-	// squeezeChannels is the number of hidden channels in the block's
+	// squeezeExciteChannels is the number of hidden channels in the block's
 	// squeeze-and-excitation layer. 0 omits that layer.
-	squeezeChannels int
-	activation      nn.Layer
-	stride          int
+	squeezeExciteChannels int
+	activation            nn.Layer
+	stride                int
 }
 
 // mobileNetV3 returns a MobileNetV3 model with the blocks in table. The network
@@ -82,15 +82,15 @@ func mobileNetV3(size, marker string, lastConvChannels, headChannels int, table 
 			stages, in := timmStages{}, stem
 			for i, row := range table {
 				var gate nn.Chain
-				if row.squeezeChannels > 0 {
-					gate = namedSqueezeExcite(nn.SqueezeExcite{Hidden: row.squeezeChannels, Hard: true})
+				if row.squeezeExciteChannels > 0 {
+					gate = namedSqueezeExcite(nn.SqueezeExcite{Hidden: row.squeezeExciteChannels, Hard: true})
 				}
 				layers := mbConv(in, depthwiseConv(row.expandedChannels, row.kernelSize, row.stride), row.activation, gate, row.outChannels)
 				stages.addBlock(i == 0 || row.outChannels != in, row.stride == 1 && row.outChannels == in, layers)
 				in = row.outChannels
 			}
-			stages.addBlock(true, false, convNorm("conv", paddedConvNoBias(lastConvChannels, 1, 1), "bn1", nn.HardSwish{}))
-			head := nn.Chain{globalPool, named("conv_head", nn.Conv{Out: headChannels, Kernel: 1}), named("act2", nn.HardSwish{})}
+			stages.addBlock(true, false, namedConvBatchNorm("conv", samePaddedConvNoBias(lastConvChannels, 1, 1), "bn1", nn.HardSwish{}))
+			head := nn.Chain{timmGlobalAvgPool, named("conv_head", nn.Conv{Out: headChannels, Kernel: 1}), named("act2", nn.HardSwish{})}
 			return stages.buildNetwork(stem, nn.HardSwish{}, head, classes)
 		},
 	}

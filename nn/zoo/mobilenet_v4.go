@@ -77,13 +77,13 @@ type mobileNetV4BlockSpec struct {
 	expandedChannels, outChannels, stride int
 }
 
-func mobileNetV4(size string, table [][]mobileNetV4BlockSpec, pin Pin) Model {
+func mobileNetV4(variantName string, table [][]mobileNetV4BlockSpec, pin Pin) Model {
 	return Model{
-		Name:       "mobilenet-v4-" + size,
-		Doc:        "MobileNetV4 (2024), " + size + ", without attention, as in timm; 224×224 images",
+		Name:       "mobilenet-v4-" + variantName,
+		Doc:        "MobileNetV4 (2024), " + variantName + ", without attention, as in timm; 224×224 images",
 		Defaults:   batchNormDefaults(0.05, 20),
 		Input:      imageNetInputShape,
-		Names:      Names{Timm: "mobilenetv4_conv_" + size},
+		Names:      Names{Timm: "mobilenetv4_conv_" + variantName},
 		Pretrained: pin,
 		// These magnitudes, which set the fine-tuning learning rates, were
 		// measured on MobileNetV4 Conv-S. Conv-M uses them too.
@@ -97,14 +97,14 @@ func mobileNetV4(size string, table [][]mobileNetV4BlockSpec, pin Pin) Model {
 					in = row.outChannels
 				}
 			}
-			head := nn.Chain{globalPool, convNorm("conv_head", paddedConvNoBias(1280, 1, 1), "norm_head", nn.ReLU{})}
+			head := nn.Chain{timmGlobalAvgPool, namedConvBatchNorm("conv_head", samePaddedConvNoBias(1280, 1, 1), "norm_head", nn.ReLU{})}
 			return stages.buildNetwork(stem, nn.ReLU{}, head, classes)
 		},
 	}
 }
 
 func plainConvBlock(_ int, row mobileNetV4BlockSpec) nn.Chain {
-	return convNorm("conv", paddedConvNoBias(row.outChannels, row.firstKernelSize, row.stride), "bn1", nn.ReLU{})
+	return namedConvBatchNorm("conv", samePaddedConvNoBias(row.outChannels, row.firstKernelSize, row.stride), "bn1", nn.ReLU{})
 }
 
 // fusedInvertedBottleneck returns a fused inverted bottleneck block, in which
@@ -112,8 +112,8 @@ func plainConvBlock(_ int, row mobileNetV4BlockSpec) nn.Chain {
 // convolution.
 func fusedInvertedBottleneck(_ int, row mobileNetV4BlockSpec) nn.Chain {
 	return nn.Chain{
-		convNorm("conv_exp", paddedConvNoBias(row.expandedChannels, row.firstKernelSize, row.stride), "bn1", nn.ReLU{}),
-		convNorm("conv_pwl", paddedConvNoBias(row.outChannels, 1, 1), "bn2"),
+		namedConvBatchNorm("conv_exp", samePaddedConvNoBias(row.expandedChannels, row.firstKernelSize, row.stride), "bn1", nn.ReLU{}),
+		namedConvBatchNorm("conv_pwl", samePaddedConvNoBias(row.outChannels, 1, 1), "bn2"),
 	}
 }
 
@@ -121,15 +121,15 @@ func fusedInvertedBottleneck(_ int, row mobileNetV4BlockSpec) nn.Chain {
 // inverted bottleneck with optional depthwise convolutions before and after the
 // expansion. The second depthwise convolution applies the stride, so every
 // strided block must have it.
-func universalInvertedBottleneck(in int, row mobileNetV4BlockSpec) (layers nn.Chain) {
+func universalInvertedBottleneck(inChannels int, row mobileNetV4BlockSpec) (layers nn.Chain) {
 	add := func(name string, c nn.Conv, activation ...nn.Layer) {
 		if c.Kernel > 0 {
-			layers = append(layers, named(name, sequential(convNorm("conv", c, "bn", activation...))))
+			layers = append(layers, named(name, sequential(namedConvBatchNorm("conv", c, "bn", activation...))))
 		}
 	}
-	add("dw_start", depthwiseConv(in, row.firstKernelSize, 1))
-	add("pw_exp", paddedConvNoBias(row.expandedChannels, 1, 1), nn.ReLU{})
+	add("dw_start", depthwiseConv(inChannels, row.firstKernelSize, 1))
+	add("pw_exp", samePaddedConvNoBias(row.expandedChannels, 1, 1), nn.ReLU{})
 	add("dw_mid", depthwiseConv(row.expandedChannels, row.secondKernelSize, row.stride), nn.ReLU{})
-	add("pw_proj", paddedConvNoBias(row.outChannels, 1, 1))
+	add("pw_proj", samePaddedConvNoBias(row.outChannels, 1, 1))
 	return layers
 }

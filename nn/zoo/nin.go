@@ -2,18 +2,18 @@ package zoo
 
 import "convoy/nn"
 
-// nin is the Network in Network model (Lin, Chen and Yan, 2014) with AlexNet's
+// networkInNetwork is the Network in Network model (Lin, Chen and Yan, 2014) with AlexNet's
 // first kernel sizes, as in Zhang et al., "Dive into Deep Learning", section
 // 8.3. It uses Xavier initialisation.
-var nin = Model{
+var networkInNetwork = Model{
 	Name:     "nin",
 	Doc:      "Network in network (2014); 224×224 images",
 	Defaults: balancedInitDefaults(0.01),
 	Input:    nn.Shape{C: 1, H: 224, W: 224},
-	Layers:   ninLayers,
+	Layers:   networkInNetworkLayers,
 }
 
-func ninLayers(classes int) nn.Chain {
+func networkInNetworkLayers(classes int) nn.Chain {
 	pool := nn.MaxPool{Kernel: 3, Stride: 2}
 	return nn.Chain{
 		mlpconv(nn.Conv{Out: 96, Kernel: 11, Stride: 4}), pool,

@@ -20,10 +20,10 @@ type Pin struct {
 // "repository@commit", the format of the job-file key model.weights.
 func (p Pin) Address() string { return p.Repository + "@" + p.Commit }
 
-// withPublishedWeights returns a copy of the model with its pretrained weights,
+// withPretrainedWeights returns a copy of the model with its pretrained weights,
 // and with its architecture names in the config.json files of timm and
 // Transformers.
-func (m Model) withPublishedWeights(timmArchitecture, transformersArchitecture string, pin Pin) Model {
+func (m Model) withPretrainedWeights(timmArchitecture, transformersArchitecture string, pin Pin) Model {
 	m.Names.Timm, m.Names.Transformers, m.Pretrained = timmArchitecture, transformersArchitecture, pin
 	return m
 }

@@ -13,12 +13,12 @@ import (
 // numbers count the blocks with 64, 128, 256 and 512 channels. Layer names and
 // initial weights follow torchvision.
 var (
-	resNet18 = resNet(18, batchNormDefaults(0.2, 2), basicBlock, 2, 2, 2, 2).withPublishedWeights("resnet18", "resnet basic [2 2 2 2] [64 128 256 512]", Pin{
+	resNet18 = resNet(18, batchNormDefaults(0.2, 2), basicBlockMainBranch, 2, 2, 2, 2).withPretrainedWeights("resnet18", "resnet basic [2 2 2 2] [64 128 256 512]", Pin{
 		Repository: "timm/resnet18.a1_in1k", Commit: "491b427b45c94c7fb0e78b5474cc919aff584bbf", Licence: "apache-2.0",
 		SHA256: "80c49dee3da4822c009c5a7fe591e9223c5a2cfcf95a4067ca4dfb5a7b89c612",
 	})
-	resNet34 = resNet(34, batchNormDefaults(0.2, 2), basicBlock, 3, 4, 6, 3).withPublishedWeights("resnet34", "resnet basic [3 4 6 3] [64 128 256 512]", Pin{})
-	resNet50 = resNet(50, batchNormDefaults(0.05, 20), bottleneckBlock, 3, 4, 6, 3).withPublishedWeights("resnet50", "resnet bottleneck [3 4 6 3] [256 512 1024 2048]", Pin{
+	resNet34 = resNet(34, batchNormDefaults(0.2, 2), basicBlockMainBranch, 3, 4, 6, 3).withPretrainedWeights("resnet34", "resnet basic [3 4 6 3] [64 128 256 512]", Pin{})
+	resNet50 = resNet(50, batchNormDefaults(0.05, 20), bottleneckBlockMainBranch, 3, 4, 6, 3).withPretrainedWeights("resnet50", "resnet bottleneck [3 4 6 3] [256 512 1024 2048]", Pin{
 		Repository: "timm/resnet50.a1_in1k", Commit: "767268603ca0cb0bfe326fa87277f19c419566ef", Licence: "apache-2.0",
 		SHA256: "773525d5821de224f8f30c33377b7a795d7863e08522698200d3217d3f2a41bb",
 	})
@@ -26,7 +26,7 @@ var (
 	resNet20, resNet32, resNet56 = cifarResNet(3), cifarResNet(5), cifarResNet(9)
 )
 
-func resNet(depth int, defaults Defaults, newBlock residualBlockFunc, blocksPerStage ...int) Model {
+func resNet(depth int, defaults Defaults, newBlock residualMainBranchFunc, blocksPerStage ...int) Model {
 	return Model{
 		Name:     fmt.Sprint("resnet", depth),
 		Doc:      fmt.Sprintf("ResNet (2015) with %d layers, as in torchvision; 224×224 images", depth),
@@ -35,7 +35,7 @@ func resNet(depth int, defaults Defaults, newBlock residualBlockFunc, blocksPerS
 		Names:    transformersResNetNames,
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{
-				convBatchNorm(1, paddedConvNoBias(64, 7, 2)), named("relu", nn.ReLU{}), named("maxpool", stemPool),
+				convBatchNorm(1, samePaddedConvNoBias(64, 7, 2)), named("relu", nn.ReLU{}), named("maxpool", resNetStemMaxPool),
 				resNetStages(64, newBlock, projectionShortcut, blocksPerStage...),
 				resNetHead(classes),
 			}.Initialised(nn.HeFanOut)
@@ -88,15 +88,15 @@ func cifarResNet(blocksPerStage int) Model {
 		Input:    nn.Shape{C: 3, H: 32, W: 32},
 		Layers: func(classes int) nn.Chain {
 			return nn.Chain{
-				convBatchNorm(1, paddedConvNoBias(16, 3, 1)), named("relu", nn.ReLU{}),
-				resNetStages(16, basicBlock, zeroPadShortcut, blocksPerStage, blocksPerStage, blocksPerStage),
+				convBatchNorm(1, samePaddedConvNoBias(16, 3, 1)), named("relu", nn.ReLU{}),
+				resNetStages(16, basicBlockMainBranch, zeroPadShortcut, blocksPerStage, blocksPerStage, blocksPerStage),
 				resNetHead(classes),
 			}.Initialised(nn.He)
 		},
 	}
 }
 
-var stemPool = nn.MaxPool{Kernel: 3, Stride: 2, Pad: 1}
+var resNetStemMaxPool = nn.MaxPool{Kernel: 3, Stride: 2, Pad: 1}
 
 func resNetHead(classes int) nn.Chain {
 	return nn.Chain{named("avgpool", nn.GlobalAvgPool{}), named("fc", nn.Linear{Out: classes, Init: nn.Uniform})}
@@ -109,44 +109,46 @@ func convBatchNorm(nameIndex int, c nn.Conv) nn.Chain {
 	return nn.Chain{named(fmt.Sprint("conv", nameIndex), c), named(fmt.Sprint("bn", nameIndex), nn.BatchNorm{})}
 }
 
-// A residualBlockFunc returns the layers on the main path of a ResNet block,
+// A residualMainBranchFunc returns the layers on the main path of a ResNet block,
 // and the block's number of output channels.
-type residualBlockFunc func(width, stride int) (layers nn.Chain, out int)
+type residualMainBranchFunc func(width, stride int) (layers nn.Chain, out int)
 
-// basicBlock returns the main path of ResNet's basic block, two 3×3
+// basicBlockMainBranch returns the main path of ResNet's basic block, two 3×3
 // convolutions, and its number of output channels. See the left of figure 5 in
 // the paper.
-func basicBlock(width, stride int) (nn.Chain, int) {
+func basicBlockMainBranch(width, stride int) (nn.Chain, int) {
 	return nn.Chain{
-		convBatchNorm(1, paddedConvNoBias(width, 3, stride)), named("relu1", nn.ReLU{}),
-		convBatchNorm(2, paddedConvNoBias(width, 3, 1)),
+		convBatchNorm(1, samePaddedConvNoBias(width, 3, stride)), named("relu1", nn.ReLU{}),
+		convBatchNorm(2, samePaddedConvNoBias(width, 3, 1)),
 	}, width
 }
 
-// bottleneckBlock returns the main path of ResNet's bottleneck block, and its
+// bottleneckBlockMainBranch returns the main path of ResNet's bottleneck block, and its
 // number of output channels. See the right of figure 5 in the paper. As in
 // torchvision, the 3×3 convolution has the stride.
-func bottleneckBlock(width, stride int) (nn.Chain, int) {
+func bottleneckBlockMainBranch(width, stride int) (nn.Chain, int) {
 	return nn.Chain{
-		convBatchNorm(1, paddedConvNoBias(width, 1, 1)), named("relu1", nn.ReLU{}),
-		convBatchNorm(2, paddedConvNoBias(width, 3, stride)), named("relu2", nn.ReLU{}),
-		convBatchNorm(3, paddedConvNoBias(4*width, 1, 1)),
+		convBatchNorm(1, samePaddedConvNoBias(width, 1, 1)), named("relu1", nn.ReLU{}),
+		convBatchNorm(2, samePaddedConvNoBias(width, 3, stride)), named("relu2", nn.ReLU{}),
+		convBatchNorm(3, samePaddedConvNoBias(4*width, 1, 1)),
 	}, 4 * width
 }
 
 // zeroPadShortcut and projectionShortcut return the skip connections for ResNet
 // blocks that change the shape. They are the paper's option A (subsampling and
 // zero-padded channels) and option B (a 1×1 convolution).
-func zeroPadShortcut(out, stride int) nn.Chain { return nn.Chain{nn.Widen{Out: out, Stride: stride}} }
+func zeroPadShortcut(outChannels, stride int) nn.Chain {
+	return nn.Chain{nn.Widen{Out: outChannels, Stride: stride}}
+}
 
-func projectionShortcut(out, stride int) nn.Chain {
-	return nn.Chain{paddedConvNoBias(out, 1, stride), nn.BatchNorm{}}
+func projectionShortcut(outChannels, stride int) nn.Chain {
+	return nn.Chain{samePaddedConvNoBias(outChannels, 1, stride), nn.BatchNorm{}}
 }
 
 // resNetStages returns ResNet's stages of residual blocks, named layer1, layer2
 // and so on. Each stage after the first halves the resolution and doubles the
 // number of channels.
-func resNetStages(width int, newBlock residualBlockFunc, shortcut func(out, stride int) nn.Chain, blocksPerStage ...int) (all nn.Chain) {
+func resNetStages(width int, newBlock residualMainBranchFunc, shortcut func(out, stride int) nn.Chain, blocksPerStage ...int) (all nn.Chain) {
 	in := width
 	for s, n := range blocksPerStage {
 		var stage nn.Chain

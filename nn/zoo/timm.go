@@ -33,7 +33,7 @@ func (s timmStages) buildNetwork(stemChannels int, activation nn.Layer, head nn.
 		stages = append(stages, sequential(stage))
 	}
 	return nn.Chain{
-		convNorm("conv_stem", paddedConvNoBias(stemChannels, 3, 2), "bn1", activation),
+		namedConvBatchNorm("conv_stem", samePaddedConvNoBias(stemChannels, 3, 2), "bn1", activation),
 		named("blocks", sequential(stages)),
 		head,
 		named("dropout", nn.Dropout{Rate: 0.2}),
@@ -43,14 +43,14 @@ func (s timmStages) buildNetwork(stemChannels int, activation nn.Layer, head nn.
 	}.Initialised(nn.HeFanOut)
 }
 
-// convNorm returns a convolution followed by batch normalisation and an
+// namedConvBatchNorm returns a convolution followed by batch normalisation and an
 // optional activation. As in timm, the activation is part of the normalisation
 // module.
-func convNorm(convName string, c nn.Conv, normName string, activation ...nn.Layer) nn.Chain {
+func namedConvBatchNorm(convName string, c nn.Conv, normName string, activation ...nn.Layer) nn.Chain {
 	return nn.Chain{named(convName, c), named(normName, append(nn.Chain{nn.BatchNorm{}}, activation...))}
 }
 
-var globalPool = named("global_pool", nn.GlobalAvgPool{})
+var timmGlobalAvgPool = named("global_pool", nn.GlobalAvgPool{})
 
 // namedSqueezeExcite gives a squeeze-and-excitation layer and its two
 // convolutions the names that they have in timm.
@@ -63,15 +63,15 @@ func namedSqueezeExcite(l nn.SqueezeExcite) nn.Chain {
 // optional squeeze-and-excitation gate. The block starts with a 1×1 expansion
 // if the depthwise convolution has more channels than the input. A block
 // without expansion has different layer names, as in timm.
-func mbConv(in int, depthwise nn.Conv, activation nn.Layer, gate nn.Chain, out int) nn.Chain {
-	if depthwise.Out == in {
-		return nn.Chain{convNorm("conv_dw", depthwise, "bn1", activation), gate, convNorm("conv_pw", paddedConvNoBias(out, 1, 1), "bn2")}
+func mbConv(inChannels int, depthwise nn.Conv, activation nn.Layer, gate nn.Chain, outChannels int) nn.Chain {
+	if depthwise.Out == inChannels {
+		return nn.Chain{namedConvBatchNorm("conv_dw", depthwise, "bn1", activation), gate, namedConvBatchNorm("conv_pw", samePaddedConvNoBias(outChannels, 1, 1), "bn2")}
 	}
 	return nn.Chain{
-		convNorm("conv_pw", paddedConvNoBias(depthwise.Out, 1, 1), "bn1", activation),
-		convNorm("conv_dw", depthwise, "bn2", activation),
+		namedConvBatchNorm("conv_pw", samePaddedConvNoBias(depthwise.Out, 1, 1), "bn1", activation),
+		namedConvBatchNorm("conv_dw", depthwise, "bn2", activation),
 		gate,
-		convNorm("conv_pwl", paddedConvNoBias(out, 1, 1), "bn3"),
+		namedConvBatchNorm("conv_pwl", samePaddedConvNoBias(outChannels, 1, 1), "bn3"),
 	}
 }
 

@@ -13,18 +13,18 @@ import (
 // "Delving deep into rectifiers", 2015), so that even the deepest one learns
 // from the start.
 var (
-	vgg11, vgg11BN = newVGGVariants("vgg11", "A", 1, 1, 2, 2, 2)
-	vgg13, vgg13BN = newVGGVariants("vgg13", "B", 2, 2, 2, 2, 2)
-	vgg16, vgg16BN = newVGGVariants("vgg16", "D", 2, 2, 3, 3, 3)
-	vgg19, vgg19BN = newVGGVariants("vgg19", "E", 2, 2, 4, 4, 4)
+	vgg11, vgg11BN = newVGGWithAndWithoutBatchNorm("vgg11", "A", 1, 1, 2, 2, 2)
+	vgg13, vgg13BN = newVGGWithAndWithoutBatchNorm("vgg13", "B", 2, 2, 2, 2, 2)
+	vgg16, vgg16BN = newVGGWithAndWithoutBatchNorm("vgg16", "D", 2, 2, 3, 3, 3)
+	vgg19, vgg19BN = newVGGWithAndWithoutBatchNorm("vgg19", "E", 2, 2, 4, 4, 4)
 )
 
-// newVGGVariants returns two models for one column of the VGG paper's table:
+// newVGGWithAndWithoutBatchNorm returns two models for one column of the VGG paper's table:
 // the original, and a variant with batch normalisation after each convolution.
 // The variant's classifier starts with small weights, as in torchvision.
-func newVGGVariants(name, column string, convsPerStage ...int) (plain, normalised Model) {
+func newVGGWithAndWithoutBatchNorm(name, paperColumn string, convsPerStage ...int) (plain, normalised Model) {
 	plain, normalised = newVGG(name, nn.ReLU{}, nn.He, convsPerStage), newVGG(name+"-bn", withReLU(nn.BatchNorm{}), nn.Gaussian(0.01, 0), convsPerStage)
-	plain.Doc = "VGG (2014), column " + column + "; " + name + "/4 has a quarter of the convolutions' channels; 224×224 images"
+	plain.Doc = "VGG (2014), column " + paperColumn + "; " + name + "/4 has a quarter of the convolutions' channels; 224×224 images"
 	normalised.Doc = name + " with batch normalisation"
 	plain.Defaults, normalised.Defaults = balancedInitDefaults(0.02), batchNormDefaults(0.1, 2)
 	return plain, normalised

@@ -23,7 +23,7 @@ import (
 
 // All lists the built-in models in display order.
 var All = []Model{
-	leNet, leNetReLU, leNet5, leNet5TrainableCodes, alexNet, alexNet2012, vgg11, vgg13, vgg16, vgg19, nin, googLeNet,
+	leNet, leNetReLU, leNet5, leNet5TrainableRBFCentres, alexNet, alexNet2012, vgg11, vgg13, vgg16, vgg19, networkInNetwork, googLeNet,
 	leNetBN, vgg11BN, vgg13BN, vgg16BN, vgg19BN,
 	resNet18, resNet34, resNet50, resNet20, resNet32, resNet56, d2lResNet18, denseNet121, d2lDenseNet, mobileNetV2,
 	mobileNetV3Small, mobileNetV3Large, mobileNetV4Small, mobileNetV4Medium, efficientNetB0,
@@ -209,11 +209,11 @@ func named(name string, l nn.Layer) nn.Named { return nn.Named{Name: name, Layer
 // sequential groups layers into a nested module, like torch.nn.Sequential.
 func sequential(layers ...nn.Layer) nn.Block { return nn.Block{Layers: layers} }
 
-// paddedConvNoBias returns a convolution for use before a normalisation layer.
+// samePaddedConvNoBias returns a convolution for use before a normalisation layer.
 // It has no bias, and has "same" padding, so only the stride shrinks the
 // feature maps.
-func paddedConvNoBias(out, kernel, stride int) nn.Conv {
-	return nn.Conv{Out: out, Kernel: kernel, Stride: stride, Pad: kernel / 2, NoBias: true}
+func samePaddedConvNoBias(outChannels, kernel, stride int) nn.Conv {
+	return nn.Conv{Out: outChannels, Kernel: kernel, Stride: stride, Pad: kernel / 2, NoBias: true}
 }
 
 // imageNetInputShape is the input shape of the networks that were designed for

@@ -1,6 +1,6 @@
 // Package allocator is the cluster's job scheduler. It decides which job each
 // worker computes for, and which jobs the coordinators keep in memory. [Decide]
-// is a pure function from a [Cluster] to a [Decision]. The decision changes how
+// is a pure function from a [ClusterSnapshot] to a [Decision]. The decision changes how
 // long jobs take, never their results.
 //
 // Decide grants workers one at a time, each to the job that comes first in this
@@ -28,9 +28,9 @@ package allocator
 
 import "slices"
 
-// Cluster is the allocator's input: a snapshot of the workers, the jobs and the
+// ClusterSnapshot is the allocator's input: a snapshot of the workers, the jobs and the
 // coordinators' memory.
-type Cluster struct {
+type ClusterSnapshot struct {
 	// Workers lists the workers whose heartbeats the leader currently receives.
 	Workers []Worker
 	// Jobs lists all active jobs, and at least those queued jobs that could be
@@ -54,9 +54,9 @@ type Worker struct {
 	// UnfitForAnyJob is true if the worker cannot compute for any job, for example
 	// because it is quarantined.
 	UnfitForAnyJob bool
-	// IsSpare is true if the worker's current job gives it no micro-batches to
+	// IsSpareInCurrentJob is true if the worker's current job gives it no micro-batches to
 	// compute.
-	IsSpare bool
+	IsSpareInCurrentJob bool
 
 	// RelativeSpeed is the worker's compute speed relative to the other workers. Higher
 	// is faster, and 0 counts as 1.
@@ -76,9 +76,9 @@ type Job struct {
 	Priority           int
 	QueuePosition      QueuePosition
 
-	// Active is true if the job has been admitted, and so occupies memory on
+	// Admitted is true if the job has been admitted, and so occupies memory on
 	// the coordinators.
-	Active bool
+	Admitted bool
 	// Deactivating is true if the job is pausing or finishing, and so will soon free
 	// its memory on the coordinators.
 	Deactivating bool
@@ -86,9 +86,9 @@ type Job struct {
 	// MinWorkers is the number of workers without which the job cannot run. The
 	// job gets at least that many workers, or none.
 	MinWorkers int
-	// InitialWorkerCount is the number of workers that the job gets in its first
+	// FirstGrantWorkerCount is the number of workers that the job gets in its first
 	// grant, if that many are free. Later grants add one worker at a time.
-	InitialWorkerCount int
+	FirstGrantWorkerCount int
 	// MaxUsefulWorkers is the number of workers beyond which the job gets no
 	// faster. It is 0 if the job has nothing to compute.
 	MaxUsefulWorkers int
@@ -98,12 +98,12 @@ type Job struct {
 	// ComputeFraction is the fraction of the job's step time that is
 	// computation, which more workers can shorten. It ranges from 0 to 1.
 	ComputeFraction float64
-	// BytesPerComputeSecond is the number of gradient bytes that one of the
+	// GradientBytesPerComputeSecond is the number of gradient bytes that one of the
 	// job's workers sends per second of computation, or 0 if that is unknown.
-	BytesPerComputeSecond float64
-	// LongRunning is true if the job has enough time left that replacing one of
+	GradientBytesPerComputeSecond float64
+	// HasTimeLeftForWorkerSwap is true if the job has enough time left that replacing one of
 	// its workers with a faster worker pays off.
-	LongRunning bool
+	HasTimeLeftForWorkerSwap bool
 	// WantsSecondWorker is true if the job has measured the speed of only one
 	// worker, and can afford to try an idle worker for comparison.
 	WantsSecondWorker bool
@@ -184,12 +184,12 @@ type Decision struct {
 
 // Decide divides the workers and the coordinators' memory among the jobs. It is
 // a pure function.
-func Decide(c Cluster) Decision {
+func Decide(c ClusterSnapshot) Decision {
 	a := newAllocation(c)
 	a.grantWorkers()
 	d := Decision{JobIDByWorkerIndex: a.assignWorkers(), WaitReasonByJobID: a.waitReasons()}
 	d.JobsToAdmit, d.JobsToEvict = a.planAdmissions()
-	d.NextWaitingJobIDs = a.predictQueueFront()
+	d.NextWaitingJobIDs = a.predictNextWaitingJobs()
 	return d
 }
 
@@ -197,7 +197,7 @@ func Decide(c Cluster) Decision {
 // for the job.
 func (j *Job) CanUse(w *Worker) bool { return !w.UnfitForAnyJob && !j.exceedsMemoryOf(w) }
 
-func (j *Job) acceptsWorker(w *Worker) bool {
+func (j *Job) canUseAndHasNotExcluded(w *Worker) bool {
 	return j.CanUse(w) && !slices.Contains(j.ExcludedWorkerIDs, w.ID)
 }
 

@@ -10,16 +10,16 @@ func (a *allocation) assignWorkers() []string {
 	for _, spare := range []bool{false, true} {
 		for i, w := range a.Workers {
 			j := a.sharesByJobID[w.CurrentJobID]
-			if j == nil || w.IsSpare != spare {
+			if j == nil || w.IsSpareInCurrentJob != spare {
 				continue
 			}
-			if workerCountByJob[j] < j.grantedWorkerCount && j.acceptsWorker(&w) && !a.Mutations.NoWorkerAffinity {
+			if workerCountByJob[j] < j.grantedWorkerCount && j.canUseAndHasNotExcluded(&w) && !a.Mutations.NoWorkerAffinity {
 				m.assignFreeWorker(i, j)
 				workerCountByJob[j]++
 			}
 		}
 	}
-	for _, j := range a.scheduledJobs {
+	for _, j := range a.jobsGrantedWorkers {
 		for workerCountByJob[j] < j.grantedWorkerCount && m.addWorkerTo(j) {
 			workerCountByJob[j]++
 		}
@@ -30,10 +30,10 @@ func (a *allocation) assignWorkers() []string {
 	for i, j := range m.jobByWorker {
 		// The worker's new job has not been admitted yet, so the worker stays
 		// with its current job.
-		if j != nil && !j.Active {
+		if j != nil && !j.Admitted {
 			j = a.sharesByJobID[a.Workers[i].CurrentJobID]
 		}
-		if j != nil && j.Active {
+		if j != nil && j.Admitted {
 			jobs[i] = j.ID
 		}
 	}
@@ -46,14 +46,14 @@ func (a *allocation) assignWorkers() []string {
 // cannot.
 func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob map[*jobShare]int) {
 	offer := func(i int, j *jobShare) {
-		if m.jobByWorker[i] != nil || j == nil || !j.Active {
+		if m.jobByWorker[i] != nil || j == nil || !j.Admitted {
 			return
 		}
 		if j.MaxWorkers > 0 && workerCountByJob[j] >= j.MaxWorkers {
 			return
 		}
 		m.assignFreeWorker(i, j)
-		if j.acceptsWorker(&a.Workers[i]) {
+		if j.canUseAndHasNotExcluded(&a.Workers[i]) {
 			workerCountByJob[j]++
 		}
 	}
@@ -61,7 +61,7 @@ func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob ma
 		offer(i, a.sharesByJobID[w.CurrentJobID])
 	}
 	for _, j := range a.jobShares {
-		if !j.Active || j.MaxUsefulWorkers <= 0 {
+		if !j.Admitted || j.MaxUsefulWorkers <= 0 {
 			continue
 		}
 		for i := 0; i < len(a.Workers) && m.freeWorkerCount > 0; i++ {
@@ -76,9 +76,9 @@ func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob ma
 // If no job is active or can run, it admits the first job in the queue, so that
 // the job is ready when workers arrive.
 func (a *allocation) planAdmissions() (admit, evict []string) {
-	free, freeAfterDeactivations, clusterIdle := a.ReplicaMemoryLimitBytes, a.ReplicaMemoryLimitBytes-a.scheduledMemoryBytes, len(a.scheduledJobs) == 0
+	free, freeAfterDeactivations, clusterIdle := a.ReplicaMemoryLimitBytes, a.ReplicaMemoryLimitBytes-a.grantedReplicaMemoryBytes, len(a.jobsGrantedWorkers) == 0
 	for _, j := range a.jobShares {
-		if j.Active {
+		if j.Admitted {
 			free, clusterIdle = free-j.ReplicaMemoryBytes, false
 		}
 		if j.holdsMemoryWithoutWorkers() {
@@ -88,8 +88,8 @@ func (a *allocation) planAdmissions() (admit, evict []string) {
 	if clusterIdle && len(a.jobShares) > 0 {
 		return []string{a.jobShares[0].ID}, nil
 	}
-	for _, j := range a.scheduledJobs {
-		if j.Active {
+	for _, j := range a.jobsGrantedWorkers {
+		if j.Admitted {
 			continue
 		}
 		free -= j.ReplicaMemoryBytes
@@ -109,5 +109,5 @@ func (a *allocation) planAdmissions() (admit, evict []string) {
 // eviction: it occupies coordinator memory, was granted no workers, and is not
 // about to free that memory itself.
 func (j *jobShare) holdsMemoryWithoutWorkers() bool {
-	return j.Active && j.grantedWorkerCount == 0 && !j.Deactivating
+	return j.Admitted && j.grantedWorkerCount == 0 && !j.Deactivating
 }

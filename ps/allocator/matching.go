@@ -32,7 +32,7 @@ func (m *workerMatching) findAugmentingPath(j *jobShare, visitedJobs map[*jobSha
 			continue
 		}
 		isPreferred := best < 0 || m.workers[best].CurrentJobID != "" && m.workers[i].CurrentJobID == ""
-		if isPreferred && j.acceptsWorker(&m.workers[i]) {
+		if isPreferred && j.canUseAndHasNotExcluded(&m.workers[i]) {
 			best = i
 		}
 	}
@@ -44,7 +44,7 @@ func (m *workerMatching) findAugmentingPath(j *jobShare, visitedJobs map[*jobSha
 		if holder == nil || visitedJobs[holder] {
 			continue
 		}
-		if j.acceptsWorker(&m.workers[i]) && m.findAugmentingPath(holder, visitedJobs) {
+		if j.canUseAndHasNotExcluded(&m.workers[i]) && m.findAugmentingPath(holder, visitedJobs) {
 			m.jobByWorker[i] = j
 			return true
 		}

@@ -9,22 +9,22 @@ import (
 // many workers each job gets. The granted worker counts can always be satisfied
 // together, and the scheduled jobs always fit into the coordinators' memory.
 type allocation struct {
-	Cluster
+	ClusterSnapshot
 	// jobShares holds all jobs, sorted by descending priority and then by queue
 	// position.
 	jobShares     []*jobShare
 	sharesByJobID map[string]*jobShare
 	ownerGroups   []*fairShareGroup
-	// scheduledJobs holds the jobs that have been granted workers, in the order
+	// jobsGrantedWorkers holds the jobs that have been granted workers, in the order
 	// of their first grant.
-	scheduledJobs []*jobShare
+	jobsGrantedWorkers []*jobShare
 	// feasibilityMatching is a provisional assignment of workers to jobs. It
 	// only proves that enough suitable workers exist for the worker counts
 	// granted so far.
 	feasibilityMatching workerMatching
-	// scheduledMemoryBytes is the total memory that the jobs with granted
+	// grantedReplicaMemoryBytes is the total memory that the jobs with granted
 	// workers need on each coordinator.
-	scheduledMemoryBytes int64
+	grantedReplicaMemoryBytes int64
 }
 
 // A jobShare is a job together with the number of workers that the allocator
@@ -48,8 +48,8 @@ type jobShare struct {
 	mayPreemptLaterJobs bool
 	// takesNoMoreWorkers is true once the job has all the workers that it can
 	// use, or once a grant to the job has failed.
-	takesNoMoreWorkers bool
-	blockedByMemory    bool
+	takesNoMoreWorkers     bool
+	blockedByReplicaMemory bool
 }
 
 // A fairShareGroup is a set of jobs that compete for workers as one unit: all
@@ -60,8 +60,8 @@ type fairShareGroup struct {
 	grantedWorkerCount int
 }
 
-func newAllocation(c Cluster) *allocation {
-	a := &allocation{Cluster: c, sharesByJobID: map[string]*jobShare{}, feasibilityMatching: newWorkerMatching(c.Workers)}
+func newAllocation(c ClusterSnapshot) *allocation {
+	a := &allocation{ClusterSnapshot: c, sharesByJobID: map[string]*jobShare{}, feasibilityMatching: newWorkerMatching(c.Workers)}
 	owners, sweeps := map[string]*fairShareGroup{}, map[string]*fairShareGroup{}
 	for _, j := range c.Jobs {
 		if c.Mutations.IgnorePriorities {
@@ -86,7 +86,7 @@ func newAllocation(c Cluster) *allocation {
 		a.sharesByJobID[j.ID] = share
 	}
 	for _, w := range c.Workers {
-		if j := a.sharesByJobID[w.CurrentJobID]; j != nil && j.acceptsWorker(&w) {
+		if j := a.sharesByJobID[w.CurrentJobID]; j != nil && j.canUseAndHasNotExcluded(&w) {
 			j.currentWorkerCount++
 		}
 	}
@@ -117,7 +117,7 @@ func (a *allocation) sortQueue() {
 // job j, whichever job they have at present.
 func (a *allocation) countEligibleWorkers(j *jobShare) (n int) {
 	for i := range a.Workers {
-		if j.acceptsWorker(&a.Workers[i]) {
+		if j.canUseAndHasNotExcluded(&a.Workers[i]) {
 			n++
 		}
 	}
@@ -153,18 +153,18 @@ func (a *allocation) grantWorkers() {
 // its first workers, and returns their number. If the memory or the job's
 // minimum number of workers is not available, it grants nothing and returns 0.
 func (a *allocation) grantInitialWorkers(j *jobShare) (n int) {
-	j.blockedByMemory = a.scheduledMemoryBytes+j.ReplicaMemoryBytes > a.ReplicaMemoryLimitBytes
-	if j.blockedByMemory {
+	j.blockedByReplicaMemory = a.grantedReplicaMemoryBytes+j.ReplicaMemoryBytes > a.ReplicaMemoryLimitBytes
+	if j.blockedByReplicaMemory {
 		return 0
 	}
-	for n < j.InitialWorkerCount && a.feasibilityMatching.addWorkerTo(j) {
+	for n < j.FirstGrantWorkerCount && a.feasibilityMatching.addWorkerTo(j) {
 		n++
 	}
 	if n < j.MinWorkers {
 		a.feasibilityMatching.releaseWorkersOf(j)
 		return 0
 	}
-	a.scheduledJobs, a.scheduledMemoryBytes = append(a.scheduledJobs, j), a.scheduledMemoryBytes+j.ReplicaMemoryBytes
+	a.jobsGrantedWorkers, a.grantedReplicaMemoryBytes = append(a.jobsGrantedWorkers, j), a.grantedReplicaMemoryBytes+j.ReplicaMemoryBytes
 	return n
 }
 
@@ -198,8 +198,8 @@ func (j *jobShare) isServedBefore(other *jobShare, groupWorkerSurplus int) bool 
 		return groupWorkerSurplus < 0
 	case j.hasClaimOnNextWorker() != other.hasClaimOnNextWorker():
 		return j.hasClaimOnNextWorker()
-	case j.marginalGain() != other.marginalGain():
-		return j.marginalGain() > other.marginalGain()
+	case j.gainFromOneMoreWorker() != other.gainFromOneMoreWorker():
+		return j.gainFromOneMoreWorker() > other.gainFromOneMoreWorker()
 	}
 	return j.queueIndex < other.queueIndex
 }
@@ -210,9 +210,9 @@ func (j *jobShare) hasClaimOnNextWorker() bool {
 	return keepsCurrentWorker || preemptsForMinimum
 }
 
-// marginalGain returns the fraction of the job's step time that one more worker
+// gainFromOneMoreWorker returns the fraction of the job's step time that one more worker
 // saves at best, by Amdahl's law. It is 1 for a job without workers.
-func (j *jobShare) marginalGain() float64 {
+func (j *jobShare) gainFromOneMoreWorker() float64 {
 	if j.grantedWorkerCount == 0 {
 		return 1
 	}

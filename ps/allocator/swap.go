@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// minSwapSpeedup is how many times as fast a worker must be to replace
+	// minSpeedupToSwapWorker is how many times as fast a worker must be to replace
 	// another worker that has not loaded the job yet.
-	minSwapSpeedup = 1.15
+	minSpeedupToSwapWorker = 1.15
 	// minSpeedupToReplaceLoadedWorker is how many times as fast a worker must
 	// be to replace a worker that already runs the job. The threshold is high,
 	// because the new worker has to load the job first.
 	minSpeedupToReplaceLoadedWorker = 1.5
-	// defaultBytesPerComputeSecond is the gradient traffic, in bytes per second
+	// assumedBytesPerComputeSecond is the gradient traffic, in bytes per second
 	// of computation, that the allocator assumes for a job that has not
 	// measured its own.
-	defaultBytesPerComputeSecond = 4e6
+	assumedBytesPerComputeSecond = 4e6
 )
 
 // swapInFasterWorkers swaps workers so that the fastest ones go to the jobs
@@ -28,13 +28,13 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 	order := func(x, y *jobShare) int {
 		return cmp.Or(y.Priority-x.Priority, x.grantedWorkerCount-y.grantedWorkerCount)
 	}
-	for _, j := range slices.SortedStableFunc(slices.Values(a.scheduledJobs), order) {
+	for _, j := range slices.SortedStableFunc(slices.Values(a.jobsGrantedWorkers), order) {
 		var replaceable, available []int
 		for i, holder := range m.jobByWorker {
 			switch w := &a.Workers[i]; {
-			case holder == j && (w.CurrentJobID != j.ID || j.LongRunning):
+			case holder == j && (w.CurrentJobID != j.ID || j.HasTimeLeftForWorkerSwap):
 				replaceable = append(replaceable, i)
-			case (holder == nil || order(j, holder) < 0) && j.acceptsWorker(w):
+			case (holder == nil || order(j, holder) < 0) && j.canUseAndHasNotExcluded(w):
 				available = append(available, i)
 			}
 		}
@@ -42,10 +42,10 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 		slices.SortStableFunc(replaceable, func(x, y int) int { return cmp.Compare(costs[y], costs[x]) })
 		slices.SortStableFunc(available, func(x, y int) int { return cmp.Compare(costs[x], costs[y]) })
 		for _, better := range available {
-			if len(replaceable) == 0 || minSwapSpeedup*costs[better] > costs[replaceable[0]] {
+			if len(replaceable) == 0 || minSpeedupToSwapWorker*costs[better] > costs[replaceable[0]] {
 				break
 			}
-			if loser := m.jobByWorker[better]; loser == nil || loser.acceptsWorker(&a.Workers[replaceable[0]]) {
+			if loser := m.jobByWorker[better]; loser == nil || loser.canUseAndHasNotExcluded(&a.Workers[replaceable[0]]) {
 				m.jobByWorker[better], m.jobByWorker[replaceable[0]] = j, loser
 				replaceable = replaceable[1:]
 			}
@@ -73,13 +73,13 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	}
 	costs := make([]float64, len(a.Workers))
 	for i, w := range a.Workers {
-		costs[i] = fastest/cmp.Or(w.RelativeSpeed, 1) + cmp.Or(j.BytesPerComputeSecond, defaultBytesPerComputeSecond)/cmp.Or(w.LinkBytesPerSecond, bestBandwidth)
+		costs[i] = fastest/cmp.Or(w.RelativeSpeed, 1) + cmp.Or(j.GradientBytesPerComputeSecond, assumedBytesPerComputeSecond)/cmp.Or(w.LinkBytesPerSecond, bestBandwidth)
 		if w.CurrentJobID == j.ID {
-			costs[i] *= minSwapSpeedup / minSpeedupToReplaceLoadedWorker
+			costs[i] *= minSpeedupToSwapWorker / minSpeedupToReplaceLoadedWorker
 		} else if j.WantsSecondWorker && w.SpeedIsGuess && w.CurrentJobID == "" {
 			// Discount an idle worker whose speed is unmeasured, so that the job
 			// tries it even if it seems only as fast as the job's current worker.
-			costs[i] /= minSpeedupToReplaceLoadedWorker * minSwapSpeedup
+			costs[i] /= minSpeedupToReplaceLoadedWorker * minSpeedupToSwapWorker
 		}
 	}
 	return costs

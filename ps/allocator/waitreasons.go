@@ -15,8 +15,8 @@ import (
 func (a *allocation) waitReasons() map[string]string {
 	all := map[string]string{}
 	for _, j := range a.jobShares {
-		waitsForOtherJobs := j.grantedWorkerCount == 0 && j.MaxUsefulWorkers > 0 && len(a.scheduledJobs) > 0
-		if !j.Active || waitsForOtherJobs {
+		waitsForOtherJobs := j.grantedWorkerCount == 0 && j.MaxUsefulWorkers > 0 && len(a.jobsGrantedWorkers) > 0
+		if !j.Admitted || waitsForOtherJobs {
 			all[j.ID] = a.waitReason(j)
 		}
 	}
@@ -34,10 +34,10 @@ func (a *allocation) waitReason(j *jobShare) string {
 		}
 		return text
 	}
-	if j.blockedByMemory {
-		return fmt.Sprintf("waiting for %s of memory on the coordinators%s", host.Bytes(j.ReplicaMemoryBytes), a.describeScheduledJobs(j))
+	if j.blockedByReplicaMemory {
+		return fmt.Sprintf("waiting for %s of memory on the coordinators%s", host.Bytes(j.ReplicaMemoryBytes), a.workersInUseByText(j))
 	}
-	return "waiting for workers" + a.describeScheduledJobs(j)
+	return "waiting for workers" + a.workersInUseByText(j)
 }
 
 const workersInUseReasonText = ": in use by "
@@ -48,36 +48,36 @@ func IsWaitingForOtherJobs(waitReason string) bool {
 	return strings.Contains(waitReason, workersInUseReasonText)
 }
 
-// describeScheduledJobs returns the end of the job j's wait reason, which names
+// workersInUseByText returns the end of the job j's wait reason, which names
 // the jobs that have the workers instead of j. It returns "" if no job has
 // workers.
-func (a *allocation) describeScheduledJobs(j *jobShare) string {
-	if len(a.scheduledJobs) == 0 {
+func (a *allocation) workersInUseByText(j *jobShare) string {
+	if len(a.jobsGrantedWorkers) == 0 {
 		return ""
 	}
-	text := workersInUseReasonText + a.scheduledJobs[0].ID
-	if n := len(a.scheduledJobs) - 1; n > 0 {
+	text := workersInUseReasonText + a.jobsGrantedWorkers[0].ID
+	if n := len(a.jobsGrantedWorkers) - 1; n > 0 {
 		text += fmt.Sprintf(" and %d more", n)
 	}
-	if a.scheduledJobs[len(a.scheduledJobs)-1].Priority > j.Priority {
+	if a.jobsGrantedWorkers[len(a.jobsGrantedWorkers)-1].Priority > j.Priority {
 		text += ", with a higher priority"
 	}
 	return text
 }
 
-// maxQueueFrontJobs limits the number of waiting jobs whose order the allocator
+// maxNextWaitingJobs limits the number of waiting jobs whose order the allocator
 // predicts in Decision.NextWaitingJobIDs.
-const maxQueueFrontJobs = 32
+const maxNextWaitingJobs = 32
 
-// predictQueueFront returns the IDs of the first waiting jobs, in the order in
+// predictNextWaitingJobs returns the IDs of the first waiting jobs, in the order in
 // which they would get workers. It simulates granting one worker to each job in
 // turn. That overwrites the granted worker counts of the fair-share groups, so
 // it must be the last step of an allocation.
-func (a *allocation) predictQueueFront() (front []string) {
+func (a *allocation) predictNextWaitingJobs() (front []string) {
 	for _, j := range a.jobShares {
 		j.takesNoMoreWorkers = j.grantedWorkerCount > 0 || j.MaxUsefulWorkers == 0
 	}
-	for j := a.nextJobToServe(); j != nil && len(front) < maxQueueFrontJobs; j = a.nextJobToServe() {
+	for j := a.nextJobToServe(); j != nil && len(front) < maxNextWaitingJobs; j = a.nextJobToServe() {
 		front, j.takesNoMoreWorkers = append(front, j.ID), true
 		j.ownerGroup.grantedWorkerCount++
 		j.sweepGroup.grantedWorkerCount++

@@ -69,9 +69,9 @@ func (r BandwidthByDirection) String() string {
 // A Link is the result of a bandwidth scan for one machine's network link.
 type Link struct {
 	MeasuredRates BandwidthByDirection
-	// FastLinkRates is the typical bandwidth of the fast links in the same
+	// TypicalFastLinkRates is the typical bandwidth of the fast links in the same
 	// scan, with which this link is compared.
-	FastLinkRates BandwidthByDirection
+	TypicalFastLinkRates BandwidthByDirection
 	// ToleratedExtraSecondsPerByte is how many seconds longer a byte may take on
 	// this link than on a fast link without slowing the job down. A link within
 	// this tolerance does not count as slow, because small differences between
@@ -82,7 +82,7 @@ type Link struct {
 // IsSlowIn reports whether the link's bandwidth in the direction d is clearly
 // lower than that of the fast links, by enough to slow the job down.
 func (l Link) IsSlowIn(d Direction) bool {
-	rate, fastRate := l.MeasuredRates[d], l.FastLinkRates[d]
+	rate, fastRate := l.MeasuredRates[d], l.TypicalFastLinkRates[d]
 	harmful := rate < VerySlowLinkBandwidthRatio*fastRate || 1/rate-1/fastRate > l.ToleratedExtraSecondsPerByte
 	return rate > 0 && rate < slowLinkBandwidthRatio*fastRate && harmful
 }
@@ -98,15 +98,15 @@ func (l Link) RateForPlanning(d Direction) float64 {
 	if l.IsSlowIn(d) {
 		return l.MeasuredRates[d]
 	}
-	return l.FastLinkRates[d]
+	return l.TypicalFastLinkRates[d]
 }
 
-// WithFallback returns the link with its unknown bandwidths filled in from an
+// WithUnknownRatesFrom returns the link with its unknown bandwidths filled in from an
 // earlier scan's result. The probes of a very slow link may never arrive, and a
 // link with unknown bandwidth would count as fast.
-func (l Link) WithFallback(earlier Link) Link {
+func (l Link) WithUnknownRatesFrom(earlier Link) Link {
 	for _, d := range bothDirections {
-		l.MeasuredRates[d], l.FastLinkRates[d] = cmp.Or(l.MeasuredRates[d], earlier.MeasuredRates[d]), cmp.Or(l.FastLinkRates[d], earlier.FastLinkRates[d])
+		l.MeasuredRates[d], l.TypicalFastLinkRates[d] = cmp.Or(l.MeasuredRates[d], earlier.MeasuredRates[d]), cmp.Or(l.TypicalFastLinkRates[d], earlier.TypicalFastLinkRates[d])
 	}
 	return l
 }
@@ -115,7 +115,7 @@ func (l Link) WithFallback(earlier Link) Link {
 // noise.
 func (l Link) EqualWithinNoise(o Link) bool {
 	for _, d := range bothDirections {
-		if l.IsSlowIn(d) != o.IsSlowIn(d) || !withinFactor(l.RateForPlanning(d), o.RateForPlanning(d), maxNoiseRateRatio) || !withinFactor(l.FastLinkRates[d], o.FastLinkRates[d], maxNoiseRateRatio) {
+		if l.IsSlowIn(d) != o.IsSlowIn(d) || !withinFactor(l.RateForPlanning(d), o.RateForPlanning(d), maxNoiseRateRatio) || !withinFactor(l.TypicalFastLinkRates[d], o.TypicalFastLinkRates[d], maxNoiseRateRatio) {
 			return false
 		}
 	}

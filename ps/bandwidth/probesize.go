@@ -22,10 +22,10 @@ const (
 	// need this longer time, because a traffic shaper lets the beginning of a
 	// burst pass faster.
 	sufficientProbeDuration = 200 * time.Millisecond
-	// minMessageGap is the time that a full probe message takes at 2 Gbit/s,
+	// minMeasurableMessageGap is the time that a full probe message takes at 2 Gbit/s,
 	// which caps the measured bandwidth. Shorter gaps between messages reflect
 	// the speed of the processes, not of the link.
-	minMessageGap = 250 * time.Microsecond
+	minMeasurableMessageGap = 250 * time.Microsecond
 )
 
 // A ProbeSize is the amount of traffic that a bandwidth probe sends back to back.
@@ -47,7 +47,7 @@ func InitialProbeSize(maxFloatsPerMessage int) ProbeSize {
 // BytesPerSecond returns the bandwidth in bytes per second that a probe of this size has
 // measured, given the mean time between the arrivals of its messages.
 func (b ProbeSize) BytesPerSecond(messageGap time.Duration) float64 {
-	return min(float64(4*b.FloatsPerMessage)/messageGap.Seconds(), float64(4*b.maxFloatsPerMessage)/minMessageGap.Seconds())
+	return min(float64(4*b.FloatsPerMessage)/messageGap.Seconds(), float64(4*b.maxFloatsPerMessage)/minMeasurableMessageGap.Seconds())
 }
 
 // QualifiesAsLongProbe reports whether a probe of this size, with the given mean time between
@@ -61,7 +61,7 @@ func (b ProbeSize) QualifiesAsLongProbe(messageGap time.Duration) bool {
 // then repeat the probe.
 func (b *ProbeSize) GrowIfTooShort(p Probe, messageGap time.Duration) bool {
 	duration, target := messageGap*time.Duration(b.MessageCount), shortProbeDuration
-	if p.LongDuration {
+	if p.IsLongProbe {
 		target = longProbeDuration
 	}
 	switch {

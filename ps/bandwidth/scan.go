@@ -14,15 +14,15 @@ const (
 	// direction of a link that seems slow. It also limits how often a scan
 	// repeats an implausibly fast probe.
 	maxLongProbesPerLink = 3
-	// maxDirectFailures is the number of failed probes, without any success,
+	// maxFailuresBeforeBusFallback is the number of failed probes, without any success,
 	// after which a host is probed only over the message bus. The host gets
 	// that second chance because its link may have been congested, and
 	// congestion ends while training waits for the scan. After twice as many
 	// failures the scan gives up on the host.
-	maxDirectFailures = 2
-	// maxAgreeingProbeRatio is the largest ratio between the bandwidths of two
+	maxFailuresBeforeBusFallback = 2
+	// maxRateRatioOfAgreeingProbes is the largest ratio between the bandwidths of two
 	// probes at which the probes still confirm each other.
-	maxAgreeingProbeRatio = 1.1
+	maxRateRatioOfAgreeingProbes = 1.1
 )
 
 // LeaderHostIndex is the index of the leader's machine among the hosts of a Scan.
@@ -33,9 +33,9 @@ type Host struct {
 	// Dialable is true if other machines can open direct connections to this
 	// host.
 	Dialable bool
-	// PreviousLink is the host's result from the previous scan. If that result
+	// PreviousScanResult is the host's result from the previous scan. If that result
 	// was slow, one long probe with the same bandwidth is enough to confirm it.
-	PreviousLink Link
+	PreviousScanResult Link
 	// ProbeInBackground is true if the host's link was very slow in the previous scan and
 	// carries no gradients. Such a host is probed last, while training
 	// continues.
@@ -45,13 +45,13 @@ type Host struct {
 // A Probe is one bandwidth measurement of the network path from one host to
 // another.
 type Probe struct {
-	// EndpointHosts holds the indexes of the probe's two hosts: the sender first, and
+	// SenderAndReceiverHosts holds the indexes of the probe's two hosts: the sender first, and
 	// then the receiver. So a Direction selects the host whose link the probe
 	// uses in that direction.
-	EndpointHosts [2]int
-	// LongDuration is true for a probe that sends traffic for a longer time, to decide
+	SenderAndReceiverHosts [2]int
+	// IsLongProbe is true for a probe that sends traffic for a longer time, to decide
 	// whether a suspect link is really slow.
-	LongDuration bool
+	IsLongProbe bool
 }
 
 // A probeResult is a completed probe with the bandwidth that it has measured.
@@ -102,41 +102,41 @@ func NewScan(hosts []Host, allowsDirect bool) *Scan {
 	for shift := 1; shift < len(ring); shift++ {
 		for i, from := range ring {
 			if to := ring[(i+shift)%len(ring)]; s.canProbe(from, to) && (!allowsDirect || shift <= partners) {
-				s.pendingProbes = append(s.pendingProbes, Probe{EndpointHosts: [2]int{from, to}})
+				s.pendingProbes = append(s.pendingProbes, Probe{SenderAndReceiverHosts: [2]int{from, to}})
 			}
 		}
 	}
 	return s
 }
 
-func (s *Scan) canProbe(a, b int) bool {
-	if max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) >= 2*maxDirectFailures {
+func (s *Scan) canProbe(hostA, hostB int) bool {
+	if max(s.failuresWithoutSuccess(hostA), s.failuresWithoutSuccess(hostB)) >= 2*maxFailuresBeforeBusFallback {
 		return false
 	}
-	involvesLeader := a == LeaderHostIndex || b == LeaderHostIndex
-	return a != b && (involvesLeader || s.UsesDirectConnection(Probe{EndpointHosts: [2]int{a, b}}))
+	involvesLeader := hostA == LeaderHostIndex || hostB == LeaderHostIndex
+	return hostA != hostB && (involvesLeader || s.UsesDirectConnection(Probe{SenderAndReceiverHosts: [2]int{hostA, hostB}}))
 }
 
 // UsesDirectConnection reports whether the probe p uses a direct connection between its
 // hosts. Otherwise one of the hosts is the leader's, and the probe travels over
 // the message bus.
 func (s *Scan) UsesDirectConnection(p Probe) bool {
-	a, b := p.EndpointHosts[Uplink], p.EndpointHosts[Downlink]
+	a, b := p.SenderAndReceiverHosts[Uplink], p.SenderAndReceiverHosts[Downlink]
 	canConnect := s.allowsDirectConnections && (s.hosts[a].Dialable || s.hosts[b].Dialable)
-	return canConnect && max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) < maxDirectFailures
+	return canConnect && max(s.failuresWithoutSuccess(a), s.failuresWithoutSuccess(b)) < maxFailuresBeforeBusFallback
 }
 
 // RecordResult records the bandwidth that the probe p has measured.
 func (s *Scan) RecordResult(p Probe, bytesPerSecond float64) {
-	for d, host := range p.EndpointHosts {
+	for d, host := range p.SenderAndReceiverHosts {
 		s.resultsByHost[host][d] = append(s.resultsByHost[host][d], probeResult{p, bytesPerSecond})
 	}
 }
 
 // RecordFailure records that none of the messages of the probe p have arrived.
 func (s *Scan) RecordFailure(p Probe) {
-	s.failureCountByHost[p.EndpointHosts[Uplink]]++
-	s.failureCountByHost[p.EndpointHosts[Downlink]]++
+	s.failureCountByHost[p.SenderAndReceiverHosts[Uplink]]++
+	s.failureCountByHost[p.SenderAndReceiverHosts[Downlink]]++
 }
 
 // failuresWithoutSuccess returns the number of failed probes of a worker's
@@ -157,7 +157,7 @@ type concurrentProbes struct {
 }
 
 func (c *concurrentProbes) tryAdd(p Probe) bool {
-	from, to := &c.linkInUse[p.EndpointHosts[Uplink]][Uplink], &c.linkInUse[p.EndpointHosts[Downlink]][Downlink]
+	from, to := &c.linkInUse[p.SenderAndReceiverHosts[Uplink]][Uplink], &c.linkInUse[p.SenderAndReceiverHosts[Downlink]][Downlink]
 	if *from || *to {
 		return false
 	}
@@ -174,16 +174,16 @@ func (s *Scan) NextProbes() (probes []Probe, needsQuietNetwork bool) {
 	s.fastLinkRates = BandwidthByDirection{s.medianFastRate(Uplink), s.medianFastRate(Downlink)}
 	batch := concurrentProbes{linkInUse: make([][2]bool, len(s.hosts))}
 	s.pendingProbes = slices.DeleteFunc(s.pendingProbes, func(p Probe) bool {
-		from, to := p.EndpointHosts[Uplink], p.EndpointHosts[Downlink]
+		from, to := p.SenderAndReceiverHosts[Uplink], p.SenderAndReceiverHosts[Downlink]
 		seemsSlow := len(s.slowResultsWithFastPeer(from, Uplink)) > 0 || len(s.slowResultsWithFastPeer(to, Downlink)) > 0
 		return seemsSlow || !s.canProbe(from, to) || batch.tryAdd(p)
 	})
 	if p, shouldRepeat := s.findFastOutlier(); shouldRepeat && len(batch.probes) == 0 {
 		s.outlierRetryCount++
-		for d, host := range p.EndpointHosts {
+		for d, host := range p.SenderAndReceiverHosts {
 			s.resultsByHost[host][d] = slices.DeleteFunc(s.resultsByHost[host][d], func(x probeResult) bool { return x.Probe == p })
 		}
-		return []Probe{{p.EndpointHosts, true}}, true
+		return []Probe{{p.SenderAndReceiverHosts, true}}, true
 	}
 	if len(batch.probes) == 0 {
 		s.addLongProbes(&batch, false)
@@ -206,7 +206,7 @@ func (s *Scan) findFastOutlier() (p Probe, repeat bool) {
 			switch {
 			case x.bytesPerSecond < slowLinkBandwidthRatio*min(s.fastLinkRates[Uplink], s.fastLinkRates[Downlink]):
 				fastMinusSlowCount--
-			case x.LongDuration:
+			case x.IsLongProbe:
 				return p, false
 			default:
 				fastMinusSlowCount++
@@ -226,13 +226,13 @@ func (s *Scan) findFastOutlier() (p Probe, repeat bool) {
 func (s *Scan) addLongProbes(batch *concurrentProbes, background bool) {
 	for host, h := range s.hosts {
 		for _, d := range bothDirections {
-			if h.ProbeInBackground != background || s.longProbeCounts[host][d] == maxLongProbesPerLink || s.isClassified(host, d) {
+			if h.ProbeInBackground != background || s.longProbeCounts[host][d] == maxLongProbesPerLink || s.isKnownFastOrSlow(host, d) {
 				continue
 			}
 			for i := range s.hosts {
-				p, partner := Probe{LongDuration: true}, (host+1+s.longProbeCounts[host][d]+i)%len(s.hosts)
-				p.EndpointHosts[d], p.EndpointHosts[1-d] = host, partner
-				if s.canProbe(host, partner) && s.bestRate(partner, 1-d) >= s.minFastRate(host, d) && batch.tryAdd(p) {
+				p, partner := Probe{IsLongProbe: true}, (host+1+s.longProbeCounts[host][d]+i)%len(s.hosts)
+				p.SenderAndReceiverHosts[d], p.SenderAndReceiverHosts[1-d] = host, partner
+				if s.canProbe(host, partner) && s.bestRate(partner, 1-d) >= s.fastLinkThresholdRate(host, d) && batch.tryAdd(p) {
 					s.longProbeCounts[host][d]++
 					break
 				}
@@ -272,23 +272,23 @@ func (s *Scan) medianFastRate(d Direction) float64 {
 	return rates[(first+len(rates)-1)/2]
 }
 
-// referenceRates returns the bandwidths of the fast links, with which a host's
+// fastLinkRatesSeenFrom returns the bandwidths of the fast links, with which a host's
 // link is compared. The two directions are swapped for the leader's host,
 // because the leader receives what the workers send.
-func (s *Scan) referenceRates(host int) BandwidthByDirection {
+func (s *Scan) fastLinkRatesSeenFrom(host int) BandwidthByDirection {
 	if host == LeaderHostIndex {
 		return BandwidthByDirection{s.fastLinkRates[Downlink], s.fastLinkRates[Uplink]}
 	}
 	return s.fastLinkRates
 }
 
-func (s *Scan) minFastRate(host int, d Direction) float64 {
-	return slowLinkBandwidthRatio * s.referenceRates(host)[d]
+func (s *Scan) fastLinkThresholdRate(host int, d Direction) float64 {
+	return slowLinkBandwidthRatio * s.fastLinkRatesSeenFrom(host)[d]
 }
 
 func (s *Scan) isFast(host int, d Direction) bool {
 	rate := s.bestRate(host, d)
-	return rate > 0 && rate >= s.minFastRate(host, d)
+	return rate > 0 && rate >= s.fastLinkThresholdRate(host, d)
 }
 
 // slowResultsWithFastPeer returns the evidence that a host's link is slow in
@@ -296,36 +296,36 @@ func (s *Scan) isFast(host int, d Direction) bool {
 // returns nothing if any probe has shown the link to be fast.
 func (s *Scan) slowResultsWithFastPeer(host int, d Direction) (found []probeResult) {
 	for _, x := range s.resultsByHost[host][d] {
-		if !s.isFast(host, d) && s.bestRate(x.EndpointHosts[1-d], 1-d) >= s.minFastRate(host, d) {
+		if !s.isFast(host, d) && s.bestRate(x.SenderAndReceiverHosts[1-d], 1-d) >= s.fastLinkThresholdRate(host, d) {
 			found = append(found, x)
 		}
 	}
 	return found
 }
 
-// isClassified reports whether a host's link is known to be fast, or proven
+// isKnownFastOrSlow reports whether a host's link is known to be fast, or proven
 // slow, in the direction d. The probes of a slow link agree with each other,
 // whereas those of a machine with busy CPUs scatter. So a link with scattered
 // results stays unclassified until it has used up its long probes.
-func (s *Scan) isClassified(host int, d Direction) bool {
+func (s *Scan) isKnownFastOrSlow(host int, d Direction) bool {
 	slowResults, rate := s.slowResultsWithFastPeer(host, d), s.bestRate(host, d)
-	if !slices.ContainsFunc(slowResults, func(x probeResult) bool { return x.LongDuration }) {
+	if !slices.ContainsFunc(slowResults, func(x probeResult) bool { return x.IsLongProbe }) {
 		return s.isFast(host, d)
 	}
-	if doubtful := rate > VerySlowLinkBandwidthRatio*s.referenceRates(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbesPerLink {
-		slowResults = slices.DeleteFunc(slowResults, func(x probeResult) bool { return maxAgreeingProbeRatio*x.bytesPerSecond < rate })
+	if doubtful := rate > VerySlowLinkBandwidthRatio*s.fastLinkRatesSeenFrom(host)[d]; doubtful && s.longProbeCounts[host][d] < maxLongProbesPerLink {
+		slowResults = slices.DeleteFunc(slowResults, func(x probeResult) bool { return maxRateRatioOfAgreeingProbes*x.bytesPerSecond < rate })
 	}
-	previous := s.hosts[host].PreviousLink
-	return len(slowResults) >= 2 || previous.IsSlowIn(d) && withinFactor(previous.MeasuredRates[d], rate, maxAgreeingProbeRatio)
+	previous := s.hosts[host].PreviousScanResult
+	return len(slowResults) >= 2 || previous.IsSlowIn(d) && withinFactor(previous.MeasuredRates[d], rate, maxRateRatioOfAgreeingProbes)
 }
 
 // Link returns the measured bandwidths of a host's network link. Call it once
 // the scan is complete. A direction that the scan could not classify has the
 // bandwidth 0.
 func (s *Scan) Link(host int) Link {
-	l := Link{FastLinkRates: s.referenceRates(host)}
+	l := Link{TypicalFastLinkRates: s.fastLinkRatesSeenFrom(host)}
 	for _, d := range bothDirections {
-		if s.isClassified(host, d) {
+		if s.isKnownFastOrSlow(host, d) {
 			l.MeasuredRates[d] = s.bestRate(host, d)
 		}
 	}

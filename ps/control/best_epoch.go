@@ -13,10 +13,10 @@ func StepSequenceWithEarlyStop(r *api.JobRecord, seq job.Sequence) job.Sequence 
 	return seq
 }
 
-// UnrecordedBestCheckpointStep returns the step of the job's best committed evaluation,
+// PendingBestCheckpointStep returns the step of the job's best committed evaluation,
 // if the Raft log has not recorded that step's checkpoint as the best one yet.
 // Otherwise it returns 0.
-func UnrecordedBestCheckpointStep(r *api.JobRecord) uint64 {
+func PendingBestCheckpointStep(r *api.JobRecord) uint64 {
 	if best := r.Standing.GetBest().GetStep(); best != r.Best.GetStep() {
 		return best
 	}
@@ -31,7 +31,7 @@ func MayBecomeBestCheckpoint(r *api.JobRecord, step int) bool {
 	if r.Submit.CheckpointBest == "" {
 		return false
 	}
-	return uint64(step) > r.Committed || step > 0 && uint64(step) == UnrecordedBestCheckpointStep(r)
+	return uint64(step) > r.Committed || step > 0 && uint64(step) == PendingBestCheckpointStep(r)
 }
 
 // RetainsCheckpointAsBest reports whether a replica must keep the checkpoint at step when it
@@ -49,13 +49,13 @@ func (c *FSM) recordCheckpoint(file *api.CheckpointRecord) {
 	if r == nil {
 		return
 	}
-	if file.Step > 0 && file.Step == UnrecordedBestCheckpointStep(r) {
+	if file.Step > 0 && file.Step == PendingBestCheckpointStep(r) {
 		r.Best, r.BestCheckpoint = r.Standing.Best, file
 		c.jobs.put(r)
 	}
 	if file.Step > r.Checkpoint.GetStep() {
 		r.Checkpoint = file
-		completePauseIfSaved(r)
+		completePauseIfCheckpointed(r)
 		c.jobs.put(r)
 	}
 }

@@ -20,7 +20,7 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 	if !continuesCommittedSteps || len(s.Rows) == 0 {
 		return nil
 	}
-	recipe, err := c.jobs.recipeOf(r)()
+	recipe, err := c.jobs.lazyRecipeOf(r)()
 	if err != nil {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 		return nil
 	}
 	for i, row := range s.Rows {
-		if state.CheckMetrics(recipe.Data.Answers(), seq.At(int(s.First)+i), row.Measured) != nil {
+		if state.ValidateEvaluationMetrics(recipe.Data.Answers(), seq.At(int(s.First)+i), row.Measured) != nil {
 			return nil
 		}
 	}
@@ -100,6 +100,6 @@ func (c *FSM) updateJobRecordFromLedgerRow(r *api.JobRecord, row *api.LedgerRow)
 // InitialChainHash returns a job's chain hash before step 0. The chain hash is
 // a running hash that starts from the recipe and the initial state, and then
 // covers each gradient. ok is false if the job has not started.
-func InitialChainHash(r *api.JobRecord) (c digest.Sum, ok bool) {
+func InitialChainHash(r *api.JobRecord) (hash digest.Sum, ok bool) {
 	return digest.FromBytes(r.GetStart().GetChain())
 }

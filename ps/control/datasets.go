@@ -26,9 +26,9 @@ type DatasetInfo struct {
 	// CommittedUnixNanos is when the Raft log recorded the dataset, in Unix nanoseconds, or 0
 	// if unknown.
 	CommittedUnixNanos int64
-	// LastUsedUnixNanos is the latest end time, in Unix nanoseconds, of a deleted job that used the
+	// LastDeletedJobUseUnixNanos is the latest end time, in Unix nanoseconds, of a deleted job that used the
 	// dataset, or 0 if there is none.
-	LastUsedUnixNanos int64
+	LastDeletedJobUseUnixNanos int64
 }
 
 // Datasets returns all datasets and blobs that were ever committed, including
@@ -39,7 +39,7 @@ func (c *FSM) Datasets() map[digest.Sum]DatasetInfo {
 	sets := map[digest.Sum]DatasetInfo{}
 	for name, r := range c.state.Sets {
 		if sum, err := digest.Parse(name); err == nil {
-			sets[sum] = DatasetInfo{ExternalLocation: r.Place, DeletionCount: r.Deletions, CommittedUnixNanos: r.CommittedUnixNanos, LastUsedUnixNanos: r.UsedUnixNanos}
+			sets[sum] = DatasetInfo{ExternalLocation: r.Place, DeletionCount: r.Deletions, CommittedUnixNanos: r.CommittedUnixNanos, LastDeletedJobUseUnixNanos: r.UsedUnixNanos}
 		}
 	}
 	for _, b := range c.state.Manifests {
@@ -52,10 +52,10 @@ func (c *FSM) Datasets() map[digest.Sum]DatasetInfo {
 	return sets
 }
 
-// recipeManifests returns the manifest digests, in hex, of a submitted job's
+// inputManifestDigests returns the manifest digests, in hex, of a submitted job's
 // dataset, starting weights and teacher model. The last two are "" if the job
 // has none, and all are "" if the job's recipe cannot be parsed.
-func recipeManifests(s *api.JobSubmit) (dataset, startWeights, teacher string) {
+func inputManifestDigests(s *api.JobSubmit) (dataset, startWeights, teacher string) {
 	var r job.Recipe
 	if json.Unmarshal(s.Recipe, &r) != nil {
 		return "", "", ""
@@ -63,16 +63,18 @@ func recipeManifests(s *api.JobSubmit) (dataset, startWeights, teacher string) {
 	return r.Data.Manifest, r.Stored().Manifest, r.Teacher.Loaded.Manifest
 }
 
-// BlobManifestsOf returns the manifest digests, in hex, of a job's stored blobs: its
+// BlobManifestDigestsOf returns the manifest digests, in hex, of a job's stored blobs: its
 // starting weights, its teacher model, and its cross-validation's held-out
 // predictions, as far as the job has them.
-func BlobManifestsOf(r *api.JobRecord) []string {
+func BlobManifestDigestsOf(r *api.JobRecord) []string {
 	return slices.DeleteFunc([]string{r.StartSet, r.TeacherSet, r.CrossValidation.GetManifest()}, func(name string) bool { return name == "" })
 }
 
-// AllManifestsOf returns the manifest digests, in hex, of all stored data that a job
+// AllManifestDigestsOf returns the manifest digests, in hex, of all stored data that a job
 // refers to: its dataset, and its blobs such as starting weights.
-func AllManifestsOf(r *api.JobRecord) []string { return append(BlobManifestsOf(r), r.DataSet) }
+func AllManifestDigestsOf(r *api.JobRecord) []string {
+	return append(BlobManifestDigestsOf(r), r.DataSet)
+}
 
 // mutableDatasetRecord returns the FSM's record of a dataset, and creates the
 // record if there is none. The caller may change it in place.
@@ -112,14 +114,14 @@ func (c *FSM) commitDataset(d *api.DataCommit, nowUnixNanos int64) {
 
 func (c *FSM) deleteDatasetIfUnused(d *api.DataDelete) {
 	needsDataset := func(r *api.JobRecord) bool {
-		return slices.Contains(AllManifestsOf(r), d.Manifest) && (d.Policy != nil || !c.isDeletable(r))
+		return slices.Contains(AllManifestDigestsOf(r), d.Manifest) && (d.Policy != nil || !c.isJobDeletableLocked(r))
 	}
 	if c.state.Sets[d.Manifest].GetDeletions() == d.Deletions && !c.isStaleRetentionPolicy(d.Policy) && !slices.ContainsFunc(c.jobs.all, needsDataset) {
-		c.dropDataset(d.Manifest)
+		c.markDatasetDeleted(d.Manifest)
 	}
 }
 
-func (c *FSM) dropDataset(manifestHex string) {
+func (c *FSM) markDatasetDeleted(manifestHex string) {
 	sum, err := hex.DecodeString(manifestHex)
 	if i := c.committedManifestIndex(sum); err == nil && i >= 0 {
 		c.state.Manifests = slices.Delete(c.state.Manifests, i, i+1)
@@ -129,15 +131,15 @@ func (c *FSM) dropDataset(manifestHex string) {
 	}
 }
 
-// releaseDatasets runs after jobs have been deleted. It records when those jobs
+// releaseDatasetsOfDeletedJobs runs after jobs have been deleted. It records when those jobs
 // last used their datasets, for the retention policy. It also deletes the jobs'
 // blobs and cross-validation fold datasets that no remaining job uses.
-func (c *FSM) releaseDatasets(deleted []*api.JobRecord) {
+func (c *FSM) releaseDatasetsOfDeletedJobs(deletedJobs []*api.JobRecord) {
 	unused := map[string]bool{}
-	for _, r := range deleted {
+	for _, r := range deletedJobs {
 		set := c.mutableDatasetRecord(r.DataSet)
 		set.UsedUnixNanos = max(set.UsedUnixNanos, r.EndedUnixNanos)
-		for _, name := range c.manifestsOwnedBy(r) {
+		for _, name := range c.manifestsDeletedWithJob(r) {
 			unused[name] = true
 		}
 	}
@@ -145,13 +147,13 @@ func (c *FSM) releaseDatasets(deleted []*api.JobRecord) {
 		if len(unused) == 0 {
 			return
 		}
-		for _, name := range AllManifestsOf(r) {
+		for _, name := range AllManifestDigestsOf(r) {
 			delete(unused, name)
 		}
 	}
 	// Go's random map order is safe in the FSM here, because dropping the
 	// datasets in any order gives the same state.
 	for name := range unused {
-		c.dropDataset(name)
+		c.markDatasetDeleted(name)
 	}
 }

@@ -19,25 +19,25 @@ const RetentionKeepTag = "keep"
 // yet.
 type tombstone [8]byte
 
-func tombstoneOf(kind, id string) tombstone {
-	sum := sha256.Sum256([]byte(kind + " " + id))
+func tombstoneOf(prefix, id string) tombstone {
+	sum := sha256.Sum256([]byte(prefix + " " + id))
 	return tombstone(sum[:])
 }
 
-// jobIDTombstone and requestIDTombstone are the prefixes that are hashed with
+// jobIDTombstonePrefix and requestIDTombstonePrefix are the prefixes that are hashed with
 // an ID to form its tombstone, so that a job ID and an equal request ID get
 // different tombstones.
-const jobIDTombstone, requestIDTombstone = "job", "request"
+const jobIDTombstonePrefix, requestIDTombstonePrefix = "job", "request"
 
-func (c *FSM) addTombstone(kind, id string) {
-	if t := tombstoneOf(kind, id); id != "" {
+func (c *FSM) addTombstone(prefix, id string) {
+	if t := tombstoneOf(prefix, id); id != "" {
 		c.state.Tombstones = append(c.state.Tombstones, t[:]...)
 		c.jobs.tombstones[t] = true
 	}
 }
 
-func (c *FSM) hasTombstone(kind, id string) bool {
-	return len(c.jobs.tombstones) > 0 && c.jobs.tombstones[tombstoneOf(kind, id)]
+func (c *FSM) hasTombstone(prefix, id string) bool {
+	return len(c.jobs.tombstones) > 0 && c.jobs.tombstones[tombstoneOf(prefix, id)]
 }
 
 // IsJobDeleted reports whether the job with this ID once existed and has been
@@ -45,7 +45,7 @@ func (c *FSM) hasTombstone(kind, id string) bool {
 func (c *FSM) IsJobDeleted(jobID string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.find(jobID) == nil && c.hasTombstone(jobIDTombstone, jobID)
+	return c.jobs.find(jobID) == nil && c.hasTombstone(jobIDTombstonePrefix, jobID)
 }
 
 // JobIDForRequest returns the ID of the job that the submission with requestID
@@ -54,15 +54,15 @@ func (c *FSM) IsJobDeleted(jobID string) bool {
 func (c *FSM) JobIDForRequest(requestID string) (jobID string, deleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.jobs.jobIDByRequestID[requestID], c.hasTombstone(requestIDTombstone, requestID)
+	return c.jobs.jobIDByRequestID[requestID], c.hasTombstone(requestIDTombstonePrefix, requestID)
 }
 
 // canSubmit reports whether the FSM may accept a job submission. The job ID
 // must be unused, the request ID must not be that of a deleted job, and the
 // job's dataset, starting weights and teacher model must not have been deleted.
 func (c *FSM) canSubmit(s *api.JobSubmit) bool {
-	set, startWeights, teacher := recipeManifests(s)
-	isNew := c.jobs.find(s.Job) == nil && !c.hasTombstone(jobIDTombstone, s.Job) && !c.hasTombstone(requestIDTombstone, s.RequestId)
+	set, startWeights, teacher := inputManifestDigests(s)
+	isNew := c.jobs.find(s.Job) == nil && !c.hasTombstone(jobIDTombstonePrefix, s.Job) && !c.hasTombstone(requestIDTombstonePrefix, s.RequestId)
 	inputDeleted := c.state.Sets[set].GetDeleted() || c.state.Sets[startWeights].GetDeleted() || c.state.Sets[teacher].GetDeleted()
 	return isNew && !inputDeleted
 }
@@ -72,15 +72,15 @@ func (c *FSM) canSubmit(s *api.JobSubmit) bool {
 func (c *FSM) IsJobDeletable(r *api.JobRecord) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.isDeletable(r)
+	return c.isJobDeletableLocked(r)
 }
 
-func (c *FSM) isDeletable(r *api.JobRecord) bool {
+func (c *FSM) isJobDeletableLocked(r *api.JobRecord) bool {
 	if r == nil || !r.Phase.Ended() && !c.Mutations.DeleteUnfinishedJobs {
 		return false
 	}
 	neededBySweep := c.isTrialOfUnfinishedSweep(r) && !c.Mutations.DeleteTrialsOfUnfinishedSweep
-	return !neededBySweep && !c.isFoldOfUnfinishedJob(r)
+	return !neededBySweep && !c.isFoldOfUnfinishedParent(r)
 }
 
 // HasKeepTag reports whether a job has the tag RetentionKeepTag, which exempts it from
@@ -113,9 +113,9 @@ func (c *FSM) deleteJobs(d *api.JobDelete) (deleted []string) {
 	for _, id := range d.Jobs {
 		r := c.jobs.find(id)
 		protectedByTag := d.Policy != nil && HasKeepTag(r)
-		if c.isDeletable(r) && !c.hasTombstone(jobIDTombstone, id) && !protectedByTag {
-			c.addTombstone(jobIDTombstone, id)
-			c.addTombstone(requestIDTombstone, r.Submit.RequestId)
+		if c.isJobDeletableLocked(r) && !c.hasTombstone(jobIDTombstonePrefix, id) && !protectedByTag {
+			c.addTombstone(jobIDTombstonePrefix, id)
+			c.addTombstone(requestIDTombstonePrefix, r.Submit.RequestId)
 			records, deleted = append(records, r), append(deleted, id)
 		}
 	}
@@ -123,6 +123,6 @@ func (c *FSM) deleteJobs(d *api.JobDelete) (deleted []string) {
 	for _, r := range records {
 		c.deleteSweepIfEmpty(r)
 	}
-	c.releaseDatasets(records)
+	c.releaseDatasetsOfDeletedJobs(records)
 	return deleted
 }

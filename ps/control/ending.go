@@ -70,10 +70,10 @@ func (c *FSM) endJobWithDisputedResult(s *api.JobSuspect, nowUnixNanos int64) {
 	end(s.Job, &api.Ending{Phase: api.Phase_PHASE_SUSPECT, Reason: s.Evidence}, nowUnixNanos)
 }
 
-// EndingOf returns a job's terminal phase, reason and cause, or nil if the job
-// has not ended. Records from log versions 1 and 2 have no cause, so EndingOf
+// TerminalStatusOf returns a job's terminal phase, reason and cause, or nil if the job
+// has not ended. Records from log versions 1 and 2 have no cause, so TerminalStatusOf
 // recognises a diverged job by the text of its reason.
-func EndingOf(r *api.JobRecord) *api.Ending {
+func TerminalStatusOf(r *api.JobRecord) *api.Ending {
 	if !r.GetPhase().Ended() {
 		return nil
 	}

@@ -76,11 +76,11 @@ func TestEndingsHaveTheirCause(t *testing.T) {
 		{&api.JobRecord{Phase: api.Phase_PHASE_FAILED, Reason: released}, api.Cause_CAUSE_DIVERGED},
 		{&api.JobRecord{Phase: api.Phase_PHASE_FAILED, Reason: "other words"}, api.Cause_CAUSE_UNSPECIFIED},
 	} {
-		if e := EndingOf(c.record); e.GetCause() != c.want || e.GetPhase() != c.record.Phase {
+		if e := TerminalStatusOf(c.record); e.GetCause() != c.want || e.GetPhase() != c.record.Phase {
 			t.Errorf("%v ends with %v, want %v", c.record, e, c.want)
 		}
 	}
-	if e := EndingOf(&api.JobRecord{Phase: api.Phase_PHASE_PAUSED}); e != nil {
+	if e := TerminalStatusOf(&api.JobRecord{Phase: api.Phase_PHASE_PAUSED}); e != nil {
 		t.Errorf("a paused job has ended: %v", e)
 	}
 }

@@ -46,10 +46,10 @@ func (c *FSM) JobsAwaitingFoldEvaluation() []*api.JobRecord {
 func (c *FSM) FoldJobs(parentJobID string) []*api.JobRecord {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.foldJobs(parentJobID)
+	return c.foldJobsLocked(parentJobID)
 }
 
-func (c *FSM) foldJobs(parentJobID string) (all []*api.JobRecord) {
+func (c *FSM) foldJobsLocked(parentJobID string) (all []*api.JobRecord) {
 	for fold := range job.MaxFolds {
 		if r := c.jobs.find(job.FoldID(parentJobID, fold)); r != nil {
 			all = append(all, r)
@@ -74,7 +74,7 @@ func (c *FSM) dependentFoldJobs(parentJobID string) []*api.JobRecord {
 	if c.state.Version < CrossValidationLogVersion {
 		return nil
 	}
-	return c.foldJobs(parentJobID)
+	return c.foldJobsLocked(parentJobID)
 }
 
 // cancelFoldJobs cancels the fold jobs of a cross-validation whose parent job
@@ -86,17 +86,17 @@ func (c *FSM) cancelFoldJobs(parentJobID string, nowUnixNanos int64) {
 	}
 }
 
-// isFoldOfUnfinishedJob reports whether r is a fold job of a cross-validation
+// isFoldOfUnfinishedParent reports whether r is a fold job of a cross-validation
 // whose parent job waits for its folds and has not ended.
-func (c *FSM) isFoldOfUnfinishedJob(r *api.JobRecord) bool {
+func (c *FSM) isFoldOfUnfinishedParent(r *api.JobRecord) bool {
 	parent := c.jobs.find(rundir.FoldOf(r.Submit.Job))
 	return parent.GetAwaitsFolds() && !parent.Phase.Ended()
 }
 
-// deactivateTrainedJob marks a cross-validation's parent job as trained, and
+// markFinalModelTrained marks a cross-validation's parent job as trained, and
 // deactivates it so that the replicas free its memory. The job stays queued, or
 // paused if a pause was pending, until the folds' result is recorded.
-func deactivateTrainedJob(r *api.JobRecord) {
+func markFinalModelTrained(r *api.JobRecord) {
 	phase := api.Phase_PHASE_QUEUED
 	if r.Phase == api.Phase_PHASE_PAUSING {
 		phase = api.Phase_PHASE_PAUSED
@@ -105,7 +105,7 @@ func deactivateTrainedJob(r *api.JobRecord) {
 	deactivateJob(r, phase)
 }
 
-func (c *FSM) recordCrossValidation(e *api.JobCrossValidated, nowUnixNanos int64) {
+func (c *FSM) recordCrossValidationResult(e *api.JobCrossValidated, nowUnixNanos int64) {
 	r := c.jobs.cloneForUpdate(e.Job)
 	awaitsResult := r.GetTrained() && !r.Phase.Ended()
 	acceptsResult := awaitsResult || r.GetPhase() == api.Phase_PHASE_FINISHED
@@ -137,13 +137,13 @@ func (c *FSM) recordCrossValidation(e *api.JobCrossValidated, nowUnixNanos int64
 	c.endJobNow(e.Job, &api.Ending{Phase: api.Phase_PHASE_FINISHED}, nowUnixNanos)
 }
 
-// manifestsOwnedBy returns the manifest digests of the stored data that is
+// manifestsDeletedWithJob returns the manifest digests of the stored data that is
 // deleted together with the job r, unless another job uses it. That data is the
 // job's blobs (starting weights, teacher model and held-out predictions) and,
 // for a cross-validation's fold job, its copy of the dataset.
-func (c *FSM) manifestsOwnedBy(r *api.JobRecord) []string {
+func (c *FSM) manifestsDeletedWithJob(r *api.JobRecord) []string {
 	if c.state.Version >= CrossValidationLogVersion && rundir.IsFold(r.Submit.Job) {
-		return AllManifestsOf(r)
+		return AllManifestDigestsOf(r)
 	}
-	return BlobManifestsOf(r)
+	return BlobManifestDigestsOf(r)
 }

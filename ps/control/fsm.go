@@ -53,7 +53,7 @@ type FSM struct {
 	Mutations Mutations
 
 	// applyMu is held from the start of applying a log entry until the onChange
-	// callback has returned. AwaitOnChange uses it to wait for that callback.
+	// callback has returned. WaitForOnChangeCallback uses it to wait for that callback.
 	applyMu sync.Mutex
 
 	mu sync.Mutex
@@ -137,7 +137,7 @@ func (c *FSM) Job(jobID string) *api.JobRecord {
 // callers must not change the result's slices.
 func (c *FSM) Recipe(r *api.JobRecord) (job.Recipe, error) {
 	c.mu.Lock()
-	recipe := c.jobs.recipeOf(r)
+	recipe := c.jobs.lazyRecipeOf(r)
 	c.mu.Unlock()
 	return recipe()
 }
@@ -161,10 +161,10 @@ func (c *FSM) QueueLen() int {
 	return len(c.jobs.queued)
 }
 
-// QueueRevision returns a counter that increases whenever the queue of jobs that
+// JobQueueRevision returns a counter that increases whenever the queue of jobs that
 // wait for admission changes. Callers use it to detect changes without copying
 // the queue.
-func (c *FSM) QueueRevision() uint64 {
+func (c *FSM) JobQueueRevision() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs.queueRevision
@@ -190,7 +190,7 @@ func (c *FSM) Apply(l *raft.Log) any {
 	change := c.applyEntry(entry)
 	c.updateSweeps(entry.UnixNanos)
 	c.autoAdmitJobUnderLogVersion1()
-	c.updateIdleTimes(entry.UnixNanos)
+	c.updateJobSuspendedTimes(entry.UnixNanos)
 	change.RaftIndex, change.UpdatedJobs = l.Index, c.jobs.takeChanged()
 	c.mu.Unlock()
 	failpoint.Pass(failpoint.AfterCommit)
@@ -198,10 +198,10 @@ func (c *FSM) Apply(l *raft.Log) any {
 	return nil
 }
 
-// AwaitOnChange blocks until the onChange callback has returned for the log
+// WaitForOnChangeCallback blocks until the onChange callback has returned for the log
 // entry that is being applied, if there is one. Afterwards, onChange has been
 // told of every entry whose effect the caller has already read from the FSM.
-func (c *FSM) AwaitOnChange() {
+func (c *FSM) WaitForOnChangeCallback() {
 	c.applyMu.Lock()
 	defer c.applyMu.Unlock()
 }
@@ -215,11 +215,11 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_KeysRevoke:
 		c.state.Revocations = append(c.state.Revocations, b.KeysRevoke.List)
 	case *api.Entry_TokensEnable:
-		c.enableTokens(b.TokensEnable)
+		c.enableJoinTokens(b.TokensEnable)
 	case *api.Entry_TokenPut:
-		c.putToken(b.TokenPut)
+		c.addOrRevokeJoinToken(b.TokenPut)
 	case *api.Entry_TokenUse:
-		c.useToken(b.TokenUse)
+		c.redeemJoinToken(b.TokenUse)
 	case *api.Entry_DataCommit:
 		c.commitDataset(b.DataCommit, e.UnixNanos)
 	case *api.Entry_DataDelete:
@@ -229,7 +229,7 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_JobSubmit:
 		c.submitJob(b.JobSubmit, nil, e.UnixNanos)
 	case *api.Entry_SweepPart:
-		c.addSweepPart(b.SweepPart, e.UnixNanos)
+		c.addSweepSubmissionPart(b.SweepPart, e.UnixNanos)
 	case *api.Entry_SweepCancel:
 		c.cancelSweep(b.SweepCancel.Sweep, e.UnixNanos)
 	case *api.Entry_JobAdmit:
@@ -251,9 +251,9 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_JobUnfamiliar:
 		c.recordOutOfDistributionCount(b.JobUnfamiliar)
 	case *api.Entry_JobCrossValidated:
-		c.recordCrossValidation(b.JobCrossValidated, e.UnixNanos)
+		c.recordCrossValidationResult(b.JobCrossValidated, e.UnixNanos)
 	case *api.Entry_JobLabel:
-		c.updateLabels(b.JobLabel)
+		c.updateJobTagsAndNotes(b.JobLabel)
 	case *api.Entry_JobFinished:
 		c.finishJob(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:

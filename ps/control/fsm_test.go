@@ -541,7 +541,7 @@ func TestAwaitOnChangeWaitsForTheCallback(t *testing.T) {
 	var applying sync.WaitGroup
 	applying.Go(func() { give(c, submitEntry("a")) })
 	<-entered
-	c.AwaitOnChange()
+	c.WaitForOnChangeCallback()
 	if !told.Load() {
 		t.Error("AwaitOnChange returned while the callback ran")
 	}

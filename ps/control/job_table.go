@@ -25,7 +25,7 @@ type jobTable struct {
 	awaitingFoldEvaluation sortedJobList
 	// recipesByJob caches the parsed recipe (the training configuration) of
 	// each active job, by job ID.
-	recipesByJob  map[string]recipeFunc
+	recipesByJob  map[string]lazyRecipe
 	queueRevision uint64
 	// changedByCurrentEntry collects the job records that the log entry being
 	// applied has added or replaced.
@@ -33,7 +33,7 @@ type jobTable struct {
 }
 
 func newJobTable() jobTable {
-	return jobTable{byID: map[string]*api.JobRecord{}, jobIDByRequestID: map[string]string{}, tombstones: map[tombstone]bool{}, recipesByJob: map[string]recipeFunc{}}
+	return jobTable{byID: map[string]*api.JobRecord{}, jobIDByRequestID: map[string]string{}, tombstones: map[tombstone]bool{}, recipesByJob: map[string]lazyRecipe{}}
 }
 
 // find returns a job's record, or nil if there is no such job. The caller must
@@ -59,7 +59,7 @@ func (t *jobTable) updateIndexes(r *api.JobRecord) {
 	// A new record, or one from a Raft snapshot of log version 1, does not
 	// have its manifest digests yet. Copy them from the job's recipe.
 	if r.DataSet == "" {
-		r.DataSet, r.StartSet, r.TeacherSet = recipeManifests(r.Submit)
+		r.DataSet, r.StartSet, r.TeacherSet = inputManifestDigests(r.Submit)
 	}
 	t.byID[r.Submit.Job] = r
 	t.jobIDByRequestID[r.Submit.RequestId] = r.Submit.Job
@@ -67,25 +67,25 @@ func (t *jobTable) updateIndexes(r *api.JobRecord) {
 	t.active.putOrRemove(r, r.Active)
 	t.awaitingFoldEvaluation.putOrRemove(r, needsFoldEvaluation(r))
 	if r.Active {
-		t.recipesByJob[r.Submit.Job] = t.recipeOf(r)
+		t.recipesByJob[r.Submit.Job] = t.lazyRecipeOf(r)
 	} else {
 		delete(t.recipesByJob, r.Submit.Job)
 	}
-	if t.queued.putOrRemove(r, isAdmissible(r)) {
+	if t.queued.putOrRemove(r, isEligibleForAdmission(r)) {
 		t.queueRevision++
 	}
 }
 
-// recipeFunc returns a job's parsed recipe (its training configuration), and
+// lazyRecipe returns a job's parsed recipe (its training configuration), and
 // parses it only at the first call. All callers share the result's slices, and
 // must not change them.
-type recipeFunc func() (job.Recipe, error)
+type lazyRecipe func() (job.Recipe, error)
 
-// recipeOf returns a function that parses the job's recipe. For an active job
+// lazyRecipeOf returns a function that parses the job's recipe. For an active job
 // the function is cached, so the recipe is parsed only once. Every step commit
 // and every status request needs the recipe, and parsing is slow, because it
 // builds the list of the network's layers several times.
-func (t *jobTable) recipeOf(r *api.JobRecord) recipeFunc {
+func (t *jobTable) lazyRecipeOf(r *api.JobRecord) lazyRecipe {
 	if known := t.recipesByJob[r.Submit.Job]; known != nil {
 		return known
 	}

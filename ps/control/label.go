@@ -5,11 +5,11 @@ import (
 	"convoy/job"
 )
 
-// updateLabels applies a JobLabel entry, which changes a job's tags and notes.
+// updateJobTagsAndNotes applies a JobLabel entry, which changes a job's tags and notes.
 // It ignores the entry if the job would have more than job.MaxTags tags. The
 // leader checks each entry before proposing it, but two concurrent entries can
 // exceed the limit together.
-func (c *FSM) updateLabels(l *api.JobLabel) {
+func (c *FSM) updateJobTagsAndNotes(l *api.JobLabel) {
 	r := c.jobs.cloneForUpdate(l.Job)
 	if r == nil {
 		return

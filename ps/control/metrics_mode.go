@@ -8,12 +8,12 @@ import (
 	"convoy/job"
 )
 
-// chooseMetricsMode decides at submission whether a job's evaluations never,
+// choosePerExampleMetricsMode decides at submission whether a job's evaluations never,
 // optionally or always include the metrics that need per-example predictions
 // (api.Measured). The choice is fixed for the job's lifetime. So a rolling
 // upgrade changes neither the instructions to the job's workers nor the format
 // of its results.
-func (c *FSM) chooseMetricsMode(s *api.JobSubmit, sweep *api.SweepPlan) api.Measuring {
+func (c *FSM) choosePerExampleMetricsMode(s *api.JobSubmit, sweep *api.SweepPlan) api.Measuring {
 	switch {
 	case c.state.Version < 3:
 		return api.Measuring_MEASURING_NEVER

@@ -4,22 +4,22 @@ import (
 	"convoy/api"
 )
 
-// WaitsAtRung reports whether a trial of a hyperparameter sweep has committed
+// TrialWaitsAtRung reports whether a trial of a hyperparameter sweep has committed
 // all steps up to its next rung of successive halving. The trial waits there
 // until the sweep promotes or prunes it.
-func WaitsAtRung(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
+func TrialWaitsAtRung(r *api.JobRecord) bool { return r.HoldStep > 0 && r.Committed >= r.HoldStep }
 
 // PausePending reports whether a running job must stop taking steps, save a
 // checkpoint and free its memory on the replicas. That is so if a user has
 // paused the job, the job is preempted, it has reached a rung of its
 // hyperparameter sweep, or it is about to end.
 func PausePending(r *api.JobRecord) bool {
-	mustStop := r.Yielding || WaitsAtRung(r) || r.Ending != nil
+	mustStop := r.Yielding || TrialWaitsAtRung(r) || r.Ending != nil
 	return r.Phase == api.Phase_PHASE_PAUSING || r.Phase == api.Phase_PHASE_RUNNING && mustStop
 }
 
-func isAdmissible(r *api.JobRecord) bool {
-	waitsForOtherJobs := WaitsAtRung(r) || r.Trained
+func isEligibleForAdmission(r *api.JobRecord) bool {
+	waitsForOtherJobs := TrialWaitsAtRung(r) || r.Trained
 	return r.Phase == api.Phase_PHASE_QUEUED && !r.Active && !waitsForOtherJobs
 }
 
@@ -40,9 +40,9 @@ func (c *FSM) submitJob(s *api.JobSubmit, sweep *api.SweepPlan, nowUnixNanos int
 		c.state.Submitted++
 		c.jobs.put(&api.JobRecord{
 			Submit: s, Number: c.state.Submitted, Phase: api.Phase_PHASE_QUEUED, SubmittedUnixNanos: nowUnixNanos, Tags: s.Tags, Notes: s.Notes,
-			Measuring: c.chooseMetricsMode(s, sweep), Carded: s.Card != nil && c.state.Version >= 3, Course: c.newTrainingCurve(),
+			Measuring: c.choosePerExampleMetricsMode(s, sweep), Carded: s.Card != nil && c.state.Version >= 3, Course: c.newTrainingCurve(),
 			AwaitsFolds:    c.state.Version >= CrossValidationLogVersion && isCrossValidation(s),
-			DescribesFiles: c.state.Version >= ModelCardFilesLogVersion && s.Card.GetFiles() != "",
+			DescribesFiles: c.state.Version >= CardImageFileFactsLogVersion && s.Card.GetFiles() != "",
 		})
 	}
 }
@@ -64,7 +64,7 @@ func JobMemoryPerReplica(r *api.JobRecord, limitBytes uint64) uint64 {
 // committed since.
 func (c *FSM) admitJob(a *api.JobAdmit) {
 	r := c.jobs.cloneForUpdate(a.Job)
-	if r == nil || !isAdmissible(r) || r.Admissions != a.Admissions {
+	if r == nil || !isEligibleForAdmission(r) || r.Admissions != a.Admissions {
 		return
 	}
 	usedBytes := JobMemoryPerReplica(r, a.Room)
@@ -92,9 +92,9 @@ func deactivateJob(r *api.JobRecord, phase api.Phase) {
 	r.Phase, r.Active, r.Yielding = phase, false, false
 }
 
-func (c *FSM) preemptJob(y *api.JobYield) {
-	r := c.jobs.cloneForUpdate(y.Job)
-	if !r.GetActive() || r.Admissions != y.Admissions || PausePending(r) {
+func (c *FSM) preemptJob(preemption *api.JobYield) {
+	r := c.jobs.cloneForUpdate(preemption.Job)
+	if !r.GetActive() || r.Admissions != preemption.Admissions || PausePending(r) {
 		return
 	}
 	if r.Start == nil {
@@ -120,7 +120,7 @@ func (c *FSM) finishJob(f *api.JobFinished, nowUnixNanos int64) {
 	}
 	r.LastDigest, r.LastDigestStep = f.StateDigest, f.Step
 	if r.AwaitsFolds && r.Ending == nil {
-		deactivateTrainedJob(r)
+		markFinalModelTrained(r)
 		c.jobs.put(r)
 		return
 	}
@@ -164,16 +164,16 @@ func (c *FSM) recordPauseStep(p *api.JobPaused) {
 	if len(p.StateDigest) > 0 {
 		r.LastDigest, r.LastDigestStep = p.StateDigest, p.Step
 	}
-	completePauseIfSaved(r)
+	completePauseIfCheckpointed(r)
 	c.jobs.put(r)
 }
 
-// completePauseIfSaved deactivates a job with a pending pause once a quorum has
+// completePauseIfCheckpointed deactivates a job with a pending pause once a quorum has
 // the checkpoint of the step at which the job stops. The job becomes PAUSED
 // after a user's pause, and QUEUED otherwise. A job that stops at step 0 needs
 // no checkpoint. A job that is about to end stays active until its JobEnd
 // entry, because its best checkpoint may not be recorded yet.
-func completePauseIfSaved(r *api.JobRecord) {
+func completePauseIfCheckpointed(r *api.JobRecord) {
 	pauseStepSaved := r.RestStep == r.Committed && r.Checkpoint.GetStep() == r.Committed
 	switch {
 	case !PausePending(r) || r.Ending != nil || !pauseStepSaved:
@@ -208,11 +208,11 @@ func (c *FSM) resumeJob(p *api.JobResume) {
 	}
 }
 
-// updateIdleTimes accounts for the time that started jobs spend paused or
+// updateJobSuspendedTimes accounts for the time that started jobs spend paused or
 // queued. It starts or stops the idle timer of each job that the current log
 // entry has changed. It starts no timer under log version 1, because replicas
 // of that release would not, and the FSMs would diverge.
-func (c *FSM) updateIdleTimes(nowUnixNanos int64) {
+func (c *FSM) updateJobSuspendedTimes(nowUnixNanos int64) {
 	// These records may be changed in place, because they are copies that
 	// no reader has seen yet.
 	for _, r := range c.jobs.changedByCurrentEntry {

@@ -51,7 +51,7 @@ func trialOutcome(r *api.JobRecord) api.Outcome {
 		return api.Outcome_OUTCOME_CANCELLED
 	case r.Phase.Ended():
 		return api.Outcome_OUTCOME_FAILED
-	case WaitsAtRung(r) && !r.Active:
+	case TrialWaitsAtRung(r) && !r.Active:
 		// An inactive trial at a rung has its checkpoint recorded. So it counts
 		// as waiting for the sweep's decision, even if a user has paused it.
 		return api.Outcome_OUTCOME_WAITING
@@ -142,7 +142,7 @@ func (c *FSM) promoteTrial(s *api.SweepRecord, t *api.Trial) {
 	r := c.jobs.cloneForUpdate(t.Job)
 	seq := stepSequenceOf(r)
 	r.HoldStep = uint64(nextRung(s).GetEpochs()) * uint64(seq.PerEpoch())
-	if r.HoldStep >= uint64(seq.ModelStep()) || WaitsAtRung(r) {
+	if r.HoldStep >= uint64(seq.ModelStep()) || TrialWaitsAtRung(r) {
 		r.HoldStep = 0
 	}
 	t.Outcome = api.Outcome_OUTCOME_PENDING

@@ -6,11 +6,11 @@ import (
 	"convoy/api"
 )
 
-// addSweepPart applies one of the log entries that together submit a
+// addSweepSubmissionPart applies one of the log entries that together submit a
 // hyperparameter sweep. It buffers the parts, and creates the sweep when the
 // last part arrives. A first part discards any incomplete earlier submission,
 // and a part that is out of order is ignored.
-func (c *FSM) addSweepPart(p *api.SweepPart, nowUnixNanos int64) {
+func (c *FSM) addSweepSubmissionPart(p *api.SweepPart, nowUnixNanos int64) {
 	id := p.Sweep.GetSweep()
 	wellFormed := id != "" && len(p.Jobs) > 0 && len(p.Jobs) == len(p.Sweep.Trials)
 	switch {
@@ -18,7 +18,7 @@ func (c *FSM) addSweepPart(p *api.SweepPart, nowUnixNanos int64) {
 		return
 	case p.First == 0:
 		c.sweeps.pendingSubmissionParts = nil
-	case !isNextSweepPart(p, c.sweeps.pendingSubmissionParts):
+	case !isNextSweepSubmissionPart(p, c.sweeps.pendingSubmissionParts):
 		return
 	}
 	c.sweeps.pendingSubmissionParts = append(c.sweeps.pendingSubmissionParts, p)
@@ -28,7 +28,7 @@ func (c *FSM) addSweepPart(p *api.SweepPart, nowUnixNanos int64) {
 	}
 }
 
-func isNextSweepPart(p *api.SweepPart, parts []*api.SweepPart) bool {
+func isNextSweepSubmissionPart(p *api.SweepPart, parts []*api.SweepPart) bool {
 	if len(parts) == 0 {
 		return false
 	}

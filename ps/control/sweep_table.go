@@ -31,7 +31,7 @@ func extractSweepTable(state *api.Control) sweepTable {
 	return t
 }
 
-func (t *sweepTable) searchByNumber(s *api.SweepRecord) (i int, found bool) {
+func (t *sweepTable) searchBySubmissionNumber(s *api.SweepRecord) (i int, found bool) {
 	return slices.BinarySearchFunc(t.all, s, func(a, b *api.SweepRecord) int { return cmp.Compare(a.Number, b.Number) })
 }
 
@@ -40,7 +40,7 @@ func (t *sweepTable) put(s *api.SweepRecord) {
 		t.byID = map[string]*api.SweepRecord{}
 	}
 	t.byID[s.Sweep] = s
-	if i, found := t.searchByNumber(s); found {
+	if i, found := t.searchBySubmissionNumber(s); found {
 		t.all[i] = s
 	} else {
 		t.all = slices.Insert(t.all, i, s)
@@ -77,7 +77,7 @@ func (c *FSM) deleteSweepIfEmpty(r *api.JobRecord) {
 	if s == nil || slices.ContainsFunc(s.Trials, func(t *api.Trial) bool { return c.jobs.find(t.Job) != nil }) {
 		return
 	}
-	i, _ := c.sweeps.searchByNumber(s)
+	i, _ := c.sweeps.searchBySubmissionNumber(s)
 	c.sweeps.all = slices.Delete(c.sweeps.all, i, i+1)
 	delete(c.sweeps.byID, s.Sweep)
 }

@@ -125,8 +125,8 @@ func TestValidationRanksTrials(t *testing.T) {
 		give(c, trialSteps(c.Job(id), 1, correct)[2], finishEntry(id, model+1))
 	}
 	give(c, trialSteps(c.Job("s3"), 10, validated["s3"])...)
-	if r := c.Job("s3"); WaitsAtRung(r) || r.Standing.StopStep != 10 {
-		t.Fatalf("a trial that stops early at a rung: held %v, %v", WaitsAtRung(r), r.Standing)
+	if r := c.Job("s3"); TrialWaitsAtRung(r) || r.Standing.StopStep != 10 {
+		t.Fatalf("a trial that stops early at a rung: held %v, %v", TrialWaitsAtRung(r), r.Standing)
 	}
 	test("s3", 10, 2)
 	for _, id := range []string{"s1", "s2", "s4"} {

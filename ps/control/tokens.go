@@ -27,23 +27,23 @@ func (c *FSM) RestoredFromBackup() bool {
 	return c.state.Restored
 }
 
-// TokenRecordsLost reports whether the cluster was restored from a backup that
+// TokenRecordsLostInRestore reports whether the cluster was restored from a backup that
 // did not include the records of join tokens and issued TLS keys.
-func (c *FSM) TokenRecordsLost() bool {
+func (c *FSM) TokenRecordsLostInRestore() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.TokenRecordsLost
 }
 
-// OwnerNames returns the set of the user names that own at least one job or
+// JobOwnerNames returns the set of the user names that own at least one job or
 // hyperparameter sweep.
-func (c *FSM) OwnerNames() map[string]bool {
+func (c *FSM) JobOwnerNames() map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.ownerNames()
+	return c.jobOwnerNamesLocked()
 }
 
-func (c *FSM) ownerNames() map[string]bool {
+func (c *FSM) jobOwnerNamesLocked() map[string]bool {
 	names := map[string]bool{}
 	for _, j := range c.jobs.all {
 		names[j.Submit.Owner] = true
@@ -55,10 +55,10 @@ func (c *FSM) ownerNames() map[string]bool {
 	return names
 }
 
-// FindToken returns the record of the join token with the given ID, or nil if there
+// FindJoinToken returns the record of the join token with the given ID, or nil if there
 // is none. useCount is the number of TLS keys that have been issued with that
 // token.
-func FindToken(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount uint32) {
+func FindJoinToken(s *api.TokenState, tokenID string) (record *api.TokenRecord, useCount uint32) {
 	if i := slices.IndexFunc(s.GetTokens(), func(t *api.TokenRecord) bool { return t.Id == tokenID }); i >= 0 {
 		record = s.Tokens[i]
 	}
@@ -70,36 +70,36 @@ func FindToken(s *api.TokenState, tokenID string) (record *api.TokenRecord, useC
 	return record, useCount
 }
 
-// FindKey returns the record of the issued TLS key whose certificate has the given
+// FindIssuedKey returns the record of the issued TLS key whose certificate has the given
 // serial number, or nil if there is none.
-func FindKey(s *api.TokenState, serial []byte) *api.KeyRecord {
-	return lists.Find(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, serial) })
+func FindIssuedKey(s *api.TokenState, certSerial []byte) *api.KeyRecord {
+	return lists.Find(s.GetKeys(), func(k *api.KeyRecord) bool { return bytes.Equal(k.Serial, certSerial) })
 }
 
-// enableTokens applies a TokensEnable entry, which installs the cluster's
+// enableJoinTokens applies a TokensEnable entry, which installs the cluster's
 // certificate authority and records the TLS keys that it issued offline. If the
 // authority changes, the method drops the old authority's join tokens and keys,
 // which no process accepts any more. It keeps only the key records that say
 // which names belonged to coordinators before a restore from backup.
-func (c *FSM) enableTokens(e *api.TokensEnable) {
+func (c *FSM) enableJoinTokens(e *api.TokensEnable) {
 	current := c.state.Tokens
 	next := &api.TokenState{Issuer: e.Issuer, Keys: lists.Where(current.GetKeys(), (*api.KeyRecord).GetFormer)}
 	if restored := len(current.GetPin()) > 0 && bytes.Equal(current.Pin, e.Pin); restored || bytes.Equal(current.GetIssuer(), e.Issuer) {
 		next.Tokens, next.Keys = current.GetTokens(), slices.Clone(current.GetKeys())
 	}
 	for _, k := range e.Keys {
-		if FindKey(next, k.Serial) == nil {
+		if FindIssuedKey(next, k.Serial) == nil {
 			next.Keys = append(next.Keys, k)
 		}
 	}
 	c.state.Tokens = next
 }
 
-// putToken records a new join token, or revokes a known one. A revocation is
+// addOrRevokeJoinToken records a new join token, or revokes a known one. A revocation is
 // permanent: a later entry cannot make the token valid again.
-func (c *FSM) putToken(t *api.TokenRecord) {
+func (c *FSM) addOrRevokeJoinToken(t *api.TokenRecord) {
 	current := c.state.Tokens
-	known, _ := FindToken(current, t.GetId())
+	known, _ := FindJoinToken(current, t.GetId())
 	isDuplicate := known != nil && !t.GetRevoked()
 	if current == nil || t == nil || isDuplicate {
 		return
@@ -113,21 +113,21 @@ func (c *FSM) putToken(t *api.TokenRecord) {
 	c.state.Tokens = next
 }
 
-// useToken applies a TokenUse entry, which records a TLS key that was issued
+// redeemJoinToken applies a TokenUse entry, which records a TLS key that was issued
 // for a join token. It first records the token itself, in case the token was
 // created offline. It adds no key if the token is revoked or used up, if
 // another key was added since the leader chose the key's name, or if the entry
 // forbids a name that owns a job or sweep and the name does.
-func (c *FSM) useToken(u *api.TokenUse) {
-	c.putToken(u.Token)
+func (c *FSM) redeemJoinToken(u *api.TokenUse) {
+	c.addOrRevokeJoinToken(u.Token)
 	current := c.state.Tokens
-	t, used := FindToken(current, u.Token.GetId())
+	t, used := FindJoinToken(current, u.Token.GetId())
 	usedUp := t.GetUses() > 0 && used >= t.GetUses()
 	tokenValid := t != nil && !t.Revoked && !usedUp
 	if !tokenValid || u.Key == nil || u.KeysBefore != uint64(len(current.Keys)) {
 		return
 	}
-	if u.UnlessOwner && c.ownerNames()[u.Key.Name] {
+	if u.UnlessOwner && c.jobOwnerNamesLocked()[u.Key.Name] {
 		return
 	}
 	c.state.Tokens = &api.TokenState{Issuer: current.Issuer, Tokens: current.Tokens, Keys: append(slices.Clip(current.Keys), u.Key)}

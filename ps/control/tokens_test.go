@@ -36,7 +36,7 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 	use(twice, "named without knowing of a", 1)
 	use(twice, "b", 2)
 	use(twice, "one too many", 3)
-	c.putToken(&api.TokenRecord{Id: "open", Revoked: true})
+	c.addOrRevokeJoinToken(&api.TokenRecord{Id: "open", Revoked: true})
 	use(open, "revoked", 3)
 	enable("first")
 	expect("offline", "a", "b")
@@ -50,7 +50,7 @@ func TestTheLogDecidesAboutUses(t *testing.T) {
 // The leader chose the name before a job of its last holder was committed.
 func TestANewcomerGetsNoOwnersName(t *testing.T) {
 	c := New(func(Change) {}, nil)
-	c.enableTokens(&api.TokensEnable{Issuer: []byte("issuer")})
+	c.enableJoinTokens(&api.TokensEnable{Issuer: []byte("issuer")})
 	c.submitJob(&api.JobSubmit{Job: "job", RequestId: "request", Owner: "ada"}, nil, 0)
 	c.sweeps.put(&api.SweepRecord{Sweep: "sweep", Owner: "bob"})
 	for _, name := range []string{"ada", "bob", "eve"} {
@@ -58,9 +58,9 @@ func TestANewcomerGetsNoOwnersName(t *testing.T) {
 		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); RequiredLogVersion(e) != PersonalTokensLogVersion {
 			t.Errorf("the entry waits for version %d", RequiredLogVersion(e))
 		}
-		c.useToken(use)
+		c.redeemJoinToken(use)
 	}
-	c.useToken(&api.TokenUse{Token: &api.TokenRecord{Id: "personal"}, Key: &api.KeyRecord{Name: "ada"}, KeysBefore: 1})
+	c.redeemJoinToken(&api.TokenUse{Token: &api.TokenRecord{Id: "personal"}, Key: &api.KeyRecord{Name: "ada"}, KeysBefore: 1})
 	if got := c.JoinTokenState().Keys; len(got) != 2 || got[0].Name != "eve" || got[1].Name != "ada" {
 		t.Errorf("keys %v, want those of eve and then ada", got)
 	}
@@ -70,7 +70,7 @@ func TestRestoredRecordsBelongToTheirAuthority(t *testing.T) {
 	for pin, want := range map[string][2]int{"old": {1, 2}, "new": {0, 1}} {
 		c := New(func(Change) {}, nil)
 		c.state.Tokens = &api.TokenState{Pin: []byte("old"), Tokens: []*api.TokenRecord{{Id: "t"}}, Keys: []*api.KeyRecord{{Name: "ada"}, {Name: "b", Former: true}}}
-		c.enableTokens(&api.TokensEnable{Issuer: []byte("issuer"), Pin: []byte(pin)})
+		c.enableJoinTokens(&api.TokensEnable{Issuer: []byte("issuer"), Pin: []byte(pin)})
 		if got := c.JoinTokenState(); [2]int{len(got.Tokens), len(got.Keys)} != want {
 			t.Errorf("with the %s authority: %v, want %v tokens and keys", pin, got, want)
 		}

@@ -45,26 +45,26 @@ const (
 	// leader obeys api.Needs.Summed, a job's limit on the number of workers
 	// whose partial gradients the leader sums itself.
 	LeaderFanInLimitLogVersion = 8
-	// ModelCardFilesLogVersion is the first format version of the Raft log in
+	// CardImageFileFactsLogVersion is the first format version of the Raft log in
 	// which model cards describe the dataset's image files
 	// (api.CardFacts.Files).
-	ModelCardFilesLogVersion = 8
+	CardImageFileFactsLogVersion = 8
 )
 
-// HasLogVersion reports whether the format version of the cluster's Raft log is
+// LogVersionAtLeast reports whether the format version of the cluster's Raft log is
 // at least version.
-func (c *FSM) HasLogVersion(version uint32) bool {
+func (c *FSM) LogVersionAtLeast(version uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.state.Version, 1) >= version
 }
 
-// AllowsVersion1Peers reports whether processes of the old release with log
+// AllowsLogVersion1Peers reports whether processes of the old release with log
 // version 1 may still take part in the cluster. They may until all coordinators
 // are upgraded. Afterwards they may only while the oldest active job, or else
 // the next queued job, is one that the old release accepted. Such a job runs
 // alone.
-func (c *FSM) AllowsVersion1Peers() bool {
+func (c *FSM) AllowsLogVersion1Peers() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := c.jobs.active
@@ -106,7 +106,7 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 
 // logVersionForJob returns the format version that the Raft log must have
 // reached before the job s may be submitted. It never returns 2: the leader
-// decides separately, from AllowsVersion1Peers, whether a submission must wait
+// decides separately, from AllowsLogVersion1Peers, whether a submission must wait
 // for version 2.
 func logVersionForJob(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
 	switch version := jobkeys.LogVersion(s.Recipe, s.JobFile); {

@@ -14,7 +14,7 @@
 // connected layers, which are concatenated instead. This package measures
 // traffic in multiples of the dense part's size.
 //
-// Start reading at division.go, where a [Batch] makes a [Plan] for some
+// Start reading at division.go, where a [StepCostModel] makes a [Plan] for some
 // workers. estimate.go has the cost model, owners.go balances the all-reduce,
 // groups.go forms its relay groups, and reassign.go replaces lost workers in
 // the middle of a step. The tests are in
@@ -35,15 +35,15 @@ import (
 )
 
 const (
-	// maxSearchUnits bounds the cost of the search for the best assignment of
+	// maxAssignmentSearchUnits bounds the cost of the search for the best assignment of
 	// micro-batches to workers. If a batch has more micro-batches than this,
 	// the search assigns them in larger units of several micro-batches.
-	maxSearchUnits = 128
-	// minUnitsPerWorker keeps the search for the best assignment of
+	maxAssignmentSearchUnits = 128
+	// minSearchUnitsPerWorker keeps the search for the best assignment of
 	// micro-batches fine enough to balance the workers. The search enlarges its
 	// unit of micro-batches only while at least this many units remain for each
 	// worker.
-	minUnitsPerWorker = 4
+	minSearchUnitsPerWorker = 4
 )
 
 // Worker holds the speed and the connectivity of one worker, which determine
@@ -53,32 +53,32 @@ type Worker struct {
 	// SecondsPerMicroBatch is the time that the worker needs to compute one
 	// micro-batch. It must be positive.
 	SecondsPerMicroBatch float64
-	// MaxBlockSize is the largest number of micro-batches that the worker sums
+	// MaxMicroBatchesPerBlock is the largest number of micro-batches that the worker sums
 	// into one partial gradient. Zero means no limit.
-	MaxBlockSize int
+	MaxMicroBatchesPerBlock int
 	// NeedsContiguousShare is true if the worker accepts only one contiguous
 	// range of micro-batches, as workers of earlier releases do.
 	NeedsContiguousShare bool
 
-	// SlowLinkSeconds is the time that the worker's network link needs to transfer one
+	// SlowLinkGradientSeconds is the time that the worker's network link needs to transfer one
 	// dense gradient. It is zero in each direction in which the link is as fast
 	// as the best link.
-	SlowLinkSeconds TransferSeconds
-	Reachability    Reachability
+	SlowLinkGradientSeconds LinkTransferSeconds
+	Reachability            Reachability
 	// OnLeaderHost is true if the worker runs on the same machine as the
 	// leader.
 	OnLeaderHost bool
 }
 
-// A Share is the set of micro-batches that one worker computes in each step, as
+// A WorkerShare is the set of micro-batches that one worker computes in each step, as
 // blocks (aligned ranges of micro-batches) in ascending order.
-type Share struct {
+type WorkerShare struct {
 	WorkerID string
 	Blocks   []tree.Node
 }
 
 // MicroBatchCount returns the number of micro-batches in the worker's share.
-func (s Share) MicroBatchCount() (n int) {
+func (s WorkerShare) MicroBatchCount() (n int) {
 	for _, b := range s.Blocks {
 		n += b.High - b.Low
 	}
@@ -88,7 +88,7 @@ func (s Share) MicroBatchCount() (n int) {
 // A Plan assigns the micro-batches of a step to workers. It has one Share for
 // each worker that gets any micro-batches, in the order in which the workers
 // were passed in.
-type Plan []Share
+type Plan []WorkerShare
 
 // BlocksOf returns the blocks of micro-batches that the plan assigns to a
 // worker, or nil if the worker gets none.
@@ -113,7 +113,7 @@ func (p Plan) BlockCount() (n int) {
 // Equal reports whether both plans assign the same blocks of micro-batches to
 // the same workers.
 func (p Plan) Equal(q Plan) bool {
-	return slices.EqualFunc(p, q, func(a, b Share) bool { return a.WorkerID == b.WorkerID && slices.Equal(a.Blocks, b.Blocks) })
+	return slices.EqualFunc(p, q, func(a, b WorkerShare) bool { return a.WorkerID == b.WorkerID && slices.Equal(a.Blocks, b.Blocks) })
 }
 
 func (p Plan) String() string {
@@ -142,9 +142,9 @@ func MergeAdjacentBlocks(blocks []tree.Node) (ranges []tree.Node) {
 	return ranges
 }
 
-// Batch describes the batch of one training step, whose micro-batches are
+// StepCostModel describes the batch of one training step, whose micro-batches are
 // divided among workers, and the cost of sending the step's gradients.
-type Batch struct {
+type StepCostModel struct {
 	// MicroBatchCount is the number of micro-batches in the batch. It is a power
 	// of two.
 	MicroBatchCount int
@@ -155,18 +155,18 @@ type Batch struct {
 	// gradient.
 	SendSecondsPerPartial float64
 
-	// FastestLinkSeconds is the time that the fastest worker's network link needs to
+	// FastestLinkGradientSeconds is the time that the fastest worker's network link needs to
 	// transfer one dense gradient.
-	FastestLinkSeconds TransferSeconds
-	// LeaderLinkSeconds is the time that the leader's network link needs to transfer
+	FastestLinkGradientSeconds LinkTransferSeconds
+	// SlowLeaderLinkGradientSeconds is the time that the leader's network link needs to transfer
 	// one dense gradient. It is zero in each direction in which that link is
 	// not slow.
-	LeaderLinkSeconds TransferSeconds
-	// FactorToDenseSizeRatio is the size of the whole batch's gradient factors, divided by
+	SlowLeaderLinkGradientSeconds LinkTransferSeconds
+	// GradientFactorsToDenseRatio is the size of the whole batch's gradient factors, divided by
 	// the size of the dense gradient. Factors are the per-example inputs and
 	// output gradients that large fully connected layers send instead of their
 	// weight gradient.
-	FactorToDenseSizeRatio float64
+	GradientFactorsToDenseRatio float64
 	// ReplicaCount is the number of coordinators that receive each gradient,
 	// including the leader.
 	ReplicaCount int
@@ -177,14 +177,14 @@ type Batch struct {
 // the shares have the fewest aligned blocks, and so the fewest partial
 // gradients: five workers get 2, 2, 4, 4 and 4 of 16 micro-batches. If there
 // are too many workers, the last ones get nothing.
-func (b Batch) EvenPlan(workers []Worker) Plan {
+func (b StepCostModel) EvenPlan(workers []Worker) Plan {
 	units := b.MicroBatchCount / b.MinMicroBatchesPerBlock
 	workers = workers[:min(len(workers), units)]
 	counts := make([]int, len(workers))
 	for i := range counts {
 		counts[i] = (i+1)*units/len(counts) - i*units/len(counts)
 	}
-	if largest := slices.Max(counts); largest > 2 && units <= maxSearchUnits && !anyNeedsContiguousShare(workers) {
+	if largest := slices.Max(counts); largest > 2 && units <= maxAssignmentSearchUnits && !anyNeedsContiguousShare(workers) {
 		cost := slices.Repeat([]float64{math.Inf(1)}, largest+1)
 		for n := 1; n <= largest; n++ {
 			blocks := bits.OnesCount(uint(n))
@@ -196,12 +196,12 @@ func (b Batch) EvenPlan(workers []Worker) Plan {
 	for i := range counts {
 		counts[i] *= b.MinMicroBatchesPerBlock
 	}
-	return layOutBlocks(workers, counts)
+	return planFromMicroBatchCounts(workers, counts)
 }
 
-// MaxEvenShare returns the number of micro-batches in the largest share when the
+// LargestShareOfEvenSplit returns the number of micro-batches in the largest share when the
 // batch is divided evenly among workerCount workers.
-func (b Batch) MaxEvenShare(workerCount int) int {
+func (b StepCostModel) LargestShareOfEvenSplit(workerCount int) int {
 	return (b.MicroBatchCount/b.MinMicroBatchesPerBlock + workerCount - 1) / workerCount * b.MinMicroBatchesPerBlock
 }
 
@@ -214,9 +214,9 @@ func anyNeedsContiguousShare(workers []Worker) bool {
 // plans it picks the one with the most equal finishing times. So a share is
 // rounded to fewer partial gradients if their traffic costs more than better
 // balance gains. A worker that would slow the step down gets nothing.
-func (b Batch) FastestPlan(workers []Worker) Plan {
+func (b StepCostModel) FastestPlan(workers []Worker) Plan {
 	unit := b.MinMicroBatchesPerBlock
-	for b.MicroBatchCount/unit > maxSearchUnits && b.MicroBatchCount/(2*unit) >= minUnitsPerWorker*len(workers) {
+	for b.MicroBatchCount/unit > maxAssignmentSearchUnits && b.MicroBatchCount/(2*unit) >= minSearchUnitsPerWorker*len(workers) {
 		unit *= 2
 	}
 	costs, limit := make([][]float64, len(workers)), b.stepSecondsUpperBound(workers, unit)
@@ -230,14 +230,14 @@ func (b Batch) FastestPlan(workers []Worker) Plan {
 	for i := range counts {
 		counts[i] *= unit
 	}
-	return layOutBlocks(workers, counts)
+	return planFromMicroBatchCounts(workers, counts)
 }
 
 // SpeedSamplingPlan gives the smallest possible share of micro-batches to each
 // worker for which sampled returns true, which is enough to measure that
 // worker's speed. The other workers divide the remaining micro-batches, and
 // there must be at least one such worker.
-func (b Batch) SpeedSamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
+func (b StepCostModel) SpeedSamplingPlan(workers []Worker, sampled func(Worker) bool) Plan {
 	counts, remaining := make([]int, len(workers)), b.MicroBatchCount
 	var others []int
 	for i, w := range workers {
@@ -249,35 +249,35 @@ func (b Batch) SpeedSamplingPlan(workers []Worker, sampled func(Worker) bool) Pl
 	}
 	for ; remaining > 0; remaining -= b.MinMicroBatchesPerBlock {
 		next := slices.MinFunc(others, func(i, j int) int {
-			return cmp.Compare(b.SecondsWithLinkDelay(workers[i], counts[i]+b.MinMicroBatchesPerBlock), b.SecondsWithLinkDelay(workers[j], counts[j]+b.MinMicroBatchesPerBlock))
+			return cmp.Compare(b.ComputePlusLinkDelaySeconds(workers[i], counts[i]+b.MinMicroBatchesPerBlock), b.ComputePlusLinkDelaySeconds(workers[j], counts[j]+b.MinMicroBatchesPerBlock))
 		})
 		counts[next] += b.MinMicroBatchesPerBlock
 	}
-	return layOutBlocks(workers, counts)
+	return planFromMicroBatchCounts(workers, counts)
 }
 
 // stepSecondsUpperBound returns an upper bound on the step time of the fastest
 // plan, which prunes the search. The bound is the step time with shares in
 // proportion to the workers' speeds, rounded up to whole units.
-func (b Batch) stepSecondsUpperBound(workers []Worker, unit int) (seconds float64) {
+func (b StepCostModel) stepSecondsUpperBound(workers []Worker, microBatchesPerUnit int) (seconds float64) {
 	rate := 0.0
 	for _, w := range workers {
 		rate += 1 / w.SecondsPerMicroBatch
 	}
 	for _, w := range workers {
-		share := int(float64(b.MicroBatchCount)/(w.SecondsPerMicroBatch*rate)) + unit
-		for n := unit; n <= min(share, b.MicroBatchCount); n += unit {
+		share := int(float64(b.MicroBatchCount)/(w.SecondsPerMicroBatch*rate)) + microBatchesPerUnit
+		for n := microBatchesPerUnit; n <= min(share, b.MicroBatchCount); n += microBatchesPerUnit {
 			seconds = max(seconds, b.shareSeconds(w, n))
 		}
 	}
 	return seconds
 }
 
-// StepSeconds returns how long the slowest worker takes to compute its
+// SlowestWorkerSeconds returns how long the slowest worker takes to compute its
 // micro-batches under the plan p and to send its partial gradients.
-func (b Batch) StepSeconds(p Plan, workers []Worker) (slowest float64) {
+func (b StepCostModel) SlowestWorkerSeconds(p Plan, workers []Worker) (slowest float64) {
 	for _, w := range workers {
-		share, partials := Share{Blocks: p.BlocksOf(w.ID)}, 0
+		share, partials := WorkerShare{Blocks: p.BlocksOf(w.ID)}, 0
 		for _, n := range share.Blocks {
 			partials += w.minPartialCount(n.High - n.Low)
 		}
@@ -288,7 +288,7 @@ func (b Batch) StepSeconds(p Plan, workers []Worker) (slowest float64) {
 
 // shareSeconds returns how long the worker w takes to compute some
 // micro-batches and to send the result in as few partial gradients as possible.
-func (b Batch) shareSeconds(w Worker, microBatches int) float64 {
+func (b StepCostModel) shareSeconds(w Worker, microBatches int) float64 {
 	return b.shareSecondsWithPartials(w, microBatches, w.minPartialCount(microBatches))
 }
 
@@ -296,7 +296,7 @@ func (b Batch) shareSeconds(w Worker, microBatches int) float64 {
 // micro-batches and to send the given number of partial gradients. Sending
 // overlaps with the backward pass, which hides up to half of a slow link's
 // delay.
-func (b Batch) shareSecondsWithPartials(w Worker, microBatches, partials int) float64 {
+func (b StepCostModel) shareSecondsWithPartials(w Worker, microBatches, partials int) float64 {
 	compute, delay := float64(w.SecondsPerMicroBatch*float64(microBatches)), b.slowLinkDelay(w, partials)
 	return max(compute+float64(delay/2), compute/3+delay) + float64(b.SendSecondsPerPartial*float64(partials))
 }
@@ -305,10 +305,10 @@ func (b Batch) shareSecondsWithPartials(w Worker, microBatches, partials int) fl
 // worker can send the given number of micro-batches. Each partial gradient
 // covers a power of two of micro-batches.
 func (w Worker) minPartialCount(microBatches int) int {
-	if w.MaxBlockSize == 0 {
+	if w.MaxMicroBatchesPerBlock == 0 {
 		return bits.OnesCount(uint(microBatches))
 	}
-	return microBatches/w.MaxBlockSize + bits.OnesCount(uint(microBatches%w.MaxBlockSize))
+	return microBatches/w.MaxMicroBatchesPerBlock + bits.OnesCount(uint(microBatches%w.MaxMicroBatchesPerBlock))
 }
 
 // minCostSplit divides units of work among workers by dynamic programming, and
@@ -342,12 +342,12 @@ func minCostSplit(costs [][]float64, units int, limit float64, join func(total, 
 	return best[units], counts
 }
 
-// layOutBlocks turns each worker's number of micro-batches into blocks, which
+// planFromMicroBatchCounts turns each worker's number of micro-batches into blocks, which
 // are aligned ranges of micro-batches. The numbers add up to a power of two, so
 // blocks that are laid out in the order of their sizes are aligned. The small
 // blocks come first, so that their partial gradients are sent while the large
 // blocks are computed.
-func layOutBlocks(workers []Worker, microBatchCounts []int) Plan {
+func planFromMicroBatchCounts(workers []Worker, microBatchCounts []int) Plan {
 	p, at := make(Plan, len(workers)), 0
 	if anyNeedsContiguousShare(workers) {
 		for i, n := range microBatchCounts {
@@ -380,5 +380,5 @@ func normalizePlan(p Plan, workers []Worker) Plan {
 			p[i].Blocks = append(p[i].Blocks, tree.Cover(r.Low, r.High)...)
 		}
 	}
-	return slices.DeleteFunc(p, func(s Share) bool { return len(s.Blocks) == 0 })
+	return slices.DeleteFunc(p, func(s WorkerShare) bool { return len(s.Blocks) == 0 })
 }

@@ -6,9 +6,9 @@ import (
 	"convoy/internal/lists"
 )
 
-// TransferSeconds holds the time that a network link needs to send (Up) and to
+// LinkTransferSeconds holds the time that a network link needs to send (Up) and to
 // receive (Down) the dense part of one gradient.
-type TransferSeconds struct{ Up, Down float64 }
+type LinkTransferSeconds struct{ Up, Down float64 }
 
 // Reachability says whether a worker can accept and open the direct connections
 // that an all-reduce needs.
@@ -28,49 +28,49 @@ const (
 
 // HasSlowLink reports whether the worker's network link is slower than the best
 // link in either direction.
-func (w Worker) HasSlowLink() bool { return w.SlowLinkSeconds != TransferSeconds{} }
+func (w Worker) HasSlowLink() bool { return w.SlowLinkGradientSeconds != LinkTransferSeconds{} }
 
-// effectiveLink returns the time that the worker's link needs to transfer one
+// gradientTransferSeconds returns the time that the worker's link needs to transfer one
 // dense gradient. For a direction that is not slow, it uses the time of the
 // fastest link.
-func (b Batch) effectiveLink(w Worker) TransferSeconds {
-	return TransferSeconds{max(w.SlowLinkSeconds.Up, b.FastestLinkSeconds.Up), max(w.SlowLinkSeconds.Down, b.FastestLinkSeconds.Down)}
+func (b StepCostModel) gradientTransferSeconds(w Worker) LinkTransferSeconds {
+	return LinkTransferSeconds{max(w.SlowLinkGradientSeconds.Up, b.FastestLinkGradientSeconds.Up), max(w.SlowLinkGradientSeconds.Down, b.FastestLinkGradientSeconds.Down)}
 }
 
 // slowLinkDelay returns how many seconds longer the worker w needs than a
 // worker with the fastest link, to send the given number of partial gradients
 // while it receives the summed gradient.
-func (b Batch) slowLinkDelay(w Worker, partials int) float64 {
+func (b StepCostModel) slowLinkDelay(w Worker, partials int) float64 {
 	if partials == 0 || !w.HasSlowLink() {
 		return 0
 	}
-	link := b.effectiveLink(w)
-	return max((link.Up-b.FastestLinkSeconds.Up)*float64(partials), (link.Down-b.FastestLinkSeconds.Down)*(1+b.FactorToDenseSizeRatio))
+	link := b.gradientTransferSeconds(w)
+	return max((link.Up-b.FastestLinkGradientSeconds.Up)*float64(partials), (link.Down-b.FastestLinkGradientSeconds.Down)*(1+b.GradientFactorsToDenseRatio))
 }
 
-// SecondsWithLinkDelay returns the time that the worker w needs to compute some
+// ComputePlusLinkDelaySeconds returns the time that the worker w needs to compute some
 // micro-batches, plus the extra transfer time that the worker's link causes if
 // it is slow.
-func (b Batch) SecondsWithLinkDelay(w Worker, microBatches int) float64 {
+func (b StepCostModel) ComputePlusLinkDelaySeconds(w Worker, microBatches int) float64 {
 	return float64(w.SecondsPerMicroBatch*float64(microBatches)) + b.slowLinkDelay(w, 1)
 }
 
 // LinkLoadOf describes the traffic on the link of the worker w, if the worker
 // computes the given numbers of partial gradients and micro-batches. The result
 // excludes the traffic of the all-reduce chunks that the worker owns.
-func (b Batch) LinkLoadOf(w Worker, partials, microBatches int) LinkLoad {
-	load := LinkLoad{PartialGradientCount: partials, FactorToDenseSizeRatio: b.FactorToDenseSizeRatio * float64(microBatches) / float64(b.MicroBatchCount), CannotOwnChunks: w.Reachability != Dialable}
+func (b StepCostModel) LinkLoadOf(w Worker, partials, microBatches int) LinkLoad {
+	load := LinkLoad{PartialGradientCount: partials, GradientFactorsToDenseRatio: b.GradientFactorsToDenseRatio * float64(microBatches) / float64(b.MicroBatchCount), CannotOwnChunks: w.Reachability != Dialable}
 	if w.HasSlowLink() {
-		link := b.effectiveLink(w)
-		load.ExtraTransferTimeRatio = TransferSeconds{link.Up/b.FastestLinkSeconds.Up - 1, link.Down/b.FastestLinkSeconds.Down - 1}
+		link := b.gradientTransferSeconds(w)
+		load.ExtraTransferTimeRatio = LinkTransferSeconds{link.Up/b.FastestLinkGradientSeconds.Up - 1, link.Down/b.FastestLinkGradientSeconds.Down - 1}
 	}
 	return load
 }
 
 // LinkSlowdown returns the transfer time of the worker's link divided by that
 // of the fastest link, in the worse direction. It is 1 for a fast link.
-func (b Batch) LinkSlowdown(w Worker) float64 {
-	return max(b.effectiveLink(w).Up/b.FastestLinkSeconds.Up, b.effectiveLink(w).Down/b.FastestLinkSeconds.Down)
+func (b StepCostModel) LinkSlowdown(w Worker) float64 {
+	return max(b.gradientTransferSeconds(w).Up/b.FastestLinkGradientSeconds.Up, b.gradientTransferSeconds(w).Down/b.FastestLinkGradientSeconds.Down)
 }
 
 // canAllReduce reports whether the workers can run an all-reduce: there are at
@@ -80,11 +80,11 @@ func canAllReduce(workers []Worker) bool {
 		!slices.ContainsFunc(workers, func(w Worker) bool { return w.Reachability == Partitioned })
 }
 
-// HasFewChunkOwners reports whether the workers can run an all-reduce, but
+// LeaderReduceMayBeFaster reports whether the workers can run an all-reduce, but
 // summing at the leader may be faster. That is so if some workers accept no
 // connections, and at most half of the workers both accept connections and have
 // a fast link.
-func HasFewChunkOwners(workers []Worker) bool {
+func LeaderReduceMayBeFaster(workers []Worker) bool {
 	dialable := lists.Where(workers, func(w Worker) bool { return w.Reachability == Dialable })
 	fast := lists.Where(dialable, func(w Worker) bool { return !w.HasSlowLink() })
 	return canAllReduce(workers) && len(dialable) < len(workers) && 2*len(fast) <= len(workers)
@@ -95,9 +95,9 @@ func HasFewChunkOwners(workers []Worker) bool {
 // nor the optimizer's update.
 type StepEstimate struct {
 	Plan Plan
-	// StepSeconds is the estimated time of the whole training step, including
+	// TotalStepSeconds is the estimated time of the whole training step, including
 	// the transfer of gradients.
-	StepSeconds float64
+	TotalStepSeconds float64
 	// ComputeSeconds is the estimated compute time of the slowest worker in the
 	// step.
 	ComputeSeconds float64
@@ -106,12 +106,12 @@ type StepEstimate struct {
 // EstimateStep predicts the duration of a training step with the given workers
 // and their fastest plan. The model lets the leader sum the gradients if
 // leaderReduces is true or if the workers cannot run an all-reduce.
-func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
+func (b StepCostModel) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
 	leaderReduces = leaderReduces || !canAllReduce(workers)
 	p := b.FastestPlan(workers)
 	loads, computes := make([]LinkLoad, len(workers)), make([]float64, len(workers))
 	for i, w := range workers {
-		share := Share{Blocks: p.BlocksOf(w.ID)}
+		share := WorkerShare{Blocks: p.BlocksOf(w.ID)}
 		loads[i], computes[i] = b.LinkLoadOf(w, len(share.Blocks), share.MicroBatchCount()), float64(w.SecondsPerMicroBatch*float64(share.MicroBatchCount()))
 	}
 	longest := slices.Max(computes)
@@ -123,9 +123,9 @@ func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
 		fractions = ChunkOwnerFractions(ChunkOwnerWeights(loads, receivers), len(workers))
 	}
 	var seconds float64
-	var leader TransferSeconds
+	var leader LinkTransferSeconds
 	for i, w := range workers {
-		up, down := loads[i].relativeTraffic(fractions[i], float64(p.BlockCount()), b.FactorToDenseSizeRatio, float64(receivers))
+		up, down := loads[i].relativeTraffic(fractions[i], float64(p.BlockCount()), b.GradientFactorsToDenseRatio, float64(receivers))
 		switch {
 		case leaderReduces && w.OnLeaderHost:
 			up, down = 0, 0
@@ -135,13 +135,13 @@ func (b Batch) EstimateStep(workers []Worker, leaderReduces bool) StepEstimate {
 			down = 0
 		}
 		leader.Up, leader.Down = leader.Up+up, leader.Down+down
-		seconds = max(seconds, overlappedStepSeconds(computes[i], max(up*b.effectiveLink(w).Up, down*b.effectiveLink(w).Down)))
+		seconds = max(seconds, overlappedStepSeconds(computes[i], max(up*b.gradientTransferSeconds(w).Up, down*b.gradientTransferSeconds(w).Down)))
 	}
-	leader.Down += float64(float64(max(0, b.ReplicaCount-1)) * (1 + b.FactorToDenseSizeRatio))
+	leader.Down += float64(float64(max(0, b.ReplicaCount-1)) * (1 + b.GradientFactorsToDenseRatio))
 	if !leaderReduces {
-		leader = TransferSeconds{Up: 1 + b.FactorToDenseSizeRatio}
+		leader = LinkTransferSeconds{Up: 1 + b.GradientFactorsToDenseRatio}
 	}
-	transfer := max(leader.Up*max(b.FastestLinkSeconds.Up, b.LeaderLinkSeconds.Down), leader.Down*max(b.FastestLinkSeconds.Down, b.LeaderLinkSeconds.Up))
+	transfer := max(leader.Up*max(b.FastestLinkGradientSeconds.Up, b.SlowLeaderLinkGradientSeconds.Down), leader.Down*max(b.FastestLinkGradientSeconds.Down, b.SlowLeaderLinkGradientSeconds.Up))
 	return StepEstimate{p, max(seconds, overlappedStepSeconds(longest, transfer)), longest}
 }
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// totalOwnerWeight is the approximate sum of the integer weights of an
+// totalChunkOwnerWeight is the approximate sum of the integer weights of an
 // all-reduce's chunk owners. So an owner's fraction of the gradient has a
 // resolution of 0.1 %.
-const totalOwnerWeight = 1000
+const totalChunkOwnerWeight = 1000
 
 // LinkLoad describes how much gradient data one worker produces in a step, and how
 // fast the worker's link is. It determines how much of an all-reduce the worker
@@ -17,14 +17,14 @@ type LinkLoad struct {
 	// PartialGradientCount is the number of partial gradients that the worker computes in a
 	// step.
 	PartialGradientCount int
-	// FactorToDenseSizeRatio is the size of the worker's gradient factors (the per-example inputs
+	// GradientFactorsToDenseRatio is the size of the worker's gradient factors (the per-example inputs
 	// and output gradients of large fully connected layers), divided by the
 	// size of the dense gradient.
-	FactorToDenseSizeRatio float64
+	GradientFactorsToDenseRatio float64
 	// ExtraTransferTimeRatio is the extra transfer time of the worker's link, as a
 	// multiple of the fastest link's time. Zero means equally fast, and 1 means
 	// that a transfer takes twice as long.
-	ExtraTransferTimeRatio TransferSeconds
+	ExtraTransferTimeRatio LinkTransferSeconds
 	// CannotOwnChunks is true if the worker cannot sum chunks in an all-reduce,
 	// for example because it accepts no connections.
 	CannotOwnChunks bool
@@ -36,11 +36,11 @@ type LinkLoad struct {
 // totals over all workers.
 func (l LinkLoad) relativeTraffic(ownedFraction, totalPartials, totalFactorSize, receivers float64) (up, down float64) {
 	k := float64(l.PartialGradientCount)
-	up = k + l.FactorToDenseSizeRatio
+	up = k + l.GradientFactorsToDenseRatio
 	if ownedFraction > 0 {
-		up = float64(k*(1-ownedFraction)) + float64((ownedFraction+l.FactorToDenseSizeRatio)*receivers)
+		up = float64(k*(1-ownedFraction)) + float64((ownedFraction+l.GradientFactorsToDenseRatio)*receivers)
 	}
-	return up, float64((totalPartials-k)*ownedFraction) + 1 - ownedFraction + totalFactorSize - l.FactorToDenseSizeRatio
+	return up, float64((totalPartials-k)*ownedFraction) + 1 - ownedFraction + totalFactorSize - l.GradientFactorsToDenseRatio
 }
 
 // ChunkOwnerWeights returns the relative share of the gradient that each chunk owner
@@ -59,7 +59,7 @@ func ChunkOwnerWeights(owners []LinkLoad, receiverCount int) []uint32 {
 	}
 	var allPartials, allFactors, slower float64
 	for _, s := range owners {
-		allPartials, allFactors = allPartials+float64(s.PartialGradientCount), allFactors+s.FactorToDenseSizeRatio
+		allPartials, allFactors = allPartials+float64(s.PartialGradientCount), allFactors+s.GradientFactorsToDenseRatio
 		slower = max(slower, s.ExtraTransferTimeRatio.Up, s.ExtraTransferTimeRatio.Down)
 	}
 	fractions, r := make([]float64, len(owners)), float64(receiverCount)
@@ -72,7 +72,7 @@ func ChunkOwnerWeights(owners []LinkLoad, receiverCount int) []uint32 {
 				continue
 			}
 			k := float64(s.PartialGradientCount)
-			fractions[i] = min(maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Up), k+float64(s.FactorToDenseSizeRatio*r), r-k), maxFractionWithin(limit/(1+s.ExtraTransferTimeRatio.Down), 1+allFactors-s.FactorToDenseSizeRatio, allPartials-k-1))
+			fractions[i] = min(maxFractionWithinLinearLimit(limit/(1+s.ExtraTransferTimeRatio.Up), k+float64(s.GradientFactorsToDenseRatio*r), r-k), maxFractionWithinLinearLimit(limit/(1+s.ExtraTransferTimeRatio.Down), 1+allFactors-s.GradientFactorsToDenseRatio, allPartials-k-1))
 			sum += fractions[i]
 		}
 		return sum
@@ -87,15 +87,15 @@ func ChunkOwnerWeights(owners []LinkLoad, receiverCount int) []uint32 {
 	}
 	sum, weights := fill(high), make([]uint32, len(owners))
 	for i, f := range fractions {
-		weights[i] = uint32(math.Ceil(totalOwnerWeight * f / sum))
+		weights[i] = uint32(math.Ceil(totalChunkOwnerWeight * f / sum))
 	}
 	return weights
 }
 
-// maxFractionWithin returns the largest f between 0 and 1 for which base +
+// maxFractionWithinLinearLimit returns the largest f between 0 and 1 for which base +
 // slope·f ≤ limit. It returns 0 if there is none, or if slope is not positive
 // and f = 1 exceeds the limit.
-func maxFractionWithin(limit, base, slope float64) float64 {
+func maxFractionWithinLinearLimit(limit, base, slope float64) float64 {
 	switch {
 	case base+slope <= limit:
 		return 1

@@ -10,7 +10,7 @@ import (
 // step that has begun under originalPlan. The remaining workers keep their own
 // micro-batches, so none of their work is wasted. Each orphaned micro-batch
 // goes to the worker that would finish it first.
-func (b Batch) ReassignLostBlocks(originalPlan Plan, workers []Worker) Plan {
+func (b StepCostModel) ReassignLostBlocks(originalPlan Plan, workers []Worker) Plan {
 	if anyNeedsContiguousShare(workers) {
 		return b.EvenPlan(workers)
 	}

@@ -22,31 +22,31 @@ const (
 	// it tries a second one to compare their speeds. The delay spares short
 	// jobs the trial.
 	secondWorkerTrialDelay = 30 * time.Second
-	// minTimeLeftPerStartupTime limits the cost of trying a second worker: the
+	// minTimeLeftToStartupRatio limits the cost of trying a second worker: the
 	// job's remaining time must be at least this multiple of the time that its
 	// first worker took to start.
-	minTimeLeftPerStartupTime = 20
+	minTimeLeftToStartupRatio = 20
 )
 
 // allocatorInput describes the live workers and the given jobs in the form that
 // package allocator needs to divide the workers among the jobs.
-func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator.Cluster {
-	c := allocator.Cluster{ReplicaMemoryLimitBytes: d.replicaMemoryBytes, Mutations: d.cfg.mutations.allocator}
+func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator.ClusterSnapshot {
+	c := allocator.ClusterSnapshot{ReplicaMemoryLimitBytes: d.replicaMemoryLimitBytes, Mutations: d.cfg.mutations.allocator}
 	for id := range sortedKeys(d.workers) {
-		if d.isWorkerSilentFor(id, workerReplacementTimeout) && !d.cfg.mutations.countSilentWorkers {
+		if d.isWorkerSilentFor(id, workerReplacementTimeout) && !d.cfg.mutations.countSilentWorkersInJobShare {
 			continue
 		}
 		own := d.describeWorker(id)
-		if m := d.machineByWorker[id]; m != nil {
+		if m := d.jobMachineByWorker[id]; m != nil {
 			ranges, _ := m.AssignedMicroBatches(id)
-			own.CurrentJobID, own.IsSpare = m.job.ID, len(ranges) == 0
+			own.CurrentJobID, own.IsSpareInCurrentJob = m.job.ID, len(ranges) == 0
 		}
 		c.Workers = append(c.Workers, own)
 	}
 	for id := range sortedKeys(records) {
 		r := records[id]
-		j := describeJob(r, d.cfg.Machine(id))
-		j.QueuePosition, j.ReplicaMemoryBytes = d.queue.positionOf(r), int64(control.JobMemoryPerReplica(r, uint64(d.replicaMemoryBytes)))
+		j := describeJob(r, d.cfg.JobMachineOf(id))
+		j.QueuePosition, j.ReplicaMemoryBytes = d.queue.positionOf(r), int64(control.JobMemoryPerReplica(r, uint64(d.replicaMemoryLimitBytes)))
 		j.ExcludedWorkerIDs = d.excludedWorkers(r)
 		c.Jobs = append(c.Jobs, j)
 	}
@@ -55,19 +55,19 @@ func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator
 
 // describeWorker returns a worker's memory, speed and bandwidth for the
 // allocator, and whether the worker is fit for any job.
-func (d *Dispatcher) describeWorker(id string) allocator.Worker {
-	w := d.workers[id]
-	_, quarantined := d.cfg.Quarantined.Has(id, w)
+func (d *Dispatcher) describeWorker(workerID string) allocator.Worker {
+	w := d.workers[workerID]
+	_, quarantined := d.cfg.Quarantined.Has(workerID, w)
 	return allocator.Worker{
-		ID: id, MemoryBytes: int64(w.Heartbeat.Memory), UnfitForAnyJob: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
-		RelativeSpeed: d.cfg.Profiles.relativeSpeed(d.out.Now, id, w), SpeedIsGuess: !d.cfg.Profiles.hasMeasuredSpeed(d.out.Now, id), LinkBytesPerSecond: d.cfg.Profiles.linkBytesPerSecond(d.out.Now, id),
+		ID: workerID, MemoryBytes: int64(w.Heartbeat.Memory), UnfitForAnyJob: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
+		RelativeSpeed: d.cfg.Profiles.relativeSpeed(d.out.Now, workerID, w), SpeedIsGuess: !d.cfg.Profiles.hasMeasuredSpeed(d.out.Now, workerID), LinkBytesPerSecond: d.cfg.Profiles.linkBytesPerSecond(d.out.Now, workerID),
 	}
 }
 
 // hasStepsToCompute reports whether an active job still needs workers. It is
 // false once the job is pausing or has published its last step.
 func (d *Dispatcher) hasStepsToCompute(r *api.JobRecord) bool {
-	return !describeJob(r, d.cfg.Machine(r.Submit.Job)).Deactivating
+	return !describeJob(r, d.cfg.JobMachineOf(r.Submit.Job)).Deactivating
 }
 
 // describeJob tells the allocator how many workers a job needs and how many it
@@ -76,8 +76,8 @@ func (d *Dispatcher) hasStepsToCompute(r *api.JobRecord) bool {
 func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	s := r.Submit
 	j := allocator.Job{
-		ID: s.Job, Owner: s.Owner, SweepID: s.Sweep, Priority: int(s.Priority), Active: r.Active, Deactivating: control.PausePending(r),
-		MinWorkers: 1, InitialWorkerCount: minActiveWorkers(s), MaxUsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxWorkers), ComputeFraction: 1, WorkerMemoryBytes: int64(s.Needs.GetWorker()),
+		ID: s.Job, Owner: s.Owner, SweepID: s.Sweep, Priority: int(s.Priority), Admitted: r.Active, Deactivating: control.PausePending(r),
+		MinWorkers: 1, FirstGrantWorkerCount: minActiveWorkers(s), MaxUsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxTrackedWorkers), ComputeFraction: 1, WorkerMemoryBytes: int64(s.Needs.GetWorker()),
 	}
 	if r.Committed == 0 {
 		j.MinWorkers = max(j.MinWorkers, int(s.WorkersMin))
@@ -87,7 +87,7 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	}
 	if s.WorkersMax > 0 {
 		j.MaxWorkers = int(s.WorkersMax)
-		j.InitialWorkerCount, j.MaxUsefulWorkers = min(j.InitialWorkerCount, j.MaxWorkers), min(j.MaxUsefulWorkers, j.MaxWorkers)
+		j.FirstGrantWorkerCount, j.MaxUsefulWorkers = min(j.FirstGrantWorkerCount, j.MaxWorkers), min(j.MaxUsefulWorkers, j.MaxWorkers)
 	}
 	switch {
 	case m == nil || m.leader == nil || !m.leader.recovery.done:
@@ -99,9 +99,9 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	default:
 		schedule := &m.leader.scheduler
 		step := schedule.selector.BaselineStepTiming()
-		j.MaxUsefulWorkers, j.ComputeFraction = min(j.MaxUsefulWorkers, schedule.usefulWorkerCount()), step.ComputeFraction()
-		if step.Compute > 0 {
-			j.BytesPerComputeSecond, j.LongRunning = schedule.denseGradientBytes(m.trainState.Step())/step.Compute.Seconds(), schedule.timeLeft() > minTimeLeftForWorkerSwap
+		j.MaxUsefulWorkers, j.ComputeFraction = min(j.MaxUsefulWorkers, schedule.maxUsefulWorkers()), step.ComputeFraction()
+		if step.SlowestWorkerCompute > 0 {
+			j.GradientBytesPerComputeSecond, j.HasTimeLeftForWorkerSwap = schedule.denseGradientBytes(m.trainState.Step())/step.SlowestWorkerCompute.Seconds(), schedule.timeLeft() > minTimeLeftForWorkerSwap
 			j.WantsSecondWorker = schedule.wantsSecondWorker()
 		}
 	}
@@ -116,7 +116,7 @@ func (s *scheduler) wantsSecondWorker() bool {
 		return false
 	}
 	start := s.firstPublishedAt - slices.Collect(maps.Values(s.workers))[0].joinedAt - s.lastStepDuration
-	return minTimeLeftPerStartupTime*start < min(s.timeLeft(), profileLifetime)
+	return minTimeLeftToStartupRatio*start < min(s.timeLeft(), workerProfileTTL)
 }
 
 // considersWorkerAlive reports whether this replica leads the job, and the

@@ -37,7 +37,7 @@ func (l *leader) usesAllReduce() bool {
 // work plan to the workers, if the plan has changed.
 func (l *leader) planReductionAndAnnounce(step int) {
 	x, maxSenders := l.chooseAllReduceLayout(step), 0
-	if limit := int(l.machine.record.Submit.Needs.GetSummed()); l.reduction.fallbackReason != "" && limit < len(l.machine.workers) {
+	if limit := int(l.machine.jobRecord.Submit.Needs.GetSummed()); l.reduction.leaderSumFallbackReason != "" && limit < len(l.machine.workers) {
 		maxSenders = limit
 	}
 	if maxSenders != l.scheduler.maxLeaderSumWorkers {
@@ -48,8 +48,8 @@ func (l *leader) planReductionAndAnnounce(step int) {
 	if !proto.Equal(x, l.scheduler.plan.allReduceLayout) {
 		l.scheduler.setAllReduceLayout(x, step)
 	}
-	if summary := l.reduction.summary(l.scheduler.plan.allReduceLayout); summary != l.reductionSummary {
-		l.reductionSummary = summary
+	if summary := l.reduction.describeWhoSums(l.scheduler.plan.allReduceLayout); summary != l.lastLoggedReductionSummary {
+		l.lastLoggedReductionSummary = summary
 		l.machine.out.Log(logs.Event("sums assigned", zap.Int("step", step)), "step %d: sums are %s", step, summary)
 	}
 	l.scheduler.announcePlan()
@@ -59,11 +59,11 @@ func (l *leader) planReductionAndAnnounce(step int) {
 // nil if the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
 func (l *leader) chooseAllReduceLayout(step int) *api.Exchange {
 	s, form := &l.scheduler, l.machine.trainState.GradientLayouts().ForStep(step)
-	s.leaderMustSum = l.reduction.policy.audited || !l.reduction.policy.worthAllReduce(len(l.machine.workers), form)
-	return l.reduction.planAllReduceLayout(reductionRequest{
-		step: step, committedSteps: int(l.machine.record.Committed), gradientLayout: form,
-		assigned: s.plan.assigned, sampledWorkers: s.plan.sampledWorkers,
-		workersLimited: s.maxLeaderSumWorkers > 0, preferLeader: s.selector.PrefersLeaderReduce(),
+	s.leaderMustSum = l.reduction.policy.jobHasAudits || !l.reduction.policy.worthAllReduce(len(l.machine.workers), form)
+	return l.reduction.planAllReduceLayout(allReduceLayoutRequest{
+		firstStep: step, committedSteps: int(l.machine.jobRecord.Committed), gradientLayout: form,
+		assignment: s.plan.assignment, speedSamplingWorkers: s.plan.speedSamplingWorkers,
+		workersCappedForLeaderSum: s.maxLeaderSumWorkers > 0, preferLeaderReduce: s.selector.PrefersLeaderReduce(),
 	})
 }
 
@@ -77,26 +77,26 @@ func (l *leader) reviseAndAnnouncePlan() {
 	l.scheduler.beginPlanRevision(l.machine.trainState.Step())
 	l.planReductionAndAnnounce(l.machine.trainState.Step())
 	if l.isCollecting() && (l.results.usesAllReduce || l.usesAllReduce()) {
-		l.results.restart(l.usesAllReduce())
+		l.results.discardAllResults(l.usesAllReduce())
 		l.scheduler.resetStepProgress()
-		l.dropReducedChunks()
+		l.dropStaleAllReducedChunks()
 	}
 }
 
-// dropReducedChunks discards the gradient chunks that workers have all-reduced
+// dropStaleAllReducedChunks discards the gradient chunks that workers have all-reduced
 // under earlier plans. Those chunks may be sums of other results than the ones
 // that the leader has accepted.
-func (l *leader) dropReducedChunks() {
+func (l *leader) dropStaleAllReducedChunks() {
 	if !l.machine.cfg.mutations.keepStaleReducedChunks {
 		l.machine.trainState.DropReducedChunks()
 	}
 }
 
-// wasAskedFor reports whether the plan or a redundancy check asks a worker for
+// isBlockRequestedFrom reports whether the plan or a redundancy check asks a worker for
 // any micro-batch of block n. A worker that got its new plan late has computed
 // its old block instead. Accepting that result would restart the all-reduce.
-func (l *leader) wasAskedFor(worker string, n tree.Node) bool {
-	return slices.ContainsFunc(l.scheduler.plan.assigned.BlocksOf(worker), n.Overlaps) || slices.Contains(l.redundancy.blocksOwedBy(worker), n)
+func (l *leader) isBlockRequestedFrom(worker string, n tree.Node) bool {
+	return slices.ContainsFunc(l.scheduler.plan.assignment.BlocksOf(worker), n.Overlaps) || slices.Contains(l.redundancy.blocksOwedBy(worker), n)
 }
 
 // handleReducedChunk stores one chunk of the all-reduced gradient, sent by the
@@ -108,7 +108,7 @@ func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 	case msg.Term != l.machine.out.Term || p.Plan != l.scheduler.plan.version:
 		// StaleTerm also covers a reduced chunk of another plan in the same Raft
 		// term.
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	case !l.scheduler.plan.isChunkOwner(msg.From):
 		return bus.WrongSender
 	}
@@ -123,35 +123,35 @@ func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 // results, or nil while it is incomplete or invalid. If the workers are summing
 // other results than the accepted ones, for example that of a straggler whose
 // backup was faster, it restarts the all-reduce with the accepted results.
-func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contribution) *state.Gradient {
+func (l *leader) assembleAllReducedGradient(total *blockResult, contributions []blockContribution) *state.Gradient {
 	ts := l.machine.trainState
-	if !slices.Equal(shares, l.plannedAllReduceInputs()) && !l.machine.cfg.mutations.keepStaleAllReduceSources {
+	if !slices.Equal(contributions, l.plannedAllReduceInputs()) && !l.machine.cfg.mutations.keepStaleAllReduceSources {
 		x := proto.CloneOf(l.scheduler.plan.allReduceLayout)
 		// This cannot fail, because validatePartial accepts results only from
 		// workers in the all-reduce.
-		setSources(x, shares)
+		setAllReduceSources(x, contributions)
 		if len(x.Groups) > 0 {
-			l.reduction.assignGroups(x, l.reduction.reducerCount)
+			l.reduction.assignRelayGroups(x, l.reduction.reducerCount)
 		}
 		l.scheduler.setAllReduceLayout(x, ts.Step())
 		l.scheduler.announcePlan()
-		l.dropReducedChunks()
+		l.dropStaleAllReducedChunks()
 		return nil
 	}
 	g := ts.TakeReducedGradient()
 	if g == nil {
-		l.retryIfStalled()
+		l.retryAllReduceIfStalled()
 		return nil
 	}
 	if !optim.Finite(ts.GradientLayout(), g.Data) || isNaNOrInf(total.lossAndCounts.Loss) {
 		// A worker may have added wrongly, so the leader sums this step's
 		// gradients itself.
-		l.reduction.leaderSumsBeforeStep = ts.Step() + 1
+		l.reduction.noAllReduceBeforeStep = ts.Step() + 1
 		l.reviseAndAnnouncePlan()
 		return nil
 	}
 	l.reduction.suspensionBackoff = 0
-	l.scheduler.observeAllReduceTime(l.machine.out.Now - l.lastProgressAt)
+	l.scheduler.updateBandwidthFromAllReduce(l.machine.out.Now - l.lastProgressAt)
 	g.LedgerRow = ts.NewLedgerRow(g.Data, total.lossAndCounts)
 	return g
 }
@@ -159,37 +159,37 @@ func (l *leader) assembleAllReducedGradient(total *blockResult, shares []contrib
 // plannedAllReduceInputs returns the workers' results that the all-reduce of
 // the current plan sums. It omits blocks of micro-batches that have no examples
 // in this step.
-func (l *leader) plannedAllReduceInputs() (all []contribution) {
+func (l *leader) plannedAllReduceInputs() (all []blockContribution) {
 	x := l.scheduler.plan.allReduceLayout
 	for _, s := range x.Sources {
 		if n := (tree.Node{Low: int(s.Low), High: int(s.High)}); l.results.exampleCount(n) > 0 {
-			all = append(all, contribution{x.Workers[s.Worker].Id, n})
+			all = append(all, blockContribution{x.Workers[s.Worker].Id, n})
 		}
 	}
 	return all
 }
 
-// retryIfStalled repeats the all-reduce if all results are computed but no data
+// retryAllReduceIfStalled repeats the all-reduce if all results are computed but no data
 // moves on any link, which means that a connection has broken. If the same step
 // stalls twice, the leader suspends all-reduce and sums the gradients itself
 // for a while.
-func (l *leader) retryIfStalled() {
+func (l *leader) retryAllReduceIfStalled() {
 	if !l.liveness.noTrafficFor(wire.DirectConnectionStallTimeout) || !l.liveness.timedOut(l.scheduler.plan.revisedAt, wire.DirectConnectionStallTimeout) || l.machine.cfg.mutations.skipAllReduceRetry {
 		return
 	}
-	if l.results.allReduceStalled {
+	if l.results.allReduceWasRetried {
 		l.reduction.suspendAllReduce()
 	}
-	l.results.allReduceStalled = true
+	l.results.allReduceWasRetried = true
 	l.machine.out.Log(logs.Event("chunks lost", zap.Int("step", l.results.step)),
 		"step %d: chunks between workers were lost, and are sent again", l.results.step)
 	l.reviseAndAnnouncePlan()
 }
 
-// idleConnectionTimeout is how long a replica keeps its direct connection to a
+// silentWorkerDisconnectTimeout is how long a replica keeps its direct connection to a
 // worker that sends no heartbeats. It is long, so that a short outage of the
 // message bus does not also close the direct connections.
-const idleConnectionTimeout = 30 * time.Second
+const silentWorkerDisconnectTimeout = 30 * time.Second
 
 // updateDirectConnections keeps a direct TCP connection to each worker if the
 // job may use all-reduce, because the summed gradient arrives over those
@@ -198,25 +198,25 @@ const idleConnectionTimeout = 30 * time.Second
 func (m *Machine) updateDirectConnections() {
 	var peers []mesh.Peer
 	policy := m.allReducePolicy()
-	if m.trainState == nil || policy.audited {
+	if m.trainState == nil || policy.jobHasAudits {
 		return
 	}
 	workers := 0
 	for id := range sortedKeys(m.workers) {
 		w := m.workers[id]
-		if w.Job != m.job.ID || w.isOnStandby() || m.out.Now-w.HeartbeatAt >= idleConnectionTimeout {
+		if w.Job != m.job.ID || w.isOnStandby() || m.out.Now-w.HeartbeatAt >= silentWorkerDisconnectTimeout {
 			continue
 		}
 		workers++
 		if w.Heartbeat.Address != "" {
-			peers = append(peers, mesh.Peer{Name: bus.WorkerInbox(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
+			peers = append(peers, mesh.Peer{Name: bus.WorkerInboxSubject(m.cfg.Cluster, id), Address: w.Heartbeat.Address})
 		}
 	}
 	if !m.trainState.GradientLayouts().Any(func(f *gradient.Form) bool { return policy.worthAllReduce(workers, f) }) {
 		peers = nil
 	}
 	if m.leader != nil {
-		peers = append(peers, m.leader.scheduler.prober.probes.directPeers...)
+		peers = append(peers, m.leader.scheduler.prober.probeRunner.directPeers...)
 	}
 	if !slices.Equal(peers, m.directPeers) {
 		m.directPeers = peers

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// minRescanInterval is how long the results of a bandwidth scan stay valid
+	// minBandwidthRescanInterval is how long the results of a bandwidth scan stay valid
 	// at least. A shorter time would notice a recovered link sooner, but delay
 	// more steps.
-	minRescanInterval = 40 * time.Second
+	minBandwidthRescanInterval = 40 * time.Second
 	// maxProbeTimeFraction is the budget for bandwidth probes: the fraction of
 	// a job's running time for which steps may wait for them.
 	maxProbeTimeFraction = 0.04
@@ -25,25 +25,25 @@ const (
 	// starts no further bandwidth probes in it, unless a step itself takes
 	// longer. The scan then continues at the next step.
 	maxStepDelayForProbes = 1500 * time.Millisecond
-	// minStepsBetweenScans keeps a job with very long steps from scanning the
+	// minStepsBetweenBandwidthScans keeps a job with very long steps from scanning the
 	// bandwidths at every step.
-	minStepsBetweenScans = 8
-	// maxBudgetOverdraft is how far ahead of its time budget the prober may
+	minStepsBetweenBandwidthScans = 8
+	// maxProbeBudgetOverdraft is how far ahead of its time budget the prober may
 	// get, measured as the running time that repays the debt. A scan may start
 	// within half of it, so that a new worker need not wait, and may continue
 	// within all of it.
-	maxBudgetOverdraft = 6 * time.Minute
-	// minTimeLeftForScan is how long a job must still have to run for a
+	maxProbeBudgetOverdraft = 6 * time.Minute
+	// minJobTimeLeftForBandwidthScan is how long a job must still have to run for a
 	// bandwidth scan to be worthwhile.
-	minTimeLeftForScan = 5 * time.Second
-	// slowStepOverheadFraction defines a slow step: its communication overhead
+	minJobTimeLeftForBandwidthScan = 5 * time.Second
+	// slowStepExtraOverheadFraction defines a slow step: its communication overhead
 	// exceeds the usual overhead by this fraction of a usual step. Smaller
 	// changes count as noise.
-	slowStepOverheadFraction = 0.2
-	// slowdownBeforeRescan is how much time consecutive slow steps must have
+	slowStepExtraOverheadFraction = 0.2
+	// lostTimeBeforeBandwidthRescan is how much time consecutive slow steps must have
 	// cost before the links are scanned ahead of schedule. It keeps one hiccup
 	// from triggering a scan.
-	slowdownBeforeRescan = time.Second
+	lostTimeBeforeBandwidthRescan = time.Second
 	// toleratedLinkDelayFraction keeps a link from counting as slow if it
 	// delays a gradient by less than this fraction of a step's compute time.
 	// Working around such a link would gain almost nothing.
@@ -60,21 +60,21 @@ const (
 type bandwidthProber struct {
 	out      *wire.Outbox
 	workers  Workers
-	profiles *Profiles
-	// messageFloats is the size of the largest message in a bandwidth probe, in
+	profiles *WorkerProfiles
+	// maxProbeMessageFloats is the size of the largest message in a bandwidth probe, in
 	// floats.
-	messageFloats int
-	links         linkTable
-	probes        bandwidthProbes
+	maxProbeMessageFloats int
+	links                 linkTable
+	probeRunner           bandwidthProbeRunner
 
 	// scan is the bandwidth scan in progress, or nil.
 	scan *bandwidth.Scan
 	// scanHosts are the names of the hosts in the current bandwidth scan, by
 	// the scan's host index.
 	scanHosts []string
-	// toleratedSecondsPerByte is the extra transfer time per byte up to which a
+	// toleratedExtraSecondsPerByte is the extra transfer time per byte up to which a
 	// link does not count as slow for this job.
-	toleratedSecondsPerByte float64
+	toleratedExtraSecondsPerByte float64
 	// needsIdleLinks is true if the scan's current probes must not overlap with
 	// gradient traffic, so that a step has to wait for them.
 	needsIdleLinks bool
@@ -83,18 +83,18 @@ type bandwidthProber struct {
 	resultsExpireAt time.Duration
 	budget          selection.MeasurementBudget
 
-	isDelayingStep bool
-	delayStartedAt time.Duration
+	isDelayingStep     bool
+	stepDelayStartedAt time.Duration
 	// budgetChargedUntil is the time up to which the current step's delay has
 	// been charged to the probe budget.
 	budgetChargedUntil time.Duration
 
-	// baselineWorkers are the workers with which baselineOverhead was measured.
+	// baselineWorkers are the workers with which baselineCommunicationTime was measured.
 	// The baseline restarts when they change.
 	baselineWorkers []string
-	// baselineOverhead is the usual part of a step's duration that is
+	// baselineCommunicationTime is the usual part of a step's duration that is
 	// communication rather than computation.
-	baselineOverhead time.Duration
+	baselineCommunicationTime time.Duration
 	// accumulatedSlowdown is the time that consecutive slow steps have cost
 	// beyond the usual overhead.
 	accumulatedSlowdown time.Duration
@@ -116,11 +116,11 @@ type probedJob interface {
 	linksChanged()
 }
 
-// finishedStep describes a step whose gradient is complete but not yet published.
-type finishedStep struct {
-	// isTypical is true for a training step without stragglers. A straggler's
+// unpublishedStep describes a step whose gradient is complete but not yet published.
+type unpublishedStep struct {
+	// isTrainingWithoutStragglers is true for a training step without stragglers. A straggler's
 	// late traffic would distort bandwidth probes.
-	isTypical bool
+	isTrainingWithoutStragglers bool
 	// leaderSums is true if all gradients pass through the leader, so that
 	// bandwidth probes must take that path too.
 	leaderSums bool
@@ -134,9 +134,9 @@ type finishedStep struct {
 
 // needsFirstProbe reports whether a worker's link can be measured, but no
 // bandwidth scan has included it yet.
-func (p *bandwidthProber) needsFirstProbe(job probedJob, id string) bool {
-	_, known := p.links.byHost[p.links.hostOf(id)]
-	return !known && job.canProbe(id)
+func (p *bandwidthProber) needsFirstProbe(job probedJob, workerID string) bool {
+	_, known := p.links.byHost[p.links.hostOf(workerID)]
+	return !known && job.canProbe(workerID)
 }
 
 // nextScanAt returns the earliest time at which links whose bandwidth is
@@ -160,13 +160,13 @@ func (p *bandwidthProber) isScanDue(job probedJob) bool {
 }
 
 func (p *bandwidthProber) canAffordScan(job probedJob) bool {
-	return p.out.Now+maxBudgetOverdraft/2 >= p.budget.AvailableAt() && (job.lastStepTime() == 0 || job.timeLeft() > minTimeLeftForScan)
+	return p.out.Now+maxProbeBudgetOverdraft/2 >= p.budget.AvailableAt() && (job.lastStepTime() == 0 || job.timeLeft() > minJobTimeLeftForBandwidthScan)
 }
 
 // canContinueScan reports whether a bandwidth scan is in progress, and has not
-// overdrawn the time budget by more than maxBudgetOverdraft.
+// overdrawn the time budget by more than maxProbeBudgetOverdraft.
 func (p *bandwidthProber) canContinueScan() bool {
-	return p.scan != nil && p.out.Now+maxBudgetOverdraft >= p.budget.AvailableAt()
+	return p.scan != nil && p.out.Now+maxProbeBudgetOverdraft >= p.budget.AvailableAt()
 }
 
 // isScanPending reports whether a bandwidth scan is due, or is in progress and
@@ -181,14 +181,14 @@ func (p *bandwidthProber) isScanPending(job probedJob) bool {
 // probeBeforePublishing starts or continues a bandwidth scan while a finished
 // step's gradient is still unpublished, and so the links are idle. It reports
 // whether the leader must keep waiting for the probes.
-func (p *bandwidthProber) probeBeforePublishing(job probedJob, step finishedStep) bool {
+func (p *bandwidthProber) probeBeforePublishing(job probedJob, step unpublishedStep) bool {
 	now := p.out.Now
 	if !p.isDelayingStep {
-		p.delayStartedAt, p.budgetChargedUntil = now, now
+		p.stepDelayStartedAt, p.budgetChargedUntil = now, now
 	}
 	idle := p.scan == nil && !p.isDelayingStep
 	expired := len(p.links.byHost) > 0 && now >= p.resultsExpireAt
-	if idle && step.isTypical && p.isScanDue(job) {
+	if idle && step.isTrainingWithoutStragglers && p.isScanDue(job) {
 		p.beginScan(job, step)
 	} else if expired && !slices.ContainsFunc(slices.Collect(maps.Keys(p.workers)), job.canProbe) {
 		// No link can be probed any more, so no scan would ever replace the
@@ -197,10 +197,10 @@ func (p *bandwidthProber) probeBeforePublishing(job probedJob, step finishedStep
 	}
 	p.budget.Spend(now, now-p.budgetChargedUntil, maxProbeTimeFraction)
 	p.budgetChargedUntil = now
-	if p.canContinueScan() && !p.probes.anyInFlight() && now-p.delayStartedAt < max(maxStepDelayForProbes, job.lastStepTime()) {
+	if p.canContinueScan() && !p.probeRunner.anyInFlight() && now-p.stepDelayStartedAt < max(maxStepDelayForProbes, job.lastStepTime()) {
 		p.advanceScan(job)
 	}
-	p.isDelayingStep = p.needsIdleLinks && p.probes.anyInFlight()
+	p.isDelayingStep = p.needsIdleLinks && p.probeRunner.anyInFlight()
 	return p.isDelayingStep
 }
 
@@ -210,18 +210,18 @@ func (p *bandwidthProber) tick(job probedJob) {
 	if p.scan == nil {
 		return
 	}
-	p.probes.tick(job.lastStepTime())
-	if !p.needsIdleLinks && !p.probes.anyInFlight() {
+	p.probeRunner.tick(job.lastStepTime())
+	if !p.needsIdleLinks && !p.probeRunner.anyInFlight() {
 		p.advanceScan(job)
 	}
 }
 
 // beginScan starts a bandwidth scan of the leader's host and each worker host.
 // One worker on each host sends and receives the probes.
-func (p *bandwidthProber) beginScan(job probedJob, step finishedStep) {
+func (p *bandwidthProber) beginScan(job probedJob, step unpublishedStep) {
 	direct := false
 	hosts, ids := []bandwidth.Host{bandwidth.LeaderHostIndex: {}}, []string{bandwidth.LeaderHostIndex: ""}
-	p.scanHosts = []string{bandwidth.LeaderHostIndex: leaderHostName}
+	p.scanHosts = []string{bandwidth.LeaderHostIndex: leaderHostKey}
 	for id := range sortedKeys(p.workers) {
 		if host := p.links.hostOf(id); p.workers[id].hasLoadedJob() && job.canProbe(id) && !slices.Contains(p.scanHosts, host) {
 			target := job.probeTarget(id)
@@ -229,9 +229,9 @@ func (p *bandwidthProber) beginScan(job probedJob, step finishedStep) {
 			direct = direct || target.Dialable && !step.leaderSums
 		}
 	}
-	p.toleratedSecondsPerByte = toleratedLinkDelayFraction * step.computeTime.Seconds() / float64(max(1, step.gradientBytes))
+	p.toleratedExtraSecondsPerByte = toleratedLinkDelayFraction * step.computeTime.Seconds() / float64(max(1, step.gradientBytes))
 	p.scan, p.needsIdleLinks = bandwidth.NewScan(hosts, direct), true
-	p.probes.setScan(p.scan, ids, p.messageFloats)
+	p.probeRunner.setScan(p.scan, ids, p.maxProbeMessageFloats)
 }
 
 func slowerDirectionRate(l bandwidth.Link) float64 {
@@ -243,16 +243,16 @@ func slowerDirectionRate(l bandwidth.Link) float64 {
 func (p *bandwidthProber) advanceScan(job probedJob) {
 	var probes []bandwidth.Probe
 	if probes, p.needsIdleLinks = p.scan.NextProbes(); len(probes) > 0 {
-		p.probes.start(probes)
+		p.probeRunner.start(probes)
 		return
 	}
 	found := map[string]bandwidth.Link{}
 	for i, host := range p.scanHosts {
 		link := p.scan.Link(i)
-		link.ToleratedExtraSecondsPerByte = p.toleratedSecondsPerByte
+		link.ToleratedExtraSecondsPerByte = p.toleratedExtraSecondsPerByte
 		found[host] = link
 	}
-	p.scan, p.resultsExpireAt, p.accumulatedSlowdown, p.probes.directPeers = nil, p.out.Now+max(minRescanInterval, minStepsBetweenScans*job.lastStepTime()), 0, nil
+	p.scan, p.resultsExpireAt, p.accumulatedSlowdown, p.probeRunner.directPeers = nil, p.out.Now+max(minBandwidthRescanInterval, minStepsBetweenBandwidthScans*job.lastStepTime()), 0, nil
 	p.storeScanResults(job, found)
 }
 
@@ -263,41 +263,41 @@ func (p *bandwidthProber) storeScanResults(job probedJob, found map[string]bandw
 	for id := range p.workers {
 		host, before := p.links.hostOf(id), p.links.linkOf(id)
 		if before.IsSlow() {
-			found[host] = found[host].WithFallback(before)
+			found[host] = found[host].WithUnknownRatesFrom(before)
 		}
 		// Scanning a slow link uses up much of the budget. Allow another scan
 		// soon anyway, because a link that has just slowed down may recover.
 		if rate := slowerDirectionRate(found[host]); len(p.links.byHost) == 0 || rate > 0 && 2*rate < slowerDirectionRate(before) {
-			p.budget.MakeAvailableBy(p.out.Now + minRescanInterval)
+			p.budget.MakeAvailableBy(p.out.Now + minBandwidthRescanInterval)
 		}
 	}
 	if !maps.EqualFunc(found, p.links.byHost, bandwidth.Link.EqualWithinNoise) {
 		for id := range sortedKeys(p.workers) {
 			if link := found[p.links.hostOf(id)]; link.IsSlow() && !link.EqualWithinNoise(p.links.linkOf(id)) {
-				p.out.Log(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.MeasuredRates, link.FastLinkRates)
+				p.out.Log(logs.Event("a link is slow", zap.String("worker", id)), "%s %s, and a fast link %s", id, link.MeasuredRates, link.TypicalFastLinkRates)
 			}
 		}
 		p.links.byHost = found
 		job.linksChanged()
 	}
-	p.profiles.setLinks(p.out.Now, &p.links)
+	p.profiles.recordLinkBandwidths(p.out.Now, &p.links)
 }
 
-// observeStep compares a typical training step's communication overhead with
+// rescanIfStepsSlowedDown compares a typical training step's communication overhead with
 // the usual one. If steps have become slower for long enough, a link may have
-// degraded, and observeStep makes a bandwidth scan due.
-func (p *bandwidthProber) observeStep(step selection.StepTiming, workers []string) {
-	overhead := step.Total - step.Compute
+// degraded, and rescanIfStepsSlowedDown makes a bandwidth scan due.
+func (p *bandwidthProber) rescanIfStepsSlowedDown(step selection.StepTiming, workers []string) {
+	overhead := step.Total - step.SlowestWorkerCompute
 	if !slices.Equal(workers, p.baselineWorkers) {
-		p.baselineWorkers, p.baselineOverhead, p.accumulatedSlowdown = workers, overhead, 0
+		p.baselineWorkers, p.baselineCommunicationTime, p.accumulatedSlowdown = workers, overhead, 0
 	}
-	more := overhead - p.baselineOverhead
-	if more.Seconds() < slowStepOverheadFraction*(step.Compute+p.baselineOverhead).Seconds() {
-		p.baselineOverhead, p.accumulatedSlowdown = p.baselineOverhead+more/8, 0
-	} else if p.accumulatedSlowdown += more; p.accumulatedSlowdown >= slowdownBeforeRescan {
+	more := overhead - p.baselineCommunicationTime
+	if more.Seconds() < slowStepExtraOverheadFraction*(step.SlowestWorkerCompute+p.baselineCommunicationTime).Seconds() {
+		p.baselineCommunicationTime, p.accumulatedSlowdown = p.baselineCommunicationTime+more/8, 0
+	} else if p.accumulatedSlowdown += more; p.accumulatedSlowdown >= lostTimeBeforeBandwidthRescan {
 		// Credit the lost time to the probe budget, because waiting for the
 		// budget would cost more than the scan.
 		p.budget.Spend(p.out.Now, -p.accumulatedSlowdown, maxProbeTimeFraction)
-		p.baselineOverhead, p.accumulatedSlowdown, p.resultsExpireAt = overhead, 0, 0
+		p.baselineCommunicationTime, p.accumulatedSlowdown, p.resultsExpireAt = overhead, 0, 0
 	}
 }

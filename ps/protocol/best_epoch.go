@@ -7,19 +7,19 @@ import (
 	"convoy/ps/control"
 )
 
-// currentStanding returns the best epoch so far and the early-stopping
+// bestEpochAndEarlyStopStatus returns the best epoch so far and the early-stopping
 // decision. It considers the committed evaluations and also the uncommitted
 // ones in memory, so that no step waits for a Raft commit. complete is false
 // while some evaluations are unknown, which happens if a fetched training state
 // is ahead of this replica's Raft log.
-func (m *Machine) currentStanding() (s *api.Standing, complete bool) {
-	s, next := m.record.Standing, m.record.Committed
+func (m *Machine) bestEpochAndEarlyStopStatus() (s *api.Standing, complete bool) {
+	s, next := m.jobRecord.Standing, m.jobRecord.Committed
 	if m.cfg.mutations.ignoreUncommittedEvaluations {
 		return s, true
 	}
 	for _, row := range m.trainState.UncommittedLedgerRows() {
 		if row.Step == next {
-			s, next = ledger.BestEpochStatusAfter(s, row, &m.job.Recipe, m.record.Submit.CheckpointBest), next+1
+			s, next = ledger.BestEpochStatusAfter(s, row, &m.job.Recipe, m.jobRecord.Submit.CheckpointBest), next+1
 		}
 	}
 	return s, next >= uint64(m.trainState.Step())
@@ -36,7 +36,7 @@ func (m *Machine) applyEarlyStopping() {
 	if m.job.StepSequence.Val == 0 || m.job.Recipe.EarlyStop.Patience == 0 {
 		return
 	}
-	s, _ := m.currentStanding()
+	s, _ := m.bestEpochAndEarlyStopStatus()
 	if stop := int(s.GetStopStep()); m.trainState.ApplyEarlyStop(stop) {
 		m.checkpoints.dropAfter(stop)
 	}
@@ -49,7 +49,7 @@ func (m *Machine) applyEarlyStopping() {
 // meanwhile, and the job could not finish sooner.
 func (m *Machine) finalTestAwaitsCheckpoint() bool {
 	t := m.trainState.Step()
-	return m.stepSequence().At(t).Final && m.record.Checkpoint.GetStep() < uint64(t) && !m.cfg.mutations.publishTestBeforeCheckpoint
+	return m.stepSequence().At(t).Final && m.jobRecord.Checkpoint.GetStep() < uint64(t) && !m.cfg.mutations.publishTestBeforeCheckpoint
 }
 
 // hasNextStep reports whether the job is known to continue after the current
@@ -57,11 +57,11 @@ func (m *Machine) finalTestAwaitsCheckpoint() bool {
 // while a sweep holds the trial for comparison.
 func (m *Machine) hasNextStep() bool {
 	t := m.trainState.Step()
-	if hold := m.record.HoldStep; hold > 0 && uint64(t) >= hold && !m.cfg.mutations.trainPastSweepRung {
+	if hold := m.jobRecord.HoldStep; hold > 0 && uint64(t) >= hold && !m.cfg.mutations.trainPastSweepRung {
 		return false
 	}
 	if m.job.Recipe.EarlyStop.Patience > 0 && m.job.StepSequence.EndsEpoch(t) {
-		if s, complete := m.currentStanding(); !complete || s.GetStopStep() == uint64(t) && m.job.StepSequence.Val == 0 {
+		if s, complete := m.bestEpochAndEarlyStopStatus(); !complete || s.GetStopStep() == uint64(t) && m.job.StepSequence.Val == 0 {
 			return false
 		}
 	}
@@ -76,16 +76,16 @@ func (m *Machine) mayBeBestOrLastState() bool {
 	if !m.job.StepSequence.EndsEpoch(t) {
 		return false
 	}
-	s, complete := m.currentStanding()
+	s, complete := m.bestEpochAndEarlyStopStatus()
 	return !complete || s.GetBest().GetStep() == uint64(t) || s.GetStopStep() == uint64(t)
 }
 
-// lateBestCheckpointRecord returns a Raft entry that records the best epoch's
+// belatedBestCheckpointEntry returns a Raft entry that records the best epoch's
 // checkpoint file if a later checkpoint was recorded first, or else nil. One
 // replica with the file is enough: replicas that skipped that state never write
 // it, and download the file instead.
-func (p *logProposer) lateBestCheckpointRecord(r *api.JobRecord) *api.CheckpointRecord {
-	step := control.UnrecordedBestCheckpointStep(r)
+func (p *logProposer) belatedBestCheckpointEntry(r *api.JobRecord) *api.CheckpointRecord {
+	step := control.PendingBestCheckpointStep(r)
 	if step == 0 || step > r.Checkpoint.GetStep() || p.mutations.recordOnlyNewestCheckpoint {
 		return nil
 	}
@@ -108,5 +108,5 @@ func (p *logProposer) awaitsBestCheckpoint(r *api.JobRecord) bool {
 			written++
 		}
 	}
-	return control.UnrecordedBestCheckpointStep(r) > 0 && written < p.members.quorumSize() && !p.mutations.finishWithoutBestCheckpoint
+	return control.PendingBestCheckpointStep(r) > 0 && written < p.members.quorumSize() && !p.mutations.finishWithoutBestCheckpoint
 }

@@ -9,7 +9,7 @@ import (
 
 // blockResult is the gradient, loss and counts of one block of micro-batches.
 // It is either a result that a worker has sent, or the sum of the results of
-// the block's two halves. Such a sum is lazy: writeTo computes only the range
+// the block's two halves. Such a sum is lazy: writeGradientRange computes only the range
 // of the gradient that is asked for.
 type blockResult struct {
 	// data is the partial gradient that a worker has sent, or in an evaluation
@@ -50,11 +50,11 @@ func (n *blockResult) leaves() []*blockResult {
 	return append(n.children[0].leaves(), n.children[1].leaves()...)
 }
 
-// writeTo fills dst with the block's gradient from element index first on. A
+// writeGradientRange fills dst with the block's gradient from element index first on. A
 // gradient begins with the elements that are summed over examples. Per-example
 // factors of large fully connected layers follow, and are concatenated instead:
 // those of the left half, then those of the right half.
-func (n *blockResult) writeTo(dst []float32, first int) {
+func (n *blockResult) writeGradientRange(dst []float32, first int) {
 	left, right := n.children[0], n.children[1]
 	if left == nil {
 		copy(dst, n.data[first:])
@@ -68,11 +68,11 @@ func (n *blockResult) writeTo(dst []float32, first int) {
 	}
 	if len(dst) > 0 && first < end {
 		count := min(len(dst), end-first)
-		left.writeTo(dst[:count], first)
+		left.writeGradientRange(dst[:count], first)
 		dst, first = dst[count:], first+count
 	}
 	if len(dst) > 0 {
-		right.writeTo(dst, first-end+sums)
+		right.writeGradientRange(dst, first-end+sums)
 	}
 }
 
@@ -80,12 +80,12 @@ func (n *blockResult) writeTo(dst []float32, first int) {
 // gradients, from element index first on.
 func (n *blockResult) writeSummedElements(dst []float32, first int) {
 	left, right := n.children[0], n.children[1]
-	left.writeTo(dst, first)
+	left.writeGradientRange(dst, first)
 	if right.children[0] == nil {
 		tree.Add(dst, right.data[first:first+len(dst)])
 	} else {
 		other := make([]float32, len(dst))
-		right.writeTo(other, first)
+		right.writeGradientRange(other, first)
 		tree.Add(dst, other)
 	}
 	if n.roundToBFloat16 {

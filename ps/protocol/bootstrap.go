@@ -10,7 +10,7 @@ import (
 	"convoy/internal/lists"
 )
 
-// Bootstrap decides what a replica does after it has started with an empty Raft
+// BootstrapDecider decides what a replica does after it has started with an empty Raft
 // log. The replica cannot tell the first start of a cluster from the loss of
 // its own disk, so it polls its peers repeatedly, and passes the responses to
 // Decide.
@@ -25,12 +25,12 @@ import (
 // configuration has made it a non-voter. A quorum without this replica has
 // stored that configuration, so its forgotten promises no longer matter. It
 // then regains its vote like any joining replica (see PromotionTarget).
-type Bootstrap struct {
+type BootstrapDecider struct {
 	// Self is this replica's Raft server ID.
 	Self string
-	// Addresses are this replica's network addresses, in the form that the
+	// SelfAddresses are this replica's network addresses, in the form that the
 	// command `cluster add` accepts.
-	Addresses string
+	SelfAddresses string
 	// ClusterUID identifies the cluster to which the replica's data directory
 	// belongs. It is "" if the directory does not say.
 	ClusterUID string
@@ -43,9 +43,9 @@ type Bootstrap struct {
 	// response listed this replica as a non-voter. A second such response
 	// confirms it.
 	unconfirmedLeader *api.HeldResponse
-	// removedMember is this replica's membership record from before
-	// BootstrapReplaceMember removed it. It is needed to add the replica again.
-	removedMember *api.Member
+	// ownRecordBeforeRemoval is this replica's membership record from before
+	// BootstrapRemoveAndReaddSelf removed it. It is needed to add the replica again.
+	ownRecordBeforeRemoval *api.Member
 }
 
 // PolledPeer is another coordinator that a bootstrapping replica has asked for
@@ -77,10 +77,10 @@ const (
 	// leader's term on, and votes only after its log has reached the leader's
 	// applied index.
 	BootstrapFollow
-	// BootstrapReplaceMember means that the replica asks the leader to remove
+	// BootstrapRemoveAndReaddSelf means that the replica asks the leader to remove
 	// it and add it again, because the leader's older release cannot demote a
 	// voter.
-	BootstrapReplaceMember
+	BootstrapRemoveAndReaddSelf
 	// BootstrapWrongCluster means that the leader belongs to another cluster
 	// than this replica's data directory.
 	BootstrapWrongCluster
@@ -91,24 +91,24 @@ const (
 type BootstrapDecision struct {
 	Action BootstrapAction
 	Leader *api.HeldResponse
-	// Member is this replica's record in the leader's Raft configuration, or
+	// OwnMemberRecord is this replica's record in the leader's Raft configuration, or
 	// its last record if it has just been removed.
-	Member *api.Member
+	OwnMemberRecord *api.Member
 	// WaitReason tells the operator what the starting replica is waiting for,
 	// and how to resolve it.
 	WaitReason string
 }
 
-// BootstrapListenTime is how long a replica with an empty log must have run
+// MinUptimeBeforeBootstrap is how long a replica with an empty log must have run
 // before it may bootstrap a new cluster. If the replica is a member of an
 // existing cluster whose peers it was not given, that cluster's leader or
 // candidates contact it within this time.
-const BootstrapListenTime = time.Second
+const MinUptimeBeforeBootstrap = time.Second
 
 // Decide chooses the replica's next action from one poll of its peers. uptime
 // is how long the replica had been running when the poll began, and localLog is
 // the state of its own Raft log.
-func (b *Bootstrap) Decide(uptime time.Duration, localLog api.LogState, peers []PolledPeer) BootstrapDecision {
+func (b *BootstrapDecider) Decide(uptime time.Duration, localLog api.LogState, peers []PolledPeer) BootstrapDecision {
 	if b.mutations.bootstrapUnconditionally {
 		return BootstrapDecision{Action: BootstrapNewCluster}
 	}
@@ -122,7 +122,7 @@ func (b *Bootstrap) Decide(uptime time.Duration, localLog api.LogState, peers []
 		switch {
 		case p.Status == nil:
 			silent = append(silent, strings.TrimPrefix(p.ID+" at "+p.Address, " at "))
-		case b.hasHadElection(p.Status):
+		case b.peerMayHaveSeenElection(p.Status):
 			begun = append(begun, p.Status.Replica)
 		case b.isOtherCluster(p.Status):
 			foreign = append(foreign, p.Status.Replica)
@@ -137,7 +137,7 @@ func (b *Bootstrap) Decide(uptime time.Duration, localLog api.LogState, peers []
 	case 2*len(foreign) > len(peers):
 		return BootstrapDecision{WaitReason: fmt.Sprintf("has another backup or other --peers than %s: restore the same file into a new folder on each, "+
 			"and start them with the same --peers", strings.Join(foreign, ", "))}
-	case uptime < BootstrapListenTime:
+	case uptime < MinUptimeBeforeBootstrap:
 		return BootstrapDecision{WaitReason: "has no log, and listens for a cluster before it begins one"}
 	}
 	return BootstrapDecision{Action: BootstrapNewCluster}
@@ -145,11 +145,11 @@ func (b *Bootstrap) Decide(uptime time.Duration, localLog api.LogState, peers []
 
 // noLeaderWaitReason advises the operator of a replica that has lost its Raft
 // log and finds no leader. silent lists the peers that did not respond.
-func noLeaderWaitReason(silent []string, peers int) string {
+func noLeaderWaitReason(silent []string, peerCount int) string {
 	why, lost := "lacks the log of its cluster, and waits without a vote for a leader: ",
 		"if those with a log can elect none, run `coordinator cluster recover` on the one with the newest, or restore a backup into empty folders"
 	switch {
-	case peers == 0:
+	case peerCount == 0:
 		return why + "give --join with the address of another coordinator; if there is none, restore a backup into an empty folder"
 	case len(silent) > 0:
 		return why + "start " + strings.Join(silent, ", ") + "; " + lost
@@ -161,7 +161,7 @@ func noLeaderWaitReason(silent []string, peers int) string {
 // highest term, or nil if no peer does. It prefers a leader whose configuration
 // lists this replica, because the other peers may have been recovered into a
 // separate cluster.
-func (b *Bootstrap) newestLeader(peers []PolledPeer) (best *api.HeldResponse) {
+func (b *BootstrapDecider) newestLeader(peers []PolledPeer) (best *api.HeldResponse) {
 	for _, p := range peers {
 		h := p.Status
 		if h == nil || h.Leader != h.Replica {
@@ -182,25 +182,25 @@ func (b *Bootstrap) newestLeader(peers []PolledPeer) (best *api.HeldResponse) {
 // list it as a non-voter. The first may show an uncommitted configuration. For
 // the second, the leader verifies its leadership with a log entry, which also
 // commits that configuration.
-func (b *Bootstrap) decideWithLeader(leader, before *api.HeldResponse) BootstrapDecision {
-	d := BootstrapDecision{Leader: leader, Member: b.findSelf(leader)}
+func (b *BootstrapDecider) decideWithLeader(leader, previousLeaderStatus *api.HeldResponse) BootstrapDecision {
+	d := BootstrapDecision{Leader: leader, OwnMemberRecord: b.findSelf(leader)}
 	switch {
 	case b.isOtherCluster(leader):
 		d.Action, d.WaitReason = BootstrapWrongCluster, fmt.Sprintf("has the folder of another cluster than the leader %s: start it with an empty folder", leader.Replica)
-	case d.Member == nil && b.removedMember != nil:
-		d.Action, d.Member, d.WaitReason = BootstrapReplaceMember, b.removedMember, "has no log, and adds itself to the cluster again"
-	case d.Member == nil:
-		d.WaitReason = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", b.Self, b.Addresses, leader.LeaderAddress)
-	case d.Member.Voter:
+	case d.OwnMemberRecord == nil && b.ownRecordBeforeRemoval != nil:
+		d.Action, d.OwnMemberRecord, d.WaitReason = BootstrapRemoveAndReaddSelf, b.ownRecordBeforeRemoval, "has no log, and adds itself to the cluster again"
+	case d.OwnMemberRecord == nil:
+		d.WaitReason = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", b.Self, b.SelfAddresses, leader.LeaderAddress)
+	case d.OwnMemberRecord.Voter:
 		if leader.LogState == api.LogState_LOG_STATE_UNSPECIFIED {
-			d.Action, b.removedMember = BootstrapReplaceMember, d.Member
+			d.Action, b.ownRecordBeforeRemoval = BootstrapRemoveAndReaddSelf, d.OwnMemberRecord
 		}
 		d.WaitReason = fmt.Sprintf("has no log, and waits until the leader %s has taken its vote away; if %s is not its address, "+
-			"give it another name, or remove and add it", leader.Replica, d.Member.Address)
-	case leader.Verified && before.GetReplica() == leader.Replica && before.GetTerm() == leader.Term:
+			"give it another name, or remove and add it", leader.Replica, d.OwnMemberRecord.Address)
+	case leader.Verified && previousLeaderStatus.GetReplica() == leader.Replica && previousLeaderStatus.GetTerm() == leader.Term:
 		d.Action = BootstrapFollow
 	default:
-		d.Action, b.unconfirmedLeader, b.removedMember = BootstrapConfirmLeader, leader, nil
+		d.Action, b.unconfirmedLeader, b.ownRecordBeforeRemoval = BootstrapConfirmLeader, leader, nil
 		d.WaitReason = fmt.Sprintf("has no log, and waits until a majority has confirmed the leader %s", leader.Replica)
 	}
 	return d
@@ -208,25 +208,25 @@ func (b *Bootstrap) decideWithLeader(leader, before *api.HeldResponse) Bootstrap
 
 // findSelf returns this replica's record in the Raft configuration of a peer's
 // response, or nil if it is not listed.
-func (b *Bootstrap) findSelf(h *api.HeldResponse) *api.Member {
-	return lists.Find(h.GetMembers(), func(m *api.Member) bool { return m.Id == b.Self })
+func (b *BootstrapDecider) findSelf(status *api.HeldResponse) *api.Member {
+	return lists.Find(status.GetMembers(), func(m *api.Member) bool { return m.Id == b.Self })
 }
 
-func (b *Bootstrap) isOtherCluster(h *api.HeldResponse) bool {
-	return b.ClusterUID != "" && h.Uid != "" && h.Uid != b.ClusterUID
+func (b *BootstrapDecider) isOtherCluster(status *api.HeldResponse) bool {
+	return b.ClusterUID != "" && status.Uid != "" && status.Uid != b.ClusterUID
 }
 
-// hasHadElection reports whether a peer's response may come from a cluster that
+// peerMayHaveSeenElection reports whether a peer's response may come from a cluster that
 // has already held a Raft election. A peer of an older release reports only its
 // term: 1 before the first election, 2 after restoring a backup, and 0 while it
 // starts.
-func (b *Bootstrap) hasHadElection(h *api.HeldResponse) bool {
-	switch h.LogState {
+func (b *BootstrapDecider) peerMayHaveSeenElection(status *api.HeldResponse) bool {
+	switch status.LogState {
 	case api.LogState_LOG_STATE_EMPTY, api.LogState_LOG_STATE_FOUNDED:
 		return false
 	case api.LogState_LOG_STATE_UNSPECIFIED:
-		justBootstrapped := h.Term == 1 && h.Uid == ""
-		justRestored := h.Term == 2 && b.RestoredFromBackup && h.Uid == b.ClusterUID
+		justBootstrapped := status.Term == 1 && status.Uid == ""
+		justRestored := status.Term == 2 && b.RestoredFromBackup && status.Uid == b.ClusterUID
 		return !justBootstrapped && !justRestored
 	}
 	return true
@@ -240,7 +240,7 @@ const maxCampaignDelay = 5 * time.Second
 // MayCampaign reports whether a replica that has bootstrapped a new cluster may
 // start an election. It waits for peers that are about to bootstrap too,
 // because after an election they could only join as non-voters.
-func (b *Bootstrap) MayCampaign(sinceBootstrap time.Duration, peers []PolledPeer) bool {
+func (b *BootstrapDecider) MayCampaign(sinceBootstrap time.Duration, peers []PolledPeer) bool {
 	elected := slices.ContainsFunc(peers, func(p PolledPeer) bool { return p.Status.GetLogState() == api.LogState_LOG_STATE_WHOLE })
 	return elected || sinceBootstrap >= maxCampaignDelay || !slices.ContainsFunc(peers, func(p PolledPeer) bool {
 		return p.Status == nil || p.Status.LogState == api.LogState_LOG_STATE_EMPTY && !b.isOtherCluster(p.Status)

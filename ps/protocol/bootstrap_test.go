@@ -50,11 +50,11 @@ func TestWhoFounds(t *testing.T) {
 		"it has another backup":         {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "v"}, {LogState: founded, Uid: "v"}}, "the same file"},
 		"its backup was restored again": {"u", emptyLog, []*held{{LogState: wholeLog, Uid: "u"}, {LogState: founded, Uid: "u"}}, "for a leader"},
 	} {
-		a := Bootstrap{Self: "a", ClusterUID: c.uid, RestoredFromBackup: c.uid != ""}
-		if d := a.Decide(BootstrapListenTime-1, c.own, peersWith(c.answers...)); d.Action != BootstrapWait {
+		a := BootstrapDecider{Self: "a", ClusterUID: c.uid, RestoredFromBackup: c.uid != ""}
+		if d := a.Decide(MinUptimeBeforeBootstrap-1, c.own, peersWith(c.answers...)); d.Action != BootstrapWait {
 			t.Errorf("%s: it does not listen first", name)
 		}
-		d := a.Decide(BootstrapListenTime, c.own, peersWith(c.answers...))
+		d := a.Decide(MinUptimeBeforeBootstrap, c.own, peersWith(c.answers...))
 		if (d.Action == BootstrapNewCluster) != (c.waits == "") || !strings.Contains(d.WaitReason, c.waits) {
 			t.Errorf("%s: course %d, %q", name, d.Action, d.WaitReason)
 		}
@@ -62,7 +62,7 @@ func TestWhoFounds(t *testing.T) {
 }
 
 func TestFoundersWaitForEachOther(t *testing.T) {
-	a, done := Bootstrap{Self: "a"}, &api.HeldResponse{LogState: founded}
+	a, done := BootstrapDecider{Self: "a"}, &api.HeldResponse{LogState: founded}
 	for _, slow := range []*api.HeldResponse{nil, {LogState: emptyLog}} {
 		if a.MayCampaign(0, peersWith(done, slow)) || !a.MayCampaign(maxCampaignDelay, peersWith(done, slow)) {
 			t.Errorf("it does not wait for %v, or for ever", slow)
@@ -90,16 +90,16 @@ func TestWayBackIntoACluster(t *testing.T) {
 		"the leader changes":     {wholeLog, "u", []round{{2, joining, false, BootstrapConfirmLeader}, {3, joining, true, BootstrapConfirmLeader}, {3, joining, true, BootstrapFollow}}},
 		"the change is undone":   {wholeLog, "", []round{{2, joining, false, BootstrapConfirmLeader}, {2, voter, true, BootstrapWait}, {2, joining, true, BootstrapConfirmLeader}}},
 		"it was removed":         {released, "", []round{{2, nil, true, BootstrapWait}}},
-		"an earlier release":     {released, "", []round{{2, voter, false, BootstrapReplaceMember}, {2, nil, false, BootstrapReplaceMember}, {2, joining, false, BootstrapConfirmLeader}, {2, nil, false, BootstrapWait}}},
+		"an earlier release":     {released, "", []round{{2, voter, false, BootstrapRemoveAndReaddSelf}, {2, nil, false, BootstrapRemoveAndReaddSelf}, {2, joining, false, BootstrapConfirmLeader}, {2, nil, false, BootstrapWait}}},
 		"another cluster's disk": {wholeLog, "v", []round{{2, joining, true, BootstrapWrongCluster}}},
 	} {
-		a := Bootstrap{Self: "a", ClusterUID: c.uid}
+		a := BootstrapDecider{Self: "a", ClusterUID: c.uid}
 		for i, r := range c.rounds {
 			h := &api.HeldResponse{Leader: "b", Uid: "u", LogState: c.leader, Term: r.term, Verified: r.verified}
 			if r.record != nil {
 				h.Members = []*api.Member{r.record}
 			}
-			if d := a.Decide(BootstrapListenTime, emptyLog, peersWith(h, nil)); d.Action != r.want {
+			if d := a.Decide(MinUptimeBeforeBootstrap, emptyLog, peersWith(h, nil)); d.Action != r.want {
 				t.Errorf("%s: course %d in round %d, want %d", name, d.Action, i+1, r.want)
 			}
 		}

@@ -15,17 +15,17 @@ import (
 	"convoy/ps/wire"
 )
 
-// maxQueuedGradients is how many published gradients may wait to be sent. Each
+// maxQueuedBroadcastGradients is how many published gradients may wait to be sent. Each
 // takes as much memory as the model, so the leader stops publishing at this
 // limit.
-const maxQueuedGradients = 2
+const maxQueuedBroadcastGradients = 2
 
 // gradientBroadcast sends the leader's gradients to followers and workers, with
 // sliding-window flow control: it stays at most one window of chunks ahead of
 // the slowest receiver's acknowledgements. It sends a gradient's chunks last to
 // first, which is the order in which the backward pass finishes them.
 //
-// The leader owns it. Invariant: only queue[0] is being sent, and pendingChunks
+// The leader owns it. Invariant: only queue[0] is being sent, and uncomputedChunkCount
 // is positive only while queue[0] is the sole, partly computed entry.
 type gradientBroadcast struct {
 	out     *wire.Outbox
@@ -34,12 +34,12 @@ type gradientBroadcast struct {
 	// queue has the gradients to send, oldest first. The transfer of queue[0]
 	// is in progress.
 	queue []*state.Gradient
-	// pendingChunks is the number of chunks at the start of the gradient being
+	// uncomputedChunkCount is the number of chunks at the start of the gradient being
 	// sent that the workers have not finished computing.
-	pendingChunks int
-	// sentChunks is how many chunks of the gradient being sent have gone out,
+	uncomputedChunkCount int
+	// sentChunkCount is how many chunks of the gradient being sent have gone out,
 	// counted from the gradient's end.
-	sentChunks int
+	sentChunkCount int
 	// ackedChunksByReceiver has, for each receiver that the broadcast waits
 	// for, how many chunks of the current gradient it has acknowledged.
 	ackedChunksByReceiver map[string]int
@@ -64,30 +64,30 @@ type receiverLister interface {
 // gradientReceiver is a follower or worker that subscribes to the job's
 // gradients, with the number of gradients that it already holds.
 type gradientReceiver struct {
-	id            string
-	gradientsHeld uint64
+	id                string
+	heldGradientCount uint64
 }
 
 // enqueue adds a complete gradient to the broadcast queue, and sends as many
 // chunks as the flow-control window allows.
-func (b *gradientBroadcast) enqueue(g *state.Gradient, to receiverLister) {
+func (b *gradientBroadcast) enqueue(g *state.Gradient, receivers receiverLister) {
 	g.Buffer.Retain()
 	if b.isPartlySent(g.LedgerRow) {
 		b.queue[0].Buffer.Release()
-		b.queue[0], b.pendingChunks = g, 0
+		b.queue[0], b.uncomputedChunkCount = g, 0
 	} else {
 		b.abandonPartlySent()
 		b.queue = append(b.queue, g)
 		if len(b.queue) == 1 {
-			b.beginNextGradient(to)
+			b.beginNextGradient(receivers)
 		}
 	}
-	b.sendWithinWindow(to)
+	b.sendWithinWindow(receivers)
 }
 
-// sendRowOnly broadcasts only the ledger row of a step, because the workers
+// sendLedgerRowOnly broadcasts only the ledger row of a step, because the workers
 // have already distributed the gradient by all-reduce.
-func (b *gradientBroadcast) sendRowOnly(row *api.StepRow) {
+func (b *gradientBroadcast) sendLedgerRowOnly(row *api.StepRow) {
 	b.abandonPartlySent()
 	b.out.SendLedgerRow(b.subject(), row)
 	b.lastFinishedAt = b.out.Now
@@ -96,36 +96,36 @@ func (b *gradientBroadcast) sendRowOnly(row *api.StepRow) {
 // isPartlySent reports whether sendFinishedChunks has already begun to send the
 // gradient that the ledger row r describes.
 func (b *gradientBroadcast) isPartlySent(r *api.StepRow) bool {
-	return b.pendingChunks > 0 && b.queue[0].LedgerRow.Step == r.Step && b.queue[0].LedgerRow.Chunks == r.Chunks
+	return b.uncomputedChunkCount > 0 && b.queue[0].LedgerRow.Step == r.Step && b.queue[0].LedgerRow.Chunks == r.Chunks
 }
 
 // abandonPartlySent drops a gradient whose first chunks were sent early, but
 // whose remaining chunks will never be computed.
 func (b *gradientBroadcast) abandonPartlySent() {
-	if b.pendingChunks > 0 {
+	if b.uncomputedChunkCount > 0 {
 		b.queue[0].Buffer.Release()
-		b.queue, b.pendingChunks = nil, 0
+		b.queue, b.uncomputedChunkCount = nil, 0
 	}
 }
 
 // beginNextGradient starts the transfer of the first gradient in the queue, and
 // chooses the receivers whose acknowledgements it will wait for.
-func (b *gradientBroadcast) beginNextGradient(to receiverLister) {
-	b.sentChunks, b.lastProgressAt = 0, b.out.Now
+func (b *gradientBroadcast) beginNextGradient(receivers receiverLister) {
+	b.sentChunkCount, b.lastProgressAt = 0, b.out.Now
 	b.ackedChunksByReceiver = map[string]int{}
 	if len(b.queue) == 0 || b.queue[0].LedgerRow.Chunks <= wire.FlowControlWindowChunks {
 		// The gradient fits into one window, so it needs no flow control.
 		return
 	}
 	step := b.queue[0].LedgerRow.Step
-	for _, l := range to.gradientReceivers() {
+	for _, l := range receivers.gradientReceivers() {
 		// Do not wait for a receiver that already has this gradient, or is too
 		// far behind to buffer it. A receiver that has stalled before must
 		// catch up first, because a link that is too slow would otherwise delay
 		// every step.
 		stalled, hasStalled := b.stalledReceivers[l.id]
-		canUseGradient := l.gradientsHeld <= step && step-l.gradientsHeld < state.MaxBufferedGradients
-		keepsUp := !stalled && (!hasStalled || l.gradientsHeld == step)
+		canUseGradient := l.heldGradientCount <= step && step-l.heldGradientCount < state.MaxBufferedGradients
+		keepsUp := !stalled && (!hasStalled || l.heldGradientCount == step)
 		if canUseGradient && keepsUp {
 			b.ackedChunksByReceiver[l.id] = 0
 		}
@@ -136,7 +136,7 @@ func (b *gradientBroadcast) beginNextGradient(to receiverLister) {
 // published gradient, rather than idle or sending the early chunks of an
 // unfinished one.
 func (b *gradientBroadcast) isSendingCompleteGradient() bool {
-	return len(b.queue) > 0 && b.pendingChunks == 0
+	return len(b.queue) > 0 && b.uncomputedChunkCount == 0
 }
 
 // unsentGradientsBefore returns how many published gradients before the given
@@ -148,9 +148,9 @@ func (b *gradientBroadcast) unsentGradientsBefore(step int) int {
 	return max(0, step-b.queue[0].Step())
 }
 
-// lastSentAt returns when the broadcast of the last published gradient ended,
+// lastBroadcastEndOrNow returns when the broadcast of the last published gradient ended,
 // or the current time while that broadcast is still in progress.
-func (b *gradientBroadcast) lastSentAt() time.Duration {
+func (b *gradientBroadcast) lastBroadcastEndOrNow() time.Duration {
 	if b.isSendingCompleteGradient() {
 		return b.out.Now
 	}
@@ -160,58 +160,58 @@ func (b *gradientBroadcast) lastSentAt() time.Duration {
 // isQueueFull reports whether the leader must stop publishing gradients. The
 // queue fills when one slow receiver delays the oldest gradient, while the
 // other receivers fetch it over gRPC and continue.
-func (b *gradientBroadcast) isQueueFull() bool { return len(b.queue) >= maxQueuedGradients }
+func (b *gradientBroadcast) isQueueFull() bool { return len(b.queue) >= maxQueuedBroadcastGradients }
 
 // sendWithinWindow sends all computed chunks that the flow-control window
 // allows. Chunk 0 goes last, and carries the ledger row that completes the
 // gradient.
-func (b *gradientBroadcast) sendWithinWindow(to receiverLister) {
+func (b *gradientBroadcast) sendWithinWindow(receivers receiverLister) {
 	for len(b.queue) > 0 {
 		g := b.queue[0]
 		chunks := int(g.LedgerRow.Chunks)
-		for ; b.sentChunks < chunks; b.sentChunks++ {
-			if b.sentChunks == chunks-b.pendingChunks {
+		for ; b.sentChunkCount < chunks; b.sentChunkCount++ {
+			if b.sentChunkCount == chunks-b.uncomputedChunkCount {
 				// The broadcast is waiting for the workers' backward pass, so no
 				// receiver is stalling it.
 				b.lastProgressAt = b.out.Now
 				return
 			}
-			if b.sentChunks >= b.minAckedChunks()+wire.FlowControlWindowChunks {
-				if b.out.Now-b.lastProgressAt < receiverStallTimeout || !b.traffic.noTrafficFor(receiverStallTimeout/2) {
+			if b.sentChunkCount >= b.minAckedChunks()+wire.FlowControlWindowChunks {
+				if b.out.Now-b.lastProgressAt < broadcastReceiverStallTimeout || !b.traffic.noTrafficFor(broadcastReceiverStallTimeout/2) {
 					return
 				}
-				b.dropSlowestReceivers()
+				b.stopAwaitingSlowestReceivers()
 			}
-			b.out.SendChunk(b.subject(), g, chunks-1-b.sentChunks)
+			b.out.SendChunk(b.subject(), g, chunks-1-b.sentChunkCount)
 		}
 		if chunks == 0 {
 			b.out.SendLedgerRow(b.subject(), g.LedgerRow)
 		}
 		g.Buffer.Release()
 		b.queue, b.lastFinishedAt = b.queue[1:], b.out.Now
-		b.beginNextGradient(to)
+		b.beginNextGradient(receivers)
 	}
 }
 
 func (b *gradientBroadcast) subject() string {
-	return bus.GradientSubject(b.out.ClusterID, b.out.JobID)
+	return bus.JobBroadcastSubject(b.out.ClusterID, b.out.JobID)
 }
 
 // minAckedChunks returns the number of chunks that the slowest receiver has
 // acknowledged, or the number of sent chunks if the broadcast waits for no
 // receiver.
 func (b *gradientBroadcast) minAckedChunks() int {
-	fewest := b.sentChunks
+	fewest := b.sentChunkCount
 	for _, n := range b.ackedChunksByReceiver {
 		fewest = min(fewest, n)
 	}
 	return fewest
 }
 
-// dropSlowestReceivers stops waiting for the receivers that have acknowledged
+// stopAwaitingSlowestReceivers stops waiting for the receivers that have acknowledged
 // the fewest chunks. They fetch what they miss over gRPC. The broadcast waits
 // for them again once they acknowledge chunks and have caught up.
-func (b *gradientBroadcast) dropSlowestReceivers() {
+func (b *gradientBroadcast) stopAwaitingSlowestReceivers() {
 	fewest := b.minAckedChunks()
 	for id := range sortedKeys(b.ackedChunksByReceiver) {
 		if b.ackedChunksByReceiver[id] == fewest {
@@ -229,7 +229,7 @@ func (b *gradientBroadcast) dropSlowestReceivers() {
 
 // handleCredit records how many chunks of the current gradient a receiver has
 // acknowledged, and sends more chunks if that opens the window.
-func (b *gradientBroadcast) handleCredit(from string, c *api.Credit, to receiverLister) {
+func (b *gradientBroadcast) handleCredit(from string, c *api.Credit, receivers receiverLister) {
 	if b.stalledReceivers[from] {
 		b.stalledReceivers[from] = false
 	}
@@ -242,7 +242,7 @@ func (b *gradientBroadcast) handleCredit(from string, c *api.Credit, to receiver
 		if b.minAckedChunks() > before {
 			b.lastProgressAt = b.out.Now
 		}
-		b.sendWithinWindow(to)
+		b.sendWithinWindow(receivers)
 	}
 }
 

@@ -73,10 +73,10 @@ func TestStalledReceiversAreLeftBehind(t *testing.T) {
 	m, _ := fanning(t)
 	m.Step(wire.TickInterval, credit("r2", 16))
 	m.Step(wire.TickInterval, credit("w1", 16))
-	if got := m.Step(wire.TickInterval+receiverStallTimeout-time.Millisecond, Tick{}); len(bodies[*api.Envelope_Gradient](got)) != 0 {
+	if got := m.Step(wire.TickInterval+broadcastReceiverStallTimeout-time.Millisecond, Tick{}); len(bodies[*api.Envelope_Gradient](got)) != 0 {
 		t.Fatal("r3 is dropped too early")
 	}
-	got := m.Step(wire.TickInterval+receiverStallTimeout, Tick{})
+	got := m.Step(wire.TickInterval+broadcastReceiverStallTimeout, Tick{})
 	if n := len(bodies[*api.Envelope_Gradient](got)); n != 16 {
 		t.Fatalf("%d chunks after r3 was dropped, want 16", n)
 	}
@@ -115,7 +115,7 @@ func TestFanoutWaitsForThoseOnly(t *testing.T) {
 		{"level", 1, 0, true},
 		{"has it", 2, 0, false},
 		{"a little behind", 0, 0, true},
-		{"dead", 1, 2 * receiverStallTimeout, false},
+		{"dead", 1, 2 * broadcastReceiverStallTimeout, false},
 	} {
 		m.out.Now = 10 * second
 		m.out.BeginEvent(m.out.Now)

@@ -13,10 +13,10 @@ import (
 // missed gradients on the message bus. At most one fetch is in flight.
 type catchUpState struct {
 	fetchInFlight bool
-	lossDetector  wire.LossDetector
-	// gradientUnavailable is true if fetching the missing gradient has failed,
+	lossDetector  wire.MissingGradientDetector
+	// gradientFetchFailed is true if fetching the missing gradient has failed,
 	// so that the replica must fetch the whole training state.
-	gradientUnavailable bool
+	gradientFetchFailed bool
 	// stateDiverged is true if this replica's training state differs from the
 	// leader's. Any fetched state then replaces it, even one of an earlier
 	// step.
@@ -27,19 +27,19 @@ type catchUpState struct {
 // from it on the message bus. So a follower that is cut off from NATS still
 // follows the job, though slowly.
 func (m *Machine) pollLeaderIfSilent() {
-	if m.isLeaderSilentOnBus() && m.out.Now-m.leaderPolledAt > retryInterval {
+	if m.isLeaderSilentOnBus() && m.out.Now-m.leaderPolledAt > queryAndProposalRetryInterval {
 		m.leaderPolledAt = m.out.Now
 		m.out.Add(QueryReplicaStatus{Replicas: []string{m.leaderID}})
 	}
 }
 
-func (m *Machine) handleReplicaStatus(r *api.HeldResponse) {
+func (m *Machine) handleReplicaStatus(status *api.HeldResponse) {
 	if m.leader != nil {
-		m.leader.handleReplicaStatus(r)
+		m.leader.handleReplicaStatus(status)
 		return
 	}
-	if r.Replica == m.leaderID && r.Ready && m.trainState != nil {
-		m.leaderGradientsSent = int(r.Step)
+	if status.Replica == m.leaderID && status.Ready && m.trainState != nil {
+		m.gradientsSentByLeader = int(status.Step)
 		m.sendAck()
 	}
 }
@@ -48,25 +48,25 @@ func (m *Machine) handleReplicaStatus(r *api.HeldResponse) {
 // the loss detector is sure that it is lost and not merely delayed.
 func (m *Machine) catchUpIfBehind() {
 	r, t := &m.catchUp, m.trainState.Step()
-	upToDate := m.leaderGradientsSent <= t && !r.stateDiverged
+	upToDate := m.gradientsSentByLeader <= t && !r.stateDiverged
 	switch {
-	case r.fetchInFlight || !m.isRunning() || upToDate:
-		r.lossDetector.Reset()
-	case r.lossDetector.ShouldFetch(m.out.Now, m.trainState, m.leaderGradientsSent, m.directBytesReceived):
-		m.fetchMissing(m.leaderID, m.leaderGradientsSent)
+	case r.fetchInFlight || !m.jobPhaseAllowsSteps() || upToDate:
+		r.lossDetector.ResetWaitTimer()
+	case r.lossDetector.ShouldFetch(m.out.Now, m.trainState, m.gradientsSentByLeader, m.directBytesReceived):
+		m.fetchMissingGradientOrState(m.leaderID, m.gradientsSentByLeader)
 	}
 }
 
-// fetchMissing catches up to step target from another replica. It fetches the
+// fetchMissingGradientOrState catches up to step target from another replica. It fetches the
 // gradient if only one is missing, and otherwise the whole training state.
-func (m *Machine) fetchMissing(from string, target int) {
+func (m *Machine) fetchMissingGradientOrState(fromReplica string, target int) {
 	r := &m.catchUp
 	r.fetchInFlight = true
-	r.lossDetector.Reset()
-	if r.gradientUnavailable || r.stateDiverged || target != m.trainState.Step()+1 {
-		m.out.Add(FetchState{From: from})
+	r.lossDetector.ResetWaitTimer()
+	if r.gradientFetchFailed || r.stateDiverged || target != m.trainState.Step()+1 {
+		m.out.Add(FetchState{From: fromReplica})
 	} else {
-		m.out.Add(FetchGradient{From: from, Step: m.trainState.Step()})
+		m.out.Add(FetchGradient{From: fromReplica, Step: m.trainState.Step()})
 	}
 }
 
@@ -74,7 +74,7 @@ func (m *Machine) handleFetchResult(ev Event) {
 	m.catchUp.fetchInFlight = false
 	switch ev := ev.(type) {
 	case GradientFetched:
-		m.catchUp.gradientUnavailable = ev.Err != nil
+		m.catchUp.gradientFetchFailed = ev.Err != nil
 		if ev.Err == nil {
 			g := ev.Gradient
 			if f := m.cfg.mutations.interceptFetchedGradient; f != nil {
@@ -87,7 +87,7 @@ func (m *Machine) handleFetchResult(ev Event) {
 			m.out.Log(logs.Event("state not fetched, trying again", zap.Error(ev.Err)), "cannot fetch the state, trying again: %v", ev.Err)
 			return
 		}
-		m.catchUp.gradientUnavailable = false
+		m.catchUp.gradientFetchFailed = false
 		if ev.Step > m.trainState.Step() || m.catchUp.stateDiverged {
 			m.restoreFetchedState(ev)
 		}
@@ -114,10 +114,10 @@ func lastRow(rows []*api.StepRow) *api.StepRow {
 	return rows[len(rows)-1]
 }
 
-// RetainedGradient returns the gradient of step t for a peer that has missed it, or nil
+// LastAppliedGradientIfStep returns the gradient of step t for a peer that has missed it, or nil
 // unless it is the last one that this replica has applied. The caller must
 // release the gradient's buffer.
-func (m *Machine) RetainedGradient(t int) *state.Gradient {
+func (m *Machine) LastAppliedGradientIfStep(t int) *state.Gradient {
 	if m.trainState == nil || m.cfg.mutations.discardAppliedGradient {
 		return nil
 	}

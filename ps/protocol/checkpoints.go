@@ -25,65 +25,65 @@ const maxQueuedCheckpoints = 2
 type checkpointQueue struct {
 	// queued has the snapshots to write, oldest first.
 	queued []WriteCheckpoint
-	// deferredBest is the snapshot of the best epoch so far, kept in memory
+	// deferredBestEpochSnapshot is the snapshot of the best epoch so far, kept in memory
 	// while the job postpones its checkpoints.
-	deferredBest WriteCheckpoint
+	deferredBestEpochSnapshot WriteCheckpoint
 	// writeInFlight is true while the driver is writing queued[0] to disk.
 	writeInFlight bool
 	// newestFile has the step and SHA-256 of this replica's newest checkpoint
 	// file, in the form in which acknowledgements report them.
 	newestFile api.Ack
-	// bestCandidates are the written checkpoint files that may still be
+	// bestEpochCandidateFiles are the written checkpoint files that may still be
 	// recorded as the best epoch's model.
-	bestCandidates []CheckpointWritten
+	bestEpochCandidateFiles []CheckpointWritten
 }
 
-// add queues a snapshot of the current training state, unless that step is
+// queueSnapshotIfNew queues a snapshot of the current training state, unless that step is
 // already queued or written. If the disk is slower than training, the new
 // snapshot replaces an older queued one, but never that of bestStep. So the
 // job's last state and its best state are always written.
-func (q *checkpointQueue) add(out *wire.Outbox, ts *state.TrainState, bestStep int) {
-	if q.coversStep(ts.Step()) {
+func (q *checkpointQueue) queueSnapshotIfNew(out *wire.Outbox, ts *state.TrainState, bestStep int) {
+	if q.hasCheckpointAtOrAfter(ts.Step()) {
 		return
 	}
-	if h := q.deferredBest; h.State != nil && bestStep <= h.Step && h.Step < ts.Step() {
-		q.deferredBest, bestStep = WriteCheckpoint{}, h.Step
-		q.enqueue(out, h, bestStep)
+	if h := q.deferredBestEpochSnapshot; h.State != nil && bestStep <= h.Step && h.Step < ts.Step() {
+		q.deferredBestEpochSnapshot, bestStep = WriteCheckpoint{}, h.Step
+		q.enqueueEvictingIfFull(out, h, bestStep)
 	}
-	q.dropDeferredBest()
-	q.enqueue(out, snapshotForCheckpoint(ts), bestStep)
+	q.dropDeferredBestEpochSnapshot()
+	q.enqueueEvictingIfFull(out, snapshotForCheckpoint(ts), bestStep)
 }
 
-// deferBest keeps a snapshot of the current training state as the best epoch's,
+// deferBestEpochSnapshot keeps a snapshot of the current training state as the best epoch's,
 // without writing it until the next add. The snapshot is copy-on-write, so only
 // the parameters that change are copied.
-func (q *checkpointQueue) deferBest(ts *state.TrainState) {
-	if !q.coversStep(ts.Step()) && q.deferredBest.Step != ts.Step() {
-		q.dropDeferredBest()
-		q.deferredBest = snapshotForCheckpoint(ts)
+func (q *checkpointQueue) deferBestEpochSnapshot(ts *state.TrainState) {
+	if !q.hasCheckpointAtOrAfter(ts.Step()) && q.deferredBestEpochSnapshot.Step != ts.Step() {
+		q.dropDeferredBestEpochSnapshot()
+		q.deferredBestEpochSnapshot = snapshotForCheckpoint(ts)
 	}
 }
 
-func (q *checkpointQueue) dropDeferredBest() {
-	if q.deferredBest.State != nil {
-		q.deferredBest.State.Drop()
-		q.deferredBest.State.Release()
+func (q *checkpointQueue) dropDeferredBestEpochSnapshot() {
+	if q.deferredBestEpochSnapshot.State != nil {
+		q.deferredBestEpochSnapshot.State.Drop()
+		q.deferredBestEpochSnapshot.State.Release()
 	}
-	q.deferredBest = WriteCheckpoint{}
+	q.deferredBestEpochSnapshot = WriteCheckpoint{}
 }
 
-// coversStep reports whether a checkpoint of step t or of a later step is
+// hasCheckpointAtOrAfter reports whether a checkpoint of step t or of a later step is
 // already written or queued.
-func (q *checkpointQueue) coversStep(t int) bool {
+func (q *checkpointQueue) hasCheckpointAtOrAfter(t int) bool {
 	n := len(q.queued)
 	return uint64(t) <= q.newestFile.CheckpointStep || n > 0 && q.queued[n-1].Step >= t
 }
 
 func snapshotForCheckpoint(ts *state.TrainState) WriteCheckpoint {
-	return WriteCheckpoint{State: ts.State().Snapshot(), Step: ts.Step(), Chain: ts.ChainHash()}
+	return WriteCheckpoint{State: ts.State().Snapshot(), Step: ts.Step(), ChainHash: ts.ChainHash()}
 }
 
-func (q *checkpointQueue) enqueue(out *wire.Outbox, w WriteCheckpoint, bestStep int) {
+func (q *checkpointQueue) enqueueEvictingIfFull(out *wire.Outbox, w WriteCheckpoint, bestStep int) {
 	if len(q.queued) > maxQueuedCheckpoints {
 		i := maxQueuedCheckpoints
 		if q.queued[i].Step == bestStep {
@@ -93,7 +93,7 @@ func (q *checkpointQueue) enqueue(out *wire.Outbox, w WriteCheckpoint, bestStep 
 		q.queued = slices.Delete(q.queued, i, i+1)
 	}
 	q.queued = append(q.queued, w)
-	out.Add(CopyState{w.State})
+	out.Add(CopySnapshotInBackground{w.State})
 }
 
 // dropAfter discards the queued snapshots of steps after t, when early stopping
@@ -108,8 +108,8 @@ func (q *checkpointQueue) dropAfter(t int) {
 
 // startNextWrite asks the driver to write the oldest queued snapshot, if no
 // write is in flight and Raft has committed all steps before the snapshot.
-func (q *checkpointQueue) startNextWrite(out *wire.Outbox, committed uint64) {
-	if len(q.queued) > 0 && !q.writeInFlight && uint64(q.queued[0].Step) <= committed {
+func (q *checkpointQueue) startNextWrite(out *wire.Outbox, committedSteps uint64) {
+	if len(q.queued) > 0 && !q.writeInFlight && uint64(q.queued[0].Step) <= committedSteps {
 		q.writeInFlight = true
 		out.Add(q.queued[0])
 	}
@@ -118,7 +118,7 @@ func (q *checkpointQueue) startNextWrite(out *wire.Outbox, committed uint64) {
 // handleWritten records that a checkpoint file is on disk, and removes its
 // snapshot from the queue.
 func (q *checkpointQueue) handleWritten(c CheckpointWritten) {
-	q.bestCandidates = append(q.bestCandidates, c)
+	q.bestEpochCandidateFiles = append(q.bestEpochCandidateFiles, c)
 	if q.writeInFlight && q.queued[0].Step == c.Step {
 		q.writeInFlight = false
 		q.queued = q.queued[1:]
@@ -132,9 +132,9 @@ func (q *checkpointQueue) handleWritten(c CheckpointWritten) {
 // written it and the Raft log has not recorded it, or else nil. It also forgets
 // the files that can no longer become the best.
 func (q *checkpointQueue) unrecordedBestFile(r *api.JobRecord) *api.CheckpointRecord {
-	q.bestCandidates = slices.DeleteFunc(q.bestCandidates, func(c CheckpointWritten) bool { return !control.MayBecomeBestCheckpoint(r, c.Step) })
-	for _, c := range q.bestCandidates {
-		if uint64(c.Step) == control.UnrecordedBestCheckpointStep(r) {
+	q.bestEpochCandidateFiles = slices.DeleteFunc(q.bestEpochCandidateFiles, func(c CheckpointWritten) bool { return !control.MayBecomeBestCheckpoint(r, c.Step) })
+	for _, c := range q.bestEpochCandidateFiles {
+		if uint64(c.Step) == control.PendingBestCheckpointStep(r) {
 			return &api.CheckpointRecord{Step: uint64(c.Step), Sha256: c.SHA256[:]}
 		}
 	}
@@ -146,21 +146,21 @@ func (q *checkpointQueue) unrecordedBestFile(r *api.JobRecord) *api.CheckpointRe
 // the job pauses here. So resuming a paused job recomputes nothing.
 func (m *Machine) checkpointIfDue() {
 	t := m.trainState.Step()
-	pausesHere := m.isPausePending() && t > 0 && uint64(t) == m.record.RestStep
-	every := int(m.record.Submit.CheckpointEvery)
+	pausesHere := m.isPausePending() && t > 0 && uint64(t) == m.jobRecord.RestStep
+	every := int(m.jobRecord.Submit.CheckpointEvery)
 	if !pausesHere && !m.mayBeBestOrLastState() && !m.stepSequence().CheckpointDue(every, t) {
 		return
 	}
-	s, complete := m.currentStanding()
+	s, complete := m.bestEpochAndEarlyStopStatus()
 	mayPostpone := !pausesHere && complete && s.GetStopStep() != uint64(t)
 	if mayPostpone && m.job.Recipe.Postpones(every, t) {
 		if s.GetBest().GetStep() == uint64(t) {
-			m.checkpoints.deferBest(m.trainState)
+			m.checkpoints.deferBestEpochSnapshot(m.trainState)
 		}
 		return
 	}
 	if m.cfg.mutations.evictBestCheckpoint {
 		s = nil
 	}
-	m.checkpoints.add(&m.out, m.trainState, int(s.GetBest().GetStep()))
+	m.checkpoints.queueSnapshotIfNew(&m.out, m.trainState, int(s.GetBest().GetStep()))
 }

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// connectivityReportDelay is how long after joining an all-reduce a worker
+	// connectivityReportSettleTime is how long after joining an all-reduce a worker
 	// has tried all its connections, and reported those that failed. Before
 	// that, the absence of a report proves nothing.
-	connectivityReportDelay = 1500 * time.Millisecond
+	connectivityReportSettleTime = 1500 * time.Millisecond
 	// trafficStoppedTimeout is how long no chunk must have moved before the
 	// leader believes a worker's report of missing connections. While an
 	// all-reduce makes progress, the connections may only be slow to open.
@@ -26,40 +26,40 @@ const (
 	// connections before the leader believes the report even though chunks
 	// still move.
 	missingConnectionTimeout = 3 * time.Second
-	// followerDialTimeout is how long a follower that has just started may take
+	// followerToWorkerDialTimeout is how long a follower that has just started may take
 	// to dial a worker before the worker counts as unreachable.
-	followerDialTimeout = time.Second
-	// minPartitionBackoff is how long a worker that cannot connect to other
+	followerToWorkerDialTimeout = time.Second
+	// minPartitionedWorkerBackoff is how long a worker that cannot connect to other
 	// workers is left out before it is tried again. Each trial can stall a
 	// step, so the time doubles up to maxConnectivityBackoff.
-	minPartitionBackoff = 30 * time.Second
+	minPartitionedWorkerBackoff = 30 * time.Second
 
 	openPortsAdvice = "give each worker a --peer-listen that the others can reach, and open its port"
 )
 
-// connectivity infers from the workers' heartbeats which workers lack the
+// connectivityTracker infers from the workers' heartbeats which workers lack the
 // direct TCP connections that all-reduce needs. A worker that the replicas
 // cannot dial is outbound-only. If two workers cannot connect although at least
 // one accepts connections, one of them is marked as partitioned. A spare worker
 // reports nothing, so it keeps its last classification.
-type connectivity struct {
+type connectivityTracker struct {
 	out      *wire.Outbox
 	workers  Workers
-	byWorker map[string]*peerReachability
+	byWorker map[string]*workerReachability
 }
 
-// connectivityContext is the state of the job that is needed to interpret the
+// connectivityJobState is the state of the job that is needed to interpret the
 // workers' reports of missing connections.
-type connectivityContext struct {
+type connectivityJobState struct {
 	// allReduceLayout is the layout of the all-reduce in the current plan, or nil
 	// if there is none.
 	allReduceLayout *api.Exchange
 	// allReduceIndexByWorker maps each worker's ID to its index in the
 	// all-reduce's list of workers.
 	allReduceIndexByWorker map[string]int
-	// assigned says which worker computes which micro-batches in the current
+	// assignment says which worker computes which micro-batches in the current
 	// plan.
-	assigned division.Plan
+	assignment division.Plan
 	// followers returns the other replicas that have recently acknowledged, and
 	// so should have dialled the workers.
 	followers func() []gradientReceiver
@@ -68,19 +68,19 @@ type connectivityContext struct {
 	trafficStopped bool
 }
 
-// peerReachability is what the leader knows about the direct connections of one
+// workerReachability is what the leader knows about the direct connections of one
 // worker process. It is discarded when the worker restarts.
-type peerReachability struct {
+type workerReachability struct {
 	incarnation string
 	// inAllReduceLayoutSince is when the worker became part of the all-reduce's
 	// layout, or 0 if it is not part of it.
 	inAllReduceLayoutSince time.Duration
-	// missingPeersSince is when the worker began to report peers that it cannot
+	// peersUnreachableSince is when the worker began to report peers that it cannot
 	// reach, or 0 if it reports none.
-	missingPeersSince time.Duration
-	// followerMissingSince is when the worker began to lack a connection from a
+	peersUnreachableSince time.Duration
+	// followerUnconnectedSince is when the worker began to lack a connection from a
 	// follower, or 0 if all followers are connected.
-	followerMissingSince time.Duration
+	followerUnconnectedSince time.Duration
 	// outboundOnlyReason tells users why the worker accepts no inbound
 	// connections. It is "" if the worker accepts them.
 	outboundOnlyReason string
@@ -89,14 +89,14 @@ type peerReachability struct {
 	partitionedReason string
 	// partitionSeenAt is when the workers' reports last showed this worker as
 	// partitioned.
-	partitionSeenAt time.Duration
-	retryBackoff    time.Duration
+	partitionSeenAt       time.Duration
+	partitionRetryBackoff time.Duration
 }
 
 // reachabilityOf returns whether a worker is dialable, outbound-only or
 // partitioned. A worker without reports counts as dialable.
-func (c *connectivity) reachabilityOf(id string) division.Reachability {
-	switch p := c.byWorker[id]; {
+func (c *connectivityTracker) reachabilityOf(workerID string) division.Reachability {
+	switch p := c.byWorker[workerID]; {
 	case p == nil:
 		return division.Dialable
 	case p.partitionedReason != "":
@@ -109,42 +109,42 @@ func (c *connectivity) reachabilityOf(id string) division.Reachability {
 
 // unreachableReason tells users which direct connection a worker lacks, or
 // returns "" if it lacks none.
-func (c *connectivity) unreachableReason(id string) string {
-	if p := c.byWorker[id]; p != nil {
+func (c *connectivityTracker) unreachableReason(workerID string) string {
+	if p := c.byWorker[workerID]; p != nil {
 		return cmp.Or(p.partitionedReason, p.outboundOnlyReason)
 	}
 	return ""
 }
 
-// update classifies all workers again from their latest reports of missing
+// reclassifyWorkers classifies all workers again from their latest reports of missing
 // connections, and reports whether any classification has changed.
-func (c *connectivity) update(job connectivityContext) (changed bool) {
+func (c *connectivityTracker) reclassifyWorkers(job connectivityJobState) (changed bool) {
 	now := c.out.Now
-	maps.DeleteFunc(c.byWorker, func(id string, p *peerReachability) bool {
+	maps.DeleteFunc(c.byWorker, func(id string, p *workerReachability) bool {
 		return c.workers[id] == nil || c.workers[id].Heartbeat.Incarnation != p.incarnation
 	})
 	var reporting []string
 	for id, w := range c.workers {
 		if c.byWorker[id] == nil {
-			c.byWorker[id] = &peerReachability{incarnation: w.Heartbeat.Incarnation}
+			c.byWorker[id] = &workerReachability{incarnation: w.Heartbeat.Incarnation}
 		}
 		p := c.byWorker[id]
 		_, listed := job.allReduceIndexByWorker[id]
-		p.inAllReduceLayoutSince, p.missingPeersSince = conditionStartTime(p.inAllReduceLayoutSince, now, listed), conditionStartTime(p.missingPeersSince, now, listed && len(w.Heartbeat.Unreached) > 0)
-		if p.missingPeersSince > 0 && c.isReportCredible(p, job) {
+		p.inAllReduceLayoutSince, p.peersUnreachableSince = conditionStartTime(p.inAllReduceLayoutSince, now, listed), conditionStartTime(p.peersUnreachableSince, now, listed && len(w.Heartbeat.Unreached) > 0)
+		if p.peersUnreachableSince > 0 && c.isMissingPeerReportCredible(p, job) {
 			reporting = append(reporting, id)
 		}
-		if why := c.outboundOnlyReason(id, job); why != "" || c.isReportComplete(p) {
+		if why := c.outboundOnlyReason(id, job); why != "" || c.hadTimeToReportMissingPeers(p) {
 			changed = changed || (why == "") != (p.outboundOnlyReason == "")
 			p.outboundOnlyReason = why
 		}
 	}
 	slices.Sort(reporting)
-	partitioned := c.partitionedWorkers(reporting, job.assigned)
+	partitioned := c.partitionedWorkers(reporting, job.assignment)
 	for id, p := range c.byWorker {
 		switch why := partitioned[id]; {
 		case why != "" && p.partitionedReason == "":
-			p.partitionedReason, p.partitionSeenAt, p.retryBackoff, changed = why, now, min(max(minPartitionBackoff, 2*p.retryBackoff), maxConnectivityBackoff), true
+			p.partitionedReason, p.partitionSeenAt, p.partitionRetryBackoff, changed = why, now, min(max(minPartitionedWorkerBackoff, 2*p.partitionRetryBackoff), maxConnectivityBackoff), true
 		case why != "":
 			p.partitionSeenAt = now
 		case p.partitionedReason != "" && c.mayRetryPartitioned(p, job):
@@ -164,43 +164,43 @@ func conditionStartTime(before, now time.Duration, holds bool) time.Duration {
 	return cmp.Or(before, now)
 }
 
-// isReportCredible reports whether the connections that a worker lacks are
+// isMissingPeerReportCredible reports whether the connections that a worker lacks are
 // really broken, and not only slow to open on a busy machine. That is so if no
 // all-reduce is making progress, or if they have been missing for long.
-func (c *connectivity) isReportCredible(p *peerReachability, job connectivityContext) bool {
-	missingForLong := c.out.Now-p.missingPeersSince > missingConnectionTimeout
+func (c *connectivityTracker) isMissingPeerReportCredible(p *workerReachability, job connectivityJobState) bool {
+	missingForLong := c.out.Now-p.peersUnreachableSince > missingConnectionTimeout
 	allReduceIsMoving := job.allReduceLayout.GetOwners() > 0 && !job.trafficStopped
 	return !allReduceIsMoving || p.outboundOnlyReason != "" || missingForLong
 }
 
 // mayRetryPartitioned reports whether a partitioned worker should be tried again: a connection test has
 // found no missing peer, or the worker's backoff has expired.
-func (c *connectivity) mayRetryPartitioned(p *peerReachability, job connectivityContext) bool {
-	passedConnectionTest := c.isReportComplete(p) && job.allReduceLayout.Owners == 0
-	return passedConnectionTest || c.out.Now-p.partitionSeenAt > p.retryBackoff
+func (c *connectivityTracker) mayRetryPartitioned(p *workerReachability, job connectivityJobState) bool {
+	passedConnectionTest := c.hadTimeToReportMissingPeers(p) && job.allReduceLayout.Owners == 0
+	return passedConnectionTest || c.out.Now-p.partitionSeenAt > p.partitionRetryBackoff
 }
 
-// isReportComplete reports whether a worker has been part of the all-reduce for
+// hadTimeToReportMissingPeers reports whether a worker has been part of the all-reduce for
 // long enough to have reported all its missing connections.
-func (c *connectivity) isReportComplete(p *peerReachability) bool {
-	return p.inAllReduceLayoutSince > 0 && c.out.Now-p.inAllReduceLayoutSince > connectivityReportDelay
+func (c *connectivityTracker) hadTimeToReportMissingPeers(p *workerReachability) bool {
+	return p.inAllReduceLayoutSince > 0 && c.out.Now-p.inAllReduceLayoutSince > connectivityReportSettleTime
 }
 
 // outboundOnlyReason returns a text that says which replica cannot dial a
 // worker, or "" if all can. In a hierarchical all-reduce only the leader
 // counts: a follower that cannot connect must fetch the gradients, because
 // summing so many workers' results on the leader would cost too much.
-func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) string {
-	h, p, now := c.workers[id].Heartbeat, c.byWorker[id], c.out.Now
+func (c *connectivityTracker) outboundOnlyReason(workerID string, job connectivityJobState) string {
+	h, p, now := c.workers[workerID].Heartbeat, c.byWorker[workerID], c.out.Now
 	lacks := func(replica string) bool {
-		return p.missingPeersSince > 0 && c.isReportCredible(p, job) && slices.Contains(h.Unreached, bus.ReplicaInbox(c.out.ClusterID, replica))
+		return p.peersUnreachableSince > 0 && c.isMissingPeerReportCredible(p, job) && slices.Contains(h.Unreached, bus.ReplicaInboxSubject(c.out.ClusterID, replica))
 	}
 	describe := func(replica string) string {
-		return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", id, h.Address, replica, openPortsAdvice)
+		return fmt.Sprintf("%s (%s) and %s have no direct connection: %s", workerID, h.Address, replica, openPortsAdvice)
 	}
 	switch {
 	case h.Address == "":
-		return id + " accepts no direct connections"
+		return workerID + " accepts no direct connections"
 	case lacks(c.out.SenderID):
 		return describe(c.out.SenderID)
 	case len(h.Unreached) > 0 && len(job.allReduceLayout.GetGroups()) == 0:
@@ -208,13 +208,13 @@ func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) st
 			if !lacks(follower.id) {
 				continue
 			}
-			if p.followerMissingSince = cmp.Or(p.followerMissingSince, now); now-p.followerMissingSince < followerDialTimeout {
+			if p.followerUnconnectedSince = cmp.Or(p.followerUnconnectedSince, now); now-p.followerUnconnectedSince < followerToWorkerDialTimeout {
 				return ""
 			}
 			return describe(follower.id)
 		}
 	}
-	p.followerMissingSince = 0
+	p.followerUnconnectedSince = 0
 	return ""
 }
 
@@ -222,10 +222,10 @@ func (c *connectivity) outboundOnlyReason(id string, job connectivityContext) st
 // the others fully connected, and returns a reason for each. A missing
 // connection counts only if both ends report it, because only then is it known
 // for both whether they accept connections.
-func (c *connectivity) partitionedWorkers(reporting []string, assigned division.Plan) map[string]string {
+func (c *connectivityTracker) partitionedWorkers(reporting []string, assigned division.Plan) map[string]string {
 	byInbox, lacks, why := map[string]string{}, map[string][]string{}, map[string]string{}
 	for _, id := range reporting {
-		byInbox[bus.WorkerInbox(c.out.ClusterID, id)] = id
+		byInbox[bus.WorkerInboxSubject(c.out.ClusterID, id)] = id
 	}
 	for _, id := range reporting {
 		for _, inbox := range c.workers[id].Heartbeat.Unreached {
@@ -238,7 +238,7 @@ func (c *connectivity) partitionedWorkers(reporting []string, assigned division.
 				continue
 			}
 			theirs := c.workers[other].Heartbeat.Unreached
-			if len(theirs) == wire.MaxUnreachablePeers || slices.Contains(theirs, bus.WorkerInbox(c.out.ClusterID, id)) {
+			if len(theirs) == wire.MaxReportedUnreachablePeers || slices.Contains(theirs, bus.WorkerInboxSubject(c.out.ClusterID, id)) {
 				lacks[id], lacks[other] = append(lacks[id], other), append(lacks[other], id)
 			}
 		}

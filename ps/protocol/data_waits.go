@@ -23,26 +23,26 @@ func (m *Machine) FeatureExtractionProgress() (mostAdvanced *api.Extraction) {
 		if m.leader == nil || !worksOnJob || !isExtracting {
 			continue
 		}
-		if mostAdvanced == nil || isExtractionAhead(x, mostAdvanced) {
+		if mostAdvanced == nil || isFeatureExtractionAhead(x, mostAdvanced) {
 			mostAdvanced = x
 		}
 	}
 	return mostAdvanced
 }
 
-// isExtractionAhead reports whether the feature extraction x has got further
+// isFeatureExtractionAhead reports whether the feature extraction x has got further
 // than another one for the same step. The pass for a teacher's logits runs
 // before the pass for frozen features. Either argument may be nil.
-func isExtractionAhead(x, than *api.Extraction) bool {
-	if x == nil || than == nil || x.Teacher == than.Teacher {
-		return x.GetDone() > than.GetDone()
+func isFeatureExtractionAhead(x, other *api.Extraction) bool {
+	if x == nil || other == nil || x.Teacher == other.Teacher {
+		return x.GetDone() > other.GetDone()
 	}
-	return than.Teacher
+	return other.Teacher
 }
 
-// extractionAdvanced reports whether a worker's feature extraction has made
+// featureExtractionAdvanced reports whether a worker's feature extraction has made
 // progress between two of its heartbeats.
-func extractionAdvanced(before, now *api.Hello) bool {
+func featureExtractionAdvanced(before, now *api.Hello) bool {
 	return before.Extraction.GetDone() != now.Extraction.GetDone()
 }
 
@@ -64,9 +64,9 @@ func (s *scheduler) dataWaitReason() string {
 	return ""
 }
 
-// downloadNote returns a suffix for the job's status that names a worker that
+// datasetDownloadNote returns a suffix for the job's status that names a worker that
 // must download the whole data set before it can start, or "" if there is none.
-func (s *scheduler) downloadNote() string {
+func (s *scheduler) datasetDownloadNote() string {
 	for id := range sortedKeys(s.workers) {
 		if s.workers[id].Heartbeat.Loading.GetOfBytes() > 0 {
 			return fmt.Sprintf("; %s is downloading the data set", id)

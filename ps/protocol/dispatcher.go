@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// allocationInterval is how often the dispatcher reconsiders which job each
+	// workerAllocationInterval is how often the dispatcher reconsiders which job each
 	// worker belongs to. It also does so whenever a job or a worker comes or
 	// goes, so the interval only needs to follow slow changes such as measured
 	// speeds.
-	allocationInterval = 200 * time.Millisecond
+	workerAllocationInterval = 200 * time.Millisecond
 	// workerReplacementTimeout is how long a worker must be silent before the
 	// allocator gives its job a replacement. It is longer than a job's own
 	// worker timeout, because the replacement may be taken from another job.
@@ -39,12 +39,12 @@ const (
 // These events are for a Dispatcher only. It also accepts Tick, BecameLeader,
 // BecameFollower, and worker heartbeats as Received.
 type (
-	// JobsChanged tells the dispatcher that the replica has started or stopped
+	// RunningJobsChanged tells the dispatcher that the replica has started or stopped
 	// the state machine of a job.
-	JobsChanged struct{}
-	// ReplicaMemoryChanged tells the dispatcher how many bytes of memory each
+	RunningJobsChanged struct{}
+	// ReplicaMemoryLimitChanged tells the dispatcher how many bytes of memory each
 	// replica has for active jobs. Zero means unknown.
-	ReplicaMemoryChanged struct{ Bytes int64 }
+	ReplicaMemoryLimitChanged struct{ Bytes int64 }
 	// BusDisconnected tells the dispatcher that this replica has no connection
 	// to the message bus, so that silent workers must not count as lost. The
 	// driver sends it before each Tick during the outage.
@@ -65,12 +65,12 @@ type DispatcherConfig struct {
 	Cluster         string
 	Self            string
 	Quarantined     Quarantine
-	Profiles        *Profiles
+	Profiles        *WorkerProfiles
 	LastPlanVersion *uint64
 	FSM             *control.FSM
-	// Machine returns a job's state machine, or nil if the job is not running
+	// JobMachineOf returns a job's state machine, or nil if the job is not running
 	// on this replica.
-	Machine func(job string) *Machine
+	JobMachineOf func(job string) *Machine
 
 	mutations mutations
 }
@@ -90,18 +90,18 @@ type Dispatcher struct {
 	cfg  DispatcherConfig
 	out  wire.Outbox
 	role raftRole
-	// replicaMemoryBytes is the memory that each replica has for all active
+	// replicaMemoryLimitBytes is the memory that each replica has for all active
 	// jobs together.
-	replicaMemoryBytes int64
+	replicaMemoryLimitBytes int64
 
 	workers Workers
-	// machineByWorker maps each assigned worker's ID to the state machine of
+	// jobMachineByWorker maps each assigned worker's ID to the state machine of
 	// the worker's job.
-	machineByWorker map[string]*Machine
-	refusals        jobRefusals
-	// failureWatchByJob has the worker panics and deaths at each job's current
+	jobMachineByWorker map[string]*Machine
+	refusals           jobRefusals
+	// crashLoopWatchByJob has the worker panics and deaths at each job's current
 	// step. It is empty unless this replica is the leader.
-	failureWatchByJob map[string]*stepFailureWatch
+	crashLoopWatchByJob map[string]*crashLoopWatch
 	// shutdownTimerByJob has the time that each cancelled or failed job has
 	// left to write its last checkpoint.
 	shutdownTimerByJob map[string]*shutdownTimer
@@ -112,9 +112,9 @@ type Dispatcher struct {
 	// lastAllocatorInput is the input from which the allocator computed the
 	// current allocation. The allocator runs again only if its input has
 	// changed.
-	lastAllocatorInput  allocator.Cluster
-	allocation          allocator.Decision
-	admissionProposedAt map[admissionKey]time.Duration
+	lastAllocatorInput     allocator.ClusterSnapshot
+	allocation             allocator.Decision
+	admitOrYieldProposedAt map[admitOrYieldKey]time.Duration
 }
 
 // raftRole is a replica's position in the Raft group, as far as the replica knows it.
@@ -130,23 +130,23 @@ const (
 	roleLeader
 )
 
-// admissionKey identifies a proposed Raft entry that admits a queued job, or
+// admitOrYieldKey identifies a proposed Raft entry that admits a queued job, or
 // that makes an active job yield its memory. It keeps the dispatcher from
 // proposing the same entry twice in a row.
-type admissionKey struct {
-	job             string
-	priorAdmissions uint64
-	isYield         bool
+type admitOrYieldKey struct {
+	job                 string
+	priorAdmissionCount uint64
+	isYield             bool
 }
 
 // NewDispatcher returns a dispatcher that knows no workers and no Raft leader
 // yet.
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return &Dispatcher{
-		cfg: cfg, out: wire.Outbox{ClusterID: cfg.Cluster, SenderID: cfg.Self}, replicaMemoryBytes: unlimitedMemoryBytes, workers: Workers{},
-		machineByWorker: map[string]*Machine{}, refusals: jobRefusals{}, admissionProposedAt: map[admissionKey]time.Duration{},
-		failureWatchByJob: map[string]*stepFailureWatch{}, shutdownTimerByJob: map[string]*shutdownTimer{},
-		queue: jobQueue{positionByOwner: map[string]allocator.QueuePosition{}, skipFairQueueing: cfg.mutations.skipFairQueueing},
+		cfg: cfg, out: wire.Outbox{ClusterID: cfg.Cluster, SenderID: cfg.Self}, replicaMemoryLimitBytes: unlimitedMemoryBytes, workers: Workers{},
+		jobMachineByWorker: map[string]*Machine{}, refusals: jobRefusals{}, admitOrYieldProposedAt: map[admitOrYieldKey]time.Duration{},
+		crashLoopWatchByJob: map[string]*crashLoopWatch{}, shutdownTimerByJob: map[string]*shutdownTimer{},
+		queue: jobQueue{requeuePositionByOwner: map[string]allocator.QueuePosition{}, skipFairQueueing: cfg.mutations.skipFairQueueing},
 	}
 }
 
@@ -161,33 +161,33 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 		d.enforceShutdownDeadlines(active)
 		d.detectCrashLoops(active)
 		d.lastTickAt = now
-		if now-d.lastAllocationAt >= allocationInterval || d.role == roleLeader && d.queue.isStale(d.cfg.FSM, d.hasStepsToCompute) {
-			d.expireStaleEntries()
+		if now-d.lastAllocationAt >= workerAllocationInterval || d.role == roleLeader && d.queue.isStale(d.cfg.FSM, d.hasStepsToCompute) {
+			d.expireWorkersAndProposals()
 			d.allocateWorkers()
 		}
 	case MessageReceived:
 		d.handleWorkerHeartbeat(ev.Message)
-	case JobsChanged:
+	case RunningJobsChanged:
 		d.allocateWorkers()
 	case BecameLeader:
 		d.role, d.out.Term = roleLeader, ev.Term
 		d.allocateWorkers()
 	case BecameFollower:
-		d.lastAllocatorInput, d.allocation = allocator.Cluster{}, allocator.Decision{}
+		d.lastAllocatorInput, d.allocation = allocator.ClusterSnapshot{}, allocator.Decision{}
 		d.role = roleFollower
 		if ev.Leader == "" {
 			d.role = roleLeaderless
 		}
-		clear(d.failureWatchByJob)
+		clear(d.crashLoopWatchByJob)
 	case BusDisconnected:
-		for _, w := range d.failureWatchByJob {
+		for _, w := range d.crashLoopWatchByJob {
 			if !d.cfg.mutations.ignoreBusOutage {
 				w.resetTimers()
 			}
 		}
-	case ReplicaMemoryChanged:
-		if d.replicaMemoryBytes = ev.Bytes; d.replicaMemoryBytes <= 0 || d.replicaMemoryBytes > unlimitedMemoryBytes {
-			d.replicaMemoryBytes = unlimitedMemoryBytes
+	case ReplicaMemoryLimitChanged:
+		if d.replicaMemoryLimitBytes = ev.Bytes; d.replicaMemoryLimitBytes <= 0 || d.replicaMemoryLimitBytes > unlimitedMemoryBytes {
+			d.replicaMemoryLimitBytes = unlimitedMemoryBytes
 		}
 	default:
 		panic(fmt.Sprintf("protocol: unknown event %T", ev))
@@ -198,19 +198,19 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 // JobOf returns the ID of the job to which a worker is assigned, or "" if it
 // has none.
 func (d *Dispatcher) JobOf(worker string) string {
-	if m := d.machineByWorker[worker]; m != nil {
+	if m := d.jobMachineByWorker[worker]; m != nil {
 		return m.job.ID
 	}
 	return ""
 }
 
-// QueueFront returns the IDs of the first jobs that wait for workers, in queue
+// NextWaitingJobIDs returns the IDs of the first jobs that wait for workers, in queue
 // order. Callers must not change the slice.
-func (d *Dispatcher) QueueFront() []string { return d.allocation.NextWaitingJobIDs }
+func (d *Dispatcher) NextWaitingJobIDs() []string { return d.allocation.NextWaitingJobIDs }
 
-// WaitReasons returns, by job ID, a text for users that says why the job has no
+// WaitReasonByJobID returns, by job ID, a text for users that says why the job has no
 // workers. It omits jobs that are far back in the queue.
-func (d *Dispatcher) WaitReasons() map[string]string {
+func (d *Dispatcher) WaitReasonByJobID() map[string]string {
 	waits := maps.Clone(d.allocation.WaitReasonByJobID)
 	for job, why := range waits {
 		switch refusing, old := d.refusals.refusingWorkers(job, d.out.Now), d.outdatedWorkers(d.cfg.FSM.Job(job)); {
@@ -240,52 +240,52 @@ func (d *Dispatcher) handleWorkerHeartbeat(msg bus.Message) {
 		return
 	}
 	d.updateRefusals(id, msg.Job, h, before)
-	assigned := d.machineByWorker[id]
+	assigned := d.jobMachineByWorker[id]
 	if (d.role != roleLeader || before == nil) && !d.cfg.mutations.forgetWorkerAssignments {
-		d.assignWorker(id, d.cfg.Machine(msg.Job))
+		d.assignWorker(id, d.cfg.JobMachineOf(msg.Job))
 	}
 	if before == nil {
 		d.allocateWorkers()
 	}
-	switch current := d.machineByWorker[id]; {
+	switch current := d.jobMachineByWorker[id]; {
 	case current != nil && current == assigned:
 		d.out.Add(DeliverToJob{current.job.ID, MessageReceived{msg}})
 	case current == nil && d.role == roleLeader && msg.Job != "":
-		d.sendEmptyPlan(id, h)
+		d.tellWorkerToUnloadJob(id, h)
 	}
 }
 
-// sendEmptyPlan sends a worker a plan without a job, which makes the worker
+// tellWorkerToUnloadJob sends a worker a plan without a job, which makes the worker
 // unload its current job.
-func (d *Dispatcher) sendEmptyPlan(id string, h *api.Hello) {
+func (d *Dispatcher) tellWorkerToUnloadJob(workerID string, heartbeat *api.Hello) {
 	*d.cfg.LastPlanVersion++
-	d.out.Send(bus.WorkerInbox(d.cfg.Cluster, id), &api.Envelope{Body: &api.Envelope_Plan{
-		Plan: &api.Plan{Version: *d.cfg.LastPlanVersion, Leader: d.cfg.Self, Incarnation: h.Incarnation},
+	d.out.Send(bus.WorkerInboxSubject(d.cfg.Cluster, workerID), &api.Envelope{Body: &api.Envelope_Plan{
+		Plan: &api.Plan{Version: *d.cfg.LastPlanVersion, Leader: d.cfg.Self, Incarnation: heartbeat.Incarnation},
 	}})
 }
 
 // assignWorker moves a worker to the job whose state machine is to, or to no
 // job if to is nil. It notifies both the former and the new job.
-func (d *Dispatcher) assignWorker(id string, to *Machine) {
-	from := d.machineByWorker[id]
+func (d *Dispatcher) assignWorker(workerID string, to *Machine) {
+	from := d.jobMachineByWorker[workerID]
 	if from == to {
 		return
 	}
-	delete(d.machineByWorker, id)
+	delete(d.jobMachineByWorker, workerID)
 	if from != nil && !d.cfg.mutations.skipWorkerRevocation {
-		d.out.Add(DeliverToJob{from.job.ID, WorkerRevoked{id}})
+		d.out.Add(DeliverToJob{from.job.ID, WorkerRevoked{workerID}})
 	}
-	if w := d.workers[id]; to != nil {
-		d.machineByWorker[id] = to
+	if w := d.workers[workerID]; to != nil {
+		d.jobMachineByWorker[workerID] = to
 		d.out.Add(DeliverToJob{to.job.ID, MessageReceived{bus.Message{Envelope: &api.Envelope{
-			From: id, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Heartbeat},
+			From: workerID, Job: w.Job, Term: w.Term, Body: &api.Envelope_Hello{Hello: w.Heartbeat},
 		}}}})
 	}
 }
 
-// expireStaleEntries forgets workers that have been silent for long, refusals
+// expireWorkersAndProposals forgets workers that have been silent for long, refusals
 // that no longer apply, and proposals that may be repeated.
-func (d *Dispatcher) expireStaleEntries() {
+func (d *Dispatcher) expireWorkersAndProposals() {
 	for id := range sortedKeys(d.workers) {
 		if d.isWorkerSilentFor(id, workerExpiryTimeout) {
 			d.assignWorker(id, nil)
@@ -293,14 +293,14 @@ func (d *Dispatcher) expireStaleEntries() {
 		}
 	}
 	d.refusals.dropStale(d.cfg.FSM, d.workers, d.out.Now)
-	maps.DeleteFunc(d.admissionProposedAt, func(_ admissionKey, at time.Duration) bool { return d.out.Now-at > reproposeInterval })
+	maps.DeleteFunc(d.admitOrYieldProposedAt, func(_ admitOrYieldKey, at time.Duration) bool { return d.out.Now-at > reproposeInterval })
 }
 
 // isWorkerSilentFor reports whether a worker has sent no heartbeat for longer
 // than limit, and its job's failure detector does not consider it alive. The
 // job knows whether the heartbeats are only queued behind gradient chunks.
-func (d *Dispatcher) isWorkerSilentFor(id string, limit time.Duration) bool {
-	return d.out.Now-d.workers[id].HeartbeatAt > limit && !d.machineByWorker[id].considersWorkerAlive(id)
+func (d *Dispatcher) isWorkerSilentFor(workerID string, limit time.Duration) bool {
+	return d.out.Now-d.workers[workerID].HeartbeatAt > limit && !d.jobMachineByWorker[workerID].considersWorkerAlive(workerID)
 }
 
 // allocateWorkers runs the allocator on the leader, reassigns workers
@@ -309,7 +309,7 @@ func (d *Dispatcher) isWorkerSilentFor(id string, limit time.Duration) bool {
 // the job's share.
 func (d *Dispatcher) allocateWorkers() {
 	d.lastAllocationAt = d.out.Now
-	maps.DeleteFunc(d.machineByWorker, func(_ string, m *Machine) bool { return d.cfg.Machine(m.job.ID) != m })
+	maps.DeleteFunc(d.jobMachineByWorker, func(_ string, m *Machine) bool { return d.cfg.JobMachineOf(m.job.ID) != m })
 	if d.role != roleLeader {
 		return
 	}
@@ -318,7 +318,7 @@ func (d *Dispatcher) allocateWorkers() {
 		d.lastAllocatorInput, d.allocation = input, allocator.Decide(input)
 	}
 	for i, w := range d.lastAllocatorInput.Workers {
-		d.assignWorker(w.ID, d.cfg.Machine(d.allocation.JobIDByWorkerIndex[i]))
+		d.assignWorker(w.ID, d.cfg.JobMachineOf(d.allocation.JobIDByWorkerIndex[i]))
 	}
 	for _, id := range d.allocation.JobsToEvict {
 		d.proposeAdmitOrYield(records[id])
@@ -332,16 +332,16 @@ func (d *Dispatcher) allocateWorkers() {
 // active job, the entry makes the job yield: save its state, free its memory
 // and return to the queue.
 func (d *Dispatcher) proposeAdmitOrYield(r *api.JobRecord) {
-	key := admissionKey{r.Submit.Job, r.Admissions, r.Active}
-	if _, is := d.admissionProposedAt[key]; is || !d.cfg.FSM.HasLogVersion(2) {
+	key := admitOrYieldKey{r.Submit.Job, r.Admissions, r.Active}
+	if _, is := d.admitOrYieldProposedAt[key]; is || !d.cfg.FSM.LogVersionAtLeast(2) {
 		return
 	}
-	d.admissionProposedAt[key] = d.out.Now
+	d.admitOrYieldProposedAt[key] = d.out.Now
 	if r.Active {
-		d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.priorAdmissions}}}})
+		d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobYield{JobYield: &api.JobYield{Job: key.job, Admissions: key.priorAdmissionCount}}}})
 		return
 	}
-	admit := &api.JobAdmit{Job: key.job, Admissions: key.priorAdmissions, Room: uint64(d.replicaMemoryBytes)}
+	admit := &api.JobAdmit{Job: key.job, Admissions: key.priorAdmissionCount, Room: uint64(d.replicaMemoryLimitBytes)}
 	if d.cfg.mutations.admitWithoutMemoryCheck {
 		admit.Room = unlimitedMemoryBytes
 	}

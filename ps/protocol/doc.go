@@ -16,7 +16,7 @@
 //   - [Machine]: one job on one replica. It holds the job's training state.
 //   - leader: the part of a Machine that exists while its replica leads.
 //   - [Dispatcher]: one for each replica. It assigns each worker to one job.
-//   - [Bootstrap]: decides how a replica with an empty Raft log joins its cluster.
+//   - [BootstrapDecider]: decides how a replica with an empty Raft log joins its cluster.
 //
 // A block is an aligned range of a step's micro-batches, and a partial gradient
 // is the gradient of one block. A step's ledger row has the digest of its
@@ -46,8 +46,8 @@
 // component has a field that points to the leader or to the Machine, and no two
 // point to each other. Components do share the Machine's outbox, members and
 // workers, and three narrow callbacks reach the Machine:
-// scheduler.gradientLayouts and bandwidthProbes.currentStep read its training
-// state, and bandwidthProbes.reconnect updates its direct connections.
+// scheduler.gradientLayouts and bandwidthProbeRunner.currentStep read its training
+// state, and bandwidthProbeRunner.dialDirectPeers updates its direct connections.
 //
 //   - stateRecovery finds the most advanced training state after an election.
 //   - scheduler decides which worker computes which micro-batches. It owns a
@@ -61,7 +61,7 @@
 //   - gradientBroadcast sends gradients to replicas and workers, with flow control.
 //   - replicaAcks tracks how many gradients a quorum holds.
 //   - logProposer chooses the next entry for the Raft log.
-//   - stepProfiler and workClock measure the steps, and decide nothing.
+//   - stepProfiler and stepWorkStopwatch measure the steps, and decide nothing.
 //
 // Tests can switch off each rule of the protocol (mutations.go), and the
 // simulation must then fail.
@@ -128,7 +128,7 @@
 //   - scheduler.requestLostResults asks an idle worker for its missing results.
 //   - Machine.catchUpIfBehind fetches a lost gradient, or the whole state, over gRPC.
 //     A follower that is cut off from NATS also acknowledges over gRPC.
-//   - If a connection between workers breaks, leader.retryIfStalled repeats the
+//   - If a connection between workers breaks, leader.retryAllReduceIfStalled repeats the
 //     all-reduce. If that fails too, the leader sums the gradients itself.
 //   - A worker that accepts no connections dials the others, and owns no chunks.
 //

@@ -20,23 +20,23 @@ import (
 // So the leader sums twice: chunk by chunk here, and again from the complete
 // results. The digest, the check for NaN and the comparisons between workers
 // all use the second sum.
-func (b *gradientBroadcast) sendFinishedChunks(row *api.StepRow, gradientLen int, to receiverLister, write func(dst []float32, low int) bool) {
+func (b *gradientBroadcast) sendFinishedChunks(row *api.StepRow, gradientLen int, receivers receiverLister, write func(dst []float32, low int) bool) {
 	chunks := int(row.Chunks)
 	if !b.isPartlySent(row) {
 		b.abandonPartlySent()
 		buffer := floats.GetBuffer(gradientLen)
-		b.queue, b.pendingChunks = []*state.Gradient{{LedgerRow: row, Data: buffer.Floats, Buffer: buffer}}, chunks
-		b.beginNextGradient(to)
+		b.queue, b.uncomputedChunkCount = []*state.Gradient{{LedgerRow: row, Data: buffer.Floats, Buffer: buffer}}, chunks
+		b.beginNextGradient(receivers)
 	}
 	data := b.queue[0].Data
-	for b.pendingChunks > 1 {
-		low, high := state.ChunkRange(gradientLen, chunks, b.pendingChunks-1)
+	for b.uncomputedChunkCount > 1 {
+		low, high := state.ChunkRange(gradientLen, chunks, b.uncomputedChunkCount-1)
 		if !write(data[low:high], low) {
 			break
 		}
-		b.pendingChunks--
+		b.uncomputedChunkCount--
 	}
-	b.sendWithinWindow(to)
+	b.sendWithinWindow(receivers)
 }
 
 // publishFinishedChunks starts to broadcast the chunks of the step's gradient
@@ -47,19 +47,19 @@ func (l *leader) publishFinishedChunks() {
 	t, n := ts.Step(), ts.GradientLen(ts.Step())
 	chunks := state.ChunkCount(n, l.machine.cfg.ChunkFloats)
 	streamable := chunks >= 2 && !l.results.usesAllReduce
-	needsVerification := t < int(l.machine.record.Committed) || l.redundancy.hasChecks()
+	needsVerification := t < int(l.machine.jobRecord.Committed) || l.redundancy.hasChecks()
 	if !streamable || needsVerification {
 		return
 	}
 	if l.broadcast.isSendingCompleteGradient() || !l.mayPublish() {
 		return
 	}
-	total, from := l.results.totalOfFinishedChunks(l.scheduler.plan.assigned)
+	total, from := l.results.sumOfReceivedSuffix(l.scheduler.plan.assignment)
 	if total == nil {
 		return
 	}
 	row := &api.StepRow{RecipeHash: l.machine.job.RecipeHash[:], Step: uint64(t), Chunks: uint32(chunks)}
 	l.broadcast.sendFinishedChunks(row, n, l, func(dst []float32, low int) bool {
-		return low >= from && ts.AverageGradientRange(dst, low, total.writeTo)
+		return low >= from && ts.AverageGradientRange(dst, low, total.writeGradientRange)
 	})
 }

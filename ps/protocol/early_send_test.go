@@ -63,13 +63,13 @@ func TestPartIsGivenUp(t *testing.T) {
 	m := leadingOn(t, toyjob.Recipe(4), 10)
 	events := underWay(m, "w1", tree.Node{Low: 0, High: 4})
 	m.Step(m.out.Now, events[0])
-	if f := m.leader.broadcast; len(f.queue) != 1 || f.pendingChunks != 3 || f.sentChunks != 1 {
-		t.Fatalf("%d chunks of %d gradients are out, %d are open", f.sentChunks, len(f.queue), f.pendingChunks)
+	if f := m.leader.broadcast; len(f.queue) != 1 || f.uncomputedChunkCount != 3 || f.sentChunkCount != 1 {
+		t.Fatalf("%d chunks of %d gradients are out, %d are open", f.sentChunkCount, len(f.queue), f.uncomputedChunkCount)
 	}
 	m.trainState.Apply(toyGradient(m, 4))
 	next := toyGradient(m, 4)
 	m.leader.broadcast.enqueue(next, m.leader)
-	if f := m.leader.broadcast; len(f.queue) != 0 || f.pendingChunks != 0 {
-		t.Errorf("%d gradients are on their way, %d chunks open", len(f.queue), f.pendingChunks)
+	if f := m.leader.broadcast; len(f.queue) != 0 || f.uncomputedChunkCount != 0 {
+		t.Errorf("%d gradients are on their way, %d chunks open", len(f.queue), f.uncomputedChunkCount)
 	}
 }

@@ -26,9 +26,9 @@ type ComputeMetrics struct {
 	step   job.Step
 	// predictions has the model's outputs for each block of micro-batches, in
 	// the order of the examples.
-	predictions [][]float32
-	buffers     []*floats.Buffer
-	thresholds  []float32
+	predictions        [][]float32
+	buffers            []*floats.Buffer
+	decisionThresholds []float32
 }
 
 // MetricsComputed is the event that delivers the result of a ComputeMetrics
@@ -47,17 +47,17 @@ func (m ComputeMetrics) Run() MetricsComputed {
 	for _, b := range m.buffers {
 		b.Release()
 	}
-	return MetricsComputed{m.row, state.ComputeMetrics(m.recipe, m.step, predictions, m.thresholds)}
+	return MetricsComputed{m.row, state.ComputeEvaluationMetrics(m.recipe, m.step, predictions, m.decisionThresholds)}
 }
 
 // lacksPredictions reports whether an evaluation result has no per-example
 // predictions, because its worker runs an older release.
 func lacksPredictions(result *blockResult) bool { return len(result.data) == 0 }
 
-// expectPredictions sets whether the workers' results for a new step may or
+// setPredictionRequirements sets whether the workers' results for a new step may or
 // must include per-example predictions.
-func (l *leader) expectPredictions() {
-	if c, how := l.results, l.machine.record.Measuring; how != api.Measuring_MEASURING_NEVER && c.sequence.At(c.step).Evaluation && !c.sequence.At(c.step).Blank {
+func (l *leader) setPredictionRequirements() {
+	if c, how := l.results, l.machine.jobRecord.Measuring; how != api.Measuring_MEASURING_NEVER && c.stepSequence.At(c.step).Evaluation && !c.stepSequence.At(c.step).Blank {
 		c.floatsPerPrediction, c.predictionsRequired = l.machine.job.Recipe.Data.Answers().Row(), how == api.Measuring_MEASURING_REQUIRED
 	}
 }
@@ -79,12 +79,12 @@ func (l *leader) queuePredictionsForMetrics(total *blockResult) {
 // validation's decision thresholds, because a leader that has fetched its state
 // may not know them otherwise.
 func (l *leader) requestMetrics() {
-	r, t := l.machine.record, l.results.step
-	step := l.results.sequence.At(t)
+	r, t := l.machine.jobRecord, l.results.step
+	step := l.results.stepSequence.At(t)
 	if step.Final && r.Committed < uint64(t) && !l.machine.cfg.mutations.testWithStaleThresholds {
 		return
 	}
-	m := ComputeMetrics{row: l.gradient.LedgerRow, recipe: &l.machine.job.Recipe, step: step, thresholds: r.Thresholds}
+	m := ComputeMetrics{row: l.gradient.LedgerRow, recipe: &l.machine.job.Recipe, step: step, decisionThresholds: r.Thresholds}
 	for _, n := range l.predictions {
 		n.buffer.Retain()
 		m.predictions, m.buffers = append(m.predictions, n.data), append(m.buffers, n.buffer)

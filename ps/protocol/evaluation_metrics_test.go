@@ -16,7 +16,7 @@ func atEvaluation(t *testing.T) *story {
 	r := toyjob.Recipe(4)
 	toyjob.SeveralLabels(&r)
 	s := &story{t: t, m: leadingOn(t, r, 0), now: wire.TickInterval, workers: []string{"w1"}}
-	s.m.record.Measuring = api.Measuring_MEASURING_REQUIRED
+	s.m.jobRecord.Measuring = api.Measuring_MEASURING_REQUIRED
 	for s.pass(wire.TickInterval); !s.m.stepSequence().At(s.m.trainState.Step()).Evaluation; {
 		s.publishes(s.sends("w1", 0, 4))
 	}
@@ -46,7 +46,7 @@ func TestRowWaitsForMeasured(t *testing.T) {
 	s := atEvaluation(t)
 	s.publishesNothing("without answers", s.sends("w1", 0, 4))
 	asked := s.answers(1)
-	meanwhile := s.pass(receiverStallTimeout)
+	meanwhile := s.pass(broadcastReceiverStallTimeout)
 	s.publishesNothing("while the leader measures", append(meanwhile, asked...))
 	if len(bodies[*api.Envelope_Head](meanwhile)) == 0 {
 		t.Error("the leader is silent while it measures")
@@ -60,7 +60,7 @@ func TestAnswersThatAreNotFiniteEndTheJob(t *testing.T) {
 	s := atEvaluation(t)
 	doubted := s.measures(s.answers(float32(math.Inf(1)))) // no other worker can compute it too
 	s.publishesNothing("with an infinite score", s.measures(doubted))
-	if failed := s.m.leader.proposer.terminalEntry.GetJobFailed(); failed.GetCause() != api.Cause_CAUSE_DIVERGED {
+	if failed := s.m.leader.proposer.failedOrSuspectEntry.GetJobFailed(); failed.GetCause() != api.Cause_CAUSE_DIVERGED {
 		t.Errorf("the job ends with %v", failed)
 	}
 }

@@ -26,9 +26,9 @@ type (
 	// MessageReceived delivers a message from the message bus or from a direct
 	// connection.
 	MessageReceived struct{ bus.Message }
-	// StatePrepared delivers the job's first training state on this replica:
+	// InitialStateLoaded delivers the job's first training state on this replica:
 	// the initial parameters, or those of a checkpoint.
-	StatePrepared struct{ TrainState *state.TrainState }
+	InitialStateLoaded struct{ TrainState *state.TrainState }
 	// BecameLeader says that this replica has won the Raft election and has
 	// applied all earlier log entries.
 	BecameLeader struct{ Term uint64 }
@@ -69,7 +69,7 @@ type (
 		Err error
 	}
 	// CheckpointWritten is the response to a WriteCheckpoint action: the file
-	// is synced to disk. Before StatePrepared, the event reports a checkpoint
+	// is synced to disk. Before InitialStateLoaded, the event reports a checkpoint
 	// file that the replica found on its disk at startup.
 	CheckpointWritten struct {
 		Step   int
@@ -120,16 +120,16 @@ type (
 	// FetchState downloads a snapshot of another replica's training state over
 	// gRPC.
 	FetchState struct{ From string }
-	// CopyState asks the driver to copy the parameters of a copy-on-write
+	// CopySnapshotInBackground asks the driver to copy the parameters of a copy-on-write
 	// snapshot in the background. Otherwise the next optimizer update would
 	// have to make that copy first.
-	CopyState struct{ State *optim.Snapshot }
+	CopySnapshotInBackground struct{ State *optim.Snapshot }
 	// WriteCheckpoint writes a snapshot of the training state to disk, and then
 	// releases the snapshot.
 	WriteCheckpoint struct {
-		State *optim.Snapshot
-		Step  int
-		Chain digest.Sum
+		State     *optim.Snapshot
+		Step      int
+		ChainHash digest.Sum
 	}
 	// JobLogLine appends a line to the log that users see for the job.
 	JobLogLine = wire.JobLogLine

@@ -44,7 +44,7 @@ func (l *leader) handleNonFiniteResult() {
 // matchesCommittedChain reports whether root, a sum of the whole step,
 // reproduces the chain hash that the Raft log records for this step.
 func (l *leader) matchesCommittedChain(root *blockResult) bool {
-	want, known := l.committedChainAfter(l.results.step)
+	want, known := l.committedChainHashAfter(l.results.step)
 	if !known || l.results.usesAllReduce {
 		return false
 	}

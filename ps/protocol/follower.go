@@ -25,7 +25,7 @@ func (m *Machine) applyReceivedGradients() {
 		g, err := m.trainState.NextGradient()
 		if err != nil {
 			m.out.Add(bus.Rejection{MessageKind: "gradient", Err: err})
-			m.catchUp.lossDetector.Reset()
+			m.catchUp.lossDetector.ResetWaitTimer()
 			if errors.Is(err, state.ErrStateDiffers) {
 				m.out.Log(logs.Event("fetching the state", zap.Int("step", m.trainState.Step()), zap.Error(err)),
 					"step %d: %v; fetching the state", m.trainState.Step(), err)
@@ -36,30 +36,30 @@ func (m *Machine) applyReceivedGradients() {
 		if g == nil {
 			return
 		}
-		m.sendAckForGradients(m.trainState.Step() + 1)
+		m.sendAckWithReceivedCount(m.trainState.Step() + 1)
 		m.applyGradient(g)
 	}
 }
 
 // handleLeaderHeartbeat records the step that the leader has reached, and
 // responds with an acknowledgement.
-func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
+func (m *Machine) handleLeaderHeartbeat(term uint64, heartbeat *api.Head) error {
 	switch {
-	case h.Leader == m.cfg.Self:
+	case heartbeat.Leader == m.cfg.Self:
 		// The bus also delivers a leader's heartbeat to the leader itself.
 		return nil
 	case term < m.out.Term && !m.cfg.mutations.acceptStaleTerms:
-		return bus.StaleTerm
-	case !m.members.isMember(h.Leader):
+		return bus.WrongTermOrPlan
+	case !m.members.isMember(heartbeat.Leader):
 		return bus.WrongSender
-	case h.Step > uint64(m.job.StepSequence.Len()):
+	case heartbeat.Step > uint64(m.job.StepSequence.Len()):
 		return bus.WrongStep
 	}
-	m.leaderHeardAt, m.leaderGradientsSent = m.out.Now, wire.GradientsSent(h)
-	if h.Leader == m.leaderID {
-		m.leaderPeakDelay.Observe(m.out.Now, m.leaderDelayMeter.Measure(&m.out, h.UpNanos))
+	m.leaderHeardAt, m.gradientsSentByLeader = m.out.Now, wire.GradientsSentCount(heartbeat)
+	if heartbeat.Leader == m.leaderID {
+		m.leaderPeakQueueDelay.Observe(m.out.Now, m.leaderQueueDelayMeter.Measure(&m.out, heartbeat.UpNanos))
 	}
-	m.cfg.Quarantined.mergeFromLeader(h.Quarantined)
+	m.cfg.Quarantined.mergeFromLeader(heartbeat.Quarantined)
 	m.sendAck()
 	return nil
 }
@@ -67,7 +67,7 @@ func (m *Machine) handleLeaderHeartbeat(term uint64, h *api.Head) error {
 // handleGradientChunk buffers one chunk of a published gradient, and returns
 // the reason if the chunk is rejected.
 func (m *Machine) handleGradientChunk(msg bus.Message, c *api.Gradient) error {
-	count, err := m.out.ReceiveChunk(m.trainState, &m.catchUp.lossDetector, msg, m.leader == nil)
+	count, err := m.out.StoreChunkAndSendCredit(m.trainState, &m.catchUp.lossDetector, msg, m.leader == nil)
 	if count > 0 && msg.From == m.leaderID {
 		// The leader's heartbeats can be queued behind gradient chunks, so a
 		// chunk also proves that the leader is alive.
@@ -96,24 +96,24 @@ func (m *Machine) dropCommittedRows() {
 	if m.cfg.mutations.dropUncommittedRows && m.leader == nil {
 		m.trainState.DropLedgerRowsBefore(m.trainState.Step())
 	}
-	m.trainState.DropLedgerRowsBefore(int(m.record.Committed))
+	m.trainState.DropLedgerRowsBefore(int(m.jobRecord.Committed))
 }
 
 func (m *Machine) sendAck() {
 	if m.trainState != nil {
-		m.sendAckForGradients(m.trainState.Step())
+		m.sendAckWithReceivedCount(m.trainState.Step())
 	}
 }
 
-// sendAckForGradients tells the leader how many gradients this replica has
+// sendAckWithReceivedCount tells the leader how many gradients this replica has
 // received and applied, and which checkpoint files it has. The ack travels over
 // gRPC if the leader is silent on the message bus.
-func (m *Machine) sendAckForGradients(received int) {
+func (m *Machine) sendAckWithReceivedCount(receivedGradients int) {
 	a := &api.Ack{
 		Job: m.job.ID, Replica: m.cfg.Self, Term: m.out.Term,
-		Received: uint64(received), Applied: uint64(m.trainState.Step()),
+		Received: uint64(receivedGradients), Applied: uint64(m.trainState.Step()),
 		CheckpointStep: m.checkpoints.newestFile.CheckpointStep, CheckpointSha256: m.checkpoints.newestFile.CheckpointSha256,
-		Best: m.checkpoints.unrecordedBestFile(m.record),
+		Best: m.checkpoints.unrecordedBestFile(m.jobRecord),
 	}
 	if m.trainState.Step() == 0 {
 		d := m.trainState.StateDigest()
@@ -126,12 +126,12 @@ func (m *Machine) sendAckForGradients(received int) {
 	case m.isLeaderSilentOnBus():
 		m.out.Add(SendAckOverGRPC{To: m.leaderID, Ack: a})
 	default:
-		m.out.Send(bus.ReplicaInbox(m.cfg.Cluster, m.leaderID), &api.Envelope{Body: &api.Envelope_Ack{Ack: a}})
+		m.out.Send(bus.ReplicaInboxSubject(m.cfg.Cluster, m.leaderID), &api.Envelope{Body: &api.Envelope_Ack{Ack: a}})
 	}
 }
 
 // isLeaderSilentOnBus reports whether nothing has arrived from the leader over
 // the message bus for longer than queueing can explain.
 func (m *Machine) isLeaderSilentOnBus() bool {
-	return m.out.Now-m.leaderHeardAt > leaderSilenceTimeout+m.leaderPeakDelay.TimeoutMargin(m.out.Now)
+	return m.out.Now-m.leaderHeardAt > leaderSilenceTimeout+m.leaderPeakQueueDelay.TimeoutMargin(m.out.Now)
 }

@@ -10,21 +10,21 @@ import (
 	"convoy/ps/wire"
 )
 
-// defaultGroupSize limits both the partial gradients in one group of a
+// defaultAllReduceGroupSize limits both the partial gradients in one group of a
 // hierarchical all-reduce and the number of chunk owners. It is the square root
 // of the maximum number of micro-batches, so that an owner sums about as many
 // inputs as a group's relay. With up to twice as many workers, the all-reduce
 // is flat, which saves two network hops.
-const defaultGroupSize = 32
+const defaultAllReduceGroupSize = 32
 
-// assignGroups makes the all-reduce x hierarchical. It divides the partial
+// assignRelayGroups makes the all-reduce x hierarchical. It divides the partial
 // gradients and workers into groups, and gives each group one relay worker for
 // each chunk owner. A relay sums its group's chunks for that owner, and passes
 // the result back. The first relayCount workers of x can be relays.
-func (rp *reductionPlanner) assignGroups(x *api.Exchange, relayCount int) {
+func (rp *reductionPlanner) assignRelayGroups(x *api.Exchange, relayCount int) {
 	size, end := rp.groupSize, uint32(rp.job.Recipe.MicroBatches)
 	x.Groups = nil
-	for _, n := range division.PartitionIntoSubtrees(tree.Node{High: int(end)}, lists.Map(x.Sources, func(s *api.Share) tree.Node { return wire.NodeFromProto(s) }), size) {
+	for _, n := range division.PartitionIntoSubtrees(tree.Node{High: int(end)}, lists.Map(x.Sources, func(s *api.Share) tree.Node { return wire.BlockFromProto(s) }), size) {
 		g := &api.Group{Low: uint32(n.Low), High: uint32(n.High)}
 		// Assign relays round-robin. The chunk owners are first in the list and
 		// already have work, so they are used last.
@@ -65,8 +65,8 @@ func (rp *reductionPlanner) assignGroups(x *api.Exchange, relayCount int) {
 
 // canRelay reports whether a worker can sum and forward other workers' chunks:
 // it must accept connections, and its link must not be slow.
-func (rp *reductionPlanner) canRelay(id string) bool {
-	return rp.connectivity.reachabilityOf(id) == division.Dialable && !rp.pool.hasSlowLink(id)
+func (rp *reductionPlanner) canRelay(workerID string) bool {
+	return rp.connectivity.reachabilityOf(workerID) == division.Dialable && !rp.pool.hasSlowLink(workerID)
 }
 
 // reducingPeers returns the workers that sum chunks in the all-reduce x, as

@@ -69,12 +69,12 @@ func TestRefusals(t *testing.T) {
 		"too few floats":     {partial(func(m *bus.Message, _ *api.Partial) { m.Data = m.Data[1:] }), bus.Malformed},
 		"a long hello":       {hello(&api.Hello{Problem: string(make([]byte, wire.MaxErrorTextBytes+1))}), bus.Malformed},
 		"no coordinator":     {ack(&api.Ack{Job: toyjob.ID, Replica: "r4"}), bus.WrongSender},
-		"a later term":       {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 2}), bus.StaleTerm},
+		"a later term":       {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Term: 2}), bus.WrongTermOrPlan},
 		"a step that is not": {ack(&api.Ack{Job: toyjob.ID, Replica: "r2", Received: 1 << 63}), bus.WrongStep},
 		"a strange leader":   {head(&api.Head{Leader: "r4"}), bus.WrongSender},
 		"a plan": {func(*state.TrainState) bus.Message {
 			return sent("r2", &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{}}}, nil)
-		}, bus.Unexpected},
+		}, bus.UnexpectedKind},
 	} {
 		m := leading(t, 0)
 		got := refusals(m.Step(wire.TickInterval, MessageReceived{c.message(m.TrainState())}))
@@ -85,7 +85,7 @@ func TestRefusals(t *testing.T) {
 	m := leading(t, 0)
 	twice := MessageReceived{partialFrom("w1", m.TrainState(), tree.Node{Low: 0, High: 2})}
 	m.Step(wire.TickInterval, twice)
-	if got := refusals(m.Step(wire.TickInterval, twice)); len(got) != 1 || !errors.Is(got[0].Err, bus.Duplicate) {
+	if got := refusals(m.Step(wire.TickInterval, twice)); len(got) != 1 || !errors.Is(got[0].Err, bus.DuplicateOrUnneeded) {
 		t.Errorf("the same again: refused as %v", got)
 	}
 }
@@ -157,15 +157,15 @@ func settle(m *Machine, now time.Duration, ev Event) {
 
 func checkBounds(t *testing.T, m *Machine) {
 	t.Helper()
-	if len(m.workers) > maxWorkers || len(m.cfg.Quarantined) > maxWorkers {
+	if len(m.workers) > maxTrackedWorkers || len(m.cfg.Quarantined) > maxTrackedWorkers {
 		t.Errorf("%d workers, %d quarantined", len(m.workers), len(m.cfg.Quarantined))
 	}
 	if m.leader == nil {
 		return
 	}
 	if c := m.leader.results; c != nil {
-		if most := (len(m.workers) + 1) * 2 * m.job.Recipe.MicroBatches; len(c.incomplete)+len(c.redundantCopies)+len(c.accepted) > most {
-			t.Errorf("%d parts, %d copies and %d nodes of %d workers", len(c.incomplete), len(c.redundantCopies), len(c.accepted), len(m.workers))
+		if most := (len(m.workers) + 1) * 2 * m.job.Recipe.MicroBatches; len(c.partlyReceived)+len(c.redundantCopies)+len(c.accepted) > most {
+			t.Errorf("%d parts, %d copies and %d nodes of %d workers", len(c.partlyReceived), len(c.redundantCopies), len(c.accepted), len(m.workers))
 		}
 	}
 	if n := len(m.leader.proposer.checkpointHashesByStep); n > m.job.StepSequence.Len() {
@@ -178,7 +178,7 @@ func TestQuarantinesAreBounded(t *testing.T) {
 	m := leading(t, 0)
 	m.Step(wire.TickInterval, BecameFollower{Term: 1, Leader: "r2"})
 	var all []*api.Quarantined
-	for i := range 2 * maxWorkers {
+	for i := range 2 * maxTrackedWorkers {
 		all = append(all, &api.Quarantined{Worker: time.Duration(i).String()})
 	}
 	m.Step(wire.TickInterval, MessageReceived{sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{Leader: "r2", Quarantined: all}}}, nil)})

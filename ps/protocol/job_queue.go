@@ -17,20 +17,20 @@ type jobQueue struct {
 	// seenQueueVersion is the FSM's count of queue changes at the time when
 	// candidates was computed.
 	seenQueueVersion uint64
-	// maxCandidatesPerClass is how many interchangeable jobs candidates holds.
+	// maxCandidatesPerJobClass is how many interchangeable jobs candidates holds.
 	// It exceeds the number of workers, so that the omitted jobs could not
 	// start anyway.
-	maxCandidatesPerClass int
-	// candidates are the queued jobs that could start next. Limiting them keeps
+	maxCandidatesPerJobClass int
+	// nextStartCandidates are the queued jobs that could start next. Limiting them keeps
 	// the allocator fast with a long queue.
-	candidates []*api.JobRecord
+	nextStartCandidates []*api.JobRecord
 	// computingJobs are the active jobs that still had steps to compute at the
 	// last call of schedulableJobs.
 	computingJobs []*api.JobRecord
 	tailPosition  allocator.QueuePosition
-	// positionByOwner has the queue position to which each owner's jobs were
+	// requeuePositionByOwner has the queue position to which each owner's jobs were
 	// last moved back.
-	positionByOwner map[string]allocator.QueuePosition
+	requeuePositionByOwner map[string]allocator.QueuePosition
 	// skipFairQueueing is the test mutation that keeps jobs in strict order of
 	// submission.
 	skipFairQueueing bool
@@ -39,20 +39,20 @@ type jobQueue struct {
 // isStale reports whether jobs have entered or left the queue, or an active job
 // has computed its last step, since the last call of schedulableJobs.
 func (q *jobQueue) isStale(fsm *control.FSM, hasStepsToCompute func(*api.JobRecord) bool) bool {
-	return q.seenQueueVersion != fsm.QueueRevision() || slices.ContainsFunc(q.computingJobs, func(r *api.JobRecord) bool { return !hasStepsToCompute(r) })
+	return q.seenQueueVersion != fsm.JobQueueRevision() || slices.ContainsFunc(q.computingJobs, func(r *api.JobRecord) bool { return !hasStepsToCompute(r) })
 }
 
 // schedulableJobs returns, by ID, the active jobs and those queued jobs that
 // could get one of workerCount workers. It also moves an owner to the end of
 // the queue when one of that owner's jobs has stopped computing.
 func (q *jobQueue) schedulableJobs(fsm *control.FSM, workerCount int, hasStepsToCompute func(*api.JobRecord) bool) map[string]*api.JobRecord {
-	if changes := fsm.QueueRevision(); changes != q.seenQueueVersion || workerCount >= q.maxCandidatesPerClass {
-		q.seenQueueVersion, q.maxCandidatesPerClass = changes, workerCount+1
+	if changes := fsm.JobQueueRevision(); changes != q.seenQueueVersion || workerCount >= q.maxCandidatesPerJobClass {
+		q.seenQueueVersion, q.maxCandidatesPerJobClass = changes, workerCount+1
 		q.selectCandidates(fsm.QueuedJobs())
 	}
 	before, all := q.computingJobs, map[string]*api.JobRecord{}
-	if fsm.HasLogVersion(2) {
-		for _, r := range q.candidates {
+	if fsm.LogVersionAtLeast(2) {
+		for _, r := range q.nextStartCandidates {
 			all[r.Submit.Job] = r
 		}
 	}
@@ -66,11 +66,11 @@ func (q *jobQueue) schedulableJobs(fsm *control.FSM, workerCount int, hasStepsTo
 	for _, r := range before {
 		if current := all[r.Submit.Job]; (current == nil || !hasStepsToCompute(current)) && !q.skipFairQueueing {
 			q.tailPosition.RequeueSequence++
-			q.positionByOwner[r.Submit.Owner] = q.tailPosition
+			q.requeuePositionByOwner[r.Submit.Owner] = q.tailPosition
 		}
 	}
 	if len(all) == 0 {
-		clear(q.positionByOwner)
+		clear(q.requeuePositionByOwner)
 	}
 	return all
 }
@@ -85,19 +85,19 @@ func (q *jobQueue) selectCandidates(jobs []*api.JobRecord) {
 		coordinator, worker uint64
 	}
 	seen := map[jobClass]int{}
-	q.candidates = nil
+	q.nextStartCandidates = nil
 	for _, r := range jobs {
 		s := r.Submit
 		k := jobClass{s.Owner, s.Sweep, s.Priority, describeJob(r, nil).MinWorkers, s.Needs.GetCoordinator(), s.Needs.GetWorker()}
-		if seen[k]++; seen[k] <= q.maxCandidatesPerClass {
-			q.candidates = append(q.candidates, r)
+		if seen[k]++; seen[k] <= q.maxCandidatesPerJobClass {
+			q.nextStartCandidates = append(q.nextStartCandidates, r)
 		}
 		q.tailPosition.BehindJobNumber = max(q.tailPosition.BehindJobNumber, r.Number)
 	}
 }
 
 func (q *jobQueue) positionOf(r *api.JobRecord) allocator.QueuePosition {
-	t := q.positionByOwner[r.Submit.Owner]
+	t := q.requeuePositionByOwner[r.Submit.Owner]
 	if t.BehindJobNumber < r.Number {
 		t = allocator.QueuePosition{BehindJobNumber: r.Number}
 	}

@@ -65,7 +65,7 @@ type leader struct {
 	broadcast  gradientBroadcast
 	proposer   logProposer
 	profiler   stepProfiler
-	workClock  workClock
+	workClock  stepWorkStopwatch
 
 	phase stepPhase
 	// gradient is the current step's complete gradient. It is nil in
@@ -79,9 +79,9 @@ type leader struct {
 	// current gradient by all-reduce, so that the leader publishes only the
 	// step's ledger row.
 	gradientWasAllReduced bool
-	// reductionSummary is the description of who sums the gradients that was
+	// lastLoggedReductionSummary is the description of who sums the gradients that was
 	// last written to the job's log.
-	reductionSummary string
+	lastLoggedReductionSummary string
 	// heartbeatSentAt is when the leader sent its last heartbeat.
 	heartbeatSentAt time.Duration
 	// lastProgressAt is when the current step began, or when the leader last
@@ -124,7 +124,7 @@ func (l *leader) setPhase(phase stepPhase, g *state.Gradient) {
 // just won.
 func newLeader(m *Machine) *leader {
 	l := &leader{
-		machine: m, lastProgressAt: m.out.Now, reductionSummary: leaderSumsSummary,
+		machine: m, lastProgressAt: m.out.Now, lastLoggedReductionSummary: leaderSumsSummary,
 		recovery: newStateRecovery(m.out.Now), acks: newReplicaAcks(&m.members, m.cfg.mutations),
 	}
 	l.liveness = livenessTracker{out: &m.out, workerTimeout: m.cfg.WorkerTimeout, ignoreQueueingDelay: m.cfg.mutations.ignoreQueueingDelay}
@@ -134,21 +134,21 @@ func newLeader(m *Machine) *leader {
 		checkpointHashesByStep: map[uint64]map[string]string{},
 	}
 	l.scheduler = scheduler{
-		out: &m.out, job: m.job, submission: m.record.Submit, metricsMode: m.record.Measuring,
+		out: &m.out, job: m.job, submission: m.jobRecord.Submit, metricsMode: m.jobRecord.Measuring,
 		members: &m.members, workers: m.workers, quarantine: m.cfg.Quarantined,
 		profiles: m.cfg.Profiles, lastPlanVersion: m.cfg.LastPlanVersion,
-		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastSentAt, gradientLayouts: func() *state.GradientLayouts { return m.trainState.GradientLayouts() },
-		connectivity:             connectivity{out: &m.out, workers: m.workers, byWorker: map[string]*peerReachability{}},
-		prober:                   l.newProber(),
-		reassignmentTextByWorker: map[string]string{}, barrierWaitByWorker: map[string]time.Duration{}, loggedSpareReasons: map[string]selection.SpareReason{},
+		liveness: &l.liveness, lastGradientSentAt: l.broadcast.lastBroadcastEndOrNow, gradientLayouts: func() *state.GradientLayouts { return m.trainState.GradientLayouts() },
+		connectivity:                 connectivityTracker{out: &m.out, workers: m.workers, byWorker: map[string]*workerReachability{}},
+		prober:                       l.newProber(),
+		reassignmentTextByLostWorker: map[string]string{}, barrierWaitByWorker: map[string]time.Duration{}, loggedSpareReasons: map[string]selection.SpareReason{},
 	}
 	l.reduction = reductionPlanner{
 		out: &m.out, job: m.job, members: &m.members, workers: m.workers,
-		policy: m.allReducePolicy(), groupSize: m.cfg.GroupSize, chunkFloats: m.cfg.ChunkFloats,
+		policy: m.allReducePolicy(), groupSize: m.cfg.AllReduceGroupSize, chunkFloats: m.cfg.ChunkFloats,
 		pool: &l.scheduler, connectivity: &l.scheduler.connectivity,
 	}
-	l.redundancy = redundantWork{out: &m.out, scheduler: &l.scheduler, auditFraction: m.record.Submit.Audit, seed: m.job.Recipe.Seed}
-	l.scheduler.takeNewPlanVersion()
+	l.redundancy = redundantWork{out: &m.out, scheduler: &l.scheduler, auditFraction: m.jobRecord.Submit.Audit, seed: m.job.Recipe.Seed}
+	l.scheduler.reserveNextPlanVersion()
 	m.out.Log(logs.Event("leading the job", zap.Uint64("term", m.out.Term)), "%s", api.Leads(m.cfg.Self, m.out.Term, m.previousLeaderID))
 	return l
 }
@@ -157,11 +157,11 @@ func (l *leader) newProber() bandwidthProber {
 	m := l.machine
 	return bandwidthProber{
 		out: &m.out, workers: m.workers, profiles: m.cfg.Profiles,
-		messageFloats: min(m.cfg.ChunkFloats, wire.MaxProbeMessageFloats),
-		links:         linkTable{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, leaderAddresses: m.cfg.Addresses},
-		probes: bandwidthProbes{
+		maxProbeMessageFloats: min(m.cfg.ChunkFloats, wire.MaxProbeMessageFloats),
+		links:                 linkTable{byHost: m.cfg.Profiles.recentLinks(m.out.Now), workers: m.workers, leaderAddresses: m.cfg.HostAddresses},
+		probeRunner: bandwidthProbeRunner{
 			out: &m.out, workers: m.workers, liveness: &l.liveness, lastBurstID: uint64(m.out.Now),
-			currentStep: func() int { return m.trainState.Step() }, reconnect: m.updateDirectConnections,
+			currentStep: func() int { return m.trainState.Step() }, dialDirectPeers: m.updateDirectConnections,
 		},
 	}
 }
@@ -181,17 +181,17 @@ func (l *leader) tick() {
 		return
 	}
 	if !l.recovery.done {
-		l.queryVoters()
+		l.queryVotersForTheirSteps()
 		return
 	}
 	if l.machine.out.Now-l.heartbeatSentAt >= leaderHeartbeatInterval {
 		l.sendHeartbeat()
 	}
-	if !l.machine.isRunning() {
+	if !l.machine.jobPhaseAllowsSteps() {
 		return
 	}
 	l.replan()
-	l.scheduler.tickProbes()
+	l.scheduler.tickBandwidthProbes()
 	l.broadcast.sendWithinWindow(l)
 	if !l.isDrainingForPause() && l.isCollecting() {
 		l.scheduler.requestLostResults(l.redundancy.blocksOwedBy)
@@ -209,13 +209,13 @@ func (l *leader) tick() {
 // step uses all-reduce, which starts again.
 func (l *leader) replan() {
 	s := &l.scheduler
-	changed := s.connectivity.update(connectivityContext{
-		allReduceLayout: s.plan.allReduceLayout, allReduceIndexByWorker: s.plan.allReduceIndexByWorker, assigned: s.plan.assigned,
+	changed := s.connectivity.reclassifyWorkers(connectivityJobState{
+		allReduceLayout: s.plan.allReduceLayout, allReduceIndexByWorker: s.plan.allReduceIndexByWorker, assignment: s.plan.assignment,
 		followers:      func() []gradientReceiver { return l.acks.activeFollowers(l.machine.out.Now) },
 		trafficStopped: l.liveness.noTrafficFor(trafficStoppedTimeout),
 	})
 	connectivityChanged := changed && s.plan.version > 0
-	s.replan(l.machine.trainState.Step(), int(l.machine.record.Committed))
+	s.replan(l.machine.trainState.Step(), int(l.machine.jobRecord.Committed))
 	lostReducer := func() bool { return l.reduction.hasLostReducer(s.plan.allReduceLayout) }
 	lostConnection := func() bool { return connectivityChanged && l.reduction.lacksConnection(s.plan.allReduceLayout) }
 	if s.plan.needsAnnouncement || lostReducer() || lostConnection() {
@@ -227,7 +227,7 @@ func (l *leader) replan() {
 // leader must publish no new step. It is false while the leader recomputes
 // committed steps whose state all replicas have lost.
 func (l *leader) isDrainingForPause() bool {
-	return l.machine.isPausePending() && !l.machine.cfg.mutations.ignorePause && l.machine.trainState.Step() >= int(l.machine.record.Committed)
+	return l.machine.isPausePending() && !l.machine.cfg.mutations.ignorePause && l.machine.trainState.Step() >= int(l.machine.jobRecord.Committed)
 }
 
 // isCollecting reports whether the leader is waiting for workers' results for
@@ -242,7 +242,7 @@ func (l *leader) isCollecting() bool {
 func (l *leader) advance() {
 	defer func() { l.workClock.advance(l.machine.out.Now, l.hasWorkInProgress()) }()
 	if !l.recovery.done {
-		if l.machine.isRunning() {
+		if l.machine.jobPhaseAllowsSteps() {
 			l.machine.applyReceivedGradients()
 		}
 		if !l.recoverState() {
@@ -251,7 +251,7 @@ func (l *leader) advance() {
 		// Followers respond to a heartbeat with an ack, which tells the new
 		// leader how many gradients they hold.
 		l.sendHeartbeat()
-		l.inviteWorkers()
+		l.sendPlanToKnownWorkers()
 	}
 	if l.phase == phasePublished {
 		g := l.gradient
@@ -259,10 +259,10 @@ func (l *leader) advance() {
 		l.machine.applyGradient(g)
 		l.machine.sendAck()
 	}
-	if l.machine.isRunning() && !l.isDrainingForPause() && l.machine.hasNextStep() {
+	if l.machine.jobPhaseAllowsSteps() && !l.isDrainingForPause() && l.machine.hasNextStep() {
 		l.advanceStep()
 	}
-	l.proposer.proposeNextEntry(l.machine.trainState, l.machine.record)
+	l.proposer.proposeNextEntry(l.machine.trainState, l.machine.jobRecord)
 }
 
 // advanceStep moves the current step through its phases as far as it can: it
@@ -274,14 +274,14 @@ func (l *leader) advanceStep() {
 		l.beginStep()
 	}
 	if l.phase == phaseCollecting {
-		l.takeExistingGradient()
+		l.adoptGradientIfAlreadyReceived()
 	}
-	if l.phase == phaseCollecting && l.proposer.terminalEntry == nil {
+	if l.phase == phaseCollecting && l.proposer.failedOrSuspectEntry == nil {
 		l.redundancy.advance(l)
 	}
 	// Comparing redundant results may just have ended the job, so look at the
 	// terminal entry again.
-	wantsGradient := l.phase == phaseCollecting && l.proposer.terminalEntry == nil
+	wantsGradient := l.phase == phaseCollecting && l.proposer.failedOrSuspectEntry == nil
 	if wantsGradient && l.results.isComplete(l.results.rootBlock()) && l.redundancy.allChecksSettled() {
 		l.reduceResults()
 	}
@@ -291,15 +291,15 @@ func (l *leader) advanceStep() {
 	case phaseNeedsMetrics:
 		l.requestMetrics()
 	case phaseReady:
-		if l.mayPublish() && !l.scheduler.holdForProbes() {
+		if l.mayPublish() && !l.scheduler.delayPublishingForProbes() {
 			l.publish()
 		}
 	}
 }
 
-// takeExistingGradient finishes the step without any results if its gradient has already arrived, from
+// adoptGradientIfAlreadyReceived finishes the step without any results if its gradient has already arrived, from
 // the previous leader or from a worker that had received it.
-func (l *leader) takeExistingGradient() {
+func (l *leader) adoptGradientIfAlreadyReceived() {
 	g, err := l.machine.trainState.NextGradient()
 	if err != nil {
 		l.machine.out.Add(bus.Rejection{MessageKind: "gradient", Err: err})
@@ -316,19 +316,19 @@ func (l *leader) beginStep() {
 	ts, before := l.machine.trainState, l.results
 	l.results = newStepResults(l.machine.stepSequence(), ts.Step(), ts.GradientLayout())
 	l.results.mutations, l.results.usesAllReduce = l.machine.cfg.mutations, l.usesAllReduce()
-	l.dropReducedChunks()
-	l.expectPredictions()
+	l.dropStaleAllReducedChunks()
+	l.setPredictionRequirements()
 	l.results.minBlockMicroBatches, l.results.roundToBFloat16 = l.machine.job.Recipe.Unit(), l.machine.job.Recipe.BFloat16()
 	if before != nil {
-		l.results.bytesPerSecond = before.bytesPerSecond
+		l.results.incomingBytesPerSecond = before.incomingBytesPerSecond
 		before.release()
 	}
 	l.setPhase(phaseCollecting, nil)
 	l.lastProgressAt = l.machine.out.Now
 	l.liveness.beginStep()
 	l.scheduler.beginStep(l.results)
-	l.redundancy.beginStep(l.results, l.scheduler.plan.assigned)
-	if l.results.sequence.Stop > 0 {
+	l.redundancy.beginStep(l.results, l.scheduler.plan.assignment)
+	if l.results.stepSequence.Stop > 0 {
 		// The job stops early, but the workers have already begun the next
 		// training step. The heartbeat tells them to compute the final test
 		// instead.
@@ -342,12 +342,12 @@ func (l *leader) beginStep() {
 // step differs from the Raft log.
 func (l *leader) reduceResults() {
 	ts := l.machine.trainState
-	total, shares := l.results.total()
+	total, shares := l.results.sumAcceptedResults()
 	var g *state.Gradient
 	if l.results.usesAllReduce {
 		g = l.assembleAllReducedGradient(total, shares)
 	} else {
-		g = l.meanIfFinite(total)
+		g = l.meanGradientIfFinite(total)
 	}
 	if g == nil {
 		return
@@ -355,8 +355,8 @@ func (l *leader) reduceResults() {
 	row := g.LedgerRow
 	row.Chunks = uint32(state.ChunkCount(len(g.Data), l.machine.cfg.ChunkFloats))
 	recordContributions(row, shares)
-	row.Audited = l.redundancy.countAgreed()
-	if want, ok := l.committedChainAfter(ts.Step()); ok && !bytes.Equal(want[:], row.ChainNext) {
+	row.Audited = l.redundancy.countAgreedBlocks()
+	if want, ok := l.committedChainHashAfter(ts.Step()); ok && !bytes.Equal(want[:], row.ChainNext) {
 		if l.redundancy.recomputeStep(true) {
 			l.machine.out.Log(logs.Event("a step differs from the log", zap.Int("step", ts.Step())),
 				"step %d, computed again by %s, differs from the log: other workers compute it too", ts.Step(), strings.Join(row.Workers, ", "))
@@ -365,17 +365,17 @@ func (l *leader) reduceResults() {
 		}
 		return
 	}
-	l.scheduler.finishStep()
+	l.scheduler.updateStatsAtStepEnd()
 	l.recordGradientReady()
 	l.setPhase(phaseReady, g)
 	l.gradientWasAllReduced = l.results.usesAllReduce
 	l.queuePredictionsForMetrics(total)
 }
 
-// meanIfFinite returns the mean gradient for the sum of all workers' results.
+// meanGradientIfFinite returns the mean gradient for the sum of all workers' results.
 // If a value is NaN or infinite, it starts the handling of that fault and
 // returns nil.
-func (l *leader) meanIfFinite(total *blockResult) *state.Gradient {
+func (l *leader) meanGradientIfFinite(total *blockResult) *state.Gradient {
 	g, finite := meanGradient(l.machine.trainState, total)
 	if !finite {
 		l.handleNonFiniteResult()
@@ -384,15 +384,15 @@ func (l *leader) meanIfFinite(total *blockResult) *state.Gradient {
 	return g
 }
 
-// committedChainAfter returns the chain hash (the running hash of all
+// committedChainHashAfter returns the chain hash (the running hash of all
 // gradients) that the Raft log records after step t. It returns false unless
 // step t is committed, which happens only when the leader recomputes a step
 // whose state was lost.
-func (l *leader) committedChainAfter(t int) (digest.Sum, bool) {
-	if t >= int(l.machine.record.Committed) || l.machine.cfg.CommittedChain == nil {
+func (l *leader) committedChainHashAfter(t int) (digest.Sum, bool) {
+	if t >= int(l.machine.jobRecord.Committed) || l.machine.cfg.CommittedChainHashAfter == nil {
 		return digest.Sum{}, false
 	}
-	return l.machine.cfg.CommittedChain(t)
+	return l.machine.cfg.CommittedChainHashAfter(t)
 }
 
 // meanGradient divides root, the sum of all partial gradients, by the number of
@@ -405,7 +405,7 @@ func meanGradient(ts *state.TrainState, root *blockResult) (g *state.Gradient, f
 	}
 	buffer := floats.GetBuffer(length)
 	g = &state.Gradient{Data: buffer.Floats, Buffer: buffer}
-	g.LedgerRow, finite = ts.AverageGradient(g.Data, root.writeTo, root.lossAndCounts)
+	g.LedgerRow, finite = ts.AverageGradient(g.Data, root.writeGradientRange, root.lossAndCounts)
 	return g, finite && !isNaNOrInf(root.lossAndCounts.Loss)
 }
 
@@ -419,12 +419,12 @@ func meanGradient(ts *state.TrainState, root *blockResult) (g *state.Gradient, f
 // ending, while the final test awaits the last checkpoint, and while Raft's
 // commits lag too far behind (maxUncommittedSteps, maxCommitLag).
 func (l *leader) mayPublish() bool {
-	t, committed := l.machine.trainState.Step(), int(l.machine.record.Committed)
+	t, committed := l.machine.trainState.Step(), int(l.machine.jobRecord.Committed)
 	quorumHoldsPrevious := l.acks.gradientsHeldByQuorum(t) >= t || l.machine.cfg.mutations.publishWithoutQuorumAck
 	if !quorumHoldsPrevious || l.broadcast.isQueueFull() {
 		return false
 	}
-	if l.proposer.terminalEntry != nil || l.machine.finalTestAwaitsCheckpoint() {
+	if l.proposer.failedOrSuspectEntry != nil || l.machine.finalTestAwaitsCheckpoint() {
 		return false
 	}
 	commitsKeepUp := t-committed < maxUncommittedSteps && l.proposer.commitLag() < maxCommitLag
@@ -438,7 +438,7 @@ func (l *leader) publish() {
 	g, t := l.gradient, l.machine.trainState.Step()
 	l.setPhase(phasePublished, g)
 	l.recordStepTiming()
-	for _, inbox := range l.scheduler.rowOnlyInboxes() {
+	for _, inbox := range l.scheduler.ledgerRowOnlyInboxes() {
 		l.machine.out.SendLedgerRow(inbox, g.LedgerRow)
 	}
 	l.scheduler.rebalance(t + 1)
@@ -446,12 +446,12 @@ func (l *leader) publish() {
 		l.planReductionAndAnnounce(t + 1)
 	}
 	if l.gradientWasAllReduced {
-		l.broadcast.sendRowOnly(g.LedgerRow)
+		l.broadcast.sendLedgerRowOnly(g.LedgerRow)
 	} else {
 		l.broadcast.enqueue(g, l)
 	}
-	l.proposer.recordPublication(t, int(l.machine.record.Committed), l.takeStepWorkTime())
-	l.scheduler.recordPublication()
+	l.proposer.recordPublication(t, int(l.machine.jobRecord.Committed), l.takeAndResetStepWorkTime())
+	l.scheduler.updateMeanPublishInterval()
 	l.machine.out.Add(Continue{})
 }
 
@@ -480,10 +480,10 @@ func (l *leader) handlePartial(msg bus.Message, p *api.Partial) error {
 	if fresh {
 		l.lastProgressAt = l.machine.out.Now
 		l.liveness.recordChunkProgress(l.machine.workers[worker])
-		l.scheduler.recordResultChunk(worker, wire.NodeFromProto(p), time.Duration(p.ComputeNanos))
+		l.scheduler.recordResultChunk(worker, wire.BlockFromProto(p), time.Duration(p.ComputeNanos))
 		l.profiler.recordDataWait(worker, time.Duration(p.DataNanos))
 	} else {
-		err = bus.Duplicate
+		err = bus.DuplicateOrUnneeded
 	}
 	// Send flow-control credit regularly, and for every duplicate: a worker
 	// resends a chunk if its credit was lost.
@@ -494,7 +494,7 @@ func (l *leader) handlePartial(msg bus.Message, p *api.Partial) error {
 }
 
 func (l *leader) sendCredit(worker string, c *api.Credit) {
-	l.machine.out.Send(bus.WorkerInbox(l.machine.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
+	l.machine.out.Send(bus.WorkerInboxSubject(l.machine.cfg.Cluster, worker), &api.Envelope{Body: &api.Envelope_Credit{Credit: c}})
 }
 
 // validatePartial returns the reason why a chunk of a worker's partial gradient
@@ -511,18 +511,18 @@ func (l *leader) validatePartial(worker string, p *api.Partial, data []float32) 
 		return bus.WrongRecipe
 	case !acceptsResults || p.Step != uint64(ts.Step()):
 		return bus.WrongStep
-	case l.results.sequence.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0:
+	case l.results.stepSequence.Stop > 0 && !p.Answers && len(data)+len(p.Digest) > 0:
 		// After an early stop, the final test takes the number of the next
 		// training step. This result is from that training step.
 		return bus.WrongStep
-	case !bytes.Equal(p.Chain, chain[:]) && !l.machine.cfg.mutations.skipChainCheck:
+	case !bytes.Equal(p.Chain, chain[:]) && !l.machine.cfg.mutations.skipChainHashCheck:
 		return bus.WrongChainHash
 	case quarantined || w == nil || l.isExcludedFromSum(worker):
 		return bus.WrongSender
-	case l.results.usesAllReduce && !l.wasAskedFor(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
+	case l.results.usesAllReduce && !l.isBlockRequestedFrom(worker, tree.Node{Low: int(p.Low), High: int(p.High)}):
 		// The leader has not requested these micro-batches from this worker.
 		// That counts as a duplicate, even if it is the block's first result.
-		return bus.Duplicate
+		return bus.DuplicateOrUnneeded
 	}
 	return nil
 }
@@ -530,7 +530,7 @@ func (l *leader) validatePartial(worker string, p *api.Partial, data []float32) 
 // isExcludedFromSum reports whether the current plan has no use for a worker's results: the all-reduce does
 // not list the worker as a sender, or the leader limits its senders and the worker is on standby.
 func (l *leader) isExcludedFromSum(worker string) bool {
-	outsideAllReduce := l.results.usesAllReduce && !containsSorted(l.reduction.senders, worker)
+	outsideAllReduce := l.results.usesAllReduce && !containsSorted(l.reduction.allReduceSenderIDs, worker)
 	beyondSenderLimit := l.scheduler.maxLeaderSumWorkers > 0 && l.scheduler.isOnStandby(worker)
 	return outsideAllReduce || beyondSenderLimit
 }
@@ -560,26 +560,26 @@ func (l *leader) handleAck(a *api.Ack) {
 // handleWorkerHeartbeat feeds a worker's heartbeat to the failure detector, and
 // sends the worker the current work plan if the heartbeat shows that the worker
 // lacks it.
-func (l *leader) handleWorkerHeartbeat(id string) {
-	if w := l.machine.workers[id]; w != nil && w.HeartbeatAt == l.machine.out.Now {
+func (l *leader) handleWorkerHeartbeat(workerID string) {
+	if w := l.machine.workers[workerID]; w != nil && w.HeartbeatAt == l.machine.out.Now {
 		l.liveness.observeHeartbeat(w)
 	}
-	if l.machine.trainState == nil || !l.recovery.done || !l.machine.isRunning() {
+	if l.machine.trainState == nil || !l.recovery.done || !l.machine.jobPhaseAllowsSteps() {
 		return
 	}
 	switch {
-	case !l.scheduler.workerHasNewerPlan(id) || l.machine.cfg.mutations.keepStalePlanVersion:
+	case !l.scheduler.workerHasNewerPlan(workerID) || l.machine.cfg.mutations.keepStalePlanVersion:
 	case l.scheduler.plan.version == 0:
-		l.scheduler.takeNewPlanVersion()
+		l.scheduler.reserveNextPlanVersion()
 	default:
 		l.reviseAndAnnouncePlan()
 	}
-	l.scheduler.sendPlanIfMissing(id, l.machine.trainState.Step())
+	l.scheduler.sendPlanIfMissing(workerID, l.machine.trainState.Step())
 }
 
-// inviteWorkers sends the job's plan to all known workers at once, so that a
+// sendPlanToKnownWorkers sends the job's plan to all known workers at once, so that a
 // starting job need not wait for their next heartbeats.
-func (l *leader) inviteWorkers() {
+func (l *leader) sendPlanToKnownWorkers() {
 	for id := range sortedKeys(l.machine.workers) {
 		l.handleWorkerHeartbeat(id)
 	}
@@ -593,10 +593,10 @@ func (l *leader) sendHeartbeat() {
 	heartbeat := &api.Head{
 		RecipeHash: l.machine.job.RecipeHash[:], Leader: l.machine.cfg.Self,
 		Step: uint64(l.machine.trainState.Step()), Chain: chain[:], Unsent: uint32(l.broadcast.unsentGradientsBefore(l.machine.trainState.Step())), UpNanos: uint64(l.machine.out.Now),
-		Plan: l.scheduler.plan.version, Committed: l.machine.record.Committed, Quarantined: l.machine.cfg.Quarantined.currentEntries(l.machine.workers),
+		Plan: l.scheduler.plan.version, Committed: l.machine.jobRecord.Committed, Quarantined: l.machine.cfg.Quarantined.currentEntries(l.machine.workers),
 		StopStep: uint64(l.machine.stepSequence().Stop),
 	}
-	for _, subject := range append(l.scheduler.rowOnlyInboxes(), bus.GradientSubject(l.machine.cfg.Cluster, l.machine.job.ID)) {
+	for _, subject := range append(l.scheduler.ledgerRowOnlyInboxes(), bus.JobBroadcastSubject(l.machine.cfg.Cluster, l.machine.job.ID)) {
 		l.machine.out.Send(subject, &api.Envelope{Body: &api.Envelope_Head{Head: heartbeat}})
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"convoy/ps/division"
 )
 
-// leaderHostName is the key of the leader's own host in the table of links.
-const leaderHostName = "leader's machine"
+// leaderHostKey is the key of the leader's own host in the table of links.
+const leaderHostKey = "leader's machine"
 
 // linkTable has the measured network bandwidth of each host in a job. The
 // scheduler treats only slow links specially, and counts an unmeasured link as
@@ -24,52 +24,52 @@ type linkTable struct {
 
 // hostOf returns the name of a worker's host, normally its IP address. Workers
 // on one host share one network link.
-func (l *linkTable) hostOf(id string) string {
-	w := l.workers[id]
+func (l *linkTable) hostOf(workerID string) string {
+	w := l.workers[workerID]
 	if w.cachedHost != "" {
 		return w.cachedHost
 	}
 	switch at, err := netip.ParseAddrPort(w.Heartbeat.Address); {
 	case !w.Heartbeat.OwnSum, err == nil && (at.Addr().IsLoopback() || slices.Contains(l.leaderAddresses, at.Addr().Unmap())):
-		w.cachedHost = leaderHostName
+		w.cachedHost = leaderHostKey
 	case err == nil:
 		w.cachedHost = at.Addr().String()
 	default:
-		w.cachedHost = "machine of " + id
+		w.cachedHost = "machine of " + workerID
 	}
 	return w.cachedHost
 }
 
 // isOnLeaderHost reports whether a worker runs on the same host as the leader,
 // so that its messages cross no network link.
-func (l *linkTable) isOnLeaderHost(id string) bool { return l.hostOf(id) == leaderHostName }
+func (l *linkTable) isOnLeaderHost(workerID string) bool { return l.hostOf(workerID) == leaderHostKey }
 
 // linkOf returns the measured bandwidths of a worker's host, or the zero Link
 // if they are unknown.
-func (l *linkTable) linkOf(id string) bandwidth.Link { return l.byHost[l.hostOf(id)] }
+func (l *linkTable) linkOf(workerID string) bandwidth.Link { return l.byHost[l.hostOf(workerID)] }
 
-func (l *linkTable) leaderLink() bandwidth.Link { return l.byHost[leaderHostName] }
+func (l *linkTable) leaderLink() bandwidth.Link { return l.byHost[leaderHostKey] }
 
 // isFastLinkMeasured reports whether a bandwidth scan has measured the rate of
 // the cluster's fast links in both directions.
 func (l *linkTable) isFastLinkMeasured() bool {
-	return min(l.leaderLink().FastLinkRates[bandwidth.Uplink], l.leaderLink().FastLinkRates[bandwidth.Downlink]) > 0
+	return min(l.leaderLink().TypicalFastLinkRates[bandwidth.Uplink], l.leaderLink().TypicalFastLinkRates[bandwidth.Downlink]) > 0
 }
 
-// fastLinkSeconds returns how long a worker with a fast link needs to upload
+// fastLinkTransferSeconds returns how long a worker with a fast link needs to upload
 // and to download the given number of bytes.
-func (l *linkTable) fastLinkSeconds(bytes float64) division.TransferSeconds {
+func (l *linkTable) fastLinkTransferSeconds(bytes float64) division.LinkTransferSeconds {
 	if !l.isFastLinkMeasured() {
-		return division.TransferSeconds{Up: bytes / defaultBytesPerSecond, Down: bytes / defaultBytesPerSecond}
+		return division.LinkTransferSeconds{Up: bytes / defaultLinkBytesPerSecond, Down: bytes / defaultLinkBytesPerSecond}
 	}
-	leader := l.leaderLink().FastLinkRates
-	return division.TransferSeconds{Up: bytes / leader[bandwidth.Downlink], Down: bytes / leader[bandwidth.Uplink]}
+	leader := l.leaderLink().TypicalFastLinkRates
+	return division.LinkTransferSeconds{Up: bytes / leader[bandwidth.Downlink], Down: bytes / leader[bandwidth.Uplink]}
 }
 
-// slowLinkSeconds returns how long a link needs to transfer the given number of
+// slowLinkTransferSeconds returns how long a link needs to transfer the given number of
 // bytes in each direction in which it is slow. The time is zero for a direction
 // that is not slow.
-func slowLinkSeconds(l bandwidth.Link, bytes float64) (seconds division.TransferSeconds) {
+func slowLinkTransferSeconds(l bandwidth.Link, bytes float64) (seconds division.LinkTransferSeconds) {
 	if l.IsSlowIn(bandwidth.Uplink) {
 		seconds.Up = bytes / l.MeasuredRates[bandwidth.Uplink]
 	}

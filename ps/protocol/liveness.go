@@ -6,10 +6,10 @@ import (
 	"convoy/ps/wire"
 )
 
-// minQueueingMargin is the smallest margin for queueing delay that extends the
+// minQueueDelayTimeoutMargin is the smallest margin for queueing delay that extends the
 // leader's timeouts. A smaller margin is ignored, because every timeout already
 // allows for the small delays of a busy machine.
-const minQueueingMargin = 100 * time.Millisecond
+const minQueueDelayTimeoutMargin = 100 * time.Millisecond
 
 // livenessTracker is the leader's failure detector. It distinguishes workers
 // that have failed from workers whose heartbeats only wait in a network queue.
@@ -23,9 +23,9 @@ type livenessTracker struct {
 	// failed, not counting the margin for queueing delay. isFailed has the other
 	// condition.
 	workerTimeout time.Duration
-	// queueingDelay is the longest time that a recent worker heartbeat has
+	// peakQueueingDelay is the longest time that a recent worker heartbeat has
 	// spent in network queues.
-	queueingDelay wire.PeakDelay
+	peakQueueingDelay wire.PeakQueueDelay
 	// ignoreQueueingDelay is the test mutation that makes all timeouts fixed,
 	// however congested the network is.
 	ignoreQueueingDelay bool
@@ -62,7 +62,7 @@ func (t *livenessTracker) observeHeartbeat(w *Worker) {
 	if t.ignoreQueueingDelay {
 		return
 	}
-	t.queueingDelay.Observe(t.out.Now, w.heartbeatDelayMeter.Measure(t.out, w.Heartbeat.UpNanos))
+	t.peakQueueingDelay.Observe(t.out.Now, w.heartbeatDelayMeter.Measure(t.out, w.Heartbeat.UpNanos))
 	if w.isReceivingChunks {
 		t.lastChunkAt = t.out.Now
 	}
@@ -74,7 +74,7 @@ func (t *livenessTracker) observeHeartbeat(w *Worker) {
 func (t *livenessTracker) recordChunkProgress(w *Worker) {
 	t.lastChunkAt = t.out.Now
 	if w != nil {
-		w.lastChunkAt, w.caughtUpAt, w.declaredFailed = t.out.Now, t.out.Now, false
+		w.lastChunkAt, w.lastCaughtUpAt, w.declaredFailed = t.out.Now, t.out.Now, false
 	}
 }
 
@@ -84,8 +84,8 @@ func (t *livenessTracker) recordChunkProgress(w *Worker) {
 // an outage.
 func (t *livenessTracker) timedOut(since, limit time.Duration) bool {
 	step := max(t.stepStartedAt-t.previousStepStartedAt, t.lastChunkAt-t.stepStartedAt)
-	margin := min(t.queueingDelay.TimeoutMargin(t.out.Now), wire.DirectConnectionStallTimeout+2*step)
-	if margin < minQueueingMargin {
+	margin := min(t.peakQueueingDelay.TimeoutMargin(t.out.Now), wire.DirectConnectionStallTimeout+2*step)
+	if margin < minQueueDelayTimeoutMargin {
 		margin = 0
 	}
 	return t.out.Now-since > limit+margin

@@ -30,14 +30,14 @@ const (
 	// leader on the message bus before it polls the leader over gRPC. Five
 	// missed heartbeats are unlikely to be chance losses.
 	leaderSilenceTimeout = 500 * time.Millisecond
-	// retryInterval is the pause before a replica repeats a status query or a
+	// queryAndProposalRetryInterval is the pause before a replica repeats a status query or a
 	// failed Raft proposal. It keeps a fail-over short without flooding an
 	// unreachable peer.
-	retryInterval = 200 * time.Millisecond
-	// receiverStallTimeout is how long the gradient broadcast waits for a
+	queryAndProposalRetryInterval = 200 * time.Millisecond
+	// broadcastReceiverStallTimeout is how long the gradient broadcast waits for a
 	// receiver that acknowledges nothing. After that the broadcast continues
 	// without the receiver, so that one stuck process cannot stop the job.
-	receiverStallTimeout = time.Second
+	broadcastReceiverStallTimeout = time.Second
 	// workerLagTimeout is how long a worker may stay behind the leader's step
 	// before it gets no more micro-batches. It leaves the worker time to fetch
 	// a lost gradient.
@@ -63,9 +63,9 @@ type MachineConfig struct {
 	// step together, from which the workers use all-reduce instead of sending
 	// their gradients to the leader. Zero means 1.5 MB of floats.
 	AllReduceMinFloats int
-	// GroupSize is the maximum number of partial gradients that one relay
+	// AllReduceGroupSize is the maximum number of partial gradients that one relay
 	// worker sums in a hierarchical all-reduce. Zero means 32.
-	GroupSize int
+	AllReduceGroupSize int
 	// WorkerTimeout is the shortest silence after which a worker can be declared
 	// failed, and its micro-batches reassigned. Silence alone is not enough:
 	// either no gradient chunk of the job has moved for as long, or the worker has
@@ -77,21 +77,21 @@ type MachineConfig struct {
 	Quarantined Quarantine
 	// Profiles has the worker speeds and link bandwidths that any job on this
 	// replica has measured. Nil starts without measurements.
-	Profiles *Profiles
-	// Addresses are the IP addresses of this replica's host. A worker with one
+	Profiles *WorkerProfiles
+	// HostAddresses are the IP addresses of this replica's host. A worker with one
 	// of these addresses runs on the same host, so no network link lies between
 	// it and the replica.
-	Addresses []netip.Addr
+	HostAddresses []netip.Addr
 	// LastPlanVersion points to the highest version of any work plan that this
 	// replica has issued. All jobs share the counter, because a worker replaces
 	// its plan only with one of a higher version. Nil starts a new counter at
 	// 0.
 	LastPlanVersion *uint64
-	// CommittedChain returns the chain hash (the running hash of all gradients)
+	// CommittedChainHashAfter returns the chain hash (the running hash of all gradients)
 	// that the Raft log records after step t. The leader uses it to verify a
 	// committed step that it must recompute because all replicas have lost the
 	// resulting state.
-	CommittedChain func(t int) (digest.Sum, bool)
+	CommittedChainHashAfter func(t int) (digest.Sum, bool)
 
 	mutations mutations
 }
@@ -99,13 +99,13 @@ type MachineConfig struct {
 func (c *MachineConfig) setDefaults() {
 	c.ChunkFloats = cmp.Or(c.ChunkFloats, state.DefaultChunkFloats)
 	c.AllReduceMinFloats = cmp.Or(c.AllReduceMinFloats, defaultAllReduceMinFloats)
-	c.GroupSize = cmp.Or(c.GroupSize, defaultGroupSize)
+	c.AllReduceGroupSize = cmp.Or(c.AllReduceGroupSize, defaultAllReduceGroupSize)
 	c.WorkerTimeout = cmp.Or(c.WorkerTimeout, 300*time.Millisecond)
 	if c.Quarantined == nil {
 		c.Quarantined = Quarantine{}
 	}
 	if c.Profiles == nil {
-		c.Profiles = new(Profiles)
+		c.Profiles = new(WorkerProfiles)
 	}
 	if c.LastPlanVersion == nil {
 		c.LastPlanVersion = new(uint64)
@@ -126,10 +126,10 @@ func (c *MachineConfig) setDefaults() {
 type Machine struct {
 	cfg MachineConfig
 	job *state.Job
-	// record is the job's current record in the Raft FSM.
-	record *api.JobRecord
+	// jobRecord is the job's current record in the Raft FSM.
+	jobRecord *api.JobRecord
 	// trainState holds the parameters and optimizer state. It is nil until the
-	// event StatePrepared.
+	// event InitialStateLoaded.
 	trainState *state.TrainState
 
 	// out collects the actions of the current event. It also holds the current
@@ -148,17 +148,17 @@ type Machine struct {
 	// leaderHeardAt is when this follower last received a heartbeat or a
 	// gradient chunk from the leader over the message bus.
 	leaderHeardAt time.Duration
-	// leaderGradientsSent is the number of gradients that the leader's last
+	// gradientsSentByLeader is the number of gradients that the leader's last
 	// heartbeat reports as sent, or the leader's step if the follower has polled
 	// the leader over gRPC since. A follower that has applied fewer has missed a
 	// gradient.
-	leaderGradientsSent int
-	// leaderDelayMeter measures how long each of the leader's heartbeats has
+	gradientsSentByLeader int
+	// leaderQueueDelayMeter measures how long each of the leader's heartbeats has
 	// waited in network queues.
-	leaderDelayMeter wire.QueueDelayMeter
-	// leaderPeakDelay is the highest recent queueing delay of the leader's
+	leaderQueueDelayMeter wire.QueueDelayMeter
+	// leaderPeakQueueDelay is the highest recent queueing delay of the leader's
 	// heartbeats. It extends leaderSilenceTimeout on a congested network.
-	leaderPeakDelay wire.PeakDelay
+	leaderPeakQueueDelay wire.PeakQueueDelay
 	// leaderPolledAt is when this follower last asked the leader for its step
 	// over gRPC.
 	leaderPolledAt time.Duration
@@ -179,7 +179,7 @@ type Machine struct {
 func NewMachine(cfg MachineConfig, j *state.Job, record *api.JobRecord) *Machine {
 	cfg.setDefaults()
 	return &Machine{
-		cfg: cfg, job: j, record: record, workers: Workers{},
+		cfg: cfg, job: j, jobRecord: record, workers: Workers{},
 		members: membership{selfID: cfg.Self, voters: cfg.Voters, nonVoters: cfg.Joining},
 		out:     wire.Outbox{ClusterID: cfg.Cluster, SenderID: cfg.Self, JobID: j.ID},
 	}
@@ -195,10 +195,10 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 	case Continue:
 	case MessageReceived:
 		m.receiveMessage(ev.Message)
-	case StatePrepared:
+	case InitialStateLoaded:
 		m.trainState = ev.TrainState
-		m.trainState.CacheFactorProducts()
-		m.out.SetVectorFormat(m.trainState)
+		m.trainState.EnableFactorProductCache()
+		m.out.SetGradientPrecision(m.trainState)
 		m.applyEarlyStopping()
 		m.updateTrainingMetrics(nil)
 		m.sendAck()
@@ -218,11 +218,11 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		if ev.Term != m.out.Term || ev.Leader != m.leaderID {
 			m.catchUp = catchUpState{stateDiverged: m.catchUp.stateDiverged}
 			m.out.Term, m.leaderID, m.leader = ev.Term, ev.Leader, nil
-			m.leaderHeardAt, m.leaderGradientsSent, m.leaderDelayMeter = m.out.Now, 0, wire.QueueDelayMeter{}
+			m.leaderHeardAt, m.gradientsSentByLeader, m.leaderQueueDelayMeter = m.out.Now, 0, wire.QueueDelayMeter{}
 		}
 	case MembersChanged:
 		m.members.nonVoters = ev.Joining
-		if !m.cfg.mutations.countRemovedVoters {
+		if !m.cfg.mutations.countRemovedVotersInQuorum {
 			m.members.voters = ev.Voters
 		}
 		if m.leader != nil {
@@ -260,7 +260,7 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		// them while the workers still compute the other layers.
 		m.trainState.MultiplyArrivedGradientFactors()
 	}
-	committed := m.record.Committed
+	committed := m.jobRecord.Committed
 	if m.cfg.mutations.checkpointBeforeCommit {
 		committed = math.MaxUint64
 	}
@@ -272,11 +272,11 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 // digest.
 func (m *Machine) TrainingMetrics() TrainingMetrics { return m.metrics }
 
-// isRunning reports whether the job's phase allows training steps. That
+// jobPhaseAllowsSteps reports whether the job's phase allows training steps. That
 // includes a job that is pausing, which still finishes its published steps.
-func (m *Machine) isRunning() bool { return m.record.Phase.Running() }
+func (m *Machine) jobPhaseAllowsSteps() bool { return m.jobRecord.Phase.Running() }
 
-func (m *Machine) isPausePending() bool { return control.PausePending(m.record) }
+func (m *Machine) isPausePending() bool { return control.PausePending(m.jobRecord) }
 
 // advance runs after every event, and does all work that the event has made
 // possible in this replica's role.
@@ -285,18 +285,18 @@ func (m *Machine) advance() {
 	case m.trainState == nil:
 	case m.leader != nil:
 		m.leader.advance()
-	case m.isRunning():
+	case m.jobPhaseAllowsSteps():
 		m.applyReceivedGradients()
 	}
 }
 
 // tick does the periodic work of this replica's role. bytesIn is the total
 // number of bytes received over direct connections.
-func (m *Machine) tick(bytesIn uint64) {
-	if m.leader != nil && bytesIn != m.directBytesReceived {
+func (m *Machine) tick(directBytesReceived uint64) {
+	if m.leader != nil && directBytesReceived != m.directBytesReceived {
 		m.leader.liveness.recordChunkProgress(nil)
 	}
-	m.directBytesReceived = bytesIn
+	m.directBytesReceived = directBytesReceived
 	m.updateDirectConnections()
 	switch {
 	case m.leader != nil:
@@ -345,26 +345,26 @@ func (m *Machine) handleMessage(msg bus.Message) error {
 		if m.leader != nil {
 			return m.leader.handlePartial(msg, body.Partial)
 		}
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	case *api.Envelope_Probe:
 		if m.leader != nil {
-			return m.leader.handleLossProbe(msg.From, body.Probe)
+			return m.leader.handleChunkLossProbe(msg.From, body.Probe)
 		}
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	case *api.Envelope_Gauge:
 		if m.leader != nil {
-			m.leader.scheduler.prober.probes.handleProbeMessage(msg, body.Gauge)
+			m.leader.scheduler.prober.probeRunner.handleProbeMessage(msg, body.Gauge)
 			return nil
 		}
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	case *api.Envelope_Credit:
 		if m.leader != nil {
 			m.leader.handleCredit(msg.From, body.Credit)
 			return nil
 		}
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	}
-	return bus.Unexpected
+	return bus.UnexpectedKind
 }
 
 // handleWorkerHeartbeat records a worker's heartbeat. On the leader it also
@@ -391,7 +391,7 @@ func (m *Machine) handleAck(a *api.Ack) error {
 	case !m.members.isMember(a.Replica):
 		return bus.WrongSender
 	case m.leader == nil || a.Term > m.out.Term:
-		return bus.StaleTerm
+		return bus.WrongTermOrPlan
 	case max(a.Received, a.Applied, a.CheckpointStep) > end:
 		return bus.WrongStep
 	}
@@ -405,16 +405,16 @@ func (m *Machine) handleJobRecordChange(r *api.JobRecord) {
 	if m.leader != nil {
 		m.logPhaseChange(r)
 	}
-	if m.leader != nil && r.Checkpoint.GetStep() > m.record.Checkpoint.GetStep() {
+	if m.leader != nil && r.Checkpoint.GetStep() > m.jobRecord.Checkpoint.GetStep() {
 		where := "a majority's disks"
-		if m.members.isSoleVoter() {
+		if m.members.hasSingleVoter() {
 			where = "the disk"
 		}
 		m.out.Log(logs.Event("checkpoint recorded", zap.Uint64("step", r.Checkpoint.Step)),
 			"checkpoint at step %d is on %s", r.Checkpoint.Step, where)
 	}
-	begins := !m.isRunning() && r.Phase.Running()
-	m.record = r
+	begins := !m.jobPhaseAllowsSteps() && r.Phase.Running()
+	m.jobRecord = r
 	if m.trainState != nil {
 		m.dropCommittedRows()
 		m.applyEarlyStopping()
@@ -427,7 +427,7 @@ func (m *Machine) handleJobRecordChange(r *api.JobRecord) {
 	if m.leader != nil {
 		m.leader.proposer.dropCommittedSteps(int(r.Committed))
 		if begins {
-			m.leader.inviteWorkers()
+			m.leader.sendPlanToKnownWorkers()
 		}
 	}
 }
@@ -435,10 +435,10 @@ func (m *Machine) handleJobRecordChange(r *api.JobRecord) {
 // logPhaseChange writes a line to the job's log if the new record r starts,
 // pauses, resumes or ends the job.
 func (m *Machine) logPhaseChange(r *api.JobRecord) {
-	switch before := m.record.Phase; {
-	case r.Ending != nil && m.record.Ending == nil:
+	switch before := m.jobRecord.Phase; {
+	case r.Ending != nil && m.jobRecord.Ending == nil:
 		m.out.Log(logs.Event("job ending", zap.Uint64("step", r.Committed)), "saving the state before the job ends")
-	case r.Yielding && !m.record.Yielding:
+	case r.Yielding && !m.jobRecord.Yielding:
 		m.out.Log(logs.Event("job yields", zap.Uint64("step", r.Committed)),
 			"another job needs the coordinators' memory: saving the state and returning to the queue")
 	case r.Phase == before:

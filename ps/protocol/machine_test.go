@@ -36,7 +36,7 @@ func leadingOn(t *testing.T, r job.Recipe, chunkFloats int, changes ...func(*api
 		Cluster: simCluster, Self: "r1", Voters: []string{"r1", "r2", "r3"}, ChunkFloats: chunkFloats,
 	}, j, record)
 	s := toyjob.Initial(j)
-	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
+	m.Step(0, InitialStateLoaded{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
 	m.Step(0, BecameLeader{Term: 1})
 	m.Step(0, ReplicaStatusReceived{&api.HeldResponse{Replica: "r2", Ready: true}})
 	if !m.leader.recovery.done {

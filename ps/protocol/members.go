@@ -11,15 +11,15 @@ type membership struct {
 	nonVoters []string
 }
 
-func (m *membership) isVoter(id string) bool { return slices.Contains(m.voters, id) }
+func (m *membership) isVoter(replicaID string) bool { return slices.Contains(m.voters, replicaID) }
 
-func (m *membership) isMember(id string) bool {
-	return m.isVoter(id) || slices.Contains(m.nonVoters, id)
+func (m *membership) isMember(replicaID string) bool {
+	return m.isVoter(replicaID) || slices.Contains(m.nonVoters, replicaID)
 }
 
-// isSoleVoter reports whether the cluster has only one voter, as in a local
+// hasSingleVoter reports whether the cluster has only one voter, as in a local
 // run. Texts for users then mention neither coordinators nor a majority.
-func (m *membership) isSoleVoter() bool { return len(m.voters) == 1 }
+func (m *membership) hasSingleVoter() bool { return len(m.voters) == 1 }
 
 // quorumSize returns the number of voters that form a majority.
 func (m *membership) quorumSize() int { return len(m.voters)/2 + 1 }

@@ -19,7 +19,7 @@ func gradientOf(m *Machine) *state.Gradient {
 	}
 	row := k.NewLedgerRow(data, sums)
 	row.Chunks = uint32(state.ChunkCount(len(data), m.cfg.ChunkFloats))
-	recordContributions(row, []contribution{{"w1", root}})
+	recordContributions(row, []blockContribution{{"w1", root}})
 	return &state.Gradient{LedgerRow: row, Data: data}
 }
 
@@ -106,16 +106,16 @@ func TestAdoptionAsksTheVotersNow(t *testing.T) {
 // majority.
 func TestCheckpointsCountByTheVotersNow(t *testing.T) {
 	m := leading(t, toyjob.Floats)
-	m.record.Committed = 4
+	m.jobRecord.Committed = 4
 	for _, id := range []string{"r2", "r3"} {
 		m.Step(second, AckEvent(&api.Ack{Job: toyjob.ID, Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}}))
 	}
 	m.Step(second, MembersChanged{[]string{"r1", "r2", "r4"}, nil})
-	if c := m.leader.proposer.nextCheckpointRecord(m.record); c != nil {
+	if c := m.leader.proposer.nextCheckpointRecord(m.jobRecord); c != nil {
 		t.Errorf("a checkpoint at step %d is recorded, which one voter has", c.Step)
 	}
 	m.Step(second, AckEvent(&api.Ack{Job: toyjob.ID, Replica: "r4", CheckpointStep: 4, CheckpointSha256: []byte{1}}))
-	if c := m.leader.proposer.nextCheckpointRecord(m.record); c.GetStep() != 4 {
+	if c := m.leader.proposer.nextCheckpointRecord(m.jobRecord); c.GetStep() != 4 {
 		t.Errorf("the checkpoint of two of three voters is not recorded: %v", c)
 	}
 }
@@ -123,13 +123,13 @@ func TestCheckpointsCountByTheVotersNow(t *testing.T) {
 // A replica that joins under the name of a removed one has none of its files.
 func TestCheckpointsGoWithTheirReplica(t *testing.T) {
 	m := leading(t, toyjob.Floats)
-	m.record.Committed = 4
+	m.jobRecord.Committed = 4
 	for _, id := range []string{"r1", "r2"} {
 		m.leader.proposer.recordReplicaCheckpoint(&api.Ack{Replica: id, CheckpointStep: 4, CheckpointSha256: []byte{1}})
 	}
 	m.Step(second, MembersChanged{[]string{"r1", "r3"}, nil})
 	m.Step(second, MembersChanged{[]string{"r1", "r2", "r3"}, nil})
-	if c := m.leader.proposer.nextCheckpointRecord(m.record); c != nil {
+	if c := m.leader.proposer.nextCheckpointRecord(m.jobRecord); c != nil {
 		t.Errorf("a checkpoint at step %d is recorded, which one voter has", c.Step)
 	}
 }

@@ -23,9 +23,9 @@ type mutations struct {
 	// acceptStaleTerms makes followers accept the heartbeats of a leader from
 	// an earlier Raft term.
 	acceptStaleTerms bool
-	// skipChainCheck makes the leader accept partial gradients that were
+	// skipChainHashCheck makes the leader accept partial gradients that were
 	// computed from any training state.
-	skipChainCheck bool
+	skipChainHashCheck bool
 	// addDuplicateResults makes the leader add a partial gradient twice if it
 	// arrives twice.
 	addDuplicateResults bool
@@ -44,15 +44,15 @@ type mutations struct {
 	// discardAppliedGradient stops replicas from serving their last gradient to
 	// a peer that has missed it.
 	discardAppliedGradient bool
-	// countRemovedVoters lets replicas that were removed from the cluster still
+	// countRemovedVotersInQuorum lets replicas that were removed from the cluster still
 	// count towards a quorum.
-	countRemovedVoters bool
-	// countNonVoters lets joining replicas count towards a quorum before they
+	countRemovedVotersInQuorum bool
+	// countNonVotersInQuorum lets joining replicas count towards a quorum before they
 	// have a vote.
-	countNonVoters bool
-	// acceptOtherClusters makes processes accept messages from another cluster
+	countNonVotersInQuorum bool
+	// acceptOtherClustersMessages makes processes accept messages from another cluster
 	// that has the same name.
-	acceptOtherClusters bool
+	acceptOtherClustersMessages bool
 	// skipBFloat16Rounding makes the leader keep full precision in sums that
 	// workers would round to bfloat16.
 	skipBFloat16Rounding bool
@@ -98,9 +98,9 @@ type mutations struct {
 	// forgetWorkerAssignments stops followers from tracking each worker's job,
 	// so a new leader does not know the assignments.
 	forgetWorkerAssignments bool
-	// countSilentWorkers lets a silent worker count towards its job's share of
+	// countSilentWorkersInJobShare lets a silent worker count towards its job's share of
 	// the workers.
-	countSilentWorkers bool
+	countSilentWorkersInJobShare bool
 	// ignoreWorkerRefusals lets a worker that cannot load a job count towards
 	// that job's share of the workers.
 	ignoreWorkerRefusals bool
@@ -119,15 +119,15 @@ type mutations struct {
 	// failOnFirstPanic fails a job as soon as one worker panics, before other
 	// workers have tried the step.
 	failOnFirstPanic bool
-	// countSimultaneousLosses counts workers that vanish together, as in a
+	// countEachSimultaneousLoss counts workers that vanish together, as in a
 	// power cut, as separate losses.
-	countSimultaneousLosses bool
-	// skipLossGracePeriod fails a job immediately when it loses its third
+	countEachSimultaneousLoss bool
+	// skipCrashLoopGracePeriod fails a job immediately when it loses its third
 	// worker at one step.
-	skipLossGracePeriod bool
-	// forgetLossesOnFailover makes a new leader restart the count of a job's
+	skipCrashLoopGracePeriod bool
+	// forgetLostWorkersOnFailover makes a new leader restart the count of a job's
 	// lost workers at zero.
-	forgetLossesOnFailover bool
+	forgetLostWorkersOnFailover bool
 	// countReturnedWorkersAsLost keeps a worker in the count of losses even
 	// after the same process is heard again.
 	countReturnedWorkersAsLost bool
@@ -138,9 +138,9 @@ type mutations struct {
 	// fixed interval, without exponential backoff.
 	skipRefusalBackoff bool
 
-	// compareMissingPredictions treats two evaluation results as different if
+	// missingPredictionsMismatch treats two evaluation results as different if
 	// only one of them has per-example predictions.
-	compareMissingPredictions bool
+	missingPredictionsMismatch bool
 	// testWithStaleThresholds computes the final test's metrics before the last
 	// validation's decision thresholds are committed.
 	testWithStaleThresholds bool

@@ -14,8 +14,8 @@ import (
 // both of these minimums. The first smooths slow steps, and the second smooths
 // very fast ones.
 const (
-	minProfiledSteps    = 8
-	minProfiledDuration = 2 * time.Second
+	minProfileWindowSteps    = 8
+	minProfileWindowDuration = 2 * time.Second
 )
 
 // stepProfiler records where the time of the recent training steps went:
@@ -23,7 +23,7 @@ const (
 // replicas. It covers only steps under the current assignment of micro-batches.
 // It serves the job's status, and no decision of the protocol depends on it.
 type stepProfiler struct {
-	assigned      division.Plan
+	assignment    division.Plan
 	steps         []profiledStep
 	totalDuration time.Duration
 	// dataWaitByWorker has the time that each worker has waited for its data
@@ -61,12 +61,12 @@ type workerStepTimes struct {
 
 // recordDataWait records how long a worker reports having waited for its data
 // loader so far in this step.
-func (w *stepProfiler) recordDataWait(worker string, took time.Duration) {
-	if took > w.dataWaitByWorker[worker] {
+func (w *stepProfiler) recordDataWait(worker string, waited time.Duration) {
+	if waited > w.dataWaitByWorker[worker] {
 		if w.dataWaitByWorker == nil {
 			w.dataWaitByWorker = map[string]time.Duration{}
 		}
-		w.dataWaitByWorker[worker] = took
+		w.dataWaitByWorker[worker] = waited
 	}
 }
 
@@ -87,64 +87,64 @@ func (l *leader) recordStepTiming() {
 	if s.isEvaluationStep() || s.progress.delayedByProbes || s.lastPublishedAt == 0 {
 		return
 	}
-	ranUnderOnePlan := len(s.plan.assigned) > 0 && s.plan.revisedAt <= s.progress.startedAt
+	ranUnderOnePlan := len(s.plan.assignment) > 0 && s.plan.revisedAt <= s.progress.startedAt
 	if !ranUnderOnePlan || w.gradientReadyAt < s.progress.startedAt {
 		return
 	}
-	if !w.assigned.Equal(s.plan.assigned) {
-		w.assigned, w.steps, w.totalDuration = s.plan.assigned, nil, 0
+	if !w.assignment.Equal(s.plan.assignment) {
+		w.assignment, w.steps, w.totalDuration = s.plan.assignment, nil, 0
 	}
-	step := profiledStep{duration: now - s.lastPublishedAt, publishDelay: now - w.gradientReadyAt, workers: make([]workerStepTimes, len(w.assigned))}
+	step := profiledStep{duration: now - s.lastPublishedAt, publishDelay: now - w.gradientReadyAt, workers: make([]workerStepTimes, len(w.assignment))}
 	arrived := func(i int) time.Duration {
-		if id := w.assigned[i].WorkerID; s.progress.finishedWorkers[id] || !s.progress.backedUpStragglers[id] {
+		if id := w.assignment[i].WorkerID; s.progress.finishedWorkers[id] || !s.progress.stragglersWithBackupWorker[id] {
 			return max(s.progress.lastChunkAtByWorker[id], s.progress.startedAt)
 		}
 		return w.gradientReadyAt // A backup worker finished this share first.
 	}
-	for i := range w.assigned {
+	for i := range w.assignment {
 		if arrived(i) > arrived(step.slowestWorkerIndex) {
 			step.slowestWorkerIndex = i
 		}
 	}
-	for i, a := range w.assigned {
+	for i, a := range w.assignment {
 		step.workers[i] = workerStepTimes{s.progress.computeTimeByWorker[a.WorkerID], arrived(step.slowestWorkerIndex) - arrived(i) + step.publishDelay, w.dataWaitByWorker[a.WorkerID]}
-		if s.progress.backedUpStragglers[a.WorkerID] && !s.progress.finishedWorkers[a.WorkerID] {
+		if s.progress.stragglersWithBackupWorker[a.WorkerID] && !s.progress.finishedWorkers[a.WorkerID] {
 			step.workers[i].computeTime = w.gradientReadyAt - s.progress.startedAt
 		}
 	}
 	w.steps, w.totalDuration = append(w.steps, step), w.totalDuration+step.duration
-	for len(w.steps) > minProfiledSteps && w.totalDuration-w.steps[0].duration > minProfiledDuration {
+	for len(w.steps) > minProfileWindowSteps && w.totalDuration-w.steps[0].duration > minProfileWindowDuration {
 		w.totalDuration, w.steps = w.totalDuration-w.steps[0].duration, w.steps[1:]
 	}
 }
 
-// StepTiming returns the average times of the recent training steps, for the job
+// AverageStepTiming returns the average times of the recent training steps, for the job
 // and for each worker. The caller diagnoses the bottleneck from them. It
 // returns nil unless this replica is the leader and has profiled some steps.
-func (m *Machine) StepTiming() *api.Timing {
+func (m *Machine) AverageStepTiming() *api.Timing {
 	if m.leader == nil || len(m.leader.profiler.steps) == 0 || len(m.workers) == 0 {
 		return nil
 	}
 	w, n := &m.leader.profiler, float64(len(m.leader.profiler.steps))
 	t := &api.Timing{Steps: uint32(n), StepSeconds: w.totalDuration.Seconds() / n, HeldBy: strings.Join(w.laggingReplicas, ", "), LinkBytes: m.leader.busiestLinkBytes()}
-	if enough := m.leader.scheduler.usefulWorkerCount(); enough < len(m.workers) {
+	if enough := m.leader.scheduler.maxUsefulWorkers(); enough < len(m.workers) {
 		t.EnoughWorkers = uint32(enough)
 	}
 	t.Leader, t.LeaderSums = m.cfg.Self, m.leader.scheduler.plan.allReduceLayout.GetOwners() == 0
 	if link := m.leader.scheduler.prober.links.leaderLink(); link.IsSlow() {
 		t.SlowLeaderBandwidth = 8 * slowerDirectionRate(link)
 	}
-	lasts := make([]int, len(w.assigned))
+	lasts := make([]int, len(w.assignment))
 	for _, step := range w.steps {
 		t.HoldSeconds += step.publishDelay.Seconds() / n
 		lasts[step.slowestWorkerIndex]++
 	}
-	slowest := w.assigned[slices.Index(lasts, slices.Max(lasts))].WorkerID
+	slowest := w.assignment[slices.Index(lasts, slices.Max(lasts))].WorkerID
 	for id := range sortedKeys(m.workers) {
 		own := &api.WorkerTiming{Worker: id, ExampleSeconds: m.workers[id].speed.trainSecondsPerExample}
-		m.leader.scheduler.addRoleAndLink(own)
+		m.leader.scheduler.fillWorkerRoleAndBandwidth(own)
 		t.Workers = append(t.Workers, own)
-		i := slices.IndexFunc(w.assigned, func(a division.Share) bool { return a.WorkerID == id })
+		i := slices.IndexFunc(w.assignment, func(a division.WorkerShare) bool { return a.WorkerID == id })
 		if i < 0 {
 			continue
 		}
@@ -153,7 +153,7 @@ func (m *Machine) StepTiming() *api.Timing {
 			own.DataSeconds += step.workers[i].dataWait.Seconds() / n
 			own.WaitSeconds += step.workers[i].barrierWait.Seconds() / n
 		}
-		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assigned[i].MicroBatchCount())
+		own.SendSeconds, own.MicroBatches = max(0, t.StepSeconds-own.ComputeSeconds-own.WaitSeconds), uint32(w.assignment[i].MicroBatchCount())
 		if id != slowest {
 			own.WaitsFor = slowest
 		}
@@ -166,7 +166,7 @@ func (m *Machine) StepTiming() *api.Timing {
 // leader's host.
 func (l *leader) busiestLinkBytes() uint64 {
 	remote, results := false, 0
-	for _, a := range l.profiler.assigned {
+	for _, a := range l.profiler.assignment {
 		if l.machine.workers[a.WorkerID] != nil {
 			remote = remote || !l.scheduler.prober.links.isOnLeaderHost(a.WorkerID)
 		}

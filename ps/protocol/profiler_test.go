@@ -19,7 +19,7 @@ func TestTimingDividesAStep(t *testing.T) {
 		}
 	}
 	var got []string
-	for _, w := range s.m.StepTiming().Workers {
+	for _, w := range s.m.AverageStepTiming().Workers {
 		got = append(got, fmt.Sprintf("%.3f %.3f %.3f %s", w.ComputeSeconds, w.SendSeconds, w.WaitSeconds, w.WaitsFor))
 	}
 	s.expect("compute, send, wait", got, []string{"0.015 0.005 0.020 w2", "0.015 0.025 0.000 "})

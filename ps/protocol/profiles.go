@@ -8,24 +8,24 @@ import (
 )
 
 const (
-	// profileLifetime is how long the allocator trusts a measured speed or
+	// workerProfileTTL is how long the allocator trusts a measured speed or
 	// bandwidth of a worker. The load on a machine changes, so an older
 	// measurement counts as unknown.
-	profileLifetime = 10 * time.Minute
-	// minSpeedChangeRatio is the factor by which a worker's measured speed must
+	workerProfileTTL = 10 * time.Minute
+	// minSpeedRatioToUpdateProfile is the factor by which a worker's measured speed must
 	// change before its profile is updated. It keeps measurement noise from
 	// moving workers between jobs.
-	minSpeedChangeRatio = 1.1
-	// minSlowdownRatio detects that all of a job's workers have slowed down:
+	minSpeedRatioToUpdateProfile = 1.1
+	// allWorkersSlowdownRatio detects that all of a job's workers have slowed down:
 	// some worker was once faster than the fastest current one by more than
 	// this factor. Speeds are then rated against that earlier peak.
-	minSlowdownRatio = 1.5
+	allWorkersSlowdownRatio = 1.5
 )
 
-// Profiles stores the worker speeds and link bandwidths that the jobs on one
+// WorkerProfiles stores the worker speeds and link bandwidths that the jobs on one
 // replica have measured. The allocator and later jobs read them. The replica's
 // event loop owns it, and its zero value is ready for use.
-type Profiles struct {
+type WorkerProfiles struct {
 	byWorker map[string]*workerProfile
 	// linkByHost has the results of the most recent bandwidth scan of any job,
 	// by host name.
@@ -44,59 +44,59 @@ type workerProfile struct {
 	bandwidthMeasuredAt time.Duration
 }
 
-func (p *Profiles) findOrAddProfile(id string) *workerProfile {
-	if p.byWorker == nil || len(p.byWorker) > 2*maxWorkers {
+func (p *WorkerProfiles) findOrAddProfile(workerID string) *workerProfile {
+	if p.byWorker == nil || len(p.byWorker) > 2*maxTrackedWorkers {
 		p.byWorker = map[string]*workerProfile{}
 	}
-	if p.byWorker[id] == nil {
-		p.byWorker[id] = &workerProfile{}
+	if p.byWorker[workerID] == nil {
+		p.byWorker[workerID] = &workerProfile{}
 	}
-	return p.byWorker[id]
+	return p.byWorker[workerID]
 }
 
 // relativeSpeed returns how fast a worker computes in comparison with other
 // workers. Without a recent measurement, the worker's number of threads serves
 // as an estimate.
-func (p *Profiles) relativeSpeed(now time.Duration, id string, w *Worker) float64 {
-	if p.hasMeasuredSpeed(now, id) {
-		return p.byWorker[id].relativeSpeed
+func (p *WorkerProfiles) relativeSpeed(now time.Duration, workerID string, w *Worker) float64 {
+	if p.hasMeasuredSpeed(now, workerID) {
+		return p.byWorker[workerID].relativeSpeed
 	}
 	return float64(max(1, w.Heartbeat.Threads))
 }
 
-func (p *Profiles) hasMeasuredSpeed(now time.Duration, id string) bool {
-	known := p.byWorker[id]
-	return known != nil && known.relativeSpeed > 0 && now-known.speedMeasuredAt < profileLifetime
+func (p *WorkerProfiles) hasMeasuredSpeed(now time.Duration, workerID string) bool {
+	known := p.byWorker[workerID]
+	return known != nil && known.relativeSpeed > 0 && now-known.speedMeasuredAt < workerProfileTTL
 }
 
 // linkBytesPerSecond returns the bandwidth of a worker's network link, or 0
 // without a recent measurement.
-func (p *Profiles) linkBytesPerSecond(now time.Duration, id string) float64 {
-	if known := p.byWorker[id]; known != nil && now-known.bandwidthMeasuredAt < profileLifetime {
+func (p *WorkerProfiles) linkBytesPerSecond(now time.Duration, workerID string) float64 {
+	if known := p.byWorker[workerID]; known != nil && now-known.bandwidthMeasuredAt < workerProfileTTL {
 		return known.linkBytesPerSecond
 	}
 	return 0
 }
 
-// stageSpeeds has the speeds of all workers that have computed the current
+// stageWorkerSpeeds has the speeds of all workers that have computed the current
 // training stage of a job, including workers that have left it. So even a job
 // that uses one worker at a time can compare workers.
-type stageSpeeds struct {
+type stageWorkerSpeeds struct {
 	byWorker map[string]workerSpeed
-	// maxProfileSpeed is the highest relative speed that any of these workers
+	// maxRelativeSpeedAtJoin is the highest relative speed that any of these workers
 	// had in its profile when it joined the stage. It sets the scale for their
 	// new speeds.
-	maxProfileSpeed float64
+	maxRelativeSpeedAtJoin float64
 	// peakExamplesPerSecond is the highest throughput that any worker has
 	// reached in this stage.
 	peakExamplesPerSecond float64
 }
 
-// setSpeeds updates the workers' profiles with the speeds measured in one job.
+// updateRelativeSpeeds updates the workers' profiles with the speeds measured in one job.
 // Throughputs of different jobs are not comparable, so only the ratios between
 // this job's workers are used: the fastest worker gets the highest relative
 // speed that any of them had before.
-func (p *Profiles) setSpeeds(now time.Duration, workers Workers, stage *stageSpeeds) {
+func (p *WorkerProfiles) updateRelativeSpeeds(now time.Duration, workers Workers, stage *stageWorkerSpeeds) {
 	if stage.byWorker == nil {
 		stage.byWorker = map[string]workerSpeed{}
 	}
@@ -105,31 +105,31 @@ func (p *Profiles) setSpeeds(now time.Duration, workers Workers, stage *stageSpe
 			continue
 		}
 		if _, seen := stage.byWorker[id]; !seen {
-			stage.maxProfileSpeed = max(stage.maxProfileSpeed, p.relativeSpeed(now, id, w))
+			stage.maxRelativeSpeedAtJoin = max(stage.maxRelativeSpeedAtJoin, p.relativeSpeed(now, id, w))
 		}
 		stage.byWorker[id] = w.speed
 	}
-	maps.DeleteFunc(stage.byWorker, func(_ string, s workerSpeed) bool { return now-s.measuredAt > profileLifetime })
+	maps.DeleteFunc(stage.byWorker, func(_ string, s workerSpeed) bool { return now-s.measuredAt > workerProfileTTL })
 	fastest := 0.0
 	for _, s := range stage.byWorker {
 		fastest = max(fastest, 1/s.trainSecondsPerExample)
 	}
-	if stage.peakExamplesPerSecond = max(stage.peakExamplesPerSecond, fastest); stage.peakExamplesPerSecond > minSlowdownRatio*fastest {
+	if stage.peakExamplesPerSecond = max(stage.peakExamplesPerSecond, fastest); stage.peakExamplesPerSecond > allWorkersSlowdownRatio*fastest {
 		fastest = stage.peakExamplesPerSecond
 	}
 	for id, s := range stage.byWorker {
-		known, speed := p.findOrAddProfile(id), stage.maxProfileSpeed/(fastest*s.trainSecondsPerExample)
+		known, speed := p.findOrAddProfile(id), stage.maxRelativeSpeedAtJoin/(fastest*s.trainSecondsPerExample)
 		if s.measuredAt < known.speedMeasuredAt { // Another job has measured this worker more recently.
 			continue
 		}
 		known.speedMeasuredAt = s.measuredAt
-		if speed > minSpeedChangeRatio*known.relativeSpeed || known.relativeSpeed > minSpeedChangeRatio*speed {
+		if speed > minSpeedRatioToUpdateProfile*known.relativeSpeed || known.relativeSpeed > minSpeedRatioToUpdateProfile*speed {
 			known.relativeSpeed = speed
 		}
 	}
 }
 
-func (p *Profiles) setLinks(now time.Duration, l *linkTable) {
+func (p *WorkerProfiles) recordLinkBandwidths(now time.Duration, l *linkTable) {
 	p.linkByHost, p.linksMeasuredAt = l.byHost, now
 	for id := range l.workers {
 		if rate := slowerDirectionRate(l.linkOf(id)); rate > 0 {
@@ -141,8 +141,8 @@ func (p *Profiles) setLinks(now time.Duration, l *linkTable) {
 
 // recentLinks returns a copy of the last bandwidth scan's results, or nil if
 // they have expired. A new job uses them until it has done its own scan.
-func (p *Profiles) recentLinks(now time.Duration) map[string]bandwidth.Link {
-	if now-p.linksMeasuredAt > minRescanInterval {
+func (p *WorkerProfiles) recentLinks(now time.Duration) map[string]bandwidth.Link {
+	if now-p.linksMeasuredAt > minBandwidthRescanInterval {
 		return nil
 	}
 	return maps.Clone(p.linkByHost)

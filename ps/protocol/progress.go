@@ -30,18 +30,18 @@ type stepProgress struct {
 	// finishedWorkers marks the workers that have sent results for all their
 	// planned micro-batches.
 	finishedWorkers map[string]bool
-	// busyUntilByWorker has the time at which each worker should finish the
+	// redundantWorkEndByWorker has the time at which each worker should finish the
 	// redundant blocks requested in addition to its plan.
-	busyUntilByWorker map[string]time.Duration
-	// requestedAtByWorker has the time at which each worker was last asked for
+	redundantWorkEndByWorker map[string]time.Duration
+	// redundantRequestAtByWorker has the time at which each worker was last asked for
 	// a redundant block.
-	requestedAtByWorker map[string]time.Duration
+	redundantRequestAtByWorker map[string]time.Duration
 	// retransmitByWorker has a timer for each worker that was asked to resend a
 	// lost result.
 	retransmitByWorker map[string]*retransmitTimer
-	// backedUpStragglers marks the slow workers whose micro-batches were also
+	// stragglersWithBackupWorker marks the slow workers whose micro-batches were also
 	// given to a backup worker.
-	backedUpStragglers map[string]bool
+	stragglersWithBackupWorker map[string]bool
 }
 
 // beginStep starts to track the workers' progress with the step whose results c
@@ -50,11 +50,11 @@ func (s *scheduler) beginStep(c *stepResults) {
 	if s.results != nil && s.results.gradientLayout != c.gradientLayout {
 		s.meanPublishInterval, s.lastPublishedAt = 0, 0
 	}
-	s.enterStage(c.gradientLayout)
+	s.switchTrainingStage(c.gradientLayout)
 	s.results = c
 	s.progress = stepProgress{
-		startedAt: s.out.Now, lastChunkAtByWorker: map[string]time.Duration{}, finishedWorkers: map[string]bool{}, busyUntilByWorker: map[string]time.Duration{},
-		computeTimeByWorker: map[string]time.Duration{}, requestedAtByWorker: map[string]time.Duration{}, retransmitByWorker: map[string]*retransmitTimer{}, backedUpStragglers: map[string]bool{},
+		startedAt: s.out.Now, lastChunkAtByWorker: map[string]time.Duration{}, finishedWorkers: map[string]bool{}, redundantWorkEndByWorker: map[string]time.Duration{},
+		computeTimeByWorker: map[string]time.Duration{}, redundantRequestAtByWorker: map[string]time.Duration{}, retransmitByWorker: map[string]*retransmitTimer{}, stragglersWithBackupWorker: map[string]bool{},
 	}
 }
 
@@ -62,15 +62,15 @@ func (s *scheduler) beginStep(c *stepResults) {
 // dropped the step's results to restart an all-reduce.
 func (s *scheduler) resetStepProgress() { clear(s.progress.finishedWorkers) }
 
-// workStartedAt returns the earliest time at which workers could start the
+// earliestWorkStartTime returns the earliest time at which workers could start the
 // current step: after the leader had sent both the previous gradient and the
 // current plan.
-func (s *scheduler) workStartedAt() time.Duration {
+func (s *scheduler) earliestWorkStartTime() time.Duration {
 	return max(s.progress.startedAt, s.lastGradientSentAt(), s.plan.revisedAt)
 }
 
 // timeSinceAssignment returns how long the workers have had their micro-batches
-// for this step. Unlike workStartedAt, it ignores plan revisions that change
+// for this step. Unlike earliestWorkStartTime, it ignores plan revisions that change
 // only the layout of the all-reduce, for example to use a backup worker's
 // result.
 func (s *scheduler) timeSinceAssignment() time.Duration {
@@ -81,49 +81,49 @@ func (s *scheduler) timeSinceAssignment() time.Duration {
 // for block n. Once the worker has sent its whole share, it updates the
 // worker's speed. computeTime is the time that the worker reports having
 // computed, or 0.
-func (s *scheduler) recordResultChunk(id string, n tree.Node, computeTime time.Duration) {
-	s.progress.lastChunkAtByWorker[id], s.progress.maxComputeTime = s.out.Now, max(s.progress.maxComputeTime, computeTime)
-	s.progress.computeTimeByWorker[id] = max(s.progress.computeTimeByWorker[id], computeTime)
-	a := division.Share{WorkerID: id, Blocks: s.plan.assigned.BlocksOf(id)}
+func (s *scheduler) recordResultChunk(workerID string, n tree.Node, computeTime time.Duration) {
+	s.progress.lastChunkAtByWorker[workerID], s.progress.maxComputeTime = s.out.Now, max(s.progress.maxComputeTime, computeTime)
+	s.progress.computeTimeByWorker[workerID] = max(s.progress.computeTimeByWorker[workerID], computeTime)
+	a := division.WorkerShare{WorkerID: workerID, Blocks: s.plan.assignment.BlocksOf(workerID)}
 	// computeTime may include the worker's other blocks, so this is an
 	// upper bound.
-	if s.results.resultOf(id, n) != nil {
+	if s.results.resultOf(workerID, n) != nil {
 		s.progress.maxTimePerExample = max(s.progress.maxTimePerExample, computeTime/time.Duration(s.results.exampleCount(n)))
 	}
-	if a.Blocks == nil || s.progress.finishedWorkers[id] || slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return !s.results.hasAllFromWorker(id, b) }) {
+	if a.Blocks == nil || s.progress.finishedWorkers[workerID] || slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return !s.results.hasAllFromWorker(workerID, b) }) {
 		return
 	}
-	s.progress.finishedWorkers[id] = true
-	if w := s.workers[id]; w != nil {
+	s.progress.finishedWorkers[workerID] = true
+	if w := s.workers[workerID]; w != nil {
 		w.speed.overtakenByBackup = false
-		if s.progress.backedUpStragglers[id] {
-			w.speed.timeoutDoublings = min(w.speed.timeoutDoublings+1, maxStragglerTimeoutDoublings)
+		if s.progress.stragglersWithBackupWorker[workerID] {
+			w.speed.stragglerTimeoutDoublings = min(w.speed.stragglerTimeoutDoublings+1, maxStragglerTimeoutDoublings)
 		}
 	}
 	// Use the longest reported time, because the block that was computed
 	// last need not arrive last.
-	s.updateWorkerSpeed(a, s.progress.computeTimeByWorker[id])
+	s.updateWorkerSpeed(a, s.progress.computeTimeByWorker[workerID])
 }
 
-// finishStep updates the statistics once the step's gradient is complete. It
+// updateStatsAtStepEnd updates the statistics once the step's gradient is complete. It
 // also updates the speeds of stragglers whose backups finished first: they have
 // needed at least until now.
-func (s *scheduler) finishStep() {
+func (s *scheduler) updateStatsAtStepEnd() {
 	if !s.isEvaluationStep() {
 		s.lastStepDuration = s.out.Now - max(s.progress.startedAt, s.plan.assignmentChangedAt)
 	}
 	for id, at := range s.progress.lastChunkAtByWorker {
 		s.barrierWaitByWorker[id] += s.out.Now - at
 	}
-	for _, a := range s.plan.assigned {
+	for _, a := range s.plan.assignment {
 		if s.progress.finishedWorkers[a.WorkerID] {
 			continue
 		}
 		if s.timeSinceAssignment() > s.expectedDuration(a.WorkerID, a.Blocks) {
 			s.updateWorkerSpeed(a, 0)
 		}
-		if w := s.workers[a.WorkerID]; w != nil && s.progress.backedUpStragglers[a.WorkerID] {
-			w.speed.timeoutDoublings, w.speed.overtakenByBackup = max(w.speed.timeoutDoublings-1, 0), true
+		if w := s.workers[a.WorkerID]; w != nil && s.progress.stragglersWithBackupWorker[a.WorkerID] {
+			w.speed.stragglerTimeoutDoublings, w.speed.overtakenByBackup = max(w.speed.stragglerTimeoutDoublings-1, 0), true
 		}
 	}
 }
@@ -152,10 +152,10 @@ func (s *scheduler) mayRespondInTime(r blockRequest) bool {
 // plannedRequests returns a request, with its deadline, for each worker whose
 // planned micro-batches include block n.
 func (s *scheduler) plannedRequests(n tree.Node) (all []blockRequest) {
-	for _, a := range s.plan.assigned {
+	for _, a := range s.plan.assignment {
 		if slices.ContainsFunc(a.Blocks, func(b tree.Node) bool { return b.Low <= n.Low && n.High <= b.High }) {
 			takes := s.expectedDuration(a.WorkerID, a.Blocks)
-			all = append(all, blockRequest{a.WorkerID, s.workStartedAt() + s.stragglerTimeout(a.WorkerID, takes), takes == 0})
+			all = append(all, blockRequest{a.WorkerID, s.earliestWorkStartTime() + s.stragglerTimeout(a.WorkerID, takes), takes == 0})
 		}
 	}
 	return all
@@ -164,21 +164,21 @@ func (s *scheduler) plannedRequests(n tree.Node) (all []blockRequest) {
 // requestBlock asks a worker to compute block n in addition to its planned
 // share, or to resend its result for n. It returns the request with its
 // deadline.
-func (s *scheduler) requestBlock(id string, n tree.Node) blockRequest {
-	s.sendBlockRequest(id, n, true)
-	takes := s.expectedDuration(id, []tree.Node{n})
-	done := max(s.out.Now, s.expectedIdleAt(id)) + takes
-	s.progress.busyUntilByWorker[id], s.progress.requestedAtByWorker[id] = done, s.out.Now
-	return blockRequest{id, s.out.Now + s.stragglerTimeout(id, done-s.out.Now), takes == 0}
+func (s *scheduler) requestBlock(workerID string, n tree.Node) blockRequest {
+	s.sendBlockRequest(workerID, n, true)
+	takes := s.expectedDuration(workerID, []tree.Node{n})
+	done := max(s.out.Now, s.expectedIdleAt(workerID)) + takes
+	s.progress.redundantWorkEndByWorker[workerID], s.progress.redundantRequestAtByWorker[workerID] = done, s.out.Now
+	return blockRequest{workerID, s.out.Now + s.stragglerTimeout(workerID, done-s.out.Now), takes == 0}
 }
 
 // expectedIdleAt returns when a worker should have finished its planned share
 // and all additional requests in this step.
-func (s *scheduler) expectedIdleAt(id string) time.Duration {
-	free := s.progress.busyUntilByWorker[id]
-	for _, a := range s.plan.assigned {
-		if a.WorkerID == id && !s.progress.finishedWorkers[id] {
-			free = max(free, s.workStartedAt()+s.expectedDuration(id, a.Blocks))
+func (s *scheduler) expectedIdleAt(workerID string) time.Duration {
+	free := s.progress.redundantWorkEndByWorker[workerID]
+	for _, a := range s.plan.assignment {
+		if a.WorkerID == workerID && !s.progress.finishedWorkers[workerID] {
+			free = max(free, s.earliestWorkStartTime()+s.expectedDuration(workerID, a.Blocks))
 		}
 	}
 	return free
@@ -195,7 +195,7 @@ func (s *scheduler) pickBackupWorker(n tree.Node, onlyIdle bool, exclude func(id
 		if exclude(id) || !s.workers[id].hasMemoryFor(n) {
 			continue
 		}
-		busy := containsSorted(s.plan.sampledWorkers, id) || free > s.out.Now || s.owesPlannedBlock(id)
+		busy := containsSorted(s.plan.speedSamplingWorkers, id) || free > s.out.Now || s.owesPlannedBlock(id)
 		if onlyIdle && busy {
 			continue
 		}
@@ -208,6 +208,6 @@ func (s *scheduler) pickBackupWorker(n tree.Node, onlyIdle bool, exclude func(id
 
 // owesPlannedBlock reports whether a worker has micro-batches in the plan whose
 // results it has not yet sent for this step.
-func (s *scheduler) owesPlannedBlock(id string) bool {
-	return !s.progress.finishedWorkers[id] && s.plan.assigned.BlocksOf(id) != nil
+func (s *scheduler) owesPlannedBlock(workerID string) bool {
+	return !s.progress.finishedWorkers[workerID] && s.plan.assignment.BlocksOf(workerID) != nil
 }

@@ -19,18 +19,18 @@ type PromotionTarget struct {
 // ReachedBy reports whether a joining replica's status shows that it has
 // reached the target, and lacks no data by its own account. a is nil if the
 // replica did not respond.
-func (w PromotionTarget) ReachedBy(a *api.HeldResponse) bool {
+func (w PromotionTarget) ReachedBy(status *api.HeldResponse) bool {
 	for job := range w.StepByJob {
-		if !w.JobCaughtUp(a.GetSteps(), job) {
+		if !w.JobCaughtUp(status.GetSteps(), job) {
 			return false
 		}
 	}
-	return a != nil && a.Lacks == "" && a.Applied >= w.AppliedIndex
+	return status != nil && status.Lacks == "" && status.Applied >= w.AppliedIndex
 }
 
 // JobCaughtUp reports whether a replica with the given training steps by job is
 // close enough to the target in one job to follow that job's gradients.
-func (w PromotionTarget) JobCaughtUp(steps map[string]uint64, job string) bool {
-	has, is := steps[job]
+func (w PromotionTarget) JobCaughtUp(replicaStepByJob map[string]uint64, job string) bool {
+	has, is := replicaStepByJob[job]
 	return is && has+state.MaxBufferedGradients >= w.StepByJob[job]
 }

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// commitBatchRows is the number of uncommitted steps at which the leader
+	// fullCommitBatchSteps is the number of uncommitted steps at which the leader
 	// proposes them without further delay. At half of maxUncommittedSteps,
 	// training can continue while Raft commits the batch.
-	commitBatchRows = maxUncommittedSteps / 2
+	fullCommitBatchSteps = maxUncommittedSteps / 2
 	// maxCommitBatchDelay is how long the leader waits for more steps before it
 	// proposes a smaller batch. Batching saves disk syncs when steps are fast.
 	maxCommitBatchDelay = 100 * time.Millisecond
@@ -57,9 +57,9 @@ type logProposer struct {
 	// checkpointHashesByStep has the SHA-256 of each checkpoint file that a
 	// replica has reported, by step and then by replica ID.
 	checkpointHashesByStep map[uint64]map[string]string
-	// terminalEntry is the Raft entry that ends the job as failed or suspect,
+	// failedOrSuspectEntry is the Raft entry that ends the job as failed or suspect,
 	// or nil. It is set at most once, and no gradient is published after that.
-	terminalEntry *api.Entry
+	failedOrSuspectEntry *api.Entry
 }
 
 // quorumView is what the proposer needs to know of the replicas' acknowledgements.
@@ -81,15 +81,15 @@ type publishedStep struct {
 	workTime time.Duration
 }
 
-func (p *logProposer) recordPublication(step, committed int, workTime time.Duration) {
+func (p *logProposer) recordPublication(step, committedSteps int, workTime time.Duration) {
 	p.uncommittedSteps = append(p.uncommittedSteps, publishedStep{step, p.out.Now, workTime})
-	p.dropCommittedSteps(committed)
+	p.dropCommittedSteps(committedSteps)
 }
 
 // dropCommittedSteps forgets the publication times of the steps that Raft has
 // committed.
-func (p *logProposer) dropCommittedSteps(committed int) {
-	for len(p.uncommittedSteps) > 0 && p.uncommittedSteps[0].step < committed {
+func (p *logProposer) dropCommittedSteps(committedSteps int) {
+	for len(p.uncommittedSteps) > 0 && p.uncommittedSteps[0].step < committedSteps {
 		p.uncommittedSteps = p.uncommittedSteps[1:]
 	}
 }
@@ -104,28 +104,28 @@ func (p *logProposer) commitLag() time.Duration {
 }
 
 // handleProposalFailure handles a proposal that Raft may or may not have
-// committed. After retryInterval, the next proposal is derived from the job's
+// committed. After queryAndProposalRetryInterval, the next proposal is derived from the job's
 // record, which shows the outcome.
 func (p *logProposer) handleProposalFailure(err error) {
-	p.proposalInFlight, p.retryAt = false, p.out.Now+retryInterval
+	p.proposalInFlight, p.retryAt = false, p.out.Now+queryAndProposalRetryInterval
 	p.out.Log(logs.Event("reading the log back", zap.Error(err)), "an entry may be missing from the log, reading it back: %v", err)
 }
 
 // failJob makes the leader propose that the job has failed, with a message for
 // users. It has no effect if the job is already being ended.
 func (p *logProposer) failJob(cause api.Cause, format string, args ...any) {
-	p.setTerminalEntry(&api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: p.job.ID, Cause: cause, Reason: fmt.Sprintf(format, args...)}}})
+	p.setFailedOrSuspectEntry(&api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: p.job.ID, Cause: cause, Reason: fmt.Sprintf(format, args...)}}})
 }
 
 // endJobAsSuspect makes the leader propose that the job ends because its
 // workers compute different results for the same input.
 func (p *logProposer) endJobAsSuspect(step int, evidence string) {
-	p.setTerminalEntry(&api.Entry{Body: &api.Entry_JobSuspect{JobSuspect: &api.JobSuspect{Job: p.job.ID, Step: uint64(step), Evidence: evidence}}})
+	p.setFailedOrSuspectEntry(&api.Entry{Body: &api.Entry_JobSuspect{JobSuspect: &api.JobSuspect{Job: p.job.ID, Step: uint64(step), Evidence: evidence}}})
 }
 
-func (p *logProposer) setTerminalEntry(e *api.Entry) {
-	if p.terminalEntry == nil {
-		p.terminalEntry = e
+func (p *logProposer) setFailedOrSuspectEntry(e *api.Entry) {
+	if p.failedOrSuspectEntry == nil {
+		p.failedOrSuspectEntry = e
 	}
 }
 
@@ -159,15 +159,15 @@ func (p *logProposer) proposeNextEntry(ts *state.TrainState, r *api.JobRecord) {
 		return
 	}
 	switch {
-	case p.terminalEntry != nil && r.Ending == nil:
-		p.propose(p.terminalEntry)
+	case p.failedOrSuspectEntry != nil && r.Ending == nil:
+		p.propose(p.failedOrSuspectEntry)
 	case r.Phase == api.Phase_PHASE_QUEUED:
 		p.proposeJobStart(ts)
 	case !r.Phase.Running():
 	default:
 		if c := p.nextStepCommit(ts, r); c != nil {
 			p.propose(&api.Entry{Body: &api.Entry_StepCommit{StepCommit: c}})
-		} else if c := cmp.Or(p.lateBestCheckpointRecord(r), p.nextCheckpointRecord(r)); c != nil {
+		} else if c := cmp.Or(p.belatedBestCheckpointEntry(r), p.nextCheckpointRecord(r)); c != nil {
 			p.propose(&api.Entry{Body: &api.Entry_CheckpointRecord{CheckpointRecord: c}})
 		} else if f := p.jobFinishedEntry(ts, r); f != nil {
 			p.propose(&api.Entry{Body: &api.Entry_JobFinished{JobFinished: f}})
@@ -223,7 +223,7 @@ func (p *logProposer) nextStepCommit(ts *state.TrainState, r *api.JobRecord) *ap
 		return nil
 	}
 	last := int(rows[n-1].Step)+1 >= ts.Job().StepSequence.ModelStep() || rows[n-1].Step+1 == r.HoldStep
-	batchCanGrow := n < commitBatchRows && len(p.uncommittedSteps) > 0 && p.commitLag() < maxCommitBatchDelay
+	batchCanGrow := n < fullCommitBatchSteps && len(p.uncommittedSteps) > 0 && p.commitLag() < maxCommitBatchDelay
 	urgent := last || control.PausePending(r)
 	if batchCanGrow && !urgent {
 		return nil
@@ -245,15 +245,15 @@ func (p *logProposer) addStepTimes(c *api.StepCommit) {
 	}
 }
 
-// maxRowTimingBytes is the most that addStepTimes adds to the encoded size of
+// maxEncodedRowTimingBytes is the most that addStepTimes adds to the encoded size of
 // one ledger row.
-const maxRowTimingBytes = 13
+const maxEncodedRowTimingBytes = 13
 
 // newStepCommit returns a Raft entry with as many of the given ledger rows as
 // fit into maxCommitEntryBytes, but at least one. To save space, a row lists
 // its workers only if they differ from the previous row's.
-func newStepCommit(id string, rows []*api.StepRow) *api.StepCommit {
-	c := &api.StepCommit{Job: id, First: rows[0].Step, ChainBefore: rows[0].Chain}
+func newStepCommit(jobID string, rows []*api.StepRow) *api.StepCommit {
+	c := &api.StepCommit{Job: jobID, First: rows[0].Step, ChainBefore: rows[0].Chain}
 	index := map[string]uint32{}
 	var before []*api.Share
 	size := 0
@@ -278,7 +278,7 @@ func newStepCommit(id string, rows []*api.StepRow) *api.StepCommit {
 		if !equalShares(shares, before) {
 			row.Shares, before = shares, shares
 		}
-		size += proto.Size(row) + 3 + maxRowTimingBytes
+		size += proto.Size(row) + 3 + maxEncodedRowTimingBytes
 		if size > maxCommitEntryBytes && len(c.Rows) > 0 {
 			c.Workers = c.Workers[:named]
 			break
@@ -370,7 +370,7 @@ func (p *logProposer) drainWaitReason(ts *state.TrainState, r *api.JobRecord) st
 		doing = "ending"
 	}
 	switch step := ts.Step(); {
-	case p.members.isSoleVoter():
+	case p.members.hasSingleVoter():
 		return doing + ": " + diskWaitReason
 	case step > int(r.Committed) && p.acks.gradientsHeldByQuorum(step) < step:
 		return doing + ": waiting for replicas to hold the last gradient: " + strings.Join(p.acks.votersBehind(step), ", ")

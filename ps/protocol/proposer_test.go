@@ -23,14 +23,14 @@ import (
 func drawRows(t *rapid.T, n int) []*api.StepRow {
 	chain := digest.Of([]byte("start"))
 	rows := make([]*api.StepRow, n)
-	var shares []contribution
+	var shares []blockContribution
 	for i := range rows {
 		if i == 0 || rapid.Bool().Draw(t, "churn") {
 			shares = nil
 			for low := 0; low < 8; {
 				high := rapid.IntRange(low+1, 8).Draw(t, "cut")
 				name := fmt.Sprintf("%s%d", strings.Repeat("w", rapid.SampledFrom([]int{1, 60}).Draw(t, "length")), rapid.IntRange(0, 99).Draw(t, "worker"))
-				shares = append(shares, contribution{name, tree.Node{Low: low, High: high}})
+				shares = append(shares, blockContribution{name, tree.Node{Low: low, High: high}})
 				low = high
 			}
 		}
@@ -127,7 +127,7 @@ func TestCommitCoversWhatAMajorityHolds(t *testing.T) {
 	if c := proposed(Tick{}); c != nil {
 		t.Errorf("proposed again at once: %v", c)
 	}
-	now += retryInterval
+	now += queryAndProposalRetryInterval
 	if c := proposed(Tick{}); c == nil || len(c.Rows) != 3 {
 		t.Errorf("after a failure: %v", c)
 	}
@@ -153,7 +153,7 @@ func TestStartNeedsAgreement(t *testing.T) {
 		"both differ":         {func(*Machine) [2][]byte { return [2][]byte{make([]byte, 32), make([]byte, 32)} }, "failed"},
 	} {
 		m := leading(t, 0)
-		m.record.Phase = api.Phase_PHASE_QUEUED
+		m.jobRecord.Phase = api.Phase_PHASE_QUEUED
 		got := "nothing"
 		clear(m.leader.acks.byReplica)
 		digests := c.digests(m)

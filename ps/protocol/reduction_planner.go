@@ -25,10 +25,10 @@ const (
 	// another. With one large chunk per worker, the whole last chunk would
 	// cross a single link after the computation has ended.
 	targetChunksPerOwner = 4
-	// maxOwnerWeightRatio excludes a worker with a slow link from summing
+	// maxChunkOwnerWeightRatio excludes a worker with a slow link from summing
 	// chunks if the largest chunks would be at least this many times as large
 	// as its own. So small a share would not be worth waiting for that link.
-	maxOwnerWeightRatio = 8
+	maxChunkOwnerWeightRatio = 8
 	// minAllReduceSuspension is how long the leader sums the gradients itself
 	// after an all-reduce has stalled twice in one step. The time doubles with
 	// each further suspension, until an all-reduce succeeds.
@@ -59,41 +59,41 @@ type reductionPlanner struct {
 	chunkFloats  int
 	members      *membership
 	workers      Workers
-	pool         workerPool
+	pool         workerPoolView
 	connectivity reachabilityLookup
 
-	// senders are the sorted IDs of the workers whose partial gradients the
+	// allReduceSenderIDs are the sorted IDs of the workers whose partial gradients the
 	// current all-reduce can sum.
-	senders []string
+	allReduceSenderIDs []string
 	// reducerCount is the number of workers, at the start of the all-reduce's
 	// worker list, that can sum chunks as owners or relays.
 	reducerCount int
 
-	// leaderSumsBeforeStep disables all-reduce for the steps before this one.
+	// noAllReduceBeforeStep disables all-reduce for the steps before this one.
 	// It is set when an all-reduced gradient was not finite, so that the leader
 	// can check the partial gradients itself.
-	leaderSumsBeforeStep int
-	// suspendedUntil is the time until which all-reduce is disabled because it
+	noAllReduceBeforeStep int
+	// allReduceSuspendedUntil is the time until which all-reduce is disabled because it
 	// has stalled repeatedly.
-	suspendedUntil time.Duration
+	allReduceSuspendedUntil time.Duration
 	// suspensionBackoff is the length of the last suspension of all-reduce, or
 	// 0 after an all-reduce has succeeded.
 	suspensionBackoff time.Duration
-	// fallbackReason tells users why the leader sums the gradients although
+	// leaderSumFallbackReason tells users why the leader sums the gradients although
 	// all-reduce would be faster. It is "" if all-reduce is in use or not
 	// worthwhile.
-	fallbackReason string
+	leaderSumFallbackReason string
 }
 
-// workerPool is what the planner of the all-reduce needs to know of the job's workers. The scheduler
+// workerPoolView is what the planner of the all-reduce needs to know of the job's workers. The scheduler
 // implements it.
-type workerPool interface {
+type workerPoolView interface {
 	eligibleWorkers() []string
-	workersCatchingUp(eligible []string) []string
+	receiveOnlyWorkers(eligible []string) []string
 	isHealthy(id string) bool
 	hasSlowLink(id string) bool
 	describeWorker(id string, step int) division.Worker
-	batchCostsAt(step int) division.Batch
+	costModelForStep(step int) division.StepCostModel
 }
 
 // reachabilityLookup reports which workers can make direct TCP connections, and
@@ -103,50 +103,50 @@ type reachabilityLookup interface {
 	unreachableReason(id string) string
 }
 
-// reductionRequest describes the steps for which the leader needs the layout of an all-reduce.
-type reductionRequest struct {
-	// step is the first training step to which the layout of the all-reduce
+// allReduceLayoutRequest describes the steps for which the leader needs the layout of an all-reduce.
+type allReduceLayoutRequest struct {
+	// firstStep is the first training step to which the layout of the all-reduce
 	// applies.
-	step int
+	firstStep int
 	// committedSteps is the number of steps that Raft has committed. The leader
 	// sums a recomputed step itself.
 	committedSteps int
 	// gradientLayout describes the size and parts of the gradient at that step.
 	gradientLayout *gradient.Form
-	// assigned says which worker computes which micro-batches.
-	assigned division.Plan
-	// sampledWorkers are the sorted IDs of the workers that get a minimal share
+	// assignment says which worker computes which micro-batches.
+	assignment division.Plan
+	// speedSamplingWorkers are the sorted IDs of the workers that get a minimal share
 	// only to have their speed measured.
-	sampledWorkers []string
-	// workersLimited is true if the job uses fewer workers than it has, because
+	speedSamplingWorkers []string
+	// workersCappedForLeaderSum is true if the job uses fewer workers than it has, because
 	// the leader must sum their gradients.
-	workersLimited bool
-	// preferLeader is true if the worker selector has found that steps are
+	workersCappedForLeaderSum bool
+	// preferLeaderReduce is true if the worker selector has found that steps are
 	// faster when the leader sums the gradients.
-	preferLeader bool
+	preferLeaderReduce bool
 }
 
 // allReducePolicy has the settings that decide whether a job should try all-reduce at all.
 type allReducePolicy struct {
 	// batchSize is the number of examples in one training step.
 	batchSize int
-	// minFloats is the number of floats, in all partial gradients of a step
+	// minTotalGradientFloats is the number of floats, in all partial gradients of a step
 	// together, from which all-reduce is worthwhile.
-	minFloats int
-	// audited is true if the job has audits, for which the leader must see the
+	minTotalGradientFloats int
+	// jobHasAudits is true if the job has audits, for which the leader must see the
 	// partial gradients themselves.
-	audited bool
+	jobHasAudits bool
 }
 
 func (m *Machine) allReducePolicy() allReducePolicy {
-	audited := m.record.Submit.Audit > 0 && !m.cfg.mutations.allReduceDespiteAudits
-	return allReducePolicy{batchSize: m.job.Recipe.Batch, minFloats: m.cfg.AllReduceMinFloats, audited: audited}
+	audited := m.jobRecord.Submit.Audit > 0 && !m.cfg.mutations.allReduceDespiteAudits
+	return allReducePolicy{batchSize: m.job.Recipe.Batch, minTotalGradientFloats: m.cfg.AllReduceMinFloats, jobHasAudits: audited}
 }
 
 // worthAllReduce reports whether the partial gradients of this many workers are
 // large enough for all-reduce to be faster than summing on the leader.
-func (p allReducePolicy) worthAllReduce(workers int, form *gradient.Form) bool {
-	return workers > 1 && form.Sums > 0 && workers*form.Len(p.batchSize) >= p.minFloats
+func (p allReducePolicy) worthAllReduce(workerCount int, gradientLayout *gradient.Form) bool {
+	return workerCount > 1 && gradientLayout.Sums > 0 && workerCount*gradientLayout.Len(p.batchSize) >= p.minTotalGradientFloats
 }
 
 // planAllReduceLayout returns the layout of the all-reduce for the requested
@@ -154,25 +154,25 @@ func (p allReducePolicy) worthAllReduce(workers int, form *gradient.Form) bool {
 // be worthwhile but is not possible yet, the layout has no chunk owners. The
 // workers then only test their connections, while the leader sums the
 // gradients.
-func (rp *reductionPlanner) planAllReduceLayout(req reductionRequest) *api.Exchange {
-	rp.fallbackReason, rp.senders = "", nil
+func (rp *reductionPlanner) planAllReduceLayout(req allReduceLayoutRequest) *api.Exchange {
+	rp.leaderSumFallbackReason, rp.allReduceSenderIDs = "", nil
 	if !rp.policy.worthAllReduce(len(rp.workers), req.gradientLayout) {
 		return nil
 	}
 	healthy := rp.pool.eligibleWorkers()
 	worthwhile := rp.policy.worthAllReduce(len(healthy), req.gradientLayout)
 	switch {
-	case !req.workersLimited && !worthwhile:
+	case !req.workersCappedForLeaderSum && !worthwhile:
 		return nil
-	case rp.policy.audited:
-		rp.fallbackReason = "the job has audits, which trust no worker's additions"
+	case rp.policy.jobHasAudits:
+		rp.leaderSumFallbackReason = "the job has audits, which trust no worker's additions"
 		return nil
 	}
-	members := slices.Concat(healthy, rp.pool.workersCatchingUp(healthy))
+	members := slices.Concat(healthy, rp.pool.receiveOnlyWorkers(healthy))
 	allCanRelay := !slices.ContainsFunc(members, func(id string) bool { return !rp.workers[id].Heartbeat.Relays })
-	if rp.fallbackReason = rp.allReduceObstacle(req, healthy, members, allCanRelay); rp.fallbackReason == "" && worthwhile {
+	if rp.leaderSumFallbackReason = rp.allReduceObstacle(req, healthy, members, allCanRelay); rp.leaderSumFallbackReason == "" && worthwhile {
 		if x := rp.layOutAllReduce(req, healthy, members[len(healthy):], allCanRelay); x != nil {
-			rp.senders = healthy
+			rp.allReduceSenderIDs = healthy
 			return x
 		}
 	}
@@ -182,23 +182,23 @@ func (rp *reductionPlanner) planAllReduceLayout(req reductionRequest) *api.Excha
 	slices.SortStableFunc(members, func(a, b string) int {
 		return int(rp.connectivity.reachabilityOf(b) - rp.connectivity.reachabilityOf(a))
 	})
-	return rp.allReduceLayoutWithoutOwners(members[:min(len(members), 2*rp.groupSize)])
+	return rp.layoutWithoutChunkOwners(members[:min(len(members), 2*rp.groupSize)])
 }
 
-// allReduceLayoutWithoutOwners returns an all-reduce layout that lists the given
+// layoutWithoutChunkOwners returns an all-reduce layout that lists the given
 // workers and all replicas, but assigns no chunks yet.
-func (rp *reductionPlanner) allReduceLayoutWithoutOwners(ids []string) *api.Exchange {
+func (rp *reductionPlanner) layoutWithoutChunkOwners(workerIDs []string) *api.Exchange {
 	return &api.Exchange{
 		Replicas: slices.Concat(rp.members.voters, rp.members.nonVoters),
-		Workers:  lists.Map(ids, func(id string) *api.Peer { return &api.Peer{Id: id, Address: rp.workers[id].Heartbeat.Address} }),
+		Workers:  lists.Map(workerIDs, func(id string) *api.Peer { return &api.Peer{Id: id, Address: rp.workers[id].Heartbeat.Address} }),
 	}
 }
 
 // layOutAllReduce returns the all-reduce for the planned micro-batches, or nil
 // if one of the planned workers is not healthy. allCanRelay is true if every
 // worker's release can forward chunks for other workers.
-func (rp *reductionPlanner) layOutAllReduce(req reductionRequest, healthy, catchingUp []string, allCanRelay bool) *api.Exchange {
-	shares, sums := rp.plannedContributions(req.assigned), req.gradientLayout.Sums
+func (rp *reductionPlanner) layOutAllReduce(req allReduceLayoutRequest, healthy, catchingUp []string, allCanRelay bool) *api.Exchange {
+	shares, sums := rp.plannedContributions(req.assignment), req.gradientLayout.Sums
 	grouped := allCanRelay && len(healthy)+len(catchingUp) > 2*rp.groupSize
 	var reducers []string
 	var weights []uint32
@@ -209,14 +209,14 @@ func (rp *reductionPlanner) layOutAllReduce(req reductionRequest, healthy, catch
 	} else {
 		reducers, weights = rp.chooseChunkOwners(req, healthy, shares, len(catchingUp), allCanRelay)
 	}
-	x := rp.allReduceLayoutWithoutOwners(slices.Concat(reducers, lists.Where(healthy, func(id string) bool { return !containsSorted(reducers, id) }), catchingUp))
-	if !setSources(x, shares) {
+	x := rp.layoutWithoutChunkOwners(slices.Concat(reducers, lists.Where(healthy, func(id string) bool { return !containsSorted(reducers, id) }), catchingUp))
+	if !setAllReduceSources(x, shares) {
 		return nil
 	}
 	x.Owners, x.Weights, rp.reducerCount = uint32(len(reducers)), weights, len(reducers)
 	if grouped {
 		x.Owners = uint32(min(len(reducers), rp.groupSize, sums))
-		rp.assignGroups(x, rp.reducerCount)
+		rp.assignRelayGroups(x, rp.reducerCount)
 	}
 	rp.setChunkCount(x, sums)
 	return x
@@ -225,19 +225,19 @@ func (rp *reductionPlanner) layOutAllReduce(req reductionRequest, healthy, catch
 // allReduceObstacle returns the reason why the given workers cannot all-reduce
 // the requested step, or "" if they can. Workers that accept no inbound
 // connections can take part only if every worker's release can forward chunks.
-func (rp *reductionPlanner) allReduceObstacle(req reductionRequest, healthy, members []string, allCanRelay bool) string {
+func (rp *reductionPlanner) allReduceObstacle(req allReduceLayoutRequest, healthy, members []string, allCanRelay bool) string {
 	r := rp.connectivity
 	anyDialable := slices.ContainsFunc(healthy, func(id string) bool { return r.reachabilityOf(id) == division.Dialable })
-	outboundOnlyAllowed := allCanRelay && anyDialable && !req.preferLeader
+	outboundOnlyAllowed := allCanRelay && anyDialable && !req.preferLeaderReduce
 	for _, id := range members {
 		if port := r.reachabilityOf(id); port == division.Partitioned || port == division.OutboundOnly && !outboundOnlyAllowed {
 			return r.unreachableReason(id)
 		}
 	}
 	switch {
-	case rp.out.Now < rp.suspendedUntil:
+	case rp.out.Now < rp.allReduceSuspendedUntil:
 		return "chunks between workers do not arrive: " + openPortsAdvice
-	case req.step < max(rp.leaderSumsBeforeStep, req.committedSteps):
+	case req.firstStep < max(rp.noAllReduceBeforeStep, req.committedSteps):
 		return "it checks the results of this step"
 	}
 	return ""
@@ -246,7 +246,7 @@ func (rp *reductionPlanner) allReduceObstacle(req reductionRequest, healthy, mem
 // plannedContributions returns the partial gradients that the workers will
 // produce under a plan, sorted by micro-batch. A block that is too large for
 // its worker's memory is split, as the worker will split it.
-func (rp *reductionPlanner) plannedContributions(assigned division.Plan) (all []contribution) {
+func (rp *reductionPlanner) plannedContributions(assigned division.Plan) (all []blockContribution) {
 	for _, a := range assigned {
 		widest := rp.job.Recipe.MicroBatches
 		for w := rp.workers[a.WorkerID]; w != nil && !w.hasMemoryFor(tree.Node{High: widest}); {
@@ -254,11 +254,11 @@ func (rp *reductionPlanner) plannedContributions(assigned division.Plan) (all []
 		}
 		for _, block := range a.Blocks {
 			for _, n := range tree.CoverUpTo(block.Low, block.High, widest) {
-				all = append(all, contribution{a.WorkerID, n})
+				all = append(all, blockContribution{a.WorkerID, n})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b contribution) int { return a.block.Low - b.block.Low })
+	slices.SortFunc(all, func(a, b blockContribution) int { return a.block.Low - b.block.Low })
 	return all
 }
 
@@ -267,22 +267,22 @@ func (rp *reductionPlanner) plannedContributions(assigned division.Plan) (all []
 // more partial gradients or has a slow link gets smaller chunks, so that all
 // links take about equally long. extraReceivers counts the workers that only
 // receive the gradient.
-func (rp *reductionPlanner) chooseChunkOwners(req reductionRequest, healthy []string, shares []contribution, extraReceivers int, allCanRelay bool) (ids []string, weights []uint32) {
+func (rp *reductionPlanner) chooseChunkOwners(req allReduceLayoutRequest, healthy []string, contributions []blockContribution, extraReceivers int, allCanRelay bool) (ids []string, weights []uint32) {
 	nodes, microBatches := map[string]int{}, map[string]int{}
-	for _, s := range shares {
+	for _, s := range contributions {
 		nodes[s.worker]++
 		microBatches[s.worker] += s.block.High - s.block.Low
 	}
-	b := rp.pool.batchCostsAt(req.step)
-	workers := lists.Map(healthy, func(id string) division.Worker { return rp.pool.describeWorker(id, req.step) })
-	rp.excludeStragglersFromOwners(workers, req.sampledWorkers)
+	b := rp.pool.costModelForStep(req.firstStep)
+	workers := lists.Map(healthy, func(id string) division.Worker { return rp.pool.describeWorker(id, req.firstStep) })
+	rp.excludeStragglersFromOwners(workers, req.speedSamplingWorkers)
 	loads := lists.Map(workers, func(w division.Worker) division.LinkLoad { return b.LinkLoadOf(w, nodes[w.ID], microBatches[w.ID]) })
 	all := division.ChunkOwnerWeights(loads, len(healthy)+extraReceivers+b.ReplicaCount-1)
 	if all == nil {
 		return healthy, nil
 	}
 	for i, w := range workers {
-		worthOwning := !w.HasSlowLink() || all[i] > slices.Max(all)/maxOwnerWeightRatio
+		worthOwning := !w.HasSlowLink() || all[i] > slices.Max(all)/maxChunkOwnerWeightRatio
 		if !allCanRelay || w.Reachability == division.Dialable && worthOwning {
 			ids, weights = append(ids, w.ID), append(weights, all[i])
 		}
@@ -310,11 +310,11 @@ func (rp *reductionPlanner) excludeStragglersFromOwners(workers []division.Worke
 // setChunkCount sets into how many chunks the all-reduce x divides a gradient
 // with the given number of summed elements. Every owner gets the same number of
 // chunks.
-func (rp *reductionPlanner) setChunkCount(x *api.Exchange, sums int) {
+func (rp *reductionPlanner) setChunkCount(x *api.Exchange, summedFloats int) {
 	owners := int(x.Owners)
-	chunks := owners * rp.chunksPerOwner(int(slices.Max(division.ChunkOwnerFractions(x.Weights, owners))*float64(sums)))
-	if chunks > min(sums, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !rp.workers[p.Id].Heartbeat.Ranges }) {
-		x.Weights, chunks = nil, min(sums, owners*rp.chunksPerOwner(sums/owners))
+	chunks := owners * rp.chunksPerOwner(int(slices.Max(division.ChunkOwnerFractions(x.Weights, owners))*float64(summedFloats)))
+	if chunks > min(summedFloats, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !rp.workers[p.Id].Heartbeat.Ranges }) {
+		x.Weights, chunks = nil, min(summedFloats, owners*rp.chunksPerOwner(summedFloats/owners))
 	}
 	x.Chunks = uint32(chunks)
 }
@@ -327,20 +327,20 @@ func (rp *reductionPlanner) chunksPerOwner(floats int) int {
 	return max((floats+maxChunkFloats)/maxChunkFloats, min(targetChunksPerOwner, floats/max(1, maxChunkFloats/targetChunksPerOwner)))
 }
 
-// setSources makes the given workers' results the inputs of the all-reduce x.
+// setAllReduceSources makes the given workers' results the inputs of the all-reduce x.
 // It returns false if there are none, or if one of the workers is not part of
 // x.
-func setSources(x *api.Exchange, shares []contribution) bool {
+func setAllReduceSources(x *api.Exchange, contributions []blockContribution) bool {
 	x.Sources = nil
 	place := workerIndexByID(x)
-	for _, s := range shares {
+	for _, s := range contributions {
 		i, is := place[s.worker]
 		if !is {
 			return false
 		}
 		x.Sources = append(x.Sources, &api.Share{Worker: uint32(i), Low: uint32(s.block.Low), High: uint32(s.block.High)})
 	}
-	return len(shares) > 0
+	return len(contributions) > 0
 }
 
 // workerIndexByID maps each worker's ID to its index in the worker list of the
@@ -357,7 +357,7 @@ func workerIndexByID(x *api.Exchange) map[string]int {
 // long as at the previous suspension.
 func (rp *reductionPlanner) suspendAllReduce() {
 	rp.suspensionBackoff = min(max(minAllReduceSuspension, 2*rp.suspensionBackoff), maxConnectivityBackoff)
-	rp.suspendedUntil = rp.out.Now + rp.suspensionBackoff
+	rp.allReduceSuspendedUntil = rp.out.Now + rp.suspensionBackoff
 }
 
 // hasLostReducer reports whether a worker that sums chunks in the all-reduce x
@@ -376,11 +376,11 @@ func (rp *reductionPlanner) lacksConnection(x *api.Exchange) bool {
 		slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return r.reachabilityOf(p.Id) == division.Partitioned }))
 }
 
-// summary tells users whether the leader or the workers sum the gradients under
+// describeWhoSums tells users whether the leader or the workers sum the gradients under
 // the layout x, and why.
-func (rp *reductionPlanner) summary(x *api.Exchange) string {
+func (rp *reductionPlanner) describeWhoSums(x *api.Exchange) string {
 	r := rp.connectivity
-	closed := lists.Where(rp.senders, func(id string) bool { return r.reachabilityOf(id) == division.OutboundOnly })
+	closed := lists.Where(rp.allReduceSenderIDs, func(id string) bool { return r.reachabilityOf(id) == division.OutboundOnly })
 	switch n := x.GetOwners(); {
 	case len(x.GetGroups()) > 0:
 		return fmt.Sprintf("added by %d workers, in groups", rp.reducerCount)
@@ -388,8 +388,8 @@ func (rp *reductionPlanner) summary(x *api.Exchange) string {
 		return fmt.Sprintf("added by %s, but not by %s, because %s", text.NumberOf(int(n), "worker"), lists.First(closed, 3), r.unreachableReason(closed[0]))
 	case n > 0:
 		return fmt.Sprintf("added by %s", text.NumberOf(int(n), "worker"))
-	case rp.fallbackReason != "":
-		return leaderSumsSummary + ", because " + rp.fallbackReason
+	case rp.leaderSumFallbackReason != "":
+		return leaderSumsSummary + ", because " + rp.leaderSumFallbackReason
 	}
 	return leaderSumsSummary
 }

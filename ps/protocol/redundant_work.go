@@ -41,13 +41,13 @@ type redundantWork struct {
 
 	// results holds the workers' results for the current step.
 	results *stepResults
-	checks  []*blockCheck
+	checks  []*redundancyCheck
 	// recomputingStep is true if the step's gradient was not finite or differed
 	// from the Raft log, so that other workers recompute all of it.
 	recomputingStep bool
-	// jobEnded is true once an unresolved disagreement between workers has
+	// jobEndedAsSuspect is true once an unresolved disagreement between workers has
 	// ended the job as suspect.
-	jobEnded bool
+	jobEndedAsSuspect bool
 }
 
 // blockRequester is what redundantWork needs of the scheduler: to find a worker
@@ -62,9 +62,9 @@ type blockRequester interface {
 	anyWorkerInEarlierRound(since time.Duration) bool
 }
 
-// faultHandler acts on the faults that redundantWork finds by comparing
+// wrongResultHandler acts on the faults that redundantWork finds by comparing
 // workers' results. The leader implements it, and passes itself as an argument.
-type faultHandler interface {
+type wrongResultHandler interface {
 	// quarantineWorker removes a worker that has computed a wrong result from
 	// the job.
 	quarantineWorker(worker, reason string)
@@ -77,43 +77,43 @@ type faultHandler interface {
 	matchesCommittedChain(root *blockResult) bool
 }
 
-// blockCheck tracks one block of micro-batches that more than one worker
+// redundancyCheck tracks one block of micro-batches that more than one worker
 // computes. If their results differ, the step waits for a decision, whatever
 // the purpose of the redundant work was.
-type blockCheck struct {
-	block    tree.Node
-	requests []blockRequest
-	urgency  checkUrgency
-	outcome  checkOutcome
+type redundancyCheck struct {
+	block      tree.Node
+	requests   []blockRequest
+	waitPolicy checkWaitPolicy
+	outcome    checkOutcome
 	// waitingSince is when the check began, or when the workers' results were
 	// found to differ.
 	waitingSince time.Duration
-	// lastExpectedAt is the last time at which some worker was still expected
+	// resultLastExpectedAt is the last time at which some worker was still expected
 	// to send a result for the block.
-	lastExpectedAt time.Duration
+	resultLastExpectedAt time.Duration
 }
 
-// checkUrgency says how long a step waits for a second worker's result for a
+// checkWaitPolicy says how long a step waits for a second worker's result for a
 // block of micro-batches.
-type checkUrgency int
+type checkWaitPolicy int
 
 const (
-	// checkOptional never delays the step. It applies to the backup of a
+	// checkNeverDelaysStep never delays the step. It applies to the backup of a
 	// straggler, where the first result wins.
-	checkOptional checkUrgency = iota
-	// checkBestEffort delays the step only while a second worker may still respond in time.
-	checkBestEffort
+	checkNeverDelaysStep checkWaitPolicy = iota
+	// checkWaitsUntilDeadline delays the step only while a second worker may still respond in time.
+	checkWaitsUntilDeadline
 	// checkRequired delays the step even if no second worker is available.
 	checkRequired
 )
 
-// waitingUrgency returns the urgency of a redundancy check that delays the
-// step: checkRequired if required is set, and otherwise checkBestEffort.
-func waitingUrgency(required bool) checkUrgency {
+// requiredOrDeadlinePolicy returns the urgency of a redundancy check that delays the
+// step: checkRequired if required is set, and otherwise checkWaitsUntilDeadline.
+func requiredOrDeadlinePolicy(required bool) checkWaitPolicy {
 	if required {
 		return checkRequired
 	}
-	return checkBestEffort
+	return checkWaitsUntilDeadline
 }
 
 // checkOutcome says what the comparison of several workers' results for one
@@ -137,18 +137,20 @@ const (
 
 // isClosed reports whether the check needs no further result, because two
 // workers agree or the leader has abandoned it.
-func (c *blockCheck) isClosed() bool {
+func (c *redundancyCheck) isClosed() bool {
 	return c.outcome == outcomeAgreed || c.outcome == outcomeAbandoned
 }
 
 // delaysStep reports whether the leader must wait for this redundancy check
 // before it publishes the step's gradient.
-func (c *blockCheck) delaysStep() bool { return c.urgency != checkOptional && !c.isClosed() }
+func (c *redundancyCheck) delaysStep() bool {
+	return c.waitPolicy != checkNeverDelaysStep && !c.isClosed()
+}
 
 // wasRequestedFrom reports whether the worker with this ID has been asked to
 // compute the checked block.
-func (c *blockCheck) wasRequestedFrom(id string) bool {
-	return slices.ContainsFunc(c.requests, func(r blockRequest) bool { return r.worker == id })
+func (c *redundancyCheck) wasRequestedFrom(workerID string) bool {
+	return slices.ContainsFunc(c.requests, func(r blockRequest) bool { return r.worker == workerID })
 }
 
 // beginStep resets the checks for the step whose results c collects. It
@@ -169,9 +171,9 @@ func (rw *redundantWork) beginStep(c *stepResults, assigned division.Plan) {
 // than one worker.
 func (rw *redundantWork) hasChecks() bool { return len(rw.checks) > 0 }
 
-// countAgreed returns the number of blocks in this step for which two workers
+// countAgreedBlocks returns the number of blocks in this step for which two workers
 // have computed identical results.
-func (rw *redundantWork) countAgreed() (n uint32) {
+func (rw *redundantWork) countAgreedBlocks() (n uint32) {
 	for _, c := range rw.checks {
 		if c.outcome == outcomeAgreed {
 			n++
@@ -180,19 +182,19 @@ func (rw *redundantWork) countAgreed() (n uint32) {
 	return n
 }
 
-func (rw *redundantWork) findCheck(n tree.Node) *blockCheck {
-	return lists.Find(rw.checks, func(c *blockCheck) bool { return c.block == n })
+func (rw *redundantWork) findCheck(block tree.Node) *redundancyCheck {
+	return lists.Find(rw.checks, func(c *redundancyCheck) bool { return c.block == block })
 }
 
 // findOrAddCheck returns the redundancy check for block n. A new check starts
 // with the workers that the plan assigns to the block.
-func (rw *redundantWork) findOrAddCheck(n tree.Node) *blockCheck {
+func (rw *redundantWork) findOrAddCheck(n tree.Node) *redundancyCheck {
 	if c := rw.findCheck(n); c != nil {
 		return c
 	}
-	c := &blockCheck{block: n, waitingSince: rw.out.Now, requests: rw.scheduler.plannedRequests(n)}
+	c := &redundancyCheck{block: n, waitingSince: rw.out.Now, requests: rw.scheduler.plannedRequests(n)}
 	for _, r := range c.requests {
-		rw.results.requestCopy(r.worker, n)
+		rw.results.markRedundantCopyWanted(r.worker, n)
 	}
 	rw.checks = append(rw.checks, c)
 	return c
@@ -200,32 +202,32 @@ func (rw *redundantWork) findOrAddCheck(n tree.Node) *blockCheck {
 
 // requestFrom asks a worker to compute the checked block, or to send its result
 // again.
-func (rw *redundantWork) requestFrom(c *blockCheck, id string) {
-	rw.results.requestCopy(id, c.block)
-	asked := rw.scheduler.requestBlock(id, c.block)
-	c.requests = append(slices.DeleteFunc(c.requests, func(r blockRequest) bool { return r.worker == id }), asked)
+func (rw *redundantWork) requestFrom(c *redundancyCheck, workerID string) {
+	rw.results.markRedundantCopyWanted(workerID, c.block)
+	asked := rw.scheduler.requestBlock(workerID, c.block)
+	c.requests = append(slices.DeleteFunc(c.requests, func(r blockRequest) bool { return r.worker == workerID }), asked)
 }
 
 // pickBackupWorker returns the best worker that has not yet been asked for the
 // checked block, or "" if there is none.
-func (rw *redundantWork) pickBackupWorker(c *blockCheck, onlyIdle bool) string {
+func (rw *redundantWork) pickBackupWorker(c *redundancyCheck, onlyIdle bool) string {
 	return rw.scheduler.pickBackupWorker(c.block, onlyIdle, func(id string) bool { return c.wasRequestedFrom(id) || rw.results.resultOf(id, c.block) != nil })
 }
 
 // isResultExpected reports whether some worker that was asked for the checked
 // block may still send its result in time.
-func (rw *redundantWork) isResultExpected(c *blockCheck) bool {
+func (rw *redundantWork) isResultExpected(c *redundancyCheck) bool {
 	eligible := rw.scheduler.eligibleWorkers()
 	return slices.ContainsFunc(c.requests, func(r blockRequest) bool {
 		return rw.scheduler.mayRespondInTime(r) && rw.results.resultOf(r.worker, c.block) == nil && slices.Contains(eligible, r.worker)
 	})
 }
 
-// speculate requests a straggler's block from an idle worker too, and returns
+// requestBackupForStraggler requests a straggler's block from an idle worker too, and returns
 // that worker's ID. It returns "" if no worker is idle, or if a worker that was
 // asked earlier may still respond in time.
-func (rw *redundantWork) speculate(n tree.Node) (backupWorker string) {
-	c := rw.findOrAddCheck(n)
+func (rw *redundantWork) requestBackupForStraggler(block tree.Node) (backupWorker string) {
+	c := rw.findOrAddCheck(block)
 	if rw.isResultExpected(c) {
 		return ""
 	}
@@ -237,9 +239,9 @@ func (rw *redundantWork) speculate(n tree.Node) (backupWorker string) {
 
 // blocksOwedBy returns the blocks of the open redundancy checks that a worker
 // was asked for and has not sent yet.
-func (rw *redundantWork) blocksOwedBy(id string) (nodes []tree.Node) {
+func (rw *redundantWork) blocksOwedBy(workerID string) (nodes []tree.Node) {
 	for _, c := range rw.checks {
-		if !c.isClosed() && c.wasRequestedFrom(id) && rw.results.resultOf(id, c.block) == nil {
+		if !c.isClosed() && c.wasRequestedFrom(workerID) && rw.results.resultOf(workerID, c.block) == nil {
 			nodes = append(nodes, c.block)
 		}
 	}
@@ -256,12 +258,12 @@ func (rw *redundantWork) isSelectedForAudit(n tree.Node) bool {
 	return stream.Float32() < rw.auditFraction
 }
 
-func (rw *redundantWork) startAudit(n tree.Node) {
-	c := rw.findOrAddCheck(n)
-	if c.urgency != checkOptional || c.isClosed() {
+func (rw *redundantWork) startAudit(block tree.Node) {
+	c := rw.findOrAddCheck(block)
+	if c.waitPolicy != checkNeverDelaysStep || c.isClosed() {
 		return
 	}
-	c.urgency = waitingUrgency(rw.auditFraction >= 1)
+	c.waitPolicy = requiredOrDeadlinePolicy(rw.auditFraction >= 1)
 	if id := rw.pickBackupWorker(c, false); id != "" {
 		rw.requestFrom(c, id)
 	}
@@ -276,34 +278,34 @@ func (rw *redundantWork) allChecksSettled() bool {
 			rw.startAudit(n)
 		}
 	}
-	return !slices.ContainsFunc(rw.checks, (*blockCheck).delaysStep)
+	return !slices.ContainsFunc(rw.checks, (*redundancyCheck).delaysStep)
 }
 
 // advance compares the redundant results that have arrived, and requests more
 // where a check needs them.
-func (rw *redundantWork) advance(v faultHandler) {
+func (rw *redundantWork) advance(handler wrongResultHandler) {
 	for _, c := range rw.checks {
-		if c.isClosed() || rw.jobEnded {
+		if c.isClosed() || rw.jobEndedAsSuspect {
 			continue
 		}
 		groups := rw.results.groupWorkersByResult(c.block)
 		switch {
 		case len(groups) > 1:
-			rw.handleDisagreement(v, c, groups)
+			rw.handleDisagreement(handler, c, groups)
 		case len(groups) == 1 && len(groups[0]) > 1:
 			c.outcome = outcomeAgreed
-		case c.urgency != checkOptional:
-			rw.pursueCheck(v, c)
+		case c.waitPolicy != checkNeverDelaysStep:
+			rw.requestAnotherResultOrGiveUp(handler, c)
 		}
 	}
 }
 
-// pursueCheck asks one more worker for a checked block if no earlier request
+// requestAnotherResultOrGiveUp asks one more worker for a checked block if no earlier request
 // may still be met in time. If no worker is left, it abandons a best-effort
 // check, and for a required check ends the job after tieBreakTimeout.
-func (rw *redundantWork) pursueCheck(v faultHandler, c *blockCheck) {
+func (rw *redundantWork) requestAnotherResultOrGiveUp(handler wrongResultHandler, c *redundancyCheck) {
 	if rw.isResultExpected(c) {
-		c.lastExpectedAt = rw.out.Now
+		c.resultLastExpectedAt = rw.out.Now
 		return
 	}
 	if id := rw.pickBackupWorker(c, false); id != "" {
@@ -315,50 +317,50 @@ func (rw *redundantWork) pursueCheck(v faultHandler, c *blockCheck) {
 		return slices.Contains(eligible, r.worker) && rw.results.resultOf(r.worker, c.block) == nil
 	})
 	switch {
-	case c.urgency != checkRequired:
+	case c.waitPolicy != checkRequired:
 		// A sampled audit must not delay the step for longer than one more
 		// result takes.
 		c.outcome = outcomeAbandoned
 	case slow:
 		// A live worker still owes its result. If the result was lost,
 		// requestLostResults asks for it again.
-		c.lastExpectedAt = rw.out.Now
-	case rw.out.Now-max(c.waitingSince, c.lastExpectedAt) <= tieBreakTimeout:
+		c.resultLastExpectedAt = rw.out.Now
+	case rw.out.Now-max(c.waitingSince, c.resultLastExpectedAt) <= tieBreakTimeout:
 	case rw.scheduler.anyWorkerInEarlierRound(c.waitingSince):
 	case c.outcome == outcomeDisputed:
-		rw.endJobAsSuspect(v, fmt.Sprintf("%s, and there was no third worker to decide", describeDisagreement(c.block, rw.results.groupWorkersByResult(c.block))))
+		rw.endJobAsSuspect(handler, fmt.Sprintf("%s, and there was no third worker to decide", describeDisagreement(c.block, rw.results.groupWorkersByResult(c.block))))
 	case rw.recomputingStep:
-		rw.endJobAsSuspect(v, "computed again, the step differs from the log, and there was no second worker to check it")
+		rw.endJobAsSuspect(handler, "computed again, the step differs from the log, and there was no second worker to check it")
 	}
 }
 
-func (rw *redundantWork) endJobAsSuspect(v faultHandler, evidence string) {
-	rw.jobEnded = true
-	v.endJobAsSuspect(evidence)
+func (rw *redundantWork) endJobAsSuspect(handler wrongResultHandler, evidence string) {
+	rw.jobEndedAsSuspect = true
+	handler.endJobAsSuspect(evidence)
 }
 
 // handleDisagreement resolves different results for one block. If two workers
 // agree, the others are wrong. If the step is already committed, the Raft log
 // may show which worker is wrong. Otherwise a third worker is asked.
-func (rw *redundantWork) handleDisagreement(v faultHandler, c *blockCheck, groups [][]string) {
+func (rw *redundantWork) handleDisagreement(handler wrongResultHandler, c *redundancyCheck, workersByResult [][]string) {
 	if c.outcome != outcomeDisputed {
-		c.outcome, c.urgency, c.waitingSince = outcomeDisputed, checkRequired, rw.out.Now
+		c.outcome, c.waitPolicy, c.waitingSince = outcomeDisputed, checkRequired, rw.out.Now
 		rw.out.Log(logs.Event("workers disagree", zap.Int("step", rw.results.step)),
-			"step %d: %s: a third worker decides", rw.results.step, describeDisagreement(c.block, groups))
+			"step %d: %s: a third worker decides", rw.results.step, describeDisagreement(c.block, workersByResult))
 	}
-	majority := slices.MaxFunc(groups, func(a, b []string) int { return len(a) - len(b) })
+	majority := slices.MaxFunc(workersByResult, func(a, b []string) int { return len(a) - len(b) })
 	switch {
 	case len(majority) > 1:
-		rw.acceptMajorityResult(v, c, groups, majority)
-	case len(groups) > 2:
-		rw.endJobAsSuspect(v, describeDisagreement(c.block, groups)+": no two agree")
+		rw.acceptMajorityResult(handler, c, workersByResult, majority)
+	case len(workersByResult) > 2:
+		rw.endJobAsSuspect(handler, describeDisagreement(c.block, workersByResult)+": no two agree")
 	default:
-		wrong := rw.faultyWorkerByLog(v, c.block, groups)
+		wrong := rw.faultyWorkerByCommittedHash(handler, c.block, workersByResult)
 		if wrong == "" {
-			rw.pursueCheck(v, c)
+			rw.requestAnotherResultOrGiveUp(handler, c)
 			return
 		}
-		v.quarantineWorker(wrong, fmt.Sprintf("its sum of micro-batches %v of step %d does not match the log, and that of another worker does", c.block, rw.results.step))
+		handler.quarantineWorker(wrong, fmt.Sprintf("its sum of micro-batches %v of step %d does not match the log, and that of another worker does", c.block, rw.results.step))
 		// The sum without the faulty worker matches the Raft log, which
 		// confirms all other results too.
 		for _, c := range rw.checks {
@@ -371,28 +373,28 @@ func (rw *redundantWork) handleDisagreement(v faultHandler, c *blockCheck, group
 
 // acceptMajorityResult accepts the result on which most workers agree, and
 // quarantines the workers that computed another one.
-func (rw *redundantWork) acceptMajorityResult(v faultHandler, c *blockCheck, groups [][]string, majority []string) {
+func (rw *redundantWork) acceptMajorityResult(handler wrongResultHandler, c *redundancyCheck, workersByResult [][]string, majority []string) {
 	rw.results.acceptResultOf(majority[0], c.block)
 	c.outcome = outcomeAgreed
-	for _, group := range groups {
+	for _, group := range workersByResult {
 		if group[0] == majority[0] {
 			continue
 		}
 		for _, id := range group {
-			v.quarantineWorker(id, fmt.Sprintf("its sum of micro-batches %v of step %d differs from that of %s", c.block, rw.results.step, strings.Join(majority, " and ")))
+			handler.quarantineWorker(id, fmt.Sprintf("its sum of micro-batches %v of step %d differs from that of %s", c.block, rw.results.step, strings.Join(majority, " and ")))
 		}
 	}
 }
 
-// faultyWorkerByLog finds out which of two disagreeing workers is wrong when
+// faultyWorkerByCommittedHash finds out which of two disagreeing workers is wrong when
 // the leader recomputes a committed step: without the faulty worker's result,
 // the step's gradient matches the hash in the Raft log. It returns "" if the
 // log cannot tell, for example because the hash does not cover per-example
 // predictions.
-func (rw *redundantWork) faultyWorkerByLog(v faultHandler, n tree.Node, groups [][]string) (wrong string) {
-	agreed := func(n tree.Node) bool { c := rw.findCheck(n); return c != nil && c.outcome == outcomeAgreed }
-	for _, group := range groups {
-		if root := rw.results.totalWithoutWorker(group[0], n, agreed); root == nil || !v.matchesCommittedChain(root) {
+func (rw *redundantWork) faultyWorkerByCommittedHash(handler wrongResultHandler, block tree.Node, workersByResult [][]string) (wrong string) {
+	agreed := func(block tree.Node) bool { c := rw.findCheck(block); return c != nil && c.outcome == outcomeAgreed }
+	for _, group := range workersByResult {
+		if root := rw.results.sumReplacingWorkerResults(group[0], block, agreed); root == nil || !handler.matchesCommittedChain(root) {
 			continue
 		}
 		if wrong != "" {
@@ -414,7 +416,7 @@ func (rw *redundantWork) recomputeStep(required bool) bool {
 	rw.recomputingStep = true
 	for _, n := range rw.results.appendAcceptedBlocks(rw.results.rootBlock(), nil) {
 		if c := rw.findOrAddCheck(n); c.outcome != outcomeAgreed {
-			c.outcome, c.urgency, c.waitingSince = outcomePending, waitingUrgency(required), rw.out.Now
+			c.outcome, c.waitPolicy, c.waitingSince = outcomePending, requiredOrDeadlinePolicy(required), rw.out.Now
 		}
 	}
 	return true
@@ -428,17 +430,17 @@ func (rw *redundantWork) waitReason(inRound bool) string {
 		case !c.delaysStep() || rw.out.Now-c.waitingSince < time.Second:
 		case c.outcome == outcomeDisputed:
 			return describeDisagreement(c.block, rw.results.groupWorkersByResult(c.block)) + ": waiting for a third worker to decide"
-		case c.urgency == checkRequired && !(inRound && rw.out.Now-c.lastExpectedAt < time.Second):
+		case c.waitPolicy == checkRequired && !(inRound && rw.out.Now-c.resultLastExpectedAt < time.Second):
 			return fmt.Sprintf("waiting for a second worker to compute micro-batches %v of step %d too", c.block, rw.results.step)
 		}
 	}
 	return ""
 }
 
-func describeDisagreement(n tree.Node, groups [][]string) string {
+func describeDisagreement(block tree.Node, workersByResult [][]string) string {
 	var ids []string
-	for _, group := range groups {
+	for _, group := range workersByResult {
 		ids = append(ids, group...)
 	}
-	return fmt.Sprintf("%s computed different sums of micro-batches %v", strings.Join(ids, " and "), n)
+	return fmt.Sprintf("%s computed different sums of micro-batches %v", strings.Join(ids, " and "), block)
 }

@@ -68,7 +68,7 @@ func TestAuditOfAllWaitsForASecondWorker(t *testing.T) {
 	s := newStory(t, 1, auditAll)
 	s.publishesNothing("nobody to compare with", s.sends("w1", 0, 4))
 	s.publishesNothing("nobody to compare with", s.pass(20*time.Second))
-	if _, waits := s.m.PlanStatus(); !strings.Contains(waits, "waiting for a second worker to compute micro-batches [0,4) of step 0 too") {
+	if _, waits := s.m.WorkerCountAndWaitReason(); !strings.Contains(waits, "waiting for a second worker to compute micro-batches [0,4) of step 0 too") {
 		t.Errorf("it waits: %q", waits)
 	}
 	s.workers = append(s.workers, "w2")
@@ -130,7 +130,7 @@ func TestTheOddOneIsQuarantined(t *testing.T) {
 	s.sends("w3", 2, 4)
 	var second, third string
 	for _, id := range []string{"w2", "w3"} {
-		if s.m.leader.results.wantedCopies[resultKey{id, tree.Node{Low: 0, High: 1}}] {
+		if s.m.leader.results.wantedRedundantCopies[resultKey{id, tree.Node{Low: 0, High: 1}}] {
 			second = id
 		} else {
 			third = id
@@ -140,7 +140,7 @@ func TestTheOddOneIsQuarantined(t *testing.T) {
 	s.expect("a third worker is asked", wants(got, third), []string{"[0,1)*"})
 	s.publishesNothing("before it has answered", got)
 	got = s.sends(third, 0, 1)
-	if got := s.m.leader.scheduler.plan.assigned.String(); strings.Contains(got, "w1") {
+	if got := s.m.leader.scheduler.plan.assignment.String(); strings.Contains(got, "w1") {
 		t.Errorf("the plan still has w1: %s", got)
 	}
 	if why, is := s.m.cfg.Quarantined.Has("w1", s.m.workers["w1"]); !is || !strings.Contains(why, "its sum of micro-batches [0,1) of step 1 differs from that of w2 and w3") {
@@ -200,7 +200,7 @@ func TestUndecidedCopiesEndTheJob(t *testing.T) {
 	if e := endOf(two.pass(tieBreakTimeout - time.Second)); e != nil {
 		t.Errorf("ended too early: %v", e)
 	}
-	if _, waits := two.m.PlanStatus(); !strings.Contains(waits, "w1 and w2 computed different sums of micro-batches [0,2): waiting for a third worker") {
+	if _, waits := two.m.WorkerCountAndWaitReason(); !strings.Contains(waits, "w1 and w2 computed different sums of micro-batches [0,2): waiting for a third worker") {
 		t.Errorf("it waits: %q", waits)
 	}
 	e := endOf(two.pass(2 * time.Second))
@@ -214,7 +214,7 @@ func TestUndecidedCopiesEndTheJob(t *testing.T) {
 	three.sends("w1", 0, 1)
 	var asked []string
 	for _, id := range []string{"w2", "w3"} {
-		if three.m.leader.results.wantedCopies[resultKey{id, n}] {
+		if three.m.leader.results.wantedRedundantCopies[resultKey{id, n}] {
 			asked = append(asked, id)
 		}
 	}
@@ -230,8 +230,8 @@ func TestUndecidedCopiesEndTheJob(t *testing.T) {
 
 // inLogAs has the log say that step 0 was committed, with this chain.
 func (s *story) inLogAs(chain digest.Sum) {
-	s.m.record.Committed = 1
-	s.m.cfg.CommittedChain = func(int) (digest.Sum, bool) { return chain, true }
+	s.m.jobRecord.Committed = 1
+	s.m.cfg.CommittedChainHashAfter = func(int) (digest.Sum, bool) { return chain, true }
 }
 
 // trueChain is the chain after the machine's step.
@@ -263,7 +263,7 @@ func TestTheLogTellsWhoIsWrong(t *testing.T) {
 }
 
 func (s *story) trueChainOf(r *api.StepRow) bool {
-	want, _ := s.m.cfg.CommittedChain(int(r.Step))
+	want, _ := s.m.cfg.CommittedChainHashAfter(int(r.Step))
 	return string(want[:]) == string(r.ChainNext)
 }
 

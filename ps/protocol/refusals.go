@@ -63,15 +63,15 @@ func (all jobRefusals) dropStale(fsm *control.FSM, known Workers, now time.Durat
 // updateRefusals records or clears a worker's inability to work on a job,
 // according to its heartbeat h. before is the worker's record from its previous
 // heartbeat, or nil.
-func (d *Dispatcher) updateRefusals(worker, job string, h *api.Hello, before *Worker) {
+func (d *Dispatcher) updateRefusals(worker, job string, h *api.Hello, previousRecord *Worker) {
 	// The worker has restarted, so an operator may have fixed its problem.
-	if before == nil || before.Heartbeat.Incarnation != h.Incarnation {
+	if previousRecord == nil || previousRecord.Heartbeat.Incarnation != h.Incarnation {
 		for _, workers := range d.refusals {
 			delete(workers, worker)
 		}
 	}
 	switch {
-	case h.Problem != "" && d.cfg.Machine(job) != nil && !d.cfg.mutations.ignoreWorkerRefusals:
+	case h.Problem != "" && d.cfg.JobMachineOf(job) != nil && !d.cfg.mutations.ignoreWorkerRefusals:
 		if d.refusals[job] == nil {
 			d.refusals[job] = map[string]workerRefusal{}
 		}
@@ -80,7 +80,7 @@ func (d *Dispatcher) updateRefusals(worker, job string, h *api.Hello, before *Wo
 			r.backoffDoublings = min(r.backoffDoublings+1, maxRefusalBackoffDoublings)
 		}
 		r.problem, r.excludedUntil = h.Problem, d.out.Now+minRefusalBackoff<<r.backoffDoublings
-		if k := d.cfg.Machine(job).trainState; h.Panicked && k != nil {
+		if k := d.cfg.JobMachineOf(job).trainState; h.Panicked && k != nil {
 			r.panicMessage, r.panicStep = h.Problem, k.Step()
 		}
 		d.refusals[job][worker] = r
@@ -92,7 +92,7 @@ func (d *Dispatcher) updateRefusals(worker, job string, h *api.Hello, before *Wo
 // panickedWorkers returns the sorted IDs of the workers that have panicked at a
 // job's current step.
 func (d *Dispatcher) panickedWorkers(job string) (workers []string) {
-	m := d.cfg.Machine(job)
+	m := d.cfg.JobMachineOf(job)
 	if m == nil || m.trainState == nil || len(d.refusals[job]) == 0 {
 		return nil
 	}

@@ -20,13 +20,13 @@ type replicaAcks struct {
 	// by replica ID.
 	receivedAt map[string]time.Duration
 
-	// countNonVoters is the test mutation that lets joining replicas count
+	// countNonVotersInQuorum is the test mutation that lets joining replicas count
 	// towards a quorum.
-	countNonVoters bool
+	countNonVotersInQuorum bool
 }
 
 func newReplicaAcks(m *membership, r mutations) replicaAcks {
-	return replicaAcks{members: m, byReplica: map[string]*api.Ack{}, receivedAt: map[string]time.Duration{}, countNonVoters: r.countNonVoters}
+	return replicaAcks{members: m, byReplica: map[string]*api.Ack{}, receivedAt: map[string]time.Duration{}, countNonVotersInQuorum: r.countNonVotersInQuorum}
 }
 
 func (r *replicaAcks) add(now time.Duration, a *api.Ack) {
@@ -47,7 +47,7 @@ func (r *replicaAcks) dropNonVoters() {
 // holds. The result is -1 until a quorum has acknowledged anything.
 func (r *replicaAcks) gradientsHeldByQuorum(localCount int) int {
 	counted := r.members.voters
-	if r.countNonVoters {
+	if r.countNonVotersInQuorum {
 		counted = slices.Concat(counted, r.members.nonVoters)
 	}
 	var have []int
@@ -102,7 +102,7 @@ func (r *replicaAcks) quorumAgreesOnInitialState(local digest.Sum) (ok bool, dis
 // and so are expected to receive the gradient broadcast.
 func (r *replicaAcks) activeFollowers(now time.Duration) (all []gradientReceiver) {
 	for _, id := range slices.Concat(r.members.otherVoters(), r.members.nonVoters) {
-		if a := r.byReplica[id]; a != nil && now-r.receivedAt[id] <= receiverStallTimeout {
+		if a := r.byReplica[id]; a != nil && now-r.receivedAt[id] <= broadcastReceiverStallTimeout {
 			all = append(all, gradientReceiver{id, a.Received})
 		}
 	}

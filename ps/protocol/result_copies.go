@@ -9,10 +9,10 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// requestCopy makes the leader keep a worker's result for block n even if
+// markRedundantCopyWanted makes the leader keep a worker's result for block n even if
 // another worker's result arrives first, so that the two can be compared.
-func (c *stepResults) requestCopy(worker string, n tree.Node) {
-	c.wantedCopies[resultKey{worker, n}] = true
+func (c *stepResults) markRedundantCopyWanted(worker string, n tree.Node) {
+	c.wantedRedundantCopies[resultKey{worker, n}] = true
 }
 
 // groupWorkersByResult groups the workers that have sent a result for block n,
@@ -31,7 +31,7 @@ func (c *stepResults) groupWorkersByResult(n tree.Node) (groups [][]string) {
 		}
 	}
 	content := (*blockResult).digest
-	if c.floatsPerPrediction > 0 && !c.mutations.compareMissingPredictions && slices.ContainsFunc(slices.Collect(maps.Values(found)), lacksPredictions) {
+	if c.floatsPerPrediction > 0 && !c.mutations.missingPredictionsMismatch && slices.ContainsFunc(slices.Collect(maps.Values(found)), lacksPredictions) {
 		content = func(n *blockResult) digest.Gradient { return digest.OfGradient(nil, n.lossAndCounts) }
 	}
 	for id := range sortedKeys(found) {
@@ -58,8 +58,8 @@ func (c *stepResults) acceptResultOf(worker string, n tree.Node) {
 func (c *stepResults) dropResultsOf(worker string) {
 	maps.DeleteFunc(c.accepted, func(_ tree.Node, n *blockResult) bool { return n.worker == worker })
 	maps.DeleteFunc(c.redundantCopies, func(p resultKey, _ *blockResult) bool { return p.worker == worker })
-	maps.DeleteFunc(c.incomplete, func(p resultKey, _ *incomingResult) bool { return p.worker == worker })
-	maps.DeleteFunc(c.wantedCopies, func(p resultKey, _ bool) bool { return p.worker == worker })
+	maps.DeleteFunc(c.partlyReceived, func(p resultKey, _ *incomingResult) bool { return p.worker == worker })
+	maps.DeleteFunc(c.wantedRedundantCopies, func(p resultKey, _ bool) bool { return p.worker == worker })
 	// Where a dropped result was the accepted one, accept another worker's
 	// redundant copy instead.
 	for _, p := range slices.SortedFunc(maps.Keys(c.redundantCopies), compareResultKeys) {
@@ -73,12 +73,12 @@ func compareResultKeys(a, b resultKey) int {
 	return cmp.Or(cmp.Compare(a.worker, b.worker), cmp.Compare(a.block.Low, b.block.Low), cmp.Compare(a.block.High, b.block.High))
 }
 
-// totalWithoutWorker returns the step's sum as it would be if other workers'
+// sumReplacingWorkerResults returns the step's sum as it would be if other workers'
 // copies replaced a suspect worker's results. The suspect's result stays where
 // agreed reports that a second worker confirms it. The sum always uses a result
-// for exactly the disputed block. totalWithoutWorker returns nil if some block
+// for exactly the disputed block. sumReplacingWorkerResults returns nil if some block
 // has no replacement.
-func (c *stepResults) totalWithoutWorker(worker string, disputed tree.Node, agreed func(tree.Node) bool) (root *blockResult) {
+func (c *stepResults) sumReplacingWorkerResults(worker string, disputed tree.Node, agreed func(tree.Node) bool) (root *blockResult) {
 	others := slices.SortedFunc(maps.Keys(c.redundantCopies), compareResultKeys)
 	pick := func(n tree.Node) *blockResult {
 		if n != disputed && n.Low <= disputed.Low && disputed.High <= n.High {
@@ -97,6 +97,6 @@ func (c *stepResults) totalWithoutWorker(worker string, disputed tree.Node, agre
 	if !c.isCoveredBy(c.rootBlock(), func(n tree.Node) bool { return pick(n) != nil }) {
 		return nil
 	}
-	var shares []contribution
+	var shares []blockContribution
 	return c.sumSubtree(c.rootBlock(), pick, &shares)
 }

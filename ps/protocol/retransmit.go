@@ -49,7 +49,7 @@ func (s *scheduler) requestLostResults(copies func(worker string) []tree.Node) {
 		if !followsCurrentPlan || !idleAtCurrentStep {
 			continue
 		}
-		since, wait := max(s.workStartedAt(), s.progress.lastChunkAtByWorker[id], s.progress.requestedAtByWorker[id]), initialRetransmitTimeout
+		since, wait := max(s.earliestWorkStartTime(), s.progress.lastChunkAtByWorker[id], s.progress.redundantRequestAtByWorker[id]), initialRetransmitTimeout
 		if before != nil && before.requestedAt >= since {
 			since, wait = before.requestedAt, before.timeout
 		}
@@ -62,14 +62,14 @@ func (s *scheduler) requestLostResults(copies func(worker string) []tree.Node) {
 // requestMissingBlocks asks a worker for all results that it still owes: the
 // given redundant copies, and the missing parts of its planned share. It
 // reports whether it has requested anything.
-func (s *scheduler) requestMissingBlocks(id string, copies []tree.Node) bool {
+func (s *scheduler) requestMissingBlocks(workerID string, copies []tree.Node) bool {
 	for _, n := range copies {
-		s.sendBlockRequest(id, n, true)
+		s.sendBlockRequest(workerID, n, true)
 	}
 	owes := len(copies) > 0
-	for _, n := range s.missingBlocks(s.plan.assigned.BlocksOf(id)) {
+	for _, n := range s.missingBlocks(s.plan.assignment.BlocksOf(workerID)) {
 		if !slices.Contains(copies, n) {
-			s.sendBlockRequest(id, n, false)
+			s.sendBlockRequest(workerID, n, false)
 			owes = true
 		}
 	}
@@ -78,21 +78,21 @@ func (s *scheduler) requestMissingBlocks(id string, copies []tree.Node) bool {
 
 // sendBlockRequest asks a worker for its result for block n. If redundant is
 // set, the leader wants the result even if it already has another worker's.
-func (s *scheduler) sendBlockRequest(id string, n tree.Node, redundant bool) {
-	s.out.Send(bus.WorkerInbox(s.out.ClusterID, id), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
+func (s *scheduler) sendBlockRequest(workerID string, n tree.Node, redundant bool) {
+	s.out.Send(bus.WorkerInboxSubject(s.out.ClusterID, workerID), &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{
 		Step: uint64(s.results.step), Low: uint32(n.Low), High: uint32(n.High), Copy: redundant,
 	}}})
 }
 
-// handleLossProbe responds to a probe that a worker has sent behind the chunks
+// handleChunkLossProbe responds to a probe that a worker has sent behind the chunks
 // of a result. Messages on one route stay in order, so any of those chunks that
 // has not arrived is lost. The response tells the worker whether to resend.
-func (l *leader) handleLossProbe(worker string, p *api.Probe) error {
+func (l *leader) handleChunkLossProbe(worker string, p *api.Probe) error {
 	if !l.isCollecting() || p.Step != uint64(l.results.step) {
 		return bus.WrongStep
 	}
 	c := &api.Credit{Step: p.Step, Low: p.Low, High: p.High}
-	c.Chunks = uint32(l.results.chunksAccountedFor(resultKey{worker, tree.Node{Low: int(p.Low), High: int(p.High)}}, int(p.Sent)))
+	c.Chunks = uint32(l.results.chunksNeedingNoResend(resultKey{worker, tree.Node{Low: int(p.Low), High: int(p.High)}}, int(p.Sent)))
 	if c.Chunks < p.Sent {
 		c.Lost = p.Attempt
 		if r := l.scheduler.progress.retransmitByWorker[worker]; r != nil {

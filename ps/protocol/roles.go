@@ -22,11 +22,11 @@ const (
 	// minWorkersForAudits is how many active workers a job with audits keeps:
 	// two to compare results, and a third to break a tie.
 	minWorkersForAudits = 3
-	// probeNewWorkersAfter is how long a job must have run before new workers
+	// jobAgeToRequireLinkProbes is how long a job must have run before new workers
 	// have to wait for a bandwidth probe of their link. Over a slow link, a
 	// worker's first step could take minutes. Spares inherited from a former
 	// leader always wait for a probe.
-	probeNewWorkersAfter = 2 * time.Second
+	jobAgeToRequireLinkProbes = 2 * time.Second
 )
 
 // minActiveWorkers returns how many workers a job keeps computing even if fewer
@@ -38,18 +38,18 @@ func minActiveWorkers(submit *api.JobSubmit) int {
 	return max(1, int(submit.WorkersMin))
 }
 
-// updateRoles passes the workers' current speeds, links and health to the
+// updateWorkerRoles passes the workers' current speeds, links and health to the
 // selector, which decides who computes from the given step on.
-func (s *scheduler) updateRoles(step int) {
+func (s *scheduler) updateWorkerRoles(step int) {
 	units, minWorkers := steptime.WorkUnitsPerStep(s.job.Recipe), minActiveWorkers(s.submission)
 	c := selection.JobView{
-		Now: s.out.Now, Step: step, Batch: s.batchCostsAt(step), RequiresLeaderReduce: s.leaderMustSum, AuditsEnabled: s.submission.Audit > 0, LinkProbePending: s.isProbePending(),
-		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxWorkers), cmp.Or(s.maxLeaderSumWorkers, maxWorkers)),
+		Now: s.out.Now, Step: step, Batch: s.costModelForStep(step), RequiresLeaderReduce: s.leaderMustSum, AuditsEnabled: s.submission.Audit > 0, LinkProbePending: s.isBandwidthScanPending(),
+		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxTrackedWorkers), cmp.Or(s.maxLeaderSumWorkers, maxTrackedWorkers)),
 		MaxUsefulWorkers: max(minWorkers, units+int(math.Ceil(float64(s.submission.Audit)*float64(units)))),
 		StepsLeftInStage: s.job.Recipe.StageAt(step).End - s.job.StepSequence.TrainingBefore(step),
 	}
-	started := s.firstPublishedAt > 0 && s.out.Now-s.firstPublishedAt > probeNewWorkersAfter
-	stepping := s.results == nil || s.out.Now-s.progress.startedAt < minTimeLeftForScan+stragglerTimeFactor*s.lastStepDuration
+	started := s.firstPublishedAt > 0 && s.out.Now-s.firstPublishedAt > jobAgeToRequireLinkProbes
+	stepping := s.results == nil || s.out.Now-s.progress.startedAt < minJobTimeLeftForBandwidthScan+stragglerTimeFactor*s.lastStepDuration
 	newWorkersMayWait := stepping && !s.job.Recipe.Local()
 	waitsForProbes := newWorkersMayWait && (c.LinkProbePending || s.prober.canAffordScan(s))
 	rated, _ := s.describeWorkersWithSpeeds(slices.Sorted(maps.Keys(s.workers)), step)
@@ -61,17 +61,17 @@ func (s *scheduler) updateRoles(step int) {
 			reached = step
 		}
 		mustBeProbedFirst := waitsForProbes && (started || w.Heartbeat.Reserve)
-		isPlanned := len(s.plan.sampledWorkers) == 0 && containsSorted(s.plan.eligibleWorkers, r.ID)
+		isPlanned := len(s.plan.speedSamplingWorkers) == 0 && containsSorted(s.plan.eligibleWorkers, r.ID)
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker:                   r,
 			Incarnation:              w.Heartbeat.Incarnation,
-			IsAvailable:              healthy || w.Heartbeat.Reserve && s.isAliveAndCapable(r.ID),
+			HasOrCanFetchTrainState:  healthy || w.Heartbeat.Reserve && s.isAliveAndCapable(r.ID),
 			HasTrainState:            healthy && !w.Heartbeat.Reserve,
 			AwaitsLinkProbe:          mustBeProbedFirst && s.prober.needsFirstProbe(s, r.ID),
 			SpeedIsGuess:             s.isSpeedUnknown(r.ID),
 			BestSecondsPerMicroBatch: r.SecondsPerMicroBatch * w.speed.bestTrainSecondsPerExample / cmp.Or(w.speed.trainSecondsPerExample, 1),
-			StateStep:                reached,
-			HasNoMicroBatches:        isPlanned && s.plan.assigned.BlocksOf(r.ID) == nil,
+			TrainStateStep:           reached,
+			HasNoMicroBatches:        isPlanned && s.plan.assignment.BlocksOf(r.ID) == nil,
 		})
 	}
 	s.selector.Update(c)
@@ -82,12 +82,12 @@ func (s *scheduler) updateRoles(step int) {
 // the job loaded, but holds no training state and receives no gradients.
 // Workers of the first release do not support standby.
 func (s *scheduler) updateStandbyWorkers(step int) {
-	idle, holds := s.selector.WorkersNeedingNoState(), func(w selection.Worker) bool { return w.HasTrainState && !s.isOnStandby(w.ID) }
+	idle, holds := s.selector.WorkersNeedingNoTrainState(), func(w selection.Worker) bool { return w.HasTrainState && !s.isOnStandby(w.ID) }
 	idle = append(lists.Where(idle, holds), slices.DeleteFunc(idle, holds)...)
 	// A worker that fetches the state can buffer only a few gradients
 	// meanwhile, and steps may be much faster than the fetch. So spares start
 	// fetching only shortly before they are needed.
-	holders, fetchers := s.stateHolderCount(step, math.MaxInt), s.stateHolderCount(step, state.MaxBufferedGradients)
+	holders, fetchers := s.wantedStateHolderCount(step, math.MaxInt), s.wantedStateHolderCount(step, state.MaxBufferedGradients)
 	var ids []string
 	for i, w := range idle {
 		rank := len(s.workers) - len(idle) + i
@@ -107,23 +107,25 @@ func (s *scheduler) updateStandbyWorkers(step int) {
 	}
 }
 
-func (s *scheduler) isOnStandby(id string) bool { return containsSorted(s.plan.standbyWorkers, id) }
+func (s *scheduler) isOnStandby(workerID string) bool {
+	return containsSorted(s.plan.standbyWorkers, workerID)
+}
 
-// stateHolderCount returns how many workers, including spares, should hold the
+// wantedStateHolderCount returns how many workers, including spares, should hold the
 // training state at a step. All workers should if they are about to share the
 // extraction of frozen-layer features. The workers of the next training stage
 // should if that stage begins within withinSteps, and receiving the gradients
 // until then is cheaper than downloading the parameters.
-func (s *scheduler) stateHolderCount(step, withinSteps int) int {
+func (s *scheduler) wantedStateHolderCount(step, withinSteps int) int {
 	recipe, form := &s.job.Recipe, s.gradientLayouts().ForStep(step)
 	next := recipe.StageAt(step).Index + 1
 	switch {
 	case s.awaitsFeatureExtraction(form):
-		return maxWorkers
+		return maxTrackedWorkers
 	case next >= len(recipe.Stages) || s.selector.StepsLeftInStage > min(withinSteps, form.Params/form.Len(recipe.Batch)):
 		return 0
 	case s.awaitsFeatureExtraction(s.gradientLayouts().ForStage(next)):
-		return maxWorkers
+		return maxTrackedWorkers
 	}
 	return s.selector.MaxUsefulWorkers
 }
@@ -132,21 +134,21 @@ func (s *scheduler) stateHolderCount(step, withinSteps int) int {
 // layout freezes the first layers, and has not published a step yet. Before
 // that step, all workers that hold the training state share the work of caching
 // those layers' outputs.
-func (s *scheduler) awaitsFeatureExtraction(form *gradient.Form) bool {
-	return form != s.lastPublishedLayout && form.Unfrozen(1) == 0
+func (s *scheduler) awaitsFeatureExtraction(gradientLayout *gradient.Form) bool {
+	return gradientLayout != s.lastPublishedGradientLayout && gradientLayout.Unfrozen(1) == 0
 }
 
-// enterStage switches to the training stage with the given gradient layout, and
+// switchTrainingStage switches to the training stage with the given gradient layout, and
 // reports whether that is a change. A change discards all measured speeds,
 // because another set of frozen layers gives steps another cost.
-func (s *scheduler) enterStage(form *gradient.Form) bool {
-	before := s.stageLayout
-	s.stageLayout = form
-	if before == nil || before == form {
+func (s *scheduler) switchTrainingStage(gradientLayout *gradient.Form) bool {
+	before := s.stageGradientLayout
+	s.stageGradientLayout = gradientLayout
+	if before == nil || before == gradientLayout {
 		return false
 	}
 	s.selector.ResetForNewStage()
-	s.speeds = stageSpeeds{}
+	s.speeds = stageWorkerSpeeds{}
 	// Clearing the list makes the next replan divide the micro-batches
 	// again.
 	s.plan.eligibleWorkers = nil
@@ -161,8 +163,8 @@ func (s *scheduler) enterStage(form *gradient.Form) bool {
 // A worker whose speed is only being sampled is expected to be late, and does
 // not count.
 func (s *scheduler) recallSparesIfStuck(straggler string) {
-	limit := workerLagTimeout + 2*s.stragglerTimeout(straggler, s.expectedDuration(straggler, s.plan.assigned.BlocksOf(straggler)))
-	if s.liveness.timedOut(s.workStartedAt(), limit) && !containsSorted(s.plan.sampledWorkers, straggler) {
+	limit := workerLagTimeout + 2*s.stragglerTimeout(straggler, s.expectedDuration(straggler, s.plan.assignment.BlocksOf(straggler)))
+	if s.liveness.timedOut(s.earliestWorkStartTime(), limit) && !containsSorted(s.plan.speedSamplingWorkers, straggler) {
 		s.selector.RecallSpares()
 	}
 }

@@ -17,7 +17,7 @@ import (
 // each worker with blocks.
 func (s *story) takeSteps(steps int, computes func(id string) time.Duration, overhead time.Duration) {
 	for range steps {
-		plan := slices.Clone(s.m.leader.scheduler.plan.assigned)
+		plan := slices.Clone(s.m.leader.scheduler.plan.assignment)
 		longest := time.Duration(0)
 		for _, a := range plan {
 			longest = max(longest, computes(a.WorkerID)*time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks)))
@@ -40,7 +40,7 @@ func computing(d time.Duration) func(string) time.Duration {
 // roles says which workers have blocks, and which stand by.
 func (s *story) roles() string {
 	var active []string
-	for _, a := range s.m.leader.scheduler.plan.assigned {
+	for _, a := range s.m.leader.scheduler.plan.assignment {
 		active = append(active, a.WorkerID)
 	}
 	return fmt.Sprint(active, s.m.leader.scheduler.plan.standbyWorkers)

@@ -32,15 +32,15 @@ func (s *scheduler) isCollectingRound(step int) bool {
 	return s.job.Recipe.Local() && isCollecting && !s.isEvaluationStep()
 }
 
-// workersToAwait returns how many workers must be ready before the first round
+// minWorkersForFirstRound returns how many workers must be ready before the first round
 // of local SGD is planned, given that ready of them are. Without the wait, the
 // first ready worker would get the whole round. The result is 0 for other jobs,
 // and after firstRoundWorkerWait.
-func (s *scheduler) workersToAwait(ready int) (workers int) {
+func (s *scheduler) minWorkersForFirstRound(ready int) (workers int) {
 	if ready == 0 {
-		s.plan.noWorkerReadyAt = s.out.Now
+		s.plan.lastTimeNoWorkerWasReady = s.out.Now
 	}
-	if !s.job.Recipe.Local() || s.out.Now-s.plan.noWorkerReadyAt >= firstRoundWorkerWait {
+	if !s.job.Recipe.Local() || s.out.Now-s.plan.lastTimeNoWorkerWasReady >= firstRoundWorkerWait {
 		return 0
 	}
 	for id, w := range s.workers {
@@ -55,25 +55,25 @@ func (s *scheduler) workersToAwait(ready int) (workers int) {
 // middle of a round of local SGD, while the other workers keep their
 // micro-batches. A worker that was only briefly silent gets its original share
 // back.
-func (s *scheduler) repairRoundPlan(ids []string, step int) {
+func (s *scheduler) repairRoundPlan(workerIDs []string, step int) {
 	if s.plan.originalRoundAssignment == nil {
-		s.plan.originalRoundAssignment = s.plan.assigned
+		s.plan.originalRoundAssignment = s.plan.assignment
 	}
-	workers, _ := s.describeWorkersWithSpeeds(ids, step)
+	workers, _ := s.describeWorkersWithSpeeds(workerIDs, step)
 	// Always revise the plan, because a new worker must be part of the
 	// all-reduce before it can back up another one.
 	s.beginPlanRevision(step)
-	s.setPlan(ids, s.batchShape().ReassignLostBlocks(s.plan.originalRoundAssignment, workers), step)
+	s.setPlan(workerIDs, s.batchShape().ReassignLostBlocks(s.plan.originalRoundAssignment, workers), step)
 }
 
 // roundTimeout returns the longest time that a worker may need to compute the
 // whole current round of local SGD. It returns 0 if the current step is not
 // such a round.
-func (s *scheduler) roundTimeout(id string) time.Duration {
+func (s *scheduler) roundTimeout(workerID string) time.Duration {
 	if !s.isCollectingRound(s.results.step) {
 		return 0
 	}
-	return cmp.Or(stragglerTimeFactor*s.expectedDuration(id, []tree.Node{s.results.rootBlock()}), unmeasuredRoundTimeout)
+	return cmp.Or(stragglerTimeFactor*s.expectedDuration(workerID, []tree.Node{s.results.rootBlock()}), unmeasuredRoundTimeout)
 }
 
 // anyWorkerInEarlierRound reports whether some worker is still computing an
@@ -89,15 +89,15 @@ func (s *scheduler) anyWorkerInEarlierRound(since time.Duration) bool {
 	return false
 }
 
-// RoundInProgress reports whether workers are computing a round of local SGD
+// IsLocalSGDRoundInProgress reports whether workers are computing a round of local SGD
 // that is not overdue. It is false unless this replica is the leader.
-func (m *Machine) RoundInProgress() bool {
-	if !m.isWaitingForWorkers() {
+func (m *Machine) IsLocalSGDRoundInProgress() bool {
+	if !m.isAwaitingWorkerResults() {
 		return false
 	}
 	s := &m.leader.scheduler
 	return slices.ContainsFunc(s.plan.eligibleWorkers, func(id string) bool {
 		w := s.workers[id]
-		return s.isHealthy(id) && !w.Heartbeat.Idle && m.out.Now-s.workStartedAt() < s.roundTimeout(id)
+		return s.isHealthy(id) && !w.Heartbeat.Idle && m.out.Now-s.earliestWorkStartTime() < s.roundTimeout(id)
 	})
 }

@@ -31,14 +31,14 @@ const (
 	// is used only if its predicted step time is at most this fraction of the
 	// current plan's.
 	maxRebalancedStepTimeRatio = 0.9
-	// joinBatchDelayPerWorker is the minimum time between two plans that add
+	// joinDelayPerExistingWorker is the minimum time between two plans that add
 	// workers, for each worker already in the plan. A new plan costs more in a
 	// larger cluster, so more new workers are batched into one.
-	joinBatchDelayPerWorker = 2 * time.Millisecond
-	// maxJoinBatchDelay caps how long new workers wait to be added to the plan.
+	joinDelayPerExistingWorker = 2 * time.Millisecond
+	// maxWorkerJoinDelay caps how long new workers wait to be added to the plan.
 	// After a second they would report that the other workers do not accept
 	// their connections.
-	maxJoinBatchDelay = 500 * time.Millisecond
+	maxWorkerJoinDelay = 500 * time.Millisecond
 )
 
 // scheduler decides which worker computes which micro-batches of a job. It owns
@@ -63,7 +63,7 @@ type scheduler struct {
 	quarantine  Quarantine
 	liveness    failureDetector
 	members     *membership
-	profiles    *Profiles
+	profiles    *WorkerProfiles
 	// lastPlanVersion points to the highest plan version that this replica has
 	// issued. All jobs share the counter, and it only grows.
 	lastPlanVersion *uint64
@@ -77,7 +77,7 @@ type scheduler struct {
 	// first real one. It is at most *lastPlanVersion.
 	outgoingPlanVersion uint64
 	plan                workPlan
-	selector            selection.Selector
+	selector            selection.WorkerSelector
 	// loggedSpareReasons has the reason that the job's log has last given for
 	// each spare worker, to avoid repeating it.
 	loggedSpareReasons map[string]selection.SpareReason
@@ -88,23 +88,23 @@ type scheduler struct {
 	// all-reduce is unavailable and the leader must hold all their partial
 	// gradients. Zero means no limit.
 	maxLeaderSumWorkers int
-	speeds              stageSpeeds
+	speeds              stageWorkerSpeeds
 	prober              bandwidthProber
-	connectivity        connectivity
-	// stageLayout is the gradient layout of the training stage that is being
+	connectivity        connectivityTracker
+	// stageGradientLayout is the gradient layout of the training stage that is being
 	// planned. The pointer identifies the stage.
-	stageLayout *gradient.Form
-	// lastPublishedLayout is the gradient layout of the last published step. It
-	// differs from stageLayout until a new training stage has published its
+	stageGradientLayout *gradient.Form
+	// lastPublishedGradientLayout is the gradient layout of the last published step. It
+	// differs from stageGradientLayout until a new training stage has published its
 	// first step.
-	lastPublishedLayout *gradient.Form
+	lastPublishedGradientLayout *gradient.Form
 	// results holds the workers' results for the current step. It is nil before
 	// the first step.
 	results  *stepResults
 	progress stepProgress
-	// reassignmentTextByWorker has a status text for each worker that has left
+	// reassignmentTextByLostWorker has a status text for each worker that has left
 	// the plan, which says who took over its micro-batches.
-	reassignmentTextByWorker map[string]string
+	reassignmentTextByLostWorker map[string]string
 	// barrierWaitByWorker has the total time that each worker has waited for
 	// slower workers after sending its own results.
 	barrierWaitByWorker map[string]time.Duration
@@ -130,13 +130,13 @@ type workPlan struct {
 	// needsAnnouncement is true while this version of the plan has not been
 	// sent to the workers.
 	needsAnnouncement bool
-	assigned          division.Plan
+	assignment        division.Plan
 	// originalRoundAssignment is the assignment with which the current round of
 	// local SGD began, if it has been repaired since. Otherwise it is nil.
 	originalRoundAssignment division.Plan
-	// sampledWorkers are the sorted IDs of the workers that get a minimal share
+	// speedSamplingWorkers are the sorted IDs of the workers that get a minimal share
 	// only to have their speed measured.
-	sampledWorkers []string
+	speedSamplingWorkers []string
 	// standbyWorkers are the sorted IDs of the spare workers that hold no
 	// training state and receive no gradients.
 	standbyWorkers []string
@@ -163,40 +163,40 @@ type workPlan struct {
 	// balanceCheckedAt is when the plan was last checked against the workers'
 	// measured speeds.
 	balanceCheckedAt time.Duration
-	// shortageReason tells users why too few workers are ready for the job. It
+	// workerShortageReason tells users why too few workers are ready for the job. It
 	// is "" if there are enough.
-	shortageReason string
-	// shortageSince is when the job began to have too few ready workers.
-	shortageSince time.Duration
-	// noWorkerReadyAt is the last time, before the first plan, at which no
+	workerShortageReason string
+	// workerShortageSince is when the job began to have too few ready workers.
+	workerShortageSince time.Duration
+	// lastTimeNoWorkerWasReady is the last time, before the first plan, at which no
 	// worker was ready. The wait for more workers counts from then.
-	noWorkerReadyAt time.Duration
+	lastTimeNoWorkerWasReady time.Duration
 }
 
 // isChunkOwner reports whether the plan's all-reduce makes a worker sum some
 // chunks of the gradient.
-func (p *workPlan) isChunkOwner(id string) bool {
-	i, is := p.allReduceIndexByWorker[id]
+func (p *workPlan) isChunkOwner(workerID string) bool {
+	i, is := p.allReduceIndexByWorker[workerID]
 	return is && i < int(p.allReduceLayout.Owners)
 }
 
 // isHealthy reports whether a worker can be given micro-batches: it is alive
 // and capable, holds the training state, and has not lagged behind the leader's
 // step for long.
-func (s *scheduler) isHealthy(id string) bool {
-	w := s.workers[id]
-	return s.isAliveAndCapable(id) && w.Heartbeat.Ready && w.HeartbeatAt-w.caughtUpAt <= max(workerLagTimeout, 4*s.meanPublishInterval)
+func (s *scheduler) isHealthy(workerID string) bool {
+	w := s.workers[workerID]
+	return s.isAliveAndCapable(workerID) && w.Heartbeat.Ready && w.HeartbeatAt-w.lastCaughtUpAt <= max(workerLagTimeout, 4*s.meanPublishInterval)
 }
 
 // isAliveAndCapable reports whether a worker is alive, is assigned to this job,
 // and is neither quarantined nor otherwise unable to compute it. The worker
 // need not hold the training state yet.
-func (s *scheduler) isAliveAndCapable(id string) bool {
-	w := s.workers[id]
+func (s *scheduler) isAliveAndCapable(workerID string) bool {
+	w := s.workers[workerID]
 	if w == nil || s.liveness.isFailed(w) {
 		return false
 	}
-	_, quarantined := s.quarantine.Has(id, w)
+	_, quarantined := s.quarantine.Has(workerID, w)
 	canComputeJob := w.UnfitReason() == "" && !w.isTooOldFor(s.metricsMode)
 	return w.Job == s.job.ID && canComputeJob && !quarantined
 }
@@ -213,9 +213,9 @@ func (s *scheduler) eligibleWorkers() (ids []string) {
 	return ids
 }
 
-// workersCatchingUp returns the live workers that are not eligible for work,
+// receiveOnlyWorkers returns the live workers that are not eligible for work,
 // but must still receive the gradients to keep their training state current.
-func (s *scheduler) workersCatchingUp(eligible []string) (ids []string) {
+func (s *scheduler) receiveOnlyWorkers(eligible []string) (ids []string) {
 	for id := range sortedKeys(s.workers) {
 		w := s.workers[id]
 		if containsSorted(eligible, id) || w.Job != s.job.ID || w.UnfitReason() != "" {
@@ -228,7 +228,9 @@ func (s *scheduler) workersCatchingUp(eligible []string) (ids []string) {
 	return ids
 }
 
-func (s *scheduler) hasSlowLink(id string) bool { return s.prober.links.linkOf(id).IsSlow() }
+func (s *scheduler) hasSlowLink(workerID string) bool {
+	return s.prober.links.linkOf(workerID).IsSlow()
+}
 
 // containsSorted reports whether the sorted list ids contains id, by binary
 // search.
@@ -242,78 +244,78 @@ func containsSorted(ids []string, id string) bool {
 // old plan stays, because the workers may only be silent for a moment. step is
 // the next step to compute, and committed is the number of committed steps.
 func (s *scheduler) replan(step, committed int) {
-	s.updateRoles(step)
+	s.updateWorkerRoles(step)
 	s.updateStandbyWorkers(step)
 	ids := s.eligibleWorkers()
 	minWorkers := 1
 	// The job's minimum number of workers applies only before its first
 	// step. After that it continues with the remaining workers.
 	if s.plan.version == 0 && committed == 0 && step == 0 {
-		minWorkers = max(minWorkers, int(s.submission.WorkersMin), s.workersToAwait(len(ids)))
+		minWorkers = max(minWorkers, int(s.submission.WorkersMin), s.minWorkersForFirstRound(len(ids)))
 	}
 	if len(ids) < minWorkers {
-		if s.plan.shortageReason == "" {
-			s.plan.shortageSince = s.out.Now
+		if s.plan.workerShortageReason == "" {
+			s.plan.workerShortageSince = s.out.Now
 		}
-		s.plan.shortageReason = fmt.Sprintf("waiting for workers: %d of %d are ready%s", len(ids), minWorkers, s.unfitWorkerNote())
+		s.plan.workerShortageReason = fmt.Sprintf("waiting for workers: %d of %d are ready%s", len(ids), minWorkers, s.unfitWorkerNote())
 		return
 	}
-	s.plan.shortageReason = ""
-	if slices.Equal(ids, s.plan.eligibleWorkers) || s.shouldBatchJoins(ids) {
+	s.plan.workerShortageReason = ""
+	if slices.Equal(ids, s.plan.eligibleWorkers) || s.shouldDelayAddingWorkers(ids) {
 		return
 	}
 	s.plan.workersChangedAt = s.out.Now
 	if text := job.Uneven(s.job.Recipe.MicroBatches, len(ids)); text != "" && len(ids) != len(s.plan.eligibleWorkers) {
 		s.out.Log(logs.Event("shares are uneven", zap.Int("step", step)), "%s", text)
 	}
-	if s.isCollectingRound(step) && len(s.plan.assigned) > 0 {
+	if s.isCollectingRound(step) && len(s.plan.assignment) > 0 {
 		s.repairRoundPlan(ids, step)
 	} else {
 		s.assignFromScratch(ids, step)
 	}
 }
 
-// shouldBatchJoins reports whether new workers should wait a little, so that
+// shouldDelayAddingWorkers reports whether new workers should wait a little, so that
 // one plan can add many of them. Each new plan is sent to every worker, lists
 // all the others, and restarts the step's all-reduce. Removing a worker is
 // never delayed.
-func (s *scheduler) shouldBatchJoins(ids []string) bool {
+func (s *scheduler) shouldDelayAddingWorkers(workerIDs []string) bool {
 	before := s.plan.eligibleWorkers
-	return len(ids) < 2*len(before) && s.out.Now-s.plan.workersChangedAt < min(time.Duration(len(before))*joinBatchDelayPerWorker, maxJoinBatchDelay) &&
-		!slices.ContainsFunc(before, func(id string) bool { return !containsSorted(ids, id) })
+	return len(workerIDs) < 2*len(before) && s.out.Now-s.plan.workersChangedAt < min(time.Duration(len(before))*joinDelayPerExistingWorker, maxWorkerJoinDelay) &&
+		!slices.ContainsFunc(before, func(id string) bool { return !containsSorted(workerIDs, id) })
 }
 
 // assignFromScratch divides the micro-batches among the given workers from a
 // step on, without regard to the current assignment.
-func (s *scheduler) assignFromScratch(ids []string, step int) {
-	workers, _ := s.describeWorkersWithSpeeds(ids, step)
-	s.plan.originalRoundAssignment, s.plan.sampledWorkers = nil, s.workersToSample(ids)
-	if len(s.plan.sampledWorkers) > 0 {
-		s.setPlan(ids, s.batchCostsAt(step).SpeedSamplingPlan(workers, func(w division.Worker) bool { return containsSorted(s.plan.sampledWorkers, w.ID) }), step)
+func (s *scheduler) assignFromScratch(workerIDs []string, step int) {
+	workers, _ := s.describeWorkersWithSpeeds(workerIDs, step)
+	s.plan.originalRoundAssignment, s.plan.speedSamplingWorkers = nil, s.workersNeedingSpeedSample(workerIDs)
+	if len(s.plan.speedSamplingWorkers) > 0 {
+		s.setPlan(workerIDs, s.costModelForStep(step).SpeedSamplingPlan(workers, func(w division.Worker) bool { return containsSorted(s.plan.speedSamplingWorkers, w.ID) }), step)
 		return
 	}
-	s.setPlan(ids, s.fasterPlanOr(ids, s.batchShape().EvenPlan(workers), step), step)
+	s.setPlan(workerIDs, s.fasterPlanIfWorthwhile(workerIDs, s.batchShape().EvenPlan(workers), step), step)
 }
 
-func (s *scheduler) batchShape() division.Batch {
-	return division.Batch{MicroBatchCount: s.job.Recipe.MicroBatches, MinMicroBatchesPerBlock: s.job.Recipe.Unit()}
+func (s *scheduler) batchShape() division.StepCostModel {
+	return division.StepCostModel{MicroBatchCount: s.job.Recipe.MicroBatches, MinMicroBatchesPerBlock: s.job.Recipe.Unit()}
 }
 
-// batchCostsAt returns the batch's shape together with the transfer times of
+// costModelForStep returns the batch's shape together with the transfer times of
 // the given step's gradient, from which package division predicts how long a
 // plan's steps take.
-func (s *scheduler) batchCostsAt(step int) division.Batch {
+func (s *scheduler) costModelForStep(step int) division.StepCostModel {
 	b, form := s.batchShape(), s.gradientLayouts().ForStep(step)
-	b.FastestLinkSeconds, b.ReplicaCount = s.prober.links.fastLinkSeconds(s.denseGradientBytes(step)), len(s.members.voters)+len(s.members.nonVoters)
-	b.LeaderLinkSeconds = slowLinkSeconds(s.prober.links.leaderLink(), s.denseGradientBytes(step))
-	b.FactorToDenseSizeRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
+	b.FastestLinkGradientSeconds, b.ReplicaCount = s.prober.links.fastLinkTransferSeconds(s.denseGradientBytes(step)), len(s.members.voters)+len(s.members.nonVoters)
+	b.SlowLeaderLinkGradientSeconds = slowLinkTransferSeconds(s.prober.links.leaderLink(), s.denseGradientBytes(step))
+	b.GradientFactorsToDenseRatio = float64(form.Len(s.job.Recipe.Batch)-form.Sums) / float64(max(1, form.Sums))
 	if s.results != nil {
 		b.SendSecondsPerPartial = s.denseGradientTransferSeconds()
 	}
 	// The observed transfers may have been delayed by one slow link, so the
 	// probed rate of a fast link caps the estimate.
 	if s.prober.links.isFastLinkMeasured() {
-		b.SendSecondsPerPartial = min(b.SendSecondsPerPartial, b.FastestLinkSeconds.Up)
+		b.SendSecondsPerPartial = min(b.SendSecondsPerPartial, b.FastestLinkGradientSeconds.Up)
 	}
 	return b
 }
@@ -343,23 +345,23 @@ func (s *scheduler) unfitWorkerNote() string {
 // workers get the new plan before they start nextStep. In the middle of a step,
 // they would repeat work that others have begun.
 func (s *scheduler) rebalance(nextStep int) {
-	first := s.lastPublishedLayout != s.results.gradientLayout
-	s.lastPublishedLayout, s.firstPublishedAt = s.results.gradientLayout, cmp.Or(s.firstPublishedAt, s.out.Now)
+	first := s.lastPublishedGradientLayout != s.results.gradientLayout
+	s.lastPublishedGradientLayout, s.firstPublishedAt = s.results.gradientLayout, cmp.Or(s.firstPublishedAt, s.out.Now)
 	if nextStep == s.job.StepSequence.Len() {
 		return
 	}
-	stageChanged := s.enterStage(s.gradientLayouts().ForStep(nextStep))
+	stageChanged := s.switchTrainingStage(s.gradientLayouts().ForStep(nextStep))
 	isTimedTrainingStep := !s.isEvaluationStep() && s.progress.maxComputeTime > 0
 	if isTimedTrainingStep && !first && !stageChanged {
 		s.observeTrainingStep(nextStep)
 	}
-	if s.plan.originalRoundAssignment != nil || len(s.plan.sampledWorkers)+len(s.workersToSample(s.eligibleWorkers())) > 0 {
+	if s.plan.originalRoundAssignment != nil || len(s.plan.speedSamplingWorkers)+len(s.workersNeedingSpeedSample(s.eligibleWorkers())) > 0 {
 		// Clearing the list makes replan divide the micro-batches again.
 		s.plan.eligibleWorkers = nil
 	}
 	s.replan(nextStep, 0)
 	if s.out.Now-s.plan.balanceCheckedAt >= rebalanceInterval && slices.Equal(s.eligibleWorkers(), s.plan.eligibleWorkers) {
-		s.setPlan(s.plan.eligibleWorkers, s.fasterPlanOr(s.plan.eligibleWorkers, s.plan.assigned, nextStep), nextStep)
+		s.setPlan(s.plan.eligibleWorkers, s.fasterPlanIfWorthwhile(s.plan.eligibleWorkers, s.plan.assignment, nextStep), nextStep)
 	}
 	s.logNewSpares()
 }
@@ -368,18 +370,18 @@ func (s *scheduler) rebalance(nextStep int) {
 // published to the bandwidth prober, the worker profiles and the worker
 // selector.
 func (s *scheduler) observeTrainingStep(nextStep int) {
-	step := selection.StepTiming{Total: s.out.Now - s.lastPublishedAt, Compute: s.progress.maxComputeTime, WorkerCount: len(s.plan.assigned)}
+	step := selection.StepTiming{Total: s.out.Now - s.lastPublishedAt, SlowestWorkerCompute: s.progress.maxComputeTime, WorkerCount: len(s.plan.assignment)}
 	if s.progress.delayedByProbes {
 		step.Total = s.lastStepDuration
 	}
 	whole := 10*s.results.exampleCount(s.results.rootBlock()) >= 7*s.job.StepSequence.At(0).Examples
-	undisturbed := !s.progress.delayedByProbes && len(s.plan.sampledWorkers) == 0
+	undisturbed := !s.progress.delayedByProbes && len(s.plan.speedSamplingWorkers) == 0
 	typical := whole && undisturbed && step.Total > 0
 	if typical && s.lastPublishedAt > s.plan.assignmentChangedAt {
-		s.prober.observeStep(step, s.plan.eligibleWorkers)
+		s.prober.rescanIfStepsSlowedDown(step, s.plan.eligibleWorkers)
 	}
-	s.profiles.setSpeeds(s.out.Now, s.workers, &s.speeds)
-	s.updateRoles(nextStep)
+	s.profiles.updateRelativeSpeeds(s.out.Now, s.workers, &s.speeds)
+	s.updateWorkerRoles(nextStep)
 	if s.selector.ObserveStep(step, typical) {
 		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.results.step)), "step %d: %s", s.results.step, s.selector.ScalingSummary(s.job.Recipe.Batch))
 	}
@@ -394,24 +396,24 @@ func (s *scheduler) timeLeft() time.Duration {
 	return s.lastStepDuration * time.Duration(min(s.job.StepSequence.Len()-s.results.step, 1e6))
 }
 
-// recordPublication updates the moving average of the time between published
+// updateMeanPublishInterval updates the moving average of the time between published
 // steps. It clamps each sample, so that one long pause has little effect.
-func (s *scheduler) recordPublication() {
+func (s *scheduler) updateMeanPublishInterval() {
 	if s.lastPublishedAt > 0 {
 		s.meanPublishInterval += (min(s.out.Now-s.lastPublishedAt, 2*s.meanPublishInterval+time.Second) - s.meanPublishInterval) / 8
 	}
 	s.lastPublishedAt = s.out.Now
 }
 
-// fasterPlanOr returns the fastest division of the micro-batches for the
+// fasterPlanIfWorthwhile returns the fastest division of the micro-batches for the
 // workers' measured speeds, or the given plan if the gain would be too small.
-func (s *scheduler) fasterPlanOr(ids []string, given division.Plan, step int) division.Plan {
-	workers, known := s.describeWorkersWithSpeeds(ids, step)
+func (s *scheduler) fasterPlanIfWorthwhile(workerIDs []string, given division.Plan, step int) division.Plan {
+	workers, known := s.describeWorkersWithSpeeds(workerIDs, step)
 	if !known || s.results == nil {
 		return given
 	}
-	b := s.batchCostsAt(step)
-	if better := b.FastestPlan(workers); b.StepSeconds(better, workers) <= maxRebalancedStepTimeRatio*b.StepSeconds(given, workers) {
+	b := s.costModelForStep(step)
+	if better := b.FastestPlan(workers); b.SlowestWorkerSeconds(better, workers) <= maxRebalancedStepTimeRatio*b.SlowestWorkerSeconds(given, workers) {
 		return better
 	}
 	return given
@@ -421,12 +423,12 @@ func (s *scheduler) fasterPlanOr(ids []string, given division.Plan, step int) di
 // on. ids are the eligible workers for which it was made.
 func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
 	s.plan.eligibleWorkers, s.plan.balanceCheckedAt = ids, s.out.Now
-	if assigned.Equal(s.plan.assigned) {
+	if assigned.Equal(s.plan.assignment) {
 		return
 	}
 	s.beginPlanRevision(step)
 	s.recordReassignments(assigned)
-	s.plan.assigned, s.plan.assignmentChangedAt = assigned, s.out.Now
+	s.plan.assignment, s.plan.assignmentChangedAt = assigned, s.out.Now
 	s.out.Log(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
 		"step %d: plan %d: %s", step, s.plan.version, assigned)
 }
@@ -442,22 +444,22 @@ func (s *scheduler) setAllReduceLayout(x *api.Exchange, step int) {
 // step. Several changes before the next announcePlan share one version.
 func (s *scheduler) beginPlanRevision(step int) {
 	if !s.plan.needsAnnouncement {
-		s.takeNewPlanVersion()
+		s.reserveNextPlanVersion()
 	}
 	s.plan.version, s.plan.needsAnnouncement, s.plan.revisedAt, s.plan.firstStep = s.outgoingPlanVersion, true, s.out.Now, step
 }
 
-// takeNewPlanVersion reserves a plan version that is higher than all that this
+// reserveNextPlanVersion reserves a plan version that is higher than all that this
 // replica has issued for any job.
-func (s *scheduler) takeNewPlanVersion() {
+func (s *scheduler) reserveNextPlanVersion() {
 	*s.lastPlanVersion++
 	s.outgoingPlanVersion = *s.lastPlanVersion
 }
 
 // workerHasNewerPlan reports whether a worker would reject this job's plan as
 // outdated, because it has received a higher plan version from another job.
-func (s *scheduler) workerHasNewerPlan(id string) bool {
-	w := s.workers[id]
+func (s *scheduler) workerHasNewerPlan(workerID string) bool {
+	w := s.workers[workerID]
 	if w == nil || w.Term != s.out.Term {
 		return false
 	}
@@ -478,10 +480,10 @@ func (s *scheduler) announcePlan() {
 // recordReassignments records, for the cluster's status, who takes over the
 // micro-batches of each worker that the next plan omits.
 func (s *scheduler) recordReassignments(next division.Plan) {
-	if len(s.reassignmentTextByWorker) >= maxWorkers {
-		clear(s.reassignmentTextByWorker)
+	if len(s.reassignmentTextByLostWorker) >= maxTrackedWorkers {
+		clear(s.reassignmentTextByLostWorker)
 	}
-	for _, old := range s.plan.assigned {
+	for _, old := range s.plan.assignment {
 		if next.BlocksOf(old.WorkerID) != nil {
 			continue
 		}
@@ -491,17 +493,17 @@ func (s *scheduler) recordReassignments(next division.Plan) {
 				successors = append(successors, a.WorkerID)
 			}
 		}
-		s.reassignmentTextByWorker[old.WorkerID] = fmt.Sprintf("its micro-batches %s went to %s", formatMicroBatchRanges(old.Blocks), strings.Join(successors, ", "))
+		s.reassignmentTextByLostWorker[old.WorkerID] = fmt.Sprintf("its micro-batches %s went to %s", formatMicroBatchRanges(old.Blocks), strings.Join(successors, ", "))
 	}
 }
 
 // reassignmentText tells users what has happened to the micro-batches of a lost
 // worker.
-func (s *scheduler) reassignmentText(id string) string {
-	if blocks := s.plan.assigned.BlocksOf(id); blocks != nil {
+func (s *scheduler) reassignmentText(workerID string) string {
+	if blocks := s.plan.assignment.BlocksOf(workerID); blocks != nil {
 		return fmt.Sprintf("its micro-batches %s wait for another worker", formatMicroBatchRanges(blocks))
 	}
-	return cmp.Or(s.reassignmentTextByWorker[id], "it had no share of the job")
+	return cmp.Or(s.reassignmentTextByLostWorker[workerID], "it had no share of the job")
 }
 
 // formatMicroBatchRanges formats blocks of micro-batches as inclusive ranges
@@ -516,7 +518,7 @@ func formatMicroBatchRanges(blocks []tree.Node) string {
 func (s *scheduler) subscribedWorkers() (all []gradientReceiver) {
 	for id, w := range s.workers {
 		followsJob := w.Job == s.job.ID && w.Heartbeat.Ready && !s.liveness.isFailed(w)
-		if followsJob && !s.isOnStandby(id) && !s.receivesOnlyRows(id) {
+		if followsJob && !s.isOnStandby(id) && !s.receivesOnlyLedgerRows(id) {
 			all = append(all, gradientReceiver{id, w.Heartbeat.Step})
 		}
 	}
@@ -526,35 +528,35 @@ func (s *scheduler) subscribedWorkers() (all []gradientReceiver) {
 // sendPlanIfMissing sends the plan to a worker whose last heartbeat shows
 // another job, plan version or Raft term. So a lost plan message is repaired at
 // the worker's next heartbeat.
-func (s *scheduler) sendPlanIfMissing(id string, step int) {
-	w := s.workers[id]
+func (s *scheduler) sendPlanIfMissing(workerID string, step int) {
+	w := s.workers[workerID]
 	if w == nil {
 		return
 	}
 	needsPlan := s.plan.version > 0 || w.Heartbeat.Reserve
 	hasStalePlan := w.Heartbeat.Plan != s.outgoingPlanVersion || w.Term != s.out.Term
 	if w.Job != s.job.ID || needsPlan && hasStalePlan {
-		s.sendPlan(id, step)
+		s.sendPlan(workerID, step)
 	}
 }
 
-func (s *scheduler) sendPlan(id string, step int) {
+func (s *scheduler) sendPlan(workerID string, step int) {
 	p := &api.Plan{
 		Version: s.outgoingPlanVersion, Leader: s.out.SenderID, Answers: s.metricsMode != api.Measuring_MEASURING_NEVER,
 		RecipeHash: s.job.RecipeHash[:], Step: uint64(max(s.plan.firstStep, step)),
-		Ranges: wire.BlocksToProto(division.MergeAdjacentBlocks(s.plan.assigned.BlocksOf(id))), Reserve: s.isOnStandby(id), Alone: s.computesWholeStep(id),
+		Ranges: wire.BlocksToProto(division.MergeAdjacentBlocks(s.plan.assignment.BlocksOf(workerID))), Reserve: s.isOnStandby(workerID), Alone: s.computesWholeStep(workerID),
 	}
-	if w := s.workers[id]; w != nil {
+	if w := s.workers[workerID]; w != nil {
 		p.Incarnation = w.Heartbeat.Incarnation
 	}
 	if len(p.Ranges) > 0 {
-		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().MaxEvenShare(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assigned))))
+		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().LargestShareOfEvenSplit(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assignment))))
 	}
-	if i, takesPart := s.plan.allReduceIndexByWorker[id]; takesPart && !p.Reserve {
+	if i, takesPart := s.plan.allReduceIndexByWorker[workerID]; takesPart && !p.Reserve {
 		p.Exchange = s.plan.allReduceLayout
-		if s.workers[id] != nil && s.workers[id].Heartbeat.Relays {
+		if s.workers[workerID] != nil && s.workers[workerID].Heartbeat.Relays {
 			p.Exchange = wire.AllReduceLayoutForWorker(p.Exchange, i)
 		}
 	}
-	s.out.Send(bus.WorkerInbox(s.out.ClusterID, id), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
+	s.out.Send(bus.WorkerInboxSubject(s.out.ClusterID, workerID), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
 }

@@ -21,7 +21,7 @@ func TestWorkersAreCalled(t *testing.T) {
 	idle.Job = ""
 	m.Step(0, idle)
 	s := toyjob.Initial(j)
-	m.Step(0, StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
+	m.Step(0, InitialStateLoaded{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
 	m.Step(0, BecameLeader{Term: 1})
 	begun := toyRecord(toyjob.Recipe(4))
 	begun.Start = &api.JobStart{}
@@ -39,7 +39,7 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 		t.Helper()
 		m.Step(now, Tick{})
 		var have []string
-		for _, a := range m.leader.scheduler.plan.assigned {
+		for _, a := range m.leader.scheduler.plan.assignment {
 			have = append(have, a.WorkerID)
 		}
 		if fmt.Sprint(have) != fmt.Sprint(workers) {
@@ -72,12 +72,12 @@ func TestPlanFollowsTheWorkers(t *testing.T) {
 	m.Step(now, bad)
 	now += 310 * time.Millisecond
 	m.Step(now, Tick{})
-	if _, waits := m.PlanStatus(); waits != "" {
+	if _, waits := m.WorkerCountAndWaitReason(); waits != "" {
 		t.Errorf("a moment without workers is called %q", waits)
 	}
 	now += second
 	m.Step(now, Tick{})
-	if _, waits := m.PlanStatus(); waits != "waiting for workers: 0 of 1 are ready; w2 cannot work on it: no data" {
+	if _, waits := m.WorkerCountAndWaitReason(); waits != "waiting for workers: 0 of 1 are ready; w2 cannot work on it: no data" {
 		t.Errorf("with nobody ready the status says %q", waits)
 	}
 }
@@ -93,12 +93,12 @@ func TestWorkersThatStayBehindAreLeftOut(t *testing.T) {
 		m.Step(now, hello("w2", 1))
 		m.Step(now, Tick{})
 	}
-	if p := m.leader.scheduler.plan.assigned; len(p) != 1 || p[0].WorkerID != "w2" {
+	if p := m.leader.scheduler.plan.assignment; len(p) != 1 || p[0].WorkerID != "w2" {
 		t.Errorf("after 3 s the plan is %+v", p)
 	}
 	m.Step(now, hello("w1", 1))
 	m.Step(now, Tick{})
-	if p := m.leader.scheduler.plan.assigned; len(p) != 2 {
+	if p := m.leader.scheduler.plan.assignment; len(p) != 2 {
 		t.Errorf("w1 has caught up, and the plan is %+v", p)
 	}
 }
@@ -129,8 +129,8 @@ func TestOnePlanAdmitsManyWorkers(t *testing.T) {
 		s.workers = append(s.workers, fmt.Sprint("x", i))
 		s.pass(wire.TickInterval)
 	}
-	s.pass(maxJoinBatchDelay)
-	if plans := plan.version - first; len(plan.assigned) != 120 || plans > 3 {
-		t.Errorf("%d plans have admitted %d of 20 workers", plans, len(plan.assigned)-100)
+	s.pass(maxWorkerJoinDelay)
+	if plans := plan.version - first; len(plan.assignment) != 120 || plans > 3 {
+		t.Errorf("%d plans have admitted %d of 20 workers", plans, len(plan.assignment)-100)
 	}
 }

@@ -11,9 +11,9 @@ import (
 // checkpoint. If that time runs out, a disk is probably full or the state is
 // lost, and the job ends with the checkpoint that it already has.
 const (
-	// baseShutdownTimeout is the time that even the smallest job gets to write
+	// baseJobShutdownTimeout is the time that even the smallest job gets to write
 	// its last checkpoint. It is long enough to cover a Raft election.
-	baseShutdownTimeout = 10 * time.Second
+	baseJobShutdownTimeout = 10 * time.Second
 	// assumedDiskBytesPerSecond extends the shutdown timeout for large jobs, by
 	// the time that a slow disk needs to write the job's memory.
 	assumedDiskBytesPerSecond = 50 << 20
@@ -33,7 +33,7 @@ func (d *Dispatcher) enforceShutdownDeadlines(active []*api.JobRecord) {
 		switch e := d.shutdownTimerByJob[id]; {
 		case r.Ending == nil || d.role == roleLeaderless || d.cfg.mutations.noShutdownDeadline:
 		case e == nil:
-			d.shutdownTimerByJob[id] = &shutdownTimer{baseShutdownTimeout + time.Duration(r.Submit.Needs.GetCoordinator()/assumedDiskBytesPerSecond)*time.Second}
+			d.shutdownTimerByJob[id] = &shutdownTimer{baseJobShutdownTimeout + time.Duration(r.Submit.Needs.GetCoordinator()/assumedDiskBytesPerSecond)*time.Second}
 		case e.remaining > 0:
 			// Count at most a second per tick, because this process may have been
 			// suspended.

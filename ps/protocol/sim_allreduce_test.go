@@ -47,7 +47,7 @@ var linkScenarios = map[string]scenario{
 	}, allReduceThroughout),
 	"addends overtake the row before them": withAllReduce(func(sim *simulation) {
 		sim.atPart(func(owner *process) {
-			rows := route{&sim.leader().process, owner, bus.GradientSubject(simCluster, toyjob.ID), true}
+			rows := route{&sim.leader().process, owner, bus.JobBroadcastSubject(simCluster, toyjob.ID), true}
 			sim.lastAt[rows] = sim.now + 200*time.Millisecond
 		})
 	}, func(sim *simulation) string { return sim.traffic.stalled }),
@@ -84,7 +84,7 @@ var linkMutations = map[string]mutation{
 		"an owner adds wrongly in a job with audits", func(p *scenario) { p.mutations.allReduceDespiteAudits = true }, "I2: ",
 	},
 	"results sent again without a probe": {
-		"links to the leader are slow", func(p *scenario) { p.workerRules.ResendWithoutProbe = true }, "waste: ",
+		"links to the leader are slow", func(p *scenario) { p.workerRules.ResendWithoutLossProbe = true }, "waste: ",
 	},
 	"timeouts that ignore queues": {
 		"links to the leader are slow", func(p *scenario) { p.mutations.ignoreQueueingDelay = true }, "waste: ",

@@ -11,7 +11,7 @@ import (
 // simArrival is what package ps does for a replica that starts without a log, around the real
 // Arrival.
 type simArrival struct {
-	rule  Bootstrap
+	rule  BootstrapDecider
 	known map[string]bool // the replicas that it asks
 
 	// As the gate of package raftnode.
@@ -34,7 +34,7 @@ func (r *simReplica) logState() api.LogState {
 
 // arrive begins the rounds of a replica without a log.
 func (r *simReplica) arrive() {
-	r.arrival = simArrival{rule: Bootstrap{Self: r.id, mutations: r.sim.scenario.mutations}, known: map[string]bool{}}
+	r.arrival = simArrival{rule: BootstrapDecider{Self: r.id, mutations: r.sim.scenario.mutations}, known: map[string]bool{}}
 	if !r.raft.young {
 		return
 	}

@@ -281,7 +281,7 @@ func (p *process) publish(subject string, m bus.Message) {
 		return
 	}
 	p.load.sent(m)
-	gradients := subject == bus.GradientSubject(simCluster, m.Job)
+	gradients := subject == bus.JobBroadcastSubject(simCluster, m.Job)
 	for _, r := range sim.replicas {
 		if subject == r.inbox || m.GetHello() != nil || (gradients && r.machineOf(m.Job) != nil) {
 			sim.deliver(p, &r.process, subject, m, func() { r.received(m) })

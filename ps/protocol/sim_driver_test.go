@@ -89,13 +89,13 @@ func (r *simDriver) open(record *api.JobRecord) {
 	r.machine = NewMachine(MachineConfig{
 		Cluster: simCluster, Self: r.id, Voters: voters, Joining: joining, ChunkFloats: r.sim.chunk, LastPlanVersion: &r.plans, Quarantined: r.quarantined,
 		Profiles: &r.profiles,
-		CommittedChain: func(t int) (digest.Sum, bool) {
+		CommittedChainHashAfter: func(t int) (digest.Sum, bool) {
 			if t >= len(r.rows) {
 				return digest.Sum{}, false
 			}
 			return digest.FromBytes(r.rows[t].Chain)
 		},
-		mutations: r.sim.scenario.mutations, GroupSize: r.sim.scenario.groupSize, AllReduceMinFloats: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
+		mutations: r.sim.scenario.mutations, AllReduceGroupSize: r.sim.scenario.groupSize, AllReduceMinFloats: map[adders]int{workersAdd: 1}[r.sim.scenario.adders],
 	}, j, record)
 	r.begun, r.record, r.memorySince = false, record, r.sim.now
 	r.applyRole()
@@ -117,7 +117,7 @@ func (r *simDriver) prepare() {
 		}
 		if at < 0 {
 			s := toyjob.Initial(j)
-			r.step(StatePrepared{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
+			r.step(InitialStateLoaded{state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))})
 			return
 		}
 		c := r.disk[at]
@@ -127,7 +127,7 @@ func (r *simDriver) prepare() {
 				r.step(CheckpointWritten{Step: t, SHA256: f.state.Digest()})
 			}
 		}
-		r.step(StatePrepared{state.NewTrainState(j, c.state.Snapshot().State(), at, c.chain)})
+		r.step(InitialStateLoaded{state.NewTrainState(j, c.state.Snapshot().State(), at, c.chain)})
 	})
 }
 
@@ -198,7 +198,7 @@ func (r *simDriver) carryOut(a Action) {
 		r.fetchState(a)
 	case ComputeMetrics:
 		r.answer(sim.between(0, 30*time.Millisecond), func() { r.step(a.Run()) })
-	case CopyState: // WriteCheckpoint copies it
+	case CopySnapshotInBackground: // WriteCheckpoint copies it
 	case WriteCheckpoint:
 		sim.invariants.checkpoint(r, a.Step)
 		runner := r.runner
@@ -209,7 +209,7 @@ func (r *simDriver) carryOut(a Action) {
 				return
 			}
 			s := a.State.State()
-			r.disk[a.Step] = &simFile{state: s, chain: a.Chain}
+			r.disk[a.Step] = &simFile{state: s, chain: a.ChainHash}
 			r.written[a.Step] = true
 			if r.runner == runner {
 				r.answer(0, func() { r.step(CheckpointWritten{Step: a.Step, SHA256: s.Digest()}) })
@@ -251,7 +251,7 @@ func (r *simDriver) known(t int) *state.Gradient {
 	if r.machine == nil {
 		return nil
 	}
-	g := r.machine.RetainedGradient(t)
+	g := r.machine.LastAppliedGradientIfStep(t)
 	if g != nil && len(g.Data) > 0 && r.sim.bitFlips && r.sim.now < r.sim.repairedAt && r.sim.chance(0.5) {
 		r.sim.trace("%v: %s gives gradient %d with a bit flipped", r.sim.now, r.id, t)
 		r.sim.occurred++

@@ -231,13 +231,13 @@ var endingMutations = map[string]mutation{
 		"one worker panics where the other does not", func(p *scenario) { p.mutations.failOnFirstPanic = true }, "I7: ",
 	},
 	"workers that vanish together counted one by one": {
-		"all workers lose power for long", func(p *scenario) { p.mutations.countSimultaneousLosses = true }, "I7: ",
+		"all workers lose power for long", func(p *scenario) { p.mutations.countEachSimultaneousLoss = true }, "I7: ",
 	},
 	"no grace after three losses": {
-		"the only worker crashes five times at one step", func(p *scenario) { p.mutations.skipLossGracePeriod = true }, "I7: ",
+		"the only worker crashes five times at one step", func(p *scenario) { p.mutations.skipCrashLoopGracePeriod = true }, "I7: ",
 	},
 	"losses forgotten by a new leader": {
-		"a job kills three workers in turn, and the leader dies in between", func(p *scenario) { p.mutations.forgetLossesOnFailover = true }, "I6: the jobs have not ended",
+		"a job kills three workers in turn, and the leader dies in between", func(p *scenario) { p.mutations.forgetLostWorkersOnFailover = true }, "I6: the jobs have not ended",
 	},
 	"a worker that returns counted as lost": {
 		"the only worker is cut off four times at one step", func(p *scenario) { p.mutations.countReturnedWorkersAsLost = true }, "I7: ",

@@ -198,7 +198,7 @@ func TestHistories(t *testing.T) {
 			step := h.take(15, 15*time.Second)
 			t.Logf("seed %d: the last steps take %.4f s, and all steps %.4f s on average", seed, step.Seconds(), h.now.Seconds()/float64(len(h.publishedAt)))
 			if kinds, best := h.fixedSetBelow(step * 100 / 115); kinds != nil {
-				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s\n%v", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h, h.machine().StepTiming())
+				t.Errorf("a step of %v takes %v, which is %.2f times that of %v\n%s\n%v", h.computing(), step, step.Seconds()/best.Seconds(), kinds, h, h.machine().AverageStepTiming())
 			}
 		})
 	}

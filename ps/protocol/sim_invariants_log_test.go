@@ -55,7 +55,7 @@ func (v *invariants) seated(r *simReplica, worker string) {
 // rests: a leader that knows that the job is to be paused publishes no new gradient. One
 // that is published already may still be sent.
 func (v *invariants) rests(r *simDriver, m bus.Message) {
-	record, k := r.machine.record, r.machine.TrainState()
+	record, k := r.machine.jobRecord, r.machine.TrainState()
 	if row := m.ClosingRow(); row != nil && (record.Phase == api.Phase_PHASE_PAUSING || record.Yielding || record.Ending != nil) && row.Step == uint64(k.Step()) && row.Step >= record.Committed {
 		v.sim.violated("pause: %s publishes step %d of a job that is pausing with %d committed", r.id, row.Step, record.Committed)
 	}
@@ -63,7 +63,7 @@ func (v *invariants) rests(r *simDriver, m bus.Message) {
 
 // saved is I11.
 func (v *invariants) saved(j *simJob, r *api.JobRecord) {
-	late := j.endingSince > 0 && time.Duration(r.EndedUnixNanos)-j.endingSince >= baseShutdownTimeout
+	late := j.endingSince > 0 && time.Duration(r.EndedUnixNanos)-j.endingSince >= baseJobShutdownTimeout
 	if int(r.Checkpoint.GetStep()) != min(int(r.Committed), j.seq.ModelStep()) && !late {
 		v.sim.violated("I11: %s ends at step %d with the checkpoint of step %d", j.id, r.Committed, r.Checkpoint.GetStep())
 	}

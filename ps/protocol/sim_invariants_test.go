@@ -222,7 +222,7 @@ func (v *invariants) progress() {
 func (sim *simulation) String() string {
 	var b strings.Builder
 	for _, r := range sim.replicas {
-		fmt.Fprintf(&b, "%s: up %v, role %+v, waits %v\n", r.id, r.up, r.role, r.dispatcher.WaitReasons())
+		fmt.Fprintf(&b, "%s: up %v, role %+v, waits %v\n", r.id, r.up, r.role, r.dispatcher.WaitReasonByJobID())
 		for _, s := range r.drivers {
 			record := r.fsm.Job(s.job.id)
 			fmt.Fprintf(&b, "  %s: holds step %d, ready %v; the log: %v, %d committed, checkpoint %d",
@@ -259,12 +259,12 @@ func (v *invariants) memory(r *simDriver) {
 	if v.looks++; v.looks%8 != 0 || m == nil || m.trainState == nil {
 		return
 	}
-	v.bound(r.id, "rows", len(m.trainState.UncommittedLedgerRows()), max(0, m.trainState.Step()-int(m.record.Committed)))
+	v.bound(r.id, "rows", len(m.trainState.UncommittedLedgerRows()), max(0, m.trainState.Step()-int(m.jobRecord.Committed)))
 	v.bound(r.id, "states for the disk", len(m.checkpoints.queued), maxQueuedCheckpoints+1)
 	v.bound(r.id, "workers", len(m.workers), len(v.sim.workers))
 	v.bound(r.id, "gradients from the bus", length(m.trainState, "incomingByStep"), state.MaxBufferedGradients+1)
 	if l := m.leader; l != nil {
-		v.bound(r.id, "gradients on their way", len(l.broadcast.queue), maxQueuedGradients)
+		v.bound(r.id, "gradients on their way", len(l.broadcast.queue), maxQueuedBroadcastGradients)
 		v.bound(r.id, "proposals", len(l.proposer.uncommittedSteps), maxUncommittedSteps+1)
 		v.bound(r.id, "answers", len(l.recovery.statusByReplica), len(m.members.voters))
 		v.bound(r.id, "receipts", len(l.acks.byReplica), len(m.members.voters)+len(m.members.nonVoters)+1) // and its own, while it is being removed
@@ -272,7 +272,7 @@ func (v *invariants) memory(r *simDriver) {
 			v.bound(r.id, "nodes", len(l.results.accepted), 2*r.job.recipe.MicroBatches)
 			v.bound(r.id, "copies", len(l.results.redundantCopies), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
 			v.bound(r.id, "checks", len(l.redundancy.checks), 2*r.job.recipe.MicroBatches)
-			v.bound(r.id, "nodes on their way", len(l.results.incomplete), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
+			v.bound(r.id, "nodes on their way", len(l.results.partlyReceived), 2*r.job.recipe.MicroBatches*len(v.sim.workers))
 		}
 	}
 }

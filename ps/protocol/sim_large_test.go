@@ -88,7 +88,7 @@ func TestThousandWorkers(t *testing.T) {
 	const workers, steps = 1024, 6
 	s, connections, killed := largeCluster(workers, steps), 0, 0
 	s.script = func(sim *simulation) {
-		sim.submit.Needs.Summed = defaultGroupSize
+		sim.submit.Needs.Summed = defaultAllReduceGroupSize
 		for i := 100; i < workers; i += 100 {
 			sim.workers[i].portless = true
 		}
@@ -114,7 +114,7 @@ func TestThousandWorkers(t *testing.T) {
 	}
 	sim, _, _ := runCounting(t, s)
 	t.Logf("%v: a worker had at most %d connections", sim.now, connections)
-	if got := len(sim.rows[steps-1].Workers); killed < 3 || got < workers-2 || connections > 8*defaultGroupSize || sim.traffic.toLeader > 0 {
+	if got := len(sim.rows[steps-1].Workers); killed < 3 || got < workers-2 || connections > 8*defaultAllReduceGroupSize || sim.traffic.toLeader > 0 {
 		t.Errorf("after %d faults %d workers computed, with up to %d connections, and the leader was sent %d floats", killed, got, connections, sim.traffic.toLeader)
 	}
 }

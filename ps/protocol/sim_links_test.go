@@ -73,7 +73,7 @@ func (p *process) connected(o *process) bool {
 
 // unreached looks at many peers less often, which takes most of a large simulation's time.
 func (p *process) unreached() (names []string) {
-	if len(p.peers) > defaultGroupSize && p.sim.now-p.lookedAt < 200*time.Millisecond {
+	if len(p.peers) > defaultAllReduceGroupSize && p.sim.now-p.lookedAt < 200*time.Millisecond {
 		return p.lacks
 	}
 	defer func() { p.lookedAt, p.lacks = p.sim.now, names }()

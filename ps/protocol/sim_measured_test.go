@@ -35,7 +35,7 @@ func onlyEarlierAtFirst(sim *simulation) {
 	look = func() {
 		l := sim.leader()
 		if l == nil || l.machineOf(sim.id) == nil || !l.machineOf(sim.id).IsLeader() || !strings.Contains(l.machineOf(sim.id).leader.waitReason(), upgradeWorkerAdvice) {
-			sim.after(allocationInterval, look)
+			sim.after(workerAllocationInterval, look)
 			return
 		}
 		sim.occurred, sim.workers[0].earlier = 1, false

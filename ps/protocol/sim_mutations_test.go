@@ -40,12 +40,12 @@ var mutationCases = map[string]mutation{
 	"a receipt before the whole gradient is there": {
 		"leader and worker die between the chunks of a gradient",
 		func(p *scenario) {
-			p.mutations.onGradientChunk = func(m *Machine, c *api.Gradient, _ []float32) { m.sendAckForGradients(int(c.Step) + 1) }
+			p.mutations.onGradientChunk = func(m *Machine, c *api.Gradient, _ []float32) { m.sendAckWithReceivedCount(int(c.Step) + 1) }
 		}, "I3: ",
 	},
 	"partials accepted whatever their chain": {
 		"a worker joins with a state of another history",
-		func(p *scenario) { p.mutations.skipChainCheck = true }, "I2: ",
+		func(p *scenario) { p.mutations.skipChainHashCheck = true }, "I2: ",
 	},
 	"a partial counted twice": {
 		"", func(p *scenario) { p.mutations.addDuplicateResults = true }, "I2: ",
@@ -67,7 +67,7 @@ var mutationCases = map[string]mutation{
 	"messages of another cluster taken": {
 		"another cluster has the same name and NATS server",
 		func(p *scenario) {
-			p.mutations.acceptOtherClusters, p.workerRules = true, worker.Mutations{AcceptForeignCluster: true}
+			p.mutations.acceptOtherClustersMessages, p.workerRules = true, worker.Mutations{AcceptForeignCluster: true}
 		}, "I6: nothing has moved",
 	},
 	"proposals without a majority": {
@@ -92,7 +92,7 @@ var mutationCases = map[string]mutation{
 	},
 	"answers compared with a result that has none": {
 		"workers of two releases audit each other",
-		func(p *scenario) { p.mutations.compareMissingPredictions = true }, "I7: ",
+		func(p *scenario) { p.mutations.missingPredictionsMismatch = true }, "I7: ",
 	},
 	"the best state replaced on its way to the disk": {
 		"disks are slower than epochs, and the leader dies",
@@ -120,11 +120,11 @@ var mutationCases = map[string]mutation{
 	},
 	"removed replicas counted on": {
 		"a removed replica hears the leader, and one that votes does not",
-		func(p *scenario) { p.mutations.countRemovedVoters = true }, "I3: ",
+		func(p *scenario) { p.mutations.countRemovedVotersInQuorum = true }, "I3: ",
 	},
 	"joining replicas counted before they vote": {
 		"a joining replica hears the leader, and none that votes does",
-		func(p *scenario) { p.mutations.countNonVoters = true }, "I3: ",
+		func(p *scenario) { p.mutations.countNonVotersInQuorum = true }, "I3: ",
 	},
 	"an empty folder votes at once": {
 		"a replica loses its disk while one lags and one is away",

@@ -56,7 +56,7 @@ type simReplica struct {
 	diskFull    bool
 	plans       uint64 // version of the newest plan
 	quarantined Quarantine
-	profiles    Profiles
+	profiles    WorkerProfiles
 
 	members         []simMember // as the driver knows them
 	changing        bool        // a change is under way
@@ -73,7 +73,7 @@ func newSimReplica(sim *simulation, id string) *simReplica {
 	for _, j := range sim.jobs {
 		r.drivers = append(r.drivers, &simDriver{simReplica: r, job: j, disk: map[int]*simFile{}, written: map[int]bool{}})
 	}
-	r.raft.r, r.inbox, r.receives = r, bus.ReplicaInbox(simCluster, id), r.received
+	r.raft.r, r.inbox, r.receives = r, bus.ReplicaInboxSubject(simCluster, id), r.received
 	sim.byInbox[r.inbox] = &r.process
 	r.boot, r.die = r.start, func() {
 		for _, s := range r.drivers {
@@ -89,15 +89,15 @@ func (r *simReplica) start() {
 	r.fsm = control.New(r.watch, func() error { return nil })
 	r.fsm.Mutations = r.sim.scenario.logRules
 	r.applied, r.pumping, r.role, r.quarantined = 0, false, leadership{}, Quarantine{}
-	r.connectedAt, r.handedAt, r.profiles = r.sim.now, 0, Profiles{}
+	r.connectedAt, r.handedAt, r.profiles = r.sim.now, 0, WorkerProfiles{}
 	for _, s := range r.drivers {
 		s.rows, s.final, s.wanted, s.partBytes, s.memorySince = nil, nil, nil, 0, r.sim.now
 	}
 	r.dispatcher = NewDispatcher(DispatcherConfig{
 		Cluster: simCluster, Self: r.id, Quarantined: r.quarantined, LastPlanVersion: &r.plans, Profiles: &r.profiles,
-		FSM: r.fsm, Machine: r.machineOf, mutations: r.sim.scenario.mutations,
+		FSM: r.fsm, JobMachineOf: r.machineOf, mutations: r.sim.scenario.mutations,
 	})
-	r.dispatch(ReplicaMemoryChanged{r.sim.room})
+	r.dispatch(ReplicaMemoryLimitChanged{r.sim.room})
 	r.every(max(wire.TickInterval, r.sim.scenario.tick), r.tick)
 	r.changing, r.asked, r.leaderlessSince = false, 0, 0
 	r.raft.restart()
@@ -201,7 +201,7 @@ func (r *simReplica) refresh() {
 	}
 	if changed {
 		r.reconnect()
-		r.dispatch(JobsChanged{})
+		r.dispatch(RunningJobsChanged{})
 	}
 }
 
@@ -278,7 +278,7 @@ func (r *simReplica) publish(subject string, m bus.Message) {
 
 func (r *simReplica) received(m bus.Message) {
 	switch s := r.driver(m.Job); {
-	case m.CheckClusterID(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClusters:
+	case m.CheckClusterID(simUID) != nil && !r.sim.scenario.mutations.acceptOtherClustersMessages:
 	case m.GetHello() != nil:
 		r.dispatch(MessageReceived{m})
 		r.sim.invariants.seated(r, m.From)

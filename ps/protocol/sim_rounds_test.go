@@ -73,7 +73,7 @@ func (sim *simulation) keepOnly(workers int) {
 			}
 			s.selector.Update(c)
 			n := len(s.eligibleWorkers())
-			s.selector.ObserveStep(selection.StepTiming{Total: time.Duration(n) * time.Hour, Compute: 1, WorkerCount: n}, true)
+			s.selector.ObserveStep(selection.StepTiming{Total: time.Duration(n) * time.Hour, SlowestWorkerCompute: 1, WorkerCount: n}, true)
 		}
 		sim.trace("%v: only %v compute %s", sim.now, s.eligibleWorkers(), job)
 	}
@@ -127,8 +127,8 @@ func TestLongRounds(t *testing.T) {
 		return func(sim *simulation) { sim.after(time.Minute/2, func() { do(sim) }) }
 	}
 	underWay := func(sim *simulation) {
-		if m := sim.leader().drivers[0].machine; !m.RoundInProgress() || m.leader.waitReason() != "" {
-			sim.violated("computing: %v, and the status says %q", m.RoundInProgress(), m.leader.waitReason())
+		if m := sim.leader().drivers[0].machine; !m.IsLocalSGDRoundInProgress() || m.leader.waitReason() != "" {
+			sim.violated("computing: %v, and the status says %q", m.IsLocalSGDRoundInProgress(), m.leader.waitReason())
 		}
 	}
 	dies := at(func(sim *simulation) { sim.workers[2].crash(time.Hour) })

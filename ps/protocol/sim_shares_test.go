@@ -157,7 +157,7 @@ var shareMutations = map[string]mutation{
 		"jobs end and the leader changes beside a running job", func(p *scenario) { p.mutations.forgetWorkerAssignments = true }, "moved: ",
 	},
 	"silent workers count": {
-		"a job's only worker dies beside an idle one", func(p *scenario) { p.mutations.countSilentWorkers = true }, "late: ",
+		"a job's only worker dies beside an idle one", func(p *scenario) { p.mutations.countSilentWorkersInJobShare = true }, "late: ",
 	},
 	"workers count that cannot join": {
 		"one worker cannot join a job", func(p *scenario) { p.mutations.ignoreWorkerRefusals = true }, "I6: nothing has moved",

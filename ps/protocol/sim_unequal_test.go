@@ -123,14 +123,14 @@ func (u unequal) settle(d time.Duration) time.Duration {
 func (u unequal) machine() *Machine { return u.leader().machineOf(u.id) }
 
 func (u unequal) computing() (ids []string) {
-	for _, a := range u.machine().leader.scheduler.plan.assigned {
+	for _, a := range u.machine().leader.scheduler.plan.assignment {
 		ids = append(ids, a.WorkerID)
 	}
 	return ids
 }
 
 func (u unequal) why() *api.Timing {
-	t := u.machine().StepTiming()
+	t := u.machine().AverageStepTiming()
 	bottleneck.Diagnose(t, u.recipe)
 	return t
 }
@@ -268,7 +268,7 @@ func TestAClosedPortAffectsOnlyItsWorker(t *testing.T) {
 func TestTheLeaderAddsForFewWorkers(t *testing.T) {
 	u := newUnequal(t, 1, workersAdd, slices.Repeat([]machineKind{withPort("off").with(func(k *machineKind) { k.each *= 5 })}, 8)...)
 	for _, r := range u.replicas {
-		u.after(time.Second, func() { r.machineOf(u.id).record.Submit.Needs.Summed = 4 })
+		u.after(time.Second, func() { r.machineOf(u.id).jobRecord.Submit.Needs.Summed = 4 })
 	}
 	u.settle(20 * time.Second)
 	if ids := u.computing(); len(ids) != 4 {
@@ -390,7 +390,7 @@ func TestWorkersReturnAfterTheLeadersSlowMinute(t *testing.T) {
 		slices.Repeat([]machineKind{usualKind.with(func(k *machineKind) { k.each *= 4 })}, 8)...)
 	before := u.settle(20 * time.Second)
 	u.slowCoordinators([]float64{25})
-	for began := u.now; u.machine().leader.scheduler.prober.links.fastLinkSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
+	for began := u.now; u.machine().leader.scheduler.prober.links.fastLinkTransferSeconds(4*toyjob.Floats).Up < 1 && u.now < began+10*time.Minute; {
 		u.pass(time.Second)
 	}
 	u.slowCoordinators([]float64{1})

@@ -45,7 +45,7 @@ type simWorker struct {
 
 func newSimWorker(sim *simulation, id string) *simWorker {
 	k := &simWorker{process: process{sim: sim, id: id}}
-	k.inbox, k.receives = bus.WorkerInbox(simCluster, id), k.received
+	k.inbox, k.receives = bus.WorkerInboxSubject(simCluster, id), k.received
 	k.boot, k.die = k.start, func() { k.job = nil }
 	return k
 }
@@ -60,7 +60,7 @@ func (k *simWorker) start() {
 	k.gate = &worker.MessageGate{ClusterName: simCluster, WorkerID: k.id, Incarnation: incarnation, Mutations: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
 		ClusterName: simCluster, WorkerID: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
-		Mutations: k.sim.scenario.workerRules, AdvertiseAddress: k.address, CanReuseOwnGradient: true,
+		Mutations: k.sim.scenario.workerRules, AdvertiseAddress: k.address, CanKeepGradientIfSoleWorker: true,
 	})
 	k.locate()
 	var tickedAt time.Duration
@@ -142,7 +142,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 		}
 	case worker.SetDirectPeers:
 		k.connect(a.Peers)
-	case worker.ContinueEarlyUpdate:
+	case worker.ContinueEarlyOptimizerUpdate:
 		k.later(time.Millisecond, func() { k.step(a) })
 	case worker.JobLogLine:
 		sim.trace("%v: %s notes: %s", sim.now, k.id, a.Message)
@@ -192,7 +192,7 @@ func (k *simWorker) join(id string) {
 			if k.wants == id && k.job == nil {
 				k.job = j
 			}
-			k.step(worker.JobPrepared{JobID: id, Job: j, AllowEarlyUpdate: true})
+			k.step(worker.JobPrepared{JobID: id, Job: j, AllowEarlyOptimizerUpdate: true})
 		}
 	}, func() { k.step(worker.JobPrepared{JobID: id, Err: errNobody}) })
 }
@@ -269,13 +269,13 @@ func (k *simWorker) compute(c worker.ComputeBlocks, i int) {
 		if k.hangs && len(data) > 0 && !c.WantPredictions {
 			k.hangs = false
 			data[toyjob.Floats-2] = 1
-			part := worker.BlockComputed{Step: c.Step, Block: c.Blocks[i], Data: data, FinishedFromOffset: 1}
+			part := worker.BlockComputed{Step: c.Step, Block: c.Blocks[i], GradientOrPredictions: data, GradientFinalFromOffset: 1}
 			k.step(part)
 			k.later(time.Second, func() { k.backward(c, i, part, data, sums) })
 			return
 		}
 		known := slices.Repeat([]float32{float32(math.NaN())}, len(data))
-		k.backward(c, i, worker.BlockComputed{Step: c.Step, Block: c.Blocks[i], Data: known, FinishedFromOffset: len(data)}, data, sums)
+		k.backward(c, i, worker.BlockComputed{Step: c.Step, Block: c.Blocks[i], GradientOrPredictions: known, GradientFinalFromOffset: len(data)}, data, sums)
 	})
 }
 
@@ -301,13 +301,13 @@ func (k *simWorker) backward(c worker.ComputeBlocks, i int, part worker.BlockCom
 	if c.State.Digest() != k.truth[c.Step].digest && !k.onOther {
 		k.sim.violated("%s: state %d changed while it was computed on", k.id, c.Step)
 	}
-	if part.FinishedFromOffset > 0 && k.sim.chance(0.7) {
-		part.FinishedFromOffset = k.sim.rng.IntN(part.FinishedFromOffset)
+	if part.GradientFinalFromOffset > 0 && k.sim.chance(0.7) {
+		part.GradientFinalFromOffset = k.sim.rng.IntN(part.GradientFinalFromOffset)
 	} else {
-		part.FinishedFromOffset = 0
+		part.GradientFinalFromOffset = 0
 	}
-	copy(part.Data[part.FinishedFromOffset:], data[part.FinishedFromOffset:])
-	if part.FinishedFromOffset == 0 {
+	copy(part.GradientOrPredictions[part.GradientFinalFromOffset:], data[part.GradientFinalFromOffset:])
+	if part.GradientFinalFromOffset == 0 {
 		part.LossAndCounts = sums
 		k.step(part)
 		k.compute(c, i+1)

@@ -20,16 +20,16 @@ import (
 // This file explains to users and to the allocator which workers a job leaves
 // idle as spares, and why.
 
-// usefulWorkerCount returns the number of workers beyond which the job gets no
+// maxUsefulWorkers returns the number of workers beyond which the job gets no
 // faster. The allocator may give the remaining workers to other jobs.
-func (s *scheduler) usefulWorkerCount() int {
-	return cmp.Or(s.selector.SufficientWorkerCount(), steptime.WorkUnitsPerStep(s.job.Recipe))
+func (s *scheduler) maxUsefulWorkers() int {
+	return cmp.Or(s.selector.SaturationWorkerCount(), steptime.WorkUnitsPerStep(s.job.Recipe))
 }
 
 // spareReason tells users why a worker is a spare that gets no micro-batches.
 // It returns "" if the worker is not a spare.
-func (s *scheduler) spareReason(id string) string {
-	switch state := s.selector.State(id); {
+func (s *scheduler) spareReason(workerID string) string {
+	switch state := s.selector.State(workerID); {
 	case state.Role != selection.Spare:
 		return ""
 	case state.Reason == selection.NotNeeded && s.maxLeaderSumWorkers > 0 && s.maxLeaderSumWorkers < s.selector.MaxUsefulWorkers:
@@ -39,11 +39,11 @@ func (s *scheduler) spareReason(id string) string {
 	case state.Reason == selection.NotNeeded:
 		return "the job has work for only " + text.NumberOf(min(s.selector.MaxUsefulWorkers, s.selector.MaxWorkers), "worker")
 	case state.Reason == selection.Partitioned:
-		return s.connectivity.unreachableReason(id)
+		return s.connectivity.unreachableReason(workerID)
 	case state.Reason == selection.SlowLink:
-		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.linkOf(id).MeasuredRates)
+		return fmt.Sprintf("its link %s, which is too slow for what it computes", s.prober.links.linkOf(workerID).MeasuredRates)
 	case state.Reason == selection.SlowCores:
-		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[id].speed.trainSecondsPerExample)
+		return fmt.Sprintf("it takes %.2f ms for an example, which is too slow for a share", 1000*s.workers[workerID].speed.trainSecondsPerExample)
 	case state.StepTimeWithWorker > 0:
 		return fmt.Sprintf("a step took %.1f ms with it, and %.1f ms without", 1000*state.StepTimeWithWorker.Seconds(), 1000*state.StepTimeWithoutWorker.Seconds())
 	}
@@ -53,19 +53,19 @@ func (s *scheduler) spareReason(id string) string {
 // spareRetryAt returns when a spare worker gets its next chance to compute. If
 // the worker is a spare because of a slow or missing connection, that is the
 // time of the next test of the connection.
-func (s *scheduler) spareRetryAt(id string) time.Duration {
-	switch p := s.connectivity.byWorker[id]; s.selector.State(id).Reason {
+func (s *scheduler) spareRetryAt(workerID string) time.Duration {
+	switch p := s.connectivity.byWorker[workerID]; s.selector.State(workerID).Reason {
 	case selection.Partitioned:
-		return p.partitionSeenAt + p.retryBackoff
+		return p.partitionSeenAt + p.partitionRetryBackoff
 	case selection.SlowLink:
 		return s.prober.nextScanAt()
 	}
-	return s.selector.NextTrialAt(id)
+	return s.selector.NextTrialAt(workerID)
 }
 
-// addRoleAndLink fills in a worker's role, link bandwidths and reason for being
+// fillWorkerRoleAndBandwidth fills in a worker's role, link bandwidths and reason for being
 // a spare, for the job's timing report.
-func (s *scheduler) addRoleAndLink(w *api.WorkerTiming) {
+func (s *scheduler) fillWorkerRoleAndBandwidth(w *api.WorkerTiming) {
 	link := s.prober.links.linkOf(w.Worker)
 	w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.MeasuredRates[bandwidth.Uplink], 8*link.MeasuredRates[bandwidth.Downlink], link.IsSlow()
 	if w.Role, w.Spare = string(s.selector.State(w.Worker).Role), s.spareReason(w.Worker); w.Spare == "" {
@@ -76,9 +76,9 @@ func (s *scheduler) addRoleAndLink(w *api.WorkerTiming) {
 	}
 }
 
-// sparesDespiteWork returns the sorted IDs of the workers that are spares
+// sparesDespiteAvailableWork returns the sorted IDs of the workers that are spares
 // although the job has work for them, for example because they are too slow.
-func (s *scheduler) sparesDespiteWork() (ids []string) {
+func (s *scheduler) sparesDespiteAvailableWork() (ids []string) {
 	for id := range sortedKeys(s.workers) {
 		if state := s.selector.State(id); state.Role == selection.Spare && state.Reason != selection.NotNeeded {
 			ids = append(ids, id)
@@ -90,7 +90,7 @@ func (s *scheduler) sparesDespiteWork() (ids []string) {
 // sparesSummary returns a status text that names the first few spare workers
 // for which the job would have work, and the reason for the first one.
 func (s *scheduler) sparesSummary() string {
-	switch ids := s.sparesDespiteWork(); len(ids) {
+	switch ids := s.sparesDespiteAvailableWork(); len(ids) {
 	case 0:
 		return ""
 	case 1:
@@ -104,7 +104,7 @@ func (s *scheduler) sparesSummary() string {
 // spare. It writes no second line if a later trial confirms the same reason.
 func (s *scheduler) logNewSpares() {
 	maps.DeleteFunc(s.loggedSpareReasons, func(id string, why selection.SpareReason) bool { return s.selector.State(id).Reason != why })
-	for _, id := range s.sparesDespiteWork() {
+	for _, id := range s.sparesDespiteAvailableWork() {
 		if s.loggedSpareReasons[id] == 0 {
 			s.loggedSpareReasons[id] = s.selector.State(id).Reason
 			s.out.Log(logs.Event("worker left out", zap.String("worker", id)), "%s is a spare, because %s", id, s.spareReason(id))

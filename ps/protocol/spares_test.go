@@ -15,9 +15,9 @@ import (
 // and each worker adds overhead.
 func (s *story) runFor(d, overhead time.Duration) {
 	for end := s.now + d; s.now < end; {
-		plan := slices.Clone(s.m.leader.scheduler.plan.assigned)
+		plan := slices.Clone(s.m.leader.scheduler.plan.assignment)
 		n := time.Duration(len(plan))
-		computes := func(a division.Share) time.Duration {
+		computes := func(a division.WorkerShare) time.Duration {
 			return 80 * time.Millisecond * time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks)) / time.Duration(s.m.job.Recipe.Batch)
 		}
 		s.pass(slices.Max(lists.Map(plan, computes)) + n*overhead)
@@ -47,7 +47,7 @@ func TestJobsTakeTheWorkersThatHelp(t *testing.T) {
 			t.Parallel()
 			s := newStory(t, 4, func(submit *api.JobSubmit) { submit.WorkersMin = c.least })
 			s.runFor(45*time.Second, c.overhead)
-			if n, _ := s.m.PlanStatus(); n != c.workers || !strings.HasPrefix(s.m.ScalingSummary(), c.says) {
+			if n, _ := s.m.WorkerCountAndWaitReason(); n != c.workers || !strings.HasPrefix(s.m.ScalingSummary(), c.says) {
 				t.Errorf("%d workers, %q; want %d, %q", n, s.m.ScalingSummary(), c.workers, c.says)
 			}
 		})
@@ -63,12 +63,12 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 	}
 	s.workers = s.workers[:1]
 	s.pass(time.Second)
-	if got := describeJob(s.m.record, s.m).MaxUsefulWorkers; got != 1 {
+	if got := describeJob(s.m.jobRecord, s.m).MaxUsefulWorkers; got != 1 {
 		t.Errorf("the job asks for %d workers, but one is as fast", got)
 	}
 	s.now += 5 * time.Minute
 	s.pass(time.Second)
-	if got := describeJob(s.m.record, s.m).MaxUsefulWorkers; got != 4 {
+	if got := describeJob(s.m.jobRecord, s.m).MaxUsefulWorkers; got != 4 {
 		t.Errorf("much later it asks for %d workers, want 4", got)
 	}
 }
@@ -76,7 +76,7 @@ func TestTheReserveIsForOtherJobs(t *testing.T) {
 func TestTheReserveReplacesALostWorker(t *testing.T) {
 	s := newStory(t, 4, nil)
 	s.runFor(25*time.Second, 50*time.Millisecond)
-	only := s.m.leader.scheduler.plan.assigned[0].WorkerID
+	only := s.m.leader.scheduler.plan.assignment[0].WorkerID
 	s.workers = slices.DeleteFunc(s.workers, func(id string) bool { return id == only })
 	s.pass(400 * time.Millisecond)
 	if got := s.m.leader.scheduler.plan.eligibleWorkers; len(got) != 1 || got[0] == only {

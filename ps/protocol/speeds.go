@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// defaultBytesPerSecond is the bandwidth that the scheduler assumes for a
+	// defaultLinkBytesPerSecond is the bandwidth that the scheduler assumes for a
 	// network link until it has a measurement. It is optimistic, so that no
 	// worker is left out because of a guess.
-	defaultBytesPerSecond = 1e9
+	defaultLinkBytesPerSecond = 1e9
 	// speedOutlierRatio is the factor by which a worker's measured time must
 	// differ from its estimate to count as an outlier rather than as ordinary
 	// noise.
@@ -43,21 +43,21 @@ type workerSpeed struct {
 	// Early samples weigh more, to correct quickly for a first step that also
 	// loads data and allocates memory.
 	sampleCount int
-	// pendingOutlier is the previous training sample if it was an outlier, and
+	// unconfirmedOutlierSample is the previous training sample if it was an outlier, and
 	// otherwise 0.
-	pendingOutlier float64
+	unconfirmedOutlierSample float64
 	// measuredAt is when the worker's training speed was last measured.
 	measuredAt time.Duration
-	// timeoutDoublings is how often the minimum straggler timeout is doubled
+	// stragglerTimeoutDoublings is how often the minimum straggler timeout is doubled
 	// for this worker. It rises when the worker finishes before its backup, and
 	// falls when the backup is faster.
-	timeoutDoublings int
+	stragglerTimeoutDoublings int
 	// overtakenByBackup is true if a backup worker finished this worker's most
 	// recent share first.
 	overtakenByBackup bool
 }
 
-func (s *workerSpeed) estimateFor(evaluation bool) *float64 {
+func (s *workerSpeed) secondsPerExampleField(evaluation bool) *float64 {
 	if evaluation {
 		return &s.evalSecondsPerExample
 	}
@@ -67,19 +67,19 @@ func (s *workerSpeed) estimateFor(evaluation bool) *float64 {
 // addSample updates the speed estimate with one measured time per example. One
 // long pause does not make a worker count as slow, but two consecutive outliers
 // in the same direction replace the estimate.
-func (s *workerSpeed) addSample(now time.Duration, evaluation bool, sample float64) {
+func (s *workerSpeed) addSample(now time.Duration, evaluation bool, secondsPerExample float64) {
 	if !evaluation {
 		s.measuredAt = now
 	}
-	estimate := s.estimateFor(evaluation)
+	estimate := s.secondsPerExampleField(evaluation)
 	if *estimate == 0 {
-		*estimate = sample
+		*estimate = secondsPerExample
 		return
 	}
-	before := s.pendingOutlier
-	s.pendingOutlier = 0
-	switch lowerOutlier, higherOutlier := min(sample, before), max(sample, before); {
-	case evaluation || sample < speedOutlierRatio**estimate && *estimate < speedOutlierRatio*sample:
+	before := s.unconfirmedOutlierSample
+	s.unconfirmedOutlierSample = 0
+	switch lowerOutlier, higherOutlier := min(secondsPerExample, before), max(secondsPerExample, before); {
+	case evaluation || secondsPerExample < speedOutlierRatio**estimate && *estimate < speedOutlierRatio*secondsPerExample:
 	case lowerOutlier > *estimate:
 		*estimate = lowerOutlier
 		return
@@ -87,13 +87,15 @@ func (s *workerSpeed) addSample(now time.Duration, evaluation bool, sample float
 		*estimate = higherOutlier
 		return
 	default:
-		s.pendingOutlier = sample
+		s.unconfirmedOutlierSample = secondsPerExample
 	}
 	s.sampleCount = min(s.sampleCount+1, 7)
-	*estimate += float64((min(sample, 4**estimate) - *estimate) / float64(1+s.sampleCount))
+	*estimate += float64((min(secondsPerExample, 4**estimate) - *estimate) / float64(1+s.sampleCount))
 }
 
-func (s *scheduler) isEvaluationStep() bool { return s.results.sequence.At(s.results.step).Evaluation }
+func (s *scheduler) isEvaluationStep() bool {
+	return s.results.stepSequence.At(s.results.step).Evaluation
+}
 
 // exampleCount returns how many of the current step's examples lie in the given
 // blocks of micro-batches.
@@ -118,17 +120,17 @@ func (s *scheduler) resultTransferSeconds() float64 {
 // of large fully connected layers, which count towards the cost of each
 // example.
 func (s *scheduler) denseGradientTransferSeconds() float64 {
-	speed := cmp.Or(s.results.bytesPerSecond, defaultBytesPerSecond)
+	speed := cmp.Or(s.results.incomingBytesPerSecond, defaultLinkBytesPerSecond)
 	return float64(4*s.results.gradientLayout.Sums) / speed
 }
 
-// observeAllReduceTime estimates the links' bandwidth from the time that an
+// updateBandwidthFromAllReduce estimates the links' bandwidth from the time that an
 // all-reduce took after the last result was computed. In that time the busiest
 // link has carried one worker's partial gradients and about one summed
 // gradient.
-func (s *scheduler) observeAllReduceTime(took time.Duration) {
+func (s *scheduler) updateBandwidthFromAllReduce(took time.Duration) {
 	most := 0
-	for _, a := range s.plan.assigned {
+	for _, a := range s.plan.assignment {
 		most = max(most, len(a.Blocks))
 	}
 	if took > 0 && s.plan.revisedAt <= s.progress.startedAt {
@@ -139,7 +141,7 @@ func (s *scheduler) observeAllReduceTime(took time.Duration) {
 // updateWorkerSpeed updates a worker's speed from the time that it reports
 // having computed for its share a. If computeTime is 0, the time since the
 // worker got the share is used instead.
-func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duration) {
+func (s *scheduler) updateWorkerSpeed(a division.WorkerShare, computeTime time.Duration) {
 	w := s.workers[a.WorkerID]
 	examples := s.exampleCount(a.Blocks)
 
@@ -166,7 +168,7 @@ func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duratio
 		return
 	}
 	perExample := took / float64(examples)
-	if !s.isEvaluationStep() && containsSorted(s.plan.sampledWorkers, a.WorkerID) {
+	if !s.isEvaluationStep() && containsSorted(s.plan.speedSamplingWorkers, a.WorkerID) {
 		// A backup worker finished first, so the measured time is only a lower
 		// bound.
 		if !s.progress.finishedWorkers[a.WorkerID] {
@@ -180,25 +182,25 @@ func (s *scheduler) updateWorkerSpeed(a division.Share, computeTime time.Duratio
 
 // isSpeedUnknown reports whether a worker's training speed has never been
 // measured, or the measurement has expired.
-func (s *scheduler) isSpeedUnknown(id string) bool {
-	speed := s.workers[id].speed
-	return speed.trainSecondsPerExample == 0 || speed.measuredAt+2*s.lastStepDuration < s.selector.SpeedsExpiredAt()
+func (s *scheduler) isSpeedUnknown(workerID string) bool {
+	speed := s.workers[workerID].speed
+	return speed.trainSecondsPerExample == 0 || speed.measuredAt+2*s.lastStepDuration < s.selector.SpeedExpiryCutoff()
 }
 
-// workersToSample returns those of the given workers that get only a minimal
+// workersNeedingSpeedSample returns those of the given workers that get only a minimal
 // share until their speed is measured: former spares, and workers that were
 // overtaken on their first share. They may still be slow, and a full share
 // would then delay the step. If that applies to all workers, it returns nil.
-func (s *scheduler) workersToSample(ids []string) []string {
-	sampled := lists.Where(ids, func(id string) bool {
+func (s *scheduler) workersNeedingSpeedSample(workerIDs []string) []string {
+	sampled := lists.Where(workerIDs, func(id string) bool {
 		w := s.workers[id]
 		if w.speed.trainSecondsPerExample == 0 && w.speed.overtakenByBackup {
 			return true
 		}
-		expired := s.isSpeedUnknown(id) && w.joinedAt < s.selector.SpeedsExpiredAt()
-		return expired && (s.plan.assigned.BlocksOf(id) == nil || containsSorted(s.plan.sampledWorkers, id))
+		expired := s.isSpeedUnknown(id) && w.joinedAt < s.selector.SpeedExpiryCutoff()
+		return expired && (s.plan.assignment.BlocksOf(id) == nil || containsSorted(s.plan.speedSamplingWorkers, id))
 	})
-	if len(sampled) == len(ids) {
+	if len(sampled) == len(workerIDs) {
 		return nil
 	}
 	return sampled
@@ -208,20 +210,20 @@ func (s *scheduler) workersToSample(ids []string) []string {
 // the given blocks of the current step. An unmeasured worker is assumed to be
 // as slow as the slowest measured one. If no worker is measured, this step's
 // first results give a guess, and without any result the duration is 0.
-func (s *scheduler) expectedDuration(id string, blocks []tree.Node) time.Duration {
+func (s *scheduler) expectedDuration(workerID string, blocks []tree.Node) time.Duration {
 	evaluation := s.isEvaluationStep()
 	// A sampled worker should count as a straggler soon after the other
 	// workers have finished, because waiting longer gains nothing.
-	if others := s.selector.BaselineStepTiming().Compute; others > 0 && !evaluation && containsSorted(s.plan.sampledWorkers, id) {
+	if others := s.selector.BaselineStepTiming().SlowestWorkerCompute; others > 0 && !evaluation && containsSorted(s.plan.speedSamplingWorkers, workerID) {
 		return others*6/5/stragglerTimeFactor + time.Millisecond
 	}
 	perExample := 0.0
-	if w := s.workers[id]; w != nil {
-		perExample = *w.speed.estimateFor(evaluation)
+	if w := s.workers[workerID]; w != nil {
+		perExample = *w.speed.secondsPerExampleField(evaluation)
 	}
 	if perExample == 0 {
 		for _, w := range s.workers {
-			perExample = max(perExample, *w.speed.estimateFor(evaluation))
+			perExample = max(perExample, *w.speed.secondsPerExampleField(evaluation))
 		}
 	}
 	examples := s.exampleCount(blocks)
@@ -237,9 +239,9 @@ func (s *scheduler) expectedDuration(id string, blocks []tree.Node) time.Duratio
 // including the seconds that each needs for a micro-batch of a training step.
 // An unmeasured worker gets the median speed. known is false if no worker has
 // been measured.
-func (s *scheduler) describeWorkersWithSpeeds(ids []string, step int) (workers []division.Worker, known bool) {
+func (s *scheduler) describeWorkersWithSpeeds(workerIDs []string, step int) (workers []division.Worker, known bool) {
 	var measured []float64
-	for _, id := range ids {
+	for _, id := range workerIDs {
 		if perExample := s.workers[id].speed.trainSecondsPerExample; perExample > 0 {
 			measured = append(measured, perExample)
 		}
@@ -250,7 +252,7 @@ func (s *scheduler) describeWorkersWithSpeeds(ids []string, step int) (workers [
 		usual = measured[(len(measured)-1)/2]
 	}
 	perBatch := float64(s.job.Recipe.Batch) / float64(s.job.Recipe.MicroBatches)
-	for _, id := range ids {
+	for _, id := range workerIDs {
 		w := s.describeWorker(id, step)
 		w.SecondsPerMicroBatch = cmp.Or(s.workers[id].speed.trainSecondsPerExample, usual) * perBatch
 		workers = append(workers, w)
@@ -260,11 +262,11 @@ func (s *scheduler) describeWorkersWithSpeeds(ids []string, step int) (workers [
 
 // describeWorker returns a worker's memory limit, link and reachability, as
 // package division needs them to plan a step. It leaves the speed unset.
-func (s *scheduler) describeWorker(id string, step int) division.Worker {
-	w := s.workers[id]
+func (s *scheduler) describeWorker(workerID string, step int) division.Worker {
+	w := s.workers[workerID]
 	return division.Worker{
-		ID: id, MaxBlockSize: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
-		SlowLinkSeconds: slowLinkSeconds(s.prober.links.linkOf(id), s.denseGradientBytes(step)), Reachability: s.connectivity.reachabilityOf(id), OnLeaderHost: s.prober.links.isOnLeaderHost(id),
+		ID: workerID, MaxMicroBatchesPerBlock: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
+		SlowLinkGradientSeconds: slowLinkTransferSeconds(s.prober.links.linkOf(workerID), s.denseGradientBytes(step)), Reachability: s.connectivity.reachabilityOf(workerID), OnLeaderHost: s.prober.links.isOnLeaderHost(workerID),
 	}
 }
 

@@ -30,12 +30,12 @@ func TestPlansFollowTheSpeed(t *testing.T) {
 	} {
 		before := s.m.leader.scheduler.plan.version
 		s.run(100, c.each)
-		if got := s.m.leader.scheduler.plan.assigned.String(); got != c.plan || s.m.leader.scheduler.plan.version-before != c.plans {
+		if got := s.m.leader.scheduler.plan.assignment.String(); got != c.plan || s.m.leader.scheduler.plan.version-before != c.plans {
 			t.Errorf("%s: %s, %d plans later, want %s", c.name, got, s.m.leader.scheduler.plan.version-before, c.plan)
 		}
 	}
 	s.run(2000, 4*time.Millisecond)
-	if got := s.m.leader.scheduler.plan.assigned.String(); got != "w1 [0,2), w2 [2,4)" {
+	if got := s.m.leader.scheduler.plan.assignment.String(); got != "w1 [0,2), w2 [2,4)" {
 		t.Errorf("after a while: %s", got)
 	}
 }
@@ -56,7 +56,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 			t.Fatal("half a second after w1 was stopped the job stands")
 		}
 	}
-	if got := s.m.leader.scheduler.plan.assigned.String(); got != "w2 [0,4)" && s.now-from > 300*time.Millisecond {
+	if got := s.m.leader.scheduler.plan.assignment.String(); got != "w2 [0,4)" && s.now-from > 300*time.Millisecond {
 		t.Errorf("plan %s", got)
 	}
 	s.pass(300 * time.Millisecond)
@@ -67,7 +67,7 @@ func TestAStoppedWorkerIsPassedOverAndTakenBack(t *testing.T) {
 	}
 	s.workers = append(s.workers, stopped...)
 	s.pass(wire.TickInterval)
-	if got := s.m.leader.scheduler.plan.assigned.String(); !strings.Contains(got, "w1") {
+	if got := s.m.leader.scheduler.plan.assignment.String(); !strings.Contains(got, "w1") {
 		t.Errorf("w1 is awake, the plan is %s", got)
 	}
 }

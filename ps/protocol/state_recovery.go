@@ -25,7 +25,7 @@ type stateRecovery struct {
 }
 
 func newStateRecovery(now time.Duration) stateRecovery {
-	return stateRecovery{startedAt: now, queriedAt: -retryInterval, statusByReplica: map[string]*api.HeldResponse{}}
+	return stateRecovery{startedAt: now, queriedAt: -queryAndProposalRetryInterval, statusByReplica: map[string]*api.HeldResponse{}}
 }
 
 func (a *stateRecovery) dropNonVoters(m *membership) {
@@ -39,23 +39,23 @@ func (a *stateRecovery) restart(ack *api.Ack) {
 	a.statusByReplica = map[string]*api.HeldResponse{ack.Replica: {Replica: ack.Replica, Ready: true, Step: ack.Applied}}
 }
 
-// queryVoters asks the other voters which training step they have reached, at
-// most once per retryInterval.
-func (l *leader) queryVoters() {
-	if l.machine.out.Now-l.recovery.queriedAt >= retryInterval {
+// queryVotersForTheirSteps asks the other voters which training step they have reached, at
+// most once per queryAndProposalRetryInterval.
+func (l *leader) queryVotersForTheirSteps() {
+	if l.machine.out.Now-l.recovery.queriedAt >= queryAndProposalRetryInterval {
 		l.recovery.queriedAt = l.machine.out.Now
 		l.machine.out.Add(QueryReplicaStatus{Replicas: l.machine.members.otherVoters()})
 	}
 }
 
-// handleReplicaStatus stores a voter's response to queryVoters.
-func (l *leader) handleReplicaStatus(r *api.HeldResponse) {
-	if l.machine.members.isVoter(r.Replica) && !l.recovery.done {
-		l.recovery.statusByReplica[r.Replica] = r
+// handleReplicaStatus stores a voter's response to queryVotersForTheirSteps.
+func (l *leader) handleReplicaStatus(status *api.HeldResponse) {
+	if l.machine.members.isVoter(status.Replica) && !l.recovery.done {
+		l.recovery.statusByReplica[status.Replica] = status
 		// The voter is probably still preparing a job that has just been
 		// admitted. Ask again at the next tick.
-		if !r.Ready && l.machine.out.Now-l.recovery.startedAt < retryInterval {
-			l.recovery.queriedAt = l.machine.out.Now - retryInterval
+		if !status.Ready && l.machine.out.Now-l.recovery.startedAt < queryAndProposalRetryInterval {
+			l.recovery.queriedAt = l.machine.out.Now - queryAndProposalRetryInterval
 		}
 	}
 }
@@ -91,12 +91,12 @@ func (l *leader) recoverState() bool {
 	if from != "" && !l.machine.cfg.mutations.skipStateRecovery {
 		// Query the voters again after the fetch, whether it succeeds or fails.
 		a.statusByReplica = map[string]*api.HeldResponse{}
-		a.queriedAt = l.machine.out.Now - retryInterval
-		l.machine.fetchMissing(from, bestStep)
+		a.queriedAt = l.machine.out.Now - queryAndProposalRetryInterval
+		l.machine.fetchMissingGradientOrState(from, bestStep)
 		return false
 	}
 	a.done = true
-	if t, committed := l.machine.trainState.Step(), int(l.machine.record.Committed); t < committed {
+	if t, committed := l.machine.trainState.Step(), int(l.machine.jobRecord.Committed); t < committed {
 		l.machine.out.Log(logs.Event("computing steps again", zap.Int("step", t)),
 			"the state of step %d is lost: computing again from step %d", committed, t)
 	}

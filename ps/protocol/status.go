@@ -12,21 +12,21 @@ import (
 )
 
 // TrainState returns this replica's training state for the job, or nil before
-// the event StatePrepared.
+// the event InitialStateLoaded.
 func (m *Machine) TrainState() *state.TrainState { return m.trainState }
 
 // IsLeader reports whether this replica is the Raft leader, and so leads the
 // job's steps.
 func (m *Machine) IsLeader() bool { return m.leader != nil }
 
-// PlanStatus returns the number of workers that have micro-batches in the
+// WorkerCountAndWaitReason returns the number of workers that have micro-batches in the
 // current plan, and a text for users that says what the job is waiting for, if
 // anything. Both are zero on a follower.
-func (m *Machine) PlanStatus() (workers int, waiting string) {
+func (m *Machine) WorkerCountAndWaitReason() (workers int, waiting string) {
 	if m.leader == nil {
 		return 0, ""
 	}
-	for _, a := range m.leader.scheduler.plan.assigned {
+	for _, a := range m.leader.scheduler.plan.assignment {
 		if m.workers[a.WorkerID] != nil {
 			workers++
 		}
@@ -41,7 +41,7 @@ func (m *Machine) AssignedMicroBatches(worker string) (ranges []tree.Node, waite
 	if m.leader == nil {
 		return nil, 0
 	}
-	return division.MergeAdjacentBlocks(m.leader.scheduler.plan.assigned.BlocksOf(worker)), m.leader.scheduler.barrierWaitByWorker[worker]
+	return division.MergeAdjacentBlocks(m.leader.scheduler.plan.assignment.BlocksOf(worker)), m.leader.scheduler.barrierWaitByWorker[worker]
 }
 
 // ReassignmentText tells users which workers have taken over the micro-batches of a
@@ -59,7 +59,7 @@ func (m *Machine) ReductionSummary() string {
 	if m.leader == nil || m.leader.scheduler.plan.version == 0 {
 		return ""
 	}
-	return m.leader.reductionSummary
+	return m.leader.lastLoggedReductionSummary
 }
 
 // ScalingSummary tells users what a step costs, what more workers would gain,
@@ -77,15 +77,15 @@ func (m *Machine) ScalingSummary() string {
 // finish a bandwidth scan that the job needs.
 func (m *Machine) IsBandwidthProbePending() bool {
 	hasPlan := m.leader != nil && m.leader.scheduler.plan.version > 0
-	return hasPlan && m.isRunning() && m.leader.scheduler.isProbePending()
+	return hasPlan && m.jobPhaseAllowsSteps() && m.leader.scheduler.isBandwidthScanPending()
 }
 
 // diskWaitReason is the status of a job whose Raft commits lag in a cluster
 // with a single voter, where only the local disk can be the cause.
 const diskWaitReason = "waiting for the disk"
 
-// awaitsLastCheckpoint reports whether the job cannot advance until its final model is on disk.
-func (l *leader) awaitsLastCheckpoint() bool {
+// awaitsFinalCheckpoint reports whether the job cannot advance until its final model is on disk.
+func (l *leader) awaitsFinalCheckpoint() bool {
 	return !l.machine.hasNextStep() || l.phase.hasUnpublishedGradient() && l.machine.finalTestAwaitsCheckpoint()
 }
 
@@ -96,21 +96,21 @@ func (l *leader) waitReason() string {
 	if l.machine.trainState == nil {
 		return "preparing the first state"
 	}
-	t, alone := l.machine.trainState.Step(), l.machine.members.isSoleVoter()
+	t, alone := l.machine.trainState.Step(), l.machine.members.hasSingleVoter()
 	switch {
 	case !l.recovery.done && alone:
 		return "starting"
 	case !l.recovery.done:
 		return "asking the other coordinators what they hold"
 	case l.isDrainingForPause():
-		return l.proposer.drainWaitReason(l.machine.trainState, l.machine.record)
-	case l.awaitsLastCheckpoint() && l.machine.out.Now-l.lastProgressAt >= long:
+		return l.proposer.drainWaitReason(l.machine.trainState, l.machine.jobRecord)
+	case l.awaitsFinalCheckpoint() && l.machine.out.Now-l.lastProgressAt >= long:
 		if alone {
 			return "writing the last checkpoint"
 		}
 		return "waiting for a majority of the coordinators to write the last checkpoint"
 	case l.isShortOfWorkers():
-		return l.scheduler.plan.shortageReason + l.scheduler.downloadNote()
+		return l.scheduler.plan.workerShortageReason + l.scheduler.datasetDownloadNote()
 	case !l.phase.hasUnpublishedGradient():
 		inRound := l.results != nil && l.scheduler.isCollectingRound(l.results.step)
 		return cmp.Or(l.redundancy.waitReason(inRound), l.scheduler.dataWaitReason())

@@ -16,7 +16,7 @@ func TestOnlyClustersWaitForAMajority(t *testing.T) {
 			for when := time.Duration(0); when < 20*time.Second; when += 50 * time.Millisecond {
 				sim.after(when, func() {
 					if l := sim.leader(); l != nil && len(l.drivers) > 0 && l.drivers[0].machine != nil {
-						_, waiting := l.drivers[0].machine.PlanStatus()
+						_, waiting := l.drivers[0].machine.WorkerCountAndWaitReason()
 						said[waiting] = true
 					}
 				})

@@ -31,12 +31,12 @@ import (
 // block on each path from the root, and so each micro-batch enters the gradient
 // exactly once.
 type stepResults struct {
-	sequence job.Sequence
-	step     int
-	// examplesBefore[m] is the number of the step's examples in the
+	stepSequence job.Sequence
+	step         int
+	// examplesBeforeMicroBatch[m] is the number of the step's examples in the
 	// micro-batches before m. The last entry is the step's total.
-	examplesBefore []int
-	gradientLayout *gradient.Form
+	examplesBeforeMicroBatch []int
+	gradientLayout           *gradient.Form
 	// minBlockMicroBatches is the number of micro-batches in the smallest block
 	// for which a result is accepted.
 	minBlockMicroBatches int
@@ -54,26 +54,26 @@ type stepResults struct {
 	// themselves, so that each result has only a digest instead of the partial
 	// gradient.
 	usesAllReduce bool
-	// allReduceStalled is true if this step's all-reduce has already stalled
+	// allReduceWasRetried is true if this step's all-reduce has already stalled
 	// and been retried.
-	allReduceStalled bool
+	allReduceWasRetried bool
 	// accepted has, for each block of micro-batches, the complete result that the
 	// leader has accepted. A result enters the step's sum unless a larger accepted
 	// block contains its block.
 	accepted map[tree.Node]*blockResult
-	// incomplete has the results of which some chunks are still missing. A
+	// partlyReceived has the results of which some chunks are still missing. A
 	// completed result moves to accepted or redundantCopies.
-	incomplete map[resultKey]*incomingResult
-	// wantedCopies marks the results to keep for comparison even if another
+	partlyReceived map[resultKey]*incomingResult
+	// wantedRedundantCopies marks the results to keep for comparison even if another
 	// worker's result for the same block arrives first.
-	wantedCopies map[resultKey]bool
+	wantedRedundantCopies map[resultKey]bool
 	// redundantCopies has the requested results that were completed after
 	// another worker's result for the same block had been accepted.
 	redundantCopies map[resultKey]*blockResult
-	// bytesPerSecond is the smoothed rate at which partial gradients arrive at
+	// incomingBytesPerSecond is the smoothed rate at which partial gradients arrive at
 	// the leader, or 0 while it is unknown.
-	bytesPerSecond float64
-	mutations      mutations
+	incomingBytesPerSecond float64
+	mutations              mutations
 }
 
 // resultKey identifies one worker's result for one block of micro-batches.
@@ -86,15 +86,15 @@ type resultKey struct {
 // times their arrival.
 type incomingResult struct {
 	*state.Reassembler
-	// sums has the result's loss and its counts of examples and hits, which
+	// lossAndCounts has the result's loss and its counts of examples and hits, which
 	// arrive with chunk 0.
-	sums digest.Sums
+	lossAndCounts digest.Sums
 	// arrivalTimes is a ring buffer with the arrival times of the result's most
 	// recent chunks.
 	arrivalTimes [bandwidthWindowChunks]time.Duration
-	// fastestWindow is the shortest time in which bandwidthWindowChunks
+	// shortestChunkWindowTime is the shortest time in which bandwidthWindowChunks
 	// consecutive chunks have arrived, or 0 while too few have.
-	fastestWindow time.Duration
+	shortestChunkWindowTime time.Duration
 	// hadRetransmission is true if a chunk was lost and requested again, which
 	// makes the arrival times useless for estimating bandwidth.
 	hadRetransmission bool
@@ -107,39 +107,41 @@ type incomingResult struct {
 const bandwidthWindowChunks = 4
 
 // recordArrival records the arrival time of a new chunk, and updates
-// fastestWindow.
+// shortestChunkWindowTime.
 func (in *incomingResult) recordArrival(now time.Duration) {
 	before := &in.arrivalTimes[in.ReceivedChunkCount()%bandwidthWindowChunks]
 	took := now - *before
 	isValidSample := in.ReceivedChunkCount() > bandwidthWindowChunks && took > 0
-	if isValidSample && (in.fastestWindow == 0 || took < in.fastestWindow) {
-		in.fastestWindow = took
+	if isValidSample && (in.shortestChunkWindowTime == 0 || took < in.shortestChunkWindowTime) {
+		in.shortestChunkWindowTime = took
 	}
 	*before = now
 }
 
-func newStepResults(seq job.Sequence, step int, form *gradient.Form) *stepResults {
+func newStepResults(seq job.Sequence, step int, gradientLayout *gradient.Form) *stepResults {
 	before := make([]int, seq.MicroBatches+1)
 	for m := range seq.MicroBatches {
 		before[m+1] = before[m] + state.ExampleCount(seq, step, m, m+1)
 	}
 	return &stepResults{
-		sequence: seq, step: step, gradientLayout: form, examplesBefore: before,
-		accepted: map[tree.Node]*blockResult{}, incomplete: map[resultKey]*incomingResult{}, wantedCopies: map[resultKey]bool{}, redundantCopies: map[resultKey]*blockResult{},
+		stepSequence: seq, step: step, gradientLayout: gradientLayout, examplesBeforeMicroBatch: before,
+		accepted: map[tree.Node]*blockResult{}, partlyReceived: map[resultKey]*incomingResult{}, wantedRedundantCopies: map[resultKey]bool{}, redundantCopies: map[resultKey]*blockResult{},
 	}
 }
 
-func (c *stepResults) rootBlock() tree.Node { return tree.Node{Low: 0, High: c.sequence.MicroBatches} }
+func (c *stepResults) rootBlock() tree.Node {
+	return tree.Node{Low: 0, High: c.stepSequence.MicroBatches}
+}
 
-func (c *stepResults) exampleCount(n tree.Node) int {
-	return c.examplesBefore[n.High] - c.examplesBefore[n.Low]
+func (c *stepResults) exampleCount(block tree.Node) int {
+	return c.examplesBeforeMicroBatch[block.High] - c.examplesBeforeMicroBatch[block.Low]
 }
 
 // gradientLen returns the number of floats that a worker sends the leader as
 // the partial gradient of block n. It is 0 in an evaluation step and in an
 // all-reduce.
 func (c *stepResults) gradientLen(n tree.Node) int {
-	if c.usesAllReduce || c.sequence.At(c.step).Evaluation {
+	if c.usesAllReduce || c.stepSequence.At(c.step).Evaluation {
 		return 0
 	}
 	return c.gradientLayout.Len(c.exampleCount(n))
@@ -147,11 +149,11 @@ func (c *stepResults) gradientLen(n tree.Node) int {
 
 // payloadLen returns the number of floats in all chunks of result p together:
 // per-example predictions, or a partial gradient.
-func (c *stepResults) payloadLen(n tree.Node, p *api.Partial) int {
+func (c *stepResults) payloadLen(block tree.Node, p *api.Partial) int {
 	if p.Answers {
-		return c.floatsPerPrediction * c.exampleCount(n)
+		return c.floatsPerPrediction * c.exampleCount(block)
 	}
-	return c.gradientLen(n)
+	return c.gradientLen(block)
 }
 
 // addChunk stores one chunk of a worker's result. The caller has already
@@ -169,9 +171,9 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 	case c.usesAllReduce != (len(p.Digest) == len(digest.Gradient{})):
 		// The worker follows a plan with the other reduction mode: it has sent a
 		// digest instead of floats, or the reverse. StaleTerm covers plans too.
-		return 0, false, bus.StaleTerm
-	case !n.Valid(c.sequence.MicroBatches):
-		return 0, false, fmt.Errorf("%v is not a node of the tree over %d micro-batches", n, c.sequence.MicroBatches)
+		return 0, false, bus.WrongTermOrPlan
+	case !n.Valid(c.stepSequence.MicroBatches):
+		return 0, false, fmt.Errorf("%v is not a node of the tree over %d micro-batches", n, c.stepSequence.MicroBatches)
 	case n.High-n.Low < c.minBlockMicroBatches:
 		return 0, false, fmt.Errorf("%v is less than the %d micro-batches of a unit", n, c.minBlockMicroBatches)
 	case c.exampleCount(n) == 0 || p.Chunk == 0 && !hasPlausibleCounts(p, c.exampleCount(n)):
@@ -185,24 +187,24 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 	case !c.needsResult(key) && !c.mutations.addDuplicateResults:
 		return int(p.Chunks), false, nil
 	}
-	in := c.incomplete[key]
+	in := c.partlyReceived[key]
 	if in == nil || in.ChunkCount() != int(p.Chunks) {
 		in = &incomingResult{Reassembler: state.NewReassembler(int(p.Chunks))}
 	}
 	if fresh, err = in.AddChunk(c.payloadLen(n, p), int(p.Chunks), int(p.Chunk), data); err != nil {
 		return 0, false, fmt.Errorf("node %v: %w", n, err)
 	}
-	c.incomplete[key] = in
+	c.partlyReceived[key] = in
 	if fresh {
 		in.recordArrival(now)
 	}
 	if fresh && p.Chunk == 0 {
-		in.sums = digest.Sums{Loss: p.LossSum, Correct: int(p.Correct), Top5: int(p.Top5), Examples: c.exampleCount(n)}
+		in.lossAndCounts = digest.Sums{Loss: p.LossSum, Correct: int(p.Correct), Top5: int(p.Top5), Examples: c.exampleCount(n)}
 	}
 	if in.IsComplete() {
-		delete(c.incomplete, key)
+		delete(c.partlyReceived, key)
 		c.updateBandwidth(in)
-		result := &blockResult{data: in.Data(), buffer: in.Buffer(), worker: worker, lossAndCounts: in.sums, hasDigest: c.usesAllReduce}
+		result := &blockResult{data: in.Data(), buffer: in.Buffer(), worker: worker, lossAndCounts: in.lossAndCounts, hasDigest: c.usesAllReduce}
 		copy(result.cachedDigest[:], p.Digest)
 		switch {
 		case first == nil:
@@ -210,7 +212,7 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 		case c.mutations.addDuplicateResults && c.gradientLen(n) > 0:
 			twice := c.lazySum(first, result)
 			twice.data = make([]float32, c.gradientLayout.Len(twice.lossAndCounts.Examples))
-			twice.writeTo(twice.data, 0)
+			twice.writeGradientRange(twice.data, 0)
 			twice.children = [2]*blockResult{}
 			c.accepted[n] = twice
 		default:
@@ -228,8 +230,8 @@ func hasPlausibleCounts(p *api.Partial, examples int) bool {
 
 // retainBuffer takes a reference to the pooled buffer of a message that holds a
 // worker's whole result, because the stored result points into that buffer.
-func (c *stepResults) retainBuffer(worker string, n tree.Node, b *floats.Buffer) {
-	if own := c.resultOf(worker, n); own != nil && own.buffer == nil {
+func (c *stepResults) retainBuffer(worker string, block tree.Node, b *floats.Buffer) {
+	if own := c.resultOf(worker, block); own != nil && own.buffer == nil {
 		b.Retain()
 		own.buffer = b
 	}
@@ -244,27 +246,27 @@ func (c *stepResults) release() {
 	for _, n := range c.redundantCopies {
 		n.buffer.Release()
 	}
-	for _, in := range c.incomplete {
+	for _, in := range c.partlyReceived {
 		in.Buffer().Release()
 	}
 	clear(c.accepted)
 	clear(c.redundantCopies)
-	clear(c.incomplete)
+	clear(c.partlyReceived)
 }
 
-// restart discards all results of the step, and sets whether the step uses
+// discardAllResults discards all results of the step, and sets whether the step uses
 // all-reduce from now on. Requests for redundant copies stay in force.
-func (c *stepResults) restart(allReduce bool) {
+func (c *stepResults) discardAllResults(allReduce bool) {
 	c.release()
 	c.usesAllReduce = allReduce
 }
 
-// chunksAccountedFor responds to a worker that asks whether the chunks that it
+// chunksNeedingNoResend responds to a worker that asks whether the chunks that it
 // has sent were lost. It returns how many of them have arrived, or all of them
 // if the result is no longer needed. A result with lost chunks is excluded from
 // the bandwidth estimate.
-func (c *stepResults) chunksAccountedFor(key resultKey, sentChunks int) (count int) {
-	in := c.incomplete[key]
+func (c *stepResults) chunksNeedingNoResend(key resultKey, sentChunks int) (count int) {
+	in := c.partlyReceived[key]
 	switch {
 	case !c.needsResult(key):
 		return sentChunks
@@ -282,25 +284,25 @@ func (c *stepResults) needsResult(key resultKey) bool {
 	if have == nil {
 		return true
 	}
-	return have.worker != key.worker && c.wantedCopies[key] && c.redundantCopies[key] == nil
+	return have.worker != key.worker && c.wantedRedundantCopies[key] && c.redundantCopies[key] == nil
 }
 
 // updateBandwidth updates the estimate of the leader's incoming bandwidth from
 // the arrival times of a complete result's chunks.
 func (c *stepResults) updateBandwidth(in *incomingResult) {
-	if in.fastestWindow == 0 || in.hadRetransmission {
+	if in.shortestChunkWindowTime == 0 || in.hadRetransmission {
 		// The result has too few chunks to be timed, or its time includes a
 		// retransmission.
 		return
 	}
-	c.addBandwidthSample(float64(4*len(in.Data())) * bandwidthWindowChunks / float64(in.ChunkCount()) / in.fastestWindow.Seconds())
+	c.addBandwidthSample(float64(4*len(in.Data())) * bandwidthWindowChunks / float64(in.ChunkCount()) / in.shortestChunkWindowTime.Seconds())
 }
 
-func (c *stepResults) addBandwidthSample(speed float64) {
-	if c.bytesPerSecond == 0 {
-		c.bytesPerSecond = speed
+func (c *stepResults) addBandwidthSample(bytesPerSecond float64) {
+	if c.incomingBytesPerSecond == 0 {
+		c.incomingBytesPerSecond = bytesPerSecond
 	}
-	c.bytesPerSecond += float64((speed - c.bytesPerSecond) / 8)
+	c.incomingBytesPerSecond += float64((bytesPerSecond - c.incomingBytesPerSecond) / 8)
 }
 
 // isComplete reports whether accepted results cover all micro-batches of block
@@ -372,7 +374,7 @@ func (c *stepResults) hasNoResults(n tree.Node) bool {
 // so no micro-batch is added twice even if blocks overlap. It appends each used
 // result's worker and block to shares. A block without examples is skipped
 // rather than added as zeros, which would turn -0 into +0.
-func (c *stepResults) sumSubtree(n tree.Node, pick func(tree.Node) *blockResult, shares *[]contribution) *blockResult {
+func (c *stepResults) sumSubtree(n tree.Node, pick func(tree.Node) *blockResult, shares *[]blockContribution) *blockResult {
 	if c.exampleCount(n) == 0 {
 		if c.mutations.sumEmptyMicroBatches {
 			return &blockResult{data: make([]float32, c.gradientLayout.Sums)}
@@ -380,7 +382,7 @@ func (c *stepResults) sumSubtree(n tree.Node, pick func(tree.Node) *blockResult,
 		return nil
 	}
 	if have := pick(n); have != nil {
-		*shares = append(*shares, contribution{have.worker, n})
+		*shares = append(*shares, blockContribution{have.worker, n})
 		return have
 	}
 	low, high := n.Children()
@@ -406,21 +408,21 @@ func (c *stepResults) lazySum(left, right *blockResult) *blockResult {
 	}}
 }
 
-// total returns the step's sum from the largest accepted blocks, and which
+// sumAcceptedResults returns the step's sum from the largest accepted blocks, and which
 // worker contributed which block. The results must cover the whole step.
-func (c *stepResults) total() (root *blockResult, shares []contribution) {
+func (c *stepResults) sumAcceptedResults() (root *blockResult, shares []blockContribution) {
 	return c.sumSubtree(c.rootBlock(), func(n tree.Node) *blockResult { return c.accepted[n] }, &shares), shares
 }
 
-// totalOfFinishedChunks returns the step's sum while the planned workers are
+// sumOfReceivedSuffix returns the step's sum while the planned workers are
 // still sending their partial gradients. Chunks arrive last to first, so the
 // sum is valid only from element index from to its end. root is nil if no part
 // of the sum is known yet.
-func (c *stepResults) totalOfFinishedChunks(plan division.Plan) (root *blockResult, from int) {
+func (c *stepResults) sumOfReceivedSuffix(plan division.Plan) (root *blockResult, from int) {
 	inProgress := map[tree.Node]*blockResult{}
 	for _, a := range plan {
 		for _, n := range a.Blocks {
-			in := c.incomplete[resultKey{a.WorkerID, n}]
+			in := c.partlyReceived[resultKey{a.WorkerID, n}]
 			// Wait until all per-example factors at the end of the result have
 			// arrived, because they have another offset in the total.
 			if in != nil && in.ReceivedSuffixStart() <= c.gradientLayout.Sums {
@@ -438,7 +440,7 @@ func (c *stepResults) totalOfFinishedChunks(plan division.Plan) (root *blockResu
 	if !c.isCoveredBy(c.rootBlock(), func(n tree.Node) bool { return pick(n) != nil }) {
 		return nil, 0
 	}
-	var shares []contribution
+	var shares []blockContribution
 	return c.sumSubtree(c.rootBlock(), pick, &shares), from
 }
 
@@ -457,18 +459,18 @@ func (c *stepResults) appendAcceptedBlocks(n tree.Node, to []tree.Node) []tree.N
 	return c.appendAcceptedBlocks(right, c.appendAcceptedBlocks(left, to))
 }
 
-// contribution says which worker's result is used for one block of
+// blockContribution says which worker's result is used for one block of
 // micro-batches in a step's sum.
-type contribution struct {
+type blockContribution struct {
 	worker string
 	block  tree.Node
 }
 
 // recordContributions writes into a step's ledger row which worker computed
 // which micro-batches.
-func recordContributions(r *api.StepRow, shares []contribution) {
+func recordContributions(r *api.StepRow, contributions []blockContribution) {
 	index := map[string]uint32{}
-	for _, s := range shares {
+	for _, s := range contributions {
 		i, ok := index[s.worker]
 		if !ok {
 			i = uint32(len(r.Workers))

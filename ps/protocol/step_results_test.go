@@ -131,9 +131,9 @@ func TestAnyCollectionGivesTheSameRoot(t *testing.T) {
 
 // checkMissing: missing returns exactly what no node covers, each micro-batch once.
 func checkMissing(t *rapid.T, c *stepResults) {
-	open := make([]bool, c.sequence.MicroBatches)
+	open := make([]bool, c.stepSequence.MicroBatches)
 	for i := range open {
-		open[i] = state.ExampleCount(c.sequence, c.step, i, i+1) > 0
+		open[i] = state.ExampleCount(c.stepSequence, c.step, i, i+1) > 0
 	}
 	for n := range c.accepted {
 		for i := n.Low; i < n.High; i++ {
@@ -143,7 +143,7 @@ func checkMissing(t *rapid.T, c *stepResults) {
 	named := make([]bool, len(open))
 	for _, n := range c.appendMissingBlocks(c.rootBlock(), nil) {
 		for i := n.Low; i < n.High; i++ {
-			if state.ExampleCount(c.sequence, c.step, i, i+1) > 0 {
+			if state.ExampleCount(c.stepSequence, c.step, i, i+1) > 0 {
 				if named[i] {
 					t.Fatalf("micro-batch %d is named twice", i)
 				}
@@ -159,29 +159,29 @@ func checkMissing(t *rapid.T, c *stepResults) {
 // whole is the whole vector of a node, which may be a sum.
 func (c *stepResults) whole(n *blockResult) []float32 {
 	data := make([]float32, c.gradientLen(c.rootBlock()))
-	n.writeTo(data, 0)
+	n.writeGradientRange(data, 0)
 	return data
 }
 
 // checkParts: any part of the root is the same as in the whole.
 func checkParts(t *rapid.T, c *stepResults) {
-	root, _ := c.total()
+	root, _ := c.sumAcceptedResults()
 	whole := c.whole(root)
 	first := rapid.IntRange(0, len(whole)).Draw(t, "first")
 	part := make([]float32, rapid.IntRange(0, len(whole)-first).Draw(t, "floats"))
 	if len(part) == 0 {
 		return
 	}
-	root.writeTo(part, first)
+	root.writeGradientRange(part, first)
 	if !slices.Equal(part, whole[first:first+len(part)]) {
 		t.Fatalf("floats from %d on are %v, want %v", first, part, whole[first:first+len(part)])
 	}
 }
 
 func checkRoot(t *rapid.T, c *stepResults) {
-	root, shares := c.total()
+	root, shares := c.sumAcceptedResults()
 	data, sums := c.whole(root), root.lossAndCounts
-	want, wantSums := partialOf(c.sequence, c.step, c.rootBlock())
+	want, wantSums := partialOf(c.stepSequence, c.step, c.rootBlock())
 	for i := range want {
 		if math.Float32bits(want[i]) != math.Float32bits(data[i]) {
 			t.Fatalf("float %d is %v, want %v", i, data[i], want[i])
@@ -190,14 +190,14 @@ func checkRoot(t *rapid.T, c *stepResults) {
 	if len(data) != len(want) || sums.Examples != wantSums.Examples || sums.Loss != wantSums.Loss {
 		t.Fatalf("%d floats, sums %+v, want %+v", len(data), sums, wantSums)
 	}
-	seen := make([]int, c.sequence.MicroBatches)
+	seen := make([]int, c.stepSequence.MicroBatches)
 	for _, s := range shares {
 		for i := s.block.Low; i < s.block.High; i++ {
 			seen[i]++
 		}
 	}
 	for i, n := range seen {
-		if n > 1 || (n == 0 && state.ExampleCount(c.sequence, c.step, i, i+1) > 0) {
+		if n > 1 || (n == 0 && state.ExampleCount(c.stepSequence, c.step, i, i+1) > 0) {
 			t.Fatalf("micro-batch %d is in %d shares", i, n)
 		}
 	}
@@ -223,8 +223,8 @@ func TestMalformedPartialsAreRefused(t *testing.T) {
 		c := newStepResults(seq, 0, collectForm)
 		x := pieces(seq, 0, tree.Node{Low: 0, High: 2}, "w", 2)[0]
 		change(&x)
-		if n, fresh, err := c.addChunk(0, x.worker, x.p, x.data); err == nil || n != 0 || fresh || len(c.accepted)+len(c.incomplete) != 0 {
-			t.Errorf("%s: %d, %v, %v; %d nodes, %d parts", name, n, fresh, err, len(c.accepted), len(c.incomplete))
+		if n, fresh, err := c.addChunk(0, x.worker, x.p, x.data); err == nil || n != 0 || fresh || len(c.accepted)+len(c.partlyReceived) != 0 {
+			t.Errorf("%s: %d, %v, %v; %d nodes, %d parts", name, n, fresh, err, len(c.accepted), len(c.partlyReceived))
 		}
 	}
 }
@@ -238,8 +238,8 @@ func FuzzPartial(f *testing.F) {
 		c := newStepResults(seq, 0, collectForm)
 		p := &api.Partial{Low: low, High: high, Chunk: chunk, Chunks: chunks, Examples: examples}
 		n, fresh, err := c.addChunk(0, "w", p, make([]float32, min(max(floats, 0), 50)))
-		if (err == nil) != fresh || (fresh && n != 1) || len(c.accepted)+len(c.incomplete) > 1 {
-			t.Fatalf("%d, %v, %v; %d nodes, %d parts", n, fresh, err, len(c.accepted), len(c.incomplete))
+		if (err == nil) != fresh || (fresh && n != 1) || len(c.accepted)+len(c.partlyReceived) > 1 {
+			t.Fatalf("%d, %v, %v; %d nodes, %d parts", n, fresh, err, len(c.accepted), len(c.partlyReceived))
 		}
 	})
 }
@@ -260,8 +260,8 @@ func TestSpeedOfTheCarrier(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if want := 4e6; math.Abs(c.bytesPerSecond-want) > 1 {
-		t.Errorf("%g bytes a second, want %g", c.bytesPerSecond, want)
+	if want := 4e6; math.Abs(c.incomingBytesPerSecond-want) > 1 {
+		t.Errorf("%g bytes a second, want %g", c.incomingBytesPerSecond, want)
 	}
 }
 
@@ -306,7 +306,7 @@ func TestCollectionRounds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	total, shares := c.total()
+	total, shares := c.sumAcceptedResults()
 	if data := c.whole(total); !slices.Equal(data, []float32{256, 4, 1, 2, 3, 4, 5, 6, 7, 257}) || len(shares) != 4 {
 		t.Errorf("%v of %d shares, want 256, 4 and the rows", data, len(shares))
 	}

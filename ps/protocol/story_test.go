@@ -84,9 +84,9 @@ func (s *story) acks() (actions []Action) {
 func (s *story) appended(e *api.Entry) {
 	s.m.leader.proposer.proposalInFlight = false
 	if c := e.GetStepCommit(); c != nil {
-		s.m.record = proto.CloneOf(s.m.record)
-		s.m.record.Committed = c.First + uint64(len(c.Rows))
-		s.m.leader.proposer.dropCommittedSteps(int(s.m.record.Committed))
+		s.m.jobRecord = proto.CloneOf(s.m.jobRecord)
+		s.m.jobRecord.Committed = c.First + uint64(len(c.Rows))
+		s.m.leader.proposer.dropCommittedSteps(int(s.m.jobRecord.Committed))
 	}
 }
 
@@ -134,7 +134,7 @@ func wants(actions []Action, worker string) (all []string) {
 		step = max(step, w.Want.Step)
 	}
 	for _, a := range actions {
-		if s, ok := a.(Send); ok && s.Subject == bus.WorkerInbox(simCluster, worker) && s.Message.GetWant() != nil && s.Message.GetWant().Step == step {
+		if s, ok := a.(Send); ok && s.Subject == bus.WorkerInboxSubject(simCluster, worker) && s.Message.GetWant() != nil && s.Message.GetWant().Step == step {
 			w := s.Message.GetWant()
 			text := fmt.Sprintf("[%d,%d)", w.Low, w.High)
 			if w.Copy {
@@ -182,15 +182,15 @@ func (s *story) idles(id string) []string {
 // run has w2 take 4 ms for an example, and w1 each, for some steps.
 func (s *story) run(steps int, each time.Duration) {
 	for range steps {
-		plan, begun := slices.Clone(s.m.leader.scheduler.plan.assigned), s.now
-		took := func(a division.Share) time.Duration {
+		plan, begun := slices.Clone(s.m.leader.scheduler.plan.assignment), s.now
+		took := func(a division.WorkerShare) time.Duration {
 			examples := time.Duration(s.m.leader.scheduler.exampleCount(a.Blocks))
 			if a.WorkerID == "w2" {
 				return examples * 4 * time.Millisecond
 			}
 			return examples * each
 		}
-		slices.SortFunc(plan, func(a, b division.Share) int { return cmp.Compare(took(a), took(b)) })
+		slices.SortFunc(plan, func(a, b division.WorkerShare) int { return cmp.Compare(took(a), took(b)) })
 		for _, a := range plan {
 			if left := begun + took(a) - s.now; left > 0 {
 				s.pass(left)

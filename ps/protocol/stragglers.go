@@ -43,13 +43,13 @@ const (
 // given the time that it is expected to need, or 0 if that is unknown. The
 // minimum is higher for a worker that has finished before its backups in
 // earlier steps.
-func (s *scheduler) stragglerTimeout(id string, expected time.Duration) time.Duration {
+func (s *scheduler) stragglerTimeout(workerID string, expected time.Duration) time.Duration {
 	if expected == 0 {
 		return unknownSpeedStragglerTimeout
 	}
 	floor := minStragglerTimeout
-	if w := s.workers[id]; w != nil {
-		floor <<= w.speed.timeoutDoublings
+	if w := s.workers[workerID]; w != nil {
+		floor <<= w.speed.stragglerTimeoutDoublings
 	}
 	return max(floor, stragglerTimeFactor*expected)
 }
@@ -64,8 +64,8 @@ type overdueBlock struct {
 // overdueBlocks returns the missing results of all workers that have exceeded
 // their straggler timeout, unless network queues explain the delay.
 func (s *scheduler) overdueBlocks() (all []overdueBlock) {
-	for _, a := range s.plan.assigned {
-		expected, began := s.expectedDuration(a.WorkerID, a.Blocks), s.workStartedAt()
+	for _, a := range s.plan.assignment {
+		expected, began := s.expectedDuration(a.WorkerID, a.Blocks), s.earliestWorkStartTime()
 		if w := s.workers[a.WorkerID]; w != nil {
 			began = max(began, w.lastProgressAt)
 		}
@@ -86,11 +86,11 @@ func (s *scheduler) overdueBlocks() (all []overdueBlock) {
 // computation, may explain why a worker's result is late. That is so while
 // chunks still move, and for a while if the worker reports that it waits for
 // the previous gradient or has finished computing.
-func (s *scheduler) mayBeDelayedByNetwork(id string) bool {
+func (s *scheduler) mayBeDelayedByNetwork(workerID string) bool {
 	if !s.liveness.noTrafficFor(stragglerNetworkIdleTimeout) {
 		return true
 	}
-	w := s.workers[id]
+	w := s.workers[workerID]
 	if w == nil || s.liveness.isSilentFor(w, stragglerSilenceTimeout) {
 		return false
 	}
@@ -110,7 +110,7 @@ func (s *scheduler) missingBlocks(blocks []tree.Node) (nodes []tree.Node) {
 // recordBackupRequest records that a backup worker also computes a straggler's
 // overdue block, and logs that occasionally.
 func (s *scheduler) recordBackupRequest(late overdueBlock, backupWorker string) {
-	s.progress.backedUpStragglers[late.worker] = true
+	s.progress.stragglersWithBackupWorker[late.worker] = true
 	if w := s.workers[late.worker]; w != nil && s.out.Now >= w.nextStragglerLogAt {
 		w.nextStragglerLogAt = s.out.Now + stragglerLogInterval
 		s.out.Log(logs.Event("worker late", zap.Int("step", s.results.step), zap.String("worker", late.worker)),
@@ -124,7 +124,7 @@ func (s *scheduler) recordBackupRequest(late overdueBlock, backupWorker string) 
 // arrives first.
 func (l *leader) speculateOnStragglers() {
 	for _, late := range l.scheduler.overdueBlocks() {
-		if backupWorker := l.redundancy.speculate(late.Node); backupWorker != "" {
+		if backupWorker := l.redundancy.requestBackupForStraggler(late.Node); backupWorker != "" {
 			l.scheduler.recordBackupRequest(late, backupWorker)
 		}
 		l.scheduler.recallSparesIfStuck(late.worker)

@@ -6,7 +6,7 @@ import (
 )
 
 func TestWorkClockCountsOnlyWork(t *testing.T) {
-	var c workClock
+	var c stepWorkStopwatch
 	c.advance(2*time.Second, true) // the first plan
 	c.advance(3*time.Second, false)
 	c.advance(6*time.Second, true) // a worker has returned

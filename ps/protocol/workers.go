@@ -14,11 +14,11 @@ import (
 // These limits bound the memory that a replica spends on workers, because any
 // process on the message bus can send heartbeats.
 const (
-	// maxWorkers is the maximum number of workers that a replica tracks.
-	maxWorkers = 4096
-	// maxAddressBytes is the maximum length of a worker's network address: a
+	// maxTrackedWorkers is the maximum number of workers that a replica tracks.
+	maxTrackedWorkers = 4096
+	// maxWorkerAddressBytes is the maximum length of a worker's network address: a
 	// DNS name and a port.
-	maxAddressBytes = 260
+	maxWorkerAddressBytes = 260
 	// MaxIncarnationBytes is the maximum length of an incarnation, the ID that
 	// distinguishes successive processes with the same worker name.
 	MaxIncarnationBytes = 64
@@ -56,9 +56,9 @@ type Worker struct {
 	// declaredFailed is true from when the failure detector declares the worker
 	// failed until the worker is heard again.
 	declaredFailed bool
-	// caughtUpAt is when the worker was last at the leader's step, or receiving
+	// lastCaughtUpAt is when the worker was last at the leader's step, or receiving
 	// the gradient that leads there.
-	caughtUpAt time.Duration
+	lastCaughtUpAt time.Duration
 	// cachedHost is the name of the worker's host, or "" until linkTable.hostOf
 	// has computed it.
 	cachedHost string
@@ -109,24 +109,24 @@ type Workers map[string]*Worker
 // CheckHeartbeat returns an error if a worker heartbeat must be rejected: a
 // field is too long, the table of workers is full, or another live process
 // already uses the worker's name.
-func (all Workers) CheckHeartbeat(from string, h *api.Hello, now time.Duration) error {
+func (all Workers) CheckHeartbeat(from string, heartbeat *api.Hello, now time.Duration) error {
 	before := all[from]
 	switch {
-	case before != nil && before.Heartbeat.Incarnation != h.Incarnation && now-before.HeartbeatAt < workerNameReuseDelay:
+	case before != nil && before.Heartbeat.Incarnation != heartbeat.Incarnation && now-before.HeartbeatAt < workerNameReuseDelay:
 		return bus.WrongSender
-	case exceedsSizeLimits(h):
+	case heartbeatExceedsSizeLimits(heartbeat):
 		return bus.Malformed
-	case before == nil && len(all) >= maxWorkers:
+	case before == nil && len(all) >= maxTrackedWorkers:
 		return bus.WrongSender
 	}
 	return nil
 }
 
-// exceedsSizeLimits reports whether a field of a worker heartbeat is too long to be stored.
-func exceedsSizeLimits(h *api.Hello) bool {
-	identityTooLong := len(h.Incarnation) > MaxIncarnationBytes || len(h.Address) > maxAddressBytes
-	problemTooLong := max(len(h.Problem), len(h.Loading.GetTrouble())) > wire.MaxErrorTextBytes
-	return identityTooLong || problemTooLong || len(h.Unreached) > wire.MaxUnreachablePeers
+// heartbeatExceedsSizeLimits reports whether a field of a worker heartbeat is too long to be stored.
+func heartbeatExceedsSizeLimits(heartbeat *api.Hello) bool {
+	identityTooLong := len(heartbeat.Incarnation) > MaxIncarnationBytes || len(heartbeat.Address) > maxWorkerAddressBytes
+	problemTooLong := max(len(heartbeat.Problem), len(heartbeat.Loading.GetTrouble())) > wire.MaxErrorTextBytes
+	return identityTooLong || problemTooLong || len(heartbeat.Unreached) > wire.MaxReportedUnreachablePeers
 }
 
 // recordHeartbeat validates a worker's heartbeat and updates the worker's
@@ -141,18 +141,18 @@ func (all Workers) recordHeartbeat(now time.Duration, msg bus.Message, replicaSt
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, lastProgressAt: now, caughtUpAt: now}
+	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, lastProgressAt: now, lastCaughtUpAt: now}
 	if before := all[msg.From]; before != nil {
 		w.speed, w.nextStragglerLogAt, w.joinedAt = before.speed, before.nextStragglerLogAt, before.joinedAt
 		if h.Incarnation == before.Heartbeat.Incarnation {
 			w.heartbeatDelayMeter, w.cachedHost = before.heartbeatDelayMeter, before.cachedHost
 			w.isReceivingChunks = h.Received > before.Heartbeat.Received && h.Step+1 >= replicaStep
 		}
-		if h.Step == before.Heartbeat.Step && !extractionAdvanced(before.Heartbeat, h) {
+		if h.Step == before.Heartbeat.Step && !featureExtractionAdvanced(before.Heartbeat, h) {
 			w.lastProgressAt = before.lastProgressAt
 		}
 		if h.Step < replicaStep && !w.isReceivingChunks && !h.Reserve {
-			w.caughtUpAt = before.caughtUpAt
+			w.lastCaughtUpAt = before.lastCaughtUpAt
 		}
 	}
 	all[msg.From] = w
@@ -165,27 +165,27 @@ type Quarantine map[string]*api.Quarantined
 
 // Has reports whether a worker is quarantined, and why. w is the worker's
 // record, or nil if this replica has received no heartbeat from it.
-func (q Quarantine) Has(id string, w *Worker) (reason string, is bool) {
-	entry := q[id]
+func (q Quarantine) Has(workerID string, w *Worker) (reason string, is bool) {
+	entry := q[workerID]
 	if entry == nil || (w != nil && w.Heartbeat.Incarnation != entry.Incarnation) {
 		return "", false
 	}
 	return entry.Reason, true
 }
 
-func (q Quarantine) add(id string, w *Worker, reason string) {
-	entry := &api.Quarantined{Worker: id, Reason: reason}
+func (q Quarantine) add(workerID string, w *Worker, reason string) {
+	entry := &api.Quarantined{Worker: workerID, Reason: reason}
 	if w != nil {
 		entry.Incarnation = w.Heartbeat.Incarnation
 	}
-	q[id] = entry
+	q[workerID] = entry
 }
 
 // mergeFromLeader adds the quarantined workers that the leader's heartbeat
 // lists, so that this follower still excludes them if it becomes the leader.
 func (q Quarantine) mergeFromLeader(all []*api.Quarantined) {
 	for _, entry := range all {
-		if len(q) < maxWorkers || q[entry.Worker] != nil {
+		if len(q) < maxTrackedWorkers || q[entry.Worker] != nil {
 			q[entry.Worker] = entry
 		}
 	}

@@ -29,10 +29,10 @@ import (
 // An addressBook is safe for concurrent use. The fields above mu never change,
 // and mu guards the others.
 type addressBook struct {
-	self            Member
-	keyRing         *keys.Ring
-	membersAnnounce bool
-	clusterID       func() string
+	self                     Member
+	keyRing                  *keys.Ring
+	membersAnnounceAddresses bool
+	clusterID                func() string
 	// identifyPeer asks the coordinator at a gRPC address for its node ID and
 	// cluster ID. If it is nil, members are dialled only at the addresses in
 	// Raft's configuration.
@@ -58,33 +58,33 @@ type addressLookup struct {
 }
 
 const (
-	// lookupCacheTTL is how long a successful lookup of a member's address is
+	// addressLookupCacheTTL is how long a successful lookup of a member's address is
 	// cached. It is short, so that a member that moves again is found soon. A
 	// failed lookup is cached for a tenth of this time.
-	lookupCacheTTL = 3 * time.Second
-	// lookupTimeout is how long an address lookup waits for a member to
+	addressLookupCacheTTL = 3 * time.Second
+	// addressLookupTimeout is how long an address lookup waits for a member to
 	// identify itself.
-	lookupTimeout = time.Second
-	// lookupGracePeriod is how much longer an address lookup waits for a
+	addressLookupTimeout = time.Second
+	// secondAddressGracePeriod is how much longer an address lookup waits for a
 	// member's other possible address, once the member has answered at one
 	// address.
-	lookupGracePeriod = 100 * time.Millisecond
+	secondAddressGracePeriod = 100 * time.Millisecond
 )
 
 func newAddressBook(self Member, cfg Config, env Environment) *addressBook {
-	b := &addressBook{self: self, keyRing: cfg.Keys, membersAnnounce: cfg.MembersAnnounceAddresses, addressHintsByID: map[string]Member{}, lookupsByID: map[string]addressLookup{}, clusterID: env.ClusterID, identifyPeer: env.IdentifyPeer}
+	b := &addressBook{self: self, keyRing: cfg.TLSKeyRing, membersAnnounceAddresses: cfg.MembersAnnounceAddresses, addressHintsByID: map[string]Member{}, lookupsByID: map[string]addressLookup{}, clusterID: env.ClusterID, identifyPeer: env.IdentifyPeer}
 	for _, m := range cfg.InitialMembers {
 		hasAddresses := m.Address != "" && m.RaftAddress != ""
 		if m.ID != self.ID && hasAddresses && env.IdentifyPeer != nil {
-			b.addressHintsByID[m.ID] = withoutVote(m)
+			b.addressHintsByID[m.ID] = withVoterFlagCleared(m)
 		}
 	}
 	return b
 }
 
-// withoutVote returns m with Voter cleared, so that comparing two members
+// withVoterFlagCleared returns m with Voter cleared, so that comparing two members
 // compares only their IDs and addresses.
-func withoutVote(m Member) Member {
+func withVoterFlagCleared(m Member) Member {
 	m.Voter = false
 	return m
 }
@@ -116,7 +116,7 @@ func (n *Node) RecordAnnouncedAddress(m Member) {
 	b := n.addressBook
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	m = withoutVote(m)
+	m = withVoterFlagCleared(m)
 	if m.ID != b.self.ID && b.addressHintsByID[m.ID] != m {
 		b.addressHintsByID = maps.Clone(b.addressHintsByID)
 		b.addressHintsByID[m.ID] = m
@@ -151,7 +151,7 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 	if addresses, unambiguous := b.candidateAddresses(m); m.ID != "" && !unambiguous {
 		found := b.locateMember(m.ID, addresses)
 		if found.ID == "" {
-			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: %s", m.ID, m.Address, AddressChangeAdvice(b.membersAnnounce))
+			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: %s", m.ID, m.Address, AddressChangeAdvice(b.membersAnnounceAddresses))
 		}
 		raftAddress = found.RaftAddress
 	} else if m.ID != b.self.ID && b.isAddressTakenByOther(m) {
@@ -161,32 +161,32 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 	if err != nil {
 		return nil, err
 	}
-	return memberConn{conn, b, to, m.ID}, nil
+	return memberBoundConn{conn, b, to, m.ID}, nil
 }
 
 // AddressChangeAdvice returns instructions for an operator whose coordinators cannot
 // find each other after an address change. announces says whether the members
 // announce their addresses (--join) or use a fixed list (--peers).
-func AddressChangeAdvice(announces bool) string {
-	if announces {
+func AddressChangeAdvice(membersAnnounceAddresses bool) string {
+	if membersAnnounceAddresses {
 		return "restart each coordinator that has moved, with the present address of another one in --join"
 	}
 	return "start all coordinators with the present addresses in --peers"
 }
 
-// A memberConn is a Raft connection that is bound to one member ID. Raft pools
+// A memberBoundConn is a Raft connection that is bound to one member ID. Raft pools
 // connections by address, so it would reuse the connection for another member
 // if the configuration gave the address to that member. Write fails in that
 // case.
-type memberConn struct {
+type memberBoundConn struct {
 	net.Conn
-	book              *addressBook
+	addressBook       *addressBook
 	raftConfigAddress raft.ServerAddress
 	memberID          string
 }
 
-func (c memberConn) Write(b []byte) (int, error) {
-	if id := c.book.memberAtRaftConfigAddress(c.raftConfigAddress).ID; id != c.memberID {
+func (c memberBoundConn) Write(b []byte) (int, error) {
+	if id := c.addressBook.memberAtRaftConfigAddress(c.raftConfigAddress).ID; id != c.memberID {
 		return 0, fmt.Errorf("the connection leads to coordinator %q, and the log has %q at %s", c.memberID, id, c.raftConfigAddress)
 	}
 	return c.Conn.Write(b)
@@ -198,7 +198,7 @@ func (c memberConn) Write(b []byte) (int, error) {
 func (b *addressBook) memberAtRaftConfigAddress(address raft.ServerAddress) Member {
 	for _, m := range b.getRaftConfigMembers() {
 		if m.serverAddress() == address {
-			return withoutVote(m)
+			return withVoterFlagCleared(m)
 		}
 	}
 	return Member{}
@@ -233,31 +233,31 @@ func (b *addressBook) candidateAddresses(m Member) (all []Member, unambiguous bo
 // given ID answers, or the zero Member if it answers at none. It queries the
 // addresses concurrently and caches the result. If the member answers at
 // several addresses, the address from the previous lookup wins.
-func (b *addressBook) locateMember(id string, addresses []Member) Member {
+func (b *addressBook) locateMember(id string, candidates []Member) Member {
 	b.mu.Lock()
 	last := b.lookupsByID[id]
 	b.mu.Unlock()
 	if time.Now().Before(last.expiresAt) {
 		return last.member
 	}
-	if i := slices.Index(addresses, last.member); i > 0 {
-		slices.Reverse(addresses)
+	if i := slices.Index(candidates, last.member); i > 0 {
+		slices.Reverse(candidates)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), addressLookupTimeout)
 	defer cancel()
-	responded := make([]bool, len(addresses))
+	responded := make([]bool, len(candidates))
 	var lookups sync.WaitGroup
-	for i, at := range addresses {
+	for i, at := range candidates {
 		lookups.Go(func() {
 			if responded[i] = b.respondsAtAddress(ctx, at); responded[i] {
-				time.AfterFunc(lookupGracePeriod, cancel)
+				time.AfterFunc(secondAddressGracePeriod, cancel)
 			}
 		})
 	}
 	lookups.Wait()
-	lookup := addressLookup{expiresAt: time.Now().Add(lookupCacheTTL / 10)}
+	lookup := addressLookup{expiresAt: time.Now().Add(addressLookupCacheTTL / 10)}
 	if i := slices.Index(responded, true); i >= 0 {
-		lookup = addressLookup{addresses[i], time.Now().Add(lookupCacheTTL)}
+		lookup = addressLookup{candidates[i], time.Now().Add(addressLookupCacheTTL)}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -275,8 +275,8 @@ func (b *addressBook) respondsAtAddress(ctx context.Context, m Member) bool {
 // matchesIdentity reports whether the node ID and cluster ID that a peer has
 // reported are those of the member m. An empty cluster ID matches, because a
 // coordinator that has not heard from a leader may not know its cluster.
-func (b *addressBook) matchesIdentity(m Member, id, cluster string) bool {
-	return id == m.ID && !lineage.AreKnownAndDifferent(cluster, b.clusterID())
+func (b *addressBook) matchesIdentity(m Member, reportedID, reportedClusterID string) bool {
+	return reportedID == m.ID && !lineage.AreKnownAndDifferentClusterIDs(reportedClusterID, b.clusterID())
 }
 
 // isAddressTakenByOther reports whether a process with another node ID or
@@ -288,7 +288,7 @@ func (b *addressBook) isAddressTakenByOther(m Member) bool {
 	if m.Address == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 3*lookupGracePeriod)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*secondAddressGracePeriod)
 	defer cancel()
 	id, cluster, err := b.identifyPeer(ctx, m.Address)
 	return err == nil && !b.matchesIdentity(m, id, cluster)
@@ -301,13 +301,13 @@ func (b *addressBook) isAddressTakenByOther(m Member) bool {
 // announcements.
 func (n *Node) WatchAddressChanges(ctx context.Context, onMoved func(Member)) {
 	b := n.addressBook
-	for b.membersAnnounce || len(b.getAddressHints()) > 0 {
+	for b.membersAnnounceAddresses || len(b.getAddressHints()) > 0 {
 		for _, m := range b.getRaftConfigMembers() {
 			hint, known := b.getAddressHints()[m.ID]
-			if !known || hint == withoutVote(m) {
+			if !known || hint == withVoterFlagCleared(m) {
 				continue
 			}
-			if addresses, _ := b.candidateAddresses(withoutVote(m)); b.locateMember(m.ID, addresses) == hint {
+			if addresses, _ := b.candidateAddresses(withVoterFlagCleared(m)); b.locateMember(m.ID, addresses) == hint {
 				onMoved(hint)
 			}
 		}
@@ -326,7 +326,7 @@ func (n *Node) ConfigUpdatesForMovedMember(moved Member) (records []Member) {
 	b := n.addressBook
 	for _, m := range b.getRaftConfigMembers() {
 		_, hasHint := b.getAddressHints()[m.ID]
-		canBeFoundAgain := hasHint || b.membersAnnounce
+		canBeFoundAgain := hasHint || b.membersAnnounceAddresses
 		occupiesNewAddress := m.ID != moved.ID && m.serverAddress() == moved.serverAddress()
 		if occupiesNewAddress && canBeFoundAgain {
 			records = append(records, Member{ID: m.ID, Address: m.ID + "-moved", RaftAddress: m.ID + "-moved", Voter: m.Voter})

@@ -18,7 +18,7 @@ import (
 	"convoy/internal/system/failpoint"
 )
 
-// An integrityFile is a small file beside the Raft log that helps to detect
+// A logIntegrityFile is a small file beside the Raft log that helps to detect
 // corruption. It records the last log index, because a corrupt tail looks like
 // a tail that was never written. It also records the digest of raft-wal's
 // metadata database, whose pages have no checksums. mu guards the recorded
@@ -30,7 +30,7 @@ import (
 // digest as invalid. So the file is consistent with the log after a crash at
 // any point. A corrupt integrity file is replaced, because it does not imply
 // that the log is corrupt.
-type integrityFile struct {
+type logIntegrityFile struct {
 	path   string
 	file   failpoint.File
 	metaDB metadb.BoltMetaDB
@@ -38,13 +38,13 @@ type integrityFile struct {
 	metaDBPath string
 
 	mu sync.Mutex
-	// lastLogIndex is an index up to which the Raft log is known to be durable.
+	// lastDurableLogIndex is an index up to which the Raft log is known to be durable.
 	// A log that ends before this index has lost entries.
-	lastLogIndex uint64
-	// digestIsValid is true if metaDBDigest describes the current metadata
+	lastDurableLogIndex uint64
+	// metaDBDigestIsCurrent is true if metaDBDigest describes the current metadata
 	// database. It is false during a write to that database, and in a new
 	// integrity file.
-	digestIsValid bool
+	metaDBDigestIsCurrent bool
 	// metaDBDigest is the digest of raft-wal's metadata database file after its
 	// last completed write.
 	metaDBDigest digest.Sum
@@ -59,19 +59,19 @@ const (
 // openIntegrityFile reads or creates the Raft log's integrity file at path. It
 // returns an error if the metadata database at metaDBPath is missing or does
 // not match the recorded digest.
-func openIntegrityFile(path, metaDBPath string) (*integrityFile, error) {
+func openIntegrityFile(path, metaDBPath string) (*logIntegrityFile, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return nil, err
 	}
-	integrity := &integrityFile{path: path, file: failpoint.File{File: f}, metaDBPath: metaDBPath}
+	integrity := &logIntegrityFile{path: path, file: failpoint.File{File: f}, metaDBPath: metaDBPath}
 	if err := integrity.loadAndVerify(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return integrity, nil
 }
 
-func (f *integrityFile) loadAndVerify() error {
+func (f *logIntegrityFile) loadAndVerify() error {
 	b := make([]byte, integrityFileBytes)
 	if _, err := f.file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -83,40 +83,40 @@ func (f *integrityFile) loadAndVerify() error {
 		return f.write(true)
 	}
 	fields := b[len(integrityFileMagic):]
-	f.lastLogIndex = binary.LittleEndian.Uint64(fields)
-	f.digestIsValid = binary.LittleEndian.Uint64(fields[8:]) == 1
+	f.lastDurableLogIndex = binary.LittleEndian.Uint64(fields)
+	f.metaDBDigestIsCurrent = binary.LittleEndian.Uint64(fields[8:]) == 1
 	copy(f.metaDBDigest[:], fields[16:])
 	actualDigest, err := f.hashMetaDB()
-	if errors.Is(err, fs.ErrNotExist) && (f.digestIsValid || f.lastLogIndex > 0) {
+	if errors.Is(err, fs.ErrNotExist) && (f.metaDBDigestIsCurrent || f.lastDurableLogIndex > 0) {
 		return fmt.Errorf("%s is gone", f.metaDBPath)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if f.digestIsValid && actualDigest != f.metaDBDigest {
+	if f.metaDBDigestIsCurrent && actualDigest != f.metaDBDigest {
 		return fmt.Errorf("%s does not have the digest it was written with: it is damaged", f.metaDBPath)
 	}
 	return nil
 }
 
-func (f *integrityFile) hashMetaDB() (digest.Sum, error) {
+func (f *logIntegrityFile) hashMetaDB() (digest.Sum, error) {
 	b, err := os.ReadFile(f.metaDBPath)
 	return digest.Of(b), err
 }
 
 // write stores the last log index and the metadata digest in the integrity
 // file, with a checksum. If sync is true, write also fsyncs the file.
-func (f *integrityFile) write(sync bool) error {
+func (f *logIntegrityFile) write(fsync bool) error {
 	b := append(make([]byte, 0, integrityFileBytes), integrityFileMagic...)
-	b = binary.LittleEndian.AppendUint64(b, f.lastLogIndex)
+	b = binary.LittleEndian.AppendUint64(b, f.lastDurableLogIndex)
 	digestIsValid := uint64(0)
-	if f.digestIsValid {
+	if f.metaDBDigestIsCurrent {
 		digestIsValid = 1
 	}
 	b = append(binary.LittleEndian.AppendUint64(b, digestIsValid), f.metaDBDigest[:]...)
 	b = binary.LittleEndian.AppendUint64(b, xxh3.Hash(b))
 	_, err := f.file.WriteAt(b, 0)
-	if err == nil && sync {
+	if err == nil && fsync {
 		err = f.file.Sync()
 	}
 	if err != nil {
@@ -125,28 +125,28 @@ func (f *integrityFile) write(sync bool) error {
 	return nil
 }
 
-// setLastLogIndex records the index of the Raft log's last entry in the
+// setLastDurableLogIndex records the index of the Raft log's last entry in the
 // integrity file. If sync is true, it also fsyncs the file.
-func (f *integrityFile) setLastLogIndex(last uint64, sync bool) error {
+func (f *logIntegrityFile) setLastDurableLogIndex(last uint64, fsync bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.lastLogIndex = last
-	return f.write(sync)
+	f.lastDurableLogIndex = last
+	return f.write(fsync)
 }
 
 // trackMetaDBWrite runs do, which writes to raft-wal's metadata database. It
 // durably marks the recorded digest of the database as invalid before the
 // write, and records the new digest afterwards.
-func (f *integrityFile) trackMetaDBWrite(do func() error) error {
+func (f *logIntegrityFile) trackMetaDBWrite(write func() error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.digestIsValid = false
+	f.metaDBDigestIsCurrent = false
 	if err := f.write(true); err != nil {
 		return err
 	}
 	err := failpoint.Disk(failpoint.Write, f.metaDBPath)
 	if err == nil {
-		err = do()
+		err = write()
 	}
 	if err == nil {
 		err = failpoint.Disk(failpoint.Sync, f.metaDBPath)
@@ -157,26 +157,26 @@ func (f *integrityFile) trackMetaDBWrite(do func() error) error {
 	if f.metaDBDigest, err = f.hashMetaDB(); err != nil {
 		return err
 	}
-	f.digestIsValid = true
+	f.metaDBDigestIsCurrent = true
 	return f.write(false)
 }
 
-func (f *integrityFile) close() error { return f.file.Close() }
+func (f *logIntegrityFile) close() error { return f.file.Close() }
 
-// A trackedMetaStore is raft-wal's MetaStore, which holds the segment list and
+// A checksummedMetaStore is raft-wal's MetaStore, which holds the segment list and
 // Raft's stable keys. It updates the database's digest in the integrity file
 // after each write.
-type trackedMetaStore struct{ integrity *integrityFile }
+type checksummedMetaStore struct{ integrityFile *logIntegrityFile }
 
 // Load opens the metadata database in dir, creating it if necessary, and
 // returns the WAL's list of segments.
-func (m *trackedMetaStore) Load(dir string) (state types.PersistentState, err error) {
+func (m *checksummedMetaStore) Load(dir string) (state types.PersistentState, err error) {
 	if _, err := os.Stat(filepath.Join(dir, metadb.FileName)); err == nil {
-		return m.integrity.metaDB.Load(dir)
+		return m.integrityFile.metaDB.Load(dir)
 	}
-	err = m.integrity.trackMetaDBWrite(func() (err error) {
+	err = m.integrityFile.trackMetaDBWrite(func() (err error) {
 		if err = createMetaDB(dir); err == nil {
-			state, err = m.integrity.metaDB.Load(dir)
+			state, err = m.integrityFile.metaDB.Load(dir)
 		}
 		return err
 	})
@@ -184,19 +184,19 @@ func (m *trackedMetaStore) Load(dir string) (state types.PersistentState, err er
 }
 
 // CommitState writes the WAL's list of segments to the metadata database.
-func (m *trackedMetaStore) CommitState(state types.PersistentState) error {
-	return m.integrity.trackMetaDBWrite(func() error { return m.integrity.metaDB.CommitState(state) })
+func (m *checksummedMetaStore) CommitState(state types.PersistentState) error {
+	return m.integrityFile.trackMetaDBWrite(func() error { return m.integrityFile.metaDB.CommitState(state) })
 }
 
 // GetStable reads a key of Raft's stable store from the metadata database.
-func (m *trackedMetaStore) GetStable(key []byte) ([]byte, error) {
-	return m.integrity.metaDB.GetStable(key)
+func (m *checksummedMetaStore) GetStable(key []byte) ([]byte, error) {
+	return m.integrityFile.metaDB.GetStable(key)
 }
 
 // SetStable writes a key of Raft's stable store to the metadata database.
-func (m *trackedMetaStore) SetStable(key, value []byte) error {
-	return m.integrity.trackMetaDBWrite(func() error { return m.integrity.metaDB.SetStable(key, value) })
+func (m *checksummedMetaStore) SetStable(key, value []byte) error {
+	return m.integrityFile.trackMetaDBWrite(func() error { return m.integrityFile.metaDB.SetStable(key, value) })
 }
 
 // Close closes raft-wal's metadata database.
-func (m *trackedMetaStore) Close() error { return m.integrity.metaDB.Close() }
+func (m *checksummedMetaStore) Close() error { return m.integrityFile.metaDB.Close() }

@@ -13,15 +13,15 @@ import (
 // other. mu guards all fields.
 type joinGate struct {
 	mu          sync.Mutex
-	permissions raftPermissions
+	permissions joiningNodePermissions
 	// rejectedCallersByID holds the nodes whose Raft RPCs the gate has
 	// rejected.
 	rejectedCallersByID map[string]Member
 }
 
-// raftPermissions lists the parts of the Raft protocol in which a joining
+// joiningNodePermissions lists the parts of the Raft protocol in which a joining
 // replica may take part. The zero value allows none.
-type raftPermissions struct {
+type joiningNodePermissions struct {
 	// mayFollow lets the joining replica accept log entries and snapshots. The
 	// replica's responses then count towards the leader's lease.
 	mayFollow bool
@@ -40,13 +40,13 @@ var errStillJoining = errors.New("this coordinator started without a log, and ta
 
 func newJoinGate() *joinGate { return &joinGate{rejectedCallersByID: map[string]Member{}} }
 
-func (g *joinGate) getPermissions() raftPermissions {
+func (g *joinGate) getPermissions() joiningNodePermissions {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.permissions
 }
 
-func (g *joinGate) updatePermissions(change func(*raftPermissions)) {
+func (g *joinGate) updatePermissions(change func(*joiningNodePermissions)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	change(&g.permissions)
@@ -72,10 +72,10 @@ func (g *joinGate) allowsRPC(command any) (allowed bool) {
 	return allowed
 }
 
-// rejectionError returns the error with which a joining replica answers a Raft
+// stillJoiningErrorFor returns the error with which a joining replica answers a Raft
 // RPC that it may not handle yet. The error is nil for vote and pre-vote
 // requests, because their response simply denies the vote.
-func rejectionError(command any) error {
+func stillJoiningErrorFor(command any) error {
 	switch command.(type) {
 	case *raft.RequestPreVoteRequest, *raft.RequestVoteRequest:
 		return nil

@@ -23,9 +23,9 @@ import (
 // not vote yet.
 var joiningFlagKey = []byte("Newcomer")
 
-// LogNameInStatusMessages is the phrase that status messages use for the Raft log when they
+// RaftLogDisplayName is the phrase that status messages use for the Raft log when they
 // report that a replica has not received or applied all of it.
-const LogNameInStatusMessages = "the cluster's log"
+const RaftLogDisplayName = "the cluster's log"
 
 // disabledElectionTimeout is an election timeout so long that the node never
 // becomes a candidate. A joining replica needs it: the replica's incomplete log
@@ -60,15 +60,15 @@ func (n *Node) wasEmptyAtOpen() bool { return n.lastLogIndexAtOpen == 0 && n.sna
 // yet.
 func (n *Node) IsJoining() bool { return n.joinGate != nil && !n.joinGate.getPermissions().mayVote }
 
-// LogState reports how much of the cluster's Raft log this node has: nothing,
+// LogCompleteness reports how much of the cluster's Raft log this node has: nothing,
 // only the bootstrap state, a possibly incomplete part, or every entry that the
 // node has acknowledged.
-func (n *Node) LogState() api.LogState {
+func (n *Node) LogCompleteness() api.LogState {
 	// These are the last log index and the term of a group that has been
 	// bootstrapped but has held no election.
 	var index, term uint64 = 1, 1
-	if n.cfg.SeedSnapshot != nil {
-		index, term = seedSnapshotIndex, seedTerm
+	if n.cfg.InitialFSMSnapshot != nil {
+		index, term = restoredClusterSnapshotIndex, restoredClusterInitialTerm
 	}
 	joining := n.IsJoining()
 	pastBootstrap := n.raft.CurrentTerm() > term || n.raft.LastIndex() > index
@@ -83,10 +83,10 @@ func (n *Node) LogState() api.LogState {
 	return api.LogState_LOG_STATE_FOUNDED
 }
 
-// RejectedCallers returns the nodes whose Raft RPCs this joining replica has rejected.
+// PeersRejectedWhileJoining returns the nodes whose Raft RPCs this joining replica has rejected.
 // Those nodes list this replica as a member of their group. Only call this
 // method on a node that started as a joining replica.
-func (n *Node) RejectedCallers() []Member {
+func (n *Node) PeersRejectedWhileJoining() []Member {
 	n.joinGate.mu.Lock()
 	defer n.joinGate.mu.Unlock()
 	return slices.Collect(maps.Values(n.joinGate.rejectedCallersByID))
@@ -94,7 +94,7 @@ func (n *Node) RejectedCallers() []Member {
 
 // BootstrapCluster bootstraps a new Raft group of the configured members, and lets this
 // joining replica vote in it. The node does not become a candidate until
-// AllowElections is called.
+// AllowCampaigning is called.
 func (n *Node) BootstrapCluster() error {
 	err := n.raft.BootstrapCluster(n.initialConfiguration(n.peerTransport)).Error()
 	// ErrCantBootstrap is harmless: the node starts from a backup's
@@ -109,8 +109,10 @@ func (n *Node) BootstrapCluster() error {
 // later. The replica may vote once it has applied the log up to index. The
 // caller must know that a committed Raft configuration at or before index gives
 // this node no vote.
-func (n *Node) StartFollowing(term, index uint64) {
-	n.joinGate.updatePermissions(func(p *raftPermissions) { p.mayFollow, p.minLeaderTerm, p.catchUpIndex = true, term, index })
+func (n *Node) StartFollowing(minLeaderTerm, catchUpIndex uint64) {
+	n.joinGate.updatePermissions(func(p *joiningNodePermissions) {
+		p.mayFollow, p.minLeaderTerm, p.catchUpIndex = true, minLeaderTerm, catchUpIndex
+	})
 }
 
 // TryFinishJoining checks whether a joining replica has applied the log up to the
@@ -125,24 +127,24 @@ func (n *Node) TryFinishJoining() (bool, error) {
 	if err := n.enableVoting(); err != nil {
 		return false, err
 	}
-	return true, n.AllowElections()
+	return true, n.AllowCampaigning()
 }
 
 func (n *Node) enableVoting() error {
 	if err := n.logStore.SetUint64(joiningFlagKey, 0); err != nil {
 		return err
 	}
-	n.joinGate.updatePermissions(func(p *raftPermissions) { p.mayFollow, p.mayVote = true, true })
+	n.joinGate.updatePermissions(func(p *joiningNodePermissions) { p.mayFollow, p.mayVote = true, true })
 	return nil
 }
 
-// AllowElections restores the normal election timeout of a replica that has
+// AllowCampaigning restores the normal election timeout of a replica that has
 // finished joining, so that the replica can become a candidate.
-func (n *Node) AllowElections() error {
+func (n *Node) AllowCampaigning() error {
 	err := n.reloadConfig(func(c *raft.ReloadableConfig) {
 		c.HeartbeatTimeout, c.ElectionTimeout = n.electionTimeout(), n.electionTimeout()
 	})
-	n.joinGate.updatePermissions(func(p *raftPermissions) { p.mayCampaign = err == nil })
+	n.joinGate.updatePermissions(func(p *joiningNodePermissions) { p.mayCampaign = err == nil })
 	return err
 }
 

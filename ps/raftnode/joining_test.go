@@ -40,7 +40,7 @@ func listen(t *testing.T, address string) net.Listener {
 // bootstrapNode makes a joining replica a founder, as its owner does after asking the others.
 func bootstrapNode(t *testing.T, n *Node) {
 	t.Helper()
-	if err := errors.Join(n.BootstrapCluster(), n.AllowElections()); err != nil {
+	if err := errors.Join(n.BootstrapCluster(), n.AllowCampaigning()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -100,18 +100,18 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 	if c.grantsVote(t) || c.acceptsAppend(2) || c.acceptsAppend(2, &raft.Log{Index: 1, Term: 2, Type: raft.LogNoop}) || b.Campaign() == nil {
 		t.Error("it takes part with an empty log")
 	}
-	if got := b.RejectedCallers(); b.LogState() != api.LogState_LOG_STATE_EMPTY || len(got) != 1 || !got[0].HasSameIDAndAddresses(first) {
-		t.Errorf("it is %v, and was called by %v", b.LogState(), got)
+	if got := b.PeersRejectedWhileJoining(); b.LogCompleteness() != api.LogState_LOG_STATE_EMPTY || len(got) != 1 || !got[0].HasSameIDAndAddresses(first) {
+		t.Errorf("it is %v, and was called by %v", b.LogCompleteness(), got)
 	}
-	if err := errors.Join(applyAll(a, "a command"), a.PutMember(t.Context(), Member{ID: "b", RaftAddress: address})); err != nil {
+	if err := errors.Join(applyAll(a, "a command"), a.AddOrUpdateMember(t.Context(), Member{ID: "b", RaftAddress: address})); err != nil {
 		t.Fatal(err)
 	}
 	b.StartFollowing(a.Term(), 1<<40)
 	if c.acceptsAppend(a.Term()-1) || !c.acceptsAppend(a.Term()) || c.grantsVote(t) {
 		t.Error("it must follow the leader, and no earlier one, and must not vote")
 	}
-	if c = restart(); c.acceptsAppend(a.Term()) || b.LogState() != api.LogState_LOG_STATE_PARTIAL {
-		t.Errorf("after a restart it follows, or is %v", b.LogState())
+	if c = restart(); c.acceptsAppend(a.Term()) || b.LogCompleteness() != api.LogState_LOG_STATE_PARTIAL {
+		t.Errorf("after a restart it follows, or is %v", b.LogCompleteness())
 	}
 	b.StartFollowing(a.Term(), a.AppliedIndex())
 	for look := time.Tick(10 * time.Millisecond); b.IsJoining(); <-look {
@@ -119,8 +119,8 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if c = restart(); !c.grantsVote(t) || b.LogState() != api.LogState_LOG_STATE_WHOLE {
-		t.Errorf("with the cluster's log it does not vote, or is %v", b.LogState())
+	if c = restart(); !c.grantsVote(t) || b.LogCompleteness() != api.LogState_LOG_STATE_WHOLE {
+		t.Errorf("with the cluster's log it does not vote, or is %v", b.LogCompleteness())
 	}
 }
 
@@ -140,8 +140,8 @@ func TestSnapshotWithoutLog(t *testing.T) {
 	}
 	a = openNetworkedNode(t, dir, "a", listen(t, at.Addr().String()), own)
 	defer closeNode(t, a)
-	if timeout := a.raft.ReloadableConfig().HeartbeatTimeout; a.LogState() != api.LogState_LOG_STATE_PARTIAL || timeout < time.Hour {
-		t.Errorf("it is %v, and stands for election after %v", a.LogState(), timeout)
+	if timeout := a.raft.ReloadableConfig().HeartbeatTimeout; a.LogCompleteness() != api.LogState_LOG_STATE_PARTIAL || timeout < time.Hour {
+		t.Errorf("it is %v, and stands for election after %v", a.LogCompleteness(), timeout)
 	}
 }
 

@@ -28,7 +28,7 @@ type LeadershipState struct {
 // ten times a second, or less often while the node is quiescent. onPoll lets
 // the caller read the member list, which a new leader must know before its
 // first decision. While another node leads, this method also watches for the
-// exit of that node's process (see watchLeader).
+// exit of that node's process (see campaignOnLeaderExit).
 func (n *Node) WatchLeadership(ctx context.Context, onPoll func(), onChange func(LeadershipState)) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
@@ -56,7 +56,7 @@ func (n *Node) WatchLeadership(ctx context.Context, onPoll func(), onChange func
 		// because that watch may still have to start an election.
 		if current.LeaderID != "" && current.LeaderID != last.LeaderID {
 			endWatch()
-			endWatch = n.watchLeader(ctx, current.LeaderID, &watches)
+			endWatch = n.campaignOnLeaderExit(ctx, current.LeaderID, &watches)
 		}
 		if current != last {
 			last = current
@@ -78,17 +78,17 @@ func (n *Node) WatchLeadership(ctx context.Context, onPoll func(), onChange func
 	}
 }
 
-// maxElectionTimeoutFactor caps the back-off after failed elections: a
+// maxElectionBackoffFactor caps the back-off after failed elections: a
 // candidate waits for votes for at most this multiple of the configured
 // election timeout.
-const maxElectionTimeoutFactor = 8
+const maxElectionBackoffFactor = 8
 
 // backOffElectionTimeout multiplies Raft's election timeout by the number of
 // consecutive terms without a leader, up to a cap. A voter writes its term and
 // vote to disk before it answers. So with a fixed timeout, slow disks would
 // make every election fail.
 func (n *Node) backOffElectionTimeout(leaderlessTerms uint64) {
-	timeout := n.electionTimeout() * time.Duration(min(max(leaderlessTerms, 1), maxElectionTimeoutFactor))
+	timeout := n.electionTimeout() * time.Duration(min(max(leaderlessTerms, 1), maxElectionBackoffFactor))
 	if c := n.raft.ReloadableConfig(); c.ElectionTimeout == timeout || c.ElectionTimeout == disabledElectionTimeout {
 		return
 	}

@@ -31,14 +31,14 @@ import (
 // Raft's safety is not affected: Raft allows an election at any time, and an
 // unnecessary election only changes the leader.
 
-// watchLeader starts a goroutine that waits for the leader's process to exit,
+// campaignOnLeaderExit starts a goroutine that waits for the leader's process to exit,
 // and then starts an election when it is this voter's turn. The returned
-// function cancels the goroutine. watchLeader does nothing if this node is the
+// function cancels the goroutine. campaignOnLeaderExit does nothing if this node is the
 // leader.
-func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.WaitGroup) (end func()) {
+func (n *Node) campaignOnLeaderExit(ctx context.Context, leaderID string, watches *sync.WaitGroup) (stopWatching func()) {
 	members, _ := n.Members()
-	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == leader })
-	if i < 0 || leader == n.env.NodeID || n.IsStandalone() {
+	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == leaderID })
+	if i < 0 || leaderID == n.env.NodeID || n.IsStandalone() {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -52,18 +52,18 @@ func (n *Node) watchLeader(ctx context.Context, leader string, watches *sync.Wai
 	n.raft.RegisterObserver(observer)
 	watches.Go(func() {
 		defer n.raft.DeregisterObserver(observer)
-		n.waitForProcessExit(ctx, members[i].RaftAddress)
-		n.campaignInTurn(ctx, leader, rejectedCandidates)
+		n.waitForPeerProcessExit(ctx, members[i].RaftAddress)
+		n.campaignInTurn(ctx, leaderID, rejectedCandidates)
 	})
 	return cancel
 }
 
-// waitForProcessExit holds an idle connection to address, and returns once the
+// waitForPeerProcessExit holds an idle connection to address, and returns once the
 // listening process closes or refuses that connection, or ctx ends.
-func (n *Node) waitForProcessExit(ctx context.Context, address string) {
+func (n *Node) waitForPeerProcessExit(ctx context.Context, address string) {
 	for ctx.Err() == nil {
-		conn, err := dialNode(ctx, n.cfg.Keys, address, time.Second)
-		if err == nil && !waitForClose(ctx, conn, reconnectDeadline(conn, n.cfg.Keys)) {
+		conn, err := dialNode(ctx, n.cfg.TLSKeyRing, address, time.Second)
+		if err == nil && !waitForClose(ctx, conn, reconnectDeadline(conn, n.cfg.TLSKeyRing)) {
 			continue
 		}
 		// A refused connection means that the leader's process had exited

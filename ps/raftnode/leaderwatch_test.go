@@ -152,7 +152,7 @@ func TestARefusalBeginsTheNextTurn(t *testing.T) {
 	g.reopen("r1")
 	var watches sync.WaitGroup
 	for _, id := range []string{"r2", "r1"} {
-		defer g.nodes[id].watchLeader(t.Context(), "r3", &watches)()
+		defer g.nodes[id].campaignOnLeaderExit(t.Context(), "r3", &watches)()
 	}
 	g.nodes["r2"].await(t, func(leader string) bool { return leader == "r2" })
 	g.nodes["r1"].kill()

@@ -19,7 +19,7 @@ import (
 // A logStore is Raft's LogStore and StableStore. It wraps raft-wal, which
 // trusts its disk, with checks that detect corruption. Each entry has a
 // checksum, which is verified on every read, and for all entries when the log
-// is opened. An integrityFile beside the log records the last log index and the
+// is opened. A logIntegrityFile beside the log records the last log index and the
 // digest of raft-wal's metadata database.
 //
 // A logStore is safe for concurrent use, and mu serialises its writes. After
@@ -28,7 +28,7 @@ import (
 type logStore struct {
 	*raftwal.WAL
 	dir           string
-	integrityFile *integrityFile
+	integrityFile *logIntegrityFile
 	// onWriteFailure is called with the error of the first failed write to the
 	// Raft log. The callback must not block.
 	onWriteFailure func(error)
@@ -54,7 +54,7 @@ func openLog(dir string, logger *hclogAdapter, onWriteFailure func(error)) (_ *l
 	if err != nil {
 		return nil, err
 	}
-	meta := &trackedMetaStore{integrity: integrity}
+	meta := &checksummedMetaStore{integrityFile: integrity}
 	l := &logStore{dir: dir, integrityFile: integrity, onWriteFailure: onWriteFailure, raftHalted: make(chan struct{})}
 	// If its files are corrupt, raft-wal may read beyond the end of a
 	// memory-mapped file. Turn that fault into a panic that can be recovered.
@@ -79,7 +79,7 @@ func openLog(dir string, logger *hclogAdapter, onWriteFailure func(error)) (_ *l
 
 // closePartlyOpenedLog closes the WAL, the metadata database and the integrity
 // file after openLog has failed.
-func closePartlyOpenedLog(l *logStore, meta *trackedMetaStore) (err error) {
+func closePartlyOpenedLog(l *logStore, meta *checksummedMetaStore) (err error) {
 	if l.WAL != nil {
 		err = l.WAL.Close()
 	}
@@ -94,15 +94,15 @@ func (l *logStore) verifyEntries() error {
 	if err != nil {
 		return err
 	}
-	if last < l.integrityFile.lastLogIndex {
-		return fmt.Errorf("it ends with entry %d, and entry %d was in it: its tail is damaged", last, l.integrityFile.lastLogIndex)
+	if last < l.integrityFile.lastDurableLogIndex {
+		return fmt.Errorf("it ends with entry %d, and entry %d was in it: its tail is damaged", last, l.integrityFile.lastDurableLogIndex)
 	}
 	for i := first; i <= last && last > 0; i++ {
 		if err := l.GetLog(i, new(raft.Log)); err != nil {
 			return err
 		}
 	}
-	return l.integrityFile.setLastLogIndex(last, false)
+	return l.integrityFile.setLastDurableLogIndex(last, false)
 }
 
 func (l *logStore) indexRange() (first, last uint64, err error) {
@@ -163,7 +163,7 @@ func (l *logStore) StoreLogs(entries []*raft.Log) error {
 		if err := l.WAL.StoreLogs(checksummed); err != nil || len(entries) == 0 {
 			return err
 		}
-		return l.integrityFile.setLastLogIndex(entries[len(entries)-1].Index, false)
+		return l.integrityFile.setLastDurableLogIndex(entries[len(entries)-1].Index, false)
 	})
 }
 
@@ -183,7 +183,7 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 			if low <= first {
 				newLast = 0
 			}
-			if err := l.integrityFile.setLastLogIndex(newLast, true); err != nil {
+			if err := l.integrityFile.setLastDurableLogIndex(newLast, true); err != nil {
 				return err
 			}
 		}
@@ -217,13 +217,13 @@ func (l *logStore) SetUint64(key []byte, value uint64) error {
 // writeUnlessFailed runs the disk write do under the store's lock, unless an earlier
 // write has failed. It reports the first failure to onWriteFailure, and returns
 // that error for all later writes.
-func (l *logStore) writeUnlessFailed(do func() error) error {
+func (l *logStore) writeUnlessFailed(write func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.writeErr != nil {
 		return l.writeErr
 	}
-	if err := do(); err != nil {
+	if err := write(); err != nil {
 		l.writeErr = fmt.Errorf("write the Raft log in %s: %w; free or repair the disk, and start this coordinator again", l.dir, err)
 		l.onWriteFailure(l.writeErr)
 	}
@@ -261,12 +261,12 @@ func (l *logStore) Close() error {
 	return errors.Join(l.WAL.Close(), l.integrityFile.metaDB.Close(), l.integrityFile.close())
 }
 
-// checkSnapshotCoverage returns the last index of the newest readable snapshot
+// checkNoGapAfterSnapshot returns the last index of the newest readable snapshot
 // and the last index of the log. It returns an error if entries are missing
 // between the snapshot and the start of the log, or if the log is empty and
 // every snapshot is corrupt.
-func (l *logStore) checkSnapshotCoverage(snapshots *snapshotStore) (snapshotIndex, last uint64, err error) {
-	first, last, err := l.indexRange()
+func (l *logStore) checkNoGapAfterSnapshot(snapshots *snapshotStore) (snapshotIndex, lastLogIndex uint64, err error) {
+	first, lastLogIndex, err := l.indexRange()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -274,10 +274,10 @@ func (l *logStore) checkSnapshotCoverage(snapshots *snapshotStore) (snapshotInde
 	if err != nil {
 		return 0, 0, err
 	}
-	hasGapAfterSnapshot := last > 0 && first > snapshotIndex+1
-	hasOnlyDamagedSnapshots := last == 0 && snapshotIndex == 0 && snapshotCount > 0
+	hasGapAfterSnapshot := lastLogIndex > 0 && first > snapshotIndex+1
+	hasOnlyDamagedSnapshots := lastLogIndex == 0 && snapshotIndex == 0 && snapshotCount > 0
 	if hasGapAfterSnapshot || hasOnlyDamagedSnapshots {
 		return 0, 0, fmt.Errorf("the log in %s begins with entry %d, and of %d snapshots the newest that can be read ends with entry %d: a snapshot is damaged or gone", l.dir, first, snapshotCount, snapshotIndex)
 	}
-	return snapshotIndex, last, nil
+	return snapshotIndex, lastLogIndex, nil
 }

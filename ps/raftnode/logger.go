@@ -26,14 +26,14 @@ type hclogAdapter struct {
 	rateLimited *zap.Logger
 }
 
-// repeatedLogInterval is the minimum time between two logged Raft warnings or
+// repeatedWarningInterval is the minimum time between two logged Raft warnings or
 // errors with the same message. Without this limit, a member that is down for a
 // day would cause 60 MB of log output.
-const repeatedLogInterval = 5 * time.Minute
+const repeatedWarningInterval = 5 * time.Minute
 
 func newHCLogAdapter(z *zap.Logger) *hclogAdapter {
 	z = z.WithOptions(zap.AddCallerSkip(1))
-	return &hclogAdapter{Logger: hclog.NewNullLogger(), zap: z, rateLimited: logs.Seldom(z, repeatedLogInterval)}
+	return &hclogAdapter{Logger: hclog.NewNullLogger(), zap: z, rateLimited: logs.Seldom(z, repeatedWarningInterval)}
 }
 
 func (l *hclogAdapter) Debug(msg string, args ...any) { l.zap.Debug(msg, toZapFields(args)...) }
@@ -58,7 +58,7 @@ func (l *hclogAdapter) Error(msg string, args ...any) {
 // field names. Raft uses several different keys for a member, so the type of a
 // value also selects the field name.
 func toZapFields(args []any) []zap.Field {
-	return logs.Foreign(formatDeferredArgs(args), func(key string, value any) (zap.Field, bool) {
+	return logs.Foreign(formatLazyLogArgs(args), func(key string, value any) (zap.Field, bool) {
 		if strings.HasSuffix(key, "leader-id") {
 			return zap.String("leader", fmt.Sprint(value)), true
 		}
@@ -76,9 +76,9 @@ func toZapFields(args []any) []zap.Field {
 	})
 }
 
-// formatDeferredArgs returns the log arguments with each lazy hclog.Format
+// formatLazyLogArgs returns the log arguments with each lazy hclog.Format
 // value replaced by its formatted string.
-func formatDeferredArgs(args []any) []any {
+func formatLazyLogArgs(args []any) []any {
 	for i, a := range args {
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			args = slices.Clone(args)

@@ -97,9 +97,9 @@ func (n *Node) Members() (all []Member, known bool) {
 // membership change.
 const configChangeTimeout = 5 * time.Second
 
-// PutMember adds a member to Raft's configuration, or updates an existing
+// AddOrUpdateMember adds a member to Raft's configuration, or updates an existing
 // member's addresses or promotes it to voter.
-func (n *Node) PutMember(ctx context.Context, m Member) error {
+func (n *Node) AddOrUpdateMember(ctx context.Context, m Member) error {
 	return n.changeConfiguration(ctx, func() raft.Future {
 		if m.Voter {
 			return n.raft.AddVoter(raft.ServerID(m.ID), m.serverAddress(), 0, configChangeTimeout)
@@ -124,7 +124,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 // and waits until a quorum has committed the change. After a timeout, the
 // change may still take effect.
 func (n *Node) changeConfiguration(ctx context.Context, submit func() raft.Future) error {
-	_, done, err := startRequest(n, submit)
+	_, done, err := startRaftRequest(n, submit)
 	if err != nil {
 		return err
 	}

@@ -32,9 +32,9 @@ type Config struct {
 	// ClusterExists is true if this node's Raft group is known to exist already. A
 	// node with an empty log must then not bootstrap a new group.
 	ClusterExists bool
-	// SeedSnapshot is the FSM snapshot with which a new Raft group starts, such as a
+	// InitialFSMSnapshot is the FSM snapshot with which a new Raft group starts, such as a
 	// restored backup. Nil means that the group starts with an empty FSM.
-	SeedSnapshot []byte
+	InitialFSMSnapshot []byte
 	// Listener accepts Raft connections from other nodes. If Listener is nil,
 	// the node runs as a single-node group and opens no socket.
 	Listener net.Listener
@@ -42,9 +42,9 @@ type Config struct {
 	// from a leader before it becomes a candidate. Zero means 500 ms, or 50 ms
 	// for a node without a Listener.
 	ElectionTimeout time.Duration
-	// Keys holds the TLS keys for Raft connections. If Keys is set, the node
+	// TLSKeyRing holds the TLS keys for Raft connections. If Keys is set, the node
 	// accepts only peers with a coordinator's certificate. Nil means plain TCP.
-	Keys *keys.Ring
+	TLSKeyRing *keys.Ring
 }
 
 // Environment holds the identity, folder, FSM and callbacks that the surrounding
@@ -139,7 +139,7 @@ func Open(cfg Config, env Environment) (*Node, error) {
 		return nil, errors.Join(fmt.Errorf("open the Raft snapshots in %s: %w", env.DataDir, err), store.Close())
 	}
 	snapshots := &snapshotStore{files, env.DataDir, env.OnWriteFailure}
-	snapshotIndex, lastLogIndex, err := store.checkSnapshotCoverage(snapshots)
+	snapshotIndex, lastLogIndex, err := store.checkNoGapAfterSnapshot(snapshots)
 	if err != nil {
 		return nil, errors.Join(withRecoveryAdvice(env.DataDir, err), store.Close())
 	}
@@ -236,8 +236,8 @@ func (n *Node) reloadConfig(change func(*raft.ReloadableConfig)) error {
 // writes the seed snapshot if the configuration has one. Otherwise it
 // bootstraps only a node that has no listener and an empty log.
 func (n *Node) bootstrap(snapshots *snapshotStore, transport raft.Transport) error {
-	if n.cfg.SeedSnapshot != nil {
-		return n.writeSeedSnapshot(snapshots, transport)
+	if n.cfg.InitialFSMSnapshot != nil {
+		return n.writeInitialFSMSnapshot(snapshots, transport)
 	}
 	if !n.IsStandalone() || !n.wasEmptyAtOpen() {
 		return nil
@@ -286,8 +286,8 @@ func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 // applied, has yet to replay commands that were in the log when the node was
 // opened. Uncommitted entries that a new leader has truncated since then do not
 // count.
-func (n *Node) HasUnreplayedCommands(applied uint64) bool {
-	for i := max(applied, n.snapshotIndexAtOpen) + 1; i <= min(n.lastLogIndexAtOpen, n.raft.LastIndex()); i++ {
+func (n *Node) HasUnreplayedCommands(appliedIndex uint64) bool {
+	for i := max(appliedIndex, n.snapshotIndexAtOpen) + 1; i <= min(n.lastLogIndexAtOpen, n.raft.LastIndex()); i++ {
 		var e raft.Log
 		if err := n.logStore.GetLog(i, &e); err == nil && e.Type == raft.LogCommand {
 			return true

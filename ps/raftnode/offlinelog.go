@@ -61,7 +61,7 @@ func (l *OfflineLog) loadLastEntryAndMembers(dir string, logger *hclogAdapter) e
 		return err
 	}
 	snapshots := &snapshotStore{files, dir, func(error) {}}
-	if _, _, err := l.store.checkSnapshotCoverage(snapshots); err != nil {
+	if _, _, err := l.store.checkNoGapAfterSnapshot(snapshots); err != nil {
 		return withRecoveryAdvice(dir, err)
 	}
 	list, err := snapshots.List()

@@ -28,7 +28,7 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 		wait = min(wait, time.Until(deadline))
 	}
 	failpoint.Pass(failpoint.BeforeProposal)
-	future, done, err := startRequest(n, func() raft.ApplyFuture { return n.raft.Apply(command, wait) })
+	future, done, err := startRaftRequest(n, func() raft.ApplyFuture { return n.raft.Apply(command, wait) })
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 // returns once a quorum has committed an entry that was appended after the call
 // began, and the local FSM has applied the log up to that entry.
 func (n *Node) ConfirmLeadership(ctx context.Context, timeout time.Duration) error {
-	_, done, err := startRequest(n, func() raft.Future { return n.raft.Barrier(timeout) })
+	_, done, err := startRaftRequest(n, func() raft.Future { return n.raft.Barrier(timeout) })
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (n *Node) ConfirmLeadership(ctx context.Context, timeout time.Duration) err
 
 // TransferLeadership transfers Raft leadership to the voter with the most up-to-date log.
 func (n *Node) TransferLeadership() error {
-	_, done, err := startRequest(n, n.raft.LeadershipTransfer)
+	_, done, err := startRaftRequest(n, n.raft.LeadershipTransfer)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (n *Node) TransferLeadership() error {
 
 // TransferLeadershipTo transfers Raft leadership to the given voter.
 func (n *Node) TransferLeadershipTo(ctx context.Context, to Member) error {
-	_, done, err := startRequest(n, func() raft.Future {
+	_, done, err := startRaftRequest(n, func() raft.Future {
 		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.serverAddress())
 	})
 	if err != nil {
@@ -114,12 +114,12 @@ func isNotLeaderError(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// startRequest calls submit to start a Raft request, and returns the request's
+// startRaftRequest calls submit to start a Raft request, and returns the request's
 // future and a channel that receives the future's error. Raft may never
-// complete a future that is pending when it shuts down. So startRequest
+// complete a future that is pending when it shuts down. So startRaftRequest
 // registers the request for Close to wait on, and returns ErrNotLeader once
 // Close has begun.
-func startRequest[F raft.Future](n *Node, submit func() F) (future F, done <-chan error, err error) {
+func startRaftRequest[F raft.Future](n *Node, submit func() F) (future F, done <-chan error, err error) {
 	n.mu.Lock()
 	closing := n.isClosing
 	if !closing {

@@ -16,14 +16,14 @@ import (
 // so followers need not know about quiescence, and detect a failed leader as
 // quickly as usual.
 const (
-	// quiesceDelay is how long a node must go without a new log entry, a failed
+	// idleTimeBeforeQuiescence is how long a node must go without a new log entry, a failed
 	// RPC or work of its owner before it may become quiescent and delay its
 	// RPCs.
-	quiesceDelay = time.Second
-	// commitRepeatInterval is the time between two AppendEntries RPCs that only
+	idleTimeBeforeQuiescence = time.Second
+	// idleCommitIndexResendInterval is the time between two AppendEntries RPCs that only
 	// repeat the commit index to a follower, while the leader is quiescent
 	// (idle).
-	commitRepeatInterval = 8 * coalesce.Period
+	idleCommitIndexResendInterval = 8 * coalesce.Period
 )
 
 // quiescence is the state of a node's idle mode, in which the leader delays
@@ -39,12 +39,12 @@ type quiescence struct {
 	// lastSuccessTimeByRPC holds, for each kind of empty AppendEntries RPC, the
 	// start time of the last successful one in the current period of
 	// quiescence.
-	lastSuccessTimeByRPC map[appendRPCKey]time.Time
+	lastSuccessTimeByRPC map[emptyAppendEntriesKey]time.Time
 }
 
-// An appendRPCKey identifies empty AppendEntries RPCs that repeat each other:
+// An emptyAppendEntriesKey identifies empty AppendEntries RPCs that repeat each other:
 // they go to the same follower and carry the same commit index.
-type appendRPCKey struct {
+type emptyAppendEntriesKey struct {
 	follower raft.ServerID
 	// commitIndex is the leader's commit index in the AppendEntries RPC. It is
 	// 0 in Raft heartbeats.
@@ -70,8 +70,8 @@ func (n *Node) IsQuiescent() bool { return n.logStore.quiescence.endedChan() != 
 func (q *quiescence) tryBegin() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.ended == nil && time.Since(q.lastActivityAt) >= quiesceDelay {
-		q.ended, q.lastSuccessTimeByRPC = make(chan struct{}), map[appendRPCKey]time.Time{}
+	if q.ended == nil && time.Since(q.lastActivityAt) >= idleTimeBeforeQuiescence {
+		q.ended, q.lastSuccessTimeByRPC = make(chan struct{}), map[emptyAppendEntriesKey]time.Time{}
 	}
 }
 
@@ -104,7 +104,7 @@ func (t peerTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, re
 // repeats a successful one. A failed RPC ends quiescence, because the follower
 // may restart and then needs the commit index.
 func (q *quiescence) throttleAppend(to raft.ServerID, req *raft.AppendEntriesRequest, electionTimeout time.Duration, call func() error) error {
-	key, period := appendRPCKey{to, req.LeaderCommitIndex}, commitRepeatInterval
+	key, period := emptyAppendEntriesKey{to, req.LeaderCommitIndex}, idleCommitIndexResendInterval
 	if req.PrevLogEntry == 0 {
 		// This RPC is a heartbeat. Two heartbeat periods must fit into the
 		// follower's election timeout.
@@ -130,7 +130,7 @@ func (q *quiescence) throttleAppend(to raft.ServerID, req *raft.AppendEntriesReq
 // delayRepeatedRPC blocks until about one period after the last successful
 // AppendEntries RPC with the same key, or until quiescence ends. It returns at
 // once if no such RPC has succeeded during the current quiescence.
-func (q *quiescence) delayRepeatedRPC(key appendRPCKey, period time.Duration) {
+func (q *quiescence) delayRepeatedRPC(key emptyAppendEntriesKey, period time.Duration) {
 	q.mu.Lock()
 	last, isRepeat := q.lastSuccessTimeByRPC[key]
 	ended := q.ended

@@ -18,7 +18,7 @@ func TestRestDelaysOnlyRepeatedCalls(t *testing.T) {
 		least, most time.Duration
 	}{
 		"heartbeat":       {least: election / 4, most: election/2 - 1},
-		"same commit":     {before: repeat, ask: repeat, least: commitRepeatInterval / 2, most: 2 * commitRepeatInterval},
+		"same commit":     {before: repeat, ask: repeat, least: idleCommitIndexResendInterval / 2, most: 2 * idleCommitIndexResendInterval},
 		"new commit":      {before: repeat, ask: raft.AppendEntriesRequest{PrevLogEntry: 8, LeaderCommitIndex: 8}},
 		"entry":           {before: repeat, ask: raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7, Entries: []*raft.Log{{}}}},
 		"after a failure": {before: repeat, ask: repeat, failure: errors.New("refused")},

@@ -43,16 +43,16 @@ func recipientLabelField(command any) *[]byte {
 // withRecipientLabel returns a copy of a Raft request that is labelled with the
 // recipient's ID and the cluster's ID. It makes a copy because Raft may send
 // the same request to several members.
-func withRecipientLabel[Call any](from *Node, to raft.ServerID, call *Call) *Call {
-	call = new(*call)
-	*recipientLabelField(call) = fmt.Appendf(nil, "%s%s %s", recipientLabelPrefix, to, from.env.ClusterID())
-	return call
+func withRecipientLabel[Call any](from *Node, to raft.ServerID, req *Call) *Call {
+	req = new(*req)
+	*recipientLabelField(req) = fmt.Appendf(nil, "%s%s %s", recipientLabelPrefix, to, from.env.ClusterID())
+	return req
 }
 
-// checkRecipient returns an error if an incoming Raft request is labelled for
+// checkRPCRecipient returns an error if an incoming Raft request is labelled for
 // another member or another cluster. It accepts requests without a label,
 // because earlier releases send none.
-func (n *Node) checkRecipient(command any) error {
+func (n *Node) checkRPCRecipient(command any) error {
 	field := recipientLabelField(command)
 	if field == nil || !bytes.HasPrefix(*field, []byte(recipientLabelPrefix)) {
 		return nil
@@ -60,7 +60,7 @@ func (n *Node) checkRecipient(command any) error {
 	switch id, cluster, _ := strings.Cut(string((*field)[len(recipientLabelPrefix):]), " "); {
 	case id != n.env.NodeID:
 		return fmt.Errorf("this is coordinator %s, not %s", n.env.NodeID, id)
-	case lineage.AreKnownAndDifferent(cluster, n.env.ClusterID()):
+	case lineage.AreKnownAndDifferentClusterIDs(cluster, n.env.ClusterID()):
 		return fmt.Errorf("this coordinator %s belongs to another cluster", id)
 	}
 	return nil
@@ -126,25 +126,25 @@ func (f *rpcFilter) forwardAcceptedRPCs() {
 // node, or that a joining replica may not answer yet. It reports whether it has
 // rejected the RPC.
 func (f *rpcFilter) rejectIfForbidden(call raft.RPC) bool {
-	err := f.node.checkRecipient(call.Command)
+	err := f.node.checkRPCRecipient(call.Command)
 	if gate := f.node.joinGate; err == nil {
 		if gate == nil || gate.allowsRPC(call.Command) {
 			return false
 		}
-		err = rejectionError(call.Command)
+		err = stillJoiningErrorFor(call.Command)
 	}
 	// Drain the data of a rejected snapshot. Otherwise the transport would
 	// parse that data as the next RPC.
 	if call.Reader != nil {
 		_, _ = io.Copy(io.Discard, call.Reader)
 	}
-	call.Respond(rejectionResponse(call.Command), err)
+	call.Respond(negativeRPCResponse(call.Command), err)
 	return true
 }
 
-// rejectionResponse returns the negative response for a Raft request: one that
+// negativeRPCResponse returns the negative response for a Raft request: one that
 // grants no vote and acknowledges no entries.
-func rejectionResponse(command any) any {
+func negativeRPCResponse(command any) any {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	switch req := command.(type) {
 	case *raft.AppendEntriesRequest:

@@ -114,7 +114,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, in, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
-		return nil, nil, s.damageError(id, err)
+		return nil, nil, s.corruptSnapshotError(id, err)
 	}
 	header := make([]byte, snapshotHeaderBytes)
 	info, err := os.Stat(filepath.Join(s.dir, rundir.Snapshots, id, "state.bin"))
@@ -125,7 +125,7 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		err = errors.New("what it says of itself does not have the digest it was written with")
 	}
 	if err != nil {
-		return nil, nil, s.damageError(id, errors.Join(err, in.Close()))
+		return nil, nil, s.corruptSnapshotError(id, errors.Join(err, in.Close()))
 	}
 	meta.Size -= int64(snapshotHeaderBytes)
 	return meta, in, nil
@@ -141,7 +141,7 @@ func removeUnfinishedSnapshots(dir string) error {
 	return err
 }
 
-func (s *snapshotStore) damageError(id string, err error) error {
+func (s *snapshotStore) corruptSnapshotError(id string, err error) error {
 	return fmt.Errorf("snapshot %s in %s: %w: it is damaged", id, s.dir, err)
 }
 

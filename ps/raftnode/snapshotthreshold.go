@@ -20,10 +20,10 @@ const (
 	// snapshots. A restart replays all entries after the last snapshot, so a
 	// small FSM is snapshotted often.
 	minEntriesPerSnapshot = 512
-	// snapshotBytesPerEntry limits the amortised cost of snapshots. A large FSM
+	// amortizedSnapshotBytesPerEntry limits the amortised cost of snapshots. A large FSM
 	// is snapshotted so rarely that at most this many snapshot bytes are
 	// written per log entry.
-	snapshotBytesPerEntry = 16 << 10
+	amortizedSnapshotBytesPerEntry = 16 << 10
 )
 
 // TuneSnapshotThreshold periodically adapts the number of log entries between Raft
@@ -49,7 +49,7 @@ func (n *Node) updateSnapshotThreshold() error {
 	if len(list) > 0 {
 		size = list[0].Size
 	}
-	threshold := uint64(max(minEntriesPerSnapshot, size/snapshotBytesPerEntry))
+	threshold := uint64(max(minEntriesPerSnapshot, size/amortizedSnapshotBytesPerEntry))
 	if space, err := disk.Measure(n.env.DataDir); err == nil && space.Free < 2*(size+walSegmentBytes) {
 		threshold = math.MaxUint64
 	}

@@ -39,17 +39,17 @@ func dialNode(ctx context.Context, ring *keys.Ring, address string, timeout time
 // connection's first read or write, so a silent client does not block Accept.
 type tlsListener struct {
 	net.Listener
-	ring *keys.Ring
-	log  *hclogAdapter
+	keyRing *keys.Ring
+	log     *hclogAdapter
 }
 
 func (l tlsListener) Accept() (net.Conn, error) {
 	raw, err := l.Listener.Accept()
-	if err != nil || l.ring == nil {
+	if err != nil || l.keyRing == nil {
 		return raw, err
 	}
 	return &lazyTLSConn{raw, sync.OnceValues(func() (*keys.Conn, error) {
-		conn, err := l.ring.Handshake(context.Background(), tls.Server(raw, l.ring.Config(keys.Coordinator)))
+		conn, err := l.keyRing.Handshake(context.Background(), tls.Server(raw, l.keyRing.Config(keys.Coordinator)))
 		// Do not log peers that disconnect without a TLS handshake, as TCP
 		// health checks do.
 		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {

@@ -17,7 +17,7 @@ import (
 func openTLSNode(t *testing.T, id string, ring *keys.Ring) *Node {
 	l := listen(t, "127.0.0.1:0")
 	self := Member{ID: id, RaftAddress: l.Addr().String()}
-	n, err := Open(Config{InitialMembers: []Member{self}, Listener: l, ElectionTimeout: time.Minute, Keys: ring}, testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop()))
+	n, err := Open(Config{InitialMembers: []Member{self}, Listener: l, ElectionTimeout: time.Minute, TLSKeyRing: ring}, testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestRevocationEndsKeptConnections(t *testing.T) {
 	if !respondsToRPC(guest, node) || !respondsToRPC(node, guest) {
 		t.Fatal("no answer behind a silent caller")
 	}
-	if err := node.cfg.Keys.Revoke(a.Revoked("guest")...); err != nil {
+	if err := node.cfg.TLSKeyRing.Revoke(a.Revoked("guest")...); err != nil {
 		t.Fatal(err)
 	}
 	if respondsToRPC(guest, node) || respondsToRPC(node, guest) {

@@ -21,9 +21,9 @@ func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 		n.transportCloser = t
 		return t
 	}
-	listener := &trackingListener{Listener: n.cfg.Listener, openConns: map[net.Conn]struct{}{}}
+	listener := &connTrackingListener{Listener: n.cfg.Listener, openConns: map[net.Conn]struct{}{}}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  tcpStreamLayer{tlsListener{listener, n.cfg.Keys, logger}, advertisedAddr(self), n.addressBook},
+		Stream:  tcpStreamLayer{tlsListener{listener, n.cfg.TLSKeyRing, logger}, advertisedAddr(self), n.addressBook},
 		MaxPool: maxPooledConns,
 		// Disable pipelining, because a full AppendEntries pipeline can
 		// deadlock (hashicorp/raft #612).
@@ -31,7 +31,7 @@ func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 		Timeout:         2 * time.Second,
 		Logger:          logger,
 	})
-	n.transportCloser, n.peerTransport = closingTransport{t, listener}, peerTransport{t, n}
+	n.transportCloser, n.peerTransport = connClosingTransport{t, listener}, peerTransport{t, n}
 	return n.peerTransport
 }
 
@@ -79,25 +79,25 @@ func isNetTimeout(err error) bool {
 	return errors.As(err, &netErr) && netErr.Timeout()
 }
 
-// A closingTransport extends the Close method of Raft's NetworkTransport. It
+// A connClosingTransport extends the Close method of Raft's NetworkTransport. It
 // also closes the incoming and outgoing connections, which NetworkTransport
 // leaves open.
-type closingTransport struct {
+type connClosingTransport struct {
 	*raft.NetworkTransport
-	listener *trackingListener
+	listener *connTrackingListener
 }
 
-func (t closingTransport) Close() error {
+func (t connClosingTransport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
 	t.listener.closeAll()
 	return err
 }
 
-// A trackingListener remembers the connections that it has accepted, so that a
+// A connTrackingListener remembers the connections that it has accepted, so that a
 // stopping node can close them, as the exit of its process would. Followers
-// detect a stopped leader by that close (see watchLeader). mu guards openConns.
-type trackingListener struct {
+// detect a stopped leader by that close (see campaignOnLeaderExit). mu guards openConns.
+type connTrackingListener struct {
 	net.Listener
 	mu sync.Mutex
 	// openConns is the set of accepted connections that are still open. It is
@@ -105,7 +105,7 @@ type trackingListener struct {
 	openConns map[net.Conn]struct{}
 }
 
-func (l *trackingListener) Accept() (net.Conn, error) {
+func (l *connTrackingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (l *trackingListener) Accept() (net.Conn, error) {
 	return trackedConn{conn, l}, nil
 }
 
-func (l *trackingListener) closeAll() {
+func (l *connTrackingListener) closeAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for conn := range l.openConns {
@@ -132,7 +132,7 @@ func (l *trackingListener) closeAll() {
 // listener's set of open connections when it is closed.
 type trackedConn struct {
 	net.Conn
-	listener *trackingListener
+	listener *connTrackingListener
 }
 
 func (c trackedConn) Close() error {
@@ -148,13 +148,13 @@ func (c trackedConn) Close() error {
 type tcpStreamLayer struct {
 	net.Listener
 	advertisedAddr advertisedAddr
-	book           *addressBook
+	addressBook    *addressBook
 }
 
 func (s tcpStreamLayer) Addr() net.Addr { return s.advertisedAddr }
 
 func (s tcpStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.book.dialMember(to, timeout)
+	return s.addressBook.dialMember(to, timeout)
 }
 
 // An advertisedAddr is this node's address in Raft's configuration, as a

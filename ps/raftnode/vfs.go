@@ -39,8 +39,8 @@ type failpointSegmentFile struct {
 	path string
 }
 
-func (f *failpointSegmentFile) WriteAt(b []byte, at int64) (int, error) {
-	return failpoint.Half(f.path, b, func(b []byte) (int, error) { return f.WritableFile.WriteAt(b, at) })
+func (f *failpointSegmentFile) WriteAt(b []byte, offset int64) (int, error) {
+	return failpoint.Half(f.path, b, func(b []byte) (int, error) { return f.WritableFile.WriteAt(b, offset) })
 }
 
 func (f *failpointSegmentFile) Sync() error {

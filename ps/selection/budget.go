@@ -4,31 +4,33 @@ import "time"
 
 // A MeasurementBudget is a token bucket that limits the fraction of a job's time that
 // measurements, such as trials and bandwidth probes, may cost. A full bucket
-// holds that fraction of budgetRefillTime, and one expense may overdraw the
+// holds that fraction of measurementBudgetRefillTime, and one expense may overdraw the
 // bucket. The zero value is a full bucket.
 type MeasurementBudget struct {
-	// fullAt is the time at which the token bucket will be full again, because
+	// fullyRefilledAt is the time at which the token bucket will be full again, because
 	// all costs spent so far will have been repaid.
-	fullAt time.Duration
+	fullyRefilledAt time.Duration
 }
 
-// budgetRefillTime is the time that an empty measurement budget needs to refill
+// measurementBudgetRefillTime is the time that an empty measurement budget needs to refill
 // completely. It sets the capacity of the token bucket, and so how many
 // measurements can run in a row.
-const budgetRefillTime = 2 * time.Minute
+const measurementBudgetRefillTime = 2 * time.Minute
 
 // Spend takes the time cost out of the token bucket. The bucket refills at the
 // rate fraction, so the cost is repaid after cost/fraction.
 func (b *MeasurementBudget) Spend(now, cost time.Duration, fraction float64) {
-	b.fullAt = max(b.fullAt, now) + time.Duration(float64(cost)/fraction)
+	b.fullyRefilledAt = max(b.fullyRefilledAt, now) + time.Duration(float64(cost)/fraction)
 }
 
 // AvailableAt returns the time from which the token bucket is not overdrawn, so
 // that another measurement may start.
-func (b *MeasurementBudget) AvailableAt() time.Duration { return b.fullAt - budgetRefillTime }
+func (b *MeasurementBudget) AvailableAt() time.Duration {
+	return b.fullyRefilledAt - measurementBudgetRefillTime
+}
 
 // MakeAvailableBy forgives as much of the token bucket's debt as is needed for
 // another measurement to start at the time at.
 func (b *MeasurementBudget) MakeAvailableBy(at time.Duration) {
-	b.fullAt = min(b.fullAt, at+budgetRefillTime)
+	b.fullyRefilledAt = min(b.fullyRefilledAt, at+measurementBudgetRefillTime)
 }

@@ -20,7 +20,7 @@
 //   - An exploration is a trial of a set that is not predicted to win, in case
 //     the cost model is wrong.
 //
-// The main type is [Selector]. It has no clock and sends nothing: package
+// The main type is [WorkerSelector]. It has no clock and sends nothing: package
 // protocol reports the workers to [Selector.Update], and each step to
 // [Selector.ObserveStep]. Start reading at selector.go.
 //

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// maxExhaustiveSetSize is the worker count up to which candidate sets of
+	// maxWorkersToTryEverySetSize is the worker count up to which candidate sets of
 	// every size are evaluated. Above it, the search considers mainly powers of
 	// two, because each estimate takes time. A retry of spare workers may also
 	// add this many spares at once, or more if more workers are active.
-	maxExhaustiveSetSize = 8
-	// maxPredictedTimeRatio is the threshold for proposing a trial: the
+	maxWorkersToTryEverySetSize = 8
+	// maxPredictedTimeRatioForTrial is the threshold for proposing a trial: the
 	// predicted step time of a worker set must be below this fraction of the
-	// active workers' step time. It is stricter than maxTrialTimeRatio, which
+	// active workers' step time. It is stricter than maxStepTimeRatioToAcceptTrial, which
 	// the measured trial must then meet.
-	maxPredictedTimeRatio = 0.93
+	maxPredictedTimeRatioForTrial = 0.93
 	// minPredictedGainFraction is the smallest predicted saving, as a fraction
 	// of the step time, that justifies a trial of other workers. Computation or
 	// transfers that take less than this fraction of a step are not worth
 	// optimising.
-	minPredictedGainFraction = 1 - maxPredictedTimeRatio
+	minPredictedGainFraction = 1 - maxPredictedTimeRatioForTrial
 	// explorationTimeFraction is the fraction of a job's time that may be spent
 	// on trying worker sets that are not predicted to be faster. Such trials
 	// are needed because the cost model may be wrong.
@@ -62,18 +62,18 @@ type trialResult struct {
 	measuredAt      time.Duration
 }
 
-func (s *Selector) newWorkerSet(workers []Worker, preferLeaderReduce bool) workerSet {
+func (s *WorkerSelector) newWorkerSet(workers []Worker, preferLeaderReduce bool) workerSet {
 	workers = slices.SortedFunc(slices.Values(workers), func(a, b Worker) int { return cmp.Compare(a.ID, b.ID) })
 	plain := lists.Map(workers, func(w Worker) division.Worker { return w.Worker })
-	preferLeaderReduce = preferLeaderReduce && division.HasFewChunkOwners(plain)
+	preferLeaderReduce = preferLeaderReduce && division.LeaderReduceMayBeFaster(plain)
 	return workerSet{workers, preferLeaderReduce, s.Batch.EstimateStep(plain, preferLeaderReduce || s.RequiresLeaderReduce)}
 }
 
-func (s *Selector) baselineSet() workerSet {
+func (s *WorkerSelector) baselineSet() workerSet {
 	return s.newWorkerSet(s.workersWithRole(Active, PausedForTrial), s.baselineUsesLeaderReduce)
 }
 
-func (s *Selector) selectedSet() workerSet {
+func (s *WorkerSelector) selectedSet() workerSet {
 	return s.newWorkerSet(s.workersWithRole(Active, OnTrial), s.PrefersLeaderReduce())
 }
 
@@ -81,7 +81,7 @@ func (a workerSet) equal(b workerSet) bool {
 	return a.usesLeaderReduce == b.usesLeaderReduce && slices.EqualFunc(a.workers, b.workers, func(v, w Worker) bool { return v.ID == w.ID })
 }
 
-func (s *Selector) recordTrialResult(measured workerSet, stepTime time.Duration) {
+func (s *WorkerSelector) recordTrialResult(measured workerSet, stepTime time.Duration) {
 	s.trialResults = slices.DeleteFunc(s.trialResults, func(r trialResult) bool { return r.equal(measured) || s.Now-r.measuredAt > trialResultTTL })
 	s.trialResults = append(s.trialResults, trialResult{measured, stepTime.Seconds(), s.baselineTiming.Total.Seconds(), s.Now})
 }
@@ -89,19 +89,19 @@ func (s *Selector) recordTrialResult(measured workerSet, stepTime time.Duration)
 // findTrialResult returns the measured step time of a worker set. It ignores a
 // result that has expired, or whose set has a significantly different estimate
 // today because link bandwidths or worker speeds have changed.
-func (s *Selector) findTrialResult(candidate workerSet) (r trialResult, known bool) {
+func (s *WorkerSelector) findTrialResult(candidate workerSet) (r trialResult, known bool) {
 	r = lists.Find(s.trialResults, func(r trialResult) bool {
-		return r.equal(candidate) && s.Now-r.measuredAt < trialResultTTL && !differSignificantly(r.StepSeconds, candidate.StepSeconds)
+		return r.equal(candidate) && s.Now-r.measuredAt < trialResultTTL && !differSignificantly(r.TotalStepSeconds, candidate.TotalStepSeconds)
 	})
 	return r, r.measuredSeconds > 0
 }
 
-// isResultCurrent reports whether a trial's measured step time is recent enough
+// isTrialResultFresh reports whether a trial's measured step time is recent enough
 // to override the cost model's estimate. Every step reveals changes in the
 // speed of active workers, but nothing reveals changes in spare workers. So the
 // result of a set that includes spares is valid only until the next retry of
 // the spares.
-func (s *Selector) isResultCurrent(r trialResult) bool {
+func (s *WorkerSelector) isTrialResultFresh(r trialResult) bool {
 	hasSpares := slices.ContainsFunc(r.workers, func(w Worker) bool { return s.State(w.ID).Role != Active })
 	measuredSinceLastRetry := r.measuredAt >= s.lastSpareRetryAt
 	isWithinTTL := s.Now-r.measuredAt < trialResultTTL
@@ -114,36 +114,36 @@ func (s *Selector) isResultCurrent(r trialResult) bool {
 // and shared CPU cores. The correction interpolates the model's error between
 // the measured sets of the nearest smaller and larger sizes. Without a smaller
 // set, the error at zero workers is taken to be half that of the larger set.
-func (s *Selector) predictStepSeconds(candidate, active workerSet) float64 {
-	if r, known := s.findTrialResult(candidate); known && s.isResultCurrent(r) {
+func (s *WorkerSelector) predictStepSeconds(candidate, active workerSet) float64 {
+	if r, known := s.findTrialResult(candidate); known && s.isTrialResultFresh(r) {
 		return r.measuredSeconds
 	}
 	var below, above trialResult
 	for _, r := range append(slices.Clip(s.trialResults), trialResult{workerSet: active, measuredSeconds: s.baselineTiming.Total.Seconds(), measuredAt: s.Now}) {
 		switch n := len(r.workers); {
-		case !s.isResultCurrent(r):
+		case !s.isTrialResultFresh(r):
 		case n <= len(candidate.workers) && n >= len(below.workers):
 			below = r
 		case n > len(candidate.workers) && (above.measuredSeconds == 0 || n <= len(above.workers)):
 			above = r
 		}
 	}
-	estimateError := below.measuredSeconds - below.StepSeconds
+	estimateError := below.measuredSeconds - below.TotalStepSeconds
 	if below.measuredSeconds == 0 {
-		estimateError = float64((above.measuredSeconds - above.StepSeconds) / 2)
+		estimateError = float64((above.measuredSeconds - above.TotalStepSeconds) / 2)
 	}
 	if above.measuredSeconds > 0 {
 		part := float64(len(candidate.workers)-len(below.workers)) / float64(len(above.workers)-len(below.workers))
-		estimateError += float64(part * (above.measuredSeconds - above.StepSeconds - estimateError))
+		estimateError += float64(part * (above.measuredSeconds - above.TotalStepSeconds - estimateError))
 	}
-	return candidate.StepSeconds + max(0, estimateError)
+	return candidate.TotalStepSeconds + max(0, estimateError)
 }
 
 // candidateSets returns the worker sets that might be faster than the active
 // set. It forms one pool of workers for each tier of link bandwidth, and takes
 // the fastest workers of each pool. The workers on the leader's host form an
 // extra pool, because they need no network link.
-func (s *Selector) candidateSets(active workerSet) (all []workerSet) {
+func (s *WorkerSelector) candidateSets(active workerSet) (all []workerSet) {
 	workers := s.sortWithSwitchPenalty(s.workersWithRole(Active, Spare), func(w Worker) float64 {
 		// Computation is a tiny part of the step, so the measured worker speeds
 		// are mostly noise. Rank all workers as equally fast.
@@ -160,28 +160,28 @@ func (s *Selector) candidateSets(active workerSet) (all []workerSet) {
 		}))
 		limit = slices.Max(lists.Where(limits, func(l float64) bool { return l < limit })) / clearSlowdownRatio
 	}
-	for _, pool := range append(pools, s.rankByShareTime(workers)) {
-		all = append(all, s.prefixSets(pool, false)...)
+	for _, pool := range append(pools, s.rankByTimeForEvenShare(workers)) {
+		all = append(all, s.candidateSetsFromPrefixes(pool, false)...)
 		if slices.ContainsFunc(pool, func(w Worker) bool { return w.Reachability == division.OutboundOnly }) {
-			all = append(all, s.prefixSets(pool, true)...)
+			all = append(all, s.candidateSetsFromPrefixes(pool, true)...)
 		}
 	}
 	return slices.DeleteFunc(all, active.equal)
 }
 
-// prefixSets returns candidate sets of several sizes, each made of the first
+// candidateSetsFromPrefixes returns candidate sets of several sizes, each made of the first
 // workers of pool. It omits a set if a smaller set has about the same estimated
 // step time and compute time, or better ones.
-func (s *Selector) prefixSets(pool []Worker, preferLeaderReduce bool) (all []workerSet) {
+func (s *WorkerSelector) candidateSetsFromPrefixes(pool []Worker, preferLeaderReduce bool) (all []workerSet) {
 	largest := min(len(pool), s.MaxWorkers, 2*s.MaxUsefulWorkers)
 	sizes := []int{s.MinWorkers, s.countWithRole(Active), largest}
 	for n := s.MinWorkers; n <= largest; n++ {
-		if n > maxExhaustiveSetSize && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
+		if n > maxWorkersToTryEverySetSize && bits.OnesCount(uint(n)) > 1 && !slices.Contains(sizes, n) {
 			continue
 		}
 		candidate := s.newWorkerSet(pool[:n], preferLeaderReduce)
 		if !slices.ContainsFunc(all, func(o workerSet) bool {
-			return candidate.StepSeconds > maxTrialTimeRatio*o.StepSeconds && candidate.ComputeSeconds > maxTrialTimeRatio*o.ComputeSeconds
+			return candidate.TotalStepSeconds > maxStepTimeRatioToAcceptTrial*o.TotalStepSeconds && candidate.ComputeSeconds > maxStepTimeRatioToAcceptTrial*o.ComputeSeconds
 		}) {
 			all = append(all, candidate)
 		}
@@ -193,7 +193,7 @@ func (s *Selector) prefixSets(pool []Worker, preferLeaderReduce bool) (all []wor
 // micro-batches, and reports whether it has done so. It keeps workers that can
 // audit other workers' gradients, that speed up the all-reduce, or that the job
 // needs for its minimum worker count.
-func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
+func (s *WorkerSelector) releaseWorkersWithoutShare(active workerSet) bool {
 	busy := lists.Where(active.workers, func(w Worker) bool {
 		reason := s.diagnoseSpareReason(w, active.workers)
 		canAudit := s.AuditsEnabled && reason != SlowLink && reason != SlowCores
@@ -202,7 +202,7 @@ func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
 	if len(busy) == len(active.workers) || len(busy) < s.MinWorkers {
 		return false
 	}
-	if s.newWorkerSet(busy, s.baselineUsesLeaderReduce).StepSeconds > maxTieTimeRatio*active.StepSeconds {
+	if s.newWorkerSet(busy, s.baselineUsesLeaderReduce).TotalStepSeconds > maxToleratedSlowdownRatio*active.TotalStepSeconds {
 		// Keep the workers without micro-batches, because they speed up the
 		// all-reduce by summing chunks.
 		return false
@@ -216,8 +216,8 @@ func (s *Selector) releaseWorkersWithoutShare(active workerSet) bool {
 // cost. Its first choice is the set with the best predicted speedup, its second
 // a retry of the spare workers if that is due, and its third an exploration of
 // an unmeasured set. It requires a measured step time of the active workers.
-func (s *Selector) maybeBeginTrial() {
-	steps := max(minWindowSteps, min(overheadBoundWindowSteps, int(minWindowDuration/s.baselineTiming.Total)))
+func (s *WorkerSelector) maybeBeginTrial() {
+	steps := max(minWindowSteps, min(windowStepsIfOverheadBound, int(minWindowDuration/s.baselineTiming.Total)))
 	if s.LinkProbePending || s.StepsLeftInStage < 2*steps {
 		return
 	}
@@ -227,7 +227,7 @@ func (s *Selector) maybeBeginTrial() {
 		active = s.baselineSet()
 	}
 	var best, toExplore workerSet
-	bestSeconds, exploreSeconds := maxPredictedTimeRatio*baseline, math.Inf(1)
+	bestSeconds, exploreSeconds := maxPredictedTimeRatioForTrial*baseline, math.Inf(1)
 	for _, candidate := range s.candidateSets(active) {
 		predicted := s.predictStepSeconds(candidate, active)
 		_, known := s.findTrialResult(candidate)
@@ -248,28 +248,28 @@ func (s *Selector) maybeBeginTrial() {
 	canAffordExploration := cost < explorationTimeFraction*min((s.Now-s.lastExplorationAt).Seconds(), float64(s.StepsLeftInStage)*baseline)
 	// An exploration must leave enough budget for the next retry of the spare workers, and enough
 	// time to measure the baseline step time before that retry.
-	leavesRoomForRetry := s.Now >= s.trialBudget.AvailableAt()+budgetRefillTime/2 && s.Now+firstSpareRetryDelay < s.nextSpareRetryAt
-	promisesLargeGain := significantChangeRatio*best.StepSeconds < active.StepSeconds
+	leavesRoomForRetry := s.Now >= s.trialBudget.AvailableAt()+measurementBudgetRefillTime/2 && s.Now+untriedSpareRetryDelay < s.nextSpareRetryAt
+	promisesLargeGain := significantChangeRatio*best.TotalStepSeconds < active.TotalStepSeconds
 	hasBudget := s.Now >= s.trialBudget.AvailableAt()
 	switch {
 	case best.workers != nil && (promisesLargeGain || hasBudget):
 		s.beginCandidateTrial(best, active, bestSeconds)
 	case s.Now >= s.earliestSpareRetryTime():
-		s.retrySpares(active)
+		s.beginTrialWithSpares(active)
 	case canAffordExploration && leavesRoomForRetry:
 		s.lastExplorationAt = s.Now
 		s.beginCandidateTrial(toExplore, active, exploreSeconds)
 	}
 }
 
-func (s *Selector) beginCandidateTrial(candidate, active workerSet, predictedSeconds float64) {
+func (s *WorkerSelector) beginCandidateTrial(candidate, active workerSet, predictedSeconds float64) {
 	baseline := s.baselineTiming.Total.Seconds()
-	t := trial{maxAcceptedTimeRatio: maxTrialTimeRatio, usesLeaderReduce: candidate.usesLeaderReduce}
+	t := workerSetTrial{maxAcceptedTimeRatio: maxStepTimeRatioToAcceptTrial, usesLeaderReduce: candidate.usesLeaderReduce}
 	if 2*len(candidate.workers) <= len(active.workers) {
-		t.maxAcceptedTimeRatio = maxTieTimeRatio
+		t.maxAcceptedTimeRatio = maxToleratedSlowdownRatio
 	}
 	isLikelyToLose := predictedSeconds > clearSlowdownRatio*baseline
-	transfersAreCheap := active.StepSeconds-active.ComputeSeconds < minPredictedGainFraction*baseline
+	transfersAreCheap := active.TotalStepSeconds-active.ComputeSeconds < minPredictedGainFraction*baseline
 	t.pausedWorkersKeepState = isLikelyToLose || transfersAreCheap
 	s.beginTrial(candidate.workers, t)
 }
@@ -278,33 +278,33 @@ func (s *Selector) beginCandidateTrial(candidate, active workerSet, predictedSec
 // again. That is so if the spare was never timed, or if its last time was
 // clearly slower than its own best time or than an active worker's time. The
 // cost model can judge any other spare without a trial.
-func (s *Selector) isSpeedInDoubt(w Worker) bool {
+func (s *WorkerSelector) isSpeedInDoubt(w Worker) bool {
 	isSlowerThanItsBest := w.SecondsPerMicroBatch > significantChangeRatio*w.BestSecondsPerMicroBatch
 	isClearlyFaster := func(a Worker) bool { return w.SecondsPerMicroBatch > significantChangeRatio*a.SecondsPerMicroBatch }
 	return isSlowerThanItsBest || slices.ContainsFunc(s.workersWithRole(Active, PausedForTrial), isClearlyFaster)
 }
 
-// retrySpares expires the measured worker speeds and the trial results that
+// beginTrialWithSpares expires the measured worker speeds and the trial results that
 // include spares. It then starts a trial that adds spare workers to the active
 // set. Spares whose speed is not in doubt take part only once per
 // trialResultTTL. A spare never takes part if it is partitioned, or if its
 // link's delay exceeds a whole step.
-func (s *Selector) retrySpares(active workerSet) {
+func (s *WorkerSelector) beginTrialWithSpares(active workerSet) {
 	s.lastSpareRetryAt, s.nextSpareRetryAt = s.Now, s.Now+max(minSpareRetryInterval, minStepsBetweenSpareRetries*s.baselineTiming.Total)
 	if s.Now >= s.lastAllSparesRetryAt+trialResultTTL {
 		s.lastAllSparesRetryAt = s.Now
 	}
 	spares := lists.Where(s.workersWithRole(Spare), func(w Worker) bool {
 		needsRetry := s.isSpeedInDoubt(w) || s.lastAllSparesRetryAt == s.Now
-		return needsRetry && w.Reachability != division.Partitioned && s.Batch.SecondsWithLinkDelay(w.Worker, 0) < s.baselineTiming.Total.Seconds()
+		return needsRetry && w.Reachability != division.Partitioned && s.Batch.ComputePlusLinkDelaySeconds(w.Worker, 0) < s.baselineTiming.Total.Seconds()
 	})
 	slices.SortStableFunc(spares, func(a, b Worker) int {
-		return cmp.Compare(s.trackersByWorkerID[a.ID].demotedAt, s.trackersByWorkerID[b.ID].demotedAt)
+		return cmp.Compare(s.roleRecordsByWorkerID[a.ID].demotedAt, s.roleRecordsByWorkerID[b.ID].demotedAt)
 	})
 	n := len(active.workers)
-	spares = spares[:min(len(spares), max(maxExhaustiveSetSize, n), max(0, s.MaxWorkers-n))]
+	spares = spares[:min(len(spares), max(maxWorkersToTryEverySetSize, n), max(0, s.MaxWorkers-n))]
 	if len(spares) > 0 && s.baselineTiming.ComputeFraction() > minPredictedGainFraction {
-		s.beginTrial(slices.Concat(active.workers, spares), trial{maxAcceptedTimeRatio: maxTrialTimeRatio, usesLeaderReduce: s.baselineUsesLeaderReduce, awaitsSpareSpeeds: true})
+		s.beginTrial(slices.Concat(active.workers, spares), workerSetTrial{maxAcceptedTimeRatio: maxStepTimeRatioToAcceptTrial, usesLeaderReduce: s.baselineUsesLeaderReduce, awaitsSpareSpeeds: true})
 	}
 }
 
@@ -312,14 +312,14 @@ func (s *Selector) retrySpares(active workerSet) {
 // the speeds of the spares have been measured and predict no speedup, or
 // measuring them takes too long. Once all speeds are known, it clears the
 // trial's awaitsSpareSpeeds flag.
-func (s *Selector) sparesCannotHelp() bool {
+func (s *WorkerSelector) sparesCannotHelp() bool {
 	if slices.ContainsFunc(s.workersWithRole(OnTrial), func(w Worker) bool { return w.SpeedIsGuess }) {
 		return s.Now-s.selectionChangedAt > 2*s.stateFetchTimeout()
 	}
 	s.currentTrial.awaitsSpareSpeeds = false
 	all, active := s.selectedSet(), s.baselineSet()
-	savesTooLittleCompute := all.ComputeSeconds > maxTrialTimeRatio*active.ComputeSeconds
-	slowsStepsDown := all.StepSeconds > clearSlowdownRatio*s.baselineTiming.Total.Seconds()
+	savesTooLittleCompute := all.ComputeSeconds > maxStepTimeRatioToAcceptTrial*active.ComputeSeconds
+	slowsStepsDown := all.TotalStepSeconds > clearSlowdownRatio*s.baselineTiming.Total.Seconds()
 	leavesWorkerWithoutShare := len(all.Plan) < len(all.workers)
 	return savesTooLittleCompute || slowsStepsDown || leavesWorkerWithoutShare
 }

@@ -73,23 +73,23 @@ type WorkerState struct {
 	StepTimeWithoutWorker time.Duration
 }
 
-// A workerTracker is the Selector's record of one worker process. The Selector
+// A workerRoleRecord is the Selector's record of one worker process. The Selector
 // replaces the record when the worker restarts or drops out.
-type workerTracker struct {
+type workerRoleRecord struct {
 	WorkerState
 	incarnation string
 	// getsMicroBatches is true if the worker may currently be assigned
 	// micro-batches. When a trial starts or ends, this flag lags behind the
 	// worker's Role until all newly selected workers have the training state.
 	getsMicroBatches bool
-	// wasActive is true if the worker was active until it fell behind or
+	// wasActiveBeforeDropout is true if the worker was active until it fell behind or
 	// stopped sending heartbeats. Such a worker is readmitted even if its link
 	// is slow.
-	wasActive bool
-	// rejoinStep is the step that a worker that has dropped out must reach
+	wasActiveBeforeDropout bool
+	// minStepToRejoin is the step that a worker that has dropped out must reach
 	// before it is readmitted. Without this check, the worker could seem to
 	// keep up while it is still computing an old step.
-	rejoinStep int
+	minStepToRejoin int
 	// wasPartitioned is true if the worker lacked connections for an all-reduce
 	// at the previous Update.
 	wasPartitioned bool
@@ -99,19 +99,21 @@ type workerTracker struct {
 	demotedAt time.Duration
 }
 
-func (t *workerTracker) isSelected() bool { return t.Role == Active || t.Role == OnTrial }
+func (t *workerRoleRecord) isActiveOrOnTrial() bool { return t.Role == Active || t.Role == OnTrial }
 
-func (t *workerTracker) computesOrIsSelected() bool { return t.getsMicroBatches || t.isSelected() }
+func (t *workerRoleRecord) computesOrIsSelected() bool {
+	return t.getsMicroBatches || t.isActiveOrOnTrial()
+}
 
 // afterDropout returns the new record of a worker that has fallen behind or
 // stopped sending heartbeats during the given step. A worker that was a spare
 // before its trial becomes a spare again. Any other worker must catch up and
 // join again.
-func (t *workerTracker) afterDropout(step int) *workerTracker {
+func (t *workerRoleRecord) afterDropout(step int) *workerRoleRecord {
 	if t.Reason != 0 {
-		return &workerTracker{WorkerState: WorkerState{Role: Spare, Reason: t.Reason}, incarnation: t.incarnation, demotedAt: t.demotedAt}
+		return &workerRoleRecord{WorkerState: WorkerState{Role: Spare, Reason: t.Reason}, incarnation: t.incarnation, demotedAt: t.demotedAt}
 	}
-	return &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: t.incarnation, wasActive: t.Role == Active, rejoinStep: step}
+	return &workerRoleRecord{WorkerState: WorkerState{Role: Joining}, incarnation: t.incarnation, wasActiveBeforeDropout: t.Role == Active, minStepToRejoin: step}
 }
 
 // Worker describes the current condition of one of the job's workers to the
@@ -119,16 +121,16 @@ func (t *workerTracker) afterDropout(step int) *workerTracker {
 type Worker struct {
 	division.Worker
 	Incarnation string
-	// IsAvailable is true if the worker has loaded the job, and either has the
+	// HasOrCanFetchTrainState is true if the worker has loaded the job, and either has the
 	// training state or is able to fetch it.
-	IsAvailable bool
+	HasOrCanFetchTrainState bool
 	// HasTrainState is true if the worker has the current training state, so that it
 	// can compute at once.
 	HasTrainState bool
-	// StateStep is the step of the worker's training state. For a spare without
+	// TrainStateStep is the step of the worker's training state. For a spare without
 	// a state it is the job's current step, because the spare would fetch the
 	// current state.
-	StateStep int
+	TrainStateStep int
 	// AwaitsLinkProbe is true if the worker should not start computing yet,
 	// because the bandwidth of its link is about to be measured.
 	AwaitsLinkProbe bool
@@ -150,7 +152,7 @@ type JobView struct {
 	Step int
 	// Workers lists all workers of the job, including spares, sorted by ID.
 	Workers []Worker
-	Batch   division.Batch
+	Batch   division.StepCostModel
 	// MinWorkers is the number of workers that should compute even if fewer
 	// workers would be as fast.
 	MinWorkers int
@@ -174,15 +176,15 @@ type JobView struct {
 	LinkProbePending bool
 }
 
-// A Selector decides which of one job's workers compute, and holds the role of
+// A WorkerSelector decides which of one job's workers compute, and holds the role of
 // each worker. It belongs to the leader's state machine for that job, and is
 // not safe for concurrent use. Its zero value is ready for use.
 //
-// After each Update, trackersByWorkerID has exactly one entry for each of
+// After each Update, roleRecordsByWorkerID has exactly one entry for each of
 // Workers. Workers have the roles OnTrial and [PausedForTrial] only while a trial runs.
-type Selector struct {
+type WorkerSelector struct {
 	JobView
-	trackersByWorkerID map[string]*workerTracker
+	roleRecordsByWorkerID map[string]*workerRoleRecord
 	// baselineUsesLeaderReduce is true if, outside of trials, the leader sums
 	// the gradients instead of an all-reduce. A trial can choose that when few
 	// workers accept direct connections.
@@ -192,8 +194,8 @@ type Selector struct {
 
 // State returns the role of the worker with the given ID, and the reason if the
 // worker is a spare. An unknown worker has the role Joining.
-func (s *Selector) State(id string) WorkerState {
-	if tracker := s.trackersByWorkerID[id]; tracker != nil {
+func (s *WorkerSelector) State(workerID string) WorkerState {
+	if tracker := s.roleRecordsByWorkerID[workerID]; tracker != nil {
 		return tracker.WorkerState
 	}
 	return WorkerState{Role: Joining}
@@ -201,25 +203,25 @@ func (s *Selector) State(id string) WorkerState {
 
 // MayCompute reports whether the worker with the given ID may currently be
 // assigned micro-batches.
-func (s *Selector) MayCompute(id string) bool {
-	return s.trackersByWorkerID[id] != nil && s.trackersByWorkerID[id].getsMicroBatches
+func (s *WorkerSelector) MayCompute(workerID string) bool {
+	return s.roleRecordsByWorkerID[workerID] != nil && s.roleRecordsByWorkerID[workerID].getsMicroBatches
 }
 
 // PrefersLeaderReduce reports whether the leader should sum the gradients, even
 // if the workers could run an all-reduce.
-func (s *Selector) PrefersLeaderReduce() bool {
+func (s *WorkerSelector) PrefersLeaderReduce() bool {
 	if s.currentTrial != nil {
 		return s.currentTrial.usesLeaderReduce
 	}
 	return s.baselineUsesLeaderReduce
 }
 
-// WorkersNeedingNoState returns the workers that will not compute soon, and so need not
+// WorkersNeedingNoTrainState returns the workers that will not compute soon, and so need not
 // keep the training state up to date. The fastest worker comes first.
-func (s *Selector) WorkersNeedingNoState() []Worker {
+func (s *WorkerSelector) WorkersNeedingNoTrainState() []Worker {
 	full := s.countWithRole(Active, OnTrial) >= s.activeWorkerLimit()
-	return s.rankByShareTime(lists.Where(s.Workers, func(w Worker) bool {
-		switch tracker := s.trackersByWorkerID[w.ID]; {
+	return s.rankByTimeForEvenShare(lists.Where(s.Workers, func(w Worker) bool {
+		switch tracker := s.roleRecordsByWorkerID[w.ID]; {
 		case tracker.computesOrIsSelected():
 			return false
 		case tracker.Role == Joining:
@@ -232,17 +234,19 @@ func (s *Selector) WorkersNeedingNoState() []Worker {
 	}))
 }
 
-func (s *Selector) activeWorkerLimit() int { return min(s.MaxUsefulWorkers, s.MaxWorkers) }
+func (s *WorkerSelector) activeWorkerLimit() int { return min(s.MaxUsefulWorkers, s.MaxWorkers) }
 
 // workersWithRole returns the workers that have one of the given roles. It
 // omits workers that have not loaded the job or have dropped out.
-func (s *Selector) workersWithRole(roles ...Role) []Worker {
-	return lists.Where(s.Workers, func(w Worker) bool { return w.IsAvailable && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) })
+func (s *WorkerSelector) workersWithRole(roles ...Role) []Worker {
+	return lists.Where(s.Workers, func(w Worker) bool {
+		return w.HasOrCanFetchTrainState && slices.Contains(roles, s.roleRecordsByWorkerID[w.ID].Role)
+	})
 }
 
-func (s *Selector) countWithRole(roles ...Role) (n int) {
+func (s *WorkerSelector) countWithRole(roles ...Role) (n int) {
 	for i := range s.Workers {
-		if w := &s.Workers[i]; w.IsAvailable && slices.Contains(roles, s.trackersByWorkerID[w.ID].Role) {
+		if w := &s.Workers[i]; w.HasOrCanFetchTrainState && slices.Contains(roles, s.roleRecordsByWorkerID[w.ID].Role) {
 			n++
 		}
 	}
@@ -254,16 +258,16 @@ func (s *Selector) countWithRole(roles ...Role) (n int) {
 // enforces the job's minimum and maximum worker counts. A new worker computes
 // at once, unless its link is slow or about to be measured, or the job has
 // enough workers.
-func (s *Selector) Update(c JobView) {
-	s.JobView = c
-	lost := s.syncTrackers()
+func (s *WorkerSelector) Update(view JobView) {
+	s.JobView = view
+	lost := s.syncRoleRecords()
 	if s.countWithRole(Active, OnTrial) > s.MaxWorkers {
 		s.abortTrialAndDropBaseline()
-		s.makeSpares(s.rankByShareTime(s.workersWithRole(Active))[s.MaxWorkers:], NotNeeded)
+		s.makeSpares(s.rankByTimeForEvenShare(s.workersWithRole(Active))[s.MaxWorkers:], NotNeeded)
 	}
 	replaced := s.admitWaitingWorkers()
 	if missing := min(s.MinWorkers, s.MaxWorkers) - s.countWithRole(Active, OnTrial); lost > replaced || missing > 0 {
-		for i, w := range s.rankByShareTime(s.workersWithRole(Spare, Joining)) {
+		for i, w := range s.rankByTimeForEvenShare(s.workersWithRole(Spare, Joining)) {
 			hasProvenLink := w.HasGoodConnectivity() && !w.AwaitsLinkProbe
 			replacesLostWorker := i < lost-replaced && hasProvenLink && s.countWithRole(Active) < s.activeWorkerLimit()
 			if i < missing || replacesLostWorker {
@@ -280,30 +284,30 @@ func (w Worker) HasGoodConnectivity() bool {
 	return !w.HasSlowLink() && w.Reachability != division.Partitioned
 }
 
-// syncTrackers creates records for new and restarted workers, and resets or
+// syncRoleRecords creates records for new and restarted workers, and resets or
 // drops the records of workers that have dropped out. It ends a trial that
 // those changes invalidate, and makes spares of newly partitioned workers if
 // enough other workers remain. It returns the number of active or paused
 // workers that were lost.
-func (s *Selector) syncTrackers() (lostActiveCount int) {
-	before := s.trackersByWorkerID
-	s.trackersByWorkerID = make(map[string]*workerTracker, len(s.Workers))
+func (s *WorkerSelector) syncRoleRecords() (lostActiveCount int) {
+	before := s.roleRecordsByWorkerID
+	s.roleRecordsByWorkerID = make(map[string]*workerRoleRecord, len(s.Workers))
 	var newlyPartitioned []Worker
 	for _, w := range s.Workers {
 		tracker := before[w.ID]
 		if tracker == nil || tracker.incarnation != w.Incarnation {
-			tracker = &workerTracker{WorkerState: WorkerState{Role: Joining}, incarnation: w.Incarnation}
-		} else if !w.IsAvailable && (tracker.computesOrIsSelected() || tracker.Role == PausedForTrial) {
+			tracker = &workerRoleRecord{WorkerState: WorkerState{Role: Joining}, incarnation: w.Incarnation}
+		} else if !w.HasOrCanFetchTrainState && (tracker.computesOrIsSelected() || tracker.Role == PausedForTrial) {
 			tracker = tracker.afterDropout(s.Step)
 		}
 		if w.Reachability == division.Partitioned && !tracker.wasPartitioned {
 			newlyPartitioned = append(newlyPartitioned, w)
 		}
-		s.trackersByWorkerID[w.ID], tracker.wasPartitioned = tracker, w.Reachability == division.Partitioned
+		s.roleRecordsByWorkerID[w.ID], tracker.wasPartitioned = tracker, w.Reachability == division.Partitioned
 	}
 	computingWorkerChanged := false
 	for id, tracker := range before {
-		if tracker != s.trackersByWorkerID[id] {
+		if tracker != s.roleRecordsByWorkerID[id] {
 			computingWorkerChanged = computingWorkerChanged || tracker.computesOrIsSelected()
 			if tracker.Role == Active || tracker.Role == PausedForTrial {
 				lostActiveCount++
@@ -329,42 +333,42 @@ func (s *Selector) syncTrackers() (lostActiveCount int) {
 // admitWaitingWorkers assigns a role to each joining worker that is ready for
 // one, and to each spare whose reason for being a spare has ended. It returns
 // the number of workers that start computing.
-func (s *Selector) admitWaitingWorkers() (admitted int) {
+func (s *WorkerSelector) admitWaitingWorkers() (admitted int) {
 	free := s.activeWorkerLimit() - s.countWithRole(Active, OnTrial, PausedForTrial)
 	waiting := lists.Where(s.workersWithRole(Joining, Spare), func(w Worker) bool {
-		switch s.trackersByWorkerID[w.ID].Reason {
+		switch s.roleRecordsByWorkerID[w.ID].Reason {
 		case NotNeeded:
 			return free > 0
 		case SlowLink, Partitioned:
 			return w.HasGoodConnectivity()
 		}
-		return s.trackersByWorkerID[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.StateStep >= s.trackersByWorkerID[w.ID].rejoinStep
+		return s.roleRecordsByWorkerID[w.ID].Role == Joining && !w.AwaitsLinkProbe && w.TrainStateStep >= s.roleRecordsByWorkerID[w.ID].minStepToRejoin
 	})
-	for _, w := range s.rankByShareTime(waiting) {
+	for _, w := range s.rankByTimeForEvenShare(waiting) {
 		switch {
-		case w.HasSlowLink() && !s.trackersByWorkerID[w.ID].wasActive:
+		case w.HasSlowLink() && !s.roleRecordsByWorkerID[w.ID].wasActiveBeforeDropout:
 			s.makeSpares([]Worker{w}, SlowLink)
 		case admitted >= free:
 			s.makeSpares([]Worker{w}, NotNeeded)
 		default:
-			s.startComputing(w, s.prepareForNewWorker())
+			s.startComputing(w, s.chooseRoleAndTrialForNewWorker())
 			admitted++
 		}
-		if s.trackersByWorkerID[w.ID].Role == Spare {
-			s.nextSpareRetryAt = min(s.nextSpareRetryAt, s.Now+firstSpareRetryDelay)
+		if s.roleRecordsByWorkerID[w.ID].Role == Spare {
+			s.nextSpareRetryAt = min(s.nextSpareRetryAt, s.Now+untriedSpareRetryDelay)
 		}
 	}
 	return admitted
 }
 
-func (s *Selector) startComputing(w Worker, role Role) {
-	tracker := s.trackersByWorkerID[w.ID]
-	tracker.WorkerState, tracker.getsMicroBatches, tracker.wasActive = WorkerState{Role: role}, true, false
+func (s *WorkerSelector) startComputing(w Worker, role Role) {
+	tracker := s.roleRecordsByWorkerID[w.ID]
+	tracker.WorkerState, tracker.getsMicroBatches, tracker.wasActiveBeforeDropout = WorkerState{Role: role}, true, false
 }
 
-func (s *Selector) makeSpares(workers []Worker, reason SpareReason) {
+func (s *WorkerSelector) makeSpares(workers []Worker, reason SpareReason) {
 	for _, w := range workers {
-		tracker := s.trackersByWorkerID[w.ID]
+		tracker := s.roleRecordsByWorkerID[w.ID]
 		tracker.WorkerState, tracker.getsMicroBatches = WorkerState{Role: Spare, Reason: reason}, false
 	}
 }
@@ -372,9 +376,9 @@ func (s *Selector) makeSpares(workers []Worker, reason SpareReason) {
 // RecallSpares makes spare workers active because an active worker seems to
 // hang. A spare with a slow link or missing connections is recalled only if the
 // hanging worker would otherwise be the only active one.
-func (s *Selector) RecallSpares() {
+func (s *WorkerSelector) RecallSpares() {
 	s.abortTrialAndDropBaseline()
-	active, spares := s.countWithRole(Active), s.rankByShareTime(s.workersWithRole(Spare, Joining))
+	active, spares := s.countWithRole(Active), s.rankByTimeForEvenShare(s.workersWithRole(Spare, Joining))
 	for i, w := range spares[:min(len(spares), max(0, s.MaxWorkers-active))] {
 		if w.HasGoodConnectivity() || active+i == 1 {
 			s.startComputing(w, Active)
@@ -385,36 +389,36 @@ func (s *Selector) RecallSpares() {
 // ResetForNewStage discards all step-time measurements, because the job enters another
 // training stage whose steps take a different time. All spares except the
 // partitioned ones become joining workers again.
-func (s *Selector) ResetForNewStage() {
+func (s *WorkerSelector) ResetForNewStage() {
 	s.abortTrialAndDropBaseline()
 	s.stageMeasurements = stageMeasurements{}
-	for _, tracker := range s.trackersByWorkerID {
+	for _, tracker := range s.roleRecordsByWorkerID {
 		if tracker.Role == Spare && tracker.Reason != Partitioned {
 			tracker.WorkerState, tracker.getsMicroBatches = WorkerState{Role: Joining}, false
 		}
 	}
 }
 
-// switchPenaltyFactor adds hysteresis to the ranking of workers. A worker that
+// inactiveWorkerPenaltyFactor adds hysteresis to the ranking of workers. A worker that
 // is not active ranks as this many times slower than it is. For a worker that
 // must also fetch the training state, the factor applies twice.
-const switchPenaltyFactor = 1.1
+const inactiveWorkerPenaltyFactor = 1.1
 
-// rankByShareTime returns the workers sorted fastest first, by the time that
+// rankByTimeForEvenShare returns the workers sorted fastest first, by the time that
 // each would need for an even share of the micro-batches. That time includes
 // the delay of a slow link, and a penalty for workers that are not active.
-func (s *Selector) rankByShareTime(workers []Worker) []Worker {
-	share := s.Batch.MaxEvenShare(max(1, min(s.activeWorkerLimit(), len(s.Workers))))
-	return s.sortWithSwitchPenalty(workers, func(w Worker) float64 { return s.Batch.SecondsWithLinkDelay(w.Worker, share) })
+func (s *WorkerSelector) rankByTimeForEvenShare(workers []Worker) []Worker {
+	share := s.Batch.LargestShareOfEvenSplit(max(1, min(s.activeWorkerLimit(), len(s.Workers))))
+	return s.sortWithSwitchPenalty(workers, func(w Worker) float64 { return s.Batch.ComputePlusLinkDelaySeconds(w.Worker, share) })
 }
 
-func (s *Selector) sortWithSwitchPenalty(workers []Worker, seconds func(Worker) float64) []Worker {
+func (s *WorkerSelector) sortWithSwitchPenalty(workers []Worker, seconds func(Worker) float64) []Worker {
 	cost := func(w Worker) float64 {
 		switch {
 		case !w.HasTrainState:
-			return switchPenaltyFactor * switchPenaltyFactor * seconds(w)
-		case s.trackersByWorkerID[w.ID].Role != Active:
-			return switchPenaltyFactor * seconds(w)
+			return inactiveWorkerPenaltyFactor * inactiveWorkerPenaltyFactor * seconds(w)
+		case s.roleRecordsByWorkerID[w.ID].Role != Active:
+			return inactiveWorkerPenaltyFactor * seconds(w)
 		}
 		return seconds(w)
 	}

@@ -8,38 +8,38 @@ import (
 	"convoy/internal/text"
 )
 
-// sufficientWorkerCountTTL is how long a job remembers that more workers did
+// saturationWorkerCountTTL is how long a job remembers that more workers did
 // not speed it up, after its last such spare worker has left. During that time
 // the job does not ask to get back the spares that other jobs have taken.
-const sufficientWorkerCountTTL = 200 * time.Second
+const saturationWorkerCountTTL = 200 * time.Second
 
-func (s *Selector) updateSufficientWorkerCount() {
+func (s *WorkerSelector) updateSaturationWorkerCount() {
 	active := s.countWithRole(Active)
-	if slices.ContainsFunc(s.workersWithRole(Spare), func(w Worker) bool { return s.trackersByWorkerID[w.ID].Reason == NoSpeedup }) {
-		s.sufficientWorkerCount, s.sufficientCountConfirmedAt = active, s.Now
-	} else if active > s.sufficientWorkerCount {
-		s.sufficientWorkerCount = 0
+	if slices.ContainsFunc(s.workersWithRole(Spare), func(w Worker) bool { return s.roleRecordsByWorkerID[w.ID].Reason == NoSpeedup }) {
+		s.saturationWorkerCount, s.saturationConfirmedAt = active, s.Now
+	} else if active > s.saturationWorkerCount {
+		s.saturationWorkerCount = 0
 	}
 }
 
-// SufficientWorkerCount returns the number of active workers beyond which adding
+// SaturationWorkerCount returns the number of active workers beyond which adding
 // healthy workers has recently brought no speedup. It returns 0 if no such
 // limit is known.
-func (s *Selector) SufficientWorkerCount() int {
-	if s.Now-s.sufficientCountConfirmedAt > sufficientWorkerCountTTL {
+func (s *WorkerSelector) SaturationWorkerCount() int {
+	if s.Now-s.saturationConfirmedAt > saturationWorkerCountTTL {
 		return 0
 	}
-	return s.sufficientWorkerCount
+	return s.saturationWorkerCount
 }
 
 // BaselineStepTiming returns the measured step timing of the job's active workers. The
 // timing is zero until the first measurement is complete.
-func (s *Selector) BaselineStepTiming() StepTiming { return s.baselineTiming }
+func (s *WorkerSelector) BaselineStepTiming() StepTiming { return s.baselineTiming }
 
 // ScalingSummary returns a sentence for users that says how long a training step
 // takes, and how much more workers would speed it up. batchSize appears only in
 // the text. The result is "" while there is nothing to report.
-func (s *Selector) ScalingSummary(batchSize int) string {
+func (s *WorkerSelector) ScalingSummary(batchSize int) string {
 	const needsMore = "more workers need more micro_batches (--plan-for)"
 	step, loser, computeFraction := s.baselineTiming, s.losingSetTiming, s.baselineTiming.ComputeFraction()
 	if step.Total == 0 {
@@ -47,16 +47,16 @@ func (s *Selector) ScalingSummary(batchSize int) string {
 	}
 	costs := fmt.Sprintf("a step takes %.1f ms, %.0f %% of it arithmetic", 1000*step.Total.Seconds(), 100*computeFraction)
 	gain := loser.Total.Seconds() / step.Total.Seconds()
-	switch fewer := s.SufficientWorkerCount() > 0 && step.WorkerCount < loser.WorkerCount; {
+	switch fewer := s.SaturationWorkerCount() > 0 && step.WorkerCount < loser.WorkerCount; {
 	case fewer && step.isOverheadBound():
-		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", formatWorkersAre(step.WorkerCount), loser.WorkerCount, costs)
+		return fmt.Sprintf("%s as fast as %d: a step has little to compute for what it sends; %s", formatWorkerCountWithVerb(step.WorkerCount), loser.WorkerCount, costs)
 	case fewer && gain > clearSlowdownRatio:
 		return fmt.Sprintf("%s as fast as %d, which spend %.0f %% of a step on sending gradients and waiting: the links are slow for batch %d; %s",
-			formatWorkersAre(step.WorkerCount), loser.WorkerCount, 100*(1-loser.ComputeFraction()), batchSize, costs)
+			formatWorkerCountWithVerb(step.WorkerCount), loser.WorkerCount, 100*(1-loser.ComputeFraction()), batchSize, costs)
 	case fewer:
-		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", formatWorkersAre(step.WorkerCount), loser.WorkerCount, batchSize, costs)
+		return fmt.Sprintf("%s as fast as %d: batch %d is small for this network; %s", formatWorkerCountWithVerb(step.WorkerCount), loser.WorkerCount, batchSize, costs)
 	case loser.WorkerCount > 0 && loser.WorkerCount < step.WorkerCount:
-		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", formatWorkersAre(step.WorkerCount), gain, loser.WorkerCount, costs)
+		costs = fmt.Sprintf("%s %.2f times as fast as %d; %s", formatWorkerCountWithVerb(step.WorkerCount), gain, loser.WorkerCount, costs)
 	}
 	if step.WorkerCount >= s.Batch.MicroBatchCount/s.Batch.MinMicroBatchesPerBlock {
 		return costs + "; " + needsMore
@@ -67,7 +67,7 @@ func (s *Selector) ScalingSummary(batchSize int) string {
 	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*computeFraction/(float64(step.WorkerCount+1)-computeFraction))
 }
 
-func formatWorkersAre(n int) string {
+func formatWorkerCountWithVerb(n int) string {
 	if n == 1 {
 		return "1 worker is"
 	}

@@ -12,16 +12,16 @@ import (
 // These constants are the thresholds for ratios of two times, such as the step time of a trial
 // divided by the step time of the active workers. A ratio below 1 is a speedup.
 const (
-	// maxTrialTimeRatio is the threshold for accepting a trial: the tried
+	// maxStepTimeRatioToAcceptTrial is the threshold for accepting a trial: the tried
 	// workers' step time must be at most this fraction of the active workers'
 	// step time. The margin keeps small differences from changing the active
 	// workers.
-	maxTrialTimeRatio = 0.96
-	// maxTieTimeRatio is the more lenient threshold for changes that are
+	maxStepTimeRatioToAcceptTrial = 0.96
+	// maxToleratedSlowdownRatio is the more lenient threshold for changes that are
 	// welcome even without a speedup: admitting new workers, or freeing workers
 	// for other jobs. Such a change is accepted if steps take at most this many
 	// times as long as before.
-	maxTieTimeRatio = 1.03
+	maxToleratedSlowdownRatio = 1.03
 	// significantChangeRatio is the ratio above which two step times or worker
 	// speeds count as different. Such a change invalidates earlier trial
 	// results, and a trial whose steps are all this much slower ends early.
@@ -38,10 +38,10 @@ const (
 // These constants limit how often spare workers are tried again, and how much of a job's time
 // trials may cost.
 const (
-	// firstSpareRetryDelay is the time until the next retry of spare workers if
+	// untriedSpareRetryDelay is the time until the next retry of spare workers if
 	// some spare has never computed. It is shorter than the usual interval,
 	// because nothing has shown yet that such a worker would not help.
-	firstSpareRetryDelay = 15 * time.Second
+	untriedSpareRetryDelay = 15 * time.Second
 	// minSpareRetryInterval is the usual minimum time between two retries of
 	// spare workers. A shorter interval would notice a recovered worker sooner,
 	// but would disturb more steps.
@@ -89,14 +89,14 @@ const (
 // A forced change of the active workers, such as the loss of one, aborts any
 // trial and leads back to phase 1.
 type stageMeasurements struct {
-	window stepWindow
+	window stepTimingWindow
 	// warmUpStepDone is true once the currently selected workers have completed
 	// one step together. That first step is not measured, because the change of
 	// workers disturbs it.
 	warmUpStepDone bool
-	// lastActiveTiming is the most recent measurement of the active workers'
+	// latestActiveSetTiming is the most recent measurement of the active workers'
 	// step time, or zero if there is none.
-	lastActiveTiming StepTiming
+	latestActiveSetTiming StepTiming
 	// baselineTiming is the step time of the active workers, with which trials
 	// are compared. It is the shorter of their last two measurements, so that a
 	// brief disturbance does not count against them, unless the newer
@@ -104,7 +104,7 @@ type stageMeasurements struct {
 	baselineTiming StepTiming
 	// currentTrial is the running trial of another set of workers, or nil if no
 	// trial runs.
-	currentTrial *trial
+	currentTrial *workerSetTrial
 	// trialResults holds the recently measured step times of worker sets, with
 	// at most one result for each set.
 	trialResults []trialResult
@@ -125,13 +125,13 @@ type stageMeasurements struct {
 	// set if that set is larger than the active set, and otherwise to the
 	// latest losing set. It is zero if there is none.
 	losingSetTiming StepTiming
-	// sufficientWorkerCount is the number of active workers beyond which more
+	// saturationWorkerCount is the number of active workers beyond which more
 	// workers brought no speedup, or 0 if no such limit is known.
-	sufficientWorkerCount int
-	// sufficientCountConfirmedAt is the last time at which the job still had a
-	// spare worker that had brought no speedup. sufficientWorkerCount expires
-	// sufficientWorkerCountTTL after this time.
-	sufficientCountConfirmedAt time.Duration
+	saturationWorkerCount int
+	// saturationConfirmedAt is the last time at which the job still had a
+	// spare worker that had brought no speedup. saturationWorkerCount expires
+	// saturationWorkerCountTTL after this time.
+	saturationConfirmedAt time.Duration
 }
 
 // A trialSchedule holds the budget and the timestamps that decide when a
@@ -176,10 +176,10 @@ type trialSchedule struct {
 	lastExplorationAt time.Duration
 }
 
-// A trial is a running experiment that measures the step time with another set
+// A workerSetTrial is a running experiment that measures the step time with another set
 // of workers. The workers' roles say which workers take part, and this struct
 // holds the trial's settings.
-type trial struct {
+type workerSetTrial struct {
 	// maxAcceptedTimeRatio is the highest ratio of the trial's step time to the
 	// active workers' step time at which the tried workers become the active
 	// ones.
@@ -199,34 +199,34 @@ type trial struct {
 
 // NextTrialAt returns the earliest time at which the spare worker with the given
 // ID will be tried again.
-func (s *Selector) NextTrialAt(id string) time.Duration {
-	if !s.isSpeedInDoubt(lists.Find(s.Workers, func(w Worker) bool { return w.ID == id })) {
+func (s *WorkerSelector) NextTrialAt(workerID string) time.Duration {
+	if !s.isSpeedInDoubt(lists.Find(s.Workers, func(w Worker) bool { return w.ID == workerID })) {
 		return max(s.earliestSpareRetryTime(), s.lastAllSparesRetryAt+trialResultTTL)
 	}
 	return s.earliestSpareRetryTime()
 }
 
-func (s *Selector) earliestSpareRetryTime() time.Duration {
-	return max(cmp.Or(s.nextSpareRetryAt, s.Now+firstSpareRetryDelay), s.trialBudget.AvailableAt())
+func (s *WorkerSelector) earliestSpareRetryTime() time.Duration {
+	return max(cmp.Or(s.nextSpareRetryAt, s.Now+untriedSpareRetryDelay), s.trialBudget.AvailableAt())
 }
 
-// SpeedsExpiredAt returns the time of the last retry of spare workers. Worker
+// SpeedExpiryCutoff returns the time of the last retry of spare workers. Worker
 // speeds that were measured before that time count as expired.
-func (s *Selector) SpeedsExpiredAt() time.Duration { return s.lastSpareRetryAt }
+func (s *WorkerSelector) SpeedExpiryCutoff() time.Duration { return s.lastSpareRetryAt }
 
 // abortTrialAndDropBaseline ends any running trial without a result, and makes
 // both the workers on trial and the paused workers active. It also discards the
 // measured step time of the active workers. Call it when the set of active
 // workers is about to change.
-func (s *Selector) abortTrialAndDropBaseline() {
-	for _, tracker := range s.trackersByWorkerID {
+func (s *WorkerSelector) abortTrialAndDropBaseline() {
+	for _, tracker := range s.roleRecordsByWorkerID {
 		if tracker.Role == OnTrial || tracker.Role == PausedForTrial {
 			tracker.WorkerState = WorkerState{Role: Active}
 		}
 	}
 	s.enableSelectedWorkers()
 	s.currentTrial = nil
-	s.lastActiveTiming = StepTiming{}
+	s.latestActiveSetTiming = StepTiming{}
 	s.baselineTiming = StepTiming{}
 	s.losingSetTiming = StepTiming{}
 	s.unchargedTrialCost = 0
@@ -237,21 +237,21 @@ func (s *Selector) abortTrialAndDropBaseline() {
 // compute as soon as that worker has the training state, without waiting for
 // the others. After the loss of a worker, the current step may have no other
 // workers left.
-func (s *Selector) enableSelectedWorkers() {
-	for _, tracker := range s.trackersByWorkerID {
+func (s *WorkerSelector) enableSelectedWorkers() {
+	for _, tracker := range s.roleRecordsByWorkerID {
 		tracker.getsMicroBatches = tracker.computesOrIsSelected()
 	}
 }
 
-func (s *Selector) restartMeasurement() {
-	s.window, s.warmUpStepDone, s.selectionChangedAt = stepWindow{}, false, s.Now
+func (s *WorkerSelector) restartMeasurement() {
+	s.window, s.warmUpStepDone, s.selectionChangedAt = stepTimingWindow{}, false, s.Now
 }
 
-// prepareForNewWorker returns the role for a worker that is about to start
+// chooseRoleAndTrialForNewWorker returns the role for a worker that is about to start
 // computing. If the active workers' step time has been measured, it starts or
 // restarts a trial of new workers and returns OnTrial. Otherwise there is
 // nothing to compare with, and it returns Active.
-func (s *Selector) prepareForNewWorker() Role {
+func (s *WorkerSelector) chooseRoleAndTrialForNewWorker() Role {
 	if s.baselineTiming.Total == 0 {
 		s.abortTrialAndDropBaseline()
 		return Active
@@ -259,7 +259,7 @@ func (s *Selector) prepareForNewWorker() Role {
 	if s.currentTrial != nil && !s.currentTrial.testsNewWorkers {
 		s.endTrial(StepTiming{}, false)
 	}
-	s.currentTrial = &trial{maxAcceptedTimeRatio: maxTieTimeRatio, usesLeaderReduce: s.baselineUsesLeaderReduce, testsNewWorkers: true}
+	s.currentTrial = &workerSetTrial{maxAcceptedTimeRatio: maxToleratedSlowdownRatio, usesLeaderReduce: s.baselineUsesLeaderReduce, testsNewWorkers: true}
 	s.restartMeasurement()
 	return OnTrial
 }
@@ -269,7 +269,7 @@ func (s *Selector) prepareForNewWorker() Role {
 // measured: those that had a full batch, and in which no worker had a reduced
 // share for measuring its speed. ObserveStep reports whether this step has
 // completed a trial's measurement.
-func (s *Selector) ObserveStep(step StepTiming, typical bool) (trialDecided bool) {
+func (s *WorkerSelector) ObserveStep(step StepTiming, typical bool) (trialDecided bool) {
 	if (s.currentTrial != nil || !s.warmUpStepDone) && s.baselineTiming.Total > 0 {
 		s.unchargedTrialCost += step.Total - s.baselineTiming.Total
 	}
@@ -300,7 +300,7 @@ func (s *Selector) ObserveStep(step StepTiming, typical bool) (trialDecided bool
 // the workers on trial, once all of them have the training state. If a worker
 // takes too long to fetch the state, the running trial fails. The method
 // returns true only if exactly those workers were computing already.
-func (s *Selector) switchToSelectedWorkers() (alreadySwitched bool) {
+func (s *WorkerSelector) switchToSelectedWorkers() (alreadySwitched bool) {
 	if late := lists.Where(s.workersWithRole(Active, OnTrial), func(w Worker) bool { return !w.HasTrainState }); len(late) > 0 {
 		if s.Now-s.selectionChangedAt < s.stateFetchTimeout() {
 			s.warmUpStepDone = false
@@ -308,7 +308,7 @@ func (s *Selector) switchToSelectedWorkers() (alreadySwitched bool) {
 		}
 		if s.currentTrial != nil {
 			s.recordTrialResult(s.selectedSet(), s.Now-s.selectionChangedAt)
-			late = lists.Where(late, func(w Worker) bool { return s.trackersByWorkerID[w.ID].Role == OnTrial })
+			late = lists.Where(late, func(w Worker) bool { return s.roleRecordsByWorkerID[w.ID].Role == OnTrial })
 			s.makeSpares(late, SlowStateFetch)
 			s.endTrial(StepTiming{}, false)
 			s.stateFetchTimeoutCount++
@@ -316,15 +316,15 @@ func (s *Selector) switchToSelectedWorkers() (alreadySwitched bool) {
 		}
 	}
 	alreadySwitched = true
-	for _, tracker := range s.trackersByWorkerID {
-		alreadySwitched = alreadySwitched && tracker.getsMicroBatches == tracker.isSelected()
-		tracker.getsMicroBatches = tracker.isSelected()
+	for _, tracker := range s.roleRecordsByWorkerID {
+		alreadySwitched = alreadySwitched && tracker.getsMicroBatches == tracker.isActiveOrOnTrial()
+		tracker.getsMicroBatches = tracker.isActiveOrOnTrial()
 	}
 	s.warmUpStepDone = s.warmUpStepDone && alreadySwitched
 	return alreadySwitched
 }
 
-func (s *Selector) stateFetchTimeout() time.Duration {
+func (s *WorkerSelector) stateFetchTimeout() time.Duration {
 	return max(minStateFetchTimeout, stateFetchTimeoutSteps*s.baselineTiming.Total) << min(s.stateFetchTimeoutCount, maxFetchTimeoutDoublings)
 }
 
@@ -332,14 +332,14 @@ func (s *Selector) stateFetchTimeout() time.Duration {
 // time, which later trials are compared with. It discards trial results from
 // times when the step time was significantly different. The first measurement
 // of a training stage also schedules the first retry of spare workers.
-func (s *Selector) updateBaseline(mean StepTiming) {
+func (s *WorkerSelector) updateBaseline(mean StepTiming) {
 	s.chargeTrialCost()
 	before, reliable := s.baselineTiming, s.window.totalTime >= minWindowDuration
-	s.window, s.baselineTiming = stepWindow{}, mean
-	if s.lastActiveTiming.Total < mean.Total && mean.Total.Seconds() < clearSlowdownRatio*s.lastActiveTiming.Total.Seconds() {
-		s.baselineTiming = s.lastActiveTiming
+	s.window, s.baselineTiming = stepTimingWindow{}, mean
+	if s.latestActiveSetTiming.Total < mean.Total && mean.Total.Seconds() < clearSlowdownRatio*s.latestActiveSetTiming.Total.Seconds() {
+		s.baselineTiming = s.latestActiveSetTiming
 	}
-	s.lastActiveTiming = mean
+	s.latestActiveSetTiming = mean
 	if reliable {
 		seconds := s.baselineTiming.Total.Seconds()
 		s.trialResults = slices.DeleteFunc(s.trialResults, func(r trialResult) bool { return differSignificantly(r.baselineSeconds, seconds) })
@@ -354,13 +354,13 @@ func (s *Selector) updateBaseline(mean StepTiming) {
 		s.lastExplorationAt = s.Now
 		s.lastAllSparesRetryAt = s.Now
 		if s.countWithRole(Spare) > 0 {
-			s.nextSpareRetryAt = s.Now + firstSpareRetryDelay
+			s.nextSpareRetryAt = s.Now + untriedSpareRetryDelay
 		}
 	}
-	s.updateSufficientWorkerCount()
+	s.updateSaturationWorkerCount()
 }
 
-func (s *Selector) chargeTrialCost() {
+func (s *WorkerSelector) chargeTrialCost() {
 	s.trialBudget.Spend(s.Now, max(0, s.unchargedTrialCost), trialBudgetFraction)
 	s.unchargedTrialCost = 0
 }
@@ -372,12 +372,12 @@ func differSignificantly(a, b float64) bool {
 // beginTrial starts a trial in which exactly the given workers compute. Active
 // workers that are not among them are paused, and the given workers that were
 // not active get the role OnTrial.
-func (s *Selector) beginTrial(workers []Worker, t trial) {
+func (s *WorkerSelector) beginTrial(workers []Worker, t workerSetTrial) {
 	for _, w := range s.workersWithRole(Active) {
-		s.trackersByWorkerID[w.ID].Role = PausedForTrial
+		s.roleRecordsByWorkerID[w.ID].Role = PausedForTrial
 	}
 	for _, w := range workers {
-		if tracker := s.trackersByWorkerID[w.ID]; tracker.Role == PausedForTrial {
+		if tracker := s.roleRecordsByWorkerID[w.ID]; tracker.Role == PausedForTrial {
 			tracker.Role = Active
 		} else {
 			tracker.Role = OnTrial
@@ -391,7 +391,7 @@ func (s *Selector) beginTrial(workers []Worker, t trial) {
 // reports whether the trial has ended. The trial ends when the measurement is
 // complete, or earlier if even its fastest step is significantly slower than
 // the active workers' step time.
-func (s *Selector) observeTrialStep(step StepTiming) bool {
+func (s *WorkerSelector) observeTrialStep(step StepTiming) bool {
 	mean, full := s.window.addStep(step)
 	ratio := mean.Total.Seconds() / s.baselineTiming.Total.Seconds()
 	shortest := s.window.steps[0].Total.Seconds()
@@ -415,16 +415,16 @@ func (s *Selector) observeTrialStep(step StepTiming) bool {
 // trial become active and the paused workers become spares; otherwise the
 // reverse happens. measured is the trial's step timing, or zero if the trial
 // ended without a measurement.
-func (s *Selector) endTrial(measured StepTiming, accepted bool) {
+func (s *WorkerSelector) endTrial(measured StepTiming, accepted bool) {
 	s.chargeTrialCost()
 	winners, losers := s.workersWithRole(PausedForTrial), s.workersWithRole(OnTrial)
 	if accepted {
 		winners, losers = losers, winners
-		s.baselineTiming, s.lastActiveTiming, measured = measured, measured, s.baselineTiming
+		s.baselineTiming, s.latestActiveSetTiming, measured = measured, measured, s.baselineTiming
 		s.baselineUsesLeaderReduce = s.currentTrial.usesLeaderReduce
 	}
 	for _, w := range winners {
-		s.trackersByWorkerID[w.ID].WorkerState = WorkerState{Role: Active}
+		s.roleRecordsByWorkerID[w.ID].WorkerState = WorkerState{Role: Active}
 	}
 	s.demoteLosers(losers, s.workersWithRole(Active), measured.Total)
 	s.currentTrial = nil
@@ -434,15 +434,15 @@ func (s *Selector) endTrial(measured StepTiming, accepted bool) {
 		s.losingSetTiming = measured
 	}
 	s.restartMeasurement()
-	s.updateSufficientWorkerCount()
+	s.updateSaturationWorkerCount()
 }
 
 // demoteLosers makes spares of the workers that have lost a comparison with the
 // active workers, and records the reason for each. losingStepTime is the step
 // time that was measured with the losers, or 0 if there was no measurement.
-func (s *Selector) demoteLosers(losers, active []Worker, losingStepTime time.Duration) {
+func (s *WorkerSelector) demoteLosers(losers, active []Worker, losingStepTime time.Duration) {
 	if slices.ContainsFunc(losers, func(w Worker) bool { return s.diagnoseSpareReason(w, active) == NoSpeedup }) {
-		for _, tracker := range s.trackersByWorkerID {
+		for _, tracker := range s.roleRecordsByWorkerID {
 			// A spare that was only surplus would be admitted to the place that a
 			// loser frees. More workers have just brought no speedup, so give that
 			// spare the same reason.
@@ -452,7 +452,7 @@ func (s *Selector) demoteLosers(losers, active []Worker, losingStepTime time.Dur
 		}
 	}
 	for _, w := range losers {
-		tracker := s.trackersByWorkerID[w.ID]
+		tracker := s.roleRecordsByWorkerID[w.ID]
 		tracker.Role, tracker.Reason, tracker.demotedAt = Spare, s.diagnoseSpareReason(w, active), s.Now
 		if losingStepTime > 0 {
 			tracker.StepTimeWithWorker, tracker.StepTimeWithoutWorker = losingStepTime, s.baselineTiming.Total
@@ -462,7 +462,7 @@ func (s *Selector) demoteLosers(losers, active []Worker, losingStepTime time.Dur
 
 // diagnoseSpareReason returns the most likely reason why the worker w does not
 // speed up the steps of the given active workers.
-func (s *Selector) diagnoseSpareReason(w Worker, active []Worker) SpareReason {
+func (s *WorkerSelector) diagnoseSpareReason(w Worker, active []Worker) SpareReason {
 	switch {
 	case w.Reachability == division.Partitioned:
 		return Partitioned

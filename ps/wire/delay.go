@@ -14,9 +14,9 @@ const (
 	// between two machines' clocks: they drift apart by at most one second in
 	// this many seconds.
 	inverseMaxClockDrift = 1000
-	// suspensionThreshold is the gap between two events of a state machine
+	// processSuspensionThreshold is the gap between two events of a state machine
 	// above which its process counts as having been suspended.
-	suspensionThreshold = 10 * TickInterval
+	processSuspensionThreshold = 10 * TickInterval
 )
 
 // A QueueDelayMeter measures how long the messages of one sender wait in
@@ -53,24 +53,24 @@ func (m *QueueDelayMeter) Measure(o *Outbox, sentAtNanos uint64) time.Duration {
 		m.minClockOffset = offset
 	}
 	m.lastSentAt, m.lastArrivalAt = sent, o.Now
-	return min(offset-m.minClockOffset, o.Now-o.runningSince)
+	return min(offset-m.minClockOffset, o.Now-o.lastResumedAt)
 }
 
-// PeakDelay tracks the longest recent queueing delay of messages. The peak
+// PeakQueueDelay tracks the longest recent queueing delay of messages. The peak
 // decays exponentially, and is used to extend timeouts on congested links. The
 // zero value is ready for use.
-type PeakDelay struct{ peak, observedAt time.Duration }
+type PeakQueueDelay struct{ peak, observedAt time.Duration }
 
 // Observe records the queueing delay of one message. The delay becomes the new peak
 // if it is at least as long as the decayed old peak.
-func (d *PeakDelay) Observe(now, waited time.Duration) {
-	if 2*waited >= d.TimeoutMargin(now) {
-		d.peak, d.observedAt = waited, now
+func (d *PeakQueueDelay) Observe(now, queueDelay time.Duration) {
+	if 2*queueDelay >= d.TimeoutMargin(now) {
+		d.peak, d.observedAt = queueDelay, now
 	}
 }
 
 // TimeoutMargin returns the time that a timeout should add to allow for network
 // queues: twice the decayed peak of the queueing delay.
-func (d *PeakDelay) TimeoutMargin(now time.Duration) time.Duration {
+func (d *PeakQueueDelay) TimeoutMargin(now time.Duration) time.Duration {
 	return 2 * d.peak >> (max(0, now-d.observedAt) / peakDelayHalfLife)
 }

@@ -7,17 +7,17 @@ import (
 	"convoy/cluster/state"
 )
 
-// GradientsSent returns the number of gradients that the leader had finished
+// GradientsSentCount returns the number of gradients that the leader had finished
 // sending when it sent the given heartbeat.
-func GradientsSent(leaderHeartbeat *api.Head) int {
+func GradientsSentCount(leaderHeartbeat *api.Head) int {
 	return int(leaderHeartbeat.Step) - int(leaderHeartbeat.Unsent)
 }
 
-// A LossDetector decides when a gradient that the leader has sent, but that has
+// A MissingGradientDetector decides when a gradient that the leader has sent, but that has
 // not arrived, counts as lost and must be fetched. It times the wait for one
 // gradient at a time, and belongs to the state machine of one follower or
 // worker. The zero value is ready for use.
-type LossDetector struct {
+type MissingGradientDetector struct {
 	// waitingSince is the time at which the wait for the missing gradient began
 	// or last made progress. It is 0 while no gradient is missing.
 	waitingSince time.Duration
@@ -34,11 +34,11 @@ type LossDetector struct {
 // NoteSenderLost records that a worker that sends all-reduce results to this
 // process was lost during the given step, so that step's gradient may stay
 // incomplete.
-func (d *LossDetector) NoteSenderLost(step int) { d.firstStepAfterSenderLoss = step + 1 }
+func (d *MissingGradientDetector) NoteSenderLost(step int) { d.firstStepAfterSenderLoss = step + 1 }
 
-// Reset stops the timer for the missing gradient. Call it when chunks of the
+// ResetWaitTimer stops the timer for the missing gradient. Call it when chunks of the
 // gradient arrive, or when the gradient is being fetched.
-func (d *LossDetector) Reset() { d.waitingSince = 0 }
+func (d *MissingGradientDetector) ResetWaitTimer() { d.waitingSince = 0 }
 
 // ShouldFetch reports whether the next gradient that the training state ts
 // needs has been missing for so long that the caller should fetch it.
@@ -46,7 +46,7 @@ func (d *LossDetector) Reset() { d.waitingSince = 0 }
 // directBytesReceived is the total that has arrived over direct connections.
 // All-reduce results from workers are not ordered with the leader's heartbeats,
 // so they get a longer timeout, which restarts whenever more bytes arrive.
-func (d *LossDetector) ShouldFetch(now time.Duration, ts *state.TrainState, gradientsSent int, directBytesReceived uint64) bool {
+func (d *MissingGradientDetector) ShouldFetch(now time.Duration, ts *state.TrainState, gradientsSent int, directBytesReceived uint64) bool {
 	isNearLeader := gradientsSent-ts.Step() <= state.MaxBufferedGradients/2
 	isNewWait := d.waitingSince == 0 || d.awaitedStep != ts.Step()
 	isStillArriving := isNearLeader && directBytesReceived != d.directBytesReceived
@@ -54,7 +54,7 @@ func (d *LossDetector) ShouldFetch(now time.Duration, ts *state.TrainState, grad
 		d.waitingSince, d.awaitedStep, d.directBytesReceived = now, ts.Step(), directBytesReceived
 		return false
 	}
-	if isNearLeader && ts.AwaitsReducedChunks() && ts.Step() >= d.firstStepAfterSenderLoss {
+	if isNearLeader && ts.HasIncompleteReducedGradient() && ts.Step() >= d.firstStepAfterSenderLoss {
 		return now-d.waitingSince > DirectConnectionStallTimeout
 	}
 	return now-d.waitingSince > MissingGradientFetchDelay

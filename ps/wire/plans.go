@@ -7,10 +7,10 @@ import (
 	"convoy/internal/numeric/tree"
 )
 
-// ChunkRange returns the element range [first, end) of one chunk of the all-reduce
+// AllReduceChunkRange returns the element range [first, end) of one chunk of the all-reduce
 // x. denseLen is the length of the gradient's dense part, which the all-reduce
 // sums. If the chunk owners have different weights, the range may be empty.
-func ChunkRange(x *api.Exchange, denseLen, chunkIndex int) (first, end int) {
+func AllReduceChunkRange(x *api.Exchange, denseLen, chunkIndex int) (first, end int) {
 	if len(x.Weights) == 0 {
 		return state.ChunkRange(denseLen, int(x.Chunks), chunkIndex)
 	}
@@ -41,8 +41,8 @@ type microBatchRange interface {
 	GetHigh() uint32
 }
 
-// NodeFromProto converts a protobuf range of micro-batches to a node of the
+// BlockFromProto converts a protobuf range of micro-batches to a node of the
 // gradient reduction tree.
-func NodeFromProto(s microBatchRange) tree.Node {
-	return tree.Node{Low: int(s.GetLow()), High: int(s.GetHigh())}
+func BlockFromProto(protoRange microBatchRange) tree.Node {
+	return tree.Node{Low: int(protoRange.GetLow()), High: int(protoRange.GetHigh())}
 }

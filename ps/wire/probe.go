@@ -33,10 +33,10 @@ var probePayload = sync.OnceValue(func() []float32 {
 	return data
 })
 
-// SendProbeControl sends the request for a bandwidth probe, or the result of
+// SendProbeRequestOrResult sends the request for a bandwidth probe, or the result of
 // one, to an inbox on the message bus. The message has no payload.
-func (o *Outbox) SendProbeControl(inbox string, g *api.Gauge) {
-	o.Send(inbox, &api.Envelope{Body: &api.Envelope_Gauge{Gauge: g}})
+func (o *Outbox) SendProbeRequestOrResult(inbox string, probe *api.Gauge) {
+	o.Send(inbox, &api.Envelope{Body: &api.Envelope_Gauge{Gauge: probe}})
 }
 
 // SendProbeTraffic sends the train of messages of the bandwidth probe that request

@@ -48,9 +48,9 @@ func ReducingWorkerIndex(x *api.Exchange, level, owner int) int {
 // partial gradients.
 func InputMicroBatchRange(x *api.Exchange, input int) tree.Node {
 	if input < len(x.Sources) {
-		return NodeFromProto(x.Sources[input])
+		return BlockFromProto(x.Sources[input])
 	}
-	return NodeFromProto(x.Groups[input-len(x.Sources)])
+	return BlockFromProto(x.Groups[input-len(x.Sources)])
 }
 
 // SendingWorkerIndex returns the index of the worker that sends an input of the all-reduce
@@ -63,9 +63,9 @@ func SendingWorkerIndex(x *api.Exchange, input, owner int) int {
 	return ReducingWorkerIndex(x, input-len(x.Sources), owner)
 }
 
-// WorkerID returns the ID of the worker with the given index in the all-reduce x,
+// WorkerIDAtIndex returns the ID of the worker with the given index in the all-reduce x,
 // or "" if x omits that worker.
-func WorkerID(x *api.Exchange, worker int) string {
+func WorkerIDAtIndex(x *api.Exchange, worker int) string {
 	if worker < 0 || worker >= len(x.Workers) {
 		return ""
 	}
@@ -96,16 +96,16 @@ func AllReduceLayoutForWorker(x *api.Exchange, worker int) *api.Exchange {
 		for end < len(x.Sources) && x.Sources[end].High <= g.High {
 			end++
 		}
-		addGroupToView(v, x, g, uint32(worker), first, end)
+		copyGroupIntoWorkerLayout(v, x, g, uint32(worker), first, end)
 		first = end
 	}
 	return v
 }
 
-// addGroupToView copies the part of the relay group g that the given worker
+// copyGroupIntoWorkerLayout copies the part of the relay group g that the given worker
 // needs from the full all-reduce layout x into v, the worker's view of that
 // layout. The group sums the partial gradients x.Sources[first:end].
-func addGroupToView(v, x *api.Exchange, g *api.Group, worker uint32, first, end int) {
+func copyGroupIntoWorkerLayout(v, x *api.Exchange, g *api.Group, worker uint32, first, end int) {
 	show := func(workers ...uint32) {
 		for _, w := range workers {
 			v.Workers[w] = x.Workers[w]

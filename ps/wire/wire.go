@@ -57,9 +57,9 @@ const (
 	// covers the 1.4 s that TCP needs if the same packet is lost three times in
 	// a row.
 	DirectConnectionStallTimeout = 1500 * time.Millisecond
-	// MaxUnreachablePeers limits the number of unreachable peers that a worker
+	// MaxReportedUnreachablePeers limits the number of unreachable peers that a worker
 	// lists in its heartbeat.
-	MaxUnreachablePeers = 16
+	MaxReportedUnreachablePeers = 16
 	// MaxErrorTextBytes limits the length of the error text that a worker reports
 	// to the leader.
 	MaxErrorTextBytes = 1024
@@ -118,14 +118,14 @@ type Outbox struct {
 	// sent as bfloat16. It is nil if gradients are sent as float32.
 	bfloat16GradientLayouts *state.GradientLayouts
 	actions                 []any
-	// runningSince is the time at which the process last resumed after a
+	// lastResumedAt is the time at which the process last resumed after a
 	// suspension, which is detected as a long gap between two events.
-	runningSince time.Duration
+	lastResumedAt time.Duration
 }
 
-// SetVectorFormat makes the outbox send gradients as bfloat16 or as float32, as
+// SetGradientPrecision makes the outbox send gradients as bfloat16 or as float32, as
 // the job of the training state ts specifies.
-func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
+func (o *Outbox) SetGradientPrecision(ts *state.TrainState) {
 	o.bfloat16GradientLayouts = nil
 	if ts.Job().Recipe.BFloat16() {
 		o.bfloat16GradientLayouts = ts.GradientLayouts()
@@ -135,8 +135,8 @@ func (o *Outbox) SetVectorFormat(ts *state.TrainState) {
 // BeginEvent prepares the outbox for the state machine's next event. It sets the
 // current time, and drops the actions of the previous event.
 func (o *Outbox) BeginEvent(now time.Duration) {
-	if now-o.Now > suspensionThreshold {
-		o.runningSince = now
+	if now-o.Now > processSuspensionThreshold {
+		o.lastResumedAt = now
 	}
 	o.Now, o.actions = now, nil
 }
@@ -203,22 +203,22 @@ func (o *Outbox) SendLedgerRow(subject string, row *api.StepRow) {
 	o.Send(subject, &api.Envelope{Body: &api.Envelope_Row{Row: row}})
 }
 
-// ReceiveChunk adds a received gradient chunk to the training state ts. It
+// StoreChunkAndSendCredit adds a received gradient chunk to the training state ts. It
 // returns how many different chunks of that gradient have arrived. The count is
 // 0 if the chunk is malformed, or belongs to another job or to a step that ts
 // does not accept. A duplicate chunk, or a chunk whose ledger row is rejected,
 // returns the positive count together with an error. If sendCredits is true, it
 // also sends the sender a flow-control acknowledgement after every
 // ChunksPerCredit chunks.
-func (o *Outbox) ReceiveChunk(ts *state.TrainState, detector *LossDetector, msg bus.Message, sendCredits bool) (chunkCount int, err error) {
+func (o *Outbox) StoreChunkAndSendCredit(ts *state.TrainState, detector *MissingGradientDetector, msg bus.Message, sendCredits bool) (chunkCount int, err error) {
 	c := msg.GetGradient()
 	chunkCount, err = ts.AddChunk(c, msg.Data)
 	ts.RetainChunkBuffer(int(c.Step), msg.Buffer)
 	if chunkCount > 0 && int(c.Step) == ts.Step() {
-		detector.Reset()
+		detector.ResetWaitTimer()
 	}
 	if sendCredits && chunkCount > 0 && chunkCount%ChunksPerCredit == 0 {
-		o.Send(bus.ReplicaInbox(o.ClusterID, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
+		o.Send(bus.ReplicaInboxSubject(o.ClusterID, msg.From), &api.Envelope{Body: &api.Envelope_Credit{
 			Credit: &api.Credit{Step: c.Step, Chunks: uint32(chunkCount)},
 		}})
 	}

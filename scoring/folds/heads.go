@@ -107,7 +107,7 @@ func (h *Heads) computer(ctx context.Context, j *state.Job, set *core.Set, pool 
 	c, err := compute.New(ctx, j, h.net, set, nil, pool)
 	if err == nil {
 		const unlimited = 1 << 50 // NewHeads has checked the memory
-		c.AbandonWhen(ctx.Done())
+		c.SetCancelChannel(ctx.Done())
 		c.UseFeatureCache(compute.NewFeatureCache(unlimited), unlimited)
 	}
 	return c, err

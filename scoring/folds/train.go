@@ -23,7 +23,7 @@ import (
 func initialState(net *nn.Net, r job.Recipe, weights *core.Blob) (*optim.State, error) {
 	s := models.ZerosOf(net, r)
 	state.MarkWeightsAbsent(s.Params)
-	if err := state.LoadStartState(r, weights, s); err != nil {
+	if err := state.LoadWarmStartState(r, weights, s); err != nil {
 		return nil, err
 	}
 	return s, models.Complete(r, s.Params)
@@ -87,7 +87,7 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 		return nil, err
 	}
 	defer c.Close()
-	c.AbandonWhen(ctx.Done())
+	c.SetCancelChannel(ctx.Done())
 	if err := errors.Join(train(ctx, c, trainState, func(share float64) { j.Progress(fold, share) }), set.Err()); err != nil {
 		return nil, err
 	}

@@ -238,7 +238,7 @@ func (c *Cluster) KillWorker(id string) {
 // Kill ends a replica as a crash would.
 func (c *Cluster) Kill(id string) {
 	c.T.Helper()
-	c.Replicas[id].stop(ps.ErrKilled)
+	c.Replicas[id].stop(ps.ErrSimulatedCrash)
 	delete(c.Replicas, id)
 }
 
@@ -350,7 +350,7 @@ func (c *Cluster) stop() {
 	}
 	var all sync.WaitGroup
 	for _, p := range c.Replicas {
-		all.Go(func() { p.stop(ps.ErrKilled) })
+		all.Go(func() { p.stop(ps.ErrSimulatedCrash) })
 	}
 	all.Wait()
 	for _, cl := range c.clients {

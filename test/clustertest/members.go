@@ -123,7 +123,7 @@ func (c *Cluster) RemoveReplica(id string) {
 	if c.Replicas[id] == nil {
 		return
 	}
-	if err := c.WaitStopped(id); !errors.Is(err, ps.ErrRemoved) {
+	if err := c.WaitStopped(id); !errors.Is(err, ps.ErrRemovedFromCluster) {
 		c.T.Errorf("removed replica %s ended with %v", id, err)
 	}
 }

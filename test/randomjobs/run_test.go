@@ -40,7 +40,7 @@ func (s *sample) run(net *nn.Net, dir string) error {
 	r := loaded.Recipe
 	initial, err := models.Initial(r)
 	if err == nil && loaded.Initial != nil {
-		err = state.LoadStartState(r, loaded.Initial, initial)
+		err = state.LoadWarmStartState(r, loaded.Initial, initial)
 	}
 	if err != nil {
 		return err

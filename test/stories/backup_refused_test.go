@@ -61,7 +61,7 @@ func badFiles(c *clustertest.Cluster, good []byte) map[string][][]byte {
 	}
 	only := func(format int, state *api.Control) []byte {
 		var file bytes.Buffer
-		c.Must(backup.NewWriter(&file, backup.Header{FormatVersion: format}).Finish(state), "write a backup")
+		c.Must(backup.NewWriter(&file, backup.Head{FormatVersion: format}).Finish(state), "write a backup")
 		return file.Bytes()
 	}
 	job := func(id string, committed uint64, saved *api.CheckpointRecord) []byte {

@@ -37,7 +37,7 @@ type rogue struct {
 }
 
 // everything matches all subjects of the cluster, those that come to be included.
-var everything = strings.TrimSuffix(bus.AllHeartbeatSubjects(clustertest.Name), "hello.*") + ">"
+var everything = strings.TrimSuffix(bus.WorkerHeartbeatWildcard(clustertest.Name), "hello.*") + ">"
 
 func newRogue(t *testing.T, url string) *rogue {
 	t.Helper()
@@ -75,7 +75,7 @@ func (r *rogue) hear(m *nats.Msg) {
 	r.throw(m.Subject, frames...)
 	if real, err := bus.Decode(slices.Clone(m.Data)); err == nil && (real.GetHead() != nil || real.GetRow() != nil) {
 		// These are rare among the chunks, and nothing else uses the job's subject for control.
-		r.throw(bus.GradientSubject(clustertest.Name, real.Job), append(frames, m.Data)...)
+		r.throw(bus.JobBroadcastSubject(clustertest.Name, real.Job), append(frames, m.Data)...)
 	}
 }
 
@@ -188,8 +188,8 @@ func TestGarbageChangesNothing(t *testing.T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, subject := range []string{
-		bus.GradientSubject(clustertest.Name, job), bus.HeartbeatSubject(clustertest.Name, "w1"), bus.HeartbeatSubject(clustertest.Name, "w2"), bus.WorkerInbox(clustertest.Name, "w1"), bus.WorkerInbox(clustertest.Name, "w2"),
-		bus.ReplicaInbox(clustertest.Name, c.Leader()),
+		bus.JobBroadcastSubject(clustertest.Name, job), bus.WorkerHeartbeatSubject(clustertest.Name, "w1"), bus.WorkerHeartbeatSubject(clustertest.Name, "w2"), bus.WorkerInboxSubject(clustertest.Name, "w1"), bus.WorkerInboxSubject(clustertest.Name, "w2"),
+		bus.ReplicaInboxSubject(clustertest.Name, c.Leader()),
 	} {
 		if r.thrown[subject] < len(garbage) {
 			t.Errorf("%d pieces of garbage on %s", r.thrown[subject], subject)

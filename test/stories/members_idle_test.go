@@ -78,7 +78,7 @@ func TestIdleConnectionsLockNobodyOut(t *testing.T) {
 		must(err, "dial")
 		must(errors.Join(cl.Health(ctx), cl.Close()), "call the coordinator")
 	}
-	for _, protocol := range []port.Protocol{"", port.GRPC, port.Raft, port.NATS, port.NATSRoute, port.TokenJoin} {
+	for _, protocol := range []port.Protocol{"", port.GRPC, port.Raft, port.NATS, port.NATSRoute, port.JoinWithToken} {
 		stall(t, address, protocol)
 	}
 	connect("w-1")

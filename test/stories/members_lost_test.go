@@ -149,7 +149,7 @@ func TestEmptyFoldersWait(t *testing.T) {
 		lose(c, id)
 		c.Restart(id)
 	}
-	for since := time.Now(); time.Since(since) < protocol.BootstrapListenTime; {
+	for since := time.Now(); time.Since(since) < protocol.MinUptimeBeforeBootstrap; {
 		waitSaying(c, "r3", "waits for r1 at "+c.Members[0].Address+", which")
 	}
 	c.Restart("r1")

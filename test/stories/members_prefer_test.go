@@ -31,7 +31,7 @@ func TestAWorkerMovesToThePreferredCoordinator(t *testing.T) {
 		t.Cleanup(func() { must(transport.Close(), "close the transport") })
 		return transport
 	}
-	worker, inbox := connect(bus.Options{TLSKeys: authority.Key(keys.Worker, "w"), WorkerID: "w-1"}, addresses...), bus.WorkerInbox(clustertest.Name, "w-1")
+	worker, inbox := connect(bus.Options{TLSKeys: authority.Key(keys.Worker, "w"), WorkerID: "w-1"}, addresses...), bus.WorkerInboxSubject(clustertest.Name, "w-1")
 	var last atomic.Uint64
 	_, err := worker.Subscribe(inbox, func(m bus.Message) { last.Store(m.Term) })
 	must(err, "subscribe")

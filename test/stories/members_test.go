@@ -148,7 +148,7 @@ func TestLeftOutReplicasComeBack(t *testing.T) {
 		if p.ID == id {
 			continue
 		}
-		if err := c.WaitStopped(p.ID); !errors.Is(err, ps.ErrRemoved) {
+		if err := c.WaitStopped(p.ID); !errors.Is(err, ps.ErrRemovedFromCluster) {
 			t.Errorf("%s was left out, and has ended with %v", p.ID, err)
 		}
 	}

@@ -77,11 +77,11 @@ func TestWorkersPassFeaturesOn(t *testing.T) {
 	c, set := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: workers - 2, Keys: true, Steady: true}), noiseSet(t, 0)
 	addClosedWorkers(c)
 	for range 2 {
-		file, before, passedBefore := clustertest.OnWorkers(workers, manyFeaturesJob), sent(c, metrics.LabelFeatures), passedOn(c)
+		file, before, passedBefore := clustertest.OnWorkers(workers, manyFeaturesJob), sent(c, metrics.LabelCachedFeatures), passedOn(c)
 		if got, want := c.WaitDone(c.Submit(file, set)).Digest, plainDigest(t, manyFeaturesJob, set); got != want {
 			t.Errorf("digest %s, want %s", got, want)
 		}
-		byLeader, byWorkers := (sent(c, metrics.LabelFeatures)-before)/features, (passedOn(c)-passedBefore)/features
+		byLeader, byWorkers := (sent(c, metrics.LabelCachedFeatures)-before)/features, (passedOn(c)-passedBefore)/features
 		t.Logf("the leader sent %.2f copies, and workers %.2f", byLeader, byWorkers)
 		if byWorkers < 1 || byLeader+byWorkers < workers-1 {
 			t.Errorf("the leader sent %.2f copies of the features, and workers %.2f", byLeader, byWorkers)

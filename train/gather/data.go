@@ -127,7 +127,7 @@ func (o Opener) ForImport(ctx context.Context, f job.File, given data.Options) (
 		return given, failure.Usage(f.Errorf("input.fit", "the job does not fit photos to its input: give it pretrained weights, or input.resize and input.fit"))
 	}
 	f.Data.Table.TargetColumn = cmp.Or(given.Table.TargetColumn, f.Data.Table.TargetColumn)
-	own := optionsOf(resolve.FillDefaultsWithoutImages(f))
+	own := optionsOf(resolve.FillDefaultsBeforeReadingImages(f))
 	given.Height, given.Width, given.KeepAspect, given.CropPct = own.FitHeight, own.FitWidth, true, own.CropPct
 	given.FitFor, given.SmallPhotos = own.FitFor, own.SmallPhotos
 	return given, nil

@@ -146,7 +146,7 @@ func (p *preparation) openTeacher(ctx context.Context) (err error) {
 
 // openData is Opener.Data, but opens each set only once.
 func (p *preparation) openData(ctx context.Context) error {
-	key := splitKey{DataKeyOf(resolve.FillDefaultsWithoutImages(p.File)), p.origin}
+	key := splitKey{DataKeyOf(resolve.FillDefaultsBeforeReadingImages(p.File)), p.origin}
 	if g := p.weights; g != nil && (g.path != "" || g.model == nil) {
 		key.origin.name = p.File.Weights.From
 	}

@@ -58,8 +58,8 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 	if err != nil {
 		return nil, err
 	}
-	computer.LimitEvaluation(j.Recipe.Batch) // so that afford covers it
-	computer.AbandonWhen(ctx.Done())         // a round can take minutes
+	computer.LimitEvaluationBatchSize(j.Recipe.Batch) // so that afford covers it
+	computer.SetCancelChannel(ctx.Done())             // a round can take minutes
 	// The cache is its own and starts empty, so it trusts no worker's features.
 	features := min(compute.DefaultFeatureCacheBytes, host.Memory()/16)
 	computer.UseFeatureCache(compute.NewFeatureCache(features), features)
@@ -101,7 +101,7 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	}
 	row := m.trainState.NewLedgerRow(nil, sums)
 	if measured { // answers that are not valid give an empty Measured, which differs from any record
-		row.Measured = cmp.Or(state.ComputeMetrics(&j.Recipe, j.StepSequence.At(t), out, thresholds), &api.Measured{})
+		row.Measured = cmp.Or(state.ComputeEvaluationMetrics(&j.Recipe, j.StepSequence.At(t), out, thresholds), &api.Measured{})
 	}
 	return row
 }

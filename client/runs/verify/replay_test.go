@@ -22,7 +22,7 @@ func TestFrozenLayersSeeEachImageOnce(t *testing.T) {
 	for range j.StepSequence.Len() {
 		m.apply(m.compute(0, false, nil))
 	}
-	if got, want := m.computer.TakeForwardedImageCount(), r.Data.Train+r.Data.Test; got != want {
+	if got, want := m.computer.TakeFrozenOrTeacherImageCount(), r.Data.Train+r.Data.Test; got != want {
 		t.Errorf("%d epochs passed %d images through the frozen layers, want %d", r.Epochs, got, want)
 	}
 }

@@ -85,7 +85,7 @@ func TestContinuedIsTheSame(t *testing.T) {
 			middle, _ := through(t, short, s, initial(t, short))
 			rest, blob := continued(t, whole, 2, middle)
 			from := initial(t, rest)
-			if err := state.LoadStartState(rest, blob, from); err != nil {
+			if err := state.LoadWarmStartState(rest, blob, from); err != nil {
 				t.Fatal(err)
 			}
 			got, later := through(t, rest, s, from)

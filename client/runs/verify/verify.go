@@ -131,7 +131,7 @@ func (r Run) initial(ctx context.Context) (*optim.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s, state.LoadStartState(r.Recipe, blob, s)
+	return s, state.LoadWarmStartState(r.Recipe, blob, s)
 }
 
 // record is the part of the ledger whose chains link.

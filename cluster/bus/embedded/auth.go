@@ -21,32 +21,32 @@ const handshakeTimeoutSeconds = 10
 // for routes to other servers stays short, because nothing else bounds a route's queue.
 const (
 	tlsClientWriteTimeout = 5 * time.Minute
-	tlsRouteWriteTimeout  = 2 * routeStallTimeout
+	tlsRouteWriteTimeout  = 2 * routeWriteStallTimeout
 )
 
-// keyAuthenticator authenticates the clients and routes of one NATS server by their TLS certificates, and
+// tlsCertAuthenticator authenticates the clients and routes of one NATS server by their TLS certificates, and
 // watches those certificates for revocation and expiry. The server's goroutines call it concurrently.
-type keyAuthenticator struct {
-	ring            *keys.Ring
-	server          *server.Server
-	routeKeyInvalid chan struct{} // signalled when the certificate of a connected NATS server is revoked or expires
+type tlsCertAuthenticator struct {
+	ring                 *keys.Ring
+	server               *server.Server
+	routeCertInvalidated chan struct{} // signalled when the certificate of a connected NATS server is revoked or expires
 
 	// mu guards the two maps. Each map value is a function that stops watching one certificate.
-	mu                     sync.Mutex
-	stopWatchByClientID    map[uint64]func() // keyed by the NATS server's connection ID
-	stopWatchByRouteSerial map[string]func() // keyed by the serial number of the other server's certificate
+	mu                           sync.Mutex
+	cancelCertWatchByClientID    map[uint64]func() // keyed by the NATS server's connection ID
+	cancelRouteWatchByCertSerial map[string]func() // keyed by the serial number of the other server's certificate
 }
 
-// newKeyAuthenticator returns an authenticator, and changes the server options o so that all clients and
+// newTLSCertAuthenticator returns an authenticator, and changes the server options o so that all clients and
 // routes must use mutual TLS.
-func newKeyAuthenticator(ring *keys.Ring, o *server.Options) *keyAuthenticator {
-	a := &keyAuthenticator{ring: ring, routeKeyInvalid: make(chan struct{}, 1), stopWatchByClientID: map[uint64]func(){}, stopWatchByRouteSerial: map[string]func(){}}
+func newTLSCertAuthenticator(ring *keys.Ring, o *server.Options) *tlsCertAuthenticator {
+	a := &tlsCertAuthenticator{ring: ring, routeCertInvalidated: make(chan struct{}, 1), cancelCertWatchByClientID: map[uint64]func(){}, cancelRouteWatchByCertSerial: map[string]func(){}}
 	o.TLSConfig, o.CustomClientAuthentication = ring.Config(keys.Coordinator, keys.Worker), a
 	o.TLSTimeout, o.AuthTimeout, o.WriteDeadline = handshakeTimeoutSeconds, handshakeTimeoutSeconds, tlsClientWriteTimeout
 	o.NoHeaderSupport = true // with a trace header, a client could make the server publish on its behalf
 	if o.Cluster.Name != "" {
 		o.Cluster.TLSConfig, o.Cluster.TLSTimeout, o.Cluster.WriteDeadline = port.NATSRoute.SetALPN(ring.Config(keys.Coordinator)), handshakeTimeoutSeconds, tlsRouteWriteTimeout
-		o.Cluster.TLSConfig.VerifyConnection = a.verifyRouteKey
+		o.Cluster.TLSConfig.VerifyConnection = a.verifyRouteCert
 	}
 	return a
 }
@@ -56,7 +56,7 @@ func newKeyAuthenticator(ring *keys.Ring, o *server.Options) *keyAuthenticator {
 //
 // A worker sends its ID as the NATS user name. The certificate alone is not enough, because it covers all
 // IDs with a common prefix, and NATS permissions cannot match a prefix of a subject token.
-func (a *keyAuthenticator) Check(c server.ClientAuthentication) bool {
+func (a *tlsCertAuthenticator) Check(c server.ClientAuthentication) bool {
 	state := c.GetTLSConnectionState()
 	if state == nil {
 		from := c.RemoteAddress()
@@ -76,35 +76,35 @@ func (a *keyAuthenticator) Check(c server.ClientAuthentication) bool {
 			Publish: &server.SubjectPermission{Allow: publish}, Subscribe: &server.SubjectPermission{Allow: subscribe},
 		}})
 	}
-	a.watchClientKey(c.GetID(), state)
+	a.watchClientCertValidity(c.GetID(), state)
 	return true
 }
 
-// watchClientKey arranges for a NATS client to be disconnected when its certificate is revoked or expires.
-func (a *keyAuthenticator) watchClientKey(id uint64, state *tls.ConnectionState) {
+// watchClientCertValidity arranges for a NATS client to be disconnected when its certificate is revoked or expires.
+func (a *tlsCertAuthenticator) watchClientCertValidity(id uint64, state *tls.ConnectionState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for old, stop := range a.stopWatchByClientID { // drop the watches of closed connections, which nats-server does not report
+	for old, stop := range a.cancelCertWatchByClientID { // drop the watches of closed connections, which nats-server does not report
 		if old == id || a.server.GetClient(old) == nil {
 			stop()
-			delete(a.stopWatchByClientID, old)
+			delete(a.cancelCertWatchByClientID, old)
 		}
 	}
-	a.stopWatchByClientID[id] = a.ring.Watch(state.PeerCertificates, func() {
+	a.cancelCertWatchByClientID[id] = a.ring.Watch(state.PeerCertificates, func() {
 		go func() { _ = a.server.DisconnectClientByID(id) }() // the client may already have disconnected
 	})
 }
 
-func (a *keyAuthenticator) verifyRouteKey(state tls.ConnectionState) error {
+func (a *tlsCertAuthenticator) verifyRouteCert(state tls.ConnectionState) error {
 	if _, err := a.ring.Check(state.PeerCertificates, keys.Coordinator); err != nil {
 		return err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if serial := state.PeerCertificates[0].SerialNumber.String(); a.stopWatchByRouteSerial[serial] == nil {
-		a.stopWatchByRouteSerial[serial] = a.ring.Watch(state.PeerCertificates, func() {
+	if serial := state.PeerCertificates[0].SerialNumber.String(); a.cancelRouteWatchByCertSerial[serial] == nil {
+		a.cancelRouteWatchByCertSerial[serial] = a.ring.Watch(state.PeerCertificates, func() {
 			select {
-			case a.routeKeyInvalid <- struct{}{}:
+			case a.routeCertInvalidated <- struct{}{}:
 			default:
 			}
 		})
@@ -112,15 +112,15 @@ func (a *keyAuthenticator) verifyRouteKey(state tls.ConnectionState) error {
 	return nil
 }
 
-// stopKeyWatches stops watching all certificates for revocation. Call it after the NATS server has
+// cancelCertWatches stops watching all certificates for revocation. Call it after the NATS server has
 // stopped.
-func (a *keyAuthenticator) stopKeyWatches() {
+func (a *tlsCertAuthenticator) cancelCertWatches() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, stop := range a.stopWatchByClientID {
+	for _, stop := range a.cancelCertWatchByClientID {
 		stop()
 	}
-	for _, stop := range a.stopWatchByRouteSerial {
+	for _, stop := range a.cancelRouteWatchByCertSerial {
 		stop()
 	}
 }

@@ -172,7 +172,7 @@ func TestAWorkerSendsOnlyItsOwnMessages(t *testing.T) {
 	own := a.Key(keys.Coordinator, "a")
 	s := start(t, Options{Keys: own})
 	replica := dialWith(t, s.ClientURL(), bus.Options{TLSKeys: own})
-	_, err := replica.Subscribe(bus.ReplicaInbox("c", "a"), func(bus.Message) {})
+	_, err := replica.Subscribe(bus.ReplicaInboxSubject("c", "a"), func(bus.Message) {})
 	must(t, err)
 	c, err := connect(t, s, a.Key(keys.Worker, "lab"), "lab")
 	must(t, err)

@@ -34,19 +34,19 @@ const (
 	// startTimeout is how long a new NATS server may take to accept connections before the start counts
 	// as failed. It is also the delay between attempts to restart the server.
 	startTimeout = 10 * time.Second
-	// maxPendingBytes is how much outgoing data the NATS server buffers for a slow client before it
+	// maxPendingBytesPerClient is how much outgoing data the NATS server buffers for a slow client before it
 	// disconnects that client. It equals the client's own limit for pending bulk messages in package bus.
-	maxPendingBytes = 256 << 20
-	// clientStallTimeout is how long a client may accept no data at all before the NATS server
+	maxPendingBytesPerClient = 256 << 20
+	// clientWriteStallTimeout is how long a client may accept no data at all before the NATS server
 	// disconnects it. With the default settings, the server would disconnect a client on a slow link
 	// whenever one write of many megabytes took 10 s.
-	clientStallTimeout = time.Minute
-	// routeStallTimeout is how long another NATS server may accept no data at all before its route is
+	clientWriteStallTimeout = time.Minute
+	// routeWriteStallTimeout is how long another NATS server may accept no data at all before its route is
 	// closed. It is shorter than the timeout for clients, because nothing else bounds a route's queue.
-	routeStallTimeout = 10 * time.Second
+	routeWriteStallTimeout = 10 * time.Second
 	// maxUnansweredRoutePings is the number of unanswered pings, sent 30 s apart, after which a route to
 	// another NATS server is closed. A ping queues behind the route's messages, and sending
-	// maxPendingBytes takes 215 s at 10 Mbit/s, so a lower limit would close slow but healthy routes.
+	// maxPendingBytesPerClient takes 215 s at 10 Mbit/s, so a lower limit would close slow but healthy routes.
 	maxUnansweredRoutePings = 8
 )
 
@@ -80,12 +80,12 @@ type Server interface {
 }
 
 // restartableServer implements Server. It holds the current nats-server instance behind an atomic pointer,
-// because the routeWatcher goroutine replaces that instance when a route's certificate becomes invalid.
+// because the routeCertWatcher goroutine replaces that instance when a route's certificate becomes invalid.
 type restartableServer struct {
-	server        atomic.Pointer[server.Server]
-	authenticator *keyAuthenticator // checks the certificates of clients and routes; nil without TLS
-	cancel        context.CancelFunc
-	routeWatcher  sync.WaitGroup
+	server           atomic.Pointer[server.Server]
+	authenticator    *tlsCertAuthenticator // checks the certificates of clients and routes; nil without TLS
+	cancel           context.CancelFunc
+	routeCertWatcher sync.WaitGroup
 }
 
 // Start starts an embedded NATS server, and returns once it accepts connections. The server runs until
@@ -99,7 +99,7 @@ func Start(o Options) (Server, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	if o.Keys != nil {
-		s.routeWatcher.Go(func() { s.restartOnStaleRoutes(ctx, o) })
+		s.routeCertWatcher.Go(func() { s.restartOnInvalidRouteCert(ctx, o) })
 	}
 	return s, nil
 }
@@ -119,7 +119,7 @@ func (s *restartableServer) start(o *Options) error {
 		}
 	}
 	if o.Keys != nil {
-		s.authenticator = newKeyAuthenticator(o.Keys, opts)
+		s.authenticator = newTLSCertAuthenticator(o.Keys, opts)
 	}
 	next, err := server.NewServer(opts)
 	if err != nil {
@@ -139,15 +139,15 @@ func (s *restartableServer) start(o *Options) error {
 	return nil
 }
 
-// restartOnStaleRoutes restarts the NATS server whenever the certificate of a connected NATS server is
+// restartOnInvalidRouteCert restarts the NATS server whenever the certificate of a connected NATS server is
 // revoked or expires. A restart is necessary because nats-server has no API for closing one route.
 // Clients and the remaining routes reconnect by themselves.
-func (s *restartableServer) restartOnStaleRoutes(ctx context.Context, o Options) {
+func (s *restartableServer) restartOnInvalidRouteCert(ctx context.Context, o Options) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.authenticator.routeKeyInvalid:
+		case <-s.authenticator.routeCertInvalidated:
 		}
 		o.Log.Info("restarting embedded NATS, because the certificate of a route is revoked or has expired")
 		s.stop()
@@ -168,10 +168,10 @@ func serverOptions(o Options) (*server.Options, error) {
 		ServerName:             o.Name,
 		Host:                   o.Host,
 		Port:                   cmp.Or(o.Port, server.RANDOM_PORT),
-		MaxPayload:             bus.MaxPayload,
-		MaxPending:             maxPendingBytes,
+		MaxPayload:             bus.MaxEncodedMessageBytes,
+		MaxPending:             maxPendingBytesPerClient,
 		ReconnectErrorReports:  server.DEFAULT_CONNECT_ERROR_REPORTS, // log failed reconnections rarely: a removed coordinator remains a configured route
-		WriteDeadline:          clientStallTimeout,
+		WriteDeadline:          clientWriteStallTimeout,
 		WriteTimeout:           server.WriteTimeoutPolicyRetry,
 		NoSigs:                 true,
 		NoLog:                  true,
@@ -187,7 +187,7 @@ func serverOptions(o Options) (*server.Options, error) {
 	}
 	opts.Cluster = server.ClusterOpts{
 		Name: o.ClusterName, Host: o.Host, Port: cmp.Or(o.ClusterPort, server.RANDOM_PORT), Advertise: o.Advertise,
-		WriteDeadline: routeStallTimeout, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: maxUnansweredRoutePings,
+		WriteDeadline: routeWriteStallTimeout, WriteTimeout: server.WriteTimeoutPolicyRetry, MaxPingsOut: maxUnansweredRoutePings,
 	}
 	for _, route := range o.Routes {
 		u, err := url.Parse(route)
@@ -228,7 +228,7 @@ func (s *restartableServer) DialInProcess() (net.Conn, error) { return s.server.
 
 func (s *restartableServer) Shutdown() {
 	s.cancel()
-	s.routeWatcher.Wait()
+	s.routeCertWatcher.Wait()
 	s.stop()
 }
 
@@ -236,6 +236,6 @@ func (s *restartableServer) stop() {
 	s.server.Load().Shutdown()
 	s.server.Load().WaitForShutdown()
 	if s.authenticator != nil {
-		s.authenticator.stopKeyWatches()
+		s.authenticator.cancelCertWatches()
 	}
 }

@@ -40,7 +40,7 @@ func (l *serverLogger) Fatalf(format string, v ...any) { l.Errorf(format, v...) 
 func (l *serverLogger) write(level zapcore.Level, text string) {
 	text = bus.RedactCredentials(text)
 	switch {
-	case strings.HasPrefix(text, "TLS certificate chain and hostname"): // ignore this warning: verifyRouteKey checks the routes' certificates
+	case strings.HasPrefix(text, "TLS certificate chain and hostname"): // ignore this warning: verifyRouteCert checks the routes' certificates
 	case strings.HasSuffix(text, "handshake error: EOF"): // ignore liveness probes, which disconnect before the TLS handshake
 	case strings.Contains(text, "TLS"), strings.Contains(text, "authentication"):
 		text = strings.Replace(text, "tls: first record does not look like a TLS handshake", keys.ErrPlain.Error(), 1)

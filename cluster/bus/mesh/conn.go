@@ -65,8 +65,8 @@ type peerConn struct {
 	probeAnswered atomic.Bool
 
 	// silentTicks counts the consecutive heartbeat ticks without a byte from the peer.
-	// unexplainedSilentTicks counts those of them that congestion does not explain. Mesh.mu guards both.
-	silentTicks, unexplainedSilentTicks int
+	// silentTicksWithoutCongestion counts those of them that congestion does not explain. Mesh.mu guards both.
+	silentTicks, silentTicksWithoutCongestion int
 	// frameStartedAt is when the frame that is being read began to arrive. Only the read loop uses it.
 	frameStartedAt time.Time
 }
@@ -83,7 +83,7 @@ func (p *peer) serveConn(s socket) {
 	if p.conn != nil {
 		p.conn.closeWithCause(errConnReplaced)
 	}
-	p.conn, p.handshakeClaims = c, p.handshakeClaims-1
+	p.conn, p.handshakesAboutToConnect = c, p.handshakesAboutToConnect-1
 	m.mu.Unlock()
 
 	m.goroutines.Go(func() { end(c.runReadLoop(ctx)) })
@@ -108,19 +108,19 @@ func (p *peer) serveConn(s socket) {
 func (c *peerConn) onHeartbeatTick(congested bool) {
 	switch {
 	case c.receivedSinceTick.Swap(false) || c.inMessageHandler.Load():
-		c.silentTicks, c.unexplainedSilentTicks = 0, 0
+		c.silentTicks, c.silentTicksWithoutCongestion = 0, 0
 		c.probeAnswered.Store(false)
 	case congested || c.probeAnswered.Load():
 		c.silentTicks++
 	default:
 		c.silentTicks++
-		c.unexplainedSilentTicks++
+		c.silentTicksWithoutCongestion++
 	}
-	if c.unexplainedSilentTicks >= maxSilentTicks || c.silentTicks >= maxSilentTicksIfCongested {
+	if c.silentTicksWithoutCongestion >= maxSilentTicks || c.silentTicks >= maxSilentTicksIfCongested {
 		c.closeWithCause(errPeerSilent)
 		return
 	}
-	if c.unexplainedSilentTicks >= silentTicksBeforeProbe && !congested && c.peer.Address != "" {
+	if c.silentTicksWithoutCongestion >= silentTicksBeforeProbe && !congested && c.peer.Address != "" {
 		m := c.peer.mesh
 		for i := range time.Duration(probesPerTick) {
 			m.goroutines.Go(func() { c.probePeer(i * m.timeouts.heartbeatInterval / probesPerTick) })
@@ -198,9 +198,9 @@ func (c *peerConn) Read(b []byte) (int, error) {
 
 // markCongestedIfSlow is called when a frame transfer that began at start makes progress. It marks the
 // network as congested if the transfer has taken longer than slowFrameThreshold.
-func (m *Mesh) markCongestedIfSlow(start time.Time) {
-	if time.Since(start) > m.timeouts.slowFrameThreshold {
-		m.congested.Store(true)
+func (m *Mesh) markCongestedIfSlow(frameStartedAt time.Time) {
+	if time.Since(frameStartedAt) > m.timeouts.slowFrameThreshold {
+		m.slowFrameSeenSinceTick.Store(true)
 	}
 }
 
@@ -238,15 +238,15 @@ func (c *peerConn) writeBatch(batch []*queuedFrame) error {
 	m, start, size := c.peer.mesh, time.Now(), 0
 	parts := make(net.Buffers, 0, 4*len(batch))
 	for _, o := range batch {
-		parts = append(append(parts, o.lengthPrefix[:]), o.Parts[:]...)
+		parts = append(append(parts, o.lengthPrefix[:]), o.PrefixFloatsEnvelope[:]...)
 		size += o.Len()
 	}
 	err := c.writeParts(parts)
 	for _, o := range batch {
-		o.Buffer.Release()
+		o.FloatsBuffer.Release()
 	}
 	if err != nil {
-		m.lostMessages.Add(uint64(len(batch)))
+		m.sendFailures.Add(uint64(len(batch)))
 		return err
 	}
 	m.markCongestedIfSlow(start)

@@ -49,7 +49,7 @@ func onWire(t testing.TB, chunk int) string {
 	frame, err := bus.NewFrame(partial(chunk))
 	must(t, err)
 	length := binary.LittleEndian.AppendUint32(nil, uint32(frame.Len()))
-	return string(length) + string(frame.Parts[0]) + string(frame.Parts[1]) + string(frame.Parts[2])
+	return string(length) + string(frame.PrefixFloatsEnvelope[0]) + string(frame.PrefixFloatsEnvelope[1]) + string(frame.PrefixFloatsEnvelope[2])
 }
 
 // rest returns the bytes that arrive until the mesh hangs up.
@@ -89,7 +89,7 @@ func (n node) feed(s socket, text string, counted int) {
 
 func TestStrangersAreRefused(t *testing.T) {
 	times := timeless
-	times.unknownPeerWait = time.Millisecond
+	times.waitForPeerToBeAdded = time.Millisecond
 	b := listening(t, times)
 	a := b.join()
 	for _, text := range []string{

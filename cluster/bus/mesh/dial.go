@@ -12,7 +12,7 @@ import (
 
 // A firewall may block either direction between two peers, so both peers may dial. The functions in this
 // file keep both from succeeding at the same time, because a second connection would replace the first
-// and lose the messages in transit. One peer dials first, and the other waits for firstDialerWindow.
+// and lose the messages in transit. One peer dials first, and the other waits for preferredDialerHeadStart.
 
 var errAlreadyConnected = errors.New("the peer has connected meanwhile")
 
@@ -53,11 +53,11 @@ func (p *peer) needsConn() bool {
 }
 
 // waitUntilMayDial blocks until the peer is disconnected and this process may dial it: immediately if
-// this process dials first, otherwise after firstDialerWindow. It returns false if the peer is removed.
+// this process dials first, otherwise after preferredDialerHeadStart. It returns false if the peer is removed.
 func (p *peer) waitUntilMayDial() bool {
 	for p.ctx.Err() == nil {
 		c, since := p.currentConn()
-		switch left := p.mesh.timeouts.firstDialerWindow - time.Since(since); {
+		switch left := p.mesh.timeouts.preferredDialerHeadStart - time.Since(since); {
 		case c != nil:
 			<-c.done
 			sleep.For(p.ctx, minRedialBackoff) // give serveConn time to clear p.conn
@@ -70,18 +70,18 @@ func (p *peer) waitUntilMayDial() bool {
 	return false
 }
 
-// claimForIncomingConn reports whether an incoming connection, which arrived at the given time, may become
+// claimHandshakeForIncoming reports whether an incoming connection, which arrived at the given time, may become
 // the connection to the peer. If so, it takes a handshake claim.
 //
 // The process that dials first arbitrates: it waits until its own dial window has passed, and accepts the
 // connection only if its own dial has not succeeded. The other process always accepts.
-func (p *peer) claimForIncomingConn(ctx context.Context, arrived time.Time) bool {
+func (p *peer) claimHandshakeForIncoming(ctx context.Context, arrived time.Time) bool {
 	if !p.shouldDialFirst() {
 		p.addHandshakeClaims(1)
 		return true
 	}
 	if c, since := p.currentConn(); c == nil {
-		sleep.For(ctx, p.mesh.timeouts.firstDialerWindow-time.Since(since))
+		sleep.For(ctx, p.mesh.timeouts.preferredDialerHeadStart-time.Since(since))
 	}
 	return p.tryClaimHandshake(arrived)
 }
@@ -92,15 +92,15 @@ func (p *peer) claimForIncomingConn(ctx context.Context, arrived time.Time) bool
 func (p *peer) tryClaimHandshake(since time.Time) bool {
 	p.mesh.mu.Lock()
 	defer p.mesh.mu.Unlock()
-	if p.handshakeClaims > 0 || p.conn != nil && !p.conn.connectedAt.Before(since) {
+	if p.handshakesAboutToConnect > 0 || p.conn != nil && !p.conn.connectedAt.Before(since) {
 		return false
 	}
-	p.handshakeClaims++
+	p.handshakesAboutToConnect++
 	return true
 }
 
-func (p *peer) addHandshakeClaims(n int) {
+func (p *peer) addHandshakeClaims(delta int) {
 	p.mesh.mu.Lock()
 	defer p.mesh.mu.Unlock()
-	p.handshakeClaims += n
+	p.handshakesAboutToConnect += delta
 }

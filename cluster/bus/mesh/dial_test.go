@@ -10,7 +10,7 @@ import (
 // reaches its peer.
 func TestEitherSideDials(t *testing.T) {
 	times := timeless
-	times.firstDialerWindow = time.Millisecond
+	times.preferredDialerHeadStart = time.Millisecond
 	for _, names := range [][]string{{"a", "b"}, {"b", "a"}} {
 		open, closed := start(t, names[0], anyPort, times), start(t, names[1], anyPort, times)
 		wall, err := net.Listen("tcp", anyPort)
@@ -28,7 +28,7 @@ func TestEitherSideDials(t *testing.T) {
 // However the dial attempts of both peers overlap, one connection stays, and no message is lost.
 func TestBothSidesDial(t *testing.T) {
 	times := timeless
-	times.firstDialerWindow = 0
+	times.preferredDialerHeadStart = 0
 	for range 50 {
 		a, b := start(t, "a", anyPort, times), start(t, "b", anyPort, times)
 		b.meet(a)

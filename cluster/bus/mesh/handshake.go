@@ -36,7 +36,7 @@ const (
 	// lost SYN twice.
 	dialTimeout = 4 * time.Second
 	// handshakeTimeout limits the TLS and mesh handshakes together, so that a stalled caller cannot hold
-	// a connection open. It must exceed timeouts.unknownPeerWait, which is spent inside the handshake.
+	// a connection open. It must exceed timeouts.waitForPeerToBeAdded, which is spent inside the handshake.
 	handshakeTimeout = 10 * time.Second
 	// minRedialBackoff is the first delay of the exponential back-off between dial attempts. It is short
 	// because a training step may be waiting for the connection.
@@ -77,7 +77,7 @@ func (s socket) expectLine(want string) error {
 
 // handshake starts TLS on tcp if the mesh has keys, and then calls exchangeLines to run this side of the
 // text handshake. It closes tcp if the handshake fails, exceeds handshakeTimeout or outlasts ctx.
-func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.TLSSide, exchangeLines func(socket) error) (socket, error) {
+func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.TLSClientOrServerFunc, exchangeLines func(socket) error) (socket, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	s, err := m.newSocket(ctx, tcp, side)
@@ -99,7 +99,7 @@ func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.TLSSide, ex
 // dial connects to the peer and runs the dialler's side of the handshake. lastLine is handshakeConfirmLine
 // for a real connection, or handshakeAbortLine for a liveness probe. For a real connection, a successful
 // dial holds a handshake claim, which serveConn releases.
-func (p *peer) dial(lastLine string) (socket, error) {
+func (p *peer) dial(confirmOrAbortLine string) (socket, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	tcp, err := dialer.DialContext(p.ctx, "tcp", p.Address)
 	if err != nil {
@@ -116,10 +116,10 @@ func (p *peer) dial(lastLine string) (socket, error) {
 		if err := s.expectLine(p.expectedGreeting); err != nil {
 			return err
 		}
-		if claimed = lastLine == handshakeConfirmLine && p.tryClaimHandshake(time.Time{}); lastLine == handshakeConfirmLine && !claimed {
+		if claimed = confirmOrAbortLine == handshakeConfirmLine && p.tryClaimHandshake(time.Time{}); confirmOrAbortLine == handshakeConfirmLine && !claimed {
 			return cmp.Or(s.writeLine(handshakeAbortLine), errAlreadyConnected)
 		}
-		return s.writeLine(lastLine)
+		return s.writeLine(confirmOrAbortLine)
 	})
 	if err != nil && claimed {
 		p.addHandshakeClaims(-1)
@@ -166,7 +166,7 @@ func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 			return err
 		}
 		p = named
-		if !p.claimForIncomingConn(ctx, arrived) {
+		if !p.claimHandshakeForIncoming(ctx, arrived) {
 			return errAlreadyConnected
 		}
 		claimed = true
@@ -189,13 +189,13 @@ func (m *Mesh) handleIncomingConn(ctx context.Context, tcp net.Conn) {
 }
 
 // awaitPeerWithGreeting returns the peer whose expected greeting equals line. If there is no such peer, it
-// waits up to unknownPeerWait for Mesh.SetPeers to add one, because two processes never learn of each
+// waits up to waitForPeerToBeAdded for Mesh.SetPeers to add one, because two processes never learn of each
 // other at the same moment.
 func (m *Mesh) awaitPeerWithGreeting(ctx context.Context, line string) (*peer, error) {
 	if !strings.HasPrefix(line, greetingPrefix) {
 		return nil, errors.New("the caller is another program or another version")
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.timeouts.unknownPeerWait)
+	ctx, cancel := context.WithTimeout(ctx, m.timeouts.waitForPeerToBeAdded)
 	defer cancel()
 	for {
 		p, added := m.findPeerByGreeting(line)

@@ -16,7 +16,7 @@ var errForgedMessage = errors.New("the peer has sent a message in another's name
 
 // newSocket wraps tcp with a buffered reader, after a TLS handshake if the mesh has keys. If the handshake
 // fails, tcp is closed.
-func (m *Mesh) newSocket(ctx context.Context, tcp net.Conn, side bus.TLSSide) (_ socket, err error) {
+func (m *Mesh) newSocket(ctx context.Context, tcp net.Conn, side bus.TLSClientOrServerFunc) (_ socket, err error) {
 	if m.opts.TLSKeys != nil {
 		tcp, err = bus.HandshakeTLS(ctx, tcp, side, m.opts.TLSKeys, keys.Coordinator, keys.Worker)
 		if errors.Is(err, io.EOF) {
@@ -47,12 +47,12 @@ func (c *peerConn) isForged(msg bus.Message) bool {
 		return false
 	}
 	name, _ := bus.InboxOwner(c.peer.Name, secure.Peer)
-	return msg.From != name || !isPeerMessageKind(msg)
+	return msg.From != name || !isAllowedBetweenPeers(msg)
 }
 
-// isPeerMessageKind reports whether msg is of a kind that peers may send to each other: a chunk of the
+// isAllowedBetweenPeers reports whether msg is of a kind that peers may send to each other: a chunk of the
 // all-reduce, or a message of a bandwidth probe's burst.
-func isPeerMessageKind(msg bus.Message) bool {
+func isAllowedBetweenPeers(msg bus.Message) bool {
 	return msg.GetAddend() != nil || msg.GetPart() != nil || msg.GetGauge().GetMessages() != 0
 }
 

@@ -30,13 +30,13 @@ func greet(t *testing.T, n node, name string, key *keys.Ring) (socket, error) {
 
 func TestKeysAtThePort(t *testing.T) {
 	for name, roles := range map[string][]keys.Role{
-		bus.WorkerInbox("c", "guest"):   {keys.Worker},
-		bus.WorkerInbox("c", "guest-1"): {keys.Worker, keys.Coordinator}, // a coordinator's own worker
-		bus.ReplicaInbox("c", "guest"):  {keys.Coordinator},
+		bus.WorkerInboxSubject("c", "guest"):   {keys.Worker},
+		bus.WorkerInboxSubject("c", "guest-1"): {keys.Worker, keys.Coordinator}, // a coordinator's own worker
+		bus.ReplicaInboxSubject("c", "guest"):  {keys.Coordinator},
 	} {
 		t.Run("as "+name, func(t *testing.T) {
 			testkeys.Table(t, roles, func(t *testing.T, own, key *keys.Ring) bool {
-				_, err := greet(t, startWith(t, own, bus.ReplicaInbox("c", "own"), anyPort, timeless), name, key)
+				_, err := greet(t, startWith(t, own, bus.ReplicaInboxSubject("c", "own"), anyPort, timeless), name, key)
 				return err == nil
 			})
 		})
@@ -46,8 +46,8 @@ func TestKeysAtThePort(t *testing.T) {
 func TestKeysCoverBothNames(t *testing.T) {
 	a := testkeys.New(t)
 	for _, names := range [][2]string{{"v", "w2"}, {"v2", "w"}} {
-		n := startWith(t, a.Key(keys.Worker, "v"), bus.WorkerInbox("c", names[0]), anyPort, timeless)
-		if _, err := greet(t, n, bus.WorkerInbox("c", names[1]), a.Key(keys.Worker, "w")); err == nil {
+		n := startWith(t, a.Key(keys.Worker, "v"), bus.WorkerInboxSubject("c", names[0]), anyPort, timeless)
+		if _, err := greet(t, n, bus.WorkerInboxSubject("c", names[1]), a.Key(keys.Worker, "w")); err == nil {
 			t.Errorf("the keys v and w pass as %v", names)
 		}
 	}
@@ -60,13 +60,13 @@ func TestWhatEndsASecureConnection(t *testing.T) {
 	for name, next := range map[string]bus.Message{"another sender": part("x"), "another kind": partial(4), "revocation": {}} {
 		t.Run(name, func(t *testing.T) {
 			a := testkeys.New(t)
-			n := startWith(t, a.Key(keys.Worker, "v"), bus.WorkerInbox("c", "v"), anyPort, timeless)
-			s, err := greet(t, n, bus.WorkerInbox("c", "w"), a.Key(keys.Worker, "w"))
+			n := startWith(t, a.Key(keys.Worker, "v"), bus.WorkerInboxSubject("c", "v"), anyPort, timeless)
+			s, err := greet(t, n, bus.WorkerInboxSubject("c", "w"), a.Key(keys.Worker, "w"))
 			must(t, err)
 			send := func(m bus.Message) {
 				o, err := newQueuedFrame(0, m)
 				must(t, err)
-				must(t, s.writeParts(append([][]byte{o.lengthPrefix[:]}, o.Parts[:]...)))
+				must(t, s.writeParts(append([][]byte{o.lengthPrefix[:]}, o.PrefixFloatsEnvelope[:]...)))
 			}
 			if send(part("w")); !slices.Equal((<-n.got).Data, part("w").Data) {
 				t.Error("the floats have changed")

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// maxQueuedStepDistance is how many training steps a queued message may be away from the step of the
+	// maxStepDistanceBeforeDrop is how many training steps a queued message may be away from the step of the
 	// latest Send before it is dropped. It bounds the memory that is held for a slow peer. A smaller
 	// distance would drop chunks that a slightly late peer still needs.
-	maxQueuedStepDistance = 4
-	// logInterval is the minimum time between two log lines with the same message, so that an
+	maxStepDistanceBeforeDrop = 4
+	// repeatedLogMinInterval is the minimum time between two log lines with the same message, so that an
 	// unreachable peer does not flood the log.
-	logInterval = 10 * time.Second
+	repeatedLogMinInterval = 10 * time.Second
 )
 
 // timeouts holds the mesh's durations. They are fields rather than constants so that tests can change
@@ -35,12 +35,12 @@ type timeouts struct {
 	// unreachableAfter is how long a peer may be disconnected before it counts as unreachable and its
 	// queued messages are dropped. It must leave time for an ordinary reconnection.
 	unreachableAfter time.Duration
-	// unknownPeerWait is how long an incoming connection from an unknown peer waits for Mesh.SetPeers to
+	// waitForPeerToBeAdded is how long an incoming connection from an unknown peer waits for Mesh.SetPeers to
 	// add that peer. It must cover the delay with which two processes learn of each other.
-	unknownPeerWait time.Duration
-	// firstDialerWindow is how long only the peer with the lower name dials, if both peers listen. A
+	waitForPeerToBeAdded time.Duration
+	// preferredDialerHeadStart is how long only the peer with the lower name dials, if both peers listen. A
 	// longer window delays the connection when a firewall blocks that direction.
-	firstDialerWindow time.Duration
+	preferredDialerHeadStart time.Duration
 	// heartbeatInterval is the time between two heartbeat ticks. The limits on a peer's silence are
 	// counted in these ticks.
 	heartbeatInterval time.Duration
@@ -91,25 +91,25 @@ type Mesh struct {
 	peerAdded    chan struct{} // closed and replaced when Mesh.SetPeers adds a peer, to wake waiting handshakes
 	lastSendStep int           // the training step that was passed to the most recent Send
 
-	// congested is true if a frame that is slower than slowFrameThreshold has made progress since the
+	// slowFrameSeenSinceTick is true if a frame that is slower than slowFrameThreshold has made progress since the
 	// last heartbeat tick.
-	congested atomic.Bool
+	slowFrameSeenSinceTick atomic.Bool
 
-	publishedMessages, receivedMessages, lostMessages, malformedMessages atomic.Uint64
+	publishedMessages, receivedMessages, sendFailures, malformedMessages atomic.Uint64
 	sentBytes, receivedBytes                                             atomic.Uint64
 }
 
 // Open returns a mesh without peers, which listens for connections if Options.ListenAddress is set. Call Close
 // to release the listener and the goroutines.
 func Open(o Options) (*Mesh, error) {
-	return open(o, timeouts{unreachableAfter: time.Second, unknownPeerWait: 3 * time.Second, firstDialerWindow: 250 * time.Millisecond, heartbeatInterval: 2 * time.Second, slowFrameThreshold: time.Second})
+	return open(o, timeouts{unreachableAfter: time.Second, waitForPeerToBeAdded: 3 * time.Second, preferredDialerHeadStart: 250 * time.Millisecond, heartbeatInterval: 2 * time.Second, slowFrameThreshold: time.Second})
 }
 
 func open(o Options, t timeouts) (*Mesh, error) {
 	if o.SelfName == "" || o.OnMessage == nil {
 		return nil, errors.New("a mesh needs a name and a function that receives")
 	}
-	o.Log = logs.Seldom(cmp.Or(o.Log, zap.NewNop()), logInterval)
+	o.Log = logs.Seldom(cmp.Or(o.Log, zap.NewNop()), repeatedLogMinInterval)
 	m := &Mesh{opts: o, timeouts: t, peers: map[string]*peer{}, peerAdded: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	if o.ListenAddress != "" {
@@ -167,7 +167,7 @@ func (m *Mesh) SetPeers(clusterID string, peers []Peer) {
 // msg.Buffer. The floats are not copied, so the caller must not modify them afterwards.
 //
 // Unknown names are skipped, and messages for unreachable peers are dropped. To bound memory, Send also
-// drops all queued messages whose training step is more than maxQueuedStepDistance away from step.
+// drops all queued messages whose training step is more than maxStepDistanceBeforeDrop away from step.
 func (m *Mesh) Send(step int, to []string, msg bus.Message) {
 	defer msg.Buffer.Release()
 	if len(to) == 0 {
@@ -175,17 +175,17 @@ func (m *Mesh) Send(step int, to []string, msg bus.Message) {
 	}
 	out, err := newQueuedFrame(step, msg)
 	if err != nil {
-		m.lostMessages.Add(uint64(len(to)))
+		m.sendFailures.Add(uint64(len(to)))
 		m.opts.Log.Error("a message to peers is malformed", zap.Error(err))
 		return
 	}
-	defer out.Buffer.Release()
+	defer out.FloatsBuffer.Release()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if step != m.lastSendStep {
 		m.lastSendStep = step
 		for _, p := range m.peers {
-			p.dropQueuedFramesIf(func(o *queuedFrame) bool { return max(o.step-step, step-o.step) > maxQueuedStepDistance })
+			p.dropQueuedFramesIf(func(o *queuedFrame) bool { return max(o.step-step, step-o.step) > maxStepDistanceBeforeDrop })
 		}
 	}
 	for _, name := range to {
@@ -214,7 +214,7 @@ func (m *Mesh) UnreachablePeers() (names []string) {
 func (m *Mesh) Stats() bus.Stats {
 	return bus.Stats{
 		PublishedMessages: m.publishedMessages.Load(), ReceivedMessages: m.receivedMessages.Load(),
-		LostMessages: m.lostMessages.Load(), MalformedMessages: m.malformedMessages.Load(),
+		SendFailures: m.sendFailures.Load(), MalformedMessages: m.malformedMessages.Load(),
 		SentBytes: m.sentBytes.Load(), ReceivedBytes: m.receivedBytes.Load(),
 	}
 }
@@ -256,7 +256,7 @@ func (m *Mesh) runHeartbeatLoop() {
 // tickHeartbeats runs one heartbeat tick on every connection, and drops the messages that are queued for
 // unreachable peers.
 func (m *Mesh) tickHeartbeats() {
-	congested := m.congested.Swap(false)
+	congested := m.slowFrameSeenSinceTick.Swap(false)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {

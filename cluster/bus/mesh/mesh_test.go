@@ -23,7 +23,7 @@ const (
 )
 
 // timeless lets nothing expire. Tests call beat themselves.
-var timeless = timeouts{unreachableAfter: time.Hour, unknownPeerWait: time.Hour, firstDialerWindow: time.Hour, heartbeatInterval: time.Hour, slowFrameThreshold: time.Hour}
+var timeless = timeouts{unreachableAfter: time.Hour, waitForPeerToBeAdded: time.Hour, preferredDialerHeadStart: time.Hour, heartbeatInterval: time.Hour, slowFrameThreshold: time.Hour}
 
 // node is a mesh whose OnMessage blocks until the test takes the message.
 type node struct {
@@ -134,7 +134,7 @@ func TestRecentStepsWaitForALatePeer(t *testing.T) {
 		}
 		late.meet(early)
 		late.expect(2, 3, 4)
-		if lost := early.Stats().LostMessages; lost != 2 {
+		if lost := early.Stats().SendFailures; lost != 2 {
 			t.Errorf("%d messages are lost, want those of steps 100 and 1", lost)
 		}
 	}

@@ -48,10 +48,10 @@ type peer struct {
 	receivedBytes                    atomic.Uint64
 
 	// Mesh.mu guards the following fields.
-	conn            *peerConn // the current connection; nil while the peer is disconnected
-	disconnectedAt  time.Time // when the last connection ended, or else when the peer was added
-	handshakeClaims int       // number of handshakes that are about to install a connection to this peer
-	sendQueue       []*queuedFrame
+	conn                     *peerConn // the current connection; nil while the peer is disconnected
+	disconnectedAt           time.Time // when the last connection ended, or else when the peer was added
+	handshakesAboutToConnect int       // number of handshakes that are about to install a connection to this peer
+	sendQueue                []*queuedFrame
 }
 
 func (m *Mesh) newPeer(to Peer) *peer {
@@ -73,7 +73,7 @@ func (p *peer) isUnreachable() bool {
 
 func (p *peer) enqueueFrame(o *queuedFrame) {
 	p.mesh.publishedMessages.Add(1)
-	o.Buffer.Retain()
+	o.FloatsBuffer.Retain()
 	p.sendQueue = append(p.sendQueue, o)
 	if p.conn != nil {
 		p.conn.wakeWriter()
@@ -99,8 +99,8 @@ func (p *peer) dropQueuedFramesIf(stale func(*queuedFrame) bool) {
 		if !stale(o) {
 			return false
 		}
-		o.Buffer.Release()
-		p.mesh.lostMessages.Add(1)
+		o.FloatsBuffer.Release()
+		p.mesh.sendFailures.Add(1)
 		return true
 	})
 }

@@ -60,7 +60,7 @@ func (h *history) stepsPerEpoch() float64 {
 	case len(h.Epochs) > 0:
 		return float64(max(1, h.Epochs[0].TrainingSteps)) / float64(max(1, h.Epochs[0].Epoch))
 	}
-	return float64(max(1, h.tally.NumTrainingSteps))
+	return float64(max(1, h.tally.NumTrainingBatches))
 }
 
 func newHistory(j *api.JobStatus) *history {
@@ -76,11 +76,11 @@ func newHistory(j *api.JobStatus) *history {
 
 func (h *history) add(row *api.LedgerRow) {
 	if h.Staged() && !row.Evaluation && h.recipe.StageAt(int(row.Step)).Index > len(h.stages) {
-		h.stages = append(slices.Clip(h.stages), stageStart{float64(h.tally.NumTrainingSteps), h.seconds})
+		h.stages = append(slices.Clip(h.stages), stageStart{float64(h.tally.NumTrainingBatches), h.seconds})
 	}
 	sum, ended := h.tally.AddRow(row)
 	h.next, h.seconds = row.Step+1, h.tally.TotalStepTime.Seconds()
-	steps := h.tally.NumTrainingSteps
+	steps := h.tally.NumTrainingBatches
 	if !row.Evaluation {
 		h.loss.Add(float64(steps), h.seconds, ledger.MeanLoss(row))
 		if h.counts {

@@ -177,5 +177,5 @@ func afterTraining(j *api.JobStatus, threads int) (effort, error) {
 	work, err := resolve.EstimateJobTime(r)
 	share := 0.01 * float64(j.Epoch) / float64(r.Epochs) / float64(max(1, len(j.WorkersUsed))) // it may have stopped early
 	images := int(share * float64(r.Data.Train) * float64(r.Epochs))
-	return effort{max(2e10, share*work.TotalMACs()), whileRunning.bytes, min(max(200, images), maxExamined), threads}, err
+	return effort{max(2e10, share*work.TotalForwardBackwardMACs()), whileRunning.bytes, min(max(200, images), maxExamined), threads}, err
 }

@@ -8,7 +8,7 @@
 // al., "FlashAttention", 2022.
 //
 // Summation order: sums over the channels of a head and over the keys are cut evenly into as few K blocks
-// of at most 256 products as possible. Sums over the queries are cut after every backwardStripQueries
+// of at most 256 products as possible. Sums over the queries are cut after every queriesPerBackwardStrip
 // queries. The sums within the softmax run over the keys without a cut.
 //
 // Start with Plan.Forward. To run the tests: go test ./kernels -run Attention
@@ -24,15 +24,15 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// backwardStripQueries is how many queries the backward pass processes at a time. It sets the summation
+// queriesPerBackwardStrip is how many queries the backward pass processes at a time. It sets the summation
 // order of the key and value gradients, so changing it changes the results' bits.
-const backwardStripQueries = 64
+const queriesPerBackwardStrip = 64
 
 // A token's input channels consist of three parts in this order: the queries, the keys and the values.
 const (
-	queryPart = iota
-	keyPart
-	valuePart
+	qkvIndexQuery = iota
+	qkvIndexKey
+	qkvIndexValue
 )
 
 // A Plan computes the multi-head self-attention of one layer. It is not safe for concurrent use.
@@ -41,10 +41,10 @@ type Plan struct {
 	headDim, paddedHeadDim int // channels of one head, and that number rounded up to a multiple of 16
 
 	// The remaining fields are the state of the running Forward or Backward call.
-	gemm            *gemm.Kernels
-	queriesPerStrip int
-	stripPartition  split.Partition // divides one head's strips of queries among the forward tasks
-	x, y, gy, gx    tensor.Maps     // the layer's input and output, and their gradients
+	gemm              *gemm.Kernels
+	queriesPerStrip   int
+	queryStripsByTask split.Partition // divides one head's strips of queries among the forward tasks
+	x, y, gy, gx      tensor.Maps     // the layer's input and output, and their gradients
 }
 
 func New(tokens, heads, headDim int) *Plan {
@@ -58,14 +58,14 @@ func (a *Plan) Forward(p *threads.Pool, numExamples int, x, y tensor.Maps) {
 	a.gemm, a.x, a.y = gemm.Active(), x, y
 	a.queriesPerStrip = a.gemm.TileWidth
 	strips := split.EvenPartition(a.tokens, a.queriesPerStrip).NumParts
-	a.stripPartition = split.Partition{NumItems: strips, NumParts: min(strips, split.EvenPartition(2*p.Threads(), numExamples*a.heads).NumParts)}
+	a.queryStripsByTask = split.Partition{NumItems: strips, NumParts: min(strips, split.EvenPartition(2*p.Threads(), numExamples*a.heads).NumParts)}
 	p.Reserve(a.scratchFloats(1))
-	p.Run(numExamples*a.heads*a.stripPartition.NumParts, (*forwardJob)(a))
+	p.Run(numExamples*a.heads*a.queryStripsByTask.NumParts, (*forwardJob)(a))
 	a.x, a.y = tensor.Maps{}, tensor.Maps{}
 }
 
 func (a *Plan) Backward(p *threads.Pool, numExamples int, x, gy, gx tensor.Maps) {
-	a.gemm, a.queriesPerStrip, a.x, a.gy, a.gx = gemm.Active(), backwardStripQueries, x, gy, gx
+	a.gemm, a.queriesPerStrip, a.x, a.gy, a.gx = gemm.Active(), queriesPerBackwardStrip, x, gy, gx
 	p.Reserve(a.scratchFloats(3))
 	p.Run(numExamples*a.heads, (*backwardJob)(a))
 	a.x, a.gy, a.gx = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
@@ -78,9 +78,9 @@ func (a *Plan) scratchFloats(units int) int {
 	return units * (2*(a.tokens+a.queriesPerStrip)*a.paddedHeadDim + a.tokens*a.queriesPerStrip)
 }
 
-// headWindow returns a view of one head's queries, keys or values in m, as part selects. head counts the
+// headQKVView returns a view of one head's queries, keys or values in m, as part selects. head counts the
 // heads of all examples. For maps with only one part, such as the output, part is 0.
-func (a *Plan) headWindow(m tensor.Maps, head, part int) tensor.Maps {
+func (a *Plan) headQKVView(m tensor.Maps, head, part int) tensor.Maps {
 	return m.FromPixel(head / a.heads * a.tokens).ChannelWindow((part*a.heads + head%a.heads) * a.headDim)
 }
 
@@ -91,15 +91,15 @@ func (a *Plan) softmaxScale() float32 { return float32(1 / math.Sqrt(float64(a.h
 type forwardJob Plan
 
 func (j *forwardJob) Do(th *threads.Thread, task int) {
-	a, head := (*Plan)(j), task/j.stripPartition.NumParts
+	a, head := (*Plan)(j), task/j.queryStripsByTask.NumParts
 	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(1))
-	k := w.PackRows(a.headWindow(a.x, head, keyPart), a.tokens, a.headDim)
-	v := w.PackPanels(a.headWindow(a.x, head, valuePart), a.tokens, a.headDim)
-	first, strips := a.stripPartition.Part(task % a.stripPartition.NumParts)
+	k := w.CopyToDenseMatrix(a.headQKVView(a.x, head, qkvIndexKey), a.tokens, a.headDim)
+	v := w.PackPanels(a.headQKVView(a.x, head, qkvIndexValue), a.tokens, a.headDim)
+	first, strips := a.queryStripsByTask.Part(task % a.queryStripsByTask.NumParts)
 	for low := first * a.queriesPerStrip; strips > 0; low, strips = low+a.queriesPerStrip, strips-1 {
 		w, n := w, min(a.queriesPerStrip, a.tokens-low)
-		weights := a.attentionWeights(&w, k, a.headWindow(a.x, head, queryPart).FromPixel(low), n)
-		w.Product(weights.Transposed(n), v).CopyTo(a.headWindow(a.y, head, 0).FromPixel(low), n, a.headDim)
+		weights := a.attentionWeights(&w, k, a.headQKVView(a.x, head, qkvIndexQuery).FromPixel(low), n)
+		w.Product(weights.Transposed(n), v).CopyTo(a.headQKVView(a.y, head, 0).FromPixel(low), n, a.headDim)
 	}
 }
 
@@ -118,19 +118,19 @@ type backwardJob Plan
 func (j *backwardJob) Do(th *threads.Thread, head int) {
 	a := (*Plan)(j)
 	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(3))
-	k, v := w.PackRows(a.headWindow(a.x, head, keyPart), a.tokens, a.headDim), w.PackRows(a.headWindow(a.x, head, valuePart), a.tokens, a.headDim)
+	k, v := w.CopyToDenseMatrix(a.headQKVView(a.x, head, qkvIndexKey), a.tokens, a.headDim), w.CopyToDenseMatrix(a.headQKVView(a.x, head, qkvIndexValue), a.tokens, a.headDim)
 	keyPanels := w.PackPanels(k.Maps, a.tokens, a.headDim)
 	gk, gv := w.NewMatrix(a.tokens, a.paddedHeadDim), w.NewMatrix(a.tokens, a.paddedHeadDim)
 	for low := 0; low < a.tokens; low += a.queriesPerStrip {
 		w, n := w, min(a.queriesPerStrip, a.tokens-low)
-		q, gy := a.headWindow(a.x, head, queryPart).FromPixel(low), a.headWindow(a.gy, head, 0).FromPixel(low)
+		q, gy := a.headQKVView(a.x, head, qkvIndexQuery).FromPixel(low), a.headQKVView(a.gy, head, 0).FromPixel(low)
 		weights := a.attentionWeights(&w, k, q, n)
 		scores := w.Product(v, w.PackTransposedPanels(gy, n, a.headDim)) // the softmax's output gradient, then in place its input gradient
 		runSoftmaxLoop(th, softmaxLoops.Active().softmaxGradient, weights, scores, a.softmaxScale())
-		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.headWindow(a.gx, head, queryPart).FromPixel(low), n, a.headDim)
+		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.headQKVView(a.gx, head, qkvIndexQuery).FromPixel(low), n, a.headDim)
 		w.Multiply(gk, scores, w.PackPanels(q, n, a.headDim), low > 0)
 		w.Multiply(gv, weights, w.PackPanels(gy, n, a.headDim), low > 0)
 	}
-	gk.CopyTo(a.headWindow(a.gx, head, keyPart), a.tokens, a.headDim)
-	gv.CopyTo(a.headWindow(a.gx, head, valuePart), a.tokens, a.headDim)
+	gk.CopyTo(a.headQKVView(a.gx, head, qkvIndexKey), a.tokens, a.headDim)
+	gv.CopyTo(a.headQKVView(a.gx, head, qkvIndexValue), a.tokens, a.headDim)
 }

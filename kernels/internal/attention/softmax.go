@@ -62,7 +62,7 @@ func (a *softmaxColumns) forward() {
 			if minSoftmaxExponent > u {
 				u = minSoftmaxExponent
 			}
-			scale, p := elementwise.ExpParts(u)
+			scale, p := elementwise.ExpAsPowerOfTwoAndExpm1(u)
 			*s = isa.FMA(p, scale, scale)
 			sum += *s
 		}

@@ -41,9 +41,9 @@ type Plan struct {
 
 func New(s tensor.Conv) *Plan {
 	return &Plan{shape: s, forward: NewForwardPass(s), backwardData: Pass{
-		rowPhases: tensor.StridePhases(s.H, s.KH, s.StrideH, s.PadH), columnPhases: tensor.StridePhases(s.W, s.KW, s.StrideW, s.PadW),
+		rowStridePhases: tensor.BackwardDataStridePhases(s.H, s.KH, s.StrideH, s.PadH), columnStridePhases: tensor.BackwardDataStridePhases(s.W, s.KW, s.StrideW, s.PadW),
 		inGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1}, OutGeometry: stridedMapSize{s.H, s.W, s.StrideH, s.StrideW},
-		tapStepH: -s.StrideH, tapStepW: -s.StrideW,
+		phaseTapStepH: -s.StrideH, phaseTapStepW: -s.StrideW,
 	}}
 }
 
@@ -60,17 +60,17 @@ func (d *Plan) Pack(_ *threads.Pool, w []float32, backward bool) {
 	}
 }
 
-func (d *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	jobsByThread.Of(p.Caller()).run(callArgs{pool: p, shape: &d.shape, numExamples: examples, pass: &d.forward, in: x, Epilogue: e, out: y})
+func (d *Plan) Forward(p *threads.Pool, examples int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput) {
+	jobsByThread.Of(p.Caller()).run(convolutionCall{pool: p, shape: &d.shape, numExamples: examples, pass: &d.forward, inputOrOutputGrad: x, Epilogue: e, out: y})
 }
 
-func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
-	call := callArgs{pool: p, shape: &d.shape, numExamples: examples, in: gy, out: gx, Epilogue: tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}}
+func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, accumulate bool) {
+	call := convolutionCall{pool: p, shape: &d.shape, numExamples: examples, inputOrOutputGrad: gy, out: gx, Epilogue: tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}}
 	if gx.V != nil {
 		call.pass = &d.backwardData
 	}
 	if gw != nil {
-		call.x, call.cuts, call.gw, call.gb = x, cuts, gw, gb
+		call.savedInput, call.microBatchBounds, call.gw, call.gb = x, cuts, gw, gb
 	}
 	jobsByThread.Of(p.Caller()).run(call)
 }
@@ -91,17 +91,17 @@ func (d *Plan) MultiplyAddsPerExample() (int, int, int) { return d.shape.Multipl
 // pass has a single phase. A pass advances in row steps: step q computes output
 // row q of every phase. After Pack, tasks only read the Pass.
 type Pass struct {
-	rowPhases, columnPhases []tensor.StridePhase
-	inGeometry, OutGeometry stridedMapSize
-	// tapStepH and tapStepW are the distances in the kernel between successive
+	rowStridePhases, columnStridePhases []tensor.BackwardDataStridePhase
+	inGeometry, OutGeometry             stridedMapSize
+	// phaseTapStepH and phaseTapStepW are the distances in the kernel between successive
 	// taps of one stride phase. They are 1 in the forward pass, and minus the
 	// stride in backward-data.
-	tapStepH, tapStepW int
+	phaseTapStepH, phaseTapStepW int
 
-	// kernels holds the SIMD kernels of the instruction set in use. The first
+	// simdKernels holds the SIMD kernels of the instruction set in use. The first
 	// call of Pack sets it and the fields below.
-	kernels *isaKernels
-	Phases  []stridePhase
+	simdKernels  *isaKernels
+	StridePhases []stridePhase
 	// totalTaps is the number of kernel taps of all stride phases together.
 	totalTaps int
 	// PackedWeights has the layout [vector of channels][kernel tap][lane].
@@ -117,47 +117,47 @@ type stridedMapSize struct{ height, Width, strideH, strideW int }
 // Backward-data has one phase for each position modulo the convolution's stride.
 // The forward pass has a single phase.
 type stridePhase struct {
-	rows, columns tensor.StridePhase
-	// firstTap is the index of this stride phase's first kernel tap in the
+	rowPhase, columnPhase tensor.BackwardDataStridePhase
+	// firstPackedTap is the index of this stride phase's first kernel tap in the
 	// packed weights, which hold the taps of all phases.
-	firstTap  int
-	rowLayout kernelRowLayout
-	kBlocks   []split.KBlock
+	firstPackedTap int
+	kernelDispatch kernelDispatch
+	kBlocks        []split.ConvKBlock
 }
 
 func NewForwardPass(s tensor.Conv) Pass {
 	return Pass{
-		rowPhases:    []tensor.StridePhase{{NumInputPositions: s.OutH(), FirstOutputPosition: -s.PadH, NumTaps: s.KH}},
-		columnPhases: []tensor.StridePhase{{NumInputPositions: s.OutW(), FirstOutputPosition: -s.PadW, NumTaps: s.KW}},
-		inGeometry:   stridedMapSize{s.H, s.W, s.StrideH, s.StrideW}, OutGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1},
-		tapStepH: 1, tapStepW: 1,
+		rowStridePhases:    []tensor.BackwardDataStridePhase{{NumInputPositions: s.OutH(), FirstOutputPosition: -s.PadH, NumTaps: s.KH}},
+		columnStridePhases: []tensor.BackwardDataStridePhase{{NumInputPositions: s.OutW(), FirstOutputPosition: -s.PadW, NumTaps: s.KW}},
+		inGeometry:         stridedMapSize{s.H, s.W, s.StrideH, s.StrideW}, OutGeometry: stridedMapSize{s.OutH(), s.OutW(), 1, 1},
+		phaseTapStepH: 1, phaseTapStepW: 1,
 	}
 }
 
-func (d *Pass) planPhases() {
-	d.kernels = loops.Active()
-	for _, v := range d.rowPhases {
-		for _, h := range d.columnPhases {
-			shape := d.kernels.chooseRowLayout(h.NumTaps, d.inGeometry.strideW, false)
-			d.Phases = append(d.Phases, stridePhase{v, h, d.totalTaps, shape, split.ConvKBlocks(v.NumTaps, h.NumTaps)})
+func (d *Pass) planStridePhases() {
+	d.simdKernels = loops.Active()
+	for _, v := range d.rowStridePhases {
+		for _, h := range d.columnStridePhases {
+			shape := d.simdKernels.chooseRowLayout(h.NumTaps, d.inGeometry.strideW, false)
+			d.StridePhases = append(d.StridePhases, stridePhase{v, h, d.totalTaps, shape, split.ConvKBlocks(v.NumTaps, h.NumTaps)})
 			d.totalTaps += v.NumTaps * h.NumTaps
 		}
 	}
 }
 
 func (d *Pass) Pack(s tensor.Conv, w []float32) {
-	if d.kernels == nil {
-		d.planPhases()
+	if d.simdKernels == nil {
+		d.planStridePhases()
 	}
-	lanes, kernel := d.kernels.lanes, s.KH*s.KW
+	lanes, kernel := d.simdKernels.lanes, s.KH*s.KW
 	d.PackedWeights = floats.GrownAligned(d.PackedWeights, tensor.RoundUp16(s.C)*d.totalTaps)
 	for c := 0; c < s.C; c += lanes {
 		to := d.PackedWeights[c*d.totalTaps:]
-		for i := range d.Phases {
-			v, h := &d.Phases[i].rows, &d.Phases[i].columns
+		for i := range d.StridePhases {
+			v, h := &d.StridePhases[i].rowPhase, &d.StridePhases[i].columnPhase
 			for row := range v.NumTaps {
 				for column := range h.NumTaps {
-					tap := (v.LastTap+row*d.tapStepH)*s.KW + h.LastTap + column*d.tapStepW
+					tap := (v.LastTap+row*d.phaseTapStepH)*s.KW + h.LastTap + column*d.phaseTapStepW
 					tensor.PackPaddedRow(to[:lanes], w[c*kernel+tap:], min(lanes, s.C-c), kernel)
 					to = to[lanes:]
 				}
@@ -166,10 +166,10 @@ func (d *Pass) Pack(s tensor.Conv, w []float32) {
 	}
 }
 
-// rowStepsPerExample returns how many row steps the pass takes for one example.
+// outputRowsPerStridePhase returns how many row steps the pass takes for one example.
 // A step computes one output row of every stride phase, so the result is the
 // output height divided by the output stride, rounded up.
-func (d *Pass) rowStepsPerExample() int {
+func (d *Pass) outputRowsPerStridePhase() int {
 	return (d.OutGeometry.height + d.OutGeometry.strideH - 1) / d.OutGeometry.strideH
 }
 
@@ -177,7 +177,7 @@ func (d *Pass) rowStepsPerExample() int {
 // output pixel. Backward-data leaves gaps if the stride is larger than the
 // kernel.
 func (d *Pass) writesAllPixels() bool {
-	return len(d.Phases) == min(d.OutGeometry.strideH, d.OutGeometry.height)*min(d.OutGeometry.strideW, d.OutGeometry.Width)
+	return len(d.StridePhases) == min(d.OutGeometry.strideH, d.OutGeometry.height)*min(d.OutGeometry.strideW, d.OutGeometry.Width)
 }
 
 // A receptiveField is the range [low, high) of input positions, along one axis,
@@ -186,7 +186,7 @@ type receptiveField struct{ low, high int }
 
 // extendedBy returns the smallest range that contains r and the input positions
 // that each of the given stride phases reads for its first output.
-func (r receptiveField) extendedBy(phases []tensor.StridePhase) receptiveField {
+func (r receptiveField) extendedBy(phases []tensor.BackwardDataStridePhase) receptiveField {
 	for _, p := range phases {
 		r = receptiveField{min(r.low, p.FirstOutputPosition), max(r.high, p.FirstOutputPosition+p.NumTaps)}
 	}
@@ -203,27 +203,27 @@ func (r receptiveField) inputRowsFor(steps rowRange, stride int) rowRange {
 // stride reads for steps consecutive output positions.
 func (r receptiveField) inputLength(steps, stride int) int { return (steps-1)*stride + r.high - r.low }
 
-// A FilterState is one thread's state for calling the depthwise convolution
+// A ConvKernelState is one thread's state for calling the depthwise convolution
 // kernels: their argument struct, and the table of the input rows' byte
 // offsets.
-type FilterState struct {
-	args       depthwiseFilter
-	RowOffsets []uintptr
-	// recording, unless it is nil, receives the kernel calls for a later
+type ConvKernelState struct {
+	args            depthwiseFilter
+	InputRowOffsets []uintptr
+	// callRecorder, unless it is nil, receives the kernel calls for a later
 	// replay, and the kernels are not run. See fused.go.
-	recording *recordedLoops
+	callRecorder *recordedKernelCalls
 }
 
 // AttachPrefetchQueue makes the depthwise kernels issue the software prefetches
 // that are queued for the thread th. Call it on that thread before
 // Pass.ConvolveRows.
-func (f *FilterState) AttachPrefetchQueue(th *threads.Thread) {
+func (f *ConvKernelState) AttachPrefetchQueue(th *threads.Thread) {
 	f.args.prefetchQueue = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
 }
 
-// A phaseRows is a range of output rows of one stride phase that is ready to be
+// A preparedOutputRows is a range of output rows of one stride phase that is ready to be
 // computed. Its input rows are in a ring buffer.
-type phaseRows struct {
+type preparedOutputRows struct {
 	*stridePhase
 	inputRing *RowRing
 	numRows   int
@@ -234,26 +234,26 @@ type phaseRows struct {
 	outPixelStride, outRowStride int
 }
 
-// PrepareRows fills f.RowOffsets with the ring buffer offsets of the inputs for
+// PrepareInputRowOffsets fills f.InputRowOffsets with the ring buffer offsets of the inputs for
 // numRows output rows of the stride phase p, beginning with firstRow. It
 // returns these rows as the argument for ConvolveRows. out must begin at the
 // first output pixel of row step firstRow.
-func (d *Pass) PrepareRows(f *FilterState, p *stridePhase, ring *RowRing, firstRow, numRows int, out tensor.Maps) phaseRows {
-	lines := p.rowLayout.linesPerKernelRow
-	ring.fillRowOffsets(f.RowOffsets[:((numRows-1)*d.inGeometry.strideH+p.rows.NumTaps)*lines], firstRow*d.inGeometry.strideH+p.rows.FirstOutputPosition, p.columns.FirstOutputPosition, lines)
-	return phaseRows{p, ring, numRows, out.FromPixel(p.rows.FirstInputPosition*d.OutGeometry.Width + p.columns.FirstInputPosition).V, d.OutGeometry.strideW * out.Pitch, d.OutGeometry.strideH * d.OutGeometry.Width * out.Pitch}
+func (d *Pass) PrepareInputRowOffsets(f *ConvKernelState, p *stridePhase, ring *RowRing, firstRow, numRows int, out tensor.Maps) preparedOutputRows {
+	lines := p.kernelDispatch.offsetEntriesPerKernelRow
+	ring.fillRowOffsets(f.InputRowOffsets[:((numRows-1)*d.inGeometry.strideH+p.rowPhase.NumTaps)*lines], firstRow*d.inGeometry.strideH+p.rowPhase.FirstOutputPosition, p.columnPhase.FirstOutputPosition, lines)
+	return preparedOutputRows{p, ring, numRows, out.FromPixel(p.rowPhase.FirstInputPosition*d.OutGeometry.Width + p.columnPhase.FirstInputPosition).V, d.OutGeometry.strideW * out.Pitch, d.OutGeometry.strideH * d.OutGeometry.Width * out.Pitch}
 }
 
 // ConvolveRows runs the depthwise kernels on numChannels channels of the
 // prepared rows r, and applies the epilogue e. The channels begin at
 // localChannel in the ring buffer and in the output, and at weightChannel in
 // the weights and the bias.
-func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, weightChannel, localChannel, numChannels int) {
-	a, shape, lanes := &f.args, &r.rowLayout, d.kernels.lanes
+func (d *Pass) ConvolveRows(f *ConvKernelState, r *preparedOutputRows, e *tensor.Epilogue, weightChannel, localChannel, numChannels int) {
+	a, shape, lanes := &f.args, &r.kernelDispatch, d.simdKernels.lanes
 	a.channelBytes, a.fullVectorChannelBytes = uintptr(4*numChannels), uintptr(4*(numChannels&^(lanes-1)))
 	a.numOutputRows, a.weightsChannelVectorStride = uintptr(r.numRows), uintptr(4*d.totalTaps*lanes)
-	a.inputPixelStride, a.outputPixelStride = uintptr(4*shape.linePixelStep*r.inputRing.pitch), uintptr(4*r.outPixelStride)
-	a.offsetTableRowStride = unsafe.Sizeof(a.numOutputRows) * uintptr(d.inGeometry.strideH*shape.linesPerKernelRow)
+	a.inputPixelStride, a.outputPixelStride = uintptr(4*shape.inputPixelStep*r.inputRing.pixelStride), uintptr(4*r.outPixelStride)
+	a.offsetTableRowStride = unsafe.Sizeof(a.numOutputRows) * uintptr(d.inGeometry.strideH*shape.offsetEntriesPerKernelRow)
 	a.clampMin, a.clampMax = e.ClampMin, e.ClampMax
 	if e.ClampMax == 0 {
 		a.clampMax = float32(math.Inf(1))
@@ -262,10 +262,10 @@ func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, we
 	if e.Bias != nil {
 		a.bias = unsafe.Pointer(&e.Bias[weightChannel])
 	}
-	tiles := split.NewTiling(r.columns.NumInputPositions, MaxTilePixels)
+	tiles := split.NewLongTilesFirstTiling(r.columnPhase.NumInputPositions, MaxTilePixels)
 	for i, k := range r.kBlocks {
-		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstTap+k.FirstKernelRow*r.columns.NumTaps+k.FirstProductInRow)*lanes])
-		a.inputRowOffsets, a.numInputRowsPerSum = unsafe.Pointer(&f.RowOffsets[k.FirstKernelRow*shape.linesPerKernelRow+k.FirstProductInRow]), uintptr(k.NumKernelRows*min(k.ProductsPerRow, shape.linesPerKernelRow))
+		a.weights = unsafe.Pointer(&d.PackedWeights[weightChannel*d.totalTaps+(r.firstPackedTap+k.FirstKernelRow*r.columnPhase.NumTaps+k.FirstProductInRow)*lanes])
+		a.inputRowOffsets, a.numInputRowsPerSum = unsafe.Pointer(&f.InputRowOffsets[k.FirstKernelRow*shape.offsetEntriesPerKernelRow+k.FirstProductInRow]), uintptr(k.NumKernelRows*min(k.ProductsPerRow, shape.offsetEntriesPerKernelRow))
 		a.addsToOutput, a.clampsOutput = isa.BoolToUintptr(e.Accumulate || i > 0), isa.BoolToUintptr(e.ClampMin != tensor.NoClampMin && i == len(r.kBlocks)-1)
 		for tile := 0; tile < tiles.NumTiles; tile += int(a.tilesPerRow) {
 			q, pixels := tiles.Tile(tile)
@@ -273,10 +273,10 @@ func (d *Pass) ConvolveRows(f *FilterState, r *phaseRows, e *tensor.Epilogue, we
 			if tile < tiles.NumLongTiles {
 				a.tilesPerRow = uintptr(tiles.NumLongTiles)
 			}
-			a.input, a.output = unsafe.Pointer(&r.inputRing.data[q*d.inGeometry.strideW*r.inputRing.pitch+localChannel]), unsafe.Pointer(&r.out[q*r.outPixelStride+localChannel])
-			a.inputTileStride, a.outputRowSkipBytes = uintptr(pixels*shape.stride)*a.inputPixelStride, uintptr(4*(r.outRowStride-int(a.tilesPerRow)*pixels*r.outPixelStride))
-			if f.recording != nil {
-				f.recording.filterCalls = append(f.recording.filterCalls, recordedCall[depthwiseFilter]{shape.convByTilePixels[pixels], *a})
+			a.input, a.output = unsafe.Pointer(&r.inputRing.data[q*d.inGeometry.strideW*r.inputRing.pixelStride+localChannel]), unsafe.Pointer(&r.out[q*r.outPixelStride+localChannel])
+			a.inputTileStride, a.outputRowSkipBytes = uintptr(pixels*shape.specialisedStride)*a.inputPixelStride, uintptr(4*(r.outRowStride-int(a.tilesPerRow)*pixels*r.outPixelStride))
+			if f.callRecorder != nil {
+				f.callRecorder.convolutionCalls = append(f.callRecorder.convolutionCalls, recordedCall[depthwiseFilter]{shape.convByTilePixels[pixels], *a})
 			} else {
 				shape.convByTilePixels[pixels](a)
 			}

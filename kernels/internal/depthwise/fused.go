@@ -21,45 +21,45 @@ import (
 // only the listener writes the outputs to the feature maps.
 
 const (
-	// minFusedStepPixels is the fewest pixels in one row step at which the
+	// minRowPixelsForLoopFusion is the fewest pixels in one row step at which the
 	// loops are fused. It counts the pixels of the larger of the input and
 	// output maps. Shorter rows do not repay the overhead of a kernel call for
 	// every 16 channels.
-	minFusedStepPixels = 28
-	// minFusedStepFloats is the fewest floats (pixels times channels) in one
+	minRowPixelsForLoopFusion = 28
+	// minRowFloatsForLoopFusion is the fewest floats (pixels times channels) in one
 	// row step at which the loops are fused. Smaller steps do not repay the
 	// overhead of recording and replaying the kernel calls.
-	minFusedStepFloats = 3 << 10
+	minRowFloatsForLoopFusion = 3 << 10
 )
 
-// fusedLoopSources holds the neighbouring layers whose inner loops run fused
+// fusedNeighbourLayers holds the neighbouring layers whose inner loops run fused
 // with the depthwise convolution. They lazily compute the pass's input and the
 // weight gradient's operand x, and consume the pass's output. All fields are
 // nil if the call's loops are not fused.
-type fusedLoopSources struct{ inSweeper, xSweeper, outSweeper strips.FusedLoopProvider }
+type fusedNeighbourLayers struct{ inputProducer, savedInputProducer, outputConsumer strips.FusedLoopProvider }
 
-func (f *fusedLoopSources) isFused() bool { return f.outSweeper != nil }
+func (f *fusedNeighbourLayers) isFused() bool { return f.outputConsumer != nil }
 
 // chooseLoopFusion decides whether to fuse the convolution's loops with those
 // of the neighbouring layers. It returns the providers of these loops, or the
 // zero value if fusion is impossible or a row step is too small to gain from
 // it.
-func (j *convolutionJob) chooseLoopFusion(pixelsPerStep int) fusedLoopSources {
-	f := fusedLoopSources{strips.AsFusedLoopProvider(j.in.LazyProducer), strips.AsFusedLoopProvider(j.x.LazyProducer), strips.AsFusedLoopProvider(j.out.Listener)}
-	sweeps := f.inSweeper != nil && f.outSweeper != nil && (j.gw == nil || f.xSweeper != nil)
-	if !sweeps || j.pass == nil || j.Accumulate || j.channelBlocks.NumParts > 1 || pixelsPerStep < minFusedStepPixels || pixelsPerStep*j.shape.C < minFusedStepFloats {
-		return fusedLoopSources{}
+func (j *convolutionJob) chooseLoopFusion(pixelsPerStep int) fusedNeighbourLayers {
+	f := fusedNeighbourLayers{strips.AsFusedLoopProvider(j.inputOrOutputGrad.LazyProducer), strips.AsFusedLoopProvider(j.savedInput.LazyProducer), strips.AsFusedLoopProvider(j.out.Listener)}
+	sweeps := f.inputProducer != nil && f.outputConsumer != nil && (j.gw == nil || f.savedInputProducer != nil)
+	if !sweeps || j.pass == nil || j.Accumulate || j.channelBlockPartition.NumParts > 1 || pixelsPerStep < minRowPixelsForLoopFusion || pixelsPerStep*j.shape.C < minRowFloatsForLoopFusion {
+		return fusedNeighbourLayers{}
 	}
 	return f
 }
 
-// recordedLoops holds the kernel calls that compute the first 16 channels of
+// recordedKernelCalls holds the kernel calls that compute the first 16 channels of
 // one strip of rows. The task replays them with shifted addresses for all other
 // channels. Each thread has its own.
-type recordedLoops struct {
-	inputLoops, xLoops, outputLoops []strips.Sweep
-	weightGradientCalls             []recordedCall[depthwiseSums]
-	filterCalls                     []recordedCall[depthwiseFilter]
+type recordedKernelCalls struct {
+	inputProducerLoops, savedInputProducerLoops, outputConsumerLoops []strips.Sweep
+	weightGradientCalls                                              []recordedCall[depthwiseSums]
+	convolutionCalls                                                 []recordedCall[depthwiseFilter]
 }
 
 // A recordedCall is a SIMD kernel with a copy of its arguments, stored to be
@@ -69,53 +69,53 @@ type recordedCall[T any] struct {
 	args   T
 }
 
-var recordedLoopsByThread = threads.NewLocal[recordedLoops]()
+var recordedKernelCallsByThread = threads.NewLocal[recordedKernelCalls]()
 
 // computeStripFused computes one strip of rows with fused loops. It records the
 // calls of the input, weight gradient, convolution and output loops, and then
 // replays them for 16 channels at a time.
 func (t *taskState) computeStripFused(s *rowStrip, startsKBlock bool) {
-	rec, table := recordedLoopsByThread.Of(t.thread), t.RowOffsets
-	t.recording = rec
-	for row, pixel := range t.inRows.unloadedRows(t.inputRowRange(s)) {
-		rec.inputLoops = t.inSweeper.AppendFusedLoops(t.thread, rec.inputLoops, row.V, pixel, t.inRows.storedColumns)
+	rec, table := recordedKernelCallsByThread.Of(t.thread), t.InputRowOffsets
+	t.callRecorder = rec
+	for row, pixel := range t.inputRing.claimSlotsForMissingRows(t.inputRowRange(s)) {
+		rec.inputProducerLoops = t.inputProducer.AppendFusedLoops(t.thread, rec.inputProducerLoops, row.V, pixel, t.inputRing.numUnpaddedColumns)
 	}
 	if t.gw != nil {
-		for row, pixel := range t.xRows.unloadedRows(t.xRowRange(s)) {
-			rec.xLoops = t.xSweeper.AppendFusedLoops(t.thread, rec.xLoops, row.V, pixel, t.xRows.storedColumns)
+		for row, pixel := range t.savedInputRing.claimSlotsForMissingRows(t.savedInputRowRange(s)) {
+			rec.savedInputProducerLoops = t.savedInputProducer.AppendFusedLoops(t.thread, rec.savedInputProducerLoops, row.V, pixel, t.savedInputRing.numUnpaddedColumns)
 		}
 		t.accumulateWeightGradient(s, startsKBlock, tensor.MaxVectorFloats)
 	}
-	steps := t.rowStepsOf(s)
+	steps := t.stridePhaseRowsOf(s)
 	out := t.outputStrip(steps)
 	if out.NumPixels > 0 {
 		staged := tensor.Maps{V: t.stagedOutput, Pitch: tensor.MaxVectorFloats}
 		if !t.pass.writesAllPixels() {
 			clear(staged.V)
 		}
-		for i := range t.pass.Phases {
+		for i := range t.pass.StridePhases {
 			// Recorded calls point into their offset table, so each stride phase
 			// needs its own table.
-			t.RowOffsets = t.RowOffsets[t.offsetTableLen:]
-			t.convolvePhase(&t.pass.Phases[i], steps, staged, tensor.MaxVectorFloats)
+			t.InputRowOffsets = t.InputRowOffsets[t.rowOffsetTableLen:]
+			t.convolveStridePhase(&t.pass.StridePhases[i], steps, staged, tensor.MaxVectorFloats)
 		}
-		rec.outputLoops = t.outSweeper.AppendFusedLoops(t.thread, rec.outputLoops, staged.V, out.FirstPixel, out.NumPixels)
+		rec.outputConsumerLoops = t.outputConsumer.AppendFusedLoops(t.thread, rec.outputConsumerLoops, staged.V, out.FirstPixel, out.NumPixels)
 	}
 	t.replayForAllChannels(rec)
 	t.out.ReportFinishedStrip(t.thread, out)
-	*rec, t.RowOffsets = recordedLoops{rec.inputLoops[:0], rec.xLoops[:0], rec.outputLoops[:0], rec.weightGradientCalls[:0], rec.filterCalls[:0]}, table
+	*rec, t.InputRowOffsets = recordedKernelCalls{rec.inputProducerLoops[:0], rec.savedInputProducerLoops[:0], rec.outputConsumerLoops[:0], rec.weightGradientCalls[:0], rec.convolutionCalls[:0]}, table
 }
 
 // replayForAllChannels runs the recorded kernel calls for each block of 16
 // channels in turn, and advances their addresses from one block to the next.
-func (t *taskState) replayForAllChannels(rec *recordedLoops) {
+func (t *taskState) replayForAllChannels(rec *recordedKernelCalls) {
 	const vectorBytes = 4 * tensor.MaxVectorFloats
 	// These are the strides, in bytes, between successive blocks of 16 channels
 	// in the two ring buffers, the gradient sums and the packed weights.
-	ins, xs, sums, weights := 4*t.inRows.BufferFloats(), 4*t.xRows.BufferFloats(), vectorBytes*(t.shape.KH*t.shape.KW+1), vectorBytes*t.pass.totalTaps
+	ins, xs, sums, weights := 4*t.inputRing.BufferFloats(), 4*t.savedInputRing.BufferFloats(), vectorBytes*(t.shape.KH*t.shape.KW+1), vectorBytes*t.pass.totalTaps
 	for block := range t.numChannels / tensor.MaxVectorFloats {
-		runSweeps(rec.inputLoops, block*vectorBytes, block*ins)
-		runSweeps(rec.xLoops, block*vectorBytes, block*xs)
+		runFusedLayerLoops(rec.inputProducerLoops, block*vectorBytes, block*ins)
+		runFusedLayerLoops(rec.savedInputProducerLoops, block*vectorBytes, block*xs)
 		for i := range rec.weightGradientCalls {
 			c := &rec.weightGradientCalls[i]
 			if a := &c.args; block > 0 {
@@ -126,8 +126,8 @@ func (t *taskState) replayForAllChannels(rec *recordedLoops) {
 			}
 			c.kernel(&c.args)
 		}
-		for i := range rec.filterCalls {
-			c := &rec.filterCalls[i]
+		for i := range rec.convolutionCalls {
+			c := &rec.convolutionCalls[i]
 			if a := &c.args; block > 0 {
 				a.input, a.weights = unsafe.Add(a.input, ins), unsafe.Add(a.weights, weights)
 				if a.bias != nil {
@@ -136,11 +136,11 @@ func (t *taskState) replayForAllChannels(rec *recordedLoops) {
 			}
 			c.kernel(&c.args)
 		}
-		runSweeps(rec.outputLoops, block*vectorBytes, 0)
+		runFusedLayerLoops(rec.outputConsumerLoops, block*vectorBytes, 0)
 	}
 }
 
-func runSweeps(list []strips.Sweep, channelOffsetBytes, bufferOffsetBytes int) {
+func runFusedLayerLoops(list []strips.Sweep, channelOffsetBytes, bufferOffsetBytes int) {
 	for i := range list {
 		s := &list[i]
 		s.ChannelByteOffset, s.LocalBufferByteOffset = uintptr(channelOffsetBytes), uintptr(bufferOffsetBytes)
@@ -151,10 +151,10 @@ func runSweeps(list []strips.Sweep, channelOffsetBytes, bufferOffsetBytes int) {
 // clearPointers zeroes all recorded kernel calls, including those in the
 // slices' spare capacity, so that they keep no pointers to the caller's feature
 // maps.
-func (rec *recordedLoops) clearPointers() {
-	for _, list := range [...][]strips.Sweep{rec.inputLoops, rec.xLoops, rec.outputLoops} {
+func (rec *recordedKernelCalls) clearPointers() {
+	for _, list := range [...][]strips.Sweep{rec.inputProducerLoops, rec.savedInputProducerLoops, rec.outputConsumerLoops} {
 		clear(list[:cap(list)])
 	}
 	clear(rec.weightGradientCalls[:cap(rec.weightGradientCalls)])
-	clear(rec.filterCalls[:cap(rec.filterCalls)])
+	clear(rec.convolutionCalls[:cap(rec.convolutionCalls)])
 }

@@ -7,32 +7,32 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// callArgs holds the arguments of one call of a depthwise convolution. A call
+// convolutionCall holds the arguments of one call of a depthwise convolution. A call
 // computes the forward pass, or the input gradient, the weight gradient, or
 // both gradients.
-type callArgs struct {
+type convolutionCall struct {
 	pool        *threads.Pool
 	shape       *tensor.Conv
 	numExamples int
-	// in is the input x in the forward pass, and the output gradient gy in the
+	// inputOrOutputGrad is the input x in the forward pass, and the output gradient gy in the
 	// backward pass.
-	in strips.Input
+	inputOrOutputGrad strips.ConvInput
 
 	// pass is the forward or the backward-data pass, which computes out from
 	// in. It is nil if the call computes only the weight gradient.
 	pass *Pass
 	tensor.Epilogue
-	out strips.Sink
+	out strips.ConvOutput
 
-	// x is the layer's input in a backward call. Only the weight gradient reads
+	// savedInput is the layer's input in a backward call. Only the weight gradient reads
 	// it.
-	x      strips.Input
-	cuts   []int
-	gw, gb []float32
-	// sharedSums is the memory that the weight gradient's tasks share. It holds
+	savedInput       strips.ConvInput
+	microBatchBounds []int
+	gw, gb           []float32
+	// sharedWeightGradSums is the memory that the weight gradient's tasks share. It holds
 	// the stack of the summation tree, followed by the partial sums of the K
 	// blocks that wait to be added.
-	sharedSums []float32
+	sharedWeightGradSums []float32
 }
 
 // A convolutionJob is the thread pool job of one call of a depthwise
@@ -40,9 +40,9 @@ type callArgs struct {
 // rows, and prefetches the next strip while it computes the current one. The
 // job belongs to the pool's calling thread, and the tasks only read its fields.
 type convolutionJob struct {
-	callArgs
+	convolutionCall
 	taskLayout
-	fusedLoopSources
+	fusedNeighbourLayers
 
 	strips []rowStrip
 	// kBlocks divides the weight gradient's sum over the pixels. Each K block
@@ -52,37 +52,37 @@ type convolutionJob struct {
 	// firstStripByKBlock holds the index in strips of each K block's first
 	// strip, followed by the total number of strips.
 	firstStripByKBlock []int
-	// firstWorkItem is the first work item of the thread pool's current run,
+	// firstStripOrKBlock is the first work item of the thread pool's current run,
 	// and workPartition divides that run's items among the tasks. A work item
 	// is a K block if the call computes the weight gradient, and otherwise a
 	// strip of rows.
-	firstWorkItem int
-	workPartition split.Partition
+	firstStripOrKBlock int
+	workPartition      split.Partition
 }
 
 // A taskLayout describes how a call's channels and rows are divided, and the
 // sizes of the buffers in each task's scratch memory.
 type taskLayout struct {
-	// channelBlocks divides the channels among tasks, in units of 16 channels.
-	channelBlocks split.Partition
+	// channelBlockPartition divides the channels among tasks, in units of 16 channels.
+	channelBlockPartition split.Partition
 	// maxStripRows is the most image rows that a task computes at a time.
 	maxStripRows int
-	// ringPitch is the stride between pixels, in floats, of a ring buffer that
+	// ringPixelStride is the stride between pixels, in floats, of a ring buffer that
 	// holds all channels of a channel block.
-	ringPitch     int
-	inRing, xRing RowRing
+	ringPixelStride                       int
+	inputRingLayout, savedInputRingLayout RowRing
 	// ringsPerOperand is the number of ring buffers that a task has for each
 	// input. It is 1, or one for every 16 channels if the loops are fused.
 	ringsPerOperand        int
 	verticalReceptiveField receptiveField
-	inRowStride            int
-	// offsetTableLen and xOffsetTableLen are the numbers of entries in the
-	// tables of row offsets for the input and for x. stagingFloats is the size
+	verticalConvStride     int
+	// rowOffsetTableLen and savedInputOffsetTableLen are the numbers of entries in the
+	// tables of row offsets for the input and for x. outputStagingFloats is the size
 	// of the buffer in which fused loops collect their outputs.
-	offsetTableLen, xOffsetTableLen, stagingFloats int
-	// numOffsetTables is how many tables of input row offsets a task has. Fused
+	rowOffsetTableLen, savedInputOffsetTableLen, outputStagingFloats int
+	// numRowOffsetTables is how many tables of input row offsets a task has. Fused
 	// loops need an additional table for each stride phase.
-	numOffsetTables int
+	numRowOffsetTables int
 	// scratchFloats is the total size of a task's offset tables, ring buffers
 	// and staging buffer.
 	scratchFloats int
@@ -103,10 +103,10 @@ const (
 	// larger of the input and output maps. The backward pass keeps up to ten
 	// such strips in the L2 cache.
 	targetStripFloats = 16 << 10
-	// maxUnsplitChannels is the most channels that are never split into blocks
+	// maxChannelsWithoutBlocking is the most channels that are never split into blocks
 	// to fit the cache. Image rows with all their channels are contiguous, and
 	// memory delivers long contiguous runs faster.
-	maxUnsplitChannels = 160
+	maxChannelsWithoutBlocking = 160
 )
 
 var (
@@ -114,26 +114,26 @@ var (
 	taskStatesByThread = threads.NewLocal[taskState]()
 )
 
-func (j *convolutionJob) run(call callArgs) {
+func (j *convolutionJob) run(call convolutionCall) {
 	if call.numExamples == 0 {
 		return
 	}
-	j.callArgs, j.strips = call, j.strips[:0]
+	j.convolutionCall, j.strips = call, j.strips[:0]
 	j.partitionWork()
 	j.planScratchLayout()
 	if j.out.Listener != nil {
-		j.pool.Run(min(len(j.out.SamplePixels), j.pool.Threads())*j.channelBlocks.NumParts, (*samplePixelsJob)(j))
-		j.out.ReportSamplesWritten()
+		j.pool.Run(min(len(j.out.MeanSamplePixels), j.pool.Threads())*j.channelBlockPartition.NumParts, (*precomputeSamplePixelsJob)(j))
+		j.out.ReportMeanSamplePixelsWritten()
 	}
 	if j.gw != nil {
 		j.runWithWeightGradient()
 	} else {
 		for example := range j.numExamples {
-			j.appendStrips(rowRange{example, 0, j.pass.rowStepsPerExample()}, 0, 0)
+			j.appendStrips(rowRange{example, 0, j.pass.outputRowsPerStridePhase()}, 0, 0)
 		}
-		j.runWorkItems(0, len(j.strips))
+		j.runStripsOrKBlocks(0, len(j.strips))
 	}
-	j.callArgs, j.fusedLoopSources = callArgs{}, fusedLoopSources{}
+	j.convolutionCall, j.fusedNeighbourLayers = convolutionCall{}, fusedNeighbourLayers{}
 }
 
 // partitionWork divides the channels into blocks, chooses how many image rows a
@@ -143,21 +143,21 @@ func (j *convolutionJob) partitionWork() {
 	// stepPixels is the number of pixels that one output row covers in the
 	// larger of the input and output maps.
 	vectors, stepPixels := tensor.RoundUp16(s.C)/16, max(s.W*s.StrideH, s.OutW())
-	j.channelBlocks = split.EvenPartition(vectors, max(targetStripFloats/(stepPixels*min(s.OutH(), 8)), maxUnsplitChannels)/16)
-	if stepPixels*s.C <= maxUnsplitRowFloats() {
-		j.channelBlocks.NumParts = 1
+	j.channelBlockPartition = split.EvenPartition(vectors, max(targetStripFloats/(stepPixels*min(s.OutH(), 8)), maxChannelsWithoutBlocking)/16)
+	if stepPixels*s.C <= maxRowFloatsWithoutBlocking() {
+		j.channelBlockPartition.NumParts = 1
 	}
-	if needed := min(j.balancedChannelBlockCount(threads), vectors); needed > j.channelBlocks.NumParts {
-		j.channelBlocks.NumParts = needed
+	if needed := min(j.balancedChannelBlockCount(threads), vectors); needed > j.channelBlockPartition.NumParts {
+		j.channelBlockPartition.NumParts = needed
 		// Drop the output's listener. The task that finishes a K block's last
 		// channel block would run the listener for all channels, while the
 		// other threads wait.
 		if j.gw != nil {
-			j.out = strips.Sink{Maps: j.out.Maps}
+			j.out = strips.ConvOutput{Maps: j.out.Maps}
 		}
 	}
 	j.maxStripRows = min(max(targetStripFloats/(stepPixels*j.maxChannelsPerBlock()), 1), s.OutH(), split.EvenPartition(j.numExamples*s.OutH(), j.tasksPerChannelBlock()).NumParts)
-	j.fusedLoopSources = j.chooseLoopFusion(stepPixels)
+	j.fusedNeighbourLayers = j.chooseLoopFusion(stepPixels)
 	if j.isFused() {
 		j.maxStripRows = 1
 	}
@@ -174,7 +174,7 @@ func (j *convolutionJob) balancedChannelBlockCount(threads int) int {
 	// With a weight gradient, each task takes whole K blocks of pixels. The
 	// last K block may be short, as with 16 examples of 7×7 pixels.
 	pixels := rows * j.shape.OutW()
-	kBlockPixels := split.NewPixelKBlockLayout(*j.shape).KBlockAt(0, pixels).NumPixels()
+	kBlockPixels := split.NewWeightGradKBlockLayout(*j.shape).KBlockAt(0, pixels).NumPixels()
 	rounds := func(blocks int) int { return split.EvenPartition(blocks*pixels, threads*kBlockPixels).NumParts }
 	minBlocks := split.EvenPartition(threads*kBlockPixels, pixels).NumParts
 	best := minBlocks
@@ -187,7 +187,7 @@ func (j *convolutionJob) balancedChannelBlockCount(threads int) int {
 }
 
 func (j *convolutionJob) maxChannelsPerBlock() int {
-	return min(16*j.channelBlocks.MaxPartLength(), j.shape.C)
+	return min(16*j.channelBlockPartition.MaxPartLength(), j.shape.C)
 }
 
 // tasksPerChannelBlock returns among how many tasks the rows of one channel
@@ -199,8 +199,8 @@ func (j *convolutionJob) tasksPerChannelBlock() int {
 		return 1
 	}
 	each := min(max(j.numExamples*j.shape.InputElements()/(threads*16*targetStripFloats), 1), 6)
-	n := split.EvenPartition(each*threads, j.channelBlocks.NumParts).NumParts
-	for n*j.channelBlocks.NumParts%threads != 0 {
+	n := split.EvenPartition(each*threads, j.channelBlockPartition.NumParts).NumParts
+	for n*j.channelBlockPartition.NumParts%threads != 0 {
 		n++
 	}
 	return n
@@ -213,26 +213,26 @@ func (j *convolutionJob) planScratchLayout() {
 	if pitch%64 == 0 {
 		pitch = ConflictFreePitch(pitch)
 	}
-	j.ringPitch, j.ringsPerOperand, j.numOffsetTables, j.stagingFloats = pitch, 1, 1, 0
+	j.ringPixelStride, j.ringsPerOperand, j.numRowOffsetTables, j.outputStagingFloats = pitch, 1, 1, 0
 	in, columns, width := stridedMapSize{s.OutH(), s.OutW(), 1, 1}, receptiveField{0, 1}, s.OutW()
-	j.verticalReceptiveField, j.xRing, j.offsetTableLen, j.xOffsetTableLen = receptiveField{0, 1}, RowRing{}, j.maxStripRows, 0
+	j.verticalReceptiveField, j.savedInputRingLayout, j.rowOffsetTableLen, j.savedInputOffsetTableLen = receptiveField{0, 1}, RowRing{}, j.maxStripRows, 0
 	if d := j.pass; d != nil {
-		in, columns, j.verticalReceptiveField = d.inGeometry, columns.extendedBy(d.columnPhases), j.verticalReceptiveField.extendedBy(d.rowPhases)
+		in, columns, j.verticalReceptiveField = d.inGeometry, columns.extendedBy(d.columnStridePhases), j.verticalReceptiveField.extendedBy(d.rowStridePhases)
 		width = max(width, split.EvenPartition(d.OutGeometry.Width, d.OutGeometry.strideW).NumParts)
-		steps := j.maxStripRows + max(d.rowStepsPerExample()-s.OutH(), 0)
-		j.offsetTableLen = j.verticalReceptiveField.inputLength(steps, in.strideH) * s.KW
+		steps := j.maxStripRows + max(d.outputRowsPerStridePhase()-s.OutH(), 0)
+		j.rowOffsetTableLen = j.verticalReceptiveField.inputLength(steps, in.strideH) * s.KW
 		if j.isFused() {
-			pitch, j.ringsPerOperand, j.numOffsetTables = tensor.MaxVectorFloats, s.C/tensor.MaxVectorFloats, 1+len(d.Phases)
-			j.stagingFloats = steps * d.OutGeometry.strideH * d.OutGeometry.Width * pitch
+			pitch, j.ringsPerOperand, j.numRowOffsetTables = tensor.MaxVectorFloats, s.C/tensor.MaxVectorFloats, 1+len(d.StridePhases)
+			j.outputStagingFloats = steps * d.OutGeometry.strideH * d.OutGeometry.Width * pitch
 		}
 	}
-	j.inRowStride = in.strideH
-	j.inRing = NewRowRing(in.height, in.Width, columns.low, columns.inputLength(width, in.strideW), j.verticalReceptiveField.inputLength(j.maxStripRows, in.strideH), pitch)
+	j.verticalConvStride = in.strideH
+	j.inputRingLayout = NewRowRing(in.height, in.Width, columns.low, columns.inputLength(width, in.strideW), j.verticalReceptiveField.inputLength(j.maxStripRows, in.strideH), pitch)
 	if j.gw != nil {
 		rows := (j.maxStripRows-1)*s.StrideH + s.KH
-		j.xRing, j.xOffsetTableLen = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
+		j.savedInputRingLayout, j.savedInputOffsetTableLen = NewRowRing(s.H, s.W, -s.PadW, (s.OutW()-1)*s.StrideW+s.KW, rows, pitch), rows*s.KW
 	}
-	j.scratchFloats = OffsetTableFloats(j.numOffsetTables*j.offsetTableLen) + OffsetTableFloats(j.xOffsetTableLen) + j.ringsPerOperand*(j.inRing.BufferFloats()+j.xRing.BufferFloats()) + j.stagingFloats + j.sampleRingFloats()
+	j.scratchFloats = OffsetTableFloats(j.numRowOffsetTables*j.rowOffsetTableLen) + OffsetTableFloats(j.savedInputOffsetTableLen) + j.ringsPerOperand*(j.inputRingLayout.BufferFloats()+j.savedInputRingLayout.BufferFloats()) + j.outputStagingFloats + j.samplePixelRingFloats()
 	j.pool.Reserve(j.scratchFloats)
 }
 
@@ -240,16 +240,16 @@ func (j *convolutionJob) planScratchLayout() {
 // appends them to the job's list. The strips belong to the K block that is
 // being listed.
 func (j *convolutionJob) appendStrips(b rowRange, firstColumn, width int) {
-	rows := split.NewTiling(b.high-b.low, j.maxStripRows)
+	rows := split.NewLongTilesFirstTiling(b.high-b.low, j.maxStripRows)
 	for i := range rows.NumTiles {
 		low, n := rows.Tile(i)
 		j.strips = append(j.strips, rowStrip{rowRange{b.example, b.low + low, b.low + low + n}, firstColumn, width, len(j.firstStripByKBlock) - 1})
 	}
 }
 
-func (j *convolutionJob) runWorkItems(first, n int) {
-	j.firstWorkItem, j.workPartition = first, split.Partition{NumItems: n, NumParts: min(n, j.tasksPerChannelBlock())}
-	j.pool.Run(j.workPartition.NumParts*j.channelBlocks.NumParts, j)
+func (j *convolutionJob) runStripsOrKBlocks(first, n int) {
+	j.firstStripOrKBlock, j.workPartition = first, split.Partition{NumItems: n, NumParts: min(n, j.tasksPerChannelBlock())}
+	j.pool.Run(j.workPartition.NumParts*j.channelBlockPartition.NumParts, j)
 }
 
 // A taskState holds the channel range, ring buffers, kernel arguments and
@@ -259,10 +259,10 @@ type taskState struct {
 	*convolutionJob
 	thread                    *threads.Thread
 	firstChannel, numChannels int
-	inRows, xRows             RowRing
-	xRowOffsets               []uintptr
+	inputRing, savedInputRing RowRing
+	savedInputRowOffsets      []uintptr
 	stagedOutput              []float32
-	FilterState
+	ConvKernelState
 	weightGradientArgs depthwiseSums
 	// discardedBiasSums is a dummy target for the bias gradient. Every call of
 	// the weight gradient kernel also sums the bias gradient, but only the
@@ -275,20 +275,20 @@ type taskState struct {
 // returns the remaining scratch memory, which is for the task's ring buffers.
 func (j *convolutionJob) beginTask(th *threads.Thread, channelBlock int) (*taskState, []float32) {
 	t, scratch := taskStatesByThread.Of(th), th.Space(j.scratchFloats)
-	*t = taskState{convolutionJob: j, thread: th, firstChannel: 16 * j.channelBlocks.PartStart(channelBlock), inRows: j.inRing, xRows: j.xRing}
-	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlocks.PartStart(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().prefetchPixels
+	*t = taskState{convolutionJob: j, thread: th, firstChannel: 16 * j.channelBlockPartition.PartStart(channelBlock), inputRing: j.inputRingLayout, savedInputRing: j.savedInputRingLayout}
+	t.numChannels, t.prefetcher.prefetchKernel = min(16*j.channelBlockPartition.PartStart(channelBlock+1), j.shape.C)-t.firstChannel, loops.Active().prefetchPixels
 	t.AttachPrefetchQueue(th)
-	t.prefetcher.threadQueue, t.weightGradientArgs.prefetchQueue = strips.ThreadPrefetchQueue(th), t.args.prefetchQueue
-	t.RowOffsets, scratch = AllocOffsetTable(scratch, j.numOffsetTables*j.offsetTableLen)
-	t.xRowOffsets, scratch = AllocOffsetTable(scratch, j.xOffsetTableLen)
-	t.stagedOutput = scratch[:j.stagingFloats]
-	return t, scratch[j.stagingFloats:]
+	t.prefetcher.threadPrefetchQueue, t.weightGradientArgs.prefetchQueue = strips.ThreadPrefetchQueue(th), t.args.prefetchQueue
+	t.InputRowOffsets, scratch = AllocOffsetTable(scratch, j.numRowOffsetTables*j.rowOffsetTableLen)
+	t.savedInputRowOffsets, scratch = AllocOffsetTable(scratch, j.savedInputOffsetTableLen)
+	t.stagedOutput = scratch[:j.outputStagingFloats]
+	return t, scratch[j.outputStagingFloats:]
 }
 
 func (j *convolutionJob) Do(th *threads.Thread, task int) {
-	t, scratch := j.beginTask(th, task%j.channelBlocks.NumParts)
-	t.xRows.initAdjacentRings(t.inRows.initAdjacentRings(scratch, j.ringsPerOperand), j.ringsPerOperand)
-	first, end := j.firstWorkItem+j.workPartition.PartStart(task/j.channelBlocks.NumParts), j.firstWorkItem+j.workPartition.PartStart(task/j.channelBlocks.NumParts+1)
+	t, scratch := j.beginTask(th, task%j.channelBlockPartition.NumParts)
+	t.savedInputRing.initAdjacentRings(t.inputRing.initAdjacentRings(scratch, j.ringsPerOperand), j.ringsPerOperand)
+	first, end := j.firstStripOrKBlock+j.workPartition.PartStart(task/j.channelBlockPartition.NumParts), j.firstStripOrKBlock+j.workPartition.PartStart(task/j.channelBlockPartition.NumParts+1)
 	if j.gw != nil {
 		first, end = j.firstStripByKBlock[first], j.firstStripByKBlock[end]
 	}
@@ -304,24 +304,24 @@ func (j *convolutionJob) Do(th *threads.Thread, task int) {
 			t.computeStrip(s, startsKBlock)
 		}
 	}
-	if t.recording != nil {
-		t.recording.clearPointers()
+	if t.callRecorder != nil {
+		t.callRecorder.clearPointers()
 	}
 	*t = taskState{}
 }
 
-// rowStepsOf returns the row steps of the forward or backward-data pass that
+// stridePhaseRowsOf returns the row steps of the forward or backward-data pass that
 // are computed together with the strip s. Backward-data may have more or fewer
 // row steps than gy has rows, so the last strip of an example takes all
 // remaining steps.
-func (j *convolutionJob) rowStepsOf(s *rowStrip) rowRange {
+func (j *convolutionJob) stridePhaseRowsOf(s *rowStrip) rowRange {
 	if j.pass == nil || s.firstColumn > 0 {
 		return rowRange{}
 	}
 	b := s.rowRange
-	b.high = min(b.high, j.pass.rowStepsPerExample())
+	b.high = min(b.high, j.pass.outputRowsPerStridePhase())
 	if j.gw != nil && s.high == j.shape.OutH() {
-		b.high = j.pass.rowStepsPerExample()
+		b.high = j.pass.outputRowsPerStridePhase()
 	}
 	return b
 }
@@ -329,10 +329,10 @@ func (j *convolutionJob) rowStepsOf(s *rowStrip) rowRange {
 // inputRowRange returns the rows of the call's input, including the padding,
 // that the strip s reads.
 func (j *convolutionJob) inputRowRange(s *rowStrip) rowRange {
-	return j.verticalReceptiveField.inputRowsFor(s.rowRange, j.inRowStride)
+	return j.verticalReceptiveField.inputRowsFor(s.rowRange, j.verticalConvStride)
 }
 
-func (j *convolutionJob) xRowRange(s *rowStrip) rowRange {
+func (j *convolutionJob) savedInputRowRange(s *rowStrip) rowRange {
 	return receptiveField{-j.shape.PadH, j.shape.KH - j.shape.PadH}.inputRowsFor(s.rowRange, j.shape.StrideH)
 }
 
@@ -348,11 +348,11 @@ func (t *taskState) prefetchNextStrip(s, next *rowStrip) {
 		t.prefetcher.addRows(first, b, h, w, t.firstChannel, t.numChannels)
 		t.prefetcher.addRows(second, b, h, w, t.firstChannel, t.numChannels)
 	}
-	add(t.inputRowRange(next).excluding(t.inputRowRange(s)), t.inRows.mapHeight, t.inRows.mapWidth, t.in.Maps, t.in.SecondOperand)
-	add(t.xRowRange(next).excluding(t.xRowRange(s)), t.shape.H, t.shape.W, t.x.Maps, t.x.SecondOperand)
+	add(t.inputRowRange(next).rowsAfter(t.inputRowRange(s)), t.inputRing.mapHeight, t.inputRing.mapWidth, t.inputOrOutputGrad.Maps, t.inputOrOutputGrad.ProducerSecondOperand)
+	add(t.savedInputRowRange(next).rowsAfter(t.savedInputRowRange(s)), t.shape.H, t.shape.W, t.savedInput.Maps, t.savedInput.ProducerSecondOperand)
 	if t.pass != nil {
-		read := t.out.ListenerOperand
-		if read.V != nil && t.x.V != nil && &read.V[0] == &t.x.V[0] {
+		read := t.out.ListenerMapsToPrefetch
+		if read.V != nil && t.savedInput.V != nil && &read.V[0] == &t.savedInput.V[0] {
 			read = tensor.Maps{}
 		}
 		out := t.out.Maps
@@ -361,7 +361,7 @@ func (t *taskState) prefetchNextStrip(s, next *rowStrip) {
 		if t.isFused() {
 			out = tensor.Maps{}
 		}
-		add(t.outputRowRange(t.rowStepsOf(next)), t.pass.OutGeometry.height, t.pass.OutGeometry.Width, out, read)
+		add(t.outputRowRange(t.stridePhaseRowsOf(next)), t.pass.OutGeometry.height, t.pass.OutGeometry.Width, out, read)
 	}
 }
 
@@ -374,12 +374,12 @@ const vectorsPerPrefetchBurst = 64
 // convolves each stride phase. startsKBlock is true for the first strip of a K
 // block of the weight gradient.
 func (t *taskState) computeStrip(s *rowStrip, startsKBlock bool) {
-	t.inRows.loadRows(t, &t.in, t.inputRowRange(s))
+	t.inputRing.loadRows(t, &t.inputOrOutputGrad, t.inputRowRange(s))
 	if t.gw != nil {
-		t.xRows.loadRows(t, &t.x, t.xRowRange(s))
+		t.savedInputRing.loadRows(t, &t.savedInput, t.savedInputRowRange(s))
 		t.accumulateWeightGradient(s, startsKBlock, t.numChannels)
 	}
-	steps := t.rowStepsOf(s)
+	steps := t.stridePhaseRowsOf(s)
 	done := t.outputStrip(steps)
 	if done.NumPixels == 0 {
 		return
@@ -390,8 +390,8 @@ func (t *taskState) computeStrip(s *rowStrip, startsKBlock bool) {
 			clear(out.FromPixel(q).V[:t.numChannels])
 		}
 	}
-	for i := range t.pass.Phases {
-		t.convolvePhase(&t.pass.Phases[i], steps, out, t.numChannels)
+	for i := range t.pass.StridePhases {
+		t.convolveStridePhase(&t.pass.StridePhases[i], steps, out, t.numChannels)
 	}
 	t.out.ReportFinishedStrip(t.thread, done)
 }
@@ -406,54 +406,54 @@ func (t *taskState) outputStrip(steps rowRange) strips.Strip {
 	return strips.Strip{FirstPixel: pixel, NumPixels: pixels, FirstChannel: t.firstChannel, NumChannels: t.numChannels}
 }
 
-// convolvePhase computes the output rows of one stride phase for the given row
+// convolveStridePhase computes the output rows of one stride phase for the given row
 // steps. It covers the given number of channels, counted from the task's first
 // channel, and issues bursts of prefetches between the kernel calls.
-func (t *taskState) convolvePhase(p *stridePhase, steps rowRange, out tensor.Maps, channels int) {
-	n := min(steps.high, p.rows.NumInputPositions) - steps.low
+func (t *taskState) convolveStridePhase(p *stridePhase, steps rowRange, out tensor.Maps, channels int) {
+	n := min(steps.high, p.rowPhase.NumInputPositions) - steps.low
 	if n <= 0 {
 		return
 	}
-	rows := t.pass.PrepareRows(&t.FilterState, p, &t.inRows, steps.low, n, out)
+	rows := t.pass.PrepareInputRowOffsets(&t.ConvKernelState, p, &t.inputRing, steps.low, n, out)
 	channelsPerBurst := channels // all channels at once, if nothing is to be prefetched
 	if t.prefetcher.numStreams > 0 {
-		channelsPerBurst = 16 * max(vectorsPerPrefetchBurst/(n*p.columns.NumInputPositions), 1)
+		channelsPerBurst = 16 * max(vectorsPerPrefetchBurst/(n*p.columnPhase.NumInputPositions), 1)
 	}
 	for c := 0; c < channels; c += channelsPerBurst {
-		t.pass.ConvolveRows(&t.FilterState, &rows, &t.Epilogue, t.firstChannel+c, c, min(channelsPerBurst, channels-c))
+		t.pass.ConvolveRows(&t.ConvKernelState, &rows, &t.Epilogue, t.firstChannel+c, c, min(channelsPerBurst, channels-c))
 		t.prefetcher.issueBurst()
 	}
 }
 
-// A samplePixelsJob computes in advance the few output pixels that the forward
-// pass's listener needs first (strips.Sink.SamplePixels). Each task computes some of
+// A precomputeSamplePixelsJob computes in advance the few output pixels that the forward
+// pass's listener needs first (strips.ConvOutput.MeanSamplePixels). Each task computes some of
 // these pixels for one block of channels.
-type samplePixelsJob convolutionJob
+type precomputeSamplePixelsJob convolutionJob
 
-// sampleRingFloats returns the size of a ring buffer that holds the inputs of a
-// single output pixel, for a samplePixelsJob. It is 0 if the output has no
+// samplePixelRingFloats returns the size of a ring buffer that holds the inputs of a
+// single output pixel, for a precomputeSamplePixelsJob. It is 0 if the output has no
 // sample pixels.
-func (j *convolutionJob) sampleRingFloats() int {
-	if len(j.out.SamplePixels) == 0 {
+func (j *convolutionJob) samplePixelRingFloats() int {
+	if len(j.out.MeanSamplePixels) == 0 {
 		return 0
 	}
-	return tensor.RoundUp16((j.shape.KH+2)*j.shape.KW*j.ringPitch) + tensor.MaxVectorFloats
+	return tensor.RoundUp16((j.shape.KH+2)*j.shape.KW*j.ringPixelStride) + tensor.MaxVectorFloats
 }
 
-func (sj *samplePixelsJob) Do(th *threads.Thread, task int) {
+func (sj *precomputeSamplePixelsJob) Do(th *threads.Thread, task int) {
 	j := (*convolutionJob)(sj)
-	t, scratch := j.beginTask(th, task%j.channelBlocks.NumParts)
+	t, scratch := j.beginTask(th, task%j.channelBlockPartition.NumParts)
 	s, d := j.shape, j.pass
-	for i := task / j.channelBlocks.NumParts; i < len(j.out.SamplePixels); i += j.pool.Threads() {
-		pixel, p := j.out.SamplePixels[i], d.Phases[0]
+	for i := task / j.channelBlockPartition.NumParts; i < len(j.out.MeanSamplePixels); i += j.pool.Threads() {
+		pixel, p := j.out.MeanSamplePixels[i], d.StridePhases[0]
 		row := pixel / d.OutGeometry.Width
 		step := rowStrip{rowRange: rowRange{row / d.OutGeometry.height, row % d.OutGeometry.height, row%d.OutGeometry.height + 1}}
-		p.columns.NumInputPositions, p.columns.FirstOutputPosition = 1, pixel%d.OutGeometry.Width*s.StrideW-s.PadW
-		t.inRows = NewRowRing(s.H, s.W, p.columns.FirstOutputPosition, s.KW, s.KH, j.ringPitch)
-		t.inRows.InitFromScratch(scratch)
-		t.inRows.loadRows(t, &j.in, j.xRowRange(&step))
-		rows := d.PrepareRows(&t.FilterState, &p, &t.inRows, step.low, 1, j.out.FromPixel(pixel).ChannelWindow(t.firstChannel))
-		d.ConvolveRows(&t.FilterState, &rows, &j.Epilogue, t.firstChannel, 0, t.numChannels)
+		p.columnPhase.NumInputPositions, p.columnPhase.FirstOutputPosition = 1, pixel%d.OutGeometry.Width*s.StrideW-s.PadW
+		t.inputRing = NewRowRing(s.H, s.W, p.columnPhase.FirstOutputPosition, s.KW, s.KH, j.ringPixelStride)
+		t.inputRing.InitFromScratch(scratch)
+		t.inputRing.loadRows(t, &j.inputOrOutputGrad, j.savedInputRowRange(&step))
+		rows := d.PrepareInputRowOffsets(&t.ConvKernelState, &p, &t.inputRing, step.low, 1, j.out.FromPixel(pixel).ChannelWindow(t.firstChannel))
+		d.ConvolveRows(&t.ConvKernelState, &rows, &j.Epilogue, t.firstChannel, 0, t.numChannels)
 	}
 	*t = taskState{}
 }

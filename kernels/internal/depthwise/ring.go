@@ -21,16 +21,16 @@ type RowRing struct {
 	// is negative in the left padding. paddedWidth is the number of columns
 	// that it reads, including the padding.
 	firstColumn, paddedWidth int
-	numSlots, pitch          int
+	numRowSlots, pixelStride int
 
 	data []float32
 	// leftPadding is how many of the columns that the convolution reads lie
-	// left of the image. storedColumns is how many lie inside the image.
-	leftPadding, storedColumns int
-	// gapPixels is the number of zero pixels between two rows of the ring
+	// left of the image. numUnpaddedColumns is how many lie inside the image.
+	leftPadding, numUnpaddedColumns int
+	// zeroPixelsBetweenRows is the number of zero pixels between two rows of the ring
 	// buffer. They are the right padding of one row and the left padding of the
 	// next.
-	gapPixels int
+	zeroPixelsBetweenRows int
 	// loadedExample is the example whose rows the ring buffer holds, or −1 if
 	// it is empty. loadedRowEnd is the exclusive end of the image rows that
 	// have been loaded.
@@ -38,10 +38,10 @@ type RowRing struct {
 }
 
 func NewRowRing(height, width, firstColumn, paddedWidth, rows, pitch int) RowRing {
-	r := RowRing{mapHeight: height, mapWidth: width, firstColumn: firstColumn, paddedWidth: paddedWidth, numSlots: min(rows, height), pitch: pitch}
+	r := RowRing{mapHeight: height, mapWidth: width, firstColumn: firstColumn, paddedWidth: paddedWidth, numRowSlots: min(rows, height), pixelStride: pitch}
 	r.leftPadding = min(max(-firstColumn, 0), paddedWidth)
-	r.storedColumns = max(min(paddedWidth-r.leftPadding, width-max(firstColumn, 0)), 0)
-	r.gapPixels = max(r.leftPadding, paddedWidth-r.leftPadding-r.storedColumns)
+	r.numUnpaddedColumns = max(min(paddedWidth-r.leftPadding, width-max(firstColumn, 0)), 0)
+	r.zeroPixelsBetweenRows = max(r.leftPadding, paddedWidth-r.leftPadding-r.numUnpaddedColumns)
 	return r
 }
 
@@ -49,22 +49,22 @@ func NewRowRing(height, width, firstColumn, paddedWidth, rows, pitch int) RowRin
 // the image row in the given slot begins. The row's left padding lies before
 // that position.
 func (r *RowRing) slotFirstPixel(slot int) int {
-	return r.paddedWidth + r.gapPixels + slot*(r.storedColumns+r.gapPixels)
+	return r.paddedWidth + r.zeroPixelsBetweenRows + slot*(r.numUnpaddedColumns+r.zeroPixelsBetweenRows)
 }
 
 // BufferFloats returns the size of the ring buffer. It includes one spare SIMD
 // vector, because a vector load may read past the channels of the last pixel.
 func (r *RowRing) BufferFloats() int {
-	return tensor.RoundUp16(r.slotFirstPixel(r.numSlots)*r.pitch) + tensor.MaxVectorFloats
+	return tensor.RoundUp16(r.slotFirstPixel(r.numRowSlots)*r.pixelStride) + tensor.MaxVectorFloats
 }
 
 // InitFromScratch places an empty ring buffer at the start of scratch, and
 // writes its zero padding. It returns the rest of scratch.
 func (r *RowRing) InitFromScratch(scratch []float32) []float32 {
 	r.data, r.loadedExample = scratch[:r.BufferFloats()], -1
-	clear(r.data[:r.slotFirstPixel(0)*r.pitch])
-	for i := range r.numSlots {
-		clear(r.data[(r.slotFirstPixel(i)+r.storedColumns)*r.pitch:][:r.gapPixels*r.pitch])
+	clear(r.data[:r.slotFirstPixel(0)*r.pixelStride])
+	for i := range r.numRowSlots {
+		clear(r.data[(r.slotFirstPixel(i)+r.numUnpaddedColumns)*r.pixelStride:][:r.zeroPixelsBetweenRows*r.pixelStride])
 	}
 	return scratch[len(r.data):]
 }
@@ -81,28 +81,28 @@ func (r *RowRing) initAdjacentRings(scratch []float32, n int) []float32 {
 // Row returns the pixels of image row h in the ring buffer, without the zero
 // padding.
 func (r *RowRing) Row(h int) tensor.Maps {
-	return tensor.Maps{V: r.data, Pitch: r.pitch}.FromPixel(r.slotFirstPixel(h % r.numSlots))
+	return tensor.Maps{V: r.data, Pitch: r.pixelStride}.FromPixel(r.slotFirstPixel(h % r.numRowSlots))
 }
 
 // loadRows copies those image rows of the range b into the ring buffer that it
 // does not hold yet. It issues a burst of prefetches after each row.
-func (r *RowRing) loadRows(t *taskState, from *strips.Input, b rowRange) {
-	for row, pixel := range r.unloadedRows(b) {
-		from.LoadStrip(t.thread, row, strips.Strip{FirstPixel: pixel, NumPixels: r.storedColumns, FirstChannel: t.firstChannel, NumChannels: t.numChannels})
+func (r *RowRing) loadRows(t *taskState, from *strips.ConvInput, b rowRange) {
+	for row, pixel := range r.claimSlotsForMissingRows(b) {
+		from.LoadStrip(t.thread, row, strips.Strip{FirstPixel: pixel, NumPixels: r.numUnpaddedColumns, FirstChannel: t.firstChannel, NumChannels: t.numChannels})
 		t.prefetcher.issueBurst()
 	}
 }
 
-// unloadedRows yields each image row of the range b that the ring buffer lacks:
+// claimSlotsForMissingRows yields each image row of the range b that the ring buffer lacks:
 // the row's slot in the ring, and the index of its first pixel in the feature
 // maps. The caller must fill the slot. Within one example, neither end of b may
 // decrease from one call to the next.
-func (r *RowRing) unloadedRows(b rowRange) iter.Seq2[tensor.Maps, int] {
+func (r *RowRing) claimSlotsForMissingRows(b rowRange) iter.Seq2[tensor.Maps, int] {
 	return func(yield func(tensor.Maps, int) bool) {
 		if b.example != r.loadedExample {
 			r.loadedExample, r.loadedRowEnd = b.example, 0
 		}
-		for r.loadedRowEnd = max(r.loadedRowEnd, b.low); r.loadedRowEnd < min(b.high, r.mapHeight) && r.storedColumns > 0; r.loadedRowEnd++ {
+		for r.loadedRowEnd = max(r.loadedRowEnd, b.low); r.loadedRowEnd < min(b.high, r.mapHeight) && r.numUnpaddedColumns > 0; r.loadedRowEnd++ {
 			if !yield(r.Row(r.loadedRowEnd), (b.example*r.mapHeight+r.loadedRowEnd)*r.mapWidth+max(r.firstColumn, 0)) {
 				return
 			}
@@ -114,20 +114,20 @@ func (r *RowRing) unloadedRows(b rowRange) iter.Seq2[tensor.Maps, int] {
 // consecutive image rows, beginning with firstRow. Each row gets linesPerRow
 // entries, for successive columns from firstColumn on. Rows outside of the
 // image point to the row of zeros.
-func (r *RowRing) fillRowOffsets(table []uintptr, firstRow, firstColumn, linesPerRow int) {
-	slot := max(firstRow, 0) % r.numSlots
-	for h := firstRow; len(table) > 0; h++ {
+func (r *RowRing) fillRowOffsets(offsetTable []uintptr, firstRow, firstColumn, linesPerRow int) {
+	slot := max(firstRow, 0) % r.numRowSlots
+	for h := firstRow; len(offsetTable) > 0; h++ {
 		pixel := firstColumn - r.firstColumn
 		if h >= 0 && h < r.mapHeight {
 			pixel += r.slotFirstPixel(slot) - r.leftPadding
-			if slot++; slot == r.numSlots {
+			if slot++; slot == r.numRowSlots {
 				slot = 0
 			}
 		}
 		for j := range linesPerRow {
-			table[j] = uintptr(4 * (pixel + j) * r.pitch)
+			offsetTable[j] = uintptr(4 * (pixel + j) * r.pixelStride)
 		}
-		table = table[linesPerRow:]
+		offsetTable = offsetTable[linesPerRow:]
 	}
 }
 
@@ -143,9 +143,9 @@ func OffsetTableFloats(entries int) int { return tensor.RoundUp16(2 * entries) }
 // into the padding above and below the image.
 type rowRange struct{ example, low, high int }
 
-// excluding returns the rows of b that come after the range earlier. It returns
+// rowsAfter returns the rows of b that come after the range earlier. It returns
 // all of b if the two ranges belong to different examples.
-func (b rowRange) excluding(earlier rowRange) rowRange {
+func (b rowRange) rowsAfter(earlier rowRange) rowRange {
 	if b.example == earlier.example {
 		b.low = max(b.low, earlier.high)
 	}
@@ -179,8 +179,8 @@ type stripPrefetcher struct {
 	// expectedBursts is the number of prefetch bursts during the previous strip
 	// of rows, but at least 4. The current strip will have about as many, which
 	// determines the size of each burst.
-	expectedBursts int
-	threadQueue    *strips.LineFetch
+	expectedBursts      int
+	threadPrefetchQueue *strips.LineFetch
 }
 
 // A prefetchStream tracks the prefetching of one feature map: the next address,
@@ -195,13 +195,13 @@ type prefetchStream struct {
 // unfinished prefetches, and remembers how many bursts the previous strip had.
 func (sp *stripPrefetcher) beginStrip() {
 	sp.expectedBursts, sp.burstsIssued, sp.numStreams = max(sp.burstsIssued, 4), 0, 0
-	sp.threadQueue.Clear()
+	sp.threadPrefetchQueue.Clear()
 }
 
-// maxPrefetchGapFloats is the most unused floats between the pixels of a
+// maxGapFloatsForContiguousPrefetch is the most unused floats between the pixels of a
 // channel window at which the window is still prefetched as one contiguous
 // range. The unused floats are then prefetched too.
-const maxPrefetchGapFloats = 40
+const maxGapFloatsForContiguousPrefetch = 40
 
 // addRows schedules a range of channels of the image rows b of the feature maps
 // m for prefetching. It does nothing if m or b is empty.
@@ -211,8 +211,8 @@ func (sp *stripPrefetcher) addRows(m tensor.Maps, b rowRange, height, width, fir
 		return
 	}
 	f := pixelFetch{firstPixelAddress: uintptr(m.Address(first, firstChannel)), pixelStride: uintptr(4 * m.Pitch)}
-	if m.Pitch-channels <= maxPrefetchGapFloats && maxUnsplitRowFloats() > 0 {
-		sp.threadQueue.Push(m.Address(first, firstChannel), n*m.Pitch)
+	if m.Pitch-channels <= maxGapFloatsForContiguousPrefetch && maxRowFloatsWithoutBlocking() > 0 {
+		sp.threadPrefetchQueue.Push(m.Address(first, firstChannel), n*m.Pitch)
 		return
 	}
 	f.cacheLinesPerPixel = uintptr(tensor.RoundUp16(channels) / 16)

@@ -100,19 +100,19 @@ type depthwiseSums struct {
 type pixelFetch struct{ firstPixelAddress, pixelStride, numPixels, cacheLinesPerPixel uintptr }
 
 const (
-	// maxKernelWidth is the widest convolution kernel that can have specialised
+	// maxSpecialisedKernelWidth is the widest convolution kernel that can have specialised
 	// SIMD kernels. Wider ones use the SIMD kernels of width 1.
-	maxKernelWidth = 11
-	// MaxStride is the largest horizontal stride that has specialised SIMD
+	maxSpecialisedKernelWidth = 11
+	// MaxSpecialisedStride is the largest horizontal stride that has specialised SIMD
 	// kernels.
-	MaxStride = 2
+	MaxSpecialisedStride = 2
 	// MaxTilePixels is the most adjacent output pixels that a depthwise kernel
 	// accumulates in registers at a time. internal/gen has the same constant.
 	MaxTilePixels = 8
-	// MaxWeightGradientRows is the most rows of the convolution kernel whose weight
+	// MaxWeightGradKernelRowsPerCall is the most rows of the convolution kernel whose weight
 	// gradients one SIMD kernel call accumulates in registers. internal/gen has
 	// the same constant.
-	MaxWeightGradientRows = 5
+	MaxWeightGradKernelRowsPerCall = 5
 )
 
 // kernelVariants holds the depthwise SIMD kernels for one kernel width and one
@@ -123,7 +123,7 @@ type kernelVariants struct {
 	convByTilePixels [MaxTilePixels + 1]func(a *depthwiseFilter)
 	// weightGradByKernelRows holds the weight gradient kernels, indexed by how
 	// many rows of the convolution kernel they accumulate.
-	weightGradByKernelRows [MaxWeightGradientRows + 1]func(a *depthwiseSums)
+	weightGradByKernelRows [MaxWeightGradKernelRowsPerCall + 1]func(a *depthwiseSums)
 	// maxWeightGradRows is the highest valid index of the weight gradient
 	// kernels in weightGradByKernelRows, which the number of vector registers
 	// limits. It is 0 if there are no such kernels.
@@ -135,46 +135,46 @@ type kernelVariants struct {
 type isaKernels struct {
 	lanes            int
 	prefetchPixels   func(a *pixelFetch)
-	byWidthAndStride [maxKernelWidth + 1][MaxStride + 1]kernelVariants
+	byWidthAndStride [maxSpecialisedKernelWidth + 1][MaxSpecialisedStride + 1]kernelVariants
 }
 
-// A kernelRowLayout says how the SIMD kernels process one row of the
+// A kernelDispatch says how the SIMD kernels process one row of the
 // convolution kernel. Specialised SIMD kernels read all its taps from one line
 // of input pixels. Otherwise the SIMD kernels of width 1 read a separate line
 // for each tap.
-type kernelRowLayout struct {
+type kernelDispatch struct {
 	*kernelVariants
-	// tapsPerLine and stride are the kernel width and the stride for which the
+	// specialisedKernelWidth and stride are the kernel width and the stride for which the
 	// chosen SIMD kernels were generated.
-	tapsPerLine, stride int
-	// linesPerKernelRow is how many entries of the offset table one row of the
+	specialisedKernelWidth, specialisedStride int
+	// offsetEntriesPerKernelRow is how many entries of the offset table one row of the
 	// convolution kernel needs: 1, or one for each tap.
-	linesPerKernelRow int
-	// linePixelStep is the distance, in pixels of the feature map, between the
+	offsetEntriesPerKernelRow int
+	// inputPixelStep is the distance, in pixels of the feature map, between the
 	// successive input pixels that a SIMD kernel reads. It is the convolution's
 	// stride if the kernels of width 1 are the fallback, and otherwise 1.
-	linePixelStep int
+	inputPixelStep int
 }
 
 // chooseRowLayout selects the SIMD kernels for a kernel width and a stride,
 // either for the convolution or for the weight gradient. If there are no
 // specialised ones, it falls back to the kernels of width 1.
-func (v *isaKernels) chooseRowLayout(kernelWidth, stride int, forWeightGradient bool) kernelRowLayout {
-	if kernelWidth <= maxKernelWidth && stride <= MaxStride {
+func (v *isaKernels) chooseRowLayout(kernelWidth, stride int, forWeightGradient bool) kernelDispatch {
+	if kernelWidth <= maxSpecialisedKernelWidth && stride <= MaxSpecialisedStride {
 		if loops := &v.byWidthAndStride[kernelWidth][stride]; loops.maxWeightGradRows > 0 || loops.convByTilePixels[1] != nil && !forWeightGradient {
-			return kernelRowLayout{loops, kernelWidth, stride, 1, 1}
+			return kernelDispatch{loops, kernelWidth, stride, 1, 1}
 		}
 	}
-	return kernelRowLayout{&v.byWidthAndStride[1][1], 1, 1, kernelWidth, stride}
+	return kernelDispatch{&v.byWidthAndStride[1][1], 1, 1, kernelWidth, stride}
 }
 
 var loops = isa.Table[isaKernels]{isa.Generic: genericKernels()}
 
-// maxUnsplitRowFloats returns the largest row step, in floats, for which the
+// maxRowFloatsWithoutBlocking returns the largest row step, in floats, for which the
 // channels are not split into blocks to fit the cache. Only AVX2 and AVX-512
 // kernels prefetch from a strips.LineFetch, which needs whole, contiguous rows.
 // For other instruction sets the result is 0.
-func maxUnsplitRowFloats() int {
+func maxRowFloatsWithoutBlocking() int {
 	if isa.Active == isa.AVX2 || isa.Active == isa.AVX512 {
 		return 24 << 10
 	}
@@ -183,14 +183,14 @@ func maxUnsplitRowFloats() int {
 
 func genericKernels() isaKernels {
 	v := isaKernels{lanes: 1, prefetchPixels: func(*pixelFetch) {}}
-	for columns := range uintptr(maxKernelWidth + 1) {
-		for stride := range uintptr(MaxStride + 1) {
+	for columns := range uintptr(maxSpecialisedKernelWidth + 1) {
+		for stride := range uintptr(MaxSpecialisedStride + 1) {
 			loops := &v.byWidthAndStride[columns][stride]
 			for pixels := range uintptr(MaxTilePixels + 1) {
 				loops.convByTilePixels[pixels] = func(a *depthwiseFilter) { a.computeGeneric(columns, stride, pixels) }
 			}
-			loops.maxWeightGradRows = MaxWeightGradientRows
-			for lines := range uintptr(MaxWeightGradientRows + 1) {
+			loops.maxWeightGradRows = MaxWeightGradKernelRowsPerCall
+			for lines := range uintptr(MaxWeightGradKernelRowsPerCall + 1) {
 				loops.weightGradByKernelRows[lines] = func(a *depthwiseSums) { a.computeGeneric(columns, stride, lines) }
 			}
 		}

@@ -14,10 +14,10 @@ import (
 // thread can compute any K block. The K blocks are then added in their fixed
 // order, on the stack that split.TreeSumStackStep describes.
 
-// maxPendingSumFloats bounds the memory of the weight gradient: it is about the
+// maxPendingWeightGradFloats bounds the memory of the weight gradient: it is about the
 // most floats of partial sums that wait to be added. A call with more K blocks
 // processes them in several groups.
-const maxPendingSumFloats = 256 << 10
+const maxPendingWeightGradFloats = 256 << 10
 
 // weightGradientFloats returns the size of one set of weight and bias
 // gradients, with the channels padded to a multiple of 16.
@@ -25,11 +25,11 @@ func (j *convolutionJob) weightGradientFloats() int {
 	return tensor.RoundUp16(j.shape.C) * (j.shape.KH*j.shape.KW + 1)
 }
 
-// kBlockSums returns the buffer for the partial weight gradients of one K block
+// kBlockWeightGradSums returns the buffer for the partial weight gradients of one K block
 // of the group that is being computed. These buffers follow the stack of the
 // summation tree in the shared memory.
-func (j *convolutionJob) kBlockSums(kBlock int) []float32 {
-	return tensor.NthSlice(j.sharedSums, split.MaxTreeStackDepth(j.cuts)+kBlock-j.firstWorkItem, j.weightGradientFloats())
+func (j *convolutionJob) kBlockWeightGradSums(kBlock int) []float32 {
+	return tensor.NthSlice(j.sharedWeightGradSums, split.MaxTreeStackDepth(j.microBatchBounds)+kBlock-j.firstStripOrKBlock, j.weightGradientFloats())
 }
 
 // runWithWeightGradient runs a backward call that includes the weight gradient.
@@ -38,11 +38,11 @@ func (j *convolutionJob) kBlockSums(kBlock int) []float32 {
 func (j *convolutionJob) runWithWeightGradient() {
 	j.listKBlocksAndStrips()
 	p, size := j.pool, j.weightGradientFloats()
-	kBlockGroups := split.EvenPartition(len(j.kBlocks), max(maxPendingSumFloats/size, j.tasksPerChannelBlock()))
-	j.sharedSums = p.Shared((split.MaxTreeStackDepth(j.cuts) + kBlockGroups.MaxPartLength()) * size)
+	kBlockGroups := split.EvenPartition(len(j.kBlocks), max(maxPendingWeightGradFloats/size, j.tasksPerChannelBlock()))
+	j.sharedWeightGradSums = p.Shared((split.MaxTreeStackDepth(j.microBatchBounds) + kBlockGroups.MaxPartLength()) * size)
 	for i := range kBlockGroups.NumParts {
-		j.runWorkItems(kBlockGroups.Part(i))
-		p.Run(j.reductionPartition().NumParts, (*reduceKBlocksJob)(j))
+		j.runStripsOrKBlocks(kBlockGroups.Part(i))
+		p.Run(j.gradientReductionPartition().NumParts, (*reduceKBlocksJob)(j))
 	}
 }
 
@@ -50,7 +50,7 @@ func (j *convolutionJob) runWithWeightGradient() {
 // into K blocks, and cuts each K block into strips of rows.
 func (j *convolutionJob) listKBlocksAndStrips() {
 	height, width := j.shape.OutH(), j.shape.OutW()
-	j.kBlocks, j.firstStripByKBlock = split.NewPixelKBlockLayout(*j.shape).ListKBlocks(j.kBlocks, j.cuts), append(j.firstStripByKBlock[:0], 0)
+	j.kBlocks, j.firstStripByKBlock = split.NewWeightGradKBlockLayout(*j.shape).ListKBlocks(j.kBlocks, j.microBatchBounds), append(j.firstStripByKBlock[:0], 0)
 	for _, q := range j.kBlocks {
 		for row, end := q.FirstPixel/width, q.FirstPixel/width+q.NumImageRows; row < end; row += height {
 			j.appendStrips(rowRange{row / height, row % height, row%height + min(q.NumImageRows, height)}, q.FirstPixel%width, q.PixelsPerRow)
@@ -66,25 +66,25 @@ func (j *convolutionJob) listKBlocksAndStrips() {
 func (t *taskState) accumulateWeightGradient(strip *rowStrip, startsKBlock bool, channels int) {
 	s, a, lanes := t.shape, &t.weightGradientArgs, loops.Active().lanes
 	taps, rows, shape := s.KH*s.KW, strip.high-strip.low, loops.Active().chooseRowLayout(s.KW, s.StrideW, true)
-	sums := t.kBlockSums(strip.kBlockIndex)[t.firstChannel*(taps+1):]
+	sums := t.kBlockWeightGradSums(strip.kBlockIndex)[t.firstChannel*(taps+1):]
 	if startsKBlock {
 		clear(sums[:tensor.RoundUp16(t.numChannels)*(taps+1)])
 	}
-	x := t.xRowRange(strip)
-	t.xRows.fillRowOffsets(t.xRowOffsets[:(x.high-x.low)*shape.linesPerKernelRow], x.low, strip.firstColumn*s.StrideW-s.PadW, shape.linesPerKernelRow)
-	t.inRows.fillRowOffsets(t.RowOffsets[:rows], strip.low, strip.firstColumn, 1)
-	a.outputGradRowOffsets, a.numOutputRows, a.outputPixelsPerRow = unsafe.Pointer(&t.RowOffsets[0]), uintptr(rows), uintptr(strip.width)
-	a.inputPixelStride, a.outputGradPixelStride = uintptr(4*shape.linePixelStep*t.xRows.pitch), uintptr(4*t.inRows.pitch)
-	a.inputBytesToNextWindow, a.offsetTableRowStride = uintptr(shape.stride-shape.tapsPerLine)*a.inputPixelStride, unsafe.Sizeof(a.numOutputRows)*uintptr(s.StrideH*shape.linesPerKernelRow)
-	groups := split.NewTiling(s.KH*shape.linesPerKernelRow, shape.maxWeightGradRows)
+	x := t.savedInputRowRange(strip)
+	t.savedInputRing.fillRowOffsets(t.savedInputRowOffsets[:(x.high-x.low)*shape.offsetEntriesPerKernelRow], x.low, strip.firstColumn*s.StrideW-s.PadW, shape.offsetEntriesPerKernelRow)
+	t.inputRing.fillRowOffsets(t.InputRowOffsets[:rows], strip.low, strip.firstColumn, 1)
+	a.outputGradRowOffsets, a.numOutputRows, a.outputPixelsPerRow = unsafe.Pointer(&t.InputRowOffsets[0]), uintptr(rows), uintptr(strip.width)
+	a.inputPixelStride, a.outputGradPixelStride = uintptr(4*shape.inputPixelStep*t.savedInputRing.pixelStride), uintptr(4*t.inputRing.pixelStride)
+	a.inputBytesToNextWindow, a.offsetTableRowStride = uintptr(shape.specialisedStride-shape.specialisedKernelWidth)*a.inputPixelStride, unsafe.Sizeof(a.numOutputRows)*uintptr(s.StrideH*shape.offsetEntriesPerKernelRow)
+	groups := split.NewLongTilesFirstTiling(s.KH*shape.offsetEntriesPerKernelRow, shape.maxWeightGradRows)
 	for c := 0; c < channels; c += lanes {
-		a.input, a.outputGrad = unsafe.Pointer(&t.xRows.data[c]), unsafe.Pointer(&t.inRows.data[c])
+		a.input, a.outputGrad = unsafe.Pointer(&t.savedInputRing.data[c]), unsafe.Pointer(&t.inputRing.data[c])
 		a.biasGrad = unsafe.Pointer(&sums[c*(taps+1)+taps*lanes])
 		for i := range groups.NumTiles {
 			line, n := groups.Tile(i)
-			a.inputRowOffsets, a.weightGrad = unsafe.Pointer(&t.xRowOffsets[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.tapsPerLine*lanes])
-			if t.recording != nil {
-				t.recording.weightGradientCalls = append(t.recording.weightGradientCalls, recordedCall[depthwiseSums]{shape.weightGradByKernelRows[n], *a})
+			a.inputRowOffsets, a.weightGrad = unsafe.Pointer(&t.savedInputRowOffsets[line]), unsafe.Pointer(&sums[c*(taps+1)+line*shape.specialisedKernelWidth*lanes])
+			if t.callRecorder != nil {
+				t.callRecorder.weightGradientCalls = append(t.callRecorder.weightGradientCalls, recordedCall[depthwiseSums]{shape.weightGradByKernelRows[n], *a})
 			} else {
 				shape.weightGradByKernelRows[n](a)
 			}
@@ -101,9 +101,9 @@ func (t *taskState) accumulateWeightGradient(strip *rowStrip, startsKBlock bool,
 // totals to gw and gb. Each task handles a range of channels.
 type reduceKBlocksJob convolutionJob
 
-// reductionPartition divides the channels, in units of 16, among the tasks that
+// gradientReductionPartition divides the channels, in units of 16, among the tasks that
 // add the partial weight gradients.
-func (j *convolutionJob) reductionPartition() split.Partition {
+func (j *convolutionJob) gradientReductionPartition() split.Partition {
 	vectors := tensor.RoundUp16(j.shape.C) / 16
 	return split.Partition{NumItems: vectors, NumParts: min(vectors, max(j.pool.Threads(), j.weightGradientFloats()/threads.TaskFloats))}
 }
@@ -111,12 +111,14 @@ func (j *convolutionJob) reductionPartition() split.Partition {
 func (s *reduceKBlocksJob) Do(th *threads.Thread, task int) {
 	j := (*convolutionJob)(s)
 	taps := j.shape.KH * j.shape.KW
-	first, n := j.reductionPartition().Part(task)
+	first, n := j.gradientReductionPartition().Part(task)
 	taskSlice := func(sums []float32) []float32 { return sums[16*first*(taps+1):][:16*n*(taps+1)] }
-	stack := func(i int) []float32 { return taskSlice(tensor.NthSlice(j.sharedSums, i, j.weightGradientFloats())) }
-	end := j.firstWorkItem + j.workPartition.NumItems
-	for i := j.firstWorkItem; i < end; i++ {
-		j.kBlocks[i].AddToTreeStack(th, taskSlice(j.kBlockSums(i)), stack)
+	stack := func(i int) []float32 {
+		return taskSlice(tensor.NthSlice(j.sharedWeightGradSums, i, j.weightGradientFloats()))
+	}
+	end := j.firstStripOrKBlock + j.workPartition.NumItems
+	for i := j.firstStripOrKBlock; i < end; i++ {
+		j.kBlocks[i].AddToTreeStack(th, taskSlice(j.kBlockWeightGradSums(i)), stack)
 	}
 	if end == len(j.kBlocks) {
 		j.writeGradients(16*first, min(16*(first+n), j.shape.C))
@@ -130,7 +132,7 @@ func (j *convolutionJob) writeGradients(firstChannel, endChannel int) {
 	lanes, taps := loops.Active().lanes, j.shape.KH*j.shape.KW
 	for c := firstChannel; c < endChannel; c++ {
 		lane := c & (lanes - 1)
-		sums := j.sharedSums[(c-lane)*(taps+1)+lane:]
+		sums := j.sharedWeightGradSums[(c-lane)*(taps+1)+lane:]
 		tensor.PackPaddedRow(tensor.NthSlice(j.gw, c, taps), sums, taps, lanes)
 		if j.gb != nil {
 			j.gb[c] = sums[taps*lanes]

@@ -10,39 +10,39 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// targetBlockFloats is about how many input and output floats a block of pixels
+// targetPixelBlockFloats is about how many input and output floats a block of pixels
 // has, if all weights fit the cache. The block must stay in the L2 cache
 // together with the weights.
-const targetBlockFloats = 48 << 10
+const targetPixelBlockFloats = 48 << 10
 
-// maxLazyInputFloats is about how many floats of a lazily computed input one
+// maxLazyInputFloatsPerBlock is about how many floats of a lazily computed input one
 // block of flattened pixels loads into scratch memory. It is half of an L1
 // cache, so the micro-kernels find these inputs there.
-const maxLazyInputFloats = 6 << 10
+const maxLazyInputFloatsPerBlock = 6 << 10
 
-// maxCopiedInputFloats bounds a task's scratch memory: it is about the most
+// maxCopiedInputFloatsPerBlock bounds a task's scratch memory: it is about the most
 // input floats that one pixel block pads or quantises. A block still has at
 // least one output row, even if that row needs more.
-const maxCopiedInputFloats = 1 << 22
+const maxCopiedInputFloatsPerBlock = 1 << 22
 
-// maxBlockRows is the most rows of output pixels in one cache block. It is the
+// maxPixelBlockRows is the most rows of output pixels in one cache block. It is the
 // size of the fixed array pixelBlock.rowStorage.
-const maxBlockRows = 32
+const maxPixelBlockRows = 32
 
 // A pixelBlock is a cache block of a convolution: some equally long rows of
 // output pixels. A task computes one panel of output channels after another for
 // these pixels, so their inputs stay in the cache. Each thread has its own
 // pixelBlock. All strides are in bytes.
 type pixelBlock struct {
-	rows []pixelRow
+	rows []outputRowPointers
 	// rowTiling divides the pixels of one row of the block into micro-kernel
 	// tiles.
-	rowTiling                   split.Tiling
-	inPixelBytes, outPixelBytes int
-	residualPixelBytes          int
-	// inRowBytes is the stride in bytes between the inputs under successive
+	rowTiling                               split.LongTilesFirstTiling
+	inPixelStrideBytes, outPixelStrideBytes int
+	residualPixelStrideBytes                int
+	// inRowStrideBytes is the stride in bytes between the inputs under successive
 	// kernel rows.
-	inRowBytes int
+	inRowStrideBytes int
 	// firstOutChannel is the output channel to which the output pointer of each
 	// row points.
 	firstOutChannel int
@@ -50,7 +50,7 @@ type pixelBlock struct {
 	// micro-kernels then prefetch the weights, even if they are small enough to
 	// stay cached later.
 	weightsUncached bool
-	tile            *gemm.Tile
+	microKernelArgs *gemm.Tile
 	// prefetchQueue holds the memory ranges that the micro-kernels prefetch
 	// next. It may be nil.
 	prefetchQueue *gemm.PrefetchQueue
@@ -61,25 +61,25 @@ type pixelBlock struct {
 	// bit for each input under the kernel at each output pixel, and the bit is
 	// set unless the input is zero.
 	nonZeroMask unsafe.Pointer
-	rowStorage  [maxBlockRows]pixelRow
+	rowStorage  [maxPixelBlockRows]outputRowPointers
 }
 
-// A pixelRow is one row of output pixels in a cache block. It holds the
+// A outputRowPointers is one row of output pixels in a cache block. It holds the
 // addresses of the row's first input, first output and first residual input.
 // The residual address is nil if the call adds no residual.
-type pixelRow struct {
+type outputRowPointers struct {
 	input, output, residual unsafe.Pointer
-	// paddingRowsAbove and paddingRowsBelow count the kernel rows that lie in
+	// kernelRowsInTopPadding and kernelRowsInBottomPadding count the kernel rows that lie in
 	// the zero padding above and below the image, for this output row. A value
 	// of 0 or less means none.
-	paddingRowsAbove, paddingRowsBelow int
+	kernelRowsInTopPadding, kernelRowsInBottomPadding int
 }
 
-// newPixelRow returns the addresses of a row of pixels that reads from input.
+// newOutputRowPointers returns the addresses of a row of pixels that reads from input.
 // The row's output and residual input begin at the pixel with the index
 // firstOutputPixel.
-func (call *correlationCall) newPixelRow(input unsafe.Pointer, firstOutputPixel int) pixelRow {
-	row := pixelRow{input: input, output: call.out.Address(firstOutputPixel, 0)}
+func (call *correlationCall) newOutputRowPointers(input unsafe.Pointer, firstOutputPixel int) outputRowPointers {
+	row := outputRowPointers{input: input, output: call.out.Address(firstOutputPixel, 0)}
 	if call.Residual.V != nil {
 		row.residual = call.Residual.Address(firstOutputPixel, 0)
 	}
@@ -100,17 +100,17 @@ func (c *Correlation) writesAllPixels() bool {
 // and divides the blocks and the output channels among tasks. Each block leaves
 // room in the cache for the outputs of numPhases stride phases.
 func (c *Correlation) partitionWork(p *threads.Pool, examples, numPhases int) {
-	call := &c.call
-	inside := c.firstInputRow >= 0 && c.firstInputColumn >= 0 && c.firstInputRow+c.inputRowCount(c.outH) <= c.inH && c.firstInputColumn+c.paddedInputWidth() <= c.inW
+	call := &c.currentCall
+	inside := c.inputOriginRow >= 0 && c.inputOriginColumn >= 0 && c.inputOriginRow+c.inputRowCount(c.outH) <= c.inH && c.inputOriginColumn+c.paddedInputWidth() <= c.inW
 	call.copiesPaddedInput = !inside || c.kw > 1 && call.in.Pitch != c.inChannels
-	call.flattensPixels = !call.copiesPaddedInput && c.writesAllPixels() && c.outH == c.inH && c.outW == c.inW
-	call.copiesPaddedInput = call.copiesPaddedInput || !call.flattensPixels && !call.in.IsMaterialised()
+	call.treatsPixelsAsOneRow = !call.copiesPaddedInput && c.writesAllPixels() && c.outH == c.inH && c.outW == c.inW
+	call.copiesPaddedInput = call.copiesPaddedInput || !call.treatsPixelsAsOneRow && !call.in.IsMaterialised()
 	call.numOutputPixels, call.maxTilePixels = examples*c.outH*c.outW, c.maxTilePixels(call.in.Pitch)
-	if c.loadsLazyInput() || c.gemm.IsInt16 {
-		call.maxTilePixels = c.gemm.TileHeight
+	if c.computesLazyInputPerBlock() || c.gemmKernels.IsInt16 {
+		call.maxTilePixels = c.gemmKernels.TileHeight
 	}
 	units, pixels := examples*c.outH, c.outW
-	if call.flattensPixels {
+	if call.treatsPixelsAsOneRow {
 		tiles := split.EvenPartition(call.numOutputPixels, call.maxTilePixels)
 		call.maxTilePixels = tiles.MaxPartLength()
 		units, pixels = tiles.NumParts, call.maxTilePixels
@@ -118,34 +118,34 @@ func (c *Correlation) partitionWork(p *threads.Pool, examples, numPhases int) {
 	inputs := pixels * min(c.strideH, c.kh) * min(c.strideW, c.kw) * c.inChannels
 	limit := gemm.L2OperandBudgetFloats / max(inputs, c.quantisedInputFloats(pixels))
 	if c.weightsFitCache() {
-		limit = targetBlockFloats / (inputs + c.quantisedInputFloats(pixels) + numPhases*pixels*c.outChannels)
+		limit = targetPixelBlockFloats / (inputs + c.quantisedInputFloats(pixels) + numPhases*pixels*c.outChannels)
 	}
-	if c.loadsLazyInput() && c.weightsFitCache() {
-		limit = min(limit, maxLazyInputFloats/inputs)
+	if c.computesLazyInputPerBlock() && c.weightsFitCache() {
+		limit = min(limit, maxLazyInputFloatsPerBlock/inputs)
 	}
-	panels, minPixels := split.EvenPartition(c.outChannels, c.gemm.TileWidth).NumParts, 4*gemm.MaxTileHeight
-	call.panelGroups = (split.Partition{NumItems: panels, NumParts: panels})
-	if call.skipsZeros {
-		call.panelGroups, minPixels = c.gemm.SparsePanelGroups(c.outChannels), minSparseBlockPixels
+	panels, minPixels := split.EvenPartition(c.outChannels, c.gemmKernels.TileWidth).NumParts, 4*gemm.MaxTileHeight
+	call.panelGroupPartition = (split.Partition{NumItems: panels, NumParts: panels})
+	if call.skipsZeroInputs {
+		call.panelGroupPartition, minPixels = c.gemmKernels.GroupPanelsIntoSparseTiles(c.outChannels), minPixelsPerSparseBlock
 	}
-	limit = min(max(limit, (minPixels+pixels-1)/pixels), maxBlockRows)
-	if c.gemm.IsInt16 {
-		limit = min(limit, max(maxCopiedInputFloats/c.quantisedInputFloats(pixels), 1))
+	limit = min(max(limit, (minPixels+pixels-1)/pixels), maxPixelBlockRows)
+	if c.gemmKernels.IsInt16 {
+		limit = min(limit, max(maxCopiedInputFloatsPerBlock/c.quantisedInputFloats(pixels), 1))
 	}
 	if call.copiesPaddedInput {
-		limit = min(limit, max(maxCopiedInputFloats/(max(c.strideH, c.kh)*c.paddedInputWidth()*c.inChannels), 1))
+		limit = min(limit, max(maxCopiedInputFloatsPerBlock/(max(c.strideH, c.kh)*c.paddedInputWidth()*c.inChannels), 1))
 	}
 	call.panelTaskPartition = c.partitionPanelGroups(p.Threads(), units, pixels)
 	threads := p.Threads() / call.panelTaskPartition.NumParts
-	call.pixelBlocks = split.Partition{NumItems: units, NumParts: min(units, split.EvenPartition(units, limit*threads).NumParts*threads)}
-	call.blockTaskPartition = split.Partition{NumItems: call.pixelBlocks.NumParts, NumParts: min(call.pixelBlocks.NumParts, 8*threads)}
+	call.pixelBlockPartition = split.Partition{NumItems: units, NumParts: min(units, split.EvenPartition(units, limit*threads).NumParts*threads)}
+	call.blockTaskPartition = split.Partition{NumItems: call.pixelBlockPartition.NumParts, NumParts: min(call.pixelBlockPartition.NumParts, 8*threads)}
 }
 
-// loadsLazyInput reports whether the input is computed lazily and the call
+// computesLazyInputPerBlock reports whether the input is computed lazily and the call
 // flattens its pixels. A task then computes the inputs of each pixel block into
 // scratch memory before it multiplies them.
-func (c *Correlation) loadsLazyInput() bool {
-	return c.call.flattensPixels && !c.call.in.IsMaterialised()
+func (c *Correlation) computesLazyInputPerBlock() bool {
+	return c.currentCall.treatsPixelsAsOneRow && !c.currentCall.in.IsMaterialised()
 }
 
 // maxTilePixels returns the most output pixels (GEMM rows) that a micro-kernel
@@ -154,9 +154,9 @@ func (c *Correlation) maxTilePixels(inputPitch int) int {
 	// At a multiple of 4 KiB, all rows of a tile map to the same cache set,
 	// so use fewer rows.
 	if inputPitch*c.strideW%1024 == 0 {
-		return min(c.gemm.TileHeight, 8)
+		return min(c.gemmKernels.TileHeight, 8)
 	}
-	return c.gemm.TileHeight
+	return c.gemmKernels.TileHeight
 }
 
 // partitionPanelGroups divides the groups of weight panels, and so the output
@@ -165,13 +165,13 @@ func (c *Correlation) maxTilePixels(inputPitch int) int {
 // then reads only its part of the weights. The pixels come in units (rows or
 // tiles) of pixelsPerUnit each.
 func (c *Correlation) partitionPanelGroups(threads, units, pixelsPerUnit int) split.Partition {
-	groups := c.call.panelGroups
+	groups := c.currentCall.panelGroupPartition
 	if c.weightsFitCache() || units*pixelsPerUnit > c.outChannels {
 		return split.Partition{NumItems: groups.NumParts, NumParts: 1}
 	}
 	const loadCost = 4 // the cost of loading a weight or an input, in multiply-adds
 	_, parts := split.CheapestThreadGrid(threads, units, groups.NumParts, func(units, n int) int {
-		return (units*pixelsPerUnit + loadCost) * (n*groups.MaxPartLength()*c.gemm.TileWidth + loadCost)
+		return (units*pixelsPerUnit + loadCost) * (n*groups.MaxPartLength()*c.gemmKernels.TileWidth + loadCost)
 	})
 	return parts
 }
@@ -185,12 +185,12 @@ func (c *Correlation) paddedInputWidth() int { return (c.outW-1)*c.strideW + c.k
 // scratchFloats returns how many floats of scratch memory each task of the
 // current call needs.
 func (c *Correlation) scratchFloats() int {
-	n := c.sparseScratchFloats() + c.quantisedInputFloats(c.call.pixelBlocks.MaxPartLength()*c.pixelsPerPartitionUnit())
-	if c.loadsLazyInput() {
-		n += c.call.pixelBlocks.MaxPartLength() * c.call.maxTilePixels * conflictFreePitch(c.inChannels)
+	n := c.sparseScratchFloats() + c.quantisedInputFloats(c.currentCall.pixelBlockPartition.MaxPartLength()*c.pixelsPerRowOrTile())
+	if c.computesLazyInputPerBlock() {
+		n += c.currentCall.pixelBlockPartition.MaxPartLength() * c.currentCall.maxTilePixels * conflictFreePitch(c.inChannels)
 	}
-	if c.call.copiesPaddedInput {
-		rows := c.call.pixelBlocks.MaxPartLength()
+	if c.currentCall.copiesPaddedInput {
+		rows := c.currentCall.pixelBlockPartition.MaxPartLength()
 		examples := min(rows, rows/c.outH+2)
 		n += min(rows*c.strideH+examples*c.kh, examples*c.inputRowCount(min(rows, c.outH))) * c.paddedInputWidth() * c.inChannels
 	}
@@ -201,18 +201,18 @@ func (c *Correlation) scratchFloats() int {
 // memory hold the partial sums and the non-zero mask of the sparse
 // micro-kernels. It is 0 if the call does not skip zeros.
 func (c *Correlation) sparseScratchFloats() int {
-	if !c.call.skipsZeros {
+	if !c.currentCall.skipsZeroInputs {
 		return 0
 	}
-	return c.maskAndPartialSumFloats(c.call.pixelBlocks.MaxPartLength() * c.pixelsPerPartitionUnit())
+	return c.maskAndPartialSumFloats(c.currentCall.pixelBlockPartition.MaxPartLength() * c.pixelsPerRowOrTile())
 }
 
-// pixelsPerPartitionUnit returns the number of output pixels in the unit of
+// pixelsPerRowOrTile returns the number of output pixels in the unit of
 // which cache blocks consist: one image row, or one micro-kernel tile if the
 // call flattens its pixels.
-func (c *Correlation) pixelsPerPartitionUnit() int {
-	if c.call.flattensPixels {
-		return c.call.maxTilePixels
+func (c *Correlation) pixelsPerRowOrTile() int {
+	if c.currentCall.treatsPixelsAsOneRow {
+		return c.currentCall.maxTilePixels
 	}
 	return c.outW
 }
@@ -220,60 +220,60 @@ func (c *Correlation) pixelsPerPartitionUnit() int {
 // blockPixelRange returns the range [first, end) of the output pixels in the
 // given cache block.
 func (c *Correlation) blockPixelRange(block int) (first, end int) {
-	call, unit := &c.call, c.pixelsPerPartitionUnit()
-	return call.pixelBlocks.PartStart(block) * unit, min(call.pixelBlocks.PartStart(block+1)*unit, call.numOutputPixels)
+	call, unit := &c.currentCall, c.pixelsPerRowOrTile()
+	return call.pixelBlockPartition.PartStart(block) * unit, min(call.pixelBlockPartition.PartStart(block+1)*unit, call.numOutputPixels)
 }
 
-// prepareBlock makes the output pixels [firstPixel, endPixel) the thread's
+// preparePixelBlock makes the output pixels [firstPixel, endPixel) the thread's
 // current block. It pads, loads and quantises their inputs into scratch as
 // needed. The pixels must be whole image rows unless the call flattens its
 // pixels.
-func (c *Correlation) prepareBlock(ts *threadState, firstPixel, endPixel int, scratch []float32) {
+func (c *Correlation) preparePixelBlock(ts *threadState, firstPixel, endPixel int, scratch []float32) {
 	quantised := c.quantisedInputFloats(endPixel - firstPixel)
-	c.setBlockAddresses(ts, firstPixel, endPixel, scratch[quantised:])
+	c.stageInputsAndSetPointers(ts, firstPixel, endPixel, scratch[quantised:])
 	c.quantiseInputs(ts, scratch[:quantised])
 }
 
-// setBlockAddresses sets the addresses and strides of the thread's pixel block
+// stageInputsAndSetPointers sets the addresses and strides of the thread's pixel block
 // for a range of output pixels. It copies the inputs to scratch if they need
 // padding or are computed lazily. It does not quantise them.
-func (c *Correlation) setBlockAddresses(ts *threadState, firstPixel, end int, scratch []float32) {
-	call, o, b := &c.call, &c.outGrid, &ts.pixelBlock
-	b.tile, b.prefetchQueue = &ts.tile, &ts.prefetchQueue
+func (c *Correlation) stageInputsAndSetPointers(ts *threadState, firstPixel, endPixel int, scratch []float32) {
+	call, o, b := &c.currentCall, &c.outGrid, &ts.pixelBlock
+	b.microKernelArgs, b.prefetchQueue = &ts.microKernelArgs, &ts.prefetchQueue
 	b.rows = b.rowStorage[:0]
-	b.outPixelBytes, b.inPixelBytes, b.residualPixelBytes = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Residual.Pitch
-	if call.flattensPixels {
+	b.outPixelStrideBytes, b.inPixelStrideBytes, b.residualPixelStrideBytes = 4*call.out.Pitch, 4*call.in.Pitch, 4*call.Residual.Pitch
+	if call.treatsPixelsAsOneRow {
 		in := call.in.FromPixel(firstPixel)
-		if c.loadsLazyInput() {
+		if c.computesLazyInputPerBlock() {
 			in = tensor.Maps{V: scratch, Pitch: conflictFreePitch(c.inChannels)}
-			call.in.LoadStrip(ts.thread, in, strips.Strip{FirstPixel: firstPixel, NumPixels: end - firstPixel, FirstChannel: 0, NumChannels: c.inChannels})
+			call.in.LoadStrip(ts.thread, in, strips.Strip{FirstPixel: firstPixel, NumPixels: endPixel - firstPixel, FirstChannel: 0, NumChannels: c.inChannels})
 		}
-		b.rowTiling, b.inPixelBytes = split.NewTiling(end-firstPixel, call.maxTilePixels), 4*in.Pitch
-		b.rows = append(b.rows, call.newPixelRow(in.Address(0, 0), firstPixel))
+		b.rowTiling, b.inPixelStrideBytes = split.NewLongTilesFirstTiling(endPixel-firstPixel, call.maxTilePixels), 4*in.Pitch
+		b.rows = append(b.rows, call.newOutputRowPointers(in.Address(0, 0), firstPixel))
 		return
 	}
-	b.rowTiling, b.inRowBytes = split.NewTiling(c.outW, call.maxTilePixels), c.inW*b.inPixelBytes
+	b.rowTiling, b.inRowStrideBytes = split.NewLongTilesFirstTiling(c.outW, call.maxTilePixels), c.inW*b.inPixelStrideBytes
 	if call.copiesPaddedInput {
-		b.inPixelBytes, b.inRowBytes = 4*c.inChannels, 4*c.inChannels*c.paddedInputWidth()
+		b.inPixelStrideBytes, b.inRowStrideBytes = 4*c.inChannels, 4*c.inChannels*c.paddedInputWidth()
 	}
-	b.inPixelBytes *= c.strideW
-	b.outPixelBytes *= o.strideW
-	for row, end := firstPixel/c.outW, end/c.outW; row < end; {
+	b.inPixelStrideBytes *= c.strideW
+	b.outPixelStrideBytes *= o.strideW
+	for row, endPixel := firstPixel/c.outW, endPixel/c.outW; row < endPixel; {
 		example, low := row/c.outH, row%c.outH
-		rows, top := min(end-row, c.outH-low), c.firstInputRow+low*c.strideH
+		rows, top := min(endPixel-row, c.outH-low), c.inputOriginRow+low*c.strideH
 		var in unsafe.Pointer
 		if call.copiesPaddedInput {
 			in = unsafe.Pointer(&scratch[0])
-			size := c.inputRowCount(rows) * b.inRowBytes / 4
+			size := c.inputRowCount(rows) * b.inRowStrideBytes / 4
 			c.copyPaddedRows(ts, scratch[:size], &call.in, example, top)
 			scratch = scratch[size:]
 		} else {
-			in = call.in.Address((example*c.inH+top)*c.inW+c.firstInputColumn, 0)
+			in = call.in.Address((example*c.inH+top)*c.inW+c.inputOriginColumn, 0)
 		}
 		for r := range rows {
-			pixel := (example*o.mapH+o.firstRow+(low+r)*o.strideH)*o.mapW + o.firstColumn
-			outRow, h := call.newPixelRow(unsafe.Add(in, r*c.strideH*b.inRowBytes), pixel), top+r*c.strideH
-			outRow.paddingRowsAbove, outRow.paddingRowsBelow = -h, h+c.kh-c.inH
+			pixel := (example*o.fullMapHeight+o.firstRow+(low+r)*o.strideH)*o.fullMapWidth + o.firstColumn
+			outRow, h := call.newOutputRowPointers(unsafe.Add(in, r*c.strideH*b.inRowStrideBytes), pixel), top+r*c.strideH
+			outRow.kernelRowsInTopPadding, outRow.kernelRowsInBottomPadding = -h, h+c.kh-c.inH
 			b.rows = append(b.rows, outRow)
 		}
 		row += rows
@@ -281,9 +281,9 @@ func (c *Correlation) setBlockAddresses(ts *threadState, firstPixel, end int, sc
 }
 
 // copyPaddedRows fills dst with consecutive input rows of one example,
-// beginning at firstRow and at the column firstInputColumn. It writes zeros for
+// beginning at firstRow and at the column inputOriginColumn. It writes zeros for
 // the padding outside of the image.
-func (c *Correlation) copyPaddedRows(ts *threadState, dst []float32, in *strips.Input, example, firstRow int) {
+func (c *Correlation) copyPaddedRows(ts *threadState, dst []float32, in *strips.ConvInput, example, firstRow int) {
 	rowFloats := c.paddedInputWidth() * c.inChannels
 	for h := firstRow; len(dst) > 0; h++ {
 		row := dst[:rowFloats]
@@ -291,7 +291,7 @@ func (c *Correlation) copyPaddedRows(ts *threadState, dst []float32, in *strips.
 		if h < 0 || h >= c.inH {
 			clear(row)
 		} else {
-			in.LoadPaddedRow(ts.thread, row, strips.Strip{FirstPixel: (example*c.inH + h) * c.inW, NumPixels: c.inW, FirstChannel: 0, NumChannels: c.inChannels}, c.firstInputColumn)
+			in.LoadPaddedRow(ts.thread, row, strips.Strip{FirstPixel: (example*c.inH + h) * c.inW, NumPixels: c.inW, FirstChannel: 0, NumChannels: c.inChannels}, c.inputOriginColumn)
 		}
 	}
 }
@@ -300,24 +300,24 @@ func (c *Correlation) copyPaddedRows(ts *threadState, dst []float32, in *strips.
 // pixels before outputPixelEnd read. Both indices count the pixels of all
 // examples.
 func (c *Correlation) inputPixelEnd(outputPixelEnd int) int {
-	if c.call.flattensPixels {
+	if c.currentCall.treatsPixelsAsOneRow {
 		return outputPixelEnd
 	}
 	row := outputPixelEnd/c.outW - 1
-	return (row/c.outH*c.inH + min(max(c.firstInputRow+c.inputRowCount(row%c.outH+1), 0), c.inH)) * c.inW
+	return (row/c.outH*c.inH + min(max(c.inputOriginRow+c.inputRowCount(row%c.outH+1), 0), c.inH)) * c.inW
 }
 
 // prefetchBlock makes the micro-kernels of the current block b prefetch the
 // inputs and outputs of the pixel block nextBlock, which must not be the first
 // block. The prefetches are spread over the given number of loop iterations.
 func (c *Correlation) prefetchBlock(b *pixelBlock, nextBlock, iterations int) {
-	in, out := &c.call.in, &c.call.out
+	in, out := &c.currentCall.in, &c.currentCall.out
 	first, end := c.blockPixelRange(nextBlock)
 	skipsInputRows := c.strideH > c.kh
 	if low, high := c.inputPixelEnd(first), c.inputPixelEnd(end); low < high && !skipsInputRows {
-		b.prefetchQueue.ScheduleStrip(b.tile, 0, in.Maps, in.SecondOperand, strips.Strip{FirstPixel: low, NumPixels: high - low, FirstChannel: 0, NumChannels: c.inChannels}, iterations)
+		b.prefetchQueue.ScheduleStrip(b.microKernelArgs, 0, in.Maps, in.ProducerSecondOperand, strips.Strip{FirstPixel: low, NumPixels: high - low, FirstChannel: 0, NumChannels: c.inChannels}, iterations)
 	}
 	if c.weightsFitCache() && c.writesAllPixels() {
-		b.prefetchQueue.ScheduleStrip(b.tile, 1, out.Maps, out.ListenerOperand, strips.Strip{FirstPixel: first, NumPixels: end - first, FirstChannel: 0, NumChannels: c.outChannels}, iterations)
+		b.prefetchQueue.ScheduleStrip(b.microKernelArgs, 1, out.Maps, out.ListenerMapsToPrefetch, strips.Strip{FirstPixel: first, NumPixels: end - first, FirstChannel: 0, NumChannels: c.outChannels}, iterations)
 	}
 }

@@ -4,7 +4,7 @@
 //
 // Plan is the algorithm of one layer. Its forward pass and its backward-data
 // pass are values of type Correlation, and its backward-weights pass is a
-// weightGradient. Start with tiled.go, which leads from the shape of the GEMM
+// weightGradientPass. Start with tiled.go, which leads from the shape of the GEMM
 // to the calls of the micro-kernels. The other files are:
 //
 //	pack.go       packing of the weights into panels
@@ -63,37 +63,37 @@ type Plan struct {
 	shape          tensor.Conv
 	mixedPrecision bool
 	forward        Correlation
-	// rowPhases and columnPhases group the input rows and columns by their
+	// rowStridePhases and columnStridePhases group the input rows and columns by their
 	// remainder modulo the stride, for backward-data. They omit the phases that
 	// no kernel tap reaches.
-	rowPhases, columnPhases []tensor.StridePhase
-	// backwardPhases holds one backward-data correlation for each pair of a row
+	rowStridePhases, columnStridePhases []tensor.BackwardDataStridePhase
+	// backwardDataPhases holds one backward-data correlation for each pair of a row
 	// phase and a column phase. It is nil until the weights are first packed
 	// for the backward pass.
-	backwardPhases backwardDataPhases
-	// forwardBands and backwardBands, unless nil, replace the direct GEMM of
+	backwardDataPhases backwardDataPhases
+	// bandedForwardConv and bandedBackwardDataConv, unless nil, replace the direct GEMM of
 	// the forward pass and of backward-data. They fill the SIMD vectors with
 	// several vertical bands of the image, which suits channel counts that are
 	// not a multiple of 16.
-	forwardBands, backwardBands *interleaved.ImageBandConvolution
-	zeroFill                    zeroFillJob
-	weightGradient              weightGradient
+	bandedForwardConv, bandedBackwardDataConv *interleaved.VerticalBandConvolution
+	inputGradZeroFillJob                      zeroFillJob
+	weightGradientPass                        weightGradientPass
 }
 
 // New plans the direct convolution of the shape s. With mixedPrecision, each
 // pass quantises its operands to 16-bit integers if the layer is large enough
 // to gain speed.
 func New(s tensor.Conv, mixedPrecision bool) *Plan {
-	d := &Plan{shape: s, mixedPrecision: mixedPrecision, forward: newForwardCorrelation(s, mixedPrecision), weightGradient: newWeightGradient(s, mixedPrecision)}
-	d.rowPhases, d.columnPhases = tensor.StridePhases(s.H, s.KH, s.StrideH, s.PadH), tensor.StridePhases(s.W, s.KW, s.StrideW, s.PadW)
+	d := &Plan{shape: s, mixedPrecision: mixedPrecision, forward: newForwardCorrelation(s, mixedPrecision), weightGradientPass: newWeightGradientPass(s, mixedPrecision)}
+	d.rowStridePhases, d.columnStridePhases = tensor.BackwardDataStridePhases(s.H, s.KH, s.StrideH, s.PadH), tensor.BackwardDataStridePhases(s.W, s.KW, s.StrideW, s.PadW)
 	// If the channels fill whole SIMD vectors, package interleaved gains
 	// nothing. Only such layers can be quantised, so a pass never uses both
 	// interleaved bands and integers.
 	if s.O%tensor.MaxVectorFloats != 0 {
-		d.forwardBands = interleaved.NewImageBandConvolution(s, false, computedProductsPercent(s, false))
+		d.bandedForwardConv = interleaved.NewVerticalBandConvolution(s, false, unskippedProductsPercent(s, false))
 	}
 	if s.C%tensor.MaxVectorFloats != 0 && !s.IsPointwise() {
-		d.backwardBands = interleaved.NewImageBandConvolution(s, true, computedProductsPercent(s, true))
+		d.bandedBackwardDataConv = interleaved.NewVerticalBandConvolution(s, true, unskippedProductsPercent(s, true))
 	}
 	return d
 }
@@ -104,66 +104,66 @@ func (d *Plan) Name() string { return d.shape.DirectAlgorithmName() }
 // integers. For the backward-data pass of a strided convolution, it checks only
 // the first stride phase.
 func (d *Plan) QuantisedPasses() (forward, backwardData, backwardWeights bool) {
-	backwardData = len(d.rowPhases)*len(d.columnPhases) > 0 && d.newBackwardPhase(d.rowPhases[0], d.columnPhases[0]).gemm.IsInt16
-	return d.forward.gemm.IsInt16, backwardData, d.weightGradient.gemm.IsInt16
+	backwardData = len(d.rowStridePhases)*len(d.columnStridePhases) > 0 && d.newBackwardDataPhase(d.rowStridePhases[0], d.columnStridePhases[0]).gemmKernels.IsInt16
+	return d.forward.gemmKernels.IsInt16, backwardData, d.weightGradientPass.gemmKernels.IsInt16
 }
 
 // UsesQuantisation reports whether any pass of the convolution, including any stride
 // phase of backward-data, quantises its operands to 16-bit integers.
 func (d *Plan) UsesQuantisation() bool {
-	integer := func(c Correlation) bool { return c.gemm.IsInt16 }
-	return d.mixedPrecision && (integer(d.forward) || d.weightGradient.gemm.IsInt16 || slices.ContainsFunc(d.newBackwardPhases(), integer))
+	integer := func(c Correlation) bool { return c.gemmKernels.IsInt16 }
+	return d.mixedPrecision && (integer(d.forward) || d.weightGradientPass.gemmKernels.IsInt16 || slices.ContainsFunc(d.newBackwardDataPhases(), integer))
 }
 
 func (d *Plan) Pack(p *threads.Pool, w []float32, backward bool) {
-	if d.forwardBands != nil {
-		d.forwardBands.Pack(w)
+	if d.bandedForwardConv != nil {
+		d.bandedForwardConv.Pack(w)
 	} else {
 		d.forward.Pack(p, w)
 	}
 	if !backward {
 		return
 	}
-	if d.backwardBands != nil {
-		d.backwardBands.Pack(w)
+	if d.bandedBackwardDataConv != nil {
+		d.bandedBackwardDataConv.Pack(w)
 		return
 	}
-	if d.backwardPhases == nil {
-		d.backwardPhases = d.newBackwardPhases()
+	if d.backwardDataPhases == nil {
+		d.backwardDataPhases = d.newBackwardDataPhases()
 	}
-	for i := range d.backwardPhases {
-		d.backwardPhases[i].Pack(p, w)
+	for i := range d.backwardDataPhases {
+		d.backwardDataPhases[i].Pack(p, w)
 	}
 }
 
-func (d *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	if d.forwardBands != nil {
-		d.forwardBands.Run(p, examples, x, e, y)
+func (d *Plan) Forward(p *threads.Pool, examples int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput) {
+	if d.bandedForwardConv != nil {
+		d.bandedForwardConv.Run(p, examples, x, e, y)
 	} else {
 		d.forward.Run(p, examples, x, e, y)
 	}
 }
 
-func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
-	g, e := &d.weightGradient, tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}
+func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, accumulate bool) {
+	g, e := &d.weightGradientPass, tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}
 	if gw != nil {
-		g.prepareCall(weightGradientCall{pool: p, x: x, gy: gy, cuts: cuts, gw: gw, gb: gb})
+		g.prepareCall(weightGradientCall{pool: p, x: x, gy: gy, microBatchBounds: cuts, gw: gw, gb: gb})
 	}
-	if gw != nil && gx.V != nil && g.canFuseBackwardData(d.backwardPhases) {
-		c := &d.backwardPhases[0]
-		g.call.fusedBackwardData, c.call = c, correlationCall{out: gx, Epilogue: e}
-		gx.ReportSamplesWritten()
+	if gw != nil && gx.V != nil && g.canFuseBackwardData(d.backwardDataPhases) {
+		c := &d.backwardDataPhases[0]
+		g.currentCall.fusedBackwardData, c.currentCall = c, correlationCall{out: gx, Epilogue: e}
+		gx.ReportMeanSamplePixelsWritten()
 		g.run()
-		c.call = correlationCall{}
+		c.currentCall = correlationCall{}
 		return
 	}
 	// gy is computed lazily and would be read more than once, so compute
 	// and store it once.
-	if gx.V != nil && gy.Materialiser != nil && (gw != nil || len(d.backwardPhases) > 1) {
-		gy = strips.Input{Maps: gy.Materialiser.Materialise(p)}
+	if gx.V != nil && gy.Materialiser != nil && (gw != nil || len(d.backwardDataPhases) > 1) {
+		gy = strips.ConvInput{Maps: gy.Materialiser.Materialise(p)}
 	}
 	if gw != nil {
-		g.call.gy = gy
+		g.currentCall.gy = gy
 		g.run()
 	}
 	if gx.V != nil {
@@ -171,51 +171,51 @@ func (d *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts 
 	}
 }
 
-func (d *Plan) backwardData(p *threads.Pool, examples int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
-	if d.backwardBands != nil {
-		d.backwardBands.Run(p, examples, gy, e, gx)
+func (d *Plan) backwardData(p *threads.Pool, examples int, gy strips.ConvInput, e tensor.Epilogue, gx strips.ConvOutput) {
+	if d.bandedBackwardDataConv != nil {
+		d.bandedBackwardDataConv.Run(p, examples, gy, e, gx)
 		return
 	}
-	if reached := len(d.backwardPhases) == min(d.shape.StrideH, d.shape.H)*min(d.shape.StrideW, d.shape.W); !reached && !e.Accumulate {
-		d.zeroFill = zeroFillJob{gx.Maps, d.shape.H * d.shape.W, d.shape.C}
-		p.Run(examples, &d.zeroFill)
-		d.zeroFill = zeroFillJob{}
+	if reached := len(d.backwardDataPhases) == min(d.shape.StrideH, d.shape.H)*min(d.shape.StrideW, d.shape.W); !reached && !e.Accumulate {
+		d.inputGradZeroFillJob = zeroFillJob{gx.Maps, d.shape.H * d.shape.W, d.shape.C}
+		p.Run(examples, &d.inputGradZeroFillJob)
+		d.inputGradZeroFillJob = zeroFillJob{}
 	}
-	d.backwardPhases.run(p, examples, gy, e, gx)
+	d.backwardDataPhases.run(p, examples, gy, e, gx)
 }
 
 func (*Plan) SupportsStripFusion() bool { return true }
 func (d *Plan) CanFuseEpilogue(e tensor.Epilogue) bool {
-	return d.forwardBands == nil || e.Residual.V == nil
+	return d.bandedForwardConv == nil || e.Residual.V == nil
 }
 func (d *Plan) PrepareForInference() { d.forward.preferSparsePanelWidth() }
 
 func (d *Plan) ShareWeights(from any) {
 	packed := from.(*Plan)
 	d.forward.ShareWeights(&packed.forward)
-	if d.forwardBands != nil {
-		d.forwardBands.ShareWeights(packed.forwardBands)
+	if d.bandedForwardConv != nil {
+		d.bandedForwardConv.ShareWeights(packed.bandedForwardConv)
 	}
-	if d.backwardBands != nil {
-		d.backwardBands.ShareWeights(packed.backwardBands)
+	if d.bandedBackwardDataConv != nil {
+		d.bandedBackwardDataConv.ShareWeights(packed.bandedBackwardDataConv)
 	}
-	if d.backwardPhases == nil && packed.backwardPhases != nil {
-		d.backwardPhases = d.newBackwardPhases()
+	if d.backwardDataPhases == nil && packed.backwardDataPhases != nil {
+		d.backwardDataPhases = d.newBackwardDataPhases()
 	}
-	for i := range packed.backwardPhases {
-		d.backwardPhases[i].ShareWeights(&packed.backwardPhases[i])
+	for i := range packed.backwardDataPhases {
+		d.backwardDataPhases[i].ShareWeights(&packed.backwardDataPhases[i])
 	}
 }
 
 func (d *Plan) MultiplyAddsPerExample() (int, int, int) { return d.shape.MultiplyAddsPerExample() }
 
 func (d *Plan) MemoryBytes([]int) int {
-	forward, backward := d.forward.PackedWeightFloats(), d.backwardWeightFloats()
-	if d.forwardBands != nil {
-		forward = d.forwardBands.PackedWeightFloats()
+	forward, backward := d.forward.PackedWeightFloats(), d.backwardDataPackedWeightFloats()
+	if d.bandedForwardConv != nil {
+		forward = d.bandedForwardConv.PackedWeightFloats()
 	}
-	if d.backwardBands != nil {
-		backward = d.backwardBands.PackedWeightFloats()
+	if d.bandedBackwardDataConv != nil {
+		backward = d.bandedBackwardDataConv.PackedWeightFloats()
 	}
 	return 4 * (forward + backward)
 }
@@ -236,16 +236,16 @@ func (j *zeroFillJob) Do(_ *threads.Thread, task int) {
 // A threadState holds one thread's micro-kernel arguments and its current block
 // of work. Only the thread that owns it uses it during a task.
 type threadState struct {
-	thread        *threads.Thread
-	tile          gemm.Tile
-	prefetchQueue gemm.PrefetchQueue
-	sparseArgs    gemm.SparseRows
-	maskScan      gemm.MaskScan
-	pixelBlock    pixelBlock
-	weightBlock   weightBlock
+	thread              *threads.Thread
+	microKernelArgs     gemm.Tile
+	prefetchQueue       gemm.PrefetchQueue
+	sparseArgs          gemm.SparseRows
+	nonZeroMaskArgs     gemm.MaskScan
+	pixelBlock          pixelBlock
+	weightGradientBlock weightGradientBlock
 	// depthwiseState holds the arguments of the depthwise kernels within a
 	// fused inverted residual block.
-	depthwiseState depthwise.FilterState
+	depthwiseState depthwise.ConvKernelState
 	// sawNonFiniteWeight is true if this thread has packed a weight that is
 	// infinite or NaN. Correlation.Pack reads and resets it.
 	sawNonFiniteWeight bool
@@ -262,7 +262,7 @@ func threadStateOf(th *threads.Thread) *threadState {
 // clearPointers zeroes the thread's micro-kernel arguments after a task, so
 // that they keep no pointers to the caller's feature maps.
 func (ts *threadState) clearPointers() {
-	ts.tile, ts.pixelBlock, ts.prefetchQueue, ts.sparseArgs, ts.maskScan = gemm.Tile{}, pixelBlock{}, gemm.PrefetchQueue{}, gemm.SparseRows{}, gemm.MaskScan{}
+	ts.microKernelArgs, ts.pixelBlock, ts.prefetchQueue, ts.sparseArgs, ts.nonZeroMaskArgs = gemm.Tile{}, pixelBlock{}, gemm.PrefetchQueue{}, gemm.SparseRows{}, gemm.MaskScan{}
 }
 
 // backwardDataPhases computes the input gradient of a convolution. It has one
@@ -270,14 +270,14 @@ func (ts *threadState) clearPointers() {
 // pixels with the same position modulo the stride.
 type backwardDataPhases []Correlation
 
-// newBackwardPhases creates the backward-data correlations of a strided
+// newBackwardDataPhases creates the backward-data correlations of a strided
 // convolution: one for each pair of a row phase and a column phase of the
 // stride.
-func (d *Plan) newBackwardPhases() backwardDataPhases {
-	all, worthSkipping := make(backwardDataPhases, 0, len(d.rowPhases)*len(d.columnPhases)), nonPaddingPercent(d.shape, true) <= maxNonPaddingPercent
-	for _, v := range d.rowPhases {
-		for _, h := range d.columnPhases {
-			c := d.newBackwardPhase(v, h)
+func (d *Plan) newBackwardDataPhases() backwardDataPhases {
+	all, worthSkipping := make(backwardDataPhases, 0, len(d.rowStridePhases)*len(d.columnStridePhases)), nonPaddingPercent(d.shape, true) <= maxNonPadPercentForSkipping
+	for _, v := range d.rowStridePhases {
+		for _, h := range d.columnStridePhases {
+			c := d.newBackwardDataPhase(v, h)
 			c.paddingWorthSkipping = worthSkipping
 			all = append(all, c)
 		}
@@ -285,17 +285,17 @@ func (d *Plan) newBackwardPhases() backwardDataPhases {
 	return all
 }
 
-// backwardWeightFloats returns the size of the packed weights of all
+// backwardDataPackedWeightFloats returns the size of the packed weights of all
 // backward-data stride phases, in floats. It does not allocate the phases,
 // because a large stride has millions of them. Row phases with equally many
 // kernel taps have the same size, which is computed only once.
-func (d *Plan) backwardWeightFloats() (floats int) {
+func (d *Plan) backwardDataPackedWeightFloats() (floats int) {
 	rowPhaseFloats := 0
-	for i, v := range d.rowPhases {
-		if i == 0 || v.NumTaps != d.rowPhases[i-1].NumTaps {
+	for i, v := range d.rowStridePhases {
+		if i == 0 || v.NumTaps != d.rowStridePhases[i-1].NumTaps {
 			rowPhaseFloats = 0
-			for _, h := range d.columnPhases {
-				c := d.newBackwardPhase(v, h)
+			for _, h := range d.columnStridePhases {
+				c := d.newBackwardDataPhase(v, h)
 				rowPhaseFloats += c.PackedWeightFloats()
 			}
 		}
@@ -304,17 +304,17 @@ func (d *Plan) backwardWeightFloats() (floats int) {
 	return floats
 }
 
-// newBackwardPhase returns the correlation that computes the input gradient for
+// newBackwardDataPhase returns the correlation that computes the input gradient for
 // one stride phase: the input pixels (ih, iw) with the same a = (ih+PadH) mod
 // StrideH and b = (iw+PadW) mod StrideW. Only the kernel rows a, a+StrideH, …
 // and the kernel columns b, b+StrideW, … reach these pixels. With these taps in
 // reverse order, the gradient is a correlation of stride 1 over gy. rowPhase
 // describes a, and columnPhase describes b.
-func (d *Plan) newBackwardPhase(rowPhase, columnPhase tensor.StridePhase) Correlation {
+func (d *Plan) newBackwardDataPhase(rowPhase, columnPhase tensor.BackwardDataStridePhase) Correlation {
 	s := &d.shape
 	c := Correlation{
 		inChannels: s.O, outChannels: s.C, kh: rowPhase.NumTaps, kw: columnPhase.NumTaps,
-		inH: s.OutH(), inW: s.OutW(), firstInputRow: rowPhase.FirstOutputPosition, firstInputColumn: columnPhase.FirstOutputPosition, strideH: 1, strideW: 1,
+		inH: s.OutH(), inW: s.OutW(), inputOriginRow: rowPhase.FirstOutputPosition, inputOriginColumn: columnPhase.FirstOutputPosition, strideH: 1, strideW: 1,
 		outH: rowPhase.NumInputPositions, outW: columnPhase.NumInputPositions, outGrid: stridedPixelGrid{s.H, s.W, rowPhase.FirstInputPosition, columnPhase.FirstInputPosition, s.StrideH, s.StrideW},
 		weightStrides: weightStrides{
 			rowPhase.LastTap*s.KW + columnPhase.LastTap, s.KH * s.KW, s.C * s.KH * s.KW, -s.StrideH * s.KW, -s.StrideW,
@@ -326,7 +326,7 @@ func (d *Plan) newBackwardPhase(rowPhase, columnPhase tensor.StridePhase) Correl
 
 // run computes the input gradient gx from the output gradient gy, for all
 // stride phases. If e.Accumulate is set, it adds the result to gx.
-func (ps *backwardDataPhases) run(p *threads.Pool, examples int, gy strips.Input, e tensor.Epilogue, gx strips.Sink) {
+func (ps *backwardDataPhases) run(p *threads.Pool, examples int, gy strips.ConvInput, e tensor.Epilogue, gx strips.ConvOutput) {
 	list := *ps
 	if examples == 0 || !list.canFusePhases() {
 		for i := range list {
@@ -336,14 +336,14 @@ func (ps *backwardDataPhases) run(p *threads.Pool, examples int, gy strips.Input
 	}
 	for i := range list {
 		c := &list[i]
-		c.call = correlationCall{in: gy, out: gx, Epilogue: e}
+		c.currentCall = correlationCall{in: gy, out: gx, Epilogue: e}
 		c.partitionWork(p, examples, len(list))
-		c.call.pixelBlocks, c.call.blockTaskPartition = list[0].call.pixelBlocks, list[0].call.blockTaskPartition
+		c.currentCall.pixelBlockPartition, c.currentCall.blockTaskPartition = list[0].currentCall.pixelBlockPartition, list[0].currentCall.blockTaskPartition
 		p.Reserve(c.scratchFloats())
 	}
-	p.Run(list[0].call.blockTaskPartition.NumParts, ps)
+	p.Run(list[0].currentCall.blockTaskPartition.NumParts, ps)
 	for i := range list {
-		list[i].call = correlationCall{}
+		list[i].currentCall = correlationCall{}
 	}
 }
 
@@ -355,7 +355,7 @@ func (ps backwardDataPhases) canFusePhases() bool {
 	weights := 0
 	for i := range ps {
 		c := &ps[i]
-		if c.outH*c.outGrid.strideH != c.outGrid.mapH || c.outW*c.outGrid.strideW != c.outGrid.mapW {
+		if c.outH*c.outGrid.strideH != c.outGrid.fullMapHeight || c.outW*c.outGrid.strideW != c.outGrid.fullMapWidth {
 			return false
 		}
 		weights += len(c.packedWeights)
@@ -366,19 +366,19 @@ func (ps backwardDataPhases) canFusePhases() bool {
 // Do runs one thread pool task, which computes the input gradient of all stride
 // phases for a range of pixel blocks.
 func (ps *backwardDataPhases) Do(th *threads.Thread, task int) {
-	call := &(*ps)[0].call
+	call := &(*ps)[0].currentCall
 	ts := threadStateOf(th)
 	b := &ts.pixelBlock
 	for i, end := call.blockTaskPartition.PartStart(task), call.blockTaskPartition.PartStart(task+1); i < end; i++ {
 		low, high := (*ps)[0].blockPixelRange(i)
 		for j := range *ps {
 			c := &(*ps)[j]
-			c.prepareBlock(ts, low, high, th.Space(c.scratchFloats()))
+			c.preparePixelBlock(ts, low, high, th.Space(c.scratchFloats()))
 			if j == 0 && i+1 < end {
 				ps.prefetchBlock(b, i+1)
 			}
-			for o := 0; o < c.outChannels; o += c.gemm.TileWidth {
-				c.computePanel(b, o)
+			for o := 0; o < c.outChannels; o += c.gemmKernels.TileWidth {
+				c.computeOutChannelPanel(b, o)
 			}
 		}
 		call.out.ReportFinishedStrip(ts.thread, ps.outputStrip(i))
@@ -401,9 +401,9 @@ func (ps backwardDataPhases) outputStrip(block int) strips.Strip {
 func (ps backwardDataPhases) prefetchBlock(b *pixelBlock, nextBlock int) {
 	c, iterations := &ps[0], 0
 	for j := range ps {
-		iterations += ps[j].panelPrefetchIterations(b)
+		iterations += ps[j].numPanelPrefetchIterations(b)
 	}
-	iterations *= split.EvenPartition(c.outChannels, c.gemm.TileWidth).NumParts
+	iterations *= split.EvenPartition(c.outChannels, c.gemmKernels.TileWidth).NumParts
 	c.prefetchBlock(b, nextBlock, iterations)
-	b.prefetchQueue.ScheduleStrip(b.tile, 1, c.call.out.Maps, c.call.out.ListenerOperand, ps.outputStrip(nextBlock), iterations)
+	b.prefetchQueue.ScheduleStrip(b.microKernelArgs, 1, c.currentCall.out.Maps, c.currentCall.out.ListenerMapsToPrefetch, ps.outputStrip(nextBlock), iterations)
 }

@@ -15,22 +15,22 @@ import (
 type invertedResidualTask struct {
 	*invertedResidualJob
 	threadState *threadState
-	// groupFirstChannel and groupChannels are the first index and the number of
+	// firstTaskChannel and numTaskChannels are the first index and the number of
 	// the expanded channels that this task computes.
-	groupFirstChannel, groupChannels int
-	// blockFirstChannel and blockChannels are the first index and the number of
+	firstTaskChannel, numTaskChannels int
+	// channelBlockOffset and numBlockChannels are the first index and the number of
 	// the channels that the task is processing at the moment. The index counts
-	// from groupFirstChannel.
-	blockFirstChannel, blockChannels int
+	// from firstTaskChannel.
+	channelBlockOffset, numBlockChannels int
 
 	// expansionInput is the input from which the current strip's rows are
 	// expanded: the block's input x itself, or a padded or quantised copy of
 	// it.
 	expansionInput tensor.Maps
 	// firstExpandedRow is the row of the expansion's output whose inputs begin
-	// at expansionInput. inputWidth is the number of pixels in each row of
+	// at expansionInput. expansionInputWidth is the number of pixels in each row of
 	// expansionInput.
-	firstExpandedRow, inputWidth int
+	firstExpandedRow, expansionInputWidth int
 	// strideH and strideW are the expansion convolution's strides within
 	// expansionInput. They are 1 for a quantised copy, which has one patch for
 	// each output pixel.
@@ -38,7 +38,7 @@ type invertedResidualTask struct {
 
 	paddedInput, sparseScratch, quantisedInput []float32
 	expandedRows                               depthwise.RowRing
-	depthwiseStrip                             tensor.Maps
+	depthwiseOutputStrip                       tensor.Maps
 }
 
 func (j *invertedResidualJob) Do(th *threads.Thread, task int) {
@@ -47,22 +47,22 @@ func (j *invertedResidualJob) Do(th *threads.Thread, task int) {
 		v, scratch = scratch[:n], scratch[n:]
 		return v
 	}
-	t := invertedResidualTask{invertedResidualJob: j, threadState: ts, expandedRows: j.ringLayout}
+	t := invertedResidualTask{invertedResidualJob: j, threadState: ts, expandedRows: j.expandedRowRingLayout}
 	ts.depthwiseState.AttachPrefetchQueue(th)
-	ts.depthwiseState.RowOffsets, scratch = depthwise.AllocOffsetTable(scratch, j.inputRowsPerStep())
+	ts.depthwiseState.InputRowOffsets, scratch = depthwise.AllocOffsetTable(scratch, j.inputRowsPerDepthwiseCall())
 	// Without an expansion, nothing writes the ring's padding channels.
 	// Clear them, because stale subnormal numbers in these SIMD lanes would
 	// slow the arithmetic down.
-	if j.expansion == nil && j.paddedChannels > j.depthwiseStage.C {
-		clear(scratch[:j.ringLayout.BufferFloats()])
+	if j.expansion == nil && j.paddedDepthwiseChannels > j.depthwiseStage.C {
+		clear(scratch[:j.expandedRowRingLayout.BufferFloats()])
 	}
 	scratch = t.expandedRows.InitFromScratch(scratch)
-	t.depthwiseStrip = tensor.Maps{V: take(j.stripFloats()), Pitch: j.groupPitch}
-	ts.pixelBlock.tile, t.paddedInput = &ts.tile, take(j.paddedInputFloats())
+	t.depthwiseOutputStrip = tensor.Maps{V: take(j.depthwiseOutputStripFloats()), Pitch: j.expandedPixelStride}
+	ts.pixelBlock.microKernelArgs, t.paddedInput = &ts.microKernelArgs, take(j.paddedInputFloats())
 	t.quantisedInput, t.sparseScratch = take(j.quantisedInputFloats()), take(j.sparseScratchFloats())
-	first, panels := j.channelGroups.Part(task / j.rowPartition.NumParts)
-	t.groupFirstChannel = first * j.panelChannels
-	t.groupChannels = min(panels*j.panelChannels, j.paddedChannels-t.groupFirstChannel)
+	first, panels := j.channelTaskPartition.Part(task / j.rowPartition.NumParts)
+	t.firstTaskChannel = first * j.panelChannels
+	t.numTaskChannels = min(panels*j.panelChannels, j.paddedDepthwiseChannels-t.firstTaskChannel)
 	height := j.depthwiseStage.OutH()
 	for row, end := j.rowPartition.PartStart(task%j.rowPartition.NumParts), j.rowPartition.PartStart(task%j.rowPartition.NumParts+1); row < end; {
 		n := min(end-row, height-row%height)
@@ -70,7 +70,7 @@ func (j *invertedResidualJob) Do(th *threads.Thread, task int) {
 		row += n
 	}
 	ts.clearPointers()
-	ts.depthwiseState = depthwise.FilterState{}
+	ts.depthwiseState = depthwise.ConvKernelState{}
 }
 
 // computeOutputRows runs the fused expansion, depthwise convolution and
@@ -81,14 +81,14 @@ func (t *invertedResidualTask) computeOutputRows(example, low, high int) {
 	for row := low; row < high; row += t.rowsPerStrip {
 		rows, pixel := min(t.rowsPerStrip, high-row), (example*height+row)*width
 		t.threadState.pixelBlock.weightsUncached = row == low
-		out := t.depthwiseStrip
+		out := t.depthwiseOutputStrip
 		if t.depthwiseOutput.V != nil {
-			out = t.depthwiseOutput.FromPixel(pixel).ChannelWindow(t.groupFirstChannel)
+			out = t.depthwiseOutput.FromPixel(pixel).ChannelWindow(t.firstTaskChannel)
 		}
 		end := t.expandedRowEnd(row + rows)
 		t.prepareExpansionInput(example, next, end)
-		for t.blockFirstChannel = 0; t.blockFirstChannel < t.groupChannels; t.blockFirstChannel += t.channelBlockSize {
-			t.blockChannels = min(t.channelBlockSize, t.groupChannels-t.blockFirstChannel)
+		for t.channelBlockOffset = 0; t.channelBlockOffset < t.numTaskChannels; t.channelBlockOffset += t.channelBlockSize {
+			t.numBlockChannels = min(t.channelBlockSize, t.numTaskChannels-t.channelBlockOffset)
 			t.expandAndConvolveStrip(row, row+rows, next, out)
 		}
 		next = end
@@ -99,7 +99,7 @@ func (t *invertedResidualTask) computeOutputRows(example, low, high int) {
 			// The channels of y are not a multiple of 16, so whole vectors cannot
 			// be stored there. Copy the valid channels from the strip buffer.
 		default:
-			elementwise.CopyMapsOnThread(t.threadState.thread, rows*width, min(t.groupChannels, s.C-t.groupFirstChannel), t.depthwiseStrip, t.y.FromPixel(pixel).ChannelWindow(t.groupFirstChannel))
+			elementwise.CopyMapsOnThread(t.threadState.thread, rows*width, min(t.numTaskChannels, s.C-t.firstTaskChannel), t.depthwiseOutputStrip, t.y.FromPixel(pixel).ChannelWindow(t.firstTaskChannel))
 		}
 	}
 }
@@ -116,8 +116,8 @@ func (t *invertedResidualTask) expandedRowEnd(outputRowEnd int) int {
 // as needed. The expanded rows before nextExpandedRow are already in the ring
 // buffer.
 func (t *invertedResidualTask) expandAndConvolveStrip(firstRow, endRow, nextExpandedRow int, out tensor.Maps) {
-	for row := firstRow; row < endRow; row += t.rowsPerStep {
-		last := min(row+t.rowsPerStep, endRow)
+	for row := firstRow; row < endRow; row += t.outputRowsPerDepthwiseCall {
+		last := min(row+t.outputRowsPerDepthwiseCall, endRow)
 		if end := t.expandedRowEnd(last); nextExpandedRow < end {
 			t.computeExpansionRows(nextExpandedRow, end)
 			nextExpandedRow = end
@@ -136,52 +136,52 @@ func (t *invertedResidualTask) prepareExpansionInput(example, firstRow, endRow i
 	case firstRow == endRow:
 		return
 	case len(t.paddedInput) == 0:
-		t.expansionInput, t.inputWidth = t.x.FromPixel((example*s.H+firstRow)*s.W), s.W
+		t.expansionInput, t.expansionInputWidth = t.x.FromPixel((example*s.H+firstRow)*s.W), s.W
 	default:
-		t.expansionInput, t.inputWidth = tensor.Maps{V: t.paddedInput, Pitch: c.inChannels}, c.paddedInputWidth()
-		c.copyPaddedRows(t.threadState, t.paddedInput[:c.inputRowCount(endRow-firstRow)*t.inputWidth*c.inChannels], &strips.Input{Maps: t.x}, example, c.firstInputRow+firstRow*c.strideH)
+		t.expansionInput, t.expansionInputWidth = tensor.Maps{V: t.paddedInput, Pitch: c.inChannels}, c.paddedInputWidth()
+		c.copyPaddedRows(t.threadState, t.paddedInput[:c.inputRowCount(endRow-firstRow)*t.expansionInputWidth*c.inChannels], &strips.ConvInput{Maps: t.x}, example, c.inputOriginRow+firstRow*c.strideH)
 	}
 	if c == nil {
 		return
 	}
 	t.strideH, t.strideW = c.strideH, c.strideW
-	if c.gemm.IsInt16 {
+	if c.gemmKernels.IsInt16 {
 		quantised := tensor.Maps{V: t.quantisedInput, Pitch: integer.QuantisedRowStride(c.reductionLength())}
 		for h := range endRow - firstRow {
-			integer.QuantiseRows(t.threadState.thread, quantised.FromPixel(h*s.W).V, c.inputPatchMatrix(t.expansionInput.Address(h*c.strideH*t.inputWidth, 0), s.W, t.expansionInput.Pitch*c.strideW, t.expansionInput.Pitch*t.inputWidth))
+			integer.QuantiseRows(t.threadState.thread, quantised.FromPixel(h*s.W).V, c.inputPatchMatrix(t.expansionInput.Address(h*c.strideH*t.expansionInputWidth, 0), s.W, t.expansionInput.Pitch*c.strideW, t.expansionInput.Pitch*t.expansionInputWidth))
 		}
-		t.expansionInput, t.inputWidth, t.strideH, t.strideW = quantised, s.W, 1, 1
+		t.expansionInput, t.expansionInputWidth, t.strideH, t.strideW = quantised, s.W, 1, 1
 	}
 }
 
 // expandedRow returns row h of the expanded feature maps in the ring buffer,
 // for the current block of channels and without the zero padding.
 func (t *invertedResidualTask) expandedRow(h int) tensor.Maps {
-	return t.expandedRows.Row(h).ChannelWindow(t.blockFirstChannel)
+	return t.expandedRows.Row(h).ChannelWindow(t.channelBlockOffset)
 }
 
 // computeExpansionRows writes the rows [low, high) of the expansion convolution
 // to the ring buffer, for the current block of channels. If the inverted
 // residual block has no expansion, it copies the input rows.
 func (t *invertedResidualTask) computeExpansionRows(low, high int) {
-	c, b, s, first := t.expansion, &t.threadState.pixelBlock, &t.depthwiseStage, t.groupFirstChannel+t.blockFirstChannel
+	c, b, s, first := t.expansion, &t.threadState.pixelBlock, &t.depthwiseStage, t.firstTaskChannel+t.channelBlockOffset
 	if c == nil {
-		present := min(t.blockChannels, s.C-first)
+		present := min(t.numBlockChannels, s.C-first)
 		for h := low; h < high; h++ {
 			elementwise.CopyMapsOnThread(t.threadState.thread, s.W, present, t.expansionInput.FromPixel((h-t.firstExpandedRow)*s.W).ChannelWindow(first), t.expandedRow(h))
 		}
 		return
 	}
 	b.rows, b.rowTiling, b.firstOutChannel = b.rowStorage[:0], t.expansionTiling, first
-	b.inPixelBytes, b.inRowBytes, b.outPixelBytes = 4*t.expansionInput.Pitch*t.strideW, 4*t.expansionInput.Pitch*t.inputWidth, 4*t.groupPitch
+	b.inPixelStrideBytes, b.inRowStrideBytes, b.outPixelStrideBytes = 4*t.expansionInput.Pitch*t.strideW, 4*t.expansionInput.Pitch*t.expansionInputWidth, 4*t.expandedPixelStride
 	for h := low; h < high; h++ {
-		b.rows = append(b.rows, pixelRow{input: t.expansionInput.Address((h-t.firstExpandedRow)*t.strideH*t.inputWidth, 0), output: t.expandedRow(h).Address(0, 0)})
+		b.rows = append(b.rows, outputRowPointers{input: t.expansionInput.Address((h-t.firstExpandedRow)*t.strideH*t.expansionInputWidth, 0), output: t.expandedRow(h).Address(0, 0)})
 	}
-	for o := first; o < first+t.blockChannels; o += c.gemm.TileWidth {
-		c.computePanel(b, o)
+	for o := first; o < first+t.numBlockChannels; o += c.gemmKernels.TileWidth {
+		c.computeOutChannelPanel(b, o)
 	}
 	for h := low; h < high; h++ {
-		t.applyUnfusedActivation(t.threadState, t.stages[0].Activation, t.expandedRow(h), s.W, t.blockChannels)
+		t.applyUnfusedActivation(t.threadState, t.stages[0].Activation, t.expandedRow(h), s.W, t.numBlockChannels)
 	}
 }
 
@@ -190,29 +190,29 @@ func (t *invertedResidualTask) computeExpansionRows(low, high int) {
 // at the first channel of the task's channel group.
 func (t *invertedResidualTask) computeDepthwiseRows(firstRow, numRows int, out tensor.Maps) {
 	f := &t.threadState.depthwiseState
-	rows := t.depthwisePass.PrepareRows(f, &t.depthwisePass.Phases[0], &t.expandedRows, firstRow, numRows, out)
-	t.depthwisePass.ConvolveRows(f, &rows, &t.depthwiseEpilogue, t.groupFirstChannel+t.blockFirstChannel, t.blockFirstChannel, t.blockChannels)
-	t.applyUnfusedActivation(t.threadState, t.depthwiseStage.Activation, out.ChannelWindow(t.blockFirstChannel), numRows*t.depthwisePass.OutGeometry.Width, t.blockChannels)
+	rows := t.depthwisePass.PrepareInputRowOffsets(f, &t.depthwisePass.StridePhases[0], &t.expandedRows, firstRow, numRows, out)
+	t.depthwisePass.ConvolveRows(f, &rows, &t.depthwiseEpilogue, t.firstTaskChannel+t.channelBlockOffset, t.channelBlockOffset, t.numBlockChannels)
+	t.applyUnfusedActivation(t.threadState, t.depthwiseStage.Activation, out.ChannelWindow(t.channelBlockOffset), numRows*t.depthwisePass.OutGeometry.Width, t.numBlockChannels)
 }
 
 // projectStrip applies the 1×1 projection to the task's strip of depthwise
 // outputs. It writes the given number of pixels of the block's output y,
 // beginning at firstPixel.
 func (t *invertedResidualTask) projectStrip(firstPixel, pixels int) {
-	c, b := &t.boundProjection, &t.threadState.pixelBlock
-	b.rows = append(b.rowStorage[:0], c.call.newPixelRow(t.depthwiseStrip.Address(0, 0), firstPixel))
-	b.rowTiling, b.firstOutChannel = split.NewTiling(pixels, c.gemm.TileHeight), 0
-	b.inPixelBytes, b.outPixelBytes, b.residualPixelBytes = 4*t.groupPitch, 4*c.call.out.Pitch, 4*c.call.Residual.Pitch
-	if c.canSkipZeros && c.gemm.ShouldSkipZeros(t.threadState.thread, &strips.Input{Maps: t.depthwiseStrip}, pixels, c.inChannels) {
+	c, b := &t.projectionForCall, &t.threadState.pixelBlock
+	b.rows = append(b.rowStorage[:0], c.currentCall.newOutputRowPointers(t.depthwiseOutputStrip.Address(0, 0), firstPixel))
+	b.rowTiling, b.firstOutChannel = split.NewLongTilesFirstTiling(pixels, c.gemmKernels.TileHeight), 0
+	b.inPixelStrideBytes, b.outPixelStrideBytes, b.residualPixelStrideBytes = 4*t.expandedPixelStride, 4*c.currentCall.out.Pitch, 4*c.currentCall.Residual.Pitch
+	if c.canSkipZeroInputs && c.gemmKernels.ShouldSkipZeros(t.threadState.thread, &strips.ConvInput{Maps: t.depthwiseOutputStrip}, pixels, c.inChannels) {
 		c.computeNonZeroMask(t.threadState, t.sparseScratch)
-		spans := c.gemm.SparsePanelGroups(c.outChannels)
+		spans := c.gemmKernels.GroupPanelsIntoSparseTiles(c.outChannels)
 		for i := range spans.NumParts {
 			c.computeSparsePanelGroup(t.threadState, spans, i)
 		}
 		return
 	}
 	c.quantiseInputs(t.threadState, t.quantisedInput)
-	for o := 0; o < c.outChannels; o += c.gemm.TileWidth {
-		c.computePanel(b, o)
+	for o := 0; o < c.outChannels; o += c.gemmKernels.TileWidth {
+		c.computeOutChannelPanel(b, o)
 	}
 }

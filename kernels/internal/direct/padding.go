@@ -17,14 +17,14 @@ import (
 // non-finite factors and sums of −0, so the results stay bit-identical.
 
 const (
-	// maxNonPaddingPercent is the highest percentage of products inside the image
+	// maxNonPadPercentForSkipping is the highest percentage of products inside the image
 	// at which the forward pass and backward-data skip the zero padding. With less
 	// padding than that, skipping saves no time.
-	maxNonPaddingPercent = 96
-	// maxWeightGradientNonPaddingPercent is the highest percentage of products
+	maxNonPadPercentForSkipping = 96
+	// maxNonPadPercentForWeightGradSkip is the highest percentage of products
 	// inside the image at which backward-weights skips the zero padding. It is lower
-	// than maxNonPaddingPercent, because that pass must also check its results.
-	maxWeightGradientNonPaddingPercent = 90
+	// than maxNonPadPercentForSkipping, because that pass must also check its results.
+	maxNonPadPercentForWeightGradSkip = 90
 )
 
 // nonPaddingPercent returns the percentage of kernel rows, over all output
@@ -46,10 +46,10 @@ func nonPaddingPercent(s tensor.Conv, backward bool) int {
 	return 100 * inside / (s.OutH() * s.KH)
 }
 
-// computedProductsPercent estimates the percentage of its products that the
+// unskippedProductsPercent estimates the percentage of its products that the
 // forward or backward-data pass computes when it skips the zero padding. A K
 // block that spans several kernel rows skips only the padding above the image.
-func computedProductsPercent(s tensor.Conv, backward bool) int {
+func unskippedProductsPercent(s tensor.Conv, backward bool) int {
 	run := s.KW * s.C
 	if backward {
 		run = s.KW * s.O / s.StrideW
@@ -65,30 +65,30 @@ func computedProductsPercent(s tensor.Conv, backward bool) int {
 // bytes of input to skip. weights points to the K block's packed weights.
 // Leading zero products leave an FMA chain at +0, so omitting them changes no
 // bits. A K block that lies wholly in the padding is reduced to one product.
-func (c *Correlation) skipPaddingRows(b *pixelBlock, row *pixelRow, k split.KBlock, weights unsafe.Pointer) int {
-	t, above := b.tile, max(row.paddingRowsAbove-k.FirstKernelRow, 0)
-	if above >= k.NumKernelRows || k.FirstKernelRow >= c.kh-row.paddingRowsBelow {
+func (c *Correlation) skipPaddingRows(b *pixelBlock, row *outputRowPointers, k split.ConvKBlock, weights unsafe.Pointer) int {
+	t, above := b.microKernelArgs, max(row.kernelRowsInTopPadding-k.FirstKernelRow, 0)
+	if above >= k.NumKernelRows || k.FirstKernelRow >= c.kh-row.kernelRowsInBottomPadding {
 		t.B, t.KPerSegment, t.NumKSegments = weights, 1, 1
 		return 0
 	}
 	t.B, t.KPerSegment, t.NumKSegments = unsafe.Add(weights, above*k.ProductsPerRow*int(t.BKStride)), uintptr(k.ProductsPerRow), uintptr(k.NumKernelRows-above)
-	return above * b.inRowBytes
+	return above * b.inRowStrideBytes
 }
 
 // shouldSkipPadding reports whether the current weight gradient call should
 // skip the products with the zero padding. Each output row must keep at least
 // one kernel row inside the image, so that an infinite output gradient still
 // shows in the results.
-func (g *weightGradient) shouldSkipPadding() bool {
-	s, cuts := &g.shape, g.call.cuts
-	worthChecking := cuts[len(cuts)-1]*s.OutH()*s.OutW()*(100-g.nonPaddingPercent) >= 100*gradientCheckCostProducts
-	return g.nonPaddingPercent <= maxWeightGradientNonPaddingPercent && worthChecking && s.PadH < s.KH && !g.call.skipsZeros && !g.gemm.IsInt16
+func (g *weightGradientPass) shouldSkipPadding() bool {
+	s, cuts := &g.shape, g.currentCall.microBatchBounds
+	worthChecking := cuts[len(cuts)-1]*s.OutH()*s.OutW()*(100-g.nonPaddingPercent) >= 100*gradientCheckCostInFMAs
+	return g.nonPaddingPercent <= maxNonPadPercentForWeightGradSkip && worthChecking && s.PadH < s.KH && !g.currentCall.skipsZeroInputs && !g.gemmKernels.IsInt16
 }
 
-// gradientCheckCostProducts is the cost of checking one weight gradient for −0,
+// gradientCheckCostInFMAs is the cost of checking one weight gradient for −0,
 // infinity and NaN, in multiply-adds. Skipping the padding must save at least
 // this many multiply-adds for each weight.
-const gradientCheckCostProducts = 48
+const gradientCheckCostInFMAs = 48
 
 // hasNegativeZeroOrNonFinite reports whether a weight gradient is −0, infinite
 // or NaN. Only then could the skipped products with the zero padding have
@@ -102,17 +102,17 @@ func hasNegativeZeroOrNonFinite(gw []float32) bool {
 	})
 }
 
-// A rowRange is count consecutive output rows, beginning with row first. It
+// A outputRowRange is count consecutive output rows, beginning with row first. It
 // applies to each example of a K block of pixels.
-type rowRange struct{ first, count int }
+type outputRowRange struct{ first, count int }
 
 // nonPaddingOutputRows returns the output rows of a K block for which the given
 // kernel row lies inside the image, but always at least one row. It returns all
 // rows if the call does not skip the padding.
-func (g *weightGradient) nonPaddingOutputRows(kBlock split.PixelKBlock, kernelRow int) rowRange {
+func (g *weightGradientPass) nonPaddingOutputRows(kBlock split.WeightGradKBlock, kernelRow int) outputRowRange {
 	s := &g.shape
-	rows := rowRange{0, min(kBlock.NumImageRows, s.OutH())}
-	if !g.call.skipsPadding {
+	rows := outputRowRange{0, min(kBlock.NumImageRows, s.OutH())}
+	if !g.currentCall.skipsPadding {
 		return rows
 	}
 	top := kBlock.FirstPixel/s.OutW()%s.OutH()*s.StrideH + kernelRow - s.PadH
@@ -126,15 +126,15 @@ func (g *weightGradient) nonPaddingOutputRows(kBlock split.PixelKBlock, kernelRo
 	return rows
 }
 
-// loadClippedGradientPanel packs a panel of output gradients that omits the
-// rows whose inputs are zero padding: it takes only the rows b.clippedRows of
+// packNonPaddingGyRows packs a panel of output gradients that omits the
+// rows whose inputs are zero padding: it takes only the rows b.nonPaddingOutputRows of
 // each example of the K block. It returns the panel's address, and the stride
 // between pixels in bytes.
-func (g *weightGradient) loadClippedGradientPanel(b *weightBlock, kBlock split.PixelKBlock, firstOutput, width int) (unsafe.Pointer, uintptr) {
-	pixels, to := b.clippedRows.count*kBlock.PixelsPerRow, tensor.Maps{V: b.gyBuffer, Pitch: width}
-	strip := strips.Strip{FirstPixel: kBlock.FirstPixel + b.clippedRows.first*kBlock.PixelsPerRow, NumPixels: pixels, FirstChannel: b.firstOutChannel + firstOutput, NumChannels: min(width, b.outChannels-firstOutput)}
-	for example := range kBlock.NumImageRows / b.clippedRows.count {
-		g.call.gy.LoadStrip(b.threadState.thread, to.FromPixel(example*pixels), strip)
+func (g *weightGradientPass) packNonPaddingGyRows(b *weightGradientBlock, kBlock split.WeightGradKBlock, panelFirstChannel, width int) (unsafe.Pointer, uintptr) {
+	pixels, to := b.nonPaddingOutputRows.count*kBlock.PixelsPerRow, tensor.Maps{V: b.gyBuffer, Pitch: width}
+	strip := strips.Strip{FirstPixel: kBlock.FirstPixel + b.nonPaddingOutputRows.first*kBlock.PixelsPerRow, NumPixels: pixels, FirstChannel: b.firstOutChannel + panelFirstChannel, NumChannels: min(width, b.numOutChannels-panelFirstChannel)}
+	for example := range kBlock.NumImageRows / b.nonPaddingOutputRows.count {
+		g.currentCall.gy.LoadStrip(b.threadState.thread, to.FromPixel(example*pixels), strip)
 		strip.FirstPixel += g.shape.OutH() * kBlock.PixelsPerRow
 	}
 	b.bufferedGyStrip = strips.Strip{}

@@ -52,19 +52,19 @@ func ReLUBackward(y, gy float32) float32 {
 
 func SigmoidForward(x, _ float32) float32 {
 	v := -x
-	if sigmoidMinArg > v {
-		v = sigmoidMinArg
+	if sigmoidExpMinArg > v {
+		v = sigmoidExpMinArg
 	}
-	if sigmoidMaxArg < v {
-		v = sigmoidMaxArg
+	if sigmoidExpMaxArg < v {
+		v = sigmoidExpMaxArg
 	}
-	scale, p := ExpParts(v)
+	scale, p := ExpAsPowerOfTwoAndExpm1(v)
 	return 1 / isa.FMA(1+p, scale, 1)
 }
 
-// The sigmoid clamps −x to [sigmoidMinArg, sigmoidMaxArg], the domain of ExpParts. Outside of this range,
+// The sigmoid clamps −x to [sigmoidExpMinArg, sigmoidExpMaxArg], the domain of ExpAsPowerOfTwoAndExpm1. Outside of this range,
 // the sigmoid rounds to 1 or 0 anyway.
-const sigmoidMinArg, sigmoidMaxArg = -87, 89
+const sigmoidExpMinArg, sigmoidExpMaxArg = -87, 89
 
 func SigmoidBackward(y, gy float32) float32 { return gy * float32(y*(1-y)) }
 
@@ -73,7 +73,7 @@ func TanhForward(x, _ float32) float32 {
 	if tanhMinArg > a {
 		a = tanhMinArg
 	}
-	scale, p := ExpParts(a + a)
+	scale, p := ExpAsPowerOfTwoAndExpm1(a + a)
 	e := isa.FMA(scale, p, scale-1)
 	return math.Float32frombits(math.Float32bits(e/(2+e))&^float32SignBit | math.Float32bits(x)&float32SignBit)
 }
@@ -103,7 +103,7 @@ const float32SignBit = 1 << 31
 
 func Abs(x float32) float32 { return math.Float32frombits(math.Float32bits(x) &^ float32SignBit) }
 
-// The constants of the exponential function, ExpParts. ln2High is the float32 nearest to ln 2, and
+// The constants of the exponential function, ExpAsPowerOfTwoAndExpm1. ln2High is the float32 nearest to ln 2, and
 // ln2Low is the remainder. Adding expRoundingBias to a small number leaves the nearest integer plus 127
 // in the low bits. expCoeff2 to expCoeff6 are the coefficients of a polynomial for (eʳ − 1 − r)/r². They
 // minimise the greatest error of eʳ−1 relative to r for |r| ≤ ln 2/2 (Remez). That error is 0.24 ulp of
@@ -121,11 +121,11 @@ const (
 	expCoeff6 = 0x1.6cd79p-10
 )
 
-// ExpParts returns scale and p with exp(x) = scale·(1 + p) for −87 ≤ x ≤ 89. scale is a power
+// ExpAsPowerOfTwoAndExpm1 returns scale and p with exp(x) = scale·(1 + p) for −87 ≤ x ≤ 89. scale is a power
 // of two, or +Inf from 88.37 on. The reduction to |r| ≤ ln 2/2 and the order of operations are
 // from Cody and Waite, "Software Manual for the Elementary Functions", 1980, with fused
 // products.
-func ExpParts(x float32) (scale, p float32) {
+func ExpAsPowerOfTwoAndExpm1(x float32) (scale, p float32) {
 	shifted := isa.FMA(x, log2e, expRoundingBias)
 	k := shifted - expRoundingBias
 	r := isa.FMA(k, -ln2Low, isa.FMA(k, -ln2High, x))

@@ -10,18 +10,18 @@ import (
 )
 
 var (
-	transposeJobs     = threads.NewLocal[transposeJob]()
-	transposeLoopArgs = threads.NewLocal[transposed]()
+	layoutConversionJobs = threads.NewLocal[layoutConversionJob]()
+	transposeLoopArgs    = threads.NewLocal[transposed]()
 )
 
-// A transposeJob is the thread pool job that converts between NCHW and NHWC order. Each task handles a
+// A layoutConversionJob is the thread pool job that converts between NCHW and NHWC order. Each task handles a
 // range of one example's pixels.
-type transposeJob struct {
-	maps                           tensor.Maps
-	nchw                           []float32
-	c, pixels                      int
-	toNHWC                         bool
-	pixelsPerTask, tasksPerExample int
+type layoutConversionJob struct {
+	nhwc                               tensor.Maps
+	nchw                               []float32
+	numChannels, pixelsPerChannelPlane int
+	toNHWC                             bool
+	pixelsPerTask, tasksPerExample     int
 }
 
 // ConvertLayout converts a batch between NCHW order and NHWC order. It writes nhwc
@@ -34,23 +34,23 @@ func ConvertLayout(p *threads.Pool, numExamples, channels, pixels int, nchw []fl
 	case channels == 1:
 		CopyMaps(p, numExamples*pixels, 1, nhwc, tensor.Maps{V: nchw, Pitch: 1})
 	default:
-		t := transposeJobs.Of(p.Caller())
-		*t = transposeJob{maps: nhwc, nchw: nchw, c: channels, pixels: pixels, toNHWC: toNHWC}
-		t.pixelsPerTask = max(16, threads.TaskFloats/t.c&^3)
-		t.tasksPerExample = (t.pixels + t.pixelsPerTask - 1) / t.pixelsPerTask
+		t := layoutConversionJobs.Of(p.Caller())
+		*t = layoutConversionJob{nhwc: nhwc, nchw: nchw, numChannels: channels, pixelsPerChannelPlane: pixels, toNHWC: toNHWC}
+		t.pixelsPerTask = max(16, threads.TaskFloats/t.numChannels&^3)
+		t.tasksPerExample = (t.pixelsPerChannelPlane + t.pixelsPerTask - 1) / t.pixelsPerTask
 		p.Run(numExamples*t.tasksPerExample, t)
-		*t = transposeJob{}
+		*t = layoutConversionJob{}
 	}
 }
 
 // pixelsPerBlock returns how many pixels to transpose at a time. With all their channels, they roughly
 // fit the L1 cache.
-func (t *transposeJob) pixelsPerBlock() int { return max(16, 4096/t.c&^3) }
+func (t *layoutConversionJob) pixelsPerBlock() int { return max(16, 4096/t.numChannels&^3) }
 
-func (t *transposeJob) Do(th *threads.Thread, task int) {
+func (t *layoutConversionJob) Do(th *threads.Thread, task int) {
 	example, low := task/t.tasksPerExample, task%t.tasksPerExample*t.pixelsPerTask
-	maps, planes := t.maps.FromPixel(example*t.pixels), t.nchw[example*t.pixels*t.c:][:t.pixels*t.c]
-	high := min(low+t.pixelsPerTask, t.pixels)
+	maps, planes := t.nhwc.FromPixel(example*t.pixelsPerChannelPlane), t.nchw[example*t.pixelsPerChannelPlane*t.numChannels:][:t.pixelsPerChannelPlane*t.numChannels]
+	high := min(low+t.pixelsPerTask, t.pixelsPerChannelPlane)
 	for first := low; first < high; first += t.pixelsPerBlock() {
 		t.transposeBlock(transposeLoopArgs.Of(th), maps, planes, first, min(t.pixelsPerBlock(), high-first))
 	}
@@ -59,14 +59,14 @@ func (t *transposeJob) Do(th *threads.Thread, task int) {
 // transposeBlock converts count pixels between NCHW and NHWC, beginning with pixel first. If there are
 // enough pixels and channels, it transposes squares of 4 pixels × 4 channels. The last squares may
 // overlap the previous ones.
-func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []float32, first, count int) {
-	if t.c == 3 && t.toNHWC {
-		interleaveRGB(maps.FromPixel(first), planes[first:][:count], planes[t.pixels+first:], planes[2*t.pixels+first:])
+func (t *layoutConversionJob) transposeBlock(a *transposed, maps tensor.Maps, planes []float32, first, count int) {
+	if t.numChannels == 3 && t.toNHWC {
+		interleaveRGB(maps.FromPixel(first), planes[first:][:count], planes[t.pixelsPerChannelPlane+first:], planes[2*t.pixelsPerChannelPlane+first:])
 		return
 	}
-	if t.c < 4 || count < 4 {
-		for c := range t.c {
-			t.copyChannel(maps, planes[c*t.pixels+first:][:count], first, c)
+	if t.numChannels < 4 || count < 4 {
+		for c := range t.numChannels {
+			t.copyChannel(maps, planes[c*t.pixelsPerChannelPlane+first:][:count], first, c)
 		}
 		return
 	}
@@ -74,10 +74,10 @@ func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []
 	if t.toNHWC {
 		loop = copyLoops.Active().nchwToNHWC
 	}
-	for c, channels := range coverWithFours(t.c) {
-		for pixel, pixels := range coverWithFours(count) {
+	for c, channels := range coverWithMultiplesOf4(t.numChannels) {
+		for pixel, pixels := range coverWithMultiplesOf4(count) {
 			*a = transposed{
-				nchw: unsafe.Pointer(&planes[c*t.pixels+first+pixel]), nchwChannelStride: uintptr(4 * t.pixels),
+				nchw: unsafe.Pointer(&planes[c*t.pixelsPerChannelPlane+first+pixel]), nchwChannelStride: uintptr(4 * t.pixelsPerChannelPlane),
 				nhwc: maps.Address(first+pixel, c), nhwcPixelStride: uintptr(4 * maps.Pitch),
 				channelsDiv4: channels, pixelsDiv4: pixels,
 			}
@@ -86,9 +86,9 @@ func (t *transposeJob) transposeBlock(a *transposed, maps tensor.Maps, planes []
 	}
 }
 
-// coverWithFours covers n ≥ 4 elements with one or two runs whose lengths are multiples of 4. The second
+// coverWithMultiplesOf4 covers n ≥ 4 elements with one or two runs whose lengths are multiples of 4. The second
 // run overlaps the first. It yields the start of each run, and the run's length divided by 4.
-func coverWithFours(n int) iter.Seq2[int, int] {
+func coverWithMultiplesOf4(n int) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		if yield(0, n/4) && n%4 != 0 {
 			yield(n-4, 1)
@@ -109,7 +109,7 @@ func interleaveRGB(maps tensor.Maps, red, green, blue []float32) {
 
 // copyChannel copies channel c between its NCHW plane and the NHWC maps, beginning with pixel first of
 // the maps.
-func (t *transposeJob) copyChannel(maps tensor.Maps, plane []float32, first, c int) {
+func (t *layoutConversionJob) copyChannel(maps tensor.Maps, plane []float32, first, c int) {
 	v, pitch := maps.V[first*maps.Pitch+c:], maps.Pitch
 	if t.toNHWC {
 		for i, x := range plane {
@@ -133,12 +133,12 @@ type transposed struct {
 	pixelsDiv4        int     // number of pixels, divided by 4
 }
 
-// transposeKernels holds one instruction set's loops from NCHW to NHWC and back.
-type transposeKernels struct {
+// layoutConversionKernels holds one instruction set's loops from NCHW to NHWC and back.
+type layoutConversionKernels struct {
 	nchwToNHWC, nhwcToNCHW func(a *transposed)
 }
 
-var copyLoops = isa.Table[transposeKernels]{isa.Generic: {
+var copyLoops = isa.Table[layoutConversionKernels]{isa.Generic: {
 	nchwToNHWC: func(a *transposed) {
 		a.forEachElement(func(plane, pixel *float32) { *pixel = *plane })
 	},

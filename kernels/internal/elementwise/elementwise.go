@@ -100,10 +100,10 @@ func (r *Rows) Apply(op Op) { Loops.Active()[op](r) }
 // An elementwiseJob is the thread pool job of an elementwise operation on feature maps. Each task
 // handles a range of pixels.
 type elementwiseJob struct {
-	op            Op
-	x, g, y       tensor.Maps // the two inputs and the output; g is empty for a unary operation
-	pixels, c     int
-	pixelsPerTask int
+	op                  Op
+	x, secondInput, y   tensor.Maps // the two inputs and the output; g is empty for a unary operation
+	pixels, numChannels int
+	pixelsPerTask       int
 }
 
 var (
@@ -115,7 +115,7 @@ var (
 // operation. The caller must have checked the sizes of the maps.
 func RunParallel(p *threads.Pool, op Op, pixels, c int, x, g, y tensor.Maps) {
 	j := elementwiseJobs.Of(p.Caller())
-	*j = elementwiseJob{op: op, x: x, g: g, y: y, pixels: pixels, c: c}
+	*j = elementwiseJob{op: op, x: x, secondInput: g, y: y, pixels: pixels, numChannels: c}
 	j.pixelsPerTask = max(1, threads.TaskFloats/max(c, 1))
 	p.Run((pixels+j.pixelsPerTask-1)/j.pixelsPerTask, j)
 	*j = elementwiseJob{}
@@ -124,26 +124,26 @@ func RunParallel(p *threads.Pool, op Op, pixels, c int, x, g, y tensor.Maps) {
 func (j *elementwiseJob) Do(th *threads.Thread, task int) {
 	low := task * j.pixelsPerTask
 	count := min(j.pixelsPerTask, j.pixels-low)
-	if count*j.c == 0 {
+	if count*j.numChannels == 0 {
 		return
 	}
 	if j.op == OpCopy {
-		CopyMapsOnThread(th, count, j.c, j.x.FromPixel(low), j.y.FromPixel(low))
+		CopyMapsOnThread(th, count, j.numChannels, j.x.FromPixel(low), j.y.FromPixel(low))
 		return
 	}
 	r := loopArgs.Of(th)
 	*r = Rows{
 		X: j.x.Address(low, 0), XRowStride: uintptr(4 * j.x.Pitch),
 		Y: j.y.Address(low, 0), YRowStride: uintptr(4 * j.y.Pitch),
-		NumRows: uintptr(count), RowLength: uintptr(j.c),
+		NumRows: uintptr(count), RowLength: uintptr(j.numChannels),
 	}
-	dense := j.x.Pitch == j.c && j.y.Pitch == j.c
-	if j.g.V != nil {
-		r.G, r.GRowStride = j.g.Address(low, 0), uintptr(4*j.g.Pitch)
-		dense = dense && j.g.Pitch == j.c
+	dense := j.x.Pitch == j.numChannels && j.y.Pitch == j.numChannels
+	if j.secondInput.V != nil {
+		r.G, r.GRowStride = j.secondInput.Address(low, 0), uintptr(4*j.secondInput.Pitch)
+		dense = dense && j.secondInput.Pitch == j.numChannels
 	}
 	if dense {
-		r.NumRows, r.RowLength = 1, uintptr(count*j.c)
+		r.NumRows, r.RowLength = 1, uintptr(count*j.numChannels)
 	}
 	r.Apply(j.op)
 }
@@ -155,7 +155,7 @@ func AddMaps(p *threads.Pool, pixels, c int, x, sum tensor.Maps) {
 
 // AddMapsOnThread computes sum += x for c channels of each pixel. Unlike AddMaps, it runs on the calling thread.
 func AddMapsOnThread(th *threads.Thread, pixels, c int, x, sum tensor.Maps) {
-	j := elementwiseJob{op: OpAdd, x: x, g: sum, y: sum, pixels: pixels, c: c, pixelsPerTask: pixels}
+	j := elementwiseJob{op: OpAdd, x: x, secondInput: sum, y: sum, pixels: pixels, numChannels: c, pixelsPerTask: pixels}
 	j.Do(th, 0)
 }
 

@@ -30,8 +30,8 @@ import (
 // Kernels holds the GEMM micro-kernels of one instruction set, and the tile size that suits its
 // registers. The values are built at start-up and then only read.
 type Kernels struct {
-	*tileKernels
-	*matrixKernels
+	*microKernelsByLayoutOfA
+	*packAndTreeSumKernels
 	*SparseKernels
 	// TileHeight and TileWidth are the height and width of the largest GEMM tile: MR
 	// and NR in BLIS. The width is a multiple of 16, and is also the width of a
@@ -49,33 +49,33 @@ type Kernels struct {
 	IsInt16 bool
 }
 
-// KernelsByISA holds the float32 GEMM micro-kernels of each instruction set.
-var KernelsByISA = isa.Table[Kernels]{
+// Float32KernelsByISA holds the float32 GEMM micro-kernels of each instruction set.
+var Float32KernelsByISA = isa.Table[Kernels]{
 	isa.Generic: newKernels(isa.Generic, 6, 32, 0),
 	isa.NEON:    newKernels(isa.NEON, 6, 16, 0),
-	isa.AVX2:    newKernels(isa.AVX2, 6, 16, sparsePercentIfSupported(32<<10, 62)),
-	isa.AVX512:  newKernels(isa.AVX512, 14, 32, sparsePercentIfSupported(48<<10, 68), [2]int{9, 48}, [2]int{6, 64}),
+	isa.AVX2:    newKernels(isa.AVX2, 6, 16, maxNonZeroPercentIfSupported(32<<10, 62)),
+	isa.AVX512:  newKernels(isa.AVX512, 14, 32, maxNonZeroPercentIfSupported(48<<10, 68), [2]int{9, 48}, [2]int{6, 64}),
 }
 
 // Active returns the float32 GEMM micro-kernels of the instruction set in use.
-func Active() *Kernels { return KernelsByISA.Active() }
+func Active() *Kernels { return Float32KernelsByISA.Active() }
 
-func newKernels(set isa.Set, rows, cols, sparsePercent int, wider ...[2]int) Kernels {
-	ks := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparsePercent, nil, 4, false}
+func newKernels(set isa.Set, rows, cols, sparseMaxNonZeroPercent int, widerTileShapes ...[2]int) Kernels {
+	ks := Kernels{&tileLoops[set], &matrixLoops[set], &sparseLoops[set], rows, cols, sparseMaxNonZeroPercent, nil, 4, false}
 	if set == isa.AVX2 || set == isa.NEON {
 		ks.kUnrollFactor = 8
 	}
-	for _, size := range wider {
-		ks.WiderTileVariants = append(ks.WiderTileVariants, new(newKernels(set, size[0], size[1], sparsePercent)))
+	for _, size := range widerTileShapes {
+		ks.WiderTileVariants = append(ks.WiderTileVariants, new(newKernels(set, size[0], size[1], sparseMaxNonZeroPercent)))
 	}
 	return ks
 }
 
-// sparsePercentIfSupported returns percent if each core runs one hardware
+// maxNonZeroPercentIfSupported returns percent if each core runs one hardware
 // thread and has at least minL1Bytes of L1 data cache. Otherwise it returns 0,
 // which disables the sparse micro-kernels: on such a CPU they can take twice as
 // long as the dense GEMM.
-func sparsePercentIfSupported(minL1Bytes, percent int) int {
+func maxNonZeroPercentIfSupported(minL1Bytes, percent int) int {
 	if cpu.X86.HasBMI1 && cpuid.CPU.Cache.L1D >= minL1Bytes && cpuid.CPU.ThreadsPerCore == 1 {
 		return percent
 	}
@@ -198,33 +198,33 @@ type Tile struct {
 // A MicroKernel is a GEMM micro-kernel for one tile size.
 type MicroKernel func(t *Tile)
 
-// A microKernelTable holds the GEMM micro-kernels for one layout of A. Its indices are the tile's number
+// A microKernelsByTileSize holds the GEMM micro-kernels for one layout of A. Its indices are the tile's number
 // of columns divided by 16, and its number of rows.
-type microKernelTable [5][MaxTileHeight + 1]MicroKernel
+type microKernelsByTileSize [5][MaxTileHeight + 1]MicroKernel
 
-// tileKernels holds one instruction set's GEMM micro-kernels for each layout of A that Tile describes.
-type tileKernels struct {
-	TileRowMajorA, TileRowMajorPrefetchingA, TileColumnMajorA, TileSeparateAPerColumn, TileOmitLast8Columns microKernelTable
+// microKernelsByLayoutOfA holds one instruction set's GEMM micro-kernels for each layout of A that Tile describes.
+type microKernelsByLayoutOfA struct {
+	TileRowMajorA, TileRowMajorPrefetchingA, TileColumnMajorA, TileSeparateAPerColumn, TileOmitLast8Columns microKernelsByTileSize
 }
 
-var tileLoops = isa.Table[tileKernels]{isa.Generic: genericTiles()}
+var tileLoops = isa.Table[microKernelsByLayoutOfA]{isa.Generic: genericMicroKernels()}
 
-func genericTiles() (g tileKernels) {
+func genericMicroKernels() (g microKernelsByLayoutOfA) {
 	for nv := 1; nv < len(g.TileRowMajorA); nv++ {
 		for rows := 1; rows <= MaxTileHeight; rows++ {
-			g.TileRowMajorA[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARowStride, 4, 0) }
-			g.TileOmitLast8Columns[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv-8, t.ARowStride, 4, 0) }
-			g.TileColumnMajorA[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, 4, t.AKStride, 0) }
-			g.TileSeparateAPerColumn[nv][rows] = func(t *Tile) { genericTile(t, rows, 16*nv, t.ARowStride, t.AKStride, 4) }
+			g.TileRowMajorA[nv][rows] = func(t *Tile) { genericMicroKernel(t, rows, 16*nv, t.ARowStride, 4, 0) }
+			g.TileOmitLast8Columns[nv][rows] = func(t *Tile) { genericMicroKernel(t, rows, 16*nv-8, t.ARowStride, 4, 0) }
+			g.TileColumnMajorA[nv][rows] = func(t *Tile) { genericMicroKernel(t, rows, 16*nv, 4, t.AKStride, 0) }
+			g.TileSeparateAPerColumn[nv][rows] = func(t *Tile) { genericMicroKernel(t, rows, 16*nv, t.ARowStride, t.AKStride, 4) }
 		}
 	}
 	g.TileRowMajorPrefetchingA = g.TileRowMajorA
 	return g
 }
 
-// genericTile is the pure Go GEMM micro-kernel for every layout and tile size. aRow, aStep and aColumn
+// genericMicroKernel is the pure Go GEMM micro-kernel for every layout and tile size. aRow, aStep and aColumn
 // are the byte strides of A[r][k][j] along r, k and j.
-func genericTile(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
+func genericMicroKernel(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 	if t.ValidTailColumns != 0 {
 		cols = tensor.RoundUp16(cols) - 16 + int(t.ValidTailColumns)
 	}
@@ -300,7 +300,7 @@ func (t *Tile) clampAndStore(r, j int, sum float32) {
 // prefetch stream reaches the end of its range, and starts the stream's next
 // range. queue may be nil.
 func (t *Tile) RunTiles(ks *Kernels, kernel MicroKernel, maxTiles int, queue *PrefetchQueue) int {
-	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.NumKSegments)*ks.PrefetchIterations(int(t.KPerSegment)), queue)
+	maxTiles = t.tilesUntilPrefetchRenewal(maxTiles, int(t.NumKSegments)*ks.NumUnrolledIterations(int(t.KPerSegment)), queue)
 	t.numTilesBelow = uintptr(maxTiles - 1)
 	kernel(t)
 	queue.AdvanceFinishedStreams(t)
@@ -311,7 +311,7 @@ func (t *Tile) RunTiles(ks *Kernels, kernel MicroKernel, maxTiles int, queue *Pr
 // range and needs the next one. Each tile makes the given number of prefetch iterations.
 func (t *Tile) tilesUntilPrefetchRenewal(n, iterations int, queue *PrefetchQueue) int {
 	for i := range t.PrefetchStreams {
-		if p := &t.PrefetchStreams[i]; p.nextAddress < p.endAddress && (p.remainingStrips > 0 || queue != nil && queue.pending[i].endAddress != 0) {
+		if p := &t.PrefetchStreams[i]; p.nextAddress < p.endAddress && (p.remainingStrips > 0 || queue != nil && queue.nextRangeByStream[i].endAddress != 0) {
 			n = min(n, int((p.endAddress-p.nextAddress-1)/(p.bytesPerIteration*uintptr(iterations)))+1)
 		}
 	}

@@ -48,7 +48,7 @@ type IndirectKernels struct {
 // unrolled loop. Each iteration prefetches once.
 const indirectUnrollFactor = 4
 
-var indirectLoops = isa.Table[IndirectKernels]{isa.Generic: genericIndirect()}
+var indirectLoops = isa.Table[IndirectKernels]{isa.Generic: genericIndirectKernels()}
 
 // ActiveIndirectKernels returns the indirect GEMM micro-kernels of the instruction set in use.
 func ActiveIndirectKernels() *IndirectKernels { return indirectLoops.Active() }
@@ -61,9 +61,9 @@ func (ks *IndirectKernels) PadRowsToTiles(rows []IndirectRow) []IndirectRow {
 	return rows
 }
 
-// PrefetchIterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
+// NumUnrolledIterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
 // makes for the given numbers of rows and of products in each sum.
-func (ks *IndirectKernels) PrefetchIterations(rows, products int) int {
+func (ks *IndirectKernels) NumUnrolledIterations(rows, products int) int {
 	return (rows + ks.MaxTileRows - 1) / ks.MaxTileRows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
 }
 
@@ -91,7 +91,7 @@ func (ks *IndirectKernels) Run(t *IndirectTile, floatsPerElement, vectors int, r
 	}
 }
 
-func genericIndirect() IndirectKernels {
+func genericIndirectKernels() IndirectKernels {
 	const lanes, rows = 4, 2 // half-height tiles then have one row, so padding never repeats a row
 	g := IndirectKernels{Lanes: lanes, MaxTileRows: rows, MaxTileVectors: 3}
 	for log := range g.microKernels {

@@ -21,12 +21,12 @@ import (
 // and then adds the residual input and clamps, as for float32. For row-major A, the addition and the
 // last multiplication are one FMA. For column-major A they are not, so that adding the product to C
 // later gives the same bits.
-func ActiveInt16Kernels() *Kernels { return (*IntegerKernelsByISA.Active())[0] }
+func ActiveInt16Kernels() *Kernels { return (*Int16KernelVariantsByISA.Active())[0] }
 
-// IntegersAreFaster reports whether the 16-bit integer micro-kernels have a higher peak throughput than
+// Int16IsFasterThanFloat32 reports whether the 16-bit integer micro-kernels have a higher peak throughput than
 // the float32 ones on this CPU. Without VNNI, they need two instructions for twice as many products.
 // That is a gain only if the additions run on separate vector units, which AVX-512 and NEON lack.
-func IntegersAreFaster() bool {
+func Int16IsFasterThanFloat32() bool {
 	return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && cpu.X86.HasAVX512VNNI
 }
 
@@ -40,16 +40,16 @@ func (ks *Kernels) NumKSteps(products int) int {
 }
 
 var (
-	integerTiles = isa.Table[tileKernels]{isa.Generic: genericIntegerTiles()}
-	vnniTiles    isa.Table[tileKernels]
+	integerTiles = isa.Table[microKernelsByLayoutOfA]{isa.Generic: genericInt16MicroKernels()}
+	vnniTiles    isa.Table[microKernelsByLayoutOfA]
 )
 
-// IntegerKernelsByISA lists, for each instruction set, the variants of the integer micro-kernels that
+// Int16KernelVariantsByISA lists, for each instruction set, the variants of the integer micro-kernels that
 // this CPU can run. The fastest variant is first. Tests reorder the variants.
-var IntegerKernelsByISA = func() (sets isa.Table[[]*Kernels]) {
-	add := func(set isa.Set, tiles *isa.Table[tileKernels], rows, cols int) {
+var Int16KernelVariantsByISA = func() (sets isa.Table[[]*Kernels]) {
+	add := func(set isa.Set, tiles *isa.Table[microKernelsByLayoutOfA], rows, cols int) {
 		i := newKernels(set, rows, cols, 0)
-		i.tileKernels, i.IsInt16 = &tiles[set], true
+		i.microKernelsByLayoutOfA, i.IsInt16 = &tiles[set], true
 		sets[set] = append(sets[set], &i)
 	}
 	add(isa.Generic, &integerTiles, 6, 32)
@@ -68,7 +68,7 @@ var IntegerKernelsByISA = func() (sets isa.Table[[]*Kernels]) {
 	return sets
 }()
 
-func genericIntegerTiles() (g tileKernels) {
+func genericInt16MicroKernels() (g microKernelsByLayoutOfA) {
 	for nv := 1; nv < len(g.TileRowMajorA); nv++ {
 		for rows := 1; rows <= MaxTileHeight; rows++ {
 			g.TileRowMajorA[nv][rows] = func(t *Tile) { t.forEachTile(rows, func() { t.computeIntegers(rows, 16*nv, t.ARowStride, 4, true) }) }

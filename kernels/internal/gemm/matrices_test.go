@@ -25,7 +25,7 @@ func TestTranspose(t *testing.T) {
 					})
 					return dst
 				}
-				kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(KernelsByISA[isa.Generic].transpose))
+				kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d", 16*rows, 16*columns), run(Active().transpose), run(Float32KernelsByISA[isa.Generic].transpose))
 			}
 		}
 	})
@@ -48,7 +48,7 @@ func TestGatherPanels(t *testing.T) {
 						})
 						return dst
 					}
-					kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().packPanels), run(KernelsByISA[isa.Generic].packPanels))
+					kerneltest.AssertSameBits(t, fmt.Sprintf("%d×%d×%d", rows, panels, 16*width), run(Active().packPanels), run(Float32KernelsByISA[isa.Generic].packPanels))
 				}
 			}
 		}
@@ -65,8 +65,8 @@ func TestTrees(t *testing.T) {
 				columns := 16 * (1 + (i+rows)%5)
 				a, b := z.Floats(n*(rows+2)), z.Floats(n*90)
 				run := func(i *Kernels) []float32 {
-					c, stack := floats.Aligned(rows*96), floats.Aligned(TreeStackFloats(cut, Active()))
-					i.RunTreeTile(&TreeTile{
+					c, stack := floats.Aligned(rows*96), floats.Aligned(SummationStackFloats(cut, Active()))
+					i.RunTreeSumTile(&TreeTile{
 						A: unsafe.Pointer(&a[0]), AKStride: uintptr(4 * (rows + 2)),
 						B: unsafe.Pointer(&b[0]), BKStride: 4 * 90,
 						C: unsafe.Pointer(&c[0]), CRowStride: 4 * 96, UsesNonTemporalStores: uintptr(rows % 2),
@@ -74,7 +74,7 @@ func TestTrees(t *testing.T) {
 					}, rows, columns)
 					return c
 				}
-				kerneltest.AssertSameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&KernelsByISA[isa.Generic]))
+				kerneltest.AssertSameBits(t, fmt.Sprintf("%v, %d×%d", cut, rows, columns), run(Active()), run(&Float32KernelsByISA[isa.Generic]))
 			}
 		}
 	})
@@ -83,18 +83,18 @@ func TestTrees(t *testing.T) {
 // BenchmarkTree is the largest tile over eight leaves, operands in the first cache.
 func BenchmarkTree(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
-		impl := &KernelsByISA[set]
+		impl := &Float32KernelsByISA[set]
 		for _, n := range []int{1, 4, 32} {
 			b.Run(fmt.Sprintf("%s/%d", set, n), func(b *testing.B) {
 				const panels = 2
 				cuts := []int{0, n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n, 7 * n, 8 * n}
 				leaves, width := SummationTreeLeaves(nil, cuts), panels*impl.TileWidth
-				x, y, z, stack := floats.Aligned(8*n*impl.TileHeight), floats.Aligned(8*n*width), floats.Aligned(impl.TileHeight*width), floats.Aligned(TreeStackFloats(cuts, impl))
+				x, y, z, stack := floats.Aligned(8*n*impl.TileHeight), floats.Aligned(8*n*width), floats.Aligned(impl.TileHeight*width), floats.Aligned(SummationStackFloats(cuts, impl))
 				t := TreeTile{Leaves: unsafe.Pointer(&leaves[0]), NumLeaves: 8, PartialSumStack: unsafe.Pointer(&stack[0])}
 				for b.Loop() {
 					t.A, t.AKStride, t.B, t.BKStride = unsafe.Pointer(&x[0]), uintptr(4*impl.TileHeight), unsafe.Pointer(&y[0]), uintptr(4*width)
 					t.C, t.CRowStride = unsafe.Pointer(&z[0]), uintptr(4*width)
-					impl.RunTreeTile(&t, impl.TileHeight, width)
+					impl.RunTreeSumTile(&t, impl.TileHeight, width)
 				}
 				b.ReportMetric(float64(2*8*n*impl.TileHeight*width)*float64(b.N)/float64(b.Elapsed().Nanoseconds()), "GFLOP/s")
 			})

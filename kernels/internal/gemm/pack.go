@@ -31,13 +31,13 @@ type PanelGather struct {
 }
 
 var (
-	transposeArgs = threads.NewLocal[matrices]()
-	gatherArgs    = threads.NewLocal[PanelGather]()
+	transposeArgs         = threads.NewLocal[matrices]()
+	panelPackArgsByThread = threads.NewLocal[PanelGather]()
 )
 
 // PackPanels packs a matrix into GEMM panels, as g describes.
 func (ks *Kernels) PackPanels(th *threads.Thread, g PanelGather) {
-	arg := gatherArgs.Of(th)
+	arg := panelPackArgsByThread.Of(th)
 	*arg = g
 	ks.packPanels(arg)
 	*arg = PanelGather{}
@@ -59,9 +59,9 @@ func (ks *Kernels) PackPixelsIntoPanel(th *threads.Thread, dst []float32, m tens
 	})
 }
 
-// matrixKernels holds one instruction set's transposition kernel, packing kernel and TreeTile
+// packAndTreeSumKernels holds one instruction set's transposition kernel, packing kernel and TreeTile
 // micro-kernels.
-type matrixKernels struct {
+type packAndTreeSumKernels struct {
 	transpose  func(m *matrices)
 	packPanels func(g *PanelGather)
 	// treeReductionGEMM holds the TreeTile micro-kernels, indexed by the tile's columns divided by 16,
@@ -69,13 +69,13 @@ type matrixKernels struct {
 	treeReductionGEMM [3][MaxTileHeight + 1]func(t *TreeTile)
 }
 
-var matrixLoops = isa.Table[matrixKernels]{isa.Generic: genericMatrixKernels()}
+var matrixLoops = isa.Table[packAndTreeSumKernels]{isa.Generic: genericPackAndTreeSumKernels()}
 
-func genericMatrixKernels() matrixKernels {
-	g := matrixKernels{transpose: genericTranspose, packPanels: genericGather}
+func genericPackAndTreeSumKernels() packAndTreeSumKernels {
+	g := packAndTreeSumKernels{transpose: genericTranspose, packPanels: genericPackPanels}
 	for nv := 1; nv <= 2; nv++ {
 		for rows := 1; rows <= MaxTileHeight; rows++ {
-			g.treeReductionGEMM[nv][rows] = func(t *TreeTile) { genericTree(t, rows, 16*nv) }
+			g.treeReductionGEMM[nv][rows] = func(t *TreeTile) { genericTreeSumMicroKernel(t, rows, 16*nv) }
 		}
 	}
 	return g
@@ -89,7 +89,7 @@ func genericTranspose(m *matrices) {
 	}
 }
 
-func genericGather(g *PanelGather) {
+func genericPackPanels(g *PanelGather) {
 	width := 16 * g.PanelColumnsDiv16
 	for r := range g.NumRows {
 		for c := range g.NumPanels * width {
@@ -103,8 +103,8 @@ func (ks *Kernels) TransposeTo(th *threads.Thread, rows, columns int, src []floa
 	switch {
 	case min(rows, columns) >= 16:
 		m := transposeArgs.Of(th)
-		for r, height := range coverWithSixteens(rows) {
-			for c, width := range coverWithSixteens(columns) {
+		for r, height := range coverWithMultiplesOf16(rows) {
+			for c, width := range coverWithMultiplesOf16(columns) {
 				*m = matrices{
 					src: unsafe.Pointer(&src[r*srcPitch+c]), srcRowStride: uintptr(4 * srcPitch),
 					dst: unsafe.Pointer(&dst[c*dstPitch+r]), dstRowStride: uintptr(4 * dstPitch),
@@ -127,10 +127,10 @@ func (ks *Kernels) TransposeTo(th *threads.Thread, rows, columns int, src []floa
 	}
 }
 
-// coverWithSixteens covers n ≥ 16 rows or columns with one or two runs whose lengths are multiples of
+// coverWithMultiplesOf16 covers n ≥ 16 rows or columns with one or two runs whose lengths are multiples of
 // 16. The second run overlaps the first. It yields the start of each run, and the run's length divided
 // by 16.
-func coverWithSixteens(n int) iter.Seq2[int, int] {
+func coverWithMultiplesOf16(n int) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		if yield(0, n/16) && n%16 != 0 {
 			yield(n-16, 1)
@@ -138,9 +138,9 @@ func coverWithSixteens(n int) iter.Seq2[int, int] {
 	}
 }
 
-// PackColumns packs a block of rows × columns floats contiguously into dst.
+// PackSubmatrix packs a block of rows × columns floats contiguously into dst.
 // In src, the rows are pitch floats apart.
-func PackColumns(dst []float32, columns int, src []float32, pitch, rows int) {
+func PackSubmatrix(dst []float32, columns int, src []float32, pitch, rows int) {
 	for k := range rows {
 		copy(dst[k*columns:][:columns], src[k*pitch:])
 	}

@@ -18,7 +18,7 @@ import (
 // internal/gen depends on the layout.
 type Prefetch struct {
 	nextAddress, bytesPerIteration, endAddress uintptr // the next address to prefetch, its increment in bytes, and the end address
-	extraCacheLinePairs                        uintptr // pairs of cache lines to prefetch in each iteration, minus 1; below maxPairs
+	extraCacheLinePairs                        uintptr // pairs of cache lines to prefetch in each iteration, minus 1; below maxPrefetchLinePairsPerLoop
 
 	// A channel window of wider feature maps is not contiguous. It is prefetched in strips of a few cache
 	// lines' width. Each loop iteration prefetches the strip's part of one pixel.
@@ -29,17 +29,17 @@ type Prefetch struct {
 // PrefetchUnitBytes is the unit in which micro-kernels prefetch: a pair of cache lines.
 const PrefetchUnitBytes = 2 * floats.Alignment
 
-// maxPairs is the most pairs of cache lines that one loop iteration of a micro-kernel prefetches. Short
+// maxPrefetchLinePairsPerLoop is the most pairs of cache lines that one loop iteration of a micro-kernel prefetches. Short
 // sums have few iterations, so each iteration must prefetch several pairs. internal/gen has the same
 // constant.
-const maxPairs = 4
+const maxPrefetchLinePairsPerLoop = 4
 
 // SetRange sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
 // there are too few iterations, it prefetches only the beginning of v.
 func (f *Prefetch) SetRange(v []float32, iterations int) {
 	f.nextAddress, f.remainingStrips = uintptr(unsafe.Pointer(unsafe.SliceData(v))), 0
 	f.endAddress = f.nextAddress + uintptr(4*len(v))
-	f.bytesPerIteration = uintptr(min(4*len(v)/iterations+1, maxPairs*PrefetchUnitBytes))
+	f.bytesPerIteration = uintptr(min(4*len(v)/iterations+1, maxPrefetchLinePairsPerLoop*PrefetchUnitBytes))
 	f.extraCacheLinePairs = (max(f.bytesPerIteration, 2) - 2) / PrefetchUnitBytes // the −2 compensates for step having been rounded up
 }
 
@@ -51,7 +51,7 @@ func (f *Prefetch) SetFeatureMaps(m tensor.Maps, pixels, channels, iterations in
 	f.SetRange(m.V[:(pixels-1)*m.Pitch+channels], iterations)
 	if 4*channels < 3*m.Pitch {
 		pairs := split.EvenPartition(4*channels, PrefetchUnitBytes).NumParts
-		across := split.EvenPartition(pairs, min(split.EvenPartition(pairs*pixels, iterations).NumParts, maxPairs))
+		across := split.EvenPartition(pairs, min(split.EvenPartition(pairs*pixels, iterations).NumParts, maxPrefetchLinePairsPerLoop))
 		f.bytesPerIteration, f.extraCacheLinePairs, f.stripStartAddress, f.remainingStrips = uintptr(4*m.Pitch), uintptr(across.MaxPartLength()-1), f.nextAddress, across.NumParts-1
 	}
 }
@@ -66,9 +66,9 @@ func (f *Prefetch) AdvanceIfStripDone() {
 	}
 }
 
-// PrefetchIterations returns how many iterations the unrolled loop of a row-major or column-major micro-kernel
+// NumUnrolledIterations returns how many iterations the unrolled loop of a row-major or column-major micro-kernel
 // makes for a segment of k products. Each iteration can prefetch, and takes about 50 cycles.
-func (ks *Kernels) PrefetchIterations(k int) int {
+func (ks *Kernels) NumUnrolledIterations(k int) int {
 	if ks.kUnrollFactor == 8 {
 		return (k + 7) / 8
 	}
@@ -77,20 +77,20 @@ func (ks *Kernels) PrefetchIterations(k int) int {
 
 // A PrefetchQueue holds a second memory range for each of a Tile's two prefetch streams. A stream continues
 // with that range when it has finished its first one.
-type PrefetchQueue struct{ pending [2]Prefetch }
+type PrefetchQueue struct{ nextRangeByStream [2]Prefetch }
 
 // ScheduleStrip sets one of t's prefetch streams to load the strip s (a range of pixels
 // and channels) of the feature maps first, and then the same strip of the
 // feature maps second. It spreads both over the given number of loop
 // iterations. The strip and either of the maps may be empty.
 func (q *PrefetchQueue) ScheduleStrip(t *Tile, stream int, first, second tensor.Maps, s strips.Strip, iterations int) {
-	t.PrefetchStreams[stream], q.pending[stream] = Prefetch{}, Prefetch{}
+	t.PrefetchStreams[stream], q.nextRangeByStream[stream] = Prefetch{}, Prefetch{}
 	if s.NumPixels <= 0 || first.V == nil {
 		return
 	}
 	if second.V != nil {
 		iterations = (iterations + 1) / 2
-		q.pending[stream].SetFeatureMaps(second.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
+		q.nextRangeByStream[stream].SetFeatureMaps(second.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
 	}
 	t.PrefetchStreams[stream].SetFeatureMaps(first.FromPixel(s.FirstPixel).ChannelWindow(s.FirstChannel), s.NumPixels, s.NumChannels, iterations)
 }
@@ -101,8 +101,8 @@ func (q *PrefetchQueue) AdvanceFinishedStreams(t *Tile) {
 	for i := range t.PrefetchStreams {
 		f := &t.PrefetchStreams[i]
 		f.AdvanceIfStripDone()
-		if f.nextAddress >= f.endAddress && q != nil && q.pending[i].endAddress != 0 {
-			*f, q.pending[i] = q.pending[i], Prefetch{}
+		if f.nextAddress >= f.endAddress && q != nil && q.nextRangeByStream[i].endAddress != 0 {
+			*f, q.nextRangeByStream[i] = q.nextRangeByStream[i], Prefetch{}
 		}
 	}
 }

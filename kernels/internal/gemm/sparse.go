@@ -23,9 +23,9 @@ const (
 	// SparseKStepsPerCall is how many steps of k a sparse micro-kernel handles in one call: one for each bit of a
 	// row's non-zero mask. That many rows of B stay in the L1 cache.
 	SparseKStepsPerCall = 64
-	// maxSparsePanels is the most panels of columns that a sparse micro-kernel accumulates at a time. The
+	// maxPanelsPerSparseTile is the most panels of columns that a sparse micro-kernel accumulates at a time. The
 	// number of vector registers limits it.
-	maxSparsePanels = 6
+	maxPanelsPerSparseTile = 6
 	// SparsePrefetchDistanceRows is the prefetch distance of the sparse micro-kernels, in rows of A.
 	SparsePrefetchDistanceRows = 3
 )
@@ -87,21 +87,21 @@ type SparseKernels struct {
 
 var (
 	sparseLoops           isa.Table[SparseKernels]
-	scanArgs              = threads.NewLocal[MaskScan]()
+	maskScanArgsByThread  = threads.NewLocal[MaskScan]()
 	sparsitySampleBuffers = threads.NewLocal[[16]float32]()
 )
 
 // A SparseKernelTable holds the sparse micro-kernels for one layout of A, indexed by the tile's number of
 // panels. The entries for few panels are nil, because the FMA latency would limit such a micro-kernel.
-type SparseKernelTable [maxSparsePanels + 1]func(s *SparseRows)
+type SparseKernelTable [maxPanelsPerSparseTile + 1]func(s *SparseRows)
 
-// SparsePanelGroups divides the packed panels of the given number of output columns into ranges that each fit one
+// GroupPanelsIntoSparseTiles divides the packed panels of the given number of output columns into ranges that each fit one
 // sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle these outputs.
-func (ks *Kernels) SparsePanelGroups(outputs int) split.Partition {
+func (ks *Kernels) GroupPanelsIntoSparseTiles(outputs int) split.Partition {
 	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanelColumns != ks.TileWidth || outputs%ks.TileWidth != 0 {
 		return split.Partition{}
 	}
-	widest := maxSparsePanels
+	widest := maxPanelsPerSparseTile
 	for ks.SparseRowMajorA[widest] == nil {
 		widest--
 	}
@@ -114,7 +114,7 @@ func (ks *Kernels) SparsePanelGroups(outputs int) split.Partition {
 
 // AllFinite reports whether the n floats at v include no infinity and no NaN. n must be a multiple of 16.
 func (ks *Kernels) AllFinite(th *threads.Thread, v unsafe.Pointer, n int) bool {
-	m := scanArgs.Of(th)
+	m := maskScanArgsByThread.Of(th)
 	*m = MaskScan{X: v, ColumnsDiv16: uintptr(n / 16)}
 	ks.FindNonFinite(m)
 	m.X = nil
@@ -123,7 +123,7 @@ func (ks *Kernels) AllFinite(th *threads.Thread, v unsafe.Pointer, n int) bool {
 
 // ShouldSkipZeros samples the input x, and reports whether x has enough zeros for the sparse micro-kernels to
 // be faster than the dense ones. channels must be a multiple of 16.
-func (ks *Kernels) ShouldSkipZeros(th *threads.Thread, x *strips.Input, pixels, channels int) bool {
+func (ks *Kernels) ShouldSkipZeros(th *threads.Thread, x *strips.ConvInput, pixels, channels int) bool {
 	const samples = 16
 	sample, nonZeros := sparsitySampleBuffers.Of(th), 0
 	for n := range uint32(samples) {

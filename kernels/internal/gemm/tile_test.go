@@ -61,17 +61,17 @@ func (c tileCase) run(f MicroKernel) []float32 {
 
 func TestTiles(t *testing.T) {
 	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
-		checkTiles(t, &Active().TileRowMajorA, &KernelsByISA[isa.Generic].TileRowMajorA, false, true, 16)
-		checkTiles(t, &Active().TileRowMajorPrefetchingA, &KernelsByISA[isa.Generic].TileRowMajorPrefetchingA, false, false, 1)
-		checkTiles(t, &Active().TileOmitLast8Columns, &KernelsByISA[isa.Generic].TileOmitLast8Columns, false, true, 8)
-		checkTiles(t, &Active().TileColumnMajorA, &KernelsByISA[isa.Generic].TileColumnMajorA, true, false, 1)
-		checkTiles(t, &Active().TileSeparateAPerColumn, &KernelsByISA[isa.Generic].TileSeparateAPerColumn, true, true, 1)
+		checkTiles(t, &Active().TileRowMajorA, &Float32KernelsByISA[isa.Generic].TileRowMajorA, false, true, 16)
+		checkTiles(t, &Active().TileRowMajorPrefetchingA, &Float32KernelsByISA[isa.Generic].TileRowMajorPrefetchingA, false, false, 1)
+		checkTiles(t, &Active().TileOmitLast8Columns, &Float32KernelsByISA[isa.Generic].TileOmitLast8Columns, false, true, 8)
+		checkTiles(t, &Active().TileColumnMajorA, &Float32KernelsByISA[isa.Generic].TileColumnMajorA, true, false, 1)
+		checkTiles(t, &Active().TileSeparateAPerColumn, &Float32KernelsByISA[isa.Generic].TileSeparateAPerColumn, true, true, 1)
 	})
 }
 
 // checkTiles compares all micro-kernels of a form. fuses says that it has a high and a shortcut.
 // endings is how many values of ValidTailColumns it takes.
-func checkTiles(t *testing.T, fast, slow *microKernelTable, columns, fuses bool, endings int) {
+func checkTiles(t *testing.T, fast, slow *microKernelsByTileSize, columns, fuses bool, endings int) {
 	t.Helper()
 	for groups := range fast {
 		for rows, f := range fast[groups] {
@@ -95,10 +95,10 @@ func TestPrefetchEndsWithItsIterations(t *testing.T) {
 	const k, calls = 21, 5
 	a, c := floats.Aligned(k), floats.Aligned(16)
 	kerneltest.EachAssemblyISA(t, func(t *testing.T) {
-		later := floats.Aligned(calls*Active().PrefetchIterations(k)*3*PrefetchUnitBytes/4 - 1) // three pairs of lines in an iteration
+		later := floats.Aligned(calls*Active().NumUnrolledIterations(k)*3*PrefetchUnitBytes/4 - 1) // three pairs of lines in an iteration
 		arg := Tile{A: unsafe.Pointer(&a[0]), B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), KPerSegment: k, NumKSegments: 1}
 		f := &arg.PrefetchStreams[1]
-		f.SetRange(later, calls*Active().PrefetchIterations(k))
+		f.SetRange(later, calls*Active().NumUnrolledIterations(k))
 		for call := 1; call <= calls; call++ {
 			Active().TileRowMajorA[1][1](&arg)
 			if done := f.nextAddress >= f.endAddress; done != (call == calls) {
@@ -116,7 +116,7 @@ func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 		arg := Tile{A: unsafe.Pointer(&a[0]), ARowStride: 4 * k, B: unsafe.Pointer(&a[0]), C: unsafe.Pointer(&c[0]), CRowStride: 4 * 16, KPerSegment: k, NumKSegments: 1}
 		var queue PrefetchQueue
 		m := tensor.Maps{V: floats.Aligned(64 * 16), Pitch: 16}
-		queue.ScheduleStrip(&arg, 0, m, m, strips.Strip{FirstPixel: 0, NumPixels: 64, FirstChannel: 0, NumChannels: 16}, tiles*Active().PrefetchIterations(k))
+		queue.ScheduleStrip(&arg, 0, m, m, strips.Strip{FirstPixel: 0, NumPixels: 64, FirstChannel: 0, NumChannels: 16}, tiles*Active().NumUnrolledIterations(k))
 		if n := arg.RunTiles(Active(), Active().TileRowMajorA[1][1], tiles, &queue); n != tiles/2 {
 			t.Errorf("the first maps are fetched in %d tiles, want %d", n, tiles/2)
 		}
@@ -132,8 +132,8 @@ func TestRunEndsWhereAPrefetchIsRenewed(t *testing.T) {
 // BenchmarkTiles is the largest tile of each form, operands in the first cache.
 func BenchmarkTiles(b *testing.B) {
 	for _, set := range isa.Available[:len(isa.Available)-1] {
-		impl := &KernelsByISA[set]
-		for form, table := range []*microKernelTable{&impl.TileRowMajorA, &impl.TileColumnMajorA} {
+		impl := &Float32KernelsByISA[set]
+		for form, table := range []*microKernelsByTileSize{&impl.TileRowMajorA, &impl.TileColumnMajorA} {
 			for _, rows := range []int{impl.TileHeight, (impl.TileHeight + 1) / 2, 3, 1} {
 				b.Run(fmt.Sprintf("%s/%s/%dx%d", set, []string{"rows", "columns"}[form], rows, impl.TileWidth), func(b *testing.B) {
 					const k = 128

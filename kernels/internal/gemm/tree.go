@@ -48,9 +48,9 @@ type TreeLeaf struct {
 	numProducts, numPartialSumsToAdd uintptr // the number of products, at least 1, and the number of partial sums to pop and add
 }
 
-// TreeStackFloats returns the size of TreeTile.PartialSumStack for micro-batches with the boundaries
+// SummationStackFloats returns the size of TreeTile.PartialSumStack for micro-batches with the boundaries
 // cuts.
-func TreeStackFloats(cuts []int, ks *Kernels) int {
+func SummationStackFloats(cuts []int, ks *Kernels) int {
 	return split.MaxTreeStackDepth(cuts) * ks.TileHeight * ks.TileWidth
 }
 
@@ -70,16 +70,16 @@ func SummationTreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 	return dst
 }
 
-// TreeTileRows returns the preferred height of a TreeTile. With AVX-512, tiles of this height have half
+// PreferredTreeSumTileRows returns the preferred height of a TreeTile. With AVX-512, tiles of this height have half
 // the columns of the largest tile. That leaves registers for the sums of a second leaf, which then need
 // no stack.
-func (ks *Kernels) TreeTileRows() int { return min(ks.TileHeight, 8) }
+func (ks *Kernels) PreferredTreeSumTileRows() int { return min(ks.TileHeight, 8) }
 
-// RunTreeTile computes rows × columns elements of a weight gradient with the TreeTile micro-kernels.
-// columns must be a multiple of 16. RunTreeTile modifies t.
-func (ks *Kernels) RunTreeTile(t *TreeTile, rows, columns int) {
+// RunTreeSumTile computes rows × columns elements of a weight gradient with the TreeTile micro-kernels.
+// columns must be a multiple of 16. RunTreeSumTile modifies t.
+func (ks *Kernels) RunTreeSumTile(t *TreeTile, rows, columns int) {
 	wide := ks.TileWidth / 16
-	if rows > 4 && rows <= ks.TreeTileRows() { // with fewer rows, a narrow tile would stall on the FMA latency
+	if rows > 4 && rows <= ks.PreferredTreeSumTileRows() { // with fewer rows, a narrow tile would stall on the FMA latency
 		wide = 1
 	}
 	if t.numColumnTiles = uintptr(columns / (16 * wide)); t.numColumnTiles > 0 {
@@ -96,7 +96,7 @@ func (ks *Kernels) RunTreeTile(t *TreeTile, rows, columns int) {
 	}
 }
 
-func genericTree(t *TreeTile, rows, columns int) {
+func genericTreeSumMicroKernel(t *TreeTile, rows, columns int) {
 	leaves := unsafe.Slice((*TreeLeaf)(t.Leaves), t.NumLeaves)
 	for r := range rows {
 		for j := range columns * int(t.numColumnTiles) {

@@ -86,7 +86,7 @@ func (e *expEmitter) constantReg(tmp vecReg, name string) vecReg {
 func (e *expEmitter) loadConstant(dst vecReg, name string) { e.copyVec(dst, e.constantReg(dst, name)) }
 
 // expScaleAndPolynomial computes scale and p such that exp(x) = scale·(1 + p),
-// as elementwise.ExpParts does. v holds x before, and p afterwards. tmp[0]
+// as elementwise.ExpAsPowerOfTwoAndExpm1 does. v holds x before, and p afterwards. tmp[0]
 // receives scale, which is a power of two. The other registers of tmp are
 // overwritten.
 func (e *expEmitter) expScaleAndPolynomial(v vecReg, tmp []vecReg) {

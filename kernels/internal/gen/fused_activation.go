@@ -19,7 +19,7 @@ type fusedActivation struct {
 }
 
 // fusedActivations lists the activations that normalisation kernels can fuse.
-// The order must match the constants of norm.Kind, because the index selects
+// The order must match the constants of norm.ActivationKind, because the index selects
 // the entry in the dispatch table.
 var fusedActivations = []fusedActivation{
 	{},

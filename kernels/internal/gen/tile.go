@@ -267,7 +267,7 @@ func (k *gemmKernel) loadOperandPtrsAndStrides() {
 
 // loopOverK emits the GEMM micro-kernel's inner loop. count is a register with
 // the number of steps of k to accumulate. The loop is unrolled, and its number
-// of iterations must match gemm.Kernels.PrefetchIterations. The per-channel layout is
+// of iterations must match gemm.Kernels.NumUnrolledIterations. The per-channel layout is
 // not unrolled.
 func (k *gemmKernel) loopOverK(count intReg) {
 	if k.aLayout == layoutSeparateAPerColumn {

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// quantisedNorm is the Euclidean norm to which each vector is scaled before it is rounded. It is just
+	// targetInt16VectorNorm is the Euclidean norm to which each vector is scaled before it is rounded. It is just
 	// below 2¹⁵, so that each element fits an int16, and a dot product of two vectors fits an int32.
-	quantisedNorm = 32700
+	targetInt16VectorNorm = 32700
 	// squaredNormEpsilon is added to a vector's sum of squares. It outweighs any squares that
 	// underflowed, so that the norm is never underestimated.
 	squaredNormEpsilon = 1e-30
-	// maxVectorsPerCall is the most rows or columns that one call of a quantisation loop handles. It is
+	// maxRowsOrColumnsPerCall is the most rows or columns that one call of a quantisation loop handles. It is
 	// the length of the arrays in the loops' argument.
-	maxVectorsPerCall = 32
+	maxRowsOrColumnsPerCall = 32
 )
 
 // isSquaredNormInRange reports whether a vector's sum of squares has neither underflowed nor overflowed
@@ -43,7 +43,7 @@ var loops = isa.Table[quantisationKernels]{isa.Generic: {
 // some vectors, and then a second loop converts the vectors to integers. Strides are in bytes.
 // internal/gen depends on the layout.
 type rounding struct {
-	squaredNorms, quantisationScales, dequantisationScales [maxVectorsPerCall]float32 // for each vector: its sum of squares, and its quantisation and dequantisation scales
+	squaredNorms, quantisationScales, dequantisationScales [maxRowsOrColumnsPerCall]float32 // for each vector: its sum of squares, and its quantisation and dequantisation scales
 
 	src, dst          unsafe.Pointer
 	numRowsOrRowPairs uintptr // the number of rows, at least 1; for columns, the complete pairs in each column

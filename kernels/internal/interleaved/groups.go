@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// maxSlabWeightFloats is about the most packed weights of a slab: the groups
+	// maxWeightFloatsPerGroupRange is about the most packed weights of a slab: the groups
 	// of a convolution that one task computes together. The weights must stay in
 	// the L2 cache.
-	maxSlabWeightFloats = 40 << 10
-	// maxSlabInputFloats is about the most floats that a task buffers to compute
+	maxWeightFloatsPerGroupRange = 40 << 10
+	// maxRowFloatsPerGroupRange is about the most floats that a task buffers to compute
 	// one output row of its slab of convolution groups. These image rows must
 	// stay in the L2 cache beside the weights.
-	maxSlabInputFloats = 128 << 10
+	maxRowFloatsPerGroupRange = 128 << 10
 )
 
 // ShouldInterleaveGroups reports whether the groups of the convolution s should be
@@ -24,14 +24,14 @@ const (
 // nothing.
 func ShouldInterleaveGroups(s tensor.Conv) bool {
 	g := s.SingleGroupShape()
-	return g.NumWeights() <= maxSlabWeightFloats && min(g.C, g.O) <= 64 && floatsPerOutputRow(g) <= maxSlabInputFloats
+	return g.NumWeights() <= maxWeightFloatsPerGroupRange && min(g.C, g.O) <= 64 && bufferedFloatsPerOutputRow(g) <= maxRowFloatsPerGroupRange
 }
 
-// floatsPerOutputRow returns about how many input and output floats a thread
+// bufferedFloatsPerOutputRow returns about how many input and output floats a thread
 // buffers to compute one output row of the convolution group g.
-func floatsPerOutputRow(g tensor.Conv) int {
+func bufferedFloatsPerOutputRow(groupShape tensor.Conv) int {
 	const overflowGuard = 1 << 30 // caps each factor, so that the product cannot overflow
-	return min(g.KH+g.StrideH, overflowGuard) * min((g.W+2*g.PadW)*max(g.C, g.O), overflowGuard)
+	return min(groupShape.KH+groupShape.StrideH, overflowGuard) * min((groupShape.W+2*groupShape.PadW)*max(groupShape.C, groupShape.O), overflowGuard)
 }
 
 // GroupedConvolution computes the forward, backward-data and backward-weights passes of a
@@ -44,12 +44,12 @@ type GroupedConvolution struct {
 	// forwardPasses and backwardPasses have one pass for each slab, which is a
 	// cache-sized range of the groups. The first slab is the widest. Each slice
 	// is nil until its first use.
-	forwardPasses, backwardPasses []*slabPass
+	forwardPasses, backwardPasses []*groupRangePass
 
 	// unpackedWeights is the caller's weights while Pack runs, and nil
 	// otherwise.
 	unpackedWeights []float32
-	convolution     convolutionJob
+	convolutionJob  convolutionJob
 	weightGradient  weightGradientJob
 }
 
@@ -57,21 +57,21 @@ type GroupedConvolution struct {
 // each SIMD vector. ShouldInterleaveGroups must be true for s.
 func NewGroupedConvolution(s tensor.Conv) *GroupedConvolution {
 	d := newForwardGeometry(s.SingleGroupShape())
-	return &GroupedConvolution{shape: s, forwardGeometry: d.withCheapestBundleSize(s.GroupCount()), backwardGeometry: d.backwardData().withCheapestBundleSize(s.GroupCount())}
+	return &GroupedConvolution{shape: s, forwardGeometry: d.withCheapestInterleaveFactor(s.GroupCount()), backwardGeometry: d.toBackwardData().withCheapestInterleaveFactor(s.GroupCount())}
 }
 
-// newPasses divides the convolution's groups into cache-sized slabs, and
+// newGroupRangePasses divides the convolution's groups into cache-sized slabs, and
 // returns a pass with the geometry d for each slab. The forward and
 // backward-data passes get the same slabs.
-func (g *GroupedConvolution) newPasses(d *passGeometry) (list []*slabPass) {
-	unit, groups := max(g.forwardGeometry.groupsPerBundle, g.backwardGeometry.groupsPerBundle), g.shape.GroupCount()
-	maxUnits := min(maxSlabWeightFloats/g.forwardGeometry.packedWeightFloats(unit), maxSlabInputFloats/(unit*floatsPerOutputRow(g.shape.SingleGroupShape())))
-	slabs := split.NewTiling(split.EvenPartition(groups, unit).NumParts, max(maxUnits, 1))
+func (g *GroupedConvolution) newGroupRangePasses(d *passGeometry) (list []*groupRangePass) {
+	unit, groups := max(g.forwardGeometry.groupsInterleavedPerVector, g.backwardGeometry.groupsInterleavedPerVector), g.shape.GroupCount()
+	maxUnits := min(maxWeightFloatsPerGroupRange/g.forwardGeometry.packedWeightFloats(unit), maxRowFloatsPerGroupRange/(unit*bufferedFloatsPerOutputRow(g.shape.SingleGroupShape())))
+	slabs := split.NewLongTilesFirstTiling(split.EvenPartition(groups, unit).NumParts, max(maxUnits, 1))
 	for i := range slabs.NumTiles {
 		first, n := slabs.Tile(i)
 		first, n = first*unit, min(n*unit, groups-first*unit)
-		in, out := newGroupLayout(first, n, d.groupInChannels, d.groupsPerBundle, 1), newGroupLayout(first, n, d.groupOutChannels, d.groupsPerBundle, d.kernels.Lanes)
-		list = append(list, newPass(d, split.EvenPartition(n, d.groupsPerBundle).NumParts, in, out))
+		in, out := newInterleavedGroupLayout(first, n, d.groupInChannels, d.groupsInterleavedPerVector, 1), newInterleavedGroupLayout(first, n, d.groupOutChannels, d.groupsInterleavedPerVector, d.microKernels.Lanes)
+		list = append(list, newGroupRangePass(d, split.EvenPartition(n, d.groupsInterleavedPerVector).NumParts, in, out))
 	}
 	return list
 }
@@ -80,10 +80,10 @@ func (g *GroupedConvolution) newPasses(d *passGeometry) (list []*slabPass) {
 // is true, it does the same for the backward-data passes.
 func (g *GroupedConvolution) ensurePasses(backward bool) {
 	if g.forwardPasses == nil {
-		g.forwardPasses = g.newPasses(&g.forwardGeometry)
+		g.forwardPasses = g.newGroupRangePasses(&g.forwardGeometry)
 	}
 	if backward && g.backwardPasses == nil {
-		g.backwardPasses = g.newPasses(&g.backwardGeometry)
+		g.backwardPasses = g.newGroupRangePasses(&g.backwardGeometry)
 	}
 }
 
@@ -128,12 +128,12 @@ func (j *packWeightsJob) Do(_ *threads.Thread, task int) {
 	}
 }
 
-func (g *GroupedConvolution) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
-	g.convolution = convolutionJob{passes: g.forwardPasses, x: x, epilogue: e, y: y}
-	g.convolution.run(p, examples)
+func (g *GroupedConvolution) Forward(p *threads.Pool, examples int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput) {
+	g.convolutionJob = convolutionJob{groupRangePasses: g.forwardPasses, x: x, epilogue: e, y: y}
+	g.convolutionJob.run(p, examples)
 }
 
-func (g *GroupedConvolution) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
+func (g *GroupedConvolution) Backward(p *threads.Pool, examples int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, accumulate bool) {
 	g.ensurePasses(gx.V != nil)
 	switch {
 	case gw != nil:
@@ -141,9 +141,9 @@ func (g *GroupedConvolution) Backward(p *threads.Pool, examples int, x, gy strip
 		if gx.V != nil {
 			g.weightGradient.backwardPasses = g.backwardPasses
 		}
-		g.weightGradient.run(p, split.NewPixelKBlockLayout(g.shape), cuts)
+		g.weightGradient.run(p, split.NewWeightGradKBlockLayout(g.shape), cuts)
 	case gx.V != nil:
-		g.convolution = convolutionJob{passes: g.backwardPasses, x: gy, epilogue: tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}, y: gx}
-		g.convolution.run(p, examples)
+		g.convolutionJob = convolutionJob{groupRangePasses: g.backwardPasses, x: gy, epilogue: tensor.Epilogue{Accumulate: accumulate, ClampMin: tensor.NoClampMin}, y: gx}
+		g.convolutionJob.run(p, examples)
 	}
 }

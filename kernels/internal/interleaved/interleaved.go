@@ -38,12 +38,12 @@ import (
 // A threadState holds one thread's kernel arguments, offset tables and scratch
 // memory. Only the thread that owns it uses it during a task.
 type threadState struct {
-	thread         *threads.Thread
-	tile           gemm.IndirectTile
-	prefetchQueue  gemm.PrefetchQueue
-	shuffleArgs    shuffledPixels
-	rowOffsets     []gemm.IndirectRow
-	productOffsets [split.MaxKBlockSize]uintptr
+	thread           *threads.Thread
+	microKernelArgs  gemm.IndirectTile
+	prefetchQueue    gemm.PrefetchQueue
+	shuffleArgs      shuffledPixels
+	gemmRowOffsets   []gemm.IndirectRow
+	kStepByteOffsets [split.MaxKBlockSize]uintptr
 	// stagingBuffer holds pixels in NHWC order before they are interleaved, or
 	// after they are de-interleaved. freeScratch is the part of the thread's
 	// scratch memory that is not allocated yet.
@@ -58,8 +58,8 @@ var threadStates = threads.NewLocal[threadState]()
 func reserveScratch(p *threads.Pool, floats, offsetTableRows int) {
 	p.Reserve(floats)
 	for i := range p.Threads() {
-		if ts := threadStates.Of(p.Thread(i)); cap(ts.rowOffsets) < offsetTableRows+gemm.MaxTileHeight {
-			ts.rowOffsets = slices.Grow(ts.rowOffsets[:0], offsetTableRows+gemm.MaxTileHeight)
+		if ts := threadStates.Of(p.Thread(i)); cap(ts.gemmRowOffsets) < offsetTableRows+gemm.MaxTileHeight {
+			ts.gemmRowOffsets = slices.Grow(ts.gemmRowOffsets[:0], offsetTableRows+gemm.MaxTileHeight)
 		}
 	}
 }
@@ -67,7 +67,7 @@ func reserveScratch(p *threads.Pool, floats, offsetTableRows int) {
 // beginTask returns the calling thread's state with scratchFloats of scratch
 // memory, from which it allocates a staging buffer that suffices for
 // widestPass. Call clearPointers when the task is done.
-func beginTask(th *threads.Thread, scratchFloats int, widestPass *slabPass) *threadState {
+func beginTask(th *threads.Thread, scratchFloats int, widestPass *groupRangePass) *threadState {
 	ts := threadStates.Of(th)
 	ts.thread, ts.freeScratch = th, th.Space(scratchFloats)
 	ts.stagingBuffer = ts.allocScratch(stagingBufferFloats(widestPass))
@@ -82,5 +82,5 @@ func (ts *threadState) allocScratch(floats int) (v []float32) {
 // clearPointers zeroes the thread's kernel arguments and buffers after a task,
 // so that they keep no pointers to feature maps or scratch memory.
 func (ts *threadState) clearPointers() {
-	ts.tile, ts.prefetchQueue, ts.shuffleArgs, ts.stagingBuffer, ts.freeScratch = gemm.IndirectTile{}, gemm.PrefetchQueue{}, shuffledPixels{}, nil, nil
+	ts.microKernelArgs, ts.prefetchQueue, ts.shuffleArgs, ts.stagingBuffer, ts.freeScratch = gemm.IndirectTile{}, gemm.PrefetchQueue{}, shuffledPixels{}, nil, nil
 }

@@ -57,7 +57,7 @@ var shuffleLoops = isa.Table[func(*shuffledPixels)]{isa.Generic: (*shuffledPixel
 // negative. An incomplete last vector is shifted to overlap the vector before
 // it. So the shuffle reads or writes past the end of a pixel only if the pixel
 // is smaller than one SIMD vector.
-func newShuffle(sources []int, sourceChannels int) channelShuffle {
+func newShuffle(sources []int, numSourceChannels int) channelShuffle {
 	lanes := gemm.ActiveIndirectKernels().Lanes
 	s := channelShuffle{kernel: *shuffleLoops.Active(), lanes: lanes}
 	vectorOf := func(channel, channels int) int { return max(min(channel/lanes*lanes, channels-lanes), 0) }
@@ -65,7 +65,7 @@ func newShuffle(sources []int, sourceChannels int) channelShuffle {
 		to := vectorOf(s.vectorsPerPixel*lanes, len(sources))
 		pending := slices.Clone(sources[to:min(to+lanes, len(sources))])
 		for more := true; more; more = slices.Max(pending) >= 0 {
-			from := vectorOf(slices.Max(pending), sourceChannels)
+			from := vectorOf(slices.Max(pending), numSourceChannels)
 			if lowest := max(slices.Max(pending)+1-lanes, 0); slices.ContainsFunc(pending, func(c int) bool { return lowest <= c && c < from }) {
 				from = lowest // an unaligned load covers more of the pending channels
 			}

@@ -25,7 +25,7 @@ import (
 type weightGradientJob struct {
 	weightGradientCall
 	kBlocks   []split.TreeSumKBlock
-	splitKSum split.ParallelSum
+	splitKSum split.ParallelSplitKSum
 }
 
 // A weightGradientCall holds the arguments of one backward-weights call, and the
@@ -34,92 +34,92 @@ type weightGradientCall struct {
 	// forwardPasses and backwardPasses have one pass for each slab of the
 	// convolution's groups. backwardPasses is nil if the call does not compute
 	// the input gradient.
-	forwardPasses, backwardPasses []*slabPass
-	x, gy                         strips.Input
+	forwardPasses, backwardPasses []*groupRangePass
+	x, gy                         strips.ConvInput
 	gw, gb                        []float32
-	gx                            strips.Sink
+	gx                            strips.ConvOutput
 	accumulatesGx                 bool
 
 	// gyRowsPerBlock is how many rows of the output gradient a task processes
 	// at a time. maxGxRowsPerBlock is the most rows of the input gradient that
 	// it computes from them.
 	gyRowsPerBlock, maxGxRowsPerBlock int
-	// slabGradientFloats is the size of the gradient sums of one slab of
+	// gradientFloatsPerGroupRange is the size of the gradient sums of one slab of
 	// groups. The weight gradients have the layout [bundle][kh][kw][c][output
 	// channel], and the bias gradients follow them.
-	slabGradientFloats int
-	// treeStackDepth is the most micro-batch sums on a task's stack of the
+	gradientFloatsPerGroupRange int
+	// maxTreeSumStackDepth is the most micro-batch sums on a task's stack of the
 	// summation tree. scratchFloats is the size of each task's scratch memory.
-	treeStackDepth, scratchFloats int
-	splitKTotals                  []float32
+	maxTreeSumStackDepth, scratchFloats int
+	splitKTotals                        []float32
 }
 
-func (j *weightGradientJob) run(p *threads.Pool, kBlockLayout split.PixelKBlockLayout, cuts []int) {
+func (j *weightGradientJob) run(p *threads.Pool, kBlockLayout split.WeightGradKBlockLayout, cuts []int) {
 	widest, slabs := j.forwardPasses[0], len(j.forwardPasses)
 	j.kBlocks = kBlockLayout.ListKBlocks(j.kBlocks, cuts)
-	j.gyRowsPerBlock = min(widest.outputRowsPerBlock(), max(split.MaxKBlockSize/widest.columns.outSize, 1))
-	j.slabGradientFloats, j.treeStackDepth = tensor.RoundUp16(len(widest.phases[0].packedWeights))+widest.outLayout.floatsPerPixel, split.MaxTreeStackDepth(cuts)
-	j.scratchFloats = stagingBufferFloats(widest) + widest.taskScratchFloats(j.gyRowsPerBlock) + (j.treeStackDepth+1)*j.slabGradientFloats
-	rows := max(widest.weightsPerOutput(), widest.outLayout.floatsPerPixel)
+	j.gyRowsPerBlock = min(widest.outputRowsPerBlock(), max(split.MaxKBlockSize/widest.horizontalAxis.outSize, 1))
+	j.gradientFloatsPerGroupRange, j.maxTreeSumStackDepth = tensor.RoundUp16(len(widest.stridePhases[0].packedWeights))+widest.outLayout.floatsPerPixel, split.MaxTreeStackDepth(cuts)
+	j.scratchFloats = stagingBufferFloats(widest) + widest.taskScratchFloats(j.gyRowsPerBlock) + (j.maxTreeSumStackDepth+1)*j.gradientFloatsPerGroupRange
+	rows := max(widest.weightsPerOutChannel(), widest.outLayout.floatsPerPixel)
 	if j.backwardPasses != nil {
-		j.maxGxRowsPerBlock = j.gyRowsPerBlock * split.EvenPartition(widest.rows.inSize, widest.rows.outSize).NumParts
+		j.maxGxRowsPerBlock = j.gyRowsPerBlock * split.EvenPartition(widest.verticalAxis.inSize, widest.verticalAxis.outSize).NumParts
 		j.scratchFloats += j.backwardPasses[0].taskScratchFloats(j.maxGxRowsPerBlock)
-		rows = max(rows, j.maxGxRowsPerBlock*widest.columns.inSize)
-		j.gx.ReportSamplesWritten()
+		rows = max(rows, j.maxGxRowsPerBlock*widest.horizontalAxis.inSize)
+		j.gx.ReportMeanSamplePixelsWritten()
 	}
 	reserveScratch(p, j.scratchFloats, rows)
 	if len(j.kBlocks) == 1 || split.IsLoadBalanced(slabs, p.Threads()) {
 		p.Run(slabs, j)
 	} else {
-		j.splitKTotals = j.splitKSum.Compute(p, j.kBlocks, cuts, slabs, j.slabGradientFloats, (*splitKJob)(j))
-		p.Run(slabs, (*writeGradientsJob)(j))
+		j.splitKTotals = j.splitKSum.Compute(p, j.kBlocks, cuts, slabs, j.gradientFloatsPerGroupRange, (*splitKWeightGradientJob)(j))
+		p.Run(slabs, (*writeSplitKGradientsJob)(j))
 	}
 	j.weightGradientCall = weightGradientCall{}
 }
 
-func (j *weightGradientJob) Do(th *threads.Thread, slab int) {
-	t := j.beginSlab(th, slab, j.kBlocks)
+func (j *weightGradientJob) Do(th *threads.Thread, groupRange int) {
+	t := j.beginGroupRangeTask(th, groupRange, j.kBlocks)
 	defer t.threadState.clearPointers()
-	memory := t.threadState.allocScratch((j.treeStackDepth + 1) * j.slabGradientFloats)
-	stack := func(depth int) []float32 { return tensor.NthSlice(memory, depth, j.slabGradientFloats) }
+	memory := t.threadState.allocScratch((j.maxTreeSumStackDepth + 1) * j.gradientFloatsPerGroupRange)
+	stack := func(depth int) []float32 { return tensor.NthSlice(memory, depth, j.gradientFloatsPerGroupRange) }
 	for i := range j.kBlocks {
 		kBlock := &j.kBlocks[i]
 		sums := stack(kBlock.TreeStackDepth + 1)
 		if kBlock.StartsMicroBatch {
 			sums = stack(kBlock.TreeStackDepth)
 		}
-		t.sumKBlock(kBlock.PixelKBlock, sums)
+		t.computeKBlockGradients(kBlock.WeightGradKBlock, sums)
 		kBlock.AddToTreeStack(th, sums, stack)
 	}
-	j.writeGradients(j.forwardPasses[slab], stack(0))
+	j.writeGradients(j.forwardPasses[groupRange], stack(0))
 }
 
-// A splitKJob computes the partial weight gradients of consecutive K blocks of
+// A splitKWeightGradientJob computes the partial weight gradients of consecutive K blocks of
 // pixels, for one slab of the convolution's groups. It implements
 // split.KBlockJob.
-type splitKJob weightGradientJob
+type splitKWeightGradientJob weightGradientJob
 
-func (j *splitKJob) SumKBlocks(th *threads.Thread, slab int, kBlocks []split.TreeSumKBlock, sums tensor.Maps) {
-	t := (*weightGradientJob)(j).beginSlab(th, slab, kBlocks)
+func (j *splitKWeightGradientJob) SumKBlocks(th *threads.Thread, groupRange int, kBlocks []split.TreeSumKBlock, sums tensor.Maps) {
+	t := (*weightGradientJob)(j).beginGroupRangeTask(th, groupRange, kBlocks)
 	defer t.threadState.clearPointers()
 	for i := range kBlocks {
-		t.sumKBlock(kBlocks[i].PixelKBlock, sums.FromPixel(i).V)
+		t.computeKBlockGradients(kBlocks[i].WeightGradKBlock, sums.FromPixel(i).V)
 	}
 }
 
-// A writeGradientsJob is the thread pool job that copies the totals of a
+// A writeSplitKGradientsJob is the thread pool job that copies the totals of a
 // split-K sum to the weight and bias gradients. Each task writes one slab of
 // the convolution's groups.
-type writeGradientsJob weightGradientJob
+type writeSplitKGradientsJob weightGradientJob
 
-func (j *writeGradientsJob) Do(_ *threads.Thread, slab int) {
-	j.writeGradients(j.forwardPasses[slab], j.splitKTotals[slab*j.slabGradientFloats:])
+func (j *writeSplitKGradientsJob) Do(_ *threads.Thread, groupRange int) {
+	j.writeGradients(j.forwardPasses[groupRange], j.splitKTotals[groupRange*j.gradientFloatsPerGroupRange:])
 }
 
-func (c *weightGradientCall) writeGradients(p *slabPass, sums []float32) {
-	for bundle := range p.numBundles {
-		outputs := tensor.NthSlice(p.weightIndexByOutput, bundle, p.outLayout.bundleFloats)
-		for _, offset := range p.phases[0].weightOffsets {
+func (c *weightGradientCall) writeGradients(p *groupRangePass, sums []float32) {
+	for bundle := range p.numGroupBundles {
+		outputs := tensor.NthSlice(p.firstWeightIndexByOutputLane, bundle, p.outLayout.floatsPerGroupBundle)
+		for _, offset := range p.stridePhases[0].weightOffsets {
 			scatter(c.gw[offset:], sums, outputs)
 			sums = sums[len(outputs):]
 		}
@@ -146,57 +146,59 @@ func scatter(dst, src []float32, indices []int32) {
 // task uses it.
 type weightGradientTask struct {
 	*weightGradientCall
-	*slabPass
+	*groupRangePass
 	threadState *threadState
-	// window holds the interleaved rows of the input x that the current block
+	// inputWindow holds the interleaved rows of the input x that the current block
 	// of output rows reads.
-	window inputRowWindow
+	inputWindow inputRowWindow
 	// interleavedGy holds the output gradient of the current block of rows, in
 	// interleaved channel order.
-	interleavedGy []float32
-	backwardData  convolutionTask
+	interleavedGy    []float32
+	backwardDataTask convolutionTask
 	// endRow is the exclusive end of the output gradient rows that the task
 	// processes completely. Prefetching stops there.
 	endRow int
 }
 
-func (j *weightGradientJob) beginSlab(th *threads.Thread, slab int, kBlocks []split.TreeSumKBlock) weightGradientTask {
-	ts, p, last := beginTask(th, j.scratchFloats, j.forwardPasses[0]), j.forwardPasses[slab], kBlocks[len(kBlocks)-1]
-	t := weightGradientTask{weightGradientCall: &j.weightGradientCall, slabPass: p, threadState: ts, endRow: (last.FirstPixel + last.NumPixels()) / p.columns.outSize}
-	t.window.data, t.interleavedGy = ts.allocScratch(p.rows.maxInputsFor(j.gyRowsPerBlock)*p.paddedRowFloats()), ts.allocScratch(j.gyRowsPerBlock*p.columns.outSize*p.outLayout.pitch)
+func (j *weightGradientJob) beginGroupRangeTask(th *threads.Thread, groupRange int, kBlocks []split.TreeSumKBlock) weightGradientTask {
+	ts, p, last := beginTask(th, j.scratchFloats, j.forwardPasses[0]), j.forwardPasses[groupRange], kBlocks[len(kBlocks)-1]
+	t := weightGradientTask{weightGradientCall: &j.weightGradientCall, groupRangePass: p, threadState: ts, endRow: (last.FirstPixel + last.NumPixels()) / p.horizontalAxis.outSize}
+	t.inputWindow.data, t.interleavedGy = ts.allocScratch(p.verticalAxis.maxInputsFor(j.gyRowsPerBlock)*p.paddedRowFloats()), ts.allocScratch(j.gyRowsPerBlock*p.horizontalAxis.outSize*p.outLayout.pixelStride)
 	if j.backwardPasses != nil {
-		t.backwardData = j.backwardPasses[slab].newTask(ts, j.maxGxRowsPerBlock, &j.gy, tensor.Epilogue{Accumulate: j.accumulatesGx, ClampMin: tensor.NoClampMin}, j.gx.Maps)
+		t.backwardDataTask = j.backwardPasses[groupRange].newTask(ts, j.maxGxRowsPerBlock, &j.gy, tensor.Epilogue{Accumulate: j.accumulatesGx, ClampMin: tensor.NoClampMin}, j.gx.Maps)
 	}
 	return t
 }
 
-// sumKBlock writes the partial weight and bias gradients of one K block of
-// pixels to sums. If the call wants the input gradient, sumKBlock also computes
+// computeKBlockGradients writes the partial weight and bias gradients of one K block of
+// pixels to sums. If the call wants the input gradient, computeKBlockGradients also computes
 // it for each image row whose last pixel lies in this K block.
-func (t *weightGradientTask) sumKBlock(kBlock split.PixelKBlock, sums []float32) {
-	row, column := kBlock.FirstPixel/t.columns.outSize, kBlock.FirstPixel%t.columns.outSize
-	blocks := split.NewTiling(kBlock.NumImageRows, t.gyRowsPerBlock)
+func (t *weightGradientTask) computeKBlockGradients(kBlock split.WeightGradKBlock, sums []float32) {
+	row, column := kBlock.FirstPixel/t.horizontalAxis.outSize, kBlock.FirstPixel%t.horizontalAxis.outSize
+	blocks := split.NewLongTilesFirstTiling(kBlock.NumImageRows, t.gyRowsPerBlock)
 	for i := range blocks.NumTiles {
 		first, rows := blocks.Tile(i)
 		low, high := row+first, row+first+rows
-		t.slideInputWindow(t.threadState, &t.window, &t.x, low, high)
-		t.outLayout.loadInterleaved(t.threadState, t.interleavedGy, &t.gy, low*t.columns.outSize+column, rows*kBlock.PixelsPerRow)
+		t.slideInputWindow(t.threadState, &t.inputWindow, &t.x, low, high)
+		t.outLayout.loadInterleaved(t.threadState, t.interleavedGy, &t.gy, low*t.horizontalAxis.outSize+column, rows*kBlock.PixelsPerRow)
 		t.prefetchNextRows(low, high)
-		tile := &t.threadState.tile
+		tile := &t.threadState.microKernelArgs
 		tile.ResumesFromC, tile.AddsToC, tile.Addend, tile.ClampMin = isa.BoolToUintptr(i > 0), 0, nil, tensor.NoClampMin
 		t.accumulateWeightGradient(t.listInputOffsets(low, high, column, kBlock.PixelsPerRow), sums)
 		if t.gb != nil {
-			t.accumulateBiasGradient(rows*kBlock.PixelsPerRow, sums[len(t.phases[0].packedWeights):])
+			t.accumulateBiasGradient(rows*kBlock.PixelsPerRow, sums[len(t.stridePhases[0].packedWeights):])
 		}
-		if t.backwardPasses != nil && column+kBlock.PixelsPerRow == t.columns.outSize && t.gxRowFor(low) < t.gxRowFor(high) {
-			t.backwardData.computeRows(t.threadState, t.gxRowFor(low), t.gxRowFor(high), t.gx.Listener)
+		if t.backwardPasses != nil && column+kBlock.PixelsPerRow == t.horizontalAxis.outSize && t.gxRowFor(low) < t.gxRowFor(high) {
+			t.backwardDataTask.computeRows(t.threadState, t.gxRowFor(low), t.gxRowFor(high), t.gx.Listener)
 		}
 	}
 }
 
 // gxRowFor returns the first row of the input gradient that the task computes
 // together with row gyRow of the output gradient.
-func (t *weightGradientTask) gxRowFor(gyRow int) int { return gyRow * t.rows.inSize / t.rows.outSize }
+func (t *weightGradientTask) gxRowFor(gyRow int) int {
+	return gyRow * t.verticalAxis.inSize / t.verticalAxis.outSize
+}
 
 // prefetchNextRows makes the micro-kernels for the output rows [low, high)
 // prefetch the feature maps of the same number of rows after them.
@@ -205,23 +207,23 @@ func (t *weightGradientTask) prefetchNextRows(low, high int) {
 	if end <= high {
 		return
 	}
-	gy, iterations := t.outputStrip(high, end), t.prefetchIterations(high-low)
+	gy, iterations := t.outputStrip(high, end), t.numPrefetchIterations(high-low)
 	if t.backwardPasses != nil && t.gxRowFor(high) > 0 {
-		gy, iterations = t.backwardData.newInputsFor(t.gxRowFor(high), t.gxRowFor(end)), iterations+t.backwardData.prefetchIterations(t.gxRowFor(high)-t.gxRowFor(low))
+		gy, iterations = t.backwardDataTask.additionalInputStrip(t.gxRowFor(high), t.gxRowFor(end)), iterations+t.backwardDataTask.numPrefetchIterations(t.gxRowFor(high)-t.gxRowFor(low))
 	}
-	t.threadState.prefetchQueue.ScheduleStrip(&t.threadState.tile.Tile, 0, t.x.Maps, t.gx.Maps, t.newInputsFor(high, end), iterations)
-	t.threadState.prefetchQueue.ScheduleStrip(&t.threadState.tile.Tile, 1, t.gy.Maps, t.gy.SecondOperand, gy, iterations)
+	t.threadState.prefetchQueue.ScheduleStrip(&t.threadState.microKernelArgs.Tile, 0, t.x.Maps, t.gx.Maps, t.additionalInputStrip(high, end), iterations)
+	t.threadState.prefetchQueue.ScheduleStrip(&t.threadState.microKernelArgs.Tile, 1, t.gy.Maps, t.gy.ProducerSecondOperand, gy, iterations)
 }
 
 // listInputOffsets returns the byte offset, in the input row window, of the
 // first input of each output pixel in a rectangle. The rectangle has the rows
 // [firstRow, endRow), and numColumns columns from firstColumn on.
 func (t *weightGradientTask) listInputOffsets(firstRow, endRow, firstColumn, numColumns int) []uintptr {
-	list := t.threadState.productOffsets[:0]
+	list := t.threadState.kStepByteOffsets[:0]
 	for row := firstRow; row < endRow; row++ {
-		first := (t.rows.firstInputOf(row) - t.window.firstRow) * t.paddedRowFloats()
+		first := (t.verticalAxis.firstPaddedInputOf(row) - t.inputWindow.firstRow) * t.paddedRowFloats()
 		for i := range numColumns {
-			list = append(list, uintptr(4*(first+(firstColumn+i)*t.columns.inStride*t.inLayout.pitch)))
+			list = append(list, uintptr(4*(first+(firstColumn+i)*t.horizontalAxis.inStride*t.inLayout.pixelStride)))
 		}
 	}
 	return list
@@ -231,19 +233,19 @@ func (t *weightGradientTask) listInputOffsets(firstRow, endRow, firstColumn, num
 // chains of the weight gradients in sums. inputOffsets locates the inputs of
 // each pixel.
 func (t *weightGradientTask) accumulateWeightGradient(inputOffsets []uintptr, sums []float32) {
-	tile, rows, width := &t.threadState.tile, t.threadState.rowOffsets[:0], t.outLayout.bundleFloats
-	for k, offset := range t.phases[0].inputByteOffsets {
+	tile, rows, width := &t.threadState.microKernelArgs, t.threadState.gemmRowOffsets[:0], t.outLayout.floatsPerGroupBundle
+	for k, offset := range t.stridePhases[0].inputByteOffsets {
 		rows = append(rows, gemm.IndirectRow{AByteOffset: offset, CByteOffset: uintptr(4 * k * width)})
 	}
 	size := len(rows) * width
-	rows, tile.BKStride = t.kernels.PadRowsToTiles(rows), uintptr(4*t.outLayout.pitch)
-	for bundle := range t.numBundles {
-		tile.A = unsafe.Pointer(&t.window.data[bundle*t.inLayout.bundleFloats])
-		for panel := range t.panels.NumTiles {
-			vector, vectors := t.panels.Tile(panel)
-			tile.B = unsafe.Pointer(&t.interleavedGy[bundle*width+vector*t.kernels.Lanes])
-			tile.C = unsafe.Pointer(&sums[bundle*size+vector*t.kernels.Lanes])
-			t.kernels.Run(tile, t.groupsPerBundle, vectors, rows, inputOffsets, &t.threadState.prefetchQueue)
+	rows, tile.BKStride = t.microKernels.PadRowsToTiles(rows), uintptr(4*t.outLayout.pixelStride)
+	for bundle := range t.numGroupBundles {
+		tile.A = unsafe.Pointer(&t.inputWindow.data[bundle*t.inLayout.floatsPerGroupBundle])
+		for panel := range t.weightPanelTiling.NumTiles {
+			vector, vectors := t.weightPanelTiling.Tile(panel)
+			tile.B = unsafe.Pointer(&t.interleavedGy[bundle*width+vector*t.microKernels.Lanes])
+			tile.C = unsafe.Pointer(&sums[bundle*size+vector*t.microKernels.Lanes])
+			t.microKernels.Run(tile, t.groupsInterleavedPerVector, vectors, rows, inputOffsets, &t.threadState.prefetchQueue)
 		}
 	}
 }
@@ -252,14 +254,14 @@ func (t *weightGradientTask) accumulateWeightGradient(inputOffsets []uintptr, su
 // the bias gradients in sums. Each row of its GEMM tiles is one SIMD vector of
 // output channels.
 func (t *weightGradientTask) accumulateBiasGradient(pixels int, sums []float32) {
-	tile, rows, products := &t.threadState.tile, t.threadState.rowOffsets[:0], t.threadState.productOffsets[:pixels]
-	for i := 0; i < t.outLayout.floatsPerPixel; i += t.kernels.Lanes {
+	tile, rows, products := &t.threadState.microKernelArgs, t.threadState.gemmRowOffsets[:0], t.threadState.kStepByteOffsets[:pixels]
+	for i := 0; i < t.outLayout.floatsPerPixel; i += t.microKernels.Lanes {
 		rows = append(rows, gemm.IndirectRow{AByteOffset: uintptr(4 * i), CByteOffset: uintptr(4 * i)})
 	}
 	for i := range products {
-		products[i] = uintptr(4 * i * t.outLayout.pitch)
+		products[i] = uintptr(4 * i * t.outLayout.pixelStride)
 	}
 	tile.A, tile.C = unsafe.Pointer(&t.interleavedGy[0]), unsafe.Pointer(&sums[0])
 	tile.B, tile.BKStride = unsafe.Pointer(&gemm.OnesVector), 0
-	t.kernels.Run(tile, t.kernels.Lanes, 1, t.kernels.PadRowsToTiles(rows), products, &t.threadState.prefetchQueue)
+	t.microKernels.Run(tile, t.microKernels.Lanes, 1, t.microKernels.PadRowsToTiles(rows), products, &t.threadState.prefetchQueue)
 }

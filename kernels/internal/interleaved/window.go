@@ -14,14 +14,16 @@ type inputRowWindow struct {
 
 // paddedRowFloats returns the size of one input row in an inputRowWindow, with
 // interleaved channels and zero padding.
-func (p *slabPass) paddedRowFloats() int { return p.columns.paddedInSize * p.inLayout.pitch }
+func (p *groupRangePass) paddedRowFloats() int {
+	return p.horizontalAxis.paddedInSize * p.inLayout.pixelStride
+}
 
 // slideInputWindow advances the window w to the input rows that the output rows
 // [firstOutputRow, endOutputRow) read. It keeps the rows that the window
 // already holds, and loads the others from x.
-func (p *slabPass) slideInputWindow(ts *threadState, w *inputRowWindow, x *strips.Input, firstOutputRow, endOutputRow int) {
-	rows, rowFloats := &p.rows, p.paddedRowFloats()
-	first, end := rows.firstInputOf(firstOutputRow), rows.inputEndOf(endOutputRow-1)
+func (p *groupRangePass) slideInputWindow(ts *threadState, w *inputRowWindow, x *strips.ConvInput, firstOutputRow, endOutputRow int) {
+	rows, rowFloats := &p.verticalAxis, p.paddedRowFloats()
+	first, end := rows.firstPaddedInputOf(firstOutputRow), rows.paddedInputEndOf(endOutputRow-1)
 	if w.firstRow < first && first < w.endRow {
 		copy(w.data, w.data[(first-w.firstRow)*rowFloats:(w.endRow-w.firstRow)*rowFloats])
 	}
@@ -44,10 +46,10 @@ func (p *slabPass) slideInputWindow(ts *threadState, w *inputRowWindow, x *strip
 	}
 }
 
-func (p *slabPass) loadPaddedRow(ts *threadState, dst []float32, x *strips.Input, row int) {
-	a, pitch := &p.columns, p.inLayout.pitch
+func (p *groupRangePass) loadPaddedRow(ts *threadState, dst []float32, x *strips.ConvInput, row int) {
+	a, pitch := &p.horizontalAxis, p.inLayout.pixelStride
 	if p.inLayout.bands != nil {
-		p.inLayout.loadBands(ts, dst, x, p.inLayout.strip(row*a.inSize, a.inSize), a.firstPaddedInput)
+		p.inLayout.loadRowInterleavingBands(ts, dst, x, p.inLayout.featureMapStrip(row*a.inSize, a.inSize), a.firstPaddedInput)
 		return
 	}
 	before, from := min(max(-a.firstPaddedInput, 0), a.paddedInSize), max(a.firstPaddedInput, 0)
@@ -59,10 +61,10 @@ func (p *slabPass) loadPaddedRow(ts *threadState, dst []float32, x *strips.Input
 	clear(dst[(before+inside)*pitch:])
 }
 
-// newInputsFor returns the region of the input that the output rows [firstRow,
+// additionalInputStrip returns the region of the input that the output rows [firstRow,
 // endRow) read, without the input rows that output row firstRow−1 has already
 // read.
-func (p *slabPass) newInputsFor(firstRow, endRow int) strips.Strip {
-	first, end := p.rows.unpaddedInputEndOf(firstRow-1), p.rows.unpaddedInputEndOf(endRow-1)
-	return p.inLayout.strip(first*p.columns.inSize, (end-first)*p.columns.inSize)
+func (p *groupRangePass) additionalInputStrip(firstRow, endRow int) strips.Strip {
+	first, end := p.verticalAxis.unpaddedInputEndOf(firstRow-1), p.verticalAxis.unpaddedInputEndOf(endRow-1)
+	return p.inLayout.featureMapStrip(first*p.horizontalAxis.inSize, (end-first)*p.horizontalAxis.inSize)
 }

@@ -59,15 +59,15 @@ var Available = func() (sets []Set) {
 	return append(sets, Generic)
 }()
 
-// Variable is the name of the environment variable that selects an instruction set.
-const Variable = "CONVOY_KERNELS"
+// OverrideEnvVariable is the name of the environment variable that selects an instruction set.
+const OverrideEnvVariable = "CONVOY_KERNELS"
 
 // Active is the instruction set in use. It is chosen at start-up, and only tests change it.
-var Active, _ = Choose(os.Getenv(Variable))
+var Active, _ = SetByNameOrFastest(os.Getenv(OverrideEnvVariable))
 
-// Choose returns the instruction set with the given name, or the fastest one if name is empty. If this
-// CPU has no such set, Choose returns the fastest set and an error.
-func Choose(name string) (Set, error) {
+// SetByNameOrFastest returns the instruction set with the given name, or the fastest one if name is empty. If this
+// CPU has no such set, SetByNameOrFastest returns the fastest set and an error.
+func SetByNameOrFastest(name string) (Set, error) {
 	var names []string
 	for _, s := range Available {
 		if name == "" || name == s.String() {
@@ -75,7 +75,7 @@ func Choose(name string) (Set, error) {
 		}
 		names = append(names, s.String())
 	}
-	return Available[0], fmt.Errorf("%s=%q: this machine has the kernels %s: name one of them, or unset the variable for the fastest", Variable, name, strings.Join(names, ", "))
+	return Available[0], fmt.Errorf("%s=%q: this machine has the kernels %s: name one of them, or unset the variable for the fastest", OverrideEnvVariable, name, strings.Join(names, ", "))
 }
 
 // Float32At returns the address of the i-th float32 in the array that begins

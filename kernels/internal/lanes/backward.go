@@ -21,21 +21,21 @@ func (l *backwardJob) Do(th *threads.Thread, task int) {
 	// reverse order: the forward pass's last examples are still in the
 	// cache
 	task = len(l.exampleGroups) - 1 - task
-	t := argsByThread.Of(th)
+	t := threadStates.Of(th)
 	gyFloats, gFloats, toomCookFloats := (*Plan)(l).backwardScratchFloats()
 	space := th.Space(gyFloats + gFloats + toomCookFloats)
 	for i := len(l.stages) - 1; i >= 0; i-- {
 		s := l.stages[i]
-		t.gy, t.convScratch = s.outputGradShape, s.convGradShape
-		t.gy.data, t.convScratch.data = space[:gyFloats], space[gyFloats:gyFloats+gFloats]
+		t.gy, t.convOutputScratch = s.outputGradShape, s.convOutputGradShape
+		t.gy.data, t.convOutputScratch.data = space[:gyFloats], space[gyFloats:gyFloats+gFloats]
 		if i == len(l.stages)-1 {
 			t.gy.transposeExamples(&t.transposeArgs, 0, &l.exampleGroups[task], l.callArgs.gy, zeroExample[:], true)
 		}
-		b := stageBackwardPass{stagePlan: s, threadArgs: t, groupIndex: task}
-		b.computeConvAndParamGrads()
+		b := stageBackwardPass{stagePlan: s, threadState: t, exampleGroupIndex: task}
+		b.computeConvOutputAndParamGrads()
 		if s.toomCookTilesPerRow > 0 {
 			b.toomCookBuffers = s.toomCookBackwardLayout()
-			b.toomCookBuffers.useScratch(space[gyFloats+gFloats:])
+			b.toomCookBuffers.allocFromScratch(space[gyFloats+gFloats:])
 			b.computeWeightGradToomCook()
 		}
 		if i > 0 {
@@ -55,15 +55,15 @@ func (l *backwardJob) Do(th *threads.Thread, task int) {
 // which the input gradient gx later overwrites. The second holds g, the
 // gradient of the convolution's output. The third holds the Toom-Cook
 // transforms.
-func (l *Plan) backwardScratchFloats() (gyFloats, gFloats, toomCookFloats int) {
+func (l *Plan) backwardScratchFloats() (gyFloats, convGradFloats, toomCookFloats int) {
 	for _, s := range l.stages {
-		gyFloats, gFloats = max(gyFloats, s.outputGradShape.floatsPerExample()*numLanes), max(gFloats, s.convGradShape.floatsPerExample()*numLanes)
+		gyFloats, convGradFloats = max(gyFloats, s.outputGradShape.floatsPerExample()*numLanes), max(convGradFloats, s.convOutputGradShape.floatsPerExample()*numLanes)
 		if s.toomCookTilesPerRow > 0 {
 			m := s.toomCookBackwardLayout()
 			toomCookFloats = max(toomCookFloats, m.floatsPerExample()*numLanes)
 		}
 	}
-	return gyFloats, gFloats, toomCookFloats
+	return gyFloats, convGradFloats, toomCookFloats
 }
 
 // A stageBackwardPass computes the backward pass of one convolution stage for
@@ -71,26 +71,26 @@ func (l *Plan) backwardScratchFloats() (gyFloats, gFloats, toomCookFloats int) {
 // activations with the scratch memory of the thread that runs it.
 type stageBackwardPass struct {
 	*stagePlan
-	*threadArgs
-	groupIndex int
+	*threadState
+	exampleGroupIndex int
 	// toomCookBuffers holds the transformed operands of the backward pass. It
 	// is empty unless the stage uses Toom-Cook convolution.
 	toomCookBuffers toomCookBackwardBuffers
 }
 
-// computeConvAndParamGrads computes the gradient of the convolution's output,
+// computeConvOutputAndParamGrads computes the gradient of the convolution's output,
 // and from it each example's gradients of the biases and the weights. For a few
 // output channels at a time, it processes the rows K block by K block, so that
 // a K block stays in the L1 cache. A Toom-Cook stage leaves the weight gradient
 // to computeWeightGradToomCook.
-func (b *stageBackwardPass) computeConvAndParamGrads() {
-	if b.convScratch.padH > 0 {
-		b.clearConvGradPadding()
+func (b *stageBackwardPass) computeConvOutputAndParamGrads() {
+	if b.convOutputScratch.padH > 0 {
+		b.clearConvOutputGradPadding()
 	}
 	if b.Pooling == Subsampled {
-		b.subsampleBackward()
+		b.leNetSubsampleBackward()
 	}
-	taps := split.EvenPartition(b.Conv.KW, maxTapsPerCall)
+	taps := split.EvenPartition(b.Conv.KW, maxTapsPerMicroKernel)
 	panels := split.EvenPartition(b.Conv.O, loops.Active().maxWeightGradChannels[taps.MaxPartLength()])
 	for i := range panels.NumParts {
 		o, outputs := panels.Part(i)
@@ -100,10 +100,10 @@ func (b *stageBackwardPass) computeConvAndParamGrads() {
 			if b.hasPooling() {
 				r.firstRow, r.numRows = 2*row, 2*rows
 			}
-			if b.convScratch.padH > 0 {
+			if b.convOutputScratch.padH > 0 {
 				r.firstScratchRow = r.firstRow
 			}
-			b.computeConvGrad(r)
+			b.computeConvOutputGrad(r)
 			b.accumulateBiasGrad(r)
 			if b.toomCookTilesPerRow > 0 {
 				continue
@@ -120,7 +120,7 @@ func (b *stageBackwardPass) computeConvAndParamGrads() {
 // rows of the convolution's output, for a range of output channels.
 type weightGradKBlock struct {
 	firstRow, numRows, firstChannel, numChannels int
-	// firstScratchRow is the row of the scratch maps convScratch at which the K
+	// firstScratchRow is the row of the scratch maps convOutputScratch at which the K
 	// block's output gradient begins. It is 0 in the first stage, whose scratch
 	// maps hold only one K block.
 	firstScratchRow int
@@ -131,40 +131,40 @@ type weightGradKBlock struct {
 
 func (s *stagePlan) hasPooling() bool { return s.Pooling != Unpooled }
 
-// computeConvGrad backpropagates the stage's output gradient gy through the
+// computeConvOutputGrad backpropagates the stage's output gradient gy through the
 // pooling and the activation, for the rows and channels of one K block. It
-// writes the gradient of the convolution's output to convScratch.
-func (b *stageBackwardPass) computeConvGrad(r weightGradKBlock) {
-	gy, g := &b.gy, &b.convScratch
-	for o := r.firstChannel; o < r.firstChannel+r.numChannels; o++ {
+// writes the gradient of the convolution's output to convOutputScratch.
+func (b *stageBackwardPass) computeConvOutputGrad(kBlock weightGradKBlock) {
+	gy, g := &b.gy, &b.convOutputScratch
+	for o := kBlock.firstChannel; o < kBlock.firstChannel+kBlock.numChannels; o++ {
 		switch b.Pooling {
 		case Unpooled:
-			b.activationBackward(b.Activation, b.output, gy.pixelAddress(0, o, r.firstRow, 0), gy, g.pixelAddress(0, o, r.firstScratchRow, 0), g, o, r.firstRow, r.numRows)
+			b.activationBackward(b.Activation, b.output, gy.pixelAddress(0, o, kBlock.firstRow, 0), gy, g.pixelAddress(0, o, kBlock.firstScratchRow, 0), g, o, kBlock.firstRow, kBlock.numRows)
 			continue
 		case MaxPooled:
-			p := gy.pixelAddress(0, o, r.firstRow/2, 0)
-			b.activationBackward(b.Activation, b.output, p, gy, p, gy, o, r.firstRow/2, r.numRows/2)
+			p := gy.pixelAddress(0, o, kBlock.firstRow/2, 0)
+			b.activationBackward(b.Activation, b.output, p, gy, p, gy, o, kBlock.firstRow/2, kBlock.numRows/2)
 		}
-		b.setPoolingArgs(b.threadArgs, gy.pixelAddress(0, o, r.firstRow/2, 0), gy, g.pixelAddress(0, o, r.firstScratchRow, 0), g, r.numRows/2)
+		b.setPoolingArgs(b.threadState, gy.pixelAddress(0, o, kBlock.firstRow/2, 0), gy, g.pixelAddress(0, o, kBlock.firstScratchRow, 0), g, kBlock.numRows/2)
 		if b.Pooling == MaxPooled {
-			b.poolingArgs.argmax = b.argmax.pixelAddress(b.groupIndex, o, r.firstRow/2, 0)
+			b.poolingArgs.argmax = b.argmax.pixelAddress(b.exampleGroupIndex, o, kBlock.firstRow/2, 0)
 			loops.Active().maxPoolBackward(&b.poolingArgs)
 			continue
 		}
-		b.poolingArgs.savedActivation, b.poolingArgs.savedActivationRowStride = b.activatedConv.pixelAddress(b.groupIndex, o, r.firstRow, 0), uintptr(b.activatedConv.rowBytes())
+		b.poolingArgs.savedActivation, b.poolingArgs.savedActivationRowStride = b.activatedConvOutput.pixelAddress(b.exampleGroupIndex, o, kBlock.firstRow, 0), uintptr(b.activatedConvOutput.rowBytes())
 		loops.Active().avgPoolBackward[b.Activation](&b.poolingArgs)
 	}
 }
 
-// clearConvGradPadding zeroes the one-pixel padding around each channel of the
+// clearConvOutputGradPadding zeroes the one-pixel padding around each channel of the
 // scratch maps that hold the gradient of the convolution's output.
-func (b *stageBackwardPass) clearConvGradPadding() {
-	row := b.convScratch.rowBytes() / 4
-	for rest := b.convScratch.data[:b.convScratch.floatsPerExample()*numLanes]; len(rest) > 0; {
-		plane := rest[:b.convScratch.planeBytes()/4]
+func (b *stageBackwardPass) clearConvOutputGradPadding() {
+	row := b.convOutputScratch.rowBytes() / 4
+	for rest := b.convOutputScratch.data[:b.convOutputScratch.floatsPerExample()*numLanes]; len(rest) > 0; {
+		plane := rest[:b.convOutputScratch.planeBytes()/4]
 		rest = rest[len(plane):]
 		clear(plane[:row+numLanes])
-		for y := 1; y <= b.convScratch.h; y++ {
+		for y := 1; y <= b.convOutputScratch.h; y++ {
 			clear(plane[(y+1)*row-numLanes : (y+1)*row+numLanes])
 		}
 		clear(plane[len(plane)-row+numLanes:])
@@ -175,9 +175,9 @@ func (b *stageBackwardPass) clearConvGradPadding() {
 // a′(y), for numRows rows of channel o. y holds the activation's saved outputs,
 // and is read from firstRow on. gy and gx point to the first row of each
 // gradient, and gyMaps and gxMaps give their row strides.
-func (b *stageBackwardPass) activationBackward(a elementwise.Activation, y *laneMaps, gy unsafe.Pointer, gyMaps *laneMaps, gx unsafe.Pointer, gxMaps *laneMaps, o, firstRow, numRows int) {
+func (b *stageBackwardPass) activationBackward(a elementwise.Activation, y *batchInLanesMaps, gy unsafe.Pointer, gyMaps *batchInLanesMaps, gx unsafe.Pointer, gxMaps *batchInLanesMaps, o, firstRow, numRows int) {
 	b.elementwiseArgs = elementwise.Rows{
-		X: y.pixelAddress(b.groupIndex, o, firstRow, 0), XRowStride: uintptr(y.rowBytes()),
+		X: y.pixelAddress(b.exampleGroupIndex, o, firstRow, 0), XRowStride: uintptr(y.rowBytes()),
 		G: gy, GRowStride: uintptr(gyMaps.rowBytes()), Y: gx, YRowStride: uintptr(gxMaps.rowBytes()),
 		NumRows: uintptr(numRows), RowLength: uintptr(y.w * numLanes),
 	}
@@ -194,35 +194,35 @@ func (b *stageBackwardPass) activationBackward(a elementwise.Activation, y *lane
 // each example's bias gradient. With max pooling it sums the gradient of the
 // pooled output instead, which has the same values without the zeros of the
 // positions that were not a maximum.
-func (b *stageBackwardPass) accumulateBiasGrad(r weightGradKBlock) {
-	g, row := &b.convScratch, r.firstScratchRow
+func (b *stageBackwardPass) accumulateBiasGrad(kBlock weightGradKBlock) {
+	g, row := &b.convOutputScratch, kBlock.firstScratchRow
 	if b.Pooling == MaxPooled {
-		g, row, r.numRows = &b.gy, r.firstRow/2, r.numRows/2
+		g, row, kBlock.numRows = &b.gy, kBlock.firstRow/2, kBlock.numRows/2
 	}
 	s := &b.weightGradArgs
 	*s = laneSum{
 		outputGradChannelStride: uintptr(g.planeBytes()), outputGradRowSkipBytes: uintptr(g.rowBytes() - g.w*vectorBytes),
-		numOutputRows: uintptr(r.numRows), numOutputColumns: uintptr(g.w), weightGradOutChannelStride: vectorBytes, addsToWeightGrad: r.accumulate,
-		input: unsafe.Pointer(&gemm.OnesVector), outputGrad: g.pixelAddress(0, r.firstChannel, row, 0), weightGrad: b.paramGradAddress(b.Conv.NumWeights() + r.firstChannel),
+		numOutputRows: uintptr(kBlock.numRows), numOutputColumns: uintptr(g.w), weightGradOutChannelStride: vectorBytes, addsToWeightGrad: kBlock.accumulate,
+		input: unsafe.Pointer(&gemm.OnesVector), outputGrad: g.pixelAddress(0, kBlock.firstChannel, row, 0), weightGrad: b.paramGradAddress(b.Conv.NumWeights() + kBlock.firstChannel),
 	}
-	s.runOnAllLanes(loops.Active().weightGradByTapsAndChannels[1][r.numChannels])
+	s.runOnAllLanes(loops.Active().weightGradByTapsAndChannels[1][kBlock.numChannels])
 }
 
 // accumulateWeightGrad adds one K block to each example's weight gradient: the
 // products of the convolution's output gradient with its input. In each kernel
 // row, it covers the given number of taps, beginning with column kw.
-func (b *stageBackwardPass) accumulateWeightGrad(r weightGradKBlock, kw, taps int) {
-	c, g, s, f := b.Conv, &b.convScratch, &b.weightGradArgs, loops.Active().weightGradByTapsAndChannels[taps][r.numChannels]
+func (b *stageBackwardPass) accumulateWeightGrad(kBlock weightGradKBlock, kw, taps int) {
+	c, g, s, f := b.Conv, &b.convOutputScratch, &b.weightGradArgs, loops.Active().weightGradByTapsAndChannels[taps][kBlock.numChannels]
 	step, row := c.StrideW*vectorBytes, c.StrideH*b.paddedInput.rowBytes()
 	*s = laneSum{
 		inputStridePerOutputPixel: uintptr(step), inputRowSkipBytes: uintptr(row - g.w*step),
 		outputGradChannelStride: uintptr(g.planeBytes()), outputGradRowSkipBytes: uintptr(g.rowBytes() - g.w*vectorBytes),
-		numOutputRows: uintptr(r.numRows), numOutputColumns: uintptr(g.w), weightGradOutChannelStride: uintptr(c.C * c.KH * c.KW * vectorBytes), addsToWeightGrad: r.accumulate,
+		numOutputRows: uintptr(kBlock.numRows), numOutputColumns: uintptr(g.w), weightGradOutChannelStride: uintptr(c.C * c.KH * c.KW * vectorBytes), addsToWeightGrad: kBlock.accumulate,
 	}
 	for k := range c.C * c.KH {
 		ch, kh := k/c.KH, k%c.KH
-		s.input = b.paddedInput.pixelAddress(b.groupIndex, ch, r.firstRow*c.StrideH+kh-c.PadH, kw-c.PadW)
-		s.outputGrad, s.weightGrad = g.pixelAddress(0, r.firstChannel, r.firstScratchRow, 0), b.paramGradAddress((r.firstChannel*c.C*c.KH+k)*c.KW+kw)
+		s.input = b.paddedInput.pixelAddress(b.exampleGroupIndex, ch, kBlock.firstRow*c.StrideH+kh-c.PadH, kw-c.PadW)
+		s.outputGrad, s.weightGrad = g.pixelAddress(0, kBlock.firstChannel, kBlock.firstScratchRow, 0), b.paramGradAddress((kBlock.firstChannel*c.C*c.KH+k)*c.KW+kw)
 		s.runOnAllLanes(f)
 	}
 }
@@ -231,7 +231,7 @@ func (b *stageBackwardPass) accumulateWeightGrad(r weightGradKBlock, kw, taps in
 // one parameter for the current 16 examples. paramIndex counts the stage's
 // weights first, and then its biases.
 func (b *stageBackwardPass) paramGradAddress(paramIndex int) unsafe.Pointer {
-	return unsafe.Pointer(&b.paramGradsByLane[(b.groupIndex*b.numParams+paramIndex)*numLanes])
+	return unsafe.Pointer(&b.perExampleParamGrads[(b.exampleGroupIndex*b.numParams+paramIndex)*numLanes])
 }
 
 // computeInputGrad computes gx, the gradient of the stage's input, by direct
@@ -247,8 +247,8 @@ func (b *stageBackwardPass) computeInputGrad() {
 		yTileStride: uintptr(2 * c.StrideW * vectorBytes), yChannelStride: uintptr(gx.planeBytes()),
 	}
 	at := 0
-	for _, ph := range b.inputGradPhases[0] {
-		for _, pw := range b.inputGradPhases[1] {
+	for _, ph := range b.inputGradStridePhasesByAxis[0] {
+		for _, pw := range b.inputGradStridePhasesByAxis[1] {
 			for _, p := range b.inputGradPanels {
 				b.computeInputGradPhase(ph, pw, p, at)
 				at += c.O * ph.NumTaps * pw.NumTaps * p.numChannels
@@ -262,7 +262,7 @@ func (b *stageBackwardPass) computeInputGrad() {
 // channels. The panel's packed weights begin at weightOffset. Adjacent 2×2
 // tiles that need the same kernel taps share one call of the micro-kernel.
 func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase, p weightPanel, weightOffset int) {
-	t, gx, row := &b.tileArgs, &b.gx, b.convScratch.rowBytes()
+	t, gx, row := &b.tileArgs, &b.gx, b.convOutputScratch.rowBytes()
 	t.xRowStride, t.yRowStride = uintptr(row), uintptr(rowPhase.stride*gx.rowBytes())
 	if rowPhase.NumInputPositions == 1 {
 		t.xRowStride, t.yRowStride = 0, 0
@@ -278,7 +278,7 @@ func (b *stageBackwardPass) computeInputGradPhase(rowPhase, colPhase stridePhase
 			continue
 		}
 		t.numKernelRows = uintptr(bottom - top)
-		t.xChannelSkipBytes = uintptr(b.convScratch.planeBytes() - (bottom-top)*row)
+		t.xChannelSkipBytes = uintptr(b.convOutputScratch.planeBytes() - (bottom-top)*row)
 		t.weightsChannelSkipBytes = uintptr(4 * (rowPhase.NumTaps - bottom + top) * colPhase.NumTaps * p.numChannels)
 		for j := 0; j < colPhase.NumInputPositions; {
 			first := max(0, min(j, colPhase.NumInputPositions-2))
@@ -311,7 +311,7 @@ func (b *stageBackwardPass) runInputGradKBlocks(p weightPanel, row, col, weightO
 		if o > 0 {
 			t.addsToOutput = 1
 		}
-		t.x, t.weights, t.y = b.convScratch.pixelAddress(0, o, row, col), unsafe.Pointer(&b.inputGradWeights[weightOffset+o*weightStride]), y
+		t.x, t.weights, t.y = b.convOutputScratch.pixelAddress(0, o, row, col), unsafe.Pointer(&b.packedInputGradWeights[weightOffset+o*weightStride]), y
 		t.runOnAllLanes(loops.Active().convByChannels[p.numChannels])
 	}
 }
@@ -345,7 +345,7 @@ func (s *stagePlan) numReduceTasks() int {
 // parameter to add groups of examples, and one float for each parameter at each
 // level of the tree of micro-batches.
 func (l *Plan) reduceScratchFloats() int {
-	return maxParamsPerReduceTask * (numLanes + bits.Len(uint(len(l.microBatches))))
+	return maxParamsPerReduceTask * (numLanes + bits.Len(uint(len(l.microBatchPlacements))))
 }
 
 func (l *reduceGradientsJob) Do(th *threads.Thread, task int) {
@@ -358,8 +358,8 @@ func (l *reduceGradientsJob) Do(th *threads.Thread, task int) {
 		}
 		low := task * maxParamsPerReduceTask
 		dst := space[:min(maxParamsPerReduceTask, s.numParams-low)]
-		r := gradientTreeReducer{l, argsByThread.Of(th), s, low, sum}
-		r.sumMicroBatches(0, len(l.microBatches), dst, space[maxParamsPerReduceTask:])
+		r := gradientTreeReducer{l, threadStates.Of(th), s, low, sum}
+		r.sumMicroBatches(0, len(l.microBatchPlacements), dst, space[maxParamsPerReduceTask:])
 		weights := s.Conv.NumWeights()
 		if low < weights {
 			copy(l.callArgs.gw[i][low:], dst)
@@ -378,12 +378,12 @@ func (l *reduceGradientsJob) Do(th *threads.Thread, task int) {
 // binary tree.
 type gradientTreeReducer struct {
 	*reduceGradientsJob
-	*threadArgs
+	*threadState
 	stage      *stagePlan
 	firstParam int
-	// groupSumScratch holds the lane-by-lane sum of the gradients of a
+	// exampleGroupSumScratch holds the lane-by-lane sum of the gradients of a
 	// micro-batch that spans several groups of 16 examples.
-	groupSumScratch []float32
+	exampleGroupSumScratch []float32
 }
 
 // sumMicroBatches writes the sum of the gradients of the micro-batches [low,
@@ -391,7 +391,7 @@ type gradientTreeReducer struct {
 // false, and leaves dst unchanged, if all these micro-batches are empty.
 func (r gradientTreeReducer) sumMicroBatches(low, high int, dst, scratch []float32) bool {
 	if high-low == 1 {
-		return r.sumOneMicroBatch(&r.microBatches[low], dst)
+		return r.sumOneMicroBatch(&r.microBatchPlacements[low], dst)
 	}
 	mid := (low + high) / 2
 	if !r.sumMicroBatches(low, mid, dst, scratch) {
@@ -413,9 +413,9 @@ func (r gradientTreeReducer) sumOneMicroBatch(m *microBatchPlacement, dst []floa
 	if m.numExamples == 0 {
 		return false
 	}
-	x := r.paramGradsOfGroup(m.firstGroup, len(dst))
+	x := r.paramGradsOfExampleGroup(m.firstExampleGroup, len(dst))
 	if m.numExamples > numLanes {
-		x = r.addExampleGroups(m, len(dst))
+		x = r.sumOverExampleGroups(m, len(dst))
 	}
 	present := min(m.numExamples, numLanes)
 	whole := 0
@@ -432,21 +432,21 @@ func (r gradientTreeReducer) sumOneMicroBatch(m *microBatchPlacement, dst []floa
 	return true
 }
 
-// paramGradsOfGroup returns the gradients of count parameters, beginning with
+// paramGradsOfExampleGroup returns the gradients of count parameters, beginning with
 // firstParam, for one group of 16 examples. Each parameter has 16 floats, one
 // for each example.
-func (r gradientTreeReducer) paramGradsOfGroup(group, count int) []float32 {
-	return r.stage.paramGradsByLane[(group*r.stage.numParams+r.firstParam)*numLanes:][:count*numLanes]
+func (r gradientTreeReducer) paramGradsOfExampleGroup(group, count int) []float32 {
+	return r.stage.perExampleParamGrads[(group*r.stage.numParams+r.firstParam)*numLanes:][:count*numLanes]
 }
 
-// addExampleGroups adds the gradients of count parameters over a micro-batch's
+// sumOverExampleGroups adds the gradients of count parameters over a micro-batch's
 // groups of 16 examples, lane by lane and in the order of the groups. The
 // result has 16 partial sums for each parameter.
-func (r gradientTreeReducer) addExampleGroups(m *microBatchPlacement, count int) []float32 {
-	sum := r.groupSumScratch[:count*numLanes]
-	x := r.paramGradsOfGroup(m.firstGroup, count)
-	for rest, group := m.numExamples-numLanes, m.firstGroup+1; rest > 0; rest, group = rest-numLanes, group+1 {
-		more := r.paramGradsOfGroup(group, count)
+func (r gradientTreeReducer) sumOverExampleGroups(m *microBatchPlacement, count int) []float32 {
+	sum := r.exampleGroupSumScratch[:count*numLanes]
+	x := r.paramGradsOfExampleGroup(m.firstExampleGroup, count)
+	for rest, group := m.numExamples-numLanes, m.firstExampleGroup+1; rest > 0; rest, group = rest-numLanes, group+1 {
+		more := r.paramGradsOfExampleGroup(group, count)
 		if rest >= numLanes {
 			r.elementwiseArgs = elementwise.Rows{
 				X: unsafe.Pointer(&more[0]), G: unsafe.Pointer(&x[0]), Y: unsafe.Pointer(&sum[0]), NumRows: 1, RowLength: uintptr(count * numLanes),

@@ -54,7 +54,7 @@ type Stage struct {
 	After elementwise.Activation
 }
 
-func (s Stage) Biases() int {
+func (s Stage) NumBiases() int {
 	if s.Pooling == Subsampled {
 		return 3 * s.Conv.O
 	}
@@ -62,18 +62,18 @@ func (s Stage) Biases() int {
 }
 
 const (
-	// maxChannels is the highest number of input channels, and of output
+	// maxSupportedChannels is the highest number of input channels, and of output
 	// channels, of a convolution that this package accepts.
-	maxChannels = 16
+	maxSupportedChannels = 16
 	// maxStageFloatsPerExample limits the floats that one example keeps in one
 	// stage: its padded input and its convolution's output. 16 examples then
 	// need at most 1 MiB, and stay in the L2 cache.
 	maxStageFloatsPerExample = 1 << 14
 )
 
-func (s Stage) Fits() bool {
+func (s Stage) IsSupported() bool {
 	c := s.Conv
-	if c.GroupCount() > 1 || c.C > maxChannels || c.O > maxChannels || c.KH*c.KW > split.MaxKBlockSize || c.OutW() > split.MaxKBlockSize {
+	if c.GroupCount() > 1 || c.C > maxSupportedChannels || c.O > maxSupportedChannels || c.KH*c.KW > split.MaxKBlockSize || c.OutW() > split.MaxKBlockSize {
 		return false
 	}
 	kept := c.OutputElements()
@@ -83,7 +83,7 @@ func (s Stage) Fits() bool {
 	return c.C*(c.H+2*c.PadH)*(c.W+2*c.PadW)+kept <= maxStageFloatsPerExample && (s.Pooling == Unpooled || c.OutH() >= 2 && c.OutW() >= 2)
 }
 
-func (s Stage) Out() (o, h, w int) {
+func (s Stage) OutputShape() (o, h, w int) {
 	h, w = s.Conv.OutH(), s.Conv.OutW()
 	if s.Pooling != Unpooled {
 		h, w = h/2, w/2
@@ -97,13 +97,13 @@ func (s Stage) Out() (o, h, w int) {
 // safe for concurrent use. kernels.Lanes documents the reduction order.
 type Plan struct {
 	stages []*stagePlan
-	// lastOutput holds the feature maps that the last stage computes, before
+	// lastStageOutput holds the feature maps that the last stage computes, before
 	// Forward transposes them to the caller's NCHW layout.
-	lastOutput    laneMaps
-	exampleGroups []exampleIndexByLane
-	microBatches  []microBatchPlacement
-	numExamples   int
-	callArgs      struct {
+	lastStageOutput      batchInLanesMaps
+	exampleGroups        []exampleIndexByLane
+	microBatchPlacements []microBatchPlacement
+	numExamples          int
+	callArgs             struct {
 		x, y   []float32
 		gy     []float32
 		gw, gb [][]float32
@@ -113,12 +113,12 @@ type Plan struct {
 func New(stages []Stage) *Plan {
 	l := &Plan{}
 	for i, s := range stages {
-		if !s.Fits() {
+		if !s.IsSupported() {
 			panic(fmt.Sprintf("kernels: Lanes: stage %d, %+v, does not fit", i, s))
 		}
 		c := s.Conv
 		if i > 0 {
-			o, h, w := stages[i-1].Out()
+			o, h, w := stages[i-1].OutputShape()
 			if o != c.C || h != c.H || w != c.W {
 				panic(fmt.Sprintf("kernels: Lanes: stage %d takes %d×%d×%d, the one before it gives %d×%d×%d", i, c.C, c.H, c.W, o, h, w))
 			}
@@ -128,12 +128,12 @@ func New(stages []Stage) *Plan {
 	if len(stages) == 0 {
 		panic("kernels: Lanes of no stages")
 	}
-	o, h, w := stages[len(stages)-1].Out()
-	l.lastOutput = laneMaps{c: o, h: h, w: w}
+	o, h, w := stages[len(stages)-1].OutputShape()
+	l.lastStageOutput = batchInLanesMaps{c: o, h: h, w: w}
 	return l
 }
 
-func (l *Plan) Pack(w [][]float32, backward bool) {
+func (l *Plan) PackWeights(w [][]float32, backward bool) {
 	tensor.CheckLength("Lanes.Pack", "w", len(w), len(l.stages))
 	for i, s := range l.stages {
 		tensor.CheckLength("Lanes.Pack", "w", len(w[i]), s.Conv.NumWeights())
@@ -148,27 +148,27 @@ func (l *Plan) Pack(w [][]float32, backward bool) {
 	}
 }
 
-func (l *Plan) Share(from *Plan) {
+func (l *Plan) ShareWeights(from *Plan) {
 	tensor.CheckLength("Lanes.Share", "from", len(from.stages), len(l.stages))
 	for i, s := range l.stages {
 		packed := from.stages[i]
 		if s.Stage != packed.Stage {
 			panic(fmt.Sprintf("kernels: Lanes.Share: %+v cannot use the weights of %+v", s.Stage, packed.Stage))
 		}
-		s.forwardPanels, s.forwardWeights, s.inputGradPanels, s.inputGradWeights = packed.forwardPanels, packed.forwardWeights, packed.inputGradPanels, packed.inputGradWeights
+		s.forwardPanels, s.packedForwardWeights, s.inputGradPanels, s.packedInputGradWeights = packed.forwardPanels, packed.packedForwardWeights, packed.inputGradPanels, packed.packedInputGradWeights
 	}
 }
 
-func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, b [][]float32, y []float32) {
+func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, biases [][]float32, y []float32) {
 	const op = "Lanes.Forward"
 	first := l.stages[0].Conv
 	n := tensor.CheckedBatchSize(op, cuts)
 	tensor.CheckLength(op, "x", len(x), n*first.InputElements())
-	tensor.CheckLength(op, "y", len(y), n*l.lastOutput.floatsPerExample())
-	tensor.CheckLength(op, "b", len(b), len(l.stages))
+	tensor.CheckLength(op, "y", len(y), n*l.lastStageOutput.floatsPerExample())
+	tensor.CheckLength(op, "b", len(biases), len(l.stages))
 	for i, s := range l.stages {
-		tensor.CheckLength(op, "b", len(b[i]), s.Biases())
-		s.bias = append(s.bias[:0], b[i]...)
+		tensor.CheckLength(op, "b", len(biases[i]), s.NumBiases())
+		s.biasAndSubsampleParams = append(s.biasAndSubsampleParams[:0], biases[i]...)
 	}
 	l.assignExamplesToLanes(cuts)
 	l.reserveForwardBuffers(p)
@@ -179,13 +179,13 @@ func (l *Plan) Forward(p *threads.Pool, cuts []int, x []float32, b [][]float32, 
 
 func (l *Plan) Backward(p *threads.Pool, gy []float32, gw, gb [][]float32) {
 	const op = "Lanes.Backward"
-	tensor.CheckLength(op, "gy", len(gy), l.numExamples*l.lastOutput.floatsPerExample())
+	tensor.CheckLength(op, "gy", len(gy), l.numExamples*l.lastStageOutput.floatsPerExample())
 	tensor.CheckLength(op, "gw", len(gw), len(l.stages))
 	tensor.CheckLength(op, "gb", len(gb), len(l.stages))
 	for i, s := range l.stages {
 		tensor.CheckLength(op, "gw", len(gw[i]), s.Conv.NumWeights())
-		tensor.CheckLength(op, "gb", len(gb[i]), s.Biases())
-		s.paramGradsByLane = floats.GrownAligned(s.paramGradsByLane, len(l.exampleGroups)*s.numParams*numLanes)
+		tensor.CheckLength(op, "gb", len(gb[i]), s.NumBiases())
+		s.perExampleParamGrads = floats.GrownAligned(s.perExampleParamGrads, len(l.exampleGroups)*s.numParams*numLanes)
 	}
 	gyFloats, gFloats, toomCookFloats := l.backwardScratchFloats()
 	p.Reserve(gyFloats + gFloats + toomCookFloats)
@@ -197,11 +197,11 @@ func (l *Plan) Backward(p *threads.Pool, gy []float32, gw, gb [][]float32) {
 	l.callArgs.gy, l.callArgs.gw, l.callArgs.gb = nil, nil, nil
 }
 
-func (l *Plan) Bytes(numExamples int) int {
+func (l *Plan) MemoryBytes(numExamples int) int {
 	groups := (numExamples + numLanes - 1) / numLanes
-	floatsPerExample := l.lastOutput.floatsPerExample()
+	floatsPerExample := l.lastStageOutput.floatsPerExample()
 	for _, s := range l.stages {
-		floatsPerExample += s.paddedInput.floatsPerExample() + s.activatedConv.floatsPerExample() + s.windowMeans.floatsPerExample() + s.argmax.floatsPerExample() + s.numParams
+		floatsPerExample += s.paddedInput.floatsPerExample() + s.activatedConvOutput.floatsPerExample() + s.poolingWindowMeans.floatsPerExample() + s.argmax.floatsPerExample() + s.numParams
 	}
 	return 4 * numLanes * groups * floatsPerExample
 }
@@ -212,27 +212,27 @@ func (l *Plan) Bytes(numExamples int) int {
 func (l *Plan) reserveForwardBuffers(p *threads.Pool) {
 	groups := len(l.exampleGroups)
 	for i, s := range l.stages {
-		s.paddedInput.allocateGroups(groups)
-		s.activatedConv.allocateGroups(groups)
-		s.windowMeans.allocateGroups(groups)
-		s.argmax.allocateGroups(groups)
-		s.output = &l.lastOutput
+		s.paddedInput.allocateExampleGroups(groups)
+		s.activatedConvOutput.allocateExampleGroups(groups)
+		s.poolingWindowMeans.allocateExampleGroups(groups)
+		s.argmax.allocateExampleGroups(groups)
+		s.output = &l.lastStageOutput
 		if i+1 < len(l.stages) {
 			s.output = &l.stages[i+1].paddedInput
 		}
 	}
-	l.lastOutput.allocateGroups(groups)
-	space := l.lastOutput.floatsPerExample()
+	l.lastStageOutput.allocateExampleGroups(groups)
+	space := l.lastStageOutput.floatsPerExample()
 	for _, s := range l.stages {
 		space = max(space, s.forwardScratchFloats())
 	}
 	p.Reserve(space)
 }
 
-// A threadArgs holds the structs that one thread's tasks pass by address: the
+// A threadState holds the structs that one thread's tasks pass by address: the
 // arguments of the micro-kernels, and the descriptors of the thread's scratch
 // feature maps. Only that thread uses them.
-type threadArgs struct {
+type threadState struct {
 	tileArgs        laneTile
 	weightGradArgs  laneSum
 	poolingArgs     laneWindows
@@ -244,15 +244,15 @@ type threadArgs struct {
 	// gy and gx are the gradients of the current stage's output and input, for
 	// one group of 16 examples. Both use the same scratch memory, so gx
 	// overwrites gy.
-	gy, gx laneMaps
-	// convScratch holds scratch feature maps at the resolution of the
+	gy, gx batchInLanesMaps
+	// convOutputScratch holds scratch feature maps at the resolution of the
 	// convolution's output. The forward pass keeps the convolution's sums there
 	// until max pooling. The backward pass keeps the gradient of the
 	// convolution's output there.
-	convScratch laneMaps
+	convOutputScratch batchInLanesMaps
 }
 
-var argsByThread = threads.NewLocal[threadArgs]()
+var threadStates = threads.NewLocal[threadState]()
 
 // A stagePlan holds the state of one convolution stage: its packed weights, and
 // the feature maps of all examples that the forward pass saves for the backward
@@ -260,32 +260,32 @@ var argsByThread = threads.NewLocal[threadArgs]()
 // 16 examples.
 type stagePlan struct {
 	Stage
-	paddedInput laneMaps
-	// activatedConv holds the convolution's output after the activation, for the
+	paddedInput batchInLanesMaps
+	// activatedConvOutput holds the convolution's output after the activation, for the
 	// backward pass of average pooling and subsampling. It is empty in other
 	// stages.
-	activatedConv laneMaps
-	// windowMeans holds the mean of each 2×2 pooling window, for LeNet's
+	activatedConvOutput batchInLanesMaps
+	// poolingWindowMeans holds the mean of each 2×2 pooling window, for LeNet's
 	// subsampling. It is empty in other stages.
-	windowMeans laneMaps
+	poolingWindowMeans batchInLanesMaps
 	// argmax holds the position, 0 to 3, of the maximum in each 2×2 window of
 	// max pooling. It is empty in other stages.
-	argmax laneMaps
-	output *laneMaps
-	// convGradShape is the shape of the scratch maps for the gradient of the
+	argmax batchInLanesMaps
+	output *batchInLanesMaps
+	// convOutputGradShape is the shape of the scratch maps for the gradient of the
 	// convolution's output. These maps have one pixel of zero padding on each
 	// side. The first stage computes no input gradient, so its maps are unpadded
 	// and hold only the rows of one K block.
-	convGradShape   laneMaps
-	outputGradShape laneMaps
+	convOutputGradShape batchInLanesMaps
+	outputGradShape     batchInLanesMaps
 
 	// numParams is the number of the stage's trainable parameters: weights,
 	// biases, and the coefficients and shifts of subsampling.
 	numParams int
 
-	// convH and convW are the height and width of the convolution's output. They
+	// convOutputH and convOutputW are the height and width of the convolution's output. They
 	// exclude a last odd row or column that no 2×2 pooling window covers.
-	convH, convW int
+	convOutputH, convOutputW int
 	// toomCookTilesPerRow is the number of 5-pixel Toom-Cook tiles in a row of
 	// the convolution's output. It is 0 if the stage uses direct convolution
 	// instead.
@@ -295,35 +295,35 @@ type stagePlan struct {
 	// windows if the stage has pooling.
 	weightGradKBlocks split.Partition
 
-	forwardPanels  []weightPanel
-	forwardWeights []float32
-	// bias holds the bias of each output channel. With LeNet's subsampling, the
+	forwardPanels        []weightPanel
+	packedForwardWeights []float32
+	// biasAndSubsampleParams holds the bias of each output channel. With LeNet's subsampling, the
 	// channels' coefficients and then their shifts follow the biases.
-	bias []float32
-	// inputGradPhases lists the stride phases into which the backward-data pass
+	biasAndSubsampleParams []float32
+	// inputGradStridePhasesByAxis lists the stride phases into which the backward-data pass
 	// splits the convolution's input. Element 0 has the phases of the rows, and
 	// element 1 has the phases of the columns.
-	inputGradPhases [2][]stridePhase
+	inputGradStridePhasesByAxis [2][]stridePhase
 	// allInputsGetGradient is true if the backward-data micro-kernels write
 	// every pixel of the input gradient. Otherwise the input gradient must be
 	// zeroed first.
-	allInputsGetGradient bool
-	inputGradPanels      []weightPanel
-	inputGradWeights     []float32
+	allInputsGetGradient   bool
+	inputGradPanels        []weightPanel
+	packedInputGradWeights []float32
 
-	// transformedWeights holds each kernel row evaluated at the nine Toom-Cook
+	// toomCookWeights holds each kernel row evaluated at the nine Toom-Cook
 	// points, in the layout [o][c][kh][point]. It is nil if the stage uses
 	// direct convolution.
-	transformedWeights []float32
-	// forwardPackIndices and inputGradPackIndices are the gather tables that
-	// pack Toom-Cook weights. For each element of forwardWeights and
-	// inputGradWeights, they hold its index in transformedWeights.
-	forwardPackIndices, inputGradPackIndices []int32
+	toomCookWeights []float32
+	// toomCookForwardPackIndices and toomCookInputGradPackIndices are the gather tables that
+	// pack Toom-Cook weights. For each element of packedForwardWeights and
+	// packedInputGradWeights, they hold its index in toomCookWeights.
+	toomCookForwardPackIndices, toomCookInputGradPackIndices []int32
 
-	// paramGradsByLane holds each example's gradients of the stage's parameters,
+	// perExampleParamGrads holds each example's gradients of the stage's parameters,
 	// before the reduction over the batch. Its layout is [group of 16
 	// examples][weights, then biases][16 lanes].
-	paramGradsByLane []float32
+	perExampleParamGrads []float32
 }
 
 // A weightPanel describes one panel of packed weights: the range of channels
@@ -334,7 +334,7 @@ type weightPanel struct{ firstChannel, numChannels, weightOffset int }
 // negativeZeroBias is a bias of −0 for each channel, which the micro-kernels
 // get when no bias should be added. Adding −0 changes no value, whereas adding
 // +0 would turn a sum of −0 into +0.
-var negativeZeroBias = func() (v [maxChannels]float32) {
+var negativeZeroBias = func() (v [maxSupportedChannels]float32) {
 	for i := range v {
 		v[i] = float32(math.Copysign(0, -1))
 	}
@@ -349,38 +349,38 @@ const maxWeightGradKBlockProducts = 112
 
 func newStagePlan(s Stage, isFirstStage bool) *stagePlan {
 	c := s.Conv
-	o, h, w := s.Out()
-	st := &stagePlan{Stage: s, convH: h, convW: w}
-	st.numParams = c.NumWeights() + st.Biases()
-	st.paddedInput = laneMaps{c: c.C, h: c.H, w: c.W, padH: c.PadH, padW: c.PadW}
-	st.outputGradShape = laneMaps{c: o, h: h, w: w}
+	o, h, w := s.OutputShape()
+	st := &stagePlan{Stage: s, convOutputH: h, convOutputW: w}
+	st.numParams = c.NumWeights() + st.NumBiases()
+	st.paddedInput = batchInLanesMaps{c: c.C, h: c.H, w: c.W, padH: c.PadH, padW: c.PadW}
+	st.outputGradShape = batchInLanesMaps{c: o, h: h, w: w}
 	if s.Pooling != Unpooled {
-		st.convH, st.convW = 2*h, 2*w
+		st.convOutputH, st.convOutputW = 2*h, 2*w
 	}
 	if st.usesAveragePooling() {
-		st.activatedConv = laneMaps{c: o, h: st.convH, w: st.convW}
+		st.activatedConvOutput = batchInLanesMaps{c: o, h: st.convOutputH, w: st.convOutputW}
 	}
 	switch s.Pooling {
 	case Subsampled:
-		st.windowMeans = laneMaps{c: o, h: h, w: w}
+		st.poolingWindowMeans = batchInLanesMaps{c: o, h: h, w: w}
 	case MaxPooled:
-		st.argmax = laneMaps{c: o, h: h, w: w}
+		st.argmax = batchInLanesMaps{c: o, h: h, w: w}
 	}
 	if st.hasPooling() {
-		st.weightGradKBlocks = split.EvenPartition(h, max(1, maxWeightGradKBlockProducts/(2*st.convW)))
+		st.weightGradKBlocks = split.EvenPartition(h, max(1, maxWeightGradKBlockProducts/(2*st.convOutputW)))
 	} else {
-		st.weightGradKBlocks = split.EvenPartition(h, max(1, maxWeightGradKBlockProducts/st.convW))
+		st.weightGradKBlocks = split.EvenPartition(h, max(1, maxWeightGradKBlockProducts/st.convOutputW))
 	}
-	st.convGradShape = laneMaps{c: o, h: st.convH, w: st.convW, padH: 1, padW: 1}
+	st.convOutputGradShape = batchInLanesMaps{c: o, h: st.convOutputH, w: st.convOutputW, padH: 1, padW: 1}
 	if isFirstStage {
-		st.convGradShape = laneMaps{c: o, h: st.weightGradKBlocks.MaxPartLength() * (st.convH / h), w: st.convW}
+		st.convOutputGradShape = batchInLanesMaps{c: o, h: st.weightGradKBlocks.MaxPartLength() * (st.convOutputH / h), w: st.convOutputW}
 	}
 	if !isFirstStage && s.suitsToomCook() {
-		st.toomCookTilesPerRow = st.convW / toomCookTileWidth
+		st.toomCookTilesPerRow = st.convOutputW / toomCookTileWidth
 	}
-	rows, allRows := stridePhases(c.H, c.KH, c.StrideH, c.PadH, st.convH)
-	columns, allColumns := stridePhases(c.W, c.KW, c.StrideW, c.PadW, st.convW)
-	st.inputGradPhases, st.allInputsGetGradient = [2][]stridePhase{rows, columns}, allRows && allColumns
+	rows, allRows := stridePhases(c.H, c.KH, c.StrideH, c.PadH, st.convOutputH)
+	columns, allColumns := stridePhases(c.W, c.KW, c.StrideW, c.PadW, st.convOutputW)
+	st.inputGradStridePhasesByAxis, st.allInputsGetGradient = [2][]stridePhase{rows, columns}, allRows && allColumns
 	return st
 }
 
@@ -410,9 +410,9 @@ func (s *stagePlan) packForwardWeights(w []float32) {
 	c := s.Conv
 	taps := c.C * c.KH * c.KW
 	s.forwardPanels = splitIntoPanels(s.forwardPanels, c.O, loops.Active().maxConvChannels, taps)
-	s.forwardWeights = floats.GrownAligned(s.forwardWeights, len(w))
+	s.packedForwardWeights = floats.GrownAligned(s.packedForwardWeights, len(w))
 	for _, p := range s.forwardPanels {
-		to := s.forwardWeights[p.weightOffset:]
+		to := s.packedForwardWeights[p.weightOffset:]
 		for o := range p.numChannels {
 			for k, f := range w[(p.firstChannel+o)*taps:][:taps] {
 				to[k*p.numChannels+o] = f
@@ -427,7 +427,7 @@ func (s *stagePlan) packForwardWeights(w []float32) {
 // First+i+Taps−1 contribute to its gradient, through the kernel rows LastTap,
 // LastTap−stride, and so on.
 type stridePhase struct {
-	tensor.StridePhase
+	tensor.BackwardDataStridePhase
 	stride     int
 	outputSize int // number of rows (or columns) of the convolution's output
 }
@@ -437,7 +437,7 @@ type stridePhase struct {
 // allPixelsReached reports whether every pair of pixels, which the micro-kernel
 // computes together, receives a gradient from some output.
 func stridePhases(inputSize, kernel, stride, pad, outputSize int) (phases []stridePhase, allPixelsReached bool) {
-	lines := tensor.StridePhases(inputSize, kernel, stride, pad)
+	lines := tensor.BackwardDataStridePhases(inputSize, kernel, stride, pad)
 	allPixelsReached = len(lines) == min(stride, inputSize)
 	for _, line := range lines {
 		p := stridePhase{line, stride, outputSize}
@@ -466,10 +466,10 @@ func (p stridePhase) tapRangeOfPixelPair(i int) (low, high int) {
 func (s *stagePlan) packInputGradWeights(w []float32) {
 	c := s.Conv
 	s.inputGradPanels = splitIntoPanels(s.inputGradPanels, c.C, loops.Active().maxConvChannels, 0)
-	s.inputGradWeights = floats.GrownAligned(s.inputGradWeights, len(w))
+	s.packedInputGradWeights = floats.GrownAligned(s.packedInputGradWeights, len(w))
 	at := 0
-	for _, ph := range s.inputGradPhases[0] {
-		for _, pw := range s.inputGradPhases[1] {
+	for _, ph := range s.inputGradStridePhasesByAxis[0] {
+		for _, pw := range s.inputGradStridePhasesByAxis[1] {
 			for _, p := range s.inputGradPanels {
 				for o := range c.O {
 					at = s.packPhaseTaps(at, w[o*c.C*c.KH*c.KW:], ph, pw, p)
@@ -485,7 +485,7 @@ func (s *stagePlan) packPhaseTaps(offset int, w []float32, rowPhase, colPhase st
 		for j := range colPhase.NumTaps {
 			tap := (rowPhase.LastTap-i*rowPhase.stride)*c.KW + colPhase.LastTap - j*colPhase.stride
 			for ch := range panel.numChannels {
-				s.inputGradWeights[offset] = w[(panel.firstChannel+ch)*c.KH*c.KW+tap]
+				s.packedInputGradWeights[offset] = w[(panel.firstChannel+ch)*c.KH*c.KW+tap]
 				offset++
 			}
 		}

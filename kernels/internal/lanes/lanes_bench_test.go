@@ -39,9 +39,9 @@ func benchmarkLanes(b *testing.B, name string, stages []Stage, threads int) {
 		gw, gb = append(gw, kerneltest.NaNBuffer(c.NumWeights())), append(gb, kerneltest.NaNBuffer(c.O))
 		flops += n * c.FLOPs()
 	}
-	o, h, wd := stages[len(stages)-1].Out()
+	o, h, wd := stages[len(stages)-1].OutputShape()
 	x, y, gy := z.Floats(n*stages[0].Conv.InputElements()), kerneltest.NaNBuffer(n*o*h*wd), z.Floats(n*o*h*wd)
-	l.Pack(w, true)
+	l.PackWeights(w, true)
 	l.Forward(p, cuts, x, bias, y)
 	run := func(direction string, flops int, f func()) {
 		b.Run(name+"/"+direction, func(b *testing.B) {

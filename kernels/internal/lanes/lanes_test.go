@@ -40,7 +40,7 @@ func laneStages(c, h, w int, a []elementwise.Activation, p []Pooling, convs ...[
 			C: c, H: h, W: w, O: k[0], KH: k[1], KW: k[2], StrideH: k[3], StrideW: k[4], PadH: k[5], PadW: k[6],
 		}, a[i%len(a)], p[i%len(p)], a[(i+1)%len(a)]}
 		stages = append(stages, s)
-		c, h, w = s.Out()
+		c, h, w = s.OutputShape()
 	}
 	return stages
 }
@@ -84,8 +84,8 @@ func TestLanes(t *testing.T) {
 
 // There is a loop for each number of outputs and taps.
 func TestEachLaneLoop(t *testing.T) {
-	for outputs := 1; outputs <= maxChannelsPerCall; outputs++ {
-		for taps := 1; taps <= maxTapsPerCall; taps++ {
+	for outputs := 1; outputs <= maxChannelsPerMicroKernel; outputs++ {
+		for taps := 1; taps <= maxTapsPerMicroKernel; taps++ {
 			stages := laneStages(1, 3, 3+taps, []elementwise.Activation{elementwise.Identity}, []Pooling{MaxPooled}, [7]int{outputs, 2, taps, 1, 1, 0, 0})
 			t.Run(fmt.Sprintf("%d×%d", outputs, taps), func(t *testing.T) { checkLanes(t, laneCase{stages: stages, cuts: []int{0, 3}}, 1) })
 		}
@@ -99,9 +99,9 @@ func checkLanes(t *testing.T, c laneCase, seed uint32) {
 	n := c.cuts[len(c.cuts)-1]
 	r := &laneReference{stages: c.stages}
 	for _, s := range c.stages {
-		r.w, r.b = append(r.w, z.Floats(s.Conv.NumWeights())), append(r.b, z.Floats(s.Biases()))
+		r.w, r.b = append(r.w, z.Floats(s.Conv.NumWeights())), append(r.b, z.Floats(s.NumBiases()))
 	}
-	o, h, w := c.stages[len(c.stages)-1].Out()
+	o, h, w := c.stages[len(c.stages)-1].OutputShape()
 	x, gy := z.FloatsWithTiesAndZeros(n*c.stages[0].Conv.InputElements()), z.Floats(n*o*h*w)
 	wantY, wantW, wantB := r.run(c.cuts, x, gy)
 	kerneltest.EachISA(t, func(t *testing.T) {
@@ -112,9 +112,9 @@ func checkLanes(t *testing.T, c laneCase, seed uint32) {
 				y := kerneltest.NaNBuffer(n * o * h * w)
 				var gw, gb [][]float32
 				for _, s := range c.stages {
-					gw, gb = append(gw, kerneltest.NaNBuffer(s.Conv.NumWeights())), append(gb, kerneltest.NaNBuffer(s.Biases()))
+					gw, gb = append(gw, kerneltest.NaNBuffer(s.Conv.NumWeights())), append(gb, kerneltest.NaNBuffer(s.NumBiases()))
 				}
-				l.Pack(r.w, true)
+				l.PackWeights(r.w, true)
 				l.Forward(p, c.cuts, x, r.b, y)
 				kerneltest.AssertSameBits(t, "y", y, wantY)
 				l.Backward(p, gy, gw, gb)
@@ -140,15 +140,15 @@ func FuzzLanes(f *testing.F) {
 			StrideH: int(stride%3) + 1, StrideW: int(stride/3%3) + 1, PadH: int(pad % 4), PadW: int(pad / 4 % 4),
 		}
 		stages := []Stage{{conv, act, pool, elementwise.Activation(seed / 20 % 5)}}
-		if conv.H+2*conv.PadH < conv.KH || conv.W+2*conv.PadW < conv.KW || !stages[0].Fits() || conv.FLOPs() > 1e6 {
+		if conv.H+2*conv.PadH < conv.KH || conv.W+2*conv.PadW < conv.KW || !stages[0].IsSupported() || conv.FLOPs() > 1e6 {
 			t.Skip()
 		}
-		o2, h2, w2 := stages[0].Out()
+		o2, h2, w2 := stages[0].OutputShape()
 		second := Stage{tensor.Conv{
 			C: o2, H: h2, W: w2, O: int(kw%5) + 1, KH: min(h2, int(c%3)+1), KW: min(w2, int(o%4)+1),
 			StrideH: int(seed/16%2) + 1, StrideW: int(seed/32%2) + 1, PadH: int(seed / 64 % 2), PadW: int(seed / 128 % 2),
 		}, elementwise.Activation(seed / 256 % 5), Pooling(seed / 1024 % 4), elementwise.Activation(seed / 4096 % 5)}
-		if second.Fits() && second.Conv.FLOPs() <= 1e6 {
+		if second.IsSupported() && second.Conv.FLOPs() <= 1e6 {
 			stages = append(stages, second)
 		}
 		checkLanes(t, laneCase{stages: stages, cuts: kerneltest.RandomMicroBatchCuts(int(n%20)+1, seed)}, seed)
@@ -161,7 +161,7 @@ func TestLanesKeepNaN(t *testing.T) {
 	stages := []Stage{{tensor.Conv{C: 1, H: 2, W: 2, O: 1, KH: 1, KW: 1, StrideH: 1, StrideW: 1}, elementwise.Identity, MaxPooled, elementwise.Identity}}
 	kerneltest.EachISA(t, func(t *testing.T) {
 		p, l := kerneltest.NewPool(t, 1), New(stages)
-		l.Pack([][]float32{{1}}, false)
+		l.PackWeights([][]float32{{1}}, false)
 		for place := range 4 {
 			x, y := []float32{3, 2, 1, 0}, kerneltest.NaNBuffer(1)
 			x[place] = nan
@@ -183,7 +183,7 @@ func TestLanesNodeIsSumOfChildren(t *testing.T) {
 	const n = 29
 	z := kerneltest.Noise(5)
 	s := stages[0]
-	o, h, w := s.Out()
+	o, h, w := s.OutputShape()
 	weights, bias, x, gy := z.Floats(s.Conv.NumWeights()), z.Floats(s.Conv.O), z.Floats(n*s.Conv.InputElements()), z.Floats(n*o*h*w)
 	p := kerneltest.NewPool(t, 2)
 	gradient := func(cuts ...int) []float32 {
@@ -192,7 +192,7 @@ func TestLanesNodeIsSumOfChildren(t *testing.T) {
 			cuts[i] -= first
 		}
 		l, gw, gb := New(stages), kerneltest.NaNBuffer(len(weights)), kerneltest.NaNBuffer(len(bias))
-		l.Pack([][]float32{weights}, true)
+		l.PackWeights([][]float32{weights}, true)
 		l.Forward(p, cuts, x[first*s.Conv.InputElements():last*s.Conv.InputElements()], [][]float32{bias}, kerneltest.NaNBuffer((last-first)*o*h*w))
 		l.Backward(p, gy[first*o*h*w:last*o*h*w], [][]float32{gw}, [][]float32{gb})
 		return append(gw, gb...)
@@ -211,7 +211,7 @@ func TestLanesPanic(t *testing.T) {
 		New([]Stage{{Conv: tensor.Conv{C: 1, H: 4, W: 4, O: 17, KH: 1, KW: 1, StrideH: 1, StrideW: 1}}})
 	})
 	l := New(stages)
-	kerneltest.MustPanic(t, "weights", func() { l.Pack([][]float32{nil, nil}, true) })
+	kerneltest.MustPanic(t, "weights", func() { l.PackWeights([][]float32{nil, nil}, true) })
 	b := [][]float32{kerneltest.NaNBuffer(6), kerneltest.NaNBuffer(16)}
 	kerneltest.MustPanic(t, "x", func() { l.Forward(p, []int{0, 1}, kerneltest.NaNBuffer(783), b, kerneltest.NaNBuffer(400)) })
 	kerneltest.MustPanic(t, "y", func() { l.Forward(p, []int{0, 1}, kerneltest.NaNBuffer(784), b, kerneltest.NaNBuffer(399)) })

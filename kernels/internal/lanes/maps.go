@@ -7,43 +7,43 @@ import (
 	"convoy/kernels/internal/isa"
 )
 
-// A laneMaps holds feature maps in a blocked layout with 16 examples innermost,
+// A batchInLanesMaps holds feature maps in a blocked layout with 16 examples innermost,
 // one in each SIMD lane: [group of 16 examples][c][padded h][padded w][16]. The
 // spatial padding always stays zero.
-type laneMaps struct {
+type batchInLanesMaps struct {
 	c, h, w, padH, padW int
 	data                []float32
 }
 
 // rowBytes returns the stride between two rows of the feature maps in bytes,
 // including the padding.
-func (m *laneMaps) rowBytes() int { return (m.w + 2*m.padW) * vectorBytes }
+func (m *batchInLanesMaps) rowBytes() int { return (m.w + 2*m.padW) * vectorBytes }
 
 // planeBytes returns the stride between two channels of the feature maps in
 // bytes, including the padding.
-func (m *laneMaps) planeBytes() int { return (m.h + 2*m.padH) * m.rowBytes() }
+func (m *batchInLanesMaps) planeBytes() int { return (m.h + 2*m.padH) * m.rowBytes() }
 
 // floatsPerExample returns the number of floats in the feature maps of one
 // example, including the padding.
-func (m *laneMaps) floatsPerExample() int { return m.c * m.planeBytes() / vectorBytes }
+func (m *batchInLanesMaps) floatsPerExample() int { return m.c * m.planeBytes() / vectorBytes }
 
-// allocateGroups makes room in the feature maps for the given number of groups
+// allocateExampleGroups makes room in the feature maps for the given number of groups
 // of 16 examples. Newly allocated memory is zero, so the padding is zero too.
-func (m *laneMaps) allocateGroups(groups int) {
+func (m *batchInLanesMaps) allocateExampleGroups(groups int) {
 	m.data = floats.GrownAligned(m.data, groups*m.floatsPerExample()*numLanes)
 }
 
 // pixelAddress returns the address of the 16-lane vector for channel c, row y
 // and column x in the feature maps of one group of examples. The position may
 // lie in the padding.
-func (m *laneMaps) pixelAddress(group, c, y, x int) unsafe.Pointer {
+func (m *batchInLanesMaps) pixelAddress(group, c, y, x int) unsafe.Pointer {
 	at := (group*m.c+c)*m.planeBytes() + (y+m.padH)*m.rowBytes() + (x+m.padW)*vectorBytes
 	return unsafe.Pointer(&m.data[at/4])
 }
 
 // row returns row y of channel c in the feature maps of one group of 16
 // examples. The row has 16 floats for each pixel, and excludes the padding.
-func (m *laneMaps) row(group, c, y int) []float32 {
+func (m *batchInLanesMaps) row(group, c, y int) []float32 {
 	at := ((group*m.c+c)*m.planeBytes() + (y+m.padH)*m.rowBytes() + m.padW*vectorBytes) / 4
 	return m.data[at : at+m.w*numLanes]
 }
@@ -55,10 +55,10 @@ type exampleIndexByLane [numLanes]int
 
 // A microBatchPlacement says which SIMD lanes hold the examples of a
 // micro-batch. The first example is in lane firstLane of the example group
-// firstGroup. The other examples fill the following lanes, and then the
+// firstExampleGroup. The other examples fill the following lanes, and then the
 // following groups.
 type microBatchPlacement struct {
-	numExamples, firstGroup, firstLane int
+	numExamples, firstExampleGroup, firstLane int
 }
 
 // assignExamplesToLanes distributes the batch's examples over groups of 16 SIMD
@@ -76,7 +76,7 @@ func (l *Plan) assignExamplesToLanes(cuts []int) {
 	for width < min(maxExamples, numLanes) {
 		width *= 2
 	}
-	l.exampleGroups, l.microBatches, l.numExamples = l.exampleGroups[:0], l.microBatches[:0], cuts[len(cuts)-1]
+	l.exampleGroups, l.microBatchPlacements, l.numExamples = l.exampleGroups[:0], l.microBatchPlacements[:0], cuts[len(cuts)-1]
 	// first lane of the latest micro-batch in the last group of 16 examples
 	slotFirstLane := numLanes
 	for m := range len(cuts) - 1 {
@@ -90,11 +90,11 @@ func (l *Plan) assignExamplesToLanes(cuts []int) {
 				}
 			}
 			if i == 0 {
-				micro.firstGroup, micro.firstLane = len(l.exampleGroups)-1, slotFirstLane
+				micro.firstExampleGroup, micro.firstLane = len(l.exampleGroups)-1, slotFirstLane
 			}
 			l.exampleGroups[len(l.exampleGroups)-1][slotFirstLane+i%width] = cuts[m] + i
 		}
-		l.microBatches = append(l.microBatches, micro)
+		l.microBatchPlacements = append(l.microBatchPlacements, micro)
 	}
 }
 
@@ -110,7 +110,7 @@ var zeroExample [maxStageFloatsPerExample]float32
 // placeholder stands in for the example of an unused lane. Pass zeroExample
 // when copying into m, so that unused lanes become zero, and scratch memory
 // when copying out of m.
-func (m *laneMaps) transposeExamples(b *laneBlocks, group int, g *exampleIndexByLane, nchw, placeholder []float32, toLanes bool) {
+func (m *batchInLanesMaps) transposeExamples(b *laneBlocks, group int, g *exampleIndexByLane, nchw, placeholder []float32, toLanes bool) {
 	rows, width := m.c*m.h, m.w
 	if m.padH == 0 && m.padW == 0 {
 		// without padding, all pixels of an example form one contiguous row
@@ -136,7 +136,7 @@ func (m *laneMaps) transposeExamples(b *laneBlocks, group int, g *exampleIndexBy
 // transpose4x4Blocks copies four examples between their NCHW slices and the
 // four SIMD lanes that begin at firstLane. It transposes blocks of 4 pixels × 4
 // examples, and skips the last width%4 pixels of each row.
-func (m *laneMaps) transpose4x4Blocks(b *laneBlocks, group, firstLane int, examples *[4][]float32, rows, width int, toLanes bool) {
+func (m *batchInLanesMaps) transpose4x4Blocks(b *laneBlocks, group, firstLane int, examples *[4][]float32, rows, width int, toLanes bool) {
 	f := loops.Active().transposeFromLanes
 	if toLanes {
 		f = loops.Active().transposeToLanes
@@ -159,7 +159,7 @@ func (m *laneMaps) transpose4x4Blocks(b *laneBlocks, group, firstLane int, examp
 // transposeRowTails copies the pixels that do not fill a 4×4 block between four
 // NCHW examples and their SIMD lanes. It copies each row from firstColumn to
 // its end, one float at a time.
-func (m *laneMaps) transposeRowTails(group, firstLane int, examples *[4][]float32, rows, width, firstColumn int, toLanes bool) {
+func (m *batchInLanesMaps) transposeRowTails(group, firstLane int, examples *[4][]float32, rows, width, firstColumn int, toLanes bool) {
 	for r := range rows {
 		at := m.pixelAddress(group, r/m.h, r%m.h, 0)
 		for i, example := range examples {

@@ -18,14 +18,14 @@ const numLanes = 16
 const vectorBytes = 4 * numLanes
 
 const (
-	// maxChannelsPerCall is the highest number of channels that one call of a
+	// maxChannelsPerMicroKernel is the highest number of channels that one call of a
 	// convolution or weight-gradient micro-kernel computes, on any instruction
 	// set. The SIMD registers limit it.
-	maxChannelsPerCall = 6
-	// maxTapsPerCall is the highest number of adjacent kernel taps whose
+	maxChannelsPerMicroKernel = 6
+	// maxTapsPerMicroKernel is the highest number of adjacent kernel taps whose
 	// gradients one call of a weight-gradient micro-kernel computes, on any
 	// instruction set.
-	maxTapsPerCall = 5
+	maxTapsPerMicroKernel = 5
 )
 
 // A microKernels holds one instruction set's inner loops for feature maps with
@@ -42,16 +42,16 @@ type microKernels struct {
 	// maxWeightGradChannels is the highest number of output channels that this
 	// instruction set's weight-gradient micro-kernels compute in one call. Its
 	// index is the number of kernel taps.
-	maxWeightGradChannels [maxTapsPerCall + 1]int
+	maxWeightGradChannels [maxTapsPerMicroKernel + 1]int
 	// convByChannels holds the convolution micro-kernels, indexed by the number
 	// of channels that they compute.
-	convByChannels [maxChannelsPerCall + 1]func(t *laneTile)
+	convByChannels [maxChannelsPerMicroKernel + 1]func(t *laneTile)
 	// convAndMaxPool holds the convolution micro-kernels that include 2×2 max
 	// pooling, indexed by the number of channels that they compute.
-	convAndMaxPool [maxChannelsPerCall + 1]func(t *laneTile)
+	convAndMaxPool [maxChannelsPerMicroKernel + 1]func(t *laneTile)
 	// weightGradByTapsAndChannels holds the weight-gradient micro-kernels,
 	// indexed by their numbers of kernel taps and of output channels.
-	weightGradByTapsAndChannels [maxTapsPerCall + 1][maxChannelsPerCall + 1]func(s *laneSum)
+	weightGradByTapsAndChannels [maxTapsPerMicroKernel + 1][maxChannelsPerMicroKernel + 1]func(s *laneSum)
 	// maxPool computes 2×2 max pooling, and stores the position of each maximum
 	// (argmax).
 	maxPool func(w *laneWindows)
@@ -68,7 +68,7 @@ type microKernels struct {
 	// toomCookEvaluate holds the Toom-Cook transforms from 5 or 9 coefficients
 	// to values at the nine points, and toomCookInterpolate holds the
 	// transposed transforms. The index is lanePoints5 or lanePoints9.
-	toomCookEvaluate, toomCookInterpolate [numTransformSizes]func(p *lanePoints)
+	toomCookEvaluate, toomCookInterpolate [numToomCookTransformSizes]func(p *lanePoints)
 	// transposeToLanes transposes four examples from NCHW layout into four SIMD
 	// lanes of the feature maps.
 	transposeToLanes func(b *laneBlocks)
@@ -264,7 +264,7 @@ var loops = isa.Table[microKernels]{isa.Generic: newGenericMicroKernels()}
 
 func newGenericMicroKernels() microKernels {
 	v := microKernels{
-		vectorLanes: numLanes, maxConvChannels: maxChannelsPerCall,
+		vectorLanes: numLanes, maxConvChannels: maxChannelsPerMicroKernel,
 		maxPool: genericMaxPool, maxPoolBackward: genericMaxPoolBackward,
 		transposeToLanes:   func(b *laneBlocks) { b.forEachElement(func(lanes, example *float32) { *lanes = *example }) },
 		transposeFromLanes: func(b *laneBlocks) { b.forEachElement(func(lanes, example *float32) { *example = *lanes }) },
@@ -273,15 +273,15 @@ func newGenericMicroKernels() microKernels {
 		v.activateAndAvgPool[i] = func(w *laneWindows) { w.genericAveragePool(f.Forward) }
 		v.avgPoolBackward[i] = func(w *laneWindows) { w.genericAveragePoolBackward(f.Backward) }
 	}
-	for o := 1; o <= maxChannelsPerCall; o++ {
+	for o := 1; o <= maxChannelsPerMicroKernel; o++ {
 		v.convByChannels[o] = func(t *laneTile) { t.computeGeneric(o, false) }
 		v.convAndMaxPool[o] = func(t *laneTile) { t.computeGeneric(o, true) }
-		for k := 1; k <= maxTapsPerCall; k++ {
-			v.maxWeightGradChannels[k] = maxChannelsPerCall
+		for k := 1; k <= maxTapsPerMicroKernel; k++ {
+			v.maxWeightGradChannels[k] = maxChannelsPerMicroKernel
 			v.weightGradByTapsAndChannels[k][o] = func(s *laneSum) { s.computeGeneric(o, k) }
 		}
 	}
-	for form, n := range [numTransformSizes]int{toomCookTaps, numToomCookPoints} {
+	for form, n := range [numToomCookTransformSizes]int{toomCookTaps, numToomCookPoints} {
 		v.toomCookEvaluate[form] = func(p *lanePoints) { p.genericEvaluate(n) }
 		v.toomCookInterpolate[form] = func(p *lanePoints) { p.genericInterpolate(n) }
 	}

@@ -98,7 +98,7 @@ func (r *laneReference) forward(i int, x []float32) laneTrace {
 		t.y = t.full
 		return t
 	}
-	o, oh, ow := s.Out()
+	o, oh, ow := s.OutputShape()
 	for j := range o * oh * ow {
 		at := j/(oh*ow)*plane + j/ow%oh*2*w + j%ow*2
 		q := [4]int{at, at + 1, at + w, at + w + 1}
@@ -127,7 +127,7 @@ func (r *laneReference) forward(i int, x []float32) laneTrace {
 // shifts.
 func (r *laneReference) subsampled(i int, t laneTrace, gy []float32) (gm, gb []float32) {
 	s := r.stages[i]
-	_, h, w := s.Out()
+	_, h, w := s.OutputShape()
 	var products, plain []float32
 	for o := range s.Conv.O {
 		var ps, ss laneTotal
@@ -173,7 +173,7 @@ func (r *laneReference) gradient(i int, t laneTrace, gy []float32) (g, pooled []
 // weights is the gradient of one example's weights and biases.
 func (s Stage) weights(t laneTrace, g, pooled []float32) (gw, gb []float32) {
 	c := s.Conv
-	_, ph, pw := s.Out()
+	_, ph, pw := s.OutputShape()
 	h, w := c.OutH(), c.OutW()
 	if s.Pooling != Unpooled {
 		h, w = 2*ph, 2*pw
@@ -234,7 +234,7 @@ func reach(i, size, kernel, stride, pad, out int) (low, high int) {
 // data is the gradient of one example's input.
 func (s Stage) data(g, w []float32) []float32 {
 	c := s.Conv
-	_, h, wd := s.Out()
+	_, h, wd := s.OutputShape()
 	if s.Pooling != Unpooled {
 		h, wd = 2*h, 2*wd
 	}
@@ -314,7 +314,7 @@ func (r *laneReference) run(cuts []int, x, gy []float32) (y []float32, gw, gb []
 	for i := len(r.stages) - 1; i >= 0; i-- {
 		c := r.stages[i].Conv
 		gw[i], sum = sum[:c.NumWeights()], sum[c.NumWeights():]
-		n := r.stages[i].Biases()
+		n := r.stages[i].NumBiases()
 		gb[i], sum = sum[:n], sum[n:]
 	}
 	return y, gw, gb

@@ -15,10 +15,10 @@ import (
 // In Winograd's notation this is F(5,5). F(2×2,5×5) saves as many products, but
 // its output transform must process five times as many values.
 const (
-	toomCookTaps      = 5
-	toomCookTileWidth = 5
-	numToomCookPoints = toomCookTaps + toomCookTileWidth - 1
-	numPointPairs     = 4 // number of pairs ±p among the Toom-Cook points; the ninth point is 0
+	toomCookTaps          = 5
+	toomCookTileWidth     = 5
+	numToomCookPoints     = toomCookTaps + toomCookTileWidth - 1
+	numToomCookPointPairs = 4 // number of pairs ±p among the Toom-Cook points; the ninth point is 0
 )
 
 // positiveToomCookPoints are the four positive evaluation points of the
@@ -26,26 +26,26 @@ const (
 // the multiples of 1/8 up to 9/4, these points give about the smallest rounding
 // error, some five times that of a direct convolution. All their powers that
 // the transforms use are exact in floating point.
-var positiveToomCookPoints = [numPointPairs]float64{0.375, 0.875, 1.5, 2.25}
+var positiveToomCookPoints = [numToomCookPointPairs]float64{0.375, 0.875, 1.5, 2.25}
 
 // A toomCookMatrix is a transform matrix of the Toom-Cook convolution. It turns
 // a polynomial's coefficients into values at the evaluation points, and its
 // transpose turns values into coefficients. Row 0 belongs to the point 0, and
 // each other row to a pair of points ±p. isNonZeroTransformEntry says which
 // entries are used; all others are 0.
-type toomCookMatrix [numPointPairs + 1][numToomCookPoints]float32
+type toomCookMatrix [numToomCookPointPairs + 1][numToomCookPoints]float32
 
-// These are the transform matrices of the Toom-Cook convolution. inputTransform
+// These are the transform matrices of the Toom-Cook convolution. toomCookInputTransform
 // applies to input pixels and their gradients; it is the transpose of the
-// interpolation matrix, without its denominators. outputTransform applies to
+// interpolation matrix, without its denominators. toomCookOutputTransform applies to
 // outputs and their gradients; it evaluates a polynomial at the points.
-// kernelTransform applies to weight gradients; it is outputTransform divided by
+// toomCookWeightGradTransform applies to weight gradients; it is toomCookOutputTransform divided by
 // the denominators of the Lagrange interpolation. inverseLagrangeDenominators
 // holds the reciprocals of these denominators.
-var inputTransform, outputTransform, kernelTransform, inverseLagrangeDenominators = newToomCookMatrices()
+var toomCookInputTransform, toomCookOutputTransform, toomCookWeightGradTransform, inverseLagrangeDenominators = newToomCookMatrices()
 
-func newToomCookMatrices() (inputs, outputs, kernels toomCookMatrix, scales [numPointPairs + 1]float64) {
-	for pair := range numPointPairs + 1 {
+func newToomCookMatrices() (inputs, outputs, kernels toomCookMatrix, scales [numToomCookPointPairs + 1]float64) {
+	for pair := range numToomCookPointPairs + 1 {
 		p, denominator := 0.0, 1.0
 		// coefficients of the polynomial Π (x² − q²) over all other point pairs
 		// ±q, by powers of x²
@@ -90,7 +90,7 @@ func newToomCookMatrices() (inputs, outputs, kernels toomCookMatrix, scales [num
 const (
 	lanePoints5 = iota
 	lanePoints9
-	numTransformSizes
+	numToomCookTransformSizes
 )
 
 // A lanePoints is the argument of the Toom-Cook transform loops. A loop applies
@@ -237,9 +237,9 @@ func (p *lanePoints) genericInterpolate(numCoefficients int) {
 	}
 }
 
-// toomCookTilesPerCall is the number of adjacent 5-pixel Toom-Cook tiles of an
+// toomCookTilesPerMicroKernel is the number of adjacent 5-pixel Toom-Cook tiles of an
 // image row that one call of the convolution micro-kernel computes.
-const toomCookTilesPerCall = 2
+const toomCookTilesPerMicroKernel = 2
 
 // minToomCookProductsPerSum is the lowest value of input channels × kernel rows
 // for which a stage uses Toom-Cook convolution. With shorter sums, the saved
@@ -254,7 +254,7 @@ func (s Stage) suitsToomCook() bool {
 	c := s.Conv
 	h, w := c.OutH(), c.OutW()
 	return c.KW == toomCookTaps && c.StrideH == 1 && c.StrideW == 1 && c.PadH == 0 && c.PadW == 0 &&
-		h%2 == 0 && c.H%2 == 0 && w%(toomCookTilesPerCall*toomCookTileWidth) == 0 &&
+		h%2 == 0 && c.H%2 == 0 && w%(toomCookTilesPerMicroKernel*toomCookTileWidth) == 0 &&
 		c.C*c.KH >= minToomCookProductsPerSum && max(c.C, c.O)*c.KH <= split.MaxKBlockSize && h*w/toomCookTileWidth <= split.MaxKBlockSize
 }
 
@@ -263,8 +263,8 @@ func (s Stage) suitsToomCook() bool {
 // [point][channel][tile][image row]. The nine evaluation points are outermost,
 // because the micro-kernels finish the sums of one point before they start the
 // next.
-func newToomCookMaps(channels, tiles, rows int) laneMaps {
-	m := laneMaps{c: numToomCookPoints, h: channels * tiles, w: rows}
+func newToomCookMaps(channels, tiles, rows int) batchInLanesMaps {
+	m := batchInLanesMaps{c: numToomCookPoints, h: channels * tiles, w: rows}
 	if m.planeBytes()%cacheAliasingStrideBytes == 0 {
 		m.padH = 1
 	}
@@ -277,9 +277,9 @@ func newToomCookMaps(channels, tiles, rows int) laneMaps {
 // cache and evict one another.
 const cacheAliasingStrideBytes = 1 << 10
 
-// useScratch makes the beginning of scratch the memory of the feature maps m,
+// allocFromScratch makes the beginning of scratch the memory of the feature maps m,
 // for one group of 16 examples. It returns the unused rest of scratch.
-func (m *laneMaps) useScratch(scratch []float32) (rest []float32) {
+func (m *batchInLanesMaps) allocFromScratch(scratch []float32) (rest []float32) {
 	n := m.floatsPerExample() * numLanes
 	m.data = scratch[:n]
 	return scratch[n:]
@@ -288,12 +288,12 @@ func (m *laneMaps) useScratch(scratch []float32) (rest []float32) {
 // A toomCookForwardBuffers holds the scratch buffers of a Toom-Cook
 // convolution's forward pass, for 16 examples. They hold the transformed input,
 // and the sums of one panel of output channels before the output transform.
-type toomCookForwardBuffers struct{ transformedInput, transformedOutput laneMaps }
+type toomCookForwardBuffers struct{ transformedInput, transformedOutput batchInLanesMaps }
 
 func (s *stagePlan) toomCookForwardLayout() toomCookForwardBuffers {
 	return toomCookForwardBuffers{
 		transformedInput:  newToomCookMaps(s.Conv.C, s.toomCookTilesPerRow, s.Conv.H),
-		transformedOutput: newToomCookMaps(min(s.Conv.O, loops.Active().maxConvChannels), s.toomCookTilesPerRow, s.convH),
+		transformedOutput: newToomCookMaps(min(s.Conv.O, loops.Active().maxConvChannels), s.toomCookTilesPerRow, s.convOutputH),
 	}
 }
 
@@ -305,44 +305,44 @@ func (m *toomCookForwardBuffers) floatsPerExample() int {
 // convolution's backward pass, for 16 examples. All their values are in the
 // transformed domain, at the nine evaluation points.
 type toomCookBackwardBuffers struct {
-	transformedInput laneMaps
-	// transformedConvGrad holds the Toom-Cook transform of the convolution's
+	transformedInput batchInLanesMaps
+	// transformedConvOutputGrad holds the Toom-Cook transform of the convolution's
 	// output gradient, with one row of zero padding above and below.
-	transformedConvGrad laneMaps
+	transformedConvOutputGrad batchInLanesMaps
 	// transformedInputGrad holds the input gradient of one panel of input
 	// channels, before the Toom-Cook interpolation.
-	transformedInputGrad laneMaps
+	transformedInputGrad batchInLanesMaps
 	// transformedWeightGrad holds the weight gradient of one panel of output
 	// channels, before the Toom-Cook interpolation. Its layout is [output
 	// channel][input channel][point][kernel row].
-	transformedWeightGrad laneMaps
+	transformedWeightGrad batchInLanesMaps
 }
 
 func (s *stagePlan) toomCookBackwardLayout() toomCookBackwardBuffers {
 	c := s.Conv
 	return toomCookBackwardBuffers{
-		transformedInput:      newToomCookMaps(c.C, s.toomCookTilesPerRow, c.H),
-		transformedConvGrad:   newToomCookMaps(c.O, s.toomCookTilesPerRow, s.convH+2),
-		transformedInputGrad:  newToomCookMaps(min(c.C, loops.Active().maxConvChannels), s.toomCookTilesPerRow, c.H),
-		transformedWeightGrad: laneMaps{c: min(c.O, maxChannelsPerCall) * c.C, h: numToomCookPoints, w: c.KH},
+		transformedInput:          newToomCookMaps(c.C, s.toomCookTilesPerRow, c.H),
+		transformedConvOutputGrad: newToomCookMaps(c.O, s.toomCookTilesPerRow, s.convOutputH+2),
+		transformedInputGrad:      newToomCookMaps(min(c.C, loops.Active().maxConvChannels), s.toomCookTilesPerRow, c.H),
+		transformedWeightGrad:     batchInLanesMaps{c: min(c.O, maxChannelsPerMicroKernel) * c.C, h: numToomCookPoints, w: c.KH},
 	}
 }
 
 func (m *toomCookBackwardBuffers) floatsPerExample() int {
-	return m.transformedInput.floatsPerExample() + m.transformedConvGrad.floatsPerExample() + m.transformedInputGrad.floatsPerExample() + m.transformedWeightGrad.floatsPerExample()
+	return m.transformedInput.floatsPerExample() + m.transformedConvOutputGrad.floatsPerExample() + m.transformedInputGrad.floatsPerExample() + m.transformedWeightGrad.floatsPerExample()
 }
 
-func (m *toomCookBackwardBuffers) useScratch(scratch []float32) {
-	m.transformedWeightGrad.useScratch(m.transformedInputGrad.useScratch(m.transformedConvGrad.useScratch(m.transformedInput.useScratch(scratch))))
+func (m *toomCookBackwardBuffers) allocFromScratch(scratch []float32) {
+	m.transformedWeightGrad.allocFromScratch(m.transformedInputGrad.allocFromScratch(m.transformedConvOutputGrad.allocFromScratch(m.transformedInput.allocFromScratch(scratch))))
 }
 
-// transformInputs applies the Toom-Cook input transform to the stage's input
+// applyToomCookInputTransform applies the Toom-Cook input transform to the stage's input
 // for one group of 16 examples, and writes the result to values.
-func (s *stagePlan) transformInputs(t *threadArgs, group int, values *laneMaps) {
+func (s *stagePlan) applyToomCookInputTransform(t *threadState, group int, values *batchInLanesMaps) {
 	p := &t.toomCookArgs
 	*p = lanePoints{
 		xElementStride: vectorBytes, xStrideBetweenTransforms: uintptr(s.paddedInput.rowBytes()), yElementStride: uintptr(values.planeBytes()), yStrideBetweenTransforms: vectorBytes,
-		numTransforms: uintptr(s.paddedInput.h), transformMatrix: &inputTransform,
+		numTransforms: uintptr(s.paddedInput.h), transformMatrix: &toomCookInputTransform,
 	}
 	for i := range values.h {
 		p.x, p.y = s.paddedInput.pixelAddress(group, i/s.toomCookTilesPerRow, 0, i%s.toomCookTilesPerRow*toomCookTileWidth), values.pixelAddress(0, 0, i, 0)
@@ -354,33 +354,33 @@ func (s *stagePlan) transformInputs(t *threadArgs, group int, values *laneMaps) 
 // algorithm, for one group of 16 examples, and writes them to group yGroup of
 // y. Unless skipEpilogue is true, it also adds the bias and applies the stage's
 // ReLU, if any.
-func (s *stagePlan) convolveToomCook(thread *threadArgs, group int, y *laneMaps, yGroup int, scratch []float32, skipEpilogue bool) {
+func (s *stagePlan) convolveToomCook(thread *threadState, group int, y *batchInLanesMaps, yGroup int, scratch []float32, skipEpilogue bool) {
 	c, m, t, p := s.Conv, s.toomCookForwardLayout(), &thread.tileArgs, &thread.toomCookArgs
-	m.transformedOutput.useScratch(m.transformedInput.useScratch(scratch))
-	s.transformInputs(thread, group, &m.transformedInput)
+	m.transformedOutput.allocFromScratch(m.transformedInput.allocFromScratch(scratch))
+	s.applyToomCookInputTransform(thread, group, &m.transformedInput)
 	*t = laneTile{
 		xColumnStride: vectorBytes, xRowStride: uintptr(m.transformedInput.rowBytes()), xTileStride: 2 * vectorBytes,
 		xChannelSkipBytes: uintptr(s.toomCookTilesPerRow*m.transformedInput.rowBytes() - c.KH*vectorBytes),
-		numKernelColumns:  uintptr(c.KH), numKernelRows: 1, numInputChannels: uintptr(c.C), numTiles: uintptr(s.convH / 2),
+		numKernelColumns:  uintptr(c.KH), numKernelRows: 1, numInputChannels: uintptr(c.C), numTiles: uintptr(s.convOutputH / 2),
 		yColumnStride: vectorBytes, yRowStride: uintptr(m.transformedOutput.rowBytes()), yTileStride: 2 * vectorBytes, yChannelStride: uintptr(s.toomCookTilesPerRow * m.transformedOutput.rowBytes()),
 		bias: unsafe.Pointer(&negativeZeroBias), clampMin: tensor.NoClampMin,
 	}
 	for _, panel := range s.forwardPanels {
 		for i := range numToomCookPoints {
-			for tile := 0; tile < s.toomCookTilesPerRow; tile += toomCookTilesPerCall {
-				t.weights = unsafe.Pointer(&s.forwardWeights[panel.weightOffset+i*c.C*c.KH*panel.numChannels])
+			for tile := 0; tile < s.toomCookTilesPerRow; tile += toomCookTilesPerMicroKernel {
+				t.weights = unsafe.Pointer(&s.packedForwardWeights[panel.weightOffset+i*c.C*c.KH*panel.numChannels])
 				t.x, t.y = m.transformedInput.pixelAddress(0, i, tile, 0), m.transformedOutput.pixelAddress(0, i, tile, 0)
 				t.runOnAllLanes(loops.Active().convByChannels[panel.numChannels])
 			}
 		}
 		*p = lanePoints{
 			xElementStride: uintptr(m.transformedOutput.planeBytes()), xStrideBetweenTransforms: vectorBytes, yElementStride: vectorBytes, yStrideBetweenTransforms: uintptr(y.rowBytes()),
-			numTransforms: uintptr(s.convH), transformMatrix: &outputTransform, bias: negativeZeroBias[0], clampMin: tensor.NoClampMin,
+			numTransforms: uintptr(s.convOutputH), transformMatrix: &toomCookOutputTransform, bias: negativeZeroBias[0], clampMin: tensor.NoClampMin,
 		}
 		for i := range panel.numChannels * s.toomCookTilesPerRow {
 			o := panel.firstChannel + i/s.toomCookTilesPerRow
 			if !skipEpilogue {
-				p.bias, p.clampMin = s.bias[o], s.lowerClamp()
+				p.bias, p.clampMin = s.biasAndSubsampleParams[o], s.lowerClamp()
 			}
 			p.x, p.y = m.transformedOutput.pixelAddress(0, 0, i, 0), y.pixelAddress(yGroup, o, 0, i%s.toomCookTilesPerRow*toomCookTileWidth)
 			p.runOnAllLanes(loops.Active().toomCookInterpolate[lanePoints5])
@@ -394,56 +394,56 @@ func (s *stagePlan) convolveToomCook(thread *threadArgs, group int, y *laneMaps,
 // the sums.
 func (b *stageBackwardPass) computeWeightGradToomCook() {
 	m, p := &b.toomCookBuffers, &b.toomCookArgs
-	b.transformInputs(b.threadArgs, b.groupIndex, &m.transformedInput)
+	b.applyToomCookInputTransform(b.threadState, b.exampleGroupIndex, &m.transformedInput)
 	*p = lanePoints{
-		xElementStride: vectorBytes, xStrideBetweenTransforms: uintptr(b.convScratch.rowBytes()), yElementStride: uintptr(m.transformedConvGrad.planeBytes()), yStrideBetweenTransforms: vectorBytes,
-		numTransforms: uintptr(b.convH + 2), transformMatrix: &outputTransform,
+		xElementStride: vectorBytes, xStrideBetweenTransforms: uintptr(b.convOutputScratch.rowBytes()), yElementStride: uintptr(m.transformedConvOutputGrad.planeBytes()), yStrideBetweenTransforms: vectorBytes,
+		numTransforms: uintptr(b.convOutputH + 2), transformMatrix: &toomCookOutputTransform,
 	}
 	// the output gradient's padding rows are zero, so their transforms are
 	// too
-	for i := range m.transformedConvGrad.h {
-		p.x, p.y = b.convScratch.pixelAddress(0, i/b.toomCookTilesPerRow, -1, i%b.toomCookTilesPerRow*toomCookTileWidth), m.transformedConvGrad.pixelAddress(0, 0, i, 0)
+	for i := range m.transformedConvOutputGrad.h {
+		p.x, p.y = b.convOutputScratch.pixelAddress(0, i/b.toomCookTilesPerRow, -1, i%b.toomCookTilesPerRow*toomCookTileWidth), m.transformedConvOutputGrad.pixelAddress(0, 0, i, 0)
 		p.runOnAllLanes(loops.Active().toomCookEvaluate[lanePoints5])
 	}
-	taps := split.EvenPartition(b.Conv.KH, maxTapsPerCall)
+	taps := split.EvenPartition(b.Conv.KH, maxTapsPerMicroKernel)
 	panels := split.EvenPartition(b.Conv.O, loops.Active().maxWeightGradChannels[taps.MaxPartLength()])
 	for i := range panels.NumParts {
 		o, outputs := panels.Part(i)
 		for j := range numToomCookPoints {
 			for k := range taps.NumParts {
 				kh, n := taps.Part(k)
-				b.sumWeightGradAtPoint(j, o, outputs, kh, n)
+				b.sumWeightGradAtToomCookPoint(j, o, outputs, kh, n)
 			}
 		}
-		b.interpolateWeightGrad(o, outputs)
+		b.interpolateToomCookWeightGrad(o, outputs)
 	}
 }
 
-// sumWeightGradAtPoint sums the products of the transformed input and the
+// sumWeightGradAtToomCookPoint sums the products of the transformed input and the
 // transformed output gradient at one Toom-Cook point. It covers numChannels
 // output channels beginning with o, and numKernelRows kernel rows beginning
 // with kh.
-func (b *stageBackwardPass) sumWeightGradAtPoint(point, o, numChannels, kh, numKernelRows int) {
+func (b *stageBackwardPass) sumWeightGradAtToomCookPoint(point, o, numChannels, kh, numKernelRows int) {
 	c, m, s, f := b.Conv, &b.toomCookBuffers, &b.weightGradArgs, loops.Active().weightGradByTapsAndChannels[numKernelRows][numChannels]
 	*s = laneSum{
-		inputStridePerOutputPixel: vectorBytes, inputRowSkipBytes: uintptr(m.transformedInput.rowBytes() - b.convH*vectorBytes),
-		outputGradChannelStride: uintptr(b.toomCookTilesPerRow * m.transformedConvGrad.rowBytes()), outputGradRowSkipBytes: uintptr(m.transformedConvGrad.rowBytes() - b.convH*vectorBytes),
-		numOutputRows: uintptr(b.toomCookTilesPerRow), numOutputColumns: uintptr(b.convH), weightGradOutChannelStride: uintptr(c.C * m.transformedWeightGrad.planeBytes()),
+		inputStridePerOutputPixel: vectorBytes, inputRowSkipBytes: uintptr(m.transformedInput.rowBytes() - b.convOutputH*vectorBytes),
+		outputGradChannelStride: uintptr(b.toomCookTilesPerRow * m.transformedConvOutputGrad.rowBytes()), outputGradRowSkipBytes: uintptr(m.transformedConvOutputGrad.rowBytes() - b.convOutputH*vectorBytes),
+		numOutputRows: uintptr(b.toomCookTilesPerRow), numOutputColumns: uintptr(b.convOutputH), weightGradOutChannelStride: uintptr(c.C * m.transformedWeightGrad.planeBytes()),
 	}
 	for ch := range c.C {
-		s.input, s.outputGrad = m.transformedInput.pixelAddress(0, point, ch*b.toomCookTilesPerRow, kh), m.transformedConvGrad.pixelAddress(0, point, o*b.toomCookTilesPerRow, 1)
+		s.input, s.outputGrad = m.transformedInput.pixelAddress(0, point, ch*b.toomCookTilesPerRow, kh), m.transformedConvOutputGrad.pixelAddress(0, point, o*b.toomCookTilesPerRow, 1)
 		s.weightGrad = m.transformedWeightGrad.pixelAddress(0, ch, point, kh)
 		s.runOnAllLanes(f)
 	}
 }
 
-// interpolateWeightGrad turns the sums at the nine Toom-Cook points into each
+// interpolateToomCookWeightGrad turns the sums at the nine Toom-Cook points into each
 // example's weight gradient, for numChannels output channels beginning with o.
-func (b *stageBackwardPass) interpolateWeightGrad(o, numChannels int) {
+func (b *stageBackwardPass) interpolateToomCookWeightGrad(o, numChannels int) {
 	c, m, p := b.Conv, &b.toomCookBuffers, &b.toomCookArgs
 	*p = lanePoints{
 		xElementStride: uintptr(m.transformedWeightGrad.rowBytes()), xStrideBetweenTransforms: vectorBytes, yElementStride: vectorBytes, yStrideBetweenTransforms: toomCookTaps * vectorBytes,
-		numTransforms: uintptr(c.KH), transformMatrix: &kernelTransform, bias: negativeZeroBias[0], clampMin: tensor.NoClampMin,
+		numTransforms: uintptr(c.KH), transformMatrix: &toomCookWeightGradTransform, bias: negativeZeroBias[0], clampMin: tensor.NoClampMin,
 	}
 	for i := range numChannels * c.C {
 		p.x, p.y = m.transformedWeightGrad.pixelAddress(0, i, 0, 0), b.paramGradAddress((o*c.C+i)*c.KH*toomCookTaps)
@@ -458,17 +458,17 @@ func (b *stageBackwardPass) computeInputGradToomCook() {
 	c, m, t, p, gx := b.Conv, &b.toomCookBuffers, &b.tileArgs, &b.toomCookArgs, &b.gx
 	clear(gx.data[:gx.floatsPerExample()*numLanes])
 	*t = laneTile{
-		xColumnStride: vectorBytes, xRowStride: uintptr(m.transformedConvGrad.rowBytes()), xTileStride: 2 * vectorBytes, numKernelRows: 1, numInputChannels: uintptr(c.O),
+		xColumnStride: vectorBytes, xRowStride: uintptr(m.transformedConvOutputGrad.rowBytes()), xTileStride: 2 * vectorBytes, numKernelRows: 1, numInputChannels: uintptr(c.O),
 		yColumnStride: vectorBytes, yRowStride: uintptr(m.transformedInputGrad.rowBytes()), yTileStride: 2 * vectorBytes, yChannelStride: uintptr(b.toomCookTilesPerRow * m.transformedInputGrad.rowBytes()),
 		bias: unsafe.Pointer(&negativeZeroBias), clampMin: tensor.NoClampMin,
 	}
 	for _, panel := range b.inputGradPanels {
 		for i := range numToomCookPoints {
-			b.sumInputGradAtPoint(i, panel)
+			b.sumInputGradAtToomCookPoint(i, panel)
 		}
 		*p = lanePoints{
 			xElementStride: uintptr(m.transformedInputGrad.planeBytes()), xStrideBetweenTransforms: vectorBytes, yElementStride: vectorBytes, yStrideBetweenTransforms: uintptr(gx.rowBytes()),
-			numTransforms: uintptr(c.H), transformMatrix: &inputTransform,
+			numTransforms: uintptr(c.H), transformMatrix: &toomCookInputTransform,
 		}
 		for i := range panel.numChannels * b.toomCookTilesPerRow {
 			p.x, p.y = m.transformedInputGrad.pixelAddress(0, 0, i, 0), gx.pixelAddress(0, panel.firstChannel+i/b.toomCookTilesPerRow, 0, i%b.toomCookTilesPerRow*toomCookTileWidth)
@@ -477,11 +477,11 @@ func (b *stageBackwardPass) computeInputGradToomCook() {
 	}
 }
 
-// sumInputGradAtPoint computes the transformed input gradient at one Toom-Cook
+// sumInputGradAtToomCookPoint computes the transformed input gradient at one Toom-Cook
 // point, for all rows of one panel of input channels. Successive pairs of rows
 // that need the same kernel rows share one call of the micro-kernel.
-func (b *stageBackwardPass) sumInputGradAtPoint(point int, panel weightPanel) {
-	c, t, m, rows := b.Conv, &b.tileArgs, &b.toomCookBuffers, b.inputGradPhases[0][0]
+func (b *stageBackwardPass) sumInputGradAtToomCookPoint(point int, panel weightPanel) {
+	c, t, m, rows := b.Conv, &b.tileArgs, &b.toomCookBuffers, b.inputGradStridePhasesByAxis[0][0]
 	for row := 0; row < c.H; {
 		first := row
 		top, bottom := rows.tapRangeOfPixelPair(row)
@@ -490,11 +490,11 @@ func (b *stageBackwardPass) sumInputGradAtPoint(point int, panel weightPanel) {
 			t.numTiles, row = t.numTiles+1, row+2
 		}
 		t.numKernelColumns = uintptr(bottom - top)
-		t.xChannelSkipBytes = uintptr(b.toomCookTilesPerRow*m.transformedConvGrad.rowBytes() - (bottom-top)*vectorBytes)
+		t.xChannelSkipBytes = uintptr(b.toomCookTilesPerRow*m.transformedConvOutputGrad.rowBytes() - (bottom-top)*vectorBytes)
 		t.weightsChannelSkipBytes = uintptr(4 * (c.KH - bottom + top) * panel.numChannels)
-		for tile := 0; tile < b.toomCookTilesPerRow; tile += toomCookTilesPerCall {
-			t.weights = unsafe.Pointer(&b.inputGradWeights[panel.weightOffset+(point*c.O*c.KH+top)*panel.numChannels])
-			t.x, t.y = m.transformedConvGrad.pixelAddress(0, point, tile, 1+rows.FirstOutputPosition+first+top), m.transformedInputGrad.pixelAddress(0, point, tile, first)
+		for tile := 0; tile < b.toomCookTilesPerRow; tile += toomCookTilesPerMicroKernel {
+			t.weights = unsafe.Pointer(&b.packedInputGradWeights[panel.weightOffset+(point*c.O*c.KH+top)*panel.numChannels])
+			t.x, t.y = m.transformedConvOutputGrad.pixelAddress(0, point, tile, 1+rows.FirstOutputPosition+first+top), m.transformedInputGrad.pixelAddress(0, point, tile, first)
 			t.runOnAllLanes(loops.Active().convByChannels[panel.numChannels])
 		}
 	}

@@ -8,15 +8,15 @@ import "convoy/internal/numeric/floats"
 // them for the input gradient, as [panel][point][o][kh][c] with the kernel rows
 // reversed.
 func (s *stagePlan) packToomCookWeights(w []float32, backward bool) {
-	if s.transformedWeights == nil {
+	if s.toomCookWeights == nil {
 		s.planToomCookPacking()
 	}
 	for row := range len(w) / toomCookTaps {
-		evaluateKernelRow((*[numToomCookPoints]float32)(s.transformedWeights[row*numToomCookPoints:]), (*[toomCookTaps]float32)(w[row*toomCookTaps:]))
+		toomCookTransformKernelRow((*[numToomCookPoints]float32)(s.toomCookWeights[row*numToomCookPoints:]), (*[toomCookTaps]float32)(w[row*toomCookTaps:]))
 	}
-	gatherByIndex(s.forwardWeights, s.transformedWeights, s.forwardPackIndices)
+	gatherByIndex(s.packedForwardWeights, s.toomCookWeights, s.toomCookForwardPackIndices)
 	if backward {
-		gatherByIndex(s.inputGradWeights, s.transformedWeights, s.inputGradPackIndices)
+		gatherByIndex(s.packedInputGradWeights, s.toomCookWeights, s.toomCookInputGradPackIndices)
 	}
 }
 
@@ -42,15 +42,15 @@ func (s *stagePlan) planToomCookPacking() {
 		}
 		return list
 	}
-	s.forwardPackIndices = order(s.forwardPanels, c.C, func(o, ch, kh int) int { return (o*c.C+ch)*c.KH + kh })
-	s.inputGradPackIndices = order(s.inputGradPanels, c.O, func(ch, o, kh int) int { return (o*c.C+ch)*c.KH + c.KH - 1 - kh })
-	s.transformedWeights, s.forwardWeights, s.inputGradWeights = make([]float32, len(s.forwardPackIndices)), floats.Aligned(len(s.forwardPackIndices)), floats.Aligned(len(s.forwardPackIndices))
+	s.toomCookForwardPackIndices = order(s.forwardPanels, c.C, func(o, ch, kh int) int { return (o*c.C+ch)*c.KH + kh })
+	s.toomCookInputGradPackIndices = order(s.inputGradPanels, c.O, func(ch, o, kh int) int { return (o*c.C+ch)*c.KH + c.KH - 1 - kh })
+	s.toomCookWeights, s.packedForwardWeights, s.packedInputGradWeights = make([]float32, len(s.toomCookForwardPackIndices)), floats.Aligned(len(s.toomCookForwardPackIndices)), floats.Aligned(len(s.toomCookForwardPackIndices))
 }
 
-// evaluateKernelRow computes the Toom-Cook transform of the 5-tap kernel row w:
+// toomCookTransformKernelRow computes the Toom-Cook transform of the 5-tap kernel row w:
 // its values at the nine points, divided by the interpolation's denominators.
 // It computes in float64, and rounds each value of v to float32 once.
-func evaluateKernelRow(v *[numToomCookPoints]float32, w *[toomCookTaps]float32) {
+func toomCookTransformKernelRow(v *[numToomCookPoints]float32, w *[toomCookTaps]float32) {
 	w0, w1, w2, w3, w4 := float64(w[0]), float64(w[1]), float64(w[2]), float64(w[3]), float64(w[4])
 	v[0] = float32(w0 * inverseLagrangeDenominators[0])
 	for i, p := range &positiveToomCookPoints {

@@ -27,7 +27,7 @@ func (r pointReference) row(t *toomCookMatrix, maps []float32, ch, h, w, row, ti
 
 func (r pointReference) kernel(o, ch, kh int) [numToomCookPoints]float32 {
 	var v [numToomCookPoints]float32
-	evaluateKernelRow(&v, (*[toomCookTaps]float32)(r.w[((o*r.C+ch)*r.KH+kh)*toomCookTaps:]))
+	toomCookTransformKernelRow(&v, (*[toomCookTaps]float32)(r.w[((o*r.C+ch)*r.KH+kh)*toomCookTaps:]))
 	return v
 }
 
@@ -55,10 +55,10 @@ func (r pointReference) sums(x []float32) []float32 {
 		var sums [numToomCookPoints]float32
 		for ch := range r.C {
 			for kh := range r.KH {
-				multiplyAdd(&sums, r.row(&inputTransform, x, ch, r.H, r.W, row+kh, tile, numToomCookPoints), r.kernel(o, ch, kh))
+				multiplyAdd(&sums, r.row(&toomCookInputTransform, x, ch, r.H, r.W, row+kh, tile, numToomCookPoints), r.kernel(o, ch, kh))
 			}
 		}
-		outputTransform.interpolate(&sums, y[(o*h+row)*w+tile*toomCookTileWidth:][:toomCookTileWidth])
+		toomCookOutputTransform.interpolate(&sums, y[(o*h+row)*w+tile*toomCookTileWidth:][:toomCookTileWidth])
 	})
 	return y
 }
@@ -69,11 +69,11 @@ func (r pointReference) data(g []float32) []float32 {
 		var sums [numToomCookPoints]float32
 		for o := range r.O {
 			for kh := r.KH - 1; kh >= 0; kh-- {
-				multiplyAdd(&sums, r.row(&outputTransform, g, o, r.OutH(), r.OutW(), row-kh, tile, toomCookTileWidth), r.kernel(o, ch, kh))
+				multiplyAdd(&sums, r.row(&toomCookOutputTransform, g, o, r.OutH(), r.OutW(), row-kh, tile, toomCookTileWidth), r.kernel(o, ch, kh))
 			}
 		}
 		v := make([]float32, numToomCookPoints)
-		inputTransform.interpolate(&sums, v)
+		toomCookInputTransform.interpolate(&sums, v)
 		kerneltest.AddInto(gx[(ch*r.H+row)*r.W+tile*toomCookTileWidth:][:numToomCookPoints], v)
 	})
 	return gx
@@ -86,11 +86,11 @@ func (r pointReference) weights(x, g []float32) []float32 {
 		var sums [numToomCookPoints]float32
 		for tile := range r.OutW() / toomCookTileWidth {
 			for row := range r.OutH() {
-				multiplyAdd(&sums, r.row(&outputTransform, g, o, r.OutH(), r.OutW(), row, tile, toomCookTileWidth),
-					r.row(&inputTransform, x, ch, r.H, r.W, row+kh, tile, numToomCookPoints))
+				multiplyAdd(&sums, r.row(&toomCookOutputTransform, g, o, r.OutH(), r.OutW(), row, tile, toomCookTileWidth),
+					r.row(&toomCookInputTransform, x, ch, r.H, r.W, row+kh, tile, numToomCookPoints))
 			}
 		}
-		kernelTransform.interpolate(&sums, gw[i*toomCookTaps:][:toomCookTaps])
+		toomCookWeightGradTransform.interpolate(&sums, gw[i*toomCookTaps:][:toomCookTaps])
 	}
 	return gw
 }

@@ -21,18 +21,18 @@ import (
 // A Plan computes one fully connected layer, as kernels.FullyConnected describes it. Each of the three
 // passes is a GEMM. A Plan is not safe for concurrent use.
 type Plan struct {
-	shape            Shape
-	gemm             *gemm.Kernels
-	packedForward    *direct.Correlation // forward pass with packed weights, for small layers and inference; else nil
-	paddedBias       []float32           // the bias, padded for the vector loads of packedForward
-	transposedInputs []float32           // x transposed into panels [n/cols][I][cols], padded with zero examples
-	// packedInputs is a copy of the layer's input x for the weight gradient, as
+	shape                    Shape
+	gemm                     *gemm.Kernels
+	packedWeightsForwardPlan *direct.Correlation // forward pass with packed weights, for small layers and inference; else nil
+	paddedBias               []float32           // the bias, padded for the vector loads of packedWeightsForwardPlan
+	transposedInputs         []float32           // x transposed into panels [n/cols][I][cols], padded with zero examples
+	// packedInputsForWeightGrad is a copy of the layer's input x for the weight gradient, as
 	// [column chunk][example][column]. It is used only if the rows of x would
 	// evict each other from the cache.
-	packedInputs        []float32
-	inputTails          []float32       // [n][16]: each example's last I mod 16 inputs, then a 1 for the bias
-	summationTreeLeaves []gemm.TreeLeaf // the summation tree over the examples, for BackwardWeights
-	args                callArgs
+	packedInputsForWeightGrad []float32
+	remainderInputsAndBiasOne []float32       // [n][16]: each example's last I mod 16 inputs, then a 1 for the bias
+	summationTreeLeaves       []gemm.TreeLeaf // the summation tree over the examples, for BackwardWeights
+	args                      callArgs
 }
 
 // Shape is the shape of a fully connected layer with I inputs and O outputs. Its weights are [O][I].
@@ -45,7 +45,7 @@ type callArgs struct {
 	numExamples    int
 	x, w, b, y     []float32
 	gy, gx         []float32
-	lowerBound     float32
+	outputClampMin float32
 	microBatchCuts []int
 	gw, gb         []float32
 	// These partitions divide the layer's outputs, its inputs and the examples among the tasks.
@@ -55,32 +55,32 @@ type callArgs struct {
 func New(s Shape) *Plan {
 	l := &Plan{shape: s, gemm: gemm.Active()}
 	if s.O >= 16 && l.weightsFitCache() {
-		l.packedForward = direct.NewLinear(s.I, s.O)
+		l.packedWeightsForwardPlan = direct.NewLinear(s.I, s.O)
 	}
 	return l
 }
 
-// maxCachedWeights is the size up to which a weight matrix counts as small: a quarter of an L2 cache.
+// maxWeightsFittingCache is the size up to which a weight matrix counts as small: a quarter of an L2 cache.
 // Small weights are packed for the forward pass. Packing larger weights in every step would cost another
 // pass over memory.
-const maxCachedWeights = 64 << 10
+const maxWeightsFittingCache = 64 << 10
 
 // weightsFitCache reports whether the weights, and the other operands of the backward passes, stay in the
 // cache. If so, reading the operands in place is faster than packing them.
-func (l *Plan) weightsFitCache() bool { return l.shape.NumWeights() <= maxCachedWeights }
+func (l *Plan) weightsFitCache() bool { return l.shape.NumWeights() <= maxWeightsFittingCache }
 
 func (l *Plan) MemoryBytes(numExamples int) int {
 	floats := l.packedInputFloats(numExamples) + 16*numExamples
-	if l.packedForward != nil {
-		return 4 * (floats + l.packedForward.PackedWeightFloats())
+	if l.packedWeightsForwardPlan != nil {
+		return 4 * (floats + l.packedWeightsForwardPlan.PackedWeightFloats())
 	}
 	return 4 * (floats + l.shape.I*gemm.PaddedColumns(numExamples, l.gemm.TileWidth))
 }
 
 func (l *Plan) PackWeights(p *threads.Pool, w []float32) {
 	tensor.CheckLength("FullyConnected.Pack", "w", len(w), l.shape.NumWeights())
-	if l.packedForward != nil {
-		l.packedForward.Pack(p, w)
+	if l.packedWeightsForwardPlan != nil {
+		l.packedWeightsForwardPlan.Pack(p, w)
 	}
 }
 
@@ -98,12 +98,12 @@ func (l *Plan) Forward(p *threads.Pool, n int, x, w, b []float32, relu bool, y [
 		return
 	}
 
-	if l.packedForward != nil {
+	if l.packedWeightsForwardPlan != nil {
 		e := tensor.Epilogue{Bias: tensor.PadBias(&l.paddedBias, l.shape.O, b, false), ClampMin: tensor.ClampMinFor(relu)}
-		l.packedForward.Run(p, n, strips.Input{Maps: tensor.Maps{V: x, Pitch: l.shape.I}}, e, strips.Sink{Maps: tensor.Maps{V: y, Pitch: l.shape.O}})
+		l.packedWeightsForwardPlan.Run(p, n, strips.ConvInput{Maps: tensor.Maps{V: x, Pitch: l.shape.I}}, e, strips.ConvOutput{Maps: tensor.Maps{V: y, Pitch: l.shape.O}})
 		return
 	}
-	l.args = callArgs{numExamples: n, x: x, w: w, b: b, y: y, lowerBound: tensor.ClampMinFor(relu)}
+	l.args = callArgs{numExamples: n, x: x, w: w, b: b, y: y, outputClampMin: tensor.ClampMinFor(relu)}
 	args := &l.args
 	l.transposedInputs = floats.GrownAligned(l.transposedInputs, gemm.PaddedColumns(args.numExamples, l.gemm.TileWidth)*l.shape.I)
 	p.Reserve(max(16*maxTransposeInputsPerTask, maxOutputTilesPerTask*gemm.MaxTileHeight*gemm.PaddedColumns(args.numExamples, l.gemm.TileWidth)))
@@ -154,10 +154,10 @@ func (l *Plan) BackwardWeights(p *threads.Pool, x, gy []float32, cuts []int, gw,
 	}
 	l.args = callArgs{numExamples: n, x: x, gy: gy, microBatchCuts: cuts, gw: gw, gb: gb}
 	args := &l.args
-	l.packInputTails()
+	l.packRemainderInputsAndBiasOne()
 	if l.packedInputFloats(args.numExamples) > 0 {
-		l.packedInputs = floats.GrownAligned(l.packedInputs, l.packedInputFloats(args.numExamples))
-		p.Run((l.shape.I+treeChunkColumns(args.numExamples)-1)/treeChunkColumns(args.numExamples), (*packInputsJob)(l))
+		l.packedInputsForWeightGrad = floats.GrownAligned(l.packedInputsForWeightGrad, l.packedInputFloats(args.numExamples))
+		p.Run((l.shape.I+weightGradChunkColumns(args.numExamples)-1)/weightGradChunkColumns(args.numExamples), (*packWeightGradInputsJob)(l))
 	}
 	l.summationTreeLeaves = gemm.SummationTreeLeaves(l.summationTreeLeaves, args.microBatchCuts)
 	rows := l.gemm.TileHeight * max(1, min(8, l.shape.O/l.gemm.TileHeight/(4*p.Threads())))
@@ -173,7 +173,7 @@ const maxInferencePackedWeights = 4 << 20
 
 func (l *Plan) PrepareForInference() {
 	if l.shape.O >= 16 && l.shape.NumWeights() <= maxInferencePackedWeights {
-		l.packedForward = direct.NewLinear(l.shape.I, l.shape.O)
+		l.packedWeightsForwardPlan = direct.NewLinear(l.shape.I, l.shape.O)
 	}
 }
 
@@ -181,35 +181,35 @@ func (l *Plan) ShareWeights(from *Plan) {
 	if l.shape != from.shape {
 		panic(fmt.Sprintf("kernels: FullyConnected.Share: %+v cannot use the weights of %+v", l.shape, from.shape))
 	}
-	if l.packedForward != nil {
-		l.packedForward.ShareWeights(from.packedForward)
+	if l.packedWeightsForwardPlan != nil {
+		l.packedWeightsForwardPlan.ShareWeights(from.packedWeightsForwardPlan)
 	}
 }
 
-// treeChunkColumns returns how many columns of the weight gradient one micro-kernel call computes, for a
+// weightGradChunkColumns returns how many columns of the weight gradient one micro-kernel call computes, for a
 // batch of n examples. The result is a multiple of 16. Long chunks write memory efficiently, but the
 // inputs of a chunk must stay in the core's cache. With many examples the chunk is short, because Go
 // cannot preempt an assembly call.
-func treeChunkColumns(n int) int {
-	return max(16, min(max(treeChunkTargetFloats/n, min(128, treeChunkMaxProducts/n)), 2048)&^15)
+func weightGradChunkColumns(n int) int {
+	return max(16, min(max(targetInputFloatsPerGradChunk/n, min(128, maxProductsPerGradChunkRow/n)), 2048)&^15)
 }
 
 const (
-	treeChunkTargetFloats = 16 << 10  // inputs of one chunk of columns, over all examples, that should stay in the cache
-	treeChunkMaxProducts  = 256 << 10 // limits one call's products for each gradient row, which take about 30 µs
+	targetInputFloatsPerGradChunk = 16 << 10  // inputs of one chunk of columns, over all examples, that should stay in the cache
+	maxProductsPerGradChunkRow    = 256 << 10 // limits one call's products for each gradient row, which take about 30 µs
 )
 
-// minNonTemporalFloats is the size of the smallest weight gradient that is written with non-temporal
+// minNonTemporalWeightGradFloats is the size of the smallest weight gradient that is written with non-temporal
 // stores. A gradient of this size would be evicted from the cache before it is read.
-const minNonTemporalFloats = 4 << 20
+const minNonTemporalWeightGradFloats = 4 << 20
 
 // backwardWeightsScratchFloats returns the scratch memory of a backward-weights task. It holds the task's packed
 // output gradients, a tile for the last columns, and the stack of the summation tree.
 func (l *Plan) backwardWeightsScratchFloats() int {
-	return l.args.numExamples*l.args.outputPartition.MaxPartLength() + 16*l.gemm.TileHeight + gemm.TreeStackFloats(l.args.microBatchCuts, l.gemm)
+	return l.args.numExamples*l.args.outputPartition.MaxPartLength() + 16*l.gemm.TileHeight + gemm.SummationStackFloats(l.args.microBatchCuts, l.gemm)
 }
 
-// packedInputFloats returns the size of packedInputs for n examples, or 0 if the rows of x are read in
+// packedInputFloats returns the size of packedInputsForWeightGrad for n examples, or 0 if the rows of x are read in
 // place. Packing is needed only if the rows are a multiple of 4 KiB apart, because they then compete for
 // one or two sets of the L1 cache.
 func (l *Plan) packedInputFloats(n int) int {
@@ -219,29 +219,29 @@ func (l *Plan) packedInputFloats(n int) int {
 	return n * l.shape.I
 }
 
-// A packInputsJob is the thread pool job that fills packedInputs for the backward-weights pass. Each task
+// A packWeightGradInputsJob is the thread pool job that fills packedInputsForWeightGrad for the backward-weights pass. Each task
 // packs one chunk of the input columns of all examples.
-type packInputsJob Plan
+type packWeightGradInputsJob Plan
 
-func (j *packInputsJob) Do(_ *threads.Thread, task int) {
+func (j *packWeightGradInputsJob) Do(_ *threads.Thread, task int) {
 	l := (*Plan)(j)
-	chunk := treeChunkColumns(l.args.numExamples)
+	chunk := weightGradChunkColumns(l.args.numExamples)
 	i := task * chunk
 	width := min(chunk, l.shape.I-i)
-	dst := l.packedInputs[l.args.numExamples*i:]
+	dst := l.packedInputsForWeightGrad[l.args.numExamples*i:]
 	for n := range l.args.numExamples {
 		copy(dst[n*width:][:width], l.args.x[n*l.shape.I+i:])
 	}
 }
 
-// packInputTails fills inputTails with the last I mod 16 inputs of each example, followed by a 1. So one
+// packRemainderInputsAndBiasOne fills remainderInputsAndBiasOne with the last I mod 16 inputs of each example, followed by a 1. So one
 // more tile yields the last columns of the weight gradient, and the bias gradient.
-func (l *Plan) packInputTails() {
-	l.inputTails = floats.GrownAligned(l.inputTails, 16*l.args.numExamples)
-	clear(l.inputTails)
+func (l *Plan) packRemainderInputsAndBiasOne() {
+	l.remainderInputsAndBiasOne = floats.GrownAligned(l.remainderInputsAndBiasOne, 16*l.args.numExamples)
+	clear(l.remainderInputsAndBiasOne)
 	whole := l.shape.I &^ 15
 	for n := range l.args.numExamples {
-		row := l.inputTails[16*n:][:16]
+		row := l.remainderInputsAndBiasOne[16*n:][:16]
 		row[copy(row, l.args.x[n*l.shape.I+whole:(n+1)*l.shape.I])] = 1
 	}
 }
@@ -254,40 +254,40 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 	l := (*Plan)(j)
 	args, s := &l.args, l.shape
 	o, outputs := args.outputPartition.Part(task)
-	tiles := split.EvenPartition(outputs, l.gemm.TreeTileRows())
+	tiles := split.EvenPartition(outputs, l.gemm.PreferredTreeSumTileRows())
 	space := th.Space(l.backwardWeightsScratchFloats())
 	gy, space := space[:args.numExamples*outputs], space[args.numExamples*outputs:]
 	last, stack := space[:16*l.gemm.TileHeight], space[16*l.gemm.TileHeight:]
 	for q := 0; q < tiles.NumParts && !l.weightsFitCache(); q++ {
 		r, rows := tiles.Part(q)
-		gemm.PackColumns(gy[args.numExamples*r:], rows, args.gy[o+r:], s.O, args.numExamples)
+		gemm.PackSubmatrix(gy[args.numExamples*r:], rows, args.gy[o+r:], s.O, args.numExamples)
 	}
 	t := treeTileArgs.Of(th)
 	stream := uintptr(0)
-	if len(args.gw) >= minNonTemporalFloats && uintptr(unsafe.Pointer(&args.gw[0]))%floats.Alignment == 0 && s.I%16 == 0 {
+	if len(args.gw) >= minNonTemporalWeightGradFloats && uintptr(unsafe.Pointer(&args.gw[0]))%floats.Alignment == 0 && s.I%16 == 0 {
 		stream = 1
 	}
-	whole, chunk := s.I&^15, treeChunkColumns(args.numExamples)
+	whole, chunk := s.I&^15, weightGradChunkColumns(args.numExamples)
 	for i := 0; i < whole; i += chunk {
 		width := min(chunk, whole-i)
 		b, bStep := &args.x[i], s.I
 		if l.packedInputFloats(args.numExamples) > 0 {
-			b, bStep = &l.packedInputs[args.numExamples*i], width
+			b, bStep = &l.packedInputsForWeightGrad[args.numExamples*i], width
 		}
 		for q := range tiles.NumParts {
 			r, rows := tiles.Part(q)
-			l.prepareTreeTile(t, gy, o, r, rows, stack)
+			l.initWeightGradTile(t, gy, o, r, rows, stack)
 			t.B, t.BKStride, t.UsesNonTemporalStores = unsafe.Pointer(b), uintptr(4*bStep), stream
 			t.C, t.CRowStride = unsafe.Pointer(&args.gw[(o+r)*s.I+i]), uintptr(4*s.I)
-			l.gemm.RunTreeTile(t, rows, width)
+			l.gemm.RunTreeSumTile(t, rows, width)
 		}
 	}
 	for q := range tiles.NumParts {
 		r, rows := tiles.Part(q)
-		l.prepareTreeTile(t, gy, o, r, rows, stack)
-		t.B, t.BKStride = unsafe.Pointer(&l.inputTails[0]), 4*16
+		l.initWeightGradTile(t, gy, o, r, rows, stack)
+		t.B, t.BKStride = unsafe.Pointer(&l.remainderInputsAndBiasOne[0]), 4*16
 		t.C, t.CRowStride = unsafe.Pointer(&last[0]), 4*16
-		l.gemm.RunTreeTile(t, rows, 16)
+		l.gemm.RunTreeSumTile(t, rows, 16)
 		for i := range rows {
 			left := copy(args.gw[(o+r+i)*s.I+whole:(o+r+i+1)*s.I], last[16*i:])
 			if args.gb != nil {
@@ -298,10 +298,10 @@ func (j *backwardWeightsJob) Do(th *threads.Thread, task int) {
 	*t = gemm.TreeTile{}
 }
 
-// prepareTreeTile points t at the output gradients of one tile. The task begins at output o, and the
+// initWeightGradTile points t at the output gradients of one tile. The task begins at output o, and the
 // tile begins at row r of the task. If the weights fit the cache, the tile reads the output gradients in
 // place. Otherwise it reads the task's packed copy gy, which is [n][rows] for each tile.
-func (l *Plan) prepareTreeTile(t *gemm.TreeTile, gy []float32, o, r, rows int, stack []float32) {
+func (l *Plan) initWeightGradTile(t *gemm.TreeTile, gy []float32, o, r, rows int, stack []float32) {
 	a, pitch := &gy[l.args.numExamples*r], rows
 	if l.weightsFitCache() {
 		a, pitch = &l.args.gy[o+r], l.shape.O

@@ -65,7 +65,7 @@ func (j *forwardJob) Do(th *threads.Thread, task int) {
 	for i := 0; i < s.I; i += split.MaxKBlockSize {
 		t.KPerSegment = uintptr(min(split.MaxKBlockSize, s.I-i))
 		if i+split.MaxKBlockSize >= s.I {
-			t.ClampMin = args.lowerBound
+			t.ClampMin = args.outputClampMin
 		}
 		for e := first; e < last; e += l.gemm.TileWidth {
 			width := gemm.PanelWidth(args.numExamples-e, l.gemm.TileWidth)
@@ -111,9 +111,9 @@ func (l *Plan) fillBias(sums []float32, first, last, o, outputs int) {
 // packed weights.
 const maxInputPanelsPerTask = 8
 
-// maxTilesWithoutPacking is the most tiles of examples for which the backward-data pass reads the
+// maxExampleTilesUnpackedWeights is the most tiles of examples for which the backward-data pass reads the
 // weights in place. Packing the weights is faster only if more tiles reuse them.
-const maxTilesWithoutPacking = 2
+const maxExampleTilesUnpackedWeights = 2
 
 // backwardDataScratchFloats returns the scratch memory of a backward-data task. It holds one K block of packed
 // weight panels, and the sums of the last, partial panel.
@@ -137,7 +137,7 @@ func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 	for o := 0; o < l.shape.O && whole > 0; o += split.MaxKBlockSize {
 		rows, i := min(split.MaxKBlockSize, l.shape.O-o), first*cols
 		b, bStep, panel := unsafe.Pointer(&args.w[o*l.shape.I+i]), 4*l.shape.I, 4*cols
-		if examples > maxTilesWithoutPacking*l.gemm.TileHeight && !l.weightsFitCache() {
+		if examples > maxExampleTilesUnpackedWeights*l.gemm.TileHeight && !l.weightsFitCache() {
 			l.gemm.PackPanels(th, gemm.PanelGather{
 				Src: b, SrcRowStride: uintptr(bStep), Dst: unsafe.Pointer(&space[0]), DstPanelStride: uintptr(4 * rows * cols),
 				NumRows: uintptr(rows), NumPanels: uintptr(whole), PanelColumnsDiv16: uintptr(cols / 16),
@@ -162,7 +162,7 @@ func (j *backwardDataJob) Do(th *threads.Thread, task int) {
 // prefetcher misses.
 func (l *Plan) prefetchWeights(t *gemm.Tile, o, i, panels, examples int) {
 	width := panels * l.gemm.TileWidth
-	iterations := panels * split.EvenPartition(examples, l.gemm.TileHeight).NumParts * l.gemm.PrefetchIterations(min(split.MaxKBlockSize, l.shape.O-o))
+	iterations := panels * split.EvenPartition(examples, l.gemm.TileHeight).NumParts * l.gemm.NumUnrolledIterations(min(split.MaxKBlockSize, l.shape.O-o))
 	if o += split.MaxKBlockSize; o >= l.shape.O {
 		o, i = 0, i+width
 	}

@@ -35,9 +35,9 @@ type PackedPanels struct {
 // A Workspace is a bump allocator for matrices in one thread's scratch memory. Allocations from a copy
 // of a Workspace do not affect the original, so the original reuses their memory later.
 type Workspace struct {
-	Thread     *threads.Thread
-	gemm       *gemm.Kernels
-	freeMemory []float32
+	Thread             *threads.Thread
+	gemm               *gemm.Kernels
+	unallocatedScratch []float32
 }
 
 // NewWorkspace returns a Workspace over the given number of floats of the thread's scratch memory.
@@ -47,14 +47,14 @@ func NewWorkspace(th *threads.Thread, kernels *gemm.Kernels, floats int) Workspa
 
 // NewMatrix allocates an uninitialised matrix whose rows are pitch floats apart.
 func (w *Workspace) NewMatrix(rows, pitch int) Matrix {
-	v := w.freeMemory[:rows*pitch]
-	w.freeMemory = w.freeMemory[len(v):]
+	v := w.unallocatedScratch[:rows*pitch]
+	w.unallocatedScratch = w.unallocatedScratch[len(v):]
 	return Matrix{Maps: tensor.Maps{V: v, Pitch: pitch}, Rows: rows}
 }
 
-// PackRows copies rows × columns elements of the strided maps m into a dense matrix, which occupies fewer
+// CopyToDenseMatrix copies rows × columns elements of the strided maps m into a dense matrix, which occupies fewer
 // cache lines and pages.
-func (w *Workspace) PackRows(m tensor.Maps, rows, columns int) Matrix {
+func (w *Workspace) CopyToDenseMatrix(m tensor.Maps, rows, columns int) Matrix {
 	dense := w.NewMatrix(rows, tensor.RoundUp16(columns))
 	w.gemm.PackPixelsIntoPanel(w.Thread, dense.V, m, rows, columns, dense.Pitch)
 	return dense
@@ -111,7 +111,7 @@ func (w *Workspace) multiplyPanel(c, a Matrix, b PackedPanels, column int, add b
 		row, step, micros = 1, a.Pitch, &w.gemm.TileColumnMajorA
 	}
 	*t = gemm.Tile{ARowStride: uintptr(4 * row), AKStride: uintptr(4 * step), CRowStride: uintptr(4 * c.Pitch), AddendRowStride: uintptr(4 * c.Pitch), NumKSegments: 1, ClampMin: tensor.NoClampMin}
-	rows, blocks := split.NewTiling(a.Rows, w.gemm.TileHeight), split.EvenPartition(b.depth, split.MaxKBlockSize)
+	rows, blocks := split.NewLongTilesFirstTiling(a.Rows, w.gemm.TileHeight), split.EvenPartition(b.depth, split.MaxKBlockSize)
 	width := gemm.PanelWidth(b.columns-column, w.gemm.TileWidth)
 	for block := range blocks.NumParts {
 		k, n := blocks.Part(block)
@@ -122,7 +122,7 @@ func (w *Workspace) multiplyPanel(c, a Matrix, b PackedPanels, column int, add b
 			if add || block > 0 {
 				t.Addend = t.C
 			}
-			i += t.RunTiles(w.gemm, micros[width/16][height], rows.NumSameLengthTiles(i), nil)
+			i += t.RunTiles(w.gemm, micros[width/16][height], rows.NumSameLengthTilesFrom(i), nil)
 		}
 	}
 	*t = gemm.Tile{}

@@ -2,10 +2,10 @@ package matrix
 
 import "convoy/kernels/internal/tensor"
 
-// MultiplyUpper is like Multiply, but for a symmetric result, and takes little more than half of the
+// MultiplyUpperTriangle is like Multiply, but for a symmetric result, and takes little more than half of the
 // time. It computes the 16 × 16 blocks on and above the diagonal. Call MirrorUpper afterwards to
 // complete c.
-func (w *Workspace) MultiplyUpper(c, a Matrix, b PackedPanels, add bool) {
+func (w *Workspace) MultiplyUpperTriangle(c, a Matrix, b PackedPanels, add bool) {
 	for column := 0; column < b.columns; column += w.gemm.TileWidth {
 		a.Rows = min(c.Rows, column+w.gemm.TileWidth)
 		w.multiplyPanel(c, a, b, column, add)
@@ -13,7 +13,7 @@ func (w *Workspace) MultiplyUpper(c, a Matrix, b PackedPanels, add bool) {
 }
 
 // MirrorUpper copies the upper triangle of c to the lower triangle. It also overwrites elements below
-// the diagonal that MultiplyUpper has computed. So c is exactly symmetric, and the same for all
+// the diagonal that MultiplyUpperTriangle has computed. So c is exactly symmetric, and the same for all
 // instruction sets. The size of c must be a multiple of 16.
 func (w *Workspace) MirrorUpper(c Matrix) {
 	const side = tensor.MaxVectorFloats

@@ -12,8 +12,8 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A columns is the argument of the inner loops of Channelwise, Normalisation
-// and Gate. A loop treats its feature maps as a matrix of numRows × rowLength
+// A columns is the argument of the inner loops of ChannelAffine, Normalisation
+// and SqueezeExciteGate. A loop treats its feature maps as a matrix of numRows × rowLength
 // floats. A column is a channel, and has its own coefficients and sums.
 // internal/gen depends on the names and the layout of the fields.
 type columns struct {
@@ -52,11 +52,11 @@ const (
 // input gradient is g·scale + (x − mean)·inputGradSlope + inputGradOffset.
 // internal/gen depends on the order.
 const (
-	planeMean = iota
-	planeScale
-	planeShift
-	planeInputGradSlope
-	planeInputGradOffset
+	coeffPlaneMean = iota
+	coeffPlaneScale
+	coeffPlaneShift
+	coeffPlaneInputGradSlope
+	coeffPlaneInputGradOffset
 	numCoefficientPlanes
 )
 
@@ -95,40 +95,40 @@ const (
 	numLoopFormulas = iota
 )
 
-// variantIf returns f if addsOperand is false. Otherwise it returns the next
+// withExtraAddendIf returns f if addsOperand is false. Otherwise it returns the next
 // constant, which is the variant of the loop f that adds one more operand: the
 // residual input, or the existing input gradient.
-func (f loopFormula) variantIf(addsOperand bool) loopFormula {
+func (f loopFormula) withExtraAddendIf(addsOperand bool) loopFormula {
 	if addsOperand {
 		return f + 1
 	}
 	return f
 }
 
-// A columnLoopTable holds one instruction set's inner loops of normalisation,
+// A channelwiseLoopTable holds one instruction set's inner loops of normalisation,
 // indexed by formula and by activation. The formulas for the statistics and for
 // the input gradient need only the identity activation.
-type columnLoopTable [numLoopFormulas][NumActivationKinds]struct {
+type channelwiseLoopTable [numLoopFormulas][NumActivationKinds]struct {
 	forRowsMultipleOf16 func(a *columns) // the loop for rows whose length is a multiple of 16 floats
 	forAnyRowLength     func(a *columns) // the loop for rows of any length, which handles a partial last SIMD vector
 }
 
 var (
-	columnLoops        = isa.Table[columnLoopTable]{isa.Generic: genericColumnLoops()}
-	columnArgsByThread = threads.NewLocal[columns]()
+	columnLoops             = isa.Table[channelwiseLoopTable]{isa.Generic: genericChannelwiseLoops()}
+	channelwiseArgsByThread = threads.NewLocal[columns]()
 )
 
-// columnArgsOfThread returns the thread's reusable argument struct for the
+// channelwiseArgsOfThread returns the thread's reusable argument struct for the
 // normalisation loops, with the thread's prefetch queue already set in it.
-func columnArgsOfThread(th *threads.Thread) *columns {
-	a := columnArgsByThread.Of(th)
+func channelwiseArgsOfThread(th *threads.Thread) *columns {
+	a := channelwiseArgsByThread.Of(th)
 	a.prefetchQueue = unsafe.Pointer(strips.ThreadPrefetchQueue(th))
 	return a
 }
 
-func genericColumnLoops() (v columnLoopTable) {
+func genericChannelwiseLoops() (v channelwiseLoopTable) {
 	for f := range loopFormula(numLoopFormulas) {
-		for kind := range Kind(NumActivationKinds) {
+		for kind := range ActivationKind(NumActivationKinds) {
 			v[f][kind].forRowsMultipleOf16 = func(a *columns) {
 				for i := range a.numRows {
 					for j := range int(a.rowLength) {
@@ -145,7 +145,7 @@ func genericColumnLoops() (v columnLoopTable) {
 // runActiveLoop runs the inner loop for the formula f and the activation kind
 // on a, with the instruction set in use. It may modify the pointers and lengths
 // in a.
-func (a *columns) runActiveLoop(f loopFormula, kind Kind) {
+func (a *columns) runActiveLoop(f loopFormula, kind ActivationKind) {
 	loops, rest := &columnLoops.Active()[f][kind], a.rowLength%tensor.MaxVectorFloats
 	switch {
 	case rest == 0:
@@ -187,13 +187,13 @@ func (a *columns) computeElementGeneric(f loopFormula, activation Activation, i 
 	coefficient := func(plane uintptr) float32 {
 		return *isa.Float32At(a.channelCoefficients, plane*a.perChannelArrayStride, j)
 	}
-	d := *value(operandX) - coefficient(planeMean)
+	d := *value(operandX) - coefficient(coeffPlaneMean)
 	sum := func(v float32) {
 		*isa.Float32At(a.channelSums, 0, j) += v
 		products := isa.Float32At(a.channelSums, a.perChannelArrayStride, j)
 		*products = isa.FMA(v, d, *products)
 	}
-	u := isa.FMA(d, coefficient(planeScale), coefficient(planeShift))
+	u := isa.FMA(d, coefficient(coeffPlaneScale), coefficient(coeffPlaneShift))
 	if f == formValueOfSum || f == formSlopeOfSum {
 		u += *value(operandResidual)
 	}
@@ -209,7 +209,7 @@ func (a *columns) computeElementGeneric(f loopFormula, activation Activation, i 
 			*value(operandGrad) = g
 		}
 	default:
-		g := isa.FMA(*value(operandGrad), coefficient(planeScale), isa.FMA(d, coefficient(planeInputGradSlope), coefficient(planeInputGradOffset)))
+		g := isa.FMA(*value(operandGrad), coefficient(coeffPlaneScale), isa.FMA(d, coefficient(coeffPlaneInputGradSlope), coefficient(coeffPlaneInputGradOffset)))
 		if f == formInputAdded {
 			g += *value(operandResult)
 		}
@@ -217,55 +217,55 @@ func (a *columns) computeElementGeneric(f loopFormula, activation Activation, i 
 	}
 }
 
-// A rowLayout says how the normalisation loops view NHWC feature maps as a
+// A multiPixelRowLayout says how the normalisation loops view NHWC feature maps as a
 // matrix. It puts several adjacent pixels into one row, so that a row consists
 // of whole SIMD vectors, and of enough vectors to hide the latency of the sums.
 // It depends only on the number of channels, and determines the reduction
 // order.
-type rowLayout struct {
+type multiPixelRowLayout struct {
 	numChannels  int
 	pixelsPerRow int
-	// planeStride is the stride between the per-channel arrays of a table of
+	// perChannelArrayStride is the stride between the per-channel arrays of a table of
 	// coefficients or sums, in floats. It is the length of a row plus a gap, so
 	// that the arrays do not share cache sets.
-	planeStride int
+	perChannelArrayStride int
 	// pixelsPerBlock is the number of pixels that one task processes. Each such
 	// block of pixels has its own float32 partial sums, so the value affects the
 	// results' bits.
 	pixelsPerBlock int
 }
 
-func newRowLayout(channels int) rowLayout {
-	f := rowLayout{numChannels: channels, pixelsPerRow: 1}
+func newMultiPixelRowLayout(channels int) multiPixelRowLayout {
+	f := multiPixelRowLayout{numChannels: channels, pixelsPerRow: 1}
 	for f.floatsPerRow()%tensor.MaxVectorFloats != 0 || f.floatsPerRow() < 4*tensor.MaxVectorFloats {
 		f.pixelsPerRow++
 	}
-	f.planeStride = f.floatsPerRow() + tensor.MaxVectorFloats
+	f.perChannelArrayStride = f.floatsPerRow() + tensor.MaxVectorFloats
 	f.pixelsPerBlock = f.pixelsPerRow * min(max(4*threads.TaskFloats/f.floatsPerRow(), split.MaxKBlockSize/4), split.MaxKBlockSize)
 	return f
 }
 
-func (layout rowLayout) floatsPerRow() int { return layout.numChannels * layout.pixelsPerRow }
+func (layout multiPixelRowLayout) floatsPerRow() int { return layout.numChannels * layout.pixelsPerRow }
 
 // numPixelBlocks returns how many blocks of pixelsPerBlock pixels are needed to
 // cover the given number of pixels. Each block is one task.
-func (layout rowLayout) numPixelBlocks(pixels int) int {
+func (layout multiPixelRowLayout) numPixelBlocks(pixels int) int {
 	return (pixels + layout.pixelsPerBlock - 1) / layout.pixelsPerBlock
 }
 
 // coefficientPlane returns one per-channel array of a coefficient table, such
 // as the means or the scales. The result has one element for each channel.
-func (layout rowLayout) coefficientPlane(table []float32, plane int) []float32 {
-	return table[plane*layout.planeStride:][:layout.numChannels]
+func (layout multiPixelRowLayout) coefficientPlane(table []float32, plane int) []float32 {
+	return table[plane*layout.perChannelArrayStride:][:layout.numChannels]
 }
 
-// replicateAcrossRow repeats per-channel coefficients for each pixel of a row,
+// repeatCoeffsForEachRowPixel repeats per-channel coefficients for each pixel of a row,
 // because the inner loops process several adjacent pixels as one row. It does
 // so for the table's arrays from firstPlane to lastPlane, inclusive.
-func (layout rowLayout) replicateAcrossRow(table []float32, firstPlane, lastPlane int) {
+func (layout multiPixelRowLayout) repeatCoeffsForEachRowPixel(table []float32, firstPlane, lastPlane int) {
 	for plane := firstPlane; plane <= lastPlane; plane++ {
 		for pixel := 1; pixel < layout.pixelsPerRow; pixel++ {
-			copy(table[plane*layout.planeStride+pixel*layout.numChannels:], layout.coefficientPlane(table, plane))
+			copy(table[plane*layout.perChannelArrayStride+pixel*layout.numChannels:], layout.coefficientPlane(table, plane))
 		}
 	}
 }
@@ -274,7 +274,7 @@ func (layout rowLayout) replicateAcrossRow(table []float32, firstPlane, lastPlan
 // coefficients: the formula, the activation, the operands and the coefficient
 // table. Operands that the formula does not use may be empty.
 type channelwisePass struct {
-	rowLayout
+	multiPixelRowLayout
 	formula      loopFormula
 	activation   Activation
 	operands     [numOperands]tensor.Maps
@@ -297,9 +297,9 @@ func (p *channelwisePass) runPixels(th *threads.Thread, low, high int, sums []fl
 
 // runPixelsAccumulating runs the pass over the pixels [low, high), and adds to
 // the existing per-channel sums. low must be the first pixel of a row of the
-// rowLayout, so that each pixel adds to its usual accumulators.
+// multiPixelRowLayout, so that each pixel adds to its usual accumulators.
 func (p *channelwisePass) runPixelsAccumulating(th *threads.Thread, low, high int, sums []float32) {
-	a, dense := columnArgsOfThread(th), true
+	a, dense := channelwiseArgsOfThread(th), true
 	for _, m := range p.operands {
 		dense = dense && (m.V == nil || m.Pitch == p.numChannels)
 	}
@@ -327,7 +327,7 @@ func (p *channelwisePass) runRows(a *columns, s strips.Strip, pixelStep int, sum
 	if s.NumPixels*s.NumChannels == 0 {
 		return
 	}
-	*a = columns{channelCoefficients: unsafe.Pointer(&p.coefficients[0]), perChannelArrayStride: uintptr(4 * p.planeStride), numRows: uintptr(s.NumPixels), rowLength: uintptr(s.NumChannels), leakyReLUSlope: p.activation.Slope, prefetchQueue: a.prefetchQueue}
+	*a = columns{channelCoefficients: unsafe.Pointer(&p.coefficients[0]), perChannelArrayStride: uintptr(4 * p.perChannelArrayStride), numRows: uintptr(s.NumPixels), rowLength: uintptr(s.NumChannels), leakyReLUSlope: p.activation.Slope, prefetchQueue: a.prefetchQueue}
 	if sums != nil {
 		a.channelSums = unsafe.Pointer(&sums[s.FirstChannel])
 	}
@@ -352,46 +352,46 @@ func (p *channelwisePass) checkOperandSizes(op string, pixels int) {
 
 // momentsPass returns the pass that computes the per-channel sums of x − mean
 // and of its square, from which the mean and the variance of x follow.
-func (layout rowLayout) momentsPass(x tensor.Maps) channelwisePass {
-	return channelwisePass{rowLayout: layout, formula: formMoments, operands: [numOperands]tensor.Maps{x}}
+func (layout multiPixelRowLayout) momentsPass(x tensor.Maps) channelwisePass {
+	return channelwisePass{multiPixelRowLayout: layout, formula: formMoments, operands: [numOperands]tensor.Maps{x}}
 }
 
 // forwardPass returns the pass that computes y = activation((x − mean)·scale +
 // shift + z). The residual input z may be empty.
-func (layout rowLayout) forwardPass(activation Activation, x, z, y tensor.Maps) channelwisePass {
-	return channelwisePass{rowLayout: layout, formula: formValue.variantIf(z.V != nil), activation: activation, operands: [numOperands]tensor.Maps{x, z, {}, y}}
+func (layout multiPixelRowLayout) forwardPass(activation Activation, x, z, y tensor.Maps) channelwisePass {
+	return channelwisePass{multiPixelRowLayout: layout, formula: formValue.withExtraAddendIf(z.V != nil), activation: activation, operands: [numOperands]tensor.Maps{x, z, {}, y}}
 }
 
 // backwardPasses returns the two passes of a normalisation's backward
 // computation. activationGrad multiplies the output gradient gy in place by the
 // activation's derivative, and computes per-channel sums. inputGrad then writes
 // the input gradient to gx, or adds it to gx if add is true.
-func (layout rowLayout) backwardPasses(activation Activation, x, z, gy, gx tensor.Maps, add bool) (activationGrad, inputGrad channelwisePass) {
-	return channelwisePass{rowLayout: layout, formula: formSlope.variantIf(z.V != nil), activation: activation, operands: [numOperands]tensor.Maps{x, z, gy}},
-		channelwisePass{rowLayout: layout, formula: formInput.variantIf(add), operands: [numOperands]tensor.Maps{x, {}, gy, gx}}
+func (layout multiPixelRowLayout) backwardPasses(activation Activation, x, z, gy, gx tensor.Maps, add bool) (activationGrad, inputGrad channelwisePass) {
+	return channelwisePass{multiPixelRowLayout: layout, formula: formSlope.withExtraAddendIf(z.V != nil), activation: activation, operands: [numOperands]tensor.Maps{x, z, gy}},
+		channelwisePass{multiPixelRowLayout: layout, formula: formInput.withExtraAddendIf(add), operands: [numOperands]tensor.Maps{x, {}, gy, gx}}
 }
 
 // An Activation is an activation function that is fused into the last pass of a
 // normalisation. The backward pass computes the derivative from the
 // activation's input u, not from its output.
 type Activation struct {
-	Kind Kind
+	Kind ActivationKind
 	// Slope is the factor by which a leaky ReLU multiplies negative inputs. The
 	// other activations ignore it.
 	Slope float32
 }
 
-// Kind selects the function of an Activation, such as ReLU or GELU.
+// ActivationKind selects the function of an Activation, such as ReLU or GELU.
 // internal/gen depends on the order of its constants.
-type Kind uint8
+type ActivationKind uint8
 
 // These are the activation functions that a normalisation can fuse. Their
 // values must equal those of kernels.FusedKind, which documents their formulas.
 const (
-	Identity Kind = iota
+	Identity ActivationKind = iota
 	ReLU
 	ReLU6
-	Leaky
+	LeakyReLU
 	SiLU
 	GELU
 	GELUTanh
@@ -426,7 +426,7 @@ func (a Activation) apply(u float32) float32 {
 			return 6
 		}
 		return elementwise.ReLUForward(u, 0)
-	case Leaky:
+	case LeakyReLU:
 		return a.backward(u, u)
 	}
 	gate, _ := a.gateAndDerivative(u)
@@ -446,7 +446,7 @@ func (a Activation) backward(u, g float32) float32 {
 		return elementwise.ReLUBackward(u, g)
 	case ReLU6:
 		return elementwise.ReLUBackward(6-u, elementwise.ReLUBackward(u, g))
-	case Leaky:
+	case LeakyReLU:
 		if u > 0 {
 			return g
 		}
@@ -494,7 +494,7 @@ const (
 // slow down later layers.
 func NormalCDFAndDensity(u float32) (distribution, density float32) {
 	if exponent := float32(float32(u*u) * -0.5); exponent > -40 {
-		scale, p := elementwise.ExpParts(exponent)
+		scale, p := elementwise.ExpAsPowerOfTwoAndExpm1(exponent)
 		density = isa.FMA(p, scale, scale) * (1 / (math.Sqrt2 * math.SqrtPi))
 	}
 	t := 1 / isa.FMA(elementwise.Abs(u), 0.2316419, 1)

@@ -8,11 +8,11 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A Gate is the plan of a multiplication of feature maps by a factor for each
+// A SqueezeExciteGate is the plan of a multiplication of feature maps by a factor for each
 // example and channel, as in squeeze-and-excitation: y =
 // activation(x·factors[n][c] + z). It is not safe for concurrent use.
-type Gate struct {
-	rowLayout
+type SqueezeExciteGate struct {
+	multiPixelRowLayout
 	pixelsPerExample int
 	// exampleSpans has one pixel range for each example. Its coefficient table
 	// holds the example's gate factors.
@@ -22,74 +22,74 @@ type Gate struct {
 	sumsByPixelBlock []float32
 	// currentPass is the loop over the feature maps that the running call
 	// executes, or that a fused neighbouring layer executes through the sink
-	// from OutputGradient.
+	// from OutputGradSink.
 	currentPass fusedStripPass
-	// backwardStartedBySink is true if OutputGradient has returned a sink
+	// backwardBegunByNextLayer is true if OutputGradSink has returned a sink
 	// through which the following layer begins the work of the next
 	// BackwardFactors.
-	backwardStartedBySink bool
-	lazyOutput            fusedStripPass
+	backwardBegunByNextLayer bool
+	lazyOutputPass           fusedStripPass
 
 	// inputGradSink is the destination of the input gradient during
 	// BackwardData, and is notified of each finished block of pixels. It is
 	// empty in all other calls.
-	inputGradSink strips.Sink
+	inputGradSink strips.ConvOutput
 }
 
-func NewGate(channels, pixels int) *Gate {
-	return &Gate{rowLayout: newRowLayout(channels), pixelsPerExample: pixels}
+func NewSqueezeExciteGate(channels, pixels int) *SqueezeExciteGate {
+	return &SqueezeExciteGate{multiPixelRowLayout: newMultiPixelRowLayout(channels), pixelsPerExample: pixels}
 }
 
-func (g *Gate) Bytes(numExamples int) int {
-	return 4 * numExamples * g.planeStride * (numCoefficientPlanes + 3*g.numPixelBlocks(g.pixelsPerExample))
+func (g *SqueezeExciteGate) MemoryBytes(numExamples int) int {
+	return 4 * numExamples * g.perChannelArrayStride * (numCoefficientPlanes + 3*g.numPixelBlocks(g.pixelsPerExample))
 }
 
-func (g *Gate) Means(p *threads.Pool, x tensor.Maps, means []float32) {
+func (g *SqueezeExciteGate) GlobalAveragePool(p *threads.Pool, x tensor.Maps, means []float32) {
 	g.beginPass("Gate.Means", g.momentsPass(x), means)
-	g.runReduction(p, means)
+	g.sumChannelsPerExample(p, means)
 	elementwise.RunWithScalar("Divide", elementwise.OpDivide, means, means, float32(g.pixelsPerExample))
 }
 
-func (g *Gate) Forward(p *threads.Pool, factors []float32, a Activation, x, z, y tensor.Maps) {
+func (g *SqueezeExciteGate) Forward(p *threads.Pool, factors []float32, a Activation, x, z, y tensor.Maps) {
 	g.beginPass("Gate.Forward", g.forwardPass(a, x, z, y), factors)
-	g.setCoefficients(planeScale, factors)
+	g.setCoefficients(coeffPlaneScale, factors)
 	g.runPass(p)
 }
 
-func (g *Gate) Output(factors []float32, a Activation, x tensor.Maps) strips.Input {
+func (g *SqueezeExciteGate) LazyOutput(factors []float32, a Activation, x tensor.Maps) strips.ConvInput {
 	g.beginPass("Gate.Output", g.forwardPass(a, x, tensor.Maps{}, tensor.Maps{}), factors)
-	g.setCoefficients(planeScale, factors)
-	g.lazyOutput = g.currentPass
-	return g.lazyOutput.asLazyInput()
+	g.setCoefficients(coeffPlaneScale, factors)
+	g.lazyOutputPass = g.currentPass
+	return g.lazyOutputPass.asLazyInput()
 }
 
-func (g *Gate) OutputGradient(factors []float32, a Activation, x, gy tensor.Maps) strips.Sink {
+func (g *SqueezeExciteGate) OutputGradSink(factors []float32, a Activation, x, gy tensor.Maps) strips.ConvOutput {
 	g.beginFactorGradPass("Gate.OutputGradient", factors, a, x, tensor.Maps{}, gy)
-	g.backwardStartedBySink = true
-	return strips.Sink{Maps: gy, ListenerOperand: x, Listener: &g.currentPass}
+	g.backwardBegunByNextLayer = true
+	return strips.ConvOutput{Maps: gy, ListenerMapsToPrefetch: x, Listener: &g.currentPass}
 }
 
-func (g *Gate) beginFactorGradPass(op string, factors []float32, a Activation, x, z, gy tensor.Maps) {
+func (g *SqueezeExciteGate) beginFactorGradPass(op string, factors []float32, a Activation, x, z, gy tensor.Maps) {
 	activationGrad, _ := g.backwardPasses(a, x, z, gy, tensor.Maps{}, false)
 	g.beginPass(op, activationGrad, factors)
-	g.setCoefficients(planeScale, factors)
+	g.setCoefficients(coeffPlaneScale, factors)
 }
 
-func (g *Gate) BackwardFactors(p *threads.Pool, factors []float32, a Activation, x, z, gy tensor.Maps, gfactors []float32) {
+func (g *SqueezeExciteGate) BackwardFactors(p *threads.Pool, factors []float32, a Activation, x, z, gy tensor.Maps, gfactors []float32) {
 	const op = "Gate.BackwardFactors"
-	if !g.backwardStartedBySink {
+	if !g.backwardBegunByNextLayer {
 		g.beginFactorGradPass(op, factors, a, x, z, gy)
 	}
-	g.backwardStartedBySink = false
+	g.backwardBegunByNextLayer = false
 	if gfactors == nil {
 		g.runPass(p)
 		return
 	}
 	tensor.CheckLength(op, "gfactors", len(gfactors), len(factors))
-	g.runReduction(p, gfactors)
+	g.sumChannelsPerExample(p, gfactors)
 }
 
-func (g *Gate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tensor.Maps, gx strips.Sink, add bool) {
+func (g *SqueezeExciteGate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tensor.Maps, gx strips.ConvOutput, add bool) {
 	if offsets != nil {
 		tensor.CheckLength("Gate.BackwardData", "lifts", len(offsets), len(factors))
 	}
@@ -97,8 +97,8 @@ func (g *Gate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tens
 	// 0 for a gate, so gy can stand in for x.
 	_, inputGrad := g.backwardPasses(Activation{}, gy, tensor.Maps{}, gy, gx.Maps, add)
 	g.beginPass("Gate.BackwardData", inputGrad, factors)
-	g.setCoefficients(planeScale, factors)
-	g.setCoefficients(planeInputGradOffset, offsets)
+	g.setCoefficients(coeffPlaneScale, factors)
+	g.setCoefficients(coeffPlaneInputGradOffset, offsets)
 	g.inputGradSink = gx
 	g.runPass(p)
 }
@@ -106,43 +106,43 @@ func (g *Gate) BackwardData(p *threads.Pool, factors, offsets []float32, gy tens
 // beginPass checks the sizes of pass's operands, and makes pass the gate's
 // current loop over the feature maps. It derives the number of examples from
 // the length of perExampleChannels, which has the shape [N][C].
-func (g *Gate) beginPass(op string, pass channelwisePass, perExampleChannels []float32) {
+func (g *SqueezeExciteGate) beginPass(op string, pass channelwisePass, perExampleChannels []float32) {
 	n := tensor.CountExamples(op, "a vector", len(perExampleChannels), g.numChannels)
 	pass.checkOperandSizes(op, n*g.pixelsPerExample)
 	for i := len(g.exampleSpans); i < n; i++ {
-		g.exampleSpans = append(g.exampleSpans, &pixelSpan{coefficients: floats.Aligned(numCoefficientPlanes * g.planeStride)})
-		g.exampleSpans[i].setPixelRange(g.rowLayout, i*g.pixelsPerExample, (i+1)*g.pixelsPerExample)
+		g.exampleSpans = append(g.exampleSpans, &pixelSpan{coefficients: floats.Aligned(numCoefficientPlanes * g.perChannelArrayStride)})
+		g.exampleSpans[i].setPixelRange(g.multiPixelRowLayout, i*g.pixelsPerExample, (i+1)*g.pixelsPerExample)
 	}
-	g.currentPass, g.backwardStartedBySink = fusedStripPass{pass, g.exampleSpans[:n]}, false
+	g.currentPass, g.backwardBegunByNextLayer = fusedStripPass{pass, g.exampleSpans[:n]}, false
 	g.currentPass.resetProgress()
 }
 
 // setCoefficients copies values into the given plane of each example's table of
 // per-channel coefficients. values has the shape [N][C], or is nil for zeros.
-func (g *Gate) setCoefficients(plane int, values []float32) {
+func (g *SqueezeExciteGate) setCoefficients(plane int, values []float32) {
 	for i, u := range g.currentPass.spans {
 		if values == nil {
 			clear(g.coefficientPlane(u.coefficients, plane))
 		} else {
 			copy(g.coefficientPlane(u.coefficients, plane), values[i*g.numChannels:])
 		}
-		g.replicateAcrossRow(u.coefficients, plane, plane)
+		g.repeatCoeffsForEachRowPixel(u.coefficients, plane, plane)
 	}
 }
 
-func (g *Gate) runPass(p *threads.Pool) {
+func (g *SqueezeExciteGate) runPass(p *threads.Pool) {
 	tasks := len(g.currentPass.spans) * g.numPixelBlocks(g.pixelsPerExample)
 	if g.currentPass.isReduction() {
 		g.sumsByPixelBlock = floats.GrownAligned(g.sumsByPixelBlock, tasks*g.numChannels)
 	}
-	p.Run(tasks, (*gateJob)(g))
-	g.currentPass, g.inputGradSink = fusedStripPass{}, strips.Sink{}
+	p.Run(tasks, (*squeezeExciteGateJob)(g))
+	g.currentPass, g.inputGradSink = fusedStripPass{}, strips.ConvOutput{}
 }
 
-// runReduction runs the gate's current pass, which must compute per-channel
+// sumChannelsPerExample runs the gate's current pass, which must compute per-channel
 // sums. It then adds the pixel blocks of each example in order, and writes the
 // results to totals, which has the shape [N][C].
-func (g *Gate) runReduction(p *threads.Pool, totals []float32) {
+func (g *SqueezeExciteGate) sumChannelsPerExample(p *threads.Pool, totals []float32) {
 	g.runPass(p)
 	for i := range len(totals) / g.numChannels {
 		sumRowsInto(p.Caller(), tensor.NthSlice(totals, i, g.numChannels), tensor.NthSlice(g.sumsByPixelBlock, i, g.numPixelBlocks(g.pixelsPerExample)*g.numChannels))
@@ -157,11 +157,11 @@ func sumRowsInto(th *threads.Thread, sum, rows []float32) {
 	}
 }
 
-// A gateJob is a Gate whose thread pool tasks each run the current pass over
+// A squeezeExciteGateJob is a SqueezeExciteGate whose thread pool tasks each run the current pass over
 // one block of one example's pixels.
-type gateJob Gate
+type squeezeExciteGateJob SqueezeExciteGate
 
-func (j *gateJob) Do(th *threads.Thread, task int) {
+func (j *squeezeExciteGateJob) Do(th *threads.Thread, task int) {
 	numBlocks := j.numPixelBlocks(j.pixelsPerExample)
 	u, i := j.currentPass.spans[task/numBlocks], task%numBlocks
 	if !j.currentPass.isReduction() {
@@ -173,10 +173,10 @@ func (j *gateJob) Do(th *threads.Thread, task int) {
 		return
 	}
 	j.currentPass.advanceBlockSums(th, u, i, j.pixelsPerBlock)
-	sums := tensor.NthSlice(u.blockSums, i, 2*j.planeStride)
+	sums := tensor.NthSlice(u.sumsByPixelBlock, i, 2*j.perChannelArrayStride)
 	if j.currentPass.formula != formMoments {
 		// the gradient of the gate's factors is the second plane of sums, Σ g·x
-		sums = sums[j.planeStride:]
+		sums = sums[j.perChannelArrayStride:]
 	}
 	sumRowsInto(th, tensor.NthSlice(j.sumsByPixelBlock, task, j.numChannels), sums[:j.floatsPerRow()])
 }

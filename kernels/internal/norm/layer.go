@@ -32,9 +32,9 @@ type LayerNormalisation struct {
 	// x, gy and out are the input, the output gradient and the result of the
 	// running call. In the forward pass gy is empty, and in the backward pass
 	// out receives the input gradient.
-	x, gy, out tensor.Maps
-	// pixelBlocks holds the pixel range [low, high) of each task of the running call.
-	pixelBlocks [][2]int
+	x, gy, yOrGx tensor.Maps
+	// pixelRangeByTask holds the pixel range [low, high) of each task of the running call.
+	pixelRangeByTask [][2]int
 
 	// paramGradsByBlock holds, for each block of pixels, the partial gradients
 	// of scale and then of shift.
@@ -50,7 +50,7 @@ func NewLayerNormalisation(numChannels int, epsilon float32) *LayerNormalisation
 	return &LayerNormalisation{numChannels: numChannels, paddedChannels: width, epsilon: epsilon, pixelsPerBlock: min(max(4*threads.TaskFloats/width, split.MaxKBlockSize/16), split.MaxKBlockSize)}
 }
 
-func (n *LayerNormalisation) Bytes(pixels int, cuts []int) int {
+func (n *LayerNormalisation) MemoryBytes(pixels int, cuts []int) int {
 	numBlocks := cuts[len(cuts)-1]*pixels/n.pixelsPerBlock + len(cuts)
 	return 4 * n.paddedChannels * (numLayerNormPlanes + 2*numBlocks + 4 + 2*split.MaxTreeStackDepth(cuts))
 }
@@ -61,7 +61,7 @@ func (n *LayerNormalisation) Forward(p *threads.Pool, pixels int, scale, shift [
 	y.CheckSize(op, "y", pixels, n.numChannels)
 	n.setCoefficients(op, layerNormPlaneScale, scale)
 	n.setCoefficients(op, layerNormPlaneShift, shift)
-	n.pixelBlocks = n.pixelBlocks[:0]
+	n.pixelRangeByTask = n.pixelRangeByTask[:0]
 	n.appendPixelBlocks(0, pixels)
 	n.run(p, x, tensor.Maps{}, y)
 }
@@ -75,17 +75,17 @@ func (n *LayerNormalisation) Backward(p *threads.Pool, pixels int, cuts []int, s
 	tensor.CheckLength(op, "gscale", len(gscale), n.numChannels)
 	tensor.CheckLength(op, "gshift", len(gshift), n.numChannels)
 	n.setCoefficients(op, layerNormPlaneScale, scale)
-	n.pixelBlocks = n.pixelBlocks[:0]
+	n.pixelRangeByTask = n.pixelRangeByTask[:0]
 	for m, end := range cuts[1:] {
 		n.appendPixelBlocks(cuts[m]*pixels, end*pixels)
 	}
 	width := 2 * n.paddedChannels
-	n.paramGradsByBlock = floats.GrownAligned(n.paramGradsByBlock, width*len(n.pixelBlocks))
+	n.paramGradsByBlock = floats.GrownAligned(n.paramGradsByBlock, width*len(n.pixelRangeByTask))
 	n.run(p, x, gy, gx)
 
 	next := 0
 	sums := n.microBatchTreeSum.Sum(cuts, width, func(_, end int, total []float64) {
-		for ; next < len(n.pixelBlocks) && n.pixelBlocks[next][1] <= end*pixels; next++ {
+		for ; next < len(n.pixelRangeByTask) && n.pixelRangeByTask[next][1] <= end*pixels; next++ {
 			for i, v := range tensor.NthSlice(n.paramGradsByBlock, next, width) {
 				total[i] += float64(v)
 			}
@@ -111,10 +111,10 @@ func (n *LayerNormalisation) setCoefficients(op string, plane int, values []floa
 
 // appendPixelBlocks divides the pixels [low, high) into blocks of at most
 // pixelsPerBlock pixels, one for each task, and appends their ranges to
-// pixelBlocks.
+// pixelRangeByTask.
 func (n *LayerNormalisation) appendPixelBlocks(low, high int) {
 	for ; low < high; low += n.pixelsPerBlock {
-		n.pixelBlocks = append(n.pixelBlocks, [2]int{low, min(low+n.pixelsPerBlock, high)})
+		n.pixelRangeByTask = append(n.pixelRangeByTask, [2]int{low, min(low+n.pixelsPerBlock, high)})
 	}
 }
 
@@ -124,12 +124,12 @@ func (n *LayerNormalisation) appendPixelBlocks(low, high int) {
 const pixelsPerPaddedCopy = 16
 
 func (n *LayerNormalisation) run(p *threads.Pool, x, gy, out tensor.Maps) {
-	n.x, n.gy, n.out = x, gy, out
+	n.x, n.gy, n.yOrGx = x, gy, out
 	if n.numChannels < n.paddedChannels {
 		p.Reserve(3 * pixelsPerPaddedCopy * n.paddedChannels)
 	}
-	p.Run(len(n.pixelBlocks), (*layerNormJob)(n))
-	n.x, n.gy, n.out = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
+	p.Run(len(n.pixelRangeByTask), (*layerNormJob)(n))
+	n.x, n.gy, n.yOrGx = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
 }
 
 // A layerNormJob is a LayerNormalisation whose thread pool tasks each compute
@@ -137,7 +137,7 @@ func (n *LayerNormalisation) run(p *threads.Pool, x, gy, out tensor.Maps) {
 type layerNormJob LayerNormalisation
 
 func (j *layerNormJob) Do(th *threads.Thread, task int) {
-	low, high := j.pixelBlocks[task][0], j.pixelBlocks[task][1]
+	low, high := j.pixelRangeByTask[task][0], j.pixelRangeByTask[task][1]
 	a := layerNormArgsByThread.Of(th)
 	*a = pixelRows{maskScaleAndShift: unsafe.Pointer(&j.coefficients[0]), paddedPixelBytes: uintptr(4 * j.paddedChannels), numChannels: float32(j.numChannels), epsilon: j.epsilon, constantOne: 1}
 	// The forward loop does not read the output gradient gy, so the input x
@@ -149,7 +149,7 @@ func (j *layerNormJob) Do(th *threads.Thread, task int) {
 		loop, gy, a.scaleAndShiftGrads = pixelLoops.Active().backward, j.gy, unsafe.Pointer(&sums[0])
 	}
 	if j.numChannels == j.paddedChannels {
-		a.setOperands(high-low, j.x.FromPixel(low), gy.FromPixel(low), j.out.FromPixel(low))
+		a.setOperands(high-low, j.x.FromPixel(low), gy.FromPixel(low), j.yOrGx.FromPixel(low))
 		loop(a)
 	} else {
 		j.runOnPaddedCopies(th, low, high, loop)
@@ -173,7 +173,7 @@ func (j *layerNormJob) runOnPaddedCopies(th *threads.Thread, low, high int, loop
 		}
 		a.setOperands(pixels, x, gy, out)
 		loop(a)
-		elementwise.CopyMapsOnThread(th, pixels, j.numChannels, out, j.out.FromPixel(low))
+		elementwise.CopyMapsOnThread(th, pixels, j.numChannels, out, j.yOrGx.FromPixel(low))
 	}
 }
 

@@ -25,7 +25,7 @@ type LRN struct {
 type lrnJob struct {
 	params                 LRN
 	numPixels, numChannels int
-	x, gy, y               tensor.Maps
+	x, gy, yOrGx           tensor.Maps
 	pixelsPerTask          int
 }
 
@@ -42,7 +42,7 @@ func RunLRN(p *threads.Pool, l LRN, pixels, numChannels int, x, gy, y tensor.Map
 		panic("kernels: normalisation of no channels")
 	}
 	j := lrnJobByThread.Of(p.Caller())
-	*j = lrnJob{params: l, numPixels: pixels, numChannels: numChannels, x: x, gy: gy, y: y, pixelsPerTask: max(1, threads.TaskFloats/2/numChannels)}
+	*j = lrnJob{params: l, numPixels: pixels, numChannels: numChannels, x: x, gy: gy, yOrGx: y, pixelsPerTask: max(1, threads.TaskFloats/2/numChannels)}
 	p.Reserve(numLRNScratchRows * j.scratchRowFloats())
 	p.Run((j.numPixels+j.pixelsPerTask-1)/j.pixelsPerTask, j)
 	*j = lrnJob{}
@@ -99,7 +99,7 @@ func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i
 		alphaOverSize: j.params.Alpha / float32(j.params.Size), biasK: j.params.K, crossChannelGradScale: -2 * float32(j.params.Alpha*j.params.Beta) / float32(j.params.Size),
 		lrnParams: &j.params,
 	}
-	y := j.y.V[i*j.y.Pitch:][:j.numChannels]
+	y := j.yOrGx.V[i*j.yOrGx.Pitch:][:j.numChannels]
 	a.result = unsafe.Pointer(&y[0])
 	if j.numChannels != j.paddedChannels() {
 		a.result = unsafe.Pointer(&rows[2][0])

@@ -19,7 +19,7 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 	results := func(p *threads.Pool, n *Normalisation) []float32 {
 		y, statistics := kerneltest.NaNBuffer(5*area*n.numChannels), kerneltest.NaNBuffer(2*n.numChannels)
 		n.Forward(p, cuts, nil, shift[:n.numChannels], Activation{}, x, tensor.Maps{}, tensor.Maps{V: y, Pitch: n.numChannels})
-		n.Statistics(nil, statistics[:n.numChannels], statistics[n.numChannels:])
+		n.WriteSumsForRunningStats(nil, statistics[:n.numChannels], statistics[n.numChannels:])
 		return append(y, statistics...)
 	}
 	plan := func(c int) *Normalisation { return NewNormalisation(Shape{C: c, Pixels: area, Epsilon: 1e-5}) }
@@ -36,7 +36,7 @@ func TestMeasureChannelsKeepsTheBits(t *testing.T) {
 			plans = append(plans, plan(c))
 		}
 		for i, end := range ends {
-			MeasureChannels(p, plans[i:], func(n *Normalisation) *Normalisation { return n }, cuts, x, first, end)
+			ComputeSharedBatchMoments(p, plans[i:], func(n *Normalisation) *Normalisation { return n }, cuts, x, first, end)
 			if !plans[i].momentsPrecomputed {
 				t.Errorf("the plan of %d channels would measure again", end)
 			}

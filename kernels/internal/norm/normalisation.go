@@ -1,13 +1,13 @@
 // Package norm computes batch, group, layer and local response normalisation,
 // per-channel affine transforms, and gates, on NHWC feature maps.
-// Normalisation, Channelwise and Gate fuse the residual addition and the
-// activation that follow them. The types of the same names in package kernels
+// Normalisation, ChannelAffine and SqueezeExciteGate fuse the residual addition and the
+// activation that follow them. Their wrappers in package kernels
 // document the exported methods.
 //
 // Start with Normalisation, and with channelwisePass in columns.go, whose inner
 // loops these three types share. The loops treat feature maps as a matrix. A
 // row is one pixel, or several adjacent pixels if that fills the SIMD vectors
-// better (rowLayout). Each column has its own coefficients and sums. A table of
+// better (multiPixelRowLayout). Each column has its own coefficients and sums. A table of
 // coefficients or sums consists of planes: a plane is an array with one value
 // for each column. A pixel block is a fixed number of consecutive pixels. It is
 // the work of one task, and sums are cut at its end, like a GEMM's sums at the
@@ -54,42 +54,42 @@ type Shape struct {
 // concurrent use.
 type Normalisation struct {
 	shape Shape
-	rowLayout
-	cuts       []int
-	statsUnits []statisticsUnit
-	// unitSpans points to the pixel range and the coefficients of each element
-	// of statsUnits, in order.
-	unitSpans []*pixelSpan
-	// momentsPrecomputed is true if MeasureChannels has already computed the
+	multiPixelRowLayout
+	microBatchCuts             []int
+	statsByMicroBatchOrExample []microBatchOrExampleStats
+	// microBatchOrExampleSpans points to the pixel range and the coefficients of each element
+	// of statsByMicroBatchOrExample, in order.
+	microBatchOrExampleSpans []*pixelSpan
+	// momentsPrecomputed is true if ComputeSharedBatchMoments has already computed the
 	// sums for the mean and the variance, so that the next Forward skips its
 	// reduction pass.
 	momentsPrecomputed bool
 
 	// The fields from scale to frozenCoefficients hold the state of the running
 	// forward or backward call.
-	scale, shift  []float32
-	reductionPass fusedStripPass
-	resultPass    channelwisePass
-	// sharedUnit is the micro-batch or example that all threads are normalising
+	scale, shift    []float32
+	reductionPass   fusedStripPass
+	writeResultPass channelwisePass
+	// statsComputedByAllThreads is the micro-batch or example that all threads are normalising
 	// together.
-	sharedUnit *statisticsUnit
-	// channelBlocksByTask divides the channels of sharedUnit among the tasks
+	statsComputedByAllThreads *microBatchOrExampleStats
+	// channelBlocksByTask divides the channels of statsComputedByAllThreads among the tasks
 	// that turn its sums into coefficients. It counts blocks of channelsPerBlock
 	// channels.
 	channelBlocksByTask split.Partition
 	channelsPerBlock    int
 	// frozenCoefficients is the table of per-channel mean, scale and shift of a
 	// batch normalisation with frozen running statistics. It is nil except
-	// during BackwardGiven.
+	// during BackwardWithFrozenStats.
 	frozenCoefficients []float32
 
-	// reductionStartedBySink is true if a neighbouring layer has begun the
+	// reductionBegunByAdjacentLayer is true if a neighbouring layer has begun the
 	// reduction pass of the next forward or backward call, by writing its result
-	// through a strips.Sink of this normalisation.
-	reductionStartedBySink bool
-	meanSamplePixels       []int
-	lazyOutput             fusedStripPass
-	lazyInputGrad          materialiseJob
+	// through a strips.ConvOutput of this normalisation.
+	reductionBegunByAdjacentLayer bool
+	meanSamplePixels              []int
+	lazyOutputPass                fusedStripPass
+	lazyInputGrad                 materialiseInputGradJob
 
 	microBatchTreeSum split.MicroBatchTreeSum
 }
@@ -98,10 +98,10 @@ func NewNormalisation(s Shape) *Normalisation {
 	if s.C < 1 || s.Pixels < 1 || s.Groups < 0 || s.C%max(s.Groups, 1) != 0 {
 		panic(fmt.Sprintf("kernels: normalisation %+v", s))
 	}
-	return &Normalisation{shape: s, rowLayout: newRowLayout(s.C)}
+	return &Normalisation{shape: s, multiPixelRowLayout: newMultiPixelRowLayout(s.C)}
 }
 
-func (n *Normalisation) Bytes(cuts []int) int {
+func (n *Normalisation) MemoryBytes(cuts []int) int {
 	examples, units := cuts[len(cuts)-1], len(cuts)-1
 	if n.shape.Groups > 0 {
 		units = examples
@@ -109,7 +109,7 @@ func (n *Normalisation) Bytes(cuts []int) int {
 	// bytes of the float64 accumulators and the float32 stack that sum over
 	// micro-batches
 	sums := 2 * n.numChannels * (8 + 4*split.MaxTreeStackDepth(cuts))
-	return 4*n.planeStride*(units*(numCoefficientPlanes+2)+2*n.numPixelBlocks(examples*n.shape.Pixels)) + 8*units*numUnitChannelArrays*n.numChannels + sums
+	return 4*n.perChannelArrayStride*(units*(numCoefficientPlanes+2)+2*n.numPixelBlocks(examples*n.shape.Pixels)) + 8*units*numPerChannelStatsArrays*n.numChannels + sums
 }
 
 func (n *Normalisation) Forward(p *threads.Pool, cuts []int, scale, shift []float32, activation Activation, x, z, y tensor.Maps) {
@@ -119,17 +119,17 @@ func (n *Normalisation) Forward(p *threads.Pool, cuts []int, scale, shift []floa
 }
 
 // runForward computes the mean and the variance of each micro-batch or example,
-// and the normalisation's coefficients. It then runs resultPass to write the
+// and the normalisation's coefficients. It then runs writeResultPass to write the
 // normalised output, unless that pass has no output maps.
-func (n *Normalisation) runForward(p *threads.Pool, op string, cuts []int, scale, shift []float32, resultPass channelwisePass) {
+func (n *Normalisation) runForward(p *threads.Pool, op string, cuts []int, scale, shift []float32, writeResultPass channelwisePass) {
 	tensor.CheckedBatchSize(op, cuts)
 	tensor.CheckLength(op, "shift", len(shift), n.numChannels)
 	if scale != nil {
 		tensor.CheckLength(op, "scale", len(scale), n.numChannels)
 	}
-	n.divideIntoUnits(cuts)
-	n.beginOrResumeReduction(n.momentsPass(resultPass.operands[operandX]))
-	n.resultPass, n.scale, n.shift = resultPass, scale, shift
+	n.splitIntoMicroBatchesOrExamples(cuts)
+	n.beginOrResumeReduction(n.momentsPass(writeResultPass.operands[operandX]))
+	n.writeResultPass, n.scale, n.shift = writeResultPass, scale, shift
 	n.runPasses(p, op)
 	n.momentsPrecomputed = false
 }
@@ -137,49 +137,49 @@ func (n *Normalisation) runForward(p *threads.Pool, op string, cuts []int, scale
 // beginReduction makes pass the normalisation's current reduction pass, which
 // computes per-channel sums, and marks all pixels as not yet summed.
 func (n *Normalisation) beginReduction(pass channelwisePass) {
-	n.reductionPass = fusedStripPass{pass, n.unitSpans}
+	n.reductionPass = fusedStripPass{pass, n.microBatchOrExampleSpans}
 	n.reductionPass.resetProgress()
 }
 
 // beginOrResumeReduction begins a new pass that computes per-channel sums. If a
 // fused neighbouring layer has already begun the same kind of pass through a
-// strips.Sink, it keeps that pass and its partial sums instead.
+// strips.ConvOutput, it keeps that pass and its partial sums instead.
 func (n *Normalisation) beginOrResumeReduction(pass channelwisePass) {
-	if !n.reductionStartedBySink || n.reductionPass.formula != pass.formula {
+	if !n.reductionBegunByAdjacentLayer || n.reductionPass.formula != pass.formula {
 		n.beginReduction(pass)
 	}
-	n.reductionStartedBySink = false
+	n.reductionBegunByAdjacentLayer = false
 }
 
 func (n *Normalisation) Backward(p *threads.Pool, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
 	const op = "Normalisation.Backward"
-	gy.CheckSize(op, "gy", tensor.CheckedBatchSize(op, n.cuts)*n.shape.Pixels, n.numChannels)
+	gy.CheckSize(op, "gy", tensor.CheckedBatchSize(op, n.microBatchCuts)*n.shape.Pixels, n.numChannels)
 	activationGrad, inputGrad := n.backwardPasses(activation, x, z, gy, gx, add)
 	n.beginOrResumeReduction(activationGrad)
-	n.resultPass = inputGrad
+	n.writeResultPass = inputGrad
 	n.runPasses(p, op)
 }
 
-func (n *Normalisation) BackwardGiven(p *threads.Pool, cuts []int, forward *Channelwise, variance []float32, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
+func (n *Normalisation) BackwardWithFrozenStats(p *threads.Pool, cuts []int, forward *ChannelAffine, variance []float32, activation Activation, x, z, gy, gx tensor.Maps, add bool) {
 	const op = "Normalisation.BackwardGiven"
 	gy.CheckSize(op, "gy", tensor.CheckedBatchSize(op, cuts)*n.shape.Pixels, n.numChannels)
 	tensor.CheckLength(op, "variance", len(variance), n.numChannels)
-	n.divideIntoUnits(cuts)
-	inverse := n.statsUnits[0].invStdDev
+	n.splitIntoMicroBatchesOrExamples(cuts)
+	inverse := n.statsByMicroBatchOrExample[0].invStdDev
 	for c, v := range variance {
 		inverse[c] = 1 / math.Sqrt(float64(v)+float64(n.shape.Epsilon))
 	}
-	for i := range n.statsUnits {
-		copy(n.statsUnits[i].invStdDev, inverse)
+	for i := range n.statsByMicroBatchOrExample {
+		copy(n.statsByMicroBatchOrExample[i].invStdDev, inverse)
 	}
-	n.reductionPass.channelwisePass, n.resultPass = n.backwardPasses(activation, x, z, gy, gx, add)
+	n.reductionPass.channelwisePass, n.writeResultPass = n.backwardPasses(activation, x, z, gy, gx, add)
 	n.frozenCoefficients = forward.coefficients
 	n.runPasses(p, op)
 	n.frozenCoefficients = nil
 }
 
-func (n *Normalisation) Gradients(gscale, gshift []float32) {
-	n.sumOverUnits(gscale, gshift, func(u *statisticsUnit, gscale, gshift []float64) {
+func (n *Normalisation) WriteScaleAndShiftGrads(gscale, gshift []float32) {
+	n.sumChannelVectorsOverBatch(gscale, gshift, func(u *microBatchOrExampleStats, gscale, gshift []float64) {
 		for c := range gscale {
 			gscale[c] += float64(u.channelProductSums[c] * u.invStdDev[c])
 			gshift[c] += u.channelSums[c]
@@ -187,12 +187,12 @@ func (n *Normalisation) Gradients(gscale, gshift []float32) {
 	})
 }
 
-func (n *Normalisation) Statistics(fallbackVariance, mean, variance []float32) {
-	n.sumOverUnits(mean, variance, func(u *statisticsUnit, mean, variance []float64) {
+func (n *Normalisation) WriteSumsForRunningStats(fallbackVariance, mean, variance []float32) {
+	n.sumChannelVectorsOverBatch(mean, variance, func(u *microBatchOrExampleStats, mean, variance []float64) {
 		values := float64(u.endPixel - u.firstPixel)
 		examples := values / float64(n.shape.Pixels)
 		unbiased := examples * values / max(values-1, 1)
-		for c, m := range n.coefficientPlane(u.coefficients, planeMean) {
+		for c, m := range n.coefficientPlane(u.coefficients, coeffPlaneMean) {
 			mean[c], variance[c] = examples*float64(m), unbiased*u.variance[c]
 			if values == 1 {
 				variance[c] = float64(fallbackVariance[c])
@@ -201,41 +201,41 @@ func (n *Normalisation) Statistics(fallbackVariance, mean, variance []float32) {
 	})
 }
 
-// sumOverUnits sums two per-channel vectors over the batch, and writes the
+// sumChannelVectorsOverBatch sums two per-channel vectors over the batch, and writes the
 // totals to first and second. add must add the contribution of one statistics
 // unit, which is a micro-batch or an example. The units of a micro-batch are
 // added in order, and the micro-batches are added in the fixed binary tree.
-func (n *Normalisation) sumOverUnits(first, second []float32, add func(u *statisticsUnit, first, second []float64)) {
+func (n *Normalisation) sumChannelVectorsOverBatch(first, second []float32, add func(u *microBatchOrExampleStats, first, second []float64)) {
 	next := 0
-	sums := n.microBatchTreeSum.Sum(n.cuts, 2*n.numChannels, func(_, end int, total []float64) {
-		for ; next < len(n.statsUnits) && n.statsUnits[next].endPixel <= end*n.shape.Pixels; next++ {
-			add(&n.statsUnits[next], total[:n.numChannels], total[n.numChannels:])
+	sums := n.microBatchTreeSum.Sum(n.microBatchCuts, 2*n.numChannels, func(_, end int, total []float64) {
+		for ; next < len(n.statsByMicroBatchOrExample) && n.statsByMicroBatchOrExample[next].endPixel <= end*n.shape.Pixels; next++ {
+			add(&n.statsByMicroBatchOrExample[next], total[:n.numChannels], total[n.numChannels:])
 		}
 	})
 	copy(first, sums[:n.numChannels])
 	copy(second, sums[n.numChannels:])
 }
 
-// divideIntoUnits divides the batch into the units that have their own mean and
+// splitIntoMicroBatchesOrExamples divides the batch into the units that have their own mean and
 // variance: the non-empty micro-batches for batch normalisation, and the
 // examples for group normalisation. cuts are the boundaries of the
 // micro-batches.
-func (n *Normalisation) divideIntoUnits(cuts []int) {
-	n.cuts, n.statsUnits = append(n.cuts[:0], cuts...), n.statsUnits[:0]
+func (n *Normalisation) splitIntoMicroBatchesOrExamples(cuts []int) {
+	n.microBatchCuts, n.statsByMicroBatchOrExample = append(n.microBatchCuts[:0], cuts...), n.statsByMicroBatchOrExample[:0]
 	for m, end := range cuts[1:] {
 		size := end - cuts[m]
 		if n.shape.Groups > 0 {
 			size = 1
 		}
 		for low := cuts[m]; low < end; low += size {
-			i := len(n.statsUnits)
-			n.statsUnits = slices.Grow(n.statsUnits, 1)[:i+1]
-			n.statsUnits[i].setPixelRange(n, low*n.shape.Pixels, (low+size)*n.shape.Pixels)
+			i := len(n.statsByMicroBatchOrExample)
+			n.statsByMicroBatchOrExample = slices.Grow(n.statsByMicroBatchOrExample, 1)[:i+1]
+			n.statsByMicroBatchOrExample[i].setPixelRange(n, low*n.shape.Pixels, (low+size)*n.shape.Pixels)
 		}
 	}
-	n.unitSpans = n.unitSpans[:0]
-	for i := range n.statsUnits {
-		n.unitSpans = append(n.unitSpans, &n.statsUnits[i].pixelSpan)
+	n.microBatchOrExampleSpans = n.microBatchOrExampleSpans[:0]
+	for i := range n.statsByMicroBatchOrExample {
+		n.microBatchOrExampleSpans = append(n.microBatchOrExampleSpans, &n.statsByMicroBatchOrExample[i].pixelSpan)
 	}
 }
 
@@ -244,50 +244,52 @@ func (n *Normalisation) divideIntoUnits(cuts []int) {
 // is one unit for each thread. All threads then work together on each remaining
 // unit, unless the units are too small to divide.
 func (n *Normalisation) runPasses(p *threads.Pool, op string) {
-	pixels := n.statsUnits[len(n.statsUnits)-1].endPixel
+	pixels := n.statsByMicroBatchOrExample[len(n.statsByMicroBatchOrExample)-1].endPixel
 	n.reductionPass.checkOperandSizes(op, pixels)
-	n.resultPass.checkOperandSizes(op, pixels)
-	whole := len(n.statsUnits)
+	n.writeResultPass.checkOperandSizes(op, pixels)
+	whole := len(n.statsByMicroBatchOrExample)
 	if pixels/whole > n.pixelsPerBlock {
 		whole -= whole % p.Threads()
 	}
-	p.Run(whole, (*unitPerTaskJob)(n))
-	for i := whole; i < len(n.statsUnits); i++ {
-		n.sharedUnit = &n.statsUnits[i]
-		n.sharedUnit.runPasses(func(numBlocks int) { p.Run(numBlocks, (*sharedUnitJob)(n)) }, func() { n.finalizeSharedUnit(p) })
+	p.Run(whole, (*microBatchOrExamplePerTaskJob)(n))
+	for i := whole; i < len(n.statsByMicroBatchOrExample); i++ {
+		n.statsComputedByAllThreads = &n.statsByMicroBatchOrExample[i]
+		n.statsComputedByAllThreads.runPasses(func(numBlocks int) { p.Run(numBlocks, (*pixelBlockPerTaskJob)(n)) }, func() { n.sumsToCoefficientsInParallel(p) })
 	}
-	n.scale, n.shift, n.reductionPass, n.resultPass = nil, nil, fusedStripPass{}, channelwisePass{}
+	n.scale, n.shift, n.reductionPass, n.writeResultPass = nil, nil, fusedStripPass{}, channelwisePass{}
 }
 
-// A unitPerTaskJob is a Normalisation whose thread pool tasks each run both
+// A microBatchOrExamplePerTaskJob is a Normalisation whose thread pool tasks each run both
 // passes over one whole statistics unit (a micro-batch or an example).
-type unitPerTaskJob Normalisation
+type microBatchOrExamplePerTaskJob Normalisation
 
-func (j *unitPerTaskJob) Do(th *threads.Thread, task int) {
-	u := &j.statsUnits[task]
+func (j *microBatchOrExamplePerTaskJob) Do(th *threads.Thread, task int) {
+	u := &j.statsByMicroBatchOrExample[task]
 	u.runPasses(func(numBlocks int) {
 		for i := range numBlocks {
 			u.computePixelBlock(th, i)
 		}
-	}, func() { u.finalizeChannels(0, j.numChannels) })
+	}, func() { u.sumsToCoefficients(0, j.numChannels) })
 }
 
-// A sharedUnitJob is a Normalisation whose thread pool tasks divide a single
+// A pixelBlockPerTaskJob is a Normalisation whose thread pool tasks divide a single
 // micro-batch or example among them. Each task runs the current pass over one
 // block of its pixels.
-type sharedUnitJob Normalisation
+type pixelBlockPerTaskJob Normalisation
 
-func (j *sharedUnitJob) Do(th *threads.Thread, task int) { j.sharedUnit.computePixelBlock(th, task) }
+func (j *pixelBlockPerTaskJob) Do(th *threads.Thread, task int) {
+	j.statsComputedByAllThreads.computePixelBlock(th, task)
+}
 
-// finalizeSharedUnit turns the per-channel sums of the micro-batch or example
+// sumsToCoefficientsInParallel turns the per-channel sums of the micro-batch or example
 // that all threads share into the normalisation's coefficients. It divides the
 // channels among parallel tasks.
-func (n *Normalisation) finalizeSharedUnit(p *threads.Pool) {
+func (n *Normalisation) sumsToCoefficientsInParallel(p *threads.Pool) {
 	size := max(float64sPerCacheLine/n.channelsPerNormGroup(), 1) * n.channelsPerNormGroup()
 	groups := split.EvenPartition(n.numChannels, size).NumParts
-	n.channelBlocksByTask = split.Partition{NumItems: groups, NumParts: min(groups, p.Threads(), (len(n.sharedUnit.blockSums)+channelCostInAdditions*n.numChannels)/minAdditionsPerFinalizeTask+1)}
+	n.channelBlocksByTask = split.Partition{NumItems: groups, NumParts: min(groups, p.Threads(), (len(n.statsComputedByAllThreads.sumsByPixelBlock)+coefficientCostInAdditions*n.numChannels)/minAdditionsPerCoefficientTask+1)}
 	n.channelsPerBlock = size
-	p.Run(n.channelBlocksByTask.NumParts, (*finalizeChannelsJob)(n))
+	p.Run(n.channelBlocksByTask.NumParts, (*sumsToCoefficientsJob)(n))
 }
 
 const (
@@ -295,13 +297,13 @@ const (
 	// cache line. Parallel tasks divide the channels in blocks of about this
 	// size.
 	float64sPerCacheLine = 8
-	// minAdditionsPerFinalizeTask is the amount of work, in additions of partial
+	// minAdditionsPerCoefficientTask is the amount of work, in additions of partial
 	// sums, that justifies one more parallel task for turning a normalisation's
 	// sums into coefficients.
-	minAdditionsPerFinalizeTask = 4 << 10
-	// channelCostInAdditions estimates the time to compute one channel's
+	minAdditionsPerCoefficientTask = 4 << 10
+	// coefficientCostInAdditions estimates the time to compute one channel's
 	// normalisation coefficients, as a number of additions of partial sums.
-	channelCostInAdditions = 16
+	coefficientCostInAdditions = 16
 )
 
 // channelsPerNormGroup returns how many channels share one mean and variance:
@@ -313,11 +315,11 @@ func (n *Normalisation) channelsPerNormGroup() int {
 	return 1
 }
 
-// A finalizeChannelsJob is a Normalisation whose thread pool tasks turn the
+// A sumsToCoefficientsJob is a Normalisation whose thread pool tasks turn the
 // sums of one micro-batch or example into normalisation coefficients. Each task
 // handles a range of channels.
-type finalizeChannelsJob Normalisation
+type sumsToCoefficientsJob Normalisation
 
-func (j *finalizeChannelsJob) Do(_ *threads.Thread, task int) {
-	j.sharedUnit.finalizeChannels(j.channelsPerBlock*j.channelBlocksByTask.PartStart(task), min(j.channelsPerBlock*j.channelBlocksByTask.PartStart(task+1), j.numChannels))
+func (j *sumsToCoefficientsJob) Do(_ *threads.Thread, task int) {
+	j.statsComputedByAllThreads.sumsToCoefficients(j.channelsPerBlock*j.channelBlocksByTask.PartStart(task), min(j.channelsPerBlock*j.channelBlocksByTask.PartStart(task+1), j.numChannels))
 }

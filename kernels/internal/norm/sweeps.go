@@ -23,7 +23,7 @@ import (
 var sweepLoops isa.Table[[numLoopFormulas][NumActivationKinds]func(s *strips.Sweep)]
 
 func (p *fusedStripPass) SupportsFusedLoops() bool {
-	for _, m := range p.sweepOperands() {
+	for _, m := range p.fusedLoopOperands() {
 		if m.Pitch != p.numChannels || uintptr(m.Address(0, 0))%floats.Alignment != 0 {
 			return false
 		}
@@ -31,10 +31,10 @@ func (p *fusedStripPass) SupportsFusedLoops() bool {
 	return p.numChannels%tensor.MaxVectorFloats == 0 && sweepLoops.Active()[p.formula][p.activation.Kind] != nil
 }
 
-// sweepOperands returns the two feature maps that the pass's strips.Sweep loops
+// fusedLoopOperands returns the two feature maps that the pass's strips.Sweep loops
 // access: the gradient and the input x. A pass without a gradient operand
 // returns x twice.
-func (p *fusedStripPass) sweepOperands() [2]*tensor.Maps {
+func (p *fusedStripPass) fusedLoopOperands() [2]*tensor.Maps {
 	if p.operands[operandGrad].V != nil {
 		return [2]*tensor.Maps{&p.operands[operandGrad], &p.operands[operandX]}
 	}
@@ -45,11 +45,11 @@ func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Swee
 	// add appends to list a strips.Sweep loop that processes every step-th
 	// pixel of [low, high), with the coefficients of u.
 	add := func(u *pixelSpan, low, high, step int) *strips.Sweep {
-		m := p.sweepOperands()
+		m := p.fusedLoopOperands()
 		list = append(list, strips.Sweep{
 			Loop: sweepLoops.Active()[p.formula][p.activation.Kind], FeatureMaps: [2]unsafe.Pointer{m[0].Address(low, 0), m[1].Address(low, 0)},
 			LocalBuffer: unsafe.Pointer(&local[(low-pixel)*tensor.MaxVectorFloats]), FeatureMapPixelStride: uintptr(4 * step * p.numChannels), LocalBufferPixelStride: uintptr(4 * step * tensor.MaxVectorFloats),
-			NumPixels: uintptr((high - low + step - 1) / step), ChannelCoefficients: unsafe.Pointer(&u.coefficients[0]), PerChannelArrayStride: uintptr(4 * p.planeStride),
+			NumPixels: uintptr((high - low + step - 1) / step), ChannelCoefficients: unsafe.Pointer(&u.coefficients[0]), PerChannelArrayStride: uintptr(4 * p.perChannelArrayStride),
 			PrefetchQueue: strips.ThreadPrefetchQueue(th),
 		})
 		return &list[len(list)-1]
@@ -67,11 +67,11 @@ func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Swee
 			// order. So the loop only stores the pixels, and its sums are
 			// discarded. OnStripFinished sums the pixels later.
 			s := add(q.span, low, high, 1)
-			s.Loop, s.ChannelSums = sweepLoops.Active()[formMoments][Identity], discardedSumsBuffer(th, p.planeStride)
+			s.Loop, s.ChannelSums = sweepLoops.Active()[formMoments][Identity], discardedSumsBuffer(th, p.perChannelArrayStride)
 			continue
 		}
-		sums := tensor.NthSlice(q.span.blockSums, q.blockIndex, 2*p.planeStride)
-		at.sweepSummedEndPixel = q.endInBlock
+		sums := tensor.NthSlice(q.span.sumsByPixelBlock, q.blockIndex, 2*p.perChannelArrayStride)
+		at.endPixelSummedByFusedLoops = q.endInBlock
 		if q.startInBlock == 0 {
 			clear(sums)
 		}
@@ -83,9 +83,11 @@ func (p *fusedStripPass) AppendFusedLoops(th *threads.Thread, list []strips.Swee
 	return list
 }
 
-func (m *momentsListener) SupportsFusedLoops() bool { return m.reductionPass.SupportsFusedLoops() }
+func (m *convOutputMomentsListener) SupportsFusedLoops() bool {
+	return m.reductionPass.SupportsFusedLoops()
+}
 
-func (m *momentsListener) AppendFusedLoops(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
+func (m *convOutputMomentsListener) AppendFusedLoops(th *threads.Thread, list []strips.Sweep, local []float32, pixel, pixels int) []strips.Sweep {
 	return m.reductionPass.AppendFusedLoops(th, list, local, pixel, pixels)
 }
 

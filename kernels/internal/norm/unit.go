@@ -8,12 +8,12 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A statisticsUnit is a range of pixels over which a Normalisation computes its
+// A microBatchOrExampleStats is a range of pixels over which a Normalisation computes its
 // mean and variance: a micro-batch for batch normalisation, or an example for
 // group normalisation. It holds the range's sums, statistics and coefficients.
 // Concurrent tasks work on different pixel blocks or different channels of a
 // unit.
-type statisticsUnit struct {
+type microBatchOrExampleStats struct {
 	plan *Normalisation
 	pixelSpan
 	// reductionDone is true once the running call has computed the unit's
@@ -30,29 +30,29 @@ type statisticsUnit struct {
 	variance, invStdDev []float64
 }
 
-// numUnitChannelArrays is the number of per-channel float64 arrays in a
-// statisticsUnit: two sums, the variance and the inverse standard deviation.
+// numPerChannelStatsArrays is the number of per-channel float64 arrays in a
+// microBatchOrExampleStats: two sums, the variance and the inverse standard deviation.
 // They share one allocation.
-const numUnitChannelArrays = 4
+const numPerChannelStatsArrays = 4
 
 // setPixelRange assigns the pixels [low, high) to the unit, and allocates the
 // unit's sums, statistics and coefficients if necessary.
-func (u *statisticsUnit) setPixelRange(n *Normalisation, low, high int) {
+func (u *microBatchOrExampleStats) setPixelRange(n *Normalisation, low, high int) {
 	if u.plan == nil {
-		v := make([]float64, numUnitChannelArrays*n.numChannels)
+		v := make([]float64, numPerChannelStatsArrays*n.numChannels)
 		u.channelSums, u.channelProductSums, u.variance, u.invStdDev = tensor.NthSlice(v, 0, n.numChannels), tensor.NthSlice(v, 1, n.numChannels), tensor.NthSlice(v, 2, n.numChannels), tensor.NthSlice(v, 3, n.numChannels)
-		u.plan, u.coefficients = n, floats.Aligned(numCoefficientPlanes*n.planeStride)
+		u.plan, u.coefficients = n, floats.Aligned(numCoefficientPlanes*n.perChannelArrayStride)
 	}
-	u.pixelSpan.setPixelRange(n.rowLayout, low, high)
+	u.pixelSpan.setPixelRange(n.multiPixelRowLayout, low, high)
 }
 
 // runPasses runs the current forward or backward call on one micro-batch or
 // example: the reduction pass, the computation of the coefficients, and the
 // result pass. The callbacks decide whether the work runs in parallel.
 // computeAllBlocks must call computePixelBlock for each of the given number of
-// pixel blocks, and finalizeAllChannels must call finalizeChannels for all
+// pixel blocks, and finalizeAllChannels must call sumsToCoefficients for all
 // channels.
-func (u *statisticsUnit) runPasses(computeAllBlocks func(numBlocks int), finalizeAllChannels func()) {
+func (u *microBatchOrExampleStats) runPasses(computeAllBlocks func(numBlocks int), finalizeAllChannels func()) {
 	n := u.plan
 	if n.frozenCoefficients != nil {
 		computeAllBlocks(n.numPixelBlocks(u.endPixel - u.firstPixel))
@@ -70,12 +70,12 @@ func (u *statisticsUnit) runPasses(computeAllBlocks func(numBlocks int), finaliz
 	u.reductionDone = true
 	finalizeAllChannels()
 	if forward {
-		copy(n.coefficientPlane(u.coefficients, planeShift), n.shift)
-		n.replicateAcrossRow(u.coefficients, planeMean, planeShift)
+		copy(n.coefficientPlane(u.coefficients, coeffPlaneShift), n.shift)
+		n.repeatCoeffsForEachRowPixel(u.coefficients, coeffPlaneMean, coeffPlaneShift)
 	} else {
-		n.replicateAcrossRow(u.coefficients, planeInputGradSlope, planeInputGradOffset)
+		n.repeatCoeffsForEachRowPixel(u.coefficients, coeffPlaneInputGradSlope, coeffPlaneInputGradOffset)
 	}
-	if n.resultPass.operands[operandResult].V != nil {
+	if n.writeResultPass.operands[operandResult].V != nil {
 		computeAllBlocks(len(u.progressByBlock))
 	}
 }
@@ -84,7 +84,7 @@ func (u *statisticsUnit) runPasses(computeAllBlocks func(numBlocks int), finaliz
 // of the unit's pixels. The reduction pass counts the blocks from last to
 // first, and the result pass from first to last. So each pass begins with the
 // pixels that are still in the cache.
-func (u *statisticsUnit) computePixelBlock(th *threads.Thread, i int) {
+func (u *microBatchOrExampleStats) computePixelBlock(th *threads.Thread, i int) {
 	n := u.plan
 	if n.frozenCoefficients != nil {
 		u.backwardFrozenPixelBlock(th, i)
@@ -94,7 +94,7 @@ func (u *statisticsUnit) computePixelBlock(th *threads.Thread, i int) {
 		n.reductionPass.advanceBlockSums(th, &u.pixelSpan, len(u.progressByBlock)-1-i, n.pixelsPerBlock)
 		return
 	}
-	low, final := u.firstPixel+i*n.pixelsPerBlock, n.resultPass
+	low, final := u.firstPixel+i*n.pixelsPerBlock, n.writeResultPass
 	final.coefficients = u.coefficients
 	final.runPixels(th, low, min(low+n.pixelsPerBlock, u.endPixel), nil)
 }
@@ -103,12 +103,12 @@ func (u *statisticsUnit) computePixelBlock(th *threads.Thread, i int) {
 // with frozen statistics for block i of the unit's pixels. It computes the
 // per-channel sums and then the input gradient, while the block is in the
 // cache.
-func (u *statisticsUnit) backwardFrozenPixelBlock(th *threads.Thread, i int) {
+func (u *microBatchOrExampleStats) backwardFrozenPixelBlock(th *threads.Thread, i int) {
 	n := u.plan
 	low := u.firstPixel + i*n.pixelsPerBlock
-	high, summing, final := min(low+n.pixelsPerBlock, u.endPixel), n.reductionPass.channelwisePass, n.resultPass
+	high, summing, final := min(low+n.pixelsPerBlock, u.endPixel), n.reductionPass.channelwisePass, n.writeResultPass
 	summing.coefficients, final.coefficients = n.frozenCoefficients, n.frozenCoefficients
-	summing.runPixels(th, low, high, tensor.NthSlice(u.blockSums, i, 2*n.planeStride))
+	summing.runPixels(th, low, high, tensor.NthSlice(u.sumsByPixelBlock, i, 2*n.perChannelArrayStride))
 	if final.operands[operandResult].V != nil {
 		final.runPixels(th, low, high, nil)
 	}
@@ -119,24 +119,24 @@ func (u *statisticsUnit) backwardFrozenPixelBlock(th *threads.Thread, i int) {
 // estimate gives the variance in one pass, with little cancellation even if the
 // mean is far from 0 (Chan, Golub and LeVeque, "Algorithms for computing the
 // sample variance", 1983, section 3).
-func (u *statisticsUnit) setEstimatedMeans() {
-	u.estimateMeans(u.plan.reductionPass.operands[operandX], u.plan.coefficientPlane(u.coefficients, planeMean))
-	u.plan.replicateAcrossRow(u.coefficients, planeMean, planeMean)
+func (u *microBatchOrExampleStats) setEstimatedMeans() {
+	u.averageSamplePixels(u.plan.reductionPass.operands[operandX], u.plan.coefficientPlane(u.coefficients, coeffPlaneMean))
+	u.plan.repeatCoeffsForEachRowPixel(u.coefficients, coeffPlaneMean, coeffPlaneMean)
 }
 
 // meanSamplePixels returns the indices of the four pixels from which each
 // channel's mean is estimated before the reduction pass. The positions avoid
 // the corners of images, whose values are the least typical.
-func (u *statisticsUnit) meanSamplePixels() (pixels [4]int) {
+func (u *microBatchOrExampleStats) meanSamplePixels() (pixels [4]int) {
 	for i, percent := range [...]int{17, 41, 59, 83} {
 		pixels[i] = u.firstPixel + (u.endPixel-u.firstPixel)*percent/101
 	}
 	return pixels
 }
 
-// estimateMeans writes the average of the unit's four sample pixels to mean,
+// averageSamplePixels writes the average of the unit's four sample pixels to mean,
 // for the first len(mean) channels of x.
-func (u *statisticsUnit) estimateMeans(x tensor.Maps, mean []float32) {
+func (u *microBatchOrExampleStats) averageSamplePixels(x tensor.Maps, mean []float32) {
 	samples := u.meanSamplePixels()
 	pixel := func(i int) []float32 { return x.FromPixel(samples[i]).V[:len(mean)] }
 	a, b, c, d := pixel(0), pixel(1), pixel(2), pixel(3)
@@ -145,11 +145,11 @@ func (u *statisticsUnit) estimateMeans(x tensor.Maps, mean []float32) {
 	}
 }
 
-// finalizeChannels adds up the partial sums of all pixel blocks for the
+// sumsToCoefficients adds up the partial sums of all pixel blocks for the
 // channels [low, high). From the totals it computes the coefficients of the
 // normalisation's output or input gradient, unless the statistics are frozen.
-func (u *statisticsUnit) finalizeChannels(low, high int) {
-	u.addBlockSums(low, high)
+func (u *microBatchOrExampleStats) sumsToCoefficients(low, high int) {
+	u.totalPixelBlockSums(low, high)
 	switch {
 	case u.plan.frozenCoefficients != nil:
 	case u.plan.reductionPass.formula == formMoments:
@@ -159,17 +159,17 @@ func (u *statisticsUnit) finalizeChannels(low, high int) {
 	}
 }
 
-// addBlockSums computes the float64 totals of the channels [low, high) from
+// totalPixelBlockSums computes the float64 totals of the channels [low, high) from
 // their float32 partial sums. Each block of pixels has a partial sum for each
-// pixel position in a row, and addBlockSums adds all of them in order.
-func (u *statisticsUnit) addBlockSums(low, high int) {
+// pixel position in a row, and totalPixelBlockSums adds all of them in order.
+func (u *microBatchOrExampleStats) totalPixelBlockSums(low, high int) {
 	n, sums, products := u.plan, u.channelSums[low:high], u.channelProductSums[low:high]
 	clear(sums)
 	clear(products)
-	for first := low; first < len(u.blockSums); first += 2 * n.planeStride {
+	for first := low; first < len(u.sumsByPixelBlock); first += 2 * n.perChannelArrayStride {
 		for pixel := range n.pixelsPerRow {
-			row := u.blockSums[first+pixel*n.numChannels:]
-			a, b := row[:len(sums)], row[n.planeStride:][:len(sums)]
+			row := u.sumsByPixelBlock[first+pixel*n.numChannels:]
+			a, b := row[:len(sums)], row[n.perChannelArrayStride:][:len(sums)]
 			for c := range sums {
 				sums[c] += float64(a[c])
 				products[c] += float64(b[c])
@@ -181,9 +181,9 @@ func (u *statisticsUnit) addBlockSums(low, high int) {
 // computeForwardCoefficients computes the mean, the variance and the forward
 // pass's scale for the channels [low, high). It derives them from the sums of d
 // and d², where d is the difference between x and the estimated mean.
-func (u *statisticsUnit) computeForwardCoefficients(low, high int) {
+func (u *microBatchOrExampleStats) computeForwardCoefficients(low, high int) {
 	n, size := u.plan, u.plan.channelsPerNormGroup()
-	means, scales := n.coefficientPlane(u.coefficients, planeMean), n.coefficientPlane(u.coefficients, planeScale)
+	means, scales := n.coefficientPlane(u.coefficients, coeffPlaneMean), n.coefficientPlane(u.coefficients, coeffPlaneScale)
 	perPixel, perChannel := 1/float64(u.endPixel-u.firstPixel), 1/float64(size)
 	for first := low; first < high; first += size {
 		var mean, variance float64
@@ -213,9 +213,9 @@ func (u *statisticsUnit) computeForwardCoefficients(low, high int) {
 // share their statistics, the input gradient is
 //
 //	gx = a·g − mean(a·g) − d·invStdDev²·mean(a·g·d)
-func (u *statisticsUnit) computeInputGradCoefficients(low, high int) {
+func (u *microBatchOrExampleStats) computeInputGradCoefficients(low, high int) {
 	n, size := u.plan, u.plan.channelsPerNormGroup()
-	scales, slopes, offsets := n.coefficientPlane(u.coefficients, planeScale), n.coefficientPlane(u.coefficients, planeInputGradSlope), n.coefficientPlane(u.coefficients, planeInputGradOffset)
+	scales, slopes, offsets := n.coefficientPlane(u.coefficients, coeffPlaneScale), n.coefficientPlane(u.coefficients, coeffPlaneInputGradSlope), n.coefficientPlane(u.coefficients, coeffPlaneInputGradOffset)
 	share := -1 / float64(size*(u.endPixel-u.firstPixel))
 	for first := low; first < high; first += size {
 		var offset, slope float64

@@ -8,10 +8,10 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// Adaptive describes an adaptive max or average pooling of one example, from
+// AdaptiveShape describes an adaptive max or average pooling of one example, from
 // H×W to OutH×OutW pixels. It has the same fields as kernels.AdaptivePool2D,
 // which documents them.
-type Adaptive struct {
+type AdaptiveShape struct {
 	C, H, W, OutH, OutW int
 	Max                 bool
 }
@@ -23,7 +23,7 @@ func AdaptiveWindow(i, inputs, outputs int) (low, high int) {
 	return i * inputs / outputs, ((i+1)*inputs + outputs - 1) / outputs
 }
 
-func (s Adaptive) ArgBytes() int {
+func (s AdaptiveShape) ArgmaxBytesPerExample() int {
 	if s.Max {
 		return wideArgmaxBytes * s.C * s.OutH * s.OutW
 	}
@@ -34,7 +34,7 @@ func (s Adaptive) ArgBytes() int {
 // backward pass. The pooling windows may overlap, so the tasks do not divide
 // the pixels: each task computes a range of channels of one whole example.
 type adaptiveJob struct {
-	Adaptive
+	AdaptiveShape
 	// in and out are the adaptive pooling's input and output feature maps. In
 	// the backward pass they are the gradients of the input and of the output.
 	in, out  tensor.Maps
@@ -50,7 +50,7 @@ var adaptiveJobByThread = threads.NewLocal[adaptiveJob]()
 // backward is true, it instead reads the output gradient from out, and writes
 // the input gradient to in. argmax holds the positions of the maxima, and may
 // be nil if no backward pass of max pooling needs them.
-func (s Adaptive) Run(p *threads.Pool, numExamples int, in, out tensor.Maps, argmax []uint8, backward bool) {
+func (s AdaptiveShape) Run(p *threads.Pool, numExamples int, in, out tensor.Maps, argmax []uint8, backward bool) {
 	j := adaptiveJobByThread.Of(p.Caller())
 	*j = adaptiveJob{s, in, out, argmax, backward}
 	p.Run(numExamples*j.tasksPerExample(), j)

@@ -22,9 +22,9 @@ func coveringWindows(i, stride, pad, kernel, numWindows int) (low, high int) {
 	return low, max(low, min((i+pad)/stride+1, numWindows))
 }
 
-// planGatherTasks divides the rows of the input gradient among the tasks of
+// planGatherBackwardTasks divides the rows of the input gradient among the tasks of
 // pooling's gathering backward pass, and reserves the threads' scratch memory.
-func (j *poolingJob) planGatherTasks(p *threads.Pool) {
+func (j *poolingJob) planGatherBackwardTasks(p *threads.Pool) {
 	s := &j.shape
 	j.rowsPerExample, j.rowsPerTask = s.H, max(1, threads.TaskFloats/(s.W*s.C))
 	if j.op == AvgBackward {
@@ -77,7 +77,7 @@ func (j *poolingJob) divideGradsByWindowSize(th *threads.Thread, example, low, h
 	to := outputGradView{tensor.Maps{V: th.Space((end - top) * j.outW * s.C), Pitch: s.C}, (example*j.outH + top) * j.outW}
 	for oh := top; oh < end; oh++ {
 		for ow := 0; ow < j.outW; ow += a.numWindows {
-			_, _, run := s.windowColumnRun(ow)
+			_, _, run := s.windowColumnsAndRunLength(ow)
 			pixel := (oh-top)*j.outW + ow
 			*a = windows{
 				x: j.out.Address(to.firstPixel+pixel, 0), xWindowStride: uintptr(4 * j.out.Pitch), y: to.Address(pixel, 0), yPixelStride: uintptr(4 * s.C),

@@ -34,10 +34,10 @@ type Shape struct {
 	CountPad, ReLU, Ceil         bool
 }
 
-func (s Shape) OutH() int { return outputSize(s.StrideH, s.PadH, s.KH, s.H, s.Ceil) }
-func (s Shape) OutW() int { return outputSize(s.StrideW, s.PadW, s.KW, s.W, s.Ceil) }
-func (s Shape) In() int   { return s.C * s.H * s.W }
-func (s Shape) Out() int  { return s.C * s.OutH() * s.OutW() }
+func (s Shape) OutH() int           { return outputSize(s.StrideH, s.PadH, s.KH, s.H, s.Ceil) }
+func (s Shape) OutW() int           { return outputSize(s.StrideW, s.PadW, s.KW, s.W, s.Ceil) }
+func (s Shape) InputElements() int  { return s.C * s.H * s.W }
+func (s Shape) OutputElements() int { return s.C * s.OutH() * s.OutW() }
 
 // outputSize returns the number of pooling windows along one axis of the input,
 // or 0 if the input is too small for a window. ceil rounds the number up, as
@@ -69,11 +69,11 @@ const (
 // reserved for noGradientArgmax.
 func (s Shape) NeedsWideArgmax() bool { return s.KH*s.KW > noGradientArgmax }
 
-func (s Shape) ArgBytes() int {
+func (s Shape) ArgmaxBytesPerExample() int {
 	if s.NeedsWideArgmax() {
-		return wideArgmaxBytes * s.Out()
+		return wideArgmaxBytes * s.OutputElements()
 	}
-	return s.Out()
+	return s.OutputElements()
 }
 
 // windowsTileInput reports whether the pooling windows lie side by side,
@@ -145,9 +145,9 @@ func Run(p *threads.Pool, op Op, s Shape, numExamples int, x, y tensor.Maps, arg
 	j := jobByThread.Of(p.Caller())
 	*j = poolingJob{shape: s, numExamples: numExamples, in: x, out: y, argmax: argmax, accumulate: add, op: op, outH: s.OutH(), outW: s.OutW()}
 	j.chooseLoop()
-	j.rowsPerExample, j.rowsPerTask = j.outH, max(1, threads.TaskFloats*j.outH/s.In())
+	j.rowsPerExample, j.rowsPerTask = j.outH, max(1, threads.TaskFloats*j.outH/s.InputElements())
 	if j.isGatherBackward() {
-		j.planGatherTasks(p)
+		j.planGatherBackwardTasks(p)
 	}
 	p.Run((j.numExamples*j.rowsPerExample+j.rowsPerTask-1)/j.rowsPerTask, j)
 	*j = poolingJob{}
@@ -178,15 +178,15 @@ func (j *poolingJob) chooseLoop() {
 
 func (j *poolingJob) isGatherBackward() bool { return j.op == MaxBackward || j.op == AvgBackward }
 
-// MinNonTemporalFloats is the size, in floats, from which pooling's backward pass writes
+// MinNonTemporalGradFloats is the size, in floats, from which pooling's backward pass writes
 // the input gradient with non-temporal stores, unless it adds to the gradient.
 // A gradient of this size would not stay in the cache, and non-temporal stores
 // avoid reading its cache lines first. It is a variable so that tests can lower
 // it.
-var MinNonTemporalFloats = 1 << 23
+var MinNonTemporalGradFloats = 1 << 23
 
 func (j *poolingJob) usesNonTemporalStores() bool {
-	return !j.accumulate && j.numExamples*j.shape.In() >= MinNonTemporalFloats && j.in.Pitch%tensor.MaxVectorFloats == 0 && j.shape.C%tensor.MaxVectorFloats == 0 &&
+	return !j.accumulate && j.numExamples*j.shape.InputElements() >= MinNonTemporalGradFloats && j.in.Pitch%tensor.MaxVectorFloats == 0 && j.shape.C%tensor.MaxVectorFloats == 0 &&
 		uintptr(unsafe.Pointer(unsafe.SliceData(j.in.V)))%floats.Alignment == 0
 }
 
@@ -209,11 +209,11 @@ func (j *poolingJob) Do(th *threads.Thread, task int) {
 	}
 }
 
-// windowColumnRun returns the input columns [w0, w1) of the pooling window in
+// windowColumnsAndRunLength returns the input columns [w0, w1) of the pooling window in
 // output column ow. numWindows is the number of windows, beginning with that
 // one, that one call of an inner loop can compute: all remaining complete
 // windows of the row, or 1 if the image's edge cuts the window.
-func (s *Shape) windowColumnRun(ow int) (w0, w1, numWindows int) {
+func (s *Shape) windowColumnsAndRunLength(ow int) (w0, w1, numWindows int) {
 	if w0, w1 = WindowInputRange(ow, s.StrideW, s.PadW, s.KW, s.W); w1-w0 < s.KW {
 		return w0, w1, 1
 	}
@@ -230,7 +230,7 @@ func (j *poolingJob) runWindowRow(a *windows, example, oh int) {
 		argStep, none = wideArgmaxBytes*s.C, -1
 	}
 	for ow := 0; ow < j.outW; {
-		w0, w1, run := s.windowColumnRun(ow)
+		w0, w1, run := s.windowColumnsAndRunLength(ow)
 		k := (h0+s.PadH-oh*s.StrideH)*s.KW + w0 + s.PadW - ow*s.StrideW
 		pixel := (example*j.outH+oh)*j.outW + ow
 		*a = windows{

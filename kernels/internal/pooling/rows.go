@@ -31,13 +31,13 @@ func (s Shape) SupportsLazyMaxGradient() bool {
 }
 
 // A LazyMaxPoolGradient lazily computes the input gradient of max pooling from the
-// output gradient Gy and the argmax indices Arg. It is a strips.LazyProducer, so a
+// output gradient Gy and the argmax indices Argmax. It is a strips.LazyProducer, so a
 // convolution can read that gradient without storing it. Each requested strip
 // must consist of whole image rows.
 type LazyMaxPoolGradient struct {
 	Shape
-	Gy  tensor.Maps
-	Arg []uint8
+	Gy     tensor.Maps
+	Argmax []uint8
 }
 
 func (g *LazyMaxPoolGradient) ComputeStrip(th *threads.Thread, dst tensor.Maps, s strips.Strip) {
@@ -52,7 +52,7 @@ func (g *LazyMaxPoolGradient) ComputeStrip(th *threads.Thread, dst tensor.Maps, 
 			*a = windows{
 				x: dst.Address(done, 0), xColumnStride: pitch, xWindowRowSkipBytes: pitch * uintptr(g.W-g.KW), xWindowStride: pitch * uintptr(g.KW),
 				y: g.Gy.Address(pixel, s.FirstChannel), yPixelStride: uintptr(4 * g.Gy.Pitch),
-				argmax: unsafe.Pointer(&g.Arg[pixel*g.C+s.FirstChannel]), argmaxWindowStride: uintptr(g.C),
+				argmax: unsafe.Pointer(&g.Argmax[pixel*g.C+s.FirstChannel]), argmaxWindowStride: uintptr(g.C),
 				windowHeight: rows, windowWidth: g.KW, numWindows: outW, numChannels: s.NumChannels, firstArgmaxIndex: int32(kh * g.KW), argmaxIndexColumnStep: 1,
 			}
 			a.runLoop(MaxSpread, a.fastestVariant(MaxSpread, plain))

@@ -1,7 +1,7 @@
 // Package remap copies the pixels of feature maps to other positions, and sums their gradients back. It
 // serves padding, cropping, and the space-to-batch transform of dilated convolutions.
 //
-// Start with PixelMap, and its methods Gather and Scatter. The tests of the operations that use it cover
+// Start with PixelMap, and its methods Gather and ScatterSum. The tests of the operations that use it cover
 // it: go test ./kernels/... ./nn/...
 package remap
 
@@ -18,9 +18,9 @@ type CopyRun struct{ DstStart, SrcStart, Length int }
 // An Axis describes, for the rows or for the columns, how one or more copies of an image read their
 // source.
 type Axis struct {
-	SrcSize, DstSize int // length of the axis in the source image, and in each copy
-	SrcStride        int
-	RunsByCopy       [][]CopyRun // each copy's runs, ordered by DstStart; other positions are zero
+	SrcSize, DstSize  int // length of the axis in the source image, and in each copy
+	SrcStride         int
+	RunsByOutputImage [][]CopyRun // each copy's runs, ordered by DstStart; other positions are zero
 }
 
 // ClippedRun returns the run for a copy whose position 0 corresponds to the source position first. It
@@ -42,24 +42,26 @@ type PixelMap struct {
 	Rows, Columns Axis
 }
 
-// NumCopies returns how many remapped copies Gather makes of each example.
-func (m *PixelMap) NumCopies() int { return len(m.Rows.RunsByCopy) * len(m.Columns.RunsByCopy) }
+// OutputImagesPerExample returns how many remapped copies Gather makes of each example.
+func (m *PixelMap) OutputImagesPerExample() int {
+	return len(m.Rows.RunsByOutputImage) * len(m.Columns.RunsByOutputImage)
+}
 
-// FloatsPerExample returns the total size of the remapped copies of one example.
-func (m *PixelMap) FloatsPerExample() int {
-	return m.NumCopies() * m.Rows.DstSize * m.Columns.DstSize * m.Channels
+// OutputFloatsPerExample returns the total size of the remapped copies of one example.
+func (m *PixelMap) OutputFloatsPerExample() int {
+	return m.OutputImagesPerExample() * m.Rows.DstSize * m.Columns.DstSize * m.Channels
 }
 
 // Gather reads n examples from source, and writes their padded, cropped or subsampled copies to copies.
 func (m *PixelMap) Gather(p *threads.Pool, n int, source, copies tensor.Maps) {
-	j := remapJob{PixelMap: m, source: source, copies: copies, processRow: (*remapJob).gatherRow, totalRows: n * len(m.Rows.RunsByCopy) * m.Rows.DstSize}
+	j := remapJob{PixelMap: m, source: source, remappedImages: copies, processRow: (*remapJob).gatherRow, totalRows: n * len(m.Rows.RunsByOutputImage) * m.Rows.DstSize}
 	j.run(p)
 }
 
-// Scatter is the backward pass of Gather. It sets each pixel of source to the sum of that pixel's
+// ScatterSum is the backward pass of Gather. It sets each pixel of source to the sum of that pixel's
 // copies, in row-major order from +0. With add, it adds the sum to the pixel.
-func (m *PixelMap) Scatter(p *threads.Pool, n int, copies, source tensor.Maps, add bool) {
-	j := remapJob{PixelMap: m, source: source, copies: copies, processRow: (*remapJob).scatterRow, totalRows: n * m.Rows.SrcSize}
+func (m *PixelMap) ScatterSum(p *threads.Pool, n int, copies, source tensor.Maps, add bool) {
+	j := remapJob{PixelMap: m, source: source, remappedImages: copies, processRow: (*remapJob).scatterSumRow, totalRows: n * m.Rows.SrcSize}
 	if add {
 		p.Reserve(m.Columns.SrcSize * m.Channels)
 		j.processRow = (*remapJob).scatterAddRow
@@ -67,10 +69,10 @@ func (m *PixelMap) Scatter(p *threads.Pool, n int, copies, source tensor.Maps, a
 	j.run(p)
 }
 
-// A remapJob is the thread pool job of Gather and Scatter. Each task writes a range of image rows.
+// A remapJob is the thread pool job of Gather and ScatterSum. Each task writes a range of image rows.
 type remapJob struct {
 	*PixelMap
-	source, copies         tensor.Maps
+	source, remappedImages tensor.Maps
 	processRow             func(j *remapJob, th *threads.Thread, row int)
 	totalRows, rowsPerTask int
 }
@@ -91,21 +93,21 @@ func (j *remapJob) Do(th *threads.Thread, task int) {
 	}
 }
 
-// rowOfCopy returns one image row of an example's remapped copy. The copy combines copy a of the
+// remappedImageRow returns one image row of an example's remapped copy. The copy combines copy a of the
 // vertical axis with copy b of the horizontal axis.
-func (j *remapJob) rowOfCopy(example, a, b, row int) tensor.Maps {
-	return j.copies.FromPixel(((example*j.NumCopies()+a*len(j.Columns.RunsByCopy)+b)*j.Rows.DstSize + row) * j.Columns.DstSize)
+func (j *remapJob) remappedImageRow(example, a, b, row int) tensor.Maps {
+	return j.remappedImages.FromPixel(((example*j.OutputImagesPerExample()+a*len(j.Columns.RunsByOutputImage)+b)*j.Rows.DstSize + row) * j.Columns.DstSize)
 }
 
-// sourcePixels returns a strided view of the pixels that the run r reads from a row of the source image.
-func (j *remapJob) sourcePixels(r CopyRun, row tensor.Maps) tensor.Maps {
+// sourcePixelsOfRun returns a strided view of the pixels that the run r reads from a row of the source image.
+func (j *remapJob) sourcePixelsOfRun(r CopyRun, row tensor.Maps) tensor.Maps {
 	return tensor.Maps{V: row.FromPixel(r.SrcStart).V, Pitch: row.Pitch * j.Columns.SrcStride}
 }
 
 // sourcePosition returns the source position from which a position of the copy with the given index is
 // read. It returns false if that position is zero padding.
 func (a *Axis) sourcePosition(index, position int) (int, bool) {
-	for _, r := range a.RunsByCopy[index] {
+	for _, r := range a.RunsByOutputImage[index] {
 		if position >= r.DstStart && position < r.DstStart+r.Length {
 			return r.SrcStart + (position-r.DstStart)*a.SrcStride, true
 		}
@@ -119,55 +121,55 @@ func (a *Axis) sourcePosition(index, position int) (int, bool) {
 // over all examples.
 func (j *remapJob) gatherRow(th *threads.Thread, i int) {
 	image, row := i/j.Rows.DstSize, i%j.Rows.DstSize
-	example, a := image/len(j.Rows.RunsByCopy), image%len(j.Rows.RunsByCopy)
+	example, a := image/len(j.Rows.RunsByOutputImage), image%len(j.Rows.RunsByOutputImage)
 	sourceRow, inside := j.Rows.sourcePosition(a, row)
 	from := j.source.FromPixel((example*j.Rows.SrcSize + sourceRow) * j.Columns.SrcSize)
-	for b, runs := range j.Columns.RunsByCopy {
+	for b, runs := range j.Columns.RunsByOutputImage {
 		if !inside {
 			runs = nil
 		}
-		to, done := j.rowOfCopy(example, a, b, row), 0
+		to, done := j.remappedImageRow(example, a, b, row), 0
 		for _, r := range runs {
 			to.ClearPixels(done, r.DstStart, j.Channels)
-			elementwise.CopyMapsOnThread(th, r.Length, j.Channels, j.sourcePixels(r, from), to.FromPixel(r.DstStart))
+			elementwise.CopyMapsOnThread(th, r.Length, j.Channels, j.sourcePixelsOfRun(r, from), to.FromPixel(r.DstStart))
 			done = r.DstStart + r.Length
 		}
 		to.ClearPixels(done, j.Columns.DstSize, j.Channels)
 	}
 }
 
-func (j *remapJob) scatterRow(th *threads.Thread, i int) {
-	j.sumCopiesOfRow(th, i, j.source.FromPixel(i*j.Columns.SrcSize))
+func (j *remapJob) scatterSumRow(th *threads.Thread, i int) {
+	j.sumGradientsOfSourceRow(th, i, j.source.FromPixel(i*j.Columns.SrcSize))
 }
 
 func (j *remapJob) scatterAddRow(th *threads.Thread, i int) {
 	width := j.Columns.SrcSize
 	sums := tensor.Maps{V: th.Space(width * j.Channels), Pitch: j.Channels}
-	j.sumCopiesOfRow(th, i, sums)
+	j.sumGradientsOfSourceRow(th, i, sums)
 	elementwise.AddMapsOnThread(th, width, j.Channels, sums, j.source.FromPixel(i*width))
 }
 
-// sumCopiesOfRow sets sums to the gradient of source row i: for each pixel, the sum of all its copies. i
+// sumGradientsOfSourceRow sets sums to the gradient of source row i: for each pixel, the sum of all its copies. i
 // counts the rows of all examples.
-func (j *remapJob) sumCopiesOfRow(th *threads.Thread, i int, sums tensor.Maps) {
+func (j *remapJob) sumGradientsOfSourceRow(th *threads.Thread, i int, sums tensor.Maps) {
 	example, row, step := i/j.Rows.SrcSize, i%j.Rows.SrcSize, j.Rows.SrcStride
 	sums.ClearPixels(0, j.Columns.SrcSize, j.Channels)
-	for a, runs := range j.Rows.RunsByCopy {
+	for a, runs := range j.Rows.RunsByOutputImage {
 		for _, r := range runs {
 			if offset := row - r.SrcStart; offset >= 0 && offset < r.Length*step && offset%step == 0 {
-				j.addRow(th, example, a, r.DstStart+offset/step, sums)
+				j.addRemappedRowToSourceSums(th, example, a, r.DstStart+offset/step, sums)
 			}
 		}
 	}
 }
 
-// addRow adds one row of each horizontal copy of the image to sums, at the pixels' source positions. a
+// addRemappedRowToSourceSums adds one row of each horizontal copy of the image to sums, at the pixels' source positions. a
 // is the index of the vertical copy.
-func (j *remapJob) addRow(th *threads.Thread, example, a, row int, sums tensor.Maps) {
-	for b, runs := range j.Columns.RunsByCopy {
-		from := j.rowOfCopy(example, a, b, row)
+func (j *remapJob) addRemappedRowToSourceSums(th *threads.Thread, example, a, row int, sums tensor.Maps) {
+	for b, runs := range j.Columns.RunsByOutputImage {
+		from := j.remappedImageRow(example, a, b, row)
 		for _, r := range runs {
-			elementwise.AddMapsOnThread(th, r.Length, j.Channels, from.FromPixel(r.DstStart), j.sourcePixels(r, sums))
+			elementwise.AddMapsOnThread(th, r.Length, j.Channels, from.FromPixel(r.DstStart), j.sourcePixelsOfRun(r, sums))
 		}
 	}
 }

@@ -45,17 +45,17 @@ func IsLoadBalanced(tasks, threads int) bool {
 	return 4*EvenPartition(tasks, threads).NumParts*threads <= 5*tasks
 }
 
-// A Tiling divides a range into tiles of the same lengths as a Partition's parts, but puts the longer
+// A LongTilesFirstTiling divides a range into tiles of the same lengths as a Partition's parts, but puts the longer
 // tiles first. So it can locate a tile without an integer division, which would delay a micro-kernel.
-type Tiling struct{ NumTiles, shortLength, NumLongTiles int }
+type LongTilesFirstTiling struct{ NumTiles, shortLength, NumLongTiles int }
 
-func NewTiling(n, maxTileLength int) Tiling {
+func NewLongTilesFirstTiling(n, maxTileLength int) LongTilesFirstTiling {
 	parts := EvenPartition(n, maxTileLength).NumParts
-	return Tiling{parts, n / parts, n % parts}
+	return LongTilesFirstTiling{parts, n / parts, n % parts}
 }
 
 // Tile returns the index of the first item of tile i, and the tile's length.
-func (t Tiling) Tile(i int) (start, length int) {
+func (t LongTilesFirstTiling) Tile(i int) (start, length int) {
 	if i < t.NumLongTiles {
 		return i * (t.shortLength + 1), t.shortLength + 1
 	}
@@ -63,10 +63,10 @@ func (t Tiling) Tile(i int) (start, length int) {
 }
 
 // TotalLength returns the total length of all tiles.
-func (t Tiling) TotalLength() int { return t.NumTiles*t.shortLength + t.NumLongTiles }
+func (t LongTilesFirstTiling) TotalLength() int { return t.NumTiles*t.shortLength + t.NumLongTiles }
 
-// NumSameLengthTiles returns how many consecutive tiles, beginning with tile i, have the same length as tile i.
-func (t Tiling) NumSameLengthTiles(i int) int {
+// NumSameLengthTilesFrom returns how many consecutive tiles, beginning with tile i, have the same length as tile i.
+func (t LongTilesFirstTiling) NumSameLengthTilesFrom(i int) int {
 	if i < t.NumLongTiles {
 		return t.NumLongTiles - i
 	}

@@ -14,70 +14,70 @@ import (
 // changes the results' bits.
 const MaxKBlockSize = 256
 
-// A KBlock is one K block of a convolution's sum over its kernel. It covers
+// A ConvKBlock is one K block of a convolution's sum over its kernel. It covers
 // NumKernelRows kernel rows, beginning with FirstKernelRow. In each of these
 // rows, it covers ProductsPerRow products, beginning with product
 // FirstProductInRow.
-type KBlock struct{ FirstKernelRow, NumKernelRows, FirstProductInRow, ProductsPerRow int }
+type ConvKBlock struct{ FirstKernelRow, NumKernelRows, FirstProductInRow, ProductsPerRow int }
 
 // ConvKBlocks cuts a convolution's sum into K blocks. The sum is over kernelRows
 // rows of the kernel, with productsPerRow products each.
-func ConvKBlocks(kernelRows, productsPerRow int) (blocks []KBlock) {
+func ConvKBlocks(kernelRows, productsPerRow int) (blocks []ConvKBlock) {
 	if productsPerRow <= MaxKBlockSize {
 		rows := EvenPartition(kernelRows, MaxKBlockSize/productsPerRow)
 		for i := range rows.NumParts {
-			blocks = append(blocks, KBlock{rows.PartStart(i), rows.PartStart(i+1) - rows.PartStart(i), 0, productsPerRow})
+			blocks = append(blocks, ConvKBlock{rows.PartStart(i), rows.PartStart(i+1) - rows.PartStart(i), 0, productsPerRow})
 		}
 		return blocks
 	}
 	parts := EvenPartition(productsPerRow, MaxKBlockSize)
 	for row := range kernelRows {
 		for i := range parts.NumParts {
-			blocks = append(blocks, KBlock{row, 1, parts.PartStart(i), parts.PartStart(i+1) - parts.PartStart(i)})
+			blocks = append(blocks, ConvKBlock{row, 1, parts.PartStart(i), parts.PartStart(i+1) - parts.PartStart(i)})
 		}
 	}
 	return blocks
 }
 
-// A PixelKBlock is one K block of a weight gradient's sum over the output
+// A WeightGradKBlock is one K block of a weight gradient's sum over the output
 // pixels. It covers NumImageRows image rows of PixelsPerRow pixels each. The
 // index FirstPixel counts the pixels of all examples.
-type PixelKBlock struct{ FirstPixel, NumImageRows, PixelsPerRow int }
+type WeightGradKBlock struct{ FirstPixel, NumImageRows, PixelsPerRow int }
 
 // NumPixels returns the number of output pixels in the K block.
-func (b PixelKBlock) NumPixels() int { return b.NumImageRows * b.PixelsPerRow }
+func (b WeightGradKBlock) NumPixels() int { return b.NumImageRows * b.PixelsPerRow }
 
-// A PixelKBlockLayout describes how a weight gradient's sum over a micro-batch's output pixels is cut into K
+// A WeightGradKBlockLayout describes how a weight gradient's sum over a micro-batch's output pixels is cut into K
 // blocks.
-type PixelKBlockLayout struct {
-	ExamplesPerKBlock int       // examples per K block; 0 if one example needs several blocks
-	RowPartition      Partition // divides an example's image rows among K blocks
-	ColumnPartition   Partition // divides one image row among K blocks, if the row is too long for one
+type WeightGradKBlockLayout struct {
+	ExamplesPerKBlock    int       // examples per K block; 0 if one example needs several blocks
+	ImageRowsByKBlock    Partition // divides an example's image rows among K blocks
+	ImageColumnsByKBlock Partition // divides one image row among K blocks, if the row is too long for one
 }
 
-func NewPixelKBlockLayout(s tensor.Conv) PixelKBlockLayout {
-	return PixelKBlockLayout{
-		ExamplesPerKBlock: MaxKBlockSize / (s.OutH() * s.OutW()),
-		RowPartition:      EvenPartition(s.OutH(), max(1, MaxKBlockSize/s.OutW())),
-		ColumnPartition:   EvenPartition(s.OutW(), MaxKBlockSize),
+func NewWeightGradKBlockLayout(s tensor.Conv) WeightGradKBlockLayout {
+	return WeightGradKBlockLayout{
+		ExamplesPerKBlock:    MaxKBlockSize / (s.OutH() * s.OutW()),
+		ImageRowsByKBlock:    EvenPartition(s.OutH(), max(1, MaxKBlockSize/s.OutW())),
+		ImageColumnsByKBlock: EvenPartition(s.OutW(), MaxKBlockSize),
 	}
 }
 
 // KBlockAt returns the weight gradient's K block that begins at the output pixel
 // firstPixel. microBatchEnd is the first pixel of the next micro-batch.
-func (l PixelKBlockLayout) KBlockAt(firstPixel, microBatchEnd int) PixelKBlock {
-	area := l.RowPartition.NumItems * l.ColumnPartition.NumItems
+func (l WeightGradKBlockLayout) KBlockAt(firstPixel, microBatchEnd int) WeightGradKBlock {
+	area := l.ImageRowsByKBlock.NumItems * l.ImageColumnsByKBlock.NumItems
 	if l.ExamplesPerKBlock > 0 {
 		n := min(microBatchEnd-firstPixel, l.ExamplesPerKBlock*area)
-		return PixelKBlock{firstPixel, n / l.ColumnPartition.NumItems, l.ColumnPartition.NumItems}
+		return WeightGradKBlock{firstPixel, n / l.ImageColumnsByKBlock.NumItems, l.ImageColumnsByKBlock.NumItems}
 	}
-	line, column := firstPixel%area/l.ColumnPartition.NumItems, firstPixel%l.ColumnPartition.NumItems
-	if l.ColumnPartition.NumParts > 1 {
-		i := l.ColumnPartition.partStartingAt(column)
-		return PixelKBlock{firstPixel, 1, l.ColumnPartition.PartStart(i+1) - column}
+	line, column := firstPixel%area/l.ImageColumnsByKBlock.NumItems, firstPixel%l.ImageColumnsByKBlock.NumItems
+	if l.ImageColumnsByKBlock.NumParts > 1 {
+		i := l.ImageColumnsByKBlock.partStartingAt(column)
+		return WeightGradKBlock{firstPixel, 1, l.ImageColumnsByKBlock.PartStart(i+1) - column}
 	}
-	i := l.RowPartition.partStartingAt(line)
-	return PixelKBlock{firstPixel, l.RowPartition.PartStart(i+1) - line, l.ColumnPartition.NumItems}
+	i := l.ImageRowsByKBlock.partStartingAt(line)
+	return WeightGradKBlock{firstPixel, l.ImageRowsByKBlock.PartStart(i+1) - line, l.ImageColumnsByKBlock.NumItems}
 }
 
 // TreeSumStackStep says how to add the sum of one micro-batch with a stack, so that the
@@ -103,24 +103,24 @@ func TreeSumStackStep(cuts []int, microBatch int) (depth, additions int) {
 // A TreeSumKBlock is one K block of a sum over the pixels of all micro-batches, with its position in the fixed
 // summation tree.
 type TreeSumKBlock struct {
-	PixelKBlock
+	WeightGradKBlock
 	StartsMicroBatch bool // true for the first K block of a micro-batch
 	// TreeStackDepth is the position of the micro-batch's sum on the stack of the
-	// summation tree. TreeAdditions is the number of stack entries to merge
+	// summation tree. NumStackMergesAfter is the number of stack entries to merge
 	// after this K block, which is 0 unless it ends a micro-batch.
-	TreeStackDepth, TreeAdditions int
+	TreeStackDepth, NumStackMergesAfter int
 }
 
 // ListKBlocks returns the K blocks of all micro-batches in summation order, and reuses the memory of dst.
-func (l PixelKBlockLayout) ListKBlocks(dst []TreeSumKBlock, cuts []int) []TreeSumKBlock {
+func (l WeightGradKBlockLayout) ListKBlocks(dst []TreeSumKBlock, cuts []int) []TreeSumKBlock {
 	dst = dst[:0]
-	area := l.RowPartition.NumItems * l.ColumnPartition.NumItems
+	area := l.ImageRowsByKBlock.NumItems * l.ImageColumnsByKBlock.NumItems
 	for m, high := range cuts[1:] {
 		depth, additions := TreeSumStackStep(cuts, m)
 		for p := cuts[m] * area; p < high*area; {
-			s := TreeSumKBlock{PixelKBlock: l.KBlockAt(p, high*area), StartsMicroBatch: p == cuts[m]*area, TreeStackDepth: depth}
+			s := TreeSumKBlock{WeightGradKBlock: l.KBlockAt(p, high*area), StartsMicroBatch: p == cuts[m]*area, TreeStackDepth: depth}
 			if p += s.NumPixels(); p == high*area {
-				s.TreeAdditions = additions
+				s.NumStackMergesAfter = additions
 			}
 			dst = append(dst, s)
 		}
@@ -137,7 +137,7 @@ func (s *TreeSumKBlock) AddToTreeStack(th *threads.Thread, sum []float32, stack 
 	} else {
 		elementwise.AddTo(th, stack(s.TreeStackDepth), sum)
 	}
-	for i := range s.TreeAdditions {
+	for i := range s.NumStackMergesAfter {
 		elementwise.AddTo(th, stack(s.TreeStackDepth-i-1), stack(s.TreeStackDepth-i))
 	}
 }

@@ -24,10 +24,10 @@ type LineFetch struct {
 // be prefetched.
 type lineRun struct{ startAddress, endAddress uintptr }
 
-var prefetchByThread = threads.NewLocal[LineFetch]()
+var prefetchQueueByThread = threads.NewLocal[LineFetch]()
 
 // ThreadPrefetchQueue returns the thread's software prefetch queue.
-func ThreadPrefetchQueue(th *threads.Thread) *LineFetch { return prefetchByThread.Of(th) }
+func ThreadPrefetchQueue(th *threads.Thread) *LineFetch { return prefetchQueueByThread.Of(th) }
 
 // Clear empties the prefetch queue.
 func (f *LineFetch) Clear() { f.nextAddress, f.endAddress, f.waitingRunsTopOffset = 0, 0, 0 }

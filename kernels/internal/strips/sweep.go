@@ -6,7 +6,7 @@ import (
 	"convoy/internal/numeric/threads"
 )
 
-// A Sweep is an inner loop of a LazyProducer or a Listener, with its arguments
+// A Sweep is an inner loop of a LazyProducer or a ConvOutputListener, with its arguments
 // for a range of pixels. Each call of Loop processes 16 channels of these
 // pixels, and moves them between the feature maps and a local buffer that holds
 // only these 16 channels. So a convolution can pass 16 channels through all its
@@ -28,7 +28,7 @@ type Sweep struct {
 	PrefetchQueue                                 *LineFetch
 }
 
-// A FusedLoopProvider is a LazyProducer or a Listener that can provide its inner loops as
+// A FusedLoopProvider is a LazyProducer or a ConvOutputListener that can provide its inner loops as
 // values of type Sweep, for a convolution to call from its own loops.
 type FusedLoopProvider interface {
 	// SupportsFusedLoops reports whether the layout of the feature maps and the
@@ -37,14 +37,14 @@ type FusedLoopProvider interface {
 	SupportsFusedLoops() bool
 	// AppendFusedLoops appends to list the fused layer's inner loops that cover the given
 	// range of pixels, and returns the list. The loops of a LazyProducer write
-	// to the buffer local. The loops of a Listener read local, and write the
+	// to the buffer local. The loops of a ConvOutputListener read local, and write the
 	// sink's maps with non-temporal stores, which avoids loading their old
 	// contents. After the loops have run for all channels, the convolution
 	// reports the strip as usual.
 	AppendFusedLoops(th *threads.Thread, list []Sweep, local []float32, firstPixel, pixels int) []Sweep
 }
 
-// AsFusedLoopProvider returns v, which is a LazyProducer, a Listener or nil, as a
+// AsFusedLoopProvider returns v, which is a LazyProducer, a ConvOutputListener or nil, as a
 // FusedLoopProvider. It returns nil if a convolution cannot call v's inner
 // loops directly.
 func AsFusedLoopProvider(v any) FusedLoopProvider {

@@ -89,22 +89,22 @@ func CheckedBatchSize(op string, cuts []int) int {
 	return cuts[m]
 }
 
-// A StridePhase describes one phase of a strided convolution's backward-data pass along one axis. A phase is
+// A BackwardDataStridePhase describes one phase of a strided convolution's backward-data pass along one axis. A phase is
 // the input positions that are congruent modulo the stride. The same kernel taps reach all of them, so
 // their gradient is a convolution of stride 1 over the output gradient.
-type StridePhase struct {
+type BackwardDataStridePhase struct {
 	FirstInputPosition, NumInputPositions int // the first input position of the phase, and the number of its positions, a stride apart
 	FirstOutputPosition                   int // the first output position that contributes to the phase's first input position
 	NumTaps, LastTap                      int // the number of kernel taps that reach the phase, and the index of the last one
 }
 
-// StridePhases splits one axis of a strided convolution's input into phases, one for each remainder modulo
+// BackwardDataStridePhases splits one axis of a strided convolution's input into phases, one for each remainder modulo
 // the stride. It omits the phases that have no input position or no kernel tap.
-func StridePhases(size, kernel, stride, pad int) (phases []StridePhase) {
+func BackwardDataStridePhases(size, kernel, stride, pad int) (phases []BackwardDataStridePhase) {
 	for a := range min(stride, kernel) {
 		q := (pad - a + stride - 1) / stride
 		if to, taps := q*stride+a-pad, (kernel-1-a)/stride+1; to < size {
-			phases = append(phases, StridePhase{FirstInputPosition: to, NumInputPositions: (size-1-to)/stride + 1, FirstOutputPosition: q - (taps - 1), NumTaps: taps, LastTap: a + (taps-1)*stride})
+			phases = append(phases, BackwardDataStridePhase{FirstInputPosition: to, NumInputPositions: (size-1-to)/stride + 1, FirstOutputPosition: q - (taps - 1), NumTaps: taps, LastTap: a + (taps-1)*stride})
 		}
 	}
 	return phases

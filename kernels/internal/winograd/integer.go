@@ -17,77 +17,79 @@ import (
 // all channels of one tile, or all weights of one output channel. In
 // backward-weights, a vector is one channel over the tiles of one K block.
 
-// minQuantisedTiles is the fewest Winograd tiles per example at which the
+// minTilesToQuantiseWeightGrad is the fewest Winograd tiles per example at which the
 // weight gradient is computed in 16-bit integers. A micro-batch can be a single
 // example, and sums over fewer tiles are too short to repay their quantisation.
-const minQuantisedTiles = 9
+const minTilesToQuantiseWeightGrad = 9
 
-// packedFloatsPerOutput returns the size of one output channel's packed weights
+// packedFloatsPerOutChannel returns the size of one output channel's packed weights
 // at one Winograd point, in float32 words. Quantised weights take about half as
 // many words, plus one for their scale.
-func (cp *convolutionPass) packedFloatsPerOutput() int {
-	if cp.Gemm.IsInt16 {
-		return integer.QuantisedVectorFloats(cp.inChannels)
+func (cp *convolutionPass) packedFloatsPerOutChannel() int {
+	if cp.GEMMKernels.IsInt16 {
+		return integer.QuantisedVectorSizeInFloats(cp.inChannels)
 	}
 	return cp.inChannels
 }
 
-// A quantiseWeightsJob applies Winograd's filter transform to the weights, and
+// A transformAndQuantiseWeightsJob applies Winograd's filter transform to the weights, and
 // quantises them to 16-bit integers. Each task handles one GEMM panel.
-type quantiseWeightsJob convolutionPass
+type transformAndQuantiseWeightsJob convolutionPass
 
-func (j *quantiseWeightsJob) Do(th *threads.Thread, task int) {
+func (j *transformAndQuantiseWeightsJob) Do(th *threads.Thread, task int) {
 	cp := (*convolutionPass)(j)
-	o, size := task*cp.Gemm.TileWidth, cp.unquantisedPanelFloats()
-	planes, width := th.Space(cp.quantiseScratchFloats())[transformScratchFloats+cp.packScratchFloats():], cp.panelWidth(o)
+	o, size := task*cp.GEMMKernels.TileWidth, cp.unquantisedPanelFloats()
+	planes, width := th.Space(cp.quantiseScratchFloats())[columnPassScratchFloats+cp.packScratchFloats():], cp.panelWidth(o)
 	cp.transformWeightPanel(th, o, 0, cp.inChannels, planes, size)
 	for point := range pointsPerTile {
-		integer.QuantiseColumns(th, tensor.Maps{V: cp.weightPanel(point, o), Pitch: width}, integer.NewSingleRunMatrix(unsafe.Pointer(&planes[point*size]), width, width, cp.inChannels))
+		integer.QuantiseColumns(th, tensor.Maps{V: cp.weightPanel(point, o), Pitch: width}, integer.NewSingleRunVectors(unsafe.Pointer(&planes[point*size]), width, width, cp.inChannels))
 	}
 }
 
 // unquantisedPanelFloats returns the size of one panel of transformed float32
 // weights at one Winograd point, before they are quantised.
-func (cp *convolutionPass) unquantisedPanelFloats() int { return cp.inChannels*cp.Gemm.TileWidth + 16 }
+func (cp *convolutionPass) unquantisedPanelFloats() int {
+	return cp.inChannels*cp.GEMMKernels.TileWidth + 16
+}
 
 func (cp *convolutionPass) quantiseScratchFloats() int {
-	return transformScratchFloats + cp.packScratchFloats() + pointsPerTile*cp.unquantisedPanelFloats()
+	return columnPassScratchFloats + cp.packScratchFloats() + pointsPerTile*cp.unquantisedPanelFloats()
 }
 
 // quantisedInputFloats returns the size of the buffer for a tile block's
 // quantised inputs at one Winograd point. It is 0 if the pass computes in
 // float32.
 func (cp *convolutionPass) quantisedInputFloats() int {
-	if !cp.Gemm.IsInt16 {
+	if !cp.GEMMKernels.IsInt16 {
 		return 0
 	}
-	return tensor.RoundUp16(cp.tileBlocks.MaxPartLength() * integer.QuantisedRowStride(cp.inChannels))
+	return tensor.RoundUp16(cp.tileBlockPartition.MaxPartLength() * integer.QuantisedRowStride(cp.inChannels))
 }
 
 // quantiseInputs converts the block's transformed inputs at one Winograd point
 // to 16-bit integers. It omits the edge tiles that do not need that point.
 func (cp *convolutionPass) quantiseInputs(th *threads.Thread, b *tileBlock, point int) {
-	if first, tiles := b.iterator.rowsNeedingPoint(point); tiles > 0 {
-		integer.QuantiseRows(th, b.quantisedInputs, integer.NewSingleRunMatrix(b.transformedInputs.address(point, first, 0), tiles, b.transformedInputs.tileStride, cp.inChannels))
+	if first, tiles := b.iterator.gemmRowsNeedingPoint(point); tiles > 0 {
+		integer.QuantiseRows(th, b.quantisedInputs, integer.NewSingleRunVectors(b.transformedInputs.address(point, first, 0), tiles, b.transformedInputs.tileStride, cp.inChannels))
 	}
 }
 
 // quantiseTiles converts the transformed tiles m to 16-bit integers in place,
 // at all 36 points. m holds the tiles of the given K blocks. quantiseTiles does
 // nothing if the weight gradient is computed in float32.
-func (g *weightGradient) quantiseTiles(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock) {
-	for point := 0; g.gemm.IsInt16 && point < pointsPerTile; point++ {
+func (g *weightGradientPass) quantiseTiles(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock) {
+	for point := 0; g.gemmKernels.IsInt16 && point < pointsPerTile; point++ {
 		g.quantiseTilesAtPoint(th, m, kBlocks, point)
 	}
 }
 
-func (g *weightGradient) quantiseTilesAtPoint(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock, point int) {
+func (g *weightGradientPass) quantiseTilesAtPoint(th *threads.Thread, m *transformedTiles, kBlocks []tileKBlock, point int) {
 	for c := 0; c < m.paddedChannels; c += m.channelsPerBlock {
 		b := m.channelBlock(c)
 		for _, kb := range kBlocks {
 			dst := tensor.Maps{V: b.data[point*b.pointStride+(kb.firstTile-kBlocks[0].firstTile)*b.tileStride:], Pitch: b.tileStride}
-			if runs, run, period := g.neededTileRuns(point, kb.numTiles); run > 0 {
-				integer.QuantiseColumns(th, dst, integer.SourceMatrix{Data: dst.Address(0, 0), NumVectors: m.channelBlockWidth(c), RowStride: b.tileStride, RunsPerVector: runs, RunStride: period * b.tileStride, RunLength: run})
+			if runs, run, period := g.tileRunsNeedingPoint(point, kb.numTiles); run > 0 {
+				integer.QuantiseColumns(th, dst, integer.VectorsToQuantise{Data: dst.Address(0, 0), NumVectors: m.channelBlockWidth(c), RowStride: b.tileStride, RunsPerVector: runs, RunStride: period * b.tileStride, RunLength: run})
 			}
 		}
 	}
@@ -96,10 +98,10 @@ func (g *weightGradient) quantiseTilesAtPoint(th *threads.Thread, m *transformed
 // A quantiseTileGroupJob converts the shared transformed tiles of x and gy in the
 // current tileGroup to 16-bit integers. Each task handles one of the 36
 // Winograd points.
-type quantiseTileGroupJob weightGradient
+type quantiseTileGroupJob weightGradientPass
 
 func (j *quantiseTileGroupJob) Do(th *threads.Thread, point int) {
-	g, tg := (*weightGradient)(j), &j.currentGroup
+	g, tg := (*weightGradientPass)(j), &j.currentTileGroup
 	g.quantiseTilesAtPoint(th, &tg.xTiles, tg.kBlocks, point)
 	g.quantiseTilesAtPoint(th, &tg.gyTiles, tg.kBlocks, point)
 }

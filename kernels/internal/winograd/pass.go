@@ -14,14 +14,14 @@ import (
 // convolution. It holds the packed weights and the state of the current call,
 // so only one goroutine may call it at a time.
 type convolutionPass struct {
-	Gemm *gemm.Kernels
+	GEMMKernels *gemm.Kernels
 	// kernelSize is the height and width of the convolution's kernel: 3 or 5.
 	kernelSize int
 	// inChannels and outChannels are the numbers of channels that the pass
 	// reads and writes. Backward-data exchanges those of the layer.
 	inChannels, outChannels int
 	in, out                 imagePatches
-	grid                    tileGrid
+	outputTileGrid          tileGrid
 
 	// inChannelWeightStride and outChannelWeightStride locate the unpacked
 	// weights, in floats. The weight of tap (i, j) from input channel k to
@@ -53,9 +53,9 @@ type convolutionPass struct {
 	// the tasks that pack the panel.
 	packChannelPartition split.Partition
 	tensor.Epilogue
-	// tileBlocks divides the Winograd tiles of all examples into cache-sized
+	// tileBlockPartition divides the Winograd tiles of all examples into cache-sized
 	// blocks.
-	tileBlocks split.Partition
+	tileBlockPartition split.Partition
 	// blockTaskPartition divides the blocks of Winograd tiles among tasks.
 	blockTaskPartition split.Partition
 	// panelTaskPartition divides the weight panels, and so the output channels,
@@ -76,19 +76,19 @@ const (
 	targetTileBlockFloats = 36 << 10
 )
 
-func (cp *convolutionPass) planLayout(quantised bool) {
-	cp.Gemm = chooseGEMMKernels(quantised, gemm.TileHeightCommonMultiple, cp.outChannels)
-	cp.grid = newTileGrid(cp.out.imageH, cp.out.imageW, 7-cp.kernelSize)
-	cp.out.grid, cp.out.patchSize = cp.grid, cp.grid.tileSize
-	cp.in.grid, cp.in.patchSize, cp.in.transformKind = cp.grid, 6, Inputs6
-	cp.weightFloatsPerPoint = cp.packedFloatsPerOutput()*tensor.RoundUp16(cp.outChannels) + 16
+func (cp *convolutionPass) chooseKernelsAndTiling(quantised bool) {
+	cp.GEMMKernels = chooseGEMMKernels(quantised, gemm.TileHeightCommonMultiple, cp.outChannels)
+	cp.outputTileGrid = newTileGrid(cp.out.imageH, cp.out.imageW, 7-cp.kernelSize)
+	cp.out.grid, cp.out.patchSize = cp.outputTileGrid, cp.outputTileGrid.tileSize
+	cp.in.grid, cp.in.patchSize, cp.in.transformKind = cp.outputTileGrid, 6, Inputs6
+	cp.weightFloatsPerPoint = cp.packedFloatsPerOutChannel()*tensor.RoundUp16(cp.outChannels) + 16
 	cp.MaxTilesPerBlock = max(36, targetTileBlockFloats/(pointsPerTile*tensor.RoundUp16(max(cp.inChannels, cp.outChannels))))
 	if !cp.weightsFitL3() {
 		cp.MaxTilesPerBlock = (cp.weightFloatsPerPoint + cp.weightFloatsPerPoint/4) / (cp.inChannels + cp.outChannels + 32)
 	}
 	// Each image is a single Winograd tile, so even a whole batch has few
 	// tiles.
-	if cp.grid.tilesPerImage() == 1 {
+	if cp.outputTileGrid.tilesPerImage() == 1 {
 		cp.optimiseForSmallBatches()
 	}
 }
@@ -103,20 +103,20 @@ func (cp *convolutionPass) weightsFitL2() bool {
 	return pointsPerTile*cp.weightFloatsPerPoint <= gemm.L2OperandBudgetFloats/2
 }
 
-// uses16x16Kernel reports whether the GEMMs use rowMajorGEMM16x16, the special
+// uses16x16MicroKernel reports whether the GEMMs use rowMajorGEMM16x16, the special
 // micro-kernel for 16 input channels and at most 16 output channels.
-func (cp *convolutionPass) uses16x16Kernel() bool {
+func (cp *convolutionPass) uses16x16MicroKernel() bool {
 	return cp.inChannels == 16 && cp.outChannels <= 16 && loops.Active().rowMajorGEMM16x16 != nil
 }
 
 func (cp *convolutionPass) numPanels() int {
-	return (cp.outChannels + cp.Gemm.TileWidth - 1) / cp.Gemm.TileWidth
+	return (cp.outChannels + cp.GEMMKernels.TileWidth - 1) / cp.GEMMKernels.TileWidth
 }
 
 // panelWidth returns the number of columns, a multiple of 16, of the weight
-// panel that begins at the output channel firstOutput.
-func (cp *convolutionPass) panelWidth(firstOutput int) int {
-	return min(cp.Gemm.TileWidth, tensor.RoundUp16(cp.outChannels-firstOutput))
+// panel that begins at the output channel firstOutChannel.
+func (cp *convolutionPass) panelWidth(firstOutChannel int) int {
+	return min(cp.GEMMKernels.TileWidth, tensor.RoundUp16(cp.outChannels-firstOutChannel))
 }
 
 // scratchLayout returns the shapes, without memory, of a tile block's
@@ -126,13 +126,13 @@ func (cp *convolutionPass) panelWidth(firstOutput int) int {
 // cache.
 func (cp *convolutionPass) scratchLayout() (inputs, products transformedTiles, inputsOffset int) {
 	layout := func(channels int) transformedTiles {
-		p := transformedTiles{numTiles: cp.tileBlocks.MaxPartLength(), paddedChannels: channels, channelsPerBlock: channels}
+		p := transformedTiles{numTiles: cp.tileBlockPartition.MaxPartLength(), paddedChannels: channels, channelsPerBlock: channels}
 		if channels%128 == 0 {
 			p.rowPaddingFloats = 16
 		}
 		return p
 	}
-	outputs := min(cp.Gemm.TileWidth*cp.panelTaskPartition.MaxPartLength(), tensor.RoundUp16(cp.outChannels))
+	outputs := min(cp.GEMMKernels.TileWidth*cp.panelTaskPartition.MaxPartLength(), tensor.RoundUp16(cp.outChannels))
 	inputs, products = layout(tensor.RoundUp16(cp.inChannels)), layout(outputs)
 	return inputs, products, max(products.pointMatrixFloats(products.channelsPerBlock), products.sizeInFloats()-inputs.sizeInFloats()+inputs.pointMatrixFloats(inputs.channelsPerBlock))
 }
@@ -141,7 +141,7 @@ func (cp *convolutionPass) scratchLayout() (inputs, products transformedTiles, i
 // current call needs.
 func (cp *convolutionPass) scratchFloats() int {
 	v, _, offset := cp.scratchLayout()
-	return tileScratchFloats + offset + v.sizeInFloats() + cp.quantisedInputFloats()
+	return tileTransformScratchFloats + offset + v.sizeInFloats() + cp.quantisedInputFloats()
 }
 
 func (cp *convolutionPass) packedWeightBytes() int {
@@ -159,13 +159,13 @@ func (cp *convolutionPass) run(p *threads.Pool, examples int, x tensor.Maps, e t
 		return
 	}
 	cp.in.maps, cp.out.maps, cp.Epilogue = x, y, e
-	cp.partitionWork(examples*cp.grid.tilesPerImage(), p.Threads())
+	cp.partitionWork(examples*cp.outputTileGrid.tilesPerImage(), p.Threads())
 	if cp.TransformsWeightsOnTheFly {
-		p.Reserve(cp.onTheFlyTransformScratchFloats())
-		p.Run(cp.tileBlocks.NumParts*cp.panelTaskPartition.NumParts, (*onTheFlyWeightsConvJob)(cp))
+		p.Reserve(cp.onTheFlyWeightsScratchFloats())
+		p.Run(cp.tileBlockPartition.NumParts*cp.panelTaskPartition.NumParts, (*onTheFlyWeightsConvJob)(cp))
 	} else {
 		p.Reserve(cp.scratchFloats())
-		p.Run(cp.blockTaskPartition.NumParts*cp.panelTaskPartition.NumParts, (*tileBlocksJob)(cp))
+		p.Run(cp.blockTaskPartition.NumParts*cp.panelTaskPartition.NumParts, (*convolveTileBlocksJob)(cp))
 	}
 	cp.in.maps, cp.out.maps, cp.Epilogue = tensor.Maps{}, tensor.Maps{}, tensor.Epilogue{}
 }
@@ -179,11 +179,11 @@ const weightLoadCostInTiles = 16
 // thread's tiles into as few blocks as possible. If there are few tiles, it
 // also divides the output channels among the threads.
 func (cp *convolutionPass) partitionWork(tiles, threads int) {
-	cp.tileBlocks, cp.panelTaskPartition = split.CheapestThreadGrid(threads, tiles, cp.numPanels(), func(tiles, panels int) int {
-		return (tiles + weightLoadCostInTiles) * (cp.Gemm.TileWidth*panels + transformCostInProducts)
+	cp.tileBlockPartition, cp.panelTaskPartition = split.CheapestThreadGrid(threads, tiles, cp.numPanels(), func(tiles, panels int) int {
+		return (tiles + weightLoadCostInTiles) * (cp.GEMMKernels.TileWidth*panels + transformCostInFMAsPerPoint)
 	})
-	cp.tileBlocks.NumParts *= split.EvenPartition(cp.tileBlocks.MaxPartLength(), cp.MaxTilesPerBlock).NumParts
-	cp.blockTaskPartition = split.Partition{NumItems: cp.tileBlocks.NumParts, NumParts: min(cp.tileBlocks.NumParts, 8*threads)}
+	cp.tileBlockPartition.NumParts *= split.EvenPartition(cp.tileBlockPartition.MaxPartLength(), cp.MaxTilesPerBlock).NumParts
+	cp.blockTaskPartition = split.Partition{NumItems: cp.tileBlockPartition.NumParts, NumParts: min(cp.tileBlockPartition.NumParts, 8*threads)}
 	// Use a single task, because a block of tiles prefetches the next block
 	// only within the same task.
 	if threads == 1 {
@@ -191,48 +191,48 @@ func (cp *convolutionPass) partitionWork(tiles, threads int) {
 	}
 }
 
-// A tileBlocksJob is the thread pool job of the forward or backward-data pass.
+// A convolveTileBlocksJob is the thread pool job of the forward or backward-data pass.
 // Each task computes a range of output channels for consecutive blocks of
 // Winograd tiles.
-type tileBlocksJob convolutionPass
+type convolveTileBlocksJob convolutionPass
 
 // A tileBlock is the work that a task transforms and multiplies at a time:
 // consecutive Winograd tiles, for a range of output channels. Only the thread
 // that runs the task uses it.
 type tileBlock struct {
 	firstTile, numTiles int
-	// nextBlockTiles is the number of tiles in the task's next block, whose
+	// numTilesInNextBlock is the number of tiles in the task's next block, whose
 	// inputs are prefetched. It is 0 for the task's last block.
-	nextBlockTiles int
-	iterator       tileIterator
-	// firstOutput and endOutput are the start and the exclusive end of the
+	numTilesInNextBlock int
+	iterator            tileIterator
+	// firstOutChannel and endOutChannel are the start and the exclusive end of the
 	// output channels that the block computes.
-	firstOutput, endOutput int
+	firstOutChannel, endOutChannel int
 	// transformedInputs holds the block's tiles after the input transform.
 	// products holds the GEMM results before the output transform.
-	transformedInputs, products transformedBlock
+	transformedInputs, products transformedChannelBlock
 	// quantisedInputs holds the transformed inputs at the current Winograd
 	// point as 16-bit integers. It is empty in float32.
 	quantisedInputs []float32
 }
 
-func (j *tileBlocksJob) Do(th *threads.Thread, task int) {
+func (j *convolveTileBlocksJob) Do(th *threads.Thread, task int) {
 	cp := (*convolutionPass)(j)
 	first, blocks := cp.blockTaskPartition.Part(task / cp.panelTaskPartition.NumParts)
 	panel, panels := cp.panelTaskPartition.Part(task % cp.panelTaskPartition.NumParts)
-	from, end := panel*cp.Gemm.TileWidth, min((panel+panels)*cp.Gemm.TileWidth, tensor.RoundUp16(cp.outChannels))
+	from, end := panel*cp.GEMMKernels.TileWidth, min((panel+panels)*cp.GEMMKernels.TileWidth, tensor.RoundUp16(cp.outChannels))
 	ts, space := threadStates.Of(th), th.Space(cp.scratchFloats())
 	inputs, products, offset := cp.scratchLayout()
-	inputs.data, products.data = space[tileScratchFloats+offset:], space[tileScratchFloats:]
+	inputs.data, products.data = space[tileTransformScratchFloats+offset:], space[tileTransformScratchFloats:]
 	for i := first; i < first+blocks; i++ {
-		b := tileBlock{firstOutput: from, endOutput: end, transformedInputs: inputs.channelBlock(0), products: products.channelBlock(0), quantisedInputs: space[len(space)-cp.quantisedInputFloats():]}
-		b.firstTile, b.numTiles = cp.tileBlocks.Part(i)
-		b.iterator = cp.grid.iterateTiles(b.firstTile, b.numTiles).groupedByEdgeKind()
+		b := tileBlock{firstOutChannel: from, endOutChannel: end, transformedInputs: inputs.channelBlock(0), products: products.channelBlock(0), quantisedInputs: space[len(space)-cp.quantisedInputFloats():]}
+		b.firstTile, b.numTiles = cp.tileBlockPartition.Part(i)
+		b.iterator = cp.outputTileGrid.iterateTiles(b.firstTile, b.numTiles).groupedByEdgeKind()
 		cp.in.transformTiles(ts, space, b.iterator, &inputs)
 		if i+1 < first+blocks {
-			_, b.nextBlockTiles = cp.tileBlocks.Part(i + 1)
+			_, b.numTilesInNextBlock = cp.tileBlockPartition.Part(i + 1)
 		}
-		cp.multiplyAllPoints(th, &ts.tile, &b)
+		cp.multiplyAllPoints(th, &ts.microKernelArgs, &b)
 		cp.transformOutputs(&ts.transformArgs, space, &b)
 	}
 }
@@ -243,14 +243,14 @@ func (j *tileBlocksJob) Do(th *threads.Thread, task int) {
 // transformed inputs of the next point.
 func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b *tileBlock) {
 	*t = gemm.Tile{ARowStride: uintptr(4 * b.transformedInputs.tileStride), CRowStride: uintptr(4 * b.products.tileStride), AddendRowStride: uintptr(4 * b.products.tileStride), NumKSegments: 1, ClampMin: tensor.NoClampMin}
-	panelIterations := split.EvenPartition(b.numTiles, cp.Gemm.TileHeight).NumParts * cp.Gemm.PrefetchIterations(cp.Gemm.NumKSteps(cp.inChannels))
-	if cp.uses16x16Kernel() {
+	panelIterations := split.EvenPartition(b.numTiles, cp.GEMMKernels.TileHeight).NumParts * cp.GEMMKernels.NumUnrolledIterations(cp.GEMMKernels.NumKSteps(cp.inChannels))
+	if cp.uses16x16MicroKernel() {
 		panelIterations = max(1, b.numTiles/8*2)
 	}
-	iterations := panelIterations * split.EvenPartition(b.endOutput-b.firstOutput, cp.Gemm.TileWidth).NumParts
-	middle := max(1, pointsPerTile*(b.endOutput-b.firstOutput)/(b.endOutput-b.firstOutput+cp.inChannels))
+	iterations := panelIterations * split.EvenPartition(b.endOutChannel-b.firstOutChannel, cp.GEMMKernels.TileWidth).NumParts
+	middle := max(1, pointsPerTile*(b.endOutChannel-b.firstOutChannel)/(b.endOutChannel-b.firstOutChannel+cp.inChannels))
 	for point := range pointsPerTile {
-		if cp.Gemm.IsInt16 {
+		if cp.GEMMKernels.IsInt16 {
 			cp.quantiseInputs(th, b, point)
 		}
 		switch {
@@ -266,13 +266,13 @@ func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b
 		case point == middle:
 			cp.prefetchNextInputs(&t.PrefetchStreams[1], b, (pointsPerTile-middle)*iterations)
 		}
-		for o := b.firstOutput; o < b.endOutput; o += cp.Gemm.TileWidth {
-			switch next := o + cp.Gemm.TileWidth; {
+		for o := b.firstOutChannel; o < b.endOutChannel; o += cp.GEMMKernels.TileWidth {
+			switch next := o + cp.GEMMKernels.TileWidth; {
 			case cp.weightsFitL2():
-			case next < b.endOutput:
+			case next < b.endOutChannel:
 				t.PrefetchStreams[0].SetRange(cp.weightPanel(point, next), panelIterations)
 			case len(cp.packedWeights) > gemm.L2OperandBudgetFloats/2:
-				t.PrefetchStreams[0].SetRange(cp.weightPanel((point+1)%pointsPerTile, b.firstOutput), panelIterations)
+				t.PrefetchStreams[0].SetRange(cp.weightPanel((point+1)%pointsPerTile, b.firstOutChannel), panelIterations)
 			}
 			cp.multiplyPanel(t, b, point, o)
 		}
@@ -284,11 +284,11 @@ func (cp *convolutionPass) multiplyAllPoints(th *threads.Thread, t *gemm.Tile, b
 // output transform of the block b writes. If the call adds a residual input, f
 // prefetches that instead.
 func (cp *convolutionPass) prefetchOutputs(f *gemm.Prefetch, b *tileBlock, iterations int) {
-	out := cp.out.channelWindow(b.firstOutput, b.endOutput-b.firstOutput)
+	out := cp.out.channelWindow(b.firstOutChannel, b.endOutChannel-b.firstOutChannel)
 	// Prefetch the residual input rather than the output, because a load
 	// that misses the cache stalls the core longer than a store does.
 	if cp.Residual.V != nil {
-		out.maps = cp.Residual.ChannelWindow(b.firstOutput)
+		out.maps = cp.Residual.ChannelWindow(b.firstOutChannel)
 	}
 	out.prefetch(f, b.firstTile, b.firstTile+b.numTiles, iterations)
 }
@@ -296,26 +296,26 @@ func (cp *convolutionPass) prefetchOutputs(f *gemm.Prefetch, b *tileBlock, itera
 // prefetchNextInputs sets the stream f to prefetch the input pixels of the
 // block of tiles after b.
 func (cp *convolutionPass) prefetchNextInputs(f *gemm.Prefetch, b *tileBlock, iterations int) {
-	cp.in.prefetch(f, b.firstTile+b.numTiles, b.firstTile+b.numTiles+b.nextBlockTiles, iterations)
+	cp.in.prefetch(f, b.firstTile+b.numTiles, b.firstTile+b.numTiles+b.numTilesInNextBlock, iterations)
 }
 
 // weightPanel returns the GEMM panel of transformed weights at one of the 36
-// Winograd points, for the output channels from firstOutput on.
-func (cp *convolutionPass) weightPanel(point, firstOutput int) []float32 {
-	return cp.packedWeights[point*cp.weightFloatsPerPoint+firstOutput*cp.packedFloatsPerOutput():][:cp.packedFloatsPerOutput()*cp.panelWidth(firstOutput)]
+// Winograd points, for the output channels from firstOutChannel on.
+func (cp *convolutionPass) weightPanel(point, firstOutChannel int) []float32 {
+	return cp.packedWeights[point*cp.weightFloatsPerPoint+firstOutChannel*cp.packedFloatsPerOutChannel():][:cp.packedFloatsPerOutChannel()*cp.panelWidth(firstOutChannel)]
 }
 
 // multiplyPanel multiplies the block's transformed inputs at one of the 36
-// Winograd points by the weight panel that begins at firstOutput. It writes the
+// Winograd points by the weight panel that begins at firstOutChannel. It writes the
 // result to b.products.
-func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firstOutput int) {
-	first, tiles := b.iterator.rowsNeedingPoint(point)
+func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firstOutChannel int) {
+	first, tiles := b.iterator.gemmRowsNeedingPoint(point)
 	if tiles == 0 {
 		return
 	}
-	u, width := cp.weightPanel(point, firstOutput), cp.panelWidth(firstOutput)
-	kBlocks, c := cp.channelKBlocks(), b.products.address(point, first, firstOutput-b.firstOutput)
-	if cp.uses16x16Kernel() {
+	u, width := cp.weightPanel(point, firstOutChannel), cp.panelWidth(firstOutChannel)
+	kBlocks, c := cp.channelKBlocks(), b.products.address(point, first, firstOutChannel-b.firstOutChannel)
+	if cp.uses16x16MicroKernel() {
 		t.A, t.B, t.C, t.KPerSegment = b.transformedInputs.address(point, first, 0), unsafe.Pointer(&u[0]), c, uintptr(tiles)
 		loops.Active().rowMajorGEMM16x16(t)
 		t.PrefetchStreams[0].AdvanceIfStripDone()
@@ -323,7 +323,7 @@ func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firs
 		return
 	}
 	t.BKStride = uintptr(4 * width)
-	if cp.Gemm.IsInt16 {
+	if cp.GEMMKernels.IsInt16 {
 		t.ARowStride, t.B, t.KPerSegment = uintptr(4*integer.QuantisedRowStride(cp.inChannels)), unsafe.Pointer(&u[0]), uintptr(integer.NumInt16Pairs(cp.inChannels))
 		cp.runGEMM(t, width, tiles, unsafe.Pointer(&b.quantisedInputs[0]), c, false)
 		return
@@ -338,8 +338,8 @@ func (cp *convolutionPass) multiplyPanel(t *gemm.Tile, b *tileBlock, point, firs
 // runGEMM multiplies the matrix at the address a, which has a row for each
 // Winograd tile, by the weight panel in t.B. It writes the product to c, or
 // adds it to c if accumulate is true.
-func (cp *convolutionPass) runGEMM(t *gemm.Tile, width, tiles int, a, c unsafe.Pointer, accumulate bool) {
-	f, rows := &cp.Gemm.TileRowMajorA[width/16], split.NewTiling(tiles, cp.Gemm.TileHeight)
+func (cp *convolutionPass) runGEMM(t *gemm.Tile, width, numTiles int, a, c unsafe.Pointer, accumulate bool) {
+	f, rows := &cp.GEMMKernels.TileRowMajorA[width/16], split.NewLongTilesFirstTiling(numTiles, cp.GEMMKernels.TileHeight)
 	t.Addend = nil
 	for j := 0; j < rows.NumTiles; {
 		row, height := rows.Tile(j)
@@ -347,14 +347,14 @@ func (cp *convolutionPass) runGEMM(t *gemm.Tile, width, tiles int, a, c unsafe.P
 		if accumulate {
 			t.Addend = t.C
 		}
-		j += t.RunTiles(cp.Gemm, f[height], rows.NumSameLengthTiles(j), nil)
+		j += t.RunTiles(cp.GEMMKernels, f[height], rows.NumSameLengthTilesFrom(j), nil)
 	}
 }
 
 // transformOutputs applies Winograd's output transform and the epilogue to
 // b.products, and writes the result to the output feature maps.
 func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *tileBlock) {
-	step, y := cp.grid.tileSize, &cp.out
+	step, y := cp.outputTileGrid.tileSize, &cp.out
 	f := loops.Active().transforms[Outputs2+step-2]
 	*t = transform{
 		scratch: unsafe.Pointer(&scratch[0]), constants: &transformCoefficients, clampMin: cp.ClampMin,
@@ -362,18 +362,18 @@ func (cp *convolutionPass) transformOutputs(t *transform, scratch []float32, b *
 	}
 	t.dstRowStride, t.dstColumnStride = uintptr(4*y.imageW*y.maps.Pitch), uintptr(4*y.maps.Pitch)
 	t.residualRowStride, t.residualColumnStride = uintptr(4*y.imageW*cp.Residual.Pitch), uintptr(4*cp.Residual.Pitch)
-	whole, w := min(b.endOutput, cp.outChannels&^15), b.iterator
-	t.channelsDiv16 = uintptr((whole - b.firstOutput) / 16)
+	whole, w := min(b.endOutChannel, cp.outChannels&^15), b.iterator
+	t.channelsDiv16 = uintptr((whole - b.firstOutChannel) / 16)
 	for w.next() {
-		pixel := (w.example*y.imageH+w.y)*y.imageW + w.x
-		t.outOfBoundsBits = outOfBoundsMask(step, w.y, y.imageH) | outOfBoundsMask(step, w.x, y.imageW)<<8
-		if whole > b.firstOutput {
-			t.src, t.numTailChannels = b.products.address(0, w.matrixRow, 0), 0
-			cp.setOutputPointers(t, pixel, b.firstOutput)
+		pixel := (w.example*y.imageH+w.tileTopRow)*y.imageW + w.tileLeftColumn
+		t.outOfBoundsBits = outOfBoundsMask(step, w.tileTopRow, y.imageH) | outOfBoundsMask(step, w.tileLeftColumn, y.imageW)<<8
+		if whole > b.firstOutChannel {
+			t.src, t.numTailChannels = b.products.address(0, w.gemmRow, 0), 0
+			cp.setOutputPointers(t, pixel, b.firstOutChannel)
 			f(t)
 		}
-		if whole < b.endOutput {
-			t.src, t.numTailChannels = b.products.address(0, w.matrixRow, whole-b.firstOutput), uintptr(cp.outChannels-whole)
+		if whole < b.endOutChannel {
+			t.src, t.numTailChannels = b.products.address(0, w.gemmRow, whole-b.firstOutChannel), uintptr(cp.outChannels-whole)
 			cp.setOutputPointers(t, pixel, whole)
 			f(t)
 		}

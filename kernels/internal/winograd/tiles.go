@@ -10,9 +10,9 @@ import (
 // A tileGrid divides the output image of a convolution into square Winograd
 // tiles. The last row and the last column of tiles may cross the image's edge.
 type tileGrid struct {
-	// imageH and imageW are the height and width of the output image, in
+	// outputH and outputW are the height and width of the output image, in
 	// pixels.
-	imageH, imageW int
+	outputH, outputW int
 	// tileRows and tileColumns are the numbers of Winograd tiles along the
 	// image's height and width.
 	tileRows, tileColumns int
@@ -44,7 +44,7 @@ const (
 	crossesNoEdge
 	crossesBottomEdge
 	crossesBothEdges
-	numTileKinds
+	numTileEdgeKinds
 )
 
 // A tileIterator visits consecutive Winograd tiles. It assigns each tile a row
@@ -52,38 +52,38 @@ const (
 // position.
 type tileIterator struct {
 	grid *tileGrid
-	// remaining is the number of tiles that the iterator has not visited yet.
-	remaining int
+	// remainingTiles is the number of tiles that the iterator has not visited yet.
+	remainingTiles int
 	// example, y and x locate the current tile's top left output pixel.
-	// matrixRow is that tile's row in the GEMM matrices.
-	example, y, x, matrixRow int
-	groupsByEdgeKind         bool
-	// nextRowByKind holds the next free GEMM row for each kind of tile, such as
+	// gemmRow is that tile's row in the GEMM matrices.
+	example, tileTopRow, tileLeftColumn, gemmRow int
+	groupsGEMMRowsByEdgeKind                     bool
+	// nextGEMMRowByEdgeKind holds the next free GEMM row for each kind of tile, such as
 	// crossesRightEdge.
-	nextRowByKind [numTileKinds]int
+	nextGEMMRowByEdgeKind [numTileEdgeKinds]int
 }
 
 // iterateTiles returns an iterator over n tiles, beginning with firstTile. The
 // iterator assigns the GEMM rows in the order in which it visits the tiles.
 func (g *tileGrid) iterateTiles(firstTile, n int) tileIterator {
 	example, y, x := g.tileOrigin(firstTile)
-	return tileIterator{grid: g, remaining: n, example: example, y: y, x: x - g.tileSize, matrixRow: -1}
+	return tileIterator{grid: g, remainingTiles: n, example: example, tileTopRow: y, tileLeftColumn: x - g.tileSize, gemmRow: -1}
 }
 
 // groupedByEdgeKind returns a copy of the iterator that assigns adjacent GEMM
 // rows to the tiles that cross the same image edges. The tiles are still
 // visited in the same order.
 func (it tileIterator) groupedByEdgeKind() tileIterator {
-	if g := it.grid; g.imageH%g.tileSize == 0 && g.imageW%g.tileSize == 0 {
-		it.nextRowByKind[crossesBottomEdge], it.nextRowByKind[crossesBothEdges] = it.remaining, it.remaining
+	if g := it.grid; g.outputH%g.tileSize == 0 && g.outputW%g.tileSize == 0 {
+		it.nextGEMMRowByEdgeKind[crossesBottomEdge], it.nextGEMMRowByEdgeKind[crossesBothEdges] = it.remainingTiles, it.remainingTiles
 		return it
 	}
-	it.groupsByEdgeKind = true
+	it.groupsGEMMRowsByEdgeKind = true
 	count := it
 	for count.next() {
 	}
-	for kind := 1; kind < numTileKinds; kind++ {
-		it.nextRowByKind[kind] = it.nextRowByKind[kind-1] + count.nextRowByKind[kind-1]
+	for kind := 1; kind < numTileEdgeKinds; kind++ {
+		it.nextGEMMRowByEdgeKind[kind] = it.nextGEMMRowByEdgeKind[kind-1] + count.nextGEMMRowByEdgeKind[kind-1]
 	}
 	return it
 }
@@ -91,27 +91,27 @@ func (it tileIterator) groupedByEdgeKind() tileIterator {
 // next advances the iterator to the next Winograd tile, and reports whether
 // there is one.
 func (it *tileIterator) next() bool {
-	if it.remaining == 0 {
+	if it.remainingTiles == 0 {
 		return false
 	}
-	it.remaining--
+	it.remainingTiles--
 	g := it.grid
-	if it.x += g.tileSize; it.x >= g.imageW {
-		if it.x, it.y = 0, it.y+g.tileSize; it.y >= g.imageH {
-			it.y, it.example = 0, it.example+1
+	if it.tileLeftColumn += g.tileSize; it.tileLeftColumn >= g.outputW {
+		if it.tileLeftColumn, it.tileTopRow = 0, it.tileTopRow+g.tileSize; it.tileTopRow >= g.outputH {
+			it.tileTopRow, it.example = 0, it.example+1
 		}
 	}
-	it.matrixRow++
-	if it.groupsByEdgeKind {
+	it.gemmRow++
+	if it.groupsGEMMRowsByEdgeKind {
 		kind := it.edgeKind()
-		it.matrixRow = it.nextRowByKind[kind]
-		it.nextRowByKind[kind]++
+		it.gemmRow = it.nextGEMMRowByEdgeKind[kind]
+		it.nextGEMMRowByEdgeKind[kind]++
 	}
 	return true
 }
 
 func (it *tileIterator) edgeKind() int {
-	switch right, bottom := it.x+it.grid.tileSize > it.grid.imageW, it.y+it.grid.tileSize > it.grid.imageH; {
+	switch right, bottom := it.tileLeftColumn+it.grid.tileSize > it.grid.outputW, it.tileTopRow+it.grid.tileSize > it.grid.outputH; {
 	case right && bottom:
 		return crossesBothEdges
 	case right:
@@ -122,26 +122,26 @@ func (it *tileIterator) edgeKind() int {
 	return crossesNoEdge
 }
 
-// rowsNeedingPoint returns the range of GEMM rows whose tiles need one of the
+// gemmRowsNeedingPoint returns the range of GEMM rows whose tiles need one of the
 // 36 Winograd points. Tiles that cross an image edge do not need the points at
 // ∞. The iterator must come from groupedByEdgeKind, and must not have advanced.
-func (it *tileIterator) rowsNeedingPoint(point int) (first, n int) {
-	end := it.remaining
+func (it *tileIterator) gemmRowsNeedingPoint(point int) (first, n int) {
+	end := it.remainingTiles
 	if point%6 == 5 {
-		first, end = it.nextRowByKind[crossesNoEdge], it.nextRowByKind[crossesBothEdges]
+		first, end = it.nextGEMMRowByEdgeKind[crossesNoEdge], it.nextGEMMRowByEdgeKind[crossesBothEdges]
 	}
 	if point/6 == 5 {
-		end = it.nextRowByKind[crossesBottomEdge]
+		end = it.nextGEMMRowByEdgeKind[crossesBottomEdge]
 	}
 	return first, end - first
 }
 
-// neededPointsPerImage returns the total number of Winograd points that are
+// multipliedPointsPerImage returns the total number of Winograd points that are
 // multiplied for all tiles of one image. It omits the points that the tiles at
 // the image's edges do not need.
-func (g tileGrid) neededPointsPerImage() int {
+func (g tileGrid) multipliedPointsPerImage() int {
 	along := func(tiles, pixels int) int { return 6*tiles - min(pixels%g.tileSize, 1) }
-	return along(g.tileRows, g.imageH) * along(g.tileColumns, g.imageW)
+	return along(g.tileRows, g.outputH) * along(g.tileColumns, g.outputW)
 }
 
 // pointsPerTile is the number of values in a transformed Winograd tile, 6×6.
@@ -208,20 +208,20 @@ func (m *transformedTiles) pointMatrixFloats(width int) int {
 
 // channelBlock returns a view of the transformed tiles for the block of
 // channels that begins at firstChannel.
-func (m *transformedTiles) channelBlock(firstChannel int) transformedBlock {
+func (m *transformedTiles) channelBlock(firstChannel int) transformedChannelBlock {
 	if m.isTileMajor {
-		return transformedBlock{data: m.data[firstChannel/16*m.numTiles*tileMajorStrideFloats:], tileStride: tileMajorStrideFloats, pointStride: 16}
+		return transformedChannelBlock{data: m.data[firstChannel/16*m.numTiles*tileMajorStrideFloats:], tileStride: tileMajorStrideFloats, pointStride: 16}
 	}
 	width := m.channelBlockWidth(firstChannel)
-	return transformedBlock{
+	return transformedChannelBlock{
 		data:       m.data[firstChannel/m.channelsPerBlock*pointsPerTile*m.pointMatrixFloats(m.channelsPerBlock):],
 		tileStride: width + m.rowPaddingFloats, pointStride: m.pointMatrixFloats(width),
 	}
 }
 
-// A transformedBlock is a view of one block of channels of Winograd-transformed
+// A transformedChannelBlock is a view of one block of channels of Winograd-transformed
 // tiles. It is indexed by point, tile and channel.
-type transformedBlock struct {
+type transformedChannelBlock struct {
 	data []float32
 	// tileStride is the distance between successive tiles, in floats.
 	tileStride int
@@ -230,19 +230,19 @@ type transformedBlock struct {
 	pointStride int
 }
 
-func (b *transformedBlock) address(point, tile, channel int) unsafe.Pointer {
+func (b *transformedChannelBlock) address(point, tile, channel int) unsafe.Pointer {
 	return unsafe.Pointer(&b.data[point*b.pointStride+tile*b.tileStride+channel])
 }
 
-// patchBufferFloats is the size of a scratch buffer for 16 channels of one 6×6
+// channelTailPatchFloats is the size of a scratch buffer for 16 channels of one 6×6
 // input patch. A patch is copied there if a vector load of its last channels
 // would read past the end of the feature maps.
-const patchBufferFloats = pointsPerTile * 16
+const channelTailPatchFloats = pointsPerTile * 16
 
-// tileScratchFloats is the size of the scratch memory for transforming Winograd
+// tileTransformScratchFloats is the size of the scratch memory for transforming Winograd
 // tiles: the transform's intermediate results, followed by the buffer for one
 // input patch.
-const tileScratchFloats = transformScratchFloats + patchBufferFloats
+const tileTransformScratchFloats = columnPassScratchFloats + channelTailPatchFloats
 
 // imagePatches describes the squares of patchSize×patchSize pixels in the
 // feature maps that correspond to the Winograd tiles. The patch of tile (0, 0)
@@ -264,12 +264,12 @@ func (ip *imagePatches) transformTiles(ts *threadState, scratch []float32, w til
 		b, width, w := to.channelBlock(c), to.channelBlockWidth(c), w
 		t.dstRowStride, t.dstColumnStride = uintptr(4*6*b.pointStride), uintptr(4*b.pointStride)
 		for w.next() {
-			y, x := w.y-ip.padH, w.x-ip.padW
+			y, x := w.tileTopRow-ip.padH, w.tileLeftColumn-ip.padW
 			first := ((w.example*ip.imageH+y)*ip.imageW+x)*pitch + c
 			valid := min(max(first, 0), len(ip.maps.V)-1)
 			t.src, t.srcRowStride, t.srcColumnStride = unsafe.Pointer(&ip.maps.V[valid]), uintptr(4*ip.imageW*pitch), uintptr(4*pitch)
 			t.outOfBoundsBits, t.srcByteOffset = outOfBoundsMask(ip.patchSize, y, ip.imageH)|outOfBoundsMask(ip.patchSize, x, ip.imageW)<<8, uintptr(4*(first-valid))
-			t.dst, t.channelsDiv16 = b.address(0, w.matrixRow, 0), uintptr(width/16)
+			t.dst, t.channelsDiv16 = b.address(0, w.gemmRow, 0), uintptr(width/16)
 			// If the channels are not a multiple of 16, the extra SIMD lanes
 			// harmlessly read the floats that follow. At the end of the feature
 			// maps nothing follows, so the last channels go through a buffer.
@@ -277,8 +277,8 @@ func (ip *imagePatches) transformTiles(ts *threadState, scratch []float32, w til
 				if t.channelsDiv16--; t.channelsDiv16 > 0 {
 					f(t)
 				}
-				ip.bufferChannelTail(t, scratch[transformScratchFloats:][:patchBufferFloats], first+width-16)
-				t.dst, t.channelsDiv16 = b.address(0, w.matrixRow, width-16), 1
+				ip.copyChannelTailToBuffer(t, scratch[columnPassScratchFloats:][:channelTailPatchFloats], first+width-16)
+				t.dst, t.channelsDiv16 = b.address(0, w.gemmRow, width-16), 1
 			}
 			f(t)
 		}
@@ -286,11 +286,11 @@ func (ip *imagePatches) transformTiles(ts *threadState, scratch []float32, w til
 	*t = transform{}
 }
 
-// bufferChannelTail copies the last channels of one image patch, which are
+// copyChannelTailToBuffer copies the last channels of one image patch, which are
 // fewer than 16, to the zero-padded buffer patch. It then makes that buffer the
 // source of the transform t. firstElement is the index of these channels in the
 // feature maps.
-func (ip *imagePatches) bufferChannelTail(t *transform, patch []float32, firstElement int) {
+func (ip *imagePatches) copyChannelTailToBuffer(t *transform, patch []float32, firstElement int) {
 	for i := range ip.patchSize {
 		for j := range ip.patchSize {
 			if t.isInsideImage(i, j) {

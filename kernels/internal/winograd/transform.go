@@ -38,7 +38,7 @@ type transform struct {
 	addendRowStride, addendColumnStride     uintptr
 	residual                                unsafe.Pointer
 	residualRowStride, residualColumnStride uintptr
-	// scratch points to transformScratchFloats floats, for the results of the
+	// scratch points to columnPassScratchFloats floats, for the results of the
 	// transform's column pass.
 	scratch   unsafe.Pointer
 	constants *winogradConstants
@@ -75,10 +75,10 @@ func outOfBoundsMask(tileSize, first, imageSize int) uintptr {
 	return (1<<before - 1) | (1<<(tileSize&7) - 1<<end)
 }
 
-// transformScratchFloats is the size of the scratch memory in which a Winograd
+// columnPassScratchFloats is the size of the scratch memory in which a Winograd
 // transform keeps the results of its column pass, if they do not fit in
 // registers.
-const transformScratchFloats = 36 * 16
+const columnPassScratchFloats = 36 * 16
 
 // These constants are the kinds of Winograd transform. Each one maps inputs or
 // filter taps to values at six interpolation points, or maps such values to
@@ -185,7 +185,7 @@ func inputTransform1D(d, out *[6]float32) {
 
 // outputTransform1D applies Winograd's output transform A to the values at the
 // six interpolation points, and produces 2 to 5 outputs.
-func outputTransform1D(d, out *[6]float32, outputs int) {
+func outputTransform1D(d, out *[6]float32, numOutputs int) {
 	c := &transformCoefficients
 	ea, oa, eb, ob := d[1]+d[2], d[1]-d[2], d[3]+d[4], d[3]-d[4]
 	out[0] = (d[0] + ea) + eb
@@ -193,16 +193,16 @@ func outputTransform1D(d, out *[6]float32, outputs int) {
 	out[2] = isa.FMA(eb, c.bSquared, float32(ea*c.aSquared))
 	out[3] = isa.FMA(ob, c.bCubed, float32(oa*c.aCubed))
 	out[4] = isa.FMA(eb, c.bPow4, float32(ea*c.aPow4))
-	out[outputs-1] += d[5]
+	out[numOutputs-1] += d[5]
 }
 
 // filterTransform1D applies Winograd's filter transform G to 2 to 5 taps, and
 // produces the values at the six interpolation points.
-func filterTransform1D(d, out *[6]float32, taps int) {
+func filterTransform1D(d, out *[6]float32, numTaps int) {
 	out[0] = d[0] * transformCoefficients.filterCoeffAtZero
 	for p, g := range [2]*[5]float32{&transformCoefficients.filterCoeffsAtA, &transformCoefficients.filterCoeffsAtB} {
 		e, o := float32(d[0]*g[0]), float32(d[1]*g[1])
-		for i := 2; i < taps; i++ {
+		for i := 2; i < numTaps; i++ {
 			if i%2 == 0 {
 				e = isa.FMA(d[i], g[i], e)
 			} else {
@@ -211,7 +211,7 @@ func filterTransform1D(d, out *[6]float32, taps int) {
 		}
 		out[2*p+1], out[2*p+2] = e+o, e-o
 	}
-	out[5] = d[taps-1]
+	out[5] = d[numTaps-1]
 }
 
 var loops = isa.Table[isaKernels]{isa.Generic: {transforms: genericTransforms()}}

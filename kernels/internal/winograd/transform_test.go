@@ -29,7 +29,7 @@ func (c transformCase) run(f func(t *transform)) []float32 {
 	t := transform{
 		src: unsafe.Pointer(&src[0]), srcRowStride: uintptr(4 * (n + 3)), srcColumnStride: uintptr(4 * s.NumInputs * (n + 3)),
 		dst: unsafe.Pointer(&dst[0]), dstRowStride: uintptr(4 * s.NumOutputs * (n + 5)), dstColumnStride: uintptr(4 * (n + 5)),
-		scratch: unsafe.Pointer(&make([]float32, transformScratchFloats)[0]), constants: &transformCoefficients,
+		scratch: unsafe.Pointer(&make([]float32, columnPassScratchFloats)[0]), constants: &transformCoefficients,
 		channelsDiv16: uintptr(c.groups), clampMin: tensor.NoClampMin,
 	}
 	switch c.init {
@@ -98,7 +98,7 @@ func BenchmarkTransforms(b *testing.B) {
 				t := transform{
 					src: unsafe.Pointer(&src[0]), srcRowStride: 6 * 80 * 4, srcColumnStride: 80 * 4,
 					dst: unsafe.Pointer(&dst[0]), dstRowStride: 6 * 80 * 4, dstColumnStride: 80 * 4,
-					scratch: unsafe.Pointer(&floats.Aligned(transformScratchFloats)[0]), constants: &transformCoefficients, channelsDiv16: 4, clampMin: tensor.NoClampMin,
+					scratch: unsafe.Pointer(&floats.Aligned(columnPassScratchFloats)[0]), constants: &transformCoefficients, channelsDiv16: 4, clampMin: tensor.NoClampMin,
 				}
 				for b.Loop() {
 					impl.transforms[form](&t)

@@ -11,7 +11,7 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A weightGradient computes the backward-weights pass of a Winograd
+// A weightGradientPass computes the backward-weights pass of a Winograd
 // convolution. A task transforms tiles of x and gy, and sums their products for
 // a weight block: a range of input channels and a panel of output channels. It
 // does so at all 36 points, so that the sums can be transformed and added in
@@ -22,14 +22,14 @@ import (
 //   - runPerMicroBatch gives each task a micro-batch, if the weights are few.
 //   - runSplitK gives many threads different K blocks of one micro-batch.
 //   - runSharedTransforms lets many threads share the transformed tiles.
-//   - runShortBatches has a fused kernel for micro-batches with few tiles.
+//   - runShortMicroBatches has a fused kernel for micro-batches with few tiles.
 //
-// A weightGradient holds the state of the current call, so only one goroutine
+// A weightGradientPass holds the state of the current call, so only one goroutine
 // may call it at a time.
-type weightGradient struct {
-	shape tensor.Conv
-	gemm  *gemm.Kernels
-	x, gy imagePatches
+type weightGradientPass struct {
+	shape       tensor.Conv
+	gemmKernels *gemm.Kernels
+	x, gy       imagePatches
 	// kBlockTileLimit is the most Winograd tiles that one K block of the sum
 	// may have.
 	kBlockTileLimit int
@@ -40,9 +40,9 @@ type weightGradient struct {
 	// MinTilesPerMicroBatchTask is the fewest Winograd tiles per micro-batch at which each
 	// micro-batch may become a separate task.
 	MinTilesPerMicroBatchTask int
-	// MaxShortBatchTiles is the most Winograd tiles per micro-batch at which the fused
+	// MaxShortMicroBatchTiles is the most Winograd tiles per micro-batch at which the fused
 	// kernel for short micro-batches is used.
-	MaxShortBatchTiles int
+	MaxShortMicroBatchTiles int
 
 	// pool is the thread pool of the current call. The fields below hold that
 	// call's arguments and intermediate sums.
@@ -54,7 +54,7 @@ type weightGradient struct {
 	// firstKBlockByMicroBatch holds the index in kBlocks of each non-empty
 	// micro-batch's first K block, followed by the total number of K blocks.
 	firstKBlockByMicroBatch []int
-	cuts                    []int
+	microBatchBounds        []int
 	gw                      []float32
 	// partialSums holds the weight gradients of single micro-batches or K
 	// blocks until they are added. It lies in the pool's shared memory.
@@ -63,34 +63,34 @@ type weightGradient struct {
 	// cache. The micro-kernels then prefetch the next feature maps instead of
 	// the transformed tiles.
 	tilesStayCached bool
-	bias            biasGradient
+	biasGradient    biasGradientPass
 
-	// currentGroup is the K blocks that the threads are processing at the moment, in
-	// runSplitK, runSharedTransforms and runShortBatches.
-	currentGroup tileGroup
-	// inSquarePartition and outSquarePartition divide the input and the output
-	// channels, in units of 16, among the tasks of runShortBatches.
-	inSquarePartition, outSquarePartition split.Partition
+	// currentTileGroup is the K blocks that the threads are processing at the moment, in
+	// runSplitK, runSharedTransforms and runShortMicroBatches.
+	currentTileGroup tileGroup
+	// shortMicroBatchInChannelParts and shortMicroBatchOutChannelParts divide the input and the output
+	// channels, in units of 16, among the tasks of runShortMicroBatches.
+	shortMicroBatchInChannelParts, shortMicroBatchOutChannelParts split.Partition
 
 	// inChannelPartition and panelPartition divide the weights among the tasks
 	// of runPerWeightPart. inChannelPartition divides the input channels in
 	// units of 16, and panelPartition divides the panels of output channels.
 	inChannelPartition, panelPartition split.Partition
-	// maxGroupTiles is the most Winograd tiles that a task of runPerWeightPart
-	// processes in one tile group. maxMicroBatchRunTiles is the most tiles of a
+	// largestTileGroupTiles is the most Winograd tiles that a task of runPerWeightPart
+	// processes in one tile group. maxMicroBatchTilesInGroup is the most tiles of a
 	// single micro-batch within one tile group. They determine the sizes of the
 	// task's buffers.
-	maxGroupTiles, maxMicroBatchRunTiles int
-	// carriedPointSumFloats and carriedChannelBlocks size the sums that a task
+	largestTileGroupTiles, maxMicroBatchTilesInGroup int
+	// crossGroupPointSumFloats and numCrossGroupChannelBlocks size the sums that a task
 	// of runPerWeightPart carries from one group of tiles to the next.
-	// carriedPointSumFloats is the size of a weight block's Winograd-domain
-	// sums, or 0 if no micro-batch spans two tile groups. carriedChannelBlocks
+	// crossGroupPointSumFloats is the size of a weight block's Winograd-domain
+	// sums, or 0 if no micro-batch spans two tile groups. numCrossGroupChannelBlocks
 	// is how many blocks of input channels need their own sums.
-	carriedPointSumFloats, carriedChannelBlocks int
-	// partMemory holds the carried sums and the transformed tiles of each task
+	crossGroupPointSumFloats, numCrossGroupChannelBlocks int
+	// weightPartBuffers holds the carried sums and the transformed tiles of each task
 	// of runPerWeightPart, one task after another. It lies in the pool's shared
 	// memory.
-	partMemory []float32
+	weightPartBuffers []float32
 }
 
 // A tileKBlock is one K block of the weight gradient's sum: consecutive
@@ -101,31 +101,31 @@ type tileKBlock struct {
 	// startsMicroBatch and endsMicroBatch are true for the first and for the
 	// last K block of a micro-batch.
 	startsMicroBatch, endsMicroBatch bool
-	// treeStackDepth is how many sums of earlier micro-batches are on the
+	// treeSumStackDepth is how many sums of earlier micro-batches are on the
 	// summation tree's stack when this K block's micro-batch begins.
-	treeStackDepth int
-	// treeAdditions is how many sums on the summation tree's stack are merged
+	treeSumStackDepth int
+	// numTreeSumMergesAfter is how many sums on the summation tree's stack are merged
 	// with the micro-batch's sum after this K block. It is 0 unless the K block
 	// ends its micro-batch.
-	treeAdditions int
+	numTreeSumMergesAfter int
 }
 
-// maxChannelVectorsPerBlock is the most input channels in one block of the
+// maxInChannelVectorsPerBlock is the most input channels in one block of the
 // weight gradient, in units of 16. The block's sums at all 36 points should
 // stay in the core's cache.
-const maxChannelVectorsPerBlock = 4
+const maxInChannelVectorsPerBlock = 4
 
 // defaultMaxTransformedGyFloats is the most floats of transformed output
 // gradient tiles that a weight gradient task holds at a time (3 MiB). Only
 // tests use another limit.
 const defaultMaxTransformedGyFloats = 3 << 18
 
-func newWeightGradient(s tensor.Conv, quantised bool) weightGradient {
+func newWeightGradientPass(s tensor.Conv, quantised bool) weightGradientPass {
 	grid := newTileGrid(s.OutH(), s.OutW(), 7-s.KH)
-	return weightGradient{
+	return weightGradientPass{
 		kBlockTileLimit: KBlockTileLimit(s),
-		bias:            biasGradient{shape: s, gemm: gemm.Active()},
-		shape:           s, gemm: chooseGEMMKernels(quantised, min(s.C, 16*maxChannelVectorsPerBlock), s.O), MaxTransformedGyFloats: defaultMaxTransformedGyFloats, MinTilesPerMicroBatchTask: minTilesPerMicroBatchTask(s), MaxShortBatchTiles: defaultMaxShortBatchTiles,
+		biasGradient:    biasGradientPass{shape: s, gemmKernels: gemm.Active()},
+		shape:           s, gemmKernels: chooseGEMMKernels(quantised, min(s.C, 16*maxInChannelVectorsPerBlock), s.O), MaxTransformedGyFloats: defaultMaxTransformedGyFloats, MinTilesPerMicroBatchTask: minTilesPerMicroBatchTask(s), MaxShortMicroBatchTiles: defaultMaxShortMicroBatchTiles,
 		x: imagePatches{channels: s.C, imageH: s.H, imageW: s.W, padH: s.PadH, padW: s.PadW, grid: grid, patchSize: 6, transformKind: Inputs6},
 		gy: imagePatches{
 			channels: s.O, imageH: s.OutH(), imageW: s.OutW(), grid: grid,
@@ -134,78 +134,84 @@ func newWeightGradient(s tensor.Conv, quantised bool) weightGradient {
 	}
 }
 
-func (g *weightGradient) numPanels() int {
-	return (g.shape.O + g.gemm.TileWidth - 1) / g.gemm.TileWidth
+func (g *weightGradientPass) numPanels() int {
+	return (g.shape.O + g.gemmKernels.TileWidth - 1) / g.gemmKernels.TileWidth
 }
 
 // inChannelsPerBlock returns the number of input channels, a multiple of 16, in
 // one block of the weight gradient and of the transformed tiles of x.
-func (g *weightGradient) inChannelsPerBlock() int {
-	groups := split.EvenPartition(tensor.RoundUp16(g.shape.C)/16, maxChannelVectorsPerBlock)
+func (g *weightGradientPass) inChannelsPerBlock() int {
+	groups := split.EvenPartition(tensor.RoundUp16(g.shape.C)/16, maxInChannelVectorsPerBlock)
 	return 16 * ((groups.NumItems + groups.NumParts - 1) / groups.NumParts)
 }
 
-// sumMatrixFloats returns the size of one weight block's gradient sums at a
+// blockGradMatrixFloats returns the size of one weight block's gradient sums at a
 // single Winograd point or kernel tap, with one cache line of padding.
-func (g *weightGradient) sumMatrixFloats() int { return g.inChannelsPerBlock()*g.gemm.TileWidth + 16 }
+func (g *weightGradientPass) blockGradMatrixFloats() int {
+	return g.inChannelsPerBlock()*g.gemmKernels.TileWidth + 16
+}
 
-func (g *weightGradient) pointSumFloats() int { return pointsPerTile * g.sumMatrixFloats() }
+func (g *weightGradientPass) blockWinogradDomainSumFloats() int {
+	return pointsPerTile * g.blockGradMatrixFloats()
+}
 
-func (g *weightGradient) tapSumFloats() int { return g.shape.KH * g.shape.KW * g.sumMatrixFloats() }
+func (g *weightGradientPass) blockSpatialGradFloats() int {
+	return g.shape.KH * g.shape.KW * g.blockGradMatrixFloats()
+}
 
-// treeStackFloats returns the size of the summation tree's stack for one weight
+// treeSumStackFloats returns the size of the summation tree's stack for one weight
 // block. Each entry holds a gradient for all kernel taps. The stack omits the
 // top entry of the deepest case, because pushMicroBatchSum adds that sum to the
 // entries below without storing it there.
-func (g *weightGradient) treeStackFloats() int {
-	return max(split.MaxTreeStackDepth(g.cuts)-1, 1) * g.tapSumFloats()
+func (g *weightGradientPass) treeSumStackFloats() int {
+	return max(split.MaxTreeStackDepth(g.microBatchBounds)-1, 1) * g.blockSpatialGradFloats()
 }
 
 // run computes the weight gradient gw and, unless gb is nil, the bias gradient.
 // It chooses the strategy for dividing the work from the layer's shape, the
 // micro-batches and the number of threads.
-func (g *weightGradient) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []float32) {
-	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw = p, x, gy, cuts, gw
+func (g *weightGradientPass) run(p *threads.Pool, x, gy tensor.Maps, cuts []int, gw, gb []float32) {
+	g.pool, g.x.maps, g.gy.maps, g.microBatchBounds, g.gw = p, x, gy, cuts, gw
 	g.listKBlocks()
-	batches := g.shouldRunPerMicroBatch(p.Threads())
+	batches := g.shouldUseTaskPerMicroBatch(p.Threads())
 	kBlocks := !batches && p.Threads() > 1 && g.shouldUseSplitK(p.Threads())
 	g.tilesStayCached = (batches || kBlocks) && g.kBlockTileLimit < maxKBlockTiles
 	g.partitionWeights(p.Threads())
 	switch {
-	case g.shouldUseShortBatchKernel(p.Threads()):
-		g.runShortBatches()
+	case g.shouldUseShortMicroBatchKernel(p.Threads()):
+		g.runShortMicroBatches()
 	case batches:
 		g.runPerMicroBatch()
 	case kBlocks:
 		g.runSplitK()
-	case g.shouldShareTransforms(p.Threads()):
+	case g.shouldShareTransformedTiles(p.Threads()):
 		g.runSharedTransforms()
 	default:
 		g.runPerWeightPart()
 	}
 	if gb != nil {
-		g.bias.run(p, gy, cuts, gb)
+		g.biasGradient.run(p, gy, cuts, gb)
 	}
-	g.pool, g.x.maps, g.gy.maps, g.cuts, g.gw, g.partialSums, g.partMemory = nil, tensor.Maps{}, tensor.Maps{}, nil, nil, nil, nil
+	g.pool, g.x.maps, g.gy.maps, g.microBatchBounds, g.gw, g.partialSums, g.weightPartBuffers = nil, tensor.Maps{}, tensor.Maps{}, nil, nil, nil, nil
 }
 
 // listKBlocks cuts the Winograd tiles of each micro-batch into K blocks, and
 // stores them in g.kBlocks in summation order.
-func (g *weightGradient) listKBlocks() {
+func (g *weightGradientPass) listKBlocks() {
 	g.kBlocks, g.firstKBlockByMicroBatch, g.longestKBlockTiles = g.kBlocks[:0], append(g.firstKBlockByMicroBatch[:0], 0), 0
 	tiles := g.x.grid.tilesPerImage()
 	// A K block is either several whole examples or a part of one example,
 	// so examples or parts is 1.
 	examples, parts := max(g.kBlockTileLimit/tiles, 1), split.EvenPartition(tiles, g.kBlockTileLimit).NumParts
-	for m, high := range g.cuts[1:] {
-		depth, additions := split.TreeSumStackStep(g.cuts, m)
-		for e := g.cuts[m]; e < high; e += examples {
+	for m, high := range g.microBatchBounds[1:] {
+		depth, additions := split.TreeSumStackStep(g.microBatchBounds, m)
+		for e := g.microBatchBounds[m]; e < high; e += examples {
 			some := split.Partition{NumItems: min(examples, high-e) * tiles, NumParts: parts}
 			for i := range parts {
 				first, n := some.Part(i)
-				kb := tileKBlock{firstTile: e*tiles + first, numTiles: n, startsMicroBatch: e == g.cuts[m] && i == 0, treeStackDepth: depth}
+				kb := tileKBlock{firstTile: e*tiles + first, numTiles: n, startsMicroBatch: e == g.microBatchBounds[m] && i == 0, treeSumStackDepth: depth}
 				if kb.endsMicroBatch = kb.firstTile+n == high*tiles; kb.endsMicroBatch {
-					kb.treeAdditions, g.firstKBlockByMicroBatch = additions, append(g.firstKBlockByMicroBatch, len(g.kBlocks)+1)
+					kb.numTreeSumMergesAfter, g.firstKBlockByMicroBatch = additions, append(g.firstKBlockByMicroBatch, len(g.kBlocks)+1)
 				}
 				g.kBlocks, g.longestKBlockTiles = append(g.kBlocks, kb), max(g.longestKBlockTiles, n)
 			}
@@ -213,22 +219,22 @@ func (g *weightGradient) listKBlocks() {
 	}
 }
 
-// A weightBlockSums holds the gradient accumulators of one block of the
+// A weightBlockAccumulators holds the gradient accumulators of one block of the
 // weights: a range of input channels, and one panel of output channels.
-type weightBlockSums struct {
+type weightBlockAccumulators struct {
 	firstInChannel, numInChannels int
-	firstOutput, panelWidth       int
-	// pointSums accumulates the current micro-batch in the Winograd domain, as
+	firstOutChannel, panelWidth   int
+	// winogradDomainSums accumulates the current micro-batch in the Winograd domain, as
 	// [36 points][input channel][column of the panel].
-	pointSums []float32
-	// treeStack holds the gradients of finished micro-batches that wait for
+	winogradDomainSums []float32
+	// treeSumStack holds the gradients of finished micro-batches that wait for
 	// their siblings in the summation tree, as [depth][kernel tap][input
 	// channel][column of the panel].
-	treeStack []float32
-	// tapScratch holds one micro-batch's gradient before it is added to the
+	treeSumStack []float32
+	// spatialGradScratch holds one micro-batch's gradient before it is added to the
 	// summation tree's stack, as [kernel tap][input channel][column of the
 	// panel].
-	tapScratch []float32
+	spatialGradScratch []float32
 	// transformScratch holds the intermediate results of Winograd's output
 	// transform.
 	transformScratch []float32
@@ -237,29 +243,29 @@ type weightBlockSums struct {
 // gemmRowTiling divides the rows of a rows × width matrix of gradient sums into
 // micro-kernel tiles. Only the special 16×16 micro-kernel has a tile with more
 // than gemm.MaxTileHeight rows.
-func (g *weightGradient) gemmRowTiling(rows, width int) split.Tiling {
-	if rows == 16 && width == 16 && !g.gemm.IsInt16 && loops.Active().columnMajorGEMM16x16 != nil {
-		return split.NewTiling(rows, rows)
+func (g *weightGradientPass) gemmRowTiling(rows, width int) split.LongTilesFirstTiling {
+	if rows == 16 && width == 16 && !g.gemmKernels.IsInt16 && loops.Active().columnMajorGEMM16x16 != nil {
+		return split.NewLongTilesFirstTiling(rows, rows)
 	}
-	return split.NewTiling(rows, g.gemm.TileHeight)
+	return split.NewLongTilesFirstTiling(rows, g.gemmKernels.TileHeight)
 }
 
 // accumulatePoints adds the products of some K blocks of one micro-batch to the
 // weight block's sums, with one GEMM at each of the Winograd points
 // [firstPoint, endPoint). xTiles and gyTiles hold the transformed tiles,
 // beginning with the tile firstTile.
-func (g *weightGradient) accumulatePoints(t *gemm.Tile, s *weightBlockSums, xTiles, gyTiles transformedBlock, firstTile int, kBlocks []tileKBlock, firstPoint, endPoint int) {
-	size, rows, f := g.sumMatrixFloats(), g.gemmRowTiling(s.numInChannels, s.panelWidth), &g.gemm.TileColumnMajorA[s.panelWidth/16]
+func (g *weightGradientPass) accumulatePoints(t *gemm.Tile, s *weightBlockAccumulators, xTiles, gyTiles transformedChannelBlock, firstTile int, kBlocks []tileKBlock, firstPoint, endPoint int) {
+	size, rows, f := g.blockGradMatrixFloats(), g.gemmRowTiling(s.numInChannels, s.panelWidth), &g.gemmKernels.TileColumnMajorA[s.panelWidth/16]
 	t.ARowStride, t.AKStride, t.BKStride = 4, uintptr(4*xTiles.tileStride), uintptr(4*gyTiles.tileStride)
 	t.CRowStride, t.AddendRowStride, t.ClampMin = uintptr(4*s.panelWidth), uintptr(4*s.panelWidth), tensor.NoClampMin
 	tiles := countTiles(kBlocks)
-	iterations := rows.NumTiles * g.gemm.PrefetchIterations(g.gemm.NumKSteps(tiles))
+	iterations := rows.NumTiles * g.gemmKernels.NumUnrolledIterations(g.gemmKernels.NumKSteps(tiles))
 	for point := firstPoint; point < endPoint; point++ {
 		if next, skipped := point+1, kBlocks[0].firstTile-firstTile; next < endPoint && !g.tilesStayCached {
 			t.PrefetchStreams[0].SetRange(gyTiles.data[next*gyTiles.pointStride+skipped*gyTiles.tileStride:][:tiles*gyTiles.tileStride], iterations)
 			t.PrefetchStreams[1].SetRange(xTiles.data[next*xTiles.pointStride+skipped*xTiles.tileStride:][:tiles*xTiles.tileStride], iterations)
 		}
-		sums := s.pointSums[point*size:][:s.numInChannels*s.panelWidth]
+		sums := s.winogradDomainSums[point*size:][:s.numInChannels*s.panelWidth]
 		for _, kb := range kBlocks {
 			g.setReductionRange(t, point, kb.numTiles)
 			if t.KPerSegment == 0 {
@@ -278,23 +284,23 @@ func (g *weightGradient) accumulatePoints(t *gemm.Tile, s *weightBlockSums, xTil
 				if n <= gemm.MaxTileHeight {
 					kernel = f[n]
 				}
-				i += t.RunTiles(g.gemm, kernel, rows.NumSameLengthTiles(i), nil)
+				i += t.RunTiles(g.gemmKernels, kernel, rows.NumSameLengthTilesFrom(i), nil)
 			}
 		}
 	}
 }
 
-// neededTileRuns returns which tiles of a K block must be multiplied at a
+// tileRunsNeedingPoint returns which tiles of a K block must be multiplied at a
 // Winograd point: runs runs of runLength consecutive tiles, which begin period
 // tiles apart. If the last row or column of tiles crosses the image's edge, its
 // transformed gy is zero at the points ∞. Layers without a bias skip these
 // products, if the K block consists of whole examples.
-func (g *weightGradient) neededTileRuns(point, tiles int) (runs, runLength, period int) {
+func (g *weightGradientPass) tileRunsNeedingPoint(point, tiles int) (runs, runLength, period int) {
 	switch grid := &g.gy.grid; {
 	case !g.shape.NoBias || grid.tilesPerImage() > g.kBlockTileLimit:
-	case point/6 == 5 && grid.imageH%grid.tileSize != 0:
+	case point/6 == 5 && grid.outputH%grid.tileSize != 0:
 		return tiles / grid.tilesPerImage(), grid.tilesPerImage() - grid.tileColumns, grid.tilesPerImage()
-	case point%6 == 5 && grid.imageW%grid.tileSize != 0:
+	case point%6 == 5 && grid.outputW%grid.tileSize != 0:
 		return tiles / grid.tileColumns, grid.tileColumns - 1, grid.tileColumns
 	}
 	return 1, tiles, tiles
@@ -303,26 +309,26 @@ func (g *weightGradient) neededTileRuns(point, tiles int) (runs, runLength, peri
 // setReductionRange sets the length and the segments of the sum in t, for a K
 // block of the given number of tiles at one Winograd point. The segments skip
 // the edge tiles that do not need the point.
-func (g *weightGradient) setReductionRange(t *gemm.Tile, point, tiles int) {
-	runs, run, period := g.neededTileRuns(point, tiles)
-	if g.gemm.IsInt16 {
-		t.KPerSegment, t.NumKSegments = uintptr(g.gemm.NumKSteps(runs*run)), 1
+func (g *weightGradientPass) setReductionRange(t *gemm.Tile, point, tiles int) {
+	runs, run, period := g.tileRunsNeedingPoint(point, tiles)
+	if g.gemmKernels.IsInt16 {
+		t.KPerSegment, t.NumKSegments = uintptr(g.gemmKernels.NumKSteps(runs*run)), 1
 		return
 	}
 	t.KPerSegment, t.NumKSegments = uintptr(run), uintptr(runs)
 	t.ASegmentSkipBytes, t.BSegmentSkipBytes = uintptr(period-run)*t.AKStride, uintptr(period-run)*t.BKStride
 }
 
-// finishKBlocks runs after the GEMMs of some K blocks for one weight block. If
+// flushFinishedSums runs after the GEMMs of some K blocks for one weight block. If
 // lastKBlock ends a micro-batch, it pushes that micro-batch's sum onto the
 // summation tree's stack. If endsCall is true, it writes the total to the
 // weight gradient gw.
-func (g *weightGradient) finishKBlocks(th *threads.Thread, s *weightBlockSums, lastKBlock tileKBlock, endsCall bool) {
+func (g *weightGradientPass) flushFinishedSums(th *threads.Thread, s *weightBlockAccumulators, lastKBlock tileKBlock, endsCall bool) {
 	if lastKBlock.endsMicroBatch {
 		g.pushMicroBatchSum(th, s, lastKBlock)
 	}
 	if endsCall {
-		g.writeGradients(th, s, s.tapScratch)
+		g.writeGradients(th, s, s.spatialGradScratch)
 	}
 }
 
@@ -330,48 +336,48 @@ func (g *weightGradient) finishKBlocks(th *threads.Thread, s *weightBlockSums, l
 // micro-batch's sums, which gives the gradients of the kernel taps. It pushes
 // them onto the summation tree's stack, or adds them to the sums that wait
 // there.
-func (g *weightGradient) pushMicroBatchSum(th *threads.Thread, s *weightBlockSums, lastKBlock tileKBlock) {
-	k, size := g.shape.KH, g.sumMatrixFloats()
-	taps := func(depth int) []float32 { return s.treeStack[depth*k*k*size:][:k*k*size] }
-	sum, t := s.tapScratch, &threadStates.Of(th).transformArgs
-	if lastKBlock.treeAdditions == 0 {
-		sum = taps(lastKBlock.treeStackDepth)
+func (g *weightGradientPass) pushMicroBatchSum(th *threads.Thread, s *weightBlockAccumulators, lastKBlock tileKBlock) {
+	k, size := g.shape.KH, g.blockGradMatrixFloats()
+	taps := func(depth int) []float32 { return s.treeSumStack[depth*k*k*size:][:k*k*size] }
+	sum, t := s.spatialGradScratch, &threadStates.Of(th).transformArgs
+	if lastKBlock.numTreeSumMergesAfter == 0 {
+		sum = taps(lastKBlock.treeSumStackDepth)
 	}
 	*t = transform{
-		src: unsafe.Pointer(&s.pointSums[0]), srcRowStride: uintptr(4 * 6 * size), srcColumnStride: uintptr(4 * size),
+		src: unsafe.Pointer(&s.winogradDomainSums[0]), srcRowStride: uintptr(4 * 6 * size), srcColumnStride: uintptr(4 * size),
 		dst: unsafe.Pointer(&sum[0]), dstRowStride: uintptr(4 * k * size), dstColumnStride: uintptr(4 * size),
 		scratch: unsafe.Pointer(&s.transformScratch[0]), constants: &transformCoefficients,
 		channelsDiv16: uintptr(s.numInChannels * s.panelWidth / 16),
 	}
 	loops.Active().transforms[Outputs2+k-2](t)
 	*t = transform{}
-	for i := 1; i < lastKBlock.treeAdditions; i++ {
-		elementwise.AddTo(th, sum, taps(lastKBlock.treeStackDepth-i))
+	for i := 1; i < lastKBlock.numTreeSumMergesAfter; i++ {
+		elementwise.AddTo(th, sum, taps(lastKBlock.treeSumStackDepth-i))
 	}
-	if lastKBlock.treeAdditions > 0 {
-		elementwise.AddTo(th, taps(lastKBlock.treeStackDepth-lastKBlock.treeAdditions), sum)
+	if lastKBlock.numTreeSumMergesAfter > 0 {
+		elementwise.AddTo(th, taps(lastKBlock.treeSumStackDepth-lastKBlock.numTreeSumMergesAfter), sum)
 	}
 }
 
 // writeGradients copies a weight block's total from the bottom of the summation
 // tree's stack to the weight gradient gw, in PyTorch's layout. temp must have
-// tapSumFloats floats.
-func (g *weightGradient) writeGradients(th *threads.Thread, s *weightBlockSums, temp []float32) {
+// blockSpatialGradFloats floats.
+func (g *weightGradientPass) writeGradients(th *threads.Thread, s *weightBlockAccumulators, temp []float32) {
 	n := g.shape.KH * g.shape.KW
-	sums := gemm.WeightGradientPanel{Sums: s.treeStack, NumTaps: n, TapStride: g.sumMatrixFloats(), InChannels: s.numInChannels, PanelWidth: s.panelWidth, OutChannels: min(s.panelWidth, g.shape.O-s.firstOutput)}
-	sums.WriteOIHW(th, g.gemm, g.gw[(s.firstOutput*g.shape.C+s.firstInChannel)*n:], g.shape.C*n, n, temp)
+	sums := gemm.WeightGradientPanel{Sums: s.treeSumStack, NumTaps: n, TapStride: g.blockGradMatrixFloats(), InChannels: s.numInChannels, PanelWidth: s.panelWidth, OutChannels: min(s.panelWidth, g.shape.O-s.firstOutChannel)}
+	sums.WriteOIHW(th, g.gemmKernels, g.gw[(s.firstOutChannel*g.shape.C+s.firstInChannel)*n:], g.shape.C*n, n, temp)
 }
 
-// A biasGradient computes only the gradient of a convolution's bias:
+// A biasGradientPass computes only the gradient of a convolution's bias:
 //
 //	gb[o] = Σ gy[oh][ow][o]
 //
 // It uses the same K blocks and the same reduction order as the direct
 // convolution's backward-weights pass. Each task sums one K block, whose pixels
 // are contiguous in memory. The calling thread then adds the K blocks.
-type biasGradient struct {
-	shape tensor.Conv
-	gemm  *gemm.Kernels
+type biasGradientPass struct {
+	shape       tensor.Conv
+	gemmKernels *gemm.Kernels
 
 	// gy is the output gradient of the current call. The fields below belong to
 	// that call too.
@@ -382,12 +388,12 @@ type biasGradient struct {
 	kBlockSums []float32
 }
 
-func (g *biasGradient) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []float32) {
-	g.gy, g.kBlocks = gy, split.NewPixelKBlockLayout(g.shape).ListKBlocks(g.kBlocks, cuts)
-	g.kBlockSums = floats.GrownAligned(g.kBlockSums, len(g.kBlocks)*g.paddedOutputs())
-	p.Reserve(split.MaxKBlockSize * g.gemm.TileWidth)
+func (g *biasGradientPass) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []float32) {
+	g.gy, g.kBlocks = gy, split.NewWeightGradKBlockLayout(g.shape).ListKBlocks(g.kBlocks, cuts)
+	g.kBlockSums = floats.GrownAligned(g.kBlockSums, len(g.kBlocks)*g.paddedOutChannels())
+	p.Reserve(split.MaxKBlockSize * g.gemmKernels.TileWidth)
 	p.Run(len(g.kBlocks), (*biasGradientJob)(g))
-	sum := func(i int) []float32 { return tensor.NthSlice(g.kBlockSums, i, g.paddedOutputs()) }
+	sum := func(i int) []float32 { return tensor.NthSlice(g.kBlockSums, i, g.paddedOutChannels()) }
 	for i := range g.kBlocks {
 		// The summation tree's stack reuses the memory of the K blocks that
 		// have already been added.
@@ -397,31 +403,31 @@ func (g *biasGradient) run(p *threads.Pool, gy tensor.Maps, cuts []int, gb []flo
 	g.gy = tensor.Maps{}
 }
 
-// paddedOutputs returns the number of output channels, rounded up to whole GEMM
+// paddedOutChannels returns the number of output channels, rounded up to whole GEMM
 // panels.
-func (g *biasGradient) paddedOutputs() int {
-	return split.EvenPartition(g.shape.O, g.gemm.TileWidth).NumParts * g.gemm.TileWidth
+func (g *biasGradientPass) paddedOutChannels() int {
+	return split.EvenPartition(g.shape.O, g.gemmKernels.TileWidth).NumParts * g.gemmKernels.TileWidth
 }
 
 // A biasGradientJob is the thread pool job of the bias gradient. Each task sums
 // the output gradient over one K block of pixels.
-type biasGradientJob biasGradient
+type biasGradientJob biasGradientPass
 
 func (j *biasGradientJob) Do(th *threads.Thread, task int) {
-	g := (*biasGradient)(j)
-	q, cols := g.kBlocks[task], g.gemm.TileWidth
-	t := &threadStates.Of(th).tile
+	g := (*biasGradientPass)(j)
+	q, cols := g.kBlocks[task], g.gemmKernels.TileWidth
+	t := &threadStates.Of(th).microKernelArgs
 	for o := 0; o < g.shape.O; o += cols {
 		*t = gemm.Tile{
 			A: unsafe.Pointer(&gemm.OnesVector[0]), B: g.gy.Address(q.FirstPixel, o), BKStride: uintptr(4 * g.gy.Pitch),
-			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutputs()+o]), KPerSegment: uintptr(q.NumPixels()), NumKSegments: 1, ClampMin: tensor.NoClampMin,
+			C: unsafe.Pointer(&g.kBlockSums[task*g.paddedOutChannels()+o]), KPerSegment: uintptr(q.NumPixels()), NumKSegments: 1, ClampMin: tensor.NoClampMin,
 		}
 		if present := g.shape.O - o; present < cols {
 			copied := th.Space(split.MaxKBlockSize * cols)
-			g.gemm.PackPixelsIntoPanel(th, copied, g.gy.FromPixel(q.FirstPixel).ChannelWindow(o), q.NumPixels(), present, cols)
+			g.gemmKernels.PackPixelsIntoPanel(th, copied, g.gy.FromPixel(q.FirstPixel).ChannelWindow(o), q.NumPixels(), present, cols)
 			t.B, t.BKStride = unsafe.Pointer(&copied[0]), uintptr(4*cols)
 		}
-		g.gemm.TileColumnMajorA[cols/16][1](t)
+		g.gemmKernels.TileColumnMajorA[cols/16][1](t)
 	}
 	*t = gemm.Tile{}
 }

@@ -72,7 +72,7 @@ type Plan struct {
 	shape            tensor.Conv
 	ForwardPass      convolutionPass
 	BackwardDataPass convolutionPass
-	WeightGradient   weightGradient
+	WeightGradient   weightGradientPass
 }
 
 // isaKernels holds one instruction set's SIMD kernels for the Winograd
@@ -162,10 +162,10 @@ func New(s tensor.Conv, mixedPrecision bool) *Plan {
 		out:                   imagePatches{channels: s.C, imageH: s.H, imageW: s.W},
 		inChannelWeightStride: k * k * s.C, outChannelWeightStride: k * k, flipsKernel: true,
 	}
-	integers := mixedPrecision && integer.ShouldQuantise(s.C, s.C, s.O) && s.O <= integer.MaxVectorLength
-	w.ForwardPass.planLayout(integers)
-	w.BackwardDataPass.planLayout(integers)
-	w.WeightGradient = newWeightGradient(s, integers && w.ForwardPass.grid.tilesPerImage() >= minQuantisedTiles)
+	integers := mixedPrecision && integer.ShouldQuantise(s.C, s.C, s.O) && s.O <= integer.MaxQuantisedVectorLength
+	w.ForwardPass.chooseKernelsAndTiling(integers)
+	w.BackwardDataPass.chooseKernelsAndTiling(integers)
+	w.WeightGradient = newWeightGradientPass(s, integers && w.ForwardPass.outputTileGrid.tilesPerImage() >= minTilesToQuantiseWeightGrad)
 	return w
 }
 
@@ -179,7 +179,7 @@ func (w *Plan) Name() string {
 // QuantisedPasses reports which of the three passes quantise their GEMM operands to
 // 16-bit integers.
 func (w *Plan) QuantisedPasses() (forward, backwardData, backwardWeights bool) {
-	return w.ForwardPass.Gemm.IsInt16, w.BackwardDataPass.Gemm.IsInt16, w.WeightGradient.gemm.IsInt16
+	return w.ForwardPass.GEMMKernels.IsInt16, w.BackwardDataPass.GEMMKernels.IsInt16, w.WeightGradient.gemmKernels.IsInt16
 }
 
 func (w *Plan) Pack(p *threads.Pool, weights []float32, backward bool) {
@@ -189,11 +189,11 @@ func (w *Plan) Pack(p *threads.Pool, weights []float32, backward bool) {
 	}
 }
 
-func (w *Plan) Forward(p *threads.Pool, examples int, x strips.Input, e tensor.Epilogue, y strips.Sink) {
+func (w *Plan) Forward(p *threads.Pool, examples int, x strips.ConvInput, e tensor.Epilogue, y strips.ConvOutput) {
 	w.ForwardPass.run(p, examples, x.Maps, e, y.Maps)
 }
 
-func (w *Plan) Backward(p *threads.Pool, examples int, x, gy strips.Input, cuts []int, gw, gb []float32, gx strips.Sink, accumulate bool) {
+func (w *Plan) Backward(p *threads.Pool, examples int, x, gy strips.ConvInput, cuts []int, gw, gb []float32, gx strips.ConvOutput, accumulate bool) {
 	if gw != nil {
 		w.WeightGradient.run(p, x.Maps, gy.Maps, cuts, gw, gb)
 	}
@@ -208,13 +208,13 @@ func (w *Plan) PrepareForInference()                 { w.ForwardPass.optimiseFor
 
 func (w *Plan) ShareWeights(from any) {
 	forward, packed := &w.ForwardPass, &from.(*Plan).ForwardPass
-	forward.Gemm, forward.TransformsWeightsOnTheFly, forward.MaxTilesPerBlock, forward.packedWeights = packed.Gemm, packed.TransformsWeightsOnTheFly, packed.MaxTilesPerBlock, packed.packedWeights
+	forward.GEMMKernels, forward.TransformsWeightsOnTheFly, forward.MaxTilesPerBlock, forward.packedWeights = packed.GEMMKernels, packed.TransformsWeightsOnTheFly, packed.MaxTilesPerBlock, packed.packedWeights
 	w.BackwardDataPass.packedWeights = from.(*Plan).BackwardDataPass.packedWeights
 }
 
 func (w *Plan) MultiplyAddsPerExample() (forward, backwardData, backwardWeights int) {
 	pairs := w.shape.C * w.shape.O
-	return pairs * w.ForwardPass.grid.neededPointsPerImage(), pairs * w.BackwardDataPass.grid.neededPointsPerImage(), pairs * w.ForwardPass.grid.tilesPerImage() * pointsPerTile
+	return pairs * w.ForwardPass.outputTileGrid.multipliedPointsPerImage(), pairs * w.BackwardDataPass.outputTileGrid.multipliedPointsPerImage(), pairs * w.ForwardPass.outputTileGrid.tilesPerImage() * pointsPerTile
 }
 
 func (w *Plan) MemoryBytes([]int) int {
@@ -224,9 +224,9 @@ func (w *Plan) MemoryBytes([]int) int {
 // A threadState holds one thread's argument structs for the GEMM micro-kernels
 // and the Winograd transforms. Only the thread that owns it uses it.
 type threadState struct {
-	tile           gemm.Tile
-	transformArgs  transform
-	shortBatchArgs shortSums
+	microKernelArgs     gemm.Tile
+	transformArgs       transform
+	shortMicroBatchArgs shortSums
 }
 
 var threadStates = threads.NewLocal[threadState]()

@@ -20,21 +20,21 @@ type diskCache struct {
 	// maxBytes limits the total size of the disk cache. 0 means no limit.
 	maxBytes      int64
 	onWriteResult func(error)
-	writeQueue    chan example
+	writeQueue    chan fetchedExample
 }
 
 // get returns the cached image with the given digest, or nil if the image is
 // missing or damaged.
-func (d *diskCache) get(sum digest.Sum) []byte {
+func (d *diskCache) get(imageDigest digest.Sum) []byte {
 	// The error is ignored, because the caller downloads an image that is
 	// missing from the disk cache or damaged.
-	image, _ := d.store.Get(sum)
+	image, _ := d.store.Get(imageDigest)
 	return image
 }
 
 // enqueueWrite queues an example's image to be written to the disk cache. It
 // never blocks: if the queue is full, the image is not cached.
-func (d *diskCache) enqueueWrite(e example) {
+func (d *diskCache) enqueueWrite(e fetchedExample) {
 	if d != nil {
 		select {
 		case d.writeQueue <- e:
@@ -51,7 +51,7 @@ func (d *diskCache) runWriter(ctx context.Context) {
 	// cache is reported too.
 	freeBytes, failed := int64(0), true
 	for {
-		var e example
+		var e fetchedExample
 		select {
 		case e = <-d.writeQueue:
 		case <-ctx.Done():
@@ -70,7 +70,7 @@ func (d *diskCache) runWriter(ctx context.Context) {
 		}
 		freeBytes -= size
 		if err == nil {
-			err = d.store.Cache(e.shardPosition.ImageDigest, e.image)
+			err = d.store.Cache(e.imageRef.ImageDigest, e.image)
 		}
 		if err != nil || failed {
 			d.onWriteResult(err)

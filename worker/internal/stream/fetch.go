@@ -28,21 +28,21 @@ const (
 	// maxCallTimeout caps the doubling deadline of a gRPC call for examples,
 	// which bounds the delay that a hung coordinator causes.
 	maxCallTimeout = 80 * time.Second
-	// failureBackoff is how long a source of examples is avoided after it has
+	// failedSourceBackoff is how long a source of examples is avoided after it has
 	// failed. During that time a coordinator is asked last, and a dataset's
 	// folder or S3 prefix is not read.
-	failureBackoff = 10 * time.Second
-	// supportCheckTimeout is how long a coordinator may take to show whether it
+	failedSourceBackoff = 10 * time.Second
+	// streamingSupportProbeTimeout is how long a coordinator may take to show whether it
 	// can stream examples. It bounds the delay that a hung coordinator adds to
 	// the start of a job.
-	supportCheckTimeout = time.Second
+	streamingSupportProbeTimeout = time.Second
 )
 
-// IsSupported reports whether the coordinators can stream single examples. It
+// CoordinatorsCanStream reports whether the coordinators can stream single examples. It
 // is false if any coordinator runs an earlier release without that call,
 // because that coordinator may become the only one that responds.
-func IsSupported(ctx context.Context, coordinatorConns []grpc.ClientConnInterface) bool {
-	ctx, cancel := context.WithTimeout(ctx, supportCheckTimeout)
+func CoordinatorsCanStream(ctx context.Context, coordinatorConns []grpc.ClientConnInterface) bool {
+	ctx, cancel := context.WithTimeout(ctx, streamingSupportProbeTimeout)
 	defer cancel()
 	results := make([]codes.Code, len(coordinatorConns))
 	var calls sync.WaitGroup
@@ -56,26 +56,26 @@ func IsSupported(ctx context.Context, coordinatorConns []grpc.ClientConnInterfac
 	return !slices.Contains(results, codes.Unimplemented)
 }
 
-// An example is the data that a coordinator has sent for one dataset example:
+// An fetchedExample is the data that a coordinator has sent for one dataset example:
 // its label and, if requested, its digest, its position in a shard and its
 // image.
-type example struct {
-	label         int
-	shardPosition place.ImageRef
-	image         []byte
+type fetchedExample struct {
+	label    int
+	imageRef place.ImageRef
+	image    []byte
 }
 
-// A fetchLevel selects how much of each example is fetched: only the label,
+// A exampleDetailLevel selects how much of each example is fetched: only the label,
 // also the image's digest, or additionally either the image's position in its
 // shard or the image itself.
-type fetchLevel int
+type exampleDetailLevel int
 
 const (
-	fetchLabels fetchLevel = iota
-	fetchDigests
-	// fetchOffsets fetches each example's label and digest, and the byte range
+	fetchLabels exampleDetailLevel = iota
+	fetchLabelsAndDigests
+	// fetchImageByteRanges fetches each example's label and digest, and the byte range
 	// of its image within the shard.
-	fetchOffsets
+	fetchImageByteRanges
 	fetchImages
 )
 
@@ -103,7 +103,7 @@ func newFetcher(m *core.Manifest, coordinatorConns func() []grpc.ClientConnInter
 
 // fetch asks one coordinator after the other for the given examples of a
 // dataset split, until a coordinator returns them all intact.
-func (f *fetcher) fetch(ctx context.Context, split string, indices []int, level fetchLevel) ([]example, error) {
+func (f *fetcher) fetch(ctx context.Context, split string, indices []int, level exampleDetailLevel) ([]fetchedExample, error) {
 	request := f.buildRequest(split, indices, level)
 	conns, timeout := f.orderCoordinators()
 	var errs []error
@@ -111,11 +111,11 @@ func (f *fetcher) fetch(ctx context.Context, split string, indices []int, level 
 		call, cancel := context.WithTimeout(ctx, timeout)
 		reply, err := api.NewExamplesClient(conn).FetchExamples(call, request)
 		cancel()
-		var got []example
+		var got []fetchedExample
 		if err == nil {
 			got, err = f.verifyResponse(split, request, reply, len(indices), level)
 		}
-		f.recordFailure(conn, err)
+		f.recordCallError(conn, err)
 		if err == nil {
 			return got, nil
 		}
@@ -127,8 +127,8 @@ func (f *fetcher) fetch(ctx context.Context, split string, indices []int, level 
 	return nil, cmp.Or(ctx.Err(), errors.Join(errs...))
 }
 
-func (f *fetcher) buildRequest(split string, indices []int, level fetchLevel) *api.FetchExamplesRequest {
-	request, shards, last := &api.FetchExamplesRequest{Digests: level >= fetchDigests, Spans: level == fetchOffsets, Images: level == fetchImages}, f.shardsBySplit[split], -1
+func (f *fetcher) buildRequest(split string, indices []int, level exampleDetailLevel) *api.FetchExamplesRequest {
+	request, shards, last := &api.FetchExamplesRequest{Digests: level >= fetchLabelsAndDigests, Spans: level == fetchImageByteRanges, Images: level == fetchImages}, f.shardsBySplit[split], -1
 	for _, i := range indices {
 		at := sort.Search(len(shards), func(k int) bool { return shards[k].First > i }) - 1
 		if at != last {
@@ -153,7 +153,7 @@ func (f *fetcher) orderCoordinators() ([]grpc.ClientConnInterface, time.Duration
 	first := f.roundRobinCounter % len(conns)
 	conns = slices.Concat(conns[first:], conns[:first])
 	for conn, at := range f.failedAtByConn {
-		if time.Since(at) > failureBackoff {
+		if time.Since(at) > failedSourceBackoff {
 			delete(f.failedAtByConn, conn)
 		}
 	}
@@ -161,7 +161,7 @@ func (f *fetcher) orderCoordinators() ([]grpc.ClientConnInterface, time.Duration
 	return conns, f.callTimeout
 }
 
-func (f *fetcher) recordFailure(conn grpc.ClientConnInterface, err error) {
+func (f *fetcher) recordCallError(conn grpc.ClientConnInterface, err error) {
 	if err != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -172,23 +172,23 @@ func (f *fetcher) recordFailure(conn grpc.ClientConnInterface, err error) {
 // verifyResponse returns the examples in a coordinator's response. It returns
 // an error if the response is incomplete, a label or size contradicts the
 // dataset's manifest, or an image does not match its digest.
-func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, exampleCount int, level fetchLevel) ([]example, error) {
+func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest, reply *api.FetchExamplesResponse, exampleCount int, level exampleDetailLevel) ([]fetchedExample, error) {
 	if !isResponseComplete(reply, exampleCount, level) {
 		return nil, fmt.Errorf("a coordinator sent an incomplete answer for %d examples", exampleCount)
 	}
-	labelCount, all := core.LabelsIn(*f.manifest), make([]example, exampleCount)
+	labelCount, all := core.LabelsIn(*f.manifest), make([]fetchedExample, exampleCount)
 	for k := range all {
-		e, intact := example{label: int(reply.Labels[k])}, int(reply.Labels[k]) < labelCount
-		if level >= fetchDigests && intact {
-			e.shardPosition.ImageDigest, intact = digest.FromBytes(reply.Digests[k])
+		e, intact := fetchedExample{label: int(reply.Labels[k])}, int(reply.Labels[k]) < labelCount
+		if level >= fetchLabelsAndDigests && intact {
+			e.imageRef.ImageDigest, intact = digest.FromBytes(reply.Digests[k])
 		}
-		if level == fetchOffsets && intact {
-			e.shardPosition.Offset, e.shardPosition.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
-			intact = f.isValidImageSize(split, e.shardPosition.Size)
+		if level == fetchImageByteRanges && intact {
+			e.imageRef.Offset, e.imageRef.Size = int(reply.Offsets[k]), int(reply.Sizes[k])
+			intact = f.isValidImageSize(split, e.imageRef.Size)
 		}
 		if level == fetchImages && intact {
 			e.image = reply.Images[k]
-			intact = digest.Of(e.image) == e.shardPosition.ImageDigest && f.isValidImageSize(split, len(e.image))
+			intact = digest.Of(e.image) == e.imageRef.ImageDigest && f.isValidImageSize(split, len(e.image))
 		}
 		if !intact {
 			return nil, errors.New("a coordinator sent a damaged example")
@@ -198,7 +198,7 @@ func (f *fetcher) verifyResponse(split string, request *api.FetchExamplesRequest
 	k := 0
 	for _, shard := range request.Shards {
 		for _, i := range shard.Examples {
-			all[k].shardPosition.ShardDigest, all[k].shardPosition.IndexInShard = digest.Sum(shard.Sha256), int(i)
+			all[k].imageRef.ShardDigest, all[k].imageRef.IndexInShard = digest.Sum(shard.Sha256), int(i)
 			k++
 		}
 	}
@@ -215,15 +215,15 @@ func (f *fetcher) isValidImageSize(split string, bytes int) bool {
 	return bytes == f.manifest.ImageBytes() || f.manifest.HasPhotos() && fitsInShard
 }
 
-func isResponseComplete(reply *api.FetchExamplesResponse, exampleCount int, level fetchLevel) bool {
+func isResponseComplete(reply *api.FetchExamplesResponse, exampleCount int, level exampleDetailLevel) bool {
 	switch {
 	case len(reply.Labels) != exampleCount:
 		return false
-	case level >= fetchDigests && len(reply.Digests) != exampleCount:
+	case level >= fetchLabelsAndDigests && len(reply.Digests) != exampleCount:
 		return false
 	case level == fetchImages:
 		return len(reply.Images) == exampleCount
-	case level == fetchOffsets:
+	case level == fetchImageByteRanges:
 		return len(reply.Offsets) == exampleCount && len(reply.Sizes) == exampleCount
 	}
 	return true

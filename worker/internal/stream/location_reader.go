@@ -17,12 +17,12 @@ import (
 	"convoy/digest"
 )
 
-// A LocationReader reads a dataset directly from its location, a shared folder
-// or S3 prefix. After a failure it reads nothing for failureBackoff, and its
+// A DirectDatasetReader reads a dataset directly from its location, a shared folder
+// or S3 prefix. After a failure it reads nothing for failedSourceBackoff, and its
 // callers fetch the data from the coordinators instead. It then asks a
 // coordinator for the location again, because the dataset may have moved. It is
 // safe for concurrent use.
-type LocationReader struct {
+type DirectDatasetReader struct {
 	manifestDigest   digest.Sum
 	coordinatorConns func() []grpc.ClientConnInterface
 	allowedLocations *place.Allowlist
@@ -37,12 +37,12 @@ type LocationReader struct {
 	failedAt time.Time
 }
 
-// NewLocationReader returns a reader for the shared folder or S3 prefix of a
+// NewDirectDatasetReader returns a reader for the shared folder or S3 prefix of a
 // dataset, or nil if the coordinators store the dataset themselves.
 // onReadResult is called with the error when the location cannot be read, and
 // with nil when it can be read again.
-func NewLocationReader(ctx context.Context, manifest digest.Sum, coordinatorConns func() []grpc.ClientConnInterface, allowed *place.Allowlist, onReadResult func(error)) (*LocationReader, error) {
-	r := &LocationReader{manifestDigest: manifest, coordinatorConns: coordinatorConns, allowedLocations: allowed, onReadResult: onReadResult}
+func NewDirectDatasetReader(ctx context.Context, manifest digest.Sum, coordinatorConns func() []grpc.ClientConnInterface, allowed *place.Allowlist, onReadResult func(error)) (*DirectDatasetReader, error) {
+	r := &DirectDatasetReader{manifestDigest: manifest, coordinatorConns: coordinatorConns, allowedLocations: allowed, onReadResult: onReadResult}
 	name, err := r.queryLocation(ctx)
 	if err != nil || name == "" {
 		return nil, err
@@ -51,7 +51,7 @@ func NewLocationReader(ctx context.Context, manifest digest.Sum, coordinatorConn
 	return r, nil
 }
 
-func (r *LocationReader) queryLocation(ctx context.Context) (string, error) {
+func (r *DirectDatasetReader) queryLocation(ctx context.Context) (string, error) {
 	name, err := client.Ask(ctx, r.coordinatorConns, initialCallTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (string, error) {
 		reply, err := api.NewPlacesClient(conn).FindSet(ctx, &api.FindSetRequest{ManifestDigest: r.manifestDigest[:]})
 		// A coordinator of an earlier release lacks this call, and stores all
@@ -67,7 +67,7 @@ func (r *LocationReader) queryLocation(ctx context.Context) (string, error) {
 	return name, nil
 }
 
-func (r *LocationReader) openLocation(name string) *place.DatasetLocation {
+func (r *DirectDatasetReader) openLocation(name string) *place.DatasetLocation {
 	location, err := r.allowedLocations.Open(name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,12 +79,12 @@ func (r *LocationReader) openLocation(name string) *place.DatasetLocation {
 	return location
 }
 
-// currentLocation returns the dataset's open folder or S3 prefix, or nil during
+// locationUnlessBackingOff returns the dataset's open folder or S3 prefix, or nil during
 // the backoff after a failure. When the backoff has passed, it asks a
 // coordinator for the location and opens it again.
-func (r *LocationReader) currentLocation(ctx context.Context) *place.DatasetLocation {
+func (r *DirectDatasetReader) locationUnlessBackingOff(ctx context.Context) *place.DatasetLocation {
 	r.mu.Lock()
-	location, retryDue := r.location, r.location == nil && time.Since(r.failedAt) > failureBackoff
+	location, retryDue := r.location, r.location == nil && time.Since(r.failedAt) > failedSourceBackoff
 	if retryDue {
 		// Restart the backoff, so that only this goroutine asks the
 		// coordinators for the dataset's location.
@@ -109,8 +109,8 @@ func (r *LocationReader) currentLocation(ctx context.Context) *place.DatasetLoca
 // tryRead calls read with the dataset's folder or S3 prefix, and reports
 // whether the read succeeded. A failure starts a backoff, during which tryRead
 // returns false without calling read.
-func (r *LocationReader) tryRead(ctx context.Context, read func(*place.DatasetLocation) error) bool {
-	location := r.currentLocation(ctx)
+func (r *DirectDatasetReader) tryRead(ctx context.Context, read func(*place.DatasetLocation) error) bool {
+	location := r.locationUnlessBackingOff(ctx)
 	if location == nil {
 		return false
 	}
@@ -131,7 +131,7 @@ func (r *LocationReader) tryRead(ctx context.Context, read func(*place.DatasetLo
 
 // Shard reads and verifies a whole shard from the dataset's folder or S3
 // prefix, and reports whether it succeeded. It implements client.Shortcut.
-func (r *LocationReader) Shard(ctx context.Context, sha digest.Sum) (b []byte, ok bool) {
+func (r *DirectDatasetReader) Shard(ctx context.Context, sha digest.Sum) (b []byte, ok bool) {
 	ok = r.tryRead(ctx, func(location *place.DatasetLocation) (err error) {
 		b, err = location.ReadShard(ctx, sha)
 		return err
@@ -142,19 +142,19 @@ func (r *LocationReader) Shard(ctx context.Context, sha digest.Sum) (b []byte, o
 // Part fills b with the bytes of a shard from offset on, reading from the
 // dataset's folder or S3 prefix. It reports whether it succeeded, and
 // implements client.Shortcut.
-func (r *LocationReader) Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) bool {
+func (r *DirectDatasetReader) Part(ctx context.Context, sha digest.Sum, b []byte, offset int64) bool {
 	return r.tryRead(ctx, func(location *place.DatasetLocation) error { return location.ReadShardRange(ctx, sha, b, offset) })
 }
 
 // readImages reads the examples' images concurrently from the dataset's folder
 // or S3 prefix. An example whose read fails is left without an image.
-func (r *LocationReader) readImages(ctx context.Context, examples []example) {
+func (r *DirectDatasetReader) readImages(ctx context.Context, examples []fetchedExample) {
 	var reads errgroup.Group
 	reads.SetLimit(place.MaxParallelReads)
 	for k := range examples {
 		reads.Go(func() error {
 			r.tryRead(ctx, func(location *place.DatasetLocation) (err error) {
-				examples[k].image, err = location.ReadImage(ctx, examples[k].shardPosition)
+				examples[k].image, err = location.ReadImage(ctx, examples[k].imageRef)
 				return err
 			})
 			return nil

@@ -7,18 +7,18 @@ import (
 	"convoy/api"
 )
 
-// A Meter measures a worker's data loading for one job: the downloaded bytes,
+// A DataLoadMeter measures a worker's data loading for one job: the downloaded bytes,
 // the time spent waiting for examples, and the reason for the current failure.
 // It is safe for concurrent use.
-type Meter struct {
-	// BytesCounter is the Prometheus counter to which the downloaded dataset
+type DataLoadMeter struct {
+	// DownloadedBytesMetric is the Prometheus counter to which the downloaded dataset
 	// bytes are added too.
-	BytesCounter interface{ Add(float64) }
+	DownloadedBytesMetric interface{ Add(float64) }
 
-	mu              sync.Mutex
-	downloadedBytes int64
-	expectedBytes   int64
-	failureReason   string
+	mu                    sync.Mutex
+	downloadedBytes       int64
+	expectedDownloadBytes int64
+	failureReason         string
 	// failureReasonAt is when the current reason for failing to fetch examples
 	// was last recorded.
 	failureReasonAt    time.Time
@@ -31,20 +31,20 @@ type Meter struct {
 
 // AddDownloadedBytes adds to the number of bytes that the worker has downloaded
 // for the job.
-func (m *Meter) AddDownloadedBytes(bytes int) {
+func (m *DataLoadMeter) AddDownloadedBytes(bytes int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.downloadedBytes += int64(bytes)
-	m.BytesCounter.Add(float64(bytes))
+	m.DownloadedBytesMetric.Add(float64(bytes))
 }
 
 // SetExpectedBytes records the total size of a download that precedes the job's
 // first step, so that its progress can be shown. Call it with 0 when the
 // download has ended.
-func (m *Meter) SetExpectedBytes(bytes int64) {
+func (m *DataLoadMeter) SetExpectedBytes(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.expectedBytes = bytes
+	m.expectedDownloadBytes = bytes
 }
 
 // failureReasonHoldTime is how long the reported reason for failed fetches is
@@ -54,7 +54,7 @@ const failureReasonHoldTime = 3 * time.Second
 
 // recordExampleFetch records why an attempt to fetch examples has failed, or ""
 // for a success. It reports whether the recorded reason has changed.
-func (m *Meter) recordExampleFetch(failureReason string) (changed bool) {
+func (m *DataLoadMeter) recordExampleFetch(failureReason string) (changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	replacesOtherReason := failureReason != "" && m.failureReason != "" && failureReason != m.failureReason
@@ -68,7 +68,7 @@ func (m *Meter) recordExampleFetch(failureReason string) (changed bool) {
 // RecordShardFetch records the result of an attempt to download a shard. The
 // time from a failure to the next success counts as time spent waiting for
 // data.
-func (m *Meter) RecordShardFetch(err error) {
+func (m *DataLoadMeter) RecordShardFetch(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch was := m.failureReason != ""; {
@@ -83,9 +83,9 @@ func (m *Meter) RecordShardFetch(err error) {
 	}
 }
 
-// startWait counts the time until done is called as time spent waiting for
+// startDataWaitTimer counts the time until done is called as time spent waiting for
 // data. Overlapping waits of several readers count only once.
-func (m *Meter) startWait() (done func()) {
+func (m *DataLoadMeter) startDataWaitTimer() (done func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.addWaiter()
@@ -96,14 +96,14 @@ func (m *Meter) startWait() (done func()) {
 	}
 }
 
-func (m *Meter) addWaiter() {
+func (m *DataLoadMeter) addWaiter() {
 	m.waitingReaderCount++
 	if m.waitingReaderCount == 1 {
 		m.waitStartedAt = time.Now()
 	}
 }
 
-func (m *Meter) removeWaiter() {
+func (m *DataLoadMeter) removeWaiter() {
 	m.waitingReaderCount--
 	if m.waitingReaderCount == 0 {
 		m.totalWait += time.Since(m.waitStartedAt)
@@ -113,7 +113,7 @@ func (m *Meter) removeWaiter() {
 // LoadingStats returns the job's data-loading statistics for the worker's
 // heartbeat. It returns nil if nothing has been downloaded or waited for, or if
 // m is nil.
-func (m *Meter) LoadingStats() *api.Loading {
+func (m *DataLoadMeter) LoadingStats() *api.Loading {
 	if m == nil {
 		return nil
 	}
@@ -123,12 +123,14 @@ func (m *Meter) LoadingStats() *api.Loading {
 	if m.waitingReaderCount > 0 {
 		waiting = time.Since(m.waitStartedAt)
 	}
-	if m.downloadedBytes+m.expectedBytes == 0 && m.totalWait+waiting == 0 {
+	if m.downloadedBytes+m.expectedDownloadBytes == 0 && m.totalWait+waiting == 0 {
 		return nil
 	}
-	return &api.Loading{Bytes: uint64(m.downloadedBytes), OfBytes: uint64(m.expectedBytes), WaitedNanos: uint64(m.totalWait + waiting), WaitingNanos: uint64(waiting), Trouble: m.failureReason}
+	return &api.Loading{Bytes: uint64(m.downloadedBytes), OfBytes: uint64(m.expectedDownloadBytes), WaitedNanos: uint64(m.totalWait + waiting), WaitingNanos: uint64(waiting), Trouble: m.failureReason}
 }
 
 // TotalWait returns the total time for which the worker has waited for the
 // job's examples.
-func (m *Meter) TotalWait() time.Duration { return time.Duration(m.LoadingStats().GetWaitedNanos()) }
+func (m *DataLoadMeter) TotalWait() time.Duration {
+	return time.Duration(m.LoadingStats().GetWaitedNanos())
+}

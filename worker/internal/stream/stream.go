@@ -18,7 +18,7 @@
 // shards.
 //
 // Begin reading at Stream (stream.go). A fetcher (fetch.go) calls the
-// coordinators, a LocationReader (location_reader.go) reads a dataset's
+// coordinators, a DirectDatasetReader (location_reader.go) reads a dataset's
 // location, a diskCache (disk_cache.go) stores images on disk, and a Meter
 // (meter.go) collects the statistics for the worker's heartbeats.
 package stream
@@ -39,23 +39,23 @@ import (
 )
 
 const (
-	// minStreamedImageBytes is the mean image size from which a dataset is
+	// minMeanImageBytesToStream is the mean image size from which a dataset is
 	// streamed example by example. It is one disk block: smaller images are
 	// cheaper to send and to cache as whole shards.
-	minStreamedImageBytes = 4 << 10
-	// minDirectlyReadImageBytes is the mean image size from which a dataset in
+	minMeanImageBytesToStream = 4 << 10
+	// minMeanImageBytesToStreamDirect is the mean image size from which a dataset in
 	// a shared folder or S3 prefix is streamed example by example. It keeps a
 	// coordinator's index of the examples well under 1 % of the dataset's size.
-	minDirectlyReadImageBytes = 8 << 10
+	minMeanImageBytesToStreamDirect = 8 << 10
 	// maxBytesPerCall limits the expected size of the images that one gRPC call
 	// fetches. A call always fetches at least one image.
 	maxBytesPerCall = 1 << 20
 	// maxImagesPerCall limits the number of images that one gRPC call fetches,
 	// which matters if the images are small.
 	maxImagesPerCall = 256
-	// maxConcurrentCalls limits the goroutines that prefetch examples at the
+	// maxConcurrentPrefetches limits the goroutines that prefetch examples at the
 	// same time, and so the load that one worker puts on the coordinators.
-	maxConcurrentCalls = 4
+	maxConcurrentPrefetches = 4
 	// maxLabelsPerCall limits the labels that one gRPC call fetches, which
 	// bounds the size of the response.
 	maxLabelsPerCall = 1 << 16
@@ -72,9 +72,9 @@ const (
 // read the dataset directly from a shared folder or S3 prefix.
 func ShouldStream(m core.Manifest, hasLocation bool) bool {
 	if hasLocation {
-		return meanExampleBytes(m) >= minDirectlyReadImageBytes
+		return meanExampleBytes(m) >= minMeanImageBytesToStreamDirect
 	}
-	return meanExampleBytes(m) >= minStreamedImageBytes
+	return meanExampleBytes(m) >= minMeanImageBytesToStream
 }
 
 func meanExampleBytes(m core.Manifest) int64 { return m.Bytes() / int64(m.Train+m.Val+m.Test) }
@@ -83,9 +83,9 @@ func meanExampleBytes(m core.Manifest) int64 { return m.Bytes() / int64(m.Train+
 // its callbacks.
 type Options struct {
 	CoordinatorConns func() []grpc.ClientConnInterface
-	// LocationReader reads images directly from the dataset's shared folder or
+	// DirectReader reads images directly from the dataset's shared folder or
 	// S3 prefix. It is nil if only the coordinators store the dataset.
-	LocationReader *LocationReader
+	DirectReader *DirectDatasetReader
 	// MaxMemoryBytes limits the total size of the examples that the Stream
 	// caches in memory.
 	MaxMemoryBytes int64
@@ -94,7 +94,7 @@ type Options struct {
 	// MaxDiskCacheBytes limits the total size of the disk cache. 0 means no
 	// limit.
 	MaxDiskCacheBytes int64
-	Meter             *Meter
+	Meter             *DataLoadMeter
 	// OnFetchFailed is called when no coordinator delivers a batch of examples.
 	// The Stream keeps retrying.
 	OnFetchFailed func(error)
@@ -157,7 +157,7 @@ type fetchBatch []*cacheEntry
 func New(lifetime context.Context, m core.Manifest, o Options) *Stream {
 	s := &Stream{opts: o, lifetime: lifetime, fetcher: newFetcher(&m, o.CoordinatorConns), meanImageBytes: meanExampleBytes(m), entries: map[exampleKey]*cacheEntry{}}
 	if o.DiskCache != nil {
-		s.disk = &diskCache{o.DiskCache, o.MaxDiskCacheBytes, o.OnCacheWriteResult, make(chan example, maxQueuedCacheWrites)}
+		s.disk = &diskCache{o.DiskCache, o.MaxDiskCacheBytes, o.OnCacheWriteResult, make(chan fetchedExample, maxQueuedCacheWrites)}
 		s.goroutines.Go(func() { s.disk.runWriter(lifetime) })
 	}
 	return s
@@ -188,7 +188,7 @@ func (s *Stream) PrefetchExamples(split string, indices []int) {
 		}
 	}
 	s.pendingBatches = slices.AppendSeq(s.pendingBatches, slices.Chunk(missing, int(min(maxImagesPerCall, max(1, maxBytesPerCall/s.meanImageBytes)))))
-	for range min(len(s.pendingBatches), maxConcurrentCalls-s.activeLoaders) {
+	for range min(len(s.pendingBatches), maxConcurrentPrefetches-s.activeLoaders) {
 		s.activeLoaders++
 		s.goroutines.Go(s.runLoader)
 	}
@@ -233,7 +233,7 @@ func (s *Stream) Record(split string, i int, buffer []byte) (stored []byte, labe
 	select {
 	case <-e.ready:
 	default:
-		done := s.opts.Meter.startWait()
+		done := s.opts.Meter.startDataWaitTimer()
 		if created {
 			s.loadBatch(fetchBatch{e})
 		}
@@ -269,20 +269,20 @@ func (s *Stream) Labels(ctx context.Context, split string) (all []int32, _ error
 // dataset's shared folder or S3 prefix, and fetches the remaining images from
 // the coordinators.
 func (s *Stream) loadBatch(b fetchBatch) {
-	var known []example
-	if s.opts.LocationReader != nil {
-		known = s.fetchEntries(b, fetchOffsets)
+	var known []fetchedExample
+	if s.opts.DirectReader != nil {
+		known = s.fetchEntries(b, fetchImageByteRanges)
 	} else if s.disk != nil {
-		known = s.fetchEntries(b, fetchDigests)
+		known = s.fetchEntries(b, fetchLabelsAndDigests)
 	}
 	if s.disk != nil {
 		for k := range known {
-			known[k].image = s.disk.get(known[k].shardPosition.ImageDigest)
+			known[k].image = s.disk.get(known[k].imageRef.ImageDigest)
 		}
 		b, known = s.completeEntriesWithImages(b, known, s.completeEntry)
 	}
-	if s.opts.LocationReader != nil && s.lifetime.Err() == nil {
-		s.opts.LocationReader.readImages(s.lifetime, known)
+	if s.opts.DirectReader != nil && s.lifetime.Err() == nil {
+		s.opts.DirectReader.readImages(s.lifetime, known)
 		b, _ = s.completeEntriesWithImages(b, known, s.completeDownloadedEntry)
 	}
 	for k, e := range s.fetchEntries(b, fetchImages) {
@@ -293,7 +293,7 @@ func (s *Stream) loadBatch(b fetchBatch) {
 // completeEntriesWithImages calls complete for each cache entry whose example
 // has an image of a valid size. It returns the other entries and their
 // examples, which must be tried at the next source.
-func (s *Stream) completeEntriesWithImages(b fetchBatch, examples []example, complete func(*cacheEntry, example)) (rest fetchBatch, missing []example) {
+func (s *Stream) completeEntriesWithImages(b fetchBatch, examples []fetchedExample, complete func(*cacheEntry, fetchedExample)) (rest fetchBatch, missing []fetchedExample) {
 	for k, e := range examples {
 		if s.fetcher.isValidImageSize(b[k].split, len(e.image)) {
 			complete(b[k], e)
@@ -308,7 +308,7 @@ func (s *Stream) completeEntriesWithImages(b fetchBatch, examples []example, com
 // completeDownloadedEntry stores an example that did not come from the disk
 // cache in its cache entry. It also counts the downloaded bytes, and queues the
 // image for the disk cache.
-func (s *Stream) completeDownloadedEntry(e *cacheEntry, got example) {
+func (s *Stream) completeDownloadedEntry(e *cacheEntry, got fetchedExample) {
 	s.completeEntry(e, got)
 	if got.image != nil {
 		s.opts.Meter.AddDownloadedBytes(len(got.image))
@@ -319,7 +319,7 @@ func (s *Stream) completeDownloadedEntry(e *cacheEntry, got example) {
 // fetchEntries fetches a batch's examples from the coordinators, with the
 // detail that level selects. It returns empty examples if the Stream was
 // cancelled.
-func (s *Stream) fetchEntries(b fetchBatch, level fetchLevel) []example {
+func (s *Stream) fetchEntries(b fetchBatch, level exampleDetailLevel) []fetchedExample {
 	if len(b) == 0 {
 		return nil
 	}
@@ -330,12 +330,12 @@ func (s *Stream) fetchEntries(b fetchBatch, level fetchLevel) []example {
 	if got := s.fetchWithRetry(s.lifetime, b[0].split, indices, level); got != nil {
 		return got
 	}
-	return make([]example, len(b))
+	return make([]fetchedExample, len(b))
 }
 
 // fetchWithRetry requests examples from the coordinators until it has them. It
 // returns nil if ctx ends first.
-func (s *Stream) fetchWithRetry(ctx context.Context, split string, indices []int, level fetchLevel) []example {
+func (s *Stream) fetchWithRetry(ctx context.Context, split string, indices []int, level exampleDetailLevel) []fetchedExample {
 	for ctx.Err() == nil {
 		got, err := s.fetcher.fetch(ctx, split, indices, level)
 		if err == nil {
@@ -354,7 +354,7 @@ func (s *Stream) fetchWithRetry(ctx context.Context, split string, indices []int
 // completeEntry stores a loaded example in its cache entry, and wakes the
 // entry's readers. It then evicts the oldest entries beyond the memory limit. A
 // reader that already holds an evicted entry can still use it.
-func (s *Stream) completeEntry(e *cacheEntry, got example) {
+func (s *Stream) completeEntry(e *cacheEntry, got fetchedExample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.label, e.image, e.lruElement = got.label, got.image, s.lru.PushBack(e)

@@ -82,7 +82,7 @@ func (discard) Add(float64) {}
 // open returns a stream, and a function that ends it.
 func open(t *testing.T, o Options, all ...*coordinator) (*Stream, func()) {
 	lifetime, end := context.WithCancel(t.Context())
-	o.Meter, o.OnFetchFailed = &Meter{BytesCounter: discard{}}, func(error) {}
+	o.Meter, o.OnFetchFailed = &DataLoadMeter{DownloadedBytesMetric: discard{}}, func(error) {}
 	o.OnCacheWriteResult = func(err error) {
 		if err != nil {
 			t.Error(err)
@@ -220,7 +220,7 @@ func TestEarlierReleaseGetsNoStream(t *testing.T) {
 	now, down, old := newCoordinator(t, 0), newCoordinator(t, 0), newCoordinator(t, 0)
 	down.fault = func(context.Context, *api.FetchExamplesResponse) error { return status.Error(codes.Unavailable, "") }
 	old.fault = func(context.Context, *api.FetchExamplesResponse) error { return status.Error(codes.Unimplemented, "") }
-	if !IsSupported(t.Context(), []grpc.ClientConnInterface{now, down}) || IsSupported(t.Context(), []grpc.ClientConnInterface{now, old}) {
+	if !CoordinatorsCanStream(t.Context(), []grpc.ClientConnInterface{now, down}) || CoordinatorsCanStream(t.Context(), []grpc.ClientConnInterface{now, old}) {
 		t.Error("only a coordinator that does not know the call should prevent streaming")
 	}
 }

@@ -95,11 +95,11 @@ func TestMembersOnTheCommandLine(t *testing.T) {
 	say(a, "^there is no coordinator \"c\" in cluster convoy", "cluster remove c")
 	say(a, "^there is no coordinator \"c\" in this cluster", "cluster transfer-leader c")
 	say(a, "^coordinator b is removed from cluster convoy: one coordinator votes", "cluster remove b")
-	if err := <-two.err; !errors.Is(err, ps.ErrRemoved) {
+	if err := <-two.err; !errors.Is(err, ps.ErrRemovedFromCluster) {
 		t.Errorf("the coordinator that was removed ended with %v", err)
 	}
 	b.Join = nil // started again as if nothing had been
-	if err := <-begin(t, b, listeners(t)).err; !errors.Is(err, ps.ErrRemoved) {
+	if err := <-begin(t, b, listeners(t)).err; !errors.Is(err, ps.ErrRemovedFromCluster) {
 		t.Errorf("the coordinator that was removed, started again, ended with %v", err)
 	}
 }

@@ -42,7 +42,7 @@ func continued(t *testing.T, dir, flags, note string) (res runs.Result, start, i
 	must(t, err)
 	start, err = models.ZerosFor(r)
 	must(t, err)
-	must(t, state.LoadStartState(r, blob, start))
+	must(t, state.LoadWarmStartState(r, blob, start))
 	initial, err = models.Initial(r)
 	must(t, err)
 	return res, start, initial

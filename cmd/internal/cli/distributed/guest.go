@@ -71,7 +71,7 @@ func (s *service) ended() <-chan struct{} { return s.done }
 // stop hands nothing over: the owner has removed a replica from the cluster, or the cluster has ended.
 func (s *service) stop() (err error) {
 	if s.done != nil {
-		s.cancel(ps.ErrKilled)
+		s.cancel(ps.ErrSimulatedCrash)
 		<-s.done
 	}
 	err, *s = s.err, service{}
@@ -205,7 +205,7 @@ func (g *guest) replicate(ctx context.Context, n notice, host string, join []str
 
 // stopReplica notes why a replica has ended by itself.
 func (g *guest) stopReplica() {
-	if err := g.replica.stop(); err != nil && !errors.Is(err, ps.ErrRemoved) {
+	if err := g.replica.stop(); err != nil && !errors.Is(err, ps.ErrRemovedFromCluster) {
 		g.log.Error("the replica has failed", zap.Error(err))
 		g.unfit = err.Error()
 	}

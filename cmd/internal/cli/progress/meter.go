@@ -196,7 +196,7 @@ func (m *Meter) numbers() string {
 		out += " of " + format(m.total)
 	}
 	out += noun
-	if took := time.Since(m.since); took >= pace.MinMeasuredTime && m.done > m.first {
+	if took := time.Since(m.since); took >= pace.MinMeasuredTimeForEstimate && m.done > m.first {
 		speed := float64(m.done-m.first) / took.Seconds()
 		if m.unit == Bytes {
 			out += "  " + format(int64(speed)) + "/s"

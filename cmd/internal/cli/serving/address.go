@@ -36,7 +36,7 @@ func (f Flags) chooseAddress(cfg *coordinator.Config, local string) string {
 	if cfg.Advertise == "" && everywhere && local != "" {
 		return net.JoinHostPort(local, number)
 	}
-	return cmp.Or(cfg.Advertise, port.ReachableAddress(cfg.Listener.Addr()))
+	return cmp.Or(cfg.Advertise, port.AddressToAdvertise(cfg.Listener.Addr()))
 }
 
 // othersFirst returns the addresses of --join, with this coordinator's own at the end. A member that

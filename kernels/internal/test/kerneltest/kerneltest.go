@@ -24,7 +24,7 @@ func NewPool(t testing.TB, n int) *threads.Pool {
 func EachISA(t *testing.T, f func(t *testing.T)) {
 	EachAssemblyISA(t, f)
 	if !skip.Bochs.On() { // under the Bochs emulator, the much faster AVX2 serves as the reference
-		withImpl(t, isa.Generic.String(), f)
+		runWithISA(t, isa.Generic.String(), f)
 	}
 }
 
@@ -35,15 +35,15 @@ var AssemblyISANames = []string{"avx512", "avx2", "neon"}
 // kernels.
 func EachAssemblyISA(t *testing.T, f func(t *testing.T)) {
 	for _, name := range AssemblyISANames {
-		withImpl(t, name, f)
+		runWithISA(t, name, f)
 	}
 }
 
-func withImpl(t *testing.T, name string, f func(t *testing.T)) {
+func runWithISA(t *testing.T, name string, f func(t *testing.T)) {
 	before := isa.Active
 	defer func() { isa.Active = before }()
 	var err error
-	isa.Active, err = isa.Choose(name)
+	isa.Active, err = isa.SetByNameOrFastest(name)
 	skip.InstructionSet(t, name, err == nil, f)
 }
 

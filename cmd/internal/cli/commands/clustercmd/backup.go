@@ -101,7 +101,7 @@ func backupError(path string, err error) error {
 // BackupJSON is what `cluster backup` and `cluster restore` print.
 type BackupJSON struct {
 	File string `json:"file"`
-	backup.Header
+	backup.Head
 	Jobs       int `json:"job_count"`
 	Unfinished int `json:"unfinished_job_count"`
 	Sweeps     int `json:"sweep_count"`
@@ -109,11 +109,11 @@ type BackupJSON struct {
 }
 
 func showBackup(w io.Writer, o cli.Output, path string, c backup.Metadata, outcome string) error {
-	sets := lists.Where(backup.IncludedDatasets(c.FSMState), func(sum digest.Sum) bool { // the result of folds is a part of its job
+	sets := lists.Where(backup.DatasetManifestsToBackUp(c.FSMState), func(sum digest.Sum) bool { // the result of folds is a part of its job
 		name := sum.String()
 		return !slices.ContainsFunc(c.FSMState.Jobs, func(j *api.JobRecord) bool { return j.CrossValidation.GetManifest() == name })
 	})
-	b := BackupJSON{File: path, Header: c.Header, Jobs: len(c.FSMState.Jobs), Sweeps: len(c.FSMState.Sweeps), Sets: len(sets)}
+	b := BackupJSON{File: path, Head: c.Head, Jobs: len(c.FSMState.Jobs), Sweeps: len(c.FSMState.Sweeps), Sets: len(sets)}
 	for _, j := range c.FSMState.Jobs {
 		if !j.Phase.Ended() {
 			b.Unfinished++

@@ -125,7 +125,7 @@ func curvesOf(ctx context.Context, run runs.Run, name string) (curves picture.Ru
 			curves.Scores = append(curves.Scores, picture.Point{X: float64(e.Number), Y: leading})
 			curves.Validated = e.Validation != nil
 		} else if !row.GetEvaluation() {
-			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.NumTrainingSteps), Y: ledger.MeanLoss(row)})
+			curves.Loss = append(curves.Loss, picture.Point{X: float64(tally.NumTrainingBatches), Y: ledger.MeanLoss(row)})
 		}
 	}
 	if len(curves.Loss) == 0 {

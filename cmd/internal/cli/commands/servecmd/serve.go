@@ -58,7 +58,7 @@ Every flag can be set by an environment variable: CONVOY_RAFT_LISTEN sets
 			if err != nil {
 				return err
 			}
-			if err = f.Run(c.Context(), cfg, c.OutOrStdout()); errors.Is(err, ps.ErrRemoved) { // `cluster remove` stopped it
+			if err = f.Run(c.Context(), cfg, c.OutOrStdout()); errors.Is(err, ps.ErrRemovedFromCluster) { // `cluster remove` stopped it
 				_, err = fmt.Fprintln(c.ErrOrStderr(), err)
 			}
 			return err

@@ -99,7 +99,7 @@ func (f loginOptions) login(c *cobra.Command, address string) (*joining.Membersh
 	defer cancel()
 	before, _ := joining.Load(dir) // a damaged file is replaced
 	m, _, err := a.Join(ctx)
-	if err == nil && before != nil && lineage.AreKnownAndDifferent(lineage.WithoutGeneration(before.Identity), lineage.WithoutGeneration(m.Identity)) {
+	if err == nil && before != nil && lineage.AreKnownAndDifferentClusterIDs(lineage.WithoutGeneration(before.Identity), lineage.WithoutGeneration(m.Identity)) {
 		cli.Note(c, fmt.Sprintf("this is another cluster than that of the earlier login, at %s, and does not have its jobs", strings.Join(before.Addresses(), ", ")))
 	}
 	return m, err

@@ -50,7 +50,7 @@ func (s *sharing) open() (net.Listener, error) {
 	if err != nil {
 		return nil, failure.Usagef("--share: %w: give --listen a free port of this machine", err)
 	}
-	s.advertise = cmp.Or(s.advertise, port.ReachableAddress(l.Addr()))
+	s.advertise = cmp.Or(s.advertise, port.AddressToAdvertise(l.Addr()))
 	return l, nil
 }
 
