@@ -73,14 +73,13 @@ type opTraits struct {
 }
 
 // A backwardOutputNeed says how much of an operator's forward output its
-// backward pass reads. That decides whether the next operator may overwrite the
-// output.
+// backward pass reads: nothing, only whether each value is positive (as for
+// ReLU), or the values. That decides whether the next operator may overwrite
+// the output.
 type backwardOutputNeed int
 
 const (
 	backwardNeedsNoOutput backwardOutputNeed = iota
-	// backwardNeedsOutputSigns means that the backward pass reads only whether
-	// each output value is positive, as ReLU's does.
 	backwardNeedsOutputSigns
 	backwardNeedsOutputValues
 )
