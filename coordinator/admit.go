@@ -81,8 +81,8 @@ func (s *joinTokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*a
 }
 
 // checkJoinToken returns a PermissionDenied error if the join token t does not entitle the applicant to a
-// key. issued is the key that an earlier request of the applicant got, or nil. recordsLost is true if
-// the cluster was restored from a backup without token records.
+// key. previouslyIssued is the key that an earlier request of the applicant got, or nil. tokenRecordsLost is
+// true if the cluster was restored from a backup without token records.
 func checkJoinToken(t admission.Token, issuer keys.Issuer, state *api.TokenState, previouslyIssued *api.KeyRecord, tokenRecordsLost bool) error {
 	known, used := control.FindJoinToken(state, t.ID)
 	advice := fmt.Sprintf("ask an admin for a new one from `coordinator token create --role %s`", t.Role)

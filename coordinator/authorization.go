@@ -163,7 +163,7 @@ func (s *serviceBase) datasetReadFilter(ctx context.Context) func(manifest strin
 }
 
 // checkCallerOwns returns a PermissionDenied error if the caller has the role User and is not the owner
-// of a job or sweep. description names the job or sweep in the error.
+// of a job or sweep. resourceName names the job or sweep in the error.
 func checkCallerOwns(ctx context.Context, resourceName, owner string) error {
 	if who := callerIdentity(ctx); who.Role == keys.User && who.Name != owner {
 		return status.Errorf(codes.PermissionDenied, "%s belongs to %s, not to %s: ask its owner or an admin", resourceName, cmp.Or(owner, "nobody"), who.Name)

@@ -122,7 +122,8 @@ type Config struct {
 	// transport carries the bus messages between this coordinator, the other replicas and the workers.
 	// Open creates it, unless a test has supplied one.
 	transport bus.Transport
-	// dialCoordinator connects to a coordinator's gRPC address. Tests and in-process clusters use it to avoid TCP.
+	// dialCoordinator connects to a coordinator's gRPC address. Tests and in-process clusters use it to
+	// avoid TCP.
 	dialCoordinator func(ctx context.Context, address string) (net.Conn, error)
 	// openReplica lets tests supply a fake replica. If it is nil, Open creates a *ps.Replica.
 	openReplica func(cfg Config, raftListener net.Listener, p *connPool) (replica, error)
@@ -225,8 +226,8 @@ func listenTCP(purpose, address string) (net.Listener, error) {
 	return l, nil
 }
 
-// openListeners opens the listeners for gRPC and Raft, and sets the advertised address. raft is nil if
-// no separate Raft address is configured.
+// openListeners opens the listeners for gRPC and Raft, and sets the advertised address. raftListener is nil
+// if no separate Raft address is configured.
 func (c *Config) openListeners() (grpcListener, raftListener net.Listener, err error) {
 	if c.isStandalone() && c.OnePort {
 		selfAddress := c.Listener.Addr().String()

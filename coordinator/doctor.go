@@ -32,7 +32,7 @@ func (c Config) NATSAddresses() (all []string) {
 	return all
 }
 
-// natsAddress returns the host:port of a NATS URL, or "" if server is not a URL. It replaces a wildcard
+// natsAddress returns the host:port of a NATS URL, or "" if serverURL is not a URL. It replaces a wildcard
 // host with the coordinator's advertised host.
 func (c Config) natsAddress(serverURL string) string {
 	u, err := url.Parse(serverURL)

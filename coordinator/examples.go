@@ -20,8 +20,8 @@ import (
 // that has only labels and digests; images have a separate limit in bytes.
 const maxExamplesPerRequest = 1 << 16
 
-// datasetExampleService implements the gRPC service api.ExamplesServer. It lets workers fetch individual training
-// examples instead of complete shards.
+// datasetExampleService implements the gRPC service api.ExamplesServer. It lets workers fetch individual
+// training examples instead of complete shards.
 type datasetExampleService struct {
 	api.UnimplementedExamplesServer
 	shards *shardService

@@ -57,8 +57,8 @@ type crossValidationService struct {
 	predictionTasksByJob map[string]*heldOutPredictionTask
 }
 
-// A heldOutPredictionTask is the task of loading or computing the held-out predictions of one cross-validation
-// job, and of writing them to the job's folder.
+// A heldOutPredictionTask is the task of loading or computing the held-out predictions of one
+// cross-validation job, and of writing them to the job's folder.
 type heldOutPredictionTask struct {
 	jobID              string
 	jobRecord          *api.JobRecord

@@ -12,7 +12,7 @@ import (
 	"convoy/scoring/folds"
 )
 
-// submitFoldJobs submits the jobs that train the folds of the cross-validation job id. The fold jobs
+// submitFoldJobs submits the jobs that train the folds of the cross-validation job parentJobID. The fold jobs
 // enter the Raft log before the main job, so a main job that exists has all its folds. A repeated call
 // submits only the fold jobs that are missing.
 func (s *jobService) submitFoldJobs(ctx context.Context, req *api.SubmitRequest, parentJobID string, r job.Recipe) error {

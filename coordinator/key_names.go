@@ -143,7 +143,7 @@ func nameTakenByPersonMessage(name string) string {
 const maxKeyNameSuffix = 100_000
 
 // chooseFreeName returns the wanted name if it is free. Otherwise it appends the lowest number that
-// makes the name free, or returns an error if exact is true.
+// makes the name free, or returns an error if exactNameOnly is true.
 func (r takenKeyNames) chooseFreeName(wanted keys.Identity, exactNameOnly bool) (assignedKeyName, error) {
 	id := wanted
 	for n := 2; n < maxKeyNameSuffix; n++ {

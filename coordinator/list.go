@@ -63,8 +63,8 @@ func (s *jobService) queryJobs(records []*api.JobRecord, jobQuery *api.JobQuery,
 	return &api.ListResponse{Jobs: jobs, Queried: true, NextPageToken: page.TokenAfter(len(jobs)), Total: uint64(page.Total)}, nil
 }
 
-// jobStatusesFittingPage returns the statuses of as many leading records as fit into maxJobPageBytes. The first
-// record is always included.
+// jobStatusesFittingPage returns the statuses of as many leading records as fit into maxJobPageBytes. The
+// first record is always included.
 func (s *jobService) jobStatusesFittingPage(records []*api.JobRecord) (jobs []*api.JobStatus) {
 	size := 0
 	for i, r := range records {

@@ -27,9 +27,9 @@ func CheckLocalRunMemory(r job.Recipe, workers int) error {
 	return models.Fits("this machine", need.Together(workers), host.Memory())
 }
 
-// checkCoordinatorMemory returns an error if the coordinator id, whose memory limit is memoryBytes, has
-// too little memory for a job. It returns nil if the job's network cannot be built, because Submit
-// rejects such a job.
+// checkCoordinatorMemory returns an error if the coordinator coordinatorID, whose memory limit is
+// memoryBytes, has too little memory for a job. It returns nil if the job's network cannot be built, because
+// Submit rejects such a job.
 func (c Config) checkCoordinatorMemory(r job.Recipe, coordinatorID string, memoryBytes int64) error {
 	need, err := models.NeedOf(r)
 	if err != nil {

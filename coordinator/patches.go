@@ -122,8 +122,8 @@ func (s *shardService) KnownImages(req *api.KnownImagesRequest, stream grpc.Serv
 	return s.listImageHashes(ctx, s.choosePatchBaseDatasets(ctx, m, min(req.GetMissingBytes(), m.Bytes())), stream.Send)
 }
 
-// rebuildShardFromPatch reconstructs a complete shard from a patch and from the local shards that the patch refers
-// to.
+// rebuildShardFromPatch reconstructs a complete shard from a patch and from the local shards that the patch
+// refers to.
 func (s *shardService) rebuildShardFromPatch(patch *api.Patch) (*api.PutShardRequest, error) {
 	sum, content, err := shardpatch.Apply(patch, s.store.Store, maxShardBytes)
 	if errors.Is(err, shardpatch.ErrInvalid) {

@@ -15,7 +15,7 @@ import (
 
 // multiplexPort serves gRPC, token admission, NATS and NATS routes on the gRPC API's port. It needs TLS
 // keys. It returns the listener for Raft: with Config.OnePort a listener on the same port, and
-// otherwise raft itself.
+// otherwise raftListener itself.
 func (e *netEndpoints) multiplexPort(raftListener net.Listener) net.Listener {
 	e.portMux = port.NewMux(e.grpcListener)
 	e.grpcListener = e.portMux.Listen(port.GRPC)

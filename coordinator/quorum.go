@@ -61,10 +61,9 @@ func callAllMembers[T any](ctx context.Context, s *shardService, timeout time.Du
 	return responses
 }
 
-// callAllAndAwaitQuorum makes a call at all coordinators, and returns nil once the call has succeeded on a quorum
-// of the Raft voters. Otherwise the error lists the voters that failed, with their reasons. A
-// coordinator that is still starting knows no voters, and returns Unavailable so that the client
-// retries.
+// callAllAndAwaitQuorum makes a call at all coordinators, and returns nil once the call has succeeded on a
+// quorum of the Raft voters. Otherwise the error lists the voters that failed, with their reasons. A
+// coordinator that is still starting knows no voters, and returns Unavailable so that the client retries.
 func (s *shardService) callAllAndAwaitQuorum(ctx context.Context, timeout time.Duration, description, advice string, call func(context.Context, peerStoreClient) error) error {
 	if s.voterCount() == 0 {
 		return status.Errorf(codes.Unavailable, "coordinator %s has not joined a cluster yet: start the other coordinators and ask again", s.cfg.ID)

@@ -122,8 +122,8 @@ func (s *shardService) verifyShardDigests(ctx context.Context, manifestDigest di
 	return true
 }
 
-// fetchMissingManifestAndShards fetches a dataset's manifest and shards from other coordinators, if they are missing
-// here. For a dataset that is read from a shared folder or S3, it fetches only the manifest.
+// fetchMissingManifestAndShards fetches a dataset's manifest and shards from other coordinators, if they are
+// missing here. For a dataset that is read from a shared folder or S3, it fetches only the manifest.
 func (s *shardService) fetchMissingManifestAndShards(ctx context.Context, manifestDigest digest.Sum) error {
 	m, err := s.store.Manifest(manifestDigest)
 	if errors.Is(err, core.ErrMissing) {

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// retentionEnforcementInterval is how often the leader applies the retention policy. Each pass lists all jobs
-	// and datasets. A longer interval lets the disk exceed the policy's limits for longer.
+	// retentionEnforcementInterval is how often the leader applies the retention policy. Each pass lists all
+	// jobs and datasets. A longer interval lets the disk exceed the policy's limits for longer.
 	retentionEnforcementInterval = 30 * time.Second
 	// retentionGracePeriod is how long retention spares a job after its end, and a dataset after its
 	// upload. The job's user may still be downloading the model, and the dataset's job is about to be

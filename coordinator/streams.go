@@ -223,7 +223,7 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 }
 
 // relayCheckpointFrom streams a checkpoint from the coordinator m to the client, and checks that its
-// SHA-256 is want. If sent is true, the client has received part of the file, so the caller cannot try
+// SHA-256 is wantSHA256. If sent is true, the client has received part of the file, so the caller cannot try
 // another source.
 func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest, wantSHA256 string, ss grpc.ServerStreamingServer[api.Piece]) (sent bool, err error) {
 	conn, err := s.peerConns.getConn(m.Address)
@@ -249,7 +249,7 @@ func (s *jobService) relayCheckpointFrom(m raftnode.Member, req *api.JobRequest,
 }
 
 // sendCheckpointFile streams a local checkpoint file, and returns a DataLoss error if its SHA-256 is
-// not want.
+// not wantSHA256.
 func (s *jobService) sendCheckpointFile(path string, wantSHA256 []byte, ss grpc.ServerStreamingServer[api.Piece]) error {
 	sum := sha256.New()
 	f, err := os.Open(path)

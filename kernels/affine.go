@@ -70,7 +70,7 @@ type affineJob struct {
 var affineJobs = threads.NewLocal[affineJob]()
 
 // affineArgs holds the arguments of the running AffineForward or AffineBackward call. In the backward
-// pass, y receives the input gradient gx.
+// pass, yOrGx receives the input gradient gx.
 type affineArgs struct {
 	channels                   int
 	x, gy, yOrGx               Maps

@@ -30,7 +30,7 @@ type Convolution struct {
 	fallbackActivator *norm.InPlaceActivator // applies activations that the algorithm cannot fuse; created on first use
 }
 
-// An convAlgorithm implements the three passes of a convolution: forward, backward-data and
+// A convAlgorithm implements the three passes of a convolution: forward, backward-data and
 // backward-weights. Convolution validates all lengths before it calls the algorithm, and documents the
 // methods that have no comment here.
 type convAlgorithm interface {

@@ -99,8 +99,8 @@ func (d *dilatedConvolution) MemoryBytes(cuts []int) int {
 	return d.convAlgorithm.MemoryBytes(d.microBatchCutsInSubImages(cuts)) + 4*cuts[len(cuts)-1]*(d.inputSpaceToBatch.OutputFloatsPerExample()+d.outputSpaceToBatch.OutputFloatsPerExample())
 }
 
-// microBatchCutsInSubImages converts micro-batch boundaries from examples to space-to-batch sub-images (phases). The
-// result is valid until the next call.
+// microBatchCutsInSubImages converts micro-batch boundaries from examples to space-to-batch sub-images
+// (phases). The result is valid until the next call.
 func (d *dilatedConvolution) microBatchCutsInSubImages(cuts []int) []int {
 	d.subImageMicroBatchCutsBuffer = d.subImageMicroBatchCutsBuffer[:0]
 	for _, cut := range cuts {

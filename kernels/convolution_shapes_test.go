@@ -47,7 +47,7 @@ func groupedConv(c, side, o, kernel, stride, groups int) Conv {
 	return s
 }
 
-// These layers have several slabs and blocks of rows. The direct algorithm is their reference, because
+// These layers have several group ranges and blocks of rows. The direct algorithm is their reference, because
 // the definition would take long.
 func TestLargeGroups(t *testing.T) {
 	skip.Under(t, skip.Emulation, "blocks are the same everywhere")

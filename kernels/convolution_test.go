@@ -147,7 +147,7 @@ func referenceBackwardData(s Conv, n int, gy Maps, w []float32, gx Maps, add boo
 	}
 }
 
-// microBatchTreeSum adds up micro-batches low to high in tree order.
+// treeSum adds up micro-batches low to high in tree order.
 func treeSum(low, high int, leaf func(m int) (v float32, ok bool)) (v float32, ok bool) {
 	if high-low == 1 {
 		return leaf(low)

@@ -24,8 +24,8 @@ func CheckVariable() error {
 // neon or generic.
 func Implementation() string { return isa.Active.String() }
 
-// peakFLOPSBenchmarks holds the micro-benchmarks that measure a core's peak arithmetic throughput and its clock.
-// They work only on registers. The argument of each loop is its number of repetitions.
+// peakFLOPSBenchmarks holds the micro-benchmarks that measure a core's peak arithmetic throughput and its
+// clock. They work only on registers. The argument of each loop is its number of repetitions.
 type peakFLOPSBenchmarks struct {
 	fma            func(n *uintptr) // runs independent chains of fused multiply-adds
 	flops          int              // floating-point operations in one repetition of the FMA benchmark loop

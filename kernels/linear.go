@@ -167,7 +167,7 @@ func (f *LinearFactors) Apply(r Rule, s Scalars, params []float32, slots [][]flo
 type factoredGradExpander struct {
 	*LinearFactors
 	firstGradientIndex      int       // index, in the layer's gradient, of gradientDst[0]
-	gradientDst             []float32 // receives the gradient; nil if rule updates the parameters instead
+	gradientDst             []float32 // receives the gradient; nil if optimizerRule updates the parameters instead
 	optimizerRule           Rule
 	optimizerBlock          Block
 	gradientToParamOffset   int  // added to a gradient index, it gives the index in optimizerBlock.Params
@@ -222,8 +222,8 @@ func (e *factoredGradExpander) expandWeightGradients(low, high int) {
 	}
 }
 
-// storeOrApplyBlockInRange stores or applies those elements of the computed gradient block whose indices are in
-// [low, high). at is the index of the block's first element in the layer's gradient.
+// storeOrApplyBlockInRange stores or applies those elements of the computed gradient block whose indices are
+// in [low, high). at is the index of the block's first element in the layer's gradient.
 func (e *factoredGradExpander) storeOrApplyBlockInRange(low, high, at, rows, width int) {
 	for r := 0; r < rows; {
 		row := at + r*e.shape.I
@@ -239,7 +239,7 @@ func (e *factoredGradExpander) storeOrApplyBlockInRange(low, high, at, rows, wid
 }
 
 // packOutputGradients copies the output gradients of some output features, beginning with feature o, to
-// e.gy. Each GEMM tile's part becomes contiguous, as [example][tile row].
+// e.packedOutputGrads. Each GEMM tile's part becomes contiguous, as [example][tile row].
 func (e *factoredGradExpander) packOutputGradients(o, rows int) {
 	e.packedOutputGrads = floats.GrownAligned(e.packedOutputGrads, e.numExamples*rows)
 	tiles := split.EvenPartition(rows, e.tileRows)
@@ -249,8 +249,8 @@ func (e *factoredGradExpander) packOutputGradients(o, rows int) {
 	}
 }
 
-// computeBlock computes a block of the weight gradient into gradientBlockSums, one packed panel of the inputs at
-// a time. Each tile prefetches a share of the next panel.
+// computeBlock computes a block of the weight gradient into gradientBlockSums, one packed panel of the inputs
+// at a time. Each tile prefetches a share of the next panel.
 func (e *factoredGradExpander) computeBlock(o, rows, column, width int) {
 	tiles := split.EvenPartition(rows, e.tileRows)
 	share := (4*e.panelWidth + tiles.NumParts - 1) / tiles.NumParts // bytes of the next panel that one tile prefetches per example
@@ -306,8 +306,8 @@ func (e *factoredGradExpander) computeTile(at int, a []float32, rows int, b []fl
 	e.gemm.RunTreeSumTile(&e.treeTileArgs, rows, (width+tensor.MaxVectorFloats-1)&^(tensor.MaxVectorFloats-1))
 }
 
-// averageThenStoreOrApply divides count rows of gradient sums by the number of examples. It then stores them in
-// gradientDst, or updates the parameters with them. at is the gradient index of the first sum.
+// averageThenStoreOrApply divides count rows of gradient sums by the number of examples. It then stores them
+// in gradientDst, or updates the parameters with them. at is the gradient index of the first sum.
 func (e *factoredGradExpander) averageThenStoreOrApply(sums []float32, at, count, width int) {
 	r, block := &e.divideLoopArgs, unsafe.Pointer(&sums[0])
 	*r = elementwise.Rows{X: block, XRowStride: 4 * gradientBlockStride, Y: block, YRowStride: 4 * gradientBlockStride, NumRows: uintptr(count), RowLength: uintptr(width)}

@@ -204,8 +204,8 @@ func (h *Hits) countIfTopKCorrect(x []float32, label int, predictsArgmin bool) {
 	}
 }
 
-// classScoreRanksHigher reports whether the network output v ranks above w: v is greater, or with predictsArgmin
-// smaller.
+// classScoreRanksHigher reports whether the network output v ranks above w: v is greater, or with
+// predictsArgmin smaller.
 func classScoreRanksHigher(v, w float32, predictsArgmin bool) bool {
 	return predictsArgmin && v < w || !predictsArgmin && v > w
 }

@@ -147,8 +147,8 @@ func Adadelta(b *Block, rho, epsilon float32) {
 	r.Apply(elementwise.OpAdadelta)
 }
 
-// twoStateOptimizerLoopArgs returns the arguments of the elementwise loop for an optimizer with two state vectors,
-// such as Adam. The caller fills in the scalars.
+// twoStateOptimizerLoopArgs returns the arguments of the elementwise loop for an optimizer with two state
+// vectors, such as Adam. The caller fills in the scalars.
 func (b *Block) twoStateOptimizerLoopArgs() *elementwise.Rows {
 	pitch := uintptr(4 * b.Pitch)
 	b.loopArgs = elementwise.Rows{

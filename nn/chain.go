@@ -47,7 +47,7 @@ func (l Chain) flattenBlocks() (layers []Layer, names []string) {
 	return layers, names
 }
 
-// A inlinedLayerSequence is a wrapper, namely a Chain or a Named, whose layers are
+// An inlinedLayerSequence is a wrapper, namely a Chain or a Named, whose layers are
 // inlined into the enclosing Chain.
 type inlinedLayerSequence interface {
 	// forEachLayer calls f with each layer of the sequence and that layer's

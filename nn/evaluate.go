@@ -89,7 +89,7 @@ func (v *Viewer) EvaluateBlocks(params []float32, microBatchOffsets []int, batch
 }
 
 // An evaluationState holds the inputs and results of one call of Pass.evaluate,
-// which all thread teams share. topKCountsMu guards hits. Each team writes a separate
+// which all thread teams share. topKCountsMu guards topKCounts. Each team writes a separate
 // range of exampleLosses.
 type evaluationState struct {
 	testTimeAugmentations Views

@@ -57,8 +57,8 @@ func (l Gate) buildOp(b *opBuilder, in Shape) (operator, error) {
 // gateOp is the operator that multiplies its input, or a shortcut branch's
 // output, by multipliers that another branch computes from the same input.
 type gateOp struct {
-	// gateBranch computes the gate's multipliers, and shortcut computes the
-	// values that they multiply. shortcut is nil if the gate multiplies its
+	// gateBranch computes the gate's multipliers, and valueBranch computes the
+	// values that they multiply. valueBranch is nil if the gate multiplies its
 	// input.
 	gateBranch, valueBranch *opChain
 	shape                   Shape
@@ -95,7 +95,7 @@ func (g *gateOp) memoryBytes(microBatchOffsets []int) (packedBytes, activationBy
 }
 
 // valuesAndMultipliers returns the two feature maps that the gate multiplies. values is the
-// input x or the shortcut's output, and factors is the gate branch's output.
+// input x or valueBranch's output, and factors is the gate branch's output.
 func (g *gateOp) valuesAndMultipliers(r *runContext, x kernels.Maps) (values, factors kernels.Maps) {
 	if g.valueBranch != nil {
 		x = r.mapsInBuffer(&g.valueBranchOutput, g.shape)

@@ -137,7 +137,7 @@ type initializer struct {
 	// constantOrSpread is the value of a constant initializer, the bound of a uniform
 	// distribution, or the standard deviation of a normal distribution.
 	constantOrSpread float64
-	// blockScales, if not nil, replaces scale with a separate scale for each
+	// blockScales, if not nil, replaces constantOrSpread with a separate scale for each
 	// run of valuesPerBlock elements. Convolutions with a connection table need
 	// that, because their kernels differ in fan-in and fan-out.
 	blockScales    []float64

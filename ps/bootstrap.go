@@ -22,7 +22,7 @@ import (
 
 // bootstrapper handles the start of a replica that has no Raft log, because the
 // replica is new or has lost its data folder. The bootstrapper polls the other
-// coordinators, lets protocol.Bootstrap decide whether to create a new cluster
+// coordinators, lets protocol.BootstrapDecider decide whether to create a new cluster
 // or join an existing one, and carries that decision out. It runs in one
 // background task.
 type bootstrapper struct {

@@ -86,7 +86,7 @@
 //   - A replica that joins late or lacks files fetches ledger rows and
 //     checkpoints (anti_entropy.go). When it has the datasets too, the leader
 //     promotes it to voter (promotion.go).
-//   - A replica without a Raft log stays out of Raft until protocol.Bootstrap
+//   - A replica without a Raft log stays out of Raft until protocol.BootstrapDecider
 //     decides (bootstrap.go). The replica bootstraps a new cluster if no peer
 //     has seen an election. Otherwise it joins once the leader has demoted it
 //     to a non-voter.

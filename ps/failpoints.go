@@ -27,7 +27,7 @@ func triggerFailpointsBeforeEvent(ev protocol.Event) {
 
 // triggerFailpointsAfterEvent triggers the fault-injection points that lie
 // after a job's state machine has handled ev, and before the driver executes
-// the resulting actions. applied is true if the event advanced the training
+// the resulting actions. stepApplied is true if the event advanced the training
 // state by a step.
 func triggerFailpointsAfterEvent(jobID string, ev protocol.Event, stepApplied bool) {
 	if stepApplied {

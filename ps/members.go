@@ -112,9 +112,9 @@ func (m *memberList) client(address string) (api.ReplicasClient, error) {
 // with that process's response.
 var errWrongPeerAtAddress = errors.New("another coordinator answers at its address")
 
-// queryStatus asks the member o, which may be this replica, for its status,
-// with a timeout of one second. If o.ID is empty, it accepts a response from
-// any coordinator at o.Address. Otherwise a response from another replica or
+// queryStatus asks a member, which may be this replica, for its status,
+// with a timeout of one second. If member.ID is empty, it accepts a response from
+// any coordinator at member.Address. Otherwise a response from another replica or
 // cluster gives errWrongPeerAtAddress.
 func (m *memberList) queryStatus(ctx context.Context, member raftnode.Member, req *api.HeldRequest) (*api.HeldResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -136,8 +136,8 @@ func (m *memberList) queryStatus(ctx context.Context, member raftnode.Member, re
 	return resp, nil
 }
 
-// queryStatuses asks the members in list for their status, concurrently. It
-// returns the responses in the order of list, with nil for each call that
+// queryStatuses asks the given members for their status, concurrently. It
+// returns the responses in the order of members, with nil for each call that
 // failed.
 func (m *memberList) queryStatuses(ctx context.Context, members []raftnode.Member, req *api.HeldRequest) []*api.HeldResponse {
 	responses := make([]*api.HeldResponse, len(members))
@@ -173,7 +173,7 @@ func memberFromProto(m *api.Member) raftnode.Member {
 }
 
 // membersInResponse returns the cluster members that another replica lists in
-// its status response. h may be nil.
+// its status response. resp may be nil.
 func membersInResponse(resp *api.HeldResponse) []raftnode.Member {
 	return lists.Map(resp.GetMembers(), memberFromProto)
 }

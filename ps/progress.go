@@ -113,7 +113,7 @@ type featureExtractionBaseline struct {
 }
 
 // estimateJobTimeLeft estimates the job's remaining time from the speed of its
-// feature extraction, whose current progress is x. It resets the baseline e if
+// feature extraction, given its current progress. It resets the baseline e if
 // the extraction has just begun, has restarted, or has switched between the
 // teacher and the job's own model.
 func (e *featureExtractionBaseline) estimateJobTimeLeft(now time.Duration, progress *api.Extraction, estimator *pace.TimeLeftEstimator) time.Duration {

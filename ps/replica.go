@@ -331,7 +331,7 @@ func (r *Replica) startSelfRemovalWatcher(watch func(context.Context) error) {
 
 // runUntilStopped starts the event loop and the background tasks, and blocks
 // until the replica must stop and the event loop has ended. fatalErr is the
-// error passed to Replica.fail, such as a disk error. err reports a removal
+// error passed to Replica.fail, such as a disk error. removalErr reports a removal
 // from the cluster.
 func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, removalErr error) {
 	var group errgroup.Group

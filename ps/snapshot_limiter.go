@@ -40,8 +40,8 @@ func newTrainStateSnapshotLimiter(memoryBytes int64) trainStateSnapshotLimiter {
 }
 
 // acquire blocks until the memory budget allows a snapshot of the given size.
-// If unlessBusy is true and the snapshot is large, acquire fails with
-// errBusySendingTrainState while another large snapshot is in flight. Call done
+// If failIfBusy is true and the snapshot is large, acquire fails with
+// errBusySendingTrainState while another large snapshot is in flight. Call release
 // after the snapshot has been sent.
 func (s trainStateSnapshotLimiter) acquire(ctx context.Context, bytes int64, failIfBusy bool) (release func(), err error) {
 	var large int32
@@ -65,7 +65,7 @@ func (s trainStateSnapshotLimiter) acquire(ctx context.Context, bytes int64, fai
 }
 
 // reserveStateSnapshotMemory blocks until the memory budget allows a snapshot of the
-// requested job's training state. Call done after the snapshot has been sent.
+// requested job's training state. Call release after the snapshot has been sent.
 func (s *replicaService) reserveStateSnapshotMemory(ctx context.Context, req *api.FetchStateRequest) (release func(), err error) {
 	var bytes int64
 	err = s.loop.postAndWait(ctx, func() {

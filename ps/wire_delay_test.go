@@ -8,7 +8,7 @@ import (
 	"convoy/ps/wire"
 )
 
-// The limits that wire.QueueDelayMeter and wire.PeakDelay promise.
+// The limits that wire.QueueDelayMeter and wire.PeakQueueDelay promise.
 const (
 	maxDelay   = 30 * time.Second // a longer delay means another clock
 	delayLasts = 15 * time.Second // after this time a delay counts half

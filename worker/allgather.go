@@ -71,7 +71,8 @@ func (m *Machine) addRouteForPlan() {
 	m.updateDirectPeers()
 }
 
-// expireOldestAllGatherRoute drops the oldest all-gather route of an earlier plan once it has been unused for oldAllGatherRouteTTL.
+// expireOldestAllGatherRoute drops the oldest all-gather route of an earlier plan once it has been unused
+// for oldAllGatherRouteTTL.
 func (m *Machine) expireOldestAllGatherRoute() {
 	if len(m.allGatherRoutes) > 1 && m.outbox.Now-m.allGatherRoutes[0].lastUsedAt > oldAllGatherRouteTTL {
 		m.allGatherRoutes = m.allGatherRoutes[1:]
@@ -106,7 +107,7 @@ func hasPeer(peers []mesh.Peer, name string) bool {
 }
 
 // unreachablePeers returns the peers of the current plan to which the worker has no direct connection. It
-// returns at most wire.MaxUnreachablePeers names.
+// returns at most wire.MaxReportedUnreachablePeers names.
 func (m *Machine) unreachablePeers() (names []string) {
 	for _, p := range m.currentRoute().peers {
 		if len(names) < wire.MaxReportedUnreachablePeers && slices.Contains(m.lastTick.UnreachablePeers, p.Name) {

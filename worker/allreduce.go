@@ -235,7 +235,7 @@ func (m *Machine) postponeChunk(msg bus.Message) {
 // worker must sum. Once all inputs have delivered that chunk, the worker passes
 // the sum on: as a group's relay it sends the sum to the chunk's owner, and as
 // the owner it broadcasts the mean. A chunk of a future plan or step is
-// postponed. A chunk of a past plan is rejected with bus.StaleTerm, even within
+// postponed. A chunk of a past plan is rejected with bus.WrongTermOrPlan, even within
 // one Raft term. A chunk of a past step and a duplicate are rejected too.
 func (m *Machine) handleReduceScatterChunk(msg bus.Message, header *api.Addend) error {
 	e, t := &m.allReduce, uint64(m.trainState.Step())

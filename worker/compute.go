@@ -12,8 +12,8 @@ import (
 	"convoy/internal/system/panics"
 )
 
-// computePoolLock is a mutex for the worker's compute thread pool. It is needed because a job that the worker has
-// left may still be computing when the next job begins. Unlike with sync.Mutex, the holder can see that
+// computePoolLock is a mutex for the worker's compute thread pool. It is needed because a job that the worker
+// has left may still be computing when the next job begins. Unlike with sync.Mutex, the holder can see that
 // another goroutine is waiting, and can then stop optional work such as prefetching.
 type computePoolLock struct {
 	mu sync.Mutex
@@ -57,8 +57,8 @@ func (l *computePoolLock) isContended() bool { return len(l.waiterSignal) > 0 }
 // leader's core, and would load the inputs into the wrong CPU cache.
 const idleTimeBeforePrefetch = 300 * time.Microsecond
 
-// waitBrieflyForContender waits up to idleTimeBeforePrefetch for another goroutine to request the pool's lock, and reports
-// whether such a request came.
+// waitBrieflyForContender waits up to idleTimeBeforePrefetch for another goroutine to request the pool's
+// lock, and reports whether such a request came.
 func (l *computePoolLock) waitBrieflyForContender() bool {
 	select {
 	case <-l.waiterSignal:
@@ -112,8 +112,9 @@ func (lj *loadedJob) dropStaleFeatures(generation int) {
 	}
 }
 
-// runPoolWorkCatchingPanics runs f, which uses the compute thread pool, unless the worker has left the job. If f panics,
-// runPoolWorkCatchingPanics cancels the job, resets the pool for the next job, and reports the panic to the state machine.
+// runPoolWorkCatchingPanics runs f, which uses the compute thread pool, unless the worker has left the job.
+// If f panics, runPoolWorkCatchingPanics cancels the job, resets the pool for the next job, and reports the
+// panic to the state machine.
 func (w *Worker) runPoolWorkCatchingPanics(lj *loadedJob, f func()) {
 	if lj.ctx.Err() != nil {
 		return
@@ -161,9 +162,9 @@ func (lj *loadedJob) computeBlocks(ctx context.Context, action ComputeBlocks, po
 	}
 }
 
-// newBackwardProgressCallback returns a callback for the backward pass. The callback posts the unfinished result
-// whenever another chunk of the gradient is final, so that sending overlaps with computation. It is nil if
-// the result fits in one chunk, or holds predictions instead of a gradient.
+// newBackwardProgressCallback returns a callback for the backward pass. The callback posts the unfinished
+// result whenever another chunk of the gradient is final, so that sending overlaps with computation. It is
+// nil if the result fits in one chunk, or holds predictions instead of a gradient.
 func newBackwardProgressCallback(ctx context.Context, action ComputeBlocks, progress BlockComputed, post func(BlockComputed)) func(finalFromOffset int) {
 	chunks := state.ChunkCount(len(progress.GradientOrPredictions), action.ChunkFloats)
 	if chunks < 2 || action.WantPredictions {

@@ -106,7 +106,8 @@ func (w *Worker) onDirectDatasetReadResult(err error) {
 	})
 }
 
-// openShardCache returns the store in which client.Sets caches shards, or nil if the worker has no usable cache.
+// openShardCache returns the store in which client.Sets caches shards, or nil if the worker has no
+// usable cache.
 func (w *Worker) openShardCache() client.ShardCache {
 	if w.cfg.ShardCache != nil || w.cfg.CacheDir == "" {
 		return w.cfg.ShardCache

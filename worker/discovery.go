@@ -109,8 +109,8 @@ func (w *Worker) preferLeaderNATS(response *api.HeldResponse) {
 	}
 }
 
-// logCoordinatorsUnreachable logs that no coordinator responds. The error text may differ for each query, for example in
-// the port of a failed DNS lookup, so a changed error does not cause a new log line.
+// logCoordinatorsUnreachable logs that no coordinator responds. The error text may differ for each query, for
+// example in the port of a failed DNS lookup, so a changed error does not cause a new log line.
 func (w *Worker) logCoordinatorsUnreachable(cause error) {
 	if q := &w.statusQuery; !q.lastQueryFailed || time.Since(q.problemLoggedAt) >= problemLogInterval {
 		q.lastQueryFailed = true
@@ -118,8 +118,8 @@ func (w *Worker) logCoordinatorsUnreachable(cause error) {
 	}
 }
 
-// logClusterJoinProblem logs why the worker cannot take part in the cluster. It logs whenever the problem changes or
-// ends, and every problemLogInterval while the problem persists.
+// logClusterJoinProblem logs why the worker cannot take part in the cluster. It logs whenever the problem
+// changes or ends, and every problemLogInterval while the problem persists.
 func (w *Worker) logClusterJoinProblem(problem string) {
 	q := &w.statusQuery
 	switch {

@@ -61,7 +61,8 @@ type activeWarnings struct {
 	datasetLocationWarning string
 }
 
-// updateHeartbeatWarning passes the combined text of the active warnings to the state machine if it has changed.
+// updateHeartbeatWarning passes the combined text of the active warnings to the state machine if it
+// has changed.
 func (w *Worker) updateHeartbeatWarning() {
 	if text := truncateProblemText(strings.Trim(w.warnings.cacheWriteWarning+"; "+w.warnings.datasetLocationWarning, "; ")); text != w.machine.heartbeatWarning {
 		w.handleEvent(WarningChanged{text})

@@ -213,8 +213,8 @@ func (tables featureTables) findTable(example uint32) (_ *compute.SharedFeatures
 	return nil, firstExample
 }
 
-// groupExamplesByTable splits the examples into runs that lie in one feature table, and calls f for each run. f gets
-// the examples' indices within the table, and the pass-wide number of the table's first example.
+// groupExamplesByTable splits the examples into runs that lie in one feature table, and calls f for each run.
+// f gets the examples' indices within the table, and the pass-wide number of the table's first example.
 func (e *featureExtraction) groupExamplesByTable(examples []uint32, f func(s *compute.SharedFeatures, indices []int, first int)) {
 	for len(examples) > 0 {
 		s, first := e.tables.findTable(examples[0])
@@ -228,7 +228,8 @@ func (e *featureExtraction) groupExamplesByTable(examples []uint32, f func(s *co
 
 var errMismatchedFeatures = errors.New("the leader's answer does not fit the job")
 
-// cacheResponseFeatures validates the leader's ShareFeatures response, and caches the features that it contains.
+// cacheResponseFeatures validates the leader's ShareFeatures response, and caches the features that
+// it contains.
 func (e *featureExtraction) cacheResponseFeatures(reply *api.ShareFeaturesResponse) error {
 	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.tables.findTable(example); return s == nil }) {
 		return errMismatchedFeatures

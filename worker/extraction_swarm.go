@@ -27,7 +27,7 @@ type featureDownload struct {
 	// The ID changes if the pass restarts.
 	extractionSessionID uint64
 	cancel              context.CancelFunc
-	// done is closed when the feature download has ended, after seed or err has
+	// done is closed when the feature download has ended, after pieceServer or err has
 	// been set.
 	done        chan struct{}
 	pieceServer *swarm.PieceServer
@@ -36,11 +36,11 @@ type featureDownload struct {
 	tables featureTables
 	// examplesByPiece records which examples each downloaded piece contained,
 	// so that the worker can rebuild the piece for other workers. The lock of
-	// the swarm.Seed guards it.
+	// the swarm.PieceServer guards it.
 	examplesByPiece map[int][]exampleIndexAndLabel
 }
 
-// A exampleIndexAndLabel identifies one example of a feature extraction pass, with
+// An exampleIndexAndLabel identifies one example of a feature extraction pass, with
 // its label.
 type exampleIndexAndLabel struct{ exampleIndex, label uint32 }
 

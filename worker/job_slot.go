@@ -2,8 +2,8 @@ package worker
 
 import "context"
 
-// A exclusiveJobSlot lets only one job at a time use the worker's memory. A job that the worker has left may still be
-// loading or computing, so the next job waits until the old job has released the slot.
+// An exclusiveJobSlot lets only one job at a time use the worker's memory. A job that the worker has left may
+// still be loading or computing, so the next job waits until the old job has released the slot.
 type exclusiveJobSlot struct {
 	// semaphore holds one token while a job is using the worker's memory.
 	semaphore chan struct{}

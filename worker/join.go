@@ -74,7 +74,7 @@ func gradientRecipeAndStep(msg bus.Message) (recipeHash []byte, step uint64, ok 
 
 // handlePlan adopts a plan (an assignment of micro-batches) from the leader,
 // unless its Raft term or version is older than the current plan's. It rejects
-// both kinds of old plan with bus.StaleTerm. Adopting a plan is how a worker
+// both kinds of old plan with bus.WrongTermOrPlan. Adopting a plan is how a worker
 // switches to a new leader after the old leader has died. If the plan names
 // another job, the worker switches to that job. If it names no job, the worker
 // leaves its job.

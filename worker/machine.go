@@ -404,9 +404,9 @@ func (m *Machine) dispatchMessage(msg bus.Message) error {
 	return bus.UnexpectedKind
 }
 
-// runReadyJobWork runs after each event, and does all work that has become possible: it joins the job, installs a
-// fetched snapshot, applies gradients, sends results and starts the next computation. While a computation
-// reads the training state, runReadyJobWork only sends results.
+// runReadyJobWork runs after each event, and does all work that has become possible: it joins the job,
+// installs a fetched snapshot, applies gradients, sends results and starts the next computation. While a
+// computation reads the training state, runReadyJobWork only sends results.
 func (m *Machine) runReadyJobWork() {
 	if len(m.blocksInProgress) > 0 {
 		m.sendResults()

@@ -39,7 +39,8 @@ func (r *metricsRecorder) onComputeStarted(step int) {
 	r.addPhaseTimeToCounter(r.metrics.WaitSeconds)
 }
 
-// addPhaseTimeToCounter adds the seconds of the current computing or waiting phase to a counter, and starts a new phase.
+// addPhaseTimeToCounter adds the seconds of the current computing or waiting phase to a counter, and starts a
+// new phase.
 func (r *metricsRecorder) addPhaseTimeToCounter(secondsCounter interface{ Add(float64) }) {
 	if now := time.Now(); !r.computeOrWaitStartedAt.IsZero() {
 		secondsCounter.Add(now.Sub(r.computeOrWaitStartedAt).Seconds())

@@ -87,8 +87,8 @@ func (m *Machine) updateGradientSubscription() {
 	}
 }
 
-// useOwnGradientIfEntireBatch turns this worker's result into the step's gradient if the result covers the entire batch.
-// The gradient is still applied only after the leader's ledger row has confirmed it.
+// useOwnGradientIfEntireBatch turns this worker's result into the step's gradient if the result covers the
+// entire batch. The gradient is still applied only after the leader's ledger row has confirmed it.
 func (m *Machine) useOwnGradientIfEntireBatch(c BlockComputed) {
 	if !m.computesEntireBatch() {
 		return

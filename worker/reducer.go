@@ -48,7 +48,7 @@ func newChunkReducer(ts *state.TrainState, layout *api.Exchange, workerGroupInde
 
 // addChunk stores one input's copy of a chunk. Once all inputs have delivered that chunk, addChunk
 // returns their sum and its offset in the gradient; until then total is nil. A chunk owner also divides
-// the sum by the number of examples. A repeated chunk is rejected with bus.Duplicate.
+// the sum by the number of examples. A repeated chunk is rejected with bus.DuplicateOrUnneeded.
 func (r *chunkReducer) addChunk(msg bus.Message) (total *floats.Buffer, offset int, err error) {
 	header := msg.GetAddend()
 	position, expected := slices.BinarySearch(r.expectedInputs, int(header.Source))

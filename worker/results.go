@@ -149,8 +149,8 @@ func (r *stepResults) handleRedundantCopyRequest(n tree.Node) {
 	}
 }
 
-// handleMicroBatchRequest handles the leader's request for the micro-batches n. Stored results that overlap n are
-// marked to be sent again, and the remaining micro-batches are scheduled for computation.
+// handleMicroBatchRequest handles the leader's request for the micro-batches n. Stored results that overlap n
+// are marked to be sent again, and the remaining micro-batches are scheduled for computation.
 func (r *stepResults) handleMicroBatchRequest(n tree.Node) {
 	r.markForResend(func(result *blockResult) bool { return result.Block.Overlaps(n) })
 	within := func(a, b tree.Node) bool { return b.Low <= a.Low && a.High <= b.High }
@@ -230,8 +230,8 @@ func (m *Machine) sendResultDigests() {
 	}
 }
 
-// hashFinishedGradientSlices hashes the fixed-size slices (leaves) of the gradient that the backward pass has finished,
-// so that little hashing remains when the block is complete.
+// hashFinishedGradientSlices hashes the fixed-size slices (leaves) of the gradient that the backward pass has
+// finished, so that little hashing remains when the block is complete.
 func (result *blockResult) hashFinishedGradientSlices() {
 	for i := digest.Leaves(len(result.GradientOrPredictions)) - 1 - len(result.gradientSliceDigests); i >= 0 && i*digest.LeafFloats >= result.GradientFinalFromOffset; i-- {
 		result.gradientSliceDigests = append(result.gradientSliceDigests, digest.LeafOf(digest.LeafAt(result.GradientOrPredictions, i)))
@@ -264,9 +264,9 @@ func (m *Machine) sendResultsToLeader() {
 	}
 }
 
-// probeForLostResults handles results that the leader has requested again. Their chunks may only be waiting in a
-// queue, so the worker sends a small probe message behind them. It resends a result only if the leader gets
-// the probe and still lacks chunks.
+// probeForLostResults handles results that the leader has requested again. Their chunks may only be waiting
+// in a queue, so the worker sends a small probe message behind them. It resends a result only if the leader
+// gets the probe and still lacks chunks.
 func (m *Machine) probeForLostResults() {
 	for _, result := range m.results.computed {
 		switch {

@@ -31,8 +31,8 @@ func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, mete
 	return lj.computer.LoadTeacher(blob)
 }
 
-// reportOutOfDistributionCount tells the leader how many unlabelled examples are excluded from training on the basis
-// of the teacher's logits. The count is only shown to users, so a failure is merely logged.
+// reportOutOfDistributionCount tells the leader how many unlabelled examples are excluded from training on
+// the basis of the teacher's logits. The count is only shown to users, so a failure is merely logged.
 func (w *Worker) reportOutOfDistributionCount(lj *loadedJob, passRequest *api.ShareFeaturesRequest) {
 	req := &api.ShareFeaturesRequest{Job: passRequest.Job, Worker: passRequest.Worker, Incarnation: passRequest.Incarnation, Unfamiliar: uint32(lj.computer.CountOutOfDistributionExamples())}
 	if req.Unfamiliar == 0 {

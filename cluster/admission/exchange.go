@@ -36,8 +36,9 @@ const (
 	dialTimeout = 3 * time.Second
 )
 
-// JoinServer is the coordinator's side of the join protocol. It reads applicants' requests, rate-limits failed
-// attempts, and leaves the decision to DecideJoinRequest. Serve may run concurrently for many connections.
+// JoinServer is the coordinator's side of the join protocol. It reads applicants' requests,
+// rate-limits failed attempts, and leaves the decision to DecideJoinRequest. Serve may run
+// concurrently for many connections.
 type JoinServer struct {
 	TLSKeys *keys.Ring
 	// DecideJoinRequest decides whether an applicant gets a certificate. To reject the request, it sets the Refusal
@@ -50,7 +51,7 @@ type JoinServer struct {
 }
 
 // Serve handles one applicant's connection: it performs the TLS handshake, reads the join request and
-// writes the response. It is the handler for the protocol port.TokenJoin.
+// writes the response. It is the handler for the protocol port.JoinWithToken.
 func (s *JoinServer) Serve(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, joinExchangeTimeout)
 	defer cancel()
@@ -88,7 +89,7 @@ func (e NonRetryableError) Unwrap() error { return e.error }
 var ErrDenied = errors.New("denied")
 
 // RedeemToken sends a join request to the coordinator at address, and installs the returned certificate in the
-// applicant a. It also returns the local IP address of the connection. If request.Address has a wildcard
+// applicant. It also returns the local IP address of the connection. If request.Address has a wildcard
 // host such as 0.0.0.0, the coordinator is sent that local IP address instead.
 func RedeemToken(ctx context.Context, address string, applicant *keys.Applicant, request *api.AdmitRequest) (response *api.AdmitResponse, localIP string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, joinExchangeTimeout)

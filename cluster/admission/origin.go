@@ -20,8 +20,8 @@ const (
 	// OriginOffline is the origin of tokens that were created from the certificate authority's folder. No
 	// cluster knows such a token before its first use.
 	OriginOffline
-	// OriginRunningCluster is the origin of tokens that a running cluster issued. Such a token is valid only in a
-	// cluster whose Raft log has a record of it.
+	// OriginRunningCluster is the origin of tokens that a running cluster issued. Such a token is valid only
+	// in a cluster whose Raft log has a record of it.
 	OriginRunningCluster
 )
 
@@ -45,8 +45,9 @@ func (t Token) idWithOriginHash(randomPrefix string, origin TokenOrigin) string 
 	return (randomPrefix + tokenEncoding.EncodeToString(sum[:]))[:tokenIDLength]
 }
 
-// generateIDWithOrigin picks a random token ID that encodes the origin o. The ID includes a hash of the token's other
-// fields, so those must be set first. generateIDWithOrigin retries if the hash happens to match another origin too.
+// generateIDWithOrigin picks a random token ID that encodes origin. The ID includes a hash of the token's
+// other fields, so those must be set first. generateIDWithOrigin retries if the hash happens to match another
+// origin too.
 func (t *Token) generateIDWithOrigin(origin TokenOrigin) {
 	for t.ID == "" || t.Origin() != origin {
 		t.ID = t.idWithOriginHash(strings.ToLower(rand.Text()[:idRandomPrefixLength]), origin)

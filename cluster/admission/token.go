@@ -7,7 +7,7 @@
 // its cluster exists, and no token secret is stored anywhere. The token's ID shows whether a running
 // cluster issued the token, or whether it was created offline from the CA's folder: see TokenOrigin.
 //
-// Begin with Token in token.go. exchange.go has the two sides of the join protocol, Server and
+// Begin with Token in token.go. exchange.go has the two sides of the join protocol, JoinServer and
 // RedeemToken. limiter.go rate-limits failed attempts.
 package admission
 

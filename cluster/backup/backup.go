@@ -1,7 +1,7 @@
 // Package backup writes and reads the file that `coordinator cluster backup` creates. The file is a tar
 // archive with these entries:
 //
-//	convoy-backup.json                     the header (backup.Header)
+//	convoy-backup.json                     the header (backup.Head)
 //	jobs/ID/checkpoints/step-N.safetensors a job's checkpoint
 //	jobs/ID/rows-N                         an api.BackupRows: the job's ledger rows from step N on
 //	jobs/ID/events.log                     the job's event log
@@ -104,8 +104,8 @@ func NewestAndBestCheckpoints(j *api.JobRecord) (all []*api.CheckpointRecord) {
 	return all
 }
 
-// DatasetManifestsToBackUp returns the manifest digests of the datasets that a backup includes: all datasets in the cluster's
-// state except the built-in one.
+// DatasetManifestsToBackUp returns the manifest digests of the datasets that a backup includes: all datasets
+// in the cluster's state except the built-in one.
 func DatasetManifestsToBackUp(state *api.Control) (all []digest.Sum) {
 	builtin := core.Digits().Manifest.Digest()
 	for _, b := range state.Manifests {

@@ -67,8 +67,8 @@ func (f *restoreFolder) closeLedger() error {
 	return errors.Join(f.openLedger.Sync(), f.openLedger.Close())
 }
 
-// pruneAndSync removes the unpacked jobs, checkpoints and dataset files that are not listed in jobs and
-// files. It also syncs the remaining folders to disk.
+// pruneAndSync removes the unpacked jobs, checkpoints and dataset files that are not listed in jobsToKeep and
+// filesToKeep. It also syncs the remaining folders to disk.
 func (f *restoreFolder) pruneAndSync(jobsToKeep map[string]bool, filesToKeep map[string]digest.Sum) error {
 	if f.dir == "" {
 		return nil

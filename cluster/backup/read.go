@@ -46,8 +46,8 @@ const (
 	maxFSMStateBytes           = 2<<30 - 1 // the maximum size of a protobuf message
 )
 
-// validEntryNamePattern matches the names of all archive entries between the header and the checksums. No name
-// that it matches can escape the destination folder.
+// validEntryNamePattern matches the names of all archive entries between the header and the checksums. No
+// name that it matches can escape the destination folder.
 var validEntryNamePattern = regexp.MustCompile(`^(state|data/(shards|manifests|names)/[0-9a-f]{64}|jobs/[a-z0-9][a-z0-9._-]{0,80}/(events\.log|rows-\d{1,13}|checkpoints/step-\d{9,13}\.safetensors))$`)
 
 // Metadata is the metadata of a backup: its header and the cluster's replicated state.
@@ -56,9 +56,9 @@ type Metadata struct {
 	FSMState *api.Control
 }
 
-// archiveReader holds the state of one call of VerifyAndUnpack. It collects the digests, ledger
-// positions and shard lists of the entries, which checkCompleteAndPruneExtras finally compares with the cluster
-// state in the backup.
+// archiveReader holds the state of one call of VerifyAndUnpack. It collects the digests, ledger positions and
+// shard lists of the entries, which checkCompleteAndPruneExtras finally compares with the cluster state in
+// the backup.
 type archiveReader struct {
 	Metadata
 	destination           restoreFolder
@@ -198,9 +198,9 @@ func (r *archiveReader) nextLedgerStep(job string) uint64 {
 	return 0
 }
 
-// checkCompleteAndPruneExtras checks that the archive had every ledger, checkpoint and dataset that the backup's cluster
-// state refers to, with the recorded digests. It then removes the unpacked files that the state does not
-// refer to.
+// checkCompleteAndPruneExtras checks that the archive had every ledger, checkpoint and dataset that the
+// backup's cluster state refers to, with the recorded digests. It then removes the unpacked files that the
+// state does not refer to.
 func (r *archiveReader) checkCompleteAndPruneExtras() error {
 	if r.FSMState == nil {
 		return errors.New("it has no state")

@@ -37,8 +37,8 @@ const (
 	// minSavedFractionToReport is the fraction of a step that a remedy must save for its cause to be reported. A
 	// lower value would blame normal overheads for a job that is limited by its arithmetic.
 	minSavedFractionToReport = 0.15
-	// slowWorkerToMedianTimeRatio is how many times the median time per example a worker must take to count as slow. A
-	// ratio near 1 would flag ordinary differences between hosts.
+	// slowWorkerToMedianTimeRatio is how many times the median time per example a worker must take to count
+	// as slow. A ratio near 1 would flag ordinary differences between hosts.
 	slowWorkerToMedianTimeRatio = 1.8
 	// highCommunicationFraction is the fraction of a step from which communication counts as a bottleneck.
 	// Every distributed step communicates, so a much lower value would flag most jobs.
@@ -50,13 +50,13 @@ const (
 	// Shorter times count as latency.
 	minCommSecondsToBlameLink = 0.005
 
-	// maxListedReasonsOrWorkers keeps the explanation short. It limits the reasons listed for unused workers, and the
-	// worker names in each sentence.
+	// maxListedReasonsOrWorkers keeps the explanation short. It limits the reasons listed for unused workers,
+	// and the worker names in each sentence.
 	maxListedReasonsOrWorkers = 8
 )
 
-// A diagnosis is one possible bottleneck, with the fraction of a step that its remedy could save and a message
-// for the user. The zero value means that the cause does not apply.
+// A diagnosis is one possible bottleneck, with the fraction of a step that its remedy could save and a
+// message for the user. The zero value means that the cause does not apply.
 type diagnosis struct {
 	cause               string
 	savableStepFraction float64
@@ -121,8 +121,8 @@ func Diagnose(t *api.Timing, r job.Recipe) {
 	t.Cause, t.Gain, t.Why = best.cause, best.savableStepFraction, best.message+s.describeSpareWorkers()+s.describeWaitingWorkers()
 }
 
-// describeSpareWorkers explains why the job does not use each spare worker, and when the leader tries that worker
-// again. Spares with the same reason share a sentence.
+// describeSpareWorkers explains why the job does not use each spare worker, and when the leader tries that
+// worker again. Spares with the same reason share a sentence.
 func (s stepProfile) describeSpareWorkers() (all string) {
 	why := func(w *api.WorkerTiming) string {
 		if w.RetrySeconds == 0 {
@@ -252,8 +252,8 @@ func (s stepProfile) impliesSlowLink(communicationSeconds float64) bool {
 	return s.LinkBytes > 0 && communicationSeconds >= minCommSecondsToBlameLink && steptime.BitsPerSecond(float64(s.LinkBytes), communicationSeconds) < maxSlowLinkBitsPerSecond
 }
 
-// bestWorkerBitsPerSecond returns the bandwidth of the best worker's link in its slower direction, in bits per
-// second. It returns 0 if no link was measured.
+// bestWorkerBitsPerSecond returns the bandwidth of the best worker's link in its slower direction, in bits
+// per second. It returns 0 if no link was measured.
 func (s stepProfile) bestWorkerBitsPerSecond() (best float64) {
 	for _, w := range s.Workers {
 		best = max(best, min(w.SendBandwidth, w.ReceiveBandwidth))

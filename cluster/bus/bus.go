@@ -95,7 +95,7 @@ func CheckName(name string) error {
 }
 
 // checkSubject returns an error unless every dot-separated token of subject is a valid name. An empty
-// token or a space would corrupt the NATS protocol. If wildcards is true, as it is for subscriptions,
+// token or a space would corrupt the NATS protocol. If allowWildcards is true, as it is for subscriptions,
 // the token "*" is allowed too.
 func checkSubject(subject string, allowWildcards bool) error {
 	for word := range strings.SplitSeq(subject, ".") {

@@ -20,8 +20,8 @@ import (
 //	         the float32 values, or only their upper 16 bits if they are sent as bfloat16
 //	         the envelope, an api.Envelope in protobuf encoding
 type Frame struct {
-	// PrefixFloatsEnvelope holds the frame as three slices, in wire order: the 12-byte prefix, the floats and the
-	// protobuf envelope.
+	// PrefixFloatsEnvelope holds the frame as three slices, in wire order: the 12-byte prefix, the floats and
+	// the protobuf envelope.
 	PrefixFloatsEnvelope [3][]byte
 	// FloatsBuffer is the reference-counted memory that holds the frame's floats, or nil. Release it after the
 	// last use of the frame.

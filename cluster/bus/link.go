@@ -157,7 +157,7 @@ func (n *NATS) drainSendQueue(l *natsLink, encodeBuffer []byte) {
 	}
 }
 
-// sendMessage encodes a queued message into the buffer frame and publishes it. A failure is counted and
+// sendMessage encodes a queued message into encodeBuffer and publishes it. A failure is counted and
 // logged. sendMessage returns the buffer, which may have grown, for reuse with the next message.
 func (n *NATS) sendMessage(l *natsLink, encodeBuffer []byte, queued queuedMessage) []byte {
 	l.socket.Load().awaitBacklogDrained()

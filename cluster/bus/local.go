@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// inProcessSubscriberQueueSize is the capacity of each subscriber's queue in the in-process transport. Further
-// messages are dropped. Credit-based flow control allows 16 chunks in flight for each receiver, and each
-// step adds one plan, one leader heartbeat and one ledger row. So a healthy process stays far below the
-// limit.
+// inProcessSubscriberQueueSize is the capacity of each subscriber's queue in the in-process transport.
+// Further messages are dropped. Credit-based flow control allows 16 chunks in flight for each receiver, and
+// each step adds one plan, one leader heartbeat and one ledger row. So a healthy process stays far below
+// the limit.
 const inProcessSubscriberQueueSize = 1 << 14
 
 // InProcessTransport is the Transport for publishers and subscribers in the same process. All subscribers receive

@@ -22,8 +22,8 @@ type Message struct {
 	Buffer *floats.Buffer
 }
 
-// MaxEncodedMessageBytes is the maximum length of an encoded message in bytes. The max_payload setting of the NATS
-// server should allow this length; with a lower setting, vectors are sent in smaller chunks.
+// MaxEncodedMessageBytes is the maximum length of an encoded message in bytes. The max_payload setting of the
+// NATS server should allow this length; with a lower setting, vectors are sent in smaller chunks.
 const MaxEncodedMessageBytes = 2 << 20
 
 // An encoded message starts with a fixed-size prefix: an 8-byte checksum and the 4-byte length of the
@@ -109,8 +109,8 @@ func (m Message) validateExceptSize() error {
 	return nil
 }
 
-// checkFloatsExactInBF16 checks that all floats in m.Data are exactly representable as bfloat16. It exempts the
-// ranges that the envelope carries at full precision (api.Exact), which must be ascending and in bounds.
+// checkFloatsExactInBF16 checks that all floats in m.Data are exactly representable as bfloat16. It exempts
+// the ranges that the envelope carries at full precision (api.Exact), which must be ascending and in bounds.
 func (m Message) checkFloatsExactInBF16() error {
 	next, rounded := 0, true
 	for _, e := range m.Exact {

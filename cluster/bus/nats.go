@@ -250,7 +250,8 @@ func (n *NATS) LocalIP() string {
 	return host
 }
 
-// Stats returns the transport's message and byte counters. Stats.ReceiveQueueDrops may be slightly out of date.
+// Stats returns the transport's message and byte counters. Stats.ReceiveQueueDrops may be slightly out
+// of date.
 func (n *NATS) Stats() Stats {
 	s := Stats{
 		PublishedMessages: n.publishedMessages.Load(),

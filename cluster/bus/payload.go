@@ -6,8 +6,8 @@ const (
 	// reservedEnvelopeBytes is the space that is reserved in an encoded message for everything but the
 	// floats. The largest envelope is the ledger row of a step that many workers have computed.
 	reservedEnvelopeBytes = 16 << 10
-	// minServerPayloadLimitBytes is the smallest payload limit that Dial accepts from a NATS server. It leaves at
-	// least half of each message for floats.
+	// minServerPayloadLimitBytes is the smallest payload limit that Dial accepts from a NATS server. It
+	// leaves at least half of each message for floats.
 	minServerPayloadLimitBytes = 2 * reservedEnvelopeBytes
 )
 

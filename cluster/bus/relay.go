@@ -165,8 +165,8 @@ func (g *greetingStripper) Read(b []byte) (int, error) {
 	return g.afterGreeting.Read(b)
 }
 
-// probeRelayedServerGreeting reports whether the NATS server behind a coordinator's port sends its greeting. It
-// starts a TLS handshake, because the port relays a connection only after a ClientHello.
+// probeRelayedServerGreeting reports whether the NATS server behind a coordinator's port sends its greeting.
+// It starts a TLS handshake, because the port relays a connection only after a ClientHello.
 func probeRelayedServerGreeting(conn net.Conn, ring *keys.Ring) (greets bool) {
 	g := &greetingStripper{Conn: conn}
 	_ = newRelayTLSClient(g, ring.Config(keys.Coordinator)).Handshake() // the handshake may fail: the greeting alone proves that the server is alive

@@ -12,8 +12,8 @@ import (
 // appends its role and name to the subject. The NATS server's permissions let a worker append only its
 // own role and name, and the receiver compares them with the sender that the message claims.
 
-// anySenderSubjectSuffix is appended to a subscription's subject. Its two wildcards match the role and the name
-// that every sender appends to the subject.
+// anySenderSubjectSuffix is appended to a subscription's subject. Its two wildcards match the role and the
+// name that every sender appends to the subject.
 const anySenderSubjectSuffix = ".*.*"
 
 func senderSubjectSuffix(role keys.Role, name string) string { return "." + string(role) + "." + name }
@@ -52,8 +52,9 @@ func (m Message) workerMaySendTo(subject string) bool {
 	return false
 }
 
-// InboxOwner returns the name of the replica or worker that owns an inbox subject (see ReplicaInboxSubject and
-// WorkerInboxSubject). It also reports whether the holder of the given TLS identity may act as that owner.
+// InboxOwner returns the name of the replica or worker that owns an inbox subject (see
+// ReplicaInboxSubject and WorkerInboxSubject). It also reports whether the holder of the given TLS
+// identity may act as that owner.
 func InboxOwner(inbox string, key keys.Identity) (name string, allowed bool) {
 	_, name = cutLastToken(strings.TrimSuffix(inbox, ".in"))
 	if matchesPattern(ReplicaInboxSubject("*", "*"), inbox) {

@@ -36,7 +36,7 @@ type socket struct {
 	serverSilentTicks      int // consecutive watchdog ticks without a byte from the server on any connection
 	ticksWithoutIOProgress int // consecutive watchdog ticks without read or write progress on this socket
 
-	mu             sync.Mutex    // guards backlog and backlogDrained
+	mu             sync.Mutex    // guards writeBacklog and backlogDrained
 	writeBacklog   []byte        // bytes that Write has accepted but the kernel has not yet taken
 	backlogDrained chan struct{} // closed when the backlog has been written; nil if there is no backlog
 }
@@ -128,8 +128,8 @@ func (s *socket) drainBacklog() {
 	s.writeBacklog, s.backlogDrained = s.writeBacklog[:0], nil
 }
 
-// awaitBacklogDrained blocks until the socket's write backlog has been sent, or discarded after a write error.
-// It does nothing if s is nil.
+// awaitBacklogDrained blocks until the socket's write backlog has been sent, or discarded after a write
+// error. It does nothing if s is nil.
 func (s *socket) awaitBacklogDrained() {
 	if s == nil {
 		return

@@ -24,7 +24,8 @@ type SecureConn struct {
 	batcher *tlsRecordBatcher
 }
 
-// TLSClientOrServerFunc selects the client or the server side of a TLS handshake. It is tls.Client or tls.Server.
+// TLSClientOrServerFunc selects the client or the server side of a TLS handshake. It is tls.Client
+// or tls.Server.
 type TLSClientOrServerFunc func(net.Conn, *tls.Config) *tls.Conn
 
 // HandshakeTLS performs a mutual TLS handshake on raw, and requires that the peer's certificate has one of

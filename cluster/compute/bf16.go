@@ -90,9 +90,9 @@ func addLossAndCounts(a, b digest.Sums) digest.Sums {
 	return digest.Sums{Loss: a.Loss + b.Loss, Correct: a.Correct + b.Correct, Top5: a.Top5 + b.Top5, Examples: a.Examples + b.Examples}
 }
 
-// computeSmallestRoundedBlock computes the gradient of one unit, the smallest group of micro-batches that is rounded, and
-// accumulates it into leftSiblings. The block's last unit accumulates layer by layer during its backward
-// pass, and reports through onGradientFinal which part of the gradient is final.
+// computeSmallestRoundedBlock computes the gradient of one unit, the smallest group of micro-batches that is
+// rounded, and accumulates it into leftSiblings. The block's last unit accumulates layer by layer during its
+// backward pass, and reports through onGradientFinal which part of the gradient is final.
 func (r *bf16Reduction) computeSmallestRoundedBlock(block tree.Node, dst []float32, leftSiblings [][]float32) digest.Sums {
 	low, high := r.exampleRange(block)
 	b := r.batch.Slice(low, high)

@@ -35,9 +35,9 @@ func NewFeatureCache(maxBytes int64) *FeatureCache {
 	return &FeatureCache{maxBytes: maxBytes, cachesByRecipe: map[digest.Sum]*recipeFeatureCache{}}
 }
 
-// A recipeFeatureCache is the part of a FeatureCache that holds the features of one recipe (job configuration).
-// All Computers that run the recipe share it. The lock of the parent FeatureCache guards the counters and
-// the tables' contents. The list of tables never changes.
+// A recipeFeatureCache is the part of a FeatureCache that holds the features of one recipe (job
+// configuration). All Computers that run the recipe share it. The lock of the parent FeatureCache guards the
+// counters and the tables' contents. The list of tables never changes.
 type recipeFeatureCache struct {
 	parent     *FeatureCache
 	recipeHash digest.Sum
@@ -62,8 +62,8 @@ type featureTable struct {
 // Higher numbers are its mirror image in training, or its test-time augmentations in an evaluation.
 type variantKey struct{ exampleIndex, augmentationIndex int32 }
 
-// A cachedFeaturesAndLabel holds the features and the label of one variant of an example. Once cached, the features
-// are never modified.
+// A cachedFeaturesAndLabel holds the features and the label of one variant of an example. Once cached, the
+// features are never modified.
 type cachedFeaturesAndLabel struct {
 	features []float32
 	label    int32

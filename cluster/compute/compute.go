@@ -49,7 +49,7 @@ type Computer struct {
 	labelsForWeightedLoss []int32
 
 	// stages holds the network of each training stage, and is nil for a job
-	// without stages. Otherwise gradientLayout and pass belong to
+	// without stages. Otherwise gradientLayout and networkPass belong to
 	// stages[stageIndex], the stage of the scheduled step.
 	stages     []stageNetwork
 	stageIndex int
@@ -143,9 +143,9 @@ func (c *Computer) SetCancelChannel(done <-chan struct{}) {
 	c.networkPass.AbandonWhen(done)
 }
 
-// LimitEvaluationBatchSize saves memory by limiting how many examples an evaluation holds at a time, in all training
-// stages. Training passes then also do without their optional buffers (see nn.Pass.LimitEvaluationBatchSize).
-// Call it before the first Schedule.
+// LimitEvaluationBatchSize saves memory by limiting how many examples an evaluation holds at a time, in all
+// training stages. Training passes then also do without their optional buffers (see
+// nn.Pass.LimitEvaluationBatchSize). Call it before the first Schedule.
 func (c *Computer) LimitEvaluationBatchSize(maxExamples int) {
 	c.maxEvalExamples, c.loader.minForwardOnlyBatchSize = maxExamples, 0
 	c.networkPass.LimitEvaluation(maxExamples)
@@ -191,14 +191,14 @@ func (c *Computer) ParamsForStep(s *optim.State, t int) []float32 {
 //
 // A training step writes the sum of the examples' gradients to grad, in the
 // job's wire layout (gradient.Form) and without averaging. grad must have
-// length GradientLen. If onGradientFinal is not nil, the backward pass calls it
+// length GradientLen. If onFinal is not nil, the backward pass calls it
 // whenever grad[from:] has become final, so that the caller can start sending.
-// If the job rounds gradients to bfloat16, onGradientFinal is called only during the
+// If the job rounds gradients to bfloat16, onFinal is called only during the
 // block's last micro-batches.
 //
 // A round of local SGD writes the sum of its replicas' weight changes to grad.
 // An evaluation writes its predictions to grad, which must be empty or have
-// length PredictionsLen. Neither calls onGradientFinal.
+// length PredictionsLen. Neither calls onFinal.
 func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	c.networkPass.StartAt(c.loader.frozenPrefixCutForStep(t))
 	switch {
@@ -258,8 +258,8 @@ func (c *Computer) takeTrainingBatch(t int, block tree.Node) nn.Batch {
 	return b
 }
 
-// fillBatchFromLoader takes the next batch from the data loader, and sets b's images and labels to its buffers.
-// The buffers are valid only after b.Ready has been called for their examples.
+// fillBatchFromLoader takes the next batch from the data loader, and sets b's images and labels to its
+// buffers. The buffers are valid only after b.Ready has been called for their examples.
 func (c *Computer) fillBatchFromLoader(b *nn.Batch) {
 	p, begin := c.loader.takeBatch(), b.First
 	b.Images, b.Labels, b.Teaching, b.Scale = p.images, p.labels, p.teacherTargets, c.lossScaleOf(p)

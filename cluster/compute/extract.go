@@ -97,8 +97,8 @@ func (c *Computer) frozenParamsDigest(params []float32) digest.Sum {
 	return digest.Sum(h.Sum(nil))
 }
 
-// testTimeAugmentations returns the test-time augmentations (flips and shifts) for which each example has features. The
-// zero value stands for the unchanged image only.
+// testTimeAugmentations returns the test-time augmentations (flips and shifts) for which each example has
+// features. The zero value stands for the unchanged image only.
 func (s *SharedFeatures) testTimeAugmentations() nn.Views {
 	if r := s.computer.job.Recipe; s.table.Evaluation && s.table.Versions > 1 {
 		return nn.Views{Flip: r.Evaluation.Flip, Shift: r.Evaluation.Shift}

@@ -174,8 +174,8 @@ func (c *Computer) forwardFrozenLayers(views nn.Views, params []float32, trainin
 	}
 }
 
-// TakeFrozenOrTeacherImageCount returns how many images have been run through frozen layers or the teacher since the last call,
-// and resets that count.
+// TakeFrozenOrTeacherImageCount returns how many images have been run through frozen layers or the teacher
+// since the last call, and resets that count.
 func (c *Computer) TakeFrozenOrTeacherImageCount() (images int) {
 	images, c.numFrozenOrTeacherImages = c.numFrozenOrTeacherImages, 0
 	return images
@@ -215,12 +215,12 @@ func (c *Computer) planFeatureCaching(p *preparedBatch, stageCut nn.Cut) (cuts [
 	}
 }
 
-// frozenPrefixCuts holds the points in the network at which the training steps and the evaluations of one training
-// stage start. The layers before a cut are frozen, so their outputs can be cached.
+// frozenPrefixCuts holds the points in the network at which the training steps and the evaluations of one
+// training stage start. The layers before a cut are frozen, so their outputs can be cached.
 type frozenPrefixCuts struct{ training, evaluation nn.Cut }
 
-// initFrozenPrefixCuts finds where the frozen first layers end in each training stage, and which of their outputs can
-// be cached. Call it after initStages.
+// initFrozenPrefixCuts finds where the frozen first layers end in each training stage, and which of their
+// outputs can be cached. Call it after initStages.
 func (c *Computer) initFrozenPrefixCuts(fullNet *nn.Net) (err error) {
 	stages := c.stages
 	if stages == nil {
@@ -241,8 +241,8 @@ func (c frozenPrefixCuts) forStepKind(evaluation bool) nn.Cut {
 	return c.training
 }
 
-// frozenPrefixCutForStep returns the point in the network at which step t starts, behind the frozen first layers. The zero
-// Cut means that the step starts with the images.
+// frozenPrefixCutForStep returns the point in the network at which step t starts, behind the frozen first
+// layers. The zero Cut means that the step starts with the images.
 func (dl *dataLoader) frozenPrefixCutForStep(t int) nn.Cut {
 	if dl.frozenPrefixCutsByStage == nil {
 		return nn.Cut{}

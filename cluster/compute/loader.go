@@ -167,16 +167,16 @@ func newDataLoader(r job.Recipe, set *core.Set, preprocessing *core.Preparation,
 	return dl
 }
 
-// targetForwardOnlyBatchBytes is the preferred size of the inputs of a forward-only batch. Larger batches would
-// leave the CPU cache between their preparation and the forward pass.
+// targetForwardOnlyBatchBytes is the preferred size of the inputs of a forward-only batch. Larger batches
+// would leave the CPU cache between their preparation and the forward pass.
 const targetForwardOnlyBatchBytes = 2 << 20
 
 // maxForwardOnlyBatchBytes limits the inputs of a forward-only batch even if the network could evaluate more
 // examples at a time. Each worker of a process would otherwise hold hundreds of MB of large images.
 const maxForwardOnlyBatchBytes = 10_000_000
 
-// minForwardOnlyExamplesPerThread is the minimum number of examples per thread in a forward-only batch. With fewer,
-// the threads would often wait for each other. It overrides the byte limits, unless memory is short.
+// minForwardOnlyExamplesPerThread is the minimum number of examples per thread in a forward-only batch. With
+// fewer, the threads would often wait for each other. It overrides the byte limits, unless memory is short.
 const minForwardOnlyExamplesPerThread = 4
 
 // setSchedule splits the given blocks of micro-batches in step t into loader
@@ -289,9 +289,9 @@ func (dl *dataLoader) initNextBatch() bool {
 	return true
 }
 
-// resolveBatchAndCountMisses sets p's step, position and example order to those of batch b. It returns how many examples
-// must be decoded because their features are not cached. willCompute is false if the batch is only
-// announced to the prefetcher; the teacher is then not run.
+// resolveBatchAndCountMisses sets p's step, position and example order to those of batch b. It returns how
+// many examples must be decoded because their features are not cached. willCompute is false if the batch is
+// only announced to the prefetcher; the teacher is then not run.
 func (dl *dataLoader) resolveBatchAndCountMisses(p *preparedBatch, b loaderBatchRange, willCompute bool) int {
 	low, _ := dl.exampleRangeOfBlock(b.step, b.block)
 	p.batchRange, p.step, p.firstPosition, p.teacherTargets = b, dl.stepSequence.At(b.step), low+b.firstExample, nil
@@ -335,8 +335,8 @@ func (dl *dataLoader) ensurePrepared(p *preparedBatch, low, high int) {
 
 func neverStop() bool { return false }
 
-// runDecodeTasks claims and runs the pending tasks among [first, end) of batch p, until shouldStop returns true.
-// A task that panics is marked as done, because other goroutines may be waiting for it.
+// runDecodeTasks claims and runs the pending tasks among [first, end) of batch p, until shouldStop returns
+// true. A task that panics is marked as done, because other goroutines may be waiting for it.
 func (dl *dataLoader) runDecodeTasks(p *preparedBatch, first, end int, shouldStop func() bool) {
 	for i := first; i < end && !shouldStop(); i++ {
 		if p.decodeTaskStates[i].CompareAndSwap(taskPending, taskRunning) {

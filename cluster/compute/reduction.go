@@ -29,8 +29,8 @@ func (c *Computer) lossScaleOf(p *preparedBatch) float64 {
 	return 1
 }
 
-// loadLabelsForWeightedLoss reads the labels of all training examples if the loss is a weighted mean. That mean
-// divides by the class weights of all examples in a step, including those of other workers.
+// loadLabelsForWeightedLoss reads the labels of all training examples if the loss is a weighted mean. That
+// mean divides by the class weights of all examples in a step, including those of other workers.
 func (c *Computer) loadLabelsForWeightedLoss(ctx context.Context) (err error) {
 	r := c.job.Recipe
 	if r.Criterion.Reduction != job.ReductionWeighted || len(r.Criterion.Weight) == 0 || r.Simulated() > 0 {

@@ -26,7 +26,8 @@ type EvaluationOutputCache struct {
 // JobSplit names the validation or the test split of a job.
 type JobSplit struct{ JobID, Split string }
 
-// splitNetworkOutputs holds the network's outputs for the latest evaluation of one split, as [examples][outputs].
+// splitNetworkOutputs holds the network's outputs for the latest evaluation of one split,
+// as [examples][outputs].
 type splitNetworkOutputs struct {
 	step    int
 	outputs []float32
@@ -65,8 +66,8 @@ func (s *EvaluationOutputCache) putExample(split JobSplit, step, example, splitE
 	}
 }
 
-// OutputsOfCompleteSplits returns the network's outputs, as [examples][outputs], for each split whose latest evaluation was
-// computed entirely in this process.
+// OutputsOfCompleteSplits returns the network's outputs, as [examples][outputs], for each split whose latest
+// evaluation was computed entirely in this process.
 func (s *EvaluationOutputCache) OutputsOfCompleteSplits() map[JobSplit][]float32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,7 +80,8 @@ func (s *EvaluationOutputCache) OutputsOfCompleteSplits() map[JobSplit][]float32
 	return all
 }
 
-// SetEvaluationOutputCache makes the Computer store the network's outputs for each evaluated example in s. s may be nil.
+// SetEvaluationOutputCache makes the Computer store the network's outputs for each evaluated example in s. s
+// may be nil.
 func (c *Computer) SetEvaluationOutputCache(s *EvaluationOutputCache) { c.evalOutputCache = s }
 
 // evalOutputCallback returns the nn.Batch.Scored callback for a batch of evaluation

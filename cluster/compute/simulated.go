@@ -68,7 +68,7 @@ func (c *Computer) simulateBlock(t int, block tree.Node, grad []float32, onFinal
 	return digest.Sums{Examples: examples}
 }
 
-// simulateTrainingPass sleeps for passTime, in place of a forward and a backward pass. If onGradientFinal is not nil,
+// simulateTrainingPass sleeps for passTime, in place of a forward and a backward pass. If onFinal is not nil,
 // it is called at the moments when a real backward pass would have finished more of the gradient.
 func (c *Computer) simulateTrainingPass(passTime time.Duration, exampleCount int, onFinal func(from int)) {
 	var slept time.Duration

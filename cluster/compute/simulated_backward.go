@@ -21,8 +21,8 @@ type gradientReadyPoint struct {
 // These constants model the time of a training pass. For ResNets, NiN and MobileNet, they predict when each
 // layer's gradient is final to within a tenth of the time of a real pass.
 const (
-	// modelledMACsPerOutputElement is the cost of one element of a layer's output, in multiply-adds. It accounts for
-	// normalisation, activation functions and pooling, which read and write each element.
+	// modelledMACsPerOutputElement is the cost of one element of a layer's output, in multiply-adds. It
+	// accounts for normalisation, activation functions and pooling, which read and write each element.
 	modelledMACsPerOutputElement = 32
 	// backwardToForwardRatio is the time of a layer's backward pass relative to its forward pass. Half of
 	// that time goes to the gradient of the layer's input.

@@ -17,13 +17,15 @@ import (
 // cores. Examples are still fetched, features are still exchanged, and the layers behind frozen layers are
 // still computed. A sleep replaces only the decoding of an image and its pass through the network.
 
-// simulatesWithoutLoadingData reports whether the Computer only sleeps for each step, without fetching any example.
+// simulatesWithoutLoadingData reports whether the Computer only sleeps for each step, without fetching
+// any example.
 func (c *Computer) simulatesWithoutLoadingData() bool {
 	return c.job.Recipe.Simulated() > 0 && !c.loader.skipDecodingForSimulation
 }
 
-// disableDecodingForSimulation makes the data loader fetch examples without decoding them. It reads all labels in
-// advance, because the trainable layers need them, and reading a single example would decode its photo.
+// disableDecodingForSimulation makes the data loader fetch examples without decoding them. It reads all
+// labels in advance, because the trainable layers need them, and reading a single example would decode
+// its photo.
 func (dl *dataLoader) disableDecodingForSimulation(ctx context.Context) error {
 	dl.skipDecodingForSimulation = true
 	dl.labelsBySplit = map[string][]int32{}
@@ -37,7 +39,8 @@ func (dl *dataLoader) disableDecodingForSimulation(ctx context.Context) error {
 	return nil
 }
 
-// awaitExampleAndGetLabel waits until a streamed example has arrived, and returns its label without decoding the image.
+// awaitExampleAndGetLabel waits until a streamed example has arrived, and returns its label without decoding
+// the image.
 func (dl *dataLoader) awaitExampleAndGetLabel(split string, index int) int32 {
 	if dl.prefetcher != nil {
 		dl.prefetcher.Record(split, index, nil)

@@ -9,8 +9,9 @@ import (
 	"convoy/nn"
 )
 
-// initLossTargets loads the table that maps labels to the targets of the loss. If the recipe samples by class
-// or weights its classes, initLossTargets also reads the labels of all training examples to count the classes.
+// initLossTargets loads the table that maps labels to the targets of the loss. If the recipe samples by
+// class or weights its classes, initLossTargets also reads the labels of all training examples to count
+// the classes.
 func (c *Computer) initLossTargets(ctx context.Context) error {
 	r, set := c.job.Recipe, c.loader.dataset
 	table, err := core.TargetsOf(ctx, set)

@@ -137,8 +137,8 @@ func (c *Cache) QuarantineWorker(worker, incarnation string) (isNew bool) {
 	return true
 }
 
-// PurgeIdlePassesAndQuarantined drops idle extraction passes from memory, and deletes the feature files of quarantined workers. After
-// such a deletion, all passes restart from the remaining files.
+// PurgeIdlePassesAndQuarantined drops idle extraction passes from memory, and deletes the feature files of
+// quarantined workers. After such a deletion, all passes restart from the remaining files.
 func (c *Cache) PurgeIdlePassesAndQuarantined() error {
 	c.mu.Lock()
 	maps.DeleteFunc(c.passesByID, func(_ digest.Sum, pass *activePass) bool { return time.Since(pass.lastRequestAt) > idlePassTimeout })
@@ -184,8 +184,8 @@ func (c *Cache) HandleShareRequest(ctx context.Context, manifest digest.Sum, req
 	return reply, err
 }
 
-// processShareFeaturesRequest does the work of Cache.HandleShareRequest without blocking. The returned channel is closed when the next
-// features are delivered.
+// processShareFeaturesRequest does the work of Cache.HandleShareRequest without blocking. The returned
+// channel is closed when the next features are delivered.
 func (c *Cache) processShareFeaturesRequest(manifest digest.Sum, req *api.ShareFeaturesRequest) (reply *api.ShareFeaturesResponse, changed <-chan struct{}, err error) {
 	c.filesMu.RLock()
 	defer c.filesMu.RUnlock()

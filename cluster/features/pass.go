@@ -32,7 +32,7 @@ const (
 // participation in the pass, with a random ID. The lock of the enclosing activePass guards all fields.
 type extractionPass struct {
 	store diskStore
-	// fileNameNonce identifies this run of the extraction pass. It is random and
+	// sessionID identifies this run of the extraction pass. It is random and
 	// never 0. A new ID tells the workers that the pass has restarted.
 	sessionID uint64
 	examples  []exampleExtractionState
@@ -78,7 +78,7 @@ type featureTableSpec struct {
 	floatsPerExample int
 }
 
-// A exampleExtractionState is the state of one example in an extraction pass.
+// An exampleExtractionState is the state of one example in an extraction pass.
 type exampleExtractionState struct {
 	Example
 	*featureTableSpec

@@ -20,15 +20,15 @@ const (
 	// maxEnlargedPieceBytes limits how far swarm pieces grow to meet targetPieceCount. A piece travels in one
 	// message.
 	maxEnlargedPieceBytes = 3 << 20
-	// maxPiecesPublishedPerRequest limits how many swarm pieces one request reads from disk and hashes. Without it, a
-	// request would block the pass for long if an earlier pass has left many features.
+	// maxPiecesPublishedPerRequest limits how many swarm pieces one request reads from disk and hashes.
+	// Without it, a request would block the pass for long if an earlier pass has left many features.
 	maxPiecesPublishedPerRequest = 32
 )
 
 var errRecordLost = errors.New("a record of features is lost")
 
-// A swarmPiecePublisher groups the finished examples of a running extraction pass into pieces, and publishes them in
-// a swarm, from which workers download them peer-to-peer. The lock of the activePass guards it.
+// A swarmPiecePublisher groups the finished examples of a running extraction pass into pieces, and publishes
+// them in a swarm, from which workers download them peer-to-peer. The lock of the activePass guards it.
 type swarmPiecePublisher struct {
 	swarm      *swarm.Swarm
 	pieceBytes int
@@ -152,7 +152,8 @@ func (a *activePass) readPiece(piece int) ([]byte, error) {
 	return data, err
 }
 
-// readAndEncodeSwarmPiece reads the features of the given examples from disk, and marshals them as an api.FeaturePiece.
+// readAndEncodeSwarmPiece reads the features of the given examples from disk, and marshals them as
+// an api.FeaturePiece.
 func readAndEncodeSwarmPiece(examples []indexedExample) ([]byte, error) {
 	var from recordReader
 	defer from.close()

@@ -5,7 +5,8 @@ import (
 	"convoy/job"
 )
 
-// A StepMetricSums holds the step number and the loss and accuracy sums of one step, which need not be committed yet.
+// A StepMetricSums holds the step number and the loss and accuracy sums of one step, which need not be
+// committed yet.
 type StepMetricSums interface {
 	api.Sums
 	GetStep() uint64

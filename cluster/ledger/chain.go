@@ -40,8 +40,9 @@ func RowsFromCommit(seq job.Sequence, c *api.StepCommit, unixNanos int64, record
 	return rows
 }
 
-// dropUnusedWorkersAndReindex reduces a Raft entry's table of worker names to the workers that computed one step, in
-// order of first use. It returns the step's micro-batch assignments with indices into the reduced table.
+// dropUnusedWorkersAndReindex reduces a Raft entry's table of worker names to the workers that computed
+// one step, in order of first use. It returns the step's micro-batch assignments with indices into the
+// reduced table.
 func dropUnusedWorkersAndReindex(table []string, shares []*api.Share) (workers []string, renamed []*api.Share) {
 	index := map[uint32]uint32{}
 	for _, s := range shares {

@@ -61,8 +61,8 @@ func EpochHistory(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]EpochM
 	return history, nil
 }
 
-// A EpochAggregator aggregates ledger rows into epoch metrics, one row at a time and in constant memory. The zero value
-// is ready for the row of step 0.
+// An EpochAggregator aggregates ledger rows into epoch metrics, one row at a time and in constant memory. The
+// zero value is ready for the row of step 0.
 type EpochAggregator struct {
 	// Recipe is the configuration of the job whose ledger rows are aggregated.
 	// It may be nil if the job has neither training stages nor local SGD. With

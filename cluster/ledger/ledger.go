@@ -69,9 +69,9 @@ type Ledger struct {
 	fatalErr error
 }
 
-// Open opens the ledger at path, and creates it if necessary. initialChainHash is
+// Open opens the ledger at path, and creates it if necessary. initialChain is
 // the initial value of the job's result chain (the running hash of its
-// gradients), which must match the file's header. If initialChainHash is zero, Open
+// gradients), which must match the file's header. If initialChain is zero, Open
 // accepts any existing ledger.
 //
 // Open truncates a record that a crash has left incomplete (see Ledger.TruncatedTailBytes).
@@ -140,8 +140,8 @@ func readHeader(f io.ReaderAt, path string) (initialChain digest.Sum, err error)
 	return initialChain, nil
 }
 
-// indexRowsAndTruncateTornTail reads and verifies all rows, and records their offsets. It truncates a torn write at the end
-// of the file. Any other damage is an error.
+// indexRowsAndTruncateTornTail reads and verifies all rows, and records their offsets. It truncates a torn
+// write at the end of the file. Any other damage is an error.
 func (l *Ledger) indexRowsAndTruncateTornTail(size int64) error {
 	in := io.NewSectionReader(l.file, 0, size)
 	for {
@@ -331,8 +331,8 @@ func (l *Ledger) Rows(from uint64) iter.Seq2[*api.LedgerRow, error] {
 	}
 }
 
-// verifierAtRaftEntryStart returns the state of the hash chains at the start of the Raft entry that committed step.
-// It finds that start by reading backwards while the rows store the same record chain value.
+// verifierAtRaftEntryStart returns the state of the hash chains at the start of the Raft entry that committed
+// step. It finds that start by reading backwards while the rows store the same record chain value.
 func (l *Ledger) verifierAtRaftEntryStart(offsets []int64, step uint64) (chainVerifier, error) {
 	row, err := l.readRowAt(offsets, step)
 	if err != nil {

@@ -23,9 +23,10 @@ type StepTimer struct {
 	trainTimePerExample, evalTimePerExample time.Duration
 }
 
-// A step without a recorded duration is assumed to include an interruption if it exceeds both thresholds:
-// it took longer than minStepTimeToAssumeInterruption, and its time per example is more than interruptionSlowdownFactor times
-// that of the stage's previous step. Lower thresholds would mistake slow steps for interruptions.
+// A step without a recorded duration is assumed to include an interruption if it exceeds both thresholds: it
+// took longer than minStepTimeToAssumeInterruption, and its time per example is more than
+// interruptionSlowdownFactor times that of the stage's previous step. Lower thresholds would mistake slow
+// steps for interruptions.
 const (
 	minStepTimeToAssumeInterruption = 3 * time.Second
 	interruptionSlowdownFactor      = 10

@@ -26,7 +26,7 @@ type BrokenChainError struct {
 func (e *BrokenChainError) Error() string { return e.message }
 
 // VerifyHashChains passes ledger rows on while it verifies both hash chains. The rows
-// must start with step 0, and initialChainHash is the initial value of the result
+// must start with step 0, and initialChain is the initial value of the result
 // chain, the running hash of the gradients. The iteration ends with an error at
 // the first invalid row. That error is a *BrokenChainError if a hash does not match.
 // The record chain of a Raft entry whose last rows are missing cannot be

@@ -80,5 +80,6 @@ func IsLaterGeneration(clusterID, earlierID string) bool {
 	return clusterID != earlierID && IsSameOrLaterGeneration(clusterID, earlierID)
 }
 
-// AreKnownAndDifferentClusterIDs reports whether two cluster IDs are both known (not empty) and are different.
+// AreKnownAndDifferentClusterIDs reports whether two cluster IDs are both known (not empty) and
+// are different.
 func AreKnownAndDifferentClusterIDs(a, b string) bool { return a != "" && b != "" && a != b }

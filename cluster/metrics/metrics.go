@@ -73,8 +73,8 @@ func newGauge(name, help string) prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 }
 
-// CountRefetchedObjects counts n objects that were fetched again because they were lost or damaged. kind is the kind
-// of object, such as LabelGradient.
+// CountRefetchedObjects counts n objects that were fetched again because they were lost or damaged. kind is
+// the kind of object, such as LabelGradient.
 func (p *Process) CountRefetchedObjects(kind string, n int) {
 	p.refetchedObjects.WithLabelValues(kind).Add(float64(n))
 }

@@ -9,7 +9,8 @@ type TransportStats struct {
 	SendFailures, ReceiveQueueDrops, MalformedMessages uint64
 }
 
-// RegisterTransportMetrics registers the message bus's metrics. currentStats is called at each Prometheus scrape.
+// RegisterTransportMetrics registers the message bus's metrics. currentStats is called at each
+// Prometheus scrape.
 func (p *Process) RegisterTransportMetrics(currentStats func() TransportStats) {
 	p.registry.MustRegister(collectorFunc(func(out metricSink) {
 		n := currentStats()

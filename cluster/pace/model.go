@@ -23,9 +23,9 @@ type workload struct {
 	macs float64
 }
 
-// A jobMACModel predicts the work of a job's steps in multiply-adds, allowing for frozen layers and the feature
-// cache. Like job.StageSpan, it counts training steps and epochs from the start of the complete training,
-// including any earlier job that this one continues.
+// A jobMACModel predicts the work of a job's steps in multiply-adds, allowing for frozen layers and the
+// feature cache. Like job.StageSpan, it counts training steps and epochs from the start of the complete
+// training, including any earlier job that this one continues.
 type jobMACModel struct {
 	recipe                job.Recipe
 	stepSequence          job.Sequence
@@ -49,8 +49,8 @@ func newJobMACModel(r job.Recipe, costs []steptime.StageCost) jobMACModel {
 	return m
 }
 
-// stepWork returns the work of step t, including any feature extraction that the step waits for. t must not
-// be the job's final test.
+// stepWork returns the work of a step, including any feature extraction that the step waits for. The step
+// must not be the job's final test.
 func (m jobMACModel) stepWork(step int) workload {
 	s, n := m.recipe.StageAt(step), m.stepSequence.TrainingBefore(step)
 	if step := m.stepSequence.At(step); step.Evaluation {
@@ -63,8 +63,8 @@ func (m jobMACModel) stepWork(step int) workload {
 	return l
 }
 
-// teacherAndFeaturePassWork returns the work of computing teacher logits and frozen layers' features before the first
-// step of a training stage.
+// teacherAndFeaturePassWork returns the work of computing teacher logits and frozen layers' features before
+// the first step of a training stage.
 func (m jobMACModel) teacherAndFeaturePassWork(s job.StageSpan) workload {
 	return workload{stepKind{stageIndex: s.Index}, m.costsByStage[s.Index].TeacherLogitPassMACs + m.costsByStage[s.Index].FeatureExtractionMACs}
 }
@@ -82,8 +82,8 @@ func (m jobMACModel) teacherOrFeaturePassMACs(s job.StageSpan, isTeacherPass boo
 	return c.FeatureExtractionMACs, c.TeacherLogitPassMACs
 }
 
-// remainingWorkloads returns the work of step t and all later steps. Epochs with equal work are merged into one
-// entry, so the result stays short.
+// remainingWorkloads returns the work of firstStep and all later steps. Epochs with equal work are merged
+// into one entry, so the result stays short.
 func (m jobMACModel) remainingWorkloads(firstStep int) (all []workload) {
 	if firstStep >= m.stepSequence.Len() {
 		return nil
@@ -119,8 +119,8 @@ func (m jobMACModel) remainingWorkloads(firstStep int) (all []workload) {
 	return all
 }
 
-// trainingWork returns the work of training steps [first, end), which must have the same miss rate in the
-// feature cache.
+// trainingWork returns the work of training steps [firstStep, endStep), which must have the same miss rate in
+// the feature cache.
 func (m jobMACModel) trainingWork(s job.StageSpan, firstStep, endStep int) workload {
 	before := func(n int) int64 {
 		return int64(n/m.trainingStepsPerEpoch)*int64(m.stepSequence.Trained()) + int64(m.stepSequence.First(n%m.trainingStepsPerEpoch))
@@ -169,8 +169,8 @@ func (m jobMACModel) featureCacheFillStartStep(p steptime.ExampleCost) int {
 	return max(m.stages[p.FeatureCacheFillStageIndex].First, m.featureCachesLastEmptyStep)
 }
 
-// evaluationWork returns the work of the evaluations after epochs [first, end), which must all cost the same.
-// A worker evaluates the same examples each time, so one evaluation fills its feature cache.
+// evaluationWork returns the work of the evaluations after epochs [firstEpoch, endEpoch), which must all cost
+// the same. A worker evaluates the same examples each time, so one evaluation fills its feature cache.
 func (m jobMACModel) evaluationWork(s job.StageSpan, firstEpoch, endEpoch int) workload {
 	pass, t := m.costsByStage[s.Index].PerEvaluationExample, steptime.TrainingStepToJobStep(m.stepSequence, (firstEpoch+1)*m.trainingStepsPerEpoch)-1
 	views := m.recipe.Views(t)

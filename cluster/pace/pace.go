@@ -27,8 +27,8 @@ import (
 	"convoy/job"
 )
 
-// MinMeasuredTimeForEstimate is how much step time must be measured before the remaining time is estimated. An earlier estimate
-// would mostly reflect the job's start-up.
+// MinMeasuredTimeForEstimate is how much step time must be measured before the remaining time is estimated.
+// An earlier estimate would mostly reflect the job's start-up.
 const MinMeasuredTimeForEstimate = time.Second
 
 // A TimeLeftEstimator estimates the remaining time of one job from the durations of its finished steps. It is not safe for
@@ -54,14 +54,14 @@ type TimeLeftEstimator struct {
 
 // NewTimeLeftEstimator returns an estimator of the remaining time for a job that has not
 // started. costs has one element for each training stage, or is empty if all
-// layers train throughout. workersShareFeatureCache says that all workers run in one
+// layers train throughout. sharesFeatureCache says that all workers run in one
 // process and use one feature cache.
 func NewTimeLeftEstimator(r job.Recipe, costs []steptime.StageCost, sharesFeatureCache bool) *TimeLeftEstimator {
 	return &TimeLeftEstimator{jobMACModel: newJobMACModel(r, costs), workersShareFeatureCache: sharesFeatureCache, throughputByKind: map[stepKind]throughputAverage{}}
 }
 
-// minIdleTimeForInterruption is the shortest idle time between two steps that counts as an interruption. Shorter gaps
-// can result from imprecise timestamps in the ledger rows.
+// minIdleTimeForInterruption is the shortest idle time between two steps that counts as an interruption.
+// Shorter gaps can result from imprecise timestamps in the ledger rows.
 const minIdleTimeForInterruption = 100 * time.Millisecond
 
 // AddRow updates the measured throughput with the ledger row of a finished step. It ignores rows that are not
@@ -89,9 +89,9 @@ func (e *TimeLeftEstimator) AddRow(row *api.LedgerRow) {
 	}
 }
 
-// inferFeatureCacheState infers from a training step how many feature caches there are, and whether an interruption
-// has emptied them. Pausing a job empties the caches and a change of leader does not. The row does not say
-// which happened, so the step's duration decides.
+// inferFeatureCacheState infers from a training step how many feature caches there are, and whether an
+// interruption has emptied them. Pausing a job empties the caches and a change of leader does not. The row
+// does not say which happened, so the step's duration decides.
 func (e *TimeLeftEstimator) inferFeatureCacheState(row *api.LedgerRow, stepTime time.Duration) {
 	if !e.workersShareFeatureCache {
 		e.numFeatureCaches = max(1, len(row.Workers))

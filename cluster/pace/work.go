@@ -32,7 +32,7 @@ func (p ProgressCalculator) FractionDone(step int, extraction *api.Extraction) f
 	return max(0, 1-(p.remainingMACs(step)-p.finishedFeatureExtractionMACs(step, extraction))/p.totalMACs)
 }
 
-// remainingMACs returns the multiply-adds of step t and all later steps.
+// remainingMACs returns the multiply-adds of firstStep and all later steps.
 func (p ProgressCalculator) remainingMACs(firstStep int) (work float64) {
 	for _, l := range p.remainingWorkloads(firstStep) {
 		work += l.macs
@@ -40,8 +40,9 @@ func (p ProgressCalculator) remainingMACs(firstStep int) (work float64) {
 	return work
 }
 
-// finishedFeatureExtractionMACs returns the multiply-adds already done in the feature extraction that step t waits
-// for. A job that resumes within a training stage may repeat the extraction, which does not count as progress.
+// finishedFeatureExtractionMACs returns the multiply-adds already done in the feature extraction that the
+// given step waits for. A job that resumes within a training stage may repeat the extraction, which does not
+// count as progress.
 func (p ProgressCalculator) finishedFeatureExtractionMACs(step int, extraction *api.Extraction) float64 {
 	s := p.recipe.StageAt(step)
 	if extraction.GetTotal() == 0 || p.stepSequence.TrainingBefore(step) != s.First {

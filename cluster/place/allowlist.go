@@ -17,8 +17,8 @@ import (
 // dataset location.
 const AllowlistFlagName = "data-place"
 
-// maxLocationPathBytes limits the path or S3 address of a dataset location. Error messages that quote the location
-// must fit into a worker heartbeat.
+// maxLocationPathBytes limits the path or S3 address of a dataset location. Error messages that quote the
+// location must fit into a worker heartbeat.
 const maxLocationPathBytes = 512
 
 // ErrOutsideAllowlist is wrapped by the error for a dataset location or a symbolic link that leads outside the

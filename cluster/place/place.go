@@ -151,7 +151,7 @@ type ImageRef struct {
 	ImageDigest  digest.Sum // the SHA-256 of the stored image
 }
 
-// ReadImage reads one example's image from the dataset location, and verifies it against the digest in e.
+// ReadImage reads one example's image from the dataset location, and verifies it against the digest in ref.
 func (p *DatasetLocation) ReadImage(ctx context.Context, ref ImageRef) ([]byte, error) {
 	image := make([]byte, ref.Size)
 	read := func(name string, offset int64) error {

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// AddressToAdvertise returns the host:port at which other hosts are most likely to reach a listener. It replaces a
-// wildcard host, such as 0.0.0.0, with this host's IP address. It does not use the host name, because host
-// names do not resolve in most home and office networks.
+// AddressToAdvertise returns the host:port at which other hosts are most likely to reach a listener. It
+// replaces a wildcard host, such as 0.0.0.0, with this host's IP address. It does not use the host name,
+// because host names do not resolve in most home and office networks.
 func AddressToAdvertise(listening net.Addr) string {
 	host, number, _ := net.SplitHostPort(listening.String()) // cannot fail, because a listener's address always has a port
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
@@ -33,8 +33,8 @@ func LocalIPForReaching(addresses []string) string {
 	return ""
 }
 
-// defaultRouteLocalIP returns this host's IP address on the default route. Without a default route, it returns
-// a global unicast address of an interface that is up, preferably IPv4, or else the loopback address.
+// defaultRouteLocalIP returns this host's IP address on the default route. Without a default route, it
+// returns a global unicast address of an interface that is up, preferably IPv4, or else the loopback address.
 func defaultRouteLocalIP() string {
 	if ip := LocalIPForReaching(nil); ip != "" {
 		return ip

@@ -136,8 +136,8 @@ func peekClientHello(conn net.Conn) (offered []string, seen []byte) {
 	return offered, r.bytesRead
 }
 
-// readOnlyRecordingConn records the bytes that are read from a connection, and discards all writes. So crypto/tls
-// can parse a ClientHello without sending anything to the client.
+// readOnlyRecordingConn records the bytes that are read from a connection, and discards all writes. So
+// crypto/tls can parse a ClientHello without sending anything to the client.
 type readOnlyRecordingConn struct {
 	net.Conn
 	bytesRead []byte

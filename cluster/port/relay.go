@@ -95,7 +95,7 @@ func (s *tlsRecordScanner) scanForEncryptedRecord(b []byte) bool {
 	return false
 }
 
-// copyAndClose writes the bytes in first to the connection to, and then copies everything that arrives on
+// copyAndClose writes initialBytes to the connection to, and then copies everything that arrives on
 // the connection from. When the copy ends, it closes both connections.
 func copyAndClose(to, from net.Conn, initialBytes []byte) {
 	defer closeQuietly(to)

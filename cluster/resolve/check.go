@@ -41,7 +41,8 @@ func checkStoredDataset(f job.File, m core.Manifest, d job.Data) error {
 	return nil
 }
 
-// checkJobSettings checks the settings of job f, whose recipe is r, against each other and against the dataset.
+// checkJobSettings checks the settings of job f, whose recipe is r, against each other and against
+// the dataset.
 func checkJobSettings(f job.File, r job.Recipe) error {
 	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
 		return err
@@ -52,8 +53,8 @@ func checkJobSettings(f job.File, r job.Recipe) error {
 	return nil
 }
 
-// networkErrorWithKeyPosition prefixes an error from building the network with the position of the responsible key in the
-// job file. It returns nil if err is nil.
+// networkErrorWithKeyPosition prefixes an error from building the network with the position of the
+// responsible key in the job file. It returns nil if err is nil.
 func networkErrorWithKeyPosition(f job.File, err error) error {
 	switch {
 	case err == nil:
@@ -64,8 +65,8 @@ func networkErrorWithKeyPosition(f job.File, err error) error {
 	return f.Errorf(f.ModelKey(), "%w", err)
 }
 
-// checkBatchAndPreprocessing returns an error if the batch size is impossibly large, or if the dataset's images cannot be
-// preprocessed for the network.
+// checkBatchAndPreprocessing returns an error if the batch size is impossibly large, or if the dataset's
+// images cannot be preprocessed for the network.
 func checkBatchAndPreprocessing(f job.File, r job.Recipe, net *nn.Net, m core.Manifest) error {
 	if limit := maxBatchSizeWithoutOverflow(net); r.Batch > limit {
 		return f.Errorf("batch", "batch %d: no machine has the memory for that many examples of this network: take a far smaller batch, the limit is %d", r.Batch, limit)
@@ -80,7 +81,8 @@ func checkBatchAndPreprocessing(f job.File, r job.Recipe, net *nn.Net, m core.Ma
 	return nil
 }
 
-// maxBatchSizeWithoutOverflow returns the largest batch size for which estimates of the job's memory cannot overflow an int64.
+// maxBatchSizeWithoutOverflow returns the largest batch size for which estimates of the job's memory cannot
+// overflow an int64.
 func maxBatchSizeWithoutOverflow(net *nn.Net) int {
 	values := net.Input().Len()
 	for _, l := range net.Layers() {

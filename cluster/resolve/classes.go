@@ -9,8 +9,8 @@ import (
 	"convoy/job"
 )
 
-// canonicalClassSettings returns the job's class weights and positive class, with the class names spelled exactly
-// as in the dataset.
+// canonicalClassSettings returns the job's class weights and positive class, with the class names spelled
+// exactly as in the dataset.
 func canonicalClassSettings(f job.File, classes []string) (*job.Spelling, error) {
 	weights, err := canonicalClassWeights(f.ClassWeights, classes)
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 	assumedStepLatencySeconds = 0.005
 )
 
-// An JobTimeEstimate holds the computation and communication of a complete job. Its
+// A JobTimeEstimate holds the computation and communication of a complete job. Its
 // methods predict the job's time on a given number of hosts.
 type JobTimeEstimate struct {
 	// lastStageParamTensors lists the network's parameter tensors, frozen or
@@ -101,7 +101,8 @@ func (e JobTimeEstimate) ComputeSeconds(machines, cores int) float64 {
 	return (e.featureCacheFillMACs/float64(machines) + float64(e.dataParallelMACs*busiest) + e.optimizerUpdateMACs) / (assumedMACsPerCoreSecond * float64(cores))
 }
 
-// TotalForwardBackwardMACs returns the multiply-adds of all forward and backward passes of the job, without the optimizer updates.
+// TotalForwardBackwardMACs returns the multiply-adds of all forward and backward passes of the job, without
+// the optimizer updates.
 func (e JobTimeEstimate) TotalForwardBackwardMACs() float64 {
 	return e.featureCacheFillMACs + e.dataParallelMACs
 }

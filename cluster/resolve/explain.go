@@ -56,7 +56,8 @@ func changedSettings(baseline, planned job.File) (all []jobfacts.Change) {
 	return all
 }
 
-// minMachinesForNearBestSpeed returns the smallest number of hosts on which the job is almost as fast as on maxMachines.
+// minMachinesForNearBestSpeed returns the smallest number of hosts on which the job is almost as fast as
+// on maxMachines.
 func (c tuningCandidate) minMachinesForNearBestSpeed(maxMachines int) int {
 	machines := 1
 	for c.totalSeconds(machines) > minWorthwhileSpeedup*c.totalSeconds(maxMachines) {

@@ -16,8 +16,8 @@ import (
 	"convoy/optim"
 )
 
-// stepToMuonUpdateTimeRatio is how many times as long as the Muon optimizer's update a complete step should take.
-// It sets the smallest default batch, so that the update takes at most a tenth of the time.
+// stepToMuonUpdateTimeRatio is how many times as long as the Muon optimizer's update a complete step should
+// take. It sets the smallest default batch, so that the update takes at most a tenth of the time.
 const stepToMuonUpdateTimeRatio = 10
 
 // gatherNetworkFacts is the Gatherer that builds the job's network, and records its tensors and its size.
@@ -66,9 +66,9 @@ func (r *Resolution) buildNetwork() (err error) {
 	return nil
 }
 
-// expandSingleLogitToTwoClasses handles a binary classifier whose layer list ends in a single logit. It returns the layers
-// extended to two class scores, and nil for any other network. The logit belongs to the positive class, or to
-// the second class if none is named. r must have been validated.
+// expandSingleLogitToTwoClasses handles a binary classifier whose layer list ends in a single logit. It
+// returns the layers extended to two class scores, and nil for any other network. The logit belongs to the
+// positive class, or to the second class if none is named. r must have been validated.
 func expandSingleLogitToTwoClasses(r job.Recipe, classes []string) []job.Layer {
 	if len(r.Layers) == 0 || !card.Binary(r.Data.Kind(), r.Data.Classes) {
 		return nil

@@ -19,27 +19,28 @@ const (
 	// assumedCoresPerMachine is the number of cores that plan_for assumes for each host. It is fixed, so that
 	// the chosen settings do not depend on the host that resolves the job.
 	assumedCoresPerMachine = 4
-	// minWorthwhileSpeedup is the smallest speed-up that justifies more hosts, or settings that change the trained model.
+	// minWorthwhileSpeedup is the smallest speed-up that justifies more hosts, or settings that change the
+	// trained model.
 	minWorthwhileSpeedup = 1.1
 
 	// maxTunedBatchSize is the largest batch size that is tried when the job key
 	// plan_for tunes a job for several hosts.
 	maxTunedBatchSize = 8192
-	// minStepsAfterBatchGrowth is the number of training steps that a job must keep when plan_for enlarges its batch.
-	// With too few updates, the job would lose accuracy.
+	// minStepsAfterBatchGrowth is the number of training steps that a job must keep when plan_for enlarges
+	// its batch. With too few updates, the job would lose accuracy.
 	minStepsAfterBatchGrowth = 100
-	// minStepsFromScratchFixedEpochs replaces minStepsAfterBatchGrowth for a job that trains from scratch for a fixed number of
-	// epochs, and so cannot make up for a larger batch with more epochs.
+	// minStepsFromScratchFixedEpochs replaces minStepsAfterBatchGrowth for a job that trains from scratch for
+	// a fixed number of epochs, and so cannot make up for a larger batch with more epochs.
 	minStepsFromScratchFixedEpochs = 600
 	// totalToWarmupStepsRatio sets the learning rate warm-up of a job that trains from scratch with an enlarged
 	// batch: the first fifth of its steps.
 	totalToWarmupStepsRatio = 5
 
-	// muonLargeBatchExtraSteps models large batches with the Muon optimizer: a job needs about as many examples as with
-	// small batches, plus this many steps.
+	// muonLargeBatchExtraSteps models large batches with the Muon optimizer: a job needs about as many
+	// examples as with small batches, plus this many steps.
 	muonLargeBatchExtraSteps = 40
-	// muonEpochRoundDownFactor is the fraction of the epochs predicted for Muon to which plan_for may round down.
-	// That costs about as much accuracy as the variation between seeds.
+	// muonEpochRoundDownFactor is the fraction of the epochs predicted for Muon to which plan_for may round
+	// down. That costs about as much accuracy as the variation between seeds.
 	muonEpochRoundDownFactor = 0.88
 
 	// minMicroBatchSize is the smallest micro-batch, in examples, when a job is tuned for several hosts.
@@ -71,7 +72,8 @@ type tuningCandidate struct {
 	JobTimeEstimate
 }
 
-// candidateWithSettings resolves a copy of r with the given KEY=VALUE settings, and estimates the resulting job's time.
+// candidateWithSettings resolves a copy of r with the given KEY=VALUE settings, and estimates the resulting
+// job's time.
 func (r Resolution) candidateWithSettings(settings ...string) (c tuningCandidate, err error) {
 	r.Facts.Plan, r.Facts.Network = settings, nil
 	r.Facts.Pending |= jobfacts.NeedNetwork
@@ -83,11 +85,13 @@ func (r Resolution) candidateWithSettings(settings ...string) (c tuningCandidate
 	return c, err
 }
 
-// A tuningResult is the result of tuning a job for plan_for: the job with its default settings, and the fastest
-// job on the planned hosts. The two are equal if no other settings beat the defaults on one host or on all.
+// A tuningResult is the result of tuning a job for plan_for: the job with its default settings, and the
+// fastest job on the planned hosts. The two are equal if no other settings beat the defaults on one host or
+// on all.
 type tuningResult struct{ baseline, fastest tuningCandidate }
 
-// tuneForMachineCount is the Gatherer that finds the settings with which the job is fastest on plan_for's hosts.
+// tuneForMachineCount is the Gatherer that finds the settings with which the job is fastest on
+// plan_for's hosts.
 func (r *Resolution) tuneForMachineCount() error {
 	baseline, err := r.candidateWithSettings()
 	if err != nil {
@@ -106,8 +110,8 @@ func (r *Resolution) tuneForMachineCount() error {
 	return nil
 }
 
-// fastestSettings tries doubling batch sizes, and returns the fastest settings as KEY=VALUE strings. It returns nil
-// if no settings save enough time to justify a model that differs from the baseline's.
+// fastestSettings tries doubling batch sizes, and returns the fastest settings as KEY=VALUE strings. It
+// returns nil if no settings save enough time to justify a model that differs from the baseline's.
 func (r *Resolution) fastestSettings(baseline tuningCandidate) (plan []string) {
 	machines := r.File.PlanFor
 	if machines == 1 {
@@ -134,8 +138,8 @@ func (c tuningCandidate) isFineTuning() bool {
 	return c.jobFile.Origin("optimizer.lr") == job.OriginWeights && !c.trainsFromScratchWithMuon()
 }
 
-// trainsFromScratchWithMuon reports whether the job trains from scratch with the Muon optimizer. Muon's default learning
-// rates scale with the batch size for every network.
+// trainsFromScratchWithMuon reports whether the job trains from scratch with the Muon optimizer. Muon's
+// default learning rates scale with the batch size for every network.
 func (c tuningCandidate) trainsFromScratchWithMuon() bool {
 	return c.recipe.Optimizer.Type == job.OptimizerMuon && (c.jobFile.Weights.From == "" || c.jobFile.Weights.Partial)
 }
@@ -158,7 +162,8 @@ func (c tuningCandidate) whyBatchSizeIsFixed() string {
 	return ""
 }
 
-// keepsAccuracyAtBatchSize reports whether the baseline job c is expected to keep its accuracy with a larger batch size.
+// keepsAccuracyAtBatchSize reports whether the baseline job c is expected to keep its accuracy with a larger
+// batch size.
 func (c tuningCandidate) keepsAccuracyAtBatchSize(batch int) bool {
 	if c.whyBatchSizeIsFixed() != "" || batch > maxTunedBatchSize {
 		return false
@@ -176,8 +181,8 @@ func (c tuningCandidate) keepsAccuracyAtBatchSize(batch int) bool {
 	}
 }
 
-// trainingLengthForBatch returns the epochs and steps that the baseline job c needs with a larger batch size. For SGD
-// from scratch, the epochs grow with the square root of the batch size.
+// trainingLengthForBatch returns the epochs and steps that the baseline job c needs with a larger batch size.
+// For SGD from scratch, the epochs grow with the square root of the batch size.
 func (c tuningCandidate) trainingLengthForBatch(batch int) (epochs, steps int) {
 	seq := c.recipe.Sequence()
 	switch {
@@ -191,8 +196,8 @@ func (c tuningCandidate) trainingLengthForBatch(batch int) (epochs, steps int) {
 	return seq.Epochs, seq.Epochs * seq.BatchesPerEpoch()
 }
 
-// muonEpochsForBatch returns the epochs that the baseline job c needs with the Muon optimizer to keep its accuracy at
-// a larger batch size.
+// muonEpochsForBatch returns the epochs that the baseline job c needs with the Muon optimizer to keep its
+// accuracy at a larger batch size.
 func (c tuningCandidate) muonEpochsForBatch(batch int) int {
 	needed := float64(c.jobFile.Epochs) + float64(muonLargeBatchExtraSteps*(batch-c.jobFile.Batch))/float64(c.recipe.Data.Train)
 	return max(c.jobFile.Epochs, int(math.Ceil(muonEpochRoundDownFactor*needed)))
@@ -230,8 +235,9 @@ type tuningVariant struct {
 	JobTimeEstimate
 }
 
-// microBatchAndBF16Variants returns the job unchanged, and with more micro-batches if those divide more evenly among the planned
-// hosts. Unless the job sets its wire format, it also returns each of these with bfloat16 gradients.
+// microBatchAndBF16Variants returns the job unchanged, and with more micro-batches if those divide more
+// evenly among the planned hosts. Unless the job sets its wire format, it also returns each of these with
+// bfloat16 gradients.
 func (c tuningCandidate) microBatchAndBF16Variants() (all []tuningVariant) {
 	f, unit := c.jobFile, c.recipe.Unit()
 	all = []tuningVariant{{nil, c.JobTimeEstimate}}

@@ -94,7 +94,8 @@ func FillDefaultsUnchecked(f job.File, d job.Data) job.File {
 	return resolved
 }
 
-// FillDefaultsBeforeReadingImages fills in the defaults that are chosen before a job's images are read. It reads no images.
+// FillDefaultsBeforeReadingImages fills in the defaults that are chosen before a job's images are read. It
+// reads no images.
 func FillDefaultsBeforeReadingImages(f job.File) job.File {
 	// job.Resolve cannot fail here, because only facts about the job's
 	// inputs cause errors, and none are passed
@@ -174,8 +175,9 @@ func (r *Resolution) gatherDataFacts() (err error) {
 	return err
 }
 
-// testInheritedSettings is the Gatherer that tests whether the job can be trained with the settings that it has
-// inherited so far from an earlier model. job.Resolve asks for this once for each group of inherited settings.
+// testInheritedSettings is the Gatherer that tests whether the job can be trained with the settings that
+// it has inherited so far from an earlier model. job.Resolve asks for this once for each group of
+// inherited settings.
 func (r *Resolution) testInheritedSettings() error {
 	_, _, err := Job(r.File, *r.manifest)
 	answers := map[string]bool{r.Trace.InheritedGroup: err == nil}

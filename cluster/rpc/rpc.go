@@ -1,4 +1,4 @@
-// Package rpc has the code that clients and servers of the coordinators' gRPC API share. Connect
+// Package rpc has the code that clients and servers of the coordinators' gRPC API share. NewClientConn
 // creates a client connection with the cluster's TLS, back-off and keep-alive settings. ForEachMessage
 // reads a server stream, and SendFile streams a file.
 //
@@ -25,8 +25,8 @@ import (
 	"convoy/keys"
 )
 
-// NewClientConn returns a gRPC client connection to a coordinator. The connection is lazy: it dials at its first
-// call. If dial is nil, DialTCP is used.
+// NewClientConn returns a gRPC client connection to a coordinator. The connection is lazy: it dials at its
+// first call. If dial is nil, DialTCP is used.
 func NewClientConn(address string, ring *keys.Ring, dial func(context.Context, string) (net.Conn, error), options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if dial == nil {
 		dial = DialTCP

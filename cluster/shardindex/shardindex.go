@@ -69,8 +69,8 @@ func (x *Index) HasIndexFile(shard digest.Sum) bool {
 	return err == nil
 }
 
-// WriteIndexFile writes the index file of a shard, whose content the caller must have verified, and returns the
-// shard's examples. A failure to write the file is not an error: the next lookup builds the file again.
+// WriteIndexFile writes the index file of a shard, whose content the caller must have verified, and returns
+// the shard's examples. A failure to write the file is not an error: the next lookup builds the file again.
 func (x *Index) WriteIndexFile(shard digest.Sum, content []byte) ([]core.StoredExample, error) {
 	all, err := core.ExamplesIn(content)
 	if err != nil {

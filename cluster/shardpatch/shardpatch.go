@@ -28,7 +28,8 @@ import (
 	"convoy/digest"
 )
 
-// MaxHashListBytesPerImage is the maximum number of bytes that one image adds to the encoded result of ListImageHashes.
+// MaxHashListBytesPerImage is the maximum number of bytes that one image adds to the encoded result
+// of ListImageHashes.
 const MaxHashListBytesPerImage = 12
 
 // maxPatchPieces limits the number of pieces in one patch. Each piece can cause a file read, so the limit

@@ -34,16 +34,16 @@ import (
 // after the manifest's digest, and contains the path or S3 address of the dataset.
 const locationRecordsDir = "places"
 
-// ErrExternalReadFailed marks the errors from reading a dataset in a shared folder or S3, as opposed to errors of the
-// local store.
+// ErrExternalReadFailed marks the errors from reading a dataset in a shared folder or S3, as opposed to
+// errors of the local store.
 var ErrExternalReadFailed = errors.New("a place cannot be read")
 
 // A Store is a local shard store that falls back to external dataset locations (shared folders or S3) for
 // the shards that it does not hold. It is safe for concurrent use.
 type Store struct {
 	*core.Store
-	// OnPermanentExternalReadError, if not nil, is called for each error from reading a shared folder or S3 that a retry
-	// would not fix.
+	// OnPermanentExternalReadError, if not nil, is called for each error from reading a shared folder or S3
+	// that a retry would not fix.
 	OnPermanentExternalReadError func(error)
 
 	dir       string
@@ -73,8 +73,9 @@ func Open(dir string, allowed *place.Allowlist) (*Store, error) {
 	return &Store{Store: store, dir: dir, allowlist: allowed, externalLocationsByManifest: names, externalDatasetsByManifest: map[digest.Sum]*externalDataset{}}, err
 }
 
-// OpenAllowingRecordedLocations opens a shard store in a folder that the user chose, and therefore trusts. Unlike Open it needs
-// no allowlist: it allows all external dataset locations that are recorded in the folder.
+// OpenAllowingRecordedLocations opens a shard store in a folder that the user chose, and therefore
+// trusts. Unlike Open it needs no allowlist: it allows all external dataset locations that are recorded
+// in the folder.
 func OpenAllowingRecordedLocations(dir string) (*Store, error) {
 	names, err := ExternalLocations(dir)
 	if err != nil {
@@ -160,9 +161,9 @@ func (s *Store) IsExternalShard(shardDigest digest.Sum) bool {
 	return len(s.externalDatasetsWithShard(shardDigest)) > 0 && !s.Has(shardDigest)
 }
 
-// fallBackToExternalLocations handles the error storeErr from reading a shard in the local store. If the shard is
-// missing locally, it calls read for each external location that has the shard, until a call succeeds. If
-// all calls fail, it returns the first error. In all other cases it returns storeErr.
+// fallBackToExternalLocations handles the error storeErr from reading a shard in the local store. If the
+// shard is missing locally, it calls read for each external location that has the shard, until a call
+// succeeds. If all calls fail, it returns the first error. In all other cases it returns storeErr.
 func (s *Store) fallBackToExternalLocations(storeErr error, shardDigest digest.Sum, read func(*place.DatasetLocation) error) error {
 	if !errors.Is(storeErr, core.ErrMissing) {
 		return storeErr

@@ -58,7 +58,7 @@ func (a *rangeAssembler) addRange(offset int, data []float32) (isNew bool) {
 
 // AddReducedChunk buffers a range of the averaged gradient that a worker has broadcast
 // in an all-reduce, or returns the reason to reject it. A range that arrives
-// twice changes nothing, and returns bus.Duplicate.
+// twice changes nothing, and returns bus.DuplicateOrUnneeded.
 func (ts *TrainState) AddReducedChunk(p *api.Part, data []float32) error {
 	if err := ts.checkRecipeAndStep(p.RecipeHash, p.Step); err != nil {
 		return err

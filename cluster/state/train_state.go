@@ -235,7 +235,7 @@ func (ts *TrainState) GradientLen(stepIndex int) int {
 // arrived.
 //
 // A chunk that arrives twice leaves the buffered floats unchanged, and returns
-// the count with bus.Duplicate. The ledger row of a repeated chunk 0 still
+// the count with bus.DuplicateOrUnneeded. The ledger row of a repeated chunk 0 still
 // replaces the buffered row. A chunk that announces another number of chunks is
 // not a duplicate: it discards the chunks so far, and restarts the reassembly.
 //

@@ -16,7 +16,7 @@ import (
 
 // For a peer-to-peer download (a swarm), a snapshot is serialised as the bytes
 // of its parameters, followed by those of each optimizer slot. These bytes are
-// cut into pieces of swarm.PieceBytes.
+// cut into pieces whose size swarm.PieceSizeForDownload gives.
 
 // SwarmName returns the name of the peer-to-peer swarm that distributes this
 // snapshot. The name is derived from the job, the step, the chain hash and the
@@ -113,8 +113,8 @@ func (r *snapshotPieceStore) PutPiece(piece int, data []byte) error {
 }
 
 // FetchStateFromSwarm downloads a snapshot of a job's training state through a
-// peer-to-peer swarm. The returned Seed serves the snapshot to other workers,
-// so the caller must stop the Seed before it modifies the snapshot.
+// peer-to-peer swarm. The returned PieceServer serves the snapshot to other workers,
+// so the caller must stop the PieceServer before it modifies the snapshot.
 func FetchStateFromSwarm(ctx context.Context, peer *swarm.LocalPeer, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, newEmptyState func() *optim.State) (*Snapshot, *swarm.PieceServer, error) {
 	ctx, resetTimer, stop := withIdleTimeout(ctx, snapshotFetchIdleTimeout)
 	defer stop()

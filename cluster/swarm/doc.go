@@ -17,7 +17,7 @@
 //     which name a piece and the source to fetch it from. Begin reading there.
 //   - scheduler (scheduler.go) makes the Swarm's decisions, from the history of
 //     each member (member.go).
-//   - Peer is the worker's side. It downloads pieces (fetch.go), and serves
+//   - LocalPeer is the worker's side. It downloads pieces (fetch.go), and serves
 //     them to other workers (peer.go).
 //
 // # Terms

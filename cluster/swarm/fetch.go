@@ -88,7 +88,7 @@ var errOtherSourceWon = errors.New("another source was faster")
 
 // Fetch joins a swarm at a coordinator, and returns once store has all the
 // swarm's pieces. Other workers can download the pieces from store until the
-// caller stops the returned Seed.
+// caller stops the returned PieceServer.
 func (p *LocalPeer) Fetch(ctx context.Context, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, store PieceStore) (*PieceServer, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

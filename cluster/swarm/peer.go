@@ -40,14 +40,14 @@ type PieceReader func(buffer []byte, piece int) []byte
 
 // A LocalPeer is a worker's endpoint for all its peer-to-peer downloads. It fetches
 // pieces, and serves pieces to other workers. Set its exported fields before
-// the first call. It is safe for concurrent use: mu guards seeds and
+// the first call. It is safe for concurrent use: mu guards pieceServers and
 // inboundConns.
 type LocalPeer struct {
 	// Dial opens a connection to another worker that has pieces. That worker
-	// passes the connection to its Peer.ServeConn.
+	// passes the connection to its LocalPeer.ServeConn.
 	Dial func(context.Context, Source) (net.Conn, error)
 	// ReadPieceFallback, if not nil, supplies a piece that another worker
-	// requests but that no active Seed has. It appends the piece of the named
+	// requests but that no active PieceServer has. It appends the piece of the named
 	// swarm to buffer, or appends nothing.
 	ReadPieceFallback func(buffer []byte, name string, piece int) []byte
 	// OnPieceSent is called with the size of each piece that this worker has
@@ -74,7 +74,7 @@ type PieceServer struct {
 	mu         sync.RWMutex
 	heldPieces pieceSet
 	// readStoredPiece reads a downloaded piece for another worker. It is nil after
-	// the Seed has been stopped.
+	// the PieceServer has been stopped.
 	readStoredPiece PieceReader
 }
 

@@ -33,7 +33,7 @@ type Swarm struct {
 	tickTimer *time.Timer
 }
 
-// An pieceOrderQueue queues the orders to fetch pieces that the coordinator has yet to
+// A pieceOrderQueue queues the orders to fetch pieces that the coordinator has yet to
 // send on one worker's gRPC stream.
 type pieceOrderQueue struct {
 	orders []*api.PieceOrder

@@ -12,11 +12,12 @@ import (
 	"convoy/nn/onepass"
 )
 
-// batchImagesPerThread is the batch size of a teacher's forward pass, for each thread. A larger batch takes more
-// memory, and with a smaller one the threads wait for each other more often.
+// batchImagesPerThread is the batch size of a teacher's forward pass, for each thread. A larger batch takes
+// more memory, and with a smaller one the threads wait for each other more often.
 const batchImagesPerThread = 4
 
-// A InferenceRunner runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must not overlap.
+// An InferenceRunner runs a Teacher's forward pass on a thread pool. It reuses its buffers, so calls must
+// not overlap.
 type InferenceRunner struct {
 	teacher    *Teacher
 	threadPool *kernels.Pool
@@ -38,7 +39,7 @@ type imageScratch struct {
 	resizedImage  prepare.Fitted
 }
 
-// NewInferenceRunner returns a InferenceRunner that runs the teacher network, and needs exclusive
+// NewInferenceRunner returns an InferenceRunner that runs the teacher network, and needs exclusive
 // use of pool during its calls.
 func (t *Teacher) NewInferenceRunner(pool *kernels.Pool) *InferenceRunner {
 	return &InferenceRunner{teacher: t, threadPool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}

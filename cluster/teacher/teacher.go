@@ -8,8 +8,8 @@
 // Training a student is therefore an ordinary job whose recipe names the teacher's blob. Package compute
 // attaches the logits to each batch, and package nn has the distillation loss.
 //
-// Start reading at Open in teacher.go, and at InferenceRunner.ComputeLogits in pass.go. The package is not public, and
-// can change at any time. It is tested through the training of students:
+// Start reading at Open in teacher.go, and at InferenceRunner.ComputeLogits in pass.go. The package is not
+// public, and can change at any time. It is tested through the training of students:
 //
 //	go test ./train -run 'Student|Teacher'
 package teacher
@@ -125,8 +125,8 @@ func MatchClassesToOutputs(c *card.Card, manifest core.Manifest) ([]int32, error
 	return classes, nil
 }
 
-// LogitsWithOODFlag holds the teacher's temperature-scaled logit for each class of the dataset, followed by one flag.
-// The flag is 1 if the teacher finds the image out of distribution, and 0 otherwise.
+// LogitsWithOODFlag holds the teacher's temperature-scaled logit for each class of the dataset, followed by
+// one flag. The flag is 1 if the teacher finds the image out of distribution, and 0 otherwise.
 type LogitsWithOODFlag []float32
 
 // ClassLogits returns the logit of each class, without the trailing out-of-distribution flag.

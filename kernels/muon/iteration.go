@@ -62,8 +62,8 @@ func orthogonalisingFactor(w *matrix.Workspace, s matrix.Matrix, iterations int)
 	return q, norm, true
 }
 
-// evalNewtonSchulzPolynomial writes the Newton-Schulz polynomial of the scaled Gram matrix s to z. It overwrites
-// spare.
+// evalNewtonSchulzPolynomial writes the Newton-Schulz polynomial of the scaled Gram matrix s to z. It
+// overwrites spare.
 func evalNewtonSchulzPolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
 	copy(spare.V, s.V)
 	addDiagonal(spare, scaledLinearCoefficient)

@@ -51,9 +51,9 @@ func (s Shape) paddedShortSide() int { return tensor.RoundUp16(min(s.Rows, s.Col
 
 func (s Shape) longSide() int { return max(s.Rows, s.Columns) }
 
-// longSideStripLength is how many rows or columns along a matrix's long side Muon processes at a time, so that
-// they stay in the L2 cache. It sets the summation order of the Gram matrix, so changing it changes the
-// results.
+// longSideStripLength is how many rows or columns along a matrix's long side Muon processes at a time, so
+// that they stay in the L2 cache. It sets the summation order of the Gram matrix, so changing it changes
+// the results.
 const longSideStripLength = 192
 
 // ScratchFloats returns how many floats of scratch memory Settings.Update needs for a matrix of this
@@ -103,7 +103,7 @@ func (m Settings) Update(s Shape, scalars kernels.Scalars, p, v, grad []float32)
 	u.loopArgs = elementwise.Rows{}
 }
 
-// An matrixUpdateScratch holds the arguments and the scratch memory of one call of Settings.Update. The call
+// A matrixUpdateScratch holds the arguments and the scratch memory of one call of Settings.Update. The call
 // takes it from matrixUpdateScratchPool, and owns it until the call returns.
 type matrixUpdateScratch struct {
 	Settings
@@ -116,7 +116,8 @@ type matrixUpdateScratch struct {
 
 var matrixUpdateScratchPool = sync.Pool{New: func() any { return &matrixUpdateScratch{scratchOnlyThreadPool: threads.NewPoolOnDemand(1)} }}
 
-// A weightMatrixStrip is a slice of up to longSideStripLength rows or columns along the long side of a weight matrix.
+// A weightMatrixStrip is a slice of up to longSideStripLength rows or columns along the long side of a
+// weight matrix.
 type weightMatrixStrip struct {
 	Shape
 	elementOffset int           // index of the strip's first element in the weights, velocity and gradient
@@ -189,8 +190,8 @@ func (u *matrixUpdateScratch) accumulateGram(w matrix.Workspace, gram matrix.Mat
 	}
 }
 
-// applyOrthogonalisedMomentum updates one strip of the weights with the orthogonalised momentum, scale·Q·X, and applies
-// the weight decay.
+// applyOrthogonalisedMomentum updates one strip of the weights with the orthogonalised momentum, scale·Q·X,
+// and applies the weight decay.
 func (u *matrixUpdateScratch) applyOrthogonalisedMomentum(w matrix.Workspace, q matrix.Matrix, p weightMatrixStrip, params []float32, scale float32) {
 	var direction matrix.Matrix
 	if n := q.Rows; u.isTall() {

@@ -116,7 +116,8 @@ func (m *messageFaults) apply(msg *link.Message) (again bool, wait int) {
 	return false, 0
 }
 
-// streams matches the subjects that carry a step's row: bus.GradientSubject, and whatever the transport adds.
+// streams matches the subjects that carry a step's row: bus.JobBroadcastSubject, and whatever the
+// transport adds.
 var streams = regexp.MustCompile(`^cv\.[^.]+\.j\.`)
 
 // record notes the step if the message carries its row.

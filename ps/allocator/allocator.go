@@ -109,7 +109,7 @@ type Job struct {
 	WantsSecondWorker bool
 
 	// ReplicaMemoryBytes is the number of bytes that the job needs on each coordinator
-	// while it is active. It must not exceed Cluster.ReplicaMemoryLimitBytes.
+	// while it is active. It must not exceed ClusterSnapshot.ReplicaMemoryLimitBytes.
 	ReplicaMemoryBytes int64
 	// WorkerMemoryBytes is the number of bytes that the job needs on each of its
 	// workers.
@@ -166,7 +166,7 @@ type Mutations struct {
 // A Decision is the allocator's output: the job of each worker, and the jobs to
 // admit to or evict from the coordinators' memory.
 type Decision struct {
-	// JobIDByWorkerIndex holds, for each entry of Cluster.Workers, the ID of the
+	// JobIDByWorkerIndex holds, for each entry of ClusterSnapshot.Workers, the ID of the
 	// active job that gets the worker, or "" if the worker stays idle.
 	JobIDByWorkerIndex []string
 	// JobsToAdmit lists the IDs of the queued jobs that should become active.

@@ -85,7 +85,7 @@ func (s WorkerShare) MicroBatchCount() (n int) {
 	return n
 }
 
-// A Plan assigns the micro-batches of a step to workers. It has one Share for
+// A Plan assigns the micro-batches of a step to workers. It has one WorkerShare for
 // each worker that gets any micro-batches, in the order in which the workers
 // were passed in.
 type Plan []WorkerShare

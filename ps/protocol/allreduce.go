@@ -106,7 +106,7 @@ func (l *leader) handleReducedChunk(msg bus.Message, p *api.Part) error {
 	case !l.isCollecting() || p.Step != uint64(l.results.step):
 		return bus.WrongStep
 	case msg.Term != l.machine.out.Term || p.Plan != l.scheduler.plan.version:
-		// StaleTerm also covers a reduced chunk of another plan in the same Raft
+		// WrongTermOrPlan also covers a reduced chunk of another plan in the same Raft
 		// term.
 		return bus.WrongTermOrPlan
 	case !l.scheduler.plan.isChunkOwner(msg.From):

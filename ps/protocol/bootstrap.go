@@ -86,7 +86,7 @@ const (
 	BootstrapWrongCluster
 )
 
-// BootstrapDecision is what Bootstrap.Decide concludes from one poll of the
+// BootstrapDecision is what BootstrapDecider.Decide concludes from one poll of the
 // peers.
 type BootstrapDecision struct {
 	Action BootstrapAction

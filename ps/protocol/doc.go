@@ -51,8 +51,8 @@
 //
 //   - stateRecovery finds the most advanced training state after an election.
 //   - scheduler decides which worker computes which micro-batches. It owns a
-//     selection.Selector, which chooses the spare workers, a bandwidthProber, and
-//     connectivity, which finds workers that lack direct connections. Package
+//     selection.WorkerSelector, which chooses the spare workers, a bandwidthProber, and
+//     a connectivityTracker, which finds workers that lack direct connections. Package
 //     division has the arithmetic of plans.
 //   - livenessTracker is the failure detector for workers.
 //   - stepResults collects one step's partial gradients, and sums them in a fixed order.

@@ -15,9 +15,9 @@ import (
 // leader starts again from the order of submission.
 type jobQueue struct {
 	// seenQueueVersion is the FSM's count of queue changes at the time when
-	// candidates was computed.
+	// nextStartCandidates was computed.
 	seenQueueVersion uint64
-	// maxCandidatesPerJobClass is how many interchangeable jobs candidates holds.
+	// maxCandidatesPerJobClass is how many interchangeable jobs nextStartCandidates holds.
 	// It exceeds the number of workers, so that the omitted jobs could not
 	// start anyway.
 	maxCandidatesPerJobClass int

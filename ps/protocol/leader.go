@@ -297,8 +297,8 @@ func (l *leader) advanceStep() {
 	}
 }
 
-// adoptGradientIfAlreadyReceived finishes the step without any results if its gradient has already arrived, from
-// the previous leader or from a worker that had received it.
+// adoptGradientIfAlreadyReceived finishes the step without any results if its gradient has already arrived,
+// from the previous leader or from a worker that had received it.
 func (l *leader) adoptGradientIfAlreadyReceived() {
 	g, err := l.machine.trainState.NextGradient()
 	if err != nil {
@@ -465,7 +465,7 @@ func (l *leader) gradientReceivers() []gradientReceiver {
 // results, and returns the reason if the chunk is rejected.
 //
 // A partial gradient that arrives twice is never added twice. A repeated chunk
-// of the current step is rejected with bus.Duplicate (see
+// of the current step is rejected with bus.DuplicateOrUnneeded (see
 // stepResults.addChunk), and a chunk of an earlier step with bus.WrongStep.
 func (l *leader) handlePartial(msg bus.Message, p *api.Partial) error {
 	worker := msg.From

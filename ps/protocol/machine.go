@@ -290,7 +290,7 @@ func (m *Machine) advance() {
 	}
 }
 
-// tick does the periodic work of this replica's role. bytesIn is the total
+// tick does the periodic work of this replica's role. directBytesReceived is the total
 // number of bytes received over direct connections.
 func (m *Machine) tick(directBytesReceived uint64) {
 	if m.leader != nil && directBytesReceived != m.directBytesReceived {
@@ -315,7 +315,7 @@ func (m *Machine) receiveMessage(msg bus.Message) {
 
 // handleMessage routes a bus message to its handler. It returns the reason if
 // the message is rejected. A follower rejects a message that is meant for the
-// leader with bus.StaleTerm, whatever the message's Raft term.
+// leader with bus.WrongTermOrPlan, whatever the message's Raft term.
 func (m *Machine) handleMessage(msg bus.Message) error {
 	if msg.GetHello() != nil {
 		return m.handleWorkerHeartbeat(msg)
@@ -382,7 +382,7 @@ func (m *Machine) handleWorkerHeartbeat(msg bus.Message) error {
 }
 
 // handleAck validates a replica's acknowledgement, which may have come over the
-// bus or over gRPC, and passes it to the leader role. It returns bus.StaleTerm
+// bus or over gRPC, and passes it to the leader role. It returns bus.WrongTermOrPlan
 // if this replica is not the leader, or if the acknowledgement is from a later
 // Raft term.
 func (m *Machine) handleAck(a *api.Ack) error {

@@ -17,7 +17,7 @@ type PromotionTarget struct {
 }
 
 // ReachedBy reports whether a joining replica's status shows that it has
-// reached the target, and lacks no data by its own account. a is nil if the
+// reached the target, and lacks no data by its own account. status is nil if the
 // replica did not respond.
 func (w PromotionTarget) ReachedBy(status *api.HeldResponse) bool {
 	for job := range w.StepByJob {

@@ -61,7 +61,7 @@ func (all jobRefusals) dropStale(fsm *control.FSM, known Workers, now time.Durat
 }
 
 // updateRefusals records or clears a worker's inability to work on a job,
-// according to its heartbeat h. before is the worker's record from its previous
+// according to its heartbeat h. previousRecord is the worker's record from its previous
 // heartbeat, or nil.
 func (d *Dispatcher) updateRefusals(worker, job string, h *api.Hello, previousRecord *Worker) {
 	// The worker has restarted, so an operator may have fixed its problem.

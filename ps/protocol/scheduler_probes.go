@@ -45,8 +45,8 @@ func (s *scheduler) tickBandwidthProbes() { s.prober.tick(s) }
 // isBandwidthScanPending reports whether a bandwidth scan is due, or still needs steps to wait for it.
 func (s *scheduler) isBandwidthScanPending() bool { return s.prober.isScanPending(s) }
 
-// delayPublishingForProbes starts the bandwidth probes that are due, and reports whether the finished step must
-// wait for them before its gradient is published.
+// delayPublishingForProbes starts the bandwidth probes that are due, and reports whether the finished step
+// must wait for them before its gradient is published.
 func (s *scheduler) delayPublishingForProbes() bool {
 	recipe := &s.job.Recipe
 	held := s.prober.probeBeforePublishing(s, unpublishedStep{

@@ -170,7 +170,7 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 	switch {
 	case c.usesAllReduce != (len(p.Digest) == len(digest.Gradient{})):
 		// The worker follows a plan with the other reduction mode: it has sent a
-		// digest instead of floats, or the reverse. StaleTerm covers plans too.
+		// digest instead of floats, or the reverse. WrongTermOrPlan covers plans too.
 		return 0, false, bus.WrongTermOrPlan
 	case !n.Valid(c.stepSequence.MicroBatches):
 		return 0, false, fmt.Errorf("%v is not a node of the tree over %d micro-batches", n, c.stepSequence.MicroBatches)

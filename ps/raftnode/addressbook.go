@@ -165,7 +165,7 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 }
 
 // AddressChangeAdvice returns instructions for an operator whose coordinators cannot
-// find each other after an address change. announces says whether the members
+// find each other after an address change. membersAnnounceAddresses says whether the members
 // announce their addresses (--join) or use a fixed list (--peers).
 func AddressChangeAdvice(membersAnnounceAddresses bool) string {
 	if membersAnnounceAddresses {
@@ -229,7 +229,7 @@ func (b *addressBook) candidateAddresses(m Member) (all []Member, unambiguous bo
 	return all, !taken && len(all) == 1
 }
 
-// locateMember returns the entry of addresses at which the member with the
+// locateMember returns the entry of candidates at which the member with the
 // given ID answers, or the zero Member if it answers at none. It queries the
 // addresses concurrently and caches the result. If the member answers at
 // several addresses, the address from the previous lookup wins.

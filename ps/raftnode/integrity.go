@@ -105,7 +105,7 @@ func (f *logIntegrityFile) hashMetaDB() (digest.Sum, error) {
 }
 
 // write stores the last log index and the metadata digest in the integrity
-// file, with a checksum. If sync is true, write also fsyncs the file.
+// file, with a checksum. If fsync is true, write also fsyncs the file.
 func (f *logIntegrityFile) write(fsync bool) error {
 	b := append(make([]byte, 0, integrityFileBytes), integrityFileMagic...)
 	b = binary.LittleEndian.AppendUint64(b, f.lastDurableLogIndex)
@@ -126,7 +126,7 @@ func (f *logIntegrityFile) write(fsync bool) error {
 }
 
 // setLastDurableLogIndex records the index of the Raft log's last entry in the
-// integrity file. If sync is true, it also fsyncs the file.
+// integrity file. If fsync is true, it also fsyncs the file.
 func (f *logIntegrityFile) setLastDurableLogIndex(last uint64, fsync bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -134,7 +134,7 @@ func (f *logIntegrityFile) setLastDurableLogIndex(last uint64, fsync bool) error
 	return f.write(fsync)
 }
 
-// trackMetaDBWrite runs do, which writes to raft-wal's metadata database. It
+// trackMetaDBWrite runs write, which writes to raft-wal's metadata database. It
 // durably marks the recorded digest of the database as invalid before the
 // write, and records the new digest afterwards.
 func (f *logIntegrityFile) trackMetaDBWrite(write func() error) error {

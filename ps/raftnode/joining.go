@@ -105,9 +105,9 @@ func (n *Node) BootstrapCluster() error {
 	return n.enableVoting()
 }
 
-// StartFollowing lets a joining replica accept entries from leaders of the given term or
-// later. The replica may vote once it has applied the log up to index. The
-// caller must know that a committed Raft configuration at or before index gives
+// StartFollowing lets a joining replica accept entries from leaders of term minLeaderTerm or
+// later. The replica may vote once it has applied the log up to catchUpIndex. The
+// caller must know that a committed Raft configuration at or before catchUpIndex gives
 // this node no vote.
 func (n *Node) StartFollowing(minLeaderTerm, catchUpIndex uint64) {
 	n.joinGate.updatePermissions(func(p *joiningNodePermissions) {

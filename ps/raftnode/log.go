@@ -214,7 +214,7 @@ func (l *logStore) SetUint64(key []byte, value uint64) error {
 	return err
 }
 
-// writeUnlessFailed runs the disk write do under the store's lock, unless an earlier
+// writeUnlessFailed runs the given disk write under the store's lock, unless an earlier
 // write has failed. It reports the first failure to onWriteFailure, and returns
 // that error for all later writes.
 func (l *logStore) writeUnlessFailed(write func() error) error {

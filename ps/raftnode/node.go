@@ -42,7 +42,7 @@ type Config struct {
 	// from a leader before it becomes a candidate. Zero means 500 ms, or 50 ms
 	// for a node without a Listener.
 	ElectionTimeout time.Duration
-	// TLSKeyRing holds the TLS keys for Raft connections. If Keys is set, the node
+	// TLSKeyRing holds the TLS keys for Raft connections. If TLSKeyRing is set, the node
 	// accepts only peers with a coordinator's certificate. Nil means plain TCP.
 	TLSKeyRing *keys.Ring
 }
@@ -282,8 +282,8 @@ func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
 // Term returns this node's current Raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
-// HasUnreplayedCommands reports whether the FSM, which has applied the log up to the index
-// applied, has yet to replay commands that were in the log when the node was
+// HasUnreplayedCommands reports whether the FSM, which has applied the log up to
+// appliedIndex, has yet to replay commands that were in the log when the node was
 // opened. Uncommitted entries that a new leader has truncated since then do not
 // count.
 func (n *Node) HasUnreplayedCommands(appliedIndex uint64) bool {

@@ -35,7 +35,7 @@ func dialNode(ctx context.Context, ring *keys.Ring, address string, timeout time
 }
 
 // A tlsListener accepts Raft connections only from peers with a coordinator's
-// TLS certificate, or plain connections if ring is nil. The handshake runs on a
+// TLS certificate, or plain connections if keyRing is nil. The handshake runs on a
 // connection's first read or write, so a silent client does not block Accept.
 type tlsListener struct {
 	net.Listener

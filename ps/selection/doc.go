@@ -21,8 +21,8 @@
 //     the cost model is wrong.
 //
 // The main type is [WorkerSelector]. It has no clock and sends nothing: package
-// protocol reports the workers to [Selector.Update], and each step to
-// [Selector.ObserveStep]. Start reading at selector.go.
+// protocol reports the workers to [WorkerSelector.Update], and each step to
+// [WorkerSelector.ObserveStep]. Start reading at selector.go.
 //
 //   - selector.go has the roles. It admits new workers, and replaces lost ones.
 //   - window.go averages step times into measurements.

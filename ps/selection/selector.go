@@ -73,7 +73,7 @@ type WorkerState struct {
 	StepTimeWithoutWorker time.Duration
 }
 
-// A workerRoleRecord is the Selector's record of one worker process. The Selector
+// A workerRoleRecord is the WorkerSelector's record of one worker process. The WorkerSelector
 // replaces the record when the worker restarts or drops out.
 type workerRoleRecord struct {
 	WorkerState
@@ -117,7 +117,7 @@ func (t *workerRoleRecord) afterDropout(step int) *workerRoleRecord {
 }
 
 // Worker describes the current condition of one of the job's workers to the
-// Selector.
+// WorkerSelector.
 type Worker struct {
 	division.Worker
 	Incarnation string
@@ -145,7 +145,7 @@ type Worker struct {
 	HasNoMicroBatches bool
 }
 
-// JobView is the Selector's input: a snapshot of one job's workers, limits and
+// JobView is the WorkerSelector's input: a snapshot of one job's workers, limits and
 // progress.
 type JobView struct {
 	Now  time.Duration
@@ -253,7 +253,7 @@ func (s *WorkerSelector) countWithRole(roles ...Role) (n int) {
 	return n
 }
 
-// Update gives the Selector a new snapshot of the job's workers, and adjusts
+// Update gives the WorkerSelector a new snapshot of the job's workers, and adjusts
 // their roles. It admits new workers, replaces lost workers with spares, and
 // enforces the job's minimum and maximum worker counts. A new worker computes
 // at once, unless its link is slow or about to be measured, or the job has

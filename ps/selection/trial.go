@@ -71,9 +71,9 @@ const (
 	maxFetchTimeoutDoublings = 5
 )
 
-// stageMeasurements holds what a Selector has measured about step times during
-// the job's current training stage. The Selector owns this struct, and zeroes
-// it when another stage begins. All timestamps use the clock of Selector.Now.
+// stageMeasurements holds what a WorkerSelector has measured about step times during
+// the job's current training stage. The WorkerSelector owns this struct, and zeroes
+// it when another stage begins. All timestamps use the clock of WorkerSelector.Now.
 //
 // The measurements are always in one of three phases, and the window holds only
 // steps of the current phase:
@@ -135,8 +135,8 @@ type stageMeasurements struct {
 }
 
 // A trialSchedule holds the budget and the timestamps that decide when a
-// Selector may start its next trial of other workers. All timestamps use the
-// clock of Selector.Now. Those named last… never lie in the future, and those
+// WorkerSelector may start its next trial of other workers. All timestamps use the
+// clock of WorkerSelector.Now. Those named last… never lie in the future, and those
 // named next… are the earliest times for an action.
 //
 // The whole schedule is zero until the first measurement of the step time in a

@@ -80,7 +80,8 @@ func (a *tlsCertAuthenticator) Check(c server.ClientAuthentication) bool {
 	return true
 }
 
-// watchClientCertValidity arranges for a NATS client to be disconnected when its certificate is revoked or expires.
+// watchClientCertValidity arranges for a NATS client to be disconnected when its certificate is revoked
+// or expires.
 func (a *tlsCertAuthenticator) watchClientCertValidity(id uint64, state *tls.ConnectionState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

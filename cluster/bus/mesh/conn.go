@@ -196,8 +196,8 @@ func (c *peerConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// markCongestedIfSlow is called when a frame transfer that began at start makes progress. It marks the
-// network as congested if the transfer has taken longer than slowFrameThreshold.
+// markCongestedIfSlow is called when a frame transfer that began at frameStartedAt makes progress. It marks
+// the network as congested if the transfer has taken longer than slowFrameThreshold.
 func (m *Mesh) markCongestedIfSlow(frameStartedAt time.Time) {
 	if time.Since(frameStartedAt) > m.timeouts.slowFrameThreshold {
 		m.slowFrameSeenSinceTick.Store(true)

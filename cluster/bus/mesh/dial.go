@@ -52,8 +52,8 @@ func (p *peer) needsConn() bool {
 	return c == nil && p.ctx.Err() == nil
 }
 
-// waitUntilMayDial blocks until the peer is disconnected and this process may dial it: immediately if
-// this process dials first, otherwise after preferredDialerHeadStart. It returns false if the peer is removed.
+// waitUntilMayDial blocks until the peer is disconnected and this process may dial it: immediately if this
+// process dials first, otherwise after preferredDialerHeadStart. It returns false if the peer is removed.
 func (p *peer) waitUntilMayDial() bool {
 	for p.ctx.Err() == nil {
 		c, since := p.currentConn()
@@ -70,8 +70,8 @@ func (p *peer) waitUntilMayDial() bool {
 	return false
 }
 
-// claimHandshakeForIncoming reports whether an incoming connection, which arrived at the given time, may become
-// the connection to the peer. If so, it takes a handshake claim.
+// claimHandshakeForIncoming reports whether an incoming connection, which arrived at the given time, may
+// become the connection to the peer. If so, it takes a handshake claim.
 //
 // The process that dials first arbitrates: it waits until its own dial window has passed, and accepts the
 // connection only if its own dial has not succeeded. The other process always accepts.

@@ -96,9 +96,9 @@ func (m *Mesh) handshake(ctx context.Context, tcp net.Conn, side bus.TLSClientOr
 	return s, nil
 }
 
-// dial connects to the peer and runs the dialler's side of the handshake. lastLine is handshakeConfirmLine
-// for a real connection, or handshakeAbortLine for a liveness probe. For a real connection, a successful
-// dial holds a handshake claim, which serveConn releases.
+// dial connects to the peer and runs the dialler's side of the handshake. confirmOrAbortLine is
+// handshakeConfirmLine for a real connection, or handshakeAbortLine for a liveness probe. For a real
+// connection, a successful dial holds a handshake claim, which serveConn releases.
 func (p *peer) dial(confirmOrAbortLine string) (socket, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	tcp, err := dialer.DialContext(p.ctx, "tcp", p.Address)

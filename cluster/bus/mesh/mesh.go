@@ -65,7 +65,7 @@ type Options struct {
 	OnMessage func(bus.Message)
 	Log       *zap.Logger // receives connection problems; nil disables logging
 	// TLSKeys, if not nil, turns on mutual TLS. The name of every process must then be its inbox subject
-	// (bus.ReplicaInbox or bus.WorkerInbox), which is checked against its certificate.
+	// (bus.ReplicaInboxSubject or bus.WorkerInboxSubject), which is checked against its certificate.
 	TLSKeys *keys.Ring
 	// ServeSideChannel, if not nil, serves each connection that another process opens with Mesh.DialSideChannel. Such a
 	// connection shares the mesh's port but carries another protocol.
@@ -91,8 +91,8 @@ type Mesh struct {
 	peerAdded    chan struct{} // closed and replaced when Mesh.SetPeers adds a peer, to wake waiting handshakes
 	lastSendStep int           // the training step that was passed to the most recent Send
 
-	// slowFrameSeenSinceTick is true if a frame that is slower than slowFrameThreshold has made progress since the
-	// last heartbeat tick.
+	// slowFrameSeenSinceTick is true if a frame that is slower than slowFrameThreshold has made progress
+	// since the last heartbeat tick.
 	slowFrameSeenSinceTick atomic.Bool
 
 	publishedMessages, receivedMessages, sendFailures, malformedMessages atomic.Uint64

@@ -19,7 +19,7 @@ type convolutionCall struct {
 	inputOrOutputGrad strips.ConvInput
 
 	// pass is the forward or the backward-data pass, which computes out from
-	// in. It is nil if the call computes only the weight gradient.
+	// inputOrOutputGrad. It is nil if the call computes only the weight gradient.
 	pass *Pass
 	tensor.Epilogue
 	out strips.ConvOutput

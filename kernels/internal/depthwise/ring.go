@@ -110,7 +110,7 @@ func (r *RowRing) claimSlotsForMissingRows(b rowRange) iter.Seq2[tensor.Maps, in
 	}
 }
 
-// fillRowOffsets fills table with the byte offsets in the ring buffer of
+// fillRowOffsets fills offsetTable with the byte offsets in the ring buffer of
 // consecutive image rows, beginning with firstRow. Each row gets linesPerRow
 // entries, for successive columns from firstColumn on. Rows outside of the
 // image point to the row of zeros.

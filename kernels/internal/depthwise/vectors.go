@@ -144,7 +144,7 @@ type isaKernels struct {
 // for each tap.
 type kernelDispatch struct {
 	*kernelVariants
-	// specialisedKernelWidth and stride are the kernel width and the stride for which the
+	// specialisedKernelWidth and specialisedStride are the kernel width and the stride for which the
 	// chosen SIMD kernels were generated.
 	specialisedKernelWidth, specialisedStride int
 	// offsetEntriesPerKernelRow is how many entries of the offset table one row of the

@@ -64,7 +64,7 @@ type pixelBlock struct {
 	rowStorage  [maxPixelBlockRows]outputRowPointers
 }
 
-// A outputRowPointers is one row of output pixels in a cache block. It holds the
+// An outputRowPointers is one row of output pixels in a cache block. It holds the
 // addresses of the row's first input, first output and first residual input.
 // The residual address is nil if the call adds no residual.
 type outputRowPointers struct {

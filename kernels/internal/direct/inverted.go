@@ -12,7 +12,7 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A InvertedResidualStage is one convolution of an inverted residual block, with the activation
+// An InvertedResidualStage is one convolution of an inverted residual block, with the activation
 // that follows it.
 type InvertedResidualStage struct {
 	tensor.Conv
@@ -38,7 +38,7 @@ type InvertedResidual struct {
 
 	// expansion and projection are the convolutions before and after the
 	// depthwise one, or nil if the block lacks them. Pack stores each one's
-	// bias and activation clamps in its call field.
+	// bias and activation clamps in its currentCall field.
 	expansion, projection *Correlation
 	depthwiseStage        InvertedResidualStage
 	// paddedDepthwiseChannels is the number of channels of the depthwise convolution,

@@ -60,7 +60,7 @@ func unskippedProductsPercent(s tensor.Conv, backward bool) int {
 	return (100 + nonPaddingPercent(s, backward)) / 2
 }
 
-// skipPaddingRows shortens the sum in b.tile, so that it omits the kernel rows
+// skipPaddingRows shortens the sum in b.microKernelArgs, so that it omits the kernel rows
 // of the K block k that lie in the padding above the image. It returns how many
 // bytes of input to skip. weights points to the K block's packed weights.
 // Leading zero products leave an FMA chain at +0, so omitting them changes no
@@ -102,7 +102,7 @@ func hasNegativeZeroOrNonFinite(gw []float32) bool {
 	})
 }
 
-// A outputRowRange is count consecutive output rows, beginning with row first. It
+// An outputRowRange is count consecutive output rows, beginning with row first. It
 // applies to each example of a K block of pixels.
 type outputRowRange struct{ first, count int }
 

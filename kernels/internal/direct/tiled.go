@@ -257,7 +257,7 @@ func (c *Correlation) computeOutChannelPanel(b *pixelBlock, panelFirstChannel in
 	t.ValidTailColumns = 0
 }
 
-// setTileArgsForKBlock sets the micro-kernel arguments in b.tile for one K block of
+// setTileArgsForKBlock sets the micro-kernel arguments in b.microKernelArgs for one K block of
 // the weight panel that begins at the output channel panelFirstChannel. It returns
 // the micro-kernels, indexed by tile height, and the byte offset from a pixel's
 // first input to the K block's first input. If accumulate is true, the caller

@@ -356,7 +356,7 @@ func (g *weightGradientPass) accumulateKernelRows(b *weightGradientBlock, kBlock
 	}
 }
 
-// accumulateTiles runs the micro-kernel f on up to maxTiles adjacent tiles of
+// accumulateTiles runs microKernel on up to maxTiles adjacent tiles of
 // the gradient sums, beginning at the address sums. It returns how many tiles
 // it has computed.
 func (g *weightGradientPass) accumulateTiles(b *weightGradientBlock, microKernel gemm.MicroKernel, maxTiles int, sums *float32) int {

@@ -44,7 +44,7 @@ func (g *weightGradientPass) isPanelTransposed(b *weightGradientBlock, panelFirs
 
 // accumulateTransposedPanel adds one K block to the weight gradients of the
 // block's last panel, with the GEMM operands exchanged. On entry, the thread's
-// tile has the strides of x for A, and the address and strides of gy for B.
+// microKernelArgs has the strides of x for A, and the address and strides of gy for B.
 func (g *weightGradientPass) accumulateTransposedPanel(b *weightGradientBlock, panelFirstChannel, firstRow, rows int, x kBlockInputs) {
 	t, k, outputs, pitch := &b.threadState.microKernelArgs, b.transposedPanelMicroKernels, b.numOutChannels-panelFirstChannel, tensor.RoundUp16(b.numWeightsPerKernelRow)
 	gy, tiles := t.B, split.NewLongTilesFirstTiling(outputs, k.TileHeight)

@@ -62,8 +62,8 @@ func SigmoidForward(x, _ float32) float32 {
 	return 1 / isa.FMA(1+p, scale, 1)
 }
 
-// The sigmoid clamps −x to [sigmoidExpMinArg, sigmoidExpMaxArg], the domain of ExpAsPowerOfTwoAndExpm1. Outside of this range,
-// the sigmoid rounds to 1 or 0 anyway.
+// The sigmoid clamps −x to [sigmoidExpMinArg, sigmoidExpMaxArg], the domain of ExpAsPowerOfTwoAndExpm1.
+// Outside of this range, the sigmoid rounds to 1 or 0 anyway.
 const sigmoidExpMinArg, sigmoidExpMaxArg = -87, 89
 
 func SigmoidBackward(y, gy float32) float32 { return gy * float32(y*(1-y)) }
@@ -103,11 +103,11 @@ const float32SignBit = 1 << 31
 
 func Abs(x float32) float32 { return math.Float32frombits(math.Float32bits(x) &^ float32SignBit) }
 
-// The constants of the exponential function, ExpAsPowerOfTwoAndExpm1. ln2High is the float32 nearest to ln 2, and
-// ln2Low is the remainder. Adding expRoundingBias to a small number leaves the nearest integer plus 127
-// in the low bits. expCoeff2 to expCoeff6 are the coefficients of a polynomial for (eʳ − 1 − r)/r². They
-// minimise the greatest error of eʳ−1 relative to r for |r| ≤ ln 2/2 (Remez). That error is 0.24 ulp of
-// a float32.
+// The constants of the exponential function, ExpAsPowerOfTwoAndExpm1. ln2High is the float32 nearest to ln
+// 2, and ln2Low is the remainder. Adding expRoundingBias to a small number leaves the nearest integer plus
+// 127 in the low bits. expCoeff2 to expCoeff6 are the coefficients of a polynomial for (eʳ − 1 − r)/r².
+// They minimise the greatest error of eʳ−1 relative to r for |r| ≤ ln 2/2 (Remez). That error is 0.24 ulp
+// of a float32.
 const (
 	log2e           = 1.44269504088896341
 	ln2High         = 0x1.62e43p-1

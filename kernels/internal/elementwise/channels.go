@@ -40,13 +40,15 @@ func (j *crossChannelOpJob) Do(th *threads.Thread, task int) {
 	}
 }
 
-// A pixelBlockTransposer is a run of consecutive pixels that one thread transposes between NHWC and channel planes.
+// A pixelBlockTransposer is a run of consecutive pixels that one thread transposes between NHWC and
+// channel planes.
 type pixelBlockTransposer struct {
 	thread *threads.Thread
 	pixels int
 }
 
-// toChannelPlanes transposes c channels of the block's NHWC pixels into planes. Channel i goes to plane i·step.
+// toChannelPlanes transposes c channels of the block's NHWC pixels into planes. Channel i goes to
+// plane i·step.
 func (b pixelBlockTransposer) toChannelPlanes(c int, maps tensor.Maps, planes []float32, step int) {
 	t := layoutConversionJob{numChannels: c, pixelsPerChannelPlane: step * b.pixels}
 	t.transposeBlock(transposeLoopArgs.Of(b.thread), maps, planes, 0, b.pixels)

@@ -86,8 +86,8 @@ func (t *layoutConversionJob) transposeBlock(a *transposed, maps tensor.Maps, pl
 	}
 }
 
-// coverWithMultiplesOf4 covers n ≥ 4 elements with one or two runs whose lengths are multiples of 4. The second
-// run overlaps the first. It yields the start of each run, and the run's length divided by 4.
+// coverWithMultiplesOf4 covers n ≥ 4 elements with one or two runs whose lengths are multiples of 4. The
+// second run overlaps the first. It yields the start of each run, and the run's length divided by 4.
 func coverWithMultiplesOf4(n int) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		if yield(0, n/4) && n%4 != 0 {

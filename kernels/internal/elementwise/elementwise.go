@@ -101,7 +101,7 @@ func (r *Rows) Apply(op Op) { Loops.Active()[op](r) }
 // handles a range of pixels.
 type elementwiseJob struct {
 	op                  Op
-	x, secondInput, y   tensor.Maps // the two inputs and the output; g is empty for a unary operation
+	x, secondInput, y   tensor.Maps // the two inputs and the output; secondInput is empty for a unary operation
 	pixels, numChannels int
 	pixelsPerTask       int
 }

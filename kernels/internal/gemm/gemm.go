@@ -198,11 +198,12 @@ type Tile struct {
 // A MicroKernel is a GEMM micro-kernel for one tile size.
 type MicroKernel func(t *Tile)
 
-// A microKernelsByTileSize holds the GEMM micro-kernels for one layout of A. Its indices are the tile's number
-// of columns divided by 16, and its number of rows.
+// A microKernelsByTileSize holds the GEMM micro-kernels for one layout of A. Its indices are the tile's
+// number of columns divided by 16, and its number of rows.
 type microKernelsByTileSize [5][MaxTileHeight + 1]MicroKernel
 
-// microKernelsByLayoutOfA holds one instruction set's GEMM micro-kernels for each layout of A that Tile describes.
+// microKernelsByLayoutOfA holds one instruction set's GEMM micro-kernels for each layout of A that
+// Tile describes.
 type microKernelsByLayoutOfA struct {
 	TileRowMajorA, TileRowMajorPrefetchingA, TileColumnMajorA, TileSeparateAPerColumn, TileOmitLast8Columns microKernelsByTileSize
 }
@@ -231,7 +232,7 @@ func genericMicroKernel(t *Tile, rows, cols int, aRow, aStep, aColumn uintptr) {
 	t.forEachTile(rows, func() { t.computeGeneric(rows, cols, aRow, aStep, aColumn) })
 }
 
-// forEachTile calls compute for the current tile, and again for each of the t.below tiles under it.
+// forEachTile calls compute for the current tile, and again for each of the t.numTilesBelow tiles under it.
 func (t *Tile) forEachTile(rows int, compute func()) {
 	for compute(); t.numTilesBelow > 0; t.numTilesBelow-- {
 		t.advanceRows(rows)

@@ -61,8 +61,8 @@ func (ks *IndirectKernels) PadRowsToTiles(rows []IndirectRow) []IndirectRow {
 	return rows
 }
 
-// NumUnrolledIterations returns about how many loop iterations, each of which can prefetch, IndirectKernels.Run
-// makes for the given numbers of rows and of products in each sum.
+// NumUnrolledIterations returns about how many loop iterations, each of which can prefetch,
+// IndirectKernels.Run makes for the given numbers of rows and of products in each sum.
 func (ks *IndirectKernels) NumUnrolledIterations(rows, products int) int {
 	return (rows + ks.MaxTileRows - 1) / ks.MaxTileRows * ((products + indirectUnrollFactor - 1) / indirectUnrollFactor)
 }

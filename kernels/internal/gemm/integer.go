@@ -23,8 +23,8 @@ import (
 // later gives the same bits.
 func ActiveInt16Kernels() *Kernels { return (*Int16KernelVariantsByISA.Active())[0] }
 
-// Int16IsFasterThanFloat32 reports whether the 16-bit integer micro-kernels have a higher peak throughput than
-// the float32 ones on this CPU. Without VNNI, they need two instructions for twice as many products.
+// Int16IsFasterThanFloat32 reports whether the 16-bit integer micro-kernels have a higher peak throughput
+// than the float32 ones on this CPU. Without VNNI, they need two instructions for twice as many products.
 // That is a gain only if the additions run on separate vector units, which AVX-512 and NEON lack.
 func Int16IsFasterThanFloat32() bool {
 	return isa.Active == isa.AVX2 || isa.Active == isa.AVX512 && cpu.X86.HasAVX512VNNI

@@ -29,9 +29,9 @@ type Prefetch struct {
 // PrefetchUnitBytes is the unit in which micro-kernels prefetch: a pair of cache lines.
 const PrefetchUnitBytes = 2 * floats.Alignment
 
-// maxPrefetchLinePairsPerLoop is the most pairs of cache lines that one loop iteration of a micro-kernel prefetches. Short
-// sums have few iterations, so each iteration must prefetch several pairs. internal/gen has the same
-// constant.
+// maxPrefetchLinePairsPerLoop is the most pairs of cache lines that one loop iteration of a micro-kernel
+// prefetches. Short sums have few iterations, so each iteration must prefetch several pairs. internal/gen has
+// the same constant.
 const maxPrefetchLinePairsPerLoop = 4
 
 // SetRange sets the stream to prefetch v evenly over the given number of micro-kernel loop iterations. If
@@ -66,8 +66,8 @@ func (f *Prefetch) AdvanceIfStripDone() {
 	}
 }
 
-// NumUnrolledIterations returns how many iterations the unrolled loop of a row-major or column-major micro-kernel
-// makes for a segment of k products. Each iteration can prefetch, and takes about 50 cycles.
+// NumUnrolledIterations returns how many iterations the unrolled loop of a row-major or column-major
+// micro-kernel makes for a segment of k products. Each iteration can prefetch, and takes about 50 cycles.
 func (ks *Kernels) NumUnrolledIterations(k int) int {
 	if ks.kUnrollFactor == 8 {
 		return (k + 7) / 8

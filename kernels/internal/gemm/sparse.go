@@ -95,8 +95,9 @@ var (
 // panels. The entries for few panels are nil, because the FMA latency would limit such a micro-kernel.
 type SparseKernelTable [maxPanelsPerSparseTile + 1]func(s *SparseRows)
 
-// GroupPanelsIntoSparseTiles divides the packed panels of the given number of output columns into ranges that each fit one
-// sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle these outputs.
+// GroupPanelsIntoSparseTiles divides the packed panels of the given number of output columns into ranges
+// that each fit one sparse micro-kernel. The partition is empty if the sparse micro-kernels cannot handle
+// these outputs.
 func (ks *Kernels) GroupPanelsIntoSparseTiles(outputs int) split.Partition {
 	if ks.SparseMaxNonZeroPercent == 0 || ks.SparsePanelColumns != ks.TileWidth || outputs%ks.TileWidth != 0 {
 		return split.Partition{}

@@ -70,9 +70,9 @@ func SummationTreeLeaves(dst []TreeLeaf, cuts []int) []TreeLeaf {
 	return dst
 }
 
-// PreferredTreeSumTileRows returns the preferred height of a TreeTile. With AVX-512, tiles of this height have half
-// the columns of the largest tile. That leaves registers for the sums of a second leaf, which then need
-// no stack.
+// PreferredTreeSumTileRows returns the preferred height of a TreeTile. With AVX-512, tiles of this height
+// have half the columns of the largest tile. That leaves registers for the sums of a second leaf, which then
+// need no stack.
 func (ks *Kernels) PreferredTreeSumTileRows() int { return min(ks.TileHeight, 8) }
 
 // RunTreeSumTile computes rows × columns elements of a weight gradient with the TreeTile micro-kernels.

@@ -3,8 +3,8 @@
 // The quantisation is dynamic: each vector gets its own scale, and nothing is calibrated.
 //
 // A matrix product consists of dot products of two vectors, a row of A and a column of B. Each vector is
-// scaled to the Euclidean norm targetInt16VectorNorm, and rounded to integers. By the Cauchy–Schwarz inequality,
-// a dot product then fits 32 bits. So sums are exact in any order, and need no K blocks.
+// scaled to the Euclidean norm targetInt16VectorNorm, and rounded to integers. By the Cauchy–Schwarz
+// inequality, a dot product then fits 32 bits. So sums are exact in any order, and need no K blocks.
 //
 // The memory of one float32 holds a pair of integers. The pairs of a vector are followed by its unit:
 // the dequantisation scale, which is the float32 value of the integer 1. A vector with an infinity or a

@@ -22,16 +22,16 @@ func ShouldQuantise(runLength, depth, outputs int) bool {
 	return runLength%tensor.MaxVectorFloats == 0 && outputs%tensor.MaxVectorFloats == 0 && depth <= MaxQuantisedVectorLength && depth*outputs >= breakEvenProductsPerConversion*(depth+outputs)
 }
 
-// breakEvenProductsPerConversion is how many products must run in integers instead of float32 to save the time of
-// quantising one input or rescaling one output. Changing it changes which layers use integers, and so
+// breakEvenProductsPerConversion is how many products must run in integers instead of float32 to save the
+// time of quantising one input or rescaling one output. Changing it changes which layers use integers, and so
 // changes their results.
 const breakEvenProductsPerConversion = 24
 
 // NumInt16Pairs returns how many pairs of int16 hold depth integers. If depth is odd, a zero pads the last pair.
 func NumInt16Pairs(depth int) int { return (depth + 1) / 2 }
 
-// QuantisedVectorSizeInFloats returns the size of a quantised vector of depth elements, in float32 words: the pairs of int16,
-// followed by the dequantisation scale.
+// QuantisedVectorSizeInFloats returns the size of a quantised vector of depth elements, in float32 words: the
+// pairs of int16, followed by the dequantisation scale.
 func QuantisedVectorSizeInFloats(depth int) int { return NumInt16Pairs(depth) + 1 }
 
 // QuantisedRowStride returns the stride between quantised rows of depth elements, in float32 words.

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// targetInt16VectorNorm is the Euclidean norm to which each vector is scaled before it is rounded. It is just
-	// below 2¹⁵, so that each element fits an int16, and a dot product of two vectors fits an int32.
+	// targetInt16VectorNorm is the Euclidean norm to which each vector is scaled before it is rounded. It is
+	// just below 2¹⁵, so that each element fits an int16, and a dot product of two vectors fits an int32.
 	targetInt16VectorNorm = 32700
 	// squaredNormEpsilon is added to a vector's sum of squares. It outweighs any squares that
 	// underflowed, so that the norm is never underestimated.

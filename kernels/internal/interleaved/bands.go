@@ -10,7 +10,7 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// An VerticalBandConvolution computes the forward or backward-data pass of a
+// A VerticalBandConvolution computes the forward or backward-data pass of a
 // convolution without groups whose output channels fill SIMD vectors badly,
 // such as 4 or 20 channels. It cuts the image into vertical bands, and
 // interleaves the bands in each vector as if they were groups with identical
@@ -105,7 +105,7 @@ func (b *VerticalBandConvolution) Run(p *threads.Pool, examples int, x strips.Co
 }
 
 // A verticalBandLayout describes how vertical bands of an image are interleaved in SIMD
-// vectors. It extends a interleavedLayout for a convolution without groups.
+// vectors. It extends an interleavedLayout for a convolution without groups.
 type verticalBandLayout struct {
 	// bandStridePixels is the horizontal distance between the starts of
 	// neighbouring vertical bands of the image. bandWidthPixels is the width of

@@ -12,7 +12,7 @@ import (
 )
 
 // A convolutionJob is the thread pool job of one forward or backward-data call.
-// Each task computes a range of output rows for one slab of the convolution's
+// Each task computes a range of output rows for one range of the convolution's
 // groups. The tasks only read the job's fields.
 type convolutionJob struct {
 	groupRangePasses []*groupRangePass
@@ -59,7 +59,7 @@ func (j *convolutionJob) Do(th *threads.Thread, task int) {
 
 // A precomputeSamplePixelsJob computes in advance the few output pixels that the output's
 // listener needs first (strips.ConvOutput.MeanSamplePixels). Each task computes the image row
-// of one such pixel, for one slab of the groups.
+// of one such pixel, for one group range.
 type precomputeSamplePixelsJob convolutionJob
 
 func (j *precomputeSamplePixelsJob) Do(th *threads.Thread, task int) {

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// maxWeightFloatsPerGroupRange is about the most packed weights of a slab: the groups
+	// maxWeightFloatsPerGroupRange is about the most packed weights of a group range: the groups
 	// of a convolution that one task computes together. The weights must stay in
 	// the L2 cache.
 	maxWeightFloatsPerGroupRange = 40 << 10
 	// maxRowFloatsPerGroupRange is about the most floats that a task buffers to compute
-	// one output row of its slab of convolution groups. These image rows must
+	// one output row of its range of convolution groups. These image rows must
 	// stay in the L2 cache beside the weights.
 	maxRowFloatsPerGroupRange = 128 << 10
 )
@@ -41,8 +41,8 @@ func bufferedFloatsPerOutputRow(groupShape tensor.Conv) int {
 type GroupedConvolution struct {
 	shape                             tensor.Conv
 	forwardGeometry, backwardGeometry passGeometry
-	// forwardPasses and backwardPasses have one pass for each slab, which is a
-	// cache-sized range of the groups. The first slab is the widest. Each slice
+	// forwardPasses and backwardPasses have one pass for each cache-sized
+	// range of the groups. The first range is the widest. Each slice
 	// is nil until its first use.
 	forwardPasses, backwardPasses []*groupRangePass
 
@@ -60,9 +60,9 @@ func NewGroupedConvolution(s tensor.Conv) *GroupedConvolution {
 	return &GroupedConvolution{shape: s, forwardGeometry: d.withCheapestInterleaveFactor(s.GroupCount()), backwardGeometry: d.toBackwardData().withCheapestInterleaveFactor(s.GroupCount())}
 }
 
-// newGroupRangePasses divides the convolution's groups into cache-sized slabs, and
-// returns a pass with the geometry d for each slab. The forward and
-// backward-data passes get the same slabs.
+// newGroupRangePasses divides the convolution's groups into cache-sized ranges, and
+// returns a pass with the geometry d for each group range. The forward and
+// backward-data passes get the same group ranges.
 func (g *GroupedConvolution) newGroupRangePasses(d *passGeometry) (list []*groupRangePass) {
 	unit, groups := max(g.forwardGeometry.groupsInterleavedPerVector, g.backwardGeometry.groupsInterleavedPerVector), g.shape.GroupCount()
 	maxUnits := min(maxWeightFloatsPerGroupRange/g.forwardGeometry.packedWeightFloats(unit), maxRowFloatsPerGroupRange/(unit*bufferedFloatsPerOutputRow(g.shape.SingleGroupShape())))
@@ -116,7 +116,7 @@ func (g *GroupedConvolution) Pack(p *threads.Pool, w []float32, backward bool) {
 }
 
 // A packWeightsJob is the thread pool job that packs the weights of a grouped
-// convolution. Each task packs one slab of groups, for the forward or the
+// convolution. Each task packs one range of groups, for the forward or the
 // backward-data pass.
 type packWeightsJob GroupedConvolution
 

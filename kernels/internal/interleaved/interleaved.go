@@ -6,7 +6,7 @@
 // A bundle is a few groups that share each SIMD vector. A thread copies a few
 // rows of the feature maps, and interleaves the channels of the bundle's
 // groups. One load then repeats an input of each group across the lanes, and
-// the products are those of an ordinary GEMM (gemm.IndirectTile). A slab is as
+// the products are those of an ordinary GEMM (gemm.IndirectTile). A group range is as
 // many bundles as stay in the L2 cache with their weights, and is often the
 // whole layer.
 //

@@ -9,10 +9,10 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A interleavedLayout is the interleaved order of a pixel's channels in a thread's
+// An interleavedLayout is the interleaved order of a pixel's channels in a thread's
 // scratch memory: [bundle][channel within a group][group within the bundle]. A
 // bundle is the convolution groups that share SIMD vectors. The layout covers
-// one slab, which is a cache-sized range of the groups. It is read-only once
+// one group range, which is a cache-sized range of the groups. It is read-only once
 // built.
 type interleavedLayout struct {
 	// firstChannel and numChannels are the range of the feature maps' channels

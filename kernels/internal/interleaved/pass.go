@@ -7,7 +7,7 @@ import (
 )
 
 // A groupRangePass holds the packed weights and offset tables of the forward or
-// backward-data pass for one slab, which is a cache-sized range of the
+// backward-data pass for one group range, which is a cache-sized range of the
 // convolution's groups. In its GEMM, a tile's rows are output pixels, its
 // columns are the output channels of one bundle of interleaved groups, and the
 // sum runs over (kh, kw, c). Only packWeights modifies a groupRangePass.

@@ -12,8 +12,8 @@ import (
 )
 
 // A weightGradientJob is the thread pool job of backward-weights. Each task
-// sums all K blocks of pixels for one slab of the convolution's groups. If
-// there are too few slabs for the threads, the threads instead sum different K
+// sums all K blocks of pixels for one range of the convolution's groups. If
+// there are too few group ranges for the threads, the threads instead sum different K
 // blocks (split-K).
 //
 // In the GEMM, a tile's rows are the weights (kh, kw, c) of one bundle of
@@ -31,7 +31,7 @@ type weightGradientJob struct {
 // A weightGradientCall holds the arguments of one backward-weights call, and the
 // sizes of its tasks' buffers.
 type weightGradientCall struct {
-	// forwardPasses and backwardPasses have one pass for each slab of the
+	// forwardPasses and backwardPasses have one pass for each range of the
 	// convolution's groups. backwardPasses is nil if the call does not compute
 	// the input gradient.
 	forwardPasses, backwardPasses []*groupRangePass
@@ -44,7 +44,7 @@ type weightGradientCall struct {
 	// at a time. maxGxRowsPerBlock is the most rows of the input gradient that
 	// it computes from them.
 	gyRowsPerBlock, maxGxRowsPerBlock int
-	// gradientFloatsPerGroupRange is the size of the gradient sums of one slab of
+	// gradientFloatsPerGroupRange is the size of the gradient sums of one range of
 	// groups. The weight gradients have the layout [bundle][kh][kw][c][output
 	// channel], and the bias gradients follow them.
 	gradientFloatsPerGroupRange int
@@ -95,7 +95,7 @@ func (j *weightGradientJob) Do(th *threads.Thread, groupRange int) {
 }
 
 // A splitKWeightGradientJob computes the partial weight gradients of consecutive K blocks of
-// pixels, for one slab of the convolution's groups. It implements
+// pixels, for one range of the convolution's groups. It implements
 // split.KBlockJob.
 type splitKWeightGradientJob weightGradientJob
 
@@ -108,7 +108,7 @@ func (j *splitKWeightGradientJob) SumKBlocks(th *threads.Thread, groupRange int,
 }
 
 // A writeSplitKGradientsJob is the thread pool job that copies the totals of a
-// split-K sum to the weight and bias gradients. Each task writes one slab of
+// split-K sum to the weight and bias gradients. Each task writes one range of
 // the convolution's groups.
 type writeSplitKGradientsJob weightGradientJob
 
@@ -142,7 +142,7 @@ func scatter(dst, src []float32, indices []int32) {
 }
 
 // A weightGradientTask holds the buffers of one task of backward-weights, which
-// covers one slab of the convolution's groups. Only the thread that runs the
+// covers one range of the convolution's groups. Only the thread that runs the
 // task uses it.
 type weightGradientTask struct {
 	*weightGradientCall

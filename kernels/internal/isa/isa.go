@@ -65,8 +65,8 @@ const OverrideEnvVariable = "CONVOY_KERNELS"
 // Active is the instruction set in use. It is chosen at start-up, and only tests change it.
 var Active, _ = SetByNameOrFastest(os.Getenv(OverrideEnvVariable))
 
-// SetByNameOrFastest returns the instruction set with the given name, or the fastest one if name is empty. If this
-// CPU has no such set, SetByNameOrFastest returns the fastest set and an error.
+// SetByNameOrFastest returns the instruction set with the given name, or the fastest one if name is empty. If
+// this CPU has no such set, SetByNameOrFastest returns the fastest set and an error.
 func SetByNameOrFastest(name string) (Set, error) {
 	var names []string
 	for _, s := range Available {

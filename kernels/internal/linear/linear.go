@@ -186,10 +186,10 @@ func (l *Plan) ShareWeights(from *Plan) {
 	}
 }
 
-// weightGradChunkColumns returns how many columns of the weight gradient one micro-kernel call computes, for a
-// batch of n examples. The result is a multiple of 16. Long chunks write memory efficiently, but the
-// inputs of a chunk must stay in the core's cache. With many examples the chunk is short, because Go
-// cannot preempt an assembly call.
+// weightGradChunkColumns returns how many columns of the weight gradient one micro-kernel call computes, for
+// a batch of n examples. The result is a multiple of 16. Long chunks write memory efficiently, but the inputs
+// of a chunk must stay in the core's cache. With many examples the chunk is short, because Go cannot preempt
+// an assembly call.
 func weightGradChunkColumns(n int) int {
 	return max(16, min(max(targetInputFloatsPerGradChunk/n, min(128, maxProductsPerGradChunkRow/n)), 2048)&^15)
 }
@@ -199,8 +199,8 @@ const (
 	maxProductsPerGradChunkRow    = 256 << 10 // limits one call's products for each gradient row, which take about 30 µs
 )
 
-// minNonTemporalWeightGradFloats is the size of the smallest weight gradient that is written with non-temporal
-// stores. A gradient of this size would be evicted from the cache before it is read.
+// minNonTemporalWeightGradFloats is the size of the smallest weight gradient that is written with
+// non-temporal stores. A gradient of this size would be evicted from the cache before it is read.
 const minNonTemporalWeightGradFloats = 4 << 20
 
 // backwardWeightsScratchFloats returns the scratch memory of a backward-weights task. It holds the task's packed
@@ -209,9 +209,9 @@ func (l *Plan) backwardWeightsScratchFloats() int {
 	return l.args.numExamples*l.args.outputPartition.MaxPartLength() + 16*l.gemm.TileHeight + gemm.SummationStackFloats(l.args.microBatchCuts, l.gemm)
 }
 
-// packedInputFloats returns the size of packedInputsForWeightGrad for n examples, or 0 if the rows of x are read in
-// place. Packing is needed only if the rows are a multiple of 4 KiB apart, because they then compete for
-// one or two sets of the L1 cache.
+// packedInputFloats returns the size of packedInputsForWeightGrad for n examples, or 0 if the rows of x are
+// read in place. Packing is needed only if the rows are a multiple of 4 KiB apart, because they then compete
+// for one or two sets of the L1 cache.
 func (l *Plan) packedInputFloats(n int) int {
 	if l.shape.I%1024 != 0 {
 		return 0
@@ -219,8 +219,8 @@ func (l *Plan) packedInputFloats(n int) int {
 	return n * l.shape.I
 }
 
-// A packWeightGradInputsJob is the thread pool job that fills packedInputsForWeightGrad for the backward-weights pass. Each task
-// packs one chunk of the input columns of all examples.
+// A packWeightGradInputsJob is the thread pool job that fills packedInputsForWeightGrad for the
+// backward-weights pass. Each task packs one chunk of the input columns of all examples.
 type packWeightGradInputsJob Plan
 
 func (j *packWeightGradInputsJob) Do(_ *threads.Thread, task int) {
@@ -234,8 +234,9 @@ func (j *packWeightGradInputsJob) Do(_ *threads.Thread, task int) {
 	}
 }
 
-// packRemainderInputsAndBiasOne fills remainderInputsAndBiasOne with the last I mod 16 inputs of each example, followed by a 1. So one
-// more tile yields the last columns of the weight gradient, and the bias gradient.
+// packRemainderInputsAndBiasOne fills remainderInputsAndBiasOne with the last I mod 16 inputs of each
+// example, followed by a 1. So one more tile yields the last columns of the weight gradient, and the
+// bias gradient.
 func (l *Plan) packRemainderInputsAndBiasOne() {
 	l.remainderInputsAndBiasOne = floats.GrownAligned(l.remainderInputsAndBiasOne, 16*l.args.numExamples)
 	clear(l.remainderInputsAndBiasOne)

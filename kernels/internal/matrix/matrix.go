@@ -52,8 +52,8 @@ func (w *Workspace) NewMatrix(rows, pitch int) Matrix {
 	return Matrix{Maps: tensor.Maps{V: v, Pitch: pitch}, Rows: rows}
 }
 
-// CopyToDenseMatrix copies rows × columns elements of the strided maps m into a dense matrix, which occupies fewer
-// cache lines and pages.
+// CopyToDenseMatrix copies rows × columns elements of the strided maps m into a dense matrix, which occupies
+// fewer cache lines and pages.
 func (w *Workspace) CopyToDenseMatrix(m tensor.Maps, rows, columns int) Matrix {
 	dense := w.NewMatrix(rows, tensor.RoundUp16(columns))
 	w.gemm.PackPixelsIntoPanel(w.Thread, dense.V, m, rows, columns, dense.Pitch)

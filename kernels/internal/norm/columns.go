@@ -30,7 +30,7 @@ type columns struct {
 }
 
 // setOperand points one operand of the inner loop at the address first, with
-// rows that are pitch floats apart. The row length a.n must already be set.
+// rows that are pitch floats apart. The row length a.rowLength must already be set.
 func (a *columns) setOperand(operand int, first unsafe.Pointer, pitch int) {
 	a.operands[operand], a.rowSkipBytes[operand] = first, 4*(uintptr(pitch)-a.rowLength)
 }

@@ -29,9 +29,9 @@ type LayerNormalisation struct {
 	// nil until its first use.
 	coefficients []float32
 
-	// x, gy and out are the input, the output gradient and the result of the
+	// x, gy and yOrGx are the input, the output gradient and the result of the
 	// running call. In the forward pass gy is empty, and in the backward pass
-	// out receives the input gradient.
+	// yOrGx receives the input gradient.
 	x, gy, yOrGx tensor.Maps
 	// pixelRangeByTask holds the pixel range [low, high) of each task of the running call.
 	pixelRangeByTask [][2]int

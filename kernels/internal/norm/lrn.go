@@ -20,7 +20,7 @@ type LRN struct {
 }
 
 // An lrnJob is the thread pool job of local response normalisation, forward or
-// backward. Each task computes a range of pixels. In the backward pass, y
+// backward. Each task computes a range of pixels. In the backward pass, yOrGx
 // receives the input gradient; in the forward pass, gy is empty.
 type lrnJob struct {
 	params                 LRN

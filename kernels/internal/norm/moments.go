@@ -159,7 +159,7 @@ func (s *sharedBatchMomentsTask) writePixelBlockSums(u, sameLayoutUnit *microBat
 }
 
 // sumStridedPixels computes the per-channel sums of x − mean and of its square
-// over every step-th pixel of [low, high). It overwrites s.sums and s.products.
+// over every step-th pixel of [low, high). It overwrites s.deviationSums and s.squaredDeviationSums.
 func (s *sharedBatchMomentsTask) sumStridedPixels(low, high, step int) {
 	if low >= high {
 		clear(s.deviationSums[:])

@@ -216,7 +216,7 @@ func (w *windows) storeOrAccumulate(result *float32, v float32) {
 }
 
 // reduceEachWindow calls f to reduce each pooling window and channel to one
-// value. It stores the value in y, or adds it to y if w.add is set.
+// value. It stores the value in y, or adds it to y if w.addsToInputGrad is set.
 func (w *windows) reduceEachWindow(f func(w *windows, pixel, c int) float32) {
 	for i := range w.numWindows {
 		for c := range w.numChannels {

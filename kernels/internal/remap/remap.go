@@ -149,8 +149,8 @@ func (j *remapJob) scatterAddRow(th *threads.Thread, i int) {
 	elementwise.AddMapsOnThread(th, width, j.Channels, sums, j.source.FromPixel(i*width))
 }
 
-// sumGradientsOfSourceRow sets sums to the gradient of source row i: for each pixel, the sum of all its copies. i
-// counts the rows of all examples.
+// sumGradientsOfSourceRow sets sums to the gradient of source row i: for each pixel, the sum of all its
+// copies. i counts the rows of all examples.
 func (j *remapJob) sumGradientsOfSourceRow(th *threads.Thread, i int, sums tensor.Maps) {
 	example, row, step := i/j.Rows.SrcSize, i%j.Rows.SrcSize, j.Rows.SrcStride
 	sums.ClearPixels(0, j.Columns.SrcSize, j.Channels)
@@ -163,8 +163,8 @@ func (j *remapJob) sumGradientsOfSourceRow(th *threads.Thread, i int, sums tenso
 	}
 }
 
-// addRemappedRowToSourceSums adds one row of each horizontal copy of the image to sums, at the pixels' source positions. a
-// is the index of the vertical copy.
+// addRemappedRowToSourceSums adds one row of each horizontal copy of the image to sums, at the pixels' source
+// positions. a is the index of the vertical copy.
 func (j *remapJob) addRemappedRowToSourceSums(th *threads.Thread, example, a, row int, sums tensor.Maps) {
 	for b, runs := range j.Columns.RunsByOutputImage {
 		from := j.remappedImageRow(example, a, b, row)

@@ -5,10 +5,10 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// A ParallelSplitKSum computes a sum over pixels on several threads, like a deterministic split-K GEMM. Threads
-// compute different K blocks. Each K block is a separate FMA chain from +0, so its partial sum can be
-// stored, and added later in the fixed order. The K blocks are processed in passes, whose partial sums
-// stay in the caches.
+// A ParallelSplitKSum computes a sum over pixels on several threads, like a deterministic split-K GEMM.
+// Threads compute different K blocks. Each K block is a separate FMA chain from +0, so its partial sum can be
+// stored, and added later in the fixed order. The K blocks are processed in passes, whose partial sums stay
+// in the caches.
 type ParallelSplitKSum struct {
 	job                                KBlockJob
 	currentKBlocks                     []TreeSumKBlock // the K blocks of the current pass

@@ -45,8 +45,8 @@ func IsLoadBalanced(tasks, threads int) bool {
 	return 4*EvenPartition(tasks, threads).NumParts*threads <= 5*tasks
 }
 
-// A LongTilesFirstTiling divides a range into tiles of the same lengths as a Partition's parts, but puts the longer
-// tiles first. So it can locate a tile without an integer division, which would delay a micro-kernel.
+// A LongTilesFirstTiling divides a range into tiles of the same lengths as a Partition's parts, but puts the
+// longer tiles first. So it can locate a tile without an integer division, which would delay a micro-kernel.
 type LongTilesFirstTiling struct{ NumTiles, shortLength, NumLongTiles int }
 
 func NewLongTilesFirstTiling(n, maxTileLength int) LongTilesFirstTiling {
@@ -65,7 +65,8 @@ func (t LongTilesFirstTiling) Tile(i int) (start, length int) {
 // TotalLength returns the total length of all tiles.
 func (t LongTilesFirstTiling) TotalLength() int { return t.NumTiles*t.shortLength + t.NumLongTiles }
 
-// NumSameLengthTilesFrom returns how many consecutive tiles, beginning with tile i, have the same length as tile i.
+// NumSameLengthTilesFrom returns how many consecutive tiles, beginning with tile i, have the same length as
+// tile i.
 func (t LongTilesFirstTiling) NumSameLengthTilesFrom(i int) int {
 	if i < t.NumLongTiles {
 		return t.NumLongTiles - i

@@ -47,8 +47,8 @@ type WeightGradKBlock struct{ FirstPixel, NumImageRows, PixelsPerRow int }
 // NumPixels returns the number of output pixels in the K block.
 func (b WeightGradKBlock) NumPixels() int { return b.NumImageRows * b.PixelsPerRow }
 
-// A WeightGradKBlockLayout describes how a weight gradient's sum over a micro-batch's output pixels is cut into K
-// blocks.
+// A WeightGradKBlockLayout describes how a weight gradient's sum over a micro-batch's output pixels is cut
+// into K blocks.
 type WeightGradKBlockLayout struct {
 	ExamplesPerKBlock    int       // examples per K block; 0 if one example needs several blocks
 	ImageRowsByKBlock    Partition // divides an example's image rows among K blocks
@@ -146,7 +146,7 @@ func (s *TreeSumKBlock) AddToTreeStack(th *threads.Thread, sum []float32, stack 
 // micro-batches with the boundaries cuts.
 func MaxTreeStackDepth(cuts []int) int { return bits.Len(uint(len(cuts) - 1)) }
 
-// An MicroBatchTreeSum adds vectors over the examples of a batch: in float64 within each micro-batch, and in
+// A MicroBatchTreeSum adds vectors over the examples of a batch: in float64 within each micro-batch, and in
 // the fixed tree across micro-batches. It holds the scratch memory for this, which grows as needed.
 type MicroBatchTreeSum struct {
 	MicroBatchTotal []float64 // the float64 accumulators of the current micro-batch

@@ -4,8 +4,8 @@
 // and gates around them.
 //
 // Start with ConvInput and ConvOutput. A ConvInput computes each strip when the convolution loads it, so the
-// activated maps are never stored. A ConvOutput passes each finished strip to a listener, which sums it in the
-// same order as a separate pass would.
+// activated maps are never stored. A ConvOutput passes each finished strip to a listener, which sums it in
+// the same order as a separate pass would.
 //
 // To run the tests: go test ./kernels -run 'Strips|Sink|FusedDepthwise'
 package strips
@@ -21,7 +21,7 @@ import (
 // counts the pixels of all examples.
 type Strip struct{ FirstPixel, NumPixels, FirstChannel, NumChannels int }
 
-// An ConvInput is the feature maps that a convolution reads. They are either stored
+// A ConvInput is the feature maps that a convolution reads. They are either stored
 // in memory, or a LazyProducer computes each strip on demand from other stored
 // maps.
 type ConvInput struct {

@@ -89,17 +89,17 @@ func CheckedBatchSize(op string, cuts []int) int {
 	return cuts[m]
 }
 
-// A BackwardDataStridePhase describes one phase of a strided convolution's backward-data pass along one axis. A phase is
-// the input positions that are congruent modulo the stride. The same kernel taps reach all of them, so
-// their gradient is a convolution of stride 1 over the output gradient.
+// A BackwardDataStridePhase describes one phase of a strided convolution's backward-data pass along one axis.
+// A phase is the input positions that are congruent modulo the stride. The same kernel taps reach all of
+// them, so their gradient is a convolution of stride 1 over the output gradient.
 type BackwardDataStridePhase struct {
 	FirstInputPosition, NumInputPositions int // the first input position of the phase, and the number of its positions, a stride apart
 	FirstOutputPosition                   int // the first output position that contributes to the phase's first input position
 	NumTaps, LastTap                      int // the number of kernel taps that reach the phase, and the index of the last one
 }
 
-// BackwardDataStridePhases splits one axis of a strided convolution's input into phases, one for each remainder modulo
-// the stride. It omits the phases that have no input position or no kernel tap.
+// BackwardDataStridePhases splits one axis of a strided convolution's input into phases, one for each
+// remainder modulo the stride. It omits the phases that have no input position or no kernel tap.
 func BackwardDataStridePhases(size, kernel, stride, pad int) (phases []BackwardDataStridePhase) {
 	for a := range min(stride, kernel) {
 		q := (pad - a + stride - 1) / stride

@@ -54,7 +54,7 @@ type tileIterator struct {
 	grid *tileGrid
 	// remainingTiles is the number of tiles that the iterator has not visited yet.
 	remainingTiles int
-	// example, y and x locate the current tile's top left output pixel.
+	// example, tileTopRow and tileLeftColumn locate the current tile's top left output pixel.
 	// gemmRow is that tile's row in the GEMM matrices.
 	example, tileTopRow, tileLeftColumn, gemmRow int
 	groupsGEMMRowsByEdgeKind                     bool

@@ -183,7 +183,7 @@ func (j *accumulateWeightBlocksJob) Do(th *threads.Thread, task int) {
 	*t = gemm.Tile{}
 }
 
-// An weightGradPerPointJob multiplies the current tile group's transformed tiles,
+// A weightGradPerPointJob multiplies the current tile group's transformed tiles,
 // and adds the products to the weight gradient. Each task handles a range of
 // the pairs of a weight block and a Winograd point.
 type weightGradPerPointJob weightGradientPass

@@ -56,7 +56,7 @@ func CoordinatorsCanStream(ctx context.Context, coordinatorConns []grpc.ClientCo
 	return !slices.Contains(results, codes.Unimplemented)
 }
 
-// An fetchedExample is the data that a coordinator has sent for one dataset example:
+// A fetchedExample is the data that a coordinator has sent for one dataset example:
 // its label and, if requested, its digest, its position in a shard and its
 // image.
 type fetchedExample struct {
@@ -65,7 +65,7 @@ type fetchedExample struct {
 	image    []byte
 }
 
-// A exampleDetailLevel selects how much of each example is fetched: only the label,
+// An exampleDetailLevel selects how much of each example is fetched: only the label,
 // also the image's digest, or additionally either the image's position in its
 // shard or the image itself.
 type exampleDetailLevel int

@@ -19,7 +19,7 @@
 //
 // Begin reading at Stream (stream.go). A fetcher (fetch.go) calls the
 // coordinators, a DirectDatasetReader (location_reader.go) reads a dataset's
-// location, a diskCache (disk_cache.go) stores images on disk, and a Meter
+// location, a diskCache (disk_cache.go) stores images on disk, and a DataLoadMeter
 // (meter.go) collects the statistics for the worker's heartbeats.
 package stream
 
