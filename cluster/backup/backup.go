@@ -62,8 +62,9 @@ func MinFormatVersionFor(store *core.Store, manifestDigests []digest.Sum, tokens
 	return formatVersionWithoutFileNames
 }
 
-// Head is the first entry of a backup archive. It records the format version, and which cluster and
-// release wrote the backup at what time.
+// Head is the header of a backup archive, and its first entry. It records the
+// format version, and which cluster and release wrote the backup at what time.
+// The published schema of the JSON output refers to this type by its name.
 type Head struct {
 	FormatVersion         int       `json:"format"`
 	ClusterName           string    `json:"cluster"`

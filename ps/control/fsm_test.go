@@ -527,7 +527,7 @@ func encodeSame(t *testing.T, c *api.Control) []byte {
 }
 
 // A reader sees an entry before the watcher has written its rows.
-func TestAwaitOnChangeWaitsForTheCallback(t *testing.T) {
+func TestWaitForOnChangeCallback(t *testing.T) {
 	entered, awaited := make(chan struct{}), make(chan struct{})
 	var told atomic.Bool
 	c := New(func(Change) {
@@ -543,7 +543,7 @@ func TestAwaitOnChangeWaitsForTheCallback(t *testing.T) {
 	<-entered
 	c.WaitForOnChangeCallback()
 	if !told.Load() {
-		t.Error("AwaitOnChange returned while the callback ran")
+		t.Error("WaitForOnChangeCallback returned while the callback ran")
 	}
 	close(awaited)
 	applying.Wait()
