@@ -82,7 +82,7 @@ func CheckTokenParameters(role keys.Role, validSeconds int64, maxUses int) error
 }
 
 // NewToken creates a join token that issuer signs, and that expires validSeconds from now. It returns an
-// error if admission.CheckTokenParameters rejects the role, the lifetime or the use limit.
+// error if CheckTokenParameters rejects the role, the lifetime or the use limit.
 func NewToken(issuer keys.Issuer, origin TokenOrigin, role keys.Role, validSeconds int64, maxUses int) (t Token, err error) {
 	if err := CheckTokenParameters(role, validSeconds, maxUses); err != nil {
 		return Token{}, err

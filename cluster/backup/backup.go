@@ -1,7 +1,7 @@
 // Package backup writes and reads the file that `coordinator cluster backup` creates. The file is a tar
 // archive with these entries:
 //
-//	convoy-backup.json                     the header (backup.Head)
+//	convoy-backup.json                     the header (Head)
 //	jobs/ID/checkpoints/step-N.safetensors a job's checkpoint
 //	jobs/ID/rows-N                         an api.BackupRows: the job's ledger rows from step N on
 //	jobs/ID/events.log                     the job's event log

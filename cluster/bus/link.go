@@ -30,7 +30,7 @@ type natsLink struct {
 
 	lastReconnectErr atomic.Pointer[error] // the error of the most recent failed reconnection attempt
 	lastAuthErr      atomic.Pointer[error] // the most recent failure of TLS authentication
-	// fatalErr is set, and wraps bus.ErrUnrecoverableRejection, when the server has permanently closed the connection
+	// fatalErr is set, and wraps ErrUnrecoverableRejection, when the server has permanently closed the connection
 	// or denied a subscription. It is cleared when the connection drops.
 	fatalErr atomic.Pointer[error]
 

@@ -60,7 +60,7 @@ func (r *RejectionTracker) PersistentError() error {
 
 // TakeAsyncRejection returns a rejection that the transport learned of only after Publish or Subscribe had
 // returned, or nil if there is none. Each rejection is returned once, except that an error wrapping
-// bus.ErrUnrecoverableRejection is returned by every call. An error wrapping ErrCorruptMessage reports a corrupt bulk message
+// ErrUnrecoverableRejection is returned by every call. An error wrapping ErrCorruptMessage reports a corrupt bulk message
 // that this process received, which any process on the bus may have sent.
 func TakeAsyncRejection(c Transport) error {
 	if source, ok := c.(interface{ TakeAsyncRejection() error }); ok {

@@ -77,7 +77,7 @@ func isCanonicalS3Key(key string) bool {
 // IsEmpty reports whether the allowlist is empty, so that the process may read no dataset location.
 func (a *Allowlist) IsEmpty() bool { return len(a.folders)+len(a.s3Prefixes) == 0 }
 
-// Open returns a reader for the dataset location that a job names, or an error that wraps place.ErrOutsideAllowlist
+// Open returns a reader for the dataset location that a job names, or an error that wraps ErrOutsideAllowlist
 // if the location is not allowed. Open performs no I/O.
 func (a *Allowlist) Open(name string) (*DatasetLocation, error) {
 	if len(name) > maxLocationPathBytes || !printable.Is(name) {

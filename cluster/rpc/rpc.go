@@ -74,7 +74,7 @@ func ForEachMessage[T any](stream grpc.ServerStreamingClient[T], handle func(*T)
 const MaxFilePieceBytes = 1 << 20
 
 // FileStreamWriter is an io.Writer that sends the written bytes on a gRPC stream, as api.Piece messages of at most
-// rpc.MaxFilePieceBytes each.
+// MaxFilePieceBytes each.
 type FileStreamWriter struct {
 	Stream         grpc.ServerStreamingServer[api.Piece]
 	TotalFileBytes int64 // the total size of the file, which every message repeats; 0 if unknown

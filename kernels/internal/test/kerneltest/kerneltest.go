@@ -1,6 +1,6 @@
 // Package kerneltest has the test helpers that package kernels and its internal packages share. EachISA
-// runs a test with each instruction set, Noise generates test data, and kerneltest.AssertSameBits compares
-// results exactly.
+// runs a test with each instruction set, Noise generates test data, and AssertSameBits compares
+// results exactly. The tests that use these helpers run with go test ./kernels/...
 package kerneltest
 
 import (
