@@ -292,9 +292,15 @@ func (s *session) release1() {
 	members := []string{"replicas[].job string", "workers[].job string"}
 	if s.number >= 2 {
 		status = append(status, "best.checkpoint_sha256 string", "timing.workers[].worker string")
+		// Estimates appear only after the leader has timed the steps for a while. On a fast machine,
+		// that is later than the end of the first epoch.
+		status = append(status, "scaling string")
 	}
 	if s.number >= 3 {
 		members = append(members, "workers[].ranges[].high float64")
+	}
+	if s.number >= 4 {
+		status = append(status, "seconds_left float64")
 	}
 	s.await("job status SECOND -o json", status...)
 	s.await("cluster status -o json", members...)
