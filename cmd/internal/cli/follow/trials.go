@@ -1,8 +1,6 @@
 package follow
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"convoy/api"
@@ -31,10 +29,10 @@ func NewTrials(c *cobra.Command, sweep *api.SweepRecord) *Trials {
 // Evaluated shows a trial's new result. It ignores write errors, like a progress.Meter.
 func (t *Trials) Evaluated(number int, trial *api.Trial) {
 	line := trialLine(t.sweep, number, trial)
-	if stderr := t.command.ErrOrStderr(); progress.Redraws(stderr) {
+	if progress.Redraws(t.command.ErrOrStderr()) {
 		t.draw(line)
-	} else if !progress.Off(t.command) {
-		_, _ = fmt.Fprintln(stderr, line)
+	} else {
+		progress.Printf(t.command, "%s\n", line)
 	}
 }
 

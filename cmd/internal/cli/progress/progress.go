@@ -3,10 +3,13 @@
 package progress
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"sync"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"convoy/api"
 	"convoy/cmd/internal/cli/parent"
@@ -27,16 +30,28 @@ func (None) Show(*api.JobStatus) error { return nil }
 func (None) Interrupt(print func())    { print() }
 func (None) Close() error              { return nil }
 
-// New returns a live view if w is a terminal that can move its cursor, and plain lines
-// otherwise. A parent that draws the progress gets events instead.
-func New(w io.Writer) Progress {
-	if parent.Draws() {
+// New returns a live view if the command's stderr is a terminal that can move its cursor, and plain
+// lines otherwise. A parent that draws the progress gets events instead. With --no-progress the
+// result shows nothing.
+func New(c *cobra.Command) Progress {
+	switch w := c.ErrOrStderr(); {
+	case Off(c):
+		return None{}
+	case parent.Draws():
 		return &events{}
-	}
-	if Redraws(w) {
+	case Redraws(w):
 		return newLive(layout.Raw(w).(*os.File))
+	default:
+		return &lines{w: w, now: time.Now}
 	}
-	return &lines{w: w, now: time.Now}
+}
+
+// Printf prints a line of progress on the command's stderr, unless the command was given
+// --no-progress. It ignores write errors, like a Meter.
+func Printf(c *cobra.Command, format string, args ...any) {
+	if !Off(c) {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), format, args...)
+	}
 }
 
 // Redraws reports whether w is a terminal that can move its cursor.

@@ -14,6 +14,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -68,7 +69,7 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 		cli.Note(c, overload)
 	}
 	t, err := scaling.ToAccuracy(c.Context(), g, curves, func(e scaling.Estimate) {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
+		progress.Printf(c, "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
 	})
 	if len(t.Estimates) == 0 {
 		return err

@@ -9,6 +9,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
@@ -73,6 +74,7 @@ more task. All other time counts as serial.`,
 	c.Flags().StringVar(&o.Only, "only", "", "measure only training, or only prediction")
 	c.Flags().Float64Var(&run.seconds, "seconds", 2, "seconds to spend on each result, which takes at least one step")
 	c.Flags().StringVar(&plot, "plot", "", "SVG or PNG file for a chart of the results")
+	progress.Flag(c)
 	outfile.Flag(c)
 	run.commonFlags(c)
 	whole.flags(c)

@@ -13,6 +13,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/threads"
@@ -66,9 +67,9 @@ func (w *wholeRun) run(c *cobra.Command, counts []int, plot *outfile.PictureFile
 	if err != nil {
 		return err
 	}
-	opener, log := inputs.Opener(c, nil), cli.Printer{To: c.ErrOrStderr()}
+	opener := inputs.Opener(c, nil)
 	r, err := cores.MeasureWhole(c.Context(), counts, func(dir string) (model, digest string, err error) {
-		log.Printf("training on one core, with the tasks of %s\n", text.NumberOf(threads.Cores(), "thread"))
+		progress.Printf(c, "training on one core, with the tasks of %s\n", text.NumberOf(threads.Cores(), "thread"))
 		result, err := train.Run(c.Context(), file, train.Options{
 			Dir: filepath.Join(dir, "run"), PhotoCache: filepath.Join(dir, "photos"), FeatureCache: filepath.Join(dir, "features"),
 			Fetch: opener.Fetch, Cluster: opener.Cluster,

@@ -16,6 +16,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -162,7 +163,7 @@ func (s subject) train(c *cobra.Command) (err error) {
 	o := train.Options{Events: func(e train.Event) {
 		if step, ok := e.(train.Step); ok && step.Status.GetEpoch() > epoch {
 			epoch = step.Status.GetEpoch()
-			_, _ = fmt.Fprintf(c.ErrOrStderr(), "training %s: epoch %d of %d\n", platform.Quote(s.dir), epoch, step.Status.GetEpochs())
+			progress.Printf(c, "training %s: epoch %d of %d\n", platform.Quote(s.dir), epoch, step.Status.GetEpochs())
 		}
 	}}
 	if rundir.IsRun(s.dir) {

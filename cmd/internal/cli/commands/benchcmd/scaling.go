@@ -12,6 +12,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
@@ -75,6 +76,7 @@ func scalingCommand() *cobra.Command {
 	workerBinFlag(c, &f.o.Worker)
 	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
 	outfile.Flag(c)
+	progress.Flag(c)
 	f.output.Flag(c)
 	help.Measurement.Add(flags, "seconds", "simulate-compute", "wire", "wire-unit")
 	help.LocalCluster.Add(flags, "replicas", "threads", "link-rate", "link-delay", "packet-loss")
@@ -173,8 +175,7 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 	if o.Existing != nil {
 		where = fmt.Sprintf("%s at %s", o.Existing, f.cluster.Address)
 	}
-	log := cli.Printer{To: c.ErrOrStderr()} // progress is not worth a failure
-	log.Printf("measuring %s\n", where)
+	progress.Printf(c, "measuring %s\n", where)
 	if file != nil {
 		opener := inputs.Opener(c, &f.cluster)
 		opener.ClusterData = o.Existing != nil
@@ -198,7 +199,7 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 		cli.Note(c, w)
 	}
 	r, err := scaling.Run(c.Context(), o, func(p scaling.Point) {
-		log.Printf("%s: %s images/s (%s to %s)\n", p.Size(), text.Significant(p.ImagesPerSec), text.Significant(p.Min), text.Significant(p.Max))
+		progress.Printf(c, "%s: %s images/s (%s to %s)\n", p.Size(), text.Significant(p.ImagesPerSec), text.Significant(p.Min), text.Significant(p.Max))
 		if p.AddedWhy != "" {
 			cli.Note(c, "the leader added the sums, because "+p.AddedWhy)
 		}

@@ -9,6 +9,7 @@ import (
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/cmd/internal/web"
 	"convoy/internal/formats/rundir"
@@ -65,6 +66,7 @@ run to get a report that begins with them.`,
 	}
 	out.Flag(c, "HTML file to write")
 	c.Flags().BoolVar(&best, "best", false, "draw the network of the best epoch instead of the newest checkpoint")
+	progress.Flag(c)
 	outfile.Flag(c)
 	return c
 }

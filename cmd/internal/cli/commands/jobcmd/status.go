@@ -57,6 +57,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 	}
 	c.Flags().BoolVar(&why, "why", false, "show where the time of the last steps went, and what would make them faster")
 	o.Flag(c)
+	progress.Flag(c)
 	return c
 }
 
@@ -238,6 +239,7 @@ whose process has stopped.`,
 		},
 	}
 	o.Flag(c)
+	progress.Flag(c)
 	x.Attach(c)
 	return c
 }
@@ -245,7 +247,7 @@ whose process has stopped.`,
 // watch shows a job's progress until it ends, and then its status. testSource says where its
 // test examples come from, which the cluster does not know.
 func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cli.Output, x *follow.Reporters, testSource string) error {
-	finish, shown := x.FollowJob(c.Context(), from, job.id), progress.New(c.ErrOrStderr())
+	finish, shown := x.FollowJob(c.Context(), from, job.id), progress.New(c)
 	done := r.Showing(shown)
 	last, err := follow.Job(c.Context(), from, job.id, shown)
 	done()

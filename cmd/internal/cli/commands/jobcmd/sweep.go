@@ -21,6 +21,7 @@ import (
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
@@ -144,6 +145,7 @@ func sweepWatchCommand(r *remote.Flags) *cobra.Command {
 the sweep has no winner. RUN is the folder of a sweep.`,
 	}
 	o.Flag(c)
+	progress.Flag(c)
 	x.Attach(sweepReader(c, r, func(from runs.Reader, s *api.SweepRecord) error { return watchSweep(c, r, from, s, o, &x) }))
 	return c
 }

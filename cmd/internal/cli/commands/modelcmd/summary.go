@@ -21,6 +21,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/netplan"
 	"convoy/internal/system/failure"
@@ -147,6 +148,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 	s.published.flags(c)
 	s.published.backbone = true
 	s.cluster.Flags(c, client.DefaultTimeout)
+	progress.Flag(c)
 	o.Flag(c)
 	help.Network.Add(c.Flags(), "auxiliary", "algorithm", "precision")
 	help.Common(c, "input", "classes", "batch", "plan", "output")

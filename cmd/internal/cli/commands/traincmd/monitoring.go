@@ -154,7 +154,7 @@ func (m *monitoring) show(event train.Event) {
 		return
 	}
 	m.meter.Close()
-	stderr, quiet := m.c.ErrOrStderr(), progress.Off(m.c)
+	stderr := m.c.ErrOrStderr()
 	switch e := event.(type) {
 	case train.Note:
 		m.steps.Interrupt(func() { cli.Note(m.c, string(e)) })
@@ -172,9 +172,7 @@ func (m *monitoring) show(event train.Event) {
 			m.print("job %s, folder %s\n", job, printable.Text(e.Dir))
 			m.saidData = true
 		}
-		if !quiet {
-			m.steps = progress.Patient(progress.New(stderr))
-		}
+		m.steps = progress.Patient(progress.New(m.c))
 		finish := m.reporters.FollowJob(m.ctx, m.client, job)
 		m.finish = func() {
 			last, _ := m.client.Status(m.ctx, job) // if the cluster has failed, the command says why
