@@ -23,6 +23,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/internal/lists"
 	"convoy/keys"
@@ -309,8 +310,32 @@ func (c *Cluster) Leader(ctx context.Context) (string, error) {
 	return id, err
 }
 
-// WaitReady waits until a coordinator leads, all running coordinators are reachable and
-// connected to NATS, and the leader knows all running workers. It returns an error if a
+// MakeLeader transfers leadership to the named coordinator, and waits until the cluster is ready again.
+//
+// It repeats the request until that coordinator leads or ctx ends. A founding member of a new cluster
+// refuses leadership for a moment after it has begun to vote, which no status shows. On a busy machine,
+// another coordinator can also win the election that the transfer starts.
+func (c *Cluster) MakeLeader(ctx context.Context, name string) error {
+	return c.await(ctx, "leadership of "+name, func(ctx context.Context) (bool, string) {
+		s, err := c.client.Cluster(ctx)
+		if err != nil {
+			return false, err.Error()
+		}
+		if why := c.whyNotReady(s); why != "" {
+			return false, why
+		}
+		if s.GetLeader() == name {
+			return true, ""
+		}
+		if _, err := c.client.TransferLeader(ctx, name); err != nil {
+			return false, err.Error()
+		}
+		return false, s.GetLeader() + " leads"
+	})
+}
+
+// WaitReady waits until a coordinator leads, all running coordinators are reachable, are
+// connected to NATS and vote, and the leader knows all running workers. It returns an error if a
 // process has ended by itself.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	return c.await(ctx, "complete cluster", func(ctx context.Context) (bool, string) {
@@ -318,25 +343,35 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		if err != nil {
 			return false, err.Error()
 		}
-		if s.GetLeader() == "" {
-			return false, "nobody leads"
-		}
-		for _, r := range s.GetReplicas() {
-			if c.Running(r.GetId()) && (!r.GetReachable() || !r.GetNats()) {
-				return false, fmt.Sprintf("%s: %s", r.GetId(), r.GetProblem())
-			}
-		}
-		seen := map[string]bool{}
-		for _, w := range s.GetWorkers() {
-			seen[w.GetId()] = true
-		}
-		for _, id := range c.Workers() {
-			if c.Running(id) && !seen[id] {
-				return false, id + " has not said hello"
-			}
-		}
-		return true, ""
+		why := c.whyNotReady(s)
+		return why == "", why
 	})
+}
+
+// whyNotReady returns what WaitReady still has to wait for in a status, or "" if the cluster is ready.
+func (c *Cluster) whyNotReady(s *api.ClusterStatus) string {
+	if s.GetLeader() == "" {
+		return "nobody leads"
+	}
+	for _, r := range s.GetReplicas() {
+		switch stage := r.GetStage(); {
+		case !c.Running(r.GetId()):
+		case !r.GetReachable() || !r.GetNats():
+			return fmt.Sprintf("%s: %s", r.GetId(), r.GetProblem())
+		case stage == "joining" || stage == "ready": // a coordinator that starts after the first election joins without a vote
+			return r.GetId() + " does not vote yet"
+		}
+	}
+	seen := map[string]bool{}
+	for _, w := range s.GetWorkers() {
+		seen[w.GetId()] = true
+	}
+	for _, id := range c.Workers() {
+		if c.Running(id) && !seen[id] {
+			return id + " has not said hello"
+		}
+	}
+	return ""
 }
 
 // lookEvery is the polling interval of await.

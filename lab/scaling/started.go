@@ -91,7 +91,8 @@ func (o Options) start(ctx context.Context, p Point) (*local.Cluster, error) {
 	if err != nil || o.Link == 0 {
 		return cluster, err
 	}
-	if err := leadWithFirst(ctx, cluster); err != nil {
+	// With the same leader, every measurement has the same traffic on the same links.
+	if err := cluster.MakeLeader(ctx, cluster.Replicas()[0]); err != nil {
 		return nil, errors.Join(err, cluster.Close())
 	}
 	return cluster, nil
@@ -117,20 +118,6 @@ func (o Options) linkOf(worker int) hosts.Rate {
 }
 
 func workerName(worker int) string { return fmt.Sprint("w", worker+1) }
-
-// leadWithFirst makes the first coordinator the leader, so that every measurement has the same
-// traffic on the same links.
-func leadWithFirst(ctx context.Context, cluster *local.Cluster) error {
-	first := cluster.Replicas()[0]
-	leader, err := cluster.Leader(ctx)
-	if err != nil || leader == first {
-		return err
-	}
-	if _, err := cluster.Client().TransferLeader(ctx, first); err != nil {
-		return fmt.Errorf("make %s the leader: %w", first, err)
-	}
-	return cluster.WaitReady(ctx)
-}
 
 // stepLimit returns the time after which a step counts as stalled.
 func stepLimit(s Step, link hosts.Rate) time.Duration {
