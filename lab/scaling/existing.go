@@ -97,7 +97,7 @@ func (o Options) survey(ctx context.Context) (timings, error) {
 	}
 	t, err := o.trial(p.Workers)
 	if err == nil {
-		err = o.measureExisting(ctx, t, &p, e.awaitWorkers)
+		err = o.measureExisting(ctx, t, &p)
 	}
 	if err != nil && ctx.Err() == nil {
 		e.Note(fmt.Sprintf("the %d workers could not be compared: %v", p.Workers, err))
@@ -106,25 +106,9 @@ func (o Options) survey(ctx context.Context) (timings, error) {
 	return p.timings, err
 }
 
-// awaitWorkers is awaitStart for a job that is not worth a wait in the queue.
-func (e *Existing) awaitWorkers(ctx context.Context, id string) error {
-	for began := time.Now(); time.Since(began) < queuePatience; {
-		s, err := e.client.Cluster(ctx)
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(s.GetWorkers(), func(w *api.WorkerStatus) bool { return w.GetJob() == id }) {
-			return e.awaitStart(ctx, id)
-		}
-		if !sleep.For(ctx, poll) {
-			return context.Cause(ctx)
-		}
-	}
-	return fmt.Errorf("job %s did not get them within %v", id, queuePatience)
-}
-
 // measureExisting submits a job, awaits its start, fills in the figures of p, and removes the job.
-func (o Options) measureExisting(ctx context.Context, t trial, p *Point, await func(ctx context.Context, id string) error) (err error) {
+// It fails soon if the job does not get its workers, or does not keep them.
+func (o Options) measureExisting(ctx context.Context, t trial, p *Point) (err error) {
 	e := o.Existing
 	// The name finds the job even if an interrupt cuts off the answer to its submission.
 	t.File.Name = "scaling-" + requestID()[:8]
@@ -140,17 +124,20 @@ func (o Options) measureExisting(ctx context.Context, t trial, p *Point, await f
 	if err != nil {
 		return err
 	}
-	if err := await(ctx, s.GetJob()); err != nil {
-		return err
-	}
-	w := sampler{o: o, client: e.client}
-	return w.take(ctx, s.GetJob(), t.Recipe.Sequence(), longPatience, p)
+	watch := shortageWatch{cluster: e.client, job: s.GetJob(), needed: min(p.Workers, shares(t.File)), knownWorkers: e.workers}
+	return watch.during(ctx, func(ctx context.Context) error {
+		if err := e.awaitStart(ctx, s.GetJob()); err != nil {
+			return err
+		}
+		w := sampler{o: o, client: e.client, shortages: &watch.shortages}
+		return w.take(ctx, s.GetJob(), t.Recipe.Sequence(), longPatience, p)
+	})
 }
 
 // explainAfter is how long a job may wait before the user is told why.
 const explainAfter = 10 * time.Second
 
-// awaitStart waits until a job has done a step or has ended. Other jobs may keep the workers from it.
+// awaitStart waits until a job has done a step or has ended. Its workers may have to download data first.
 func (e *Existing) awaitStart(ctx context.Context, id string) error {
 	for began, explained := time.Now(), false; ; {
 		s, err := e.client.Status(ctx, id)

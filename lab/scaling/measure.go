@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"convoy/api"
@@ -26,8 +27,6 @@ const (
 	patience  = 2 * time.Minute // for a cluster to begin, and for each step besides its traffic
 	// linksPatience is how long a warm-up waits at most for the leader to measure the links.
 	linksPatience = 2 * time.Minute
-	// queuePatience is how long the survey waits for workers that are busy or unsuitable.
-	queuePatience = 30 * time.Second
 	// longPatience replaces patience where nothing is known about the job or the machines.
 	longPatience = 10 * time.Minute
 )
@@ -40,7 +39,8 @@ type sample struct {
 	cpu   time.Duration // used on this machine
 	links map[string]hosts.Traffic
 
-	measuresLinks bool // the leader still measures the workers' bandwidth
+	measuresLinks bool  // the leader still measures the workers' bandwidth
+	shortages     int64 // how often the job has been found with too few workers
 }
 
 // errEnough ends watching.
@@ -74,7 +74,9 @@ func follow(ctx context.Context, cl *client.Client, id string, limit time.Durati
 type sampler struct {
 	o      Options
 	client *client.Client
-	local  *local.Cluster // nil for an existing cluster
+	local  *local.Cluster // nil unless Run has started the cluster's processes
+	// shortages is the counter of a shortageWatch. It is nil unless others may take the job's workers.
+	shortages *atomic.Int64
 
 	start         sample             // of the warm-up
 	before, after *api.ClusterStatus // at the first sample and at the last
@@ -126,10 +128,13 @@ func (w *sampler) take(ctx context.Context, id string, steps job.Sequence, limit
 // stepEnded takes a sample if one is due, and returns errEnough after the last. At other times
 // a sample would count a part of a step's traffic.
 func (w *sampler) stepEnded(ctx context.Context, now sample) (err error) {
+	if w.shortages != nil {
+		now.shortages = w.shortages.Load()
+	}
 	n := len(w.samples)
 	switch {
-	case w.start.steps == 0:
-		w.start = now
+	case w.start.steps == 0 || now.shortages > w.start.shortages: // steps with too few workers must not count
+		w.start, w.samples = now, nil
 		return nil
 	case now.measuresLinks && now.at.Sub(w.start.at) < linksPatience:
 		w.samples = nil

@@ -223,9 +223,11 @@ func (o Options) measureAll(ctx context.Context, r *Result, see func(Point)) (er
 	return nil
 }
 
-// measureSizes adds the baseline and the points of one number of coordinators to r.
+// measureSizes adds the baseline and the points of one number of coordinators to r. It begins with
+// the fewest workers, so that a size that is not available costs none of the smaller ones.
 func (o Options) measureSizes(ctx context.Context, replicas int, r *Result, see func(Point)) error {
 	several := lists.Where(o.Workers, func(n int) bool { return n > 1 })
+	slices.Sort(several)
 	for _, workers := range append([]int{1}, several...) {
 		p, err := o.measure(ctx, replicas, workers)
 		if p.Steps > 0 { // a point can be complete although cleaning up after it fails
@@ -255,7 +257,7 @@ func (o Options) measure(ctx context.Context, replicas, workers int) (Point, err
 	p.usable = min(workers, shares(t.File))
 	p.exampleSleep = t.exampleSleep(workers)
 	if o.Existing != nil {
-		err = o.measureExisting(ctx, t, &p, o.Existing.awaitStart)
+		err = o.measureExisting(ctx, t, &p)
 	} else {
 		err = o.measureStarted(ctx, t, &p)
 	}

@@ -39,6 +39,18 @@ func awaitWorkers(c *clustertest.Cluster, n int) {
 	})
 }
 
+// awaitScalingJob waits until the only job runs, and its job file has the given size.
+func awaitScalingJob(c *clustertest.Cluster, size string) {
+	c.Eventually("the job with "+size+" runs", func(ctx context.Context) bool {
+		jobs, err := c.Client.List(ctx)
+		if err != nil || len(jobs) != 1 {
+			return false
+		}
+		s, err := c.Client.Status(ctx, jobs[0].Job)
+		return err == nil && s.Phase == api.Phase_PHASE_RUNNING && strings.Contains(s.JobFile, size)
+	})
+}
+
 func TestScalingMeasuresACluster(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
@@ -91,14 +103,7 @@ func TestInterruptedScalingKeepsItsResultsAndRemovesItsJob(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx, args, &out, &errs) }()
 	for _, size := range []string{"max: 1", "max: 2"} { // the survey before them has two workers too
-		c.Eventually("the job with "+size+" runs", func(ctx context.Context) bool {
-			jobs, err := c.Client.List(ctx)
-			if err != nil || len(jobs) != 1 {
-				return false
-			}
-			s, err := c.Client.Status(ctx, jobs[0].Job)
-			return err == nil && s.Phase == api.Phase_PHASE_RUNNING && strings.Contains(s.JobFile, size)
-		})
+		awaitScalingJob(c, size)
 	}
 	interrupt()
 	err := <-ended
@@ -110,6 +115,28 @@ func TestInterruptedScalingKeepsItsResultsAndRemovesItsJob(t *testing.T) {
 	}
 	if svg, err := os.ReadFile(plot); err != nil || !bytes.Contains(svg, []byte("lenet-relu on bars")) {
 		t.Errorf("the plot does not name the job: %v", err)
+	}
+	wantJobs(t, c, 0)
+}
+
+func TestScalingKeepsTheSmallerSizesIfAWorkerLeaves(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
+	leaving := c.AddWorker()
+	awaitWorkers(c, 2)
+	args := scalingOn(t, c)
+	var out, errs bytes.Buffer
+	ended := make(chan error, 1)
+	go func() { ended <- run(t.Context(), args, &out, &errs) }()
+	awaitScalingJob(c, "max: 1")
+	c.StopWorker(leaving)
+	err := <-ended
+	if code := cli.Exit("coordinator", &errs, err); code != 1 {
+		t.Errorf("exit code %d, want 1: %s", code, &errs)
+	}
+	if r := decode[scaling.Result](t, out.String()); len(r.Points) != 1 || !strings.Contains(r.Problem, "did not have 2 workers") || !strings.Contains(r.Problem, leaving) {
+		t.Errorf("want the first point, and a problem that names %s: %s", leaving, &out)
 	}
 	wantJobs(t, c, 0)
 }
