@@ -1266,6 +1266,9 @@ type WorkerStatus struct {
 	Ranges         []*Block               `protobuf:"bytes,11,rep,name=ranges,proto3" json:"ranges,omitempty"`                                        // its micro-batches in the current plan
 	Reserve        bool                   `protobuf:"varint,12,opt,name=reserve,proto3" json:"reserve,omitempty"`                                     // it has no state, and takes no gradients
 	Loading        *Loading               `protobuf:"bytes,13,opt,name=loading,proto3" json:"loading,omitempty"`
+	Machine        string                 `protobuf:"bytes,14,opt,name=machine,proto3" json:"machine,omitempty"` // the name under which it is drained: its ID, without any generated ending
+	Health         *WorkerHealth          `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`   // unset unless its machine has had repeated faults, or hangs
+	Drain          *Drain                 `protobuf:"bytes,16,opt,name=drain,proto3" json:"drain,omitempty"`     // set while its machine is drained; it is out of service once job is empty
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1391,6 +1394,100 @@ func (x *WorkerStatus) GetLoading() *Loading {
 	return nil
 }
 
+func (x *WorkerStatus) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *WorkerStatus) GetHealth() *WorkerHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+func (x *WorkerStatus) GetDrain() *Drain {
+	if x != nil {
+		return x.Drain
+	}
+	return nil
+}
+
+// WorkerHealth describes the faults of a worker's machine, across all jobs and restarts.
+type WorkerHealth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// state is one of:
+	//   - hung: the worker responds, but its work is overdue, so its job gets a replacement.
+	//   - backed_off: the worker gets no job until its next trial, unless a job has no other worker.
+	//   - on_trial: the worker gets jobs again, and a minute of good steps clears its record.
+	State         string  `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	Cause         string  `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`                                     // of the latest fault: crash, freeze or hang
+	Reason        string  `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`                                   // for people, such as "crashed 4 times, last 2s ago"
+	RetrySeconds  float64 `protobuf:"fixed64,4,opt,name=retry_seconds,json=retrySeconds,proto3" json:"retry_seconds,omitempty"` // until the next trial, in the state backed_off
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerHealth) Reset() {
+	*x = WorkerHealth{}
+	mi := &file_jobs_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerHealth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerHealth) ProtoMessage() {}
+
+func (x *WorkerHealth) ProtoReflect() protoreflect.Message {
+	mi := &file_jobs_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerHealth.ProtoReflect.Descriptor instead.
+func (*WorkerHealth) Descriptor() ([]byte, []int) {
+	return file_jobs_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *WorkerHealth) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *WorkerHealth) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *WorkerHealth) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *WorkerHealth) GetRetrySeconds() float64 {
+	if x != nil {
+		return x.RetrySeconds
+	}
+	return 0
+}
+
 // JobStatus is a job as the leader sees it: the state in Raft and the progress
 // since the last commit.
 type JobStatus struct {
@@ -1463,7 +1560,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_jobs_proto_msgTypes[19]
+	mi := &file_jobs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1572,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[19]
+	mi := &file_jobs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1585,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{19}
+	return file_jobs_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobStatus) GetJob() string {
@@ -1920,7 +2017,7 @@ type MissingShardsRequest struct {
 
 func (x *MissingShardsRequest) Reset() {
 	*x = MissingShardsRequest{}
-	mi := &file_jobs_proto_msgTypes[20]
+	mi := &file_jobs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2029,7 @@ func (x *MissingShardsRequest) String() string {
 func (*MissingShardsRequest) ProtoMessage() {}
 
 func (x *MissingShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[20]
+	mi := &file_jobs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2042,7 @@ func (x *MissingShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardsRequest.ProtoReflect.Descriptor instead.
 func (*MissingShardsRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{20}
+	return file_jobs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MissingShardsRequest) GetManifest() []byte {
@@ -1965,7 +2062,7 @@ type MissingShardsResponse struct {
 
 func (x *MissingShardsResponse) Reset() {
 	*x = MissingShardsResponse{}
-	mi := &file_jobs_proto_msgTypes[21]
+	mi := &file_jobs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2074,7 @@ func (x *MissingShardsResponse) String() string {
 func (*MissingShardsResponse) ProtoMessage() {}
 
 func (x *MissingShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[21]
+	mi := &file_jobs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2087,7 @@ func (x *MissingShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardsResponse.ProtoReflect.Descriptor instead.
 func (*MissingShardsResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{21}
+	return file_jobs_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MissingShardsResponse) GetSha256() [][]byte {
@@ -2017,7 +2114,7 @@ type PutShardRequest struct {
 
 func (x *PutShardRequest) Reset() {
 	*x = PutShardRequest{}
-	mi := &file_jobs_proto_msgTypes[22]
+	mi := &file_jobs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2126,7 @@ func (x *PutShardRequest) String() string {
 func (*PutShardRequest) ProtoMessage() {}
 
 func (x *PutShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[22]
+	mi := &file_jobs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2139,7 @@ func (x *PutShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutShardRequest.ProtoReflect.Descriptor instead.
 func (*PutShardRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{22}
+	return file_jobs_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutShardRequest) GetSha256() []byte {
@@ -2067,7 +2164,7 @@ type PutShardResponse struct {
 
 func (x *PutShardResponse) Reset() {
 	*x = PutShardResponse{}
-	mi := &file_jobs_proto_msgTypes[23]
+	mi := &file_jobs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2176,7 @@ func (x *PutShardResponse) String() string {
 func (*PutShardResponse) ProtoMessage() {}
 
 func (x *PutShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[23]
+	mi := &file_jobs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2189,7 @@ func (x *PutShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutShardResponse.ProtoReflect.Descriptor instead.
 func (*PutShardResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{23}
+	return file_jobs_proto_rawDescGZIP(), []int{24}
 }
 
 type HeldRequest struct {
@@ -2111,7 +2208,7 @@ type HeldRequest struct {
 
 func (x *HeldRequest) Reset() {
 	*x = HeldRequest{}
-	mi := &file_jobs_proto_msgTypes[24]
+	mi := &file_jobs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2220,7 @@ func (x *HeldRequest) String() string {
 func (*HeldRequest) ProtoMessage() {}
 
 func (x *HeldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[24]
+	mi := &file_jobs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2233,7 @@ func (x *HeldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldRequest.ProtoReflect.Descriptor instead.
 func (*HeldRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{24}
+	return file_jobs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HeldRequest) GetJob() string {
@@ -2208,7 +2305,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_jobs_proto_msgTypes[25]
+	mi := &file_jobs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2220,7 +2317,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[25]
+	mi := &file_jobs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +2330,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{25}
+	return file_jobs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Member) GetId() string {
@@ -2299,7 +2396,7 @@ type HeldResponse struct {
 
 func (x *HeldResponse) Reset() {
 	*x = HeldResponse{}
-	mi := &file_jobs_proto_msgTypes[26]
+	mi := &file_jobs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2408,7 @@ func (x *HeldResponse) String() string {
 func (*HeldResponse) ProtoMessage() {}
 
 func (x *HeldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[26]
+	mi := &file_jobs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2421,7 @@ func (x *HeldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldResponse.ProtoReflect.Descriptor instead.
 func (*HeldResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{26}
+	return file_jobs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HeldResponse) GetReplica() string {
@@ -2526,7 +2623,7 @@ type FetchCheckpointRequest struct {
 
 func (x *FetchCheckpointRequest) Reset() {
 	*x = FetchCheckpointRequest{}
-	mi := &file_jobs_proto_msgTypes[27]
+	mi := &file_jobs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2538,7 +2635,7 @@ func (x *FetchCheckpointRequest) String() string {
 func (*FetchCheckpointRequest) ProtoMessage() {}
 
 func (x *FetchCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[27]
+	mi := &file_jobs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2551,7 +2648,7 @@ func (x *FetchCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*FetchCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{27}
+	return file_jobs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FetchCheckpointRequest) GetJob() string {
@@ -2578,7 +2675,7 @@ type FetchGradientRequest struct {
 
 func (x *FetchGradientRequest) Reset() {
 	*x = FetchGradientRequest{}
-	mi := &file_jobs_proto_msgTypes[28]
+	mi := &file_jobs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2590,7 +2687,7 @@ func (x *FetchGradientRequest) String() string {
 func (*FetchGradientRequest) ProtoMessage() {}
 
 func (x *FetchGradientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[28]
+	mi := &file_jobs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2603,7 +2700,7 @@ func (x *FetchGradientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchGradientRequest.ProtoReflect.Descriptor instead.
 func (*FetchGradientRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{28}
+	return file_jobs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FetchGradientRequest) GetJob() string {
@@ -2631,7 +2728,7 @@ type GradientPiece struct {
 
 func (x *GradientPiece) Reset() {
 	*x = GradientPiece{}
-	mi := &file_jobs_proto_msgTypes[29]
+	mi := &file_jobs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +2740,7 @@ func (x *GradientPiece) String() string {
 func (*GradientPiece) ProtoMessage() {}
 
 func (x *GradientPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[29]
+	mi := &file_jobs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +2753,7 @@ func (x *GradientPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GradientPiece.ProtoReflect.Descriptor instead.
 func (*GradientPiece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{29}
+	return file_jobs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GradientPiece) GetRow() *StepRow {
@@ -2690,7 +2787,7 @@ type FetchStateRequest struct {
 
 func (x *FetchStateRequest) Reset() {
 	*x = FetchStateRequest{}
-	mi := &file_jobs_proto_msgTypes[30]
+	mi := &file_jobs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2799,7 @@ func (x *FetchStateRequest) String() string {
 func (*FetchStateRequest) ProtoMessage() {}
 
 func (x *FetchStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[30]
+	mi := &file_jobs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2812,7 @@ func (x *FetchStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchStateRequest.ProtoReflect.Descriptor instead.
 func (*FetchStateRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{30}
+	return file_jobs_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FetchStateRequest) GetJob() string {
@@ -2747,7 +2844,7 @@ type StatePiece struct {
 
 func (x *StatePiece) Reset() {
 	*x = StatePiece{}
-	mi := &file_jobs_proto_msgTypes[31]
+	mi := &file_jobs_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2759,7 +2856,7 @@ func (x *StatePiece) String() string {
 func (*StatePiece) ProtoMessage() {}
 
 func (x *StatePiece) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[31]
+	mi := &file_jobs_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2772,7 +2869,7 @@ func (x *StatePiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePiece.ProtoReflect.Descriptor instead.
 func (*StatePiece) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{31}
+	return file_jobs_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StatePiece) GetStep() uint64 {
@@ -2832,7 +2929,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_jobs_proto_msgTypes[32]
+	mi := &file_jobs_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2844,7 +2941,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[32]
+	mi := &file_jobs_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2857,7 +2954,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{32}
+	return file_jobs_proto_rawDescGZIP(), []int{33}
 }
 
 type FetchManifestRequest struct {
@@ -2869,7 +2966,7 @@ type FetchManifestRequest struct {
 
 func (x *FetchManifestRequest) Reset() {
 	*x = FetchManifestRequest{}
-	mi := &file_jobs_proto_msgTypes[33]
+	mi := &file_jobs_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2978,7 @@ func (x *FetchManifestRequest) String() string {
 func (*FetchManifestRequest) ProtoMessage() {}
 
 func (x *FetchManifestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[33]
+	mi := &file_jobs_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2991,7 @@ func (x *FetchManifestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchManifestRequest.ProtoReflect.Descriptor instead.
 func (*FetchManifestRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{33}
+	return file_jobs_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FetchManifestRequest) GetDigest() []byte {
@@ -2913,7 +3010,7 @@ type FetchManifestResponse struct {
 
 func (x *FetchManifestResponse) Reset() {
 	*x = FetchManifestResponse{}
-	mi := &file_jobs_proto_msgTypes[34]
+	mi := &file_jobs_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3022,7 @@ func (x *FetchManifestResponse) String() string {
 func (*FetchManifestResponse) ProtoMessage() {}
 
 func (x *FetchManifestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[34]
+	mi := &file_jobs_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3035,7 @@ func (x *FetchManifestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchManifestResponse.ProtoReflect.Descriptor instead.
 func (*FetchManifestResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{34}
+	return file_jobs_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FetchManifestResponse) GetManifest() []byte {
@@ -2961,7 +3058,7 @@ type FetchShardRequest struct {
 
 func (x *FetchShardRequest) Reset() {
 	*x = FetchShardRequest{}
-	mi := &file_jobs_proto_msgTypes[35]
+	mi := &file_jobs_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3070,7 @@ func (x *FetchShardRequest) String() string {
 func (*FetchShardRequest) ProtoMessage() {}
 
 func (x *FetchShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[35]
+	mi := &file_jobs_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3083,7 @@ func (x *FetchShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchShardRequest.ProtoReflect.Descriptor instead.
 func (*FetchShardRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{35}
+	return file_jobs_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FetchShardRequest) GetSha256() []byte {
@@ -3019,7 +3116,7 @@ type FetchShardResponse struct {
 
 func (x *FetchShardResponse) Reset() {
 	*x = FetchShardResponse{}
-	mi := &file_jobs_proto_msgTypes[36]
+	mi := &file_jobs_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +3128,7 @@ func (x *FetchShardResponse) String() string {
 func (*FetchShardResponse) ProtoMessage() {}
 
 func (x *FetchShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[36]
+	mi := &file_jobs_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +3141,7 @@ func (x *FetchShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchShardResponse.ProtoReflect.Descriptor instead.
 func (*FetchShardResponse) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{36}
+	return file_jobs_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FetchShardResponse) GetData() []byte {
@@ -3064,7 +3161,7 @@ type StoreManifestRequest struct {
 
 func (x *StoreManifestRequest) Reset() {
 	*x = StoreManifestRequest{}
-	mi := &file_jobs_proto_msgTypes[37]
+	mi := &file_jobs_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3173,7 @@ func (x *StoreManifestRequest) String() string {
 func (*StoreManifestRequest) ProtoMessage() {}
 
 func (x *StoreManifestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_jobs_proto_msgTypes[37]
+	mi := &file_jobs_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3186,7 @@ func (x *StoreManifestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreManifestRequest.ProtoReflect.Descriptor instead.
 func (*StoreManifestRequest) Descriptor() ([]byte, []int) {
-	return file_jobs_proto_rawDescGZIP(), []int{37}
+	return file_jobs_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StoreManifestRequest) GetManifest() []byte {
@@ -3200,7 +3297,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\aWebPage\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xfb\x02\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xee\x03\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -3216,7 +3313,15 @@ const file_jobs_proto_rawDesc = "" +
 	" \x01(\x01R\vwaitSeconds\x12(\n" +
 	"\x06ranges\x18\v \x03(\v2\x10.convoy.v1.BlockR\x06ranges\x12\x18\n" +
 	"\areserve\x18\f \x01(\bR\areserve\x12,\n" +
-	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\"\xeb\x11\n" +
+	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\x12\x18\n" +
+	"\amachine\x18\x0e \x01(\tR\amachine\x12/\n" +
+	"\x06health\x18\x0f \x01(\v2\x17.convoy.v1.WorkerHealthR\x06health\x12&\n" +
+	"\x05drain\x18\x10 \x01(\v2\x10.convoy.v1.DrainR\x05drain\"w\n" +
+	"\fWorkerHealth\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12#\n" +
+	"\rretry_seconds\x18\x04 \x01(\x01R\fretrySeconds\"\xeb\x11\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3458,7 +3563,7 @@ func file_jobs_proto_rawDescGZIP() []byte {
 }
 
 var file_jobs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_jobs_proto_goTypes = []any{
 	(LogState)(0),                  // 0: convoy.v1.LogState
 	(*SubmitRequest)(nil),          // 1: convoy.v1.SubmitRequest
@@ -3480,158 +3585,162 @@ var file_jobs_proto_goTypes = []any{
 	(*ReplicaStatus)(nil),          // 17: convoy.v1.ReplicaStatus
 	(*WebPage)(nil),                // 18: convoy.v1.WebPage
 	(*WorkerStatus)(nil),           // 19: convoy.v1.WorkerStatus
-	(*JobStatus)(nil),              // 20: convoy.v1.JobStatus
-	(*MissingShardsRequest)(nil),   // 21: convoy.v1.MissingShardsRequest
-	(*MissingShardsResponse)(nil),  // 22: convoy.v1.MissingShardsResponse
-	(*PutShardRequest)(nil),        // 23: convoy.v1.PutShardRequest
-	(*PutShardResponse)(nil),       // 24: convoy.v1.PutShardResponse
-	(*HeldRequest)(nil),            // 25: convoy.v1.HeldRequest
-	(*Member)(nil),                 // 26: convoy.v1.Member
-	(*HeldResponse)(nil),           // 27: convoy.v1.HeldResponse
-	(*FetchCheckpointRequest)(nil), // 28: convoy.v1.FetchCheckpointRequest
-	(*FetchGradientRequest)(nil),   // 29: convoy.v1.FetchGradientRequest
-	(*GradientPiece)(nil),          // 30: convoy.v1.GradientPiece
-	(*FetchStateRequest)(nil),      // 31: convoy.v1.FetchStateRequest
-	(*StatePiece)(nil),             // 32: convoy.v1.StatePiece
-	(*AckResponse)(nil),            // 33: convoy.v1.AckResponse
-	(*FetchManifestRequest)(nil),   // 34: convoy.v1.FetchManifestRequest
-	(*FetchManifestResponse)(nil),  // 35: convoy.v1.FetchManifestResponse
-	(*FetchShardRequest)(nil),      // 36: convoy.v1.FetchShardRequest
-	(*FetchShardResponse)(nil),     // 37: convoy.v1.FetchShardResponse
-	(*StoreManifestRequest)(nil),   // 38: convoy.v1.StoreManifestRequest
-	nil,                            // 39: convoy.v1.JobStatus.WorkersUsedEntry
-	nil,                            // 40: convoy.v1.JobStatus.ClassNamesEntry
-	nil,                            // 41: convoy.v1.HeldResponse.StepsEntry
-	nil,                            // 42: convoy.v1.HeldResponse.UnreachedMsEntry
-	(*Copies)(nil),                 // 43: convoy.v1.Copies
-	(*Ending)(nil),                 // 44: convoy.v1.Ending
-	(*Block)(nil),                  // 45: convoy.v1.Block
-	(*Loading)(nil),                // 46: convoy.v1.Loading
-	(Phase)(0),                     // 47: convoy.v1.Phase
-	(*Evaluated)(nil),              // 48: convoy.v1.Evaluated
-	(*Timing)(nil),                 // 49: convoy.v1.Timing
-	(Cause)(0),                     // 50: convoy.v1.Cause
-	(*Scores)(nil),                 // 51: convoy.v1.Scores
-	(*Measured)(nil),               // 52: convoy.v1.Measured
-	(*Course)(nil),                 // 53: convoy.v1.Course
-	(*Extraction)(nil),             // 54: convoy.v1.Extraction
-	(*CrossValidation)(nil),        // 55: convoy.v1.CrossValidation
-	(*StepRow)(nil),                // 56: convoy.v1.StepRow
-	(*JobLabel)(nil),               // 57: convoy.v1.JobLabel
-	(*SubmitSweepRequest)(nil),     // 58: convoy.v1.SubmitSweepRequest
-	(*SweepRequest)(nil),           // 59: convoy.v1.SweepRequest
-	(*ListSweepsRequest)(nil),      // 60: convoy.v1.ListSweepsRequest
-	(*Ack)(nil),                    // 61: convoy.v1.Ack
-	(*LedgerRow)(nil),              // 62: convoy.v1.LedgerRow
-	(*SweepRecord)(nil),            // 63: convoy.v1.SweepRecord
-	(*ListSweepsResponse)(nil),     // 64: convoy.v1.ListSweepsResponse
+	(*WorkerHealth)(nil),           // 20: convoy.v1.WorkerHealth
+	(*JobStatus)(nil),              // 21: convoy.v1.JobStatus
+	(*MissingShardsRequest)(nil),   // 22: convoy.v1.MissingShardsRequest
+	(*MissingShardsResponse)(nil),  // 23: convoy.v1.MissingShardsResponse
+	(*PutShardRequest)(nil),        // 24: convoy.v1.PutShardRequest
+	(*PutShardResponse)(nil),       // 25: convoy.v1.PutShardResponse
+	(*HeldRequest)(nil),            // 26: convoy.v1.HeldRequest
+	(*Member)(nil),                 // 27: convoy.v1.Member
+	(*HeldResponse)(nil),           // 28: convoy.v1.HeldResponse
+	(*FetchCheckpointRequest)(nil), // 29: convoy.v1.FetchCheckpointRequest
+	(*FetchGradientRequest)(nil),   // 30: convoy.v1.FetchGradientRequest
+	(*GradientPiece)(nil),          // 31: convoy.v1.GradientPiece
+	(*FetchStateRequest)(nil),      // 32: convoy.v1.FetchStateRequest
+	(*StatePiece)(nil),             // 33: convoy.v1.StatePiece
+	(*AckResponse)(nil),            // 34: convoy.v1.AckResponse
+	(*FetchManifestRequest)(nil),   // 35: convoy.v1.FetchManifestRequest
+	(*FetchManifestResponse)(nil),  // 36: convoy.v1.FetchManifestResponse
+	(*FetchShardRequest)(nil),      // 37: convoy.v1.FetchShardRequest
+	(*FetchShardResponse)(nil),     // 38: convoy.v1.FetchShardResponse
+	(*StoreManifestRequest)(nil),   // 39: convoy.v1.StoreManifestRequest
+	nil,                            // 40: convoy.v1.JobStatus.WorkersUsedEntry
+	nil,                            // 41: convoy.v1.JobStatus.ClassNamesEntry
+	nil,                            // 42: convoy.v1.HeldResponse.StepsEntry
+	nil,                            // 43: convoy.v1.HeldResponse.UnreachedMsEntry
+	(*Copies)(nil),                 // 44: convoy.v1.Copies
+	(*Ending)(nil),                 // 45: convoy.v1.Ending
+	(*Block)(nil),                  // 46: convoy.v1.Block
+	(*Loading)(nil),                // 47: convoy.v1.Loading
+	(*Drain)(nil),                  // 48: convoy.v1.Drain
+	(Phase)(0),                     // 49: convoy.v1.Phase
+	(*Evaluated)(nil),              // 50: convoy.v1.Evaluated
+	(*Timing)(nil),                 // 51: convoy.v1.Timing
+	(Cause)(0),                     // 52: convoy.v1.Cause
+	(*Scores)(nil),                 // 53: convoy.v1.Scores
+	(*Measured)(nil),               // 54: convoy.v1.Measured
+	(*Course)(nil),                 // 55: convoy.v1.Course
+	(*Extraction)(nil),             // 56: convoy.v1.Extraction
+	(*CrossValidation)(nil),        // 57: convoy.v1.CrossValidation
+	(*StepRow)(nil),                // 58: convoy.v1.StepRow
+	(*JobLabel)(nil),               // 59: convoy.v1.JobLabel
+	(*SubmitSweepRequest)(nil),     // 60: convoy.v1.SubmitSweepRequest
+	(*SweepRequest)(nil),           // 61: convoy.v1.SweepRequest
+	(*ListSweepsRequest)(nil),      // 62: convoy.v1.ListSweepsRequest
+	(*Ack)(nil),                    // 63: convoy.v1.Ack
+	(*LedgerRow)(nil),              // 64: convoy.v1.LedgerRow
+	(*SweepRecord)(nil),            // 65: convoy.v1.SweepRecord
+	(*ListSweepsResponse)(nil),     // 66: convoy.v1.ListSweepsResponse
 }
 var file_jobs_proto_depIdxs = []int32{
-	43, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
+	44, // 0: convoy.v1.SubmitRequest.copies:type_name -> convoy.v1.Copies
 	1,  // 1: convoy.v1.SubmitRequest.folds:type_name -> convoy.v1.SubmitRequest
-	20, // 2: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
+	21, // 2: convoy.v1.SubmitResponse.job:type_name -> convoy.v1.JobStatus
 	4,  // 3: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
-	20, // 4: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
-	44, // 5: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
+	21, // 4: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
+	45, // 5: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
 	17, // 6: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
 	19, // 7: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
 	18, // 8: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	45, // 9: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
-	46, // 10: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
-	47, // 11: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	39, // 12: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	48, // 13: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	49, // 14: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	50, // 15: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	51, // 16: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
-	52, // 17: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
-	40, // 18: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
-	43, // 19: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
-	53, // 20: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
-	54, // 21: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
-	55, // 22: convoy.v1.JobStatus.cross_validation:type_name -> convoy.v1.CrossValidation
-	26, // 23: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
-	26, // 24: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	41, // 25: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 26: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 27: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	26, // 28: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
-	42, // 29: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
-	56, // 30: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	56, // 31: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 32: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 33: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 34: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 35: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 36: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 37: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 38: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 39: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 40: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 41: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 42: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 43: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 44: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 45: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	21, // 46: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	23, // 47: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	57, // 48: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	58, // 49: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	59, // 50: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	59, // 51: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	60, // 52: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	59, // 53: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	25, // 54: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	29, // 55: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	31, // 56: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	61, // 57: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 58: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 59: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	28, // 60: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	34, // 61: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	36, // 62: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	38, // 63: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	23, // 64: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	21, // 65: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 66: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 67: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	20, // 68: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	20, // 69: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 70: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	20, // 71: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	20, // 72: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	20, // 73: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 74: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	62, // 75: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 76: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 77: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 78: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 79: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	22, // 80: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	24, // 81: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	20, // 82: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	63, // 83: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	63, // 84: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	63, // 85: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	64, // 86: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	63, // 87: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	27, // 88: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	30, // 89: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	32, // 90: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	33, // 91: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	62, // 92: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 93: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 94: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	35, // 95: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	37, // 96: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	24, // 97: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	24, // 98: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	22, // 99: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	66, // [66:100] is the sub-list for method output_type
-	32, // [32:66] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	46, // 9: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
+	47, // 10: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
+	20, // 11: convoy.v1.WorkerStatus.health:type_name -> convoy.v1.WorkerHealth
+	48, // 12: convoy.v1.WorkerStatus.drain:type_name -> convoy.v1.Drain
+	49, // 13: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	40, // 14: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	50, // 15: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	51, // 16: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	52, // 17: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	53, // 18: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	54, // 19: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
+	41, // 20: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
+	44, // 21: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
+	55, // 22: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
+	56, // 23: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
+	57, // 24: convoy.v1.JobStatus.cross_validation:type_name -> convoy.v1.CrossValidation
+	27, // 25: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
+	27, // 26: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	42, // 27: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 28: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 29: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	27, // 30: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
+	43, // 31: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
+	58, // 32: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	58, // 33: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 34: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 35: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 36: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 37: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 38: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 39: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 40: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 41: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 42: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 43: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 44: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 45: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 46: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 47: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	22, // 48: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	24, // 49: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	59, // 50: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	60, // 51: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	61, // 52: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	61, // 53: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	62, // 54: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	61, // 55: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	26, // 56: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	30, // 57: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	32, // 58: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	63, // 59: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 60: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 61: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	29, // 62: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	35, // 63: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	37, // 64: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	39, // 65: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	24, // 66: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	22, // 67: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 68: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 69: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	21, // 70: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	21, // 71: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 72: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	21, // 73: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	21, // 74: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	21, // 75: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 76: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	64, // 77: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 78: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 79: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 80: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 81: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	23, // 82: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	25, // 83: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	21, // 84: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	65, // 85: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	65, // 86: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	65, // 87: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	66, // 88: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	65, // 89: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	28, // 90: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	31, // 91: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	33, // 92: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	34, // 93: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	64, // 94: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 95: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 96: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	36, // 97: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	38, // 98: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	25, // 99: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	25, // 100: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	23, // 101: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	68, // [68:102] is the sub-list for method output_type
+	34, // [34:68] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }
@@ -3651,7 +3760,7 @@ func file_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_jobs_proto_rawDesc), len(file_jobs_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -2589,6 +2589,75 @@ func (x *Loss) GetLoading() bool {
 	return false
 }
 
+// Drain says that an operator has taken a machine out of service.
+type Drain struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // as in WorkerStatus
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`   // the operator's words; may be empty
+	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`           // as in Entry
+	UnixNanos     int64                  `protobuf:"varint,4,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Drain) Reset() {
+	*x = Drain{}
+	mi := &file_log_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Drain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Drain) ProtoMessage() {}
+
+func (x *Drain) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Drain.ProtoReflect.Descriptor instead.
+func (*Drain) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Drain) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Drain) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Drain) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Drain) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
 // JobLabel changes a job's tags and notes, in any phase. It does not apply if
 // the job would have too many tags.
 type JobLabel struct {
@@ -2603,7 +2672,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2684,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2697,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -2672,7 +2741,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2753,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2766,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -2734,7 +2803,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2815,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2828,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2790,7 +2859,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2871,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2884,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -2851,7 +2920,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2863,7 +2932,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2876,7 +2945,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *JobResume) GetJob() string {
@@ -2906,7 +2975,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +2987,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3000,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -2965,7 +3034,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2977,7 +3046,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3059,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -3010,7 +3079,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3091,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3035,7 +3104,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -3055,7 +3124,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3136,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3149,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -3100,7 +3169,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3181,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3194,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -3161,7 +3230,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3242,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3255,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3314,7 +3383,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3395,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3408,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TokenState) GetIssuer() []byte {
@@ -3382,7 +3451,7 @@ type TokensEnable struct {
 
 func (x *TokensEnable) Reset() {
 	*x = TokensEnable{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3394,7 +3463,7 @@ func (x *TokensEnable) String() string {
 func (*TokensEnable) ProtoMessage() {}
 
 func (x *TokensEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3407,7 +3476,7 @@ func (x *TokensEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
 func (*TokensEnable) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TokensEnable) GetIssuer() []byte {
@@ -3446,7 +3515,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3527,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3540,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TokenRecord) GetId() string {
@@ -3530,7 +3599,7 @@ type TokenUse struct {
 
 func (x *TokenUse) Reset() {
 	*x = TokenUse{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3542,7 +3611,7 @@ func (x *TokenUse) String() string {
 func (*TokenUse) ProtoMessage() {}
 
 func (x *TokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3555,7 +3624,7 @@ func (x *TokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
 func (*TokenUse) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TokenUse) GetToken() *TokenRecord {
@@ -3600,7 +3669,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3681,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3694,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeyRecord) GetName() string {
@@ -3726,7 +3795,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3807,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3820,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -4123,7 +4192,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4135,7 +4204,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4148,7 +4217,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -4187,7 +4256,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4268,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4281,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -4284,7 +4353,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4296,7 +4365,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4309,7 +4378,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -4451,7 +4520,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4532,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4545,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Ack) GetJob() string {
@@ -4579,7 +4648,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4591,7 +4660,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4604,7 +4673,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -4957,7 +5026,13 @@ const file_log_proto_rawDesc = "" +
 	"\x04Loss\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x18\n" +
-	"\aloading\x18\x03 \x01(\bR\aloading\"k\n" +
+	"\aloading\x18\x03 \x01(\bR\aloading\"h\n" +
+	"\x05Drain\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\"k\n" +
 	"\bJobLabel\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
@@ -5223,7 +5298,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),                // 0: convoy.v1.Cause
 	(Phase)(0),                // 1: convoy.v1.Phase
@@ -5255,37 +5330,38 @@ var file_log_proto_goTypes = []any{
 	(*JobEnd)(nil),            // 27: convoy.v1.JobEnd
 	(*JobLosses)(nil),         // 28: convoy.v1.JobLosses
 	(*Loss)(nil),              // 29: convoy.v1.Loss
-	(*JobLabel)(nil),          // 30: convoy.v1.JobLabel
-	(*JobSuspect)(nil),        // 31: convoy.v1.JobSuspect
-	(*JobPause)(nil),          // 32: convoy.v1.JobPause
-	(*JobPaused)(nil),         // 33: convoy.v1.JobPaused
-	(*JobResume)(nil),         // 34: convoy.v1.JobResume
-	(*ClusterBegin)(nil),      // 35: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),        // 36: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),     // 37: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),       // 38: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),    // 39: convoy.v1.ClusterUpgrade
-	(*Control)(nil),           // 40: convoy.v1.Control
-	(*TokenState)(nil),        // 41: convoy.v1.TokenState
-	(*TokensEnable)(nil),      // 42: convoy.v1.TokensEnable
-	(*TokenRecord)(nil),       // 43: convoy.v1.TokenRecord
-	(*TokenUse)(nil),          // 44: convoy.v1.TokenUse
-	(*KeyRecord)(nil),         // 45: convoy.v1.KeyRecord
-	(*JobRecord)(nil),         // 46: convoy.v1.JobRecord
-	(*Standing)(nil),          // 47: convoy.v1.Standing
-	(*Evaluated)(nil),         // 48: convoy.v1.Evaluated
-	(*StepRow)(nil),           // 49: convoy.v1.StepRow
-	(*Ack)(nil),               // 50: convoy.v1.Ack
-	(*LedgerRow)(nil),         // 51: convoy.v1.LedgerRow
-	nil,                       // 52: convoy.v1.Control.SetsEntry
-	nil,                       // 53: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),       // 54: convoy.v1.SweepCancel
-	(*CrossValidation)(nil),   // 55: convoy.v1.CrossValidation
-	(*Copies)(nil),            // 56: convoy.v1.Copies
-	(*SweepRecord)(nil),       // 57: convoy.v1.SweepRecord
-	(*Measured)(nil),          // 58: convoy.v1.Measured
-	(*Scores)(nil),            // 59: convoy.v1.Scores
-	(*Course)(nil),            // 60: convoy.v1.Course
+	(*Drain)(nil),             // 30: convoy.v1.Drain
+	(*JobLabel)(nil),          // 31: convoy.v1.JobLabel
+	(*JobSuspect)(nil),        // 32: convoy.v1.JobSuspect
+	(*JobPause)(nil),          // 33: convoy.v1.JobPause
+	(*JobPaused)(nil),         // 34: convoy.v1.JobPaused
+	(*JobResume)(nil),         // 35: convoy.v1.JobResume
+	(*ClusterBegin)(nil),      // 36: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),        // 37: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),     // 38: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),       // 39: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),    // 40: convoy.v1.ClusterUpgrade
+	(*Control)(nil),           // 41: convoy.v1.Control
+	(*TokenState)(nil),        // 42: convoy.v1.TokenState
+	(*TokensEnable)(nil),      // 43: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),       // 44: convoy.v1.TokenRecord
+	(*TokenUse)(nil),          // 45: convoy.v1.TokenUse
+	(*KeyRecord)(nil),         // 46: convoy.v1.KeyRecord
+	(*JobRecord)(nil),         // 47: convoy.v1.JobRecord
+	(*Standing)(nil),          // 48: convoy.v1.Standing
+	(*Evaluated)(nil),         // 49: convoy.v1.Evaluated
+	(*StepRow)(nil),           // 50: convoy.v1.StepRow
+	(*Ack)(nil),               // 51: convoy.v1.Ack
+	(*LedgerRow)(nil),         // 52: convoy.v1.LedgerRow
+	nil,                       // 53: convoy.v1.Control.SetsEntry
+	nil,                       // 54: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),       // 55: convoy.v1.SweepCancel
+	(*CrossValidation)(nil),   // 56: convoy.v1.CrossValidation
+	(*Copies)(nil),            // 57: convoy.v1.Copies
+	(*SweepRecord)(nil),       // 58: convoy.v1.SweepRecord
+	(*Measured)(nil),          // 59: convoy.v1.Measured
+	(*Scores)(nil),            // 60: convoy.v1.Scores
+	(*Course)(nil),            // 61: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
 	6,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -5296,83 +5372,83 @@ var file_log_proto_depIdxs = []int32{
 	23, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
 	24, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
 	25, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	32, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	33, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	34, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	31, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	35, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	39, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	33, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	34, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	35, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	32, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	36, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	40, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	10, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	11, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	8,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	54, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	55, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	12, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	36, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	30, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	37, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	31, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	15, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	13, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	37, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	38, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	38, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	39, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
 	27, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
 	28, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	42, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
-	43, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
-	44, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	43, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	44, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	45, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
 	5,  // 30: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
 	4,  // 31: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
-	55, // 32: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
+	56, // 32: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
 	14, // 33: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
 	9,  // 34: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	56, // 35: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	57, // 35: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
 	7,  // 36: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	57, // 37: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	58, // 37: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
 	6,  // 38: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
 	13, // 39: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
 	13, // 40: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
 	19, // 41: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
 	20, // 42: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	58, // 43: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	59, // 43: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
 	0,  // 44: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
 	1,  // 45: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
 	0,  // 46: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
 	29, // 47: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	57, // 48: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	58, // 48: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
 	8,  // 49: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	46, // 50: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	52, // 51: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	47, // 50: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	53, // 51: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
 	13, // 52: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	46, // 53: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	41, // 54: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	43, // 55: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	45, // 56: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	45, // 57: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	43, // 58: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	45, // 59: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	47, // 53: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	42, // 54: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	44, // 55: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	46, // 56: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	46, // 57: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	44, // 58: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	46, // 59: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
 	6,  // 60: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
 	1,  // 61: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
 	17, // 62: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
 	22, // 63: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	53, // 64: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	47, // 65: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	48, // 66: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	54, // 64: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	48, // 65: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	49, // 66: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
 	22, // 67: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
 	26, // 68: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
 	28, // 69: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
 	0,  // 70: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	59, // 71: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	58, // 72: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	60, // 71: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	59, // 72: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
 	2,  // 73: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	60, // 74: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	55, // 75: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
-	48, // 76: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	48, // 77: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	59, // 78: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	58, // 79: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	61, // 74: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	56, // 75: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	49, // 76: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	49, // 77: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	60, // 78: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	59, // 79: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
 	20, // 80: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	58, // 81: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	59, // 81: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
 	22, // 82: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
 	20, // 83: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	58, // 84: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	59, // 84: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
 	16, // 85: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
 	86, // [86:86] is the sub-list for method output_type
 	86, // [86:86] is the sub-list for method input_type
@@ -5422,14 +5498,14 @@ func file_log_proto_init() {
 		(*Entry_JobUnfamiliar)(nil),
 		(*Entry_JobCrossValidated)(nil),
 	}
-	file_log_proto_msgTypes[27].OneofWrappers = []any{}
+	file_log_proto_msgTypes[28].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -182,6 +182,7 @@ type WorkerTiming struct {
 	Spare            string                 `protobuf:"bytes,12,opt,name=spare,proto3" json:"spare,omitempty"`                                                 // why it is a spare, if it is one
 	Role             string                 `protobuf:"bytes,13,opt,name=role,proto3" json:"role,omitempty"`                                                   // joining, active, on_trial, paused or spare
 	RetrySeconds     float64                `protobuf:"fixed64,14,opt,name=retry_seconds,json=retrySeconds,proto3" json:"retry_seconds,omitempty"`             // until a spare is tried again; 0 if the job ends before
+	HungSeconds      float64                `protobuf:"fixed64,15,opt,name=hung_seconds,json=hungSeconds,proto3" json:"hung_seconds,omitempty"`                // for which it has made no progress, if its work is overdue; else 0
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -314,6 +315,13 @@ func (x *WorkerTiming) GetRetrySeconds() float64 {
 	return 0
 }
 
+func (x *WorkerTiming) GetHungSeconds() float64 {
+	if x != nil {
+		return x.HungSeconds
+	}
+	return 0
+}
+
 var File_timing_proto protoreflect.FileDescriptor
 
 const file_timing_proto_rawDesc = "" +
@@ -335,7 +343,7 @@ const file_timing_proto_rawDesc = "" +
 	"\x06leader\x18\v \x01(\tR\x06leader\x122\n" +
 	"\x15slow_leader_bandwidth\x18\f \x01(\x01R\x13slowLeaderBandwidth\x12\x1f\n" +
 	"\vleader_sums\x18\r \x01(\bR\n" +
-	"leaderSums\"\xe3\x03\n" +
+	"leaderSums\"\x86\x04\n" +
 	"\fWorkerTiming\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12'\n" +
 	"\x0fcompute_seconds\x18\x02 \x01(\x01R\x0ecomputeSeconds\x12!\n" +
@@ -351,7 +359,8 @@ const file_timing_proto_rawDesc = "" +
 	"\tthin_link\x18\v \x01(\bR\bthinLink\x12\x14\n" +
 	"\x05spare\x18\f \x01(\tR\x05spare\x12\x12\n" +
 	"\x04role\x18\r \x01(\tR\x04role\x12#\n" +
-	"\rretry_seconds\x18\x0e \x01(\x01R\fretrySecondsB\x10Z\x0econvoy/api;apib\x06proto3"
+	"\rretry_seconds\x18\x0e \x01(\x01R\fretrySeconds\x12!\n" +
+	"\fhung_seconds\x18\x0f \x01(\x01R\vhungSecondsB\x10Z\x0econvoy/api;apib\x06proto3"
 
 var (
 	file_timing_proto_rawDescOnce sync.Once

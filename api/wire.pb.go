@@ -463,8 +463,14 @@ type Hello struct {
 	Extraction        *Extraction            `protobuf:"bytes,25,opt,name=extraction,proto3" json:"extraction,omitempty"`                          // while it takes part in one
 	Relays            bool                   `protobuf:"varint,26,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it knows Gauge, Exchange.groups and Part.pass; earlier releases do not
 	TimesBursts       bool                   `protobuf:"varint,27,opt,name=times_bursts,json=timesBursts,proto3" json:"times_bursts,omitempty"`    // it knows Gauge.peer and Gauge.messages; earlier releases do not
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The name under which operators drain the worker. It stays the same when the worker restarts
+	// with another generated ID. Empty means the worker's ID.
+	Machine string `protobuf:"bytes,28,opt,name=machine,proto3" json:"machine,omitempty"`
+	// Identifiers of the worker's host, such as its host name. A new worker that shares one with a
+	// vanished worker takes over that worker's health record.
+	HostIds       []string `protobuf:"bytes,29,rep,name=host_ids,json=hostIds,proto3" json:"host_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -684,6 +690,20 @@ func (x *Hello) GetTimesBursts() bool {
 		return x.TimesBursts
 	}
 	return false
+}
+
+func (x *Hello) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Hello) GetHostIds() []string {
+	if x != nil {
+		return x.HostIds
+	}
+	return nil
 }
 
 // Plan is valid until a plan with a higher term or version replaces it, even
@@ -2003,7 +2023,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\x8d\x06\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xc2\x06\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -2034,7 +2054,9 @@ const file_wire_proto_rawDesc = "" +
 	"extraction\x18\x19 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
 	"extraction\x12\x16\n" +
 	"\x06relays\x18\x1a \x01(\bR\x06relays\x12!\n" +
-	"\ftimes_bursts\x18\x1b \x01(\bR\vtimesBursts\"\xf9\x02\n" +
+	"\ftimes_bursts\x18\x1b \x01(\bR\vtimesBursts\x12\x18\n" +
+	"\amachine\x18\x1c \x01(\tR\amachine\x12\x19\n" +
+	"\bhost_ids\x18\x1d \x03(\tR\ahostIds\"\xf9\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
