@@ -229,6 +229,7 @@ type Entry struct {
 	//	*Entry_TokenUse
 	//	*Entry_JobUnfamiliar
 	//	*Entry_JobCrossValidated
+	//	*Entry_DrainChange
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -573,6 +574,15 @@ func (x *Entry) GetJobCrossValidated() *JobCrossValidated {
 	return nil
 }
 
+func (x *Entry) GetDrainChange() *DrainChange {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_DrainChange); ok {
+			return x.DrainChange
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -710,6 +720,11 @@ type Entry_JobCrossValidated struct {
 	JobCrossValidated *JobCrossValidated `protobuf:"bytes,180,opt,name=job_cross_validated,json=jobCrossValidated,proto3,oneof"`
 }
 
+type Entry_DrainChange struct {
+	// The entries from here on need version 10.
+	DrainChange *DrainChange `protobuf:"bytes,200,opt,name=drain_change,json=drainChange,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -773,6 +788,8 @@ func (*Entry_TokenUse) isEntry_Body() {}
 func (*Entry_JobUnfamiliar) isEntry_Body() {}
 
 func (*Entry_JobCrossValidated) isEntry_Body() {}
+
+func (*Entry_DrainChange) isEntry_Body() {}
 
 // JobCrossValidated records the result of a job's folds, and finishes the job if it has waited for
 // that. A later entry can replace a problem, but not a result.
@@ -2658,6 +2675,77 @@ func (x *Drain) GetUnixNanos() int64 {
 	return 0
 }
 
+// DrainChange takes machines out of service, or returns them to service. It
+// applies only if Control.drain_turn is the given one, so a late or repeated
+// entry does not undo later decisions.
+type DrainChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machines      []string               `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	Drained       bool                   `protobuf:"varint,2,opt,name=drained,proto3" json:"drained,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // if not empty, it also replaces the reason of an existing drain
+	Turn          uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainChange) Reset() {
+	*x = DrainChange{}
+	mi := &file_log_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainChange) ProtoMessage() {}
+
+func (x *DrainChange) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainChange.ProtoReflect.Descriptor instead.
+func (*DrainChange) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *DrainChange) GetMachines() []string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *DrainChange) GetDrained() bool {
+	if x != nil {
+		return x.Drained
+	}
+	return false
+}
+
+func (x *DrainChange) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DrainChange) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
 // JobLabel changes a job's tags and notes, in any phase. It does not apply if
 // the job would have too many tags.
 type JobLabel struct {
@@ -2672,7 +2760,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2772,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2785,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -2741,7 +2829,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2841,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2854,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -2803,7 +2891,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2815,7 +2903,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2828,7 +2916,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2859,7 +2947,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2959,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +2972,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -2920,7 +3008,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +3020,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3033,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *JobResume) GetJob() string {
@@ -2975,7 +3063,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +3075,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3088,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -3034,7 +3122,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3134,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3147,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -3079,7 +3167,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3091,7 +3179,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3104,7 +3192,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -3124,7 +3212,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3224,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3237,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -3169,7 +3257,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3181,7 +3269,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3194,7 +3282,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -3224,13 +3312,15 @@ type Control struct {
 	Tokens           *TokenState            `protobuf:"bytes,130,opt,name=tokens,proto3" json:"tokens,omitempty"`                                                // unset until tokens are enabled
 	Restored         bool                   `protobuf:"varint,132,opt,name=restored,proto3" json:"restored,omitempty"`                                           // from a backup, so the keys issued after that have no record
 	TokenRecordsLost bool                   `protobuf:"varint,131,opt,name=token_records_lost,json=tokenRecordsLost,proto3" json:"token_records_lost,omitempty"` // that backup left out the records of tokens and keys
+	Drains           []*Drain               `protobuf:"bytes,200,rep,name=drains,proto3" json:"drains,omitempty"`                                                // sorted by machine
+	DrainTurn        uint64                 `protobuf:"varint,201,opt,name=drain_turn,json=drainTurn,proto3" json:"drain_turn,omitempty"`                        // how many DrainChange entries have applied
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3332,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3345,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3370,6 +3460,20 @@ func (x *Control) GetTokenRecordsLost() bool {
 	return false
 }
 
+func (x *Control) GetDrains() []*Drain {
+	if x != nil {
+		return x.Drains
+	}
+	return nil
+}
+
+func (x *Control) GetDrainTurn() uint64 {
+	if x != nil {
+		return x.DrainTurn
+	}
+	return 0
+}
+
 // TokenState is what a cluster needs to admit newcomers.
 type TokenState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3383,7 +3487,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3395,7 +3499,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3408,7 +3512,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TokenState) GetIssuer() []byte {
@@ -3451,7 +3555,7 @@ type TokensEnable struct {
 
 func (x *TokensEnable) Reset() {
 	*x = TokensEnable{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3463,7 +3567,7 @@ func (x *TokensEnable) String() string {
 func (*TokensEnable) ProtoMessage() {}
 
 func (x *TokensEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3476,7 +3580,7 @@ func (x *TokensEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
 func (*TokensEnable) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TokensEnable) GetIssuer() []byte {
@@ -3515,7 +3619,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3631,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3644,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TokenRecord) GetId() string {
@@ -3599,7 +3703,7 @@ type TokenUse struct {
 
 func (x *TokenUse) Reset() {
 	*x = TokenUse{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3715,7 @@ func (x *TokenUse) String() string {
 func (*TokenUse) ProtoMessage() {}
 
 func (x *TokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3728,7 @@ func (x *TokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
 func (*TokenUse) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TokenUse) GetToken() *TokenRecord {
@@ -3669,7 +3773,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3681,7 +3785,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,7 +3798,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeyRecord) GetName() string {
@@ -3795,7 +3899,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +3911,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +3924,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -4192,7 +4296,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4204,7 +4308,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4217,7 +4321,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -4256,7 +4360,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4372,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4385,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -4353,7 +4457,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4469,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4482,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -4520,7 +4624,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4532,7 +4636,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4545,7 +4649,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Ack) GetJob() string {
@@ -4648,7 +4752,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4660,7 +4764,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4673,7 +4777,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -4827,7 +4931,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\x8f\x0f\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xcd\x0f\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -4877,7 +4981,8 @@ const file_log_proto_rawDesc = "" +
 	"\ttoken_put\x18\x83\x01 \x01(\v2\x16.convoy.v1.TokenRecordH\x00R\btokenPut\x123\n" +
 	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUse\x12B\n" +
 	"\x0ejob_unfamiliar\x18\xaa\x01 \x01(\v2\x18.convoy.v1.JobUnfamiliarH\x00R\rjobUnfamiliar\x12O\n" +
-	"\x13job_cross_validated\x18\xb4\x01 \x01(\v2\x1c.convoy.v1.JobCrossValidatedH\x00R\x11jobCrossValidatedB\x06\n" +
+	"\x13job_cross_validated\x18\xb4\x01 \x01(\v2\x1c.convoy.v1.JobCrossValidatedH\x00R\x11jobCrossValidated\x12<\n" +
+	"\fdrain_change\x18\xc8\x01 \x01(\v2\x16.convoy.v1.DrainChangeH\x00R\vdrainChangeB\x06\n" +
 	"\x04body\"\x92\x01\n" +
 	"\x11JobCrossValidated\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x122\n" +
@@ -5032,7 +5137,12 @@ const file_log_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x1d\n" +
 	"\n" +
-	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\"k\n" +
+	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\"o\n" +
+	"\vDrainChange\x12\x1a\n" +
+	"\bmachines\x18\x01 \x03(\tR\bmachines\x12\x18\n" +
+	"\adrained\x18\x02 \x01(\bR\adrained\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04turn\x18\x04 \x01(\x04R\x04turn\"k\n" +
 	"\bJobLabel\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
@@ -5066,7 +5176,7 @@ const file_log_proto_rawDesc = "" +
 	"\vWebhookDone\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xc6\x05\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\x91\x06\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -5088,7 +5198,10 @@ const file_log_proto_rawDesc = "" +
 	"unreported\x12.\n" +
 	"\x06tokens\x18\x82\x01 \x01(\v2\x15.convoy.v1.TokenStateR\x06tokens\x12\x1b\n" +
 	"\brestored\x18\x84\x01 \x01(\bR\brestored\x12-\n" +
-	"\x12token_records_lost\x18\x83\x01 \x01(\bR\x10tokenRecordsLost\x1aN\n" +
+	"\x12token_records_lost\x18\x83\x01 \x01(\bR\x10tokenRecordsLost\x12)\n" +
+	"\x06drains\x18\xc8\x01 \x03(\v2\x10.convoy.v1.DrainR\x06drains\x12\x1e\n" +
+	"\n" +
+	"drain_turn\x18\xc9\x01 \x01(\x04R\tdrainTurn\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x90\x01\n" +
@@ -5298,7 +5411,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),                // 0: convoy.v1.Cause
 	(Phase)(0),                // 1: convoy.v1.Phase
@@ -5331,37 +5444,38 @@ var file_log_proto_goTypes = []any{
 	(*JobLosses)(nil),         // 28: convoy.v1.JobLosses
 	(*Loss)(nil),              // 29: convoy.v1.Loss
 	(*Drain)(nil),             // 30: convoy.v1.Drain
-	(*JobLabel)(nil),          // 31: convoy.v1.JobLabel
-	(*JobSuspect)(nil),        // 32: convoy.v1.JobSuspect
-	(*JobPause)(nil),          // 33: convoy.v1.JobPause
-	(*JobPaused)(nil),         // 34: convoy.v1.JobPaused
-	(*JobResume)(nil),         // 35: convoy.v1.JobResume
-	(*ClusterBegin)(nil),      // 36: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),        // 37: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),     // 38: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),       // 39: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),    // 40: convoy.v1.ClusterUpgrade
-	(*Control)(nil),           // 41: convoy.v1.Control
-	(*TokenState)(nil),        // 42: convoy.v1.TokenState
-	(*TokensEnable)(nil),      // 43: convoy.v1.TokensEnable
-	(*TokenRecord)(nil),       // 44: convoy.v1.TokenRecord
-	(*TokenUse)(nil),          // 45: convoy.v1.TokenUse
-	(*KeyRecord)(nil),         // 46: convoy.v1.KeyRecord
-	(*JobRecord)(nil),         // 47: convoy.v1.JobRecord
-	(*Standing)(nil),          // 48: convoy.v1.Standing
-	(*Evaluated)(nil),         // 49: convoy.v1.Evaluated
-	(*StepRow)(nil),           // 50: convoy.v1.StepRow
-	(*Ack)(nil),               // 51: convoy.v1.Ack
-	(*LedgerRow)(nil),         // 52: convoy.v1.LedgerRow
-	nil,                       // 53: convoy.v1.Control.SetsEntry
-	nil,                       // 54: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),       // 55: convoy.v1.SweepCancel
-	(*CrossValidation)(nil),   // 56: convoy.v1.CrossValidation
-	(*Copies)(nil),            // 57: convoy.v1.Copies
-	(*SweepRecord)(nil),       // 58: convoy.v1.SweepRecord
-	(*Measured)(nil),          // 59: convoy.v1.Measured
-	(*Scores)(nil),            // 60: convoy.v1.Scores
-	(*Course)(nil),            // 61: convoy.v1.Course
+	(*DrainChange)(nil),       // 31: convoy.v1.DrainChange
+	(*JobLabel)(nil),          // 32: convoy.v1.JobLabel
+	(*JobSuspect)(nil),        // 33: convoy.v1.JobSuspect
+	(*JobPause)(nil),          // 34: convoy.v1.JobPause
+	(*JobPaused)(nil),         // 35: convoy.v1.JobPaused
+	(*JobResume)(nil),         // 36: convoy.v1.JobResume
+	(*ClusterBegin)(nil),      // 37: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),        // 38: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),     // 39: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),       // 40: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),    // 41: convoy.v1.ClusterUpgrade
+	(*Control)(nil),           // 42: convoy.v1.Control
+	(*TokenState)(nil),        // 43: convoy.v1.TokenState
+	(*TokensEnable)(nil),      // 44: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),       // 45: convoy.v1.TokenRecord
+	(*TokenUse)(nil),          // 46: convoy.v1.TokenUse
+	(*KeyRecord)(nil),         // 47: convoy.v1.KeyRecord
+	(*JobRecord)(nil),         // 48: convoy.v1.JobRecord
+	(*Standing)(nil),          // 49: convoy.v1.Standing
+	(*Evaluated)(nil),         // 50: convoy.v1.Evaluated
+	(*StepRow)(nil),           // 51: convoy.v1.StepRow
+	(*Ack)(nil),               // 52: convoy.v1.Ack
+	(*LedgerRow)(nil),         // 53: convoy.v1.LedgerRow
+	nil,                       // 54: convoy.v1.Control.SetsEntry
+	nil,                       // 55: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),       // 56: convoy.v1.SweepCancel
+	(*CrossValidation)(nil),   // 57: convoy.v1.CrossValidation
+	(*Copies)(nil),            // 58: convoy.v1.Copies
+	(*SweepRecord)(nil),       // 59: convoy.v1.SweepRecord
+	(*Measured)(nil),          // 60: convoy.v1.Measured
+	(*Scores)(nil),            // 61: convoy.v1.Scores
+	(*Course)(nil),            // 62: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
 	6,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -5372,89 +5486,91 @@ var file_log_proto_depIdxs = []int32{
 	23, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
 	24, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
 	25, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	33, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	34, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	35, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	32, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	36, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	40, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	34, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	35, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	36, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	33, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	37, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	41, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	10, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	11, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	8,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	55, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	56, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	12, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	37, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	31, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	38, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	32, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	15, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	13, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	38, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	39, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	39, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	40, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
 	27, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
 	28, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	43, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
-	44, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
-	45, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	44, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	45, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	46, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
 	5,  // 30: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
 	4,  // 31: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
-	56, // 32: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
-	14, // 33: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
-	9,  // 34: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	57, // 35: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	7,  // 36: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	58, // 37: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	6,  // 38: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	13, // 39: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	13, // 40: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	19, // 41: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	20, // 42: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	59, // 43: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 44: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 45: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 46: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	29, // 47: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	58, // 48: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	8,  // 49: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	47, // 50: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	53, // 51: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	13, // 52: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	47, // 53: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	42, // 54: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	44, // 55: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	46, // 56: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	46, // 57: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	44, // 58: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	46, // 59: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
-	6,  // 60: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 61: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	17, // 62: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	22, // 63: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	54, // 64: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	48, // 65: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	49, // 66: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	22, // 67: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	26, // 68: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	28, // 69: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 70: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	60, // 71: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	59, // 72: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 73: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	61, // 74: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	56, // 75: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
-	49, // 76: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	49, // 77: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	60, // 78: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	59, // 79: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	20, // 80: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	59, // 81: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	22, // 82: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	20, // 83: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	59, // 84: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	16, // 85: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	86, // [86:86] is the sub-list for method output_type
-	86, // [86:86] is the sub-list for method input_type
-	86, // [86:86] is the sub-list for extension type_name
-	86, // [86:86] is the sub-list for extension extendee
-	0,  // [0:86] is the sub-list for field type_name
+	31, // 32: convoy.v1.Entry.drain_change:type_name -> convoy.v1.DrainChange
+	57, // 33: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
+	14, // 34: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
+	9,  // 35: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	58, // 36: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	7,  // 37: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	59, // 38: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	6,  // 39: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	13, // 40: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	13, // 41: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	19, // 42: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	20, // 43: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	60, // 44: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 45: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 46: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 47: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	29, // 48: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	59, // 49: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	8,  // 50: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	48, // 51: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	54, // 52: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	13, // 53: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	48, // 54: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	43, // 55: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	30, // 56: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
+	45, // 57: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	47, // 58: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	47, // 59: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	45, // 60: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	47, // 61: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	6,  // 62: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 63: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	17, // 64: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	22, // 65: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	55, // 66: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	49, // 67: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	50, // 68: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	22, // 69: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	26, // 70: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	28, // 71: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 72: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	61, // 73: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	60, // 74: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 75: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	62, // 76: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	57, // 77: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	50, // 78: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	50, // 79: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	61, // 80: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	60, // 81: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	20, // 82: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	60, // 83: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	22, // 84: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	20, // 85: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	60, // 86: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	16, // 87: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	88, // [88:88] is the sub-list for method output_type
+	88, // [88:88] is the sub-list for method input_type
+	88, // [88:88] is the sub-list for extension type_name
+	88, // [88:88] is the sub-list for extension extendee
+	0,  // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -5497,15 +5613,16 @@ func file_log_proto_init() {
 		(*Entry_TokenUse)(nil),
 		(*Entry_JobUnfamiliar)(nil),
 		(*Entry_JobCrossValidated)(nil),
+		(*Entry_DrainChange)(nil),
 	}
-	file_log_proto_msgTypes[28].OneofWrappers = []any{}
+	file_log_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   52,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,7 @@
 // Package control is the parameter server's Raft FSM. It records which training
 // jobs exist, each job's phase and number of committed steps, and the cluster's
-// datasets, hyperparameter sweeps and join tokens. It holds no tensors.
+// datasets, hyperparameter sweeps, join tokens and drained machines. It holds
+// no tensors.
 //
 // Every replica applies the same log entries in the same order, so applying an
 // entry must be deterministic: the FSM reads neither a clock nor the disk. An
@@ -226,6 +227,8 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 		c.deleteDatasetIfUnused(b.DataDelete)
 	case *api.Entry_Retention:
 		c.state.Retention = b.Retention
+	case *api.Entry_DrainChange:
+		c.changeDrains(b.DrainChange, e.By, e.UnixNanos)
 	case *api.Entry_JobSubmit:
 		c.submitJob(b.JobSubmit, nil, e.UnixNanos)
 	case *api.Entry_SweepPart:

@@ -24,10 +24,11 @@ import (
 //     curve.
 //   - Version 8 adds the rules for cross-validation in folds.go.
 //   - Version 9 adds the Muon optimizer.
+//   - Version 10 adds drained machines.
 //
 // A job key, layer or augmentation step that declares a later version
 // (job/log_version.go) raises this value automatically.
-var MaxLogVersion = max(CrossValidationLogVersion, jobkeys.NewestLogVersion())
+var MaxLogVersion = max(OperatorControlsLogVersion, jobkeys.NewestLogVersion())
 
 const (
 	// JoinTokensLogVersion is the first format version of the Raft log that supports
@@ -49,6 +50,9 @@ const (
 	// which model cards describe the dataset's image files
 	// (api.CardFacts.Files).
 	CardImageFileFactsLogVersion = 8
+	// OperatorControlsLogVersion is the first format version of the Raft log that
+	// records drained machines.
+	OperatorControlsLogVersion = 10
 )
 
 // LogVersionAtLeast reports whether the format version of the cluster's Raft log is
@@ -82,6 +86,8 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
 	version := uint32(1)
 	switch {
+	case e.GetDrainChange() != nil:
+		version = OperatorControlsLogVersion
 	case e.GetJobCrossValidated() != nil:
 		version = CrossValidationLogVersion
 	case e.GetTokenPut().GetName() != "", e.GetTokenUse().GetUnlessOwner():

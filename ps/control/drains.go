@@ -1,0 +1,56 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"convoy/api"
+)
+
+// A drained machine is one that an operator has taken out of service. The FSM
+// only records which machines are drained. The leader's dispatcher gives their
+// workers no job. Like job records, drains are immutable once published.
+
+// DrainOf returns the drain of the named machine, or nil if the machine is in
+// service. The caller must not change the result.
+func (c *FSM) DrainOf(machine string) *api.Drain {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i, found := c.searchDrains(machine); found {
+		return c.state.Drains[i]
+	}
+	return nil
+}
+
+// Drains returns the drains of all machines that are out of service, sorted by
+// the machine's name. The caller must not change the drains.
+func (c *FSM) Drains() []*api.Drain {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.state.Drains)
+}
+
+func (c *FSM) searchDrains(machine string) (i int, found bool) {
+	return slices.BinarySearchFunc(c.state.Drains, machine, func(d *api.Drain, name string) int { return cmp.Compare(d.Machine, name) })
+}
+
+// changeDrains applies a DrainChange entry that the caller named by has asked
+// for. A machine that is already drained keeps its drain, unless the entry
+// gives another reason.
+func (c *FSM) changeDrains(change *api.DrainChange, by string, nowUnixNanos int64) {
+	if change.Turn != c.state.DrainTurn {
+		return
+	}
+	c.state.DrainTurn++
+	for _, machine := range change.Machines {
+		drain := &api.Drain{Machine: machine, Reason: change.Reason, By: by, UnixNanos: nowUnixNanos}
+		switch i, found := c.searchDrains(machine); {
+		case found && !change.Drained:
+			c.state.Drains = slices.Delete(c.state.Drains, i, i+1)
+		case !found && change.Drained:
+			c.state.Drains = slices.Insert(c.state.Drains, i, drain)
+		case found && change.Reason != "" && change.Reason != c.state.Drains[i].Reason:
+			c.state.Drains[i] = drain
+		}
+	}
+}
