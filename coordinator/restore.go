@@ -124,7 +124,7 @@ func unpackBackup(ctx context.Context, from io.Reader, dir string, keepRetention
 	if err == nil {
 		_, err = f.Write(state)
 	}
-	if err = errors.Join(err, f.Sync(), f.Close(), platform.SyncFolder(dir)); err != nil {
+	if err = errors.Join(err, platform.ExplainSync(f.Sync()), f.Close(), platform.SyncFolder(dir)); err != nil {
 		return c, err
 	}
 	return c, errors.Join(robustio.Rename(f.Name(), filepath.Join(dir, rundir.Restored)), platform.SyncFolder(dir))

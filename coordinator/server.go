@@ -73,6 +73,9 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	s.cleanupFuncs = append(s.cleanupFuncs, unlock)
+	if !cfg.InProcess && platform.RefusesFolderSync(cfg.Dir) { // package train has its own caution
+		s.log.Warn(disk.UnsyncedLog, zap.String("advice", disk.UnsyncedLogAdvice))
+	}
 	if err := cfg.restrictFolderPermissions(); err != nil {
 		return nil, err
 	}

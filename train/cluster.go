@@ -19,6 +19,7 @@ import (
 	"convoy/cluster/compute"
 	"convoy/coordinator"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/job"
@@ -57,6 +58,9 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 	log, closeLog, err := openLog(s.Dir)
 	if err != nil {
 		return err
+	}
+	for _, caution := range disk.SyncCaution(s.Dir) {
+		s.tell(caution)
 	}
 	cfg := coordinator.Config{InProcess: true, ID: runs.ReplicaID, Cluster: runs.ClusterName, Dir: s.Dir, FeatureCache: s.FeatureCache, Log: log}
 	var authority *keys.Authority

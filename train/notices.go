@@ -10,7 +10,8 @@ import (
 
 // A Notice is what was found or decided about a job's data, weights or settings. It has a stable Name, a
 // Weight, a Text and perhaps a Remedy, and its String is one line. The weights are "detail", "note", "caution"
-// and "grave". The cautions of the result repeat those of the last two.
+// and "grave". The cautions of the result repeat those of the last two, except "no_folder_sync", which is about
+// the folder's file system and not about the model.
 type Notice = notice.Notice
 
 // tell passes a notice on, unless the session has done that before.

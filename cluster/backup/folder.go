@@ -38,7 +38,7 @@ func (f *restoreFolder) writeFile(name string, from io.Reader) error {
 		return err
 	}
 	_, err = io.Copy(file, from)
-	return errors.Join(err, file.Sync(), file.Close())
+	return errors.Join(err, platform.ExplainSync(file.Sync()), file.Close())
 }
 
 func (f *restoreFolder) appendLedgerRows(job string, chain digest.Sum, rows []*api.LedgerRow) error {

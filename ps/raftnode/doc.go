@@ -17,6 +17,10 @@
 // "Can applications recover from fsync failures?", 2020). log.go, integrity.go
 // and snapshots.go have the checks.
 //
+// Some network shares refuse the fsync of a folder. The node runs on those too,
+// although a power cut may then take its newest segment files and snapshots.
+// Package coordinator warns about that.
+//
 // # Members
 //
 // Only Raft's configuration says which replicas are members and voters. Members

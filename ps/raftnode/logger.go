@@ -45,9 +45,10 @@ func (l *hclogAdapter) Info(msg string, args ...any) { l.zap.Debug(msg, toZapFie
 func (l *hclogAdapter) Warn(msg string, args ...any) { l.rateLimited.Warn(msg, toZapFields(args)...) }
 
 func (l *hclogAdapter) Error(msg string, args ...any) {
-	// Raft logs this error when a connection closes, as happens at every
-	// shutdown, so log it at debug level.
-	if msg == "failed to decode incoming command" {
+	// Raft logs the first error when a connection closes, as happens at every
+	// shutdown. It also returns the second one, and snapshotSink decides whether
+	// that is a failure. So log both at debug level.
+	if msg == "failed to decode incoming command" || msg == "failed syncing parent directory" {
 		l.Debug(msg, args...)
 		return
 	}

@@ -16,7 +16,7 @@ import (
 // createMetaDB creates raft-wal's empty metadata database in dir. It writes a
 // temporary file and renames it, so that a crash leaves either no database or a
 // valid one. raft-wal would do the same, but would then fsync the folder, which
-// fails on Windows.
+// fails on Windows and on some network shares.
 func createMetaDB(dir string) error {
 	path := filepath.Join(dir, metadb.FileName)
 	temp := path + ".tmp"

@@ -186,10 +186,15 @@ func (n *Node) startRaft(transport raft.Transport, snapshots *snapshotStore, log
 }
 
 // withRecoveryAdvice extends an error from opening the Raft log with advice for
-// the operator, which depends on whether the disk is full.
+// the operator, which depends on whether the file system is the cause.
 func withRecoveryAdvice(dir string, err error) error {
-	if platform.Full(err) {
+	switch {
+	case platform.Full(err):
 		return fmt.Errorf("%w; free the disk, and start this coordinator again", err)
+	case errors.As(err, new(platform.SyncError)): // it has its own remedy
+		return err
+	case platform.SyncRefused(err): // bbolt returns the bare error number of either call
+		return fmt.Errorf("%w: the file system refuses a call that the Raft log needs (fsync or mmap): use a folder on a local disk", err)
 	}
 	return fmt.Errorf("%w; if another process has it, stop that one; if the disk is damaged, remove the data folder %s and start again: "+
 		"this coordinator then copies everything from the others; one that runs alone needs a backup or a copy of the folder", err, dir)

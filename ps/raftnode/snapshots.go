@@ -16,6 +16,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
+	"convoy/internal/system/platform"
 )
 
 // A snapshotStore wraps Raft's FileSnapshotStore, which has a checksum only of
@@ -93,10 +94,26 @@ func (s *snapshotSink) Close() error {
 	if err := failpoint.Disk(failpoint.Sync, s.store.dir); err != nil {
 		return s.store.reportWriteFailure(errors.Join(err, s.Cancel()))
 	}
-	if err := s.SnapshotSink.Close(); err != nil {
+	if err := s.store.finishAfterSyncFailure(s.SnapshotSink.Close()); err != nil {
 		return s.store.reportWriteFailure(err)
 	}
 	return nil
+}
+
+// finishAfterSyncFailure takes the result of closing one of Raft's sinks, and
+// treats a failed fsync as platform.SyncFolder and platform.ExplainSync do. Raft
+// fsyncs the folder of the snapshots after the new one is complete and has its
+// final name. If the file system refuses that call, the only step that Raft has
+// skipped is the removal of old snapshots.
+func (s *snapshotStore) finishAfterSyncFailure(err error) error {
+	failed, hasPath := errors.AsType[*fs.PathError](err)
+	switch {
+	case !hasPath || failed.Op != "sync":
+		return err
+	case failed.Path == filepath.Join(s.dir, rundir.Snapshots) && platform.SyncRefused(err):
+		return s.ReapSnapshots()
+	}
+	return platform.ExplainSync(err)
 }
 
 // List returns the metadata of the stored snapshots, newest first, without

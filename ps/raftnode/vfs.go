@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"convoy/internal/system/failpoint"
+	"convoy/internal/system/platform"
 )
 
 // failpointVFS wraps the file system of raft-wal's segment files with
@@ -47,5 +48,5 @@ func (f *failpointSegmentFile) Sync() error {
 	if err := failpoint.Disk(failpoint.Sync, f.path); err != nil {
 		return err
 	}
-	return f.WritableFile.Sync()
+	return platform.ExplainSync(f.WritableFile.Sync())
 }

@@ -11,6 +11,7 @@ import (
 
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 )
 
 const (
@@ -41,14 +42,16 @@ func DiskWith(dir string, minFree int64, sync func(*os.File) error) (all []Findi
 		for begun := time.Now(); len(took) == 0 || len(took) < syncs && time.Since(begun) < syncsFor; {
 			start := time.Now()
 			_, err := f.Write(make([]byte, 4<<10))
-			if err = cmp.Or(err, sync(f)); err != nil {
+			if err = cmp.Or(err, platform.ExplainSync(sync(f))); err != nil {
 				return err
 			}
 			took = append(took, time.Since(start))
 		}
 		return nil
 	})
-	if err != nil {
+	if failed, is := errors.AsType[platform.SyncError](err); is {
+		return append(all, found("fsync", "the file system of %s cannot flush files to disk: %v", dir, cause(failed)).is(Problem, "put --store on a local disk that works and has free space"))
+	} else if err != nil {
 		return append(all, found("disk", "%s cannot be written: %v", dir, cause(err)).is(Problem, "run doctor as the coordinator's user, or give --store a folder that this user may write"))
 	}
 	slices.Sort(took)
@@ -57,7 +60,11 @@ func DiskWith(dir string, minFree int64, sync func(*os.File) error) (all []Findi
 	if median > slowSync {
 		f = f.is(Warning, "commands and elections wait for this disk: put --store on a local SSD")
 	}
-	return append(all, f)
+	all = append(all, f)
+	if platform.RefusesFolderSync(existing) {
+		all = append(all, found("fsync", "%s", disk.UnsyncedLog).is(Warning, disk.UnsyncedLogAdvice))
+	}
+	return all
 }
 
 func space(what string, free, minFree int64) Finding {

@@ -185,7 +185,7 @@ func (p Place) replace(change func(*Table) error) error {
 		if missing == nil {
 			_ = f.Chmod(mode) // a shared table stays shared under any umask, unless the mount refuses
 		}
-		if err := cmp.Or(t.write(f), f.Sync()); err != nil { // the slow part comes before the check
+		if err := cmp.Or(t.write(f), platform.ExplainSync(f.Sync())); err != nil { // the slow part comes before the check
 			return err
 		}
 		now, gone := os.Stat(p.Path)

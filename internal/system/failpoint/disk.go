@@ -67,7 +67,7 @@ func (f File) Sync() error {
 	if err := Disk(Sync, f.Name()); err != nil {
 		return err
 	}
-	return f.File.Sync()
+	return platform.ExplainSync(f.File.Sync())
 }
 
 // SyncFolder flushes a folder's entries to the disk.

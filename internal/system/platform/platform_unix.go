@@ -3,6 +3,7 @@
 package platform
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"syscall"
@@ -20,13 +21,12 @@ func Lock(f *os.File) error {
 	return err
 }
 
-// SyncFolder makes changes to a folder's entries durable: created, renamed and removed files.
-func SyncFolder(dir string) error {
+func fsyncFolder(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return cmp.Or(f.Sync(), f.Close())
 }
 
 // Refused reports whether err means that no process listens at an address.

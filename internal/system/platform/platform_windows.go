@@ -21,9 +21,9 @@ func Lock(f *os.File) error {
 	return err
 }
 
-// SyncFolder does nothing: NTFS has a journal for folder entries, and programs cannot flush a
+// fsyncFolder does nothing: NTFS has a journal for folder entries, and programs cannot flush a
 // folder.
-func SyncFolder(string) error { return nil }
+func fsyncFolder(string) error { return nil }
 
 // InBackground returns false: a console has no job control.
 func InBackground(*os.File) bool { return false }

@@ -45,7 +45,7 @@ type TempFile interface {
 // then calls rename. err is the result of writing f. After any error Commit removes f.
 func Commit(f TempFile, temp string, err error, rename func() error) error {
 	if err == nil {
-		err = f.Sync()
+		err = ExplainSync(f.Sync())
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = rename()

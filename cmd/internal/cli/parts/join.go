@@ -48,8 +48,10 @@ func (r *run) join(ctx context.Context, p *plan) (Summary, error) {
 		}
 		return s, err
 	}
-	_ = platform.SyncFolder(filepath.Dir(r.folder.stem)) // before the parts go; some mounts refuse it
-	if s.Read == 0 {                                     // see cleanUp
+	if err := platform.SyncFolder(filepath.Dir(r.folder.stem)); err != nil { // before the parts go
+		return s, err
+	}
+	if s.Read == 0 { // see cleanUp
 		defer r.folder.removeParts(p, r.allocation)
 	}
 	if r.alone() {

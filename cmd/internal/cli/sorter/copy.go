@@ -58,7 +58,7 @@ func (s *Sorter) write(temp string, m Image) error {
 		return err
 	}
 	if _, err = file.Write(m.Content); err == nil {
-		err = file.Sync()
+		err = platform.ExplainSync(file.Sync())
 	}
 	if err = cmp.Or(err, file.Close()); err == nil && !m.Modified.IsZero() {
 		_ = s.root.Chtimes(temp, time.Time{}, m.Modified) // some mounts refuse it

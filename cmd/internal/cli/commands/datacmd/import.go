@@ -20,6 +20,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/data/core"
+	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -128,6 +129,9 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	}
 	result := importedOf(done.Manifest, done.TestFrom, f.out.Path, done.Skipped)
 	result.Warnings = inputs.Lines(done.Warnings)
+	if !objects.IsAddress(f.out.Path) {
+		result.Warnings = append(result.Warnings, disk.SyncCaution(f.out.Path).Lines()...)
+	}
 	cli.Warn(c, result.Warnings...)
 	if f.out.Output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), result)

@@ -163,5 +163,5 @@ func (e embeddings) fill(s *survey, results iter.Seq2[result, error], rows, name
 		return err
 	}
 	// The list is put in place first. By then a full disk must have shown itself for the matrix too.
-	return cmp.Or(matrix.Finish(), rows.Sync(), buffer.Flush(), list.MarkFile(names))
+	return cmp.Or(matrix.Finish(), platform.ExplainSync(rows.Sync()), buffer.Flush(), list.MarkFile(names))
 }

@@ -27,6 +27,7 @@ import (
 	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/disk"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -237,7 +238,7 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 			return err
 		}
 		reportSweep(ctx, c, result, o)
-		f.tellCautions(result.Cautions)
+		result.Cautions = f.concludeCautions(result.Cautions, result.Dir)
 		return errors.Join(f.printSweep(c, result), err)
 	}
 	result, err := f.trainJob(ctx, o)
@@ -249,14 +250,19 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 		f.monitor.reporters.ReportFolder(ctx, result.Dir)
 	}
 	reportRun(ctx, c, result, o)
-	f.tellCautions(result.Cautions)
+	result.Cautions = f.concludeCautions(result.Cautions, result.Dir)
 	return f.printResult(c, result, f.monitor.saidData && cli.OneStream(c))
 }
 
-func (f *trainFlags) tellCautions(cautions []runs.Caution) {
-	if f.output == cli.JSON {
-		follow.TellCautions(f.monitor.notes, cautions)
+// concludeCautions returns the cautions that the printed result has. If that result is JSON, the user
+// gets them on stderr too, and they include the caution about the file system of dir. The user has seen
+// that one at the start, and the run does not store it with its result, because the folder may move.
+func (f *trainFlags) concludeCautions(cautions []runs.Caution, dir string) []runs.Caution {
+	if f.output != cli.JSON {
+		return cautions
 	}
+	follow.TellCautions(f.monitor.notes, cautions)
+	return append(cautions, runs.Warned(disk.SyncCaution(dir))...)
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {
