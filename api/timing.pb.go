@@ -28,18 +28,21 @@ type Timing struct {
 	Steps         uint32                 `protobuf:"varint,1,opt,name=steps,proto3" json:"steps,omitempty"`
 	StepSeconds   float64                `protobuf:"fixed64,2,opt,name=step_seconds,json=stepSeconds,proto3" json:"step_seconds,omitempty"`
 	HoldSeconds   float64                `protobuf:"fixed64,3,opt,name=hold_seconds,json=holdSeconds,proto3" json:"hold_seconds,omitempty"` // in which the gradient was ready, but coordinators lagged
-	HeldBy        string                 `protobuf:"bytes,4,opt,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`                  // those coordinators; empty if it was the log
+	HeldBy        string                 `protobuf:"bytes,4,opt,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`                  // those coordinators; empty if it was mostly the log
 	Workers       []*WorkerTiming        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
 	LinkBytes     uint64                 `protobuf:"varint,6,opt,name=link_bytes,json=linkBytes,proto3" json:"link_bytes,omitempty"`             // over the busiest link; 0 if all workers are on loopback
 	EnoughWorkers uint32                 `protobuf:"varint,7,opt,name=enough_workers,json=enoughWorkers,proto3" json:"enough_workers,omitempty"` // that are as fast as all; 0 if that is not known of fewer
 	// cause is arithmetic, slow_worker, thin_link, too_many_workers, short_steps,
-	// coordinators or data.
-	Cause               string  `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
-	Gain                float64 `protobuf:"fixed64,9,opt,name=gain,proto3" json:"gain,omitempty"`                                                             // the share of a step that the remedy saves at most, 0 to 1
-	Why                 string  `protobuf:"bytes,10,opt,name=why,proto3" json:"why,omitempty"`                                                                // for people: cause, gain and remedy in one sentence
-	Leader              string  `protobuf:"bytes,11,opt,name=leader,proto3" json:"leader,omitempty"`                                                          // its replica id
-	SlowLeaderBandwidth float64 `protobuf:"fixed64,12,opt,name=slow_leader_bandwidth,json=slowLeaderBandwidth,proto3" json:"slow_leader_bandwidth,omitempty"` // bits per second if its link is clearly slower than the workers', else 0
-	LeaderSums          bool    `protobuf:"varint,13,opt,name=leader_sums,json=leaderSums,proto3" json:"leader_sums,omitempty"`                               // all gradients cross its link
+	// coordinators, data, uneven_shares, stragglers, workers_max or hung_worker.
+	Cause               string   `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	Gain                float64  `protobuf:"fixed64,9,opt,name=gain,proto3" json:"gain,omitempty"`                                                             // the share of a step that the remedy saves at most, 0 to 1
+	Why                 string   `protobuf:"bytes,10,opt,name=why,proto3" json:"why,omitempty"`                                                                // for people: cause, gain, and the remedies that keep the model the same
+	Leader              string   `protobuf:"bytes,11,opt,name=leader,proto3" json:"leader,omitempty"`                                                          // its replica id
+	SlowLeaderBandwidth float64  `protobuf:"fixed64,12,opt,name=slow_leader_bandwidth,json=slowLeaderBandwidth,proto3" json:"slow_leader_bandwidth,omitempty"` // bits per second if its link is clearly slower than the workers', else 0
+	LeaderSums          bool     `protobuf:"varint,13,opt,name=leader_sums,json=leaderSums,proto3" json:"leader_sums,omitempty"`                               // all gradients cross its link
+	ModelChangingAdvice string   `protobuf:"bytes,14,opt,name=model_changing_advice,json=modelChangingAdvice,proto3" json:"model_changing_advice,omitempty"`   // for people: remedies that train another model, if any
+	Coordinators        uint32   `protobuf:"varint,15,opt,name=coordinators,proto3" json:"coordinators,omitempty"`                                             // that vote, including the leader
+	SilentCoordinators  []string `protobuf:"bytes,16,rep,name=silent_coordinators,json=silentCoordinators,proto3" json:"silent_coordinators,omitempty"`        // voters that have acknowledged none of these steps
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -163,6 +166,27 @@ func (x *Timing) GetLeaderSums() bool {
 		return x.LeaderSums
 	}
 	return false
+}
+
+func (x *Timing) GetModelChangingAdvice() string {
+	if x != nil {
+		return x.ModelChangingAdvice
+	}
+	return ""
+}
+
+func (x *Timing) GetCoordinators() uint32 {
+	if x != nil {
+		return x.Coordinators
+	}
+	return 0
+}
+
+func (x *Timing) GetSilentCoordinators() []string {
+	if x != nil {
+		return x.SilentCoordinators
+	}
+	return nil
 }
 
 // WorkerTiming divides a step into three parts. They are 0 for a worker without blocks.
@@ -326,7 +350,7 @@ var File_timing_proto protoreflect.FileDescriptor
 
 const file_timing_proto_rawDesc = "" +
 	"\n" +
-	"\ftiming.proto\x12\tconvoy.v1\"\x9f\x03\n" +
+	"\ftiming.proto\x12\tconvoy.v1\"\xa8\x04\n" +
 	"\x06Timing\x12\x14\n" +
 	"\x05steps\x18\x01 \x01(\rR\x05steps\x12!\n" +
 	"\fstep_seconds\x18\x02 \x01(\x01R\vstepSeconds\x12!\n" +
@@ -343,7 +367,10 @@ const file_timing_proto_rawDesc = "" +
 	"\x06leader\x18\v \x01(\tR\x06leader\x122\n" +
 	"\x15slow_leader_bandwidth\x18\f \x01(\x01R\x13slowLeaderBandwidth\x12\x1f\n" +
 	"\vleader_sums\x18\r \x01(\bR\n" +
-	"leaderSums\"\x86\x04\n" +
+	"leaderSums\x122\n" +
+	"\x15model_changing_advice\x18\x0e \x01(\tR\x13modelChangingAdvice\x12\"\n" +
+	"\fcoordinators\x18\x0f \x01(\rR\fcoordinators\x12/\n" +
+	"\x13silent_coordinators\x18\x10 \x03(\tR\x12silentCoordinators\"\x86\x04\n" +
 	"\fWorkerTiming\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12'\n" +
 	"\x0fcompute_seconds\x18\x02 \x01(\x01R\x0ecomputeSeconds\x12!\n" +

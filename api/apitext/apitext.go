@@ -1,5 +1,5 @@
-// Package apitext writes the status and the scores of jobs as the command line and the web UI show
-// them. A value that does not exist is "".
+// Package apitext writes the status and the scores of jobs, and the conditions of machines, as the
+// command line and the web UI show them. A value that does not exist is "".
 package apitext
 
 import (
