@@ -22,7 +22,7 @@ import (
 //	.NAME.parts/SETTINGS/ID.ALLOCATION.part     a finished part that this allocation has computed or checked
 //	.NAME.parts/SETTINGS/ID.ALLOCATION-N        the Nth claim of an allocation, with the results so far
 //	.NAME.parts/SETTINGS/ID.old                 a part with a damaged or outdated result
-//	.NAME.parts/SETTINGS/list.ALLOCATION-N      the view that task N has of the images
+//	.NAME.parts/SETTINGS/list.ALLOCATION-N      the view of task N: its images and its settings
 //	.NAME.parts/SETTINGS/join.ALLOCATION-N      the Nth claim to join the parts
 //	.NAME.parts/SETTINGS/join.ALLOCATION-N.d/   the output until it is whole
 //	.NAME.done                                  a receipt, after tasks have made the output
@@ -130,9 +130,15 @@ func (f folder) removeParts(p *plan, allocation uint64) {
 	}
 }
 
-func (f folder) hasOtherSettings() bool {
+// ofOtherSettings returns the folders that the same output has for other settings.
+func (f folder) ofOtherSettings() (others []folder) {
 	entries, _ := os.ReadDir(f.top()) // none after an error
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != f.settings })
+	for _, e := range entries {
+		if e.Name() != f.settings {
+			others = append(others, folder{stem: f.stem, settings: e.Name(), dir: filepath.Join(f.top(), e.Name())})
+		}
+	}
+	return others
 }
 
 func (f folder) hasResults() bool {

@@ -188,11 +188,19 @@ func stampsOf(paths []string) []outputStamp {
 func (f folder) receiptPath() string { return f.stem + ".done" }
 
 // receipt returns the zero value if there is none for these settings.
-func (f folder) receipt() (found receipt) {
+func (f folder) receipt() receipt {
+	if found := f.anyReceipt(); found.Settings == f.settings {
+		return found
+	}
+	return receipt{}
+}
+
+// anyReceipt returns the output's receipt whatever its settings are, or the zero value.
+func (f folder) anyReceipt() (found receipt) {
 	if dir, err := os.Open(filepath.Dir(f.stem)); err == nil { // an NFS client forgets that the file was missing
 		_ = dir.Close() // only read
 	}
-	if platform.ReadJSON(f.receiptPath(), &found) != nil || found.Settings != f.settings {
+	if platform.ReadJSON(f.receiptPath(), &found) != nil {
 		return receipt{}
 	}
 	return found

@@ -14,6 +14,9 @@
 // lacks images that another has seen, so only the most complete copy gives the output, and a folder may
 // grow meanwhile. A task that starts after the output is whole compares its view with the receipt.
 //
+// A view also has the task's settings. A task stops if another one of its allocation has other settings,
+// because each of them would overwrite the output of the other. A later allocation may have any settings.
+//
 // A hash of the images' keys ends a part, so a new image changes only the parts around it.
 package parts
 
@@ -26,6 +29,7 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -40,7 +44,8 @@ import (
 	"convoy/internal/text"
 )
 
-// A Job describes the work. All tasks of an allocation must have the same Settings and Cost.
+// A Job describes the work. All tasks of an allocation must have the same Settings, which Run checks, and
+// the same Cost.
 type Job struct {
 	// Outputs are the files that Join writes, without links. The parts lie beside the first.
 	Outputs []string
@@ -175,6 +180,9 @@ func (r *run) run(outer context.Context) (Outcome, error) {
 	if o, whole, err := r.upToDate(outer); err != nil {
 		return o, err
 	} else if whole {
+		if err := r.agreeOnSettings(outer); err != nil {
+			return Outcome{}, err
+		}
 		return o, r.endorse()
 	}
 	ctx, cancel := context.WithCancel(outer)
@@ -256,7 +264,7 @@ func (r *run) begin() error {
 		switch first := r.folder.describe(r.Settings); {
 		case !first && r.folder.hasResults():
 			r.Note("continuing with the results that are kept in " + r.folder.shown())
-		case r.folder.hasOtherSettings():
+		case slices.ContainsFunc(r.folder.ofOtherSettings(), folder.hasResults):
 			r.Note("the results in " + r.folder.shown() + " are from another model, other settings or another release, so they are not used")
 		}
 	}

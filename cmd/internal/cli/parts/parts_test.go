@@ -565,6 +565,69 @@ func TestTasksWithDifferentImages(t *testing.T) {
 	}
 }
 
+// withModel returns a task of two with a model of its own. Under "mpirun", the allocation's name repeats.
+func (a *album) withModel(model, allocation string, number int) *process {
+	p := a.task(allocation, number, 2)
+	p.settings, p.task.NameRepeats = "release 1\nweights "+model+"\n", allocation == "mpirun"
+	return p
+}
+
+// inBubble runs a test with a fake clock.
+func inBubble(t *testing.T, name string, test func(t *testing.T, a *album)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, newAlbum(t)) }) })
+}
+
+func TestTasksWithDifferentSettings(t *testing.T) {
+	refused := func(t *testing.T, tasks ...*process) {
+		t.Helper()
+		for _, p := range tasks {
+			p.beforeRow = func(int) { t.Errorf("%v writes the output", p.task) }
+		}
+		differ(t, tasks...)
+		for _, p := range tasks {
+			if text := fmt.Sprint(p.err); !errors.Is(p.err, failure.ErrUsage) || !strings.Contains(text, `has "weights b": give all tasks the same model`) {
+				t.Errorf("%v ends with %s", p.task, text)
+			}
+		}
+	}
+	inBubble(t, "they start together, and are corrected", func(t *testing.T, a *album) {
+		refused(t, a.withModel("a", "mpirun", 0), a.withModel("b", "mpirun", 1))
+		corrected := a.withModel("a", "mpirun", 1)
+		corrected.delay = time.Second
+		together(t, a.withModel("a", "mpirun", 0), corrected)
+	})
+	inBubble(t, "one starts during the work", func(t *testing.T, a *album) {
+		first, late := a.withModel("a", "x", 0), a.withModel("b", "x", 1)
+		first.perImage, late.delay = time.Second, time.Minute
+		refused(t, first, late)
+	})
+	inBubble(t, "one starts after the output is whole", func(t *testing.T, a *album) {
+		for _, allocation := range []string{"x", "which finds it whole"} {
+			a.withModel("a", allocation, 0).finish(".rows.done")
+			refused(t, a.withModel("b", allocation, 1))
+			must(t, os.RemoveAll(folderOf(a.output, "").top()))
+		}
+	})
+	inBubble(t, "one finds its output whole while the other replaces it", func(t *testing.T, a *album) {
+		a.withModel("a", "earlier", 0).finish(".rows.done")
+		replacing, late := a.withModel("b", "x", 1), a.withModel("a", "x", 0)
+		replacing.beforeRow, late.delay = func(int) { time.Sleep(time.Second) }, time.Minute
+		var running sync.WaitGroup
+		running.Go(func() { refused(t, late) })
+		must(t, replacing.run().err)
+		running.Wait()
+	})
+	inBubble(t, "a later start has another model", func(t *testing.T, a *album) {
+		for _, start := range [][2]string{{"a", "x"}, {"b", "y"}, {"a", "mpirun"}, {"b", "mpirun"}} {
+			first, second := a.withModel(start[0], start[1], 0), a.withModel(start[0], start[1], 1)
+			second.delay = time.Second
+			if computed, _ := together(t, first, second); computed != photos {
+				t.Errorf("%q computes %d results", start, computed)
+			}
+		}
+	})
+}
+
 // mpirun's allocations have the same name, so a receipt may be from an earlier start of the same task.
 func TestNodeLosesImagesBetweenTwoStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
