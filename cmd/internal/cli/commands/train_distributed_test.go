@@ -253,6 +253,20 @@ func TestDistributedTaskFailsAlone(t *testing.T) {
 	b.hasDigestOfTrain(exitWith(t, 0, first))
 }
 
+func TestDistributedTaskAsksForAnotherRun(t *testing.T) {
+	skip.Long(t)
+	b := newBatch(t)
+	b.job = append(b.job, "--epochs", "30")
+	copied, other := filepath.Join(t.TempDir(), "copy"), filepath.Join(t.TempDir(), "other")
+	must(t, errors.Join(os.CopyFS(copied, os.DirFS(b.job[slices.Index(b.job, "--data-dir")+1])), writeIDX(other, 96, 7)))
+	first := b.task(1, 0, 2)
+	mustFind(t, `task 1 on \S+: the tasks have different settings: .*\(seed is 1, not 2\)`, exitWith(t, 2, b.task(1, 1, 2, "--seed", "2")))
+	mustFind(t, `other images`, exitWith(t, 2, b.task(1, 1, 2, "--data-dir", other)))
+	b.release()
+	b.hasDigestOfTrain(exitWith(t, 0, first, b.task(1, 1, 2, "--data-dir", copied)))
+	mustFind(t, `seed is 1, not 3`, exitWith(t, 2, b.task(1, 1, 2, "--seed", "3"))) // it starts after the end
+}
+
 // recordedExit returns what batch scripts read.
 func (b *batch) recordedExit() string {
 	code, _ := os.ReadFile(filepath.Join(b.dir, rundir.Tasks, "exit-code")) // there is none while the run trains

@@ -4,7 +4,8 @@
 // One task is the owner. It has claimed the folder, runs package train in it, and prints. The others
 // are guests. They find the owner's addresses in its claim, and prove with the folder's key that they
 // belong to the run. Each guest runs workers, and on the owner's request a replica of the parameter
-// server in a temporary folder.
+// server in a temporary folder. Only the owner's command determines the run, so a guest whose own
+// command asks for another run exits with an error.
 //
 // The replica in the run's folder is the only one that outlasts an allocation. If the owner dies, the
 // other two keep the job running, and a guest claims the folder and opens that replica again. If they
@@ -47,6 +48,9 @@ type Options struct {
 	// Train trains the run if this task becomes the owner, and prints the result. It must pass its
 	// options to share last. It may be called again after it has failed.
 	Train func(ctx context.Context, share func(*train.Options)) error
+	// CheckRun returns an error if the run that another task has begun in the folder is not the one that
+	// this task's command asks for. A guest calls it before it computes, or before it reports success.
+	CheckRun func(ctx context.Context) error
 }
 
 // process is a task while it runs.
@@ -56,8 +60,9 @@ type process struct {
 	ring   *keys.Ring // nil until the folder's key was needed
 	guest  guest
 
-	met   bool   // a task of this allocation has claimed the folder
-	route string // this node's address on the way to another node, "" if unknown
+	checked bool   // CheckRun has accepted the run
+	met     bool   // a task of this allocation has claimed the folder
+	route   string // this node's address on the way to another node, "" if unknown
 }
 
 // Run takes part in the run until it ends, and returns the owner's result. Cancelling ctx saves the
@@ -91,10 +96,22 @@ func Run(ctx context.Context, o Options) (err error) {
 		default:
 			end = m.End
 		}
+		if end != nil && end.Err() == nil { // a short run may have ended before this task could take part
+			return o.Task.Explain(p.checkRun(ctx))
+		}
 		if end != nil && (!end.Interrupted() || ctx.Err() != nil) {
 			return o.Task.ReferTo(m.Owner.Number, end)
 		}
 	}
+}
+
+// checkRun calls CheckRun until that has accepted the run once.
+func (p *process) checkRun(ctx context.Context) (err error) {
+	if !p.checked {
+		err = p.CheckRun(ctx)
+		p.checked = err == nil
+	}
+	return err
 }
 
 // prepareFolder makes the place where the tasks meet. All tasks call it at the same time, so a new

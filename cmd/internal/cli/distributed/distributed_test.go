@@ -15,6 +15,7 @@ import (
 
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli/launcher"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/keys"
@@ -240,6 +241,21 @@ func TestReplicasAreOnThreeNodes(t *testing.T) {
 		}
 		if got := lists.Map(choose(0, all), func(v *visit) int { return v.Task.Number }); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestLateTaskChecksTheFinishedRun(t *testing.T) {
+	task := launcher.Task{Allocation: "a", Number: 1, Tasks: 2}
+	for _, verdict := range []error{nil, errors.New("another run")} {
+		dir := t.TempDir()
+		finished := claim{Number: 1, Owner: launcher.Task{Allocation: "a", Tasks: 2}, End: &launcher.Outcome{}}
+		if err := errors.Join(prepareFolder(dir), claims(rundir.TasksMark(dir)).write(finished)); err != nil {
+			t.Fatal(err)
+		}
+		err := Run(t.Context(), Options{Task: task, Dir: dir, CheckRun: func(context.Context) error { return verdict }})
+		if !errors.Is(err, verdict) {
+			t.Errorf("the task ends with %v, want %v", err, verdict)
 		}
 	}
 }

@@ -39,6 +39,11 @@ func (p *process) follow(ctx context.Context, l *link, owner launcher.Task) (*la
 			case n.Dismissed:
 				return nil, failure.Interruptedf("interrupted: the run goes on without this task")
 			}
+			if n.Address != "" { // the owner trains, so the folder has the run's record
+				if err := p.checkRun(ctx); err != nil {
+					return nil, err
+				}
+			}
 			if err := g.obey(n, l, owner); err != nil {
 				return nil, err
 			}

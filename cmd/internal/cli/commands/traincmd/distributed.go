@@ -60,6 +60,7 @@ func (f *trainFlags) runTask(c *cobra.Command) error {
 		}
 		return err
 	}
+	t.CheckRun = func(ctx context.Context) error { return asked.checkJoined(ctx, c, t.Dir) }
 	return distributed.Run(ctx, t)
 }
 

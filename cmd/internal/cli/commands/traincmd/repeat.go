@@ -22,6 +22,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
+	"convoy/scoring"
 	"convoy/train/gather"
 )
 
@@ -34,6 +35,11 @@ type request struct {
 	sweep *job.Sweep
 	// sameData says that a run on other images differs, although its settings are the same.
 	sameData bool
+	// anyPlace says that the images may be in another folder than the run's record names, if they are the
+	// same images. The run's folder must have their manifest, as it does once training has begun.
+	anyPlace bool
+	// overrides are the settings that accompany --resume in a request without a mark.
+	overrides []string
 }
 
 // markFile returns the file with the mark of the request that a run answers.
@@ -42,7 +48,7 @@ func markFile(dir string) string { return filepath.Join(dir, rundir.Tasks, "requ
 // request reads the files that the flags name.
 func (f *trainFlags) request() (r request, err error) {
 	if f.out == "" && f.distributed {
-		return r, nil // --resume checks its settings itself
+		return request{overrides: f.job.Overrides()}, nil // in the task that trains, --resume checks them itself
 	}
 	given := slices.Concat([]string{f.resume}, lists.Map(f.job.Overrides(), withoutDetails))
 	for _, path := range []string{f.job.File, f.sweep} {
@@ -95,6 +101,49 @@ func (r request) repeats(ctx context.Context, c *cobra.Command, dir string) (boo
 	return repeats, platform.WriteFile(path, []byte(r.mark), 0o600)
 }
 
+// checkJoined returns an error unless the run that another task trains in dir is the one that is asked for.
+// Tasks usually have the same mark. Otherwise their commands may still mean the same run, for example if
+// each node has its copy of the images in another folder.
+func (r request) checkJoined(ctx context.Context, c *cobra.Command, dir string) error {
+	var differences []string
+	var err error
+	switch owners, _ := os.ReadFile(markFile(dir)); r.mark {
+	case "":
+		differences, err = overriddenSettings(dir, r.overrides)
+	case string(owners):
+	default:
+		r.anyPlace = true
+		differences, err = r.differences(ctx, c, dir)
+	}
+	if err != nil || len(differences) == 0 {
+		return err
+	}
+	return failure.Usagef("the tasks have different settings: the run in %s follows the command of another task (%s): give all tasks the same command, and each run its own --out",
+		platform.Quote(dir), strings.Join(differences, "; "))
+}
+
+// overriddenSettings names the settings of the run in dir that overrides would change. Its data may have moved.
+func overriddenSettings(dir string, overrides []string) ([]string, error) {
+	switch {
+	case len(overrides) == 0:
+		return nil, nil
+	case rundir.IsSweep(dir):
+		return []string{"it is a sweep, which --resume continues with its own settings"}, nil
+	}
+	recorded, err := gather.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
+	if err != nil {
+		return nil, err
+	}
+	asked := recorded
+	for _, override := range overrides {
+		if err := asked.Set(override); err != nil {
+			return nil, failure.Usage(err)
+		}
+	}
+	asked.Data.Name, asked.Data.Dir = recorded.Data.Name, recorded.Data.Dir // either can name the new place
+	return fileDifferences("", asked, recorded), nil
+}
+
 // differences completes the request as for a new run, and compares that with the folder's record.
 func (r request) differences(ctx context.Context, c *cobra.Command, dir string) ([]string, error) {
 	opener := inputs.Opener(c, nil)
@@ -110,6 +159,9 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 			return nil, err
 		}
 		defer asked.Close()
+		if r.anyPlace {
+			asked.File.Data.Dir = recorded.Data.Dir
+		}
 		if list := fileDifferences("", asked.File, recorded); len(list) > 0 {
 			return list, nil
 		}
@@ -143,6 +195,9 @@ func (r request) sweepDifferences(ctx context.Context, opener gather.Opener, dir
 		return []string{"it compares its trials in another way"}, nil
 	}
 	for i, j := range asked.Jobs {
+		if r.anyPlace {
+			j.File.Data.Dir = recorded.Trials[i].File.Data.Dir
+		}
 		if list := fileDifferences(fmt.Sprintf("in trial %d, ", i+1), j.File, recorded.Trials[i].File); len(list) > 0 {
 			return list, nil
 		}
@@ -152,6 +207,11 @@ func (r request) sweepDifferences(ctx context.Context, opener gather.Opener, dir
 
 // dataDifferences compares a recipe with that of the run in dir. A run that has not begun has none.
 func (r request) dataDifferences(ctx context.Context, asked job.Recipe, dir string) []string {
+	if r.anyPlace {
+		if m, _ := scoring.ManifestAround(dir, asked.Data); m == nil {
+			return []string{"it has other images or labels"}
+		}
+	}
 	if !r.sameData {
 		return nil
 	}
