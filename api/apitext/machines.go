@@ -31,7 +31,7 @@ type Condition struct {
 // Words returns the state as people write it: "backed off" for backed_off.
 func (c *Condition) Words() string { return strings.ReplaceAll(c.State, "_", " ") }
 
-func (c *Condition) String() string { return c.Words() + text.If(c.Detail != "", " ("+c.Detail+")") }
+func (c *Condition) String() string { return c.Words() + text.If(c.Detail != "", ": "+c.Detail) }
 
 // HealthOf describes the faults of a worker's machine. It returns nil for a healthy machine.
 func HealthOf(w *api.WorkerStatus) *Condition {
@@ -50,7 +50,7 @@ func DrainOf(w *api.WorkerStatus) *Condition {
 	if d == nil {
 		return nil
 	}
-	detail := text.If(d.By != "", "by "+d.By) + text.If(d.By != "" && d.Reason != "", ": ") + d.Reason
+	detail := strings.TrimSpace(d.Reason + text.If(d.By != "", " (by "+d.By+")"))
 	if w.Job != "" {
 		return &Condition{Draining, printable.Text(detail)}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
@@ -23,7 +24,7 @@ type Existing struct {
 	client   *client.Client
 	name     string
 	replicas int
-	workers  []*api.WorkerStatus // that the leader hears
+	workers  []*api.WorkerStatus // that are in service
 	jobs     []string            // that run or wait
 }
 
@@ -34,9 +35,9 @@ func Inspect(ctx context.Context, cl *client.Client) (*Existing, error) {
 		return nil, err
 	}
 	e := &Existing{client: cl, name: s.GetCluster(), replicas: len(s.GetReplicas())}
-	e.workers = slices.DeleteFunc(s.GetWorkers(), func(w *api.WorkerStatus) bool { return w.GetThreads() == 0 })
+	e.workers = lists.Where(s.GetWorkers(), apitext.InService)
 	if len(e.workers) == 0 {
-		return nil, fmt.Errorf("cluster %s has no worker: start some, or add --local to start a cluster on this machine", e.name)
+		return nil, fmt.Errorf("cluster %s has no worker in service: start some, or add --local to start a cluster on this machine", e.name)
 	}
 	e.jobs, err = e.find(ctx, "phase=queued|running")
 	return e, err

@@ -79,7 +79,9 @@ func (f *fake) SearchPage(_ context.Context, q client.Query, _ string) (client.P
 
 func (*fake) Cluster(context.Context) (*api.ClusterStatus, error) {
 	return &api.ClusterStatus{
-		Leader: markup, Workers: []*api.WorkerStatus{{Id: markup, Job: markup, Problem: markup}},
+		Leader: markup, Workers: []*api.WorkerStatus{{
+			Id: markup, Job: markup, Problem: markup, Drain: &api.Drain{Reason: markup, By: markup}, Health: &api.WorkerHealth{State: markup, Reason: markup},
+		}},
 		Replicas: []*api.ReplicaStatus{{Id: markup, Reachable: true, Problem: markup}},
 	}, nil
 }

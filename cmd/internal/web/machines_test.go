@@ -19,3 +19,17 @@ func TestMachinesSayWhyAWorkerIsNotUsed(t *testing.T) {
 		}
 	}
 }
+
+func TestMachinesShowDrainsAndFaults(t *testing.T) {
+	for want, w := range map[string]*api.WorkerStatus{
+		`>draining</span> <span class="quiet">&lt;b&gt; (by ann)`: {Job: "j", Drain: &api.Drain{By: "ann", Reason: "<b>"}},
+		">drained</span>": {Drain: &api.Drain{}},
+		`>backed off</span> <span class="quiet">crashed 4 times; next trial in 20s`: {Health: &api.WorkerHealth{State: "backed_off", Reason: "crashed 4 times", RetrySeconds: 20}},
+	} {
+		w.Id, w.Threads = "w1", 1
+		html, err := fragment("machines", overview{visit: &visit{}, Cluster: &api.ClusterStatus{Workers: []*api.WorkerStatus{w}}})
+		if text := string(html); err != nil || !strings.Contains(text, want) || strings.Contains(text, "idle") {
+			t.Errorf("want %s, and no idle worker: %v\n%s", want, err, text)
+		}
+	}
+}

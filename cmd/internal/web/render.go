@@ -68,6 +68,8 @@ var templates = sync.OnceValue(func() *template.Template {
 		"bestFirst":      bestFirst,
 		"aboutIntervals": aboutIntervals,
 		"whyLagging":     runs.WhyLagging,
+		"conditions":     apitext.ConditionsOf,
+		"inService":      apitext.InService,
 		"loading":        runs.Loading,
 		"extracting":     runs.Extracting,
 		"workDone":       new(runs.WorkMeter).Done,

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,7 +34,9 @@ func TestUnsuitedWorkers(t *testing.T) {
 	} {
 		f := job.Default()
 		f.Workers.Max = c.most
-		got := strings.Join(jobcmd.WorkerWarnings(f, job.Recipe{}, &api.ClusterStatus{Workers: make([]*api.WorkerStatus, c.workers)}), "; ")
+		workers := append(slices.Repeat([]*api.WorkerStatus{{Threads: 1}}, c.workers),
+			&api.WorkerStatus{Threads: 1, Drain: &api.Drain{}}, &api.WorkerStatus{Threads: 1, Health: &api.WorkerHealth{State: "backed_off"}}, &api.WorkerStatus{Problem: "lost"})
+		got := strings.Join(jobcmd.WorkerWarnings(f, job.Recipe{}, &api.ClusterStatus{Workers: workers}), "; ")
 		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%d workers, at most %d: %q, want %q", c.workers, c.most, got, c.want)
 		}

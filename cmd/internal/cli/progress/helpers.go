@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/internal/text"
@@ -77,10 +78,12 @@ const computes, helps = "computes", "helps"
 
 // partOf returns what one of the workers does, or "" if that is about to change.
 func partOf(w *api.WorkerStatus, all []*api.WorkerStatus, scaling func(job string) string) (part, why string) {
-	lagging := runs.WhyLagging(w, all)
+	lagging, outOfService := runs.WhyLagging(w, all), apitext.WhyOutOfService(w)
 	switch {
 	case w.Problem != "":
 		return "does not compute", w.Problem
+	case outOfService != nil:
+		return "is " + outOfService.Words(), outOfService.Detail
 	case w.Reserve:
 		return "is not used", scaling(w.Job)
 	case lagging != "":

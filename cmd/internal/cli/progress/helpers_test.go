@@ -22,6 +22,7 @@ func TestEachChangeOfAHelperIsSaidOnce(t *testing.T) {
 		{busy, "", ""},
 		{&api.WorkerStatus{Id: "pc", Reserve: true}, "1 worker is as fast as 2", "worker pc is not used: 1 worker is as fast as 2"},
 		{&api.WorkerStatus{Id: "pc", Problem: "lacks memory"}, "", "worker pc does not compute: lacks memory"},
+		{&api.WorkerStatus{Id: "pc", Health: &api.WorkerHealth{State: "backed_off", Reason: "crashed 4 times"}}, "", "worker pc is backed off: crashed 4 times"},
 		{&api.WorkerStatus{Id: "pc", Step: 95}, "", ""},
 		{&api.WorkerStatus{Id: "pc", Step: 30}, "", "worker pc is not used: it receives and applies the gradients more slowly than the others compute them"},
 		{own, "", "worker pc has left"},

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
@@ -27,7 +28,11 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 		Short: "Show coordinators and workers",
 		Long: `Shows which coordinator leads, which ones are reachable and connected to NATS,
 and what each worker computes. The stage of a coordinator is "joining" while it
-still copies data, "ready" just before it gets a vote, and then "voter".`,
+still copies data, "ready" just before it gets a vote, and then "voter".
+
+A last table lists the machines that are drained or have had repeated faults.
+A "hung" worker responds, but makes no progress. A machine that is "backed off"
+gets no job until its next trial, and is then "on trial".`,
 		Example: "  coordinator cluster status --addr 10.0.0.5:7070",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -71,7 +76,22 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 		rows = lists.Map(rows, func(row []string) []string { return slices.Delete(row, 5, 6) })
 	}
 	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}}, rows)
+	if rows := conditionRows(s.GetWorkers()); len(rows) > 1 {
+		out.Printf("\n")
+		out.Table(layout.Table{Wrapped: []string{"REASON"}}, rows)
+	}
 	return out.Err
+}
+
+// conditionRows returns the table of the machines' drains and faults.
+func conditionRows(workers []*api.WorkerStatus) [][]string {
+	rows := [][]string{{"MACHINE", "CONDITION", "REASON"}}
+	for _, w := range apitext.OnePerMachine(workers) {
+		for _, c := range apitext.ConditionsOf(w) {
+			rows = append(rows, []string{apitext.MachineOf(w), c.Words(), c.Detail})
+		}
+	}
+	return rows
 }
 
 // heldStep returns the step of the state that a process holds, "" if it has no job.
@@ -139,6 +159,40 @@ type workerJSON struct {
 
 	DownloadedBytes uint64  `json:"downloaded_bytes,omitempty"`
 	DataWaitSeconds float64 `json:"data_wait_seconds,omitempty"`
+
+	Machine string             `json:"machine,omitempty"`
+	Health  *machineHealthJSON `json:"health,omitempty"`
+	Drain   *machineDrainJSON  `json:"drain,omitempty"`
+}
+
+type machineHealthJSON struct {
+	Condition    string  `json:"condition"`
+	Cause        string  `json:"cause"`
+	Reason       string  `json:"reason"`
+	RetrySeconds float64 `json:"retry_seconds,omitempty"`
+}
+
+type machineDrainJSON struct {
+	Condition string `json:"condition"`
+	Reason    string `json:"reason,omitempty"`
+	By        string `json:"drained_by,omitempty"`
+	Time      string `json:"time,omitempty"`
+}
+
+func healthOf(w *api.WorkerStatus) *machineHealthJSON {
+	h := w.GetHealth()
+	if h == nil {
+		return nil
+	}
+	return &machineHealthJSON{h.GetState(), h.GetCause(), h.GetReason(), h.GetRetrySeconds()}
+}
+
+func drainOf(w *api.WorkerStatus) *machineDrainJSON {
+	d := w.GetDrain()
+	if d == nil {
+		return nil
+	}
+	return &machineDrainJSON{apitext.DrainOf(w).State, d.GetReason(), d.GetBy(), text.Instant(d.GetUnixNanos())}
 }
 
 type rangeJSON struct {
@@ -160,6 +214,7 @@ func clusterOf(s *api.ClusterStatus) ClusterJSON {
 		j.Workers = append(j.Workers, workerJSON{
 			w.GetId(), w.GetJob(), w.GetStep(), w.GetThreads(), w.GetLow(), w.GetHigh(), rangesOf(w), w.GetReserve(), w.GetProblem(),
 			w.GetLoading().GetBytes(), time.Duration(w.GetLoading().GetWaitedNanos()).Seconds(),
+			apitext.MachineOf(w), healthOf(w), drainOf(w),
 		})
 	}
 	return j

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/client"
 	"convoy/client/advice"
 	"convoy/client/runs"
@@ -23,6 +24,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
@@ -252,14 +254,15 @@ func repeatWarnings(c *cobra.Command, in gather.Job, s *api.JobStatus) {
 	}
 }
 
-// WorkerWarnings returns warnings about a job that would waste the current workers.
+// WorkerWarnings returns warnings about a job that would waste the workers that are in service.
 func WorkerWarnings(file job.File, r job.Recipe, s *api.ClusterStatus) []string {
-	n := len(s.GetWorkers())
+	workers := lists.Where(s.GetWorkers(), apitext.InService)
+	n := len(workers)
 	if file.Workers.Max > 0 {
 		n = min(n, file.Workers.Max)
 	}
 	cores := 1
-	for _, w := range s.GetWorkers() {
+	for _, w := range workers {
 		cores = max(cores, int(w.GetThreads()))
 	}
 	all := file.WorkerWarnings(n)

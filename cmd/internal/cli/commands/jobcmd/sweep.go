@@ -176,8 +176,8 @@ func watchSweep(c *cobra.Command, r *remote.Flags, from runs.Reader, s *api.Swee
 		return err
 	}
 	if cl, ok := from.(*client.Client); ok && !s.GetEnded() {
-		if fleet, err := cl.Cluster(c.Context()); err == nil && len(fleet.GetWorkers()) == 0 {
-			cli.Note(c, "the cluster has no worker yet: the trials wait until you start one")
+		if fleet, err := cl.Cluster(c.Context()); err == nil && !slices.ContainsFunc(fleet.GetWorkers(), apitext.InService) {
+			cli.Note(c, "the cluster has no worker in service: the trials wait until there is one")
 		}
 	}
 	defer x.FollowTrials(c.Context(), from, s)()
