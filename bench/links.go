@@ -26,7 +26,7 @@ var (
 	overhead = figure("overhead, ms", "overhead_ms")
 	busiest  = figure("busiest link ÷ gradient", "busiest_gradients")
 	carried  = figure("carried ÷ needed", "carried_needed")
-	speedUp  = figure("speed-up", "speed_up")
+	speedUp  = figure("speed-up over 1 worker", "speed_up")
 	coreLoad = figure("core load", "core_load")
 )
 

@@ -77,11 +77,7 @@ func (w workload) measureArithmetic(ctx context.Context, c Curve, workers []int,
 	defer func() { _ = set.Close() }() // it was only read
 	pool := kernels.NewPool(threads)
 	defer pool.Close()
-	s := stopwatch{ctx: ctx, clock: wallTime, length: length, steps: r.Sequence(), params: models.ZerosOf(w.net, r).Params}
-	if threads == 1 {
-		s.clock = host.OwnTime
-	}
-	w.net.Init(seed, s.params)
+	s := workload{r, w.net}.newStopwatch(ctx, threads, length)
 	if s.computer, err = compute.New(ctx, state.NewJob("bench", r), w.net, set, lazy, pool); err != nil {
 		return nil, err
 	}
@@ -134,6 +130,16 @@ type stopwatch struct {
 	params   []float32
 }
 
+// newStopwatch returns a stopwatch with the network's initial parameters, and without a computer.
+func (w workload) newStopwatch(ctx context.Context, threads int, length time.Duration) stopwatch {
+	s := stopwatch{ctx: ctx, clock: wallTime, length: length, steps: w.recipe.Sequence(), params: models.ZerosOf(w.net, w.recipe).Params}
+	if threads == 1 {
+		s.clock = host.OwnTime
+	}
+	w.net.Init(seed, s.params)
+	return s
+}
+
 // narrowest doubles the width of step t's first node until it has examples.
 func (s stopwatch) narrowest(t, width int) int {
 	for state.ExampleCount(s.steps, t, 0, width) == 0 {
@@ -169,7 +175,8 @@ func (s stopwatch) time(width int, evaluation bool) float64 {
 // timeUpdate returns the seconds of the optimizer's step, likewise. The initial parameters stand for a gradient.
 func (s stopwatch) timeUpdate(w workload, pool *kernels.Pool) float64 {
 	r, fastest := w.recipe, math.Inf(1)
-	optimizer, changed := optim.New(optim.RuleFor(r), pool), models.ZerosOf(w.net, r)
+	rule := optim.RuleFor(r)
+	optimizer, changed := optim.New(rule, pool), models.Zeros(w.net, rule)
 	g := gradient.Vector{Form: r.Form(w.net.Layout()), Cuts: []int{0, r.Batch}}
 	g.Data = make([]float32, g.Len(r.Batch))
 	copy(g.Data, s.params)

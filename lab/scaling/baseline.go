@@ -12,8 +12,8 @@ import (
 	"convoy/internal/text"
 )
 
-// A Baseline is the best single worker with one number of coordinators. All speed-ups with that
-// number refer to it.
+// A Baseline is the best single worker with one number of coordinators. Point.SpeedUp refers to it.
+// That worker sends its gradients over its link, which `train` does not: see TrainBaseline.
 //
 // A started cluster gives its one worker the fastest link. On an existing cluster the leader chooses
 // the worker, after a survey has shown it all of them. The choice can be wrong, and the measurement
@@ -45,7 +45,7 @@ func (b *Baseline) correct(points []Point, survey timings) {
 	raise := func(rate float64, evidence string) {
 		if measured := b.measured.ImagesPerSec; rate > clearlyFaster*measured && rate > b.ImagesPerSec {
 			b.ImagesPerSec = rate
-			b.Correction = fmt.Sprintf("%s alone reached only %s images/s, and %s %s: speed-ups refer to the higher figure",
+			b.Correction = fmt.Sprintf("as the only worker, %s reached only %s images/s, and %s %s: speed-ups over 1 worker refer to the higher figure",
 				b.Worker, text.Significant(measured), evidence, text.Significant(rate))
 		}
 	}
@@ -76,6 +76,33 @@ func (b Baseline) estimate(other, own *api.WorkerTiming) float64 {
 	}
 	return 1 / (compute + overhead)
 }
+
+// fastestComputation returns the worker that computes fastest, whatever its link, and its seconds for
+// an example. That is the measured worker, unless another was clearly faster in the survey.
+func (b Baseline) fastestComputation(survey timings) (worker string, seconds float64) {
+	measured := b.measured.exampleSeconds()
+	worker, seconds = b.Worker, measured
+	own := cmp.Or(survey[b.Worker].GetExampleSeconds(), measured)
+	for _, name := range slices.Sorted(maps.Keys(survey)) {
+		other := measured * survey[name].GetExampleSeconds() / own
+		if other > 0 && other < min(seconds, measured/clearlyFaster) {
+			worker, seconds = name, other
+		}
+	}
+	return worker, seconds
+}
+
+// exampleSeconds returns how long the worker of a point with one worker computes for an example. It
+// prefers the leader's mean over the last training steps, because Point.Compute includes evaluations.
+func (p Point) exampleSeconds() float64 {
+	if step := p.timings[strings.Join(p.ComputedBy, ", ")].GetComputeSeconds(); step > 0 {
+		return step / p.examplesPerStep()
+	}
+	return p.Compute / p.ImagesPerSec
+}
+
+// examplesPerStep returns the mean number of examples in a measured step, or in a round of local SGD.
+func (p Point) examplesPerStep() float64 { return p.ImagesPerSec * p.StepMS / 1000 }
 
 // timings has the leader's last figures of each worker in a job, by name.
 type timings map[string]*api.WorkerTiming

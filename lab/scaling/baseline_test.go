@@ -42,7 +42,8 @@ func TestEvidenceRaisesTheBaseline(t *testing.T) {
 	} {
 		r := calm(100, c.both)
 		r.Baselines[0].measured.timings = timings{"w1": worker(2, 0)}
-		r.Points[1].largestShare = c.largest
+		r.Points[1].largestShare, r.Train = c.largest, TrainBaseline{}
+		r.Baselines[0].measured.StepMS = 100
 		r.survey = timings{"w1": c.w1, "w2": c.w2}
 		r.unsurveyed = r.survey.unknown([]*api.WorkerStatus{{Id: "w1"}, {Id: "w2"}})
 		r.compare()

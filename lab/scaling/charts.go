@@ -14,8 +14,9 @@ import (
 func (r Result) Panels() []picture.Panel {
 	panels := []picture.Panel{
 		{Title: "throughput, images/s"},
+		{Title: "speed-up over train", Ideal: picture.Proportional},
 		{Title: "speed-up over 1 worker", Ideal: picture.Proportional},
-		{Title: "efficiency, % of ideal", Ideal: picture.Complete},
+		{Title: "efficiency over train, %", Ideal: picture.Complete},
 		{Title: "workers that computed", Ideal: picture.Proportional},
 	}
 	if r.SimulateMS > 0 {
@@ -28,7 +29,7 @@ func (r Result) Panels() []picture.Panel {
 		return cmp.Or(cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.Workers, b.Workers))
 	})
 	for i, p := range points {
-		values := []float64{p.ImagesPerSec, p.SpeedUp, 100 * p.Efficiency, p.Busy}
+		values := []float64{p.ImagesPerSec, p.SpeedUpOverTrain, p.SpeedUp, 100 * p.EfficiencyOverTrain, p.Busy}
 		if r.Link != "" {
 			values = append(values, p.Traffic.BusiestGradients)
 		}

@@ -145,7 +145,7 @@ func (w *sampler) stepEnded(ctx context.Context, now sample) (err error) {
 	if w.local != nil {
 		now.cpu, _ = host.Busy(runtime.NumCPU())
 	}
-	if w.o.Link > 0 {
+	if w.local != nil && w.o.Link > 0 {
 		if now.links, err = w.local.Traffic(); err != nil {
 			return err
 		}

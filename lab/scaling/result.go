@@ -44,6 +44,9 @@ type Point struct {
 	ComputedBy []string `json:"computed_by"`
 	// Busy is the number of workers with a share, as a mean over the measured steps.
 	Busy float64 `json:"busy_workers"`
+	// These two are SpeedUp and Efficiency relative to the TrainBaseline, which needs no link.
+	SpeedUpOverTrain    float64 `json:"speed_up_over_train"`
+	EfficiencyOverTrain float64 `json:"efficiency_over_train"`
 
 	chains       [][]byte
 	timings      timings
@@ -53,8 +56,14 @@ type Point struct {
 	others       float64 // cores of this machine that other programs used just before
 }
 
-// Size names the point's cluster.
+// isTrain reports whether the point is the measurement of a TrainBaseline, which has no cluster.
+func (p Point) isTrain() bool { return p.Replicas == 0 }
+
+// Size names the point's cluster, or `train`.
 func (p Point) Size() string {
+	if p.isTrain() {
+		return "`train` on one machine"
+	}
 	return text.NumberOf(p.Replicas, "coordinator") + ", " + text.NumberOf(p.Workers, "worker")
 }
 
@@ -85,6 +94,8 @@ type Result struct {
 	WorkerLinks []WorkerLink `json:"worker_links,omitempty"`
 	// Baselines has an entry for each number of coordinators.
 	Baselines []Baseline `json:"baselines"`
+	// Train is what one machine achieves without a cluster.
+	Train TrainBaseline `json:"train"`
 
 	survey     timings  // of an Existing cluster
 	unsurveyed []string // its workers of unknown speed
@@ -101,6 +112,7 @@ func (r *Result) compare() {
 	for i := range r.Baselines {
 		r.Baselines[i].correct(r.Points, r.survey)
 	}
+	r.Train.correct(r.Baselines, r.survey)
 	last := len(r.Points[0].chains)
 	for _, p := range r.Points {
 		last = min(last, len(p.chains))
@@ -110,6 +122,8 @@ func (r *Result) compare() {
 		p := &r.Points[i]
 		p.SpeedUp = p.ImagesPerSec / r.baseline(p.Replicas).ImagesPerSec
 		p.Efficiency = p.SpeedUp / float64(p.Workers)
+		p.SpeedUpOverTrain = p.ImagesPerSec / r.Train.ImagesPerSec
+		p.EfficiencyOverTrain = p.SpeedUpOverTrain / float64(p.Workers)
 		p.DigestStep = last
 		if last > 0 {
 			p.Digest = fmt.Sprintf("%x", p.chains[last-1])

@@ -7,8 +7,9 @@
 // Amdahl's law with one batch for all workers (strong scaling), and Gustafson's law with a batch
 // for each (weak scaling).
 //
-// baseline.go has the single worker that speed-ups refer to, step.go the bytes that a step needs,
-// and accuracy.go the time to an accuracy.
+// Each point has two speed-ups: over `train` on one machine (train.go), on which the verdict is based,
+// and over a cluster with a single worker (baseline.go). shortage.go checks that a point on the user's
+// cluster has its workers. step.go has the bytes that a step needs, and accuracy.go the time to an accuracy.
 package scaling
 
 import (
@@ -20,6 +21,7 @@ import (
 	"slices"
 	"time"
 
+	"convoy/client"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -45,6 +47,10 @@ type Options struct {
 	// Existing is the cluster to measure. Without one, Run starts a cluster on this machine for each
 	// point, as Replicas, Threads, Link, Loss, Delay and Worker say.
 	Existing *Existing
+	// WithTrainCluster calls do with a client of the cluster that `train` consists of: a coordinator and
+	// one worker in this process, which exchange their messages in memory. Run needs it unless Existing
+	// is set. The caller provides it, so that this package does not link the servers.
+	WithTrainCluster func(ctx context.Context, threads int, do func(context.Context, *client.Client) error) error
 
 	Model        string
 	Batch        int // examples of a step, in weak mode of each worker's
@@ -151,7 +157,7 @@ func (o Options) CheckClusters() error {
 }
 
 // Run measures every number of workers with every number of coordinators, and calls see after
-// each measurement. It measures one worker first, as the baseline, even if that is not among the
+// each measurement. It begins with the baselines: `train`, and one worker even if that is not among the
 // points. It stops at the first error. The result then has the points before it.
 func Run(ctx context.Context, o Options, see func(Point)) (Result, error) {
 	if err := o.Check(); err != nil {
@@ -201,6 +207,9 @@ func (o Options) workerLinks() (links []WorkerLink) {
 
 // measureAll adds the baselines and the points to r.
 func (o Options) measureAll(ctx context.Context, r *Result, see func(Point)) (err error) {
+	if r.Train, err = o.findTrainBaseline(ctx, see); err != nil {
+		return err
+	}
 	coordinators := o.Replicas
 	if e := o.Existing; e != nil {
 		coordinators = []int{e.replicas}

@@ -13,10 +13,10 @@ import (
 // worthwhile is the factor by which more workers must be faster to count as a gain. Less is noise.
 const worthwhile = 1.05
 
-// verdict says in one sentence how many workers to use, and what they gain.
+// verdict says in one sentence how many workers to use, and what they gain over `train`.
 func (r Result) verdict() string {
 	points := r.deciding()
-	sentence := gain(r.Model, points)
+	sentence := r.gain(points)
 	if last := points[len(points)-1]; r.SimulateMS > 0 && r.Mode == Strong { // any number of workers sleeps equally long
 		sentence = fmt.Sprintf("With %s, coordination adds %s ms to a step of %s", text.NumberOf(last.Workers, "worker"), text.Significant(last.OverheadMS), r.Model)
 	}
@@ -40,23 +40,39 @@ func (r Result) deciding() (points []Point) {
 }
 
 // gain recommends the fewest workers that are about as fast as any. points are sorted by workers.
-func gain(model string, points []Point) string {
+func (r Result) gain(points []Point) string {
+	ratio := func(p Point) string {
+		return fmt.Sprintf("%s%.2f times as fast as `train` on one machine", text.If(r.Train.Basis == Estimated, "an estimated "), p.SpeedUpOverTrain)
+	}
 	several := lists.Where(points, func(p Point) bool { return p.Workers > 1 })
 	if len(several) == 0 {
-		return fmt.Sprintf("With 1 worker, %s trains on %s images/s; a speed-up needs a second number of workers", model, text.Significant(points[0].ImagesPerSec))
+		return fmt.Sprintf("With 1 worker, %s trains on %s images/s, %s; a speed-up needs a second number of workers",
+			r.Model, text.Significant(points[0].ImagesPerSec), ratio(points[0]))
 	}
 	times := func(p Point) string {
 		idle := text.If(p.Busy < fullyUse*float64(p.Workers), ", of which "+p.BusyText()+" computed,")
-		return fmt.Sprintf("%d workers%s train %s %.2f times as fast as 1", p.Workers, idle, model, p.SpeedUp)
+		return fmt.Sprintf("%d workers%s train %s %s", p.Workers, idle, r.Model, ratio(p))
 	}
-	fastest := slices.MaxFunc(several, func(a, b Point) int { return cmp.Compare(a.SpeedUp, b.SpeedUp) })
-	if fastest.SpeedUp <= worthwhile {
+	fastest := slices.MaxFunc(several, func(a, b Point) int { return cmp.Compare(a.ImagesPerSec, b.ImagesPerSec) })
+	switch {
+	case fastest.slowerThanTrain():
+		return "The cluster is slower than one machine: " + times(fastest)
+	case fastest.SpeedUpOverTrain <= worthwhile:
 		return "More workers do not help: " + times(fastest)
 	}
-	best := lists.Find(several, func(p Point) bool { return worthwhile*p.SpeedUp >= fastest.SpeedUp })
+	best := lists.Find(several, func(p Point) bool {
+		return worthwhile*p.ImagesPerSec >= fastest.ImagesPerSec && p.SpeedUpOverTrain > worthwhile
+	})
+	sentence := fmt.Sprintf("%s, which is %.0f %% of the ideal", times(best), 100*best.EfficiencyOverTrain)
 	last := several[len(several)-1]
-	return fmt.Sprintf("%s, which is %.0f %% of the ideal%s", times(best), 100*best.Efficiency, text.If(best.Workers < last.Workers, ", and more workers add nothing"))
+	if last.slowerThanTrain() {
+		return fmt.Sprintf("%s, and %d workers are slower than one machine", sentence, last.Workers)
+	}
+	return sentence + text.If(best.Workers < last.Workers, ", and more workers add nothing")
 }
+
+// slowerThanTrain reports whether the point is slower than `train` by more than noise.
+func (p Point) slowerThanTrain() bool { return worthwhile*p.SpeedUpOverTrain < 1 }
 
 // verdict says in one sentence which run and cluster reach the accuracy first.
 func (t Times) verdict() string {

@@ -17,6 +17,12 @@ func calm(rates ...float64) Result {
 	}
 	r.Points[0].ComputedBy = []string{"w1"}
 	r.Baselines = []Baseline{baselineOf(r.Points[0])}
+	return againstTrain(rates[0], r)
+}
+
+// againstTrain returns r with a measured throughput of `train`.
+func againstTrain(imagesPerSec float64, r Result) Result {
+	r.Train = measuredTrain(imagesPerSec, 1000/imagesPerSec)
 	r.compare()
 	return r
 }
@@ -31,15 +37,21 @@ func TestVerdict(t *testing.T) {
 	idle := calm(100, 0, 190)
 	idle.Points = idle.Points[2:]
 	idle.Points[0].Busy = 2
+	estimated := calm(100, 190)
+	estimated.Train.Basis = Estimated
 	for want, r := range map[string]Result{
-		"3 workers, of which 2 computed, train nin 1.90 times as fast as 1, which is 63 % of the ideal.":               idle,
-		"With 2 workers, coordination adds 7.00 ms to a step of nin.":                                                  asleep,
-		"With 1 worker, nin trains on 100 images/s; a speed-up needs a second number of workers.":                      calm(100),
-		"3 workers train nin 2.70 times as fast as 1, which is 90 % of the ideal.":                                     calm(100, 190, 270),
-		"2 workers train nin 1.90 times as fast as 1, which is 95 % of the ideal, and more workers add nothing.":       calm(100, 190, 195),
-		"More workers do not help: 3 workers train nin 1.02 times as fast as 1.":                                       calm(100, 80, 102),
-		"2 workers train nin 1.50 times as fast as 1, which is 75 % of the ideal (3 coordinators).":                    cutShort,
-		"2 workers train nin 2.00 times as fast as 1, which is 100 % of the ideal, but the measurement was disturbed.": disturbed,
+		"The cluster is slower than one machine: 2 workers train nin 0.70 times as fast as `train` on one machine.":                                againstTrain(200, calm(100, 140)),
+		"More workers do not help: 2 workers train nin 0.98 times as fast as `train` on one machine.":                                              againstTrain(200, calm(100, 196)),
+		"2 workers train nin 1.50 times as fast as `train` on one machine, which is 75 % of the ideal, and 3 workers are slower than one machine.": againstTrain(120, calm(100, 180, 105)),
+		"2 workers train nin an estimated 1.90 times as fast as `train` on one machine, which is 95 % of the ideal.":                               estimated,
+		"3 workers, of which 2 computed, train nin 1.90 times as fast as `train` on one machine, which is 63 % of the ideal.":                      idle,
+		"With 2 workers, coordination adds 7.00 ms to a step of nin.":                                                                              asleep,
+		"With 1 worker, nin trains on 100 images/s, 1.00 times as fast as `train` on one machine; a speed-up needs a second number of workers.":    calm(100),
+		"3 workers train nin 2.70 times as fast as `train` on one machine, which is 90 % of the ideal.":                                            calm(100, 190, 270),
+		"2 workers train nin 1.90 times as fast as `train` on one machine, which is 95 % of the ideal, and more workers add nothing.":              calm(100, 190, 195),
+		"More workers do not help: 3 workers train nin 1.02 times as fast as `train` on one machine.":                                              calm(100, 80, 102),
+		"2 workers train nin 1.50 times as fast as `train` on one machine, which is 75 % of the ideal (3 coordinators).":                           cutShort,
+		"2 workers train nin 2.00 times as fast as `train` on one machine, which is 100 % of the ideal, but the measurement was disturbed.":        disturbed,
 	} {
 		if got := r.verdict(); got != want {
 			t.Errorf("%q, want %q", got, want)

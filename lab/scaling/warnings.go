@@ -129,6 +129,12 @@ const (
 // disturbances returns the first sign of each kind that a point does not show what its cluster can do.
 func (r Result) disturbances() (all []string) {
 	points := append(lists.Map(r.Baselines, func(b Baseline) Point { return b.measured }), r.Points...)
+	if r.Train.Basis == Measured {
+		points = append(points, r.Train.measured)
+	}
+	if r.Train.Correction != "" {
+		all = append(all, r.Train.Correction)
+	}
 	for _, kind := range []func(Point) string{r.corrected, r.uncompared, r.overloaded, r.underused, r.slowed, r.shortOfCores, r.unsteady} {
 		var found string
 		for _, p := range points {
@@ -173,7 +179,11 @@ func (r Result) shortOfCores(p Point) string {
 }
 
 func (r Result) unsteady(p Point) string {
+	subject := text.NumberOf(p.Workers, "worker")
+	if p.isTrain() {
+		subject = p.Size()
+	}
 	return text.If(p.Max >= unsteady*p.Min, fmt.Sprintf(
 		"with %s, the throughput varied from %s to %s images/s: a machine is overloaded, or --seconds is too short",
-		text.NumberOf(p.Workers, "worker"), text.Significant(p.Min), text.Significant(p.Max)))
+		subject, text.Significant(p.Min), text.Significant(p.Max)))
 }

@@ -26,7 +26,7 @@ func TestScalingShowsLinks(t *testing.T) {
 		}
 		return strings.Join(strings.Fields(b.String()), " ")
 	}
-	if text := shown(); strings.Contains(text, "LINK") || len(r.Panels()) != 4 {
+	if text := shown(); strings.Contains(text, "LINK") || len(r.Panels()) != 5 {
 		t.Errorf("links are shown without --link-rate: %s", text)
 	}
 	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
@@ -41,7 +41,7 @@ func TestScalingShowsLinks(t *testing.T) {
 	if want := "; w2 has a link of 100mbit, and each other process one of 1gbit;"; !strings.Contains(shown(), want) {
 		t.Errorf("%q is missing in: %s", want, shown())
 	}
-	if s := r.Panels()[4].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
+	if s := r.Panels()[5].Series; len(s) != 1 || s[0].Points[0].X != 8 || s[0].Points[0].Y != 15.83 {
 		t.Errorf("curves %+v", s)
 	}
 }
@@ -52,6 +52,25 @@ func TestScalingKeepsTheOrderOfItsColumns(t *testing.T) {
 	must(t, benchcmd.PrintScaling(&b, scaling.Result{Points: []scaling.Point{{Digest: "abc", Busy: 2.5}}}))
 	text := strings.Join(strings.Fields(b.String()), " ")
 	for _, want := range []string{"MAX MS/STEP BATCH COMPUTE WAIT COMMUNICATION DIGEST BUSY", "abc 2.5"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in: %s", want, text)
+		}
+	}
+}
+
+func TestScalingShowsTheSpeedUpOverTrain(t *testing.T) {
+	var b strings.Builder
+	must(t, benchcmd.PrintScaling(&b, scaling.Result{
+		Points:    []scaling.Point{{Replicas: 3, Workers: 8, SpeedUp: 4.8, SpeedUpOverTrain: 1.6, EfficiencyOverTrain: 0.2}},
+		Baselines: []scaling.Baseline{{Worker: "w1", ImagesPerSec: 100}},
+		Train:     scaling.TrainBaseline{ImagesPerSec: 300, Basis: scaling.Estimated, Worker: "w2"},
+	}))
+	text := strings.Join(strings.Fields(b.String()), " ")
+	for _, want := range []string{
+		"SPEED-UP OVER TRAIN EFFICIENCY OVER TRAIN 3 8 1.60 20 %",
+		"baseline: 100 images/s (w1 as the cluster's only worker)",
+		"`train` on one machine: 300 images/s (estimated from the compute time of w2)",
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in: %s", want, text)
 		}
@@ -80,6 +99,9 @@ func TestScalingOnUnequalLinks(t *testing.T) {
 		t.Fatalf("want w3 as the baseline, and two workers without w2: %s", out)
 	}
 	const ideal = 8 / 0.32 // images/s of one worker; a busy machine only lowers the throughput
+	if r.Train.ImagesPerSec < r.Baselines[0].ImagesPerSec/1.1 || r.Train.ImagesPerSec > 1.2*ideal || strings.Contains(r.Train.Correction, "could not be measured") {
+		t.Errorf("want `train` measured, between one worker's throughput and %g: %s", ideal, out)
+	}
 	for _, p := range r.Points {
 		computed := float64(len(p.ComputedBy))
 		if p.Busy < 1 || p.Busy > computed || p.ImagesPerSec > 1.2*computed*ideal || p.SpeedUp > 1.2*computed {

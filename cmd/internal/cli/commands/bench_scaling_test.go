@@ -68,6 +68,9 @@ func TestScalingMeasuresACluster(t *testing.T) {
 	if len(r.Baselines) != 1 || strings.Contains(errs, "could not be compared") {
 		t.Errorf("want a survey and a baseline: %s%s", errs, out)
 	}
+	if r.Train.Basis != scaling.Estimated || r.Train.ImagesPerSec < r.Baselines[0].ImagesPerSec {
+		t.Errorf("want an estimate of `train` that is at least as fast as one worker: %s", out)
+	}
 	wantJobs(t, c, 1)
 	if code, _, errs := ran(t, scalingOn(t, c, "--workers", "3")...); code != 2 || !strings.Contains(errs, "the cluster's 2") {
 		t.Errorf("3 of 2 workers: exit code %d, %s", code, errs)

@@ -198,6 +198,7 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 	for _, w := range o.Warnings() {
 		cli.Note(c, w)
 	}
+	o.WithTrainCluster = withTrainCluster
 	r, err := scaling.Run(c.Context(), o, func(p scaling.Point) {
 		progress.Printf(c, "%s: %s images/s (%s to %s)\n", p.Size(), text.Significant(p.ImagesPerSec), text.Significant(p.Min), text.Significant(p.Max))
 		if p.AddedWhy != "" {

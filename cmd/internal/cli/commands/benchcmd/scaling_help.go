@@ -2,8 +2,11 @@ package benchcmd
 
 const scalingHelp = `Trains a job for a few seconds with each number of workers. Prints throughput,
 speed-up over the best single worker, efficiency, how many workers computed, how
-they spend their time, the common digest, and a verdict. If one size fails, the
-results before it are still printed.
+they spend their time, and the common digest. The single worker also waits for
+its network link. So the command then prints the speed-up over ` + "`train`" + ` on one
+machine, on which it bases its verdict. It measures ` + "`train`" + ` with one worker's
+threads and batch; for an existing cluster it estimates that figure. If a size
+fails or does not get its workers, the smaller sizes are still printed.
 
 The job is a job file, a run's folder, or the flags of ` + "`train`" + `. Of a job with
 stages, such as fine-tuning, the last stage is measured. With no more than

@@ -35,7 +35,11 @@ func scalingPicture(r scaling.Result) picture.Scaling {
 	if r.Mode == scaling.Weak {
 		batch = fmt.Sprintf("Batch %d for each worker", first.Batch/first.Workers)
 	}
-	texts := []string{r.Verdict, fmt.Sprintf("%s, %s. Baseline: %s. Bars span the slowest and the fastest of five intervals.", batch, conditions(r), baselines(r))}
+	texts := []string{
+		r.Verdict,
+		fmt.Sprintf("%s, %s. Bars span the slowest and the fastest of five intervals.", batch, conditions(r)),
+		fmt.Sprintf("`train` on one machine: %s. 1 worker: %s.", trainBaseline(r), baselines(r)),
+	}
 	for _, d := range r.Disturbances {
 		texts = append(texts, "Warning: "+d+".")
 	}

@@ -47,16 +47,22 @@ func linkFaults(delay, loss float64) string {
 	return text.If(delay > 0, fmt.Sprintf("; links delay packets by %.4g ms", 1000*delay)) + text.If(loss > 0, fmt.Sprintf("; links lose %.4g %% of the packets", loss))
 }
 
-// baselines says what the speed-ups refer to.
+// baselines says what the speed-ups over one worker refer to.
 func baselines(r scaling.Result) string {
 	return strings.Join(lists.Map(r.Baselines, func(b scaling.Baseline) string {
-		source := b.Worker + " alone"
+		source := b.Worker + " as the cluster's only worker"
 		if b.Correction != "" {
 			source = "corrected"
 		}
 		return fmt.Sprintf("%s images/s (%s%s)", text.Significant(b.ImagesPerSec), source,
 			text.If(len(r.Baselines) > 1, ", "+text.NumberOf(b.Replicas, "coordinator")))
 	}), ", ")
+}
+
+// trainBaseline says what the speed-ups over `train` refer to, and how that figure was obtained.
+func trainBaseline(r scaling.Result) string {
+	return fmt.Sprintf("%s images/s (%s%s%s)", text.Significant(r.Train.ImagesPerSec), r.Train.Basis,
+		text.If(r.Train.Worker != "", " from the compute time of "+r.Train.Worker), text.If(r.SimulateMS > 0, ", with simulated computation"))
 }
 
 // PrintScaling prints the tables of `bench scaling`.
@@ -76,7 +82,10 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 	out.Printf("\n")
 	out.Table(layout.Table{Keys: 2, Second: "BUSIEST LINK"}, stepCosts(r))
 	out.Printf("\n")
+	out.Table(layout.Table{Keys: 2}, gainsOverTrain(r))
+	out.Printf("\n")
 	out.Printf("baseline: %s\n", baselines(r))
+	out.Printf("`train` on one machine: %s\n", trainBaseline(r))
 	if r.Mode == scaling.Strong && r.OneHash {
 		out.Printf("one digest for all of them after %d steps\n", r.Points[0].DigestStep)
 	}
@@ -85,6 +94,15 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 	}
 	out.Printf("%s\n", r.Verdict)
 	return out.Err
+}
+
+// gainsOverTrain returns a table of what each cluster gains over `train` on one machine.
+func gainsOverTrain(r scaling.Result) [][]string {
+	rows := [][]string{{"COORDINATORS", "WORKERS", "SPEED-UP OVER TRAIN", "EFFICIENCY OVER TRAIN"}}
+	for _, p := range r.Points {
+		rows = append(rows, []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), fmt.Sprintf("%.2f", p.SpeedUpOverTrain), wholePercent(p.EfficiencyOverTrain)})
+	}
+	return rows
 }
 
 // stepCosts returns a table of what a step costs in time, on the cores and on the links.
