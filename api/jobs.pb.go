@@ -447,9 +447,12 @@ type JobRequest struct {
 	Best  bool                   `protobuf:"varint,2,opt,name=best,proto3" json:"best,omitempty"` // for Model: the best checkpoint instead of the newest
 	// For Cancel: near the call's deadline, answer with a job that is still saving
 	// its state. The caller then asks again. Otherwise the job ends there unsaved.
-	Patient       bool `protobuf:"varint,3,opt,name=patient,proto3" json:"patient,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Patient bool `protobuf:"varint,3,opt,name=patient,proto3" json:"patient,omitempty"`
+	// For Cancel: as in the job status that the caller has seen. If the job's count
+	// differs, the call changes nothing, so a retry never undoes a later Resume.
+	ResumedFailures *uint32 `protobuf:"varint,4,opt,name=resumed_failures,json=resumedFailures,proto3,oneof" json:"resumed_failures,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobRequest) Reset() {
@@ -501,6 +504,13 @@ func (x *JobRequest) GetPatient() bool {
 		return x.Patient
 	}
 	return false
+}
+
+func (x *JobRequest) GetResumedFailures() uint32 {
+	if x != nil && x.ResumedFailures != nil {
+		return *x.ResumedFailures
+	}
+	return 0
 }
 
 // TurnRequest names the turn in the job status that the caller has seen. If the
@@ -1554,6 +1564,9 @@ type JobStatus struct {
 	EvaluatingFolds   bool              `protobuf:"varint,181,opt,name=evaluating_folds,json=evaluatingFolds,proto3" json:"evaluating_folds,omitempty"` // its model and its folds are trained, and the result follows
 	FoldOf            string            `protobuf:"bytes,182,opt,name=fold_of,json=foldOf,proto3" json:"fold_of,omitempty"`                             // ID of the job whose fold it trains, or empty
 	MeasuresLinks     bool              `protobuf:"varint,190,opt,name=measures_links,json=measuresLinks,proto3" json:"measures_links,omitempty"`       // the leader has yet to measure some workers' links, which adds traffic and can hold up steps
+	WorkersMax        uint32            `protobuf:"varint,200,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"`                // 0 means no limit; like priority and job_file, it follows Controls.UpdateJob
+	UpdateTurn        uint64            `protobuf:"varint,201,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`                // how often the job was updated
+	ResumedFailures   uint32            `protobuf:"varint,202,opt,name=resumed_failures,json=resumedFailures,proto3" json:"resumed_failures,omitempty"` // how often the job was resumed after a failure
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2006,6 +2019,27 @@ func (x *JobStatus) GetMeasuresLinks() bool {
 		return x.MeasuresLinks
 	}
 	return false
+}
+
+func (x *JobStatus) GetWorkersMax() uint32 {
+	if x != nil {
+		return x.WorkersMax
+	}
+	return 0
+}
+
+func (x *JobStatus) GetUpdateTurn() uint64 {
+	if x != nil {
+		return x.UpdateTurn
+	}
+	return 0
+}
+
+func (x *JobStatus) GetResumedFailures() uint32 {
+	if x != nil {
+		return x.ResumedFailures
+	}
+	return 0
 }
 
 type MissingShardsRequest struct {
@@ -3238,12 +3272,14 @@ const file_jobs_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
 	"\aqueried\x18< \x01(\bR\aqueried\x12&\n" +
 	"\x0fnext_page_token\x18= \x01(\tR\rnextPageToken\x12\x14\n" +
-	"\x05total\x18> \x01(\x04R\x05total\"L\n" +
+	"\x05total\x18> \x01(\x04R\x05total\"\x91\x01\n" +
 	"\n" +
 	"JobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04best\x18\x02 \x01(\bR\x04best\x12\x18\n" +
-	"\apatient\x18\x03 \x01(\bR\apatient\"A\n" +
+	"\apatient\x18\x03 \x01(\bR\apatient\x12.\n" +
+	"\x10resumed_failures\x18\x04 \x01(\rH\x00R\x0fresumedFailures\x88\x01\x01B\x13\n" +
+	"\x11_resumed_failures\"A\n" +
 	"\vTurnRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x17\n" +
 	"\x04turn\x18\x02 \x01(\x04H\x00R\x04turn\x88\x01\x01B\a\n" +
@@ -3321,7 +3357,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12#\n" +
-	"\rretry_seconds\x18\x04 \x01(\x01R\fretrySeconds\"\xeb\x11\n" +
+	"\rretry_seconds\x18\x04 \x01(\x01R\fretrySeconds\"\xdb\x12\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -3394,7 +3430,12 @@ const file_jobs_proto_rawDesc = "" +
 	"\x10cross_validation\x18\xb4\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x12*\n" +
 	"\x10evaluating_folds\x18\xb5\x01 \x01(\bR\x0fevaluatingFolds\x12\x18\n" +
 	"\afold_of\x18\xb6\x01 \x01(\tR\x06foldOf\x12&\n" +
-	"\x0emeasures_links\x18\xbe\x01 \x01(\bR\rmeasuresLinks\x1a>\n" +
+	"\x0emeasures_links\x18\xbe\x01 \x01(\bR\rmeasuresLinks\x12 \n" +
+	"\vworkers_max\x18\xc8\x01 \x01(\rR\n" +
+	"workersMax\x12 \n" +
+	"\vupdate_turn\x18\xc9\x01 \x01(\x04R\n" +
+	"updateTurn\x12*\n" +
+	"\x10resumed_failures\x18\xca\x01 \x01(\rR\x0fresumedFailures\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
@@ -3753,6 +3794,7 @@ func file_jobs_proto_init() {
 	file_workers_proto_init()
 	file_scores_proto_init()
 	file_sweep_proto_init()
+	file_jobs_proto_msgTypes[5].OneofWrappers = []any{}
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -63,7 +63,9 @@ type JobsClient interface {
 	Pause(ctx context.Context, in *TurnRequest, opts ...grpc.CallOption) (*JobStatus, error)
 	// Resume puts a paused job back into the queue, in the order of submission.
 	// When its turn comes, it continues from the step at which it was paused.
-	// Resuming a job that is not paused changes nothing.
+	// A failed job continues from its newest checkpoint. If that cannot help, or if
+	// the job has ended in another way, the error is FAILED_PRECONDITION. Resuming
+	// any other job changes nothing.
 	Resume(ctx context.Context, in *TurnRequest, opts ...grpc.CallOption) (*JobStatus, error)
 	// Model sends the newest checkpoint that the cluster has recorded, as the
 	// bytes of a safetensors file.
@@ -318,7 +320,9 @@ type JobsServer interface {
 	Pause(context.Context, *TurnRequest) (*JobStatus, error)
 	// Resume puts a paused job back into the queue, in the order of submission.
 	// When its turn comes, it continues from the step at which it was paused.
-	// Resuming a job that is not paused changes nothing.
+	// A failed job continues from its newest checkpoint. If that cannot help, or if
+	// the job has ended in another way, the error is FAILED_PRECONDITION. Resuming
+	// any other job changes nothing.
 	Resume(context.Context, *TurnRequest) (*JobStatus, error)
 	// Model sends the newest checkpoint that the cluster has recorded, as the
 	// bytes of a safetensors file.

@@ -10,6 +10,11 @@ const (
 	after = ", after "
 )
 
+// ResumedLogText is the line that the leader writes to the log of a paused or
+// failed job when the job returns to the queue. It tells readers of the log that
+// an earlier failure was not the job's end.
+const ResumedLogText = "resumed: it continues when its turn comes"
+
 // Leads returns the line that a coordinator writes to the job's log when it
 // starts to lead the job. before is the previous leader, or "" if unknown. That
 // leader's lines are only on its own disk, so this line tells readers of the

@@ -230,6 +230,9 @@ type Entry struct {
 	//	*Entry_JobUnfamiliar
 	//	*Entry_JobCrossValidated
 	//	*Entry_DrainChange
+	//	*Entry_JobUpdate
+	//	*Entry_JobsCancel
+	//	*Entry_JobResumeFailed
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -583,6 +586,33 @@ func (x *Entry) GetDrainChange() *DrainChange {
 	return nil
 }
 
+func (x *Entry) GetJobUpdate() *JobUpdate {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobUpdate); ok {
+			return x.JobUpdate
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetJobsCancel() *JobsCancel {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobsCancel); ok {
+			return x.JobsCancel
+		}
+	}
+	return nil
+}
+
+func (x *Entry) GetJobResumeFailed() *JobResumeFailed {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_JobResumeFailed); ok {
+			return x.JobResumeFailed
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -725,6 +755,18 @@ type Entry_DrainChange struct {
 	DrainChange *DrainChange `protobuf:"bytes,200,opt,name=drain_change,json=drainChange,proto3,oneof"`
 }
 
+type Entry_JobUpdate struct {
+	JobUpdate *JobUpdate `protobuf:"bytes,201,opt,name=job_update,json=jobUpdate,proto3,oneof"`
+}
+
+type Entry_JobsCancel struct {
+	JobsCancel *JobsCancel `protobuf:"bytes,202,opt,name=jobs_cancel,json=jobsCancel,proto3,oneof"`
+}
+
+type Entry_JobResumeFailed struct {
+	JobResumeFailed *JobResumeFailed `protobuf:"bytes,203,opt,name=job_resume_failed,json=jobResumeFailed,proto3,oneof"`
+}
+
 func (*Entry_JobSubmit) isEntry_Body() {}
 
 func (*Entry_DataCommit) isEntry_Body() {}
@@ -790,6 +832,12 @@ func (*Entry_JobUnfamiliar) isEntry_Body() {}
 func (*Entry_JobCrossValidated) isEntry_Body() {}
 
 func (*Entry_DrainChange) isEntry_Body() {}
+
+func (*Entry_JobUpdate) isEntry_Body() {}
+
+func (*Entry_JobsCancel) isEntry_Body() {}
+
+func (*Entry_JobResumeFailed) isEntry_Body() {}
 
 // JobCrossValidated records the result of a job's folds, and finishes the job if it has waited for
 // that. A later entry can replace a problem, but not a result.
@@ -2676,14 +2724,13 @@ func (x *Drain) GetUnixNanos() int64 {
 }
 
 // DrainChange takes machines out of service, or returns them to service. It
-// applies only if Control.drain_turn is the given one, so a late or repeated
-// entry does not undo later decisions.
+// applies to a machine only if the machine's turn is the given one, so a late or
+// repeated entry does not undo later decisions.
 type DrainChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Machines      []string               `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	Turns         map[string]uint64      `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by the machine's name; see Control.drain_turns
 	Drained       bool                   `protobuf:"varint,2,opt,name=drained,proto3" json:"drained,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // if not empty, it also replaces the reason of an existing drain
-	Turn          uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2718,9 +2765,9 @@ func (*DrainChange) Descriptor() ([]byte, []int) {
 	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
-func (x *DrainChange) GetMachines() []string {
+func (x *DrainChange) GetTurns() map[string]uint64 {
 	if x != nil {
-		return x.Machines
+		return x.Turns
 	}
 	return nil
 }
@@ -2739,11 +2786,229 @@ func (x *DrainChange) GetReason() string {
 	return ""
 }
 
-func (x *DrainChange) GetTurn() uint64 {
+// JobUpdate changes how a job and its folds are scheduled. It applies only if
+// the job's update_turn is the given one, and if the job has not ended or has
+// failed. Unset settings stay as they are.
+type JobUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	UpdateTurn    uint64                 `protobuf:"varint,2,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`
+	Priority      *int32                 `protobuf:"zigzag32,3,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
+	WorkersMax    *uint32                `protobuf:"varint,4,opt,name=workers_max,json=workersMax,proto3,oneof" json:"workers_max,omitempty"` // 0 means no limit; it also lowers a larger workers_min
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobUpdate) Reset() {
+	*x = JobUpdate{}
+	mi := &file_log_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobUpdate) ProtoMessage() {}
+
+func (x *JobUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
+func (*JobUpdate) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *JobUpdate) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobUpdate) GetUpdateTurn() uint64 {
+	if x != nil {
+		return x.UpdateTurn
+	}
+	return 0
+}
+
+func (x *JobUpdate) GetPriority() int32 {
+	if x != nil && x.Priority != nil {
+		return *x.Priority
+	}
+	return 0
+}
+
+func (x *JobUpdate) GetWorkersMax() uint32 {
+	if x != nil && x.WorkersMax != nil {
+		return *x.WorkersMax
+	}
+	return 0
+}
+
+// JobsCancel is a JobCancel for each of the jobs and their folds. It is one
+// entry, so that none of the jobs gets the workers that another one frees.
+type JobsCancel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []string               `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobsCancel) Reset() {
+	*x = JobsCancel{}
+	mi := &file_log_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobsCancel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobsCancel) ProtoMessage() {}
+
+func (x *JobsCancel) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobsCancel.ProtoReflect.Descriptor instead.
+func (*JobsCancel) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *JobsCancel) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// JobResumeFailed puts a failed job back into the queue, together with the folds
+// that its failure has ended. Like JobResume, it applies only at the given turn.
+type JobResumeFailed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Turn  uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
+	// The end of a job removes JobRecord.thresholds, so the leader reads them from
+	// the ledgers. The key is the ID of the job or fold.
+	Thresholds    map[string]*Thresholds `protobuf:"bytes,3,rep,name=thresholds,proto3" json:"thresholds,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobResumeFailed) Reset() {
+	*x = JobResumeFailed{}
+	mi := &file_log_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobResumeFailed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobResumeFailed) ProtoMessage() {}
+
+func (x *JobResumeFailed) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobResumeFailed.ProtoReflect.Descriptor instead.
+func (*JobResumeFailed) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *JobResumeFailed) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *JobResumeFailed) GetTurn() uint64 {
 	if x != nil {
 		return x.Turn
 	}
 	return 0
+}
+
+func (x *JobResumeFailed) GetThresholds() map[string]*Thresholds {
+	if x != nil {
+		return x.Thresholds
+	}
+	return nil
+}
+
+type Thresholds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Values        []float32              `protobuf:"fixed32,1,rep,packed,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Thresholds) Reset() {
+	*x = Thresholds{}
+	mi := &file_log_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Thresholds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Thresholds) ProtoMessage() {}
+
+func (x *Thresholds) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Thresholds.ProtoReflect.Descriptor instead.
+func (*Thresholds) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Thresholds) GetValues() []float32 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
 }
 
 // JobLabel changes a job's tags and notes, in any phase. It does not apply if
@@ -2760,7 +3025,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +3037,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +3050,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -2829,7 +3094,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +3106,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +3119,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -2891,7 +3156,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3168,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3181,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JobPause) GetJob() string {
@@ -2947,7 +3212,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2959,7 +3224,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2972,7 +3237,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -3008,7 +3273,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3285,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3298,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *JobResume) GetJob() string {
@@ -3063,7 +3328,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3340,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3353,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -3122,7 +3387,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3399,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3412,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -3167,7 +3432,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3444,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3457,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -3204,15 +3469,16 @@ func (x *WebhookSwitch) GetOn() bool {
 
 // WebhookDone records that the report of a job's end was delivered or given up.
 type WebhookDone struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Job             string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	ResumedFailures uint32                 `protobuf:"varint,2,opt,name=resumed_failures,json=resumedFailures,proto3" json:"resumed_failures,omitempty"` // as in the job's record at that end
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3224,7 +3490,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3237,7 +3503,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -3245,6 +3511,13 @@ func (x *WebhookDone) GetJob() string {
 		return x.Job
 	}
 	return ""
+}
+
+func (x *WebhookDone) GetResumedFailures() uint32 {
+	if x != nil {
+		return x.ResumedFailures
+	}
+	return 0
 }
 
 // ClusterUpgrade raises the version of the log, once all members understand it.
@@ -3257,7 +3530,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3269,7 +3542,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3282,7 +3555,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -3313,14 +3586,15 @@ type Control struct {
 	Restored         bool                   `protobuf:"varint,132,opt,name=restored,proto3" json:"restored,omitempty"`                                           // from a backup, so the keys issued after that have no record
 	TokenRecordsLost bool                   `protobuf:"varint,131,opt,name=token_records_lost,json=tokenRecordsLost,proto3" json:"token_records_lost,omitempty"` // that backup left out the records of tokens and keys
 	Drains           []*Drain               `protobuf:"bytes,200,rep,name=drains,proto3" json:"drains,omitempty"`                                                // sorted by machine
-	DrainTurn        uint64                 `protobuf:"varint,201,opt,name=drain_turn,json=drainTurn,proto3" json:"drain_turn,omitempty"`                        // how many DrainChange entries have applied
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// How many DrainChange entries have applied to each machine, also to one that is in service again.
+	DrainTurns    map[string]uint64 `protobuf:"bytes,201,rep,name=drain_turns,json=drainTurns,proto3" json:"drain_turns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3606,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3619,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3467,11 +3741,11 @@ func (x *Control) GetDrains() []*Drain {
 	return nil
 }
 
-func (x *Control) GetDrainTurn() uint64 {
+func (x *Control) GetDrainTurns() map[string]uint64 {
 	if x != nil {
-		return x.DrainTurn
+		return x.DrainTurns
 	}
-	return 0
+	return nil
 }
 
 // TokenState is what a cluster needs to admit newcomers.
@@ -3487,7 +3761,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3499,7 +3773,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3512,7 +3786,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TokenState) GetIssuer() []byte {
@@ -3555,7 +3829,7 @@ type TokensEnable struct {
 
 func (x *TokensEnable) Reset() {
 	*x = TokensEnable{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3567,7 +3841,7 @@ func (x *TokensEnable) String() string {
 func (*TokensEnable) ProtoMessage() {}
 
 func (x *TokensEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3580,7 +3854,7 @@ func (x *TokensEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
 func (*TokensEnable) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TokensEnable) GetIssuer() []byte {
@@ -3619,7 +3893,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3905,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3918,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TokenRecord) GetId() string {
@@ -3703,7 +3977,7 @@ type TokenUse struct {
 
 func (x *TokenUse) Reset() {
 	*x = TokenUse{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3989,7 @@ func (x *TokenUse) String() string {
 func (*TokenUse) ProtoMessage() {}
 
 func (x *TokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +4002,7 @@ func (x *TokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
 func (*TokenUse) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TokenUse) GetToken() *TokenRecord {
@@ -3773,7 +4047,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +4059,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +4072,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeyRecord) GetName() string {
@@ -3892,14 +4166,16 @@ type JobRecord struct {
 	AwaitsFolds     bool             `protobuf:"varint,180,opt,name=awaits_folds,json=awaitsFolds,proto3" json:"awaits_folds,omitempty"`
 	Trained         bool             `protobuf:"varint,181,opt,name=trained,proto3" json:"trained,omitempty"`
 	CrossValidation *CrossValidation `protobuf:"bytes,182,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`
-	DescribesFiles  bool             `protobuf:"varint,190,opt,name=describes_files,json=describesFiles,proto3" json:"describes_files,omitempty"` // its cards have CardFacts.files: all replicas knew that field when it was submitted
+	DescribesFiles  bool             `protobuf:"varint,190,opt,name=describes_files,json=describesFiles,proto3" json:"describes_files,omitempty"`    // its cards have CardFacts.files: all replicas knew that field when it was submitted
+	UpdateTurn      uint64           `protobuf:"varint,200,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`                // how many JobUpdate entries have applied to it
+	ResumedFailures uint32           `protobuf:"varint,201,opt,name=resumed_failures,json=resumedFailures,proto3" json:"resumed_failures,omitempty"` // how often a JobResumeFailed entry has put it back into the queue
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4187,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4200,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -4284,6 +4560,20 @@ func (x *JobRecord) GetDescribesFiles() bool {
 	return false
 }
 
+func (x *JobRecord) GetUpdateTurn() uint64 {
+	if x != nil {
+		return x.UpdateTurn
+	}
+	return 0
+}
+
+func (x *JobRecord) GetResumedFailures() uint32 {
+	if x != nil {
+		return x.ResumedFailures
+	}
+	return 0
+}
+
 // Standing is what a job's evaluations so far decide.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4296,7 +4586,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4308,7 +4598,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4321,7 +4611,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -4360,7 +4650,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4372,7 +4662,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4385,7 +4675,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -4457,7 +4747,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4469,7 +4759,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4482,7 +4772,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -4624,7 +4914,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4636,7 +4926,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4649,7 +4939,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Ack) GetJob() string {
@@ -4752,7 +5042,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +5054,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +5067,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -4931,7 +5221,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xcd\x0f\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\x8b\x11\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -4982,7 +5272,12 @@ const file_log_proto_rawDesc = "" +
 	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUse\x12B\n" +
 	"\x0ejob_unfamiliar\x18\xaa\x01 \x01(\v2\x18.convoy.v1.JobUnfamiliarH\x00R\rjobUnfamiliar\x12O\n" +
 	"\x13job_cross_validated\x18\xb4\x01 \x01(\v2\x1c.convoy.v1.JobCrossValidatedH\x00R\x11jobCrossValidated\x12<\n" +
-	"\fdrain_change\x18\xc8\x01 \x01(\v2\x16.convoy.v1.DrainChangeH\x00R\vdrainChangeB\x06\n" +
+	"\fdrain_change\x18\xc8\x01 \x01(\v2\x16.convoy.v1.DrainChangeH\x00R\vdrainChange\x126\n" +
+	"\n" +
+	"job_update\x18\xc9\x01 \x01(\v2\x14.convoy.v1.JobUpdateH\x00R\tjobUpdate\x129\n" +
+	"\vjobs_cancel\x18\xca\x01 \x01(\v2\x15.convoy.v1.JobsCancelH\x00R\n" +
+	"jobsCancel\x12I\n" +
+	"\x11job_resume_failed\x18\xcb\x01 \x01(\v2\x1a.convoy.v1.JobResumeFailedH\x00R\x0fjobResumeFailedB\x06\n" +
 	"\x04body\"\x92\x01\n" +
 	"\x11JobCrossValidated\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x122\n" +
@@ -5137,12 +5432,39 @@ const file_log_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x1d\n" +
 	"\n" +
-	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\"o\n" +
-	"\vDrainChange\x12\x1a\n" +
-	"\bmachines\x18\x01 \x03(\tR\bmachines\x12\x18\n" +
+	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\"\xb2\x01\n" +
+	"\vDrainChange\x127\n" +
+	"\x05turns\x18\x01 \x03(\v2!.convoy.v1.DrainChange.TurnsEntryR\x05turns\x12\x18\n" +
 	"\adrained\x18\x02 \x01(\bR\adrained\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04turn\x18\x04 \x01(\x04R\x04turn\"k\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x1a8\n" +
+	"\n" +
+	"TurnsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa2\x01\n" +
+	"\tJobUpdate\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1f\n" +
+	"\vupdate_turn\x18\x02 \x01(\x04R\n" +
+	"updateTurn\x12\x1f\n" +
+	"\bpriority\x18\x03 \x01(\x11H\x00R\bpriority\x88\x01\x01\x12$\n" +
+	"\vworkers_max\x18\x04 \x01(\rH\x01R\n" +
+	"workersMax\x88\x01\x01B\v\n" +
+	"\t_priorityB\x0e\n" +
+	"\f_workers_max\" \n" +
+	"\n" +
+	"JobsCancel\x12\x12\n" +
+	"\x04jobs\x18\x01 \x03(\tR\x04jobs\"\xd9\x01\n" +
+	"\x0fJobResumeFailed\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
+	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12J\n" +
+	"\n" +
+	"thresholds\x18\x03 \x03(\v2*.convoy.v1.JobResumeFailed.ThresholdsEntryR\n" +
+	"thresholds\x1aT\n" +
+	"\x0fThresholdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.ThresholdsR\x05value:\x028\x01\"$\n" +
+	"\n" +
+	"Thresholds\x12\x16\n" +
+	"\x06values\x18\x01 \x03(\x02R\x06values\"k\n" +
 	"\bJobLabel\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
@@ -5172,11 +5494,12 @@ const file_log_proto_rawDesc = "" +
 	"KeysRevoke\x12\x12\n" +
 	"\x04list\x18\x01 \x01(\fR\x04list\"\x1f\n" +
 	"\rWebhookSwitch\x12\x0e\n" +
-	"\x02on\x18\x01 \x01(\bR\x02on\"\x1f\n" +
+	"\x02on\x18\x01 \x01(\bR\x02on\"J\n" +
 	"\vWebhookDone\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\"*\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12)\n" +
+	"\x10resumed_failures\x18\x02 \x01(\rR\x0fresumedFailures\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\x91\x06\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xf6\x06\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -5199,12 +5522,15 @@ const file_log_proto_rawDesc = "" +
 	"\x06tokens\x18\x82\x01 \x01(\v2\x15.convoy.v1.TokenStateR\x06tokens\x12\x1b\n" +
 	"\brestored\x18\x84\x01 \x01(\bR\brestored\x12-\n" +
 	"\x12token_records_lost\x18\x83\x01 \x01(\bR\x10tokenRecordsLost\x12)\n" +
-	"\x06drains\x18\xc8\x01 \x03(\v2\x10.convoy.v1.DrainR\x06drains\x12\x1e\n" +
-	"\n" +
-	"drain_turn\x18\xc9\x01 \x01(\x04R\tdrainTurn\x1aN\n" +
+	"\x06drains\x18\xc8\x01 \x03(\v2\x10.convoy.v1.DrainR\x06drains\x12D\n" +
+	"\vdrain_turns\x18\xc9\x01 \x03(\v2\".convoy.v1.Control.DrainTurnsEntryR\n" +
+	"drainTurns\x1aN\n" +
 	"\tSetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\"\x90\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.convoy.v1.DataRecordR\x05value:\x028\x01\x1a=\n" +
+	"\x0fDrainTurnsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x90\x01\n" +
 	"\n" +
 	"TokenState\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\fR\x06issuer\x12.\n" +
@@ -5233,7 +5559,7 @@ const file_log_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\tR\x05token\x12\x16\n" +
-	"\x06former\x18\x05 \x01(\bR\x06former\"\xe4\x0f\n" +
+	"\x06former\x18\x05 \x01(\bR\x06former\"\xb2\x10\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -5300,7 +5626,10 @@ const file_log_proto_rawDesc = "" +
 	"\fawaits_folds\x18\xb4\x01 \x01(\bR\vawaitsFolds\x12\x19\n" +
 	"\atrained\x18\xb5\x01 \x01(\bR\atrained\x12F\n" +
 	"\x10cross_validation\x18\xb6\x01 \x01(\v2\x1a.convoy.v1.CrossValidationR\x0fcrossValidation\x12(\n" +
-	"\x0fdescribes_files\x18\xbe\x01 \x01(\bR\x0edescribesFiles\x1a>\n" +
+	"\x0fdescribes_files\x18\xbe\x01 \x01(\bR\x0edescribesFiles\x12 \n" +
+	"\vupdate_turn\x18\xc8\x01 \x01(\x04R\n" +
+	"updateTurn\x12*\n" +
+	"\x10resumed_failures\x18\xc9\x01 \x01(\rR\x0fresumedFailures\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
@@ -5411,7 +5740,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),                // 0: convoy.v1.Cause
 	(Phase)(0),                // 1: convoy.v1.Phase
@@ -5445,37 +5774,44 @@ var file_log_proto_goTypes = []any{
 	(*Loss)(nil),              // 29: convoy.v1.Loss
 	(*Drain)(nil),             // 30: convoy.v1.Drain
 	(*DrainChange)(nil),       // 31: convoy.v1.DrainChange
-	(*JobLabel)(nil),          // 32: convoy.v1.JobLabel
-	(*JobSuspect)(nil),        // 33: convoy.v1.JobSuspect
-	(*JobPause)(nil),          // 34: convoy.v1.JobPause
-	(*JobPaused)(nil),         // 35: convoy.v1.JobPaused
-	(*JobResume)(nil),         // 36: convoy.v1.JobResume
-	(*ClusterBegin)(nil),      // 37: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),        // 38: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),     // 39: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),       // 40: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),    // 41: convoy.v1.ClusterUpgrade
-	(*Control)(nil),           // 42: convoy.v1.Control
-	(*TokenState)(nil),        // 43: convoy.v1.TokenState
-	(*TokensEnable)(nil),      // 44: convoy.v1.TokensEnable
-	(*TokenRecord)(nil),       // 45: convoy.v1.TokenRecord
-	(*TokenUse)(nil),          // 46: convoy.v1.TokenUse
-	(*KeyRecord)(nil),         // 47: convoy.v1.KeyRecord
-	(*JobRecord)(nil),         // 48: convoy.v1.JobRecord
-	(*Standing)(nil),          // 49: convoy.v1.Standing
-	(*Evaluated)(nil),         // 50: convoy.v1.Evaluated
-	(*StepRow)(nil),           // 51: convoy.v1.StepRow
-	(*Ack)(nil),               // 52: convoy.v1.Ack
-	(*LedgerRow)(nil),         // 53: convoy.v1.LedgerRow
-	nil,                       // 54: convoy.v1.Control.SetsEntry
-	nil,                       // 55: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),       // 56: convoy.v1.SweepCancel
-	(*CrossValidation)(nil),   // 57: convoy.v1.CrossValidation
-	(*Copies)(nil),            // 58: convoy.v1.Copies
-	(*SweepRecord)(nil),       // 59: convoy.v1.SweepRecord
-	(*Measured)(nil),          // 60: convoy.v1.Measured
-	(*Scores)(nil),            // 61: convoy.v1.Scores
-	(*Course)(nil),            // 62: convoy.v1.Course
+	(*JobUpdate)(nil),         // 32: convoy.v1.JobUpdate
+	(*JobsCancel)(nil),        // 33: convoy.v1.JobsCancel
+	(*JobResumeFailed)(nil),   // 34: convoy.v1.JobResumeFailed
+	(*Thresholds)(nil),        // 35: convoy.v1.Thresholds
+	(*JobLabel)(nil),          // 36: convoy.v1.JobLabel
+	(*JobSuspect)(nil),        // 37: convoy.v1.JobSuspect
+	(*JobPause)(nil),          // 38: convoy.v1.JobPause
+	(*JobPaused)(nil),         // 39: convoy.v1.JobPaused
+	(*JobResume)(nil),         // 40: convoy.v1.JobResume
+	(*ClusterBegin)(nil),      // 41: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),        // 42: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),     // 43: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),       // 44: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),    // 45: convoy.v1.ClusterUpgrade
+	(*Control)(nil),           // 46: convoy.v1.Control
+	(*TokenState)(nil),        // 47: convoy.v1.TokenState
+	(*TokensEnable)(nil),      // 48: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),       // 49: convoy.v1.TokenRecord
+	(*TokenUse)(nil),          // 50: convoy.v1.TokenUse
+	(*KeyRecord)(nil),         // 51: convoy.v1.KeyRecord
+	(*JobRecord)(nil),         // 52: convoy.v1.JobRecord
+	(*Standing)(nil),          // 53: convoy.v1.Standing
+	(*Evaluated)(nil),         // 54: convoy.v1.Evaluated
+	(*StepRow)(nil),           // 55: convoy.v1.StepRow
+	(*Ack)(nil),               // 56: convoy.v1.Ack
+	(*LedgerRow)(nil),         // 57: convoy.v1.LedgerRow
+	nil,                       // 58: convoy.v1.DrainChange.TurnsEntry
+	nil,                       // 59: convoy.v1.JobResumeFailed.ThresholdsEntry
+	nil,                       // 60: convoy.v1.Control.SetsEntry
+	nil,                       // 61: convoy.v1.Control.DrainTurnsEntry
+	nil,                       // 62: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),       // 63: convoy.v1.SweepCancel
+	(*CrossValidation)(nil),   // 64: convoy.v1.CrossValidation
+	(*Copies)(nil),            // 65: convoy.v1.Copies
+	(*SweepRecord)(nil),       // 66: convoy.v1.SweepRecord
+	(*Measured)(nil),          // 67: convoy.v1.Measured
+	(*Scores)(nil),            // 68: convoy.v1.Scores
+	(*Course)(nil),            // 69: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
 	6,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -5486,91 +5822,98 @@ var file_log_proto_depIdxs = []int32{
 	23, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
 	24, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
 	25, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	34, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	35, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	36, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	33, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	37, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	41, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	38, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	39, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	40, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	37, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	41, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	45, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	10, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	11, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	8,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	56, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	63, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	12, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	38, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	32, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	42, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	36, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	15, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	13, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	39, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	40, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	43, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	44, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
 	27, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
 	28, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	44, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
-	45, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
-	46, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	48, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	49, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	50, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
 	5,  // 30: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
 	4,  // 31: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
 	31, // 32: convoy.v1.Entry.drain_change:type_name -> convoy.v1.DrainChange
-	57, // 33: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
-	14, // 34: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
-	9,  // 35: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	58, // 36: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	7,  // 37: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	59, // 38: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	6,  // 39: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	13, // 40: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	13, // 41: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	19, // 42: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	20, // 43: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	60, // 44: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 45: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 46: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 47: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	29, // 48: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	59, // 49: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	8,  // 50: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	48, // 51: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	54, // 52: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	13, // 53: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	48, // 54: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	43, // 55: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	30, // 56: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
-	45, // 57: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	47, // 58: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	47, // 59: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	45, // 60: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	47, // 61: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
-	6,  // 62: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 63: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	17, // 64: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	22, // 65: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	55, // 66: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	49, // 67: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	50, // 68: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	22, // 69: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	26, // 70: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	28, // 71: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 72: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	61, // 73: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	60, // 74: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 75: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	62, // 76: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	57, // 77: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
-	50, // 78: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	50, // 79: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	61, // 80: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	60, // 81: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	20, // 82: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	60, // 83: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	22, // 84: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	20, // 85: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	60, // 86: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	16, // 87: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	32, // 33: convoy.v1.Entry.job_update:type_name -> convoy.v1.JobUpdate
+	33, // 34: convoy.v1.Entry.jobs_cancel:type_name -> convoy.v1.JobsCancel
+	34, // 35: convoy.v1.Entry.job_resume_failed:type_name -> convoy.v1.JobResumeFailed
+	64, // 36: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
+	14, // 37: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
+	9,  // 38: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	65, // 39: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	7,  // 40: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	66, // 41: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	6,  // 42: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	13, // 43: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	13, // 44: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	19, // 45: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	20, // 46: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	67, // 47: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 48: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 49: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 50: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	29, // 51: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
+	58, // 52: convoy.v1.DrainChange.turns:type_name -> convoy.v1.DrainChange.TurnsEntry
+	59, // 53: convoy.v1.JobResumeFailed.thresholds:type_name -> convoy.v1.JobResumeFailed.ThresholdsEntry
+	66, // 54: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	8,  // 55: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	52, // 56: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	60, // 57: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	13, // 58: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	52, // 59: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	47, // 60: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	30, // 61: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
+	61, // 62: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
+	49, // 63: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	51, // 64: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	51, // 65: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	49, // 66: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	51, // 67: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	6,  // 68: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 69: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	17, // 70: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	22, // 71: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	62, // 72: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	53, // 73: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	54, // 74: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	22, // 75: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	26, // 76: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	28, // 77: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
+	0,  // 78: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	68, // 79: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	67, // 80: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 81: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	69, // 82: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	64, // 83: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	54, // 84: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	54, // 85: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	68, // 86: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	67, // 87: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	20, // 88: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	67, // 89: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	22, // 90: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	20, // 91: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	67, // 92: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	35, // 93: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
+	16, // 94: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	95, // [95:95] is the sub-list for method output_type
+	95, // [95:95] is the sub-list for method input_type
+	95, // [95:95] is the sub-list for extension type_name
+	95, // [95:95] is the sub-list for extension extendee
+	0,  // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -5614,15 +5957,19 @@ func file_log_proto_init() {
 		(*Entry_JobUnfamiliar)(nil),
 		(*Entry_JobCrossValidated)(nil),
 		(*Entry_DrainChange)(nil),
+		(*Entry_JobUpdate)(nil),
+		(*Entry_JobsCancel)(nil),
+		(*Entry_JobResumeFailed)(nil),
 	}
 	file_log_proto_msgTypes[29].OneofWrappers = []any{}
+	file_log_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   53,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,7 +25,8 @@ func (p Phase) Name() string {
 // that is pausing.
 func (p Phase) Running() bool { return p == Phase_PHASE_RUNNING || p == Phase_PHASE_PAUSING }
 
-// Ended reports whether a job in this phase will never run another step.
+// Ended reports whether a job in this phase runs no further step. Only a failed job can leave
+// such a phase, when a user resumes it.
 func (p Phase) Ended() bool {
 	return p == Phase_PHASE_FINISHED || p == Phase_PHASE_FAILED || p == Phase_PHASE_CANCELLED || p == Phase_PHASE_SUSPECT
 }

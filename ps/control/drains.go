@@ -30,6 +30,14 @@ func (c *FSM) Drains() []*api.Drain {
 	return slices.Clone(c.state.Drains)
 }
 
+// DrainTurn returns how many DrainChange entries have applied to the named
+// machine. It is 0 for a machine that no operator has ever named.
+func (c *FSM) DrainTurn(machine string) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.DrainTurns[machine]
+}
+
 func (c *FSM) searchDrains(machine string) (i int, found bool) {
 	return slices.BinarySearchFunc(c.state.Drains, machine, func(d *api.Drain, name string) int { return cmp.Compare(d.Machine, name) })
 }
@@ -38,11 +46,16 @@ func (c *FSM) searchDrains(machine string) (i int, found bool) {
 // for. A machine that is already drained keeps its drain, unless the entry
 // gives another reason.
 func (c *FSM) changeDrains(change *api.DrainChange, by string, nowUnixNanos int64) {
-	if change.Turn != c.state.DrainTurn {
-		return
+	if c.state.DrainTurns == nil {
+		c.state.DrainTurns = map[string]uint64{}
 	}
-	c.state.DrainTurn++
-	for _, machine := range change.Machines {
+	// Go's random map order is safe here, because the machines are independent
+	// of each other and the drains stay sorted.
+	for machine, turn := range change.Turns {
+		if turn != c.state.DrainTurns[machine] {
+			continue
+		}
+		c.state.DrainTurns[machine]++
 		drain := &api.Drain{Machine: machine, Reason: change.Reason, By: by, UnixNanos: nowUnixNanos}
 		switch i, found := c.searchDrains(machine); {
 		case found && !change.Drained:

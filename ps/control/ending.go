@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"convoy/api"
@@ -37,6 +38,31 @@ func (c *FSM) endJobAfterCheckpoint(jobID string, e *api.Ending, nowUnixNanos in
 	case r.Ending == nil:
 		r.Ending = e
 		c.jobs.put(r)
+	}
+}
+
+func cancelledBy(caller string) *api.Ending {
+	return &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled by " + cmp.Or(caller, "a user")}
+}
+
+// cancelJobs applies a JobsCancel entry. It cancels a cross-validation's fold
+// jobs immediately, because a queued fold could otherwise start while its
+// parent saves its state.
+func (c *FSM) cancelJobs(jobIDs []string, by string, nowUnixNanos int64) {
+	// updateSweeps handles the changed jobs in order. Trials that wait at a rung
+	// come first, so that their sweep does not rank them when it learns that its
+	// last running trial has ended.
+	var waiting []string
+	for _, id := range jobIDs {
+		if r := c.jobs.find(id); r != nil && TrialWaitsAtRung(r) {
+			waiting = append(waiting, id)
+		}
+	}
+	for _, id := range slices.Concat(waiting, jobIDs) {
+		c.endJobAfterCheckpoint(id, cancelledBy(by), nowUnixNanos)
+		for _, fold := range c.dependentFoldJobs(id) {
+			c.endJobAfterCheckpoint(fold.Submit.Job, cancelledBy(by), nowUnixNanos)
+		}
 	}
 }
 

@@ -84,3 +84,31 @@ func TestEndingsHaveTheirCause(t *testing.T) {
 		t.Errorf("a paused job has ended: %v", e)
 	}
 }
+
+func cancelAllEntry(ids ...string) *api.Entry {
+	return &api.Entry{Body: &api.Entry_JobsCancel{JobsCancel: &api.JobsCancel{Jobs: ids}}}
+}
+
+func TestOneEntryCancelsManyJobs(t *testing.T) {
+	c := crossValidation(MaxLogVersion)
+	give(c, failEntry("a-fold1"), resumeFailedEntry("a-fold1", 0), submitEntry("b"), submitEntry("c"), failEntry("c"))
+	give(c, cancelAllEntry("a", "gone", "b", "c"))
+	if got, want := describeFolds(c), "cancelled running running cancelled failed data copy"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	if c.Job("a").Ending == nil || c.Job("a-fold2").Ending == nil {
+		t.Error("the running jobs do not save their states and end")
+	}
+}
+
+// The last trial that trains is cancelled together with the best one, which waits at the rung.
+func TestASweepDoesNotRankTrialsThatAreCancelledTogether(t *testing.T) {
+	c := sweepFSM(partEntry("s", "accuracy", 0, 6))
+	for i, id := range []string{"s2", "s3", "s4", "s5", "s6"} {
+		runTrial(c, id, uint32(i+1))
+	}
+	give(c, cancelAllEntry("s1", "s6"))
+	if got, want := formatSweepTable(c.Sweep("s")), "cancelled 0, pending 1, pending 1, pending 1, pending 1, cancelled 1, winner 0"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 
 	"convoy/api"
 	"convoy/internal/formats/rundir"
@@ -82,9 +83,14 @@ func (c *FSM) dependentFoldJobs(parentJobID string) []*api.JobRecord {
 // so no checkpoints are saved.
 func (c *FSM) cancelFoldJobs(parentJobID string, nowUnixNanos int64) {
 	for _, fold := range c.dependentFoldJobs(parentJobID) {
-		c.endJobNow(fold.Submit.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "job " + parentJobID + " has ended"}, nowUnixNanos)
+		c.endJobNow(fold.Submit.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: parentEndedReason(parentJobID)}, nowUnixNanos)
 	}
 }
+
+// parentEndedReason returns the reason of a fold job that was cancelled by the
+// end of its parent. Stored records are recognised by this text, so it must not
+// change.
+func parentEndedReason(parentJobID string) string { return "job " + parentJobID + " has ended" }
 
 // isFoldOfUnfinishedParent reports whether r is a fold job of a cross-validation
 // whose parent job waits for its folds and has not ended.
@@ -110,6 +116,12 @@ func (c *FSM) recordCrossValidationResult(e *api.JobCrossValidated, nowUnixNanos
 	awaitsResult := r.GetTrained() && !r.Phase.Ended()
 	acceptsResult := awaitsResult || r.GetPhase() == api.Phase_PHASE_FINISHED
 	if !acceptsResult || r.CrossValidation.GetManifest() != "" || e.Result == nil {
+		return
+	}
+	// The leader may have found a problem with a failed fold just before a user
+	// resumed that fold. The leader evaluates the folds again after it has ended.
+	isResumed := func(fold *api.JobRecord) bool { return fold.ResumedFailures > 0 && !fold.Phase.Ended() }
+	if slices.ContainsFunc(c.foldJobsLocked(e.Job), isResumed) {
 		return
 	}
 	if e.Result.Problem == "" {

@@ -19,7 +19,8 @@
 // frees its memory. A preempted job, and a sweep's trial that reaches a rung of
 // successive halving, stop in the same way. So does a job that is cancelled, or
 // that fails because of its workers: JobEnd ends that job when its state is
-// saved, or when the time for saving has run out (ending.go).
+// saved, or when the time for saving has run out (ending.go). Every end is
+// final, except that a user can resume a failed job (resume_failed.go).
 //
 // # What the log records
 //
@@ -33,7 +34,6 @@
 package control
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -251,6 +251,10 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 		c.recordPauseStep(b.JobPaused)
 	case *api.Entry_JobResume:
 		c.resumeJob(b.JobResume)
+	case *api.Entry_JobResumeFailed:
+		c.resumeFailedJob(b.JobResumeFailed, e.UnixNanos)
+	case *api.Entry_JobUpdate:
+		c.updateJobScheduling(b.JobUpdate)
 	case *api.Entry_JobUnfamiliar:
 		c.recordOutOfDistributionCount(b.JobUnfamiliar)
 	case *api.Entry_JobCrossValidated:
@@ -260,7 +264,9 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_JobFinished:
 		c.finishJob(b.JobFinished, e.UnixNanos)
 	case *api.Entry_JobCancel:
-		c.endJobAfterCheckpoint(b.JobCancel.Job, &api.Ending{Phase: api.Phase_PHASE_CANCELLED, Reason: "cancelled by " + cmp.Or(e.By, "a user")}, e.UnixNanos)
+		c.endJobAfterCheckpoint(b.JobCancel.Job, cancelledBy(e.By), e.UnixNanos)
+	case *api.Entry_JobsCancel:
+		c.cancelJobs(b.JobsCancel.Jobs, e.By, e.UnixNanos)
 	case *api.Entry_JobFailed:
 		c.failJob(b.JobFailed, e.UnixNanos)
 	case *api.Entry_JobSuspect:
@@ -272,7 +278,7 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_WebhookSwitch:
 		c.state.Webhook = b.WebhookSwitch.On
 	case *api.Entry_WebhookDone:
-		c.completeWebhookCall(b.WebhookDone.Job)
+		c.completeWebhookCall(b.WebhookDone)
 	case *api.Entry_JobDelete:
 		change.DeletedJobIDs = c.deleteJobs(b.JobDelete)
 	}

@@ -24,7 +24,8 @@ import (
 //     curve.
 //   - Version 8 adds the rules for cross-validation in folds.go.
 //   - Version 9 adds the Muon optimizer.
-//   - Version 10 adds drained machines.
+//   - Version 10 adds drained machines, updates of a job's scheduling, the
+//     cancellation of many jobs by one entry, and resuming a failed job.
 //
 // A job key, layer or augmentation step that declares a later version
 // (job/log_version.go) raises this value automatically.
@@ -51,7 +52,8 @@ const (
 	// (api.CardFacts.Files).
 	CardImageFileFactsLogVersion = 8
 	// OperatorControlsLogVersion is the first format version of the Raft log that
-	// records drained machines.
+	// records drained machines, updates of jobs, the cancellation of many jobs,
+	// and the resumption of failed jobs.
 	OperatorControlsLogVersion = 10
 )
 
@@ -86,7 +88,7 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
 	version := uint32(1)
 	switch {
-	case e.GetDrainChange() != nil:
+	case kind != nil && kind.Number() >= m.Descriptor().Fields().ByName("drain_change").Number():
 		version = OperatorControlsLogVersion
 	case e.GetJobCrossValidated() != nil:
 		version = CrossValidationLogVersion

@@ -41,3 +41,11 @@ func TestLaterWordsWaitForTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestOperatorControlsWaitForTheUpgrade(t *testing.T) {
+	for _, e := range []*api.Entry{drainEntry(true, "", nil), updateEntry("a", 0, nil, nil), cancelAllEntry(), resumeFailedEntry("a", 0)} {
+		if got := RequiredLogVersion(e); got != 10 {
+			t.Errorf("%v waits for version %d, want 10", e, got)
+		}
+	}
+}

@@ -49,6 +49,10 @@ func (c *FSM) queueWebhookCall(r *api.JobRecord) {
 	}
 }
 
-func (c *FSM) completeWebhookCall(jobID string) {
-	c.state.Unreported = slices.DeleteFunc(c.state.Unreported, func(r *api.JobRecord) bool { return r.GetSubmit().GetJob() == jobID })
+// completeWebhookCall removes one end of a job from the queue. A job that was
+// resumed after a failure can be in the queue once for each of its ends.
+func (c *FSM) completeWebhookCall(done *api.WebhookDone) {
+	c.state.Unreported = slices.DeleteFunc(c.state.Unreported, func(r *api.JobRecord) bool {
+		return r.GetSubmit().GetJob() == done.Job && r.ResumedFailures == done.ResumedFailures
+	})
 }
