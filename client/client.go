@@ -114,6 +114,7 @@ type replica struct {
 	api.PlacesClient
 	api.PeopleClient
 	api.FoldsClient
+	api.ControlsClient
 }
 
 // Dial returns a client for the coordinators at addresses, a comma-separated list of
@@ -149,7 +150,7 @@ func (c *Client) connect(address string) (replica, error) {
 	return replica{
 		address, conn, api.NewJobsClient(conn), api.NewExperimentsClient(conn), api.NewOperationsClient(conn),
 		api.NewStorageClient(conn), api.NewKeysClient(conn), api.NewTokensClient(conn), api.NewReplicasClient(conn), api.NewFileNamesClient(conn),
-		api.NewPatchesClient(conn), api.NewPlacesClient(conn), api.NewPeopleClient(conn), api.NewFoldsClient(conn),
+		api.NewPatchesClient(conn), api.NewPlacesClient(conn), api.NewPeopleClient(conn), api.NewFoldsClient(conn), api.NewControlsClient(conn),
 	}, nil
 }
 

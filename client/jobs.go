@@ -101,13 +101,20 @@ func (c *Client) Status(ctx context.Context, job string) (*api.JobStatus, error)
 // Cancel cancels a job, and returns once the job has saved its current step and ended. It does
 // nothing if the job has ended. If ctx ends first, the job may end all the same.
 func (c *Client) Cancel(ctx context.Context, job string) (*api.JobStatus, error) {
-	for {
-		s, err := about(ctx, c, job, replica.Cancel, func(id string) *api.JobRequest { return &api.JobRequest{Job: id, Patient: true} })
-		if err != nil || s.GetPhase().Ended() {
-			return s, err
+	s, err := c.Status(ctx, job)
+	for err == nil {
+		s, err = call(ctx, c, c.timeout, replica.Cancel, cancelRequest(s))
+		if s.GetPhase().Ended() {
+			break
 		}
-		job = s.GetJob()
 	}
+	return s, err
+}
+
+// cancelRequest returns the request that cancels the job with the status s. It has the job's count
+// of resumed failures, so that a repeated call cannot undo another client's Resume.
+func cancelRequest(s *api.JobStatus) *api.JobRequest {
+	return &api.JobRequest{Job: s.GetJob(), Patient: true, ResumedFailures: new(s.GetResumedFailures())}
 }
 
 // Label adds and removes tags of a job, and replaces its notes unless notes is nil.
@@ -132,8 +139,9 @@ func (c *Client) Pause(ctx context.Context, job string) (*api.JobStatus, error) 
 	return c.turn(ctx, job, replica.Pause)
 }
 
-// Resume puts a paused job back into the queue. It does nothing if the job is not paused, and
-// fails if it has ended.
+// Resume puts a paused or failed job back into the queue. A failed job continues from its newest
+// checkpoint. Resume does nothing if the job is queued or running. It fails if the job has ended in
+// another way, or if resuming cannot help it.
 func (c *Client) Resume(ctx context.Context, job string) (*api.JobStatus, error) {
 	return c.turn(ctx, job, replica.Resume)
 }

@@ -41,7 +41,7 @@ func (c *Client) addKinds(ctx context.Context, sets []*api.SetUsage) (blobs uint
 	return blobs
 }
 
-// jobsInCall is the limit of Storage.DeleteJobs.
+// jobsInCall is the limit of Storage.DeleteJobs and Controls.CancelJobs.
 const jobsInCall = 1000
 
 // PlanJobDeletion returns what deleting jobs would remove; Delete carries it out. A job is given

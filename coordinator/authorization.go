@@ -120,8 +120,8 @@ func (c *callInterceptor) checkOwnership(ctx context.Context, method string, req
 	}
 	fsm := c.replica.FSM()
 	switch req := req.(type) {
-	case *api.DeleteJobsRequest:
-		return nil // the handler checks the owner of each job that it deletes
+	case *api.DeleteJobsRequest, *api.CancelJobsRequest:
+		return nil // the handler checks the owner of each job
 	case *api.RetainRequest:
 		if req.Policy == nil {
 			return nil

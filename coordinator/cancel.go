@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
@@ -19,6 +20,9 @@ func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobS
 	if err != nil {
 		return nil, err
 	}
+	if predatesResume(req, j.ResumedFailures) {
+		return j, nil
+	}
 	fsm := s.replica.FSM()
 	for _, id := range slices.Concat([]string{j.Job}, jobIDs(fsm.FoldJobs(j.Job))) {
 		if r := fsm.Job(id); r == nil || r.Phase.Ended() {
@@ -30,6 +34,47 @@ func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobS
 		}
 	}
 	return s.jobStatus(j.Job)
+}
+
+// predatesResume reports whether a request to cancel a job was made before the job was last resumed after
+// a failure. Such a request is a delayed retry, and must not undo that decision.
+func predatesResume(req *api.JobRequest, resumedFailures uint32) bool {
+	return req.ResumedFailures != nil && req.GetResumedFailures() != resumedFailures
+}
+
+// CancelJobs cancels many jobs by one Raft entry, and waits while they save their final checkpoints.
+func (s *jobService) CancelJobs(ctx context.Context, req *api.CancelJobsRequest) (*api.CancelJobsResponse, error) {
+	if n := len(req.GetJobs()); n > maxJobsOrDatasetsPerCall {
+		return nil, status.Errorf(codes.InvalidArgument, "%d jobs in one call: want at most %d", n, maxJobsOrDatasetsPerCall)
+	}
+	fsm, reply := s.replica.FSM(), &api.CancelJobsResponse{}
+	var permitted, unfinished, folds []string
+	for _, named := range req.GetJobs() {
+		r := fsm.Job(named.GetJob())
+		if r == nil {
+			continue
+		}
+		if checkCallerOwns(ctx, "job "+named.Job, r.Submit.Owner) != nil {
+			reply.Forbidden = append(reply.Forbidden, named.Job)
+			continue
+		}
+		permitted = append(permitted, named.Job)
+		if !r.Phase.Ended() && !predatesResume(named, r.ResumedFailures) {
+			unfinished, folds = append(unfinished, named.Job), append(folds, jobIDs(fsm.FoldJobs(named.Job))...)
+		}
+	}
+	if len(unfinished) > 0 && !req.GetDryRun() {
+		entry := &api.Entry{Body: &api.Entry_JobsCancel{JobsCancel: &api.JobsCancel{Jobs: unfinished}}}
+		if err := s.proposeCancel(ctx, entry, true, slices.Concat(unfinished, folds)...); err != nil {
+			return nil, err
+		}
+	}
+	for _, id := range permitted {
+		if j, exists := s.replica.Job(id); exists {
+			reply.Jobs = append(reply.Jobs, &api.JobStatus{Job: j.Job, Phase: j.Phase, Owner: j.Owner, Step: j.Step, Steps: j.Steps, ResumedFailures: j.ResumedFailures})
+		}
+	}
+	return reply, nil
 }
 
 func jobIDs(jobs []*api.JobRecord) []string {

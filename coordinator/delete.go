@@ -57,7 +57,13 @@ func (s *storageService) DeleteJobs(ctx context.Context, req *api.DeleteJobsRequ
 	if req.GetDryRun() || len(ids) == 0 {
 		return reply, nil
 	}
-	return reply, s.deleteJobs(ctx, ids, nil)
+	if err := s.deleteJobs(ctx, ids, nil); err != nil {
+		return nil, err
+	}
+	if kept := lists.Find(ids, func(id string) bool { return !fsm.IsJobDeleted(id) }); kept != "" {
+		return nil, status.Errorf(codes.FailedPrecondition, "job %s was resumed just before its deletion: wait for it, or stop it with `coordinator job cancel %[1]s`", kept)
+	}
+	return reply, nil
 }
 
 // isProtectedFromDeletion reports whether a bulk deletion must skip a job: the job or its sweep or

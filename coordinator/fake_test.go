@@ -38,6 +38,7 @@ type fakeGroup struct {
 	control *api.Control
 	members []raftnode.Member
 	jobs    map[string]*api.JobStatus
+	workers []*api.WorkerStatus
 	changed chan struct{}
 	entries []*api.Entry
 	fsm     *control.FSM
@@ -246,7 +247,9 @@ func (f *fake) TransferLeadership(_ context.Context, id string) error {
 // ClusterStatus names the replica that responds, so that a test sees which did.
 func (f *fake) ClusterStatus(context.Context) *api.ClusterStatus {
 	leader, _, _ := f.Leader()
-	return &api.ClusterStatus{Cluster: "answered by " + f.id, Leader: leader}
+	f.group.mu.Lock()
+	defer f.group.mu.Unlock()
+	return &api.ClusterStatus{Cluster: "answered by " + f.id, Leader: leader, Workers: f.group.workers}
 }
 
 func (f *fake) LedgerRows(_ string, from uint64) iter.Seq2[*api.LedgerRow, error] {

@@ -48,6 +48,8 @@ func (s *crossValidationService) checkFoldJobsFinished(jobID string, r job.Recip
 		switch j := s.jobs.replica.FSM().Job(job.FoldID(jobID, fold)); {
 		case j == nil:
 			return fmt.Errorf("job %s, which trained fold %d, was deleted: train again", job.FoldID(jobID, fold), fold+1)
+		case j.Phase == api.Phase_PHASE_FAILED && s.jobs.canResume(j):
+			return fmt.Errorf("job %s did not finish fold %d (%s): `coordinator job resume %[1]s` completes the result", j.Submit.Job, fold+1, j.Reason)
 		case j.Phase != api.Phase_PHASE_FINISHED:
 			return fmt.Errorf("job %s did not finish fold %d (%s): train again", j.Submit.Job, fold+1, j.Reason)
 		}

@@ -43,7 +43,8 @@ const leaderRetryDelay = 50 * time.Millisecond
 //
 // A call may be retried after it has taken effect, so each method must tolerate that. Submit has a
 // request ID. A second Cancel finds the job cancelled. A second Pause or Resume finds that the job's
-// count of pauses and resumes has changed. A second Label, AddReplica, RemoveReplica, PutNames or
+// count of pauses and resumes has changed, and UpdateJob and ChangeDrains have such counts too. A
+// second Label, AddReplica, RemoveReplica, PutNames or
 // PlaceSet finds nothing to do. TransferLeader names the old leader. A second deletion finds a
 // tombstone, and a second Admit finds the key that it has issued. A second CreateToken leaves an extra
 // token whose secret no caller receives. The other methods are idempotent.
@@ -67,6 +68,11 @@ var leaderRoutedMethods = map[string]struct{ servedWithoutLeader, linearizable b
 	api.Experiments_ListSweeps_FullMethodName:  {linearizable: true},
 	api.Experiments_CancelSweep_FullMethodName: {linearizable: true},
 	api.Experiments_WatchSweep_FullMethodName:  {},
+
+	api.Controls_FindMachines_FullMethodName: {linearizable: true},
+	api.Controls_ChangeDrains_FullMethodName: {linearizable: true},
+	api.Controls_UpdateJob_FullMethodName:    {linearizable: true},
+	api.Controls_CancelJobs_FullMethodName:   {linearizable: true},
 
 	api.Jobs_AddReplica_FullMethodName:     {},
 	api.Jobs_RemoveReplica_FullMethodName:  {},

@@ -173,9 +173,17 @@ func (v *storageInventory) datasetsLargestFirst() []datasetDiskUsage {
 // jobDiskUsageCache caches the disk usage of the ended jobs whose folders have stopped changing. mu guards
 // the map.
 type jobDiskUsageCache struct {
-	mu               sync.Mutex
-	bytesByJobNumber map[uint64]int64
+	mu            sync.Mutex
+	bytesByJobEnd map[jobEnd]int64
 }
+
+// jobEnd identifies one end of a job. A job that is resumed after a failure ends again.
+type jobEnd struct {
+	job             string
+	resumedFailures uint32
+}
+
+func jobEndOf(r *api.JobRecord) jobEnd { return jobEnd{r.GetSubmit().GetJob(), r.GetResumedFailures()} }
 
 // jobFolderSettleTime is how long after a job's end its last files may still be written. The folder's
 // size is cached only after this time, because an earlier measurement could miss those files.
@@ -196,7 +204,7 @@ func (s *storageService) measureJobSizes(ctx context.Context, jobs []jobDiskUsag
 func (c *jobDiskUsageCache) diskBytes(dir string, j *api.JobRecord) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n, known := c.bytesByJobNumber[j.Number]
+	n, known := c.bytesByJobEnd[jobEndOf(j)]
 	if known {
 		return n
 	}
@@ -208,7 +216,7 @@ func (c *jobDiskUsageCache) diskBytes(dir string, j *api.JobRecord) int64 {
 	}
 	n = disk.Size(dir) + int64(j.CrossValidation.GetBytes())
 	if settled {
-		c.bytesByJobNumber[j.Number] = n
+		c.bytesByJobEnd[jobEndOf(j)] = n
 	}
 	return n
 }

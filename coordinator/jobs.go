@@ -17,11 +17,12 @@ import (
 	"convoy/job"
 )
 
-// jobService implements the gRPC services api.JobsServer and api.ExperimentsServer. leaderForwarder routes
-// the methods in leaderRoutedMethods to the Raft leader before they reach this service.
+// jobService implements the gRPC services api.JobsServer, api.ExperimentsServer and api.ControlsServer.
+// leaderForwarder routes the methods in leaderRoutedMethods to the Raft leader before they reach this service.
 type jobService struct {
 	api.UnimplementedJobsServer
 	api.UnimplementedExperimentsServer
+	api.UnimplementedControlsServer
 	*serviceBase
 	shards  *shardService
 	storage *storageService
@@ -43,6 +44,9 @@ func (s *jobService) Pause(ctx context.Context, req *api.TurnRequest) (*api.JobS
 }
 
 func (s *jobService) Resume(ctx context.Context, req *api.TurnRequest) (*api.JobStatus, error) {
+	if r := s.replica.FSM().Job(req.GetJob()); r.GetPhase() == api.Phase_PHASE_FAILED {
+		return s.resumeFailedJob(ctx, r, req.Turn)
+	}
 	j, turn, err := s.findJobAndPauseResumeCount(req, "resumed")
 	if err != nil || turn != j.GetTurn() || !isPausedOrPausing(j) {
 		return j, err

@@ -59,6 +59,8 @@ var accessPolicyByMethod = map[string]rpcAccessPolicy{
 	api.Jobs_Cancel_FullMethodName:              {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 	api.Jobs_Pause_FullMethodName:               {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 	api.Jobs_Resume_FullMethodName:              {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Controls_UpdateJob_FullMethodName:       {allowedRoles: humanRoles, ownerOnly: true, audited: true},
+	api.Controls_CancelJobs_FullMethodName:      {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 	api.Experiments_Label_FullMethodName:        {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 	api.Jobs_Model_FullMethodName:               {allowedRoles: humanRoles, ownerOnly: true, audited: true},
 	api.Experiments_CancelSweep_FullMethodName:  {allowedRoles: humanRoles, ownerOnly: true, audited: true},
@@ -79,6 +81,9 @@ var accessPolicyByMethod = map[string]rpcAccessPolicy{
 	api.Jobs_TransferLeader_FullMethodName: {allowedRoles: adminRoles, audited: true},
 	api.Storage_DeleteData_FullMethodName:  {allowedRoles: adminRoles, audited: true},
 	api.Keys_Revoke_FullMethodName:         {allowedRoles: adminRoles, audited: true},
+
+	api.Controls_FindMachines_FullMethodName: {allowedRoles: adminRoles},
+	api.Controls_ChangeDrains_FullMethodName: {allowedRoles: adminRoles, audited: true},
 
 	// Users may create join tokens only for themselves. The handler checks that.
 	api.People_CreatePersonalToken_FullMethodName: {allowedRoles: humanRoles, audited: true},

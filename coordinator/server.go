@@ -89,7 +89,7 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	s.features = openFeatureCacheService(s.shards)
-	s.storage = &storageService{serviceBase: n, shards: s.shards, jobDiskUsageCache: jobDiskUsageCache{bytesByJobNumber: map[uint64]int64{}}}
+	s.storage = &storageService{serviceBase: n, shards: s.shards, jobDiskUsageCache: jobDiskUsageCache{bytesByJobEnd: map[jobEnd]int64{}}}
 	s.jobs = &jobService{serviceBase: n, shards: s.shards, storage: s.storage}
 	s.crossValidation = newCrossValidationService(s.jobs, s.features)
 	raft, err := s.openListeners()
@@ -149,6 +149,7 @@ func (s *Server) initGRPCServer() {
 	)
 	api.RegisterJobsServer(s.grpc, s.jobs)
 	api.RegisterExperimentsServer(s.grpc, s.jobs)
+	api.RegisterControlsServer(s.grpc, s.jobs)
 	api.RegisterOperationsServer(s.grpc, &operationsService{serviceBase: s.serviceBase, shards: s.shards, endpoints: s.netEndpoints})
 	api.RegisterDisksServer(s.grpc, s.shards)
 	api.RegisterReplicasServer(s.grpc, s.replica)

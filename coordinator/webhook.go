@@ -18,7 +18,7 @@ type Webhook func(ctx context.Context, job *api.JobStatus, rows iter.Seq2[*api.L
 // coordinator is the leader. It records a delivery in the Raft log only after the call, so delivery is
 // at least once: a crash can repeat a notification, but cannot lose it.
 func (s *jobService) runWebhookNotifier(ctx context.Context) {
-	enabled, lastNotified := s.cfg.Webhook != nil, ""
+	enabled, lastNotified := s.cfg.Webhook != nil, jobEnd{}
 	for ctx.Err() == nil {
 		changed := s.replica.Changed()
 		var entry api.Entry
@@ -31,9 +31,9 @@ func (s *jobService) runWebhookNotifier(ctx context.Context) {
 				s.rateLimitedLog.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")
 			}
 			entry.Body = &api.Entry_WebhookSwitch{WebhookSwitch: &api.WebhookSwitch{On: enabled}}
-		case hasUnreportedJob && (webhookStatus.NextJobToReport.Submit.Job == lastNotified || s.notifyJobEnded(ctx, webhookStatus.NextJobToReport)):
-			lastNotified = webhookStatus.NextJobToReport.Submit.Job
-			entry.Body = &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: lastNotified}}
+		case hasUnreportedJob && (jobEndOf(webhookStatus.NextJobToReport) == lastNotified || s.notifyJobEnded(ctx, webhookStatus.NextJobToReport)):
+			lastNotified = jobEndOf(webhookStatus.NextJobToReport)
+			entry.Body = &api.Entry_WebhookDone{WebhookDone: &api.WebhookDone{Job: lastNotified.job, ResumedFailures: lastNotified.resumedFailures}}
 		}
 		if entry.Body == nil {
 			select {

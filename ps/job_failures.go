@@ -96,7 +96,12 @@ func (j *jobManager) proposeJobFailed(ctx context.Context, jobID string, reason 
 	if platform.Full(reason) {
 		cause = api.Cause_CAUSE_DISK_FULL
 	}
-	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: jobID, Reason: reason.Error(), Cause: cause}}}
+	text := reason.Error()
+	// A panic needs a corrected release, and `train` gives its own advice.
+	if !errors.As(reason, new(*panics.Error)) && !j.cfg.SingleJobMode {
+		text += fmt.Sprintf("; once that is fixed, `coordinator job resume %s` continues the job", jobID)
+	}
+	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: jobID, Reason: text, Cause: cause}}}
 	if err := j.leadership.Propose(ctx, failed); err != nil {
 		j.log.Error("failure not recorded", zap.String("job", jobID), zap.Error(err))
 	}

@@ -83,7 +83,7 @@ func (o *reading) fill(r *folder) error {
 	file, labels, err := r.jobFile()
 	if err == nil {
 		s.Name, s.JobFile, s.Epochs, s.Priority = file.Name, string(file.YAML()), uint32(file.Epochs), int32(file.Priority)
-		s.Tags, s.Notes = labels.Tags, labels.Notes
+		s.Tags, s.Notes, s.WorkersMax = labels.Tags, labels.Notes, uint32(file.Workers.Max)
 	} else if !errors.Is(err, fs.ErrNotExist) || MadeByTrain(r.dir) || r.ledger() == "" { // a coordinator's jobs have no job file
 		return err
 	}
@@ -145,16 +145,20 @@ func inUse(dir string) bool {
 // serve.
 func (o *reading) readEvents(r *folder) {
 	s := o.status
+	var end *api.Ending
 	for _, event := range r.events() {
 		s.StartedUnixNanos = cmp.Or(s.StartedUnixNanos, event.UnixNanos)
-		if end := endingOf(event); end != nil {
-			s.EndedUnixNanos = event.UnixNanos
-			// A run is not finished before `train` has written its model and result.
-			if end.Phase != api.Phase_PHASE_FINISHED || r.plan != nil || s.JobFile == "" {
-				s.Phase, s.Reason, s.Cause = end.Phase, end.Reason, end.Cause
-			}
-			return
+		switch {
+		case event.Text == api.ResumedLogText:
+			end, s.EndedUnixNanos = nil, 0
+		case end == nil && endingOf(event) != nil:
+			end, s.EndedUnixNanos = endingOf(event), event.UnixNanos
 		}
+	}
+	// A run is not finished before `train` has written its model and result.
+	awaitsResult := end.GetPhase() == api.Phase_PHASE_FINISHED && r.plan == nil && s.JobFile != ""
+	if end != nil && !awaitsResult {
+		s.Phase, s.Reason, s.Cause = end.Phase, end.Reason, end.Cause
 	}
 }
 

@@ -89,11 +89,7 @@ func TestCancelEndsAJobWhoseStateIsLost(t *testing.T) {
 	id := c.Submit(tiny("lost", 10000), clustertest.Small())
 	c.WaitFor(id, func(s *api.JobStatus) bool { return s.Committed > 3 })
 	c.KillWorker("w1")
-	for _, do := range []func(string){c.Kill, c.Restart} {
-		for _, m := range c.Members {
-			do(m.ID)
-		}
-	}
+	restartAll(c)
 	c.Cancel(id)
 	if s := c.Status(id); s.Phase != api.Phase_PHASE_CANCELLED || !strings.Contains(s.Reason, "were not saved") {
 		t.Errorf("the job is %v: %s", s.Phase, s.Reason)

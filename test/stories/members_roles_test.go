@@ -28,9 +28,9 @@ import (
 // The calls that each role may make, apart from the table that the coordinators use.
 const (
 	workerCalls = "Status Held Machine Refresh FetchGradient FetchState FetchManifest FetchShard FetchExamples FindSet ShareFeatures JoinSwarm"
-	userCalls   = "Status Held Machine Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard KnownImages PutPatch PlaceSet Usage CreatePersonalToken"
-	ownerCalls  = userCalls + " Cancel Pause Resume Label Model CancelSweep DeleteJobs FetchCheckpoint FetchManifest PutNames FetchNames HeldOut"
-	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup EnableTokens CreateToken ListTokens RevokeTokens Evict"
+	userCalls   = "Status Held Machine Refresh FetchShard Submit SubmitSweep List Watch Logs Rows Sweep WatchSweep ListSweeps Cluster MissingShards PutShard KnownImages PutPatch PlaceSet Usage CreatePersonalToken CancelJobs"
+	ownerCalls  = userCalls + " Cancel Pause Resume UpdateJob Label Model CancelSweep DeleteJobs FetchCheckpoint FetchManifest PutNames FetchNames HeldOut"
+	adminCalls  = ownerCalls + " AddReplica RemoveReplica TransferLeader DeleteData Retain Revoke Backup EnableTokens CreateToken ListTokens RevokeTokens Evict FindMachines ChangeDrains"
 )
 
 // TestRoles makes every call of the API with every kind of key, at a follower. All calls are
@@ -139,6 +139,7 @@ func call(ctx context.Context, conn grpc.ClientConnInterface, m protoreflect.Met
 	for name, value := range fields {
 		switch f := m.Input().Fields().ByName(name); {
 		case f == nil:
+		case f.IsList() && f.Message() != nil: // TestUsersControlOnlyTheirOwnJobs covers the jobs of CancelJobs
 		case f.IsList():
 			req.Mutable(f).List().Append(protoreflect.ValueOf(value))
 		default:

@@ -160,7 +160,11 @@ func (r *Reporters) postTrials(ctx context.Context, cl runs.Reader, sweep string
 	}
 	record, err := cl.Sweep(ctx, sweep)
 	for _, t := range record.GetTrials() {
-		if posted[t.GetJob()] || !t.GetOutcome().Ended() {
+		if !t.GetOutcome().Ended() {
+			delete(posted, t.GetJob()) // a failed trial that is resumed ends a second time
+			continue
+		}
+		if posted[t.GetJob()] {
 			continue
 		}
 		s, err := cl.Status(ctx, t.GetJob())
