@@ -63,6 +63,7 @@ var flagKinds = map[string]string{
 	"model serve precision":   inferencePrecisions,
 
 	"data import format":   anyOf(data.Formats()...),
+	"job update set":       "priority=|workers.max=",
 	"model export format":  anyOf(weights.ONNX, weights.Safetensors),
 	"model predict output": anyOf(cli.Formats(cli.JSONLines, cli.CSV)...),
 	"train loss":           anyOf(job.LossAuto, job.LossCrossEntropy, job.LossSquaredDistance, job.LossRBF, job.LossBinary),
@@ -72,6 +73,8 @@ var inferencePrecisions = anyOf(job.PrecisionFloat32, job.PrecisionInt16)
 
 // argumentKinds has the words of usage lines that do not tell their kind.
 var argumentKinds = map[string]string{
+	"cluster drain NAME":         "MACHINE",
+	"cluster undrain NAME":       "MACHINE",
 	"cluster remove ID":          "COORDINATOR",
 	"cluster transfer-leader ID": "COORDINATOR",
 	"data sample SET":            "DATA|FOLDER",
@@ -83,7 +86,7 @@ var argumentKinds = map[string]string{
 // namesOfKind has the functions that list names. The shell completes other kinds as paths.
 var namesOfKind = map[string]func(tab) []string{
 	"CONDITION": tab.conditions, "COORDINATOR": tab.coordinators, "DATA": tab.publishedSets, "FOLDER": tab.folders,
-	"HOLDER": tab.holders, "JOB": tab.jobs, "KEY": tab.queryKeys, "LAYER": tab.layers, "MODEL": tab.models, "ORDER": tab.orders,
+	"HOLDER": tab.holders, "JOB": tab.jobs, "KEY": tab.queryKeys, "LAYER": tab.layers, "MACHINE": tab.machines, "MODEL": tab.models, "ORDER": tab.orders,
 	"ROLE": tab.roles, "RUN": tab.runs, "SET": tab.storedSets, "SETTING": tab.settings, "SWEEP": tab.sweeps,
 }
 

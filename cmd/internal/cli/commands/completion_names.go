@@ -223,6 +223,21 @@ func (t tab) coordinators() (names []string) {
 	return names
 }
 
+// machines lists the drained machines for `cluster undrain`, and the others for `cluster drain`.
+func (t tab) machines() (names []string) {
+	t.ask(func(ctx context.Context, cl *client.Client) error {
+		s, err := cl.Cluster(ctx)
+		for _, w := range s.GetWorkers() {
+			if drained := w.GetDrain() != nil; drained == (t.c.Name() == "undrain") {
+				names = append(names, apitext.MachineOf(w))
+			}
+		}
+		return err
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // actsOn reports whether a subcommand of job is of use for a job in phase p.
 func actsOn(command string, p api.Phase) bool {
 	paused := p == api.Phase_PHASE_PAUSED || p == api.Phase_PHASE_PAUSING
@@ -232,7 +247,9 @@ func actsOn(command string, p api.Phase) bool {
 	case "pause":
 		return !p.Ended() && !paused
 	case "resume":
-		return paused
+		return paused || p == api.Phase_PHASE_FAILED
+	case "update":
+		return !p.Ended() || p == api.Phase_PHASE_FAILED
 	case "delete":
 		return p.Ended()
 	}

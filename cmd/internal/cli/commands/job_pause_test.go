@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestDecisionsOnTheCommandLine pauses, resumes and cancels a job as a user does.
+// TestDecisionsOnTheCommandLine pauses, resumes, updates and cancels a job as a user does.
 func TestDecisionsOnTheCommandLine(t *testing.T) {
 	t.Parallel()
 	address, _ := served(t)
@@ -44,7 +44,17 @@ func TestDecisionsOnTheCommandLine(t *testing.T) {
 		{"pause ID -o json", `(?s)"phase": "paused",.*"step": 0`},
 		{"resume ID", `^job ID is (queued|running) at step 0 of \d+`},
 		{"resume ID -o json", `"phase": "(queued|running)"`},
+		{"update mine --set priority=5 --set workers.max=2", `^job ID has priority 5 and workers.max 2\n$`},
+		{"status ID", `priority +5\nworkers.max +2\n`},
+		{"list --where priority>4 --where workers.max=2 -o json", `(?s)"priority": 5,\s+"workers_max": 2,`},
+		{"update ID --set priority=0 --set workers.max=0", `^job ID has priority 0 and workers.max 0 \(no limit\)\n$`},
+		{"cancel --where priority=0 --dry-run", `^JOB +PHASE +STEP +OWNER\nID +\w+ +0.*\nwould cancel 1 job\n$`},
+		{"cancel --where priority=0", `^nothing is cancelled without confirmation: add --yes$`},
+		{"cancel --where priority=5", `^nothing to cancel\n$`},
+		{"cancel --where priority=0 --yes", `\nID +cancelled .*\ncancelled 1 job\n$`},
+		{"cancel --where priority=0 -o json", `(?s)"jobs": \[\],\s+"ended_jobs": \[\s*"ID"`},
 		{"cancel ID", `^job ID is cancelled at step 0 of \d+\n$`},
+		{"update ID --set priority=1", `^job ID has ended and cannot be updated: submit it again`},
 		{"pause ID", `^job ID has ended and cannot be paused: submit it again to train once more$`},
 		{"resume ID", `^job ID has ended and cannot be resumed: submit it again to train once more$`},
 		{"tag mine b,a", `^job +ID\ntags +a,b\n$`},

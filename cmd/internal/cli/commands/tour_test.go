@@ -109,6 +109,8 @@ func (t tour) json(code int, line string) map[string]any {
 		return t.valid(name+"-dry-run", stdout)
 	case strings.HasPrefix(line, "train --sweep"):
 		return t.valid("train-sweep", stdout)
+	case strings.HasPrefix(line, "job cancel --where"):
+		return t.valid("job-cancel-where", stdout)
 	case line == "job web --link":
 		return t.valid("job-web-link", stdout)
 	default:
@@ -248,6 +250,9 @@ func (t tour) jobs(c *clustertest.Cluster) {
 	t.both(0, "job watch "+done, "job status "+done, "job status --why "+done, "job ledger "+done, "job logs "+done, "job model "+done)
 	waits := t.json(0, "job submit job.yaml --set workers.min=4")["job"].(string)
 	t.both(0, "job pause "+waits, "job resume "+waits, "job list", "cluster status", "data list")
+	t.both(0, "job update "+waits+" --set priority=1", "job cancel --where phase=queued --dry-run", "cluster drain w1 --reason fan")
+	t.completes(c, "cluster undrain ", "w1")
+	t.both(0, "cluster undrain w1")
 	t.completes(c, "job cancel ", waits)
 	t.json(0, "job cancel "+waits)
 	t.fails(1, "cancelled", "job watch "+waits)

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -11,10 +10,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
-	"convoy/internal/text/layout"
 )
 
 // Deleting has the flags of the commands that delete.
@@ -55,17 +52,7 @@ func (d *Deleting) Confirm(c *cobra.Command, plan *api.Deletion) error {
 	if err := d.PrintDeletion(c.ErrOrStderr(), "would delete", plan); err != nil {
 		return err
 	}
-	if !layout.IsTerminal(c.InOrStdin()) {
-		return failure.Usagef("nothing is deleted without confirmation: add --yes")
-	}
-	answer, _ := cli.Ask(c.Context(), c.InOrStdin(), c.ErrOrStderr(), "This cannot be undone. Delete? [y/N] ") // no line means no
-	switch {
-	case c.Context().Err() != nil:
-		return failure.Interruptedf("interrupted: nothing is deleted")
-	case answer != "y" && answer != "yes":
-		return errors.New("not confirmed: nothing is deleted")
-	}
-	return nil
+	return cli.Confirm(c, "Delete", "deleted")
 }
 
 func (d *Deleting) PrintDeletion(w io.Writer, verb string, plan *api.Deletion) error {

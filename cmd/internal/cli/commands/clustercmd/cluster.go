@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it is a Raft voter, and remove the old one. `+"`up`"+` starts a whole
 cluster on this machine.`)
-	help.AddCommands(c, "Everyday", upCommand(&r), statusCommand(&r))
+	help.AddCommands(c, "Everyday", upCommand(&r), statusCommand(&r), drainCommand(&r), undrainCommand(&r))
 	help.AddCommands(c, "Membership", addCommand(&r), removeCommand(&r), transferCommand(&r), tokencmd.EvictCommand(&r))
 	help.AddCommands(c, "Storage and recovery", retentionCommand(&r), backupCommand(&r), restoreCommand(), recoverCommand())
 	help.Common(c)

@@ -17,7 +17,7 @@ import (
 
 func deleteCommand(r *remote.Flags) *cobra.Command {
 	var d storage.Deleting
-	var where, tags []string
+	var filter jobFilter
 	c := &cobra.Command{
 		Use:   "delete [JOB...]",
 		Short: "Delete ended jobs with their checkpoints",
@@ -30,11 +30,9 @@ your key may not delete.`,
 		Example: `  coordinator job delete lenet-relu-k3v9qa
   coordinator job delete --where phase=failed --dry-run`,
 		RunE: func(c *cobra.Command, args []string) error {
-			for _, tag := range tags {
-				if tag == "" { // it would choose all jobs without tags
-					return failure.Usagef("--tag has an empty tag: name one")
-				}
-				where = append(where, "tag="+tag)
+			where, err := filter.conditions()
+			if err != nil {
+				return err
 			}
 			if (len(args) == 0) == (len(where) == 0) {
 				return failure.Usagef("want either jobs or a filter such as --where phase=failed; `coordinator job usage` lists the largest jobs")
@@ -52,8 +50,7 @@ your key may not delete.`,
 		},
 	}
 	d.Flags(c)
-	c.Flags().StringArrayVar(&where, "where", nil, "delete the jobs that meet this `condition`, as in job list; may be repeated")
-	c.Flags().StringArrayVar(&tags, "tag", nil, "delete the jobs with this `tag`; may be repeated")
+	filter.addFlags(c, "delete")
 	return c
 }
 
@@ -61,7 +58,7 @@ func planJobDeletion(c *cobra.Command, cl *client.Client, names, where []string)
 	if len(names) > 0 {
 		return cl.PlanJobDeletion(c.Context(), names, false)
 	}
-	jobs, _, err := cl.Search(c.Context(), client.Query{Where: where, WithoutFolds: !namesJobs(where)})
+	jobs, err := jobsMeeting(c.Context(), cl, where)
 	if err != nil {
 		return nil, err
 	}

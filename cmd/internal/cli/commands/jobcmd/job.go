@@ -29,7 +29,7 @@ that list jobs.
 
 --addr may name any coordinator of the cluster (see `+"`coordinator serve`"+`): it
 forwards calls to the leader.`)
-	help.AddCommands(c, "Run", jobSubmitCommand(&r), jobSweepCommand(&r), watchCommand(&r), pauseCommand(&r), resumeCommand(&r), cancelCommand(&r))
+	help.AddCommands(c, "Run", jobSubmitCommand(&r), jobSweepCommand(&r), watchCommand(&r), updateCommand(&r), pauseCommand(&r), resumeCommand(&r), cancelCommand(&r))
 	help.AddCommands(c, "Result", listCommand(&r), statusCommand(&r), modelCommand(&r), webCommand(&r),
 		historyCommand(&r), plotCommand(&r), compareCommand(&r), reportCommand(&r))
 	help.AddCommands(c, "Housekeeping", tagCommand(&r), noteCommand(&r), storage.JobUsageCommand(&r), deleteCommand(&r))

@@ -41,46 +41,37 @@ paused.`,
 func resumeCommand(r *remote.Flags) *cobra.Command {
 	return changingPhase(r, &cobra.Command{
 		Use:   "resume JOB",
-		Short: "Resume a paused job",
-		Long: `Resumes a paused job from the step at which it was paused. It rejoins the
-queue, and runs beside other jobs as soon as it gets workers and memory. A job
-that is not paused does not change.`,
+		Short: "Resume a paused or failed job",
+		Long: `Resumes a paused job from the step at which it was paused, or a failed job from
+its newest checkpoint. The job rejoins the queue, runs beside other jobs as soon
+as it gets workers and memory, and ends with the same model as an undisturbed
+job. A queued or running job does not change. The command refuses a failed job
+that it cannot help, such as one that has diverged.`,
 		Example: "  coordinator job resume lenet-relu-k3v9qa",
 	}, func(ctx context.Context, cl *client.Client, job string) (*api.JobStatus, error) {
 		return cl.Resume(ctx, job)
 	})
 }
 
-func cancelCommand(r *remote.Flags) *cobra.Command {
-	return changingPhase(r, &cobra.Command{
-		Use:   "cancel JOB",
-		Short: "Cancel a job",
-		Long: "Ends a job at its current step. The command returns once that step is saved:\n" +
-			"`coordinator job model` downloads it. A cancelled job cannot be resumed.",
-		Example: "  coordinator job cancel lenet-relu-k3v9qa",
-	}, func(ctx context.Context, cl *client.Client, job string) (*api.JobStatus, error) {
-		s, err := cl.Cancel(ctx, job)
-		if errors.Is(err, context.Canceled) {
-			return nil, failure.Interruptedf("interrupted: the job may still end; see `coordinator job status %s`", job)
-		}
-		return s, err
-	})
-}
-
 // changingPhase makes c change the phase of the job that its argument names, and print the new one.
-func changingPhase(r *remote.Flags, c *cobra.Command, change func(context.Context, *client.Client, string) (*api.JobStatus, error)) *cobra.Command {
+func changingPhase(r *remote.Flags, c *cobra.Command, change phaseChange) *cobra.Command {
 	var o cli.Output
 	c.Args = cli.One(cli.AJob)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return changeCluster(r, args, func(cl *client.Client) error {
-			s, err := change(c.Context(), cl, args[0])
-			if err != nil {
-				return err
-			}
-			return o.Show(c, runs.StatusOf(s), func(w io.Writer) error { return printPhase(w, s) })
-		})
-	}
+	c.RunE = func(c *cobra.Command, args []string) error { return changePhase(c, r, o, args[0], change) }
 	return o.With(c)
+}
+
+// A phaseChange changes the phase of a job, and returns the job's new status.
+type phaseChange func(ctx context.Context, cl *client.Client, job string) (*api.JobStatus, error)
+
+func changePhase(c *cobra.Command, r *remote.Flags, o cli.Output, job string, change phaseChange) error {
+	return changeCluster(r, []string{job}, func(cl *client.Client) error {
+		s, err := change(c.Context(), cl, job)
+		if err != nil {
+			return err
+		}
+		return o.Show(c, runs.StatusOf(s), func(w io.Writer) error { return printPhase(w, s) })
+	})
 }
 
 func printPhase(w io.Writer, s *api.JobStatus) error {
