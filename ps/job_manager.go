@@ -138,8 +138,6 @@ func (j *jobManager) stepDispatcher(ev protocol.Event) {
 			}
 		case protocol.Send:
 			j.publish(a.Subject, a.Message)
-		case protocol.LogWorkerEvent:
-			j.logWorkerEvent(a)
 		case protocol.Propose:
 			j.loop.goTask(func(ctx context.Context) {
 				// A failed proposal needs no handling, because the dispatcher proposes
@@ -253,18 +251,15 @@ func (j *jobManager) describeReassignment(worker string) string {
 	return "it had no share of a job"
 }
 
-// logLostWorker reports a worker whose heartbeats have stopped.
+// logLostWorker reports a worker whose heartbeats have stopped. It writes text
+// into the event log of the worker's job, or into the process's log if the
+// worker had no job.
 func (j *jobManager) logLostWorker(worker, text string) {
-	j.logWorkerEvent(protocol.LogWorkerEvent{Job: j.dispatcher.JobOf(worker), Line: logs.Event("worker lost", zap.String("worker", worker)), Text: text})
-}
-
-// logWorkerEvent writes an event into the event log of its job, or into the
-// process's log if that job does not run here.
-func (j *jobManager) logWorkerEvent(ev protocol.LogWorkerEvent) {
-	if j.driversByJob[ev.Job] != nil {
-		j.jobLog.write(ev.Job, ev.Line, ev.Text)
+	line := logs.Event("worker lost", zap.String("worker", worker))
+	if jobID := j.dispatcher.JobOf(worker); jobID != "" {
+		j.jobLog.write(jobID, line, text)
 	} else {
-		ev.Line.Write(j.log, zap.WarnLevel, zap.String("text", ev.Text))
+		line.Write(j.log, zap.WarnLevel, zap.String("text", text))
 	}
 }
 
