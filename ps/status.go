@@ -69,6 +69,7 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),
 		Digest: hex.EncodeToString(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes, Unfamiliar: record.Unfamiliar,
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep, DataWarnings: record.Submit.DataWarnings,
+		WorkersMax: record.Submit.WorkersMax, UpdateTurn: record.UpdateTurn, ResumedFailures: record.ResumedFailures,
 		FoldOf: s.control.ParentJobOfFold(record.Submit.Job).GetSubmit().GetJob(), Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()), StoppedEarly: record.Standing.GetStopStep() > 0,
 	}
 	recipe, err := s.control.Recipe(record)

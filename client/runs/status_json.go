@@ -61,6 +61,7 @@ type StatusJSON struct {
 	StoppedEarly     bool                 `json:"stopped_early,omitempty"`
 	Owner            string               `json:"owner,omitempty"`
 	Priority         int32                `json:"priority"`
+	WorkersMax       uint32               `json:"workers_max,omitempty"` // left out if there is no limit
 	Sweep            string               `json:"sweep,omitempty"`
 	FoldOf           string               `json:"fold_of,omitempty"`
 	Tags             []string             `json:"tags"`
@@ -86,7 +87,7 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		Submitted: text.Instant(s.GetSubmittedUnixNanos()), Started: text.Instant(s.GetStartedUnixNanos()), Ended: text.Instant(s.GetEndedUnixNanos()),
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
-		Owner: s.GetOwner(), Priority: s.GetPriority(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
+		Owner: s.GetOwner(), Priority: s.GetPriority(), WorkersMax: s.GetWorkersMax(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
 		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: MetricsOf(s.Test()), Cautions: namingRun(CautionsOf(s), s.GetJob()),
 		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(), SplitRates: RatesOf(s),
 	}

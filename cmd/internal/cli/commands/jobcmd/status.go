@@ -133,6 +133,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"scaling", s.GetScaling()},
 		{"owner", s.GetOwner()},
 		{"priority", fmt.Sprint(s.GetPriority())},
+		{"workers.max", text.If(s.GetWorkersMax() > 0, fmt.Sprint(s.GetWorkersMax()))},
 		{"sweep", s.GetSweep()},
 		{"fold of", s.GetFoldOf()},
 		{"tags", tagsOf(s)},
