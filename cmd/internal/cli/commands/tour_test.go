@@ -308,7 +308,7 @@ func (t tour) unreachable() {
 	t.fails(3, "unreachable", "train --weights job --detailed-exit-codes")
 	special := map[string]string{
 		"bench scaling": "job.yaml --addr " + testports.Address(t), "cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
-		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
+		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "job update": "a --set priority=1", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
 		"model calibrate": "a", "model compare": "a b --data digits", "model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
 	}
 	eachCommand(root(), func(c *cobra.Command) {
