@@ -138,6 +138,8 @@ func (j *jobManager) stepDispatcher(ev protocol.Event) {
 			}
 		case protocol.Send:
 			j.publish(a.Subject, a.Message)
+		case protocol.LogWorkerEvent:
+			j.logWorkerEvent(a)
 		case protocol.Propose:
 			j.loop.goTask(func(ctx context.Context) {
 				// A failed proposal needs no handling, because the dispatcher proposes
@@ -251,15 +253,18 @@ func (j *jobManager) describeReassignment(worker string) string {
 	return "it had no share of a job"
 }
 
-// logLostWorker reports a worker whose heartbeats have stopped. It writes text
-// into the event log of the worker's job, or into the process's log if the
-// worker had no job.
+// logLostWorker reports a worker whose heartbeats have stopped.
 func (j *jobManager) logLostWorker(worker, text string) {
-	line := logs.Event("worker lost", zap.String("worker", worker))
-	if jobID := j.dispatcher.JobOf(worker); jobID != "" {
-		j.jobLog.write(jobID, line, text)
+	j.logWorkerEvent(protocol.LogWorkerEvent{Job: j.dispatcher.JobOf(worker), Line: logs.Event("worker lost", zap.String("worker", worker)), Text: text})
+}
+
+// logWorkerEvent writes an event into the event log of its job, or into the
+// process's log if that job does not run here.
+func (j *jobManager) logWorkerEvent(ev protocol.LogWorkerEvent) {
+	if j.driversByJob[ev.Job] != nil {
+		j.jobLog.write(ev.Job, ev.Line, ev.Text)
 	} else {
-		line.Write(j.log, zap.WarnLevel, zap.String("text", text))
+		ev.Line.Write(j.log, zap.WarnLevel, zap.String("text", ev.Text))
 	}
 }
 

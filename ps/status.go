@@ -173,7 +173,7 @@ func (s *statusReporter) ClusterStatus(ctx context.Context) *api.ClusterStatus {
 	// then lacks the leader and the workers, but still lists the replicas.
 	_ = s.loop.postAndWait(ctx, func() {
 		c.Leader, c.Term = s.leadership.role.LeaderID, s.leadership.role.Term
-		c.Workers = s.registry.workerStatuses(s.jobs.assignedMicroBatches)
+		c.Workers = s.jobs.workerStatuses()
 	})
 	members := s.members.Members()
 	if len(members) == 0 {
@@ -181,6 +181,23 @@ func (s *statusReporter) ClusterStatus(ctx context.Context) *api.ClusterStatus {
 	}
 	c.Replicas = s.replicaStatuses(ctx, members, running, c.Leader)
 	return c
+}
+
+// workerStatuses returns the workers' rows of the cluster status. It runs on the
+// event loop.
+func (j *jobManager) workerStatuses() []*api.WorkerStatus {
+	all := j.registry.workerStatuses(j.assignedMicroBatches)
+	hasRow := map[string]bool{}
+	for _, w := range all {
+		w.Health, w.Drain, hasRow[w.Machine] = j.dispatcher.WorkerHealth(w.Id), j.control.DrainOf(w.Machine), true
+	}
+	// A drain outlasts the machine's workers, and must stay visible.
+	for _, drain := range j.control.Drains() {
+		if !hasRow[drain.Machine] {
+			all = append(all, &api.WorkerStatus{Id: drain.Machine, Machine: drain.Machine, Problem: "not connected", Drain: drain})
+		}
+	}
+	return all
 }
 
 // ProcessMemoryLimit is the memory limit of one coordinator or worker process in the cluster.

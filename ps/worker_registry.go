@@ -66,6 +66,8 @@ type workerProblemReport struct {
 // lostWorker describes a worker whose heartbeats stopped although it had not
 // announced a shutdown.
 type lostWorker struct {
+	// machine is the name under which operators drain the worker.
+	machine string
 	// lastHeartbeatAt is when the lost worker's last heartbeat arrived, as time
 	// since the replica's start.
 	lastHeartbeatAt time.Duration
@@ -208,7 +210,7 @@ func (reg *workerRegistry) detectLostWorkers(describeReassignment func(worker st
 		if w := reg.workers[name]; now-w.HeartbeatAt > workerLostTimeout {
 			delete(reg.workers, name)
 			if len(reg.lostWorkers) < maxTrackedProblemWorkers {
-				reg.lostWorkers[name] = &lostWorker{lastHeartbeatAt: w.HeartbeatAt, workReassignmentText: describeReassignment(name)}
+				reg.lostWorkers[name] = &lostWorker{machine: protocol.MachineName(name, w.Heartbeat), lastHeartbeatAt: w.HeartbeatAt, workReassignmentText: describeReassignment(name)}
 			}
 			reg.notifier.markChanged()
 		}
@@ -244,7 +246,7 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 		w := reg.workers[name]
 		ranges, waited := assigned(name)
 		status := &api.WorkerStatus{
-			Id: name, Job: w.Job, Step: w.Heartbeat.Step, Threads: w.Heartbeat.Threads, Problem: cmp.Or(reg.unfitReason(name, w), w.Heartbeat.Warning),
+			Id: name, Machine: protocol.MachineName(name, w.Heartbeat), Job: w.Job, Step: w.Heartbeat.Step, Threads: w.Heartbeat.Threads, Problem: cmp.Or(reg.unfitReason(name, w), w.Heartbeat.Warning),
 			UpSeconds: time.Duration(w.Heartbeat.UpNanos).Seconds(), ComputeSeconds: time.Duration(w.Heartbeat.ComputeNanos).Seconds(),
 			Ranges: wire.BlocksToProto(ranges), Reserve: w.Heartbeat.Reserve, WaitSeconds: waited.Seconds(), Loading: w.Heartbeat.Loading,
 		}
@@ -254,12 +256,13 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 		all = append(all, status)
 	}
 	for _, key := range slices.Sorted(maps.Keys(reg.problemReports)) {
-		all = append(all, &api.WorkerStatus{Id: reg.problemReports[key].worker, Problem: reg.problemReports[key].problem})
+		report := reg.problemReports[key]
+		all = append(all, &api.WorkerStatus{Id: report.worker, Machine: report.worker, Problem: report.problem})
 	}
 	now := reg.clock()
 	for _, name := range slices.Sorted(maps.Keys(reg.lostWorkers)) {
 		l := reg.lostWorkers[name]
-		all = append(all, &api.WorkerStatus{Id: name, Problem: fmt.Sprintf("lost: last heard %v ago; %s", (now - l.lastHeartbeatAt).Round(time.Second), l.workReassignmentText)})
+		all = append(all, &api.WorkerStatus{Id: name, Machine: l.machine, Problem: fmt.Sprintf("lost: last heard %v ago; %s", (now - l.lastHeartbeatAt).Round(time.Second), l.workReassignmentText)})
 	}
 	return all
 }

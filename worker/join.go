@@ -92,6 +92,8 @@ func (m *Machine) handlePlan(term uint64, jobID string, p *api.Plan) error {
 	m.leaveJob()
 	m.outbox.JobID = jobID
 	if jobID != "" {
+		// If loading the job kills this process, all replicas must know which job it was.
+		m.sendHeartbeat(false)
 		m.joinInFlight = true
 		m.outbox.Add(PrepareJob{jobID})
 	}

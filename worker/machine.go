@@ -54,6 +54,9 @@ const (
 type MachineConfig struct {
 	ClusterName string
 	WorkerID    string
+	// MachineName and HostIDs are as Machine and HostIDs in Config.
+	MachineName string
+	HostIDs     []string
 	// Incarnation is the unique ID of this worker process. It is new at every
 	// start.
 	Incarnation string
@@ -349,6 +352,7 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 		Received: m.busGradientBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
 		Ranges: true, OwnSum: m.cfg.CanKeepGradientIfSoleWorker, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
 		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
+		Machine: m.cfg.MachineName, HostIds: m.cfg.HostIDs,
 	}
 	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.JobID != "" {
 		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: truncateProblemText(l.Trouble)}

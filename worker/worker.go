@@ -37,7 +37,13 @@ import (
 // Config holds the settings of a Worker.
 type Config struct {
 	// ID is the worker's name: one word that is unique in the cluster.
-	ID          string
+	ID string
+	// Machine is the name under which operators drain the worker. It should stay the same when the
+	// worker restarts with another ID. "" means ID.
+	Machine string
+	// HostIDs identify the worker's host. If a worker restarts with another ID and shares one of them with
+	// its former process, it keeps its health record.
+	HostIDs     []string
 	ClusterName string
 	// Threads is the number of compute threads, of which the worker uses at
 	// most one for each core. 0 means 1.
@@ -95,6 +101,9 @@ type Config struct {
 func (c *Config) Validate() error {
 	if err := bus.CheckName(c.ID); err != nil {
 		return fmt.Errorf("worker id: %w", err)
+	}
+	if err := bus.CheckName(cmp.Or(c.Machine, c.ID)); err != nil {
+		return fmt.Errorf("machine: %w", err)
 	}
 	if err := bus.CheckName(c.ClusterName); err != nil {
 		return fmt.Errorf("cluster: %w", err)
@@ -195,7 +204,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	w.machine = NewMachine(MachineConfig{
 		MemoryBytes: uint64(cfg.MemoryBytes),
-		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
+		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, MachineName: cfg.Machine, HostIDs: cfg.HostIDs, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
 		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.ListenAddress()), CanKeepGradientIfSoleWorker: bus.SerializesMessages(cfg.Transport),
 	})
 	w.ctx, w.cancelTasks = context.WithCancel(context.Background())

@@ -16,12 +16,14 @@
 //
 // This is max-min fairness by progressive filling (Bertsekas and Gallager,
 // "Data Networks", 6.5.2). A job that cannot get its minimum number of workers
-// or its memory is skipped.
+// or its memory is skipped. Only workers that would compute for a job count
+// towards its share, so a spare goes to any job that has work for it.
 //
 // Start reading at Decide. shares.go computes how many workers each job gets,
 // with the help of matching.go. assign.go and swap.go then choose the
-// individual workers, and waitreasons.go explains why jobs wait. The tests are
-// in ps/allocator_test.go:
+// individual workers. If workers are scarce, uneven.go looks for some that their
+// jobs can do without. waitreasons.go explains why jobs wait. The tests are in
+// ps/allocator_test.go:
 //
 //	go test ./ps -run 'TestShares|JobsSay|DecisionsSettle|LineGoes'
 package allocator
@@ -57,6 +59,12 @@ type Worker struct {
 	// IsSpareInCurrentJob is true if the worker's current job gives it no micro-batches to
 	// compute.
 	IsSpareInCurrentJob bool
+	// IsUnreliable is true if the worker's machine has had repeated faults, and has
+	// not proved itself since. A job gets a reliable worker instead if one is free.
+	IsUnreliable bool
+	// IsBackedOff is true while an unreliable worker waits for its next trial. Only
+	// a job that could not run otherwise gets such a worker.
+	IsBackedOff bool
 
 	// RelativeSpeed is the worker's compute speed relative to the other workers. Higher
 	// is faster, and 0 counts as 1.
@@ -92,6 +100,10 @@ type Job struct {
 	// MaxUsefulWorkers is the number of workers beyond which the job gets no
 	// faster. It is 0 if the job has nothing to compute.
 	MaxUsefulWorkers int
+	// WorkUnits is the number of equal, indivisible parts of a step that the job
+	// divides among its workers. It is 0 if the workers also have other work, such
+	// as audits or the extraction of features.
+	WorkUnits int
 	// MaxWorkers limits the number of workers that the job gets, including
 	// spares. Zero means no limit.
 	MaxWorkers int
@@ -117,6 +129,12 @@ type Job struct {
 	// ExcludedWorkerIDs lists the IDs of the workers that have failed to join the
 	// job. They do not count towards the job's share of workers.
 	ExcludedWorkerIDs []string
+	// UnwantedWorkerIDs lists the IDs of the workers that the job has tried and gives
+	// nothing to compute. They do not count towards the job's share either, so they
+	// stay its spares only while no other job can use them.
+	UnwantedWorkerIDs []string
+	// BannedWorkerIDs lists the IDs of the workers that must not get the job at all.
+	BannedWorkerIDs []string
 }
 
 // A QueuePosition orders jobs of equal priority in the queue. Positions are
@@ -155,6 +173,9 @@ type Mutations struct {
 	// NoPreemptionForMinWorkers makes a job that needs several workers wait until that many are
 	// idle, instead of taking workers from jobs that are later in the queue.
 	NoPreemptionForMinWorkers bool
+	// KeepRedundantWorkers lets a job keep workers that do not shorten its steps, while
+	// another job could use them.
+	KeepRedundantWorkers bool
 	// NoEviction disables eviction: an active job without workers keeps its
 	// coordinator memory even if another job needs that memory.
 	NoEviction bool
@@ -187,7 +208,15 @@ type Decision struct {
 func Decide(c ClusterSnapshot) Decision {
 	a := newAllocation(c)
 	a.grantWorkers()
-	d := Decision{JobIDByWorkerIndex: a.assignWorkers(), WaitReasonByJobID: a.waitReasons()}
+	jobIDs := a.assignWorkers()
+	if a.isContended() && !c.Mutations.KeepRedundantWorkers {
+		if reduced, changed := a.withoutRedundantWorkers(jobIDs); changed {
+			a = newAllocation(reduced)
+			a.grantWorkers()
+			jobIDs = a.assignWorkers()
+		}
+	}
+	d := Decision{JobIDByWorkerIndex: jobIDs, WaitReasonByJobID: a.waitReasons()}
 	d.JobsToAdmit, d.JobsToEvict = a.planAdmissions()
 	d.NextWaitingJobIDs = a.predictNextWaitingJobs()
 	return d
@@ -197,8 +226,21 @@ func Decide(c ClusterSnapshot) Decision {
 // for the job.
 func (j *Job) CanUse(w *Worker) bool { return !w.UnfitForAnyJob && !j.exceedsMemoryOf(w) }
 
-func (j *Job) canUseAndHasNotExcluded(w *Worker) bool {
-	return j.CanUse(w) && !slices.Contains(j.ExcludedWorkerIDs, w.ID)
+// mayHold reports whether the worker w may be assigned to the job at all, even as a
+// spare.
+func (j *jobShare) mayHold(w *Worker) bool {
+	return (!w.IsBackedOff || j.needsBackedOffWorkers) && !slices.Contains(j.BannedWorkerIDs, w.ID)
+}
+
+// isEligible reports whether the worker w could compute for the job.
+func (j *jobShare) isEligible(w *Worker) bool {
+	return j.CanUse(w) && j.mayHold(w) && !slices.Contains(j.ExcludedWorkerIDs, w.ID)
+}
+
+// wants reports whether the worker w would compute for the job, and so counts towards
+// the job's share.
+func (j *jobShare) wants(w *Worker) bool {
+	return j.isEligible(w) && !slices.Contains(j.UnwantedWorkerIDs, w.ID)
 }
 
 func (j *Job) exceedsMemoryOf(w *Worker) bool {

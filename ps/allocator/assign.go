@@ -13,7 +13,7 @@ func (a *allocation) assignWorkers() []string {
 			if j == nil || w.IsSpareInCurrentJob != spare {
 				continue
 			}
-			if workerCountByJob[j] < j.grantedWorkerCount && j.canUseAndHasNotExcluded(&w) && !a.Mutations.NoWorkerAffinity {
+			if workerCountByJob[j] < j.grantedWorkerCount && j.wants(&w) && !a.Mutations.NoWorkerAffinity {
 				m.assignFreeWorker(i, j)
 				workerCountByJob[j]++
 			}
@@ -33,7 +33,7 @@ func (a *allocation) assignWorkers() []string {
 		if j != nil && !j.Admitted {
 			j = a.sharesByJobID[a.Workers[i].CurrentJobID]
 		}
-		if j != nil && j.Admitted {
+		if j != nil && j.Admitted && j.mayHold(&a.Workers[i]) {
 			jobs[i] = j.ID
 		}
 	}
@@ -49,11 +49,12 @@ func (a *allocation) assignSurplusWorkers(m *workerMatching, workerCountByJob ma
 		if m.jobByWorker[i] != nil || j == nil || !j.Admitted {
 			return
 		}
-		if j.MaxWorkers > 0 && workerCountByJob[j] >= j.MaxWorkers {
+		isFull := j.MaxWorkers > 0 && workerCountByJob[j] >= j.MaxWorkers
+		if isFull || !j.mayHold(&a.Workers[i]) {
 			return
 		}
 		m.assignFreeWorker(i, j)
-		if j.canUseAndHasNotExcluded(&a.Workers[i]) {
+		if j.isEligible(&a.Workers[i]) {
 			workerCountByJob[j]++
 		}
 	}

@@ -26,14 +26,16 @@ func (m *workerMatching) addWorkerTo(j *jobShare) bool {
 
 func (m *workerMatching) findAugmentingPath(j *jobShare, visitedJobs map[*jobShare]bool) bool {
 	visitedJobs[j] = true
-	best := -1
+	best, hasUnwantedChoice := -1, false
 	for i, holder := range m.jobByWorker {
-		if holder != nil {
+		w := &m.workers[i]
+		if holder != nil || best >= 0 && costOfTaking(j, w) >= costOfTaking(j, &m.workers[best]) {
 			continue
 		}
-		isPreferred := best < 0 || m.workers[best].CurrentJobID != "" && m.workers[i].CurrentJobID == ""
-		if isPreferred && j.canUseAndHasNotExcluded(&m.workers[i]) {
+		if j.wants(w) {
 			best = i
+		} else if j.isEligible(w) {
+			hasUnwantedChoice = true
 		}
 	}
 	if best >= 0 {
@@ -44,12 +46,29 @@ func (m *workerMatching) findAugmentingPath(j *jobShare, visitedJobs map[*jobSha
 		if holder == nil || visitedJobs[holder] {
 			continue
 		}
-		if j.canUseAndHasNotExcluded(&m.workers[i]) && m.findAugmentingPath(holder, visitedJobs) {
+		// A job must not pass the workers that are too slow for it on to a job of the
+		// same or a higher priority, in exchange for that job's workers.
+		mayTake := !hasUnwantedChoice || holder.Priority < j.Priority || m.workers[i].CurrentJobID == j.ID
+		if mayTake && j.wants(&m.workers[i]) && m.findAugmentingPath(holder, visitedJobs) {
 			m.jobByWorker[i] = j
 			return true
 		}
 	}
 	return false
+}
+
+// costOfTaking ranks the free workers for the job j by how much work it interrupts to take
+// them. The lowest rank is the best.
+func costOfTaking(j *jobShare, w *Worker) int {
+	switch {
+	case w.CurrentJobID == j.ID:
+		return 0
+	case w.CurrentJobID == "":
+		return 1
+	case w.IsSpareInCurrentJob:
+		return 2
+	}
+	return 3
 }
 
 // assignFreeWorker assigns the worker with the given index, which must have no

@@ -50,6 +50,9 @@ type jobShare struct {
 	// use, or once a grant to the job has failed.
 	takesNoMoreWorkers     bool
 	blockedByReplicaMemory bool
+	// needsBackedOffWorkers is true if the cluster has too few other workers that
+	// could compute for the job. So a cluster's only worker is always tried again.
+	needsBackedOffWorkers bool
 }
 
 // A fairShareGroup is a set of jobs that compete for workers as one unit: all
@@ -63,6 +66,7 @@ type fairShareGroup struct {
 func newAllocation(c ClusterSnapshot) *allocation {
 	a := &allocation{ClusterSnapshot: c, sharesByJobID: map[string]*jobShare{}, feasibilityMatching: newWorkerMatching(c.Workers)}
 	owners, sweeps := map[string]*fairShareGroup{}, map[string]*fairShareGroup{}
+	isAnyBackedOff := slices.ContainsFunc(c.Workers, func(w Worker) bool { return w.IsBackedOff })
 	for _, j := range c.Jobs {
 		if c.Mutations.IgnorePriorities {
 			j.Priority = 0
@@ -81,12 +85,13 @@ func newAllocation(c ClusterSnapshot) *allocation {
 		// lost. It gets workers first, because other jobs may be waiting for
 		// its memory.
 		share := &jobShare{Job: &j, ownerGroup: owners[j.Owner], sweepGroup: sweeps[j.SweepID], takesNoMoreWorkers: j.MaxUsefulWorkers == 0, outranksAllPriorities: j.Deactivating && !c.Mutations.NoPriorityForDeactivatingJobs}
+		share.needsBackedOffWorkers = isAnyBackedOff && a.countEligibleWorkers(share) < j.MinWorkers
 		a.jobShares = append(a.jobShares, share)
 		share.ownerGroup.jobShares = append(share.ownerGroup.jobShares, share)
 		a.sharesByJobID[j.ID] = share
 	}
 	for _, w := range c.Workers {
-		if j := a.sharesByJobID[w.CurrentJobID]; j != nil && j.canUseAndHasNotExcluded(&w) {
+		if j := a.sharesByJobID[w.CurrentJobID]; j != nil && j.wants(&w) {
 			j.currentWorkerCount++
 		}
 	}
@@ -117,7 +122,7 @@ func (a *allocation) sortQueue() {
 // job j, whichever job they have at present.
 func (a *allocation) countEligibleWorkers(j *jobShare) (n int) {
 	for i := range a.Workers {
-		if j.canUseAndHasNotExcluded(&a.Workers[i]) {
+		if j.isEligible(&a.Workers[i]) {
 			n++
 		}
 	}

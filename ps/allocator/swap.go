@@ -18,6 +18,9 @@ const (
 	// of computation, that the allocator assumes for a job that has not
 	// measured its own.
 	assumedBytesPerComputeSecond = 4e6
+	// unreliableWorkerPenalty is the factor by which an unreliable worker counts as
+	// slower, so that a job that does not have it yet prefers almost any other.
+	unreliableWorkerPenalty = 100
 )
 
 // swapInFasterWorkers swaps workers so that the fastest ones go to the jobs
@@ -34,7 +37,7 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 			switch w := &a.Workers[i]; {
 			case holder == j && (w.CurrentJobID != j.ID || j.HasTimeLeftForWorkerSwap):
 				replaceable = append(replaceable, i)
-			case (holder == nil || order(j, holder) < 0) && j.canUseAndHasNotExcluded(w):
+			case (holder == nil || order(j, holder) < 0) && j.wants(w):
 				available = append(available, i)
 			}
 		}
@@ -45,7 +48,7 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 			if len(replaceable) == 0 || minSpeedupToSwapWorker*costs[better] > costs[replaceable[0]] {
 				break
 			}
-			if loser := m.jobByWorker[better]; loser == nil || loser.canUseAndHasNotExcluded(&a.Workers[replaceable[0]]) {
+			if loser := m.jobByWorker[better]; loser == nil || loser.isEligible(&a.Workers[replaceable[0]]) {
 				m.jobByWorker[better], m.jobByWorker[replaceable[0]] = j, loser
 				replaceable = replaceable[1:]
 			}
@@ -63,7 +66,7 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	var fastest, bestBandwidth float64
 	known := 0
 	for _, w := range a.Workers {
-		fastest, bestBandwidth = max(fastest, cmp.Or(w.RelativeSpeed, 1)), max(bestBandwidth, w.LinkBytesPerSecond)
+		fastest, bestBandwidth = max(fastest, w.speed()), max(bestBandwidth, w.LinkBytesPerSecond)
 		if w.LinkBytesPerSecond > 0 {
 			known++
 		}
@@ -73,10 +76,13 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	}
 	costs := make([]float64, len(a.Workers))
 	for i, w := range a.Workers {
-		costs[i] = fastest/cmp.Or(w.RelativeSpeed, 1) + cmp.Or(j.GradientBytesPerComputeSecond, assumedBytesPerComputeSecond)/cmp.Or(w.LinkBytesPerSecond, bestBandwidth)
-		if w.CurrentJobID == j.ID {
+		costs[i] = fastest/w.speed() + cmp.Or(j.GradientBytesPerComputeSecond, assumedBytesPerComputeSecond)/cmp.Or(w.LinkBytesPerSecond, bestBandwidth)
+		switch {
+		case w.CurrentJobID == j.ID:
 			costs[i] *= minSpeedupToSwapWorker / minSpeedupToReplaceLoadedWorker
-		} else if j.WantsSecondWorker && w.SpeedIsGuess && w.CurrentJobID == "" {
+		case w.IsUnreliable:
+			costs[i] *= unreliableWorkerPenalty
+		case j.WantsSecondWorker && w.SpeedIsGuess && w.CurrentJobID == "":
 			// Discount an idle worker whose speed is unmeasured, so that the job
 			// tries it even if it seems only as fast as the job's current worker.
 			costs[i] /= minSpeedupToReplaceLoadedWorker * minSpeedupToSwapWorker

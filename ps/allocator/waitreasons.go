@@ -28,7 +28,7 @@ func (a *allocation) waitReason(j *jobShare) string {
 		return "starting"
 	}
 	if eligible := a.countEligibleWorkers(j); eligible < j.MinWorkers {
-		text := fmt.Sprintf("waiting for workers: it needs %d, and %d of %d can work on it", j.MinWorkers, eligible, len(a.Workers))
+		text := fmt.Sprintf("%s: it needs %d, and %d of %d can work on it", WaitingForWorkers, j.MinWorkers, eligible, len(a.Workers))
 		if slices.ContainsFunc(a.Workers, func(w Worker) bool { return j.exceedsMemoryOf(&w) }) {
 			text += fmt.Sprintf("; each needs %s of memory", host.Bytes(j.WorkerMemoryBytes))
 		}
@@ -37,8 +37,11 @@ func (a *allocation) waitReason(j *jobShare) string {
 	if j.blockedByReplicaMemory {
 		return fmt.Sprintf("waiting for %s of memory on the coordinators%s", host.Bytes(j.ReplicaMemoryBytes), a.workersInUseByText(j))
 	}
-	return "waiting for workers" + a.workersInUseByText(j)
+	return WaitingForWorkers + a.workersInUseByText(j)
 }
+
+// WaitingForWorkers begins the wait reason of each job that lacks workers.
+const WaitingForWorkers = "waiting for workers"
 
 const workersInUseReasonText = ": in use by "
 

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/steptime"
 	"convoy/job"
 	"convoy/ps/allocator"
 	"convoy/ps/control"
+	"convoy/ps/health"
 )
 
 const (
@@ -33,10 +35,13 @@ const (
 func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator.ClusterSnapshot {
 	c := allocator.ClusterSnapshot{ReplicaMemoryLimitBytes: d.replicaMemoryLimitBytes, Mutations: d.cfg.mutations.allocator}
 	for id := range sortedKeys(d.workers) {
-		if d.isWorkerSilentFor(id, workerReplacementTimeout) && !d.cfg.mutations.countSilentWorkersInJobShare {
+		if d.availabilityOf(id) != available {
 			continue
 		}
 		own := d.describeWorker(id)
+		if status := d.health.Status(d.out.Now, id); status != nil && !d.cfg.mutations.ignoreMachineHealth {
+			own.IsUnreliable, own.IsBackedOff = true, status.State == health.StateBackedOff
+		}
 		if m := d.jobMachineByWorker[id]; m != nil {
 			ranges, _ := m.AssignedMicroBatches(id)
 			own.CurrentJobID, own.IsSpareInCurrentJob = m.job.ID, len(ranges) == 0
@@ -47,7 +52,7 @@ func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator
 		r := records[id]
 		j := describeJob(r, d.cfg.JobMachineOf(id))
 		j.QueuePosition, j.ReplicaMemoryBytes = d.queue.positionOf(r), int64(control.JobMemoryPerReplica(r, uint64(d.replicaMemoryLimitBytes)))
-		j.ExcludedWorkerIDs = d.excludedWorkers(r)
+		j.ExcludedWorkerIDs, j.BannedWorkerIDs = d.excludedWorkers(r), d.bannedWorkers(id)
 		c.Jobs = append(c.Jobs, j)
 	}
 	return c
@@ -77,10 +82,15 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	s := r.Submit
 	j := allocator.Job{
 		ID: s.Job, Owner: s.Owner, SweepID: s.Sweep, Priority: int(s.Priority), Admitted: r.Active, Deactivating: control.PausePending(r),
-		MinWorkers: 1, FirstGrantWorkerCount: minActiveWorkers(s), MaxUsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxTrackedWorkers), ComputeFraction: 1, WorkerMemoryBytes: int64(s.Needs.GetWorker()),
+		MinWorkers: 1, FirstGrantWorkerCount: minWorkersToCompare(s), MaxUsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxTrackedWorkers), ComputeFraction: 1, WorkerMemoryBytes: int64(s.Needs.GetWorker()),
 	}
+	// The job's minimum is only a condition for starting, and reserves nothing.
 	if r.Committed == 0 {
 		j.MinWorkers = max(j.MinWorkers, int(s.WorkersMin))
+		j.FirstGrantWorkerCount = max(j.FirstGrantWorkerCount, j.MinWorkers)
+	}
+	if r.Committed > 0 && s.Audit == 0 && !m.isExtractingFeatures() {
+		j.WorkUnits = int(s.Needs.GetBlocks())
 	}
 	if s.Audit >= 1 {
 		j.MinWorkers = max(j.MinWorkers, 2)
@@ -99,7 +109,13 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 	default:
 		schedule := &m.leader.scheduler
 		step := schedule.selector.BaselineStepTiming()
-		j.MaxUsefulWorkers, j.ComputeFraction = min(j.MaxUsefulWorkers, schedule.maxUsefulWorkers()), step.ComputeFraction()
+		if !m.cfg.mutations.keepUnusedWorkers {
+			j.UnwantedWorkerIDs = schedule.unused.unwantedWorkerIDs()
+		}
+		j.MaxUsefulWorkers, j.ComputeFraction = min(j.MaxUsefulWorkers, steptime.WorkUnitsPerStep(m.job.Recipe)), step.ComputeFraction()
+		if schedule.isSaturated() {
+			j.MaxUsefulWorkers = min(j.MaxUsefulWorkers, schedule.maxUsefulWorkers())
+		}
 		if step.SlowestWorkerCompute > 0 {
 			j.GradientBytesPerComputeSecond, j.HasTimeLeftForWorkerSwap = schedule.denseGradientBytes(m.trainState.Step())/step.SlowestWorkerCompute.Seconds(), schedule.timeLeft() > minTimeLeftForWorkerSwap
 			j.WantsSecondWorker = schedule.wantsSecondWorker()
@@ -117,6 +133,15 @@ func (s *scheduler) wantsSecondWorker() bool {
 	}
 	start := s.firstPublishedAt - slices.Collect(maps.Values(s.workers))[0].joinedAt - s.lastStepDuration
 	return minTimeLeftToStartupRatio*start < min(s.timeLeft(), workerProfileTTL)
+}
+
+// isExtractingFeatures reports whether this replica leads the job, and its workers may be
+// sharing the extraction of features. m may be nil.
+func (m *Machine) isExtractingFeatures() bool {
+	if m == nil || m.leader == nil || m.leader.results == nil {
+		return false
+	}
+	return m.leader.scheduler.awaitsFeatureExtraction(m.leader.results.gradientLayout) || m.FeatureExtractionProgress() != nil
 }
 
 // considersWorkerAlive reports whether this replica leads the job, and the

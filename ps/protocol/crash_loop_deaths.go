@@ -5,192 +5,158 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"convoy/api"
+	"convoy/internal/lists"
+	"convoy/ps/health"
 )
 
-// These constants define a crash loop: a job that keeps killing its workers,
-// typically by exhausting their memory. The leader cannot see why a worker
-// vanished. But such a job also kills each replacement, whereas a partition or
-// power cut hits the current workers once. So a lost worker counts only if it
-// was busy with the job, and began after the previous loss. The loss stops
-// counting if the same process is heard again.
+// This file decides whether a job kills its workers, typically by exhausting
+// their memory. The leader cannot see why a worker died, so it separates the job
+// from the machine by an experiment:
+//
+//  1. A machine whose worker has died twice at the job's current step does not
+//     get that job again. The job waits for another machine.
+//  2. That machine then gets no job at all for a while. If it crashes again
+//     meanwhile, the machine is at fault, and its deaths do not count.
+//  3. The job fails once no machine is left to try, and those that it has tried
+//     have stayed up without it.
 const (
-	// crashLoopLostWorkerCount is how many workers must die one after another at the
-	// same step before the job is suspected of killing them. Two could be a
-	// coincidence.
-	crashLoopLostWorkerCount = 3
-	// crashLoopGracePeriod is how long a job that is suspected of killing its
-	// workers may still try to finish its step. After that it fails with the
-	// next lost worker, or when no worker is left.
-	crashLoopGracePeriod = 10 * time.Second
-	// workerLossTimeout is how long a worker must be silent to count as lost
-	// for crash-loop detection. A new process with the same name proves the
-	// loss sooner.
-	workerLossTimeout = 2 * time.Second
-	// maxIdleTimeToBlameJob is the longest that a lost worker may have been idle
-	// for the job to be blamed. A worker that was idle for longer did not die
-	// of the job's work.
-	maxIdleTimeToBlameJob = time.Second
-	// maxRecordedWorkerLosses is how many lost workers are remembered for one step.
-	// It keeps the Raft entry that lists them small.
-	maxRecordedWorkerLosses = 8
+	// deathsToBanMachine is how often a machine's worker may die at one step of a
+	// job. One death could be a coincidence.
+	deathsToBanMachine = 2
+	// deathsToBanIndispensableMachine replaces deathsToBanMachine if the job cannot
+	// run without the machine, as in a cluster with one worker. No second machine
+	// can confirm the evidence then.
+	deathsToBanIndispensableMachine = 6
+	// minIncidentsWithoutRestarts is how many workers must die one after another at
+	// one step for the job to fail, if no worker is restarted.
+	minIncidentsWithoutRestarts = 3
+	// maxIncidents ends the experiment in a large cluster: after that many
+	// separate losses at one step, the job gets no further machines.
+	maxIncidents = 8 * deathsToBanMachine
+	// A banned machine is observed without a job for twice the lifetime of its last
+	// process, within these limits. A machine that crashes by itself will probably
+	// do so again in that time.
+	minObservationTime = 10 * time.Second
+	maxObservationTime = 25 * time.Second
 )
 
-// lostWorkerTracker tracks the workers that have died at one step of a job, and
-// those that are attempting that step now. It serves only to detect a crash
-// loop: leader.replan reassigns a dead worker's micro-batches.
-type lostWorkerTracker struct {
-	// attemptByWorker has the workers that are currently working on the step,
-	// by worker ID.
-	attemptByWorker map[string]*workerStepAttempt
-	// lossesBlamedOnJob lists the lost workers that count against the job, oldest first.
-	lossesBlamedOnJob []*api.Loss
-	// lastLostWorkerHeardAt is when the most recently lost worker sent its last
-	// heartbeat. It is 0 if an earlier leader saw that loss.
-	lastLostWorkerHeardAt time.Duration
-	// crashLoopGraceEndsAt is when the crash-loop grace period ends, or 0 if it has not
-	// begun.
-	crashLoopGraceEndsAt time.Duration
+// deathEvidence is what the workers' deaths at a job's current step say about the
+// job.
+type deathEvidence struct {
+	// deaths are sorted by time.
+	deaths []health.Death
+	// incidents counts the deaths of workers that got the job after the previous
+	// death. A power cut or a partition hits all current workers in one incident.
+	incidents int
+	// bannedWorkerIDs are the sorted IDs of the workers that must not get the job.
+	bannedWorkerIDs []string
 }
 
-// workerStepAttempt is one worker process's attempt to compute a job's current step.
-type workerStepAttempt struct {
-	lastHeartbeat *api.Hello
-	startedAt     time.Duration
-	lastBusyAt    time.Duration
-	lastHeardAt   time.Duration
-	// hasJobState is true once the worker has loaded the job's training state.
-	// A worker that dies earlier was still loading the job.
-	hasJobState bool
-}
-
-func (a *workerStepAttempt) isBusy() bool {
-	return a.lastHeartbeat.Problem == "" && a.lastHeardAt-a.lastBusyAt < maxIdleTimeToBlameJob
-}
-
-func (l *lostWorkerTracker) resetTimers() {
-	clear(l.attemptByWorker)
-	l.crashLoopGraceEndsAt = 0
-}
-
-// restoreLossesFromRaftLog starts tracking a step with the lost workers that earlier
-// leaders have recorded for that step in the Raft log.
-func (d *Dispatcher) restoreLossesFromRaftLog(r *api.JobRecord, step int) lostWorkerTracker {
-	l := lostWorkerTracker{attemptByWorker: map[string]*workerStepAttempt{}}
-	if r.Losses.GetStep() == uint64(step) && !d.cfg.mutations.forgetLostWorkersOnFailover {
-		l.lossesBlamedOnJob = slices.Clone(r.Losses.GetLosses())
+// weighDeaths updates the evidence against each job, and the list of the workers
+// that are under observation.
+func (d *Dispatcher) weighDeaths() {
+	clear(d.observationTimeLeftByWorker)
+	deathsByJob := d.health.DeathsByJob(d.out.Now)
+	for id, w := range d.crashLoopWatchByJob {
+		w.evidence = deathEvidence{deaths: lists.Where(deathsByJob[id], func(death health.Death) bool { return death.At >= w.blameSince })}
+		if r := d.cfg.FSM.Job(id); len(w.evidence.deaths) > 0 && r != nil && !d.cfg.mutations.skipCrashLoopDetection {
+			w.evidence.incidents = d.countIncidents(w.evidence.deaths)
+			w.evidence.bannedWorkerIDs = d.banWorkers(r, w.evidence)
+		}
 	}
-	return l
 }
 
-// matchesLossesInRaftLog reports whether the job's record in the Raft log already lists
-// exactly these lost workers for the step.
-func (l *lostWorkerTracker) matchesLossesInRaftLog(r *api.JobRecord, step int) bool {
-	if r.Losses.GetStep() != uint64(step) {
-		return len(l.lossesBlamedOnJob) == 0
+func (d *Dispatcher) countIncidents(deaths []health.Death) (n int) {
+	var previous time.Duration
+	for i, death := range deaths {
+		if i == 0 || death.WorkingSince > previous+maxFreshHeartbeatAge || d.cfg.mutations.countEachSimultaneousLoss {
+			n++
+			previous = death.At
+		}
 	}
-	return slices.EqualFunc(l.lossesBlamedOnJob, r.Losses.GetLosses(), func(a, b *api.Loss) bool { return proto.Equal(a, b) })
+	return n
 }
 
-// failureReasonForLostWorkers updates the count of workers that have died at the
-// job's current step. It returns the failure message for users if the job is in
-// a crash loop, and otherwise "".
-func (d *Dispatcher) failureReasonForLostWorkers(r *api.JobRecord, m *Machine, w *crashLoopWatch) string {
-	l := &w.losses
-	justLost := d.recordLostWorkers(m, l)
-	d.updateWorkerStepAttempts(m, l)
-	switch {
-	case len(l.lossesBlamedOnJob) < crashLoopLostWorkerCount:
-		l.crashLoopGraceEndsAt = 0
-		return ""
-	case d.cfg.mutations.skipCrashLoopGracePeriod:
-	case l.crashLoopGraceEndsAt == 0:
-		l.crashLoopGraceEndsAt = d.out.Now + crashLoopGracePeriod
-		return ""
-	case d.out.Now < l.crashLoopGraceEndsAt, d.anyWorkerCanCompute(r) && (justLost == nil || l.hasBusySurvivor(justLost)):
+// banWorkers returns the sorted IDs of the workers that must not get a job, given
+// the deaths at its current step. It puts their machines under observation.
+func (d *Dispatcher) banWorkers(r *api.JobRecord, e deathEvidence) (banned []string) {
+	limit := deathsToBanMachine
+	if d.needsEveryMachine(r, e.deaths) && !d.cfg.mutations.banIndispensableMachineEarly {
+		limit = deathsToBanIndispensableMachine
+	}
+	deathCountByWorker := map[string]int{}
+	for _, death := range e.deaths {
+		id := death.SuccessorID
+		if deathCountByWorker[id]++; id == "" || deathCountByWorker[id] < limit {
+			continue
+		}
+		banned = append(banned, id)
+		observationTime := min(max(minObservationTime, 2*death.Lifetime), maxObservationTime)
+		if left := observationTime - d.health.Uptime(id); left > d.observationTimeLeftByWorker[id] && !d.cfg.mutations.skipMachineObservation {
+			d.observationTimeLeftByWorker[id] = left
+		}
+	}
+	if e.incidents >= maxIncidents {
+		for id, w := range d.workers {
+			if isStillTrying := w.Job == r.Submit.Job && !d.isWorkerSilentFor(id, workerReplacementTimeout); !isStillTrying {
+				banned = append(banned, id)
+			}
+		}
+	}
+	slices.Sort(banned)
+	return slices.Compact(banned)
+}
+
+// needsEveryMachine reports whether a job could not run if one of the machines that
+// suit it, or have died in it, were banned.
+func (d *Dispatcher) needsEveryMachine(r *api.JobRecord, deaths []health.Death) bool {
+	machines := lists.Set(d.suitableWorkers(r))
+	for _, death := range deaths {
+		if death.SuccessorID == "" {
+			machines[death.WorkerID] = true
+		}
+	}
+	return len(machines) <= describeJob(r, d.cfg.JobMachineOf(r.Submit.Job)).MinWorkers
+}
+
+// failureReasonForDeaths returns the failure message for users if the evidence shows
+// that a job kills its workers, and otherwise "".
+func (d *Dispatcher) failureReasonForDeaths(r *api.JobRecord, w *crashLoopWatch) string {
+	e := w.evidence
+	isSuspected := len(e.bannedWorkerIDs) > 0 || e.incidents >= minIncidentsWithoutRestarts
+	if !isSuspected || d.out.Now-d.busDisconnectedAt < minObservationTime || d.hasMachinesLeftToTry(r, e) {
 		return ""
 	}
 	var names []string
 	doing := "loading the job"
-	for _, loss := range l.lossesBlamedOnJob {
-		if !slices.Contains(names, loss.Worker) {
-			names = append(names, loss.Worker)
+	for _, death := range e.deaths {
+		if !slices.Contains(names, death.WorkerID) {
+			names = append(names, death.WorkerID)
 		}
-		if !loss.Loading {
+		if !death.WhileLoading {
 			doing = "computing it"
 		}
 	}
-	times := fmt.Sprint(len(l.lossesBlamedOnJob))
-	if len(l.lossesBlamedOnJob) == maxRecordedWorkerLosses {
-		times += " or more"
-	}
-	return fmt.Sprintf("at step %d, workers died %s times in a row while %s (%s): the job probably needs more memory than they have. "+
-		"See their logs and the system's, then give them more memory or make the job smaller, and submit it again%s",
-		w.step, times, doing, formatTruncatedNameList(names), checkpointAvailableNote(r, w.step))
+	return fmt.Sprintf("at step %d, workers died %d times in a row while %s (%s), and no other machine is left to try: the job probably needs more memory than they have. "+
+		"See their logs and the system's. Then give them more memory and continue with `coordinator job resume %s`, or submit a smaller job%s",
+		w.step, len(e.deaths), doing, formatTruncatedNameList(names), r.Submit.Job, checkpointAvailableNote(r, w.step))
 }
 
-// recordLostWorkers ends the attempts of workers that have vanished or moved to
-// another job, and counts those that died while busy. It returns the attempt of
-// a worker that has just been lost, or nil.
-func (d *Dispatcher) recordLostWorkers(m *Machine, l *lostWorkerTracker) (justLost *workerStepAttempt) {
-	for id := range sortedKeys(l.attemptByWorker) {
-		a, w := l.attemptByWorker[id], d.workers[id]
-		left := d.jobMachineByWorker[id] != m
-		if !left && w.Heartbeat.Incarnation == a.lastHeartbeat.Incarnation && !d.isWorkerSilentFor(id, workerLossTimeout) {
-			continue
-		}
-		delete(l.attemptByWorker, id)
-		if left || !a.isBusy() {
-			continue
-		}
-		justLost = a
-		if l.lastLostWorkerHeardAt == 0 || a.startedAt > l.lastLostWorkerHeardAt+maxFreshHeartbeatAge || d.cfg.mutations.countEachSimultaneousLoss {
-			l.lossesBlamedOnJob = append(l.lossesBlamedOnJob[max(0, len(l.lossesBlamedOnJob)+1-maxRecordedWorkerLosses):], &api.Loss{Worker: id, Incarnation: a.lastHeartbeat.Incarnation, Loading: !a.hasJobState})
-			l.lastLostWorkerHeardAt = a.lastHeardAt
-		}
-	}
-	l.lossesBlamedOnJob = slices.DeleteFunc(l.lossesBlamedOnJob, func(loss *api.Loss) bool {
-		w := d.workers[loss.Worker]
-		hasReturned := w != nil && w.Heartbeat.Incarnation == loss.Incarnation && d.out.Now-w.HeartbeatAt <= maxFreshHeartbeatAge
-		return hasReturned && !d.cfg.mutations.countReturnedWorkersAsLost
-	})
-	return justLost
-}
-
-// updateWorkerStepAttempts records from the latest heartbeats which of a job's workers
-// are busy with its current step.
-func (d *Dispatcher) updateWorkerStepAttempts(m *Machine, l *lostWorkerTracker) {
-	for id, assigned := range d.jobMachineByWorker {
-		w := d.workers[id]
-		if assigned != m || d.out.Now-w.HeartbeatAt > maxFreshHeartbeatAge {
-			continue
-		}
-		a := l.attemptByWorker[id]
-		if a == nil {
-			a = &workerStepAttempt{lastHeartbeat: w.Heartbeat, startedAt: w.HeartbeatAt, lastBusyAt: w.HeartbeatAt}
-			l.attemptByWorker[id] = a
-		}
-		a.hasJobState = w.Job == m.job.ID && w.Heartbeat.Ready
-		if (!a.hasJobState || !w.Heartbeat.Idle) && !w.isOnStandby() {
-			if !a.isBusy() {
-				a.startedAt = w.HeartbeatAt
-			}
-			a.lastBusyAt = w.HeartbeatAt
-		}
-		a.lastHeartbeat, a.lastHeardAt = w.Heartbeat, w.HeartbeatAt
-	}
-}
-
-// hasBusySurvivor reports whether a worker that started the step before the
-// lost one is still computing it. That worker may yet finish the step, so the
-// job should not fail.
-func (l *lostWorkerTracker) hasBusySurvivor(lost *workerStepAttempt) bool {
-	for _, a := range l.attemptByWorker {
-		if a.isBusy() && a.startedAt < lost.startedAt && a.lastHeardAt > lost.lastHeardAt+maxFreshHeartbeatAge {
+// hasMachinesLeftToTry reports whether the experiment is still open: enough machines
+// have not been banned, or a banned machine may yet prove to be at fault. A worker
+// that is silent counts until the dispatcher forgets it, because it may be
+// restarting.
+func (d *Dispatcher) hasMachinesLeftToTry(r *api.JobRecord, e deathEvidence) bool {
+	untried, unable := 0, d.excludedWorkers(r)
+	for _, id := range d.suitableWorkers(r) {
+		switch {
+		case slices.Contains(unable, id) || d.health.IsCrashLooping(d.out.Now, id):
+		case !containsSorted(e.bannedWorkerIDs, id):
+			untried++
+		case d.observationTimeLeftByWorker[id] > 0:
 			return true
 		}
 	}
-	return false
+	return untried >= describeJob(r, d.cfg.JobMachineOf(r.Submit.Job)).MinWorkers && !d.cfg.mutations.failWithoutTryingOtherMachines
 }

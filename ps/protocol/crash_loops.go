@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,64 +23,90 @@ const (
 	allWorkersPanickedGracePeriod = 3 * time.Second
 )
 
-// crashLoopWatch records the worker panics and deaths that the leader has
-// seen at one step of a job, to detect a job that crashes every worker. Each
-// step starts a new watch, so a job that makes progress is never failed for its
-// workers.
+// crashLoopWatch collects the evidence that a job crashes every worker at one
+// step. Progress discards the evidence, so a job that advances is never failed for
+// its workers. Followers keep watches too, so that a new leader continues the count.
 type crashLoopWatch struct {
 	step int
 	// featureExtractionProgress is the furthest that any worker has got with
 	// extracting cached features for this step.
 	featureExtractionProgress *api.Extraction
+	// blameSince is the time from which the deaths of workers count against the job.
+	blameSince time.Duration
+	evidence   deathEvidence
 	// allPanickedSince is the time since which every available worker has
 	// panicked at this step. It is 0 while another worker could still try.
 	allPanickedSince time.Duration
-	losses           lostWorkerTracker
 	// failureReason is the message with which the job will be failed, or ""
 	// while it may continue.
 	failureReason      string
 	lastRaftProposalAt time.Duration
 }
 
-// resetTimers restarts the crash-loop detector's grace periods. It is called
-// while the job is not waiting for workers or the leader is cut off from the
-// bus, when the workers' silence means nothing.
-func (w *crashLoopWatch) resetTimers() {
-	w.allPanickedSince = 0
-	w.losses.resetTimers()
-}
-
-// detectCrashLoops fails the active jobs that make all their workers panic, or
-// that keep killing workers at one step. It acts only on the leader.
-func (d *Dispatcher) detectCrashLoops(active []*api.JobRecord) {
-	maps.DeleteFunc(d.crashLoopWatchByJob, func(id string, _ *crashLoopWatch) bool { return d.cfg.JobMachineOf(id) == nil })
+// watchJobProgress keeps a crashLoopWatch for the current step of each active job.
+// A job that has returned to the queue keeps its watch. When a job ends without
+// finishing, the machines are forgiven the crashes at its last step.
+func (d *Dispatcher) watchJobProgress(active []*api.JobRecord) {
+	// A worker's last heartbeat may be slightly older than the step that killed it.
+	progressAt := d.out.Now - maxFreshHeartbeatAge
 	for _, r := range active {
 		m := d.cfg.JobMachineOf(r.Submit.Job)
-		leadsJob := d.role == roleLeader && m != nil && m.trainState != nil
-		if !leadsJob || d.cfg.mutations.skipCrashLoopDetection {
+		if m == nil || m.trainState == nil || r.Ending != nil {
 			continue
 		}
 		w := d.crashLoopWatchByJob[m.job.ID]
 		if w == nil || w.step != m.trainState.Step() {
-			w = &crashLoopWatch{step: m.trainState.Step(), losses: d.restoreLossesFromRaftLog(r, m.trainState.Step())}
+			w = &crashLoopWatch{step: m.trainState.Step(), blameSince: progressAt}
 			d.crashLoopWatchByJob[m.job.ID] = w
-		}
-		if !m.isAwaitingWorkerResults() {
-			w.resetTimers()
-			continue
 		}
 		// Feature extraction can take hours. While it advances, the job is
 		// making progress, so lost workers do not count.
 		if x := m.FeatureExtractionProgress(); isFeatureExtractionAhead(x, w.featureExtractionProgress) {
-			w.featureExtractionProgress, w.losses.lossesBlamedOnJob = x, nil
+			w.featureExtractionProgress, w.blameSince = x, progressAt
+		}
+	}
+	for id, w := range d.crashLoopWatchByJob {
+		switch r := d.cfg.FSM.Job(id); {
+		case r.GetPhase() == api.Phase_PHASE_FINISHED, !r.GetActive() && len(w.evidence.deaths) == 0:
+			delete(d.crashLoopWatchByJob, id)
+		case r == nil || r.Phase.Ended() || r.Ending != nil:
+			delete(d.crashLoopWatchByJob, id)
+			if !d.cfg.mutations.neverForgiveMachines {
+				d.health.ForgiveCrashes(id, w.blameSince)
+			}
+		}
+	}
+}
+
+// bannedWorkers returns the sorted IDs of the workers that must not get a job,
+// because the job may kill them.
+func (d *Dispatcher) bannedWorkers(job string) []string {
+	if w := d.crashLoopWatchByJob[job]; w != nil {
+		return w.evidence.bannedWorkerIDs
+	}
+	return nil
+}
+
+// failCrashLoopingJobs fails the jobs that make all their workers panic, or that
+// keep killing workers at one step. It acts only on the leader.
+func (d *Dispatcher) failCrashLoopingJobs() {
+	if d.role != roleLeader || d.cfg.mutations.skipCrashLoopDetection {
+		return
+	}
+	for id := range sortedKeys(d.crashLoopWatchByJob) {
+		r, w, m := d.cfg.FSM.Job(id), d.crashLoopWatchByJob[id], d.cfg.JobMachineOf(id)
+		hasYielded := m == nil && r.GetPhase() == api.Phase_PHASE_QUEUED
+		awaitsWorkers := r != nil && m != nil && m.isAwaitingWorkerResults()
+		if !hasYielded && !awaitsWorkers {
+			w.allPanickedSince = 0
+			continue
 		}
 		if w.failureReason == "" {
-			w.failureReason = d.failureReasonForPanics(r, w)
+			w.failureReason = cmp.Or(d.failureReasonForPanics(r, w), d.failureReasonForDeaths(r, w))
 		}
-		if w.failureReason == "" {
-			w.failureReason = d.failureReasonForLostWorkers(r, m, w)
+		if w.failureReason != "" {
+			d.proposeJobFailure(r, w)
 		}
-		d.proposeJobFailureOrLostWorkers(r, w)
 	}
 }
 
@@ -93,24 +120,14 @@ func (m *Machine) isAwaitingWorkerResults() bool {
 	return continues && m.leader.isCollecting()
 }
 
-// proposeJobFailureOrLostWorkers proposes the job's failure if a crash loop was
-// detected. Otherwise it records new worker losses in the Raft log, so that a
-// new leader continues the count. The failure asks for a last checkpoint only
-// if the leader's state includes all committed steps.
-func (d *Dispatcher) proposeJobFailureOrLostWorkers(r *api.JobRecord, w *crashLoopWatch) {
-	e := &api.Entry{}
-	switch id := r.Submit.Job; {
-	case w.lastRaftProposalAt > 0 && d.out.Now-w.lastRaftProposalAt < reproposeInterval:
-		return
-	case w.failureReason != "":
-		e.Body = &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: id, Reason: w.failureReason, Save: uint64(w.step) >= r.Committed}}
-	case !w.losses.matchesLossesInRaftLog(r, w.step) && d.cfg.FSM.LogVersionAtLeast(3):
-		e.Body = &api.Entry_JobLosses{JobLosses: &api.JobLosses{Job: id, Step: uint64(w.step), Losses: slices.Clone(w.losses.lossesBlamedOnJob)}}
-	default:
+// proposeJobFailure proposes that a job fails for its crash loop. The entry asks for
+// a last checkpoint only if the leader's state includes all committed steps.
+func (d *Dispatcher) proposeJobFailure(r *api.JobRecord, w *crashLoopWatch) {
+	if w.lastRaftProposalAt > 0 && d.out.Now-w.lastRaftProposalAt < reproposeInterval {
 		return
 	}
 	w.lastRaftProposalAt = d.out.Now
-	d.out.Add(Propose{e})
+	d.out.Add(Propose{&api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: r.Submit.Job, Reason: w.failureReason, Save: uint64(w.step) >= r.Committed}}}})
 }
 
 // failureReasonForPanics returns the failure message for users once every
@@ -141,22 +158,23 @@ func (d *Dispatcher) panicGracePeriod(r *api.JobRecord, panicked []string) time.
 	return allWorkersPanickedGracePeriod
 }
 
-// suitableWorkers returns the known workers that are fit for work and have
-// enough memory for a job, in no particular order.
+// suitableWorkers returns the known workers that are in service, are fit for work
+// and have enough memory for a job, in no particular order. It includes workers that
+// are silent or backed off.
 func (d *Dispatcher) suitableWorkers(r *api.JobRecord) (ids []string) {
 	j := describeJob(r, nil)
 	for id := range d.workers {
-		if w := d.describeWorker(id); j.CanUse(&w) {
+		if w := d.describeWorker(id); j.CanUse(&w) && !d.health.IsReplaced(id) && d.drainOf(id) == nil {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// anyWorkerCanCompute reports whether some live worker suits a job, and has
-// neither refused it nor panicked at its current step.
+// anyWorkerCanCompute reports whether some live worker suits a job, is not banned
+// from it, and has neither refused it nor panicked at its current step.
 func (d *Dispatcher) anyWorkerCanCompute(r *api.JobRecord) bool {
-	unable := d.excludedWorkers(r)
+	unable := slices.Concat(d.excludedWorkers(r), d.bannedWorkers(r.Submit.Job))
 	return slices.ContainsFunc(d.suitableWorkers(r), func(id string) bool {
 		return !d.isWorkerSilentFor(id, workerReplacementTimeout) && !slices.Contains(unable, id)
 	})

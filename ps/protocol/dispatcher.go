@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"strings"
 	"time"
 
 	"convoy/api"
 	"convoy/cluster/bus"
 	"convoy/ps/allocator"
 	"convoy/ps/control"
+	"convoy/ps/health"
 	"convoy/ps/wire"
 )
 
@@ -52,8 +54,8 @@ type (
 )
 
 // DeliverToJob is an action of the Dispatcher that asks the driver to pass an
-// event to one job's Machine. The Dispatcher's other actions are Send and
-// Propose, and it needs no response to Propose.
+// event to one job's Machine. The Dispatcher's other actions are Send,
+// LogWorkerEvent and Propose, and it needs no response to Propose.
 type DeliverToJob struct {
 	Job   string
 	Event Event
@@ -80,9 +82,10 @@ type DispatcherConfig struct {
 // own workers, and plans only with them.
 //
 // On the Raft leader, package allocator decides the assignments. The leader's
-// dispatcher also admits queued jobs, and fails jobs that crash their workers.
-// On a follower, the dispatcher copies the assignments from the workers'
-// heartbeats, so that a new leader leaves the workers where they are.
+// dispatcher also admits queued jobs, keeps faulty and drained machines out of
+// them (availability.go), and fails jobs that crash their workers. On a follower,
+// the dispatcher copies the assignments from the workers' heartbeats, so that a
+// new leader leaves the workers where they are.
 //
 // Like Machine, Dispatcher is a pure state machine that the replica's event
 // loop owns. Invariant: a worker is assigned to at most one job.
@@ -99,9 +102,19 @@ type Dispatcher struct {
 	// the worker's job.
 	jobMachineByWorker map[string]*Machine
 	refusals           jobRefusals
+	health             health.Tracker
 	// crashLoopWatchByJob has the worker panics and deaths at each job's current
-	// step. It is empty unless this replica is the leader.
+	// step.
 	crashLoopWatchByJob map[string]*crashLoopWatch
+	// observationTimeLeftByWorker has the workers that must stay up without a job for
+	// a while, to show whether their machine or a job has caused their crashes.
+	observationTimeLeftByWorker map[string]time.Duration
+	// lastStepByDrainingWorker has the drained workers that are finishing their share
+	// of a step, each with the number of that step.
+	lastStepByDrainingWorker map[string]int
+	// busDisconnectedAt is when this replica last had no connection to the message
+	// bus. Workers that were silent then may not be lost.
+	busDisconnectedAt time.Duration
 	// shutdownTimerByJob has the time that each cancelled or failed job has
 	// left to write its last checkpoint.
 	shutdownTimerByJob map[string]*shutdownTimer
@@ -145,7 +158,7 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return &Dispatcher{
 		cfg: cfg, out: wire.Outbox{ClusterID: cfg.Cluster, SenderID: cfg.Self}, replicaMemoryLimitBytes: unlimitedMemoryBytes, workers: Workers{},
 		jobMachineByWorker: map[string]*Machine{}, refusals: jobRefusals{}, admitOrYieldProposedAt: map[admitOrYieldKey]time.Duration{},
-		crashLoopWatchByJob: map[string]*crashLoopWatch{}, shutdownTimerByJob: map[string]*shutdownTimer{},
+		crashLoopWatchByJob: map[string]*crashLoopWatch{}, observationTimeLeftByWorker: map[string]time.Duration{}, shutdownTimerByJob: map[string]*shutdownTimer{},
 		queue: jobQueue{requeuePositionByOwner: map[string]allocator.QueuePosition{}, skipFairQueueing: cfg.mutations.skipFairQueueing},
 	}
 }
@@ -157,14 +170,7 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 	d.out.BeginEvent(now)
 	switch ev := ev.(type) {
 	case Tick:
-		active := d.cfg.FSM.ActiveJobs()
-		d.enforceShutdownDeadlines(active)
-		d.detectCrashLoops(active)
-		d.lastTickAt = now
-		if now-d.lastAllocationAt >= workerAllocationInterval || d.role == roleLeader && d.queue.isStale(d.cfg.FSM, d.hasStepsToCompute) {
-			d.expireWorkersAndProposals()
-			d.allocateWorkers()
-		}
+		d.tick()
 	case MessageReceived:
 		d.handleWorkerHeartbeat(ev.Message)
 	case RunningJobsChanged:
@@ -178,11 +184,14 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 		if ev.Leader == "" {
 			d.role = roleLeaderless
 		}
-		clear(d.crashLoopWatchByJob)
-	case BusDisconnected:
 		for _, w := range d.crashLoopWatchByJob {
-			if !d.cfg.mutations.ignoreBusOutage {
-				w.resetTimers()
+			w.allPanickedSince, w.failureReason = 0, ""
+		}
+	case BusDisconnected:
+		if !d.cfg.mutations.ignoreBusOutage {
+			d.busDisconnectedAt = now
+			for _, w := range d.crashLoopWatchByJob {
+				w.allPanickedSince = 0
 			}
 		}
 	case ReplicaMemoryLimitChanged:
@@ -193,6 +202,21 @@ func (d *Dispatcher) Step(now time.Duration, ev Event) []Action {
 		panic(fmt.Sprintf("protocol: unknown event %T", ev))
 	}
 	return d.out.Actions()
+}
+
+// tick does the dispatcher's periodic work.
+func (d *Dispatcher) tick() {
+	active := d.cfg.FSM.ActiveJobs()
+	d.enforceShutdownDeadlines(active)
+	d.watchJobProgress(active)
+	d.lastTickAt = d.out.Now
+	workersChanged := d.health.IdentifyNewProcesses(d.out.Now) || d.hasDrainingWorkerFinished()
+	queueChanged := d.role == roleLeader && d.queue.isStale(d.cfg.FSM, d.hasStepsToCompute)
+	if workersChanged || queueChanged || d.out.Now-d.lastAllocationAt >= workerAllocationInterval {
+		d.expireWorkersAndProposals()
+		d.allocateWorkers()
+		d.failCrashLoopingJobs()
+	}
 }
 
 // JobOf returns the ID of the job to which a worker is assigned, or "" if it
@@ -219,6 +243,8 @@ func (d *Dispatcher) WaitReasonByJobID() map[string]string {
 			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", refusing[0], d.refusals[job][refusing[0]].problem)
 		case len(old) > 0:
 			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", old[0], upgradeWorkerAdvice)
+		case strings.HasPrefix(why, allocator.WaitingForWorkers):
+			waits[job] += d.OutOfServiceNote(job)
 		}
 	}
 	return waits
@@ -234,6 +260,8 @@ func (d *Dispatcher) handleWorkerHeartbeat(msg bus.Message) {
 		// reports the rejection.
 		return
 	}
+	isExcused := h.Reserve && h.Idle || h.Problem != ""
+	d.health.ObserveHeartbeat(d.out.Now, id, h, health.Work{Job: msg.Job, CanBlameJob: d.needsWorkers(msg.Job) && !isExcused})
 	if h.Leaving {
 		d.assignWorker(id, nil)
 		d.allocateWorkers()
@@ -244,7 +272,9 @@ func (d *Dispatcher) handleWorkerHeartbeat(msg bus.Message) {
 	if (d.role != roleLeader || before == nil) && !d.cfg.mutations.forgetWorkerAssignments {
 		d.assignWorker(id, d.cfg.JobMachineOf(msg.Job))
 	}
-	if before == nil {
+	// A restart may have revealed a crash, after which the worker must not get its
+	// former job back.
+	if before == nil || before.Heartbeat.Incarnation != h.Incarnation {
 		d.allocateWorkers()
 	}
 	switch current := d.jobMachineByWorker[id]; {
@@ -292,6 +322,7 @@ func (d *Dispatcher) expireWorkersAndProposals() {
 			delete(d.workers, id)
 		}
 	}
+	d.health.Expire(d.out.Now)
 	d.refusals.dropStale(d.cfg.FSM, d.workers, d.out.Now)
 	maps.DeleteFunc(d.admitOrYieldProposedAt, func(_ admitOrYieldKey, at time.Duration) bool { return d.out.Now-at > reproposeInterval })
 }
@@ -305,20 +336,31 @@ func (d *Dispatcher) isWorkerSilentFor(workerID string, limit time.Duration) boo
 
 // allocateWorkers runs the allocator on the leader, reassigns workers
 // accordingly, and proposes the admissions and yields that the allocator asks
-// for. A silent worker stays assigned to its job, but does not count towards
-// the job's share.
+// for.
 func (d *Dispatcher) allocateWorkers() {
 	d.lastAllocationAt = d.out.Now
+	d.recordHangs()
+	d.logNewBackoffs()
 	maps.DeleteFunc(d.jobMachineByWorker, func(_ string, m *Machine) bool { return d.cfg.JobMachineOf(m.job.ID) != m })
+	d.updateDrainingWorkers()
+	d.weighDeaths()
 	if d.role != roleLeader {
 		return
+	}
+	for id := range sortedKeys(d.jobMachineByWorker) {
+		if d.availabilityOf(id) == withheld {
+			d.assignWorker(id, nil)
+		}
 	}
 	records := d.queue.schedulableJobs(d.cfg.FSM, len(d.workers), d.hasStepsToCompute)
 	if input := d.allocatorInput(records); !reflect.DeepEqual(input, d.lastAllocatorInput) {
 		d.lastAllocatorInput, d.allocation = input, allocator.Decide(input)
 	}
 	for i, w := range d.lastAllocatorInput.Workers {
-		d.assignWorker(w.ID, d.cfg.JobMachineOf(d.allocation.JobIDByWorkerIndex[i]))
+		to := d.cfg.JobMachineOf(d.allocation.JobIDByWorkerIndex[i])
+		if _, isDraining := d.lastStepByDrainingWorker[w.ID]; !isDraining {
+			d.assignWorker(w.ID, to)
+		}
 	}
 	for _, id := range d.allocation.JobsToEvict {
 		d.proposeAdmitOrYield(records[id])

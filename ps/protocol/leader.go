@@ -190,6 +190,7 @@ func (l *leader) tick() {
 	if !l.machine.jobPhaseAllowsSteps() {
 		return
 	}
+	l.scheduler.reviewWorkers(l.machine.trainState.Step())
 	l.replan()
 	l.scheduler.tickBandwidthProbes()
 	l.broadcast.sendWithinWindow(l)

@@ -230,6 +230,9 @@ func (m *Machine) Step(now time.Duration, ev Event) []Action {
 		}
 	case WorkerRevoked:
 		delete(m.workers, ev.Worker)
+		if m.leader != nil {
+			m.leader.scheduler.forgetStall(ev.Worker)
+		}
 	case JobRecordChanged:
 		m.handleJobRecordChange(ev.Job)
 	case ProposalApplied:
@@ -425,6 +428,7 @@ func (m *Machine) handleJobRecordChange(r *api.JobRecord) {
 		}
 	}
 	if m.leader != nil {
+		m.leader.scheduler.submission = r.Submit
 		m.leader.proposer.dropCommittedSteps(int(r.Committed))
 		if begins {
 			m.leader.sendPlanToKnownWorkers()

@@ -122,15 +122,24 @@ type mutations struct {
 	// countEachSimultaneousLoss counts workers that vanish together, as in a
 	// power cut, as separate losses.
 	countEachSimultaneousLoss bool
-	// skipCrashLoopGracePeriod fails a job immediately when it loses its third
-	// worker at one step.
-	skipCrashLoopGracePeriod bool
-	// forgetLostWorkersOnFailover makes a new leader restart the count of a job's
-	// lost workers at zero.
-	forgetLostWorkersOnFailover bool
-	// countReturnedWorkersAsLost keeps a worker in the count of losses even
-	// after the same process is heard again.
-	countReturnedWorkersAsLost bool
+	// banIndispensableMachineEarly gives a job's only machine no more attempts than
+	// one machine among many.
+	banIndispensableMachineEarly bool
+	// failWithoutTryingOtherMachines fails a job for the deaths on one machine.
+	failWithoutTryingOtherMachines bool
+	// skipMachineObservation fails a job without waiting to see whether its machines
+	// also crash without it.
+	skipMachineObservation bool
+	// neverForgiveMachines leaves machines on their back-off after the job that
+	// killed their workers has ended.
+	neverForgiveMachines bool
+	// ignoreMachineHealth gives jobs to a machine however often it has failed.
+	ignoreMachineHealth bool
+	// countStalledWorkersInJobShare lets a hung worker count towards its job's share
+	// of the workers.
+	countStalledWorkersInJobShare bool
+	// keepUnusedWorkers lets a job keep its spares while other jobs wait.
+	keepUnusedWorkers bool
 	// ignoreBusOutage makes a leader that is disconnected from NATS count its
 	// silent workers as lost.
 	ignoreBusOutage bool

@@ -64,6 +64,9 @@ func (p *WorkerProfiles) relativeSpeed(now time.Duration, workerID string, w *Wo
 	return float64(max(1, w.Heartbeat.Threads))
 }
 
+// forgetSpeed discards a worker's speed, because a hang has distorted it.
+func (p *WorkerProfiles) forgetSpeed(workerID string) { p.findOrAddProfile(workerID).relativeSpeed = 0 }
+
 func (p *WorkerProfiles) hasMeasuredSpeed(now time.Duration, workerID string) bool {
 	known := p.byWorker[workerID]
 	return known != nil && known.relativeSpeed > 0 && now-known.speedMeasuredAt < workerProfileTTL
@@ -104,7 +107,9 @@ func (p *WorkerProfiles) updateRelativeSpeeds(now time.Duration, workers Workers
 		if w.speed.trainSecondsPerExample == 0 {
 			continue
 		}
-		if _, seen := stage.byWorker[id]; !seen {
+		// A worker that returns from another job brings that job's scale along. Otherwise
+		// two jobs could keep exchanging equal workers, each rating the other's higher.
+		if before, seen := stage.byWorker[id]; !seen || p.findOrAddProfile(id).speedMeasuredAt > before.measuredAt {
 			stage.maxRelativeSpeedAtJoin = max(stage.maxRelativeSpeedAtJoin, p.relativeSpeed(now, id, w))
 		}
 		stage.byWorker[id] = w.speed

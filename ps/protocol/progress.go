@@ -142,6 +142,9 @@ type blockRequest struct {
 // requested block: its deadline has not passed, or network queues may explain
 // the delay.
 func (s *scheduler) mayRespondInTime(r blockRequest) bool {
+	if s.isStillStalled(r.worker) {
+		return false
+	}
 	if s.out.Now < r.deadline {
 		return true
 	}
@@ -195,8 +198,10 @@ func (s *scheduler) pickBackupWorker(n tree.Node, onlyIdle bool, exclude func(id
 		if exclude(id) || !s.workers[id].hasMemoryFor(n) {
 			continue
 		}
-		busy := containsSorted(s.plan.speedSamplingWorkers, id) || free > s.out.Now || s.owesPlannedBlock(id)
-		if onlyIdle && busy {
+		// A sampled worker may be very slow, but is still better than one that has stalled.
+		mayBeSlow := containsSorted(s.plan.speedSamplingWorkers, id) && len(s.stalled) == 0
+		busy := mayBeSlow || free > s.out.Now || s.isComputingPlannedBlock(id)
+		if onlyIdle && (busy || s.isStillStalled(id)) {
 			continue
 		}
 		if done := max(s.out.Now, free) + s.expectedDuration(id, []tree.Node{n}); best == "" || done < at {
@@ -210,4 +215,13 @@ func (s *scheduler) pickBackupWorker(n tree.Node, onlyIdle bool, exclude func(id
 // results it has not yet sent for this step.
 func (s *scheduler) owesPlannedBlock(workerID string) bool {
 	return !s.progress.finishedWorkers[workerID] && s.plan.assignment.BlocksOf(workerID) != nil
+}
+
+// isComputingPlannedBlock reports whether a worker may still be working on its share. A
+// worker whose share has changed may have sent all of it under an earlier plan.
+func (s *scheduler) isComputingPlannedBlock(workerID string) bool {
+	if !s.owesPlannedBlock(workerID) {
+		return false
+	}
+	return !s.workers[workerID].Heartbeat.Idle || len(s.missingBlocks(s.plan.assignment.BlocksOf(workerID))) > 0
 }

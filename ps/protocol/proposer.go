@@ -195,7 +195,7 @@ func (p *logProposer) proposeJobStart(ts *state.TrainState) {
 	ok, dissenter := p.acks.quorumAgreesOnInitialState(own)
 	if !ok {
 		if dissenter != "" && p.acks.allVotersAcked() {
-			p.failJob(api.Cause_CAUSE_UNSPECIFIED, "replicas %s and %s compute different initial states: run the same release everywhere and submit again", p.members.selfID, dissenter)
+			p.failJob(api.Cause_CAUSE_UNSPECIFIED, "replicas %s and %s compute different initial states: run the same release everywhere, then resume the job", p.members.selfID, dissenter)
 		}
 		return
 	}

@@ -29,23 +29,27 @@ const (
 	jobAgeToRequireLinkProbes = 2 * time.Second
 )
 
-// minActiveWorkers returns how many workers a job keeps computing even if fewer
-// would be just as fast.
-func minActiveWorkers(submit *api.JobSubmit) int {
+// minWorkersToCompare returns how many workers a job should have for its audits,
+// or 1 if it has none.
+func minWorkersToCompare(submit *api.JobSubmit) int {
 	if submit.Audit > 0 {
-		return max(minWorkersForAudits, int(submit.WorkersMin))
+		return minWorkersForAudits
 	}
-	return max(1, int(submit.WorkersMin))
+	return 1
 }
 
 // updateWorkerRoles passes the workers' current speeds, links and health to the
 // selector, which decides who computes from the given step on.
 func (s *scheduler) updateWorkerRoles(step int) {
-	units, minWorkers := steptime.WorkUnitsPerStep(s.job.Recipe), minActiveWorkers(s.submission)
+	// Of the workers that the allocator gives it, the job keeps minWorkers computing
+	// even if fewer would be just as fast.
+	units, minWorkers := steptime.WorkUnitsPerStep(s.job.Recipe), max(minWorkersToCompare(s.submission), int(s.submission.WorkersMin))
+	// A stalled worker keeps its role, so the limits leave room for its replacement.
+	replacements := s.countStalledWorkersWithRole(selection.Active, selection.OnTrial)
 	c := selection.JobView{
 		Now: s.out.Now, Step: step, Batch: s.costModelForStep(step), RequiresLeaderReduce: s.leaderMustSum, AuditsEnabled: s.submission.Audit > 0, LinkProbePending: s.isBandwidthScanPending(),
-		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxTrackedWorkers), cmp.Or(s.maxLeaderSumWorkers, maxTrackedWorkers)),
-		MaxUsefulWorkers: max(minWorkers, units+int(math.Ceil(float64(s.submission.Audit)*float64(units)))),
+		MinWorkers: minWorkers, MaxWorkers: min(cmp.Or(int(s.submission.WorkersMax), maxTrackedWorkers)+replacements, cmp.Or(s.maxLeaderSumWorkers, maxTrackedWorkers)),
+		MaxUsefulWorkers: max(minWorkers, units+int(math.Ceil(float64(s.submission.Audit)*float64(units)))) + replacements,
 		StepsLeftInStage: s.job.Recipe.StageAt(step).End - s.job.StepSequence.TrainingBefore(step),
 	}
 	started := s.firstPublishedAt > 0 && s.out.Now-s.firstPublishedAt > jobAgeToRequireLinkProbes
@@ -148,7 +152,7 @@ func (s *scheduler) switchTrainingStage(gradientLayout *gradient.Form) bool {
 		return false
 	}
 	s.selector.ResetForNewStage()
-	s.speeds = stageWorkerSpeeds{}
+	s.speeds, s.unused = stageWorkerSpeeds{}, unusedWorkers{}
 	// Clearing the list makes the next replan divide the micro-batches
 	// again.
 	s.plan.eligibleWorkers = nil
@@ -163,8 +167,9 @@ func (s *scheduler) switchTrainingStage(gradientLayout *gradient.Form) bool {
 // A worker whose speed is only being sampled is expected to be late, and does
 // not count.
 func (s *scheduler) recallSparesIfStuck(straggler string) {
-	limit := workerLagTimeout + 2*s.stragglerTimeout(straggler, s.expectedDuration(straggler, s.plan.assignment.BlocksOf(straggler)))
-	if s.liveness.timedOut(s.earliestWorkStartTime(), limit) && !containsSorted(s.plan.speedSamplingWorkers, straggler) {
+	expected := s.expectedDuration(straggler, s.plan.assignment.BlocksOf(straggler))
+	limit := workerLagTimeout + 2*s.stragglerTimeout(straggler, expected)
+	if expected > 0 && s.liveness.timedOut(s.earliestWorkStartTime(), limit) && !containsSorted(s.plan.speedSamplingWorkers, straggler) {
 		s.selector.RecallSpares()
 	}
 }

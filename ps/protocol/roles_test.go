@@ -111,7 +111,9 @@ func TestATrivialStageTakesOneWorker(t *testing.T) {
 	const brief, overhead = 10 * time.Microsecond, 300 * time.Microsecond
 	s := newStoryOf(t, twoBlocks(headFor(20), job.Stage{}), 4, nil)
 	s.expectRoles("before the features are computed", "[w1 w2] []")
+	s.extraction = &api.Extraction{Total: 1 << 30}
 	s.takeSteps(1, computing(time.Minute), overhead)
+	s.extraction = nil
 	s.expectRoles("after the first step", "[w1 w2] [w3 w4]")
 	if speed := s.m.workers["w1"].speed.trainSecondsPerExample; speed != 0 {
 		t.Errorf("the first step has given w1 a speed of %g s", speed)

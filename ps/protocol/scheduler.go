@@ -17,6 +17,7 @@ import (
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/job"
+	"convoy/ps/allocator"
 	"convoy/ps/division"
 	"convoy/ps/selection"
 	"convoy/ps/wire"
@@ -44,8 +45,8 @@ const (
 // scheduler decides which worker computes which micro-batches of a job. It owns
 // the current work plan, the workers' measured speeds and links, and their
 // progress with the current step. Its methods are spread over scheduler.go
-// (plans), progress.go, speeds.go, stragglers.go, retransmit.go, roles.go and
-// rounds.go.
+// (plans), progress.go, speeds.go, stragglers.go, hangs.go, retransmit.go,
+// roles.go, unused_workers.go and rounds.go.
 //
 // The leader owns it. Invariants: a plan covers every micro-batch exactly once,
 // and every change of the plan gets a higher version. The plan affects only the
@@ -53,7 +54,7 @@ const (
 type scheduler struct {
 	out *wire.Outbox
 	job *state.Job
-	// submission is the job as it was submitted, including its minimum and
+	// submission has the job's current settings, including its minimum and
 	// maximum number of workers.
 	submission *api.JobSubmit
 	// metricsMode says whether the job's evaluations need per-example
@@ -81,6 +82,11 @@ type scheduler struct {
 	// loggedSpareReasons has the reason that the job's log has last given for
 	// each spare worker, to avoid repeating it.
 	loggedSpareReasons map[string]selection.SpareReason
+	// stalled lists the workers whose work is overdue, the longest delay first.
+	stalled []stalledWorker
+	unused  unusedWorkers
+	// workersReviewedAt is when stalled and unused were last updated.
+	workersReviewedAt time.Duration
 	// leaderMustSum is true if the job cannot use all-reduce with any choice of
 	// workers, because it has audits or small gradients.
 	leaderMustSum bool
@@ -239,6 +245,16 @@ func containsSorted(ids []string, id string) bool {
 	return is
 }
 
+// reviewWorkers finds the workers that hold a place in the job without computing
+// for it, as often as the allocator reads the result.
+func (s *scheduler) reviewWorkers(step int) {
+	if s.out.Now-s.workersReviewedAt >= workerAllocationInterval {
+		s.workersReviewedAt = s.out.Now
+		s.updateStalledWorkers()
+		s.updateUnusedWorkers(step)
+	}
+}
+
 // replan divides the micro-batches again if the set of eligible workers has
 // changed, for example because a worker has died. If no worker is eligible, the
 // old plan stays, because the workers may only be silent for a moment. step is
@@ -257,7 +273,7 @@ func (s *scheduler) replan(step, committed int) {
 		if s.plan.workerShortageReason == "" {
 			s.plan.workerShortageSince = s.out.Now
 		}
-		s.plan.workerShortageReason = fmt.Sprintf("waiting for workers: %d of %d are ready%s", len(ids), minWorkers, s.unfitWorkerNote())
+		s.plan.workerShortageReason = fmt.Sprintf("%s: %d of %d are ready%s", allocator.WaitingForWorkers, len(ids), minWorkers, s.unfitWorkerNote())
 		return
 	}
 	s.plan.workerShortageReason = ""

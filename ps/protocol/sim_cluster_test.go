@@ -47,6 +47,7 @@ type simulation struct {
 	mustRecover bool     // the run ends in a stalemate
 	freeNames   []string // of removed replicas
 	workers     []*simWorker
+	renamed     int // how often a worker has restarted with another ID
 	invariants  *invariants
 	trace       func(format string, args ...any)
 }

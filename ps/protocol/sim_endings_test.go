@@ -37,7 +37,11 @@ func (k *simWorker) suffers(job string, step int) bool {
 	}
 	b.times--
 	k.sim.occurred++
+	releases := k.releases
 	k.later(k.sim.between(time.Millisecond, 200*time.Millisecond), func() {
+		if b.back > 0 && step == joining && k.releases > releases {
+			return // It has stopped loading the job in time.
+		}
 		if b.back > 0 {
 			k.crash(b.back)
 		} else if k.step(worker.JobPanicked{JobID: job, Err: errors.New("a bug")}); step != joining {
@@ -53,7 +57,7 @@ func (k *simWorker) suffers(job string, step int) bool {
 // baneful is a scenario in which the first job may stand still for long, and has no checkpoint
 // within an epoch.
 func baneful(workers int, script func(*simulation), demand func(*simulation) string) scenario {
-	return scenario{replicas: 3, workers: workers, microBatches: 4, chunk: toyjob.Floats, calm: true, demand: demand, script: script, jobs: func(sim *simulation) {
+	return scenario{replicas: 3, workers: workers, microBatches: 4, chunk: toyjob.Floats, calm: true, patience: 2 * workerExpiryTimeout, demand: demand, script: script, jobs: func(sim *simulation) {
 		sim.submit.CheckpointEvery, sim.recipe.Model = 0, "toy"
 		sim.addJob(1, 4).submitAfter(busyAt) // it must finish whatever the first one does
 		var tolerate func()
@@ -170,7 +174,7 @@ var endingScenarios = map[string]scenario{
 			for _, k := range sim.workers {
 				k.crash(never)
 				k.boot = func() {}
-				sim.after(15*time.Second, k.start)
+				sim.after(workerExpiryTimeout+15*time.Second, k.start)
 			}
 		})
 	}, nil)),
@@ -207,7 +211,9 @@ var endingScenarios = map[string]scenario{
 		sim.inject = func(p *process, a any) bool {
 			if _, computes := a.(worker.ComputeBlocks); computes && k.lives == 3 {
 				sim.inject = nil
-				sim.natsFails(15 * time.Second)
+				k.setStuck(true)
+				sim.after(200*time.Millisecond, func() { sim.natsFails(workerExpiryTimeout + 15*time.Second) })
+				sim.after(time.Second, func() { k.setStuck(false) })
 			}
 			return false
 		}
@@ -233,14 +239,8 @@ var endingMutations = map[string]mutation{
 	"workers that vanish together counted one by one": {
 		"all workers lose power for long", func(p *scenario) { p.mutations.countEachSimultaneousLoss = true }, "I7: ",
 	},
-	"no grace after three losses": {
-		"the only worker crashes five times at one step", func(p *scenario) { p.mutations.skipCrashLoopGracePeriod = true }, "I7: ",
-	},
-	"losses forgotten by a new leader": {
-		"a job kills three workers in turn, and the leader dies in between", func(p *scenario) { p.mutations.forgetLostWorkersOnFailover = true }, "I6: the jobs have not ended",
-	},
-	"a worker that returns counted as lost": {
-		"the only worker is cut off four times at one step", func(p *scenario) { p.mutations.countReturnedWorkersAsLost = true }, "I7: ",
+	"the only machine gets two attempts": {
+		"the only worker crashes five times at one step", func(p *scenario) { p.mutations.banIndispensableMachineEarly = true }, "I7: ",
 	},
 	"a job that cannot be joined tried equally often": {
 		"an urgent job that cannot be joined waits beside a long one", func(p *scenario) { p.mutations.skipRefusalBackoff = true }, "churn: ",

@@ -261,7 +261,7 @@ func (v *invariants) memory(r *simDriver) {
 	}
 	v.bound(r.id, "rows", len(m.trainState.UncommittedLedgerRows()), max(0, m.trainState.Step()-int(m.jobRecord.Committed)))
 	v.bound(r.id, "states for the disk", len(m.checkpoints.queued), maxQueuedCheckpoints+1)
-	v.bound(r.id, "workers", len(m.workers), len(v.sim.workers))
+	v.bound(r.id, "workers", len(m.workers), len(v.sim.workers)+v.sim.renamed)
 	v.bound(r.id, "gradients from the bus", length(m.trainState, "incomingByStep"), state.MaxBufferedGradients+1)
 	if l := m.leader; l != nil {
 		v.bound(r.id, "gradients on their way", len(l.broadcast.queue), maxQueuedBroadcastGradients)

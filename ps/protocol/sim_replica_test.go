@@ -241,6 +241,8 @@ func (r *simReplica) dispatch(ev Event) {
 		switch a := a.(type) {
 		case Send:
 			r.publish(a.Subject, a.Message)
+		case LogWorkerEvent:
+			r.sim.trace("%v: %s notes: %s", r.sim.now, r.id, a.Text)
 		case Propose:
 			r.sim.trace("%v: %s proposes %+v", r.sim.now, r.id, a.Entry)
 			r.propose(a.Entry, func(error) {})

@@ -53,6 +53,7 @@ type scenario struct {
 	together                               bool          // the job waits for all workers
 	floatTime                              time.Duration // that a link takes for a float; 0: none
 	tick                                   time.Duration // between two Ticks; 0: wire.TickInterval
+	patience                               time.Duration // that the jobs may take beyond simPatience
 	audit                                  float32
 	roundTime                              time.Duration // that one worker takes for a whole round; 0: the jobs have no rounds
 	drawsRounds                            bool          // the seed decides roundTime
@@ -203,7 +204,7 @@ func (sim *simulation) planFaults() {
 // run runs until all jobs have ended on all replicas. It returns what was wrong, or "".
 func (sim *simulation) run() string {
 	const perStep = 16 * toyjob.Floats // more than any link carries
-	patience := simPatience + time.Duration(len(sim.truth))*perStep*sim.scenario.floatTime
+	patience := simPatience + sim.scenario.patience + time.Duration(len(sim.truth))*perStep*sim.scenario.floatTime
 	for _, j := range sim.jobs {
 		patience += time.Duration(len(j.truth)) * sim.roundsAtMost()
 	}

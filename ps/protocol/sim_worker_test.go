@@ -26,6 +26,7 @@ type simWorker struct {
 	wants        string     // the job that it has joined, or is joining
 	unsubscribed bool       // from its gradients
 	joins        int
+	releases     int
 	computes     *state.Job    // of the last Compute
 	truth        []truth       // of that job
 	refuses      string        // a job that it cannot join
@@ -38,9 +39,12 @@ type simWorker struct {
 	addsWrongly  bool          // as an owner
 	hangs        bool          // its next gradient is wrong, and the last element takes a second
 	earlier      bool          // its release knows no answers, ranges or weights
-	stuck        bool          // its next computation never ends
-	computed     int           // examples of rounds
-	bane         *bane         // what a job does to it, or nil
+	stuck        bool          // its next computation does not end
+	whenUnstuck  func()        // continues that computation, or is nil
+	machineName  string        // "": its id
+	hostIDs      []string
+	computed     int   // examples of rounds
+	bane         *bane // what a job does to it, or nil
 }
 
 func newSimWorker(sim *simulation, id string) *simWorker {
@@ -59,7 +63,7 @@ func (k *simWorker) start() {
 	}
 	k.gate = &worker.MessageGate{ClusterName: simCluster, WorkerID: k.id, Incarnation: incarnation, Mutations: k.sim.scenario.workerRules}
 	k.machine = worker.NewMachine(worker.MachineConfig{
-		ClusterName: simCluster, WorkerID: k.id, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
+		ClusterName: simCluster, WorkerID: k.id, MachineName: k.machineName, HostIDs: k.hostIDs, Incarnation: incarnation, Threads: 1, ChunkFloats: k.sim.chunk,
 		Mutations: k.sim.scenario.workerRules, AdvertiseAddress: k.address, CanKeepGradientIfSoleWorker: true,
 	})
 	k.locate()
@@ -74,6 +78,20 @@ func (k *simWorker) start() {
 			k.locate()
 		}
 	})
+}
+
+// rename gives the worker another ID for its next start.
+func (k *simWorker) rename(id string) {
+	k.sim.byInbox[k.inbox] = &process{sim: k.sim, id: k.id} // which stays down
+	k.id, k.inbox = id, bus.WorkerInboxSubject(simCluster, id)
+	k.sim.renamed++
+}
+
+func (k *simWorker) setStuck(stuck bool) {
+	if k.stuck = stuck; !stuck && k.whenUnstuck != nil {
+		k.whenUnstuck()
+		k.whenUnstuck = nil
+	}
 }
 
 // leave stops the worker after a goodbye.
@@ -151,6 +169,7 @@ func (k *simWorker) carryOut(a worker.Action) {
 			k.join(a.JobID)
 		}
 	case worker.ReleaseJob:
+		k.releases++
 		k.job, k.wants, k.unsubscribed = nil, "", false
 	case worker.SetGradientSubscription:
 		k.unsubscribed = !a.Subscribed
@@ -251,6 +270,12 @@ func (k *simWorker) compute(c worker.ComputeBlocks, i int) {
 		return
 	}
 	if k.stuck {
+		life := k.lives
+		k.whenUnstuck = func() {
+			if k.lives == life {
+				k.later(0, func() { k.compute(c, i) })
+			}
+		}
 		return
 	}
 	j := k.computes

@@ -21,7 +21,7 @@ import (
 // idle as spares, and why.
 
 // maxUsefulWorkers returns the number of workers beyond which the job gets no
-// faster. The allocator may give the remaining workers to other jobs.
+// faster with the workers that it has tried.
 func (s *scheduler) maxUsefulWorkers() int {
 	return cmp.Or(s.selector.SaturationWorkerCount(), steptime.WorkUnitsPerStep(s.job.Recipe))
 }
@@ -63,11 +63,14 @@ func (s *scheduler) spareRetryAt(workerID string) time.Duration {
 	return s.selector.NextTrialAt(workerID)
 }
 
-// fillWorkerRoleAndBandwidth fills in a worker's role, link bandwidths and reason for being
+// fillWorkerRoleAndBandwidth fills in a worker's role, link bandwidths, hang and reason for being
 // a spare, for the job's timing report.
 func (s *scheduler) fillWorkerRoleAndBandwidth(w *api.WorkerTiming) {
 	link := s.prober.links.linkOf(w.Worker)
 	w.SendBandwidth, w.ReceiveBandwidth, w.ThinLink = 8*link.MeasuredRates[bandwidth.Uplink], 8*link.MeasuredRates[bandwidth.Downlink], link.IsSlow()
+	if stall, _ := s.stallOf(w.Worker); stall.isAbnormal {
+		w.HungSeconds = stall.busyFor.Seconds()
+	}
 	if w.Role, w.Spare = string(s.selector.State(w.Worker).Role), s.spareReason(w.Worker); w.Spare == "" {
 		return
 	}
@@ -76,11 +79,17 @@ func (s *scheduler) fillWorkerRoleAndBandwidth(w *api.WorkerTiming) {
 	}
 }
 
-// sparesDespiteAvailableWork returns the sorted IDs of the workers that are spares
-// although the job has work for them, for example because they are too slow.
+// isSpareDespiteAvailableWork reports whether a worker is a spare although the job
+// has work for it, for example because it is too slow.
+func (s *scheduler) isSpareDespiteAvailableWork(workerID string) bool {
+	state := s.selector.State(workerID)
+	return state.Role == selection.Spare && state.Reason != selection.NotNeeded
+}
+
+// sparesDespiteAvailableWork returns the sorted IDs of all such workers.
 func (s *scheduler) sparesDespiteAvailableWork() (ids []string) {
 	for id := range sortedKeys(s.workers) {
-		if state := s.selector.State(id); state.Role == selection.Spare && state.Reason != selection.NotNeeded {
+		if s.isSpareDespiteAvailableWork(id) {
 			ids = append(ids, id)
 		}
 	}

@@ -222,9 +222,7 @@ func (s *scheduler) expectedDuration(workerID string, blocks []tree.Node) time.D
 		perExample = *w.speed.secondsPerExampleField(evaluation)
 	}
 	if perExample == 0 {
-		for _, w := range s.workers {
-			perExample = max(perExample, *w.speed.secondsPerExampleField(evaluation))
-		}
+		perExample = s.slowestSecondsPerExample(evaluation)
 	}
 	examples := s.exampleCount(blocks)
 	if perExample == 0 && s.progress.maxTimePerExample == 0 {
@@ -233,6 +231,24 @@ func (s *scheduler) expectedDuration(workerID string, blocks []tree.Node) time.D
 		return max(minGuessedComputeTime, s.progress.maxTimePerExample*time.Duration(examples))
 	}
 	return time.Duration((float64(perExample*float64(examples)) + float64(s.resultTransferSeconds()*float64(len(blocks)))) * float64(time.Second))
+}
+
+// slowestSecondsPerExample returns the longest measured time per example among the
+// workers of the plan, or else among all workers. It is 0 if none is measured. A
+// worker without a share may have been left out for being extremely slow.
+func (s *scheduler) slowestSecondsPerExample(evaluation bool) (slowest float64) {
+	for _, a := range s.plan.assignment {
+		if w := s.workers[a.WorkerID]; w != nil {
+			slowest = max(slowest, *w.speed.secondsPerExampleField(evaluation))
+		}
+	}
+	if slowest > 0 {
+		return slowest
+	}
+	for _, w := range s.workers {
+		slowest = max(slowest, *w.speed.secondsPerExampleField(evaluation))
+	}
+	return slowest
 }
 
 // describeWorkersWithSpeeds describes the given workers for package division,

@@ -113,7 +113,7 @@ func (l *leader) waitReason() string {
 		return l.scheduler.plan.workerShortageReason + l.scheduler.datasetDownloadNote()
 	case !l.phase.hasUnpublishedGradient():
 		inRound := l.results != nil && l.scheduler.isCollectingRound(l.results.step)
-		return cmp.Or(l.redundancy.waitReason(inRound), l.scheduler.dataWaitReason())
+		return cmp.Or(l.redundancy.waitReason(inRound), l.scheduler.dataWaitReason(), l.scheduler.hangWaitReason())
 	case l.machine.out.Now-max(l.lastProgressAt, l.scheduler.plan.revisedAt) < long || l.phase.awaitsMetrics() || l.scheduler.prober.isDelayingStep:
 		return ""
 	case alone:

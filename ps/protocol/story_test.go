@@ -25,6 +25,8 @@ type story struct {
 	now     time.Duration
 	workers []string
 	notes   []string
+	// extraction is the progress that the workers report, and that grows with time. It may be nil.
+	extraction *api.Extraction
 }
 
 // newStory leads workers w1 to wn at step 0. Their speeds are not known yet.
@@ -96,7 +98,12 @@ func (s *story) pass(d time.Duration) (actions []Action) {
 	for end := s.now + d; s.now < end; {
 		s.now += min(wire.TickInterval, end-s.now)
 		for _, id := range s.workers {
-			actions = append(actions, s.step(hello(id, uint64(s.m.trainState.Step())))...)
+			h := hello(id, uint64(s.m.trainState.Step()))
+			if s.extraction != nil {
+				s.extraction = &api.Extraction{Done: s.extraction.Done + 1, Total: s.extraction.Total}
+				h.GetHello().Extraction = s.extraction
+			}
+			actions = append(actions, s.step(h)...)
 		}
 		actions = append(actions, s.acks()...)
 		actions = append(actions, s.step(Tick{})...)

@@ -14,6 +14,11 @@ const (
 	// worker counts as a straggler. A smaller factor would duplicate work for
 	// ordinary variations in speed.
 	stragglerTimeFactor = 3
+	// Long steps vary less in proportion, and waiting for them wastes more. So a
+	// worker is also a straggler after longStepStragglerFactor times its expected
+	// time plus longStepStragglerMargin. That does not apply to local SGD.
+	longStepStragglerFactor = 1.25
+	longStepStragglerMargin = 5 * time.Second
 	// minStragglerTimeout is the shortest time after which a worker counts as a
 	// straggler. It keeps a briefly busy machine from causing duplicate work
 	// when steps are very short.
@@ -51,7 +56,15 @@ func (s *scheduler) stragglerTimeout(workerID string, expected time.Duration) ti
 	if w := s.workers[workerID]; w != nil {
 		floor <<= w.speed.stragglerTimeoutDoublings
 	}
-	return max(floor, stragglerTimeFactor*expected)
+	return max(floor, s.timeAllowedFor(expected))
+}
+
+// timeAllowedFor returns how long work may take that is expected to take the given time.
+func (s *scheduler) timeAllowedFor(expected time.Duration) time.Duration {
+	if s.job.Recipe.Local() {
+		return stragglerTimeFactor * expected
+	}
+	return min(stragglerTimeFactor*expected, time.Duration(longStepStragglerFactor*float64(expected))+longStepStragglerMargin)
 }
 
 // overdueBlock is a block of micro-batches whose result a straggler should
@@ -69,10 +82,13 @@ func (s *scheduler) overdueBlocks() (all []overdueBlock) {
 		if w := s.workers[a.WorkerID]; w != nil {
 			began = max(began, w.lastProgressAt)
 		}
-		if s.progress.finishedWorkers[a.WorkerID] || expected == 0 {
+		// Each new plan restarts the straggler timeout, so a stalled worker is exempt from it.
+		isStalled := s.isStillStalled(a.WorkerID)
+		if s.progress.finishedWorkers[a.WorkerID] || expected == 0 && !isStalled {
 			continue
 		}
-		if !s.liveness.timedOut(began, s.stragglerTimeout(a.WorkerID, expected)) || s.mayBeDelayedByNetwork(a.WorkerID) {
+		isLate := s.liveness.timedOut(began, s.stragglerTimeout(a.WorkerID, expected)) && !s.mayBeDelayedByNetwork(a.WorkerID)
+		if !isLate && !isStalled {
 			continue
 		}
 		for _, n := range s.missingBlocks(a.Blocks) {

@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"convoy/api"
@@ -19,6 +20,9 @@ const (
 	// maxWorkerAddressBytes is the maximum length of a worker's network address: a
 	// DNS name and a port.
 	maxWorkerAddressBytes = 260
+	// maxHostIDs is the maximum number of identifiers that a worker may give for its
+	// host. Each may be as long as an address.
+	maxHostIDs = 8
 	// MaxIncarnationBytes is the maximum length of an incarnation, the ID that
 	// distinguishes successive processes with the same worker name.
 	MaxIncarnationBytes = 64
@@ -50,6 +54,9 @@ type Worker struct {
 	// last reported progress in extracting features.
 	lastProgressAt      time.Duration
 	heartbeatDelayMeter wire.QueueDelayMeter
+	// busySince is when the worker was last idle or silent, or last showed any
+	// progress with loading or computing the job.
+	busySince time.Duration
 	// isReceivingChunks is true if gradient chunks have reached the worker
 	// between its last two heartbeats.
 	isReceivingChunks bool
@@ -102,6 +109,20 @@ func (w *Worker) hasLoadedJob() bool { return w.Heartbeat.Ready || w.Heartbeat.R
 // training state.
 func (w *Worker) isOnStandby() bool { return w.Heartbeat.Reserve && w.Heartbeat.Idle }
 
+// busyFor returns how long the worker had worked without visible progress at its
+// latest heartbeat.
+func (w *Worker) busyFor() time.Duration { return w.HeartbeatAt - w.busySince }
+
+// isStillBusyWithWorkOf reports whether the worker has been loading or computing
+// since its previous heartbeat, without getting any further.
+func (w *Worker) isStillBusyWithWorkOf(before *Worker) bool {
+	h, old := w.Heartbeat, before.Heartbeat
+	isBusy := !h.Idle && h.Problem == "" && w.HeartbeatAt-before.HeartbeatAt < workerLagTimeout
+	isSameAttempt := h.Incarnation == old.Incarnation && w.Job == before.Job && h.Ready == old.Ready
+	hasProgressed := h.Step != old.Step || featureExtractionAdvanced(old, h) || h.Loading.GetBytes() != old.Loading.GetBytes()
+	return isBusy && isSameAttempt && !hasProgressed
+}
+
 // Workers has the record of each worker whose heartbeats a replica has
 // received, by worker ID.
 type Workers map[string]*Worker
@@ -124,6 +145,11 @@ func (all Workers) CheckHeartbeat(from string, heartbeat *api.Hello, now time.Du
 
 // heartbeatExceedsSizeLimits reports whether a field of a worker heartbeat is too long to be stored.
 func heartbeatExceedsSizeLimits(heartbeat *api.Hello) bool {
+	hostTooLong := len(heartbeat.HostIds) > maxHostIDs || slices.ContainsFunc(heartbeat.HostIds, func(id string) bool { return len(id) > maxWorkerAddressBytes })
+	isMachineNameInvalid := heartbeat.Machine != "" && bus.CheckName(heartbeat.Machine) != nil
+	if hostTooLong || isMachineNameInvalid {
+		return true
+	}
 	identityTooLong := len(heartbeat.Incarnation) > MaxIncarnationBytes || len(heartbeat.Address) > maxWorkerAddressBytes
 	problemTooLong := max(len(heartbeat.Problem), len(heartbeat.Loading.GetTrouble())) > wire.MaxErrorTextBytes
 	return identityTooLong || problemTooLong || len(heartbeat.Unreached) > wire.MaxReportedUnreachablePeers
@@ -141,7 +167,7 @@ func (all Workers) recordHeartbeat(now time.Duration, msg bus.Message, replicaSt
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, lastProgressAt: now, lastCaughtUpAt: now}
+	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, lastProgressAt: now, busySince: now, lastCaughtUpAt: now}
 	if before := all[msg.From]; before != nil {
 		w.speed, w.nextStragglerLogAt, w.joinedAt = before.speed, before.nextStragglerLogAt, before.joinedAt
 		if h.Incarnation == before.Heartbeat.Incarnation {
@@ -150,6 +176,9 @@ func (all Workers) recordHeartbeat(now time.Duration, msg bus.Message, replicaSt
 		}
 		if h.Step == before.Heartbeat.Step && !featureExtractionAdvanced(before.Heartbeat, h) {
 			w.lastProgressAt = before.lastProgressAt
+		}
+		if w.isStillBusyWithWorkOf(before) {
+			w.busySince = before.busySince
 		}
 		if h.Step < replicaStep && !w.isReceivingChunks && !h.Reserve {
 			w.lastCaughtUpAt = before.lastCaughtUpAt

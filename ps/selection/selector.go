@@ -315,6 +315,8 @@ func (s *WorkerSelector) syncRoleRecords() (lostActiveCount int) {
 		}
 	}
 	if lostActiveCount > 0 {
+		// The lost worker's replacement may be slower, and then more workers may help.
+		s.saturationWorkerCount = 0
 		s.abortTrialAndDropBaseline()
 	} else if computingWorkerChanged {
 		canContinueTrial := s.countWithRole(PausedForTrial) == 0 && s.countWithRole(OnTrial) > 0

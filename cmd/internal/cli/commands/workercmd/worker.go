@@ -47,6 +47,7 @@ type options struct {
 	token                     joining.TokenFlags
 	nats                      cli.URLs
 	cluster, id               string
+	machine                   string // no flag: the stable part of a generated id
 	threads, perMachine       int
 	background                bool
 	cache                     string
@@ -179,7 +180,7 @@ func (f options) run(ctx context.Context) error {
 	}
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
-			ID: f.id, ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
+			ID: f.id, Machine: f.machine, HostIDs: host.Identifiers(), ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
 			FeatureCache: compute.NewFeatureCache(f.features), AllowedDatasetLocations: f.places, AdvertiseAddress: f.peerAdvertise, TLSKeys: ring, CoordinatorConns: cl.Connections, Metrics: count, Log: log,
 		})
 	})
@@ -213,12 +214,13 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 func (f *options) openKey(fromToken bool) (*keys.Ring, error) {
 	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)...)
 	switch {
-	case ring == nil:
-		f.id = cmp.Or(f.id, defaultID(machineName()))
+	case f.id == "" && ring == nil:
+		f.generateID(machineName())
 	case f.id == "" && fromToken:
-		f.id = defaultID(ring.Self().Name)
+		f.generateID(ring.Self().Name)
 	case f.id == "":
-		f.id = defaultID(ring.Self().Name + "-" + machineName())
+		f.generateID(ring.Self().Name + "-" + machineName())
+	case ring == nil:
 	case !ring.Self().Covers(f.id) && fromToken: // the cluster chose the key's name
 		f.id = ring.Self().Name + "-" + f.id
 	case !ring.Self().Covers(f.id):
@@ -234,8 +236,9 @@ func machineName() string {
 	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(name, "worker")), "-"), "-")
 }
 
-// defaultID adds the process id and random letters to a name. Containers in the host's network
-// share its name, and all are process 1.
-func defaultID(name string) string {
-	return name[:min(len(name), 40)] + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
+// generateID names the worker after its machine, and adds the process id and random letters.
+// Containers in the host's network share its name, and all are process 1.
+func (f *options) generateID(machine string) {
+	f.machine = machine[:min(len(machine), 40)]
+	f.id = f.machine + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
 }

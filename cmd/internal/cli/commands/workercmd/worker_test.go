@@ -27,7 +27,13 @@ func TestWorkersShareTheCores(t *testing.T) {
 }
 
 func TestDefaultIDIsAName(t *testing.T) {
-	if err := bus.CheckName(defaultID("lab-")); err != nil {
+	var first, second options
+	first.generateID("lab-")
+	second.generateID("lab-")
+	if err := bus.CheckName(first.id); err != nil {
 		t.Error(err)
+	}
+	if first.machine != "lab-" || second.machine != "lab-" {
+		t.Errorf("two workers of one host have the machines %q and %q", first.machine, second.machine)
 	}
 }

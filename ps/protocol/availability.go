@@ -1,0 +1,172 @@
+package protocol
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"convoy/api"
+	"convoy/internal/system/logs"
+	"convoy/ps/health"
+)
+
+// This file decides which workers the allocator may hand out. It combines the
+// machines' health records with the operators' drains.
+
+// LogWorkerEvent is an action of the Dispatcher that writes a line about a worker
+// to the process's log, and its text to the log of the job, if Job is not "".
+type LogWorkerEvent struct {
+	Job  string
+	Line logs.Line
+	Text string
+}
+
+// availability says whether the allocator may hand out a worker.
+type availability int
+
+const (
+	// available workers are divided among the jobs. That includes a backed-off
+	// worker, which the allocator gives only to a job that has no alternative.
+	available availability = iota
+	// uncounted workers stay with their jobs, but do not count towards the jobs'
+	// shares. They are silent or stalled, and may yet continue.
+	uncounted
+	// withheld workers get no job.
+	withheld
+)
+
+func (d *Dispatcher) availabilityOf(workerID string) availability {
+	_, isStalled := d.jobMachineByWorker[workerID].stallOf(workerID)
+	_, isFinishingStep := d.lastStepByDrainingWorker[workerID]
+	switch {
+	case d.drainOf(workerID) != nil && !isFinishingStep,
+		d.health.IsReplaced(workerID), d.health.IsUnidentified(workerID), d.observationTimeLeftByWorker[workerID] > 0:
+		return withheld
+	case d.isWorkerSilentFor(workerID, workerReplacementTimeout) && !d.cfg.mutations.countSilentWorkersInJobShare,
+		isStalled && !d.cfg.mutations.countStalledWorkersInJobShare:
+		return uncounted
+	}
+	return available
+}
+
+// MachineName returns the name under which operators drain the worker with the given
+// ID and heartbeat.
+func MachineName(workerID string, h *api.Hello) string { return cmp.Or(h.Machine, workerID) }
+
+func (d *Dispatcher) drainOf(workerID string) *api.Drain {
+	return d.cfg.FSM.DrainOf(MachineName(workerID, d.workers[workerID].Heartbeat))
+}
+
+// updateDrainingWorkers lets each newly drained worker finish the step in which it
+// has a share, so that the job repeats no work. A drain also clears the machine's
+// health record, because maintenance involves restarts and should have cured it.
+func (d *Dispatcher) updateDrainingWorkers() {
+	before := d.lastStepByDrainingWorker
+	d.lastStepByDrainingWorker = map[string]int{}
+	for id := range d.workers {
+		if d.drainOf(id) == nil {
+			continue
+		}
+		d.health.ClearFaults(id)
+		m := d.jobMachineByWorker[id]
+		if !m.awaitsShareOf(id) {
+			continue
+		}
+		if step, known := before[id]; !known || step == m.trainState.Step() {
+			d.lastStepByDrainingWorker[id] = m.trainState.Step()
+		}
+	}
+}
+
+// hasDrainingWorkerFinished reports whether the last step of a drained worker has
+// ended, so that the worker must leave before it gets far with the next one.
+func (d *Dispatcher) hasDrainingWorkerFinished() bool {
+	for id, step := range d.lastStepByDrainingWorker {
+		if m := d.jobMachineByWorker[id]; m == nil || m.trainState.Step() != step {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsShareOf reports whether this replica leads the job, and the current step
+// expects results from the given worker. m may be nil.
+func (m *Machine) awaitsShareOf(workerID string) bool {
+	if !m.considersWorkerAlive(workerID) || !m.isAwaitingWorkerResults() {
+		return false
+	}
+	_, isStalled := m.stallOf(workerID)
+	return !isStalled && m.leader.scheduler.plan.assignment.BlocksOf(workerID) != nil
+}
+
+// needsWorkers reports whether a job runs on this replica, and can advance as soon as
+// its workers deliver.
+func (d *Dispatcher) needsWorkers(job string) bool {
+	m := d.cfg.JobMachineOf(job)
+	return m != nil && m.jobRecord.Ending == nil && d.role != roleLeaderless
+}
+
+// recordHangs takes the workers that hang away from their jobs, and records the
+// faults of their machines. A worker that is still stalled when its job ends counts
+// too, or it would delay each of a series of short jobs.
+func (d *Dispatcher) recordHangs() {
+	for id := range sortedKeys(d.jobMachineByWorker) {
+		m := d.jobMachineByWorker[id]
+		stall, _ := m.stallOf(id)
+		hasJobStopped := d.cfg.JobMachineOf(m.job.ID) != m
+		if stall.hangs() || hasJobStopped && stall.isOvertaken && stall.isAbnormal {
+			d.health.RecordHang(d.out.Now, id)
+			d.cfg.Profiles.forgetSpeed(id)
+			d.assignWorker(id, nil)
+		}
+	}
+}
+
+// logNewBackoffs reports the machines whose back-off has just begun, if this replica
+// is the leader.
+func (d *Dispatcher) logNewBackoffs() {
+	for _, b := range d.health.TakeNewBackoffs() {
+		if d.role == roleLeader {
+			d.out.Add(LogWorkerEvent{b.Job, logs.Event("worker backed off", zap.String("worker", b.WorkerID)), b.WorkerID + " " + describeBackoff(b.Status)})
+		}
+	}
+}
+
+func describeBackoff(h *api.WorkerHealth) string {
+	return fmt.Sprintf("is backed off for %.0fs: it %s", h.RetrySeconds, h.Reason)
+}
+
+// WorkerHealth describes the faults of a worker's machine to users. It returns nil
+// if the machine is healthy.
+func (d *Dispatcher) WorkerHealth(workerID string) *api.WorkerHealth {
+	if stall, _ := d.jobMachineByWorker[workerID].stallOf(workerID); stall.isAbnormal {
+		return &api.WorkerHealth{State: health.StateHung, Cause: health.CauseHang, Reason: stall.String()}
+	}
+	status := d.health.Status(d.out.Now, workerID)
+	if left := d.observationTimeLeftByWorker[workerID].Seconds(); status != nil && left > status.RetrySeconds {
+		status.State, status.RetrySeconds = health.StateBackedOff, left
+	}
+	return status
+}
+
+// OutOfServiceNote returns a suffix for the status of a job that waits for workers.
+// It names a worker that is out of service or is kept from this job, or is "" if
+// there is none.
+func (d *Dispatcher) OutOfServiceNote(job string) string {
+	for id := range sortedKeys(d.workers) {
+		if d.jobMachineByWorker[id] != nil || d.health.IsReplaced(id) {
+			continue
+		}
+		switch h := d.WorkerHealth(id); {
+		case d.drainOf(id) != nil:
+			return fmt.Sprintf("; %s is drained", id)
+		case h.GetState() == health.StateBackedOff:
+			return fmt.Sprintf("; %s %s", id, describeBackoff(h))
+		case slices.Contains(d.bannedWorkers(job), id):
+			return fmt.Sprintf("; workers have died at this step, so it waits for another machine than %s", id)
+		}
+	}
+	return ""
+}
