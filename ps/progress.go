@@ -2,9 +2,12 @@ package ps
 
 import (
 	"cmp"
+	"strings"
+	"sync"
 	"time"
 
 	"convoy/api"
+	"convoy/ps/allocator"
 	"convoy/cluster/bottleneck"
 	"convoy/cluster/pace"
 	"convoy/cluster/steptime"
@@ -46,8 +49,12 @@ func (a *jobProgressSnapshot) isStale() bool {
 func (j *jobManager) snapshotProgress() *jobProgressSnapshot {
 	a := &jobProgressSnapshot{progressByJob: map[string]*jobProgress{}, waitReasonByJob: j.dispatcher.WaitReasonByJobID(), nextQueuedJobIDs: j.dispatcher.NextWaitingJobIDs(), takenAt: time.Now()}
 	planned, lag := 0, 0
+	clusterWorkers := sync.OnceValue(j.workerStatuses)
 	for jobID, d := range j.driversByJob {
-		p := d.currentProgress()
+		p := d.currentProgress(clusterWorkers)
+		if strings.HasPrefix(p.waitReason, allocator.WaitingForWorkers) {
+			p.waitReason += j.dispatcher.OutOfServiceNote(jobID)
+		}
 		a.progressByJob[jobID], p.waitReason = p, cmp.Or(a.waitReasonByJob[jobID], p.waitReason)
 		planned, lag = planned+p.assignedWorkerCount, max(lag, p.step-int(d.record.Committed))
 	}
@@ -84,8 +91,9 @@ type jobProgress struct {
 
 // currentProgress returns the job's current step, metrics, throughput and
 // estimated remaining time on this replica. It runs on the event loop.
-func (d *jobDriver) currentProgress() *jobProgress {
-	p := &jobProgress{reductionModeText: d.stateMachine.ReductionSummary(), scalingEstimateText: d.stateMachine.ScalingSummary(), bandwidthProbePending: d.stateMachine.IsBandwidthProbePending(), stepTiming: d.stepTimeBreakdown(), timeLeft: d.timeLeft}
+// clusterWorkers returns the status of all workers in the cluster.
+func (d *jobDriver) currentProgress(clusterWorkers func() []*api.WorkerStatus) *jobProgress {
+	p := &jobProgress{reductionModeText: d.stateMachine.ReductionSummary(), scalingEstimateText: d.stateMachine.ScalingSummary(), bandwidthProbePending: d.stateMachine.IsBandwidthProbePending(), stepTiming: d.stepTimeBreakdown(clusterWorkers), timeLeft: d.timeLeft}
 	if ts := d.trainState(); ts != nil {
 		p.step, p.trainingMetrics = ts.Step(), d.stateMachine.TrainingMetrics()
 		p.imagesPerSecond = d.throughput.observe(time.Now(), imagesBeforeStep(ts.Job().StepSequence, ts.Step()))
@@ -166,16 +174,17 @@ const stepTimingRefreshInterval = 500 * time.Millisecond
 // stepTimeBreakdown returns how the time of the job's recent steps divides
 // among their phases, with an explanation of the bottleneck. It returns nil if
 // no measurement is available.
-func (d *jobDriver) stepTimeBreakdown() *api.Timing {
+func (d *jobDriver) stepTimeBreakdown(clusterWorkers func() []*api.WorkerStatus) *api.Timing {
 	if d.stepTiming == nil || d.clock()-d.stepTimingUpdatedAt >= stepTimingRefreshInterval {
 		d.stepTiming, d.stepTimingUpdatedAt = d.stateMachine.AverageStepTiming(), d.clock()
 		if d.stepTiming != nil {
+			capacity := bottleneck.Capacity{JobID: d.job.ID, MaxWorkers: int(d.record.Submit.WorkersMax), ClusterWorkers: clusterWorkers()}
 			// In local training the workers run inside this process, so no bytes
-			// cross a network link.
+			// cross a network link, and `job update` does not reach the job.
 			if d.cfg.SingleJobMode {
-				d.stepTiming.LinkBytes = 0
+				d.stepTiming.LinkBytes, capacity.JobID = 0, ""
 			}
-			bottleneck.Diagnose(d.stepTiming, d.job.Recipe)
+			bottleneck.Diagnose(d.stepTiming, d.job.Recipe, capacity)
 		}
 	}
 	return d.stepTiming
@@ -185,7 +194,7 @@ func (p *jobProgress) applyToStatus(j *api.JobStatus) {
 	j.Step = max(j.Step, uint64(p.step))
 	j.Reason, j.Workers, j.ImagesPerSecond = p.waitReason, uint32(p.assignedWorkerCount), p.imagesPerSecond
 	j.Sums, j.Scaling, j.Extraction, j.MeasuresLinks = p.reductionModeText, p.scalingEstimateText, p.featureExtractionProgress, p.bandwidthProbePending
-	if p.waitReason == "" {
+	if p.waitReason == "" || p.stepTiming.GetCause() == bottleneck.CauseHungWorker {
 		j.Timing = p.stepTiming
 	}
 	if p.waitReason == "" && p.assignedWorkerCount > 0 {

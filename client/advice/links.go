@@ -10,6 +10,7 @@ import (
 	"convoy/cluster/bottleneck"
 	"convoy/cluster/resolve"
 	"convoy/cluster/steptime"
+	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
@@ -39,10 +40,32 @@ type Remedy struct {
 	Text    string  `json:"text"`
 }
 
-// ForLinks estimates from a job's last steps the speed-up from other settings, largest first. It
-// returns nothing unless the network limits the job.
+// changesModel reports whether the job would train another model with the remedy.
+func (r Remedy) changesModel() bool { return r.Kind != OneMachine }
+
+// ForSpeed returns paragraphs that explain a running job's bottleneck, and its remedies. Those that
+// keep the model the same come first.
+func ForSpeed(s *api.JobStatus) []string {
+	same, other := []string{s.GetTiming().GetWhy()}, []string{s.GetTiming().GetModelChangingAdvice()}
+	for _, r := range ForLinks(s) {
+		if r.changesModel() {
+			other = append(other, r.Text)
+		} else {
+			same = append(same, r.Text)
+		}
+	}
+	return lists.Where(append(same, other...), func(paragraph string) bool { return paragraph != "" })
+}
+
+// ForLinks estimates from a job's last steps the speed-up from other settings. The remedy that keeps
+// the model comes first, and the others follow, largest gain first. It returns nothing unless the
+// network limits the job.
 func ForLinks(s *api.JobStatus) (all []Remedy) {
 	t := s.GetTiming()
+	switch t.GetCause() {
+	case bottleneck.CauseHungWorker, bottleneck.CauseStragglers: // the time that they cost is not the links'
+		return nil
+	}
 	if t.GetLinkBytes() == 0 {
 		return nil
 	}
@@ -56,9 +79,6 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 		return nil
 	}
 	alone := c.oneMachine()
-	if alone.SpeedUp > 1 {
-		all = append(all, alone)
-	}
 	seldom := c.localSteps(int(s.Step), max(links, c.exchange), alone.SpeedUp)
 	if fineTunes(s) { // local steps would cost much accuracy
 		seldom = c.plan(len(t.Workers), max(links, c.exchange), alone.SpeedUp)
@@ -69,6 +89,9 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Remedy) int { return cmp.Compare(b.SpeedUp, a.SpeedUp) })
+	if alone.SpeedUp > 1 {
+		return slices.Insert(all, 0, alone)
+	}
 	return all
 }
 

@@ -2,11 +2,13 @@ package runs_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"convoy/api"
 	"convoy/client/advice"
+	"convoy/cluster/bottleneck"
 	"convoy/job"
 )
 
@@ -37,16 +39,18 @@ func limited(t *testing.T, busy int, further float64, overrides ...string) *api.
 func TestAdviceForLinks(t *testing.T) {
 	loopback, fast := limited(t, 8, 0.3), limited(t, 8, 0.3)
 	loopback.Timing.LinkBytes, fast.Timing.LinkBytes = 0, 1e9
+	hung := limited(t, 8, 0.3)
+	hung.Timing.Cause = bottleneck.CauseHungWorker
 	for name, c := range map[string]struct {
 		status     *api.JobStatus
 		want, says string
 	}{
 		"thin links":          {limited(t, 8, 0.3), "local_steps=16 3.37, wire=bf16 1.60", "beats this job if it needs less than 3.4 times"},
-		"one machine is good": {limited(t, 8, 1.5), "local_steps=32 10.89, one_machine 2.00, wire=bf16 1.88", "beats one machine if it needs less than 5.4 times"},
+		"one machine is good": {limited(t, 8, 1.5), "one_machine 2.00, local_steps=32 10.89, wire=bf16 1.88", "beats one machine if it needs less than 5.4 times"},
 		"one machine is best": {limited(t, 8, 31.9), "one_machine 40.00, wire=bf16 1.99", "on the machine of w1"},
-		"workers in reserve":  {limited(t, 1, 0.3), "local_steps=32 9.03, one_machine 1.38, wire=bf16 1.16", ""},
+		"workers in reserve":  {limited(t, 1, 0.3), "one_machine 1.38, local_steps=32 9.03, wire=bf16 1.16", ""},
 		// Two workers were no faster, so their links took at least 420 ms.
-		"links hidden by reserve": {limited(t, 1, 0.02), "local_steps=32 7.25, one_machine 1.02", ""},
+		"links hidden by reserve": {limited(t, 1, 0.02), "one_machine 1.02, local_steps=32 7.25", ""},
 		"rounded already":         {limited(t, 8, 0.3, "wire=bf16"), "local_steps=16 3.37", ""},
 		"short rounds":            {limited(t, 8, 0.36, "local_steps=4"), "local_steps=16 1.55, wire=bf16 1.31", ""},
 		"the longest rounds":      {limited(t, 8, 3.2, "local_steps=32"), "wire=bf16 1.33", ""},
@@ -57,6 +61,7 @@ func TestAdviceForLinks(t *testing.T) {
 		"arithmetic limits":            {limited(t, 8, 0.02), "", ""},
 		"loopback":                     {loopback, "", ""},
 		"fast links":                   {fast, "", ""},
+		"a worker hangs":               {hung, "", ""},
 		"not measured":                 {&api.JobStatus{}, "", ""},
 	} {
 		var got, texts []string
@@ -72,5 +77,14 @@ func TestAdviceForLinks(t *testing.T) {
 		if strings.Join(got, ", ") != c.want || !strings.Contains(strings.Join(texts, " "), c.says) {
 			t.Errorf("%s: %q, want %s with %q:\n%s", name, got, c.want, c.says, strings.Join(texts, "\n"))
 		}
+	}
+}
+
+func TestAdviceThatKeepsTheModelComesFirst(t *testing.T) {
+	s := limited(t, 8, 1.5)
+	s.Timing.Why, s.Timing.ModelChangingAdvice = "a faster link", "a larger batch"
+	got, want := advice.ForSpeed(s), []string{"a faster link", "with the same model", "a larger batch", "another model", "different model"}
+	if !slices.EqualFunc(got, want, strings.Contains) {
+		t.Errorf("%q, want paragraphs with %q", got, want)
 	}
 }

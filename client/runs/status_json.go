@@ -115,6 +115,8 @@ type timingJSON struct {
 	Gain        float64            `json:"gain"` // 0 to 1
 	Why         string             `json:"why"`
 	Remedies    []advice.Remedy    `json:"remedies"`
+
+	ModelChangingAdvice string `json:"model_changing_advice,omitempty"`
 }
 
 type workerTimingJSON struct {
@@ -130,6 +132,7 @@ type workerTimingJSON struct {
 	Spare            string  `json:"spare_reason,omitempty"`
 	Role             string  `json:"job_role,omitempty"`      // joining, active, on_trial, paused or spare
 	RetrySeconds     float64 `json:"retry_seconds,omitempty"` // until a spare is tried again
+	HungSeconds      float64 `json:"hung_seconds,omitempty"`
 }
 
 func timingOf(s *api.JobStatus) *timingJSON {
@@ -138,10 +141,11 @@ func timingOf(s *api.JobStatus) *timingJSON {
 		return nil
 	}
 	j := &timingJSON{Steps: t.Steps, StepSeconds: t.StepSeconds, HoldSeconds: t.HoldSeconds, Cause: t.Cause, Gain: t.Gain, Why: t.Why, Remedies: advice.ForLinks(s)}
+	j.ModelChangingAdvice = t.ModelChangingAdvice
 	for _, k := range t.Workers {
 		j.Workers = append(j.Workers, workerTimingJSON{
 			k.Worker, k.MicroBatches, k.ComputeSeconds, k.DataSeconds, k.SendSeconds, k.WaitSeconds, k.WaitsFor,
-			k.SendBandwidth, k.ReceiveBandwidth, k.Spare, k.Role, k.RetrySeconds,
+			k.SendBandwidth, k.ReceiveBandwidth, k.Spare, k.Role, k.RetrySeconds, k.HungSeconds,
 		})
 	}
 	return j

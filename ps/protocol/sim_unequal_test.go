@@ -131,7 +131,7 @@ func (u unequal) computing() (ids []string) {
 
 func (u unequal) why() *api.Timing {
 	t := u.machine().AverageStepTiming()
-	bottleneck.Diagnose(t, u.recipe)
+	bottleneck.Diagnose(t, u.recipe, bottleneck.Capacity{})
 	return t
 }
 

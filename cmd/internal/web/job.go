@@ -178,8 +178,8 @@ func (r run) BestFigure() string {
 	return labelled(r.History.best.Deciding(), r.History.metric, measure.Accuracy)
 }
 
-// Remedies returns suggestions for a job that is limited by network bandwidth.
-func (r run) Remedies() []advice.Remedy { return advice.ForLinks(r.JobStatus) }
+// SpeedAdvice returns paragraphs about the job's bottleneck and its remedies.
+func (r run) SpeedAdvice() []string { return advice.ForSpeed(r.JobStatus) }
 
 // bar is a worker's mean step. The ends of its parts are in percent of the longest bar.
 type bar struct {

@@ -104,6 +104,37 @@ func TestTables(t *testing.T) {
 	}
 }
 
+func TestClusterStatusShowsDrainsAndFaults(t *testing.T) {
+	drain := &api.Drain{Reason: "fan\n\x1b[2J", By: "ann"}
+	cluster := &api.ClusterStatus{Workers: []*api.WorkerStatus{
+		{Id: "a-1", Machine: "a", Drain: drain},
+		{Id: "a-2", Machine: "a", Drain: drain, Job: "j"},
+		{Id: "b", Drain: &api.Drain{}, Health: &api.WorkerHealth{State: "backed_off", Reason: "crashed 4 times", RetrySeconds: 80}},
+		{Id: "c", Job: "j", Health: &api.WorkerHealth{State: "on_trial", Reason: "froze 3 times"}},
+		{Id: "healthy"},
+	}}
+	var out bytes.Buffer
+	must(t, clustercmd.PrintCluster(layout.Screen{Stream: &out, Width: layout.Standard}, cluster))
+	want := `
+MACHINE  CONDITION   REASON
+a        draining    fan\n\x1b[2J (by ann)
+b        drained     -
+b        backed off  crashed 4 times; next trial in 1m20s
+c        on trial    froze 3 times
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("cluster\n%swant at its end%s", out.String(), want)
+	}
+}
+
+func TestWhyOmitsTheTableWithoutSteps(t *testing.T) {
+	var out bytes.Buffer
+	must(t, jobcmd.PrintWhy(&out, &api.JobStatus{Timing: &api.Timing{Why: "w1 hangs.", Workers: []*api.WorkerTiming{{Worker: "w1", HungSeconds: 9}}}}))
+	if out.String() != "w1 hangs.\n" {
+		t.Errorf("%q, want only the cause", out.String())
+	}
+}
+
 func TestWhyFits(t *testing.T) {
 	const name = "workstation-17.lab.example.org-41233"
 	file, err := job.Parse([]byte("model: lenet\ndata: digits"), "job.yaml")

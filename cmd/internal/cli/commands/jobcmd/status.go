@@ -185,7 +185,7 @@ func workers(s *api.JobStatus) string {
 	return fmt.Sprintf("%s (partials: %s)", count, strings.Join(parts, ", "))
 }
 
-// PrintWhy shows the mean step of each worker, the cause, and the remedies for slow links.
+// PrintWhy shows the mean step of each worker, the bottleneck, and its remedies.
 func PrintWhy(w io.Writer, s *api.JobStatus) error {
 	t := s.GetTiming()
 	if t == nil {
@@ -197,6 +197,17 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 		_, err := fmt.Fprintf(w, "job %s is %s: %s\n", printable.Text(s.GetJob()), s.GetPhase().Name(), reason)
 		return err
 	}
+	out := cli.Printer{To: w}
+	if t.StepSeconds > 0 { // a worker can hang before any step is measured
+		out.Err = cli.Table(w, timingRows(t), "FOR")
+		out.Printf("\n")
+	}
+	out.Printf("%s\n", strings.Join(advice.ForSpeed(s), "\n\n"))
+	return out.Err
+}
+
+// timingRows returns the table of each worker's mean step, without the columns that are empty.
+func timingRows(t *api.Timing) [][]string {
 	ms := func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }
 	rate := func(bandwidth float64) string { return text.If(bandwidth > 0, steptime.FormatBandwidth(bandwidth)) }
 	rows := [][]string{{"WORKER", "SHARE", "COMPUTE", "OF THAT DATA", "SEND", "WAIT", "LINK OUT", "LINK IN", "FOR"}}
@@ -212,12 +223,7 @@ func PrintWhy(w io.Writer, s *api.JobStatus) error {
 	if !slices.ContainsFunc(t.Workers, func(k *api.WorkerTiming) bool { return k.DataSeconds > 0 }) {
 		rows = lists.Map(rows, func(row []string) []string { return slices.Delete(row, 3, 4) })
 	}
-	out := cli.Printer{To: w, Err: cli.Table(w, rows, "FOR")}
-	out.Printf("\n%s\n", t.Why)
-	for _, r := range advice.ForLinks(s) {
-		out.Printf("\n%s\n", r.Text)
-	}
-	return out.Err
+	return rows
 }
 
 func watchCommand(r *remote.Flags) *cobra.Command {
