@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/steptime"
+	"convoy/internal/lists"
 	"convoy/ps/division"
 )
 
@@ -33,16 +34,25 @@ type stepProfiler struct {
 	// leader.
 	gradientReadyAt time.Duration
 	// laggingReplicas are the voters that lacked the previous gradient when the
-	// current one was complete, if that delayed its publication.
+	// current one was complete, if no quorum held it.
 	laggingReplicas []string
+	// logKeptUp is true if the Raft log had by then committed all gradients that a
+	// quorum held, except at most the last one.
+	logKeptUp bool
+	// slowReceivers are the followers and workers that held up the broadcast of
+	// earlier gradients when the current one was complete, if its queue was full.
+	slowReceivers []string
 }
 
 // profiledStep is the timing of one published training step.
 type profiledStep struct {
 	duration time.Duration
 	// publishDelay is how long the step's complete gradient waited on the
-	// leader before it could be published.
+	// leader for other coordinators or for the Raft log.
 	publishDelay time.Duration
+	// heldBy has the voters that caused publishDelay. It is empty if the Raft log
+	// did.
+	heldBy []string
 	// slowestWorkerIndex is the position in the plan of the worker whose result
 	// arrived last.
 	slowestWorkerIndex int
@@ -73,9 +83,70 @@ func (w *stepProfiler) recordDataWait(worker string, waited time.Duration) {
 // recordGradientReady tells the step profiler that the step's gradient is
 // complete, and which replicas delay its publication.
 func (l *leader) recordGradientReady() {
-	l.profiler.gradientReadyAt, l.profiler.laggingReplicas = l.machine.out.Now, nil
+	l.profiler.gradientReadyAt, l.profiler.laggingReplicas, l.profiler.slowReceivers = l.machine.out.Now, nil, nil
 	if t := l.results.step; l.acks.gradientsHeldByQuorum(t) < t {
 		l.profiler.laggingReplicas = l.acks.votersBehind(t)
+		l.profiler.logKeptUp = l.acks.gradientsHeldByQuorum(t)-int(l.machine.jobRecord.Committed) <= 1
+	}
+	if b := &l.broadcast; b.isQueueFull() {
+		fewest := b.minAckedChunks()
+		for id := range sortedKeys(b.ackedChunksByReceiver) {
+			if b.ackedChunksByReceiver[id] == fewest {
+				l.profiler.slowReceivers = append(l.profiler.slowReceivers, id)
+			}
+		}
+	}
+}
+
+// explainPublishDelay returns how long the gradient that is being published has
+// waited for coordinators, and for which voters. It names none if the gradient
+// waited for the Raft log. A wait for workers that receive gradients slowly is
+// communication, and does not count.
+func (l *leader) explainPublishDelay() (delay time.Duration, heldBy []string) {
+	w, now := &l.profiler, l.machine.out.Now
+	delay = now - w.gradientReadyAt
+	// A step is proposed only once a quorum holds it, so a slow replica makes the
+	// commits lag too. And with short steps, acknowledgements are often a little
+	// late while a slow disk costs much more. So the log is the cause only if it had
+	// a backlog of its own, and no acknowledgement ended the wait.
+	endedByAck := slices.ContainsFunc(w.laggingReplicas, func(id string) bool { return l.acks.receivedAt[id] == now })
+	if len(w.laggingReplicas) > 0 && (endedByAck || w.logKeptUp) {
+		return delay, w.laggingReplicas
+	}
+	heldBy = lists.Where(w.slowReceivers, l.machine.members.isVoter)
+	if len(w.slowReceivers) > 0 && len(heldBy) == 0 {
+		return 0, nil
+	}
+	return delay, heldBy
+}
+
+// describeCoordinatorWait sets the fields of t that say which coordinators
+// delayed the profiled steps. It weighs all steps by their delays, because a
+// slow follower need not lag in each of them. A voter that has acknowledged
+// none of the steps is listed as silent instead of slow.
+func (l *leader) describeCoordinatorWait(t *api.Timing) {
+	members, window := &l.machine.members, max(l.profiler.totalDuration, minProfileWindowDuration)
+	t.Coordinators = uint32(len(members.voters))
+	t.SilentCoordinators = lists.Where(members.otherVoters(), func(id string) bool {
+		at, hasAcked := l.acks.receivedAt[id]
+		return !hasAcked || l.machine.out.Now-at > window
+	})
+	var logDelay, replicaDelay time.Duration
+	delayByVoter := map[string]time.Duration{}
+	for _, step := range l.profiler.steps {
+		if len(step.heldBy) == 0 {
+			logDelay += step.publishDelay
+			continue
+		}
+		replicaDelay += step.publishDelay
+		for _, id := range step.heldBy {
+			delayByVoter[id] += step.publishDelay
+		}
+	}
+	if replicaDelay > logDelay {
+		t.HeldBy = strings.Join(lists.Where(members.otherVoters(), func(id string) bool {
+			return delayByVoter[id] > 0 && !slices.Contains(t.SilentCoordinators, id)
+		}), ", ")
 	}
 }
 
@@ -94,7 +165,8 @@ func (l *leader) recordStepTiming() {
 	if !w.assignment.Equal(s.plan.assignment) {
 		w.assignment, w.steps, w.totalDuration = s.plan.assignment, nil, 0
 	}
-	step := profiledStep{duration: now - s.lastPublishedAt, publishDelay: now - w.gradientReadyAt, workers: make([]workerStepTimes, len(w.assignment))}
+	step := profiledStep{duration: now - s.lastPublishedAt, workers: make([]workerStepTimes, len(w.assignment))}
+	step.publishDelay, step.heldBy = l.explainPublishDelay()
 	arrived := func(i int) time.Duration {
 		if id := w.assignment[i].WorkerID; s.progress.finishedWorkers[id] || !s.progress.stragglersWithBackupWorker[id] {
 			return max(s.progress.lastChunkAtByWorker[id], s.progress.startedAt)
@@ -120,13 +192,18 @@ func (l *leader) recordStepTiming() {
 
 // AverageStepTiming returns the average times of the recent training steps, for the job
 // and for each worker. The caller diagnoses the bottleneck from them. It
-// returns nil unless this replica is the leader and has profiled some steps.
+// returns nil unless this replica is the leader, and has profiled some steps or
+// found a hung worker.
 func (m *Machine) AverageStepTiming() *api.Timing {
-	if m.leader == nil || len(m.leader.profiler.steps) == 0 || len(m.workers) == 0 {
+	if m.leader == nil || len(m.workers) == 0 {
 		return nil
 	}
+	if len(m.leader.profiler.steps) == 0 {
+		return m.leader.scheduler.timingOfHungWorkers()
+	}
 	w, n := &m.leader.profiler, float64(len(m.leader.profiler.steps))
-	t := &api.Timing{Steps: uint32(n), StepSeconds: w.totalDuration.Seconds() / n, HeldBy: strings.Join(w.laggingReplicas, ", "), LinkBytes: m.leader.busiestLinkBytes()}
+	t := &api.Timing{Steps: uint32(n), StepSeconds: w.totalDuration.Seconds() / n, LinkBytes: m.leader.busiestLinkBytes()}
+	m.leader.describeCoordinatorWait(t)
 	if enough := m.leader.scheduler.maxUsefulWorkers(); enough < len(m.workers) {
 		t.EnoughWorkers = uint32(enough)
 	}
