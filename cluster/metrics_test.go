@@ -23,7 +23,8 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 	measured := &api.Measured{Metrics: []*api.Metric{{Name: "macro_f1"}}}
 	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
 	replica.RegisterClusterMetrics(func() *metrics.ClusterSnapshot {
-		return &metrics.ClusterSnapshot{Jobs: []metrics.JobSnapshot{{JobStatus: running}}, WebhookEnabled: true}
+		machine := &api.WorkerStatus{Id: "w1", Drain: &api.Drain{}, Health: &api.WorkerHealth{State: "backed_off"}}
+		return &metrics.ClusterSnapshot{Jobs: []metrics.JobSnapshot{{JobStatus: running}}, Machines: []*api.WorkerStatus{machine}, WebhookEnabled: true}
 	})
 	text, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
@@ -61,6 +62,25 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestMetricsNameMachinesAndCauses(t *testing.T) {
+	replica := metrics.NewReplica()
+	replica.RegisterClusterMetrics(func() *metrics.ClusterSnapshot {
+		return &metrics.ClusterSnapshot{Machines: []*api.WorkerStatus{
+			{Id: "a-17", Machine: "a", Health: &api.WorkerHealth{State: "backed_off", Cause: "crash", Reason: "crashed 4 times", RetrySeconds: 20}},
+			{Id: "b-18", Machine: "b", Health: &api.WorkerHealth{State: "hung", Cause: "hang"}, Drain: &api.Drain{Reason: "new fan"}},
+		}}
+	})
+	got, want := names(pageOf(&replica.Process), `(?m)^convoy_machine_(.*)`), []string{
+		`drained{machine="b"} 1`,
+		`retry_seconds{machine="a"} 20`,
+		`unhealthy{cause="crash",machine="a",state="backed_off"} 1`,
+		`unhealthy{cause="hang",machine="b",state="hung"} 1`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
 

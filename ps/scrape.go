@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/cluster/metrics"
 	"convoy/ps/allocator"
 )
@@ -27,15 +28,21 @@ const (
 	endedJobMetricsTTL = time.Hour
 )
 
+// maxMachinesInMetrics limits the drained and unhealthy machines that get their
+// own Prometheus time series. Other machines have none.
+const maxMachinesInMetrics = 256
+
 // clusterMetricsIfLeader returns the cluster-wide metrics for a Prometheus scrape, or
 // nil if this replica is not the Raft leader. It makes no network calls, and
-// occupies the event loop only to count the workers and to see which jobs are
+// occupies the event loop only to list the workers and to see which jobs are
 // computing.
 func (s *statusReporter) clusterMetricsIfLeader() *metrics.ClusterSnapshot {
 	var workers metrics.WorkerCounts
+	var rows []*api.WorkerStatus
 	computing := map[string]bool{}
 	readWorkers := func() {
-		workers = s.registry.countByState(s.jobs.dispatcher.JobOf)
+		rows = s.jobs.workerStatuses()
+		workers = s.registry.countByState(rows, s.jobs.dispatcher.JobOf)
 		for id, d := range s.jobs.driversByJob {
 			computing[id] = d.stateMachine.IsLocalSGDRoundInProgress()
 		}
@@ -47,6 +54,8 @@ func (s *statusReporter) clusterMetricsIfLeader() *metrics.ClusterSnapshot {
 	reports := s.control.WebhookStatus()
 	shown, phases := selectJobsForMetrics(s.control.Jobs(), time.Now())
 	c := &metrics.ClusterSnapshot{JobCountByPhase: phases, WorkerCounts: workers, VoterCount: len(voters), WebhookEnabled: reports.Enabled, PendingWebhookCount: reports.PendingCalls}
+	machines := apitext.OnePerMachine(rows)
+	c.Machines = machines[:min(len(machines), maxMachinesInMetrics)]
 	for _, r := range shown {
 		j := s.JobStatusOf(r)
 		c.Jobs = append(c.Jobs, metrics.JobSnapshot{JobStatus: j, WaitingForOccupiedWorkers: allocator.IsWaitingForOtherJobs(j.Reason), InLocalSGDRound: computing[j.Job]})
@@ -84,27 +93,38 @@ func selectJobsForMetrics(all []*api.JobRecord, now time.Time) (shown []*api.Job
 	return shown, countByPhase
 }
 
-// countByState counts the workers that are quarantined, unfit for any job,
-// idle, busy or lost. Each worker counts in one state only. jobOf returns the
-// ID of a worker's job, or "" for none.
-func (reg *workerRegistry) countByState(jobOf func(worker string) string) (n metrics.WorkerCounts) {
-	for name, w := range reg.workers {
-		switch _, quarantined := reg.quarantined.Has(name, w); {
-		case quarantined:
+// countByState counts the workers in each state of the metric convoy_workers.
+// rows are the workers' rows of the cluster status, of which the first for each
+// worker counts. jobOf returns the ID of a worker's job, or "" for none.
+func (reg *workerRegistry) countByState(rows []*api.WorkerStatus, jobOf func(worker string) string) (n metrics.WorkerCounts) {
+	counted := map[string]bool{}
+	for _, row := range rows {
+		if counted[row.Id] {
+			continue
+		}
+		counted[row.Id] = true
+		w, isQuarantined := reg.workers[row.Id], false
+		if w != nil {
+			_, isQuarantined = reg.quarantined.Has(row.Id, w)
+		}
+		switch {
+		case isQuarantined:
 			n.Quarantined++
-		case w.UnfitReason() != "":
+		case row.Drain != nil:
+			n.Drained++
+		case reg.lostWorkers[row.Id] != nil:
+			n.RecentlyLost++
+		case w == nil || w.UnfitReason() != "":
 			n.UnableToTrain++
-		case jobOf(name) == "":
-			n.Idle++
-		default:
+		case row.Health.GetState() == apitext.Hung:
+			n.Hung++
+		case jobOf(row.Id) != "":
 			n.Busy++
+		case row.Health.GetState() == apitext.BackedOff:
+			n.BackedOff++
+		default:
+			n.Idle++
 		}
 	}
-	for _, r := range reg.problemReports {
-		if reg.workers[r.worker] == nil && reg.lostWorkers[r.worker] == nil {
-			n.UnableToTrain++
-		}
-	}
-	n.RecentlyLost = len(reg.lostWorkers)
 	return n
 }

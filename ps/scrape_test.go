@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/cluster/metrics"
+	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/ps/protocol"
 )
@@ -47,14 +48,22 @@ func BenchmarkWithSeries(b *testing.B) {
 
 func TestEachWorkerIsCountedOnce(t *testing.T) {
 	f := newWorkerRegistry(func() time.Duration { return 0 }, newChangeNotifier(), zap.NewNop())
-	for _, name := range []string{"busy", "idle", "wrong"} {
+	for _, name := range []string{"busy", "idle", "wrong", "drained", "flaky", "needed", "hung"} {
 		f.workers[name] = &protocol.Worker{Heartbeat: &api.Hello{ArithmeticVersion: job.ArithmeticVersion}}
 	}
 	f.quarantined["wrong"], f.lostWorkers["gone"] = &api.Quarantined{}, &lostWorker{}
 	f.recordProblem("gone", "1", "no NATS")
 	f.recordProblem("deaf", "1", "no NATS")
-	jobs := map[string]string{"busy": "a", "wrong": "a"}
-	if got := f.countByState(func(w string) string { return jobs[w] }); got != (metrics.WorkerCounts{Busy: 1, Idle: 1, Quarantined: 1, UnableToTrain: 1, RecentlyLost: 1}) {
+	f.lostWorkers["off"] = &lostWorker{}
+	jobs := map[string]string{"busy": "a", "wrong": "a", "needed": "a", "hung": "a"}
+	drains := map[string]*api.Drain{"drained": {}, "off": {}, "wrong": {}}
+	faults := map[string]*api.WorkerHealth{"flaky": {State: "backed_off"}, "needed": {State: "backed_off"}, "hung": {State: "hung"}}
+	rows := f.workerStatuses(func(string) ([]tree.Node, time.Duration) { return nil, 0 })
+	for _, row := range rows {
+		row.Drain, row.Health = drains[row.Id], faults[row.Id]
+	}
+	want := metrics.WorkerCounts{Busy: 2, Idle: 1, Quarantined: 1, UnableToTrain: 1, RecentlyLost: 1, Drained: 2, BackedOff: 1, Hung: 1}
+	if got := f.countByState(rows, func(w string) string { return jobs[w] }); got != want {
 		t.Errorf("%+v", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"convoy/api"
+	"convoy/api/apitext"
 	"convoy/internal/numeric/measure"
 )
 
@@ -13,9 +14,10 @@ type ClusterSnapshot struct {
 	Jobs                []JobSnapshot // the jobs that get per-job time series; their number is bounded
 	JobCountByPhase     map[api.Phase]int
 	WorkerCounts        WorkerCounts
-	VoterCount          int  // the number of coordinators that vote in Raft, whether they are up or down
-	WebhookEnabled      bool // true if a webhook is configured to report finished jobs
-	PendingWebhookCount int  // the number of finished jobs that the webhook has not yet reported
+	Machines            []*api.WorkerStatus // one worker of each machine that is drained or has had faults; their number is bounded
+	VoterCount          int                 // the number of coordinators that vote in Raft, whether they are up or down
+	WebhookEnabled      bool                // true if a webhook is configured to report finished jobs
+	PendingWebhookCount int                 // the number of finished jobs that the webhook has not yet reported
 }
 
 // JobSnapshot is the status of one job from which the per-job Prometheus time series are exported.
@@ -26,8 +28,9 @@ type JobSnapshot struct {
 }
 
 // WorkerCounts holds the number of workers in each state; every worker counts in exactly one state. A worker
-// is unable to train if it reports a problem, and is lost if it has disappeared.
-type WorkerCounts struct{ Busy, Idle, Quarantined, UnableToTrain, RecentlyLost int }
+// is unable to train if it reports a problem, and is lost if it has disappeared. A worker of a drained machine
+// counts as drained even if it has a problem or has disappeared, because operators switch such machines off.
+type WorkerCounts struct{ Busy, Idle, Quarantined, UnableToTrain, RecentlyLost, Drained, BackedOff, Hung int }
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("convoy_"+name, help, labels, nil)
@@ -42,6 +45,10 @@ var (
 	workersByStateDesc      = newDesc("workers", "Workers that the leader knows.", "state")
 	raftVoterCountDesc      = newDesc("voters", "Coordinators that vote, up or down.")
 	pendingWebhookCountDesc = newDesc("webhook_pending", "Ends of jobs that wait for the webhook.")
+
+	machineUnhealthyDesc = newDesc("machine_unhealthy", "1 for a machine that hangs or has had repeated faults.", "machine", "state", "cause")
+	machineRetryDesc     = newDesc("machine_retry_seconds", "Time until the next trial of a machine that is backed off.", "machine")
+	machineDrainedDesc   = newDesc("machine_drained", "1 for a machine that an operator has drained.", "machine")
 
 	jobPhase                      = newDesc("job_phase", "1 for the job's current phase.", jobLabel, "phase", "sweep")
 	jobStepsDone                  = newDesc("job_step", "Steps done, with evaluations.", jobLabel)
@@ -78,8 +85,14 @@ func (c *ClusterSnapshot) collect(out metricSink) {
 		}
 	}
 	w := c.WorkerCounts
-	for state, n := range map[string]int{"busy": w.Busy, "idle": w.Idle, "quarantined": w.Quarantined, "unfit": w.UnableToTrain, "lost": w.RecentlyLost} {
+	for state, n := range map[string]int{
+		"busy": w.Busy, "idle": w.Idle, "quarantined": w.Quarantined, "unfit": w.UnableToTrain, "lost": w.RecentlyLost,
+		apitext.Drained: w.Drained, apitext.BackedOff: w.BackedOff, apitext.Hung: w.Hung,
+	} {
 		out.sendGauge(workersByStateDesc, float64(n), state)
+	}
+	for _, worker := range c.Machines {
+		collectMachine(out, worker)
 	}
 	out.sendGauge(raftVoterCountDesc, float64(c.VoterCount))
 	if c.WebhookEnabled {
@@ -87,6 +100,21 @@ func (c *ClusterSnapshot) collect(out metricSink) {
 	}
 	for _, j := range c.Jobs {
 		j.collect(out)
+	}
+}
+
+// collectMachine exports the conditions of a worker's machine. Their reasons are free text, so they are
+// not labels.
+func collectMachine(out metricSink, w *api.WorkerStatus) {
+	machine := apitext.MachineOf(w)
+	if h := w.Health; h != nil {
+		out.sendGauge(machineUnhealthyDesc, 1, machine, h.State, h.Cause)
+	}
+	if w.Health.GetState() == apitext.BackedOff {
+		out.sendGauge(machineRetryDesc, w.Health.RetrySeconds, machine)
+	}
+	if w.Drain != nil {
+		out.sendGauge(machineDrainedDesc, 1, machine)
 	}
 }
 

@@ -17,7 +17,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Job {{ $labels.job_id }} has taken no step for ten minutes.
-          remedy: Run `coordinator job status {{ $labels.job_id }}` to see what it waits for. Usually a worker or NATS must be started, or a disk is full.
+          remedy: Run `coordinator job status {{ $labels.job_id }}` to see what it waits for. Usually a worker or NATS must be started, all machines are drained, or a disk is full.
 
       - alert: ConvoyJobFailed
         expr: max by (cluster, job_id, phase, sweep) (max_over_time(convoy_job_phase{phase=~"failed|suspect"}[3m]))
@@ -75,6 +75,17 @@ groups:
         annotations:
           summary: A worker of cluster {{ $labels.cluster }} has computed wrong results.
           remedy: Find it with `coordinator cluster status`. Test its memory and processor, then start it again. Check its jobs with `coordinator job verify`.
+
+      # A fault that ends within two minutes is quiet, and so is a machine that an operator has drained.
+      - alert: ConvoyMachineUnhealthy
+        expr: |
+          max by (cluster, machine, cause) (max_over_time(convoy_machine_unhealthy{state!="on_trial"}[3m]))
+          unless on (cluster, machine) max_over_time(convoy_machine_drained[3m])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Machine {{ $labels.machine }} is out of service after a {{ $labels.cause }}.
+          remedy: Run `coordinator cluster status` for its faults and its next trial, and read its worker's log. Use `coordinator cluster drain {{ $labels.machine }}` while you repair it.
 
       - alert: ConvoyWebhookFailing
         expr: |

@@ -135,6 +135,25 @@ tests:
         exp_samples:
           - {labels: '{alertname="ConvoyWorkerQuarantined", cluster="c"}', value: 1}
 
+  - name: a machine that keeps failing its trials fires across an election; a brief fault and a drained machine do not
+    interval: 1m
+    input_series:
+      - {series: 'convoy_machine_unhealthy{instance="a", machine="bad", state="backed_off", cause="crash"}', values: 1x2 stale}
+      - {series: 'convoy_machine_unhealthy{instance="b", machine="bad", state="backed_off", cause="crash"}', values: _x4 1x9}
+      - {series: 'convoy_machine_unhealthy{instance="a", machine="brief", state="hung", cause="hang"}', values: 1 1 stale}
+      - {series: 'convoy_machine_unhealthy{instance="a", machine="brief", state="on_trial", cause="hang"}', values: _x2 1x9}
+      - {series: 'convoy_machine_unhealthy{instance="a", machine="in-repair", state="backed_off", cause="freeze"}', values: 1x12}
+      - {series: 'convoy_machine_drained{instance="a", machine="in-repair"}', values: 1x12}
+    alert_rule_test:
+      - {alertname: ConvoyMachineUnhealthy, eval_time: 4m, exp_alerts: []}
+      - alertname: ConvoyMachineUnhealthy
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, machine: bad, cause: crash}
+            exp_annotations:
+              summary: Machine bad is out of service after a crash.
+              remedy: Run `coordinator cluster status` for its faults and its next trial, and read its worker's log. Use `coordinator cluster drain bad` while you repair it.
+
   - name: dead and refusing receivers fire, a busy one does not
     interval: 1m
     input_series:
