@@ -1,19 +1,30 @@
 package allocator
 
-import "slices"
+import (
+	"slices"
+
+	"convoy/internal/lists"
+)
 
 // assignWorkers chooses the individual workers for the number that each job was
 // granted, and returns the job ID of each worker. It moves as few workers as
 // possible between jobs, and moves spare workers before computing ones.
 func (a *allocation) assignWorkers() []string {
-	m, workerCountByJob := newWorkerMatching(a.Workers), map[*jobShare]int{}
+	workers := a.Workers
+	if a.Mutations.NoWorkerAffinity {
+		workers = lists.Map(workers, func(w Worker) Worker {
+			w.CurrentJobID = ""
+			return w
+		})
+	}
+	m, workerCountByJob := newWorkerMatching(workers), map[*jobShare]int{}
 	for _, spare := range []bool{false, true} {
-		for i, w := range a.Workers {
+		for i, w := range workers {
 			j := a.sharesByJobID[w.CurrentJobID]
 			if j == nil || w.IsSpareInCurrentJob != spare {
 				continue
 			}
-			if workerCountByJob[j] < j.grantedWorkerCount && j.wants(&w) && !a.Mutations.NoWorkerAffinity {
+			if workerCountByJob[j] < j.grantedWorkerCount && j.wants(&w) {
 				m.assignFreeWorker(i, j)
 				workerCountByJob[j]++
 			}

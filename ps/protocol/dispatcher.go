@@ -215,8 +215,8 @@ func (d *Dispatcher) tick() {
 	if workersChanged || queueChanged || d.out.Now-d.lastAllocationAt >= workerAllocationInterval {
 		d.expireWorkersAndProposals()
 		d.allocateWorkers()
-		d.failCrashLoopingJobs()
 	}
+	d.failCrashLoopingJobs()
 }
 
 // JobOf returns the ID of the job to which a worker is assigned, or "" if it

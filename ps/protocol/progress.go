@@ -15,6 +15,9 @@ type stepProgress struct {
 	// delayedByProbes is true if the step has waited for bandwidth probes, so
 	// that its duration is not representative.
 	delayedByProbes bool
+	// hasGuessedShare is true if the step began with a share for a worker whose speed
+	// was unknown, beside workers of known speed. Later steps may be divided better.
+	hasGuessedShare bool
 	// maxComputeTime is the longest compute time that any worker has reported
 	// for the step.
 	maxComputeTime time.Duration
@@ -56,6 +59,9 @@ func (s *scheduler) beginStep(c *stepResults) {
 		startedAt: s.out.Now, lastChunkAtByWorker: map[string]time.Duration{}, finishedWorkers: map[string]bool{}, redundantWorkEndByWorker: map[string]time.Duration{},
 		computeTimeByWorker: map[string]time.Duration{}, redundantRequestAtByWorker: map[string]time.Duration{}, retransmitByWorker: map[string]*retransmitTimer{}, stragglersWithBackupWorker: map[string]bool{},
 	}
+	s.progress.hasGuessedShare = s.selector.BaselineStepTiming().Total > 0 && slices.ContainsFunc(s.plan.assignment, func(a division.WorkerShare) bool {
+		return s.workers[a.WorkerID] != nil && s.workers[a.WorkerID].speed.trainSecondsPerExample == 0
+	})
 }
 
 // resetStepProgress marks all workers as unfinished, after the leader has

@@ -391,7 +391,7 @@ func (s *scheduler) observeTrainingStep(nextStep int) {
 		step.Total = s.lastStepDuration
 	}
 	whole := 10*s.results.exampleCount(s.results.rootBlock()) >= 7*s.job.StepSequence.At(0).Examples
-	undisturbed := !s.progress.delayedByProbes && len(s.plan.speedSamplingWorkers) == 0
+	undisturbed := !s.progress.delayedByProbes && !s.progress.hasGuessedShare && len(s.plan.speedSamplingWorkers) == 0
 	typical := whole && undisturbed && step.Total > 0
 	if typical && s.lastPublishedAt > s.plan.assignmentChangedAt {
 		s.prober.rescanIfStepsSlowedDown(step, s.plan.eligibleWorkers)
@@ -549,7 +549,10 @@ func (s *scheduler) sendPlanIfMissing(workerID string, step int) {
 	if w == nil {
 		return
 	}
-	needsPlan := s.plan.version > 0 || w.Heartbeat.Reserve
+	// Without a plan, a former leader's standby worker would never fetch the training
+	// state. But it must not do so before this leader has chosen its own spares.
+	hasChosenSpares := len(s.selector.Workers) > 0
+	needsPlan := s.plan.version > 0 || w.Heartbeat.Reserve && hasChosenSpares
 	hasStalePlan := w.Heartbeat.Plan != s.outgoingPlanVersion || w.Term != s.out.Term
 	if w.Job != s.job.ID || needsPlan && hasStalePlan {
 		s.sendPlan(workerID, step)

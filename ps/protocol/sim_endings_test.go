@@ -159,11 +159,11 @@ var endingScenarios = map[string]scenario{
 			}
 		})
 	}, failsAt(3))),
-	"one worker panics where the other does not": baneful(2, func(sim *simulation) {
+	"one worker panics where the other does not": together(baneful(2, func(sim *simulation) {
 		sim.workers[0].bane = &bane{times: always}
 		sim.workers[1].slow = 4
 		sim.after(2*time.Second, func() { sim.workers[1].leave(4 * time.Second) })
-	}, nil),
+	}, nil)),
 	"the only worker panics once": baneful(1, func(sim *simulation) { sim.workers[0].bane = &bane{from: 3, times: 1} }, nil),
 	"the only worker crashes five times at one step": baneful(1, func(sim *simulation) {
 		sim.workers[0].bane = &bane{from: 3, times: 5, back: 400 * time.Millisecond}

@@ -31,7 +31,7 @@ var scenarios = map[string]scenario{
 		},
 	},
 	"leader dies with a gradient that workers alone hold": {
-		replicas: 3, chunk: 7, calm: true, script: orphanGradient,
+		replicas: 3, chunk: 7, calm: true, together: true, script: orphanGradient,
 		demand: nothingRedone,
 	},
 	"leader dies at the final test of a job with several labels that stops early": {
