@@ -2533,7 +2533,8 @@ func (x *JobEnd) GetJob() string {
 }
 
 // JobLosses replaces a job's list of workers that vanished, one after the
-// other, while they loaded or computed one step. So a new leader counts on.
+// other, while they loaded or computed one step. Only leaders of earlier
+// releases propose it, and read the list.
 type JobLosses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`

@@ -63,7 +63,26 @@ func TestShares(t *testing.T) {
 		"but not for a little": {"a-", 1, func(j []allocator.Job, w []allocator.Worker) {
 			j[0].MaxUsefulWorkers, j[0].MaxWorkers, j[0].HasTimeLeftForWorkerSwap, w[1].RelativeSpeed = 1, 1, true, 1.3
 		}, "a-"},
-		"before admission": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Admitted = false }, "aa"},
+		"a spare goes to a waiting job": {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) {
+			j[0].Priority, j[0].UnwantedWorkerIDs = 1, []string{"w0"}
+		}, "ba"},
+		"a spare stays if no job waits": {"aa", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].UnwantedWorkerIDs = []string{"w0"} }, "aa"},
+		"workers that uneven shares make useless": {"aaaaaaa", 2, func(j []allocator.Job, _ []allocator.Worker) {
+			j[0].Priority, j[0].WorkUnits = 1, 8
+		}, "aaaabbb"},
+		"slow workers that together shorten the step": {"aaaaa", 2, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].Priority, j[0].WorkUnits, w[3].RelativeSpeed, w[4].RelativeSpeed = 1, 8, 0.5, 0.5
+		}, "aaaaa"},
+		"a backed-off worker gets no job": {"ab", 2, func(_ []allocator.Job, w []allocator.Worker) { w[1].IsBackedOff = true }, "a-"},
+		"unless it is the only one":       {"-", 1, func(_ []allocator.Job, w []allocator.Worker) { w[0].IsBackedOff = true }, "a"},
+		"or the job cannot start without it": {"--", 1, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].MinWorkers, j[0].FirstGrantWorkerCount, w[1].IsBackedOff = 2, 2, true
+		}, "aa"},
+		"a reliable worker first": {"--", 1, func(j []allocator.Job, w []allocator.Worker) {
+			j[0].MaxUsefulWorkers, j[0].MaxWorkers, w[0].IsUnreliable = 1, 1, true
+		}, "-a"},
+		"a banned worker is not even a spare": {"aa", 1, func(j []allocator.Job, _ []allocator.Worker) { j[0].BannedWorkerIDs = []string{"w0"} }, "-a"},
+		"before admission":                    {"aa", 2, func(j []allocator.Job, _ []allocator.Worker) { j[1].Admitted = false }, "aa"},
 	} {
 		c := cluster(test.workers, test.jobs)
 		test.change(c.Jobs, c.Workers)
@@ -97,18 +116,31 @@ func drawCluster(t *rapid.T) allocator.ClusterSnapshot {
 	draw := func(low, high int) int { return rapid.IntRange(low, high).Draw(t, "") }
 	c := cluster(strings.Repeat("-", draw(1, 7)), draw(1, 7))
 	c.ReplicaMemoryLimitBytes = int64(draw(3, 9))
+	differInMemory := draw(0, 1) == 0 // or else in speed
 	for i := range c.Workers {
-		c.Workers[i].MemoryBytes = int64(draw(1, 3))
+		w := &c.Workers[i]
+		w.MemoryBytes, w.RelativeSpeed, w.IsUnreliable = 3, 1, draw(0, 4) == 4
+		if differInMemory {
+			w.MemoryBytes = int64(draw(1, 3))
+		} else {
+			w.RelativeSpeed = []float64{1, 1, 0.95, 0.5, 0.2}[draw(0, 4)]
+		}
+		w.IsBackedOff = w.IsUnreliable && draw(0, 1) == 1
 	}
 	for i := range c.Jobs {
 		j := &c.Jobs[i]
 		j.Admitted, j.Priority, j.Owner, j.MaxUsefulWorkers, j.FirstGrantWorkerCount = false, draw(0, 1), fmt.Sprint(draw(0, 2)), draw(1, 4), draw(1, 3)
 		j.MinWorkers, j.ReplicaMemoryBytes, j.WorkerMemoryBytes, j.ComputeFraction = draw(1, j.FirstGrantWorkerCount), int64(draw(1, 3)), int64(draw(1, 3)), 1/float64(draw(1, 3))
+		if hasStarted := j.FirstGrantWorkerCount == 1; !hasStarted {
+			continue
+		}
+		j.MaxUsefulWorkers <<= draw(0, 1)
+		j.WorkUnits, j.HasTimeLeftForWorkerSwap = j.MaxUsefulWorkers*draw(0, 1), draw(0, 1) == 1
 	}
 	return c
 }
 
-// executeAction applies a decision, and reports whether that changed anything.
+// carryOut applies a decision, and reports whether that changed anything.
 func carryOut(c allocator.ClusterSnapshot, d allocator.Decision) (changed bool) {
 	for i, j := range c.Jobs {
 		c.Jobs[i].Admitted = slices.Contains(d.JobsToAdmit, j.ID) || j.Admitted && !slices.Contains(d.JobsToEvict, j.ID)
@@ -119,7 +151,23 @@ func carryOut(c allocator.ClusterSnapshot, d allocator.Decision) (changed bool) 
 		}
 		changed, c.Workers[i].CurrentJobID = changed || c.Workers[i].CurrentJobID != jobID, jobID
 	}
+	for i := range c.Jobs {
+		reviewSpares(&c.Jobs[i], c.Workers)
+	}
 	return changed || len(d.JobsToAdmit)+len(d.JobsToEvict) > 0
+}
+
+// reviewSpares has a started job give up its very slow workers, as long as it has a fast one.
+func reviewSpares(j *allocator.Job, workers []allocator.Worker) {
+	if !slices.ContainsFunc(workers, func(w allocator.Worker) bool { return w.CurrentJobID == j.ID && j.CanUse(&w) && w.RelativeSpeed > 0.9 }) {
+		j.UnwantedWorkerIDs = nil
+		return
+	}
+	for _, w := range workers {
+		if w.CurrentJobID == j.ID && w.RelativeSpeed < 0.3 && j.MinWorkers == 1 {
+			j.UnwantedWorkerIDs = append(j.UnwantedWorkerIDs, w.ID)
+		}
+	}
 }
 
 // Whenever a job comes, the decisions soon stop changing, and the active jobs fit into memory.

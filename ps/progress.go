@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/ps/allocator"
 	"convoy/cluster/bottleneck"
 	"convoy/cluster/pace"
 	"convoy/cluster/steptime"
 	"convoy/job"
+	"convoy/ps/allocator"
 	"convoy/ps/protocol"
 )
 

@@ -206,17 +206,11 @@ type Decision struct {
 // Decide divides the workers and the coordinators' memory among the jobs. It is
 // a pure function.
 func Decide(c ClusterSnapshot) Decision {
-	a := newAllocation(c)
-	a.grantWorkers()
-	jobIDs := a.assignWorkers()
-	if a.isContended() && !c.Mutations.KeepRedundantWorkers {
-		if reduced, changed := a.withoutRedundantWorkers(jobIDs); changed {
-			a = newAllocation(reduced)
-			a.grantWorkers()
-			jobIDs = a.assignWorkers()
-		}
+	a := allocate(c)
+	if better := a.withRedundantWorkersReleased(); better != a && better.isStable(c) {
+		a = better
 	}
-	d := Decision{JobIDByWorkerIndex: jobIDs, WaitReasonByJobID: a.waitReasons()}
+	d := Decision{JobIDByWorkerIndex: a.jobIDByWorkerIndex, WaitReasonByJobID: a.waitReasons()}
 	d.JobsToAdmit, d.JobsToEvict = a.planAdmissions()
 	d.NextWaitingJobIDs = a.predictNextWaitingJobs()
 	return d

@@ -25,6 +25,8 @@ type allocation struct {
 	// grantedReplicaMemoryBytes is the total memory that the jobs with granted
 	// workers need on each coordinator.
 	grantedReplicaMemoryBytes int64
+	// jobIDByWorkerIndex is the result, as in Decision.
+	jobIDByWorkerIndex []string
 }
 
 // A jobShare is a job together with the number of workers that the allocator
@@ -61,6 +63,14 @@ type jobShare struct {
 type fairShareGroup struct {
 	jobShares          []*jobShare
 	grantedWorkerCount int
+}
+
+// allocate computes each job's number of workers, and then chooses the workers.
+func allocate(c ClusterSnapshot) *allocation {
+	a := newAllocation(c)
+	a.grantWorkers()
+	a.jobIDByWorkerIndex = a.assignWorkers()
+	return a
 }
 
 func newAllocation(c ClusterSnapshot) *allocation {
@@ -167,7 +177,12 @@ func (a *allocation) grantInitialWorkers(j *jobShare) (n int) {
 	}
 	if n < j.MinWorkers {
 		a.feasibilityMatching.releaseWorkersOf(j)
-		return 0
+		if len(j.UnwantedWorkerIDs) == 0 {
+			return 0
+		}
+		// A slow worker is better than none.
+		j.UnwantedWorkerIDs = nil
+		return a.grantInitialWorkers(j)
 	}
 	a.jobsGrantedWorkers, a.grantedReplicaMemoryBytes = append(a.jobsGrantedWorkers, j), a.grantedReplicaMemoryBytes+j.ReplicaMemoryBytes
 	return n

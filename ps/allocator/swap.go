@@ -48,12 +48,19 @@ func (a *allocation) swapInFasterWorkers(m *workerMatching) {
 			if len(replaceable) == 0 || minSpeedupToSwapWorker*costs[better] > costs[replaceable[0]] {
 				break
 			}
-			if loser := m.jobByWorker[better]; loser == nil || loser.isEligible(&a.Workers[replaceable[0]]) {
+			if loser := m.jobByWorker[better]; loser == nil || loser.mustAccept(&a.Workers[replaceable[0]], j) {
 				m.jobByWorker[better], m.jobByWorker[replaceable[0]] = j, loser
 				replaceable = replaceable[1:]
 			}
 		}
 	}
+}
+
+// mustAccept reports whether the job j can be made to take the worker w from another job, in
+// exchange for a faster one. Only a higher priority can hand it a worker that it does not want.
+// Otherwise a job that has only been given a spare could trade it for the donor's best worker.
+func (j *jobShare) mustAccept(w *Worker, from *jobShare) bool {
+	return j.wants(w) || from.Priority > j.Priority && j.isEligible(w)
 }
 
 // relativeStepTimes returns how long each worker would take to compute and send

@@ -16,18 +16,21 @@ func (a *allocation) isContended() bool {
 	return len(a.jobShares) > 1 && slices.ContainsFunc(a.jobShares, func(j *jobShare) bool { return j.grantedWorkerCount < j.MaxUsefulWorkers })
 }
 
-// withoutRedundantWorkers returns a copy of the allocation's input in which no job asks
-// for workers that would not shorten its steps, given the workers that it has got. A step
-// lasts as long as the largest share, so seven equal workers are no faster than four with
-// eight micro-batches. It returns false if no job has such workers.
-func (a *allocation) withoutRedundantWorkers(jobIDByWorkerIndex []string) (c ClusterSnapshot, changed bool) {
-	c = a.ClusterSnapshot
+// withRedundantWorkersReleased returns an allocation in which no job asks for workers that
+// would not shorten its steps, given the workers that it has got in a. A step lasts as long
+// as the largest share, so seven equal workers are no faster than four with eight
+// micro-batches. It returns a itself if there is nothing to release.
+func (a *allocation) withRedundantWorkersReleased() *allocation {
+	if !a.isContended() || a.Mutations.KeepRedundantWorkers {
+		return a
+	}
+	c, changed := a.ClusterSnapshot, false
 	c.Jobs = slices.Clone(c.Jobs)
 	for i := range c.Jobs {
 		j := &c.Jobs[i]
 		var workers []Worker
 		for k, w := range a.Workers {
-			if jobIDByWorkerIndex[k] == j.ID && a.sharesByJobID[j.ID].wants(&w) {
+			if a.jobIDByWorkerIndex[k] == j.ID && a.sharesByJobID[j.ID].wants(&w) {
 				workers = append(workers, w)
 			}
 		}
@@ -38,7 +41,35 @@ func (a *allocation) withoutRedundantWorkers(jobIDByWorkerIndex []string) (c Clu
 		changed, j.MaxUsefulWorkers = true, min(j.MaxUsefulWorkers, len(workers)-len(redundant))
 		j.UnwantedWorkerIDs = slices.Concat(j.UnwantedWorkerIDs, redundant)
 	}
-	return c, changed
+	if !changed {
+		return a
+	}
+	// A job that gets the released workers also takes memory, which must not stop another job.
+	if better := allocate(c); better.servesAllJobsOf(a) {
+		return better
+	}
+	return a
+}
+
+// isStable reports whether later decisions for the cluster c would serve the same jobs as this
+// allocation, and keep the workers in place once those jobs are admitted. Releasing workers changes
+// which ones are redundant, so without this check jobs could pass a worker back and forth.
+func (a *allocation) isStable(c ClusterSnapshot) bool {
+	c.Jobs, c.Workers = slices.Clone(c.Jobs), slices.Clone(c.Workers)
+	for i, j := range c.Jobs {
+		c.Jobs[i].Admitted = j.Admitted || a.sharesByJobID[j.ID].grantedWorkerCount > 0
+	}
+	admitted := allocate(c).withRedundantWorkersReleased()
+	for i := range c.Workers {
+		c.Workers[i].CurrentJobID = admitted.jobIDByWorkerIndex[i]
+	}
+	later := allocate(c).withRedundantWorkersReleased()
+	return later.servesAllJobsOf(a) && slices.Equal(later.jobIDByWorkerIndex, admitted.jobIDByWorkerIndex)
+}
+
+// servesAllJobsOf reports whether each job that the other allocation grants workers has some in a too.
+func (a *allocation) servesAllJobsOf(other *allocation) bool {
+	return !slices.ContainsFunc(other.jobsGrantedWorkers, func(j *jobShare) bool { return a.sharesByJobID[j.ID].grantedWorkerCount == 0 })
 }
 
 // redundantWorkers returns the IDs of the slowest of the given workers, as many as the job

@@ -129,13 +129,10 @@ func (d *Dispatcher) recordHangs() {
 func (d *Dispatcher) logNewBackoffs() {
 	for _, b := range d.health.TakeNewBackoffs() {
 		if d.role == roleLeader {
-			d.out.Add(LogWorkerEvent{b.Job, logs.Event("worker backed off", zap.String("worker", b.WorkerID)), b.WorkerID + " " + describeBackoff(b.Status)})
+			text := fmt.Sprintf("%s is backed off for %.0fs: it %s", b.WorkerID, b.Status.RetrySeconds, b.Status.Reason)
+			d.out.Add(LogWorkerEvent{b.Job, logs.Event("worker backed off", zap.String("worker", b.WorkerID)), text})
 		}
 	}
-}
-
-func describeBackoff(h *api.WorkerHealth) string {
-	return fmt.Sprintf("is backed off for %.0fs: it %s", h.RetrySeconds, h.Reason)
 }
 
 // WorkerHealth describes the faults of a worker's machine to users. It returns nil
@@ -152,21 +149,28 @@ func (d *Dispatcher) WorkerHealth(workerID string) *api.WorkerHealth {
 }
 
 // OutOfServiceNote returns a suffix for the status of a job that waits for workers.
-// It names a worker that is out of service or is kept from this job, or is "" if
-// there is none.
-func (d *Dispatcher) OutOfServiceNote(job string) string {
-	for id := range sortedKeys(d.workers) {
-		if d.jobMachineByWorker[id] != nil || d.health.IsReplaced(id) {
-			continue
-		}
-		switch h := d.WorkerHealth(id); {
+// It names the workers that are out of service or are kept from this job, or is "" if
+// there are none.
+func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
+	var drained, backedOff, banned []string
+	for id, w := range d.workers {
+		switch {
+		case d.health.IsReplaced(id):
 		case d.drainOf(id) != nil:
-			return fmt.Sprintf("; %s is drained", id)
-		case h.GetState() == health.StateBackedOff:
-			return fmt.Sprintf("; %s %s", id, describeBackoff(h))
-		case slices.Contains(d.bannedWorkers(job), id):
-			return fmt.Sprintf("; workers have died at this step, so it waits for another machine than %s", id)
+			drained = append(drained, MachineName(id, w.Heartbeat))
+		case containsSorted(d.bannedWorkers(job), id):
+			banned = append(banned, id)
+		case d.jobMachineByWorker[id] == nil && d.WorkerHealth(id).GetState() == health.StateBackedOff:
+			backedOff = append(backedOff, id)
 		}
 	}
-	return ""
+	add := func(condition string, names []string) {
+		if slices.Sort(names); len(names) > 0 {
+			note += fmt.Sprintf("; %s: %s", condition, formatTruncatedNameList(slices.Compact(names)))
+		}
+	}
+	add("drained", drained)
+	add("backed off after repeated faults", backedOff)
+	add("left out because their workers died at this step", banned)
+	return note
 }

@@ -15,7 +15,8 @@
 //
 //   - [Machine]: one job on one replica. It holds the job's training state.
 //   - leader: the part of a Machine that exists while its replica leads.
-//   - [Dispatcher]: one for each replica. It assigns each worker to one job.
+//   - [Dispatcher]: one for each replica. It assigns each worker to one job, and
+//     owns the machines' health records (package health).
 //   - [BootstrapDecider]: decides how a replica with an empty Raft log joins its cluster.
 //
 // A block is an aligned range of a step's micro-batches, and a partial gradient
@@ -100,8 +101,10 @@
 //     divide only the dead worker's micro-batches (scheduler.repairRoundPlan).
 //   - If two workers disagree about a block, a third decides, and the outvoted
 //     worker is quarantined. Without a decision the job ends as suspect.
+//   - A machine whose workers keep dying is backed off, and the Dispatcher gives it
+//     no job (availability.go).
 //   - A job fails if every worker panics at the same step (crash_loops.go), or if
-//     workers keep dying at that step (crash_loop_deaths.go).
+//     it kills the workers of every machine at that step (crash_loop_deaths.go).
 //
 // # When the leader dies
 //
@@ -138,6 +141,8 @@
 //   - scheduler.rebalance reduces a slow worker's share to match its throughput.
 //   - leader.speculateOnStragglers gives a straggler's block to an idle worker too.
 //     The first result wins.
+//   - A worker that responds but makes no progress is replaced (hangs.go).
+//   - A worker that a job gives nothing to compute goes to another job (unused_workers.go).
 //   - On a saturated link, a worker does not time out while chunks still arrive,
 //     and all timeouts grow with the measured queueing delay.
 package protocol

@@ -63,8 +63,11 @@ func (s *WorkerSelector) ScalingSummary(batchSize int) string {
 	}
 	// This is Amdahl's bound for one more worker: at best the computation
 	// divides evenly among the workers, and the rest of the step takes as long
-	// as before.
-	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*computeFraction/(float64(step.WorkerCount+1)-computeFraction))
+	// as before. If the shares are uneven now, the largest may shrink by more.
+	n := max(1, step.WorkerCount)
+	shareRatio := min(float64(n)/float64(n+1), float64(s.Batch.LargestShareOfEvenSplit(n+1))/float64(s.Batch.LargestShareOfEvenSplit(n)))
+	saved := float64(computeFraction * (1 - shareRatio))
+	return fmt.Sprintf("%s; one more worker gains at most %.0f %%", costs, 100*saved/(1-saved))
 }
 
 func formatWorkerCountWithVerb(n int) string {

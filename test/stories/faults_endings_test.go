@@ -11,11 +11,13 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/lists"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"
+	"convoy/worker"
 )
 
 // tiny is a job with cheap steps that writes no checkpoint by itself.
@@ -130,7 +132,7 @@ func TestAPanicEndsOnlyItsJob(t *testing.T) {
 	}
 }
 
-// Three workers die in turn at one step, each under a new name, and the leader dies too.
+// The workers of two machines die twice each at one step, and the leader dies too.
 func TestAJobThatKillsItsWorkersFails(t *testing.T) {
 	t.Parallel()
 	skip.Long(t)
@@ -140,29 +142,31 @@ func TestAJobThatKillsItsWorkersFails(t *testing.T) {
 			<-ctx.Done()
 		}
 	})()
+	// Each process has a new ID, like a container that is created again.
+	hostByWorker := map[string]string{}
+	start := func(host string) {
+		hostByWorker[c.AddWorkerWith(func(cfg *worker.Config) { cfg.HostIDs = []string{host} })] = host
+	}
+	start("a")
+	start("b")
 	id := c.Submit(tiny("deadly", 1), clustertest.Small())
-	for n := range 3 {
-		w := c.AddWorker()
-		shows := func(what string, is func(*api.WorkerStatus) bool) {
-			c.Eventually(w+" "+what, func(ctx context.Context) bool {
-				s, err := c.SeenBy(ctx, c.Leader())
-				return err == nil && slices.ContainsFunc(s.Workers, func(k *api.WorkerStatus) bool { return k.Id == w && is(k) })
-			})
-		}
-		if n == 0 {
-			c.WaitStep(id, 1)
-		}
-		shows("computes", func(k *api.WorkerStatus) bool { return k.High > 0 && k.Step == 1 })
-		c.KillWorker(w)
-		shows("is lost", func(k *api.WorkerStatus) bool { return strings.HasPrefix(k.Problem, "lost") })
+	c.WaitStep(id, 1)
+	for n := range 4 {
+		var victim string
+		c.Eventually("a worker computes the step", func(ctx context.Context) bool {
+			s, err := c.SeenBy(ctx, c.Leader())
+			victim = lists.Find(s.GetWorkers(), func(k *api.WorkerStatus) bool { return c.Workers[k.Id] != nil && k.High > 0 && k.Step == 1 }).GetId()
+			return err == nil && victim != ""
+		})
+		c.KillWorker(victim)
+		start(hostByWorker[victim])
 		if n == 1 {
-			c.Status(id) // its answer waits until the log has the loss
 			c.Kill(c.Leader())
 		}
 	}
 	s := c.WaitEnd(id)
 	wantSaved(t, c, s, api.Phase_PHASE_FAILED)
-	if !strings.Contains(s.Reason, "at step 1, workers died 3 times in a row") {
+	if !strings.Contains(s.Reason, "at step 1, workers died 4 times in a row") {
 		t.Errorf("the reason is %q", s.Reason)
 	}
 }
