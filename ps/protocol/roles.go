@@ -27,6 +27,9 @@ const (
 	// worker's first step could take minutes. Spares inherited from a former
 	// leader always wait for a probe.
 	jobAgeToRequireLinkProbes = 2 * time.Second
+	// maxWaitForLinkProbe is how long a new worker waits for the current step to end,
+	// which is when links are probed. In so long a step, even a slow link matters little.
+	maxWaitForLinkProbe = 20 * time.Second
 )
 
 // minWorkersToCompare returns how many workers a job should have for its audits,
@@ -54,7 +57,7 @@ func (s *scheduler) updateWorkerRoles(step int) {
 	}
 	started := s.firstPublishedAt > 0 && s.out.Now-s.firstPublishedAt > jobAgeToRequireLinkProbes
 	stepping := s.results == nil || s.out.Now-s.progress.startedAt < minJobTimeLeftForBandwidthScan+stragglerTimeFactor*s.lastStepDuration
-	newWorkersMayWait := stepping && !s.job.Recipe.Local()
+	newWorkersMayWait := stepping && !s.job.Recipe.Local() && len(s.stalled) == 0
 	waitsForProbes := newWorkersMayWait && (c.LinkProbePending || s.prober.canAffordScan(s))
 	rated, _ := s.describeWorkersWithSpeeds(slices.Sorted(maps.Keys(s.workers)), step)
 	c.Workers = make([]selection.Worker, 0, len(rated))
@@ -64,7 +67,8 @@ func (s *scheduler) updateWorkerRoles(step int) {
 		if w.Heartbeat.Reserve {
 			reached = step
 		}
-		mustBeProbedFirst := waitsForProbes && (started || w.Heartbeat.Reserve)
+		hasWaitedTooLong := s.results != nil && s.out.Now-max(w.joinedAt, s.progress.startedAt) > maxWaitForLinkProbe
+		mustBeProbedFirst := waitsForProbes && !hasWaitedTooLong && (started || w.Heartbeat.Reserve)
 		isPlanned := len(s.plan.speedSamplingWorkers) == 0 && containsSorted(s.plan.eligibleWorkers, r.ID)
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker:                   r,
