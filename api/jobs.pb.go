@@ -1429,7 +1429,7 @@ func (x *WorkerStatus) GetDrain() *Drain {
 type WorkerHealth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// state is one of:
-	//   - hung: the worker responds, but its work is overdue, so its job gets a replacement.
+	//   - hung: the worker responds, but its work is overdue. Its job gets a replacement, and it gets no other.
 	//   - backed_off: the worker gets no job until its next trial, unless a job has no other worker.
 	//   - on_trial: the worker gets jobs again, and a minute of good steps clears its record.
 	State         string  `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`

@@ -40,7 +40,9 @@ func HealthOf(w *api.WorkerStatus) *Condition {
 		return nil
 	}
 	trial := "; next trial in " + text.Roughly(time.Duration(h.RetrySeconds*float64(time.Second)))
-	return &Condition{h.State, printable.Text(h.Reason) + text.If(h.RetrySeconds > 0, trial)}
+	// Other workers of the same host may be healthy.
+	worker := text.If(MachineOf(w) != w.GetId(), "worker "+w.GetId()+" ")
+	return &Condition{h.State, printable.Text(worker+h.Reason) + text.If(h.RetrySeconds > 0, trial)}
 }
 
 // DrainOf describes the drain of a worker's machine, or returns nil if it has none. The machine is draining

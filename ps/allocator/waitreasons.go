@@ -31,6 +31,8 @@ func (a *allocation) waitReason(j *jobShare) string {
 		text := fmt.Sprintf("%s: it needs %d, and %d of %d can work on it", WaitingForWorkers, j.MinWorkers, eligible, len(a.Workers))
 		if slices.ContainsFunc(a.Workers, func(w Worker) bool { return j.exceedsMemoryOf(&w) }) {
 			text += fmt.Sprintf("; each needs %s of memory", host.Bytes(j.WorkerMemoryBytes))
+		} else if j.MinWorkers > 1 {
+			text += "; start more workers, or lower its workers.min or audit"
 		}
 		return text
 	}

@@ -24,10 +24,11 @@
 //   - machine.go has the record and the rules of the back-off.
 //   - restarts.go finds the process that a new one replaces, which reveals crashes.
 //   - freezes.go finds machines that keep pausing.
+//   - hangs.go finds workers that cannot end a computation.
 //   - deaths.go has the evidence from which package protocol decides whether a
 //     job kills its workers.
 //
-// Only the leader of a job can tell that a worker hangs, so package protocol
-// reports hangs with [Tracker.RecordHang]. The tests are in ps/health_test.go,
+// Only the leader of a job can tell that a worker hangs in that job, so package
+// protocol reports this with [Tracker.RecordHang]. The tests are in ps/health_test.go,
 // and the simulations in ps/protocol exercise the package too.
 package health

@@ -37,6 +37,9 @@ type process struct {
 	work         Work
 	// workingSince is when the process was given its current work.
 	workingSince time.Duration
+	// abandonedSince is the time since which the process has continued a computation for
+	// a job that it has left, or 0 if there is none.
+	abandonedSince time.Duration
 	// isReplaced is true once a process with another worker ID has taken over
 	// the machine.
 	isReplaced bool
@@ -67,7 +70,7 @@ func (t *Tracker) ObserveHeartbeat(now time.Duration, workerID string, h *api.He
 	if p == nil || p.heartbeat.Incarnation != h.Incarnation {
 		p = t.addProcess(now, workerID, h)
 	} else {
-		t.observeProgress(now, p, h, work)
+		t.observeProgress(now, p, h)
 	}
 	// A delayed heartbeat must not make a process that has left look crashed.
 	if !p.heartbeat.Leaving {
@@ -80,7 +83,7 @@ func (t *Tracker) ObserveHeartbeat(now time.Duration, workerID string, h *api.He
 }
 
 // observeProgress compares a process's new heartbeat h with its previous one.
-func (t *Tracker) observeProgress(now time.Duration, p *process, h *api.Hello, work Work) {
+func (t *Tracker) observeProgress(now time.Duration, p *process, h *api.Hello) {
 	if p.isReplaced {
 		// The process was only silent. The newer process keeps the old record,
 		// because either of the two may have caused its faults.
@@ -88,23 +91,11 @@ func (t *Tracker) observeProgress(now time.Duration, p *process, h *api.Hello, w
 	}
 	before, m := p.heartbeat, p.machine
 	hasComputed := h.ComputeNanos > before.ComputeNanos
-	switch {
-	case before.Ready && h.Ready:
+	if before.Ready && h.Ready {
 		m.addGoodWork(min(now-p.lastHeardAt, minFreeze), hasComputed && h.Step > before.Step)
 		t.detectFreeze(now, p, h)
-	case hasComputed && work.Job == "" && m.latestFault.cause == CauseHang:
-		// The computation in which the worker hung is still running, so a trial
-		// would be pointless.
-		m.latestFault.at = now
 	}
-}
-
-// RecordHang records that a worker's process responds, but has not finished
-// work that other workers have done in its place.
-func (t *Tracker) RecordHang(now time.Duration, workerID string) {
-	if p := t.processByWorker[workerID]; p != nil {
-		t.addFault(now, p, fault{CauseHang, now, p.work.Job})
-	}
+	t.followAbandonedComputation(now, p, h)
 }
 
 func (t *Tracker) addFault(now time.Duration, p *process, f fault) {
@@ -123,10 +114,14 @@ func (t *Tracker) TakeNewBackoffs() []Backoff {
 // Status describes the health of a worker's machine to users. It returns nil if
 // the machine is healthy, or if a newer process has replaced the worker.
 func (t *Tracker) Status(now time.Duration, workerID string) *api.WorkerHealth {
-	if p := t.processByWorker[workerID]; p != nil && !p.isReplaced {
+	switch p := t.processByWorker[workerID]; {
+	case p == nil || p.isReplaced:
+		return nil
+	case p.isStuck():
+		return p.stuckStatus()
+	default:
 		return p.machine.status(now)
 	}
-	return nil
 }
 
 // Expire forgets old faults, and processes that vanished long ago.

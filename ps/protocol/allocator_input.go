@@ -40,7 +40,7 @@ func (d *Dispatcher) allocatorInput(records map[string]*api.JobRecord) allocator
 		}
 		own := d.describeWorker(id)
 		if status := d.health.Status(d.out.Now, id); status != nil && !d.cfg.mutations.ignoreMachineHealth {
-			own.IsUnreliable, own.IsBackedOff = true, status.State == health.StateBackedOff
+			own.IsUnreliable, own.IsBackedOff = true, status.State != health.StateOnTrial
 		}
 		if m := d.jobMachineByWorker[id]; m != nil {
 			ranges, _ := m.AssignedMicroBatches(id)

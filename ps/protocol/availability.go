@@ -60,8 +60,7 @@ func (d *Dispatcher) drainOf(workerID string) *api.Drain {
 }
 
 // updateDrainingWorkers lets each newly drained worker finish the step in which it
-// has a share, so that the job repeats no work. A drain also clears the machine's
-// health record, because maintenance involves restarts and should have cured it.
+// has a share, so that the job repeats no work.
 func (d *Dispatcher) updateDrainingWorkers() {
 	before := d.lastStepByDrainingWorker
 	d.lastStepByDrainingWorker = map[string]int{}
@@ -69,13 +68,27 @@ func (d *Dispatcher) updateDrainingWorkers() {
 		if d.drainOf(id) == nil {
 			continue
 		}
-		d.health.ClearFaults(id)
 		m := d.jobMachineByWorker[id]
 		if !m.awaitsShareOf(id) {
 			continue
 		}
 		if step, known := before[id]; !known || step == m.trainState.Step() {
 			d.lastStepByDrainingWorker[id] = m.trainState.Step()
+		}
+	}
+}
+
+// clearRecordsAfterMaintenance clears the health records of the machines that are drained, or
+// that an operator has just returned to service. Maintenance involves restarts, and should
+// have cured the machine.
+func (d *Dispatcher) clearRecordsAfterMaintenance() {
+	before := d.drainTurnByMachine
+	d.drainTurnByMachine = map[string]uint64{}
+	for id, w := range d.workers {
+		machine := MachineName(id, w.Heartbeat)
+		d.drainTurnByMachine[machine] = d.cfg.FSM.DrainTurn(machine)
+		if turn, known := before[machine]; known && turn != d.drainTurnByMachine[machine] || d.drainOf(id) != nil {
+			d.health.ClearFaults(id)
 		}
 	}
 }
@@ -89,6 +102,13 @@ func (d *Dispatcher) hasDrainingWorkerFinished() bool {
 		}
 	}
 	return false
+}
+
+// logDrainedWorker tells a worker's job why the worker leaves, if its machine is drained.
+func (d *Dispatcher) logDrainedWorker(workerID string) {
+	if d.drainOf(workerID) != nil {
+		d.out.Add(LogWorkerEvent{d.JobOf(workerID), logs.Event("worker drained", zap.String("worker", workerID)), workerID + " leaves the job, because its machine is drained"})
+	}
 }
 
 // awaitsShareOf reports whether this replica leads the job, and the current step
@@ -109,14 +129,10 @@ func (d *Dispatcher) needsWorkers(job string) bool {
 }
 
 // recordHangs takes the workers that hang away from their jobs, and records the
-// faults of their machines. A worker that is still stalled when its job ends counts
-// too, or it would delay each of a series of short jobs.
+// faults of their machines.
 func (d *Dispatcher) recordHangs() {
 	for id := range sortedKeys(d.jobMachineByWorker) {
-		m := d.jobMachineByWorker[id]
-		stall, _ := m.stallOf(id)
-		hasJobStopped := d.cfg.JobMachineOf(m.job.ID) != m
-		if stall.hangs() || hasJobStopped && stall.isOvertaken && stall.isAbnormal {
+		if stall, _ := d.jobMachineByWorker[id].stallOf(id); stall.hangs() {
 			d.health.RecordHang(d.out.Now, id)
 			d.cfg.Profiles.forgetSpeed(id)
 			d.assignWorker(id, nil)
@@ -142,8 +158,12 @@ func (d *Dispatcher) WorkerHealth(workerID string) *api.WorkerHealth {
 		return &api.WorkerHealth{State: health.StateHung, Cause: health.CauseHang, Reason: stall.String()}
 	}
 	status := d.health.Status(d.out.Now, workerID)
-	if left := d.observationTimeLeftByWorker[workerID].Seconds(); status != nil && left > status.RetrySeconds {
+	switch left := d.observationTimeLeftByWorker[workerID].Seconds(); {
+	case status == nil || status.State == health.StateHung:
+	case left > status.RetrySeconds:
 		status.State, status.RetrySeconds = health.StateBackedOff, left
+	case d.jobMachineByWorker[workerID] != nil: // Its job has no other worker.
+		status.State, status.RetrySeconds = health.StateOnTrial, 0
 	}
 	return status
 }
@@ -152,7 +172,7 @@ func (d *Dispatcher) WorkerHealth(workerID string) *api.WorkerHealth {
 // It names the workers that are out of service or are kept from this job, or is "" if
 // there are none.
 func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
-	var drained, backedOff, banned []string
+	var drained, hung, backedOff, banned []string
 	for id, w := range d.workers {
 		switch {
 		case d.health.IsReplaced(id):
@@ -160,7 +180,9 @@ func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
 			drained = append(drained, MachineName(id, w.Heartbeat))
 		case containsSorted(d.bannedWorkers(job), id):
 			banned = append(banned, id)
-		case d.jobMachineByWorker[id] == nil && d.WorkerHealth(id).GetState() == health.StateBackedOff:
+		case d.WorkerHealth(id).GetState() == health.StateHung:
+			hung = append(hung, id)
+		case d.WorkerHealth(id).GetState() == health.StateBackedOff:
 			backedOff = append(backedOff, id)
 		}
 	}
@@ -170,6 +192,7 @@ func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
 		}
 	}
 	add("drained", drained)
+	add("hung", hung)
 	add("backed off after repeated faults", backedOff)
 	add("left out because their workers died at this step", banned)
 	return note

@@ -83,6 +83,10 @@ func (d *Dispatcher) countIncidents(deaths []health.Death) (n int) {
 func (d *Dispatcher) banWorkers(r *api.JobRecord, e deathEvidence) (banned []string) {
 	limit := deathsToBanMachine
 	if d.needsEveryMachine(r, e.deaths) && !d.cfg.mutations.banIndispensableMachineEarly {
+		if d.hasUnharmedMachine(r, e.deaths) {
+			// The job is probably sound, and a ban would only stop it for good.
+			return nil
+		}
 		limit = deathsToBanIndispensableMachine
 	}
 	deathCountByWorker := map[string]int{}
@@ -120,11 +124,18 @@ func (d *Dispatcher) needsEveryMachine(r *api.JobRecord, deaths []health.Death) 
 	return len(machines) <= describeJob(r, d.cfg.JobMachineOf(r.Submit.Job)).MinWorkers
 }
 
+// hasUnharmedMachine reports whether some machine that suits a job has had none of the deaths.
+func (d *Dispatcher) hasUnharmedMachine(r *api.JobRecord, deaths []health.Death) bool {
+	return slices.ContainsFunc(d.suitableWorkers(r), func(id string) bool {
+		return !slices.ContainsFunc(deaths, func(death health.Death) bool { return death.SuccessorID == id || death.WorkerID == id })
+	})
+}
+
 // failureReasonForDeaths returns the failure message for users if the evidence shows
 // that a job kills its workers, and otherwise "".
 func (d *Dispatcher) failureReasonForDeaths(r *api.JobRecord, w *crashLoopWatch) string {
 	e := w.evidence
-	isSuspected := len(e.bannedWorkerIDs) > 0 || e.incidents >= minIncidentsWithoutRestarts
+	isSuspected := len(e.bannedWorkerIDs) > 0 || e.incidents >= minIncidentsWithoutRestarts && !d.hasUnharmedMachine(r, e.deaths)
 	if !isSuspected || d.out.Now-d.busDisconnectedAt < minObservationTime || d.hasMachinesLeftToTry(r, e) {
 		return ""
 	}
@@ -143,11 +154,16 @@ func (d *Dispatcher) failureReasonForDeaths(r *api.JobRecord, w *crashLoopWatch)
 		w.step, len(e.deaths), doing, formatTruncatedNameList(names), r.Submit.Job, checkpointAvailableNote(r, w.step))
 }
 
-// hasMachinesLeftToTry reports whether the experiment is still open: enough machines
-// have not been banned, or a banned machine may yet prove to be at fault. A worker
-// that is silent counts until the dispatcher forgets it, because it may be
-// restarting.
+// hasMachinesLeftToTry reports whether the experiment is still open: a machine has not
+// been banned, or a banned machine may yet prove to be at fault. A worker that is silent
+// counts until the dispatcher forgets it, because it may be restarting. A drained one
+// counts only while the evidence rests on a single machine.
 func (d *Dispatcher) hasMachinesLeftToTry(r *api.JobRecord, e deathEvidence) bool {
+	for id := range d.workers {
+		if len(e.bannedWorkerIDs) == 1 && d.drainOf(id) != nil {
+			return true
+		}
+	}
 	untried, unable := 0, d.excludedWorkers(r)
 	for _, id := range d.suitableWorkers(r) {
 		switch {

@@ -112,6 +112,9 @@ type Dispatcher struct {
 	// lastStepByDrainingWorker has the drained workers that are finishing their share
 	// of a step, each with the number of that step.
 	lastStepByDrainingWorker map[string]int
+	// drainTurnByMachine has, for each known machine, how many drain and undrain commands
+	// had applied to it at the last allocation.
+	drainTurnByMachine map[string]uint64
 	// busDisconnectedAt is when this replica last had no connection to the message
 	// bus. Workers that were silent then may not be lost.
 	busDisconnectedAt time.Duration
@@ -343,12 +346,14 @@ func (d *Dispatcher) allocateWorkers() {
 	d.logNewBackoffs()
 	maps.DeleteFunc(d.jobMachineByWorker, func(_ string, m *Machine) bool { return d.cfg.JobMachineOf(m.job.ID) != m })
 	d.updateDrainingWorkers()
+	d.clearRecordsAfterMaintenance()
 	d.weighDeaths()
 	if d.role != roleLeader {
 		return
 	}
 	for id := range sortedKeys(d.jobMachineByWorker) {
 		if d.availabilityOf(id) == withheld {
+			d.logDrainedWorker(id)
 			d.assignWorker(id, nil)
 		}
 	}

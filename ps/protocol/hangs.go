@@ -59,10 +59,9 @@ func (w stalledWorker) String() string {
 	return fmt.Sprintf("responds, but has made no progress for %v", w.busyFor.Round(time.Second))
 }
 
-// updateStalledWorkers finds the workers whose work is overdue. While no worker
-// completes the step, the cause may be the job. Each further worker then gets
-// twice the time of the one before, so that a long step does not draw in the
-// whole cluster.
+// updateStalledWorkers finds the workers whose work is overdue. While nothing shows
+// how long the step should take, each further worker gets twice the time of the one
+// before, so that a long step does not draw in the whole cluster.
 func (s *scheduler) updateStalledWorkers() {
 	var busy []stalledWorker
 	for id, w := range s.workers {
@@ -77,7 +76,7 @@ func (s *scheduler) updateStalledWorkers() {
 	doublings := 0
 	for _, w := range busy {
 		switch {
-		case w.isOvertaken && w.busyFor > w.timeout:
+		case (w.isOvertaken || w.isAbnormal) && w.busyFor > w.timeout:
 		case w.busyFor > w.timeout<<doublings:
 			doublings++
 		default:

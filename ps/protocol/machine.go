@@ -437,9 +437,11 @@ func (m *Machine) handleJobRecordChange(r *api.JobRecord) {
 }
 
 // logPhaseChange writes a line to the job's log if the new record r starts,
-// pauses, resumes or ends the job.
+// updates, pauses, resumes or ends the job.
 func (m *Machine) logPhaseChange(r *api.JobRecord) {
 	switch before := m.jobRecord.Phase; {
+	case r.UpdateTurn != m.jobRecord.UpdateTurn:
+		m.out.Log(logs.Event("job updated", zap.Uint64("step", r.Committed)), "updated: priority %d, workers.max %d", r.Submit.Priority, r.Submit.WorkersMax)
 	case r.Ending != nil && m.jobRecord.Ending == nil:
 		m.out.Log(logs.Event("job ending", zap.Uint64("step", r.Committed)), "saving the state before the job ends")
 	case r.Yielding && !m.jobRecord.Yielding:

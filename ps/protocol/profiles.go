@@ -20,6 +20,10 @@ const (
 	// some worker was once faster than the fastest current one by more than
 	// this factor. Speeds are then rated against that earlier peak.
 	allWorkersSlowdownRatio = 1.5
+	// minKnownSlowdown is how much slower than a job's workers a new worker must have
+	// been in other jobs to get a smaller first share. Speeds from different jobs are
+	// too rough for smaller differences.
+	minKnownSlowdown = 3
 )
 
 // WorkerProfiles stores the worker speeds and link bandwidths that the jobs on one
@@ -62,6 +66,18 @@ func (p *WorkerProfiles) relativeSpeed(now time.Duration, workerID string, w *Wo
 		return p.byWorker[workerID].relativeSpeed
 	}
 	return float64(max(1, w.Heartbeat.Threads))
+}
+
+// knownSlowdown returns how many times as long a worker computes as another one. It
+// returns 1 unless recent measurements show the worker to be much slower.
+func (p *WorkerProfiles) knownSlowdown(now time.Duration, workerID, otherID string) float64 {
+	if !p.hasMeasuredSpeed(now, workerID) || !p.hasMeasuredSpeed(now, otherID) {
+		return 1
+	}
+	if ratio := p.byWorker[otherID].relativeSpeed / p.byWorker[workerID].relativeSpeed; ratio > minKnownSlowdown {
+		return ratio
+	}
+	return 1
 }
 
 // forgetSpeed discards a worker's speed, because a hang has distorted it.

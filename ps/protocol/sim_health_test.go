@@ -269,6 +269,48 @@ func TestTheOnlyWorkerIsAlwaysTriedAgain(t *testing.T) {
 	}
 }
 
+func TestAHungWorkerGetsNoFurtherJob(t *testing.T) {
+	f := equalFleet(t, 1, scenario{replicas: 1}, 2, func(f *fleet) {
+		f.submit.WorkersMax, f.fails = 1, "it is cancelled"
+		f.addJob(1, 4).lasts(5).submitAfter(18 * time.Second).submit.WorkersMax = 1
+	})
+	hung := lists.Find(f.machines, func(m *simMachine) bool { return m.job != nil })
+	hung.suffer(hangsUnderLoad, 0)
+	f.passChecked(2 * time.Second)
+	f.cancelJob()
+	f.await("the next job ends", 14*time.Second, func() bool { return f.hasEnded(f.jobs[1]) })
+	if h := f.healthOf(hung); h.GetState() != health.StateHung || hung.joins != 1 {
+		t.Errorf("the hung worker has joined %d jobs, and its health is %v", hung.joins, h)
+	}
+}
+
+func TestOneBadMachineFailsNoJobThatNeedsIt(t *testing.T) {
+	for name, change := range map[string]func(*fleet){
+		"every block is audited":       func(f *fleet) { f.submit.Audit = 1 },
+		"the other machine is drained": func(f *fleet) { f.after(time.Second, func() { f.setDrained(f.machines[1], true) }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := equalFleet(t, 1, scenario{replicas: 1}, 2, change)
+			f.machines[0].suffer(crashesUnderLoad, 0)
+			f.passChecked(time.Minute)
+			f.machines[0].suffer(noDefect, 0)
+			f.setDrained(f.machines[1], false)
+			steps := len(f.publishedAt)
+			f.await("the job continues", 5*time.Second, func() bool { return len(f.publishedAt) > steps })
+		})
+	}
+}
+
+func TestUndrainingClearsTheRecord(t *testing.T) {
+	f := equalFleet(t, 1, scenario{replicas: 1}, 2, unchanged)
+	m := f.machines[0]
+	m.suffer(crashesUnderLoad, 0)
+	f.await("it is backed off", 5*time.Second, func() bool { return f.isBackedOff(m) })
+	m.suffer(noDefect, 0)
+	f.setDrained(m, false)
+	f.computesAgain(m, 2*time.Second)
+}
+
 func TestANewLeaderKnowsTheBadMachine(t *testing.T) {
 	f := equalFleet(t, 1, scenario{replicas: 3}, 3, unchanged)
 	m := f.machines[0]

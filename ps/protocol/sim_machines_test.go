@@ -157,6 +157,8 @@ func (f *fleet) isBackedOff(m *simMachine) bool {
 	return f.healthOf(m).GetState() == health.StateBackedOff
 }
 
+func (f *fleet) isDrained(m *simMachine) bool { return f.replicas[0].fsm.DrainOf(m.name) != nil }
+
 // watchIdleMachines measures for how long a healthy machine computes nothing while a job gets
 // nowhere. A repaired machine counts as healthy once its back-off has ended.
 func (f *fleet) watchIdleMachines() {
@@ -166,7 +168,7 @@ func (f *fleet) watchIdleMachines() {
 		if m.defect == hangsUnderLoad && m.job != nil && f.now < m.dueAt {
 			f.servedAt[f.replicas[0].driver(m.job.ID).job] = f.now // A hang begins when the result is due.
 		}
-		if m.defect != noDefect || m.mayBeBackedOff && f.isBackedOff(m) {
+		if m.defect != noDefect || f.isDrained(m) || m.mayBeBackedOff && f.isBackedOff(m) {
 			m.busyAt = f.now
 			continue
 		}
@@ -177,7 +179,7 @@ func (f *fleet) watchIdleMachines() {
 		}
 	}
 	for _, j := range f.jobs {
-		cannotStart := len(j.rows) == 0 && int(j.submit.WorkersMin) > idle
+		cannotStart := len(j.rows) == 0 && int(j.submit.WorkersMin) > idle || j.submit.Audit >= 1 && idle < 2
 		if isSound := j.fails == ""; !isSound || !f.isUnfinished(j) || cannotStart {
 			f.servedAt[j] = f.now
 		} else if n := len(j.publishedAt); n > 0 {

@@ -253,24 +253,23 @@ func (s *scheduler) slowestSecondsPerExample(evaluation bool) (slowest float64) 
 
 // describeWorkersWithSpeeds describes the given workers for package division,
 // including the seconds that each needs for a micro-batch of a training step.
-// An unmeasured worker gets the median speed. known is false if no worker has
-// been measured.
+// An unmeasured worker gets the median speed, unless another job has found it
+// much slower. known is false if no worker has been measured.
 func (s *scheduler) describeWorkersWithSpeeds(workerIDs []string, step int) (workers []division.Worker, known bool) {
-	var measured []float64
-	for _, id := range workerIDs {
-		if perExample := s.workers[id].speed.trainSecondsPerExample; perExample > 0 {
-			measured = append(measured, perExample)
-		}
-	}
-	slices.Sort(measured)
-	usual := 1.0
+	timePerExample := func(id string) float64 { return s.workers[id].speed.trainSecondsPerExample }
+	measured := lists.Where(workerIDs, func(id string) bool { return timePerExample(id) > 0 })
+	slices.SortStableFunc(measured, func(a, b string) int { return cmp.Compare(timePerExample(a), timePerExample(b)) })
+	guess := func(string) float64 { return 1 }
 	if len(measured) > 0 {
-		usual = measured[(len(measured)-1)/2]
+		median := measured[(len(measured)-1)/2]
+		guess = func(id string) float64 {
+			return timePerExample(median) * s.profiles.knownSlowdown(s.out.Now, id, median)
+		}
 	}
 	perBatch := float64(s.job.Recipe.Batch) / float64(s.job.Recipe.MicroBatches)
 	for _, id := range workerIDs {
 		w := s.describeWorker(id, step)
-		w.SecondsPerMicroBatch = cmp.Or(s.workers[id].speed.trainSecondsPerExample, usual) * perBatch
+		w.SecondsPerMicroBatch = cmp.Or(timePerExample(id), guess(id)) * perBatch
 		workers = append(workers, w)
 	}
 	return workers, len(measured) > 0

@@ -67,7 +67,9 @@ func (s *scheduler) updateUnusedWorkers(step int) {
 			wait = workerWait{now, step}
 			u.waitByWorker[id] = wait
 		}
-		hasWaitedLong := now-wait.since > unusedWorkerTimeout && step > wait.step
+		// A new worker may get its first share only in the next step.
+		awaitsNextStep := step == wait.step && (s.job.Recipe.Local() || s.selector.State(id).Role == selection.Joining)
+		hasWaitedLong := now-wait.since > unusedWorkerTimeout && !awaitsNextStep
 		isUnsuitable := s.isSpareDespiteAvailableWork(id) && s.selector.State(id).Reason != selection.NoSpeedup
 		if hasWaitedLong || isUnsuitable {
 			u.unwantedAtByWorker[id] = now
