@@ -85,7 +85,7 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 		MinWorkers: 1, FirstGrantWorkerCount: minWorkersToCompare(s), MaxUsefulWorkers: cmp.Or(int(s.Needs.GetBlocks()), maxTrackedWorkers), ComputeFraction: 1, WorkerMemoryBytes: int64(s.Needs.GetWorker()),
 	}
 	// The job's minimum is only a condition for starting, and reserves nothing.
-	if r.Committed == 0 {
+	if r.Committed == 0 && !m.hasPlan() {
 		j.MinWorkers = max(j.MinWorkers, int(s.WorkersMin))
 		j.FirstGrantWorkerCount = max(j.FirstGrantWorkerCount, j.MinWorkers)
 	}
@@ -133,6 +133,12 @@ func (s *scheduler) wantsSecondWorker() bool {
 	}
 	start := s.firstPublishedAt - slices.Collect(maps.Values(s.workers))[0].joinedAt - s.lastStepDuration
 	return minTimeLeftToStartupRatio*start < min(s.timeLeft(), workerProfileTTL)
+}
+
+// hasPlan reports whether this replica leads the job, and has divided a step among its
+// workers. m may be nil.
+func (m *Machine) hasPlan() bool {
+	return m != nil && m.leader != nil && m.leader.scheduler.plan.version > 0
 }
 
 // isExtractingFeatures reports whether this replica leads the job, and its workers may be

@@ -172,8 +172,11 @@ func (f *fleet) watchIdleMachines() {
 			m.busyAt = f.now
 			continue
 		}
-		if m.up && length(m.machine, "blocksInProgress") > 0 && m.job != nil {
-			m.busyAt, f.servedAt[f.replicas[0].driver(m.job.ID).job] = f.now, f.now
+		if m.up && length(m.machine, "blocksInProgress") > 0 {
+			// A simulated worker cannot stop within a block, even if it has left the job.
+			if m.busyAt = f.now; m.job == m.computes {
+				f.servedAt[f.replicas[0].driver(m.job.ID).job] = f.now
+			}
 		} else if f.now-m.busyAt > time.Second {
 			idle++
 		}

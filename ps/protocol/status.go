@@ -56,7 +56,7 @@ func (m *Machine) ReassignmentText(worker string) string {
 // ReductionSummary says whether the leader or an all-reduce sums the job's gradients. It is ""
 // unless this replica leads and has a plan.
 func (m *Machine) ReductionSummary() string {
-	if m.leader == nil || m.leader.scheduler.plan.version == 0 {
+	if !m.hasPlan() {
 		return ""
 	}
 	return m.leader.lastLoggedReductionSummary
@@ -76,8 +76,7 @@ func (m *Machine) ScalingSummary() string {
 // IsBandwidthProbePending reports whether this replica leads the job, and has yet to
 // finish a bandwidth scan that the job needs.
 func (m *Machine) IsBandwidthProbePending() bool {
-	hasPlan := m.leader != nil && m.leader.scheduler.plan.version > 0
-	return hasPlan && m.jobPhaseAllowsSteps() && m.leader.scheduler.isBandwidthScanPending()
+	return m.hasPlan() && m.jobPhaseAllowsSteps() && m.leader.scheduler.isBandwidthScanPending()
 }
 
 // diskWaitReason is the status of a job whose Raft commits lag in a cluster
