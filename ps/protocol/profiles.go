@@ -123,9 +123,15 @@ func (p *WorkerProfiles) updateRelativeSpeeds(now time.Duration, workers Workers
 		if w.speed.trainSecondsPerExample == 0 {
 			continue
 		}
-		// A worker that returns from another job brings that job's scale along. Otherwise
-		// two jobs could keep exchanging equal workers, each rating the other's higher.
-		if before, seen := stage.byWorker[id]; !seen || p.findOrAddProfile(id).speedMeasuredAt > before.measuredAt {
+		before, seen := stage.byWorker[id]
+		// A worker that returns from another job brings that job's scale along, and the
+		// former peak is dropped. Otherwise two jobs could keep exchanging equal workers,
+		// each rating the other's higher.
+		hasReturned := seen && p.findOrAddProfile(id).speedMeasuredAt > before.measuredAt
+		if hasReturned {
+			stage.peakExamplesPerSecond = 0
+		}
+		if !seen || hasReturned {
 			stage.maxRelativeSpeedAtJoin = max(stage.maxRelativeSpeedAtJoin, p.relativeSpeed(now, id, w))
 		}
 		stage.byWorker[id] = w.speed
