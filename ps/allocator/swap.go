@@ -19,8 +19,9 @@ const (
 	// measured its own.
 	assumedBytesPerComputeSecond = 4e6
 	// unreliableWorkerPenalty is the factor by which an unreliable worker counts as
-	// slower, so that a job that does not have it yet prefers almost any other.
-	unreliableWorkerPenalty = 100
+	// slower. A job prefers a similar reliable worker, but a repaired machine still gets
+	// its trial if the alternative is much slower.
+	unreliableWorkerPenalty = 2
 )
 
 // swapInFasterWorkers swaps workers so that the fastest ones go to the jobs
