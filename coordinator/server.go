@@ -74,7 +74,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	}
 	s.cleanupFuncs = append(s.cleanupFuncs, unlock)
 	if !cfg.InProcess && platform.RefusesFolderSync(cfg.Dir) { // package train has its own caution
-		s.log.Warn(disk.UnsyncedLog, zap.String("advice", disk.UnsyncedLogAdvice))
+		s.log.Warn("the Raft log may not survive a power cut", zap.String("text", disk.UnsyncedLog), zap.String("advice", disk.UnsyncedLogAdvice))
 	}
 	if err := cfg.restrictFolderPermissions(); err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func TestWarningAboutAStoreThatCannotSyncFolders(t *testing.T) {
 		if err := s.Run(stopped); err != nil {
 			t.Fatal(err)
 		}
-		if got := logged.FilterMessage(disk.UnsyncedLog).Len(); got != want {
+		if got := logged.FilterField(zap.String("text", disk.UnsyncedLog)).Len(); got != want {
 			t.Errorf("if the fsync of a folder gives %v: %d warnings, want %d", answer, got, want)
 		}
 	}

@@ -43,7 +43,7 @@ func (s *jobService) UpdateJob(ctx context.Context, req *api.JobUpdate) (*api.Jo
 	hasWorkersMax := req.WorkersMax == nil || j.WorkersMax == req.GetWorkersMax()
 	switch {
 	case j.UpdateTurn > req.UpdateTurn && hasPriority && hasWorkersMax:
-		s.log.Info("job updated", zap.String("job", j.Job), zap.Int32("priority", j.Priority), zap.Uint32("workers_max", j.WorkersMax))
+		s.log.Info("job updated", zap.String("job", j.Job), zap.Int("priority", int(j.Priority)), zap.Uint32("workers_max", j.WorkersMax))
 		return j, nil
 	case !control.AcceptsUpdates(fsm.Job(j.Job)):
 		return nil, status.Errorf(codes.FailedPrecondition, "job %s has ended and cannot be updated: submit it again with the new settings", j.Job)

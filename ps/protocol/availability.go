@@ -87,7 +87,8 @@ func (d *Dispatcher) clearRecordsAfterMaintenance() {
 	for id, w := range d.workers {
 		machine := MachineName(id, w.Heartbeat)
 		d.drainTurnByMachine[machine] = d.cfg.FSM.DrainTurn(machine)
-		if turn, known := before[machine]; known && turn != d.drainTurnByMachine[machine] || d.drainOf(id) != nil {
+		turn, known := before[machine]
+		if hasNewCommand := known && turn != d.drainTurnByMachine[machine]; hasNewCommand || d.drainOf(id) != nil {
 			d.health.ClearFaults(id)
 		}
 	}

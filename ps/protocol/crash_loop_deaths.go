@@ -135,7 +135,8 @@ func (d *Dispatcher) hasUnharmedMachine(r *api.JobRecord, deaths []health.Death)
 // that a job kills its workers, and otherwise "".
 func (d *Dispatcher) failureReasonForDeaths(r *api.JobRecord, w *crashLoopWatch) string {
 	e := w.evidence
-	isSuspected := len(e.bannedWorkerIDs) > 0 || e.incidents >= minIncidentsWithoutRestarts && !d.hasUnharmedMachine(r, e.deaths)
+	killedAllInTurn := e.incidents >= minIncidentsWithoutRestarts && !d.hasUnharmedMachine(r, e.deaths)
+	isSuspected := len(e.bannedWorkerIDs) > 0 || killedAllInTurn
 	if !isSuspected || d.out.Now-d.busDisconnectedAt < minObservationTime || d.hasMachinesLeftToTry(r, e) {
 		return ""
 	}

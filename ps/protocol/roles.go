@@ -68,7 +68,8 @@ func (s *scheduler) updateWorkerRoles(step int) {
 			reached = step
 		}
 		hasWaitedTooLong := s.results != nil && s.out.Now-max(w.joinedAt, s.progress.startedAt) > maxWaitForLinkProbe
-		mustBeProbedFirst := waitsForProbes && !hasWaitedTooLong && (started || w.Heartbeat.Reserve)
+		isLateOrInherited := started || w.Heartbeat.Reserve
+		mustBeProbedFirst := waitsForProbes && !hasWaitedTooLong && isLateOrInherited
 		isPlanned := len(s.plan.speedSamplingWorkers) == 0 && containsSorted(s.plan.eligibleWorkers, r.ID)
 		c.Workers = append(c.Workers, selection.Worker{
 			Worker:                   r,
