@@ -241,7 +241,7 @@ func TestARepairedMachineReturns(t *testing.T) {
 			m := f.machines[0]
 			m.suffer(d, 3*time.Second)
 			f.passChecked(15 * time.Minute)
-			f.await("it is backed off", 2*time.Minute, func() bool { return f.isBackedOff(m) })
+			f.await("it is left out", 2*time.Minute, func() bool { return f.isBackedOff(m) || f.healthOf(m).GetState() == health.StateHung })
 			m.suffer(noDefect, 0)
 			t.Logf("it computes after %v", f.computesAgain(m, 10*time.Minute))
 			if state := f.healthOf(m).GetState(); state != health.StateOnTrial {

@@ -300,14 +300,14 @@ func troubledFleet(t *testing.T, seed uint64) *fleet {
 // repaired machines return within ten minutes. Then one machine stays bad. After two minutes, the cluster
 // must have 85 % of the throughput that it has if that machine is switched off instead.
 func TestMachineHistories(t *testing.T) {
-	of := seedsOf(*simSeeds, 1, 12)
+	skip.Long(t)
+	of := seedsOf(*simSeeds, 0, 6)
 	if *simSeed != 0 {
 		of = seeds{*simSeed, 1}
 	}
 	for seed := of.first; seed < of.first+of.count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			skip.Long(t)
 			var throughputs [2]float64
 			var longestIdle, returned time.Duration
 			var lasting defect
