@@ -168,13 +168,13 @@ func trained(t *testing.T, f job.File, set *core.Set) (accuracy float64) {
 	for step := range j.StepSequence.Len() {
 		computer.Schedule(step, []tree.Node{root})
 		if j.StepSequence.At(step).Evaluation {
-			sums := computer.ComputeBlock(trainState.State().Params, step, root, nil, nil)
+			sums := computer.ComputeBlock(trainState.State(), step, root, nil, nil)
 			accuracy = float64(sums.Correct) / float64(sums.Examples)
 			trainState.Apply(&state.Gradient{LedgerRow: trainState.NewLedgerRow(nil, sums)})
 			continue
 		}
 		g := gradient[:trainState.GradientLen(step)]
-		row, finite := trainState.AverageGradient(g, nil, computer.ComputeBlock(trainState.State().Params, step, root, g, nil))
+		row, finite := trainState.AverageGradient(g, nil, computer.ComputeBlock(trainState.State(), step, root, g, nil))
 		if !finite {
 			t.Fatalf("step %d is not finite", step)
 		}

@@ -16,6 +16,9 @@
 // job's recipe (see job.Recipe.Form), so all processes of a job derive the same
 // Form.
 //
+// A job with low-rank gradients sends a [Sketch] in place of the weight gradient
+// of each wide layer; see sketch.go.
+//
 // The means and variances that batch normalisation measures are sent in the
 // gradient vector too, as tensors with the role [Statistic], so they need no
 // separate message.
@@ -31,9 +34,10 @@ import (
 // A Form is the memory layout of a job's gradient vectors. Large fully
 // connected layers (Products) are stored as per-example factors: the layer's
 // input x and its output gradient gy. All other trainable parameters have a
-// dense gradient, summed over the examples. A gradient vector is
+// dense gradient or a low-rank sketch of it (Sketches), summed over the
+// examples. A gradient vector is
 //
-//	[Sums floats: the dense gradients, in parameter order]
+//	[Sums floats: the dense gradients and sketches, in parameter order]
 //	[Row floats: the factors of the first example] [Row floats of the second] …
 //
 // Each example's row holds x, then gy, for each of Products. To combine the
@@ -53,6 +57,9 @@ type Form struct {
 	// Products lists, in parameter order, the fully connected layers whose
 	// gradient is stored as per-example inputs and output gradients.
 	Products []Product
+	// Sketches lists, in parameter order, the weights whose gradient is stored
+	// as a low-rank sketch. A Form has either Products or Sketches.
+	Sketches []Sketch
 	// Statistics lists the ranges of the gradient vector that carry measured
 	// means and variances, such as batch normalisation's, instead of gradients.
 	Statistics []Span
@@ -113,7 +120,7 @@ const (
 // per-example inputs and output gradients if these take at most an eighth of
 // the size of its dense weight gradient.
 func New(layout []Tensor, batchSize int) *Form {
-	return newForm(layout, func(t Tensor) bool { return isGradientWorthFactoring(t, batchSize) })
+	return newForm(layout, 0, func(t Tensor) bool { return isGradientWorthFactoring(t, batchSize) })
 }
 
 // ForLinks returns a gradient layout like New, but also stores a fully
@@ -122,16 +129,16 @@ func New(layout []Tensor, batchSize int) *Form {
 // the per-example data of the whole batch once, but a dense gradient twice: as
 // a partial gradient and as the total.
 func ForLinks(layout []Tensor, batchSize int) *Form {
-	return newForm(layout, func(t Tensor) bool {
+	return newForm(layout, 0, func(t Tensor) bool {
 		return isGradientWorthFactoring(t, batchSize) || (2*t.Len()-minNetworkFloatsSavedToFactor)/(t.Dims[0]+t.Dims[1]) >= batchSize
 	})
 }
 
 // newForm builds the gradient layout for the given tensors. shouldFactor
 // selects the fully connected layers whose gradient is stored as per-example
-// inputs and output gradients.
-func newForm(layout []Tensor, shouldFactor func(weights Tensor) bool) *Form {
-	f, products := &Form{}, 0
+// inputs and output gradients. rank is that of the sketches, or 0 for none.
+func newForm(layout []Tensor, rank int, shouldFactor func(weights Tensor) bool) *Form {
+	f, backbone := &Form{}, len(backboneTensors(layout))
 	for i, t := range layout {
 		switch {
 		case t.Frozen:
@@ -140,14 +147,15 @@ func newForm(layout []Tensor, shouldFactor func(weights Tensor) bool) *Form {
 			p := Product{First: f.Params, In: t.Dims[1], Out: t.Dims[0], At: f.Row}
 			f.Products = append(f.Products, p)
 			f.Row += p.In + p.Out
-			products += p.Len()
+		case i < backbone && 0 < rank && rank <= t.maxRank():
+			f.Sketches = append(f.Sketches, Sketch{First: f.Params, Rows: t.Dims[0], Columns: t.Len() / t.Dims[0], Rank: rank})
 		case t.Role == Statistic:
-			first := f.Unfrozen(f.Params) - products
+			first := f.summedBefore(f.Params)
 			f.Statistics = append(f.Statistics, Span{first, first + t.Len()})
 		}
 		f.Params += t.Len()
 	}
-	f.Sums = f.Unfrozen(f.Params) - products
+	f.Sums = f.summedBefore(f.Params)
 	return f
 }
 
@@ -214,10 +222,7 @@ func (f *Form) Final(firstFinishedParam, numExamples int) int {
 	if len(f.Products) > 0 && f.Products[0].First < firstFinishedParam {
 		return f.Len(numExamples)
 	}
-	// All layers before firstFinishedParam have dense gradients, so the offset
-	// in the gradient vector is the number of earlier parameters that are not
-	// frozen.
-	return f.Unfrozen(firstFinishedParam)
+	return f.summedBefore(firstFinishedParam)
 }
 
 // Statistic returns the first range within gradient elements [low, high) that
@@ -270,16 +275,30 @@ func Summed(denseGradient []float32) Vector {
 // Window returns the range [first, end) of the gradient vector that belongs to
 // parameters [firstParam, endParam). Frozen parameters have no gradient
 // elements. The parameters must not include a fully connected layer whose
-// gradient is factored (a Product).
+// gradient is factored (a Product), nor only a part of the weights of a Sketch.
 func (f *Form) Window(firstParam, endParam int) (first, end int) {
-	before := 0
 	for _, p := range f.Products {
-		switch {
-		case p.First < firstParam:
-			before += p.Len()
-		case p.First < endParam:
+		if firstParam <= p.First && p.First < endParam {
 			panic(fmt.Sprintf("gradient: parameters [%d,%d) have factors from %d on, not sums", firstParam, endParam, p.First))
 		}
 	}
-	return f.Unfrozen(firstParam) - before, f.Unfrozen(endParam) - before
+	return f.summedBefore(firstParam), f.summedBefore(endParam)
+}
+
+// summedBefore returns how many floats of the summed part of a gradient vector
+// belong to the parameters [0, endParam). endParam must not lie inside a Product
+// or a Sketch.
+func (f *Form) summedBefore(endParam int) int {
+	n := f.Unfrozen(endParam)
+	for _, p := range f.Products {
+		if p.First < endParam {
+			n -= p.Len()
+		}
+	}
+	for _, s := range f.Sketches {
+		if s.First < endParam {
+			n -= s.Rows*s.Columns - s.Len()
+		}
+	}
+	return n
 }

@@ -46,6 +46,10 @@ type Tensor struct {
 	LRFactor float32
 	// NoDecay exempts the tensor from weight decay.
 	NoDecay bool
+	// Sketchable marks the weights of a layer that can compute a low-rank sketch
+	// of their gradient: a fully connected layer, or an ordinary convolution with
+	// more than a few input channels.
+	Sketchable bool
 }
 
 // OfBatches reports whether the tensor is a running mean or variance of a batch

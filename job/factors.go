@@ -17,10 +17,17 @@ const FactorsByLink = "link"
 // files of such batches have the same hash in every release.
 const smallBatch = 256
 
+// maxLowRank is the largest value of the key low_rank. The cost of an update grows
+// with the square of the rank.
+const maxLowRank = 512
+
 // Form returns the form of the recipe's gradients. layout is its network's.
 func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
 	if r.Local() { // a replica's change is not a product of factors
 		return gradient.New(layout, math.MaxInt)
+	}
+	if r.LowRank > 0 && r.LowRank <= gradient.MaxRank(layout) {
+		return gradient.LowRank(layout, r.LowRank)
 	}
 	if r.Factors == FactorsByLink {
 		return gradient.ForLinks(layout, r.Batch)

@@ -169,7 +169,7 @@ func (r Recipe) Missed(former Recipe, epochs int) int {
 		return 0
 	}
 	seen := 0
-	sameSlots := former.Optimizer.kind().corrects == r.Optimizer.kind().corrects
+	sameSlots := former.Optimizer.kind().corrects == r.Optimizer.kind().corrects && former.LowRank == r.LowRank
 	if sameSlots && len(former.Stages) == 0 && !former.Local() {
 		seen = epochs*former.Sequence().TrainingPerEpoch() - former.Schedule.Start.Missed
 	}

@@ -25,6 +25,15 @@ type Source struct {
 // Stored reports whether x.Maps holds the input values themselves, so that nothing is computed lazily.
 func (x *Source) Stored() bool { return x.stripInput.IsMaterialised() }
 
+// StoredGradient returns the output gradient x as stored maps, and computes it first if it is lazy.
+// Afterwards only the result is valid, because it may have overwritten the operands of x.
+func (x Source) StoredGradient(p *Pool) Source {
+	if x.Stored() {
+		return x
+	}
+	return Source{Maps: Maps(x.stripInput.Materialiser.Materialise(p.threadPool()))}
+}
+
 func sourceOf(x strips.ConvInput) Source { return Source{Maps(x.Maps), x} }
 
 func (x Source) toStripInput() strips.ConvInput {
@@ -70,17 +79,17 @@ func (c *Convolution) ForwardStrips(p *Pool, n int, x Source, b []float32, relu 
 // Deprecated: only package nn needs it.
 func (c *Convolution) BackwardStrips(p *Pool, x, gy Source, cuts []int, gw, gb []float32, gx Sink, add bool) {
 	const op = "Convolution.BackwardStrips"
-	n, g := tensor.CheckedBatchSize(op, cuts), gy.toStripInput()
+	n := tensor.CheckedBatchSize(op, cuts)
 	if gw != nil {
 		c.checkBackwardWeightsArgs(op, n, x, gy.Maps, gw, gb)
 	}
 	if gx.V != nil {
 		c.checkBackwardDataArgs(op, n, gy.Maps, gx.Maps)
 	}
-	if !g.IsMaterialised() && (!c.Strips() || slicesOverlap(gy.V, gx.V)) {
-		g = strips.ConvInput{Maps: g.Materialiser.Materialise(p.threadPool())}
+	if !c.Strips() || slicesOverlap(gy.V, gx.V) {
+		gy = gy.StoredGradient(p)
 	}
-	c.algorithm.Backward(p.threadPool(), n, x.toStripInput(), g, cuts, gw, gb, gx.toStripSink(), add)
+	c.algorithm.Backward(p.threadPool(), n, x.toStripInput(), gy.toStripInput(), cuts, gw, gb, gx.toStripSink(), add)
 }
 
 // slicesOverlap reports whether two slices share memory.

@@ -33,9 +33,9 @@ type memoryEstimator struct {
 	// weight gradients that it computes from per-example inputs and output
 	// gradients. It is 0 if such a cache would not pay.
 	expandedGradientCacheBytes int64
-	// muonScratchBytes is the scratch memory that each thread needs for the
-	// Muon optimizer's matrix updates. It is 0 for other optimizers.
-	muonScratchBytes int64
+	// matrixUpdateScratchBytes is the scratch memory that each thread needs for the
+	// matrix updates of Muon and of low-rank gradients. It is 0 without them.
+	matrixUpdateScratchBytes int64
 	// maxPartialGradientsPerStep is the largest number of blocks (ranges of
 	// micro-batches, each with its own partial gradient) into which a step can
 	// be divided.
@@ -64,7 +64,8 @@ func newMemoryEstimator(net *nn.Net, r job.Recipe) memoryEstimator {
 		expandedGradientCacheBytes: bytesPerFloat32 * int64(optim.KeptFloats(optim.RuleFor(r), form, r.Batch)),
 	}
 	_, scratch := optim.MatrixCost(optim.RuleOf(r.Optimizer), net.Layout())
-	e.muonScratchBytes = bytesPerFloat32 * int64(scratch)
+	_, sketchScratch := optim.SketchCost(form)
+	e.matrixUpdateScratchBytes = bytesPerFloat32 * int64(scratch+sketchScratch)
 	e.reductionTreeDepth = bits.Len(uint(e.maxPartialGradientsPerStep)) - 1
 	// Computing fewer micro-batches at a time needs less memory for
 	// activations, but yields more partial gradients, which are all kept until
@@ -86,11 +87,11 @@ func (e memoryEstimator) estimateMinMemory() Need {
 		//   - three gradients: one being received, one being applied, and one
 		//     kept for other processes;
 		//   - the cached weight gradients of factored layers;
-		//   - the Muon optimizer's scratch memory for two threads;
+		//   - the scratch memory of matrix updates, for two threads;
 		//   - the copies of a data shard that is being uploaded;
 		//   - an evaluation's outputs three times: as partial results, joined,
 		//     and recomputed by a second worker.
-		Coordinator: ProcessBytes + e.trainingStateBytes*9/4 + 3*e.gradientBytes + e.expandedGradientCacheBytes + 2*e.muonScratchBytes + 5*e.maxDataShardBytes() + 3*e.evalPredictionBytes(),
+		Coordinator: ProcessBytes + e.trainingStateBytes*9/4 + 3*e.gradientBytes + e.expandedGradientCacheBytes + 2*e.matrixUpdateScratchBytes + 5*e.maxDataShardBytes() + 3*e.evalPredictionBytes(),
 		FirstWorker: int64(nodes-1) * e.partialGradientBytes,
 		// Each additional worker adds a boundary between two workers' ranges of
 		// micro-batches, which causes up to one more partial gradient on each
@@ -220,7 +221,7 @@ func (e memoryEstimator) scratchBytesPerThread() int64 {
 			largest = max(largest, l.Conv.Weights())
 		}
 	}
-	return 2<<20 + 4*bytesPerFloat32*int64(largest) + e.muonScratchBytes
+	return 2<<20 + 4*bytesPerFloat32*int64(largest) + e.matrixUpdateScratchBytes
 }
 
 // evalBytesPerExample returns the memory that an evaluation needs for each

@@ -129,6 +129,9 @@ func (l Conv) allocateParamRanges(b *opBuilder, in Shape) (p convParamRanges) {
 			dims = dims[:2]
 		}
 		p.weights = b.addParamTensor("weight", gradient.Weight, w, dims...)
+		if l.isSketchable(in) {
+			b.markSketchable()
+		}
 	}
 	if !l.NoBias {
 		p.bias = b.addParamTensor("bias", gradient.Bias, z, l.Out)
@@ -208,6 +211,7 @@ type convOp struct {
 	// skips it.
 	nextOpAppliesReLUGrad bool
 	convFusedNeighbours
+	sketcher weightSketcher
 }
 
 func (c *convOp) outShape() Shape { return Shape{c.geometry.O, c.geometry.OutH(), c.geometry.OutW()} }
@@ -247,15 +251,23 @@ func (c *convOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumulate b
 	if c.fusesReLU && !c.nextOpAppliesReLUGrad {
 		kernels.ReLUBackward(r.pool, r.numExamples*c.outShape().numPixels(), c.geometry.O, y, gy, gy)
 	}
+	input, gradOutput := deferredOrStoredMaps(c.deferredInput, x), deferredOrStoredMaps(c.deferredGradOutput, gy)
 	var gw, gb []float32
-	if !c.weights.frozen {
+	switch {
+	case r.isSketched(c.weights):
+		gradOutput = gradOutput.StoredGradient(r.pool) // the sketch reads it twice
+		c.sketcher.write(r, sketchedLayer{c.geometry, c.kernelPlan.Direct(), c.weights, c.bias}, input, gradOutput.Maps)
+		if !c.needsInputGrad {
+			return
+		}
+	case !c.weights.frozen:
 		gw, gb = c.weightGradBuffer(r), r.paramGrad(c.bias)
 	}
 	var to kernels.Sink
 	if c.needsInputGrad {
 		to = c.gradInputSink(r, gx)
 	}
-	c.kernelPlan.BackwardStrips(r.pool, deferredOrStoredMaps(c.deferredInput, x), deferredOrStoredMaps(c.deferredGradOutput, gy), r.microBatchOffsets, gw, gb, to, accumulate)
+	c.kernelPlan.BackwardStrips(r.pool, input, gradOutput, r.microBatchOffsets, gw, gb, to, accumulate)
 	if !c.weights.frozen {
 		c.gatherConnectedWeightGrads(r)
 	}

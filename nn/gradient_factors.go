@@ -13,7 +13,7 @@ import (
 func (n *Net) Layout() []gradient.Tensor {
 	layout := make([]gradient.Tensor, len(n.tensors))
 	for i, t := range n.tensors {
-		layout[i] = gradient.Tensor{Name: t.Name, Dims: t.Dims, Role: t.Role, Factors: t.Factors, Frozen: t.Frozen, Momentum: t.Momentum}
+		layout[i] = gradient.Tensor{Name: t.Name, Dims: t.Dims, Role: t.Role, Factors: t.Factors, Frozen: t.Frozen, Momentum: t.Momentum, Sketchable: t.Sketchable}
 	}
 	return layout
 }

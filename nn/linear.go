@@ -41,7 +41,11 @@ func (l Linear) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if l.NoBias {
 		op.weights = b.addParamTensor("weight", gradient.Weight, weights, s.O, s.I)
 	} else {
-		op.weights, op.bias = b.addLinearWeights(weights, s.O, s.I), b.addParamTensor("bias", gradient.Bias, bias, s.O)
+		op.weights = b.addLinearWeights(weights, s.O, s.I)
+	}
+	b.markSketchable()
+	if !l.NoBias {
+		op.bias = b.addParamTensor("bias", gradient.Bias, bias, s.O)
 	}
 	return op, nil
 }
@@ -58,6 +62,7 @@ type linearOp struct {
 	// fusesReLU is true if the fully connected layer's kernel also applies the
 	// ReLU that follows it.
 	fusesReLU bool
+	sketcher  weightSketcher
 }
 
 func (l *linearOp) outShape() Shape { return Shape{l.geometry.O, 1, 1} }
@@ -93,9 +98,14 @@ func (l *linearOp) backward(r *runContext, x, y, gy, gx kernels.Maps, _ bool) {
 	if l.fusesReLU {
 		kernels.ReLUBackward(r.pool, r.numExamples, l.geometry.O, y, gy, gy)
 	}
-	if p := r.grad.gradFactorLayoutOf(l.weights); p != nil {
+	switch p := r.grad.gradFactorLayoutOf(l.weights); {
+	case p != nil:
 		r.writePerExampleGradFactors(p, x, gy)
-	} else if !l.weights.frozen {
+	case r.isSketched(l.weights):
+		asConv := kernels.Conv{C: l.geometry.I, H: 1, W: 1, O: l.geometry.O, KH: 1, KW: 1, StrideH: 1, StrideW: 1}
+		input, gradOutput := kernels.Maps{V: x.V, Pitch: asConv.C}, kernels.Maps{V: gy.V, Pitch: asConv.O}
+		l.sketcher.write(r, sketchedLayer{asConv, true, l.weights, l.bias}, kernels.Source{Maps: input}, gradOutput)
+	case !l.weights.frozen:
 		l.kernelPlan.BackwardWeights(r.pool, x.V, gy.V, r.microBatchOffsets, r.paramGrad(l.weights), r.paramGrad(l.bias))
 	}
 	if l.needsInputGrad {

@@ -56,6 +56,9 @@ type Tensor struct {
 	// running mean. It is the weight of each training step's statistics in the
 	// moving average.
 	Momentum float32
+	// Sketchable marks weights whose gradient can be sent as a low-rank sketch.
+	// See gradient.Tensor.
+	Sketchable bool
 }
 
 // Info describes one layer in a model summary: its name, output shape, size and

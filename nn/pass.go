@@ -43,6 +43,9 @@ type Batch struct {
 	// Form is the layout of the gradient vector. If it is nil, the gradient has
 	// the same layout as the parameters.
 	Form *gradient.Form
+	// Bases holds the bases for each of Form.Sketches, as optim.State.Bases
+	// returns them. It is nil if the Form has no sketches.
+	Bases [][]float32
 	// Ready blocks until the examples at positions [low, high) of the step's
 	// global batch have been loaded into Images and Labels. Several goroutines
 	// call it concurrently. If Ready is nil, all examples are already loaded.
@@ -144,6 +147,10 @@ type runContext struct {
 	// sharedTargets holds the class weights, label sets and regression targets
 	// from Pass.SetTargets. All thread teams of a Pass point to the same value.
 	sharedTargets *Targets
+	// sketchBases is the current batch's Batch.Bases. sketchScratch is the
+	// temporary memory that all sketched layers share.
+	sketchBases   [][]float32
+	sketchScratch []float32
 	// lossScale is the current batch's Batch.Scale, which multiplies the loss
 	// of a Criterion. Zero means 1.
 	lossScale    float64
@@ -324,6 +331,8 @@ func (p *Pass) gradientOnOneThreadTeam(b Batch, grad gradBuffer) Sums {
 	r := &p.run
 	b.waitUntilExamplesLoaded(r.pool)
 	r.grad, r.microBatchOffsets, r.lossScale = grad, b.Cuts, b.Scale
+	r.sketchBases = b.Bases
+	defer func() { r.sketchBases = nil }()
 	p.net.zeroFrozenGrads(r.grad)
 	r.seed, r.step, r.offsetInGlobalBatch = b.Seed, b.Step, b.First
 	p.gradLogits = floats.Grown(p.gradLogits, n*p.net.Classes())

@@ -17,6 +17,9 @@ var fuseStemConvPool = graphRewrite{
 		if !ok || c.needsInputGrad || c.weights.frozen || c.fusesReLU != c.nextOpAppliesReLUGrad {
 			return
 		}
+		if c.geometry.C > maxNarrowChannels { // its gradient may have to be sketched
+			return
+		}
 		if plan := kernels.NewPooledConvolution(c.kernelPlan, pool.geometry); plan != nil && plan.Trains() {
 			s.nodes[s.nodeIndex].op, s.nodes[s.nodeIndex+1].op = evalOnlyStemConvOp{c}, fusedStemConvPoolOp{pool, c, s.nodes[s.nodeIndex], plan}
 			s.recordRewrite(2)

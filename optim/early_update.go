@@ -62,8 +62,12 @@ const (
 //
 // A rule that clips by norm needs the whole gradient, so with such a rule Ahead
 // does not modify s. If KeepProducts was called, Ahead then precomputes the
-// weight gradients of factored layers instead.
+// weight gradients of factored layers instead. Ahead does nothing for a gradient
+// with low-rank sketches, which arrives quickly.
 func (o *Optimizer) Ahead(s *State, g gradient.Vector, step Step, hasArrived func(first, end int) bool) (hasMoreWork bool) {
+	if len(g.Sketches) > 0 {
+		return false
+	}
 	if o.rule.MaxNorm() != 0 {
 		return o.accumulateNormOfArrivedParts(s, g, hasArrived)
 	}
@@ -124,7 +128,7 @@ func (o *Optimizer) taskParamRange(task int) (low, high int) {
 
 func (o *Optimizer) runSpeculativeTasks(count int, task func(int)) {
 	if o.speculativeTasksAreMuonBlocks() {
-		o.runMuonBlockTasks(count, task)
+		o.runMatrixTasks(count, task)
 	} else {
 		o.runTasksOverDigestLeaves(count*o.factoredGradientLayers.digestLeavesPerTask(), o.factoredGradientLayers.digestLeavesPerTask(), task)
 	}

@@ -1,19 +1,32 @@
 package optim
 
 import (
+	"fmt"
+
 	"convoy/gradient"
+	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/kernels"
 )
 
 // paramGroupRule marks an update rule whose hyperparameters vary by parameter
-// group, as in PyTorch's param_groups, or whose momentum follows a schedule.
-// The embedded Rule, the job's base optimizer, defines the optimizer state. In
-// each step, the Optimizer derives a separate rule for each parameter group
-// from the job's recipe.
+// group, as in PyTorch's param_groups, whose momentum follows a schedule, or
+// whose gradients have low-rank sketches. The embedded Rule, the job's base
+// optimizer, defines the optimizer state. In each step, the Optimizer derives a
+// separate rule for each parameter group from the job's recipe.
 type paramGroupRule struct {
 	Rule
 	recipe *job.Recipe
+}
+
+// Slots returns the names of the optimizer's state vectors. With low-rank
+// gradients they hold other values, so their names include the rank. A job then
+// inherits them only from a job of the same rank.
+func (r paramGroupRule) Slots() []string {
+	if r.recipe.LowRank == 0 {
+		return r.Rule.Slots()
+	}
+	return lists.Map(r.Rule.Slots(), func(name string) string { return fmt.Sprintf("%s_rank%d", name, r.recipe.LowRank) })
 }
 
 // recipeRuleWithoutEMA returns the update rule that applies a job's gradients,
@@ -21,7 +34,7 @@ type paramGroupRule struct {
 // exponential moving average (EMA) of the parameters.
 func recipeRuleWithoutEMA(r job.Recipe) Rule {
 	rule := ruleWithoutEMA(r.Optimizer)
-	if len(r.ParameterGroups) == 0 && len(r.Schedule.Momentum) == 0 {
+	if len(r.ParameterGroups) == 0 && len(r.Schedule.Momentum) == 0 && r.LowRank == 0 {
 		return rule
 	}
 	return paramGroupRule{rule, &r}
@@ -31,7 +44,7 @@ func recipeRuleWithoutEMA(r job.Recipe) Rule {
 // for the current optimizer step.
 type paramGroups struct {
 	// recipe is the job configuration that defines the parameter groups. It is
-	// nil if the job has neither parameter groups nor a momentum schedule.
+	// nil unless the job's rule is a paramGroupRule.
 	recipe *job.Recipe
 	// groupIndexByTensor holds each tensor's index in the recipe's
 	// ParameterGroups, or −1 for a tensor that is in no parameter group.
@@ -46,6 +59,8 @@ type paramGroups struct {
 type paramGroupUpdate struct {
 	rule                        Rule
 	hyperparametersByTensorRole [gradient.Statistic]kernels.Scalars
+	// sketchMomentum is the decay of the momentum of the group's sketched matrices.
+	sketchMomentum float32
 }
 
 func newParamGroups(r Rule) paramGroups {
@@ -79,6 +94,7 @@ func (g *paramGroups) appendUpdateForGroup(group job.ParameterGroup, step Step) 
 	o := g.recipe.OptimizerAt(group, step.Before, step.LR)
 	step.LR = o.LR
 	g.appendUpdateForRule(ruleWithoutEMA(o), step)
+	g.updateByGroup[len(g.updateByGroup)-1].sketchMomentum = sketchMomentum(o)
 }
 
 func (g *paramGroups) appendUpdateForRule(r Rule, step Step) {

@@ -45,7 +45,8 @@ func (o *Optimizer) Arrived(g gradient.Vector, hasArrived func(first, end int) b
 	}
 	// The gradient norm is needed only for clipping. If a layer's gradient
 	// is factored, accumulateNormOfArrivedParts precomputes the norm instead.
-	if o.rule.MaxNorm() == 0 || len(g.Products) > 0 {
+	// A gradient with sketches is short, so its norm can wait.
+	if o.rule.MaxNorm() == 0 || len(g.Products) > 0 || len(g.Sketches) > 0 {
 		return
 	}
 	o.grad = g

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"convoy/digest"
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 	"convoy/kernels/muon"
@@ -38,10 +37,10 @@ func (o *Optimizer) sortMuonBlocksLargestFirst() {
 	slices.SortStableFunc(o.muonRowBlocks, func(a, b muonRowBlock) int { return cmp.Compare(b.endParam-b.firstParam, a.endParam-a.firstParam) })
 }
 
-// runMuonBlockTasks calls task(0) … task(count−1), one call for each Muon
-// matrix block. It always uses the thread pool, if there is one, because a
+// runMatrixTasks calls task(0) … task(count−1), each of which updates a block of
+// a weight matrix. It always uses the thread pool, if there is one, because a
 // single block is enough work for a thread.
-func (o *Optimizer) runMuonBlockTasks(count int, task func(int)) {
+func (o *Optimizer) runMatrixTasks(count int, task func(int)) {
 	o.runTasksOverDigestLeaves(count*minDigestLeavesToParallelise, minDigestLeavesToParallelise, task)
 }
 
@@ -52,9 +51,7 @@ func (o *Optimizer) updateMuonBlock(i int) {
 		return
 	}
 	b, s := &o.muonRowBlocks[i], o.state
-	for leaf := b.firstParam / digest.LeafFloats; leaf < digest.Leaves(b.endParam); leaf++ {
-		s.copyDigestLeafToSnapshots(leaf)
-	}
+	s.copyRangeToSnapshots(b.firstParam, b.endParam)
 	var grad []float32
 	switch _, layer := o.factoredGradientLayers.nextFactoredOrDenseSegment(b.firstParam, b.endParam); {
 	case layer == nil:

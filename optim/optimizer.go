@@ -50,10 +50,11 @@ type Optimizer struct {
 	state *State
 	// paramSpans divides the parameter vector into consecutive ranges that the
 	// current step updates with the same hyperparameters.
-	paramSpans    []uniformUpdateSpan
-	muonRowBlocks []muonRowBlock
-	ema           emaUpdate
-	grad          gradient.Vector
+	paramSpans       []uniformUpdateSpan
+	muonRowBlocks    []muonRowBlock
+	sketchedMatrices []sketchedMatrix
+	ema              emaUpdate
+	grad             gradient.Vector
 	// factoredGradientLayers computes the weight gradients of the fully connected
 	// layers for which the current gradient holds only per-example inputs and
 	// output gradients.
@@ -118,8 +119,11 @@ func (o *Optimizer) Apply(s *State, g gradient.Vector, step Step, wantDigest boo
 		o.factoredGradientLayers.loadFactors(g)
 	}
 	if o.muon != nil {
-		o.runMuonBlockTasks(len(o.muonRowBlocks), o.updateMuonBlockFunc)
+		o.runMatrixTasks(len(o.muonRowBlocks), o.updateMuonBlockFunc)
 		o.speculativeUpdate.reset()
+	}
+	if len(g.Sketches) > 0 {
+		o.updateSketchedMatrices()
 	}
 	o.shouldHashState = wantDigest && s.currentTrainingStage == nil
 	if n := len(s.Params); o.shouldUseSubLeafTasks(n) && len(g.Products) == 0 && o.speculativeUpdate.state == nil {
@@ -202,8 +206,12 @@ func (o *Optimizer) clipNormFactor(g gradient.Vector, divisor int) float32 {
 		return 1
 	}
 	o.grad = g
-	o.prepareGradientNormBuffers(g)
-	o.runTasksOverDigestLeaves(len(o.gradSquareSumByLeaf), o.factoredGradientLayers.digestLeavesPerTask(), o.sumGradSquaresFunc)
+	if len(g.Sketches) > 0 {
+		o.sumSquaresOfSketchedGradient(g)
+	} else {
+		o.prepareGradientNormBuffers(g)
+		o.runTasksOverDigestLeaves(len(o.gradSquareSumByLeaf), o.factoredGradientLayers.digestLeavesPerTask(), o.sumGradSquaresFunc)
+	}
 	o.grad, o.expandedGradientCache.isComplete = gradient.Vector{}, true
 	total := 0.0
 	for _, s := range o.gradSquareSumByLeaf {

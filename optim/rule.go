@@ -19,7 +19,7 @@
 // therefore divide the work among threads by digest leaves (the 64 KiB pieces
 // that package digest hashes separately) without changing the result. Muon has
 // an earlier phase that updates whole row blocks of weight matrices
-// (muon_blocks.go). Every product is rounded before it is added, because a CPU
+// (muon_blocks.go), and so have low-rank gradients (low_rank.go). Every product is rounded before it is added, because a CPU
 // that fuses the two operations (FMA) would round differently.
 //
 // Three optional optimisations overlap the optimizer's work with the network

@@ -115,3 +115,11 @@ func (s *State) copyDigestLeafToSnapshots(leaf int) {
 		c.ensureDigestLeafCopied(leaf)
 	}
 }
+
+// copyRangeToSnapshots calls copyDigestLeafToSnapshots for each leaf that holds
+// some of the parameters [low, high).
+func (s *State) copyRangeToSnapshots(low, high int) {
+	for leaf := low / digest.LeafFloats; leaf < digest.Leaves(high); leaf++ {
+		s.copyDigestLeafToSnapshots(leaf)
+	}
+}

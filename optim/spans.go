@@ -20,20 +20,22 @@ type uniformUpdateSpan struct {
 // update rule and hyperparameters, or not at all if the tensor is frozen.
 type tensorUpdate struct {
 	isFrozen, isRunningStatistic bool
-	// isMuonMatrix is true if Muon updates the tensor as a matrix, in
-	// updateMuonBlock. The element-wise update then skips the tensor.
-	isMuonMatrix    bool
+	// isMatrix is true if the tensor is updated as a matrix, by Muon or from a
+	// low-rank sketch. The element-wise update then skips the tensor.
+	isMatrix        bool
 	group           *paramGroupUpdate
 	hyperparameters kernels.Scalars
 }
 
 // buildParamSpans computes each tensor's hyperparameters for an optimizer step,
 // and merges adjacent tensors with equal hyperparameters into one entry of
-// o.paramSpans. For Muon, it also lists the matrix row blocks in o.muonRowBlocks.
+// o.paramSpans. It also lists Muon's matrix row blocks in o.muonRowBlocks, and the
+// matrices whose gradient is a sketch in o.sketchedMatrices.
 func (o *Optimizer) buildParamSpans(step Step) {
 	o.paramGroups.prepareStep(o.rule, o.state, step)
 	end := 0
 	o.paramSpans, o.muonRowBlocks = o.paramSpans[:0], o.muonRowBlocks[:0]
+	o.sketchedMatrices = o.sketchedMatrices[:0]
 	layout := o.state.currentStageTensors()
 	for i, t := range layout {
 		end += t.Len()
@@ -56,10 +58,14 @@ func (o *Optimizer) buildParamSpans(step Step) {
 			if t.NoDecay {
 				s.hyperparameters.Decay = 0
 			}
-			s.isMuonMatrix = o.muon != nil && isMuonMatrix(layout, i)
-			if s.isMuonMatrix {
+			switch sketch, isSketched := o.grad.SketchAt(end - t.Len()); {
+			case isSketched:
+				s.isMatrix = true
+				o.sketchedMatrices = append(o.sketchedMatrices, sketchedMatrix{Sketch: o.grad.Sketches[sketch], hyperparameters: s.hyperparameters, beta: s.group.sketchMomentum})
+			case o.muon != nil && isMuonMatrix(layout, i):
+				s.isMatrix = true
 				o.addMuonBlocks(t, end-t.Len(), s.hyperparameters)
-			} else if o.muon != nil {
+			case o.muon != nil:
 				s.hyperparameters.LR *= muonAdamLRFactorFor(t)
 			}
 		}
@@ -74,15 +80,15 @@ func (o *Optimizer) buildParamSpans(step Step) {
 
 // updateParamRange applies the optimizer step to parameters [low, high), and
 // updates their exponential moving average. It does not update frozen
-// parameters or the matrices that Muon handles separately.
+// parameters or the tensors that are updated as matrices.
 func (o *Optimizer) updateParamRange(low, high int) {
 	for i := sort.Search(len(o.paramSpans), func(i int) bool { return o.paramSpans[i].endParam > low }); low < high; i++ {
 		s := &o.paramSpans[i]
 		end := min(high, s.endParam)
-		if !s.isMuonMatrix {
+		if !s.isMatrix {
 			o.ema.initRangeIfNeeded(o.state, low, end)
 		}
-		if !s.isMuonMatrix && !s.isFrozen {
+		if !s.isMatrix && !s.isFrozen {
 			o.applyRuleToSpan(s, low, end)
 			o.ema.updateRange(o.state, low, end)
 		}

@@ -35,6 +35,8 @@ type Tensor struct {
 	LRFactor float32
 	// NoDecay exempts the tensor from weight decay.
 	NoDecay bool
+	// Sketchable marks weights whose gradient may be sent as a low-rank sketch.
+	Sketchable bool
 }
 
 // Len returns the number of elements in the tensor.

@@ -152,7 +152,7 @@ func (lj *loadedJob) computeBlocks(ctx context.Context, action ComputeBlocks, po
 			done.Buffer = floats.GetBuffer(length)
 			done.GradientOrPredictions = done.Buffer.Floats
 		}
-		done.LossAndCounts = lj.computer.ComputeBlock(lj.computer.ParamsForStep(action.State, action.Step), action.Step, n, done.GradientOrPredictions, newBackwardProgressCallback(ctx, action, done, post))
+		done.LossAndCounts = lj.computer.ComputeBlock(action.State, action.Step, n, done.GradientOrPredictions, newBackwardProgressCallback(ctx, action, done, post))
 		if ctx.Err() != nil {
 			// The job was cancelled during the computation, so the partial gradient
 			// is invalid and is not posted.

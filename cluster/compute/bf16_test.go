@@ -14,6 +14,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // noisy is examples of a few pixels without a pattern.
@@ -74,7 +75,7 @@ func testRounded(t *testing.T, threads int) {
 			if early {
 				onFinal = func(from int) { tails = append(tails, slices.Clone(grad[from:])) }
 			}
-			sums := c.ComputeBlock(params, step, block, grad, onFinal)
+			sums := c.ComputeBlock(&optim.State{Params: params}, step, block, grad, onFinal)
 			c.StopDataLoader()
 			if slices.ContainsFunc(tails, func(v []float32) bool { return !slices.Equal(v, grad[len(grad)-len(v):]) }) {
 				t.Errorf("unit %d, step %d, node %v: the gradient changed after it was reported", unit, step, block)

@@ -32,6 +32,9 @@ type Computer struct {
 	// microBatchBounds is a reused buffer for the offsets at which the
 	// micro-batches of the current batch begin and end.
 	microBatchBounds []int
+	// sketchBases holds the bases of the low-rank sketches while a training block
+	// is computed. It is nil if the gradient has no sketches.
+	sketchBases [][]float32
 
 	teacher          teacherRunner
 	lossTargets      nn.Targets
@@ -176,9 +179,9 @@ func (c *Computer) GradientLen(t int, block tree.Node) int {
 	return c.gradientLayoutForStep(t).Len(state.ExampleCount(c.job.StepSequence, t, block.Low, block.High))
 }
 
-// ParamsForStep returns the parameters with which step t computes. A training step uses the optimizer's current
+// paramsForStep returns the parameters with which step t computes. A training step uses the optimizer's current
 // parameters. An evaluation uses those of the model that the job would export (optim.State.Model).
-func (c *Computer) ParamsForStep(s *optim.State, t int) []float32 {
+func (c *Computer) paramsForStep(s *optim.State, t int) []float32 {
 	if c.job.StepSequence.At(t).Evaluation {
 		return s.Model()
 	}
@@ -186,8 +189,8 @@ func (c *Computer) ParamsForStep(s *optim.State, t int) []float32 {
 }
 
 // ComputeBlock computes one block (an aligned range of micro-batches) of step
-// t, and returns its loss and accuracy sums. The block must be the next one
-// that Schedule has announced.
+// t from the training state s, and returns its loss and accuracy sums. The block
+// must be the next one that Schedule has announced.
 //
 // A training step writes the sum of the examples' gradients to grad, in the
 // job's wire layout (gradient.Form) and without averaging. grad must have
@@ -199,7 +202,7 @@ func (c *Computer) ParamsForStep(s *optim.State, t int) []float32 {
 // A round of local SGD writes the sum of its replicas' weight changes to grad.
 // An evaluation writes its predictions to grad, which must be empty or have
 // length PredictionsLen. Neither calls onFinal.
-func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
+func (c *Computer) ComputeBlock(s *optim.State, t int, block tree.Node, grad []float32, onFinal func(from int)) digest.Sums {
 	c.networkPass.StartAt(c.loader.frozenPrefixCutForStep(t))
 	switch {
 	case c.job.StepSequence.At(t).Blank:
@@ -208,7 +211,9 @@ func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad [
 		return c.simulateBlock(t, block, grad, onFinal)
 	case c.loader.skipDecodingForSimulation && c.loader.frozenPrefixCutForStep(t).Operators == 0:
 		return c.simulateBlockPerImage(t, block, grad, onFinal)
-	case c.job.StepSequence.At(t).Evaluation:
+	}
+	params := c.paramsForStep(s, t)
+	if c.job.StepSequence.At(t).Evaluation {
 		failpoint.PassIn(c.job.ID, failpoint.Evaluate)
 		return digest.Sums(c.evaluateBlock(params, t, block, grad))
 	}
@@ -216,6 +221,8 @@ func (c *Computer) ComputeBlock(params []float32, t int, block tree.Node, grad [
 	if c.job.Recipe.Local() {
 		return c.computeLocalSGDRound(params, t, block, grad, 0)
 	}
+	c.sketchBases = s.Bases(c.gradientLayout)
+	defer func() { c.sketchBases = nil }()
 	if c.job.Recipe.BFloat16() {
 		return c.computeBlockBF16(c.networkPass.Gradient, params, t, block, grad, onFinal)
 	}
@@ -251,7 +258,7 @@ func (c *Computer) StopDataLoader() {
 func (c *Computer) takeTrainingBatch(t int, block tree.Node) nn.Batch {
 	begin, _ := c.job.StepSequence.Positions(t, 0)
 	first, end := c.loader.exampleRangeOfBlock(t, block)
-	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, block), Seed: c.job.Recipe.Seed, Step: c.job.StepSequence.Overall(t), First: first - begin, Form: c.gradientLayout}
+	b := nn.Batch{Cuts: c.microBatchBoundsOf(t, block), Seed: c.job.Recipe.Seed, Step: c.job.StepSequence.Overall(t), First: first - begin, Form: c.gradientLayout, Bases: c.sketchBases}
 	if first < end {
 		c.fillBatchFromLoader(&b)
 	}

@@ -16,6 +16,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -254,7 +255,7 @@ func TestNodesMakeUpTheirParents(t *testing.T) {
 	left, right := root.Children()
 	computed := func(t int, block tree.Node) ([]float32, digest.Sums) {
 		grad := make([]float32, c.GradientLen(t, block))
-		return grad, c.ComputeBlock(params, t, block, grad, nil)
+		return grad, c.ComputeBlock(&optim.State{Params: params}, t, block, grad, nil)
 	}
 	for step := range j.StepSequence.Len() {
 		c.Schedule(step, []tree.Node{root})

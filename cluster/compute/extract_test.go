@@ -10,6 +10,7 @@ import (
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // sharedRecipe is frozenRecipe with a backbone that is worth sharing.
@@ -157,10 +158,10 @@ func TestAnnounce(t *testing.T) {
 			if helped := (tree.Node{High: 1}); step == 1 {
 				clear(a.expected) // they are announced again, which a Loader ignores
 				computer.Schedule(step, []tree.Node{helped})
-				computer.ComputeBlock(f.params, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
+				computer.ComputeBlock(&optim.State{Params: f.params}, step, helped, make([]float32, computer.GradientLen(step, helped)), nil)
 			}
 			computer.Schedule(step, []tree.Node{block})
-			computer.ComputeBlock(f.params, step, block, make([]float32, computer.GradientLen(step, block)), nil)
+			computer.ComputeBlock(&optim.State{Params: f.params}, step, block, make([]float32, computer.GradientLen(step, block)), nil)
 			if upcoming := len(a.expected[core.Train]) + len(a.expected[core.Test]); step == 0 && upcoming < c.upcoming {
 				t.Errorf("%+v: only %d examples are announced after the first step", c, upcoming)
 			}

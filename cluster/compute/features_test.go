@@ -12,6 +12,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // counted is examples that count how often they are read.
@@ -82,7 +83,7 @@ func (f *frozenJob) run(t *testing.T, first, end int) (all []float32) {
 			block := tree.Node{Low: i, High: i + 1}
 			c.Schedule(step, []tree.Node{block})
 			grad := make([]float32, c.GradientLen(step, block))
-			loss := c.ComputeBlock(f.params, step, block, grad, nil).Loss
+			loss := c.ComputeBlock(&optim.State{Params: f.params}, step, block, grad, nil).Loss
 			all = append(append(all, grad...), float32(loss))
 		}
 		net, err := models.ForStage(f.net, f.job.Recipe.StageAt(step).Stage)

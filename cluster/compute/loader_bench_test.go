@@ -9,6 +9,7 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
+	"convoy/optim"
 )
 
 // BenchmarkFeed is a step of LeNet of 256 images on one thread: of 56×56 as they
@@ -55,7 +56,7 @@ func benchmarkFeed(b *testing.B, of core.Manifest, in job.Input, a job.Augment, 
 	params := models.Zeros(net, j.UpdateRule).Params
 	for t := 0; b.Loop(); t++ {
 		c.Schedule(t, []tree.Node{all})
-		c.ComputeBlock(params, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
+		c.ComputeBlock(&optim.State{Params: params}, t, all, make([]float32, len(params)), nil) // as a worker, which sends it
 		c.PrefetchWhileIdle(neverStop)
 	}
 	c.StopDataLoader()

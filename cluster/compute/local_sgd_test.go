@@ -93,7 +93,7 @@ optimizer: `
 		for step, round := range want.Rounds {
 			change := make([]float32, c.GradientLen(step, root))
 			c.Schedule(step, []tree.Node{root})
-			sums := c.ComputeBlock(trainState.State().Params, step, root, change, nil)
+			sums := c.ComputeBlock(trainState.State(), step, root, change, nil)
 			row, _ := trainState.AverageGradient(change, nil, sums)
 			trainState.Apply(&state.Gradient{LedgerRow: row, Data: change})
 			where := fmt.Sprintf("%s, round %d: ", want.Optimizer, step)

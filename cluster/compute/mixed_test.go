@@ -12,6 +12,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // With mixed examples a step is the sum of its micro-batches, also if they have one example, whose
@@ -55,7 +56,7 @@ func inNodes(c *Computer, params []float32, step int, block tree.Node, width int
 	if block.High-block.Low == width {
 		grad = make([]float32, c.GradientLen(step, block))
 		c.Schedule(step, []tree.Node{block})
-		return grad, c.ComputeBlock(params, step, block, grad, nil).Loss
+		return grad, c.ComputeBlock(&optim.State{Params: params}, step, block, grad, nil).Loss
 	}
 	left, right := block.Children()
 	a, x := inNodes(c, params, step, left, width)

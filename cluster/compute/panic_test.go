@@ -8,6 +8,7 @@ import (
 	"convoy/internal/system/panics"
 	"convoy/kernels"
 	"convoy/models"
+	"convoy/optim"
 )
 
 // broken is indexed, but panics from an example on.
@@ -45,7 +46,7 @@ func TestAPanicInTheFeedReachesTheCaller(t *testing.T) {
 			for step := range 3 {
 				c.Schedule(step, nodes)
 				for _, block := range nodes {
-					loss += c.ComputeBlock(params, step, block, make([]float32, c.GradientLen(step, block)), nil).Loss
+					loss += c.ComputeBlock(&optim.State{Params: params}, step, block, make([]float32, c.GradientLen(step, block)), nil).Loss
 				}
 				if step < 2 {
 					c.PrefetchWhileIdle(neverStop)

@@ -14,6 +14,7 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
+	"convoy/optim"
 )
 
 // rare is examples of which every seventh has the label 1, and the others 0.
@@ -120,7 +121,7 @@ func TestEvaluationsGiveAnswers(t *testing.T) {
 					whole := c.loader.schedule[0]
 					c.loader.schedule = slices.Replace(c.loader.schedule, 0, 1, loaderBatchRange{step, block, 0, 3}, loaderBatchRange{step, block, 3, whole.endExample})
 					answers := make([]float32, c.PredictionsLen(step, block))
-					c.ComputeBlock(params, step, block, answers, nil)
+					c.ComputeBlock(&optim.State{Params: params}, step, block, answers, nil)
 					got = append(got, answers...)
 				}
 				if !slices.Equal(got, want) || c.PredictionsLen(step-1, tree.Node{Low: 0, High: 2}) != 0 {

@@ -127,16 +127,16 @@ type stopwatch struct {
 	length   time.Duration
 	steps    job.Sequence
 	computer *compute.Computer
-	params   []float32
+	state    *optim.State
 }
 
 // newStopwatch returns a stopwatch with the network's initial parameters, and without a computer.
 func (w workload) newStopwatch(ctx context.Context, threads int, length time.Duration) stopwatch {
-	s := stopwatch{ctx: ctx, clock: wallTime, length: length, steps: w.recipe.Sequence(), params: models.ZerosOf(w.net, w.recipe).Params}
+	s := stopwatch{ctx: ctx, clock: wallTime, length: length, steps: w.recipe.Sequence(), state: models.ZerosOf(w.net, w.recipe)}
 	if threads == 1 {
 		s.clock = host.OwnTime
 	}
-	w.net.Init(seed, s.params)
+	w.net.Init(seed, s.state.Params)
 	return s
 }
 
@@ -163,7 +163,7 @@ func (s stopwatch) time(width int, evaluation bool) float64 {
 		}
 		took := s.clock(func() {
 			s.computer.Schedule(t, []tree.Node{node})
-			s.computer.ComputeBlock(s.params, t, node, grad, nil)
+			s.computer.ComputeBlock(s.state, t, node, grad, nil)
 		})
 		if took > 0 { // a clock may be too coarse
 			fastest = min(fastest, took.Seconds()/float64(state.ExampleCount(s.steps, t, 0, width)))
@@ -179,7 +179,7 @@ func (s stopwatch) timeUpdate(w workload, pool *kernels.Pool) float64 {
 	optimizer, changed := optim.New(rule, pool), models.Zeros(w.net, rule)
 	g := gradient.Vector{Form: r.Form(w.net.Layout()), Cuts: []int{0, r.Batch}}
 	g.Data = make([]float32, g.Len(r.Batch))
-	copy(g.Data, s.params)
+	copy(g.Data, s.state.Params)
 	for i, began := 0, time.Now(); (i < 2 || time.Since(began) < s.length/4) && s.ctx.Err() == nil; i++ {
 		took := s.clock(func() { optimizer.Apply(changed, g, optim.Step{Before: i, LR: r.Optimizer.LR, Clip: 1}, false) })
 		fastest = min(fastest, took.Seconds())

@@ -40,7 +40,7 @@ func train(ctx context.Context, c *compute.Computer, k *state.TrainState, steppe
 		} else {
 			grad = floats.Grown(grad, length)
 			c.Schedule(t, []tree.Node{root})
-			row, finite := k.AverageGradient(grad, nil, c.ComputeBlock(k.State().Params, t, root, grad, nil))
+			row, finite := k.AverageGradient(grad, nil, c.ComputeBlock(k.State(), t, root, grad, nil))
 			if !finite && ctx.Err() == nil {
 				return ErrDiverged
 			}

@@ -125,7 +125,7 @@ func gradientOf(c *compute.Computer, trainState *state.TrainState, nodes ...tree
 			copy(sent[from:end], grad[from:])
 			end = from
 		}
-		s := c.ComputeBlock(c.ParamsForStep(trainState.State(), t), t, n, grad, send)
+		s := c.ComputeBlock(trainState.State(), t, n, grad, send)
 		send(0)
 		sums = digest.Sums{Loss: sums.Loss + s.Loss, Correct: sums.Correct + s.Correct, Top5: sums.Top5 + s.Top5, Examples: sums.Examples + s.Examples}
 		if len(total) == 0 {

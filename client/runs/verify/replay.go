@@ -94,7 +94,7 @@ func (m *machine) compute(stop int, measured bool, thresholds []float32) *api.St
 	if length == 0 && measured {
 		out = make([]float32, m.computer.PredictionsLen(t, m.root))
 	}
-	sums := m.computer.ComputeBlock(m.computer.ParamsForStep(m.trainState.State(), t), t, m.root, out, nil)
+	sums := m.computer.ComputeBlock(m.trainState.State(), t, m.root, out, nil)
 	if length > 0 {
 		row, _ := m.trainState.AverageGradient(m.grad, nil, sums) // records only have finite gradients
 		return row

@@ -46,6 +46,8 @@ const (
 
 	Sample Purpose = 21 // of the examples on which networks are compared; i: 0 for examples, 1 for classes
 
+	Basis Purpose = 22 // a direction of a low-rank sketch; i: its length, j: its index
+
 	Transform Purpose = 20 // of augment.transforms; i: epoch, j: example
 )
 
