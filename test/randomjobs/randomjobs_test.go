@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"convoy/cluster/resolve"
+	"convoy/gradient"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
@@ -81,7 +82,7 @@ func TestRandomJobs(t *testing.T) {
 var features = []string{
 	"lanes", "direct", "1×1", "depthwise", "Winograd F(4×4,3×3)", "Winograd F(2×2,5×5)", "a table",
 	"a wide maxpool", "factors", "factors by link", "bf16", "frozen layers", "stages", "views", "augment",
-	"resized_crop", "trivial", "mixing", "drop_last", "share_last", "local_steps",
+	"resized_crop", "trivial", "mixing", "drop_last", "share_last", "local_steps", "low_rank",
 }
 
 // try takes the job of a seed as far as it goes, and counts in ran what it trained with.
@@ -121,10 +122,28 @@ func (s *sample) try(seed uint64, dir string, ran map[string]int) (outcome strin
 	for _, name := range used(r, net) {
 		ran[name]++
 	}
+	if err == nil && !s.extreme {
+		err = s.runWithLowRank(net, seed, dir, ran)
+	}
 	return trained, err
 }
 
+// runWithLowRank trains a job again with low-rank gradients, if its network has a layer that is wide enough.
+func (s *sample) runWithLowRank(net *nn.Net, seed uint64, dir string, ran map[string]int) error {
+	largest := min(gradient.MaxRank(net.Layout()), 40)
+	if largest == 0 || s.recipe.Local() {
+		return nil
+	}
+	s.text = optimizerLine.ReplaceAllString(s.text, "") + fmt.Sprintf("optimizer: {type: adamw}\nlow_rank: %d\n", 1+int(seed)%largest)
+	if s.file, s.recipe, s.rejection = s.resolve(); s.rejection != nil { // a stage may freeze the wide layers
+		return sentence(s.rejection)
+	}
+	ran["low_rank"]++
+	return s.run(net, dir)
+}
+
 var (
+	optimizerLine = regexp.MustCompile(`(?m)^optimizer: .*\n`)
 	// A message begins with its place in the file, and has several words after it.
 	placed = regexp.MustCompile(`^(job\.yaml(:\d+:\d+)?: )?[a-z]\S*( \S+){4,}$`)
 	goText = regexp.MustCompile(`runtime error|%!|<nil>|0x[0-9a-f]{6}|\{[A-Z]\w*:|\{-?\d|\b(nn|kernels)[.:] ?[A-Z]`)
