@@ -86,6 +86,9 @@ func (f File) checkTraining() (key string, err error) {
 	if err := f.checkOuter(); err != nil {
 		return "outer", err
 	}
+	if err := f.checkLowRank(); err != nil {
+		return "low_rank", err
+	}
 	if key, err := f.checkOptimizer(); err != nil {
 		return key, err
 	}

@@ -17,10 +17,6 @@ const FactorsByLink = "link"
 // files of such batches have the same hash in every release.
 const smallBatch = 256
 
-// maxLowRank is the largest value of the key low_rank. The cost of an update grows
-// with the square of the rank.
-const maxLowRank = 512
-
 // Form returns the form of the recipe's gradients. layout is its network's.
 func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
 	if r.Local() { // a replica's change is not a product of factors
@@ -37,10 +33,11 @@ func (r Recipe) Form(layout []gradient.Tensor) *gradient.Form {
 
 // WithFactors returns r with the Factors of a new job. They are left out unless
 // they change the form. Do not call it on a stored recipe, whose record depends
-// on the form that it has.
+// on the form that it has. Low-rank gradients do not affect the choice, because
+// a stage without sketches still sends factors.
 func (r Recipe) WithFactors(layout []gradient.Tensor) Recipe {
 	r.Factors = ""
-	if r.Batch > smallBatch && !r.Local() && gradient.ForLinks(layout, r.Batch).Row != r.Form(layout).Row {
+	if r.Batch > smallBatch && !r.Local() && gradient.ForLinks(layout, r.Batch).Row != gradient.New(layout, r.Batch).Row {
 		r.Factors = FactorsByLink
 	}
 	return r

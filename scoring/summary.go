@@ -84,6 +84,7 @@ type SummaryOptions struct {
 	Batch     int    // 0 leaves out the memory
 	Algorithm string // job.AlgorithmAuto or job.AlgorithmDirect
 	Precision string // as in a recipe
+	LowRank   int    // as in a recipe; it shrinks the gradient
 	Plan      bool   // adds the operators that run
 }
 
@@ -119,7 +120,9 @@ func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
 	}
 	if o.Batch > 0 {
 		b := net.Memory(o.Batch, job.Default().MicroBatches)
-		form := job.Recipe{Batch: o.Batch}.WithFactors(net.Layout()).Form(net.Layout())
+		recipe := job.Recipe{Batch: o.Batch}
+		recipe.LowRank = o.LowRank
+		form := recipe.WithFactors(net.Layout()).Form(net.Layout())
 		b.Gradient = floatBytes * form.Len(o.Batch)
 		s.Memory = &MemorySummary{b.Parameters, b.Gradient, b.Packed, b.Activations, b.Gradients, b.Total()}
 	}

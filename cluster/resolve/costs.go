@@ -1,7 +1,10 @@
 package resolve
 
 import (
+	"slices"
+
 	"convoy/cluster/steptime"
+	"convoy/gradient"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -17,6 +20,9 @@ const (
 	// messagingMACsPerStep is the cost of sending and handling the messages of
 	// one step, in equivalent multiply-adds.
 	messagingMACsPerStep = 2e7
+	// matrixProductWeight is how many times each multiply-add of an optimizer's matrix product counts. It is
+	// more than 1, because Winograd's algorithm saves most of a convolution's multiply-adds.
+	matrixProductWeight = 3
 )
 
 // StageCosts returns the multiply-adds of each training stage of a job, from which
@@ -71,11 +77,24 @@ func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 func costWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.StageCost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
 	c := steptime.StageCost{PerTrainingExample: steptime.ExampleCost{UncacheableMACs: forward + backward}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: forward}, OptimizerAndMessageMACsPerStep: messagingMACsPerStep}
-	c.OptimizerAndMessageMACsPerStep += muonUpdateMACs(optim.RuleFor(r), net.Layout())
-	for _, t := range net.Layout() {
-		if !t.Frozen {
-			c.OptimizerAndMessageMACsPerStep += float64(updateMACsPerParameter * int64(t.Len()))
-		}
-	}
+	c.OptimizerAndMessageMACsPerStep += updateMACs(r, net.Layout())
 	return c
+}
+
+// updateMACs returns the work of summing, checking and applying one gradient, in equivalent multiply-adds. A
+// sketched layer costs the elements of its sketch, and the matrix products that replace the optimizer's update.
+func updateMACs(r job.Recipe, layout []gradient.Tensor) float64 {
+	form, withoutSketched := r.Form(layout), slices.Clone(layout)
+	elements, firstParam := 0, 0
+	for i, t := range layout {
+		if index, isSketched := form.SketchAt(firstParam); isSketched {
+			elements += form.Sketches[index].Len()
+			withoutSketched[i].Frozen = true
+		} else if !t.Frozen {
+			elements += t.Len()
+		}
+		firstParam += t.Len()
+	}
+	sketchMACs, _ := optim.SketchCost(form)
+	return muonUpdateMACs(optim.RuleFor(r), withoutSketched) + float64(updateMACsPerParameter*int64(elements)+matrixProductWeight*sketchMACs)
 }

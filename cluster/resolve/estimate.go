@@ -88,8 +88,8 @@ func EstimateJobTime(r job.Recipe) (JobTimeEstimate, error) {
 		}
 		e.trainedLayerMACs += float64(epochs * float64(seq.Trained()) * float64(3*int64(stage.MACs()-stage.Cut(false).MACs)))
 		e.optimizerUpdateMACs += float64(steps * c.OptimizerAndMessageMACsPerStep)
-		form := r.Form(e.lastStageParamTensors) // a link carries the dense gradient twice: as a partial gradient and as the sum
-		e.trainingSteps, e.totalGradientFloatsPerLink = e.trainingSteps+steps, e.totalGradientFloatsPerLink+float64(steps*float64(form.Sums+form.Len(r.Batch)))
+		e.trainingSteps += steps
+		e.totalGradientFloatsPerLink += float64(steps * float64(steptime.FloatsPerLink(r, e.lastStageParamTensors)))
 	}
 	return e, nil
 }

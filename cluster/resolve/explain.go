@@ -3,6 +3,7 @@ package resolve
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"convoy/internal/jobfacts"
 	"convoy/internal/notice"
@@ -12,9 +13,10 @@ import (
 )
 
 // DefaultsNotes returns notes for the user on the defaults that changed because of keys in the job file. It
-// adds any cautions about the last batch of an epoch. The job must be completely resolved.
+// adds the note on low-rank gradients, and any cautions about the last batch of an epoch. The job must be
+// completely resolved.
 func (r Resolution) DefaultsNotes() notice.List {
-	return append(r.File.Explain(!r.InSweep), r.Recipe.Cautions(r.Net.Layout())...)
+	return slices.Concat(r.File.Explain(!r.InSweep), r.lowRankNotes(), r.Recipe.Cautions(r.Net.Layout()))
 }
 
 // PlanNotes returns notes for the user on the settings that plan_for has changed, and on how many hosts speed
@@ -40,9 +42,19 @@ func (r Resolution) PlanNotes() notice.List {
 	estimate := notice.Notef("plan_estimate", "estimated for machines with %d cores and links of 1 Gbit/s, %s", assumedCoresPerMachine, gain)
 	if keys == nil {
 		changes.Text += "; " + estimate.Text
-		return notice.List{changes}
+		return append(notice.List{changes}, r.lowRankSuggestion()...)
 	}
-	return notice.List{changes, estimate}
+	return append(notice.List{changes, estimate}, r.lowRankSuggestion()...)
+}
+
+// lowRankSuggestion returns a note if low-rank gradients would make the planned job much faster.
+func (r Resolution) lowRankSuggestion() notice.List {
+	speedup := r.tuningResult.unusedLowRankSpeedup
+	if speedup < minSpeedupToSuggestLowRank {
+		return nil
+	}
+	return notice.List{notice.Notef("plan_low_rank", "by the same estimate, adding `--low-rank %d` makes the job about %.1f times as fast on %d machines, but trains a different model",
+		job.RecommendedLowRank, speedup, r.File.PlanFor)}
 }
 
 // changedSettings lists the keys whose values differ between two job files, with both values.

@@ -95,9 +95,8 @@ func networkSizeFacts(net *nn.Net) jobfacts.Facts {
 	}
 }
 
-// muonUpdateMACs returns the work of the Muon optimizer's matrix products in one step. Each of their
-// multiply-adds counts three times, because Winograd's algorithm saves most of a convolution's multiply-adds.
+// muonUpdateMACs returns the work of the Muon optimizer's matrix products in one step, in equivalent multiply-adds.
 func muonUpdateMACs(rule optim.Rule, layout []gradient.Tensor) float64 {
 	macs, _ := optim.MatrixCost(rule, layout)
-	return float64(3 * macs)
+	return float64(matrixProductWeight * macs)
 }

@@ -22,6 +22,9 @@ const (
 	// minWorthwhileSpeedup is the smallest speed-up that justifies more hosts, or settings that change the
 	// trained model.
 	minWorthwhileSpeedup = 1.1
+	// minSpeedupToSuggestLowRank is the smallest speed-up for which a note suggests low-rank gradients that the
+	// plan does not choose by itself.
+	minSpeedupToSuggestLowRank = 1.15
 
 	// maxTunedBatchSize is the largest batch size that is tried when the job key
 	// plan_for tunes a job for several hosts.
@@ -88,7 +91,12 @@ func (r Resolution) candidateWithSettings(settings ...string) (c tuningCandidate
 // A tuningResult is the result of tuning a job for plan_for: the job with its default settings, and the
 // fastest job on the planned hosts. The two are equal if no other settings beat the defaults on one host or
 // on all.
-type tuningResult struct{ baseline, fastest tuningCandidate }
+type tuningResult struct {
+	baseline, fastest tuningCandidate
+	// unusedLowRankSpeedup is how many times as fast as fastest a plan with low-rank gradients would be. It is 0
+	// if the job has them already or is not offered them.
+	unusedLowRankSpeedup float64
+}
 
 // tuneForMachineCount is the Gatherer that finds the settings with which the job is fastest on
 // plan_for's hosts.
@@ -97,7 +105,18 @@ func (r *Resolution) tuneForMachineCount() error {
 	if err != nil {
 		return err
 	}
-	plan, best := r.fastestSettings(baseline), baseline
+	plan, seconds := r.fastestSettings(baseline)
+	var unusedLowRankSpeedup float64
+	if baseline.isOfferedLowRank() {
+		lowRankPlan, lowRankSeconds := r.fastestSettings(baseline, fmt.Sprint("low_rank=", job.RecommendedLowRank))
+		// Only the model auto gets low-rank gradients unasked. The plans of other jobs must keep their released digests.
+		if speedup := seconds / lowRankSeconds; r.Facts.Choice != nil && speedup >= minWorthwhileSpeedup {
+			plan = lowRankPlan
+		} else {
+			unusedLowRankSpeedup = speedup
+		}
+	}
+	best := baseline
 	if plan != nil {
 		if best, err = r.candidateWithSettings(plan...); err != nil {
 			return err
@@ -105,23 +124,24 @@ func (r *Resolution) tuneForMachineCount() error {
 	}
 	r.Facts.Plan = plan
 	if r.tuningResult == nil || plan != nil {
-		r.tuningResult = &tuningResult{baseline, best}
+		r.tuningResult = &tuningResult{baseline, best, unusedLowRankSpeedup}
 	}
 	return nil
 }
 
-// fastestSettings tries doubling batch sizes, and returns the fastest settings as KEY=VALUE strings. It
-// returns nil if no settings save enough time to justify a model that differs from the baseline's.
-func (r *Resolution) fastestSettings(baseline tuningCandidate) (plan []string) {
+// fastestSettings tries doubling batch sizes, each with the required settings. It returns the fastest settings
+// as KEY=VALUE strings, and their estimated time. It returns nil and the baseline's time if no settings save
+// enough time to justify a model that differs from the baseline's.
+func (r *Resolution) fastestSettings(baseline tuningCandidate, required ...string) (plan []string, bestSeconds float64) {
 	machines := r.File.PlanFor
+	bestSeconds = min(baseline.totalSeconds(1), baseline.totalSeconds(machines))
 	if machines == 1 {
-		return nil
+		return nil, bestSeconds
 	}
-	bestSeconds := min(baseline.totalSeconds(1), baseline.totalSeconds(machines))
 	for batch := baseline.jobFile.Batch; batch == baseline.jobFile.Batch || baseline.keepsAccuracyAtBatchSize(batch); batch *= 2 {
-		larger := baseline.settingsForBatch(batch)
+		larger := append(baseline.settingsForBatch(batch), required...)
 		c, err := r.candidateWithSettings(larger...)
-		if err != nil { // a key in the job file conflicts with this batch size, as a long warm-up can
+		if err != nil { // the job conflicts with these settings, as a long warm-up can with a large batch
 			break
 		}
 		for _, v := range c.microBatchAndBF16Variants() {
@@ -130,7 +150,14 @@ func (r *Resolution) fastestSettings(baseline tuningCandidate) (plan []string) {
 			}
 		}
 	}
-	return plan
+	return plan, bestSeconds
+}
+
+// isOfferedLowRank reports whether plan_for considers low-rank gradients for the baseline job c. It does so only for
+// the fine-tuning of pretrained weights, and only if the job leaves the key low_rank open.
+func (c tuningCandidate) isOfferedLowRank() bool {
+	isPretrained := c.jobFile.Weights.From != "" && !c.jobFile.Weights.Partial
+	return isPretrained && !c.jobFile.Gives("low_rank") && c.recipe.AllowsLowRank()
 }
 
 // isFineTuning reports whether the job uses the default learning rate for fine-tuning pretrained weights.

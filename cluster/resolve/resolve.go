@@ -16,6 +16,7 @@
 //	check.go          the checks of a complete job
 //	classes.go        matching the class names in a job to those of the dataset
 //	network.go        building the network, and the facts about it
+//	low_rank.go       checking the job key low_rank against the network, and the note on what it saves
 //	plan.go           the search for the fastest settings on the number of hosts in the job key plan_for
 //	estimate.go       the estimate of a job's time, by which that search compares settings
 //	explain.go        the notes that explain the defaults and the chosen settings to the user
@@ -24,7 +25,7 @@
 //
 // The tests are in the parent folder:
 //
-//	go test ./cluster -run 'Resolve|Plan|Effort|Costs|ClassWeights|Default|Muon'
+//	go test ./cluster -run 'Resolve|Plan|Effort|Costs|ClassWeights|Default|Muon|LowRank'
 package resolve
 
 import (
@@ -161,7 +162,7 @@ func (r *Resolution) checkTrainable() error {
 		return err
 	}
 	r.Recipe = r.Recipe.WithFactors(r.Net.Layout())
-	return nil
+	return checkLowRank(r.File, r.Recipe, r.Net.Layout())
 }
 
 // gatherDataFacts is the Gatherer for the facts in the dataset's manifest, such as its size and class names.

@@ -20,6 +20,7 @@ package steptime
 import (
 	"fmt"
 
+	"convoy/gradient"
 	"convoy/job"
 )
 
@@ -36,6 +37,14 @@ func MaxUnitsPerWorker(microBatchGroups, workers int) int {
 func MeanBatchesPerStep(r job.Recipe) float64 {
 	s := r.Sequence()
 	return float64(s.BatchesPerEpoch()) / float64(s.TrainingPerEpoch())
+}
+
+// FloatsPerLink returns the gradient elements that a worker's link carries in one training step. The link carries
+// dense gradients and sketches twice, as a partial gradient and as the sum, and factors once. layout has the
+// network's tensors, frozen as in that step.
+func FloatsPerLink(r job.Recipe, layout []gradient.Tensor) int {
+	form := r.Form(layout)
+	return form.Sums + form.Len(r.Batch)
 }
 
 // WireBytesPerFloat returns the size of a gradient's element on the wire.

@@ -96,6 +96,7 @@ func TestStandIn(t *testing.T) {
 		{"", 1, nil},
 		{"", 4, []string{"local_steps=4", "wire={format: bf16, unit: 2}"}},
 		{"resnet20", 1, nil},
+		{"resnet20", 1, []string{"low_rank=8", "optimizer=muon"}},
 	} {
 		w, err := workloadOf(curve(t, nil, c.sets...).Recipe, c.model)
 		if err != nil {

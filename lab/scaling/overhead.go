@@ -139,6 +139,9 @@ func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (cli
 	f.Model, f.Auxiliary, f.Layers, f.Init = r.Model, r.Auxiliary, r.Layers, cmp.Or(r.Init, f.Init)
 	f.Optimizer.ClipNorm = r.Optimizer.ClipNorm // the workers sleep for the rest of the update: they share this machine's cores
 	f.Batch, f.MicroBatches, f.Wire = r.Batch, r.MicroBatches, job.Wire{Format: r.Wire, Unit: r.WireUnit}
+	if r.LowRank > 0 { // sketches need this optimizer or Muon, and both have the same traffic
+		f.LowRank, f.Optimizer.Type = r.LowRank, job.OptimizerAdamW
+	}
 	if batches > 1 {
 		f.LocalSteps, f.Outer = batches, r.Outer
 	}

@@ -260,6 +260,7 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 // adopt fills the settings that the flags leave unset from a recipe.
 func (s *summaryFlags) adopt(flags *pflag.FlagSet, r job.Recipe) (err error) {
 	s.Precision = cmp.Or(s.Precision, r.Precision)
+	s.LowRank = r.LowRank
 	if !flags.Changed("algorithm") {
 		s.Algorithm = r.Algorithm
 	}

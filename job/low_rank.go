@@ -1,0 +1,67 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+)
+
+// This file has the limits of the key low_rank, and the optimizer that it implies. Whether a rank suits a
+// network depends on the built layers, so package cluster/resolve checks that.
+
+// RecommendedLowRank is the value of low_rank that plans choose and that advice suggests.
+const RecommendedLowRank = 32
+
+// maxLowRank is the largest value of the key low_rank. The cost of an update grows
+// with the square of the rank.
+const maxLowRank = 512
+
+// AllowsLowRank reports whether the recipe's other settings can be combined with low-rank gradients.
+func (r Recipe) AllowsLowRank() bool {
+	f := FileOf(r)
+	f.Weights.From = "" // so that the check does not wait for the weights
+	return f.lowRankConflict() == nil
+}
+
+func (f File) checkLowRank() error {
+	if f.LowRank == 0 {
+		return nil
+	}
+	return f.lowRankConflict()
+}
+
+// lowRankConflict returns an error for the first setting that cannot be combined with low-rank gradients.
+func (f File) lowRankConflict() error {
+	o := f.Optimizer
+	isSupported := o.muon() || o.kind().name == OptimizerAdamW
+	weightsMayChoose := o.Type == "" && f.Weights.From != "" // the check of the recipe sees their choice
+	switch {
+	case f.LocalSteps > 1:
+		return errors.New("low_rank cannot be combined with local_steps, whose workers exchange weights and not gradients: leave out one of them")
+	case o.ClipValue != 0:
+		return errors.New("low_rank cannot be combined with optimizer.clip_value, because no process has the full gradient to clip: give optimizer.clip_norm instead")
+	case isSupported, weightsMayChoose, o.kind().name == "": // optim.Check rejects an unknown type
+		return nil
+	case o.Type == "":
+		return errors.New("low_rank needs optimizer adamw or muon, but the job's learning rate or momentum makes it use sgd: " +
+			"leave those out, or set optimizer.type with a learning rate that suits it")
+	}
+	return fmt.Errorf("low_rank needs optimizer adamw or muon, not %s, because it replaces their update of wide layers: "+
+		"set optimizer.type to one of them, with a learning rate that suits it, or leave out low_rank", o.kind().name)
+}
+
+// needsLowRankOptimizer reports whether a job with low-rank gradients would get SGD only by default. A job with
+// pretrained weights or a converted module gets AdamW from later rules.
+func needsLowRankOptimizer(f *draft) bool {
+	startsFromWeights := f.module() != nil || f.Weights.From != "" && !f.Weights.Partial
+	if f.LowRank == 0 || startsFromWeights || f.awaitsChoice() {
+		return false
+	}
+	o := f.Optimizer
+	hasSGDSetting := f.Gives("optimizer.momentum") || o.Nesterov || o.Dampening != 0
+	return o.Type == "" && f.tuned() && !hasSGDSetting
+}
+
+// chooseLowRankOptimizer chooses Muon, whose default rates suit every network that trains from scratch.
+func (f *draft) chooseLowRankOptimizer() {
+	choose(f, OriginModel, "optimizer.type", &f.Optimizer.Type, OptimizerMuon)
+}
