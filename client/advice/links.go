@@ -10,6 +10,7 @@ import (
 	"convoy/cluster/bottleneck"
 	"convoy/cluster/resolve"
 	"convoy/cluster/steptime"
+	"convoy/gradient"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -19,6 +20,7 @@ import (
 // The kinds of remedies.
 const (
 	LocalSteps = "local_steps"
+	LowRank    = "low_rank"
 	PlanFor    = "plan_for"
 	BFloat16   = "bf16"
 	OneMachine = "one_machine"
@@ -30,6 +32,10 @@ const (
 	// longestRound, because longer ones cost more epochs.
 	linksInRound = 0.25
 	longestRound = 32
+	// A narrow network gets a lower rank than the recommended one, but none below minAdvisedRank. A rank is
+	// advised only if it leaves at most maxLowRankTraffic of a step's traffic.
+	minAdvisedRank    = 8
+	maxLowRankTraffic = 0.5
 )
 
 // A Remedy is another way to train a job that links limit.
@@ -83,7 +89,7 @@ func ForLinks(s *api.JobStatus) (all []Remedy) {
 	if fineTunes(s) { // local steps would cost much accuracy
 		seldom = c.plan(len(t.Workers), max(links, c.exchange), alone.SpeedUp)
 	}
-	for _, other := range []Remedy{seldom, c.bfloat16()} {
+	for _, other := range []Remedy{c.lowRank(int(s.Step), max(links, c.exchange), alone.SpeedUp), seldom, c.bfloat16()} {
 		if other.SpeedUp >= worthTrying {
 			all = append(all, other)
 		}
@@ -163,10 +169,36 @@ func (c costs) plan(workers int, exchange, alone float64) Remedy {
 		"That trains another model, with batches of up to %d examples and usually about the same accuracy.", workers, gain, batch)}
 }
 
+// lowRank proposes the recommended rank, or a lower one if the network is too narrow for it. The arguments are
+// as for localSteps.
+func (c costs) lowRank(t int, exchange, alone float64) Remedy {
+	layout, err := layoutAt(c.recipe, t)
+	if err != nil || c.recipe.LowRank > 0 || !c.recipe.AllowsLowRank() {
+		return Remedy{}
+	}
+	sketched := c.recipe
+	for sketched.LowRank = job.RecommendedLowRank; sketched.LowRank >= minAdvisedRank; sketched.LowRank /= 2 {
+		traffic := float64(steptime.FloatsPerLink(sketched, layout)) / float64(steptime.FloatsPerLink(c.recipe, layout))
+		if traffic > maxLowRankTraffic {
+			continue
+		}
+		gain := c.batch / (c.shared + exchange*traffic)
+		if gain < worthTrying*alone {
+			continue
+		}
+		return Remedy{LowRank, fmt.Sprint("low_rank=", sketched.LowRank), gain, fmt.Sprintf("Submitted with `--low-rank %d`, a step would send %.1f times fewer bytes, and an epoch would be an estimated %.1f times as fast, "+
+			"or less if the links' delay is the limit. That trains another model, which may be less accurate.", sketched.LowRank, 1/traffic, gain)}
+	}
+	return Remedy{}
+}
+
 // localSteps proposes the shortest local SGD rounds in which computation dominates. t is the job's
 // current step. The other arguments give the seconds for an exchange among all workers and, in
 // alone, the speed-up from using a single machine.
 func (c costs) localSteps(t int, exchange, alone float64) Remedy {
+	if c.recipe.LowRank > 0 { // the two cannot be combined
+		return Remedy{}
+	}
 	rounds := c.recipe
 	rounds.LocalSteps = max(1, rounds.LocalSteps)
 	exchange *= growthInRounds(c.recipe, t)
@@ -190,15 +222,20 @@ func (c costs) localSteps(t int, exchange, alone float64) Remedy {
 
 // growthInRounds returns how many times the bytes of step t a round sends: it has no factors.
 func growthInRounds(r job.Recipe, t int) float64 {
-	net, err := models.ForRecipe(r)
-	if err != nil { // a model of a later release
-		return math.Inf(1)
-	}
-	layout, err := r.StageAt(t).Layout(net.Layout())
+	layout, err := layoutAt(r, t)
 	if err != nil {
 		return math.Inf(1)
 	}
 	now := r.Form(layout).Len(r.Batch)
 	r.LocalSteps = 2
 	return float64(r.Form(layout).Len(r.Batch)) / float64(now)
+}
+
+// layoutAt returns the network's tensors, frozen as in step t. It fails for a model of a later release.
+func layoutAt(r job.Recipe, t int) ([]gradient.Tensor, error) {
+	net, err := models.ForRecipe(r)
+	if err != nil {
+		return nil, err
+	}
+	return r.StageAt(t).Layout(net.Layout())
 }

@@ -41,6 +41,10 @@ func TestAdviceForLinks(t *testing.T) {
 	loopback.Timing.LinkBytes, fast.Timing.LinkBytes = 0, 1e9
 	hung := limited(t, 8, 0.3)
 	hung.Timing.Cause = bottleneck.CauseHungWorker
+	asFlag := strings.NewReplacer("set plan_for=", "plan-for ", "set low_rank=", "low-rank ")
+	wide := func(overrides ...string) *api.JobStatus {
+		return limited(t, 8, 0.3, append([]string{"model=resnet18", "optimizer=adamw"}, overrides...)...)
+	}
 	for name, c := range map[string]struct {
 		status     *api.JobStatus
 		want, says string
@@ -58,6 +62,11 @@ func TestAdviceForLinks(t *testing.T) {
 		"factors":                      {limited(t, 8, 0.3, "model=alexnet", "input.resize=224", "batch=32"), "local_steps=32 2.00, wire=bf16 1.60", ""},
 		"fine-tuning":                  {limited(t, 8, 0.3, "model.weights=w.pt"), "plan_for=8 2.91, wire=bf16 1.60", "batches of up to 1024"},
 		"fine-tuning in large batches": {limited(t, 8, 0.3, "model.weights=w.pt", "batch=1024"), "wire=bf16 1.60", ""},
+		"low rank":                     {wide("model.weights=w.pt"), "low_rank=32 3.00, plan_for=8 2.91, wire=bf16 1.60", "times fewer bytes, and an epoch would be an estimated"},
+		"low rank, narrow network":     {wide("model=resnet20"), "local_steps=16 3.37, low_rank=16 1.68, wire=bf16 1.60", ""},
+		"low rank already":             {wide("low_rank=32"), "wire=bf16 1.60", ""},
+		"low rank cannot clip values":  {wide("model.weights=w.pt", "optimizer.clip_value=1"), "plan_for=8 2.91, wire=bf16 1.60", ""},
+		"low rank, frozen backbone":    {wide("model.weights=w.pt", "stages=[{freeze: backbone}]"), "plan_for=8 2.91, wire=bf16 1.60", ""},
 		"arithmetic limits":            {limited(t, 8, 0.02), "", ""},
 		"loopback":                     {loopback, "", ""},
 		"fast links":                   {fast, "", ""},
@@ -68,7 +77,7 @@ func TestAdviceForLinks(t *testing.T) {
 		for _, r := range advice.ForLinks(c.status) {
 			what := r.Kind
 			if r.Setting != "" {
-				if what = r.Setting; new(job.Default()).Set(what) != nil || !strings.Contains(r.Text, strings.Replace("`--set "+what+"`", "set plan_for=", "plan-for ", 1)) {
+				if what = r.Setting; new(job.Default()).Set(what) != nil || !strings.Contains(r.Text, asFlag.Replace("`--set "+what+"`")) {
 					t.Errorf("%s: %s cannot be pasted from: %s", name, what, r.Text)
 				}
 			}
