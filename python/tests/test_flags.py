@@ -57,6 +57,13 @@ def test_the_program_reads_the_values(photos):
     assert run.summary().input == [3, 28, 32]
 
 
+def test_low_rank_reaches_the_recipe(photos):
+    run = convoy.train(data=photos, epochs=1, threads=1, resize=28, low_rank=8)
+    assert convoy.open(run.path).recipe.low_rank == 8
+    with pytest.raises(convoy.BadInput, match="cannot be combined with local_steps"):
+        convoy.train(low_rank=8, local_steps=4)
+
+
 def test_a_wrong_keyword_gets_the_programs_advice():
     with pytest.raises(convoy.BadInput, match="did you mean --epochs") as caught:
         convoy.train(epoch=1)

@@ -45,6 +45,13 @@ func TestMuonJob(t *testing.T) {
 	between(t, 6, 6, live(func(t *testing.T, old *built) { testNewerJob(t, old, file, `muon|iterations`) }))
 }
 
+// A worker of release 7 ignores the key in the recipe's JSON, and would send full gradients. It must notice that
+// it has not read the whole recipe.
+func TestLowRankJob(t *testing.T) {
+	const file = "model: lenet-relu\ndata: digits\nepochs: 1\nlow_rank: 8\n"
+	between(t, 7, 7, live(func(t *testing.T, old *built) { testNewerJob(t, old, file, `low_rank`) }))
+}
+
 // testNewerJob wants all programs of a release to refuse a job. cause matches what they say about it.
 func testNewerJob(t *testing.T, old *built, file, cause string) {
 	refusal := regexp.MustCompile(cause + `|same\s+release`)

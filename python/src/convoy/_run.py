@@ -152,6 +152,7 @@ def train(**flags: Any) -> Run:
     optimizer   a name, or the module's torch.optim object
     schedule    a name, or that object's scheduler; {"scheduler": s, "interval": "step"} says how often it advances
     epochs, batch, lr, seed, threads
+    low_rank    a rank, such as 32: wide layers send low-rank gradients, which suits slow links and changes the model
     validation  the fraction of the training images to hold out
     folds       cross-validates, and finds `suspects`
     set         any key of a job file, as in {"augment.flip": True}
