@@ -15,7 +15,7 @@
 // block in training, and a part of a block in an evaluation or in local SGD. In this package, the
 // schedule is the list of loader batches that the worker computes next, not the learning rate's.
 //
-// If the examples are streamed, the data loader announces those of the next steps to a Prefetcher
+// If the examples are streamed, the data loader announces those of the stage's next steps to a Prefetcher
 // (prefetch.go). If shards are loaded lazily, it prefetches the next shuffle window of shards. It
 // prepares the next batch in the background if a core is free. Otherwise package nn calls
 // nn.Batch.Ready on the thread that needs the examples, so that they are in that core's CPU cache.

@@ -171,3 +171,22 @@ func TestAnnounce(t *testing.T) {
 		}
 	}
 }
+
+// The leader divides the blocks again for a new stage, so the examples of its steps are announced only then.
+func TestAnnouncementsEndWithTheStage(t *testing.T) {
+	r := frozenRecipe()
+	r.Stages = []job.Stage{{Epochs: 1, Freeze: []string{nn.Backbone}}, {}}
+	f := newFrozenJob(t, r, fromImages)
+	computer, set := f.computers[0], f.computers[0].loader.dataset
+	a := &announcements{t: t, window: 100, expected: map[string][]int{}}
+	set.Train, set.Test = announced{set.Train, core.Train, a}, announced{set.Test, core.Test, a}
+	computer.SetPrefetcher(a)
+	for step, all := 0, (tree.Node{High: 2}); r.StageAt(step).Index == 0; step++ {
+		computer.Schedule(step, []tree.Node{all})
+		computer.ComputeBlock(&optim.State{Params: f.params}, step, all, make([]float32, computer.GradientLen(step, all)), nil)
+		computer.PrefetchWhileIdle(neverStop)
+	}
+	if read, unread := f.train.reads.Load(), len(a.expected[core.Train]); read != frozenTrain || unread > 0 {
+		t.Errorf("a stage of %d examples has read %d, and announced %d more", frozenTrain, read, unread)
+	}
+}

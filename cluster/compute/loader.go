@@ -187,7 +187,7 @@ const minForwardOnlyExamplesPerThread = 4
 func (dl *dataLoader) setSchedule(t int, blocks []tree.Node, examplesPerEvalPass int) {
 	dl.scheduledStep, dl.scheduledBlocks, dl.examplesPerEvalPass, dl.nextBatchIndex = t, append(dl.scheduledBlocks[:0], blocks...), examplesPerEvalPass, 0
 	dl.schedule = slices.AppendSeq(dl.schedule[:0], dl.batchesOf(t, blocks))
-	if t+1 < dl.stepSequence.Len() && dl.isAssignedBlock(blocks[0]) {
+	if dl.mayLoadAhead(t+1) && dl.isAssignedBlock(blocks[0]) {
 		for b := range dl.batchesOf(t+1, blocks[:1]) {
 			dl.schedule = append(dl.schedule, b)
 			break

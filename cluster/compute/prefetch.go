@@ -71,8 +71,18 @@ func (dl *dataLoader) prefetchUpcomingExamples() {
 	}
 }
 
+// mayLoadAhead reports whether the examples of a later step t may be loaded for the worker's current blocks.
+// Streamed examples are not loaded for the next training stage, because the leader then divides the blocks
+// again. A worker that has trained a head alone would otherwise download the images of all workers.
+func (dl *dataLoader) mayLoadAhead(t int) bool {
+	if t >= dl.stepSequence.Len() {
+		return false
+	}
+	return dl.prefetcher == nil || dl.recipe.StageAt(t).Index == dl.recipe.StageAt(dl.scheduledStep).Index
+}
+
 // upcomingBatches yields the remaining batches of the scheduled step, and then the batches of the worker's
-// assigned blocks in the next maxPrefetchSteps steps.
+// assigned blocks in the next maxPrefetchSteps steps of the same training stage.
 func (dl *dataLoader) upcomingBatches() iter.Seq[loaderBatchRange] {
 	return func(yield func(loaderBatchRange) bool) {
 		for _, b := range dl.schedule[dl.nextBatchIndex:] {
@@ -81,7 +91,7 @@ func (dl *dataLoader) upcomingBatches() iter.Seq[loaderBatchRange] {
 			}
 		}
 		blocks := slices.DeleteFunc(slices.Clone(dl.scheduledBlocks), func(block tree.Node) bool { return !dl.isAssignedBlock(block) })
-		for t := dl.scheduledStep + 1; t <= dl.scheduledStep+maxPrefetchSteps && t < dl.stepSequence.Len(); t++ {
+		for t := dl.scheduledStep + 1; t <= dl.scheduledStep+maxPrefetchSteps && dl.mayLoadAhead(t); t++ {
 			for b := range dl.batchesOf(t, blocks) {
 				if !yield(b) {
 					return
