@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -136,39 +137,67 @@ func (w *Worker) beginExtraction(lj *loadedJob, action ExtractFeatures, withTeac
 	return e
 }
 
-// exchangeAndExtractFeatures delivers finished features to the leader and claims more examples, in one call. It
-// then computes the features of the previous claim. It reports whether this worker has finished the pass.
+// exchangeAndExtractFeatures delivers finished features to the leader and claims more examples, in one call.
+// During that call it computes the features of the previous claim, so the worker does not wait for the round
+// trip. It reports whether this worker has finished the pass.
 func (w *Worker) exchangeAndExtractFeatures(lj *loadedJob, e *featureExtraction, action ExtractFeatures) (_ *api.Extraction, finished bool) {
 	req := e.request
 	req.Download = action.NeedsAllFeatures
-	reply, err := client.Ask(lj.ctx, w.cfg.CoordinatorConns, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
-		return api.NewFeaturesClient(conn).ShareFeatures(ctx, req)
-	})
+	var reply *api.ShareFeaturesResponse
+	var err error
+	var call sync.WaitGroup
+	// Even if the computation panics, the call must end before the job's dataset and feature cache are closed.
+	defer call.Wait()
+	call.Go(func() { reply, err = w.shareFeaturesAndPrefetch(lj, e) })
+	extracted := e.extractHeldExamples(action.State.Params)
+	call.Wait()
 	if err == nil {
-		err = e.cacheResponseFeatures(reply)
+		err = e.tables.storeFeatures(reply.Features)
 	}
 	if err != nil {
+		// The next attempt repeats the request, and finds the extracted features in the feature cache.
 		return nil, w.handleShareFeaturesFailure(lj, e, err)
 	}
-	e.consecutiveFailures, req.Session, req.Cursor, req.Delivered = 0, reply.Session, reply.Cursor, nil
+	e.consecutiveFailures, req.Session, req.Cursor = 0, reply.Session, reply.Cursor
 	w.startOrStopFeatureDownload(lj, e, reply)
 	if reply.Done == reply.Total {
-		// The feature extraction is complete, so this worker need not compute
-		// the examples that it has claimed.
-		req.Held = nil
+		// The feature extraction is complete, so the leader needs no more features from this worker.
+		req.Held, req.Delivered = nil, nil
 		if reply.Swarm {
 			return nil, e.download.waitUntilDone(featureDownloadWait) && e.download.err == nil
 		}
 		return nil, len(reply.Features) == 0
+	}
+	req.Held, req.Delivered = reply.Claimed, extracted
+	return &api.Extraction{Done: reply.Done, Total: reply.Total, Teacher: e.isTeacherPass}, false
+}
+
+// shareFeaturesAndPrefetch sends the extraction's request to the leader, and starts to download the images of
+// the newly claimed examples. It does not modify e, so it may run while features are computed.
+func (w *Worker) shareFeaturesAndPrefetch(lj *loadedJob, e *featureExtraction) (*api.ShareFeaturesResponse, error) {
+	reply, err := client.Ask(lj.ctx, w.cfg.CoordinatorConns, shareFeaturesTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.ShareFeaturesResponse, error) {
+		return api.NewFeaturesClient(conn).ShareFeatures(ctx, e.request)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.tables.findTable(example); return s == nil }) {
+		return nil, errMismatchedFeatures
 	}
 	if lj.dataset.stream != nil {
 		e.groupExamplesByTable(reply.Claimed, func(s *compute.SharedFeatures, indices []int, _ int) {
 			lj.dataset.stream.PrefetchExamples(s.SplitName, slices.DeleteFunc(indices, func(i int) bool { return s.Get(i) != nil }))
 		})
 	}
-	e.groupExamplesByTable(req.Held, func(s *compute.SharedFeatures, indices []int, first int) {
+	return reply, nil
+}
+
+// extractHeldExamples computes the features of the examples that this worker has claimed, and returns them in
+// the form in which the next request delivers them.
+func (e *featureExtraction) extractHeldExamples(params []float32) (extracted []*api.Feature) {
+	e.groupExamplesByTable(e.request.Held, func(s *compute.SharedFeatures, indices []int, first int) {
 		deliver := func(i int, values []float32) {
-			req.Delivered = append(req.Delivered, &api.Feature{Example: uint32(first + i), Values: floats.Bytes(values)})
+			extracted = append(extracted, &api.Feature{Example: uint32(first + i), Values: floats.Bytes(values)})
 		}
 		// Features that are already in the cache, for example after a leader
 		// change, are sent again without being recomputed.
@@ -179,12 +208,11 @@ func (w *Worker) exchangeAndExtractFeatures(lj *loadedJob, e *featureExtraction,
 			}
 			return values != nil
 		})
-		for k, values := range s.Extract(action.State.Params, indices) {
+		for k, values := range s.Extract(params, indices) {
 			deliver(indices[k], values)
 		}
 	})
-	req.Held = reply.Claimed
-	return &api.Extraction{Done: reply.Done, Total: reply.Total, Teacher: e.isTeacherPass}, false
+	return extracted
 }
 
 // handleShareFeaturesFailure counts a failed ShareFeatures call, and reports whether the worker abandons the shared
@@ -227,15 +255,6 @@ func (e *featureExtraction) groupExamplesByTable(examples []uint32, f func(s *co
 }
 
 var errMismatchedFeatures = errors.New("the leader's answer does not fit the job")
-
-// cacheResponseFeatures validates the leader's ShareFeatures response, and caches the features that
-// it contains.
-func (e *featureExtraction) cacheResponseFeatures(reply *api.ShareFeaturesResponse) error {
-	if slices.ContainsFunc(reply.Claimed, func(example uint32) bool { s, _ := e.tables.findTable(example); return s == nil }) {
-		return errMismatchedFeatures
-	}
-	return e.tables.storeFeatures(reply.Features)
-}
 
 // storeFeatures validates features that other workers have computed, and writes them to the feature cache.
 func (tables featureTables) storeFeatures(features []*api.Feature) error {
