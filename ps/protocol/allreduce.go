@@ -59,7 +59,11 @@ func (l *leader) planReductionAndAnnounce(step int) {
 // nil if the leader sums the gradients. It also tells the scheduler whether all-reduce is possible at all.
 func (l *leader) chooseAllReduceLayout(step int) *api.Exchange {
 	s, form := &l.scheduler, l.machine.trainState.GradientLayouts().ForStep(step)
-	s.leaderMustSum = l.reduction.policy.jobHasAudits || !l.reduction.policy.worthAllReduce(len(l.machine.workers), form)
+	allowsAllReduce := func(f *gradient.Form) bool {
+		return !l.reduction.policy.jobHasAudits && l.reduction.policy.worthAllReduce(len(l.machine.workers), f)
+	}
+	s.leaderMustSum = !allowsAllReduce(form)
+	s.leaderMustSumInAllStages = !s.gradientLayouts().Any(allowsAllReduce)
 	return l.reduction.planAllReduceLayout(allReduceLayoutRequest{
 		firstStep: step, committedSteps: int(l.machine.jobRecord.Committed), gradientLayout: form,
 		assignment: s.plan.assignment, speedSamplingWorkers: s.plan.speedSamplingWorkers,

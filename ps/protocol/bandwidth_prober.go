@@ -121,8 +121,8 @@ type unpublishedStep struct {
 	// isTrainingWithoutStragglers is true for a training step without stragglers. A straggler's
 	// late traffic would distort bandwidth probes.
 	isTrainingWithoutStragglers bool
-	// leaderSums is true if all gradients pass through the leader, so that
-	// bandwidth probes must take that path too.
+	// leaderSums is true if the gradients of all training stages pass through
+	// the leader, so that bandwidth probes must take that path too.
 	leaderSums bool
 	// computeTime is the longest time that any worker has spent computing the
 	// step.

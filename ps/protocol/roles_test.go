@@ -150,3 +150,15 @@ func TestTheReserveFollowsACheapStage(t *testing.T) {
 	}, 300*time.Microsecond)
 	s.expectRoles("after 40 steps", "[w1] [w3 w4]")
 }
+
+// A head's gradients pass through the leader, but the links are probed for the all-reduce of a later stage.
+func TestProbesTakeThePathOfTheLargestGradients(t *testing.T) {
+	for minFloats, wantDirect := range map[int]bool{2 * toyjob.Floats: true, 3 * toyjob.Floats: false} {
+		l := newStoryOf(t, twoBlocks(headFor(20), job.Stage{}), 2, nil).m.leader
+		l.reduction.policy.minTotalGradientFloats = minFloats
+		l.chooseAllReduceLayout(0)
+		if s := &l.scheduler; !s.leaderMustSum || s.leaderMustSumInAllStages == wantDirect {
+			t.Errorf("with all-reduce from %d floats, the leader sums the head: %t; all stages: %t", minFloats, s.leaderMustSum, s.leaderMustSumInAllStages)
+		}
+	}
+}

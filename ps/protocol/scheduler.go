@@ -90,6 +90,12 @@ type scheduler struct {
 	// leaderMustSum is true if the job cannot use all-reduce with any choice of
 	// workers, because it has audits or small gradients.
 	leaderMustSum bool
+	// leaderMustSumInAllStages is true if that holds in every training stage.
+	// Otherwise bandwidth probes take the direct connections of an all-reduce
+	// even in a stage with small gradients. Only the large gradients depend on
+	// the bandwidth, and direct probes run in parallel instead of taking turns
+	// on the leader's link.
+	leaderMustSumInAllStages bool
 	// maxLeaderSumWorkers limits the number of computing workers while
 	// all-reduce is unavailable and the leader must hold all their partial
 	// gradients. Zero means no limit.

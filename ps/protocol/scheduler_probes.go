@@ -51,7 +51,7 @@ func (s *scheduler) delayPublishingForProbes() bool {
 	recipe := &s.job.Recipe
 	held := s.prober.probeBeforePublishing(s, unpublishedStep{
 		isTrainingWithoutStragglers: s.lastStepDuration > 0 && !s.isEvaluationStep() && len(s.progress.stragglersWithBackupWorker) == 0,
-		leaderSums:                  s.leaderMustSum,
+		leaderSums:                  s.leaderMustSumInAllStages,
 		computeTime:                 s.progress.maxComputeTime,
 		gradientBytes:               steptime.WireBytesPerFloat(recipe.BFloat16()) * s.results.gradientLayout.Len(recipe.Batch),
 	})
