@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// This file has the limits of the key low_rank, and the optimizer that it implies. Whether a rank suits a
-// network depends on the built layers, so package cluster/resolve checks that.
+// This file has the limits of the key low_rank. Whether a rank suits a network depends on the built layers, so
+// package cluster/resolve checks that.
 
 // RecommendedLowRank is the value of low_rank that plans choose and that advice suggests.
 const RecommendedLowRank = 32
@@ -47,21 +47,4 @@ func (f File) lowRankConflict() error {
 	}
 	return fmt.Errorf("low_rank needs optimizer adamw or muon, not %s, because it replaces their update of wide layers: "+
 		"set optimizer.type to one of them, with a learning rate that suits it, or leave out low_rank", o.kind().name)
-}
-
-// needsLowRankOptimizer reports whether a job with low-rank gradients would get SGD only by default. A job with
-// pretrained weights or a converted module gets AdamW from later rules.
-func needsLowRankOptimizer(f *draft) bool {
-	startsFromWeights := f.module() != nil || f.Weights.From != "" && !f.Weights.Partial
-	if f.LowRank == 0 || startsFromWeights || f.awaitsChoice() {
-		return false
-	}
-	o := f.Optimizer
-	hasSGDSetting := f.Gives("optimizer.momentum") || o.Nesterov || o.Dampening != 0
-	return o.Type == "" && f.tuned() && !hasSGDSetting
-}
-
-// chooseLowRankOptimizer chooses Muon, whose default rates suit every network that trains from scratch.
-func (f *draft) chooseLowRankOptimizer() {
-	choose(f, OriginModel, "optimizer.type", &f.Optimizer.Type, OptimizerMuon)
 }

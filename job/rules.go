@@ -51,7 +51,7 @@ var rules = []rule{
 	{name: "network_size", reason: "Muon's settings follow from the network", applies: hasNetwork, choose: (*draft).takeNetworkSize},
 	{name: "plan", reason: "the machines of plan_for are fastest with these settings", applies: wantsPlan, needs: jobfacts.NeedPlan, choose: (*draft).takePlan},
 
-	// Low-rank gradients do not work with the default optimizer: low_rank.go.
+	// Low-rank gradients do not work with the default optimizer: rules_low_rank.go.
 	{name: "low_rank_optimizer", reason: "low-rank gradients need AdamW or Muon, and Muon has rates for every network", applies: needsLowRankOptimizer, choose: (*draft).chooseLowRankOptimizer},
 
 	// The job gets the rules of one method of training: rules_method.go.
