@@ -439,12 +439,20 @@ func (l *leader) publish() {
 	g, t := l.gradient, l.machine.trainState.Step()
 	l.setPhase(phasePublished, g)
 	l.recordStepTiming()
-	for _, inbox := range l.scheduler.ledgerRowOnlyInboxes() {
-		l.machine.out.SendLedgerRow(inbox, g.LedgerRow)
+	// Workers that need only the ledger row get it before the plan, so that they
+	// need not wait for the scheduler. At the end of a stage they get it after
+	// the plan. A sole worker would otherwise begin the next stage's whole batch,
+	// which may take many times as long as its share.
+	inboxes, endsStage := l.scheduler.ledgerRowOnlyInboxes(), l.isLastStepOfStage(t)
+	if !endsStage {
+		l.sendLedgerRowTo(inboxes)
 	}
 	l.scheduler.rebalance(t + 1)
 	if l.scheduler.plan.version > 0 {
 		l.planReductionAndAnnounce(t + 1)
+	}
+	if endsStage {
+		l.sendLedgerRowTo(inboxes)
 	}
 	if l.gradientWasAllReduced {
 		l.broadcast.sendLedgerRowOnly(g.LedgerRow)
@@ -454,6 +462,19 @@ func (l *leader) publish() {
 	l.proposer.recordPublication(t, int(l.machine.jobRecord.Committed), l.takeAndResetStepWorkTime())
 	l.scheduler.updateMeanPublishInterval()
 	l.machine.out.Add(Continue{})
+}
+
+// isLastStepOfStage reports whether another training stage begins after step t.
+func (l *leader) isLastStepOfStage(t int) bool {
+	layouts := l.scheduler.gradientLayouts()
+	return t+1 < l.machine.job.StepSequence.Len() && layouts.ForStep(t+1) != layouts.ForStep(t)
+}
+
+// sendLedgerRowTo sends the current step's ledger row to the given inbox subjects.
+func (l *leader) sendLedgerRowTo(inboxes []string) {
+	for _, inbox := range inboxes {
+		l.machine.out.SendLedgerRow(inbox, l.gradient.LedgerRow)
+	}
 }
 
 // gradientReceivers returns the followers and workers that currently subscribe

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/cluster/bus"
 	"convoy/gradient"
 	"convoy/job"
 	"convoy/test/toyjob"
@@ -161,4 +162,26 @@ func TestProbesTakeThePathOfTheLargestGradients(t *testing.T) {
 			t.Errorf("with all-reduce from %d floats, the leader sums the head: %t; all stages: %t", minFloats, s.leaderMustSum, s.leaderMustSumInAllStages)
 		}
 	}
+}
+
+// The row lets a sole worker begin the next step. With its old plan, it would compute the shares of all workers.
+func TestASoleWorkerGetsTheNextStagesPlanBeforeItsRow(t *testing.T) {
+	const brief, overhead = 10 * time.Microsecond, 300 * time.Microsecond
+	s := newStoryOf(t, twoBlocks(headFor(20), job.Stage{}), 2, nil)
+	for !s.m.leader.isLastStepOfStage(s.m.trainState.Step()) {
+		s.takeSteps(1, computing(brief), overhead)
+	}
+	s.expectRoles("in the head's last step", "[w1] []")
+	s.m.workers["w1"].Heartbeat.OwnSum = true
+	var got []string
+	for _, a := range s.sends("w1", 0, 2) {
+		switch send, _ := a.(Send); {
+		case send.Subject != bus.WorkerInboxSubject(simCluster, "w1"):
+		case send.Message.GetPlan() != nil:
+			got = append(got, "plan")
+		case send.Message.GetRow() != nil:
+			got = append(got, "row")
+		}
+	}
+	s.expect("w1's messages", got, []string{"plan", "row"})
 }
