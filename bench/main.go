@@ -26,7 +26,9 @@ type part struct {
 	page     string // "" for a study, whose table is printed and not stored
 	subjects []string
 	measure  func(ctx context.Context, m *machine, subject string) ([]row, error)
-	columns  []column
+	// combine, if not nil, makes the rows of a stored table from the rows of all its subjects.
+	combine func([]row) []row
+	columns []column
 }
 
 // The pages in bench/results.
@@ -51,7 +53,7 @@ func main() {
 	flag.StringVar(&m.unlabelled, "unlabelled", "", "for student: a folder with more photos")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.StringVar(&m.programs, "programs", built, "for studies: the folder with the programs coordinator and worker")
-	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms, in place of a measurement")
+	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms (default 10ms:30.7ms)")
 	flag.StringVar(&m.seeds, "seeds", "", "for unequal and histories: the clusters, such as 7 or 1-4,9 (default 1-30 and 1-10)")
 	flag.IntVar(&m.parallel, "parallel", 6, "for unequal and histories: how many clusters run at the same time")
 	flag.Parse()
@@ -91,7 +93,7 @@ func run(ctx context.Context, m machine, args []string) error {
 		}
 		progress("%s took %v", p.name, time.Since(began).Round(time.Second))
 	}
-	return errors.Join(err, results.writePages(), results.writeEffortPlot())
+	return errors.Join(err, results.writePages(), results.writeEffortPlot(), results.writeWholeJobPlot())
 }
 
 var errNoPhotos = errors.New("name a folder with train/CLASS/FILE and test/CLASS/FILE: `make bench PHOTOS=FOLDER`, or --photos")

@@ -40,7 +40,7 @@ func (m *machine) origin() origin {
 		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"), Kernels: kernels.Implementation(),
 		Torch: firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))"),
 	}
-	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md").Run() != nil {
+	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md", ":!"+wholeJobPlot).Run() != nil {
 		o.Revision += dirty
 	}
 	return o

@@ -92,6 +92,9 @@ func (f folder) page(name string) (string, error) {
 		for _, r := range records {
 			rows, notes = append(rows, r.Rows...), withNote(notes, p.name, fmt.Sprintf("Measured %s.", r.Origin))
 		}
+		if p.combine != nil {
+			rows = p.combine(rows)
+		}
 		if len(rows) > 0 {
 			text = withSection(text, p.name, markdown(p.columns, rows))
 		}

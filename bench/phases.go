@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -24,33 +25,44 @@ const (
 )
 
 func phasesPart() part {
-	columns := labels("machines", "--speed")
+	columns := labels("subject", "--speed")
 	for _, phase := range []string{phaseStart, phaseState, phaseFrozen, phaseHead, phaseAll, phaseFewer, phaseTests, phaseEnd, phaseTotal} {
 		columns = append(columns, figure(phase, phase))
 	}
-	return part{name: "phases", subjects: []string{"one", "eight"}, measure: phases, columns: append(columns, figure("busy cores", "cores"))}
+	columns = append(append(columns, figure("busy cores", "cores")), trafficColumns()...)
+	return part{name: "phases", subjects: wholeJobSubjects(), measure: phases, columns: columns}
 }
 
-// phases runs one side of wholeJob, and divides its seconds among the job's phases.
-func phases(ctx context.Context, m *machine, side string) ([]row, error) {
-	onCrops, s, err := m.onCrops(ctx)
+// phases runs one subject of wholeJob, and divides its seconds among the job's phases. For eight machines it
+// also counts the bytes on their links.
+func phases(ctx context.Context, m *machine, subject string) ([]row, error) {
+	onCrops, err := m.onCrops()
 	if err != nil {
 		return nil, err
 	}
-	r := newRow(side, s)
-	if side == "one" {
-		f, err := onCrops.tuning(simulated)
-		if err != nil {
-			return nil, err
-		}
-		return []row{r}, m.inTurn(func() error { return onOneMachine(ctx, f, s, addPhases(r)) })
+	speed := cmp.Or(m.given, wholeJobSpeed)
+	r := newRow(subject, speed)
+	v, isEight := variantOf(subject)
+	if !isEight {
+		return []row{r}, m.inTurn(func() error { return onCrops.onOneMachine(ctx, nil, speed, addPhases(r)) })
 	}
-	j, err := onCrops.openSimulated(ctx, planForEight)
+	j, err := onCrops.openSimulated(ctx, v.settings()...)
 	if err != nil {
 		return nil, err
 	}
 	defer j.Close()
-	return []row{r}, m.inTurn(func() error { return onEightMachines(ctx, j.Submission("", ""), s, addPhases(r)) })
+	submission := j.Submission("", "")
+	need, err := neededTraffic(j.Recipe, submission.Data.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	return []row{r}, m.inTurn(func() error {
+		carried, err := onEightMachines(ctx, submission, speed, v.link, addPhases(r))
+		if err == nil {
+			addTraffic(r, carried, need)
+		}
+		return err
+	})
 }
 
 // addPhases adds the seconds of each of a job's phases to a row.

@@ -24,6 +24,14 @@ func TestPagesAreCurrent(t *testing.T) {
 	}
 }
 
+func TestTheScalingChartIsCurrent(t *testing.T) {
+	want, err := committed.wholeJobChart()
+	got, failed := os.ReadFile("../" + wholeJobPlot)
+	if err := errors.Join(err, failed); err != nil || string(got) != string(want) {
+		t.Errorf("%s differs from its raw files (%v): run `go run ./bench`", wholeJobPlot, err)
+	}
+}
+
 // simulating are the parts whose workers sleep. They change with the simulation, and no other table
 // is compared with them. So each names its own commit.
 var simulating = []string{"sleeping", "simulation", "whole-job"}

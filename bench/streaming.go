@@ -14,9 +14,10 @@ import (
 	"convoy/data"
 	"convoy/job"
 	"convoy/lab/local"
+	"convoy/lab/local/hosts"
 )
 
-// The parts with several machines have this many workers, and links of 1 Gbit/s.
+// The parts with several machines have this many workers, and by default links of 1 Gbit/s.
 const machines, gigabit = 8, 1e9
 
 func streamingPart() part {
@@ -71,7 +72,7 @@ func streaming(ctx context.Context, m *machine, _ string) (rows []row, err error
 }
 
 func streamEpoch(ctx context.Context, c *local.Cluster, s client.Submission, r row) error {
-	if err := coldWorkers(ctx, c); err != nil {
+	if err := coldWorkers(ctx, c, gigabit); err != nil {
 		return err
 	}
 	before, err := receivedByWorkers(c)
@@ -101,11 +102,11 @@ func startMachines(ctx context.Context, environment func(string) []string) (*loc
 }
 
 // coldWorkers restarts the workers without their caches, and limits all links.
-func coldWorkers(ctx context.Context, c *local.Cluster) (err error) {
+func coldWorkers(ctx context.Context, c *local.Cluster, link hosts.Rate) (err error) {
 	for _, name := range c.Workers() {
 		err = errors.Join(err, c.Term(name), c.LoseDisk(name), c.Restart(name))
 	}
-	return errors.Join(err, c.WaitReady(ctx), c.LimitLinks(gigabit, 0), awaitQuiet(ctx))
+	return errors.Join(err, c.WaitReady(ctx), c.LimitLinks(link, 0), awaitQuiet(ctx))
 }
 
 // upload stores a job's data and weights in a cluster, without training.

@@ -9,6 +9,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/system/failpoint"
+	"convoy/job"
 	"convoy/train"
 )
 
@@ -45,10 +47,60 @@ func studentJob(ctx context.Context, m *machine, model string) (rows []row, err 
 		}
 		one := append(taught, "data.unlabelled_dir="+m.unlabelled)
 		times := fmt.Sprintf("%.1f, %.1f, %.1f", 1000*speed.Forward.Seconds(), 1000*speed.Training.Seconds(), 1000*speed.Teacher.Seconds())
-		rows, err = m.oneAndEight(ctx, model, times, speed, one, append([]string{"plan_for=8"}, one...))
+		rows, err = m.oneAndEight(ctx, model, times, speed, one)
 		return err
 	})
 	return rows, err
+}
+
+// oneAndEight measures a job in turn on one machine, and with a plan on eight. times describes the speed.
+func (m *machine) oneAndEight(ctx context.Context, subject, times string, s failpoint.Speed, settings []string) ([]row, error) {
+	eight, err := m.openSimulated(ctx, append([]string{planForEight}, settings...)...)
+	if err != nil {
+		return nil, err
+	}
+	defer eight.Close()
+	d := eight.Recipe.Data
+	r := newRow(subject, d.Train+d.Val+d.Test, times)
+	return []row{r}, m.inTurn(
+		func() error { return m.onOneMachine(ctx, settings, s, addDuration(r, "one")) },
+		func() error {
+			_, err := onEightMachines(ctx, eight.Submission("", ""), s, gigabit, addDuration(r, "eight"))
+			return err
+		})
+}
+
+// measuredSteps is how many steps of all layers measureSpeed waits for.
+const measuredSteps = 24
+
+var errMeasured = errors.New("measured")
+
+// measureSpeed begins the default job for real. Its first step waits for the features of all
+// photos, and later ones train all layers.
+func (m *machine) measureSpeed(ctx context.Context, settings ...string) (speed failpoint.Speed, err error) {
+	f, err := m.tuning(settings...)
+	if err != nil {
+		return speed, err
+	}
+	err = inProcess(ctx, f, func(ctx context.Context, c *client.Client, id string) error {
+		var r job.Recipe
+		err := c.Watch(ctx, id, func(s *api.JobStatus) (err error) {
+			if r, err = job.ParseRecipe([]byte(s.Recipe)); err != nil || s.Timing == nil || r.Sequence().TrainingBefore(int(s.Step)) < r.LastStage().First+measuredSteps {
+				return err
+			}
+			speed.Training = time.Duration(s.Timing.Workers[0].ExampleSeconds * float64(time.Second))
+			return errMeasured
+		})
+		if !errors.Is(err, errMeasured) {
+			return errors.Join(err, errors.New("the job is too short to measure: take 4,000 photos"))
+		}
+		for row, err := range c.Rows(ctx, id, 0) {
+			speed.Forward = time.Duration(row.GetTookUs()) * time.Microsecond / time.Duration(r.Data.Train+r.Data.Val+r.Data.Test)
+			return err
+		}
+		return nil
+	})
+	return speed, err
 }
 
 // measureTeacher returns the time for a photo in the real pass of a job's teacher.

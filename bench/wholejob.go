@@ -10,18 +10,117 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/lists"
 	"convoy/internal/system/failpoint"
+	"convoy/internal/text"
 	"convoy/job"
+	"convoy/lab/local/hosts"
 	"convoy/train"
 	"convoy/train/gather"
 )
 
+// wholeJobSpeed is the speed of the simulated machines: what two cores of an AMD EPYC (Zen 3) need for one photo
+// in ResNet-18. It is fixed, because a bandwidth is fast or slow only in relation to the machines' speed.
+var wholeJobSpeed = failpoint.Speed{Forward: 10 * time.Millisecond, Training: 30700 * time.Microsecond}
+
+// wholeJobLinks are the bandwidths at which the eight machines are measured. At 280 Mbit/s, two cores relate
+// to their link as eight cores do to gigabit Ethernet.
+var wholeJobLinks = []hosts.Rate{gigabit, 280e6, 100e6}
+
+// wholeJobRank is the recommended value of --low-rank.
+const wholeJobRank = 32
+
+// oneMachine is the subject, and the name of the figure, for `train` in one process.
+const oneMachine = "one"
+
+// A variant is one configuration of the eight machines.
+type variant struct {
+	link hosts.Rate
+	// rank is the value of the job key low_rank, or 0 for full gradients.
+	rank int
+}
+
+// variants returns each link with full and with low-rank gradients.
+func variants() (all []variant) {
+	for _, link := range wholeJobLinks {
+		all = append(all, variant{link, 0}, variant{link, wholeJobRank})
+	}
+	return all
+}
+
+// subject returns the variant's name on the command line, such as 100mbit or 100mbit-low-rank.
+func (v variant) subject() string { return v.link.String() + text.If(v.rank > 0, "-low-rank") }
+
+// gradients returns the variant's label in tables and in the chart.
+func (v variant) gradients() string {
+	if v.rank == 0 {
+		return "full"
+	}
+	return fmt.Sprintf("`--low-rank %d`", v.rank)
+}
+
+// newRow returns the variant's row of the table, without figures.
+func (v variant) newRow() row { return newRow(v.link, v.gradients()) }
+
+// settings returns the job keys that the eight machines have, and one machine lacks.
+func (v variant) settings() []string {
+	if v.rank == 0 {
+		return []string{planForEight}
+	}
+	return []string{planForEight, fmt.Sprint("low_rank=", v.rank)}
+}
+
+// wholeJobSubjects returns the subjects of the parts whole-job and phases.
+func wholeJobSubjects() []string {
+	return append([]string{oneMachine}, lists.Map(variants(), variant.subject)...)
+}
+
+// variantOf returns the variant that a subject names. isEight is false for the subject of one machine.
+func variantOf(subject string) (v variant, isEight bool) {
+	for _, v := range variants() {
+		if v.subject() == subject {
+			return v, true
+		}
+	}
+	return variant{}, false
+}
+
 func wholeJobPart() part {
 	return part{
-		name: "whole-job", page: clustersPage, subjects: []string{"resnet18"}, measure: wholeJob,
-		columns: append(labels("model", "photos", "ms for a photo: forward, training"),
-			figure("one machine, seconds", "one"), figure("eight", "eight"), ratio("speed-up", "one", "eight")),
+		name: "whole-job", page: clustersPage, subjects: wholeJobSubjects(), measure: wholeJob, combine: withBaseline,
+		columns: append(labels("link", "gradients"),
+			figure("one machine, seconds", oneMachine), figure("eight", "eight"), speedUpColumn),
 	}
+}
+
+// speedUpColumn compares each turn of eight machines with the median of one machine.
+var speedUpColumn = column{"speed-up", func(r row) string {
+	if len(speedUps(r)) == 0 {
+		return spread(nil)
+	}
+	return "**" + spread(speedUps(r)) + "**"
+}}
+
+// speedUps returns the speed-up of each turn of a row of withBaseline, or nil if one machine was not measured.
+func speedUps(r row) []float64 {
+	if len(r.Figures[oneMachine]) == 0 {
+		return nil
+	}
+	return lists.Map(r.Figures["eight"], func(seconds float64) float64 { return median(r.Figures[oneMachine]) / seconds })
+}
+
+// withBaseline returns the rows of the eight machines, each with the seconds of one machine added.
+func withBaseline(rows []row) (ofEight []row) {
+	var baseline []float64
+	for _, r := range rows {
+		baseline = append(baseline, r.Figures[oneMachine]...)
+	}
+	for _, r := range rows {
+		if seconds := r.Figures["eight"]; seconds != nil {
+			ofEight = append(ofEight, row{r.Labels, map[string][]float64{oneMachine: baseline, "eight": seconds}})
+		}
+	}
+	return ofEight
 }
 
 // tuning returns the job file that fine-tunes ResNet-18 on the photos.
@@ -32,65 +131,54 @@ func (m *machine) tuning(settings ...string) (job.File, error) {
 // wholeJobPhotos is the size of a set for which eight machines pay.
 const wholeJobPhotos = 4000
 
-// planForEight is the setting that the eight machines have, and one machine lacks.
+// planForEight makes a job take fewer and larger steps, which suit eight machines.
 const planForEight = "plan_for=8"
 
-// wholeJob runs a job from its submission to its last checkpoint, in turn in one process and on a new
-// cluster. Both sleep in place of the network's passes, for as long as this machine takes.
-func wholeJob(ctx context.Context, m *machine, model string) ([]row, error) {
-	onCrops, s, err := m.onCrops(ctx)
+// wholeJob runs a job from its submission to its last checkpoint, in one process or on a new cluster.
+// The machines sleep in place of the network's passes.
+func wholeJob(ctx context.Context, m *machine, subject string) ([]row, error) {
+	onCrops, err := m.onCrops()
 	if err != nil {
 		return nil, err
 	}
-	times := fmt.Sprintf("%.1f, %.1f", 1000*s.Forward.Seconds(), 1000*s.Training.Seconds())
-	return onCrops.oneAndEight(ctx, model, times, s, nil, []string{planForEight})
+	v, isEight := variantOf(subject)
+	if !isEight {
+		r := newRow(oneMachine)
+		return []row{r}, m.inTurn(func() error { return onCrops.onOneMachine(ctx, nil, wholeJobSpeed, addDuration(r, oneMachine)) })
+	}
+	j, err := onCrops.openSimulated(ctx, v.settings()...)
+	if err != nil {
+		return nil, err
+	}
+	defer j.Close()
+	r := v.newRow()
+	return []row{r}, m.inTurn(func() error {
+		_, err := onEightMachines(ctx, j.Submission("", ""), wholeJobSpeed, v.link, addDuration(r, "eight"))
+		return err
+	})
 }
 
-// onCrops returns a machine whose photos are wholeJobPhotos crops of m's, and its speed on them.
-func (m *machine) onCrops(ctx context.Context) (onCrops *machine, s failpoint.Speed, err error) {
+// onCrops returns a machine whose photos are wholeJobPhotos crops of m's.
+func (m *machine) onCrops() (*machine, error) {
 	c, err := m.cache()
 	if err != nil {
-		return nil, s, err
+		return nil, err
 	}
-	onCrops = &machine{turns: m.turns, photos: filepath.Join(c.dir, fmt.Sprint("crops-", wholeJobPhotos))}
-	if _, err := os.Stat(onCrops.photos); err != nil {
-		unfinished := onCrops.photos + ".tmp"
-		if err := writeCrops(unfinished, m.photos, wholeJobPhotos); err != nil {
-			return nil, s, err
-		}
-		if err := os.Rename(unfinished, onCrops.photos); err != nil {
-			return nil, s, err
-		}
+	onCrops := &machine{photos: filepath.Join(c.dir, fmt.Sprint("crops-", wholeJobPhotos))}
+	if _, err := os.Stat(onCrops.photos); err == nil {
+		return onCrops, nil
 	}
-	if s = m.given; s == (failpoint.Speed{}) {
-		s, err = onCrops.measureSpeed(ctx)
-		progress("measured --speed %v", s)
+	unfinished := onCrops.photos + ".tmp"
+	if err := writeCrops(unfinished, m.photos, wholeJobPhotos); err != nil {
+		return nil, err
 	}
-	return onCrops, s, err
+	return onCrops, os.Rename(unfinished, onCrops.photos)
 }
 
 const simulated = "simulate_compute_ms=1"
 
 // A follower waits for the end of a job that has been submitted.
 type follower func(ctx context.Context, c *client.Client, id string) error
-
-// oneAndEight measures a job with its settings for one machine and for eight. times describes the speed.
-func (m *machine) oneAndEight(ctx context.Context, subject, times string, s failpoint.Speed, forOne, forEight []string) ([]row, error) {
-	one, err := m.tuning(append(forOne, simulated)...)
-	if err != nil {
-		return nil, err
-	}
-	eight, err := m.openSimulated(ctx, forEight...)
-	if err != nil {
-		return nil, err
-	}
-	defer eight.Close()
-	d := eight.Recipe.Data
-	r := newRow(subject, d.Train+d.Val+d.Test, times)
-	return []row{r}, m.inTurn(
-		func() error { return onOneMachine(ctx, one, s, addDuration(r, "one")) },
-		func() error { return onEightMachines(ctx, eight.Submission("", ""), s, addDuration(r, "eight")) })
-}
 
 // openSimulated opens the data and the weights of a fine-tuning job for simulated machines.
 func (m *machine) openSimulated(ctx context.Context, settings ...string) (gather.Job, error) {
@@ -101,26 +189,33 @@ func (m *machine) openSimulated(ctx context.Context, settings ...string) (gather
 	return gather.Opener{}.Job(ctx, f)
 }
 
-// onOneMachine trains a job in this process, as a simulated machine.
-func onOneMachine(ctx context.Context, f job.File, s failpoint.Speed, follow follower) error {
+// onOneMachine trains a fine-tuning job in this process, as a simulated machine.
+func (m *machine) onOneMachine(ctx context.Context, settings []string, s failpoint.Speed, follow follower) error {
+	f, err := m.tuning(append(settings, simulated)...)
+	if err != nil {
+		return err
+	}
 	return errors.Join(failpoint.Arm(s.Value()), inProcess(ctx, f, follow), failpoint.Arm(""))
 }
 
-// onEightMachines trains a job on a new cluster of simulated machines, which has its data.
-func onEightMachines(ctx context.Context, j client.Submission, s failpoint.Speed, follow follower) (err error) {
+// onEightMachines trains a job on a new cluster of simulated machines, whose coordinators already have its data.
+// It returns the bytes that the links have carried from the job's submission until follow returned.
+func onEightMachines(ctx context.Context, j client.Submission, s failpoint.Speed, link hosts.Rate, follow follower) (_ clusterTraffic, err error) {
 	c, err := startMachines(ctx, func(string) []string { return []string{failpoint.Variable + "=" + s.Value()} })
 	if err != nil {
-		return err
+		return clusterTraffic{}, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	if err := errors.Join(upload(ctx, c, j), coldWorkers(ctx, c)); err != nil {
-		return err
+	if err := errors.Join(upload(ctx, c, j), coldWorkers(ctx, c, link)); err != nil {
+		return clusterTraffic{}, err
 	}
-	status, err := submit(ctx, c.Client(), j)
-	if err != nil {
-		return err
-	}
-	return follow(ctx, c.Client(), status.Job)
+	return trafficDuring(c, func() error {
+		status, err := submit(ctx, c.Client(), j)
+		if err != nil {
+			return err
+		}
+		return follow(ctx, c.Client(), status.Job)
+	})
 }
 
 // addDuration adds the time from a job's submission to its end to a figure.
@@ -161,37 +256,4 @@ func inProcess(ctx context.Context, f job.File, see follower) error {
 		}
 		return errors.Join(err, seen)
 	})
-}
-
-// measuredSteps is how many steps of all layers measureSpeed waits for.
-const measuredSteps = 24
-
-var errMeasured = errors.New("measured")
-
-// measureSpeed begins the default job for real. Its first step waits for the features of all
-// photos, and later ones train all layers.
-func (m *machine) measureSpeed(ctx context.Context, settings ...string) (speed failpoint.Speed, err error) {
-	f, err := m.tuning(settings...)
-	if err != nil {
-		return speed, err
-	}
-	err = inProcess(ctx, f, func(ctx context.Context, c *client.Client, id string) error {
-		var r job.Recipe
-		err := c.Watch(ctx, id, func(s *api.JobStatus) (err error) {
-			if r, err = job.ParseRecipe([]byte(s.Recipe)); err != nil || s.Timing == nil || r.Sequence().TrainingBefore(int(s.Step)) < r.LastStage().First+measuredSteps {
-				return err
-			}
-			speed.Training = time.Duration(s.Timing.Workers[0].ExampleSeconds * float64(time.Second))
-			return errMeasured
-		})
-		if !errors.Is(err, errMeasured) {
-			return errors.Join(err, errors.New("the job is too short to measure: take 4,000 photos"))
-		}
-		for row, err := range c.Rows(ctx, id, 0) {
-			speed.Forward = time.Duration(row.GetTookUs()) * time.Microsecond / time.Duration(r.Data.Train+r.Data.Val+r.Data.Test)
-			return err
-		}
-		return nil
-	})
-	return speed, err
 }
