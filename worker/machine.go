@@ -462,6 +462,9 @@ func (m *Machine) startComputation() {
 	if t >= seq.Len() || !planApplies || m.jobBlockedReason != "" {
 		return
 	}
+	if m.awaitsPlanOfNewStage(t) {
+		return
+	}
 	blocks := m.results.blocksToCompute(seq, m.plan.microBatchRanges, m.job.Recipe.Unit(), m.maxBlockMicroBatches)
 	if m.startExtractionIfNeeded(t, len(blocks) > 0) || len(blocks) == 0 {
 		return

@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"time"
+
 	"convoy/api"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/wire"
@@ -33,6 +35,33 @@ type workPlan struct {
 	// worker would get if the batch were divided evenly. It scales the sleep of
 	// a simulated computation.
 	evenShareMicroBatches int
+	// successorAwaitedAtStep is the first step of the latest training stage at
+	// which the worker has waited for a newer plan, or 0. That wait ends at
+	// successorAwaitedUntil.
+	successorAwaitedAtStep int
+	successorAwaitedUntil  time.Duration
+}
+
+// maxWaitForPlanOfNewStage is how long a worker waits for a new plan when a
+// training stage begins. It is short, because the leader sends none if the
+// current plan suits the new stage too.
+const maxWaitForPlanOfNewStage = 40 * time.Millisecond
+
+// awaitsPlanOfNewStage reports whether the worker should wait before it computes
+// step t, because t begins a training stage and the plan stems from an earlier
+// stage. The leader sends a new plan before the previous step's ledger row, but
+// the row can overtake the plan, because they arrive on different subscriptions.
+// A worker that has trained a head alone would then begin the whole batch with
+// all layers, and could not be interrupted.
+func (m *Machine) awaitsPlanOfNewStage(t int) bool {
+	p, r := &m.plan, &m.job.Recipe
+	if t <= p.firstStep || len(r.Stages) < 2 || r.StageAt(t).Index == r.StageAt(t-1).Index {
+		return false
+	}
+	if p.successorAwaitedAtStep != t {
+		p.successorAwaitedAtStep, p.successorAwaitedUntil = t, m.outbox.Now+maxWaitForPlanOfNewStage
+	}
+	return m.outbox.Now < p.successorAwaitedUntil
 }
 
 func planFromProto(p *api.Plan) workPlan {
