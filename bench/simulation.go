@@ -16,7 +16,7 @@ var simulationFlags = map[string]struct {
 	link  string
 }{
 	"resnet18":          {"resnet18", 16, "500mbit"},
-	"resnet18-low-rank": {fmt.Sprint("resnet18 --low-rank ", wholeJobRank), 16, "100mbit"},
+	"resnet18-low-rank": {fmt.Sprint("resnet18 --resize 224 --low-rank ", wholeJobRank), 16, "100mbit"},
 	"nin":               {"nin", 24, "100mbit"},
 }
 
