@@ -12,11 +12,9 @@ const (
 	// It is below the shortest time after which a transfer counts as late.
 	tickInterval = 25 * time.Millisecond
 	// maxCoordinatorSendsInFlight limits how many pieces the coordinator sends
-	// at the same time. Two keep its link busy. With more, each piece would take
-	// longer, and would hold up the receiver's next orders, which follow it in
-	// the same stream. Late transfers do not count, so slow receivers cannot
+	// at the same time. Late transfers do not count, so slow receivers cannot
 	// block the coordinator.
-	maxCoordinatorSendsInFlight = 2
+	maxCoordinatorSendsInFlight = 3
 	// coordinatorLateStreakCap caps the count of the coordinator's consecutive
 	// late transfers. Each counted transfer lengthens the time after which the
 	// coordinator's next transfer is late, so the cap bounds that time.

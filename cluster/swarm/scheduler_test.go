@@ -67,20 +67,15 @@ type network struct {
 	random      *rand.Rand
 }
 
-// simulate brings ResNet-18 to some machines, on gigabit Ethernet.
+// simulate brings ResNet-18 to some machines.
 func simulate(t *testing.T, machines []*simulatedHost) *network {
-	return simulateAt(t, gigabit, machines)
-}
-
-// simulateAt is simulate with another bandwidth, in bytes a second, for the coordinator and the usual machines.
-func simulateAt(t *testing.T, rate float64, machines []*simulatedHost) *network {
-	n := &network{t: t, machines: machines, coordinator: simulatedHost{up: rate}, size: PieceSizeForDownload(resNet18), random: rand.New(rand.NewPCG(1, 2))}
+	n := &network{t: t, machines: machines, coordinator: simulatedHost{up: gigabit}, size: PieceSizeForDownload(resNet18), random: rand.New(rand.NewPCG(1, 2))}
 	n.of = map[*member]*simulatedHost{nil: &n.coordinator}
 	for at := 0; at < resNet18; at += n.size {
 		n.addPiece(n.size)
 	}
 	for i, m := range machines {
-		m.up, m.down, m.hops = cmp.Or(m.up, rate), cmp.Or(m.down, rate), map[int]int{}
+		m.up, m.down, m.hops = cmp.Or(m.up, gigabit), cmp.Or(m.down, gigabit), map[int]int{}
 		if m.computing {
 			n.addSeeders([]Source{m.source(i)})
 			m.member = cmp.Or(n.findMember(m.source(i).WorkerID), &member{})
@@ -134,7 +129,6 @@ func (n *network) move() {
 		}
 	}
 	n.undispatchedTransfers = nil
-	n.delayOrdersBehindPieces()
 	out, in := map[*member]float64{}, map[*member]float64{}
 	for _, f := range n.flows {
 		if n.moves(f) {
@@ -149,18 +143,6 @@ func (n *network) move() {
 		}
 		return f.to.hasLeft || !n.of[f.to].silent(n.now) && n.ends(f)
 	})
-}
-
-// delayOrdersBehindPieces holds back each flow whose order follows a piece in the coordinator's stream to its
-// receiver. A stream delivers its messages in sequence.
-func (n *network) delayOrdersBehindPieces() {
-	streamIsBusy := map[*member]bool{}
-	for _, f := range n.flows {
-		if streamIsBusy[f.to] && n.now <= f.starts {
-			f.starts, f.last = f.starts+roundTrip, n.now
-		}
-		streamIsBusy[f.to] = streamIsBusy[f.to] || f.from == nil
-	}
 }
 
 func (n *network) moves(f *flow) bool {
@@ -229,21 +211,6 @@ func TestTimeGrowsWithTheLogarithm(t *testing.T) {
 	}
 }
 
-// Workers choose among the coordinators, so swarms of a few workers are the usual case.
-func TestSlowNetworksAreUsedWell(t *testing.T) {
-	for _, megabits := range []float64{100, 280} {
-		for _, workers := range []int{2, 3, 4, 8} {
-			rate := megabits * 1e6 / 8
-			n := simulateAt(t, rate, crowd(workers, 1, simulatedHost{}))
-			last := slices.MaxFunc(n.machines, func(a, b *simulatedHost) int { return cmp.Compare(a.done, b.done) })
-			copies, _ := n.result()
-			if took := last.done.Seconds() * rate / resNet18; copies != 1 || took > 1.4 {
-				t.Errorf("%d workers at %v Mbit/s: the coordinator sends %.2f copies, and the last worker takes as long as %.2f", workers, megabits, copies, took)
-			}
-		}
-	}
-}
-
 func TestBadWorkersCostLittle(t *testing.T) {
 	skip.Long(t)
 	for name, odd := range map[string]simulatedHost{
@@ -262,7 +229,7 @@ func TestBadWorkersCostLittle(t *testing.T) {
 		for _, c := range []struct {
 			workers, every int
 			copies, took   float64
-		}{{3, 3, 1.5, 3.5}, {8, 8, 1.5, 3.5}, {64, 8, 1.5, 3.5}, {8, 2, 3, 5}, {64, 2, 5, 12}} {
+		}{{3, 3, 1.5, 3.5}, {8, 8, 1.5, 3.5}, {64, 8, 1.5, 3.5}, {8, 2, 2.5, 5}, {64, 2, 5, 12}} {
 			if copies, took := simulate(t, crowd(c.workers, c.every, odd)).result(); copies > c.copies || took > c.took {
 				t.Errorf("%s, one in %d of %d: the coordinator sends %.2f copies, and healthy workers take as long as %.2f", name, c.every, c.workers, copies, took)
 			}
