@@ -25,10 +25,11 @@ const (
 	// learning rate of 1 (Liu and others, "Muon is scalable for LLM training",
 	// 2025).
 	adamUpdateRMS = 0.2
-	// sketchStepFactor is the norm of a sketched matrix's step, divided by the
-	// norm of the step that the job's optimizer would take. With this factor, the
-	// learning rates of full gradients suit sketches too.
-	sketchStepFactor = 2
+	// sketchToAdamStepRatio is the norm of a sketched matrix's step, divided by
+	// the norm of AdamW's step. With this ratio, AdamW's learning rates suit
+	// sketches too. Muon's need no conversion. docs/reference/studies.md has the
+	// experiments.
+	sketchToAdamStepRatio = 3
 	// weightsPerSketchTask is about the number of weights that one parallel task
 	// moves. It does not change the results.
 	weightsPerSketchTask = 1 << 19
@@ -132,10 +133,10 @@ func (o *Optimizer) moveSketchedRows(b sketchedRowBlock) {
 	// Muon moves each row by its learning rate, and AdamW each weight by a part of it.
 	norm := math.Sqrt(float64(m.Rows))
 	if o.muon == nil {
-		norm = adamUpdateRMS * math.Sqrt(float64(m.Rows)*float64(m.Columns))
+		norm = sketchToAdamStepRatio * (adamUpdateRMS * math.Sqrt(float64(m.Rows)*float64(m.Columns)))
 	}
 	scalars := m.hyperparameters
-	scalars.Scale = float32(sketchStepFactor * norm / math.Sqrt(float64(m.Rank)))
+	scalars.Scale = float32(norm / math.Sqrt(float64(m.Rank)))
 	s.copyRangeToSnapshots(low, high)
 	o.ema.initRangeIfNeeded(s, low, high)
 	o.stateOfSketch(m.Sketch).Descend(s.Params[low:high], b.firstRow, scalars, m.hasMomentum)

@@ -110,7 +110,7 @@ func TestTenLowRankStepsAgreeWithFloat64(t *testing.T) {
 		}
 		scale := testClipNorm / (math.Sqrt(squares)/testExamples + 1e-6) / testExamples
 		for i, k := range sketches {
-			size := sketchStepFactor * adamUpdateRMS * math.Sqrt(float64(len(g[i].v))/testRank)
+			size := sketchToAdamStepRatio * adamUpdateRMS * math.Sqrt(float64(len(g[i].v))/testRank)
 			want[i] = want[i].scaled(1-testLR*testDecay).plus(-testLR*size, k.direction(g[i].scaled(scale), testBeta1))
 		}
 		for i, v := range g[head].scaled(scale).v {

@@ -45,11 +45,16 @@ func (w workspace) orthonormalise(x matrix.Matrix, isOwn []bool) {
 	w.choleskyQR(x, once, order, make([]bool, w.rank))
 }
 
-// randomiseColumn fills column k with numbers that depend only on k and on the number of rows.
+// randomiseColumn fills column k with numbers from −0.5 to 0.5, which depend only on k and on the number of rows.
 func randomiseColumn(m matrix.Matrix, k int) {
 	stream := rng.At(0, rng.Basis, uint64(m.Rows), uint64(k))
-	for row := range m.Rows {
-		m.V[row*m.Pitch+k] = stream.Float32() - 0.5
+	var buffer [256]uint32
+	for first := 0; first < m.Rows; first += len(buffer) {
+		words := buffer[:min(len(buffer), m.Rows-first)]
+		stream.Fill(words)
+		for i, word := range words {
+			m.V[(first+i)*m.Pitch+k] = float32(int32(word>>8)-1<<23) / (1 << 24)
+		}
 	}
 }
 

@@ -1,8 +1,9 @@
 // Package matrix multiplies small matrices on one thread, with the micro-kernels of package gemm. Each
 // sum is cut evenly into as few K blocks of at most 256 products as possible.
 //
-// Start with Workspace, which allocates, packs and multiplies the matrices. Packages attention and muon
-// use it, and their tests cover it: go test ./kernels/muon, and go test ./kernels -run Attention
+// Start with Workspace, which allocates, packs and multiplies the matrices. Packages attention, muon
+// and lowrank use it, and their tests cover it: go test ./kernels/muon ./kernels/lowrank, and
+// go test ./kernels -run Attention
 package matrix
 
 import (
