@@ -264,7 +264,8 @@ type tuningVariant struct {
 
 // microBatchAndBF16Variants returns the job unchanged, and with more micro-batches if those divide more
 // evenly among the planned hosts. Unless the job sets its wire format, it also returns each of these with
-// bfloat16 gradients.
+// bfloat16 gradients. A job with low-rank gradients gets only those: such a job is meant for slower links than
+// the estimate assumes, and rounding its short gradient costs little.
 func (c tuningCandidate) microBatchAndBF16Variants() (all []tuningVariant) {
 	f, unit := c.jobFile, c.recipe.Unit()
 	all = []tuningVariant{{nil, c.JobTimeEstimate}}
@@ -279,9 +280,13 @@ func (c tuningCandidate) microBatchAndBF16Variants() (all []tuningVariant) {
 	if f.Gives("wire.format") {
 		return all
 	}
+	var inBF16 []tuningVariant
 	for _, v := range all {
 		v.extraSettings, v.sendsGradientsAsBF16 = append(v.extraSettings, "wire.format="+job.WireBFloat16), true
-		all = append(all, v)
+		inBF16 = append(inBF16, v)
 	}
-	return all
+	if c.recipe.LowRank > 0 {
+		return inBF16
+	}
+	return append(all, inBF16...)
 }
