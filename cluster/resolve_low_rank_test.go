@@ -29,12 +29,12 @@ func TestLowRankRefusals(t *testing.T) {
 		"low_rank=-1":                "want 0 to 512",
 		"low_rank=513":               "want 0 to 512",
 		"low_rank=8 local_steps=4":   "cannot be combined with local_steps",
-		"low_rank=8 optimizer=sgd":   "needs optimizer adamw or muon, not sgd",
-		"low_rank=8 optimizer=adam":  "needs optimizer adamw or muon, not adam",
+		"low_rank=8 optimizer=sgd":   "needs optimizer adamw, adam or muon, not sgd",
 		"low_rank=8 optimizer.lr=1":  "makes it use sgd",
 		"low_rank=231":               "the largest usable rank is 230",
 		"low_rank=32 model=resnet20": "the largest usable rank is 28",
 
+		"low_rank=8 optimizer=adam optimizer.weight_decay=0.01":       "cannot be combined with the weight decay of optimizer adam",
 		"low_rank=8 optimizer=adamw optimizer.clip_value=1":           "cannot be combined with optimizer.clip_value",
 		pretrained + "low_rank=8 optimizer.momentum=0.9":              "makes it use sgd",
 		pretrained + "low_rank=8 model.freeze=backbone":               "all wide layers are frozen",
@@ -61,6 +61,8 @@ func TestLowRankDefaultsAndNotes(t *testing.T) {
 		{"low_rank=32", job.OptimizerMuon, "low_rank 32 sketches 14 layers"},
 		{"low_rank=32 optimizer=adamw", job.OptimizerAdamW, "9.0 times fewer bytes"},
 		{"low_rank=32 model.pretrained=true", job.OptimizerAdamW, "low_rank 32 sketches 14 layers"},
+		// The head of a linear probe keeps its L2 penalty, which only Adam applies.
+		{"low_rank=32 model=dinov2-small input.resize=224 model.pretrained=true effort=2", job.OptimizerAdam, "low_rank 32 sketches"},
 		{"low_rank=0", "", "all layers send their full gradients"},
 		// The factors of two examples are smaller than these sketches.
 		{"low_rank=512 model=alexnet batch=2", job.OptimizerMuon, "lower the rank"},
@@ -87,7 +89,7 @@ func TestLowRankInPlans(t *testing.T) {
 		{tuned, nil, 0, true},
 		{tuned + "low_rank=16", nil, 16, false},
 		{tuned + "low_rank=0", nil, 0, false},
-		{tuned + "optimizer=adam", nil, 0, false},
+		{tuned + "optimizer=sgd", nil, 0, false},
 		{"plan_for=8 optimizer=muon", nil, 0, false},
 		{auto, pretrained, 32, false},
 		{auto + "low_rank=0", pretrained, 0, false},

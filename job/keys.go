@@ -307,7 +307,7 @@ var keys = []key{
 		since(9).example("[{tensors: [0, fc.bias], lr_factor: 0, weight_decay: 0.5, curve: [[3, 1]], momentum_curve: [[3, 0.5]]}]").given(someCurve, "optimizer.momentum=0.9"),
 	listKey("stages", "list of stages, or none", func(f *File) *[]Stage { return &f.Stages }, itemLines, setStages, checkStages, "Training stages, each with its own frozen layers, batch normalisation mode and learning rates. The schedule and the optimizer restart in each stage.").or("none; when fine-tuning, first the head and then all layers").
 		since(3).example("[{lr_factor: 0.5}]"),
-	wholeKey("low_rank", func(f *File) *int { return &f.LowRank }, 0, maxLowRank, "Low-rank gradients: wide layers send a sketch of this rank in place of their gradient. It reduces traffic, changes the model, and needs adamw or muon. 0 sends full gradients.").
+	wholeKey("low_rank", func(f *File) *int { return &f.LowRank }, 0, maxLowRank, "Low-rank gradients: wide layers send a sketch of this rank in place of their gradient. It reduces traffic, changes the model, and needs adamw, adam or muon. 0 sends full gradients.").
 		since(10).given("optimizer=adamw").flag("low-rank", "n", "send low-rank gradients of this rank, such as 32, for slow links; changes the model (default 0, full gradients)"),
 	wholeKey("local_steps", func(f *File) *int { return &f.LocalSteps }, 1, maxLocalSteps, "Local SGD: optimizer steps that each micro-batch takes independently between synchronisations. It reduces traffic and changes the model.").
 		since(3).omits("1").completedBy(completeOuter).when(func(f *File) bool { return f.LocalSteps > 1 }).flag("local-steps", "n", "local SGD for slow links: optimizer steps between synchronisations; changes the model (default 1)"),

@@ -73,10 +73,10 @@ func (f *draft) chooseProbeStages() {
 }
 
 // choosePenalty chooses Adam with the weight decay of probeC. AdamW, if the file names it, keeps its
-// own: that is not the gradient of a penalty. Low-rank gradients do not work with Adam, so they get AdamW too.
+// own: that is not the gradient of a penalty.
 func (f *draft) choosePenalty(d Data) {
 	o := &f.Optimizer
-	if !o.Nesterov && f.LowRank == 0 && f.claim(OriginWeights, "optimizer.type", "optimizer.momentum") {
+	if !o.Nesterov && f.claim(OriginWeights, "optimizer.type", "optimizer.momentum") {
 		o.Type, o.Momentum = OptimizerAdam, 0
 	}
 	f.chooseOptimizer()

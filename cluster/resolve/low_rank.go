@@ -25,7 +25,7 @@ func checkLowRank(f job.File, r job.Recipe, layout []gradient.Tensor) error {
 	case r.LowRank <= maxRank:
 		return nil
 	case maxRank > 0:
-		return f.Errorf("low_rank", "low_rank %d would halve the gradient of no trained layer: the largest usable rank is %d, so give a lower one, such as %d",
+		return f.Errorf("low_rank", "low_rank %d is too large for every trained layer, because a sketch must at least halve a gradient: the largest usable rank is %d, so give a lower one, such as %d",
 			r.LowRank, maxRank, min(job.RecommendedLowRank, max(1, maxRank/4)))
 	case gradient.MaxRank(withoutFreezing(layout)) > 0:
 		return f.Errorf("low_rank", "low_rank %d applies to no layer, because all wide layers are frozen and the head always sends its full gradient: "+
