@@ -43,9 +43,9 @@ type workPlan struct {
 }
 
 // maxWaitForPlanOfNewStage is how long a worker waits for a new plan when a
-// training stage begins. It is short, because the leader sends none if the
-// current plan suits the new stage too.
-const maxWaitForPlanOfNewStage = 40 * time.Millisecond
+// training stage begins. The leader always sends one, but the message may be
+// lost, and a leader of an earlier release sends none if the old plan still suits.
+const maxWaitForPlanOfNewStage = time.Second
 
 // awaitsPlanOfNewStage reports whether the worker should wait before it computes
 // step t, because t begins a training stage and the plan stems from an earlier

@@ -24,7 +24,7 @@ func stateOfSecondStage() *state.TrainState {
 	return ts
 }
 
-func TestANewStageWaitsBrieflyForItsPlan(t *testing.T) {
+func TestANewStageWaitsForItsPlan(t *testing.T) {
 	ts := stateOfSecondStage()
 	expectBlocks := func(when string, actions []Action, want ...tree.Node) {
 		t.Helper()

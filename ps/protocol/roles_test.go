@@ -185,3 +185,19 @@ func TestASoleWorkerGetsTheNextStagesPlanBeforeItsRow(t *testing.T) {
 	}
 	s.expect("w1's messages", got, []string{"plan", "row"})
 }
+
+// Workers wait for a plan at the start of a stage, so the leader must send one even if it is the same.
+func TestEveryStageGetsAPlan(t *testing.T) {
+	s := newStoryOf(t, twoBlocks(headFor(3), job.Stage{}), 1, nil)
+	for !s.m.leader.isLastStepOfStage(s.m.trainState.Step()) {
+		s.takeSteps(1, computing(time.Millisecond), time.Millisecond)
+	}
+	firstOfStage := uint64(s.m.trainState.Step() + 1)
+	isPlanOfStage := func(a Action) bool {
+		send, _ := a.(Send)
+		return send.Message.GetPlan().GetStep() == firstOfStage
+	}
+	if !slices.ContainsFunc(s.sends("w1", 0, 2), isPlanOfStage) {
+		t.Errorf("no plan for step %d was sent", firstOfStage)
+	}
+}

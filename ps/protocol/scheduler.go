@@ -373,6 +373,10 @@ func (s *scheduler) rebalance(nextStep int) {
 		return
 	}
 	stageChanged := s.switchTrainingStage(s.gradientLayouts().ForStep(nextStep))
+	if stageChanged && s.plan.version > 0 {
+		// Workers wait for a plan at the start of a stage, so they get one even if nothing in it changes.
+		s.beginPlanRevision(nextStep)
+	}
 	isTimedTrainingStep := !s.isEvaluationStep() && s.progress.maxComputeTime > 0
 	if isTimedTrainingStep && !first && !stageChanged {
 		s.observeTrainingStep(nextStep)
