@@ -64,9 +64,8 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 	if _, err := c.jobs("r1").List(c.ctx(), &api.ListRequest{}); err != nil {
 		t.Errorf("a good call afterwards: %v", err)
 	}
-	answer := httptest.NewRecorder()
-	c.servers["r1"].cfg.Metrics.HTTPHandler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	page := answer.Body.String()
+	var page string
+	ctx := c.ctx()
 	for _, want := range []string{
 		`convoy_refused_total{method="/convoy.v1.Jobs/Submit",reason="malformed"} 1`,
 		`convoy_refused_total{method="/convoy.v1.Jobs/Watch",reason="malformed"} 1`,
@@ -74,6 +73,12 @@ func TestHostileCallsAreRefusedAndCounted(t *testing.T) {
 		`convoy_refused_total{method="/convoy.v1.Shards/StoreShard",reason="malformed"} 1`,
 		`convoy_refused_total{method="/convoy.v1.Jobs/Status",reason="too_long"} 1`,
 	} {
+		// The server counts a call after it has sent the status, so the count may still be missing.
+		for !strings.Contains(page, want+"\n") && ctx.Err() == nil {
+			answer := httptest.NewRecorder()
+			c.servers["r1"].cfg.Metrics.HTTPHandler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+			page = answer.Body.String()
+		}
 		if !strings.Contains(page, want+"\n") {
 			t.Errorf("the metrics lack %s", want)
 		}

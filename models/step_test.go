@@ -148,14 +148,18 @@ func TestSplitMemory(t *testing.T) {
 	skip.Under(t, skip.Emulation, "memory is allocated alike everywhere")
 	const examples, threads = 64, microBatches
 	s := newStep(t, "resnet20", 32, examples, threads)
+	m := s.net.Memory(examples, microBatches)
+	low, workSpace := m.Packed+m.Activations+m.Gradients, threads*int(memoryEstimator{net: s.net}.scratchBytesPerThread())
 	before := heap()
-	s.take()
+	// A team allocates when it first gets a block, and on a busy machine the other teams may take all blocks.
+	for steps := 0; steps < 50 && heap()-before <= low; steps++ {
+		s.take()
+	}
 	s.batch = s.batch.Slice(0, examples/2)
 	s.batch.Cuts = s.batch.Cuts[:microBatches/2+1]
 	s.take()
-	got, m := heap()-before, s.net.Memory(examples, microBatches)
+	got := heap() - before
 	runtime.KeepAlive(s)
-	low, workSpace := m.Packed+m.Activations+m.Gradients, threads*int(memoryEstimator{net: s.net}.scratchBytesPerThread())
 	if high := low + s.net.SplitMemory(examples, microBatches, threads) + workSpace; got <= low || got > high {
 		t.Errorf("the heap grows by %d bytes, want between %d and %d", got, low, high)
 	}
