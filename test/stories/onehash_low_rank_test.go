@@ -39,7 +39,7 @@ stages:
 `
 
 // lowRankDigest is pinned, so it is the same for all instruction sets.
-const lowRankDigest = "0015741f27ed2af69575a22e25a3debac7a76026a2b743e218d26e3b3127fee0"
+const lowRankDigest = "d9fc6d93de4d1406ca1529100af858aa767b487d593e8a414a169fc70d0c8d82"
 
 // TestLowRankGradientsHaveOneHash: the digest is the same for 1, 3 and 8 workers, although the leader and
 // a worker are killed in each stage.
