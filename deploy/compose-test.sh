@@ -156,29 +156,37 @@ kill_at() {
 	await "progress after the $what was started again" past $((at + 10))
 }
 
+# The containers of each service. A call of Compose takes seconds on a busy machine, in which the
+# job could finish. So they are looked up before the job starts.
+declare -A containers_of
+
 a_worker() { # one that has a share of the work: its name has its container's id
 	local id
 	coordinator cluster status --output json | tr -d ' \n' | grep -o '{"id":"[^}]*"high":[1-9][^}]*}' |
 		sed 's/{"id":"worker-\([0-9a-f]*\)-.*/\1/' >"$work/busy"
-	for id in $(container worker); do
+	for id in ${containers_of[worker]}; do
 		if grep -q "^${id:0:12}" "$work/busy"; then
 			echo "$id"
 			return
 		fi
 	done
 }
-leader() { container "$(coordinator cluster status --output json | field leader)"; }
+leader() {
+	local leads
+	leads=$(coordinator cluster status --output json | field leader)
+	[ -n "$leads" ] && echo "${containers_of[$leads]}"
+}
 follower() {
 	local leads
 	leads=$(coordinator cluster status --output json | field leader)
 	for r in c1 c2 c3; do
 		if [ "$r" != "$leads" ]; then
-			container "$r"
+			echo "${containers_of[$r]}"
 			return
 		fi
 	done
 }
-nats() { container nats; }
+nats() { echo "${containers_of[nats]}"; }
 
 # page URL prints the answer to a GET, with its status line.
 page() (
@@ -386,6 +394,7 @@ say "the three pages answer only with a link"
 # Each `up` repeats this. The containers that are restarted below must still fit the others.
 docker start --attach "$(container keys)" >/dev/null || die "the keys cannot be kept"
 
+for service in c1 c2 c3 nats worker; do containers_of[$service]=$(container "$service"); done
 job=$(coordinator job submit "$work/job.yaml" 2>/dev/null)
 steps=$(status | field steps)
 say "submitted $job, $steps steps"
