@@ -49,7 +49,15 @@ const (
 // direction if its mirror images resemble no other class.
 //
 // It examines a sample of the labelled training images, and ignores classes with fewer than 8. It finds
-// nothing in a set for regression. docs/reference/studies.md has the method and its limits.
+// nothing in a set for regression. Each image is scaled to 32 × 32 pixels and described by its brightness,
+// colour and edges. A pair must then meet three conditions:
+//
+//  1. Each class has a direction, and the two directions are opposite. This is a significance test
+//     against random mirroring, corrected for the number of similar pairs (neededOpposition).
+//  2. Apart from their directions, the means of the two classes are close (similarPairs).
+//  3. Mirroring one class removes much of the squared distance between the means (distanceRatio).
+//
+// docs/reference/studies.md says which pairs the test finds, and which it misses.
 func MirroredClasses(ctx context.Context, set *core.Set) (pair [2]int, found bool, err error) {
 	if !set.Manifest.Kind().Has(target.Classes) {
 		return pair, false, nil
