@@ -1,8 +1,8 @@
 """Translates random transforms into the job keys of `augment`.
 
 `read` walks a transform, and asks the table of its library for steps of `augment.transforms`. `of_cutout` does
-that for a user's own cutout. `keys` turns the steps into job keys. No library of transforms is imported here, since a
-script may have only one of them.
+that for a user's own cutout, and `of_estimates` for other code in a job that cannot train on stored draws. `keys`
+turns the steps into job keys. No library of transforms is imported here, since a script may have only one of them.
 """
 
 from .keys import mixing, settings, without_border

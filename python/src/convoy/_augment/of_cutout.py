@@ -6,17 +6,14 @@ image must then confirm it. The draws are seeded, so a script always gets the sa
 
 import contextlib
 from collections import Counter
-from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from .. import _generators
-from .probe import DRAWS, Probe, Unrecognised, expect
-from .step import NOTES, Seen, Step, per_channel, step
+from .probe import ROUNDING, Probe, Unrecognised, as_bytes, changes, expect, probability
+from .step import NOTES, Seen, Step, step
 
-_ROUNDING = 0.01  # of floats on the scale of bytes
-_MIN_CHANGED = 50  # draws
 _CONFIRMATIONS = 8  # draws
 
 
@@ -24,7 +21,8 @@ def cutout(transform: Any, seen: Seen) -> Step | None:
     with _generators.preserved(), contextlib.suppress(Unrecognised):
         probe = Probe(transform, seen)
         expect(probe.uses_generators())
-        found = _occlusion(probe)
+        covering = occlusion(probe)
+        found = _holes(covering) | covering.arguments
         _confirm(probe, found)
         return found | {NOTES: [f"became the step {found['type']}, with parameters measured on test images"]}
     return None
@@ -37,52 +35,37 @@ def _confirm(probe: Probe, found: Step) -> None:
     for seed in range(_CONFIRMATIONS):
         covered = np.abs(probe(unlike_fill, seed) - unlike_fill) > 1
         filled = np.where(covered, probe(unlike_fill, seed), probe.pixels)
-        expect(np.abs(probe(probe.pixels, seed) - filled).max() <= _ROUNDING)
+        expect(np.abs(probe(probe.pixels, seed) - filled).max() <= ROUNDING)
 
 
-def _changes(probe: Probe) -> Iterator[tuple[Any, Any]]:
-    """Yields each speckled image that the transform has changed, with its result. They differ in brightness."""
-    speckles = 22 * np.random.default_rng(1).integers(2, size=probe.shape).astype(np.float32)
-    count = 0
-    for seed in range(DRAWS):
-        image = speckles + (97, 131)[seed % 2]
-        result = probe(image, seed)
-        if np.abs(result - image).max() > _ROUNDING:
-            count += 1
-            yield image, result
-        expect(count or seed < DRAWS // 10)
-    expect(count >= _MIN_CHANGED)
+class Occlusion(NamedTuple):
+    """What a transform has covered with one colour, in the draws that have changed the image."""
+
+    covered: Any  # for each pixel, the share of those draws that have covered it
+    bounds: Any  # a row for each draw: the top, left, height and width around its covered pixels, and their number
+    size: tuple[int, int] | None  # of the boxes, unless it varies
+    arguments: dict[str, Any]  # a step's p and fill
 
 
-def _probability(count: int) -> float:
-    """Prefers a round number within the sampling error."""
-    share = count / DRAWS
-    near = abs(round(share, 1) - share) <= 2 * np.sqrt(share * (1 - share) / DRAWS)
-    return round(share, 1) if near else round(20 * share) / 20
-
-
-def _bytes(values: Any) -> list[int]:
-    return per_channel(np.clip(np.rint(values), 0, 255).astype(int).tolist())
-
-
-def _occlusion(probe: Probe) -> Step:
-    """Boxes of one colour."""
+def occlusion(probe: Probe) -> Occlusion:
     fill: Any = None
     covered = np.zeros(probe.shape[1:])
     heights: Counter[int] = Counter()
     widths: Counter[int] = Counter()
-    draws = 0
-    for image, result in _changes(probe):
-        mask = (np.abs(result - image) > _ROUNDING).any(0)
+    bounds = []
+    for image, result in changes(probe):
+        mask = (np.abs(result - image) > ROUNDING).any(0)
         fill = result[:, mask][:, :1] if fill is None else fill
-        expect(np.abs(result[:, mask] - fill).max() <= _ROUNDING)
+        expect(np.abs(result[:, mask] - fill).max() <= ROUNDING)
         covered += mask
         heights.update(_run_lengths(mask.T))
         widths.update(_run_lengths(mask))
-        draws += 1
+        rows, columns = np.flatnonzero(mask.any(1)), np.flatnonzero(mask.any(0))
+        bounds.append((rows[0], columns[0], np.ptp(rows) + 1, np.ptp(columns) + 1, mask.sum()))
     size = heights.most_common(1)[0][0], widths.most_common(1)[0][0]
-    expect(heights[size[0]] > heights.total() / 4 and widths[size[1]] > widths.total() / 4)
-    return _holes(size, covered / draws, draws) | {"p": _probability(draws), "fill": _bytes(fill[:, 0])}
+    one_size = heights[size[0]] > heights.total() / 4 and widths[size[1]] > widths.total() / 4
+    arguments = {"p": probability(len(bounds)), "fill": as_bytes(fill[:, 0])}
+    return Occlusion(covered / len(bounds), np.array(bounds), size if one_size else None, arguments)
 
 
 def _run_lengths(mask: Any) -> list[int]:
@@ -90,8 +73,11 @@ def _run_lengths(mask: Any) -> list[int]:
     return [int(length) for length in edges[1::2] - edges[::2]]
 
 
-def _holes(size: tuple[int, int], covered: Any, draws: int) -> Step:
+def _holes(covering: Occlusion) -> Step:
     """Finds the number and the placement of equal boxes from how often each pixel was covered."""
+    covered, size, draws = covering.covered, covering.size, len(covering.bounds)
+    if size is None:
+        raise Unrecognised
 
     def chance(side: int, length: int, inside: bool) -> Any:
         starts = np.arange(side - length + 1) if inside else np.arange(side) - length // 2

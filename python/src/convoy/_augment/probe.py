@@ -2,15 +2,18 @@
 
 import copy
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
 import torch
 
 from .. import _generators
-from .step import Seen
+from .step import Seen, per_channel
 
 DRAWS = 1000
+ROUNDING = 0.01  # of floats on the scale of bytes
+MIN_CHANGED = 50  # draws
 
 
 class Unrecognised(Exception):
@@ -63,3 +66,28 @@ class Probe:
         if isinstance(self.sample, np.ndarray):
             return values
         return torch.from_numpy(values) if torch.is_tensor(self.sample) else sys.modules["PIL.Image"].fromarray(values)
+
+
+def changes(probe: Probe) -> Iterator[tuple[Any, Any]]:
+    """Yields each speckled image that the transform has changed, with its result. They differ in brightness."""
+    speckles = 22 * np.random.default_rng(1).integers(2, size=probe.shape).astype(np.float32)
+    count = 0
+    for seed in range(DRAWS):
+        image = speckles + (97, 131)[seed % 2]
+        result = probe(image, seed)
+        if np.abs(result - image).max() > ROUNDING:
+            count += 1
+            yield image, result
+        expect(count or seed < DRAWS // 10)
+    expect(count >= MIN_CHANGED)
+
+
+def probability(count: int) -> float:
+    """Prefers a round number within the sampling error."""
+    share = count / DRAWS
+    near = abs(round(share, 1) - share) <= 2 * np.sqrt(share * (1 - share) / DRAWS)
+    return round(share, 1) if near else round(20 * share) / 20
+
+
+def as_bytes(values: Any) -> list[int]:
+    return per_channel(np.clip(np.rint(values), 0, 255).astype(int).tolist())

@@ -127,9 +127,11 @@ def _container(kind: str, library: str, t: Any, seen: Seen) -> Step:
 def _single(library: str, name: str, t: Any, seen: Seen) -> Step:
     found: Step | None = None
     if not library or name == "Lambda":
-        from .of_cutout import cutout  # which imports NumPy and torch
+        from . import of_cutout, of_estimates  # which import NumPy and torch
 
-        found = cutout(t, seen)
+        found = of_cutout.cutout(t, seen)
+        if found is None and seen.may_estimate:
+            found = of_estimates.estimate(t, seen)
     elif reader := _LIBRARIES[library].READERS.get(name):
         found = reader(t, seen)
     if found is None:

@@ -16,6 +16,7 @@ class Seen(NamedTuple):
     black: tuple[float, ...]
     white: tuple[float, ...]
     sample: Any
+    may_estimate: bool = False  # whether a user's own transform may become a step with estimated parameters
 
     @property
     def spans(self) -> list[float]:

@@ -1,13 +1,24 @@
-"""Finds the corrections of examples that have no folder. The web UI saves those beside their file."""
+"""Finds the corrections of examples in memory. The web UI saves those without a folder beside their file."""
 
+import contextlib
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
 from .._notices import note
 
 _ENDING = "-corrections.csv"  # as in Go's package data/internal/examples
+_FOLDER_TABLE = "convoy-corrections.csv"  # as in Go's package internal/formats/corrections
+
+
+def lie_above(files: Iterable[str]) -> bool:
+    """Reports whether a folder above some images has a table with rows, which the program applies by itself."""
+    for folder in {folder for file in files if file for folder in Path(os.path.abspath(file)).parents}:
+        with contextlib.suppress(OSError):
+            if len((folder / _FOLDER_TABLE).read_bytes().strip().splitlines()) > 1:
+                return True
+    return False
 
 
 def from_elsewhere(set_name: str, folder: Path, flags: Mapping[str, Any]) -> Path | None:

@@ -91,6 +91,7 @@ class Pipeline:
         self.shape: planes.Shape = samples[0].image.shape
         self.channels = self.shape[0]
         self.random = [call for sample in samples for call in sample.calls if call.random]
+        self.may_estimate = False  # as in _augment.Seen
         self.cut = len(self.calls)  # the first call of the tail
         self.scaling = values.BYTES  # from the values that enter the tail to the item's
         self._stepping: list[tuple[Call, Values]] = []  # the tail's calls that become steps, with such a scaling
@@ -168,7 +169,7 @@ class Pipeline:
         for call, scaling in self._stepping:
             ends = (tuple(np.broadcast_to(end, self.channels).tolist()) for end in final.then(scaling.inverse()))
             shape = (self.channels, *planes.size_of(call.given))
-            found += self._steps_of(call, _augment.Seen(shape, next(ends), next(ends), call.given))
+            found += self._steps_of(call, _augment.Seen(shape, next(ends), next(ends), call.given, self.may_estimate))
         return found
 
     def _steps_of(self, call: Call, seen: _augment.Seen) -> list[dict[str, Any]]:

@@ -13,7 +13,7 @@ from .._data.labels import plain
 from .._data.source import Item
 from .._errors import BadInput, Unconfirmed, bad_input, unsupported
 from .._notices import caution, note
-from . import geometry, inputs, pipeline, planes, reading, values
+from . import geometry, inputs, no_draws, pipeline, planes, reading, values
 from .draws import Draws
 from .expected import Expected
 from .geometry import Geometry
@@ -130,6 +130,9 @@ class Training:
 
     def _translate(self, splits: Sequence[Split]) -> None:
         pipelines = [split.pipeline for split in splits]
+        may_estimate = no_draws.applies(self._flags, (sample.item.file for p in pipelines for sample in p.samples))
+        for p in pipelines:
+            p.may_estimate = may_estimate
         reference = min(reversed(pipelines), key=_is_random)  # the test split, unless it is random
         shapes = {sample.image.shape for p in pipelines for sample in p.samples}
         scripted = any(_is_random(p) or p.source.loader is not None for p in pipelines)
