@@ -180,8 +180,8 @@ var keys = []key{
 	floatKey("augment.cutmix", func(f *File) *float32 { return &f.Augment.Cutmix }, alpha, "CutMix pastes a box of one example into another. The value is α of the Beta distribution, such as 1.").since(3),
 	transformsKey("Ordered steps that change the stored image, like Compose in torchvision. Their result is fitted only if it lacks the input's size. The other augment keys apply after them.").
 		since(9).or("none").example("[{type: vertical_flip}]"),
-	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, MaxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and without a model also the network and the input size. For the model auto it sets the budget, and is at least 1. Each level takes about three times as long as the one before. Keys that you set stay, and the resolved job has the chosen values in its place. 0 disables it.").
-		since(9).when(never).flag("effort", "n", "choose a recipe, and without --model a network: 1 is quick, 4 is most accurate; each level takes about three times as long"),
+	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, MaxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and without a model also the network and the input size. For the model auto it sets the budget, and is at least 1. Each level takes longer than the one before, often several times as long. Keys that you set keep their values. The resolved job has the chosen values in place of this key. 0 disables it.").
+		since(9).when(never).flag("effort", "n", "choose a recipe, and without --model a network: 1 is quick, and 4 is the most accurate and the slowest"),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 14, depending on the data set's size").
 		since(1).when(always).flag("epochs", "n", "number of epochs (default 3, or 3 to 14 when fine-tuning)"),
 	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount, "Batch size, over all workers.").or("256; less for small data sets and when fine-tuning").
@@ -356,7 +356,7 @@ var keys = []key{
 		since(1).when(always),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1.").
 		since(1).when(always),
-	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), lists.Or(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning without a validation split or early stopping").
+	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), lists.Or(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning or with an effort, unless the job has a validation split or early stopping").
 		since(2).adds(3, MetricBalancedAccuracy, MetricMacroF1, MetricMicroF1, MetricMeanAP).adds(9, MetricMAE, MetricRMSE, MetricR2),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first.").since(2),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines.").since(1),

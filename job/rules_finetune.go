@@ -12,7 +12,7 @@ import (
 // This file has the defaults of transfer learning from pretrained weights. First the head trains
 // on cached features of the frozen backbone, then all layers train with low rates that fall
 // towards the input (Kumar, Raghunathan, Jones, Ma and Liang, "Fine-tuning can distort pretrained
-// features and underperform out-of-distribution", 2022). docs/reference/weights.md has the
+// features and underperform out-of-distribution", 2022). docs/reference/studies.md has the
 // experiments that chose the numbers.
 const (
 	// A head that trains by itself gets headEpochs. Before all layers it needs only firstSteps.

@@ -110,7 +110,7 @@ func MoreEffort(f job.File, s *api.Scores) []Change {
 	}
 	change := Change{What: "train longer, with a stronger recipe", Without: []string{"effort"}, Longer: true}
 	if f.Model == jobfacts.AutoModel {
-		change.What = "spend about three times as long on a more accurate model"
+		change.What = "spend more time on a more accurate model"
 	}
 	change.Flags = []string{"--effort", strconv.Itoa(max(2, f.Effort+1))}
 	return []Change{change}

@@ -3,7 +3,7 @@ package crossval
 import "convoy/internal/numeric/residual"
 
 // Design says how the errors depend on each other: by their groups, and because the folds share training examples.
-// docs/concepts/data.md shows how often its intervals hold.
+// docs/reference/studies.md shows how often its intervals hold.
 func (p Predictions) Design() residual.Design {
 	d := residual.Grouped(len(p.Examples), func(i int) any {
 		if group := p.Examples[i].Group; group != "" {

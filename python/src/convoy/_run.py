@@ -154,7 +154,7 @@ def train(**flags: Any) -> Run:
     model       "auto" chooses the network from the training images, and `model_choice` in the result says how; or a
                 torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
     optimizer, schedule, loss  names, or the objects of a PyTorch script; see docs/reference/scripts.md
-    effort      1 to 4 chooses the recipe, and without a model the network; each level takes three times as long
+    effort      1 to 4 chooses the recipe, and without a model the network; higher levels take longer
     pretrained  True fine-tunes published weights; for a module, it says whether its weights are trained
     weights     a run, a file or a name on Hugging Face to start from
     resize      the side of the images in pixels, or (height, width)
