@@ -301,7 +301,7 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 
 .PHONY: bench
 bench: PARTS ?= all
-bench: build ## bench/results: measure all tables on PHOTOS and SETS in about eight hours, or PARTS such as steps:lenet; needs root
+bench: build ## bench/results: measure all tables on PHOTOS and SETS in about six hours, or PARTS such as readme or steps:lenet; needs root
 	bench/torch/install.sh
 	go run ./bench --photos "$(PHOTOS)" --sets "$(SETS)" $(PARTS)
 

@@ -31,7 +31,6 @@ var trainingRecipes = map[string]trainingRecipe{
 
 	"lenet":     {flags: "--optimizer muon --model lenet"},
 	"alexnet":   {flags: "--optimizer muon --model alexnet --resize 65"},
-	"vgg":       {flags: "--optimizer muon --model vgg11/4 --resize 64"},
 	"nin":       {flags: "--optimizer muon --model nin --resize 67"},
 	"googlenet": {flags: "--optimizer muon --model googlenet"},
 }
@@ -45,14 +44,18 @@ func recipesOn(set, recipes string) (subjects []string) {
 }
 
 func effortPart() part {
-	const shorter = " effort-1 effort-2 effort-3 torch-usual-1 torch-same-1"
-	const all = " effort-1 effort-2 effort-3 effort-4 torch-usual-1 torch-same-1"
-	return recipesPart("effort", recipesOn("cifar10", "default"+all), recipesOn("fashion-mnist", "default"+shorter),
-		recipesOn("trashnet", "default-32"+all), recipesOn("sign-digits", "default-32"+all))
+	return recipesPart("effort", recipesOn("cifar10", "default effort-1 effort-2 effort-3 effort-4 torch-usual-1 torch-same-1"))
+}
+
+// otherSetsPart has data sets that played no part in choosing the recipes of --effort.
+func otherSetsPart() part {
+	const recipes = " effort-1 effort-3 torch-usual-1 torch-same-1"
+	return recipesPart("other-sets", recipesOn("fashion-mnist", "default"+recipes),
+		recipesOn("trashnet", "default-32"+recipes), recipesOn("sign-digits", "default-32"+recipes))
 }
 
 func muonPart() part {
-	return recipesPart("muon", recipesOn("cifar10-quarter", "resnet20 nin-file six effort-1"), recipesOn("fashion-mnist", "lenet alexnet vgg nin googlenet"))
+	return recipesPart("muon", recipesOn("cifar10-quarter", "resnet20 nin-file six effort-1"), recipesOn("fashion-mnist", "lenet alexnet nin googlenet"))
 }
 
 func recipesPart(name string, subjects ...[]string) part {

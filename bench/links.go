@@ -15,7 +15,6 @@ type series struct {
 }
 
 const (
-	computing = "--link-rate 1gbit --workers 1,2 --micro-batches 2 "
 	// The forward pass takes about as long as a job's status, so counters are read between two steps' traffic.
 	sleeping  = "--batch 32 --simulate-compute 250ms "
 	byLeader  = sleeping + "--model lenet-relu --workers 4 "
@@ -26,26 +25,7 @@ var (
 	overhead = figure("overhead, ms", "overhead_ms")
 	busiest  = figure("busiest link ÷ gradient", "busiest_gradients")
 	carried  = figure("carried ÷ needed", "carried_needed")
-	speedUp  = figure("speed-up over 1 worker", "speed_up")
-	coreLoad = figure("core load", "core_load")
 )
-
-func computingPart() part {
-	p := linksPart("computing", []column{figure("images/s", "images_per_second"), speedUp, overhead},
-		series{"lenet-relu", []string{computing + "--model lenet-relu --batch 256"}},
-		series{"nin", []string{computing + "--model nin --batch 16"}},
-		series{"alexnet", []string{computing + "--model alexnet --batch 16"}})
-	p.page = clustersPage
-	return p
-}
-
-func sleepingPart() part {
-	p := linksPart("sleeping", []column{speedUp, overhead, coreLoad, busiest},
-		series{"lenet-relu", []string{sleeping + "--link-rate 1gbit --model lenet-relu --workers 1,4,16"}},
-		series{"nin", []string{sleeping + "--link-rate 1gbit --model nin --workers 1,4,16"}})
-	p.page = clustersPage
-	return p
-}
 
 func bytesPart() part {
 	link := column{"link", func(r row) string { return r.Labels[3] }}
@@ -98,10 +78,7 @@ func withTurn(rows []row, result scaling.Result) []row {
 			rows = append(rows, newRow(result.Model, fmt.Sprintf("%d × %d", p.Workers, p.Batch/p.Workers), p.AddedBy, link))
 		}
 		r := rows[i]
-		r.add("images_per_second", p.ImagesPerSec)
 		r.add("overhead_ms", p.OverheadMS)
-		r.add("speed_up", p.SpeedUp)
-		r.add("core_load", p.CoreLoad)
 		r.add("busiest_gradients", p.Traffic.BusiestGradients)
 		r.add("carried_needed", p.Traffic.CarriedNeeded)
 	}

@@ -2,7 +2,7 @@
 //
 //	go run ./bench [FLAG...] PART[:SUBJECT,...]...
 //
-// Each subject of a part has a raw file, from which the pages are written. So a measurement can be
+// Each subject of a part has a raw file, from which the pages and the figures of the project's README are written. So a measurement can be
 // divided, and an interrupted one keeps what it has. Without a part it only writes the pages.
 package main
 
@@ -36,10 +36,10 @@ const speedPage, networksPage, accuracyPage, effortPage, clustersPage = "speed",
 
 func parts() []part {
 	return []part{
-		mnistPart(), fineTuningPart(), effortPart(), muonPart(),
-		stepsPart(), trainPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
-		namedNetworksPart(), drawnNetworksPart(),
-		recoveryPart(), ddpPart(), replicasPart(), keysPart(), computingPart(), sleepingPart(), simulationPart(), wholeJobPart(),
+		mnistPart(), fineTuningPart(), effortPart(), otherSetsPart(), muonPart(),
+		stepsPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
+		drawnNetworksPart(),
+		recoveryPart(), ddpPart(), replicasPart(), keysPart(), simulationPart(), wholeJobPart(),
 		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), spreadingPart(), unequalPart(), historiesPart(),
 	}
 }
@@ -79,10 +79,11 @@ func run(ctx context.Context, m machine, args []string) error {
 	if i := slices.IndexFunc(chosen, isStored); i >= 0 && (m.programs != built || m.given != failpoint.Speed{}) {
 		return fmt.Errorf("the table of %s is stored as a measurement of this commit: leave out --programs and --speed", chosen[i].name)
 	}
-	if slices.Contains(args, everything) && m.photos == "" {
+	needsAllData := slices.Contains(args, everything) || slices.Contains(args, readmeAlias)
+	if needsAllData && m.photos == "" {
 		return errNoPhotos
 	}
-	if slices.Contains(args, everything) && m.sets == "" {
+	if needsAllData && m.sets == "" {
 		return errNoSets
 	}
 	for _, p := range chosen {
@@ -93,7 +94,7 @@ func run(ctx context.Context, m machine, args []string) error {
 		}
 		progress("%s took %v", p.name, time.Since(began).Round(time.Second))
 	}
-	return errors.Join(err, results.writePages(), results.writeEffortPlot(), results.writeWholeJobPlot())
+	return errors.Join(err, results.writePages(), results.writeEffortPlot(), results.writeWholeJobPlot(), results.writeReadme())
 }
 
 var errNoPhotos = errors.New("name a folder with train/CLASS/FILE and test/CLASS/FILE: `make bench PHOTOS=FOLDER`, or --photos")
@@ -124,8 +125,12 @@ func (m *machine) measurePart(ctx context.Context, p part, results folder) (fail
 	return failed
 }
 
-// everything stands for all parts that have a page.
-const everything = "all"
+const (
+	// everything stands for all parts that have a page.
+	everything = "all"
+	// readmeAlias stands for the parts whose figures the project's README shows.
+	readmeAlias = "readme"
+)
 
 // choose returns the parts that args name, each with the subjects named behind it, or with all.
 func choose(args []string) (chosen []part, err error) {
@@ -138,10 +143,14 @@ func choose(args []string) (chosen []part, err error) {
 			chosen = append(chosen, slices.DeleteFunc(parts(), func(p part) bool { return p.page == "" })...)
 			continue
 		}
+		if arg == readmeAlias {
+			chosen = append(chosen, readmeParts()...)
+			continue
+		}
 		name, list, some := strings.Cut(arg, ":")
 		i := slices.Index(names, name)
 		if i < 0 {
-			return nil, fmt.Errorf("no part %q: want %s, %s", name, everything, strings.Join(names, ", "))
+			return nil, fmt.Errorf("no part %q: want %s, %s, %s", name, everything, readmeAlias, strings.Join(names, ", "))
 		}
 		p := all[i]
 		if some {

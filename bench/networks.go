@@ -7,23 +7,12 @@ import (
 	"slices"
 )
 
-// This file has the parts for networks that are not built in. torch/cliffs.py alternates the
+// This file has the part for networks that are not built in. torch/cliffs.py alternates the
 // programs, and prints the rows.
 
 // The search draws drawnCount networks, and measures the slowest drawnRepeated again. Tune kernels
 // with other seeds than drawnSeed.
 const drawnSeed, drawnCount, drawnRepeated = 1000, 100, 5
-
-func namedNetworksPart() part {
-	return part{
-		name: "named-networks", page: networksPage, measure: namedNetwork,
-		subjects: []string{"resnet18", "odd-widths", "groups-as-resnext", "groups-as-regnet", "ghostnet", "regnet-y-400mf", "resnext50"},
-		columns: append(labels("network"),
-			figure("training, images/s", "convoy"), figure("PyTorch", "pytorch"), ratio("Convoy ÷ PyTorch", "convoy", "pytorch"),
-			figure("prediction, images/s", "convoy_prediction"), figure("ONNX Runtime", onnxRuntime), ratio("Convoy ÷ ONNX Runtime", "convoy_prediction", onnxRuntime),
-			memoryColumn()),
-	}
-}
 
 func drawnNetworksPart() part {
 	return part{
@@ -43,10 +32,6 @@ func (m *machine) cliffs(ctx context.Context, turns int, args ...string) (rows [
 	command := pyTorch("cliffs.py", "--json", "--coordinator", coordinator, "--turns", fmt.Sprint(turns))
 	err = m.measure(ctx, &rows, append(command, args...)...)
 	return rows, err
-}
-
-func namedNetwork(ctx context.Context, m *machine, name string) ([]row, error) {
-	return m.cliffs(ctx, m.turns, "named", "--predict", "--seconds", "0.5", "--only", name)
 }
 
 // drawnNetworks returns a row with one sample of each network, and then the slowest networks' rows.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"convoy/internal/text"
 	"convoy/kernels"
 )
 
@@ -30,7 +31,12 @@ const dirty = "-dirty"
 
 // String completes the sentence "Measured …".
 func (o origin) String() string {
-	return fmt.Sprintf("on %s at commit %s (%s, %d CPUs, %s kernels; %s, %s, PyTorch %s)", o.Date, o.Revision, o.CPU, o.CPUs, o.Kernels, o.OS, o.Go, o.Torch)
+	software := o.Go + text.If(o.Torch != unknown, ", PyTorch "+o.Torch)
+	return fmt.Sprintf("at commit %s on %d cores of %s (%s kernels, %s)", o.Revision, o.CPUs, o.CPU, o.Kernels, software)
+}
+
+func (o origin) sameCommitAndMachine(other origin) bool {
+	return o.Revision == other.Revision && o.CPU == other.CPU && o.CPUs == other.CPUs && o.Kernels == other.Kernels
 }
 
 // origin describes the measurement that has just ended.
@@ -40,18 +46,21 @@ func (m *machine) origin() origin {
 		Revision: firstLine("git", "log", "-1", "--format=%h", "--abbrev=12"), Kernels: kernels.Implementation(),
 		Torch: firstLine(python, "-c", "import importlib.metadata as m; print(m.version('torch'))"),
 	}
-	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md", ":!"+wholeJobPlot).Run() != nil {
+	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!bench/results", ":!*.md", ":!"+wholeJobPlot, ":!"+speedChartPath).Run() != nil {
 		o.Revision += dirty
 	}
 	return o
 }
 
-// firstLine returns the first line that a command prints, or "unknown".
+// unknown stands for the output of a command that has failed.
+const unknown = "unknown"
+
+// firstLine returns the first line that a command prints, or unknown.
 func firstLine(name string, args ...string) string {
 	b, err := exec.Command(name, args...).Output()
 	line, _, _ := strings.Cut(strings.TrimSpace(string(b)), "\n")
 	if err != nil || line == "" {
-		return "unknown"
+		return unknown
 	}
 	return line
 }

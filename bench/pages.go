@@ -75,68 +75,73 @@ func (f folder) records(p part) (all []record, err error) {
 	return all, nil
 }
 
-// page returns a page with the tables of its raw files, and with their origins. It keeps the text
-// around them.
+// rowsOf returns the rows of a part's table.
+func rowsOf(p part, records []record) (rows []row) {
+	for _, r := range records {
+		rows = append(rows, r.Rows...)
+	}
+	if p.combine != nil {
+		rows = p.combine(rows)
+	}
+	return rows
+}
+
+// page returns a page with the tables of its raw files, each followed by its origin. It keeps the
+// text around them.
 func (f folder) page(name string) (string, error) {
 	old, err := os.ReadFile(f.pagePath(name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	text, notes := cmp.Or(string(old), "# "+name+"\n"), []note(nil)
+	text := cmp.Or(string(old), "# "+name+"\n")
 	for _, p := range slices.DeleteFunc(parts(), func(p part) bool { return p.page != name }) {
 		records, err := f.records(p)
 		if err != nil {
 			return "", err
 		}
-		var rows []row
-		for _, r := range records {
-			rows, notes = append(rows, r.Rows...), withNote(notes, p.name, fmt.Sprintf("Measured %s.", r.Origin))
-		}
-		if p.combine != nil {
-			rows = p.combine(rows)
-		}
-		if len(rows) > 0 {
-			text = withSection(text, p.name, markdown(p.columns, rows))
+		if rows := rowsOf(p, records); len(rows) > 0 {
+			text = withSection(text, p.name, markdown(p.columns, rows)+"\n"+caption(records))
 		}
 	}
-	return withSection(text, "origin", caption(notes)), nil
+	return text, nil
 }
 
-// A note says where and when some parts of a page were measured.
-type note struct {
-	text  string
-	parts []string
+// originsOf returns one origin for each combination of commit and machine among the records.
+func originsOf(records []record) (distinct []origin) {
+	for _, r := range records {
+		if !slices.ContainsFunc(distinct, r.Origin.sameCommitAndMachine) {
+			distinct = append(distinct, r.Origin)
+		}
+	}
+	return distinct
 }
 
-// withNote adds a part to the note with this text.
-func withNote(notes []note, part, text string) []note {
-	i := slices.IndexFunc(notes, func(n note) bool { return n.text == text })
-	if i < 0 {
-		return append(notes, note{text, []string{part}})
+// caption says where the records were measured. It has several lines while a table is partly measured again.
+func caption(records []record) string {
+	var lines strings.Builder
+	for _, o := range originsOf(records) {
+		fmt.Fprintf(&lines, "Measured %s.\n", o)
 	}
-	notes[i].parts = slices.Compact(append(notes[i].parts, part))
-	return notes
+	return enclosed("origin", lines.String())
 }
 
-// caption writes a page's notes. It names their parts only if there are several notes.
-func caption(notes []note) string {
-	if len(notes) == 1 {
-		return notes[0].text + "\n"
-	}
-	var b strings.Builder
-	for _, n := range notes {
-		b.WriteString("- " + strings.Join(n.parts, ", ") + ": " + n.text + "\n")
-	}
-	return b.String()
+// markers returns the comments between which a page has a generated section.
+func markers(name string) (begin, end string) {
+	return "<!-- begin " + name + " -->\n", "<!-- end " + name + " -->\n"
+}
+
+func enclosed(name, section string) string {
+	begin, end := markers(name)
+	return begin + section + end
 }
 
 // withSection puts a section between the comments that enclose a part, or else at the end.
 func withSection(text, part, section string) string {
-	begin, end := "<!-- begin "+part+" -->\n", "<!-- end "+part+" -->\n"
+	begin, end := markers(part)
 	before, rest, found := strings.Cut(text, begin)
 	_, after, closed := strings.Cut(rest, end)
 	if !found || !closed {
 		before, after = text+"\n", ""
 	}
-	return before + begin + section + end + after
+	return before + enclosed(part, section) + after
 }

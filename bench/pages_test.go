@@ -34,15 +34,15 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// A page says which of its parts come from which commit.
+// Each table is followed by its own commit, and by both while it is partly measured again.
 func TestPageNamesEachOrigin(t *testing.T) {
 	results := folder(t.TempDir())
 	err := errors.Join(
 		results.write(stepsPart(), "lenet", record{origin{Revision: "old"}, []row{newRow("lenet", 32)}}),
-		results.write(stepsPart(), "nin", record{origin{Revision: "old"}, []row{newRow("nin", 32)}}),
-		results.write(trainPart(), "lenet5", record{origin{Revision: "new"}, []row{newRow("lenet5", 32)}}))
+		results.write(stepsPart(), "nin", record{origin{Revision: "newer"}, []row{newRow("nin", 32)}}),
+		results.write(twoCoresPart(), "lenet", record{origin{Revision: "new"}, []row{newRow("lenet", 32)}}))
 	page, failed := results.page(speedPage)
-	if want := regexp.MustCompile(`- steps: .* commit old .*\n- train: .* commit new `); !want.MatchString(page) {
+	if want := regexp.MustCompile(`(?s)begin steps.* commit old .* commit newer .*end steps.*begin two-cores.* commit new .*end two-cores`); !want.MatchString(page) {
 		t.Errorf("the page is (%v)\n%s", errors.Join(err, failed), page)
 	}
 }
@@ -55,7 +55,7 @@ func TestChoose(t *testing.T) {
 	if all, err := choose([]string{everything}); err != nil || len(all) == 0 || slices.ContainsFunc(all, func(p part) bool { return p.page == "" }) {
 		t.Errorf("all has a study, or nothing (%v)", err)
 	}
-	for arg, advice := range map[string]string{"step": "steps, train", "steps:lenot": "lenet, alexnet"} {
+	for arg, advice := range map[string]string{"step": "steps, mixed-steps", "steps:lenot": "lenet, alexnet"} {
 		if _, err := choose([]string{arg}); err == nil || !strings.Contains(err.Error(), advice) {
 			t.Errorf("%s: %v", arg, err)
 		}

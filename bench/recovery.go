@@ -20,20 +20,37 @@ type strike func(context.Context, *local.Cluster) (from time.Time, repair func()
 
 type action func(*local.Cluster, string) error
 
+// The titles of the faults that README quotes.
+const workerKilled, leaderKilled = "a worker is killed", "the leader is killed"
+
 var faults = []struct {
 	title  string
 	strike strike
 }{
-	{"a worker is killed", onOne(aWorker, (*local.Cluster).Kill, (*local.Cluster).Restart)},
+	{workerKilled, onOne(aWorker, (*local.Cluster).Kill, (*local.Cluster).Restart)},
 	{"a worker is stopped (SIGSTOP)", onOne(aWorker, (*local.Cluster).Stop, (*local.Cluster).Cont)},
 	{"a follower is killed", onOne(aFollower, (*local.Cluster).Kill, (*local.Cluster).Restart)},
-	{"the leader is killed", onOne(theLeader, (*local.Cluster).Kill, (*local.Cluster).Restart)},
+	{leaderKilled, onOne(theLeader, (*local.Cluster).Kill, (*local.Cluster).Restart)},
 	{"the leader leaves (SIGTERM)", onOne(theLeader, (*local.Cluster).Term, (*local.Cluster).Restart)},
 	{"NATS restarts; from its return", outage(func(*local.Cluster) []string { return []string{"nats"} })},
 	{"all coordinators restart; from their return to the step that was lost", outage((*local.Cluster).Replicas)},
 }
 
-func aWorker(context.Context, *local.Cluster) (string, error)         { return "w1", nil }
+// aWorker returns a worker that has micro-batches to compute. A fault of an idle worker would delay nothing, and
+// the leader leaves a worker idle if it has crashed repeatedly.
+func aWorker(ctx context.Context, c *local.Cluster) (string, error) {
+	status, err := c.Client().Cluster(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, w := range status.GetWorkers() {
+		if len(w.GetRanges()) > 0 {
+			return w.GetId(), nil
+		}
+	}
+	return "", errors.New("no worker computes the job")
+}
+
 func theLeader(ctx context.Context, c *local.Cluster) (string, error) { return c.Leader(ctx) }
 
 func aFollower(ctx context.Context, c *local.Cluster) (string, error) {

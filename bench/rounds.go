@@ -19,7 +19,7 @@ const roundsFlags = "--link-rate 50mbit,100mbit,1gbit --seconds 4"
 func roundsPart() part {
 	return part{
 		name: "rounds", subjects: []string{"resnet20"}, measure: timeToAccuracy,
-		columns: append(labels("model", "batch × local steps", "target accuracy", "workers", "link", "basis"), figure("estimated minutes", "minutes"), speedUp),
+		columns: append(labels("model", "batch × local steps", "target accuracy", "workers", "link", "basis"), figure("estimated minutes", "minutes"), figure("speed-up over 1 worker", "speed_up")),
 	}
 }
 

@@ -119,33 +119,6 @@ func bestTorch(r row) (best []float64) {
 	return best
 }
 
-func trainPart() part {
-	return part{
-		name: "train", page: speedPage, measure: training, subjects: []string{"lenet-relu", "lenet5"},
-		columns: append(labels("model", "batch"), figure("only steps, images/s", "step"), figure("`coordinator train`", "train"), ratio("ratio", "train", "step")),
-	}
-}
-
-// training measures a model's step and its whole training in turn.
-func training(ctx context.Context, m *machine, model string) ([]row, error) {
-	r := newRow(model, batches[model])
-	command := strings.Fields(fmt.Sprintf("%s train --model %s --batch %d --threads %d --epochs 10 --no-progress -o json --out", coordinator, model, batches[model], cores))
-	return []row{r}, m.inTurn(
-		func() error { return m.speed(ctx, r, "step", stepCommand(model)...) },
-		func() error {
-			var result rate
-			err := m.quietly(func() (others float64, err error) {
-				err = inScratch(func(dir string) (err error) {
-					others, err = call(ctx, &result, append(command, dir)...)
-					return err
-				})
-				return others, err
-			})
-			r.add("train", result.ImagesPerSec)
-			return err
-		})
-}
-
 // inScratch calls do with an empty folder, and removes it.
 func inScratch(do func(dir string) error) error {
 	dir, err := os.MkdirTemp("", "bench-")

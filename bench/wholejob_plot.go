@@ -28,11 +28,7 @@ func (f folder) wholeJobChart() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var rows []row
-	for _, r := range records {
-		rows = append(rows, r.Rows...)
-	}
-	rows = withBaseline(rows)
+	rows := rowsOf(wholeJobPart(), records)
 	byBandwidth := slices.SortedStableFunc(slices.Values(variants()), func(a, b variant) int { return cmp.Compare(a.link, b.link) })
 	full := picture.Series{Name: "full gradients"}
 	lowRank := picture.Series{Name: strings.Trim(variant{rank: wholeJobRank}.gradients(), "`")}
