@@ -72,7 +72,7 @@ func (f readmeFigures) fill(readme string) string {
 func (f readmeFigures) sections() map[string]string {
 	minutes := median(f.row("first-run", "`go run ./cmd/coordinator train`").Figures["first"])
 	return map[string]string{
-		"first-build": fmt.Sprintf("The first command trains a small network on generated digits, after a first build that takes [%.1f minutes on two cores](bench/results/speed.md#first-run).\n", minutes),
+		"first-build": fmt.Sprintf("The first command trains a small network on generated digits, after a first build that takes [%.1f minutes on two cores](bench/results/speed.md#first-run). The second runs the tests, and is optional.\n", minutes),
 		"speed": fmt.Sprintf("[![A bar chart: Convoy trains %d networks %s times as fast as PyTorch in float32, on two CPU cores](%s)](bench/results/speed.md#training-step)\n",
 			len(f.rows["steps"]), rangeOfMedians(f.rows["steps"], leadOverPyTorch), speedChartPath),
 		"performance": f.performanceTable() + "\n" + caption(f.records),

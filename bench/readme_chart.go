@@ -15,7 +15,7 @@ const speedChartPath = "docs/images/speed.svg"
 // Sizes of that chart, in pixels. It is low, so that it leaves room for text on the first screen.
 const (
 	chartWidth, chartHeight = 840, 220
-	plotLeft, plotRight     = 78, 832
+	plotLeft, plotRight     = 86, 836
 	plotTop, plotBottom     = 64, 180
 	barWidth                = 38
 )
@@ -36,6 +36,8 @@ func (f readmeFigures) speedChart() string {
 	}
 	y := func(ratio float64) float64 { return plotBottom - ratio/highest*(plotBottom-plotTop) }
 
+	processor, _, _ := strings.Cut(f.records[0].Origin.CPU, ",") // without its family and model
+
 	var svg strings.Builder
 	element := func(format string, args ...any) { fmt.Fprintf(&svg, format+"\n", args...) }
 	write := func(x, y float64, attributes, content string) {
@@ -44,7 +46,7 @@ func (f readmeFigures) speedChart() string {
 	element(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="Helvetica, Arial, sans-serif" font-size="12" fill="#1f2328">`, chartWidth, chartHeight)
 	element(`<rect width="100%%" height="100%%" fill="#fff"/>`)
 	write(8, 19, `font-size="15" font-weight="bold"`, fmt.Sprintf("Convoy trains %s times as fast as PyTorch on two CPU cores", rangeOfMedians(rows, leadOverPyTorch)))
-	write(8, 37, `fill="#59636e"`, "Images per second of a training step, against PyTorch's best float32 setting. Bars are medians, and lines span the repetitions.")
+	write(8, 37, `fill="#59636e"`, fmt.Sprintf("Throughput of a training step on %s, against PyTorch's best float32 setting. Medians and ranges.", processor))
 	for i, r := range rows {
 		lead := leadOverPyTorch(r)
 		x := plotLeft + (float64(i)+0.5)*(plotRight-plotLeft)/float64(len(rows))
@@ -52,7 +54,7 @@ func (f readmeFigures) speedChart() string {
 		element(`<path d="M%.1f %.1fV%.1f" stroke="#1f2328" stroke-width="1.5"/>`, x, y(slices.Min(lead)), y(slices.Max(lead)))
 		write(x, y(slices.Max(lead))-5, `text-anchor="middle" font-weight="bold"`, text.Significant(median(lead))+"×")
 		for line, name := range networkNames[r.Labels[0]] {
-			write(x, float64(plotBottom+16+14*line), `text-anchor="middle"`, name)
+			write(x, float64(plotBottom+16+14*line), `text-anchor="middle" font-size="11"`, name)
 		}
 	}
 	element(`<path d="M%d %dH%d" stroke="#59636e"/>`, plotLeft, plotBottom, plotRight)
