@@ -186,7 +186,7 @@ scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except th
 
 .PHONY: python-test
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
-	$(CHANGED) -reads "python examples README.md docs/guides/python.md docs/guides/pytorch.md $(INTERFACES) \
+	$(CHANGED) -reads "python .python-version examples README.md docs/guides/python.md docs/guides/pytorch.md $(INTERFACES) \
 		tools/python-test.sh tools/wheels.sh tools/version.sh tools/venv.sh \
 		cmd/internal/cli/parent cmd/internal/cli/commands/modulecmd data/internal/examples" $@ tools/python-test.sh
 
@@ -195,7 +195,7 @@ modules: ## PyTorch's modules import: the families of torchvision and timm, text
 	TEST_LARGE=1 tools/python-test.sh -k 'test_agreement or test_mutations' -rP --show-capture stdout
 
 .PHONY: oldest
-oldest: build ## modules, scripts and exports with the oldest Python, PyTorch and ONNX Runtime that work
+oldest: build ## modules, scripts and exports with the oldest PyTorch and ONNX Runtime that work
 	TEST_LARGE=1 tools/oldest.sh
 
 .PHONY: sim

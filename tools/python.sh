@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 mapfile -t files < <(git ls-files --cached --others --exclude-standard '*.py' '*.pyi' '*.ipynb' | grep -vxFf tools/python-older.txt)
-linters=$(tools/venv.sh python ruff==0.17.8 mypy==2.5.0 import-linter==2.18)
+linters=$(tools/venv.sh python ruff==0.17.9 mypy==2.5.0 import-linter==2.18)
 PATH=$linters/bin:$PATH
 
 ruff format --config tools/ruff.toml --no-cache --check "${files[@]}"

@@ -9,12 +9,15 @@ mkdir -p "$checks"
 exec 9>"$venv.lock"
 ! command -v flock >/dev/null || flock 9 # checks run side by side
 
-if ! "$venv/bin/python" -c 'import pip' 2>/dev/null; then
-	if ! python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; then
-		echo "install Python 3.10 or later with its module venv (Debian's python3-venv)" >&2
+# ONNX Runtime has no build for Python 3.15 yet, so .python-version names 3.14.
+wanted=$(<"$(dirname "$0")/../.python-version")
+fits="import sys; sys.exit(not sys.version.startswith('$wanted.'))"
+if ! "$venv/bin/python" -c "import pip; $fits" 2>/dev/null; then
+	if ! "python$wanted" -c 'import ensurepip' 2>/dev/null; then
+		echo "install Python $wanted with its module venv, and put python$wanted on the PATH" >&2
 		exit 1
 	fi
-	python3 -m venv --clear "$venv" >&2
+	"python$wanted" -m venv --clear "$venv" >&2
 fi
 "$venv/bin/python" -m pip install --quiet --no-compile --disable-pip-version-check "${@:2}" >&2
 echo "$venv"

@@ -18,7 +18,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import step
 import torch
@@ -26,8 +26,6 @@ import torchvision
 from layer_lists import CLASSES, Case
 from layer_modules import sequential
 from runtimes import Setting, Streams, settings
-
-T = TypeVar("T")
 
 
 class Sample(NamedTuple):
@@ -41,7 +39,7 @@ def peak_mib(process: int | str = "self") -> float:
     return int(peak[1]) / 1024 if peak else 0
 
 
-def in_fork(function: Callable[..., T], *args: object) -> T:
+def in_fork[T](function: Callable[..., T], *args: object) -> T:
     """Without gc.freeze, a collection in the fork would copy the pages of all modules."""
     with ProcessPoolExecutor(1, multiprocessing.get_context("fork"), gc.freeze) as fork:
         return fork.submit(function, *args).result()

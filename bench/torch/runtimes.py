@@ -5,12 +5,12 @@ import statistics
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-Images: TypeAlias = NDArray[np.float32]
+type Images = NDArray[np.float32]
 Call = Callable[[], object]
 
 

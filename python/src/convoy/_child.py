@@ -9,13 +9,10 @@ import sys
 import threading
 import weakref
 from collections.abc import Iterable, Mapping, Sequence
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any, Self
 
 from . import _errors, _flags, _images, _programs
 from ._progress import Progress, in_notebook
-
-if TYPE_CHECKING:
-    from typing import Self
 
 # A kind and its value. None follows the last event.
 _Event = tuple[str, Any] | None
@@ -68,7 +65,7 @@ class Child:
         self._reader = threading.Thread(target=_read, args=(self._process.stdout, self._events), daemon=True)
         self._reader.start()
 
-    def __enter__(self) -> "Self":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -173,7 +170,7 @@ def _event(line: str) -> _Event:
     """A line that is no event comes from Go's runtime or a log, and is passed on."""
     try:
         ((kind, value),) = json.loads(line).items()
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return "message", line
     return kind, value
 
@@ -193,7 +190,7 @@ def json_lines(text: str) -> list[Any]:
 def _stderr_is_terminal() -> bool:
     try:
         return sys.stderr.fileno() == 2 and sys.stderr.isatty()
-    except (AttributeError, OSError, ValueError):  # it is missing, or no file
+    except AttributeError, OSError, ValueError:  # it is missing, or no file
         return False
 
 

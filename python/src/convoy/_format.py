@@ -45,7 +45,7 @@ def _more(rows: Sequence[Any]) -> str:
 def text_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> str:
     cells = _cells(rows, columns)
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    lines = ["  ".join(map(str.ljust, line, widths)).rstrip() for line in cells]
+    lines = ["  ".join(map(str.ljust, line, widths, strict=True)).rstrip() for line in cells]
     return "\n".join([*lines, _more(rows)]).rstrip()
 
 

@@ -7,7 +7,7 @@ import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _child, _images, _module, _notices
 from ._data import corrections, forms, targets
@@ -25,7 +25,6 @@ _NOTABLE_BYTES = 100_000_000
 # A run keeps its own copy of the examples, and needs room for its checkpoints and for the rest of the machine.
 _COPIES, _RESERVE_BYTES = 2, 1_000_000_000
 
-_T = TypeVar("_T")
 
 # Returns the numeric targets of the model that the data is for, and none for a classifier. It may start a process.
 ModelTargets = Callable[[], Sequence[str]]
@@ -82,7 +81,7 @@ def examine(flags: Mapping[str, Any], reader: Reader) -> None:
         _read(flags["data"], keywords | {"targets": _meaning(keywords, None).targets}, reader, lambda _: None)
 
 
-def _read(data: Any, keywords: Mapping[str, Any], reader: Reader, use: Callable[[list[forms.Part]], _T]) -> _T:
+def _read[T](data: Any, keywords: Mapping[str, Any], reader: Reader, use: Callable[[list[forms.Part]], T]) -> T:
     """Passes the data's parts to `use`. It starts again if an item shows that the data must be read in another way."""
     dropping: list[Any] = []
     while True:

@@ -34,7 +34,7 @@ _REFUSED = {
 # The last loop that was left unfinished, if any. The same call continues it, although training has changed the module
 # and the optimizer. There is only one, because it keeps the script's objects and its temporary files.
 _unfinished: list["_Training"] = []
-_iterators: "weakref.WeakSet[Generator[int, None, None]]" = weakref.WeakSet()
+_iterators: "weakref.WeakSet[Generator[int]]" = weakref.WeakSet()
 
 
 def epochs(**flags: Any) -> "Epochs":
@@ -81,7 +81,7 @@ class Epochs:
             raise bad_input("the run has not begun: iterate over the epochs first")
         return self._training.run or Run(self._training.folder)
 
-    def _epochs(self) -> Generator[int, None, None]:
+    def _epochs(self) -> Generator[int]:
         try:
             yield from self._training.epochs()
         finally:
@@ -137,7 +137,7 @@ class _Training:
             return False
         return self.objects is None or self.objects.change_outside_loop() is None
 
-    def epochs(self) -> Generator[int, None, None]:
+    def epochs(self) -> Generator[int]:
         if self.is_complete:
             return
         if self.objects and (change := self.objects.change_outside_loop()):
@@ -182,7 +182,7 @@ class _Training:
                 if self._template:
                     _module.store_template(child.folder, self._template)
 
-    def _run_body(self, child: _child.Child, end: Mapping[str, Any], progress: Progress) -> Generator[int, None, None]:
+    def _run_body(self, child: _child.Child, end: Mapping[str, Any], progress: Progress) -> Generator[int]:
         """Yields the epoch at whose end the child waits, and sends it the decision."""
         self.history = end["history"]
         if end["epochs"] == self._bodies:  # an interrupt came right after this epoch's body
@@ -240,7 +240,7 @@ def _same(a: Any, b: Any) -> bool:
     if isinstance(a, Mapping) and isinstance(b, Mapping):
         return a.keys() == b.keys() and all(_same(value, b[key]) for key, value in a.items())
     if isinstance(a, list | tuple) and isinstance(b, list | tuple):
-        return len(a) == len(b) and all(map(_same, a, b))
+        return len(a) == len(b) and all(map(_same, a, b, strict=True))
     return a is b or isinstance(a, str | int | float | os.PathLike) and type(a) is type(b) and a == b
 
 

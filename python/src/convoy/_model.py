@@ -5,7 +5,7 @@ import functools
 import os
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from . import _arrays, _child, _data, _flags, _format, _handover, _images, _module
 from ._errors import BadInput, Error
@@ -18,8 +18,6 @@ from ._results import Embeddings, Evaluation, Picture, Prediction, Predictions, 
 from ._script.readers import Reader, images_of
 
 if TYPE_CHECKING:
-    from typing import Self
-
     import torch
 
 
@@ -45,7 +43,7 @@ class Model:
         """A model can stand wherever a command takes its name, as in `train(weights=model)`."""
         return self._source
 
-    def __enter__(self) -> "Self":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -2,26 +2,25 @@
 
 import copy
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, ClassVar, cast, overload
 
 from . import _format
 
 if TYPE_CHECKING:
     import pandas
 
-_T = TypeVar("_T")
 
 _RATES = ("pooled_rates", "validation_rates", "test_rates")
 
 
-class Field(Generic[_T]):
+class Field[T]:
     """Gives a field its type. The field is None if the program has left it out."""
 
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, record: "Record | None", owner: type | None = None) -> _T:
-        return cast(_T, self if record is None else record.get(self._name))
+    def __get__(self, record: "Record | None", owner: type | None = None) -> T:
+        return cast(T, self if record is None else record.get(self._name))
 
 
 class Record:
@@ -116,13 +115,10 @@ class Rates(Record):
     specificity_interval = Field[list[float] | None]()
 
 
-_R = TypeVar("_R", bound=Record)
-
-
-class Table(Sequence[_R]):
+class Table[R: Record](Sequence[R]):
     """A list of records, such as the epochs of a run."""
 
-    def __init__(self, records: Iterable[_R], shown: Sequence[str] = ()) -> None:
+    def __init__(self, records: Iterable[R], shown: Sequence[str] = ()) -> None:
         self._records = list(records)
         self._shown = shown
 
@@ -130,10 +126,10 @@ class Table(Sequence[_R]):
         return len(self._records)
 
     @overload
-    def __getitem__(self, index: int) -> _R: ...
+    def __getitem__(self, index: int) -> R: ...
     @overload
-    def __getitem__(self, index: slice) -> "Table[_R]": ...
-    def __getitem__(self, index: int | slice) -> "_R | Table[_R]":
+    def __getitem__(self, index: slice) -> "Table[R]": ...
+    def __getitem__(self, index: int | slice) -> "R | Table[R]":
         if not isinstance(index, slice):
             return self._records[index]
         part = copy.copy(self)

@@ -5,19 +5,16 @@ import sys
 
 from ._errors import bad_input
 
-PYTORCH = "2.5"
-ONNX_RUNTIME = "1.20"
-
-
-def torch_is_before(version: str) -> bool:
-    """Is False if the user has not imported PyTorch."""
-    return _numbers(getattr(sys.modules.get("torch"), "__version__", version)) < _numbers(version)
+PYTORCH = "2.9"
+ONNX_RUNTIME = "1.24"
 
 
 def check_torch() -> None:
-    if torch_is_before(PYTORCH):
+    """Refuses a PyTorch that is too old, if the user has imported one."""
+    version = getattr(sys.modules.get("torch"), "__version__", PYTORCH)
+    if _numbers(version) < _numbers(PYTORCH):
         raise bad_input(
-            f"a module needs PyTorch {PYTORCH} or later, and this is {sys.modules['torch'].__version__}: "
+            f"a module needs PyTorch {PYTORCH} or later, and this is {version}: "
             "run `pip install --upgrade torch torchvision`"
         )
 

@@ -87,8 +87,6 @@ def test_refusals(word):
 
 
 def assert_refusal(net, shape, word):
-    if word == "no_grad" and torch.__version__ < "2.6":
-        pytest.skip("the trace lacks no_grad, so only the check of the gradients refuses the module")
     with pytest.raises(convoy.Unsupported, match=word) as refusal:
         convoy.convert(net, "folder", input=shape)
     error = refusal.value

@@ -49,7 +49,7 @@ def vgg():
     def block(depth, out):
         return nn.Sequential(*(layer for _ in range(depth) for layer in conv(out, 3, 1, 1)), nn.MaxPool2d(2))
 
-    return nn.Sequential(*map(block, (1, 1, 2, 2, 2), (64, 128, 256, 512, 512)), *classifier(4096))
+    return nn.Sequential(*map(block, (1, 1, 2, 2, 2), (64, 128, 256, 512, 512), strict=True), *classifier(4096))
 
 
 def nin():

@@ -1,7 +1,6 @@
 """Optimizer and scheduler objects take the steps of PyTorch. With TEST_LARGE=1 these tests train with every one."""
 
 import copy
-import inspect
 import math
 import os
 import random
@@ -96,9 +95,8 @@ OPTIMIZERS = {
     "Adagrad": lambda p: optim.Adagrad(p, 0.002, weight_decay=0.01),
     "RMSprop": lambda p: optim.RMSprop(p, 2e-4),
     "centered": lambda p: optim.RMSprop(p, 2e-4, 0.9, 1e-6, 0.01, 0.5, centered=True),
+    "decoupled": lambda p: optim.Adam(p, weight_decay=0.5, decoupled_weight_decay=True),
 }
-if "decoupled_weight_decay" in inspect.signature(optim.Adam).parameters:  # PyTorch 2.5 lacks it
-    OPTIMIZERS["decoupled"] = lambda p: optim.Adam(p, weight_decay=0.5, decoupled_weight_decay=True)
 
 
 @pytest.mark.parametrize("make", cases(OPTIMIZERS, "Adadelta", "centered"))

@@ -4,13 +4,11 @@ import contextlib
 import os
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 # Of the items in one message.
 _MAX_ITEMS, _MAX_BYTES = 128, 4 << 20
 _TIMEOUT_SECONDS = 60  # a library whose threads have run before the fork may hang
-
-_T = TypeVar("_T")
 
 
 class Workers(NamedTuple):
@@ -25,7 +23,7 @@ class Workers(NamedTuple):
         count = min(getattr(loader, "num_workers", 0), len(os.sched_getaffinity(0)))
         return Workers(count, max(1, min(_MAX_ITEMS, _MAX_BYTES // item_bytes)))
 
-    def map(self, read: Callable[[Sequence[int]], Iterable[_T]], positions: Sequence[int]) -> Iterator[_T]:
+    def map[T](self, read: Callable[[Sequence[int]], Iterable[T]], positions: Sequence[int]) -> Iterator[T]:
         """Yields what `read` makes of each chunk of the positions, in their order.
 
         If a worker fails, this process reads the rest, and so raises any error itself.
@@ -39,7 +37,7 @@ class Workers(NamedTuple):
         for start in range(done, len(positions), self.chunk):
             yield from read(positions[start : start + self.chunk])
 
-    def _loader(self, read: Callable[[Sequence[int]], Iterable[_T]], positions: Any) -> Any:
+    def _loader[T](self, read: Callable[[Sequence[int]], Iterable[T]], positions: Any) -> Any:
         from torch.utils.data import DataLoader
 
         return DataLoader(

@@ -208,7 +208,8 @@ def _pair(images: Any, labels: Any) -> Part:
     marked = [str(name) for name in getattr(labels, "columns", ())]  # a 0/1 column for each class
     heading = labels.name if hasattr(labels, "iloc") and not marked else None
     headings = [heading] if isinstance(heading, str) and heading else marked
-    return Part(map(Example, _rows(images), _rows(labels)), marked if len(marked) > 1 else (), columns=headings)
+    examples = map(Example, _rows(images), _rows(labels), strict=False)
+    return Part(examples, marked if len(marked) > 1 else (), columns=headings)
 
 
 def _pair_source(images: Any, labels: Any) -> Source | None:

@@ -149,7 +149,7 @@ def _row(batch: Any, index: int, data: Any) -> Any:
         if isinstance(batch, Mapping):
             return {key: column[index] for key, column in batch.items()}
         return tuple(column[index] for column in batch) if isinstance(batch, list | tuple) else batch[index]
-    except (TypeError, IndexError):
+    except TypeError, IndexError:
         cause = "its batches have more than a row for each example, as after a mixup that keeps both labels"
         raise unsupported(_name(data), f"{cause}: return (images, labels), and mix them with {_MIXING}") from None
 

@@ -148,7 +148,7 @@ def _positions(given: Any, sampler: Any, dataset: Sized) -> Sequence[int]:
             raise bad_input(f"{_name(sampler)} has the index {index}, but the loader's Dataset has {count} items")
     found = [index % count for index in found]
     consecutive = range(found[0], found[0] + len(found)) if found else range(0)
-    return consecutive if all(map(operator.eq, found, consecutive)) else found
+    return consecutive if all(map(operator.eq, found, consecutive, strict=True)) else found
 
 
 def _weighted_draws(sampler: Any, dataset: Sized) -> _Draws:

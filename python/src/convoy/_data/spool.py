@@ -3,25 +3,23 @@
 import os
 import pickle
 from collections.abc import Iterator
-from typing import IO, Generic, TypeVar
+from typing import IO
 
 _BATCH = 512
 
-_T = TypeVar("_T")
 
-
-class Spool(Generic[_T]):
+class Spool[T]:
     """A list that grows at its end, and can be read any number of times. `file` is a private, temporary file."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
         self._written = 0  # batches
-        self._last: list[_T] = []
+        self._last: list[T] = []
 
     def __len__(self) -> int:
         return self._written * _BATCH + len(self._last)
 
-    def append(self, item: _T) -> None:
+    def append(self, item: T) -> None:
         self._last.append(item)
         if len(self._last) == _BATCH:
             self._file.seek(0, os.SEEK_END)
@@ -29,7 +27,7 @@ class Spool(Generic[_T]):
             self._written += 1
             self._last = []
 
-    def __iter__(self) -> Iterator[_T]:
+    def __iter__(self) -> Iterator[T]:
         offset = 0
         for _ in range(self._written):
             self._file.seek(offset)

@@ -69,7 +69,7 @@ def decoded(file: str, channels: int) -> Planes | None:
             if _is_transparent(upright):
                 upright = Image.alpha_composite(Image.new("RGBA", upright.size, "white"), upright.convert("RGBA"))
             return as_bytes(upright, channels)
-    except (ImportError, OSError):
+    except ImportError, OSError:
         return None
 
 
@@ -85,7 +85,7 @@ def is_plain_file(file: str, size: tuple[int, ...]) -> bool:
         with Image.open(file) as image:
             opaque = image.mode in ("L", "RGB") and not _is_transparent(image)
             return opaque and size_of(image) == size and image.getexif().get(0x112, 1) == 1
-    except (ImportError, OSError):
+    except ImportError, OSError:
         return False
 
 

@@ -51,7 +51,7 @@ class Reader:
         return False
 
 
-def images_of(data: Any, card: Callable[[], Mapping[str, Any]]) -> Generator[Any, None, None]:
+def images_of(data: Any, card: Callable[[], Mapping[str, Any]]) -> Generator[Any]:
     """Yields the images of a Dataset or a loader, as they were before a model's input steps."""
     with watching(data):
         for part in Reader(card).unlabelled(forms.unlabelled(data)):

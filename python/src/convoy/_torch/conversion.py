@@ -17,7 +17,6 @@ from .graph import Shape
 from .losses import Match
 from .private_copy import private_copy, run_once
 from .translation import Translation
-from .versions import uncompiled
 
 _lock = threading.Lock()  # torch.export and the random numbers belong to the whole process
 
@@ -25,7 +24,13 @@ _lock = threading.Lock()  # torch.export and the random numbers belong to the wh
 @contextlib.contextmanager
 def _isolated(seed: int) -> Iterator[None]:
     """The seed initialises lazy layers; the user's random numbers stay."""
-    with _lock, torch.random.fork_rng([]), torch.inference_mode(False), torch.enable_grad(), uncompiled():
+    with (
+        _lock,
+        torch.random.fork_rng([]),
+        torch.inference_mode(False),
+        torch.enable_grad(),
+        torch.compiler.set_stance("force_eager"),  # torch.compile leaves the code as it is
+    ):
         torch.default_generator.manual_seed(seed)
         yield
 

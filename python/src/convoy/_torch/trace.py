@@ -19,7 +19,6 @@ from .graph import Node, Shape, Site, Weight, ancestors
 from .maps import Maps
 from .private_copy import BATCH, failure
 from .table import RULES, Call
-from .versions import export
 
 # These operators only move elements.
 _VIEWS = {
@@ -38,7 +37,7 @@ def trace(module: torch.nn.Module, shape: Shape, examples: int = BATCH) -> Node:
     images = torch.zeros(examples, *shape)
     try:
         with _quiet(), _without_collector(), _WholeLRN():
-            program = export(module, images)
+            program = torch.export.export(module, (images,), strict=False)
     except Exception as error:  # noqa: BLE001 (it runs the user's code)
         remedy = "no branch or number may depend on a tensor's values"
         raise failure(module, error, f"torch.export cannot follow it; {remedy}") from None
