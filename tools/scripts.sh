@@ -65,9 +65,9 @@ fi
 
 mapfile -t scripts < <(javascript | newer)
 if [ "${#scripts[@]}" -gt 0 ]; then
-	use nodejs=24.16.0
+	use nodejs=26.10.0
 	npm install --prefix "$checks/javascript" --save-exact --ignore-scripts --prefer-offline --no-audit --no-fund --loglevel error \
-		oxlint@1.100.0 typescript@7.1.2 >/dev/null
+		oxlint@1.101.0 typescript@7.1.2 >/dev/null
 	PATH=$checks/javascript/node_modules/.bin:$PATH
 	oxlint --deny correctness --deny suspicious "${scripts[@]}"
 	check_types "${scripts[@]}"
