@@ -3,7 +3,7 @@
 # Docker's legacy builder must be able to read this file too, so it has no cache mounts.
 
 # Any image with Go, sh and mkdir. tools/go-image.sh makes one without a registry.
-ARG GO_IMAGE=golang:1.26
+ARG GO_IMAGE=golang:1.27
 
 FROM $GO_IMAGE AS build
 # A new volume belongs to the owner of the folder that it is mounted on. So the images have

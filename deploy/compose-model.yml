@@ -9,7 +9,7 @@
 #   CONVOY_MODEL        the absolute path of the model's file; user 65532 must be able to read it
 #   CONVOY_TOKEN        what callers must send
 #   CONVOY_MODEL_PORT   the port on this machine's loopback: 8080
-#   CONVOY_GO_IMAGE     the image that compiles Convoy: golang:1.26
+#   CONVOY_GO_IMAGE     the image that compiles Convoy: golang:1.27
 #
 # To publish the port beyond loopback, mount a certificate and its key, replace --insecure by
 # --http-cert and --http-key, and begin the health check's URL with https://.
@@ -23,7 +23,7 @@ services:
       dockerfile: deploy/Dockerfile
       target: coordinator
       args:
-        GO_IMAGE: ${CONVOY_GO_IMAGE:-golang:1.26}
+        GO_IMAGE: ${CONVOY_GO_IMAGE:-golang:1.27}
     restart: unless-stopped
     stop_grace_period: 45s # it finishes its requests, and an upload may take 30 s
     command: [model, serve, /model.safetensors, --listen, "0.0.0.0:8080", --insecure]

@@ -18,7 +18,7 @@ x-build: &build
   context: ..
   dockerfile: deploy/Dockerfile
   args:
-    GO_IMAGE: ${CONVOY_GO_IMAGE:-golang:1.26}
+    GO_IMAGE: ${CONVOY_GO_IMAGE:-golang:1.27}
 
 x-image: &image
   image: convoy-coordinator

@@ -197,7 +197,7 @@ func decode(meta map[string]string, key string, limit int, into any) error {
 	}
 	err := json.Unmarshal([]byte(text), into)
 	if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
-		return fmt.Errorf("%s has the unexpected value %.40q", strings.TrimSuffix(key+"."+strings.TrimPrefix(wrong.Field, "Input."), "."), wrong.Value)
+		return fmt.Errorf("%s has the unexpected value %.40q", strings.TrimSuffix(key+"."+wrong.Field, "."), wrong.Value)
 	} else if err != nil {
 		return fmt.Errorf("%s is not JSON (%w)", key, err)
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -22,13 +24,13 @@ func (b *tab) secondTab() *tab {
 	b.t.Helper()
 	ctx, closeTab := chromedp.NewContext(b.ctx)
 	b.t.Cleanup(closeTab)
-	check(b.t, chromedp.Run(ctx))
+	check(b.t, chromedp.Do(ctx))
 	return &tab{b.t, ctx}
 }
 
 func (b *tab) click(selector string) {
 	b.t.Helper()
-	b.do(chromedp.Click(selector, chromedp.ByQuery))
+	b.do(chromedp.Click(chromedp.CSS(selector)))
 }
 
 // keys presses keys as a keyboard does. chromedp.KeyEvent also types a letter whose key the page has handled.
@@ -39,7 +41,8 @@ func (b *tab) keys(keys string) {
 		if len(events) == 3 { // down, character and up
 			events[0].Text = events[1].Text
 		}
-		b.do(events[0], events[len(events)-1])
+		b.send(input.DispatchKeyEvent, *events[0])
+		b.send(input.DispatchKeyEvent, *events[len(events)-1])
 	}
 }
 
@@ -197,7 +200,7 @@ func (r review) besideASecondTab(link string) {
 	second.press("#suspects figure:nth-child(12) button", kb.Enter)
 	second.keys("a")
 	second.accepted()
-	r.do(page.BringToFront())
+	r.send(page.BringToFront, cdp.Empty{})
 	r.shows("#suspects figure:nth-child(12)", "changed to")
 	r.want(`[document.querySelector("#review").open, document.activeElement.value]`, "true,pl")
 	r.keys(kb.Enter)

@@ -53,12 +53,11 @@ func TestScreenshots(t *testing.T) {
 		{"phone", "?job=" + slow, ".best", 360, 780},
 		{"projector", "#projector", ".best", 1280, 720},
 	} {
-		var content []byte
 		b.do(chromedp.EmulateViewport(shot.width, shot.height))
 		b.visit(page + shot.path)
 		b.shows("#state", "live")
 		b.until(fmt.Sprintf("document.querySelector(%q)", shot.last))
-		b.do(chromedp.CaptureScreenshot(&content))
+		content := b.do(chromedp.CaptureScreenshot())
 		check(t, os.WriteFile(filepath.Join(*screenshots, shot.name+".png"), shrunk(t, content), 0o644))
 	}
 }

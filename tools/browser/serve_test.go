@@ -65,13 +65,14 @@ func TestDroppingAPhotoOnTheServer(t *testing.T) {
 	b.until(picture + ".naturalWidth == 720 && " + picture + ".naturalHeight == 480")
 
 	first := b.value(picture + ".src")
-	b.do(chromedp.Focus("#classes li:first-child button", chromedp.ByQuery), chromedp.KeyEvent(kb.Tab+kb.Enter))
+	b.do(chromedp.Focus(chromedp.CSS("#classes li:first-child button")))
+	b.do(chromedp.KeyEvent(kb.Tab + kb.Enter))
 	b.shows(`[aria-pressed="true"]`, down)
 	if b.value(picture+".src") == first || !strings.Contains(b.value(picture+".alt"), down) {
 		t.Error("the second class has no map of its own")
 	}
 
-	b.do(chromedp.SetUploadFiles("#file", []string{in("chosen.png")}, chromedp.ByQuery))
+	b.do(chromedp.SetUploadFiles(chromedp.CSS("#file"), []string{in("chosen.png")}))
 	b.shows("#status", "chosen.png: "+down)
 	b.value(`(() => {
 		const clipboardData = new DataTransfer();

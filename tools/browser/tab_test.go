@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
@@ -27,7 +28,7 @@ func openBrowser(t *testing.T, allowed []string, options ...chromedp.ExecAllocat
 	t.Helper()
 	options = slices.Concat(chromedp.DefaultExecAllocatorOptions[:], []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath("/usr/bin/chromium"), chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.WindowSize(1280, 900), chromedp.WSURLReadTimeout(patience),
+		chromedp.WindowSize(1280, 900), chromedp.StartTimeout(patience),
 		chromedp.Flag("disable-background-networking", true),
 		chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("disable-quic", true),
@@ -39,18 +40,18 @@ func openBrowser(t *testing.T, allowed []string, options ...chromedp.ExecAllocat
 	// Chromium sends events that are newer than chromedp, which would log each.
 	ctx, closeTab := chromedp.NewContext(ctx, chromedp.WithErrorf(func(string, ...any) {}))
 	var faults sync.Map
-	chromedp.ListenTarget(ctx, func(event any) {
-		if fault := faultIn(event, allowed); fault != "" {
-			faults.Store(fault, true)
-		}
-	})
 	t.Cleanup(func() {
 		closeTab()
 		for fault := range faults.Range {
 			t.Error(fault)
 		}
 	})
-	check(t, chromedp.Run(ctx))
+	check(t, chromedp.Do(ctx))
+	check(t, chromedp.Listen(ctx, func(event any) {
+		if fault := faultIn(event, allowed); fault != "" {
+			faults.Store(fault, true)
+		}
+	}))
 	return &tab{t, ctx}
 }
 
@@ -62,7 +63,7 @@ func faultIn(event any, allowed []string) string {
 			return "request to " + e.Request.URL
 		}
 	case *runtime.EventExceptionThrown:
-		return e.ExceptionDetails.Error()
+		return (&chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}).Error()
 	case *log.EventEntryAdded:
 		if strings.Contains(e.Entry.Text, "Content Security Policy") {
 			return e.Entry.Text
@@ -71,15 +72,26 @@ func faultIn(event any, allowed []string) string {
 	return ""
 }
 
-func (b *tab) try(actions ...chromedp.Action) error {
+// try returns the result of an action, or an error if it takes too long.
+func (b *tab) try[T any](action chromedp.Action[T]) (T, error) {
 	ctx, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
-	return chromedp.Run(ctx, actions...)
+	return chromedp.Run(ctx, action)
 }
 
-func (b *tab) do(actions ...chromedp.Action) {
+func (b *tab) do[T any](action chromedp.Action[T]) T {
 	b.t.Helper()
-	check(b.t, b.try(actions...))
+	result, err := b.try(action)
+	check(b.t, err)
+	return result
+}
+
+// send sends a command of the DevTools protocol for which chromedp has no action.
+func (b *tab) send[P, R any](command cdp.Command[P, R], parameters P) {
+	b.t.Helper()
+	b.do(func(ctx context.Context, target *chromedp.Target) (R, error) {
+		return cdp.Call(ctx, target, command, parameters)
+	})
 }
 
 func (b *tab) visit(url string) {
@@ -91,25 +103,23 @@ func (b *tab) visit(url string) {
 func (b *tab) dropFile(path string) {
 	b.t.Helper()
 	dragged := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{path}, DragOperationsMask: 1}
-	for _, kind := range []input.DispatchDragEventType{input.DragEnter, input.DragOver, input.Drop} {
-		b.do(input.DispatchDragEvent(kind, 180, 300, dragged))
+	for _, kind := range []input.DispatchDragEventType{input.DispatchDragEventTypeDragEnter, input.DispatchDragEventTypeDragOver, input.DispatchDragEventTypeDrop} {
+		b.send(input.DispatchDragEvent, input.DispatchDragEventParams{Type: kind, X: 180, Y: 300, Data: dragged})
 	}
 }
 
 // value returns the value of a JavaScript expression as text.
-func (b *tab) value(expression string) (text string) {
+func (b *tab) value(expression string) string {
 	b.t.Helper()
-	b.do(chromedp.Evaluate("String("+expression+")", &text))
-	return text
+	return b.do(chromedp.Evaluate[string]("String(" + expression + ")"))
 }
 
 // until waits until a JavaScript expression is true, also across navigations.
 func (b *tab) until(expression string) {
 	b.t.Helper()
 	eventually(b.t, func() error {
-		var instead string
 		script := `document.readyState == "complete" && (` + expression + `) ? "" : location + "\n" + document.body.innerText`
-		if err := b.try(chromedp.Evaluate(script, &instead)); err != nil || instead != "" {
+		if instead, err := b.try(chromedp.Evaluate[string](script)); err != nil || instead != "" {
 			return fmt.Errorf("want %s (error: %v) at %s", expression, err, instead)
 		}
 		return nil

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -225,19 +227,23 @@ func (c *Config) fit(height, width int, fit string, cropPct float64, filter stri
 // perChannel is a mean or a standard deviation for each channel.
 type perChannel []float64
 
-// UnmarshalJSON takes one number for all channels. It refuses a null among the numbers, which would
-// count as 0.
-func (v *perChannel) UnmarshalJSON(text []byte) error {
-	var one *float64
-	if json.Unmarshal(text, &one) == nil && one != nil {
-		*v = perChannel{*one}
-		return nil
+// UnmarshalJSONFrom takes one number for all channels. It refuses a null among the numbers, which
+// would count as 0.
+func (v *perChannel) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	if d.PeekKind() == jsontext.KindNumber {
+		*v = perChannel{0}
+		return jsonv2.UnmarshalDecode(d, &(*v)[0])
 	}
 	var given []*float64
-	if json.Unmarshal(text, &given) == nil && slices.Contains(given, nil) {
-		return &json.UnmarshalTypeError{Value: "null", Type: reflect.TypeFor[float64]()}
+	if err := jsonv2.UnmarshalDecode(d, &given); err != nil {
+		return err
 	}
-	return json.Unmarshal(text, (*[]float64)(v))
+	if slices.Contains(given, nil) {
+		field := strings.Join(slices.Collect(d.StackPointer().Tokens()), ".")
+		return &json.UnmarshalTypeError{Field: field, Value: "null", Type: reflect.TypeFor[float64]()}
+	}
+	*v = lists.Map(given, func(number *float64) float64 { return *number })
+	return nil
 }
 
 func (c *Config) normalize(mean, std []float64) {

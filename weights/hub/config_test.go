@@ -74,6 +74,14 @@ func TestConfig(t *testing.T) {
 	}
 	_, err := Local(folderOf(t, configFile, `{"architecture": "resnet18", "pretrained_cfg": {"mean": [0.5, null, 0.5]}}`)).Config(t.Context())
 	says(t, err, "pretrained_cfg.mean is an unexpected null")
+	for preprocessor, want := range map[string]string{
+		`{"image_std": [0.5, "wide"]}`: "image_std.1 is an unexpected string",
+		`{"size": {"height": "tall"}}`: "size.height is an unexpected string",
+		`{"crop_size": true}`:          "crop_size is an unexpected bool",
+	} {
+		_, err = Local(folderOf(t, configFile, resNet, preprocessorFile, preprocessor)).Config(t.Context())
+		says(t, err, want)
+	}
 }
 
 func TestEverySettingIsAccountedFor(t *testing.T) {

@@ -1,10 +1,11 @@
 package hub
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"regexp"
 	"strconv"
 
@@ -36,13 +37,13 @@ type sides struct {
 	number   int
 }
 
-func (s *sides) UnmarshalJSON(text []byte) error {
+func (s *sides) UnmarshalJSONFrom(d *jsontext.Decoder) error {
 	*s = sides{}
-	if !bytes.HasPrefix(text, []byte("{")) {
-		return json.Unmarshal(text, &s.number)
+	if d.PeekKind() != jsontext.KindBeginObject {
+		return jsonv2.UnmarshalDecode(d, &s.number)
 	}
 	type fields sides
-	return json.Unmarshal(text, (*fields)(s))
+	return jsonv2.UnmarshalDecode(d, (*fields)(s))
 }
 
 // convNextWarps is the size from which ConvNeXt's preprocessor, which ResNets use, squashes.

@@ -146,10 +146,17 @@ func (p page) commonFlags() string {
 func (p page) flags(heading string, list []*pflag.Flag) string {
 	var set pflag.FlagSet // unlike NewFlagSet's, it keeps the order
 	for _, f := range list {
-		set.AddFlag(f)
+		shown := *f
+		if f.Value.Type() == "bool" {
+			shown.Value = plainSwitch{f.Value}
+		}
+		set.AddFlag(&shown)
 	}
 	return section(heading, set.FlagUsagesWrapped(p.width))
 }
+
+// plainSwitch hides a value's method IsBoolFlag, so that pflag prints --yes instead of --yes[=true|false].
+type plainSwitch struct{ pflag.Value }
 
 // section returns lines under a heading, or "" if there are none.
 func section(heading, lines string) string {
