@@ -92,6 +92,7 @@ var moves = strings.NewReplacer(
 	"convoy/internal/formats/card.", "convoy/job/card.",
 	"convoy/internal/modelfile.", "convoy/checkpoint/modelfile.",
 	"convoy/internal/runs.", "convoy/client/runs.",
+	"encoding/json.RawMessage", "encoding/json/jsontext.Value", // an alias since Go 1.27
 )
 
 // isMove reports whether a line of apidiff only names one of moves.

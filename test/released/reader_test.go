@@ -90,7 +90,7 @@ func (r *reader) read(sum digest.Sum, root string, flags reading.Reading) (resul
 
 func (r *reader) ask(overrides []string) (answer json.RawMessage, err error) {
 	if r.in == nil {
-		return nil, fmt.Errorf("not recorded: add -all for other seeds; if the generator has changed, delete %s and run `%s`", r.recording(r.t), recordCommand)
+		return nil, fmt.Errorf("not recorded: add -all for other seeds; if the generator or the PNG encoder has changed, delete %s and run `%s`", r.recording(r.t), recordCommand)
 	}
 	if err = r.in.Encode(overrides); err == nil {
 		err = r.out.Decode(&answer)
