@@ -235,8 +235,8 @@ chart() {
 	await "third worker" whole 3
 	! helm upgrade convoy deploy/chart --namespace convoy --reuse-values --set coordinators.replicas=5 >error 2>&1 &&
 		grep -q "cannot add or remove Raft members" error || die "five coordinators were not refused: $(cat error)"
-	helm uninstall convoy --namespace convoy --cascade foreground --wait >>typed 2>&1
-	# Helm can return before a workload is gone. The next installation would adopt it, and lose it.
+	helm uninstall convoy --namespace convoy --cascade foreground >>typed 2>&1
+	# Helm's --wait can return or fail before a workload is gone. The next installation would adopt it, and lose it.
 	kube wait --for delete deployment/worker statefulset/coordinator --timeout "${PATIENCE}s" >>typed 2>&1
 	follow "Run on Kubernetes"
 	await "whole cluster after the second installation" whole 2
