@@ -45,7 +45,8 @@ python3 -m venv "$work/git"
 check git 1.2.3-rc.1
 
 tools/wheels.sh "$work/dist" "$(go env GOHOSTOS)-$(go env GOHOSTARCH)"
-"python$(<.python-version)" -m venv "$work/wheel" # it shares the libraries below
+# This environment imports libraries that tools/venv.sh has installed, so it needs the same Python.
+"python$(<.python-version)" -m venv "$work/wheel"
 within wheel pip install --quiet --no-index "$work"/dist/*.whl
 check wheel "$(tools/version.sh)"
 

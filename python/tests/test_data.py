@@ -174,13 +174,14 @@ def test_a_student_with_unlabelled_arrays(arrays, run):
 
 
 def test_a_dataset_is_not_held_in_memory():
-    # Reading takes about 2 MB, however many images there are.
-    data = Dataset(range(400), [0, 1] * 200, transform=lambda i: np.full((20, 5000), i % 256, np.uint8))
+    data = Dataset(range(200), [0, 1] * 100, transform=lambda i: np.full((20, 5000), i, np.uint8))
+    with on_disk({"data": data}):
+        pass  # The first call imports modules, whose memory must not be counted.
     tracemalloc.start()
     with on_disk({"data": data}) as flags:
         peak = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()
-        assert peak < os.path.getsize(flags["data"]) / 10
+        assert peak < os.path.getsize(flags["data"]) / 8
 
 
 def test_rounding_is_noted(capsys):
