@@ -58,15 +58,15 @@ PROGRAMS := TEST_BIN="$(CURDIR)/bin"
 # Packages whose bits have to be those of amd64 on arm64 too. Their tests pin digests.
 # Those that are left out under emulation or the race detector say so themselves:
 # internal/test/skip.
-ARM64 := ./data/core ./data/internal/augment ./data/internal/digits ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize ./data/internal/shard ./data/internal/split ./data/prepare ./digest ./infer ./job ./kernels/... ./nn/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric ./internal/numeric/rng
+ARM64 := ./internal/data/core ./internal/data/augment ./internal/data/digits ./internal/data/codec ./internal/data/inflate ./internal/data ./internal/data/imagefile ./internal/data/resize ./internal/data/shard ./internal/data/split ./internal/data/preprocess ./digest ./infer ./job ./kernels/... ./internal/zoo ./nn ./optim ./internal/numeric/floats ./internal/numeric ./internal/numeric/rng
 
 # These tests link the large libraries, which only the release check compiles for arm64.
-ARM64_HEAVY := ./data ./data/internal/arrays ./data/internal/decode ./data/internal/formats ./models
+ARM64_HEAVY := ./data ./internal/data/arrays ./internal/data/decode ./internal/data/formats ./models
 
-PUREGO := ./kernels/... ./data/prepare ./data/internal/codec ./data/internal/inflate ./data/internal ./data/imagefile ./data/internal/resize
+PUREGO := ./kernels/... ./internal/data/preprocess ./internal/data/codec ./internal/data/inflate ./internal/data ./internal/data/imagefile ./internal/data/resize
 
 # Packages with files of their own for macOS or Windows.
-NATIVE := ./ps ./internal/system/host ./lab/local ./internal/system/platform
+NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
 
 .PHONY: help
 help: ## list the targets
@@ -161,7 +161,7 @@ format: ## gofumpt has nothing to change
 
 .PHONY: vet
 vet: ## go vet, for amd64 and arm64
-	$(LESS_GC) GOARCH=amd64 go vet -tags $(TAGS) ./... ./bench
+	$(LESS_GC) GOARCH=amd64 go vet -tags $(TAGS) ./... ./test/bench
 	$(LESS_GC) $(LEAN) GOARCH=arm64 go vet $(ARM64)
 	$(LESS_GC) go -C tools/browser vet .
 
@@ -172,8 +172,8 @@ vet-systems: ## go vet for the packages that have files for macOS or Windows
 
 .PHONY: lint
 lint: ## staticcheck and errcheck
-	$(TOOL) staticcheck -tags $(TAGS) ./... ./bench
-	$(TOOL) errcheck -tags $(TAGS) ./... ./bench
+	$(TOOL) staticcheck -tags $(TAGS) ./... ./test/bench
+	$(TOOL) errcheck -tags $(TAGS) ./... ./test/bench
 	for name in staticcheck errcheck; do tool=$$($(TOOL) -n $$name) && (cd tools/browser && "$$tool" .) || exit 1; done
 
 .PHONY: python
@@ -188,7 +188,7 @@ scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except th
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
 	$(CHANGED) -reads "python .python-version examples README.md docs/guides/python.md docs/guides/pytorch.md $(INTERFACES) \
 		tools/python-test.sh tools/wheels.sh tools/version.sh tools/venv.sh \
-		cmd/internal/cli/parent cmd/internal/cli/commands/modulecmd data/internal/examples" $@ tools/python-test.sh
+		cmd/internal/cli cmd/internal/cli/commands/modulecmd internal/data/examples" $@ tools/python-test.sh
 
 .PHONY: modules
 modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones; no change of a script is lost
@@ -268,7 +268,7 @@ race: build selection ## the race detector on the packages and tests that start 
 
 .PHONY: browser
 browser: build selection ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
-	$(CHANGED) -reads "tools/browser cmd/internal/web infer/inferhttp internal/formats/picture" $@ go -C tools/browser test -vet=off -count=1 .
+	$(CHANGED) -reads "tools/browser internal/web infer/inferhttp internal/formats/picture" $@ go -C tools/browser test -vet=off -count=1 .
 
 .PHONY: screenshots
 screenshots: build ## docs/images: pictures of the web UI during real training
@@ -301,25 +301,25 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 
 .PHONY: bench
 bench: PARTS ?= all
-bench: build ## bench/results: measure all tables on PHOTOS and SETS in about six hours, or PARTS such as readme or steps:lenet; needs root
-	bench/torch/install.sh
-	go run ./bench --photos "$(PHOTOS)" --sets "$(SETS)" $(PARTS)
+bench: build ## test/bench/results: measure all tables on PHOTOS and SETS in about six hours, or PARTS such as readme or steps:lenet; needs root
+	test/bench/torch/install.sh
+	go run ./test/bench --photos "$(PHOTOS)" --sets "$(SETS)" $(PARTS)
 
 .PHONY: interop
 interop: build ## weights and exported models against PyTorch, timm, onnxruntime and OpenCV
-	bench/torch/install.sh
-	bench/torch/python bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
-	bench/torch/python bench/torch/interop_metadata.py --coordinator "$(CURDIR)/bin/coordinator"
-	bench/torch/python bench/torch/interop_graph.py --coordinator "$(CURDIR)/bin/coordinator"
-	bench/torch/python bench/torch/interop_photos.py --coordinator "$(CURDIR)/bin/coordinator"
-	bench/torch/python bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
-	bench/torch/python bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestConverter ./data/internal/formats
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestAgainstPydicom ./data/internal
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run TestSamplesAgainst ./data/imagefile
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestWorkbookWriters ./data/internal/formats
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -run TestAgainstPillow ./data/external
-	TEST_PYTHON="$(CURDIR)/bench/torch/python" go test -count=1 -v -run 'TestAgainst(Timm|Transformers)' ./weights
+	test/bench/torch/install.sh
+	test/bench/torch/python test/bench/torch/interop.py --coordinator "$(CURDIR)/bin/coordinator"
+	test/bench/torch/python test/bench/torch/interop_metadata.py --coordinator "$(CURDIR)/bin/coordinator"
+	test/bench/torch/python test/bench/torch/interop_graph.py --coordinator "$(CURDIR)/bin/coordinator"
+	test/bench/torch/python test/bench/torch/interop_photos.py --coordinator "$(CURDIR)/bin/coordinator"
+	test/bench/torch/python test/bench/torch/interop_published.py --coordinator "$(CURDIR)/bin/coordinator"
+	test/bench/torch/python test/bench/torch/interop_dinov2.py features --coordinator "$(CURDIR)/bin/coordinator"
+	TEST_PYTHON="$(CURDIR)/test/bench/torch/python" go test -count=1 -run TestConverter ./internal/data/formats
+	TEST_PYTHON="$(CURDIR)/test/bench/torch/python" go test -count=1 -v -run TestAgainstPydicom ./internal/data
+	TEST_PYTHON="$(CURDIR)/test/bench/torch/python" go test -count=1 -v -run TestSamplesAgainst ./internal/data/imagefile
+	TEST_PYTHON="$(CURDIR)/test/bench/torch/python" go test -count=1 -run TestWorkbookWriters ./internal/data/formats
+	TEST_PYTHON="$(CURDIR)/test/bench/torch/python" go test -count=1 -run TestAgainstPillow ./internal/data/external
+	TEST_PYTHON="$(CURDIR)/test/bench/torch/python" go test -count=1 -v -run 'TestAgainst(Timm|Transformers)' ./weights
 
 .PHONY: images
 images: ## the images convoy-coordinator and convoy-worker
@@ -373,15 +373,15 @@ slurm-test: build ## deploy/slurm and mpirun on a real Slurm with three nodes, t
 
 .PHONY: computers
 computers: build selection ## README's second machine and cluster, typed into network namespaces with firewalls
-	$(CHANGED) -reads "README.md tools/computers.sh tools/namespaces.sh keys cluster/port cluster/bus cmd/internal/cli/serving $(INTERFACES)" $@ tools/computers.sh
+	$(CHANGED) -reads "README.md tools/computers.sh tools/namespaces.sh keys internal/cluster/port internal/cluster/bus cmd/internal/cli/serving $(INTERFACES)" $@ tools/computers.sh
 
 .PHONY: chaos
 chaos: build ## one job on real processes keeps its digest through kills, a partition and damaged messages
-	TEST_LONG=1 $(PROGRAMS) $(TEST) -tags $(LONG) -v -run '^TestChaos$$' ./lab/chaos
+	TEST_LONG=1 $(PROGRAMS) $(TEST) -tags $(LONG) -v -run '^TestChaos$$' ./internal/lab/chaos
 
 .PHONY: faults
 faults: build ## real processes: 1 to 8 workers with up to 10 faults, a kill at every failpoint, links cut; up to 10 minutes
-	$(PROGRAMS) $(TEST) -tags faults,$(LONG) -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./lab/chaos
+	$(PROGRAMS) $(TEST) -tags faults,$(LONG) -timeout 40m -v -run 'TestFaults|TestEveryCrash' ./internal/lab/chaos
 	@if [ "$$(id -u)" -eq 0 ] && ip netns list >/dev/null 2>&1; then tools/netns.sh && tools/netns.sh sums; else \
 		echo "LEFT OUT: links cut between network namespaces, which needs root and iproute2"; fi
 

@@ -3,7 +3,7 @@ module convoy
 go 1.27.0
 
 // `./...` leaves out the benchmarks, so that `go test ./...` need not compile them.
-ignore ./bench
+ignore ./test/bench
 
 require (
 	codeberg.org/go-fonts/liberation v0.6.0

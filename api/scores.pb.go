@@ -756,7 +756,7 @@ type Copies struct {
 	// lines, for the clients of earlier releases.
 	Cautions    []*Notice    `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
 	Classes     *ClassSizes  `protobuf:"bytes,19,opt,name=classes,proto3" json:"classes,omitempty"`                            // unset for regression, and if counting them would have read a large set
-	Files       string       `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`                                // how the image files store their values, as JSON (job/coding); empty for 8-bit images
+	Files       string       `protobuf:"bytes,30,opt,name=files,proto3" json:"files,omitempty"`                                // how the image files store their values, as JSON (internal/job/coding); empty for 8-bit images
 	Account     *Account     `protobuf:"bytes,31,opt,name=account,proto3" json:"account,omitempty"`                            // unset for the built-in set, and from clients of earlier releases
 	ModelChoice *ModelChoice `protobuf:"bytes,32,opt,name=model_choice,json=modelChoice,proto3" json:"model_choice,omitempty"` // unset unless the job was submitted with the model auto
 	TwoClasses  []string     `protobuf:"bytes,33,rep,name=two_classes,json=twoClasses,proto3" json:"two_classes,omitempty"`    // their names, if the set has exactly two classes and the names are short

@@ -3,8 +3,8 @@ package checkpoint
 import (
 	"io"
 
-	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/modelfile/statefile"
 )
 
 // About reads a checkpoint's metadata, which identifies its run and step. It does not

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/checkpoint/statefile"
+	"convoy/internal/job/card"
+	"convoy/internal/modelfile/statefile"
 	"convoy/job"
-	"convoy/job/card"
 )
 
 // withCard writes the sample with these names of classes.

@@ -24,14 +24,14 @@ import (
 	"io"
 	"slices"
 
-	"convoy/checkpoint/statefile"
 	"convoy/digest"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/job/card"
+	"convoy/internal/modelfile/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failpoint"
 	"convoy/job"
-	"convoy/job/card"
 	"convoy/optim"
 )
 

@@ -1,8 +1,8 @@
 package checkpoint
 
 import (
-	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/modelfile/statefile"
 	"convoy/optim"
 )
 

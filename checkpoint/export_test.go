@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/checkpoint/export"
+	"convoy/internal/modelfile"
 	"convoy/job"
 )
 
@@ -14,7 +14,7 @@ func TestBackboneHasItsPrefix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := export.Network(f.Recipe(job.Data{Channels: 3, Height: 28, Width: 28, Classes: 2}))
+	m, err := modelfile.ExportedNetwork(f.Recipe(job.Data{Channels: 3, Height: 28, Width: 28, Classes: 2}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"gorgonia.org/tensor"
 
-	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/modelfile/statefile"
 	"convoy/internal/numeric/floats"
 )
 

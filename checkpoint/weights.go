@@ -9,9 +9,9 @@ import (
 
 	"gorgonia.org/tensor"
 
-	"convoy/checkpoint/statefile"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/lists"
+	"convoy/internal/modelfile/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"

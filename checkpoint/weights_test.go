@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// samples returns the files that bench/torch/interop_samples.py wrote.
+// samples returns the files that test/bench/torch/interop_samples.py wrote.
 func samples(t testing.TB) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir("testdata/weights")

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/api/apitext"
+	"convoy/internal/apitext"
 )
 
 func TestFigures(t *testing.T) {

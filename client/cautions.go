@@ -8,11 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/client/internal/setfacts"
-	"convoy/data/core"
+	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
-	"convoy/job/reading"
 )
 
 // withCautions returns what travels with a job: the facts about its data set, which may be nil, and its

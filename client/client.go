@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"convoy/api"
-	"convoy/cluster/rpc"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/lists"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
@@ -291,7 +291,7 @@ func (a *attempts) answered() {
 // next moves to the next replica, after a pause if all were tried. It returns an error once
 // the time limit has passed or ctx has ended.
 func (a *attempts) next(ctx context.Context, reason error) error {
-	a.reasons[a.index], a.remedy = text(reason), cmp.Or(keyTrouble(reason), a.remedy)
+	a.reasons[a.index], a.remedy = shortReason(reason), cmp.Or(keyTrouble(reason), a.remedy)
 	if otherCluster(reason) {
 		a.foreign[a.replica().address] = true
 		a.refused++

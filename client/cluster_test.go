@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/worker"
 )
 

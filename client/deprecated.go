@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"convoy/api"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/cluster/rpc"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/cluster/rpc"
+	"convoy/internal/data/core"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )

@@ -118,8 +118,8 @@ func sentence(err error) error {
 	return &Error{s.Code(), s.Message()}
 }
 
-// text returns the shortest form of a reason. gRPC wraps network errors in sentences.
-func text(err error) string {
+// shortReason returns the shortest form of a reason. gRPC wraps network errors in sentences.
+func shortReason(err error) string {
 	s, ok := status.FromError(err)
 	if !ok {
 		return err.Error()

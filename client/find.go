@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/internal/job/query"
 	"convoy/internal/lists"
-	"convoy/internal/text/suggest"
-	"convoy/job/query"
+	"convoy/internal/text"
 )
 
 const (
@@ -50,7 +50,7 @@ func find(name string, search func(Query) ([]*api.JobStatus, int, error)) (strin
 	for _, j := range jobs {
 		words = append(words, j.GetJob(), j.GetName())
 	}
-	switch near := suggest.Closest(name, words); {
+	switch near := text.ClosestWord(name, words); {
 	case near != "":
 		return "", &Error{codes.NotFound, fmt.Sprintf("there is no job %q: did you mean %q?", name, near)}
 	case total == 0:

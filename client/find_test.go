@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 func among(jobs []*api.JobStatus) func(Query) ([]*api.JobStatus, int, error) {
@@ -57,7 +57,7 @@ func closedPorts(t *testing.T, n int) string {
 	t.Helper()
 	var list []string
 	for range n {
-		list = append(list, testports.Address(t))
+		list = append(list, testenv.ReserveAddress(t))
 	}
 	return strings.Join(list, ",")
 }

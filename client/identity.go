@@ -8,7 +8,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/status"
 
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 )
 
 // ErrOtherCluster is an UnreachableError of a client with OneCluster, if a coordinator of another
@@ -37,7 +37,7 @@ func (id *identity) get() string {
 func (id *identity) accept(uid string) bool {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if id.pins && id.uid != "" && !lineage.IsSameOrLaterGeneration(uid, id.uid) {
+	if id.pins && id.uid != "" && !rpc.IsSameOrLaterGeneration(uid, id.uid) {
 		return false
 	}
 	id.uid = uid
@@ -48,7 +48,7 @@ func (id *identity) RequireTransportSecurity() bool { return false }
 
 func (id *identity) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	if uid := id.get(); id.pins && uid != "" {
-		return map[string]string{lineage.ClusterIDMetadataKey: uid}, nil
+		return map[string]string{rpc.ClusterIDMetadataKey: uid}, nil
 	}
 	return nil, nil
 }
@@ -56,7 +56,7 @@ func (id *identity) GetRequestMetadata(context.Context, ...string) (map[string]s
 // otherCluster reports whether a coordinator has refused a call because of the identity in it.
 func otherCluster(err error) bool {
 	for _, detail := range status.Convert(err).Details() {
-		if info, is := detail.(*errdetails.ErrorInfo); is && info.Reason == lineage.WrongClusterReason {
+		if info, is := detail.(*errdetails.ErrorInfo); is && info.Reason == rpc.WrongClusterReason {
 			return true
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/client/internal/setfacts"
-	"convoy/data/core"
+	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/notice"
 	"convoy/job"
 )

@@ -89,7 +89,7 @@ func keyTrouble(err error) string {
 	if err == nil {
 		return ""
 	}
-	reason := text(err)
+	reason := shortReason(err)
 	_, own, _ := strings.Cut(reason, "authentication handshake failed: ")
 	switch {
 	case strings.Contains(own, " key"):

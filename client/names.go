@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 

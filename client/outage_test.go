@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"convoy/api"
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 )
 
 // rebooting answers one call, and then fails with a cause for some time. It returns the client's notes.
@@ -103,7 +103,7 @@ func TestOutages(t *testing.T) {
 
 func TestAnotherClusterEndsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		refusal, err := status.New(codes.Unavailable, "another cluster").WithDetails(&errdetails.ErrorInfo{Reason: lineage.WrongClusterReason})
+		refusal, err := status.New(codes.Unavailable, "another cluster").WithDetails(&errdetails.ErrorInfo{Reason: rpc.WrongClusterReason})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/data/core"
-	"convoy/internal/system/location"
+	"convoy/internal/data/core"
+	"convoy/internal/system/paths"
 )
 
 // provide lets the cluster read a set at its place, or else uploads it. It returns the canonical
@@ -23,7 +23,7 @@ func (c *Client) provide(ctx context.Context, set *core.Set) ([]byte, error) {
 		return set.Manifest.Canonical(), err
 	}
 	// In a cluster without places, uploading a folder is nothing to remark on.
-	if c.note != nil && !answer.Stored && (!answer.NoPlaces || location.IsS3(set.Place)) {
+	if c.note != nil && !answer.Stored && (!answer.NoPlaces || paths.IsS3(set.Place)) {
 		c.note(fmt.Sprintf("%s is uploaded, not read in place: %s", set.Manifest.Title(), answer.Declined))
 	}
 	return c.upload(ctx, set.Manifest, set.Shard)
@@ -41,7 +41,7 @@ func (c *Client) Place(ctx context.Context, m core.Manifest, at string) error {
 
 // offer names a set's place in each spelling, until the cluster takes one.
 func (c *Client) offer(ctx context.Context, m core.Manifest, at string) (first *api.PlaceSetResponse, _ error) {
-	for _, name := range location.Spellings(at) {
+	for _, name := range paths.Spellings(at) {
 		answer, err := c.placeSet(ctx, m.Canonical(), name)
 		if hasCode(err, codes.Unimplemented) {
 			return &api.PlaceSetResponse{Declined: "a coordinator has an earlier release", NoPlaces: true}, nil

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/job/query"
+	"convoy/internal/job/query"
 )
 
 // Query filters and sorts jobs. The zero value is all jobs in the order of submission.

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/job"
 )
@@ -254,7 +254,7 @@ func Ask[T any](ctx context.Context, known func() []grpc.ClientConnInterface, li
 type reasons []error
 
 func (r reasons) Error() string {
-	texts := lists.Map(r, text)
+	texts := lists.Map(r, shortReason)
 	slices.Sort(texts)
 	return strings.Join(slices.Compact(texts), "; ")
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 )
 
 // Usage returns a page of the jobs, or of the data sets and blobs, largest first, and the

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/client/internal/setfacts"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/notice"
 	"convoy/job"
 )

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
-	"convoy/cluster/shardpatch"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/cluster/shardpatch"
+	"convoy/internal/data/core"
 )
 
 // ManifestLimit returns the time limit of a call with a manifest, given that of other calls.

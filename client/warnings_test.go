@@ -8,9 +8,9 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/job/reading"
 	"convoy/internal/notice"
 	"convoy/job"
-	"convoy/job/reading"
 )
 
 func TestLongWarningsAreShortened(t *testing.T) {

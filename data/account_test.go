@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data/core"
-	"convoy/data/internal/dataset"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/test/datafiles"
 	"convoy/job"

@@ -3,8 +3,8 @@ package data
 import (
 	"context"
 
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 

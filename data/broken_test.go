@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/reading"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/fakeconverter"
 	"convoy/job"
-	"convoy/job/reading"
 )
 
 // deepImages returns 16-bit images of 4×4 pixels.

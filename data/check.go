@@ -3,7 +3,7 @@ package data
 import (
 	"context"
 
-	"convoy/data/core"
+	"convoy/internal/data/core"
 )
 
 // Examine looks for faults in the set called name: duplicates and near-duplicates, divided groups,

@@ -1,6 +1,6 @@
 package data
 
-import "convoy/data/internal/unread"
+import "convoy/internal/data/rules"
 
 // Converter returns a Python program that converts sets in other formats to one of Formats.
-func Converter() string { return unread.Converter }
+func Converter() string { return rules.ConverterScript }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/corrections"
 	"convoy/job"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/test/s3test"
 	"convoy/job"

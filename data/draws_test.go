@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )

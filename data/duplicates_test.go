@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data/internal/check"
+	"convoy/internal/data/check"
 	"convoy/internal/test/datafiles"
 )
 

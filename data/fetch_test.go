@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
-	"convoy/data/fetch"
+	"convoy/internal/data/fetch"
 	"convoy/internal/system/download"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 func sum(b []byte) string {
@@ -298,7 +298,7 @@ func TestFetchErrors(t *testing.T) {
 func TestSecondHost(t *testing.T) {
 	s := newSite(t, map[string][]byte{})
 	set := oneFile(t, s, []byte("content"))
-	gone := "http://" + testports.Address(t)
+	gone := "http://" + testenv.ReserveAddress(t)
 	set.Hosts = []string{gone, s.URL + "/elsewhere", s.address()}
 	if _, err := set.Fetch(t.Context(), t.TempDir(), quick()); err != nil {
 		t.Error(err)

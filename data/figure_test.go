@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"convoy/data/figure"
+	"convoy/internal/data/figure"
 	"convoy/internal/test/skip"
 )
 

@@ -3,9 +3,9 @@ package data
 import (
 	"bytes"
 
-	"convoy/data/imagefile"
-	"convoy/data/internal/dataset"
-	"convoy/data/internal/decode"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/decode"
+	"convoy/internal/data/imagefile"
 	"convoy/job"
 )
 

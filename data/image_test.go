@@ -11,9 +11,9 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/imagefile"
-	"convoy/data/internal/dataset"
 	"convoy/digest"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/imagefile"
 	"convoy/internal/test/datafiles"
 )
 

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"path/filepath"
 
-	"convoy/data/core"
-	"convoy/data/internal/bucket"
+	"convoy/internal/data/bucket"
+	"convoy/internal/data/core"
 	"convoy/internal/system/objects"
 )
 

@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"convoy/data/core"
-	"convoy/data/internal/bucket"
-	"convoy/data/internal/dataset"
-	"convoy/data/internal/store"
 	"convoy/digest"
+	"convoy/internal/data/bucket"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/store"
 	"convoy/internal/system/objects"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/data/internal/store"
+	"convoy/internal/data/store"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
 )

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/data/internal/store"
+	"convoy/internal/data/store"
 	"convoy/internal/system/objects"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"

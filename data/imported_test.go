@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/internal/store"
+	"convoy/internal/data/store"
 	"convoy/internal/test/datafiles"
 )
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/intake"
 	"convoy/job"
 )
 
@@ -42,7 +41,7 @@ func TestWhereNewPhotosTrain(t *testing.T) {
 		if c.table {
 			putFile(t, "set/labels.csv", table)
 		}
-		place, err := intake.Find(t.Context(), "set", c.read, []string{"cat", "dog"}, nil)
+		place, err := data.FindIntake(t.Context(), "set", c.read, []string{"cat", "dog"}, nil)
 		if err == nil && filepath.ToSlash(place.Folder) != c.want || err != nil && (len(c.want) < 25 || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %q and %v, want %s", c.paths, place.Folder, err, c.want)
 		}
@@ -53,7 +52,7 @@ func TestWhereNewPhotosTrain(t *testing.T) {
 	}
 	putFile(t, "pets.zip", "")
 	for dir, want := range map[string]string{"imported": "it is an imported set", "pets.zip": "it is an archive", "missing": "<nil>"} {
-		if _, err := intake.Find(t.Context(), dir, job.Source{}, nil, nil); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := data.FindIntake(t.Context(), dir, job.Source{}, nil, nil); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %s", dir, err, want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data/internal/similar"
+	"convoy/internal/data/similar"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )

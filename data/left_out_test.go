@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/test/datafiles"

@@ -14,7 +14,7 @@
 // name is the SHA-256 of its bytes, so every reader can check its copy and
 // caches never go stale.
 //
-// Most types are aliases of those in [convoy/data/core], whose documentation has their fields and
+// Most types are aliases of those in [convoy/internal/data/core], whose documentation has their fields and
 // methods. That package knows no reader. This one connects it to the file formats and to S3.
 package data
 
@@ -24,10 +24,10 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data/core"
-	"convoy/data/internal/arrays"
-	"convoy/data/internal/dataset"
-	"convoy/data/internal/formats"
+	"convoy/internal/data/arrays"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/formats"
 	"convoy/internal/system/host"
 )
 

@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/data/core"
-	"convoy/data/internal/examples"
-	"convoy/data/internal/formats"
-	"convoy/internal/formats/archivename"
+	"convoy/internal/data/core"
+	"convoy/internal/data/examples"
+	"convoy/internal/data/formats"
+	"convoy/internal/system/paths"
 )
 
 // OpenFolder calls Open for a folder whose set has no given name. An imported
@@ -69,7 +69,7 @@ func defaultName(ctx context.Context, dir, format string) (string, error) {
 	if isFile && examples.HasEnding(dir) {
 		dir = examples.SetName(dir)
 	} else if isFile { // mnist.npz becomes mnist
-		stem, isArchive := archivename.Stem(dir)
+		stem, isArchive := paths.ArchiveStem(dir)
 		dir = stem
 		if !isArchive {
 			dir = strings.TrimSuffix(dir, filepath.Ext(dir))

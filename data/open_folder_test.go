@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/imagefile"
+	"convoy/internal/data/imagefile"
 	"convoy/internal/test/datafiles"
 )
 

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/core"
-	"convoy/data/internal/dataset"
-	"convoy/data/internal/store"
 	"convoy/digest"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/store"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )

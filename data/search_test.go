@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 
 	"convoy/data"
-	"convoy/data/search"
+	"convoy/internal/data/search"
 )
 
 func TestFilesThatVanishDuringAWalk(t *testing.T) {

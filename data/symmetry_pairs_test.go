@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/symmetry"
+	"convoy/internal/data/symmetry"
 	"convoy/job"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"convoy/data/symmetry"
+	"convoy/internal/data/symmetry"
 	"convoy/job"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )

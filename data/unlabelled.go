@@ -3,10 +3,10 @@ package data
 import (
 	"context"
 
-	"convoy/data/core"
-	"convoy/data/internal/bucket"
-	"convoy/data/internal/dataset"
-	"convoy/data/internal/formats"
+	"convoy/internal/data/bucket"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/formats"
 )
 
 // WithUnlabelled returns a set whose training examples end with the images at path, which get no

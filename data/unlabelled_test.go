@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data/core"
-	"convoy/data/internal/dataset"
 	"convoy/digest"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 )

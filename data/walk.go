@@ -5,10 +5,10 @@ import (
 	"image"
 	"iter"
 
-	"convoy/data/core"
-	"convoy/data/internal/dataset"
-	"convoy/data/internal/formats"
-	"convoy/data/search"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/formats"
+	"convoy/internal/data/search"
 )
 
 // Image is an image that Images has found. One of Path, Content and Pixels is set, and the caller

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/data/core"
-	"convoy/data/internal/dataset"
+	"convoy/internal/data/core"
+	"convoy/internal/data/dataset"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
-	"convoy/job/reading"
 )
 
 func TestImportedSetKeepsItsWarnings(t *testing.T) {

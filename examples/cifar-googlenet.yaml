@@ -2,7 +2,7 @@
 # takes the place of the stem of stride 8 made for 224×224, and the inception
 # blocks 3a, 4a, 4e and 5b follow at a quarter of their width, with the
 # paper's pooling between them and the mean of each channel behind. Without
-# dropout, so that PyTorch can repeat it (bench/README.md).
+# dropout, so that PyTorch can repeat it (test/bench/README.md).
 name: cifar-googlenet
 model:
   layers:

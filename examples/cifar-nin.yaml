@@ -2,7 +2,7 @@
 # published configuration: 5×5 and twice 1×1, 5×5 and twice 1×1, 3×3 and twice
 # 1×1, the last with a channel for each class, and the mean of each), at a
 # sixth of the width, and without dropout, so that PyTorch can repeat it
-# (bench/README.md).
+# (test/bench/README.md).
 name: cifar-nin
 model:
   layers:

@@ -2,7 +2,7 @@
 # at a quarter of their width, on CIFAR-10's 32×32: 3×3 convolutions of 16, 32 and
 # twice 64 channels, each block halved by a maximum, and one hidden layer in place of
 # two of 4096. Nothing is random but order and first parameters, so that PyTorch
-# can repeat it (bench/README.md). The folder holds train/CLASS/FILE and
+# can repeat it (test/bench/README.md). The folder holds train/CLASS/FILE and
 # test/CLASS/FILE.
 name: cifar-vgg
 model:

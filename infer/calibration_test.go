@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/card"
 	"convoy/internal/numeric/novelty"
-	"convoy/job/card"
 )
 
 func TestCalibratedAnswers(t *testing.T) {

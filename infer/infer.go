@@ -25,14 +25,13 @@ import (
 	"runtime"
 	"slices"
 
-	"convoy/checkpoint/modelfile"
-	"convoy/data/imagefile"
-	"convoy/data/prepare"
+	"convoy/internal/data/imagefile"
+	"convoy/internal/data/preprocess"
+	"convoy/internal/modelfile"
 	"convoy/internal/system/host"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/nn"
-	"convoy/nn/onepass"
 )
 
 // Options are a Model's settings. The zero value suits most programs.
@@ -68,13 +67,13 @@ const maxThreads = 1 << 12
 type Model struct {
 	file    modelfile.Model
 	outputs *outputs
-	steps   *prepare.Files
-	network onepass.Inference
+	steps   *preprocess.Files
+	network nn.OnePass
 	cores   *cores
 	batch   int // images that one core computes together
 
 	runners spares[*runner]
-	works   spares[*prepare.Work]
+	works   spares[*preprocess.Work]
 	inputs  spares[*Input]
 }
 
@@ -159,14 +158,14 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 		return nil, err
 	}
 	m := &Model{file: file, outputs: outputsOf(file.Card), cores: newCores(cmp.Or(o.Threads, runtime.GOMAXPROCS(0)))}
-	m.steps, err = prepare.ForFiles(file.Card.Input, prepare.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Values: o.Values, Invert: o.Invert, Whole: o.AsIs, Draft: o.FastDecode})
+	m.steps, err = preprocess.ForFiles(file.Card.Input, preprocess.Options{MaxPixels: o.MaxPixels, Background: imagefile.Background(o.Background), Values: o.Values, Invert: o.Invert, Whole: o.AsIs, Draft: o.FastDecode})
 	if err != nil {
 		return nil, err
 	}
 	if m.batch, err = batchOf(file.Net, m.cores.all()); err != nil {
 		return nil, err
 	}
-	m.network = onepass.New(file.Net, file.Params, nn.Views(file.Card.Input.Views))
+	m.network = nn.NewOnePass(file.Net, file.Params, nn.Views(file.Card.Input.Views))
 	if c := file.Card.Calibration; c.Summary != nil {
 		if err := c.Fits(m.network.FeatureLen()); err != nil {
 			return nil, err

@@ -16,11 +16,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"convoy/checkpoint/statefile"
 	"convoy/digest"
+	"convoy/internal/job/card"
+	"convoy/internal/modelfile/statefile"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
-	"convoy/job/card"
 )
 
 // No test closes a model, so this shows that none needs it.

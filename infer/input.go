@@ -8,11 +8,10 @@ import (
 	"os"
 	"strings"
 
-	"convoy/data/imagefile"
-	"convoy/data/prepare"
+	"convoy/internal/data/imagefile"
+	"convoy/internal/data/preprocess"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
-	"convoy/internal/system/panics"
 	"convoy/job"
 )
 
@@ -20,9 +19,9 @@ import (
 var (
 	// ErrNotImage is for a file that is damaged, is not PNG, JPEG, GIF, BMP, WebP, TIFF or PNM, or
 	// needs Options.Values.
-	ErrNotImage = prepare.ErrNotImage
+	ErrNotImage = preprocess.ErrNotImage
 	// ErrTooLarge is for an image that exceeds Options.MaxPixels or the memory.
-	ErrTooLarge = prepare.ErrTooLarge
+	ErrTooLarge = preprocess.ErrTooLarge
 )
 
 // A Source is an image to classify. Do not change its bytes or pixels until it has its result.
@@ -53,7 +52,7 @@ func Image(m image.Image) Source { return Source{image: m} }
 func (s Source) bytes() int64 {
 	var size image.Point
 	if s.image != nil {
-		_ = panics.Catch(func() { size = s.image.Bounds().Size() }) // preparing it reports the panic
+		_ = failure.CatchPanic(func() { size = s.image.Bounds().Size() }) // preparing it reports the panic
 	}
 	return int64(len(s.file)) + max(0, 4*int64(size.X)*int64(size.Y))
 }
@@ -116,7 +115,7 @@ func (c Changes) String() string {
 type Input struct {
 	model  *Model
 	name   string
-	fitted prepare.Fitted
+	fitted preprocess.Fitted
 }
 
 // Image says how the image was read.
@@ -131,7 +130,7 @@ func (in *Input) Image() ImageInfo {
 // Values returns the network's input, channel by channel and row by row.
 func (in *Input) Values() []float32 {
 	values := make([]float32, in.model.steps.Len())
-	in.model.steps.Floats(new(prepare.Work), values, in.fitted.Pixels)
+	in.model.steps.Floats(new(preprocess.Work), values, in.fitted.Pixels)
 	return values
 }
 
@@ -162,8 +161,8 @@ func (m *Model) prepare(ctx context.Context, s Source, in *Input) (err error) {
 			return err
 		}
 	}
-	w := m.works.take(nil, func() *prepare.Work { return new(prepare.Work) })
-	if caught := panics.Catch(func() {
+	w := m.works.take(nil, func() *preprocess.Work { return new(preprocess.Work) })
+	if caught := failure.CatchPanic(func() {
 		if s.image != nil {
 			err = m.steps.Image(ctx, w, &in.fitted, s.image)
 		} else {

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/system/panics"
+	"convoy/internal/job/card"
+	"convoy/internal/system/failure"
 	"convoy/internal/test/datafiles"
-	"convoy/job/card"
 )
 
 // Each type of image, also a part of one, gets the input of a PNG file with its pixels.
@@ -148,7 +148,7 @@ func FuzzPrepare(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file []byte) {
 		for i, m := range models {
 			a, err := m.PredictBytes(t.Context(), file)
-			_, panicked := errors.AsType[*panics.Error](err)
+			_, panicked := errors.AsType[*failure.PanicError](err)
 			if panicked || err == nil && a.Image.Seen.Empty() || err != nil && errors.Is(err, ErrNotImage) == errors.Is(err, ErrTooLarge) {
 				t.Errorf("model %d: %+v, %v", i, a.Image, err)
 			}

@@ -3,8 +3,8 @@ package infer
 import (
 	"strconv"
 
+	"convoy/internal/job/card"
 	"convoy/internal/target"
-	"convoy/job/card"
 )
 
 // outputs says what a network's outputs mean.

@@ -6,7 +6,7 @@ import (
 	"image"
 	"slices"
 
-	"convoy/data/imagefile"
+	"convoy/internal/data/imagefile"
 	"convoy/internal/formats/overlay"
 )
 

@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"convoy/data/prepare"
+	"convoy/internal/data/preprocess"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/system/panics"
+	"convoy/internal/system/failure"
 	"convoy/kernels"
-	"convoy/nn/onepass"
+	"convoy/nn"
 )
 
 // Predict classifies a decoded image. See Image.
@@ -55,19 +55,19 @@ func (m *Model) Embed(ctx context.Context, s Source) (Embedding, error) {
 // An output is what the network computes for each image.
 type output struct {
 	len     int
-	compute func(r onepass.Run, images, results []float32)
+	compute func(r nn.OnePassRun, images, results []float32)
 }
 
-func (m *Model) features() output { return output{m.network.FeatureLen(), onepass.Run.Features} }
+func (m *Model) features() output { return output{m.network.FeatureLen(), nn.OnePassRun.Features} }
 
 // scores is the output for answer. If the model has a summary of its training images, an image's
 // distance follows its scores.
 func (m *Model) scores() output {
 	classes, summary := m.file.Net.Classes(), m.file.Card.Calibration.Summary
 	if summary == nil {
-		return output{classes, onepass.Run.Scores}
+		return output{classes, nn.OnePassRun.Scores}
 	}
-	return output{classes + 1, func(r onepass.Run, images, results []float32) {
+	return output{classes + 1, func(r nn.OnePassRun, images, results []float32) {
 		n := len(results) / (classes + 1)
 		scores, features := make([]float32, n*classes), make([]float32, n*summary.Features)
 		r.ScoresAndFeatures(images, scores, features)
@@ -143,7 +143,7 @@ func (m *Model) Explain(ctx context.Context, in *Input, class int) (Explanation,
 	}
 	var e Explanation
 	var unexplained error
-	err := m.run(ctx, []*Input{in}, func(r onepass.Run, image []float32) {
+	err := m.run(ctx, []*Input{in}, func(r nn.OnePassRun, image []float32) {
 		o := m.scores()
 		result := make([]float32, o.len)
 		o.compute(r, image, result)
@@ -178,7 +178,7 @@ func (m *Model) spread(ctx context.Context, inputs []*Input, o output, results [
 			defer m.cores.computing.Add(-1)
 			for i := int(next.Add(1)); i <= batches && err == nil; i = int(next.Add(1)) {
 				low, high := (i-1)*len(inputs)/batches, i*len(inputs)/batches
-				err = m.runCounted(ctx, inputs[low:high], func(r onepass.Run, images []float32) { o.compute(r, images, results[low*o.len:high*o.len]) })
+				err = m.runCounted(ctx, inputs[low:high], func(r nn.OnePassRun, images []float32) { o.compute(r, images, results[low*o.len:high*o.len]) })
 			}
 			return err
 		})
@@ -188,26 +188,26 @@ func (m *Model) spread(ctx context.Context, inputs []*Input, o output, results [
 
 // fill computes the results of at most a batch of inputs.
 func (m *Model) fill(ctx context.Context, inputs []*Input, o output, results []float32) error {
-	return m.run(ctx, inputs, func(r onepass.Run, images []float32) { o.compute(r, images, results) })
+	return m.run(ctx, inputs, func(r nn.OnePassRun, images []float32) { o.compute(r, images, results) })
 }
 
 // A runner has the buffers for computing on a number of cores.
 type runner struct {
 	cores  int
-	run    onepass.Run
-	work   prepare.Work
+	run    nn.OnePassRun
+	work   preprocess.Work
 	images []float32
 }
 
 // run calls compute with the floats of at most a batch of inputs, on a share of the cores.
-func (m *Model) run(ctx context.Context, inputs []*Input, compute func(r onepass.Run, images []float32)) error {
+func (m *Model) run(ctx context.Context, inputs []*Input, compute func(r nn.OnePassRun, images []float32)) error {
 	m.cores.computing.Add(1)
 	defer m.cores.computing.Add(-1)
 	return m.runCounted(ctx, inputs, compute)
 }
 
 // runCounted is run for a goroutine that cores.computing includes.
-func (m *Model) runCounted(ctx context.Context, inputs []*Input, compute func(r onepass.Run, images []float32)) error {
+func (m *Model) runCounted(ctx context.Context, inputs []*Input, compute func(r nn.OnePassRun, images []float32)) error {
 	n, err := m.cores.takeShare(ctx)
 	if err != nil {
 		return err
@@ -216,7 +216,7 @@ func (m *Model) runCounted(ctx context.Context, inputs []*Input, compute func(r 
 	r := m.runners.take(func(r *runner) bool { return r.cores == n }, func() *runner {
 		return &runner{cores: n, run: m.network.NewRun(kernels.NewPoolOnDemand(n))}
 	})
-	if caught := panics.Catch(func() {
+	if caught := failure.CatchPanic(func() {
 		size := m.steps.Len()
 		r.images = floats.Grown(r.images, len(inputs)*size)
 		for i, in := range inputs {

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
-	"convoy/nn/onepass"
+	"convoy/internal/test/testenv"
+	"convoy/nn"
 )
 
 // numbered returns a small image that differs from those of other numbers.
@@ -128,7 +128,7 @@ func TestAbandonedRun(t *testing.T) {
 	in := got(m.Prepare(t.Context(), numbered(0)))
 	want, scores := got(m.Score(t.Context(), in))[0].Scores, make([]float32, 3)
 	ctx, cancel := context.WithCancel(t.Context())
-	err := m.run(ctx, []*Input{in}, func(r onepass.Run, images []float32) {
+	err := m.run(ctx, []*Input{in}, func(r nn.OnePassRun, images []float32) {
 		cancel()
 		r.Scores(images, scores)
 	})
@@ -181,13 +181,13 @@ func TestBuffersAreReused(t *testing.T) {
 	m, file := patternsModel(Options{Threads: 1}), got(os.ReadFile("testdata/stripes.jpg"))
 	in := got(m.Prepare(t.Context(), Bytes(file)))
 	scores := make([]float32, 3)
-	if n := allocs.Steady(func() { _ = m.fill(t.Context(), []*Input{in}, m.scores(), scores) }); n > 0 {
+	if n := testenv.SteadyAllocs(func() { _ = m.fill(t.Context(), []*Input{in}, m.scores(), scores) }); n > 0 {
 		t.Errorf("%v allocations to compute", n)
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties sync.Pool
 	least := uint64(math.MaxUint64)
 	for range 5 {
-		least = min(least, allocs.Bytes(func() { got(m.PredictBytes(t.Context(), file)) }))
+		least = min(least, testenv.AllocatedBytes(func() { got(m.PredictBytes(t.Context(), file)) }))
 	}
 	if least > 30_000 {
 		t.Errorf("%d bytes are allocated for a photo of 90,000 values", least)

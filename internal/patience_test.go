@@ -6,14 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 )
 
 func TestPatienceContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, moved := patience.Context(t)
+		ctx, moved := testenv.PatientContext(t)
 		for range 10 {
-			time.Sleep(patience.Limit - time.Second)
+			time.Sleep(testenv.PatienceLimit - time.Second)
 			moved()
 		}
 		if ctx.Err() != nil {
@@ -21,7 +21,7 @@ func TestPatienceContext(t *testing.T) {
 		}
 		begun := time.Now()
 		<-ctx.Done()
-		if took := time.Since(begun); took != patience.Limit || context.Cause(ctx).Error() != "nothing has moved for 2m0s" {
+		if took := time.Since(begun); took != testenv.PatienceLimit || context.Cause(ctx).Error() != "nothing has moved for 2m0s" {
 			t.Errorf("it ended after %v: %v", took, context.Cause(ctx))
 		}
 	})

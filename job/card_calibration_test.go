@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/card"
 	"convoy/internal/numeric/novelty"
 	"convoy/job"
-	"convoy/job/card"
 )
 
 func calibratedMeta(t *testing.T) map[string]string {

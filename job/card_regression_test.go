@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/card"
 	"convoy/internal/numeric/novelty"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/job/card"
 )
 
 // regressionMeta returns the metadata of a model with one numeric target, after a change to its card.

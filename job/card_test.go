@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/internal/job/card"
 	"convoy/job"
-	"convoy/job/card"
 )
 
 var (

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/coding"
 	"convoy/job"
-	"convoy/job/coding"
 )
 
 func windowOf(t *testing.T, text string) job.Intensity {

@@ -3,9 +3,9 @@ package job_test
 import (
 	"testing"
 
+	"convoy/internal/job/coding"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/job/crop"
 )
 
 func TestInJob(t *testing.T) {
@@ -31,8 +31,8 @@ func TestInJob(t *testing.T) {
 		if c.photos != nil {
 			r.Data.Width, r.Data.Photos.Side = 32, 37
 		}
-		lost := crop.InJob(r, func() []float32 { return c.photos })
-		if got := text.If(lost != crop.Loss{}, lost.String()); got != text.If(c.want != "", "cuts off "+c.want) {
+		lost := coding.CropLossInJob(r, func() []float32 { return c.photos })
+		if got := text.If(lost != coding.CropLoss{}, lost.String()); got != text.If(c.want != "", "cuts off "+c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // These are the sizes of Default.

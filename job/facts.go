@@ -5,12 +5,11 @@ import (
 	"reflect"
 
 	"convoy/gradient"
-	"convoy/internal/converted"
 	"convoy/internal/jobfacts"
 )
 
-// Facts are what Resolve knows besides the job file. They are plain data, which package train/gather and the
-// driver in cluster/resolve collect. A fact whose field is nil or empty is unknown, and the rules that depend
+// Facts are what Resolve knows besides the job file. They are plain data, which package internal/prepare and the
+// driver in internal/prepare/resolve collect. A fact whose field is nil or empty is unknown, and the rules that depend
 // on it do not apply.
 //
 // Like Resolve, this type serves Convoy's own commands, and can change from release to release.
@@ -60,7 +59,7 @@ type Facts struct {
 	// they are about to be loaded.
 	Loaded *Loaded
 	// Measures are those of a converted network, with its weights and on the job's images.
-	Measures *converted.Measures
+	Measures *jobfacts.ModuleMeasures
 	// Normalisation has the normalisation and the order of colours that the weights were trained with.
 	Normalisation *Input
 

@@ -8,7 +8,7 @@ import (
 
 	"convoy/internal/lists"
 	"convoy/internal/target"
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // shared has the fields that File and Recipe both get from one declaration. A new key of the

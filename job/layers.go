@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"convoy/internal/lists"
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
 	"convoy/nn"
 )
 
@@ -165,7 +165,7 @@ func newSpec(kind string) (*nn.Spec, error) {
 	if spec := nn.NewSpec(kind); spec != nil {
 		return spec, nil
 	}
-	if near := suggest.Closest(kind, nn.Types()); near != "" {
+	if near := text.ClosestWord(kind, nn.Types()); near != "" {
 		return nil, fmt.Errorf("unknown type %q, did you mean %q?", clip(kind), near)
 	}
 	return nil, fmt.Errorf("unknown type %q: the types are %s", clip(kind), strings.Join(nn.Types(), ", "))
@@ -187,7 +187,7 @@ func attributeOf(spec *nn.Spec, name string) (nn.Attribute, error) {
 	if len(names) == 0 {
 		return nn.Attribute{}, fmt.Errorf("unknown attribute %q: this type has none", clip(name))
 	}
-	if near := suggest.Closest(name, names); near != "" {
+	if near := text.ClosestWord(name, names); near != "" {
 		return nn.Attribute{}, fmt.Errorf("unknown attribute %q, did you mean %q?", clip(name), near)
 	}
 	return nn.Attribute{}, fmt.Errorf("unknown attribute %q: those of this type are %s", clip(name), strings.Join(names, ", "))

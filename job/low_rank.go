@@ -9,7 +9,7 @@ import (
 )
 
 // This file has the limits of the key low_rank. Whether a rank suits a network depends on the built layers, so
-// package cluster/resolve checks that.
+// package internal/prepare/resolve checks that.
 
 // RecommendedLowRank is the value of low_rank that plans choose and that advice suggests.
 const RecommendedLowRank = 32

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"convoy/internal/lists"
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // ParseOverrides is Parse without a file: it applies the overrides to a job that trains lenet-relu

@@ -9,7 +9,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
 )
 
 // ClassWeights says how much each class counts in the training loss, to correct for imbalanced
@@ -62,7 +62,7 @@ func (w ClassWeights) CheckNames(classes []string) error {
 		if slices.Contains(classes, name) {
 			continue
 		}
-		if near := suggest.Closest(name, classes); near != "" {
+		if near := text.ClosestWord(name, classes); near != "" {
 			return fmt.Errorf("class_weights: the data set has no class %q: did you mean %q?", clip(name), near)
 		}
 		return fmt.Errorf("class_weights: the data set has no class %q: name its classes, such as %q", clip(name), classes[0])

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/reading"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/job/reading"
 )
 
 func TestEveryFieldSurvivesAJobFile(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"convoy/gradient"
-	"convoy/internal/converted"
 	"convoy/internal/jobfacts"
 	"convoy/internal/notice"
 )
@@ -68,12 +67,12 @@ func (f *File) takeModel(model string, facts Facts, take func(*draft)) (taken []
 }
 
 // AdoptConverted gives a job that names no model a converted network. Call Adopt afterwards.
-func (f *File) AdoptConverted(n converted.Network) error {
+func (f *File) AdoptConverted(n jobfacts.ModuleConfig) error {
 	parsed := Default()
 	if err := parsed.override("model.layers", string(n.Layers)); err != nil {
 		return err
 	}
-	return f.apply(Facts{Module: &jobfacts.Module{Network: n}, ModuleLayers: parsed.Layers}, (*draft).takeModule).err
+	return f.apply(Facts{Module: &jobfacts.Module{ModuleConfig: n}, ModuleLayers: parsed.Layers}, (*draft).takeModule).err
 }
 
 // InheritTraining completes Inherit with the run's augmentation, balancing, frozen layers and positive class,
@@ -126,7 +125,7 @@ func (f *File) Learn(note func(*jobfacts.Facts)) bool {
 
 // MeasureWith calls measure if the job's defaults depend on its weights, and reports whether it did.
 // ApplyDefaults then follows the result.
-func (f *File) MeasureWith(measure func() (converted.Measures, error)) (bool, error) {
+func (f *File) MeasureWith(measure func() (jobfacts.ModuleMeasures, error)) (bool, error) {
 	if !measuresModule(f.draft(Facts{})) {
 		return false, nil
 	}

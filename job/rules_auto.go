@@ -7,7 +7,7 @@ import (
 	"convoy/internal/jobkeys"
 )
 
-// This file has the rules that replace the model auto. Package train/auto compares the candidates, and the
+// This file has the rules that replace the model auto. Package internal/prepare/auto compares the candidates, and the
 // winner reaches the resolver as a fact. Until then the job gets no defaults of training.
 
 // awaitsChoice reports whether the job's network has yet to be chosen.

@@ -6,8 +6,8 @@ import (
 	"math"
 
 	"convoy/internal/target"
+	"convoy/internal/zoo"
 	"convoy/nn"
-	"convoy/nn/zoo"
 )
 
 // This file has what the key effort chooses, besides the rates of rules_muon.go. Each value follows from the

@@ -3,7 +3,7 @@ package job
 import (
 	"convoy/internal/jobfacts"
 	"convoy/internal/target"
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // This file has the rules that are the same for all methods of training.

@@ -65,7 +65,7 @@ func measuresModule(f *draft) bool { return f.module() != nil && !f.hasOwnOptimi
 
 func (f *draft) takeMeasures() {
 	if m := f.facts.Measures; m != nil {
-		f.change().module = &module{f.module().Network, *m}
+		f.change().module = &module{f.module().ModuleConfig, *m}
 	}
 }
 

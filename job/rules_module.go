@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"math"
 
-	"convoy/internal/converted"
-	"convoy/nn/zoo"
+	"convoy/internal/jobfacts"
+	"convoy/internal/zoo"
 )
 
 // This file has the defaults of a network that was converted from a PyTorch module. No table describes
@@ -25,8 +25,8 @@ const (
 
 // A module is what a job knows about the converted network that it has taken.
 type module struct {
-	converted.Network
-	converted.Measures
+	jobfacts.ModuleConfig
+	jobfacts.ModuleMeasures
 }
 
 // module returns nil for any other network.

@@ -3,8 +3,8 @@ package job
 import (
 	"math"
 
+	"convoy/internal/zoo"
 	"convoy/nn"
-	"convoy/nn/zoo"
 )
 
 // This file has the defaults of pretrained networks with zoo.Model.Probe. The backbone is frozen,

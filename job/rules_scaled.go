@@ -2,7 +2,7 @@ package job
 
 import (
 	"convoy/internal/numeric/fmath"
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // This file adapts the defaults of fine-tuning, which suit ResNets, to networks with zoo.Scales.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/converted"
 	"convoy/internal/jobfacts"
 )
 
@@ -26,7 +25,7 @@ func takesModule(f *draft) bool { return f.facts.Module != nil && !f.NamesModel(
 // Untrained weights count as partial ones, by which the job file records that this is no fine-tuning.
 func (f *draft) takeModule() {
 	m := f.facts.Module
-	f.change().module = &module{Network: m.Network}
+	f.change().module = &module{ModuleConfig: m.ModuleConfig}
 	f.claim(OriginWeights, "model.name")
 	if f.claim(OriginWeights, "model.layers") {
 		f.setModel(Listed, f.facts.ModuleLayers)
@@ -81,7 +80,7 @@ func (f *draft) takeRun() {
 		f.claim(OriginWeights, "model.name", "model.layers")
 		f.setModel(r.Model, r.Layers)
 		if hasNamedLayers(r.Layers) {
-			f.change().module = &module{Network: converted.Network{Pretrained: true}}
+			f.change().module = &module{ModuleConfig: jobfacts.ModuleConfig{Pretrained: true}}
 		}
 	}
 	f.takeInput(own, r.geometry())

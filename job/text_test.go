@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"convoy/internal/test/allocs"
+	"convoy/internal/test/testenv"
 )
 
 // typed is a job file as its author means it; the tests have it as others save it.
@@ -135,7 +135,7 @@ func TestNestingIsRefusedEarly(t *testing.T) {
 		"UTF-16":         inUTF16(strings.Repeat("[", n), binary.LittleEndian),
 	} {
 		var err error
-		if bytes := allocs.Bytes(func() { _, err = Parse([]byte(src), "x.yaml") }); bytes > 8<<20 {
+		if bytes := testenv.AllocatedBytes(func() { _, err = Parse([]byte(src), "x.yaml") }); bytes > 8<<20 {
 			t.Errorf("%s: %d bytes are allocated", name, bytes)
 		}
 		if _, early := checkForm(decode([]byte(src))); early == nil || !strings.HasSuffix(fmt.Sprint(err), early.Error()) {

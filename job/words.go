@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
 )
 
 // words maps names from PyTorch, Keras, Lightning and Hugging Face to keys of a
@@ -168,5 +168,5 @@ func nearest(path, prefix string) string {
 			offer(leaf(k.path), k.path)
 		}
 	}
-	return meant[suggest.Closest(strings.TrimPrefix(path, prefix), names)]
+	return meant[text.ClosestWord(strings.TrimPrefix(path, prefix), names)]
 }

@@ -3,8 +3,8 @@ package kernels
 import (
 	"testing"
 
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
@@ -56,7 +56,7 @@ func TestElementsAllocateNothing(t *testing.T) {
 			},
 			"update": func() { Apply(plain, Scalars{LR: 1, Scale: 1}, x.V, nil, 0, planes) },
 		} {
-			if a := allocs.Steady(f); a != 0 {
+			if a := testenv.SteadyAllocs(f); a != 0 {
 				t.Errorf("%s on %d threads: %v allocations", name, threads, a)
 			}
 		}

@@ -3,8 +3,8 @@ package kernels
 import (
 	"testing"
 
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
@@ -45,7 +45,7 @@ func TestPlansAllocateNothing(t *testing.T) {
 
 func checkAllocations(t *testing.T, name string, step func()) {
 	t.Helper()
-	if n := allocs.Steady(step); n > 0 {
+	if n := testenv.SteadyAllocs(step); n > 0 {
 		t.Errorf("%s: %g allocations a step", name, n)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels/internal/test/kerneltest"
 )
 
@@ -89,7 +89,7 @@ func TestRunAllocatesNothing(t *testing.T) {
 	for _, threads := range []int{1, 2} {
 		p := newPool(t, threads)
 		f := func(int) {}
-		if n := allocs.Steady(func() { p.Run(9, f) }); n != 0 {
+		if n := testenv.SteadyAllocs(func() { p.Run(9, f) }); n != 0 {
 			t.Errorf("%d threads: %v allocations in Run", threads, n)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"sort"
 
 	"convoy/kernels"
-	"convoy/models/inputsize"
 	"convoy/nn"
 )
 
@@ -32,7 +31,7 @@ func (m Model) Build(classes int, in nn.Shape, o nn.Options) (*nn.Net, error) {
 	if isInputTooSmall(err) {
 		if side := minInputSide(layers, in, o); side > 0 {
 			err = fmt.Errorf("images of %d×%d are too small, the smallest that work are %d×%d: %w", in.H, in.W, side, side, err)
-			return nil, inputsize.NewError(err, m.Input, nn.Shape{C: in.C, H: side, W: side})
+			return nil, newInputSizeError(err, m.Input, nn.Shape{C: in.C, H: side, W: side})
 		}
 	}
 	if err != nil {
@@ -56,7 +55,7 @@ func (m Model) checkPatchDivisibility(in nn.Shape) error {
 		return nn.Shape{C: in.C, H: max(p, (in.H+up)/p*p), W: max(p, (in.W+up)/p*p)}
 	}
 	err := fmt.Errorf("images of %d×%d do not divide into patches of %d×%[3]d, so their sides must be multiples of %[3]d", in.H, in.W, p)
-	return inputsize.NewError(err, m.Input, rounded(0), rounded(p-1))
+	return newInputSizeError(err, m.Input, rounded(0), rounded(p-1))
 }
 
 func isInputTooSmall(err error) bool { return errors.As(err, new(kernels.TooSmall)) }

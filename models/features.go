@@ -3,7 +3,6 @@ package models
 import (
 	"slices"
 
-	"convoy/data/builtin"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -95,7 +94,7 @@ const (
 // computing them. It is false for the built-in data set, whose examples the
 // coordinators do not know.
 func (f Features) isWorthSharingAcrossWorkers(r job.Recipe) bool {
-	return f.Cut.MACs >= minFrozenMACsToShareFeatures && bytesPerFloat32*f.Cut.Shape.Len()*f.Versions <= maxSharedFeatureBytesPerExample && r.Data.Name != builtin.Name
+	return f.Cut.MACs >= minFrozenMACsToShareFeatures && bytesPerFloat32*f.Cut.Shape.Len()*f.Versions <= maxSharedFeatureBytesPerExample && r.Data.Name != job.BuiltinDataSet
 }
 
 // Repeats reports whether the data augmentation a does nothing beyond

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/internal/job/outputs"
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/models/outputs"
 	"convoy/nn"
 )
 

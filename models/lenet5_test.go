@@ -3,8 +3,8 @@ package models
 import (
 	"testing"
 
-	"convoy/data/core"
 	"convoy/gradient"
+	"convoy/internal/data/core"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"convoy/internal/job/outputs"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/models/outputs"
 	"convoy/nn"
 )
 

@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
+	"convoy/internal/job/outputs"
 	"convoy/job"
-	"convoy/models/outputs"
 	"convoy/nn"
 )
 

@@ -3,7 +3,6 @@ package models
 import (
 	"math/bits"
 
-	"convoy/data/builtin"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/optim"
@@ -263,7 +262,7 @@ func (e memoryEstimator) numDataSetExamples() int64 {
 // the network. It returns 0 for the built-in data set, which each worker
 // generates itself.
 func (e memoryEstimator) maxDataShardBytes() int64 {
-	if e.recipe.Data.Name == builtin.Name {
+	if e.recipe.Data.Name == job.BuiltinDataSet {
 		return 0
 	}
 	return min(e.dataSetBytes(), max(nominalDataShardBytes, e.storedExampleBytes()))
@@ -273,7 +272,7 @@ func (e memoryEstimator) maxDataShardBytes() int64 {
 // the amount needed to cache the whole set. Both figures include two shards in
 // transit.
 func (e memoryEstimator) workerDataSetBytes() (minBytes, fullyCachedBytes int64) {
-	switch isBuiltin := e.recipe.Data.Name == builtin.Name; {
+	switch isBuiltin := e.recipe.Data.Name == job.BuiltinDataSet; {
 	case isBuiltin && e.recipe.Simulated() > 0:
 		return 0, 0
 		// A worker generates the built-in data set once, and keeps all of it in

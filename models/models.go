@@ -1,6 +1,6 @@
 // Package models looks up networks by name, builds the network and the initial
 // training state of a job, and estimates how much memory the job needs. Package
-// convoy/nn/zoo defines the networks themselves. Most functions take a
+// convoy/internal/zoo defines the networks themselves. Most functions take a
 // job.Recipe, the configuration that determines a job's model.
 //
 //   - [Lookup] finds a [Model], and Model.Build builds it for an input shape
@@ -20,9 +20,9 @@ import (
 	"strings"
 
 	"convoy/internal/lists"
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
+	"convoy/internal/zoo"
 	"convoy/nn"
-	"convoy/nn/zoo"
 )
 
 // A Model is a named network architecture with its default hyperparameters. See
@@ -50,7 +50,7 @@ func Lookup(name string) (Model, error) {
 		return Model(m), nil
 	}
 	hint := ""
-	if near := suggest.Closest(base, Names()); near != "" {
+	if near := text.ClosestWord(base, Names()); near != "" {
 		hint = fmt.Sprintf(": did you mean %q?", near)
 	}
 	return Model{}, fmt.Errorf("no model is named %q%s; the models are %s", name, hint, strings.Join(Names(), ", "))

@@ -12,7 +12,6 @@ import (
 	"convoy/internal/numeric/floats"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/models/inputsize"
 	"convoy/nn"
 	"convoy/optim"
 )
@@ -104,7 +103,7 @@ func ForRecipe(r job.Recipe) (*nn.Net, error) {
 // image size caused, and returns other errors unchanged. pad is the padding, in
 // pixels, that the job adds to each side of a resized image.
 func withResizeAdvice(err error, pad int) error {
-	var refused inputsize.Error
+	var refused InputSizeError
 	switch {
 	case errors.As(err, &refused):
 		return fmt.Errorf("%w; %s; a job file has the key input.resize", err, refused.Remedy(func(in nn.Shape) string {

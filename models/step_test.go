@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/rng"
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels"
 	"convoy/nn"
 )
@@ -109,7 +109,7 @@ func TestStepAllocatesNothing(t *testing.T) {
 				skip.Case(t, light(m.name) && side == m.little)
 				s := newStep(t, m.name, side, examples, 2)
 				s.take()
-				if n := allocs.Few(s.take); n != 0 && !skip.Race.On() {
+				if n := testenv.FewAllocs(s.take); n != 0 && !skip.Race.On() {
 					t.Errorf("%d allocations in a step, want none", n)
 				}
 			})

@@ -1,7 +1,6 @@
 package models
 
 import (
-	"convoy/data/builtin"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -13,7 +12,7 @@ import (
 func TeacherAnswers(r job.Recipe) Features {
 	return Features{
 		Teacher: true, Cut: nn.Cut{Shape: nn.Shape{C: r.Data.Classes + 1, H: 1, W: 1}, MACs: 1e6 * r.Teacher.Loaded.MMACs},
-		Last: len(r.Stages), Epoch: r.Epochs - 1, Examples: r.Data.Train, Versions: 1, Shared: r.Data.Name != builtin.Name,
+		Last: len(r.Stages), Epoch: r.Epochs - 1, Examples: r.Data.Train, Versions: 1, Shared: r.Data.Name != job.BuiltinDataSet,
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 // The two networks are the same, but for two classifiers: trunk's tensors are
@@ -103,7 +103,7 @@ func TestAuxiliaryAllocatesNothing(t *testing.T) {
 	params, grad := initial(net), make([]float32, net.NumParams())
 	p, b := net.NewPass(pool(t, 2)), batchOf(net, 13, 4)
 	p.Gradient(params, b, grad)
-	if n := allocs.Steady(func() { p.Gradient(params, b, grad) }); n != 0 {
+	if n := testenv.SteadyAllocs(func() { p.Gradient(params, b, grad) }); n != 0 {
 		t.Errorf("%v allocations a step, want none", n)
 	}
 }

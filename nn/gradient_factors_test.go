@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/test/allocs"
+	"convoy/internal/test/testenv"
 )
 
 // wide has fully connected layers of every kind that are large enough for factors:
@@ -73,7 +73,7 @@ func TestFactors(t *testing.T) {
 				}
 			}
 		}
-		if n := allocs.Steady(func() { p.Gradient(params, b, got) }); n != 0 {
+		if n := testenv.SteadyAllocs(func() { p.Gradient(params, b, got) }); n != 0 {
 			t.Errorf("%d threads: %v allocations a pass, want none", threads, n)
 		}
 	}

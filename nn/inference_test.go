@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/golden"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels"
 )
 
@@ -134,7 +134,7 @@ func TestRunAllocatesNothingAndCanBeAbandoned(t *testing.T) {
 	net, params := trainedModern(t)
 	r := net.NewInference(params, Views{Flip: true}).NewRun(pool(t, 1))
 	images, want, got := uniform(3*net.Input().Len(), 1), make([]float32, 3*net.Classes()), make([]float32, 3*net.Classes())
-	if n := allocs.Steady(func() { r.Scores(images, want) }); n != 0 {
+	if n := testenv.SteadyAllocs(func() { r.Scores(images, want) }); n != 0 {
 		t.Errorf("%v allocations in a call", n)
 	}
 	done := make(chan struct{})

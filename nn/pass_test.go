@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/tree"
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 var smallInput = Shape{2, 9, 8}
@@ -130,7 +130,7 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 		p := net.NewPass(pool(t, threads))
 		large, small := batchOf(net, 13, 4), batchOf(net, 5, 4)
 		p.Gradient(params, large, grad)
-		if n := allocs.Steady(func() {
+		if n := testenv.SteadyAllocs(func() {
 			p.Gradient(params, large, grad)
 			p.Gradient(params, small, grad)
 			p.Evaluate(params, large)

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/allocs"
+	"convoy/internal/test/testenv"
 )
 
-// bench/torch/golden_labels.py has written the cases.
+// test/bench/torch/golden_labels.py has written the cases.
 func TestLossesWithTargetsArePyTorchs(t *testing.T) {
 	var cases []struct {
 		Name string
@@ -82,7 +82,7 @@ func TestSeveralLabelsAreCorrectWithoutAnyMistake(t *testing.T) {
 		t.Error("weights change an evaluation")
 	}
 	grad := make([]float32, len(params))
-	if n := allocs.Steady(func() { p.Gradient(params, b, grad) }); n != 0 {
+	if n := testenv.SteadyAllocs(func() { p.Gradient(params, b, grad) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 // convolutions is a network with 9·width² parameters, and a few more.
@@ -90,7 +90,7 @@ func TestTeamsAllocateNothing(t *testing.T) {
 	net := convolutions(t, 128, 16)
 	params, b, p := initial(net), batchOf(net, 16, 4), net.NewPass(pool(t, 2))
 	grad := make([]float32, len(params))
-	if n := allocs.Few(func() { p.Gradient(params, b, grad) }); n != 0 || p.numBatchBlocks(b) < 2 {
+	if n := testenv.FewAllocs(func() { p.Gradient(params, b, grad) }); n != 0 || p.numBatchBlocks(b) < 2 {
 		t.Errorf("%v allocations a pass in %d nodes, want none in several", n, p.numBatchBlocks(b))
 	}
 }

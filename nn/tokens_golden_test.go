@@ -6,7 +6,7 @@ import (
 	"convoy/internal/test/golden"
 )
 
-// TestGoldenTokens compares with Transformers. bench/torch/golden_tokens.py writes the cases.
+// TestGoldenTokens compares with Transformers. test/bench/torch/golden_tokens.py writes the cases.
 func TestGoldenTokens(t *testing.T) {
 	for name, l := range map[string]Layer{
 		"attention_odd":             Attention{Heads: 3},

@@ -6,8 +6,8 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels"
 )
 
@@ -44,8 +44,8 @@ func TestClip(t *testing.T) {
 	}
 	whole, clipped := New(SGD{}, pool), New(SGD{ClipNorm: 1}, pool)
 	grad := wave(minDigestLeavesToParallelise*digest.LeafFloats, 1)
-	plain := allocs.Steady(func() { whole.Gradient(gradient.Summed(grad), digest.Sums{}) })
-	if a := allocs.Steady(func() { clipped.Gradient(gradient.Summed(grad), digest.Sums{}) }); a != plain && !skip.Race.On() {
+	plain := testenv.SteadyAllocs(func() { whole.Gradient(gradient.Summed(grad), digest.Sums{}) })
+	if a := testenv.SteadyAllocs(func() { clipped.Gradient(gradient.Summed(grad), digest.Sums{}) }); a != plain && !skip.Race.On() {
 		t.Errorf("%v allocations in a gradient's digest and norm, %v in its digest", a, plain)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"convoy/digest"
 	"convoy/gradient"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/kernels"
 )
 
@@ -134,7 +134,7 @@ func TestFactorsAllocateNothing(t *testing.T) {
 	g.Data = wave(g.Len(32), 1)
 	o := SGD{Momentum: 0.9}
 	s, u := StateOf(o, network, make([]float32, g.Params)), New(o, nil)
-	if a := allocs.Steady(func() { u.Apply(s, g, Step{LR: 0.1, Clip: 1}, false) }); a != 0 && !skip.Race.On() {
+	if a := testenv.SteadyAllocs(func() { u.Apply(s, g, Step{LR: 0.1, Clip: 1}, false) }); a != 0 && !skip.Race.On() {
 		t.Errorf("%v allocations in an update", a)
 	}
 }

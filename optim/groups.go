@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"convoy/gradient"
+	"convoy/internal/job/plateau"
 	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/kernels"
-	"convoy/optim/plateau"
 )
 
 // paramGroupRule marks an update rule whose hyperparameters vary by parameter

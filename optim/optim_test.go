@@ -8,9 +8,9 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
-	"convoy/internal/test/allocs"
 	"convoy/internal/test/golden"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/kernels"
 )
@@ -122,7 +122,7 @@ func TestOptimizer(t *testing.T) {
 				t.Errorf("%+v: the state's digest is another", o)
 			}
 			grad := gradient.Summed(wave(n, 2))
-			if a := allocs.Steady(func() { u.Apply(got, grad, Step{LR: 0.1, Clip: 1}, false) }); a != 0 && !skip.Race.On() {
+			if a := testenv.SteadyAllocs(func() { u.Apply(got, grad, Step{LR: 0.1, Clip: 1}, false) }); a != 0 && !skip.Race.On() {
 				t.Errorf("%+v: %v allocations in an update", o, a)
 			}
 		}

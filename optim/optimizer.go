@@ -7,9 +7,9 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/job/plateau"
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
-	"convoy/optim/plateau"
 )
 
 // A Runner is a thread pool. Run calls f(0) … f(tasks−1), in parallel if

@@ -5,9 +5,9 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/job/plateau"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
-	"convoy/optim/plateau"
 )
 
 // A trainingStageLayout describes which tensors are trained in one stage of a

@@ -6,9 +6,9 @@ import (
 
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/job/plateau"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
-	"convoy/optim/plateau"
 )
 
 // DigestTag is the format tag that is hashed into the digest of every training

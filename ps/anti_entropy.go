@@ -12,7 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/system/coalesce"
+	"convoy/internal/system/sleep"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )
@@ -113,13 +113,13 @@ func (a *jobFileAntiEntropy) describeMissingData() string {
 	return *missing
 }
 
-// run performs an anti-entropy pass every coalesce.Period, until ctx ends. Each
+// run performs an anti-entropy pass every sleep.IdleTick, until ctx ends. Each
 // pass checks the files of the jobs that have changed, and retries the files
 // that are still missing.
 func (a *jobFileAntiEntropy) run(ctx context.Context) {
 	a.localFilesByJob, a.missingFilesSummaryByJob = map[string]*localJobFiles{}, map[string]string{}
 	for logged := ""; ; {
-		next := coalesce.After(coalesce.Period)
+		next := sleep.AfterTick(sleep.IdleTick)
 		missing := a.runRepairPass(ctx)
 		a.missingDataSummary.Store(&missing)
 		if missing != "" && missing != logged {

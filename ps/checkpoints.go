@@ -19,9 +19,9 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/cluster/metrics"
-	"convoy/cluster/rpc"
 	"convoy/digest"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"

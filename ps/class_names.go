@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"convoy/data/core"
+	"convoy/internal/data/core"
 )
 
 // twoClasses has one pixel for each example.

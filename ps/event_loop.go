@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"convoy/internal/system/coalesce"
+	"convoy/internal/system/sleep"
 	"convoy/ps/wire"
 )
 
@@ -71,7 +71,7 @@ func (l *eventLoop) run(ctx context.Context, tick func() (idle bool), hasChanges
 		wasIdle := idle
 		idle = tick()
 		if idle {
-			ticker.Reset(coalesce.Until(time.Now(), wire.IdleTickInterval))
+			ticker.Reset(sleep.UntilTick(time.Now(), wire.IdleTickInterval))
 		} else if wasIdle {
 			ticker.Reset(wire.TickInterval)
 		}

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/logs"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
@@ -59,7 +59,7 @@ func (r *Replica) proposeClusterUID(ctx context.Context) {
 	if r.control.ClusterUID() != "" {
 		return
 	}
-	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: lineage.NewClusterID(), Version: control.MaxLogVersion}}}
+	entry := &api.Entry{Body: &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: rpc.NewClusterID(), Version: control.MaxLogVersion}}}
 	if err := r.leadership.Propose(ctx, entry); err != nil && ctx.Err() == nil {
 		r.cfg.Log.Debug("the next leader names the cluster", zap.Error(err))
 	}
@@ -128,7 +128,7 @@ func (r *Replica) handleClusterUIDMismatch(m bus.Message) {
 	// The message is from this cluster. Either this replica is still
 	// replaying its Raft log, or the sender has not yet learned the new UID
 	// after a disaster recovery.
-	case lineage.IsSameOrLaterGeneration(uid, m.Cluster):
+	case rpc.IsSameOrLaterGeneration(uid, m.Cluster):
 	case m.Cluster != "":
 		r.messenger.recordClusterNameClash()
 	case m.GetHello() != nil:

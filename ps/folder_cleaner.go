@@ -14,7 +14,6 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/system/coalesce"
 	"convoy/internal/system/sleep"
 	"convoy/ps/control"
 )
@@ -79,7 +78,7 @@ func (f *jobFolderCleaner) writeUnlessJobDeleted(jobID string, write func() erro
 // requested, and retries after errors. It returns when ctx ends.
 func (f *jobFolderCleaner) run(ctx context.Context) {
 	for pause := time.Duration(0); sleep.For(ctx, pause); {
-		pause = coalesce.Until(time.Now(), coalesce.Period)
+		pause = sleep.UntilTick(time.Now(), sleep.IdleTick)
 		if !f.allDeletedJobsCleanedUp.Swap(true) {
 			if err := f.removeDeletedJobFolders(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errReplicaStopping) {
 				f.log.Warn("files of a deleted job not removed, trying again", zap.Error(err))

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/ps/raftnode"

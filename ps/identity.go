@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/platform"
@@ -70,10 +70,10 @@ type identityFile struct {
 // date from before a disaster recovery.
 func (f *identityFile) clusterUID(uidInLog string) string {
 	uidInFile := f.current.Load().ClusterUID
-	if uidInLog == "" || lineage.IsSameOrLaterGeneration(uidInFile, uidInLog) {
+	if uidInLog == "" || rpc.IsSameOrLaterGeneration(uidInFile, uidInLog) {
 		return uidInFile
 	}
-	if f.overridesUIDInRaftLog && uidInFile != "" && !lineage.IsSameOrLaterGeneration(uidInLog, uidInFile) {
+	if f.overridesUIDInRaftLog && uidInFile != "" && !rpc.IsSameOrLaterGeneration(uidInLog, uidInFile) {
 		return uidInFile
 	}
 	return uidInLog

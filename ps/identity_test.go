@@ -3,12 +3,12 @@ package ps
 import (
 	"testing"
 
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 )
 
 func TestTheIdentityHoldsWhileTheLogIsReplayed(t *testing.T) {
-	first, other := lineage.NewClusterID(), lineage.NewClusterID()
-	recovered := lineage.NextGenerationID(first)
+	first, other := rpc.NewClusterID(), rpc.NewClusterID()
+	recovered := rpc.NextGenerationID(first)
 	for name, test := range map[string]struct {
 		folder, logged, want string
 		outranks             bool

@@ -12,15 +12,15 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/cluster/bus"
-	"convoy/cluster/metrics"
-	"convoy/cluster/pace"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/state"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/system/panics"
+	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/control"
@@ -73,7 +73,7 @@ type jobDriver struct {
 	throughput           throughputMeter
 	// timeLeftEstimator predicts the job's remaining time from the durations of
 	// its committed steps. It is nil until the training state is loaded.
-	timeLeftEstimator *pace.TimeLeftEstimator
+	timeLeftEstimator *ledger.TimeLeftEstimator
 	// timeLeft is the latest estimate of the time until the job finishes.
 	timeLeft                  time.Duration
 	featureExtractionBaseline featureExtractionBaseline
@@ -154,7 +154,7 @@ func (d *jobDriver) close() {
 // reports that the job has failed on this replica.
 func (d *jobDriver) goTask(f func()) {
 	d.loop.goTask(func(context.Context) {
-		if err := panics.Catch(f); err != nil {
+		if err := failure.CatchPanic(f); err != nil {
 			d.postFailure(err)
 		}
 	})
@@ -222,7 +222,7 @@ func (d *jobDriver) handleEvent(ev protocol.Event) {
 		stepBefore := d.currentStep()
 		now := time.Now()
 		var actions []protocol.Action
-		err := panics.Catch(func() {
+		err := failure.CatchPanic(func() {
 			actions = d.stateMachine.Step(d.clock(), ev)
 			triggerFailpointsAfterEvent(d.jobID(), ev, d.currentStep() > stepBefore)
 		})

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
-	"convoy/internal/system/panics"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
 	"convoy/job"
@@ -42,7 +42,7 @@ type localJobFailure struct {
 // log if there is no other voter, or if the job has panicked or had its
 // messages rejected both here and on another voter.
 func (j *jobManager) handleJobFailure(jobID string, err error) {
-	caught, panicked := errors.AsType[*panics.Error](err)
+	caught, panicked := errors.AsType[*failure.PanicError](err)
 	failure := localJobFailure{retryAt: time.Now().Add(leaderTransferBackoff), mayRecurOnOtherReplicas: panicked || errors.Is(err, errMessagesRejected), failedAtStep: -1}
 	if ts := j.driverOf(jobID).trainState(); ts != nil {
 		failure.failedAtStep = ts.Step()
@@ -98,7 +98,7 @@ func (j *jobManager) proposeJobFailed(ctx context.Context, jobID string, reason 
 	}
 	text := reason.Error()
 	// A panic needs a corrected release, and `train` gives its own advice.
-	if !errors.As(reason, new(*panics.Error)) && !j.cfg.SingleJobMode {
+	if !errors.As(reason, new(*failure.PanicError)) && !j.cfg.SingleJobMode {
 		text += fmt.Sprintf("; once that is fixed, `coordinator job resume %s` continues the job", jobID)
 	}
 	failed := &api.Entry{Body: &api.Entry_JobFailed{JobFailed: &api.JobFailed{Job: jobID, Reason: text, Cause: cause}}}

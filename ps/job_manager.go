@@ -11,10 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
-	"convoy/internal/system/panics"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 )
@@ -76,7 +76,7 @@ func (j *jobManager) reconcileDrivers() {
 	for _, record := range j.control.ActiveJobs() {
 		switch d := j.driversByJob[record.Submit.Job]; {
 		case d == nil && time.Now().After(j.failuresByJob[record.Submit.Job].retryAt):
-			if err := panics.Catch(func() { j.startDriver(record) }); err != nil {
+			if err := failure.CatchPanic(func() { j.startDriver(record) }); err != nil {
 				j.handleJobFailure(record.Submit.Job, err)
 			}
 			changed = true

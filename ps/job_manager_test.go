@@ -10,10 +10,9 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
-	"convoy/internal/test/patience"
-	"convoy/internal/test/testports"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/raftnode"
@@ -34,7 +33,7 @@ func startGroup(t *testing.T) *group {
 	g := &group{t: t, dirs: map[string]string{}, all: map[string]*Replica{}, kill: map[string]func(){}}
 	listeners := map[string]net.Listener{}
 	for _, id := range []string{"r1", "r2", "r3"} {
-		listeners[id] = testports.Listen(t)
+		listeners[id] = testenv.ListenReserved(t)
 		g.dirs[id] = t.TempDir()
 		g.members = append(g.members, raftnode.Member{ID: id, RaftAddress: listeners[id].Addr().String()})
 	}
@@ -106,7 +105,7 @@ func (g *group) awaitAll(id string) {
 // awaitLeader waits until r knows a leader that is one of those wanted.
 func awaitLeader(t *testing.T, r *Replica, wanted func(leader string) bool) {
 	t.Helper()
-	timeout := time.After(patience.Limit)
+	timeout := time.After(testenv.PatienceLimit)
 	for {
 		changed := r.Changed()
 		if id, _, _ := r.Leader(); id != "" && wanted(id) {

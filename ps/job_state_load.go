@@ -13,9 +13,9 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/cluster/state"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/logs"

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/metrics"
+	"convoy/internal/cluster/metrics"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 )

@@ -16,9 +16,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/ledger"
-	"convoy/cluster/metrics"
 	"convoy/digest"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/metrics"
 	"convoy/internal/formats/rundir"
 	"convoy/ps/control"
 )

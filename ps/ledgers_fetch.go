@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/ledger"
+	"convoy/internal/cluster/ledger"
 )
 
 // fetchRows downloads a job's ledger rows for the steps [firstStep, endStep)

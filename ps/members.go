@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/lists"
 	"convoy/ps/raftnode"
 )
@@ -130,7 +130,7 @@ func (m *memberList) queryStatus(ctx context.Context, member raftnode.Member, re
 	if err != nil || member.ID == "" {
 		return resp, err
 	}
-	if resp.Replica != member.ID || lineage.AreKnownAndDifferentClusterIDs(resp.Uid, m.clusterUID()) {
+	if resp.Replica != member.ID || rpc.AreKnownAndDifferentClusterIDs(resp.Uid, m.clusterUID()) {
 		return resp, errWrongPeerAtAddress
 	}
 	return resp, nil

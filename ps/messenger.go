@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/metrics"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/metrics"
 )
 
 // messenger sends this replica's messages, over the bus or over direct

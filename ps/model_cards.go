@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/job/card"
+	"convoy/internal/job/coding"
 	"convoy/internal/system/sleep"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/job/card"
-	"convoy/job/coding"
 )
 
 // modelCardBuilder builds the model card (metadata such as class names and

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 

@@ -12,9 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/lineage"
-	"convoy/internal/system/coalesce"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 	"convoy/ps/raftnode"
 )
@@ -22,7 +22,7 @@ import (
 const (
 	// peerPingInterval is the time between two rounds of pings to the other
 	// replicas while the cluster is healthy. While a member is unreachable or
-	// there is no leader, the rounds follow each other after coalesce.Period.
+	// there is no leader, the rounds follow each other after sleep.IdleTick.
 	peerPingInterval = 10 * time.Second
 	// peerUnreachableTimeout is how long pings to a running replica must fail
 	// before the replica is reported as unreachable. It is longer than the gap
@@ -104,7 +104,7 @@ func (p *peerMonitor) run(ctx context.Context) error {
 			}
 			pinged, lastPingAt, allReachable = members, time.Now(), p.handlePingResponses(members, responses)
 		}
-		if !coalesce.Sleep(ctx, coalesce.Period) {
+		if !sleep.ForTick(ctx, sleep.IdleTick) {
 			return nil
 		}
 	}
@@ -159,7 +159,7 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 		return nil
 	}
 	for _, m := range members {
-		if h := responses[m.Address]; h.GetLeader() != "" && lineage.IsLaterGeneration(h.Uid, p.members.clusterUID()) {
+		if h := responses[m.Address]; h.GetLeader() != "" && rpc.IsLaterGeneration(h.Uid, p.members.clusterUID()) {
 			return supersededClusterError(h.Replica, m.Address)
 		}
 	}
@@ -172,7 +172,7 @@ func (p *peerMonitor) checkClusterNotSuperseded(members []raftnode.Member, respo
 // this replica.
 func (p *peerMonitor) handlePingResponses(members []raftnode.Member, responses map[string]*api.HeldResponse) (allReachable bool) {
 	maps.DeleteFunc(responses, func(_ string, h *api.HeldResponse) bool {
-		return lineage.AreKnownAndDifferentClusterIDs(h.Uid, p.members.clusterUID())
+		return rpc.AreKnownAndDifferentClusterIDs(h.Uid, p.members.clusterUID())
 	})
 	allReachable = len(members) > 0
 	for _, h := range responses {
@@ -233,7 +233,7 @@ func (p *peerMonitor) recordContact(from *api.Member, others []*api.Member) {
 // failed to reach each unreachable member.
 func (p *peerMonitor) handlePing(ctx context.Context, req *api.HeldRequest, resp *api.HeldResponse) {
 	genuine := p.cfg.Raft.TLSKeyRing == nil || keys.PeerOf(ctx).Identity == keys.Identity{Role: keys.Coordinator, Name: req.From.GetId()}
-	if req.From != nil && genuine && !lineage.AreKnownAndDifferentClusterIDs(req.Uid, p.members.clusterUID()) {
+	if req.From != nil && genuine && !rpc.AreKnownAndDifferentClusterIDs(req.Uid, p.members.clusterUID()) {
 		p.recordContact(req.From, nil)
 	}
 	resp.Self, resp.RunningMs, resp.UnreachedMs = memberToProto(p.node.Self()), uint64(time.Since(p.startedAt).Milliseconds()), map[string]uint64{}

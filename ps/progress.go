@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bottleneck"
-	"convoy/cluster/pace"
-	"convoy/cluster/steptime"
+	"convoy/internal/cluster/bottleneck"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/steptime"
 	"convoy/job"
 	"convoy/ps/allocator"
 	"convoy/ps/protocol"
@@ -124,7 +124,7 @@ type featureExtractionBaseline struct {
 // feature extraction, given its current progress. It resets the baseline e if
 // the extraction has just begun, has restarted, or has switched between the
 // teacher and the job's own model.
-func (e *featureExtractionBaseline) estimateJobTimeLeft(now time.Duration, progress *api.Extraction, estimator *pace.TimeLeftEstimator) time.Duration {
+func (e *featureExtractionBaseline) estimateJobTimeLeft(now time.Duration, progress *api.Extraction, estimator *ledger.TimeLeftEstimator) time.Duration {
 	if e.firstProgress.GetDone() == 0 || progress.Done < e.firstProgress.Done || progress.Teacher != e.firstProgress.Teacher {
 		*e = featureExtractionBaseline{now, progress}
 	}
@@ -138,12 +138,12 @@ const maxLedgerRowsForTimeEstimate = 4096
 
 // newTimeLeftEstimator returns an estimator of the job's remaining time, seeded
 // with the durations of the latest committed steps in the job's ledger.
-func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *pace.TimeLeftEstimator {
+func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *ledger.TimeLeftEstimator {
 	var costs []steptime.StageCost
 	if d.cfg.TrainingStageCosts != nil {
 		costs = d.cfg.TrainingStageCosts(d.job.Recipe)
 	}
-	p := pace.NewTimeLeftEstimator(d.job.Recipe, costs, d.cfg.SingleJobMode)
+	p := ledger.NewTimeLeftEstimator(d.job.Recipe, costs, d.cfg.SingleJobMode)
 	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
 		// Ignore read errors, because the job's next steps also give the
 		// estimator data.

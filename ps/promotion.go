@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/internal/system/coalesce"
+	"convoy/internal/system/sleep"
 	"convoy/ps/control"
 	"convoy/ps/protocol"
 	"convoy/ps/raftnode"
@@ -97,7 +97,7 @@ func (mm *membershipManager) promoteToVoter(ctx context.Context, m raftnode.Memb
 // Such a replica may have forgotten its votes and acknowledged entries, so it
 // waits for the demotion before it rejoins. The method returns when ctx ends.
 func (mm *membershipManager) demoteVotersWithoutLog(ctx context.Context) {
-	for coalesce.Sleep(ctx, coalesce.Period) {
+	for sleep.ForTick(ctx, sleep.IdleTick) {
 		// An idle (quiesced) Raft group needs no poll: a voter without a log
 		// rejects Raft's calls, and that wakes the group up.
 		if !mm.leadership.IsLeader() || mm.node.IsQuiescent() {

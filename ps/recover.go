@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 	"convoy/ps/raftnode"
 )
 
@@ -47,7 +47,7 @@ func OpenOfflineReplica(dir string) (*OfflineReplica, error) {
 // replica are lost. The cluster gets a new UID, of a later generation, so that
 // its former members cannot rejoin with their old logs.
 func (r *OfflineReplica) ForceNewCluster(dir string) error {
-	uid := lineage.NextGenerationID(r.ClusterUID)
+	uid := rpc.NextGenerationID(r.ClusterUID)
 	begin, err := proto.Marshal(&api.Entry{
 		UnixNanos: time.Now().UnixNano(),
 		Body:      &api.Entry_ClusterBegin{ClusterBegin: &api.ClusterBegin{Uid: uid, Recovered: true}},

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 // errMessagesRejected is wrapped by the error of a job that cannot advance

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/internal/system/coalesce"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/sleep"
 	"convoy/ps/raftnode"
 )
 
@@ -52,7 +52,7 @@ func (w *selfRemovalWatcher) run(ctx context.Context) error {
 	first := w.members.Members()
 	wasMember := !w.hasJoinAddresses && len(first) > 0
 	var doubtSince time.Time
-	for coalesce.Sleep(ctx, coalesce.Period) {
+	for sleep.ForTick(ctx, sleep.IdleTick) {
 		for _, m := range w.members.others() {
 			known[m.ID] = m
 		}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/cluster/metrics"
+	"convoy/internal/apitext"
+	"convoy/internal/cluster/metrics"
 	"convoy/ps/allocator"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/metrics"
+	"convoy/internal/cluster/metrics"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/ps/protocol"

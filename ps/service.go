@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/cluster/metrics"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
 	"convoy/ps/control"
 	"convoy/ps/protocol"

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/digest"
+	"convoy/internal/apitext"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/ps/control"

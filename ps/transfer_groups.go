@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/cluster/state"
-	"convoy/cluster/swarm"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
+	"convoy/internal/cluster/swarm"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/sleep"
 )

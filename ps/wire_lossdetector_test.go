@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/optim"
 	"convoy/ps/wire"

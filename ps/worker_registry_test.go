@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 )

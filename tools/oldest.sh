@@ -11,8 +11,8 @@ TORCH_VENV=$(tools/venv.sh oldest "torch==$(version PYTORCH).*" "onnxruntime==$(
 export TORCH_VENV
 
 CONVOY_BIN=$PWD/bin PYTHONPATH=$PWD/python/src \
-	bench/torch/python -m pytest -p no:cacheprovider --quiet python/tests/modules python/tests/script "$@"
+	test/bench/torch/python -m pytest -p no:cacheprovider --quiet python/tests/modules python/tests/script "$@"
 [ $# -eq 0 ] || exit 0
 for check in interop interop_metadata interop_graph; do
-	bench/torch/python "bench/torch/$check.py" --coordinator "$PWD/bin/coordinator"
+	test/bench/torch/python "test/bench/torch/$check.py" --coordinator "$PWD/bin/coordinator"
 done

@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/job/outputs"
 	"convoy/internal/notice"
+	"convoy/internal/prepare"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
-	"convoy/models/outputs"
 	"convoy/optim"
-	"convoy/scoring"
-	"convoy/train/gather"
-	"convoy/weights/classifier"
+	"convoy/weights"
 )
 
 // classes returns those of the run's outputs. A checkpoint of an earlier release does not know them
@@ -23,7 +23,7 @@ import (
 func (p *previousRun) classes() (_ classnames.Classes, known bool) {
 	d := p.about.Recipe.Data
 	if m, err := scoring.ManifestAround(filepath.Dir(p.path), d); err == nil && m != nil {
-		return gather.ClassesOf(*m), true
+		return prepare.ClassesOf(*m), true
 	}
 	if card := p.about.Card; card != nil && card.Classes != nil {
 		return classnames.Classes{Count: d.Classes, Names: card.Classes}, true
@@ -35,18 +35,18 @@ func (p *previousRun) classes() (_ classnames.Classes, known bool) {
 // named model, fixes their number.
 func (p *previousRun) checkCount(f job.File, m data.Manifest) error {
 	if outputs, _ := p.classes(); outputs.Count != m.Classes {
-		return gather.OtherClasses(p.run, f, classnames.Compare(outputs, gather.ClassesOf(m)))
+		return prepare.OtherClasses(p.run, f, classnames.Compare(outputs, prepare.ClassesOf(m)))
 	}
 	return nil
 }
 
 // matchClasses gives each class of j the output that the run has trained for its name. It returns a
 // note unless the classes are the same.
-func (p *previousRun) matchClasses(j gather.Job) (note notice.Notice, err error) {
+func (p *previousRun) matchClasses(j prepare.Job) (note notice.Notice, err error) {
 	if j.Recipe.Data.Manifest == p.about.Recipe.Data.Manifest {
 		return note, nil
 	}
-	run, classes := platform.Quote(p.run), gather.ClassesOf(j.Set.Manifest)
+	run, classes := platform.Quote(p.run), prepare.ClassesOf(j.Set.Manifest)
 	outputs, known := p.classes()
 	if !known && outputs.Count == classes.Count {
 		return notice.Notef("matched_by_position", "%s has no names of classes, so its outputs are matched by position", run).
@@ -59,17 +59,17 @@ func (p *previousRun) matchClasses(j gather.Job) (note notice.Notice, err error)
 	case change.InPlace():
 		return notice.Notef("renamed_outputs", "some outputs of %s continue under other names: %s", run, change.Renamed()), nil
 	case change.Kept() == 0:
-		return note, gather.OtherClasses(p.run, j.File, change)
+		return note, prepare.OtherClasses(p.run, j.File, change)
 	}
 	if fits, err := p.rearrange(j.Recipe, change.Rows); err != nil || !fits {
-		return note, cmp.Or(err, gather.OtherClasses(p.run, j.File, change))
+		return note, cmp.Or(err, prepare.OtherClasses(p.run, j.File, change))
 	}
 	return notice.Notef("matched_by_name", "%d of %d %s continue from the outputs of %s, matched by name (%s)", change.Kept(), classes.Count, j.Recipe.Data.Kind().Noun(classes.Count), run, change), nil
 }
 
 // matchScales converts a regression head to the scales of j's data set, so that its answers stay the same.
 // Call it after matchClasses.
-func (p *previousRun) matchScales(j gather.Job) error {
+func (p *previousRun) matchScales(j prepare.Job) error {
 	m, was := j.Set.Manifest, p.about.Card
 	m.Scales = j.Recipe.OutputScales(m.Scales)
 	if was == nil || was.Scales == nil || m.Scales == nil {
@@ -112,7 +112,7 @@ func (p *previousRun) rearrange(r job.Recipe, rows []int32) (fits bool, _ error)
 	if err != nil {
 		return false, err
 	}
-	from, byClass := p.state, classifier.Tensors(net)
+	from, byClass := p.state, weights.ClassTensors(net)
 	asTrained := slices.Clone(initial.Layout)
 	for i, t := range asTrained {
 		if slices.Contains(byClass, t.Name) {
@@ -127,7 +127,7 @@ func (p *previousRun) rearrange(r job.Recipe, rows []int32) (fits bool, _ error)
 		for i, t := range initial.Layout {
 			n, was := t.Len(), from.Layout[i].Len()
 			if slices.Contains(byClass, t.Name) {
-				classifier.CopyRows(to[:n], vector[:was], rows)
+				weights.CopyClassRows(to[:n], vector[:was], rows)
 			} else {
 				copy(to, vector[:was])
 			}

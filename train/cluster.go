@@ -15,17 +15,16 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/compute"
-	"convoy/coordinator"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/models"
-	"convoy/train/localworker"
 	"convoy/worker"
 )
 
@@ -155,7 +154,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 			ID: id, ClusterName: runs.ClusterName, Threads: s.Threads, ColocatedWorkerCount: s.Workers, OpenDataset: sets.open, AllowedDatasetLocations: sets.places, FeatureCache: kept(), EvaluationOutputCache: s.scores,
 			TLSKeys: ring, CoordinatorConns: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
-		group.Go(func() error { return localworker.Work(ctx, server, cfg) })
+		group.Go(func() error { return RunLocalWorker(ctx, server, cfg) })
 	}
 	group.Go(func() error {
 		defer cancel()

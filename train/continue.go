@@ -11,20 +11,20 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
-	"convoy/client/runs"
-	"convoy/cluster/state"
-	"convoy/coordinator"
 	"convoy/data"
+	"convoy/internal/cluster/state"
+	"convoy/internal/coordinator"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/job/plateau"
 	"convoy/internal/notice"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
-	"convoy/optim/plateau"
-	"convoy/scoring"
-	"convoy/train/gather"
 )
 
 // previousRun is a finished training, read from a run's folder or a checkpoint. Another job can
@@ -57,7 +57,7 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	} else if err != nil {
 		return nil, err
 	}
-	losses := gather.PredecessorAt(ctx, path).Losses(ctx, j.Set)
+	losses := prepare.PredecessorAt(ctx, path).Losses(ctx, j.Set)
 	j.Close()
 	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
@@ -77,21 +77,21 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	}
 	s.tell(matched)
 	if !names(overrides, "data") {
-		losses = append(losses, gather.PythonCautions(ctx, runs.Open(name))...)
+		losses = append(losses, prepare.PythonCautions(ctx, runs.Open(name))...)
 	}
-	return s.trainContinued(gather.Telling(ctx, losses), j)
+	return s.trainContinued(prepare.Telling(ctx, losses), j)
 }
 
 // openContinued prepares the job file of a continued run for another training. The state that it starts
 // from is in the folder of that file. The data set of the result is already closed.
-func (s *session) openContinued(ctx context.Context, file job.File) (gather.Job, error) {
+func (s *session) openContinued(ctx context.Context, file job.File) (prepare.Job, error) {
 	j, err := s.source.Resolve(ctx, file)
 	if err != nil {
-		return gather.Job{}, err
+		return prepare.Job{}, err
 	}
 	j.Close()
-	if err := gather.CheckStart(ctx, file, j.Set.Manifest); err != nil {
-		return gather.Job{}, err
+	if err := prepare.CheckStart(ctx, file, j.Set.Manifest); err != nil {
+		return prepare.Job{}, err
 	}
 	j.Initial, err = scoring.Start(filepath.Dir(file.At("")), file.Schedule.Start)
 	return j, failure.Usage(err)
@@ -104,12 +104,12 @@ func (s *session) tellStart(from job.Start) {
 
 // trainContinued prepares a folder with the state that j starts from, and trains in it as in that
 // of a resumed run.
-func (s *session) trainContinued(ctx context.Context, j gather.Job) (*Result, error) {
+func (s *session) trainContinued(ctx context.Context, j prepare.Job) (*Result, error) {
 	named := s.Dir != ""
 	if err := s.makeFolder(j.File.Name); err != nil {
 		return nil, err
 	}
-	if err := prepare(s.Dir, j); err != nil {
+	if err := prepareContinuation(s.Dir, j); err != nil {
 		if !named {
 			err = errors.Join(err, os.Remove(s.Dir))
 		}
@@ -164,7 +164,7 @@ func asksMore(run string, overrides []string, stoppedByLoop bool) bool {
 	if names(overrides, "epochs") && !stoppedByLoop {
 		return true
 	}
-	file, err := gather.ReadJobFile(filepath.Join(run, rundir.JobFile), nil)
+	file, err := prepare.ReadJobFile(filepath.Join(run, rundir.JobFile), nil)
 	if err != nil {
 		return false // resuming reports why
 	}
@@ -212,7 +212,7 @@ func readPreviousRun(run, path string) (p *previousRun, err error) {
 // readJobFile adds the settings of the run's job file that the recipe does not have.
 func (p *previousRun) readJobFile() error {
 	path := filepath.Join(p.run, rundir.JobFile)
-	file, err := gather.ReadJobFile(path, nil)
+	file, err := prepare.ReadJobFile(path, nil)
 	if err != nil {
 		return err
 	}
@@ -253,9 +253,9 @@ func (p *previousRun) start(r job.Recipe) (job.Start, *data.Blob, error) {
 	}, blob, nil
 }
 
-// prepare fills the folder of a new run. It writes the state that the run starts from, and
+// prepareContinuation fills the folder of a new run. It writes the state that the run starts from, and
 // the job file last, because that makes the folder a run.
-func prepare(dir string, j gather.Job) (err error) {
+func prepareContinuation(dir string, j prepare.Job) (err error) {
 	content := filepath.Join(dir, rundir.Data)
 	defer func() {
 		if err != nil {

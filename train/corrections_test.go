@@ -7,14 +7,14 @@ import (
 
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 func recordOf(t *testing.T, res *train.Result, overrides ...string) job.File {
 	t.Helper()
-	f, err := gather.ReadJobFile(filepath.Join(res.Dir, rundir.JobFile), overrides)
+	f, err := prepare.ReadJobFile(filepath.Join(res.Dir, rundir.JobFile), overrides)
 	must(t, err)
 	return f
 }

@@ -14,13 +14,13 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
-	"convoy/scoring"
-	"convoy/train/gather"
 )
 
 // runData gives the workers their data sets. They share one copy in memory, and read
@@ -28,7 +28,7 @@ import (
 // shard is made again from the set's own files.
 type runData struct {
 	ctx     context.Context // of the call
-	source  gather.Opener
+	source  prepare.Opener
 	dir     string
 	workers int
 	need    models.Need
@@ -52,7 +52,7 @@ type runData struct {
 type lostData struct{ error }
 
 func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
-	d := &runData{ctx: ctx, source: gather.Opener{Scratch: s.Dir, PhotoCache: s.PhotoCache, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose, movedTo: s.movedTo}
+	d := &runData{ctx: ctx, source: prepare.Opener{Scratch: s.Dir, PhotoCache: s.PhotoCache, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose, movedTo: s.movedTo}
 	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
 	var shards data.ExampleSource = d
 	if s.wrapSource != nil {
@@ -60,7 +60,7 @@ func newRunData(ctx context.Context, s *session, files []job.File, need models.N
 	}
 	d.shared = data.NewShared(shards)
 	for _, f := range files {
-		same := func(other job.File) bool { return gather.DataKeyOf(other) == gather.DataKeyOf(f) }
+		same := func(other job.File) bool { return prepare.DataKeyOf(other) == prepare.DataKeyOf(f) }
 		if !slices.ContainsFunc(d.files, same) {
 			d.files = append(d.files, f)
 		}
@@ -208,7 +208,7 @@ func (d *runData) close() (err error) {
 
 // keepOrigins stores in a run's folder which file each example came from, its group, and which images
 // have trained the initial weights.
-func keepOrigins(dir string, jobs ...gather.Job) error {
+func keepOrigins(dir string, jobs ...prepare.Job) error {
 	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
 	kept := map[*data.Set]bool{}
 	for _, j := range jobs {

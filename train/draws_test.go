@@ -4,10 +4,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"convoy/internal/prepare"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // scriptJob returns a job of three epochs on a script's examples.
@@ -42,7 +42,7 @@ func TestStoredDraws(t *testing.T) {
 	if resumed, err := train.Resume(t.Context(), first.Dir, train.Options{Dir: "resumed"}, "epochs=3"); err != nil || resumed.Digest != whole.Digest {
 		t.Errorf("resumed: %+v, %v; want the digest %s", resumed, err, whole.Digest)
 	}
-	recorded, err := gather.ReadJobFile(filepath.Join(whole.Dir, "job.yaml"), nil)
+	recorded, err := prepare.ReadJobFile(filepath.Join(whole.Dir, "job.yaml"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,8 +3,8 @@ package train
 import (
 	"context"
 
+	"convoy/internal/prepare"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // DryRun prepares and checks a job as [Run] does, with the same notices, warnings and errors, but it makes no
@@ -13,8 +13,8 @@ import (
 //
 // It serves `coordinator train --dry-run`. Unlike this package, the type of its result can change from release
 // to release; [Prepare] returns a stable one.
-func DryRun(ctx context.Context, file job.File, o Options, shared bool) (*gather.Job, error) {
-	return in(ctx, o, "", func(s *session) (*gather.Job, error) {
+func DryRun(ctx context.Context, file job.File, o Options, shared bool) (*prepare.Job, error) {
+	return in(ctx, o, "", func(s *session) (*prepare.Job, error) {
 		s.othersMayJoin = s.othersMayJoin || shared
 		j, err := s.openJob(ctx, file)
 		if err != nil {
@@ -29,8 +29,8 @@ func DryRun(ctx context.Context, file job.File, o Options, shared bool) (*gather
 }
 
 // DryRunSweep is [DryRun] for [Sweep].
-func DryRunSweep(ctx context.Context, sweep job.Sweep, o Options, shared bool) (*gather.Sweep, error) {
-	return in(ctx, o, "", func(session *session) (*gather.Sweep, error) {
+func DryRunSweep(ctx context.Context, sweep job.Sweep, o Options, shared bool) (*prepare.Sweep, error) {
+	return in(ctx, o, "", func(session *session) (*prepare.Sweep, error) {
 		session.othersMayJoin = session.othersMayJoin || shared
 		s := &sweepRun{session: session}
 		if err := s.open(ctx, sweep); err != nil {

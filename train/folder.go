@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/client/runs"
-	"convoy/client/runs/protected"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/train/gather"
 )
 
 // CrossValidation is the pooled result of a Summary with data.folds. It has Folds, Examples, Accuracy
@@ -97,7 +97,7 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 		return s, err
 	}
 	r.emit(Progress{predicting, "folds", int64(h.Folds), int64(h.Folds)})
-	open, _ := gather.Unconfirmed(c.life, s.GetJobFile(), h.Predictions().Suspects())
+	open, _ := prepare.Unconfirmed(c.life, s.GetJobFile(), h.Predictions().Suspects())
 	content, err := json.Marshal(h)
 	if err == nil {
 		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o666), runs.WriteSuspects(c.life, c.Client, s, h, open, r.Dir))

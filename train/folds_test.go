@@ -14,16 +14,16 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
+	"convoy/internal/evaluate/crossval"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/job"
-	"convoy/scoring"
-	"convoy/scoring/folds"
 	"convoy/test/clustertest"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // writeNoisy writes n images of each of two classes into dir. They overlap, so some predictions are wrong.
@@ -57,13 +57,13 @@ func fileOf(t *testing.T, path ...string) []byte {
 	return content
 }
 
-func crossValidate(t *testing.T, file job.File, o train.Options) (*train.Result, *folds.HeldOut) {
+func crossValidate(t *testing.T, file job.File, o train.Options) (*train.Result, *crossval.HeldOut) {
 	t.Helper()
 	res, err := train.Run(t.Context(), file, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := folds.Parse(fileOf(t, res.Dir, rundir.HeldOut))
+	h, err := crossval.ParseHeldOut(fileOf(t, res.Dir, rundir.HeldOut))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +202,7 @@ func TestFoldsOfNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	jobs.Examples = slices.DeleteFunc(jobs.Examples, func(e folds.Example) bool { return e.Fold != 1 })
+	jobs.Examples = slices.DeleteFunc(jobs.Examples, func(e crossval.HeldOutExample) bool { return e.Fold != 1 })
 	if got, want := jobs.Pooled().Measured.Targets[1].Rmse, s.Test().Measured.Targets[1].Rmse; math.Abs(got/want-1) > 1e-6 {
 		t.Errorf("the first fold has the RMSE %v, and its job %v", got, want)
 	}
@@ -215,7 +215,7 @@ func TestFoldsSurviveTheirLeader(t *testing.T) {
 	var ids []string
 	var want [][]byte
 	for i, file := range []job.File{jobOf(), jobOf("early_stop.patience=9")} {
-		j, err := gather.Opener{}.Job(t.Context(), file)
+		j, err := prepare.Opener{}.Job(t.Context(), file)
 		c.Must(err, "open the job")
 		s, err := c.Client.Submit(t.Context(), j.Submission(fmt.Sprint("cross-validation-", i), ""))
 		j.Close()

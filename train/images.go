@@ -8,13 +8,13 @@ import (
 	"slices"
 
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
 	"convoy/internal/system/platform"
-	"convoy/train/gather"
 )
 
 // keepImages writes the list of a job's images. The built-in set gets none: it has no files, and all its
 // examples would have to be drawn before the first step.
-func keepImages(ctx context.Context, path string, j gather.Job) error {
+func keepImages(ctx context.Context, path string, j prepare.Job) error {
 	if j.Set.Manifest.Builtin() {
 		return nil
 	}
@@ -35,9 +35,9 @@ func waitingImages(dir string, trial int) string {
 }
 
 // keepTrialImages writes the lists of a sweep's trials. Those with one set share a file.
-func keepTrialImages(ctx context.Context, dir string, jobs []gather.Job) (err error) {
+func keepTrialImages(ctx context.Context, dir string, jobs []prepare.Job) (err error) {
 	for i := 0; i < len(jobs) && err == nil; i++ {
-		first := slices.IndexFunc(jobs, func(j gather.Job) bool { return j.Set == jobs[i].Set })
+		first := slices.IndexFunc(jobs, func(j prepare.Job) bool { return j.Set == jobs[i].Set })
 		if first == i {
 			err = keepImages(ctx, waitingImages(dir, i+1), jobs[i])
 		} else {

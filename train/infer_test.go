@@ -18,6 +18,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/infer"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/target"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
@@ -25,7 +26,6 @@ import (
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/scoring"
 	"convoy/train"
 	"convoy/weights"
 )

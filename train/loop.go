@@ -12,18 +12,17 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/epochloop"
 )
 
-// epochLoop is the caller's loop around a run's epochs. Package epochloop describes the design.
+// epochLoop is the caller's loop around a run's epochs. epochloop.go describes the design.
 type epochLoop struct {
 	// body is nil if the caller has no loop.
-	body epochloop.Body
+	body EpochBody
 	// released is the last state at which the body has let the job continue. The coordinator's event
 	// loop reads it.
 	released atomic.Int64
@@ -82,9 +81,9 @@ func (r *run) endEpoch(ctx context.Context, c localCluster, s *api.JobStatus) (s
 	if err := errors.Join(errRecipe, errHistory); err != nil {
 		return false, err
 	}
-	end := epochloop.End{Epochs: int(s.GetEpoch()), History: history.JSON(), Checkpoint: rundir.CheckpointAt(rundir.Job(r.Dir, s.GetJob()), t)}
+	end := EpochEnd{Epochs: int(s.GetEpoch()), History: history.JSON(), Checkpoint: rundir.CheckpointAt(rundir.Job(r.Dir, s.GetJob()), t)}
 	if recipe.Schedule.Type != job.SchedulePlateau {
-		end.Rates, end.LastRates = epochloop.RatesAt(recipe, t), epochloop.RatesAt(recipe, t-2) // step t-1 is the evaluation
+		end.Rates, end.LastRates = groupRatesAt(recipe, t), groupRatesAt(recipe, t-2) // step t-1 is the evaluation
 	}
 	decision, err := r.loop.body(ctx, end)
 	if err != nil {
@@ -95,7 +94,7 @@ func (r *run) endEpoch(ctx context.Context, c localCluster, s *api.JobStatus) (s
 		return false, nil
 	}
 	if len(decision.Rates) > 0 {
-		if r.file.Schedule.Changes, err = epochloop.Changed(recipe, t, decision.Rates); err != nil {
+		if r.file.Schedule.Changes, err = changedByEpochBody(recipe, t, decision.Rates); err != nil {
 			return false, failure.Usagef("the loop's learning rates after epoch %d: %w; the run is saved, and `%s` continues it with the former rates", s.GetEpoch(), err, resumeCommand(r.Dir))
 		}
 	}

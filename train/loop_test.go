@@ -9,14 +9,13 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/client/runs"
-	"convoy/client/runs/verify"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
+	"convoy/internal/runs/verify"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/train"
-	"convoy/train/epochloop"
 )
 
 // loopJob has a schedule and a moving average that both depend on the planned number of epochs.
@@ -24,8 +23,8 @@ var loopJob = []string{"epochs=4", "optimizer.lr=0.01", "schedule=cosine", "aver
 
 // deciding returns a context whose loop makes the given decisions, by the number of trained epochs. It appends
 // each such number to seen.
-func deciding(t *testing.T, seen *[]int, decisions map[int]epochloop.Decision) context.Context {
-	return epochloop.With(t.Context(), func(_ context.Context, end epochloop.End) (epochloop.Decision, error) {
+func deciding(t *testing.T, seen *[]int, decisions map[int]train.EpochDecision) context.Context {
+	return train.WithEpochBody(t.Context(), func(_ context.Context, end train.EpochEnd) (train.EpochDecision, error) {
 		*seen = append(*seen, end.Epochs)
 		if _, err := os.Stat(end.Checkpoint); err != nil || len(end.History) != end.Epochs {
 			t.Errorf("epoch %d ends with a history of %d, and its checkpoint: %v", end.Epochs, len(end.History), err)
@@ -78,9 +77,9 @@ func TestALoopRecordsItsRates(t *testing.T) {
 	inPhotos(t)
 	file := parse(t, "epochs=4", "optimizer.lr=0.01", "schedule=constant", "parameter_groups=[{tensors: [0], lr_factor: 0.5}]")
 	var seen []int
-	result := mustRun(deciding(t, &seen, map[int]epochloop.Decision{
-		1: {Rates: epochloop.Rates{"": 0, "0": 0}},
-		2: {Rates: epochloop.Rates{"": 0.02, "0": 0.04}},
+	result := mustRun(deciding(t, &seen, map[int]train.EpochDecision{
+		1: {Rates: train.GroupRates{"": 0, "0": 0}},
+		2: {Rates: train.GroupRates{"": 0.02, "0": 0.04}},
 	}), t, file)
 	rates := lists.Map(result.History, func(e train.Epoch) float64 { return math.Round(1e6 * float64(e.LearningRate)) })
 	if !slices.Equal(seen, []int{1, 2, 3}) || !slices.Equal(rates, []float64{1e4, 0, 2e4, 2e4}) {
@@ -101,7 +100,7 @@ func TestALoopThatEndsEarlyRepeatsAndResumes(t *testing.T) {
 			inPhotos(t)
 			file := parse(t, append(slices.Clone(loopJob), "data.validation="+validation)...)
 			var seen []int
-			stopped := mustRun(deciding(t, &seen, map[int]epochloop.Decision{2: {Stop: true}}), t, file)
+			stopped := mustRun(deciding(t, &seen, map[int]train.EpochDecision{2: {Stop: true}}), t, file)
 			if s, err := runs.Open(stopped.Dir).Status(t.Context()); err != nil || !s.Phase.Ended() || stopped.Epochs != 2 {
 				t.Fatalf("the run has %d epochs, and the status %v, %v", stopped.Epochs, s, err)
 			}
@@ -124,12 +123,12 @@ func TestResumingCompletesAChangeOfRates(t *testing.T) {
 	inPhotos(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	interrupt := func(ctx context.Context, _ epochloop.End) (epochloop.Decision, error) {
+	interrupt := func(ctx context.Context, _ train.EpochEnd) (train.EpochDecision, error) {
 		cancel()
 		<-ctx.Done()
-		return epochloop.Decision{}, ctx.Err()
+		return train.EpochDecision{}, ctx.Err()
 	}
-	if _, err := train.Run(epochloop.With(ctx, interrupt), parse(t, loopJob...), train.Options{Dir: "run"}); !errors.Is(err, train.ErrInterrupted) {
+	if _, err := train.Run(train.WithEpochBody(ctx, interrupt), parse(t, loopJob...), train.Options{Dir: "run"}); !errors.Is(err, train.ErrInterrupted) {
 		t.Fatalf("the run ended with %v", err)
 	}
 	file := jobFileOf(t, "run")
@@ -138,7 +137,7 @@ func TestResumingCompletesAChangeOfRates(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen []int
-	result, err := train.Resume(deciding(t, &seen, map[int]epochloop.Decision{3: {Stop: true}}), "run", train.Options{})
+	result, err := train.Resume(deciding(t, &seen, map[int]train.EpochDecision{3: {Stop: true}}), "run", train.Options{})
 	if err != nil || !slices.Equal(seen, []int{2, 3}) {
 		t.Fatalf("the body saw the epochs %v: %v", seen, err)
 	}

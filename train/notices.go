@@ -3,9 +3,9 @@ package train
 import (
 	"path/filepath"
 
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
+	"convoy/internal/runs"
 )
 
 // A Notice is what was found or decided about a job's data, weights or settings. It has a stable Name, a

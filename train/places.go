@@ -11,19 +11,19 @@ import (
 	"sync"
 
 	"convoy/client"
-	"convoy/cluster/shardstore"
-	"convoy/coordinator"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/cluster/shardstore"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
-	"convoy/internal/system/location"
 	"convoy/internal/system/objects"
+	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // A run reads an imported set in S3 where it lies. Its folder then has the set's manifest and
@@ -62,12 +62,12 @@ func (d *runData) allow(cfg *coordinator.Config) error {
 	return err
 }
 
-func ownPlace(dir string) string { return location.Spellings(filepath.Join(dir, rundir.Data))[0] }
+func ownPlace(dir string) string { return paths.Spellings(filepath.Join(dir, rundir.Data))[0] }
 
 // placeSets puts the sets and weights of jobs into the run's store on all cores, which spares their
 // upload. In a distributed run that store becomes the place of sets that have none. A run that other
 // machines may join uploads all else, since its coordinator then indexes the shards for them.
-func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...gather.Job) error {
+func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...prepare.Job) error {
 	alone := s.Share == nil && !c.replicated
 	for _, j := range jobs {
 		if set := j.Upload(); set != nil && set.Place == "" && (alone || c.replicated) {
@@ -145,7 +145,7 @@ func (s *session) takeMove(dir string, overrides []string) []string {
 		name := cmp.Or(f.Data.Dir, f.Data.Name)
 		moves := err == nil && name != "" && (objects.IsAddress(name) || data.IsImported(name))
 		if moves {
-			s.movedTo = location.Spellings(name)[0]
+			s.movedTo = paths.Spellings(name)[0]
 		}
 		return moves
 	})

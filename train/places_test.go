@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 	"convoy/internal/test/skip"
 	"convoy/job"
-	"convoy/scoring"
 )
 
 // A run leaves an imported set in S3. It ends if the set cannot be read there, and continues at

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/test/clustertest"
 	"convoy/train"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"convoy/client"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // A Prepared is a job with all that a cluster needs: its data set, weights, teacher and folds.
@@ -14,7 +14,7 @@ type Prepared struct {
 	File   job.File // with all defaults
 	Recipe job.Recipe
 
-	job gather.Job
+	job prepare.Job
 }
 
 // Prepare opens what a job file names and completes the file, as `coordinator job submit` does. A cluster
@@ -44,7 +44,7 @@ func (p *Prepared) Submission(requestID, owner string) client.Submission {
 func (p *Prepared) Close() { p.job.Close() }
 
 // A PreparedSweep is a sweep whose trials are all prepared.
-type PreparedSweep struct{ sweep gather.Sweep }
+type PreparedSweep struct{ sweep prepare.Sweep }
 
 // PrepareSweep is Prepare for each trial of a sweep.
 func PrepareSweep(ctx context.Context, sweep job.Sweep, o Options) (*PreparedSweep, error) {

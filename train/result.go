@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/client/runs"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // Resume continues the run in the folder path, and returns when it has finished. If the run has
@@ -65,7 +65,7 @@ func resumable(dir string, overrides []string) (job.File, error) {
 	if _, err := os.Stat(path); err != nil {
 		return job.File{}, failure.Usagef("%s has no run to resume: %w; name the folder that `train` printed%s", platform.Quote(dir), err, adviceForJob(dir))
 	}
-	file, err := gather.ReadJobFile(path, nil)
+	file, err := prepare.ReadJobFile(path, nil)
 	if err != nil {
 		return file, err
 	}
@@ -79,7 +79,7 @@ func resumable(dir string, overrides []string) (job.File, error) {
 
 // adviceForJob says what to do if name can be that of a cluster's job.
 func adviceForJob(name string) string {
-	if _, err := os.Lstat(name); err == nil || !gather.MayBeJob(name) {
+	if _, err := os.Lstat(name); err == nil || !prepare.MayBeJob(name) {
 		return ""
 	}
 	return fmt.Sprintf(". If it is a cluster's job, resume it there with `%s`; to train a finished one further here, download it with `%s`, and give that file to --resume with --epochs",

@@ -9,18 +9,18 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/client/advice"
-	"convoy/client/runs"
-	"convoy/coordinator"
 	"convoy/data"
+	"convoy/internal/coordinator"
+	"convoy/internal/evaluate/advice"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
-	"convoy/train/gather"
 )
 
 // Run trains a job in a new folder and returns when it has finished. Make the file with
@@ -46,24 +46,24 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 
 // openJob is all that Run does before it makes the run's folder: it checks the options, prepares the
 // job, and gives advice on it. The caller closes the job.
-func (s *session) openJob(ctx context.Context, file job.File) (gather.Job, error) {
+func (s *session) openJob(ctx context.Context, file job.File) (prepare.Job, error) {
 	s.setWorkers(1)
 	if err := cmp.Or(failure.Usage(file.Check()), checkFree(s.Dir)); err != nil {
-		return gather.Job{}, err
+		return prepare.Job{}, err
 	}
 	if s.Workers < file.Workers.Min && !s.othersMayJoin {
-		return gather.Job{}, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", s.Workers, file.Workers.Min)
+		return prepare.Job{}, failure.Usagef("--workers %d: the job file asks for at least %d (workers.min)", s.Workers, file.Workers.Min)
 	}
 	if file.Schedule.Start != (job.Start{}) {
 		return s.openContinued(ctx, file)
 	}
 	j, err := s.source.Job(ctx, file)
 	if err != nil {
-		return gather.Job{}, err
+		return prepare.Job{}, err
 	}
 	if err := coordinator.CheckLocalRunMemory(j.Recipe, s.Workers); err != nil {
 		j.Close()
-		return gather.Job{}, err
+		return prepare.Job{}, err
 	}
 	if s.othersMayJoin { // at least one more machine is expected, and perhaps one like this
 		if warning := advice.ForMachines(j.File, j.Recipe, max(2, j.File.PlanFor, j.File.Workers.Min), s.Workers*s.Threads); warning != "" {
@@ -88,7 +88,7 @@ type run struct {
 	*session
 	file   job.File
 	about  Data
-	opened gather.Job // of a new run, until it is submitted
+	opened prepare.Job // of a new run, until it is submitted
 }
 
 // train runs the job on a cluster in the run's folder.
@@ -152,7 +152,7 @@ func (r *run) follow(ctx context.Context, c localCluster) (*Result, error) {
 // job, so the request ID can follow from the recipe.
 func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error) {
 	j := r.opened
-	r.opened = gather.Job{}
+	r.opened = prepare.Job{}
 	if j.Set == nil {
 		jobs, err := c.List(ctx)
 		if err != nil {

@@ -1,7 +1,7 @@
 package train
 
 import (
-	"convoy/cluster/compute"
+	"convoy/internal/cluster/compute"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/host"

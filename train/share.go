@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/admission"
-	"convoy/cluster/bus/embedded"
-	"convoy/coordinator"
+	"convoy/internal/cluster/admission"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/coordinator"
+	"convoy/internal/runs"
 	"convoy/keys"
 )
 

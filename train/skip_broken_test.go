@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
+	"convoy/internal/runs"
 	"convoy/train"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"convoy/scoring/crossval"
+	"convoy/internal/evaluate/crossval"
 	"convoy/train"
 )
 

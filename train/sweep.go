@@ -9,17 +9,17 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/models"
-	"convoy/train/gather"
 )
 
 // SweepResult is the outcome of a sweep that has ended.
@@ -75,7 +75,7 @@ func ResumeSweep(ctx context.Context, dir string, o Options) (*SweepResult, erro
 type sweepRun struct {
 	*session
 	plan   runs.SweepPlan
-	opened gather.Sweep // of a new sweep, until it is submitted
+	opened prepare.Sweep // of a new sweep, until it is submitted
 }
 
 // open is all that Sweep does before it makes the sweep's folder: it checks the options, and prepares the
@@ -96,7 +96,7 @@ func (s *sweepRun) open(ctx context.Context, sweep job.Sweep) (err error) {
 	return s.checkWorkers()
 }
 
-func newPlan(s gather.Sweep) (runs.SweepPlan, error) {
+func newPlan(s prepare.Sweep) (runs.SweepPlan, error) {
 	p := runs.SweepPlan{Name: s.Name, Metric: s.Metric, Keys: s.Keys, Rungs: s.Rungs}
 	identity := fmt.Append(nil, s.Metric, s.Rungs)
 	for i, j := range s.Jobs {
@@ -175,7 +175,7 @@ func (s *sweepRun) follow(ctx context.Context, c localCluster, planned job.Sweep
 // begin resumes the folder's sweep, or submits it if the folder has none yet.
 func (s *sweepRun) begin(ctx context.Context, c localCluster, planned job.Sweep) (*api.SweepRecord, error) {
 	opened := s.opened
-	s.opened = gather.Sweep{}
+	s.opened = prepare.Sweep{}
 	if opened.Jobs == nil {
 		record, err := c.Sweep(ctx, s.plan.ID())
 		if err == nil {

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/job"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"convoy/api"
-	"convoy/client/runs"
-	"convoy/client/runs/student"
+	"convoy/internal/evaluate/student"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/runs"
 )
 
 // compare compares the run's model with its teacher, if it has one. A failure is only a warning,

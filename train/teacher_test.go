@@ -11,16 +11,16 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/data"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 	"convoy/job"
-	"convoy/scoring"
 	"convoy/test/clustertest"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // scenes returns a folder with some of an endless series of smooth images. They have two classes and several sizes.
@@ -77,7 +77,7 @@ func TestStudentWithUnlabelledImages(t *testing.T) {
 	must(t, err)
 	own, err := network.Set()
 	must(t, err)
-	again, err := gather.Opener{}.ForRecipe(t.Context(), job.Source{Dir: few}, r)
+	again, err := prepare.Opener{}.ForRecipe(t.Context(), job.Source{Dir: few}, r)
 	must(t, err)
 	if own.Train.Len() != 36 || !network.TrainedOn(own.Manifest) || !network.TrainedOn(again.Manifest) {
 		t.Errorf("the run has %+v, and its folder gives %+v", own.Manifest, again.Manifest)
@@ -127,7 +127,7 @@ func TestStudentIsNotTestedOnWhatTrainedItsTeacher(t *testing.T) {
 	}
 
 	must(t, os.RemoveAll(teacher.Dir))
-	recorded, err := gather.ReadJobFile(filepath.Join(student.Dir, rundir.JobFile), nil)
+	recorded, err := prepare.ReadJobFile(filepath.Join(student.Dir, rundir.JobFile), nil)
 	must(t, err)
 	if again := trained(t, recorded); again.Digest != student.Digest {
 		t.Errorf("the run's job file gives %s, want %s", again.Digest, student.Digest)
@@ -146,7 +146,7 @@ func TestTeacherAddedToARun(t *testing.T) {
 		teacher *train.Result
 		side    int
 	}{{small, 10}, {large, 37}} {
-		f, err := gather.ReadJobFile(filepath.Join(from.Dir, rundir.JobFile), []string{"teacher=" + c.teacher.Dir})
+		f, err := prepare.ReadJobFile(filepath.Join(from.Dir, rundir.JobFile), []string{"teacher=" + c.teacher.Dir})
 		must(t, err)
 		from = trained(t, f)
 		if r, err := job.ParseRecipe(from.Recipe); err != nil || r.Data.Photos.Side != c.side {

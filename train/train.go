@@ -19,17 +19,16 @@ import (
 	"sync"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/compute"
-	"convoy/coordinator"
 	"convoy/data"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/train/epochloop"
-	"convoy/train/gather"
 )
 
 // Options say where and how a job is trained. None of them changes the model.
@@ -99,7 +98,7 @@ var (
 // session is one call of this package.
 type session struct {
 	Options  // Dir is empty until the folder is made, unless the caller has named it
-	source   gather.Opener
+	source   prepare.Opener
 	movedTo  string                         // the new place of a resumed run's set, or ""
 	scores   *compute.EvaluationOutputCache // of the cluster's workers
 	emitting sync.Mutex
@@ -117,8 +116,8 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 		return nil, failure.Usagef("%d workers with %d threads: want 0 (the default) or more of each", o.Workers, o.Threads)
 	}
 	s := &session{Options: o, seen: notice.Seen{}, othersMayJoin: o.Share != nil}
-	s.loop.body = epochloop.BodyOf(ctx)
-	s.source = gather.Opener{
+	s.loop.body = EpochBodyOf(ctx)
+	s.source = prepare.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, FeatureCache: o.FeatureCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage data.Stage, done, total int64) {

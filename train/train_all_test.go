@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/test/datafiles"
 	"convoy/train"
 )

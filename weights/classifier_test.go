@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/nn"
-	"convoy/weights/classifier"
+	"convoy/weights"
 )
 
 func TestTensors(t *testing.T) {
@@ -27,7 +27,7 @@ func TestTensors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(classifier.Tensors(net), " "); got != c.want {
+		if got := strings.Join(weights.ClassTensors(net), " "); got != c.want {
 			t.Errorf("%v: %q, want %q", c.layers, got, c.want)
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"convoy/data"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
 	"convoy/kernels"
-	"convoy/scoring"
 )
 
 // The formats of Export.

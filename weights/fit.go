@@ -12,7 +12,6 @@ import (
 	"convoy/internal/text/printable"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/weights/classifier"
 )
 
 // recipient is the network that gets weights, and what its job asks of them.
@@ -190,8 +189,8 @@ func (l *layer) checkValues(a array) error {
 // apply writes the values of a usable mapping into the recipient's layers.
 func (p *mapping) apply() error {
 	return p.each(func(l *layer, to array, from *layer, a array) error {
-		if l.head && p.classes.rows != nil && classifier.ByClass(to.name) {
-			classifier.CopyRows(to.values, a.values, p.classes.rows)
+		if l.head && p.classes.rows != nil && hasClassRows(to.name) {
+			CopyClassRows(to.values, a.values, p.classes.rows)
 			return nil
 		}
 		if to.name == "running_var" && p.extraEpsilon > 0 {

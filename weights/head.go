@@ -5,11 +5,10 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/job/outputs"
 	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/models/outputs"
-	"convoy/weights/classifier"
 )
 
 // head says which outputs of a given classifier the classes of a job start from. The zero value takes
@@ -118,7 +117,7 @@ func (h head) asGiven(l *layer) *layer {
 	given := *l
 	given.first, given.tensors = false, slices.Clone(l.tensors)
 	for i, a := range given.tensors {
-		if classifier.ByClass(a.name) {
+		if hasClassRows(a.name) {
 			given.tensors[i].dims = append([]int{h.outputs}, a.dims[1:]...)
 		}
 	}

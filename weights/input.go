@@ -6,13 +6,13 @@ import (
 	"math"
 	"slices"
 
-	"convoy/cluster/resolve"
 	"convoy/data"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/prepare/resolve"
+	"convoy/internal/zoo"
 	"convoy/job"
 	"convoy/nn"
-	"convoy/nn/zoo"
 )
 
 // suit resolves a job with the normalisation that the weights were trained with, unless the job names

@@ -6,10 +6,9 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
-	"convoy/checkpoint/export"
 	"convoy/gradient"
+	"convoy/internal/modelfile"
 	"convoy/nn"
-	"convoy/weights/classifier"
 )
 
 // layer is the tensors of a network or a file whose names differ only in their last part.
@@ -85,7 +84,7 @@ func layersIn(w checkpoint.Weights) (layers []*layer) {
 // unfolded gives a layer that an export has twice the tensors with which it was trained.
 func unfolded(layers []*layer, named map[string]*layer) []*layer {
 	return slices.DeleteFunc(layers, func(l *layer) bool {
-		name, twice := strings.CutSuffix(l.name, export.Unfolded)
+		name, twice := strings.CutSuffix(l.name, modelfile.Unfolded)
 		if !twice || named[name] == nil {
 			return false
 		}
@@ -122,7 +121,7 @@ func layersOf(net *nn.Net, params []float32) (layers []*layer) {
 		}
 		l.tensors = append(l.tensors, a)
 	}
-	head := classifier.Layers(net)
+	head := classifierLayers(net)
 	for i, l := range layers {
 		dims := l.dims()
 		l.head, l.whitens, l.auxiliary = slices.Contains(head, l.name), infos[l.name].Type == "whiten", infos[l.name].Auxiliary

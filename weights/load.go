@@ -4,10 +4,10 @@ import (
 	"math"
 	"slices"
 
-	"convoy/cluster/resolve"
-	"convoy/cluster/state"
 	"convoy/data"
+	"convoy/internal/cluster/state"
 	"convoy/internal/notice"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/system/host"
 	"convoy/job"
 	"convoy/models"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/cluster/state"
 	"convoy/data"
+	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/models"
 )

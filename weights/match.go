@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/checkpoint/export"
+	"convoy/internal/modelfile"
 	"convoy/nn"
 )
 
@@ -37,7 +37,7 @@ func match(net *nn.Net, layers, file []*layer, ordered bool) (p pairs, how strin
 		}
 		named[name] = l
 	}
-	forms := []func(string) string{strings.Clone, export.Sectioned(net), timmsExcitation.Replace}
+	forms := []func(string) string{strings.Clone, modelfile.Sectioned(net), timmsExcitation.Replace}
 	for _, prefix := range prefixes(file) {
 		for _, form := range forms {
 			next := byName(layers, func(name string) *layer { return named[prefix+form(name)] })

@@ -5,21 +5,19 @@ import (
 	"math"
 	"slices"
 
-	"convoy/cluster/resolve"
-	"convoy/cluster/state"
 	"convoy/data"
-	"convoy/data/core"
 	"convoy/gradient"
-	"convoy/internal/converted"
+	"convoy/internal/cluster/state"
+	"convoy/internal/data/core"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/rng"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/weights/classifier"
 )
 
 // This file measures a converted network on the job's own images. It computes as training does, so
@@ -48,7 +46,7 @@ func (l *loader) adaptDefaults() error {
 	return nil
 }
 
-func (l *loader) measure() (m converted.Measures, err error) {
+func (l *loader) measure() (m jobfacts.ModuleMeasures, err error) {
 	m.FanIn = widestPlainLayer(l.net)
 	if l.File.Weights.Partial {
 		return m, nil
@@ -99,7 +97,7 @@ func (l *loader) completed() []float32 {
 
 // renewHead gives the classifier the job's initial weights, unless it is frozen or new already.
 func (l *loader) renewHead(cause string) {
-	names := classifier.Layers(l.net)
+	names := classifierLayers(l.net)
 	head := lists.Where(l.net.Tensors(), func(t nn.Tensor) bool {
 		layer, _ := split(t.Name)
 		return slices.Contains(names, layer)
@@ -114,7 +112,7 @@ func (l *loader) renewHead(cause string) {
 	l.Notices.Add(notice.Notef("renewed_head", "%s starts from new weights, because %s", listed(names), cause))
 }
 
-// widestPlainLayer returns converted.Measures.FanIn.
+// widestPlainLayer returns jobfacts.ModuleMeasures.FanIn.
 func widestPlainLayer(net *nn.Net) (widest int) {
 	tensors := net.Tensors()
 	for i, t := range tensors {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // wrappers are the parts that DataParallel, AveragedModel and torch.compile add to names.

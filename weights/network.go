@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"convoy/cluster/resolve"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/card"
+	"convoy/internal/job/outputs"
 	"convoy/internal/notice"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
-	"convoy/job/card"
 	"convoy/models"
-	"convoy/models/outputs"
-	"convoy/scoring"
 )
 
 // Network is a model with pretrained weights.

@@ -11,17 +11,16 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/checkpoint/export"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/hub"
+	"convoy/internal/job/card"
+	"convoy/internal/modelfile"
 	"convoy/internal/target"
 	"convoy/internal/test/skip"
+	"convoy/internal/zoo"
 	"convoy/job"
-	"convoy/job/card"
 	"convoy/models"
-	"convoy/nn/zoo"
-	"convoy/scoring"
 	"convoy/weights"
-	"convoy/weights/hub"
-	"convoy/weights/pretrained"
 )
 
 var classes = []string{`say "é"`, "b, c", "<d>"}
@@ -88,9 +87,9 @@ func written(t *testing.T, files map[string][]byte) string {
 }
 
 // exported returns a folder, what package hub reads from it, and its tensors.
-func exported(t *testing.T, from *scoring.Network, library string) (f *pretrained.Folder, dir string, c hub.Config, tensors map[string][]float32) {
+func exported(t *testing.T, from *scoring.Network, library string) (f *hub.ExportedFolder, dir string, c hub.Config, tensors map[string][]float32) {
 	t.Helper()
-	f, err := pretrained.Export(from, library)
+	f, err := hub.Export(from, library)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,11 +138,11 @@ func checkReadBack(t *testing.T, m zoo.Model, library string, landmarks []string
 			t.Errorf("there is no tensor %s", name)
 		}
 	}
-	if i := slices.IndexFunc(slices.Collect(maps.Keys(tensors)), func(name string) bool { return strings.Contains(name, export.Unfolded) }); i >= 0 {
+	if i := slices.IndexFunc(slices.Collect(maps.Keys(tensors)), func(name string) bool { return strings.Contains(name, modelfile.Unfolded) }); i >= 0 {
 		t.Error("the file has tensors that only Convoy knows")
 	}
 	names, err := hub.Local(dir).Classes(t.Context(), len(classes))
-	if err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !pretrained.Wrote(dir) {
+	if err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !hub.IsOwnExport(dir) {
 		t.Fatalf("the folder has %s for %q: %v", c.Model, names.Names, err)
 	}
 	if got := strings.Join(slices.DeleteFunc(slices.Clone(c.Input), func(s string) bool { return s == "input.crop_rounding=down" }), " ") + " "; got != cropped {
@@ -194,7 +193,7 @@ func TestLastLayerHasTheTemperature(t *testing.T) {
 func TestARegressionNamesTheArgumentOfOlderPipelines(t *testing.T) {
 	regression := func(c *card.Card) { c.Scales = slices.Repeat([]target.Scale{{Mean: 100, Std: 5}}, len(classes)) }
 	for want, change := range map[bool]func(*card.Card){true: regression, false: nil} {
-		f, err := pretrained.Export(network(t, "resnet18", 3, "", change), hub.Transformers)
+		f, err := hub.Export(network(t, "resnet18", 3, "", change), hub.Transformers)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -257,8 +256,8 @@ func TestChoiceOfLibrary(t *testing.T) {
 	} {
 		in := card.Whole(job.Input{Height: 56, Width: 56, Fit: job.FitCrop, CropPct: 0.875}, make([]float64, 3), nil)
 		c.change(&in)
-		m := &export.Model{Recipe: job.Recipe{Model: c.model}, Card: &card.Card{Input: in}}
-		got, differences, err := pretrained.LibraryFor(m, c.wanted)
+		m := &modelfile.Export{Recipe: job.Recipe{Model: c.model}, Card: &card.Card{Input: in}}
+		got, differences, err := hub.LibraryFor(m, c.wanted)
 		if err != nil {
 			if slices.Contains(hub.Libraries, c.want) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s with %+v: %v, want %s", c.model, in, err, c.want)

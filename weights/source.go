@@ -15,16 +15,16 @@ import (
 	"gorgonia.org/tensor"
 
 	"convoy/checkpoint"
-	"convoy/checkpoint/export"
 	"convoy/data"
-	"convoy/internal/converted"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/card"
+	"convoy/internal/job/coding"
+	"convoy/internal/jobfacts"
+	"convoy/internal/modelfile"
 	"convoy/internal/system/host"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/job/card"
-	"convoy/job/coding"
 	"convoy/models"
-	"convoy/scoring"
 )
 
 // Source holds pretrained weights, and what is known about their training.
@@ -33,7 +33,7 @@ type Source struct {
 	Classes []string // names; nil if they are unknown
 	Aliases []string // another name for each class, such as its synset; may be nil
 	// Converted is not nil if the weights came with their layers, from the Python package.
-	Converted *converted.Network
+	Converted *jobfacts.ModuleConfig
 	// Scales is not nil if the weights were trained for regression. Classes then names the targets. Only
 	// a checkpoint's outputs are standardised by these scales: an export answers in the user's units.
 	Scales []target.Scale
@@ -73,7 +73,7 @@ func Open(path string) (*Source, error) {
 	if json.Unmarshal([]byte(w.Meta[card.ClassesKey]), &s.Classes) != nil {
 		s.Classes = nil
 	}
-	if r, err := job.ParseRecipe([]byte(w.Meta[export.RecipeKey])); err == nil {
+	if r, err := job.ParseRecipe([]byte(w.Meta[modelfile.RecipeKey])); err == nil {
 		if in, err := models.InputOf(r); err == nil {
 			s.recipe, s.input, s.ownOrder = r, in, !scoring.IsPublished(r)
 		}

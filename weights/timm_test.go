@@ -22,7 +22,7 @@ import (
 // TEST_MODELS may name some of the models.
 func TestAgainstTimm(t *testing.T) {
 	dir := t.TempDir()
-	runPython(t, append([]string{"../bench/torch/interop_timm.py", dir}, strings.Fields(os.Getenv("TEST_MODELS"))...)...)
+	runPython(t, append([]string{"../test/bench/torch/interop_timm.py", dir}, strings.Fields(os.Getenv("TEST_MODELS"))...)...)
 	cases, err := filepath.Glob(filepath.Join(dir, "*", "*"))
 	if err != nil || len(cases) == 0 {
 		t.Fatalf("cases %v, %v", cases, err)
@@ -38,7 +38,7 @@ func TestAgainstTimm(t *testing.T) {
 func TestAgainstTransformers(t *testing.T) {
 	for model := range strings.FieldsSeq(cmp.Or(os.Getenv("TEST_MODELS"), "dinov2-small")) {
 		dir := t.TempDir()
-		runPython(t, "../bench/torch/interop_dinov2.py", "gradients", dir, "--model", model)
+		runPython(t, "../test/bench/torch/interop_dinov2.py", "gradients", dir, "--model", model)
 		t.Run(model, func(t *testing.T) { compareWith(t, dir, model, true) })
 	}
 }

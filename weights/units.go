@@ -6,12 +6,12 @@ import (
 
 	"convoy/data"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/job/outputs"
 	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
-	"convoy/models/outputs"
 	"convoy/nn"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/outputs"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/models/outputs"
-	"convoy/scoring"
 )
 
 func TestHeadsOfRegression(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/system/failpoint"
 	"convoy/worker/internal/stream"
 )

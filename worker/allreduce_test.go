@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
 	"convoy/ps/wire"
 )
 

@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/lineage"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/rpc"
+	"convoy/internal/cluster/state"
 	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )
@@ -104,7 +104,7 @@ func (m *Machine) handleGradientChunk(msg bus.Message, chunk *api.Gradient) erro
 // forever.
 func (m *Machine) handleReplicaStatus(response *api.HeldResponse) {
 	if response.Cluster == m.cfg.ClusterName && response.Uid != "" {
-		if lineage.AreKnownAndDifferentClusterIDs(m.clusterUID, response.Uid) {
+		if rpc.AreKnownAndDifferentClusterIDs(m.clusterUID, response.Uid) {
 			m.resetForNewCluster()
 		}
 		m.clusterUID = response.Uid

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/system/panics"
+	"convoy/internal/system/failure"
 )
 
 // computePoolLock is a mutex for the worker's compute thread pool. It is needed because a job that the worker
@@ -119,7 +119,7 @@ func (w *Worker) runPoolWorkCatchingPanics(lj *loadedJob, f func()) {
 	if lj.ctx.Err() != nil {
 		return
 	}
-	err := panics.Catch(f)
+	err := failure.CatchPanic(f)
 	w.cfg.Metrics.FeatureExtractionImages.Add(float64(lj.computer.TakeFrozenOrTeacherImageCount()))
 	if err == nil {
 		return

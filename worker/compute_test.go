@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"convoy/cluster/state"
-	"convoy/data/core"
+	"convoy/internal/cluster/state"
+	"convoy/internal/data/core"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/kernels"

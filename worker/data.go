@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/job"
 	"convoy/worker/internal/stream"
 )

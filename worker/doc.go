@@ -8,7 +8,7 @@
 //   - Machine (machine.go) is the worker's side of the protocol, as a pure state machine: Machine.Step
 //     takes an event and returns actions. events.go lists both. Begin reading there.
 //   - Worker (worker.go) is the driver. Its event loop feeds the Machine and executes the actions
-//     (actions.go). Package cluster/compute does the arithmetic.
+//     (actions.go). Package internal/cluster/compute does the arithmetic.
 //   - MessageGate (gate.go) filters all messages, so that a worker talks only to its own cluster.
 //
 // # Terms
@@ -89,7 +89,7 @@
 //     chunk does not change the buffered floats.
 //   - state.TrainState applies gradient t only to state t, and advances to t+1 in the same call. After
 //     that it rejects every chunk and row of step t. It cannot skip a step either, so a lost gradient must
-//     be fetched. The comment of package cluster/state has the details.
+//     be fetched. The comment of package internal/cluster/state has the details.
 //
 // # Other faults
 //

@@ -15,8 +15,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/compute"
-	"convoy/cluster/swarm"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/swarm"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/system/sleep"
 )

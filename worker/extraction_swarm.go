@@ -10,7 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/swarm"
+	"convoy/internal/cluster/swarm"
 	"convoy/internal/numeric/floats"
 )
 

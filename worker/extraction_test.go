@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/compute"
-	"convoy/cluster/state"
-	"convoy/data/core"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/state"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/job"
 	"convoy/kernels"

@@ -12,8 +12,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/state"
-	"convoy/cluster/swarm"
+	"convoy/internal/cluster/state"
+	"convoy/internal/cluster/swarm"
 	"convoy/internal/system/sleep"
 	"convoy/models"
 	"convoy/optim"

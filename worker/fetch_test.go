@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 )
 
 func TestQueueForAState(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 func gateOf(incarnation string) *MessageGate {

@@ -7,12 +7,12 @@ import (
 	"unicode/utf8"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/wire"
-	"convoy/test/wiretest"
+	"convoy/test/toyjob"
 )
 
 // TestRefusals: a worker gives the reason why a message is of no use.
@@ -103,11 +103,11 @@ func FuzzMachine(f *testing.F) {
 	}
 	for _, late := range []bool{false, true} {
 		for _, s := range allReduceStories(ts) {
-			f.Add(wiretest.Bytes(messages(s.messages...)...), late)
+			f.Add(toyjob.EncodeMessages(messages(s.messages...)...), late)
 		}
-		f.Add(wiretest.Bytes(messages(broadcast(gradientOf(ts))...)...), late)
-		f.Add(wiretest.Bytes(messages(planFor(1, 2, 0, 4), leaderHeartbeat(ts), planFor(1, 3, 2, 3), other(planFor(2, 1, 0, 1)))...), late)
-		f.Add(wiretest.Bytes(messages(
+		f.Add(toyjob.EncodeMessages(messages(broadcast(gradientOf(ts))...)...), late)
+		f.Add(toyjob.EncodeMessages(messages(planFor(1, 2, 0, 4), leaderHeartbeat(ts), planFor(1, 3, 2, 3), other(planFor(2, 1, 0, 1)))...), late)
+		f.Add(toyjob.EncodeMessages(messages(
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: 2, High: 2, Copy: true}}}, nil),
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Want{Want: &api.Want{Step: 3, High: 3}}}, nil),
 			from("r1", 1, &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{Step: 2, High: 2, Chunks: 1}}}, nil),
@@ -121,7 +121,7 @@ func FuzzMachine(f *testing.F) {
 		if !late {
 			d.settle(fetched)
 		}
-		for _, m := range wiretest.Messages(stream) {
+		for _, m := range toyjob.DecodeMessages(stream) {
 			d.now += wire.TickInterval
 			d.settle(MessageReceived{m})
 			d.settle(Tick{})

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/optim"

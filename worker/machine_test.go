@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/optim"

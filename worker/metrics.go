@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"convoy/cluster/metrics"
+	"convoy/internal/cluster/metrics"
 )
 
 // metricsRecorder updates the worker's Prometheus metrics. It counts steps, and splits the time in a job

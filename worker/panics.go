@@ -6,8 +6,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/system/failpoint"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
-	"convoy/internal/system/panics"
 )
 
 // maxPanicBackoffDoublings caps the exponential backoff for a job that keeps panicking at about 4 minutes.
@@ -32,7 +32,7 @@ func (m *Machine) handleJobPanicked(ev JobPanicked) {
 }
 
 // logPanic logs a job's panic with its stack trace, and returns the event that reports the panic.
-func (w *Worker) logPanic(jobID string, err *panics.Error) Event {
+func (w *Worker) logPanic(jobID string, err *failure.PanicError) Event {
 	w.cfg.Log.Error("a job has panicked: please report it", zap.String("job", jobID), zap.Error(err), zap.String("text", err.Stack))
 	return JobPanicked{JobID: jobID, Err: err}
 }
@@ -43,7 +43,7 @@ func (w *Worker) logPanic(jobID string, err *panics.Error) Event {
 func (w *Worker) startJobTaskAndPostEvent(jobID string, f func(context.Context) Event) {
 	w.startTask(func(ctx context.Context) {
 		var ev Event
-		if err := panics.Catch(func() { ev = f(ctx) }); err != nil {
+		if err := failure.CatchPanic(func() { ev = f(ctx) }); err != nil {
 			ev = w.logPanic(jobID, err)
 		}
 		if ev != nil {
@@ -57,7 +57,7 @@ func (w *Worker) startJobTaskAndPostEvent(jobID string, f func(context.Context) 
 // the state machine assumes that they are executed.
 func (w *Worker) stepMachine(ev Event) (actions []Action) {
 	job := w.machine.outbox.JobID
-	err := panics.Catch(func() {
+	err := failure.CatchPanic(func() {
 		actions = w.machine.Step(w.uptime(), ev)
 		if m, ok := ev.(MessageReceived); ok && (m.ClosingRow() != nil || m.GetAddend() != nil) {
 			failpoint.PassIn(job, failpoint.WorkerUpdate)

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/optim"

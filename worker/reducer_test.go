@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/wire"

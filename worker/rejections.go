@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 // onPublishFailed records that the bus did not accept a message. Persistent failures stop the worker.

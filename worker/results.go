@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"

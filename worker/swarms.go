@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/swarm"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/swarm"
 )
 
 // newSwarmPeer returns this worker's endpoint for peer-to-peer downloads. The endpoint shares the port of the

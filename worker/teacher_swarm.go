@@ -11,9 +11,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/swarm"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/cluster/swarm"
+	"convoy/internal/data/core"
 	"convoy/internal/system/sleep"
 	"convoy/worker/internal/stream"
 )

@@ -15,18 +15,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/client"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/compute"
-	"convoy/cluster/metrics"
-	"convoy/cluster/place"
-	"convoy/cluster/state"
-	"convoy/cluster/swarm"
-	"convoy/data/core"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/place"
+	"convoy/internal/cluster/state"
+	"convoy/internal/cluster/swarm"
+	"convoy/internal/data/core"
 	"convoy/internal/numeric/threads"
-	"convoy/internal/system/coalesce"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/host"
+	"convoy/internal/system/sleep"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/keys"
@@ -362,7 +362,7 @@ func (w *Worker) runEventLoop(ctx context.Context, heartbeatTicker *time.Ticker)
 				w.startStatusQuery("")
 			}
 			if interval == wire.IdleTickInterval {
-				ticker.Reset(coalesce.Until(time.Now(), interval))
+				ticker.Reset(sleep.UntilTick(time.Now(), interval))
 			}
 		}
 	}

@@ -5,4 +5,4 @@
 // It is apart because it adds some megabytes to a program. Packages data and train read DICOM without it.
 package dicom
 
-import _ "convoy/data/internal/dicomfile" // registers itself
+import _ "convoy/internal/data/dicomfile" // registers itself

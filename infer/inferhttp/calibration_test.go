@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"convoy/infer"
+	"convoy/internal/job/card"
 	"convoy/internal/numeric/novelty"
-	"convoy/job/card"
 )
 
 func TestCalibratedModel(t *testing.T) {

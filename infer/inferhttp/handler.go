@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"convoy/infer"
-	"convoy/internal/system/panics"
+	"convoy/internal/system/failure"
 )
 
 // The defaults of Options.
@@ -225,7 +225,7 @@ func responseTo(err error) response {
 	case errors.Is(err, context.DeadlineExceeded):
 		status = http.StatusServiceUnavailable
 	}
-	if errors.As(err, new(*panics.Error)) { // its text is for the log
+	if errors.As(err, new(*failure.PanicError)) { // its text is for the log
 		cause = "the server cannot process this request: its log says why"
 	}
 	r, _ := asJSON(map[string]string{"error": cause}) // text always has a JSON form

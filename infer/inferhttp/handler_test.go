@@ -19,11 +19,11 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/checkpoint/modelfile"
 	"convoy/infer"
+	"convoy/internal/job/card"
+	"convoy/internal/modelfile"
 	"convoy/internal/numeric/measure"
 	"convoy/job"
-	"convoy/job/card"
 	"convoy/nn"
 )
 

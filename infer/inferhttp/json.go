@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"slices"
 
-	"convoy/data/imagefile"
 	"convoy/infer"
+	"convoy/internal/data/imagefile"
 	"convoy/internal/text"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"convoy/infer"
-	"convoy/internal/numeric/calibration"
-	"convoy/internal/system/panics"
+	"convoy/internal/numeric/measure"
+	"convoy/internal/system/failure"
 )
 
 // A ticket is an uploaded request. From queue.next until done is closed, it belongs to a worker.
@@ -23,7 +23,7 @@ type ticket struct {
 
 	// These describe the model that answers. A pointer to it would keep it in memory after Replace.
 	thresholded, marks bool
-	temperature        calibration.Temperature
+	temperature        measure.Temperature
 
 	input       *infer.Input
 	answer      infer.Answer
@@ -139,7 +139,7 @@ var scratches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // prepare reports whether a ticket needs scores. Otherwise it has finished the ticket.
 func (h *Handler) prepare(m *served, t *ticket) bool {
-	t.thresholded, t.marks, t.temperature = m.about.Thresholds != nil, m.about.MaxDistance > 0, calibration.Temperature(m.about.Temperature)
+	t.thresholded, t.marks, t.temperature = m.about.Thresholds != nil, m.about.MaxDistance > 0, measure.Temperature(m.about.Temperature)
 	scratch := scratches.Get().(*bytes.Buffer)
 	defer scratches.Put(scratch)
 	scratch.Reset()
@@ -217,7 +217,7 @@ func (h *Handler) finish(t *ticket, err error) {
 
 // catching returns f's error or its panic.
 func catching(f func() error) (err error) {
-	if p := panics.Catch(func() { err = f() }); p != nil {
+	if p := failure.CatchPanic(func() { err = f() }); p != nil {
 		return p
 	}
 	return err

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"weak"
 
-	"convoy/checkpoint/modelfile"
 	"convoy/infer"
+	"convoy/internal/job/card"
+	"convoy/internal/modelfile"
 	"convoy/job"
-	"convoy/job/card"
 	"convoy/nn"
 )
 

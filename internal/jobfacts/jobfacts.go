@@ -3,10 +3,6 @@
 // its decisions. Facts are the same on every machine.
 package jobfacts
 
-import (
-	"convoy/internal/converted"
-)
-
 // A Need is a set of facts that are costly to gather, so the resolver asks for each only if a rule
 // depends on it. The names are those of the fields of job.Facts.
 type Need uint
@@ -42,7 +38,7 @@ type Published struct {
 
 // Module is a network that was converted from a PyTorch module.
 type Module struct {
-	converted.Network
+	ModuleConfig
 	Name string // of its architecture, or "" if that is not a valid name for a job
 }
 

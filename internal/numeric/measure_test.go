@@ -26,7 +26,7 @@ func answersOf(f measure.Form, classes [][]int32, scores [][]float32) []float32 
 	return answers
 }
 
-// bench/torch/golden_labels.py has written the cases. It finds thresholds by trying all.
+// test/bench/torch/golden_labels.py has written the cases. It finds thresholds by trying all.
 func TestMetricsAreScikitLearns(t *testing.T) {
 	var cases []struct {
 		Name              string

@@ -6,18 +6,18 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/numeric/paired"
+	"convoy/internal/numeric/measure"
 	"convoy/internal/test/skip"
 )
 
 // singles returns independent examples.
-func singles(gained, lost, unchanged int) []paired.Group {
-	return slices.Concat(slices.Repeat([]paired.Group{{Examples: 1, Gain: 1}}, gained), slices.Repeat([]paired.Group{{Examples: 1, Gain: -1}}, lost), slices.Repeat([]paired.Group{{Examples: 1, Gain: 0}}, unchanged))
+func singles(gained, lost, unchanged int) []measure.PairedGroup {
+	return slices.Concat(slices.Repeat([]measure.PairedGroup{{Examples: 1, Gain: 1}}, gained), slices.Repeat([]measure.PairedGroup{{Examples: 1, Gain: -1}}, lost), slices.Repeat([]measure.PairedGroup{{Examples: 1, Gain: 0}}, unchanged))
 }
 
-func ofTen(gains ...int) (groups []paired.Group) {
+func ofTen(gains ...int) (groups []measure.PairedGroup) {
 	for _, gain := range gains {
-		groups = append(groups, paired.Group{Examples: 10, Gain: gain})
+		groups = append(groups, measure.PairedGroup{Examples: 10, Gain: gain})
 	}
 	return groups
 }
@@ -25,7 +25,7 @@ func ofTen(gains ...int) (groups []paired.Group) {
 // The values are those of SciPy's binomtest, and of its permutation_test with all permutations.
 func TestEqualsSciPy(t *testing.T) {
 	for i, c := range []struct {
-		groups []paired.Group
+		groups []measure.PairedGroup
 		want   float64
 	}{
 		{singles(0, 0, 9), 1},
@@ -40,16 +40,16 @@ func TestEqualsSciPy(t *testing.T) {
 		{ofTen(1, 1, 1, 1, 1, 1, 1, -9), 1},
 		{ofTen(2, 3, 2, 4, 1, 6, -1), 0.046875},
 	} {
-		if got := paired.Test(c.groups).P; math.Abs(got-c.want) > 1e-10*c.want {
+		if got := measure.PairedTest(c.groups).P; math.Abs(got-c.want) > 1e-10*c.want {
 			t.Errorf("case %d: p = %v, want %v", i, got, c.want)
 		}
 	}
 }
 
 func TestIntervalAgreesWithTest(t *testing.T) {
-	check := func(groups []paired.Group) {
+	check := func(groups []measure.PairedGroup) {
 		t.Helper()
-		r := paired.Test(groups)
+		r := measure.PairedTest(groups)
 		ordered := slices.IsSorted([]float64{-1, r.Low, r.Difference, r.High, 1}) && r.Low < r.High
 		if excludesZero := r.Low > 0 || r.High < 0; !ordered || excludesZero != r.Significant() {
 			t.Fatalf("%v gives %+v", groups, r)
@@ -63,10 +63,10 @@ func TestIntervalAgreesWithTest(t *testing.T) {
 	check(singles(20, 0, 0))
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 3000 {
-		groups := make([]paired.Group, 1+random.IntN(15))
+		groups := make([]measure.PairedGroup, 1+random.IntN(15))
 		for i := range groups {
 			n := 1 + random.IntN(1<<random.IntN(8))
-			groups[i] = paired.Group{Examples: n, Gain: random.IntN(n+1) - random.IntN(n+1)*random.IntN(2)}
+			groups[i] = measure.PairedGroup{Examples: n, Gain: random.IntN(n+1) - random.IntN(n+1)*random.IntN(2)}
 		}
 		check(groups)
 	}
@@ -74,16 +74,16 @@ func TestIntervalAgreesWithTest(t *testing.T) {
 
 func TestLargeSetsStayExact(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	groups, sum, squares := make([]paired.Group, 50_000), 0.0, 0.0
+	groups, sum, squares := make([]measure.PairedGroup, 50_000), 0.0, 0.0
 	for i := range groups {
 		gain := random.IntN(11) - 5
-		groups[i], sum, squares = paired.Group{Examples: 20, Gain: gain}, sum+float64(gain), squares+float64(gain*gain)
+		groups[i], sum, squares = measure.PairedGroup{Examples: 20, Gain: gain}, sum+float64(gain), squares+float64(gain*gain)
 	}
 	normal := math.Erfc((math.Abs(sum) - 1) / math.Sqrt(2*squares))
-	if p := paired.Test(groups).P; math.Abs(p-normal) > 1e-4 {
+	if p := measure.PairedTest(groups).P; math.Abs(p-normal) > 1e-4 {
 		t.Errorf("p = %v, and the normal approximation is %v", p, normal)
 	}
-	if r := paired.Test(singles(100_000, 0, 0)); r.P != 0 || r.Low < 0.999 {
+	if r := measure.PairedTest(singles(100_000, 0, 0)); r.P != 0 || r.Low < 0.999 {
 		t.Errorf("gaining everything gives %+v", r)
 	}
 }
@@ -114,21 +114,21 @@ func (s simulation) rates(oldAccuracy, newAccuracy float64) (claims, ungrouped, 
 		}
 	}
 	for range trials {
-		var groups, examples []paired.Group
+		var groups, examples []measure.PairedGroup
 		for range s.groups {
-			g, shared := paired.Group{Examples: s.size(random)}, gain()
+			g, shared := measure.PairedGroup{Examples: s.size(random)}, gain()
 			for range g.Examples {
 				own := shared
 				if random.Float64() >= s.correlation {
 					own = gain()
 				}
-				g.Gain, examples = g.Gain+own, append(examples, paired.Group{Examples: 1, Gain: own})
+				g.Gain, examples = g.Gain+own, append(examples, measure.PairedGroup{Examples: 1, Gain: own})
 			}
 			groups = append(groups, g)
 		}
-		r, truth := paired.Test(groups), newAccuracy-oldAccuracy
+		r, truth := measure.PairedTest(groups), newAccuracy-oldAccuracy
 		count(&claims, r.Significant())
-		count(&ungrouped, paired.Test(examples).Significant())
+		count(&ungrouped, measure.PairedTest(examples).Significant())
 		count(&covered, r.Low <= truth && truth <= r.High)
 	}
 	return claims, ungrouped, covered
@@ -144,10 +144,10 @@ func TestErrorRates(t *testing.T) {
 		claims, ungrouped, _ := s.rates(0.75, 0.75)
 		power, _, covered := s.rates(0.7, 0.9)
 		t.Logf("%s: false claims %.2f %%, without groups %.2f %%; for 20 points, power %.2f %% and coverage %.2f %%", s.name, 100*claims, 100*ungrouped, 100*power, 100*covered)
-		if claims > paired.Level || claims < paired.Level/5 || power < 0.7 || covered < 0.93 {
+		if claims > measure.SignificanceLevel || claims < measure.SignificanceLevel/5 || power < 0.7 || covered < 0.93 {
 			t.Errorf("%s: false claims %v, power %v, coverage %v", s.name, claims, power, covered)
 		}
-		if s.correlation > 0 && ungrouped < 4*paired.Level {
+		if s.correlation > 0 && ungrouped < 4*measure.SignificanceLevel {
 			t.Errorf("%s: the groups do not matter: %v false claims without them", s.name, ungrouped)
 		}
 	}

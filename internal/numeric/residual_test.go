@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/measure"
-	"convoy/internal/numeric/residual"
 	"convoy/internal/test/skip"
 )
 
@@ -27,7 +26,7 @@ var noises = map[string]func(r *rand.Rand, x float64) (truth, predicted float64)
 
 // simulated returns the answers of a model and of a better one. A group has 1 to largest examples, which share
 // their true value and most of their error.
-func simulated(r *rand.Rand, noise string, groups, largest int) (older, newer residual.Column, d residual.Design) {
+func simulated(r *rand.Rand, noise string, groups, largest int) (older, newer measure.Residuals, d measure.SampleDesign) {
 	var groupOf []int
 	for group := range groups {
 		truth, predicted := noises[noise](r, r.NormFloat64())
@@ -38,14 +37,14 @@ func simulated(r *rand.Rand, noise string, groups, largest int) (older, newer re
 			groupOf = append(groupOf, group)
 		}
 	}
-	return older, newer, residual.Grouped(len(groupOf), func(i int) int { return groupOf[i] })
+	return older, newer, measure.GroupedDesign(len(groupOf), func(i int) int { return groupOf[i] })
 }
 
 func TestRegressionIntervalsCover(t *testing.T) { checkCoverage(t, 1000, 20) }
 
 func TestRegressionIntervalsCoverAtAllSizes(t *testing.T) {
 	skip.Long(t)
-	checkCoverage(t, 2000, residual.FewestGroups, 20, 50, 200, 1000)
+	checkCoverage(t, 2000, measure.FewestGroups, 20, 50, 200, 1000)
 }
 
 func checkCoverage(t *testing.T, trials int, sizes ...int) {
@@ -87,13 +86,13 @@ func checkCoverage(t *testing.T, trials int, sizes ...int) {
 func TestPairedTTest(t *testing.T) {
 	gains := []float64{1.2, 2.4, 1.3, 1.3, 0, 1, 1.8, 0.8, 4.6, 1.4}
 	gain := func(i int) float64 { return gains[i%len(gains)] }
-	copies := residual.Grouped(30, func(i int) int { return i % len(gains) })
-	for _, d := range []residual.Design{residual.Independent(len(gains)), copies} {
+	copies := measure.GroupedDesign(30, func(i int) int { return i % len(gains) })
+	for _, d := range []measure.SampleDesign{measure.IndependentDesign(len(gains)), copies} {
 		if r := d.Difference(gain); math.Abs(r.P-0.00283289) > 1e-8 || math.Abs(r.Low-0.7001142) > 1e-6 {
 			t.Errorf("%+v", r)
 		}
 	}
-	if r := residual.Independent(9).Difference(gain); !math.IsNaN(r.P) || r.Significant() {
+	if r := measure.IndependentDesign(9).Difference(gain); !math.IsNaN(r.P) || r.Significant() {
 		t.Errorf("nine examples: %+v", r)
 	}
 	for change, p := range []float64{1, 0} {
@@ -105,7 +104,7 @@ func TestPairedTTest(t *testing.T) {
 
 func TestRegressionIntervalsFollowUnits(t *testing.T) {
 	c, _, d := simulated(rand.New(rand.NewPCG(3, 4)), "normal", 30, 1)
-	var moved, constant residual.Column
+	var moved, constant measure.Residuals
 	for i, truth := range c.Truth {
 		moved.Add(2000+truth/1e3, 2000+c.Predicted[i]/1e3)
 		constant.Add(0.1, c.Predicted[i])
@@ -118,8 +117,8 @@ func TestRegressionIntervalsFollowUnits(t *testing.T) {
 	}
 	for name, ends := range map[string][]float64{
 		"constant values": d.Interval(measure.R2, constant),
-		"no errors":       d.Interval(measure.MAE, residual.Column{Truth: c.Truth, Predicted: c.Truth}),
-		"nine groups":     residual.Grouped(30, func(i int) int { return i % 9 }).Interval(measure.MAE, c),
+		"no errors":       d.Interval(measure.MAE, measure.Residuals{Truth: c.Truth, Predicted: c.Truth}),
+		"nine groups":     measure.GroupedDesign(30, func(i int) int { return i % 9 }).Interval(measure.MAE, c),
 	} {
 		if ends != nil {
 			t.Errorf("%s: %v, want no interval", name, ends)

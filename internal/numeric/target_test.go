@@ -11,7 +11,7 @@ import (
 	"convoy/internal/target"
 )
 
-// bench/torch/golden_labels.py has written the cases. Answers travel as float32.
+// test/bench/torch/golden_labels.py has written the cases. Answers travel as float32.
 func TestRegressionMetricsAreScikitLearns(t *testing.T) {
 	var cases []struct {
 		Name              string

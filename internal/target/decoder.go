@@ -1,11 +1,11 @@
 package target
 
-import "convoy/internal/numeric/calibration"
+import "convoy/internal/numeric/measure"
 
 // A Decoder turns a network's outputs, its scores, into answers.
 type Decoder struct {
 	Kind        Kind
-	Temperature calibration.Temperature
+	Temperature measure.Temperature
 	// Thresholds has a score for each class, before the temperature. nil means 0 for all. Several
 	// predicts each class whose score is greater. One predicts the class whose score exceeds its
 	// threshold by the most, and the first of equal ones.

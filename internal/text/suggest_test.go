@@ -3,7 +3,7 @@ package text_test
 import (
 	"testing"
 
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
 )
 
 func TestSuggestClosest(t *testing.T) {
@@ -12,7 +12,7 @@ func TestSuggestClosest(t *testing.T) {
 		"lenett": "lenet", "LeNet": "lenet", "lenet_relu": "lenet-relu", "vgg1": "vgg11", "evgg11": "vgg11",
 		"resnet50": "", "x": "", "": "",
 	} {
-		if got := suggest.Closest(word, names); got != want {
+		if got := text.ClosestWord(word, names); got != want {
 			t.Errorf("Closest(%q) = %q, want %q", word, got, want)
 		}
 	}
@@ -23,7 +23,7 @@ func TestSuggestEdits(t *testing.T) {
 		a, b string
 		want int
 	}{{"", "", 0}, {"batch", "batch", 0}, {"batsh", "batch", 1}, {"bacth", "batch", 1}, {"", "abc", 3}, {"abc", "", 3}, {"kitten", "sitting", 3}} {
-		if got := suggest.Edits(c.a, c.b); got != c.want {
+		if got := text.EditDistance(c.a, c.b); got != c.want {
 			t.Errorf("Edits(%q, %q) = %d, want %d", c.a, c.b, got, c.want)
 		}
 	}

@@ -1,5 +1,5 @@
 // Package transform reads, checks and writes the steps of the job key augment.transforms. Their
-// parameters and defaults are torchvision's. Package data/internal/augment computes their pixels.
+// parameters and defaults are torchvision's. Package internal/data/augment computes their pixels.
 //
 // A job holds its list as canonical text, because job.Augment must be comparable. The text is YAML in
 // one line, and leaves defaults out. It enters the recipe's hash, so neither a default nor the order

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"convoy/internal/numeric/rng"
-	"convoy/kernels/internal/matrix"
+	"convoy/kernels/internal/gemm"
 )
 
 // A column adds no direction of its own if too little of it remains after the earlier columns have
@@ -20,7 +20,7 @@ const (
 //
 // The method is Cholesky QR, applied twice (Fukaya, Nakatsukasa, Yanagisawa and Yamamoto, "CholeskyQR2",
 // 2014). It needs only matrix products, and a small computation in float64.
-func (w workspace) orthonormalise(x matrix.Matrix, isOwn []bool) {
+func (w workspace) orthonormalise(x gemm.Matrix, isOwn []bool) {
 	once := w.allocate(x.Rows)
 	order := make([]int, w.rank)
 	for k := range order {
@@ -46,7 +46,7 @@ func (w workspace) orthonormalise(x matrix.Matrix, isOwn []bool) {
 }
 
 // randomiseColumn fills column k with numbers from −0.5 to 0.5, which depend only on k and on the number of rows.
-func randomiseColumn(m matrix.Matrix, k int) {
+func randomiseColumn(m gemm.Matrix, k int) {
 	stream := rng.At(0, rng.Basis, uint64(m.Rows), uint64(k))
 	var buffer [256]uint32
 	for first := 0; first < m.Rows; first += len(buffer) {
@@ -61,7 +61,7 @@ func randomiseColumn(m matrix.Matrix, k int) {
 // choleskyQR orthonormalises the columns of x in the given order, and writes them to dst. A column that
 // adds no direction becomes zero, and its isOwn is false. choleskyQR reports whether the squares of x
 // are finite. If they are not, no column counts as a direction, and dst is undefined.
-func (w workspace) choleskyQR(dst, x matrix.Matrix, order []int, isOwn []bool) (finite bool) {
+func (w workspace) choleskyQR(dst, x gemm.Matrix, order []int, isOwn []bool) (finite bool) {
 	clear(isOwn)
 	gram := w.innerProducts(x, x)
 	largest := 0.0

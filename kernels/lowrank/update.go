@@ -6,7 +6,7 @@ import (
 
 	"convoy/kernels"
 	"convoy/kernels/internal/elementwise"
-	"convoy/kernels/internal/matrix"
+	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -46,7 +46,7 @@ func (s Shape) CurrentBases(stored []float32) []float32 {
 	return bases
 }
 
-func (s Shape) storeBases(w workspace, bases []float32, p, q matrix.Matrix) {
+func (s Shape) storeBases(w workspace, bases []float32, p, q gemm.Matrix) {
 	storedP, storedQ := s.split(bases)
 	w.store(storedP, p)
 	for i, v := range storedP {

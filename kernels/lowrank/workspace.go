@@ -5,7 +5,6 @@ import (
 
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
-	"convoy/kernels/internal/matrix"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -13,7 +12,7 @@ import (
 // one thread. Their rows are padded with zeros to a multiple of 16 floats. Allocations from a copy of
 // a workspace do not affect the original, so methods with a value receiver free their temporaries.
 type workspace struct {
-	matrix.Workspace
+	gemm.Workspace
 	rank int
 }
 
@@ -25,46 +24,46 @@ var scratchPools = sync.Pool{New: func() any { return threads.NewPoolOnDemand(1)
 func newWorkspace(rank, floats int) (workspace, *threads.Pool) {
 	pool := scratchPools.Get().(*threads.Pool)
 	pool.Reserve(floats)
-	return workspace{matrix.NewWorkspace(pool.Caller(), gemm.Active(), floats), rank}, pool
+	return workspace{gemm.NewWorkspace(pool.Caller(), gemm.Active(), floats), rank}, pool
 }
 
 // allocate returns an uninitialised matrix.
-func (w *workspace) allocate(rows int) matrix.Matrix {
+func (w *workspace) allocate(rows int) gemm.Matrix {
 	return w.NewMatrix(rows, tensor.RoundUp16(w.rank))
 }
 
-func (w *workspace) zeros(rows int) matrix.Matrix {
+func (w *workspace) zeros(rows int) gemm.Matrix {
 	m := w.allocate(rows)
 	clear(m.V)
 	return m
 }
 
 // load copies a matrix that is stored row by row, without padding.
-func (w *workspace) load(v []float32) matrix.Matrix {
+func (w *workspace) load(v []float32) gemm.Matrix {
 	return w.CopyToDenseMatrix(tensor.Maps{V: v, Pitch: w.rank}, len(v)/w.rank, w.rank)
 }
 
 // loadTransposed copies the transpose of a matrix that has rank rows.
-func (w *workspace) loadTransposed(v []float32) matrix.Matrix {
+func (w *workspace) loadTransposed(v []float32) gemm.Matrix {
 	m := w.zeros(len(v) / w.rank)
 	gemm.Active().TransposeTo(w.Thread, w.rank, m.Rows, v, m.Rows, m.V, m.Pitch)
 	return m
 }
 
 // store is the inverse of load.
-func (w *workspace) store(v []float32, m matrix.Matrix) {
+func (w *workspace) store(v []float32, m gemm.Matrix) {
 	for row := range m.Rows {
 		copy(v[row*w.rank:][:w.rank], m.V[row*m.Pitch:])
 	}
 }
 
 // storeTransposed is the inverse of loadTransposed.
-func (w *workspace) storeTransposed(v []float32, m matrix.Matrix) {
+func (w *workspace) storeTransposed(v []float32, m gemm.Matrix) {
 	gemm.Active().TransposeTo(w.Thread, m.Rows, w.rank, m.V, m.Pitch, v, m.Rows)
 }
 
 // innerProducts returns the rank × rank matrix aᵀ·b.
-func (w *workspace) innerProducts(a, b matrix.Matrix) matrix.Matrix {
+func (w *workspace) innerProducts(a, b gemm.Matrix) gemm.Matrix {
 	c := w.allocate(w.rank)
 	temporary := *w
 	temporary.Multiply(c, a.Transposed(w.rank), temporary.PackPanels(b.Maps, b.Rows, w.rank), false)
@@ -72,7 +71,7 @@ func (w *workspace) innerProducts(a, b matrix.Matrix) matrix.Matrix {
 }
 
 // combineColumns computes c = a·square, or with add c += a·square, for a rank × rank matrix square.
-func (w workspace) combineColumns(c, a, square matrix.Matrix, add bool) {
+func (w workspace) combineColumns(c, a, square gemm.Matrix, add bool) {
 	w.Multiply(c, a, w.PackPanels(square.Maps, w.rank, w.rank), add)
 }
 

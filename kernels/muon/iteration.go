@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"convoy/kernels"
-	"convoy/kernels/internal/matrix"
+	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -23,14 +23,14 @@ const normEpsilon = 1e-7
 
 // newSquareMatrix allocates an n × n matrix in the workspace. The row stride is an odd number of cache
 // lines, which spreads the rows over the cache's sets.
-func newSquareMatrix(w *matrix.Workspace, n int) matrix.Matrix {
+func newSquareMatrix(w *gemm.Workspace, n int) gemm.Matrix {
 	return w.NewMatrix(n, n|tensor.MaxVectorFloats)
 }
 
 // orthogonalisingFactor runs the Newton-Schulz iteration on s, the Gram matrix of the momentum X, and
 // overwrites s. It returns the matrix Q for which Q·X ÷ norm is nearly orthogonal. ok is false if the
 // trace of s is not finite.
-func orthogonalisingFactor(w *matrix.Workspace, s matrix.Matrix, iterations int) (q matrix.Matrix, norm float64, ok bool) {
+func orthogonalisingFactor(w *gemm.Workspace, s gemm.Matrix, iterations int) (q gemm.Matrix, norm float64, ok bool) {
 	n, trace := s.Rows, 0.0
 	for i := range n {
 		trace += float64(s.V[i*s.Pitch+i])
@@ -64,7 +64,7 @@ func orthogonalisingFactor(w *matrix.Workspace, s matrix.Matrix, iterations int)
 
 // evalNewtonSchulzPolynomial writes the Newton-Schulz polynomial of the scaled Gram matrix s to z. It
 // overwrites spare.
-func evalNewtonSchulzPolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
+func evalNewtonSchulzPolynomial(w gemm.Workspace, z, s, spare gemm.Matrix) {
 	copy(spare.V, s.V)
 	addDiagonal(spare, scaledLinearCoefficient)
 	panels := w.PackPanels(s.Maps, s.Rows, s.Rows)
@@ -73,12 +73,12 @@ func evalNewtonSchulzPolynomial(w matrix.Workspace, z, s, spare matrix.Matrix) {
 }
 
 // multiplyWithSymmetricResult computes the symmetric matrix c = a·b.
-func multiplyWithSymmetricResult(w matrix.Workspace, c, a matrix.Matrix, b matrix.PackedPanels) {
+func multiplyWithSymmetricResult(w gemm.Workspace, c, a gemm.Matrix, b gemm.PackedPanels) {
 	w.MultiplyUpperTriangle(c, a, b, false)
 	w.MirrorUpper(c)
 }
 
-func addDiagonal(m matrix.Matrix, v float32) {
+func addDiagonal(m gemm.Matrix, v float32) {
 	for i := range m.Rows {
 		m.V[i*m.Pitch+i] += v
 	}

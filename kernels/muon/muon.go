@@ -29,7 +29,6 @@ import (
 	"convoy/kernels"
 	"convoy/kernels/internal/elementwise"
 	"convoy/kernels/internal/gemm"
-	"convoy/kernels/internal/matrix"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -86,7 +85,7 @@ func (m Settings) Update(s Shape, scalars kernels.Scalars, p, v, grad []float32)
 	defer matrixUpdateScratchPool.Put(u)
 	u.Settings, u.Shape, u.scalars = m, s, scalars
 	u.scratchOnlyThreadPool.Reserve(s.ScratchFloats())
-	w := matrix.NewWorkspace(u.scratchOnlyThreadPool.Caller(), gemm.Active(), s.ScratchFloats())
+	w := gemm.NewWorkspace(u.scratchOnlyThreadPool.Caller(), gemm.Active(), s.ScratchFloats())
 	u.momentumStrips = w.NewMatrix(s.paddedShortSide(), tensor.RoundUp16(s.longSide())).V
 	gram := newSquareMatrix(&w, s.paddedShortSide())
 	for first := 0; first < s.longSide(); first += longSideStripLength {
@@ -120,8 +119,8 @@ var matrixUpdateScratchPool = sync.Pool{New: func() any { return &matrixUpdateSc
 // weight matrix.
 type weightMatrixStrip struct {
 	Shape
-	elementOffset int           // index of the strip's first element in the weights, velocity and gradient
-	momentum      matrix.Matrix // the strip's part of the matrix X to orthogonalise, padded with zeros
+	elementOffset int         // index of the strip's first element in the weights, velocity and gradient
+	momentum      gemm.Matrix // the strip's part of the matrix X to orthogonalise, padded with zeros
 }
 
 // stripAt returns the strip of the weight matrix that begins at index first of the matrix's long side.
@@ -182,7 +181,7 @@ var subnormalFlushAddends = func() (rows [2][MaxShortSide]float32) {
 
 // accumulateGram adds the contribution of the strip p to the upper triangle of the momentum's Gram
 // matrix.
-func (u *matrixUpdateScratch) accumulateGram(w matrix.Workspace, gram matrix.Matrix, p weightMatrixStrip) {
+func (u *matrixUpdateScratch) accumulateGram(w gemm.Workspace, gram gemm.Matrix, p weightMatrixStrip) {
 	if n := gram.Rows; u.isTall() {
 		w.MultiplyUpperTriangle(gram, p.momentum.Transposed(n), w.PackPanels(p.momentum.Maps, p.Rows, n), p.elementOffset > 0)
 	} else {
@@ -192,8 +191,8 @@ func (u *matrixUpdateScratch) accumulateGram(w matrix.Workspace, gram matrix.Mat
 
 // applyOrthogonalisedMomentum updates one strip of the weights with the orthogonalised momentum, scale·Q·X,
 // and applies the weight decay.
-func (u *matrixUpdateScratch) applyOrthogonalisedMomentum(w matrix.Workspace, q matrix.Matrix, p weightMatrixStrip, params []float32, scale float32) {
-	var direction matrix.Matrix
+func (u *matrixUpdateScratch) applyOrthogonalisedMomentum(w gemm.Workspace, q gemm.Matrix, p weightMatrixStrip, params []float32, scale float32) {
+	var direction gemm.Matrix
 	if n := q.Rows; u.isTall() {
 		direction = w.Product(p.momentum, w.PackPanels(q.Maps, n, n))
 	} else {

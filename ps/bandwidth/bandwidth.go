@@ -23,7 +23,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"convoy/cluster/steptime"
+	"convoy/internal/cluster/steptime"
 )
 
 const (

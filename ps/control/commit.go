@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/cluster/ledger"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/state"
 )
 
 // commitSteps applies a StepCommit entry: it advances a running job's committed

@@ -2,7 +2,7 @@ package control
 
 import (
 	"convoy/api"
-	"convoy/cluster/ledger"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/jobkeys"
 )
 

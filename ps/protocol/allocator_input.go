@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/steptime"
+	"convoy/internal/cluster/steptime"
 	"convoy/job"
 	"convoy/ps/allocator"
 	"convoy/ps/control"

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/state"
 	"convoy/gradient"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/optim"

@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/cluster/ledger"
+	"convoy/internal/cluster/ledger"
 	"convoy/job"
 	"convoy/ps/control"
 )

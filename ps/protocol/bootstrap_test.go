@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/system/logs"
 	"convoy/ps/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/ps/control"
 	"convoy/ps/wire"
 )

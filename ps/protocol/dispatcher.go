@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/ps/allocator"
 	"convoy/ps/control"
 	"convoy/ps/health"

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/test/toyjob"
 )

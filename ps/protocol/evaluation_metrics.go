@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/job"
 )

@@ -2,9 +2,9 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/optim"
 	"convoy/ps/wire"
 )

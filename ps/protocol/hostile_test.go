@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/wire"
 	"convoy/test/toyjob"
-	"convoy/test/wiretest"
 )
 
 // sent is a message of a worker or replica for the job.
@@ -121,19 +120,19 @@ func FuzzMachine(f *testing.F) {
 		sent("r2", &api.Envelope{Body: &api.Envelope_Head{Head: &api.Head{RecipeHash: hash[:], Leader: "r2", Step: 1, Quarantined: []*api.Quarantined{{Worker: "w1"}}}}}, nil),
 		sent("r2", &api.Envelope{Body: &api.Envelope_Credit{Credit: &api.Credit{Chunks: 8}}}, nil),
 	}
-	f.Add(wiretest.Bytes(whole), true)
-	f.Add(wiretest.Bytes(partialFrom("w1", k, tree.Node{Low: 0, High: 2}), partialFrom("w2", k, tree.Node{Low: 2, High: 4})), true)
-	f.Add(wiretest.Bytes(gradient...), false)
-	f.Add(wiretest.Bytes(gradient...), true)
-	f.Add(wiretest.Bytes(others...), true)
-	f.Add(wiretest.Bytes(others...), false)
+	f.Add(toyjob.EncodeMessages(whole), true)
+	f.Add(toyjob.EncodeMessages(partialFrom("w1", k, tree.Node{Low: 0, High: 2}), partialFrom("w2", k, tree.Node{Low: 2, High: 4})), true)
+	f.Add(toyjob.EncodeMessages(gradient...), false)
+	f.Add(toyjob.EncodeMessages(gradient...), true)
+	f.Add(toyjob.EncodeMessages(others...), true)
+	f.Add(toyjob.EncodeMessages(others...), false)
 	f.Fuzz(func(t *testing.T, stream []byte, leads bool) {
 		m := leading(t, 16)
 		if !leads {
 			m.Step(wire.TickInterval, BecameFollower{Term: 1, Leader: "r2"})
 		}
 		now := time.Duration(0)
-		for _, msg := range wiretest.Messages(stream) {
+		for _, msg := range toyjob.DecodeMessages(stream) {
 			now += 3 * wire.TickInterval
 			settle(m, now, MessageReceived{msg})
 			settle(m, now, Tick{})

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/test/toyjob"
 )

@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/ps/allocator"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/steptime"
+	"convoy/internal/cluster/steptime"
 	"convoy/internal/lists"
 	"convoy/ps/division"
 )

@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 )
 
 // PromotionTarget is how far a joining replica must have caught up before the

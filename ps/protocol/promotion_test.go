@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 )
 
 func TestReadiness(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/ps/control"

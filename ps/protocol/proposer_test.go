@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/api"
-	"convoy/cluster/ledger"
 	"convoy/digest"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/property"
 	"convoy/job"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/gradient"
+	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/text"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 )
 

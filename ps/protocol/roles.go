@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/state"
-	"convoy/cluster/steptime"
 	"convoy/gradient"
+	"convoy/internal/cluster/state"
+	"convoy/internal/cluster/steptime"
 	"convoy/internal/lists"
 	"convoy/ps/selection"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
 	"convoy/gradient"
+	"convoy/internal/cluster/bus"
 	"convoy/job"
 	"convoy/test/toyjob"
 )

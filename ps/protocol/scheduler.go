@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/gradient"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"

@@ -3,8 +3,8 @@ package protocol
 import (
 	"time"
 
-	"convoy/cluster/steptime"
 	"convoy/gradient"
+	"convoy/internal/cluster/steptime"
 	"convoy/ps/bandwidth"
 	"convoy/ps/division"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
 	"convoy/ps/wire"
 	"convoy/test/toyjob"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/test/toyjob"
 	"convoy/worker"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 // simulation is a whole cluster in one goroutine, from one seed. It has the real machines

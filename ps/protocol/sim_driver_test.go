@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
 	"convoy/optim"
 	"convoy/ps/control"
 	"convoy/test/toyjob"

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/system/host"
 	"convoy/internal/test/skip"
 	"convoy/job"

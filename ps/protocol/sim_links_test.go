@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
 	"convoy/worker"
 )
 

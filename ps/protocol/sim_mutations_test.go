@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/skip"
 	"convoy/optim"
 	"convoy/worker"

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
 	"convoy/ps/control"
 	"convoy/ps/wire"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/job"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bottleneck"
+	"convoy/internal/cluster/bottleneck"
 	"convoy/internal/lists"
 	"convoy/internal/test/skip"
 	"convoy/job"

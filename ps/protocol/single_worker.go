@@ -3,7 +3,7 @@ package protocol
 import (
 	"slices"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 // This file saves the gradient broadcast when one worker computes a whole step,

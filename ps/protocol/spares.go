@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/cluster/steptime"
+	"convoy/internal/cluster/steptime"
 	"convoy/internal/lists"
 	"convoy/internal/system/logs"
 	"convoy/internal/text"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"convoy/cluster/steptime"
+	"convoy/internal/cluster/steptime"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"

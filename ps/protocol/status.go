@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 	"convoy/ps/division"

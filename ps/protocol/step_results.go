@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/job"

@@ -10,9 +10,9 @@ import (
 	"pgregory.net/rapid"
 
 	"convoy/api"
-	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/test/property"
 	"convoy/job"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
 	"convoy/ps/division"

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/digest"
+	"convoy/internal/apitext"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/system/logs"
 )

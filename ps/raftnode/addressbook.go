@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/cluster/lineage"
-	"convoy/internal/system/coalesce"
+	"convoy/internal/cluster/rpc"
+	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
 
@@ -276,7 +276,7 @@ func (b *addressBook) respondsAtAddress(ctx context.Context, m Member) bool {
 // reported are those of the member m. An empty cluster ID matches, because a
 // coordinator that has not heard from a leader may not know its cluster.
 func (b *addressBook) matchesIdentity(m Member, reportedID, reportedClusterID string) bool {
-	return reportedID == m.ID && !lineage.AreKnownAndDifferentClusterIDs(reportedClusterID, b.clusterID())
+	return reportedID == m.ID && !rpc.AreKnownAndDifferentClusterIDs(reportedClusterID, b.clusterID())
 }
 
 // isAddressTakenByOther reports whether a process with another node ID or
@@ -311,7 +311,7 @@ func (n *Node) WatchAddressChanges(ctx context.Context, onMoved func(Member)) {
 				onMoved(hint)
 			}
 		}
-		if !coalesce.Sleep(ctx, coalesce.Period) {
+		if !sleep.ForTick(ctx, sleep.IdleTick) {
 			return
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // openNetworkedNode opens a node that others can reach.
@@ -82,7 +82,7 @@ func (c rpcCaller) acceptsAppend(term uint64, entries ...*raft.Log) bool {
 // TestNewcomersTakeNoPart: a node with an empty log neither votes nor acknowledges, also not after
 // a restart. It follows once its owner says so, and votes once it has the log.
 func TestNewcomersTakeNoPart(t *testing.T) {
-	at, leads := testports.Listen(t), testports.Listen(t)
+	at, leads := testenv.ListenReserved(t), testenv.ListenReserved(t)
 	address, dir := at.Addr().String(), t.TempDir()
 	first := Member{ID: "a", RaftAddress: leads.Addr().String()}
 	a := openNetworkedNode(t, t.TempDir(), "a", leads, Config{InitialMembers: []Member{first}})
@@ -127,7 +127,7 @@ func TestNewcomersTakeNoPart(t *testing.T) {
 // TestSnapshotWithoutLog: a folder that has lost its log and kept a snapshot does not vote, although
 // the snapshot has it as the only voter.
 func TestSnapshotWithoutLog(t *testing.T) {
-	at, dir := testports.Listen(t), t.TempDir()
+	at, dir := testenv.ListenReserved(t), t.TempDir()
 	own := Config{InitialMembers: []Member{{ID: "a", RaftAddress: at.Addr().String()}}, ElectionTimeout: 20 * time.Millisecond}
 	a := openNetworkedNode(t, dir, "a", at, own)
 	bootstrapNode(t, a)

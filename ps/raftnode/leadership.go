@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/system/coalesce"
+	"convoy/internal/system/sleep"
 )
 
 // LeadershipState is this node's view of Raft leadership: the current term, the leader,
@@ -64,7 +64,7 @@ func (n *Node) WatchLeadership(ctx context.Context, onPoll func(), onChange func
 		}
 		pause, quiescenceEnded := 100*time.Millisecond, n.logStore.quiescence.endedChan()
 		if quiescenceEnded != nil {
-			pause = coalesce.Until(time.Now(), coalesce.Period)
+			pause = sleep.UntilTick(time.Now(), sleep.IdleTick)
 		}
 		select {
 		case <-ctx.Done():

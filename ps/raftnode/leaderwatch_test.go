@@ -9,8 +9,7 @@ import (
 
 	"go.uber.org/zap/zaptest"
 
-	"convoy/internal/test/patience"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // group is three nodes that wait a minute for a leader's heartbeats. So if a leader dies,
@@ -34,7 +33,7 @@ func startGroup(t *testing.T) *group {
 	g := &group{t: t, dirs: map[string]string{}, nodes: map[string]*follower{}}
 	listeners := map[string]net.Listener{}
 	for _, id := range []string{"r1", "r2", "r3"} {
-		listeners[id] = testports.Listen(t)
+		listeners[id] = testenv.ListenReserved(t)
 		g.dirs[id] = t.TempDir()
 		g.members = append(g.members, Member{ID: id, RaftAddress: listeners[id].Addr().String()})
 	}
@@ -103,7 +102,7 @@ func (g *group) awaitAll(id string) {
 // await waits until the node knows a leader that is one of those wanted.
 func (f *follower) await(t *testing.T, wanted func(leader string) bool) {
 	t.Helper()
-	timeout := time.After(patience.Limit)
+	timeout := time.After(testenv.PatienceLimit)
 	for f.known.LeaderID == "" || !wanted(f.known.LeaderID) {
 		select {
 		case f.known = <-f.roles:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/internal/system/coalesce"
+	"convoy/internal/system/sleep"
 )
 
 // Raft's leader sends each follower about 45 AppendEntries RPCs a second, even
@@ -23,7 +23,7 @@ const (
 	// idleCommitIndexResendInterval is the time between two AppendEntries RPCs that only
 	// repeat the commit index to a follower, while the leader is quiescent
 	// (idle).
-	idleCommitIndexResendInterval = 8 * coalesce.Period
+	idleCommitIndexResendInterval = 8 * sleep.IdleTick
 )
 
 // quiescence is the state of a node's idle mode, in which the leader delays
@@ -138,7 +138,7 @@ func (q *quiescence) delayRepeatedRPC(key emptyAppendEntriesKey, period time.Dur
 	if isRepeat {
 		select {
 		case <-ended:
-		case <-time.After(coalesce.Until(last, period) - time.Since(last)):
+		case <-time.After(sleep.UntilTick(last, period) - time.Since(last)):
 		}
 	}
 }

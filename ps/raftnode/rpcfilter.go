@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 )
 
 // recipientLabelPrefix begins the recipient label of a Raft RPC, "for <member
@@ -60,7 +60,7 @@ func (n *Node) checkRPCRecipient(command any) error {
 	switch id, cluster, _ := strings.Cut(string((*field)[len(recipientLabelPrefix):]), " "); {
 	case id != n.env.NodeID:
 		return fmt.Errorf("this is coordinator %s, not %s", n.env.NodeID, id)
-	case lineage.AreKnownAndDifferentClusterIDs(cluster, n.env.ClusterID()):
+	case rpc.AreKnownAndDifferentClusterIDs(cluster, n.env.ClusterID()):
 		return fmt.Errorf("this coordinator %s belongs to another cluster", id)
 	}
 	return nil

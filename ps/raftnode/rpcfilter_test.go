@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // TestMisdirectedCallsCountForNothing: a node takes no entries and gives no vote in another member's
@@ -16,7 +16,7 @@ func TestMisdirectedCallsCountForNothing(t *testing.T) {
 	var callers atomic.Value
 	callers.Store("ours")
 	open := func(id string, cluster func() string) *Node {
-		l, h := testports.Listen(t), testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop())
+		l, h := testenv.ListenReserved(t), testEnvironment(t.TempDir(), id, &commandListFSM{}, zap.NewNop())
 		h.ClusterID = cluster
 		n, err := Open(Config{Listener: l, InitialMembers: []Member{{ID: id, RaftAddress: l.Addr().String()}}}, h)
 		if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/system/coalesce"
 	"convoy/internal/system/disk"
+	"convoy/internal/system/sleep"
 )
 
 const (
@@ -34,7 +34,7 @@ func (n *Node) TuneSnapshotThreshold(ctx context.Context) {
 		if err := n.updateSnapshotThreshold(); err != nil {
 			n.env.Logger.Warn("snapshots keep their pace", zap.Error(err))
 		}
-		if !coalesce.Sleep(ctx, 6*coalesce.Period) {
+		if !sleep.ForTick(ctx, 6*sleep.IdleTick) {
 			return
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/cluster/port"
+	"convoy/internal/cluster/port"
 	"convoy/keys"
 )
 

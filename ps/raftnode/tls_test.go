@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/testkeys"
 )
@@ -50,7 +50,7 @@ func TestOnlyCoordinatorsSpeakRaft(t *testing.T) {
 func TestRevocationEndsKeptConnections(t *testing.T) {
 	a := testkeys.New(t)
 	node, guest := openTLSNode(t, "own", a.Key(keys.Coordinator, "own")), openTLSNode(t, "guest", a.Key(keys.Coordinator, "guest"))
-	silent, err := net.DialTimeout("tcp", node.Self().RaftAddress, patience.Limit)
+	silent, err := net.DialTimeout("tcp", node.Self().RaftAddress, testenv.PatienceLimit)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 )
 
 // GradientsSentCount returns the number of gradients that the leader had finished

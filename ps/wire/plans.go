@@ -2,7 +2,7 @@ package wire
 
 import (
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/tree"
 )

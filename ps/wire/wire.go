@@ -23,12 +23,12 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/mesh"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/mesh"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
-	"convoy/internal/system/coalesce"
 	"convoy/internal/system/logs"
+	"convoy/internal/system/sleep"
 )
 
 const (
@@ -47,7 +47,7 @@ const (
 	// one second: after a second of silence, the leaders of all releases give a
 	// worker no job, and a replica concludes that its own process was
 	// suspended.
-	IdleTickInterval = coalesce.Period
+	IdleTickInterval = sleep.IdleTick
 	// MissingGradientFetchDelay is how long a process waits for a gradient that, according to
 	// the leader's heartbeat, has already been sent. After this delay the
 	// process fetches the gradient over gRPC.

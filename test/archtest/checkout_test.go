@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/filenames"
+	"convoy/internal/test/testenv"
 )
 
 // tracked returns the lines of `git ls-files` with some flags. The folder may also have a user's photos
@@ -45,7 +45,7 @@ func TestRefusedByWindows(t *testing.T) {
 
 func TestFileNamesSuitEverySystem(t *testing.T) {
 	files := tracked(t)
-	for _, pair := range filenames.Collisions(files) {
+	for _, pair := range testenv.NameCollisions(files) {
 		t.Errorf("macOS cannot tell %+q from %+q: rename one", pair[0], pair[1])
 	}
 	for _, file := range files {

@@ -13,24 +13,24 @@ import (
 )
 
 // These tests keep the choice of a job's defaults in one place: only the rules in job/rules.go write a
-// default, only job.Resolve orders them, and only the driver in cluster/resolve calls that.
+// default, only job.Resolve orders them, and only the driver in internal/prepare/resolve calls that.
 
 // writesJobs has the files and folders outside package job that may assign to the fields of a job.File, each with
 // the reason why that is not a default. A colon limits an entry to one field.
 var writesJobs = map[string]string{
-	"bench":         "derives the jobs that it measures",
-	"lab":           "derives the jobs that it measures",
+	"test/bench":    "derives the jobs that it measures",
+	"internal/lab":  "derives the jobs that it measures",
 	"test":          "is not part of the programs",
 	"internal/test": "is not part of the programs",
 
-	"train/continue.go":                    "writes the typed job that continues a run, from the record of that run",
-	"train/loop.go:Schedule":               "records the rates that a script's loop has chosen",
-	"train/loop.go:StopAfter":              "records the end of a script's loop",
-	"coordinator/rate_changes.go:Schedule": "gives a job that exists the rates of its script's loop",
-	"train/gather/data_named.go":           "describes how to read a set for an evaluation, in a file that is never trained",
-	"train/gather/untrained.go:Weights":    "asks which recipe a run's job file had before its weights were loaded",
-	"weights/network.go":                   "describes a network for inference, in a file that is never trained",
-	"client/runs/cluster.go:Checkpoint":    "describes a job that exists",
+	"train/continue.go":                             "writes the typed job that continues a run, from the record of that run",
+	"train/loop.go:Schedule":                        "records the rates that a script's loop has chosen",
+	"train/loop.go:StopAfter":                       "records the end of a script's loop",
+	"internal/coordinator/rate_changes.go:Schedule": "gives a job that exists the rates of its script's loop",
+	"internal/prepare/data_named.go":                "describes how to read a set for an evaluation, in a file that is never trained",
+	"internal/prepare/untrained.go:Weights":         "asks which recipe a run's job file had before its weights were loaded",
+	"weights/network.go":                            "describes a network for inference, in a file that is never trained",
+	"internal/runs/cluster.go:Checkpoint":           "describes a job that exists",
 
 	"cmd/internal/cli/commands/benchcmd/curves.go:PlanFor":    "measures a job without its plan too",
 	"cmd/internal/cli/commands/datacmd/sample.go:Input":       "describes how to read a set, in a file that is never trained",
@@ -149,8 +149,8 @@ func TestOnlyTheRulesChooseDefaults(t *testing.T) {
 			checkAssignments(t, s, info, file)
 		}
 	}
-	if callers := slices.Sorted(maps.Keys(resolvers)); !slices.Equal(callers, []string{"convoy/cluster/resolve"}) {
-		t.Errorf("job.Resolve is called in %v: want only the driver in cluster/resolve", callers)
+	if callers := slices.Sorted(maps.Keys(resolvers)); !slices.Equal(callers, []string{"convoy/internal/prepare/resolve"}) {
+		t.Errorf("job.Resolve is called in %v: want only the driver in internal/prepare/resolve", callers)
 	}
 }
 

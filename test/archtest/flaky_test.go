@@ -26,12 +26,12 @@ var flakyCalls = []struct {
 
 // safeCalls says why a file may call one of flakyCalls.
 var safeCalls = map[string]string{
-	"lab/local/hosts/delay_linux_test.go time.Since":        "a lower bound, which load cannot break",
-	"test/stories/cleanup_history_linux_test.go time.Since": "part of a benchmark",
-	"test/stories/faults_hostile_test.go time.Since":        "only logged",
-	"test/stories/members_linear_test.go time.Since":        "orders the calls of a history",
-	"test/stories/members_lost_test.go time.Since":          "the minimum time for which a condition must hold",
-	"models/step_test.go runtime.ReadMemStats":              "measures the live heap after a collection",
+	"internal/lab/local/hosts/delay_linux_test.go time.Since": "a lower bound, which load cannot break",
+	"test/stories/cleanup_history_linux_test.go time.Since":   "part of a benchmark",
+	"test/stories/faults_hostile_test.go time.Since":          "only logged",
+	"test/stories/members_linear_test.go time.Since":          "orders the calls of a history",
+	"test/stories/members_lost_test.go time.Since":            "the minimum time for which a condition must hold",
+	"models/step_test.go runtime.ReadMemStats":                "measures the live heap after a collection",
 }
 
 // TestNoFlakyCalls keeps random seeds, wall time and process-wide counters out of tests.

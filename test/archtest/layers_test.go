@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,11 +17,11 @@ import (
 	"testing"
 )
 
-// floors is the table under "## Layers" in ARCHITECTURE.md: the row of each top-level folder, with 0 at the top.
+// floors is the table under "## Layers" in ARCHITECTURE.md: the row of each folder, with 0 at the top.
 type floors map[string]int
 
-// TestLayers keeps the table true: a package imports only from its own top-level folder, and from
-// those in lower rows.
+// TestLayers keeps the table true: a package imports only from its own folder of the table, and
+// from those in lower rows.
 func TestLayers(t *testing.T) {
 	text, err := os.ReadFile(top + "/ARCHITECTURE.md")
 	if err != nil {
@@ -58,9 +59,14 @@ func parseFloors(text string) (floors, error) {
 	return table, nil
 }
 
-func folderOf(pkg string) string {
-	folder, _, _ := strings.Cut(pkg, "/")
-	return folder
+// folderOf returns the longest folder of the table that contains pkg, or else pkg's top-level folder.
+func (f floors) folderOf(pkg string) string {
+	for {
+		if _, listed := f[pkg]; listed || !strings.Contains(pkg, "/") {
+			return pkg
+		}
+		pkg = path.Dir(pkg)
+	}
 }
 
 // forTests reports whether pkg is in a folder called test, at the top or below a package.
@@ -71,14 +77,14 @@ func (f floors) violations(imports map[string][]string) (found []string) {
 	say := func(format string, args ...any) { found = append(found, fmt.Sprintf(format, args...)) }
 	exists := map[string]bool{}
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
-		from := folderOf(pkg)
+		from := f.folderOf(pkg)
 		exists[from] = true
 		if _, listed := f[from]; !listed {
 			say("package %s is not in the table: give %s a row", pkg, from)
 			continue
 		}
 		for _, imported := range imports[pkg] {
-			to := folderOf(imported)
+			to := f.folderOf(imported)
 			if forTests(imported) && !forTests(pkg) {
 				say("%s imports %s, which is for tests", pkg, imported)
 			} else if to != from && f[to] <= f[from] {

@@ -30,7 +30,7 @@ func TestInferStartsNoProcess(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), "convoy/infer/inferhttp\n") {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
-	for _, starter := range []string{"os/exec", "convoy/data/external"} {
+	for _, starter := range []string{"os/exec", "convoy/internal/data/external"} {
 		if strings.Contains(string(out), "\n"+starter+"\n") {
 			t.Errorf("infer or inferhttp links %s", starter)
 		}
@@ -41,14 +41,14 @@ func TestInferStartsNoProcess(t *testing.T) {
 // every test program that imports it.
 func TestParameterServerLinksNoReader(t *testing.T) {
 	heavy := []string{"github.com/aws/", "github.com/parquet-go/", "github.com/suyashkumar/"}
-	for _, light := range []string{"convoy/data/core", "convoy/ps", "convoy/ps/protocol"} {
+	for _, light := range []string{"convoy/internal/data/core", "convoy/ps", "convoy/ps/protocol"} {
 		out, err := exec.Command("go", "list", "-deps", light).Output()
-		if err != nil || !strings.Contains(string(out), "convoy/data/core\n") {
+		if err != nil || !strings.Contains(string(out), "convoy/internal/data/core\n") {
 			t.Fatalf("go list %s: %v\n%s", light, err, out)
 		}
 		for _, prefix := range heavy {
 			if strings.Contains(string(out), "\n"+prefix) {
-				t.Errorf("%s links %s: import data/core instead of data, and keep readers and S3 out of it", light, prefix)
+				t.Errorf("%s links %s: import internal/data/core instead of data, and keep readers and S3 out of it", light, prefix)
 			}
 		}
 	}
@@ -57,11 +57,11 @@ func TestParameterServerLinksNoReader(t *testing.T) {
 // A worker gets shards, and never a user's files.
 func TestWorkerLinksNoReader(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "convoy/cmd/worker").Output()
-	if err != nil || !strings.Contains(string(out), "convoy/data/core\n") {
+	if err != nil || !strings.Contains(string(out), "convoy/internal/data/core\n") {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
-	if strings.Contains(string(out), "\nconvoy/data/internal/formats\n") || strings.Contains(string(out), "\ngithub.com/suyashkumar/") {
-		t.Error("the worker links the readers of data sets: import data/core instead of data")
+	if strings.Contains(string(out), "\nconvoy/internal/data/formats\n") || strings.Contains(string(out), "\ngithub.com/suyashkumar/") {
+		t.Error("the worker links the readers of data sets: import internal/data/core instead of data")
 	}
 }
 
@@ -69,8 +69,8 @@ func TestWorkerLinksNoReader(t *testing.T) {
 func TestHeavyLibrariesStayOut(t *testing.T) {
 	const cli = "convoy/cmd/internal/cli/"
 	for library, packages := range map[string][]string{
-		"github.com/nats-io/nats-server/": {cli + "follow", cli + "parts", cli + "commands/jobcmd", cli + "commands/modelcmd", "convoy/cmd/worker", "convoy/lab/..."},
-		"github.com/aws/":                 {"convoy/client", "convoy/lab/chaos", "convoy/lab/local"},
+		"github.com/nats-io/nats-server/": {cli + "follow", cli + "parts", cli + "commands/jobcmd", cli + "commands/modelcmd", "convoy/cmd/worker", "convoy/internal/lab/..."},
+		"github.com/aws/":                 {"convoy/client", "convoy/internal/lab/chaos", "convoy/internal/lab/local"},
 	} {
 		out, err := exec.Command("go", append([]string{"list", "-f", "{{.ImportPath}} {{.Deps}}"}, packages...)...).Output()
 		if err != nil {

@@ -20,13 +20,13 @@ import (
 // cosmetic are the folders that may use inexact functions and fused arithmetic, each with the
 // reason why that changes neither a model nor a score. All other packages are checked.
 var cosmetic = map[string]string{
-	"bench":                    "measures speed and rounding errors",
-	"data/internal/glyphgen":   "draws the glyphs, which are committed",
+	"test/bench":               "measures speed and rounding errors",
+	"internal/data/glyphgen":   "draws the glyphs, which are committed",
 	"internal/formats/picture": "draws charts",
-	"client/advice":            "only writes hints",
-	"lab/chaos":                "chooses faults at random",
-	"lab/scaling":              "measures and estimates times",
-	"lab/speed":                "measures speed",
+	"internal/evaluate/advice": "only writes hints",
+	"internal/lab/chaos":       "chooses faults at random",
+	"internal/lab/scaling":     "measures and estimates times",
+	"internal/lab/speed":       "measures speed",
 	"internal/system/host":     "reads and writes sizes of memory",
 	"internal/system/ports":    "chooses ports at random",
 	"test":                     "is not part of the programs",
@@ -192,7 +192,7 @@ func exactPackages(t *testing.T) (packages []string) {
 			packages = append(packages, pkg)
 		}
 	}
-	for _, needed := range []string{"kernels", "nn", "optim", "models", "data/core", "cluster/compute", "infer"} {
+	for _, needed := range []string{"kernels", "nn", "optim", "models", "internal/data/core", "internal/cluster/compute", "infer"} {
 		if !slices.Contains(packages, "convoy/"+needed) {
 			t.Errorf("%s imports a large library, so CI would not check its arithmetic", needed)
 		}

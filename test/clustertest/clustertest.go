@@ -22,14 +22,13 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/embedded"
-	"convoy/cluster/metrics"
-	"convoy/coordinator"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/coordinator"
 	"convoy/internal/lists"
 	"convoy/internal/system/link"
-	"convoy/internal/test/patience"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/ps"
 	"convoy/ps/raftnode"
@@ -119,12 +118,12 @@ func (c *Cluster) startAlone() {
 }
 
 func (c *Cluster) startReplicas() {
-	c.natsKey, c.natsPort = c.Authority.Key(keys.Coordinator, "nats"), testports.Number(c.T)
+	c.natsKey, c.natsPort = c.Authority.Key(keys.Coordinator, "nats"), testenv.ReservePort(c.T)
 	c.startNATS()
 	listeners := map[string][2]net.Listener{}
 	for i := range c.cfg.Replicas {
 		id := fmt.Sprintf("r%d", i+1)
-		apiListener, raftListener := testports.Listen(c.T), testports.Listen(c.T)
+		apiListener, raftListener := testenv.ListenReserved(c.T), testenv.ListenReserved(c.T)
 		listeners[id] = [2]net.Listener{apiListener, raftListener}
 		c.Members = append(c.Members, raftnode.Member{
 			ID: id, Address: apiListener.Addr().String(), RaftAddress: raftListener.Addr().String(),
@@ -294,7 +293,7 @@ func (c *Cluster) Follower() string {
 // Eventually waits until f returns true, for as long as the cluster moves.
 func (c *Cluster) Eventually(what string, f func(context.Context) bool) {
 	c.T.Helper()
-	ctx, moved := patience.Context(c.T)
+	ctx, moved := testenv.PatientContext(c.T)
 	position := ""
 	ticks := time.Tick(20 * time.Millisecond)
 	for n := 1; !f(ctx); n++ {

@@ -11,15 +11,15 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data/core"
-	"convoy/internal/test/patience"
+	"convoy/internal/data/core"
+	"convoy/internal/test/testenv"
 )
 
 // Submit hands a job in and returns its ID. set is its data, nil for a built-in
 // one.
 func (c *Cluster) Submit(file string, set *core.Set) string {
 	c.T.Helper()
-	ctx, _ := patience.Context(c.T)
+	ctx, _ := testenv.PatientContext(c.T)
 	request := fmt.Sprintf("clustertest-%d", time.Now().UnixNano())
 	s, err := c.Client.Submit(ctx, client.Submission{RequestID: request, File: []byte(file), Data: set})
 	c.Must(err, "submit")
@@ -62,7 +62,7 @@ var errSeen = errors.New("seen")
 // job moves.
 func (c *Cluster) Watch(job string, enough func(*api.JobStatus) bool) *api.JobStatus {
 	c.T.Helper()
-	ctx, moved := patience.Context(c.T)
+	ctx, moved := testenv.PatientContext(c.T)
 	var last *api.JobStatus
 	err := c.Client.Watch(ctx, job, func(s *api.JobStatus) error {
 		if s.Phase != last.GetPhase() || s.Step != last.GetStep() || s.Committed != last.GetCommitted() {
@@ -84,7 +84,7 @@ func (c *Cluster) Watch(job string, enough func(*api.JobStatus) bool) *api.JobSt
 func (c *Cluster) Model(job string) []byte {
 	c.T.Helper()
 	path := filepath.Join(c.T.TempDir(), "model.safetensors")
-	ctx, _ := patience.Context(c.T)
+	ctx, _ := testenv.PatientContext(c.T)
 	_, err := c.Client.Model(ctx, job, path)
 	c.Must(err, "fetch the model of %s", job)
 	b, err := os.ReadFile(path)
@@ -95,7 +95,7 @@ func (c *Cluster) Model(job string) []byte {
 // Rows returns the job's ledger.
 func (c *Cluster) Rows(job string) []*api.LedgerRow {
 	c.T.Helper()
-	ctx, _ := patience.Context(c.T)
+	ctx, _ := testenv.PatientContext(c.T)
 	var rows []*api.LedgerRow
 	for row, err := range c.Client.Rows(ctx, job, 0) {
 		c.Must(err, "ledger of %s", job)
@@ -130,7 +130,7 @@ func (c *Cluster) Cancel(job string) {
 
 func (c *Cluster) decide(job, what string, call func(context.Context, string) (*api.JobStatus, error)) *api.JobStatus {
 	c.T.Helper()
-	ctx, _ := patience.Context(c.T)
+	ctx, _ := testenv.PatientContext(c.T)
 	s, err := call(ctx, job)
 	c.Must(err, "%s job %s", what, job)
 	return s

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"convoy/client"
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 )
 
@@ -14,7 +14,7 @@ const Admin = "admin"
 // Dial returns a client with a key, or without one if ring is nil. The cluster closes it.
 func (c *Cluster) Dial(ring *keys.Ring) *client.Client {
 	c.T.Helper()
-	addresses, o := c.Addresses(), client.Options{Timeout: patience.Limit, Keys: ring}
+	addresses, o := c.Addresses(), client.Options{Timeout: testenv.PatienceLimit, Keys: ring}
 	if c.cfg.Replicas == 1 {
 		server := c.Replicas["r1"].server
 		addresses, o.Dialer = server.Addr(), server.Dial

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/cluster/ledger"
-	"convoy/data/core"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/keys"
 	"convoy/ps"

@@ -10,10 +10,9 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/system/link"
-	"convoy/internal/test/patience"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/ps"
 	"convoy/ps/raftnode"
 )
@@ -23,7 +22,7 @@ import (
 func (c *Cluster) AddReplica() string {
 	c.T.Helper()
 	id := fmt.Sprintf("r%d", len(c.Members)+len(c.joined)+1)
-	apiListener, raftListener := testports.Listen(c.T), testports.Listen(c.T)
+	apiListener, raftListener := testenv.ListenReserved(c.T), testenv.ListenReserved(c.T)
 	p := raftnode.Member{ID: id, Address: apiListener.Addr().String(), RaftAddress: raftListener.Addr().String()}
 	c.change("add "+id, func(ctx context.Context) (*api.ClusterStatus, error) {
 		return c.Client.AddReplica(ctx, id, p.Address, p.RaftAddress)
@@ -44,7 +43,7 @@ func (c *Cluster) Move(fresh int) {
 	for i := range c.Members {
 		to := before[(i+1)%len(before)]
 		if i < fresh {
-			to.Address, to.RaftAddress = testports.Address(c.T), testports.Address(c.T)
+			to.Address, to.RaftAddress = testenv.ReserveAddress(c.T), testenv.ReserveAddress(c.T)
 		}
 		apiListener, raftListener := c.Listen(to.Address), c.Listen(to.RaftAddress)
 		c.Members[i].Address, c.Members[i].RaftAddress = apiListener.Addr().String(), raftListener.Addr().String()
@@ -147,7 +146,7 @@ func (c *Cluster) TransferLeader(id string) {
 
 func (c *Cluster) change(what string, do func(context.Context) (*api.ClusterStatus, error)) {
 	c.T.Helper()
-	ctx, _ := patience.Context(c.T)
+	ctx, _ := testenv.PatientContext(c.T)
 	_, err := do(ctx)
 	for err != nil && strings.HasSuffix(err.Error(), "ask again") && ctx.Err() == nil { // as after an election that took too long
 		_, err = do(ctx)

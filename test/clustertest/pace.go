@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/system/failpoint"
 )
 

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 
-	"convoy/cluster/bus"
-	"convoy/cluster/metrics"
-	"convoy/coordinator"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/coordinator"
 )
 
 // Process is a replica or a worker.

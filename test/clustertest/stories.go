@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"convoy/api"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/test/skip"
 )
 

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/csvout"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
 	"convoy/job"
-	"convoy/job/reading"
-	"convoy/train/gather"
 )
 
 // TestEveryImageIsListed holds however a layout is read: the list has each generated image once. If the reading
@@ -25,7 +25,7 @@ import (
 func TestEveryImageIsListed(t *testing.T) {
 	sample.Each(t, func(l *Layout, root string, report *Report) {
 		f := must(job.ParseOverrides(Overrides(root, reading.Reading{})...))
-		set, err := gather.Opener{}.Data(t.Context(), &f)
+		set, err := prepare.Opener{}.Data(t.Context(), &f)
 		if err != nil {
 			report.Count(l, "stops")
 			return

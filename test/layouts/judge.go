@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/job/reading"
+	"convoy/internal/job/reading"
 )
 
 // Fault is a broken demand.

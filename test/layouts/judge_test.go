@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
-	"convoy/job/reading"
 )
 
 // TestJudge gives the judge programs with known faults.

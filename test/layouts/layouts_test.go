@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/reading"
 	"convoy/internal/text/layout"
-	"convoy/job/reading"
 )
 
 // sample has the seeds of `make test-long`. `make layouts` takes more.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/job/reading"
+	"convoy/internal/job/reading"
 )
 
 // mostSteps is the number of questions that a person will answer for one set.

@@ -6,11 +6,11 @@ import (
 	"errors"
 
 	"convoy/data"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/job/reading"
-	"convoy/train/gather"
 )
 
 // Result is what a program makes of a layout: a stop or a set.
@@ -72,7 +72,7 @@ func Resume(ctx context.Context, jobFile string) Result {
 }
 
 func open(ctx context.Context, f job.File) Result {
-	set, err := gather.Opener{}.Data(ctx, &f)
+	set, err := prepare.Opener{}.Data(ctx, &f)
 	if err != nil {
 		return stopOf(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/job/reading"
 	"convoy/internal/test/s3test"
-	"convoy/job/reading"
 )
 
 // TestLayoutsInS3: a copy in S3 gives the folder's set, notes, warnings and stops, whatever the answers.

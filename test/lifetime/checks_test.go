@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/cluster/lineage"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/platform"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // check lets the operator mend the cluster, and then compares it with the truth.
@@ -54,7 +54,7 @@ func (w *world) checkCoordinators() (identity string) {
 					return fmt.Errorf("it says %v, %v", h, err)
 				}
 				identity, newest = cmp.Or(identity, h.Uid), max(newest, h.Applied)
-				if w.origin = cmp.Or(w.origin, lineage.WithoutGeneration(h.Uid)); h.Uid != identity || lineage.WithoutGeneration(h.Uid) != w.origin {
+				if w.origin = cmp.Or(w.origin, rpc.WithoutGeneration(h.Uid)); h.Uid != identity || rpc.WithoutGeneration(h.Uid) != w.origin {
 					w.t.Fatalf("%s belongs to cluster %s, others to %s, which began as %s", c.name, h.Uid, identity, w.origin)
 				}
 				return nil
@@ -149,7 +149,7 @@ func (w *world) checkRefusals() {
 	}
 	for _, l := range w.revokedLines {
 		if l = w.atPresentAddresses(l); l.value("--listen") != "" {
-			l = l.with("--listen", testports.Address(w.t)).without("--id")
+			l = l.with("--listen", testenv.ReserveAddress(w.t)).without("--id")
 		}
 		r := w.machine("eve", "eve").ask(l...)
 		if r.code != 2 || !strings.Contains(r.text, "is revoked") && !strings.Contains(r.text, "another cluster") {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"convoy/internal/lists"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 func (w *world) loseFolder() {
@@ -71,7 +71,7 @@ func (w *world) move() {
 		c.kill()
 		switch {
 		case !swap:
-			c.address = testports.Address(w.t)
+			c.address = testenv.ReserveAddress(w.t)
 		case i+1 < len(movers):
 			c.address = movers[i+1].address
 		default:
@@ -161,7 +161,7 @@ func (w *world) restore() {
 	moved, withAuthority := w.chance(3), !w.chance(3)
 	for _, c := range w.coordinators {
 		if c.loseFolder(); moved {
-			c.address = testports.Address(w.t)
+			c.address = testenv.ReserveAddress(w.t)
 		}
 	}
 	w.diagnose()

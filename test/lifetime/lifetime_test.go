@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 var (
@@ -24,7 +24,7 @@ var (
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if err := binaries.Clean(); err != nil {
+	if err := testenv.RemovePrograms(); err != nil {
 		fmt.Println(err)
 	}
 	os.Exit(code)
@@ -126,7 +126,7 @@ func TestLifetime(t *testing.T) {
 			seeds = append(seeds, *firstSeed+i)
 		}
 	}
-	programs, job := binaries.Build(t), writeJob(t)
+	programs, job := testenv.BuildPrograms(t), writeJob(t)
 	alone := newSite(t, programs).machine("alone", "ada")
 	digest := decode[struct{ Digest string }](alone, "coordinator", "train", "--job", job).Digest
 	if digest == "" {

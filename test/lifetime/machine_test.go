@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 )
 
 // limit is for each wait. A machine may be too busy to keep a leader for a while.
-const limit = 2 * patience.Limit
+const limit = 2 * testenv.PatienceLimit
 
 // site has the machines of one sequence, and the record that a failure prints.
 type site struct {

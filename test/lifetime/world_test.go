@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"convoy/internal/lists"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // world is a cluster, and the truth about it.
@@ -56,7 +56,7 @@ type login struct {
 func (w *world) chance(oneIn int) bool { return w.random.IntN(oneIn) == 0 }
 
 func (w *world) newCoordinator() *coordinator {
-	c := &coordinator{machine: w.machine("c", "convoy"), address: testports.Address(w.t)}
+	c := &coordinator{machine: w.machine("c", "convoy"), address: testenv.ReserveAddress(w.t)}
 	w.coordinators = append(w.coordinators, c)
 	return c
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 )
 
 // A hierarchy says where groups can be made, and how their files are named.
@@ -73,7 +73,7 @@ func (g group) write(file string, n int64) error {
 
 // remove retries, because the kernel needs a moment after the last process has ended.
 func (g group) remove(t *testing.T) {
-	deadline := time.Now().Add(patience.Limit)
+	deadline := time.Now().Add(testenv.PatienceLimit)
 	for err := syscall.Rmdir(g.dir); err != nil; err = syscall.Rmdir(g.dir) {
 		if time.Now().After(deadline) {
 			t.Errorf("remove %s: %v", g.dir, err)

@@ -19,17 +19,16 @@ import (
 	"testing"
 	"time"
 
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/models"
-	"convoy/scoring"
 )
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if err := binaries.Clean(); err != nil {
+	if err := testenv.RemovePrograms(); err != nil {
 		fmt.Println(err)
 		code = 1
 	}
@@ -79,7 +78,7 @@ func TestTheNeedSuffices(t *testing.T) {
 			if s.name != "workers add" {
 				skip.Large(t)
 			}
-			r := &run{shape: s, t: t, dir: t.TempDir(), bin: binaries.Build(t), start: inGroup}
+			r := &run{shape: s, t: t, dir: t.TempDir(), bin: testenv.BuildPrograms(t), start: inGroup}
 			r.prepare()
 			if set := int64(s.train * s.side * s.side); s.name == "large set" && set < 2*r.need.Together(s.workers) {
 				t.Fatalf("a set of %d bytes is not large for %+v", set, r.need)
@@ -153,7 +152,7 @@ func (r *run) trainLimited(t *testing.T) {
 }
 
 func (r *run) clusterLimited(t *testing.T) {
-	addr, nats, cache := testports.Address(t), testports.Address(t), t.TempDir()
+	addr, nats, cache := testenv.ReserveAddress(t), testenv.ReserveAddress(t), t.TempDir()
 	all := []*process{r.start(t, "coordinator", r.need.CoordinatorFor(r.workers),
 		r.coordinator(), "serve", "--data", t.TempDir(), "--listen", addr, "--nats-listen", nats, "--http", "off")}
 	for range r.workers {

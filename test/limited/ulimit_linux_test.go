@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 // A ulimit is a bound that the shell sets.
@@ -50,7 +50,7 @@ func TestTheNeedSufficesUnderUlimit(t *testing.T) {
 		t.Skipf("the stack's hard limit is too low: %s", out)
 	}
 	t.Setenv("TEST_BIN", "")
-	r := &run{shape: shapes[0], t: t, dir: t.TempDir(), bin: binaries.Build(t)}
+	r := &run{shape: shapes[0], t: t, dir: t.TempDir(), bin: testenv.BuildPrograms(t)}
 	r.prepare()
 	for flag, start := range ulimits {
 		r.start = start

@@ -13,13 +13,13 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if err := binaries.Clean(); err != nil {
+	if err := testenv.RemovePrograms(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
 	}
@@ -67,7 +67,7 @@ var typed = regexp.MustCompile(`(?m)^(?:\$ )?(?:time )?(go run \./cmd/coordinato
 // flags: a flag that is gone or misspelt is an error before that.
 func TestCommandsExist(t *testing.T) {
 	skip.Long(t)
-	bin, seen := binaries.Build(t), map[string]bool{}
+	bin, seen := testenv.BuildPrograms(t), map[string]bool{}
 	for page, text := range documents(t) {
 		for _, b := range blocks(text) {
 			body := strings.ReplaceAll(strings.Join(b.text, "\n"), "\\\n", " ")

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/s3test"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 var update = flag.Bool("update", false, "write what the commands print into the pages, instead of comparing it")
@@ -134,7 +134,7 @@ type workspace struct {
 
 func sandbox(t *testing.T) workspace {
 	t.Helper()
-	p := workspace{dir: t.TempDir(), bin: binaries.Build(t)}
+	p := workspace{dir: t.TempDir(), bin: testenv.BuildPrograms(t)}
 	examples, err := filepath.Abs("../../examples")
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"convoy/client"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // shell is a reader's terminal: variables and background processes last from one command to the next.
@@ -38,7 +38,7 @@ var forDownloads = regexp.MustCompile(`(?i)^(HF_ENDPOINT|HF_HUB_\w+_TIMEOUT|HTTP
 
 func startShell(t *testing.T, p workspace) *shell {
 	t.Helper()
-	s := &shell{workspace: p, outputs: t.TempDir(), ports: map[string]string{client.DefaultAddress: testports.Address(t)}}
+	s := &shell{workspace: p, outputs: t.TempDir(), ports: map[string]string{client.DefaultAddress: testenv.ReserveAddress(t)}}
 	c := exec.Command("sh")
 	c.Dir, c.SysProcAttr = p.dir, &syscall.SysProcAttr{Setpgid: true}
 	c.Env = []string{
@@ -91,7 +91,7 @@ func (s *shell) run(t *testing.T, command string) (out string, failed bool) {
 	command = opensPort.ReplaceAllString(command, " --$1 --listen "+client.DefaultAddress+" ")
 	command = loopback.ReplaceAllStringFunc(command, func(shown string) string {
 		if s.ports[shown] == "" {
-			s.ports[shown] = testports.Address(t)
+			s.ports[shown] = testenv.ReserveAddress(t)
 		}
 		return s.ports[shown]
 	})

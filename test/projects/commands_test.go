@@ -16,7 +16,7 @@ import (
 	"strings"
 	"syscall"
 
-	"convoy/client/runs"
+	"convoy/internal/runs"
 )
 
 func (p *project) command(line string) *exec.Cmd {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 

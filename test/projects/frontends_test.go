@@ -24,11 +24,11 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/internal/text"
 )
 
@@ -117,7 +117,7 @@ func TestFrontEndsCompareAlike(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	programs := binaries.Build(t)
+	programs := testenv.BuildPrograms(t)
 	for _, c := range pairings {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

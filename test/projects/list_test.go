@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 

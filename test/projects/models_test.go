@@ -12,14 +12,14 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/data"
+	"convoy/internal/evaluate/crossval"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/scoring/folds"
 )
 
 // A model is a finished run, and what the test knows about it.
@@ -166,7 +166,7 @@ func (p *project) checkTest(m *model, train []string, how training, result runs.
 func (p *project) checkFolds(m *model, examples int, result runs.Result, want map[string]bool) {
 	content, err := os.ReadFile(filepath.Join(p.dir, m.dir, rundir.HeldOut))
 	p.must(err)
-	var held folds.HeldOut
+	var held crossval.HeldOut
 	p.must(json.Unmarshal(content, &held))
 	shared := false
 	m.heldOut = map[string]string{}

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/client/runs"
-	"convoy/internal/test/binaries"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 var (
@@ -27,7 +27,7 @@ var (
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if err := binaries.Clean(); err != nil {
+	if err := testenv.RemovePrograms(); err != nil {
 		fmt.Println(err)
 	}
 	os.Exit(code)
@@ -189,7 +189,7 @@ func TestProjects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	programs, all := binaries.Build(t), &tally{found: map[string][2]int{}}
+	programs, all := testenv.BuildPrograms(t), &tally{found: map[string][2]int{}}
 	t.Cleanup(func() { t.Logf("present and absent: %v", all.found) })
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"convoy/cluster/resolve"
-	"convoy/data/core"
+	"convoy/internal/data/core"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
 	"convoy/nn"
 )

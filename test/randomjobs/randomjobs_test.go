@@ -17,8 +17,8 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/cluster/resolve"
 	"convoy/gradient"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"

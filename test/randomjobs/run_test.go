@@ -12,9 +12,9 @@ import (
 	"slices"
 
 	"convoy/checkpoint"
-	"convoy/cluster/compute"
-	"convoy/cluster/state"
 	"convoy/digest"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/kernels"

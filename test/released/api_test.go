@@ -43,7 +43,7 @@ func TestGoAPI(t *testing.T) {
 	describe := func(t *testing.T, dir, source string, number int) []string {
 		paths := lists.Map(slices.Concat(exported[:number+1]...), func(name string) string { return "convoy/" + name })
 		if number >= 5 {
-			paths = append(paths, "convoy/data/core")
+			paths = append(paths, "convoy/internal/data/core")
 		}
 		succeed(t, "", tool, top, append([]string{"write", dir, source}, paths...)...)
 		return paths
@@ -61,9 +61,9 @@ func TestGoAPI(t *testing.T) {
 			breaks := changes(name, name)
 			switch { // the fields and methods of data's aliases
 			case name == "data" && old.number < 5:
-				breaks = append(breaks, slices.DeleteFunc(changes(name, "data/core"), outsideCore.MatchString)...)
+				breaks = append(breaks, slices.DeleteFunc(changes(name, "internal/data/core"), outsideCore.MatchString)...)
 			case name == "data":
-				breaks = append(breaks, lists.Where(changes("data/core", "data/core"), aliasedMembers(t, old).MatchString)...)
+				breaks = append(breaks, lists.Where(changes("internal/data/core", "internal/data/core"), aliasedMembers(t, old).MatchString)...)
 			}
 			if breaks = slices.DeleteFunc(breaks, isMove); len(breaks) > 0 {
 				t.Errorf("package %s breaks programs that were written against %s:\n%s", name, old, strings.Join(breaks, ""))
@@ -87,11 +87,11 @@ func aliasedMembers(t *testing.T, old *release) *regexp.Regexp {
 // moves has the types that moved between packages that are not public, or that left an alias behind.
 // apidiff does not follow an alias into another package. Copies is an alias of Duplicates.
 var moves = strings.NewReplacer(
-	"convoy/data/core.", "", "convoy/data.", "", "Copies", "Duplicates",
-	"convoy/models/zoo.", "convoy/nn/zoo.",
-	"convoy/internal/formats/card.", "convoy/job/card.",
-	"convoy/internal/modelfile.", "convoy/checkpoint/modelfile.",
-	"convoy/internal/runs.", "convoy/client/runs.",
+	"convoy/internal/data/core.", "", "convoy/data.", "", "Copies", "Duplicates",
+	"convoy/models/zoo.", "convoy/internal/zoo.",
+	"convoy/internal/formats/card.", "convoy/internal/job/card.",
+	"convoy/internal/modelfile.", "convoy/internal/modelfile.",
+	"convoy/internal/runs.", "convoy/internal/runs.",
 	"encoding/json.RawMessage", "encoding/json/jsontext.Value", // an alias since Go 1.27
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // cluster is one coordinator with NATS inside and one worker. Its addresses stay
@@ -26,7 +26,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	return &cluster{dir: t.TempDir(), addr: testports.Address(t), raft: testports.Address(t), nats: testports.Address(t), metrics: testports.Address(t), workerMetrics: testports.Address(t)}
+	return &cluster{dir: t.TempDir(), addr: testenv.ReserveAddress(t), raft: testenv.ReserveAddress(t), nats: testenv.ReserveAddress(t), metrics: testenv.ReserveAddress(t), workerMetrics: testenv.ReserveAddress(t)}
 }
 
 // start starts the cluster with one release's programs.

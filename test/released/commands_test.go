@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
+	"convoy/internal/test/testenv"
 )
 
 // changed are defaults that were wrong in a release, with why. The key is release, command
@@ -113,7 +113,7 @@ func offersOfBoth(t *testing.T, bin string) map[string]map[string]option {
 }
 
 func TestCommandsAndFlags(t *testing.T) {
-	now := offersOfBoth(t, binaries.Build(t))
+	now := offersOfBoth(t, testenv.BuildPrograms(t))
 	each(t, func(t *testing.T, old *release) { testCommandsAndFlags(t, old, now) })
 }
 
@@ -130,7 +130,7 @@ func testCommandsAndFlags(t *testing.T, old *release, programs map[string]map[st
 			if name := renamed[key]; name != "" {
 				words := strings.Fields(key)
 				is, ok = now[strings.Join(words[:len(words)-1], " ")+" "+name]
-				ok = ok && !strings.Contains(ask(t, binaries.Build(t), program, t.TempDir(), append(words[1:], "1", "--help")...).stderr, "unknown flag")
+				ok = ok && !strings.Contains(ask(t, testenv.BuildPrograms(t), program, t.TempDir(), append(words[1:], "1", "--help")...).stderr, "unknown flag")
 			}
 			if command, found := strings.CutSuffix(key, "--output"); found && now[command+"--out"].Letter == "o" {
 				is.Letter = "o" // it takes a format too, as TestEveryCommand shows

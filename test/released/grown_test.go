@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/testenv"
 )
 
 // TestGrownSet uploads a further version of a set at each stage of an upgrade. The first releases
@@ -18,7 +18,7 @@ import (
 func TestGrownSet(t *testing.T) { since(t, 2, live(testGrownSet)) }
 
 func testGrownSet(t *testing.T, old *built) {
-	now, r := binaries.Build(t), startRolling(t, old, false)
+	now, r := testenv.BuildPrograms(t), startRolling(t, old, false)
 	write(t, r.dir, "grown.yaml", "model:\n  layers: [{type: flatten}, {type: linear, out: 2}]\ndata: {name: grown, dir: grown}\nbatch: 8\nepochs: 1\n")
 	images := 0
 	grow := func(client string, more int) {

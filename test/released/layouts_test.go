@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/job/reading"
+	"convoy/internal/job/reading"
 	"convoy/test/layouts"
 )
 

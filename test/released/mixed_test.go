@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/testenv"
 )
 
 // frozenJob has a backbone whose features are shared.
@@ -27,7 +27,7 @@ optimizer: {lr: 0.1}
 func TestMixedWorkers(t *testing.T) { since(t, 3, live(testMixedWorkers)) }
 
 func testMixedWorkers(t *testing.T, old *built) {
-	now, want := binaries.Build(t), ""
+	now, want := testenv.BuildPrograms(t), ""
 	for _, c := range []struct{ first, second, client string }{{old.programs, now, now}, {now, old.programs, old.programs}} {
 		cl := newCluster(t)
 		for i := range 80 {

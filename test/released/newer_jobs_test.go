@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
+	"convoy/internal/test/testenv"
 )
 
 const mixedJob = `model:
@@ -55,7 +55,7 @@ func TestLowRankJob(t *testing.T) {
 // testNewerJob wants all programs of a release to refuse a job. cause matches what they say about it.
 func testNewerJob(t *testing.T, old *built, file, cause string) {
 	refusal := regexp.MustCompile(cause + `|same\s+release`)
-	now, cl := binaries.Build(t), newCluster(t)
+	now, cl := testenv.BuildPrograms(t), newCluster(t)
 	write(t, cl.dir, "job.yaml", file)
 	want := parse(t, succeed(t, now, "coordinator", cl.dir, strings.Fields("train --job job.yaml --out run --no-progress -o json")...)).Digest
 	refuses := func(bin, line string) {

@@ -10,8 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/test/binaries"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 )
 
@@ -29,7 +28,7 @@ type logins struct {
 }
 
 func newInvited(t *testing.T) *invited {
-	return &invited{rolling: &rolling{t: t, dir: t.TempDir(), addr: map[string]string{"a": testports.Address(t)}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}}
+	return &invited{rolling: &rolling{t: t, dir: t.TempDir(), addr: map[string]string{"a": testenv.ReserveAddress(t)}, args: map[string][]string{}, running: map[string]*exec.Cmd{}}}
 }
 
 // found starts the coordinator a. The user eve has logged in on gone, and was evicted.
@@ -88,7 +87,7 @@ func recallInvited(t *testing.T, old *release, more func(c *invited, bin string)
 	var pairs []string
 	for id, recorded := range stored.Addresses {
 		if c.addr[id] == "" {
-			c.addr[id] = testports.Address(t)
+			c.addr[id] = testenv.ReserveAddress(t)
 		}
 		pairs = append(pairs, recorded, c.addr[id])
 	}
@@ -124,7 +123,7 @@ func (c *invited) stop(id string) {
 // join adds a coordinator with a new token of the same program.
 func (c *invited) join(id, bin, store string) {
 	if c.addr[id] == "" {
-		c.addr[id] = testports.Address(c.t)
+		c.addr[id] = testenv.ReserveAddress(c.t)
 	}
 	c.launch(id, bin, c.run(bin, "desk", "token create --role coordinator")+" --http off --id "+id+" --store "+store+" --listen "+c.addr[id])
 	votes := regexp.MustCompile(`(?m)^` + id + ` .* voter `)
@@ -183,7 +182,7 @@ func (c *invited) keepsOut(now, usedUp, revoked string) {
 func TestATokenClusterUpgrades(t *testing.T) { since(t, 4, live(testATokenClusterUpgrades)) }
 
 func testATokenClusterUpgrades(t *testing.T, old *built) {
-	now, c := binaries.Build(t), newInvited(t)
+	now, c := testenv.BuildPrograms(t), newInvited(t)
 	c.found(old.programs)
 	c.join("b", old.programs, "b")
 	c.join("c", old.programs, "c")
@@ -234,7 +233,7 @@ func testATokenClusterUpgrades(t *testing.T, old *built) {
 func TestRestoringATokenCluster(t *testing.T) { between(t, 4, 4, testRestoringATokenCluster) }
 
 func testRestoringATokenCluster(t *testing.T, old *release) {
-	now := binaries.Build(t)
+	now := testenv.BuildPrograms(t)
 	c, stored := recallInvited(t, old, func(c *invited, bin string) {
 		c.join("b", bin, "b")
 		c.run(bin, "idle", c.Shared+" --name bob")
@@ -268,7 +267,7 @@ func testRestoringATokenCluster(t *testing.T, old *release) {
 func TestRestoringTokenRecords(t *testing.T) { since(t, 5, testRestoringTokenRecords) }
 
 func testRestoringTokenRecords(t *testing.T, old *release) {
-	now := binaries.Build(t)
+	now := testenv.BuildPrograms(t)
 	c, stored := recallInvited(t, old, nil)
 	c.run(now, "desk", "cluster restore old.tar --store restored")
 	c.reopen(now, "restored")
@@ -281,7 +280,7 @@ func testRestoringTokenRecords(t *testing.T, old *release) {
 func TestStoredTokenCluster(t *testing.T) { since(t, 4, testStoredTokenCluster) }
 
 func testStoredTokenCluster(t *testing.T, old *release) {
-	now := binaries.Build(t)
+	now := testenv.BuildPrograms(t)
 	c, stored := recallInvited(t, old, nil)
 	c.reopen(now, "a")
 	c.knowsPeople(now, stored.Job)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestSetInPlace(t *testing.T) { since(t, 3, live(testSetInPlace)) }
 
 func testSetInPlace(t *testing.T, old *built) {
-	now, r := binaries.Build(t), startRolling(t, old, false)
+	now, r := testenv.BuildPrograms(t), startRolling(t, old, false)
 	write(t, r.dir, "placed.yaml", "model:\n  layers: [{type: flatten}, {type: linear, out: 2}]\nbatch: 8\nepochs: 1\n")
 	succeed(t, now, "coordinator", r.dir, "data", "import", datafiles.Write(t, datafiles.NoisyPhotos(60)), "-o", filepath.Join("sets", "noise"))
 	upgrade := func(id string) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/job/reading"
+	"convoy/internal/job/reading"
 	"convoy/test/layouts"
 )
 

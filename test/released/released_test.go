@@ -15,8 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/test/binaries"
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 )
 
 var (
@@ -100,7 +99,7 @@ func run(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	defer func() { err = errors.Join(err, binaries.Clean()) }()
+	defer func() { err = errors.Join(err, testenv.RemovePrograms()) }()
 	for _, r := range releases {
 		if err := r.unpack(filepath.Join(cache, "convoy-checks", "released", r.commit)); err != nil {
 			return 1, err
@@ -138,7 +137,7 @@ func (r *release) compile(programs ...string) error {
 
 // eventually reports whether a condition comes true. Its limit only ends a test that hangs.
 func eventually(holds func() bool) bool {
-	for limit, again := time.After(patience.Limit), time.Tick(10*time.Millisecond); !holds(); {
+	for limit, again := time.After(testenv.PatienceLimit), time.Tick(10*time.Millisecond); !holds(); {
 		select {
 		case <-again:
 		case <-limit:

@@ -19,8 +19,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/test/binaries"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // shape collects the fields of JSON text, each with the kinds of value that it had.
@@ -216,7 +215,7 @@ type session struct {
 
 // observe runs all that a release offers, and returns what it saw.
 func observe(t *testing.T, bin string, number int) map[string]bool {
-	s := &session{cluster: newCluster(t), t: t, bin: bin, number: number, page: testports.Address(t), seen: map[string]bool{}}
+	s := &session{cluster: newCluster(t), t: t, bin: bin, number: number, page: testenv.ReserveAddress(t), seen: map[string]bool{}}
 	if number >= 2 {
 		s.flags = []string{"--http", s.page}
 	}
@@ -325,7 +324,7 @@ func (s *session) release3() {
 	)
 	s.visit(s.page, "GET /mistakes", "GET /photo", "POST /photo")
 
-	addr := testports.Address(s.t)
+	addr := testenv.ReserveAddress(s.t)
 	s.process(s.t, s.bin, "coordinator", "model", "serve", "run", "--listen", addr)
 	if !eventually(func() bool { return s.ask("healthcheck --url http://"+addr+"/health").code == 0 }) {
 		s.t.Fatal("the model is not served")
@@ -418,7 +417,7 @@ func (s *session) release7() {
 
 func TestJSONExitCodesAndMetrics(t *testing.T) {
 	t.Parallel()
-	now := observe(t, binaries.Build(t), newest)
+	now := observe(t, testenv.BuildPrograms(t), newest)
 	for _, old := range releases {
 		t.Run(old.String(), func(t *testing.T) {
 			before := recall(t, old, t.TempDir(), func(old *built) map[string]bool { return observe(t, old.programs, old.number) })

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/testenv"
 )
 
 // The tests of this file open what is stored since release 6.
@@ -78,7 +78,7 @@ func testStoredCorrectionsAndModules(t *testing.T, old *release) {
 			storeRun(t, old, dir, "inverted", "scans", flags+"scans --labels study.xlsx --sheet findings --intensity 0:4095,inverted=4095"),
 		}
 	})
-	command(binaries.Build(t), "data verify set")
+	command(testenv.BuildPrograms(t), "data verify set")
 	if old.number >= 7 {
 		runs[0].check(t, dir, runs[0].Flags)
 	} else { // the same command holds images out before it corrects them, which gives another model than in release 6
@@ -111,7 +111,7 @@ func testInterruptedPrediction(t *testing.T, old *release) {
 		command(old.programs, predict+"whole.csv")
 		return fileSum(t, filepath.Join(dir, "whole.csv"))
 	})
-	command(binaries.Build(t), predict+"resumed.csv")
+	command(testenv.BuildPrograms(t), predict+"resumed.csv")
 	if got := fileSum(t, filepath.Join(dir, "resumed.csv")); got != want {
 		t.Errorf("the table has SHA-256 %s, the release writes %s", got, want)
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/binaries"
+	"convoy/internal/test/testenv"
 )
 
 // The tests of this file open the cross-validations that are stored since release 5. They spell
@@ -65,7 +65,7 @@ func (want crossValidation) check(t *testing.T, what string, got crossValidation
 func TestStoredFoldRuns(t *testing.T) { since(t, 5, testStoredFoldRuns) }
 
 func testStoredFoldRuns(t *testing.T, old *release) {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	command := commandIn(t, dir)
 	// outcome runs a command whose last word is a run.
 	outcome := func(bin, line string) crossValidation {
@@ -123,7 +123,7 @@ func testStoredFoldRuns(t *testing.T, old *release) {
 func TestStoredFoldJobs(t *testing.T) { since(t, 5, testStoredFoldJobs) }
 
 func testStoredFoldJobs(t *testing.T, old *release) {
-	now, c := binaries.Build(t), newCluster(t)
+	now, c := testenv.BuildPrograms(t), newCluster(t)
 	command := func(bin, line string) string {
 		t.Helper()
 		return strings.TrimSpace(succeed(t, bin, "coordinator", c.dir, strings.Fields(line+" --addr "+c.addr)...))

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/internal/test/binaries"
+	"convoy/internal/test/testenv"
 )
 
 // The tests of this file open what is stored since release 2.
@@ -55,7 +55,7 @@ func removeReports(t *testing.T, dir string) {
 func TestStoredSweeps(t *testing.T) { since(t, 2, testStoredSweeps) }
 
 func testStoredSweeps(t *testing.T, old *release) {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	sweep := []string{"train", "--sweep", "sweep.yaml", "--no-progress", "-o", "json", "--out"}
 	want := recall(t, old, dir, func(old *built) []result {
 		write(t, dir, "sweep.yaml", sweepFile)
@@ -83,7 +83,7 @@ func testStoredSweeps(t *testing.T, old *release) {
 func TestBackupAndKeys(t *testing.T) { since(t, 2, testBackupAndKeys) }
 
 func testBackupAndKeys(t *testing.T, old *release) {
-	now, c := binaries.Build(t), newCluster(t)
+	now, c := testenv.BuildPrograms(t), newCluster(t)
 	c.flags, c.workerFlags = []string{"--id", "a", "--tls", "keys/a", "--http", "off"}, []string{"--tls", "keys/w1"}
 	command := func(bin string, args ...string) string {
 		t.Helper()

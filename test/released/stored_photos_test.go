@@ -12,8 +12,8 @@ import (
 
 	"convoy/internal/lists"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/datafiles"
+	"convoy/internal/test/testenv"
 	"convoy/internal/text"
 )
 
@@ -69,7 +69,7 @@ func crash(t *testing.T, old *built, dir string, args ...string) {
 // checkOutput compares the output of this checkout's command with the release's.
 func checkOutput(t *testing.T, dir, line, want string) {
 	t.Helper()
-	if got := commandIn(t, dir)(binaries.Build(t), line); got != want || got == "" {
+	if got := commandIn(t, dir)(testenv.BuildPrograms(t), line); got != want || got == "" {
 		t.Errorf("%s gives\n%s\nand the release\n%s", line, got, want)
 	}
 }
@@ -97,7 +97,7 @@ func storeRun(t *testing.T, old *built, dir, name, images, flags string) storedR
 // check resumes, repeats, verifies and uses the run. Training with each of sameFlags must repeat it too.
 func (r storedRun) check(t *testing.T, dir string, sameFlags ...string) {
 	t.Helper()
-	now, command := binaries.Build(t), commandIn(t, dir)
+	now, command := testenv.BuildPrograms(t), commandIn(t, dir)
 	for _, again := range append(sameFlags, "--resume "+r.Name+"-crashed", "--job "+r.Name+"/job.yaml") {
 		if got := parse(t, command(now, train+again)); got != r.Result || got.Digest == "" {
 			t.Errorf("%s gives %+v, the release %+v", again, got, r.Result)
@@ -124,7 +124,7 @@ func TestStoredPhotoRuns(t *testing.T) {
 type photoNetworks struct{ tuned, multiLabel, local string }
 
 func testStoredPhotoRuns(t *testing.T, old *release, networks photoNetworks) {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	command := commandIn(t, dir)
 	runs := recall(t, old, dir, func(old *built) []storedRun {
 		photos(t, dir)
@@ -163,7 +163,7 @@ epochs: 2
 func TestStoredPacksAndCalibration(t *testing.T) { since(t, 4, testStoredPacksAndCalibration) }
 
 func testStoredPacksAndCalibration(t *testing.T, old *release) {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	command := commandIn(t, dir)
 	const predict = "model predict run/calibrated.safetensors noise/c0 -o csv"
 	type results struct {

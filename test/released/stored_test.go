@@ -15,7 +15,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/test/binaries"
+	"convoy/internal/test/testenv"
 )
 
 // result is what both releases print of a run or a job.
@@ -73,7 +73,7 @@ func TestStoredRuns(t *testing.T) {
 
 // testStoredRuns returns a folder that has this checkout's run in now.
 func testStoredRuns(t *testing.T, old *release, networkFlags string) string {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	command := commandIn(t, dir)
 	line := train + networkFlags + " --data pictures --data-dir set --batch 2 --micro-batches 2 --epochs 2 --lr 0.2 --out "
 	before := recall(t, old, dir, func(old *built) result {
@@ -152,7 +152,7 @@ func TestInterruptedRun(t *testing.T) {
 }
 
 func testInterruptedRun(t *testing.T, old *release, flags ...string) {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	want := recall(t, old, dir, func(old *built) trained {
 		write(t, dir, "job.yaml", tinyJob)
 		interrupt(t, old, dir, flags...)
@@ -179,7 +179,7 @@ batch: 320
 func TestRunsOfBothForms(t *testing.T) { between(t, 1, 1, live(testRunsOfBothForms)) }
 
 func testRunsOfBothForms(t *testing.T, old *built) {
-	now, dir := binaries.Build(t), t.TempDir()
+	now, dir := testenv.BuildPrograms(t), t.TempDir()
 	write(t, dir, "job.yaml", largeBatch+"epochs: 1\ncheckpoint: {every: 20}\n")
 	train := func(flags ...string) result {
 		return parse(t, succeed(t, now, "coordinator", dir, append([]string{"train", "--no-progress", "-o", "json"}, flags...)...))
@@ -218,7 +218,7 @@ func TestStoredCluster(t *testing.T) {
 }
 
 func takeOver(t *testing.T, old *release, jobFile string) {
-	now, c := binaries.Build(t), newCluster(t)
+	now, c := testenv.BuildPrograms(t), newCluster(t)
 	ids := recall(t, old, c.dir, func(old *built) (ids [2]string) {
 		write(t, c.dir, "job.yaml", jobFile)
 		c.start(t, old.programs)
@@ -263,7 +263,7 @@ func testJobFiles(t *testing.T, old *release) {
 		return lists.Map(files, func(file string) string { return recipeOf(t, bin, file) })
 	}
 	before := recall(t, old, t.TempDir(), func(old *built) []string { return recipes(old.programs) })
-	for i, now := range recipes(binaries.Build(t)) {
+	for i, now := range recipes(testenv.BuildPrograms(t)) {
 		if now != before[i] || now == "" {
 			t.Errorf("%s: recipe %s was %s", filepath.Base(files[i]), now, before[i])
 		}

@@ -9,8 +9,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/internal/test/binaries"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // TestTokensAfterAnUpgrade upgrades a release's cluster, whose authority is offline, while a job
@@ -19,7 +18,7 @@ import (
 func TestTokensAfterAnUpgrade(t *testing.T) { since(t, 3, live(testTokensAfterAnUpgrade)) }
 
 func testTokensAfterAnUpgrade(t *testing.T, old *built) {
-	now, r := binaries.Build(t), startRolling(t, old, true)
+	now, r := testenv.BuildPrograms(t), startRolling(t, old, true)
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
 	enable := func(bin string) said {
 		return ask(t, bin, "coordinator", r.dir, "token", "enable", "keys", "--addr", r.addr["a"])
@@ -51,7 +50,7 @@ func testTokensAfterAnUpgrade(t *testing.T, old *built) {
 
 	dir := &cluster{dir: r.dir}
 	line := strings.Fields(r.command(now, "token", "create", "--role", "coordinator"))
-	dir.process(t, now, line[0], append(line[1:], "--id", "d", "--store", "d", "--http", "off", "--listen", testports.Address(t), "--worker", "--threads", "1")...)
+	dir.process(t, now, line[0], append(line[1:], "--id", "d", "--store", "d", "--http", "off", "--listen", testenv.ReserveAddress(t), "--worker", "--threads", "1")...)
 	r.await("the vote of d", func() bool {
 		return slices.ContainsFunc(r.cluster().Replicas, func(c *api.ReplicaStatus) bool { return c.Id == "d" && c.Stage == "voter" })
 	})

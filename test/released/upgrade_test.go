@@ -18,9 +18,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/binaries"
-	"convoy/internal/test/patience"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 )
 
@@ -59,7 +57,7 @@ func startRolling(t *testing.T, old *built, withKeys bool) *rolling {
 		must(t, err)
 	}
 	for _, id := range []string{"a", "b", "c"} {
-		addr, raft, bus, route := testports.Address(t), testports.Address(t), testports.Address(t), testports.Address(t)
+		addr, raft, bus, route := testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 		addrs, peers = append(addrs, addr), append(peers, id+"="+addr+"/"+raft)
 		nats, routes = append(nats, "nats://"+bus), append(routes, "nats://"+route)
 		r.addr[id] = addr
@@ -81,7 +79,7 @@ func startRolling(t *testing.T, old *built, withKeys bool) *rolling {
 }
 
 func (r *rolling) dial(addresses string) *client.Client {
-	c, err := client.Dial(addresses, client.Options{Timeout: patience.Limit, Keys: r.admin})
+	c, err := client.Dial(addresses, client.Options{Timeout: testenv.PatienceLimit, Keys: r.admin})
 	must(r.t, err)
 	r.t.Cleanup(func() { must(r.t, c.Close()) })
 	return c
@@ -101,7 +99,7 @@ func (r *rolling) keyOf(name string) []string {
 func (r *rolling) upgrade(id string) {
 	must(r.t, r.running[id].Process.Signal(syscall.SIGTERM))
 	must(r.t, r.running[id].Wait())
-	r.start(id, binaries.Build(r.t))
+	r.start(id, testenv.BuildPrograms(r.t))
 }
 
 func (r *rolling) await(what string, holds func() bool) {
@@ -185,7 +183,7 @@ var adam = []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam",
 // submitWhileMixed submits jobs while only c runs the release. The cluster must refuse those that
 // c cannot follow, and all coordinators must agree on the others.
 func (r *rolling) submitWhileMixed(old *built) {
-	now := binaries.Build(r.t)
+	now := testenv.BuildPrograms(r.t)
 	refused := func(flags ...string) {
 		if s := ask(r.t, now, "coordinator", r.dir, slices.Concat(adam, flags)...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
 			r.t.Fatalf("a job with %v, which c cannot follow: %+v", flags, s)
@@ -214,7 +212,7 @@ func (r *rolling) submitWhileMixed(old *built) {
 func TestRollingUpgrade(t *testing.T) { each(t, live(testRollingUpgrade)) }
 
 func testRollingUpgrade(t *testing.T, old *built) {
-	now, r := binaries.Build(t), startRolling(t, old, false)
+	now, r := testenv.BuildPrograms(t), startRolling(t, old, false)
 	short := []string{"job.yaml", "--set", "batch=2000", "--set", "micro_batches=4"}
 	want := trainAlone(t, old, r.dir, append([]string{"--job"}, short...)...)
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/cluster/resolve"
 	"convoy/data"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
 	"convoy/train"
-	"convoy/train/gather"
 	"convoy/weights"
 )
 
@@ -33,7 +33,7 @@ var entryPoints = []option[entryPoint]{
 	{11, entryPoint{"the methods of job.File", callMethods}},
 }
 
-func (c *combination) opener() gather.Opener { return gather.Opener{Notify: c.notice, Offline: true} }
+func (c *combination) opener() prepare.Opener { return prepare.Opener{Notify: c.notice, Offline: true} }
 
 // drawFile draws a combination with one of some starts, and parses it.
 func (c *combination) drawFile(starts []start) (job.File, bool) {
@@ -42,7 +42,7 @@ func (c *combination) drawFile(starts []start) (job.File, bool) {
 }
 
 // finish reports the result of a preparation, closes the job, and returns whether there was one.
-func (c *combination) finish(j gather.Job, err error) bool {
+func (c *combination) finish(j prepare.Job, err error) bool {
 	defer j.Close()
 	if c.failed(err) {
 		return false
@@ -76,7 +76,7 @@ func openerJob(c *combination) {
 
 // checkFacts checks that the preparation has chosen nothing by itself: one call of the resolver with the
 // gathered facts must give the same job.
-func (c *combination) checkFacts(typed job.File, j gather.Job) {
+func (c *combination) checkFacts(typed job.File, j prepare.Job) {
 	again, _, err := job.Resolve(typed, j.File.Facts())
 	if got, want := string(again.YAML()), string(j.File.YAML()); err != nil || got != want {
 		c.t.Errorf("the facts give another job, with the error %v: %s, in\n%s", err, firstDifference(got, want), want)
@@ -232,9 +232,9 @@ func forVisitor(c *combination) {
 	}
 	earlier, err := job.ParseOverrides(append(c.dataSettings(c.set), "input.resize=32", "input.fit=crop")...)
 	must(c.t, err)
-	held, err := gather.Opener{}.Data(c.t.Context(), &earlier)
+	held, err := prepare.Opener{}.Data(c.t.Context(), &earlier)
 	must(c.t, err)
-	defer gather.Job{Set: held}.Close()
+	defer prepare.Job{Set: held}.Close()
 	c.finish(c.opener().ForVisitor(c.t.Context(), f, held))
 }
 
@@ -261,7 +261,7 @@ func loadWeights(c *combination) {
 	if set == nil {
 		return
 	}
-	defer gather.Job{Set: set}.Close()
+	defer prepare.Job{Set: set}.Close()
 	var source *weights.Source
 	if f.Weights.From != "" {
 		if c.weightsFile == "" { // The error would quote the operating system.

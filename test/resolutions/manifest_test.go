@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/target"
 	"convoy/job"
 )

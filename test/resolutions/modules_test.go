@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"convoy/internal/converted"
+	"convoy/internal/jobfacts"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -22,9 +22,9 @@ var moduleBodies = []string{
 }
 
 // drawModule draws the description of a module for the combination's data set.
-func (c *combination) drawModule() converted.Network {
+func (c *combination) drawModule() jobfacts.ModuleConfig {
 	s := c.set
-	n := converted.Network{
+	n := jobfacts.ModuleConfig{
 		Shape: [3]int{s.channels, 16, 16}, Classes: len(s.classes),
 		Pretrained: c.percent(50), Exact: c.percent(35), Ready: c.percent(25), Script: c.percent(25), LogSoftmax: c.percent(5),
 	}
@@ -56,12 +56,12 @@ func (c *combination) drawModule() converted.Network {
 }
 
 // writeModule writes the folder that the Python package would write for a module.
-func (c *combination) writeModule(n converted.Network) {
+func (c *combination) writeModule(n jobfacts.ModuleConfig) {
 	config, err := json.Marshal(struct {
 		Version      int    `json:"convoy_module"`
 		Architecture string `json:"architecture"`
-		converted.Network
-	}{converted.Version, "MyNet", n})
+		jobfacts.ModuleConfig
+	}{jobfacts.ModuleVersion, "MyNet", n})
 	must(c.t, err)
 	f, err := job.ParseOverrides("model.layers=" + string(n.Layers))
 	must(c.t, err)

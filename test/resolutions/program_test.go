@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"convoy/checkpoint"
-	"convoy/cluster/resolve"
 	"convoy/data"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
 	"convoy/models"
 )

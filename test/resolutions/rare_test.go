@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/cluster/resolve"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/test/skip"
 	"convoy/job"
-	"convoy/train/gather"
 	"convoy/weights"
 )
 
@@ -55,7 +55,7 @@ var rareCases = []entryPoint{
 	}},
 	{"weights.Load opens the weights itself", func(c *combination) {
 		f, set := c.openData(c.flags("colour", "model=tiny-mobilenet", "model.weights="+c.bareFile("tiny-mobilenet", false)))
-		defer gather.Job{Set: set}.Close()
+		defer prepare.Job{Set: set}.Close()
 		if j, err := weights.Load(f, set, nil); !c.failed(err) {
 			c.notices(j.Notices)
 			c.resolved(j.File, j.Recipe)

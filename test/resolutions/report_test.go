@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"convoy/internal/notice"
+	"convoy/internal/prepare"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // A report collects the text of one seed. Its lines have three kinds. Lines that begin with # describe the
@@ -87,7 +87,7 @@ func (r *report) resolved(f job.File, recipe job.Recipe) {
 }
 
 // prepared adds a job with its folds, and the cautions that it would be submitted with.
-func (r *report) prepared(j gather.Job) {
+func (r *report) prepared(j prepare.Job) {
 	r.resolved(j.File, j.Recipe)
 	r.result("uploads initial weights: %t, a teacher: %t", j.Initial != nil, j.Teacher != nil)
 	for _, n := range j.Cautions {

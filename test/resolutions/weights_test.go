@@ -9,8 +9,8 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/test/hubtest"
+	"convoy/internal/zoo"
 	"convoy/nn"
-	"convoy/nn/zoo"
 )
 
 // hubCache is the folder that stands for the cache of downloads from Hugging Face.

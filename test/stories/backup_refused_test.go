@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/backup"
-	"convoy/cluster/bus/embedded"
-	"convoy/coordinator"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	"convoy/ps/control"

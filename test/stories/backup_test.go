@@ -18,11 +18,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/ps/raftnode"
 	"convoy/test/clustertest"
 )
@@ -48,10 +47,10 @@ func replace(c *clustertest.Cluster, ids ...string) (start func(id string, file 
 	c.Members = nil
 	listeners := map[string][2]net.Listener{}
 	for _, id := range ids {
-		l := [2]net.Listener{testports.Listen(c.T), testports.Listen(c.T)}
+		l := [2]net.Listener{testenv.ListenReserved(c.T), testenv.ListenReserved(c.T)}
 		listeners[id], c.Members = l, append(c.Members, raftnode.Member{ID: id, Address: l[0].Addr().String(), RaftAddress: l[1].Addr().String()})
 	}
-	next, err := client.Dial(c.Addresses(), client.Options{Timeout: patience.Limit})
+	next, err := client.Dial(c.Addresses(), client.Options{Timeout: testenv.PatienceLimit})
 	c.Must(err, "dial")
 	c.Client = next
 	c.T.Cleanup(func() { _ = next.Close() }) // the cluster closes only its own

@@ -21,8 +21,7 @@ import (
 	"convoy/api"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
-	"convoy/internal/test/binaries"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 	"convoy/test/clustertest"
@@ -30,8 +29,8 @@ import (
 
 // BenchmarkHistory measures a coordinator with many finished jobs.
 func BenchmarkHistory(b *testing.B) {
-	program := filepath.Join(binaries.Build(b), "coordinator")
-	defer func() { must(b, binaries.Clean()) }()
+	program := filepath.Join(testenv.BuildPrograms(b), "coordinator")
+	defer func() { must(b, testenv.RemovePrograms()) }()
 	for _, jobs := range []int{100, 10_000, 100_000} {
 		b.Run(fmt.Sprint(jobs), func(b *testing.B) {
 			c := clustertest.Start(b, clustertest.Config{Workers: 1})
@@ -161,11 +160,11 @@ func linkFolder(from, to string) error {
 
 // serve starts the coordinator, times commands, and kills it.
 func (h *pastJobs) serve(last bool) {
-	address := testports.Address(h.b)
+	address := testenv.ReserveAddress(h.b)
 	command := func(words ...string) func() error {
 		return exec.Command(h.program, append(words, "--addr", address)...).Run
 	}
-	server := exec.CommandContext(h.b.Context(), h.program, "serve", "--data", h.dir, "--cluster", clustertest.Name, "--listen", address, "--nats-listen", testports.Address(h.b))
+	server := exec.CommandContext(h.b.Context(), h.program, "serve", "--data", h.dir, "--cluster", clustertest.Name, "--listen", address, "--nats-listen", testenv.ReserveAddress(h.b))
 	must(h.b, server.Start())
 	h.timed("restart", command("job", "status", "lenet-relu-000001", "--timeout", "2m"))
 	h.timed("list", command("job", "list", "--limit", "50"))

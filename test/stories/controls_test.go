@@ -13,8 +13,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/test/clustertest"
@@ -47,7 +47,7 @@ func TestDrainsAndUpdatesOutlastTheLeader(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
-	ctx, moved := patience.Context(t)
+	ctx, moved := testenv.PatientContext(t)
 	only := func(worker string) func([]string) bool {
 		return func(workers []string) bool { return slices.Equal(workers, []string{worker}) }
 	}
@@ -150,7 +150,7 @@ func TestAResumedJobHasTheModelOfAnUndisturbedOne(t *testing.T) {
 func TestUsersControlOnlyTheirOwnJobs(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Keys: true})
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	ada := c.Dial(c.Authority.Key(keys.User, "ada"))
 	own, err := ada.Submit(ctx, client.Submission{RequestID: "a-request-of-ada-1", File: []byte(tiny("own", 1)), Data: clustertest.Small()})
 	c.Must(err, "submit")

@@ -9,10 +9,10 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/client"
-	"convoy/cluster/state"
 	"convoy/data"
-	"convoy/internal/test/patience"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	jobs "convoy/job"
 	"convoy/models"
 	"convoy/test/clustertest"
@@ -51,7 +51,7 @@ augment: {shift: 1}
 	start, blob := startOf(short, short.WaitDone(short.Submit(settings+"epochs: 2\n", clustertest.Small())).Job, 2)
 
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	c.Must(c.Client.PutBlob(ctx, blob), "upload the state")
 	file := settings + fmt.Sprintf("epochs: 9\nschedule: {start: {epochs: 2, state: %q, manifest: %q}}\n", start.State, start.Manifest)
 	id := c.Submit(file+"checkpoint: {every: 1000}\n", clustertest.Small())

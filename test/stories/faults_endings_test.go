@@ -13,8 +13,8 @@ import (
 	"convoy/data"
 	"convoy/internal/lists"
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/test/clustertest"
 	"convoy/worker"
@@ -49,7 +49,7 @@ func TestCancelKeepsTheStep(t *testing.T) {
 		return id
 	}
 	cancel := func(id string) *api.JobStatus {
-		ctx, _ := patience.Context(t)
+		ctx, _ := testenv.PatientContext(t)
 		s, err := c.Client.Cancel(ctx, id)
 		c.Must(err, "cancel")
 		return s
@@ -59,7 +59,7 @@ func TestCancelKeepsTheStep(t *testing.T) {
 	wantSaved(t, c, cancel(paused), api.Phase_PHASE_CANCELLED)
 
 	// A client of an earlier release makes one call and reads the phase.
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	s, err := api.NewJobsClient(c.Client.Connections()[0]).Cancel(ctx, &api.JobRequest{Job: started("earlier")})
 	c.Must(err, "cancel")
 	wantSaved(t, c, s, api.Phase_PHASE_CANCELLED)

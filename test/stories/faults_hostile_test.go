@@ -17,8 +17,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"convoy/api"
-	"convoy/cluster/bus"
 	"convoy/digest"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )

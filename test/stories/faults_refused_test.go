@@ -14,10 +14,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/bus"
-	"convoy/coordinator"
-	"convoy/internal/test/patience"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/coordinator"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/test/clustertest"
 	"convoy/worker"
 )
@@ -117,10 +117,10 @@ func firstEnd(t *testing.T, o *server.Options, payload int32) string {
 	nats.Start()
 	defer nats.WaitForShutdown()
 	defer nats.Shutdown()
-	if !nats.ReadyForConnections(patience.Limit) {
+	if !nats.ReadyForConnections(testenv.PatienceLimit) {
 		t.Fatal("NATS does not listen")
 	}
-	ctx, stop := context.WithTimeout(t.Context(), patience.Limit)
+	ctx, stop := context.WithTimeout(t.Context(), testenv.PatienceLimit)
 	defer stop()
 	as := func(user string) []string { return []string{"nats://" + user + ":p@" + nats.Addr().String()} }
 	transport, err := bus.Dial(ctx, bus.Options{URLs: as("worker")})

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"convoy/internal/system/failpoint"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/test/clustertest"
 )
 
@@ -17,7 +17,7 @@ func TestAWorkerStopsWithinAStep(t *testing.T) {
 	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
-	arithmetic, _ := patience.Context(t) // lasts until the test ends
+	arithmetic, _ := testenv.PatientContext(t) // lasts until the test ends
 	var computing atomic.Bool
 	defer failpoint.OnStep("long-step", func(context.Context, int) {
 		computing.Store(true)

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"convoy/client"
-	"convoy/cluster/bus"
-	"convoy/cluster/port"
-	"convoy/cluster/rpc"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/port"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/lobby"
 	"convoy/internal/system/sleep"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/clustertest"
 	"convoy/test/testkeys"
@@ -66,15 +66,15 @@ func TestIdleConnectionsLockNobodyOut(t *testing.T) {
 	skip.Long(t)
 	must, authority := (&clustertest.Cluster{T: t}).Must, testkeys.New(t)
 	address := serveAlone(t, authority, "127.0.0.1:0")
-	ctx, stop := context.WithTimeout(t.Context(), patience.Limit)
+	ctx, stop := context.WithTimeout(t.Context(), testenv.PatienceLimit)
 	defer stop()
 
 	ring := authority.Key(keys.Worker, "w")
 	connect := func(id string) {
-		transport, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: id, DialTimeout: patience.Limit, RelayAddresses: func() []string { return []string{address} }})
+		transport, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: id, DialTimeout: testenv.PatienceLimit, RelayAddresses: func() []string { return []string{address} }})
 		must(err, "connect to NATS")
 		must(transport.Close(), "close the transport")
-		cl, err := client.Dial(address, client.Options{Keys: ring, Timeout: patience.Limit})
+		cl, err := client.Dial(address, client.Options{Keys: ring, Timeout: testenv.PatienceLimit})
 		must(err, "dial")
 		must(errors.Join(cl.Health(ctx), cl.Close()), "call the coordinator")
 	}

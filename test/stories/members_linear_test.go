@@ -14,8 +14,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	jobfile "convoy/job"
 	"convoy/test/clustertest"
 )
@@ -67,7 +67,7 @@ func TestDecisionsAreLinearizable(t *testing.T) {
 	if known < 2*people*each/3 {
 		t.Errorf("only %d answers: the history says nothing", known)
 	}
-	if result := porcupine.CheckOperationsTimeout(decisions, h.ops, patience.Limit); result != porcupine.Ok {
+	if result := porcupine.CheckOperationsTimeout(decisions, h.ops, testenv.PatienceLimit); result != porcupine.Ok {
 		t.Errorf("the history is not linearizable: %v", result)
 	}
 }
@@ -280,7 +280,7 @@ type person struct {
 func newPerson(c *clustertest.Cluster, h *history, number int) *person {
 	p := &person{number: number, history: h, rng: rand.New(rand.NewPCG(7, uint64(number)))}
 	for _, peer := range c.Members {
-		cl, err := client.Dial(peer.Address, client.Options{Timeout: patience.Limit})
+		cl, err := client.Dial(peer.Address, client.Options{Timeout: testenv.PatienceLimit})
 		c.Must(err, "dial")
 		c.T.Cleanup(func() { c.Must(cl.Close(), "close a client") })
 		p.clients = append(p.clients, cl)
@@ -301,7 +301,7 @@ func (p *person) id(request string) string { return jobfile.ID(linearName, reque
 func (p *person) act() {
 	request := p.history.jobs[p.rng.IntN(len(p.history.jobs))]
 	id := p.id(request)
-	limit := []time.Duration{5 * time.Millisecond, 20 * time.Millisecond, patience.Limit}[min(p.rng.IntN(8), 2)]
+	limit := []time.Duration{5 * time.Millisecond, 20 * time.Millisecond, testenv.PatienceLimit}[min(p.rng.IntN(8), 2)]
 	cl := p.clients[p.rng.IntN(len(p.clients))]
 	switch n := p.rng.IntN(60); {
 	case n < 6:
@@ -337,7 +337,7 @@ func (p *person) decide(d decision, id string, limit time.Duration, call func(co
 }
 
 func (p *person) look(id string, replica int) {
-	ctx, stop := context.WithTimeout(context.Background(), patience.Limit)
+	ctx, stop := context.WithTimeout(context.Background(), testenv.PatienceLimit)
 	defer stop()
 	begin := p.history.now()
 	s, err := p.clients[replica].Status(ctx, id)

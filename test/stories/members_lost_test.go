@@ -11,9 +11,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/state"
-	"convoy/coordinator"
 	"convoy/data"
+	"convoy/internal/cluster/state"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	"convoy/keys"

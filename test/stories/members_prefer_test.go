@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/system/sleep"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/clustertest"
 	"convoy/test/testkeys"
@@ -22,10 +22,10 @@ func TestAWorkerMovesToThePreferredCoordinator(t *testing.T) {
 	t.Parallel()
 	must, authority := (&clustertest.Cluster{T: t}).Must, testkeys.New(t)
 	addresses := []string{serveAlone(t, authority, "127.0.0.1:0"), serveAlone(t, authority, "127.0.0.1:0")}
-	ctx, stop := context.WithTimeout(t.Context(), patience.Limit)
+	ctx, stop := context.WithTimeout(t.Context(), testenv.PatienceLimit)
 	defer stop()
 	connect := func(o bus.Options, through ...string) *bus.NATS {
-		o.RelayAddresses, o.DialTimeout = func() []string { return through }, patience.Limit
+		o.RelayAddresses, o.DialTimeout = func() []string { return through }, testenv.PatienceLimit
 		transport, err := bus.DialWithRetry(ctx, o)
 		must(err, "connect to NATS")
 		t.Cleanup(func() { must(transport.Close(), "close the transport") })

@@ -18,7 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/test/clustertest"
@@ -38,7 +38,7 @@ const (
 func TestRoles(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Keys: true})
-	ctx, moved := patience.Context(t)
+	ctx, moved := testenv.PatientContext(t)
 	a, fields := c.Authority, adasThings(ctx, c)
 	follower := c.Follower()
 	at := func(ring *keys.Ring) grpc.ClientConnInterface { return c.Dial(ring).Connections()[follower[1]-'1'] }

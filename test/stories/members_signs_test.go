@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/embedded"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 	"convoy/worker"

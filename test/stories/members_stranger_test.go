@@ -12,12 +12,11 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/embedded"
-	"convoy/coordinator"
-	"convoy/internal/test/patience"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/coordinator"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/clustertest"
 	"convoy/test/testkeys"
@@ -44,9 +43,9 @@ func TestAWorkerWaitsPastASecondCluster(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
 	own := testkeys.New(t)
-	stranger, late := serveAlone(t, testkeys.New(t), "127.0.0.1:0"), testports.Address(t)
+	stranger, late := serveAlone(t, testkeys.New(t), "127.0.0.1:0"), testenv.ReserveAddress(t)
 	ring := own.Key(keys.Worker, "w")
-	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testenv.PatienceLimit)
 	defer cancel()
 	await := func(log *zap.Logger, addresses ...string) error {
 		transport, err := bus.DialWithRetry(ctx, bus.Options{TLSKeys: ring, WorkerID: "w-1", Log: log, RelayAddresses: func() []string { return addresses }})

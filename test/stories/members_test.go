@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/test/skip"
 	"convoy/ps"
 	"convoy/ps/raftnode"

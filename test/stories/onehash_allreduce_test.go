@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/models"

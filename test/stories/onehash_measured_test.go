@@ -12,8 +12,8 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/data"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/test/clustertest"
 )
@@ -101,7 +101,7 @@ func TestMeasuredHasOneHash(t *testing.T) {
 
 // checkModels requires the files of want, and in each the thresholds of its own state's validation.
 func checkModels(t *testing.T, c *clustertest.Cluster, done, want *api.JobStatus, rows []*api.LedgerRow) {
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	for best, download := range map[bool]func(context.Context, string, string) (*api.JobStatus, error){false: c.Client.Model, true: c.Client.BestModel} {
 		step, sha := done.Checkpoint(best)
 		if _, alone := want.Checkpoint(best); sha != alone {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/ledger"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"

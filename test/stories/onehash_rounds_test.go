@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )

@@ -17,9 +17,9 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/s3test"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 	"convoy/test/clustertest"
 	"convoy/worker"
 )
@@ -201,7 +201,7 @@ func TestSetOutsideThePlacesIsUploaded(t *testing.T) {
 	c.Must(os.RemoveAll(filepath.Join(root, "data")), "lose the place")
 
 	var notes []string
-	cl, err := client.Dial(c.Addresses(), client.Options{Timeout: patience.Limit, Note: func(text string) { notes = append(notes, text) }})
+	cl, err := client.Dial(c.Addresses(), client.Options{Timeout: testenv.PatienceLimit, Note: func(text string) { notes = append(notes, text) }})
 	c.Must(err, "dial")
 	defer func() { c.Must(cl.Close(), "close") }()
 	set := shardsAt(t, filepath.Join(root, "data-private"), 24)

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/api"
-	"convoy/cluster/bus"
-	"convoy/cluster/compute"
-	"convoy/cluster/metrics"
 	"convoy/data"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/cluster/metrics"
 	"convoy/internal/lists"
 	"convoy/internal/test/skip"
 	"convoy/job"

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/cluster/metrics"
+	"convoy/internal/cluster/metrics"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/test/clustertest"
 	"convoy/worker"
 )
@@ -40,7 +40,7 @@ func passedOn(c *clustertest.Cluster) float64 {
 // addClosedWorkers adds a worker without a port for peers, and one whose port never answers.
 func addClosedWorkers(c *clustertest.Cluster) {
 	c.AddWorkerWith(func(cfg *worker.Config) { cfg.ListenAddress = "" })
-	c.AddWorkerWith(func(cfg *worker.Config) { cfg.AdvertiseAddress = testports.Listen(c.T).Addr().String() })
+	c.AddWorkerWith(func(cfg *worker.Config) { cfg.AdvertiseAddress = testenv.ListenReserved(c.T).Addr().String() })
 }
 
 // TestWorkersPassTheStateOn: a cluster with keys starts a job whose state needs a swarm. Then a worker

@@ -5,18 +5,18 @@ import (
 	"testing"
 
 	"convoy/client"
-	"convoy/internal/test/patience"
+	"convoy/internal/prepare"
+	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/keys"
 	"convoy/test/clustertest"
-	"convoy/train/gather"
 )
 
 // A teacher that cannot be fetched from the cluster is reported with its true cause only.
 func TestTeacherOfAnotherUser(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1, Keys: true})
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	ada := c.Dial(c.Authority.Key(keys.User, "ada"))
 	adas, err := ada.Submit(ctx, client.Submission{
 		RequestID: "the-teacher-of-ada", Owner: "ada", File: []byte(clustertest.Job(1, 1)), Data: clustertest.Small(),
@@ -25,7 +25,7 @@ func TestTeacherOfAnotherUser(t *testing.T) {
 	c.WaitDone(adas.Job)
 
 	bob := c.Authority.Key(keys.User, "bob")
-	opener := gather.Opener{
+	opener := prepare.Opener{
 		Cluster: func(do func(*client.Client) error) error { return do(c.Dial(bob)) },
 	}
 	for teacher, want := range map[string]string{

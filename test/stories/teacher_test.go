@@ -15,17 +15,17 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/client/runs/verify"
-	"convoy/cluster/compute"
 	"convoy/data"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
+	"convoy/internal/runs/verify"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"
-	"convoy/scoring"
 	"convoy/test/clustertest"
 	"convoy/train"
-	"convoy/train/gather"
 	"convoy/worker"
 )
 
@@ -81,7 +81,7 @@ func newSchoolOf(t *testing.T, network string) school {
 	s.must(err)
 	trained, err := scoring.Open(result.Dir)
 	s.must(err)
-	set, err := gather.Opener{}.Data(t.Context(), &f)
+	set, err := prepare.Opener{}.Data(t.Context(), &f)
 	s.must(err)
 	pool := kernels.NewPool(1)
 	defer pool.Close()
@@ -94,14 +94,14 @@ func newSchoolOf(t *testing.T, network string) school {
 }
 
 // student opens a job that learns from the teacher.
-func (s school) student(settings ...string) gather.Job {
+func (s school) student(settings ...string) prepare.Job {
 	s.t.Helper()
 	f, err := job.ParseOverrides(append([]string{
 		smallNetwork, "data.dir=" + filepath.Join(s.dir, "set"), "data.unlabelled_dir=" + filepath.Join(s.dir, "more"),
 		"teacher=" + filepath.Join(s.dir, "teacher.safetensors"), "epochs=2", "batch=20", "micro_batches=4", "optimizer.lr=0.1", "input.normalize=unit",
 	}, settings...)...)
 	s.must(err)
-	j, err := gather.Opener{}.Job(s.t.Context(), f)
+	j, err := prepare.Opener{}.Job(s.t.Context(), f)
 	s.must(err)
 	s.t.Cleanup(j.Close)
 	return j
@@ -109,7 +109,7 @@ func (s school) student(settings ...string) gather.Job {
 
 var studentRequests atomic.Int64
 
-func submitStudent(c *clustertest.Cluster, j gather.Job) string {
+func submitStudent(c *clustertest.Cluster, j prepare.Job) string {
 	s, err := c.Client.Submit(c.T.Context(), j.Submission(fmt.Sprintf("student-%016d", studentRequests.Add(1)), ""))
 	c.Must(err, "submit")
 	return s.Job

@@ -10,7 +10,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/clustertest"
 )
@@ -30,7 +30,7 @@ func (s numbered) Example(i int, pixels []byte) int {
 func TestVersionsOfASet(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Keys: true})
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	ada, bob := c.Dial(c.Authority.Key(keys.User, "ada")), c.Dial(c.Authority.Key(keys.User, "bob"))
 	version := func(first, end int) *data.Set {
 		set, err := data.Import(data.Manifest{Name: "small", Classes: 10, Channels: 3, Height: 28, Width: 28}, numbered{first, end}, numbered{200, 204})

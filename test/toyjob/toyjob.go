@@ -8,9 +8,9 @@ import (
 	"math"
 	"strings"
 
-	"convoy/cluster/state"
 	"convoy/digest"
 	"convoy/gradient"
+	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/target"

@@ -3,8 +3,8 @@ package cli
 import (
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text/layout"
 )
 

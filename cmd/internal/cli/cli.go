@@ -24,7 +24,6 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
@@ -49,12 +48,12 @@ func Main(program string, run func(ctx context.Context, args []string, stdout, s
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	ctx, stdout, stderr, err := parent.Attach(ctx)
+	ctx, stdout, stderr, err := AttachParent(ctx)
 	if err == nil {
 		err = run(ctx, os.Args[1:], stdout, stderr)
 	}
-	if f := FailureOf(err); f != nil && parent.Attached() {
-		parent.Send("failure", f)
+	if f := FailureOf(err); f != nil && HasParent() {
+		SendToParent("failure", f)
 		return f.ExitCode
 	}
 	return Exit(program, stderr, err)

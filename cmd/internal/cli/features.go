@@ -3,8 +3,8 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"convoy/cluster/compute"
 	"convoy/cmd/internal/cli/help"
+	"convoy/internal/cluster/compute"
 )
 
 // FeatureMemory is the name of the flag that FeatureMemoryFlag adds.

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/internal/lists"
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
 	"convoy/job"
 )
 
@@ -165,7 +165,7 @@ func nearFlag(c *cobra.Command, name string) string {
 	case slices.Contains(names, "out") && slices.Contains([]string{"output-dir", "out-dir", "save-dir", "logdir", "log-dir", "default-root-dir"}, plain):
 		return "out"
 	}
-	return suggest.Closest(plain, names)
+	return text.ClosestWord(plain, names)
 }
 
 var (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"convoy/internal/system/host"
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 )
 
 func TestGarbageIsBounded(t *testing.T) {
@@ -49,7 +49,7 @@ func TestTendMemory(t *testing.T) {
 	// TendMemory changes the percentage in a finalizer, which Go runs some time after a
 	// collection.
 	now := 100
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	for ctx.Err() == nil {
 		runtime.GC()
 		if now = debug.SetGCPercent(100); now != 100 {

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/internal/text/suggest"
 )
 
 // This file finds the command that a wrong command line probably means. It knows only the tree of
@@ -86,8 +86,8 @@ func commandsLike(group *cobra.Command, word string) []*cobra.Command {
 	sharesStem := func(name string) bool {
 		return len(word) > 1 && strings.HasPrefix(name, word) || strings.HasPrefix(word, name)
 	}
-	isTwoEditsAway := func(name string) bool { return suggest.Edits(word, name) <= 2 }
-	name := cmp.Or(suggest.Closest(word, names), lists.Find(names, sharesStem), lists.Find(names[:len(own)], isTwoEditsAway))
+	isTwoEditsAway := func(name string) bool { return text.EditDistance(word, name) <= 2 }
+	name := cmp.Or(text.ClosestWord(word, names), lists.Find(names, sharesStem), lists.Find(names[:len(own)], isTwoEditsAway))
 	if inGroup := named(own, name); len(inGroup) > 0 {
 		return inGroup
 	}

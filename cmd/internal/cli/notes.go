@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli/parent"
 	"convoy/internal/notice"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -97,7 +96,7 @@ func (b *Briefing) watch(printed []string) {
 
 // explainFlags tells a user of the Python package how to follow a remedy, once one has named a flag.
 func (b *Briefing) explainFlags() {
-	if parent.Attached() && b.namedFlag && !b.explained {
+	if HasParent() && b.namedFlag && !b.explained {
 		b.explained = true
 		_ = layout.Printf(b.c.ErrOrStderr(), "(in Python, --label-column X is label_column=X, and --set KEY=X is set={\"KEY\": X})\n")
 	}

@@ -3,8 +3,8 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"convoy/cluster/place"
 	"convoy/cmd/internal/cli/help"
+	"convoy/internal/cluster/place"
 	"convoy/internal/system/failure"
 )
 

@@ -13,9 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 	"convoy/internal/text"
-	"convoy/internal/text/duration"
 	"convoy/job"
 )
 
@@ -77,7 +76,7 @@ func sizeFlag(bytes *int64, implied string) pflag.Value {
 // DurationFlag is a time in the units of package duration.
 func DurationFlag(d *time.Duration) pflag.Value {
 	return value{"duration", func() string { return cmp.Or(text.If(*d != 0, d.String()), "0") }, func(s string) (err error) {
-		*d, err = duration.Parse(s)
+		*d, err = text.ParseDuration(s)
 		return err
 	}}
 }
@@ -86,7 +85,7 @@ func DurationFlag(d *time.Duration) pflag.Value {
 // the unit m: 6m must not delete all that is older than six minutes.
 func AgeFlag(seconds *int64) pflag.Value {
 	return value{"duration", func() string { return exact(*seconds, ageUnits) }, func(s string) error {
-		d, err := duration.Parse(s)
+		d, err := text.ParseDuration(s)
 		switch *seconds = int64(d.Round(time.Second) / time.Second); {
 		case err != nil:
 			return err

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"convoy/internal/formats/archivename"
+	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
 )
 
@@ -91,7 +91,7 @@ func placesOf(dir, named string) (places []Place, _ error) {
 	info, missing := os.Stat(root)
 	if missing == nil && !info.IsDir() {
 		folder = filepath.Dir(root)
-		if _, packed := archivename.Stem(filepath.Base(root)); !packed {
+		if _, packed := paths.ArchiveStem(filepath.Base(root)); !packed {
 			root = folder
 		}
 	}

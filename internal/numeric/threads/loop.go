@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"convoy/internal/system/panics"
+	"convoy/internal/system/failure"
 )
 
 // For calls do for 0…n−1 on all cores, but at most on limit of them. It is for calls that are long
@@ -64,7 +64,7 @@ func (l *loop) run(n, limit int) error {
 // share makes the calls on some goroutines. Unlike those of a pool, they do not poll.
 func (l *loop) share(goroutines int) {
 	var next atomic.Int64
-	var panicked atomic.Pointer[panics.Error]
+	var panicked atomic.Pointer[failure.PanicError]
 	var running sync.WaitGroup
 	work := func() {
 		for l.goesOn() {
@@ -77,7 +77,7 @@ func (l *loop) share(goroutines int) {
 	}
 	for range goroutines {
 		running.Go(func() {
-			if err := panics.Catch(work); err != nil {
+			if err := failure.CatchPanic(work); err != nil {
 				panicked.CompareAndSwap(nil, err)
 				l.failed.Store(true)
 			}

@@ -27,7 +27,7 @@ type Pool struct {
 	tasks   int64     // how many tasks it has
 	cores   int64     // goroutines that can run at a time
 	busy    atomic.Bool
-	failed  atomic.Pointer[failure]
+	failed  atomic.Pointer[taskPanic]
 	closed  atomic.Bool
 	exited  sync.WaitGroup
 	caller  sleeper // it waits for the helpers inside the gate
@@ -71,7 +71,7 @@ type member struct {
 	_          [floats.Alignment]byte
 }
 
-type failure struct{ value any }
+type taskPanic struct{ value any }
 
 func NewPool(threads int) *Pool {
 	p := unstartedPool(threads)
@@ -184,7 +184,7 @@ func (p *Pool) work(m *member) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			p.failed.CompareAndSwap(nil, &failure{v})
+			p.failed.CompareAndSwap(nil, &taskPanic{v})
 			p.next.Store(p.tasks)
 		}
 	}()

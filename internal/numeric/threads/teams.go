@@ -162,7 +162,7 @@ func (c *crew) lead(t *Pool, k int) {
 func (c *crew) compute(t *Pool, k, i int) {
 	defer func() {
 		if v := recover(); v != nil {
-			c.pool.failed.CompareAndSwap(nil, &failure{v})
+			c.pool.failed.CompareAndSwap(nil, &taskPanic{v})
 		}
 		if c.left.Add(-1) == 0 {
 			for _, m := range c.pool.members {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/internal/test/allocs"
+	"convoy/internal/test/testenv"
 )
 
 type tasks func(th *Thread, task int)
@@ -100,7 +100,7 @@ func TestAPanicInATeamReachesTheCaller(t *testing.T) {
 func TestTeamsAllocateNothing(t *testing.T) {
 	p, nothing := pools(t, 4)[0], tasks(func(*Thread, int) {})
 	job := items(func(team *Pool, _, _ int) { team.Begin("", ""); team.Run(4, nothing) })
-	if n := allocs.Steady(func() { p.Teams(2, 4, job) }); n != 0 {
+	if n := testenv.SteadyAllocs(func() { p.Teams(2, 4, job) }); n != 0 {
 		t.Errorf("%v allocations a call", n)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"convoy/internal/test/patience"
+	"convoy/internal/test/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -56,7 +56,7 @@ func dial(t *testing.T, p *Proxy) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", p.Addr())
 	must(t, err)
-	must(t, c.SetDeadline(time.Now().Add(patience.Limit)))
+	must(t, c.SetDeadline(time.Now().Add(testenv.PatienceLimit)))
 	t.Cleanup(func() { _ = c.Close() }) // the test may have done so
 	return c
 }
@@ -119,7 +119,7 @@ func TestCutClosesAndRefuses(t *testing.T) {
 		t.Errorf("a connection that was cut still gives bytes: %v", err)
 	}
 	if c, err := net.Dial("tcp", p.Addr()); err == nil { // it may be reset before it stands
-		must(t, c.SetDeadline(time.Now().Add(patience.Limit)))
+		must(t, c.SetDeadline(time.Now().Add(testenv.PatienceLimit)))
 		if round(c, "refused") == nil {
 			t.Error("a new connection passes")
 		}
@@ -144,7 +144,7 @@ func TestHoldLosesNothing(t *testing.T) {
 		if _, err := c.Read(make([]byte, 1)); err == nil {
 			t.Error("a byte came through")
 		}
-		must(t, c.SetReadDeadline(time.Now().Add(patience.Limit)))
+		must(t, c.SetReadDeadline(time.Now().Add(testenv.PatienceLimit)))
 	}
 	p.Set(func(string) Fate { return Pass })
 	for _, c := range []net.Conn{before, meanwhile} {

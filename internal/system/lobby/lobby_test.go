@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 type caller struct {
@@ -52,7 +52,7 @@ func testWhoIsDisplaced(t *testing.T) {
 
 func TestClosedConnectionsDoNotCount(t *testing.T) {
 	var l lobby
-	server := testports.Listen(t)
+	server := testenv.ListenReserved(t)
 	for i := range 4 {
 		conn, err := net.Dial("tcp", server.Addr().String())
 		if err != nil {

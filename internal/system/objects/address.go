@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"convoy/internal/system/failure"
-	"convoy/internal/system/location"
+	"convoy/internal/system/paths"
 )
 
-const scheme = location.S3Scheme
+const scheme = paths.S3Scheme
 
 // Address names an object, or the folder of all objects whose keys begin with Key and a slash.
 type Address struct {
@@ -18,7 +18,7 @@ type Address struct {
 
 // IsAddress reports whether s is meant as an address, and not as a path. Such a string must not
 // pass through package filepath, which drops one of its slashes.
-func IsAddress(s string) bool { return location.IsS3(s) }
+func IsAddress(s string) bool { return paths.IsS3(s) }
 
 // bucketName is wider than Amazon's rule, because old buckets and other servers are.
 var bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)

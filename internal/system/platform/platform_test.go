@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 func TestLockIsHeldUntilTheFileIsClosed(t *testing.T) {
@@ -53,7 +53,7 @@ func TestSyncFolder(t *testing.T) {
 }
 
 func TestErrorsOfSockets(t *testing.T) {
-	l := testports.Listen(t)
+	l := testenv.ListenReserved(t)
 	address := l.Addr().String()
 	second, err := net.Listen("tcp", address)
 	if err == nil {

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"convoy/internal/numeric/rng"
-	"convoy/internal/test/filenames"
+	"convoy/internal/test/testenv"
 )
 
 // CIFARImage is the size of an image of CIFAR in bytes.
@@ -32,7 +32,7 @@ type split interface {
 // system would merge two of the names.
 func Write(t testing.TB, files map[string][]byte) (dir string) {
 	t.Helper()
-	filenames.SkipIfMerged(t, slices.Collect(maps.Keys(files)))
+	testenv.SkipIfNamesMerge(t, slices.Collect(maps.Keys(files)))
 	dir = t.TempDir()
 	for name, b := range files {
 		path := filepath.Join(dir, name)

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // Commit is that of the branch main, until a test changes Server.Commit.
@@ -62,7 +62,7 @@ func (s *Server) start(t *testing.T, answer http.HandlerFunc) *httptest.Server {
 		}
 	})
 	// The port is reserved, so that it refuses connections after a test has closed the server.
-	server := &httptest.Server{Listener: testports.Listen(t), Config: &http.Server{Handler: handler}}
+	server := &httptest.Server{Listener: testenv.ListenReserved(t), Config: &http.Server{Handler: handler}}
 	server.Start()
 	t.Cleanup(server.Close)
 	return server

@@ -21,7 +21,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // The server has one bucket, and accepts one key.
@@ -47,7 +47,7 @@ type Server struct {
 // Start starts a server, and points the environment to it and away from the user's settings and from
 // instance metadata. To have credentials rejected, set AWS_ACCESS_KEY_ID afterwards.
 func Start(t testing.TB) *Server {
-	s := &Server{t: t, address: testports.Address(t), backend: s3mem.New()}
+	s := &Server{t: t, address: testenv.ReserveAddress(t), backend: s3mem.New()}
 	s.fake = gofakes3.New(s.backend).Server()
 	s.check(s.backend.CreateBucket(Bucket))
 	for _, variable := range os.Environ() {

@@ -19,7 +19,6 @@ import (
 
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/gemm"
-	"convoy/kernels/internal/matrix"
 	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/tensor"
 )
@@ -92,7 +91,7 @@ type forwardJob Plan
 
 func (j *forwardJob) Do(th *threads.Thread, task int) {
 	a, head := (*Plan)(j), task/j.queryStripsByTask.NumParts
-	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(1))
+	w := gemm.NewWorkspace(th, a.gemm, a.scratchFloats(1))
 	k := w.CopyToDenseMatrix(a.headQKVView(a.x, head, qkvIndexKey), a.tokens, a.headDim)
 	v := w.PackPanels(a.headQKVView(a.x, head, qkvIndexValue), a.tokens, a.headDim)
 	first, strips := a.queryStripsByTask.Part(task % a.queryStripsByTask.NumParts)
@@ -105,7 +104,7 @@ func (j *forwardJob) Do(th *threads.Thread, task int) {
 
 // attentionWeights returns the softmax of the scaled scores of n queries q and the keys k, as
 // [key][query].
-func (a *Plan) attentionWeights(w *matrix.Workspace, k matrix.Matrix, q tensor.Maps, n int) matrix.Matrix {
+func (a *Plan) attentionWeights(w *gemm.Workspace, k gemm.Matrix, q tensor.Maps, n int) gemm.Matrix {
 	s := w.Product(k, w.PackTransposedPanels(q, n, a.headDim))
 	runSoftmaxLoop(w.Thread, softmaxLoops.Active().softmax, s, s, a.softmaxScale())
 	return s
@@ -117,7 +116,7 @@ type backwardJob Plan
 
 func (j *backwardJob) Do(th *threads.Thread, head int) {
 	a := (*Plan)(j)
-	w := matrix.NewWorkspace(th, a.gemm, a.scratchFloats(3))
+	w := gemm.NewWorkspace(th, a.gemm, a.scratchFloats(3))
 	k, v := w.CopyToDenseMatrix(a.headQKVView(a.x, head, qkvIndexKey), a.tokens, a.headDim), w.CopyToDenseMatrix(a.headQKVView(a.x, head, qkvIndexValue), a.tokens, a.headDim)
 	keyPanels := w.PackPanels(k.Maps, a.tokens, a.headDim)
 	gk, gv := w.NewMatrix(a.tokens, a.paddedHeadDim), w.NewMatrix(a.tokens, a.paddedHeadDim)

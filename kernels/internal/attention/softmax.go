@@ -5,8 +5,8 @@ import (
 
 	"convoy/internal/numeric/threads"
 	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/gemm"
 	"convoy/kernels/internal/isa"
-	"convoy/kernels/internal/matrix"
 	"convoy/kernels/internal/tensor"
 )
 
@@ -32,7 +32,7 @@ var (
 )
 
 // runSoftmaxLoop runs the forward or backward softmax loop on all columns of the scores, 16 at a time.
-func runSoftmaxLoop(th *threads.Thread, loop func(*softmaxColumns), weights, scores matrix.Matrix, scale float32) {
+func runSoftmaxLoop(th *threads.Thread, loop func(*softmaxColumns), weights, scores gemm.Matrix, scale float32) {
 	a := softmaxArgs.Of(th)
 	for c := 0; c < scores.Pitch; c += tensor.MaxVectorFloats {
 		*a = softmaxColumns{weights.Address(0, c), scores.Address(0, c), uintptr(4 * scores.Pitch), uintptr(scores.Rows), scale}

@@ -1,4 +1,4 @@
-"""Runs the program as a child process. Go's package cmd/internal/cli/parent describes the protocol."""
+"""Runs the program as a child process. Go's package cmd/internal/cli describes the protocol."""
 
 import io
 import json

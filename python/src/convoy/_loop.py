@@ -1,6 +1,6 @@
 """Training that hands control back to the script after each epoch.
 
-One child process trains the whole job, and waits at each epoch's end for a decision. Go's package train/epochloop
+One child process trains the whole job, and waits at each epoch's end for a decision. Go's package train
 describes what it does with that.
 """
 

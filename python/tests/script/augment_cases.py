@@ -19,7 +19,7 @@ from torchvision.transforms import AutoAugmentPolicy, InterpolationMode, v2
 
 from convoy import _augment as augment
 
-GOLDEN = Path(__file__).parents[3] / "data/internal/augment/testdata/transforms.json.gz"
+GOLDEN = Path(__file__).parents[3] / "internal/data/augment/testdata/transforms.json.gz"
 DRAWS = 3000
 BILINEAR, BICUBIC = InterpolationMode.BILINEAR, InterpolationMode.BICUBIC
 

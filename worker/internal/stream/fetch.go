@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/cluster/place"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/cluster/place"
+	"convoy/internal/data/core"
 )
 
 const (

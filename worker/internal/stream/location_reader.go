@@ -13,8 +13,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/place"
 	"convoy/digest"
+	"convoy/internal/cluster/place"
 )
 
 // A DirectDatasetReader reads a dataset directly from its location, a shared folder

@@ -34,7 +34,7 @@ import (
 	"google.golang.org/grpc"
 
 	"convoy/client"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/system/sleep"
 )
 

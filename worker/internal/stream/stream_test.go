@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/system/disk"
 	"convoy/job"
 )

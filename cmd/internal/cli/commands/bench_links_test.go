@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/benchcmd"
-	"convoy/internal/test/binaries"
+	"convoy/internal/lab/local/hosts"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/test/skip"
-	"convoy/lab/local/hosts"
-	"convoy/lab/scaling"
+	"convoy/internal/test/testenv"
 )
 
 // Only measurements with --link-rate have the columns and the curve of links.
@@ -88,7 +88,7 @@ func TestScalingOnUnequalLinks(t *testing.T) {
 	must(t, n.Close())
 	dir := t.TempDir()
 	must(t, writeIDX(filepath.Join(dir, "bars"), 96, 8))
-	c := exec.CommandContext(t.Context(), filepath.Join(binaries.Build(t), "coordinator"), strings.Fields(
+	c := exec.CommandContext(t.Context(), filepath.Join(testenv.BuildPrograms(t), "coordinator"), strings.Fields(
 		"bench scaling --data bars --model resnet20 --resize 16 --batch 8 --micro-batches 8 --epochs 1 --mode weak --simulate-compute 320ms "+
 			"--workers 3,2 --replicas 1 --link-rate 100mbit,10mbit,200mbit --seconds 3 --plot plot.svg -o json")...)
 	c.Dir, c.Stderr, c.Env = dir, t.Output(), append(os.Environ(), "TMPDIR="+dir)

@@ -11,8 +11,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/test/skip"
-	"convoy/lab/scaling"
 	"convoy/test/clustertest"
 )
 

@@ -11,16 +11,16 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/client/runs"
-	"convoy/cmd/internal/web"
-	"convoy/internal/test/binaries"
+	"convoy/internal/lab/chaos"
+	"convoy/internal/lab/scaling"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
+	"convoy/internal/web"
 	"convoy/job"
-	"convoy/lab/chaos"
-	"convoy/lab/scaling"
 	"convoy/test/clustertest"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // A feature is something that the preparation of a job must do.
@@ -112,7 +112,7 @@ func (t trial) submitted(flags ...string) runs.StatusJSON {
 func (t trial) submit() { t.wantJob(t.submitted().Job) }
 
 func (t trial) goProgram() {
-	file, err := gather.ReadJobFile("job.yaml", nil)
+	file, err := prepare.ReadJobFile("job.yaml", nil)
 	must(t.T, err)
 	prepared, err := train.Prepare(t.Context(), file, train.Options{})
 	must(t.T, err)
@@ -132,7 +132,7 @@ func (t trial) sweep() {
 	}
 	id := strings.TrimSpace(command(t.T, strings.Fields(line)...))
 	t.wantJob(job.TrialID(id, 1, 2))
-	sweep, err := gather.ReadSweepFile("sweep.yaml", nil)
+	sweep, err := prepare.ReadSweepFile("sweep.yaml", nil)
 	must(t.T, err)
 	prepared, err := train.PrepareSweep(t.Context(), sweep, train.Options{})
 	must(t.T, err)
@@ -188,7 +188,7 @@ func (t trial) scaling() {
 }
 
 func (t trial) chaos() {
-	worker := filepath.Join(binaries.Build(t.T), "worker")
+	worker := filepath.Join(testenv.BuildPrograms(t.T), "worker")
 	r := decode[chaos.Report](t.T, command(t.T, "chaos", "job.yaml", "--kill-worker", "--times", "1", "--replicas", "1", "--workers", "1", "--worker-bin", worker, "--set", "epochs=60", "-o", "json"))
 	res, _ := trained(t.T, "train", "--job", "job.yaml", "--epochs", "60", "--out", t.TempDir(), "-o", "json")
 	if !r.Passed || r.Digest != res.Digest {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )

@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cluster/bus"
-	"convoy/cluster/bus/embedded"
-	"convoy/coordinator"
+	"convoy/internal/cluster/bus"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/coordinator"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/ps"
 	"convoy/worker"
 )
@@ -46,7 +46,7 @@ func begin(t *testing.T, cfg coordinator.Config, listeners [2]net.Listener) *mem
 func pair(l [2]net.Listener) string { return l[0].Addr().String() + "/" + l[1].Addr().String() }
 
 func listeners(t *testing.T) [2]net.Listener {
-	return [2]net.Listener{testports.Listen(t), testports.Listen(t)}
+	return [2]net.Listener{testenv.ListenReserved(t), testenv.ListenReserved(t)}
 }
 
 // TestMembersOnTheCommandLine grows a cluster from one coordinator to two, hands
@@ -54,7 +54,7 @@ func listeners(t *testing.T) [2]net.Listener {
 func TestMembersOnTheCommandLine(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
-	nats := testports.Number(t)
+	nats := testenv.ReservePort(t)
 	one := begin(t, coordinator.Config{ID: "a", Dir: t.TempDir(), Embedded: &embedded.Options{Port: nats}}, listeners(t))
 	defer func() {
 		one.stop()

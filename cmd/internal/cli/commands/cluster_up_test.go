@@ -16,10 +16,9 @@ import (
 	"testing"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/internal/test/binaries"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // clusterUp runs the coordinator program from a folder that has no worker program, as after
@@ -46,7 +45,7 @@ func processOf(t *testing.T, name string) int {
 
 func TestClusterUpTrainsAndStops(t *testing.T) {
 	joinsNothingYet(t)
-	t.Setenv(client.AddressVariable, testports.Address(t))
+	t.Setenv(client.AddressVariable, testenv.ReserveAddress(t))
 	up := clusterUp(t, "coordinator", "--workers", "1")
 	if s := decode[runs.StatusJSON](t, typed(t, "job submit job.yaml --watch --timeout 2m -o json")); s.Phase != "finished" {
 		t.Errorf("the job is %s", s.Phase)
@@ -61,11 +60,11 @@ func TestClusterUpTrainsAndStops(t *testing.T) {
 
 func TestClusterUp(t *testing.T) {
 	skip.Long(t)
-	built, err := os.ReadFile(filepath.Join(binaries.Build(t), "coordinator"))
+	built, err := os.ReadFile(filepath.Join(testenv.BuildPrograms(t), "coordinator"))
 	program := filepath.Join(t.TempDir(), "coordinator")
 	must(t, errors.Join(err, os.WriteFile(program, built, 0o700)))
 	joinsNothingYet(t)
-	t.Setenv(client.AddressVariable, testports.Address(t))
+	t.Setenv(client.AddressVariable, testenv.ReserveAddress(t))
 	want := decode[runs.Result](t, typed(t, "train --job job.yaml --no-progress -o json")).Digest
 	finished := func(line string) {
 		t.Helper()
@@ -75,7 +74,7 @@ func TestClusterUp(t *testing.T) {
 	}
 
 	up := clusterUp(t, program)
-	refused(t, "coordinator cluster up --addr "+testports.Address(t), "convoy-cluster belongs to a running process")
+	refused(t, "coordinator cluster up --addr "+testenv.ReserveAddress(t), "convoy-cluster belongs to a running process")
 	for _, name := range []string{"r1", "nats", "w1"} {
 		must(t, syscall.Kill(processOf(t, name), syscall.SIGKILL))
 	}

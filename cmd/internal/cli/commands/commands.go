@@ -22,19 +22,16 @@ import (
 	"convoy/cmd/internal/cli/commands/datacmd"
 	"convoy/cmd/internal/cli/commands/doctorcmd"
 	"convoy/cmd/internal/cli/commands/jobcmd"
-	"convoy/cmd/internal/cli/commands/keyscmd"
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/cmd/internal/cli/commands/modulecmd"
 	"convoy/cmd/internal/cli/commands/servecmd"
-	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/commands/traincmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/cli/parent"
-	"convoy/internal/system/panics"
-	"convoy/lab/local"
+	"convoy/internal/lab/local"
+	"convoy/internal/system/failure"
 )
 
 // Main runs the command that the process was started with, and returns its exit code.
@@ -61,7 +58,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 func execute(ctx context.Context, c *cobra.Command, args []string, stdout, stderr io.Writer) error {
 	return cli.WithDetailedCodes(c, func() (err error) {
-		if caught := panics.Catch(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
+		if caught := failure.CatchPanic(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
 			return fmt.Errorf("%w: please report this with the command and its job file", caught)
 		}
 		return err
@@ -76,11 +73,11 @@ model, bit for bit, with any number of workers and even if some of them crash.
 Start with `+"`coordinator train`"+`, which needs no cluster and no download.`)
 	help.AddCommands(c, "Training", traincmd.Command(), modelcmd.Command(), datacmd.Command(), jobcmd.Command())
 	help.AddCommands(c, "Cluster", servecmd.Command(), clustercmd.Command(), servecmd.NATSCommand())
-	help.AddCommands(c, "Access", tokencmd.LoginCommand(), tokencmd.LogoutCommand(), tokencmd.Command(), keyscmd.Command())
+	help.AddCommands(c, "Access", clustercmd.LoginCommand(), clustercmd.LogoutCommand(), clustercmd.TokenCommand(), clustercmd.KeysCommand())
 	help.AddCommands(c, "Diagnostic", doctorcmd.Command(), servecmd.HealthcheckCommand(), benchcmd.Command(), benchcmd.ChaosCommand())
 	help.AddCommands(c, "Other", cli.Version("coordinator"))
 	c.AddCommand(jobFileTopic())
-	if parent.Attached() {
+	if cli.HasParent() {
 		module := modulecmd.Command()
 		module.AddCommand(modelcmd.CardCommand())
 		c.AddCommand(module)

@@ -13,24 +13,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/checkpoint"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
+	"convoy/internal/apitext"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/job/query"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/job/query"
 	"convoy/keys"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/train/gather"
 )
 
 func (tab) models() []string { return models.Names() }
@@ -43,7 +43,7 @@ func (tab) settings() []string {
 	return lists.Map(job.Settings(), func(s job.Setting) string { return s.Key + "=" })
 }
 
-func (tab) publishedSets() []string { return append(gather.FetchNames(), "digits") }
+func (tab) publishedSets() []string { return append(prepare.FetchNames(), "digits") }
 
 func (tab) queryKeys() []string { return query.Names() }
 
@@ -79,7 +79,7 @@ func prefixed(prefix string, names []string) []string {
 
 // holders returns the names of the keys that the authority in the first argument can revoke.
 func (t tab) holders() (names []string) {
-	a, err := keys.OpenAuthority(gather.Expanded(t.args[0]))
+	a, err := keys.OpenAuthority(prepare.Expanded(t.args[0]))
 	if err != nil {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (t tab) layers() []string {
 // network returns that of the run in the first argument, or else of --model. It reads no weights.
 func (t tab) network() (*nn.Net, error) {
 	if len(t.args) > 0 {
-		about, err := checkpoint.About(rundir.LastState(gather.Expanded(t.args[0])))
+		about, err := checkpoint.About(rundir.LastState(prepare.Expanded(t.args[0])))
 		if err != nil {
 			return nil, err
 		}
@@ -151,7 +151,7 @@ func (t tab) ask(do func(context.Context, *client.Client) error) {
 		return
 	}
 	r := remote.Default()
-	r.Address, r.TLS, r.Timeout = t.flag("addr", r.Address), gather.Expanded(t.flag("tls", r.TLS)), completionTimeout
+	r.Address, r.TLS, r.Timeout = t.flag("addr", r.Address), prepare.Expanded(t.flag("tls", r.TLS)), completionTimeout
 	ctx, cancel := context.WithTimeout(t.c.Context(), completionTimeout)
 	defer cancel()
 	_ = r.With(func(cl *client.Client) error { return do(ctx, cl) })

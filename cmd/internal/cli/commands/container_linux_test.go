@@ -14,7 +14,7 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // container changes to a folder that is mounted as Compose's /work is. It returns the folder above,
@@ -178,7 +178,7 @@ func TestAContainerSaysHowToRestoreItsCluster(t *testing.T) {
 
 func TestAContainerMeasuresOnlyItsCluster(t *testing.T) {
 	_, client := container(t)
-	t.Setenv("CONVOY_ADDR", testports.Address(t))
+	t.Setenv("CONVOY_ADDR", testenv.ReserveAddress(t))
 	if code, stderr := client("bench", "scaling", "--batch", "0"); code != 1 || !strings.Contains(stderr, "no coordinator answered") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}

@@ -17,10 +17,10 @@ import (
 	"convoy/cmd/internal/cli/commands/datacmd"
 	"convoy/cmd/internal/cli/commands/traincmd"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/data/fetch"
-	"convoy/internal/test/testports"
+	"convoy/internal/data/fetch"
+	"convoy/internal/prepare"
+	"convoy/internal/test/testenv"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // published puts a set of one small file in the place of the real ones.
@@ -32,9 +32,9 @@ func published(t *testing.T) (content []byte, host string) {
 	}))
 	t.Cleanup(server.Close)
 	sum := sha256.Sum256(content)
-	before := gather.Fetchable
-	t.Cleanup(func() { gather.Fetchable = before })
-	gather.Fetchable = func() []fetch.Set {
+	before := prepare.Fetchable
+	t.Cleanup(func() { prepare.Fetchable = before })
+	prepare.Fetchable = func() []fetch.Set {
 		return []fetch.Set{{
 			Name: "fashion-mnist", Hosts: []string{server.URL},
 			Files: []fetch.File{{Name: "f", Bytes: 7_000_000, SHA256: hex.EncodeToString(sum[:])}},
@@ -46,8 +46,8 @@ func published(t *testing.T) (content []byte, host string) {
 func TestDataFetch(t *testing.T) {
 	published(t)
 	home := t.TempDir()
-	t.Setenv(gather.DatasetsVariable, home)
-	if dir, found := gather.Fetched("fashion-mnist"); found {
+	t.Setenv(prepare.DatasetsVariable, home)
+	if dir, found := prepare.Fetched("fashion-mnist"); found {
 		t.Errorf("found in %s before it was fetched", dir)
 	}
 	var out, errs bytes.Buffer
@@ -57,7 +57,7 @@ func TestDataFetch(t *testing.T) {
 	if want := "coordinator train --data fashion-mnist\n"; !strings.HasSuffix(out.String(), want) || errs.Len() > 0 {
 		t.Errorf("stdout %q, stderr %q", out.String(), errs.String())
 	}
-	if dir, found := gather.Fetched("fashion-mnist"); !found || dir != filepath.Join(home, "fashion-mnist") {
+	if dir, found := prepare.Fetched("fashion-mnist"); !found || dir != filepath.Join(home, "fashion-mnist") {
 		t.Errorf("found %v in %s", found, dir)
 	}
 
@@ -90,8 +90,8 @@ func TestDataFetchInterrupted(t *testing.T) {
 
 func TestDataFetchErrors(t *testing.T) {
 	_, host := published(t)
-	t.Setenv(gather.DatasetsVariable, t.TempDir())
-	gone := "http://" + testports.Address(t)
+	t.Setenv(prepare.DatasetsVariable, t.TempDir())
+	gone := "http://" + testenv.ReserveAddress(t)
 	for name, c := range map[string]struct {
 		args []string
 		want []string
@@ -116,7 +116,7 @@ func TestDataFetchErrors(t *testing.T) {
 // answer counts.
 func TestOfferFetch(t *testing.T) {
 	published(t)
-	t.Setenv(gather.DatasetsVariable, t.TempDir())
+	t.Setenv(prepare.DatasetsVariable, t.TempDir())
 	c := traincmd.Command()
 	c.SetContext(t.Context())
 	c.SetIn(strings.NewReader("y\n"))
@@ -125,7 +125,7 @@ func TestOfferFetch(t *testing.T) {
 	}
 	for answer, want := range map[string]bool{"\n": true, "y\n": true, "YES\r\n": true, "n\n": false, "what?\n": false, "": false} {
 		var out bytes.Buffer
-		if got := inputs.Agreed(t.Context(), strings.NewReader(answer), &out, gather.Fetchable()[0]); got != want || !strings.Contains(out.String(), "download 6.68 MiB from 127.0.0.1") {
+		if got := inputs.Agreed(t.Context(), strings.NewReader(answer), &out, prepare.Fetchable()[0]); got != want || !strings.Contains(out.String(), "download 6.68 MiB from 127.0.0.1") {
 			t.Errorf("answer %q agrees: %v; asked %q", answer, got, out.String())
 		}
 	}

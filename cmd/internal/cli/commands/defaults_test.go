@@ -16,8 +16,8 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
+	"convoy/internal/zoo"
 	"convoy/job"
-	"convoy/nn/zoo"
 )
 
 // A change is another value for a key. with has the settings without which it is invalid, separated by "; ".

@@ -16,7 +16,7 @@ import (
 
 	"convoy/api"
 	"convoy/cmd/internal/doctor"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/ps"
 	"convoy/test/testkeys"
@@ -87,7 +87,7 @@ func TestDoctorKey(t *testing.T) {
 }
 
 func TestDoctorFree(t *testing.T) {
-	address := testports.Address(t)
+	address := testenv.ReserveAddress(t)
 	all := doctor.Free(doctor.Port{Flag: "--one", Address: address}, doctor.Port{Flag: "--other", Address: address}, doctor.Port{Flag: "--wrong", Address: "127.0.0.1:99999"})
 	wantFinding(t, doctor.OK, "--one", all...)
 	wantFinding(t, doctor.Problem, "--other "+address+" is in use", all...)
@@ -122,11 +122,11 @@ func (a ailing) Machine(context.Context, *api.MachineRequest) (*api.MachineRespo
 }
 
 func TestDoctorCluster(t *testing.T) {
-	gone, first := testports.Listen(t), &api.HeldResponse{}
+	gone, first := testenv.ListenReserved(t), &api.HeldResponse{}
 	nowhere := gone.Addr().String()
 	offsets := map[string]time.Duration{"exact": 0, "ahead": time.Minute, "behind": -2 * time.Hour, "old": 0}
 	for _, id := range slices.Sorted(maps.Keys(offsets)) {
-		l, server := testports.Listen(t), grpc.NewServer()
+		l, server := testenv.ListenReserved(t), grpc.NewServer()
 		api.RegisterReplicasServer(server, ailing{id: id})
 		api.RegisterJobsServer(server, ailing{})
 		if id != "old" {

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 
@@ -52,18 +52,18 @@ func TestEvaluateNumbers(t *testing.T) {
 	must(t, os.WriteFile("job.yaml", []byte("model: {layers: [{type: gap}, {type: linear, out: 2}]}\nbatch: 8\n"), 0o644))
 	const training, patients = "train --job job.yaml --data own --threads 1 --epochs 8 --set input.normalize=dataset --target-column ", " --group-pattern (p[0-9]+)_"
 	run := printedAs[runs.Result](t, training+"size,=<year> --lr 0.5 --out good")
-	own := printedAs[evaluation.EvaluationJSON](t, "model eval good")
+	own := printedAs[evaluate.EvaluationJSON](t, "model eval good")
 	if !maps.Equal(own.TestMetrics, run.TestMetrics) || !slices.Equal(own.TestTargets, run.TestTargets) || own.Loss != run.TestLoss || own.TestAccuracy != nil {
 		t.Errorf("evaluated %+v, recorded %+v", own, run)
 	}
 
 	says(t, 0, "model export good --out alone.safetensors")
-	other := printedAs[evaluation.EvaluationJSON](t, "model eval alone.safetensors --data new --plot plot.svg --mistakes-picture worst.png"+patients)
+	other := printedAs[evaluate.EvaluationJSON](t, "model eval alone.safetensors --data new --plot plot.svg --mistakes-picture worst.png"+patients)
 	year, worst := other.Targets[1], other.Worst[0]
 	if year.R2 < 0.8 || year.MAEInterval[0] >= year.MAE || worst.File != "p32_1.pgm" || worst.Values[0].Truth != -4e-6 || other.Groups.Groups != 15 {
 		t.Errorf("other images: %+v", other.RegressionJSON)
 	}
-	if turned := printedAs[evaluation.EvaluationJSON](t, "model eval good --data new --target-column =<year>,size"); !slices.Equal(turned.Worst[0].Values, worst.Values) {
+	if turned := printedAs[evaluate.EvaluationJSON](t, "model eval good --data new --target-column =<year>,size"); !slices.Equal(turned.Worst[0].Values, worst.Values) {
 		t.Errorf("columns in another order give %+v, want %+v", turned.Worst[0].Values, worst.Values)
 	}
 	if plot, err := os.ReadFile("plot.svg"); err != nil || !bytes.Contains(plot, []byte("=&lt;year&gt;")) || !bytes.Contains(plot, []byte(">-2e-06<")) {
@@ -76,7 +76,7 @@ func TestEvaluateNumbers(t *testing.T) {
 	says(t, 2, "model eval good --confusion matrix.png", "a regression model has no confusion matrix", "come from --plot and")
 
 	says(t, 0, training+"=<year>,size --lr 0.00001 --out bad")
-	compared := printedAs[evaluation.ModelComparisonJSON](t, "model compare bad good --data new --picture changes.png"+patients)
+	compared := printedAs[evaluate.ModelComparisonJSON](t, "model compare bad good --data new --picture changes.png"+patients)
 	if compared.Verdict != "better" || compared.Interval[1] >= 0 || compared.Groups != 15 || !slices.Equal(compared.New.TestTargets, other.TestTargets) ||
 		math.Abs(compared.Targets[1].Difference-(year.MAE-compared.Old.TestTargets[1].MAE)) > 1e-5 {
 		t.Errorf("the comparison: %+v", compared)
@@ -85,7 +85,7 @@ func TestEvaluateNumbers(t *testing.T) {
 	says(t, 0, "model compare good good --data new", "both have the same errors")
 
 	pooled := printedAs[runs.Result](t, training+"size,=<year> --lr 0.5 --folds 2 --out cv"+patients).CrossValidation
-	if again := printedAs[evaluation.EvaluationJSON](t, "model eval cv"); !maps.Equal(again.PooledMetrics, pooled.Metrics) || pooled.Targets[1].R2 < 0.8 || len(pooled.Intervals["r2"]) != 2 {
+	if again := printedAs[evaluate.EvaluationJSON](t, "model eval cv"); !maps.Equal(again.PooledMetrics, pooled.Metrics) || pooled.Targets[1].R2 < 0.8 || len(pooled.Intervals["r2"]) != 2 {
 		t.Errorf("the folds have %+v, and evaluated %v", pooled, again.PooledMetrics)
 	}
 	if suspects, err := os.ReadFile(pooled.SuspectsFile); err != nil || !bytes.HasPrefix(suspects, []byte("file,target,label,suggested,score\np82_1.pgm,size,-4e-06,")) {
@@ -103,7 +103,7 @@ func TestFoldsOfNumbersOnACluster(t *testing.T) {
 	const settings = "job.yaml --data own --target-column size --folds 2"
 	local := printedAs[runs.Result](t, "train --out local --job "+settings).CrossValidation
 	says(t, 0, "job submit "+settings+" --watch --addr "+address, "pooled MAE")
-	remote := printedAs[evaluation.EvaluationJSON](t, "model eval cv --addr "+address)
+	remote := printedAs[evaluate.EvaluationJSON](t, "model eval cv --addr "+address)
 	if !maps.Equal(remote.PooledMetrics, local.Metrics) || !slices.Equal(remote.Targets[0].MAEInterval, local.Intervals["mae"]) {
 		t.Errorf("the cluster has %+v, and the run %+v", remote.Targets, local)
 	}

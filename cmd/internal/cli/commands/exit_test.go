@@ -6,8 +6,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/runs"
 )
 
 func TestDetailedExitCodes(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 )
 

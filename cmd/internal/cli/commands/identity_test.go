@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli/commands/clustercmd"
-	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // trio is a cluster of three coordinators with tokens, and an admin's login.
@@ -30,7 +28,7 @@ const founds = "--init --authority keys --id a"
 // startTrio gives the founder more flags.
 func startTrio(t *testing.T, flags string) *trio {
 	joinsNothingYet(t)
-	c := &trio{t, map[string]string{"a": testports.Address(t), "b": testports.Address(t), "c": testports.Address(t)}, map[string]*running{}}
+	c := &trio{t, map[string]string{"a": testenv.ReserveAddress(t), "b": testenv.ReserveAddress(t), "c": testenv.ReserveAddress(t)}, map[string]*running{}}
 	typed(t, "keys init keys")
 	c.start("a", founds+" "+flags)
 	typed(t, "login "+c.at["a"]+" --timeout 2m --name root --token "+c.token("admin"))
@@ -42,7 +40,7 @@ func startTrio(t *testing.T, flags string) *trio {
 }
 
 func (c *trio) token(role string) string {
-	return decode[tokencmd.CreatedJSON](c.t, typed(c.t, "token create -o json --authority keys --role "+role)).Token
+	return decode[clustercmd.CreatedTokenJSON](c.t, typed(c.t, "token create -o json --authority keys --role "+role)).Token
 }
 
 func (c *trio) start(id, flags string) *running {
@@ -59,7 +57,7 @@ func (c *trio) stop(ids ...string) {
 // await waits for a status of the login's cluster.
 func (c *trio) await(what string, is func(clustercmd.ClusterJSON) bool) {
 	c.t.Helper()
-	for end := time.Now().Add(patience.Limit); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(testenv.PatienceLimit); ; time.Sleep(100 * time.Millisecond) {
 		var out bytes.Buffer
 		err := either(c.t.Context(), "coordinator cluster status -o json", &out, &out)
 		if err == nil && is(decode[clustercmd.ClusterJSON](c.t, out.String())) {
@@ -186,7 +184,7 @@ func TestAFounderWithoutItsFolder(t *testing.T) {
 func (c *trio) keyOf(id string) string {
 	c.t.Helper()
 	dir := filepath.Join(id, "key")
-	for end := time.Now().Add(patience.Limit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(testenv.PatienceLimit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		if m, _ := joining.Load(dir); m != nil {
 			return dir
 		}
@@ -202,7 +200,7 @@ func TestATokenClusterMoves(t *testing.T) {
 	c.awaitHealth(1)
 
 	c.stop("c")
-	c.at["c"] = testports.Address(t)
+	c.at["c"] = testenv.ReserveAddress(t)
 	c.start("c", "")
 	c.awaitHealth(1)
 
@@ -215,7 +213,7 @@ func TestATokenClusterMoves(t *testing.T) {
 	worker.stop()
 	c.stop("a", "b", "c")
 	for id := range c.at {
-		c.at[id] = testports.Address(t)
+		c.at[id] = testenv.ReserveAddress(t)
 	}
 	runBeside(t, "worker --join "+c.at["c"])
 	c.start("a", founds+" --join "+c.at["b"])
@@ -235,7 +233,7 @@ func TestATokenClusterMoves(t *testing.T) {
 
 func TestStatusShowsAnAddressOutOfReach(t *testing.T) {
 	skip.Long(t)
-	wrong := testports.Address(t)
+	wrong := testenv.ReserveAddress(t)
 	c := startTrio(t, "--advertise "+wrong)
 	c.awaitProblem("a", "b and c cannot reach it at "+wrong)
 	c.stop("a")
@@ -243,7 +241,7 @@ func TestStatusShowsAnAddressOutOfReach(t *testing.T) {
 	c.awaitHealth(0)
 
 	c.stop("c")
-	c.at["c"] = testports.Address(t)
+	c.at["c"] = testenv.ReserveAddress(t)
 	c.start("c", "--advertise "+wrong)
 	c.awaitProblem("c", "cannot reach it at "+wrong)
 	c.stop("c")
@@ -278,7 +276,7 @@ func TestLoginsFollowARecovery(t *testing.T) {
 func TestALoginKeepsAnAdminsKey(t *testing.T) {
 	skip.Long(t)
 	joinsNothingYet(t)
-	c := &trio{t, map[string]string{"a": testports.Address(t)}, map[string]*running{}}
+	c := &trio{t, map[string]string{"a": testenv.ReserveAddress(t)}, map[string]*running{}}
 	typed(t, "keys init keys")
 	c.start("a", founds)
 	login := "login " + c.at["a"] + " --timeout 2m --token "

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/client/runs"
-	"convoy/cluster/bus/embedded"
-	"convoy/coordinator"
+	"convoy/internal/cluster/bus/embedded"
+	"convoy/internal/coordinator"
+	"convoy/internal/runs"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/internal/text"
 	"convoy/job"
 	"convoy/test/clustertest"
@@ -86,7 +86,7 @@ func TestACrossValidationIsOneJob(t *testing.T) {
 	dir := t.TempDir()
 	_, err := coordinator.RestoreBackup(t.Context(), bytes.NewReader(contentOf(t, "backup.tar")), dir, false)
 	must(t, err)
-	restored := begin(t, coordinator.Config{ID: "new", Cluster: clustertest.Name, Dir: dir, Embedded: &embedded.Options{Port: testports.Number(t)}}, listeners(t))
+	restored := begin(t, coordinator.Config{ID: "new", Cluster: clustertest.Name, Dir: dir, Embedded: &embedded.Options{Port: testenv.ReservePort(t)}}, listeners(t))
 	defer func() {
 		restored.stop()
 		must(t, <-restored.err)

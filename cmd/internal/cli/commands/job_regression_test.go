@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
+	"convoy/internal/runs"
 )
 
 // writeGreyLevels writes the set "levels", whose targets follow from the brightness of its images, and a job

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"

@@ -15,10 +15,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"convoy/api"
-	"convoy/client/runs/verify"
-	"convoy/cluster/ledger"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/digest"
+	"convoy/internal/cluster/ledger"
+	"convoy/internal/runs/verify"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"

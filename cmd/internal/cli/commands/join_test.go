@@ -14,15 +14,14 @@ import (
 	"time"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/commands/tokencmd"
+	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/internal/test/patience"
+	"convoy/internal/cluster/admission"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 )
 
@@ -82,7 +81,7 @@ func (r *running) wait() {
 		case <-r.written:
 		case <-r.ended:
 			return
-		case <-time.After(patience.Limit):
+		case <-time.After(testenv.PatienceLimit):
 			r.stop()
 		}
 	}
@@ -104,7 +103,7 @@ func (r *running) prints(pattern string) string {
 		case <-r.written:
 		case <-r.ended:
 			over = true
-		case <-time.After(patience.Limit):
+		case <-time.After(testenv.PatienceLimit):
 			r.stop()
 		}
 	}
@@ -126,7 +125,7 @@ func typed(t *testing.T, line string) string {
 
 func refused(t *testing.T, line, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testenv.PatienceLimit)
 	defer cancel()
 	var out bytes.Buffer
 	code := cli.Exit("program", &out, either(ctx, line, &out, &out))
@@ -138,7 +137,7 @@ func refused(t *testing.T, line, want string) {
 // diagnosis returns what doctor says once it finds no problem.
 func diagnosis(t *testing.T, flags string) string {
 	t.Helper()
-	for end := time.Now().Add(patience.Limit); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(testenv.PatienceLimit); ; time.Sleep(100 * time.Millisecond) {
 		code, stdout, stderr := ran(t, strings.Fields("doctor "+flags)...)
 		if code == 0 {
 			return stdout
@@ -153,7 +152,7 @@ var secrets = regexp.MustCompile(`cv1-[a-z2-7]{8}-[a-z2-7]{20}`)
 func TestAClusterFromTokens(t *testing.T) {
 	skip.Long(t)
 	joinsNothingYet(t)
-	first, second := testports.Address(t), testports.Address(t)
+	first, second := testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 	founder := runBeside(t, "coordinator serve --init --store a --id a --http off --listen "+first)
 	typed(t, strings.TrimPrefix(founder.prints(`coordinator login .*`), "coordinator"))
 	joins := founder.prints(`coordinator serve --join .*`) + " --store b --http off --worker --threads 1 --listen " + second
@@ -186,7 +185,7 @@ func TestAClusterFromTokens(t *testing.T) {
 	trains()
 	again.mu.Lock()
 	defer again.mu.Unlock()
-	tokens := decode[[]tokencmd.TokenJSON](t, typed(t, "token list -o json"))
+	tokens := decode[[]clustercmd.TokenJSON](t, typed(t, "token list -o json"))
 	if len(tokens) != 4 || len(tokens[0].Joined) != 1 || len(tokens[1].Joined) != 1 || tokens[2].State != "used up" || again.output.Len() > 0 {
 		t.Errorf("restarts have used or printed tokens: %+v\n%s", tokens, &again.output)
 	}
@@ -207,10 +206,10 @@ func TestAClusterFromTokens(t *testing.T) {
 func TestRefusedTokens(t *testing.T) {
 	skip.Long(t)
 	joinsNothingYet(t)
-	address := testports.Address(t)
+	address := testenv.ReserveAddress(t)
 	typed(t, "keys init keys")
-	create := func(flags string) tokencmd.CreatedJSON {
-		return decode[tokencmd.CreatedJSON](t, typed(t, "token create -o json --advertise "+address+" "+flags))
+	create := func(flags string) clustercmd.CreatedTokenJSON {
+		return decode[clustercmd.CreatedTokenJSON](t, typed(t, "token create -o json --advertise "+address+" "+flags))
 	}
 	early, expiring := create("--authority keys --role admin --uses 1"), create("--authority keys --valid 1s")
 	runBeside(t, "coordinator serve --init --authority keys --store a --http off --listen "+address)
@@ -251,7 +250,7 @@ func TestRefusedTokens(t *testing.T) {
 
 	typed(t, "login "+address+" --timeout 2m --token-file token --name bob")
 	refused(t, "coordinator token list", "may not call")
-	refused(t, "coordinator job list --addr "+testports.Address(t), "refused") // the flag wins
+	refused(t, "coordinator job list --addr "+testenv.ReserveAddress(t), "refused") // the flag wins
 	typed(t, "cluster evict bob --tls a/key")
 	refused(t, "coordinator job list", "refuses this key")
 	typed(t, "login "+address+" --timeout 2m --token-file token --name bob")
@@ -265,7 +264,7 @@ func TestShare(t *testing.T) {
 	skip.Long(t)
 	joinsNothingYet(t)
 	want := decode[runs.Result](t, typed(t, "train --job job.yaml --no-progress -o json")).Digest
-	share := " --share --listen " + testports.Address(t)
+	share := " --share --listen " + testenv.ReserveAddress(t)
 	first := runBeside(t, "coordinator train --job job.yaml --set workers.min=3 --out shared"+share)
 	runBeside(t, first.prints(`worker --join .*`))
 	first.prints(`worker \S+ has joined with 1 thread`)
@@ -275,12 +274,12 @@ func TestShare(t *testing.T) {
 	<-resumed.ended
 
 	must(t, os.WriteFile("sweep.yaml", []byte(tourSweep+"workers: {min: 2}\n"), 0o644))
-	sweep := runBeside(t, "coordinator train --sweep sweep.yaml --workers 1 --share --listen "+testports.Address(t))
+	sweep := runBeside(t, "coordinator train --sweep sweep.yaml --workers 1 --share --listen "+testenv.ReserveAddress(t))
 	runBeside(t, sweep.prints(`worker --join .*`))
 	select {
 	case <-sweep.ended:
 		must(t, sweep.err)
-	case <-time.After(patience.Limit):
+	case <-time.After(testenv.PatienceLimit):
 		t.Error("the sweep does not end")
 	}
 	refused(t, "coordinator train --listen :7070", "need --share")

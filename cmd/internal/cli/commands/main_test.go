@@ -19,10 +19,10 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
-	"convoy/internal/test/binaries"
-	"convoy/lab/local"
+	"convoy/internal/test/testenv"
 )
 
 // leakChecked fails a run of tests that passed but left goroutines behind.
@@ -31,7 +31,7 @@ type leakChecked struct{ m *testing.M }
 func (l leakChecked) Run() int {
 	debug.SetGCPercent(400) // a small heap with much garbage
 	code := l.m.Run()
-	if err := errors.Join(goleak.Find(), binaries.Clean()); code == 0 && err != nil {
+	if err := errors.Join(goleak.Find(), testenv.RemovePrograms()); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}

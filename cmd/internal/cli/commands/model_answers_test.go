@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
-	"convoy/evaluation"
 	"convoy/infer"
 	"convoy/infer/inferhttp"
+	"convoy/internal/evaluate"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 )
@@ -117,7 +117,7 @@ func TestAThresholdDecides(t *testing.T) {
 func TestFoldsChooseTheThresholdOfTwoClasses(t *testing.T) {
 	writeLevels(t, "label", illIfDark)
 	wantAll(t, 0, trainLevels+"--folds 2 --positive ill", "")
-	fit := decode[evaluation.Calibration](t, command(t, "model", "calibrate", "run", "--sensitivity", "0.95", "-o", "json"))
+	fit := decode[evaluate.Calibration](t, command(t, "model", "calibrate", "run", "--sensitivity", "0.95", "-o", "json"))
 	if e := evaluationOf(t, fit.File); fit.Examples != 200 || *fit.Sensitivity < 0.95 || *e.Sensitivity != *fit.Sensitivity || e.Positive != "ill" {
 		t.Errorf("the fit is %+v, and its evaluation %+v", fit, e)
 	}

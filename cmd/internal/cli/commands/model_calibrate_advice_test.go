@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/test/skip"
-	"convoy/scoring"
 )
 
 var quotedCommand = regexp.MustCompile("`[^`]*coordinator ([^`]+)`")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/test/skip"
 )
 
@@ -47,7 +47,7 @@ func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
 	if ran != 7 {
 		t.Errorf("want 3 commands after the training and 4 after the calibration, got %q", steps)
 	}
-	if e := decode[evaluation.EvaluationJSON](t, command(t, "model", "eval", "run.onnx", "--data", "set", "-o", "json")); e.Temperature == 0 {
+	if e := decode[evaluate.EvaluationJSON](t, command(t, "model", "eval", "run.onnx", "--data", "set", "-o", "json")); e.Temperature == 0 {
 		t.Error("the suggested export has no temperature")
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/modelcmd"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
-	"convoy/scoring"
 )
 
 // TestModelCommandsTakeAClustersJob: without a local copy of the data set, a job gives the answers

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 
@@ -37,9 +37,9 @@ func trainQuickly(t *testing.T, flags string) {
 	trained(t, strings.Fields("train"+quickly+" --optimizer adamw --lr 0.003 --epochs 6 "+flags)...)
 }
 
-func comparison(t *testing.T, line string) evaluation.ModelComparisonJSON {
+func comparison(t *testing.T, line string) evaluate.ModelComparisonJSON {
 	t.Helper()
-	return decode[evaluation.ModelComparisonJSON](t, command(t, strings.Fields("model compare -o json "+line)...))
+	return decode[evaluate.ModelComparisonJSON](t, command(t, strings.Fields("model compare -o json "+line)...))
 }
 
 // The old model lacks a class. On the classes that it knows it is as good as the new one.

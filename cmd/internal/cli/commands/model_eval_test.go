@@ -10,10 +10,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/data"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/formats/picture"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 
@@ -80,8 +80,8 @@ func testEvalIsTheRunsOwn(t *testing.T, flags []string) {
 }
 
 // evaluationOf runs `model eval -o json`.
-func evaluationOf(t *testing.T, run string, flags ...string) evaluation.EvaluationJSON {
+func evaluationOf(t *testing.T, run string, flags ...string) evaluate.EvaluationJSON {
 	t.Helper()
 	out := command(t, append([]string{"model", "eval", run, "-o", "json"}, flags...)...)
-	return decode[evaluation.EvaluationJSON](t, out)
+	return decode[evaluate.EvaluationJSON](t, out)
 }

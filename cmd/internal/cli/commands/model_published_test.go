@@ -9,8 +9,8 @@ import (
 	"convoy/checkpoint"
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
-	"convoy/nn/zoo"
+	"convoy/internal/test/testenv"
+	"convoy/internal/zoo"
 )
 
 // publish makes lenet one of timm's networks, and saves weights for it as another program would.
@@ -116,7 +116,7 @@ func TestPublishedSettings(t *testing.T) {
 func TestPredictWithPinnedWeights(t *testing.T) {
 	skip.Offline(t)
 	t.Setenv("HF_HUB_CACHE", t.TempDir())
-	t.Setenv("CONVOY_ADDR", testports.Address(t))
+	t.Setenv("CONVOY_ADDR", testenv.ReserveAddress(t))
 	amongFiles(t)
 	glowing(t, "a.png", 1, 300, 0)
 	if pinned := command(t, "model", "predict", "resnet18", "a.png"); pinned != command(t, "model", "predict", "timm/resnet18.a1_in1k", "a.png") {

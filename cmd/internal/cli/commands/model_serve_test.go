@@ -19,7 +19,7 @@ import (
 
 	"convoy/infer"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/testkeys"
 )
@@ -38,7 +38,7 @@ type modelServer struct {
 
 func serveModel(t *testing.T, args ...string) modelServer {
 	t.Helper()
-	s := modelServer{Cmd: exec.Command("coordinator", append([]string{"model", "serve", "--listen", "127.0.0.1:0", "--threads", "1", "--addr", testports.Address(t)}, args...)...)}
+	s := modelServer{Cmd: exec.Command("coordinator", append([]string{"model", "serve", "--listen", "127.0.0.1:0", "--threads", "1", "--addr", testenv.ReserveAddress(t)}, args...)...)}
 	log, err := s.StderrPipe()
 	must(t, err)
 	must(t, s.Start())
@@ -127,7 +127,7 @@ func testServeOnLoopback(t *testing.T, file string) {
 			t.Errorf("no metric %s", line)
 		}
 	}
-	for url, want := range map[string]int{s.url: 0, s.url + "health": 0, s.url + "other": 1, "http://" + testports.Address(t): 1, "8080": 2} {
+	for url, want := range map[string]int{s.url: 0, s.url + "health": 0, s.url + "other": 1, "http://" + testenv.ReserveAddress(t): 1, "8080": 2} {
 		if code, _, stderr := ran(t, "healthcheck", "--url", url, "--timeout", "1m"); code != want {
 			t.Errorf("healthcheck of %s: exit code %d, want %d: %s", url, code, want, stderr)
 		}
@@ -241,7 +241,7 @@ func testServeWithKeys(t *testing.T, file string) {
 
 func TestModelServeChecksItsFlagsFirst(t *testing.T) {
 	t.Parallel()
-	taken := testports.Listen(t)
+	taken := testenv.ListenReserved(t)
 	defer func() { _ = taken.Close() }()
 	site, _ := siteOf(t)
 	values := strings.NewReplacer("TOKEN", tokenFile(t, servedToken), "EMPTY", tokenFile(t, ""), "SITE", site, "TAKEN", taken.Addr().String())

@@ -16,7 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/test/skip"
 )
@@ -123,7 +123,7 @@ func TestNamesStayText(t *testing.T) {
 			shown(t, 0, append(args, "-o", "json")...)
 		}
 	}
-	if exact := decode[evaluation.EvaluationJSON](t, command(t, "model", "eval", run, "-o", "json")); exact.Classes[0].Name != odd {
+	if exact := decode[evaluate.EvaluationJSON](t, command(t, "model", "eval", run, "-o", "json")); exact.Classes[0].Name != odd {
 		t.Errorf("JSON has the class %q", exact.Classes[0].Name)
 	}
 	for _, path := range []string{file + ".svg", file + "-2.svg", file + ".html", file + ".csv", file + ".files.csv", filepath.Join(run, "job.yaml"), filepath.Join(further, "job.yaml"), filepath.Join(run, "log.jsonl")} {

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"convoy/internal/test/patience"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 // terminal is a shell command in a pseudo-terminal of 80 columns.
@@ -38,7 +38,7 @@ func onTerminal(t *testing.T, line string) terminal {
 	must(t, err)
 	inner, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|syscall.O_NOCTTY, 0)
 	must(t, err)
-	ctx, _ := patience.Context(t)
+	ctx, _ := testenv.PatientContext(t)
 	c := exec.CommandContext(ctx, "sh", "-c", line)
 	c.Env, c.Stdin, c.Stdout, c.Stderr = append(os.Environ(), "CI="), inner, inner, inner
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/data"
+	"convoy/internal/runs"
 	"convoy/internal/text/layout"
 	"convoy/job"
 )

@@ -9,9 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/parent"
+	"convoy/internal/runs"
 )
 
 // attached is a command whose parent is the test.
@@ -29,7 +28,7 @@ func startAttached(t *testing.T, args ...string) attached {
 		t.Fatal(err)
 	}
 	a := attached{t: t, process: exec.CommandContext(t.Context(), self, args...)}
-	a.process.Env = append(os.Environ(), parent.Variable+"=events")
+	a.process.Env = append(os.Environ(), cli.ParentVariable+"=events")
 	if a.stdin, err = a.process.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}

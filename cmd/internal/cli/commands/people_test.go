@@ -8,12 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"convoy/client/runs"
-	"convoy/cmd/internal/cli/commands/tokencmd"
+	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/internal/test/patience"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // office is a cluster whose authority is the folder keys, and the computers of its people. The
@@ -27,7 +26,7 @@ type office struct {
 func openOffice(t *testing.T) *office {
 	skip.Long(t)
 	joinsNothingYet(t)
-	o := &office{t: t, address: testports.Address(t)}
+	o := &office{t: t, address: testenv.ReserveAddress(t)}
 	typed(t, "keys init keys")
 	o.found("coordinator serve --init --authority keys --store a")
 	o.on("desk", o.token("desk", "--authority keys --role admin --uses 1").Command+" --name root --timeout 2m")
@@ -51,16 +50,16 @@ func (o *office) refuses(computer, line, want string) {
 	refused(o.t, "coordinator "+strings.TrimPrefix(line, "coordinator"), want)
 }
 
-func (o *office) token(computer, flags string) tokencmd.CreatedJSON {
+func (o *office) token(computer, flags string) clustercmd.CreatedTokenJSON {
 	o.t.Helper()
-	return decode[tokencmd.CreatedJSON](o.t, o.on(computer, "token create -o json --advertise "+o.address+" "+flags))
+	return decode[clustercmd.CreatedTokenJSON](o.t, o.on(computer, "token create -o json --advertise "+o.address+" "+flags))
 }
 
 // logsIn expects that the system's user ada gets a name.
 func (o *office) logsIn(computer, line, want string) {
 	o.t.Helper()
 	o.t.Setenv("CONVOY_USER", "ada")
-	if j := decode[tokencmd.LoginJSON](o.t, o.on(computer, line+" --timeout 2m -o json")); string(j.Role)+" "+j.Name != want {
+	if j := decode[clustercmd.LoginJSON](o.t, o.on(computer, line+" --timeout 2m -o json")); string(j.Role)+" "+j.Name != want {
 		o.t.Fatalf("logged in as %s %s, want %s", j.Role, j.Name, want)
 	}
 }
@@ -77,7 +76,7 @@ func (o *office) joins(line, store, address string) *running {
 func (o *office) awaits(line, pattern string) {
 	o.t.Helper()
 	o.t.Setenv(joining.ConfigVariable, "desk")
-	for limit, again := time.After(patience.Limit), time.Tick(50*time.Millisecond); ; {
+	for limit, again := time.After(testenv.PatienceLimit), time.Tick(50*time.Millisecond); ; {
 		var out bytes.Buffer
 		err := either(o.t.Context(), "coordinator "+line, &out, &out)
 		if err == nil && regexp.MustCompile(pattern).Match(out.Bytes()) {
@@ -140,7 +139,7 @@ func TestAPersonHasSeveralComputers(t *testing.T) {
 
 	o.logsIn("namesake", shared, "user ada_3")
 	o.refuses("tablet", shared+" --name ada", "owns jobs")
-	o.refuses("desk", o.token("desk", "--role coordinator").Command+" --id ada --store b --listen "+testports.Address(t), "owns jobs")
+	o.refuses("desk", o.token("desk", "--role coordinator").Command+" --id ada --store b --listen "+testenv.ReserveAddress(t), "owns jobs")
 	o.logsIn("desktop", o.token("desk", "--name ada").Command, "user ada")
 	o.on("desktop", "job delete --yes "+job)
 }
@@ -166,7 +165,7 @@ func TestARestoreKeepsPeople(t *testing.T) {
 	o.logsIn("other", once.Command+" --name boss", "admin boss")
 	o.on("desk", "token revoke "+leaked.Token)
 	o.on("desk", "cluster evict eve")
-	second := testports.Address(t)
+	second := testenv.ReserveAddress(t)
 	b := o.joins(o.token("desk", "--role coordinator").Command+" --id b", "b", second)
 	o.awaits("cluster status", `(?m)^b .* voter `)
 	job := o.trains("desktop")
@@ -214,7 +213,7 @@ func TestARestoreStartedWithoutKeysGetsThemLater(t *testing.T) {
 	o.on("desk", "cluster backup backup.tar")
 	o.founder.stop()
 	o.restores("new")
-	plain := runBeside(t, "coordinator serve --store new --http off --listen "+o.address+" --nats-listen "+testports.Address(t))
+	plain := runBeside(t, "coordinator serve --store new --http off --listen "+o.address+" --nats-listen "+testenv.ReserveAddress(t))
 	o.on("stranger", "job list --timeout 2m --addr "+o.address)
 	plain.stop()
 	line := "coordinator serve --store new --http off --authority keys --listen " + o.address
@@ -226,12 +225,12 @@ func TestARestoreStartedWithoutKeysGetsThemLater(t *testing.T) {
 
 func TestACoordinatorRejoinsWithoutItsFolder(t *testing.T) {
 	o := openOffice(t)
-	line, second, third := o.token("desk", "--role coordinator").Command, testports.Address(t), testports.Address(t)
+	line, second, third := o.token("desk", "--role coordinator").Command, testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 	o.joins(line+" --id b", "b", second)
 	c := o.joins(line+" --id c", "c", third)
 	const votes = `(?m)^b .* voter .*\n(.*\n)*c .* voter +yes .* -$` // without a problem
 	o.awaits("cluster status", votes)
-	elsewhere := " --store d --listen " + testports.Address(t)
+	elsewhere := " --store d --listen " + testenv.ReserveAddress(t)
 	o.refuses("desk", line+elsewhere+" --advertise "+third, "coordinator c runs at")
 	o.refuses("desk", line+elsewhere+" --id c", "`coordinator cluster remove c`")
 	for i, id := range []string{"", " --id c"} {

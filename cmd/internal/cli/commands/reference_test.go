@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/internal/test/binaries"
 	"convoy/internal/test/skip"
+	"convoy/internal/test/testenv"
 )
 
 // TestReferenceIsCurrent compares the generated pages of docs/reference with the programs' help.
@@ -24,7 +24,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	sources, err := filepath.Glob("../../../../tools/man/*.go")
 	must(t, err)
 	sources = slices.DeleteFunc(sources, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
-	bin, fresh := binaries.Build(t), t.TempDir()
+	bin, fresh := testenv.BuildPrograms(t), t.TempDir()
 	args := slices.Concat([]string{"run"}, sources, []string{"markdown", fresh, filepath.Join(bin, "coordinator"), filepath.Join(bin, "worker")})
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Fatalf("tools/man: %v\n%s", err, out)

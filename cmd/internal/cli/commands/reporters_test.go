@@ -17,9 +17,9 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/follow"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )

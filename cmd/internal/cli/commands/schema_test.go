@@ -14,27 +14,25 @@ import (
 	"testing"
 	"time"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/commands/datacmd"
 	"convoy/cmd/internal/cli/commands/doctorcmd"
 	"convoy/cmd/internal/cli/commands/jobcmd"
-	"convoy/cmd/internal/cli/commands/keyscmd"
 	"convoy/cmd/internal/cli/commands/modelcmd"
 	"convoy/cmd/internal/cli/commands/servecmd"
-	"convoy/cmd/internal/cli/commands/tokencmd"
-	"convoy/cmd/internal/cli/dryrun"
 	"convoy/cmd/internal/cli/follow"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/page"
-	"convoy/cmd/internal/cli/storage"
-	"convoy/evaluation"
+	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/jsonout"
-	"convoy/lab/chaos"
-	"convoy/lab/cores"
-	"convoy/lab/scaling"
-	"convoy/lab/speed"
-	"convoy/scoring"
+	"convoy/internal/lab/chaos"
+	"convoy/internal/lab/cores"
+	"convoy/internal/lab/scaling"
+	"convoy/internal/lab/speed"
+	"convoy/internal/runs"
 )
 
 const schemaFile = "../../../../docs/output.schema.json"
@@ -46,21 +44,21 @@ var outputs = map[string]any{
 	"bench-cores": cores.Result{}, "bench-cores-whole": cores.WholeResult{}, "bench-infer": speed.InferResult{}, "bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-scaling-to-accuracy": scaling.Times{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
 	"cluster-add cluster-remove cluster-status cluster-transfer-leader": clustercmd.ClusterJSON{},
 	"cluster-backup cluster-restore":                                    clustercmd.BackupJSON{}, "cluster-recover": clustercmd.RecoveryJSON{}, "cluster-retention": clustercmd.RetentionJSON{},
-	"data-delete job-delete": storage.DeletionJSON{}, "data-list job-usage": storage.UsageJSON{},
+	"data-delete job-delete": remote.DeletionJSON{}, "data-list job-usage": remote.UsageJSON{},
 	"data-check": datacmd.CheckedJSON{}, "data-converter": datacmd.ConverterJSON{}, "data-fetch": datacmd.FetchJSON{}, "data-import data-verify": datacmd.ImportedJSON{}, "data-sample": datacmd.SampleJSON{},
 	"doctor": doctorcmd.DoctorJSON{}, "error": cli.Failure{}, "healthcheck": servecmd.HealthJSON{}, "version": cli.Build{},
-	"job-cancel job-pause job-resume job-status job-submit job-update job-watch": runs.StatusJSON{}, "job-submit-dry-run train-dry-run": dryrun.DryRunJSON{},
+	"job-cancel job-pause job-resume job-status job-submit job-update job-watch": runs.StatusJSON{}, "job-submit-dry-run train-dry-run": inputs.DryRunJSON{},
 	"cluster-drain cluster-undrain": clustercmd.DrainsJSON{}, "job-cancel-where": jobcmd.CancellationJSON{},
 	"job-compare": []jobcmd.ComparedJSON{}, "job-diff": jobcmd.DiffJSON{}, "job-history": []runs.EpochJSON{}, "job-ledger": jobcmd.RowJSON{},
 	"job-list": []runs.StatusJSON{}, "job-logs": jobcmd.LogLineJSON{}, "job-model": jobcmd.DownloadJSON{}, "job-note job-tag": jobcmd.LabelledJSON{},
 	"job-plot job-report model-features": cli.FileJSON{}, "job-verify": jobcmd.VerdictJSON{}, "job-web": page.PersonalPageJSON{}, "job-web-link": jobcmd.LinksJSON{},
 	"job-sweep job-sweep-cancel job-sweep-status job-sweep-watch train-sweep": runs.SweepJSON{},
-	"job-sweep-dry-run train-sweep-dry-run":                                   dryrun.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
-	"cluster-evict token-enable token-list token-revoke": []tokencmd.TokenJSON{},
-	"token-create": tokencmd.CreatedJSON{}, "login": tokencmd.LoginJSON{}, "logout": tokencmd.LogoutJSON{},
-	"keys-add": []keyscmd.AddedKeyJSON{}, "keys-init": keyscmd.AuthorityJSON{}, "keys-list keys-revoke": []keyscmd.KeyJSON{},
-	"model-calibrate": evaluation.Calibration{}, "model-compare": evaluation.ModelComparisonJSON{},
-	"model-eval": evaluation.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []scoring.Summary{},
+	"job-sweep-dry-run train-sweep-dry-run":                                   inputs.PlannedSweepJSON{}, "job-sweep-list": []jobcmd.SweepSummaryJSON{},
+	"cluster-evict token-enable token-list token-revoke": []clustercmd.TokenJSON{},
+	"token-create": clustercmd.CreatedTokenJSON{}, "login": clustercmd.LoginJSON{}, "logout": clustercmd.LogoutJSON{},
+	"keys-add": []clustercmd.AddedKeyJSON{}, "keys-init": clustercmd.AuthorityJSON{}, "keys-list keys-revoke": []clustercmd.KeyJSON{},
+	"model-calibrate": evaluate.Calibration{}, "model-compare": evaluate.ModelComparisonJSON{},
+	"model-eval": evaluate.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []scoring.Summary{},
 	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": modelcmd.PredictionsFileJSON{},
 	"model-predict-line": modelcmd.PredictionJSON{}, "model-predict-unread": modelcmd.UnreadJSON{},
 	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": scoring.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},
@@ -129,7 +127,7 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 func (w *schemaWriter) object(t reflect.Type) (name string) {
 	// The names of definitions stay when a type moves or is renamed.
 	qualified := strings.NewReplacer("speed.", "bench.", "cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
-	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || slices.Contains([]string{"convoy/client/runs", "convoy/scoring", "convoy/evaluation"}, pkg) {
+	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || slices.Contains([]string{"convoy/internal/runs", "convoy/internal/evaluate/scoring", "convoy/internal/evaluate"}, pkg) {
 		_, qualified, _ = strings.Cut(qualified, ".")
 	}
 	for part := range strings.SplitSeq(qualified, ".") {

@@ -21,7 +21,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/picture"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 )
 
 // TestScript runs testdata/script: what a user types and what comes back.
@@ -42,12 +42,12 @@ func runScripts(t *testing.T, dir string) {
 		}
 	}
 	variables := map[string]string{
-		"CONVOY_ADDR":    testports.Address(t), // a mistyped name must not reach a cluster on this machine
-		"HF_HUB_OFFLINE": "1",                  // nor Hugging Face
+		"CONVOY_ADDR":    testenv.ReserveAddress(t), // a mistyped name must not reach a cluster on this machine
+		"HF_HUB_OFFLINE": "1",                       // nor Hugging Face
 		"HOME":           t.TempDir(),
 		"GOMAXPROCS":     os.Getenv("GOMAXPROCS"),
-		"CLOSED1":        testports.Address(t),
-		"CLOSED2":        testports.Address(t),
+		"CLOSED1":        testenv.ReserveAddress(t),
+		"CLOSED2":        testenv.ReserveAddress(t),
 	}
 	for name, value := range variables {
 		t.Setenv(name, value)

@@ -22,10 +22,10 @@ import (
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/serving"
-	"convoy/cmd/internal/web/auth"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
+	"convoy/internal/web/auth"
 	"convoy/keys"
 	"convoy/test/clustertest"
 	"convoy/test/testkeys"
@@ -215,7 +215,7 @@ func TestPassesHaveTheRolesOfTheirKeys(t *testing.T) {
 
 func TestPageFlagsAreCheckedBeforeAnythingIsWritten(t *testing.T) {
 	t.Parallel()
-	taken, authority, dir := testports.Listen(t), testkeys.New(t), filepath.Join(t.TempDir(), "new")
+	taken, authority, dir := testenv.ListenReserved(t), testkeys.New(t), filepath.Join(t.TempDir(), "new")
 	defer func() { _ = taken.Close() }()
 	authority.Key(keys.Coordinator, "r1")
 	values := strings.NewReplacer("DIR", dir, "TAKEN", taken.Addr().String(), "KEY", filepath.Join(authority.Dir, "r1"))

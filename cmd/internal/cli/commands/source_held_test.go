@@ -10,16 +10,16 @@ import (
 	"testing"
 
 	"convoy/client"
-	"convoy/cmd/internal/cli/dryrun"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/prepare"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // A job that names a set of the cluster has the recipe that it has with the set's files.
 func TestDataThatTheClusterHolds(t *testing.T) {
 	address, _ := served(t)
 	t.Setenv(client.AddressVariable, address)
-	t.Setenv(gather.DatasetsVariable, t.TempDir())
+	t.Setenv(prepare.DatasetsVariable, t.TempDir())
 	t.Chdir(t.TempDir())
 	must := func(errs ...error) {
 		t.Helper()
@@ -35,7 +35,7 @@ func TestDataThatTheClusterHolds(t *testing.T) {
 	command(t, "train", "--job", "job.yaml", "--out", "run")
 	command(t, "job", "submit", "job.yaml")
 	jobs := [][]string{{"job.yaml"}, {"job.yaml", "--set", "model.weights=run"}, {"whiten.yaml"}}
-	var local []dryrun.DryRunJSON
+	var local []inputs.DryRunJSON
 	for _, args := range jobs {
 		d, err := dryRun(t, args...)
 		must(err)

@@ -10,7 +10,7 @@ import (
 
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
-	"convoy/nn/zoo"
+	"convoy/internal/zoo"
 )
 
 // wantAll runs a command, and checks its exit code and that its output has all texts.

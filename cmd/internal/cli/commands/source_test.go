@@ -8,16 +8,16 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
-	"convoy/cmd/internal/cli/dryrun"
+	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/runs"
 )
 
 // dryRun resolves a job file with `job submit --dry-run -o json`.
-func dryRun(t *testing.T, args ...string) (dryrun.DryRunJSON, error) {
+func dryRun(t *testing.T, args ...string) (inputs.DryRunJSON, error) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), append([]string{"job", "submit", "--dry-run", "-o", "json"}, args...), &stdout, &stderr)
-	var d dryrun.DryRunJSON
+	var d inputs.DryRunJSON
 	if err == nil {
 		err = json.Unmarshal(stdout.Bytes(), &d)
 	}

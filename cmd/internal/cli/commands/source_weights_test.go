@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 

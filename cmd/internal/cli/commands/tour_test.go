@@ -22,13 +22,12 @@ import (
 	"convoy/cmd/internal/cli/commands/benchcmd"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/page"
-	"convoy/internal/test/binaries"
+	"convoy/internal/lab/chaos"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testports"
+	"convoy/internal/test/testenv"
 	"convoy/internal/text/layout"
 	"convoy/keys"
-	"convoy/lab/chaos"
-	"convoy/lab/scaling"
 	"convoy/test/clustertest"
 )
 
@@ -293,7 +292,7 @@ func (t tour) operations(c *clustertest.Cluster) {
 	t.valid("job-web", links.String())
 	t.both(0, "healthcheck --timeout 1m", "job web --link", "cluster backup all.tar", "cluster restore all.tar --check",
 		"cluster transfer-leader "+c.Leader(),
-		"cluster add third="+testports.Address(t)+"/"+testports.Address(t))
+		"cluster add third="+testenv.ReserveAddress(t)+"/"+testenv.ReserveAddress(t))
 	t.completes(c, "cluster remove ", "third")
 	t.json(0, "cluster remove third")
 	c.StopReplica("r2")
@@ -303,11 +302,11 @@ func (t tour) operations(c *clustertest.Cluster) {
 
 // unreachable runs every command that has --addr against a port where nothing listens.
 func (t tour) unreachable() {
-	t.Setenv(client.AddressVariable, testports.Address(t))
+	t.Setenv(client.AddressVariable, testenv.ReserveAddress(t))
 	t.both(1, "doctor", "healthcheck")
 	t.fails(3, "unreachable", "train --weights job --detailed-exit-codes")
 	special := map[string]string{
-		"bench scaling": "job.yaml --addr " + testports.Address(t), "cluster add": "d=" + testports.Address(t) + "/" + testports.Address(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
+		"bench scaling": "job.yaml --addr " + testenv.ReserveAddress(t), "cluster add": "d=" + testenv.ReserveAddress(t) + "/" + testenv.ReserveAddress(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "job update": "a --set priority=1", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
 		"model calibrate": "a", "model compare": "a b --data digits", "model predict": "a one.png", "model embed": "a one.png -o a.npy", "model explain": "a one.png -o a.png", "model features": "a --filters -o a.png",
 	}
@@ -336,7 +335,7 @@ func (t tour) unreachable() {
 func TestCommandsThatStartPrograms(test *testing.T) {
 	skip.Long(test)
 	t := newTour(test)
-	bin, dir := binaries.Build(t), t.TempDir()
+	bin, dir := testenv.BuildPrograms(t), t.TempDir()
 	must(t.T, errors.Join(writeIDX(filepath.Join(dir, "bars"), 400, 20), os.WriteFile(filepath.Join(dir, "job.yaml"), []byte(tourJob), 0o644)))
 	start := func(definition, line string) string {
 		c := exec.CommandContext(t.Context(), filepath.Join(bin, "coordinator"), strings.Fields(line+" --replicas 1 -o json")...)

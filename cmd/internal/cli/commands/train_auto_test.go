@@ -17,18 +17,18 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/dryrun"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
+	"convoy/internal/zoo"
 	"convoy/job"
 	"convoy/nn"
-	"convoy/nn/zoo"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // withTinyBackbones replaces the backbones of the model auto by networks of one convolution, with random weights
@@ -112,9 +112,9 @@ func amongTints(t *testing.T, training int, files ...string) {
 	amongFiles(t, files...)
 }
 
-func dryRunOf(t *testing.T, flags string) dryrun.DryRunJSON {
+func dryRunOf(t *testing.T, flags string) inputs.DryRunJSON {
 	t.Helper()
-	return decode[dryrun.DryRunJSON](t, command(t, strings.Fields("train --dry-run -o json "+flags)...))
+	return decode[inputs.DryRunJSON](t, command(t, strings.Fields("train --dry-run -o json "+flags)...))
 }
 
 // rowsOf returns a word for each candidate of a choice: its model, and whether it was left out or has a score.
@@ -321,14 +321,14 @@ func TestAutoOnAClusterAndInTheForm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	held, err := gather.Opener{}.Data(t.Context(), &f)
+	held, err := prepare.Opener{}.Data(t.Context(), &f)
 	if err == nil {
 		f, err = job.Parse([]byte("model: auto\ndata: tints"), "form")
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, err := gather.Opener{}.ForVisitor(t.Context(), f, held)
+	j, err := prepare.Opener{}.ForVisitor(t.Context(), f, held)
 	if err != nil || j.Initial == nil || rowsOf(runs.ModelChoiceOf(j.Choice)) != rowsOf(local.ModelChoice) {
 		t.Errorf("the form's job has the choice %v: %v", j.Choice, err)
 	}

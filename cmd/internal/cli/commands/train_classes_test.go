@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"convoy/checkpoint"
-	"convoy/client/runs"
-	"convoy/cluster/state"
+	"convoy/internal/cluster/state"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
-	"convoy/scoring"
 	"convoy/test/clustertest"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/commands/jobcmd"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )

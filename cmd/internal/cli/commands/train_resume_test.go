@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/skip"
-	"convoy/scoring"
 	"convoy/test/clustertest"
 )
 

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 )
 
 // stderrFunc is a writer that shows every line to a function.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/internal/text"
 )

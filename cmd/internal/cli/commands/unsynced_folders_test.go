@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/doctor"
+	"convoy/internal/runs"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/platform"
 )

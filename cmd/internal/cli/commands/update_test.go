@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/client/runs"
 	"convoy/data"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/job"
 )

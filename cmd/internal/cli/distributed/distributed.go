@@ -25,10 +25,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"convoy/client/runs"
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"

@@ -13,10 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/keys"
 )

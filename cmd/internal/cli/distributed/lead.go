@@ -16,10 +16,10 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/shardstore"
-	"convoy/coordinator"
+	"convoy/internal/cluster/shardstore"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"
 	"convoy/train"

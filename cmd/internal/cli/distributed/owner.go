@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"

@@ -12,9 +12,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/sleep"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/launcher"
-	"convoy/data/core"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/host"

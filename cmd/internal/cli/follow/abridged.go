@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/apitext"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 )

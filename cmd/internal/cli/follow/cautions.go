@@ -3,9 +3,8 @@ package follow
 import (
 	"cmp"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/parent"
+	"convoy/internal/runs"
 )
 
 // TellCautions prints the cautions of a result whose JSON goes to a file or a program. The result that a parent
@@ -13,7 +12,7 @@ import (
 func TellCautions(b *cli.Briefing, cautions []runs.Caution) {
 	var lines []string
 	for _, c := range cautions {
-		if repeats := c.IsWarning() && b.Told(c.Kind); !repeats || c.IsGrave() || !parent.Attached() {
+		if repeats := c.IsWarning() && b.Told(c.Kind); !repeats || c.IsGrave() || !cli.HasParent() {
 			lines = append(lines, cmp.Or(c.Label(), "caution: ")+c.Text)
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
+	"convoy/internal/apitext"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/job"
 )

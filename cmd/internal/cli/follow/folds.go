@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"convoy/api/apitext"
-	"convoy/client/runs"
+	"convoy/internal/apitext"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/scoring"
 )
 
 // PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs. rates and outputs

@@ -11,10 +11,10 @@ import (
 	"math"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/apitext"
+	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"

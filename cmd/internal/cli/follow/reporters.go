@@ -11,13 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client/runs"
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/formats/tensorboard"
-	"convoy/cmd/internal/webhook"
+	"convoy/internal/runs"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -30,7 +28,7 @@ const pollInterval = 2 * time.Second
 type Reporters struct {
 	board  board
 	hook   WebhookFlags
-	sender *webhook.Sender
+	sender *webhookSender
 
 	incomplete, undelivered error
 }
@@ -68,7 +66,7 @@ func (r *Reporters) check(c *cobra.Command) (err error) {
 		if err := protected.CheckFolder(r.board.dir); err != nil {
 			return err
 		}
-		if err := tensorboard.Check(r.board.dir); err != nil {
+		if err := checkTensorBoardDir(r.board.dir); err != nil {
 			return failure.Usagef("--tensorboard %s: %w: name a folder that can be written", platform.Quote(r.board.dir), err)
 		}
 	}
@@ -132,7 +130,7 @@ func (r *Reporters) ReportFolder(ctx context.Context, dir string) {
 
 // post tries only briefly, because a user waits.
 func (r *Reporters) post(ctx context.Context, cl runs.Reader, s *api.JobStatus) error {
-	return postEnd(ctx, r.sender, s, cl.Rows(ctx, s.GetJob(), 0), webhook.Retries{Attempts: 3, MaxPause: 10 * time.Second})
+	return postEnd(ctx, r.sender, s, cl.Rows(ctx, s.GetJob(), 0), webhookRetries{Attempts: 3, MaxPause: 10 * time.Second})
 }
 
 // FollowTrials reports a sweep's trials until finish is called. Trials that have ended in first are

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/apitext"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"

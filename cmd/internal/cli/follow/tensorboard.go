@@ -9,8 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cmd/internal/formats/tensorboard"
+	"convoy/internal/runs"
 )
 
 // board writes the event files of --tensorboard. Without a folder it does nothing.
@@ -20,7 +19,7 @@ type board struct {
 }
 
 type boardRun struct {
-	*tensorboard.Run
+	*tensorBoardRun
 	job   string
 	trial *api.Trial // as its sweep had it before the last export
 }
@@ -40,11 +39,11 @@ func (b *board) export(ctx context.Context, cl runs.Reader, job string) error {
 		}
 		named := proto.CloneOf(s)
 		named.Job = runs.LocalName(ctx, cl, s.Job)
-		run, err := tensorboard.NewRun(b.dir, named)
+		run, err := newTensorBoardRun(b.dir, named)
 		if err != nil {
 			return err
 		}
-		b.runs[job] = &boardRun{Run: run, job: s.GetJob()}
+		b.runs[job] = &boardRun{tensorBoardRun: run, job: s.GetJob()}
 	}
 	r := b.runs[job]
 	return r.Update(ctx, func(from uint64) iter.Seq2[*api.LedgerRow, error] { return cl.Rows(ctx, r.job, from) })

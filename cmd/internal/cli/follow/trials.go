@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/apitext"
 	"convoy/internal/lists"
 )
 

@@ -13,12 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/webhook"
 	"convoy/digest"
+	"convoy/internal/apitext"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -38,7 +37,7 @@ func (f *WebhookFlags) Add(flags *pflag.FlagSet) {
 }
 
 // sender returns nil without --webhook.
-func (f WebhookFlags) sender() (*webhook.Sender, error) {
+func (f WebhookFlags) sender() (*webhookSender, error) {
 	if f.URL == "" {
 		if f.secretFile != "" {
 			return nil, failure.Usagef("--webhook-secret-file without --webhook: give the URL too")
@@ -52,12 +51,12 @@ func (f WebhookFlags) sender() (*webhook.Sender, error) {
 		source = "--webhook-secret-file"
 		secret, err = readSecret(f.secretFile)
 	} else if value := os.Getenv(secretVariable); value != "" {
-		secret, err = webhook.ParseSecret(value)
+		secret, err = parseWebhookSecret(value)
 	}
 	if err != nil {
 		return nil, failure.Usagef("%s: %w", source, err)
 	}
-	s, err := webhook.New(f.URL, secret)
+	s, err := newWebhookSender(f.URL, secret)
 	if err != nil {
 		return nil, failure.Usagef("--webhook: %w", err)
 	}
@@ -74,7 +73,7 @@ func readSecret(path string) ([]byte, error) {
 	case len(content) > most:
 		return nil, fmt.Errorf("more than %d bytes: name a file that has only the secret", most)
 	}
-	return webhook.ParseSecret(string(content))
+	return parseWebhookSecret(string(content))
 }
 
 // ForCluster returns the coordinator.Webhook of `serve`, or nil.
@@ -84,7 +83,7 @@ func (f WebhookFlags) ForCluster(log *zap.Logger) (func(context.Context, *api.Jo
 		return nil, err
 	}
 	return func(ctx context.Context, s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) error {
-		return postEnd(ctx, to, s, rows, webhook.Retries{Attempts: 20, MaxPause: 5 * time.Minute, Failed: func(err error) {
+		return postEnd(ctx, to, s, rows, webhookRetries{Attempts: 20, MaxPause: 5 * time.Minute, Failed: func(err error) {
 			log.Warn("webhook failed, trying again", zap.String("job", s.GetJob()), zap.Error(err))
 		}})
 	}, nil
@@ -98,7 +97,7 @@ type EndJSON struct {
 	Job   runs.StatusJSON `json:"job_status"`
 }
 
-func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error], retries webhook.Retries) error {
+func postEnd(ctx context.Context, to *webhookSender, s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error], retries webhookRetries) error {
 	// Two runs of `train` with one recipe have the same job ID, so the time counts too.
 	id := fmt.Sprintf("evt_%.32s", digest.Of(fmt.Appendln(nil, s.GetJob(), s.GetEndedUnixNanos())))
 	end := EndJSON{ID: id, Event: "job." + s.GetPhase().Name(), Text: endText(s), Job: runs.Reviewed(s, rows)}
@@ -111,7 +110,7 @@ func postEnd(ctx context.Context, to *webhook.Sender, s *api.JobStatus, rows ite
 
 // endText returns the chat message: a line for the job, and one for each caution.
 func endText(s *api.JobStatus) string {
-	literal := func(words string) string { return webhook.Literal(fmt.Sprintf("%.500s", printable.Text(words))) }
+	literal := func(words string) string { return chatLiteral(fmt.Sprintf("%.500s", printable.Text(words))) }
 	line := "Job " + literal(s.GetJob())
 	line += text.If(s.GetOwner() != "", " of "+literal(s.GetOwner()))
 	line += fmt.Sprintf(": %s at step %d of %d", s.GetPhase().Name(), s.GetStep(), s.GetSteps())

@@ -1,5 +1,5 @@
 // Package inputs opens data sets and weights for commands: it adds flags, notes, progress and
-// prompts to package gather.
+// prompts to package prepare.
 //
 // When a user picks one of the offered readings, offers.go runs the command line again with its
 // flags. cmd/internal/cli/input.go decides whether the user can be asked.
@@ -16,29 +16,29 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
-	"convoy/data/fetch"
-	"convoy/data/imagefile"
+	"convoy/internal/data/fetch"
+	"convoy/internal/data/imagefile"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/job/reading"
-	"convoy/train/gather"
 )
 
 // Opener returns the opener of a command. It prints on stderr, and on a terminal it offers to
 // fetch a published set. r is nil if the command has no flags for a cluster.
-func Opener(c *cobra.Command, r *remote.Flags) gather.Opener {
-	o := gather.Opener{
+func Opener(c *cobra.Command, r *remote.Flags) prepare.Opener {
+	o := prepare.Opener{
 		PhotoCache:   PhotoCache(),
 		FeatureCache: cli.UserCache("features"),
 		Notify:       func(n notice.Notice) { cli.Tell(c, n) },
@@ -46,7 +46,7 @@ func Opener(c *cobra.Command, r *remote.Flags) gather.Opener {
 		Progress:     OnMeter(progress.NewStages(c)),
 		Cluster:      func(do func(*client.Client) error) error { return cmp.Or(r, remote.Default()).WithProgress(c, do) },
 		Fetch: func(ctx context.Context, name, dir string) (bool, error) {
-			set, _ := fetch.Find(gather.Fetchable(), name)
+			set, _ := fetch.Find(prepare.Fetchable(), name)
 			if !cli.CanAsk(c) || !Agreed(ctx, c.InOrStdin(), c.ErrOrStderr(), set) {
 				return false, nil
 			}

@@ -11,10 +11,10 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/jobfacts"
 	"convoy/internal/jobkeys"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // Job has the flags that describe a job, on this machine and on a cluster alike.
@@ -58,7 +58,7 @@ func (j *Job) Read() (job.File, error) { return ReadJob(j.File, j.Overrides()) }
 // ReadJob is Job.Read for a path, which may be empty, and some overrides.
 func ReadJob(path string, overrides []string) (job.File, error) {
 	if path != "" {
-		return gather.ReadJobFile(path, overrides)
+		return prepare.ReadJobFile(path, overrides)
 	}
 	file, err := job.ParseOverrides(overrides...)
 	return file, failure.Usage(err)

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/job/reading"
 	"convoy/internal/text/printable"
-	"convoy/job/reading"
 )
 
 // WithOffers calls execute, which runs a command line and returns its command. If that stops at a

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli/help"
-	"convoy/job/reading"
+	"convoy/internal/job/reading"
 )
 
 // readingFlag is a flag that says what the files of a data set mean.

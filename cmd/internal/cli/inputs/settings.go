@@ -8,9 +8,9 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
+	"convoy/internal/job/reading"
 	"convoy/internal/jobkeys"
 	"convoy/internal/lists"
-	"convoy/job/reading"
 )
 
 // setting is a flag that sets a key of the job file. The job file's own reader parses its

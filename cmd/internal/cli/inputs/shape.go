@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"convoy/internal/job/reading"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/job/reading"
 	"convoy/nn"
-	"convoy/train/gather"
 )
 
 // This file has --input and --classes, which stand in for a job's data set.
@@ -59,7 +59,7 @@ func DataUnlessDescribed(c *cobra.Command, f *job.File) (job.Data, error) {
 	if c.Flags().Changed("input") && c.Flags().Changed("classes") {
 		return job.Data{}, nil
 	}
-	set, err := gather.Opener{}.Data(c.Context(), f)
+	set, err := prepare.Opener{}.Data(c.Context(), f)
 	if reading.IsAmbiguity(err) {
 		return job.Data{}, err
 	} else if err != nil {

@@ -15,7 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/cluster/admission"
+	"convoy/internal/cluster/admission"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"convoy/client"
-	"convoy/cluster/lineage"
-	"convoy/cluster/port"
+	"convoy/internal/cluster/port"
+	"convoy/internal/cluster/rpc"
 	"convoy/keys"
 )
 
@@ -44,7 +44,7 @@ func (m *Membership) IsAt(ctx context.Context, addresses []string) error {
 // Point gives the membership new addresses of its cluster, if that answers there and accepts the
 // key. It takes any generation of the cluster, and reports whether that is an earlier one.
 func (m *Membership) Point(ctx context.Context, ring *keys.Ring, addresses string, timeout time.Duration) (earlier bool, err error) {
-	cl, err := client.Dial(addresses, client.Options{Keys: ring, Timeout: timeout, OneCluster: true, Identity: lineage.WithoutGeneration(m.Identity)})
+	cl, err := client.Dial(addresses, client.Options{Keys: ring, Timeout: timeout, OneCluster: true, Identity: rpc.WithoutGeneration(m.Identity)})
 	if err != nil {
 		return false, err
 	}
@@ -53,7 +53,7 @@ func (m *Membership) Point(ctx context.Context, ring *keys.Ring, addresses strin
 	if err := cl.Learn(ctx); err != nil {
 		return false, err
 	}
-	earlier = lineage.IsLaterGeneration(m.Identity, cl.Identity())
+	earlier = rpc.IsLaterGeneration(m.Identity, cl.Identity())
 	m.Typed, m.Learned, m.Identity = typed, cl.Members(), cl.Identity()
 	return earlier, m.Save()
 }

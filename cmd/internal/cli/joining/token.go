@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"convoy/cluster/admission"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
+	"convoy/internal/cluster/admission"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"

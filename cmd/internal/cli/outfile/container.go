@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs/protected"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

@@ -11,11 +11,10 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs/protected"
+	"convoy/internal/hub"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/weights/hub"
-	"convoy/weights/pretrained"
 )
 
 // A FolderKind is an output of several files.
@@ -26,7 +25,7 @@ type FolderKind struct {
 }
 
 // ExportFolder is a network for timm or Transformers.
-var ExportFolder = FolderKind{"a network that Convoy exported", hub.WrittenFiles, pretrained.Wrote}
+var ExportFolder = FolderKind{"a network that Convoy exported", hub.WrittenFiles, hub.IsOwnExport}
 
 // A Folder is a place that a command may write a FolderKind to. Other files in it always stay.
 type Folder struct {

@@ -14,13 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/checkpoint"
-	"convoy/checkpoint/onnx"
-	"convoy/cluster/backup"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/formats/npy"
-	"convoy/data/core"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/modelfile/onnx"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -46,7 +45,7 @@ var (
 		return reading(onnx.Begins)(path) || checkpoint.IsExport(path)
 	}}
 	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", "file,predicted_", `file,"predicted_`, `{"image":`, "[\n  {\n    \"image\": ")}
-	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(npy.Wrote)}
+	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(isOwnNPY)}
 	FileList    = Kind{name: "a list of files that Convoy wrote", mode: public, holds: beginning("file,error\n")}
 	ImageList   = Kind{name: "a list of images that Convoy wrote", mode: public, holds: beginning(core.ImageListHeader + "\n")}
 	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", mode: public, holds: beginning("file,label,suggested,score\n", "file,target,label,suggested,score\n")}

@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"convoy/cmd/internal/formats/npy"
 )
 
 func TestNPYWriter(t *testing.T) {
@@ -15,7 +13,7 @@ func TestNPYWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := npy.NewWriter(f, 1)
+	w := NewNPYWriter(f, 1)
 	if w.Write([]float32{1, 2}) == nil {
 		t.Error("a row that is too long was written")
 	}
@@ -26,7 +24,7 @@ func TestNPYWriter(t *testing.T) {
 	if got, err := os.ReadFile(f.Name()); string(got) != want {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if numpys := strings.Replace(want, ")}  ", "), }", 1); !npy.Wrote(strings.NewReader(want)) || npy.Wrote(strings.NewReader(numpys)) {
+	if numpys := strings.Replace(want, ")}  ", "), }", 1); !isOwnNPY(strings.NewReader(want)) || isOwnNPY(strings.NewReader(numpys)) {
 		t.Error("Wrote does not tell its own file from NumPy's")
 	}
 }

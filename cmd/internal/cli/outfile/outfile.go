@@ -19,9 +19,9 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )

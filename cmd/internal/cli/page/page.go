@@ -11,9 +11,9 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/web/auth"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/web/auth"
 	"convoy/keys"
 )
 

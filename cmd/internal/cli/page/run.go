@@ -8,12 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/parent"
-	"convoy/cmd/internal/web"
-	"convoy/cmd/internal/web/auth"
+	"convoy/internal/runs"
 	"convoy/internal/system/sleep"
+	"convoy/internal/web"
+	"convoy/internal/web/auth"
 )
 
 // OfRun is the web UI of a run or a sweep that this process trains.
@@ -43,7 +42,7 @@ func (p *Personal) ServeRun(ctx context.Context, cl *client.Client) *OfRun {
 // Wanted reports whether a person has typed the command and has the page open. Nothing else may keep a finished
 // command from ending.
 func (r *OfRun) Wanted(c *cobra.Command) bool {
-	return r.page.Watched() && cli.CanAsk(c) && !parent.Attached() && startedByPrompt()
+	return r.page.Watched() && cli.CanAsk(c) && !cli.HasParent() && startedByPrompt()
 }
 
 // Stay makes the page show the run's folder, like `job web`. folders is as in web.Page.HandOver.

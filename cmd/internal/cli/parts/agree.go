@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/data/search"
+	"convoy/internal/data/search"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"

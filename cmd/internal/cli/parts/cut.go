@@ -7,7 +7,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"convoy/data/search"
+	"convoy/internal/data/search"
 )
 
 // Cost is that of one image.

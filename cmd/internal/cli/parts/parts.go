@@ -36,8 +36,8 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli/launcher"
-	"convoy/data/search"
 	"convoy/digest"
+	"convoy/internal/data/search"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"

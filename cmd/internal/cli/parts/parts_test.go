@@ -19,8 +19,8 @@ import (
 
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/data"
-	"convoy/data/search"
 	"convoy/digest"
+	"convoy/internal/data/search"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/sleep"
 	"convoy/internal/test/skip"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
-	"convoy/data/search"
+	"convoy/internal/data/search"
 	"convoy/internal/lists"
 	"convoy/internal/system/sleep"
 )

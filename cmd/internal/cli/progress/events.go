@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/client/runs"
-	"convoy/cmd/internal/cli/parent"
+	"convoy/cmd/internal/cli"
+	"convoy/internal/runs"
 )
 
 // sendEvery is the least time between two events of one kind. A notebook redraws for each.
@@ -27,7 +27,7 @@ type status struct {
 func (e *events) Show(s *api.JobStatus) error {
 	if time.Since(e.at) >= sendEvery || s.GetPhase() != e.sent.GetPhase() || s.GetReason() != e.sent.GetReason() {
 		e.sent, e.at = s, time.Now()
-		parent.Send("status", status{runs.StatusOf(s), e.work.Done(s)})
+		cli.SendToParent("status", status{runs.StatusOf(s), e.work.Done(s)})
 	}
 	return nil
 }

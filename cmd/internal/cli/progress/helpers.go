@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/client"
-	"convoy/client/runs"
+	"convoy/internal/apitext"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
+	"convoy/internal/apitext"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"

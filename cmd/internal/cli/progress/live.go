@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
+	"convoy/internal/apitext"
+	"convoy/internal/runs"
 	"convoy/internal/system/sleep"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"

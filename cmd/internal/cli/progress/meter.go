@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cluster/pace"
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/cli/parent"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -77,7 +77,7 @@ func Off(c *cobra.Command) bool {
 func start(w io.Writer, terminal bool, what string, unit Unit) *Meter {
 	m := &Meter{w: layout.Raw(w), terminal: terminal, what: what, unit: unit}
 	delay := logEvery
-	if terminal || parent.Draws() {
+	if terminal || cli.ParentDrawsProgress() {
 		delay = drawAfter
 	}
 	m.mu.Lock()
@@ -162,8 +162,8 @@ func (m *Meter) draw() {
 	defer m.mu.Unlock()
 	switch {
 	case m.timer == nil:
-	case parent.Draws():
-		parent.Send("count", count{printable.Text(m.what) + m.numbers(), m.done, m.total})
+	case cli.ParentDrawsProgress():
+		cli.SendToParent("count", count{printable.Text(m.what) + m.numbers(), m.done, m.total})
 		m.timer.Reset(sendEvery)
 	case m.terminal:
 		m.drawInPlace()
@@ -196,7 +196,7 @@ func (m *Meter) numbers() string {
 		out += " of " + format(m.total)
 	}
 	out += noun
-	if took := time.Since(m.since); took >= pace.MinMeasuredTimeForEstimate && m.done > m.first {
+	if took := time.Since(m.since); took >= ledger.MinMeasuredTimeForEstimate && m.done > m.first {
 		speed := float64(m.done-m.first) / took.Seconds()
 		if m.unit == Bytes {
 			out += "  " + format(int64(speed)) + "/s"

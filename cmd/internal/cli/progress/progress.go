@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/cmd/internal/cli/parent"
+	"convoy/cmd/internal/cli"
 	"convoy/internal/text/layout"
 )
 
@@ -37,7 +37,7 @@ func New(c *cobra.Command) Progress {
 	switch w := c.ErrOrStderr(); {
 	case Off(c):
 		return None{}
-	case parent.Draws():
+	case cli.ParentDrawsProgress():
 		return &events{}
 	case Redraws(w):
 		return newLive(layout.Raw(w).(*os.File))

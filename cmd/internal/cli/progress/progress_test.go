@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/cluster/resolve"
-	"convoy/data/core"
+	"convoy/internal/data/core"
+	"convoy/internal/prepare/resolve"
 	"convoy/job"
 	"convoy/test/toyjob"
 )

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/printable"
 	"convoy/keys"

@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"convoy/cluster/port"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/coordinator"
+	"convoy/internal/cluster/port"
+	"convoy/internal/coordinator"
 	"convoy/internal/lists"
 )
 

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"convoy/cluster/port"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/coordinator"
+	"convoy/internal/cluster/port"
+	"convoy/internal/coordinator"
 )
 
 // everywhere stands for a listener on all interfaces.

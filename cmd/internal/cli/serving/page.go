@@ -11,9 +11,9 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/page"
-	"convoy/cmd/internal/web"
-	"convoy/cmd/internal/web/auth"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
+	"convoy/internal/web"
+	"convoy/internal/web/auth"
 )
 
 // hasPage also takes "off", because an empty environment variable counts as not set.

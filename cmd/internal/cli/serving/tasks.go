@@ -12,12 +12,12 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cluster/compute"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
-	"convoy/coordinator"
-	"convoy/train/localworker"
+	"convoy/internal/cluster/compute"
+	"convoy/internal/coordinator"
+	"convoy/train"
 	"convoy/worker"
 )
 
@@ -101,7 +101,7 @@ func (f Flags) inviteOnceReady(ctx context.Context, cl *client.Client, address s
 
 func (w ownWorker) run(ctx context.Context, server *coordinator.Server, cfg coordinator.Config, cl *client.Client) error {
 	id := cfg.ID + "-worker"
-	return localworker.Work(ctx, server, worker.Config{
+	return train.RunLocalWorker(ctx, server, worker.Config{
 		ID: id, ClusterName: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), ColocatedWorkerCount: 1,
 		CacheDir: cli.DefaultCache(), MaxCacheBytes: cli.DefaultCacheBytes, FeatureCache: compute.NewFeatureCache(w.features),
 		AllowedDatasetLocations: cfg.Places, TLSKeys: cfg.Keys, CoordinatorConns: cl.Connections, Log: cfg.Log.With(zap.String("worker", id)),

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/client/runs/protected"
 	"convoy/digest"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/paths"
 )
 
 // An index finds earlier copies by their content. It reads a file at most once, and only if an image
@@ -47,7 +47,7 @@ func (s *Sorter) scanFolder(dir string, originals map[string]bool) error {
 	for _, e := range entries {
 		switch path := filepath.Join(dir, e.Name()); {
 		case originals[path]:
-		case e.IsDir() && !junkfiles.Is(e.Name(), true):
+		case e.IsDir() && !paths.IsJunk(e.Name(), true):
 			if err := s.scanFolder(path, originals); err != nil {
 				return err
 			}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 
-	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/paths"
 )
 
 const (
@@ -57,7 +57,7 @@ func (r nameRules) safe(name, suffix string) string {
 	if drive.MatchString(name) {
 		name = name[:1] + "_" + name[2:]
 	}
-	if whole := name + suffix; whole == "" || device.MatchString(whole) || junkfiles.Is(whole, true) {
+	if whole := name + suffix; whole == "" || device.MatchString(whole) || paths.IsJunk(whole, true) {
 		name = "_" + name
 	}
 	if room := maxNameBytes - len(suffix); len(name) > room {
@@ -83,7 +83,7 @@ func (r nameRules) file(image, mark string) string {
 func (r nameRules) folders(classes, existing []string) []string {
 	composed := map[string]string{} // training composes the names of folders
 	for _, name := range existing {
-		if !junkfiles.Is(name, true) && !slices.Contains(junkfiles.SetApart, name) {
+		if !paths.IsJunk(name, true) && !slices.Contains(paths.SetApartFolders, name) {
 			composed[norm.NFC.String(name)] = name
 		}
 	}
@@ -93,7 +93,7 @@ func (r nameRules) folders(classes, existing []string) []string {
 		free, used[key] = !used[key], true
 		return free
 	}
-	for _, name := range junkfiles.SetApart {
+	for _, name := range paths.SetApartFolders {
 		claim(name)
 	}
 	folders := make([]string, len(classes))

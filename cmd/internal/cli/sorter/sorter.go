@@ -6,7 +6,7 @@
 //     the place, so a copy stays where the user has moved it.
 //
 // The folder itself is the only record, and several processes may fill it at the same time.
-// internal/system/junkfiles names the two subfolders that data sets skip.
+// internal/system/paths names the two subfolders that data sets skip.
 package sorter
 
 import (
@@ -19,10 +19,10 @@ import (
 	"strings"
 	"time"
 
-	"convoy/client/runs/protected"
 	"convoy/digest"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 )
@@ -150,7 +150,7 @@ func (s *Sorter) nameFolders(classes []string) error {
 	for _, name := range s.classes {
 		s.isClass[name] = true
 	}
-	for _, name := range slices.Concat(s.classes, junkfiles.SetApart) {
+	for _, name := range slices.Concat(s.classes, paths.SetApartFolders) {
 		if err := s.checkFolder(filepath.Join(s.Inner, name)); err != nil {
 			return err
 		}
@@ -247,9 +247,9 @@ func (s *Sorter) folderOf(path string) string {
 func (s *Sorter) foldersOf(m Image) (folders []string) {
 	switch {
 	case m.Unfamiliar:
-		return []string{junkfiles.Unfamiliar}
+		return []string{paths.UnfamiliarFolder}
 	case len(m.Classes) == 0:
-		return []string{junkfiles.NoLabel}
+		return []string{paths.NoLabelFolder}
 	}
 	for _, class := range m.Classes {
 		folders = append(folders, s.classes[class])
@@ -260,7 +260,7 @@ func (s *Sorter) foldersOf(m Image) (folders []string) {
 // Sorted lists the folders that have new copies, in the order of the classes.
 func (s *Sorter) Sorted() Sorted {
 	summary := Sorted{Folder: cmp.Or(text.If(s.Inner != ".", filepath.Join(s.Path, s.Inner)), s.Path), Copied: s.copied, Present: s.present, Folders: []SortedFolder{}}
-	for _, name := range slices.Concat(s.classes, junkfiles.SetApart) {
+	for _, name := range slices.Concat(s.classes, paths.SetApartFolders) {
 		if n := s.copies[name]; n > 0 {
 			summary.Folders = append(summary.Folders, SortedFolder{name, n})
 		}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"convoy/digest"
-	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/paths"
 )
 
 var pets = []string{"cat", "dog", "bird"}
@@ -98,7 +98,7 @@ func TestNamesOfFolders(t *testing.T) {
 		{"cafe\u0301", "cafe\u0301-2"},
 		{long + "1", long[:254]},
 		{long + "2", long[:252] + "-2"},
-		{junkfiles.Unfamiliar, junkfiles.Unfamiliar + "-2"},
+		{paths.UnfamiliarFolder, paths.UnfamiliarFolder + "-2"},
 	}
 	var classes []string
 	for _, c := range cases {
@@ -110,7 +110,7 @@ func TestNamesOfFolders(t *testing.T) {
 			t.Errorf("class %q gets the folder %q, want %q", c[0], folders[i], c[1])
 		}
 	}
-	if again := (nameRules{}).folders(classes, append(slices.Clone(folders), junkfiles.Unfamiliar)); !slices.Equal(again, folders) {
+	if again := (nameRules{}).folders(classes, append(slices.Clone(folders), paths.UnfamiliarFolder)); !slices.Equal(again, folders) {
 		t.Errorf("a second run chooses %q", again)
 	}
 	existing := []string{"Cat", "cat", "etc.", "cafe\u0301"}
@@ -149,7 +149,7 @@ func TestCorrectionsLast(t *testing.T) {
 		"cat/1.jpg": "one", second + ".jpg": "two", second + "-2.jpg": "two", "cat/both.jpg": "both", "dog/both.jpg": "both",
 		"convoy-no-label/none.jpg": "none", "convoy-unfamiliar/odd.jpg": "odd",
 	})
-	odd := filepath.Join(dir, junkfiles.Unfamiliar, "odd.jpg")
+	odd := filepath.Join(dir, paths.UnfamiliarFolder, "odd.jpg")
 	if info, err := os.Stat(odd); err != nil || info.ModTime().Unix() != 1e9 {
 		t.Errorf("the copy lacks the original's time: %v, %v", info, err)
 	}
@@ -228,7 +228,7 @@ func TestOriginalsInsideTheFolder(t *testing.T) {
 	dir := t.TempDir()
 	sortAll(t, dir, Image{Name: "1.jpg", Content: []byte("one"), Unfamiliar: true}, photo("2.jpg", "two", 0))
 	odd, cat := photo("1.jpg", "one", 1), photo("2.jpg", "two", 1)
-	odd.Path, cat.Path = filepath.Join(dir, junkfiles.Unfamiliar, "1.jpg"), filepath.Join(dir, "cat", "2.jpg")
+	odd.Path, cat.Path = filepath.Join(dir, paths.UnfamiliarFolder, "1.jpg"), filepath.Join(dir, "cat", "2.jpg")
 	for range 2 {
 		s := open(t, dir, filepath.Dir(odd.Path), filepath.Dir(cat.Path))
 		check(t, errors.Join(s.Add(odd), s.Add(cat), s.Add(odd)))

@@ -8,7 +8,7 @@ from typing import Any
 
 from .._notices import note
 
-_ENDING = "-corrections.csv"  # as in Go's package data/internal/examples
+_ENDING = "-corrections.csv"  # as in Go's package internal/data/examples
 _FOLDER_TABLE = "convoy-corrections.csv"  # as in Go's package internal/formats/corrections
 
 

@@ -1,4 +1,4 @@
-"""Writes examples into one file. Go's package data/internal/examples describes the format."""
+"""Writes examples into one file. Go's package internal/data/examples describes the format."""
 
 import contextlib
 import functools

@@ -24,7 +24,7 @@ from .storage import Storage
 # A job gets a draw for each epoch, but at most _USUAL. It gets fewer, down to _FEW, if those exceed _USUAL_BYTES.
 # The free space has no say, because the same call must give the same model on each machine.
 _USUAL, _FEW, _USUAL_BYTES = 16, 4, 8_000_000_000
-_MIN, _MAX = 2, 256  # as in Go's package data/internal/examples
+_MIN, _MAX = 2, 256  # as in Go's package internal/data/examples
 # Clipping may change the values by this share of the range from black to white, as a root mean square. More than that
 # is another scale rather than noise.
 _MAX_CLIPPING = 0.25

@@ -1,4 +1,4 @@
-"""The files of a converted module. Go's package internal/converted reads config.json."""
+"""The files of a converted module. Go's package internal/jobfacts reads config.json."""
 
 import io
 import json

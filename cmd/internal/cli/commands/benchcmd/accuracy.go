@@ -16,10 +16,10 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/lab/scaling"
 )
 
 // toAccuracy is `bench scaling --to-accuracy`.

@@ -18,7 +18,7 @@ func Command() *cobra.Command {
 layer on random data, without a cluster. `+"`infer`"+` measures inference throughput
 and latency. `+"`cores`"+` shows what more threads gain. `+"`scaling`"+` measures
 distributed training on your cluster, or on clusters that it starts on this
-machine. bench/README.md describes the method and compares the results with
+machine. test/bench/README.md describes the method and compares the results with
 PyTorch.`,
 		scalingCommand(), stepCommand(), inferCommand(), coresCommand(), kernelsCommand())
 }

@@ -13,10 +13,10 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/lab/chaos"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
-	"convoy/lab/chaos"
-	"convoy/train/gather"
 )
 
 // kindUsage describes the flag of each kind of fault.
@@ -107,7 +107,7 @@ func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string
 	if o.Times < 1 || o.Times > 1000 || o.Cluster.Replicas < 1 || o.Cluster.Workers < 1 || o.Cluster.Threads < 1 {
 		return failure.Usagef("--times %d --replicas %d --workers %d --threads %d: want 1 or more of each", o.Times, o.Cluster.Replicas, o.Cluster.Workers, o.Cluster.Threads)
 	}
-	file, err := gather.ReadJobFile(path, sets)
+	file, err := prepare.ReadJobFile(path, sets)
 	if err != nil {
 		return err
 	}

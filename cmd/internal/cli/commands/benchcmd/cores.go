@@ -12,10 +12,10 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/cores"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/lab/cores"
 )
 
 func coresCommand() *cobra.Command {

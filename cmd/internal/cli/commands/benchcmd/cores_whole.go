@@ -16,11 +16,11 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/cores"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/lab/cores"
 	"convoy/train"
 )
 

@@ -10,12 +10,12 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/job"
-	"convoy/lab/speed"
 )
 
 func inferCommand() *cobra.Command {

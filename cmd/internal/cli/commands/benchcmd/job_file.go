@@ -6,18 +6,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/job/reading"
+	"convoy/internal/lab/speed"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/job"
-	"convoy/job/reading"
-	"convoy/lab/speed"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/train/gather"
 )
 
 const jobHelp = `--job measures the network of a job file, with its algorithm and precision.
@@ -102,9 +102,9 @@ func (j *jobFile) read(c *cobra.Command, sets []string) (job.Recipe, *nn.Net, er
 	if err := inputs.CheckClasses(j.classes); err != nil && c.Flags().Changed("classes") {
 		return job.Recipe{}, nil, err
 	}
-	f, err := gather.ReadJobFile(j.path, append(sets, inputs.ReadingOverrides(c)...))
+	f, err := prepare.ReadJobFile(j.path, append(sets, inputs.ReadingOverrides(c)...))
 	if err == nil {
-		f, err = gather.Opener{}.Configure(c.Context(), f)
+		f, err = prepare.Opener{}.Configure(c.Context(), f)
 	}
 	if err != nil {
 		return job.Recipe{}, nil, err

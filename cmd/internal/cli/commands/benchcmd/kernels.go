@@ -5,9 +5,9 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/lab/speed"
 )
 
 func kernelsCommand() *cobra.Command {

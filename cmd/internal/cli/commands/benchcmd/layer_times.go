@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/lab/speed"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/lab/speed"
 	"convoy/nn"
 )
 

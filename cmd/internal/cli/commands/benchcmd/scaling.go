@@ -16,12 +16,12 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/local/hosts"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/lab/local/hosts"
-	"convoy/lab/scaling"
 )
 
 // scalingOptions are the flags of `bench scaling`, as they are typed.

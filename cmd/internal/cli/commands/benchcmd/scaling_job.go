@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/lab/speed"
 )
 
 // addJobFlags adds the flags of `train`, except for two that flags already has with their released

@@ -5,8 +5,8 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/text/layout"
-	"convoy/lab/scaling"
 )
 
 // draw does nothing without a file.

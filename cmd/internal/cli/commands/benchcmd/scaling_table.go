@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/lab/scaling"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/lab/scaling"
 )
 
 // jobOf names the job of a result.

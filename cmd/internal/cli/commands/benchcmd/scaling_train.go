@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/coordinator"
-	"convoy/train/localworker"
+	"convoy/internal/coordinator"
+	"convoy/internal/runs"
+	"convoy/train"
 	"convoy/worker"
 )
 
@@ -38,7 +38,7 @@ func withTrainCluster(ctx context.Context, threads int, do func(context.Context,
 		return errors.Join(err, group.Wait())
 	}
 	group.Go(func() error {
-		return localworker.Work(ctx, server, worker.Config{
+		return train.RunLocalWorker(ctx, server, worker.Config{
 			ID: "w1", ClusterName: runs.ClusterName, Threads: threads, ColocatedWorkerCount: 1, CoordinatorConns: cl.Connections, Log: zap.NewNop(),
 		})
 	})

@@ -13,10 +13,10 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lab/speed"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
-	"convoy/lab/speed"
 )
 
 func stepCommand() *cobra.Command {

@@ -1,6 +1,6 @@
 // Package clustercmd implements the commands of `coordinator cluster`.
 //
-// `cluster up` starts its processes with package lab/local.
+// `cluster up` starts its processes with package internal/lab/local.
 package clustercmd
 
 import (
@@ -14,7 +14,6 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/commands/tokencmd"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/system/failure"
@@ -30,7 +29,7 @@ remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it is a Raft voter, and remove the old one. `+"`up`"+` starts a whole
 cluster on this machine.`)
 	help.AddCommands(c, "Everyday", upCommand(&r), statusCommand(&r), drainCommand(&r), undrainCommand(&r))
-	help.AddCommands(c, "Membership", addCommand(&r), removeCommand(&r), transferCommand(&r), tokencmd.EvictCommand(&r))
+	help.AddCommands(c, "Membership", addCommand(&r), removeCommand(&r), transferCommand(&r), EvictCommand(&r))
 	help.AddCommands(c, "Storage and recovery", retentionCommand(&r), backupCommand(&r), restoreCommand(), recoverCommand())
 	help.Common(c)
 	r.Flags(c, client.DefaultTimeout)

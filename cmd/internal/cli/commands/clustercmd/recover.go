@@ -10,7 +10,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/serving"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/system/platform"
 	"convoy/ps"
 	"convoy/ps/raftnode"

@@ -3,9 +3,9 @@ package clustercmd
 import (
 	"fmt"
 
-	"convoy/cluster/backup"
 	"convoy/cmd/internal/cli"
-	"convoy/coordinator"
+	"convoy/internal/cluster/backup"
+	"convoy/internal/coordinator"
 	"convoy/internal/system/platform"
 )
 

@@ -10,12 +10,11 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/cli/storage"
 	"convoy/internal/text/layout"
 )
 
 func retentionCommand(r *remote.Flags) *cobra.Command {
-	var d storage.Deleting
+	var d remote.Deleting
 	given := &api.Retention{}
 	c := &cobra.Command{
 		Use:   "retention",
@@ -47,7 +46,7 @@ terminal it cannot ask, and needs --yes.`,
 }
 
 // retain changes the limits whose flags are given.
-func retain(c *cobra.Command, d *storage.Deleting, cl *client.Client, given *api.Retention) (*api.RetainResponse, error) {
+func retain(c *cobra.Command, d *remote.Deleting, cl *client.Client, given *api.Retention) (*api.RetainResponse, error) {
 	answer, err := cl.Retain(c.Context(), &api.RetainRequest{})
 	if err != nil {
 		return nil, err
@@ -82,10 +81,10 @@ type RetentionJSON struct {
 	MaxAge   int64 `json:"max_age_seconds"`
 	MaxJobs  int64 `json:"max_jobs"`
 	MaxBytes int64 `json:"max_bytes"`
-	storage.DeletionJSON
+	remote.DeletionJSON
 }
 
-func printRetention(c *cobra.Command, d *storage.Deleting, answer *api.RetainResponse) error {
+func printRetention(c *cobra.Command, d *remote.Deleting, answer *api.RetainResponse) error {
 	w, p := c.OutOrStdout(), answer.Policy
 	if d.Output == cli.JSON {
 		return cli.WriteJSON(w, RetentionJSON{p.MaxAgeSeconds, p.MaxJobs, p.MaxBytes, d.DeletionOf(answer.Due)})

@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/apitext"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )

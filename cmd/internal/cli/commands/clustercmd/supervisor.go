@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"convoy/internal/lab/local"
 	"convoy/internal/system/sleep"
 	"convoy/internal/text/layout"
-	"convoy/lab/local"
 )
 
 // restartAfter is long enough to see the cluster continue without a process.

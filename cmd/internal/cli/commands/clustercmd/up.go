@@ -20,13 +20,13 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/web/auth"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/lab/local"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
+	"convoy/internal/web/auth"
 	"convoy/keys"
-	"convoy/lab/local"
 )
 
 // upFlags are the flags of `cluster up`.

@@ -13,21 +13,21 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/job/reading"
-	"convoy/train/gather"
 )
 
 // CheckedJSON is what `data check -o json` prints.
@@ -170,7 +170,7 @@ func locateSet(ctx context.Context, from string) (name, dir string, err error) {
 		found, err := data.Identify(ctx, from, data.FormatAuto)
 		return found.Name, from, err
 	}
-	if dir, found := gather.Fetched(from); found {
+	if dir, found := prepare.Fetched(from); found {
 		return filepath.Base(dir), dir, nil
 	}
 	return "", "", fmt.Errorf("there is no %s: name a data set's folder or file, or one from `coordinator data fetch`", platform.Quote(from))

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/storage"
+	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 checks all images once, and writes shards that are named by their SHA-256. The
 digest of the set's manifest is part of a job's recipe: the settings that
 determine the model.`,
-		checkCommand(), sampleCommand(), fetchCommand(), importCommand(), converterCommand(), verifyCommand(), storage.DataListCommand(), deleteCommand())
+		checkCommand(), sampleCommand(), fetchCommand(), importCommand(), converterCommand(), verifyCommand(), remote.DataListCommand(), deleteCommand())
 }
 
 // ImportedJSON describes an imported set.

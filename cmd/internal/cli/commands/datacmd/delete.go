@@ -8,13 +8,12 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/cli/storage"
 	"convoy/internal/text"
 )
 
 func deleteCommand() *cobra.Command {
 	var r remote.Flags
-	var d storage.Deleting
+	var d remote.Deleting
 	c := &cobra.Command{
 		Use:   "delete SET...",
 		Short: "Delete data sets from a cluster",

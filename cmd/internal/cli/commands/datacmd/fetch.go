@@ -6,35 +6,34 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/data/fetch"
+	"convoy/internal/data/fetch"
+	"convoy/internal/prepare"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
-	"convoy/internal/text/suggest"
-	"convoy/train/gather"
 )
 
 func fetchCommand() *cobra.Command {
 	var f inputs.FetchFlags
 	c := &cobra.Command{
-		Use:   "fetch " + strings.Join(gather.FetchNames(), "|"),
+		Use:   "fetch " + strings.Join(prepare.FetchNames(), "|"),
 		Short: "Download a published data set",
 		Long: `Downloads a data set from its publisher and checks the digest of every file.
 ` + "`train --data NAME`" + ` then finds it. The files go to the folder that the variable
-` + gather.DatasetsVariable + ` names, by default convoy/datasets in the user's cache folder.
+` + prepare.DatasetsVariable + ` names, by default convoy/datasets in the user's cache folder.
 Files that are already there are not fetched again, and an interrupted download
 continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
 		Example: `  coordinator data fetch fashion-mnist
   coordinator train --data fashion-mnist
   coordinator data fetch cifar10 -o ~/cifar10 --mirror https://example.org/cifar`,
-		Args: cli.One("the set's name: " + strings.Join(gather.FetchNames(), ", ")),
+		Args: cli.One("the set's name: " + strings.Join(prepare.FetchNames(), ", ")),
 		RunE: func(c *cobra.Command, args []string) error { return fetchSet(c, f, args[0]) },
 	}
 	f.Out.Flag(c, "folder to download into")
@@ -53,12 +52,12 @@ type FetchJSON struct {
 }
 
 func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
-	set, found := fetch.Find(gather.Fetchable(), name)
+	set, found := fetch.Find(prepare.Fetchable(), name)
 	if !found {
-		near := suggest.Closest(name, gather.FetchNames())
+		near := text.ClosestWord(name, prepare.FetchNames())
 		did := text.If(near != "", fmt.Sprintf(" (did you mean %s?)", near))
 		return failure.Usagef("data set %q cannot be fetched%s: choose one of %s, or download it yourself and name its folder with --data-dir",
-			name, did, strings.Join(gather.FetchNames(), ", "))
+			name, did, strings.Join(prepare.FetchNames(), ", "))
 	}
 	dir := f.Out.Path
 	if err := protected.CheckFolder(dir); err != nil {
@@ -66,7 +65,7 @@ func fetchSet(c *cobra.Command, f inputs.FetchFlags, name string) error {
 	}
 	if dir == "" {
 		var err error
-		if dir, err = gather.FetchedDir(set.Name); err != nil {
+		if dir, err = prepare.FetchedDir(set.Name); err != nil {
 			return err
 		}
 	}

@@ -11,23 +11,23 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/internal/data/core"
+	"convoy/internal/job/reading"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/job"
-	"convoy/job/reading"
-	"convoy/train/gather"
 )
 
 // importFlags are the flags of `data import`.
@@ -153,7 +153,7 @@ func (f *importFlags) followJob(c *cobra.Command) error {
 	if f.resize != "" || f.o.KeepAspect {
 		return failure.Usagef("--job says how photos are stored: leave out --resize, --keep-aspect and --crop-pct")
 	}
-	file, err := gather.ReadJobFile(f.job, nil)
+	file, err := prepare.ReadJobFile(f.job, nil)
 	if err == nil {
 		f.o, err = inputs.Opener(c, nil).ForImport(c.Context(), file, f.o)
 	}

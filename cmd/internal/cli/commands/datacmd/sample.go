@@ -12,23 +12,23 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
-	"convoy/data/core"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/picture"
+	"convoy/internal/job/reading"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/job/reading"
 	"convoy/nn"
-	"convoy/train/gather"
 )
 
 // sampleFlags are the flags of `data sample`.
@@ -124,7 +124,7 @@ examples came from image files, it lists those.`,
 func (f sampleFlags) open(c *cobra.Command, name string) (*data.Set, error) {
 	opener, from := inputs.Opener(c, nil), f.reading.Source(job.Source{Name: name, SkipBroken: f.skipBroken})
 	if f.augment != "" {
-		file, err := gather.ReadJobFile(f.augment, nil) // preparation reports an error
+		file, err := prepare.ReadJobFile(f.augment, nil) // preparation reports an error
 		if err == nil && file.Augment.Transforms != "" && file.Input.Height > 0 {
 			sized := job.Default()
 			sized.Data, sized.Input = from, file.Input
@@ -208,7 +208,7 @@ func (f sampleFlags) preparation(m data.Manifest) (*data.Preparation, error) {
 	if f.split != data.Train {
 		return nil, fmt.Errorf("--augment %s: only training examples are augmented: leave out --split %s", f.augment, f.split)
 	}
-	file, err := gather.ReadJobFile(f.augment, nil)
+	file, err := prepare.ReadJobFile(f.augment, nil)
 	if err == nil {
 		err = file.Fits(m.ForRecipe())
 	}

@@ -17,7 +17,8 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/serving"
 	"convoy/cmd/internal/doctor"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/text"
@@ -26,7 +27,6 @@ import (
 	"convoy/kernels"
 	"convoy/keys"
 	"convoy/models"
-	"convoy/train/gather"
 )
 
 // options are the flags of `doctor`, which has those of `serve` too.
@@ -120,11 +120,11 @@ func (f *options) need(c *cobra.Command) (models.Need, error) {
 	if f.job == "" {
 		return models.Need{}, nil
 	}
-	file, err := gather.ReadJobFile(f.job, inputs.ReadingOverrides(c))
+	file, err := prepare.ReadJobFile(f.job, inputs.ReadingOverrides(c))
 	if err != nil {
 		return models.Need{}, err
 	}
-	j, err := gather.Opener{}.Resolve(c.Context(), file)
+	j, err := prepare.Opener{}.Resolve(c.Context(), file)
 	if err != nil {
 		return models.Need{}, err
 	}

@@ -10,7 +10,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/coordinator"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/keys"

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/apitext"
+	"convoy/internal/job/query"
 	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/job/query"
 )
 
 // A column is a heading followed by a cell for each job.

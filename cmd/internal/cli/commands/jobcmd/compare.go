@@ -10,18 +10,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/apitext"
 	"convoy/internal/formats/picture"
+	"convoy/internal/job/query"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/job/query"
 )
 
 // drawnWidth is the number of characters of a name or a setting in the picture.

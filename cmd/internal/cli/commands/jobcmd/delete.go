@@ -9,14 +9,13 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/cli/storage"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
 
 func deleteCommand(r *remote.Flags) *cobra.Command {
-	var d storage.Deleting
+	var d remote.Deleting
 	var filter jobFilter
 	c := &cobra.Command{
 		Use:   "delete [JOB...]",

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
-	"convoy/client/runs/verify"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/runs"
+	"convoy/internal/runs/verify"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"

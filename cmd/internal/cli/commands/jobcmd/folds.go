@@ -12,25 +12,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/evaluate/crossval"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
-	"convoy/scoring/crossval"
-	"convoy/scoring/folds"
-	"convoy/train/gather"
 )
 
 // statusPatience is how long `job status` waits for a cluster to evaluate the folds.
 const statusPatience = 20 * time.Second
 
 // heldOut is runs.HeldOut with a meter.
-func heldOut(ctx context.Context, c *cobra.Command, from runs.Reader, s *api.JobStatus) (*folds.HeldOut, error) {
+func heldOut(ctx context.Context, c *cobra.Command, from runs.Reader, s *api.JobStatus) (*crossval.HeldOut, error) {
 	meter := progress.NewStages(c)
 	defer meter.Close()
 	return runs.HeldOut(ctx, from, s, func(done, total int) {
@@ -39,7 +38,7 @@ func heldOut(ctx context.Context, c *cobra.Command, from runs.Reader, s *api.Job
 }
 
 // heldOutSoon is heldOut, but returns nil with a note if the cluster does not give them soon.
-func heldOutSoon(c *cobra.Command, from runs.Reader, s *api.JobStatus) *folds.HeldOut {
+func heldOutSoon(c *cobra.Command, from runs.Reader, s *api.JobStatus) *crossval.HeldOut {
 	ctx, cancel := context.WithTimeout(c.Context(), statusPatience)
 	defer cancel()
 	h, err := heldOut(ctx, c, from, s)
@@ -53,10 +52,10 @@ func heldOutSoon(c *cobra.Command, from runs.Reader, s *api.JobStatus) *folds.He
 }
 
 // pooledOf sums up held-out predictions, which may be nil. Only a run's folder has their files.
-func pooledOf(ctx context.Context, from runs.Reader, s *api.JobStatus, h *folds.HeldOut) *runs.CrossValidationJSON {
+func pooledOf(ctx context.Context, from runs.Reader, s *api.JobStatus, h *crossval.HeldOut) *runs.CrossValidationJSON {
 	pooled := runs.CrossValidationOf(h)
 	if _, local := from.(*runs.Folders); local && h != nil {
-		open, _ := gather.Unconfirmed(ctx, s.GetJobFile(), h.Predictions().Suspects())
+		open, _ := prepare.Unconfirmed(ctx, s.GetJobFile(), h.Predictions().Suspects())
 		pooled.Suspects = len(open)
 		pooled.Locate(s.GetJob(), filepath.Join(s.GetJob(), rundir.Calibrated))
 	}
@@ -107,13 +106,13 @@ func deliverFolds(c *cobra.Command, from runs.Reader, id string, model *outfile.
 	return suspects.write(c, from, s, h)
 }
 
-func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.JobStatus, h *folds.HeldOut) (err error) {
+func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.JobStatus, h *crossval.HeldOut) (err error) {
 	scratch, err := os.MkdirTemp("", platform.TempPrefix)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	open, kept := gather.Unconfirmed(c.Context(), s.GetJobFile(), h.Predictions().Suspects())
+	open, kept := prepare.Unconfirmed(c.Context(), s.GetJobFile(), h.Predictions().Suspects())
 	if err := runs.WriteSuspects(c.Context(), from, s, h, open, scratch); err != nil {
 		return err
 	}
@@ -158,7 +157,7 @@ func besideCheckpoint(c *cobra.Command, run runs.Run, s *api.JobStatus, checkpoi
 
 // writeCalibrated writes the calibrated model beside a checkpoint, and returns its path. That is "" if the
 // examples were too few for a calibration.
-func writeCalibrated(c *cobra.Command, h *folds.HeldOut, checkpoint string) (string, error) {
+func writeCalibrated(c *cobra.Command, h *crossval.HeldOut, checkpoint string) (string, error) {
 	content, err := runs.CalibratedModel(h, checkpoint)
 	if content == nil || err != nil {
 		return "", err

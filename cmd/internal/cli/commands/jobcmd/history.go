@@ -5,11 +5,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/apitext"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 

@@ -9,11 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/cli/storage"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 )
 
@@ -32,7 +31,7 @@ forwards calls to the leader.`)
 	help.AddCommands(c, "Run", jobSubmitCommand(&r), jobSweepCommand(&r), watchCommand(&r), updateCommand(&r), pauseCommand(&r), resumeCommand(&r), cancelCommand(&r))
 	help.AddCommands(c, "Result", listCommand(&r), statusCommand(&r), modelCommand(&r), webCommand(&r),
 		historyCommand(&r), plotCommand(&r), compareCommand(&r), reportCommand(&r))
-	help.AddCommands(c, "Housekeeping", tagCommand(&r), noteCommand(&r), storage.JobUsageCommand(&r), deleteCommand(&r))
+	help.AddCommands(c, "Housekeeping", tagCommand(&r), noteCommand(&r), remote.JobUsageCommand(&r), deleteCommand(&r))
 	help.AddCommands(c, "Audit", logsCommand(&r), ledgerCommand(&r), verifyCommand(&r), diffCommand(&r))
 	help.Common(c)
 	r.Flags(c, client.DefaultTimeout)

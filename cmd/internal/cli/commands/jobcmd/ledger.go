@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"

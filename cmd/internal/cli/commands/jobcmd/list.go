@@ -13,16 +13,16 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/job/query"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/job/query"
 )
 
 // terminalJobs is how many jobs a terminal gets without --limit.

@@ -5,15 +5,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 func modelCommand(r *remote.Flags) *cobra.Command {

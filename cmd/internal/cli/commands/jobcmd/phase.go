@@ -10,9 +10,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )

@@ -12,22 +12,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/advice"
-	"convoy/client/runs"
-	"convoy/cluster/steptime"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
-	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/apitext"
+	"convoy/internal/cluster/steptime"
+	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/crossval"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/scoring/folds"
 )
 
 func statusCommand(r *remote.Flags) *cobra.Command {
@@ -62,7 +61,7 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 }
 
 // showStatus also names the run's calibrated file, unless that is "". h and comparison may be nil.
-func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string, h *folds.HeldOut, comparison *runs.ComparisonJSON) error {
+func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string, h *crossval.HeldOut, comparison *runs.ComparisonJSON) error {
 	s = runs.WithRateCounts(c.Context(), from, runs.WithFolds(s, h))
 	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
 	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, cmp.Or(pooledOf(c.Context(), from, s, h), j.CrossValidation), comparison
@@ -268,7 +267,7 @@ func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cl
 	if unpooled != nil {
 		unpooled = job.unfinished(c, unpooled)
 	}
-	if parent.Attached() { // it gets the result as JSON
+	if cli.HasParent() { // it gets the result as JSON
 		follow.TellCautions(cli.NewBriefing(c), runs.CautionsOf(runs.WithFolds(last, h)))
 	}
 	return errors.Join(showStatus(c, from, o, last, about, "", h, withTeacher(c, from, job.id, last)), runs.Ending(last), err, unpooled)

@@ -12,25 +12,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/client"
-	"convoy/client/advice"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/dryrun"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/apitext"
+	"convoy/internal/evaluate/advice"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // submitFlags are the flags that `job submit` and `job sweep` share.
@@ -139,7 +138,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	}
 	f.notes.Print(allNotes)
 	if f.dryRun {
-		return dryrun.PrintJob(c.OutOrStdout(), f.output, in)
+		return inputs.PrintDryRun(c.OutOrStdout(), f.output, in)
 	}
 	return r.WithProgress(c, func(cl *client.Client) error {
 		s, err := cl.Submit(c.Context(), in.Submission(strings.ToLower(rand.Text()), cli.UserName()))
@@ -154,14 +153,14 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 }
 
 // open prepares the job, and writes the list of its images if that is wanted. Close f.notes afterwards.
-func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (gather.Job, error) {
+func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (prepare.Job, error) {
 	o := f.opener(c, r)
 	if !c.Flags().Changed("image-list") {
 		return o.Job(c.Context(), file)
 	}
 	list, err := outfile.Claim(c, f.imageList, outfile.ImageList, f.job.File, file.Data.Dir, file.Data.Table.Path)
 	if err != nil {
-		return gather.Job{}, err
+		return prepare.Job{}, err
 	}
 	in, err := o.Job(c.Context(), file)
 	if err != nil {
@@ -192,7 +191,7 @@ func fetchModel(c *cobra.Command, cl *client.Client, r job.Recipe, id string, mo
 const allNotes = "--dry-run shows all"
 
 // opener returns the opener of jobs for a cluster, which can name its data sets. Close f.notes afterwards.
-func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) gather.Opener {
+func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) prepare.Opener {
 	o := inputs.Opener(c, r)
 	o.ClusterData, f.notes = true, cli.NewBriefing(c)
 	if !f.dryRun {
@@ -202,7 +201,7 @@ func (f *submitFlags) opener(c *cobra.Command, r *remote.Flags) gather.Opener {
 }
 
 // show reports on a job that was just submitted, and follows it if that is wanted.
-func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in gather.Job, s *api.JobStatus) error {
+func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in prepare.Job, s *api.JobStatus) error {
 	notes := cli.Printer{To: c.ErrOrStderr()}
 	if fleet, err := cl.Cluster(c.Context()); err == nil { // the job is submitted in any case
 		cli.Warn(c, WorkerWarnings(in.File, in.Recipe, fleet)...)
@@ -240,7 +239,7 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 }
 
 // foresee prints the cautions that are known before the training, for a command that ends without a result.
-func (f *submitFlags) foresee(in gather.Job) {
+func (f *submitFlags) foresee(in prepare.Job) {
 	for _, n := range runs.Foreseen(in.File, in.Recipe, in.Set) {
 		f.notes.Tell(n)
 	}
@@ -248,7 +247,7 @@ func (f *submitFlags) foresee(in gather.Job) {
 
 // repeatWarnings prints the cautions about a job's inputs again if its status lacks them, because
 // coordinators of earlier releases do not keep them.
-func repeatWarnings(c *cobra.Command, in gather.Job, s *api.JobStatus) {
+func repeatWarnings(c *cobra.Command, in prepare.Job, s *api.JobStatus) {
 	if len(runs.FactsOfJob(s).Warnings) == 0 {
 		cli.Tell(c, in.AllCautions()...)
 	}

@@ -13,23 +13,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/dryrun"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/apitext"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {
@@ -54,7 +53,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
   coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
 		Args: cli.One("a sweep file such as examples/sweep.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := gather.ReadSweepFile(args[0], settings.Overrides())
+			file, err := prepare.ReadSweepFile(args[0], settings.Overrides())
 			if err != nil {
 				return err
 			}
@@ -65,7 +64,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 			}
 			f.notes.Print(allNotes)
 			if f.dryRun {
-				return dryrun.PrintSweep(c.OutOrStdout(), f.output, sweep)
+				return inputs.PrintSweepDryRun(c.OutOrStdout(), f.output, sweep)
 			}
 			return r.WithProgress(c, func(cl *client.Client) error { return f.submitSweep(c, r, cl, sweep) })
 		},
@@ -77,7 +76,7 @@ data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 	return c
 }
 
-func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep gather.Sweep) error {
+func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep prepare.Sweep) error {
 	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
 	if err == nil && !f.watching {
 		f.foresee(sweep.Jobs[0])
@@ -86,7 +85,7 @@ func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.
 	case err != nil:
 		return err
 	case f.watching:
-		if i := slices.IndexFunc(sweep.Jobs, func(j gather.Job) bool { return len(j.AllCautions()) > 0 }); i >= 0 {
+		if i := slices.IndexFunc(sweep.Jobs, func(j prepare.Job) bool { return len(j.AllCautions()) > 0 }); i >= 0 {
 			trial, _ := cl.Status(c.Context(), s.GetTrials()[i].GetJob()) // without it, they may be repeated twice
 			defer repeatWarnings(c, sweep.Jobs[i], trial)
 		}

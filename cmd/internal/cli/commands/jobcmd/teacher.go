@@ -4,11 +4,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/client/runs"
-	"convoy/client/runs/student"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/evaluate/student"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/runs"
 )
 
 // withTeacher compares a finished job with its teacher, if it has one. A failure is only a warning.

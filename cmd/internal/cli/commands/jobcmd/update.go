@@ -8,9 +8,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )

@@ -9,14 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
-	"convoy/client/runs/verify"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
+	"convoy/internal/runs"
+	"convoy/internal/runs/verify"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"

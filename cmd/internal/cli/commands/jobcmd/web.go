@@ -9,17 +9,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/web"
-	"convoy/cmd/internal/web/auth"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
+	"convoy/internal/web"
+	"convoy/internal/web/auth"
 	"convoy/keys"
 )
 

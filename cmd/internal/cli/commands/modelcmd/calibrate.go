@@ -10,11 +10,11 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/scoring"
 )
 
 // calibrateFlags are the flags of `model calibrate`.
@@ -90,9 +90,9 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		if file == nil {
 			return failure.Usagef("%s is not a run's folder: name the file to write with -o, such as -o %s", platform.Quote(name), rundir.Calibrated)
 		}
-		var r *evaluation.Calibration
-		err := f.withEvaluator(c, f.threads, func(e evaluation.Evaluator) (err error) {
-			r, err = e.Calibrate(c.Context(), m.Model, evaluation.CalibrateOptions{
+		var r *evaluate.Calibration
+		err := f.withEvaluator(c, f.threads, func(e evaluate.Evaluator) (err error) {
+			r, err = e.Calibrate(c.Context(), m.Model, evaluate.CalibrateOptions{
 				Accept: f.accept, Refit: c.Flags().Changed("accept"), Sensitivity: f.sensitivity, Threshold: f.threshold, Positive: f.positive, Replaced: modelAt(file.Path),
 			})
 			return err

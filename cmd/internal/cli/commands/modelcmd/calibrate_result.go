@@ -9,22 +9,22 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/advice"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/data"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/job/card"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/job/card"
-	"convoy/scoring"
 )
 
-func printCalibration(w io.Writer, r *evaluation.Calibration) error {
+func printCalibration(w io.Writer, r *evaluate.Calibration) error {
 	kind := text.If(!r.IsWhole, strings.NewReplacer(data.Val, "validation", card.Folds, "held-out").Replace(r.Split)+" ")
 	var rows [][]string
 	if r.Examples > 0 {
@@ -49,7 +49,7 @@ func printCalibration(w io.Writer, r *evaluation.Calibration) error {
 }
 
 // decisionRows describes the thresholds, and how the model finds its positive class among the images of the fit.
-func decisionRows(r *evaluation.Calibration) [][]string {
+func decisionRows(r *evaluate.Calibration) [][]string {
 	if r.Thresholds != nil {
 		moved := lists.Where(r.Thresholds, func(p float64) bool { return p != 0.5 })
 		return [][]string{{"thresholds", fmt.Sprintf("chosen on %d held-out images; %d of %d differ from 50 %%", r.Network.ChosenOn().Count, len(moved), len(r.Thresholds))}}
@@ -63,7 +63,7 @@ func decisionRows(r *evaluation.Calibration) [][]string {
 
 // suggest prints the commands that use a new calibrated file. They go to stderr, because programs may
 // read the result.
-func (f *calibrateFlags) suggest(c *cobra.Command, m evaluation.Model, file, format string) {
+func (f *calibrateFlags) suggest(c *cobra.Command, m evaluate.Model, file, format string) {
 	name, found := m.Name, isFound(m, file)
 	if !found {
 		note(c, "commands that are given "+platform.Quote(name)+" do not know of this file, nor does the web UI: always name the file")
@@ -93,7 +93,7 @@ func (f *calibrateFlags) suggest(c *cobra.Command, m evaluation.Model, file, for
 }
 
 // isFound reports whether the commands that are given the model's run will name this file.
-func isFound(m evaluation.Model, path string) bool {
+func isFound(m evaluate.Model, path string) bool {
 	if m.Run == nil {
 		return false
 	}

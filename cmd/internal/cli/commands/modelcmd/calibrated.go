@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -25,6 +25,6 @@ func (f *networkFlags) notYetCalibrated(c *cobra.Command, name string) error {
 			return failure.Usagef("%s does not exist, and %w", platform.Quote(name), err)
 		}
 		return failure.Usagef("%s does not exist: write it with %v; or name %s for the model without a calibration",
-			platform.Quote(name), evaluation.Model{Network: t, Name: dir, Run: run, Best: f.best}.CalibrationAdvice(c.Context()), platform.Quote(dir))
+			platform.Quote(name), evaluate.Model{Network: t, Name: dir, Run: run, Best: f.best}.CalibrationAdvice(c.Context()), platform.Quote(dir))
 	})
 }

@@ -9,10 +9,10 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/formats/rundir"
-	"convoy/train/gather"
-	"convoy/weights/hub"
+	"convoy/internal/hub"
+	"convoy/internal/prepare"
 )
 
 // compareFlags are the flags of `model compare`.
@@ -85,7 +85,7 @@ func (f *compareFlags) run(c *cobra.Command, names []string) error {
 	}
 	return f.withContender(c, names, 0, func(older namedModel) error {
 		return f.withContender(c, names, 1, func(newer namedModel) error {
-			return f.withEvaluator(c, f.threads, func(e evaluation.Evaluator) error {
+			return f.withEvaluator(c, f.threads, func(e evaluate.Evaluator) error {
 				r, err := e.Compare(c.Context(), older.Model, newer.Model, from)
 				if err != nil {
 					return err
@@ -116,7 +116,7 @@ func (f *compareFlags) withContender(c *cobra.Command, names []string, which int
 	if isForeign(c, other) && !isForeign(c, name) {
 		own.published, own.classNames = publishedFlags{}, ""
 	}
-	hasEpochs := func(name string) bool { return !isForeign(c, name) && !gather.IsOurs(name) }
+	hasEpochs := func(name string) bool { return !isForeign(c, name) && !prepare.IsOurs(name) }
 	if hasEpochs(other) && !hasEpochs(name) {
 		own.best = false
 	}
@@ -125,7 +125,7 @@ func (f *compareFlags) withContender(c *cobra.Command, names []string, which int
 
 // isForeign reports whether a name looks like the weights of another program.
 func isForeign(c *cobra.Command, name string) bool {
-	pinned := gather.PinOf(name) != "" && !rundir.Exists(name)
-	bare := hub.EndsAsWeights(name) && !gather.IsOurs(name)
-	return pinned || bare || gather.IsPublished(c.Context(), name)
+	pinned := prepare.PinOf(name) != "" && !rundir.Exists(name)
+	bare := hub.EndsAsWeights(name) && !prepare.IsOurs(name)
+	return pinned || bare || prepare.IsPublished(c.Context(), name)
 }

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
+	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -44,13 +44,13 @@ func (r compared) printErrors(w io.Writer) error {
 func (r compared) printTargets(out *cli.Printer) {
 	shown := slices.Clone(r.Errors.Targets)
 	if len(shown) > printedClasses {
-		size := func(t evaluation.TargetChange) float64 { return math.Abs(t.Test.Difference) / t.Unit }
-		slices.SortStableFunc(shown, func(a, b evaluation.TargetChange) int { return cmp.Compare(size(b), size(a)) })
+		size := func(t evaluate.TargetChange) float64 { return math.Abs(t.Test.Difference) / t.Unit }
+		slices.SortStableFunc(shown, func(a, b evaluate.TargetChange) int { return cmp.Compare(size(b), size(a)) })
 		shown = shown[:printedWorst]
 	}
 	rows, format := [][]string{{"TARGET", "OLD", "NEW", "DIFFERENCE", "95 % CONFIDENCE"}}, target.MetricNamed(measure.MAE).Format
 	for _, t := range shown {
-		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), evaluation.SignedError(t.Test.Difference), evaluation.ErrorRange(t.Test)})
+		rows = append(rows, []string{printable.Text(t.New.Name), format(t.Old.MAE), format(t.New.MAE), evaluate.SignedError(t.Test.Difference), evaluate.ErrorRange(t.Test)})
 	}
 	out.Printf("\nMAE of %s\n", cmp.Or(text.If(len(shown) == len(r.Errors.Targets), "each target"), fmt.Sprintf("the %d of %d targets that changed most", len(shown), len(r.Errors.Targets))))
 	out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
@@ -60,13 +60,13 @@ func (r compared) printTargets(out *cli.Printer) {
 func (r compared) cells(i int) []string {
 	t := r.Errors.Deciding(i)
 	values := lists.Map([]float64{t.New.Truth[i], t.Old.Predicted[i], t.New.Predicted[i]}, t.New.Scale.Format)
-	return append([]string{cmp.Or(text.If(r.Errors.ByExample[i] < 0, evaluation.Better), evaluation.Worse), t.New.Name}, values...)
+	return append([]string{cmp.Or(text.If(r.Errors.ByExample[i] < 0, evaluate.Better), evaluate.Worse), t.New.Name}, values...)
 }
 
 // drawErrors is draw for regression models.
 func (r compared) drawErrors(file *outfile.PictureFile) error {
 	album := picture.Album{Title: r.title(), Lines: []string{r.GainedAndLost() + "; these changed most", r.Difference()}}
-	changed := slices.Concat(r.Errors.Largest(false, evaluation.MostChanges), r.Errors.Largest(true, evaluation.MostChanges))
+	changed := slices.Concat(r.Errors.Largest(false, evaluate.MostChanges), r.Errors.Largest(true, evaluate.MostChanges))
 	for _, i := range changed {
 		cells := r.cells(i)
 		album.Photos = append(album.Photos, picture.Captioned{File: exampleOf(r.Example(i)), Caption: []string{

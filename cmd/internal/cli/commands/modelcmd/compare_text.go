@@ -8,21 +8,21 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 // compared shows the result of `model compare`.
-type compared struct{ *evaluation.Comparison }
+type compared struct{ *evaluate.Comparison }
 
 func (r compared) print(w io.Writer) error {
 	if r.Errors != nil {
@@ -32,8 +32,8 @@ func (r compared) print(w io.Writer) error {
 	out.Pairs(r.Rows())
 	classes := r.Classes()
 	if all := len(classes); all > printedClasses {
-		change := func(s evaluation.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
-		slices.SortStableFunc(classes, func(a, b evaluation.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
+		change := func(s evaluate.ClassChanges) int { return max(s.New-s.Old, s.Old-s.New) }
+		slices.SortStableFunc(classes, func(a, b evaluate.ClassChanges) int { return cmp.Or(change(b)-change(a), b.Lost-a.Lost) })
 		classes = classes[:printedWorst]
 		out.Printf("\nright answers in the %d of %d classes that changed most\n", len(classes), all)
 	} else {
@@ -44,7 +44,7 @@ func (r compared) print(w io.Writer) error {
 	return out.Err
 }
 
-func (r compared) classRows(classes []evaluation.ClassChanges, room int) [][]string {
+func (r compared) classRows(classes []evaluate.ClassChanges, room int) [][]string {
 	rows := [][]string{{"CLASS", "EXAMPLES", "OLD", "NEW", "GAINED", "LOST"}}
 	if !r.Older.Network.Kind().Has(target.Ranking) || !r.Newer.Network.Kind().Has(target.Ranking) { // a model could predict all classes
 		rows[0] = append(rows[0], "FALSE POSITIVES")
@@ -68,11 +68,11 @@ func (r compared) draw(file *outfile.PictureFile) error {
 	}
 	album := picture.Album{
 		Title: r.title(),
-		Lines: []string{r.GainedAndLost() + text.If(max(r.Gained, r.Lost) > evaluation.MostChanges, fmt.Sprintf("; at most %d of each are shown", evaluation.MostChanges)), r.Difference()},
+		Lines: []string{r.GainedAndLost() + text.If(max(r.Gained, r.Lost) > evaluate.MostChanges, fmt.Sprintf("; at most %d of each are shown", evaluate.MostChanges)), r.Difference()},
 	}
 	var shown []scoring.Mistake
 	for _, change := range []string{"lost", "gained"} {
-		for _, j := range r.ChangedImages(evenly(r.Changed(change == "gained"), evaluation.MostChanges)) {
+		for _, j := range r.ChangedImages(evenly(r.Changed(change == "gained"), evaluate.MostChanges)) {
 			m := scoring.Mistake{Position: scoring.Position{Split: j.Split, Index: j.Index}, File: j.File}
 			shown = append(shown, m)
 			album.Photos = append(album.Photos, picture.Captioned{File: exampleOf(m), Caption: []string{

@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/formats/npy"
 	"convoy/infer"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/numeric/floats"
@@ -146,7 +145,7 @@ func embeddingRow(to io.Writer, features []float32, name, problem string) error 
 // fill writes both files.
 func (e embeddings) fill(s *survey, results iter.Seq2[result, error], rows, names *os.File) error {
 	buffer, features := bufio.NewWriter(names), make([]float32, e.columns)
-	matrix, list := npy.NewWriter(rows, e.columns), csvout.Writer{To: buffer}
+	matrix, list := outfile.NewNPYWriter(rows, e.columns), csvout.Writer{To: buffer}
 	if err := list.Row("file", "error"); err != nil {
 		return err
 	}

@@ -7,19 +7,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
-	"convoy/scoring"
 )
 
 // evalFlags are the flags of `model eval`.
@@ -190,7 +190,7 @@ func (f *evalFlags) suitsKind(t *scoring.Network) error {
 	return nil
 }
 
-func (f *evalFlags) evaluate(c *cobra.Command, m evaluation.Model) (r evaluated, err error) {
+func (f *evalFlags) evaluate(c *cobra.Command, m evaluate.Model) (r evaluated, err error) {
 	if t := m.Network; f.output == cli.JSON && t.Kind().Has(target.Ranking) {
 		const perCell = 40 // bytes: the number, and its text with and without indentation
 		n := int64(t.Net.Classes())
@@ -199,8 +199,8 @@ func (f *evalFlags) evaluate(c *cobra.Command, m evaluation.Model) (r evaluated,
 		}
 	}
 	r.wide = f.output == cli.Wide
-	err = f.withEvaluator(c, f.threads, func(e evaluation.Evaluator) (err error) {
-		r.Evaluation, err = e.Evaluate(c.Context(), m, evaluation.Options{Split: f.split, Mistakes: f.mistakes, Precision: f.precision})
+	err = f.withEvaluator(c, f.threads, func(e evaluate.Evaluator) (err error) {
+		r.Evaluation, err = e.Evaluate(c.Context(), m, evaluate.Options{Split: f.split, Mistakes: f.mistakes, Precision: f.precision})
 		return err
 	})
 	return r, err

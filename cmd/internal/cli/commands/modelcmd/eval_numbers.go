@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"io"
 
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/apitext"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 // printErrors is print for a regression model.

@@ -5,11 +5,11 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
-	"convoy/scoring"
 )
 
 func (r evaluated) title() string {

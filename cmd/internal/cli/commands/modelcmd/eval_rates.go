@@ -5,11 +5,11 @@ import (
 	"strconv"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 // aucRow returns the line of the AUC among the main figures, or nothing.

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"convoy/data"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/target"
 	"convoy/internal/text/layout"
-	"convoy/scoring"
 )
 
 func resultOf(c scoring.Confusion) measure.Result {
@@ -31,7 +31,7 @@ func resultOf(c scoring.Confusion) measure.Result {
 }
 
 func evaluatedBy(t *scoring.Network) evaluated {
-	return evaluated{Evaluation: &evaluation.Evaluation{Metrics: evaluation.Metrics{Network: t}, Set: &data.Set{}}}
+	return evaluated{Evaluation: &evaluate.Evaluation{Metrics: evaluate.Metrics{Network: t}, Set: &data.Set{}}}
 }
 
 func TestEvaluationsFit(t *testing.T) {

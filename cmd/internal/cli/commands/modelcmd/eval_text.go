@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strconv"
 
-	"convoy/api/apitext"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/evaluation"
+	"convoy/internal/apitext"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 // With up to printedClasses classes all are printed, otherwise the worst ones.
@@ -29,7 +29,7 @@ const printedMistakes = 5
 
 // evaluated shows the result of `model eval`.
 type evaluated struct {
-	*evaluation.Evaluation
+	*evaluate.Evaluation
 	wide bool // the text has all tables
 }
 

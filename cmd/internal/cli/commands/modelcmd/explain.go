@@ -7,17 +7,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/evaluation"
 	"convoy/infer"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
-	"convoy/scoring"
 )
 
 // explainFlags are the flags of `model explain`.
@@ -66,7 +66,7 @@ type ExplanationJSON struct {
 	File string `json:"file"`
 	PredictionJSON
 	Explained classJSON `json:"explained"`
-	evaluation.CalibratedJSON
+	evaluate.CalibratedJSON
 	Cautions []runs.Caution `json:"cautions,omitempty"`
 }
 

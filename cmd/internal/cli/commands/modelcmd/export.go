@@ -9,18 +9,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/hub"
 	"convoy/internal/notice"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
-	"convoy/scoring"
-	"convoy/weights/hub"
-	"convoy/weights/pretrained"
 )
 
 // exportFlags are the flags of `model export`.
@@ -148,7 +147,7 @@ func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter,
 	}
 	folder, err := outfile.ClaimFolder(c, f.out.Path, outfile.ExportFolder, inputs...)
 	return func(t *scoring.Network) (bytes int, _ notice.List, _ error) {
-		made, err := pretrained.Export(t, f.format)
+		made, err := hub.Export(t, f.format)
 		if err != nil {
 			return 0, nil, failure.Usage(err)
 		}
@@ -176,6 +175,6 @@ type ExportJSON struct {
 	File   string `json:"file"`
 	Format string `json:"file_format"`
 	Bytes  int    `json:"bytes"`
-	evaluation.CalibratedJSON
+	evaluate.CalibratedJSON
 	Cautions []runs.Caution `json:"cautions,omitempty"`
 }

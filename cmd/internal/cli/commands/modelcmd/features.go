@@ -6,10 +6,10 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
 	"convoy/kernels"
-	"convoy/scoring"
 )
 
 // featureFlags are the flags of `model features`.

@@ -11,18 +11,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/data"
-	"convoy/data/external"
-	"convoy/evaluation"
 	"convoy/infer"
+	"convoy/internal/data/external"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
-	"convoy/scoring"
 )
 
 // imageFlags are the flags of the commands that give a network the user's images.
@@ -66,7 +66,7 @@ type classifier struct {
 	ranges []target.Range
 
 	run        runs.Run // nil for published weights
-	calibrated evaluation.CalibratedJSON
+	calibrated evaluate.CalibratedJSON
 	cautions   []runs.Caution // the user already has them
 	search     data.Search
 	copies     fs.FileInfo            // the folder that gets copies of the images, or nil

@@ -1,4 +1,4 @@
-// Package modelcmd implements the commands of `coordinator model`. They parse flags and print: packages evaluation,
+// Package modelcmd implements the commands of `coordinator model`. They parse flags and print: packages evaluate,
 // scoring and infer do their work.
 //
 // resume.go names the settings that must be equal for `predict` and `embed` to reuse results.
@@ -12,24 +12,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/digest"
-	"convoy/evaluation"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/job"
 	"convoy/kernels"
-	"convoy/scoring"
-	"convoy/train/gather"
 )
 
 // DefaultClasses is the number of classes that a model is shown with.
@@ -107,9 +107,9 @@ func precisionFlag(c *cobra.Command, precision *string) {
 
 // A namedModel is what the arguments and flags of a command name.
 type namedModel struct {
-	evaluation.Model
-	calibrated evaluation.CalibratedJSON // for the command's result; the user already has the note
-	cautions   []runs.Caution            // likewise
+	evaluate.Model
+	calibrated evaluate.CalibratedJSON // for the command's result; the user already has the note
+	cautions   []runs.Caution          // likewise
 }
 
 // withModel resolves a name and the flags, and calls do with the resulting model.
@@ -134,7 +134,7 @@ func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedMod
 	})
 	unreachable := !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr")
 	switch {
-	case (unreachable || !found && runs.NotFound(err)) && gather.PinOf(name) != "":
+	case (unreachable || !found && runs.NotFound(err)) && prepare.PinOf(name) != "":
 		return f.withPublished(c, name, do)
 	case unreachable && !f.plainUnreachable: // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder%s, and %w", platform.Quote(name), pinHint(name), err)
@@ -180,7 +180,7 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, ru
 	if err := f.setPositive(t); err != nil {
 		return err
 	}
-	m := namedModel{Model: evaluation.Model{Network: t, Name: name, Run: run, Best: f.best, Images: set}}
+	m := namedModel{Model: evaluate.Model{Network: t, Name: name, Run: run, Best: f.best, Images: set}}
 	if !f.reportsCautions {
 		m.cautions = m.Cautions(c.Context())
 		warnOf(c, m.cautions)
@@ -230,23 +230,23 @@ func modelAt(path string) *scoring.Network {
 }
 
 // withEvaluator calls do with an evaluator that prints its notes and its progress.
-func (f *networkFlags) withEvaluator(c *cobra.Command, threads int, do func(evaluation.Evaluator) error) error {
+func (f *networkFlags) withEvaluator(c *cobra.Command, threads int, do func(evaluate.Evaluator) error) error {
 	return cli.WithPool(threads, func(pool *kernels.Pool) error {
-		return do(evaluation.Evaluator{
+		return do(evaluate.Evaluator{
 			Pool: pool, Opener: inputs.Opener(c, nil), Reading: f.data.Reading.Source(job.Source{}),
 			Notify:   func(n notice.Notice) { cli.Tell(c, n) },
-			Progress: func(stage, unit string) evaluation.Meter { return progress.Start(c, stage, progress.Unit(unit)) },
+			Progress: func(stage, unit string) evaluate.Meter { return progress.Start(c, stage, progress.Unit(unit)) },
 		})
 	})
 }
 
 // prepare is for commands that do not evaluate the data set in the flags. It tells the user how that
 // set was used, and finds the thresholds.
-func (f *networkFlags) prepare(c *cobra.Command, m evaluation.Model, threads int) error {
+func (f *networkFlags) prepare(c *cobra.Command, m evaluate.Model, threads int) error {
 	if m.Images != nil {
 		cli.Tell(c, m.Network.NamingNote(m.Images.Manifest))
 	}
-	return f.withEvaluator(c, threads, func(e evaluation.Evaluator) error {
+	return f.withEvaluator(c, threads, func(e evaluate.Evaluator) error {
 		why, err := e.FindThresholds(c.Context(), m)
 		cli.Tell(c, why)
 		return err

@@ -13,14 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/sorter"
-	"convoy/evaluation"
 	"convoy/infer"
+	"convoy/internal/evaluate"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -156,7 +156,7 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 // PredictionsFileJSON is the result of `model predict` if the predictions go to a file.
 type PredictionsFileJSON struct {
 	cli.FileJSON
-	evaluation.CalibratedJSON
+	evaluate.CalibratedJSON
 	Sorted   *sorter.Sorted `json:"sorted,omitempty"`
 	Cautions []runs.Caution `json:"cautions,omitempty"`
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"convoy/infer"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/scoring"
 )
 
 // classPresenter shows the classes of a single-label model. top and all are those of the choice.

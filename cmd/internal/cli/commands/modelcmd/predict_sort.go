@@ -16,21 +16,20 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/text/unicode/norm"
 
-	"convoy/client/runs/protected"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/sorter"
 	"convoy/data"
-	"convoy/data/imagefile"
-	"convoy/data/intake"
-	"convoy/data/search"
 	"convoy/infer"
+	"convoy/internal/data/imagefile"
+	"convoy/internal/data/search"
+	"convoy/internal/prepare"
+	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/junkfiles"
+	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
-	"convoy/train/gather"
 )
 
 // checkSortInto refuses a folder for --sort-into before the model is loaded.
@@ -77,8 +76,8 @@ func (f *predictFlags) startSorting(c *cobra.Command, m *classifier, paths []str
 		return nil, err
 	}
 	classes := f.choice.Classes
-	read := gather.ReadingOf(c.Context(), m.run, f.sortInto)
-	place, err := intake.Find(c.Context(), f.sortInto, read, classes, append(slices.Clip(paths), f.out.Path))
+	read := prepare.ReadingOf(c.Context(), m.run, f.sortInto)
+	place, err := data.FindIntake(c.Context(), f.sortInto, read, classes, append(slices.Clip(paths), f.out.Path))
 	if err != nil {
 		return nil, cmp.Or(c.Context().Err(), failure.Usage(err))
 	}
@@ -221,7 +220,7 @@ func (g *sorting) print(w io.Writer) error {
 		text.If(s.Present > 0, fmt.Sprintf(", and already had %d", s.Present))))
 	width := len(strconv.Itoa(s.Copied))
 	for _, folder := range s.Folders {
-		apart := slices.Contains(junkfiles.SetApart, folder.Name)
+		apart := slices.Contains(paths.SetApartFolders, folder.Name)
 		out.Printf("  %*d  %s%s\n", width, folder.Copied, printable.Text(folder.Name), text.If(apart, " (not a class: training skips it)"))
 	}
 	return out.Err

@@ -9,18 +9,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/checkpoint"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/hub"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/text/suggest"
+	"convoy/internal/text"
 	"convoy/models"
-	"convoy/scoring"
-	"convoy/train/gather"
-	"convoy/weights/hub"
 )
 
 // publishedFlags supply the settings that pretrained weights may lack.
@@ -45,7 +45,7 @@ const inputKeys = "input."
 
 // meant reports whether a name refers to pretrained weights, regardless of a cluster's jobs.
 func (f *publishedFlags) meant(c *cobra.Command, name string) bool {
-	return gather.IsPublished(c.Context(), name) || f.model != "" && (rundir.Exists(name) || runs.IsPath(name)) && !runs.Resumable(name)
+	return prepare.IsPublished(c.Context(), name) || f.model != "" && (rundir.Exists(name) || runs.IsPath(name)) && !runs.Resumable(name)
 }
 
 // unused returns an error if flags are given for a network that needs none.
@@ -76,11 +76,11 @@ func (f *publishedFlags) open(c *cobra.Command, name string) (*scoring.Network, 
 
 // pinHint helps with a name that may have been meant as a model with published weights.
 func pinHint(name string) string {
-	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return gather.PinOf(m) == "" })
+	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return prepare.PinOf(m) == "" })
 	if slices.Contains(models.Names(), name) {
 		return " (only " + strings.Join(pinned, ", ") + " have published weights)"
 	}
-	if near := suggest.Closest(name, pinned); near != "" {
+	if near := text.ClosestWord(name, pinned); near != "" {
 		return " (did you mean " + near + "?)"
 	}
 	return ""
@@ -89,7 +89,7 @@ func pinHint(name string) string {
 // openFile is scoring.Open. It says how to use a file that may have another program's weights.
 func openFile(path string) (*scoring.Network, error) {
 	t, err := scoring.Open(path)
-	if err != nil && hub.EndsAsWeights(path) && !gather.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
+	if err != nil && hub.EndsAsWeights(path) && !prepare.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
 		err = fmt.Errorf("%w; to use them as they are, name their network with --model", err)
 	}
 	return t, failure.Usage(err)

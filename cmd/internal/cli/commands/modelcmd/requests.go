@@ -6,12 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/parent"
 )
 
 // fromParent reports whether the images are named in the parent's requests instead of the arguments.
 func fromParent(images []string) bool {
-	return parent.Attached() && slices.Equal(images, []string{"-"})
+	return cli.HasParent() && slices.Equal(images, []string{"-"})
 }
 
 // withRequested completes a command's arguments, a network and images, from one request.
@@ -19,7 +18,7 @@ func withRequested(c *cobra.Command, args []string) ([]string, error) {
 	if !fromParent(args[1:]) {
 		return args, nil
 	}
-	images, err := parent.Request(c.Context())
+	images, err := cli.ReadParentRequest(c.Context())
 	return slices.Concat(args[:1], images), err
 }
 
@@ -27,7 +26,7 @@ func withRequested(c *cobra.Command, args []string) ([]string, error) {
 // its images. It returns when it is interrupted.
 func (f *predictFlags) answerRequests(c *cobra.Command, m classifier, format string) error {
 	for {
-		images, err := parent.Request(c.Context())
+		images, err := cli.ReadParentRequest(c.Context())
 		if err != nil {
 			return err
 		}
@@ -35,6 +34,6 @@ func (f *predictFlags) answerRequests(c *cobra.Command, m classifier, format str
 		if c.Context().Err() != nil {
 			return c.Context().Err()
 		}
-		parent.Send("answered", cli.FailureOf(err))
+		cli.SendToParent("answered", cli.FailureOf(err))
 	}
 }

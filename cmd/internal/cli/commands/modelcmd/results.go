@@ -10,11 +10,11 @@ import (
 	"iter"
 
 	"convoy/data"
-	"convoy/data/external"
-	"convoy/data/imagefile"
-	"convoy/data/search"
 	"convoy/digest"
 	"convoy/infer"
+	"convoy/internal/data/external"
+	"convoy/internal/data/imagefile"
+	"convoy/internal/data/search"
 	"convoy/internal/lists"
 )
 

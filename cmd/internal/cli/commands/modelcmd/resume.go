@@ -15,17 +15,17 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/parts"
-	"convoy/data/search"
 	"convoy/digest"
 	"convoy/infer"
+	"convoy/internal/data/search"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/card"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/job/card"
-	"convoy/scoring"
 )
 
 // resumeHelp ends the help of the commands that keep their results.

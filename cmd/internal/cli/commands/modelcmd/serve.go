@@ -14,16 +14,15 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
-	"convoy/cmd/internal/web/auth"
-	"convoy/data/imagefile"
 	"convoy/infer"
 	"convoy/infer/inferhttp"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/data/imagefile"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/panics"
+	"convoy/internal/web/auth"
 )
 
 // servedPixels is the default of --max-pixels: more than the 50 megapixels of phones.
@@ -152,7 +151,7 @@ func (f *serveFlags) routes(model *infer.Model, callers auth.Callers, log *zap.L
 	o.Authorize, o.OnBatch = callers.Check, counted.ObserveBatchSize
 	o.OnAnswer = func(o inferhttp.Outcome) {
 		counted.ObserveRequest(o.Route, o.Status, o.Took)
-		if p, is := errors.AsType[*panics.Error](o.Err); is {
+		if p, is := errors.AsType[*failure.PanicError](o.Err); is {
 			log.Error("a request panicked", zap.Error(p), zap.String("stack", p.Stack))
 		} else if o.Status == http.StatusInternalServerError {
 			log.Error("a request failed", zap.Error(o.Err))

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
-	"convoy/client/runs"
 	"convoy/infer"
 	"convoy/infer/inferhttp"
-	"convoy/internal/system/panics"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
 )
 
 // load reads a model into memory. It outlives its file, the connection to a cluster, and the data set.
@@ -44,7 +44,7 @@ func (f *serveFlags) reloadOn(c *cobra.Command, signals <-chan os.Signal, name s
 			case <-signals:
 			}
 			var err error
-			if p := panics.Catch(func() { err = f.reload(c, name, h, log) }); p != nil {
+			if p := failure.CatchPanic(func() { err = f.reload(c, name, h, log) }); p != nil {
 				err = p
 			}
 			if err != nil && ctx.Err() == nil {

@@ -16,14 +16,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/netplan"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/target"
@@ -31,10 +33,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/job"
 	"convoy/models"
-	"convoy/models/inputsize"
 	"convoy/nn"
-	"convoy/scoring"
-	"convoy/train/gather"
 )
 
 func listCommand() *cobra.Command {
@@ -157,7 +156,7 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 
 // adviseInput adds the remedy to an error about the size of the input, and returns other errors as they are.
 func adviseInput(err error) error {
-	var refused inputsize.Error
+	var refused models.InputSizeError
 	if !errors.As(err, &refused) {
 		return err
 	}
@@ -238,9 +237,9 @@ func targetsOfRun(ctx context.Context, run runs.Run) ([]string, error) {
 
 // ofJobFile opens the job's data only if the flags do not describe it.
 func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, error) {
-	f, err := gather.ReadJobFile(path, inputs.ReadingOverrides(c))
+	f, err := prepare.ReadJobFile(path, inputs.ReadingOverrides(c))
 	if err == nil {
-		f, err = gather.Opener{}.Configure(c.Context(), f)
+		f, err = prepare.Opener{}.Configure(c.Context(), f)
 	}
 	if err != nil {
 		return models.Model{}, err

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/target"
 	"convoy/internal/text/layout"
 	"convoy/models"
-	"convoy/scoring"
 )
 
 func TestSummaryIsOneTableAt80Columns(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli/progress"
-	"convoy/data/external"
-	"convoy/data/imagefile"
-	"convoy/data/search"
+	"convoy/internal/data/external"
+	"convoy/internal/data/imagefile"
+	"convoy/internal/data/search"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"

@@ -11,14 +11,14 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
 	"convoy/nn"
-	"convoy/scoring"
-	"convoy/train/gather"
 )
 
 // computeCommand computes one training step of a converted folder, for a comparison with PyTorch.
@@ -31,7 +31,7 @@ func computeCommand() *cobra.Command {
 	return new(cli.Output).With(&cobra.Command{
 		Use: "compute FOLDER", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			t, err := gather.Opener{}.Network(c.Context(), args[0])
+			t, err := prepare.Opener{}.Network(c.Context(), args[0])
 			if err != nil {
 				return err
 			}

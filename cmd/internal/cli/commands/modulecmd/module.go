@@ -8,15 +8,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/jobfacts"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // Command returns `coordinator module`.
@@ -28,7 +28,7 @@ func Command() *cobra.Command {
 
 // inputCommand prints the shape of a job's input. Its arguments are the module's own settings for the input.
 func inputCommand() *cobra.Command {
-	return jobCommand("input SETTING...", func(c *cobra.Command, settings []string, j *inputs.Job, o gather.Opener) error {
+	return jobCommand("input SETTING...", func(c *cobra.Command, settings []string, j *inputs.Job, o prepare.Opener) error {
 		f, err := j.Read()
 		if err == nil && f.Origin("model.name") == job.OriginEffort { // its input size is not the module's
 			f, err = inputs.ReadJob(j.File, append(j.Overrides(), "model=lenet-relu"))
@@ -54,7 +54,7 @@ func inputCommand() *cobra.Command {
 
 // jobCommand returns a command that takes the flags of `train` or `job submit`, and skips those that do not
 // describe the job.
-func jobCommand(use string, run func(*cobra.Command, []string, *inputs.Job, gather.Opener) error) *cobra.Command {
+func jobCommand(use string, run func(*cobra.Command, []string, *inputs.Job, prepare.Opener) error) *cobra.Command {
 	var j inputs.Job
 	var cluster remote.Flags
 	var submits bool

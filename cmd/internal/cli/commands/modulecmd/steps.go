@@ -5,15 +5,15 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // stepsCommand prints the number of batches in a job's epoch. The numbers with the validation examples, and with
 // the test examples too, follow: a script may have counted examples that the job holds out.
 func stepsCommand() *cobra.Command {
-	return jobCommand("steps", func(c *cobra.Command, _ []string, j *inputs.Job, o gather.Opener) error {
+	return jobCommand("steps", func(c *cobra.Command, _ []string, j *inputs.Job, o prepare.Opener) error {
 		f, err := j.Read()
 		if err != nil {
 			return failure.Usage(err)

@@ -15,8 +15,8 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/web/auth"
 	"convoy/internal/system/failure"
+	"convoy/internal/web/auth"
 )
 
 // HealthcheckCommand returns `coordinator healthcheck`.

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/client"
-	"convoy/cluster/bus/embedded"
 	"convoy/cmd/internal/cli"
+	"convoy/internal/cluster/bus/embedded"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
 )

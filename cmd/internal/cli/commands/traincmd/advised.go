@@ -8,17 +8,17 @@ import (
 	"strconv"
 	"strings"
 
-	"convoy/client/advice"
-	"convoy/client/runs"
-	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/evaluate/advice"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/job/reading"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/job/reading"
-	"convoy/train/gather"
 )
 
 // This file turns proposed changes of a job into commands. A command keeps the user's flags, and it is resolved
@@ -166,7 +166,7 @@ func flagsOfTask(f job.File) []string {
 			args = append(args, flag...)
 		}
 	}
-	pinned := f.Weights.From != "" && f.Weights.From == gather.PinOf(f.Model)
+	pinned := f.Weights.From != "" && f.Weights.From == prepare.PinOf(f.Model)
 	add(f.Model != job.Listed, "--model", f.Model)
 	add(pinned, "--pretrained")
 	add(f.Weights.From != "" && !pinned, "--weights", f.Weights.From)

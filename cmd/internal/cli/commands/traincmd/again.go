@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/checkpoint"
-	"convoy/client/runs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/train"

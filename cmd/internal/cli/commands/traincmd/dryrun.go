@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/dryrun"
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/train"
@@ -65,7 +65,7 @@ func (f *trainFlags) printDryJob(c *cobra.Command, o train.Options) error {
 	}
 	defer prepared.Close()
 	f.monitor.meter.Close()
-	return dryrun.PrintJob(c.OutOrStdout(), f.output, *prepared)
+	return inputs.PrintDryRun(c.OutOrStdout(), f.output, *prepared)
 }
 
 func (f *trainFlags) printDrySweep(c *cobra.Command, o train.Options) error {
@@ -79,5 +79,5 @@ func (f *trainFlags) printDrySweep(c *cobra.Command, o train.Options) error {
 	}
 	defer prepared.Close()
 	f.monitor.meter.Close()
-	return dryrun.PrintSweep(c.OutOrStdout(), f.output, *prepared)
+	return inputs.PrintSweepDryRun(c.OutOrStdout(), f.output, *prepared)
 }

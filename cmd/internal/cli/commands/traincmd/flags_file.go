@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/train/gather"
 )
 
 // A run's job.yaml does not say which of its keys the user has chosen. So the run's folder also has the flags of
@@ -49,7 +49,7 @@ func storedFlags(jobFile string) *inputs.Job {
 		return nil
 	}
 	if here, _ := os.Getwd(); here != stored.Dir { // an unknown directory differs too
-		record, err := gather.ReadJobFile(jobFile, nil)
+		record, err := prepare.ReadJobFile(jobFile, nil)
 		if err != nil {
 			return nil
 		}

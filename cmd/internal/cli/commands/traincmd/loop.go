@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli/parent"
+	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/scoring"
-	"convoy/train/epochloop"
+	"convoy/internal/evaluate/scoring"
+	"convoy/train"
 )
 
 // parentLoop lets a parent process run the body of its own loop after each epoch.
@@ -25,7 +25,7 @@ type parentLoop struct {
 // attach adds --epoch-loop and --epoch-weights to a command that has its RunE. Without a parent the flags do
 // not exist.
 func (l *parentLoop) attach(c *cobra.Command, m *monitoring) {
-	if !parent.Attached() {
+	if !cli.HasParent() {
 		return
 	}
 	c.Flags().BoolVar(&l.on, "epoch-loop", false, "wait for the parent's decision after each epoch")
@@ -34,7 +34,7 @@ func (l *parentLoop) attach(c *cobra.Command, m *monitoring) {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if l.on {
-			c.SetContext(epochloop.With(c.Context(), l.body(c, m)))
+			c.SetContext(train.WithEpochBody(c.Context(), l.body(c, m)))
 		}
 		return run(c, args)
 	}
@@ -42,11 +42,11 @@ func (l *parentLoop) attach(c *cobra.Command, m *monitoring) {
 
 // body returns the function that runs between the epochs. A live display would overwrite what the parent
 // prints meanwhile, so each epoch gets its own.
-func (l *parentLoop) body(c *cobra.Command, m *monitoring) epochloop.Body {
+func (l *parentLoop) body(c *cobra.Command, m *monitoring) train.EpochBody {
 	if !progress.Redraws(c.ErrOrStderr()) {
 		return l.ask
 	}
-	return func(ctx context.Context, end epochloop.End) (epochloop.Decision, error) {
+	return func(ctx context.Context, end train.EpochEnd) (train.EpochDecision, error) {
 		m.replaceSteps(progress.None{})
 		decision, err := l.ask(ctx, end)
 		if err == nil && !decision.Stop {
@@ -57,14 +57,14 @@ func (l *parentLoop) body(c *cobra.Command, m *monitoring) epochloop.Body {
 }
 
 // ask exports the weights, sends the event "epoch", and waits for the parent's request with its decision as JSON.
-func (l *parentLoop) ask(ctx context.Context, end epochloop.End) (decision epochloop.Decision, err error) {
+func (l *parentLoop) ask(ctx context.Context, end train.EpochEnd) (decision train.EpochDecision, err error) {
 	if l.weights != "" {
 		if err := exportWeights(end.Checkpoint, l.weights); err != nil {
 			return decision, fmt.Errorf("export the weights of epoch %d: %w", end.Epochs, err)
 		}
 	}
-	parent.Send("epoch", end)
-	request, err := parent.Request(ctx)
+	cli.SendToParent("epoch", end)
+	request, err := cli.ReadParentRequest(ctx)
 	if err != nil {
 		return decision, err
 	}

@@ -10,16 +10,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/client"
-	"convoy/client/runs"
-	"convoy/cluster/metrics"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
-	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
-	"convoy/coordinator"
+	"convoy/internal/cluster/metrics"
+	"convoy/internal/coordinator"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -171,7 +170,7 @@ func (m *monitoring) show(event train.Event) {
 		m.begin(e.Dir)
 		job := e.Status.GetJob()
 		m.folders = map[string]string{job: filepath.Clean(e.Dir)}
-		if !parent.Draws() {
+		if !cli.ParentDrawsProgress() {
 			m.print("data %s\n", e.Data)
 			cli.PrintChoice(&cli.Printer{To: stderr}, runs.ModelChoiceIn(e.Status))
 			m.print("job %s, folder %s\n", job, printable.Text(e.Dir))
@@ -214,7 +213,7 @@ func (m *monitoring) begin(dir string) {
 	if m.dir == "" {
 		m.dir = dir
 		m.reporters.Within(dir)
-		parent.Send("folder", dir)
+		cli.SendToParent("folder", dir)
 	}
 }
 

@@ -12,19 +12,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/data/correct"
 	"convoy/digest"
+	"convoy/internal/data/formats"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
-	"convoy/scoring"
-	"convoy/train/epochloop"
-	"convoy/train/gather"
+	"convoy/train"
 )
 
 // request is what a distributed command asks for. Repeating it continues the run in its folder.
@@ -131,7 +131,7 @@ func overriddenSettings(dir string, overrides []string) ([]string, error) {
 	case rundir.IsSweep(dir):
 		return []string{"it is a sweep, which --resume continues with its own settings"}, nil
 	}
-	recorded, err := gather.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
+	recorded, err := prepare.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 	opener.Scratch, opener.Notify, opener.Trouble = dir, nil, nil
 	switch isSweep := rundir.IsSweep(dir); {
 	case r.file != nil && !isSweep:
-		recorded, err := gather.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
+		recorded, err := prepare.ReadJobFile(filepath.Join(dir, rundir.JobFile), nil)
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +164,7 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 			asked.File.Data.Dir = recorded.Data.Dir
 		}
 		asksNoDecisions := asked.File.StopAfter == 0 && len(asked.File.Schedule.Changes) == 0
-		if asksNoDecisions && epochloop.BodyOf(ctx) != nil { // the same loop has made those of the record
+		if asksNoDecisions && train.EpochBodyOf(ctx) != nil { // the same loop has made those of the record
 			asked.File.Schedule.Changes, asked.File.StopAfter = recorded.Schedule.Changes, recorded.StopAfter
 		}
 		if list := fileDifferences("", asked.File, recorded); len(list) > 0 {
@@ -179,7 +179,7 @@ func (r request) differences(ctx context.Context, c *cobra.Command, dir string) 
 	return []string{"it was started by another kind of command"}, nil
 }
 
-func (r request) sweepDifferences(ctx context.Context, opener gather.Opener, dir string) ([]string, error) {
+func (r request) sweepDifferences(ctx context.Context, opener prepare.Opener, dir string) ([]string, error) {
 	plan, err := runs.ReadSweepPlan(dir)
 	if err != nil {
 		return nil, err
@@ -232,7 +232,7 @@ func fileDifferences(prefix string, asked, recorded job.File) (list []string) {
 	if a, r := &asked.Weights, recorded.Weights; a.Loaded.Digest == r.Loaded.Digest { // the same weights may lie elsewhere
 		a.From, a.Loaded = r.From, r.Loaded
 	}
-	if a, r := &asked.Data, recorded.Data; correct.FromPython(a.Dir) && correct.FromPython(r.Dir) && a.Name == r.Name {
+	if a, r := &asked.Data, recorded.Data; formats.IsFromPython(a.Dir) && formats.IsFromPython(r.Dir) && a.Name == r.Name {
 		a.Dir = r.Dir                                                          // Python names a set after its examples, and its file also after their other columns
 		if a.Table.GroupColumn == job.TableNone && r.Table.GroupColumn == "" { // which only silences a caution
 			a.Table.GroupColumn = ""

@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/web"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
+	"convoy/internal/web"
 	"convoy/train"
 )
 

@@ -11,23 +11,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/api"
-	"convoy/api/apitext"
-	"convoy/client/advice"
-	"convoy/client/runs"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/data"
+	"convoy/internal/apitext"
+	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
-	"convoy/scoring"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // printResult leaves out the line about the data and the table of candidates if those stand above it already.
@@ -123,7 +123,7 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *train.Result) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
-	record, errFile := gather.ReadJobFile(path, nil)
+	record, errFile := prepare.ReadJobFile(path, nil)
 	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
 	r, errRecipe := job.ParseRecipe(canonical)
 	failed := runs.FailedToLearn(res.Advice, res.Cautions)
@@ -145,7 +145,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 		if advice.LacksImages(record, r.Data, scores) {
 			better = advice.MoreImages(res.Kind(), platform.Operand(dir))
 		}
-		if res.Advice == "" && !gather.StartsFromTrained(record) { // no fold could hold those images out
+		if res.Advice == "" && !prepare.StartsFromTrained(record) { // no fold could hold those images out
 			folds = advice.Folds(record, r.Data, path, data.IsImported)
 		}
 	}

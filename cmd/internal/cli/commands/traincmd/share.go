@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/client"
-	"convoy/cluster/port"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
+	"convoy/internal/cluster/port"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"

@@ -16,25 +16,24 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/client/runs"
-	"convoy/cluster/resolve"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/cmd/internal/cli/outfile"
-	"convoy/cmd/internal/cli/parent"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
+	"convoy/internal/runs"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/zoo"
 	"convoy/job"
-	"convoy/nn/zoo"
 	"convoy/train"
-	"convoy/train/gather"
 )
 
 // trainFlags are the flags of `train`.
@@ -203,7 +202,7 @@ func (f *trainFlags) run(c *cobra.Command) error {
 		defer func() { _ = l.Close() }() // the run may have closed it
 	}
 	share := func(o *train.Options) { o.Share = l }
-	if parent.Attached() && (f.out != "" || f.resume != "") {
+	if cli.HasParent() && (f.out != "" || f.resume != "") {
 		return f.trainOrRepeat(c, o, share)
 	}
 	return f.train(c.Context(), c, o, share)
@@ -285,7 +284,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 		}
 		show(e)
 	}
-	return train.Run(gather.StoringPrecedent(ctx, &f.prepared), file, o)
+	return train.Run(prepare.StoringPrecedent(ctx, &f.prepared), file, o)
 }
 
 func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.SweepResult, error) {
@@ -306,5 +305,5 @@ func (f *trainFlags) readSweep() (job.Sweep, error) {
 	if f.job.File != "" {
 		return job.Sweep{}, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
 	}
-	return gather.ReadSweepFile(f.sweep, f.job.Overrides())
+	return prepare.ReadSweepFile(f.sweep, f.job.Overrides())
 }

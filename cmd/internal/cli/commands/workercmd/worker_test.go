@@ -6,7 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"convoy/cluster/bus"
+	"convoy/internal/cluster/bus"
 )
 
 func TestMain(m *testing.M) {

@@ -1,3 +1,0 @@
-// These tests cover the small packages in this folder.
-// They use only exported names, so they share one test program, which saves linking one for each.
-package internal_test

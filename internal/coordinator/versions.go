@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"convoy/api"
+	"convoy/digest"
+	"convoy/internal/apitext"
+	"convoy/internal/data/core"
+	"convoy/internal/lists"
+)
+
+// linkDatasetVersions sets each dataset's Previous field to its previous version: the dataset of the
+// same name that was uploaded just before it.
+func (v *storageInventory) linkDatasetVersions() {
+	var all []*api.SetUsage
+	for _, set := range v.datasetsByDigest {
+		if set.Kind == api.SetKind_SET_KIND_DATA {
+			all = append(all, set.SetUsage)
+		}
+	}
+	all = apitext.SortSetsByNameThenNewest(all)
+	for i := 1; i < len(all); i++ {
+		if all[i].Name == all[i-1].Name {
+			all[i-1].Previous = all[i].Manifest
+		}
+	}
+}
+
+// datasetVersionDiffTimeout limits how long one Usage call spends comparing the versions of datasets. Shards
+// that an older release stored must be indexed first, which can be slow. The next call continues that
+// indexing.
+const datasetVersionDiffTimeout = 3 * time.Second
+
+// fillDatasetVersionDiffs sets, for each dataset, how many images were added and removed since its previous
+// version. The caller must be allowed to read both versions, because the counts could reveal whether
+// another user's dataset contains an image.
+func (s *storageService) fillDatasetVersionDiffs(ctx context.Context, datasets []*api.SetUsage) {
+	ctx, cancel := context.WithTimeout(ctx, datasetVersionDiffTimeout)
+	defer cancel()
+	readable := s.datasetReadFilter(ctx)
+	for _, set := range datasets {
+		if set.Previous == "" || !readable(set.Manifest) || !readable(set.Previous) {
+			continue
+		}
+		pair := [2]string{set.Previous, set.Manifest}
+		if known, has := s.datasetVersionDiffCache.Load(pair); has {
+			set.Change = known.(*api.SetChange)
+		} else if set.Change = s.shards.diffDatasets(ctx, set.Previous, set.Manifest); set.Change != nil {
+			s.datasetVersionDiffCache.Store(pair, set.Change)
+		}
+	}
+}
+
+// diffDatasets counts the images that were added and removed between two datasets. It returns nil if it
+// cannot read all their shards.
+func (s *shardService) diffDatasets(ctx context.Context, before, after string) *api.SetChange {
+	surplus := map[uint64]int32{} // for each image hash, its count in after minus its count in before
+	count := func(manifest string, sign int32) bool {
+		sum, err := digest.Parse(manifest)
+		m, missing := s.store.Manifest(sum)
+		if err != nil || missing != nil {
+			return false
+		}
+		m.Shards = lists.Where(m.Shards, func(s core.Shard) bool { return s.Split != core.NumbersSplit && s.Split != core.DrawsSplit })
+		unseen := len(m.Shards)
+		err = s.listImageHashes(ctx, []core.Manifest{m}, func(list *api.ShardImages) error {
+			for _, hash := range list.Hashes {
+				surplus[hash] += sign
+			}
+			unseen--
+			return nil
+		})
+		return err == nil && unseen == 0
+	}
+	if !count(before, -1) || !count(after, 1) {
+		return nil
+	}
+	change := &api.SetChange{}
+	for _, n := range surplus {
+		change.Added, change.Removed = change.Added+uint32(max(n, 0)), change.Removed+uint32(max(-n, 0))
+	}
+	return change
+}

@@ -1,0 +1,27 @@
+package check
+
+import (
+	"fmt"
+
+	"convoy/internal/job/coding"
+)
+
+// Long is the kind of finding for images that lose much to a square crop.
+const Long = "long_images"
+
+func (e *examined) long() Finding {
+	f := Finding{Kind: Long, Remedy: "--pretrained and --fit crop take only the centre: if the ends matter, train with --fit pad"}
+	ratios := make([]float32, len(e.prints))
+	for at := range e.prints {
+		height, width := e.prints[at].Size()
+		if ratios[at] = float32(width) / float32(height); coding.LosesMuchToCrop(ratios[at], 1) {
+			f.Cases = append(f.Cases, Case{fmt.Sprintf("%d×%d", height, width), []int{at}})
+		}
+	}
+	lost := coding.CropLossOf(ratios, 1)
+	if lost == (coding.CropLoss{}) {
+		return Finding{}
+	}
+	f.Summary = fmt.Sprintf("%s long: a square crop cuts off %.0f %% of the length", counting(len(f.Cases), "image is", "images are"), 100*lost.Length)
+	return f
+}

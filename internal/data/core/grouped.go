@@ -1,0 +1,176 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/similar"
+	"convoy/internal/data/split"
+	"convoy/internal/job/reading"
+	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/system/platform"
+	"convoy/job"
+)
+
+// Groups says which examples of a set belong together, such as the images of one patient.
+type Groups struct {
+	// Flags name the groups on a command line. They are "" if the set has no groups.
+	Flags string
+	// Suspected means that nobody has named the groups: a column or the paths only look like them.
+	Suspected bool
+	Notes     notice.List // for the user
+
+	first  []int32 // for the examples of all splits, the first one of the group; may be nil
+	counts dataset.Counts
+	name   func(file string) string // of a given pattern; may be nil
+}
+
+// Of returns a number that the examples of one group share.
+func (g Groups) Of(name string, i int) int {
+	at := g.counts.Start(name) + i
+	if g.first == nil {
+		return at
+	}
+	return int(g.first[at])
+}
+
+// Sizes returns the number of a split's examples in each of its groups, or nil if the set has no groups.
+func (g Groups) Sizes(name string, examples int) []int {
+	if g.first == nil {
+		return nil
+	}
+	sizes := map[int]int{}
+	for i := range examples {
+		sizes[g.Of(name, i)]++
+	}
+	return slices.Collect(maps.Values(sizes))
+}
+
+// Names returns the group that --group-pattern finds in each path, which may be of another set. It returns
+// nil without a pattern.
+func (g Groups) Names(files []string) []string {
+	if g.name == nil {
+		return nil
+	}
+	return lists.Map(files, g.name)
+}
+
+// groupFinder finds the groupings of a set that was read with Options.Whole, and the notes about them.
+type groupFinder func() ([]split.Grouping, notice.List)
+
+// groupFinder returns nil unless o.Whole. An evaluation does not need the groups, so flags that do not
+// fit the files cause only a note.
+func (o Options) groupFinder(files dataset.Set) groupFinder {
+	if !o.Whole {
+		return nil
+	}
+	named := func(e dataset.Examples) dataset.Examples { return dataset.Examples{Labels: e.Labels, Files: e.Files} }
+	names := dataset.Set{Train: named(files.Train), Val: named(files.Val), Test: named(files.Test), Attributes: files.Attributes, Targets: files.Targets}
+	return func() ([]split.Grouping, notice.List) {
+		noted := names
+		groupings, err := split.GroupingsOf(&noted, o.Table.GroupColumn, o.Layout.GroupPattern)
+		if err != nil {
+			return nil, notice.List{notice.Notef("unknown_groups", "%v", err)}
+		}
+		return groupings, noted.Notes
+	}
+}
+
+// GroupsOf returns the groups of a set's labelled examples. Several groupings are joined.
+func GroupsOf(s *Set) (Groups, error) {
+	s = Labelled(s)
+	g, groupings := Groups{counts: s.Manifest.counts()}, s.groupings
+	if s.findGroups != nil {
+		groupings, g.Notes = s.findGroups()
+	}
+	if groupings = slices.DeleteFunc(slices.Clone(groupings), split.Grouping.Single); len(groupings) == 0 {
+		return g, nil
+	}
+	files, err := s.allFiles()
+	if files == nil {
+		return g, err
+	}
+	var flags []string
+	g.first = unjoined(len(files))
+	for _, grouping := range groupings {
+		split.Connect(g.first, grouping.First(files))
+		flags, g.Suspected = append(flags, grouping.Flag()), !grouping.Given
+		if grouping.Given && grouping.Pattern != "" {
+			g.name, _ = reading.Pattern("--group-pattern", grouping.Pattern) // it has been checked; Of may know only this set
+		}
+	}
+	g.Flags = strings.Join(flags, " ")
+	return g, nil
+}
+
+// WithDuplicates returns g, the groups of s, with the equal images of a split joined.
+func WithDuplicates(ctx context.Context, s *Set, g Groups, name string) (Groups, error) {
+	hashes := make([]xxh3.Uint128, s.Manifest.Len(name))
+	var stored []byte
+	for i := 0; i < len(hashes) && ctx.Err() == nil && s.Err() == nil; i++ {
+		stored = s.record(s.Split(name), i, stored)
+		hashes[i] = xxh3.Hash128(stored)
+	}
+	equal, start := unjoined(g.counts.All()), g.counts.Start(name)
+	for i, first := range similar.FirstEqual(hashes) {
+		equal[start+i] = int32(start) + first
+	}
+	split.Connect(equal, g.first)
+	g.first = equal
+	return g, cmp.Or(s.Err(), ctx.Err())
+}
+
+// Validated reports whether After has recognised an example as a validation example of the weights.
+func Validated(s *Set, name string, i int) bool {
+	return i < len(s.roles[name]) && s.roles[name][i] == split.Validated
+}
+
+// Tested reports whether After has recognised an example as a test example of the weights.
+func Tested(s *Set, name string, i int) bool {
+	return i < len(s.roles[name]) && s.roles[name][i] == split.Tested
+}
+
+// GroupsByPattern is GroupsOf for a stored set, with the groups that a pattern finds. That may be "".
+func GroupsByPattern(s *Set, pattern string) (Groups, error) {
+	s, err := s.withGroups(Options{Layout: job.Layout{GroupPattern: pattern}})
+	if err != nil {
+		return Groups{}, err
+	}
+	return GroupsOf(s)
+}
+
+// WriteGroups stores the groups of a set's labelled examples in a folder, as an import does. It writes nothing
+// if there are none.
+func WriteGroups(s *Set, dir string) error {
+	if len(s.groupings) == 0 {
+		return nil
+	}
+	files, err := Labelled(s).allFiles()
+	if files == nil {
+		return err
+	}
+	b, err := marshalGroups(s.groupings, files)
+	if err = cmp.Or(err, os.MkdirAll(dir, 0o777)); err != nil {
+		return err
+	}
+	return platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o666)
+}
+
+// ReadGroups is GroupsOf for a stored set, with the groups that WriteGroups has written.
+func ReadGroups(s *Set, dir string) (Groups, error) {
+	grouped := *Labelled(s)
+	if err := grouped.readGroups(os.DirFS(dir), "."); err != nil {
+		return Groups{}, fmt.Errorf("%s: %w", platform.Quote(dir), err)
+	}
+	return GroupsOf(&grouped)
+}

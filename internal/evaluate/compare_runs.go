@@ -1,0 +1,141 @@
+package evaluate
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"convoy/api"
+	"convoy/data"
+	"convoy/internal/data/core"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/runs"
+	"convoy/internal/system/failure"
+)
+
+const nameImages = "name the images with --data: a folder of new photos, or the training folder after it has grown"
+
+// WhyNotPaired says why CompareRuns cannot compare the models of two jobs, or returns "". Each status may be nil.
+func WhyNotPaired(older, newer *api.JobStatus) string {
+	switch {
+	case older == nil || newer == nil:
+		return "a model outside its run has no test images"
+	case older.Phase != api.Phase_PHASE_FINISHED || newer.Phase != api.Phase_PHASE_FINISHED:
+		return "it needs two finished runs"
+	case !runs.SameExamples(older, newer):
+		return "the runs were scored on different images or labels"
+	case slices.ContainsFunc(runs.CautionsOf(older, newer), runs.Caution.IsLeak):
+		return "some held-out images of the runs depend on their training"
+	}
+	return ""
+}
+
+// CompareRuns compares the models of two runs that have held out the same images, with the labels that the runs
+// have stored. It reads no folder of images, so a server may call it for any job.
+func (e Evaluator) CompareRuns(ctx context.Context, older, newer Model) (*Comparison, error) {
+	r := newComparison(older.inItsRun(), newer.inItsRun())
+	jobs := []*api.JobStatus{r.Older.status(ctx), r.Newer.status(ctx)}
+	if !slices.Contains(jobs, nil) {
+		jobs = runs.WithExampleDigests(ctx, jobs, func(i int) runs.Reader { return r.Both()[i].Run.Reader() })
+	}
+	if why := WhyNotPaired(jobs[0], jobs[1]); why != "" {
+		return nil, failure.Usagef("there is no comparison on the runs' own images, because %s; %s", why, nameImages)
+	}
+	most := math.MaxInt
+	for _, m := range r.Both() {
+		if err := e.openHeldOut(ctx, m); err != nil {
+			return nil, err
+		}
+		if about := m.Images.Manifest; m.known == nil && e.MaxImages != nil {
+			most = min(most, e.MaxImages(m.Network, about, core.SampleSplit(about)))
+		}
+	}
+	if !haveSameOrder(r.Older.Images.Manifest, r.Newer.Images.Manifest) {
+		return nil, failure.Usagef("the runs have stored other splits or classes; %s", nameImages)
+	}
+	var err error
+	if r.images, err = e.storedImages(ctx, r.Newer.Model, most); err != nil {
+		return nil, err
+	}
+	return r, e.test(ctx, r)
+}
+
+// haveSameOrder reports whether two sets with the same held-out images have them in one split, and number their classes alike.
+func haveSameOrder(a, b data.Manifest) bool {
+	sameSplit := core.SampleSplit(a) == core.SampleSplit(b) && a.Len(core.SampleSplit(a)) == b.Len(core.SampleSplit(b))
+	return sameSplit && slices.Equal(a.NamesOfClasses(), b.NamesOfClasses()) && slices.EqualFunc(a.LabelSets, b.LabelSets, slices.Equal)
+}
+
+// openHeldOut gives a contender the data set of its run, and the scores that the run has stored.
+func (e Evaluator) openHeldOut(ctx context.Context, m *Contender) (err error) {
+	if m.Images, err = runs.SetOf(ctx, m.Run.Reader(), m.Network.Recipe.Data); err != nil {
+		return err
+	}
+	about := m.Images.Manifest
+	if about.Test > 0 {
+		for i, scores := range e.StoredScores(ctx, m.Model, data.Test) {
+			if m.known == nil {
+				m.known = map[scoring.Position][]float32{}
+			}
+			m.known[scoring.Position{Split: data.Test, Index: i}] = scores
+		}
+		return nil
+	}
+	h, err := runs.HeldOutOf(ctx, m.Run, m.Network)
+	if err != nil {
+		return err
+	} else if h == nil {
+		return failure.Usagef("all images have trained %s, and no folds answer for these weights; %s", m.Name, nameImages)
+	}
+	indices := make([]int, about.Labelled())
+	for i := range indices {
+		indices[i] = i
+	}
+	return m.takeFolds(h, about, data.Train, indices)
+}
+
+// StoredScores returns the scores that a run's folder has kept for the validation or test split of m.Images, which
+// must be the run's own set. It returns nil unless they are those of the network, which is the run's final one.
+func (e Evaluator) StoredScores(ctx context.Context, m Model, split string) [][]float32 {
+	s := m.status(ctx)
+	if s.GetPhase() != api.Phase_PHASE_FINISHED || s.Digest != m.Network.Digest.String() {
+		return nil
+	}
+	local, recorded, about := runs.LocalRun(ctx, m.Run.Reader(), m.Run.ID()), s.Test(), m.Images.Manifest
+	if split == data.Val {
+		recorded = s.Validation
+	}
+	if local == nil || recorded == nil {
+		return nil
+	}
+	scores := local.Scores(split, about.Len(split), about.Classes)
+	if scores == nil {
+		return nil
+	}
+	// Only the loss tells whether the scores belong to these weights.
+	check, err := m.Network.Evaluate(ctx, e.Pool, m.Images, scoring.EvalOptions{Split: split, Given: scores})
+	if err != nil || math.Abs(check.Loss()-recorded.Loss) > 1e-9*recorded.Loss {
+		return nil
+	}
+	return scores
+}
+
+// storedImages returns the held-out images of a run's own set, or a sample of them that is spread evenly.
+func (e Evaluator) storedImages(ctx context.Context, m Model, most int) (images comparedImages, err error) {
+	set := m.Images
+	images = comparedImages{split: core.SampleSplit(set.Manifest), classNames: set.Manifest.NamesOfClasses(), stored: true}
+	images.files, _ = set.Files(images.split) // an earlier release has not stored them
+	all := set.Manifest.Len(images.split)
+	for i := range min(most, all) {
+		images.positions = append(images.positions, scoring.Position{Split: images.split, Index: i * all / min(most, all)})
+	}
+	var lost bool
+	switch images.groups, lost, err = e.Opener.GroupsOfRun(ctx, m.Run, m.Network.Recipe.Data, set); {
+	case err != nil:
+		return images, err
+	case lost:
+		return images, failure.Usagef("the groups of the images are not stored with %s; %s", m.Name, nameImages)
+	}
+	err = images.findUnits(ctx, set)
+	return images, err
+}

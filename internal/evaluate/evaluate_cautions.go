@@ -1,0 +1,98 @@
+package evaluate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"convoy/data"
+	"convoy/internal/data/core"
+	"convoy/internal/evaluate/crossval"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/card"
+	"convoy/internal/notice"
+	"convoy/internal/runs"
+	"convoy/job"
+)
+
+// explain tells the notes of an evaluation. thresholds may be one.
+func (e Evaluator) explain(m Model, r *Evaluation, o Options, thresholds notice.Notice) {
+	t, about := m.Network, r.Set.Manifest
+	own := t.TrainedOn(about)
+	switch {
+	case !own:
+		e.tell(setNotes(r.Set)...)
+	case r.Split == data.Test && m.Images != nil:
+		e.note("own_set", "%s is the data set that the network was trained on, so only the job's test examples count: --split all takes all", about.Name)
+	}
+	if own && o.Mistakes > 0 && (r.Split == scoring.All || r.Split == data.Train) {
+		e.note("repeated_labels", "a network repeats the labels that it trained on, so its mistakes show few of the wrong ones: %s", findWrongLabels(t.Recipe))
+	}
+	e.tell(append(r.Notes.Without(scoring.NoteUnknownClasses), thresholds)...)
+	fit := t.Calibration().FittedOn
+	wasFitted := fit.Manifest == about.Digest().String() && (fit.Split == r.Split || r.Split == scoring.All)
+	if wasFitted && t.Calibration().Temperature != 0 {
+		e.note("fitted_temperature", "the temperature was fitted on these images, so the calibration error is lower than that for new ones")
+	}
+}
+
+// setNotes returns the notes of another set than the network's own, except those that a caution repeats.
+func setNotes(set *data.Set) (notes notice.List) {
+	for _, n := range core.NotesOf(set).Without(core.LeftOutReasons(set)...) {
+		if n.Remedy == data.KeepShape { // the network, not a flag, decides
+			n.Text, n.Remedy = n.Text+", as in training", ""
+		}
+		notes.Add(n)
+	}
+	return notes
+}
+
+func findWrongLabels(r job.Recipe) string {
+	if r.CrossValidates() {
+		return "see " + crossval.SuspectsTable + ", which the folds have written"
+	}
+	return "to find those, repeat its training with `--folds 5`"
+}
+
+// cautionsOf says why an evaluation may mislead, given what it has scored and how that depends on the training.
+func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sample, o Options) (_ []runs.Caution, err error) {
+	t := m.Network
+	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.Split], strings.TrimSpace(r.splitWord()))
+	scored := runs.EvaluatedIn(m.status(ctx), t, r.Evaluation, split).On(t, r.Set, r.splits()...)
+	switch {
+	case s.Folds != nil: // the interval of folds respects their groups
+		scored.Pooled = s.Folds.PooledAt(t.Decoder().Thresholds)
+	case r.groups != nil || m.Images != nil: // otherwise only the job may know them
+		scored.Groups = r.groups
+	}
+	if d := r.Detection(); d != nil && !s.LostGroups {
+		scored.Rates = &d.BinaryRates
+	}
+	scored.LostGroups = s.LostGroups && scored.Groups == nil && s.Folds == nil
+	if scored.Overlap, err = e.overlap(ctx, m, r, o); err != nil {
+		return nil, err
+	}
+	return AtThreshold(runs.WithModelCautions(m.Cautions(ctx), runs.CautionsFor(scored)), t, r.Set.Manifest, r.Split), nil
+}
+
+// AtThreshold adapts the cautions of an evaluation of a set's split to the network's decision threshold, if it has one.
+func AtThreshold(cautions []runs.Caution, t *scoring.Network, about core.Manifest, split string) []runs.Caution {
+	if t.Threshold() != nil { // it gives up accuracy on purpose, so a low one is no sign of a poor training
+		cautions = slices.DeleteFunc(cautions, func(c runs.Caution) bool {
+			return c.Kind == runs.Mirrored || c.Kind == runs.NoBetterThanCommonest && c.UnpredictedCount == 0
+		})
+	}
+	return append(cautions, runs.ThresholdCautions(t, about, split)...)
+}
+
+// splits returns those of the set that were scored.
+func (r *Evaluation) splits() []string {
+	switch r.Split {
+	case scoring.All:
+		return []string{data.Train, data.Val, data.Test}
+	case card.Folds:
+		return []string{data.Train}
+	}
+	return []string{r.Split}
+}

@@ -1,0 +1,16 @@
+package scoring
+
+import (
+	"convoy/infer"
+	"convoy/internal/modelfile"
+)
+
+// Model returns the network for predictions, with the names and thresholds that are known at the
+// time of the call.
+func (t *Network) Model(o infer.Options) (*infer.Model, error) {
+	c, err := t.Card()
+	if err != nil {
+		return nil, err
+	}
+	return infer.New(modelfile.Model{Recipe: t.Recipe, Step: t.Step, Digest: t.Digest, Net: t.Net, Params: t.Params, Card: c}, o)
+}

@@ -1,0 +1,43 @@
+package prepare
+
+import (
+	"context"
+	"path/filepath"
+
+	"convoy/client"
+	"convoy/data"
+	"convoy/internal/data/core"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/job/reading"
+	"convoy/internal/notice"
+	"convoy/internal/runs"
+	"convoy/job"
+)
+
+// groupsDir returns the folder, in a run's folder, with the groups of a data set.
+func groupsDir(d job.Data) string { return filepath.Join(rundir.Data, "groups", d.Manifest) }
+
+// KeepGroups stores in a run's folder which of the job's examples belong together. Its shards do not say that.
+func (j Job) KeepGroups(dir string) error {
+	return core.WriteGroups(j.Set, filepath.Join(dir, groupsDir(j.Recipe.Data)))
+}
+
+// GroupsOfRun returns the groups of a run's own set d, which was opened from its shards. A cluster and the
+// folders of earlier releases have not stored them, but a pattern finds them again in the file names. lost
+// means that only a table has them.
+func (o Opener) GroupsOfRun(ctx context.Context, run runs.Run, d job.Data, set *data.Set) (_ core.Groups, lost bool, err error) {
+	if _, inCluster := run.Reader().(*client.Client); !inCluster {
+		if dir := folderWith(run.ID(), groupsDir(d)); dir != "" {
+			groups, err := core.ReadGroups(set, filepath.Join(dir, groupsDir(d)))
+			return groups, false, err
+		}
+	}
+	was := reading.Of(o.Like(ctx, run).earlier.data)
+	if was.GroupColumn != "" && was.GroupColumn != job.TableNone {
+		note := notice.Notef("unknown_groups", "the groups of --group-column are not stored with this job").
+			Advise("for their figures, name the folder of %s with --data", d.Name)
+		return core.Groups{Notes: notice.List{note}}, true, nil
+	}
+	groups, err := core.GroupsByPattern(set, was.GroupPattern)
+	return groups, false, err
+}

@@ -1,0 +1,87 @@
+package prepare
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"convoy/data"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/formats/classnames"
+	"convoy/internal/notice"
+	"convoy/internal/runs"
+	"convoy/internal/system/platform"
+)
+
+// A Predecessor is a model that Convoy has trained, and that a job starts from. The job's result will probably take
+// its place. The zero value stands for other weights.
+type Predecessor struct {
+	outputs    runs.Outputs
+	unfinished notice.List
+}
+
+// PredecessorAt describes the model of a run's folder, or in a file. It returns the zero value for other programs' files.
+func PredecessorAt(ctx context.Context, path string) Predecessor {
+	var finder runs.Finder
+	defer func() { _ = finder.Close() }() // it has connected to no cluster
+	if !runs.IsFolder(path) {
+		return predecessorIn(ctx, nil, path, path)
+	}
+	run, err := finder.Run(ctx, platform.Operand(path))
+	if err != nil {
+		return Predecessor{}
+	}
+	file, err := run.Model(ctx, false)
+	if err != nil {
+		return Predecessor{}
+	}
+	return predecessorIn(ctx, run, file, path)
+}
+
+// predecessorIn reads a model's file. If its run, which may be nil, has a calibrated copy, users have probably used that.
+func predecessorIn(ctx context.Context, run runs.Run, file, name string) Predecessor {
+	t, err := scoring.Open(file)
+	if err != nil {
+		return Predecessor{}
+	}
+	p := Predecessor{unfinished: unfinished(ctx, run, t, name, "unfinished_weights", "The initial weights")}
+	if run = runs.Around(t, run); run != nil && !t.Adjusted() {
+		calibrated, _ := run.Calibrated(t.Digest) // an error is about another file
+		t = cmp.Or(calibrated, t)
+	}
+	p.outputs = runs.OutputsOf(t)
+	return p
+}
+
+// unfinished returns the cautions that a model's training was not complete, for a job that learns from it. They get
+// a name of their own, because they do not hold for the job's model. role begins their text.
+func unfinished(ctx context.Context, run runs.Run, t *scoring.Network, name, kind, role string) (cautions notice.List) {
+	for _, c := range runs.ModelCautions(ctx, run, t, name, false) {
+		if c.Kind == runs.UnfinishedTraining || c.Kind == runs.StaleCalibration && t.Adjusted() {
+			n := c.Notice()
+			n.Name, n.Text = kind, role+": "+n.Text
+			cautions.Add(n)
+		}
+	}
+	return cautions
+}
+
+// Losses returns the cautions about what a model that is trained on a set will lack of its predecessor. It returns
+// none if the set is of another task.
+func (p Predecessor) Losses(ctx context.Context, set *data.Set) notice.List {
+	m := set.Manifest
+	update := runs.Outputs{Kind: m.Kind(), Names: m.NamesOfClasses()}
+	sharesByChance := classnames.Numbers(update.Names...) && m.ClassNames == nil && len(update.Names) != len(p.outputs.Names)
+	if !update.Shares(p.outputs) || sharesByChance {
+		return nil
+	}
+	return runs.Replacing(ctx, p.outputs, update, func() *data.Set { return set })
+}
+
+// compareWithPredecessor tells what the job's model will lack of the one that it starts from.
+func (p *preparation) compareWithPredecessor(ctx context.Context) error {
+	if g := p.weights; g != nil {
+		p.tell(slices.Concat(g.predecessor.unfinished, g.predecessor.Losses(ctx, p.Set))...)
+	}
+	return nil
+}

@@ -1,0 +1,121 @@
+package runs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"convoy/api"
+	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
+	"convoy/internal/lists"
+	"convoy/job"
+)
+
+// SameExamples reports whether two jobs were scored on the same examples, in the same order and with the same
+// labels, whatever the size at which the images were stored. Those are the test examples, or else the validation
+// examples, and for two cross-validations also all labelled training examples. Classes count by their names, so
+// the two networks may number them differently.
+//
+// It returns false if the statuses do not say. WithExampleDigests completes those of earlier releases.
+func SameExamples(a, b *api.JobStatus) bool { return scoredOn(a).same(scoredOn(b)) }
+
+// DataDiffers returns the note for a comparison of jobs that were scored on different examples, or "".
+func DataDiffers(jobs []*api.JobStatus) string {
+	all := lists.Where(lists.Map(jobs, scoredOn), func(e scoredExamples) bool { return e.data.Manifest != "" })
+	for i, e := range all {
+		if slices.ContainsFunc(all[:i], func(earlier scoredExamples) bool { return !earlier.same(e) }) {
+			return "the data sets of these jobs differ, so their results may not be comparable"
+		}
+	}
+	return ""
+}
+
+// scoredExamples identifies the examples that a job is scored on.
+type scoredExamples struct {
+	data        job.Data // zero if the job has no recipe yet
+	dir         string   // of the original files
+	test, folds *api.ExampleDigests
+}
+
+func scoredOn(s *api.JobStatus) scoredExamples {
+	var r job.Recipe
+	if json.Unmarshal([]byte(s.GetRecipe()), &r) != nil {
+		return scoredExamples{}
+	}
+	return scoredExamples{r.Data, FactsOfJob(s).source().Dir, s.GetCopies().GetTestDigests(), s.GetCopies().GetFoldDigests()}
+}
+
+func (e scoredExamples) same(other scoredExamples) bool {
+	if e.data.Manifest == other.data.Manifest {
+		return e.data.Manifest != ""
+	}
+	equal := func(a, b *api.ExampleDigests) bool {
+		if a == nil || b == nil || !bytes.Equal(a.Labels, b.Labels) {
+			return false
+		}
+		if len(a.Files) > 0 && len(b.Files) > 0 {
+			return bytes.Equal(a.Files, b.Files)
+		}
+		return e.dir != "" && e.dir == other.dir // in another folder, equal names may be those of other images
+	}
+	bothTest := e.data.Test+e.data.Val > 0 && other.data.Test+other.data.Val > 0
+	bothFold := e.data.Folds > 0 && other.data.Folds > 0
+	if bothTest && !equal(e.test, other.test) || bothFold && !equal(e.folds, other.folds) {
+		return false
+	}
+	return bothTest || bothFold
+}
+
+// maxLabelBytes is the size of the shards that are read at most, to learn what a job has not stored about its labels.
+const maxLabelBytes = 256 << 20
+
+// WithExampleDigests returns the statuses of jobs with what SameExamples needs. The jobs of earlier releases,
+// unfinished runs, and jobs on a set that the cluster already held lack that. If it matters, this reads the
+// labels and file names of their stored sets, unless those are large or gone. from returns each job's reader.
+func WithExampleDigests(ctx context.Context, jobs []*api.JobStatus, from func(i int) Reader) []*api.JobStatus {
+	if DataDiffers(jobs) == "" {
+		return jobs
+	}
+	jobs = slices.Clone(jobs)
+	found := map[string]*api.Copies{} // by the manifest's digest
+	for i, s := range jobs {
+		e := scoredOn(s)
+		if e.data.Manifest == "" || e.test != nil || e.folds != nil {
+			continue
+		}
+		if found[e.data.Manifest] == nil {
+			found[e.data.Manifest] = storedDigests(ctx, from(i), e.data)
+		}
+		jobs[i] = proto.CloneOf(s)
+		proto.Merge(jobs[i], &api.JobStatus{Copies: found[e.data.Manifest]})
+	}
+	return jobs
+}
+
+// storedDigests returns facts with only the digests of a stored set's examples, as far as they can be read. They
+// do not cover the original files, which may have changed since.
+func storedDigests(ctx context.Context, from Reader, d job.Data) *api.Copies {
+	facts := &api.Copies{}
+	set, err := SetOf(ctx, from, d)
+	if err != nil {
+		return facts
+	}
+	if tested, folded := setfacts.ScoredSplits(set.Manifest); bytesIn(set.Manifest, tested, folded) <= maxLabelBytes {
+		facts.TestDigests, facts.FoldDigests = setfacts.ExampleDigests(ctx, set, "")
+	}
+	return facts
+}
+
+// bytesIn returns the size of the shards of some splits.
+func bytesIn(m core.Manifest, splits ...string) (n int64) {
+	for _, shard := range m.Shards {
+		if slices.Contains(splits, shard.Split) {
+			n += int64(shard.Bytes)
+		}
+	}
+	return n
+}

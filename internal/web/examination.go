@@ -1,0 +1,130 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"html/template"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/notice"
+	"convoy/internal/runs"
+	"convoy/internal/target"
+	"convoy/internal/text"
+)
+
+// An examination shows how good a checkpoint is on one split, and where it is wrong.
+type examination struct {
+	Step           int
+	Examples, Of   int  // they differ in a sample
+	Thresholds     bool // each class has one, and an average precision
+	Figures        []figure
+	AboutIntervals string
+	Cautions       []runs.Caution // nil for a sample, and for the job's result, which has its own
+	Threshold      *threshold     // nil unless a calibrated file has a decision threshold
+	Matrix         *matrix        // nil unless each image has one class
+	WholeMatrix    template.URL   // a picture, if Matrix has only a part
+	ROC            *rocPlot       // nil if no class has a curve, and if there is a PositiveROC
+	PositiveROC    *positiveROC   // nil without a positive class
+	Classes        []classRow     // the weakest first
+	AllClasses     int
+	Mistakes       []mistake
+	Errors         *numericErrors // replaces Classes and Mistakes for regression
+	Notes          notice.List
+
+	split string   // runs.TestSplit, runs.ValidationSplit or runs.PooledSplit
+	final bool     // the job has recorded the figures of these answers as its result
+	cards []card   // of the mistakes
+	names []string // of all classes
+}
+
+type classRow struct {
+	scoring.ClassScore
+	Name string
+}
+
+// HeldOut reports whether the folds have made the predictions.
+func (x *examination) HeldOut() bool { return x.split == runs.PooledSplit }
+
+// Scope says which examples were examined, such as "all 200 test examples".
+func (x *examination) Scope() string { return scope(x.Examples, x.Of, x.split) }
+
+func scope(examples, of int, split string) string {
+	share := cmp.Or(text.If(examples < of, fmt.Sprintf("a sample of %d of the", examples)), "all")
+	return fmt.Sprintf("%s %d %s examples", share, of, splitWord(split))
+}
+
+func splitWord(split string) string {
+	return cmp.Or(text.If(split == runs.PooledSplit, "held-out"), split)
+}
+
+// A subject says what an examination evaluates.
+type subject struct {
+	split string
+	// calibrated is a calibrated copy of the checkpoint, or nil. If named is true, the user has asked for it, and it
+	// answers in place of the checkpoint. Otherwise only the rates at its threshold are added.
+	calibrated *scoring.Network
+	named      bool
+}
+
+// examination returns that of a job's newest checkpoint, or an earlier one. With a calibration, which is that of
+// modelFacts, it has the threshold of the run's calibrated file.
+func (v *visit) examination(j *api.JobStatus, split, calibration string) (*examination, error) {
+	p, within := v.page, atRest
+	if j.Phase.Running() {
+		within = whileRunning
+	}
+	key, version := fmt.Sprint(identity(j), " ", split, " ", calibration), [2]any{j.CheckpointSha256, within}
+	return p.examinations.get(v.ctx, key, version, func(ctx context.Context, old *examination) (*examination, time.Duration, error) {
+		found, err := p.painter.examine(ctx, runs.Only(ctx, p.reader, j.Job), j, split, calibration != "", within, old != nil && j.Phase.Running())
+		return found, lifeOf(err), err
+	})
+}
+
+// examine evaluates the model on a split.
+func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, of subject, within effort) (*examination, error) {
+	s, err := d.openSplit(ctx, c, j, of.split, within)
+	if err != nil {
+		return nil, err
+	}
+	defer s.pool.Close()
+	t, other := d.model.Network, of.calibrated
+	if of.named {
+		t, other = other, t
+	}
+	m, err := s.metrics(ctx, t, maxMistakes)
+	if err != nil {
+		return nil, err
+	}
+	x := &examination{
+		Step: t.Step, Examples: m.Examples, Of: s.of, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: d.manifest.Classes,
+		Figures: examinedFigures(m, s.evaluated(m)), AboutIntervals: m.AboutIntervals, Notes: m.Notes, Matrix: matrixOf(m.Confusion, m.Names),
+		split: of.split, final: (d.isFinal(j) || of.split == runs.PooledSplit) && t.Threshold() == nil, names: m.Names,
+	}
+	if x.Examples == x.Of && !x.final {
+		x.Cautions = evaluate.AtThreshold(runs.CautionsFor(s.evaluated(m)), t, d.manifest, s.cardName())
+	}
+	if err := x.addCards(m, s.set); err != nil || ctx.Err() != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	if !t.Kind().Has(target.Classes) {
+		x.addErrors(m)
+		return x, nil
+	}
+	for _, score := range m.Worst(maxClassRows) {
+		x.Classes = append(x.Classes, classRow{score, m.Names[score.Class]})
+	}
+	x.addMistakes(m.Evaluation, t)
+	shown := []*evaluate.Metrics{m}
+	if of.calibrated != nil && of.calibrated.Threshold() != nil {
+		second, err := s.metrics(ctx, other, 0)
+		if err != nil {
+			return nil, err
+		}
+		x.Threshold, shown = thresholdOf(of, s, second), append(shown, second)
+	}
+	return x, x.addPlots(shown)
+}

@@ -1,0 +1,106 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"convoy/api"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/runs"
+	"convoy/internal/system/platform"
+	"convoy/kernels"
+)
+
+// pairedView shows the comparison of two jobs' models, which is that of `model compare`.
+type pairedView struct {
+	Old, New *api.JobStatus
+	Test     *pairedTest
+	Note     string // why it may be missing
+	ByFolds  bool   // the command can pair the jobs' held-out answers, although the page cannot
+}
+
+// pairedTest has the texts of an evaluate.Comparison, which also holds both models.
+type pairedTest struct {
+	Conclusion string
+	Rows       [][]string
+	Cautions   []runs.Caution
+}
+
+// Command returns the command that compares the jobs by their folds, or else on any images.
+func (p pairedView) Command() string {
+	args := []string{"model", "compare", platform.Operand(p.Old.Job), platform.Operand(p.New.Job)}
+	if !p.ByFolds {
+		args = append(args, "--data", "FOLDER")
+	}
+	return platform.Coordinator(args...)
+}
+
+// Cautions returns those of the compared jobs that the paired test does not repeat.
+func (c comparison) Cautions() []runs.Caution {
+	if c.Paired == nil || c.Paired.Test == nil {
+		return c.Curves.Cautions()
+	}
+	return slices.DeleteFunc(c.Curves.Cautions(), func(ofJob runs.Caution) bool {
+		return slices.ContainsFunc(c.Paired.Test.Cautions, func(paired runs.Caution) bool { return paired.Kind == ofJob.Kind })
+	})
+}
+
+// paired returns nil unless there are two jobs whose data the visitor may see.
+func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
+	if len(jobs) != 2 || !v.MaySee(jobs[0].Owner) || !v.MaySee(jobs[1].Owner) {
+		return nil
+	}
+	older, newer := jobs[0], jobs[1]
+	if newer.SubmittedUnixNanos < older.SubmittedUnixNanos {
+		older, newer = newer, older
+	}
+	p := &pairedView{Old: older, New: newer}
+	if why := evaluate.WhyNotPaired(older, newer); why != "" {
+		p.Note = "There is no paired test, because " + why + "."
+		p.ByFolds = run{JobStatus: older}.CrossValidates() && run{JobStatus: newer}.CrossValidates()
+	} else if dataOf(older).Untested() {
+		p.Note = cmp.Or(v.withoutHeldOut(older), v.withoutHeldOut(newer))
+	}
+	if p.Note != "" {
+		return p
+	}
+	var err error
+	p.Test, err = v.page.pairs.get(v.ctx, identity(older)+"\n"+identity(newer), nil, func(ctx context.Context, _ *pairedTest) (*pairedTest, time.Duration, error) {
+		test, err := v.page.painter.compare(ctx, v.page.reader, older, newer)
+		return test, lifeOf(err), err
+	})
+	if _, pending := errors.AsType[pendingError](err); pending || errors.Is(err, errResting) {
+		v.Pending, p.Note = v.Pending || pending, "Comparing the answers…"
+	} else if err != nil {
+		p.Note = "There is no paired test: " + err.Error() + "."
+	}
+	return p
+}
+
+// compare holds both models at once, and takes a sample of the images if they would compute too long.
+func (p *painter) compare(ctx context.Context, from runs.Reader, older, newer *api.JobStatus) (test *pairedTest, err error) {
+	if err := p.checkSize(older); err != nil {
+		return nil, err
+	}
+	ofOld, ofNew := runs.Only(ctx, from, older.Job), runs.Only(ctx, from, newer.Job)
+	err = p.work(ctx, ofNew, newer, &p.examinationsPaid, false, func() error {
+		network, err := fetchCheckpoint(ctx, ofOld, older.Job, false)
+		if err != nil {
+			return err
+		}
+		e := evaluate.Evaluator{Pool: kernels.NewPool(atRest.threads), AtOnce: scoring.SamplesAtOnce, MaxImages: atRest.examplesFor}
+		defer e.Pool.Close()
+		r, err := e.CompareRuns(ctx,
+			evaluate.Model{Network: network, Name: older.Job, Run: runs.RunOf(ctx, ofOld, older)},
+			evaluate.Model{Network: p.loaded.model.Network, Name: newer.Job, Run: runs.RunOf(ctx, ofNew, newer)})
+		if err == nil {
+			test = &pairedTest{r.Conclusion(), r.Rows(), r.Cautions}
+		}
+		return err
+	})
+	return test, err
+}

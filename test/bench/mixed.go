@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"convoy/internal/lab/speed"
+	"convoy/job"
+	"convoy/kernels"
+)
+
+// The precisions, as the flag --precision names them.
+const fp32, mixed, int16s = job.PrecisionFloat32, job.PrecisionMixed, job.PrecisionInt16
+
+func mixedStepsPart() part {
+	return part{
+		name: "mixed-steps", page: speedPage, measure: mixedSteps,
+		subjects: strings.Fields("lenet alexnet vgg11 nin googlenet resnet18 resnet50 mobilenet-v2 dinov2-small"),
+		columns:  append(labels("model", "batch"), figure("float32, images/s", fp32), figure("mixed", mixed), ratio("mixed ÷ float32", mixed, fp32)),
+	}
+}
+
+// mixedTurn is the shortest time for the steps of one ratio.
+const mixedTurn = 600 * time.Millisecond
+
+// mixedSteps measures a model's training step in both precisions. Single steps alternate in this
+// process, because the speed of a core whose other hyper-thread is shared can halve within seconds.
+func mixedSteps(ctx context.Context, m *machine, model string) ([]row, error) {
+	pool := kernels.NewPool(cores)
+	defer pool.Close()
+	batch, precisions := batches[model], []string{fp32, mixed}
+	o := speed.StepOptions{Model: model, Batch: batch, MicroBatches: job.MicroBatchesOf(batch, job.DefaultsFor(model, job.Data{}).MicroBatch), Threads: cores}
+	var steps alternation
+	for _, o.Precision = range precisions {
+		w, err := speed.StepWork(o, pool)
+		if err != nil {
+			return nil, err
+		}
+		steps.calls = append(steps.calls, w.Call)
+	}
+	steps.seconds(mixedTurn / 2) // buffers grow
+	r := newRow(model, batch)
+	return []row{r}, m.inTurn(func() error {
+		var seconds []float64
+		if err := m.inProcess(func() { seconds = steps.seconds(mixedTurn) }); err != nil {
+			return err
+		}
+		for i, precision := range precisions {
+			r.add(precision, float64(batch)/seconds[i])
+		}
+		return ctx.Err()
+	})
+}
+
+// An alternation times calls in rounds. Each round begins with another call, so that a steady drift
+// favours none.
+type alternation struct {
+	calls  []func()
+	rounds int
+}
+
+// seconds runs rounds until the time is over, at least one, and returns each call's median.
+func (a *alternation) seconds(total time.Duration) (medians []float64) {
+	samples := make([][]float64, len(a.calls))
+	for first := time.Now(); samples[0] == nil || time.Since(first) < total; a.rounds++ {
+		for place := range a.calls {
+			i, begin := (a.rounds+place)%len(a.calls), time.Now()
+			a.calls[i]()
+			samples[i] = append(samples[i], time.Since(begin).Seconds())
+		}
+	}
+	for _, s := range samples {
+		medians = append(medians, median(s))
+	}
+	return medians
+}
+
+// shortJobs has the flags of `train` for a short schedule: fine-tuning, and training on CIFAR-10.
+var shortJobs = map[string]string{
+	"resnet18": "--model resnet18 --pretrained --resize 112 --epochs 3",
+	"resnet20": "--job examples/cifar-resnet20.yaml --epochs 1 --batch 128 --lr 0.1 --set schedule.warmup_epochs=0",
+}
+
+func mixedAccuracyPart() part {
+	return part{
+		name: "mixed-accuracy", measure: mixedAccuracy, subjects: []string{"resnet18", "resnet20"},
+		columns: append(labels("`train` with", "photos"), figure("test accuracy in float32, %", fp32), figure("mixed", mixed)),
+	}
+}
+
+// mixedAccuracy trains in both precisions, with a new seed in each turn.
+func mixedAccuracy(ctx context.Context, m *machine, model string) ([]row, error) {
+	if m.photos == "" {
+		return nil, errNoPhotos
+	}
+	r := newRow("`"+shortJobs[model]+"`", filepath.Base(m.photos))
+	train := func(precision string) func() error {
+		return func() error {
+			var result struct {
+				Accuracy float64 `json:"test_accuracy"`
+			}
+			command := fmt.Sprintf("%s train %s --precision %s --seed %d --threads %d --no-progress -o json", coordinator, shortJobs[model], precision, 1+len(r.Figures[precision]), cores)
+			err := inScratch(func(dir string) error {
+				_, err := call(ctx, &result, append(strings.Fields(command), "--data-dir", m.photos, "--out", dir)...)
+				return err
+			})
+			r.add(precision, 100*result.Accuracy)
+			return err
+		}
+	}
+	return []row{r}, m.inTurn(train(fp32), train(mixed))
+}
