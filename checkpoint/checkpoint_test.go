@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/gradient"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/system/failpoint"
 	"convoy/job"
@@ -89,10 +88,6 @@ func TestReadsBack(t *testing.T) {
 		}
 		if _, err := Load(path, optim.StateOf(other, s.Layout[:2], s.Params[:10])); err == nil || !strings.Contains(err.Error(), "not those of model lenet") {
 			t.Errorf("another network: %v", err)
-		}
-		old, _, err := Read(path, optim.SGD{Momentum: momentum})
-		if err != nil || old.Digest() != s.Digest() || len(old.Layout) != 3 || old.Layout[1].Role != gradient.Bias {
-			t.Errorf("for programs of the release: %v, %v", old, err)
 		}
 	}
 }

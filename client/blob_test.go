@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 
@@ -23,7 +24,7 @@ type oldStore struct {
 func (s oldStore) Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error) {
 	u := &api.UsageResponse{}
 	for sum, b := range s.shards {
-		if m, err := data.ParseManifest(b); err == nil {
+		if m, err := core.ParseManifest(b); err == nil {
 			u.Sets = append(u.Sets, &api.SetUsage{Manifest: sum.String(), Name: m.Name})
 		}
 	}
@@ -40,7 +41,7 @@ func (s oldStore) FetchShard(_ context.Context, r *api.FetchShardRequest) (*api.
 
 // lackingBlob returns a blob of two shards, and a server that lacks both.
 func lackingBlob(t *testing.T, content []byte) (*data.Blob, *fake) {
-	blob, err := data.NewBlob(content)
+	blob, err := core.NewBlob(content)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +100,7 @@ func TestProgressOfABrokenDownload(t *testing.T) {
 
 func TestKindsFromAnEarlierRelease(t *testing.T) {
 	blob, f := lackingBlob(t, []byte("weights"))
-	set, err := data.Import(data.Manifest{Name: data.BlobName, Classes: 2, Channels: 1, Height: 1, Width: 1}, ramp(5), ramp(3))
+	set, err := core.Import(data.Manifest{Name: core.BlobName, Classes: 2, Channels: 1, Height: 1, Width: 1}, ramp(5), ramp(3))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 )
 
 // fake is a Jobs server that answers from its fields.
@@ -294,7 +295,7 @@ func (r ramp) Example(i int, pixels []byte) int {
 }
 
 func TestSubmitUploadsWhatIsMissing(t *testing.T) {
-	set, err := data.Import(data.Manifest{Name: "ramp", Classes: 2, Channels: 1, Height: 1, Width: 1}, ramp(5), ramp(3))
+	set, err := core.Import(data.Manifest{Name: "ramp", Classes: 2, Channels: 1, Height: 1, Width: 1}, ramp(5), ramp(3))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func Examine(ctx context.Context, name, dir string, o Options) (Examination, err
 	if err != nil {
 		return Examination{}, err
 	}
-	if !Builtin(name) && !imported {
+	if !core.Builtin(name) && !imported {
 		return core.ExamineFiles(ctx, name, readerOf(ctx, name, dir), o)
 	}
 	set, err := Stream(ctx, name, dir, o)

@@ -34,7 +34,7 @@ func checkDraws(t *testing.T, s datafiles.Script, set *data.Set) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	itemsOf := func(split data.Split, draw int) (items []int) {
+	itemsOf := func(split core.Split, draw int) (items []int) {
 		var p core.Photo
 		for i := 0; split != nil && i < split.Len(); i++ {
 			target := core.ReadImage(set, split, i, &p)
@@ -97,7 +97,7 @@ func TestImportsKeepTheirDraws(t *testing.T) {
 func TestHeldOutItemsWithoutDrawsStayHeldOut(t *testing.T) {
 	s := datafiles.Script{Trained: 20, Draws: 2, Side: 8}
 	set := openScript(t, s, data.Options{})
-	seen, err := data.Seen(nil).With(t.Context(), openScript(t, datafiles.Script{Trained: 19, Tested: 1, Side: 8}, data.Options{}), nil)
+	seen, err := core.Seen(nil).With(t.Context(), openScript(t, datafiles.Script{Trained: 19, Tested: 1, Side: 8}, data.Options{}), nil)
 	if err == nil {
 		set, err = set.After(t.Context(), seen, nil)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/internal/data/check"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 )
 
@@ -23,7 +24,7 @@ func twice(t *testing.T) map[string][]byte {
 }
 
 // shared returns how many images of two splits are equal.
-func shared(a, b Split) (n int) {
+func shared(a, b core.Split) (n int) {
 	seen, pixel := map[byte]bool{}, make([]byte, 1)
 	for i := range a.Len() {
 		a.Example(i, pixel)
@@ -40,7 +41,7 @@ func shared(a, b Split) (n int) {
 func TestDuplicatesStayTogether(t *testing.T) {
 	dir := datafiles.Write(t, twice(t))
 	set := mustStream(t, dir, Options{Val: 2_000, Shuffle: true})
-	if m := set.Manifest; m.Test != 12 || m.Val != 20 || !set.Regrouped || set.Duplicates != (Duplicates{}) ||
+	if m := set.Manifest; m.Test != 12 || m.Val != 20 || !set.Regrouped || set.Duplicates != (core.Duplicates{}) ||
 		shared(set.Train, set.Test)+shared(set.Train, set.Val)+shared(set.Val, set.Test) != 0 {
 		t.Errorf("%d test and %d validation examples, copies %+v, notes %q", m.Test, m.Val, set.Duplicates, set.Notes)
 	}
@@ -49,11 +50,8 @@ func TestDuplicatesStayTogether(t *testing.T) {
 		t.Fatalf("divided later: %v, or another set, or other notes than %q", err, set.Notes)
 	}
 	old := mustStream(t, dir, Options{Val: 2_000, IgnoreDuplicates: true})
-	if want := (Duplicates{Val: shared(old.Train, old.Val), Test: shared(old.Train, old.Test)}); old.Duplicates != want || want.Val == 0 || want.Test == 0 || old.Regrouped {
+	if want := (core.Duplicates{Val: shared(old.Train, old.Val), Test: shared(old.Train, old.Test)}); old.Duplicates != want || want.Val == 0 || want.Test == 0 || old.Regrouped {
 		t.Errorf("duplicates %+v, want %+v and some", old.Duplicates, want)
-	}
-	if released := mustStream(t, dir, Options{Val: 2_000, IgnoreCopies: true}); released.Copies != old.Duplicates {
-		t.Errorf("%+v with the deprecated names, want %+v", released.Copies, old.Duplicates)
 	}
 }
 
@@ -95,7 +93,7 @@ func TestDuplicatesAreNoted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if set.Duplicates != (Duplicates{Test: 2}) || !slices.Equal(set.Notes, want) || set.Close() != nil {
+			if set.Duplicates != (core.Duplicates{Test: 2}) || !slices.Equal(set.Notes, want) || set.Close() != nil {
 				t.Errorf("%s in %d bytes: %+v, notes %q", dir, memory, set.Duplicates, set.Notes)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/data/store"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/skip"
@@ -58,7 +59,7 @@ func TestPackedShardsAreTheSame(t *testing.T) {
 				}
 				datafiles.SameExamples(t, want.Train, got.Train, want.Manifest.ImageBytes())
 			}
-			stored, err := OpenStore(dir)
+			stored, err := core.OpenStore(dir)
 			if err != nil || len(stored.Lacking(want.Manifest)) > 0 {
 				t.Fatalf("shards are missing, or %v", err)
 			}
@@ -103,7 +104,7 @@ func TestDamagedPacks(t *testing.T) {
 			if _, err := Verify(t.Context(), dir, func(_ int, s Shard, _ error) { bad = append(bad, s) }); err != nil || len(bad) == 0 {
 				t.Fatalf("%s %s: no damage is found, or %v", kind, name, err)
 			}
-			if _, err := storeIn(t, dir).Get(bad[0].Digest()); !errors.Is(err, ErrMissing) {
+			if _, err := storeIn(t, dir).Get(bad[0].Digest()); !errors.Is(err, core.ErrMissing) {
 				t.Errorf("%s %s: %v, want a missing shard", kind, name, err)
 			}
 			_, err = Open("album", dir)

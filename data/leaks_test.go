@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/data/similar"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
@@ -87,8 +88,8 @@ func TestSharedGroupsAreReported(t *testing.T) {
 		o := Options{Table: job.Table{GroupColumn: c.column}}
 		set := mustStream(t, c.dir, o)
 		found, err := Examine(t.Context(), set.Manifest.Name, c.dir, o)
-		warns := slices.ContainsFunc(found.Findings, func(f Finding) bool {
-			return f.Kind == FoundSharedGroups && strings.Contains(f.Summary+f.Remedy, c.want)
+		warns := slices.ContainsFunc(found.Findings, func(f core.Finding) bool {
+			return f.Kind == core.FoundSharedGroups && strings.Contains(f.Summary+f.Remedy, c.want)
 		})
 		if err != nil || warns != (c.want != "") || warns != (set.Leaks.Grouped.Test > 0) || !strings.Contains(fmt.Sprint(set.Notes), c.want) {
 			t.Errorf("%+v: data check warns: %t, notes %q; %v", c, warns, set.Notes, err)
@@ -155,7 +156,7 @@ func TestTurnedCopiesAreReported(t *testing.T) {
 		"turns for classes": {turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d.png", turns, photo) }), "", false},
 	} {
 		found, err := Examine(t.Context(), "x", c.dir, Options{Layout: job.Layout{GroupPattern: c.pattern}})
-		if err != nil || c.serious != slices.ContainsFunc(found.Findings, func(f Finding) bool { return f.Serious }) {
+		if err != nil || c.serious != slices.ContainsFunc(found.Findings, func(f core.Finding) bool { return f.Serious }) {
 			t.Errorf("%s: %+v; %v", what, found.Findings, err)
 		}
 	}
@@ -163,7 +164,7 @@ func TestTurnedCopiesAreReported(t *testing.T) {
 
 // Each version of the set has other names, labels and sizes. The third brings back what the second lacks.
 func TestTrainedImagesAreNotHeldOut(t *testing.T) {
-	var seen Seen
+	var seen core.Seen
 	var held []string
 	trained := map[string]bool{}
 	for version, v := range []struct {
@@ -184,7 +185,7 @@ func TestTrainedImagesAreNotHeldOut(t *testing.T) {
 		}
 		set := mustDivide(t, usual, Options{})
 		held = mustFiles(t, set, Val, Test)
-		if slices.ContainsFunc(held, func(file string) bool { return trained[file[4:]] }) || set.Leaks != (Leaks{}) || set.Manifest.Train+set.Manifest.Val+set.Manifest.Test != len(files) {
+		if slices.ContainsFunc(held, func(file string) bool { return trained[file[4:]] }) || set.Leaks != (core.Leaks{}) || set.Manifest.Train+set.Manifest.Val+set.Manifest.Test != len(files) {
 			t.Errorf("version %d holds out %q, %+v", version, held, set.Leaks)
 		}
 		for _, file := range mustFiles(t, set, Train) {

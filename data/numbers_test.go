@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
@@ -32,11 +33,12 @@ func TestImportedNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if numbers, err := NumbersOf(t.Context(), set); err != nil || len(numbers) != len(files)-1 || numbers[0] != -999 || numbers[7] != 7 {
+	table, err := core.TargetsOf(t.Context(), set)
+	if numbers := table.Numbers; err != nil || len(numbers) != len(files)-1 || numbers[0] != -999 || numbers[7] != 7 {
 		t.Errorf("%v, %v", numbers, err)
 	}
 	e, err := Examine(t.Context(), "x", to, Options{})
-	outliers := lists.Find(e.Findings, func(f Finding) bool { return f.Kind == FoundOutlier }).Cases
+	outliers := lists.Find(e.Findings, func(f core.Finding) bool { return f.Kind == core.FoundOutlier }).Cases
 	if err != nil || len(outliers) != 1 || outliers[0].Images[0].Values[0].Value != -999 {
 		t.Errorf("%+v, %v", e.Findings, err)
 	}

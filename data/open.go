@@ -66,7 +66,7 @@ func Open(name, dir string) (*Set, error) {
 // the process's memory: its examples are read when they are needed, and a file
 // that was damaged or removed causes a panic.
 func OpenWith(ctx context.Context, name, dir string, o Options) (*Set, error) {
-	set, err := open(ctx, name, dir, o, min(MaxResidentBytes, host.Memory()/2))
+	set, err := open(ctx, name, dir, o, min(core.MaxResidentBytes, host.Memory()/2))
 	if err == nil {
 		core.PanicOnTrouble(set)
 	}
@@ -83,10 +83,10 @@ func Stream(ctx context.Context, name, dir string, o Options) (*Set, error) {
 // open holds a set in memory if it has at most memory bytes.
 func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set, error) {
 	switch {
-	case Builtin(name):
+	case core.Builtin(name):
 		return Digits(), nil
 	case dir == "":
-		return nil, NeedsFolder(name)
+		return nil, core.NeedsFolder(name)
 	}
 	if imported, err := isImported(ctx, dir); err != nil {
 		return nil, err

@@ -88,7 +88,7 @@ func nameOf(folder string) string {
 		return '-'
 	}, strings.ToLower(folder))
 	name = strings.Trim(name[:min(len(name), 64)], "-")
-	if name == "" || Builtin(name) {
+	if name == "" || core.Builtin(name) {
 		return "folder"
 	}
 	return name

@@ -71,9 +71,9 @@ func TestPhotosKeepTheirShape(t *testing.T) {
 	if got := m.Digest().String(); got != albumManifest {
 		t.Errorf("manifest %s, want %s: the stored bytes are part of recipes", got, albumManifest)
 	}
-	var p Photo
+	var p core.Photo
 	for i, want := range []struct{ height, width, label, red int }{{16, 24, 0, 10}, {5, 7, 0, 40}, {96, 8, 0, 70}, {16, 16, 1, 100}, {1, 1, 1, 255}} {
-		label := set.Train.(Photos).Photo(i, &p)
+		label := set.Train.(core.Photos).Photo(i, &p)
 		if red := int(p.Pixels[p.Width*p.Height/2]); p.Height != want.height || p.Width != want.width || label != want.label ||
 			len(p.Pixels) != 3*p.Height*p.Width || max(red-want.red, want.red-red) > 8 {
 			t.Errorf("photo %d is %d×%d in %d bytes, class %d, red %d: want %+v", i, p.Height, p.Width, len(p.Pixels), label, red, want)
@@ -100,10 +100,10 @@ func samePhotos(t *testing.T, got, want *Set) {
 	if got.Manifest.Digest() != want.Manifest.Digest() {
 		t.Fatalf("manifest %+v, want %+v", got.Manifest, want.Manifest)
 	}
-	var a, b Photo
+	var a, b core.Photo
 	for _, split := range []string{Train, Val, Test, Train} {
 		for i := want.Manifest.Len(split) - 1; i >= 0; i-- {
-			if got.Split(split).(Photos).Photo(i, &a) != want.Split(split).(Photos).Photo(i, &b) || a.Width != b.Width || !bytes.Equal(a.Pixels, b.Pixels) {
+			if got.Split(split).(core.Photos).Photo(i, &a) != want.Split(split).(core.Photos).Photo(i, &b) || a.Width != b.Width || !bytes.Equal(a.Pixels, b.Pixels) {
 				t.Errorf("%s example %d differs", split, i)
 			}
 		}
@@ -117,7 +117,7 @@ func samePhotos(t *testing.T, got, want *Set) {
 
 // wholeShards counts the shards that are read from an imported set.
 type wholeShards struct {
-	store *Store
+	store *core.Store
 	gets  int
 }
 
@@ -150,13 +150,13 @@ func TestPhotosEveryWay(t *testing.T) {
 		}
 	}
 	counted := &wholeShards{store: storeIn(t, imported)}
-	lazy, err := Lazily(t.Context(), want.Manifest, want.Manifest.IndexBytes(), counted)
+	lazy, err := core.Lazily(t.Context(), want.Manifest, want.Manifest.IndexBytes(), counted)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var p Photo
+	var p core.Photo
 	for _, split := range []string{Train, Test, Train, Test, Train} {
-		lazy.Set().Split(split).(Photos).Photo(2, &p)
+		lazy.Set().Split(split).(core.Photos).Photo(2, &p)
 	}
 	if counted.gets != 2 || p.Height != 96 {
 		t.Errorf("%d shards were read for a photo of height %d: want 2, and then single photos", counted.gets, p.Height)
@@ -230,16 +230,16 @@ func TestMultiLabelPhotos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := ParseManifest(set.Manifest.Canonical())
+	m, err := core.ParseManifest(set.Manifest.Canonical())
 	labels, _ := set.Labels(t.Context(), Val)
-	if err != nil || !slices.Equal(labels, []int32{0, 1}) || len(m.ClassesOf(set.Val.(Photos).Photo(1, &Photo{}))) != 2 {
+	if err != nil || !slices.Equal(labels, []int32{0, 1}) || len(m.ClassesOf(set.Val.(core.Photos).Photo(1, &core.Photo{}))) != 2 {
 		t.Errorf("validation labels %v, %v", labels, err)
 	}
 }
 
-func storeIn(t *testing.T, dir string) *Store {
+func storeIn(t *testing.T, dir string) *core.Store {
 	t.Helper()
-	s, err := OpenStore(dir)
+	s, err := core.OpenStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

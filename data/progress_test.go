@@ -6,14 +6,15 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 )
 
 // TestProgress: every stage of an import and of a check counts up to its total.
 func TestProgress(t *testing.T) {
-	var stages []Stage
-	last := map[Stage][2]int64{}
-	p := ProgressFunc(func(stage Stage, done, total int64) {
+	var stages []core.Stage
+	last := map[core.Stage][2]int64{}
+	p := core.ProgressFunc(func(stage core.Stage, done, total int64) {
 		if done < last[stage][0] {
 			t.Errorf("%s goes back from %d to %d", stage, last[stage][0], done)
 		}
@@ -26,11 +27,11 @@ func TestProgress(t *testing.T) {
 	if _, err := VerifyWith(t.Context(), to, p, func(_ int, _ Shard, err error) { t.Error(err) }); err != nil {
 		t.Fatal(err)
 	}
-	if stages, want := slices.Compact(stages), []Stage{StageList, StageSizes, StageDecode, StageShard, StageCheck}; !slices.Equal(stages, want) {
+	if stages, want := slices.Compact(stages), []core.Stage{core.StageList, core.StageSizes, core.StageDecode, core.StageShard, core.StageCheck}; !slices.Equal(stages, want) {
 		t.Errorf("stages %q, want %q", stages, want)
 	}
 	// The listing counts 6 images, 6 folders and a README.
-	want := map[Stage][2]int64{StageList: {13, 0}, StageSizes: {6, 6}, StageDecode: {6, 6}, StageShard: {6, 6}, StageCheck: {2, 2}}
+	want := map[core.Stage][2]int64{core.StageList: {13, 0}, core.StageSizes: {6, 6}, core.StageDecode: {6, 6}, core.StageShard: {6, 6}, core.StageCheck: {2, 2}}
 	if !maps.Equal(last, want) {
 		t.Errorf("last counts %v, want %v", last, want)
 	}

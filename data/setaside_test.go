@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 )
 
@@ -79,6 +80,6 @@ func TestWhole(t *testing.T) {
 	if files, _ := set.Files(Test); set.Train.Len() != 0 || set.Test.Len() != 26 || len(files) != 26 {
 		t.Errorf("%d training and %d test examples", set.Train.Len(), set.Test.Len())
 	}
-	_, err = ParseManifest(set.Manifest.Canonical())
+	_, err = core.ParseManifest(set.Manifest.Canonical())
 	datafiles.CheckError(t, err, []string{"train is 0"})
 }

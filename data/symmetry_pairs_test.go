@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/data/symmetry"
 	"convoy/job"
 )
@@ -70,7 +71,7 @@ func drawSigns(classes ...signClass) (s labelledImages) {
 func importSigns(t *testing.T, about Manifest, train labelledImages) *Set {
 	t.Helper()
 	about.Name, about.Channels, about.Height, about.Width = "signs", 1, 32, 32
-	set, err := Import(about, train, drawSigns(leftSigns(20), rightSigns(20)))
+	set, err := core.Import(about, train, drawSigns(leftSigns(20), rightSigns(20)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +161,7 @@ func TestMirroredClassesInMNIST(t *testing.T) {
 		}
 		digits.pixels, digits.labels = append(digits.pixels, pixels), append(digits.labels, label)
 	}
-	set, err := Import(Manifest{Name: "digits-and-mirrored", Classes: 11, Channels: 1, Height: 28, Width: 28}, digits, digits)
+	set, err := core.Import(Manifest{Name: "digits-and-mirrored", Classes: 11, Channels: 1, Height: 28, Width: 28}, digits, digits)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"convoy/internal/data/core"
 	"convoy/internal/data/symmetry"
 	"convoy/job"
 )
@@ -41,7 +42,7 @@ func TestSymmetry(t *testing.T) {
 		"one way":     {arrows{60, secondPointsRight}, symmetry.Verdict{Class: 1}},
 		"few to tell": {arrows{24, either}, symmetry.Verdict{Class: -1}},
 	} {
-		set, err := Import(Manifest{Name: "arrows", Classes: 2, Channels: 1, Height: 32, Width: 32}, c.arrows, c.arrows)
+		set, err := core.Import(Manifest{Name: "arrows", Classes: 2, Channels: 1, Height: 32, Width: 32}, c.arrows, c.arrows)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +81,7 @@ func TestMirroringChangesOnlyHorizontalPositions(t *testing.T) {
 			x, y := dotAt(i)
 			about.Numbers = append(about.Numbers, []float64{float64(y), float64(x)}[:targets]...)
 		}
-		set, err := Import(about, dots{}, dots{})
+		set, err := core.Import(about, dots{}, dots{})
 		if err != nil {
 			t.Fatal(err)
 		}

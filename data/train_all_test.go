@@ -15,14 +15,14 @@ func TestASetThatHoldsNothingOut(t *testing.T) {
 	if m := set.Manifest; m.Train != s.Trained || m.Test != 1000 || !m.TrainAll {
 		t.Errorf("%+v, want all examples and a bounded sample", m.ForRecipe())
 	}
-	seen, err := data.Seen(nil).With(t.Context(), set, nil)
+	seen, err := core.Seen(nil).With(t.Context(), set, nil)
 	if err == nil {
 		set, err = set.After(t.Context(), seen, nil)
 	}
 	if err == nil {
 		err = set.CountNearDuplicates(t.Context(), nil)
 	}
-	if err != nil || set.Duplicates != (data.Duplicates{}) || set.Leaks != (data.Leaks{}) {
+	if err != nil || set.Duplicates != (core.Duplicates{}) || set.Leaks != (core.Leaks{}) {
 		t.Errorf("the sample counts as the duplicates %+v and the leaks %+v (%v)", set.Duplicates, set.Leaks, err)
 	}
 	if o, err := set.Overview(t.Context()); err != nil || o.Counts[0]+o.Counts[1] != s.Trained {

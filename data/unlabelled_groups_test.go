@@ -53,7 +53,7 @@ func TestUnlabelledImagesOfTestGroupsAreKeptOut(t *testing.T) {
 		"no groups":            {each: 3, o: Options{Table: job.Table{GroupColumn: job.TableNone}}},
 		"a pattern":            {each: 3, o: pattern, want: core.UnlabelledLeaks{KeptOut: 4}},
 		"an imported pattern":  {each: 3, o: pattern, imported: true, want: core.UnlabelledLeaks{KeptOut: 4}},
-		"a recorded job":       {each: 3, o: pattern, recorded: true, want: core.UnlabelledLeaks{Grouped: Duplicates{Test: 6}}},
+		"a recorded job":       {each: 3, o: pattern, recorded: true, want: core.UnlabelledLeaks{Grouped: core.Duplicates{Test: 6}}},
 		"a pattern of folders": {each: 3, o: Options{Layout: job.Layout{GroupPattern: `/(p\d)_`}}, want: core.UnlabelledLeaks{Unknown: 14}},
 		"a column":             {each: 3, o: column, want: core.UnlabelledLeaks{KeptOut: 4, Unknown: 2}},
 		"an imported column":   {each: 3, o: column, imported: true, want: core.UnlabelledLeaks{Unknown: 14}},

@@ -72,7 +72,7 @@ func TestUnlabelledImagesLeaveOutCopies(t *testing.T) {
 			if files := mustFiles(t, set, Train)[8:]; !slices.Equal(files, []string{"new/1.png", "new/deep/2.png", "red.png"}) {
 				t.Errorf("added %q", files)
 			}
-			stored, err := FromShards(m, func(sha digest.Sum) ([]byte, error) {
+			stored, err := core.FromShards(m, func(sha digest.Sum) ([]byte, error) {
 				return set.Shard(m.Shards[slices.IndexFunc(m.Shards, func(s Shard) bool { return s.Digest() == sha })])
 			})
 			if err != nil {
@@ -142,7 +142,7 @@ func TestDividingDropsUnlabelledImages(t *testing.T) {
 	if same := mustDivide(t, set, Options{}); same != set {
 		t.Errorf("the same splits gave %+v", same.Manifest)
 	}
-	if m := mustDivide(t, set, Options{Val: ValidationUnit / 4}).Manifest; m.Train != 6 || m.Val != 2 || m.Unlabelled != 0 {
+	if m := mustDivide(t, set, Options{Val: core.ValidationUnit / 4}).Manifest; m.Train != 6 || m.Val != 2 || m.Unlabelled != 0 {
 		t.Errorf("manifest %+v, want only the labelled images", m)
 	}
 }

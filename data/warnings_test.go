@@ -27,7 +27,7 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 	masks := reading.Choice{Meaning: "they are masks", Add: reading.Reading{Layout: job.Layout{Exclude: "*_m.png"}}}
 	warned := func(o dataset.Options) (dataset.Set, error) {
 		files, err := photos(o)
-		files.Warnings = []Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks, {Meaning: "all is well", Assumed: true}}}}
+		files.Warnings = []core.Warning{{Finding: "images come in pairs", Choices: []reading.Choice{masks, {Meaning: "all is well", Assumed: true}}}}
 		files.Notes.Add(notice.Gravef("lost", "labels are lost").Advise("find them"))
 		return files, err
 	}
@@ -43,13 +43,13 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 	divided, err := set.WithValidation(ctx, job.ValidationUnit/4, nil)
 	check(err)
 	for _, got := range []*Set{set, divided} {
-		if lines := lists.Map(got.Warnings, Warning.String); !slices.Equal(lines, want) || got.Warnings[1].Notice() != notice.Gravef("lost", "labels are lost").Advise("find them") {
+		if lines := lists.Map(got.Warnings, core.Warning.String); !slices.Equal(lines, want) || got.Warnings[1].Notice() != notice.Gravef("lost", "labels are lost").Advise("find them") {
 			t.Errorf("with %d validation examples: warnings %q, want %q", got.Manifest.Val, lines, want)
 		}
 	}
 	found, err := Examine(ctx, "noise", to, Options{})
 	check(err)
-	if f := lists.Find(found.Findings, func(f Finding) bool { return f.Kind == FoundAmbiguous }); f.Serious || f.Remedy != set.Warnings[0].Remedy() {
+	if f := lists.Find(found.Findings, func(f core.Finding) bool { return f.Kind == core.FoundAmbiguous }); f.Serious || f.Remedy != set.Warnings[0].Remedy() {
 		t.Errorf("finding %+v", f)
 	}
 

@@ -221,9 +221,6 @@ type Description struct {
 	Threads   int
 	MaxPixels int
 	Batch     int // the batch size at which Score reaches its full throughput
-
-	// Deprecated: use MultiLabel, which it equals.
-	Several bool
 }
 
 // Describe returns the model's description. The caller owns its slices.
@@ -233,7 +230,7 @@ func (m *Model) Describe() Description {
 	return Description{
 		Network: f.Recipe.Model, Parameters: f.Net.NumParams() - f.Net.NumStatistics(), Step: f.Step, Digest: f.Digest.String(),
 		Classes: slices.Clone(m.outputs.classes), Targets: slices.Clone(m.outputs.targets), Positive: m.outputs.positive,
-		MultiLabel: f.Card.Several, Several: f.Card.Several, Features: m.network.FeatureLen(),
+		MultiLabel: f.Card.Several, Features: m.network.FeatureLen(),
 		Channels: in.C, Height: in.H, Width: in.W, Preparation: string(preparation), Precision: modelfile.PrecisionOf(f.Recipe),
 		Threads: m.cores.all(), MaxPixels: m.steps.MaxPixels(), Batch: m.batch * m.cores.all(),
 		Thresholds: slices.Clone(m.outputs.cutoffs), Ranges: slices.Clone(m.outputs.ranges),

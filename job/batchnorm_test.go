@@ -25,7 +25,7 @@ func TestSmallMicroBatchesAreAvoidedOrReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, remedy, _ := strings.Cut(strings.Join(f.Warnings(1), ""), ": set "); remedy != c.remedy || f.MicroBatches != c.microBatches {
+		if _, remedy, _ := strings.Cut(strings.Join(warningsOf(f, 1), ""), ": set "); remedy != c.remedy || f.MicroBatches != c.microBatches {
 			t.Errorf("%q: %d micro-batches and the remedy %q, want %d and %q", c.file, f.MicroBatches, remedy, c.microBatches, c.remedy)
 		}
 	}

@@ -25,7 +25,7 @@ func TestCurveStretchesToTheEpochs(t *testing.T) {
 		if got := trainingRates(r); !slices.Equal(got, want) {
 			t.Errorf("%s: rates %v, want %v", batch, got, want)
 		}
-		if got := fmt.Sprint(f.Warnings(1)); !strings.Contains(got, "ends with epoch 2 of 3") {
+		if got := fmt.Sprint(warningsOf(f, 1)); !strings.Contains(got, "ends with epoch 2 of 3") {
 			t.Errorf("warnings %s", got)
 		}
 	}

@@ -276,7 +276,7 @@ func TestNoPlanIsAdvisedAfterALargerOne(t *testing.T) {
 	for planFor, advised := range map[int]bool{0: true, 2: true, 3: false, 4: false} {
 		f := Default()
 		f.MicroBatches, f.PlanFor = 4, planFor
-		if got := fmt.Sprint(f.Warnings(3)); strings.Contains(got, "--plan-for 3") != advised {
+		if got := fmt.Sprint(warningsOf(f, 3)); strings.Contains(got, "--plan-for 3") != advised {
 			t.Errorf("plan_for %d: %s", planFor, got)
 		}
 	}
@@ -299,7 +299,7 @@ func TestWarnings(t *testing.T) {
 	} {
 		f := Default()
 		f.MicroBatches = c.m
-		got := fmt.Sprint(f.Warnings(c.workers))
+		got := fmt.Sprint(warningsOf(f, c.workers))
 		if (c.want == "") != (got == "[]") || !strings.Contains(got, c.want) {
 			t.Errorf("M=%d, %d workers: %s, want %q", c.m, c.workers, got, c.want)
 		}
@@ -321,7 +321,7 @@ func TestAuditWarnings(t *testing.T) {
 	} {
 		f := Default()
 		f.Audit = c.audit
-		if got := fmt.Sprint(f.Warnings(c.workers)); got != c.want {
+		if got := fmt.Sprint(warningsOf(f, c.workers)); got != c.want {
 			t.Errorf("audit %v, %d workers: %s, want %s", c.audit, c.workers, got, c.want)
 		}
 	}
@@ -379,4 +379,9 @@ func TestFits(t *testing.T) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
+}
+
+// warningsOf returns the texts of a job's cautions, and of its warnings for a number of workers.
+func warningsOf(f File, workers int) []string {
+	return append(f.Cautions().Lines(), f.WorkerWarnings(workers)...)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"convoy/internal/jobkeys"
 	"convoy/internal/lists"
 )
 
@@ -28,7 +27,7 @@ type key struct {
 	versions
 	recipeRule
 	writeRule
-	option jobkeys.Flag // its Name is "" if the key has no flag
+	option Flag // its Name is "" if the key has no flag
 
 	samples []string // see example
 	context []string // see given

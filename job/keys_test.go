@@ -149,7 +149,7 @@ func checkChange(t *testing.T, k *key, before File, value string) {
 	if changes != stored && !mayBeDefault {
 		t.Errorf("%s changes the hash: %v, but the recipe has the key: %v", value, changes, stored)
 	}
-	got, want := logVersion(f.Recipe(d).Canonical(), f.YAML()), k.with(value)
+	got, want := LogVersion(f.Recipe(d).Canonical(), f.YAML()), k.with(value)
 	inLog := k.path != "effort" // the log gets the keys that it has chosen
 	if got < want && inLog && (changes || want > lastUngatedFile) {
 		t.Errorf("%s waits for version %d of the log, want %d", value, got, want)
@@ -159,7 +159,7 @@ func checkChange(t *testing.T, k *key, before File, value string) {
 // A key that a job does not use must not hold it back.
 func TestAPlainJobNeedsNoUpgrade(t *testing.T) {
 	f := mustParse(t, plainJob)
-	if got := logVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != 1 {
+	if got := LogVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != 1 {
 		t.Errorf("it waits for version %d: write a new key only if it is used\n%s", got, f.YAML())
 	}
 }
@@ -175,7 +175,7 @@ func TestEveryStageKey(t *testing.T) {
 			f := mustParse(t, plainJob, stages)
 			checkRecord(t, f)
 			checkRecipe(t, f)
-			if got := logVersion(f.Recipe(sound().Data).Canonical(), nil); k.written(f.Stages[0]) != "" && got != k.with(value) {
+			if got := LogVersion(f.Recipe(sound().Data).Canonical(), nil); k.written(f.Stages[0]) != "" && got != k.with(value) {
 				t.Errorf("%s waits for version %d of the log, want %d", stages, got, k.with(value))
 			}
 			for field, v := range reflect.ValueOf(f.Stages[0]).Fields() {

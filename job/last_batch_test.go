@@ -91,7 +91,7 @@ func TestLastBatchIsProtectedOrReported(t *testing.T) {
 		for range 2 {
 			f.ProtectLastBatch(d, layout)
 			r := f.Recipe(d)
-			if warning := r.LastBatchWarning(layout); r.LastBatch.Share != c.share || strings.Contains(warning, "share_last") != c.warned {
+			if warning := strings.Join(r.Cautions(layout).Lines(), "; "); r.LastBatch.Share != c.share || strings.Contains(warning, "share_last") != c.warned {
 				t.Errorf("%d examples, %q: %+v, warning %q", c.train, c.text, r.LastBatch, warning)
 			}
 			f = parse(string(f.YAML()))

@@ -49,7 +49,7 @@ func TestLargeListOfLayers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := logVersion(f.Recipe(Data{}).Canonical(), f.YAML()); got != ownNetworksVersion {
+	if got := LogVersion(f.Recipe(Data{}).Canonical(), f.YAML()); got != ownNetworksVersion {
 		t.Errorf("it needs version %d of the log", got)
 	}
 }

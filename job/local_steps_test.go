@@ -143,7 +143,7 @@ func TestLocalStepsWarnInFineTuning(t *testing.T) {
 		"local_steps=4 model.weights=w.pt model.weights_partial=true": false,
 	} {
 		f, _ := tuned(t, 4000, strings.Fields(overrides)...)
-		if got := strings.Join(f.Warnings(1), "\n"); strings.Contains(got, "local steps cost") != want {
+		if got := strings.Join(warningsOf(f, 1), "\n"); strings.Contains(got, "local steps cost") != want {
 			t.Errorf("%s: %q", overrides, got)
 		}
 	}

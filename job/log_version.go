@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/jobkeys"
 	"convoy/internal/transform"
 )
 
@@ -16,8 +15,6 @@ import (
 // layer and augmentation step names the first version of the log (ps/control/version.go) whose members
 // know it, and a job waits for the highest of those that it uses. testdata/released.txt pins the released
 // versions. Anything new takes the next one.
-
-func init() { jobkeys.LogVersion, jobkeys.NewestLogVersion = logVersion, newestLogVersion }
 
 // versions says which version of the log first knew a key, a type of layer or a type of augmentation step.
 type versions struct {
@@ -101,7 +98,9 @@ const (
 	smallJob           = 64 << 10 // bytes
 )
 
-func logVersion(recipe, file []byte) uint32 {
+// LogVersion returns the oldest version of the log whose members can read a job. recipe is
+// canonical, and file is the output of File.YAML.
+func LogVersion(recipe, file []byte) uint32 {
 	version := uint32(1)
 	if r := new(Recipe); json.Unmarshal(recipe, r) == nil {
 		version = r.logVersion()
@@ -179,7 +178,8 @@ func layersVersion(layers []Layer) (version uint32) {
 	return version
 }
 
-func newestLogVersion() uint32 {
+// NewestLogVersion returns the highest version that a job can need.
+func NewestLogVersion() uint32 {
 	version := slices.Max(slices.Collect(maps.Values(derivedVersions)))
 	for _, k := range keys {
 		version = max(version, k.newest())

@@ -89,7 +89,7 @@ func TestReleasedVersionsLearnNothingNew(t *testing.T) {
 		case !ok && version != last+1:
 			t.Errorf("%s is new, but has the log version %d: give a key .since(%[3]d), a value .adds(%[3]d, VALUE), a layer or its attribute %[3]d in layerVersions, "+
 				"and an augmentation step, its parameter or its PARAMETER=CHOICE %[3]d in transformVersions", name, version, last+1)
-		case version > newestLogVersion():
+		case version > NewestLogVersion():
 			t.Errorf("%s has the log version %d, which no cluster reaches", name, version)
 		}
 	}
@@ -104,7 +104,7 @@ func TestTheSetsOfScriptsHoldAJobBack(t *testing.T) {
 	f, drawn, all := mustParse(t, plainJob), sound().Data, sound().Data
 	drawn.Draws, all.TrainAll = 2, true
 	for _, d := range []Data{drawn, all} {
-		if got := logVersion(f.Recipe(d).Canonical(), f.YAML()); got != 10 {
+		if got := LogVersion(f.Recipe(d).Canonical(), f.YAML()); got != 10 {
 			t.Errorf("a job on %+v waits for version %d, want 10", d, got)
 		}
 	}
@@ -117,7 +117,7 @@ func TestALaterKeyOutsideTheRecipeHoldsAJobBack(t *testing.T) {
 	k.first = lastUngatedFile + 1
 	for override, want := range map[string]uint32{"priority=0": 1, "priority=3": k.first, "data.exclude=masks": 1} {
 		f := mustParse(t, plainJob, override)
-		if got := logVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
+		if got := LogVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
 			t.Errorf("%s waits for version %d, want %d", override, got, want)
 		}
 	}
@@ -126,12 +126,12 @@ func TestALaterKeyOutsideTheRecipeHoldsAJobBack(t *testing.T) {
 // All released augmentation steps have the version of their key, so this test lends some a later version.
 func TestALaterAugmentationStepHoldsAJobBack(t *testing.T) {
 	const released = 9
-	later := newestLogVersion() + 1
+	later := NewestLogVersion() + 1
 	defer func(was map[string]versions) { transformVersions = was }(transformVersions)
 	transformVersions = maps.Clone(transformVersions)
 	transformVersions["invert"] = versions{first: later}
 	transformVersions["rotation"] = versions{released, map[string]uint32{"center": later, "fill": later, "padding_mode=edge": later}}
-	if got := newestLogVersion(); got != later {
+	if got := NewestLogVersion(); got != later {
 		t.Errorf("the newest version is %d, want %d", got, later)
 	}
 	for steps, want := range map[string]uint32{
@@ -147,7 +147,7 @@ func TestALaterAugmentationStepHoldsAJobBack(t *testing.T) {
 		"[{type: affine, padding_mode: edge}]":                              released,
 	} {
 		f := mustParse(t, plainJob, transform.Key+"="+steps)
-		if got := logVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
+		if got := LogVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
 			t.Errorf("%s waits for version %d, want %d", steps, got, want)
 		}
 	}

@@ -55,7 +55,7 @@ func TestRecordedJobKeepsItsRuleForThresholds(t *testing.T) {
 
 func TestRegressionWaitsForTheLogThatKnowsIt(t *testing.T) {
 	f, err := resolved("", colonies)
-	if got := logVersion(f.Recipe(colonies).Canonical(), nil); err != nil || got != 9 {
+	if got := LogVersion(f.Recipe(colonies).Canonical(), nil); err != nil || got != 9 {
 		t.Errorf("version %d, %v", got, err)
 	}
 }

@@ -76,7 +76,7 @@ func TestSideEffects(t *testing.T) {
 		{"optimizer: {momentum: 0.5}", "optimizer={clip_norm: 1}", ""},
 	} {
 		f := resolvedFor(t, "model: resnet20\ndata: cats\n"+c.lines, c.override)
-		if got := strings.Join(f.SideEffects(photos900, nil), "\n"); got != c.want {
+		if got := strings.Join(f.SideEffectNotes(photos900, nil).Lines(), "\n"); got != c.want {
 			t.Errorf("%q with %s:\n got %s\nwant %s", c.lines, c.override, got, c.want)
 		}
 	}

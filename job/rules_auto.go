@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"convoy/internal/jobfacts"
-	"convoy/internal/jobkeys"
 )
 
 // This file has the rules that replace the model auto. Package internal/prepare/auto compares the candidates, and the
@@ -13,9 +12,11 @@ import (
 // awaitsChoice reports whether the job's network has yet to be chosen.
 func (f File) awaitsChoice() bool { return f.Model == jobfacts.AutoModel }
 
-func init() { jobkeys.NamesNetwork = namesNetwork }
+// NetworkKeys are the keys with which a job names its network. model is the short form of model.name.
+var NetworkKeys = []string{"model", "model.name", "model.layers", "model.weights"}
 
-func namesNetwork(file []byte) bool {
+// NamesNetwork reports whether the file of a job or a sweep gives one of NetworkKeys, or cannot be read.
+func NamesNetwork(file []byte) bool {
 	body, err := parseSource(file, "")
 	if err != nil || body == nil {
 		return err != nil
@@ -26,7 +27,7 @@ func namesNetwork(file []byte) bool {
 	} else if f.read("", body, body) != nil {
 		return true
 	}
-	return slices.ContainsFunc(jobkeys.NetworkKeys, func(key string) bool {
+	return slices.ContainsFunc(NetworkKeys, func(key string) bool {
 		isVaried := slices.ContainsFunc(varied, func(p parameter) bool { return p.path == key })
 		return isVaried || key != "model" && f.Gives(key) // the group also has keys such as model.freeze
 	})

@@ -271,3 +271,8 @@ func (c *Convolution) checkInput(op string, n int, x Source) {
 			op, x.Pitch, c.shape.C, c.shape.KH, c.shape.KW))
 	}
 }
+
+// Compact prepares the convolution for inference: calls of Forward with few examples and constant
+// weights. The plan may then pack the weights in a smaller layout, or in a layout that suits inputs with
+// many zeros. The results do not change. Call Compact before Pack.
+func (c *Convolution) Compact() { c.algorithm.PrepareForInference() }

@@ -307,9 +307,19 @@ func TestDivide(t *testing.T) {
 	})
 }
 
+// An sgdStep has the hyperparameters of one step of stochastic gradient descent.
+type sgdStep struct {
+	LR, Momentum, Decay, Scale float32
+	Nesterov                   bool
+}
+
+func (s sgdStep) apply(params, velocity, grad []float32) {
+	Apply(descent{s.Momentum, s.Nesterov}, Scalars{Scale: s.Scale, LR: s.LR, Decay: s.Decay}, params, [][]float32{velocity}, 0, grad)
+}
+
 func TestUpdate(t *testing.T) {
 	kerneltest.EachISA(t, func(t *testing.T) {
-		for i, s := range []SGD{
+		for i, s := range []sgdStep{
 			{LR: 0.1, Scale: 1},
 			{LR: 0.1, Decay: 0.01, Scale: 0.7},
 			{LR: 0.3, Momentum: 0.9, Scale: 0.1},
@@ -328,7 +338,7 @@ func FuzzUpdate(f *testing.F) {
 	f.Add(float32(0.1), float32(0.9), float32(0.01), float32(0.5), true, 77, uint32(1))
 	f.Add(float32(0.1), float32(0), float32(0), float32(1), false, 16, uint32(2))
 	f.Fuzz(func(t *testing.T, lr, momentum, decay, scale float32, nesterov bool, n int, seed uint32) {
-		s := SGD{LR: lr, Momentum: momentum, Decay: decay, Nesterov: nesterov && momentum != 0, Scale: scale}
+		s := sgdStep{LR: lr, Momentum: momentum, Decay: decay, Nesterov: nesterov && momentum != 0, Scale: scale}
 		if n < 1 || n > 1000 || lr-lr != 0 || momentum-momentum != 0 || decay-decay != 0 || scale-scale != 0 {
 			t.Skip()
 		}
@@ -336,7 +346,7 @@ func FuzzUpdate(f *testing.F) {
 	})
 }
 
-func checkUpdate(t *testing.T, s SGD, n int, seed uint32) {
+func checkUpdate(t *testing.T, s sgdStep, n int, seed uint32) {
 	t.Helper()
 	z := kerneltest.Noise(seed)
 	params, velocity, grad := z.Floats(n), z.Floats(n), z.FloatsWithTiesAndZeros(n)
@@ -357,12 +367,7 @@ func checkUpdate(t *testing.T, s SGD, n int, seed uint32) {
 		}
 		wantP[i] = params[i] - float32(s.LR*v)
 	}
-	check := func(p *Pool) {
-		gotP, gotV := append([]float32(nil), params...), append([]float32(nil), velocity...)
-		Update(p, s, gotP, gotV, grad)
-		sameNumbers(t, name(s)+" params", gotP, wantP)
-		sameNumbers(t, name(s)+" velocity", gotV, wantV)
-	}
-	check(nil)
-	eachThreads(check)
+	s.apply(params, velocity, grad)
+	sameNumbers(t, name(s)+" params", params, wantP)
+	sameNumbers(t, name(s)+" velocity", velocity, wantV)
 }

@@ -86,7 +86,7 @@ func TestElementsMisfits(t *testing.T) {
 		"maps":             func() { MapsToNCHW(p, 1, 2, 5, maps(4), make([]float32, 10)) },
 		"rate":             func() { Dropout(p, 1, nil, nil, nil) },
 		"mask":             func() { Dropout(p, 0.5, make([]uint8, 2), make([]float32, 3), make([]float32, 3)) },
-		"velocity":         func() { Update(nil, SGD{Momentum: 1}, make([]float32, 2), nil, make([]float32, 2)) },
+		"velocity":         func() { sgdStep{Momentum: 1}.apply(make([]float32, 2), nil, make([]float32, 2)) },
 		"quotient":         func() { Divide(make([]float32, 2), make([]float32, 3), 1) },
 		"normalisation":    func() { LRNForward(p, LRN{}, 1, 2, maps(1), maps(1)) },
 		"centres":          func() { RBFForward(p, RBF{I: 2}, 1, make([]float32, 2), nil, nil) },

@@ -18,8 +18,6 @@ func IntegersPay() bool { return gemm.Int16IsFasterThanFloat32() }
 // each pixel's vector of channels, and each output's vector of weights, to multiples of 1/32700 of the
 // vector's Euclidean norm. With a few hundred channels, that is about as accurate as float16. A pixel
 // that contains an infinity or a NaN gives NaN. An IntegerConvolution is not safe for concurrent use.
-//
-// Deprecated: only package nn needs it.
 type IntegerConvolution struct {
 	shape Conv
 	plan  *direct.Correlation
@@ -27,8 +25,6 @@ type IntegerConvolution struct {
 
 // NewIntegerConvolution plans s. It returns nil unless s is a 1×1 convolution without stride, padding
 // and groups, from a multiple of 16 channels to a multiple of 32.
-//
-// Deprecated: only package nn needs it.
 func NewIntegerConvolution(s Conv) *IntegerConvolution {
 	panicOnError(s.Check())
 	if s.KH*s.KW*s.StrideH*s.StrideW > 1 || s.PadH+s.PadW > 0 || s.Groups > 1 || s.C > integer.MaxQuantisedVectorLength || s.C%16 != 0 || s.O%32 != 0 {

@@ -323,3 +323,9 @@ func (e *factoredGradExpander) averageThenStoreOrApply(sums []float32, at, count
 		e.optimizerRule.Update(&e.optimizerBlock)
 	}
 }
+
+// Fix prepares the layer for inference: calls of Forward with few examples and constant weights. Pack
+// then also packs weights that exceed the cache. So the micro-kernel can vectorise over the outputs,
+// because a single example cannot fill a vector. The results do not change. Call Fix before Pack or
+// Share.
+func (l *FullyConnected) Fix() { l.plan.PrepareForInference() }

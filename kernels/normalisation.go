@@ -246,3 +246,12 @@ func LRNBackward(p *Pool, l LRN, pixels, c int, x, gy, gx Maps) {
 	gx.checkSize(op, "gx", pixels, c)
 	norm.RunLRN(p.threadPool(), norm.LRN(l), pixels, c, x.toInternal(), gy.toInternal(), gx.toInternal())
 }
+
+// MeasureChannels computes the batch statistics of the channels [first, end) of x once, for several
+// batch normalisations. Each of the plans must normalise a prefix of x's channels that has at least end
+// channels, as the layers of a DenseNet block do. Call it for successive channel ranges from 0 on, with
+// the same cuts. Once a plan has the statistics of all its channels, its next Forward does not compute
+// them.
+func MeasureChannels(p *Pool, plans []*Normalisation, cuts []int, x Maps, first, end int) {
+	norm.ComputeSharedBatchMoments(p.threadPool(), plans, func(n *Normalisation) *norm.Normalisation { return n.plan }, cuts, x.toInternal(), first, end)
+}

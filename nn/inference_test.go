@@ -64,7 +64,7 @@ func TestLossesAreThoseOfExamine(t *testing.T) {
 		for _, views := range []Views{{}, {Flip: true}} {
 			scores, want, got := make([]float32, 9*3), make([]float64, 9), make([]float64, 9)
 			pass.Viewer(views).Examine(params, b.Images, b.Labels, want, scores)
-			net.NewInference(params, views).NewRun(pool(t, 2)).Losses(scores, b.Labels, c.sets, got)
+			net.NewInference(params, views).NewRun(pool(t, 2)).LossesFor(scores, b.Labels, Targets{Sets: c.sets}, got)
 			if !slices.Equal(got, want) {
 				t.Errorf("%v and %v with %+v: losses %v, want %v", c.last, c.loss, views, got, want)
 			}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"convoy/digest"
-	"convoy/internal/netplan"
 )
 
 // without returns the network with some rewrites switched off.
@@ -17,9 +16,9 @@ func (n *Net) without(off ...*graphRewrite) *Net {
 
 // fires reports whether a rewrite changes the network's plan for a purpose.
 func (n *Net) fires(r *graphRewrite, p planMode) bool {
-	plan := n.describePlans()
-	operators := map[planMode][]netplan.Operator{forTraining: plan.Training, forInference: plan.Inference}
-	return slices.ContainsFunc(operators[p], func(o netplan.Operator) bool { return slices.Contains(o.Rewrites, r.name) })
+	plan := n.Plan()
+	operators := map[planMode][]Operator{forTraining: plan.Training, forInference: plan.Inference}
+	return slices.ContainsFunc(operators[p], func(o Operator) bool { return slices.Contains(o.Rewrites, r.name) })
 }
 
 // results returns the digest of what the network computes for a purpose: a gradient with its loss

@@ -14,6 +14,7 @@ import (
 	"convoy/data"
 	"convoy/internal/cluster/state"
 	"convoy/internal/coordinator"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/job/plateau"
@@ -262,7 +263,7 @@ func prepareContinuation(dir string, j prepare.Job) (err error) {
 			err = errors.Join(err, os.RemoveAll(content))
 		}
 	}()
-	store, err := data.OpenStore(content)
+	store, err := core.OpenStore(content)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
@@ -34,8 +35,8 @@ type runData struct {
 	need    models.Need
 	log     *zap.Logger
 	lose    func(error) // ends the run
-	store   func() (*data.Store, error)
-	shared  *data.Shared
+	store   func() (*core.Store, error)
+	shared  *core.Shared
 
 	cluster *client.Client // gives the shards of sets at places
 	places  []string       // that the coordinator may read
@@ -53,12 +54,12 @@ type lostData struct{ error }
 
 func newRunData(ctx context.Context, s *session, files []job.File, need models.Need, log *zap.Logger, lose func(error)) *runData {
 	d := &runData{ctx: ctx, source: prepare.Opener{Scratch: s.Dir, PhotoCache: s.PhotoCache, Home: s.Dir}, dir: s.Dir, workers: s.Workers, need: need, log: log, lose: lose, movedTo: s.movedTo}
-	d.store = sync.OnceValues(func() (*data.Store, error) { return data.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
-	var shards data.ExampleSource = d
+	d.store = sync.OnceValues(func() (*core.Store, error) { return core.OpenStore(filepath.Join(s.Dir, rundir.Data)) })
+	var shards core.ExampleSource = d
 	if s.wrapSource != nil {
 		shards = s.wrapSource(d)
 	}
-	d.shared = data.NewShared(shards)
+	d.shared = core.NewShared(shards)
 	for _, f := range files {
 		same := func(other job.File) bool { return prepare.DataKeyOf(other) == prepare.DataKeyOf(f) }
 		if !slices.ContainsFunc(d.files, same) {
@@ -69,13 +70,13 @@ func newRunData(ctx context.Context, s *session, files []job.File, need models.N
 }
 
 // open is the workers' worker.Config.OpenDataset.
-func (d *runData) open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy *data.Lazy, err error) {
+func (d *runData) open(ctx, life context.Context, r job.Recipe) (set *data.Set, lazy *core.Lazy, err error) {
 	sum, err := digest.Parse(r.Data.Manifest)
 	if err != nil {
 		return nil, nil, err
 	}
-	if data.Builtin(r.Data.Name) {
-		set, err := data.OpenBuiltin(sum)
+	if core.Builtin(r.Data.Name) {
+		set, err := core.OpenBuiltin(sum)
 		return set, nil, err
 	}
 	need, err := models.NeedOf(r)
@@ -129,7 +130,7 @@ func (d *runData) Get(ctx context.Context, sha digest.Sum) ([]byte, error) {
 		return nil, err
 	}
 	b, err := store.Get(sha)
-	if errors.Is(err, data.ErrMissing) {
+	if errors.Is(err, core.ErrMissing) {
 		return d.restoreShard(store, sha)
 	}
 	return b, err
@@ -153,7 +154,7 @@ func (d *runData) Trouble(err error) {
 		platform.Quote(d.dir), err, resumeCommand(d.dir))})
 }
 
-func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err error) {
+func (d *runData) restoreShard(store *core.Store, sha digest.Sum) (b []byte, err error) {
 	d.repairing.Lock()
 	defer d.repairing.Unlock()
 	is := func(s data.Shard) bool { return s.Digest() == sha }
@@ -171,7 +172,7 @@ func (d *runData) restoreShard(store *data.Store, sha digest.Sum) (b []byte, err
 }
 
 // restoreManifest returns missing if no set has the manifest.
-func (d *runData) restoreManifest(store *data.Store, sum digest.Sum, missing error) (data.Manifest, error) {
+func (d *runData) restoreManifest(store *core.Store, sum digest.Sum, missing error) (data.Manifest, error) {
 	d.repairing.Lock()
 	defer d.repairing.Unlock()
 	set := d.origin(func(m data.Manifest) bool { return m.Digest() == sum })
@@ -209,7 +210,7 @@ func (d *runData) close() (err error) {
 // keepOrigins stores in a run's folder which file each example came from, its group, and which images
 // have trained the initial weights.
 func keepOrigins(dir string, jobs ...prepare.Job) error {
-	store, err := data.OpenStore(filepath.Join(dir, rundir.Data))
+	store, err := core.OpenStore(filepath.Join(dir, rundir.Data))
 	kept := map[*data.Set]bool{}
 	for _, j := range jobs {
 		if err == nil && !kept[j.Set] {

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
@@ -18,7 +18,7 @@ import (
 
 // countingSource counts the bytes of the shards that are loaded into memory.
 type countingSource struct {
-	data.ExampleSource
+	core.ExampleSource
 	bytes *atomic.Int64
 }
 
@@ -45,7 +45,7 @@ workers: {min: 4}
 		t.Fatal(err)
 	}
 	var loaded atomic.Int64
-	count := func(s data.ExampleSource) data.ExampleSource { return countingSource{s, &loaded} }
+	count := func(s core.ExampleSource) core.ExampleSource { return countingSource{s, &loaded} }
 	if _, err := Run(t.Context(), file, Options{Dir: dir, Workers: 4, Threads: 1, wrapSource: count}); err != nil {
 		t.Fatal(err)
 	}

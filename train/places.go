@@ -15,6 +15,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/shardstore"
 	"convoy/internal/coordinator"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/prepare"
@@ -92,7 +93,7 @@ func (s *session) placeSets(ctx context.Context, c localCluster, jobs ...prepare
 
 // copyShards writes the shards that the run's store lacks.
 func (s *session) copyShards(ctx context.Context, m data.Manifest, read func(data.Shard) ([]byte, error)) error {
-	store, err := data.OpenStore(ownPlace(s.Dir))
+	store, err := core.OpenStore(ownPlace(s.Dir))
 	if err != nil {
 		return err
 	}
@@ -175,7 +176,7 @@ func (d *runData) move(ctx context.Context, cl *client.Client) error {
 }
 
 // remote reports whether a set lies at another place than the run's folder.
-func (d *runData) remote(store *data.Store, m data.Manifest) bool {
+func (d *runData) remote(store *core.Store, m data.Manifest) bool {
 	known, _ := placesOf(d.dir) // allow has reported an error of the folder
 	return known[m.Digest()] != "" && len(store.Lacking(m)) > 0
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"convoy/api"
-	"convoy/data"
 	"convoy/internal/coordinator"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate/advice"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
@@ -161,7 +161,7 @@ func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error)
 		if n := len(jobs); n > 0 && !rundir.IsFold(jobs[n-1].GetJob()) {
 			return r.resume(ctx, c, jobs[n-1])
 		}
-		if data.Builtin(r.file.Data.Name) {
+		if core.Builtin(r.file.Data.Name) {
 			r.file.Data.Dir = "" // older releases wrote a folder that they did not read
 		}
 		if j, err = r.source.Job(ctx, r.file); err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
@@ -31,7 +32,7 @@ func scenes(t *testing.T, first, end int) string {
 		for k := range knots {
 			knots[k] = byte(random.IntN(180) + i%2*70)
 		}
-		m := &image.Gray{Pix: data.Resize(knots, 1, 8, 8, side, side), Stride: side, Rect: image.Rect(0, 0, side, side)}
+		m := &image.Gray{Pix: core.Resize(knots, 1, 8, 8, side, side), Stride: side, Rect: image.Rect(0, 0, side, side)}
 		files[fmt.Sprintf("%c/%03d.png", 'a'+i%2, i)] = datafiles.PNG(t, m)
 	}
 	return datafiles.Write(t, files)

@@ -19,9 +19,9 @@ import (
 	"sync"
 
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/coordinator"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/threads"
@@ -75,7 +75,7 @@ type Options struct {
 	Configure func(*coordinator.Config)
 
 	// wrapSource lets a test observe the shards that the workers read. It may be nil.
-	wrapSource func(data.ExampleSource) data.ExampleSource
+	wrapSource func(core.ExampleSource) core.ExampleSource
 }
 
 // The kinds of errors. Test for them with errors.Is. The messages are the command's, so their
@@ -120,7 +120,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	s.source = prepare.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, FeatureCache: o.FeatureCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
-		Progress: func(stage data.Stage, done, total int64) {
+		Progress: func(stage core.Stage, done, total int64) {
 			if stage != "" {
 				s.emit(Progress{string(stage), stage.Unit(), done, total})
 			}

@@ -8,6 +8,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/internal/cluster/state"
+	"convoy/internal/data/core"
 	"convoy/job"
 	"convoy/models"
 	"convoy/optim"
@@ -39,7 +40,7 @@ func rowsOf(t *testing.T, file, classes string, s *Source) (rows, record string)
 			t.Fatal(err)
 		}
 	}
-	set, err := data.Import(data.Manifest{Name: "noise", Classes: 3, ClassNames: strings.Fields(classes), Channels: 3, Height: 2, Width: 2}, noise{}, noise{})
+	set, err := core.Import(data.Manifest{Name: "noise", Classes: 3, ClassNames: strings.Fields(classes), Channels: 3, Height: 2, Width: 2}, noise{}, noise{})
 	must(err)
 	f, err := job.Parse([]byte(file), "job.yaml", "data=noise")
 	must(err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/prepare/resolve"
@@ -204,7 +205,7 @@ func (seen inputs) ratio(in job.Input) float64 {
 	if in.Normalize == job.NormalizeSet {
 		return seen.deviation
 	}
-	_, deviation, err := data.InputMoments(data.Manifest{Channels: 1}, in)
+	_, deviation, err := core.InputMoments(data.Manifest{Channels: 1}, in)
 	if err != nil {
 		return 1
 	}

@@ -20,8 +20,6 @@ type Job struct {
 	File    job.File // complete, with the digest of the weights
 	Recipe  job.Recipe
 	Initial *data.Blob // the weights; nil if the job has none
-	// Deprecated: use Initial.
-	Start *data.Set
 	// Notices tell the user which weights were loaded and which were not, and what became of the defaults.
 	// Pass their Cautions to the client.Submission.
 	Notices notice.List
@@ -54,9 +52,6 @@ func Complete(r *resolve.Resolution, set *data.Set, s *Source) (Job, error) {
 	*r = l.Resolution
 	j := Job{File: l.File, Recipe: l.Recipe, Initial: initial, Notices: l.Notices}
 	j.Notes, j.Routine = j.Notices.Lines(), j.Notices.OfWeight(notice.Detail).Lines()
-	if initial != nil {
-		j.Start = initial.AsSet()
-	}
 	return j, err
 }
 

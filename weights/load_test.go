@@ -11,6 +11,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/internal/cluster/state"
+	"convoy/internal/data/core"
 	"convoy/job"
 	"convoy/models"
 )
@@ -30,7 +31,7 @@ func (noise) Example(i int, pixels []byte) int {
 // load loads a job on noise.
 func load(t *testing.T, file string, s *Source) (Job, error) {
 	t.Helper()
-	set, err := data.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 2, Width: 2}, noise{}, noise{})
+	set, err := core.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 2, Width: 2}, noise{}, noise{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +97,7 @@ func TestLoad(t *testing.T) {
 		t.Errorf("first weight %v in %s", params[0], j.Recipe.Canonical())
 	}
 	other, seeded := loaded(t, whitened+"seed: 2\ninput: {normalize: unit}\n", s)
-	if j.Start.Manifest.Digest().String() != j.Recipe.Stored().Manifest {
+	if j.Initial.Manifest().Digest().String() != j.Recipe.Stored().Manifest {
 		t.Error("the deprecated Start does not have the weights")
 	}
 	if other.Recipe.Stored() != j.Recipe.Stored() || slices.Equal(seeded, params) || other.Recipe.Input.Normalize != job.NormalizeUnit {

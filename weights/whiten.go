@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/job"
 	"convoy/nn"
 )
@@ -47,7 +48,7 @@ func whiten(kernels []float32, k int, in nn.Shape, r job.Recipe, set *data.Set) 
 }
 
 // secondMoments returns the mean of x·xᵀ over the patches x of evenly spread examples.
-func secondMoments(p *data.Preparation, examples data.Split, k int, in nn.Shape) [][]float64 {
+func secondMoments(p *data.Preparation, examples core.Split, k int, in nn.Shape) [][]float64 {
 	n, rows, columns := in.C*k*k, in.H-k+1, in.W-k+1
 	images := max(1, min(examples.Len(), whiteningImages, whiteningWork/(rows*columns*n*n)))
 	offsets := make([]int, n)

@@ -19,6 +19,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 
@@ -99,7 +100,7 @@ func (s squares) Example(i int, pixels []byte) int {
 
 func tinySet(t *testing.T, name string, side int) *data.Set {
 	t.Helper()
-	set, err := data.Import(data.Manifest{Name: name, Train: 40, Test: 20, Classes: 10, Channels: 1, Height: side, Width: side}, squares{side, 40}, squares{side, 20})
+	set, err := core.Import(data.Manifest{Name: name, Train: 40, Test: 20, Classes: 10, Channels: 1, Height: side, Width: side}, squares{side, 40}, squares{side, 20})
 	if err != nil {
 		t.Fatal(err)
 	}

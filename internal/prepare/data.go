@@ -111,7 +111,7 @@ func optionsOf(f job.File) data.Options {
 	m, _ := zoo.Find(f.Model)
 	o.SmallPhotos = m.Probe // the other models have released digests
 	if f.Recorded() {       // its job must get the same examples again; none has run on more bytes
-		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), data.MaxResidentBytes
+		o.Val, o.HugeBytes = cmp.Or(o.Val, job.ValidationNone), core.MaxResidentBytes
 	}
 	return o
 }
@@ -223,7 +223,7 @@ func normalName(name string) string {
 // cluster's. If it fetches a published set instead, it stores its folder in f and returns nil.
 func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, error) {
 	name, cluster := f.Data.Name, ""
-	if data.Builtin(name) {
+	if core.Builtin(name) {
 		if runs.IsFolder(name) {
 			o.tell(notice.Notef("built_in_set", "%s is the built-in data set; the folder of that name here is ./%[1]s", name))
 		}
@@ -268,11 +268,11 @@ func chooseData(f *job.File) error {
 			return err // f.Errorf would quote a password
 		}
 	}
-	if name := strings.ToLower(d.Name); data.Builtin(name) {
+	if name := strings.ToLower(d.Name); core.Builtin(name) {
 		d.Name = name
 	}
 	switch {
-	case d.Dir == "" && !data.Builtin(d.Name):
+	case d.Dir == "" && !core.Builtin(d.Name):
 		named := *f
 		named.Data.Dir = d.Name
 		dir, err := locate(&named)
@@ -285,7 +285,7 @@ func chooseData(f *job.File) error {
 		case strings.ContainsFunc(d.Name, func(r rune) bool { return r < 0x80 && os.IsPathSeparator(uint8(r)) }):
 			return failure.Usage(f.Errorf("data.name", "%w%s", err, pathHint(d.Name)))
 		}
-	case d.Dir != "" && data.Builtin(d.Name):
+	case d.Dir != "" && core.Builtin(d.Name):
 		if !f.Overridden("data.dir") || f.Overridden("data.name") {
 			return failure.Usage(f.Errorf("data.dir", "data set %q is built in and has no folder: leave out its name to read %s, or leave out the folder", d.Name, platform.Quote(d.Dir)))
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -24,9 +25,9 @@ func (s tagged) Example(i int, pixels []byte) int {
 // importTagged returns the folder of an imported set with several labels.
 func importTagged(t *testing.T, train int) string {
 	about := data.Manifest{Name: "tags", Classes: 2, Channels: 1, Height: 1, Width: 1, Target: job.TargetSeveral, LabelSets: [][]int32{{}, {0}, {0, 1}, {1}}}
-	set, err := data.Import(about, tagged{4, train}, tagged{0, 4})
+	set, err := core.Import(about, tagged{4, train}, tagged{0, 4})
 	dir := t.TempDir()
-	store, errStore := data.OpenStore(dir)
+	store, errStore := core.OpenStore(dir)
 	if err := errors.Join(err, errStore); err != nil {
 		t.Fatal(err)
 	}

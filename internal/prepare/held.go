@@ -83,14 +83,14 @@ func HeldSet(ctx context.Context, from Store, held *api.SetUsage) (*data.Set, er
 		return nil, fmt.Errorf("%s: %w", held.Title(), err)
 	}
 	life, fail := context.WithCancelCause(ctx)
-	lazy, err := data.Lazily(life, m, heldBytes, clusterShards{from, fail})
+	lazy, err := core.Lazily(life, m, heldBytes, clusterShards{from, fail})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", held.Title(), err)
 	}
 	return lazy.Set(), nil
 }
 
-// clusterShards is the data.Source of a set that the cluster holds.
+// clusterShards is the core.Source of a set that the cluster holds.
 type clusterShards struct {
 	from Store
 	fail func(error)

@@ -28,7 +28,7 @@ import (
 // stores it, so that its job file gives the same splits without those runs.
 type lineage struct {
 	Origin string    `json:"origin"` // the hash of the last run's recipe; "" for other weights
-	Images data.Seen `json:"images,omitempty"`
+	Images core.Seen `json:"images,omitempty"`
 	// Sets are not yet among Images, the oldest first. In a stored lineage they are built in, or the
 	// run's own set.
 	Sets []earlierSet `json:"sets,omitempty"`
@@ -207,7 +207,7 @@ func (o Opener) traceStart(ctx context.Context, f job.File, ancestors int) (*lin
 
 // generated reports whether a set has the built-in digits.
 func generated(name string) bool {
-	return data.Builtin(name) || name == data.DigitsWithVal || name == core.DigitsWithUnlabelled || name == core.DigitsInFolds
+	return core.Builtin(name) || name == core.DigitsWithVal || name == core.DigitsWithUnlabelled || name == core.DigitsInFolds
 }
 
 // generatedVal counts the validation examples of the built-in digits that have trained the weights. A
@@ -243,7 +243,7 @@ func (o Opener) readSets(ctx context.Context, l *lineage) error {
 		if generated(s.Data.Name) && !whole {
 			continue
 		}
-		var images data.Seen
+		var images core.Seen
 		set, err := o.openEarlier(ctx, s)
 		if err == nil && !whole {
 			set = core.Labelled(set)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -22,7 +22,7 @@ func (o Opener) unknownData(name, cluster string) error {
 	}
 	sets, hint := append([]string{"digits"}, FetchNames()...), ""
 	if near := text.ClosestWord(name, sets); near != "" {
-		hint = fmt.Sprintf(" (did you mean %q%s?)", near, text.If(data.Builtin(near), ", which is built in"))
+		hint = fmt.Sprintf(" (did you mean %q%s?)", near, text.If(core.Builtin(near), ", which is built in"))
 	}
 	return fmt.Errorf("there is no folder %q, and no data set of that name%s: correct the name, or give the set's folder with %s; sets without a folder are %s%s",
 		name, hint, o.dirSetting(), strings.Join(sets, ", "), cluster)
@@ -34,7 +34,7 @@ func pathHint(path string) string {
 	if near == "" {
 		return ""
 	}
-	if data.Builtin(strings.ToLower(near)) { // without the dot it names the built-in set
+	if core.Builtin(strings.ToLower(near)) { // without the dot it names the built-in set
 		near = "." + string(filepath.Separator) + near
 	}
 	return " (did you mean " + platform.Quote(near) + "?)"

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/data/preprocess"
 	"convoy/internal/job/card"
 	"convoy/internal/test/datafiles"
@@ -76,7 +77,7 @@ func resolved(t *testing.T, o Opener, settings ...string) Job {
 func differing(t *testing.T, j Job, dir, split string) (n int, steps []string) {
 	t.Helper()
 	in, m := j.Recipe.Input, j.Set.Manifest
-	mean, std, err := data.InputMoments(m, in)
+	mean, std, err := core.InputMoments(m, in)
 	if err != nil {
 		t.Fatal(err)
 	}

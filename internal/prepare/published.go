@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/hub"
 	"convoy/internal/jobfacts"
@@ -149,7 +149,7 @@ func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.M
 	h.Offline, h.Optional = h.Offline || c.Offline, optional
 	h.Note = c.trouble
 	if c.Progress != nil {
-		h.Progress = func(done, total int64) { c.Progress(data.StageDownload, done, total) }
+		h.Progress = func(done, total int64) { c.Progress(core.StageDownload, done, total) }
 	}
 	m, err := h.Open(ctx, name)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -29,7 +30,7 @@ type Opener struct {
 	// Trouble receives what users should see at once, such as why a download waits.
 	Trouble func(text string)
 	// Progress follows the reading of a set's files. The last call for a set has an empty stage.
-	Progress data.ProgressFunc
+	Progress core.ProgressFunc
 	// Fetch is called for a published set that is not on this machine. It downloads the set into
 	// dir, or declines by returning false.
 	Fetch func(ctx context.Context, name, dir string) (bool, error)

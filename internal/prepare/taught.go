@@ -46,13 +46,13 @@ func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l line
 	}
 	defer o.endProgress()
 	counted, err := o.countTaught(ctx, set, l.teacher)
-	if err == nil && counted.Leaks.Taught != (data.Duplicates{}) && !generated(set.Manifest.Name) {
+	if err == nil && counted.Leaks.Taught != (core.Duplicates{}) && !generated(set.Manifest.Name) {
 		counted, err = o.avoidTaught(ctx, f, counted, l)
 	}
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, set.Close())))
 	}
-	if n := counted.Leaks.Taught; n != (data.Duplicates{}) {
+	if n := counted.Leaks.Taught; n != (core.Duplicates{}) {
 		core.Tell(counted, notice.Detailf(runs.TaughtBefore, "the teacher was trained on %d of the %d held-out images, so results may look better than they are",
 			n.Val+n.Test, counted.Manifest.Val+counted.Manifest.Test))
 	}
@@ -115,7 +115,7 @@ func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l l
 	if err != nil || divided == both {
 		return set, err
 	}
-	divided.Leaks.Trained, divided.Leaks.Untraced = data.Duplicates{}, false
+	divided.Leaks.Trained, divided.Leaks.Untraced = core.Duplicates{}, false
 	if divided, err = divided.After(ctx, weights.Images, o.progress()); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (o Opener) readsInPlace(set *data.Set) bool {
 
 // builtinName returns the built-in set's own name if d has that of a set which a job made of it.
 func builtinName(d job.Source) string {
-	divided := d.Name == data.DigitsWithVal && d.Validation != 0 && d.Validation != job.ValidationAuto
+	divided := d.Name == core.DigitsWithVal && d.Validation != 0 && d.Validation != job.ValidationAuto
 	if d.Dir == "" && (divided || d.Name == core.DigitsInFolds || d.Name == core.DigitsWithUnlabelled && d.UnlabelledDir != "") {
 		return data.Digits().Manifest.Name
 	}

@@ -155,7 +155,7 @@ func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *l
 // dividedAgain sets other images aside than those that After has found to be trained, and notes why.
 // extends chooses job.HeldOutExtended. leaked counts the held-out images that trained the network called
 // who. It returns set if nothing changes.
-func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, extends bool, leaked data.Duplicates, who string) (divided *data.Set, err error) {
+func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, extends bool, leaked core.Duplicates, who string) (divided *data.Set, err error) {
 	options := data.Options{IgnoreDuplicates: optionsOf(*f).IgnoreDuplicates, Progress: o.progress()}
 	if extends {
 		divided, err = core.Extended(ctx, set, options)

@@ -19,6 +19,7 @@ import (
 	"convoy/data"
 	"convoy/digest"
 	"convoy/internal/apitext"
+	"convoy/internal/data/core"
 	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/zoo"
@@ -149,7 +150,7 @@ func (d *draft) prepare() (prepare.Job, error) {
 }
 
 func (d *draft) openSet(f job.File) (*data.Set, error) {
-	if d.Set == "" && f.Data.Dir == "" && f.Data.TestSplit == "" && data.Builtin(f.Data.Name) {
+	if d.Set == "" && f.Data.Dir == "" && f.Data.TestSplit == "" && core.Builtin(f.Data.Name) {
 		return data.Digits(), nil
 	}
 	held, err := d.heldSet(f.Data)

@@ -3,7 +3,7 @@ package control
 import (
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
-	"convoy/internal/jobkeys"
+	"convoy/job"
 )
 
 // MaxLogVersion is the newest format version of the Raft log that this release
@@ -30,7 +30,7 @@ import (
 //
 // A job key, layer or augmentation step that declares a later version
 // (job/log_version.go) raises this value automatically.
-var MaxLogVersion = max(OperatorControlsLogVersion, jobkeys.NewestLogVersion())
+var MaxLogVersion = max(OperatorControlsLogVersion, job.NewestLogVersion())
 
 const (
 	// JoinTokensLogVersion is the first format version of the Raft log that supports
@@ -118,7 +118,7 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 // decides separately, from AllowsLogVersion1Peers, whether a submission must wait
 // for version 2.
 func logVersionForJob(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
-	switch version := jobkeys.LogVersion(s.Recipe, s.JobFile); {
+	switch version := job.LogVersion(s.Recipe, s.JobFile); {
 	case version > 2:
 		return version
 	case needsPerExampleMetrics(s, sweep):

@@ -10,6 +10,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -80,7 +81,7 @@ func referenceJobOf(r job.Recipe, m data.Manifest) referenceJob {
 func orderOf(r job.Recipe, m data.Manifest) []int32 {
 	var list []int32
 	for epoch := range r.Epochs {
-		o := data.NewOrder(m, r.Window, r.Seed, epoch)
+		o := core.NewOrder(m, r.Window, r.Seed, epoch)
 		for p := range m.Train {
 			list = append(list, int32(o.At(p)))
 		}

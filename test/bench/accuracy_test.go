@@ -12,6 +12,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/job"
 )
 
@@ -96,7 +97,7 @@ func TestExport(t *testing.T) {
 		t.Errorf("%d bytes of test examples, %v", len(pixels), err)
 	}
 	for epoch, order := range [][]int32{orderOf(r, set.Manifest)[:n], orderOf(r, set.Manifest)[n:]} {
-		want, seen := data.NewOrder(set.Manifest, 0, r.Seed, epoch), make([]bool, n)
+		want, seen := core.NewOrder(set.Manifest, 0, r.Seed, epoch), make([]bool, n)
 		for p, example := range order {
 			if int(example) != want.At(p) || seen[example] {
 				t.Fatalf("epoch %d, position %d: example %d, want %d", epoch, p, example, want.At(p))

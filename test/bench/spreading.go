@@ -15,6 +15,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/data/core"
 	"convoy/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/ports"
@@ -55,7 +56,7 @@ simulate_compute_ms: 1
 
 // spreading counts the bytes of state and features that coordinators send until all workers can compute.
 func spreading(ctx context.Context, m *machine, subject string) (rows []row, err error) {
-	set, err := data.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 128, Width: 128}, noise{1, spreadImages}, noise{0, 64})
+	set, err := core.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 128, Width: 128}, noise{1, spreadImages}, noise{0, 64})
 	if err != nil {
 		return nil, err
 	}

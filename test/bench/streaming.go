@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lab/local"
 	"convoy/internal/lab/local/hosts"
 	"convoy/job"
@@ -56,7 +57,7 @@ func streaming(ctx context.Context, m *machine, _ string) (rows []row, err error
 		name   string
 		images int
 	}{{"100 MB", 2_000}, {"1 GB", 20_000}} {
-		set, err := data.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 128, Width: 128}, noise{size.images, size.images}, noise{0, size.images / 50})
+		set, err := core.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 128, Width: 128}, noise{size.images, size.images}, noise{0, size.images / 50})
 		s, r := client.Submission{File: []byte(streamedJob), Data: set}, newRow(size.name)
 		if err == nil {
 			err = upload(ctx, c, s)

@@ -18,6 +18,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
@@ -66,7 +67,7 @@ func (m *machine) eachSeed(ctx context.Context, usual string, study seededStudy)
 	if m.parallel < 1 {
 		return nil, errors.New("--parallel: want at least one cluster")
 	}
-	set, err := data.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 1, Height: 8, Width: 8}, noise{1, 64 * unequalBatch}, noise{2, 16})
+	set, err := core.Import(data.Manifest{Name: "noise", Classes: 2, Channels: 1, Height: 8, Width: 8}, noise{1, 64 * unequalBatch}, noise{2, 16})
 	if err != nil {
 		return nil, err
 	}

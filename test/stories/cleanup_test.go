@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/test/clustertest"
 )
@@ -97,20 +98,20 @@ func TestEveryReplicaRemovesFiles(t *testing.T) {
 func TestStoreRemovesOnlyWhatIsGone(t *testing.T) {
 	a, b := overlapping()
 	sumA, sumB := a.Manifest.Digest(), b.Manifest.Digest()
-	deleted := func(n uint64) func(*data.Store) error {
-		return func(s *data.Store) error { return s.RemoveDeleted(map[digest.Sum]uint64{sumA: n}) }
+	deleted := func(n uint64) func(*core.Store) error {
+		return func(s *core.Store) error { return s.RemoveDeleted(map[digest.Sum]uint64{sumA: n}) }
 	}
-	abandoned := func(after time.Duration) func(*data.Store) error {
-		return func(s *data.Store) error { return s.RemoveAbandoned([]digest.Sum{sumB}, time.Now().Add(after)) }
+	abandoned := func(after time.Duration) func(*core.Store) error {
+		return func(s *core.Store) error { return s.RemoveAbandoned([]digest.Sum{sumB}, time.Now().Add(after)) }
 	}
 	for name, c := range map[string]struct {
-		remove func(*data.Store) error
+		remove func(*core.Store) error
 		gone   bool
 	}{
 		"an empty log": {deleted(0), false}, "a replayed deletion": {deleted(1), false}, "a new deletion": {deleted(2), true},
 		"a recent upload": {abandoned(time.Minute), false}, "an old upload": {abandoned(2 * time.Hour), true},
 	} {
-		store, err := data.OpenStore(t.TempDir())
+		store, err := core.OpenStore(t.TempDir())
 		must(t, err)
 		must(t, store.Pin(sumA, 1))
 		for _, set := range []*data.Set{a, b} {

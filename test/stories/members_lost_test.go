@@ -11,9 +11,9 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/data"
 	"convoy/internal/cluster/state"
 	"convoy/internal/coordinator"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	"convoy/keys"
@@ -110,7 +110,7 @@ func TestDisksAreLostInTurn(t *testing.T) {
 		lose(c, id, files...)
 		c.Restart(id)
 		waitHealthy(c, id)
-		store, err := data.OpenStore(filepath.Join(c.Dir, id, rundir.Data))
+		store, err := core.OpenStore(filepath.Join(c.Dir, id, rundir.Data))
 		c.Must(err, "open the data of %s", id)
 		if lacks := store.Lacking(clustertest.Sharded().Manifest); len(lacks) > 0 {
 			t.Errorf("%s is healthy without %d shards", id, len(lacks))

@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
 	"convoy/job"
@@ -35,7 +36,7 @@ func withSeveralLabels(t *testing.T, s *data.Set) *data.Set {
 	for digit := range int32(9) {
 		about.LabelSets = append(about.LabelSets, []int32{digit, 9})
 	}
-	several, err := data.Import(about, shifted{s.Train}, shifted{s.Test})
+	several, err := core.Import(about, shifted{s.Train}, shifted{s.Test})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +44,7 @@ func withSeveralLabels(t *testing.T, s *data.Set) *data.Set {
 }
 
 // shifted has the labels of withSeveralLabels.
-type shifted struct{ data.Split }
+type shifted struct{ core.Split }
 
 func (s shifted) Example(i int, pixels []byte) int { return (s.Split.Example(i, pixels) + 1) % 10 }
 

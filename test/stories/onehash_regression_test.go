@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/test/clustertest"
@@ -34,7 +34,7 @@ func TestRegressionHasOneHash(t *testing.T) {
 	for digit := range 10 {
 		about.Numbers = append(about.Numbers, float64(digit)/1e6, float64(1995+digit))
 	}
-	set, err := data.Import(about, digits.Train, digits.Test)
+	set, err := core.Import(about, digits.Train, digits.Test)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/datafiles"
@@ -38,11 +39,11 @@ func packedAt(t *testing.T, dir string) *data.Set {
 
 // shardsAt stores square images in dir, in shards of 100 kB.
 func shardsAt(t *testing.T, dir string, side int) *data.Set {
-	set, err := data.ImportInShards(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: side, Width: side}, noise{0, noiseTrain}, noise{1 << 20, noiseTest}, 100_000)
+	set, err := core.ImportInShards(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: side, Width: side}, noise{0, noiseTrain}, noise{1 << 20, noiseTest}, 100_000)
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := data.OpenStore(dir)
+	store, err := core.OpenStore(dir)
 	if err == nil {
 		err = store.PutSet(set)
 	}

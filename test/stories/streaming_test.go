@@ -19,6 +19,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/test/skip"
 	"convoy/job"
@@ -41,7 +42,7 @@ func (s noise) Example(i int, pixels []byte) int {
 const noiseTrain, noiseTest = 400, 24
 
 func noiseSet(t *testing.T, first int) *data.Set {
-	set, err := data.ImportInShards(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 40, Width: 40}, noise{first, noiseTrain}, noise{1 << 20, noiseTest}, 100_000)
+	set, err := core.ImportInShards(data.Manifest{Name: "noise", Classes: 2, Channels: 3, Height: 40, Width: 40}, noise{first, noiseTrain}, noise{1 << 20, noiseTest}, 100_000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,7 @@ func plainDigest(t *testing.T, file string, set *data.Set) string {
 	c := clustertest.Start(t, clustertest.Config{})
 	c.AddWorkerWith(func(cfg *worker.Config) {
 		cfg.FeatureCache = compute.NewFeatureCache(0)
-		cfg.OpenDataset = func(context.Context, context.Context, job.Recipe) (*data.Set, *data.Lazy, error) {
+		cfg.OpenDataset = func(context.Context, context.Context, job.Recipe) (*data.Set, *core.Lazy, error) {
 			return set, nil, nil
 		}
 	})
@@ -204,7 +205,7 @@ func TestKilledWhileLoading(t *testing.T) {
 			leader, follower := c.Leader(), c.Follower()
 			for id := range c.Replicas {
 				c.Eventually("the shards on "+id, func(context.Context) bool {
-					store, err := data.OpenStore(path.Join(c.Dir, id, "data"))
+					store, err := core.OpenStore(path.Join(c.Dir, id, "data"))
 					return err == nil && len(store.Lacking(set.Manifest)) == 0
 				})
 			}

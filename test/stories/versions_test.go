@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/test/testenv"
 	"convoy/keys"
 	"convoy/test/clustertest"
@@ -33,7 +34,7 @@ func TestVersionsOfASet(t *testing.T) {
 	ctx, _ := testenv.PatientContext(t)
 	ada, bob := c.Dial(c.Authority.Key(keys.User, "ada")), c.Dial(c.Authority.Key(keys.User, "bob"))
 	version := func(first, end int) *data.Set {
-		set, err := data.Import(data.Manifest{Name: "small", Classes: 10, Channels: 3, Height: 28, Width: 28}, numbered{first, end}, numbered{200, 204})
+		set, err := core.Import(data.Manifest{Name: "small", Classes: 10, Channels: 3, Height: 28, Width: 28}, numbered{first, end}, numbered{200, 204})
 		c.Must(err, "import")
 		return set
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/netplan"
 	"convoy/nn"
 )
 
@@ -65,7 +64,7 @@ func gradientReadyPointsOf(net *nn.Net) (points []gradientReadyPoint) {
 
 func operatorCosts(net *nn.Net) (operators []operatorCost) {
 	operatorOf := map[string]int{} // maps a layer's name to the index of its top-level operator
-	for _, o := range netplan.Of(net).Training {
+	for _, o := range net.Plan().Training {
 		if o.Depth == 0 {
 			operators = append(operators, operatorCost{firstTrainableParamOffset: -1})
 		}

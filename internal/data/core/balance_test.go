@@ -20,7 +20,7 @@ func TestBalanceGivesEachClassAnEqualShare(t *testing.T) {
 			o, now, shares := b.Order(epoch), make([]int, len(labels)), map[int32]int{}
 			for position := range labels {
 				i := o.At(position)
-				version := [2]int{i, o.Round(epoch, position)}
+				version := [2]int{i, o.EpochAt(epoch, position)}
 				if seen[version] {
 					t.Fatalf("example %d gets the same random changes twice", i)
 				}
@@ -46,7 +46,7 @@ func TestMultiLabelBalance(t *testing.T) {
 	for position := range labels {
 		label := labels[o.At(position)]
 		if times[label]++; label == 2 {
-			rounds[o.Round(0, position)] = true
+			rounds[o.EpochAt(0, position)] = true
 		}
 	}
 	if times[0] != 4 || times[2] < 4 || times[2] > 5 || len(rounds) != times[2] {

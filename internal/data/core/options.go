@@ -75,8 +75,6 @@ type Options struct {
 	InOrder bool
 	// IgnoreDuplicates sets examples aside without keeping duplicates in one split.
 	IgnoreDuplicates bool
-	// Deprecated: use IgnoreDuplicates.
-	IgnoreCopies bool
 	// Folds above 0 sets no test examples aside, for a job that cross-validates with that many folds.
 	Folds int
 	// Whole reads a set only to evaluate a network. If it has no test examples, all its

@@ -131,8 +131,3 @@ func (o *Order) bounds(w int) (low, high int) {
 func (o *Order) holder(starts []int, position int) int {
 	return sort.SearchInts(starts, position+1) - 1
 }
-
-// Round is the earlier name of EpochAt.
-//
-// Deprecated: use EpochAt.
-func (o *Order) Round(epoch, position int) int { return o.EpochAt(epoch, position) }

@@ -53,8 +53,6 @@ type Set struct {
 	// Duplicates counts the validation and test examples that are duplicates of training
 	// examples. It is zero for sets that are not read whole when they are opened.
 	Duplicates Duplicates
-	// Deprecated: use Duplicates, which it equals.
-	Copies Duplicates
 	// Regrouped reports that the splits differ from those with Options.IgnoreDuplicates.
 	Regrouped bool
 	// Leaks counts the other ways in which validation and test examples depend on the training.
@@ -102,7 +100,6 @@ type Duplicates struct{ Val, Test int }
 func (s *Set) noteDuplicates(c *check.Census) {
 	var notes notice.List
 	s.Duplicates.Val, s.Duplicates.Test, notes = c.Report(s.Files)
-	s.Copies = s.Duplicates
 	if s.Regrouped {
 		notes.Add(notice.Notef(noteTogether, "some images are duplicates of each other, and each stays in one split with its duplicates").Advise(check.SeeCheck))
 	}

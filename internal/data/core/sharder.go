@@ -80,7 +80,7 @@ func openSharder(ctx context.Context, name string, read Reader, o Options) (shar
 
 // divider returns one that still lacks its files.
 func (o Options) divider() split.Divider {
-	return split.Divider{IgnoreDuplicates: o.IgnoreDuplicates || o.IgnoreCopies, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+	return split.Divider{IgnoreDuplicates: o.IgnoreDuplicates, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
 }
 
 // divide makes the splits that the options ask for, and records how in the manifest.

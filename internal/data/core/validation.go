@@ -89,7 +89,7 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	case v == job.ValidationNone && m.Val > 0:
 		without := *s
 		without.passOver(Val)
-		without.Val, without.Manifest.Val, without.Duplicates.Val, without.Copies.Val = nil, 0, 0, 0
+		without.Val, without.Manifest.Val, without.Duplicates.Val = nil, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
 		without.Leaks.Near.Val, without.Leaks.Trained.Val = 0, 0
 		without.noteGroups()

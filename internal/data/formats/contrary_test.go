@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -74,7 +75,7 @@ func (s study) rightOffer(dir string, given reading.Reading) (right reading.Choi
 
 // graveOf returns the grave cautions whose names begin with a prefix.
 func graveOf(set *data.Set, prefix string) string {
-	return inFull(lists.Where(set.Warnings, func(w data.Warning) bool {
+	return inFull(lists.Where(set.Warnings, func(w core.Warning) bool {
 		return w.Plain().Weight == notice.Grave && strings.HasPrefix(w.Plain().Name, prefix)
 	}))
 }

@@ -45,7 +45,7 @@ func TestPhotographsFit(t *testing.T) {
 	skip.Long(t)
 	photo := datafiles.Grey(t, 4100, 4100, 7)
 	dir := datafiles.Write(t, map[string][]byte{"cat/1.png": photo, "cat/2.png": photo, "dog/1.png": photo})
-	set, err := data.OpenWith(t.Context(), "x", dir, data.Options{FitHeight: 2, FitWidth: 3, IgnoreCopies: true})
+	set, err := data.OpenWith(t.Context(), "x", dir, data.Options{FitHeight: 2, FitWidth: 3, IgnoreDuplicates: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 )
 
@@ -40,7 +41,7 @@ func TestFolder(t *testing.T) {
 }
 
 // wantExamples compares the first pixel and the label of each example.
-func wantExamples(t *testing.T, s data.Split, size int, want [][2]int) {
+func wantExamples(t *testing.T, s core.Split, size int, want [][2]int) {
 	t.Helper()
 	if s.Len() != len(want) {
 		t.Fatalf("%d examples, want %d", s.Len(), len(want))

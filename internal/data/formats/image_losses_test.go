@@ -21,8 +21,8 @@ func TestLostPartsAreTold(t *testing.T) {
 		t.Errorf("notes %q", notes)
 	}
 	e, err := data.Examine(t.Context(), "x", dir, data.Options{})
-	if err != nil || !slices.ContainsFunc(e.Findings, func(f data.Finding) bool {
-		return f.Kind == data.FoundPartlyRead && f.Cases[0].Detail == "cat/stack.pgm"
+	if err != nil || !slices.ContainsFunc(e.Findings, func(f core.Finding) bool {
+		return f.Kind == core.FoundPartlyRead && f.Cases[0].Detail == "cat/stack.pgm"
 	}) {
 		t.Errorf("%+v, %v", e.Findings, err)
 	}

@@ -37,7 +37,7 @@ func (c petCase) numbers(t *testing.T) string {
 		t.Fatal(err)
 	}
 	byPet, pixels := make([][]float64, 13), make([]byte, set.Manifest.ImageBytes())
-	for _, split := range []data.Split{set.Train, set.Test} {
+	for _, split := range []core.Split{set.Train, set.Test} {
 		for i := range split.Len() {
 			label := split.Example(i, pixels)
 			byPet[pixels[0]/20] = targets.Value(label).Numbers

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/formats"
 	"convoy/internal/job/reading"
@@ -113,7 +114,7 @@ func tell(t *testing.T, plain string, stories map[string]story) {
 }
 
 // inFull returns warnings with all their choices, as `data check` shows them.
-func inFull(warnings []data.Warning) (text string) {
+func inFull(warnings []core.Warning) (text string) {
 	for _, w := range warnings {
 		text += w.Finding + ": " + w.Remedy() + "\n"
 	}

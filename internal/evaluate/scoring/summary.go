@@ -3,7 +3,6 @@ package scoring
 import (
 	"fmt"
 
-	"convoy/internal/netplan"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -22,7 +21,7 @@ type Summary struct {
 	FixedParams int            `json:"fixed_params"`
 	MACs        int            `json:"macs"`
 	Layers      []LayerSummary `json:"layers,omitempty"`
-	Plan        *netplan.Plan  `json:"plan,omitempty"`
+	Plan        *nn.Plan       `json:"plan,omitempty"`
 	Batch       int            `json:"batch,omitempty"`
 	Memory      *MemorySummary `json:"memory,omitempty"`
 	Defaults    *Defaults      `json:"defaults,omitempty"` // of a named model
@@ -116,7 +115,7 @@ func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
 		})
 	}
 	if o.Plan {
-		s.Plan = netplan.Of(net)
+		s.Plan = net.Plan()
 	}
 	if o.Batch > 0 {
 		b := net.Memory(o.Batch, job.Default().MicroBatches)

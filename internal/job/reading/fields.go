@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"convoy/internal/jobkeys"
 	"convoy/job"
 )
 
@@ -36,7 +35,7 @@ func (r *Reading) Fields() []Field { return Fields(&r.Table, &r.Layout) }
 // Fields lists the parts of the reading that t and l make up.
 func Fields(t *job.Table, l *job.Layout) (all []Field) {
 	for prefix, part := range map[string]any{"Data.Table.": t, "Data.Layout.": l} {
-		for _, f := range jobkeys.Flags() {
+		for _, f := range job.Flags() {
 			if name, ok := strings.CutPrefix(f.Field, prefix); ok {
 				value := reflect.ValueOf(part).Elem().FieldByName(name).Addr().Interface().(*string)
 				all = append(all, Field{f.Name, f.Kind, value, f.Usage})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lab/local/hosts"
 	"convoy/internal/target"
 	"convoy/job"
@@ -27,7 +28,7 @@ type Curve struct {
 	Recipe     job.Recipe
 	Accuracies []float64 // in the GoalMetric of the recipe
 	// Data opens the run's data set, as runs.Run does.
-	Data func(life context.Context, fail func(error)) (*data.Set, *data.Lazy, error)
+	Data func(life context.Context, fail func(error)) (*data.Set, *core.Lazy, error)
 }
 
 // GoalMetric returns the metric in which a recipe's accuracy is stated. Regression has none, so R² takes its place.

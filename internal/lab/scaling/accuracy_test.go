@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lab/local/hosts"
 	"convoy/internal/prepare/resolve"
 	"convoy/job"
@@ -22,7 +23,7 @@ func soundGoal() Goal {
 // curve is a run with 8 batches in an epoch.
 func curve(t *testing.T, accuracies []float64, overrides ...string) Curve {
 	t.Helper()
-	set, err := data.Import(data.Manifest{Name: "dots", Classes: 10, Channels: 1, Height: 1, Width: 1}, dots{256, 10}, dots{3, 10})
+	set, err := core.Import(data.Manifest{Name: "dots", Classes: 10, Channels: 1, Height: 1, Width: 1}, dots{256, 10}, dots{3, 10})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,7 @@ func curve(t *testing.T, accuracies []float64, overrides ...string) Curve {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Curve{strings.Join(overrides, " "), r, accuracies, func(context.Context, func(error)) (*data.Set, *data.Lazy, error) { return set, nil, nil }}
+	return Curve{strings.Join(overrides, " "), r, accuracies, func(context.Context, func(error)) (*data.Set, *core.Lazy, error) { return set, nil, nil }}
 }
 
 func TestGoalCheck(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/client"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/prepare"
 	"convoy/job"
 	"convoy/models"
@@ -55,7 +56,7 @@ func (j Job) trial() (trial, error) {
 	digits := data.Digits()
 	about := digits.Manifest
 	about.Name, about.Generator = "scaling", 0
-	set, err := data.Import(about, first{digits.Train, examples}, first{digits.Test, tests})
+	set, err := core.Import(about, first{digits.Train, examples}, first{digits.Test, tests})
 	if err != nil {
 		return trial{}, err
 	}
@@ -65,7 +66,7 @@ func (j Job) trial() (trial, error) {
 
 // first is the first n examples of a split.
 type first struct {
-	data.Split
+	core.Split
 	n int
 }
 

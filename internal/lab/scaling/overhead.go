@@ -13,6 +13,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cluster/steptime"
+	"convoy/internal/data/core"
 	"convoy/internal/lab/local"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
@@ -130,7 +131,7 @@ func (w workload) standIn(workers, steps, batches int, sleep time.Duration) (cli
 		about.Target, labels = r.Data.Target, 2
 		about.Numbers = append(make([]float64, about.Classes), slices.Repeat([]float64{1}, about.Classes)...)
 	}
-	set, err := data.Import(about, dots{steps * batches * r.Batch, labels}, dots{r.MicroBatches, labels})
+	set, err := core.Import(about, dots{steps * batches * r.Batch, labels}, dots{r.MicroBatches, labels})
 	if err != nil {
 		return client.Submission{}, err
 	}

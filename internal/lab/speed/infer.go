@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"convoy/internal/netplan"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -140,7 +139,7 @@ func Infer(ctx context.Context, o InferOptions) (InferResult, error) {
 	run, scores = network.NewRun((*kernels.Pool)(timed)), make([]float32, o.Batch*net.Classes())
 	run.AbandonWhen(ctx.Done())
 	times, err := timeParts(ctx, timed, o.Time, func() { run.Scores(images, scores) })
-	r.LayerTimes = times.byOperator(net, netplan.Of(net).Inference)
+	r.LayerTimes = times.byOperator(net, net.Plan().Inference)
 	return r, err
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"convoy/internal/netplan"
 	"convoy/internal/numeric/threads"
 	"convoy/nn"
 )
@@ -21,7 +20,7 @@ type LayerTimes struct {
 // An OperatorTime is the time of an operator, without the operators inside it. If an operator hands
 // its output over in strips, its work counts for the convolution that reads them.
 type OperatorTime struct {
-	netplan.Operator
+	nn.Operator
 	FirstLayer string  `json:"first_layer"` // with its settings
 	MACs       int     `json:"macs"`
 	Forward    float64 `json:"forward_seconds"`
@@ -72,7 +71,7 @@ func (t partTimes) take(p part) float64 {
 }
 
 // byOperator moves the times to the operators of one of a network's plans.
-func (t partTimes) byOperator(net *nn.Net, plan []netplan.Operator) *LayerTimes {
+func (t partTimes) byOperator(net *nn.Net, plan []nn.Operator) *LayerTimes {
 	times, layers := &LayerTimes{Other: map[string]float64{}}, map[string]nn.Info{}
 	for _, l := range net.Layers() {
 		layers[l.Name] = l

@@ -13,7 +13,6 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/cluster/state"
-	"convoy/internal/netplan"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
@@ -103,7 +102,7 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 	runtime.GC() // the second stepper reuses the first one's memory
 	pool := threads.NewTimedPool(threads.Usable(o.Threads))
 	times, err := timeParts(ctx, pool, o.Time, newStepper(net, (*kernels.Pool)(pool), o).step)
-	r.LayerTimes = times.byOperator(net, netplan.Of(net).Training)
+	r.LayerTimes = times.byOperator(net, net.Plan().Training)
 	return r, err
 }
 

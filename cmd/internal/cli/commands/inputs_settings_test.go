@@ -7,15 +7,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli/inputs"
-	"convoy/internal/jobkeys"
+	"convoy/job"
 )
 
 // Package job tests that each of these overrides sets its key.
 func TestEveryDeclaredFlagGivesItsOverride(t *testing.T) {
-	if len(jobkeys.Flags()) == 0 {
+	if len(job.Flags()) == 0 {
 		t.Fatal("no key has a flag")
 	}
-	for _, f := range jobkeys.Flags() {
+	for _, f := range job.Flags() {
 		args, want := []string{"--" + f.Name, "a value"}, f.Key+"=a value"
 		if f.Kind == "bool" {
 			args, want = args[:1], f.Key+"=true"

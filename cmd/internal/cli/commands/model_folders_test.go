@@ -15,6 +15,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
@@ -120,14 +121,14 @@ func (m mixtures) Example(i int, pixels []byte) int {
 // importMixtures writes an imported set with several labels.
 func importMixtures(t *testing.T, dir string) {
 	t.Helper()
-	set, err := data.Import(data.Manifest{
+	set, err := core.Import(data.Manifest{
 		Name: "mixtures", Classes: 2, ClassNames: []string{"red", "green"}, Channels: 3, Height: 16, Width: 16,
 		Target: job.TargetSeveral, LabelSets: mixtureLabels,
 	}, mixtures(160), mixtures(40))
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := data.OpenStore(dir)
+	store, err := core.OpenStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/data/fetch"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/job/reading"
@@ -64,8 +65,8 @@ func Opener(c *cobra.Command, r *remote.Flags) prepare.Opener {
 func PhotoCache() string { return cli.UserCache("photos") }
 
 // OnMeter shows the stages of reading a data set.
-func OnMeter(meter *progress.Stages) data.ProgressFunc {
-	return func(stage data.Stage, done, total int64) {
+func OnMeter(meter *progress.Stages) core.ProgressFunc {
+	return func(stage core.Stage, done, total int64) {
 		meter.Show(string(stage), progress.Unit(stage.Unit()), done, total)
 	}
 }
@@ -125,7 +126,7 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, targets []string, run r
 }
 
 // Lines returns the texts of the warnings about a set that the command has read.
-func Lines(warnings []data.Warning) []string { return lists.Map(warnings, data.Warning.String) }
+func Lines(warnings []core.Warning) []string { return lists.Map(warnings, core.Warning.String) }
 
 // FetchFlags are the flags of `data fetch`.
 type FetchFlags struct {

@@ -10,7 +10,6 @@ import (
 
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/jobfacts"
-	"convoy/internal/jobkeys"
 	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -41,10 +40,10 @@ func (j *Job) TakeFolder(folder string) error {
 // DefaultToAuto adds --model auto, unless a flag or a file names a network. path is that of the job file or the
 // sweep's file, or "".
 func (j *Job) DefaultToAuto(path string) error {
-	byFlag := slices.ContainsFunc(j.Keys(), func(key string) bool { return slices.Contains(jobkeys.NetworkKeys, key) })
+	byFlag := slices.ContainsFunc(j.Keys(), func(key string) bool { return slices.Contains(job.NetworkKeys, key) })
 	file, _ := os.ReadFile(path) // the command reports a file that cannot be read
 	switch {
-	case byFlag || jobkeys.NamesNetwork(file):
+	case byFlag || job.NamesNetwork(file):
 		return nil
 	case path != "": // --model would reset the file's other keys of that group
 		return j.flags.Set("set", "model.name="+jobfacts.AutoModel)

@@ -9,14 +9,14 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/job/reading"
-	"convoy/internal/jobkeys"
 	"convoy/internal/lists"
+	"convoy/job"
 )
 
 // setting is a flag that sets a key of the job file. The job file's own reader parses its
 // text, so flag and file mean the same to the bit, and a missing flag differs from 0.
 type setting struct {
-	jobkeys.Flag
+	job.Flag
 	text string
 }
 
@@ -38,7 +38,7 @@ type Settings struct {
 func (s *Settings) Flags(flags *pflag.FlagSet) {
 	s.flags, s.list = flags, nil
 	labels := new(reading.Reading).Fields()
-	for _, declared := range jobkeys.Flags() {
+	for _, declared := range job.Flags() {
 		one := &setting{Flag: declared}
 		s.list = append(s.list, one)
 		f := flags.VarPF(one, one.Name, "", one.Usage)
@@ -53,7 +53,7 @@ func (s *Settings) Flags(flags *pflag.FlagSet) {
 }
 
 // groupOf returns a flag's group in the help, which follows from its key unless it is one of labels.
-func groupOf(flag jobkeys.Flag, labels []reading.Field) help.Group {
+func groupOf(flag job.Flag, labels []reading.Field) help.Group {
 	if slices.ContainsFunc(labels, func(f reading.Field) bool { return f.Flag == flag.Name }) {
 		return help.Labels
 	}

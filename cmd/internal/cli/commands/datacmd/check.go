@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
@@ -45,19 +46,19 @@ type CheckedJSON struct {
 	Samples     []LabelledFileJSON `json:"labelled_files,omitempty"`
 
 	TargetKind string        `json:"target_kind,omitempty"`
-	Spreads    []data.Spread `json:"target_spreads,omitempty"`
+	Spreads    []core.Spread `json:"target_spreads,omitempty"`
 
 	Images *runs.Account `json:"images"` // before a run sets any aside
 }
 
-// LabelledFileJSON is a data.Sample.
+// LabelledFileJSON is a core.Sample.
 type LabelledFileJSON struct {
 	File    string            `json:"file"`
 	Classes []string          `json:"class_names"`
-	Values  []data.NamedValue `json:"values,omitempty"`
+	Values  []core.NamedValue `json:"values,omitempty"`
 }
 
-// FaultJSON is a data.Finding.
+// FaultJSON is a core.Finding.
 type FaultJSON struct {
 	Kind    string     `json:"kind"`
 	Serious bool       `json:"serious"`
@@ -66,13 +67,13 @@ type FaultJSON struct {
 	Cases   []CaseJSON `json:"cases"`
 }
 
-// CaseJSON is a data.Case.
+// CaseJSON is a core.Case.
 type CaseJSON struct {
 	Text   string        `json:"text"`
 	Images []LocatedJSON `json:"members,omitempty"`
 }
 
-// LocatedJSON is a data.Located.
+// LocatedJSON is a core.Located.
 type LocatedJSON struct {
 	Split   string            `json:"split"`
 	Index   int               `json:"example"`
@@ -80,7 +81,7 @@ type LocatedJSON struct {
 	Classes []string          `json:"class_names"`
 	Height  int               `json:"height"`
 	Width   int               `json:"width"`
-	Values  []data.NamedValue `json:"values,omitempty"`
+	Values  []core.NamedValue `json:"values,omitempty"`
 }
 
 func checkCommand() *cobra.Command {
@@ -145,7 +146,7 @@ func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, over
 	} else if err != nil {
 		return CheckedJSON{}, nil, failure.Usage(err)
 	}
-	samples := lists.Map(e.Overview.Samples, func(s data.Sample) LabelledFileJSON { return LabelledFileJSON(s) })
+	samples := lists.Map(e.Overview.Samples, func(s core.Sample) LabelledFileJSON { return LabelledFileJSON(s) })
 	account := runs.AccountFor(runs.DataJSON{TrainExamples: e.Train, ValidationExamples: e.Val, TestExamples: e.Test}, e.LeftOut)
 	checked := CheckedJSON{name, e.Train, e.Val, e.Test, e.Classes, []FaultJSON{}, e.Overview.LabelsFrom, e.Overview.Names, e.Overview.Counts, samples, e.Target, e.Overview.Spreads, account}
 	for _, f := range e.Findings {
@@ -163,7 +164,7 @@ func examine(c *cobra.Command, from string, o data.Options) (_ CheckedJSON, over
 
 // locateSet returns the name and the place of a set: the built-in one, files, or a fetched one.
 func locateSet(ctx context.Context, from string) (name, dir string, err error) {
-	if data.Builtin(from) {
+	if core.Builtin(from) {
 		return from, "", nil
 	}
 	if _, err := os.Stat(from); objects.IsAddress(from) || !errors.Is(err, os.ErrNotExist) {
@@ -196,7 +197,7 @@ func (j CheckedJSON) print(w io.Writer, overview []string) error {
 	for _, f := range j.Findings {
 		out.Printf("\n%s: %s\n", cmp.Or(text.If(f.Serious, "serious"), "warning"), f.Text)
 		for _, c := range f.Cases[:min(len(f.Cases), shownCases)] {
-			out.Printf("  %s\n", printable.Text(c.line(f.Kind == data.FoundDifferentLabels)))
+			out.Printf("  %s\n", printable.Text(c.line(f.Kind == core.FoundDifferentLabels)))
 		}
 		if more := len(f.Cases) - shownCases; more > 0 {
 			out.Printf("  and %d more, which -o json lists\n", more)
@@ -223,7 +224,7 @@ func (c CaseJSON) line(labelled bool) string {
 	var names []string
 	for _, m := range images {
 		name := cmp.Or(m.File, fmt.Sprintf("%s image %d", m.Split, m.Index))
-		names = append(names, name+text.If(labelled, " ("+labelText(m.Classes, lists.Map(m.Values, data.NamedValue.String))+")"))
+		names = append(names, name+text.If(labelled, " ("+labelText(m.Classes, lists.Map(m.Values, core.NamedValue.String))+")"))
 	}
 	more := len(c.Images) - len(images)
 	return c.Text + text.If(names != nil, ": "+strings.Join(names, ", ")) + text.If(more > 0, fmt.Sprintf(" and %d more", more))

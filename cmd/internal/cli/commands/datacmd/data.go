@@ -13,6 +13,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/host"
@@ -44,7 +45,7 @@ type ImportedJSON struct {
 	Bytes       int64         `json:"bytes"`
 	ShorterSide int           `json:"shorter_side,omitempty"` // of the largest photos, if they keep their proportions
 	Several     bool          `json:"several_labels,omitempty"`
-	Spreads     []data.Spread `json:"target_spreads,omitempty"`
+	Spreads     []core.Spread `json:"target_spreads,omitempty"`
 	Bands       string        `json:"bands,omitempty"`
 	Intensity   string        `json:"intensity,omitempty"`
 	Folder      string        `json:"folder"`

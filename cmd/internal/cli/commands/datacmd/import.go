@@ -109,7 +109,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 	}
 	meter := progress.NewStages(c)
 	f.o.PhotoCache, f.o.Progress = inputs.PhotoCache(), inputs.OnMeter(meter)
-	f.o.Progress.Report(data.StageList, 0, 0) // finding the name lists folders too
+	f.o.Progress.Report(core.StageList, 0, 0) // finding the name lists folders too
 	done, err := f.write(c.Context(), from)
 	meter.Close()
 	if err != nil {

@@ -51,7 +51,7 @@ type SampleJSON struct {
 	Seed     uint64        `json:"seed"`
 	Files    []string      `json:"files,omitempty"` // that the examples came from, row by row
 	Warnings []string      `json:"warnings,omitempty"`
-	Spreads  []data.Spread `json:"target_spreads,omitempty"`
+	Spreads  []core.Spread `json:"target_spreads,omitempty"`
 }
 
 // maxSample bounds the examples of a picture.
@@ -179,7 +179,7 @@ func (f sampleFlags) grid(ctx context.Context, set *data.Set) (g picture.Grid, f
 		Title: "data set " + m.Name,
 		Lines: []string{fmt.Sprintf("%d of %d %s examples, %d×%d×%d, chosen by seed %d", n, from.Len(), f.split, m.Channels, m.Height, m.Width, f.seed)},
 	}
-	order := data.NewOrder(data.Manifest{Train: from.Len()}, 0, f.seed, 0)
+	order := core.NewOrder(data.Manifest{Train: from.Len()}, 0, f.seed, 0)
 	pixels, classNames := make([]byte, m.ImageBytes()), m.NamesOfClasses()
 	for k := range n {
 		var names []string
@@ -227,7 +227,7 @@ const visibleShare = 0.02
 
 // readExample reads the example at a position of order, as p prepares it in the first epoch unless p is
 // nil. A mixed example has two labels.
-func readExample(p *data.Preparation, from data.Split, order *data.Order, position int, pixels []byte) (labels []int32) {
+func readExample(p *data.Preparation, from core.Split, order *core.Order, position int, pixels []byte) (labels []int32) {
 	if p == nil {
 		return []int32{int32(from.Example(order.At(position), pixels))}
 	}

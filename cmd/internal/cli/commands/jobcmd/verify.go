@@ -15,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/runs"
 	"convoy/internal/runs/verify"
 	"convoy/internal/system/failure"
@@ -78,7 +79,7 @@ func (f verifyFlags) recordOf(c *cobra.Command, run runs.Run) (verify.Run, error
 	if got, want := set.Manifest.Digest().String(), record.Recipe.Data.Manifest; got != want {
 		return record, failure.Usagef("data set %s has the manifest %s, but %s was trained on %s: name that data set", set.Manifest.Name, got, platform.Quote(run.ID()), want)
 	}
-	record.Data = func(context.Context, func(error)) (*data.Set, *data.Lazy, error) { return set, nil, nil }
+	record.Data = func(context.Context, func(error)) (*data.Set, *core.Lazy, error) { return set, nil, nil }
 	return record, nil
 }
 

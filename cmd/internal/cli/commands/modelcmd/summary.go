@@ -22,7 +22,6 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/evaluate/scoring"
-	"convoy/internal/netplan"
 	"convoy/internal/prepare"
 	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
@@ -316,9 +315,9 @@ func printSummary(w io.Writer, s scoring.Summary, kind target.Kind) error {
 	return out.Err
 }
 
-func printPlan(out *cli.Printer, p *netplan.Plan) {
+func printPlan(out *cli.Printer, p *nn.Plan) {
 	listed := func(names []string) string { return strings.Join(slices.Compact(slices.Clone(names)), ", ") }
-	operators := func(purpose string, list []netplan.Operator) {
+	operators := func(purpose string, list []nn.Operator) {
 		rows := [][]string{{"OPERATOR", "LAYERS", "ALGORITHM", "REWRITES"}}
 		for _, o := range list {
 			name := strings.Repeat("· ", o.Depth) + strings.Join(o.Types, " + ")
