@@ -230,11 +230,11 @@ manifests: build selection bin/helm ## the chart and the files for Kubernetes an
 		go -C tools test -vet=off -count=1 -gcflags "k8s.io/...=-l -N -dwarf=false" ./...
 
 .PHONY: released
-released: build ## what the released commits offered keeps working, and what they stored opens
+released: build ## what each release stored opens, and a cluster of the previous release upgrades under a job
 	$(LESS_GC) $(PROGRAMS) $(TEST) -tags released -timeout 60m ./test/released
 
 .PHONY: released-all
-released-all: build ## the same with the programs of all releases, not only of the newest
+released-all: build ## the same with the programs of all releases instead of their recordings, and with large networks
 	$(LESS_GC) $(PROGRAMS) $(TEST) -tags released -timeout 60m ./test/released -all
 
 .PHONY: purego

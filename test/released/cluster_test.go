@@ -16,27 +16,41 @@ import (
 // cluster is one coordinator with NATS inside and one worker. Its addresses stay
 // when other programs open its folder.
 type cluster struct {
-	dir, addr, raft, nats  string
-	metrics, workerMetrics string
-	flags, workerFlags     []string // besides the addresses
-	coordinator, worker    *exec.Cmd
+	dir, addr, raft, nats string
+	flags, workerFlags    []string // besides the addresses
+	coordinator, worker   *exec.Cmd
 
 	environment []string // added for each process
 }
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	return &cluster{dir: t.TempDir(), addr: testenv.ReserveAddress(t), raft: testenv.ReserveAddress(t), nats: testenv.ReserveAddress(t), metrics: testenv.ReserveAddress(t), workerMetrics: testenv.ReserveAddress(t)}
+	return &cluster{dir: t.TempDir(), addr: testenv.ReserveAddress(t), raft: testenv.ReserveAddress(t), nats: testenv.ReserveAddress(t)}
 }
 
-// start starts the cluster with one release's programs.
-func (c *cluster) start(t *testing.T, bin string) {
+// start starts the cluster with this checkout's programs.
+func (c *cluster) start(t *testing.T) {
+	t.Helper()
+	c.startPrograms(t, testenv.BuildPrograms(t), "--store")
+}
+
+// startRelease starts the cluster with a release's programs. The first releases call the store --data.
+func (c *cluster) startRelease(t *testing.T, old *built) {
+	t.Helper()
+	storeFlag := "--store"
+	if old.number < 4 {
+		storeFlag = "--data"
+	}
+	c.startPrograms(t, old.programs, storeFlag)
+}
+
+func (c *cluster) startPrograms(t *testing.T, bin, storeFlag string) {
 	t.Helper()
 	c.coordinator = c.process(t, bin, "coordinator", append([]string{
-		"serve", "--data", "data", "--listen", c.addr, "--raft-listen", c.raft, "--nats-listen", c.nats, "--metrics-listen", c.metrics,
+		"serve", storeFlag, "data", "--listen", c.addr, "--raft-listen", c.raft, "--nats-listen", c.nats,
 	}, c.flags...)...)
 	c.worker = c.process(t, bin, "worker", append([]string{
-		"--addr", c.addr, "--nats", "nats://" + c.nats, "--id", "w1", "--threads", "1", "--cache", filepath.Join(c.dir, "cache"), "--metrics-listen", c.workerMetrics,
+		"--addr", c.addr, "--nats", "nats://" + c.nats, "--id", "w1", "--threads", "1", "--cache", filepath.Join(c.dir, "cache"),
 	}, c.workerFlags...)...)
 	healthcheck := append([]string{"healthcheck", "--addr", c.addr}, c.workerFlags...)
 	if !eventually(func() bool { return ask(t, bin, "coordinator", c.dir, healthcheck...).code == 0 }) {

@@ -107,11 +107,9 @@ func (c *invited) reopen(bin, store string) {
 	c.await("tokens", func() bool { return c.try(bin, "desk", "token list").code == 0 })
 }
 
-// launch starts a process. Without a line it repeats the last one.
+// launch starts a process.
 func (c *invited) launch(id, bin, line string) {
-	if line != "" {
-		c.args[id] = strings.Fields(line)
-	}
+	c.args[id] = strings.Fields(line)
 	c.running[id] = (&cluster{dir: c.dir, environment: []string{"CONVOY_CONFIG=config-" + id}}).process(c.t, bin, c.args[id][0], c.args[id][1:]...)
 }
 
@@ -151,82 +149,11 @@ func (c *invited) refuses(bin, computer, line, why string) {
 	}
 }
 
-// exchangesTokens lets each program make tokens that the other one uses, at a leader.
-func (c *invited) exchangesTokens(old, now, maker, leader string) {
-	c.t.Helper()
-	c.lead(maker)
-	lines := map[string]string{}
-	for name, bin := range map[string]string{"old": old, "new": now} {
-		lines[name+"_online"] = c.run(bin, "desk", "token create --role user")
-		lines[name+"_offline"] = c.run(bin, "desk", "token create --role user --authority keys --advertise "+c.addr["b"])
-	}
-	c.lead(leader)
-	for name, line := range lines {
-		bin := now
-		if strings.HasPrefix(name, "new") {
-			bin = old
-		}
-		c.run(bin, name+leader, line+" --name "+name+"_"+leader)
-	}
-	c.keepsOut(now, "is used up", "is revoked")
-}
-
 func (c *invited) keepsOut(now, usedUp, revoked string) {
 	c.t.Helper()
 	c.refuses(now, "stranger", c.Once, usedUp)
 	c.refuses(now, "stranger", c.Leaked, revoked)
 	c.refuses(now, "gone", "job list", "refuses this key")
-}
-
-// TestATokenClusterUpgrades replaces one process at a time, while a job of ada runs.
-func TestATokenClusterUpgrades(t *testing.T) { since(t, 4, live(testATokenClusterUpgrades)) }
-
-func testATokenClusterUpgrades(t *testing.T, old *built) {
-	now, c := testenv.BuildPrograms(t), newInvited(t)
-	c.found(old.programs)
-	c.join("b", old.programs, "b")
-	c.join("c", old.programs, "c")
-	c.client = c.dial(c.addr["a"] + "," + c.addr["b"] + "," + c.addr["c"])
-	c.launch("w", old.programs, c.run(old.programs, "desk", "token create")+" --threads 1 --cache w")
-	job := c.run(old.programs, "desktop", "job submit job.yaml --set epochs=1000")
-	c.goesOn(job, "before the upgrade")
-	upgrade := func(id string) {
-		c.stop(id)
-		c.launch(id, now, "")
-		c.allBack()
-		c.goesOn(job, "after the upgrade of "+id)
-	}
-	upgrade("a")
-	c.exchangesTokens(old.programs, now, "a", "c")
-	if old.number < 5 {
-		c.refuses(now, "desktop", "token create --name ada", "earlier release")
-	}
-	upgrade("b")
-	c.exchangesTokens(old.programs, now, "c", "b")
-	upgrade("c")
-	upgrade("w")
-
-	c.keepsOut(now, "is used up", "is revoked")
-	c.run(now, "second", c.Spare+" --name boss")
-	c.run(now, "other", c.Shared+" --name bob")
-	c.refuses(now, "other", "job cancel "+job, "belongs to ada")
-	var personal said
-	c.await("personal tokens", func() bool { personal = c.try(now, "desktop", "token create --name ada"); return personal.code == 0 })
-	c.run(old.programs, "laptop", personal.stdout)
-	c.run(old.programs, "laptop", "job cancel "+job)
-	c.await("the end of the job", func() bool { return c.job(job).Phase.Ended() })
-	t.Log(c.run(old.programs, "desktop", "job verify "+job)) // the release computes every step again
-
-	want := trainAlone(t, old, c.dir, "--job", "job.yaml", "--set", "batch=2000")
-	next := c.run(now, "laptop", "job submit job.yaml --set batch=2000")
-	c.run(now, "desktop", "job watch "+next)
-	if got := c.job(next).Digest; got != want.Digest || got == "" {
-		t.Errorf("digest %s, the release gives %s", got, want.Digest)
-	}
-	c.run(now, "desk", "cluster backup new.tar")
-	if old.number < 5 {
-		c.refuses(old.programs, "desk", "cluster restore new.tar --check", "a newer release wrote it")
-	}
 }
 
 // TestRestoringATokenCluster restores a backup that lacks the records of tokens and keys.

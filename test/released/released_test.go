@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,11 +20,11 @@ import (
 )
 
 var (
-	runAll = flag.Bool("all", false, "build and run every release, not only the newest")
+	runAll = flag.Bool("all", false, "build and run every release, and read no recording")
 	record = flag.Bool("record", false, "write the recordings that are missing")
 )
 
-// A release is a commit that this checkout is compared with.
+// A release is a commit whose stored data this checkout must open.
 type release struct {
 	number        int // also the version of what it stores
 	commit        string
@@ -40,10 +41,11 @@ var releases = []*release{
 	{number: 5, commit: "e5f2694d"},
 	{number: 6, commit: "c7ab978b"},
 	{number: 7, commit: "0d7025d3"},
+	{number: 8, commit: "f09ac499"},
 }
 
-// newest is the number of the last release.
-var newest = len(releases)
+// previous is the last release. Only its clusters upgrade to this checkout under a running job.
+var previous = releases[len(releases)-1]
 
 func (r *release) String() string { return fmt.Sprint("release ", r.number) }
 
@@ -63,7 +65,9 @@ func (r *release) build(t *testing.T) *built {
 func each(t *testing.T, test func(*testing.T, *release)) { since(t, 1, test) }
 
 // since runs a test for a release and all later ones.
-func since(t *testing.T, first int, test func(*testing.T, *release)) { between(t, first, newest, test) }
+func since(t *testing.T, first int, test func(*testing.T, *release)) {
+	between(t, first, previous.number, test)
+}
 
 // between runs a test for the releases from first to last.
 func between(t *testing.T, first, last int, test func(*testing.T, *release)) {
@@ -73,10 +77,10 @@ func between(t *testing.T, first, last int, test func(*testing.T, *release)) {
 	}
 }
 
-// live marks a test that no recording can serve. Without -all it runs only for the newest release.
+// live marks a test that no recording can serve. It runs only with -all.
 func live(test func(*testing.T, *built)) func(*testing.T, *release) {
 	return func(t *testing.T, r *release) {
-		if r.number < newest && !*runAll {
+		if !*runAll {
 			t.Skipf("needs the programs of %v: run `make released-all`", r)
 		}
 		running := *r
@@ -109,11 +113,11 @@ func run(m *testing.M) (code int, err error) {
 }
 
 // unpack puts the release's source into a folder. The folder stays, so that the next run finds the
-// programs up to date.
+// source and the programs there.
 func (r *release) unpack(dir string) error {
 	r.cache = dir
 	r.source = filepath.Join(dir, "source")
-	r.compiled = sync.OnceValue(func() error { return r.compile("./cmd/coordinator", "./cmd/worker") })
+	r.compiled = sync.OnceValue(r.compile)
 	const script = `
 		if [ ! -d "$2" ]; then
 			git cat-file -e "$1^{commit}" 2>/dev/null || git fetch --quiet --unshallow
@@ -127,12 +131,19 @@ func (r *release) unpack(dir string) error {
 	return nil
 }
 
-func (r *release) compile(programs ...string) error {
-	args := []string{"-C", r.source, "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", "../bin/"}
-	if out, err := exec.Command("go", append(args, programs...)...).CombinedOutput(); err != nil {
+// compile builds the release's programs, unless an earlier run has. Its flags are those of `make build`,
+// so the libraries and all unchanged packages come from Go's build cache.
+func (r *release) compile() error {
+	programs := filepath.Join(r.cache, "bin")
+	if _, err := os.Stat(programs); err == nil {
+		return nil
+	}
+	build := exec.Command("go", "-C", r.source, "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", programs+".part/", "./cmd/coordinator", "./cmd/worker")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build commit %s: %w\n%s", r.commit, err, out)
 	}
-	return nil
+	return os.Rename(programs+".part", programs)
 }
 
 // eventually reports whether a condition comes true. Its limit only ends a test that hangs.
@@ -157,7 +168,7 @@ type said struct {
 	stdout, stderr string
 }
 
-// ask runs a program in a folder. Without bin, it finds the program on the path.
+// ask runs a program in a folder.
 func ask(t *testing.T, bin, name, dir string, args ...string) said {
 	t.Helper()
 	return askWith(t, nil, bin, name, dir, args...)
@@ -169,12 +180,9 @@ func askWith(t *testing.T, environment []string, bin, name, dir string, args ...
 	c := exec.CommandContext(t.Context(), filepath.Join(bin, name), args...)
 	var stdout, stderr bytes.Buffer
 	c.Dir, c.Stdout, c.Stderr = dir, &stdout, &stderr
-	c.Env = append(os.Environ(), "TERM=dumb", "COLUMNS=10000") // one line for each flag
-	if bin != "" {
-		c.Env = append(c.Env, anonymous...)
-		c.Env = append(c.Env, "GOMAXPROCS=1") // the tests fill the cores, so further threads would only poll
-	}
-	c.Env = append(c.Env, environment...)
+	c.Env = append(os.Environ(), "TERM=dumb", "COLUMNS=10000") // messages are not wrapped
+	c.Env = append(c.Env, "GOMAXPROCS=1")                      // the tests fill the cores, so further threads would only poll
+	c.Env = slices.Concat(c.Env, anonymous, environment)
 	err := c.Run()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)

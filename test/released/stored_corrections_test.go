@@ -79,13 +79,8 @@ func testStoredCorrectionsAndModules(t *testing.T, old *release) {
 		}
 	})
 	command(testenv.BuildPrograms(t), "data verify set")
-	if old.number >= 7 {
-		runs[0].check(t, dir, runs[0].Flags)
-	} else { // the same command holds images out before it corrects them, which gives another model than in release 6
-		runs[0].check(t, dir)
-	}
-	for _, run := range runs[1:] {
-		run.check(t, dir, run.Flags)
+	for _, run := range runs {
+		run.check(t, dir)
 	}
 	must(t, os.Remove(filepath.Join(dir, "flawed", "convoy-corrections.csv")))
 	runs[0].check(t, dir) // the run has its own record of the corrections

@@ -29,6 +29,16 @@ epochs: 2
 checkpoint: {every: 4}
 `
 
+// frozenJob has a backbone whose features are shared.
+const frozenJob = `model:
+  layers: [{type: conv, out: 8, kernel: 3}, {type: conv, out: 16, kernel: 3}, {type: relu}, {type: gap}, {type: linear, out: 2}]
+  freeze: backbone
+epochs: 3
+batch: 16
+micro_batches: 4
+optimizer: {lr: 0.1}
+`
+
 // crossValidation is what a user gets from a job with folds.
 type crossValidation struct {
 	Digest string
@@ -142,7 +152,7 @@ func testStoredFoldJobs(t *testing.T, old *release) {
 	stored := recall(t, old, c.dir, func(old *built) jobs {
 		noisyPhotos(t, c.dir, 60)
 		write(t, c.dir, "job.yaml", foldsJob)
-		c.start(t, old.programs)
+		c.startRelease(t, old)
 		finished := command(old.programs, "job submit job.yaml")
 		want := outcome(old.programs, finished)
 		must(t, c.worker.Process.Signal(syscall.SIGSTOP))
@@ -157,7 +167,7 @@ func testStoredFoldJobs(t *testing.T, old *release) {
 	succeed(t, now, "coordinator", c.dir, "cluster", "restore", "backup.tar", "--store", "restored")
 	for _, store := range []string{"data", "restored"} {
 		c.flags = []string{"--store", store}
-		c.start(t, now)
+		c.start(t)
 		for _, job := range []string{finished, stored.Waiting} {
 			stored.Result.check(t, job+" in "+store, outcome(now, job))
 		}

@@ -65,11 +65,14 @@ func testStoredSweeps(t *testing.T, old *release) {
 		removeReports(t, dir)
 		return whole
 	})
-	for _, args := range [][]string{
-		append(sweep, "new"),
+	commands := [][]string{
 		{"train", "--resume", "whole", "--no-progress", "-o", "json"},
 		{"train", "--resume", "killed", "--no-progress", "-o", "json"},
-	} {
+	}
+	if old == previous { // all releases have the same sweep file
+		commands = append(commands, append(sweep, "new"))
+	}
+	for _, args := range commands {
 		if got := trials(t, succeed(t, now, "coordinator", dir, args...)); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v gives %+v, the release %+v", args, got, want)
 		}
@@ -98,7 +101,7 @@ func testBackupAndKeys(t *testing.T, old *release) {
 			succeed(t, old.programs, "coordinator", c.dir, append([]string{"keys"}, strings.Fields(command)...)...)
 		}
 		write(t, c.dir, "job.yaml", tinyJob)
-		c.start(t, old.programs)
+		c.startRelease(t, old)
 		finished := command(old.programs, "job", "submit", "job.yaml", "--set", "batch=1000")
 		command(old.programs, "job", "watch", finished)
 		succeed(t, old.programs, "coordinator", c.dir, "model", "export", finished, "-o", "given.safetensors", "--addr", c.addr, "--tls", "keys/ada")
@@ -117,11 +120,11 @@ func testBackupAndKeys(t *testing.T, old *release) {
 		return jobs{finished, paused, want}
 	})
 
-	succeed(t, now, "coordinator", c.dir, "cluster", "restore", "backup.tar", "--data", "restored")
+	succeed(t, now, "coordinator", c.dir, "cluster", "restore", "backup.tar", "--store", "restored")
 	succeed(t, now, "coordinator", c.dir, "keys", "add", "keys", "user", "bob")
 	succeed(t, now, "coordinator", c.dir, "job", "verify", "run", "--steps", "0:30")
-	c.flags = append(slices.Clone(c.flags), "--data", "restored")
-	c.start(t, now)
+	c.flags = append(slices.Clone(c.flags), "--store", "restored")
+	c.start(t)
 	command(now, "job", "resume", stored.Paused)
 	for i, job := range []string{stored.Finished, stored.Paused} {
 		command(now, "job", "watch", job)

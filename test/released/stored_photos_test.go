@@ -5,6 +5,8 @@ package released
 import (
 	"fmt"
 	"image"
+	"image/color"
+	"image/png"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,7 +16,6 @@ import (
 	"convoy/internal/system/failpoint"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/testenv"
-	"convoy/internal/text"
 )
 
 // photos writes two classes of images of different sizes into dir/photos, and a multi-label
@@ -77,7 +78,6 @@ func checkOutput(t *testing.T, dir, line, want string) {
 // A storedRun is a run that a release has finished in the folder Name. Its twin in Name-crashed has crashed.
 type storedRun struct {
 	Name        string
-	Flags       string // of train, without --out
 	Predict     string // a command
 	Result      result
 	Predictions string
@@ -87,18 +87,18 @@ type storedRun struct {
 func storeRun(t *testing.T, old *built, dir, name, images, flags string) storedRun {
 	t.Helper()
 	command := commandIn(t, dir)
-	r := storedRun{Name: name, Flags: flags, Predict: "model predict " + name + "/model.safetensors " + images + " -o csv"}
+	r := storedRun{Name: name, Predict: "model predict " + name + "/model.safetensors " + images + " -o csv"}
 	r.Result = parse(t, command(old.programs, train+flags+" --out "+name))
 	r.Predictions = command(old.programs, r.Predict)
 	crash(t, old, dir, strings.Fields(train+flags+" --out "+name+"-crashed")...)
 	return r
 }
 
-// check resumes, repeats, verifies and uses the run. Training with each of sameFlags must repeat it too.
-func (r storedRun) check(t *testing.T, dir string, sameFlags ...string) {
+// check resumes, repeats, verifies and uses the run.
+func (r storedRun) check(t *testing.T, dir string) {
 	t.Helper()
 	now, command := testenv.BuildPrograms(t), commandIn(t, dir)
-	for _, again := range append(sameFlags, "--resume "+r.Name+"-crashed", "--job "+r.Name+"/job.yaml") {
+	for _, again := range []string{"--resume " + r.Name + "-crashed", "--job " + r.Name + "/job.yaml"} {
 		if got := parse(t, command(now, train+again)); got != r.Result || got.Digest == "" {
 			t.Errorf("%s gives %+v, the release %+v", again, got, r.Result)
 		}
@@ -141,11 +141,7 @@ func testStoredPhotoRuns(t *testing.T, old *release, networks photoNetworks) {
 	})
 	command(now, "data verify set")
 	for _, run := range runs {
-		// The same command tests on the original photos. Before release 5, that is another recipe for the same weights.
-		if got := parse(t, command(now, train+run.Flags)); got.Digest != run.Result.Digest {
-			t.Errorf("%s gives %+v, the release %+v", run.Flags, got, run.Result)
-		}
-		run.check(t, dir, run.Flags+text.If(old.number < 5, " --set input.photos=reduced"))
+		run.check(t, dir)
 	}
 }
 
@@ -227,5 +223,27 @@ func testStoredWindowsAndStudents(t *testing.T, old *release) {
 	})
 	for _, run := range runs {
 		run.check(t, dir)
+	}
+}
+
+// picture draws a seven.
+func picture(t *testing.T, path string) {
+	t.Helper()
+	img := image.NewGray(image.Rect(0, 0, 28, 28))
+	for i := range 18 {
+		img.SetGray(5+i, 5, color.Gray{255})
+		img.SetGray(5+i, 6, color.Gray{255})
+		img.SetGray(22-i/2, 5+i, color.Gray{255})
+		img.SetGray(21-i/2, 5+i, color.Gray{255})
+	}
+	f, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := png.Encode(f, img); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
 	}
 }

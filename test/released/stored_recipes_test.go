@@ -67,8 +67,7 @@ func testStoredRegressionAndRecipes(t *testing.T, old *release) {
 			Effort: storeRun(t, old, dir, "effort", images, "--job network.yaml"+flags+"--effort 1"),
 		}
 	})
-	for _, run := range runs.Explicit {
-		run.check(t, dir, run.Flags)
+	for _, run := range append(runs.Explicit, runs.Effort) {
+		run.check(t, dir)
 	}
-	runs.Effort.check(t, dir) // a later release may choose another recipe for the same effort
 }

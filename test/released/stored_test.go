@@ -50,6 +50,9 @@ optimizer: {lr: 0.01, momentum: 0.9}
 checkpoint: {every: 20}
 `
 
+// lenetJob has checkpoints that are too large to record.
+const lenetJob = "name: small\nmodel: lenet-relu\ndata: digits\nepochs: 1\n"
+
 // TestLargeNetworks repeats the tests of stored files with networks whose checkpoints are too large to record.
 func TestLargeNetworks(t *testing.T) { each(t, live(testLargeNetworks)) }
 
@@ -59,7 +62,7 @@ func testLargeNetworks(t *testing.T, old *built) {
 		commandIn(t, dir)(old.programs, "model predict now/model.safetensors pictures/test/left/a.png") // despite its card
 	})
 	t.Run("interrupted run", func(t *testing.T) { testInterruptedRun(t, old.release, "--epochs", "3") })
-	t.Run("cluster", func(t *testing.T) { takeOver(t, old.release, jobFile) })
+	t.Run("cluster", func(t *testing.T) { takeOver(t, old.release, lenetJob) })
 	t.Run("large batch", func(t *testing.T) { takeOver(t, old.release, largeBatch+"epochs: 1\nwire: {format: bf16, unit: 8}\n") })
 	if old.number >= 3 {
 		t.Run("photos", func(t *testing.T) { testStoredPhotoRuns(t, old.release, photoNetworks{tuned: "--model resnet20"}) })
@@ -211,8 +214,8 @@ func testRunsOfBothForms(t *testing.T, old *built) {
 	}
 }
 
-// TestStoredCluster has the new programs take over a cluster's folder in the middle
-// of a job.
+// TestStoredCluster stops a release's cluster in the middle of a job, and starts this checkout's programs
+// on its data. The cluster must raise the version of its log by itself, and finish the job.
 func TestStoredCluster(t *testing.T) {
 	each(t, func(t *testing.T, old *release) { takeOver(t, old, tinyJob) })
 }
@@ -221,7 +224,7 @@ func takeOver(t *testing.T, old *release, jobFile string) {
 	now, c := testenv.BuildPrograms(t), newCluster(t)
 	ids := recall(t, old, c.dir, func(old *built) (ids [2]string) {
 		write(t, c.dir, "job.yaml", jobFile)
-		c.start(t, old.programs)
+		c.startRelease(t, old)
 		for i := range ids {
 			var job struct{ Job string }
 			out := succeed(t, old.programs, "coordinator", c.dir, "job", "submit", "job.yaml", "-o", "json", "--addr", c.addr)
@@ -235,7 +238,7 @@ func takeOver(t *testing.T, old *release, jobFile string) {
 		return ids
 	})
 
-	c.start(t, now)
+	c.start(t)
 	var digests [2]string
 	for i, id := range ids {
 		succeed(t, now, "coordinator", c.dir, "job", "watch", id, "--addr", c.addr)
@@ -247,25 +250,33 @@ func takeOver(t *testing.T, old *release, jobFile string) {
 	if digests[0] != digests[1] || digests[0] == "" {
 		t.Errorf("one job has the digests %q", digests)
 	}
+	// A drain needs version 10 of the log.
+	succeed(t, now, "coordinator", c.dir, "cluster", "drain", "w1", "--addr", c.addr)
 	c.stop(t)
 }
 
-// TestJobFiles resolves the release's job files with both programs.
-func TestJobFiles(t *testing.T) { each(t, testJobFiles) }
+// TestJobFiles resolves each release's example job files, and compares the recipes with the release's.
+func TestJobFiles(t *testing.T) {
+	resolved := map[string]string{} // recipes by file name and content; most files are in several releases
+	each(t, func(t *testing.T, old *release) { testJobFiles(t, old, resolved) })
+}
 
-func testJobFiles(t *testing.T, old *release) {
+func testJobFiles(t *testing.T, old *release, resolved map[string]string) {
 	files, err := filepath.Glob(filepath.Join(old.source, "examples", "*.yaml"))
 	if err != nil || len(files) < 5 {
 		t.Fatalf("%d job files, %v", len(files), err)
 	}
 	files = slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) == "sweep.yaml" }) // TestStoredSweeps compares a sweep's trials
-	recipes := func(bin string) []string {
-		return lists.Map(files, func(file string) string { return recipeOf(t, bin, file) })
-	}
-	before := recall(t, old, t.TempDir(), func(old *built) []string { return recipes(old.programs) })
-	for i, now := range recipes(testenv.BuildPrograms(t)) {
-		if now != before[i] || now == "" {
-			t.Errorf("%s: recipe %s was %s", filepath.Base(files[i]), now, before[i])
+	before := recall(t, old, t.TempDir(), func(old *built) []string {
+		return lists.Map(files, func(file string) string { return recipeOf(t, old.programs, file) })
+	})
+	for i, file := range files {
+		key := filepath.Base(file) + string(read(t, file))
+		if resolved[key] == "" {
+			resolved[key] = recipeOf(t, testenv.BuildPrograms(t), file)
+		}
+		if now := resolved[key]; now != before[i] || now == "" {
+			t.Errorf("%s: recipe %s was %s", filepath.Base(file), now, before[i])
 		}
 	}
 }

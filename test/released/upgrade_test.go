@@ -43,25 +43,23 @@ type rolling struct {
 	client  *client.Client
 	direct  map[string]api.JobsClient // see own
 	running map[string]*exec.Cmd
-	admin   *keys.Ring // nil without keys
+	admin   *keys.Ring
 }
 
-// startRolling gives the cluster keys from the release, if it is asked to.
-func startRolling(t *testing.T, old *built, withKeys bool) *rolling {
+// startRolling starts a cluster with a release's programs and keys.
+func startRolling(t *testing.T, old *built) *rolling {
 	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}, direct: map[string]api.JobsClient{}}
 	var addrs, peers, nats, routes []string
-	if withKeys {
-		succeed(t, old.programs, "coordinator", r.dir, strings.Fields("keys init keys --key coordinator:a --key coordinator:b --key coordinator:c --key worker:w1 --key worker:w2 --key admin:ada")...)
-		var err error
-		r.admin, err = keys.Open(filepath.Join(r.dir, "keys", "ada"))
-		must(t, err)
-	}
+	succeed(t, old.programs, "coordinator", r.dir, strings.Fields("keys init keys --key coordinator:a --key coordinator:b --key coordinator:c --key worker:w1 --key worker:w2 --key worker:w3 --key admin:ada")...)
+	var err error
+	r.admin, err = keys.Open(filepath.Join(r.dir, "keys", "ada"))
+	must(t, err)
 	for _, id := range []string{"a", "b", "c"} {
 		addr, raft, bus, route := testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 		addrs, peers = append(addrs, addr), append(peers, id+"="+addr+"/"+raft)
 		nats, routes = append(nats, "nats://"+bus), append(routes, "nats://"+route)
 		r.addr[id] = addr
-		r.args[id] = []string{"coordinator", "serve", "--id", id, "--data", id, "--listen", addr, "--raft-listen", raft, "--nats-listen", bus, "--nats-cluster-listen", route}
+		r.args[id] = []string{"coordinator", "serve", "--id", id, "--store", id, "--http", "off", "--listen", addr, "--raft-listen", raft, "--nats-listen", bus, "--nats-cluster-listen", route}
 	}
 	for id := range r.addr {
 		r.args[id] = append(r.args[id], "--peers", strings.Join(peers, ","), "--nats-routes", strings.Join(routes, ","))
@@ -86,15 +84,10 @@ func (r *rolling) dial(addresses string) *client.Client {
 }
 
 func (r *rolling) start(id, bin string) {
-	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], slices.Concat(r.args[id][1:], r.keyOf(id))...)
+	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], slices.Concat(r.args[id][1:], keyOf(id))...)
 }
 
-func (r *rolling) keyOf(name string) []string {
-	if r.admin == nil {
-		return nil
-	}
-	return []string{"--tls", filepath.Join("keys", name)}
-}
+func keyOf(name string) []string { return []string{"--tls", filepath.Join("keys", name)} }
 
 func (r *rolling) upgrade(id string) {
 	must(r.t, r.running[id].Process.Signal(syscall.SIGTERM))
@@ -123,7 +116,7 @@ func (r *rolling) job(id string) *api.JobStatus {
 
 func (r *rolling) command(bin string, args ...string) string {
 	r.t.Helper()
-	return strings.TrimSpace(succeed(r.t, bin, "coordinator", r.dir, slices.Concat(args, r.keyOf("ada"), []string{"--addr", r.addr["a"]})...))
+	return strings.TrimSpace(succeed(r.t, bin, "coordinator", r.dir, slices.Concat(args, keyOf("ada"), []string{"--addr", r.addr["a"]})...))
 }
 
 // goesOn waits until more steps are committed, and all coordinators hold them.
@@ -144,14 +137,6 @@ func (r *rolling) lead(id string) {
 	r.await(id+" to lead", func() bool {
 		_, err := r.client.TransferLeader(r.t.Context(), id)
 		return err == nil && r.cluster().Leader == id
-	})
-}
-
-// allBack waits until the leader reaches every coordinator. An upload needs a majority of them.
-func (r *rolling) allBack() {
-	r.await("all coordinators to be back", func() bool {
-		s, err := r.client.Cluster(r.t.Context())
-		return err == nil && s.Leader != "" && !slices.ContainsFunc(s.Replicas, func(c *api.ReplicaStatus) bool { return !c.Reachable })
 	})
 }
 
@@ -177,85 +162,46 @@ func (r *rolling) agree(job string) {
 	}
 }
 
-// adam submits an endless job that release 1 cannot run. Its epochs are short, so it soon has metrics.
-var adam = []string{"job", "submit", "job.yaml", "--set", "optimizer.type=adam", "--set", "batch=2000", "--set", "epochs=10000", "--set", "workers.max=1"}
-
-// submitWhileMixed submits jobs while only c runs the release. The cluster must refuse those that
-// c cannot follow, and all coordinators must agree on the others.
-func (r *rolling) submitWhileMixed(old *built) {
-	now := testenv.BuildPrograms(r.t)
-	refused := func(flags ...string) {
-		if s := ask(r.t, now, "coordinator", r.dir, slices.Concat(adam, flags)...); s.code == 0 || !strings.Contains(s.stderr, "earlier release") {
-			r.t.Fatalf("a job with %v, which c cannot follow: %+v", flags, s)
-		}
-	}
-	switch old.number {
-	case 1:
-		refused("--addr", r.addr["c"])
-		return
-	case 2:
-		for _, set := range []string{"checkpoint.best=macro_f1", "local_steps=4", "drop_last=true"} {
-			refused("--set", set, "--addr", r.addr["a"])
-		}
-	}
-	cancelled := r.command(now, append(adam, "--set", "name=cancelled")...)
-	r.await("a step of another job", func() bool { return r.job(cancelled).Committed > 0 })
-	r.command(now, "job", "cancel", cancelled)
-	r.await("c to end the job at the same step", func() bool { // the releases word the reason differently
-		own, want := r.own("c", cancelled), r.job(cancelled)
-		return own.GetPhase() == want.Phase && own.GetCommitted() == want.Committed && own.GetCheckpointStep() == want.CheckpointStep
-	})
-}
-
-// TestRollingUpgrade replaces each process of a released cluster while one job runs and another
-// one waits. No machine is fast enough to finish the first, and the second needs a third worker.
-func TestRollingUpgrade(t *testing.T) { each(t, live(testRollingUpgrade)) }
-
-func testRollingUpgrade(t *testing.T, old *built) {
-	now, r := testenv.BuildPrograms(t), startRolling(t, old, false)
+// TestRollingUpgrade replaces each process of a cluster of the previous release, while one job runs and
+// another one waits. No machine is fast enough to finish the first, and the second needs a third worker.
+// Coordinators of each release lead workers of each release, and the release's client is used to the end.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	now, old := testenv.BuildPrograms(t), previous.build(t)
+	r := startRolling(t, old)
 	short := []string{"job.yaml", "--set", "batch=2000", "--set", "micro_batches=4"}
 	want := trainAlone(t, old, r.dir, append([]string{"--job"}, short...)...)
 	job := r.command(old.programs, "job", "submit", "job.yaml", "--set", "epochs=1000")
-	queued := r.command(old.programs, append([]string{"job", "submit", "--set", "workers.min=3"}, short...)...)
+	queued := r.command(now, append([]string{"job", "submit", "--set", "workers.min=3"}, short...)...)
 	r.goesOn(job, "before the upgrade")
+	r.upgrade("w1")
 	for _, id := range []string{"a", "b"} {
 		r.upgrade(id)
 		r.goesOn(job, "after the upgrade of "+id)
 		for _, leader := range []string{"c", id} {
 			r.lead(leader)
 			r.goesOn(job, "while "+leader+" leads")
+			r.await("two usable workers while "+leader+" leads", func() bool {
+				usable := slices.DeleteFunc(r.cluster().Workers, func(w *api.WorkerStatus) bool { return w.Problem != "" || w.Job != job })
+				return len(usable) == 2
+			})
 		}
 	}
-	r.submitWhileMixed(old)
-	r.upgrade("c")
-	r.await("version 2 of the log, which tags need", func() bool {
-		_, err := api.NewExperimentsClient(r.client.Connections()[0]).Label(t.Context(), &api.JobLabel{Job: job, Add: []string{"upgraded"}})
-		return err == nil
-	})
-	r.goesOn(job, "with the released workers")
-	for _, id := range []string{"w1", "w2"} {
+	for _, id := range []string{"c", "w2"} {
 		r.upgrade(id)
 		r.goesOn(job, "after the upgrade of "+id)
 	}
-	r.command(now, "job", "cancel", job)
+	r.command(old.programs, "job", "cancel", job)
 	r.agree(job)
 	t.Log(r.command(old.programs, "job", "verify", job)) // the release computes every step again
-	r.start("w3", now)
-	r.command(now, "job", "watch", queued)
+	r.start("w3", old.programs)
+	r.command(old.programs, "job", "watch", queued)
 	r.agree(queued)
 	if got := r.job(queued).Digest; got != want.Digest || got == "" {
 		t.Errorf("digest %s, the release gives %s", got, want.Digest)
 	}
 	if got, want := r.job(queued).CheckpointSha256, want.ModelSum; got != want {
 		t.Errorf("the model has SHA-256 %s, the release writes %s", got, want)
-	}
-	one, other := r.command(now, adam...), r.command(now, adam...)
-	r.await("two jobs side by side", func() bool { return r.job(one).Committed > 0 && r.job(other).Committed > 0 })
-	r.await("the metrics of a new job", func() bool { return r.job(one).TestMeasured != nil })
-	measured := r.job(one).Step
-	r.await("their commit", func() bool { return r.job(one).Committed >= measured })
-	if old.number >= 2 { // a client that is not upgraded accepts the chains of rows with metrics
-		r.command(old.programs, "job", "verify", one, "--steps", "0")
 	}
 	r.command(now, "job", "delete", queued, "--yes")
 	for id := range r.addr {

@@ -2,7 +2,7 @@
 // everything.
 //
 // A flag gets its Group where it is defined, and a large command names its Common flags.
-// tools/man and test/released parse the headings of --help, which end in "flags:" or "commands:".
+// tools/man parses the headings of --help, which end in "flags:" or "commands:".
 package help
 
 import (
