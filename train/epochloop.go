@@ -22,7 +22,7 @@ import (
 // The hold is not part of the Raft log, so a run that is killed resumes like any other. Package train
 // carries the decisions out.
 
-// A EpochBody is called after each epoch but the job's last, which ends with the run's result. The job waits
+// An EpochBody is called after each epoch but the job's last, which ends with the run's result. The job waits
 // for as long as the Body takes. An error ends the call, and leaves a run that resumes.
 type EpochBody func(ctx context.Context, end EpochEnd) (EpochDecision, error)
 
@@ -40,7 +40,7 @@ type EpochEnd struct {
 	Checkpoint string `json:"-"`
 }
 
-// A EpochDecision is what a Body has decided.
+// An EpochDecision is what an EpochBody has decided.
 type EpochDecision struct {
 	// Rates, unless it is empty, has the learning rates of the next step. It needs one name for each
 	// parameter group that trains. The rest of the schedule is scaled in proportion.

@@ -20,7 +20,7 @@ const OutliersCaution = "outlying_values"
 // OutliersRemedy is the advice that holds for every format.
 const OutliersRemedy = "look for typing errors and other units, and leave out the examples whose number stands for a missing value"
 
-// A OutlyingTarget is a numeric target that has outliers.
+// An OutlyingTarget is a numeric target that has outliers.
 type OutlyingTarget struct {
 	Name     string
 	Ordinary Range

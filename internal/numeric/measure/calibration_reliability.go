@@ -8,7 +8,7 @@ const CalibrationBins = 10
 // ConfidenceLevels are the probabilities at which a Reliability counts confident answers.
 var ConfidenceLevels = [...]float64{0.5, 0.8, 0.9, 0.95, 0.99}
 
-// A AnswerCount is a number of answers, and how many of them are right.
+// An AnswerCount is a number of answers, and how many of them are right.
 type AnswerCount struct{ Answers, Right int }
 
 func (c *AnswerCount) add(right bool) {
