@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/api"
 	"convoy/client"
+	"convoy/internal/lab"
 	"convoy/internal/lab/local"
-	"convoy/internal/lab/scaling"
 )
 
 // clusterSeconds is the time of one measurement of a cluster's speed.
@@ -17,7 +16,7 @@ const clusterSeconds = 4
 
 // clusterSpeed measures two workers of one thread with some coordinators, and adds their images/s to a figure.
 func (m *machine) clusterSpeed(ctx context.Context, r row, figure, model string, coordinators int) error {
-	var result scaling.Result
+	var result lab.ScalingResult
 	err := m.measure(ctx, &result, strings.Fields(fmt.Sprintf("%s bench scaling --model %s --batch %d --replicas %d --workers 2 --threads 1 --seconds %d -o json",
 		coordinator, model, batches[model], coordinators, clusterSeconds))...)
 	for _, p := range result.Points {
@@ -64,7 +63,7 @@ func keysPart() part {
 
 // withKeys trains epochs of LeNet in turn on a cluster with keys and on one without.
 func withKeys(ctx context.Context, m *machine, batch string) (_ []row, err error) {
-	r, jobs := newRow("lenet-relu", batch), 0
+	r := newRow("lenet-relu", batch)
 	file := []byte("model: lenet-relu\ndata: digits\nepochs: 1\nworkers: {min: 2}\nbatch: " + batch)
 	var turns []func() error
 	for _, figure := range []string{"plain", "keys"} {
@@ -74,8 +73,7 @@ func withKeys(ctx context.Context, m *machine, batch string) (_ []row, err error
 		}
 		defer func() { err = errors.Join(err, c.Close()) }()
 		train := func() (float64, error) {
-			jobs++
-			return speedOfJob(ctx, c.Client(), client.Submission{RequestID: fmt.Sprintf("%016d", jobs), File: file})
+			return speedOfJob(ctx, c.Client(), client.Submission{File: file})
 		}
 		if _, err := train(); err != nil { // the workers generate the digits
 			return nil, err
@@ -91,21 +89,10 @@ func withKeys(ctx context.Context, m *machine, batch string) (_ []row, err error
 
 // speedOfJob runs a job to its end and returns its images/s.
 func speedOfJob(ctx context.Context, c *client.Client, s client.Submission) (float64, error) {
-	last, err := c.Submit(ctx, s)
-	if err == nil {
-		last, err = finished(ctx, c, last.Job)
+	j, err := lab.Submit(ctx, c, s)
+	if err != nil {
+		return 0, err
 	}
+	last, err := j.Finish(ctx, nil)
 	return last.GetImagesPerSecond(), err
-}
-
-// finished waits for the end of a job, and returns an error unless it has finished.
-func finished(ctx context.Context, c *client.Client, id string) (last *api.JobStatus, err error) {
-	err = c.Watch(ctx, id, func(s *api.JobStatus) error {
-		last = s
-		return nil
-	})
-	if err == nil && last.Phase != api.Phase_PHASE_FINISHED {
-		err = fmt.Errorf("job %s is %s: %s", last.Job, last.Phase.Name(), last.Reason)
-	}
-	return last, err
 }

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	lab "convoy/internal/lab/cores"
+	"convoy/internal/lab"
 )
 
 // coresBatches has the batch at which each model's scaling is measured.
@@ -31,7 +31,7 @@ func manyCores(ctx context.Context, m *machine, model string) ([]row, error) {
 	r := newRow(model, coresBatches[model])
 	estimate := func(work string, times int, threads string) func() error {
 		return func() error {
-			var result lab.Result
+			var result lab.CoresResult
 			// With one core, it measures no real threads.
 			command := fmt.Sprintf("env GOMAXPROCS=1 %s bench cores --model %s --batch %d --only %s --threads %s --seconds 6 -o json",
 				coordinator, model, times*coresBatches[model], work, threads)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab"
 )
 
 // plotted are the lines of the plot, each with the program and the start of the recipe that its rows have.
@@ -48,7 +49,7 @@ func addPoint(all []picture.Series, r row) {
 		s := &all[i]
 		s.Name = line.name
 		if program == line.program && strings.HasPrefix(recipe, line.recipe) && !strings.Contains(recipe, "--plan-for") {
-			s.Points = append(s.Points, picture.Point{X: median(r.Figures["seconds"]), Y: median(accuracy)})
+			s.Points = append(s.Points, picture.Point{X: lab.Median(r.Figures["seconds"]), Y: lab.Median(accuracy)})
 			s.Low, s.High = append(s.Low, slices.Min(accuracy)), append(s.High, slices.Max(accuracy))
 		}
 	}

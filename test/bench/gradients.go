@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"convoy/gradient"
+	"convoy/internal/lab"
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 	"convoy/nn"
@@ -26,7 +27,7 @@ func gradientsPart() part {
 
 // scientific is a column for a single figure that may be far below 1.
 func scientific(heading, name string) column {
-	return column{heading, func(r row) string { return fmt.Sprintf("%.1e", median(r.Figures[name])) }}
+	return column{heading, func(r row) string { return fmt.Sprintf("%.1e", lab.Median(r.Figures[name])) }}
 }
 
 // gradients compares the gradients of a few photos with PyTorch's in float64.
@@ -58,7 +59,7 @@ func gradients(ctx context.Context, m *machine, model string) ([]row, error) {
 		}
 		for name, got := range map[string][]float32{ours: gradientOf(net, files["weights"].Params, images), theirs: files[theirs].Params} {
 			whole, each := relativeErrors(net.Tensors(), got, files["float64"].Params)
-			for i, e := range []float64{whole, median(each), slices.Max(each)} {
+			for i, e := range []float64{whole, lab.Median(each), slices.Max(each)} {
 				rows[i].add(name, e)
 			}
 		}
@@ -96,7 +97,7 @@ func relativeErrors(tensors []nn.Tensor, got, want []float32) (whole float64, ea
 		offs, sizes = append(offs, off), append(sizes, size)
 		allOff, allSize = allOff+off, allSize+size
 	}
-	zero := 1e-18 * median(sizes)
+	zero := 1e-18 * lab.Median(sizes)
 	for i, size := range sizes {
 		if size > zero {
 			each = append(each, math.Sqrt(offs[i]/size))

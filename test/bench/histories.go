@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/lab"
 	"convoy/internal/lab/local"
-	"convoy/internal/lab/local/hosts"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
 )
@@ -97,7 +97,7 @@ func (r *replay) start(ctx context.Context) error {
 	}
 	r.cluster, err = local.Start(ctx, local.Options{
 		Replicas: len(r.coordinators), Workers: len(r.workers), Hosts: true, Coordinator: coordinator, Worker: worker, Dir: r.dir,
-		LinkOf: func(name string) hosts.Link { return r.link(name, healthy) },
+		LinkOf: func(name string) local.Link { return r.link(name, healthy) },
 		Environment: func(name string) []string {
 			return []string{failpoint.Variable + "=" + failpoint.SpeedFile(r.speedFile(name)), "GOMAXPROCS=1"} // idle threads spin
 		},
@@ -125,26 +125,25 @@ func (r *replay) set(name string, c condition) error {
 }
 
 // train runs the job on at least minWorkers until watch returns, and checks its ledger.
-func (r *replay) train(ctx context.Context, minWorkers int, watch func(context.Context, *runningJob) (pace, error)) (pace, error) {
+func (r *replay) train(ctx context.Context, minWorkers int, watch func(context.Context, *lab.Job) (pace, error)) (pace, error) {
 	s := r.job
 	s.File = fmt.Appendf(slices.Clone(s.File), "workers: {min: %d}\n", minWorkers)
-	status, err := submit(ctx, r.cluster.Client(), s)
+	j, err := lab.Submit(ctx, r.cluster.Client(), s)
 	if err != nil {
 		return pace{}, err
 	}
-	j := runningJob{client: r.cluster.Client(), id: status.Job}
-	if _, err := j.await(ctx, func() bool { return len(j.rows) > 0 }); err != nil {
+	if _, err := j.AwaitRows(ctx, 1); err != nil {
 		return pace{}, err
 	}
-	p, err := watch(ctx, &j)
+	p, err := watch(ctx, j)
 	if err == nil {
-		_, err = j.client.Cancel(ctx, j.id)
+		_, err = j.Client.Cancel(ctx, j.ID)
 	}
-	return p, errors.Join(err, compareLedgers(j.rows, r.want))
+	return p, errors.Join(err, compareLedgers(j.Rows, r.want))
 }
 
 // play makes the changes under a job, and returns its pace after the time for recovery.
-func (r *replay) play(ctx context.Context, j *runningJob) (pace, error) {
+func (r *replay) play(ctx context.Context, j *lab.Job) (pace, error) {
 	for _, c := range r.changes {
 		if !sleep.For(ctx, c.after) {
 			return pace{}, ctx.Err()
@@ -155,8 +154,8 @@ func (r *replay) play(ctx context.Context, j *runningJob) (pace, error) {
 	}
 	changed := time.Now()
 	var p pace
-	s, err := j.await(ctx, func() bool {
-		p = paceOf(afterRecovery(j.rows, changed), judgedSteps)
+	s, err := j.Await(ctx, time.Second, func() bool {
+		p = paceOf(afterRecovery(j.Rows, changed), judgedSteps)
 		return p.ms > 0
 	})
 	if err == nil {
@@ -214,11 +213,11 @@ func (r *replay) measureFixed(ctx context.Context, set []string) (_ pace, err er
 	if err != nil {
 		return pace{}, err
 	}
-	return r.train(ctx, len(set), func(ctx context.Context, j *runningJob) (pace, error) {
-		p, err := j.settle(ctx, math.Inf(1))
+	return r.train(ctx, len(set), func(ctx context.Context, j *lab.Job) (pace, error) {
+		p, err := settle(ctx, j, math.Inf(1))
 		if err == nil && p.ms < maxRegret*r.chosen.ms { // a contender gets more time to tune its shares
 			var later pace
-			if later, err = j.settle(ctx, math.Inf(1)); later.ms < p.ms {
+			if later, err = settle(ctx, j, math.Inf(1)); later.ms < p.ms {
 				p = later
 			}
 		}

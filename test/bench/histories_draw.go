@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/lab/local/hosts"
+	"convoy/internal/lab/local"
 	"convoy/internal/lists"
 )
 
@@ -36,15 +36,15 @@ type history struct {
 	first, last           map[string]condition // by machine
 	changes               []change
 
-	example  time.Duration // of a healthy worker's computation
-	slowdown int           // of slow cores
-	slowRate hosts.Rate    // of a worker's slow link
+	example  time.Duration   // of a healthy worker's computation
+	slowdown int             // of slow cores
+	slowRate local.Bandwidth // of a worker's slow link
 }
 
 const (
-	healthyRate hosts.Rate = 50e6
+	healthyRate local.Bandwidth = 50e6
 	// slowCoordinatorRate still carries a gradient within a step. No choice of workers avoids the leader's link.
-	slowCoordinatorRate hosts.Rate = 6e6
+	slowCoordinatorRate local.Bandwidth = 6e6
 	// finalComputation is a step's computation on all workers that are present in the end. Long steps
 	// cost this machine little CPU time.
 	finalComputation = 2 * time.Second
@@ -114,7 +114,7 @@ func (h history) slowness(c condition) int {
 	return 1
 }
 
-func (h history) link(machine string, c condition) hosts.Link {
+func (h history) link(machine string, c condition) local.Link {
 	rate := h.slowRate
 	switch {
 	case c != onSlowLink:
@@ -122,7 +122,7 @@ func (h history) link(machine string, c condition) hosts.Link {
 	case slices.Contains(h.coordinators, machine):
 		rate = slowCoordinatorRate
 	}
-	return hosts.Link{Up: rate, Down: rate}
+	return local.Link{Up: rate, Down: rate}
 }
 
 // busiestExamples returns how long a step's computation takes in the end, if some workers divide the
@@ -155,7 +155,7 @@ func (h history) minStep(workers []string) time.Duration {
 // than a slow one, so a set with a slow worker has all healthy ones. natsOf returns the coordinator
 // whose NATS server a worker uses. Among equal workers, those of healthy coordinators come first.
 func (h history) candidates(natsOf func(worker string) string) (sets [][]string) {
-	serverRate := func(worker string) hosts.Rate { return h.link(natsOf(worker), h.last[natsOf(worker)]).Up }
+	serverRate := func(worker string) local.Bandwidth { return h.link(natsOf(worker), h.last[natsOf(worker)]).Up }
 	ranked := func(c condition) []string {
 		return slices.SortedStableFunc(slices.Values(h.workersThatEnd(c)), func(a, b string) int { return cmp.Compare(serverRate(b), serverRate(a)) })
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/modelfile/onnx"
 	"convoy/internal/target"
 )
@@ -99,7 +99,7 @@ func exports(ctx context.Context, model, dir string) ([]string, error) {
 
 // exportUntrained writes the network that `bench infer` measures as an ONNX file.
 func exportUntrained(model, path string) error {
-	layers, net, params, err := speed.Untrained(model, false)
+	layers, net, params, err := lab.Untrained(model, false)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"convoy/internal/lab"
 	"convoy/kernels"
 	"convoy/nn"
 )
@@ -40,7 +41,7 @@ func int16InferencePart() part {
 // betterRival returns the samples of the rival that is faster in most turns.
 func betterRival(r row) []float64 {
 	a, b := r.Figures[onnxRuntime], r.Figures[openVINO]
-	if median(quotients(a, b)) > 1 {
+	if lab.Median(quotients(a, b)) > 1 {
 		return a
 	}
 	return b
@@ -103,7 +104,7 @@ func int16Inference(ctx context.Context, m *machine, model string) (_ []row, err
 }
 
 // streams predict as those of `bench infer` do: each core takes batch after batch, and waits for no other.
-type streams [cores]alternation
+type streams [cores]lab.Alternation
 
 const streamBatch = 8
 
@@ -115,7 +116,7 @@ func newStreams(net *nn.Net, params []float32) *streams {
 	var s streams
 	for i := range s {
 		run, scores := network.NewRun(kernels.NewPool(1)), make([]float32, streamBatch*net.Classes()) // the pool starts no goroutine
-		s[i].calls = []func(){func() { run.Scores(images, scores) }}
+		s[i].Calls = []func(){func() { run.Scores(images, scores) }}
 	}
 	s.imagesPerSecond(0) // buffers grow
 	return &s
@@ -125,7 +126,7 @@ func (s *streams) imagesPerSecond(total time.Duration) (sum float64) {
 	var all sync.WaitGroup
 	var seconds [cores]float64
 	for i := range s {
-		all.Go(func() { seconds[i] = s[i].seconds(total)[0] })
+		all.Go(func() { seconds[i] = s[i].Seconds(context.Background(), total)[0] })
 	}
 	all.Wait()
 	for _, each := range seconds {

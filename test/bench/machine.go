@@ -42,17 +42,16 @@ const (
 
 // machine runs programs and watches what else uses the cores.
 type machine struct {
-	turns      int
-	disturbed  bool // disturbed measurements count
-	photos     string
-	sets       string
-	unlabelled string
-	runs       string
-	seeds      string
-	parallel   int
-	programs   string
-	given      failpoint.Speed // of simulated machines; zero: it is measured
-	others     []float64       // cores that other processes used, for each call of the current subject
+	turns     int
+	disturbed bool // disturbed measurements count
+	photos    string
+	sets      string
+	runs      string
+	seeds     string
+	parallel  int
+	programs  string
+	given     failpoint.Speed // of simulated machines; zero: it is measured
+	others    []float64       // cores that other processes used, for each call of the current subject
 }
 
 // inTurn calls each function m.turns times, in turn with the others.

@@ -40,7 +40,7 @@ func parts() []part {
 		stepsPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), simulationPart(), wholeJobPart(),
-		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), bytesPart(), unevenPart(), roundsPart(), streamingPart(), studentPart(), phasesPart(), spreadingPart(), unequalPart(), historiesPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), roundsPart(), phasesPart(), unequalPart(), historiesPart(),
 	}
 }
 
@@ -50,7 +50,6 @@ func main() {
 	flag.BoolVar(&m.disturbed, "disturbed", false, "accept figures although other processes use the cores")
 	flag.StringVar(&m.photos, "photos", "", "for the parts that need photos: a folder with train/CLASS/FILE and test/CLASS/FILE")
 	flag.StringVar(&m.sets, "sets", "", "for effort and muon: the folder with their data sets")
-	flag.StringVar(&m.unlabelled, "unlabelled", "", "for student: a folder with more photos")
 	flag.StringVar(&m.runs, "runs", "", "for rounds: folders of ResNet-20's runs with commas between them, the synchronous one first")
 	flag.StringVar(&m.programs, "programs", built, "for studies: the folder with the programs coordinator and worker")
 	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms (default 10ms:30.7ms)")

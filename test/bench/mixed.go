@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/job"
 	"convoy/kernels"
 )
@@ -32,20 +32,20 @@ func mixedSteps(ctx context.Context, m *machine, model string) ([]row, error) {
 	pool := kernels.NewPool(cores)
 	defer pool.Close()
 	batch, precisions := batches[model], []string{fp32, mixed}
-	o := speed.StepOptions{Model: model, Batch: batch, MicroBatches: job.MicroBatchesOf(batch, job.DefaultsFor(model, job.Data{}).MicroBatch), Threads: cores}
-	var steps alternation
+	o := lab.StepOptions{Model: model, Batch: batch, MicroBatches: job.MicroBatchesOf(batch, job.DefaultsFor(model, job.Data{}).MicroBatch), Threads: cores}
+	var steps lab.Alternation
 	for _, o.Precision = range precisions {
-		w, err := speed.StepWork(o, pool)
+		w, err := lab.StepWork(o, pool)
 		if err != nil {
 			return nil, err
 		}
-		steps.calls = append(steps.calls, w.Call)
+		steps.Calls = append(steps.Calls, w.Call)
 	}
-	steps.seconds(mixedTurn / 2) // buffers grow
+	steps.Seconds(ctx, mixedTurn/2) // buffers grow
 	r := newRow(model, batch)
 	return []row{r}, m.inTurn(func() error {
 		var seconds []float64
-		if err := m.inProcess(func() { seconds = steps.seconds(mixedTurn) }); err != nil {
+		if err := m.inProcess(func() { seconds = steps.Seconds(ctx, mixedTurn) }); err != nil {
 			return err
 		}
 		for i, precision := range precisions {
@@ -53,29 +53,6 @@ func mixedSteps(ctx context.Context, m *machine, model string) ([]row, error) {
 		}
 		return ctx.Err()
 	})
-}
-
-// An alternation times calls in rounds. Each round begins with another call, so that a steady drift
-// favours none.
-type alternation struct {
-	calls  []func()
-	rounds int
-}
-
-// seconds runs rounds until the time is over, at least one, and returns each call's median.
-func (a *alternation) seconds(total time.Duration) (medians []float64) {
-	samples := make([][]float64, len(a.calls))
-	for first := time.Now(); samples[0] == nil || time.Since(first) < total; a.rounds++ {
-		for place := range a.calls {
-			i, begin := (a.rounds+place)%len(a.calls), time.Now()
-			a.calls[i]()
-			samples[i] = append(samples[i], time.Since(begin).Seconds())
-		}
-	}
-	for _, s := range samples {
-		medians = append(medians, median(s))
-	}
-	return medians
 }
 
 // shortJobs has the flags of `train` for a short schedule: fine-tuning, and training on CIFAR-10.

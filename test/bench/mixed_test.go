@@ -11,19 +11,6 @@ import (
 	"convoy/nn"
 )
 
-func TestAlternationChangesItsOrder(t *testing.T) {
-	var order string
-	a := alternation{calls: []func(){func() { order += "a" }, func() { order += "b" }}}
-	for range 3 {
-		if seconds := a.seconds(0); len(seconds) != 2 {
-			t.Fatalf("medians %v", seconds)
-		}
-	}
-	if order != "abbaab" {
-		t.Errorf("order %s", order)
-	}
-}
-
 // One fast turn does not make a rival the better one.
 func TestBetterRival(t *testing.T) {
 	steady, lucky := []float64{11, 21, 11}, []float64{10, 20, 30}

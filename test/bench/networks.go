@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"convoy/internal/lab"
 )
 
 // This file has the part for networks that are not built in. torch/cliffs.py alternates the
@@ -51,7 +53,7 @@ func drawnNetworks(ctx context.Context, m *machine, seed string) ([]row, error) 
 
 // slowestFirst orders networks by their training speed relative to PyTorch's.
 func slowestFirst(rows []row) []row {
-	lead := func(r row) float64 { return median(quotients(r.Figures["convoy"], r.Figures["pytorch"])) }
+	lead := func(r row) float64 { return lab.Median(quotients(r.Figures["convoy"], r.Figures["pytorch"])) }
 	return slices.SortedStableFunc(slices.Values(rows), func(a, b row) int { return cmp.Compare(lead(a), lead(b)) })
 }
 

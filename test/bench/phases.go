@@ -3,11 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"convoy/api"
-	"convoy/client"
+	"convoy/internal/lab"
 	"convoy/job"
 )
 
@@ -44,7 +43,7 @@ func phases(ctx context.Context, m *machine, subject string) ([]row, error) {
 	r := newRow(subject, speed)
 	v, isEight := variantOf(subject)
 	if !isEight {
-		return []row{r}, m.inTurn(func() error { return onCrops.onOneMachine(ctx, nil, speed, addPhases(r)) })
+		return []row{r}, m.inTurn(func() error { return onCrops.onOneMachine(ctx, speed, addPhases(r)) })
 	}
 	j, err := onCrops.openSimulated(ctx, v.settings()...)
 	if err != nil {
@@ -67,21 +66,19 @@ func phases(ctx context.Context, m *machine, subject string) ([]row, error) {
 
 // addPhases adds the seconds of each of a job's phases to a row.
 func addPhases(r row) follower {
-	return func(ctx context.Context, c *client.Client, id string) error {
+	return func(ctx context.Context, j *lab.Job) error {
 		var extracting int64 // when the first features were done
 		busy := startWatch()
-		err := c.Watch(ctx, id, func(s *api.JobStatus) error {
+		s, err := j.Finish(ctx, func(s *api.JobStatus) {
 			if extracting == 0 && (s.Extraction.GetDone() > 0 || s.Step > 0) {
 				extracting = time.Now().UnixNano()
 			}
-			return nil
 		})
 		if err != nil {
 			return err
 		}
 		r.add("cores", busy(0))
-		s, err := finished(ctx, c, id)
-		if err != nil {
+		if err := j.ReadRows(ctx); err != nil {
 			return err
 		}
 		recipe, err := job.ParseRecipe([]byte(s.Recipe))
@@ -91,10 +88,7 @@ func addPhases(r row) follower {
 		watch := phaseWatch{at: s.SubmittedUnixNanos, seconds: map[string]float64{}}
 		watch.lap(phaseStart, s.StartedUnixNanos)
 		watch.lap(phaseState, extracting)
-		for step, err := range c.Rows(ctx, id, 0) {
-			if err != nil {
-				return fmt.Errorf("ledger of %s: %w", id, err)
-			}
+		for _, step := range j.Rows {
 			watch.step(recipe, step)
 		}
 		watch.lap(phaseEnd, s.EndedUnixNanos)

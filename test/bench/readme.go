@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lab"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 )
@@ -70,7 +71,7 @@ func (f readmeFigures) fill(readme string) string {
 
 // sections returns the generated text by the name in its comments.
 func (f readmeFigures) sections() map[string]string {
-	minutes := median(f.row("first-run", "`go run ./cmd/coordinator train`").Figures["first"])
+	minutes := lab.Median(f.row("first-run", "`go run ./cmd/coordinator train`").Figures["first"])
 	return map[string]string{
 		"first-build": fmt.Sprintf("The first command trains a small network on generated digits, after a first build that takes [%.1f minutes on two cores](test/bench/results/speed.md#first-run). The second runs the tests, and is optional.\n", minutes),
 		"speed": fmt.Sprintf("[![A bar chart: Convoy trains %d networks %s times as fast as PyTorch in float32, on two CPU cores](%s)](test/bench/results/speed.md#training-step)\n",
@@ -97,12 +98,12 @@ func leadOverPyTorch(r row) []float64 { return quotients(r.Figures["convoy"], be
 
 // rangeOfMedians writes the smallest and the largest of the rows' medians.
 func rangeOfMedians(rows []row, m measure) string {
-	medians := lists.Map(rows, func(r row) float64 { return median(m(r)) })
+	medians := lists.Map(rows, func(r row) float64 { return lab.Median(m(r)) })
 	return text.Significant(slices.Min(medians)) + " to " + text.Significant(slices.Max(medians))
 }
 
 // middle writes the median of the samples.
-func middle(samples []float64) string { return text.Significant(median(samples)) }
+func middle(samples []float64) string { return text.Significant(lab.Median(samples)) }
 
 func (f readmeFigures) performanceTable() string {
 	table := []string{"| measurement | result |", "|---|---|"}

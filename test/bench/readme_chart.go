@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lab"
 	"convoy/internal/text"
 )
 
@@ -50,9 +51,9 @@ func (f readmeFigures) speedChart() string {
 	for i, r := range rows {
 		lead := leadOverPyTorch(r)
 		x := plotLeft + (float64(i)+0.5)*(plotRight-plotLeft)/float64(len(rows))
-		element(`<rect x="%.1f" y="%.1f" width="%d" height="%.1f" fill="#56b4e9"/>`, x-barWidth/2, y(median(lead)), barWidth, plotBottom-y(median(lead)))
+		element(`<rect x="%.1f" y="%.1f" width="%d" height="%.1f" fill="#56b4e9"/>`, x-barWidth/2, y(lab.Median(lead)), barWidth, plotBottom-y(lab.Median(lead)))
 		element(`<path d="M%.1f %.1fV%.1f" stroke="#1f2328" stroke-width="1.5"/>`, x, y(slices.Min(lead)), y(slices.Max(lead)))
-		write(x, y(slices.Max(lead))-5, `text-anchor="middle" font-weight="bold"`, text.Significant(median(lead))+"×")
+		write(x, y(slices.Max(lead))-5, `text-anchor="middle" font-weight="bold"`, text.Significant(lab.Median(lead))+"×")
 		for line, name := range networkNames[r.Labels[0]] {
 			write(x, float64(plotBottom+16+14*line), `text-anchor="middle" font-size="11"`, name)
 		}

@@ -9,9 +9,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/client"
+	"convoy/internal/lab"
 	"convoy/internal/lab/local"
-	"convoy/internal/lab/scaling"
 )
 
 // A strike disturbs a cluster. It returns the instant from which the time without progress counts,
@@ -100,11 +99,11 @@ func recovery(ctx context.Context, m *machine, model string) (rows []row, err er
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	id, err := scaling.Job{Model: model, Batch: batches[model], MicroBatches: 8, Workers: 2}.Submit(begin, c.Client())
+	j, err := lab.DigitsJob{Model: model, Batch: batches[model], MicroBatches: 8, Workers: 2}.Submit(begin, c.Client())
 	if err != nil {
 		return nil, err
 	}
-	w := watch(ctx, c.Client(), id)
+	w := watch(ctx, j)
 	defer w.stop()
 	for _, f := range faults {
 		r := newRow(f.title)
@@ -128,15 +127,15 @@ type watcher struct {
 
 const lookEvery = 3 * time.Millisecond
 
-func watch(ctx context.Context, cl *client.Client, id string) *watcher {
+func watch(ctx context.Context, j *lab.Job) *watcher {
 	w := &watcher{at: time.Now()}
 	ctx, w.end = context.WithCancel(ctx)
-	for _, conn := range cl.Connections() {
+	for _, conn := range j.Client.Connections() {
 		replica := api.NewReplicasClient(conn)
 		w.all.Go(func() {
 			for tick := time.NewTicker(lookEvery); ctx.Err() == nil; <-tick.C {
 				ask, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-				if h, err := replica.Held(ask, &api.HeldRequest{Job: id}); err == nil && h.GetReady() {
+				if h, err := replica.Held(ask, &api.HeldRequest{Job: j.ID}); err == nil && h.GetReady() {
 					w.see(h.GetStep())
 				}
 				cancel()

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
@@ -16,17 +16,17 @@ import (
 // keeps the file small.
 type geometry struct {
 	name  string
-	layer speed.Layer
+	layer lab.Layer
 }
 
 func convolution(name string, n, c, size, o, kernel, pad int) geometry {
-	return geometry{name, speed.Layer{Batch: n, Conv: &kernels.Conv{
+	return geometry{name, lab.Layer{Batch: n, Conv: &kernels.Conv{
 		C: c, H: size, W: size, O: o, KH: kernel, KW: kernel, StrideH: 1, StrideW: 1, PadH: pad, PadW: pad,
 	}}}
 }
 
 func fullyConnected(name string, n, i, o int) geometry {
-	return geometry{name, speed.Layer{Batch: n, Linear: &kernels.Linear{I: i, O: o}}}
+	return geometry{name, lab.Layer{Batch: n, Linear: &kernels.Linear{I: i, O: o}}}
 }
 
 // geometries are layers of the sizes that networks have, with sums from 256 to

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 	"convoy/internal/runs"
 	"convoy/internal/text"
 )
@@ -36,18 +36,18 @@ func timeToAccuracy(ctx context.Context, m *machine, model string) ([]row, error
 	last := epochs[len(epochs)-1]
 	goal := cmp.Or(last.Validation(), last.Test())
 	flags := fmt.Sprintf("%s bench scaling -o json --workers 8 --to-accuracy %v %s", coordinator, goal.GetAccuracy(), roundsFlags)
-	var t scaling.Times
+	var t lab.Times
 	others, err := call(ctx, &t, append(strings.Fields(flags), folders...)...)
 	m.others = append(m.others, others)
 	return rowsOfTimes(model, t), err
 }
 
 // rowsOfTimes returns a row for each estimate, but only one for a run that missed the accuracy.
-func rowsOfTimes(model string, t scaling.Times) (rows []row) {
+func rowsOfTimes(model string, t lab.Times) (rows []row) {
 	for _, e := range t.Estimates {
 		run := t.Of(e)
 		batches, link := fmt.Sprintf("%d × %d", run.Batch, run.LocalSteps), e.Link
-		if e.Basis == scaling.Alone {
+		if e.Basis == lab.Alone {
 			link = "none"
 		}
 		switch {
@@ -56,7 +56,7 @@ func rowsOfTimes(model string, t scaling.Times) (rows []row) {
 			r.add("minutes", e.Seconds/60)
 			r.add("speed_up", e.SpeedUp)
 			rows = append(rows, r)
-		case e.Basis == scaling.Alone:
+		case e.Basis == lab.Alone:
 			rows = append(rows, newRow(model, batches, fmt.Sprintf("only %s in %d epochs", text.Percent(run.Best), run.Epochs), "any", "any", "–"))
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 )
 
 // simulationFlags have links on which the exchange is too long to hide behind the backward pass.
@@ -31,8 +31,8 @@ func simulationPart() part {
 // simulation measures a step of two workers that compute, and then of two that sleep for as long.
 func simulation(ctx context.Context, m *machine, subject string) ([]row, error) {
 	f := simulationFlags[subject]
-	step := func(flags string) (p scaling.Point, err error) {
-		var result scaling.Result
+	step := func(flags string) (p lab.ScalingPoint, err error) {
+		var result lab.ScalingResult
 		others, err := call(ctx, &result, strings.Fields(fmt.Sprintf(
 			"%s bench scaling -o json --mode weak --replicas 1 --workers 2 --micro-batches 2 --seconds 5 --model %s --batch %d --link-rate %s %s",
 			coordinator, f.model, f.batch, f.link, flags))...)

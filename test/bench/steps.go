@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lab"
 	"convoy/kernels"
 )
 
@@ -87,7 +88,7 @@ func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
 		}
 	}
 	return []row{r}, m.inTurn(func() error {
-		best := median(bestTorch(r))
+		best := lab.Median(bestTorch(r))
 		if err := m.speed(ctx, r, "convoy", stepCommand(model)...); err != nil {
 			return err
 		}
@@ -112,7 +113,7 @@ func steps(ctx context.Context, m *machine, model string) (_ []row, err error) {
 // bestTorch returns the samples with the greatest median, among the float32 settings of all turns.
 func bestTorch(r row) (best []float64) {
 	for _, s := range float32Settings {
-		if samples := r.Figures[s.name]; len(samples) == len(r.Figures["convoy"]) && median(samples) > median(best) {
+		if samples := r.Figures[s.name]; len(samples) == len(r.Figures["convoy"]) && lab.Median(samples) > lab.Median(best) {
 			best = samples
 		}
 	}

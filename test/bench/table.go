@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/lab"
 	"convoy/internal/text"
 )
 
@@ -74,16 +75,7 @@ func spread(samples []float64) string {
 	case 1:
 		return text.Significant(samples[0])
 	}
-	return fmt.Sprintf("%s (%s–%s)", text.Significant(median(samples)), text.Significant(slices.Min(samples)), text.Significant(slices.Max(samples)))
-}
-
-// median returns 0 for no samples.
-func median(samples []float64) float64 {
-	if len(samples) == 0 {
-		return 0
-	}
-	s := slices.Sorted(slices.Values(samples))
-	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
+	return fmt.Sprintf("%s (%s–%s)", text.Significant(lab.Median(samples)), text.Significant(slices.Min(samples)), text.Significant(slices.Max(samples)))
 }
 
 // markdown writes a table, without the columns that have no figure.

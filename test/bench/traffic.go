@@ -8,13 +8,12 @@ import (
 	"convoy/internal/cluster/state"
 	"convoy/internal/cluster/steptime"
 	"convoy/internal/lab/local"
-	"convoy/internal/lab/local/hosts"
 	"convoy/job"
 	"convoy/models"
 )
 
 // A clusterTraffic holds the bytes that the link of each process has carried.
-type clusterTraffic struct{ coordinators, workers []hosts.Traffic }
+type clusterTraffic struct{ coordinators, workers []local.Traffic }
 
 // trafficDuring calls f, and returns what the cluster's links have carried meanwhile.
 func trafficDuring(c *local.Cluster, f func() error) (clusterTraffic, error) {
@@ -24,9 +23,9 @@ func trafficDuring(c *local.Cluster, f func() error) (clusterTraffic, error) {
 	}
 	failed := f()
 	after, err := c.Traffic()
-	since := func(names []string) (all []hosts.Traffic) {
+	since := func(names []string) (all []local.Traffic) {
 		for _, name := range names {
-			all = append(all, hosts.Traffic{Sent: after[name].Sent - before[name].Sent, Received: after[name].Received - before[name].Received})
+			all = append(all, local.Traffic{Sent: after[name].Sent - before[name].Sent, Received: after[name].Received - before[name].Received})
 		}
 		return all
 	}
@@ -80,8 +79,8 @@ func trafficColumns() []column {
 func addTraffic(r row, carried clusterTraffic, need neededBytes) {
 	const megabyte = 1e6
 	var allSent, allNeed float64
-	add := func(role string, links []hosts.Traffic, needed float64) {
-		var most hosts.Traffic
+	add := func(role string, links []local.Traffic, needed float64) {
+		var most local.Traffic
 		for _, l := range links {
 			most.Sent, most.Received = max(most.Sent, l.Sent), max(most.Received, l.Received)
 			allSent += float64(l.Sent)

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +21,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/lab"
 	"convoy/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/sleep"
@@ -106,13 +109,11 @@ func expectedLedger(ctx context.Context, s client.Submission) (_ []*api.LedgerRo
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	status, err := submit(ctx, c.Client(), s)
-	j := runningJob{client: c.Client(), id: status.GetJob()}
-	for err == nil && len(j.rows) < steps {
-		time.Sleep(100 * time.Millisecond)
-		_, err = j.update(ctx)
+	j, err := lab.Submit(ctx, c.Client(), s)
+	if err != nil {
+		return nil, err
 	}
-	return j.rows, err
+	return j.AwaitRows(ctx, steps)
 }
 
 // report measures one seed, and prints its row with the result. It keeps the logs if the seed fails.
@@ -155,12 +156,11 @@ func (f fleet) measure(ctx context.Context, run seededRun) (before, after pace, 
 		return before, after, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	status, err := submit(ctx, c.Client(), run.job)
+	j, err := lab.Submit(ctx, c.Client(), run.job)
 	if err != nil {
 		return before, after, err
 	}
-	j := runningJob{client: c.Client(), id: status.Job}
-	if before, err = j.settle(ctx, math.Inf(1)); err != nil {
+	if before, err = settle(ctx, j, math.Inf(1)); err != nil {
 		return before, after, err
 	}
 	if _, err := c.AddWorker(); err != nil {
@@ -169,8 +169,8 @@ func (f fleet) measure(ctx context.Context, run seededRun) (before, after pace, 
 	if err := c.WaitReady(ctx); err != nil {
 		return before, after, err
 	}
-	after, err = j.settle(ctx, mostSlowdown*before.ms)
-	return before, after, errors.Join(err, c.Fallen(), compareLedgers(j.rows, run.want))
+	after, err = settle(ctx, j, mostSlowdown*before.ms)
+	return before, after, errors.Join(err, c.Fallen(), compareLedgers(j.Rows, run.want))
 }
 
 // compareLedgers returns an error unless the steps that both have agree in their chains and state digests.
@@ -182,4 +182,17 @@ func compareLedgers(got, want []*api.LedgerRow) error {
 		return fmt.Errorf("the %d rows of the ledger differ from those of one worker", len(got))
 	}
 	return nil
+}
+
+// noise has n random images in two classes.
+type noise struct{ seed, n int }
+
+func (s noise) Len() int { return s.n }
+
+func (s noise) Example(i int, pixels []byte) int {
+	r := rand.NewPCG(uint64(s.seed), uint64(i))
+	for at := 0; at < len(pixels); at += 8 {
+		binary.LittleEndian.PutUint64(pixels[at:], r.Uint64())
+	}
+	return i % 2
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"convoy/internal/lab/local/hosts"
+	"convoy/internal/lab/local"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/text"
 )
@@ -21,12 +21,12 @@ type fleet struct {
 
 type unequalWorker struct {
 	example time.Duration // of its computation
-	link    hosts.Link
+	link    local.Link
 	deaf    bool // it runs with --peer-listen off
 }
 
 const (
-	slowLink, fastLink hosts.Rate = 10e6, 100e6
+	slowLink, fastLink local.Bandwidth = 10e6, 100e6
 	// idealStep is the computation's time if the first workers share a batch in proportion to their speeds.
 	idealStep = 400 * time.Millisecond
 )
@@ -46,7 +46,7 @@ func drawFleet(seed int) fleet {
 		}
 		links[0], links[len(links)-1] = 10, 1
 	}
-	rate := func(factor float64) hosts.Rate { return hosts.Rate(math.Round(10*factor)) * slowLink / 10 }
+	rate := func(factor float64) local.Bandwidth { return local.Bandwidth(math.Round(10*factor)) * slowLink / 10 }
 	together := 0.0
 	for _, speed := range speeds[:len(speeds)-1] {
 		together += speed
@@ -54,7 +54,7 @@ func drawFleet(seed int) fleet {
 	for i := range f.workers {
 		w := &f.workers[i]
 		w.example = time.Duration(float64(idealStep) / unequalBatch * together / speeds[i]).Round(100 * time.Microsecond)
-		w.link = hosts.Link{Up: rate(links[i]), Down: rate(links[i])}
+		w.link = local.Link{Up: rate(links[i]), Down: rate(links[i])}
 		switch other := rate(math.Pow(10, random.Float64())); random.IntN(8) {
 		case 0:
 			w.link.Up = other
@@ -86,11 +86,11 @@ func (f fleet) worker(name string) (unequalWorker, bool) {
 	return f.workers[number-1], true
 }
 
-func (f fleet) linkOf(name string) hosts.Link {
+func (f fleet) linkOf(name string) local.Link {
 	if w, is := f.worker(name); is {
 		return w.link
 	}
-	return hosts.Link{Up: fastLink, Down: fastLink}
+	return local.Link{Up: fastLink, Down: fastLink}
 }
 
 func (f fleet) environment(name string) (variables []string) {

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/client"
-	"convoy/internal/system/sleep"
+	"convoy/internal/lab"
 	"convoy/internal/text"
 )
 
@@ -60,8 +59,8 @@ func paceOf(rows []*api.LedgerRow, minSteps int) pace {
 	}
 	half := len(ms) / 2
 	sameWorkers := slices.Equal(workersOf(steps[:half]), workersOf(steps[half:]))
-	sameTime := math.Abs(median(ms[:half])/median(ms[half:])-1) <= steadyWithin
-	return pace{ms: median(ms), steady: sameWorkers && sameTime, shares: sharesOf(steps[0])}
+	sameTime := math.Abs(lab.Median(ms[:half])/lab.Median(ms[half:])-1) <= steadyWithin
+	return pace{ms: lab.Median(ms), steady: sameWorkers && sameTime, shares: sharesOf(steps[0])}
 }
 
 // workersOf returns the workers that have computed in most of some steps.
@@ -88,57 +87,24 @@ func sharesOf(row *api.LedgerRow) string {
 	return strings.Join(all, " ")
 }
 
-// A runningJob has the rows of a job that were read so far.
-type runningJob struct {
-	client *client.Client
-	id     string
-	rows   []*api.LedgerRow
-}
-
-// update reads the new rows. It fails if the job has ended.
-func (j *runningJob) update(ctx context.Context) (*api.JobStatus, error) {
-	for row, err := range j.client.Rows(ctx, j.id, uint64(len(j.rows))) {
-		if err != nil {
-			return nil, err
-		}
-		j.rows = append(j.rows, row)
-	}
-	s, err := j.client.Status(ctx, j.id)
-	if err == nil && s.Phase.Ended() {
-		err = fmt.Errorf("job %s is %s: %s", j.id, s.Phase.Name(), s.Reason)
-	}
-	return s, err
-}
-
 var errFewSteps = errors.New("too few steps")
 
 // settle waits until the steps from now on are steady and take at most wantedMS, or else for
 // mostSettling. It returns the last pace.
-func (j *runningJob) settle(ctx context.Context, wantedMS float64) (pace, error) {
-	for began, first := time.Now(), len(j.rows); sleep.For(ctx, time.Second); {
-		s, err := j.update(ctx)
-		if err != nil {
-			return pace{}, err
-		}
-		p := paceOf(j.rows[first:], windowSteps)
-		p.sums = summedBy(s)
+func settle(ctx context.Context, j *lab.Job, wantedMS float64) (p pace, err error) {
+	began, first := time.Now(), len(j.Rows)
+	s, err := j.Await(ctx, time.Second, func() bool {
+		p = paceOf(j.Rows[first:], windowSteps)
 		p.settled = time.Since(began).Round(time.Second)
-		switch {
-		case p.settled >= mostSettling && p.ms == 0:
-			return p, fmt.Errorf("%w: %d in %v", errFewSteps, len(j.rows)-first, p.settled)
-		case p.settled >= mostSettling, p.settled >= leastSettling && p.steady && p.ms <= wantedMS:
-			return p, nil
-		}
+		isGood := p.settled >= leastSettling && p.steady && p.ms <= wantedMS
+		return isGood || p.settled >= mostSettling
+	})
+	if err != nil {
+		return pace{}, err
 	}
-	return pace{}, ctx.Err()
-}
-
-// await reads new rows until done returns true, and returns the job's status at that time.
-func (j *runningJob) await(ctx context.Context, done func() bool) (*api.JobStatus, error) {
-	for sleep.For(ctx, time.Second) {
-		if s, err := j.update(ctx); err != nil || done() {
-			return s, err
-		}
+	if p.ms == 0 {
+		err = fmt.Errorf("%w: %d in %v", errFewSteps, len(j.Rows)-first, p.settled)
 	}
-	return nil, fmt.Errorf("job %s after %d steps: %w", j.id, len(j.rows), ctx.Err())
+	p.sums = summedBy(s)
+	return p, err
 }

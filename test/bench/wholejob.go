@@ -10,7 +10,8 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/lab/local/hosts"
+	"convoy/internal/lab"
+	"convoy/internal/lab/local"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/system/failpoint"
@@ -25,7 +26,7 @@ var wholeJobSpeed = failpoint.Speed{Forward: 10 * time.Millisecond, Training: 30
 
 // wholeJobLinks are the bandwidths at which the eight machines are measured. At 280 Mbit/s, two cores relate
 // to their link as eight cores do to gigabit Ethernet.
-var wholeJobLinks = []hosts.Rate{gigabit, 280e6, 100e6}
+var wholeJobLinks = []local.Bandwidth{gigabit, 280e6, 100e6}
 
 // wholeJobRank is the recommended value of --low-rank.
 const wholeJobRank = 32
@@ -35,7 +36,7 @@ const oneMachine = "one"
 
 // A variant is one configuration of the eight machines.
 type variant struct {
-	link hosts.Rate
+	link local.Bandwidth
 	// rank is the value of the job key low_rank, or 0 for full gradients.
 	rank int
 }
@@ -106,7 +107,7 @@ func speedUps(r row) []float64 {
 	if len(r.Figures[oneMachine]) == 0 {
 		return nil
 	}
-	return lists.Map(r.Figures["eight"], func(seconds float64) float64 { return median(r.Figures[oneMachine]) / seconds })
+	return lists.Map(r.Figures["eight"], func(seconds float64) float64 { return lab.Median(r.Figures[oneMachine]) / seconds })
 }
 
 // withBaseline returns the rows of the eight machines, each with the seconds of one machine added.
@@ -144,7 +145,7 @@ func wholeJob(ctx context.Context, m *machine, subject string) ([]row, error) {
 	v, isEight := variantOf(subject)
 	if !isEight {
 		r := newRow(oneMachine)
-		return []row{r}, m.inTurn(func() error { return onCrops.onOneMachine(ctx, nil, wholeJobSpeed, addDuration(r, oneMachine)) })
+		return []row{r}, m.inTurn(func() error { return onCrops.onOneMachine(ctx, wholeJobSpeed, addDuration(r, oneMachine)) })
 	}
 	j, err := onCrops.openSimulated(ctx, v.settings()...)
 	if err != nil {
@@ -178,7 +179,7 @@ func (m *machine) onCrops() (*machine, error) {
 const simulated = "simulate_compute_ms=1"
 
 // A follower waits for the end of a job that has been submitted.
-type follower func(ctx context.Context, c *client.Client, id string) error
+type follower func(ctx context.Context, j *lab.Job) error
 
 // openSimulated opens the data and the weights of a fine-tuning job for simulated machines.
 func (m *machine) openSimulated(ctx context.Context, settings ...string) (prepare.Job, error) {
@@ -190,8 +191,8 @@ func (m *machine) openSimulated(ctx context.Context, settings ...string) (prepar
 }
 
 // onOneMachine trains a fine-tuning job in this process, as a simulated machine.
-func (m *machine) onOneMachine(ctx context.Context, settings []string, s failpoint.Speed, follow follower) error {
-	f, err := m.tuning(append(settings, simulated)...)
+func (m *machine) onOneMachine(ctx context.Context, s failpoint.Speed, follow follower) error {
+	f, err := m.tuning(simulated)
 	if err != nil {
 		return err
 	}
@@ -200,7 +201,7 @@ func (m *machine) onOneMachine(ctx context.Context, settings []string, s failpoi
 
 // onEightMachines trains a job on a new cluster of simulated machines, whose coordinators already have its data.
 // It returns the bytes that the links have carried from the job's submission until follow returned.
-func onEightMachines(ctx context.Context, j client.Submission, s failpoint.Speed, link hosts.Rate, follow follower) (_ clusterTraffic, err error) {
+func onEightMachines(ctx context.Context, j client.Submission, s failpoint.Speed, link local.Bandwidth, follow follower) (_ clusterTraffic, err error) {
 	c, err := startMachines(ctx, func(string) []string { return []string{failpoint.Variable + "=" + s.Value()} })
 	if err != nil {
 		return clusterTraffic{}, err
@@ -210,18 +211,18 @@ func onEightMachines(ctx context.Context, j client.Submission, s failpoint.Speed
 		return clusterTraffic{}, err
 	}
 	return trafficDuring(c, func() error {
-		status, err := submit(ctx, c.Client(), j)
+		submitted, err := lab.Submit(ctx, c.Client(), j)
 		if err != nil {
 			return err
 		}
-		return follow(ctx, c.Client(), status.Job)
+		return follow(ctx, submitted)
 	})
 }
 
 // addDuration adds the time from a job's submission to its end to a figure.
 func addDuration(r row, figure string) follower {
-	return func(ctx context.Context, c *client.Client, id string) error {
-		s, err := finished(ctx, c, id)
+	return func(ctx context.Context, j *lab.Job) error {
+		s, err := j.Finish(ctx, nil)
 		if err == nil {
 			r.add(figure, time.Duration(s.EndedUnixNanos-s.SubmittedUnixNanos).Seconds())
 		}
@@ -244,7 +245,7 @@ func inProcess(ctx context.Context, f job.File, see follower) error {
 			jobs, _ = c.List(life) // it may not lead yet
 		}
 		if len(jobs) > 0 {
-			seen = see(life, c, jobs[0].Job)
+			seen = see(life, &lab.Job{Client: c, ID: jobs[0].Job})
 		}
 		stop()
 		return <-ended

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/formats/picture"
+	"convoy/internal/lab"
 )
 
 // wholeJobPlot is the chart of the scaling guide, from the top of the repository.
@@ -41,7 +42,7 @@ func (f folder) wholeJobChart() ([]byte, error) {
 		if v.rank > 0 {
 			line = &lowRank
 		}
-		line.Points = append(line.Points, picture.Point{X: float64(v.link) / 1e6, Y: median(turns)})
+		line.Points = append(line.Points, picture.Point{X: float64(v.link) / 1e6, Y: lab.Median(turns)})
 		line.Low, line.High = append(line.Low, slices.Min(turns)), append(line.High, slices.Max(turns))
 	}
 	return picture.Scaling{

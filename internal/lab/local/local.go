@@ -25,7 +25,6 @@ import (
 
 	"convoy/api"
 	"convoy/client"
-	"convoy/internal/lab/local/hosts"
 	"convoy/internal/lists"
 	"convoy/keys"
 )
@@ -46,12 +45,12 @@ type Options struct {
 	// connection to NATS. It needs Links.
 	Messages Messages
 
-	// Hosts gives each coordinator and worker a network link of its own (package hosts), see
+	// Hosts gives each coordinator and worker a network link of its own (see Network), see
 	// LimitLinks and Traffic. This needs root on Linux. Each coordinator then runs a NATS
 	// server, which its share of the workers uses. It excludes Links.
 	Hosts bool
 	// LinkOf, if not nil, describes the link of the named process from its start on. It needs Hosts.
-	LinkOf func(name string) hosts.Link
+	LinkOf func(name string) Link
 	// Delay is the time that a packet takes from one host to another. It needs Hosts.
 	Delay time.Duration
 
@@ -94,7 +93,7 @@ type Cluster struct {
 	client    *client.Client
 	authority *keys.Authority // nil without Options.Keys
 	links     *links          // nil without Options.Links
-	network   *hosts.Network  // nil without Options.Hosts
+	network   *Network        // nil without Options.Hosts
 
 	mu        sync.Mutex
 	processes map[string]*process

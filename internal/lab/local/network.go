@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"convoy/client"
-	"convoy/internal/lab/local/hosts"
 )
 
 // natsPort is where `coordinator serve` runs its NATS server.
@@ -15,7 +14,7 @@ const natsPort = "4222"
 // assignHosts makes the network and gives each coordinator a host. The ports there are the
 // defaults of `coordinator serve`.
 func (c *Cluster) assignHosts() (err error) {
-	if c.network, err = hosts.New(c.o.Delay); err != nil {
+	if c.network, err = NewNetwork(c.o.Delay); err != nil {
 		return err
 	}
 	for _, id := range c.replicas {
@@ -57,7 +56,7 @@ var errNoHosts = errors.New("the processes of this cluster have no network links
 
 // LimitLinks caps the bandwidth of each coordinator's and worker's link at rate, in
 // each direction. loss is the packet loss, from 0 to 1. The first workers get ofWorkers instead.
-func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64, ofWorkers ...hosts.Rate) error {
+func (c *Cluster) LimitLinks(rate Bandwidth, loss float64, ofWorkers ...Bandwidth) error {
 	if c.network == nil {
 		return errNoHosts
 	}
@@ -68,13 +67,13 @@ func (c *Cluster) LimitLinks(rate hosts.Rate, loss float64, ofWorkers ...hosts.R
 	}
 	err, workers := c.network.Limit(rate), c.Workers()
 	for i, own := range ofWorkers[:min(len(ofWorkers), len(workers))] {
-		err = errors.Join(err, c.network.Shape(workers[i], hosts.Link{Up: own, Down: own}))
+		err = errors.Join(err, c.network.Shape(workers[i], Link{Up: own, Down: own}))
 	}
 	return err
 }
 
 // ShapeLink changes the link of one coordinator or worker.
-func (c *Cluster) ShapeLink(name string, l hosts.Link) error {
+func (c *Cluster) ShapeLink(name string, l Link) error {
 	if c.network == nil {
 		return errNoHosts
 	}
@@ -82,7 +81,7 @@ func (c *Cluster) ShapeLink(name string, l hosts.Link) error {
 }
 
 // Traffic returns what each coordinator and worker has sent and received over its link.
-func (c *Cluster) Traffic() (map[string]hosts.Traffic, error) {
+func (c *Cluster) Traffic() (map[string]Traffic, error) {
 	if c.network == nil {
 		return nil, errNoHosts
 	}

@@ -4,14 +4,13 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/lab/local/hosts"
 	"convoy/internal/test/skip"
 )
 
 // TestHosts trains on processes with network links of their own.
 func TestHosts(t *testing.T) {
 	skip.Long(t, skip.Race)
-	n, err := hosts.New(0)
+	n, err := NewNetwork(0)
 	if err != nil {
 		t.Skip("this test makes network namespaces: ", err)
 	}

@@ -9,15 +9,15 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/cli/commands/benchcmd"
-	"convoy/internal/lab/local/hosts"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
+	"convoy/internal/lab/local"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
 )
 
 // Only measurements with --link-rate have the columns and the curve of links.
 func TestScalingShowsLinks(t *testing.T) {
-	r := scaling.Result{Model: "nin", Points: []scaling.Point{{Replicas: 3, Workers: 8, AddedBy: scaling.ByLeader, OverheadMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
+	r := lab.ScalingResult{Model: "nin", Points: []lab.ScalingPoint{{Replicas: 3, Workers: 8, AddedBy: lab.ByLeader, OverheadMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
 	shown := func() string {
 		t.Helper()
 		var b strings.Builder
@@ -30,14 +30,14 @@ func TestScalingShowsLinks(t *testing.T) {
 		t.Errorf("links are shown without --link-rate: %s", text)
 	}
 	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
-	r.Points[0].Traffic = &scaling.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}
+	r.Points[0].Traffic = &lab.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}
 	text := shown()
 	for _, want := range []string{"each process has a link of 1gbit; links delay packets by 20 ms; links lose 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 r1 in, leader 15.8 1.56 1.50"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in: %s", want, text)
 		}
 	}
-	r.WorkerLinks = []scaling.WorkerLink{{Worker: "w1", Link: "1gbit"}, {Worker: "w2", Link: "100mbit"}}
+	r.WorkerLinks = []lab.WorkerLink{{Worker: "w1", Link: "1gbit"}, {Worker: "w2", Link: "100mbit"}}
 	if want := "; w2 has a link of 100mbit, and each other process one of 1gbit;"; !strings.Contains(shown(), want) {
 		t.Errorf("%q is missing in: %s", want, shown())
 	}
@@ -49,7 +49,7 @@ func TestScalingShowsLinks(t *testing.T) {
 // Scripts may read the table by position, so new columns go last.
 func TestScalingKeepsTheOrderOfItsColumns(t *testing.T) {
 	var b strings.Builder
-	must(t, benchcmd.PrintScaling(&b, scaling.Result{Points: []scaling.Point{{Digest: "abc", Busy: 2.5}}}))
+	must(t, benchcmd.PrintScaling(&b, lab.ScalingResult{Points: []lab.ScalingPoint{{Digest: "abc", Busy: 2.5}}}))
 	text := strings.Join(strings.Fields(b.String()), " ")
 	for _, want := range []string{"MAX MS/STEP BATCH COMPUTE WAIT COMMUNICATION DIGEST BUSY", "abc 2.5"} {
 		if !strings.Contains(text, want) {
@@ -60,10 +60,10 @@ func TestScalingKeepsTheOrderOfItsColumns(t *testing.T) {
 
 func TestScalingShowsTheSpeedUpOverTrain(t *testing.T) {
 	var b strings.Builder
-	must(t, benchcmd.PrintScaling(&b, scaling.Result{
-		Points:    []scaling.Point{{Replicas: 3, Workers: 8, SpeedUp: 4.8, SpeedUpOverTrain: 1.6, EfficiencyOverTrain: 0.2}},
-		Baselines: []scaling.Baseline{{Worker: "w1", ImagesPerSec: 100}},
-		Train:     scaling.TrainBaseline{ImagesPerSec: 300, Basis: scaling.Estimated, Worker: "w2"},
+	must(t, benchcmd.PrintScaling(&b, lab.ScalingResult{
+		Points:    []lab.ScalingPoint{{Replicas: 3, Workers: 8, SpeedUp: 4.8, SpeedUpOverTrain: 1.6, EfficiencyOverTrain: 0.2}},
+		Baselines: []lab.Baseline{{Worker: "w1", ImagesPerSec: 100}},
+		Train:     lab.TrainBaseline{ImagesPerSec: 300, Basis: lab.Estimated, Worker: "w2"},
 	}))
 	text := strings.Join(strings.Fields(b.String()), " ")
 	for _, want := range []string{
@@ -81,7 +81,7 @@ func TestScalingShowsTheSpeedUpOverTrain(t *testing.T) {
 func TestScalingOnUnequalLinks(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
-	n, err := hosts.New(0)
+	n, err := local.NewNetwork(0)
 	if err != nil {
 		t.Skip("this test makes network namespaces: ", err)
 	}
@@ -94,7 +94,7 @@ func TestScalingOnUnequalLinks(t *testing.T) {
 	c.Dir, c.Stderr, c.Env = dir, t.Output(), append(os.Environ(), "TMPDIR="+dir)
 	out, err := c.Output()
 	must(t, err)
-	r := decode[scaling.Result](t, string(out))
+	r := decode[lab.ScalingResult](t, string(out))
 	if len(r.Points) != 2 || len(r.Baselines) != 1 || r.Baselines[0].Worker != "w3" || slices.Contains(r.Points[1].ComputedBy, "w2") {
 		t.Fatalf("want w3 as the baseline, and two workers without w2: %s", out)
 	}

@@ -11,7 +11,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
@@ -61,14 +61,14 @@ func TestScalingMeasuresACluster(t *testing.T) {
 	if code != 0 || !strings.Contains(errs, "measuring cluster test (3 coordinators, 2 workers)") || !strings.Contains(errs, waiting) {
 		t.Fatalf("exit code %d, want 0, the cluster and the other job:\n%s", code, errs)
 	}
-	r := decode[scaling.Result](t, out)
+	r := decode[lab.ScalingResult](t, out)
 	if len(r.Points) != 2 || !r.OneHash || r.Data != "bars" || r.Verdict == "" || r.Points[1].Workers != 2 || len(r.Points[0].ComputedBy) == 0 {
 		t.Errorf("want 1 and 2 workers with one digest: %s", out)
 	}
 	if len(r.Baselines) != 1 || strings.Contains(errs, "could not be compared") {
 		t.Errorf("want a survey and a baseline: %s%s", errs, out)
 	}
-	if r.Train.Basis != scaling.Estimated || r.Train.ImagesPerSec < r.Baselines[0].ImagesPerSec {
+	if r.Train.Basis != lab.Estimated || r.Train.ImagesPerSec < r.Baselines[0].ImagesPerSec {
 		t.Errorf("want an estimate of `train` that is at least as fast as one worker: %s", out)
 	}
 	wantJobs(t, c, 1)
@@ -113,7 +113,7 @@ func TestInterruptedScalingKeepsItsResultsAndRemovesItsJob(t *testing.T) {
 	if code := cli.Exit("coordinator", &errs, err); code != 130 {
 		t.Errorf("exit code %d, want that of an interrupt: %s", code, &errs)
 	}
-	if r := decode[scaling.Result](t, out.String()); len(r.Points) != 1 || r.Problem == "" {
+	if r := decode[lab.ScalingResult](t, out.String()); len(r.Points) != 1 || r.Problem == "" {
 		t.Errorf("want the first point and the problem: %s", &out)
 	}
 	if svg, err := os.ReadFile(plot); err != nil || !bytes.Contains(svg, []byte("lenet-relu on bars")) {
@@ -138,7 +138,7 @@ func TestScalingKeepsTheSmallerSizesIfAWorkerLeaves(t *testing.T) {
 	if code := cli.Exit("coordinator", &errs, err); code != 1 {
 		t.Errorf("exit code %d, want 1: %s", code, &errs)
 	}
-	if r := decode[scaling.Result](t, out.String()); len(r.Points) != 1 || !strings.Contains(r.Problem, "did not have 2 workers") || !strings.Contains(r.Problem, leaving) {
+	if r := decode[lab.ScalingResult](t, out.String()); len(r.Points) != 1 || !strings.Contains(r.Problem, "did not have 2 workers") || !strings.Contains(r.Problem, leaving) {
 		t.Errorf("want the first point, and a problem that names %s: %s", leaving, &out)
 	}
 	wantJobs(t, c, 0)

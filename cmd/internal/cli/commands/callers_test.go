@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"convoy/internal/lab"
 	"convoy/internal/lab/chaos"
-	"convoy/internal/lab/scaling"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
 	"convoy/internal/test/skip"
@@ -180,7 +180,7 @@ func (t trial) webForm() {
 }
 
 func (t trial) scaling() {
-	r := decode[scaling.Result](t.T, command(t.T, "bench", "scaling", "job.yaml", "--addr", t.cluster.Addresses(), "--seconds", "1", "--set", "optimizer.lr=0.001", "-o", "json"))
+	r := decode[lab.ScalingResult](t.T, command(t.T, "bench", "scaling", "job.yaml", "--addr", t.cluster.Addresses(), "--seconds", "1", "--set", "optimizer.lr=0.001", "-o", "json"))
 	if len(r.Points) != 1 || r.Points[0].ImagesPerSec <= 0 {
 		t.Errorf("no throughput: %+v", r)
 	}

@@ -28,10 +28,8 @@ import (
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/jsonout"
+	"convoy/internal/lab"
 	"convoy/internal/lab/chaos"
-	"convoy/internal/lab/cores"
-	"convoy/internal/lab/scaling"
-	"convoy/internal/lab/speed"
 	"convoy/internal/runs"
 )
 
@@ -41,7 +39,7 @@ var update = flag.Bool("update", false, "write "+schemaFile+" instead of compari
 
 // outputs has the type that each command prints, by the names of their definitions.
 var outputs = map[string]any{
-	"bench-cores": cores.Result{}, "bench-cores-whole": cores.WholeResult{}, "bench-infer": speed.InferResult{}, "bench-kernels": speed.KernelsResult{}, "bench-scaling": scaling.Result{}, "bench-scaling-to-accuracy": scaling.Times{}, "bench-step": speed.StepResult{}, "chaos": chaos.Report{},
+	"bench-cores": lab.CoresResult{}, "bench-cores-whole": lab.WholeResult{}, "bench-infer": lab.InferResult{}, "bench-kernels": lab.KernelsResult{}, "bench-scaling": lab.ScalingResult{}, "bench-scaling-to-accuracy": lab.Times{}, "bench-step": lab.StepResult{}, "chaos": chaos.Report{},
 	"cluster-add cluster-remove cluster-status cluster-transfer-leader": clustercmd.ClusterJSON{},
 	"cluster-backup cluster-restore":                                    clustercmd.BackupJSON{}, "cluster-recover": clustercmd.RecoveryJSON{}, "cluster-retention": clustercmd.RetentionJSON{},
 	"data-delete job-delete": remote.DeletionJSON{}, "data-list job-usage": remote.UsageJSON{},
@@ -126,7 +124,7 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 // object defines a struct, with a line for each field, and returns its name.
 func (w *schemaWriter) object(t reflect.Type) (name string) {
 	// The names of definitions stay when a type moves or is renamed.
-	qualified := strings.NewReplacer("speed.", "bench.", "cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
+	qualified := strings.NewReplacer("cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
 	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || slices.Contains([]string{"convoy/internal/runs", "convoy/internal/evaluate/scoring", "convoy/internal/evaluate"}, pkg) {
 		_, qualified, _ = strings.Cut(qualified, ".")
 	}

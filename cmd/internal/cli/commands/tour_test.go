@@ -22,8 +22,8 @@ import (
 	"convoy/cmd/internal/cli/commands/benchcmd"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/page"
+	"convoy/internal/lab"
 	"convoy/internal/lab/chaos"
-	"convoy/internal/lab/scaling"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
 	"convoy/internal/text/layout"
@@ -349,9 +349,9 @@ func TestCommandsThatStartPrograms(test *testing.T) {
 	report := decode[chaos.Report](t.T, start("chaos", "chaos job.yaml --duplicate --workers 1 --times 1 --set epochs=4"))
 	report.Logs = ""
 	must(t.T, benchcmd.PrintChaos(w, report))
-	must(t.T, benchcmd.PrintScaling(w, decode[scaling.Result](t.T, start("bench-scaling", "bench scaling --workers 1 --batch 8 --seconds 1 --simulate-compute 5ms"))))
-	times := decode[scaling.Times](t.T, start("bench-scaling-to-accuracy", "bench scaling job.yaml --to-accuracy 0.01 --local-steps 4 --workers 2 --seconds 1"))
-	if len(times.Estimates) != 2 || times.Estimates[1].Basis != scaling.Simulated {
+	must(t.T, benchcmd.PrintScaling(w, decode[lab.ScalingResult](t.T, start("bench-scaling", "bench scaling --workers 1 --batch 8 --seconds 1 --simulate-compute 5ms"))))
+	times := decode[lab.Times](t.T, start("bench-scaling-to-accuracy", "bench scaling job.yaml --to-accuracy 0.01 --local-steps 4 --workers 2 --seconds 1"))
+	if len(times.Estimates) != 2 || times.Estimates[1].Basis != lab.Simulated {
 		t.Errorf("estimates %+v, want one from a cluster", times.Estimates)
 	}
 	must(t.T, benchcmd.PrintTimes(w, times))

@@ -16,7 +16,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -24,7 +24,7 @@ import (
 
 // toAccuracy is `bench scaling --to-accuracy`.
 func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
-	g := scaling.Goal{Options: f.o, Accuracy: f.accuracy, Links: f.links.Distinct(), Calculate: f.calculate}
+	g := lab.Goal{ScalingOptions: f.o, Accuracy: f.accuracy, Links: f.links.Distinct(), Calculate: f.calculate}
 	refused := firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")
 	f.curves.sets = f.job.Overrides()
 	if len(args) > 0 {
@@ -68,7 +68,7 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	if overload != "" {
 		cli.Note(c, overload)
 	}
-	t, err := scaling.ToAccuracy(c.Context(), g, curves, func(e scaling.Estimate) {
+	t, err := lab.ToAccuracy(c.Context(), g, curves, func(e lab.TimeEstimate) {
 		progress.Printf(c, "%s, %s%s: %s s an epoch\n", e.Folder, text.NumberOf(e.Workers, "worker"), text.If(e.Link != "", ", "+e.Link), text.Significant(e.EpochSeconds))
 	})
 	if len(t.Estimates) == 0 {
@@ -77,17 +77,17 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	return errors.Join(err, f.output.Show(c, t, func(w io.Writer) error { return PrintTimes(w, t) }), draw(plot, timesPicture(t)))
 }
 
-// bases explain the figures of scaling.Estimate.
+// bases explain the figures of lab.TimeEstimate.
 var bases = [][]string{
-	{scaling.Alone, "only the arithmetic, as measured on this machine"},
-	{scaling.Simulated, "real processes and traffic, but workers sleep for the measured arithmetic"},
-	{scaling.Calculated, "the measured arithmetic, and the least time that the bytes need on the busiest link"},
+	{lab.Alone, "only the arithmetic, as measured on this machine"},
+	{lab.Simulated, "real processes and traffic, but workers sleep for the measured arithmetic"},
+	{lab.Calculated, "the measured arithmetic, and the least time that the bytes need on the busiest link"},
 }
 
 const notReached = "not reached"
 
 // PrintTimes prints the tables of `bench scaling --to-accuracy`.
-func PrintTimes(w io.Writer, t scaling.Times) error {
+func PrintTimes(w io.Writer, t lab.Times) error {
 	out := cli.Printer{To: w}
 	out.Printf("time to %s; %s, %s a worker%s\n\n", t.Goal(),
 		text.NumberOf(t.Replicas, "coordinator"), text.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, 100*t.Loss))
@@ -112,7 +112,7 @@ func PrintTimes(w io.Writer, t scaling.Times) error {
 	out.Table(layout.Table{Keys: 3, Second: "EPOCH S"}, rows)
 	out.Printf("\n")
 	out.Pairs(slices.DeleteFunc(slices.Clone(bases), func(b []string) bool {
-		return !slices.ContainsFunc(t.Estimates, func(e scaling.Estimate) bool { return e.Basis == b[0] })
+		return !slices.ContainsFunc(t.Estimates, func(e lab.TimeEstimate) bool { return e.Basis == b[0] })
 	}))
 	if t.Model != "" {
 		out.Printf("\nThe times are those of %s, which was not trained: its epochs are assumed to be those of the runs.\n", t.Model)
@@ -122,9 +122,9 @@ func PrintTimes(w io.Writer, t scaling.Times) error {
 }
 
 // runName returns the last element of a run's folder if that tells it from the others.
-func runName(t scaling.Times, folder string) string {
+func runName(t lab.Times, folder string) string {
 	name := filepath.Base(folder)
-	if slices.ContainsFunc(t.Runs, func(r scaling.Training) bool { return r.Folder != folder && filepath.Base(r.Folder) == name }) {
+	if slices.ContainsFunc(t.Runs, func(r lab.TrainedRun) bool { return r.Folder != folder && filepath.Base(r.Folder) == name }) {
 		return folder
 	}
 	return name

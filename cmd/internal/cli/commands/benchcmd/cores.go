@@ -12,7 +12,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lab/cores"
+	"convoy/internal/lab"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -20,7 +20,7 @@ import (
 
 func coresCommand() *cobra.Command {
 	var run measurement
-	var o cores.Options
+	var o lab.CoresOptions
 	var plot string
 	var whole wholeRun
 	c := &cobra.Command{
@@ -56,7 +56,7 @@ more task. All other time counts as serial.`,
 			if whole.wanted(c) {
 				return whole.run(c, o.Threads, file, run.output)
 			}
-			r, err := cores.Measure(c.Context(), o)
+			r, err := lab.Cores(c.Context(), o)
 			if err != nil {
 				return err
 			}
@@ -83,7 +83,7 @@ more task. All other time counts as serial.`,
 	return c
 }
 
-func printCores(w io.Writer, r cores.Result) error {
+func printCores(w io.Writer, r lab.CoresResult) error {
 	if _, err := fmt.Fprintf(w, "%s\n%s\n", coresConditions(r), barrierCost()); err != nil {
 		return err
 	}
@@ -98,20 +98,20 @@ func printCores(w io.Writer, r cores.Result) error {
 	return nil
 }
 
-func coresConditions(r cores.Result) string {
+func coresConditions(r lab.CoresResult) string {
 	return fmt.Sprintf("%s, batch %d in %s, kernels %s, %s.", r.Model, r.Batch, microBatches(r.MicroBatches), r.Implementation, text.NumberOf(r.Cores, "core"))
 }
 
 func microBatches(n int) string { return fmt.Sprint(n, " micro-batch", text.If(n != 1, "es")) }
 
 func barrierCost() string {
-	return fmt.Sprintf("Estimates charge a barrier %v, and %v for each thread.", cores.BarrierBase, cores.BarrierPerThread)
+	return fmt.Sprintf("Estimates charge a barrier %v, and %v for each thread.", lab.BarrierBase, lab.BarrierPerThread)
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
 
 // printPoints prints a table of points, and the losses of the last.
-func printPoints(w io.Writer, points []cores.Point) error {
+func printPoints(w io.Writer, points []lab.CoresPoint) error {
 	rows := [][]string{{"THREADS", "MEASURED", "ESTIMATED", "BUSY THREADS", "SERIAL", "FEW TASKS", "BARRIERS", "ASSUMED TRAFFIC"}}
 	for _, p := range points {
 		e, measured, traffic := p.Estimated, "-", "-"
@@ -122,8 +122,8 @@ func printPoints(w io.Writer, points []cores.Point) error {
 			traffic = fmt.Sprintf("%.0f GB/s", e.BytesPerSecond/1e9)
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(p.Threads), measured, fmt.Sprintf("%.2f", e.SpeedUp), fmt.Sprintf("%.2f", e.Busy), percent(e.Waiting[cores.Serial]),
-			percent(e.Waiting[cores.FewTasks]), fmt.Sprintf("%s (%d)", percent(e.Waiting[cores.Barriers]), e.Barriers), traffic,
+			fmt.Sprint(p.Threads), measured, fmt.Sprintf("%.2f", e.SpeedUp), fmt.Sprintf("%.2f", e.Busy), percent(e.Waiting[lab.Serial]),
+			percent(e.Waiting[lab.FewTasks]), fmt.Sprintf("%s (%d)", percent(e.Waiting[lab.Barriers]), e.Barriers), traffic,
 		})
 	}
 	if err := new(layout.Table).Print(w, rows); err != nil {
@@ -133,7 +133,7 @@ func printPoints(w io.Writer, points []cores.Point) error {
 	return printLosses(w, last.Threads, last.Estimated)
 }
 
-func printLosses(w io.Writer, threads int, e cores.Estimate) error {
+func printLosses(w io.Writer, threads int, e lab.CoresEstimate) error {
 	if _, err := fmt.Fprintf(w, "\nWhere %s would wait:\n", text.NumberOf(threads, "thread")); err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func printLosses(w io.Writer, threads int, e cores.Estimate) error {
 	return new(layout.Table).Print(w, rows)
 }
 
-func coresPicture(r cores.Result) picture.Scaling {
+func coresPicture(r lab.CoresResult) picture.Scaling {
 	p := picture.Scaling{Title: "How " + r.Model + " scales with the number of threads", Unit: "threads", Lines: captions(coresConditions(r), barrierCost())}
 	for _, c := range r.Curves {
 		one := []picture.Point{{X: 1, Y: 1}}

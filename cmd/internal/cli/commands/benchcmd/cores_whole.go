@@ -16,7 +16,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lab/cores"
+	"convoy/internal/lab"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -68,7 +68,7 @@ func (w *wholeRun) run(c *cobra.Command, counts []int, plot *outfile.PictureFile
 		return err
 	}
 	opener := inputs.Opener(c, nil)
-	r, err := cores.MeasureWhole(c.Context(), counts, func(dir string) (model, digest string, err error) {
+	r, err := lab.CoresOfWholeRun(c.Context(), counts, func(dir string) (model, digest string, err error) {
 		progress.Printf(c, "training on one core, with the tasks of %s\n", text.NumberOf(threads.Cores(), "thread"))
 		result, err := train.Run(c.Context(), file, train.Options{
 			Dir: filepath.Join(dir, "run"), PhotoCache: filepath.Join(dir, "photos"), FeatureCache: filepath.Join(dir, "features"),
@@ -79,7 +79,7 @@ func (w *wholeRun) run(c *cobra.Command, counts []int, plot *outfile.PictureFile
 		}
 		return result.Model, result.Digest, nil
 	})
-	if errors.Is(err, cores.ErrNoWhole) {
+	if errors.Is(err, lab.ErrNoWhole) {
 		return failure.Usage(err)
 	} else if err != nil {
 		return err
@@ -93,11 +93,11 @@ func (w *wholeRun) run(c *cobra.Command, counts []int, plot *outfile.PictureFile
 	return printWhole(c.OutOrStdout(), r)
 }
 
-func wholeConditions(r cores.WholeResult) string {
+func wholeConditions(r lab.WholeResult) string {
 	return fmt.Sprintf("A whole run of %s with empty caches, kernels %s.", r.Model, r.Implementation)
 }
 
-func printWhole(w io.Writer, r cores.WholeResult) error {
+func printWhole(w io.Writer, r lab.WholeResult) error {
 	seconds := func(s float64) string { return fmt.Sprintf("%.2f s", s) }
 	rows := [][]string{{"THREADS", "ESTIMATED TIME", "SPEED-UP", "BUSY THREADS", "OUTSIDE TASKS", "IDLE"}}
 	for _, p := range r.Points {
@@ -118,7 +118,7 @@ func printWhole(w io.Writer, r cores.WholeResult) error {
 		printLosses(w, last.Threads, last.Estimated), table("\nThe largest parts that are not tasks, background work included:", parts))
 }
 
-func wholePicture(r cores.WholeResult) picture.Scaling {
+func wholePicture(r lab.WholeResult) picture.Scaling {
 	estimated := picture.Series{Name: "estimated from timed tasks"}
 	for _, p := range r.Points {
 		estimated.Points = append(estimated.Points, picture.Point{X: float64(p.Threads), Y: p.Estimated.SpeedUp})

@@ -17,7 +17,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -41,7 +41,7 @@ type subject struct {
 
 // curves returns the curve of each run and of each job with each number of local steps. It checks
 // all of them before it trains any.
-func (f curveFlags) curves(c *cobra.Command, args []string) (curves []scaling.Curve, err error) {
+func (f curveFlags) curves(c *cobra.Command, args []string) (curves []lab.LearningCurve, err error) {
 	var all []subject
 	if len(args) == 0 {
 		args = []string{onlyFlags}
@@ -60,7 +60,7 @@ func (f curveFlags) curves(c *cobra.Command, args []string) (curves []scaling.Cu
 		return nil, failure.Usagef("--to-accuracy is an R² for regression, and an accuracy for classification: name jobs of only one of the two")
 	}
 	for _, s := range all {
-		if slices.ContainsFunc(curves, func(known scaling.Curve) bool { return known.Run == s.dir }) {
+		if slices.ContainsFunc(curves, func(known lab.LearningCurve) bool { return known.Run == s.dir }) {
 			continue
 		}
 		if err := s.train(c); err != nil {
@@ -110,7 +110,7 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 			return nil, failure.Usagef("%s is not a run: name a folder that `train` made for one job, or a job file", platform.Quote(arg))
 		}
 		curve, err := curveOf(c.Context(), arg)
-		return []subject{{dir: filepath.Clean(arg), metric: scaling.GoalMetric(curve.Recipe)}}, err
+		return []subject{{dir: filepath.Clean(arg), metric: lab.GoalMetric(curve.Recipe)}}, err
 	}
 	files, err := f.jobs(arg)
 	if err != nil {
@@ -124,11 +124,11 @@ func (f curveFlags) subjects(c *cobra.Command, arg string) (all []subject, err e
 		}
 		j.Close()
 		opener.Notify = nil // the others would repeat them
-		if err := scaling.CheckRecipe(j.Recipe); err != nil {
+		if err := lab.CheckRecipe(j.Recipe); err != nil {
 			return nil, failure.Usagef("%s: %w", platform.Quote(cmp.Or(arg, j.File.Name)), err)
 		}
 		own := filepath.Join(f.folder, j.File.Name+"-"+j.Recipe.Hash().String()[:8])
-		all = append(all, subject{cmp.Or(f.kept(c.Context(), j.Recipe), own), &file, scaling.GoalMetric(j.Recipe)})
+		all = append(all, subject{cmp.Or(f.kept(c.Context(), j.Recipe), own), &file, lab.GoalMetric(j.Recipe)})
 	}
 	return all, nil
 }
@@ -181,7 +181,7 @@ func (s subject) train(c *cobra.Command) (err error) {
 }
 
 // curveOf reads a run. Validation examples decide if it has any.
-func curveOf(ctx context.Context, dir string) (c scaling.Curve, err error) {
+func curveOf(ctx context.Context, dir string) (c lab.LearningCurve, err error) {
 	run := runs.Open(dir)
 	c.Run, c.Data = dir, run.Data
 	recipe, err := run.Recipe()
@@ -189,14 +189,14 @@ func curveOf(ctx context.Context, dir string) (c scaling.Curve, err error) {
 		return c, err
 	}
 	if c.Recipe, err = job.ParseRecipe(recipe); err == nil {
-		err = scaling.CheckRecipe(c.Recipe)
+		err = lab.CheckRecipe(c.Recipe)
 	}
 	if err != nil {
 		return c, failure.Usagef("%s: %w", platform.Quote(dir), err)
 	}
 	epochs, err := run.History(ctx)
 	for _, e := range epochs {
-		reached, _ := e.Deciding().Metric(scaling.GoalMetric(c.Recipe))
+		reached, _ := e.Deciding().Metric(lab.GoalMetric(c.Recipe))
 		c.Accuracies = append(c.Accuracies, reached)
 	}
 	return c, err

@@ -10,7 +10,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/jsonout"
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -47,9 +47,9 @@ one in the network's paper.
 			if c.Flags().Changed("job") && !c.Flags().Changed("model") {
 				names = []string{""} // the job names it
 			}
-			var all []speed.InferOptions
+			var all []lab.InferOptions
 			for _, name := range names {
-				o := speed.InferOptions{Model: name, Direct: run.algorithm.Direct(), Precision: precision, Batch: batch, Threads: run.threads, Time: run.time(), LayerTimes: layerTimes}
+				o := lab.InferOptions{Model: name, Direct: run.algorithm.Direct(), Precision: precision, Batch: batch, Threads: run.threads, Time: run.time(), LayerTimes: layerTimes}
 				if err := file.applyToInference(c, &o); err != nil {
 					return err
 				}
@@ -73,9 +73,9 @@ one in the network's paper.
 }
 
 // measureInference prints each network's result when it is ready.
-func measureInference(c *cobra.Command, all []speed.InferOptions, kind target.Kind, output cli.Output) error {
+func measureInference(c *cobra.Command, all []lab.InferOptions, kind target.Kind, output cli.Output) error {
 	for i, o := range all {
-		r, err := speed.Infer(c.Context(), o)
+		r, err := lab.Infer(c.Context(), o)
 		switch {
 		case err != nil:
 		case output == cli.JSON:
@@ -90,7 +90,7 @@ func measureInference(c *cobra.Command, all []speed.InferOptions, kind target.Ki
 	return nil
 }
 
-func printInference(w io.Writer, r speed.InferResult, kind target.Kind, first bool) error {
+func printInference(w io.Writer, r lab.InferResult, kind target.Kind, first bool) error {
 	if !first {
 		if _, err := fmt.Fprintln(w); err != nil {
 			return err

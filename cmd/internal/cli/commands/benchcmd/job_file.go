@@ -9,7 +9,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/job/reading"
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/prepare/resolve"
@@ -41,7 +41,7 @@ func (j *jobFile) flags(c *cobra.Command) {
 }
 
 // applyToStep enters the job, if there is one, in the options.
-func (j *jobFile) applyToStep(c *cobra.Command, o *speed.StepOptions) error {
+func (j *jobFile) applyToStep(c *cobra.Command, o *lab.StepOptions) error {
 	if !c.Flags().Changed("job") {
 		return checkWithoutJob(c)
 	}
@@ -53,7 +53,7 @@ func (j *jobFile) applyToStep(c *cobra.Command, o *speed.StepOptions) error {
 }
 
 // applyToInference enters the job, if there is one, in the options.
-func (j *jobFile) applyToInference(c *cobra.Command, o *speed.InferOptions) error {
+func (j *jobFile) applyToInference(c *cobra.Command, o *lab.InferOptions) error {
 	if !c.Flags().Changed("job") {
 		return checkWithoutJob(c)
 	}

@@ -5,14 +5,14 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/formats/jsonout"
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
 func kernelsCommand() *cobra.Command {
 	var run measurement
-	var o speed.KernelOptions
+	var o lab.KernelOptions
 	precision := job.PrecisionFloat32
 	c := &cobra.Command{
 		Use:   "kernels",
@@ -43,16 +43,16 @@ examples, can exceed 100 %.`,
 			}
 			if run.output == cli.JSON {
 				var k kernelsJSON
-				if err := speed.Kernels(c.Context(), o, &k); err != nil {
+				if err := lab.Kernels(c.Context(), o, &k); err != nil {
 					return err
 				}
 				return jsonout.Line(c.OutOrStdout(), k.KernelsResult)
 			}
-			table, err := speed.NewKernelsTable(c.OutOrStdout(), o)
+			table, err := lab.NewKernelsTable(c.OutOrStdout(), o)
 			if err != nil {
 				return err
 			}
-			return speed.Kernels(c.Context(), o, table)
+			return lab.Kernels(c.Context(), o, table)
 		},
 	}
 	c.Flags().StringVar(&o.Model, "model", "", "network whose layers are measured (default all)")
@@ -63,19 +63,19 @@ examples, can exceed 100 %.`,
 }
 
 // kernelsJSON collects the results, to print them as one line at the end.
-type kernelsJSON struct{ speed.KernelsResult }
+type kernelsJSON struct{ lab.KernelsResult }
 
-func (k *kernelsJSON) Peak(p speed.Peak) error {
+func (k *kernelsJSON) Peak(p lab.Peak) error {
 	k.KernelsResult.Peak = p
 	return nil
 }
 
-func (k *kernelsJSON) Layer(l speed.LayerResult) error {
+func (k *kernelsJSON) Layer(l lab.LayerResult) error {
 	k.Layers = append(k.Layers, l)
 	return nil
 }
 
-func (k *kernelsJSON) Network(n speed.NetworkResult) error {
+func (k *kernelsJSON) Network(n lab.NetworkResult) error {
 	k.Networks = append(k.Networks, n)
 	return nil
 }

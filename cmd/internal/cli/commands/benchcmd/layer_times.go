@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/nn"
@@ -26,7 +26,7 @@ func layerTimesFlag(c *cobra.Command, on *bool) {
 }
 
 // printLayerTimes prints nothing for nil.
-func printLayerTimes(w io.Writer, t *speed.LayerTimes, batch int) error {
+func printLayerTimes(w io.Writer, t *lab.LayerTimes, batch int) error {
 	if t == nil {
 		return nil
 	}
@@ -43,7 +43,7 @@ func printLayerTimes(w io.Writer, t *speed.LayerTimes, batch int) error {
 			text.Grouped(o.MACs), share(o.Forward + o.Backward), ms(o.Forward), ms(o.Backward),
 		})
 	}
-	if !slices.ContainsFunc(t.Operators, func(o speed.OperatorTime) bool { return o.Backward > 0 }) {
+	if !slices.ContainsFunc(t.Operators, func(o lab.OperatorTime) bool { return o.Backward > 0 }) {
 		for i, row := range rows {
 			rows[i] = row[:len(row)-1]
 		}

@@ -16,8 +16,8 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lab/local/hosts"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
+	"convoy/internal/lab/local"
 	"convoy/internal/lists"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -26,12 +26,12 @@ import (
 
 // scalingOptions are the flags of `bench scaling`, as they are typed.
 type scalingOptions struct {
-	o       scaling.Options
+	o       lab.ScalingOptions
 	mode    string
 	seconds float64
 	plot    string
 	output  cli.Output
-	links   hosts.Rates
+	links   local.Bandwidths
 	local   bool
 	cluster remote.Flags
 
@@ -55,7 +55,7 @@ func scalingCommand() *cobra.Command {
 	flags := c.Flags()
 	f.cluster.Flags(c, client.DefaultTimeout)
 	flags.BoolVar(&f.local, "local", false, "start clusters on this machine, even if a cluster is named")
-	flags.StringVar(&f.mode, "mode", string(scaling.Strong), "scaling mode: strong keeps the total batch size fixed, weak keeps the batch size per worker fixed")
+	flags.StringVar(&f.mode, "mode", string(lab.Strong), "scaling mode: strong keeps the total batch size fixed, weak keeps the batch size per worker fixed")
 	flags.IntSliceVar(&f.o.Workers, "workers", []int{1, 2}, "worker counts to measure")
 	flags.IntSliceVar(&f.o.Replicas, "replicas", []int{1, 3}, "coordinator counts to measure; --to-accuracy takes a single count, and uses 3 unless you give one")
 	flags.IntVar(&f.o.Threads, "threads", 1, "threads per worker")
@@ -86,7 +86,7 @@ func scalingCommand() *cobra.Command {
 }
 
 func (f *scalingOptions) run(c *cobra.Command, args []string) error {
-	f.o.Mode = scaling.Mode(f.mode)
+	f.o.Mode = lab.ScalingMode(f.mode)
 	f.o.Time = time.Duration(min(max(f.seconds, 0), 1e6) * float64(time.Second))
 	if f.job.File != "" {
 		args = append(args, f.job.File)
@@ -122,7 +122,7 @@ func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 		return f.throughput(c, file, plot)
 	}
 	return f.cluster.WithProgress(c, func(cl *client.Client) (err error) {
-		if f.o.Existing, err = scaling.Inspect(c.Context(), cl); errors.As(err, new(*client.UnreachableError)) {
+		if f.o.Existing, err = lab.InspectCluster(c.Context(), cl); errors.As(err, new(*client.UnreachableError)) {
 			if mayIgnoreVariable(c) {
 				cli.Note(c, "the cluster in "+client.AddressVariable+" does not answer, so the command starts its own, as with --local")
 				return f.throughput(c, file, plot)
@@ -184,7 +184,7 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 			return err
 		}
 		defer j.Close()
-		o.Subject = scaling.SubjectOf(j)
+		o.Subject = lab.SubjectOf(j)
 		if len(j.Folds) > 0 {
 			cli.Note(c, fmt.Sprintf("the job has %d folds: the first one is measured", len(j.Folds)))
 		}
@@ -199,7 +199,7 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 		cli.Note(c, w)
 	}
 	o.WithTrainCluster = withTrainCluster
-	r, err := scaling.Run(c.Context(), o, func(p scaling.Point) {
+	r, err := lab.Scaling(c.Context(), o, func(p lab.ScalingPoint) {
 		progress.Printf(c, "%s: %s images/s (%s to %s)\n", p.Size(), text.Significant(p.ImagesPerSec), text.Significant(p.Min), text.Significant(p.Max))
 		if p.AddedWhy != "" {
 			cli.Note(c, "the leader added the sums, because "+p.AddedWhy)
@@ -208,7 +208,7 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 	if len(r.Points) == 0 {
 		return err
 	}
-	if r.Mode == scaling.Strong && !r.OneHash {
+	if r.Mode == lab.Strong && !r.OneHash {
 		err = errors.Join(err, fmt.Errorf("the runs have different digests after %d steps: a machine computes wrongly, or the programs are of different releases", r.Points[0].DigestStep))
 	}
 	if f.output == cli.JSON {

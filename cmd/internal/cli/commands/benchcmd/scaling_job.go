@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"convoy/internal/formats/rundir"
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -51,7 +51,7 @@ func textOf(c *cobra.Command, name string) string { return c.Flag(name).Value.St
 func (f *scalingOptions) readJob(c *cobra.Command, args []string) (*job.File, error) {
 	if len(args)+len(f.curves.localSteps) == 0 && f.givenJobFlag(c, "model", "batch", "micro-batches") == "" {
 		f.o.Model = cmp.Or(textOf(c, "model"), "lenet-relu")
-		f.o.Batch = speed.DefaultBatch(f.o.Model)
+		f.o.Batch = lab.DefaultBatch(f.o.Model)
 		return nil, cmp.Or(readNumber(c, "batch", &f.o.Batch), readNumber(c, "micro-batches", &f.o.MicroBatches))
 	}
 	if len(args) > 0 {

@@ -5,7 +5,7 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 	"convoy/internal/text/layout"
 )
 
@@ -29,10 +29,10 @@ func captions(texts ...string) (lines []string) {
 	return lines
 }
 
-func scalingPicture(r scaling.Result) picture.Scaling {
+func scalingPicture(r lab.ScalingResult) picture.Scaling {
 	first := r.Points[0]
 	batch := fmt.Sprint("Batch ", first.Batch)
-	if r.Mode == scaling.Weak {
+	if r.Mode == lab.Weak {
 		batch = fmt.Sprintf("Batch %d for each worker", first.Batch/first.Workers)
 	}
 	texts := []string{
@@ -46,7 +46,7 @@ func scalingPicture(r scaling.Result) picture.Scaling {
 	return picture.Scaling{Title: "How training " + jobOf(r) + " scales with the number of workers", Lines: captions(texts...), Panels: r.Panels()}
 }
 
-func timesPicture(t scaling.Times) picture.Scaling {
+func timesPicture(t lab.Times) picture.Scaling {
 	return picture.Scaling{
 		Title:  fmt.Sprintf("Estimated training time to %s (logarithmic scale; lower is better)", t.Goal()),
 		Lines:  captions(t.Verdict),

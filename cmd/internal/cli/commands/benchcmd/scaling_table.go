@@ -7,17 +7,17 @@ import (
 	"strings"
 
 	"convoy/cmd/internal/cli"
-	"convoy/internal/lab/scaling"
+	"convoy/internal/lab"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
 // jobOf names the job of a result.
-func jobOf(r scaling.Result) string { return r.Model + text.If(r.Data != "", " on "+r.Data) }
+func jobOf(r lab.ScalingResult) string { return r.Model + text.If(r.Data != "", " on "+r.Data) }
 
 // conditions says how and where a result was measured.
-func conditions(r scaling.Result) string {
+func conditions(r lab.ScalingResult) string {
 	where := fmt.Sprintf("one machine with %s (%s)", text.NumberOf(r.CPUs, "CPU"), runtime.GOARCH)
 	if r.Cluster != "" {
 		where = "cluster " + r.Cluster
@@ -29,7 +29,7 @@ func conditions(r scaling.Result) string {
 }
 
 // linkRates continues a heading with the rates of the processes' links.
-func linkRates(r scaling.Result) string {
+func linkRates(r lab.ScalingResult) string {
 	var unequal []string
 	for _, w := range r.WorkerLinks {
 		if w.Link != r.Link {
@@ -48,8 +48,8 @@ func linkFaults(delay, loss float64) string {
 }
 
 // baselines says what the speed-ups over one worker refer to.
-func baselines(r scaling.Result) string {
-	return strings.Join(lists.Map(r.Baselines, func(b scaling.Baseline) string {
+func baselines(r lab.ScalingResult) string {
+	return strings.Join(lists.Map(r.Baselines, func(b lab.Baseline) string {
 		source := b.Worker + " as the cluster's only worker"
 		if b.Correction != "" {
 			source = "corrected"
@@ -60,13 +60,13 @@ func baselines(r scaling.Result) string {
 }
 
 // trainBaseline says what the speed-ups over `train` refer to, and how that figure was obtained.
-func trainBaseline(r scaling.Result) string {
+func trainBaseline(r lab.ScalingResult) string {
 	return fmt.Sprintf("%s images/s (%s%s%s)", text.Significant(r.Train.ImagesPerSec), r.Train.Basis,
 		text.If(r.Train.Worker != "", " from the compute time of "+r.Train.Worker), text.If(r.SimulateMS > 0, ", with simulated computation"))
 }
 
 // PrintScaling prints the tables of `bench scaling`.
-func PrintScaling(w io.Writer, r scaling.Result) error {
+func PrintScaling(w io.Writer, r lab.ScalingResult) error {
 	out := cli.Printer{To: w}
 	out.Printf("%s, %s\n\n", jobOf(r), conditions(r))
 	rows := [][]string{{"COORDINATORS", "WORKERS", "IMAGES/S", "SPEED-UP", "EFFICIENCY", "MIN", "MAX", "MS/STEP", "BATCH", "COMPUTE", "WAIT", "COMMUNICATION", "DIGEST", "BUSY"}}
@@ -86,7 +86,7 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 	out.Printf("\n")
 	out.Printf("baseline: %s\n", baselines(r))
 	out.Printf("`train` on one machine: %s\n", trainBaseline(r))
-	if r.Mode == scaling.Strong && r.OneHash {
+	if r.Mode == lab.Strong && r.OneHash {
 		out.Printf("one digest for all of them after %d steps\n", r.Points[0].DigestStep)
 	}
 	for _, d := range r.Disturbances {
@@ -97,7 +97,7 @@ func PrintScaling(w io.Writer, r scaling.Result) error {
 }
 
 // gainsOverTrain returns a table of what each cluster gains over `train` on one machine.
-func gainsOverTrain(r scaling.Result) [][]string {
+func gainsOverTrain(r lab.ScalingResult) [][]string {
 	rows := [][]string{{"COORDINATORS", "WORKERS", "SPEED-UP OVER TRAIN", "EFFICIENCY OVER TRAIN"}}
 	for _, p := range r.Points {
 		rows = append(rows, []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), fmt.Sprintf("%.2f", p.SpeedUpOverTrain), wholePercent(p.EfficiencyOverTrain)})
@@ -106,7 +106,7 @@ func gainsOverTrain(r scaling.Result) [][]string {
 }
 
 // stepCosts returns a table of what a step costs in time, on the cores and on the links.
-func stepCosts(r scaling.Result) [][]string {
+func stepCosts(r lab.ScalingResult) [][]string {
 	rows := [][]string{{"COORDINATORS", "WORKERS", "ADDED BY", "OVERHEAD MS", "CPU MS"}}
 	if r.Cluster != "" {
 		rows[0][4] = "COMPUTED BY"

@@ -16,7 +16,7 @@ import (
 	"convoy/worker"
 )
 
-// withTrainCluster is scaling.Options.WithTrainCluster. Unlike package train, it accepts any submission,
+// withTrainCluster is lab.ScalingOptions.WithTrainCluster. Unlike package train, it accepts any submission,
 // such as one with generated images, and leaves no run behind.
 func withTrainCluster(ctx context.Context, threads int, do func(context.Context, *client.Client) error) (err error) {
 	dir, err := os.MkdirTemp("", "convoy-train-")

@@ -13,7 +13,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/jsonout"
-	"convoy/internal/lab/speed"
+	"convoy/internal/lab"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
@@ -21,7 +21,7 @@ import (
 
 func stepCommand() *cobra.Command {
 	var run measurement
-	o := speed.StepOptions{Precision: job.PrecisionFloat32}
+	o := lab.StepOptions{Precision: job.PrecisionFloat32}
 	var profile string
 	var file jobFile
 	c := &cobra.Command{
@@ -52,7 +52,7 @@ All layers are trained, with plain SGD.
 			if err != nil {
 				return err
 			}
-			r, err := speed.Step(c.Context(), o)
+			r, err := lab.Step(c.Context(), o)
 			if err = errors.Join(err, stop()); err != nil {
 				return err
 			}
@@ -74,17 +74,17 @@ All layers are trained, with plain SGD.
 	return c
 }
 
-func stepFlags(c *cobra.Command, o *speed.StepOptions) {
+func stepFlags(c *cobra.Command, o *lab.StepOptions) {
 	c.Flags().StringVar(&o.Model, "model", "lenet-relu", "network to measure")
 	c.Flags().IntVar(&o.Batch, "batch", 0, "batch size (default 256, 128, 32, 16 or 8, by model)")
 	c.Flags().IntVar(&o.MicroBatches, "micro-batches", 8, "micro-batches per batch, a power of two; as in a job, the default can be lower with batch normalisation")
 }
 
 // complete adds the shared flags to o, and the defaults of stepFlags that depend on the model.
-func (r *measurement) complete(c *cobra.Command, o *speed.StepOptions) {
+func (r *measurement) complete(c *cobra.Command, o *lab.StepOptions) {
 	o.Direct, o.Threads, o.Time = r.algorithm.Direct(), r.threads, r.time()
 	if !c.Flags().Changed("batch") {
-		o.Batch = speed.DefaultBatch(o.Model)
+		o.Batch = lab.DefaultBatch(o.Model)
 	}
 	if examples := job.DefaultsFor(o.Model, job.Data{}).MicroBatch; !c.Flags().Changed("micro-batches") {
 		o.MicroBatches = job.MicroBatchesOf(o.Batch, examples)
@@ -107,7 +107,7 @@ func startProfile(c *cobra.Command, path string) (stop func() error, err error) 
 	}, pprof.StartCPUProfile(&profile)
 }
 
-func printStep(w io.Writer, r speed.StepResult) error {
+func printStep(w io.Writer, r lab.StepResult) error {
 	return layout.Pairs(w, [][]string{
 		{"model", r.Model},
 		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},
