@@ -1,6 +1,7 @@
 package formats_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/text/encoding/ianaindex"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -37,7 +39,7 @@ func translated(t *testing.T, files petFiles, cat, dog, inNames, inTables string
 	return result
 }
 
-// TestEncodings: the advice gives the set that the same files give in UTF-8.
+// TestEncodings: only Western text is read without --encoding, and that flag gives the set that the same files give in UTF-8.
 func TestEncodings(t *testing.T) {
 	folders := pets(t, "{pet}/{n}.png", 8, nil)
 	csv := pets(t, "{n}.png", 8, petFiles{"a.csv": petRows("file|label", "{n}.png|{pet}", 0, 8)})
@@ -68,8 +70,49 @@ func TestEncodings(t *testing.T) {
 		}
 		want := digestOf(t, petCase{files: translated(t, folders, c.cat, c.dog, "utf-8", "utf-8")})
 		for name, set := range cases {
-			if got, asked := set.answers(t, want); len(got) == 0 || (asked == nil) != (c.encoding == "windows-1252") {
-				t.Errorf("%s in %s: read by %q after: %v", name, c.encoding, got, asked)
+			got, err := set.open(t)
+			if c.encoding != "windows-1252" {
+				if err == nil || !strings.Contains(err.Error(), "--encoding") {
+					t.Errorf("%s in %s is not asked about: %v", name, c.encoding, err)
+				}
+				if set.o.Layout.Encoding = c.encoding; strings.Contains(name, "ZIP") {
+					set.o.Layout.Encoding += "," + c.inZIP
+				}
+				got, err = set.open(t)
+			}
+			if err != nil || got.Manifest.Digest().String() != want {
+				t.Errorf("%s in %s gives another set: %v", name, c.encoding, err)
+			}
+		}
+	}
+}
+
+// TestOneClassInACodePage: the table's only text that is not ASCII is one short name. It is read correctly, or
+// the user is told of --encoding.
+func TestOneClassInACodePage(t *testing.T) {
+	table := pets(t, "{n}.png", 4, petFiles{"a.csv": petRows("file,label", "{n}.png,{pet}", 0, 4)})
+	for encoding, names := range map[string]string{
+		"utf-8": "猫 é да Käfer", "utf-16": "猫 Käfer", "windows-1252": "piñata bœuf",
+		"gbk":       "猫 牛 鸟 缺陷", // the first two are valid UTF-8
+		"shift_jis": "犬 海 敵 不良", // the second and the third look like Western text
+		"euc-kr":    "개 책", "big5": "貓 瑕疵", "windows-1251": "я брак",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			c := petCase{files: translated(t, table, "cat", name, "utf-8", encoding)}
+			set, err := c.open(t)
+			if needsFlag := !strings.HasPrefix(encoding, "utf") && encoding != "windows-1252"; needsFlag {
+				told := fmt.Sprint(err)
+				if err == nil {
+					told = fmt.Sprint(core.NotesOf(set))
+				}
+				if !strings.Contains(told, "--encoding") {
+					t.Errorf("%s in %s is garbled in silence: %s", name, encoding, told)
+				}
+				c.o.Layout.Encoding = encoding
+				set, err = c.open(t)
+			}
+			if err != nil || !slices.Contains(set.Manifest.ClassNames, name) {
+				t.Errorf("%s in %s: %v, %v", name, encoding, set, err)
 			}
 		}
 	}
@@ -96,7 +139,7 @@ func TestEncodingThatIsNotAsked(t *testing.T) {
 		t.Errorf("a run's job file gives %v, %v", set, err)
 	}
 	_, err := petCase{files: files}.open(t)
-	datafiles.CheckError(t, err, []string{"Chinese (狗, 猫)", "--encoding gbk"})
+	datafiles.CheckError(t, err, []string{"they are 狗, 猫", "--encoding gbk"})
 	_, err = petCase{files: files, o: data.Options{Layout: job.Layout{Encoding: "klingon"}}}.open(t)
 	datafiles.CheckError(t, err, []string{"klingon", "shift_jis"})
 }

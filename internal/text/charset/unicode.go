@@ -1,4 +1,3 @@
-// Package charset reads text in the encodings in which editors and spreadsheets save it.
 package charset
 
 import (

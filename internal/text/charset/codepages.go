@@ -1,7 +1,4 @@
-// Package codepage reads tables and file names that are not Unicode. Such text does not name its
-// encoding. Unless the user does, it is read as Western text, and Decoder.Check asks afterwards if
-// that has given nonsense where it matters.
-package codepage
+package charset
 
 import (
 	"cmp"
@@ -19,45 +16,21 @@ import (
 	"golang.org/x/text/encoding/korean"
 	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/traditionalchinese"
-
-	"convoy/internal/lists"
 )
 
 // page is an encoding that extends ASCII.
 type page struct {
 	encoding.Encoding
-	name, language string
+	name string
 	// usual reports whether two bytes are a frequent character. It is nil if a character has one byte.
 	usual func(lead, trail byte) bool
 }
 
 var (
-	windows = &page{charmap.Windows1252, "windows-1252", "Western", nil}
-	dos     = &page{charmap.CodePage437, "cp437", "Western, DOS", nil}
-	// pages are offered in this order if they fit equally well.
-	pages = []*page{
-		{simplifiedchinese.GBK, "gbk", "Chinese", func(a, b byte) bool { return 0xb0 <= a && a <= 0xd7 && b > 0xa0 }},
-		{japanese.ShiftJIS, "shift_jis", "Japanese", func(a, _ byte) bool { return 0x81 <= a && a <= 0x98 }},
-		{korean.EUCKR, "euc-kr", "Korean", func(a, b byte) bool { return 0xb0 <= a && a <= 0xc8 && b > 0xa0 }},
-		{traditionalchinese.Big5, "big5", "traditional Chinese", func(a, _ byte) bool { return 0xa4 <= a && a <= 0xc6 }},
-		{japanese.EUCJP, "euc-jp", "Japanese, Unix", func(a, _ byte) bool { return a == 0xa4 || a == 0xa5 || 0xb0 <= a && a <= 0xcf }},
-		{charmap.Windows1251, "windows-1251", "Cyrillic", nil},
-		{charmap.CodePage866, "cp866", "Cyrillic, DOS", nil},
-		{charmap.KOI8R, "koi8-r", "Cyrillic, Unix", nil},
-		windows,
-		{charmap.Windows1250, "windows-1250", "Central European", nil},
-		{charmap.Windows1254, "windows-1254", "Turkish", nil},
-		{charmap.Windows1257, "windows-1257", "Baltic", nil},
-		{charmap.Windows1258, "windows-1258", "Vietnamese", nil},
-		{charmap.Windows1253, "windows-1253", "Greek", nil},
-		{charmap.Windows1255, "windows-1255", "Hebrew", nil},
-		{charmap.Windows1256, "windows-1256", "Arabic", nil},
-		{charmap.Windows874, "windows-874", "Thai", nil},
-		dos,
-		{charmap.CodePage850, "cp850", "Western European, DOS", nil},
-		{charmap.CodePage852, "cp852", "Central European, DOS", nil},
-		{charmap.Macintosh, "macintosh", "Western, old Mac", nil},
-	}
+	windows = &page{Encoding: charmap.Windows1252, name: "windows-1252"}
+	dos     = &page{Encoding: charmap.CodePage437, name: "cp437"}
+	// commonPages are the code pages that messages offer. --encoding takes others too.
+	commonPages = []string{"gbk", "shift_jis", "euc-kr", "big5", "windows-1251", "cp866", "windows-1250", "windows-1252"}
 	// aliases are Python's names that the registries lack.
 	aliases = map[string]string{"cp932": "sjis", "cp936": "gbk", "cp949": "euc-kr", "cp950": "big5", "cp874": "dos-874", "latin-1": "latin1", "mac-roman": "mac", "utf-8-sig": "utf-8"}
 )
@@ -74,14 +47,32 @@ func lookup(name string) (*page, error) {
 	if name == "" || e != nil && strings.HasPrefix(key, "utf") {
 		return nil, nil
 	}
-	p := cmp.Or(lists.Find(pages, func(p *page) bool { return p.Encoding == e }), &page{Encoding: e, name: name})
-	if e == simplifiedchinese.GB18030 {
-		p.usual = pages[0].usual
+	if e == windows.Encoding {
+		return windows, nil
 	}
+	p := &page{e, name, usualIn(e)}
 	if _, simple := e.(*charmap.Charmap); !simple && p.usual == nil || p.decode("a,1") != "a,1" {
-		return nil, fmt.Errorf("--encoding %.40q: want one such as %s", name, strings.Join(lists.Map(pages, func(p *page) string { return p.name }), ", "))
+		return nil, fmt.Errorf("--encoding %.40q: want one such as %s", name, strings.Join(commonPages, ", "))
 	}
 	return p, nil
+}
+
+// usualIn returns page.usual of an encoding. It is a function rather than a table, so that a program without
+// a Decoder does not link the large East Asian encodings.
+func usualIn(e encoding.Encoding) func(lead, trail byte) bool {
+	switch e {
+	case simplifiedchinese.GBK, simplifiedchinese.GB18030:
+		return func(a, b byte) bool { return 0xb0 <= a && a <= 0xd7 && b > 0xa0 }
+	case japanese.ShiftJIS:
+		return func(a, _ byte) bool { return 0x81 <= a && a <= 0x98 }
+	case japanese.EUCJP:
+		return func(a, _ byte) bool { return a == 0xa4 || a == 0xa5 || 0xb0 <= a && a <= 0xcf }
+	case korean.EUCKR:
+		return func(a, b byte) bool { return 0xb0 <= a && a <= 0xc8 && b > 0xa0 }
+	case traditionalchinese.Big5:
+		return func(a, _ byte) bool { return 0xa4 <= a && a <= 0xc6 }
+	}
+	return nil
 }
 
 func (p *page) decode(raw string) string {

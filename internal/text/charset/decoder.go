@@ -1,4 +1,4 @@
-package codepage
+package charset
 
 import (
 	"bufio"
@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 	"unicode/utf8"
-
-	"convoy/internal/text/charset"
 )
 
 // Decoder decodes the text of one set, and remembers its guesses. The zero value knows no encoding.
@@ -25,6 +23,8 @@ type Decoder struct {
 	known   map[guess]bool
 	renamed bool // a name was decoded
 	decoded bool // a table was
+	// undeclared means that a table has no byte-order mark, so it may be valid UTF-8 by accident.
+	undeclared bool
 }
 
 // guess is a phrase that was read in an encoding that the user has not named.
@@ -118,11 +118,14 @@ func (d *Decoder) Table(ctx context.Context, r io.Reader) (func(io.Reader) io.Re
 // survey returns the distinct phrases of a text, and whether it fits the encoding of tables. A file that
 // is binary or declares itself as Unicode has none.
 func (d *Decoder) survey(ctx context.Context, r io.Reader) (phrases []string, fits bool, err error) {
-	text, seen, fits := bufio.NewReaderSize(r, charset.Sniffed), map[string]bool{}, true
-	start, _ := text.Peek(charset.Sniffed) // the table's reader reports errors, with their rows
+	text, seen, fits := bufio.NewReaderSize(r, Sniffed), map[string]bool{}, true
+	start, _ := text.Peek(Sniffed) // the table's reader reports errors, with their rows
 	if bytes.IndexByte(start, 0) >= 0 || bytes.HasPrefix(start, []byte("\ufeff")) {
 		return nil, true, nil
 	}
+	d.mu.Lock()
+	d.undeclared = true
+	d.mu.Unlock()
 	parts := bufio.NewScanner(text)
 	parts.Buffer(nil, 16<<20)
 	parts.Split(func(b []byte, atEOF bool) (int, []byte, error) {
