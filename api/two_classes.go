@@ -2,8 +2,8 @@ package api
 
 import (
 	"math"
-	"slices"
 
+	"convoy/internal/migrate"
 	"convoy/internal/numeric/measure"
 )
 
@@ -18,8 +18,7 @@ func (m *Measured) TwoClassSizes() (sizes [2]int, ok bool) {
 }
 
 // TwoClassCorrect returns the number of right answers for the examples of each of two classes with these sizes.
-// Earlier releases have not recorded them, but they mostly follow from the other figures. ok is false if they
-// do not. s may be nil.
+// ok is false if they are not known. s may be nil.
 func (s *Scores) TwoClassCorrect(sizes [2]int) (correct [2]int, ok bool) {
 	if s == nil {
 		return correct, false
@@ -32,24 +31,12 @@ func (s *Scores) TwoClassCorrect(sizes [2]int) (correct [2]int, ok bool) {
 
 // correctInFirst returns how many of the right answers are for examples of class 0.
 func (s *Scores) correctInFirst(sizes [2]int, total int) (n int, ok bool) {
-	unpredicted := s.Measured.GetSomeUnpredicted()
-	switch recorded := s.Measured.GetCorrectByClass(); {
-	case len(recorded) == 2:
+	if recorded := s.Measured.GetCorrectByClass(); len(recorded) == 2 {
 		return int(recorded[0]), int(recorded[0])+int(recorded[1]) == total
-	case total == 0 || sizes[0] == 0 || slices.Contains(unpredicted, 0):
-		return 0, true
-	case sizes[1] == 0 || slices.Contains(unpredicted, 1):
-		return total, true
-	case total == sizes[0]+sizes[1]:
-		return sizes[0], true
 	}
-	// The accuracy and the balanced accuracy are two linear equations for the two counts. With equal sizes
-	// they are one equation, and macro F1 does not help: it stays the same if the counts are exchanged.
-	balanced, measured := s.Metric(measure.BalancedAccuracy)
-	if !measured || sizes[0] == sizes[1] {
-		return 0, false
+	old := migrate.TwoClasses{Sizes: sizes, Correct: total, Unpredicted: s.Measured.GetSomeUnpredicted()}
+	if balanced, measured := s.Metric(measure.BalancedAccuracy); measured {
+		old.BalancedAccuracy = &balanced
 	}
-	first, second := float64(sizes[0]), float64(sizes[1])
-	solution := (float64(2*balanced*second) - float64(total)) * first / (second - first)
-	return int(math.Round(solution)), math.Abs(solution-math.Round(solution)) < 0.01
+	return migrate.CorrectInFirst(old)
 }

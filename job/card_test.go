@@ -10,6 +10,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/job/card"
+	"convoy/internal/migrate"
 	"convoy/job"
 )
 
@@ -106,17 +107,25 @@ var released = map[string]string{
 }
 
 func TestEarlierExportsAreCompleted(t *testing.T) {
-	c, err := card.Read(released)
-	if err != nil || !c.Partial() || c.Write(map[string]string{}) == nil {
-		t.Fatalf("%+v, %v; want a partial card, which cannot be written", c, err)
+	if _, err := card.Read(released); err == nil {
+		t.Error("an incomplete card is accepted")
 	}
 	r := recipeOf(photos)
+	migrated := func() (*card.Card, error) {
+		meta, err := migrate.Export(released, func(into map[string]string, mean, std []float64) error {
+			return card.New(r, 0, timm, nil, mean, std).Write(into)
+		})
+		if err != nil {
+			return nil, err
+		}
+		return card.Read(meta)
+	}
 	want := card.New(r, 0, timm, []string{"a", "b"}, []float64{0.5, 0.25, 0.125}, []float64{1, 2, 3})
-	if got, err := c.Complete(r, timm); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := migrated(); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v; want %+v", got, err, want)
 	}
 	r.Data.Classes = 3
-	if _, err := c.Complete(r, timm); err == nil || !strings.Contains(err.Error(), "2 names for 3 classes") {
+	if _, err := migrated(); err == nil || !strings.Contains(err.Error(), "2 names for 3 classes") {
 		t.Errorf("with another recipe: %v", err)
 	}
 	now := written(t, want)[card.InputKey]
@@ -195,7 +204,7 @@ func FuzzCardRead(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, input, classes, output string) {
 		c, err := card.Read(map[string]string{card.InputKey: input, card.ClassesKey: classes, card.OutputKey: output})
-		if err != nil || c.Partial() {
+		if err != nil {
 			return
 		}
 		meta := written(t, c)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"convoy/internal/jobfacts"
+	"convoy/internal/migrate"
 )
 
 // Origin says where a value comes from.
@@ -162,18 +163,10 @@ func (f File) Gives(key string) bool {
 	return false
 }
 
-// alwaysWritten has the keys that File.YAML has written in every release. A file that has them all
-// is a record even without the key record. Older runs lack that key, and so do the files in a
-// cluster's log, which older coordinators must be able to read.
-var alwaysWritten = strings.Fields(`name model data epochs batch micro_batches seed algorithm loss
-	optimizer.lr optimizer.weight_decay optimizer.decay_biases optimizer.clip_norm
-	schedule.type schedule.warmup_epochs schedule.warmup_steps schedule.scale_batch
-	workers.min workers.max checkpoint.every checkpoint.keep`)
-
 // recognise decides whether a file that was just read is a record. Overrides have no part in that.
 func (f *File) recognise() {
 	if !f.Gives("record") {
-		f.origin.record = !slices.ContainsFunc(alwaysWritten, func(key string) bool { return !f.Gives(key) })
+		f.origin.record = migrate.IsRecord(f.Gives)
 	}
 	f.origin.splits = f.Gives("data.dir") || f.Gives("data.window")
 	read := *f

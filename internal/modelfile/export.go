@@ -9,6 +9,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/job/card"
+	"convoy/internal/migrate"
 	"convoy/internal/modelfile/onnx"
 	"convoy/internal/modelfile/statefile"
 	"convoy/internal/numeric/floats"
@@ -206,17 +207,20 @@ func described(meta map[string]string) (*Export, error) {
 	if step, err := strconv.Atoi(meta[stepKey]); err == nil {
 		m.Step = min(max(step, 0), m.Step)
 	}
+	in, err := models.InputOf(m.Recipe)
+	if err != nil {
+		return nil, err
+	}
+	meta, err = migrate.Export(meta, func(into map[string]string, mean, std []float64) error {
+		return card.New(m.Recipe, m.Recipe.Sequence().Len(), in, nil, mean, std).Write(into)
+	})
+	if err != nil {
+		return nil, err
+	}
 	if m.Card, err = card.Read(meta); err != nil {
 		return nil, err
 	} else if m.Card == nil {
 		return nil, fmt.Errorf("its metadata has lost the key %q: export it again", card.InputKey)
-	}
-	in, err := models.InputOf(m.Recipe)
-	if err == nil {
-		m.Card, err = m.Card.Complete(m.Recipe, in)
-	}
-	if err != nil {
-		return nil, err
 	}
 	shape := m.Net.Input()
 	return m, m.Card.Fits(shape.C, shape.H, shape.W, m.Net.Classes())

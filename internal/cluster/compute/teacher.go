@@ -67,7 +67,7 @@ func UnpackTeacherBlob(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Mo
 		return nil, fmt.Errorf("the teacher's file: %w", err)
 	}
 	m, err := modelfile.Read(bytes.NewReader(file), int64(len(file)))
-	if err == nil && (m.Card == nil || m.Card.Partial()) {
+	if err == nil && m.Card == nil {
 		err = errors.New("it does not say how to prepare an image")
 	}
 	if err != nil {

@@ -31,7 +31,7 @@ const (
 // Card says how to use a network. Copies share their slices: replace one, but do not change it.
 type Card struct {
 	Input   Input
-	Outputs int      // the number of classes or targets; 0 only in a Partial card
+	Outputs int      // the number of classes or targets
 	Classes []string // a name for each output; nil if they are not known
 	// Several is true for a multi-label model. Each output then has its own sigmoid.
 	Several bool
@@ -73,20 +73,6 @@ func (c *Card) Kind() target.Kind { return target.Stored(c.Several, c.Scales) }
 // Decoder returns what turns the network's scores into answers.
 func (c *Card) Decoder() target.Decoder {
 	return target.Decoder{Kind: c.Kind(), Temperature: c.Calibration.Temperature, Thresholds: c.Thresholds, Scales: c.Scales}
-}
-
-// Partial reports whether an earlier release exported the card. It lacks steps: see Complete.
-func (c *Card) Partial() bool { return c.Input.Normalize == "" }
-
-// Complete fills in a Partial card from its file's recipe. It returns any other card unchanged. in
-// is as for New.
-func (c *Card) Complete(r job.Recipe, in job.Input) (*Card, error) {
-	if !c.Partial() {
-		return c, nil
-	}
-	whole := New(r, r.Sequence().Len(), in, c.Classes, c.Input.Mean, c.Input.Std)
-	whole.Thresholds = c.Thresholds
-	return whole, advise(whole.Check())
 }
 
 // Fits returns an error if c does not describe a network with this input and number of outputs.
@@ -132,7 +118,8 @@ const (
 	maxOutputText   = 1 << 22 // bytes; 64 for each class
 )
 
-// Read returns the card in a file's metadata, or nil if it has none. The card may be Partial.
+// Read returns the card in a file's metadata, or nil if it has none. It refuses the incomplete card of an
+// old export, which must pass migrate.Export first.
 func Read(meta map[string]string) (*Card, error) {
 	if _, ok := meta[InputKey]; !ok {
 		return nil, nil
@@ -160,7 +147,7 @@ func advise(err error) error {
 
 func read(meta map[string]string) (*Card, error) {
 	var in described
-	out := output{Activation: softmax} // earlier releases wrote it only for multi-label models
+	var out output
 	if err := decode(meta, InputKey, maxInputText, &in); err != nil {
 		return nil, err
 	}
@@ -177,10 +164,7 @@ func read(meta map[string]string) (*Card, error) {
 			return nil, fmt.Errorf("%s: %w", ClassesKey, err)
 		}
 	}
-	switch steps := c.Input.Steps(); {
-	case c.Partial() && in.Steps == nil:
-		return c, c.Input.checkReleased()
-	case !slices.Equal(in.Steps, steps):
+	if steps := c.Input.Steps(); !slices.Equal(in.Steps, steps) {
 		return nil, fmt.Errorf("%s has the steps %.200q, but describes %q", InputKey, strings.Join(in.Steps, " "), strings.Join(steps, " "))
 	}
 	return c, c.Check()
@@ -224,7 +208,7 @@ func readNames(text string) (names []string, _ error) {
 	return names, nil
 }
 
-// Check returns an error if the card is Partial, contradicts itself or exceeds a limit.
+// Check returns an error if the card contradicts itself or exceeds a limit.
 func (c *Card) Check() error {
 	if err := c.checkOutput(); err != nil {
 		return err

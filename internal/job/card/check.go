@@ -17,8 +17,8 @@ const (
 	maxValues   = 1 << 26 // of an image at any step
 )
 
-// checkReleased checks the fields that a Partial card has too.
-func (in Input) checkReleased() error {
+// checkTensor checks the sizes of the network's input, and the moments that normalise it.
+func (in Input) checkTensor() error {
 	if err := cmp.Or(
 		within("channels", in.Channels, 1, maxChannels),
 		within("pad", in.Pad, 0, maxSide),
@@ -40,7 +40,7 @@ func (in Input) checkReleased() error {
 }
 
 func (in Input) check() error {
-	if err := in.checkReleased(); err != nil {
+	if err := in.checkTensor(); err != nil {
 		return err
 	}
 	_, examples := in.Job()

@@ -11,13 +11,10 @@ import (
 	"convoy/internal/target"
 )
 
-// These activations turn scores into probabilities.
-const (
-	softmax = "softmax"
-	sigmoid = "sigmoid"
-)
+// sigmoid is the activation of a multi-label model.
+const sigmoid = "sigmoid"
 
-// output is the value of OutputKey. Earlier releases refuse other activations than those two, and
+// output is the value of OutputKey. Earlier releases refuse other activations than softmax and sigmoid, and
 // Logits beside a softmax. So they never give such a model's images other answers.
 type output struct {
 	Activation  string         `json:"activation"`

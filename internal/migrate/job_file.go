@@ -1,0 +1,18 @@
+package migrate
+
+import (
+	"slices"
+	"strings"
+)
+
+// alwaysWritten has the keys that job.File.YAML has written in every release.
+var alwaysWritten = strings.Fields(`name model data epochs batch micro_batches seed algorithm loss
+	optimizer.lr optimizer.weight_decay optimizer.decay_biases optimizer.clip_norm
+	schedule.type schedule.warmup_epochs schedule.warmup_steps schedule.scale_batch
+	workers.min workers.max checkpoint.every checkpoint.keep`)
+
+// IsRecord returns the value of the key record for a job file that lacks it: the file is a record if it has all keys
+// that Convoy always writes. The job files in a cluster's log lack the key in every release.
+func IsRecord(hasKey func(path string) bool) bool {
+	return !slices.ContainsFunc(alwaysWritten, func(key string) bool { return !hasKey(key) })
+}
