@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
@@ -100,12 +102,12 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 	open, _ := prepare.Unconfirmed(c.life, s.GetJobFile(), h.Predictions().Suspects())
 	content, err := json.Marshal(h)
 	if err == nil {
-		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o666), runs.WriteSuspects(c.life, c.Client, s, h, open, r.Dir))
+		err = errors.Join(platform.WriteFile(filepath.Join(r.Dir, rundir.HeldOut), content, 0o666), evaluate.WriteSuspects(c.life, c.Client, s, h, open, r.Dir))
 	}
 	if err != nil {
 		return nil, err
 	}
-	model, err := runs.CalibratedModel(h, filepath.Join(r.Dir, rundir.Model))
+	model, err := runmodel.CalibratedModel(h, filepath.Join(r.Dir, rundir.Model))
 	if model != nil && err == nil {
 		err = platform.WriteFile(filepath.Join(r.Dir, rundir.Calibrated), model, 0o666)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/test/clustertest"
 	"convoy/train"
 )
@@ -28,7 +28,7 @@ func TestPlateauSurvivesResuming(t *testing.T) {
 	if want := []float32{0.04, 0.04, 0.04, 0.02, 0.02, 0.02, 0.01}; err != nil || !slices.Equal(ratesOf(whole), want) {
 		t.Fatalf("%+v, %v; want the rates %v", whole, err, want)
 	}
-	if !slices.ContainsFunc(whole.Cautions, func(c runs.Caution) bool { return slices.Contains(c.Chosen, "schedule") }) {
+	if !slices.ContainsFunc(whole.Cautions, func(c cautions.Caution) bool { return slices.Contains(c.Chosen, "schedule") }) {
 		t.Errorf("no caution says that the test examples chose the rates: %+v", whole.Cautions)
 	}
 

@@ -8,10 +8,11 @@ import (
 	"path/filepath"
 
 	"convoy/api"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 )
 
 // Result is the outcome of a run that has finished.
@@ -47,9 +48,9 @@ type (
 	// BinaryRates are a Summary's TestRates, ValidationRates and PooledRates, which are nil unless its job names a
 	// positive class. They have the Sensitivity and the Specificity, each with a 95 % interval such as
 	// SensitivityInterval, and the counts Positives, Negatives, TruePositives and TrueNegatives.
-	BinaryRates = runs.BinaryRates
+	BinaryRates = cautions.BinaryRates
 	// SplitRates has the TestRates, ValidationRates and PooledRates of a job.
-	SplitRates = runs.SplitRates
+	SplitRates = cautions.SplitRates
 	// Data describes a data set. It has the name in Data, and Classes, TrainExamples, UnlabelledExamples,
 	// ValidationExamples, TestExamples and TestSource. If TargetKind is job.TargetNumbers, Classes counts the targets.
 	Data = runs.DataJSON
@@ -61,13 +62,13 @@ type (
 	ModelChoice = runs.ModelChoiceJSON
 	// Target has the Name of a numeric target, its MAE, RMSE and R2, and the ConstantMAE and ConstantRMSE of
 	// the best constant guess.
-	Target = runs.TargetJSON
+	Target = scoring.TargetJSON
 	// Comparison has the figures of a Summary's Student and Teacher, each with Model, TestAccuracy and the
 	// Latency for an image in seconds. Only a job with a teacher has one.
 	Comparison = runs.ComparisonJSON
 	// Caution says why a Summary may mislead. It has a Kind for programs, a Weight as in [Notice], and a
 	// Text for people, which ends with its Remedy.
-	Caution = runs.Caution
+	Caution = cautions.Caution
 )
 
 // result returns the result of a finished job whose files go to dir.
@@ -83,8 +84,8 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(),
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
-		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: runs.CautionsOf(s), Unfamiliar: s.GetUnfamiliar(),
-		CrossValidation: runs.PooledOf(s), SplitRates: runs.RatesOf(s),
+		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: cautions.OfJobs(s), Unfamiliar: s.GetUnfamiliar(),
+		CrossValidation: runs.PooledOf(s), SplitRates: cautions.RatesOf(s),
 	}
 	if res.Best != nil {
 		res.Best.Thresholds = h.Thresholds(res.Best.Epoch)
@@ -109,8 +110,8 @@ func (res *Result) write(s *api.JobStatus) error {
 // storedResult returns the result of the run, nil if it has not finished.
 func (r *run) storedResult() (*Result, error) {
 	path := filepath.Join(r.Dir, rundir.Result)
-	var res Summary
-	switch err := platform.ReadJSON(path, &res); {
+	res, err := runs.ReadResult(r.Dir)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case errors.As(err, new(*fs.PathError)):
@@ -118,10 +119,7 @@ func (r *run) storedResult() (*Result, error) {
 	case err != nil:
 		return nil, failure.Usagef("%s: %w: remove the file and resume again, which writes a new one", path, err)
 	}
-	res.Locate(r.Dir)     // the folder may have moved
-	if res.Classes == 0 { // of an earlier release
-		res.DataJSON = runs.DataOf(&api.JobStatus{Recipe: string(res.Recipe)})
-	}
+	res.Locate(r.Dir) // the folder may have moved
 	res.Complete("")
 	res.CompleteRates(context.Background(), runs.Open(r.Dir))
 	if err := r.unedited(res.Recipe); err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"convoy/internal/runs"
+	"convoy/internal/evaluate/cautions"
 	"convoy/train"
 )
 
@@ -20,7 +20,7 @@ func TestARecordedJobKeepsWhatItLeftOut(t *testing.T) {
 	first := trained(t, parse(t, "epochs=1", "data.skip_broken=true"))
 	counted := func(res *train.Result) bool {
 		return slices.ContainsFunc(res.Cautions, func(c train.Caution) bool {
-			return c.Kind == runs.LeftOutImages && c.LeftOutBy["unreadable"] == 1 && strings.Contains(c.Text, "dark/x.pgm")
+			return c.Kind == cautions.LeftOutImages && c.LeftOutBy["unreadable"] == 1 && strings.Contains(c.Text, "dark/x.pgm")
 		})
 	}
 	if first.Digest != clean.Digest || !counted(first) {

@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/digest"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/threads"
@@ -136,7 +137,7 @@ func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
 	err = s.withCluster(ctx, files, s.plan.Need, func(ctx context.Context, c localCluster) (err error) {
 		if result.Record, err = s.follow(ctx, c, planned); err == nil {
 			winner := runs.WinnerOf(c.life, c.Client, result.Record)
-			result.Rates, result.Cautions = runs.RatesOf(winner), runs.SweepCautions(result.Record, winner)
+			result.Rates, result.Cautions = cautions.RatesOf(winner), cautions.OfSweep(result.Record, winner)
 			trials, err = s.results(c, result.Record)
 		}
 		return err

@@ -13,10 +13,10 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
-	"convoy/internal/runs"
 	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 	"convoy/job"
@@ -55,7 +55,7 @@ func trained(t *testing.T, f job.File) *train.Result {
 }
 
 func cautionsOfTeacher(res *train.Result) (found []train.Caution) {
-	return slices.DeleteFunc(slices.Clone(res.Cautions), func(c train.Caution) bool { return c.Kind != runs.TaughtBefore })
+	return slices.DeleteFunc(slices.Clone(res.Cautions), func(c train.Caution) bool { return c.Kind != cautions.TaughtBefore })
 }
 
 func TestStudentWithUnlabelledImages(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/test/datafiles"
 	"convoy/train"
 )
@@ -20,9 +20,9 @@ func TestTrainingOnAllExamples(t *testing.T) {
 	if res.TrainExamples != 20 || !res.TrainAll || res.Best != nil || res.Images.String() != "20 found: 20 trained, 0 held out, 0 left out" {
 		t.Errorf("result %+v, with the images %v", res.Summary, res.Images)
 	}
-	aboutLearning := []string{runs.NoBetterThanCommonest, runs.NeverPredicted}
-	kinds := lists.Where(lists.Map(res.Cautions, func(c runs.Caution) string { return c.Kind }), func(kind string) bool { return !slices.Contains(aboutLearning, kind) })
-	if !res.StoppedEarly || !slices.Equal(kinds, []string{runs.TestedOnTraining}) {
+	aboutLearning := []string{cautions.NoBetterThanCommonest, cautions.NeverPredicted}
+	kinds := lists.Where(lists.Map(res.Cautions, func(c cautions.Caution) string { return c.Kind }), func(kind string) bool { return !slices.Contains(aboutLearning, kind) })
+	if !res.StoppedEarly || !slices.Equal(kinds, []string{cautions.TestedOnTraining}) {
 		t.Errorf("stopped early: %t, with the cautions %+v", res.StoppedEarly, res.Cautions)
 	}
 	list, err := os.ReadFile(filepath.Join(res.Dir, "images.csv"))

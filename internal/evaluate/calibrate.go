@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
@@ -28,18 +29,18 @@ type CalibrateOptions struct {
 // A Calibration says what Calibrate has given a model. It is what `model calibrate -o json` prints.
 type Calibration struct {
 	// The caller sets File and Bytes when it has written the model.
-	File        string         `json:"file"`
-	Bytes       int            `json:"bytes"`
-	Data        string         `json:"data"`
-	Split       string         `json:"split"`
-	Examples    int            `json:"examples"`
-	Temperature float32        `json:"temperature"`
-	Before      *float64       `json:"calibration_error_before,omitempty"`
-	After       *float64       `json:"calibration_error,omitempty"`
-	Accept      float64        `json:"accept"`
-	MaxDistance float32        `json:"max_distance,omitempty"`
-	Prototypes  int            `json:"prototypes,omitempty"`
-	Cautions    []runs.Caution `json:"cautions,omitempty"`
+	File        string             `json:"file"`
+	Bytes       int                `json:"bytes"`
+	Data        string             `json:"data"`
+	Split       string             `json:"split"`
+	Examples    int                `json:"examples"`
+	Temperature float32            `json:"temperature"`
+	Before      *float64           `json:"calibration_error_before,omitempty"`
+	After       *float64           `json:"calibration_error,omitempty"`
+	Accept      float64            `json:"accept"`
+	MaxDistance float32            `json:"max_distance,omitempty"`
+	Prototypes  int                `json:"prototypes,omitempty"`
+	Cautions    []cautions.Caution `json:"cautions,omitempty"`
 
 	Positive   string    `json:"positive_class,omitempty"`
 	Threshold  *float64  `json:"threshold,omitempty"`
@@ -89,11 +90,11 @@ func (e Evaluator) Calibrate(ctx context.Context, m Model, o CalibrateOptions) (
 	r.describe()
 	e.rate(ctx, m, o, r)
 	// With --threshold 0.5, the user has removed any threshold on purpose.
-	settled := func(c runs.Caution) bool { return c.Kind == runs.LostThreshold && o.Threshold != 0 }
+	settled := func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold && o.Threshold != 0 }
 	own := slices.DeleteFunc(m.Cautions(ctx), settled)
-	runs.Record(t, own)
-	own = runs.Unrepeated(own, slices.DeleteFunc(m.Replacing(ctx, runs.OutputsOf(o.Replaced)), settled))
-	r.Cautions = runs.WithModelCautions(own, r.Cautions)
+	runmodel.RecordCautions(t, own)
+	own = cautions.Unrepeated(own, slices.DeleteFunc(m.Replacing(ctx, cautions.OutputsOf(o.Replaced)), settled))
+	r.Cautions = cautions.AfterModel(own, r.Cautions)
 	return r, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
@@ -38,7 +40,7 @@ func (e Evaluator) inherit(ctx context.Context, m Model, o CalibrateOptions) (so
 		return "", failure.Usagef("%s needs the positive class, and the model has none: add --positive %s or --positive %s", flag, platform.Quote(names[0]), platform.Quote(names[1]))
 	}
 	if o.Threshold != 0 && !t.Adjusted() && m.isCalibratedByFolds(ctx) {
-		return "the folds", runs.CalibrateByFolds(ctx, m.Run, t)
+		return "the folds", runmodel.CalibrateByFolds(ctx, m.Run, t)
 	}
 	return platform.Quote(earlier.File), nil
 }
@@ -74,7 +76,7 @@ func (e Evaluator) rate(ctx context.Context, m Model, o CalibrateOptions, r *Cal
 	if o.Sensitivity == 0 {
 		return
 	}
-	r.Cautions = append(r.Cautions, runs.SensitivityCautions(o.Sensitivity, r.Detection.BinaryRates)...)
+	r.Cautions = append(r.Cautions, cautions.OfSensitivity(o.Sensitivity, r.Detection.BinaryRates)...)
 	if rates.Specificity.Value == 0 {
 		e.tell(notice.Cautionf("all_positive", "with this threshold all these images are positive").Advise("lower --sensitivity, or train a better model"))
 	}

@@ -6,6 +6,8 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
 	"convoy/internal/notice"
@@ -42,7 +44,7 @@ func (e Evaluator) fit(ctx context.Context, m Model, o CalibrateOptions, r *Cali
 	if on.Only, r.Cautions, err = e.untrained(ctx, m, r.set, on.Split); err != nil {
 		return err
 	}
-	r.Cautions = runs.GravestFirst(append(r.Cautions, m.warningsAbout(ctx, r.set)...))
+	r.Cautions = cautions.GravestFirst(append(r.Cautions, m.warningsAbout(ctx, r.set)...))
 	why, err := e.FindThresholds(ctx, m)
 	if err != nil {
 		return err
@@ -78,14 +80,14 @@ func (e Evaluator) imagesToFit(ctx context.Context, m Model, o CalibrateOptions)
 }
 
 // untrained returns the examples of a split that did not train the network, or nil for all.
-func (e Evaluator) untrained(ctx context.Context, m Model, set *data.Set, split string) ([]scoring.Position, []runs.Caution, error) {
+func (e Evaluator) untrained(ctx context.Context, m Model, set *data.Set, split string) ([]scoring.Position, []cautions.Caution, error) {
 	switch about := set.Manifest; {
 	case m.Run == nil:
 		return nil, nil, nil
 	case m.Network.TrainedOn(about) && split == data.Train:
-		return nil, []runs.Caution{runs.OnTrained(about.Train, about.Train, nil)}, nil
+		return nil, []cautions.Caution{cautions.OnTrained(about.Train, about.Train, nil)}, nil
 	case m.Network.TrainedOn(about):
-		return nil, m.runCautions(ctx, runs.Caution.IsLeak), nil
+		return nil, m.runCautions(ctx, cautions.Caution.IsLeak), nil
 	}
 	set, err := e.Opener.Trained(ctx, m.Run, set)
 	if err != nil {
@@ -99,17 +101,17 @@ func (e Evaluator) untrained(ctx context.Context, m Model, set *data.Set, split 
 		e.note("trained_images", "left out %d of the %d images, because the network was trained on them", all-len(others), all)
 	}
 	if set.Leaks.Untraced {
-		return others, []runs.Caution{runs.UnknownTraining()}, nil
+		return others, []cautions.Caution{cautions.UnknownTraining()}, nil
 	}
 	return others, nil, nil
 }
 
 // warningsAbout returns the warnings about a set. The run has those of its own set.
-func (m Model) warningsAbout(ctx context.Context, set *data.Set) []runs.Caution {
+func (m Model) warningsAbout(ctx context.Context, set *data.Set) []cautions.Caution {
 	if len(set.Warnings) == 0 && m.Run != nil && m.Network.TrainedOn(set.Manifest) {
-		return m.runCautions(ctx, runs.Caution.IsWarning)
+		return m.runCautions(ctx, cautions.Caution.IsWarning)
 	}
-	return runs.Warned(core.CautionsOf(set.Warnings))
+	return cautions.Warned(core.CautionsOf(set.Warnings))
 }
 
 // doubtAbout says why a fit may not hold for new images. It returns an empty notice if nothing speaks against it.
@@ -133,7 +135,7 @@ func fitByFolds(ctx context.Context, m Model, o CalibrateOptions, r *Calibration
 	t := m.Network
 	t.SetCalibration(card.Calibration{})
 	if m.Run != nil {
-		err = runs.CalibrateByFolds(ctx, m.Run, t)
+		err = runmodel.CalibrateByFolds(ctx, m.Run, t)
 	}
 	fit := t.Calibration()
 	switch {
@@ -156,6 +158,6 @@ func fitByFolds(ctx context.Context, m Model, o CalibrateOptions, r *Calibration
 		r.folds = h.Amended(r.set)
 		r.scored = r.folds.Scored(fit.FittedOn)
 	}
-	r.Cautions = m.runCautions(ctx, runs.Caution.IsLeak)
+	r.Cautions = m.runCautions(ctx, cautions.Caution.IsLeak)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
@@ -38,7 +39,7 @@ func (m Model) CalibratedCopy(ctx context.Context, wantsUnfamiliar bool) (file, 
 	case calibrated != nil && suffices(calibrated):
 		return calibrated.File, lack + ": to use its calibration, name " + platform.Quote(platform.Operand(calibrated.File)) + " instead" + text.If(m.Best, ", without --best")
 	case errors.Is(err, runs.ErrOtherWeights) && !wantsUnfamiliar:
-		isSaid := slices.ContainsFunc(m.Cautions(ctx), func(c runs.Caution) bool { return c.Kind == runs.StaleCalibration })
+		isSaid := slices.ContainsFunc(m.Cautions(ctx), func(c cautions.Caution) bool { return c.Kind == cautions.StaleCalibration })
 		return "", text.If(!isSaid, fmt.Sprintf("%s, because %v", lack, err))
 	case err != nil && !errors.Is(err, runs.ErrOtherWeights):
 		return "", fmt.Sprintf("%s%v: write it again with %v", text.If(wantsUnfamiliar, lack+", and "), err, m.CalibrationAdvice(ctx))

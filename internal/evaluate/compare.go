@@ -9,10 +9,10 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
@@ -37,7 +37,7 @@ type Comparison struct {
 	Changes
 	Errors       *ErrorChanges // nil unless both are regression models
 	Older, Newer *Contender
-	Cautions     []runs.Caution
+	Cautions     []cautions.Caution
 
 	images comparedImages
 	opened []*data.Set

@@ -9,39 +9,39 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 )
 
 // qualify returns the cautions of a comparison. One that holds for only one network names it.
-func (r *Comparison) qualify(ctx context.Context) (cautions []runs.Caution) {
+func (r *Comparison) qualify(ctx context.Context) (found []cautions.Caution) {
 	ofOld, ofNew := r.cautionsOf(ctx, r.Older), r.cautionsOf(ctx, r.Newer)
-	among := func(caution runs.Caution, others []runs.Caution) bool {
-		return slices.ContainsFunc(others, func(other runs.Caution) bool { return other.Text == caution.Text })
+	among := func(caution cautions.Caution, others []cautions.Caution) bool {
+		return slices.ContainsFunc(others, func(other cautions.Caution) bool { return other.Text == caution.Text })
 	}
 	for _, caution := range ofOld {
 		if !among(caution, ofNew) {
 			caution.Text = "old model: " + caution.Text
-			cautions = append(cautions, caution)
+			found = append(found, caution)
 		}
 	}
 	for _, caution := range ofNew {
 		if !among(caution, ofOld) {
 			caution.Text = "new model: " + caution.Text
 		}
-		cautions = append(cautions, caution)
+		found = append(found, caution)
 	}
-	aboutVerdict := runs.Warned(slices.Concat(r.hiddenLosses(), r.aboutPositive()))
-	replacing := r.Newer.Replacing(ctx, runs.OutputsOf(r.Older.Network))
+	aboutVerdict := cautions.Warned(slices.Concat(r.hiddenLosses(), r.aboutPositive()))
+	replacing := r.Newer.Replacing(ctx, cautions.OutputsOf(r.Older.Network))
 	if r.Newer.copyWithThreshold() != nil { // it has been restored, and another caution names that file
-		replacing = slices.DeleteFunc(replacing, func(c runs.Caution) bool { return c.Kind == runs.LostThreshold })
+		replacing = slices.DeleteFunc(replacing, func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold })
 	}
-	return runs.GravestFirst(slices.Concat(aboutVerdict, replacing, cautions, runs.Warned(r.unequalFolds())))
+	return cautions.GravestFirst(slices.Concat(aboutVerdict, replacing, found, cautions.Warned(r.unequalFolds())))
 }
 
 // hiddenLosses names the classes or targets for which the new model is clearly worse, if the verdict calls it better.
@@ -82,36 +82,36 @@ func (r *Comparison) aboutPositive() notice.List {
 
 // cautionsOf returns those about what the images cover for one network. The comparison itself says how good the
 // answers are, how much chance matters, and which classes the network lacks.
-func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []runs.Caution {
-	cautions := lists.Where(r.aboutImages(ctx, m), func(c runs.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
+func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []cautions.Caution {
+	found := lists.Where(r.aboutImages(ctx, m), func(c cautions.Caution) bool { return c.IsAboutCoverage() || c.IsWarning() })
 	wasTested := func(p scoring.Position) bool {
 		return r.images.stored && p.Split == data.Test || core.Tested(m.Images, p.Split, p.Index)
 	}
 	if slices.ContainsFunc(r.images.positions, wasTested) {
-		cautions = append(cautions, m.runCautions(ctx, func(c runs.Caution) bool { return c.Chose(m.Best) })...)
+		found = append(found, m.runCautions(ctx, func(c cautions.Caution) bool { return c.Chose(m.Best) })...)
 	}
 	if m.folds != nil {
-		cautions = append(cautions, r.foldCautions(ctx, m)...)
+		found = append(found, r.foldCautions(ctx, m)...)
 	}
 	// What the new model has lost since its own predecessor may not matter here, and qualify compares it with the old one.
-	cautions = slices.DeleteFunc(runs.WithModelCautions(m.Cautions(ctx), cautions), runs.Caution.IsAboutReplacing)
+	found = slices.DeleteFunc(cautions.AfterModel(m.Cautions(ctx), found), cautions.Caution.IsAboutReplacing)
 	if calibrated := m.copyWithThreshold(); calibrated != nil {
-		cautions = append(cautions, runs.Warned(notice.List{notice.Cautionf("unused_threshold", "It is compared without a threshold, although %s answers %s.", platform.Quote(calibrated.File), calibrated.Rule()).
+		found = append(found, cautions.Warned(notice.List{notice.Cautionf("unused_threshold", "It is compared without a threshold, although %s answers %s.", platform.Quote(calibrated.File), calibrated.Rule()).
 			Advise("Name that file to compare the model as it is used.")})...)
 	}
-	return append(cautions, runs.ThresholdCautions(m.Network, m.Images.Manifest, r.images.split)...)
+	return append(found, cautions.OfThreshold(m.Network, m.Images.Manifest, r.images.split)...)
 }
 
 // aboutImages returns all cautions of an evaluation of one network on the compared images.
-func (r *Comparison) aboutImages(ctx context.Context, m *Contender) []runs.Caution {
+func (r *Comparison) aboutImages(ctx context.Context, m *Contender) []cautions.Caution {
 	if r.images.stored {
-		return runs.CautionsOf(m.status(ctx))
+		return cautions.OfJobs(m.status(ctx))
 	}
 	t, names := m.Network, m.Network.ClassNames()
-	return runs.CautionsFor(runs.Evaluated{
+	return cautions.For(cautions.Evaluated{
 		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
-		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: runs.FactsOfSet(m.Images), Foreign: true, Published: t.IsPublished(),
+		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: cautions.FactsOfSet(m.Images), Foreign: true, Published: t.IsPublished(),
 		Unlike:  t.Unlike(m.Images),
-		Overlap: runs.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
+		Overlap: cautions.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.images.suspected + r.acrossFolds(m)},
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
@@ -126,9 +127,9 @@ func (r *Comparison) acrossFolds(m *Contender) (n int) {
 }
 
 // foldCautions returns the cautions about a contender's held-out answers.
-func (r *Comparison) foldCautions(ctx context.Context, m *Contender) []runs.Caution {
-	leaks := m.runCautions(ctx, func(caution runs.Caution) bool { return caution.IsLeak() && caution.FoldCopies > 0 })
-	return slices.Concat(leaks, runs.ThresholdCautions(m.Network, m.folds.own, card.Folds), runs.Warned(r.changedSince(ctx, m)))
+func (r *Comparison) foldCautions(ctx context.Context, m *Contender) []cautions.Caution {
+	leaks := m.runCautions(ctx, func(caution cautions.Caution) bool { return caution.IsLeak() && caution.FoldCopies > 0 })
+	return slices.Concat(leaks, cautions.OfThreshold(m.Network, m.folds.own, card.Folds), cautions.Warned(r.changedSince(ctx, m)))
 }
 
 // changedSince cautions if the folder's labels or images differ from those of a contender's run. A user who has

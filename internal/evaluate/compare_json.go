@@ -3,6 +3,8 @@ package evaluate
 import (
 	"math"
 
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
@@ -40,7 +42,7 @@ type ModelComparisonJSON struct {
 	Targets      []targetChangeJSON `json:"target_changes,omitempty"`
 	GainedImages []ChangedImageJSON `json:"gained_images"`
 	LostImages   []ChangedImageJSON `json:"lost_images"`
-	Cautions     []runs.Caution     `json:"cautions,omitempty"`
+	Cautions     []cautions.Caution `json:"cautions,omitempty"`
 }
 
 type contenderJSON struct {
@@ -55,7 +57,7 @@ type contenderJSON struct {
 	Folds   int `json:"folds,omitempty"`
 	ByFolds int `json:"fold_answers,omitempty"`
 	// These are for regression.
-	Metrics runs.Metrics `json:"test_metrics,omitempty"`
+	Metrics scoring.Metrics `json:"test_metrics,omitempty"`
 	runs.TestErrorsJSON
 }
 

@@ -1,8 +1,8 @@
 package evaluate
 
 import (
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 )
 
 type targetChangeJSON struct {
@@ -25,11 +25,11 @@ const MostChanges = 30
 func (r *Comparison) addErrors(j *ModelComparisonJSON) {
 	j.ErrorDifference = &r.Test.Difference
 	for m, own := range map[*Contender]*contenderJSON{r.Older: &j.Old, r.Newer: &j.New} {
-		own.Metrics, own.TestBaselines = runs.MetricsOf(m.Scores), runs.BaselinesOf(m.Scores)
+		own.Metrics, own.TestBaselines = scoring.MetricsOf(m.Scores), scoring.BaselinesOf(m.Scores)
 	}
 	for _, t := range r.Errors.Targets {
-		j.Old.TestTargets = append(j.Old.TestTargets, runs.TargetOf(t.Old.Name, t.Old.Errors))
-		j.New.TestTargets = append(j.New.TestTargets, runs.TargetOf(t.New.Name, t.New.Errors))
+		j.Old.TestTargets = append(j.Old.TestTargets, scoring.TargetOf(t.Old.Name, t.Old.Errors))
+		j.New.TestTargets = append(j.New.TestTargets, scoring.TargetOf(t.New.Name, t.New.Errors))
 		j.Targets = append(j.Targets, targetChangeJSON{t.New.Name, t.Test.Difference, endsOf(t.Test), t.Test.P})
 	}
 	image := func(i int) ChangedImageJSON {

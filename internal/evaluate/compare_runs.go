@@ -8,6 +8,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
@@ -24,7 +25,7 @@ func WhyNotPaired(older, newer *api.JobStatus) string {
 		return "it needs two finished runs"
 	case !runs.SameExamples(older, newer):
 		return "the runs were scored on different images or labels"
-	case slices.ContainsFunc(runs.CautionsOf(older, newer), runs.Caution.IsLeak):
+	case slices.ContainsFunc(cautions.OfJobs(older, newer), cautions.Caution.IsLeak):
 		return "some held-out images of the runs depend on their training"
 	}
 	return ""

@@ -20,4 +20,14 @@
 //
 // calibrate.go calibrates a model: calibrate_fit.go fits the temperature, and calibrate_decision.go has the
 // threshold of the positive class.
+//
+// student.go compares a student with its teacher, and suspects.go writes the examples whose labels may be wrong.
+//
+// # Subpackages
+//
+//	scoring   scores a data set with a trained network
+//	crossval  pools the held-out predictions of a cross-validation
+//	cautions  says how far the figures of an evaluation can be trusted
+//	runmodel  says what a model's run shows about that model
+//	advice    says how to make a job learn, or run faster
 package evaluate

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
@@ -32,7 +33,7 @@ type Evaluation struct {
 	// cross-validation.
 	Split     string
 	Precision string
-	Cautions  []runs.Caution
+	Cautions  []cautions.Caution
 }
 
 // Evaluate scores a split of the model's images.

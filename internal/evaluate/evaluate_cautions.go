@@ -8,11 +8,11 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
 	"convoy/internal/notice"
-	"convoy/internal/runs"
 	"convoy/job"
 )
 
@@ -56,10 +56,10 @@ func findWrongLabels(r job.Recipe) string {
 }
 
 // cautionsOf says why an evaluation may mislead, given what it has scored and how that depends on the training.
-func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sample, o Options) (_ []runs.Caution, err error) {
+func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sample, o Options) (_ []cautions.Caution, err error) {
 	t := m.Network
-	split := cmp.Or(map[string]string{data.Val: runs.ValidationSplit, card.Folds: runs.PooledSplit}[r.Split], strings.TrimSpace(r.splitWord()))
-	scored := runs.EvaluatedIn(m.status(ctx), t, r.Evaluation, split).On(t, r.Set, r.splits()...)
+	split := cmp.Or(map[string]string{data.Val: cautions.ValidationSplit, card.Folds: cautions.PooledSplit}[r.Split], strings.TrimSpace(r.splitWord()))
+	scored := cautions.EvaluatedIn(m.status(ctx), t, r.Evaluation, split).On(t, r.Set, r.splits()...)
 	switch {
 	case s.Folds != nil: // the interval of folds respects their groups
 		scored.Pooled = s.Folds.PooledAt(t.Decoder().Thresholds)
@@ -73,17 +73,17 @@ func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sam
 	if scored.Overlap, err = e.overlap(ctx, m, r, o); err != nil {
 		return nil, err
 	}
-	return AtThreshold(runs.WithModelCautions(m.Cautions(ctx), runs.CautionsFor(scored)), t, r.Set.Manifest, r.Split), nil
+	return AtThreshold(cautions.AfterModel(m.Cautions(ctx), cautions.For(scored)), t, r.Set.Manifest, r.Split), nil
 }
 
 // AtThreshold adapts the cautions of an evaluation of a set's split to the network's decision threshold, if it has one.
-func AtThreshold(cautions []runs.Caution, t *scoring.Network, about core.Manifest, split string) []runs.Caution {
+func AtThreshold(found []cautions.Caution, t *scoring.Network, about core.Manifest, split string) []cautions.Caution {
 	if t.Threshold() != nil { // it gives up accuracy on purpose, so a low one is no sign of a poor training
-		cautions = slices.DeleteFunc(cautions, func(c runs.Caution) bool {
-			return c.Kind == runs.Mirrored || c.Kind == runs.NoBetterThanCommonest && c.UnpredictedCount == 0
+		found = slices.DeleteFunc(found, func(c cautions.Caution) bool {
+			return c.Kind == cautions.Mirrored || c.Kind == cautions.NoBetterThanCommonest && c.UnpredictedCount == 0
 		})
 	}
-	return append(cautions, runs.ThresholdCautions(t, about, split)...)
+	return append(found, cautions.OfThreshold(t, about, split)...)
 }
 
 // splits returns those of the set that were scored.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
 	"convoy/internal/lists"
@@ -14,41 +15,41 @@ import (
 
 // EvaluationJSON is what `model eval -o json` prints.
 type EvaluationJSON struct {
-	Model        string       `json:"model"`
-	Checkpoint   string       `json:"checkpoint" common:"model_file"`
-	Step         int          `json:"step"`
-	Digest       string       `json:"digest"` // of the state
-	Data         string       `json:"data"`
-	Manifest     string       `json:"manifest"`
-	Split        string       `json:"split"`
-	Examples     int          `json:"examples"`
-	Loss         float64      `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
-	LossSum      float64      `json:"loss_sum"`
-	Correct      int          `json:"correct"`
-	Accuracy     float64      `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
-	Top5         float64      `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
-	TestLoss     *float64     `json:"test_loss,omitempty"`
-	TestAccuracy *float64     `json:"test_accuracy,omitempty"`
-	TestTop5     *float64     `json:"test_top5,omitempty"`
-	TestMetrics  runs.Metrics `json:"test_metrics,omitempty"`
+	Model        string          `json:"model"`
+	Checkpoint   string          `json:"checkpoint" common:"model_file"`
+	Step         int             `json:"step"`
+	Digest       string          `json:"digest"` // of the state
+	Data         string          `json:"data"`
+	Manifest     string          `json:"manifest"`
+	Split        string          `json:"split"`
+	Examples     int             `json:"examples"`
+	Loss         float64         `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
+	LossSum      float64         `json:"loss_sum"`
+	Correct      int             `json:"correct"`
+	Accuracy     float64         `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
+	Top5         float64         `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
+	TestLoss     *float64        `json:"test_loss,omitempty"`
+	TestAccuracy *float64        `json:"test_accuracy,omitempty"`
+	TestTop5     *float64        `json:"test_top5,omitempty"`
+	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
 	runs.TestErrorsJSON
 	runs.ValidationJSON
-	TrainLoss      *float64       `json:"train_loss,omitempty"`
-	TrainAccuracy  *float64       `json:"train_accuracy,omitempty"`
-	TrainTop5      *float64       `json:"train_top5,omitempty"`
-	TrainMetrics   runs.Metrics   `json:"train_metrics,omitempty"`
-	AllLoss        *float64       `json:"all_loss,omitempty"`
-	AllAccuracy    *float64       `json:"all_accuracy,omitempty"`
-	AllTop5        *float64       `json:"all_top5,omitempty"`
-	AllMetrics     runs.Metrics   `json:"all_metrics,omitempty"`
-	PooledLoss     *float64       `json:"pooled_loss,omitempty"`
-	PooledAccuracy *float64       `json:"pooled_accuracy,omitempty"`
-	PooledMetrics  runs.Metrics   `json:"pooled_metrics,omitempty"`
-	LeftOut        int            `json:"left_out_examples,omitempty"`
-	Cautions       []runs.Caution `json:"cautions,omitempty"`
-	Mistakes       []mistakeJSON  `json:"mistakes"` // the most confident first
-	Classes        []scoreJSON    `json:"classes" common:"class_scores"`
-	Confusion      [][]int        `json:"confusion"` // [class][class predicted]; empty for multi-label models
+	TrainLoss      *float64           `json:"train_loss,omitempty"`
+	TrainAccuracy  *float64           `json:"train_accuracy,omitempty"`
+	TrainTop5      *float64           `json:"train_top5,omitempty"`
+	TrainMetrics   scoring.Metrics    `json:"train_metrics,omitempty"`
+	AllLoss        *float64           `json:"all_loss,omitempty"`
+	AllAccuracy    *float64           `json:"all_accuracy,omitempty"`
+	AllTop5        *float64           `json:"all_top5,omitempty"`
+	AllMetrics     scoring.Metrics    `json:"all_metrics,omitempty"`
+	PooledLoss     *float64           `json:"pooled_loss,omitempty"`
+	PooledAccuracy *float64           `json:"pooled_accuracy,omitempty"`
+	PooledMetrics  scoring.Metrics    `json:"pooled_metrics,omitempty"`
+	LeftOut        int                `json:"left_out_examples,omitempty"`
+	Cautions       []cautions.Caution `json:"cautions,omitempty"`
+	Mistakes       []mistakeJSON      `json:"mistakes"` // the most confident first
+	Classes        []scoreJSON        `json:"classes" common:"class_scores"`
+	Confusion      [][]int            `json:"confusion"` // [class][class predicted]; empty for multi-label models
 
 	RegressionJSON
 	runs.CorrectionsJSON
@@ -212,7 +213,7 @@ func (r *Evaluation) commonJSON() EvaluationJSON {
 	if r.Changed != nil {
 		j.OwnPrecision = r.Network.Precision()
 	}
-	targets := lists.Map(r.Targets(r.Names), func(t scoring.TargetScore) runs.TargetJSON { return runs.TargetOf(t.Name, t.Errors) })
+	targets := lists.Map(r.Targets(r.Names), func(t scoring.TargetScore) scoring.TargetJSON { return scoring.TargetOf(t.Name, t.Errors) })
 	var accuracy, top5 *float64
 	if value, measured := figures.Metric(measure.Accuracy); measured {
 		j.Accuracy, j.Top5, accuracy = value, figures.Top5, &value
@@ -220,13 +221,13 @@ func (r *Evaluation) commonJSON() EvaluationJSON {
 	if r.HasTop5() {
 		top5 = &j.Top5
 	}
-	switch metrics := runs.MetricsOf(figures); r.Split {
+	switch metrics := scoring.MetricsOf(figures); r.Split {
 	case data.Test:
 		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = &j.Loss, accuracy, top5, metrics
-		j.TestBaselines, j.TestTargets = runs.BaselinesOf(figures), targets
+		j.TestBaselines, j.TestTargets = scoring.BaselinesOf(figures), targets
 	case data.Val:
 		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5, j.ValidationMetrics = &j.Loss, accuracy, top5, metrics
-		j.ValidationBaselines, j.ValidationTargets = runs.BaselinesOf(figures), targets
+		j.ValidationBaselines, j.ValidationTargets = scoring.BaselinesOf(figures), targets
 	case data.Train:
 		j.TrainLoss, j.TrainAccuracy, j.TrainTop5, j.TrainMetrics = &j.Loss, accuracy, top5, metrics
 	case card.Folds:
@@ -245,7 +246,7 @@ func (r *Evaluation) JSON(withCurves bool) EvaluationJSON {
 		return j
 	}
 	if r.ByImage.Binary && r.Network.Positive() == nil { // only JSON has figures that assume a positive class
-		j.Cautions = append(slices.Clone(j.Cautions), runs.PositiveAssumed(r.Names[0], r.Names[1]))
+		j.Cautions = append(slices.Clone(j.Cautions), cautions.PositiveAssumed(r.Names[0], r.Names[1]))
 	}
 	j.Mistakes, j.Confident, j.WholeGroups = lists.Map(r.Mistakes, r.mistakeJSON), r.Confident(), r.wholeGroupsJSON(withCurves)
 	for i, s := range r.Scores() {

@@ -4,7 +4,6 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 )
 
 // RegressionJSON has the part of an evaluation that only a regression model has.
@@ -15,7 +14,7 @@ type RegressionJSON struct {
 }
 
 type targetScoreJSON struct {
-	runs.TargetJSON
+	scoring.TargetJSON
 	MAEInterval  []float64 `json:"mae_interval,omitempty"`
 	RMSEInterval []float64 `json:"rmse_interval,omitempty"`
 	R2Interval   []float64 `json:"r2_interval,omitempty"`
@@ -24,7 +23,7 @@ type targetScoreJSON struct {
 
 func targetScoreOf(t scoring.TargetScore) targetScoreJSON {
 	return targetScoreJSON{
-		TargetJSON:  runs.TargetOf(t.Name, t.Errors),
+		TargetJSON:  scoring.TargetOf(t.Name, t.Errors),
 		MAEInterval: t.Intervals[measure.MAE], RMSEInterval: t.Intervals[measure.RMSE], R2Interval: t.Intervals[measure.R2],
 	}
 }

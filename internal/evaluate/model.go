@@ -8,6 +8,8 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
@@ -42,17 +44,17 @@ func (m Model) inItsRun() Model {
 }
 
 // Cautions returns what every user of the model must know. The results of this package include them.
-func (m Model) Cautions(ctx context.Context) []runs.Caution {
-	return runs.ModelCautions(ctx, m.Run, m.Network, m.Name, m.Best)
+func (m Model) Cautions(ctx context.Context) []cautions.Caution {
+	return runmodel.Cautions(ctx, m.Run, m.Network, m.Name, m.Best)
 }
 
 // Replacing returns the cautions about what the model lacks of an older one, whose place it takes.
-func (m Model) Replacing(ctx context.Context, older runs.Outputs) []runs.Caution {
+func (m Model) Replacing(ctx context.Context, older cautions.Outputs) []cautions.Caution {
 	ownSet := func() *data.Set {
 		set, _ := m.Network.Set() // a file outside its run has none
 		return set
 	}
-	return runs.NamingModel(runs.Warned(runs.Replacing(ctx, older, runs.OutputsOf(m.Network), ownSet)), m.Run, m.Network, m.Name, m.Best)
+	return runmodel.NamingModel(cautions.Warned(cautions.Replacing(ctx, older, cautions.OutputsOf(m.Network), ownSet)), m.Run, m.Network, m.Name, m.Best)
 }
 
 // copyWithThreshold returns the calibrated copy in the model's run if that has a threshold, and the model has none.
@@ -69,13 +71,13 @@ func (m Model) copyWithThreshold() *scoring.Network {
 }
 
 // runCautions returns those of the run's cautions that are wanted.
-func (m Model) runCautions(ctx context.Context, wanted func(runs.Caution) bool) []runs.Caution {
-	return slices.DeleteFunc(runs.CautionsOf(m.status(ctx)), func(c runs.Caution) bool { return !wanted(c) })
+func (m Model) runCautions(ctx context.Context, wanted func(cautions.Caution) bool) []cautions.Caution {
+	return slices.DeleteFunc(cautions.OfJobs(m.status(ctx)), func(c cautions.Caution) bool { return !wanted(c) })
 }
 
 // CalibrationAdvice returns the command that gives the model a calibrated file.
-func (m Model) CalibrationAdvice(ctx context.Context) runs.CalibrationAdvice {
-	return runs.AdviseCalibration(ctx, m.Run, m.Network, m.Name, m.Best)
+func (m Model) CalibrationAdvice(ctx context.Context) runmodel.CalibrationAdvice {
+	return runmodel.AdviseCalibration(ctx, m.Run, m.Network, m.Name, m.Best)
 }
 
 // imagesOf returns the images that the user has named. Without any, it returns the data set that has trained the

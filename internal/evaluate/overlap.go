@@ -7,26 +7,26 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 )
 
 // overlap counts the scored examples that have trained the network, and evaluates the rest.
-func (e Evaluator) overlap(ctx context.Context, m Model, r *Evaluation, o Options) (runs.Overlap, error) {
+func (e Evaluator) overlap(ctx context.Context, m Model, r *Evaluation, o Options) (cautions.Overlap, error) {
 	switch own := r.Network.TrainedOn(r.Set.Manifest); {
 	case own && r.Split == data.Train, own && r.Split == scoring.All && r.Set.Manifest.TrainAll:
 		return e.withRest(ctx, r, o, nil)
 	case own && r.Split == scoring.All:
 		return e.withRest(ctx, r, o, heldOutOf(r.Set.Manifest))
 	case own || m.Run == nil:
-		return runs.Overlap{}, nil
+		return cautions.Overlap{}, nil
 	}
 	set, err := e.Opener.Trained(ctx, m.Run, r.Set)
 	if err != nil {
-		return runs.Overlap{}, err
+		return cautions.Overlap{}, err
 	}
-	var found runs.Overlap
+	var found cautions.Overlap
 	others, examples := untrainedIn(set, r.Split)
 	if len(others) < examples {
 		found, err = e.withRest(ctx, r, o, others)
@@ -118,18 +118,18 @@ func heldOutOf(m data.Manifest) (all []scoring.Position) {
 }
 
 // withRest returns the overlap if all examples but the others have trained the network.
-func (e Evaluator) withRest(ctx context.Context, r *Evaluation, o Options, others []scoring.Position) (runs.Overlap, error) {
+func (e Evaluator) withRest(ctx context.Context, r *Evaluation, o Options, others []scoring.Position) (cautions.Overlap, error) {
 	if others == nil {
-		return runs.Overlap{Trained: r.Examples}, nil
+		return cautions.Overlap{Trained: r.Examples}, nil
 	}
 	rest, err := r.Network.Evaluate(ctx, e.Pool, r.Set, scoring.EvalOptions{Split: r.Split, Only: others, Precision: o.Precision})
 	switch {
 	case errors.Is(err, failure.ErrUsage): // the others are all of classes that the network lacks
-		return runs.Overlap{Trained: r.Examples}, nil
+		return cautions.Overlap{Trained: r.Examples}, nil
 	case err != nil:
-		return runs.Overlap{}, err
+		return cautions.Overlap{}, err
 	}
-	return runs.Overlap{Trained: r.Examples - rest.Examples, Rest: rest.Figures()}, nil
+	return cautions.Overlap{Trained: r.Examples - rest.Examples, Rest: rest.Figures()}, nil
 }
 
 // untrainedIn returns those of all examples in a split that have not trained the network. set knows its trained ones.

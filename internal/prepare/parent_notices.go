@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
@@ -42,7 +43,7 @@ func Telling(ctx context.Context, found notice.List) context.Context {
 // script, so it could not find them again.
 func PythonCautions(ctx context.Context, run runs.Run) notice.List {
 	s, _ := run.Status(ctx) // a single checkpoint has none
-	return lists.Where(runs.FactsOfJob(s).Warnings, func(n notice.Notice) bool { return strings.HasPrefix(n.Name, fromPython) })
+	return lists.Where(cautions.FactsOfJob(s).Warnings, func(n notice.Notice) bool { return strings.HasPrefix(n.Name, fromPython) })
 }
 
 func (p *preparation) tellHandedOver(ctx context.Context) error {

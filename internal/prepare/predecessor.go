@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/notice"
@@ -16,7 +18,7 @@ import (
 // A Predecessor is a model that Convoy has trained, and that a job starts from. The job's result will probably take
 // its place. The zero value stands for other weights.
 type Predecessor struct {
-	outputs    runs.Outputs
+	outputs    cautions.Outputs
 	unfinished notice.List
 }
 
@@ -49,33 +51,33 @@ func predecessorIn(ctx context.Context, run runs.Run, file, name string) Predece
 		calibrated, _ := run.Calibrated(t.Digest) // an error is about another file
 		t = cmp.Or(calibrated, t)
 	}
-	p.outputs = runs.OutputsOf(t)
+	p.outputs = cautions.OutputsOf(t)
 	return p
 }
 
 // unfinished returns the cautions that a model's training was not complete, for a job that learns from it. They get
 // a name of their own, because they do not hold for the job's model. role begins their text.
-func unfinished(ctx context.Context, run runs.Run, t *scoring.Network, name, kind, role string) (cautions notice.List) {
-	for _, c := range runs.ModelCautions(ctx, run, t, name, false) {
-		if c.Kind == runs.UnfinishedTraining || c.Kind == runs.StaleCalibration && t.Adjusted() {
+func unfinished(ctx context.Context, run runs.Run, t *scoring.Network, name, kind, role string) (found notice.List) {
+	for _, c := range runmodel.Cautions(ctx, run, t, name, false) {
+		if c.Kind == cautions.UnfinishedTraining || c.Kind == cautions.StaleCalibration && t.Adjusted() {
 			n := c.Notice()
 			n.Name, n.Text = kind, role+": "+n.Text
-			cautions.Add(n)
+			found.Add(n)
 		}
 	}
-	return cautions
+	return found
 }
 
 // Losses returns the cautions about what a model that is trained on a set will lack of its predecessor. It returns
 // none if the set is of another task.
 func (p Predecessor) Losses(ctx context.Context, set *data.Set) notice.List {
 	m := set.Manifest
-	update := runs.Outputs{Kind: m.Kind(), Names: m.NamesOfClasses()}
+	update := cautions.Outputs{Kind: m.Kind(), Names: m.NamesOfClasses()}
 	sharesByChance := classnames.Numbers(update.Names...) && m.ClassNames == nil && len(update.Names) != len(p.outputs.Names)
 	if !update.Shares(p.outputs) || sharesByChance {
 		return nil
 	}
-	return runs.Replacing(ctx, p.outputs, update, func() *data.Set { return set })
+	return cautions.Replacing(ctx, p.outputs, update, func() *data.Set { return set })
 }
 
 // compareWithPredecessor tells what the job's model will lack of the one that it starts from.

@@ -9,12 +9,12 @@ import (
 
 	"convoy/internal/data/core"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/coding"
 	"convoy/internal/jobfacts"
 	"convoy/internal/notice"
 	"convoy/internal/prepare/resolve"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/weights"
@@ -250,7 +250,7 @@ func (p *preparation) findStart(ctx context.Context) error {
 func (p *preparation) explain(context.Context) error {
 	p.tell(p.resolution.EffortNotes()...)
 	if lost := coding.CropLossInJob(p.Recipe, p.Set.AspectRatios); lost != (coding.CropLoss{}) {
-		p.tell(notice.Notef(runs.Cropped, "the centre crop %s", lost).Advise("if their ends matter, add `%s`", coding.CropFlags(p.Recipe.Input)))
+		p.tell(notice.Notef(cautions.Cropped, "the centre crop %s", lost).Advise("if their ends matter, add `%s`", coding.CropFlags(p.Recipe.Input)))
 	}
 	if p.Choice == nil && advice.PhotosFromScratch(p.File, p.Set.Manifest.ForRecipe()) {
 		p.tell(notice.Notef("from_scratch", "the network starts from random weights").
@@ -264,6 +264,6 @@ func (p *preparation) explain(context.Context) error {
 func (p *preparation) caution(context.Context) error {
 	p.tell(p.File.Cautions()...)
 	p.show(core.CautionsOf(p.Set.Warnings)...)
-	p.show(runs.Foreseen(p.File, p.Recipe, p.Set).OfWeight(notice.Grave)...)
+	p.show(cautions.Foreseen(p.File, p.Recipe, p.Set).OfWeight(notice.Grave)...)
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -53,11 +53,11 @@ func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l line
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, set.Close())))
 	}
 	if n := counted.Leaks.Taught; n != (core.Duplicates{}) {
-		core.Tell(counted, notice.Detailf(runs.TaughtBefore, "the teacher was trained on %d of the %d held-out images, so results may look better than they are",
+		core.Tell(counted, notice.Detailf(cautions.TaughtBefore, "the teacher was trained on %d of the %d held-out images, so results may look better than they are",
 			n.Val+n.Test, counted.Manifest.Val+counted.Manifest.Test))
 	}
 	if n := counted.Leaks.Folds.Taught; n > 0 {
-		core.Tell(counted, notice.Detailf(runs.TaughtBefore, "all folds have the same teacher, which was trained on %d of their images, so the cross-validated accuracy may look better than it is", n))
+		core.Tell(counted, notice.Detailf(cautions.TaughtBefore, "all folds have the same teacher, which was trained on %d of their images, so the cross-validated accuracy may look better than it is", n))
 	}
 	return counted, nil
 }

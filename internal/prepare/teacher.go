@@ -9,6 +9,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/cluster/compute"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
 	"convoy/internal/modelfile"
@@ -111,7 +112,7 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 		return nil, err
 	}
 	if t.card.Calibration.Summary == nil && !trained.IsPublished() {
-		t.calibrate = "to keep them out, teach with a calibrated file, which you get from " + runs.AdviseCalibration(ctx, run, trained, name, false).String()
+		t.calibrate = "to keep them out, teach with a calibrated file, which you get from " + runmodel.AdviseCalibration(ctx, run, trained, name, false).String()
 	}
 	file, _, err := trained.Export(scoring.Safetensors)
 	if err != nil {
@@ -145,7 +146,7 @@ func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name st
 	} else if unusable != nil {
 		c.tell(notice.Notef("uncalibrated_teacher", "%v, so the teacher is not calibrated", unusable))
 	}
-	return trained, run, runs.CalibrateByFolds(ctx, run, trained)
+	return trained, run, runmodel.CalibrateByFolds(ctx, run, trained)
 }
 
 // check returns an error if the teacher cannot teach a set. t may be nil.

@@ -10,6 +10,7 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
 	"convoy/internal/prepare/resolve"
@@ -104,7 +105,7 @@ func (o Opener) avoidTrainedImages(ctx context.Context, f *job.File, usual *data
 	set.Leaks.Trained.Val = max(set.Leaks.Trained.Val, l.generatedVal(set.Manifest))
 	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost && !generated(set.Manifest.Name)
 	if n := set.Leaks.Trained.Val + set.Leaks.Trained.Test; n > 0 {
-		core.Tell(set, notice.Detailf(runs.TrainedBefore, "the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
+		core.Tell(set, notice.Detailf(cautions.TrainedBefore, "the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
 	}
 	return set, nil
 }

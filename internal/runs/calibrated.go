@@ -8,9 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"convoy/checkpoint"
 	"convoy/digest"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
@@ -21,11 +23,11 @@ import (
 // or the best.
 var ErrOtherWeights = errors.New("was calibrated for another checkpoint")
 
-// otherWeights is ErrOtherWeights with the network in that file.
-type otherWeights struct{ *scoring.Network }
+// OtherWeights is ErrOtherWeights with the network in that file.
+type OtherWeights struct{ *scoring.Network }
 
-func (e otherWeights) Error() string { return platform.Quote(e.File) + " " + ErrOtherWeights.Error() }
-func (e otherWeights) Unwrap() error { return ErrOtherWeights }
+func (e OtherWeights) Error() string { return platform.Quote(e.File) + " " + ErrOtherWeights.Error() }
+func (e OtherWeights) Unwrap() error { return ErrOtherWeights }
 
 // Calibrated returns nil: a cluster stores no calibration.
 func (*clusterJob) Calibrated(digest.Sum) (*scoring.Network, error) { return nil, nil }
@@ -44,7 +46,7 @@ func (r *folder) calibratedIn(state digest.Sum, named ...string) (_ *scoring.Net
 	}
 	for i, dir := range dirs {
 		path := filepath.Join(dir, rundir.Calibrated)
-		if dir == "" || slices.Index(dirs, dir) < i || !isFile(path) {
+		if dir == "" || slices.Index(dirs, dir) < i || !IsFile(path) {
 			continue
 		}
 		t, err := openCalibrated(path, state)
@@ -76,12 +78,13 @@ func openCalibrated(path string, state digest.Sum) (*scoring.Network, error) {
 	case t.Calibration().IsZero() && t.Positive() == nil:
 		return nil, fmt.Errorf("%s has no calibration", platform.Quote(path))
 	case t.Digest != state:
-		return nil, otherWeights{t}
+		return nil, OtherWeights{t}
 	}
 	return t, nil
 }
 
-func isFile(path string) bool {
+// IsFile reports whether a path is that of a regular file.
+func IsFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
 }
@@ -104,4 +107,22 @@ func CalibratedFile(ctx context.Context, run Run, best bool) string {
 		return t.File
 	}
 	return ""
+}
+
+// CalibrateArgs returns the arguments of the command that calibrates the model with a name, perhaps with --best.
+func CalibrateArgs(name string, best bool) []string {
+	args := []string{"model", "calibrate", platform.Operand(name)}
+	if best {
+		args = append(args, "--best")
+	}
+	if !IsFolder(name) {
+		stem := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(name), ".safetensors"), ".onnx")
+		args = append(args, "--out", platform.Operand(stem+"-"+rundir.Calibrated))
+	}
+	return args
+}
+
+// namingRun returns cautions whose advice calibrates the folder of a run, or a cluster's job.
+func namingRun(found []cautions.Caution, id string) []cautions.Caution {
+	return cautions.WithCalibration(found, CalibrateArgs(id, false))
 }

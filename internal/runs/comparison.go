@@ -5,6 +5,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 )
@@ -21,9 +22,9 @@ type ComparisonJSON struct {
 
 // PerformanceJSON has the figures of one of the two networks.
 type PerformanceJSON struct {
-	Model        string   `json:"model"`
-	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null without test examples
-	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	Model        string          `json:"model"`
+	TestAccuracy *float64        `json:"test_accuracy"` // 0 to 1; null without test examples
+	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
 	// CrossValidated is the pooled accuracy of the teacher's folds, if its test accuracy is optimistic.
 	CrossValidated *float64 `json:"cross_validated_accuracy,omitempty"`
 	Latency        float64  `json:"latency_seconds"` // of the network, for an image that is prepared
@@ -32,13 +33,13 @@ type PerformanceJSON struct {
 // SetScores stores the figures of an evaluation, which may be nil.
 func (j *PerformanceJSON) SetScores(s *api.Scores) {
 	_, j.TestAccuracy, _ = fieldsOf(s, false)
-	j.TestMetrics = MetricsOf(s)
+	j.TestMetrics = scoring.MetricsOf(s)
 }
 
 func (j PerformanceJSON) String() string {
 	figure := ""
 	if j.TestAccuracy != nil {
-		s := scoresOf(new(0.0), j.TestAccuracy, nil, measuredOf(j.TestMetrics, nil, nil))
+		s := scoresOf(new(0.0), j.TestAccuracy, nil, scoring.MeasuredOf(j.TestMetrics, nil, nil))
 		figure = fmt.Sprintf("test %s %s, ", apitext.Words(s.Leading()), apitext.Metric(s, s.Leading()))
 	}
 	return fmt.Sprintf("%s: %s%s ms an image", printable.Text(j.Model), figure, text.Significant(1000*j.Latency))
@@ -61,7 +62,7 @@ func (j *ComparisonJSON) Rows(testExamples int) [][]string {
 	if j.Taught > 0 {
 		remark := fmt.Sprintf("the teacher trained on %d of the %d test images", j.Taught, testExamples)
 		if pooled := j.Teacher.CrossValidated; pooled != nil {
-			remark += "; its cross-validated " + apitext.AccuracyWords(j.Teacher.TestMetrics.kind()) + " is " + text.Percent(*pooled)
+			remark += "; its cross-validated " + apitext.AccuracyWords(j.Teacher.TestMetrics.Kind()) + " is " + text.Percent(*pooled)
 		}
 		rows = append(rows, []string{"optimistic", remark})
 	}

@@ -13,14 +13,8 @@
 //
 // # Results
 //
-// CautionsFor (evaluated.go) gives the cautions of an accuracy for every command, from the facts
-// about the set that the client has sent with the job. inputs.go adds the cautions that the
-// client has found in the data, the weights and the settings. calibrated.go finds a run's calibrated model, and calibrated_advice.go says
-// how to get one. folds.go reads the result of a cross-validation.
-//
-// ModelCautions (model.go) says what every user of a model must know, such as that its training is unfinished.
-// replacing.go finds what a model lacks of the one that it replaces.
-//
-// RatesOf (rates.go) gives the sensitivity and the specificity of a job with a positive class, which every result
-// shows first. SameExamples (same_examples.go) says whether the results of two jobs can be compared.
+// result.go, status_json.go and sweep_json.go have the JSON of a run, a job and a sweep. Their cautions come from
+// package cautions. calibrated.go finds a run's calibrated model, and folds.go reads the result of a
+// cross-validation. SameExamples (same_examples.go) says whether two jobs were scored on the same examples.
+// backfill.go computes the figures that a status lacks.
 package runs

@@ -37,7 +37,7 @@ func SweepEnding(r *api.SweepRecord) error {
 	return nil
 }
 
-// WinnerOf returns the status of a trial that has won, for SweepCautions and RatesOf. It is nil if there is no
+// WinnerOf returns the status of a trial that has won, for cautions.OfSweep and RatesOf. It is nil if there is no
 // winner, or if its job cannot be read: the sweep's table outlasts it.
 func WinnerOf(ctx context.Context, from Reader, r *api.SweepRecord) *api.JobStatus {
 	if r.GetWinner() == 0 {

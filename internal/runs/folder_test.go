@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/client"
@@ -137,20 +135,18 @@ func TestPathsWithoutARun(t *testing.T) {
 	}
 }
 
-func TestEndings(t *testing.T) {
-	typed := &api.Ending{Phase: api.Phase_PHASE_FAILED, Reason: "why", Cause: api.Cause_CAUSE_DISK_FULL}
-	if got := endingOf(&api.LogLine{Text: "finished after 3 steps: state 0a", Ending: typed}); got != typed {
-		t.Errorf("the sentence decided: %v", got)
+func TestFoldersKeepWhatWasMeasured(t *testing.T) {
+	dir, s := t.TempDir(), &api.JobStatus{
+		Job: "a", TestMeasured: &api.Measured{RarestExamples: 50}, ClassNames: map[uint32]string{1: "cat"}, Copies: &api.Copies{Test: 7},
 	}
-	for stored, want := range map[string]*api.Ending{
-		"finished after 3 steps: state 0a":       {Phase: api.Phase_PHASE_FINISHED},
-		"failed after 0 committed steps: a:\nb":  {Phase: api.Phase_PHASE_FAILED, Reason: "a:\nb"},
-		"ended after 2 committed steps: differs": {Phase: api.Phase_PHASE_SUSPECT, Reason: "differs"},
-		"cancelled after 2 committed steps":      {Phase: api.Phase_PHASE_CANCELLED},
-		"paused after 2 committed steps":         nil,
-	} {
-		if got := endingOf(&api.LogLine{Text: stored}); !proto.Equal(got, want) {
-			t.Errorf("%q: %v, want %v", stored, got, want)
-		}
+	r := &folder{dir: dir, job: rundir.Job(dir, s.Job)}
+	if err := os.MkdirAll(r.job, 0o755); err != nil || r.storedMeasured() != nil {
+		t.Fatalf("%v, or a folder without the file has figures", err)
+	}
+	if err := WriteMeasured(dir, s); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.storedMeasured(); got.GetTestMeasured().GetRarestExamples() != 50 || got.ClassNames[1] != "cat" || got.Copies.GetTest() != 7 {
+		t.Errorf("%v", got)
 	}
 }

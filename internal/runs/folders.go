@@ -207,7 +207,7 @@ func (f *Folders) Logs(ctx context.Context, id string, following bool, see func(
 			return true, failure.Usagef("%s %w: name the folder in which `coordinator train` ran", platform.Quote(id), ErrNoLog)
 		}
 		for ; seen < len(events) && err == nil; seen++ {
-			ended, err = ended || endingOf(events[seen]) != nil, see(events[seen])
+			ended, err = ended || events[seen].Ending != nil, see(events[seen])
 		}
 		return ended || !following, err
 	})

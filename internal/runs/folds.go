@@ -7,15 +7,17 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/protobuf/proto"
+
 	"convoy/api"
 	"convoy/client"
 	"convoy/digest"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
-	"convoy/internal/job/card"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -85,33 +87,6 @@ func SetOf(ctx context.Context, from Reader, d job.Data) (*core.Set, error) {
 	return scoring.InOrder(m, func(sha digest.Sum) ([]byte, error) { return from.Shard(ctx, sha) }, func() ([]byte, error) { return from.FileNames(ctx, d) })
 }
 
-// CalibratedModel returns the file of the final model, whose checkpoint is in path, with its
-// calibration. It returns nil if the examples were too few for one.
-func CalibratedModel(h *crossval.HeldOut, path string) ([]byte, error) {
-	if h.Calibration == nil {
-		return nil, nil
-	}
-	t, err := scoring.Open(path)
-	if err == nil {
-		err = calibrate(t, h)
-	}
-	if err != nil {
-		return nil, err
-	}
-	content, _, err := t.Export(scoring.Safetensors)
-	return content, err
-}
-
-// CalibrateByFolds gives the model of a finished cross-validation its calibration, also on a cluster,
-// which stores no calibrated file. It does nothing for other runs.
-func CalibrateByFolds(ctx context.Context, run Run, t *scoring.Network) error {
-	h, err := HeldOutOf(ctx, run, t)
-	if err != nil || h == nil || h.Calibration == nil {
-		return err
-	}
-	return calibrate(t, h)
-}
-
 // HeldOutOf is HeldOut for a run if t is its final model, and otherwise nil.
 func HeldOutOf(ctx context.Context, run Run, t *scoring.Network) (*crossval.HeldOut, error) {
 	if !t.Recipe.CrossValidates() {
@@ -124,31 +99,22 @@ func HeldOutOf(ctx context.Context, run Run, t *scoring.Network) (*crossval.Held
 	return HeldOut(ctx, run.Reader(), s, nil)
 }
 
-func calibrate(t *scoring.Network, h *crossval.HeldOut) error {
-	c, err := card.DecodeCalibration(h.Calibration)
-	t.SetCalibration(c)
-	if t.LacksThresholds() && h.Thresholds != nil {
-		t.SetChosenThresholds(h.Thresholds, c.FittedOn)
-	}
-	return err
-}
-
 // CrossValidationJSON is the pooled result of a job's folds.
 type CrossValidationJSON struct {
 	Folds    int `json:"folds"`
 	Examples int `json:"examples"`
 	// Accuracy is of all held-out predictions, 0 to 1. For a multi-label set it is the exact match ratio.
 	// For regression it is NaN, and Interval is empty.
-	Accuracy    float64   `json:"pooled_accuracy"`
-	Interval    []float64 `json:"accuracy_interval"` // 95 % confidence
-	Metrics     Metrics   `json:"pooled_metrics,omitempty"`
-	MultiLabel  bool      `json:"multi_label,omitempty"`
-	Suspects    int       `json:"suspect_count"`
-	Temperature float32   `json:"temperature,omitempty"` // none with too few examples
+	Accuracy    float64         `json:"pooled_accuracy"`
+	Interval    []float64       `json:"accuracy_interval"` // 95 % confidence
+	Metrics     scoring.Metrics `json:"pooled_metrics,omitempty"`
+	MultiLabel  bool            `json:"multi_label,omitempty"`
+	Suspects    int             `json:"suspect_count"`
+	Temperature float32         `json:"temperature,omitempty"` // none with too few examples
 	// These are for regression. Intervals has the 95 % confidence interval of mae, or of r2 with several targets.
 	Intervals map[string][]float64 `json:"pooled_intervals,omitempty"`
-	Baselines Metrics              `json:"pooled_baselines,omitempty"`
-	Targets   []TargetJSON         `json:"pooled_targets,omitempty"`
+	Baselines scoring.Metrics      `json:"pooled_baselines,omitempty"`
+	Targets   []scoring.TargetJSON `json:"pooled_targets,omitempty"`
 	// These are set where the files were written.
 	CalibratedFile  string `json:"calibrated_file,omitempty"`
 	SuspectsFile    string `json:"suspects_file,omitempty"`
@@ -168,7 +134,7 @@ func PooledOf(s *api.JobStatus) *CrossValidationJSON {
 	}
 	j := &CrossValidationJSON{
 		Folds: int(v.Folds), Examples: int(v.Examples), Accuracy: accuracyFor(pooled.Kind(), v.Accuracy),
-		Metrics: byName(v.Metrics), Baselines: BaselinesOf(pooled), Targets: TargetsOf(pooled, s.ClassNames),
+		Metrics: scoring.MetricsByName(v.Metrics), Baselines: scoring.BaselinesOf(pooled), Targets: scoring.TargetsOf(pooled, s.ClassNames),
 		MultiLabel: v.MultiLabel, Suspects: int(v.Suspects), Temperature: v.Temperature,
 	}
 	if metric := apitext.Bounded(pooled); metric == job.MetricAccuracy {
@@ -203,7 +169,7 @@ func (j *CrossValidationJSON) message() *api.CrossValidation {
 	}
 	return &api.CrossValidation{
 		Folds: uint32(j.Folds), Examples: uint32(j.Examples), Accuracy: pooled.Accuracy, Low: low, High: high, Measured: pooled.Measured,
-		Metrics: j.Metrics.list(), MultiLabel: j.MultiLabel, Suspects: uint32(j.Suspects), Temperature: j.Temperature,
+		Metrics: j.Metrics.List(), MultiLabel: j.MultiLabel, Suspects: uint32(j.Suspects), Temperature: j.Temperature,
 	}
 }
 
@@ -214,7 +180,7 @@ func (j *CrossValidationJSON) Locate(dir, calibrated string) {
 	}
 	j.SuspectsFile, j.SuspectsPicture = filepath.Join(dir, crossval.SuspectsTable), filepath.Join(dir, crossval.SuspectsPicture)
 	j.CalibratedFile = "" // a stored result may name a deleted file
-	if j.Temperature != 0 && isFile(calibrated) {
+	if j.Temperature != 0 && IsFile(calibrated) {
 		j.CalibratedFile = calibrated
 	}
 }
@@ -224,5 +190,25 @@ func (j *CrossValidationJSON) Scores() *api.Scores {
 	if j == nil {
 		return nil
 	}
-	return scoresOf(new(float64), &j.Accuracy, nil, measuredOf(j.Metrics, j.Baselines, j.Targets))
+	return scoresOf(new(float64), &j.Accuracy, nil, scoring.MeasuredOf(j.Metrics, j.Baselines, j.Targets))
+}
+
+// WithFolds returns a job's status with the result of its held-out predictions, which may be nil. The
+// statuses of earlier releases lack that result, or a part of it.
+func WithFolds(s *api.JobStatus, h *crossval.HeldOut) *api.JobStatus {
+	if h == nil {
+		return s
+	}
+	s = proto.CloneOf(s)
+	s.CrossValidation = h.Pooled()
+	if s.ClassNames == nil {
+		s.ClassNames = map[uint32]string{}
+	}
+	for _, class := range s.CrossValidation.Measured.Classes() {
+		s.ClassNames[class] = h.Classes[class]
+	}
+	if len(h.Classes) == 2 && cautions.PositiveName(s) != "" { // its rates name both
+		s.ClassNames[0], s.ClassNames[1] = h.Classes[0], h.Classes[1]
+	}
+	return s
 }

@@ -9,6 +9,8 @@ import (
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -23,10 +25,10 @@ type EpochJSON struct {
 	TrainLoss     float64 `json:"train_loss"`
 	TrainAccuracy float64 `json:"train_accuracy"` // 0 to 1; NaN for regression
 	ValidationJSON
-	TestLoss     *float64 `json:"test_loss"`     // see Test
-	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
-	TestTop5     *float64 `json:"test_top5"`     // 0 to 1; null with 5 classes or fewer
-	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	TestLoss     *float64        `json:"test_loss"`     // see Test
+	TestAccuracy *float64        `json:"test_accuracy"` // 0 to 1
+	TestTop5     *float64        `json:"test_top5"`     // 0 to 1; null with 5 classes or fewer
+	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
 	TestErrorsJSON
 	Seconds float64 `json:"seconds"`
 }
@@ -46,7 +48,7 @@ func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h His
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
 	h.names, h.classes = s.GetClassNames(), s.GetCopies().GetClasses()
-	h.lacksParts = lacksParts(s.GetCopies(), h.recipe.Data)
+	h.lacksParts = cautions.LacksParts(s.GetCopies(), h.recipe.Data)
 	h.epochs, err = ledger.EpochHistory(h.recipe, rows)
 	return h, err
 }
@@ -64,7 +66,7 @@ func (h History) Advice(again string) string {
 func (h History) Thresholds(epoch uint32) []float64 {
 	for _, e := range h.epochs {
 		if e.Number == int(epoch) {
-			return Probabilities(e.ScoresForModelSelection().GetMeasured().GetThresholds())
+			return scoring.Probabilities(e.ScoresForModelSelection().GetMeasured().GetThresholds())
 		}
 	}
 	return nil
@@ -77,7 +79,7 @@ func (h History) JSON() []EpochJSON {
 			Epoch: e.Number, LearningRate: e.LearningRate, TrainLoss: e.TrainLoss, TrainAccuracy: e.TrainAccuracy,
 			ValidationJSON: validationOf(e.Validation, withTop5, h.names), Seconds: e.Duration.Round(time.Millisecond).Seconds(),
 		}
-		list[i].TestMetrics, list[i].TestErrorsJSON = MetricsOf(e.Test), testErrorsOf(e.Test, h.names)
+		list[i].TestMetrics, list[i].TestErrorsJSON = scoring.MetricsOf(e.Test), testErrorsOf(e.Test, h.names)
 		list[i].TestLoss, list[i].TestAccuracy, list[i].TestTop5 = fieldsOf(e.Test, withTop5)
 	}
 	return completed(list, h.recipe)

@@ -29,10 +29,18 @@ func LocalRun(ctx context.Context, from Reader, id string) *Local {
 	return nil
 }
 
+// AsLocal returns a run that is in a folder, and nil for a cluster's job and for nil.
+func AsLocal(run Run) *Local {
+	if r, ok := run.(*folder); ok {
+		return &Local{r, r}
+	}
+	return nil
+}
+
 // Result returns the stored result of a run that has finished.
 func (l *Local) Result() *Result {
-	var res Result
-	if ReadJSONFile(filepath.Join(l.folder.dir, rundir.Result), &res) != nil {
+	res, err := ReadResult(l.folder.dir)
+	if err != nil {
 		return nil
 	}
 	res.Complete("")
@@ -62,4 +70,9 @@ func (l *Local) Scores(split string, examples, outputs int) [][]float32 {
 		return nil
 	}
 	return slices.Collect(slices.Chunk(values, outputs))
+}
+
+// AwaitsResume reports whether a run has stopped before its result. l may be nil.
+func (l *Local) AwaitsResume() bool {
+	return l != nil && rundir.IsRun(l.folder.dir) && !rundir.Exists(filepath.Join(l.folder.dir, rundir.Result)) && !inUse(l.folder.home)
 }

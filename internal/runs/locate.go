@@ -14,6 +14,7 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
@@ -279,7 +280,11 @@ func Resumable(dir string) bool { return rundir.IsRun(dir) || rundir.IsSweep(dir
 
 // ReadJSONFile names the file and the remedy if its content is damaged.
 func ReadJSONFile(path string, into any) error {
-	err := platform.ReadJSON(path, into)
+	return explainDamage(path, platform.ReadJSON(path, into))
+}
+
+// explainDamage adds a remedy to an error of decoding a file. err may be nil.
+func explainDamage(path string, err error) error {
 	if err == nil || errors.As(err, new(*fs.PathError)) {
 		return err
 	}
@@ -298,4 +303,24 @@ func WriteJSONFile(path string, v any) error {
 // that marks it as a record.
 func WriteRecord(dir string, resolved []byte) error {
 	return platform.WriteFile(filepath.Join(dir, rundir.JobFile), append([]byte("record: true\n"), resolved...), 0o666)
+}
+
+// Around returns the run whose folder has a network's file, such as its calibrated one, if the user has named only
+// that file. For the file of a sweep, that is the trial which has trained it. Otherwise it returns named, which may be nil.
+func Around(t *scoring.Network, named Run) Run {
+	dir := filepath.Dir(t.File)
+	namedAFolder := named != nil && IsFolder(named.ID())
+	if namedAFolder || !IsFile(t.File) { // the File of a cluster's network is only its job's ID
+		return named
+	}
+	trials, _ := trialsIn(dir) // most folders are not sweeps
+	for _, trial := range trials {
+		if recipe, err := trial.Recipe(); err == nil && bytes.Equal(recipe, t.Recipe.Canonical()) {
+			return trial
+		}
+	}
+	if rundir.IsRun(dir) && trials == nil {
+		return cmp.Or(trialAt(dir), runAt(dir))
+	}
+	return named
 }

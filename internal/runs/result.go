@@ -10,9 +10,13 @@ import (
 	"convoy/api"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
+	"convoy/internal/migrate"
+	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
@@ -22,11 +26,11 @@ import (
 type BestJSON struct {
 	Epoch uint32 `json:"epoch"`
 	Step  uint64 `json:"step"`
-	SplitRates
+	cautions.SplitRates
 	ValidationJSON
-	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
-	TestLoss     *float64 `json:"test_loss"`
-	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	TestAccuracy *float64        `json:"test_accuracy"` // 0 to 1; null if validation chose an epoch before the last
+	TestLoss     *float64        `json:"test_loss"`
+	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
 	TestErrorsJSON
 	Thresholds []float64 `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	SHA256     string    `json:"checkpoint_sha256,omitempty"`
@@ -40,9 +44,9 @@ func BestOf(s *api.JobStatus) *BestJSON {
 		return nil
 	}
 	j := &BestJSON{Epoch: b.Epoch, Step: b.Step, ValidationJSON: validationOf(b.Validation, s.HasValidationTop5, s.ClassNames), SHA256: s.BestSha256}
-	j.SplitRates = BestRatesOf(s)
+	j.SplitRates = cautions.BestRatesOf(s)
 	j.TestLoss, j.TestAccuracy, _ = fieldsOf(s.BestTest(), false)
-	j.TestMetrics, j.TestErrorsJSON = MetricsOf(s.BestTest()), testErrorsOf(s.BestTest(), s.ClassNames)
+	j.TestMetrics, j.TestErrorsJSON = scoring.MetricsOf(s.BestTest()), testErrorsOf(s.BestTest(), s.ClassNames)
 	return j
 }
 
@@ -60,8 +64,8 @@ func (b *BestJSON) Describe(deciding []string) string {
 		return ""
 	}
 	split, by := api.SplitOf(b.Validation()), b.evaluated().Deciding()
-	rates := map[string]*BinaryRates{ValidationSplit: b.ValidationRates, TestSplit: b.TestRates}[split]
-	figures := lists.Map(rates.Each(), func(r Rate) [2]string { return [2]string{r.Name, r.String()} })
+	rates := map[string]*cautions.BinaryRates{cautions.ValidationSplit: b.ValidationRates, cautions.TestSplit: b.TestRates}[split]
+	figures := lists.Map(rates.Each(), func(r cautions.Rate) [2]string { return [2]string{r.Name, r.String()} })
 	figures = append(figures, apitext.Figures(by, deciding...)...)
 	return fmt.Sprintf("epoch %d, %s %s, %s loss %s", b.Epoch, split, apitext.Listed(figures, ", "), split, text.Loss(by.Loss))
 }
@@ -71,22 +75,22 @@ type Result struct {
 	Job   string `json:"job"`
 	Model string `json:"model"`
 	DataJSON
-	Images          *Account          `json:"images,omitempty"`       // nil for the runs of earlier releases
-	ModelChoice     *ModelChoiceJSON  `json:"model_choice,omitempty"` // if the job's model was auto
-	Recipe          json.RawMessage   `json:"recipe"`
-	RecipeHash      string            `json:"recipe_hash"`
-	Workers         int               `json:"workers" common:"worker_count"`
-	WorkersUsed     map[string]uint64 `json:"workers_used"` // accepted partials by worker
-	Epochs          uint32            `json:"epochs"`
-	Steps           uint64            `json:"steps" common:"training_steps"` // of training
-	ImagesPerSecond float64           `json:"images_per_second"`
-	TrainLoss       float64           `json:"train_loss"` // of the last step
-	SplitRates                        // with a positive class
-	ValidationJSON                    // of the last state
-	TestAccuracy    float64           `json:"test_accuracy"` // of the last state, 0 to 1; NaN for regression
-	TestLoss        float64           `json:"test_loss"`
-	TestTop5        *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
-	TestMetrics     Metrics           `json:"test_metrics,omitempty"`
+	Images              *Account          `json:"images,omitempty"`       // nil for the runs of earlier releases
+	ModelChoice         *ModelChoiceJSON  `json:"model_choice,omitempty"` // if the job's model was auto
+	Recipe              json.RawMessage   `json:"recipe"`
+	RecipeHash          string            `json:"recipe_hash"`
+	Workers             int               `json:"workers" common:"worker_count"`
+	WorkersUsed         map[string]uint64 `json:"workers_used"` // accepted partials by worker
+	Epochs              uint32            `json:"epochs"`
+	Steps               uint64            `json:"steps" common:"training_steps"` // of training
+	ImagesPerSecond     float64           `json:"images_per_second"`
+	TrainLoss           float64           `json:"train_loss"` // of the last step
+	cautions.SplitRates                   // with a positive class
+	ValidationJSON                        // of the last state
+	TestAccuracy        float64           `json:"test_accuracy"` // of the last state, 0 to 1; NaN for regression
+	TestLoss            float64           `json:"test_loss"`
+	TestTop5            *float64          `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	TestMetrics         scoring.Metrics   `json:"test_metrics,omitempty"`
 	TestErrorsJSON
 	Thresholds      []float64            `json:"thresholds,omitempty"` // multi-label only, as probabilities
 	CrossValidation *CrossValidationJSON `json:"cross_validation,omitempty"`
@@ -97,10 +101,20 @@ type Result struct {
 	StoppedEarly    bool                 `json:"stopped_early,omitempty"`
 	Reason          string               `json:"reason,omitempty"` // as in a job's status
 	Advice          string               `json:"advice,omitempty"` // if the network did not learn
-	Cautions        []Caution            `json:"cautions"`
+	Cautions        []cautions.Caution   `json:"cautions"`
 	History         []EpochJSON          `json:"history"`
 	Unfamiliar      uint32               `json:"unfamiliar_examples,omitempty"` // unlabelled ones that the teacher kept out
 	Comparison      *ComparisonJSON      `json:"comparison,omitempty"`          // with its teacher
+}
+
+// ReadResult reads the stored result of the run in dir. An error is a *fs.PathError unless the file is damaged.
+func ReadResult(dir string) (res Result, _ error) {
+	var stored json.RawMessage
+	if err := platform.ReadJSON(filepath.Join(dir, rundir.Result), &stored); err != nil {
+		return res, err
+	}
+	err := json.Unmarshal(migrate.Result(stored), &res)
+	return res, err
 }
 
 // Complete computes the fields that derive from the history and the other fields. sweep is the ID
@@ -126,9 +140,8 @@ func (res *Result) Complete(sweep string) {
 	if pooled := res.CrossValidation; pooled != nil {
 		pooled.Accuracy = accuracyFor(res.Kind(), pooled.Accuracy)
 	}
-	res.Cautions = lists.Map(res.Cautions, Caution.completed)
 	if len(res.Cautions) == 0 {
-		res.Cautions = CautionsOf(s)
+		res.Cautions = cautions.OfJobs(s)
 	}
 }
 
@@ -143,7 +156,7 @@ func (res *Result) Test() *api.Scores {
 // ReportIn returns the path of the report in the folder of a run or a sweep, or "" if there is none.
 func ReportIn(dir string) string {
 	path := filepath.Join(dir, rundir.Report)
-	return text.If(isFile(path), path)
+	return text.If(IsFile(path), path)
 }
 
 // Locate sets the paths of the files in a run's folder.

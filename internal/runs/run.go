@@ -84,3 +84,12 @@ type Listed struct {
 func Statuses(list []Listed) []*api.JobStatus {
 	return lists.Map(list, func(l Listed) *api.JobStatus { return l.Status })
 }
+
+// HasTrained reports whether a network is a state of the job s. The job may have got other learning rates since.
+func HasTrained(s *api.JobStatus, t *scoring.Network) bool {
+	if s.GetRecipeHash() == t.Recipe.Hash().String() {
+		return true
+	}
+	recipe, err := job.ParseRecipe([]byte(s.GetRecipe()))
+	return err == nil && recipe.HashAt(t.Step) == t.Recipe.HashAt(t.Step)
+}

@@ -2,15 +2,11 @@ package runs
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"convoy/api"
-	"convoy/internal/data/core"
-	"convoy/internal/data/setfacts"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/job"
 )
@@ -46,7 +42,7 @@ func scoredOn(s *api.JobStatus) scoredExamples {
 	if json.Unmarshal([]byte(s.GetRecipe()), &r) != nil {
 		return scoredExamples{}
 	}
-	return scoredExamples{r.Data, FactsOfJob(s).source().Dir, s.GetCopies().GetTestDigests(), s.GetCopies().GetFoldDigests()}
+	return scoredExamples{r.Data, cautions.FactsOfJob(s).Source().Dir, s.GetCopies().GetTestDigests(), s.GetCopies().GetFoldDigests()}
 }
 
 func (e scoredExamples) same(other scoredExamples) bool {
@@ -68,54 +64,4 @@ func (e scoredExamples) same(other scoredExamples) bool {
 		return false
 	}
 	return bothTest || bothFold
-}
-
-// maxLabelBytes is the size of the shards that are read at most, to learn what a job has not stored about its labels.
-const maxLabelBytes = 256 << 20
-
-// WithExampleDigests returns the statuses of jobs with what SameExamples needs. The jobs of earlier releases,
-// unfinished runs, and jobs on a set that the cluster already held lack that. If it matters, this reads the
-// labels and file names of their stored sets, unless those are large or gone. from returns each job's reader.
-func WithExampleDigests(ctx context.Context, jobs []*api.JobStatus, from func(i int) Reader) []*api.JobStatus {
-	if DataDiffers(jobs) == "" {
-		return jobs
-	}
-	jobs = slices.Clone(jobs)
-	found := map[string]*api.Copies{} // by the manifest's digest
-	for i, s := range jobs {
-		e := scoredOn(s)
-		if e.data.Manifest == "" || e.test != nil || e.folds != nil {
-			continue
-		}
-		if found[e.data.Manifest] == nil {
-			found[e.data.Manifest] = storedDigests(ctx, from(i), e.data)
-		}
-		jobs[i] = proto.CloneOf(s)
-		proto.Merge(jobs[i], &api.JobStatus{Copies: found[e.data.Manifest]})
-	}
-	return jobs
-}
-
-// storedDigests returns facts with only the digests of a stored set's examples, as far as they can be read. They
-// do not cover the original files, which may have changed since.
-func storedDigests(ctx context.Context, from Reader, d job.Data) *api.Copies {
-	facts := &api.Copies{}
-	set, err := SetOf(ctx, from, d)
-	if err != nil {
-		return facts
-	}
-	if tested, folded := setfacts.ScoredSplits(set.Manifest); bytesIn(set.Manifest, tested, folded) <= maxLabelBytes {
-		facts.TestDigests, facts.FoldDigests = setfacts.ExampleDigests(ctx, set, "")
-	}
-	return facts
-}
-
-// bytesIn returns the size of the shards of some splits.
-func bytesIn(m core.Manifest, splits ...string) (n int64) {
-	for _, shard := range m.Shards {
-		if slices.Contains(splits, shard.Split) {
-			n += int64(shard.Bytes)
-		}
-	}
-	return n
 }

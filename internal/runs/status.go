@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"sync"
 	"time"
 
@@ -18,7 +17,9 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/migrate"
 	"convoy/internal/prepare/resolve"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -115,7 +116,7 @@ func (o *reading) fill(r *folder) error {
 		s.ClassNames, s.Copies, s.DataWarnings = o.measured.GetClassNames(), o.measured.GetCopies(), o.measured.GetDataWarnings()
 		s.Unfamiliar = o.measured.GetUnfamiliar()
 	}
-	if positiveName(s) != "" && len(s.GetCopies().GetTwoClasses()) == 0 { // it is unfinished, or an earlier release's
+	if cautions.PositiveName(s) != "" && len(s.GetCopies().GetTwoClasses()) == 0 { // it is unfinished, or an earlier release's
 		if names := r.twoClassNames(); names != nil {
 			s.ClassNames = names
 		}
@@ -150,8 +151,8 @@ func (o *reading) readEvents(r *folder) {
 		switch {
 		case event.Text == api.ResumedLogText:
 			end, s.EndedUnixNanos = nil, 0
-		case end == nil && endingOf(event) != nil:
-			end, s.EndedUnixNanos = endingOf(event), event.UnixNanos
+		case end == nil && event.Ending != nil:
+			end, s.EndedUnixNanos = event.Ending, event.UnixNanos
 		}
 	}
 	// A run is not finished before `train` has written its model and result.
@@ -163,9 +164,9 @@ func (o *reading) readEvents(r *folder) {
 
 // readResult reads the result of a run that has finished.
 func (o *reading) readResult(dir string) error {
-	var res Result
-	if err := ReadJSONFile(filepath.Join(dir, rundir.Result), &res); err != nil {
-		return err
+	res, err := ReadResult(dir)
+	if err != nil {
+		return explainDamage(filepath.Join(dir, rundir.Result), err)
 	}
 	recipe, err := o.takeRecipe(res.Recipe)
 	if err != nil {
@@ -299,26 +300,11 @@ func (r *folder) events() (events []*api.LogLine) {
 	for line := range bytes.Lines(content) {
 		event := &api.LogLine{}
 		if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(line, event) == nil { // a crash may have cut one off
+			if phase, reason := migrate.Ending(event.Text); phase != "" && event.Ending == nil {
+				event.Ending = &api.Ending{Phase: api.Phase(api.Phase_value[phase]), Reason: reason}
+			}
 			events = append(events, event)
 		}
 	}
 	return events
-}
-
-// In format versions 1 and 2, the event with which a job ends is only a sentence. Its wording is
-// frozen with these versions.
-var (
-	storedEnd    = regexp.MustCompile(`(?s)^(finished|failed|ended|cancelled) after \d+ (?:committed )?steps(?:: state \w+$|: |$)(.*)`)
-	storedPhases = map[string]api.Phase{
-		"finished": api.Phase_PHASE_FINISHED, "failed": api.Phase_PHASE_FAILED,
-		"ended": api.Phase_PHASE_SUSPECT, "cancelled": api.Phase_PHASE_CANCELLED,
-	}
-)
-
-// endingOf returns nil unless a job ends with this event.
-func endingOf(event *api.LogLine) *api.Ending {
-	if end := storedEnd.FindStringSubmatch(event.Text); event.Ending == nil && end != nil {
-		return &api.Ending{Phase: storedPhases[end[1]], Reason: end[2]}
-	}
-	return event.Ending
 }

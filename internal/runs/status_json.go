@@ -5,6 +5,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/text"
 )
 
@@ -30,12 +32,12 @@ type StatusJSON struct {
 	Epochs             uint32           `json:"epochs"`
 	TrainLoss          *float64         `json:"train_loss"`
 	EpochTrainLoss     *float64         `json:"epoch_train_loss,omitempty"`
-	SplitRates
+	cautions.SplitRates
 	ValidationJSON
-	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1
-	TestLoss     *float64 `json:"test_loss"`
-	TestTop5     *float64 `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
-	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	TestAccuracy *float64        `json:"test_accuracy"` // 0 to 1
+	TestLoss     *float64        `json:"test_loss"`
+	TestTop5     *float64        `json:"test_top5"` // 0 to 1; null with 5 classes or fewer
+	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
 	TestErrorsJSON
 	Thresholds       []float64            `json:"thresholds,omitempty"`       // multi-label only, as probabilities
 	CrossValidation  *CrossValidationJSON `json:"cross_validation,omitempty"` // of a finished job
@@ -68,7 +70,7 @@ type StatusJSON struct {
 	Notes            string               `json:"notes,omitempty"`
 	JobFile          string               `json:"job_file"`
 	Advice           string               `json:"advice,omitempty"` // if the network did not learn
-	Cautions         []Caution            `json:"cautions"`
+	Cautions         []cautions.Caution   `json:"cautions"`
 	Comparison       *ComparisonJSON      `json:"comparison,omitempty"` // with its teacher; only after watching it finish
 }
 
@@ -88,8 +90,8 @@ func StatusOf(s *api.JobStatus) StatusJSON {
 		CheckpointSHA256: s.GetCheckpointSha256(), CheckpointStep: s.GetCheckpointStep(),
 		Best: BestOf(s), StoppedEarly: s.GetStoppedEarly(), JobFile: s.GetJobFile(),
 		Owner: s.GetOwner(), Priority: s.GetPriority(), WorkersMax: s.GetWorkersMax(), Sweep: s.GetSweep(), Tags: s.GetTags(), Notes: s.GetNotes(),
-		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: MetricsOf(s.Test()), Cautions: namingRun(CautionsOf(s), s.GetJob()),
-		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(), SplitRates: RatesOf(s),
+		ValidationJSON: validationOf(s.GetValidation(), s.GetHasValidationTop5(), s.GetClassNames()), TestMetrics: scoring.MetricsOf(s.Test()), Cautions: namingRun(cautions.OfJobs(s), s.GetJob()),
+		TestErrorsJSON: testErrorsOf(s.Test(), s.GetClassNames()), CrossValidation: PooledOf(s), FoldOf: s.GetFoldOf(), SplitRates: cautions.RatesOf(s),
 	}
 	var recipe struct{ Model string }
 	if json.Unmarshal([]byte(s.GetRecipe()), &recipe) == nil {

@@ -6,40 +6,42 @@ import (
 
 	"convoy/api"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 )
 
 // SweepJSON is a sweep with its table. When it has ended, nothing in it depends on speed.
 type SweepJSON struct {
-	Sweep    string      `json:"sweep"`
-	Name     string      `json:"name"`
-	Phase    string      `json:"phase"`
-	Metric   string      `json:"metric"`
-	Keys     []string    `json:"keys"`
-	Rungs    []*api.Rung `json:"rungs"`
-	Winner   *TrialJSON  `json:"winner"`
-	Cautions []Caution   `json:"cautions"`
-	Trials   []TrialJSON `json:"trials,omitempty"`
+	Sweep    string             `json:"sweep"`
+	Name     string             `json:"name"`
+	Phase    string             `json:"phase"`
+	Metric   string             `json:"metric"`
+	Keys     []string           `json:"keys"`
+	Rungs    []*api.Rung        `json:"rungs"`
+	Winner   *TrialJSON         `json:"winner"`
+	Cautions []cautions.Caution `json:"cautions"`
+	Trials   []TrialJSON        `json:"trials,omitempty"`
 }
 
 // TrialJSON is a row of a sweep's table.
 type TrialJSON struct {
-	Trial      int            `json:"trial"`
-	Job        string         `json:"job"`
-	Settings   map[string]any `json:"settings"`
-	Outcome    string         `json:"outcome"`
-	Epochs     uint32         `json:"epochs"`
-	SplitRates                // only in a sweep's Winner
+	Trial               int            `json:"trial"`
+	Job                 string         `json:"job"`
+	Settings            map[string]any `json:"settings"`
+	Outcome             string         `json:"outcome"`
+	Epochs              uint32         `json:"epochs"`
+	cautions.SplitRates                // only in a sweep's Winner
 	ValidationJSON
-	TestAccuracy *float64 `json:"test_accuracy"` // 0 to 1; null unless the trial was tested
-	TestLoss     *float64 `json:"test_loss"`
-	TestMetrics  Metrics  `json:"test_metrics,omitempty"`
+	TestAccuracy *float64        `json:"test_accuracy"` // 0 to 1; null unless the trial was tested
+	TestLoss     *float64        `json:"test_loss"`
+	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
 	TestErrorsJSON
 	Digest string `json:"digest"`
 	Reason string `json:"reason,omitempty"`
 }
 
-// SweepOf converts a sweep's record. The rates are its winner's, and the cautions those of SweepCautions.
-func SweepOf(r *api.SweepRecord, rates SplitRates, cautions []Caution) SweepJSON {
+// SweepOf converts a sweep's record. The rates are its winner's, and the cautions those of cautions.OfSweep.
+func SweepOf(r *api.SweepRecord, rates cautions.SplitRates, cautions []cautions.Caution) SweepJSON {
 	plan := r.GetPlan()
 	s := SweepJSON{
 		Sweep: r.GetSweep(), Name: plan.GetName(), Phase: apitext.SweepPhase(r),
@@ -66,7 +68,7 @@ func TrialOf(number int, keys []string, t *api.Trial) TrialJSON {
 		j.ValidationJSON = validationOf(t.Validation, false, nil)
 	}
 	j.TestLoss, j.TestAccuracy, _ = fieldsOf(t.Test(), false)
-	j.TestMetrics, j.TestErrorsJSON = MetricsOf(t.Test()), testErrorsOf(t.Test(), nil)
+	j.TestMetrics, j.TestErrorsJSON = scoring.MetricsOf(t.Test()), testErrorsOf(t.Test(), nil)
 	return j
 }
 

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/job/query"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -45,8 +46,8 @@ type rateRow struct {
 
 // Rates returns the sensitivity and the specificity of the jobs with a positive class.
 func (c comparison) Rates() (rows []rateRow) {
-	for _, split := range []string{runs.PooledSplit, runs.TestSplit, runs.ValidationSplit} {
-		for _, name := range runs.RateNames {
+	for _, split := range []string{cautions.PooledSplit, cautions.TestSplit, cautions.ValidationSplit} {
+		for _, name := range cautions.RateNames {
 			row, found := rateRow{Heading: rateHeading(split, name)}, false
 			for _, r := range c.Curves.Runs {
 				cell := lists.Find(rateFigures(split, r.RatesIn(split)), func(f figure) bool { return f.Heading == row.Heading })

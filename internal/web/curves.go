@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"convoy/api"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 )
@@ -233,6 +233,6 @@ func (c curves) MatchesExactly() bool {
 }
 
 // Cautions says why the runs' results may mislead.
-func (c curves) Cautions() []runs.Caution {
-	return runs.CautionsOf(lists.Map(c.Runs, func(r run) *api.JobStatus { return r.JobStatus })...)
+func (c curves) Cautions() []cautions.Caution {
+	return cautions.OfJobs(lists.Map(c.Runs, func(r run) *api.JobStatus { return r.JobStatus })...)
 }

@@ -8,6 +8,7 @@ import (
 	"convoy/data"
 	"convoy/internal/data/core"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	modelcard "convoy/internal/job/card"
@@ -73,7 +74,7 @@ func (d *download) set(ctx context.Context, c runs.Reader) (*data.Set, error) {
 // scoredSplit is a split of a model's set, ready to be evaluated by the model or by its calibrated copy.
 type scoredSplit struct {
 	job    *api.JobStatus
-	name   string // runs.TestSplit, runs.ValidationSplit or runs.PooledSplit
+	name   string // cautions.TestSplit, cautions.ValidationSplit or cautions.PooledSplit
 	set    *data.Set
 	of     int // examples that the split has
 	o      scoring.EvalOptions
@@ -91,9 +92,9 @@ func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatu
 	t, m, run := d.model.Network, d.manifest, runs.RunOf(ctx, c, j)
 	s := &scoredSplit{job: j, name: split, set: set, of: m.Test, o: scoring.EvalOptions{Split: data.Test, AtOnce: scoring.SamplesAtOnce * within.threads}}
 	switch split {
-	case runs.ValidationSplit:
+	case cautions.ValidationSplit:
 		s.of, s.o.Split = m.Val, data.Val
-	case runs.PooledSplit:
+	case cautions.PooledSplit:
 		if s.sample.Folds, err = heldOut(ctx, c, j, m); err != nil {
 			return nil, err
 		}
@@ -143,8 +144,8 @@ func (s *scoredSplit) metrics(ctx context.Context, t *scoring.Network, mistakes 
 }
 
 // evaluated describes a result of metrics for its cautions and for the interval of its accuracy.
-func (s *scoredSplit) evaluated(m *evaluate.Metrics) runs.Evaluated {
-	e := runs.EvaluatedIn(s.job, m.Network, m.Evaluation, s.name)
+func (s *scoredSplit) evaluated(m *evaluate.Metrics) cautions.Evaluated {
+	e := cautions.EvaluatedIn(s.job, m.Network, m.Evaluation, s.name)
 	if s.sample.Folds != nil {
 		e.Pooled = s.sample.Folds.PooledAt(m.Network.Decoder().Thresholds)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
@@ -23,19 +24,19 @@ type examination struct {
 	Thresholds     bool // each class has one, and an average precision
 	Figures        []figure
 	AboutIntervals string
-	Cautions       []runs.Caution // nil for a sample, and for the job's result, which has its own
-	Threshold      *threshold     // nil unless a calibrated file has a decision threshold
-	Matrix         *matrix        // nil unless each image has one class
-	WholeMatrix    template.URL   // a picture, if Matrix has only a part
-	ROC            *rocPlot       // nil if no class has a curve, and if there is a PositiveROC
-	PositiveROC    *positiveROC   // nil without a positive class
-	Classes        []classRow     // the weakest first
+	Cautions       []cautions.Caution // nil for a sample, and for the job's result, which has its own
+	Threshold      *threshold         // nil unless a calibrated file has a decision threshold
+	Matrix         *matrix            // nil unless each image has one class
+	WholeMatrix    template.URL       // a picture, if Matrix has only a part
+	ROC            *rocPlot           // nil if no class has a curve, and if there is a PositiveROC
+	PositiveROC    *positiveROC       // nil without a positive class
+	Classes        []classRow         // the weakest first
 	AllClasses     int
 	Mistakes       []mistake
 	Errors         *numericErrors // replaces Classes and Mistakes for regression
 	Notes          notice.List
 
-	split string   // runs.TestSplit, runs.ValidationSplit or runs.PooledSplit
+	split string   // cautions.TestSplit, cautions.ValidationSplit or cautions.PooledSplit
 	final bool     // the job has recorded the figures of these answers as its result
 	cards []card   // of the mistakes
 	names []string // of all classes
@@ -47,7 +48,7 @@ type classRow struct {
 }
 
 // HeldOut reports whether the folds have made the predictions.
-func (x *examination) HeldOut() bool { return x.split == runs.PooledSplit }
+func (x *examination) HeldOut() bool { return x.split == cautions.PooledSplit }
 
 // Scope says which examples were examined, such as "all 200 test examples".
 func (x *examination) Scope() string { return scope(x.Examples, x.Of, x.split) }
@@ -58,7 +59,7 @@ func scope(examples, of int, split string) string {
 }
 
 func splitWord(split string) string {
-	return cmp.Or(text.If(split == runs.PooledSplit, "held-out"), split)
+	return cmp.Or(text.If(split == cautions.PooledSplit, "held-out"), split)
 }
 
 // A subject says what an examination evaluates.
@@ -102,10 +103,10 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 	x := &examination{
 		Step: t.Step, Examples: m.Examples, Of: s.of, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: d.manifest.Classes,
 		Figures: examinedFigures(m, s.evaluated(m)), AboutIntervals: m.AboutIntervals, Notes: m.Notes, Matrix: matrixOf(m.Confusion, m.Names),
-		split: of.split, final: (d.isFinal(j) || of.split == runs.PooledSplit) && t.Threshold() == nil, names: m.Names,
+		split: of.split, final: (d.isFinal(j) || of.split == cautions.PooledSplit) && t.Threshold() == nil, names: m.Names,
 	}
 	if x.Examples == x.Of && !x.final {
-		x.Cautions = evaluate.AtThreshold(runs.CautionsFor(s.evaluated(m)), t, d.manifest, s.cardName())
+		x.Cautions = evaluate.AtThreshold(cautions.For(s.evaluated(m)), t, d.manifest, s.cardName())
 	}
 	if err := x.addCards(m, s.set); err != nil || ctx.Err() != nil {
 		return nil, cmp.Or(ctx.Err(), err)

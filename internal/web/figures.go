@@ -8,9 +8,10 @@ import (
 
 	"convoy/api"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/job"
@@ -97,9 +98,9 @@ func (r run) deciding() []string {
 }
 
 // RatesIn returns the sensitivity and the specificity in the job's last evaluation of a split, or nil.
-func (r run) RatesIn(split string) *runs.BinaryRates {
+func (r run) RatesIn(split string) *cautions.BinaryRates {
 	rates := r.Rates()
-	return map[string]*runs.BinaryRates{runs.PooledSplit: rates.PooledRates, runs.ValidationSplit: rates.ValidationRates, runs.TestSplit: rates.TestRates}[split]
+	return map[string]*cautions.BinaryRates{cautions.PooledSplit: rates.PooledRates, cautions.ValidationSplit: rates.ValidationRates, cautions.TestSplit: rates.TestRates}[split]
 }
 
 // Figures returns the results of the job's last evaluations, led by the rates of its positive class.
@@ -132,20 +133,20 @@ func (r run) metricFigures() []figure {
 // targetTable has the errors of each numeric target in one evaluation.
 type targetTable struct {
 	Split   string
-	Targets []runs.TargetJSON
+	Targets []scoring.TargetJSON
 	Metrics []string
 	All     int // targets, of which only the first are recorded
 }
 
 // ByTarget returns the job's last evaluation by target, or nil unless it has several targets.
 func (r run) ByTarget() *targetTable {
-	split, s := runs.TestSplit, r.Test()
+	split, s := cautions.TestSplit, r.Test()
 	if s == nil && r.Validation != nil {
-		split, s = runs.ValidationSplit, r.Validation
+		split, s = cautions.ValidationSplit, r.Validation
 	} else if s == nil {
-		split, s = runs.PooledSplit, r.Pooled()
+		split, s = cautions.PooledSplit, r.Pooled()
 	}
-	targets := runs.TargetsOf(s, r.ClassNames)
+	targets := scoring.TargetsOf(s, r.ClassNames)
 	if len(targets) < 2 {
 		return nil
 	}

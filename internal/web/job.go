@@ -11,6 +11,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/job/query"
 	"convoy/internal/notice"
@@ -87,15 +88,15 @@ type run struct {
 	History *history     // nil unless its curves are shown
 	Result  *runs.Result // nil unless it is a finished run that is shown by itself
 
-	rates *runs.SplitRates // nil unless they have been completed from what an earlier release has stored
+	rates *cautions.SplitRates // nil unless they have been completed from what an earlier release has stored
 }
 
 // Rates returns the sensitivity and the specificity of a job with a positive class.
-func (r run) Rates() runs.SplitRates {
+func (r run) Rates() cautions.SplitRates {
 	if r.rates != nil {
 		return *r.rates
 	}
-	return runs.RatesOf(r.JobStatus)
+	return cautions.RatesOf(r.JobStatus)
 }
 
 // Model returns the name of the job's network. A list of layers has none, so it takes the name of the job.
@@ -140,11 +141,11 @@ func (r run) HasAccuracy() bool { return dataOf(r.JobStatus).Kind().Measures(job
 func (r run) HasTop1() bool { return dataOf(r.JobStatus).Kind().Has(target.Ranking) }
 
 // Cautions says why the job's result may mislead.
-func (r run) Cautions() []runs.Caution {
+func (r run) Cautions() []cautions.Caution {
 	if r.Result != nil {
 		return r.Result.Cautions
 	}
-	return runs.CautionsOf(r.JobStatus)
+	return cautions.OfJobs(r.JobStatus)
 }
 
 // Images says what became of the images that were found for the job. It may be nil.

@@ -9,9 +9,9 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/target"
 )
 
@@ -64,11 +64,11 @@ func (v *visit) mistakes() view {
 func mistakesSplit(j *api.JobStatus) string {
 	switch set := dataOf(j); {
 	case set.Untested():
-		return runs.PooledSplit
+		return cautions.PooledSplit
 	case set.Val > 0:
-		return runs.ValidationSplit
+		return cautions.ValidationSplit
 	}
-	return runs.TestSplit
+	return cautions.TestSplit
 }
 
 // addCards gives each mistake its photo and its labels.

@@ -131,7 +131,7 @@ func TestMistakesOfSeveralLabels(t *testing.T) {
 			t.Fatal(err)
 		}
 		if row.Validation {
-			thresholds = runs.Probabilities(row.Measured.Thresholds)
+			thresholds = scoring.Probabilities(row.Measured.Thresholds)
 		}
 	}
 	if !slices.ContainsFunc(thresholds, func(p float64) bool { return p != 0.5 }) {

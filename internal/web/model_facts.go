@@ -8,13 +8,15 @@ import (
 
 	"convoy/api"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 )
 
 // modelFacts are what a job's run says about a checkpoint. A user may change them at any time, by calibrating.
 type modelFacts struct {
-	cautions    []runs.Caution
+	cautions    []cautions.Caution
 	calibration string // identifies the decision threshold of the run's calibrated file; "" without one
 }
 
@@ -29,7 +31,7 @@ func (v *visit) modelFacts(j *api.JobStatus) *modelFacts {
 		from := runs.Only(ctx, p.reader, j.Job)
 		err = p.painter.work(ctx, from, j, &p.painter.factsPaid, false, func() error {
 			t := p.painter.loaded.model.Network
-			facts = &modelFacts{cautions: runs.ModelCautions(ctx, runs.RunOf(ctx, from, j), t, j.Job, false)}
+			facts = &modelFacts{cautions: runmodel.Cautions(ctx, runs.RunOf(ctx, from, j), t, j.Job, false)}
 			if c := calibratedCopy(ctx, from, j, t); c != nil && c.Threshold() != nil {
 				facts.calibration = fmt.Sprint(c.File, c.Rule(), *c.Threshold(), c.WantedSensitivity(), c.ChosenOn())
 			}
@@ -68,7 +70,7 @@ type threshold struct {
 	// are those of the file.
 	Leads    bool
 	Figures  []figure
-	cautions []runs.Caution // that the examined images have chosen the threshold
+	cautions []cautions.Caution // that the examined images have chosen the threshold
 }
 
 // thresholdOf takes the metrics of the network that is not the examination's own.
@@ -80,6 +82,6 @@ func thresholdOf(of subject, s *scoredSplit, second *evaluate.Metrics) *threshol
 	}
 	return &threshold{
 		File: t.File, Rule: t.Rule(), Wanted: t.WantedSensitivity(), Leads: of.named,
-		Figures: figures[:min(len(figures), ratesAndAccuracy)], cautions: runs.ThresholdCautions(t, s.set.Manifest, s.cardName()),
+		Figures: figures[:min(len(figures), ratesAndAccuracy)], cautions: cautions.OfThreshold(t, s.set.Manifest, s.cardName()),
 	}
 }

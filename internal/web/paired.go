@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
@@ -27,7 +28,7 @@ type pairedView struct {
 type pairedTest struct {
 	Conclusion string
 	Rows       [][]string
-	Cautions   []runs.Caution
+	Cautions   []cautions.Caution
 }
 
 // Command returns the command that compares the jobs by their folds, or else on any images.
@@ -40,12 +41,12 @@ func (p pairedView) Command() string {
 }
 
 // Cautions returns those of the compared jobs that the paired test does not repeat.
-func (c comparison) Cautions() []runs.Caution {
+func (c comparison) Cautions() []cautions.Caution {
 	if c.Paired == nil || c.Paired.Test == nil {
 		return c.Curves.Cautions()
 	}
-	return slices.DeleteFunc(c.Curves.Cautions(), func(ofJob runs.Caution) bool {
-		return slices.ContainsFunc(c.Paired.Test.Cautions, func(paired runs.Caution) bool { return paired.Kind == ofJob.Kind })
+	return slices.DeleteFunc(c.Curves.Cautions(), func(ofJob cautions.Caution) bool {
+		return slices.ContainsFunc(c.Paired.Test.Cautions, func(paired cautions.Caution) bool { return paired.Kind == ofJob.Kind })
 	})
 }
 

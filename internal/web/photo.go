@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/infer"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
@@ -69,10 +70,10 @@ type photoAnswer struct {
 	Picture    template.URL
 	Legend     string
 
-	Calibrated   string                 // the file that has answered, or "" for the checkpoint
-	Uncalibrated string                 // why the run's file has not, or ""
-	Calibrate    runs.CalibrationAdvice // zero for a calibrated run, and for a cluster's job
-	MaxDistance  float32                // 0 if the model marks no images
+	Calibrated   string                     // the file that has answered, or "" for the checkpoint
+	Uncalibrated string                     // why the run's file has not, or ""
+	Calibrate    runmodel.CalibrationAdvice // zero for a calibrated run, and for a cluster's job
+	MaxDistance  float32                    // 0 if the model marks no images
 	Distance     float32
 	Unfamiliar   bool
 }
@@ -149,7 +150,7 @@ func (v *visit) explainCalibrated(run string, checkpoint *scoring.Network, file 
 	if unusable != nil {
 		a.Uncalibrated = unusable.Error()
 	}
-	a.Calibrate = runs.AdviseCalibration(v.ctx, runs.Open(run), checkpoint, run, false)
+	a.Calibrate = runmodel.AdviseCalibration(v.ctx, runs.Open(run), checkpoint, run, false)
 	return a, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/job/query"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -67,8 +68,8 @@ func (v *visit) withRates(r run) run {
 	if j.Phase != api.Phase_PHASE_FINISHED || !v.MaySee(j.Owner) {
 		return r
 	}
-	rates, err := v.page.rates.get(v.ctx, identity(j), j.Step, func(ctx context.Context, _ runs.SplitRates) (runs.SplitRates, time.Duration, error) {
-		return runs.RatesOf(runs.WithRateCounts(ctx, runs.Only(ctx, v.page.reader, j.Job), j)), completedLife, nil
+	rates, err := v.page.rates.get(v.ctx, identity(j), j.Step, func(ctx context.Context, _ cautions.SplitRates) (cautions.SplitRates, time.Duration, error) {
+		return cautions.RatesOf(runs.WithRateCounts(ctx, runs.Only(ctx, v.page.reader, j.Job), j)), completedLife, nil
 	})
 	if v.note(err); rates.LeadingRates() != nil {
 		r.rates = &rates

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
@@ -32,7 +34,7 @@ func newReport(ctx context.Context, reader runs.Reader, id string) (*report, err
 	}
 	shown := proto.CloneOf(j)
 	shown.Job = printable.Text(j.Job) // that of a run is its folder
-	d := &jobView{visit: &visit{Static: true}, Run: run{JobStatus: shown, History: newHistory(j), rates: new(runs.RatesOf(runs.WithRateCounts(ctx, reader, j)))}}
+	d := &jobView{visit: &visit{Static: true}, Run: run{JobStatus: shown, History: newHistory(j), rates: new(cautions.RatesOf(runs.WithRateCounts(ctx, reader, j)))}}
 	for row, err := range reader.Rows(ctx, j.Job, 0) {
 		if err != nil {
 			return nil, err
@@ -50,9 +52,9 @@ func newReport(ctx context.Context, reader runs.Reader, id string) (*report, err
 // that the user has asked for, or nil.
 func (r *report) examine(ctx context.Context, best bool, named *scoring.Network, within effort) {
 	j, t := r.status, r.loaded.model.Network
-	r.facts = &modelFacts{cautions: runs.ModelCautions(ctx, runs.RunOf(ctx, r.reader, j), cmp.Or(named, t), j.Job, best)}
+	r.facts = &modelFacts{cautions: runmodel.Cautions(ctx, runs.RunOf(ctx, r.reader, j), cmp.Or(named, t), j.Job, best)}
 	if j.Phase.Running() { // the progress at the top says so
-		r.facts.cautions = slices.DeleteFunc(r.facts.cautions, func(c runs.Caution) bool { return c.Kind == runs.UnfinishedTraining })
+		r.facts.cautions = slices.DeleteFunc(r.facts.cautions, func(c cautions.Caution) bool { return c.Kind == cautions.UnfinishedTraining })
 	}
 	of := subject{split: mistakesSplit(j), calibrated: named, named: named != nil}
 	if j.Phase == api.Phase_PHASE_FINISHED {
@@ -67,8 +69,8 @@ func (r *report) examine(ctx context.Context, best bool, named *scoring.Network,
 		return
 	}
 	r.Result = resultOf(r.Run, of.split, x)
-	if of.split == runs.TestSplit && mistakesSplit(j) == runs.ValidationSplit {
-		of.split, of.calibrated = runs.ValidationSplit, named
+	if of.split == cautions.TestSplit && mistakesSplit(j) == cautions.ValidationSplit {
+		of.split, of.calibrated = cautions.ValidationSplit, named
 		x, err = r.loaded.examine(ctx, r.reader, j, of, within)
 	}
 	r.Mistakes.Examination = x
@@ -145,7 +147,7 @@ func Report(ctx context.Context, reader runs.Reader, id string, best bool, calib
 
 // ResultReport returns the part of a Report that shows the result of a finished run, with these cautions. It costs
 // little beside the training. threads is the number that each of the run's workers had.
-func ResultReport(ctx context.Context, reader runs.Reader, id string, cautions []runs.Caution, threads int) ([]byte, error) {
+func ResultReport(ctx context.Context, reader runs.Reader, id string, cautions []cautions.Caution, threads int) ([]byte, error) {
 	r, err := newReport(ctx, reader, id)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
@@ -48,7 +49,7 @@ func scoresFile(t *testing.T, dir, split string) string {
 func TestTheReportOfAResult(t *testing.T) {
 	dir := trained(t, "", darkOrBright)
 	must(t, runs.WriteJSONFile(filepath.Join(dir, rundir.Notes), notice.List{notice.Notef("a", "a <s>note")}))
-	content, err := ResultReport(t.Context(), runs.NewFolders(dir), dir, []runs.Caution{{Weight: notice.Grave, Text: "a <s>leak"}}, 1)
+	content, err := ResultReport(t.Context(), runs.NewFolders(dir), dir, []cautions.Caution{{Weight: notice.Grave, Text: "a <s>leak"}}, 1)
 	must(t, err)
 	_, body, _ := strings.Cut(string(content), "</script>")
 	for _, want := range []string{

@@ -8,8 +8,8 @@ import (
 
 	"convoy/api"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 )
 
 // A result says how good a job's model is. It begins a report and the page of a finished job. Its figures and its
@@ -25,23 +25,23 @@ type result struct {
 	Note           string       // why it is not
 }
 
-// resultSplit returns the split that stands for a finished job, in the order of runs.SplitRates.LeadingRates. The
+// resultSplit returns the split that stands for a finished job, in the order of cautions.SplitRates.LeadingRates. The
 // folds stand for the last checkpoint, and not for the best one.
 func resultSplit(j *api.JobStatus, best bool) string {
 	switch set := dataOf(j); {
 	case set.Untested() || run{JobStatus: j}.CrossValidates() && !best:
-		return runs.PooledSplit
+		return cautions.PooledSplit
 	case set.Test > 0:
-		return runs.TestSplit
+		return cautions.TestSplit
 	}
-	return runs.ValidationSplit
+	return cautions.ValidationSplit
 }
 
 // resultOf prefers the figures of the examination x, which may be nil. If that is only a sample of a result that the
 // job has recorded, the figures are the recorded ones. It returns nil if there are no figures.
 func resultOf(r run, split string, x *examination) *result {
-	res := &result{Pooled: split == runs.PooledSplit, Examination: x}
-	recorded, isFinal := runs.FinalEvaluation(r.JobStatus, split), x == nil || x.final
+	res := &result{Pooled: split == cautions.PooledSplit, Examination: x}
+	recorded, isFinal := cautions.FinalEvaluation(r.JobStatus, split), x == nil || x.final
 	switch {
 	case recorded != nil && isFinal && (x == nil || x.Examples < x.Of):
 		res.Scope, res.Figures = scope(recorded.Examples, recorded.Examples, split), resultFigures(*recorded, r.RatesIn(split))
@@ -66,8 +66,8 @@ func (r run) figuresBeside(split string) (figures []figure) {
 			figures = append(figures, figure{Heading: heading(other, r.Leading()), Value: apitext.Metric(s, r.Leading())})
 		}
 	}
-	add(runs.TestSplit, r.Test())
-	add(runs.ValidationSplit, r.Validation)
+	add(cautions.TestSplit, r.Test())
+	add(cautions.ValidationSplit, r.Validation)
 	return figures
 }
 
@@ -104,7 +104,7 @@ func (d *jobView) addResult() {
 	var x *examination
 	var err error
 	split := resultSplit(j, false)
-	if d.addModelCautions(); d.facts != nil && (split != runs.PooledSplit || d.withoutHeldOut(j) == "") {
+	if d.addModelCautions(); d.facts != nil && (split != cautions.PooledSplit || d.withoutHeldOut(j) == "") {
 		x, err = d.examination(j, split, d.facts.calibration)
 	}
 	if _, pending := errors.AsType[pendingError](err); pending {
@@ -130,35 +130,35 @@ func (d *jobView) HasTargetErrors() bool {
 }
 
 // Cautions returns all that the user must know about the result and the model, each once and the gravest first.
-func (d *jobView) Cautions() []runs.Caution {
-	cautions, x := slices.Clone(d.Run.Cautions()), cmp.Or(d.Result, &result{}).Examination
+func (d *jobView) Cautions() []cautions.Caution {
+	all, x := slices.Clone(d.Run.Cautions()), cmp.Or(d.Result, &result{}).Examination
 	if x != nil && x.Cautions != nil { // those of the job are about other answers
-		ofInputs := lists.Where(cautions, func(c runs.Caution) bool { return c.FromInputs })
-		cautions = append(unsaid(x.Cautions, ofInputs), ofInputs...)
+		ofInputs := lists.Where(all, func(c cautions.Caution) bool { return c.FromInputs })
+		all = append(unsaid(x.Cautions, ofInputs), ofInputs...)
 	}
 	if x != nil && x.Threshold != nil {
-		cautions = append(cautions, unsaid(x.Threshold.cautions, cautions)...)
+		all = append(all, unsaid(x.Threshold.cautions, all)...)
 	}
 	if d.facts == nil {
-		return runs.GravestFirst(cautions)
+		return cautions.GravestFirst(all)
 	}
-	cautions = runs.WithModelCautions(d.facts.cautions, cautions)
-	for i, c := range cautions {
-		if c.Kind == runs.UnfinishedTraining && d.SaysHowToResume() {
-			cautions[i].Text = c.Notice().Text // without the remedy
+	all = cautions.AfterModel(d.facts.cautions, all)
+	for i, c := range all {
+		if c.Kind == cautions.UnfinishedTraining && d.SaysHowToResume() {
+			all[i].Text = c.Notice().Text // without the remedy
 		}
 	}
-	return cautions
+	return all
 }
 
 // SaysHowToResume reports whether the view has the notice of an interrupted run.
 func (d *jobView) SaysHowToResume() bool { return d.Run.Paused() && !d.HasCluster() }
 
 // Unsaid returns the cautions that the top of the view does not have.
-func (d *jobView) Unsaid(cautions []runs.Caution) []runs.Caution {
+func (d *jobView) Unsaid(cautions []cautions.Caution) []cautions.Caution {
 	return unsaid(cautions, d.Cautions())
 }
 
-func unsaid(cautions, said []runs.Caution) []runs.Caution {
-	return lists.Where(cautions, func(c runs.Caution) bool { return !slices.ContainsFunc(said, c.Repeats) })
+func unsaid(all, said []cautions.Caution) []cautions.Caution {
+	return lists.Where(all, func(c cautions.Caution) bool { return !slices.ContainsFunc(said, c.Repeats) })
 }

@@ -8,10 +8,10 @@ import (
 	"convoy/api"
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 )
@@ -29,8 +29,8 @@ func measuredIn(s *api.Scores) []string {
 }
 
 // rateFigures returns the sensitivity and the specificity. split may be "", and rates nil.
-func rateFigures(split string, rates *runs.BinaryRates) []figure {
-	return lists.Map(rates.Each(), func(r runs.Rate) figure {
+func rateFigures(split string, rates *cautions.BinaryRates) []figure {
+	return lists.Map(rates.Each(), func(r cautions.Rate) figure {
 		value, ends, _ := strings.Cut(strings.TrimSuffix(r.Estimate(), ")"), " (")
 		return figure{Heading: rateHeading(split, r.Name), Value: value, Interval: ends, Note: "of " + r.Sample(), Leads: true}
 	})
@@ -54,10 +54,10 @@ func ends(metric string, low, high float64) string {
 }
 
 // resultFigures returns the metrics of an evaluation, after the rates of its positive class, which may be nil.
-func resultFigures(e runs.Evaluated, rates *runs.BinaryRates) []figure {
+func resultFigures(e cautions.Evaluated, rates *cautions.BinaryRates) []figure {
 	s, kind := e.Scores, e.Recipe.Data.Kind()
 	metrics, bounded := measuredIn(s), text.If(kind.Has(target.Ranking), measure.Accuracy)
-	if e.Split == runs.PooledSplit {
+	if e.Split == cautions.PooledSplit {
 		if bounded = apitext.Bounded(s); !slices.Contains(metrics, bounded) {
 			metrics = append(metrics, bounded)
 		}
@@ -85,11 +85,11 @@ func resultFigures(e runs.Evaluated, rates *runs.BinaryRates) []figure {
 
 // examinedFigures is resultFigures with what only the answers of each example give: the AUC, and the intervals of
 // errors.
-func examinedFigures(m *evaluate.Metrics, e runs.Evaluated) []figure {
+func examinedFigures(m *evaluate.Metrics, e cautions.Evaluated) []figure {
 	if len(m.ByTarget) == 1 {
 		return targetFigures(m.ByTarget[0])
 	}
-	var rates *runs.BinaryRates
+	var rates *cautions.BinaryRates
 	if d := m.Detection(); d != nil {
 		rates = &d.BinaryRates
 	}

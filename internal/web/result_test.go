@@ -11,6 +11,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
@@ -61,7 +62,7 @@ func rendered(e *evaluate.Evaluation) (parts []string) {
 
 func TestTheAnswerPrecedesTheCurves(t *testing.T) {
 	dir := trained(t, "", darkOrBright)
-	cautions := []runs.Caution{{Weight: notice.Caution, Text: "a mild doubt"}, {Weight: notice.Grave, Text: "a leak"}}
+	cautions := []cautions.Caution{{Weight: notice.Caution, Text: "a mild doubt"}, {Weight: notice.Grave, Text: "a leak"}}
 	content, err := ResultReport(t.Context(), runs.NewFolders(dir), dir, cautions, 1)
 	must(t, err)
 	accuracy := "Accuracy</dt><dd>" + text.Percent(evaluated(t, dir, rundir.Model).Accuracy()) + " <small>("

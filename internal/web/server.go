@@ -10,6 +10,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/runs"
 )
 
@@ -68,7 +69,7 @@ type Page struct {
 	drawings     memo[*drawing]
 	examinations memo[*examination]
 	models       memo[*modelFacts]
-	rates        memo[runs.SplitRates]
+	rates        memo[cautions.SplitRates]
 	digested     memo[[]*api.JobStatus]
 	pairs        memo[*pairedTest]
 	updates      memo[update]

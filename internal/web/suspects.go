@@ -11,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
@@ -172,7 +173,7 @@ func withImages(ctx context.Context, from runs.Reader, j *api.JobStatus, suspect
 	if err != nil {
 		return nil, err
 	}
-	images, err := runs.TrainingImages(set)(lists.Map(suspects, func(s suspect) int { return s.index }), mistakeSide)
+	images, err := evaluate.TrainingImages(set)(lists.Map(suspects, func(s suspect) int { return s.index }), mistakeSide)
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,8 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 )
 
 type sweepView struct {
@@ -20,7 +20,7 @@ type sweepView struct {
 	Validates bool     // a trial has validation examples
 	Metrics   []string // of the table, without the losses
 	Figures   []figure // of the winner
-	Cautions  []runs.Caution
+	Cautions  []cautions.Caution
 	Ended     int          // trials
 	Trials    []*api.Trial // a page of them, the best first
 	Pager     pager
@@ -86,5 +86,5 @@ func (s *sweepView) sumUp(metric string) {
 		winner = aside.status(w.Job)
 		s.Pending = aside.Pending
 	}
-	s.Cautions = runs.SweepCautions(s.Sweep, winner)
+	s.Cautions = cautions.OfSweep(s.Sweep, winner)
 }

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"syscall"
 
-	"convoy/internal/runs"
+	"convoy/internal/evaluate/cautions"
 )
 
 func (p *project) command(line string) *exec.Cmd {
@@ -108,12 +108,12 @@ func (p *project) serve(line string) {
 }
 
 // wantCautions checks the kinds in want, and follows the advice of all cautions.
-func (p *project) wantCautions(run string, got []runs.Caution, want map[string]bool) {
+func (p *project) wantCautions(run string, got []cautions.Caution, want map[string]bool) {
 	p.t.Helper()
 	for _, kind := range sortedKeys(want) {
-		has := slices.ContainsFunc(got, func(c runs.Caution) bool { return c.Kind == kind })
+		has := slices.ContainsFunc(got, func(c cautions.Caution) bool { return c.Kind == kind })
 		if has != want[kind] {
-			p.t.Errorf("%s has the caution %s: %v, want %v: %s", run, kind, has, want[kind], runs.Remarks("", got))
+			p.t.Errorf("%s has the caution %s: %v, want %v: %s", run, kind, has, want[kind], cautions.Remarks("", got))
 		}
 		p.tally.count(kind, has)
 	}

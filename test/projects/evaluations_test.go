@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 )
 
 type evaluation struct {
 	Examples int
 	Accuracy float64
-	Cautions []runs.Caution
+	Cautions []cautions.Caution
 }
 
 // evaluate checks `model eval` on all photos of a folder that is not the model's set as it was.
@@ -27,17 +27,17 @@ func (p *project) evaluate(m *model, f *folder) {
 	scored := lists.Where(sortedKeys(labels), func(file string) bool { return slices.Contains(m.classes, labels[file]) })
 	p.wantAccuracy(m.dir, got.Accuracy, share(right(answers, labels, scored), len(scored)))
 	p.wantCautions(m.dir, got.Cautions, map[string]bool{
-		runs.UnknownClasses:  len(scored) < len(labels),
-		runs.UntestedClasses: lacksClass(m.classes, labels, scored),
-		runs.LeftOutImages:   len(f.labels()) < len(f.photos),
-		runs.TrainedBefore:   among(m.trained, scored) > 0,
+		cautions.UnknownClasses:  len(scored) < len(labels),
+		cautions.UntestedClasses: lacksClass(m.classes, labels, scored),
+		cautions.LeftOutImages:   len(f.labels()) < len(f.photos),
+		cautions.TrainedBefore:   among(m.trained, scored) > 0,
 	})
 	others := lists.Where(scored, func(file string) bool { return !m.trained[file] })
 	for _, c := range got.Cautions {
 		figure := ""
-		if c.Kind == runs.UnknownClasses {
+		if c.Kind == cautions.UnknownClasses {
 			figure = text.Percent(share(right(answers, labels, scored), len(labels)))
-		} else if c.Kind == runs.TrainedBefore && others != nil {
+		} else if c.Kind == cautions.TrainedBefore && others != nil {
 			figure = fmt.Sprintf("other %d, the accuracy is %s", len(others), text.Percent(share(right(answers, labels, others), len(others))))
 		}
 		if !strings.Contains(c.Text, figure) {
@@ -60,7 +60,7 @@ func (p *project) evaluateOwn(m *model, flags string) {
 	}
 	scored := lists.Where(m.test, func(file string) bool { return labels[file] != "" })
 	p.wantAccuracy(m.dir, got.Accuracy, share(right(p.predict(m.dir, p.set), labels, scored), len(scored)))
-	p.wantCautions(m.dir, got.Cautions, map[string]bool{runs.UnknownClasses: false, runs.UntestedClasses: lacksClass(m.classes, labels, scored)})
+	p.wantCautions(m.dir, got.Cautions, map[string]bool{cautions.UnknownClasses: false, cautions.UntestedClasses: lacksClass(m.classes, labels, scored)})
 }
 
 // related reports whether a photo's patient has trained a model.
@@ -98,17 +98,17 @@ func (p *project) compare(older, newer *model, f *folder) {
 		Old, New               struct {
 			Accuracy float64 `json:"test_accuracy"`
 		}
-		Cautions []runs.Caution
+		Cautions []cautions.Caution
 	}
 	p.readJSON(&got, line)
 	before, after := p.predict(older.dir, f), p.predict(newer.dir, f)
-	want := map[string]bool{runs.LeftOutImages: len(f.labels()) < len(f.photos), runs.TrainedBefore: false}
+	want := map[string]bool{cautions.LeftOutImages: len(f.labels()) < len(f.photos), cautions.TrainedBefore: false}
 	p.tally.count("comparisons by folds", byFolds)
 	if byFolds {
 		maps.Copy(before, older.heldOut)
 		maps.Copy(after, newer.heldOut)
 	} else {
-		want[runs.SharedGroups] = slices.ContainsFunc(fair, related)
+		want[cautions.SharedGroups] = slices.ContainsFunc(fair, related)
 	}
 	p.wantAccuracy(older.dir, got.Old.Accuracy, share(right(before, labels, fair), len(fair)))
 	p.wantAccuracy(newer.dir, got.New.Accuracy, share(right(after, labels, fair), len(fair)))

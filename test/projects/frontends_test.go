@@ -24,8 +24,8 @@ import (
 	"syscall"
 	"testing"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
@@ -155,13 +155,13 @@ func (p *project) opinionIn(result string, c pairing) opinion {
 	var j struct {
 		Verdict, Conclusion string
 		TradeOff            bool `json:"trade_off"`
-		Cautions            []runs.Caution
+		Cautions            []cautions.Caution
 	}
 	p.must(json.Unmarshal([]byte(result), &j))
 	if j.Verdict != c.verdict || j.TradeOff != c.tradeOff {
 		p.t.Errorf("the verdict is %s and the trade-off %v, want %s and %v: %s", j.Verdict, j.TradeOff, c.verdict, c.tradeOff, j.Conclusion)
 	}
-	return opinion{j.Conclusion, lists.Map(j.Cautions, func(c runs.Caution) string { return c.Text })}
+	return opinion{j.Conclusion, lists.Map(j.Cautions, func(c cautions.Caution) string { return c.Text })}
 }
 
 var (

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
@@ -96,7 +97,7 @@ func (p *project) train(how training) *model {
 		maps.Copy(m.taught, how.teacher.taught)
 	}
 
-	want := map[string]bool{runs.LeftOutImages: len(m.labels) < m.photos, runs.UnknownClasses: false}
+	want := map[string]bool{cautions.LeftOutImages: len(m.labels) < m.photos, cautions.UnknownClasses: false}
 	figure, accuracy := "", 0.0
 	switch {
 	case m.folds:
@@ -153,10 +154,10 @@ func (p *project) checkExamples(m *model, recipe []byte) (splits map[string][]st
 func (p *project) checkTest(m *model, train []string, how training, result runs.Result, want map[string]bool) {
 	accuracy := share(right(p.predict(m.dir, p.set), m.labels, m.test), len(m.test))
 	p.wantAccuracy(m.dir, result.TestAccuracy, accuracy)
-	want[runs.UntestedClasses] = lacksClass(m.classes, m.labels, m.test)
-	want[runs.SharedGroups] = p.sharePatients(train, m.test)
-	want[runs.TrainedBefore] = how.weights != nil && among(how.weights.trained, m.test) > 0
-	want[runs.TaughtBefore] = among(m.taught, m.test) > 0
+	want[cautions.UntestedClasses] = lacksClass(m.classes, m.labels, m.test)
+	want[cautions.SharedGroups] = p.sharePatients(train, m.test)
+	want[cautions.TrainedBefore] = how.weights != nil && among(how.weights.trained, m.test) > 0
+	want[cautions.TaughtBefore] = among(m.taught, m.test) > 0
 	if how.teacher != nil {
 		p.wantAccuracy("the teacher", *result.Comparison.Teacher.TestAccuracy, share(right(p.predict(how.teacher.dir, p.set), m.labels, m.test), len(m.test)))
 	}
@@ -187,7 +188,7 @@ func (p *project) checkFolds(m *model, examples int, result runs.Result, want ma
 		shared = shared || p.sharePatients(outside, inside)
 	}
 	p.wantAccuracy(m.dir, result.CrossValidation.Accuracy, share(right(m.heldOut, m.labels, sortedKeys(m.heldOut)), examples))
-	want[runs.SharedGroups], want[runs.UntestedClasses], want[runs.TrainedBefore] = shared, false, false
+	want[cautions.SharedGroups], want[cautions.UntestedClasses], want[cautions.TrainedBefore] = shared, false, false
 }
 
 func (p *project) sharePatients(a, b []string) bool {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
@@ -32,7 +32,7 @@ func TestFrontEndsHaveTheSameCautions(t *testing.T) {
 	must(t, os.WriteFile("set/labels.csv", []byte(table), 0o644))
 	must(t, os.WriteFile("set/convoy-corrections.csv", []byte(corrections), 0o644))
 	cautions := func(line string) []string {
-		return lists.Map(printedAs[struct{ Cautions []runs.Caution }](t, line).Cautions, func(c runs.Caution) string { return c.Text })
+		return lists.Map(printedAs[struct{ Cautions []cautions.Caution }](t, line).Cautions, func(c cautions.Caution) string { return c.Text })
 	}
 	const job = " --model lenet --resize 28 --lr 0.01 --batch 8 --epochs 2 --data set --label-column label --group-column patient --positive red --set checkpoint.best=none"
 	want := cautions("train --threads 1 --out run" + job)

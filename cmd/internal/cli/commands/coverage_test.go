@@ -6,27 +6,27 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 
 // covered runs a command with -o json, and checks the kinds of its cautions about coverage.
-func covered(t *testing.T, line, wantKinds string) []runs.Caution {
+func covered(t *testing.T, line, wantKinds string) []cautions.Caution {
 	t.Helper()
 	code, stdout, stderr := ran(t, strings.Fields(line+" -o json")...)
 	if code != 0 {
 		t.Fatalf("%s exits with %d:\n%s", line, code, stderr)
 	}
-	found := lists.Where(decode[struct{ Cautions []runs.Caution }](t, stdout).Cautions, runs.Caution.IsAboutCoverage)
-	if kinds := strings.Join(lists.Map(found, func(c runs.Caution) string { return c.Kind }), " "); kinds != wantKinds {
+	found := lists.Where(decode[struct{ Cautions []cautions.Caution }](t, stdout).Cautions, cautions.Caution.IsAboutCoverage)
+	if kinds := strings.Join(lists.Map(found, func(c cautions.Caution) string { return c.Kind }), " "); kinds != wantKinds {
 		t.Fatalf("%s: cautions %+v, want %q", line, found, wantKinds)
 	}
 	return found
 }
 
 // advisedFlags returns the first text in backquotes, without the quotes for a shell.
-func advisedFlags(c runs.Caution) string {
+func advisedFlags(c cautions.Caution) string {
 	return " " + strings.NewReplacer("'", "", `"`, "").Replace(strings.Split(c.Text, "`")[1])
 }
 

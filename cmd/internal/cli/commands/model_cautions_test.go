@@ -9,16 +9,16 @@ import (
 	"syscall"
 	"testing"
 
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 
 // kindsIn returns the kinds of those cautions in a command's JSON that are about its model.
 func kindsIn(t *testing.T, line string) []string {
 	t.Helper()
-	cautions := printedAs[struct{ Cautions []runs.Caution }](t, line).Cautions
-	return lists.Map(lists.Where(cautions, runs.Caution.IsAboutModel), func(c runs.Caution) string { return c.Kind })
+	all := printedAs[struct{ Cautions []cautions.Caution }](t, line).Cautions
+	return lists.Map(lists.Where(all, cautions.Caution.IsAboutModel), func(c cautions.Caution) string { return c.Kind })
 }
 
 func wantKinds(t *testing.T, line string, want ...string) {
@@ -52,9 +52,9 @@ func TestEachUseOfAnUnfinishedModelSaysSo(t *testing.T) {
 	says(t, 0, "train --resume run")
 	says(t, 0, "model predict run"+image, "belongs to other weights", "coordinator model calibrate run")
 	says(t, 0, "model predict run/calibrated.safetensors"+image, "its run has trained on since")
-	wantKinds(t, "model export run/calibrated.safetensors --out stale.onnx", runs.StaleCalibration)
-	wantKinds(t, "model explain stale.onnx --overwrite --out map.png"+image, runs.StaleCalibration)
-	wantKinds(t, "model export run --out whole.onnx", runs.StaleCalibration)
+	wantKinds(t, "model export run/calibrated.safetensors --out stale.onnx", cautions.StaleCalibration)
+	wantKinds(t, "model explain stale.onnx --overwrite --out map.png"+image, cautions.StaleCalibration)
+	wantKinds(t, "model export run --out whole.onnx", cautions.StaleCalibration)
 	wantKinds(t, "model explain whole.onnx --overwrite --out map.png"+image)
 	wantKinds(t, "model calibrate run")
 	for _, name := range []string{"run", "run --best", "run/best.safetensors", "run/calibrated.safetensors"} {
@@ -74,9 +74,9 @@ func TestAnUpdateNamesTheClassesThatItLacks(t *testing.T) {
 	says(t, 0, "train --resume first --data autumn --epochs 3 --out continued", lacks)
 	says(t, 0, "train --data autumn --epochs 1 --out unrelated"+onColours)
 	says(t, 0, "model export first --out served.onnx")
-	wantKinds(t, "model export unrelated --overwrite --out served.onnx", runs.LostClasses)
+	wantKinds(t, "model export unrelated --overwrite --out served.onnx", cautions.LostClasses)
 	for _, line := range []string{"job status second", "model eval second", "model eval continued", "model export second --out second.onnx", "model eval second.onnx --data autumn", "model compare first unrelated --data autumn"} {
-		wantKinds(t, line, runs.LostClasses)
+		wantKinds(t, line, cautions.LostClasses)
 	}
 	wantKinds(t, "model compare second first --data autumn")
 	wantKinds(t, "model eval unrelated")
@@ -112,8 +112,8 @@ func TestAnUpdateSaysHowToRestoreItsSensitivity(t *testing.T) {
 	}
 
 	says(t, 0, "train --data new --epochs 1 --out plain --weights first --validation 0.5")
-	wantKinds(t, "model calibrate plain", runs.LostThreshold)
-	wantKinds(t, "model eval plain/calibrated.safetensors", runs.LostThreshold)
+	wantKinds(t, "model calibrate plain", cautions.LostThreshold)
+	wantKinds(t, "model eval plain/calibrated.safetensors", cautions.LostThreshold)
 	says(t, 0, "model export plain --out plain.onnx")
 	says(t, 0, "model compare first/calibrated.safetensors plain.onnx --data fresh", "model calibrate RUN --positive", "RUN stands for")
 	wantKinds(t, "model calibrate plain --positive red --threshold 0.5")
@@ -129,7 +129,7 @@ func TestTheFilesOfASweepBelongToItsTrials(t *testing.T) {
 	must(t, os.WriteFile("sweep.yaml", []byte("model: {weights: first}\ndata: {dir: autumn}\nepochs: 1\nsweep:\n  parameters:\n    optimizer.lr: [0.01, 0.001]\n"), 0o600))
 	says(t, 0, "train --sweep sweep.yaml --threads 1 --out sweep")
 	for _, name := range []string{"sweep", "sweep/model.safetensors", "sweep/trial-2"} {
-		wantKinds(t, "model eval "+name, runs.LostClasses)
+		wantKinds(t, "model eval "+name, cautions.LostClasses)
 		says(t, 0, "model compare sweep/trial-1 "+name, "which model is better")
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 )
 
@@ -101,7 +101,7 @@ func TestCompareByHeldOutAnswers(t *testing.T) {
 	trainQuickly(t, "--data set --folds 3 --out new")
 	for _, line := range []string{"old new", "old/calibrated.safetensors new --data set --picture changes.png"} {
 		j := comparison(t, line)
-		kinds := lists.Map(j.Cautions, func(c runs.Caution) string { return c.Kind })
+		kinds := lists.Map(j.Cautions, func(c cautions.Caution) string { return c.Kind })
 		if j.Examples != 61 || j.Old.Correct != 61 || j.New.Correct != evaluationOf(t, "new").Correct || j.Old.ByFolds != 59 || j.New.ByFolds != 61 ||
 			!slices.Equal(kinds, []string{"changed_labels", "removed_images", "unequal_folds"}) || !strings.Contains(j.Cautions[0].Text, "old model: Since its run, 4 labels changed, and 4 of") {
 			t.Errorf("%s: %+v", line, j)

@@ -17,6 +17,7 @@ import (
 	"convoy/data"
 	"convoy/internal/data/core"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/runs"
@@ -160,7 +161,7 @@ func TestUsingSeveralLabels(t *testing.T) {
 	command(t, "job", "model", "run", "-o", "alone.safetensors")
 	threshold := measure.Probability(final.Measured.Thresholds[0])
 	for _, e := range []evaluate.EvaluationJSON{evaluationOf(t, "run"), evaluationOf(t, "alone.safetensors", "--data", "set")} {
-		if e.LossSum != final.LossSum || e.Correct != int(final.Correct) || !reflect.DeepEqual(e.TestMetrics, runs.MetricsOf(api.ScoresOf(final))) ||
+		if e.LossSum != final.LossSum || e.Correct != int(final.Correct) || !reflect.DeepEqual(e.TestMetrics, scoring.MetricsOf(api.ScoresOf(final))) ||
 			*e.Classes[0].Threshold != threshold || threshold == 0.5 || len(e.Mistakes) == 0 || e.Mistakes[0].Index%10 != 9 {
 			t.Errorf("%+v, but the run recorded %v", e, final)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"convoy/cmd/internal/doctor"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/runs"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/platform"
@@ -35,7 +36,7 @@ func TestShareThatCannotSyncFolders(t *testing.T) {
 	}
 	var stored runs.Result
 	must(t, platform.ReadJSON("further/result.json", &stored))
-	if slices.ContainsFunc(stored.Cautions, func(c runs.Caution) bool { return c.Kind == disk.NoFolderSync }) {
+	if slices.ContainsFunc(stored.Cautions, func(c cautions.Caution) bool { return c.Kind == disk.NoFolderSync }) {
 		t.Error("the caution would follow the run to another disk")
 	}
 	wantFinding(t, doctor.Warning, "lose committed jobs", doctor.Disk(".", 1)...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -48,7 +49,7 @@ func TestExcludedPhotosAreNotNew(t *testing.T) {
 
 	addPhotos(t, "set", 60, 66, 1, "red", "green")
 	update, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --weights first --out update")...)
-	if d := decode[job.Recipe](t, string(update.Recipe)).Data; d.Train != 88 || d.Test != 4 || slices.ContainsFunc(update.Cautions, runs.Caution.IsLeak) {
+	if d := decode[job.Recipe](t, string(update.Recipe)).Data; d.Train != 88 || d.Test != 4 || slices.ContainsFunc(update.Cautions, cautions.Caution.IsLeak) {
 		t.Errorf("want a third of the 12 new photos in the test: %+v, %+v", d, update.Cautions)
 	}
 	if update.TestSource != "set aside for an update" {
@@ -69,7 +70,7 @@ func TestAStudentsUnlabelledPhotosAreNotHeldOutLater(t *testing.T) {
 
 	addPhotos(t, "set", 30, 60, 1, "red", "green")
 	update, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --weights student --out update")...)
-	if d := decode[job.Recipe](t, string(update.Recipe)).Data; d.Test != 6 || slices.ContainsFunc(update.Cautions, runs.Caution.IsLeak) {
+	if d := decode[job.Recipe](t, string(update.Recipe)).Data; d.Test != 6 || slices.ContainsFunc(update.Cautions, cautions.Caution.IsLeak) {
 		t.Errorf("want only the student's 6 test images: %+v, %+v", d, update.Cautions)
 	}
 	if again, _ := trained(t, strings.Fields("train --threads 1 -o json --job update/job.yaml --out again")...); again.Digest != update.Digest {
@@ -77,7 +78,7 @@ func TestAStudentsUnlabelledPhotosAreNotHeldOutLater(t *testing.T) {
 	}
 
 	none, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --teacher update --unlabelled-data pile --out none")...)
-	if !slices.ContainsFunc(none.Cautions, func(c runs.Caution) bool { return c.Kind == "no_unlabelled_added" }) {
+	if !slices.ContainsFunc(none.Cautions, func(c cautions.Caution) bool { return c.Kind == "no_unlabelled_added" }) {
 		t.Errorf("all unlabelled images are labelled by now: %+v", none.Cautions)
 	}
 }
@@ -114,7 +115,7 @@ func TestAnUpdateContinuesTheProject(t *testing.T) {
 	train := func(out, flags string) (r run) {
 		t.Helper()
 		result, _ := trained(t, strings.Fields("train --threads 1 -o json --out "+out+" "+flags)...)
-		r = run{Recipe: decode[job.Recipe](t, string(result.Recipe)), digest: result.Digest, leaks: slices.ContainsFunc(result.Cautions, runs.Caution.IsLeak)}
+		r = run{Recipe: decode[job.Recipe](t, string(result.Recipe)), digest: result.Digest, leaks: slices.ContainsFunc(result.Cautions, cautions.Caution.IsLeak)}
 		set, err := runs.SetOf(t.Context(), runs.Open(out).Reader(), r.Data)
 		must(t, err)
 		if r.Data.Test > 0 {

@@ -5,8 +5,9 @@ import (
 
 	"convoy/api"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/job"
 )
@@ -15,14 +16,14 @@ import (
 type Evaluation struct {
 	Split   string
 	Scores  *api.Scores // nil before the evaluation
-	Targets []runs.TargetJSON
-	Outputs int               // of the network, which may have more targets than are recorded
-	Rates   *runs.BinaryRates // nil without a positive class
+	Targets []scoring.TargetJSON
+	Outputs int                   // of the network, which may have more targets than are recorded
+	Rates   *cautions.BinaryRates // nil without a positive class
 }
 
 // RateRows returns the rows of a split's sensitivity and specificity, and none if r is nil.
-func RateRows(r *runs.BinaryRates) [][]string {
-	return lists.Map(r.Each(), func(rate runs.Rate) []string { return []string{r.Split + " " + rate.Name, rate.String()} })
+func RateRows(r *cautions.BinaryRates) [][]string {
+	return lists.Map(r.Each(), func(rate cautions.Rate) []string { return []string{r.Split + " " + rate.Name, rate.String()} })
 }
 
 // Rows returns a row for each rate and each metric, and then for each target if there are several. remark follows

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
@@ -17,7 +18,7 @@ import (
 
 // PooledRows returns the figures of a cross-validation, which may be nil, for a table of pairs. rates and outputs
 // are as in an Evaluation, and deciding as in apitext.Shown.
-func PooledRows(j *runs.CrossValidationJSON, rates *runs.BinaryRates, outputs int, deciding []string) (rows [][]string) {
+func PooledRows(j *runs.CrossValidationJSON, rates *cautions.BinaryRates, outputs int, deciding []string) (rows [][]string) {
 	if j == nil {
 		return nil
 	}

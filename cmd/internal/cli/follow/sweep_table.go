@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/text"
@@ -93,9 +94,9 @@ func figureColumns(r *api.SweepRecord) (headings []string, cells func(*api.Trial
 }
 
 // PrintSweep prints a sweep's table, its winner with its rates, and its cautions. The text below the table ends with more.
-func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, rates runs.SplitRates, cautions []runs.Caution, more ...[]string) error {
+func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, rates cautions.SplitRates, found []cautions.Caution, more ...[]string) error {
 	if o == cli.JSON {
-		return cli.WriteJSON(w, runs.SweepOf(r, rates, cautions))
+		return cli.WriteJSON(w, runs.SweepOf(r, rates, found))
 	}
 	headings, figures := figureColumns(r)
 	all := NewTrialTable(r.GetPlan().GetKeys(), slices.Concat([]string{"EPOCHS"}, headings, []string{"DIGEST", "OUTCOME"})...)
@@ -114,7 +115,7 @@ func PrintSweep(w io.Writer, o cli.Output, r *api.SweepRecord, rates runs.SplitR
 		all.Add(i+1, t.GetValues(), slices.Concat([]string{fmt.Sprint(t.GetEpochs())}, figures(t), []string{text.Short(sum), outcome})...)
 	}
 	out := cli.Printer{To: w, Err: all.Print(w, slices.Concat(failures, summary, more)...)}
-	out.Printf("%s", runs.Remarks("", cautions))
+	out.Printf("%s", cautions.Remarks("", found))
 	return out.Err
 }
 

@@ -17,6 +17,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/digest"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -118,7 +119,7 @@ func endText(s *api.JobStatus) string {
 	line += text.If(s.GetValidation() != nil, ", validation "+apitext.Listed(apitext.Figures(s.GetValidation(), deciding...), ", "))
 	line += text.If(s.GetHasTest(), ", test "+apitext.Listed(apitext.Figures(s.Test(), deciding...), ", "))
 	line += text.If(s.GetReason() != "", ": "+literal(s.GetReason()))
-	for _, c := range runs.CautionsOf(s) {
+	for _, c := range cautions.OfJobs(s) {
 		line += "\n" + literal(c.Text)
 	}
 	return line

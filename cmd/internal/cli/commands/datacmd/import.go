@@ -18,9 +18,9 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/job/reading"
 	"convoy/internal/prepare"
-	"convoy/internal/runs"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
@@ -141,7 +141,7 @@ func (f *importFlags) run(c *cobra.Command, from string) error {
 		more = append([][]string{{"left out", strconv.Itoa(n) + " files"}}, more...)
 	}
 	out := cli.Printer{To: c.OutOrStdout(), Err: printManifest(c.OutOrStdout(), done.Manifest, done.TestFrom, more)}
-	out.Printf("%s", runs.Remarks("", runs.Warned(core.CautionsOf(done.Warnings))))
+	out.Printf("%s", cautions.Remarks("", cautions.Warned(core.CautionsOf(done.Warnings))))
 	return out.Err
 }
 

@@ -14,6 +14,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/picture"
 	"convoy/internal/job/query"
 	"convoy/internal/lists"
@@ -73,7 +74,7 @@ type compared struct {
 func (o compared) Last() runs.EpochJSON { return o.Epochs[len(o.Epochs)-1] }
 
 // deciding returns the rates of the split by which the job compares its epochs.
-func (o compared) deciding(rates runs.SplitRates) *runs.BinaryRates {
+func (o compared) deciding(rates cautions.SplitRates) *cautions.BinaryRates {
 	if o.Status.Validation != nil {
 		return rates.ValidationRates
 	}
@@ -158,7 +159,7 @@ func (jobs comparison) headline() []column {
 	for _, o := range jobs {
 		deciding = append(deciding, runs.DecidingMetrics(o.Status.JobFile)...)
 	}
-	each := func(prefix string, rates func(compared) *runs.BinaryRates, of func(compared) *api.Scores) []column {
+	each := func(prefix string, rates func(compared) *cautions.BinaryRates, of func(compared) *api.Scores) []column {
 		columns := jobs.rates(prefix, rates)
 		for _, metric := range apitext.Shown(deciding, jobs.lastScores()...) {
 			columns = append(columns, jobs.evaluated(prefix+apitext.Words(metric), func(o compared) string { return metricCell(of(o), metric) }))
@@ -168,31 +169,31 @@ func (jobs comparison) headline() []column {
 	best := func(o compared) *api.Scores { return o.Status.Best.Deciding() }
 	columns := slices.Concat(
 		[]column{jobs.evaluated("best epoch", func(o compared) string { return fmt.Sprint(o.Status.Best.Epoch) })},
-		each("best "+split, func(o compared) *runs.BinaryRates { return o.deciding(runs.BestRatesOf(o.Status)) }, best),
+		each("best "+split, func(o compared) *cautions.BinaryRates { return o.deciding(cautions.BestRatesOf(o.Status)) }, best),
 		[]column{
 			jobs.evaluated("its "+jobs.split()+" loss", func(o compared) string { return text.Loss(best(o).Loss) }),
 			jobs.result("last epoch", func(o compared) string { return text.Of(uint32(o.Last().Epoch), o.Status.Epochs) }),
 		},
-		each("last "+split, func(o compared) *runs.BinaryRates { return o.deciding(runs.RatesOf(o.Status)) },
+		each("last "+split, func(o compared) *cautions.BinaryRates { return o.deciding(cautions.RatesOf(o.Status)) },
 			func(o compared) *api.Scores { return o.Last().Deciding() }))
 	if split != "" {
-		columns = append(columns, each("last test ", func(o compared) *runs.BinaryRates { return runs.RatesOf(o.Status).TestRates },
+		columns = append(columns, each("last test ", func(o compared) *cautions.BinaryRates { return cautions.RatesOf(o.Status).TestRates },
 			func(o compared) *api.Scores { return o.Status.Test() })...)
 	}
 	return append(jobs.pooled(), columns...)
 }
 
 // rates returns the columns of the sensitivity and the specificity, and none if no job has them.
-func (jobs comparison) rates(prefix string, of func(compared) *runs.BinaryRates) (columns []column) {
-	for _, name := range runs.RateNames {
-		cells := func(heading string, cell func(runs.Rate) string) column {
+func (jobs comparison) rates(prefix string, of func(compared) *cautions.BinaryRates) (columns []column) {
+	for _, name := range cautions.RateNames {
+		cells := func(heading string, cell func(cautions.Rate) string) column {
 			return columnOf(heading, jobs, func(o compared) string {
-				rate := lists.Find(of(o).Each(), func(r runs.Rate) bool { return r.Name == name })
+				rate := lists.Find(of(o).Each(), func(r cautions.Rate) bool { return r.Name == name })
 				return text.If(rate.Examples > 0, cell(rate))
 			})
 		}
-		if estimates := cells(prefix+name, runs.Rate.Estimate); estimates.hasOther("") {
-			columns = append(columns, estimates, cells("  of", runs.Rate.Sample))
+		if estimates := cells(prefix+name, cautions.Rate.Estimate); estimates.hasOther("") {
+			columns = append(columns, estimates, cells("  of", cautions.Rate.Sample))
 		}
 	}
 	return columns
@@ -211,7 +212,7 @@ func (jobs comparison) pooled() (columns []column) {
 	if len(scores) == 0 {
 		return nil
 	}
-	columns = jobs.rates("pooled ", func(o compared) *runs.BinaryRates { return runs.RatesOf(o.Status).PooledRates })
+	columns = jobs.rates("pooled ", func(o compared) *cautions.BinaryRates { return cautions.RatesOf(o.Status).PooledRates })
 	for _, metric := range apitext.Shown([]string{job.MetricAccuracy}, scores...) {
 		columns = append(columns, columnOf("pooled "+apitext.Words(metric), all, func(s *api.JobStatus) string { return metricCell(s.Pooled(), metric) }))
 		interval := columnOf("its 95 % interval", all, func(s *api.JobStatus) string {
@@ -258,7 +259,7 @@ func (jobs comparison) print(w io.Writer) error {
 		}
 	}
 	out := cli.Printer{To: w, Err: cli.SideBySide(w, rows)}
-	out.Printf("%s", runs.Remarks("", runs.CautionsOf(all...)))
+	out.Printf("%s", cautions.Remarks("", cautions.OfJobs(all...)))
 	return out.Err
 }
 

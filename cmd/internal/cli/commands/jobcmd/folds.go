@@ -15,7 +15,9 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/crossval"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
@@ -93,7 +95,7 @@ func deliverFolds(c *cobra.Command, from runs.Reader, id string, model *outfile.
 		if _, err := from.WriteModel(c.Context(), id, false, to); err != nil {
 			return err
 		}
-		content, err := runs.CalibratedModel(h, to.Name())
+		content, err := runmodel.CalibratedModel(h, to.Name())
 		if content == nil || err != nil {
 			return err
 		}
@@ -113,7 +115,7 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	open, kept := prepare.Unconfirmed(c.Context(), s.GetJobFile(), h.Predictions().Suspects())
-	if err := runs.WriteSuspects(c.Context(), from, s, h, open, scratch); err != nil {
+	if err := evaluate.WriteSuspects(c.Context(), from, s, h, open, scratch); err != nil {
 		return err
 	}
 	for _, f := range suspects {
@@ -158,7 +160,7 @@ func besideCheckpoint(c *cobra.Command, run runs.Run, s *api.JobStatus, checkpoi
 // writeCalibrated writes the calibrated model beside a checkpoint, and returns its path. That is "" if the
 // examples were too few for a calibration.
 func writeCalibrated(c *cobra.Command, h *crossval.HeldOut, checkpoint string) (string, error) {
-	content, err := runs.CalibratedModel(h, checkpoint)
+	content, err := runmodel.CalibratedModel(h, checkpoint)
 	if content == nil || err != nil {
 		return "", err
 	}

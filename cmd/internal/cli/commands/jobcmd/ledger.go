@@ -15,6 +15,7 @@ import (
 	"convoy/api"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -179,15 +180,15 @@ type RowJSON struct {
 // measuredJSON holds the metrics computed from an evaluation's predictions. Rows of earlier
 // releases lack it.
 type measuredJSON struct {
-	Metrics           runs.Metrics `json:"metrics,omitempty"` // by name, other than loss and accuracy
-	Commonest         *uint32      `json:"commonest_index,omitempty"`
-	CommonestExamples uint32       `json:"commonest_examples,omitempty"`
-	RarestExamples    uint32       `json:"rarest_examples,omitempty"`
-	Occurring         uint32       `json:"occurring_count,omitempty"`
-	Labels            uint32       `json:"label_count,omitempty"`
-	Unpredicted       uint32       `json:"unpredicted_count,omitempty"` // number of classes that have examples but are never predicted
-	FirstUnpredicted  []uint32     `json:"unpredicted_indices,omitempty"`
-	Thresholds        []float64    `json:"thresholds,omitempty"` // probabilities
+	Metrics           scoring.Metrics `json:"metrics,omitempty"` // by name, other than loss and accuracy
+	Commonest         *uint32         `json:"commonest_index,omitempty"`
+	CommonestExamples uint32          `json:"commonest_examples,omitempty"`
+	RarestExamples    uint32          `json:"rarest_examples,omitempty"`
+	Occurring         uint32          `json:"occurring_count,omitempty"`
+	Labels            uint32          `json:"label_count,omitempty"`
+	Unpredicted       uint32          `json:"unpredicted_count,omitempty"` // number of classes that have examples but are never predicted
+	FirstUnpredicted  []uint32        `json:"unpredicted_indices,omitempty"`
+	Thresholds        []float64       `json:"thresholds,omitempty"` // probabilities
 }
 
 func measuredOf(m *api.Measured) measuredJSON {
@@ -195,7 +196,7 @@ func measuredOf(m *api.Measured) measuredJSON {
 		return measuredJSON{}
 	}
 	j := measuredJSON{
-		Metrics: runs.MetricsOf(&api.Scores{Measured: m}), Thresholds: runs.Probabilities(m.Thresholds),
+		Metrics: scoring.MetricsOf(&api.Scores{Measured: m}), Thresholds: scoring.Probabilities(m.Thresholds),
 		CommonestExamples: m.CommonestExamples,
 		RarestExamples:    m.RarestExamples, Occurring: m.Occurring, Labels: m.Labels, Unpredicted: m.Unpredicted, FirstUnpredicted: m.SomeUnpredicted,
 	}

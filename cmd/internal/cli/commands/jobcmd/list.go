@@ -16,6 +16,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/job/query"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -183,7 +184,7 @@ func writeStatuses(w io.Writer, jobs []*api.JobStatus) error {
 func noteCoverage(c *cobra.Command, jobs []*api.JobStatus) {
 	var ids []string
 	for _, s := range jobs {
-		if slices.ContainsFunc(runs.CautionsOf(s), runs.Caution.IsAboutCoverage) {
+		if slices.ContainsFunc(cautions.OfJobs(s), cautions.Caution.IsAboutCoverage) {
 			ids = append(ids, s.Job)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
@@ -81,15 +83,15 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	if calibrated != "" {
 		cli.Note(c, "a checkpoint has no calibration: the calibrated model is "+printable.Text(calibrated))
 	}
-	var cautions []runs.Caution
+	var found []cautions.Caution
 	if !outfile.IsStream(c, file.Path) {
 		if t, err := scoring.Open(file.Path); err == nil { // this machine may lack the memory for it
-			cautions = runs.ModelCautions(c.Context(), run, t, run.ID(), best)
+			found = runmodel.Cautions(c.Context(), run, t, run.ID(), best)
 		}
 	}
-	cli.Warn(c, lists.Map(cautions, func(caution runs.Caution) string { return caution.Text })...)
+	cli.Warn(c, lists.Map(found, func(caution cautions.Caution) string { return caution.Text })...)
 	step, sum := s.Checkpoint(best)
-	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum, calibrated, cautions}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
+	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum, calibrated, found}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
 }
 
 // DownloadJSON is what `job model -o json` prints.
@@ -100,6 +102,6 @@ type DownloadJSON struct {
 	Steps  uint64 `json:"steps"`
 	SHA256 string `json:"checkpoint_sha256"`
 
-	CalibratedFile string         `json:"calibrated_file,omitempty"`
-	Cautions       []runs.Caution `json:"cautions,omitempty"`
+	CalibratedFile string             `json:"calibrated_file,omitempty"`
+	Cautions       []cautions.Caution `json:"cautions,omitempty"`
 }

@@ -19,7 +19,9 @@ import (
 	"convoy/internal/apitext"
 	"convoy/internal/cluster/steptime"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/target"
@@ -73,7 +75,7 @@ func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStat
 		out.Printf("\n")
 		out.Pairs(comparison.Rows(about.TestExamples))
 	}
-	out.Printf("%s", runs.Remarks(j.Advice, j.Cautions))
+	out.Printf("%s", cautions.Remarks(j.Advice, j.Cautions))
 	if calibrated != "" {
 		cli.Note(c, "the calibrated model is "+printable.Text(calibrated))
 	}
@@ -108,7 +110,7 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 		{"committed", fmt.Sprint(s.GetCommitted())},
 		{"loss", apitext.TrainLoss(s)},
 	}...)
-	deciding, rates := runs.DecidingMetrics(s.GetJobFile()), runs.RatesOf(s)
+	deciding, rates := runs.DecidingMetrics(s.GetJobFile()), cautions.RatesOf(s)
 	rows = append(rows, follow.PooledRows(pooled, rates.PooledRates, about.Classes, deciding)...)
 	if about.Data == "" || about.TestExamples > 0 {
 		rows = append(rows, evaluationRows(s, about, rates, deciding)...)
@@ -145,14 +147,14 @@ func printStatus(w io.Writer, s *api.JobStatus, about runs.DataJSON, pooled *run
 }
 
 // evaluationRows returns the figures of a job's last evaluations.
-func evaluationRows(s *api.JobStatus, about runs.DataJSON, rates runs.SplitRates, deciding []string) (rows [][]string) {
+func evaluationRows(s *api.JobStatus, about runs.DataJSON, rates cautions.SplitRates, deciding []string) (rows [][]string) {
 	validation := s.GetValidation()
 	if validation == nil && !s.GetHasTest() {
 		deciding = append(deciding, about.Kind().Leading(about.Classes))
 	}
 	metrics := apitext.Shown(deciding, validation, s.Test())
-	add := func(split string, scores *api.Scores, rates *runs.BinaryRates, hasTop5 bool, remark string) {
-		e := follow.Evaluation{Split: split, Scores: scores, Targets: runs.TargetsOf(scores, s.GetClassNames()), Outputs: about.Classes, Rates: rates}
+	add := func(split string, scores *api.Scores, rates *cautions.BinaryRates, hasTop5 bool, remark string) {
+		e := follow.Evaluation{Split: split, Scores: scores, Targets: scoring.TargetsOf(scores, s.GetClassNames()), Outputs: about.Classes, Rates: rates}
 		rows = append(rows, []string{split + " loss", apitext.Metric(scores, job.MetricLoss)})
 		rows = append(rows, e.Rows(metrics, remark)...)
 		if target.Measuring(metrics...).Has(target.Ranking) {
@@ -268,7 +270,7 @@ func watch(c *cobra.Command, r *remote.Flags, from runs.Reader, job result, o cl
 		unpooled = job.unfinished(c, unpooled)
 	}
 	if cli.HasParent() { // it gets the result as JSON
-		follow.TellCautions(cli.NewBriefing(c), runs.CautionsOf(runs.WithFolds(last, h)))
+		follow.TellCautions(cli.NewBriefing(c), cautions.OfJobs(runs.WithFolds(last, h)))
 	}
 	return errors.Join(showStatus(c, from, o, last, about, "", h, withTeacher(c, from, job.id, last)), runs.Ending(last), err, unpooled)
 }

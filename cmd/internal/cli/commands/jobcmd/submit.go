@@ -22,6 +22,7 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
@@ -240,7 +241,7 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 
 // foresee prints the cautions that are known before the training, for a command that ends without a result.
 func (f *submitFlags) foresee(in prepare.Job) {
-	for _, n := range runs.Foreseen(in.File, in.Recipe, in.Set) {
+	for _, n := range cautions.Foreseen(in.File, in.Recipe, in.Set) {
 		f.notes.Tell(n)
 	}
 }
@@ -248,7 +249,7 @@ func (f *submitFlags) foresee(in prepare.Job) {
 // repeatWarnings prints the cautions about a job's inputs again if its status lacks them, because
 // coordinators of earlier releases do not keep them.
 func repeatWarnings(c *cobra.Command, in prepare.Job, s *api.JobStatus) {
-	if len(runs.FactsOfJob(s).Warnings) == 0 {
+	if len(cautions.FactsOfJob(s).Warnings) == 0 {
 		cli.Tell(c, in.AllCautions()...)
 	}
 }

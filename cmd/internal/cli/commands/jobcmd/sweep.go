@@ -21,6 +21,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
@@ -131,7 +132,7 @@ func sweepStatusCommand(r *remote.Flags) *cobra.Command {
 
 func printSweep(c *cobra.Command, from runs.Reader, o cli.Output, s *api.SweepRecord) error {
 	winner := runs.WinnerOf(c.Context(), from, s)
-	return follow.PrintSweep(c.OutOrStdout(), o, s, runs.RatesOf(winner), runs.SweepCautions(s, winner))
+	return follow.PrintSweep(c.OutOrStdout(), o, s, cautions.RatesOf(winner), cautions.OfSweep(s, winner))
 }
 
 func sweepWatchCommand(r *remote.Flags) *cobra.Command {
@@ -258,15 +259,15 @@ func sweepSummaries(ctx context.Context, f *runs.Finder, sweeps []*api.SweepSumm
 	all := make([]SweepSummaryJSON, len(sweeps))
 	for i, s := range sweeps {
 		r := s.GetRecord()
-		all[i] = SweepSummaryJSON{runs.SweepOf(r, runs.SplitRates{}, runs.SweepCautions(r, nil)), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
+		all[i] = SweepSummaryJSON{runs.SweepOf(r, cautions.SplitRates{}, cautions.OfSweep(r, nil)), r.GetOwner(), s.GetTrials(), s.GetEndedTrials(), text.Instant(r.GetSubmittedUnixNanos())}
 		if s.GetWinner() != nil {
 			winner := runs.TrialOf(int(r.GetWinner()), all[i].Keys, s.GetWinner())
 			var status *api.JobStatus // nil if the job is deleted
 			if run, err := f.Run(ctx, winner.Job); err == nil {
 				status, _ = run.Status(ctx)
 			}
-			winner.SplitRates = runs.RatesOf(status)
-			all[i].Winner, all[i].Cautions = &winner, runs.SweepCautions(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{s.Winner}}, status)
+			winner.SplitRates = cautions.RatesOf(status)
+			all[i].Winner, all[i].Cautions = &winner, cautions.OfSweep(&api.SweepRecord{Winner: 1, Trials: []*api.Trial{s.Winner}}, status)
 		}
 	}
 	return all

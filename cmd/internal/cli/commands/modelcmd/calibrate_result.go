@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/job/card"
@@ -44,7 +45,7 @@ func printCalibration(w io.Writer, r *evaluate.Calibration) error {
 	rows = append(rows, decisionRows(r)...)
 	out := cli.Printer{To: w}
 	out.Pairs(append(rows, []string{"model", fmt.Sprintf("%s, %s", r.File, host.Bytes(int64(r.Bytes)))}))
-	out.Printf("%s", runs.Remarks("", r.Cautions))
+	out.Printf("%s", cautions.Remarks("", r.Cautions))
 	return out.Err
 }
 

@@ -11,10 +11,10 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -37,7 +37,7 @@ func (r compared) printErrors(w io.Writer) error {
 		out.Printf("\nthe images whose error changed most\n")
 		out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
 	}
-	out.Printf("\n%s\n%s", r.Conclusion(), runs.Remarks("", r.Cautions))
+	out.Printf("\n%s\n%s", r.Conclusion(), cautions.Remarks("", r.Cautions))
 	return out.Err
 }
 

@@ -11,10 +11,10 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -40,7 +40,7 @@ func (r compared) print(w io.Writer) error {
 		out.Printf("\nright answers by class\n")
 	}
 	out.Table(layout.Table{}, r.classRows(classes, cli.CellRoom(w)))
-	out.Printf("\n%s\n%s", r.Conclusion(), runs.Remarks("", r.Cautions))
+	out.Printf("\n%s\n%s", r.Conclusion(), cautions.Remarks("", r.Cautions))
 	return out.Err
 }
 

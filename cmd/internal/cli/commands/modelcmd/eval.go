@@ -12,10 +12,10 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/data"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -159,10 +159,10 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 		case err != nil:
 			return err
 		case f.output == cli.JSON:
-			for _, caution := range lists.Where(r.Cautions, runs.Caution.IsAboutCoverage) { // the JSON goes to a file or a program
+			for _, caution := range lists.Where(r.Cautions, cautions.Caution.IsAboutCoverage) { // the JSON goes to a file or a program
 				note(c, caution.Text)
 			}
-			warnOf(c, lists.Where(r.Cautions, runs.Caution.IsAboutModel))
+			warnOf(c, lists.Where(r.Cautions, cautions.Caution.IsAboutModel))
 			j := r.JSON(roc != nil)
 			j.CalibratedJSON = m.calibrated
 			return cli.WriteJSON(c.OutOrStdout(), j)

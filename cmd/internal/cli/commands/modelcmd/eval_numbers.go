@@ -6,9 +6,9 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/apitext"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
-	"convoy/internal/runs"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -37,7 +37,7 @@ func (r evaluated) printErrors(w io.Writer) error {
 		}
 		out.Table(layout.Table{Wrapped: []string{"TARGET"}}, rows)
 	}
-	out.Printf("%s", runs.Remarks("", r.Cautions))
+	out.Printf("%s", cautions.Remarks("", r.Cautions))
 	return out.Err
 }
 
@@ -56,7 +56,7 @@ func printTargets(out *cli.Printer, all []scoring.TargetScore) {
 	rows, shown := [][]string{{"TARGET", "METRIC", "VALUE", "95 % CONFIDENCE", "CONSTANT GUESS"}}, scoring.Weakest(all, printedWorst)
 	names := layout.Abridged(lists.Map(shown, func(t scoring.TargetScore) string { return printable.Text(t.Name) }), cli.CellRoom(out.To))
 	for i, t := range shown {
-		scores := runs.TargetOf(t.Name, t.Errors).Scores()
+		scores := scoring.TargetOf(t.Name, t.Errors).Scores()
 		for _, v := range t.Values() {
 			interval := ""
 			if ends := t.Intervals[v.Name]; ends != nil {

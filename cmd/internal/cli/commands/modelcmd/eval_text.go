@@ -10,6 +10,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
@@ -73,7 +74,7 @@ func (r evaluated) print(w io.Writer) error {
 		out.Printf("\nthe most confident mistakes, by logit margin; check whether their labels are right\n")
 		out.Table(layout.Table{Wrapped: []string{"LABELS"}}, r.mistakeRows())
 	}
-	out.Printf("%s", text.If(!r.wide, "\n-o wide shows more figures\n")+runs.Remarks("", r.Cautions))
+	out.Printf("%s", text.If(!r.wide, "\n-o wide shows more figures\n")+cautions.Remarks("", r.Cautions))
 	return out.Err
 }
 

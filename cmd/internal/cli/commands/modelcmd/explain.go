@@ -12,10 +12,10 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/infer"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/picture"
-	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 )
@@ -67,7 +67,7 @@ type ExplanationJSON struct {
 	PredictionJSON
 	Explained classJSON `json:"explained"`
 	evaluate.CalibratedJSON
-	Cautions []runs.Caution `json:"cautions,omitempty"`
+	Cautions []cautions.Caution `json:"cautions,omitempty"`
 }
 
 func (f *explainFlags) draw(c *cobra.Command, file *outfile.PictureFile, m classifier, path string) error {

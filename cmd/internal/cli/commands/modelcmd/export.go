@@ -13,6 +13,8 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/hub"
 	"convoy/internal/notice"
@@ -82,8 +84,8 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 		if err := f.prepare(c, m.Model, 0); err != nil {
 			return err
 		}
-		runs.Record(m.Network, m.cautions)
-		cautions := runs.Unrepeated(m.cautions, m.Replacing(c.Context(), runs.OutputsOf(modelAt(f.out.Path))))
+		runmodel.RecordCautions(m.Network, m.cautions)
+		cautions := cautions.Unrepeated(m.cautions, m.Replacing(c.Context(), cautions.OutputsOf(modelAt(f.out.Path))))
 		bytes, notes, err := write(m.Network)
 		if err != nil {
 			return err
@@ -176,5 +178,5 @@ type ExportJSON struct {
 	Format string `json:"file_format"`
 	Bytes  int    `json:"bytes"`
 	evaluate.CalibratedJSON
-	Cautions []runs.Caution `json:"cautions,omitempty"`
+	Cautions []cautions.Caution `json:"cautions,omitempty"`
 }

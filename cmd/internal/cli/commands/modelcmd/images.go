@@ -17,6 +17,7 @@ import (
 	"convoy/infer"
 	"convoy/internal/data/external"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
@@ -29,7 +30,7 @@ import (
 type imageFlags struct {
 	networkFlags
 	options infer.Options
-	inUse   runs.Outputs // of the model that a server answers with, and that the next one replaces
+	inUse   cautions.Outputs // of the model that a server answers with, and that the next one replaces
 }
 
 func (f *imageFlags) flags(c *cobra.Command) {
@@ -57,7 +58,7 @@ func (f *imageFlags) inputs(args []string) []string {
 type classifier struct {
 	*infer.Model
 	kind      target.Kind
-	outputs   runs.Outputs
+	outputs   cautions.Outputs
 	rule      string // see scoring.Network.Rule
 	lightHint string // completes "FILE is light at its border, "; "" if that does no harm
 
@@ -67,7 +68,7 @@ type classifier struct {
 
 	run        runs.Run // nil for published weights
 	calibrated evaluate.CalibratedJSON
-	cautions   []runs.Caution // the user already has them
+	cautions   []cautions.Caution // the user already has them
 	search     data.Search
 	copies     fs.FileInfo            // the folder that gets copies of the images, or nil
 	macs       int                    // multiply-adds for one image
@@ -90,8 +91,8 @@ func (f *imageFlags) withClassifier(c *cobra.Command, name string, do func(class
 			return err
 		}
 		m.run, m.calibrated, m.cautions = named.Run, named.calibrated, named.cautions
-		warnOf(c, runs.Unrepeated(m.cautions, named.Replacing(c.Context(), f.inUse))[len(m.cautions):])
-		m.outputs = runs.OutputsOf(named.Network)
+		warnOf(c, cautions.Unrepeated(m.cautions, named.Replacing(c.Context(), f.inUse))[len(m.cautions):])
+		m.outputs = cautions.OutputsOf(named.Network)
 		return do(m)
 	})
 }

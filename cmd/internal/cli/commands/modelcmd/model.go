@@ -19,6 +19,7 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/digest"
 	"convoy/internal/evaluate"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
@@ -109,7 +110,7 @@ func precisionFlag(c *cobra.Command, precision *string) {
 type namedModel struct {
 	evaluate.Model
 	calibrated evaluate.CalibratedJSON // for the command's result; the user already has the note
-	cautions   []runs.Caution          // likewise
+	cautions   []cautions.Caution      // likewise
 }
 
 // withModel resolves a name and the flags, and calls do with the resulting model.
@@ -254,8 +255,8 @@ func (f *networkFlags) prepare(c *cobra.Command, m evaluate.Model, threads int) 
 }
 
 // warnOf prints cautions as warnings.
-func warnOf(c *cobra.Command, cautions []runs.Caution) {
-	cli.Warn(c, lists.Map(cautions, func(caution runs.Caution) string { return caution.Text })...)
+func warnOf(c *cobra.Command, all []cautions.Caution) {
+	cli.Warn(c, lists.Map(all, func(caution cautions.Caution) string { return caution.Text })...)
 }
 
 // note prints those notes that are not empty.

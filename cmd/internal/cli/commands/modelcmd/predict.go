@@ -20,7 +20,7 @@ import (
 	"convoy/cmd/internal/cli/sorter"
 	"convoy/infer"
 	"convoy/internal/evaluate"
-	"convoy/internal/runs"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -157,8 +157,8 @@ func (f *predictFlags) run(c *cobra.Command, args []string) error {
 type PredictionsFileJSON struct {
 	cli.FileJSON
 	evaluate.CalibratedJSON
-	Sorted   *sorter.Sorted `json:"sorted,omitempty"`
-	Cautions []runs.Caution `json:"cautions,omitempty"`
+	Sorted   *sorter.Sorted     `json:"sorted,omitempty"`
+	Cautions []cautions.Caution `json:"cautions,omitempty"`
 }
 
 // claim returns the file that -o names, or nil, and the format of the predictions. If a path is

@@ -15,12 +15,12 @@ import (
 
 	"convoy/infer"
 	"convoy/infer/inferhttp"
-	"convoy/internal/runs"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/system/failure"
 )
 
 // load reads a model into memory. It outlives its file, the connection to a cluster, and the data set.
-func (f *serveFlags) load(c *cobra.Command, name string) (model *infer.Model, outputs runs.Outputs, err error) {
+func (f *serveFlags) load(c *cobra.Command, name string) (model *infer.Model, outputs cautions.Outputs, err error) {
 	err = f.withClassifier(c, name, func(m classifier) error {
 		model, outputs = m.Model, m.outputs
 		m.noteRule(c)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/runs"
@@ -41,7 +42,7 @@ func reportSweep(ctx context.Context, c *cobra.Command, res *train.SweepResult, 
 }
 
 // writeReport writes the report of a run in or below dir into dir.
-func writeReport(ctx context.Context, dir, run string, cautions []runs.Caution, o train.Options) error {
+func writeReport(ctx context.Context, dir, run string, cautions []cautions.Caution, o train.Options) error {
 	perWorker := cmp.Or(o.Threads, threads.Cores()/max(1, o.Workers), 1)
 	content, err := web.ResultReport(ctx, runs.NewFolders(dir), run, cautions, min(perWorker, threads.Cores()))
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"convoy/data"
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate/advice"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
@@ -93,12 +94,12 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 // remarks returns a result's advice and cautions. If the warnings about the inputs stand above the result already, it
 // repeats only the grave ones, and refers to the others.
 func (f *trainFlags) remarks(c *cobra.Command, res *train.Result) string {
-	isNew := func(caution runs.Caution) bool {
+	isNew := func(caution cautions.Caution) bool {
 		return !cli.OneStream(c) || !caution.IsWarning() || caution.IsGrave() || !f.monitor.notes.Told(caution.Kind)
 	}
-	cautions := lists.Where(res.Cautions, isNew)
-	remarks := runs.Remarks(res.Advice, cautions)
-	if n := len(res.Cautions) - len(cautions); n > 0 {
+	unsaid := lists.Where(res.Cautions, isNew)
+	remarks := cautions.Remarks(res.Advice, unsaid)
+	if n := len(res.Cautions) - len(unsaid); n > 0 {
 		remarks += "\nSee also the warning" + text.If(n > 1, "s") + " printed before the training.\n"
 	}
 	return remarks
@@ -126,7 +127,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	record, errFile := prepare.ReadJobFile(path, nil)
 	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
 	r, errRecipe := job.ParseRecipe(canonical)
-	failed := runs.FailedToLearn(res.Advice, res.Cautions)
+	failed := cautions.FailedToLearn(res.Advice, res.Cautions)
 	var learn, compare, auto, longer, better, folds advice.Step
 	if errFile == nil && errRecipe == nil {
 		record.Data.Dir = nearby(record.Data.Dir)
@@ -167,7 +168,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	predict := advice.Predict(res.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
 	canCalibrate := errRecipe == nil && scoring.HoldsOutEnoughToCalibrate(r.Data)
-	lostThreshold := slices.ContainsFunc(res.Cautions, func(c runs.Caution) bool { return c.Kind == runs.LostThreshold })
+	lostThreshold := slices.ContainsFunc(res.Cautions, func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold })
 	switch {
 	case lostThreshold: // its caution has the calibration that must come first
 	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil:
@@ -190,7 +191,7 @@ func decidingScores(res *train.Result) *api.Scores {
 // compareStep offers to compare a run with the run whose weights it started from. That needs test
 // images which have trained neither.
 func compareStep(res *train.Result, f job.File) advice.Step {
-	old, hasUnseen := f.Weights.From, res.TestExamples > 0 && !slices.ContainsFunc(res.Cautions, runs.Caution.IsLeak)
+	old, hasUnseen := f.Weights.From, res.TestExamples > 0 && !slices.ContainsFunc(res.Cautions, cautions.Caution.IsLeak)
 	if !hasUnseen || old == "" || !runs.Resumable(old) || f.Data.Dir == "" {
 		return advice.Step{}
 	}

@@ -23,6 +23,7 @@ import (
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
+	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
 	"convoy/internal/prepare/resolve"
@@ -258,12 +259,12 @@ func (f *trainFlags) trainAndPrint(ctx context.Context, c *cobra.Command, o trai
 // concludeCautions returns the cautions that the printed result has. If that result is JSON, the user
 // gets them on stderr too, and they include the caution about the file system of dir. The user has seen
 // that one at the start, and the run does not store it with its result, because the folder may move.
-func (f *trainFlags) concludeCautions(cautions []runs.Caution, dir string) []runs.Caution {
+func (f *trainFlags) concludeCautions(found []cautions.Caution, dir string) []cautions.Caution {
 	if f.output != cli.JSON {
-		return cautions
+		return found
 	}
-	follow.TellCautions(f.monitor.notes, cautions)
-	return append(cautions, runs.Warned(disk.SyncCaution(dir))...)
+	follow.TellCautions(f.monitor.notes, found)
+	return append(found, cautions.Warned(disk.SyncCaution(dir))...)
 }
 
 func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Result, error) {

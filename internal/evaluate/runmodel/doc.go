@@ -1,0 +1,8 @@
+// Package runmodel says what a model's run shows about that model, without scoring any image.
+//
+// [Cautions] returns what every user of the model must know, such as that its training is unfinished.
+// [AdviseCalibration] returns the command that calibrates it, and [CalibrateByFolds] applies the calibration that
+// its cross-validation has found.
+//
+// It is apart from package evaluate, because package prepare needs it for a job's initial weights and its teacher.
+package runmodel
