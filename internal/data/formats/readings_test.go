@@ -113,6 +113,18 @@ func tell(t *testing.T, plain string, stories map[string]story) {
 	}
 }
 
+// TestRecordKeepsTheFirstOfRivalTables: a command is asked which table has the labels, but a stored job is not.
+func TestRecordKeepsTheFirstOfRivalTables(t *testing.T) {
+	dir := laidOut(t, "img/{nn}.png", "0-8 train.csv:file,label|{nn}.png,{pet}", "0-8 train_fixed.csv:file,label|{nn}.png,x{part}", "8-12 more/c.csv:file,label|{nn}.png,{pet}")
+	r := flagsIn("--test-from more/c.csv")
+	if _, err := openAs(t, dir, r, false); !reading.IsAmbiguity(err) {
+		t.Errorf("a command gets no question: %v", err)
+	}
+	if set, err := openAs(t, dir, r, true); err != nil || !slices.Equal(set.Manifest.ClassNames, []string{"cat", "dog"}) {
+		t.Errorf("a record gives %v, %v", set, err)
+	}
+}
+
 // inFull returns warnings with all their choices, as `data check` shows them.
 func inFull(warnings []core.Warning) (text string) {
 	for _, w := range warnings {
@@ -215,7 +227,7 @@ func TestReadingsCompete(t *testing.T) {
 		"another subject":   {files: inClasses + "; a.csv:file,weather|{nn}.png,fog{part}", warns: "--labels a.csv"},
 		"deeper subject":    {files: "data/{pet}/{nn}.png; !data/a.png; !assets/a.png; a.csv:file,weather|{nn}.png,fog{part}", advice: "only data"},
 		"swapped names":     {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{dog},{cat}", answer: "--labels none"},
-		"rival table":       {files: "img/{nn}.png; train.csv:file,label|{nn}.png,{part}; train_fixed.csv" + byName, advice: "train_fixed"},
+		"rival table":       {files: "img/{nn}.png; train.csv:file,label|{nn}.png,{part}; train_fixed.csv" + byName, answer: "train_fixed"},
 		"parts":             {files: "0-6 anna/{nn}.png; 6-12 ben/{nn}.png; 0-6 a1.csv" + byName + "; 6-12 a2.csv" + byName, answer: "a2.csv"},
 		"a table a folder":  {files: "batch{nn}/1.png; batch{nn}/info.csv=file,label\n1.png,{pet}"},
 		"namesakes":         {files: "large/{nn}.png; !tiny/{nn}.png; a.csv" + byName, flags: "--labels a.csv", answer: "**/tiny"},
@@ -224,7 +236,7 @@ func TestReadingsCompete(t *testing.T) {
 		"names at the end":  {files: "anna{part}/{nn}_{pet}.png", advice: "of cat, dog)"},
 		"WebDataset":        {files: shards + ".cls={pet}; !assets/figure.png"},
 		"wrapped shards":    {files: "a/b/c/d/{part}.tar/{nn}.png; a/b/c/d/{part}.tar/{nn}.cls={pet}; !a/preview.png"},
-		"rival columns":     {files: "img/{nn}.png; a.csv:file,label|{nn}.png,{part}; b.csv:file,cat,dog|{nn}.png,{cat},{dog}", advice: "b.csv"},
+		"rival columns":     {files: "img/{nn}.png; a.csv:file,label|{nn}.png,{part}; b.csv:file,cat,dog|{nn}.png,{cat},{dog}", answer: "b.csv"},
 		"JSON fields":       {files: shards + `.json={"a": {"kind": "{pet}"}, "light": "l{part}"}`, answer: "--label-column a.kind"},
 		"a folder of texts": {files: "images/{nn}.png; labels/{nn}.txt={pet}\r\n"},
 		"any ending":        {files: "{nn}.png; {nn}.png.kind={pet}", flags: "--labels .kind"},

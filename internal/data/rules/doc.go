@@ -7,7 +7,7 @@
 //
 // Words cannot decide, because a class may be called fig and a test table prueba.csv. Where two
 // layouts have the same structure, the usual one is read with a warning. The lists in words.go are
-// documented conventions, or keep released readings.
+// documented conventions, or keep the readings of stored jobs.
 //
 // # Files
 //

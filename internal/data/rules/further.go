@@ -21,9 +21,9 @@ import (
 	"convoy/job"
 )
 
-// Releases passed over DICOM files and the other imagefile.Further images, and a set of exports beside
-// their originals keeps its digest. So further images are examples only if the others give no set, or
-// `--exclude none` says so. That depends on files and flags alone, and a run's job file repeats it.
+// A folder often has DICOM files, or other imagefile.Further images, beside their exports. Those are the same
+// images twice. So further images are examples only if the others give no set, or `--exclude none` says so. A
+// run's job file does not record that choice, so it must depend only on the files and the flags.
 
 // find lists the examples with their labels and splits. It decodes no image.
 func (v *inventory) find(ctx context.Context) (*listing, error) {

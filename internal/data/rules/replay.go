@@ -66,6 +66,12 @@ func (v *inventory) replayedTables(tables []*surveyed) (taken []*surveyed) {
 	return taken
 }
 
+// replayedRival returns the table that a run has read among equally likely ones, or nil. Releases 1 to 8 took the
+// first with a usual name. A job file that names the sources of its splits gets here instead of to replay.
+func (e *evidence) replayedRival(rivals []*tableReading, lead *tableReading) *tableReading {
+	return lists.Find(rivals, func(r *tableReading) bool { return e.o.Recorded && r.usual && r.claim == lead.claim })
+}
+
 // assumed returns the flags with which reading goes on after an ambiguity, if it does.
 func assumed(ambiguity *reading.Ambiguity, recorded bool) (flags reading.Reading, goesOn bool) {
 	choice := lists.Find(ambiguity.Choices, func(c reading.Choice) bool { return c.Assumed })

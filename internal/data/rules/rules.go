@@ -228,9 +228,10 @@ func (e *evidence) byTables(ctx context.Context) (*listing, error) {
 		return nil, nil
 	}
 	rivals := lists.Where(e.readings, func(r *tableReading) bool { return r == lead || r.rivals(lead) })
-	usual := lists.Find(rivals, func(r *tableReading) bool { return r.usual && r.claim == lead.claim })
-	if len(rivals) == 1 || usual != nil {
-		return e.readTable(ctx, cmp.Or(usual, lead))
+	if len(rivals) == 1 {
+		return e.readTable(ctx, lead)
+	} else if recorded := e.replayedRival(rivals, lead); recorded != nil {
+		return e.readTable(ctx, recorded)
 	}
 	question := fmt.Sprintf("the tables in %s give the images different labels or splits", e.at.Path)
 	if first := lead.tables[0].labelTable; len(first.Labels) > 0 {

@@ -21,8 +21,9 @@ var (
 	markingWords = words(setOf(strings.Fields("mask masks label labels annotation annotations segmentation segmentations trimap trimaps groundtruth gt bbox boxes")))
 )
 
-// Release 4 chose between two readings of the same structure by these words, and its results are
-// released. They never stop a command, and do not change how class folders without a table are read.
+// These words choose between two readings of the same structure. They also choose the image that a cell means and
+// the tables that are read together, which a run's job file does not record. So removing a word would change the
+// digests of stored jobs. They do not change how class folders without a table are read.
 var (
 	// storageWords name folders or tables that only divide the files.
 	storageWords = vocabulary(`part pt batch shard chunk split fold folder dir directory subset set dataset archive volume vol disk disc

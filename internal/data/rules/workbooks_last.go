@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Releases 1 to 4 read no workbook, and people keep one beside their class folders or their CSV file. So
-// the rules first run without workbooks. These count only if that gives no set, or gives one whose
-// classes are evidently storage.
+// People keep a workbook beside their class folders or their CSV file, and the manual says that those have the
+// labels then. So the rules first run without workbooks. These count only if that gives no set, or gives one
+// whose classes are evidently storage.
 
 // errSkipped is why the first run of the rules does not read a workbook.
 var errSkipped = errors.New("a workbook is read only if nothing else has the labels, or --labels names it")
