@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"convoy/internal/data/check"
 	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 )
@@ -60,15 +61,15 @@ func TestExamine(t *testing.T) {
 	}
 	const squashed = "[nearly equal train/a/04.png train/b/squashed.png]"
 	want := map[string]string{
-		core.FoundUnreadable:      "[train/a/broken.png ]",
-		core.FoundAcrossSplits:    "[equal train/a/00.png test/a/equal.png][nearly equal train/a/01.png test/a/saved.jpg][nearly equal train/a/02.png test/a/small.png]",
-		core.FoundDifferentLabels: squashed,
-		core.FoundWithinSplit:     "[nearly equal train/a/03.png train/a/mirrored.png]" + squashed,
-		core.FoundUntestedClass:   "[b: no test images]",
-		core.FoundTinyClass:       "[b: 2 training image]",
-		core.FoundImbalance:       "[b: 2 training image]",
-		core.FoundOddSize:         "[odd proportions, 20 train/b/long.png][tiny, 12×16 test/a/small.png]",
-		core.FoundBlank:           "[blank train/a/blank.png]",
+		check.Unreadable:      "[train/a/broken.png ]",
+		check.AcrossSplits:    "[equal train/a/00.png test/a/equal.png][nearly equal train/a/01.png test/a/saved.jpg][nearly equal train/a/02.png test/a/small.png]",
+		check.DifferentLabels: squashed,
+		check.WithinSplit:     "[nearly equal train/a/03.png train/a/mirrored.png]" + squashed,
+		check.UntestedClass:   "[b: no test images]",
+		check.TinyClass:       "[b: 2 training image]",
+		check.Imbalance:       "[b: 2 training image]",
+		check.OddSize:         "[odd proportions, 20 train/b/long.png][tiny, 12×16 test/a/small.png]",
+		check.Blank:           "[blank train/a/blank.png]",
 	}
 	if !maps.Equal(got, want) || found.Train != 24 || found.Test != 4 {
 		t.Errorf("%d + %d images, found\n%q, want\n%q", found.Train, found.Test, got, want)
@@ -82,7 +83,7 @@ func TestExamineImportedPhotos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f := found.Findings[0]; f.Kind != core.FoundAcrossSplits || !slices.ContainsFunc(f.Cases[0].Images, func(l core.Located) bool { return l.File == "test/a/1.png" }) {
+	if f := found.Findings[0]; f.Kind != check.AcrossSplits || !slices.ContainsFunc(f.Cases[0].Images, func(l core.Located) bool { return l.File == "test/a/1.png" }) {
 		t.Errorf("found %+v", f)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/data/check"
 	"convoy/internal/data/core"
 	"convoy/internal/data/similar"
 	"convoy/internal/test/datafiles"
@@ -89,7 +90,7 @@ func TestSharedGroupsAreReported(t *testing.T) {
 		set := mustStream(t, c.dir, o)
 		found, err := Examine(t.Context(), set.Manifest.Name, c.dir, o)
 		warns := slices.ContainsFunc(found.Findings, func(f core.Finding) bool {
-			return f.Kind == core.FoundSharedGroups && strings.Contains(f.Summary+f.Remedy, c.want)
+			return f.Kind == check.SharedGroups && strings.Contains(f.Summary+f.Remedy, c.want)
 		})
 		if err != nil || warns != (c.want != "") || warns != (set.Leaks.Grouped.Test > 0) || !strings.Contains(fmt.Sprint(set.Notes), c.want) {
 			t.Errorf("%+v: data check warns: %t, notes %q; %v", c, warns, set.Notes, err)

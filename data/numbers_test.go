@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/data/check"
 	"convoy/internal/data/core"
 	"convoy/internal/lists"
 	"convoy/internal/test/datafiles"
@@ -38,7 +39,7 @@ func TestImportedNumbers(t *testing.T) {
 		t.Errorf("%v, %v", numbers, err)
 	}
 	e, err := Examine(t.Context(), "x", to, Options{})
-	outliers := lists.Find(e.Findings, func(f core.Finding) bool { return f.Kind == core.FoundOutlier }).Cases
+	outliers := lists.Find(e.Findings, func(f core.Finding) bool { return f.Kind == check.Outlier }).Cases
 	if err != nil || len(outliers) != 1 || outliers[0].Images[0].Values[0].Value != -999 {
 		t.Errorf("%+v, %v", e.Findings, err)
 	}

@@ -49,7 +49,7 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 	}
 	found, err := Examine(ctx, "noise", to, Options{})
 	check(err)
-	if f := lists.Find(found.Findings, func(f core.Finding) bool { return f.Kind == core.FoundAmbiguous }); f.Serious || f.Remedy != set.Warnings[0].Remedy() {
+	if f := lists.Find(found.Findings, func(f core.Finding) bool { return f.Kind == reading.Ambiguous }); f.Serious || f.Remedy != set.Warnings[0].Remedy() {
 		t.Errorf("finding %+v", f)
 	}
 

@@ -202,7 +202,7 @@ func TestFoldsOfNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	jobs.Examples = slices.DeleteFunc(jobs.Examples, func(e crossval.HeldOutExample) bool { return e.Fold != 1 })
+	jobs.Examples = slices.DeleteFunc(jobs.Examples, func(e crossval.Example) bool { return e.Fold != 1 })
 	if got, want := jobs.Pooled().Measured.Targets[1].Rmse, s.Test().Measured.Targets[1].Rmse; math.Abs(got/want-1) > 1e-6 {
 		t.Errorf("the first fold has the RMSE %v, and its job %v", got, want)
 	}

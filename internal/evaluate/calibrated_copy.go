@@ -38,10 +38,10 @@ func (m Model) CalibratedCopy(ctx context.Context, wantsUnfamiliar bool) (file, 
 			lack, platform.Quote(platform.Operand(calibrated.File)), calibrated.Rule(), text.If(m.Best, ", without --best"))
 	case calibrated != nil && suffices(calibrated):
 		return calibrated.File, lack + ": to use its calibration, name " + platform.Quote(platform.Operand(calibrated.File)) + " instead" + text.If(m.Best, ", without --best")
-	case errors.Is(err, runs.ErrOtherWeights) && !wantsUnfamiliar:
+	case errors.As(err, &runs.OtherWeights{}) && !wantsUnfamiliar:
 		isSaid := slices.ContainsFunc(m.Cautions(ctx), func(c cautions.Caution) bool { return c.Kind == cautions.StaleCalibration })
 		return "", text.If(!isSaid, fmt.Sprintf("%s, because %v", lack, err))
-	case err != nil && !errors.Is(err, runs.ErrOtherWeights):
+	case err != nil && !errors.As(err, &runs.OtherWeights{}):
 		return "", fmt.Sprintf("%s%v: write it again with %v", text.If(wantsUnfamiliar, lack+", and "), err, m.CalibrationAdvice(ctx))
 	case m.isCalibratedByFolds(ctx):
 		return "", lack + ": to use the calibration of its folds, name the calibrated file that `" + platform.Coordinator("job", "model", m.Run.ID()) + "` writes"

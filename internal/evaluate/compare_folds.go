@@ -27,7 +27,7 @@ import (
 type foldAnswers struct {
 	*crossval.HeldOut
 	own      data.Manifest // of the run
-	examples map[scoring.Position]crossval.HeldOutExample
+	examples map[scoring.Position]crossval.Example
 }
 
 // withFoldAnswers returns the images that can be compared with the answers of folds. If that adds none, it
@@ -80,7 +80,7 @@ func (m *Contender) takeFolds(h *crossval.HeldOut, own data.Manifest, split stri
 	if len(h.Examples) != own.Labelled() || len(h.Classes) != own.Classes {
 		return failure.Usagef("the held-out answers of %s are not for its %d images: restore them, or name new images with --data", m.Name, own.Labelled())
 	}
-	m.folds, m.known = &foldAnswers{h, own, map[scoring.Position]crossval.HeldOutExample{}}, map[scoring.Position][]float32{}
+	m.folds, m.known = &foldAnswers{h, own, map[scoring.Position]crossval.Example{}}, map[scoring.Position][]float32{}
 	for i, was := range indices {
 		if at := (scoring.Position{Split: split, Index: i}); was >= 0 {
 			m.folds.examples[at], m.known[at] = h.Examples[was], h.Examples[was].Logits
@@ -164,7 +164,7 @@ func (r *Comparison) changedSince(ctx context.Context, m *Contender) (cautions n
 }
 
 // sameTarget reports whether an example of a run with these classes or targets has the value that it has today.
-func (r *Comparison) sameTarget(names []string, then crossval.HeldOutExample, now target.Value) bool {
+func (r *Comparison) sameTarget(names []string, then crossval.Example, now target.Value) bool {
 	for k, value := range then.Values {
 		if i := slices.Index(r.images.classNames, names[k]); i >= 0 && now.Numbers[i] != value {
 			return false

@@ -11,7 +11,6 @@ import (
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
-	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -52,7 +51,7 @@ func (e Evaluator) Evaluate(ctx context.Context, m Model, o Options) (*Evaluatio
 	var given [][]float32
 	if heldOut != nil {
 		sample.Folds = heldOut.Amended(set)
-		given = lists.Map(heldOut.Examples, func(e crossval.HeldOutExample) []float32 { return e.Logits })
+		given = heldOut.Logits()
 	}
 	thresholds, err := e.FindThresholds(ctx, m)
 	if err != nil {
@@ -104,7 +103,7 @@ func (e Evaluator) heldOut(ctx context.Context, m Model, set *data.Set, o Option
 			return nil, err
 		}
 	}
-	if h == nil || len(h.Examples) != about.Labelled() || len(h.Classes) != about.Classes {
+	if h == nil || !h.Fits(about) {
 		if m.Images != nil {
 			return nil, nil
 		}

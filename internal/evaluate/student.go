@@ -1,11 +1,9 @@
 package evaluate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"convoy/api"
 	"convoy/client"
@@ -116,13 +114,15 @@ func (c *studentComparison) evaluate(ctx context.Context, from runs.Reader, j *r
 		return err
 	}
 	var ofTeacher *api.Scores
-	switch run, status := c.teachersRun(ctx); {
-	case run == nil:
-	case c.testedAlike(ctx, run, status, set):
-		ofTeacher = status.Test()
-	case j.Taught > 0:
-		if h, _ := runs.HeldOut(ctx, run.Reader(), status, nil); h != nil { // the other figures do not need it
-			j.Teacher.CrossValidated = &runs.CrossValidationOf(h).Accuracy
+	if run, status := c.teachersRun(ctx); run != nil {
+		readers := []runs.Reader{run.Reader(), from}
+		both := runs.WithExampleDigests(ctx, []*api.JobStatus{status, c.status}, func(i int) runs.Reader { return readers[i] })
+		if status.HasTest && runs.SameExamples(both[0], both[1]) {
+			ofTeacher = status.Test()
+		} else if j.Taught > 0 {
+			if h, _ := runs.HeldOut(ctx, run.Reader(), status, nil); h != nil { // the other figures do not need it
+				j.Teacher.CrossValidated = &runs.CrossValidationOf(h).Accuracy
+			}
 		}
 	}
 	ofStudent := c.status.Test()
@@ -140,7 +140,8 @@ func (c *studentComparison) evaluate(ctx context.Context, from runs.Reader, j *r
 
 // teachersRun returns nil unless the run that the job names still has the teacher as its last state.
 func (c *studentComparison) teachersRun(ctx context.Context) (runs.Run, *api.JobStatus) {
-	run, err := c.finder.Run(ctx, fileOf(c.status).Teacher.From)
+	f, _ := job.Parse([]byte(c.status.JobFile), c.status.Job) // a file that cannot be read names no run
+	run, err := c.finder.Run(ctx, f.Teacher.From)
 	if err != nil {
 		return nil, nil
 	}
@@ -149,40 +150,6 @@ func (c *studentComparison) teachersRun(ctx context.Context) (runs.Run, *api.Job
 		return nil, nil
 	}
 	return run, s
-}
-
-// testedAlike reports whether the teacher's run had the test examples of set: the same shards, or the
-// same files, which it may have stored at another size.
-func (c *studentComparison) testedAlike(ctx context.Context, run runs.Run, s *api.JobStatus, set *core.Set) bool {
-	own, err := runs.SetOf(ctx, run.Reader(), c.teacher.Recipe.Data)
-	if err != nil || !slices.Equal(own.Manifest.ClassNames, set.Manifest.ClassNames) {
-		return false
-	}
-	if slices.Equal(testShards(own), testShards(set)) {
-		return true
-	}
-	a, b := fileOf(s).Data, fileOf(c.status).Data
-	ownFiles, _ := own.Files(core.Test) // without names, the teacher is evaluated
-	files, _ := set.Files(core.Test)
-	return a.Dir != "" && a.Dir == b.Dir && files != nil && slices.Equal(ownFiles, files) && sameLabels(ctx, own, set)
-}
-
-func sameLabels(ctx context.Context, a, b *core.Set) bool {
-	first, errA := a.Labels(ctx, core.Test)
-	second, errB := b.Labels(ctx, core.Test)
-	return cmp.Or(errA, errB) == nil && slices.EqualFunc(first, second, func(i, k int32) bool {
-		return slices.Equal(a.Manifest.ClassesOf(int(i)), b.Manifest.ClassesOf(int(k)))
-	})
-}
-
-func testShards(set *core.Set) []core.Shard {
-	return slices.DeleteFunc(slices.Clone(set.Manifest.Shards), func(s core.Shard) bool { return s.Split != core.Test })
-}
-
-// fileOf returns the zero File if a job's file cannot be read.
-func fileOf(s *api.JobStatus) job.File {
-	f, _ := job.Parse([]byte(s.GetJobFile()), s.GetJob())
-	return f
 }
 
 // test evaluates n test examples that are spread evenly over the split.

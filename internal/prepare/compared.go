@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"convoy/client"
 	"convoy/data"
 	"convoy/internal/job/reading"
 	"convoy/internal/runs"
@@ -69,33 +68,4 @@ func sameExamples(ctx context.Context, a, b *data.Set) error {
 		return failure.Usagef("data set %s gave the two models different images or labels: if its files have just changed, try again", a.Manifest.Name)
 	}
 	return nil
-}
-
-// Influenced is like Trained. It also knows the images that have trained the teachers of the run and of
-// earlier ones, and a student's unlabelled images.
-func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
-	if generated(set.Manifest.Name) {
-		return set, nil
-	}
-	defer o.endProgress()
-	if cl, inCluster := run.Reader().(*client.Client); inCluster {
-		o.Cluster = func(do func(*client.Client) error) error { return do(cl) }
-	}
-	own, err := o.traceRun(ctx, run, mostAncestors)
-	if err == nil {
-		own.unlabelled = true
-		err = o.readSets(ctx, own)
-	}
-	if err != nil {
-		return nil, err
-	}
-	teachers, err := o.readTeachers(ctx, own.Teachers)
-	if err != nil {
-		return nil, err
-	}
-	if set, err = set.After(ctx, slices.Concat(own.Images, teachers.Images), o.progress()); err != nil {
-		return nil, err
-	}
-	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teachers.Lost
-	return set, nil
 }

@@ -196,6 +196,17 @@ func ranOn(f job.File, m data.Manifest) bool {
 
 // Trained returns a copy of a set that knows which of its examples have trained a run's weights.
 func (o Opener) Trained(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
+	return o.seenBy(ctx, run, set, false)
+}
+
+// Influenced is like Trained. It also knows the images that have trained the teachers of the run and of
+// earlier ones, and a student's unlabelled images.
+func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
+	return o.seenBy(ctx, run, set, true)
+}
+
+// seenBy is Influenced if indirectly is true, and otherwise Trained.
+func (o Opener) seenBy(ctx context.Context, run runs.Run, set *data.Set, indirectly bool) (*data.Set, error) {
 	if generated(set.Manifest.Name) {
 		return set, nil
 	}
@@ -203,16 +214,21 @@ func (o Opener) Trained(ctx context.Context, run runs.Run, set *data.Set) (*data
 	if cl, inCluster := run.Reader().(*client.Client); inCluster {
 		o.Cluster = func(do func(*client.Client) error) error { return do(cl) }
 	}
-	l, err := o.traceRun(ctx, run, mostAncestors)
+	own, err := o.traceRun(ctx, run, mostAncestors)
 	if err == nil {
-		err = o.readSets(ctx, l)
+		own.unlabelled = own.unlabelled || indirectly
+		err = o.readSets(ctx, own)
 	}
-	if err == nil {
-		set, err = set.After(ctx, l.Images, o.progress())
+	teachers := &lineage{}
+	if err == nil && indirectly {
+		teachers, err = o.readTeachers(ctx, own.Teachers)
 	}
 	if err != nil {
 		return nil, err
 	}
-	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost
+	if set, err = set.After(ctx, slices.Concat(own.Images, teachers.Images), o.progress()); err != nil {
+		return nil, err
+	}
+	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teachers.Lost
 	return set, nil
 }

@@ -19,15 +19,13 @@ import (
 	"convoy/internal/system/platform"
 )
 
-// ErrOtherWeights says that a calibrated file belongs to another checkpoint, such as an earlier one
-// or the best.
-var ErrOtherWeights = errors.New("was calibrated for another checkpoint")
-
-// OtherWeights is ErrOtherWeights with the network in that file.
+// OtherWeights is the error for a calibrated file that belongs to another checkpoint, such as an earlier one or
+// the best. It has the network in that file.
 type OtherWeights struct{ *scoring.Network }
 
-func (e OtherWeights) Error() string { return platform.Quote(e.File) + " " + ErrOtherWeights.Error() }
-func (e OtherWeights) Unwrap() error { return ErrOtherWeights }
+func (e OtherWeights) Error() string {
+	return platform.Quote(e.File) + " was calibrated for another checkpoint"
+}
 
 // Calibrated returns nil: a cluster stores no calibration.
 func (*clusterJob) Calibrated(digest.Sum) (*scoring.Network, error) { return nil, nil }
@@ -53,7 +51,7 @@ func (r *folder) calibratedIn(state digest.Sum, named ...string) (_ *scoring.Net
 		if err == nil {
 			return t, nil
 		}
-		if ofAnotherRun := dir != r.dir && errors.Is(err, ErrOtherWeights); !ofAnotherRun {
+		if ofAnotherRun := dir != r.dir && errors.As(err, &OtherWeights{}); !ofAnotherRun {
 			first = cmp.Or(first, err)
 		}
 	}

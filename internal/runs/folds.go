@@ -2,7 +2,6 @@ package runs
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
@@ -25,7 +25,8 @@ import (
 
 // CrossValidated returns the recipe of a job, and whether the job cross-validates.
 func CrossValidated(s *api.JobStatus) (r job.Recipe, is bool) {
-	return r, json.Unmarshal([]byte(s.GetRecipe()), &r) == nil && r.CrossValidates()
+	r = setfacts.RecipeOf(s)
+	return r, r.CrossValidates()
 }
 
 // HeldOut returns the held-out predictions of the job with a status, or nil unless it is a finished

@@ -10,6 +10,7 @@ import (
 	"convoy/api"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/corrections"
@@ -221,13 +222,9 @@ func AboutRecipe(d job.Data) DataJSON {
 
 // DataOf describes the data of a job, which may be nil or another release's.
 func DataOf(s *api.JobStatus) DataJSON {
-	var r job.Recipe
-	if json.Unmarshal([]byte(s.GetRecipe()), &r) != nil {
-		return DataJSON{}
-	}
-	about := AboutRecipe(r.Data)
+	about := AboutRecipe(setfacts.RecipeOf(s).Data)
 	// Lists of many jobs should not parse every file.
-	if strings.Contains(s.JobFile, "corrected:") {
+	if strings.Contains(s.GetJobFile(), "corrected:") {
 		f, _ := job.Parse([]byte(s.JobFile), s.Job) // a later release's file says nothing
 		about.CorrectionsJSON = CorrectionsIn(f.Data.Corrected)
 	}

@@ -2,10 +2,10 @@ package runs
 
 import (
 	"bytes"
-	"encoding/json"
 	"slices"
 
 	"convoy/api"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/job"
@@ -38,11 +38,7 @@ type scoredExamples struct {
 }
 
 func scoredOn(s *api.JobStatus) scoredExamples {
-	var r job.Recipe
-	if json.Unmarshal([]byte(s.GetRecipe()), &r) != nil {
-		return scoredExamples{}
-	}
-	return scoredExamples{r.Data, cautions.FactsOfJob(s).Source().Dir, s.GetCopies().GetTestDigests(), s.GetCopies().GetFoldDigests()}
+	return scoredExamples{setfacts.RecipeOf(s).Data, cautions.FactsOfJob(s).Source().Dir, s.GetCopies().GetTestDigests(), s.GetCopies().GetFoldDigests()}
 }
 
 func (e scoredExamples) same(other scoredExamples) bool {

@@ -12,7 +12,6 @@ import (
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	modelcard "convoy/internal/job/card"
-	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
 	"convoy/internal/target"
@@ -99,7 +98,7 @@ func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatu
 			return nil, err
 		}
 		s.of, s.o.Split = m.Labelled(), data.Train
-		s.o.Given = lists.Map(s.sample.Folds.Examples, func(e crossval.HeldOutExample) []float32 { return e.Logits })
+		s.o.Given = s.sample.Folds.Logits()
 	}
 	s.pool = kernels.NewPool(within.threads)
 	if s.o.Given == nil {
@@ -168,7 +167,7 @@ func heldOut(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.Manife
 		return nil, err
 	case held == nil:
 		return nil, errors.New("all images are in the job's folds, which have no result before it has finished")
-	case len(held.Examples) != m.Labelled() || len(held.Classes) != m.Classes:
+	case !held.Fits(m):
 		return nil, errors.New("the held-out predictions belong to another data set: train again")
 	}
 	return held, nil

@@ -10,7 +10,6 @@ import (
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/split"
-	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -29,30 +28,11 @@ type Examination struct {
 
 // Finding is one kind of fault, with all its cases.
 type Finding struct {
-	Kind            string
-	Serious         bool // it falsifies results or prevents training
+	Kind            string // a constant of package check, or the name of one of Set.Warnings
+	Serious         bool   // it falsifies results or prevents training
 	Summary, Remedy string
 	Cases           []Case
 }
-
-// These are the kinds of findings.
-const (
-	FoundUnreadable      = check.Unreadable
-	FoundPartlyRead      = check.PartlyRead
-	FoundAcrossSplits    = check.AcrossSplits
-	FoundSharedGroups    = check.SharedGroups
-	FoundDifferentLabels = check.DifferentLabels
-	FoundWithinSplit     = check.WithinSplit
-	FoundUntrainedClass  = check.UntrainedClass
-	FoundUntestedClass   = check.UntestedClass
-	FoundTinyClass       = check.TinyClass
-	FoundImbalance       = check.Imbalance
-	FoundOddSize         = check.OddSize
-	FoundLong            = check.Long
-	FoundBlank           = check.Blank
-	FoundOutlier         = check.Outlier
-	FoundAmbiguous       = reading.Ambiguous // one for each ambiguity in Set.Warnings, without cases
-)
 
 // Case is one instance of a Finding: a group of duplicates, an image, a class or a file.
 type Case struct {

@@ -13,7 +13,7 @@ import (
 //go:generate go run -tags generator ../glyphgen glyphs.bin
 
 // To change what an example looks like, raise Version and run go generate
-// ./data/..., which changes data.DigitsManifest.
+// ./internal/data/core, which changes core.DigitsManifest.
 const (
 	Version = 1
 	Side    = 28 // pixels

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/check"
 	"convoy/internal/data/core"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/notice"
@@ -22,7 +23,7 @@ func TestLostPartsAreTold(t *testing.T) {
 	}
 	e, err := data.Examine(t.Context(), "x", dir, data.Options{})
 	if err != nil || !slices.ContainsFunc(e.Findings, func(f core.Finding) bool {
-		return f.Kind == core.FoundPartlyRead && f.Cases[0].Detail == "cat/stack.pgm"
+		return f.Kind == check.PartlyRead && f.Cases[0].Detail == "cat/stack.pgm"
 	}) {
 		t.Errorf("%+v, %v", e.Findings, err)
 	}

@@ -3,12 +3,14 @@
 package setfacts
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 
 	"convoy/api"
 	"convoy/internal/data/core"
 	"convoy/internal/text/printable"
+	"convoy/job"
 )
 
 // Of returns nil for nil.
@@ -51,4 +53,13 @@ func accountOf(set *core.Set) *api.Account {
 		message.Update = &api.NewImages{Images: uint32(a.New), Trained: uint32(a.NewTrained)}
 	}
 	return message
+}
+
+// RecipeOf returns the recipe in a job's status without checking it, because another release may have written it.
+// It is zero if s is nil or has none.
+func RecipeOf(s *api.JobStatus) (r job.Recipe) {
+	if json.Unmarshal([]byte(s.GetRecipe()), &r) != nil {
+		return job.Recipe{}
+	}
+	return r
 }

@@ -2,12 +2,12 @@ package cautions
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"convoy/api"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/target"
@@ -103,7 +103,7 @@ func OfSweep(r *api.SweepRecord, winner *api.JobStatus) []Caution {
 	all := GravestFirst(ofJob(winner))
 	byTest := func(t *api.Trial) bool { return t.Tested() && t.Validation == nil }
 	hasChosen := r.GetWinner() > 0 || r.GetDecided() > 0
-	if hasChosen && slices.ContainsFunc(r.GetTrials(), byTest) && !holdsNothingOut(winner) {
+	if hasChosen && slices.ContainsFunc(r.GetTrials(), byTest) && !setfacts.RecipeOf(winner).Data.TrainAll {
 		return append(all, chosenByTest(chosenTrials)...)
 	}
 	return all
@@ -214,16 +214,10 @@ func chosenIn(s *api.JobStatus) (chosen []string) {
 	} else if s.StoppedEarly {
 		chosen = append(chosen, chosenStop)
 	}
-	if chosen != nil && holdsNothingOut(s) { // TestedOnTraining says more
+	if chosen != nil && setfacts.RecipeOf(s).Data.TrainAll { // TestedOnTraining says more
 		return nil
 	}
 	return chosen
-}
-
-// holdsNothingOut reports whether a job, which may be nil, trains on its test examples too.
-func holdsNothingOut(s *api.JobStatus) bool {
-	var r job.Recipe
-	return json.Unmarshal([]byte(s.GetRecipe()), &r) == nil && r.Data.TrainAll
 }
 
 // isLast reports whether the network has the last state of its job. A final test is a step that changes no state.

@@ -11,9 +11,6 @@ import (
 	"convoy/job"
 )
 
-// AmbiguousData is the kind of most cautions about the files of a data set.
-const AmbiguousData = core.FoundAmbiguous
-
 // IsWarning reports whether c is about the inputs. Unlike the other cautions, a result may have several of
 // one kind.
 func (c Caution) IsWarning() bool { return c.FromInputs }

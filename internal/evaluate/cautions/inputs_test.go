@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/internal/job/reading"
 	"convoy/internal/notice"
 )
 
 func TestCautionsAboutInputsReachTheResult(t *testing.T) {
 	s := &api.JobStatus{DataWarnings: []string{"odd", "lost: find it"}}
-	earlier := Caution{Kind: AmbiguousData, Weight: notice.Caution, FromInputs: true, Text: "odd"}
+	earlier := Caution{Kind: reading.Ambiguous, Weight: notice.Caution, FromInputs: true, Text: "odd"}
 	if got := OfJobs(s); len(got) != 2 || !reflect.DeepEqual(got[0], earlier) {
 		t.Errorf("an earlier release's job has %+v", got)
 	}

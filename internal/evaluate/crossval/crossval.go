@@ -23,12 +23,12 @@ type Predictions struct {
 
 // An Example is one image with its held-out prediction.
 type Example struct {
-	File   string // below the data set's folder; "" if it is not known
-	Group  string // shared by examples that are not independent, such as a patient's; "" for none
-	Fold   int
-	Labels []int32   // the given classes: exactly one, unless the set is multi-label
-	Values []float64 // the given value of each numeric target
-	Logits []float32 // one for each class
+	File   string    `json:"file,omitempty"`        // below the data set's folder; "" if it is not known
+	Group  string    `json:"group,omitempty"`       // shared by examples that are not independent, such as a patient's; "" for none
+	Fold   int       `json:"fold"`                  // from 1
+	Labels []int32   `json:"labels"`                // the given classes: exactly one, unless the set is multi-label
+	Values []float64 `json:"true_values,omitempty"` // the given value of each numeric target
+	Logits []float32 `json:"logits"`                // one for each class
 }
 
 // Kind returns the kind of the targets.

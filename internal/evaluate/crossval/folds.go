@@ -23,9 +23,9 @@ import (
 // from these the calibration of the final model. The result is a pure function of the job.
 //
 // If only the last layer trains, each fold is a short computation on the job's cached features, and
-// this package trains the folds itself (heads.go). A job for each would spend far longer on loading,
-// hashing and saving the frozen weights. Other folds are jobs, whose models it reads (models.go).
-// To compare networks on a small sample, it can also train such jobs itself (train.go).
+// this package trains the folds itself (folds_heads.go). A job for each would spend far longer on loading,
+// hashing and saving the frozen weights. Other folds are jobs, whose models it reads (folds_models.go).
+// To compare networks on a small sample, it can also train such jobs itself (folds_train.go).
 
 // HeldOut is the content of held-out.json.
 type HeldOut struct {
@@ -35,22 +35,12 @@ type HeldOut struct {
 	// Only regression has Scales. They are the final model's, and restore the logits of all folds.
 	Scales []target.Scale `json:"scales,omitempty"`
 	// Examples are the labelled training examples, in their order.
-	Examples []HeldOutExample `json:"examples"`
+	Examples []Example `json:"examples"`
 	// Calibration is the final model's, as in its metadata. Too few examples give none.
 	Calibration json.RawMessage `json:"calibration,omitempty"`
 	// Thresholds go with the Calibration of a multi-label model. The pooled figures do not use them,
 	// because these examples have chosen them. Earlier releases chose none.
 	Thresholds []float32 `json:"logit_thresholds,omitempty"`
-}
-
-// An HeldOutExample is a crossval.Example.
-type HeldOutExample struct {
-	File   string    `json:"file,omitempty"`
-	Group  string    `json:"group,omitempty"`
-	Fold   int       `json:"fold"` // from 1
-	Labels []int32   `json:"labels"`
-	Values []float64 `json:"true_values,omitempty"`
-	Logits []float32 `json:"logits"`
 }
 
 // ParseHeldOut reads and checks held-out.json.
@@ -67,8 +57,17 @@ func ParseHeldOut(content []byte) (*HeldOut, error) {
 
 // Predictions returns the examples for the statistics.
 func (h *HeldOut) Predictions() Predictions {
-	examples := lists.Map(h.Examples, func(e HeldOutExample) Example { return Example(e) })
-	return Predictions{Classes: h.Classes, Decoder: target.Decoder{Kind: h.kind(), Scales: h.Scales}, Examples: examples}
+	return Predictions{Classes: h.Classes, Decoder: target.Decoder{Kind: h.kind(), Scales: h.Scales}, Examples: h.Examples}
+}
+
+// Logits returns those of each example.
+func (h *HeldOut) Logits() [][]float32 {
+	return lists.Map(h.Examples, func(e Example) []float32 { return e.Logits })
+}
+
+// Fits reports whether the predictions are for as many examples and classes as a set has.
+func (h *HeldOut) Fits(m core.Manifest) bool {
+	return len(h.Examples) == m.Labelled() && len(h.Classes) == m.Classes
 }
 
 // kind follows from the fields, because released files do not name it.
@@ -192,7 +191,7 @@ func newPredictor(ctx context.Context, set *core.Set) (*predictor, error) {
 	p := &predictor{labels: labels[:m.Labelled()], HeldOut: &HeldOut{Folds: m.Folds, Classes: m.NamesOfClasses(), MultiLabel: m.Kind() == target.Several, Scales: m.Scales}}
 	for i, label := range p.labels {
 		truth := table.Value(int(label))
-		p.Examples = append(p.Examples, HeldOutExample{Fold: int(m.FoldOf[i]) + 1, Labels: append([]int32{}, truth.Classes...), Values: truth.Numbers})
+		p.Examples = append(p.Examples, Example{Fold: int(m.FoldOf[i]) + 1, Labels: append([]int32{}, truth.Classes...), Values: truth.Numbers})
 		if m.GroupOf != nil {
 			p.Examples[i].Group = strconv.Itoa(int(m.GroupOf[i]))
 		}

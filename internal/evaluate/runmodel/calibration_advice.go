@@ -83,7 +83,7 @@ func calibrateArgs(run runs.Run, t *scoring.Network, name string, best bool) []s
 	if !runs.IsFolder(name) {
 		return args
 	}
-	if _, err := run.Calibrated(t.Digest); err != nil && !errors.Is(err, runs.ErrOtherWeights) {
+	if _, err := run.Calibrated(t.Digest); err != nil && !errors.As(err, &runs.OtherWeights{}) {
 		args = append(args, "--overwrite")
 	}
 	return args

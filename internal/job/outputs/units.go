@@ -28,7 +28,7 @@ type Head struct {
 // units, for example because an activation follows the head.
 func FindRegressionHead(layers nn.Chain, net *nn.Net) (Head, error) {
 	h := Head{postHeadMultiplier: 1}
-	for _, l := range slices.Backward(flattenLayers(layers)) {
+	for _, l := range slices.Backward(Flatten(layers)) {
 		switch l := l.(type) {
 		case nn.Linear, nn.StandardizedLinear, nn.Conv, nn.BatchNorm:
 			err := h.findWeightsAndBias(net)
@@ -46,16 +46,16 @@ func FindRegressionHead(layers nn.Chain, net *nn.Net) (Head, error) {
 	panic("outputs: a network without weights")
 }
 
-// flattenLayers expands nested sequential containers in l, and returns the
+// Flatten expands nested sequential containers in l, and returns the
 // layers as one flat list in execution order.
-func flattenLayers(l nn.Layer) []nn.Layer {
+func Flatten(l nn.Layer) []nn.Layer {
 	switch l := l.(type) {
 	case nn.Chain:
-		return slices.Concat(lists.Map(l, flattenLayers)...)
+		return slices.Concat(lists.Map(l, Flatten)...)
 	case nn.Named:
-		return flattenLayers(l.Layer)
+		return Flatten(l.Layer)
 	case nn.Block:
-		return flattenLayers(l.Layers)
+		return Flatten(l.Layers)
 	}
 	return []nn.Layer{l}
 }

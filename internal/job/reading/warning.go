@@ -49,9 +49,6 @@ func (w Warning) NoticeForJob() notice.Notice { return w.Afterwards().offering("
 // with their flags between backticks.
 func (w Warning) String() string { return w.Notice().String() }
 
-// ForJob is String for NoticeForJob.
-func (w Warning) ForJob() string { return w.NoticeForJob().String() }
-
 // Afterwards returns w without the assumed choice. That only silences the warning, which is not worth
 // another training or import.
 func (w Warning) Afterwards() Warning {

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"convoy/internal/lists"
+	"convoy/internal/job/outputs"
 	"convoy/nn"
 )
 
@@ -20,7 +20,7 @@ func (g *graph) layer(l nn.Layer, x value) value {
 	}
 	switch l := l.(type) {
 	case nn.Chain, nn.Named, nn.Block:
-		for _, inner := range flat(l) {
+		for _, inner := range outputs.Flatten(l) {
 			x = g.layer(inner, x)
 		}
 		return x
@@ -59,19 +59,6 @@ func (g *graph) layer(l nn.Layer, x value) value {
 		return x
 	}
 	return g.single(l, x)
-}
-
-// flat returns the layers that follow each other in l.
-func flat(l nn.Layer) []nn.Layer {
-	switch l := l.(type) {
-	case nn.Chain:
-		return slices.Concat(lists.Map(l, flat)...)
-	case nn.Named:
-		return flat(l.Layer)
-	case nn.Block:
-		return flat(l.Layers)
-	}
-	return []nn.Layer{l}
 }
 
 // grow adds the output of each member of a dense block to the channels of x.

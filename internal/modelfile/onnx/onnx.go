@@ -20,6 +20,7 @@ import (
 	"slices"
 
 	"convoy/gradient"
+	"convoy/internal/job/outputs"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/target"
@@ -58,7 +59,7 @@ func newGraph(net *nn.Net, params []float32) *graph {
 
 // network adds all layers. It returns the logits, and the input of the last layer with weights.
 func (g *graph) network(model nn.Chain, net *nn.Net, x value) (logits, features value, err error) {
-	for _, l := range flat(model) {
+	for _, l := range outputs.Flatten(model) {
 		before, in := g.tensors, x
 		x = g.layer(l, x)
 		if slices.ContainsFunc(before[:len(before)-len(g.tensors)], func(t nn.Tensor) bool { return t.Role == gradient.Weight }) {

@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
+	"convoy/internal/data/check"
 	"convoy/internal/data/core"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
@@ -197,7 +198,7 @@ func (j CheckedJSON) print(w io.Writer, overview []string) error {
 	for _, f := range j.Findings {
 		out.Printf("\n%s: %s\n", cmp.Or(text.If(f.Serious, "serious"), "warning"), f.Text)
 		for _, c := range f.Cases[:min(len(f.Cases), shownCases)] {
-			out.Printf("  %s\n", printable.Text(c.line(f.Kind == core.FoundDifferentLabels)))
+			out.Printf("  %s\n", printable.Text(c.line(f.Kind == check.DifferentLabels)))
 		}
 		if more := len(f.Cases) - shownCases; more > 0 {
 			out.Printf("  and %d more, which -o json lists\n", more)
