@@ -81,10 +81,16 @@ func BenchmarkPooling(b *testing.B) {
 func BenchmarkUpdate(b *testing.B) {
 	for _, n := range []int{1 << 16, 1 << 24} {
 		params, velocity, grad := Floats(n), Floats(n), Floats(n)
-		perByte(b, fmt.Sprintf("plain/%dMB", n>>18), 12*n, func(*Pool) { sgdStep{LR: 1e-3, Scale: 1}.apply(params, velocity, grad) })
-		perByte(b, fmt.Sprintf("momentum/%dMB", n>>18), 20*n, func(*Pool) {
-			sgdStep{LR: 1e-3, Momentum: 0.9, Decay: 1e-4, Scale: 1}.apply(params, velocity, grad)
-		})
+		run := func(name string, bytesPerParameter int, s sgdStep) {
+			b.Run(fmt.Sprintf("%s/%dMB", name, n>>18), func(b *testing.B) {
+				b.SetBytes(int64(bytesPerParameter * n))
+				for b.Loop() {
+					s.apply(params, velocity, grad)
+				}
+			})
+		}
+		run("plain", 12, sgdStep{LR: 1e-3, Scale: 1})
+		run("momentum", 20, sgdStep{LR: 1e-3, Momentum: 0.9, Decay: 1e-4, Scale: 1})
 	}
 }
 

@@ -98,7 +98,7 @@ func TestLoad(t *testing.T) {
 	}
 	other, seeded := loaded(t, whitened+"seed: 2\ninput: {normalize: unit}\n", s)
 	if j.Initial.Manifest().Digest().String() != j.Recipe.Stored().Manifest {
-		t.Error("the deprecated Start does not have the weights")
+		t.Error("the recipe does not name the initial weights")
 	}
 	if other.Recipe.Stored() != j.Recipe.Stored() || slices.Equal(seeded, params) || other.Recipe.Input.Normalize != job.NormalizeUnit {
 		t.Errorf("another seed must change only the head: %s", other.Recipe.Canonical())

@@ -92,7 +92,7 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *teacherModel, 
 		t, err = c.packTeacher(ctx, &runs.Finder{Note: c.trouble, Dial: func() (*client.Client, error) { return cl, nil }}, from)
 		return err
 	})
-	if absent, is := asNoCluster(err); is {
+	if absent, is := noCluster(err); is {
 		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(from), wantTeacher, absent)
 	} else if runs.NotInCluster(err) {
 		return nil, fmt.Errorf("%w%s, and in the cluster (%s names it): %w", missing, nearRun(from), client.AddressVariable, err)

@@ -135,28 +135,23 @@ func (o Opener) weightsOfJob(ctx context.Context, g *initialWeights, name string
 		finder := runs.Finder{Note: o.trouble, Dial: func() (*client.Client, error) { return cl, nil }}
 		return errors.Join(g.download(ctx, &finder, name), finder.Close())
 	})
-	if absent, is := asNoCluster(err); is {
-		return fmt.Errorf("%w%s: %s (%w)", missing, nearRun(name), wantWeights, absent)
+	if absent, is := noCluster(err); is {
+		return fmt.Errorf("%w%s: %s (%s)", missing, nearRun(name), wantWeights, absent)
 	} else if runs.NotInCluster(err) {
 		return fmt.Errorf("%w, and no weights of such a job in the cluster (%s names it; a repository of Hugging Face is written ORG/NAME): %w", missing, client.AddressVariable, err)
 	}
 	return err
 }
 
-// noCluster says that no process listens at the cluster's addresses. A name that was sought there is
-// then more likely a mistyped path than a job, so it gives no advice on coordinators. It keeps its
-// cause, which decides the exit code.
-type noCluster struct{ cause *client.UnreachableError }
-
-func (e noCluster) Error() string {
-	return "no cluster runs at " + strings.Join(e.cause.Addresses, ", ")
-}
-
-func (e noCluster) Unwrap() error { return e.cause }
-
-func asNoCluster(err error) (noCluster, bool) {
+// noCluster says that no process listens at the cluster's addresses, if that is the cause of err. A name
+// that was sought there is then more likely a mistyped path than a job, so the user needs neither advice
+// on coordinators nor the exit code of an unreachable cluster.
+func noCluster(err error) (text string, is bool) {
 	cause, is := errors.AsType[*client.UnreachableError](err)
-	return noCluster{cause}, is && !slices.ContainsFunc(cause.Reasons, func(reason string) bool { return !strings.Contains(reason, "refused") })
+	if !is || slices.ContainsFunc(cause.Reasons, func(reason string) bool { return !strings.Contains(reason, "refused") }) {
+		return "", false
+	}
+	return "no cluster runs at " + strings.Join(cause.Addresses, ", "), true
 }
 
 // nearRun is neighbour, but also looks in the default folder of runs.

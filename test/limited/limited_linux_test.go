@@ -154,7 +154,7 @@ func (r *run) trainLimited(t *testing.T) {
 func (r *run) clusterLimited(t *testing.T) {
 	addr, nats, cache := testenv.ReserveAddress(t), testenv.ReserveAddress(t), t.TempDir()
 	all := []*process{r.start(t, "coordinator", r.need.CoordinatorFor(r.workers),
-		r.coordinator(), "serve", "--data", t.TempDir(), "--listen", addr, "--nats-listen", nats, "--http", "off")}
+		r.coordinator(), "serve", "--store", t.TempDir(), "--listen", addr, "--nats-listen", nats, "--http", "off")}
 	for range r.workers {
 		all = append(all, r.start(t, "worker", r.need.Worker,
 			filepath.Join(r.bin, "worker"), "--addr", addr, "--nats", nats, "--cache", cache, "--threads", strconv.Itoa(r.threads)))

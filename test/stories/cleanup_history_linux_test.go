@@ -164,7 +164,7 @@ func (h *pastJobs) serve(last bool) {
 	command := func(words ...string) func() error {
 		return exec.Command(h.program, append(words, "--addr", address)...).Run
 	}
-	server := exec.CommandContext(h.b.Context(), h.program, "serve", "--data", h.dir, "--cluster", clustertest.Name, "--listen", address, "--nats-listen", testenv.ReserveAddress(h.b))
+	server := exec.CommandContext(h.b.Context(), h.program, "serve", "--store", h.dir, "--cluster", clustertest.Name, "--listen", address, "--nats-listen", testenv.ReserveAddress(h.b))
 	must(h.b, server.Start())
 	h.timed("restart", command("job", "status", "lenet-relu-000001", "--timeout", "2m"))
 	h.timed("list", command("job", "list", "--limit", "50"))

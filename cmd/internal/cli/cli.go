@@ -1,9 +1,9 @@
 // Package cli holds the command-line code that both programs share: exit codes, signals, flags that
 // environment variables can set, and the version.
 //
-// Exit code 0 means success, 2 that the command line or an input is wrong, 130 that the
-// program was interrupted, and 1 any other error. Errors go to stderr as one sentence that
-// ends with what to do. WithDetailedCodes adds the codes 3 and 4.
+// Exit code 0 means success, 2 that the command line or an input is wrong, 3 that a server does not
+// answer, 4 that the job was cancelled, 130 that the program was interrupted, and 1 any other error.
+// Errors go to stderr as one sentence that ends with what to do.
 package cli
 
 import (
@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/help"
@@ -38,6 +37,8 @@ const (
 	ok          = 0
 	failed      = 1
 	badInput    = 2
+	unreachable = 3
+	cancelled   = 4
 	interrupted = 130
 )
 
@@ -137,9 +138,11 @@ func FailureOf(err error) *Failure {
 		return nil
 	}
 	code, message := failed, printable.Error(err)
-	switch detailed, isDetailed := errors.AsType[detailedError](err); {
-	case isDetailed:
-		code = detailed.code
+	switch {
+	case errors.Is(err, failure.ErrCancelled):
+		code = cancelled
+	case errors.Is(err, failure.ErrUnreachable), errors.As(err, new(*client.UnreachableError)):
+		code = unreachable
 	case errors.Is(err, failure.ErrUsage) || client.BadInput(err):
 		code = badInput
 	case errors.Is(err, failure.ErrInterrupted):
@@ -147,7 +150,7 @@ func FailureOf(err error) *Failure {
 	case errors.Is(err, context.Canceled):
 		code, message = interrupted, "interrupted"
 	}
-	return &Failure{errorNames[cmp.Or(detailOf(err), code)], message, code}
+	return &Failure{errorNames[code], message, code}
 }
 
 // Group returns a command that only has subcommands. The help lists them in this order.
@@ -165,47 +168,4 @@ func Group(use, short, long string, commands ...*cobra.Command) *cobra.Command {
 	}
 	help.AddCommands(c, "", commands...)
 	return c
-}
-
-// The exit codes that --detailed-exit-codes splits off from 1. They are optional because
-// scripts rely on 1.
-const (
-	unreachable = 3
-	cancelled   = 4
-)
-
-// detailedError is an error with a detailed exit code.
-type detailedError struct {
-	error
-	code int
-}
-
-func (e detailedError) Unwrap() error { return e.error }
-
-// WithDetailedCodes gives root the flag --detailed-exit-codes and calls execute. If the flag
-// or its environment variable is set, it marks the error for Exit.
-func WithDetailedCodes(root *cobra.Command, execute func() error) error {
-	var flags pflag.FlagSet
-	wanted := flags.Bool("detailed-exit-codes", false, "exit with 3 if the cluster is unreachable, and with 4 if the job was cancelled")
-	help.General.Add(&flags, "detailed-exit-codes")
-	if err := FromEnvironment(&flags); err != nil {
-		return err
-	}
-	root.PersistentFlags().AddFlagSet(&flags)
-	err := execute()
-	if code := detailOf(err); *wanted && code != 0 {
-		return detailedError{err, code}
-	}
-	return err
-}
-
-// detailOf returns the detailed exit code of an error, 0 if it has none.
-func detailOf(err error) int {
-	switch {
-	case errors.Is(err, failure.ErrCancelled):
-		return cancelled
-	case errors.Is(err, failure.ErrUnreachable), errors.As(err, new(*client.UnreachableError)):
-		return unreachable
-	}
-	return 0
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"os"
-	"os/user"
 	"slices"
 	"strings"
 
@@ -11,58 +10,39 @@ import (
 	"convoy/internal/system/failure"
 )
 
-// aliasAnnotation is the annotation with the flag that an alias sets.
-const aliasAnnotation = "convoy_alias"
-
-// Alias keeps a released spelling of a flag working, and out of the help.
-func Alias(flags *pflag.FlagSet, released, name string) {
-	f := flags.Lookup(name)
-	flags.AddFlag(&pflag.Flag{
-		Name: released, Hidden: true, NoOptDefVal: f.NoOptDefVal, Annotations: map[string][]string{aliasAnnotation: {name}},
-		Value: value{f.Value.Type(), f.Value.String, func(s string) error {
-			f.Changed = true
-			return f.Value.Set(s)
-		}},
-	})
-}
-
 // variable returns the environment variable that sets a flag: CONVOY_RAFT_LISTEN for --raft-listen.
 func variable(flag string) string {
 	return "CONVOY_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // FromEnvironment sets flags that are not on the command line from their environment
-// variables. It ignores empty variables. The variable of an alias wins, so that an operator's
-// setting still overrides the one in an upgraded systemd unit.
-// With names, it sets only those flags.
+// variables. It ignores empty variables. With names, it sets only those flags.
 func FromEnvironment(flags *pflag.FlagSet, names ...string) (err error) {
-	for _, aliases := range []bool{true, false} {
-		flags.VisitAll(func(f *pflag.Flag) {
-			if len(names) > 0 && !slices.Contains(names, f.Name) {
-				return
-			}
-			text, target, given := os.Getenv(variable(f.Name)), f.Annotations[aliasAnnotation], f.Changed
-			if target != nil {
-				given = flags.Changed(target[0])
-			}
-			if text == "" || given || aliases != (target != nil) || f.Name == "help" || err != nil {
-				return
-			}
-			if e := flags.Set(f.Name, text); e != nil {
-				err = failure.Usagef("%s: %w", variable(f.Name), e)
-			}
-		})
-	}
+	flags.VisitAll(func(f *pflag.Flag) {
+		wanted := len(names) == 0 || slices.Contains(names, f.Name)
+		if wanted && !f.Changed && f.Name != "help" && err == nil {
+			err = setFromVariable(flags, f.Name)
+		}
+	})
 	return err
 }
 
-// UserName is the owner of the jobs that this process submits.
-func UserName() string {
-	if name := os.Getenv("CONVOY_USER"); name != "" {
-		return name
+// formerNames has the former name of each renamed flag. A server that ignored the variable of such a
+// name would start with another setting than its operator's, such as an empty store.
+var formerNames = map[string]string{"store": "data"}
+
+func setFromVariable(flags *pflag.FlagSet, name string) error {
+	text := os.Getenv(variable(name))
+	if former, renamed := formerNames[name]; renamed {
+		if old := os.Getenv(variable(former)); old != "" && old != text {
+			return failure.Usagef("%s is set, but this release does not read it: rename it to %s", variable(former), variable(name))
+		}
 	}
-	if u, err := user.Current(); err == nil {
-		return u.Username
+	if text == "" {
+		return nil
 	}
-	return ""
+	if err := flags.Set(name, text); err != nil {
+		return failure.Usagef("%s: %w", variable(name), err)
+	}
+	return nil
 }

@@ -145,9 +145,12 @@ func nearFlag(c *cobra.Command, name string) string {
 		}
 	})
 	plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
+	isSuccessor := func(flag string) bool { return formerNames[flag] == plain }
 	switch {
 	case slices.Contains(names, plain):
 		return plain
+	case slices.ContainsFunc(names, isSuccessor):
+		return lists.Find(names, isSuccessor)
 	case byKey != "":
 		return byKey
 	case key == "input.resize" && slices.Contains(names, "input"): // the size of an image without a data set

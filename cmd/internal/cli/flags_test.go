@@ -11,23 +11,24 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func TestAlias(t *testing.T) {
+func TestFormerVariableStopsTheCommand(t *testing.T) {
+	const refusal = "CONVOY_DATA is set, but this release does not read it: rename it to CONVOY_STORE"
 	for _, tt := range []struct{ args, store, data, want string }{
-		{"--data a", "", "", "a"},
-		{"--data a", "s", "d", "a"},
-		{"--store a", "s", "d", "a"},
 		{"", "s", "", "s"},
-		{"", "", "d", "d"},
-		{"", "s", "d", "d"},
+		{"", "", "d", refusal},
+		{"", "s", "d", refusal},
+		{"", "s", "s", "s"},
+		{"--store a", "s", "d", "a"},
 	} {
 		t.Setenv("CONVOY_STORE", tt.store)
 		t.Setenv("CONVOY_DATA", tt.data)
 		var flags pflag.FlagSet
 		got := flags.String("store", "", "")
-		Alias(&flags, "data", "store")
-		err := errors.Join(flags.Parse(strings.Fields(tt.args)), FromEnvironment(&flags))
-		if err != nil || *got != tt.want || !flags.Changed("store") || strings.Contains(flags.FlagUsages(), "data") {
-			t.Errorf("%+v: %q, %v", tt, *got, err)
+		if err := errors.Join(flags.Parse(strings.Fields(tt.args)), FromEnvironment(&flags)); err != nil {
+			*got = err.Error()
+		}
+		if *got != tt.want {
+			t.Errorf("%+v: %q", tt, *got)
 		}
 	}
 }

@@ -198,12 +198,6 @@ var aliases = func() map[string]string {
 	return all
 }()
 
-// firstOwners lists the short names that were released before a second key had the same last part. Scripts use
-// them, so they keep their meaning.
-var firstOwners = map[string]string{
-	"best": "checkpoint.best", "epsilon": "optimizer.epsilon", "metric": "early_stop.metric", "patience": "early_stop.patience",
-}
-
 // Lookup returns the key with a name. A setting's last part is enough if no other has it: lr.
 // Those of outer do not count, so that lr and momentum mean the optimizer's.
 func Lookup(name string) (Key, error) {
@@ -213,7 +207,7 @@ func Lookup(name string) (Key, error) {
 	}
 	var ending []job.Setting
 	for _, s := range job.Settings() {
-		if s.Key == cmp.Or(firstOwners[name], name) || s.Name() == name {
+		if s.Key == name || s.Name() == name {
 			return settingKey(s), nil
 		}
 		if strings.HasSuffix(s.Key, "."+name) && !strings.HasPrefix(s.Key, "outer.") {

@@ -41,7 +41,7 @@ var (
 
 // visibleFlags has the names of the flags in the help of both programs.
 var visibleFlags = sync.OnceValue(func() map[string]bool {
-	names := map[string]bool{"help": true, "detailed-exit-codes": true}
+	names := map[string]bool{"help": true}
 	eachFlag(func(_ *cobra.Command, f *pflag.Flag) { names[f.Name] = names[f.Name] || !f.Hidden })
 	return names
 })
@@ -69,7 +69,6 @@ func advisedCommand(line string) (*cobra.Command, error) {
 	if len(words) > 0 && words[0] == "help" { // its arguments must name a command or a topic
 		words = words[1:]
 	}
-	program.PersistentFlags().Bool("detailed-exit-codes", false, "")
 	c, rest, _ := program.Find(words) // ValidateArgs reports an unknown command
 	c.InitDefaultHelpFlag()
 	c.LocalFlags() // merges the inherited flags
@@ -78,7 +77,7 @@ func advisedCommand(line string) (*cobra.Command, error) {
 	}
 	err := c.Flags().ParseAll(rest, func(f *pflag.Flag, value string) error {
 		if f.Hidden {
-			return fmt.Errorf("--%s is an old spelling", f.Name)
+			return fmt.Errorf("--%s is hidden", f.Name)
 		} else if placeholder.MatchString(value) && f.Value.Type() != "size" || value == someWords {
 			return nil
 		}
@@ -234,7 +233,7 @@ func TestWrongAdviceIsFound(t *testing.T) {
 		"see `coordinator job lst`":                        "unknown command",
 		"run `job status a b`":                             "2 arguments",
 		"run `coordinator train --epoch 3`":                "unknown flag",
-		"run `coordinator serve --data d`":                 "old spelling",
+		"run `coordinator serve --data d`":                 "unknown flag",
 		"run `cluster retention --max-age 30`":             "with its unit",
 		"Examples:\n  coordinator keys add \\\n  keys ada": "2 arguments",
 		"start `worker --out x`":                           "unknown flag",

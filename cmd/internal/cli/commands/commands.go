@@ -56,13 +56,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	})
 }
 
-func execute(ctx context.Context, c *cobra.Command, args []string, stdout, stderr io.Writer) error {
-	return cli.WithDetailedCodes(c, func() (err error) {
-		if caught := failure.CatchPanic(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
-			return fmt.Errorf("%w: please report this with the command and its job file", caught)
-		}
-		return err
-	})
+func execute(ctx context.Context, c *cobra.Command, args []string, stdout, stderr io.Writer) (err error) {
+	if caught := failure.CatchPanic(func() { err = cli.Execute(ctx, c, args, stdout, stderr, workercmd.Command()) }); caught != nil {
+		return fmt.Errorf("%w: please report this with the command and its job file", caught)
+	}
+	return err
 }
 
 func root() *cobra.Command {

@@ -14,7 +14,6 @@ import (
 
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testenv"
 )
 
 // container changes to a folder that is mounted as Compose's /work is. It returns the folder above,
@@ -173,14 +172,6 @@ func TestAContainerSaysHowToRestoreItsCluster(t *testing.T) {
 	}
 	if !strings.Contains(string(guide), strings.Replace(line, "c1", "$c", 1)) {
 		t.Errorf("the guide does not restore with `%s`", line)
-	}
-}
-
-func TestAContainerMeasuresOnlyItsCluster(t *testing.T) {
-	_, client := container(t)
-	t.Setenv("CONVOY_ADDR", testenv.ReserveAddress(t))
-	if code, stderr := client("bench", "scaling", "--batch", "0"); code != 1 || !strings.Contains(stderr, "no coordinator answered") {
-		t.Errorf("exit code %d: %s", code, stderr)
 	}
 }
 

@@ -86,7 +86,7 @@ func TestShortHelpFitsAScreen(t *testing.T) {
 func TestWholeHelpHasEachFlagAndCommandOnce(t *testing.T) {
 	eachHelp(t, func(c *cobra.Command) {
 		whole := helpOf(t, 80, c.CommandPath()+" --help")
-		got := slices.DeleteFunc(flagsIn(whole), func(name string) bool { return name == "--help" || name == "--detailed-exit-codes" })
+		got := slices.DeleteFunc(flagsIn(whole), func(name string) bool { return name == "--help" })
 		var want []string
 		for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
 			flags.VisitAll(func(f *pflag.Flag) {

@@ -78,7 +78,7 @@ func TestGivingUpSaysHowToGetTheModel(t *testing.T) {
 		for _, m := range c.Members {
 			c.Kill(m.ID)
 		}
-	}, 1, "job", "submit", file, "--out", model, "--timeout", "5s")
+	}, 3, "job", "submit", file, "--out", model, "--timeout", "5s")
 	for _, m := range c.Members {
 		c.Restart(m.ID)
 	}

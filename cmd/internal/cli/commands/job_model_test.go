@@ -51,7 +51,7 @@ func TestDownloadsReplaceNothingThatWasTrained(t *testing.T) {
 	command(t, "cluster", "backup", "nightly.tar")
 	command(t, "cluster", "backup", "nightly.tar")
 	refused("model.safetensors", "--overwrite", "cluster", "backup", "model.safetensors")
-	command(t, "cluster", "restore", "nightly.tar", "--data", "restored")
+	command(t, "cluster", "restore", "nightly.tar", "--store", "restored")
 	refused(filepath.Join("restored", "restored"), "coordinator's data", "cluster", "backup", filepath.Join("restored", "restored"), "--overwrite")
 
 	t.Chdir("run")

@@ -68,7 +68,7 @@ func TestPublishedWeightsAreRefusedEarly(t *testing.T) {
 	}
 	t.Setenv("HF_HUB_OFFLINE", "1")
 	wantAll(t, 2, "train --weights org/locel", "did you mean", "HF_HUB_OFFLINE")
-	wantAll(t, 3, "train --pretrained --detailed-exit-codes", "timm/resnet18.a1_in1k", "HF_HUB_OFFLINE")
+	wantAll(t, 3, "train --pretrained", "timm/resnet18.a1_in1k", "HF_HUB_OFFLINE")
 }
 
 // TestTrainFromPublishedWeights: a repository and its folder give one model, and the run repeats

@@ -254,14 +254,13 @@ func (t tour) jobs(c *clustertest.Cluster) {
 	t.both(0, "cluster undrain w1")
 	t.completes(c, "job cancel ", waits)
 	t.json(0, "job cancel "+waits)
-	t.fails(1, "cancelled", "job watch "+waits)
-	t.fails(4, "cancelled", "job watch --detailed-exit-codes "+waits)
-	t.fails(1, "failed", "job watch --detailed-exit-codes nothing")
+	t.fails(4, "cancelled", "job watch "+waits)
+	t.fails(1, "failed", "job watch nothing")
 
 	won := t.json(0, "job sweep sweep.yaml")["sweep"].(string)
 	lost := t.json(0, "job sweep sweep.yaml --set workers.min=4")["sweep"].(string)
 	t.json(0, "job sweep cancel "+lost)
-	t.fails(4, "cancelled", "job sweep watch --detailed-exit-codes "+lost)
+	t.fails(4, "cancelled", "job sweep watch "+lost)
 	t.both(0, "job sweep sweep.yaml --dry-run", "job sweep watch "+won, "job sweep status "+won, "job sweep list")
 	t.completes(c, "job sweep status ", won)
 	if table, _ := t.run(0, "job compare "+won); !strings.Contains(table, won+"-1") || !strings.Contains(table, won+"-2") {
@@ -303,8 +302,9 @@ func (t tour) operations(c *clustertest.Cluster) {
 // unreachable runs every command that has --addr against a port where nothing listens.
 func (t tour) unreachable() {
 	t.Setenv(client.AddressVariable, testenv.ReserveAddress(t))
-	t.both(1, "doctor", "healthcheck")
-	t.fails(3, "unreachable", "train --weights job --detailed-exit-codes")
+	t.both(1, "doctor")
+	t.both(3, "healthcheck")
+	t.fails(2, "bad_input", "train --weights job")
 	special := map[string]string{
 		"bench scaling": "job.yaml --addr " + testenv.ReserveAddress(t), "cluster add": "d=" + testenv.ReserveAddress(t) + "/" + testenv.ReserveAddress(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",
 		"job report": "a -o a.html", "job submit": "job.yaml", "job sweep": "sweep.yaml", "job update": "a --set priority=1", "keys revoke": "first ada", "token enable": "first", "model export": "a -o a.onnx",
@@ -317,16 +317,12 @@ func (t tour) unreachable() {
 		}
 		if c.Flag("addr") != nil && c.Flag("output") != nil && name != "cluster recover" && name != "cluster restore" {
 			line := name + " " + cmp.Or(special[name], argument)
-			code := 1
-			if strings.HasPrefix(name, "model ") && name != "model export" { // a mistyped folder is more likely
-				code = 2
+			code, kind := 3, "unreachable"
+			if strings.HasPrefix(name, "model ") { // a mistyped folder is more likely
+				code, kind = 2, "bad_input"
 			}
 			t.text(code, line)
-			if name == "model summary" { // its error is that no model has the name
-				t.fails(2, "bad_input", line+" --detailed-exit-codes")
-			} else {
-				t.fails(3, "unreachable", line+" --detailed-exit-codes")
-			}
+			t.fails(code, kind, line)
 		}
 	})
 }

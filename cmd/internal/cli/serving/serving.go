@@ -65,7 +65,7 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	f.worker.flags(flags)
 	f.security.Flags(flags)
 	flags.StringVar(&f.ID, "id", "r1", "this coordinator's name, unique in the cluster; with --init or a token the default is the machine's name")
-	StoreFlag(flags, &f.Store, DefaultStore, "this coordinator's data folder, for its log, ledgers, checkpoints and data sets; each coordinator needs its own")
+	flags.StringVar(&f.Store, "store", DefaultStore, "this coordinator's data folder, for its log, ledgers, checkpoints and data sets; each coordinator needs its own")
 	flags.Var(cli.SizeFlag(&f.MinFree), "min-free", "refuse new jobs and data that would leave less than this much free disk space, such as 20GB (default: a twentieth of the disk, at most 1GiB)")
 	f.places.Flags(flags)
 	cli.ClusterFlag(flags, &f.cluster)
@@ -88,12 +88,6 @@ func (f *Flags) Flags(flags *pflag.FlagSet) {
 	f.probes.Flags(flags)
 	f.webhook.Add(flags)
 	f.logging.Flags(flags)
-}
-
-// StoreFlag adds --store, which was released as --data.
-func StoreFlag(flags *pflag.FlagSet, dir *string, initial, usage string) {
-	flags.StringVar(dir, "store", initial, usage)
-	cli.Alias(flags, "data", "store")
 }
 
 // Read completes the flags from the environment and from --peers, and returns their config.

@@ -94,7 +94,6 @@ they happen.`,
 	flags.StringArrayVar(&sets, "set", nil, "override a job key, as KEY=VALUE; may be repeated")
 	inputs.OfferedFlags(c)
 	progress.Flag(c)
-	cli.Alias(flags, "quiet", "no-progress")
 	format.Flag(c)
 	help.LocalCluster.Add(flags, "replicas", "workers", "threads", "keys")
 	help.JobFile.Add(flags, "set")

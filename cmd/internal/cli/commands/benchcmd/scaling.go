@@ -70,8 +70,6 @@ func scalingCommand() *cobra.Command {
 	flags.IntSliceVar(&f.curves.localSteps, "local-steps", nil, "the job's local_steps; --to-accuracy takes a list, and trains each job file with each")
 	flags.StringVar(&f.curves.folder, "runs", "runs", "with --to-accuracy, the `folder` that keeps the runs")
 	flags.BoolVar(&f.calculate, "calculate", false, "with --to-accuracy, calculate the communication time instead of measuring it on clusters")
-	cli.Alias(flags, "link", "link-rate")
-	cli.Alias(flags, "loss", "packet-loss")
 	f.addJobFlags(flags)
 	workerBinFlag(c, &f.o.Worker)
 	flags.StringVar(&f.plot, "plot", "", "SVG or PNG file for a chart of the results")
@@ -123,10 +121,6 @@ func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 	}
 	return f.cluster.WithProgress(c, func(cl *client.Client) (err error) {
 		if f.o.Existing, err = lab.InspectCluster(c.Context(), cl); errors.As(err, new(*client.UnreachableError)) {
-			if mayIgnoreVariable(c) {
-				cli.Note(c, "the cluster in "+client.AddressVariable+" does not answer, so the command starts its own, as with --local")
-				return f.throughput(c, file, plot)
-			}
 			return fmt.Errorf("%w; add --local to start a cluster on this machine instead", err)
 		} else if err != nil {
 			return err
@@ -149,12 +143,6 @@ func (f *scalingOptions) startsClusters(c *cobra.Command) (bool, error) {
 		return false, failure.Usagef("--%s is for clusters that the command starts on this machine, and --addr names another: leave one out", name)
 	}
 	return false, nil
-}
-
-// mayIgnoreVariable reports whether only CONVOY_ADDR names the cluster. Earlier releases ignored
-// that variable, so their scripts may run without its cluster. Compose's client is for its cluster.
-func mayIgnoreVariable(c *cobra.Command) bool {
-	return !c.Flags().Changed("addr") && !remote.LoggedIn() && !outfile.InComposeClient(c)
 }
 
 // firstGiven returns the first of some flags that the command line has, or "".

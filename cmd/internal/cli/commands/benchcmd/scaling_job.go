@@ -16,8 +16,7 @@ import (
 	"convoy/job"
 )
 
-// addJobFlags adds the flags of `train`, except for two that flags already has with their released
-// meanings: --local-steps takes a list, and --loss is --packet-loss.
+// addJobFlags adds the flags of `train`, except for --local-steps, which takes a list here.
 func (f *scalingOptions) addJobFlags(flags *pflag.FlagSet) {
 	shared := pflag.NewFlagSet("job", pflag.ContinueOnError)
 	shared.SortFlags = false

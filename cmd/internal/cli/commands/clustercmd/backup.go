@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/cmd/internal/cli/serving"
 	"convoy/digest"
 	"convoy/internal/cluster/backup"
 	"convoy/internal/coordinator"
@@ -159,7 +158,7 @@ were running continue from their checkpoints and produce the same models.`,
 		Args: cli.One(aBackup),
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c, args[0]) },
 	}
-	serving.StoreFlag(c.Flags(), &o.store, "", "data folder of a coordinator of the new cluster")
+	c.Flags().StringVar(&o.store, "store", "", "data folder of a coordinator of the new cluster")
 	c.Flags().BoolVar(&o.check, "check", false, "only check that the file is complete and intact")
 	c.Flags().BoolVar(&o.noRetention, "no-retention", false, "drop the retention policy, so that the new cluster deletes nothing")
 	progress.Flag(c)

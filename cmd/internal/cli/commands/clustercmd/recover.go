@@ -39,7 +39,7 @@ tokens, give all the new addresses in --peers instead.`,
 			})
 		},
 	}
-	serving.StoreFlag(c.Flags(), &dir, serving.DefaultStore, "data folder of a coordinator that is stopped")
+	c.Flags().StringVar(&dir, "store", serving.DefaultStore, "data folder of a coordinator that is stopped")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "recover; without this flag the command only shows what would be lost")
 	o.Flag(c)
 	return c

@@ -31,7 +31,7 @@ type machine struct {
 }
 
 // describing are the flags of `serve` that say that this is a coordinator's machine.
-var describing = []string{"store", "data", "id", "init", "join", "peers", "listen"}
+var describing = []string{"store", "id", "init", "join", "peers", "listen"}
 
 // identify reads the flags. Unless they describe a coordinator, it prefers the key that a login or a
 // worker has stored.

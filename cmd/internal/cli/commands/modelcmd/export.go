@@ -33,7 +33,7 @@ type exportFlags struct {
 }
 
 func exportCommand() *cobra.Command {
-	f := exportFlags{networkFlags: networkFlags{plainUnreachable: true}}
+	var f exportFlags
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
 		Short: "Export a network to ONNX, safetensors, timm or Transformers",

@@ -63,17 +63,15 @@ name. A bare file of pretrained weights needs --model to name its architecture.`
 
 // networkFlags are the flags of the commands that use a trained network.
 type networkFlags struct {
-	best       bool
-	classNames string
-	positive   string // only some commands have the flag
-	published  publishedFlags
-	data       inputs.DataFlags
-	cluster    remote.Flags
-	// plainUnreachable leaves the exit code at 1 if no cluster answers, as `model export` has it.
-	plainUnreachable bool
-	calibrates       bool // the command makes a calibration or needs none, so it names no earlier one
-	wantsUnfamiliar  bool // the command sets unfamiliar images apart, so it says if the model cannot
-	reportsCautions  bool // the command's result has the cautions about the model, so they are not printed before it
+	best            bool
+	classNames      string
+	positive        string // only some commands have the flag
+	published       publishedFlags
+	data            inputs.DataFlags
+	cluster         remote.Flags
+	calibrates      bool // the command makes a calibration or needs none, so it names no earlier one
+	wantsUnfamiliar bool // the command sets unfamiliar images apart, so it says if the model cannot
+	reportsCautions bool // the command's result has the cautions about the model, so they are not printed before it
 	// needs, if not nil, can refuse the network before the data set is read.
 	needs func(*scoring.Network) error
 }
@@ -137,8 +135,8 @@ func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedMod
 	switch {
 	case (unreachable || !found && runs.NotFound(err)) && prepare.PinOf(name) != "":
 		return f.withPublished(c, name, do)
-	case unreachable && !f.plainUnreachable: // most likely a mistyped path
-		return failure.Usagef("%s is not a file or folder%s, and %w", platform.Quote(name), pinHint(name), err)
+	case unreachable: // most likely a mistyped path
+		return failure.Usagef("%s is not a file or folder%s, and %v", platform.Quote(name), pinHint(name), err)
 	}
 	return err
 }
