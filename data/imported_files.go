@@ -99,15 +99,10 @@ func openImported(ctx context.Context, name, dir string, memory int64, o Options
 	return core.Corrected(ctx, set, dir, o)
 }
 
-// Verify reads every shard of the imported set in dir. It calls damaged for
-// each shard that is missing or differs from the manifest. It changes nothing.
+// Verify reads every shard of the imported set in dir, and reports to p, which may be nil. It calls
+// damaged for each shard that is missing or differs from the manifest. It changes nothing.
 // It returns an error if the set cannot be checked, or its list of file names is damaged.
-func Verify(ctx context.Context, dir string, damaged func(at int, s Shard, err error)) (Manifest, error) {
-	return VerifyWith(ctx, dir, nil, damaged)
-}
-
-// VerifyWith is like Verify, and reports to p, which may be nil.
-func VerifyWith(ctx context.Context, dir string, p Progress, damaged func(at int, s Shard, err error)) (Manifest, error) {
+func Verify(ctx context.Context, dir string, p Progress, damaged func(at int, s Shard, err error)) (Manifest, error) {
 	if is, err := isImported(ctx, dir); !is {
 		return Manifest{}, cmp.Or(err, fmt.Errorf("%s holds no imported set: name a folder that `coordinator data import` wrote", dir))
 	}

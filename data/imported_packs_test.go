@@ -101,7 +101,7 @@ func TestDamagedPacks(t *testing.T) {
 				t.Fatal(err)
 			}
 			var bad []Shard
-			if _, err := Verify(t.Context(), dir, func(_ int, s Shard, _ error) { bad = append(bad, s) }); err != nil || len(bad) == 0 {
+			if _, err := Verify(t.Context(), dir, nil, func(_ int, s Shard, _ error) { bad = append(bad, s) }); err != nil || len(bad) == 0 {
 				t.Fatalf("%s %s: no damage is found, or %v", kind, name, err)
 			}
 			if _, err := storeIn(t, dir).Get(bad[0].Digest()); !errors.Is(err, core.ErrMissing) {

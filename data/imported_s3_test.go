@@ -143,11 +143,11 @@ func TestDamagedSetInS3(t *testing.T) {
 			_, err = Open("some", "s3://sets/set")
 			datafiles.CheckError(t, err, []string{"`coordinator data verify s3://sets/set`"})
 			damaged := 0
-			if _, err := Verify(t.Context(), "s3://sets/set", func(int, Shard, error) { damaged++ }); err != nil || damaged != len(m.Shards) {
+			if _, err := Verify(t.Context(), "s3://sets/set", nil, func(int, Shard, error) { damaged++ }); err != nil || damaged != len(m.Shards) {
 				t.Errorf("%d of %d shards are damaged, %v", damaged, len(m.Shards), err)
 			}
 			t.Setenv("AWS_ACCESS_KEY_ID", "wrong")
-			if _, err := Verify(t.Context(), "s3://sets/set", nil); !errors.Is(err, objects.ErrCredentials) {
+			if _, err := Verify(t.Context(), "s3://sets/set", nil, nil); !errors.Is(err, objects.ErrCredentials) {
 				t.Errorf("with wrong credentials: %v", err)
 			}
 		})

@@ -115,7 +115,7 @@ func TestVerify(t *testing.T) {
 	}
 	verify := func() (bad []string) {
 		t.Helper()
-		_, err := Verify(context.Background(), to, func(at int, s Shard, err error) { bad = append(bad, fmt.Sprint(at, s.Split)) })
+		_, err := Verify(context.Background(), to, nil, func(at int, s Shard, err error) { bad = append(bad, fmt.Sprint(at, s.Split)) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,14 +148,14 @@ func TestVerify(t *testing.T) {
 	if err := os.WriteFile(manifest, []byte("{}"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	_, err = Verify(context.Background(), to, nil)
+	_, err = Verify(context.Background(), to, nil, nil)
 	datafiles.CheckError(t, err, []string{manifest, "is damaged"})
 	if err := os.Remove(manifest); err != nil {
 		t.Fatal(err)
 	}
 	_, err = Open("cifar10", to)
 	datafiles.CheckError(t, err, []string{"0 manifests, want 1"})
-	_, err = Verify(context.Background(), t.TempDir(), nil)
+	_, err = Verify(context.Background(), t.TempDir(), nil, nil)
 	datafiles.CheckError(t, err, []string{"no imported set"})
 	if errors.Is(err, os.ErrNotExist) {
 		t.Error("the error should say what is wanted instead of which file is missing")

@@ -178,7 +178,7 @@ func TestNamesAreOutsideTheDigest(t *testing.T) {
 	if err := os.Truncate(list, 60); err != nil {
 		t.Fatal(err)
 	}
-	_, err := Verify(t.Context(), dir, func(int, Shard, error) { t.Error("a shard is damaged") })
+	_, err := Verify(t.Context(), dir, nil, func(int, Shard, error) { t.Error("a shard is damaged") })
 	datafiles.CheckError(t, err, []string{"list of file names", "remove it"})
 	if err := os.Remove(list); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ func TestProgress(t *testing.T) {
 	if _, err := ImportFiles(t.Context(), "pets", datafiles.Write(t, datafiles.TwoClasses(t)), to, Options{Progress: p}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := VerifyWith(t.Context(), to, p, func(_ int, _ Shard, err error) { t.Error(err) }); err != nil {
+	if _, err := Verify(t.Context(), to, p, func(_ int, _ Shard, err error) { t.Error(err) }); err != nil {
 		t.Fatal(err)
 	}
 	if stages, want := slices.Compact(stages), []core.Stage{core.StageList, core.StageSizes, core.StageDecode, core.StageShard, core.StageCheck}; !slices.Equal(stages, want) {

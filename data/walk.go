@@ -35,10 +35,7 @@ func Images(ctx context.Context, paths []string, note func(string)) iter.Seq2[Im
 	return Search{}.Images(ctx, paths, note)
 }
 
-// CountImages returns the length of the sequence of Images, or 0 if it would have to open a container.
-func CountImages(ctx context.Context, paths []string) (n int) { return Search{}.Count(ctx, paths) }
-
-// Search has the options of Images and CountImages.
+// Search has the options of Images.
 type Search struct {
 	// All finds DICOM files also beside other images, and HEIC, BMP and the like without their usual
 	// ending. It suits a model with an intensity window.
@@ -56,7 +53,7 @@ func (s Search) Images(ctx context.Context, paths []string, note func(string)) i
 	}
 }
 
-// Count is CountImages with these options.
+// Count returns the length of the sequence of Images, or 0 if it would have to open a container.
 func (s Search) Count(ctx context.Context, paths []string) (n int) {
 	return s.walk(ctx).Count(ctx, paths)
 }

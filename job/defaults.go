@@ -12,7 +12,7 @@ import (
 const defaultEpochs, defaultBatch, defaultMicroBatches = 3, 256, 8
 
 // Default returns a file that lacks only the model and the data. If a file
-// gives no learning rate, Parse and ApplyDefaults replace some of these values by
+// gives no learning rate, Parse and Resolve replace some of these values by
 // those of DefaultsFor.
 func Default() File {
 	return File{

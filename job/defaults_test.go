@@ -26,7 +26,7 @@ func TestApplyDefaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.ApplyDefaults(c.data)
+		f = forData(f, c.data)
 		if f.Batch != c.batch || f.Optimizer.LR != c.lr || f.Optimizer.Momentum != c.momentum {
 			t.Errorf("%q on %+v: batch %d, lr %g, momentum %g", c.source, c.data, f.Batch, f.Optimizer.LR, f.Optimizer.Momentum)
 		}
@@ -35,7 +35,7 @@ func TestApplyDefaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again.ApplyDefaults(digits)
+		again = forData(again, digits)
 		if again.Recipe(c.data).Hash() != f.Recipe(c.data).Hash() {
 			t.Errorf("%q is another job once it was printed:\n%s", c.source, f.YAML())
 		}

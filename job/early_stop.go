@@ -79,7 +79,7 @@ func (f *File) leaveStopAfter(formerEpochs int) {
 }
 
 // BestBy returns the metric that chooses the best checkpoint, or "" if the job keeps none. The
-// default depends on the data set, so call ApplyDefaults first.
+// default depends on the data set, so call Resolve first.
 func (f File) BestBy() string {
 	if f.Checkpoint.Best == BestNone {
 		return ""

@@ -49,7 +49,7 @@ func subject(key string) bool {
 // has changed none. The job must be resolved with all its facts.
 //
 // Without withValues the notes name only the keys, which suits the trials of a
-// sweep. Like Resolve, this method can change from release to release.
+// sweep.
 func (f File) Explain(withValues bool) (notes notice.List) {
 	if f.origin == nil || f.origin.read == nil {
 		return nil

@@ -11,8 +11,6 @@ import (
 // Facts are what Resolve knows besides the job file. They are plain data, which package internal/prepare and the
 // driver in internal/prepare/resolve collect. A fact whose field is nil or empty is unknown, and the rules that depend
 // on it do not apply.
-//
-// Like Resolve, this type serves Convoy's own commands, and can change from release to release.
 type Facts struct {
 	// Pending has the facts that the caller can still gather. Resolve stops at the first rule that needs one.
 	Pending jobfacts.Need
@@ -45,7 +43,7 @@ type Facts struct {
 
 	// Images is the data set as it was first read, and Splits is that set after its examples were divided.
 	Images, Splits *OpenedSet
-	// Update compares the data set with that of Run. Its function Fits is not used.
+	// Update compares the data set with that of Run.
 	Update *Update
 	// Trainable says whether the job can be trained with each group of settings that it might inherit from
 	// Run. The keys are those of jobfacts.Trace.InheritedGroup.
@@ -101,8 +99,7 @@ type BuiltNetwork struct {
 	HeadStageFails bool
 }
 
-// Facts returns the facts with which the job was resolved. Like its result, this method can change from
-// release to release.
+// Facts returns the facts with which the job was resolved.
 func (f File) Facts() Facts {
 	if f.origin == nil {
 		return Facts{}

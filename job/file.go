@@ -18,7 +18,7 @@ type File struct {
 	Layers       []Layer // the network if Model is Listed, else nil
 	Init         string  // initial weights; default InitAuto, the model's own method
 	Weights      Weights // default: no pretrained weights, no frozen layers
-	Pretrained   bool    // start from the model's pinned weights; see ResolvePretrained
+	Pretrained   bool    // start from the model's pinned weights, whose address Parse puts into Weights.From
 	Data         Source
 	Input        Input     // default: original size, normalised as the model requires
 	Augment      Augment   // default: none

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"convoy/internal/jobfacts"
 )
 
 // tuned returns a job's file for a set of photos.
@@ -15,7 +17,7 @@ func tuned(t *testing.T, train int, overrides ...string) (File, Data) {
 		t.Fatal(err)
 	}
 	d := Data{Name: "photos", Manifest: strings.Repeat("0", 64), Train: train, Test: 10, Classes: 5, Channels: 3, Height: 224, Width: 224}
-	f.ApplyDefaults(d)
+	f = forData(f, d)
 	if err := f.Recipe(d).Check(); err != nil {
 		t.Fatalf("%d examples, %v: %v", train, overrides, err)
 	}
@@ -97,10 +99,8 @@ func TestAFineTuningFileKeepsItsRecipe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := again.Adopt("", nil); err != nil {
-			t.Fatal(err)
-		}
-		if again.ApplyDefaults(d); !reflect.DeepEqual(again.Recipe(d), f.Recipe(d)) {
+		again = withFacts(again, Facts{Published: &jobfacts.Published{}})
+		if again = forData(again, d); !reflect.DeepEqual(again.Recipe(d), f.Recipe(d)) {
 			t.Errorf("%s: recipe\n%s\nwas\n%s", choice, again.Recipe(d).Canonical(), f.Recipe(d).Canonical())
 		}
 	}

@@ -89,7 +89,7 @@ func TestLastBatchIsProtectedOrReported(t *testing.T) {
 		layout := []gradient.Tensor{{Name: "bn.running_mean", Role: gradient.Statistic, Momentum: 0.1, Frozen: c.frozen}, {Name: "fc.weight", Dims: []int{2, 2}}}
 		f := parse(c.text)
 		for range 2 {
-			f.ProtectLastBatch(d, layout)
+			f = withFacts(f, Facts{Data: &d, Network: &BuiltNetwork{Layout: layout}})
 			r := f.Recipe(d)
 			if warning := strings.Join(r.Cautions(layout).Lines(), "; "); r.LastBatch.Share != c.share || strings.Contains(warning, "share_last") != c.warned {
 				t.Errorf("%d examples, %q: %+v, warning %q", c.train, c.text, r.LastBatch, warning)

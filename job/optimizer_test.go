@@ -14,7 +14,7 @@ func training(lines string, overrides ...string) (File, Recipe, error) {
 		return f, Recipe{}, err
 	}
 	d := Data{Name: "x", Manifest: strings.Repeat("0", 64), Train: 50_000, Test: 10, Classes: 10, Channels: 3, Height: 32, Width: 32}
-	f.ApplyDefaults(d)
+	f = forData(f, d)
 	r, err := ParseRecipe(f.Recipe(d).Canonical())
 	return f, r, err
 }

@@ -29,9 +29,11 @@ func (f File) NamesModel() bool {
 // published reports whether the weights came with their settings.
 func (f File) published() bool { return f.Facts().Published != nil }
 
-// checkPretrained returns what keeps ResolvePretrained from resolving f.
+// checkPretrained returns the reason why model.pretrained cannot be replaced by pinned weights, or nil.
 func (f File) checkPretrained() error {
-	f.ResolvePretrained()
+	if f.Pretrained {
+		f.apply(Facts{}, (*draft).choosePinnedWeights)
+	}
 	if !f.Pretrained {
 		return nil
 	}

@@ -3,6 +3,8 @@ package job
 import (
 	"strings"
 	"testing"
+
+	"convoy/internal/jobfacts"
 )
 
 func TestPretrained(t *testing.T) {
@@ -28,7 +30,7 @@ func TestPretrained(t *testing.T) {
 	}
 }
 
-func TestAdoptKeepsWhatIsGiven(t *testing.T) {
+func TestPublishedInputKeepsWhatIsGiven(t *testing.T) {
 	published := []string{"input.resize=224", "input.fit=crop", "input.crop_pct=0.9", "input.filter=bicubic", "input.normalize=custom", "input.mean=0.5", "input.std=0.5"}
 	for overrides, want := range map[string]string{
 		"":                           "model resize fit crop_pct filter normalize mean std",
@@ -40,14 +42,17 @@ func TestAdoptKeepsWhatIsGiven(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		taken, err := f.Adopt("resnet18", published)
-		for i := range taken {
-			taken[i], _, _ = strings.Cut(strings.TrimPrefix(taken[i], "input."), "=")
+		f = withFacts(f, Facts{Published: &jobfacts.Published{Model: "resnet18", Input: published}})
+		var taken []string
+		for _, setting := range append([]string{"model.name=resnet18"}, published...) {
+			if key, _, _ := strings.Cut(setting, "="); f.Origin(key) == OriginWeights {
+				taken = append(taken, strings.TrimSuffix(strings.TrimPrefix(key, "input."), ".name"))
+			}
 		}
-		adopted := f.Input.Normalize
-		f.ApplyDefaults(Data{Train: 100, Channels: 3})
-		if got := strings.Join(taken, " "); got != want || err != nil || f.Name != "resnet18" || f.Input.Normalize != adopted {
-			t.Errorf("%s: took %s, %v; then %s has %+v", overrides, got, err, f.Name, f.Input)
+		normalize := f.Input.Normalize
+		f = forData(f, Data{Train: 100, Channels: 3})
+		if got := strings.Join(taken, " "); got != want || f.Name != "resnet18" || f.Input.Normalize != normalize {
+			t.Errorf("%s: took %s; then %s has %+v", overrides, got, f.Name, f.Input)
 		}
 	}
 }

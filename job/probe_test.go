@@ -32,7 +32,7 @@ func TestProbeSuitsTheSet(t *testing.T) {
 			t.Errorf("%d examples, %q: %s, want %s", c.train, c.overrides, got, c.want)
 		}
 		again, err := Parse(f.YAML(), "job.yaml")
-		if again.ApplyDefaults(d); err != nil || again.Recipe(d).Hash() != f.Recipe(d).Hash() {
+		if again = forData(again, d); err != nil || again.Recipe(d).Hash() != f.Recipe(d).Hash() {
 			t.Errorf("%d examples, %q: the written file has another recipe (%v):\n%s", c.train, c.overrides, err, again.YAML())
 		}
 	}
@@ -47,7 +47,7 @@ func TestProbeMultipliesIntegers(t *testing.T) {
 		}
 		for text, want := range map[string]string{string(f.YAML()): want, strings.Replace(string(f.YAML()), "precision: int16\n", "", 1): ""} {
 			again, err := Parse([]byte(text), "job.yaml")
-			if again.ApplyDefaults(d); err != nil || again.Recipe(d).Precision != want {
+			if again = forData(again, d); err != nil || again.Recipe(d).Precision != want {
 				t.Errorf("%q: precision %q (%v), want %q from:\n%s", overrides, again.Precision, err, want, text)
 			}
 		}

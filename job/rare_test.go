@@ -22,7 +22,7 @@ func resolved(lines string, d Data, overrides ...string) (File, error) {
 	if err != nil {
 		return f, err
 	}
-	f.ApplyDefaults(d)
+	f = forData(f, d)
 	return f, f.Fits(d)
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"convoy/internal/jobfacts"
 )
 
 var colonies = func() Data { d := pets; d.Target, d.Classes = TargetNumbers, 1; return d }()
@@ -13,15 +15,17 @@ func TestOnlyTheUserCropsARegression(t *testing.T) {
 		"": "squash 0", "effort=4": "squash 0", "input.fit=pad": "pad 0", "input.fit=crop": "crop 0", "input.crop_pct=0.5": "crop 0.5",
 	} {
 		f, err := ParseOverrides(strings.Fields("model.pretrained=true " + overrides)...)
-		if err == nil {
-			_, err = f.Adopt("resnet18", []string{"input.resize=224", "input.fit=crop", "input.crop_pct=0.95"})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if err != nil || f.ShowWhole(pets) {
-			t.Fatalf("%q: classes lose their crop, or %v", overrides, err)
+		published := &jobfacts.Published{Model: "resnet18", Input: []string{"input.resize=224", "input.fit=crop", "input.crop_pct=0.95"}}
+		readAs := func(d Data) File {
+			return withFacts(f, Facts{Published: published, Images: &OpenedSet{Source: f.Data, Data: d}, Data: &d})
 		}
-		f.ApplyDefaults(Data{}) // the kind is not known yet
-		f.ShowWhole(colonies)
-		f.ApplyDefaults(colonies)
+		if fit := readAs(pets).Input.Fit; fit != FitCrop && overrides != "input.fit=pad" {
+			t.Errorf("%q: classes lose their crop, and get %s", overrides, fit)
+		}
+		f = readAs(colonies)
 		if got := fmt.Sprint(f.Input.Fit, " ", f.Input.CropPct); got != want || f.Augment != (Augment{}) {
 			t.Errorf("%q: %s with %+v, want %s", overrides, got, f.Augment, want)
 		}

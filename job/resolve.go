@@ -63,6 +63,15 @@ func (f File) draft(facts Facts) *draft {
 	return &draft{File: f, facts: facts, data: facts.data(), notices: map[string]notice.List{}, rewritten: map[string][]string{}}
 }
 
+// apply applies a part of a rule to the job, and returns the draft with its error and its notices.
+func (f *File) apply(facts Facts, part func(*draft)) *draft {
+	d := f.draft(facts)
+	part(d)
+	d.remember()
+	*f = d.File
+	return d
+}
+
 // followRules applies the rules in their order, until one needs a pending fact. It continues after an error, so
 // that an explanation can compare the job with a variant in which one key is invalid.
 func (f *draft) followRules() {

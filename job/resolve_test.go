@@ -10,13 +10,25 @@ import (
 
 var photos900 = Data{Name: "cats", Manifest: strings.Repeat("0", 64), Train: 900, Test: 9, Classes: 2, Channels: 3, Height: 32, Width: 32}
 
+// withFacts returns a job that is resolved with facts that cause no error.
+func withFacts(f File, facts Facts) File {
+	f, _, err := Resolve(f, facts)
+	if err != nil {
+		panic(err)
+	}
+	return f
+}
+
+// forData returns a job that is resolved for a data set.
+func forData(f File, d Data) File { return withFacts(f, Facts{Data: &d}) }
+
 func resolvedFor(t *testing.T, text string, overrides ...string) File {
 	t.Helper()
 	f, err := Parse([]byte(text), "job.yaml", overrides...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.ApplyDefaults(photos900)
+	f = forData(f, photos900)
 	if err := f.Recipe(photos900).Check(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,15 +63,17 @@ func TestOrigins(t *testing.T) {
 func TestChooseFollowsThePrecedence(t *testing.T) {
 	f := resolvedFor(t, "model: resnet20\ndata: cats\nseed: 5\ninput: {normalize: auto}")
 	before := f
+	d := f.draft(Facts{})
 	for _, c := range []struct {
 		from    Origin
 		setting string
 	}{{OriginWeights, "seed=6"}, {OriginData, "input.pad=1"}, {OriginWeights, "input.pad=2"}, {OriginData, "input.pad=3"}, {OriginModel, "input.normalize=dataset"}, {OriginWeights, "input.normalize=unit"}} {
-		if err := f.Choose(c.from, c.setting); err != nil {
+		key, value, _ := strings.Cut(c.setting, "=")
+		if err := d.chooseSetting(c.from, key, value); err != nil {
 			t.Fatal(err)
 		}
 	}
-	f.ApplyDefaults(photos900)
+	f = forData(d.File, photos900)
 	if f.Seed != 5 || f.Input != (Input{Pad: 2, Normalize: NormalizeUnit}) || f.Origin("input.normalize") != OriginWeights || before.Origin("input.pad") != OriginDefault {
 		t.Errorf("seed %d and %+v; a copy's pad is from %s", f.Seed, f.Input, before.Origin("input.pad"))
 	}
@@ -76,7 +90,7 @@ func TestSideEffects(t *testing.T) {
 		{"optimizer: {momentum: 0.5}", "optimizer={clip_norm: 1}", ""},
 	} {
 		f := resolvedFor(t, "model: resnet20\ndata: cats\n"+c.lines, c.override)
-		if got := strings.Join(f.SideEffectNotes(photos900, nil).Lines(), "\n"); got != c.want {
+		if got := strings.Join(f.Explain(true).Lines(), "\n"); got != c.want {
 			t.Errorf("%q with %s:\n got %s\nwant %s", c.lines, c.override, got, c.want)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // taken the run's input, because that decides how images are read, and the network needs it for any task.
 // The rest suits only the run's task, so it waits for the data set.
 
-// FollowsRun reports whether Inherit applies to the job, for weights with the recipe r. A job with another
+// FollowsRun reports whether the job inherits settings from the recipe r of its weights. A job with another
 // model keeps its own settings, and so does a record, which names all of them.
 func (f File) FollowsRun(r Recipe) bool {
 	return !f.NamesModel() || f.Model == r.Model && f.origin != nil && !f.isRecord() && f.Weights.Loaded == Loaded{}
@@ -28,8 +28,6 @@ type Update struct {
 	SameTask    bool // most of its classes or targets are the run's
 	SameClasses bool // all are, in the same order
 	Scripted    bool // a PyTorch script has prepared the images, and so has decided on their augmentation
-	// Fits reports whether a job can be trained on the set.
-	Fits func(File) bool
 }
 
 // A bundle has keys that are inherited together or not at all.

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"strings"
 	"testing"
+
+	"convoy/internal/jobfacts"
+	"convoy/internal/lists"
 )
 
 func TestInheritTraining(t *testing.T) {
@@ -13,7 +16,7 @@ func TestInheritTraining(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.ApplyDefaults(d)
+		f = forData(f, d)
 		return f
 	}
 	const usual = "model=resnet18 input.resize=28 augment.flip=true augment.shift=2 class_weights=balanced model.freeze=backbone"
@@ -41,14 +44,7 @@ func TestInheritTraining(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, f := run.Recipe(d), parse("model.weights=run "+c.own)
-		if f.FollowsRun(r) {
-			if _, err := f.Inherit(r); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.u.Fits = func(f File) bool { return cmp.Or(f.Fits(d), errorOf(checkInput(f.Input, f.Augment))) == nil }
-		note := f.InheritTraining(c.u).String()
-		f.ApplyDefaults(d)
+		f, note := updated(t, f, Facts{Run: &r, Update: &c.u, Data: &d})
 		var got []string
 		for path := range strings.FieldsSeq(shown) {
 			if k := lookup(path); k.used(&f) {
@@ -63,6 +59,22 @@ func TestInheritTraining(t *testing.T) {
 	record, err := Parse(parse("model=resnet18").YAML(), "job.yaml", "model.weights=run")
 	if err != nil || record.FollowsRun(parse(usual).Recipe(d)) || record.ExtendsHeldOut() {
 		t.Errorf("a record follows the defaults of an update; %v", err)
+	}
+}
+
+// updated resolves a job that starts from a run's weights, and returns it with the note on the run's settings.
+func updated(t *testing.T, typed File, facts Facts) (File, string) {
+	facts.Trainable, facts.Pending = map[string]bool{}, jobfacts.NeedTrainable
+	for {
+		f, trace, err := Resolve(typed, facts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if trace.Needs == 0 {
+			decision := lists.Find(trace.Decisions, func(d jobfacts.Decision) bool { return d.Rule == "run_training" })
+			return f, strings.Join(decision.Notices.Lines(), "\n")
+		}
+		facts.Trainable[trace.InheritedGroup] = cmp.Or(f.Fits(*facts.Data), errorOf(checkInput(f.Input, f.Augment))) == nil
 	}
 }
 

@@ -29,10 +29,6 @@ func (s LaneStage) toInternal() lanes.Stage {
 	return lanes.Stage{Conv: s.Conv.toInternal(), Activation: elementwise.Activation(s.Activation), Pooling: lanes.Pooling(s.Pooling), After: elementwise.Activation(s.After)}
 }
 
-// Biases returns how many parameters the stage has in addition to its weights. They are a bias for each
-// output channel, followed by the coefficients and the shifts if the pooling is Subsampled.
-func (s LaneStage) Biases() int { return s.toInternal().NumBiases() }
-
 // Fits reports whether Lanes accepts the stage. The answer depends only on the geometry of one
 // example. The convolution must have one group, no dilation, at most 16 channels on either side, a kernel
 // of at most 256 taps, and output rows of at most 256 pixels. The padded input and the output

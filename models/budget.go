@@ -97,17 +97,3 @@ func dataSetCacheLimitBytes(minBytes, fullyCachedBytes, spareBytes int64) int64 
 	}
 	return minBytes - min(minBytes/2, 2*nominalDataShardBytes) + spareBytes/2
 }
-
-// Widest returns the maximum number of micro-batches that a worker with the
-// given memory computes at a time. The result is never less than r.Unit(), the
-// smallest number of micro-batches in a partial gradient.
-func Widest(net *nn.Net, r job.Recipe, memoryBytes int64) int {
-	return BudgetOf(net, r, 1, memoryBytes).Widest
-}
-
-// FitsCopy reports whether a worker that computes microBatches micro-batches at
-// a time has enough memory left for a second copy of the training state.
-func FitsCopy(net *nn.Net, r job.Recipe, microBatches int, memoryBytes int64) bool {
-	e := newMemoryEstimator(net, r)
-	return e.estimateMinMemory().Worker-e.minGradientComputationBytes+e.gradientComputationBytes(microBatches)+e.trainingStateBytes <= memoryBytes
-}

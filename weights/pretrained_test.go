@@ -35,7 +35,9 @@ func network(t *testing.T, name string, channels int, settings string, change fu
 		t.Fatal(err)
 	}
 	d := scoring.PublishedData(f.Input, channels, len(classes))
-	f.ApplyDefaults(d)
+	if f, _, err = job.Resolve(f, job.Facts{Data: &d}); err != nil {
+		t.Fatal(err)
+	}
 	net, err := models.ForRecipe(f.Recipe(d))
 	if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,9 @@ func withEffort(t *testing.T, m core.Manifest, overrides string) (job.File, job.
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Learn(func(facts *jobfacts.Facts) { facts.Symmetric = true })
+	if f, _, err = job.Resolve(f, job.Facts{Data: new(m.ForRecipe()), Symmetry: &jobfacts.Symmetry{Symmetric: true}}); err != nil {
+		t.Fatal(err)
+	}
 	f, r := resolved(t, f, m)
 	stored, err := job.Parse(f.YAML(), "stored.yaml")
 	if err != nil {

@@ -94,7 +94,7 @@ func TestAPlannedFileKeepsItsRecipe(t *testing.T) {
 				t.Errorf("%s: recipe\n%s\nwas\n%s", overrides, same.Canonical(), r.Canonical())
 			}
 		}
-		if notes := f.SideEffectNotes(r.Data, nil); notes != nil {
+		if notes := f.Explain(true); notes != nil {
 			t.Errorf("%s: typed keys are blamed for the plan: %q", overrides, notes)
 		}
 	}

@@ -93,7 +93,7 @@ func (c *cache) findTeacher(ctx context.Context, f *job.File) (t *teacherModel, 
 		return err
 	})
 	if absent, is := noCluster(err); is {
-		return nil, fmt.Errorf("%w%s: %s (%w)", missing, nearRun(from), wantTeacher, absent)
+		return nil, fmt.Errorf("%w%s: %s (%s)", missing, nearRun(from), wantTeacher, absent)
 	} else if runs.NotInCluster(err) {
 		return nil, fmt.Errorf("%w%s, and in the cluster (%s names it): %w", missing, nearRun(from), client.AddressVariable, err)
 	}

@@ -13,7 +13,9 @@ func TestDefaultsAreValid(t *testing.T) {
 		for _, d := range []job.Data{{}, {Train: 300, Channels: 3}} {
 			f, err := job.Parse([]byte("data: digits\nmodel: "+m.Name), "job.yaml")
 			if err == nil {
-				f.ApplyDefaults(d)
+				if f, _, err = job.Resolve(f, job.Facts{Data: &d}); err != nil {
+					t.Fatal(err)
+				}
 				err = f.Check()
 			}
 			if err != nil {

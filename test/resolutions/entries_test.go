@@ -30,7 +30,7 @@ var entryPoints = []option[entryPoint]{
 	{2, entryPoint{"Opener.Network", network}},
 	{3, entryPoint{"weights.Load", loadWeights}},
 	{12, entryPoint{"resolve.Job", coordinatorJob}},
-	{11, entryPoint{"the methods of job.File", callMethods}},
+	{11, entryPoint{"resolve.Job with fields that a program has set", changedFile}},
 }
 
 func (c *combination) opener() prepare.Opener { return prepare.Opener{Notify: c.notice, Offline: true} }

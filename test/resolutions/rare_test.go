@@ -16,11 +16,6 @@ var rareCases = []entryPoint{
 	{"an empty input.fit leaves the choice to the images", func(c *combination) {
 		c.prepare("photos", "input.resize=16", "input.fit=")
 	}},
-	{"an empty input.fit leaves the choice to a program", func(c *combination) {
-		f := c.flags("colour", "input.resize=16", "input.fit=")
-		c.failed(f.Choose(job.OriginData, "input.fit=pad"))
-		c.file(f)
-	}},
 	{"folds that train only the head need no jobs", func(c *combination) {
 		c.cachePinned("tiny-probe")
 		c.prepare("many", "model=tiny-probe", "model.pretrained=true", "input.resize=896", "data.folds=2")
@@ -40,11 +35,6 @@ var rareCases = []entryPoint{
 		f.Name, f.Data.Name, f.Model, f.Effort = "mine", "colour", "lenet-bn", 2
 		c.set = dataSetNamed("colour")
 		c.resolveFor(f, c.drawManifest())
-	}},
-	{"a plan's value takes precedence over the earlier run's", func(c *combination) {
-		f := c.flags("colour", "model.weights="+c.runFolder(runNamed("augmented")))
-		c.failed(f.Choose(job.OriginPlan, "augment.shift=1"))
-		c.finish(c.opener().Job(c.t.Context(), f))
 	}},
 	{"the weights of a sweep's trials choose different models", func(c *combination) {
 		folders := c.publishedFolder("tiny-resnet", "crop") + ", " + c.publishedFolder("tiny-probe", "crop")

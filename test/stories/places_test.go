@@ -260,7 +260,7 @@ func TestPlacedSetOutlivesCoordinators(t *testing.T) {
 	c.Must(err, "plan the deletion")
 	c.Must(c.Client.Delete(t.Context(), plan), "delete the set")
 	c.Eventually("nothing of it is left", func(context.Context) bool { return storedBy(c, "alone") == 0 })
-	if _, err := data.Verify(t.Context(), set.Place, func(_ int, _ data.Shard, err error) { t.Error(err) }); err != nil {
+	if _, err := data.Verify(t.Context(), set.Place, nil, func(_ int, _ data.Shard, err error) { t.Error(err) }); err != nil {
 		t.Error(err)
 	}
 }

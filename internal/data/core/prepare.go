@@ -114,12 +114,6 @@ func InputMoments(m Manifest, in job.Input) (mean, deviation []float64, err erro
 	})
 }
 
-// ImageNetMoments returns the mean and the deviation of each channel that torchvision's
-// pretrained networks expect. Grey images get the means over the colours.
-func ImageNetMoments(channels int) (mean, deviation []float64, err error) {
-	return preprocess.ImageNetMoments(channels)
-}
-
 // Len returns the number of floats in one input: channels × height × width.
 func (p *Preparation) Len() int { return p.steps.Len() }
 

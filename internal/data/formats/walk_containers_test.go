@@ -79,7 +79,7 @@ func TestWalkContainers(t *testing.T) {
 			break // a further image would panic
 		}
 	}
-	if loose, packed := data.CountImages(t.Context(), []string{"loose", "beside"}), data.CountImages(t.Context(), []string{"loose", "shards"}); loose != 5 || packed != 0 {
+	if loose, packed := (data.Search{}).Count(t.Context(), []string{"loose", "beside"}), (data.Search{}).Count(t.Context(), []string{"loose", "shards"}); loose != 5 || packed != 0 {
 		t.Errorf("counts of %d and %d", loose, packed)
 	}
 }

@@ -26,7 +26,7 @@ and exits with 1 if it found any.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var bad []string
 			meter := progress.NewStages(c)
-			m, err := data.VerifyWith(c.Context(), args[0], inputs.OnMeter(meter), func(at int, s data.Shard, err error) {
+			m, err := data.Verify(c.Context(), args[0], inputs.OnMeter(meter), func(at int, s data.Shard, err error) {
 				bad = append(bad, fmt.Sprintf("shard %d, %s examples %d to %d: %v", at, s.Split, s.First, s.First+s.Count-1, err))
 				meter.Close() // the next count starts it again
 				// If stderr is gone, the exit code still reports the damage.
