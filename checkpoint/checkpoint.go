@@ -25,6 +25,7 @@ import (
 	"slices"
 
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/job/card"
 	"convoy/internal/modelfile/statefile"
@@ -138,7 +139,7 @@ func layout(s *optim.State, m Meta) (*safetensors.Header, error) {
 // slot's.
 func entries(s *optim.State, slots []string) (list []safetensors.Entry) {
 	end := int64(0)
-	add := func(name string, t optim.Tensor) {
+	add := func(name string, t gradient.Tensor) {
 		high := end + 4*int64(t.Len())
 		list = append(list, safetensors.Entry{Name: name, DType: "F32", Dims: append([]int{}, t.Dims...), Low: end, High: high, Count: t.Len()})
 		end = high
@@ -152,7 +153,7 @@ func entries(s *optim.State, slots []string) (list []safetensors.Entry) {
 		}
 	}
 	if s.Plateau != nil {
-		add(statefile.PlateauName, optim.Tensor{Dims: []int{len(s.Plateau)}})
+		add(statefile.PlateauName, gradient.Tensor{Dims: []int{len(s.Plateau)}})
 	}
 	return list
 }
@@ -195,12 +196,12 @@ func load(f io.ReaderAt, size int64, into *optim.State) (statefile.Meta, error) 
 	if err := into.Reshape(m.Recipe, m.Step); err != nil {
 		return m, err
 	}
-	vectors, err := m.Vectors(h, into.Tensors())
+	vectors, err := m.Vectors(h, into.Layout)
 	if err != nil {
 		return m, err
 	}
 	fits := func(v statefile.Vector, slot string) bool {
-		return slices.EqualFunc(v.Tensors, into.Slotted(), func(e safetensors.Entry, t optim.Tensor) bool { return e.Name == statefile.SlotName(slot, t.Name) })
+		return slices.EqualFunc(v.Tensors, into.Slotted(), func(e safetensors.Entry, t gradient.Tensor) bool { return e.Name == statefile.SlotName(slot, t.Name) })
 	}
 	if slots := statefile.Slots(vectors); len(slots) != len(into.Slots) || len(vectors) != len(into.Vectors()) || !slices.EqualFunc(slots, into.Names, fits) {
 		return m, fmt.Errorf("%d tensors of optimizer slots, this optimizer has %d: continue with the optimizer that the file was written with",

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/formats/safetensors"
 	"convoy/internal/system/failpoint"
 	"convoy/job"
@@ -28,7 +29,7 @@ func sample(momentum float32) (*optim.State, Meta) {
 		Name: "digits", Manifest: digest.Of(nil).String(),
 		Train: 60000, Test: 10000, Classes: 10, Channels: 1, Height: 28, Width: 28,
 	})
-	layout := []optim.Tensor{{Name: "0.weight", Dims: []int{2, 1, 2, 2}}, {Name: "0.bias", Dims: []int{2}}, {Name: "2.weight", Dims: []int{3, 2}}}
+	layout := []gradient.Tensor{{Name: "0.weight", Dims: []int{2, 1, 2, 2}}, {Name: "0.bias", Dims: []int{2}}, {Name: "2.weight", Dims: []int{3, 2}}}
 	s := optim.StateOf(optim.RuleOf(r.Optimizer), layout, make([]float32, 16))
 	for i := range s.Params {
 		s.Params[i] = float32(i) / 7
@@ -350,7 +351,7 @@ func FuzzFile(f *testing.F) {
 
 func BenchmarkWrite(b *testing.B) {
 	_, m := sample(0)
-	s := optim.StateOf(optim.SGD{}, []optim.Tensor{{Name: "w", Dims: []int{4 << 20}}}, make([]float32, 4<<20))
+	s := optim.StateOf(optim.SGD{}, []gradient.Tensor{{Name: "w", Dims: []int{4 << 20}}}, make([]float32, 4<<20))
 	m.Digest = s.Digest()
 	path := filepath.Join(b.TempDir(), "a.safetensors")
 	b.SetBytes(4 * 4 << 20)

@@ -44,16 +44,13 @@ const (
 	FormatFolder   = dataset.Folder  // a folder of images for each class
 )
 
-// Formats lists the valid values of Options.Format.
-func Formats() []string { return formats.Names() }
-
 // Open calls OpenWith with default options.
 func Open(name, dir string) (*Set, error) {
 	return OpenWith(context.Background(), name, dir, Options{})
 }
 
 // OpenWith opens the data set called name. It is the built-in set, or dir holds
-// its files: an imported set or one of Formats. The options say how to read
+// its files: an imported set or one of the formats. The options say how to read
 // files. They do not affect built-in sets, and of an imported set only its
 // corrections. A table of corrections in dir amends the labels: see
 // job.Layout.Corrections.
@@ -96,11 +93,11 @@ func open(ctx context.Context, name, dir string, o Options, memory int64) (*Set,
 	return core.FromFiles(ctx, name, readerOf(ctx, name, dir), o, memory)
 }
 
-// readerOf returns the reader of the files in dir, which have one of Formats.
+// readerOf returns the reader of the files in dir, which have one of the formats.
 func readerOf(ctx context.Context, name, dir string) core.Reader {
 	return func(o dataset.Options) (dataset.Set, error) {
-		if o.Format != "" && !slices.Contains(Formats(), o.Format) {
-			return dataset.Set{}, fmt.Errorf("format %q: choose one of %s", o.Format, strings.Join(Formats(), ", "))
+		if o.Format != "" && !slices.Contains(formats.Names(), o.Format) {
+			return dataset.Set{}, fmt.Errorf("format %q: choose one of %s", o.Format, strings.Join(formats.Names(), ", "))
 		}
 		return formats.Read(ctx, name, dir, o)
 	}

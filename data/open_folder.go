@@ -12,7 +12,7 @@ import (
 )
 
 // OpenFolder calls Open for a folder whose set has no given name. An imported
-// set has its own name. Other files get DefaultName.
+// set has its own name. Other files get that of their folder.
 func OpenFolder(dir string) (*Set, error) {
 	name, err := FolderName(dir)
 	if err != nil {
@@ -29,12 +29,12 @@ func FolderName(dir string) (string, error) {
 
 // Identity is what Identify finds.
 type Identity struct {
-	Name     string // an imported set's own, or else DefaultName
+	Name     string // an imported set's own, or else that of its format or its folder
 	Imported bool
 }
 
-// Identify names the set in dir, whose files have one of Formats unless it is imported. Unlike
-// IsImported and DefaultName, it reports that an s3:// address cannot be read, and it ends with ctx.
+// Identify names the set in dir, whose files have one of the formats unless it is imported. Unlike
+// IsImported, it reports that an s3:// address cannot be read, and it ends with ctx.
 func Identify(ctx context.Context, dir, format string) (found Identity, err error) {
 	if found.Imported, err = isImported(ctx, dir); err != nil {
 		return found, err
@@ -51,13 +51,8 @@ func Identify(ctx context.Context, dir, format string) (found Identity, err erro
 	return found, f.Files.Close()
 }
 
-// DefaultName returns the name of the set in dir if the user gives none:
+// defaultName returns the name of the set in dir if the user gives none:
 // cifar10, cifar100 or the name of the folder, or of the file without its ending.
-func DefaultName(dir, format string) string {
-	name, _ := defaultName(context.Background(), dir, format) // opening the set reports it
-	return name
-}
-
 func defaultName(ctx context.Context, dir, format string) (string, error) {
 	found, isFile, err := formats.Detect(ctx, dir, format)
 	if found == FormatCIFAR10 || found == FormatCIFAR100 {

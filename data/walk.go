@@ -23,7 +23,7 @@ type Image struct {
 }
 
 // Images yields the images at some paths one by one, and ignores their labels. A path is an image
-// file, a folder, or a container: an archive, a file of one of Formats, or an imported set.
+// file, a folder, or a container: an archive, a file of one of the formats, or an imported set.
 //
 // Folders and archives are walked depth first, in bytewise order of the names in each folder. Links
 // are followed, except those to an ancestor. Containers in a folder are opened if it has no image

@@ -162,8 +162,8 @@ declare -A containers_of
 
 a_worker() { # one that has a share of the work: its name has its container's id
 	local id
-	coordinator cluster status --output json | tr -d ' \n' | grep -o '{"id":"[^}]*"high":[1-9][^}]*}' |
-		sed 's/{"id":"worker-\([0-9a-f]*\)-.*/\1/' >"$work/busy"
+	coordinator cluster status --output json | tr -d ' \n' | grep -o '{"worker":"[^}]*"high":[1-9][^}]*}' |
+		sed 's/{"worker":"worker-\([0-9a-f]*\)-.*/\1/' >"$work/busy"
 	for id in ${containers_of[worker]}; do
 		if grep -q "^${id:0:12}" "$work/busy"; then
 			echo "$id"

@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"convoy/gradient"
-	"convoy/internal/lists"
 	"convoy/internal/numeric/floats"
 	"convoy/internal/text"
 	"convoy/job"
@@ -177,17 +176,13 @@ func adjustInitialParams(net *nn.Net, r job.Recipe, params []float32) {
 // Zeros allocates a training state for the network and the update rule r, with
 // all parameters and optimizer state set to zero.
 func Zeros(net *nn.Net, r optim.Rule) *optim.State {
-	return optim.StateOf(r, paramTensorsForOptimizer(net), floats.Make(net.NumParams()))
+	return optim.StateOf(r, net.Layout(), floats.Make(net.NumParams()))
 }
 
 // ZerosOf allocates a zeroed training state for a job. Unlike ZerosFor, it
 // takes the job's network, as ForRecipe has built it.
 func ZerosOf(net *nn.Net, r job.Recipe) *optim.State {
-	return optim.StateFor(r, paramTensorsForOptimizer(net), floats.Make(net.NumParams()))
-}
-
-func paramTensorsForOptimizer(net *nn.Net) []optim.Tensor {
-	return lists.Map(net.Layout(), func(t gradient.Tensor) optim.Tensor { return optim.Tensor(t) })
+	return optim.StateFor(r, net.Layout(), floats.Make(net.NumParams()))
 }
 
 // ZerosFor builds a job's network, and allocates a zeroed training state into

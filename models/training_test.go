@@ -57,7 +57,7 @@ func train(t *testing.T, division []tree.Node, threads int) string {
 	params := make([]float32, net.NumParams())
 	net.Init(42, params)
 	o := optim.SGD{Momentum: 0.9, WeightDecay: 0.0005}
-	state := optim.StateOf(o, []optim.Tensor{{Name: "all", Dims: []int{len(params)}}}, params)
+	state := optim.StateOf(o, []gradient.Tensor{{Name: "all", Dims: []int{len(params)}}}, params)
 	passes := make([]*nn.Pass, len(division))
 	for i := range passes {
 		passes[i] = net.NewPass(pool)

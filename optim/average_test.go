@@ -19,7 +19,7 @@ var modern = job.Optimizer{
 
 // TestAverageAndRoles follows the formulas with one parameter of each kind.
 func TestAverageAndRoles(t *testing.T) {
-	layout := []Tensor{{Role: gradient.Weight}, {Role: gradient.Bias}, {Role: gradient.Scale}, {Role: gradient.Statistic, Momentum: 0.4}, {Role: gradient.Weight, Frozen: true}}
+	layout := []gradient.Tensor{{Role: gradient.Weight}, {Role: gradient.Bias}, {Role: gradient.Scale}, {Role: gradient.Statistic, Momentum: 0.4}, {Role: gradient.Weight, Frozen: true}}
 	for _, a := range []job.Average{{Decay: 0.9}, {Decay: 0.8, Every: 2, Ramp: 3, Lookahead: true}} {
 		rule := RuleOf(job.Optimizer{
 			WeightDecay: 0.5, DecayBiases: true, Average: a,
@@ -67,7 +67,7 @@ func TestAverageOfRounds(t *testing.T) {
 		{job.Average{Decay: 0.5, Lookahead: true}, 0, 3, 0.5},
 	} {
 		rule := RuleFor(job.Recipe{LocalSteps: 5, Optimizer: job.Optimizer{Average: c.average}})
-		s := StateOf(rule, []Tensor{{Role: gradient.Weight}}, []float32{1})
+		s := StateOf(rule, []gradient.Tensor{{Role: gradient.Weight}}, []float32{1})
 		New(rule, nil).Apply(s, gradient.Summed([]float32{-1}), Step{Before: c.before, Steps: 10, Round: c.round}, false)
 		if got := s.Model()[0] - 1; got != c.want {
 			t.Errorf("%+v: the average has moved by %v", c, got)
@@ -77,15 +77,15 @@ func TestAverageOfRounds(t *testing.T) {
 
 // BenchmarkManyTensors updates 600 tensors with 8 million parameters, like densenet121's.
 func BenchmarkManyTensors(b *testing.B) {
-	var layout []Tensor
+	var layout []gradient.Tensor
 	for range 120 {
 		layout = append(layout, weights(65_000)...)
 		for _, r := range []gradient.Role{gradient.Scale, gradient.Bias, gradient.Statistic, gradient.Statistic} {
-			layout = append(layout, Tensor{Dims: []int{352}, Role: r, Momentum: 0.1})
+			layout = append(layout, gradient.Tensor{Dims: []int{352}, Role: r, Momentum: 0.1})
 		}
 	}
 	n := formOf(layout, 1).Params
-	for _, layout := range [][]Tensor{weights(n), layout} {
+	for _, layout := range [][]gradient.Tensor{weights(n), layout} {
 		for _, rule := range []Rule{SGD{Momentum: 0.9, WeightDecay: 0.1, WeightsOnly: true}, RuleOf(modern)} {
 			b.Run(fmt.Sprint(len(layout), rule.Slots()), func(b *testing.B) {
 				o, s := New(rule, nil), StateOf(rule, layout, wave(n, 1))

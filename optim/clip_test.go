@@ -70,7 +70,7 @@ func TestClipOfNothing(t *testing.T) {
 func TestWeightsOnly(t *testing.T) {
 	pool := kernels.NewPool(3)
 	defer pool.Close()
-	layout := []Tensor{
+	layout := []gradient.Tensor{
 		{Name: "0.weight", Dims: []int{3, 5}, Role: gradient.Weight},
 		{Name: "0.bias", Dims: []int{3}, Role: gradient.Bias},
 		{Name: "1.weight", Dims: []int{2, 2*digest.LeafFloats - 9}, Role: gradient.Weight},

@@ -41,7 +41,7 @@ func (a *arrival) have(first, end int) bool {
 func TestAhead(t *testing.T) {
 	pool := kernels.NewPool(2)
 	defer pool.Close()
-	layout := slices.Concat([]Tensor{
+	layout := slices.Concat([]gradient.Tensor{
 		{Name: "weight", Dims: []int{300, 1001}, Role: gradient.Weight},
 		{Name: "mean", Dims: []int{300}, Role: gradient.Statistic, Momentum: 0.1},
 		{Name: "frozen", Dims: []int{50_000}, Role: gradient.Weight, Frozen: true},

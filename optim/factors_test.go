@@ -16,12 +16,14 @@ import (
 
 // network is a small AlexNet: a convolution, two layers that have factors and one that
 // does not.
-var network = slices.Concat([]Tensor{
+var network = slices.Concat([]gradient.Tensor{
 	{Name: "0.weight", Dims: []int{12, 3, 5, 5}, Role: gradient.Weight},
 	{Name: "0.bias", Dims: []int{12}, Role: gradient.Bias},
 }, linear("1", 900, 605), linear("2", 605, 512), linear("3", 512, 10))
 
-func formOf(layout []Tensor, batch int) *gradient.Form { return (&State{Layout: layout}).Form(batch) }
+func formOf(layout []gradient.Tensor, batch int) *gradient.Form {
+	return (&State{Layout: layout}).Form(batch)
+}
 
 // writtenOut is the sum of g's examples with its products in full.
 func writtenOut(g gradient.Vector) []float32 {

@@ -10,7 +10,7 @@ import (
 )
 
 // unfrozen returns the elements of v that belong to tensors that are not frozen, and the others.
-func unfrozen(layout []Tensor, v []float32) (trained, frozen []float32) {
+func unfrozen(layout []gradient.Tensor, v []float32) (trained, frozen []float32) {
 	for _, t := range layout {
 		if t.Frozen {
 			frozen = append(frozen, v[:t.Len()]...)
@@ -24,12 +24,12 @@ func unfrozen(layout []Tensor, v []float32) (trained, frozen []float32) {
 
 // A state with frozen tensors is updated like one that lacks them, by the same gradient.
 func TestFrozen(t *testing.T) {
-	mean := []Tensor{{Name: "mean", Dims: []int{7}, Role: gradient.Statistic, Momentum: 0.1}}
+	mean := []gradient.Tensor{{Name: "mean", Dims: []int{7}, Role: gradient.Statistic, Momentum: 0.1}}
 	layout := slices.Concat(linear("0", 300, 300), mean, weights(40_000), mean, linear("1", 300, 300), linear("2", 300, 300), mean, weights(5))
 	for _, i := range []int{0, 1, 4, 8, 10} {
 		layout[i].Frozen = true
 	}
-	rest := slices.DeleteFunc(slices.Clone(layout), func(t Tensor) bool { return t.Frozen })
+	rest := slices.DeleteFunc(slices.Clone(layout), func(t gradient.Tensor) bool { return t.Frozen })
 	rest[4].Factors = false // its bias is frozen
 	rule := SGD{Momentum: 0.9, WeightDecay: 0.1, ClipNorm: 1}
 	params := wave((&State{Layout: layout}).Form(1).Params, 1)

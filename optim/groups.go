@@ -85,7 +85,7 @@ func (g *paramGroups) prepareStep(r Rule, s *State, step Step) {
 	if g.groupIndexByTensor == nil {
 		// GroupsOf fails if a parameter group names an unknown tensor. The
 		// error is ignored here, because models.ForRecipe reports it.
-		g.groupIndexByTensor, _ = g.recipe.GroupsOf(s.Tensors())
+		g.groupIndexByTensor, _ = g.recipe.GroupsOf(s.Layout)
 	}
 	g.appendUpdateForGroup(job.ParameterGroup{}, s, step)
 	for _, group := range g.recipe.GroupsAt(step.Before) {

@@ -13,7 +13,7 @@ import (
 // Whatever has arrived early, Gradient gives the usual digest and factor, also for the next gradient
 // in the same memory.
 func TestArrived(t *testing.T) {
-	layout := slices.Concat([]Tensor{
+	layout := slices.Concat([]gradient.Tensor{
 		{Name: "weight", Dims: []int{300, 1001}, Role: gradient.Weight},
 		{Name: "mean", Dims: []int{300}, Role: gradient.Statistic, Momentum: 0.1},
 		{Name: "frozen", Dims: []int{50_000}, Role: gradient.Weight, Frozen: true},

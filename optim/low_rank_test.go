@@ -48,11 +48,7 @@ func newSketchTrainer(t *testing.T, r job.Recipe, threads int) sketchTrainer {
 	pool, params := kernels.NewPool(threads), make([]float32, net.NumParams())
 	t.Cleanup(pool.Close)
 	net.Init(1, params)
-	var layout []Tensor
-	for _, tensor := range net.Layout() {
-		layout = append(layout, Tensor(tensor))
-	}
-	return sketchTrainer{net.NewPass(pool), StateFor(r, layout, params), New(RuleFor(r), pool), r.Form(net.Layout())}
+	return sketchTrainer{net.NewPass(pool), StateFor(r, net.Layout(), params), New(RuleFor(r), pool), r.Form(net.Layout())}
 }
 
 func sketchTestBatch(step int) nn.Batch {

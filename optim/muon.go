@@ -62,9 +62,9 @@ func unwrapMuonRule(r Rule) *muonRule {
 	return nil
 }
 
-func isMultiDimWeight(t Tensor) bool { return t.Role == gradient.Weight && len(t.Dims) > 1 }
+func isMultiDimWeight(t gradient.Tensor) bool { return t.Role == gradient.Weight && len(t.Dims) > 1 }
 
-func flattenedMatrixShape(t Tensor) muon.Shape {
+func flattenedMatrixShape(t gradient.Tensor) muon.Shape {
 	return muon.Shape{Rows: t.Dims[0], Columns: t.Len() / t.Dims[0]}
 }
 
@@ -72,7 +72,7 @@ func flattenedMatrixShape(t Tensor) muon.Shape {
 // handles only the weights of hidden layers. It skips the first and last
 // layers, very narrow matrices, depthwise kernels, and the three-dimensional
 // kernels of a sparsely connected convolution (as in LeNet-5).
-func isMuonMatrix(layout []Tensor, i int) bool {
+func isMuonMatrix(layout []gradient.Tensor, i int) bool {
 	t := layout[i]
 	if !isMultiDimWeight(t) || len(t.Dims) == 3 || t.Dims[1] == 1 {
 		return false
@@ -83,7 +83,7 @@ func isMuonMatrix(layout []Tensor, i int) bool {
 
 // muonAdamLRFactorFor returns the learning-rate multiplier for a tensor that
 // the Muon optimizer updates with AdamW instead of orthogonalising it.
-func muonAdamLRFactorFor(t Tensor) float32 {
+func muonAdamLRFactorFor(t gradient.Tensor) float32 {
 	if !isMultiDimWeight(t) {
 		return muonAdamLRFactor
 	}
@@ -113,12 +113,8 @@ func MatrixCost(r Rule, layout []gradient.Tensor) (macs int64, scratchFloats int
 	if m == nil {
 		return 0, 0
 	}
-	tensors := make([]Tensor, len(layout))
 	for i, t := range layout {
-		tensors[i] = Tensor(t)
-	}
-	for i, t := range tensors {
-		if t.Frozen || !isMuonMatrix(tensors, i) {
+		if t.Frozen || !isMuonMatrix(layout, i) {
 			continue
 		}
 		m.splitIntoRowBlocks(flattenedMatrixShape(t), func(_ int, block muon.Shape) {

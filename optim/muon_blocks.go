@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"convoy/gradient"
 	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 	"convoy/kernels/muon"
@@ -25,7 +26,7 @@ type muonRowBlock struct {
 // addMuonBlocks splits the weight matrix t into row blocks for the Muon
 // optimizer, and appends them to o.muonRowBlocks. low is the matrix's offset in
 // the parameter vector.
-func (o *Optimizer) addMuonBlocks(t Tensor, low int, scalars kernels.Scalars) {
+func (o *Optimizer) addMuonBlocks(t gradient.Tensor, low int, scalars kernels.Scalars) {
 	o.muon.splitIntoRowBlocks(flattenedMatrixShape(t), func(row int, s muon.Shape) {
 		o.muonRowBlocks = append(o.muonRowBlocks, muonRowBlock{s, low + row*s.Columns, low + (row+s.Rows)*s.Columns, scalars})
 	})

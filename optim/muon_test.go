@@ -15,18 +15,18 @@ import (
 // TestMuonDividesTheTensors: hidden matrices get Muon block by block, and the others AdamW.
 func TestMuonDividesTheTensors(t *testing.T) {
 	cases := []struct {
-		layout []Tensor
+		layout []gradient.Tensor
 		blocks int
 		share  float32
 	}{
 		{weights(8, 3, 3, 3), 0, 0.25},
 		{weights(100, 8, 3, 3), 2, 0},
 		{weights(100, 1, 3, 3), 0, 0.25},
-		{[]Tensor{{Dims: []int{100}, Role: gradient.Scale}}, 0, 0.25},
+		{[]gradient.Tensor{{Dims: []int{100}, Role: gradient.Scale}}, 0, 0.25},
 		{weights(200, 16), 1, 0},
 		{weights(10, 512), 0, 0.0625},
 	}
-	var layout []Tensor
+	var layout []gradient.Tensor
 	for _, c := range cases {
 		layout = append(layout, c.layout...)
 	}
@@ -93,7 +93,7 @@ func TestMuonIsDeterministic(t *testing.T) {
 }
 
 func TestBatchNormMomentumIsAMinimum(t *testing.T) {
-	layout := []Tensor{{Dims: []int{1}, Role: gradient.Statistic, Momentum: 0.125}, {Dims: []int{1}, Role: gradient.Statistic, Momentum: 0.75}}
+	layout := []gradient.Tensor{{Dims: []int{1}, Role: gradient.Statistic, Momentum: 0.125}, {Dims: []int{1}, Role: gradient.Statistic, Momentum: 0.75}}
 	s := StateOf(SGD{}, layout, make([]float32, 2))
 	New(SGD{}, nil).Apply(s, gradient.Vector{Form: s.Form(1), Data: []float32{1, 1}}, Step{BatchNormMomentum: 0.5}, false)
 	if !slices.Equal(s.Params, []float32{0.5, 0.75}) {

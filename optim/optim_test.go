@@ -16,13 +16,13 @@ import (
 )
 
 // weights are the layout of a state that has one tensor.
-func weights(dims ...int) []Tensor {
-	return []Tensor{{Name: "p", Dims: dims, Role: gradient.Weight}}
+func weights(dims ...int) []gradient.Tensor {
+	return []gradient.Tensor{{Name: "p", Dims: dims, Role: gradient.Weight}}
 }
 
 // linear are the tensors of a fully connected layer.
-func linear(name string, in, out int) []Tensor {
-	return []Tensor{
+func linear(name string, in, out int) []gradient.Tensor {
+	return []gradient.Tensor{
 		{Name: name + ".weight", Dims: []int{out, in}, Role: gradient.Weight, Factors: true},
 		{Name: name + ".bias", Dims: []int{out}, Role: gradient.Bias},
 	}

@@ -66,10 +66,7 @@ func ReplicaRule(r job.Recipe) Rule { return recipeRuleWithoutEMA(r) }
 // params; later rounds refresh only the trainable parameters. runner is the
 // thread pool, and may be nil.
 func NewReplica(r job.Recipe, layout []gradient.Tensor, params []float32, runner Runner) *Replica {
-	rule, trained := ReplicaRule(r), &trainingStageLayout{gradientLayout: r.Form(layout)}
-	for _, t := range layout {
-		trained.tensors = append(trained.tensors, Tensor(t))
-	}
+	rule, trained := ReplicaRule(r), &trainingStageLayout{gradientLayout: r.Form(layout), tensors: layout}
 	s := &State{Layout: trained.tensors, Params: floats.Make(len(params)), Names: rule.Slots(), currentTrainingStage: trained}
 	copy(s.Params, params)
 	for range s.Names {
@@ -81,7 +78,7 @@ func NewReplica(r job.Recipe, layout []gradient.Tensor, params []float32, runner
 // Begin starts a round of local SGD: it copies the trainable parameters from
 // roundStartParams, and resets the replica's optimizer state to zero.
 func (r *Replica) Begin(roundStartParams []float32) {
-	r.forEachTrainableTensor(func(_ Tensor, low, high, _ int) { copy(r.state.Params[low:high], roundStartParams[low:]) })
+	r.forEachTrainableTensor(func(_ gradient.Tensor, low, high, _ int) { copy(r.state.Params[low:high], roundStartParams[low:]) })
 	for _, slot := range r.state.Slots {
 		clear(slot)
 	}
@@ -117,7 +114,7 @@ func (r *Replica) Step(gradientSum []float32, numExamples int, lr float32) {
 // variance, Change writes numExamples × the current value instead.
 func (r *Replica) Change(pseudoGradient, roundStartParams []float32, numExamples int) {
 	n := float32(numExamples)
-	r.forEachTrainableTensor(func(t Tensor, low, high, at int) {
+	r.forEachTrainableTensor(func(t gradient.Tensor, low, high, at int) {
 		into, from := pseudoGradient[at:][:high-low], roundStartParams[low:high]
 		for i, p := range r.state.Params[low:high] {
 			if t.Role != gradient.Statistic {
@@ -131,7 +128,7 @@ func (r *Replica) Change(pseudoGradient, roundStartParams []float32, numExamples
 // forEachTrainableTensor calls f for each tensor that is not frozen. [low,
 // high) is the tensor's range in the parameter vector, and at is the tensor's
 // offset in the gradient vector, which omits frozen tensors.
-func (r *Replica) forEachTrainableTensor(f func(t Tensor, low, high, at int)) {
+func (r *Replica) forEachTrainableTensor(f func(t gradient.Tensor, low, high, at int)) {
 	low, at := 0, 0
 	for _, t := range r.state.Layout {
 		if !t.Frozen {

@@ -87,7 +87,7 @@ parameter_groups:
 	if want := []float32{-2.5, 0, -1.75, -1.5}; !slices.Equal(s.Params, want) {
 		t.Errorf("parameters %v, want %v", s.Params, want)
 	}
-	if _, err := r.GroupsOf(s.Tensors()[:2]); err == nil {
+	if _, err := r.GroupsOf(s.Layout[:2]); err == nil {
 		t.Error("a group may name a tensor that the network lacks")
 	}
 }

@@ -15,14 +15,14 @@ import (
 // stage, the optimizer state has elements only for the trained tensors, and the
 // other parameters do not change.
 type trainingStageLayout struct {
-	tensors        []Tensor
+	tensors        []gradient.Tensor
 	gradientLayout *gradient.Form
 }
 
 // StateFor returns the initial training state of the job with recipe r, as
 // StateOf does for the job's update rule. If the job has several training
 // stages, the state has no optimizer slots until Enter is called.
-func StateFor(r job.Recipe, layout []Tensor, params []float32) *State {
+func StateFor(r job.Recipe, layout []gradient.Tensor, params []float32) *State {
 	if len(r.Stages) == 0 {
 		s := StateOf(RuleFor(r), layout, params)
 		s.Plateau = plateau.VectorOf(&r, plateau.Initial(&r))
@@ -47,14 +47,11 @@ func (s *State) Enter(step int) {
 }
 
 func (s *State) enterStageAtStep(t int) error {
-	layout, err := s.multiStageRecipe.StageAt(t).Layout(s.Tensors())
+	layout, err := s.multiStageRecipe.StageAt(t).Layout(s.Layout)
 	if err != nil {
 		return err
 	}
-	s.currentTrainingStage = &trainingStageLayout{gradientLayout: s.multiStageRecipe.Form(layout)}
-	for _, t := range layout {
-		s.currentTrainingStage.tensors = append(s.currentTrainingStage.tensors, Tensor(t))
-	}
+	s.currentTrainingStage = &trainingStageLayout{gradientLayout: s.multiStageRecipe.Form(layout), tensors: layout}
 	s.Plateau = plateau.VectorOf(s.multiStageRecipe, plateau.State{})
 	s.Names = RuleFor(*s.multiStageRecipe).Slots()
 	for range s.Names {
@@ -101,17 +98,17 @@ func (s *State) Reshape(r job.Recipe, step int) error {
 // Slotted returns the tensors that have optimizer state, in order. Within a
 // stage of a multi-stage job, those are the tensors that the stage trains.
 // Otherwise they are all tensors.
-func (s *State) Slotted() []Tensor {
+func (s *State) Slotted() []gradient.Tensor {
 	if s.currentTrainingStage == nil {
 		return s.Layout
 	}
-	return slices.DeleteFunc(slices.Clone(s.currentTrainingStage.tensors), func(t Tensor) bool { return t.Frozen })
+	return slices.DeleteFunc(slices.Clone(s.currentTrainingStage.tensors), func(t gradient.Tensor) bool { return t.Frozen })
 }
 
 // currentStageTensors returns the tensor descriptions that optimizer steps use:
 // those of the current training stage, with its frozen flags and learning-rate
 // factors, or s.Layout if no stage is active.
-func (s *State) currentStageTensors() []Tensor {
+func (s *State) currentStageTensors() []gradient.Tensor {
 	if s.currentTrainingStage == nil {
 		return s.Layout
 	}

@@ -14,9 +14,9 @@ func TestStageUpdatesByDepth(t *testing.T) {
 		Data: job.Data{Train: 2}, Epochs: 1, Batch: 1, Optimizer: job.Optimizer{Momentum: 0.5},
 		Stages: []job.Stage{{Freeze: []string{"b"}, BackboneLRFactor: [2]float32{0.125, 0.5}}},
 	}
-	var layout []Tensor
+	var layout []gradient.Tensor
 	for _, name := range []string{"a", "b", "c", "head"} {
-		layout = append(layout, Tensor{Name: name + ".weight", Dims: []int{1, 1}, Role: gradient.Weight})
+		layout = append(layout, gradient.Tensor{Name: name + ".weight", Dims: []int{1, 1}, Role: gradient.Weight})
 	}
 	s := StateFor(r, layout, make([]float32, 4))
 	s.Enter(0)
@@ -29,7 +29,7 @@ func TestStageUpdatesByDepth(t *testing.T) {
 // Only the head decays, and a statistic without a momentum is the mean of all steps.
 func TestStageOfAStandardizedHead(t *testing.T) {
 	r := job.Recipe{Data: job.Data{Train: 3}, Epochs: 1, Batch: 1, Optimizer: job.Optimizer{WeightDecay: 0.5}, Stages: []job.Stage{{NoBackboneDecay: true}}}
-	s := StateFor(r, []Tensor{
+	s := StateFor(r, []gradient.Tensor{
 		{Name: "a.weight", Dims: []int{1, 1}, Role: gradient.Weight},
 		{Name: "head.weight", Dims: []int{1, 1}, Role: gradient.Weight},
 		{Name: "head.input_mean", Dims: []int{1}, Role: gradient.Statistic},

@@ -15,40 +15,12 @@ import (
 // state.
 const DigestTag = "convoy state 1"
 
-// A Tensor describes one named tensor within the flat parameter vector. It has
-// the same fields as gradient.Tensor.
-type Tensor struct {
-	// Name is the tensor's key in a PyTorch state_dict, such as "0.weight".
-	Name string
-	Dims []int
-	Role gradient.Role
-	// Factors marks the weights of a fully connected layer, whose gradient may
-	// be sent as per-example inputs and output gradients instead of their
-	// product.
-	Factors bool
-	// Frozen is true if training does not change the tensor.
-	Frozen bool
-	// Momentum applies to a running mean or variance: it is the weight of each
-	// step's measurement in the running average. With 0, all steps have equal
-	// weight.
-	Momentum float32
-	// LRFactor multiplies the learning rate for this tensor. 0 means 1.
-	LRFactor float32
-	// NoDecay exempts the tensor from weight decay.
-	NoDecay bool
-	// Sketchable marks weights whose gradient may be sent as a low-rank sketch.
-	Sketchable bool
-}
-
-// Len returns the number of elements in the tensor.
-func (t Tensor) Len() int { return gradient.Tensor(t).Len() }
-
 // State is the training state: the network's parameters and the optimizer's
 // state vectors (slots), which are all that a training step changes. Layout
 // lists the tensors in Params, in order and without gaps. A State is not safe
 // for concurrent use; take a Snapshot to read it while training continues.
 type State struct {
-	Layout []Tensor
+	Layout []gradient.Tensor
 	Params []float32
 	// Slots holds the optimizer's state vectors, such as Adam's moments. Each
 	// vector is as long as Params, except within a stage of a multi-stage job,
@@ -82,7 +54,7 @@ type State struct {
 // StateOf returns the training state before the first step: the parameters
 // params, which it does not copy, and zeroed optimizer state for the update
 // rule r. It panics if the tensor sizes in layout do not add up to len(params).
-func StateOf(r Rule, layout []Tensor, params []float32) *State {
+func StateOf(r Rule, layout []gradient.Tensor, params []float32) *State {
 	n := 0
 	for _, t := range layout {
 		n += t.Len()
@@ -154,17 +126,7 @@ func (s *State) Inherit(previous *State) {
 // Form returns the gradient layout for the state's tensors and a batch size, as
 // gradient.New computes it. For a job, use job.Recipe.Form, which also
 // considers the job's settings.
-func (s *State) Form(batchSize int) *gradient.Form { return gradient.New(s.Tensors(), batchSize) }
-
-// Tensors returns a copy of the state's tensor descriptions (Layout), converted
-// to the type gradient.Tensor.
-func (s *State) Tensors() []gradient.Tensor {
-	layout := make([]gradient.Tensor, len(s.Layout))
-	for i, t := range s.Layout {
-		layout[i] = gradient.Tensor(t)
-	}
-	return layout
-}
+func (s *State) Form(batchSize int) *gradient.Form { return gradient.New(s.Layout, batchSize) }
 
 // paramsOrSlot returns the parameter vector if vectorIndex is 0, and otherwise
 // optimizer state vector vectorIndex−1.

@@ -12,7 +12,7 @@ import (
 // A running mean moves towards what a step measures. The optimizer, clipping, decay and
 // rounding pass it over, beside a layer with factors too.
 func TestStatistic(t *testing.T) {
-	layout := slices.Concat(linear("0", 600, 600), []Tensor{
+	layout := slices.Concat(linear("0", 600, 600), []gradient.Tensor{
 		{Name: "1.weight", Dims: []int{3}, Role: gradient.Scale},
 		{Name: "1.running_mean", Dims: []int{3}, Role: gradient.Statistic, Momentum: 0.4},
 		{Name: "2.weight", Dims: []int{2, 3}, Role: gradient.Weight},

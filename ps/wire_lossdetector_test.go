@@ -7,6 +7,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/cluster/state"
 	"convoy/job"
 	"convoy/optim"
@@ -22,7 +23,7 @@ func keeperWith(t *testing.T, floats int) *state.TrainState {
 		Optimizer: job.Optimizer{LR: 1}, Wire: job.WireFloat32, ArithmeticVersion: job.ArithmeticVersion,
 	})
 	var chain digest.Sum
-	ts := state.NewTrainState(j, optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
+	ts := state.NewTrainState(j, optim.StateOf(j.UpdateRule, []gradient.Tensor{{Name: "w", Dims: []int{2}}}, make([]float32, 2)), 0, chain)
 	for i := range uint64(floats) {
 		if err := ts.AddReducedChunk(&api.Part{RecipeHash: j.RecipeHash[:], Chain: chain[:], First: i}, []float32{1}); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"convoy/data"
+	"convoy/gradient"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/job/outputs"
@@ -150,4 +151,4 @@ func (p *previousRun) rearrange(r job.Recipe, rows []int32) (fits bool, _ error)
 	return true, nil
 }
 
-func sameShape(a, b optim.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }
+func sameShape(a, b gradient.Tensor) bool { return a.Name == b.Name && slices.Equal(a.Dims, b.Dims) }

@@ -10,9 +10,6 @@ import (
 // DryRun prepares and checks a job as [Run] does, with the same notices, warnings and errors, but it makes no
 // folder and trains nothing. With shared, it judges the job as if Options.Share were set, so that the caller
 // need not open a port. Close the result.
-//
-// It serves `coordinator train --dry-run`. Unlike this package, the type of its result can change from release
-// to release; [Prepare] returns a stable one.
 func DryRun(ctx context.Context, file job.File, o Options, shared bool) (*prepare.Job, error) {
 	return in(ctx, o, "", func(s *session) (*prepare.Job, error) {
 		s.othersMayJoin = s.othersMayJoin || shared

@@ -23,7 +23,7 @@ type layerOf struct {
 func classifierHead(tensors []nn.Tensor, classes int) []layerOf {
 	var layers []layerOf
 	for _, t := range tensors {
-		name, last := splitTensorName(t.Name)
+		name, last := split(t.Name)
 		if len(layers) == 0 || layers[len(layers)-1].name != name {
 			layers = append(layers, layerOf{name: name, dims: t.Dims})
 		}
@@ -44,11 +44,6 @@ func classifierHead(tensors []nn.Tensor, classes int) []layerOf {
 	return layers
 }
 
-func splitTensorName(name string) (layer, tensor string) {
-	dot := strings.LastIndexByte(name, '.')
-	return name[:max(dot, 0)], name[dot+1:]
-}
-
 // classifierLayers returns the names of the last layers of a network that have an output for each class, or its
 // one logit.
 func classifierLayers(net *nn.Net) (names []string) {
@@ -61,7 +56,7 @@ func classifierLayers(net *nn.Net) (names []string) {
 // hasClassRows reports whether a tensor of such a layer has a row for each class. The statistics of
 // nn.StandardizedLinear have none.
 func hasClassRows(tensor string) bool {
-	_, last := splitTensorName(tensor)
+	_, last := split(tensor)
 	return !strings.HasPrefix(last, "input_")
 }
 
@@ -95,7 +90,7 @@ func ClassTensors(net *nn.Net) (names []string) {
 func branches(net *nn.Net, infos map[string]nn.Info) [][]nn.Tensor {
 	all, inAuxiliary := [][]nn.Tensor{nil}, false
 	for _, t := range net.Tensors() {
-		name, _ := splitTensorName(t.Name)
+		name, _ := split(t.Name)
 		if infos[name].Auxiliary && !inAuxiliary {
 			all = append(all, nil)
 		}

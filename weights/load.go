@@ -24,8 +24,6 @@ type Job struct {
 	// Pass their Cautions to the client.Submission.
 	Notices notice.List
 	Notes   []string // the texts of Notices
-	// Routine has those of Notes that report the usual case, and ask for no action.
-	Routine []string
 }
 
 // Load completes a job file for its data set, and fits a source to its network. If s is nil,
@@ -45,13 +43,12 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 }
 
 // Complete is Load for a job whose other facts are gathered already. s is nil if the job has no weights.
-// It serves Convoy's own commands, and can change from release to release.
 func Complete(r *resolve.Resolution, set *data.Set, s *Source) (Job, error) {
 	l := loader{Resolution: *r, set: set, source: s, given: &optim.State{}}
 	initial, err := l.complete()
 	*r = l.Resolution
 	j := Job{File: l.File, Recipe: l.Recipe, Initial: initial, Notices: l.Notices}
-	j.Notes, j.Routine = j.Notices.Lines(), j.Notices.OfWeight(notice.Detail).Lines()
+	j.Notes = j.Notices.Lines()
 	return j, err
 }
 

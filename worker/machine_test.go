@@ -12,6 +12,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
@@ -42,7 +43,7 @@ func testJob() *state.Job {
 // leaderState is the leader's TrainState, some steps into the job.
 func leaderState(steps int) *state.TrainState {
 	j := testJob()
-	s := optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
+	s := optim.StateOf(j.UpdateRule, []gradient.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
 	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 	for range steps {
 		ts.Apply(gradientOf(ts))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/cluster/state"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
@@ -16,7 +17,7 @@ func stateOfSecondStage() *state.TrainState {
 	r := testJob().Recipe
 	r.Stages = []job.Stage{{Epochs: 1}, {}}
 	j := state.NewJob(testID, r)
-	s := optim.StateFor(r, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
+	s := optim.StateFor(r, []gradient.Tensor{{Name: "w", Dims: []int{testFloats}}}, make([]float32, testFloats))
 	ts := state.NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 	for r.StageAt(ts.Step()).Index == 0 {
 		ts.Apply(gradientOf(ts))

@@ -8,6 +8,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/data/decode"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
@@ -40,7 +41,7 @@ func (e Evaluator) explain(m Model, r *Evaluation, o Options, thresholds notice.
 // setNotes returns the notes of another set than the network's own, except those that a caution repeats.
 func setNotes(set *data.Set) (notes notice.List) {
 	for _, n := range core.NotesOf(set).Without(core.LeftOutReasons(set)...) {
-		if n.Remedy == data.KeepShape { // the network, not a flag, decides
+		if n.Remedy == decode.KeepShape { // the network, not a flag, decides
 			n.Text, n.Remedy = n.Text+", as in training", ""
 		}
 		notes.Add(n)

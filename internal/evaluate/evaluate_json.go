@@ -1,7 +1,6 @@
 package evaluate
 
 import (
-	"math"
 	"slices"
 
 	"convoy/data"
@@ -16,18 +15,15 @@ import (
 // EvaluationJSON is what `model eval -o json` prints.
 type EvaluationJSON struct {
 	Model        string          `json:"model"`
-	Checkpoint   string          `json:"checkpoint" common:"model_file"`
+	Checkpoint   string          `json:"model_file"`
 	Step         int             `json:"step"`
 	Digest       string          `json:"digest"` // of the state
 	Data         string          `json:"data"`
 	Manifest     string          `json:"manifest"`
 	Split        string          `json:"split"`
 	Examples     int             `json:"examples"`
-	Loss         float64         `json:"loss" deprecated:"test_loss or train_loss"` // mean of the examples
 	LossSum      float64         `json:"loss_sum"`
 	Correct      int             `json:"correct"`
-	Accuracy     float64         `json:"accuracy" deprecated:"test_accuracy or train_accuracy"` // 0 to 1
-	Top5         float64         `json:"top5_accuracy" deprecated:"test_top5 or train_top5"`
 	TestLoss     *float64        `json:"test_loss,omitempty"`
 	TestAccuracy *float64        `json:"test_accuracy,omitempty"`
 	TestTop5     *float64        `json:"test_top5,omitempty"`
@@ -48,7 +44,7 @@ type EvaluationJSON struct {
 	LeftOut        int                `json:"left_out_examples,omitempty"`
 	Cautions       []cautions.Caution `json:"cautions,omitempty"`
 	Mistakes       []mistakeJSON      `json:"mistakes"` // the most confident first
-	Classes        []scoreJSON        `json:"classes" common:"class_scores"`
+	Classes        []scoreJSON        `json:"class_scores"`
 	Confusion      [][]int            `json:"confusion"` // [class][class predicted]; empty for multi-label models
 
 	RegressionJSON
@@ -201,8 +197,8 @@ func (r *Evaluation) commonJSON() EvaluationJSON {
 	j := EvaluationJSON{
 		Model: r.Network.Recipe.Model, Checkpoint: r.Network.File, Step: r.Network.Step, Digest: r.Network.Digest.String(),
 		Data: r.Set.Manifest.Name, Manifest: r.Set.Manifest.Digest().String(), Split: r.Split,
-		Examples: r.Examples, Loss: r.Loss(), LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
-		Accuracy: math.NaN(), Top5: math.NaN(), Confusion: r.Confusion.Matrix(1), Cautions: r.Cautions,
+		Examples: r.Examples, LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
+		Confusion: r.Confusion.Matrix(1), Cautions: r.Cautions,
 		CalibrationError: errorOf(r.Reliability), Temperature: float32(r.Network.Calibration().Temperature),
 		Precision: r.Precision, Changed: r.Changed, CorrectionsJSON: runs.CorrectionsIn(r.Set.Corrected),
 		RatesJSON: ratesJSON(r.ByImage.Overall, false),
@@ -214,26 +210,27 @@ func (r *Evaluation) commonJSON() EvaluationJSON {
 		j.OwnPrecision = r.Network.Precision()
 	}
 	targets := lists.Map(r.Targets(r.Names), func(t scoring.TargetScore) scoring.TargetJSON { return scoring.TargetOf(t.Name, t.Errors) })
+	loss := new(r.Loss())
 	var accuracy, top5 *float64
 	if value, measured := figures.Metric(measure.Accuracy); measured {
-		j.Accuracy, j.Top5, accuracy = value, figures.Top5, &value
+		accuracy = &value
 	}
 	if r.HasTop5() {
-		top5 = &j.Top5
+		top5 = &figures.Top5
 	}
 	switch metrics := scoring.MetricsOf(figures); r.Split {
 	case data.Test:
-		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = &j.Loss, accuracy, top5, metrics
+		j.TestLoss, j.TestAccuracy, j.TestTop5, j.TestMetrics = loss, accuracy, top5, metrics
 		j.TestBaselines, j.TestTargets = scoring.BaselinesOf(figures), targets
 	case data.Val:
-		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5, j.ValidationMetrics = &j.Loss, accuracy, top5, metrics
+		j.ValidationLoss, j.ValidationAccuracy, j.ValidationTop5, j.ValidationMetrics = loss, accuracy, top5, metrics
 		j.ValidationBaselines, j.ValidationTargets = scoring.BaselinesOf(figures), targets
 	case data.Train:
-		j.TrainLoss, j.TrainAccuracy, j.TrainTop5, j.TrainMetrics = &j.Loss, accuracy, top5, metrics
+		j.TrainLoss, j.TrainAccuracy, j.TrainTop5, j.TrainMetrics = loss, accuracy, top5, metrics
 	case card.Folds:
-		j.PooledLoss, j.PooledAccuracy, j.PooledMetrics = &j.Loss, accuracy, metrics
+		j.PooledLoss, j.PooledAccuracy, j.PooledMetrics = loss, accuracy, metrics
 	default:
-		j.AllLoss, j.AllAccuracy, j.AllTop5, j.AllMetrics = &j.Loss, accuracy, top5, metrics
+		j.AllLoss, j.AllAccuracy, j.AllTop5, j.AllMetrics = loss, accuracy, top5, metrics
 	}
 	return j
 }

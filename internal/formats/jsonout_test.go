@@ -13,7 +13,7 @@ import (
 
 func TestJSONLine(t *testing.T) {
 	type inner struct {
-		MS int `json:"step_ms" common:"step_seconds"`
+		Seconds float64 `json:"step_seconds"`
 	}
 	v := struct {
 		inner
@@ -26,10 +26,10 @@ func TestJSONLine(t *testing.T) {
 		Raw     json.RawMessage
 		Text    map[string]string
 	}{
-		inner: inner{1500}, Numbers: []any{math.NaN(), float32(math.Inf(-1)), float32(0.1), uint64(1<<53 + 1)}, Absent: []int{},
+		inner: inner{1.5}, Numbers: []any{math.NaN(), float32(math.Inf(-1)), float32(0.1), uint64(1<<53 + 1)}, Absent: []int{},
 		Time: time.Unix(0, 0).In(time.FixedZone("", 3600)), Raw: json.RawMessage(`{"a": 1}`), Text: map[string]string{"b": "<\x1b,", "a": "x y"},
 	}
-	const want = `{"step_ms":1500,"step_seconds":1.5,"Numbers":[null,null,0.1,9007199254740993],"List":[],"Map":{},"Pointer":null,` +
+	const want = `{"step_seconds":1.5,"Numbers":[null,null,0.1,9007199254740993],"List":[],"Map":{},"Pointer":null,` +
 		`"Time":"1970-01-01T00:00:00Z","Raw":{"a":1},"Text":{"a":"x y","b":"<\u001b,"}}` + "\n"
 	var out strings.Builder
 	if err := jsonout.Line(layout.Screen{Stream: &out, Width: 40}, v); err != nil || out.String() != want {

@@ -184,8 +184,8 @@ func Scaling(ctx context.Context, o ScalingOptions, see func(ScalingPoint)) (Sca
 
 func (o ScalingOptions) emptyResult() ScalingResult {
 	r := ScalingResult{
-		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateMS: int(o.simulated() / time.Millisecond), Link: o.Link.String(),
-		WorkerLinks: o.workerLinks(), Loss: o.Loss, Delay: o.Delay.Seconds(), CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
+		Model: o.Model, Mode: o.Mode, Threads: o.Threads, SimulateSeconds: o.simulated().Truncate(time.Millisecond).Seconds(), Link: o.Link.String(),
+		WorkerLinks: o.workerLinks(), Loss: o.Loss / 100, Delay: o.Delay.Seconds(), CPUs: runtime.NumCPU(), Warnings: o.Warnings(),
 	}
 	if s := o.Subject; s != nil {
 		if r.Model, r.Data = s.File.Model, s.Set.Manifest.Name; r.Model == job.Listed {

@@ -102,7 +102,7 @@ func (p ScalingPoint) exampleSeconds() float64 {
 }
 
 // examplesPerStep returns the mean number of examples in a measured step, or in a round of local SGD.
-func (p ScalingPoint) examplesPerStep() float64 { return p.ImagesPerSec * p.StepMS / 1000 }
+func (p ScalingPoint) examplesPerStep() float64 { return p.ImagesPerSec * p.StepSeconds }
 
 // timings has the leader's last figures of each worker in a job, by name.
 type timings map[string]*api.WorkerTiming

@@ -43,7 +43,7 @@ func TestEvidenceRaisesTheBaseline(t *testing.T) {
 		r := calm(100, c.both)
 		r.Baselines[0].measured.timings = timings{"w1": worker(2, 0)}
 		r.Points[1].largestShare, r.Train = c.largest, TrainBaseline{}
-		r.Baselines[0].measured.StepMS = 100
+		r.Baselines[0].measured.StepSeconds = 0.1
 		r.survey = timings{"w1": c.w1, "w2": c.w2}
 		r.unsurveyed = r.survey.unknown([]*api.WorkerStatus{{Id: "w1"}, {Id: "w2"}})
 		r.compare()
@@ -83,9 +83,9 @@ func TestASleepBeyondTheLimitIsAddedToTheStep(t *testing.T) {
 		t.Errorf("warnings %q, want one about 7 workers", w)
 	}
 	const batch = 7 * 16.0
-	p := ScalingPoint{Workers: 7, StepMS: 11000, ImagesPerSec: batch / 11, Communication: 1.0 / 11, largestShare: 0.25, exampleSleep: j.exampleSleep(7)}
+	p := ScalingPoint{Workers: 7, StepSeconds: 11, ImagesPerSec: batch / 11, Communication: 1.0 / 11, largestShare: 0.25, exampleSleep: j.exampleSleep(7)}
 	p.extendSleep(o)
-	for _, seconds := range []float64{p.StepMS / 1000, batch / p.ImagesPerSec, 1 / p.Communication} {
+	for _, seconds := range []float64{p.StepSeconds, batch / p.ImagesPerSec, 1 / p.Communication} {
 		if math.Abs(seconds-15) > 1e-9 {
 			t.Errorf("%+v, want a step of 14 s and 1 s of overhead", p)
 		}

@@ -19,7 +19,7 @@ func (r ScalingResult) Panels() []picture.Panel {
 		{Title: "efficiency over train, %", Ideal: picture.Complete},
 		{Title: "workers that computed", Ideal: picture.Proportional},
 	}
-	if r.SimulateMS > 0 {
+	if r.SimulateSeconds > 0 {
 		panels[0].Title = "simulated images/s"
 	}
 	if r.Link != "" {

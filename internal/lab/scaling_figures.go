@@ -30,14 +30,14 @@ func (p *ScalingPoint) added(status string) {
 
 // costs computes what a step takes besides its computation. cpu is the CPU time of all steps.
 func (p *ScalingPoint) costs(o ScalingOptions, cpu time.Duration, cores int) {
-	computeMS, computing := p.Compute*p.StepMS, min(cores, p.Workers*o.Threads)
+	computeSeconds, computing := p.Compute*p.StepSeconds, min(cores, p.Workers*o.Threads)
 	if p.exampleSleep > 0 {
-		computeMS, computing = float64(p.exampleSleep*p.largestShare*p.ImagesPerSec*p.StepMS), 0
+		computeSeconds, computing = float64(p.exampleSleep*p.largestShare*p.ImagesPerSec*p.StepSeconds), 0
 	}
-	p.OverheadMS = max(0, p.StepMS-computeMS)
-	p.CPUMS = 1000 * cpu.Seconds() / float64(p.Steps)
-	if p.OverheadMS > 0 {
-		p.CoreLoad = max(0, p.CPUMS-computeMS*float64(computing)) / (p.OverheadMS * float64(cores))
+	p.OverheadSeconds = max(0, p.StepSeconds-computeSeconds)
+	p.CPUSeconds = cpu.Seconds() / float64(p.Steps)
+	if p.OverheadSeconds > 0 {
+		p.CoreLoad = max(0, p.CPUSeconds-computeSeconds*float64(computing)) / (p.OverheadSeconds * float64(cores))
 	}
 }
 
@@ -59,7 +59,7 @@ func (p *ScalingPoint) rate(samples []progressSample, rows []*api.LedgerRow) {
 		rates, all = append(rates, examples/took.Seconds()), all+examples
 	}
 	p.ImagesPerSec, p.Min, p.Max = Median(rates), slices.Min(rates), slices.Max(rates)
-	p.StepMS = 1000 * all / float64(p.Steps) / p.ImagesPerSec
+	p.StepSeconds = all / float64(p.Steps) / p.ImagesPerSec
 }
 
 // count finds out from the measured rows which workers computed, how many in a training step, and how

@@ -9,15 +9,15 @@ import (
 
 // ScalingPoint is the result of one number of workers and coordinators.
 type ScalingPoint struct {
-	Replicas     int     `json:"replicas" common:"replica_count"`
-	Workers      int     `json:"workers" common:"worker_count"`
+	Replicas     int     `json:"replica_count"`
+	Workers      int     `json:"worker_count"`
 	Batch        int     `json:"batch"` // of a step
 	MicroBatches int     `json:"micro_batches"`
 	Pinned       bool    `json:"pinned"` // each worker had cores of its own
 	ImagesPerSec float64 `json:"images_per_second"`
-	Min          float64 `json:"min" common:"min_images_per_second"` // images/s
-	Max          float64 `json:"max" common:"max_images_per_second"`
-	StepMS       float64 `json:"step_ms" common:"step_seconds"`
+	Min          float64 `json:"min_images_per_second"` // images/s
+	Max          float64 `json:"max_images_per_second"`
+	StepSeconds  float64 `json:"step_seconds"`
 	SpeedUp      float64 `json:"speed_up"`   // over the Baseline with as many replicas
 	Efficiency   float64 `json:"efficiency"` // speed-up over workers
 	// Shares of the workers' time: computing; waiting for the partials of others;
@@ -25,16 +25,16 @@ type ScalingPoint struct {
 	Compute       float64 `json:"compute"`
 	Wait          float64 `json:"wait"`
 	Communication float64 `json:"communication"`
-	Steps         int     `json:"steps" common:"measured_steps"` // measured
-	// OverheadMS is StepMS without the time in which a worker computes or sleeps.
-	OverheadMS float64 `json:"besides_ms" common:"besides_seconds"`
-	// CPUMS is the CPU time of the whole machine in a step. CoreLoad is the same without the
-	// computation, relative to what all cores offer in OverheadMS: from about 1 on, the cores
+	Steps         int     `json:"measured_steps"` // measured
+	// OverheadSeconds is StepSeconds without the time in which a worker computes or sleeps.
+	OverheadSeconds float64 `json:"besides_seconds"`
+	// CPUSeconds is the CPU time of the whole machine in a step. CoreLoad is the same without the
+	// computation, relative to what all cores offer in OverheadSeconds: from about 1 on, the cores
 	// limit the step and not the links. Only clusters that Run starts on Linux have both.
-	CPUMS    float64 `json:"cpu_ms,omitempty" common:"cpu_seconds"`
-	CoreLoad float64 `json:"core_load,omitempty"`
-	AddedBy  Adder   `json:"added_by"`
-	AddedWhy string  `json:"added_why,omitempty"` // the leader added in place of the workers
+	CPUSeconds float64 `json:"cpu_seconds,omitempty"`
+	CoreLoad   float64 `json:"core_load,omitempty"`
+	AddedBy    Adder   `json:"added_by"`
+	AddedWhy   string  `json:"added_why,omitempty"` // the leader added in place of the workers
 	// Digest names the state after DigestStep steps: c(t) of the ledger.
 	Digest     string `json:"digest"`
 	DigestStep int    `json:"digest_step"`
@@ -72,18 +72,18 @@ func (p ScalingPoint) BusyText() string { return fmt.Sprint(math.Round(10*p.Busy
 
 // ScalingResult has all points.
 type ScalingResult struct {
-	Model      string         `json:"model"`
-	Data       string         `json:"data,omitempty"`    // of a Subject
-	Cluster    string         `json:"cluster,omitempty"` // name of an Existing one
-	Mode       ScalingMode    `json:"mode"`
-	Threads    int            `json:"threads"`                               // 0 if the workers differ
-	SimulateMS int            `json:"simulate_ms" common:"simulate_seconds"` // 0: workers computed
-	Link       string         `json:"link,omitempty"`                        // rate of each process's network link
-	Loss       float64        `json:"loss_percent,omitempty" common:"packet_loss"`
-	Delay      float64        `json:"link_delay_seconds,omitempty"`
-	CPUs       int            `json:"cpus"`     // 0 with Cluster
-	Warnings   []string       `json:"warnings"` // known beforehand
-	Points     []ScalingPoint `json:"points"`
+	Model           string         `json:"model"`
+	Data            string         `json:"data,omitempty"`    // of a Subject
+	Cluster         string         `json:"cluster,omitempty"` // name of an Existing one
+	Mode            ScalingMode    `json:"mode"`
+	Threads         int            `json:"threads"`          // 0 if the workers differ
+	SimulateSeconds float64        `json:"simulate_seconds"` // 0: workers computed
+	Link            string         `json:"link,omitempty"`   // rate of each process's network link
+	Loss            float64        `json:"packet_loss,omitempty"`
+	Delay           float64        `json:"link_delay_seconds,omitempty"`
+	CPUs            int            `json:"cpus"`     // 0 with Cluster
+	Warnings        []string       `json:"warnings"` // known beforehand
+	Points          []ScalingPoint `json:"points"`
 	// OneHash is true if all points have the same digest, as they must in strong mode.
 	OneHash bool `json:"one_hash"`
 	// Disturbances are signs in the points that the figures are not what the cluster can do.

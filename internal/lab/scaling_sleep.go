@@ -60,7 +60,7 @@ func (p *ScalingPoint) extendSleep(o ScalingOptions) {
 		*rate = 1 / (1 / *rate + missing)
 	}
 	slowdown := measured / p.ImagesPerSec
-	p.StepMS *= slowdown
+	p.StepSeconds *= slowdown
 	p.Compute = p.Compute * factor / slowdown
 	p.Communication /= slowdown
 	p.Wait = max(0, 1-p.Compute-p.Communication)

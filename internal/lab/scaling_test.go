@@ -78,7 +78,7 @@ func TestFigures(t *testing.T) {
 	}
 	p.rate(samples, rows)
 	p.count(job.Sequence{Train: 100, Epochs: 1, Batch: 10, MicroBatches: 2}, rows[1:])
-	if p.ImagesPerSec != 100 || p.Min != 100 || p.Max != 200 || p.StepMS != 100 || p.Steps != 10 || p.Busy != 1.5 || p.largestShare != 0.75 || strings.Join(p.ComputedBy, " ") != "w1 w2" {
+	if p.ImagesPerSec != 100 || p.Min != 100 || p.Max != 200 || p.StepSeconds != 0.1 || p.Steps != 10 || p.Busy != 1.5 || p.largestShare != 0.75 || strings.Join(p.ComputedBy, " ") != "w1 w2" {
 		t.Errorf("%+v", p)
 	}
 	worker := func(id string, up, compute, wait float64) *api.WorkerStatus {
@@ -158,12 +158,12 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestCosts(t *testing.T) {
-	p := ScalingPoint{Workers: 1, Steps: 10, StepMS: 400, Compute: 0.5}
-	if p.costs(ScalingOptions{Threads: 1}, 3*time.Second, 2); p.OverheadMS != 200 || p.CPUMS != 300 || p.CoreLoad != 0.25 {
+	p := ScalingPoint{Workers: 1, Steps: 10, StepSeconds: 0.5, Compute: 0.5}
+	if p.costs(ScalingOptions{Threads: 1}, 3750*time.Millisecond, 2); p.OverheadSeconds != 0.25 || p.CPUSeconds != 0.375 || p.CoreLoad != 0.25 {
 		t.Errorf("computed: %+v", p)
 	}
-	p.ImagesPerSec, p.largestShare, p.exampleSleep = 10, 0.5, 0.125 // two of a step's four examples
-	if p.costs(ScalingOptions{Threads: 1}, 3*time.Second, 2); p.OverheadMS != 150 || p.CoreLoad != 1 {
+	p.ImagesPerSec, p.largestShare, p.exampleSleep = 8, 0.5, 0.15625 // two of a step's four examples
+	if p.costs(ScalingOptions{Threads: 1}, 3750*time.Millisecond, 2); p.OverheadSeconds != 0.1875 || p.CoreLoad != 1 {
 		t.Errorf("simulated: %+v", p)
 	}
 }

@@ -27,8 +27,8 @@ type Traffic struct {
 // Link is what a process received and sent in a step, in bytes.
 type Link struct {
 	Name string  `json:"name"`
-	In   float64 `json:"in" common:"in_bytes"`
-	Out  float64 `json:"out" common:"out_bytes"`
+	In   float64 `json:"in_bytes"`
+	Out  float64 `json:"out_bytes"`
 }
 
 // traffic returns the traffic of a step, from the counters of the links before and after some

@@ -38,7 +38,7 @@ func TestTheTrainBaselineLeavesOutTheLink(t *testing.T) {
 		"slow update here":      {TrainBaseline{updateSeconds: 1}, nil, 100, Estimated, "w1", ""},
 	} {
 		r := calm(100, 160)
-		r.Baselines[0].measured.StepMS, r.Baselines[0].measured.timings = 100, timings{"w1": {ComputeSeconds: 0.02}}
+		r.Baselines[0].measured.StepSeconds, r.Baselines[0].measured.timings = 0.1, timings{"w1": {ComputeSeconds: 0.02}}
 		r.Train, r.survey = c.train, c.survey
 		r.compare()
 		if got := r.Train; math.Abs(got.ImagesPerSec-c.want) > 1e-9 || got.Basis != c.basis || got.Worker != c.worker {

@@ -17,8 +17,8 @@ const worthwhile = 1.05
 func (r ScalingResult) verdict() string {
 	points := r.deciding()
 	sentence := r.gain(points)
-	if last := points[len(points)-1]; r.SimulateMS > 0 && r.Mode == Strong { // any number of workers sleeps equally long
-		sentence = fmt.Sprintf("With %s, coordination adds %s ms to a step of %s", text.NumberOf(last.Workers, "worker"), text.Significant(last.OverheadMS), r.Model)
+	if last := points[len(points)-1]; r.SimulateSeconds > 0 && r.Mode == Strong { // any number of workers sleeps equally long
+		sentence = fmt.Sprintf("With %s, coordination adds %s ms to a step of %s", text.NumberOf(last.Workers, "worker"), text.Significant(1000*last.OverheadSeconds), r.Model)
 	}
 	if slices.ContainsFunc(r.Points, func(p ScalingPoint) bool { return p.Replicas != points[0].Replicas }) {
 		sentence += " (" + text.NumberOf(points[0].Replicas, "coordinator") + ")"

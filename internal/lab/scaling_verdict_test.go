@@ -33,7 +33,7 @@ func TestVerdict(t *testing.T) {
 	disturbed := calm(100, 200)
 	disturbed.Disturbances = []string{"overloaded"}
 	asleep := calm(100, 90)
-	asleep.Mode, asleep.SimulateMS, asleep.Points[1].OverheadMS = Strong, 50, 7
+	asleep.Mode, asleep.SimulateSeconds, asleep.Points[1].OverheadSeconds = Strong, 0.05, 0.007
 	idle := calm(100, 0, 190)
 	idle.Points = idle.Points[2:]
 	idle.Points[0].Busy = 2

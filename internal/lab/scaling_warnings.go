@@ -170,13 +170,13 @@ func (r ScalingResult) slowed(p ScalingPoint) string {
 	perImage := func(p ScalingPoint) float64 { return p.Compute * float64(p.Workers) / p.ImagesPerSec }
 	base := r.baseline(p.Replicas).measured
 	ratio := perImage(p) / perImage(base)
-	return text.If(r.SimulateMS == 0 && base.Compute > 0 && ratio >= slowed, fmt.Sprintf(
+	return text.If(r.SimulateSeconds == 0 && base.Compute > 0 && ratio >= slowed, fmt.Sprintf(
 		"with %d workers, computing an image took %.1f times as long as with %d: a machine is overloaded or slower, or workers share its cores", p.Workers, ratio, base.Workers))
 }
 
 // shortOfCores concerns clusters that stand in for separate machines.
 func (r ScalingResult) shortOfCores(p ScalingPoint) string {
-	return text.If((r.Link != "" || r.SimulateMS > 0) && p.CoreLoad >= 1 && p.OverheadMS >= noticeable*p.StepMS, fmt.Sprintf(
+	return text.If((r.Link != "" || r.SimulateSeconds > 0) && p.CoreLoad >= 1 && p.OverheadSeconds >= noticeable*p.StepSeconds, fmt.Sprintf(
 		"with %s, this machine's cores limited the communication: separate machines would have less overhead", text.NumberOf(p.Workers, "worker")))
 }
 

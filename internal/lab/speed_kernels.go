@@ -34,12 +34,12 @@ type Peak struct {
 
 // KernelRate is the result for one direction of a layer.
 type KernelRate struct {
-	MS      float64 `json:"ms" common:"seconds"` // median
-	MinMS   float64 `json:"min_ms" common:"min_seconds"`
-	MaxMS   float64 `json:"max_ms" common:"max_seconds"`
-	GFLOPS  float64 `json:"gflops"`                      // of the direct algorithm, over the median
-	Percent float64 `json:"percent" common:"peak_share"` // of the peak
-	Limit   *Limit  `json:"limit,omitempty"`             // only of a layer
+	Seconds    float64 `json:"seconds"` // median
+	MinSeconds float64 `json:"min_seconds"`
+	MaxSeconds float64 `json:"max_seconds"`
+	GFLOPS     float64 `json:"gflops"` // of the direct algorithm, over the median
+	PeakShare  float64 `json:"peak_share"`
+	Limit      *Limit  `json:"limit,omitempty"` // only of a layer
 }
 
 // LayerResult is the result for one layer. Layers that run in the lanes compute both gradients
@@ -47,7 +47,7 @@ type KernelRate struct {
 type LayerResult struct {
 	Layer
 	Algorithm       string     `json:"algorithm"`
-	PackMS          float64    `json:"pack_ms" common:"pack_seconds"` // once a step, for all directions
+	PackSeconds     float64    `json:"pack_seconds"` // once a step, for all directions
 	Forward         KernelRate `json:"forward"`
 	BackwardData    KernelRate `json:"backward_data"`
 	BackwardWeights KernelRate `json:"backward_weights"` // bias included
@@ -193,9 +193,9 @@ func measure(ctx context.Context, pool *kernels.Pool, l Layer, o KernelOptions, 
 		if c.integers {
 			peak = p.IntegerGOPS
 		}
-		rates[i].Limit = newLimit(c.operations, c.bytes(), peak, bandwidth, rates[i].MS/1e3)
+		rates[i].Limit = newLimit(c.operations, c.bytes(), peak, bandwidth, rates[i].Seconds)
 	}
-	r.PackMS = rates[pack].MS
+	r.PackSeconds = rates[pack].Seconds
 	r.Forward, r.BackwardData, r.BackwardWeights = rates[forward], rates[backwardData], rates[backwardWeights]
 	return r, nil
 }
@@ -204,8 +204,8 @@ func rate(seconds []float64, flops int, p Peak) KernelRate {
 	median := Median(seconds)
 	gflops := float64(flops) / median / 1e9
 	return KernelRate{
-		MS: 1e3 * median, MinMS: 1e3 * seconds[0], MaxMS: 1e3 * seconds[len(seconds)-1],
-		GFLOPS: gflops, Percent: 100 * gflops / p.GFLOPS,
+		Seconds: median, MinSeconds: seconds[0], MaxSeconds: seconds[len(seconds)-1],
+		GFLOPS: gflops, PeakShare: gflops / p.GFLOPS,
 	}
 }
 

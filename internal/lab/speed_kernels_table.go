@@ -76,7 +76,7 @@ func (k *KernelsTable) Layer(l LayerResult) error {
 		lines = fmt.Sprintf("\n%s, batch %d\n", l.Model, l.Batch) +
 			k.row(labelHeadings, "PACK", [2]string{"FORWARD", "LIMIT"}, [2]string{"DATA", "LIMIT"}, [2]string{"WEIGHTS", "LIMIT"})
 	}
-	_, err := fmt.Fprint(layout.Raw(k.w), lines, k.row(labels{l.Name, l.Shape(), l.Algorithm}, fmt.Sprintf("%.3f", l.PackMS),
+	_, err := fmt.Fprint(layout.Raw(k.w), lines, k.row(labels{l.Name, l.Shape(), l.Algorithm}, fmt.Sprintf("%.3f", 1000*l.PackSeconds),
 		rateCells(l.Forward), rateCells(l.BackwardData), rateCells(l.BackwardWeights)))
 	return err
 }
@@ -86,7 +86,7 @@ func (k *KernelsTable) Network(n NetworkResult) error {
 	gap := text.If(k.section != "", "\n")
 	k.section = ""
 	_, err := fmt.Fprintf(k.w, "%s%s, batch %d: forward pass in %.3f ms, %.1f GFLOP/s\nAt their limits, its layers would train %s images/s.\n",
-		gap, n.Model, n.Batch, n.Forward.MS, n.Forward.GFLOPS, text.Significant(n.TrainingLimit))
+		gap, n.Model, n.Batch, 1000*n.Forward.Seconds, n.Forward.GFLOPS, text.Significant(n.TrainingLimit))
 	return err
 }
 
@@ -94,5 +94,5 @@ func rateCells(r KernelRate) [2]string {
 	if r.Limit == nil {
 		return [2]string{"-", "-"}
 	}
-	return [2]string{fmt.Sprintf("%.3f", r.MS), fmt.Sprintf("%.0f%% %s", 100*r.Limit.Share, strings.ToUpper(r.Limit.Bound[:1]))}
+	return [2]string{fmt.Sprintf("%.3f", 1000*r.Seconds), fmt.Sprintf("%.0f%% %s", 100*r.Limit.Share, strings.ToUpper(r.Limit.Bound[:1]))}
 }

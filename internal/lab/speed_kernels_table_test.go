@@ -17,7 +17,7 @@ func TestKernelsTableIsAligned(t *testing.T) {
 		t.Fatal(err, failed)
 	}
 	for _, l := range layers {
-		r := KernelRate{MS: 1234.5, Limit: &Limit{Bound: MemoryBound, Share: 1.02}}
+		r := KernelRate{Seconds: 1.2345, Limit: &Limit{Bound: MemoryBound, Share: 1.02}}
 		if err := table.Layer(LayerResult{Layer: l, Algorithm: l.ChosenAlgorithm(KernelOptions{}), Forward: r, BackwardWeights: r}); err != nil {
 			t.Fatal(err)
 		}

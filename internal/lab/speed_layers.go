@@ -15,7 +15,7 @@ import (
 // kernels compute them together in the lanes.
 type Layer struct {
 	Model string `json:"model"`
-	Name  string `json:"layer" common:"name"` // its place, as in the names of its tensors
+	Name  string `json:"name"` // its place, as in the names of its tensors
 	Batch int    `json:"batch"`
 
 	Conv   *kernels.Conv   `json:"convolution,omitempty"`

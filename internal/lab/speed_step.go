@@ -72,13 +72,13 @@ type StepResult struct {
 	MicroBatches   int     `json:"micro_batches"`
 	Threads        int     `json:"threads"`
 	Implementation string  `json:"implementation"`
-	Precision      string  `json:"arithmetic"`                         // fp32 or mixed
-	ImagesPerSec   float64 `json:"images_per_second"`                  // median
-	Min            float64 `json:"min" common:"min_images_per_second"` // images/s
-	Max            float64 `json:"max" common:"max_images_per_second"`
-	GFLOPS         float64 `json:"gflops"`                   // of the median
-	MS             float64 `json:"ms" common:"step_seconds"` // a step
-	Loss           float64 `json:"loss" common:"train_loss"` // of the last step
+	Precision      string  `json:"arithmetic"`            // fp32 or mixed
+	ImagesPerSec   float64 `json:"images_per_second"`     // median
+	Min            float64 `json:"min_images_per_second"` // images/s
+	Max            float64 `json:"max_images_per_second"`
+	GFLOPS         float64 `json:"gflops"`       // of the median
+	Seconds        float64 `json:"step_seconds"` // a step
+	Loss           float64 `json:"train_loss"`   // of the last step
 
 	LayerTimes *LayerTimes `json:"layer_times,omitempty"`
 }
@@ -125,8 +125,8 @@ func (o StepOptions) measure(ctx context.Context, net *nn.Net) (StepResult, erro
 		Model: o.Model, Algorithm: algorithm(o.Direct), Batch: o.Batch, MicroBatches: o.MicroBatches, Threads: o.Threads,
 		Precision: cmp.Or(o.Precision, job.PrecisionFloat32), Implementation: kernels.Implementation(),
 		ImagesPerSec: images / median, Min: images / seconds[len(seconds)-1], Max: images / seconds[0],
-		GFLOPS: float64(stepFLOPs(net)) * images / median / 1e9,
-		MS:     1000 * median, Loss: s.loss,
+		GFLOPS:  float64(stepFLOPs(net)) * images / median / 1e9,
+		Seconds: median, Loss: s.loss,
 	}, nil
 }
 

@@ -85,7 +85,7 @@ func TestStepTrains(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Loss >= first.loss || got.MS <= 0 || got.Min > got.ImagesPerSec || got.Max < got.ImagesPerSec {
+	if got.Loss >= first.loss || got.Seconds <= 0 || got.Min > got.ImagesPerSec || got.Max < got.ImagesPerSec {
 		t.Errorf("%+v after a first loss of %v", got, first.loss)
 	}
 }

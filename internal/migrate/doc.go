@@ -8,7 +8,7 @@
 //	IsRecord          1 to 3    a run's job.yaml without the key record
 //	Export            2         an exported model with an incomplete model card
 //	Ending            1 and 2   a job's last event as a sentence only
-//	Result            1 to 6    a run's result.json without the sizes of its data set, or the origins of its cautions
+//	Result            1 to 8    a run's result.json with old field names, or without its data set's sizes or its cautions' origins
 //	CorrectInFirst    1 to 7    an evaluation of two classes without the number of right answers in each
 //
 // The releases are numbered as in test/released.

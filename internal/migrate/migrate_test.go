@@ -53,6 +53,7 @@ func TestResult(t *testing.T) {
 	for stored, want := range map[string]string{
 		`{` + recipe + `}`: `{"classes":3,"train_examples":8,"test_examples":2,` + recipe + `}`,
 		`{"classes":3,"cautions":[{"kind":"ambiguous_data"},{"kind":"copies"}],` + recipe + `}`: `{"classes":3,"cautions":[{"kind":"ambiguous_data","weight":"caution","from_inputs":true},{"kind":"copies","weight":"caution"}],` + recipe + `}`,
+		`{"classes":3,"workers":2,"steps":9,` + recipe + `}`:                                    `{"classes":3,"worker_count":2,"training_steps":9,` + recipe + `}`,
 		current: current,
 	} {
 		got, expected := jsontext.Value(Result([]byte(stored))), jsontext.Value(want)

@@ -21,6 +21,7 @@ func Result(stored []byte) []byte {
 	if json.Unmarshal(stored, &result) != nil || result == nil {
 		return stored
 	}
+	renameCounts(result)
 	addDataSizes(result)
 	addCautionOrigins(result)
 	current, err := json.Marshal(result, jsontext.PreserveRawStrings(true))
@@ -28,6 +29,14 @@ func Result(stored []byte) []byte {
 		return stored
 	}
 	return current
+}
+
+// renameCounts gives two counts their current names. Release 1 wrote only the old names, and releases 2 to 8 wrote both.
+func renameCounts(result object) {
+	for old, current := range map[string]string{"workers": "worker_count", "steps": "training_steps"} {
+		result.setDefault(current, result[old])
+		delete(result, old)
+	}
 }
 
 // addDataSizes copies the sizes of the data set from the recipe, where release 1 has left them.

@@ -12,6 +12,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/data/decode"
 	"convoy/internal/data/fetch"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/preprocess"
@@ -141,8 +142,8 @@ func sizeNote(in job.Input, m data.Manifest) notice.Notice {
 	case m.HasPhotos() && 4*max(height, width) > 5*max(m.Photos.Side, m.Height, m.Width):
 		return notice.Notef("enlarged_photos", "the photos of %s were reduced for %d×%d and are enlarged to %d×%d", m.Name, m.Height, m.Width, height, width).
 			Advise("import them again with a larger --resize")
-	case !m.HasPhotos() && in.Fit == "" && data.Distorts(m.Height, m.Width, height, width):
-		return notice.Notef("squashed", "images of %d×%d are squashed to %d×%d", m.Height, m.Width, height, width).Advise("%s", data.KeepShape)
+	case !m.HasPhotos() && in.Fit == "" && decode.Distorts(m.Height, m.Width, height, width):
+		return notice.Notef("squashed", "images of %d×%d are squashed to %d×%d", m.Height, m.Width, height, width).Advise("%s", decode.KeepShape)
 	}
 	return notice.Notice{}
 }
@@ -209,7 +210,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 		if f.Data.Side > 0 {
 			note.Text = fmt.Sprintf("the images are stored as photos for the teacher, and squashed to %d×%d for the student", m.Height, m.Width)
 		}
-		core.Tell(set, note.Advise(data.KeepShape))
+		core.Tell(set, note.Advise(decode.KeepShape))
 	}
 	return set, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/data"
+	"convoy/internal/data/decode"
 	"convoy/internal/evaluate/scoring"
 	"convoy/job"
 )
@@ -21,7 +22,7 @@ func (o Opener) Named(ctx context.Context, from job.Source) (*data.Set, error) {
 // Shown is Named for looking at a set: photos of different sizes are reduced for side × side pixels.
 func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set, error) {
 	set, err := o.Named(ctx, from)
-	if !errors.Is(err, data.ErrSizes) {
+	if !errors.Is(err, decode.ErrSizes) {
 		return set, err
 	}
 	f := job.Default()

@@ -80,10 +80,10 @@ type Result struct {
 	ModelChoice         *ModelChoiceJSON  `json:"model_choice,omitempty"` // if the job's model was auto
 	Recipe              json.RawMessage   `json:"recipe"`
 	RecipeHash          string            `json:"recipe_hash"`
-	Workers             int               `json:"workers" common:"worker_count"`
+	Workers             int               `json:"worker_count"`
 	WorkersUsed         map[string]uint64 `json:"workers_used"` // accepted partials by worker
 	Epochs              uint32            `json:"epochs"`
-	Steps               uint64            `json:"steps" common:"training_steps"` // of training
+	Steps               uint64            `json:"training_steps"` // of training
 	ImagesPerSecond     float64           `json:"images_per_second"`
 	TrainLoss           float64           `json:"train_loss"` // of the last step
 	cautions.SplitRates                   // with a positive class

@@ -48,7 +48,7 @@ type StatusJSON struct {
 	Unfamiliar       uint32               `json:"unfamiliar_examples,omitempty"` // unlabelled ones that the teacher keeps out
 	Digest           string               `json:"digest,omitempty"`
 	DigestStep       uint64               `json:"digest_step"`
-	Workers          uint32               `json:"workers" common:"worker_count"`
+	Workers          uint32               `json:"worker_count"`
 	WorkersUsed      map[string]uint64    `json:"workers_used"`      // accepted partials
 	Sums             string               `json:"sums,omitempty"`    // whether the leader or the workers sum the gradients
 	Scaling          string               `json:"scaling,omitempty"` // what more workers gain

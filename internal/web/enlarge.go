@@ -15,7 +15,8 @@ import (
 	"path/filepath"
 
 	"convoy/api"
-	"convoy/data"
+	"convoy/internal/data/dataset"
+	"convoy/internal/data/decode"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
@@ -91,25 +92,27 @@ func (e example) original(j *api.JobStatus) (image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	height, width, err := data.ImageSize(path)
+	header, err := decode.Header(path)
 	if err != nil {
 		return nil, err
-	} else if height*width > photoPixels() {
+	}
+	height, width := header.Height, header.Width
+	if height*width > photoPixels() {
 		return nil, fmt.Errorf("its %d×%d pixels are too many", width, height)
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	form := data.ImageForm{Background: cmp.Or(imagefile.Background(source.Background), imagefile.White), Values: e.set.Manifest.Values}
+	form := dataset.Form{Background: cmp.Or(imagefile.Background(source.Background), imagefile.White), Values: e.set.Manifest.Values}
 	if side := max(height, width); side > enlargedSide {
 		form.Height, form.Width = max(1, height*enlargedSide/side), max(1, width*enlargedSide/side)
 	}
-	pixels, _, height, width, err := data.DecodeImageAs(content, form)
+	pixels, shape, err := decode.Image(form, bytes.NewReader(content), int64(len(content)))
 	if err != nil {
 		return nil, err
 	}
-	return picture.Map(lists.Map(pixels, func(v byte) float32 { return float32(v) }), height, width, 0, 255), nil
+	return picture.Map(lists.Map(pixels, func(v byte) float32 { return float32(v) }), shape.Height, shape.Width, 0, 255), nil
 }
 
 // pathIn returns the example's file in a set's folder, or beside a set that is a file.

@@ -206,7 +206,7 @@ func TestDigestsOfOptimizers(t *testing.T) {
 // optimize returns the parameters and slots after some steps. The weights decay, the biases do not.
 func optimize(rule optim.Rule) []float32 {
 	const n, steps = 150, 3
-	layout := []optim.Tensor{{Dims: []int{n}, Role: gradient.Weight}, {Dims: []int{n}, Role: gradient.Bias}}
+	layout := []gradient.Tensor{{Dims: []int{n}, Role: gradient.Weight}, {Dims: []int{n}, Role: gradient.Bias}}
 	o, state, grads := optim.New(rule, nil), optim.StateOf(rule, layout, uniform(2*n, 1)), uniform(steps*2*n, 1)
 	for step := range steps {
 		o.Apply(state, gradient.Summed(grads[step*2*n:][:2*n]), optim.Step{Before: step, Steps: steps, LR: 0.05, Clip: 0.7}, false)

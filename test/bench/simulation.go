@@ -48,11 +48,11 @@ func simulation(ctx context.Context, m *machine, subject string) ([]row, error) 
 		if err != nil {
 			return err
 		}
-		computeMS := computed.StepMS - computed.OverheadMS
+		computeMS := 1000 * (computed.StepSeconds - computed.OverheadSeconds)
 		slept, err := step(fmt.Sprintf("--simulate-compute %.0fms", computeMS))
 		r.add("compute", computeMS)
-		r.add("real", computed.StepMS)
-		r.add("simulated", slept.StepMS)
+		r.add("real", 1000*computed.StepSeconds)
+		r.add("simulated", 1000*slept.StepSeconds)
 		return err
 	})
 }

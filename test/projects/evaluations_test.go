@@ -15,7 +15,7 @@ import (
 
 type evaluation struct {
 	Examples int
-	Accuracy float64
+	Correct  int
 	Cautions []cautions.Caution
 }
 
@@ -25,7 +25,7 @@ func (p *project) evaluate(m *model, f *folder) {
 	p.readJSON(&got, fmt.Sprintf("coordinator model eval %s --data %s", m.dir, f.dir))
 	labels, answers := f.evaluated(), p.predict(m.dir, f)
 	scored := lists.Where(sortedKeys(labels), func(file string) bool { return slices.Contains(m.classes, labels[file]) })
-	p.wantAccuracy(m.dir, got.Accuracy, share(right(answers, labels, scored), len(scored)))
+	p.wantAccuracy(m.dir, share(got.Correct, got.Examples), share(right(answers, labels, scored), len(scored)))
 	p.wantCautions(m.dir, got.Cautions, map[string]bool{
 		cautions.UnknownClasses:  len(scored) < len(labels),
 		cautions.UntestedClasses: lacksClass(m.classes, labels, scored),
@@ -59,7 +59,7 @@ func (p *project) evaluateOwn(m *model, flags string) {
 		}
 	}
 	scored := lists.Where(m.test, func(file string) bool { return labels[file] != "" })
-	p.wantAccuracy(m.dir, got.Accuracy, share(right(p.predict(m.dir, p.set), labels, scored), len(scored)))
+	p.wantAccuracy(m.dir, share(got.Correct, got.Examples), share(right(p.predict(m.dir, p.set), labels, scored), len(scored)))
 	p.wantCautions(m.dir, got.Cautions, map[string]bool{cautions.UnknownClasses: false, cautions.UntestedClasses: lacksClass(m.classes, labels, scored)})
 }
 

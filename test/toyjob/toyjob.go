@@ -35,18 +35,18 @@ const backbone = 28
 // Stages suit a recipe of at least four epochs whose model is not Wide.
 var Stages = []job.Stage{{Epochs: 3.5, Freeze: []string{gradient.Backbone}}, {LRFactor: 0.5}}
 
-func layout(r job.Recipe) []optim.Tensor {
-	tensors := []optim.Tensor{{Name: "0.weight", Dims: []int{Floats}}}
+func layout(r job.Recipe) []gradient.Tensor {
+	tensors := []gradient.Tensor{{Name: "0.weight", Dims: []int{Floats}}}
 	if len(r.Stages) > 0 {
-		tensors = []optim.Tensor{{Name: "0.weight", Dims: []int{1, backbone}}, {Name: "1.weight", Dims: []int{1, Floats - backbone}}}
+		tensors = []gradient.Tensor{{Name: "0.weight", Dims: []int{1, backbone}}, {Name: "1.weight", Dims: []int{1, Floats - backbone}}}
 	}
 	if r.Model == Deep {
 		tensors[0].Dims[0] = 100
 	}
 	if r.Model == Wide {
 		tensors = append(tensors,
-			optim.Tensor{Name: "1.weight", Dims: []int{256, 256}, Role: gradient.Weight, Factors: true},
-			optim.Tensor{Name: "1.bias", Dims: []int{256}, Role: gradient.Bias})
+			gradient.Tensor{Name: "1.weight", Dims: []int{256, 256}, Role: gradient.Weight, Factors: true},
+			gradient.Tensor{Name: "1.bias", Dims: []int{256}, Role: gradient.Bias})
 	}
 	return tensors
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/optim"
 )
@@ -19,7 +20,7 @@ func longTrainState() *TrainState {
 	recipe := testJob().Recipe
 	recipe.Optimizer.ClipNorm = 0
 	j := NewJob("job-1", recipe)
-	s := optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{longFloats}}}, make([]float32, longFloats))
+	s := optim.StateOf(j.UpdateRule, []gradient.Tensor{{Name: "w", Dims: []int{longFloats}}}, make([]float32, longFloats))
 	return NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 }
 

@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/cluster/ledger"
 	"convoy/job"
 	"convoy/optim"
@@ -33,7 +34,7 @@ func plateauTrainState(t *testing.T, overrides ...string) *TrainState {
 	d := testJob().Recipe.Data
 	d.Train, d.Val = 20, 10
 	j := NewJob("job-1", f.Recipe(d))
-	s := optim.StateFor(j.Recipe, []optim.Tensor{{Name: "a.weight", Dims: []int{1}}, {Name: "b.weight", Dims: []int{1}}}, make([]float32, 2))
+	s := optim.StateFor(j.Recipe, []gradient.Tensor{{Name: "a.weight", Dims: []int{1}}, {Name: "b.weight", Dims: []int{1}}}, make([]float32, 2))
 	return NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 }
 

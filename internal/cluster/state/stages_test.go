@@ -14,7 +14,7 @@ import (
 )
 
 // stagedLayout has whole leaves that a stage freezes, statistics, and a layer with factors.
-var stagedLayout = []optim.Tensor{
+var stagedLayout = []gradient.Tensor{
 	{Name: "conv.weight", Dims: []int{300, 120}, Role: gradient.Weight},
 	{Name: "bn.bias", Dims: []int{7}, Role: gradient.Bias},
 	{Name: "bn.running_mean", Dims: []int{7}, Role: gradient.Statistic, Momentum: 0.1},
@@ -56,15 +56,11 @@ func TestStagesBeginAgain(t *testing.T) {
 		stage := r.StageAt(step)
 		n := r.Sequence().TrainingBefore(step) - stage.First
 		if n == 0 {
-			layout, err := stage.Layout(ts.State().Tensors())
+			layout, err := stage.Layout(ts.State().Layout)
 			if err != nil {
 				t.Fatal(err)
 			}
-			var tensors []optim.Tensor
-			for _, t := range layout {
-				tensors = append(tensors, optim.Tensor(t))
-			}
-			plain = optim.StateOf(ts.Job().UpdateRule, tensors, plain.Params)
+			plain = optim.StateOf(ts.Job().UpdateRule, layout, plain.Params)
 		}
 		if len(g.Data) > 0 {
 			at := optim.Step{Before: n, Steps: stage.End - stage.First, LR: g.LedgerRow.LearningRate, Clip: g.LedgerRow.ClipFactor}

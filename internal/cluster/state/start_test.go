@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/data/core"
 	"convoy/job"
 	"convoy/optim"
@@ -13,7 +14,7 @@ import (
 
 // patterned is a state of n parameters with every bit pattern that floats may have.
 func patterned(n int, o optim.SGD) *optim.State {
-	s := optim.StateOf(o, []optim.Tensor{{Name: "w", Dims: []int{n}}}, make([]float32, n))
+	s := optim.StateOf(o, []gradient.Tensor{{Name: "w", Dims: []int{n}}}, make([]float32, n))
 	for i := range s.Params {
 		s.Params[i] = float32(i%977) / 7
 		for _, slot := range s.Slots {

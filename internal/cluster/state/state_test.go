@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/gradient"
 	"convoy/internal/cluster/bus"
 	"convoy/job"
 	"convoy/optim"
@@ -40,7 +41,7 @@ func trainStateAt(t testing.TB, steps int) *TrainState {
 	for i := range params {
 		params[i] = float32(i)
 	}
-	s := optim.StateOf(j.UpdateRule, []optim.Tensor{{Name: "w", Dims: []int{testFloats}}}, params)
+	s := optim.StateOf(j.UpdateRule, []gradient.Tensor{{Name: "w", Dims: []int{testFloats}}}, params)
 	ts := NewTrainState(j, s, 0, digest.Chain0(j.RecipeHash, s.Digest()))
 	for range steps {
 		ts.Apply(nextGradient(ts))

@@ -127,7 +127,7 @@ func NewTrainStateWithoutLedger(j *Job, s *optim.State) *TrainState {
 }
 
 func newTrainState(j *Job, s *optim.State) *TrainState {
-	return &TrainState{job: j, gradientLayouts: NewGradientLayouts(j.Recipe, s.Tensors()), optimizer: optim.New(j.UpdateRule, nil), incomingByStep: map[int]*incomingGradient{}, maxBufferedGradients: MaxBufferedGradients}
+	return &TrainState{job: j, gradientLayouts: NewGradientLayouts(j.Recipe, s.Layout), optimizer: optim.New(j.UpdateRule, nil), incomingByStep: map[int]*incomingGradient{}, maxBufferedGradients: MaxBufferedGradients}
 }
 
 func (ts *TrainState) isStateDigestDue() bool {

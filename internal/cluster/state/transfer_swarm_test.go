@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/gradient"
 	"convoy/optim"
 )
 
 func TestPiecesMakeTheState(t *testing.T) {
 	const params = 100_003 // so that pieces lie in two vectors
 	newEmptyState := func() *optim.State {
-		return optim.StateOf(optim.SGD{Momentum: 1}, []optim.Tensor{{Dims: []int{params}}}, make([]float32, params))
+		return optim.StateOf(optim.SGD{Momentum: 1}, []gradient.Tensor{{Dims: []int{params}}}, make([]float32, params))
 	}
 	from := &Snapshot{State: newEmptyState(), Step: 7}
 	for i := range params {

@@ -14,7 +14,7 @@ import (
 // Options say how to read a set from files. The zero value is the default for
 // data.dir in a job file.
 type Options struct {
-	Format     string // one of data.Formats; "" is data.FormatAuto
+	Format     string // one of formats.Names; "" is data.FormatAuto
 	Coarse     bool   // CIFAR-100's 20 superclasses instead of its 100 classes
 	RGB        bool   // convert a folder's grey images to RGB, with three equal channels
 	SkipBroken bool   // leave out files of a folder that cannot be read

@@ -63,12 +63,13 @@ type Options struct {
 	Fits func(s Set, n int) error
 }
 
-// Form says how to convert an image. It is data.ImageForm.
+// Form says how to convert an image's pixels. The zero value keeps them as
+// they are and rejects transparent pixels.
 type Form struct {
-	Background    imagefile.Background
-	RGB           bool
-	Height, Width int
-	Values        job.Values
+	Background    imagefile.Background // colour behind transparent pixels
+	RGB           bool                 // convert a grey image to RGB, with three equal channels
+	Height, Width int                  // resize to this size; 0 keeps the size
+	Values        job.Values           // the bands to read, and the window for more than 8 bits a channel
 }
 
 // Decoding returns the part of f that imagefile applies.

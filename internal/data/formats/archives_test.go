@@ -180,7 +180,7 @@ func TestArchiveErrors(t *testing.T) {
 func TestNameOfArchive(t *testing.T) {
 	dir := datafiles.Write(t, petFiles{"My Pets.TAR.GZ": {0}, "cifar-10-binary.tar.gz": datafiles.Gzip(t, asTar(t, moved(datafiles.TinyCIFAR10(), "", "batches/")))})
 	for file, want := range map[string]string{"My Pets.TAR.GZ": "my-pets", "cifar-10-binary.tar.gz": "cifar10"} {
-		if got := data.DefaultName(filepath.Join(dir, file), data.FormatAuto); got != want {
+		if got := nameOfSet(t, filepath.Join(dir, file), data.FormatAuto); got != want {
 			t.Errorf("%s is called %s, want %s", file, got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"convoy/data"
+	"convoy/internal/data/rules"
 	"convoy/internal/test/datafiles"
 )
 
@@ -33,7 +34,7 @@ func TestConverter(t *testing.T) {
 	} {
 		t.Run(source, func(t *testing.T) {
 			out := filepath.Join(t.TempDir(), "out")
-			said, err := python(t, dir, data.Converter(), append([]string{"-", source, out}, c.flags...)...)
+			said, err := python(t, dir, rules.ConverterScript, append([]string{"-", source, out}, c.flags...)...)
 			if err != nil || !strings.Contains(said, c.says) || !strings.Contains(said, "24 train, 12 test examples") {
 				t.Fatal(err, said)
 			}
@@ -43,7 +44,7 @@ func TestConverter(t *testing.T) {
 		})
 	}
 	t.Run("svhn", func(t *testing.T) {
-		if said, err := python(t, dir, data.Converter(), "-", "svhn", "digits"); err != nil {
+		if said, err := python(t, dir, rules.ConverterScript, "-", "svhn", "digits"); err != nil {
 			t.Fatal(err, said)
 		}
 		set := mustOpen(t, filepath.Join(dir, "digits"), data.Options{})
@@ -61,7 +62,7 @@ func checkRefusals(t *testing.T, dir string) {
 		"no files to convert": {"-", "plain"}, "pip install numpy": {"-I", "-S", "-", "stl10"},
 	} {
 		out := t.TempDir()
-		said, err := python(t, dir, data.Converter(), append(args, filepath.Join(out, "set"))...)
+		said, err := python(t, dir, rules.ConverterScript, append(args, filepath.Join(out, "set"))...)
 		if left, _ := os.ReadDir(out); err == nil || !strings.Contains(said, want) || strings.Contains(said, "Traceback") || len(left) > 0 {
 			t.Errorf("%v: %v, %q and files %v, want %q", args, err, said, left, want)
 		}

@@ -44,10 +44,10 @@ func TestSeveralSets(t *testing.T) {
 // TestNameOfFile: a set in one file is called as the file, without its ending.
 func TestNameOfFile(t *testing.T) {
 	dir := datafiles.Write(t, map[string][]byte{"mnist.npz": {0}})
-	if got := data.DefaultName(filepath.Join(dir, "mnist.npz"), "npz"); got != "mnist" { // no format: an import refuses it later
+	if got := nameOfSet(t, filepath.Join(dir, "mnist.npz"), "npz"); got != "mnist" { // no format: an import refuses it later
 		t.Errorf("with an unknown format the set is called %s", got)
 	}
-	if got := data.DefaultName(filepath.Join(dir, "mnist.npz"), data.FormatAuto); got != "mnist" {
+	if got := nameOfSet(t, filepath.Join(dir, "mnist.npz"), data.FormatAuto); got != "mnist" {
 		t.Errorf("named %q", got)
 	}
 }
@@ -65,4 +65,10 @@ func TestLooseFiles(t *testing.T) {
 	if err != nil || set.Manifest.Digest() != want.Manifest.Digest() {
 		t.Errorf("%v, or another set", err)
 	}
+}
+
+// nameOfSet returns the name that the set in dir gets if the user gives none.
+func nameOfSet(t *testing.T, dir, format string) string {
+	found, _ := data.Identify(t.Context(), dir, format) // a set that cannot be read has a name too
+	return found.Name
 }

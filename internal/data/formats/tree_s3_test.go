@@ -44,7 +44,7 @@ func TestS3GivesTheFoldersDigest(t *testing.T) {
 			if got.Manifest.Digest() != want.Manifest.Digest() {
 				t.Errorf("%s is another set", address)
 			}
-			if got, want := data.DefaultName(address, ""), data.DefaultName(path, ""); got != want {
+			if got, want := nameOfSet(t, address, ""), nameOfSet(t, path, ""); got != want {
 				t.Errorf("%s is called %s, want %s", address, got, want)
 			}
 		}

@@ -55,25 +55,25 @@ func (d Defaults) String() string {
 type LayerSummary struct {
 	Name           string `json:"name"`
 	Type           string `json:"type"`
-	Layer          string `json:"layer" common:"description"` // with its settings
-	Output         [3]int `json:"output"`                     // channels, height, width
+	Layer          string `json:"description"` // with its settings
+	Output         [3]int `json:"output"`      // channels, height, width
 	Params         int    `json:"params"`
 	FixedParams    int    `json:"fixed_params"`
 	MACs           int    `json:"macs"`
 	ReceptiveField int    `json:"receptive_field"`
 	Stride         int    `json:"stride"`
-	Algorithm      string `json:"algorithm"`                             // "" if there is no choice
-	Activations    int    `json:"activations" common:"activation_bytes"` // bytes of the output for one example; 0 if it is not stored
+	Algorithm      string `json:"algorithm"`        // "" if there is no choice
+	Activations    int    `json:"activation_bytes"` // bytes of the output for one example; 0 if it is not stored
 }
 
 // MemorySummary is in bytes.
 type MemorySummary struct {
-	Parameters          int `json:"parameters" common:"parameter_bytes"`
-	Gradient            int `json:"gradient" common:"gradient_bytes"`
-	Packed              int `json:"packed" common:"packed_bytes"`
-	Activations         int `json:"activations" common:"activation_bytes"`
-	ActivationGradients int `json:"activation_gradients" common:"activation_gradient_bytes"`
-	Total               int `json:"total" common:"total_bytes"`
+	Parameters          int `json:"parameter_bytes"`
+	Gradient            int `json:"gradient_bytes"`
+	Packed              int `json:"packed_bytes"`
+	Activations         int `json:"activation_bytes"`
+	ActivationGradients int `json:"activation_gradient_bytes"`
+	Total               int `json:"total_bytes"`
 }
 
 // SummaryOptions say for which data and settings a model is summarised.

@@ -170,7 +170,7 @@ func TestJudge(t *testing.T) {
 		r := newReport(o)
 		r.reference(reference)
 		for _, k := range test.faults {
-			r.add(Event{Kind: k, RecoveryMS: 5})
+			r.add(Event{Kind: k, RecoverySeconds: 5})
 		}
 		r.judge(o, test.got, reference)
 		text := strings.Join(r.Problems, "; ")

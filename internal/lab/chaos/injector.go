@@ -133,9 +133,9 @@ func (in *injector) inject(f fault, number, of int) error {
 	if !counts {
 		return err // the job had ended before the fault
 	}
-	e := Event{AtMS: ms(in.progress.since(at)), Step: step, Kind: f.kind, Target: a.target, RecoveryMS: ms(recovery)}
+	e := Event{ElapsedSeconds: rounded(in.progress.since(at)), Step: step, Kind: f.kind, Target: a.target, RecoverySeconds: rounded(recovery)}
 	in.report.add(e)
-	in.notify(fmt.Sprintf("fault %d of %d: %s %s at step %d: longest wait for a step %.0f ms", number, of, e.Kind, e.Target, e.Step, e.RecoveryMS))
+	in.notify(fmt.Sprintf("fault %d of %d: %s %s at step %d: longest wait for a step %.0f ms", number, of, e.Kind, e.Target, e.Step, 1000*e.RecoverySeconds))
 	return err
 }
 

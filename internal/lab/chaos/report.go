@@ -22,22 +22,22 @@ type Report struct {
 	Digest          string   `json:"digest"`
 	Equal           bool     `json:"equal"` // the digests, and the chain after every step
 	// FirstDifference is the first step whose gradient differs; null without one.
-	FirstDifference *uint64 `json:"first_difference" common:"first_different_step"`
+	FirstDifference *uint64 `json:"first_different_step"`
 	Steps           uint64  `json:"steps"`      // of the sequence, evaluations included
 	StepsLost       int     `json:"steps_lost"` // missing from the ledger or in it twice
 	Seed            uint64  `json:"seed"`
-	Replicas        int     `json:"replicas" common:"replica_count"`
-	Workers         int     `json:"workers" common:"worker_count"`
+	Replicas        int     `json:"replica_count"`
+	Workers         int     `json:"worker_count"`
 	Threads         int     `json:"threads"` // of each worker
 
 	Faults map[Kind]int `json:"faults"` // injected while the job ran
 	// The recovery time is the longest wait for one of the first three steps after a
 	// fault, measured on the links between coordinators and NATS. It includes the time
 	// that the fault lasts.
-	RecoveryP50MS float64           `json:"recovery_p50_ms" common:"recovery_p50_seconds"`
-	RecoveryP99MS float64           `json:"recovery_p99_ms" common:"recovery_p99_seconds"`
-	Recovery      map[Kind]Recovery `json:"recovery"`
-	StepMS        float64           `json:"step_ms" common:"step_seconds"` // median time of a step of the reference run
+	RecoveryP50Seconds float64           `json:"recovery_p50_seconds"`
+	RecoveryP99Seconds float64           `json:"recovery_p99_seconds"`
+	Recovery           map[Kind]Recovery `json:"recovery"`
+	StepSeconds        float64           `json:"step_seconds"` // median time of a step of the reference run
 
 	ReferenceSeconds float64 `json:"reference_seconds"` // of the job
 	Seconds          float64 `json:"seconds"`
@@ -49,18 +49,18 @@ type Report struct {
 
 // Recovery has the recovery times of one kind of fault.
 type Recovery struct {
-	P50MS float64 `json:"p50_ms" common:"p50_seconds"`
-	P99MS float64 `json:"p99_ms" common:"p99_seconds"`
-	MaxMS float64 `json:"max_ms" common:"max_seconds"`
+	P50Seconds float64 `json:"p50_seconds"`
+	P99Seconds float64 `json:"p99_seconds"`
+	MaxSeconds float64 `json:"max_seconds"`
 }
 
 // Event is one fault.
 type Event struct {
-	AtMS       float64 `json:"at_ms" common:"elapsed_seconds"` // since the job was submitted
-	Step       int     `json:"step"`                           // steps published before
-	Kind       Kind    `json:"kind"`
-	Target     string  `json:"target"`
-	RecoveryMS float64 `json:"recovery_ms" common:"recovery_seconds"`
+	ElapsedSeconds  float64 `json:"elapsed_seconds"` // since the job was submitted
+	Step            int     `json:"step"`            // steps published before
+	Kind            Kind    `json:"kind"`
+	Target          string  `json:"target"`
+	RecoverySeconds float64 `json:"recovery_seconds"`
 }
 
 func newReport(o Options) Report {
@@ -77,7 +77,7 @@ func newReport(o Options) Report {
 // reference records the undisturbed run.
 func (r *Report) reference(o outcome) {
 	r.ReferenceDigest, r.Steps = o.status.GetDigest(), o.steps()
-	r.ReferenceSeconds, r.StepMS = seconds(o.status), ms(o.progress.typical())
+	r.ReferenceSeconds, r.StepSeconds = seconds(o.status), rounded(o.progress.typical())
 }
 
 func seconds(s *api.JobStatus) float64 {
@@ -137,13 +137,13 @@ func (r *Report) figures() {
 	var all []time.Duration
 	byKind := map[Kind][]time.Duration{}
 	for _, e := range r.Timeline {
-		d := time.Duration(e.RecoveryMS * float64(time.Millisecond))
+		d := time.Duration(e.RecoverySeconds * float64(time.Second))
 		all = append(all, d)
 		byKind[e.Kind] = append(byKind[e.Kind], d)
 	}
-	r.RecoveryP50MS, r.RecoveryP99MS = ms(quantile(all, 0.5)), ms(quantile(all, 0.99))
+	r.RecoveryP50Seconds, r.RecoveryP99Seconds = rounded(quantile(all, 0.5)), rounded(quantile(all, 0.99))
 	for kind, list := range byKind {
-		r.Recovery[kind] = Recovery{P50MS: ms(quantile(list, 0.5)), P99MS: ms(quantile(list, 0.99)), MaxMS: ms(quantile(list, 1))}
+		r.Recovery[kind] = Recovery{P50Seconds: rounded(quantile(list, 0.5)), P99Seconds: rounded(quantile(list, 0.99)), MaxSeconds: rounded(quantile(list, 1))}
 	}
 }
 
@@ -224,5 +224,5 @@ func quantile(values []time.Duration, q float64) time.Duration {
 	return sorted[max(int(math.Ceil(q*float64(len(sorted)))), 1)-1]
 }
 
-// ms is a time in milliseconds, to a tenth.
-func ms(d time.Duration) float64 { return math.Round(float64(d)/1e5) / 10 }
+// rounded returns a time in seconds, rounded to a tenth of a millisecond.
+func rounded(d time.Duration) float64 { return math.Round(float64(d)/1e5) / 1e4 }

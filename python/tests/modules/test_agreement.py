@@ -73,7 +73,7 @@ def test_idioms_become_layers():
         *(Part(drop_path, nn.Identity()), timm.layers.DropPath(0.3), torchvision.ops.StochasticDepth(0.4, "row")),
         *(timm.layers.EcaModule(6), nn.LocalResponseNorm(3), nn.Upsample(scale_factor=2), nn.AdaptiveMaxPool2d(1)),
     )
-    layers = [row.layer for row in convoy.summary(net, resize=5).layers]
+    layers = [row.description for row in convoy.summary(net, resize=5).layers]
     assert [text for text in layers if "Depth" in text] == [f"StochasticDepth {rate}" for rate in (0.2, 0.3, 0.4)]
     assert {"Offset by -0.3", "Multiply by 2.5", "Unflatten to 1×6", "Gate"} < set(layers)
 

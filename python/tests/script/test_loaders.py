@@ -112,7 +112,7 @@ def test_photos_are_predicted_as_they_were_tested(folder, lossless, monkeypatch)
     with run:
         for images in [file for file, _ in test.samples], test, data["test"]:
             assert np.allclose(run.predict(images), want, atol=1e-5)
-    assert run.class_names[:3] == ["a", "b", "c"] and run.steps == 2 * len(data["train"])
+    assert run.class_names[:3] == ["a", "b", "c"] and run.training_steps == 2 * len(data["train"])
     assert ("compressed" in stored_notes()) != lossless
 
 

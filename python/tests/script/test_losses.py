@@ -120,7 +120,7 @@ def test_twenty_steps_equal_pytorchs(name, capsys):
     if "count all examples alike" not in stored_notes():
         examples = len(X) - TRAIN if getattr(loss, "reduction", "") == "sum" else 1
         assert run.test_loss == pytest.approx(loss(net(X[TRAIN:] / 255), y[TRAIN:]).mean().item() / examples, rel=1e-4)
-    assert run.evaluate().loss == pytest.approx(run.test_loss)
+    assert run.evaluate().test_loss == pytest.approx(run.test_loss)
     assert not [caution for caution in run.cautions if caution.kind.endswith("_loss")]
     assert program("train", f"--job={run.path}/job.yaml", "--workers=3")["digest"] == run.digest
 
@@ -238,7 +238,7 @@ def test_a_tables_label_is_the_output():
     run = convoy.train(model=net, data="set", epochs=10, threads=1)
     net.load_state_dict(run.state_dict())
     assert run.class_names == [str(k) for k in range(12)] and net(X / 255).mean(0).argmax() == 2
-    assert run.evaluate(data="set").loss == pytest.approx(run.test_loss)
+    assert run.evaluate(data="set").test_loss == pytest.approx(run.test_loss)
 
 
 def test_an_unknown_normalisation_gets_a_caution(capsys):

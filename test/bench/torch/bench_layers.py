@@ -107,7 +107,7 @@ for layer in json.load(open(a.layers))["layers"]:
     else:
         calls = fully_connected(n, layer["fully_connected"])
     machine, own, begin = busy(), time.process_time(), time.perf_counter()
-    result = {"model": layer["model"], "layer": layer["layer"], "batch": n, "layout": a.layout}
+    result = {"model": layer["model"], "layer": layer["name"], "batch": n, "layout": a.layout}
     result.update({name: measure(f) for name, f in calls.items()})
     took = time.perf_counter() - begin
     result["other_cores"] = round(max(0, busy() - machine - (time.process_time() - own)) / took, 3)

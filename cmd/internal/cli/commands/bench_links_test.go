@@ -17,7 +17,7 @@ import (
 
 // Only measurements with --link-rate have the columns and the curve of links.
 func TestScalingShowsLinks(t *testing.T) {
-	r := lab.ScalingResult{Model: "nin", Points: []lab.ScalingPoint{{Replicas: 3, Workers: 8, AddedBy: lab.ByLeader, OverheadMS: 200, CPUMS: 300, CoreLoad: 0.75}}}
+	r := lab.ScalingResult{Model: "nin", Points: []lab.ScalingPoint{{Replicas: 3, Workers: 8, AddedBy: lab.ByLeader, OverheadSeconds: 0.2, CPUSeconds: 0.3, CoreLoad: 0.75}}}
 	shown := func() string {
 		t.Helper()
 		var b strings.Builder
@@ -29,7 +29,7 @@ func TestScalingShowsLinks(t *testing.T) {
 	if text := shown(); strings.Contains(text, "LINK") || len(r.Panels()) != 5 {
 		t.Errorf("links are shown without --link-rate: %s", text)
 	}
-	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.5
+	r.Link, r.Delay, r.Loss = "1gbit", 0.02, 0.005
 	r.Points[0].Traffic = &lab.Traffic{Leader: "r1", BusiestLink: "r1 in", BusiestGradients: 15.83, CarriedNeeded: 1.556, PayloadNeeded: 1.5}
 	text := shown()
 	for _, want := range []string{"each process has a link of 1gbit; links delay packets by 20 ms; links lose 0.5 %", "BUSIEST LINK GRADIENTS CARRIED/NEEDED", "leader 200 300 r1 in, leader 15.8 1.56 1.50"} {

@@ -10,6 +10,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/data"
+	"convoy/internal/data/formats"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/weights"
@@ -62,7 +63,7 @@ var flagKinds = map[string]string{
 	"model predict precision": inferencePrecisions,
 	"model serve precision":   inferencePrecisions,
 
-	"data import format":   anyOf(data.Formats()...),
+	"data import format":   anyOf(formats.Names()...),
 	"job update set":       "priority=|workers.max=",
 	"model export format":  anyOf(weights.ONNX, weights.Safetensors),
 	"model predict output": anyOf(cli.Formats(cli.JSONLines, cli.CSV)...),

@@ -53,7 +53,7 @@ func TestEvaluateNumbers(t *testing.T) {
 	const training, patients = "train --job job.yaml --data own --threads 1 --epochs 8 --set input.normalize=dataset --target-column ", " --group-pattern (p[0-9]+)_"
 	run := printedAs[runs.Result](t, training+"size,=<year> --lr 0.5 --out good")
 	own := printedAs[evaluate.EvaluationJSON](t, "model eval good")
-	if !maps.Equal(own.TestMetrics, run.TestMetrics) || !slices.Equal(own.TestTargets, run.TestTargets) || own.Loss != run.TestLoss || own.TestAccuracy != nil {
+	if !maps.Equal(own.TestMetrics, run.TestMetrics) || !slices.Equal(own.TestTargets, run.TestTargets) || *own.TestLoss != run.TestLoss || own.TestAccuracy != nil {
 		t.Errorf("evaluated %+v, recorded %+v", own, run)
 	}
 

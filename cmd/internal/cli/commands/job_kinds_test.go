@@ -94,7 +94,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 		{"job status NAME", results, all},
 		{"job watch NAME", results, all},
 		{"job history NAME", "epoch lr train_loss test_loss test_accuracy", all},
-		{"job ledger NAME --from 1", "step chain gradient_digest", all},
+		{"job ledger NAME --steps 1:", "step chain gradient_digest", all},
 		{"job verify NAME --threads 1", "verified verified_steps", all},
 		{"job diff NAME runs/one", "equal common_steps recipes_known", all},
 		{"job model NAME -o out.safetensors", "checkpoint_step checkpoint_sha256", all},

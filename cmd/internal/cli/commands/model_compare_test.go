@@ -183,7 +183,7 @@ func TestCompareSeveralLabels(t *testing.T) {
 	trainQuickly(t, "--data two --epochs 15 --out old")
 	trainQuickly(t, "--data three --epochs 15 --out new")
 	j, e := comparison(t, "old new --data fresh"), evaluationOf(t, "new", "--data", "fresh")
-	if blue := j.Classes[0]; j.Old.Correct != 12 || j.New.Correct != e.Correct || j.Verdict != "better" || math.Abs(j.Difference-(e.Accuracy-12.0/28)) > 1e-12 ||
+	if blue := j.Classes[0]; j.Old.Correct != 12 || j.New.Correct != e.Correct || j.Verdict != "better" || math.Abs(j.Difference-(float64(e.Correct)/float64(e.Examples)-12.0/28)) > 1e-12 ||
 		blue.Name != "blue" || blue.Examples != 16 || blue.OldCorrect != 0 || blue.Gained != e.Classes[0].Correct || blue.NewFalse != e.Classes[0].Predicted-blue.Gained {
 		t.Errorf("%+v", j)
 	}

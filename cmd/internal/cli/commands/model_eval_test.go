@@ -66,11 +66,11 @@ func testEvalIsTheRunsOwn(t *testing.T, flags []string) {
 				t.Errorf("%s has loss %v, %d correct of %d; the run recorded %v, %d of %d",
 					file, e.LossSum, e.Correct, e.Examples, row.GetLossSum(), row.GetCorrect(), row.GetExamples())
 			}
-			if got, want := uint32(e.Top5*float64(e.Examples)+0.5), row.GetTop5(); got != want {
+			if got, want := uint32(*e.TestTop5*float64(e.Examples)+0.5), row.GetTop5(); got != want {
 				t.Errorf("%s: %d among the five greatest, the run recorded %d", file, got, want)
 			}
-			if i > 0 && (e.Accuracy != one.TestAccuracy || e.Digest != one.Digest) {
-				t.Errorf("%s: accuracy %v of %s; `train` printed %v of %s", file, e.Accuracy, e.Digest, one.TestAccuracy, one.Digest)
+			if i > 0 && (*e.TestAccuracy != one.TestAccuracy || e.Digest != one.Digest) {
+				t.Errorf("%s: accuracy %v of %s; `train` printed %v of %s", file, *e.TestAccuracy, e.Digest, one.TestAccuracy, one.Digest)
 			}
 		}
 	}

@@ -77,7 +77,7 @@ func TestEvalOnFolders(t *testing.T) {
 	for _, copies := range []string{job.CopiesTogether, job.CopiesIgnore} {
 		result, _ := trained(t, strings.Fields("train --data old --set data.validation=0.2 --set data.copies="+copies+" --out "+copies+quickly)...)
 		e := evaluationOf(t, copies, "--data", "old")
-		if !reflect.DeepEqual(e, evaluationOf(t, copies)) || e.Loss != result.TestLoss || len(e.TestMetrics) != 2 || !reflect.DeepEqual(e.TestMetrics, result.TestMetrics) {
+		if !reflect.DeepEqual(e, evaluationOf(t, copies)) || *e.TestLoss != result.TestLoss || len(e.TestMetrics) != 2 || !reflect.DeepEqual(e.TestMetrics, result.TestMetrics) {
 			t.Errorf("copies %s: the job's own folder gives %+v, the run %+v", copies, e, result)
 		}
 	}

@@ -27,7 +27,6 @@ import (
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/scoring"
-	"convoy/internal/formats/jsonout"
 	"convoy/internal/lab"
 	"convoy/internal/lab/chaos"
 	"convoy/internal/runs"
@@ -74,7 +73,6 @@ type schema struct {
 	Items       *schema  `json:"items,omitempty"`
 	Values      *schema  `json:"additionalProperties,omitempty"`
 	Format      string   `json:"format,omitempty"`
-	Deprecated  bool     `json:"deprecated,omitempty"`
 	Description string   `json:"description,omitempty"`
 
 	kind string // what all fields of one name must share
@@ -88,6 +86,25 @@ type schemaWriter struct {
 	kinds    map[string]string       // by name
 	objects  map[string]string       // definitions
 	types    map[string]reflect.Type // of those
+}
+
+// A jsonField is a member of the object that a struct becomes.
+type jsonField struct {
+	Name     string // "" for an embedded struct, whose members take its place
+	Type     reflect.Type
+	Optional bool // left out if it is empty
+}
+
+func fieldsOf(t reflect.Type) (all []jsonField) {
+	for f := range t.Fields() {
+		name, option, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Anonymous && name != "-" {
+			all = append(all, jsonField{Name: name, Type: f.Type, Optional: option != ""})
+		} else if f.IsExported() && name != "-" {
+			all = append(all, jsonField{cmp.Or(name, f.Name), f.Type, option != ""})
+		}
+	}
+	return all
 }
 
 func compact(v any) string {
@@ -121,16 +138,33 @@ func (w *schemaWriter) of(t reflect.Type) schema {
 	return schema{}
 }
 
+// publishedNames has the names of the definitions whose types are called differently.
+var publishedNames = map[string]string{
+	"CreatedToken": "Created", "LabBaseline": "ScalingBaseline", "LabCoresCurve": "CoresCurve",
+	"LabCoresEstimate": "CoresEstimate", "LabCoresPoint": "CoresPoint", "LabCoresResult": "CoresResult",
+	"LabInferResult": "BenchInferResult", "LabKernelRate": "BenchRate", "LabKernelsResult": "BenchKernelsResult",
+	"LabLayer": "BenchLayer", "LabLayerResult": "BenchLayerResult", "LabLayerTimes": "BenchLayerTimes",
+	"LabLimit": "BenchLimit", "LabLink": "ScalingLink", "LabMeasuredSpeedUp": "CoresMeasured",
+	"LabNetworkResult": "BenchNetworkResult", "LabOperatorTime": "BenchOperatorTime", "LabPeak": "BenchPeak",
+	"LabScalingPoint": "ScalingPoint", "LabScalingResult": "ScalingResult", "LabSerialPart": "CoresSerialPart",
+	"LabStepResult": "BenchStepResult", "LabTimeEstimate": "ScalingEstimate", "LabTimes": "ScalingTimes",
+	"LabTraffic": "ScalingTraffic", "LabTrainBaseline": "ScalingTrainBaseline", "LabTrainedRun": "ScalingTraining",
+	"LabWaitingPlace": "CoresPart", "LabWaitingShare": "CoresLoss", "LabWholePoint": "CoresWholePoint",
+	"LabWholeResult": "CoresWholeResult", "LabWorkerLink": "ScalingWorkerLink", "NnOperator": "NetplanOperator",
+	"NnPlan": "NetplanPlan", "NnRewrite": "NetplanRewrite",
+}
+
 // object defines a struct, with a line for each field, and returns its name.
 func (w *schemaWriter) object(t reflect.Type) (name string) {
 	// The names of definitions stay when a type moves or is renamed.
 	qualified := strings.NewReplacer("cli.File", "File", "jobcmd.Diff", "jobcmd.Parting", "job.Metadata", "job.Labels").Replace(strings.TrimSuffix(t.String(), "JSON"))
-	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || slices.Contains([]string{"convoy/internal/runs", "convoy/internal/evaluate/scoring", "convoy/internal/evaluate"}, pkg) {
+	if pkg := t.PkgPath(); strings.HasPrefix(pkg, "convoy/cmd/internal/cli/") || slices.Contains([]string{"convoy/internal/runs", "convoy/internal/evaluate/scoring", "convoy/internal/evaluate", "convoy/internal/evaluate/cautions"}, pkg) {
 		_, qualified, _ = strings.Cut(qualified, ".")
 	}
 	for part := range strings.SplitSeq(qualified, ".") {
 		name += strings.ToUpper(part[:1]) + part[1:]
 	}
+	name = cmp.Or(publishedNames[name], name)
 	if first := w.types[name]; first != nil && first != t {
 		w.t.Errorf("%v and %v both define %s: rename one", first, t, name)
 	}
@@ -145,7 +179,7 @@ func (w *schemaWriter) object(t reflect.Type) (name string) {
 	}
 	head.Type = "object"
 	var lines []string
-	for _, f := range jsonout.Fields(t) {
+	for _, f := range fieldsOf(t) {
 		if f.Name == "" {
 			head.AllOf = append(head.AllOf, w.of(f.Type))
 			continue
@@ -159,14 +193,10 @@ func (w *schemaWriter) object(t reflect.Type) (name string) {
 	return name
 }
 
-func (w *schemaWriter) field(object string, f jsonout.Field) schema {
+func (w *schemaWriter) field(object string, f jsonField) schema {
 	s := w.of(f.Type)
 	if _, nullable := s.Type.([]string); f.Type.Kind() == reflect.Pointer && !f.Optional && !nullable {
 		s = schema{AnyOf: []schema{s, {Type: "null"}}, kind: s.kind}
-	}
-	if f.ReplacedBy != "" {
-		s.Deprecated, s.Description = true, "use "+f.ReplacedBy
-		return s
 	}
 	key := object + "." + f.Name
 	if w.kinds[f.Name] = cmp.Or(w.kinds[f.Name], s.kind); w.kinds[f.Name] != s.kind {

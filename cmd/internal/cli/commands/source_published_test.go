@@ -67,7 +67,7 @@ func TestPublishedWeightsAreRefusedEarly(t *testing.T) {
 		t.Errorf("the server was asked for weights:\n%s", asked)
 	}
 	t.Setenv("HF_HUB_OFFLINE", "1")
-	wantAll(t, 2, "train --weights org/locel", "did you mean", "HF_HUB_OFFLINE")
+	wantAll(t, 3, "train --weights org/locel", "did you mean", "HF_HUB_OFFLINE")
 	wantAll(t, 3, "train --pretrained", "timm/resnet18.a1_in1k", "HF_HUB_OFFLINE")
 }
 

@@ -280,7 +280,7 @@ func TestAutoFailsWithoutItsWeights(t *testing.T) {
 	wantAll(t, 2, "train tints", "is not the pinned file")
 	t.Setenv("HF_HUB_OFFLINE", "1")
 	wantAll(t, 3, "train tints", "--data tints --effort 1", "HF_HUB_OFFLINE")
-	wantAll(t, 2, "train tints --resize 120", "--data tints --effort 1") // only one candidate fits, so there is no trial
+	wantAll(t, 3, "train tints --resize 120", "--data tints --effort 1") // only one candidate fits, so there is no trial
 	if _, err := os.Stat("runs"); err == nil {
 		t.Error("a failed choice has left a folder")
 	}

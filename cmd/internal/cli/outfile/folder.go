@@ -113,10 +113,7 @@ func (f *Folder) checkExisting(place string, info fs.FileInfo) error {
 }
 
 func (f *Folder) unwritable(err error) error {
-	if cause, ok := errors.AsType[*fs.PathError](err); ok {
-		err = cause.Err // without the temporary name
-	}
-	return failure.Usagef("write %s: %w: name a folder in one that exists, can be written and has room", platform.Quote(f.path), err)
+	return failure.Usagef("write %s: %w: name a folder in one that exists, can be written and has room", platform.Quote(f.path), withoutPath(err))
 }
 
 // Write writes all files before it moves any into place. It removes the kind's other files, which

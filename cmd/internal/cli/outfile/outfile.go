@@ -114,10 +114,7 @@ func (f *File) check() (place string, err error) {
 }
 
 func (f *File) unwritable(err error) error {
-	if cause, ok := errors.AsType[*fs.PathError](err); ok {
-		err = cause.Err // without the temporary name
-	}
-	return failure.Usagef("write %s: %w: name a file in a folder that exists, can be written and has room", platform.Quote(f.Path), err)
+	return failure.Usagef("write %s: %w: name a file in a folder that exists, can be written and has room", platform.Quote(f.Path), withoutPath(err))
 }
 
 // Place returns the path of a regular file without links.
@@ -195,4 +192,13 @@ func liesIn(place string, folders []string) bool {
 		}
 	}
 	return false
+}
+
+// withoutPath returns the cause of an error about a file whose name means nothing to the user, such as
+// a temporary one.
+func withoutPath(err error) error {
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
+		return cause.Err
+	}
+	return err
 }

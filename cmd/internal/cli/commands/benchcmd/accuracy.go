@@ -90,7 +90,7 @@ const notReached = "not reached"
 func PrintTimes(w io.Writer, t lab.Times) error {
 	out := cli.Printer{To: w}
 	out.Printf("time to %s; %s, %s a worker%s\n\n", t.Goal(),
-		text.NumberOf(t.Replicas, "coordinator"), text.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, 100*t.Loss))
+		text.NumberOf(t.Replicas, "coordinator"), text.NumberOf(t.Threads, "thread"), linkFaults(t.Delay, t.Loss))
 	rows := [][]string{{"RUN", "MODEL", "BATCH", "LOCAL STEPS", "WIRE", "EPOCHS", "BEST", "EPOCHS NEEDED"}}
 	for _, r := range t.Runs {
 		needed := cmp.Or(text.If(r.Needed > 0, fmt.Sprint(r.Needed)), notReached)

@@ -123,18 +123,18 @@ func prepareChaos(c *cobra.Command, o *chaos.Options, path string, sets []string
 	return nil
 }
 
-func millis(ms float64) string { return fmt.Sprintf("%.0f ms", ms) }
+func millis(seconds float64) string { return fmt.Sprintf("%.0f ms", 1000*seconds) }
 
 // PrintChaos prints the report of `chaos`.
 func PrintChaos(w io.Writer, r chaos.Report) error {
 	rows := [][]string{{"AT", "STEP", "FAULT", "TARGET", "LONGEST WAIT"}}
 	for _, e := range r.Timeline {
-		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.AtMS/1000), fmt.Sprint(e.Step), string(e.Kind), e.Target, millis(e.RecoveryMS)})
+		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.ElapsedSeconds), fmt.Sprint(e.Step), string(e.Kind), e.Target, millis(e.RecoverySeconds)})
 	}
 	kinds := [][]string{{"FAULT", "TIMES", "P50", "P99", "MAX"}}
 	for _, k := range chaos.All {
 		if q, any := r.Recovery[k]; any {
-			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), millis(q.P50MS), millis(q.P99MS), millis(q.MaxMS)})
+			kinds = append(kinds, []string{string(k), fmt.Sprint(r.Faults[k]), millis(q.P50Seconds), millis(q.P99Seconds), millis(q.MaxSeconds)})
 		}
 	}
 	out := cli.Printer{To: w}
@@ -151,8 +151,8 @@ func PrintChaos(w io.Writer, r chaos.Report) error {
 		{"reference", r.ReferenceDigest},
 		{"digest", r.Digest},
 		{"steps", fmt.Sprintf("%d, %d lost, %d divided among other workers", r.Steps, r.StepsLost, r.Reassigned)},
-		{"longest wait", fmt.Sprintf("median %s, 99th percentile %s", millis(r.RecoveryP50MS), millis(r.RecoveryP99MS))},
-		{"undisturbed", fmt.Sprintf("%.1f ms a step, %.1f s in total", r.StepMS, r.ReferenceSeconds)},
+		{"longest wait", fmt.Sprintf("median %s, 99th percentile %s", millis(r.RecoveryP50Seconds), millis(r.RecoveryP99Seconds))},
+		{"undisturbed", fmt.Sprintf("%.1f ms a step, %.1f s in total", 1000*r.StepSeconds, r.ReferenceSeconds)},
 		{"disturbed", fmt.Sprintf("%.1f s in total", r.Seconds)},
 	}
 	if r.Logs != "" {

@@ -24,7 +24,7 @@ func conditions(r lab.ScalingResult) string {
 	}
 	return fmt.Sprintf("%s scaling, %s", r.Mode, where) +
 		text.If(r.Threads > 0, ", "+text.NumberOf(r.Threads, "thread")+" a worker") +
-		text.If(r.SimulateMS > 0, fmt.Sprintf("; computing is simulated by sleeping %d ms", r.SimulateMS)) +
+		text.If(r.SimulateSeconds > 0, fmt.Sprintf("; computing is simulated by sleeping %.0f ms", 1000*r.SimulateSeconds)) +
 		linkRates(r) + linkFaults(r.Delay, r.Loss)
 }
 
@@ -44,7 +44,7 @@ func linkRates(r lab.ScalingResult) string {
 
 // linkFaults continues a heading with the links' delay in seconds and their loss in percent.
 func linkFaults(delay, loss float64) string {
-	return text.If(delay > 0, fmt.Sprintf("; links delay packets by %.4g ms", 1000*delay)) + text.If(loss > 0, fmt.Sprintf("; links lose %.4g %% of the packets", loss))
+	return text.If(delay > 0, fmt.Sprintf("; links delay packets by %.4g ms", 1000*delay)) + text.If(loss > 0, fmt.Sprintf("; links lose %.4g %% of the packets", 100*loss))
 }
 
 // baselines says what the speed-ups over one worker refer to.
@@ -62,7 +62,7 @@ func baselines(r lab.ScalingResult) string {
 // trainBaseline says what the speed-ups over `train` refer to, and how that figure was obtained.
 func trainBaseline(r lab.ScalingResult) string {
 	return fmt.Sprintf("%s images/s (%s%s%s)", text.Significant(r.Train.ImagesPerSec), r.Train.Basis,
-		text.If(r.Train.Worker != "", " from the compute time of "+r.Train.Worker), text.If(r.SimulateMS > 0, ", with simulated computation"))
+		text.If(r.Train.Worker != "", " from the compute time of "+r.Train.Worker), text.If(r.SimulateSeconds > 0, ", with simulated computation"))
 }
 
 // PrintScaling prints the tables of `bench scaling`.
@@ -73,7 +73,7 @@ func PrintScaling(w io.Writer, r lab.ScalingResult) error {
 	for _, p := range r.Points {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), text.Significant(p.ImagesPerSec), fmt.Sprintf("%.2f", p.SpeedUp), wholePercent(p.Efficiency),
-			text.Significant(p.Min), text.Significant(p.Max), text.Significant(p.StepMS), fmt.Sprint(p.Batch),
+			text.Significant(p.Min), text.Significant(p.Max), text.Significant(1000 * p.StepSeconds), fmt.Sprint(p.Batch),
 			wholePercent(p.Compute), wholePercent(p.Wait), wholePercent(p.Communication),
 			text.Short(p.Digest), p.BusyText(),
 		})
@@ -118,10 +118,10 @@ func stepCosts(r lab.ScalingResult) [][]string {
 		last := "-"
 		if r.Cluster != "" {
 			last = lists.First(p.ComputedBy, 4)
-		} else if p.CPUMS > 0 {
-			last = text.Significant(p.CPUMS)
+		} else if p.CPUSeconds > 0 {
+			last = text.Significant(1000 * p.CPUSeconds)
 		}
-		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), text.Significant(p.OverheadMS), last}
+		row := []string{fmt.Sprint(p.Replicas), fmt.Sprint(p.Workers), string(p.AddedBy), text.Significant(1000 * p.OverheadSeconds), last}
 		if t := p.Traffic; t != nil {
 			link := t.BusiestLink
 			if strings.HasPrefix(link, t.Leader+" ") {

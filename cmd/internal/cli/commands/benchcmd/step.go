@@ -114,7 +114,7 @@ func printStep(w io.Writer, r lab.StepResult) error {
 		{"threads", fmt.Sprint(r.Threads)},
 		{"kernels", fmt.Sprintf("%s, algorithm %s, precision %s", r.Implementation, r.Algorithm, r.Precision)},
 		{"images/s", fmt.Sprintf("%.4g (%.4g to %.4g)", r.ImagesPerSec, r.Min, r.Max)},
-		{"ms a step", fmt.Sprintf("%.4g", r.MS)},
+		{"ms a step", fmt.Sprintf("%.4g", 1000*r.Seconds)},
 		{"GFLOP/s", fmt.Sprintf("%.4g", r.GFLOPS)},
 		{"loss", fmt.Sprintf("%.4g", r.Loss)},
 	})

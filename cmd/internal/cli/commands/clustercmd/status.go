@@ -106,13 +106,9 @@ func shareOf(w *api.WorkerStatus) string {
 	return strings.Join(spans, ",")
 }
 
-// rangesOf returns a worker's micro-batches. A leader of an earlier release names only one range.
+// rangesOf returns a worker's micro-batches.
 func rangesOf(w *api.WorkerStatus) []rangeJSON {
-	all := lists.Map(w.GetRanges(), func(r *api.Block) rangeJSON { return rangeJSON{r.GetLow(), r.GetHigh()} })
-	if all == nil && w.GetLow() < w.GetHigh() {
-		return []rangeJSON{{w.GetLow(), w.GetHigh()}}
-	}
-	return all
+	return lists.Map(w.GetRanges(), func(r *api.Block) rangeJSON { return rangeJSON{r.GetLow(), r.GetHigh()} })
 }
 
 func yesNo(b bool) string {
@@ -133,7 +129,7 @@ type ClusterJSON struct {
 }
 
 type replicaJSON struct {
-	ID          string `json:"id" common:"replica"`
+	ID          string `json:"replica"`
 	Address     string `json:"address"`
 	RaftAddress string `json:"raft_address"`
 	Stage       string `json:"stage"` // joining, ready, voter
@@ -147,7 +143,7 @@ type replicaJSON struct {
 }
 
 type workerJSON struct {
-	ID      string      `json:"id" common:"worker"`
+	ID      string      `json:"worker"`
 	Job     string      `json:"job,omitempty"`
 	Step    uint64      `json:"step"`
 	Threads uint32      `json:"threads"`

@@ -20,6 +20,7 @@ import (
 	"convoy/data"
 	"convoy/internal/data/check"
 	"convoy/internal/data/core"
+	"convoy/internal/data/formats"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
@@ -118,7 +119,7 @@ cases of each finding, and -o json lists all of them.`,
 			return nil
 		},
 	}
-	c.Flags().StringVar(&o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
+	c.Flags().StringVar(&o.Format, "format", data.FormatAuto, strings.Join(formats.Names(), ", "))
 	c.Flags().BoolVar(&o.Nested, "nested", false, "use the top-level folders as classes even if several of them have the same subfolders")
 	inputs.ReadingFlags(c, reading.Fields(&o.Table, &o.Layout))
 	out.Flag(c)

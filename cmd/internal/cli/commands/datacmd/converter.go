@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
-	"convoy/data"
+	"convoy/internal/data/rules"
 )
 
 // ConverterJSON holds the program of `data converter`.
@@ -27,9 +27,9 @@ any Python packages that you need to install. Then train on the new folder.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if o == cli.JSON {
-				return cli.WriteJSON(c.OutOrStdout(), ConverterJSON{data.Converter()})
+				return cli.WriteJSON(c.OutOrStdout(), ConverterJSON{rules.ConverterScript})
 			}
-			_, err := io.WriteString(c.OutOrStdout(), data.Converter())
+			_, err := io.WriteString(c.OutOrStdout(), rules.ConverterScript)
 			return err
 		},
 	})

@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/data/formats"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/job/reading"
 	"convoy/internal/prepare"
@@ -68,7 +69,7 @@ folder for this cache, and the value ` + cli.UserCacheOff + ` turns it off.`,
 	flags := c.Flags()
 	f.out.Flag(c, "folder or s3://bucket/prefix to write, new or empty")
 	flags.StringVar(&f.name, "name", "", "the set's name in job files (default SOURCE's, or cifar10, cifar100)")
-	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(data.Formats(), ", "))
+	flags.StringVar(&f.o.Format, "format", data.FormatAuto, strings.Join(formats.Names(), ", "))
 	flags.StringVar(&f.validation, "validation", "", "fraction of each class to hold out: as the test split if the set has none (default 0.1), otherwise as the validation split")
 	flags.Uint64Var(&f.o.Seed, "seed", 0, "random seed for the held-out split and for --shuffle")
 	flags.BoolVar(&f.o.Shuffle, "shuffle", false, "shuffle the training examples first, for jobs with data.window")

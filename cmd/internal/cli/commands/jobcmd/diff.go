@@ -83,7 +83,7 @@ type DiffJSON struct {
 	StepsB       int        `json:"steps_b"`
 	Common       int        `json:"common_steps"` // that both have
 	RecipesKnown bool       `json:"recipes_known"`
-	Recipe       []PairJSON `json:"recipe" common:"recipe_differences"` // keys that differ, values as JSON
+	Recipe       []PairJSON `json:"recipe_differences"` // keys that differ, values as JSON
 	First        *stepJSON  `json:"first_difference"`
 }
 

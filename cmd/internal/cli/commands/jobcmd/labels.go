@@ -3,6 +3,7 @@ package jobcmd
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -64,11 +65,8 @@ func changeLabels(c *cobra.Command, r *remote.Flags, o cli.Output, change *api.J
 	if err != nil {
 		return fmt.Errorf("tags and notes of %s: %w", platform.Quote(change.Job), err)
 	}
-	if o == cli.JSON {
-		return cli.WriteJSON(c.OutOrStdout(), now)
-	}
 	rows := [][]string{{"job", printable.Text(now.Job)}, {"tags", printable.Text(strings.Join(now.Tags, ","))}}
-	return layout.Pairs(c.OutOrStdout(), append(rows, notesRows(now.Notes)...))
+	return o.Show(c, now, func(w io.Writer) error { return layout.Pairs(w, append(rows, notesRows(now.Notes)...)) })
 }
 
 func noteCommand(r *remote.Flags) *cobra.Command {

@@ -19,7 +19,6 @@ import (
 	"convoy/internal/formats/jsonout"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
-	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -72,7 +71,6 @@ func bound(text string, unset int) (int, error) {
 func ledgerCommand(r *remote.Flags) *cobra.Command {
 	var o cli.Output
 	var wanted Steps
-	var from uint64
 	c := &cobra.Command{
 		Use:   "ledger JOB|SWEEP|RUN",
 		Short: "Print the ledger, the audit log of every step",
@@ -87,16 +85,10 @@ for a folder, since its first step. TOOK is the time since the previous step. If
 no leader saw the gradient being sent, both use the time of the Raft log entry,
 which covers about a tenth of a second. -o json prints one JSON object on each
 line.`,
-		Example: `  coordinator job ledger lenet-relu-k3v9qa --from 700
+		Example: `  coordinator job ledger lenet-relu-k3v9qa --steps 700:
   coordinator job ledger runs/lenet-relu-1 --steps 100:110 -o json`,
 		Args: cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
-			if c.Flags().Changed("from") {
-				if c.Flags().Changed("steps") {
-					return failure.Usagef("--from %d --steps %v: give one of them", from, &wanted)
-				}
-				wanted.From = int(min(from, 1<<40))
-			}
 			return r.WithRun(c, args[0], func(run runs.Run) error {
 				before := uint64(max(0, wanted.From-1)) // needed for the time that the first step took
 				rows := Timed(run.Rows(c.Context(), before), run.Began(), wanted)
@@ -108,7 +100,6 @@ line.`,
 		},
 	}
 	wanted.flag(c, "range of steps to print, from A to B−1")
-	c.Flags().Uint64Var(&from, "from", 0, "first step to print; the same as --steps A:")
 	o.Flag(c)
 	return c
 }
@@ -162,17 +153,17 @@ type RowJSON struct {
 	Epoch          uint32      `json:"epoch"`                // 1-based
 	Chain          string      `json:"chain"`                // after the step
 	GradientDigest string      `json:"gradient_digest"`
-	StateDigest    string      `json:"state_digest,omitempty" common:"digest"` // before the step, in steps that record it
+	StateDigest    string      `json:"digest,omitempty"` // before the step, in steps that record it
 	LossSum        float64     `json:"loss_sum"`
 	Correct        uint32      `json:"correct"`
-	Top5           uint32      `json:"top5" common:"top5_correct"`
+	Top5           uint32      `json:"top5_correct"`
 	Examples       uint32      `json:"examples"`
 	Shares         []shareJSON `json:"shares"`
-	Time           string      `json:"time"`                             // of the record
-	Published      string      `json:"published,omitempty"`              // when the gradient was sent
-	Seconds        float64     `json:"seconds" common:"elapsed_seconds"` // from the job's start, or a folder's first step, until the gradient was sent
-	Took           *float64    `json:"took" common:"step_seconds"`       // seconds since the previous step
-	Audited        uint32      `json:"audited,omitempty"`                // blocks that a second worker also computed
+	Time           string      `json:"time"`                // of the record
+	Published      string      `json:"published,omitempty"` // when the gradient was sent
+	Seconds        float64     `json:"elapsed_seconds"`     // from the job's start, or a folder's first step, until the gradient was sent
+	Took           *float64    `json:"step_seconds"`        // seconds since the previous step
+	Audited        uint32      `json:"audited,omitempty"`   // blocks that a second worker also computed
 	RecordChain    string      `json:"record_chain"`
 	measuredJSON
 }

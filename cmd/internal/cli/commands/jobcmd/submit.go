@@ -227,7 +227,6 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 	case notes.Err != nil:
 		return notes.Err
 	case f.watching:
-		defer repeatWarnings(c, in, s)
 		return watch(c, r, cl, model, f.output, &f.reporters, about.TestSource)
 	case f.output == cli.JSON:
 		return showStatus(c, cl, f.output, s, about, "", nil, nil)
@@ -243,14 +242,6 @@ func (f *jobFlags) show(c *cobra.Command, r *remote.Flags, cl *client.Client, in
 func (f *submitFlags) foresee(in prepare.Job) {
 	for _, n := range cautions.Foreseen(in.File, in.Recipe, in.Set) {
 		f.notes.Tell(n)
-	}
-}
-
-// repeatWarnings prints the cautions about a job's inputs again if its status lacks them, because
-// coordinators of earlier releases do not keep them.
-func repeatWarnings(c *cobra.Command, in prepare.Job, s *api.JobStatus) {
-	if len(cautions.FactsOfJob(s).Warnings) == 0 {
-		cli.Tell(c, in.AllCautions()...)
 	}
 }
 

@@ -86,10 +86,6 @@ func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.
 	case err != nil:
 		return err
 	case f.watching:
-		if i := slices.IndexFunc(sweep.Jobs, func(j prepare.Job) bool { return len(j.AllCautions()) > 0 }); i >= 0 {
-			trial, _ := cl.Status(c.Context(), s.GetTrials()[i].GetJob()) // without it, they may be repeated twice
-			defer repeatWarnings(c, sweep.Jobs[i], trial)
-		}
 		return watchSweep(c, r, cl, s, f.output, &f.reporters)
 	case f.output == cli.JSON:
 		return printSweep(c, cl, f.output, s)

@@ -155,8 +155,8 @@ explains the rewrites. One that decides bits changes how results are rounded.`,
 
 // adviseInput adds the remedy to an error about the size of the input, and returns other errors as they are.
 func adviseInput(err error) error {
-	var refused models.InputSizeError
-	if !errors.As(err, &refused) {
+	refused, is := errors.AsType[models.InputSizeError](err)
+	if !is {
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, refused.Remedy(func(in nn.Shape) string { return "--input " + (*inputs.ImageShape)(&in).String() }))
