@@ -7,14 +7,12 @@ import (
 	"os"
 	"slices"
 
+	"convoy/internal/data/codepage"
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/tree"
 	"convoy/internal/job/reading"
-	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/objects"
-	"convoy/internal/text/charset"
-	"convoy/job"
 )
 
 // A tree shows names and tables in UTF-8 if --encoding says what they are in. So the readers see the
@@ -32,29 +30,17 @@ func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (data
 	case errors.As(err, new(*objects.Error)), ctx.Err() != nil || o.Recorded && (err == nil || errors.As(err, new(*reading.Ambiguity))):
 		return s, err
 	case err == nil:
-		notes, question := files.Decoder.Check(slices.Concat(s.ClassNames, s.Targets.Names))
-		if question != nil {
-			return dataset.Set{}, errors.Join(askForEncoding(question), s.Close())
+		notes, err := files.Decoder.Check(slices.Concat(s.ClassNames, s.Targets.Names))
+		if err != nil {
+			return dataset.Set{}, errors.Join(err, s.Close())
 		}
 		s.Notes.Add(notes...)
 		return s, nil
 	}
-	if question, retry := files.Decoder.Explain(err); question != nil {
-		return s, askForEncoding(question)
-	} else if retry {
-		o.Layout.Encoding = charset.Western
+	if err = files.Decoder.Explain(err); err == codepage.ErrWestern {
+		o.Layout.Encoding = codepage.Western
 		s, err = readDecoded(ctx, name, dir, o)
 		s.Notes.Add(notice.Notef("guessed_encoding", "names that are not in UTF-8 are read as windows-1252").Advise("--encoding names another encoding"))
 	}
 	return s, err
-}
-
-// askForEncoding returns the question as an error, which offers a flag for each of its samples.
-func askForEncoding(q *charset.Question) error {
-	if len(q.Samples) == 0 {
-		return errors.New(q.Text)
-	}
-	return &reading.Ambiguity{Question: q.Text, Choices: lists.Map(q.Samples, func(s charset.Sample) reading.Choice {
-		return reading.Choice{Meaning: "they are " + s.Names, Add: reading.Reading{Layout: job.Layout{Encoding: s.Flag}}}
-	})}
 }

@@ -16,10 +16,10 @@ import (
 
 	"convoy/internal/data/archive"
 	"convoy/internal/data/bucket"
+	"convoy/internal/data/codepage"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/system/paths"
-	"convoy/internal/text/charset"
 )
 
 // Tree gives the readers their files: those on the disk or in S3, and those in the archives that it has
@@ -32,7 +32,7 @@ type Tree struct {
 	Opened []io.Closer
 	System *bucket.Files // the disk, and S3 after connect
 
-	Decoder    charset.Decoder
+	Decoder    codepage.Decoder
 	diskPaths  sync.Map // for the paths with a decoded name
 	hasRenamed atomic.Bool
 

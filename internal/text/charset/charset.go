@@ -1,3 +1,4 @@
+// Package charset reads text in the encodings in which editors and spreadsheets save it.
 package charset
 
 import (

@@ -1,4 +1,4 @@
-package charset
+package codepage
 
 import (
 	"cmp"
@@ -57,8 +57,7 @@ func lookup(name string) (*page, error) {
 	return p, nil
 }
 
-// usualIn returns page.usual of an encoding. It is a function rather than a table, so that a program without
-// a Decoder does not link the large East Asian encodings.
+// usualIn returns page.usual of an encoding.
 func usualIn(e encoding.Encoding) func(lead, trail byte) bool {
 	switch e {
 	case simplifiedchinese.GBK, simplifiedchinese.GB18030:

@@ -1,32 +1,26 @@
-package charset
+package codepage
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/job"
 )
 
 // judged is the number of phrases that decide about an encoding.
 const judged = 200
 
-// A Question asks for --encoding.
-type Question struct {
-	Text    string
-	Samples []Sample // in the order of commonPages; none if the bytes fit none of them
-}
-
-// A Sample shows what some names are with a value of --encoding.
-type Sample struct{ Flag, Names string }
-
-// Check returns a question if the names of classes were read as Western text and are not plausible as such. It
+// Check returns an ambiguity if the names of classes were read as Western text and are not plausible as such. It
 // returns a note if they are plausible, or may be UTF-8 by accident. Call it after reading.
-func (d *Decoder) Check(classes []string) (notice.List, *Question) {
+func (d *Decoder) Check(classes []string) (notice.List, error) {
 	var found []guess
 	texts := lists.Map(d.guesses, guess.text)
 	phrases := phrasesIn(strings.Join(classes, "\n"))
@@ -68,9 +62,11 @@ func (d *Decoder) noteAccident(phrases []string) notice.List {
 // Western is the value of --encoding that is only about the names of files.
 const Western = ",windows-1252"
 
-// Explain returns a question if an error of reading quotes text, and a wrong guess may be its cause. retry means
-// that the set should be read again with Western.
-func (d *Decoder) Explain(err error) (_ *Question, retry bool) {
+// ErrWestern is Explain's result if the set should be read again with Western.
+var ErrWestern = errors.New("the names of files are in Windows-1252")
+
+// Explain replaces an error of reading by an ambiguity, if it quotes text and a wrong guess may be its cause.
+func (d *Decoder) Explain(err error) error {
 	message, guesses := err.Error(), d.guesses[:min(judged, len(d.guesses))]
 	quotesBytes := strings.Contains(message, `\x`) || strings.ContainsRune(message, utf8.RuneError)
 	quotes := quotesBytes || strings.ContainsFunc(message, func(r rune) bool { return isHigh(r) && unicode.IsLetter(r) }) ||
@@ -79,12 +75,13 @@ func (d *Decoder) Explain(err error) (_ *Question, retry bool) {
 		})
 	switch {
 	case len(guesses) == 0 || !quotes:
-		return nil, false
+		return err
 	case !areWestern(guesses):
-		return d.ask("some names", guesses, guesses), false
+		return d.ask("some names", guesses, guesses)
+	case quotesBytes && d.names == nil && d.tables == nil && slices.ContainsFunc(guesses, func(g guess) bool { return !g.inTable && g.as == windows }):
+		return ErrWestern
 	}
-	hasWesternNames := slices.ContainsFunc(guesses, func(g guess) bool { return !g.inTable && g.as == windows })
-	return nil, quotesBytes && d.names == nil && d.tables == nil && hasWesternNames
+	return err
 }
 
 func areWestern(guesses []guess) bool {
@@ -102,17 +99,17 @@ func rawsOf(guesses []guess, inTable bool) (raws []string) {
 }
 
 // ask shows phrases in each common code page in which the guessed ones are valid. Tables are asked about first.
-func (d *Decoder) ask(what string, guessed, shown []guess) *Question {
+func (d *Decoder) ask(what string, guessed, shown []guess) error {
 	first := cmp.Or(lists.Find(guessed, func(g guess) bool { return g.inTable }), guessed[0])
 	given := d.names
 	if first.inTable {
 		given = d.tables
 	}
-	q := &Question{Text: fmt.Sprintf("%s, such as %.40q, are not in UTF-8", what, first.raw)}
+	q := &reading.Ambiguity{Question: fmt.Sprintf("%s, such as %.40q, are not in UTF-8", what, first.raw)}
 	if given != nil {
-		q.Text += " or " + given.name
+		q.Question += " or " + given.name
 	}
-	q.Text += ", so --encoding must name their code page"
+	q.Question += ", so --encoding must name their code page"
 	for _, name := range commonPages {
 		p, _ := lookup(name)
 		if !p.fits(rawsOf(guessed, first.inTable)...) || given != nil && given.Encoding == p.Encoding {
@@ -128,7 +125,11 @@ func (d *Decoder) ask(what string, guessed, shown []guess) *Question {
 				texts = append(texts, text)
 			}
 		}
-		q.Samples = append(q.Samples, Sample{d.flagFor(p, first.inTable), lists.First(texts, 5)})
+		add := reading.Reading{Layout: job.Layout{Encoding: d.flagFor(p, first.inTable)}}
+		q.Choices = append(q.Choices, reading.Choice{Meaning: "they are " + lists.First(texts, 5), Add: add})
+	}
+	if len(q.Choices) == 0 {
+		return errors.New(q.Question)
 	}
 	return q
 }

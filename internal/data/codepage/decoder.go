@@ -1,4 +1,4 @@
-package charset
+package codepage
 
 import (
 	"bufio"
@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"unicode/utf8"
+
+	"convoy/internal/text/charset"
 )
 
 // Decoder decodes the text of one set, and remembers its guesses. The zero value knows no encoding.
@@ -118,8 +120,8 @@ func (d *Decoder) Table(ctx context.Context, r io.Reader) (func(io.Reader) io.Re
 // survey returns the distinct phrases of a text, and whether it fits the encoding of tables. A file that
 // is binary or declares itself as Unicode has none.
 func (d *Decoder) survey(ctx context.Context, r io.Reader) (phrases []string, fits bool, err error) {
-	text, seen, fits := bufio.NewReaderSize(r, Sniffed), map[string]bool{}, true
-	start, _ := text.Peek(Sniffed) // the table's reader reports errors, with their rows
+	text, seen, fits := bufio.NewReaderSize(r, charset.Sniffed), map[string]bool{}, true
+	start, _ := text.Peek(charset.Sniffed) // the table's reader reports errors, with their rows
 	if bytes.IndexByte(start, 0) >= 0 || bytes.HasPrefix(start, []byte("\ufeff")) {
 		return nil, true, nil
 	}
