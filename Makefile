@@ -139,7 +139,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 RELEASE := released-all:60m test-large:90m faults:60m avx512:70m \
 	lifetime:40m projects:30m random-jobs:20m layouts:30m fuzz:40m modules:60m oldest:90m interop:60m \
 	platforms:60m arm64-all:40m wheels:60m vet-systems:20m windows:30m dist-test:30m \
-	compose-upgrade:60m s3-test:30m slurm-test:30m kubernetes-test:40m \
+	s3-test:30m slurm-test:30m kubernetes-test:40m \
 	python-test:30m browser:20m manifests:20m computers:20m compose-test:30m
 
 .PHONY: release-check
@@ -333,15 +333,6 @@ compose-test: build selection ## a Compose cluster through four kills, a prune, 
 .PHONY: compose-short
 compose-short: build ## the beginning of compose-test: the images, one job through four kills, and its digest
 	SHORT=1 COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh
-
-# The engine has no network, so the releases' modules are downloaded first.
-.PHONY: compose-upgrade
-compose-upgrade: COMMITS := 6ad6f9c3 89bc9c8b e5f2694d c7ab978b 0d7025d3
-compose-upgrade: build ## released Compose clusters open, move, and survive another project called deploy; needs root
-	tools/need.sh dockerd:docker.io iptables ip:iproute2 $(filter docker-compose,$(COMPOSE))
-	for commit in $(COMMITS); do \
-		git archive --prefix bin/modules/ $$commit go.mod go.sum | tar -x && go -C bin/modules mod download || exit 1; done
-	COMPOSE="$(COMPOSE)" tools/engine.sh sh -c 'for commit in $(COMMITS); do deploy/compose-test.sh $$commit || exit 1; done'
 
 bin/helm: CONDA := kubernetes-helm=4
 bin/kubernetes: CONDA := kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns

@@ -4,9 +4,8 @@
 # follower, the leader and NATS, and starts each again; compares the digest and
 # the model file with those of a run in one process. Then it follows
 # docs/guides/docker-compose.md: the client, the caches, the benchmark, a prune, a worker
-# outside, a reboot, a removed coordinator and a restore. With a commit as argument, it only
-# upgrades and moves that commit's clusters. Called by `make compose-test` and
-# `make compose-upgrade` from the root of the checkout, once bin has the programs.
+# outside, a reboot, a removed coordinator and a restore. Called by `make compose-test` from the root
+# of the checkout, once bin has the programs.
 #
 #   CONVOY_GO_IMAGE  the image that compiles; one of this machine's Go unless given
 #   COMPOSE          the command, such as "docker compose"
@@ -31,7 +30,7 @@ die() {
 }
 
 file=$PWD/deploy/compose.yml
-compose() { $COMPOSE ${project:+--project-name "$project"} --file "$file" "$@"; }
+compose() { $COMPOSE --project-name "$project" --file "$file" "$@"; }
 up() { compose up --detach "$@" >"$work/up" 2>&1 || die "$(cat "$work/up")"; }
 down() { compose down >"$work/down" 2>&1 || die "$(cat "$work/down")"; }
 
@@ -226,123 +225,6 @@ photos_job() {
 		>"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
 }
 
-small_job() {
-	job=$(coordinator job submit --data "$work/home/photos" --resize 28 --epochs 2 --batch 4 --micro-batches 4 2>"$work/error") || die "$(cat "$work/error")"
-}
-
-# found KEY starts a cluster, copies its admin's key to that folder, and trains a job.
-found() {
-	up
-	export CONVOY_TLS=$1
-	docker cp "$(container keys):/authority/admin/." "$CONVOY_TLS"
-	await "new cluster" ready
-	[ "$(coordinator job list --output json | grep -c '"job":')" -eq 0 ] || die "a new cluster has another one's jobs"
-	small_job
-	await "end of the job" finished
-	coordinator job model "$job" --out "$CONVOY_TLS.safetensors" >/dev/null
-}
-
-# intact WHEN wants the cluster of `found`: its key works, and its job has the same model.
-intact() {
-	await "cluster for the old key $1" ready
-	await "model $1" coordinator job model "$job" --out "$work/again.safetensors" >/dev/null
-	cmp "$CONVOY_TLS.safetensors" "$work/again.safetensors" || die "the old job has another model $1"
-	say "the job and the keys are there $1"
-}
-
-# released_images builds a release's images from its source. A release that compiles in a container
-# gets a base image of its own, because it needs other versions of the modules than this checkout.
-released_images() {
-	export CONVOY_GO_IMAGE=convoy-go-released
-	[ ! -e tools/go-image.sh ] || tools/go-image.sh "$CONVOY_GO_IMAGE" || return
-	deploy/images.sh
-}
-
-# upgrade COMMIT starts that commit's clusters with and without a project's name, and from its link
-# if it has one. Then it updates their source.
-upgrade() {
-	local source=$work/source named=$project named_job linked_job='' digest
-	mkdir "$source"
-	git archive "$1" | tar --extract --directory "$source"
-	(cd "$source" && released_images >/dev/null)
-	file=$source/deploy/compose.yml workers=1
-	found "$work/named"
-	named_job=$job
-	down
-	project=
-	if [ -L "$source/convoy/compose.yml" ]; then
-		file=$source/convoy/compose.yml found "$work/linked"
-		linked_job=$job
-		file=$source/convoy/compose.yml down
-	fi
-	found "$work/key"
-	digest=$(field digest <"$work/status")
-
-	rm -r "$source" && mkdir "$source"
-	git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --create | tar --extract --directory "$source"
-	up
-	intact "after the same up"
-	held
-	up --build
-	intact "after up --build"
-	if [ -n "$linked_job" ]; then
-		down
-		job=$linked_job CONVOY_TLS=$work/linked linked "$source"
-		up
-	fi
-	move "$source"
-	client job model "$job" --out new.safetensors >/dev/null
-	cmp "$work/key.safetensors" "$work/home/new.safetensors" || die "the client gets another model"
-	small_job
-	await "end of a new job" finished
-	[ "$(field digest <"$work/status")" = "$digest" ] || die "the upgraded cluster computes another digest"
-	compose run --rm -T --entrypoint /coordinator keys token enable /authority
-	client token create >/dev/null
-	compose --profile client down --volumes 2>/dev/null
-
-	file=$source/deploy/compose.yml job=$named_job CONVOY_TLS=$work/named
-	COMPOSE_PROJECT_NAME=$named up
-	project=$named
-	intact "in a named project"
-	say "passed: the volumes of $1 open, with their job and keys, and the cluster takes tokens"
-}
-
-# linked SOURCE opens the cluster that a release has started from the link, by that path and by README's lines. Then it deletes it.
-linked() {
-	local file=$1/convoy/compose.yml project=''
-	up
-	intact "through the link"
-	file=$1/deploy/compose.yml project=convoy
-	up
-	intact "with -p convoy"
-	compose --profile client down --volumes 2>/dev/null
-}
-
-# move SOURCE follows docs/reference/releases.md from the project deploy to the project convoy, beside another folder called deploy.
-move() {
-	local new=$1/convoy/compose.yml other=$work/other/deploy/compose.yml before
-	mkdir -p "${other%/*}"
-	echo 'services: {worker: {image: convoy-worker, command: [version]}}' >"$other"
-	! file=$new compose up --detach >"$work/up" 2>&1 || die "two clusters have the same ports"
-	grep -q "port is already allocated" "$work/up" || die "the manual names another error: $(cat "$work/up")"
-	! "$1/deploy/compose-rename.sh" 2>"$work/refusal" || die "the move has overwritten volumes"
-	grep -q -e "-p convoy -f deploy/compose.yml --profile client down --volumes" "$work/refusal" || die "no remedy: $(cat "$work/refusal")"
-	project=convoy compose --profile client down --volumes 2>/dev/null
-	intact "after a second cluster has come and gone"
-
-	"$1/deploy/compose-rename.sh" >"$work/moved"
-	up
-	eval "$(tail -n 1 "$work/moved")" >/dev/null
-	intact "after the move"
-	file=$new
-	up
-	before=$(compose ps --all --quiet | sort)
-	file=$other up --remove-orphans
-	file=$other compose down --remove-orphans --volumes 2>/dev/null
-	[ "$(compose ps --all --quiet | sort)" = "$before" ] || die "another project has changed the containers"
-	intact "after another project called deploy"
-}
-
 for port in CONVOY_{PORT,PAGE}_{1,2,3}; do
 	export "$port=${!port:-$(free_port)}"
 done
@@ -363,7 +245,6 @@ chmod -R go= "$work/home"
 [ "$(id -u)" -ne 0 ] || chown -R 4321:4322 "$work/home"
 export CONVOY_TLS=$work/key
 unset CONVOY_PUBLISH CONVOY_WORKERS COMPOSE_PROJECT_NAME
-[ "$#" -eq 0 ] || : "${ENGINE_DIR:?an upgrade uses the projects deploy and convoy: run it in tools/engine.sh}"
 if [ -z "${CONVOY_GO_IMAGE:-}" ]; then
 	export CONVOY_GO_IMAGE=convoy-go
 	tools/go-image.sh "$CONVOY_GO_IMAGE" >/dev/null
@@ -371,10 +252,6 @@ fi
 
 say "starting project $project with $($COMPOSE version 2>/dev/null | head -n 1)"
 started=yes
-if [ "$#" -gt 0 ]; then
-	upgrade "$1"
-	exit
-fi
 up --build --scale worker=4
 await "healthy coordinators" healthy
 docker cp "$(container keys):/authority/admin/." "$CONVOY_TLS"

@@ -7,11 +7,9 @@
 # alike, hence without a version. An `up` without --build keeps an earlier release's images, so
 # each service must start with those too.
 #
-# Without -p, Compose names the project and its volumes after the file's folder. Released clusters
-# have the project `deploy` from this path, or `convoy` from the link convoy/compose.yml. A name in
-# this file would hide the volumes of one of them. Fixed names for the volumes would be shared by all
-# projects, so that `-p test down --volumes` would delete them. A file cannot replace the link:
-# docker-compose 1.29 has no `include`, and cannot extend a service that has depends_on.
+# Without -p, Compose names the project and its volumes after the file's folder, `deploy`. Clusters
+# exist in that project and in `convoy`, so a name in this file would hide the volumes of some. Fixed
+# names for the volumes would be shared by all projects, so that `-p test down --volumes` would delete them.
 
 # Only one service builds each image, because parallel builds of one name can conflict.
 x-build: &build
