@@ -71,13 +71,12 @@ func uid(c *clustertest.Cluster) string {
 
 // progressOf returns some lines that a job's log has once it has ended.
 func progressOf(c *clustertest.Cluster, job string) (texts []string) {
-	lines, err := api.NewJobsClient(c.Client.Connections()[0]).Logs(c.T.Context(), &api.LogsRequest{Job: job})
-	c.Must(err, "logs")
-	for l, err := lines.Recv(); err == nil; l, err = lines.Recv() {
+	c.Must(c.Client.Logs(c.T.Context(), job, false, func(l *api.LogLine) error {
 		if strings.HasPrefix(l.Text, "epoch") || strings.HasPrefix(l.Text, "started") {
 			texts = append(texts, l.Text)
 		}
-	}
+		return nil
+	}), "logs")
 	return texts
 }
 

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"convoy/api"
 	"convoy/client"
 	"convoy/data"
@@ -58,9 +61,14 @@ func TestCancelKeepsTheStep(t *testing.T) {
 	c.Pause(paused)
 	wantSaved(t, c, cancel(paused), api.Phase_PHASE_CANCELLED)
 
-	// A client of an earlier release makes one call and reads the phase.
-	ctx, _ := testenv.PatientContext(t)
-	s, err := api.NewJobsClient(c.Client.Connections()[0]).Cancel(ctx, &api.JobRequest{Job: started("earlier")})
+	// A plain gRPC client makes one call and reads the phase.
+	var s *api.JobStatus
+	var err error
+	plain := started("plain")
+	c.Eventually("a leader to answer", func(ctx context.Context) bool {
+		s, err = api.NewJobsClient(c.Client.Connections()[0]).Cancel(ctx, &api.JobRequest{Job: plain})
+		return status.Code(err) != codes.Unavailable
+	})
 	c.Must(err, "cancel")
 	wantSaved(t, c, s, api.Phase_PHASE_CANCELLED)
 

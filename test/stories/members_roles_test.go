@@ -44,8 +44,10 @@ func TestRoles(t *testing.T) {
 	at := func(ring *keys.Ring) grpc.ClientConnInterface { return c.Dial(ring).Connections()[follower[1]-'1'] }
 
 	revoked := at(a.Key(keys.Admin, "gone"))
-	_, err := api.NewJobsClient(revoked).List(ctx, &api.ListRequest{})
-	c.Must(err, "list before the revocation")
+	c.Eventually("a list before the revocation", func(ctx context.Context) bool {
+		_, err := api.NewJobsClient(revoked).List(ctx, &api.ListRequest{})
+		return err == nil
+	})
 	c.Must(c.Client.Revoke(ctx, a.Revoked("gone")), "revoke")
 	c.Eventually("the open connection ends", func(ctx context.Context) bool {
 		_, err := api.NewReplicasClient(revoked).Held(ctx, &api.HeldRequest{})
@@ -70,15 +72,25 @@ func TestRoles(t *testing.T) {
 	} {
 		fields["worker"] = map[string]string{"worker": "lab", "coordinator": "r1-worker"}[name]
 		for _, m := range allCalls() {
-			err := call(ctx, test.conn, m, fields)
-			moved()
 			may := test.may == "all" || slices.Contains(strings.Fields(test.may), string(m.Name()))
+			err := call(ctx, test.conn, m, fields)
+			// Only a leader can refuse a call about another's job, and there is none during an election.
+			for !may && test.refusal == codes.PermissionDenied && status.Code(err) == codes.Unavailable {
+				c.Leader()
+				err = call(ctx, test.conn, m, fields)
+			}
+			moved()
 			if code := status.Code(err); (code != test.refusal) != may || code == codes.Unimplemented {
 				t.Errorf("%s, %s: %v; allowed: %v", name, m.Name(), err, may)
 			}
 		}
 	}
-	_, err = api.NewFeaturesClient(at(a.Key(keys.Worker, "lab"))).ShareFeatures(ctx, &api.ShareFeaturesRequest{Worker: "other"})
+	var err error
+	features := api.NewFeaturesClient(at(a.Key(keys.Worker, "lab")))
+	c.Eventually("an answer of the leader", func(ctx context.Context) bool {
+		_, err = features.ShareFeatures(ctx, &api.ShareFeaturesRequest{Worker: "other"})
+		return status.Code(err) != codes.Unavailable
+	})
 	if status.Code(err) != codes.PermissionDenied {
 		t.Errorf("features in another worker's name: %v", err)
 	}
@@ -100,9 +112,13 @@ func adasThings(ctx context.Context, c *clustertest.Cluster) map[protoreflect.Na
 	c.Must(err, "submit")
 	_, err = ada.Cancel(ctx, j.Job)
 	c.Must(err, "cancel")
-	sweep, err := api.NewExperimentsClient(ada.Connections()[0]).SubmitSweep(ctx, &api.SubmitSweepRequest{
-		RequestId: "a-request-of-ada-2", Owner: "bob", Plan: &api.SweepPlan{Name: "s", Metric: job.MetricLoss, Keys: []string{"seed"}},
-		Trials: []*api.TrialRequest{{JobFile: s.File, Values: []string{"1"}}}, Manifests: [][]byte{set.Manifest.Canonical()},
+	var sweep *api.SweepRecord
+	c.Eventually("a leader to take the sweep", func(ctx context.Context) bool {
+		sweep, err = api.NewExperimentsClient(ada.Connections()[0]).SubmitSweep(ctx, &api.SubmitSweepRequest{
+			RequestId: "a-request-of-ada-2", Owner: "bob", Plan: &api.SweepPlan{Name: "s", Metric: job.MetricLoss, Keys: []string{"seed"}},
+			Trials: []*api.TrialRequest{{JobFile: s.File, Values: []string{"1"}}}, Manifests: [][]byte{set.Manifest.Canonical()},
+		})
+		return status.Code(err) != codes.Unavailable
 	})
 	c.Must(err, "sweep")
 	manifest := set.Manifest.Digest()
