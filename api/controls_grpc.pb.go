@@ -30,8 +30,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Controls takes machines out of service, and changes and cancels submitted
-// jobs. The leader answers. All calls that change something need version 10 of
-// the log.
+// jobs. The leader answers.
 type ControlsClient interface {
 	// FindMachines returns the machines with the given names. The error is
 	// NOT_FOUND if a name is unknown.
@@ -102,8 +101,7 @@ func (c *controlsClient) CancelJobs(ctx context.Context, in *CancelJobsRequest, 
 // for forward compatibility.
 //
 // Controls takes machines out of service, and changes and cancels submitted
-// jobs. The leader answers. All calls that change something need version 10 of
-// the log.
+// jobs. The leader answers.
 type ControlsServer interface {
 	// FindMachines returns the machines with the given names. The error is
 	// NOT_FOUND if a name is unknown.

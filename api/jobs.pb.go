@@ -25,7 +25,7 @@ const (
 type LogState int32
 
 const (
-	LogState_LOG_STATE_UNSPECIFIED LogState = 0 // an earlier release does not say
+	LogState_LOG_STATE_UNSPECIFIED LogState = 0 // never sent
 	LogState_LOG_STATE_EMPTY       LogState = 1 // nothing, or a restored backup; its folder shows no cluster that has run
 	LogState_LOG_STATE_FOUNDED     LogState = 2 // the first members of a new cluster, and no election
 	LogState_LOG_STATE_PARTIAL     LogState = 3 // its folder belongs to a cluster, but it may lack committed entries
@@ -227,9 +227,7 @@ func (x *SubmitResponse) GetJob() *JobStatus {
 
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Paged         bool                   `protobuf:"varint,1,opt,name=paged,proto3" json:"paged,omitempty"`                          // the caller requests further pages
-	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                           // a job's ID; only jobs submitted later are returned
-	Query         *JobQuery              `protobuf:"bytes,60,opt,name=query,proto3" json:"query,omitempty"`                          // if it is set, paged and after are ignored
+	Query         *JobQuery              `protobuf:"bytes,60,opt,name=query,proto3" json:"query,omitempty"`                          // unset means all jobs, which must then fit into one answer
 	PageToken     string                 `protobuf:"bytes,61,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"` // next_page_token of the last answer to this query
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -263,20 +261,6 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
 	return file_jobs_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *ListRequest) GetPaged() bool {
-	if x != nil {
-		return x.Paged
-	}
-	return false
-}
-
-func (x *ListRequest) GetAfter() string {
-	if x != nil {
-		return x.After
-	}
-	return ""
 }
 
 func (x *ListRequest) GetQuery() *JobQuery {
@@ -362,14 +346,11 @@ func (x *JobQuery) GetWithoutFolds() bool {
 	return false
 }
 
-// ListResponse holds jobs in the order of submission. If the caller does not
-// page and the response would be too large, the oldest jobs lack recipe and job
-// file.
+// ListResponse is one page of the jobs that a query chooses.
 type ListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []*JobStatus           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                                          // to get the next page, set after to the last job's ID
-	Queried       bool                   `protobuf:"varint,60,opt,name=queried,proto3" json:"queried,omitempty"`                                   // the query chose and sorted the jobs; earlier releases ignore it
+	Queried       bool                   `protobuf:"varint,60,opt,name=queried,proto3" json:"queried,omitempty"`                                   // always true; clients of release 8 read it
 	NextPageToken string                 `protobuf:"bytes,61,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"` // empty on the last page; valid after deletions and at any leader
 	Total         uint64                 `protobuf:"varint,62,opt,name=total,proto3" json:"total,omitempty"`                                       // jobs that match the query; only on the first page
 	unknownFields protoimpl.UnknownFields
@@ -411,13 +392,6 @@ func (x *ListResponse) GetJobs() []*JobStatus {
 		return x.Jobs
 	}
 	return nil
-}
-
-func (x *ListResponse) GetMore() bool {
-	if x != nil {
-		return x.More
-	}
-	return false
 }
 
 func (x *ListResponse) GetQueried() bool {
@@ -3255,24 +3229,21 @@ const file_jobs_proto_rawDesc = "" +
 	"\rdata_warnings\x18\v \x03(\tR\fdataWarnings\x12.\n" +
 	"\x05folds\x18\x14 \x03(\v2\x18.convoy.v1.SubmitRequestR\x05folds\"8\n" +
 	"\x0eSubmitResponse\x12&\n" +
-	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"\x83\x01\n" +
-	"\vListRequest\x12\x14\n" +
-	"\x05paged\x18\x01 \x01(\bR\x05paged\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\tR\x05after\x12)\n" +
+	"\x03job\x18\x01 \x01(\v2\x14.convoy.v1.JobStatusR\x03job\"c\n" +
+	"\vListRequest\x12)\n" +
 	"\x05query\x18< \x01(\v2\x13.convoy.v1.JobQueryR\x05query\x12\x1d\n" +
 	"\n" +
-	"page_token\x18= \x01(\tR\tpageToken\"v\n" +
+	"page_token\x18= \x01(\tR\tpageTokenJ\x04\b\x01\x10\x02J\x04\b\x02\x10\x03\"v\n" +
 	"\bJobQuery\x12\x14\n" +
 	"\x05where\x18\x01 \x03(\tR\x05where\x12\x12\n" +
 	"\x04sort\x18\x02 \x03(\tR\x04sort\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12#\n" +
-	"\rwithout_folds\x18\x04 \x01(\bR\fwithoutFolds\"\xa4\x01\n" +
+	"\rwithout_folds\x18\x04 \x01(\bR\fwithoutFolds\"\x96\x01\n" +
 	"\fListResponse\x12(\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobStatusR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x14.convoy.v1.JobStatusR\x04jobs\x12\x18\n" +
 	"\aqueried\x18< \x01(\bR\aqueried\x12&\n" +
 	"\x0fnext_page_token\x18= \x01(\tR\rnextPageToken\x12\x14\n" +
-	"\x05total\x18> \x01(\x04R\x05total\"\x91\x01\n" +
+	"\x05total\x18> \x01(\x04R\x05totalJ\x04\b\x02\x10\x03\"\x91\x01\n" +
 	"\n" +
 	"JobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +

@@ -143,7 +143,7 @@ type Measuring int32
 
 const (
 	Measuring_MEASURING_NEVER    Measuring = 0 // the log had version 1 or 2, so a replica might not know Measured
-	Measuring_MEASURING_OPTIONAL Measuring = 1 // unless a worker of an earlier release computes a part of the evaluation
+	Measuring_MEASURING_OPTIONAL Measuring = 1 // no decision of the job depends on them
 	Measuring_MEASURING_REQUIRED Measuring = 2 // the job's results depend on it, so such workers do not get the job
 )
 
@@ -223,7 +223,6 @@ type Entry struct {
 	//	*Entry_WebhookSwitch
 	//	*Entry_WebhookDone
 	//	*Entry_JobEnd
-	//	*Entry_JobLosses
 	//	*Entry_TokensEnable
 	//	*Entry_TokenPut
 	//	*Entry_TokenUse
@@ -524,15 +523,6 @@ func (x *Entry) GetJobEnd() *JobEnd {
 	return nil
 }
 
-func (x *Entry) GetJobLosses() *JobLosses {
-	if x != nil {
-		if x, ok := x.Body.(*Entry_JobLosses); ok {
-			return x.JobLosses
-		}
-	}
-	return nil
-}
-
 func (x *Entry) GetTokensEnable() *TokensEnable {
 	if x != nil {
 		if x, ok := x.Body.(*Entry_TokensEnable); ok {
@@ -733,10 +723,6 @@ type Entry_JobEnd struct {
 	JobEnd *JobEnd `protobuf:"bytes,120,opt,name=job_end,json=jobEnd,proto3,oneof"`
 }
 
-type Entry_JobLosses struct {
-	JobLosses *JobLosses `protobuf:"bytes,121,opt,name=job_losses,json=jobLosses,proto3,oneof"`
-}
-
 type Entry_TokensEnable struct {
 	// The entries from here on need version 4.
 	TokensEnable *TokensEnable `protobuf:"bytes,130,opt,name=tokens_enable,json=tokensEnable,proto3,oneof"`
@@ -761,7 +747,6 @@ type Entry_JobCrossValidated struct {
 }
 
 type Entry_DrainChange struct {
-	// The entries from here on need version 10.
 	DrainChange *DrainChange `protobuf:"bytes,200,opt,name=drain_change,json=drainChange,proto3,oneof"`
 }
 
@@ -832,8 +817,6 @@ func (*Entry_WebhookSwitch) isEntry_Body() {}
 func (*Entry_WebhookDone) isEntry_Body() {}
 
 func (*Entry_JobEnd) isEntry_Body() {}
-
-func (*Entry_JobLosses) isEntry_Body() {}
 
 func (*Entry_TokensEnable) isEntry_Body() {}
 
@@ -2619,129 +2602,6 @@ func (x *JobEnd) GetJob() string {
 	return ""
 }
 
-// JobLosses replaces a job's list of workers that vanished, one after the
-// other, while they loaded or computed one step. Only leaders of earlier
-// releases propose it, and read the list.
-type JobLosses struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Step          uint64                 `protobuf:"varint,2,opt,name=step,proto3" json:"step,omitempty"`
-	Losses        []*Loss                `protobuf:"bytes,3,rep,name=losses,proto3" json:"losses,omitempty"` // the newest ones, oldest first
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *JobLosses) Reset() {
-	*x = JobLosses{}
-	mi := &file_log_proto_msgTypes[26]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *JobLosses) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*JobLosses) ProtoMessage() {}
-
-func (x *JobLosses) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use JobLosses.ProtoReflect.Descriptor instead.
-func (*JobLosses) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
-}
-
-func (x *JobLosses) GetJob() string {
-	if x != nil {
-		return x.Job
-	}
-	return ""
-}
-
-func (x *JobLosses) GetStep() uint64 {
-	if x != nil {
-		return x.Step
-	}
-	return 0
-}
-
-func (x *JobLosses) GetLosses() []*Loss {
-	if x != nil {
-		return x.Losses
-	}
-	return nil
-}
-
-type Loss struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
-	Incarnation   string                 `protobuf:"bytes,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Loading       bool                   `protobuf:"varint,3,opt,name=loading,proto3" json:"loading,omitempty"` // it held no state of the job yet
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Loss) Reset() {
-	*x = Loss{}
-	mi := &file_log_proto_msgTypes[27]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Loss) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Loss) ProtoMessage() {}
-
-func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
-func (*Loss) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
-}
-
-func (x *Loss) GetWorker() string {
-	if x != nil {
-		return x.Worker
-	}
-	return ""
-}
-
-func (x *Loss) GetIncarnation() string {
-	if x != nil {
-		return x.Incarnation
-	}
-	return ""
-}
-
-func (x *Loss) GetLoading() bool {
-	if x != nil {
-		return x.Loading
-	}
-	return false
-}
-
 // Drain says that an operator has taken a machine out of service.
 type Drain struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2755,7 +2615,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2627,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2640,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Drain) GetMachine() string {
@@ -2825,7 +2685,7 @@ type DrainChange struct {
 
 func (x *DrainChange) Reset() {
 	*x = DrainChange{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +2697,7 @@ func (x *DrainChange) String() string {
 func (*DrainChange) ProtoMessage() {}
 
 func (x *DrainChange) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +2710,7 @@ func (x *DrainChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainChange.ProtoReflect.Descriptor instead.
 func (*DrainChange) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrainChange) GetTurns() map[string]uint64 {
@@ -2889,7 +2749,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2901,7 +2761,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2914,7 +2774,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobUpdate) GetJob() string {
@@ -2956,7 +2816,7 @@ type JobsCancel struct {
 
 func (x *JobsCancel) Reset() {
 	*x = JobsCancel{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2968,7 +2828,7 @@ func (x *JobsCancel) String() string {
 func (*JobsCancel) ProtoMessage() {}
 
 func (x *JobsCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2981,7 +2841,7 @@ func (x *JobsCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobsCancel.ProtoReflect.Descriptor instead.
 func (*JobsCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobsCancel) GetJobs() []string {
@@ -3006,7 +2866,7 @@ type JobResumeFailed struct {
 
 func (x *JobResumeFailed) Reset() {
 	*x = JobResumeFailed{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +2878,7 @@ func (x *JobResumeFailed) String() string {
 func (*JobResumeFailed) ProtoMessage() {}
 
 func (x *JobResumeFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +2891,7 @@ func (x *JobResumeFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResumeFailed.ProtoReflect.Descriptor instead.
 func (*JobResumeFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobResumeFailed) GetJob() string {
@@ -3064,7 +2924,7 @@ type Thresholds struct {
 
 func (x *Thresholds) Reset() {
 	*x = Thresholds{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +2936,7 @@ func (x *Thresholds) String() string {
 func (*Thresholds) ProtoMessage() {}
 
 func (x *Thresholds) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +2949,7 @@ func (x *Thresholds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thresholds.ProtoReflect.Descriptor instead.
 func (*Thresholds) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Thresholds) GetValues() []float32 {
@@ -3113,7 +2973,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +2985,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +2998,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -3182,7 +3042,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3194,7 +3054,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3207,7 +3067,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -3244,7 +3104,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3116,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3129,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *JobPause) GetJob() string {
@@ -3300,7 +3160,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3312,7 +3172,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3185,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -3361,7 +3221,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3233,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3246,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JobResume) GetJob() string {
@@ -3416,7 +3276,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3288,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3301,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -3475,7 +3335,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3487,7 +3347,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3500,7 +3360,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -3520,7 +3380,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3392,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3405,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -3566,7 +3426,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3578,7 +3438,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3591,7 +3451,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -3618,7 +3478,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3630,7 +3490,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3643,7 +3503,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -3682,7 +3542,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3554,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3567,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3849,7 +3709,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +3721,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +3734,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TokenState) GetIssuer() []byte {
@@ -3917,7 +3777,7 @@ type TokensEnable struct {
 
 func (x *TokensEnable) Reset() {
 	*x = TokensEnable{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3929,7 +3789,7 @@ func (x *TokensEnable) String() string {
 func (*TokensEnable) ProtoMessage() {}
 
 func (x *TokensEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +3802,7 @@ func (x *TokensEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
 func (*TokensEnable) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TokensEnable) GetIssuer() []byte {
@@ -3981,7 +3841,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3993,7 +3853,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4006,7 +3866,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TokenRecord) GetId() string {
@@ -4065,7 +3925,7 @@ type TokenUse struct {
 
 func (x *TokenUse) Reset() {
 	*x = TokenUse{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4077,7 +3937,7 @@ func (x *TokenUse) String() string {
 func (*TokenUse) ProtoMessage() {}
 
 func (x *TokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4090,7 +3950,7 @@ func (x *TokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
 func (*TokenUse) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TokenUse) GetToken() *TokenRecord {
@@ -4135,7 +3995,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4147,7 +4007,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4160,7 +4020,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *KeyRecord) GetName() string {
@@ -4239,7 +4099,6 @@ type JobRecord struct {
 	TeacherSet         string                 `protobuf:"bytes,170,opt,name=teacher_set,json=teacherSet,proto3" json:"teacher_set,omitempty"` // and that of the teacher, or empty
 	Unfamiliar         uint32                 `protobuf:"varint,171,opt,name=unfamiliar,proto3" json:"unfamiliar,omitempty"`                  // see JobUnfamiliar
 	Ending             *Ending                `protobuf:"bytes,120,opt,name=ending,proto3" json:"ending,omitempty"`                           // until the job has ended
-	Losses             *JobLosses             `protobuf:"bytes,121,opt,name=losses,proto3" json:"losses,omitempty"`                           // until their step is committed
 	Cause              Cause                  `protobuf:"varint,122,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
 	Validation         *Scores                `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"` // in the last committed evaluation of validation examples
 	TestMeasured       *Measured              `protobuf:"bytes,131,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
@@ -4263,7 +4122,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4134,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4147,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -4564,13 +4423,6 @@ func (x *JobRecord) GetEnding() *Ending {
 	return nil
 }
 
-func (x *JobRecord) GetLosses() *JobLosses {
-	if x != nil {
-		return x.Losses
-	}
-	return nil
-}
-
 func (x *JobRecord) GetCause() Cause {
 	if x != nil {
 		return x.Cause
@@ -4674,7 +4526,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4538,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4551,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -4738,7 +4590,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4750,7 +4602,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4763,7 +4615,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -4835,7 +4687,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4847,7 +4699,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4860,7 +4712,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -5002,7 +4854,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5014,7 +4866,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5027,7 +4879,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Ack) GetJob() string {
@@ -5130,7 +4982,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5142,7 +4994,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5155,7 +5007,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -5309,7 +5161,7 @@ var File_log_proto protoreflect.FileDescriptor
 
 const file_log_proto_rawDesc = "" +
 	"\n" +
-	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xd3\x11\n" +
+	"\tlog.proto\x12\tconvoy.v1\x1a\fscores.proto\x1a\vsweep.proto\"\xa2\x11\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x0e\n" +
@@ -5352,9 +5204,7 @@ const file_log_proto_rawDesc = "" +
 	"\tretention\x18G \x01(\v2\x14.convoy.v1.RetentionH\x00R\tretention\x12A\n" +
 	"\x0ewebhook_switch\x18n \x01(\v2\x18.convoy.v1.WebhookSwitchH\x00R\rwebhookSwitch\x12;\n" +
 	"\fwebhook_done\x18o \x01(\v2\x16.convoy.v1.WebhookDoneH\x00R\vwebhookDone\x12,\n" +
-	"\ajob_end\x18x \x01(\v2\x11.convoy.v1.JobEndH\x00R\x06jobEnd\x125\n" +
-	"\n" +
-	"job_losses\x18y \x01(\v2\x14.convoy.v1.JobLossesH\x00R\tjobLosses\x12?\n" +
+	"\ajob_end\x18x \x01(\v2\x11.convoy.v1.JobEndH\x00R\x06jobEnd\x12?\n" +
 	"\rtokens_enable\x18\x82\x01 \x01(\v2\x17.convoy.v1.TokensEnableH\x00R\ftokensEnable\x126\n" +
 	"\ttoken_put\x18\x83\x01 \x01(\v2\x16.convoy.v1.TokenRecordH\x00R\btokenPut\x123\n" +
 	"\ttoken_use\x18\x84\x01 \x01(\v2\x13.convoy.v1.TokenUseH\x00R\btokenUse\x12B\n" +
@@ -5367,7 +5217,7 @@ const file_log_proto_rawDesc = "" +
 	"jobsCancel\x12I\n" +
 	"\x11job_resume_failed\x18\xcb\x01 \x01(\v2\x1a.convoy.v1.JobResumeFailedH\x00R\x0fjobResumeFailed\x12F\n" +
 	"\x10job_rates_change\x18\xcc\x01 \x01(\v2\x19.convoy.v1.JobRatesChangeH\x00R\x0ejobRatesChangeB\x06\n" +
-	"\x04body\"\x92\x01\n" +
+	"\x04bodyJ\x04\by\x10z\"\x92\x01\n" +
 	"\x11JobCrossValidated\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x122\n" +
 	"\x06result\x18\x02 \x01(\v2\x1a.convoy.v1.CrossValidationR\x06result\x127\n" +
@@ -5512,15 +5362,7 @@ const file_log_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12&\n" +
 	"\x05cause\x18\x03 \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\"\x1a\n" +
 	"\x06JobEnd\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\"Z\n" +
-	"\tJobLosses\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
-	"\x04step\x18\x02 \x01(\x04R\x04step\x12'\n" +
-	"\x06losses\x18\x03 \x03(\v2\x0f.convoy.v1.LossR\x06losses\"Z\n" +
-	"\x04Loss\x12\x16\n" +
-	"\x06worker\x18\x01 \x01(\tR\x06worker\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x18\n" +
-	"\aloading\x18\x03 \x01(\bR\aloading\"h\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\"h\n" +
 	"\x05Drain\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +
@@ -5653,7 +5495,7 @@ const file_log_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\fR\x06serial\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\tR\x05token\x12\x16\n" +
-	"\x06former\x18\x05 \x01(\bR\x06former\"\xb2\x10\n" +
+	"\x06former\x18\x05 \x01(\bR\x06former\"\x8a\x10\n" +
 	"\tJobRecord\x12,\n" +
 	"\x06submit\x18\x01 \x01(\v2\x14.convoy.v1.JobSubmitR\x06submit\x12&\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x10.convoy.v1.PhaseR\x05phase\x12\x16\n" +
@@ -5704,8 +5546,7 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"unfamiliar\x18\xab\x01 \x01(\rR\n" +
 	"unfamiliar\x12)\n" +
-	"\x06ending\x18x \x01(\v2\x11.convoy.v1.EndingR\x06ending\x12,\n" +
-	"\x06losses\x18y \x01(\v2\x14.convoy.v1.JobLossesR\x06losses\x12&\n" +
+	"\x06ending\x18x \x01(\v2\x11.convoy.v1.EndingR\x06ending\x12&\n" +
 	"\x05cause\x18z \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\x122\n" +
 	"\n" +
 	"validation\x18\x82\x01 \x01(\v2\x11.convoy.v1.ScoresR\n" +
@@ -5726,7 +5567,7 @@ const file_log_proto_rawDesc = "" +
 	"\x10resumed_failures\x18\xc9\x01 \x01(\rR\x0fresumedFailures\x1a>\n" +
 	"\x10WorkersUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01J\x04\by\x10z\"\x83\x01\n" +
 	"\bStanding\x12(\n" +
 	"\x04best\x18\x01 \x01(\v2\x14.convoy.v1.EvaluatedR\x04best\x120\n" +
 	"\bimproved\x18\x02 \x01(\v2\x14.convoy.v1.EvaluatedR\bimproved\x12\x1b\n" +
@@ -5834,7 +5675,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),                // 0: convoy.v1.Cause
 	(Phase)(0),                // 1: convoy.v1.Phase
@@ -5865,48 +5706,46 @@ var file_log_proto_goTypes = []any{
 	(*JobFailed)(nil),         // 26: convoy.v1.JobFailed
 	(*Ending)(nil),            // 27: convoy.v1.Ending
 	(*JobEnd)(nil),            // 28: convoy.v1.JobEnd
-	(*JobLosses)(nil),         // 29: convoy.v1.JobLosses
-	(*Loss)(nil),              // 30: convoy.v1.Loss
-	(*Drain)(nil),             // 31: convoy.v1.Drain
-	(*DrainChange)(nil),       // 32: convoy.v1.DrainChange
-	(*JobUpdate)(nil),         // 33: convoy.v1.JobUpdate
-	(*JobsCancel)(nil),        // 34: convoy.v1.JobsCancel
-	(*JobResumeFailed)(nil),   // 35: convoy.v1.JobResumeFailed
-	(*Thresholds)(nil),        // 36: convoy.v1.Thresholds
-	(*JobLabel)(nil),          // 37: convoy.v1.JobLabel
-	(*JobSuspect)(nil),        // 38: convoy.v1.JobSuspect
-	(*JobPause)(nil),          // 39: convoy.v1.JobPause
-	(*JobPaused)(nil),         // 40: convoy.v1.JobPaused
-	(*JobResume)(nil),         // 41: convoy.v1.JobResume
-	(*ClusterBegin)(nil),      // 42: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),        // 43: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),     // 44: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),       // 45: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),    // 46: convoy.v1.ClusterUpgrade
-	(*Control)(nil),           // 47: convoy.v1.Control
-	(*TokenState)(nil),        // 48: convoy.v1.TokenState
-	(*TokensEnable)(nil),      // 49: convoy.v1.TokensEnable
-	(*TokenRecord)(nil),       // 50: convoy.v1.TokenRecord
-	(*TokenUse)(nil),          // 51: convoy.v1.TokenUse
-	(*KeyRecord)(nil),         // 52: convoy.v1.KeyRecord
-	(*JobRecord)(nil),         // 53: convoy.v1.JobRecord
-	(*Standing)(nil),          // 54: convoy.v1.Standing
-	(*Evaluated)(nil),         // 55: convoy.v1.Evaluated
-	(*StepRow)(nil),           // 56: convoy.v1.StepRow
-	(*Ack)(nil),               // 57: convoy.v1.Ack
-	(*LedgerRow)(nil),         // 58: convoy.v1.LedgerRow
-	nil,                       // 59: convoy.v1.DrainChange.TurnsEntry
-	nil,                       // 60: convoy.v1.JobResumeFailed.ThresholdsEntry
-	nil,                       // 61: convoy.v1.Control.SetsEntry
-	nil,                       // 62: convoy.v1.Control.DrainTurnsEntry
-	nil,                       // 63: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),       // 64: convoy.v1.SweepCancel
-	(*CrossValidation)(nil),   // 65: convoy.v1.CrossValidation
-	(*Copies)(nil),            // 66: convoy.v1.Copies
-	(*SweepRecord)(nil),       // 67: convoy.v1.SweepRecord
-	(*Measured)(nil),          // 68: convoy.v1.Measured
-	(*Scores)(nil),            // 69: convoy.v1.Scores
-	(*Course)(nil),            // 70: convoy.v1.Course
+	(*Drain)(nil),             // 29: convoy.v1.Drain
+	(*DrainChange)(nil),       // 30: convoy.v1.DrainChange
+	(*JobUpdate)(nil),         // 31: convoy.v1.JobUpdate
+	(*JobsCancel)(nil),        // 32: convoy.v1.JobsCancel
+	(*JobResumeFailed)(nil),   // 33: convoy.v1.JobResumeFailed
+	(*Thresholds)(nil),        // 34: convoy.v1.Thresholds
+	(*JobLabel)(nil),          // 35: convoy.v1.JobLabel
+	(*JobSuspect)(nil),        // 36: convoy.v1.JobSuspect
+	(*JobPause)(nil),          // 37: convoy.v1.JobPause
+	(*JobPaused)(nil),         // 38: convoy.v1.JobPaused
+	(*JobResume)(nil),         // 39: convoy.v1.JobResume
+	(*ClusterBegin)(nil),      // 40: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),        // 41: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),     // 42: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),       // 43: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),    // 44: convoy.v1.ClusterUpgrade
+	(*Control)(nil),           // 45: convoy.v1.Control
+	(*TokenState)(nil),        // 46: convoy.v1.TokenState
+	(*TokensEnable)(nil),      // 47: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),       // 48: convoy.v1.TokenRecord
+	(*TokenUse)(nil),          // 49: convoy.v1.TokenUse
+	(*KeyRecord)(nil),         // 50: convoy.v1.KeyRecord
+	(*JobRecord)(nil),         // 51: convoy.v1.JobRecord
+	(*Standing)(nil),          // 52: convoy.v1.Standing
+	(*Evaluated)(nil),         // 53: convoy.v1.Evaluated
+	(*StepRow)(nil),           // 54: convoy.v1.StepRow
+	(*Ack)(nil),               // 55: convoy.v1.Ack
+	(*LedgerRow)(nil),         // 56: convoy.v1.LedgerRow
+	nil,                       // 57: convoy.v1.DrainChange.TurnsEntry
+	nil,                       // 58: convoy.v1.JobResumeFailed.ThresholdsEntry
+	nil,                       // 59: convoy.v1.Control.SetsEntry
+	nil,                       // 60: convoy.v1.Control.DrainTurnsEntry
+	nil,                       // 61: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),       // 62: convoy.v1.SweepCancel
+	(*CrossValidation)(nil),   // 63: convoy.v1.CrossValidation
+	(*Copies)(nil),            // 64: convoy.v1.Copies
+	(*SweepRecord)(nil),       // 65: convoy.v1.SweepRecord
+	(*Measured)(nil),          // 66: convoy.v1.Measured
+	(*Scores)(nil),            // 67: convoy.v1.Scores
+	(*Course)(nil),            // 68: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
 	7,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
@@ -5917,99 +5756,96 @@ var file_log_proto_depIdxs = []int32{
 	24, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
 	25, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
 	26, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	39, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	40, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	41, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	38, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	42, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	46, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	37, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	38, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	39, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	36, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	40, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	44, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
 	11, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
 	12, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
 	9,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	64, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	62, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
 	13, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	43, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	37, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	41, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	35, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
 	16, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
 	14, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	44, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	45, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	42, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	43, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
 	28, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	29, // 26: convoy.v1.Entry.job_losses:type_name -> convoy.v1.JobLosses
-	49, // 27: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
-	50, // 28: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
-	51, // 29: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
-	6,  // 30: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
-	4,  // 31: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
-	32, // 32: convoy.v1.Entry.drain_change:type_name -> convoy.v1.DrainChange
-	33, // 33: convoy.v1.Entry.job_update:type_name -> convoy.v1.JobUpdate
-	34, // 34: convoy.v1.Entry.jobs_cancel:type_name -> convoy.v1.JobsCancel
-	35, // 35: convoy.v1.Entry.job_resume_failed:type_name -> convoy.v1.JobResumeFailed
-	5,  // 36: convoy.v1.Entry.job_rates_change:type_name -> convoy.v1.JobRatesChange
-	65, // 37: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
-	15, // 38: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
-	10, // 39: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	66, // 40: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	8,  // 41: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	67, // 42: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	7,  // 43: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	14, // 44: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	14, // 45: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	20, // 46: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	21, // 47: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	68, // 48: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 49: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 50: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 51: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	30, // 52: convoy.v1.JobLosses.losses:type_name -> convoy.v1.Loss
-	59, // 53: convoy.v1.DrainChange.turns:type_name -> convoy.v1.DrainChange.TurnsEntry
-	60, // 54: convoy.v1.JobResumeFailed.thresholds:type_name -> convoy.v1.JobResumeFailed.ThresholdsEntry
-	67, // 55: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	9,  // 56: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	53, // 57: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	61, // 58: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	14, // 59: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	53, // 60: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	48, // 61: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	31, // 62: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
-	62, // 63: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
-	50, // 64: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	52, // 65: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	52, // 66: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	50, // 67: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	52, // 68: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
-	7,  // 69: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 70: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	18, // 71: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	23, // 72: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	63, // 73: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	54, // 74: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	55, // 75: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	23, // 76: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	27, // 77: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	29, // 78: convoy.v1.JobRecord.losses:type_name -> convoy.v1.JobLosses
-	0,  // 79: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	69, // 80: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	68, // 81: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 82: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	70, // 83: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	65, // 84: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
-	55, // 85: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	55, // 86: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	69, // 87: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	68, // 88: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	21, // 89: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	68, // 90: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	23, // 91: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	21, // 92: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	68, // 93: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	36, // 94: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
-	17, // 95: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	96, // [96:96] is the sub-list for method output_type
-	96, // [96:96] is the sub-list for method input_type
-	96, // [96:96] is the sub-list for extension type_name
-	96, // [96:96] is the sub-list for extension extendee
-	0,  // [0:96] is the sub-list for field type_name
+	47, // 26: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	48, // 27: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	49, // 28: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	6,  // 29: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
+	4,  // 30: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
+	30, // 31: convoy.v1.Entry.drain_change:type_name -> convoy.v1.DrainChange
+	31, // 32: convoy.v1.Entry.job_update:type_name -> convoy.v1.JobUpdate
+	32, // 33: convoy.v1.Entry.jobs_cancel:type_name -> convoy.v1.JobsCancel
+	33, // 34: convoy.v1.Entry.job_resume_failed:type_name -> convoy.v1.JobResumeFailed
+	5,  // 35: convoy.v1.Entry.job_rates_change:type_name -> convoy.v1.JobRatesChange
+	63, // 36: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
+	15, // 37: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
+	10, // 38: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	64, // 39: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	8,  // 40: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	65, // 41: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	7,  // 42: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	14, // 43: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	14, // 44: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	20, // 45: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	21, // 46: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	66, // 47: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 48: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 49: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 50: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	57, // 51: convoy.v1.DrainChange.turns:type_name -> convoy.v1.DrainChange.TurnsEntry
+	58, // 52: convoy.v1.JobResumeFailed.thresholds:type_name -> convoy.v1.JobResumeFailed.ThresholdsEntry
+	65, // 53: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	9,  // 54: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	51, // 55: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	59, // 56: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	14, // 57: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	51, // 58: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	46, // 59: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	29, // 60: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
+	60, // 61: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
+	48, // 62: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	50, // 63: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	50, // 64: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	48, // 65: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	50, // 66: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	7,  // 67: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 68: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	18, // 69: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	23, // 70: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	61, // 71: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	52, // 72: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	53, // 73: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	23, // 74: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	27, // 75: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	0,  // 76: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	67, // 77: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	66, // 78: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 79: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	68, // 80: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	63, // 81: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	53, // 82: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	53, // 83: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	67, // 84: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	66, // 85: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	21, // 86: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	66, // 87: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	23, // 88: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	21, // 89: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	66, // 90: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	34, // 91: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
+	17, // 92: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	93, // [93:93] is the sub-list for method output_type
+	93, // [93:93] is the sub-list for method input_type
+	93, // [93:93] is the sub-list for extension type_name
+	93, // [93:93] is the sub-list for extension extendee
+	0,  // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -6046,7 +5882,6 @@ func file_log_proto_init() {
 		(*Entry_WebhookSwitch)(nil),
 		(*Entry_WebhookDone)(nil),
 		(*Entry_JobEnd)(nil),
-		(*Entry_JobLosses)(nil),
 		(*Entry_TokensEnable)(nil),
 		(*Entry_TokenPut)(nil),
 		(*Entry_TokenUse)(nil),
@@ -6058,15 +5893,15 @@ func file_log_proto_init() {
 		(*Entry_JobResumeFailed)(nil),
 		(*Entry_JobRatesChange)(nil),
 	}
-	file_log_proto_msgTypes[30].OneofWrappers = []any{}
-	file_log_proto_msgTypes[34].OneofWrappers = []any{}
+	file_log_proto_msgTypes[28].OneofWrappers = []any{}
+	file_log_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   61,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -73,9 +73,6 @@ func (s *Scores) Kind() target.Kind {
 	return target.Measuring(lists.Map(s.GetMeasured().GetMetrics(), (*Metric).GetName)...)
 }
 
-// Several reports whether the evaluated examples have several labels each. s may be nil.
-func (s *Scores) Several() bool { return s.Kind() == target.Several }
-
 // Leading returns the name of the metric that stands for the evaluation where only one is shown.
 func (s *Scores) Leading() string { return s.Kind().Leading(len(s.GetMeasured().GetTargets())) }
 

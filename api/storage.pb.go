@@ -25,7 +25,7 @@ const (
 type SetKind int32
 
 const (
-	SetKind_SET_KIND_UNSPECIFIED SetKind = 0 // from an earlier release, or the manifest is still being fetched
+	SetKind_SET_KIND_UNSPECIFIED SetKind = 0 // the manifest is still being fetched
 	SetKind_SET_KIND_DATA        SetKind = 1
 	SetKind_SET_KIND_BLOB        SetKind = 2 // weights or a whole state that jobs start from
 )
@@ -1001,7 +1001,7 @@ type DiskSpace struct {
 	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	MinFree       int64                  `protobuf:"varint,4,opt,name=min_free,json=minFree,proto3" json:"min_free,omitempty"`                      // with less, it takes no new jobs or data
 	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`                                      // why the figures are missing
-	FeatureBytes  *int64                 `protobuf:"varint,6,opt,name=feature_bytes,json=featureBytes,proto3,oneof" json:"feature_bytes,omitempty"` // of its feature cache; earlier releases do not say
+	FeatureBytes  *int64                 `protobuf:"varint,6,opt,name=feature_bytes,json=featureBytes,proto3,oneof" json:"feature_bytes,omitempty"` // of its feature cache
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

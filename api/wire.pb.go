@@ -454,21 +454,23 @@ type Hello struct {
 	Address           string                 `protobuf:"bytes,16,opt,name=address,proto3" json:"address,omitempty"`                                // host:port at which it accepts direct connections, empty if it does not
 	Unreached         []string               `protobuf:"bytes,17,rep,name=unreached,proto3" json:"unreached,omitempty"`                            // inboxes of some peers of its Exchange to which it has no connection
 	Panicked          bool                   `protobuf:"varint,18,opt,name=panicked,proto3" json:"panicked,omitempty"`                             // the problem is that the job's computation has panicked repeatedly
-	Answers           bool                   `protobuf:"varint,19,opt,name=answers,proto3" json:"answers,omitempty"`                               // it sends answers if a plan asks for them; earlier releases do not
-	Ranges            bool                   `protobuf:"varint,20,opt,name=ranges,proto3" json:"ranges,omitempty"`                                 // it knows Plan.ranges, Plan.reserve and Exchange.weights; earlier releases do not
 	Reserve           bool                   `protobuf:"varint,21,opt,name=reserve,proto3" json:"reserve,omitempty"`                               // it has given up its state in reserve, and not fetched one since
-	OwnSum            bool                   `protobuf:"varint,22,opt,name=own_sum,json=ownSum,proto3" json:"own_sum,omitempty"`                   // it knows Plan.alone, and gradients cost it a transfer
+	OwnSum            bool                   `protobuf:"varint,22,opt,name=own_sum,json=ownSum,proto3" json:"own_sum,omitempty"`                   // gradients cost it a transfer, so Plan.alone pays
 	Alone             bool                   `protobuf:"varint,23,opt,name=alone,proto3" json:"alone,omitempty"`                                   // it takes no gradients, and needs rows and heads at its inbox
 	Loading           *Loading               `protobuf:"bytes,24,opt,name=loading,proto3" json:"loading,omitempty"`                                // unset if it has downloaded nothing for its job
 	Extraction        *Extraction            `protobuf:"bytes,25,opt,name=extraction,proto3" json:"extraction,omitempty"`                          // while it takes part in one
-	Relays            bool                   `protobuf:"varint,26,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it knows Gauge, Exchange.groups and Part.pass; earlier releases do not
-	TimesBursts       bool                   `protobuf:"varint,27,opt,name=times_bursts,json=timesBursts,proto3" json:"times_bursts,omitempty"`    // it knows Gauge.peer and Gauge.messages; earlier releases do not
 	// The name under which operators drain the worker. It stays the same when the worker restarts
 	// with another generated ID. Empty means the worker's ID.
 	Machine string `protobuf:"bytes,28,opt,name=machine,proto3" json:"machine,omitempty"`
 	// Identifiers of the worker's host, such as its host name. A new worker that shares one with a
 	// vanished worker takes over that worker's health record.
-	HostIds       []string `protobuf:"bytes,29,rep,name=host_ids,json=hostIds,proto3" json:"host_ids,omitempty"`
+	HostIds []string `protobuf:"bytes,29,rep,name=host_ids,json=hostIds,proto3" json:"host_ids,omitempty"`
+	Release uint32   `protobuf:"varint,30,opt,name=release,proto3" json:"release,omitempty"` // api.Release; release 8 does not send it
+	// Always true. Coordinators of release 8 use a worker fully only if it sets these.
+	Answers       bool `protobuf:"varint,19,opt,name=answers,proto3" json:"answers,omitempty"`
+	Ranges        bool `protobuf:"varint,20,opt,name=ranges,proto3" json:"ranges,omitempty"`
+	Relays        bool `protobuf:"varint,26,opt,name=relays,proto3" json:"relays,omitempty"`
+	TimesBursts   bool `protobuf:"varint,27,opt,name=times_bursts,json=timesBursts,proto3" json:"times_bursts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -629,20 +631,6 @@ func (x *Hello) GetPanicked() bool {
 	return false
 }
 
-func (x *Hello) GetAnswers() bool {
-	if x != nil {
-		return x.Answers
-	}
-	return false
-}
-
-func (x *Hello) GetRanges() bool {
-	if x != nil {
-		return x.Ranges
-	}
-	return false
-}
-
 func (x *Hello) GetReserve() bool {
 	if x != nil {
 		return x.Reserve
@@ -678,20 +666,6 @@ func (x *Hello) GetExtraction() *Extraction {
 	return nil
 }
 
-func (x *Hello) GetRelays() bool {
-	if x != nil {
-		return x.Relays
-	}
-	return false
-}
-
-func (x *Hello) GetTimesBursts() bool {
-	if x != nil {
-		return x.TimesBursts
-	}
-	return false
-}
-
 func (x *Hello) GetMachine() string {
 	if x != nil {
 		return x.Machine
@@ -706,20 +680,53 @@ func (x *Hello) GetHostIds() []string {
 	return nil
 }
 
+func (x *Hello) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
+func (x *Hello) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
+}
+
+func (x *Hello) GetRanges() bool {
+	if x != nil {
+		return x.Ranges
+	}
+	return false
+}
+
+func (x *Hello) GetRelays() bool {
+	if x != nil {
+		return x.Relays
+	}
+	return false
+}
+
+func (x *Hello) GetTimesBursts() bool {
+	if x != nil {
+		return x.TimesBursts
+	}
+	return false
+}
+
 // Plan is valid until a plan with a higher term or version replaces it, even
 // one of another job.
 type Plan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Leader        string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"` // ID of the replica that receives partials
-	Low           uint32                 `protobuf:"varint,3,opt,name=low,proto3" json:"low,omitempty"`      // micro-batches [low, high): the first of ranges
-	High          uint32                 `protobuf:"varint,4,opt,name=high,proto3" json:"high,omitempty"`
 	RecipeHash    []byte                 `protobuf:"bytes,5,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"`
 	Step          uint64                 `protobuf:"varint,6,opt,name=step,proto3" json:"step,omitempty"`                             // the first step of the plan; the gradients before it are published or will be
 	Incarnation   string                 `protobuf:"bytes,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                // incarnation of the worker that the plan is for, since another process may have its name
 	Exchange      *Exchange              `protobuf:"bytes,8,opt,name=exchange,proto3" json:"exchange,omitempty"`                      // unset if the leader adds all sums
 	Answers       bool                   `protobuf:"varint,9,opt,name=answers,proto3" json:"answers,omitempty"`                       // the partials of evaluations should have answers; the same in all plans of a job
-	Ranges        []*Block               `protobuf:"bytes,10,rep,name=ranges,proto3" json:"ranges,omitempty"`                         // the worker's micro-batches; earlier releases send only low and high
+	Ranges        []*Block               `protobuf:"bytes,10,rep,name=ranges,proto3" json:"ranges,omitempty"`                         // the worker's micro-batches
 	Reserve       bool                   `protobuf:"varint,11,opt,name=reserve,proto3" json:"reserve,omitempty"`                      // the worker takes no gradients, and fetches the state under a later plan
 	Alone         bool                   `protobuf:"varint,12,opt,name=alone,proto3" json:"alone,omitempty"`                          // its one node is the whole sum: after the first step it takes no gradients
 	EvenShare     uint32                 `protobuf:"varint,13,opt,name=even_share,json=evenShare,proto3" json:"even_share,omitempty"` // micro-batches of the largest share if all are even; simulate_compute_ms is their time
@@ -769,20 +776,6 @@ func (x *Plan) GetLeader() string {
 		return x.Leader
 	}
 	return ""
-}
-
-func (x *Plan) GetLow() uint32 {
-	if x != nil {
-		return x.Low
-	}
-	return 0
-}
-
-func (x *Plan) GetHigh() uint32 {
-	if x != nil {
-		return x.High
-	}
-	return 0
 }
 
 func (x *Plan) GetRecipeHash() []byte {
@@ -851,7 +844,7 @@ func (x *Plan) GetEvenShare() uint32 {
 // Exchange spreads the sums of training steps over the workers. The sums of a
 // gradient are divided into chunks, and chunk i belongs to worker i mod owners.
 // Each source sends each chunk to its owner as an Addend. The owner sends the
-// mean to all workers and replicas as a Part. A worker that says Hello.relays
+// mean to all workers and replicas as a Part. A worker
 // gets the workers, sources and groups that do not concern it as empty messages.
 type Exchange struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1246,7 +1239,7 @@ func (x *Part) GetOwner() uint32 {
 
 // Gauge belongs to a bandwidth probe. It is the leader's request to a worker, one
 // message of the burst that follows, or the receiver's result. A burst's floats mean
-// nothing. Leaders of earlier releases send floats with a request, and time the answer.
+// nothing.
 type Gauge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Train         uint64                 `protobuf:"varint,1,opt,name=train,proto3" json:"train,omitempty"`                                      // the burst's number
@@ -2023,7 +2016,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xc2\x06\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\xdc\x06\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -2044,24 +2037,23 @@ const file_wire_proto_rawDesc = "" +
 	"\aaddress\x18\x10 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tunreached\x18\x11 \x03(\tR\tunreached\x12\x1a\n" +
 	"\bpanicked\x18\x12 \x01(\bR\bpanicked\x12\x18\n" +
-	"\aanswers\x18\x13 \x01(\bR\aanswers\x12\x16\n" +
-	"\x06ranges\x18\x14 \x01(\bR\x06ranges\x12\x18\n" +
 	"\areserve\x18\x15 \x01(\bR\areserve\x12\x17\n" +
 	"\aown_sum\x18\x16 \x01(\bR\x06ownSum\x12\x14\n" +
 	"\x05alone\x18\x17 \x01(\bR\x05alone\x12,\n" +
 	"\aloading\x18\x18 \x01(\v2\x12.convoy.v1.LoadingR\aloading\x125\n" +
 	"\n" +
 	"extraction\x18\x19 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
-	"extraction\x12\x16\n" +
-	"\x06relays\x18\x1a \x01(\bR\x06relays\x12!\n" +
-	"\ftimes_bursts\x18\x1b \x01(\bR\vtimesBursts\x12\x18\n" +
+	"extraction\x12\x18\n" +
 	"\amachine\x18\x1c \x01(\tR\amachine\x12\x19\n" +
-	"\bhost_ids\x18\x1d \x03(\tR\ahostIds\"\xf9\x02\n" +
+	"\bhost_ids\x18\x1d \x03(\tR\ahostIds\x12\x18\n" +
+	"\arelease\x18\x1e \x01(\rR\arelease\x12\x18\n" +
+	"\aanswers\x18\x13 \x01(\bR\aanswers\x12\x16\n" +
+	"\x06ranges\x18\x14 \x01(\bR\x06ranges\x12\x16\n" +
+	"\x06relays\x18\x1a \x01(\bR\x06relays\x12!\n" +
+	"\ftimes_bursts\x18\x1b \x01(\bR\vtimesBursts\"\xdf\x02\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
-	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x10\n" +
-	"\x03low\x18\x03 \x01(\rR\x03low\x12\x12\n" +
-	"\x04high\x18\x04 \x01(\rR\x04high\x12\x1f\n" +
+	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x1f\n" +
 	"\vrecipe_hash\x18\x05 \x01(\fR\n" +
 	"recipeHash\x12\x12\n" +
 	"\x04step\x18\x06 \x01(\x04R\x04step\x12 \n" +
@@ -2073,7 +2065,7 @@ const file_wire_proto_rawDesc = "" +
 	"\areserve\x18\v \x01(\bR\areserve\x12\x14\n" +
 	"\x05alone\x18\f \x01(\bR\x05alone\x12\x1d\n" +
 	"\n" +
-	"even_share\x18\r \x01(\rR\tevenShare\"\xf1\x01\n" +
+	"even_share\x18\r \x01(\rR\tevenShareJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05\"\xf1\x01\n" +
 	"\bExchange\x12)\n" +
 	"\aworkers\x18\x01 \x03(\v2\x0f.convoy.v1.PeerR\aworkers\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\tR\breplicas\x12\x16\n" +

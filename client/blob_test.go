@@ -14,28 +14,17 @@ import (
 	"convoy/job"
 )
 
-// oldStore lists the manifests among a fake's shards as an earlier release does: without kinds.
-type oldStore struct {
-	api.UnimplementedStorageServer
+// store serves a fake's shards and manifests.
+type store struct {
 	api.UnimplementedShardsServer
 	*fake
 }
 
-func (s oldStore) Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error) {
-	u := &api.UsageResponse{}
-	for sum, b := range s.shards {
-		if m, err := core.ParseManifest(b); err == nil {
-			u.Sets = append(u.Sets, &api.SetUsage{Manifest: sum.String(), Name: m.Name})
-		}
-	}
-	return u, nil
-}
-
-func (s oldStore) FetchManifest(_ context.Context, r *api.FetchManifestRequest) (*api.FetchManifestResponse, error) {
+func (s store) FetchManifest(_ context.Context, r *api.FetchManifestRequest) (*api.FetchManifestResponse, error) {
 	return &api.FetchManifestResponse{Manifest: s.shards[digest.Sum(r.Digest)]}, nil
 }
 
-func (s oldStore) FetchShard(_ context.Context, r *api.FetchShardRequest) (*api.FetchShardResponse, error) {
+func (s store) FetchShard(_ context.Context, r *api.FetchShardRequest) (*api.FetchShardResponse, error) {
 	return &api.FetchShardResponse{Data: s.shards[digest.Sum(r.Sha256)]}, nil
 }
 
@@ -55,34 +44,29 @@ func lackingBlob(t *testing.T, content []byte) (*data.Blob, *fake) {
 
 func TestBlobTravelsWithProgress(t *testing.T) {
 	content := bytes.Repeat([]byte("weights"), 10_000)
-	for _, deprecated := range []bool{false, true} {
-		blob, f := lackingBlob(t, content)
-		c, s := dialFakes(t, hangLimit, f), Submission{Initial: blob}
-		if deprecated {
-			s = Submission{Start: blob.AsSet()}
+	blob, f := lackingBlob(t, content)
+	c := dialFakes(t, hangLimit, f)
+	var got, want []Progress
+	c.progress = func(p Progress) { got = append(got, p) }
+	if _, err := c.Submit(t.Context(), Submission{Initial: blob}); err != nil {
+		t.Fatal(err)
+	}
+	m := blob.Manifest()
+	back, err := c.Sets().Blob(t.Context(), job.Start{Manifest: m.Digest().String()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var read []byte
+	if err := back.Read(1, len(content), func(_, _ int, page []byte) { read = append(read, page...) }); err != nil || !bytes.Equal(read, content) {
+		t.Errorf("read %d bytes, %v: want the %d that were uploaded", len(read), err, len(content))
+	}
+	for _, what := range []string{"uploading the weights", "downloading the weights"} {
+		for _, done := range []int64{0, int64(m.Shards[0].Bytes), m.Bytes()} {
+			want = append(want, Progress{what, done, m.Bytes()})
 		}
-		var got, want []Progress
-		c.progress = func(p Progress) { got = append(got, p) }
-		if _, err := c.Submit(t.Context(), s); err != nil {
-			t.Fatal(err)
-		}
-		m := blob.Manifest()
-		back, err := c.Sets().Blob(t.Context(), job.Start{Manifest: m.Digest().String()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var read []byte
-		if err := back.Read(1, len(content), func(_, _ int, page []byte) { read = append(read, page...) }); err != nil || !bytes.Equal(read, content) {
-			t.Errorf("read %d bytes, %v: want the %d that were uploaded", len(read), err, len(content))
-		}
-		for _, what := range []string{"uploading the weights", "downloading the weights"} {
-			for _, done := range []int64{0, int64(m.Shards[0].Bytes), m.Bytes()} {
-				want = append(want, Progress{what, done, m.Bytes()})
-			}
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("progress %v, want %v", got, want)
-		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("progress %v, want %v", got, want)
 	}
 }
 
@@ -95,30 +79,5 @@ func TestProgressOfABrokenDownload(t *testing.T) {
 	}
 	if want := [][2]int64{{0, 0}, {4, 0}, {4, 0}, {8, 0}, {8, 8}}; !slices.Equal(got, want) {
 		t.Errorf("done and total %v, want %v", got, want)
-	}
-}
-
-func TestKindsFromAnEarlierRelease(t *testing.T) {
-	blob, f := lackingBlob(t, []byte("weights"))
-	set, err := core.Import(data.Manifest{Name: core.BlobName, Classes: 2, Channels: 1, Height: 1, Width: 1}, ramp(5), ramp(3))
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.shards[set.Manifest.Digest()] = set.Manifest.Canonical()
-	c := dialFakes(t, hangLimit, f)
-	if err := c.PutBlob(t.Context(), blob); err != nil {
-		t.Fatal(err)
-	}
-	u, err := c.Usage(t.Context(), &api.UsageRequest{Sets: true})
-	if err != nil || len(u.Sets) != 2 || u.Blobs != 1 {
-		t.Fatalf("%v, %v: want a data set and a blob", u, err)
-	}
-	want := map[string]api.SetKind{
-		set.Manifest.Digest().String(): api.SetKind_SET_KIND_DATA, blob.Manifest().Digest().String(): api.SetKind_SET_KIND_BLOB,
-	}
-	for _, s := range u.Sets {
-		if s.Kind != want[s.Manifest] {
-			t.Errorf("%v, want the kind %v", s, want[s.Manifest])
-		}
 	}
 }

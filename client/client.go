@@ -55,8 +55,6 @@ type Options struct {
 	// instead of waiting for a coordinator to start. Once a cluster has answered, later
 	// calls wait as usual, since it may be restarting.
 	FailFast bool
-	// Deprecated: use FailFast.
-	Prompt bool
 	// Progress, if not nil, is called during uploads and downloads of data sets, weights, models
 	// and backups, by the goroutine that makes the call.
 	Progress func(Progress)
@@ -132,7 +130,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 	c.patient = o.Timeout == 0
 	c.current.Store(&list[0])
 	c.identity.pins, c.identity.uid = o.OneCluster, o.Identity
-	c.failFast.Store(o.FailFast || o.Prompt)
+	c.failFast.Store(o.FailFast)
 	if err := c.use(list); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

@@ -163,8 +163,7 @@ func dialFakes(t *testing.T, timeout time.Duration, servers ...*fake) *Client {
 		f.health = health.NewServer()
 		s := grpc.NewServer()
 		api.RegisterJobsServer(s, f)
-		api.RegisterStorageServer(s, oldStore{fake: f})
-		api.RegisterShardsServer(s, oldStore{fake: f})
+		api.RegisterShardsServer(s, store{fake: f})
 		if f.keeper != nil {
 			api.RegisterReplicasServer(s, f.keeper)
 		}
@@ -252,7 +251,7 @@ func testUnreachable(t *testing.T) {
 		t.Fatalf("List = %v", err)
 	}
 	// List of the fake is not implemented: that is an answer, and no retry helps.
-	if want := "not a Convoy coordinator of this release"; !strings.Contains(err.Error(), want) {
+	if want := "not a Convoy coordinator"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q, want %q in it", err, want)
 	}
 	_, err = c.Status(t.Context(), "known")

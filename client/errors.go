@@ -25,6 +25,9 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Text }
 
+// errTooOld means that a coordinator is older than the previous release.
+var errTooOld = &Error{codes.Unimplemented, "the coordinator " + api.ReleaseTooOld}
+
 // BadInput reports whether err is the caller's mistake, such as an invalid job file or
 // address. Trying again is pointless then.
 func BadInput(err error) bool {
@@ -110,7 +113,7 @@ func sentence(err error) error {
 		return err
 	}
 	if s.Code() == codes.Unimplemented {
-		return &Error{s.Code(), "the server is not a Convoy coordinator of this release (" + s.Message() + "): check the address and run the same release everywhere"}
+		return &Error{s.Code(), "the server is not a Convoy coordinator (" + s.Message() + "), or it " + api.ReleaseTooOld}
 	}
 	if api.CauseOf(err) == api.Cause_CAUSE_DISK_FULL {
 		return failure.Mark(&Error{s.Code(), s.Message()}, failure.ErrDiskFull)

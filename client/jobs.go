@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -31,8 +30,6 @@ type Submission struct {
 	Initial *core.Blob
 	// Teacher has the model that the job file names in teacher.loaded, or is nil.
 	Teacher *core.Blob
-	// Deprecated: use Initial.
-	Start *core.Set
 	// Owner is the user's name. Owners get equal shares of the workers.
 	Owner string
 	// Folds has the File and the Data of each fold, if the job has data.folds and trains more than
@@ -58,14 +55,14 @@ func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest,
 	if s.Held != nil && file.Positive != "" {
 		facts = setfacts.WithTwoClasses(facts, *s.Held)
 	}
-	request.Copies, request.DataWarnings = withCautions(withChoice(facts, s.Choice), s.Data, s.Cautions)
+	request.Copies, request.DataWarnings = setfacts.WithCautions(setfacts.WithChoice(facts, s.Choice), s.Data, s.Cautions)
 	var err error
 	if s.Held != nil {
 		request.Manifest = s.Held.Canonical()
 	} else if s.Data != nil {
 		request.Manifest, err = c.provide(ctx, s.Data)
 	}
-	for _, blob := range []*core.Blob{cmp.Or(s.Initial, s.Start.AsBlob()), s.Teacher} {
+	for _, blob := range []*core.Blob{s.Initial, s.Teacher} {
 		if blob != nil && err == nil {
 			err = c.PutBlob(ctx, blob)
 		}
@@ -75,6 +72,9 @@ func (c *Client) request(ctx context.Context, s Submission) (*api.SubmitRequest,
 }
 
 func (c *Client) submit(ctx context.Context, s Submission) (*api.JobStatus, error) {
+	if err := c.checkRelease(ctx); err != nil {
+		return nil, err
+	}
 	request, err := c.request(ctx, s)
 	if err != nil {
 		return nil, err

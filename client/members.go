@@ -119,6 +119,19 @@ func (c *Client) Learn(ctx context.Context) error {
 	})
 }
 
+// checkRelease returns an error if a coordinator is older than the previous release. Such a coordinator
+// would accept a submission, and ignore the parts that it does not know.
+func (c *Client) checkRelease(ctx context.Context) error {
+	answer, err := call(ctx, c, c.timeout, replica.Held, &api.HeldRequest{})
+	if answer.IsTooOld() {
+		return errTooOld
+	}
+	if _, answered := errors.AsType[*Error](err); answered {
+		return nil // the submission gets the same refusal, in its own words
+	}
+	return err
+}
+
 // KeepUp discovers new coordinators until ctx ends. Long-running users of Connections
 // should run it.
 func (c *Client) KeepUp(ctx context.Context) {
@@ -197,13 +210,11 @@ func (c *Client) Health(ctx context.Context) error {
 			return err
 		}
 		why := "is stopping"
-		switch h, err := r.Held(ctx, &api.HeldRequest{}); {
+		switch h, _ := r.Held(ctx, &api.HeldRequest{}); {
 		case ctx.Err() != nil && unready != "":
 			return ctx.Err()
 		case h.GetUnready() != "":
 			why = h.Unready
-		case err == nil: // an earlier release has no other reason
-			why = "knows no leader"
 		}
 		unready = fmt.Sprintf("the coordinator at %s does not serve: it %s", r.address, why)
 		return status.Error(codes.Unavailable, "it says that it does not serve")

@@ -14,7 +14,7 @@ import (
 )
 
 // putNames sends the file names of a set whose job has been submitted. The job does not need them,
-// and earlier releases do not take them, so a failure is not reported.
+// so a failure is not reported.
 func (c *Client) putNames(ctx context.Context, set *core.Set) {
 	if set == nil {
 		return
@@ -42,7 +42,7 @@ func (s Sets) fileNames(ctx context.Context, manifest digest.Sum) ([]byte, error
 	none := false
 	list, err := Ask(ctx, s.Replicas, time.Minute, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.NameList, error) {
 		list, err := api.NewFileNamesClient(conn).FetchNames(ctx, &api.FetchNamesRequest{Digest: manifest[:]})
-		none = none || hasCode(sentence(err), codes.NotFound) || hasCode(sentence(err), codes.Unimplemented)
+		none = none || hasCode(sentence(err), codes.NotFound)
 		return list, err
 	})
 	if none {

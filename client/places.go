@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-
 	"convoy/api"
 	"convoy/internal/data/core"
 	"convoy/internal/system/paths"
@@ -43,9 +41,6 @@ func (c *Client) Place(ctx context.Context, m core.Manifest, at string) error {
 func (c *Client) offer(ctx context.Context, m core.Manifest, at string) (first *api.PlaceSetResponse, _ error) {
 	for _, name := range paths.Spellings(at) {
 		answer, err := c.placeSet(ctx, m.Canonical(), name)
-		if hasCode(err, codes.Unimplemented) {
-			return &api.PlaceSetResponse{Declined: "a coordinator has an earlier release", NoPlaces: true}, nil
-		}
 		if err != nil || answer.Declined == "" {
 			return answer, err
 		}

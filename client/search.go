@@ -17,7 +17,7 @@ type Query struct {
 	Where []string // conditions that must all hold: "optimizer.lr>=0.05", "tag=baseline"
 	Sort  []string // keys; "-accuracy" puts the highest first
 	Limit int      // most jobs to return; 0 means all
-	// WithoutFolds lists a cross-validation as one job. Earlier releases ignore it.
+	// WithoutFolds lists a cross-validation as one job.
 	WithoutFolds bool
 }
 
@@ -27,6 +27,15 @@ func (q Query) parse() (*query.Query, error) {
 		return nil, &Error{codes.InvalidArgument, err.Error()}
 	}
 	return parsed, nil
+}
+
+// request returns the request for the query's first page.
+func (q Query) request() (*api.ListRequest, error) {
+	parsed, err := q.parse()
+	if err != nil {
+		return nil, err
+	}
+	return &api.ListRequest{Query: &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, WithoutFolds: q.WithoutFolds}}, nil
 }
 
 // Among is Search for jobs that the caller has, in the order of submission.
@@ -50,31 +59,25 @@ func (c *Client) List(ctx context.Context) ([]*api.JobStatus, error) {
 }
 
 // Search returns the jobs that match a query, and the number of matches before its limit
-// applies. The leader filters and sorts. If the leader's release cannot search, Search fetches
-// all jobs and does so locally.
+// applies. The leader filters and sorts.
 func (c *Client) Search(ctx context.Context, q Query) (jobs []*api.JobStatus, total int, err error) {
-	parsed, err := q.parse()
+	request, err := q.request()
 	if err != nil {
 		return nil, 0, err
 	}
-	request := &api.ListRequest{Paged: true, Query: &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, WithoutFolds: q.WithoutFolds}}
 	seen := map[string]bool{} // a running job may move to a later page
 	for {
-		request.Query.PageSize = uint32(min(max(0, q.Limit-len(jobs)), math.MaxInt32))
-		page, err := call(ctx, c, c.timeout, replica.List, request)
+		page, err := c.page(ctx, request, q.Limit-len(jobs))
 		if err != nil {
 			return nil, 0, err
 		}
-		if !page.GetQueried() {
-			return c.searchHere(ctx, q, page)
-		}
-		for _, j := range page.GetJobs() {
+		for _, j := range page.Jobs {
 			if !seen[j.GetJob()] {
 				jobs, seen[j.GetJob()] = append(jobs, j), true
 			}
 		}
-		total = max(total, int(page.GetTotal()), len(jobs))
-		switch request.PageToken = page.GetNextPageToken(); {
+		total = max(total, page.Total, len(jobs))
+		switch request.PageToken = page.Next; {
 		case request.PageToken == "":
 			return jobs, len(jobs), nil
 		case q.Limit > 0 && len(jobs) >= q.Limit:
@@ -91,29 +94,21 @@ type Page struct {
 }
 
 // SearchPage returns up to q.Limit jobs that follow a token, or the first ones if it is empty.
-// A leader of a release that cannot search gives only the first page.
 func (c *Client) SearchPage(ctx context.Context, q Query, token string) (Page, error) {
-	parsed, err := q.parse()
+	request, err := q.request()
 	if err != nil {
 		return Page{}, err
 	}
-	asked := &api.JobQuery{Where: parsed.Where(), Sort: q.Sort, WithoutFolds: q.WithoutFolds, PageSize: uint32(min(max(0, q.Limit), math.MaxInt32))}
-	page, err := call(ctx, c, c.timeout, replica.List, &api.ListRequest{Paged: true, Query: asked, PageToken: token})
-	if err == nil && !page.GetQueried() {
-		jobs, total, err := c.searchHere(ctx, q, page)
-		return Page{Jobs: jobs, Total: total}, err
-	}
-	return Page{page.GetJobs(), int(page.GetTotal()), page.GetNextPageToken()}, err
+	request.PageToken = token
+	return c.page(ctx, request, q.Limit)
 }
 
-// searchHere continues after a leader has ignored a query and sent the first page of all jobs.
-func (c *Client) searchHere(ctx context.Context, q Query, page *api.ListResponse) (jobs []*api.JobStatus, total int, err error) {
-	all := page.GetJobs()
-	for page.GetMore() && len(page.GetJobs()) > 0 {
-		if page, err = call(ctx, c, c.timeout, replica.List, &api.ListRequest{Paged: true, After: all[len(all)-1].GetJob()}); err != nil {
-			return nil, 0, err
-		}
-		all = append(all, page.GetJobs()...)
+// page returns one page with up to size jobs. A size below 1 leaves that to the leader.
+func (c *Client) page(ctx context.Context, request *api.ListRequest, size int) (Page, error) {
+	request.Query.PageSize = uint32(min(max(0, size), math.MaxInt32))
+	page, err := call(ctx, c, c.timeout, replica.List, request)
+	if err == nil && !page.GetQueried() {
+		return Page{}, errTooOld
 	}
-	return q.Among(all)
+	return Page{page.GetJobs(), int(page.GetTotal()), page.GetNextPageToken()}, err
 }

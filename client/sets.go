@@ -208,11 +208,10 @@ func (s *shardSource) ReadExample(ctx context.Context, shard core.Shard, i int, 
 	answer, err := Ask(ctx, s.sets.Replicas, 10*time.Second, func(ctx context.Context, conn grpc.ClientConnInterface) (*api.FetchShardResponse, error) {
 		return api.NewShardsClient(conn).FetchShard(ctx, request)
 	})
-	b := answer.GetData()
-	if len(b) == shard.Bytes { // from an older release
-		b = b[offset:]
+	if err == nil && len(answer.Data) != len(pixels) {
+		return fmt.Errorf("the coordinator sent %d bytes of shard %s instead of %d", len(answer.Data), sha, len(pixels))
 	}
-	copy(pixels, b)
+	copy(pixels, answer.GetData())
 	return err
 }
 

@@ -5,40 +5,12 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/digest"
-	"convoy/internal/data/core"
 )
 
 // Usage returns a page of the jobs, or of the data sets and blobs, largest first, and the
 // coordinators' free space.
 func (c *Client) Usage(ctx context.Context, request *api.UsageRequest) (*api.UsageResponse, error) {
-	u, err := call(ctx, c, c.timeout, replica.Usage, request)
-	if err == nil {
-		u.Blobs += c.addKinds(ctx, u.Sets)
-	}
-	return u, err
-}
-
-// addKinds sets the kinds that a leader of an earlier release leaves out, and returns how many
-// blobs it found. An entry stays without a kind if its manifest is not available.
-func (c *Client) addKinds(ctx context.Context, sets []*api.SetUsage) (blobs uint32) {
-	for _, s := range sets {
-		sum, err := digest.Parse(s.Manifest)
-		if err != nil || s.Name == "" || s.Kind != api.SetKind_SET_KIND_UNSPECIFIED {
-			continue
-		}
-		var m core.Manifest
-		if s.Name == core.BlobName { // saves the download of all other manifests
-			if m, err = c.Sets().manifest(ctx, sum); err != nil {
-				continue
-			}
-		}
-		s.Kind = api.SetKind_SET_KIND_DATA
-		if m.IsBlob() {
-			s.Kind, blobs = api.SetKind_SET_KIND_BLOB, blobs+1
-		}
-	}
-	return blobs
+	return call(ctx, c, c.timeout, replica.Usage, request)
 }
 
 // jobsInCall is the limit of Storage.DeleteJobs and Controls.CancelJobs.
@@ -78,7 +50,6 @@ func (c *Client) PlanDataDeletion(ctx context.Context, sets []string) (*api.Dele
 			}
 		}
 	}
-	c.addKinds(ctx, plan.Sets)
 	return plan, nil
 }
 
@@ -104,7 +75,5 @@ func (c *Client) Delete(ctx context.Context, plan *api.Deletion) error {
 
 // Retain shows or sets the retention policy, and returns what it deletes next.
 func (c *Client) Retain(ctx context.Context, request *api.RetainRequest) (*api.RetainResponse, error) {
-	r, err := call(ctx, c, c.timeout, replica.Retain, request)
-	c.addKinds(ctx, r.GetDue().GetSets())
-	return r, err
+	return call(ctx, c, c.timeout, replica.Retain, request)
 }

@@ -28,8 +28,6 @@ type SweepSubmission struct {
 	Choices  []*api.ModelChoice
 	// Teachers has the teachers of the trials, in any order. An element may be nil.
 	Teachers []*core.Blob
-	// Deprecated: use Initial.
-	Start []*core.Set
 }
 
 // SubmitSweep uploads what the trials need, and submits all of them or none.
@@ -38,6 +36,9 @@ func (c *Client) SubmitSweep(ctx context.Context, s SweepSubmission) (*api.Sweep
 }
 
 func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.SweepRecord, err error) {
+	if err := c.checkRelease(ctx); err != nil {
+		return nil, err
+	}
 	request := &api.SubmitSweepRequest{RequestId: s.RequestID, Owner: s.Owner, Plan: PlanOf(s.Sweep), Manifests: [][]byte{nil}}
 	sent := map[*core.Set]uint32{nil: 0} // a data set's index into Manifests
 	for _, set := range s.Data {
@@ -48,9 +49,6 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		}
 	}
 	blobs, uploaded := slices.Concat(s.Initial, s.Teachers), map[digest.Sum]bool{}
-	for _, set := range s.Start {
-		blobs = append(blobs, set.AsBlob())
-	}
 	for _, blob := range blobs {
 		if blob != nil && err == nil && !uploaded[blob.Manifest().Digest()] {
 			uploaded[blob.Manifest().Digest()], err = true, c.PutBlob(ctx, blob)
@@ -74,9 +72,9 @@ func (c *Client) submitSweep(ctx context.Context, s SweepSubmission) (r *api.Swe
 		if i < len(s.Cautions) {
 			cautions = s.Cautions[i]
 		}
-		trial.Copies, trial.DataWarnings = withCautions(facts[set], set, cautions)
+		trial.Copies, trial.DataWarnings = setfacts.WithCautions(facts[set], set, cautions)
 		if i < len(s.Choices) {
-			trial.Copies = withChoice(trial.Copies, s.Choices[i])
+			trial.Copies = setfacts.WithChoice(trial.Copies, s.Choices[i])
 		}
 		request.Trials = append(request.Trials, trial)
 	}

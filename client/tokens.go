@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/grpc/codes"
-
 	"convoy/api"
 	"convoy/keys"
 )
@@ -44,9 +42,6 @@ func (c *Client) CreateToken(ctx context.Context, role keys.Role, valid time.Dur
 func (c *Client) CreatePersonalToken(ctx context.Context, person keys.Identity, valid time.Duration, uses uint16) (string, error) {
 	terms := &api.CreateTokenRequest{Role: string(person.Role), ValidSeconds: int64(valid / time.Second), Uses: uint32(uses)}
 	answer, err := call(ctx, c, c.timeout, replica.CreatePersonalToken, &api.PersonalTokenRequest{Name: person.Name, Terms: terms})
-	if hasCode(err, codes.Unimplemented) {
-		return "", &Error{codes.Unimplemented, "a coordinator has an earlier release, which has no personal tokens: upgrade all coordinators"}
-	}
 	return answer.GetToken(), err
 }
 

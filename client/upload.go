@@ -72,7 +72,7 @@ func (c *Client) upload(ctx context.Context, m core.Manifest, read func(core.Sha
 func (c *Client) knownImages(ctx context.Context, manifest []byte, missing core.Manifest) *shardpatch.ReceiverImageIndex {
 	known := &shardpatch.ReceiverImageIndex{}
 	limit := ManifestLimit(c.timeout, manifest)
-	// After an error, as from an earlier release, more bytes are sent. The upload reports a lost cluster.
+	// After an error, more bytes are sent. The upload reports a lost cluster.
 	_, _ = stream[api.ShardImages]{
 		open: func(ctx context.Context, r replica) (grpc.ServerStreamingClient[api.ShardImages], error) {
 			return r.KnownImages(ctx, &api.KnownImagesRequest{Manifest: manifest, MissingBytes: missing.Bytes()})

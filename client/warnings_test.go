@@ -9,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/data/setfacts"
 	"convoy/internal/job/reading"
 	"convoy/internal/notice"
 	"convoy/job"
@@ -19,7 +20,7 @@ func TestLongWarningsAreShortened(t *testing.T) {
 		return reading.Choice{Meaning: "so", Add: reading.Reading{Layout: job.Layout{Exclude: patterns}}}
 	}
 	long := strings.Repeat("猫", api.MaxDataWarningBytes)
-	facts, lines := withCautions(nil, &data.Set{Warnings: []core.Warning{
+	facts, lines := setfacts.WithCautions(nil, &data.Set{Warnings: []core.Warning{
 		{Finding: "pairs", Choices: []reading.Choice{{Meaning: "all is well", Assumed: true}, excluding("a"), excluding(long)}}, {Finding: long}, {Finding: "\xff" + long},
 	}}, notice.List{notice.Notef("light", "stays here"), notice.Gravef("lost", "lost").Advise("find it")})
 	all := strings.Join(lines, "\n")

@@ -62,7 +62,7 @@ func (a *attempts) whileLeaderAnswers(ctx context.Context, do func(context.Conte
 }
 
 // probe returns nil if a confirmed leader answers through a replica. It asks for the status of no job,
-// which the leaders of all releases refuse at no cost.
+// which a leader refuses at no cost.
 func probe(ctx context.Context, r replica, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

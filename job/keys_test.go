@@ -151,7 +151,7 @@ func checkChange(t *testing.T, k *key, before File, value string) {
 	}
 	got, want := LogVersion(f.Recipe(d).Canonical(), f.YAML()), k.with(value)
 	inLog := k.path != "effort" // the log gets the keys that it has chosen
-	if got < want && inLog && (changes || want > lastUngatedFile) {
+	if got < want && inLog && !mayBeDefault {
 		t.Errorf("%s waits for version %d of the log, want %d", value, got, want)
 	}
 }
@@ -159,7 +159,7 @@ func checkChange(t *testing.T, k *key, before File, value string) {
 // A key that a job does not use must not hold it back.
 func TestAPlainJobNeedsNoUpgrade(t *testing.T) {
 	f := mustParse(t, plainJob)
-	if got := LogVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != 1 {
+	if got := LogVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != 0 {
 		t.Errorf("it waits for version %d: write a new key only if it is used\n%s", got, f.YAML())
 	}
 }
@@ -219,13 +219,13 @@ func TestEveryField(t *testing.T) {
 		}
 		inRecipe[strings.Join(names, ".")] = true
 	}
-	for name := range derivedVersions {
+	for _, name := range derivedFields {
 		inRecipe[name] = true
 	}
 	for _, name := range uncovered(reflect.TypeFor[File](), "", inFile) {
 		t.Errorf("File.%s has no key: add a row to keys.go", name)
 	}
 	for _, name := range uncovered(recipe, "", inRecipe) {
-		t.Errorf("Recipe.%s has no key: add a row to keys.go, or if no job file sets it an entry to derivedVersions", name)
+		t.Errorf("Recipe.%s has no key: add a row to keys.go, or if no job file sets it an entry to derivedFields", name)
 	}
 }

@@ -33,9 +33,6 @@ func TestNamesOfLayers(t *testing.T) {
 	if got := lists.Map(net.Tensors(), func(t nn.Tensor) string { return t.Name }); !slices.Equal(got, want) {
 		t.Errorf("the tensors are %q, want %q", got, want)
 	}
-	if got := layersVersion(f.Layers[2:]); got != ownNetworksVersion {
-		t.Errorf("an inner name needs version %d of the log", got)
-	}
 	for _, name := range []string{"a..b", `"a,b"`, "a*", "/", "a./b", `"a\n"`, "[a]", strings.Repeat("a", maxLayerName+1)} {
 		if _, err := withLayers("{type: relu, name: " + name + "}"); !strings.Contains(fmt.Sprint(err), "conv1") {
 			t.Errorf("name %s: %v", name, err)
@@ -43,13 +40,8 @@ func TestNamesOfLayers(t *testing.T) {
 	}
 }
 
-// A large job waits for the log's version even without names: earlier releases could not read its file.
 func TestLargeListOfLayers(t *testing.T) {
-	f, err := withLayers(strings.Repeat(`{"type": "conv", "out": 128, "kernel": 3, "padding": 1, "bias": false}, `, maxLayers))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := LogVersion(f.Recipe(Data{}).Canonical(), f.YAML()); got != ownNetworksVersion {
-		t.Errorf("it needs version %d of the log", got)
+	if _, err := withLayers(strings.Repeat(`{"type": "conv", "out": 128, "kernel": 3, "padding": 1, "bias": false}, `, maxLayers)); err != nil {
+		t.Errorf("%d layers are refused: %v", maxLayers, err)
 	}
 }

@@ -13,9 +13,6 @@ import (
 // This file reads the attributes that are a number or [height, width]. A recipe has the pair only if its
 // sides differ. Releases without pairs expect a number there, so they reject the recipe.
 
-// pairVersion is the first version of the log that knows pairs.
-const pairVersion = 8
-
 // readSides sets an attribute that has HW.
 func readSides(a nn.Attribute, n ast.Node) error {
 	nodes := []ast.Node{n, n}

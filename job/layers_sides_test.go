@@ -13,25 +13,24 @@ func jobWithLayer(layer string) []byte {
 func TestSidesInRecipesAndFiles(t *testing.T) {
 	for _, c := range []struct {
 		given, written, recipe string
-		version                uint32
 	}{
 		{
 			"conv, out: 2, kernel: [3, 3], stride: [1, 1], padding: [0, 0], dilation: [1, 1]",
-			"conv, out: 2, kernel: 3, stride: 1, padding: 0, groups: 1", `"conv","out":2,"kernel":3,"stride":1,"groups":1`, 1,
+			"conv, out: 2, kernel: 3, stride: 1, padding: 0, groups: 1", `"conv","out":2,"kernel":3,"stride":1,"groups":1`,
 		},
-		{"avgpool, kernel: 2, ceil_mode: false, count_include_pad: true", "avgpool, kernel: 2, stride: 2, padding: 0", `"avgpool","kernel":2,"stride":2`, 1},
-		{"maxpool, kernel: [2, 3]", "maxpool, kernel: [2, 3], stride: [2, 3], padding: 0", `"maxpool","kernel":[2,3],"stride":[2,3]`, 8},
-		{"maxpool, kernel: 2, ceil_mode: true", "maxpool, kernel: 2, stride: 2, padding: 0, ceil_mode: true", `"maxpool","kernel":2,"stride":2,"ceil_mode":true`, 8},
+		{"avgpool, kernel: 2, ceil_mode: false, count_include_pad: true", "avgpool, kernel: 2, stride: 2, padding: 0", `"avgpool","kernel":2,"stride":2`},
+		{"maxpool, kernel: [2, 3]", "maxpool, kernel: [2, 3], stride: [2, 3], padding: 0", `"maxpool","kernel":[2,3],"stride":[2,3]`},
+		{"maxpool, kernel: 2, ceil_mode: true", "maxpool, kernel: 2, stride: 2, padding: 0, ceil_mode: true", `"maxpool","kernel":2,"stride":2,"ceil_mode":true`},
 		{
 			"conv, out: 2, kernel: 3, dilation: 2",
-			"conv, out: 2, kernel: 3, stride: 1, padding: 0, groups: 1, dilation: 2", `"conv","out":2,"kernel":3,"stride":1,"groups":1,"dilation":2`, 8,
+			"conv, out: 2, kernel: 3, stride: 1, padding: 0, groups: 1, dilation: 2", `"conv","out":2,"kernel":3,"stride":1,"groups":1,"dilation":2`,
 		},
 		{
 			"block, layers: [{type: avgpool, kernel: 2, padding: [0, 1]}]",
-			"block, layers: [{type: avgpool, kernel: 2, stride: 2, padding: [0, 1]}]", `"block","layers":[{"type":"avgpool","kernel":2,"stride":2,"padding":[0,1]}]`, 8,
+			"block, layers: [{type: avgpool, kernel: 2, stride: 2, padding: [0, 1]}]", `"block","layers":[{"type":"avgpool","kernel":2,"stride":2,"padding":[0,1]}]`,
 		},
-		{"adaptive_maxpool, size: [1, 4]", "adaptive_maxpool, size: [1, 4]", `"adaptive_maxpool","size":[1,4]`, 8},
-		{"pad, left: -1, mode: reflect", "pad, top: 0, bottom: 0, left: -1, right: 0, mode: reflect", `"pad","left":-1,"mode":"reflect"`, 8},
+		{"adaptive_maxpool, size: [1, 4]", "adaptive_maxpool, size: [1, 4]", `"adaptive_maxpool","size":[1,4]`},
+		{"pad, left: -1, mode: reflect", "pad, top: 0, bottom: 0, left: -1, right: 0, mode: reflect", `"pad","left":-1,"mode":"reflect"`},
 	} {
 		layers := mustParse(t, jobWithLayer(c.given)).Layers
 		if got := layers[0].String(); got != "{type: "+c.written+"}" {
@@ -39,9 +38,6 @@ func TestSidesInRecipesAndFiles(t *testing.T) {
 		}
 		if got, err := json.Marshal(layers[0]); err != nil || string(got) != `{"type":`+c.recipe+"}" {
 			t.Errorf("%s has the recipe %s, error %v", c.given, got, err)
-		}
-		if got := layersVersion(layers); got != c.version {
-			t.Errorf("%s has the log version %d, want %d", c.given, got, c.version)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package job
 import (
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,6 +11,14 @@ import (
 	"convoy/internal/transform"
 	"convoy/nn"
 )
+
+// derivedFields are the fields of Recipe that no key sets.
+var derivedFields = []string{
+	"Data.Manifest", "Data.Train", "Data.Test", "Data.Classes", "Data.Channels", "Data.Height", "Data.Width", "ArithmeticVersion",
+	"Factors", "Data.Val", "Data.Photos.Side", "Data.Target", "Data.Unlabelled", "Data.LabelledManifest", "Data.Values.Bands",
+	"Data.Values.Intensity.Low", "Data.Values.Intensity.High", "Data.Values.Intensity.Full", "Data.Values.Intensity.PerBand",
+	"Data.Values.Intensity.Mirror", "Data.Values.Intensity.AsStored", "Data.Exact", "Data.Draws", "Data.TrainAll",
+}
 
 // vocabulary returns the version of all that a job can use, by the names in testdata/released.txt.
 func vocabulary() map[string]uint32 {
@@ -49,8 +58,8 @@ func vocabulary() map[string]uint32 {
 			}
 		}
 	}
-	for name, version := range derivedVersions {
-		all["recipe:"+name] = version
+	for _, name := range derivedFields {
+		all["recipe:"+name] = derivedVersions[name]
 	}
 	return all
 }
@@ -84,11 +93,11 @@ func TestReleasedVersionsLearnNothingNew(t *testing.T) {
 	all := vocabulary()
 	for name, version := range all {
 		switch want, ok := pinned[name]; {
-		case ok && version != want:
-			t.Errorf("%s has the log version %d, but was released with %d", name, version, want)
+		case ok && version != 0:
+			t.Errorf("%s has the log version %d, but needs none: the previous release has known it since version %d", name, version, want)
 		case !ok && version != last+1:
 			t.Errorf("%s is new, but has the log version %d: give a key .since(%[3]d), a value .adds(%[3]d, VALUE), a layer or its attribute %[3]d in layerVersions, "+
-				"and an augmentation step, its parameter or its PARAMETER=CHOICE %[3]d in transformVersions", name, version, last+1)
+				"an augmentation step, its parameter or its PARAMETER=CHOICE %[3]d in transformVersions, and a field of the recipe %[3]d in derivedVersions", name, version, last+1)
 		case version > NewestLogVersion():
 			t.Errorf("%s has the log version %d, which no cluster reaches", name, version)
 		}
@@ -100,33 +109,49 @@ func TestReleasedVersionsLearnNothingNew(t *testing.T) {
 	}
 }
 
-func TestTheSetsOfScriptsHoldAJobBack(t *testing.T) {
-	f, drawn, all := mustParse(t, plainJob), sound().Data, sound().Data
-	drawn.Draws, all.TrainAll = 2, true
-	for _, d := range []Data{drawn, all} {
-		if got := LogVersion(f.Recipe(d).Canonical(), f.YAML()); got != 10 {
-			t.Errorf("a job on %+v waits for version %d, want 10", d, got)
-		}
-	}
-}
+// madeUp is a version of the log that the tests lend to released names.
+const madeUp = 11
 
-// The released keys of a job file hold back no job, so this test lends one of them a later version.
-func TestALaterKeyOutsideTheRecipeHoldsAJobBack(t *testing.T) {
-	k := lookup("priority")
-	defer func(was versions) { k.versions = was }(k.versions)
-	k.first = lastUngatedFile + 1
-	for override, want := range map[string]uint32{"priority=0": 1, "priority=3": k.first, "data.exclude=masks": 1} {
+func TestANewNameHoldsAJobBack(t *testing.T) {
+	priority, schedule := lookup("priority"), lookup("schedule.type")
+	freeze := &stageKeys[slices.IndexFunc(stageKeys, func(k stageKey) bool { return k.Name == "freeze" })]
+	defer func(a, b key, c versions, layers map[string]versions, derived map[string]uint32) {
+		*priority, *schedule, freeze.versions, layerVersions, derivedVersions = a, b, c, layers, derived
+	}(*priority, *schedule, freeze.versions, layerVersions, derivedVersions)
+	*priority, *schedule, freeze.first = priority.since(madeUp), schedule.adds(madeUp, ScheduleLinear), madeUp
+	layerVersions = map[string]versions{"gelu": {first: madeUp}, "conv": {later: map[string]uint32{"dilation": madeUp}}}
+	derivedVersions = map[string]uint32{"Data.Draws": madeUp}
+	if got := NewestLogVersion(); got < madeUp {
+		t.Errorf("the newest version is %d, want %d", got, madeUp)
+	}
+	for override, want := range map[string]uint32{
+		"priority=0": 0, "priority=3": madeUp, "data.exclude=masks": 0, // outside the recipe
+		"schedule.type=cosine": 0, "schedule.type=linear": madeUp,
+		"stages=[{epochs: 1}, {}]": 0, "stages=[{epochs: 1, freeze: [backbone]}, {}]": madeUp,
+	} {
 		f := mustParse(t, plainJob, override)
 		if got := LogVersion(f.Recipe(sound().Data).Canonical(), f.YAML()); got != want {
 			t.Errorf("%s waits for version %d, want %d", override, got, want)
 		}
 	}
+	for layer, want := range map[string]uint32{
+		"conv, out: 2, kernel: 3": 0, "conv, out: 2, kernel: 3, dilation: 2": madeUp, "gelu": madeUp, "block, layers: [{type: gelu}]": madeUp,
+	} {
+		f := mustParse(t, jobWithLayer(layer))
+		if got := LogVersion(f.Recipe(sound().Data).Canonical(), nil); got != want {
+			t.Errorf("the layer %s waits for version %d, want %d", layer, got, want)
+		}
+	}
+	f, drawn := mustParse(t, plainJob), sound().Data
+	drawn.Draws = 2
+	if got := LogVersion(f.Recipe(drawn).Canonical(), f.YAML()); got != madeUp {
+		t.Errorf("a job on %+v waits for version %d, want %d", drawn, got, madeUp)
+	}
 }
 
-// All released augmentation steps have the version of their key, so this test lends some a later version.
 func TestALaterAugmentationStepHoldsAJobBack(t *testing.T) {
-	const released = 9
-	later := NewestLogVersion() + 1
+	const released = 0
+	later := max(madeUp, NewestLogVersion())
 	defer func(was map[string]versions) { transformVersions = was }(transformVersions)
 	transformVersions = maps.Clone(transformVersions)
 	transformVersions["invert"] = versions{first: later}
@@ -135,7 +160,7 @@ func TestALaterAugmentationStepHoldsAJobBack(t *testing.T) {
 		t.Errorf("the newest version is %d, want %d", got, later)
 	}
 	for steps, want := range map[string]uint32{
-		"none":                    1,
+		"none":                    released,
 		"[{type: vertical_flip}]": released,
 		"[{type: vertical_flip}, {type: invert}]":                           later,
 		"[{type: apply, steps: [{type: choice, steps: [{type: invert}]}]}]": later,

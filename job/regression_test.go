@@ -57,13 +57,6 @@ func TestRecordedJobKeepsItsRuleForThresholds(t *testing.T) {
 	}
 }
 
-func TestRegressionWaitsForTheLogThatKnowsIt(t *testing.T) {
-	f, err := resolved("", colonies)
-	if got := LogVersion(f.Recipe(colonies).Canonical(), nil); err != nil || got != 9 {
-		t.Errorf("version %d, %v", got, err)
-	}
-}
-
 func TestOtherDataKeepsTheTargets(t *testing.T) {
 	f, err := resolved("data: {dir: old, labels: old.csv, target_column: [x, size]}", colonies, "data=new")
 	if want := (Source{Name: "new", Table: Table{TargetColumn: "x,size"}}); err != nil || f.Data != want {

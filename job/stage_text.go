@@ -22,7 +22,7 @@ type stageKey struct {
 var stageKeys = []stageKey{
 	{
 		Key{"epochs", "number, above 0", "the rest of the job, in the last stage", "Length of the stage in epochs. It may be fractional, and is rounded to at least one step."},
-		versions{first: 3},
+		versions{},
 		func(s Stage) string { return textIf(s.Epochs != 0, short(s.Epochs)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Epochs, err = aboveZero(path, n)
@@ -31,7 +31,7 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"freeze", "list of names", "none", "Layers to freeze during the stage, in addition to model.freeze."},
-		versions{first: 3},
+		versions{},
 		func(s Stage) string { return textIf(len(s.Freeze) > 0, quotedList(s.Freeze)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Freeze, err = frozenOf(path, n)
@@ -40,7 +40,7 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"statistics", "batch or given", "batch", "Batch normalisation mode. given uses the running statistics without updating them, like eval() in PyTorch. Scales and biases still train."},
-		versions{first: 3},
+		versions{},
 		func(s Stage) string { return s.Statistics },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Statistics, err = wordOf(path, n, "batch", StatisticsGiven)
@@ -49,7 +49,7 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"lr_factor", "number, above 0", "1", "Learning rate multiplier for the stage."},
-		versions{first: 3},
+		versions{},
 		func(s Stage) string { return textIf(s.LRFactor != 0, short(s.LRFactor)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			if s.LRFactor, err = aboveZero(path, n); s.LRFactor == 1 {
@@ -60,13 +60,13 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"backbone_lr_factor", "a number above 0, or [FIRST, LAST]", "1", "Layer-wise learning rate decay: multipliers for the backbone's first and last layer, interpolated geometrically. The head keeps the full rate."},
-		versions{first: 3},
+		versions{},
 		backboneFactorsText,
 		readBackboneFactors,
 	},
 	{
 		Key{"backbone_decay", "true or false", "true", "Whether weight decay applies to the backbone too, or only to the head."},
-		versions{first: 5},
+		versions{},
 		func(s Stage) string { return textIf(s.NoBackboneDecay, "false") },
 		func(s *Stage, path string, n ast.Node) error {
 			word, err := wordOf(path, n, "true", "false")
@@ -76,7 +76,7 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"warmup", "number, " + fraction.text, "the schedule's warm-up", "Fraction of the stage that is a linear warm-up."},
-		versions{first: 3},
+		versions{},
 		func(s Stage) string { return textIf(s.Warmup != 0, short(s.Warmup)) },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Warmup, err = realNumber(path, n)
@@ -85,7 +85,7 @@ var stageKeys = []stageKey{
 	},
 	{
 		Key{"augment", "true, false or flip", "true", "Whether the stage uses the job's augmentation. flip uses only augment.flip."},
-		versions{first: 3},
+		versions{},
 		func(s Stage) string { return s.Augment },
 		func(s *Stage, path string, n ast.Node) (err error) {
 			s.Augment, err = wordOf(path, n, "true", AugmentNone, AugmentFlip)

@@ -67,10 +67,6 @@ const (
 	// bootstraps a new one. Without the limit, a suspended process would count
 	// time in which it could not hear its peers.
 	maxListenTimeCreditPerPoll = protocol.MinUptimeBeforeBootstrap / 4
-	// removeAndReAddSelfTimeout limits the two Raft membership changes, a removal
-	// and an addition, with which a replica that has lost its log rejoins as a
-	// non-voter.
-	removeAndReAddSelfTimeout = 15 * time.Second
 )
 
 // BackupMismatchError returns the error for a replica whose data folder dir was
@@ -115,10 +111,8 @@ func (b *bootstrapper) run(ctx context.Context) error {
 			return b.bootstrapNewCluster(ctx)
 		case protocol.BootstrapFollow:
 			return b.joinCluster(ctx, d.Leader)
-		case protocol.BootstrapRemoveAndReaddSelf:
-			pollErr = b.removeAndReAddSelf(ctx, d)
 		case protocol.BootstrapWrongCluster:
-			if b.policy.RestoredFromBackup {
+			if b.cfg.Raft.InitialFSMSnapshot != nil {
 				return BackupMismatchError(d.Leader.Replica, b.cfg.DataDir)
 			}
 		}
@@ -189,13 +183,16 @@ func (b *bootstrapper) pollPeers(ctx context.Context, verifyLeader bool) (peers 
 }
 
 // pollAddress asks the coordinator at a gRPC address for its status. It returns
-// an error if that coordinator has a different cluster name.
+// an error if that coordinator is too old, or has a different cluster name.
 func (b *bootstrapper) pollAddress(ctx context.Context, address string, verifyLeader bool) (*api.HeldResponse, error) {
 	h, err := b.members.queryStatus(ctx, raftnode.Member{Address: address}, &api.HeldRequest{Complete: true, Verify: verifyLeader})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
-	if h.Cluster != "" && h.Cluster != b.cfg.ClusterName {
+	if h.IsTooOld() {
+		return nil, fmt.Errorf("the coordinator at %s %s", address, api.ReleaseTooOld)
+	}
+	if h.Cluster != b.cfg.ClusterName {
 		return nil, fmt.Errorf("the coordinator at %s has --cluster %s, this one %s: use the same name", address, h.Cluster, b.cfg.ClusterName)
 	}
 	return h, nil
@@ -233,27 +230,4 @@ func (b *bootstrapper) joinCluster(ctx context.Context, leaderStatus *api.HeldRe
 		}
 	}
 	return nil
-}
-
-// removeAndReAddSelf asks the Raft leader to remove this replica and add it
-// again as a non-voter. That is needed if the leader runs an older release,
-// which does not itself demote a voter that has lost its log. The method does
-// nothing if another process with this replica's name answers at the member's
-// address.
-func (b *bootstrapper) removeAndReAddSelf(ctx context.Context, d protocol.BootstrapDecision) error {
-	if h, err := b.pollAddress(ctx, d.OwnMemberRecord.Address, false); err != nil || h.Replica != b.cfg.ReplicaID || !protocol.MayHaveLostLog(h) {
-		return err
-	}
-	conn, err := b.cfg.Dial(d.Leader.LeaderAddress)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, removeAndReAddSelfTimeout)
-	defer cancel()
-	leader := api.NewJobsClient(conn)
-	_, err = leader.RemoveReplica(ctx, &api.RemoveReplicaRequest{Id: b.cfg.ReplicaID})
-	if err == nil {
-		_, err = leader.AddReplica(ctx, &api.AddReplicaRequest{Id: b.cfg.ReplicaID, Address: d.OwnMemberRecord.Address, RaftAddress: d.OwnMemberRecord.RaftAddress})
-	}
-	return err
 }

@@ -48,10 +48,14 @@ func newToyJob() *toyJob {
 	for t := range j.StepSequence.Len() {
 		data, sums := toyjob.Partial(j, t, all, ts.State().Params)
 		chain := ts.ChainHash()
-		toy.partials = append(toy.partials, bus.Message{Data: data, Envelope: &api.Envelope{
+		sent, isEvaluation := data, j.StepSequence.At(t).Evaluation
+		if isEvaluation {
+			sent = toyjob.Answers(j, t, all, ts.State().Params)
+		}
+		toy.partials = append(toy.partials, bus.Message{Data: sent, Envelope: &api.Envelope{
 			Job: toyjob.ID, From: "w1", Body: &api.Envelope_Partial{Partial: &api.Partial{
 				RecipeHash: j.RecipeHash[:], Step: uint64(t), Chain: chain[:], High: uint32(all.High), Chunks: 1, LossSum: sums.Loss,
-				Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples),
+				Correct: uint32(sums.Correct), Top5: uint32(sums.Top5), Examples: uint32(sums.Examples), Answers: isEvaluation,
 			}},
 		}})
 		g := append([]float32(nil), data...)
@@ -80,7 +84,7 @@ func (toy *toyJob) work(transport bus.Transport) (stop func(), err error) {
 		if next < uint64(len(toy.partials)) { // what is lost of this the next head has sent again
 			h, p := bus.Message{Envelope: &api.Envelope{
 				From: "w1", Job: toyjob.ID, Term: 1,
-				Body: &api.Envelope_Hello{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion, Ready: true, Step: next}},
+				Body: &api.Envelope_Hello{Hello: &api.Hello{Release: api.Release, ArithmeticVersion: job.ArithmeticVersion, Ready: true, Step: next}},
 			}}, toy.partials[next]
 			h.Cluster = m.Cluster
 			p.Envelope = proto.CloneOf(p.Envelope)

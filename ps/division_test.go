@@ -63,7 +63,6 @@ func drawBatch(t *rapid.T, logMost int) division.StepCostModel {
 func TestDivideEvenly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b, workers := drawBatch(t, 10), equal(rapid.IntRange(1, 20).Draw(t, "workers"))
-		workers[0].NeedsContiguousShare = rapid.Bool().Draw(t, "an earlier release")
 		p := b.EvenPlan(workers)
 		check(t, b, p)
 		if len(p) != min(len(workers), b.MicroBatchCount/b.MinMicroBatchesPerBlock) {
@@ -73,7 +72,7 @@ func TestDivideEvenly(t *testing.T) {
 			if s.MicroBatchCount() > b.LargestShareOfEvenSplit(len(workers)) {
 				t.Fatalf("%v has a share above %d", p, b.LargestShareOfEvenSplit(len(workers)))
 			}
-			if workers[0].NeedsContiguousShare && len(division.MergeAdjacentBlocks(s.Blocks)) != 1 || !workers[0].NeedsContiguousShare && len(s.Blocks) != bits.OnesCount(uint(s.MicroBatchCount())) {
+			if len(s.Blocks) != bits.OnesCount(uint(s.MicroBatchCount())) {
 				t.Fatalf("%v has too many blocks for %s", p, s.WorkerID)
 			}
 		}

@@ -29,6 +29,11 @@
 // each active job. Background tasks change the Raft membership
 // (membershipManager) and fetch missing files (jobFileAntiEntropy).
 //
+// Three files feed the event loop: events.go with log entries and messages,
+// role_changes.go with changes of the leader and the members, and tick.go with
+// time. memory_budget.go finds how much memory the active jobs may use, and
+// log_upgrade.go raises the version of the Raft log after an upgrade.
+//
 // # Guarantees
 //
 //   - I1: each training step is applied exactly once.
@@ -99,8 +104,8 @@
 //     reach the recovered replica.
 //   - Two clusters may share a NATS server. So each message carries the
 //     cluster's UID, and replicas reject messages with another UID
-//     (identity.go). member_status.go reports a member that has bootstrapped a
-//     second cluster.
+//     (cluster_uid.go). member_status.go reports a member that has bootstrapped
+//     a second cluster.
 //   - A replica may miss a job's deletion, or crash during it. So
 //     folder_cleaner.go removes exactly the job folders that have a tombstone
 //     in the FSM.

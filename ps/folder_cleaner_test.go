@@ -28,7 +28,7 @@ func whileLeading(t *testing.T, dir string, do func(*Replica) error) {
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)
 	go func() { stopped <- r.Run(ctx) }()
-	for changed := r.Changed(); !r.IsLeader() || !r.control.LogVersionAtLeast(2); changed = r.Changed() {
+	for changed := r.Changed(); !r.IsLeader() || !r.control.LogVersionAtLeast(api.MinLogVersion); changed = r.Changed() {
 		<-changed
 	}
 	err = errors.Join(do(r), r.folderCleaner.removeDeletedJobFolders(ctx))

@@ -40,7 +40,7 @@ type jobManager struct {
 	// appliedRaftIndex is the Raft index of the last applied log entry that the
 	// event loop has been told of.
 	appliedRaftIndex uint64
-	capabilityPoll   capabilityPollState
+	memoryPoll       memoryPollState
 }
 
 func newJobManager(cfg jobDriverDeps, fsm *control.FSM, l *leadership, isReplayingLog func(uint64) bool) *jobManager {
@@ -215,7 +215,7 @@ func (j *jobManager) tick() {
 		j.stepDispatcher(protocol.BusDisconnected{})
 	}
 	j.stepDispatcher(protocol.Tick{})
-	j.pollMemberCapabilities()
+	j.pollMemoryLimits()
 }
 
 // trainStateStepsByJob returns, by job ID, the current step of each training

@@ -40,6 +40,10 @@ type leadership struct {
 	// atomicRole is a copy of the replica's Raft role that goroutines other
 	// than the event loop may read.
 	atomicRole atomic.Pointer[raftnode.LeadershipState]
+	// tooOldMemberID names a member that keeps the log from being upgraded,
+	// because its release is older than the previous one. It is nil without such
+	// a member.
+	tooOldMemberID atomic.Pointer[string]
 
 	// lastNATSHealthyAt is the last tick at which this replica was connected to
 	// NATS or was not the leader. It marks the start of a leader's NATS outage.
@@ -87,7 +91,7 @@ func (l *leadership) Propose(ctx context.Context, e *api.Entry) error {
 	if !l.IsLeader() {
 		return raftnode.ErrNotLeader
 	}
-	if err := l.awaitLogVersionForEntry(ctx, e); err != nil {
+	if err := l.awaitLogVersion(ctx, control.RequiredLogVersion(e)); err != nil {
 		return err
 	}
 	e.UnixNanos = cmp.Or(e.UnixNanos, time.Now().UnixNano())

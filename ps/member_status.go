@@ -118,6 +118,8 @@ func fillReplicaStatus(r *api.ReplicaStatus, m raftnode.Member, resp *api.HeldRe
 		r.Job, r.Step = jobID, resp.Step
 	}
 	switch {
+	case resp.IsTooOld():
+		r.Problem = api.ReleaseTooOld
 	case protocol.MayHaveLostLog(resp):
 		r.Stage = memberStageJoining
 	case !resp.Nats:

@@ -259,7 +259,7 @@ func (p *peerMonitor) addressIfAliveButUnreachable(replicaID string) string {
 }
 
 // peerUptime returns how long the replica that sent a status response has been
-// running. It returns 0 for an older release, which does not report its uptime.
+// running.
 func peerUptime(h *api.HeldResponse) time.Duration {
 	return time.Duration(h.RunningMs) * time.Millisecond
 }

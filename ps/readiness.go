@@ -57,12 +57,14 @@ func (r *readinessProbe) NotReadyReason() string {
 }
 
 // notVotingReason returns the reason why this replica takes no part in Raft's
-// decisions: it knows no leader, is still bootstrapping, or is a non-voter. It
-// returns "" for a voter that knows a leader.
+// decisions: it knows no leader, is still bootstrapping, is a non-voter, or
+// waits for a member that is too old. It returns "" otherwise.
 func (r *readinessProbe) notVotingReason() string {
 	leader, _, _ := r.leadership.Leader()
 	self, _ := r.members.find(r.members.selfID)
 	switch waits := r.bootstrapper.describeWaitReason(); {
+	case r.leadership.tooOldMemberID.Load() != nil:
+		return "waits, because " + r.leadership.logUpgradeObstacle()
 	case leader == "" && waits != "":
 		return "knows no leader; it " + waits
 	case leader == "":
@@ -121,14 +123,8 @@ func (r *readinessProbe) fetchCatchUpTarget(ctx context.Context) (target protoco
 		asked = slices.DeleteFunc(asked, func(m raftnode.Member) bool { return m.ID != leader })
 	}
 	target.StepByJob = map[string]uint64{}
-	// An older release that runs one job at a time reports a step only for
-	// the job that the request names.
-	jobID := oldestActiveJobID(r.jobs.control)
-	for _, h := range r.members.queryStatuses(ctx, asked, &api.HeldRequest{Job: jobID, Complete: true}) {
+	for _, h := range r.members.queryStatuses(ctx, asked, &api.HeldRequest{Complete: true}) {
 		answered, target.AppliedIndex = answered || h != nil, max(target.AppliedIndex, h.GetApplied())
-		if h.GetReady() {
-			target.StepByJob[jobID] = max(target.StepByJob[jobID], h.Step)
-		}
 		for id, step := range h.GetSteps() {
 			target.StepByJob[id] = max(target.StepByJob[id], step)
 		}

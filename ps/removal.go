@@ -87,10 +87,7 @@ func (w *selfRemovalWatcher) run(ctx context.Context) error {
 func (w *selfRemovalWatcher) isRemoved(ctx context.Context, known map[string]raftnode.Member) bool {
 	asked := slices.Collect(maps.Values(known))
 	for _, resp := range w.members.queryStatuses(ctx, asked, &api.HeldRequest{Verify: true}) {
-		// The first release reports neither a cluster name nor a UID, and its
-		// responses still count. So skip only a response that has a name but no
-		// UID.
-		if w.members.clusterUID() != "" && resp.GetUid() == "" && resp.GetCluster() != "" {
+		if w.members.clusterUID() != "" && resp.GetUid() == "" {
 			continue
 		}
 		member := false

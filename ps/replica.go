@@ -252,7 +252,7 @@ func (r *Replica) createComponents() {
 		cfg: cfg, node: r.node, members: r.memberList, identity: &r.identity,
 		policy: protocol.BootstrapDecider{
 			Self: cfg.ReplicaID, SelfAddresses: r.node.Self().Address + "/" + r.node.Self().RaftAddress,
-			ClusterUID: r.ClusterUID(), RestoredFromBackup: cfg.Raft.InitialFSMSnapshot != nil,
+			ClusterUID: r.ClusterUID(),
 		},
 	}
 	r.readinessProbe = &readinessProbe{loop: r.loop, node: r.node, members: r.memberList, leadership: r.leadership, notifier: r.changeNotifier, jobs: r.jobs, bootstrapper: r.bootstrapper}
@@ -355,6 +355,7 @@ func (r *Replica) runUntilStopped(ctx context.Context) (fatalErr, removalErr err
 			r.fail(removalErr)
 		}
 	})
+	r.loop.goTask(r.leadership.upgradeLog)
 	r.loop.goTask(r.readinessProbe.run)
 	r.loop.goTask(r.membershipManager.demoteVotersWithoutLog)
 	r.loop.goTask(r.antiEntropy.run)

@@ -120,7 +120,7 @@ func (s *replicaService) FetchGradient(req *api.FetchGradientRequest, out grpc.S
 
 // FetchState streams a consistent snapshot of a job's training state to another
 // replica or a worker. Workers download large states through TrainStateSwarm
-// instead, unless they run an older release.
+// instead.
 func (s *replicaService) FetchState(req *api.FetchStateRequest, out grpc.ServerStreamingServer[api.StatePiece]) error {
 	done, err := s.reserveStateSnapshotMemory(out.Context(), req)
 	if errors.Is(err, errBusySendingTrainState) {

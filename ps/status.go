@@ -108,6 +108,9 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 	if record.Phase == api.Phase_PHASE_QUEUED {
 		j.Reason = cmp.Or(j.Reason, "starting")
 	}
+	if !record.Phase.Ended() && s.leadership.IsLeader() && !s.control.LogVersionAtLeast(api.MinLogVersion) {
+		j.Reason = "waiting, because " + s.leadership.logUpgradeObstacle()
+	}
 	if !record.Phase.Ended() {
 		j.Place = uint32(slices.Index(s.latestProgress.Load().nextQueuedJobIDs, j.Job) + 1)
 	}
@@ -130,14 +133,10 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 // defaultQueueWaitReason returns the status text for a queued job for which the
 // worker allocator has given no specific reason.
 func (s *statusReporter) defaultQueueWaitReason() string {
-	switch active := oldestActiveJobID(s.control); {
-	case active == "":
-		return "waiting for its turn"
-	case !s.control.LogVersionAtLeast(2):
-		return fmt.Sprintf("waiting for job %s: jobs run one at a time, because %s", active, clusterNotUpgradedMessage)
-	default:
+	if active := oldestActiveJobID(s.control); active != "" {
 		return fmt.Sprintf("waiting for its turn while job %s runs", active)
 	}
+	return "waiting for its turn"
 }
 
 // finishedJobStatusText returns the status text of a finished job. The text says

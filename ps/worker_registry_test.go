@@ -21,7 +21,7 @@ func TestAWorkerIsLostAndComesBack(t *testing.T) {
 	f := newWorkerRegistry(func() time.Duration { return now }, newChangeNotifier(), zap.NewNop())
 	hello := func() {
 		t.Helper()
-		if err := f.handleHeartbeat(bus.Message{Envelope: &api.Envelope{From: "w1"}}, &api.Hello{ArithmeticVersion: job.ArithmeticVersion}); err != nil {
+		if err := f.handleHeartbeat(bus.Message{Envelope: &api.Envelope{From: "w1"}}, &api.Hello{Release: api.Release, ArithmeticVersion: job.ArithmeticVersion}); err != nil {
 			t.Fatal(err)
 		}
 	}

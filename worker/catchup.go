@@ -110,7 +110,7 @@ func (m *Machine) handleReplicaStatus(response *api.HeldResponse) {
 		m.clusterUID = response.Uid
 	}
 	// After a leader change, the worker ends its standby or its role as the only
-	// worker, because a leader of an older release would never end either.
+	// worker, because the new leader makes its own plan.
 	if response.Leader != "" && response.Term > m.outbox.Term {
 		m.plan.isOnStandby, m.plan.isSoleWorker = false, false
 	}

@@ -35,8 +35,8 @@ func (d jobDataset) waitForLoads() {
 }
 
 // openDataset opens a job's dataset, which stays usable until lifetime ends and takes at most the given
-// bytes of memory. It streams single examples, unless they are tiny or the coordinators do not support
-// streaming. In those cases it loads complete shards.
+// bytes of memory. It streams single examples, unless they are tiny. In that case it
+// loads complete shards.
 func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMemoryBytes int64, meter *stream.DataLoadMeter) (d jobDataset, err error) {
 	w.onDirectDatasetReadResult(nil)
 	if w.cfg.OpenDataset != nil {
@@ -58,7 +58,7 @@ func (w *Worker) openDataset(ctx, lifetime context.Context, r job.Recipe, maxMem
 		if direct != nil {
 			sets.Shortcut = direct
 		}
-		if stream.ShouldStream(m, direct != nil) && stream.CoordinatorsCanStream(ctx, w.cfg.CoordinatorConns()) {
+		if stream.ShouldStream(m, direct != nil) {
 			d.stream = stream.New(lifetime, m, stream.Options{
 				CoordinatorConns: sets.Replicas, DirectReader: direct, MaxMemoryBytes: sets.Memory, DiskCache: w.openShardCache(), MaxDiskCacheBytes: sets.CacheBytes,
 				Meter: meter, OnFetchFailed: sets.Trouble, OnCacheWriteResult: sets.Cached,

@@ -218,7 +218,7 @@ func (e *featureExtraction) extractHeldExamples(params []float32) (extracted []*
 // handleShareFeaturesFailure counts a failed ShareFeatures call, and reports whether the worker abandons the shared
 // extraction. The worker then computes missing features itself when a step needs them.
 func (w *Worker) handleShareFeaturesFailure(lj *loadedJob, e *featureExtraction, err error) (giveUp bool) {
-	rejected := slices.Contains([]codes.Code{codes.FailedPrecondition, codes.InvalidArgument, codes.PermissionDenied, codes.Unimplemented}, status.Code(err))
+	rejected := slices.Contains([]codes.Code{codes.FailedPrecondition, codes.InvalidArgument, codes.PermissionDenied}, status.Code(err))
 	e.consecutiveFailures++
 	if !rejected && e.consecutiveFailures < maxShareFeaturesFailures {
 		sleep.For(lj.ctx, shareFeaturesRetryInterval)

@@ -61,9 +61,7 @@ func (w *Worker) fetchState(ctx context.Context, jobID string, lj *loadedJob, sk
 		defer context.AfterFunc(lj.ctx, cancel)()
 		if !skipSwarm && w.shouldUseSwarm(4*int64(lj.net.NumParams())) {
 			got, seed, err = state.FetchStateFromSwarm(ctx, w.swarmPeer, from, w.newSwarmRequest(jobID), newEmptyState)
-			if status.Code(err) != codes.Unimplemented {
-				return got, err
-			}
+			return got, err
 		}
 		return state.FetchState(ctx, api.NewReplicasClient(from), &api.FetchStateRequest{Job: jobID, UnlessBusy: unlessBusy}, newEmptyState)
 	})

@@ -33,8 +33,8 @@ type MessageGate struct {
 	// coordinator has reported it.
 	clusterUID string
 	// wrongClusterReason explains why the worker cannot use the coordinators
-	// that it reaches: they belong to another cluster, or run an earlier
-	// release. It is "" if the worker can use them.
+	// that it reaches: they belong to another cluster, or their release is too
+	// old. It is "" if the worker can use them.
 	wrongClusterReason string
 	// heartbeatsLostSince is when the coordinators began to report that they
 	// receive no heartbeats from this worker over NATS. It is 0 while they
@@ -62,8 +62,8 @@ func (g *MessageGate) HandleStatusResponse(now time.Duration, r *api.HeldRespons
 	}
 	g.lastResponseAt = now
 	switch {
-	case r.GetCluster() == "":
-		g.wrongClusterReason = "the coordinators are of an earlier release: run the same release everywhere"
+	case r.IsTooOld():
+		g.wrongClusterReason = "coordinator " + r.Replica + " " + api.ReleaseTooOld
 	case r.GetCluster() != g.ClusterName:
 		g.wrongClusterReason = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", formatCoordinatorAddresses(r), r.GetCluster(), r.GetCluster())
 	case r.GetUid() != "" && r.GetUid() != g.clusterUID:

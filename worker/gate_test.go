@@ -27,7 +27,7 @@ func TestGateKeepsToItsCluster(t *testing.T) {
 	if !g.NeedsClusterID() || g.CheckIncoming(0, message("")) != bus.WrongCluster || g.StampAndAllowOutgoing(0, message("")) {
 		t.Error("a gate that knows no cluster is open")
 	}
-	g.HandleStatusResponse(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+	g.HandleStatusResponse(0, &api.HeldResponse{LogVersion: api.MinLogVersion, Cluster: "c", Uid: "u", Heard: true})
 	if g.NeedsClusterID() || g.CheckIncoming(0, message("u")) != nil || g.CheckIncoming(0, message("v")) != bus.WrongCluster || g.CheckIncoming(0, message("")) != bus.WrongCluster {
 		t.Error("messages of this cluster and of others are taken for each other")
 	}
@@ -35,10 +35,10 @@ func TestGateKeepsToItsCluster(t *testing.T) {
 		t.Errorf("a message goes out as of cluster %q", out.Cluster)
 	}
 	for want, response := range map[string]*api.HeldResponse{
-		"": {Cluster: "c", Uid: "u", Nats: true, Heard: true},
-		"at h:1 belong to cluster convoy: start it with --cluster convoy": {Cluster: "convoy", Uid: "u", Members: []*api.Member{{Address: "h:1"}}},
-		"--nats":          {Cluster: "c", Uid: "u", Nats: true},
-		"earlier release": {},
+		"": {LogVersion: api.MinLogVersion, Cluster: "c", Uid: "u", Nats: true, Heard: true},
+		"at h:1 belong to cluster convoy: start it with --cluster convoy": {LogVersion: api.MinLogVersion, Cluster: "convoy", Uid: "u", Members: []*api.Member{{Address: "h:1"}}},
+		"--nats":  {LogVersion: api.MinLogVersion, Cluster: "c", Uid: "u", Nats: true},
+		"too old": {LogVersion: api.MinLogVersion - 1, Cluster: "c", Uid: "u"},
 	} {
 		g.HandleStatusResponse(time.Minute, response)
 		if want == "--nats" && g.BlockedReason(time.Minute) != "" {
@@ -58,7 +58,7 @@ func TestGateKeepsToItsCluster(t *testing.T) {
 func TestAnOldAnswerIsNoProblem(t *testing.T) {
 	g := gateOf("1")
 	for _, now := range []time.Duration{time.Second, time.Minute} {
-		g.HandleStatusResponse(now, &api.HeldResponse{Cluster: "c", Uid: "u", Nats: true})
+		g.HandleStatusResponse(now, &api.HeldResponse{LogVersion: api.MinLogVersion, Cluster: "c", Uid: "u", Nats: true})
 		if got := g.BlockedReason(now); got != "" {
 			t.Errorf("after %v: problem %q", now, got)
 		}
@@ -70,7 +70,7 @@ func TestAnOldAnswerIsNoProblem(t *testing.T) {
 func TestTheFirstKeepsTheName(t *testing.T) {
 	first, second := gateOf("1"), gateOf("2")
 	for _, g := range []*MessageGate{first, second} {
-		g.HandleStatusResponse(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+		g.HandleStatusResponse(0, &api.HeldResponse{LogVersion: api.MinLogVersion, Cluster: "c", Uid: "u", Heard: true})
 	}
 	for _, g := range []*MessageGate{first, second} {
 		for _, from := range []*MessageGate{second, first} {
@@ -98,7 +98,7 @@ func TestOtherNamesAreNoTwins(t *testing.T) {
 	g, older := gateOf("2"), gateOf("1")
 	older.WorkerID = "w0"
 	for _, g := range []*MessageGate{g, older} {
-		g.HandleStatusResponse(0, &api.HeldResponse{Cluster: "c", Uid: "u", Heard: true})
+		g.HandleStatusResponse(0, &api.HeldResponse{LogVersion: api.MinLogVersion, Cluster: "c", Uid: "u", Heard: true})
 	}
 	if err := g.CheckIncoming(time.Second, heartbeatOf(older, 0)); err != bus.WrongSender {
 		t.Errorf("the hello of another worker: %v, want %v", err, bus.WrongSender)

@@ -338,7 +338,7 @@ func (m *Machine) handleTick() {
 	}
 }
 
-// sendHeartbeat publishes the worker's status and capabilities. leaving marks the final heartbeat.
+// sendHeartbeat publishes the worker's status. leaving marks the final heartbeat.
 func (m *Machine) sendHeartbeat(leaving bool) {
 	m.heartbeatSentAt = m.outbox.Now
 	spent := m.totalComputeTime
@@ -349,10 +349,11 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 		Incarnation: m.cfg.Incarnation, ArithmeticVersion: job.ArithmeticVersion, Threads: uint32(m.cfg.Threads),
 		Plan: m.plan.version, Leaving: leaving, Problem: m.jobBlockedReason, Panicked: m.blockedByPanic && m.jobBlockedReason != "", Warning: m.heartbeatWarning,
 		UpNanos: uint64(m.outbox.Now), ComputeNanos: uint64(spent), Memory: m.cfg.MemoryBytes,
-		Received: m.busGradientBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches), Answers: true,
-		Ranges: true, OwnSum: m.cfg.CanKeepGradientIfSoleWorker, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
-		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(), Relays: true, TimesBursts: true,
-		Machine: m.cfg.MachineName, HostIds: m.cfg.HostIDs,
+		Received: m.busGradientBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches),
+		OwnSum: m.cfg.CanKeepGradientIfSoleWorker, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
+		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(),
+		Machine: m.cfg.MachineName, HostIds: m.cfg.HostIDs, Release: api.Release,
+		Answers: true, Ranges: true, Relays: true, TimesBursts: true, // for the coordinators of release 8
 	}
 	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.JobID != "" {
 		h.Loading = &api.Loading{Bytes: l.Bytes, OfBytes: l.OfBytes, WaitedNanos: l.WaitedNanos, WaitingNanos: l.WaitingNanos, Trouble: truncateProblemText(l.Trouble)}

@@ -69,7 +69,7 @@ func from(id string, term uint64, e *api.Envelope, data []float32) MessageReceiv
 }
 
 func planFor(term, version uint64, low, high int) MessageReceived {
-	return from("r1", term, &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "r1", Low: uint32(low), High: uint32(high)}}}, nil)
+	return from("r1", term, &api.Envelope{Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "r1", Ranges: []*api.Block{{Low: uint32(low), High: uint32(high)}}}}}, nil)
 }
 
 func leaderHeartbeat(ts *state.TrainState) MessageReceived {

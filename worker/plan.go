@@ -46,7 +46,7 @@ type workPlan struct {
 
 // maxWaitForPlanOfNewStage is how long a worker waits for a new plan when a
 // training stage begins. The leader always sends one, but the message may be
-// lost, and a leader of an earlier release sends none if the old plan still suits.
+// lost.
 const maxWaitForPlanOfNewStage = time.Second
 
 // awaitsPlanOfNewStage reports whether the worker should wait before it computes
@@ -70,12 +70,10 @@ func planFromProto(p *api.Plan) workPlan {
 	plan := workPlan{
 		version: p.Version, leaderID: p.Leader, firstStep: int(p.Step), allReduceLayout: p.Exchange, wantPredictions: p.Answers,
 		isOnStandby: p.Reserve, isSoleWorker: p.Alone, evenShareMicroBatches: int(p.EvenShare),
+		microBatchRanges: []tree.Node{}, // for the data loader, nil would mean all micro-batches
 	}
 	for _, r := range p.Ranges {
 		plan.microBatchRanges = append(plan.microBatchRanges, wire.BlockFromProto(r))
-	}
-	if len(plan.microBatchRanges) == 0 {
-		plan.microBatchRanges = []tree.Node{wire.BlockFromProto(p)}
 	}
 	return plan
 }

@@ -67,7 +67,7 @@ func (s *joinTokenService) Admit(ctx context.Context, req *api.AdmitRequest) (*a
 			return nil, err
 		}
 		key := &api.KeyRecord{Name: name.name, Role: string(t.Role), Serial: request.Serial(), Token: t.ID}
-		use := &api.TokenUse{Token: t.PublicRecord(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.grantReason == keyNameUnused && s.replica.FSM().LogVersionAtLeast(control.PersonalTokensLogVersion)}
+		use := &api.TokenUse{Token: t.PublicRecord(), Key: key, KeysBefore: uint64(len(state.Keys)), UnlessOwner: name.grantReason == keyNameUnused}
 		if name.grantReason == keyNameOfReplacedCoordinator {
 			if err := s.revokeCredentialsByName(ctx, name.name); err != nil {
 				return nil, err

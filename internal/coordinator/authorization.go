@@ -52,8 +52,15 @@ func (s *jobService) resolveJobOwner(ctx context.Context, claimedOwner string) s
 	return cmp.Or(callerIdentity(ctx).Name, claimedOwner)
 }
 
-// authorizeRole rejects a call unless the caller's role may use the method. It runs before the request
-// is read or forwarded.
+// admitCall checks the caller's release and role. It runs before the request is read or forwarded.
+func (c *callInterceptor) admitCall(ctx context.Context, info *tap.Info) (context.Context, error) {
+	if err := checkCallerRelease(info); err != nil {
+		return nil, err
+	}
+	return c.authorizeRole(ctx, info)
+}
+
+// authorizeRole rejects a call unless the caller's role may use the method.
 func (c *callInterceptor) authorizeRole(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if c.cfg.Keys == nil {
 		return ctx, nil

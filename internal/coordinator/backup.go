@@ -52,8 +52,7 @@ type operationsService struct {
 // in the meantime, Backup takes a newer snapshot and copies the additional files.
 func (s *operationsService) Backup(_ *api.BackupRequest, ss grpc.ServerStreamingServer[api.Piece]) error {
 	ctx, out := ss.Context(), bufio.NewWriterSize(rpc.FileStreamWriter{Stream: ss}, rpc.MaxFilePieceBytes)
-	format := backup.MinFormatVersionFor(s.shards.store.Store, s.shards.committedDatasets(), s.replica.FSM().JoinTokenState())
-	head := backup.Head{FormatVersion: format, ClusterName: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, StartedAt: time.Now().UTC(), ProtocolsShareOnePort: s.cfg.OnePort}
+	head := backup.Head{FormatVersion: backup.LatestFormatVersion, ClusterName: s.cfg.Cluster, ReleaseVersion: s.cfg.Release, StartedAt: time.Now().UTC(), ProtocolsShareOnePort: s.cfg.OnePort}
 	c := backupCopier{s, backup.NewWriter(out, head)}
 	// Send the header immediately, because the client's timeout for the first message is short.
 	if err := out.Flush(); err != nil {

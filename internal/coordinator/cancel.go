@@ -13,8 +13,8 @@ import (
 )
 
 // Cancel cancels a job. For a cross-validation, the FSM normally cancels the fold jobs together with
-// the main job. It does not if an older release submitted them, or if the Raft log has an older
-// version, so Cancel also cancels each fold job that has not ended.
+// the main job. It does not if an older release submitted them,
+// so Cancel also cancels each fold job that has not ended.
 func (s *jobService) Cancel(ctx context.Context, req *api.JobRequest) (*api.JobStatus, error) {
 	j, err := s.jobStatus(req.GetJob())
 	if err != nil {

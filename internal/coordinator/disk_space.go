@@ -94,7 +94,7 @@ func (s *storageService) checkQuorumDiskSpace(ctx context.Context, description s
 		case !a.Voter:
 		case isLowOnSpace(a.value, extraBytes):
 			full = append(full, lowSpaceMessage(a.value))
-		case a.err == nil || status.Code(a.err) == codes.Unimplemented:
+		case a.err == nil:
 			withSpace++
 		}
 		return withSpace >= s.quorumSize()

@@ -19,6 +19,9 @@
 // as an error, and a Watch stream resumes at the next leader. rqlite and etcd forward writes in the
 // same way.
 //
+// Three files serve a job's streams: watch.go its status and ledger rows, job_logs.go the merged event
+// logs of all coordinators, and model_download.go its checkpoints.
+//
 // `coordinator serve` uses TCP and NATS. The coordinator inside `coordinator train` opens no socket.
 // The two differ only in the gRPC listener, the message transport and Raft's transport.
 //
@@ -67,6 +70,7 @@
 //   - If the disks fill up, new jobs and uploads are rejected (disk_space.go), and checkpoints wait.
 //   - Logged-in clients and workers send their cluster's unique ID with each call. If the same
 //     certificate authority has bootstrapped a second cluster, that cluster rejects them (lineage.go).
+//   - A program that is older than the previous release is refused (caller_release.go).
 //   - If the scheduler allocation of a distributed run ends, the replica in the run's folder becomes
 //     the only Raft member (folder.go).
 //   - If all data folders are lost, a backup restores the cluster (restore.go).

@@ -75,7 +75,7 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 
 	var file bytes.Buffer
-	w, dir := backup.NewWriter(&file, backup.Head{FormatVersion: backup.MinFormatVersionFor(leader.shards.store.Store, []digest.Sum{sum}, nil)}), t.TempDir()
+	w, dir := backup.NewWriter(&file, backup.Head{FormatVersion: backup.LatestFormatVersion}), t.TempDir()
 	if err := cmp.Or(w.AddDataset(leader.shards.store.Store, &api.Control{}, sum), w.Finish(&api.Control{Manifests: [][]byte{sum[:]}})); err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,5 @@ func TestFileNamesStayWithTheirSet(t *testing.T) {
 	}
 	if err := restored.RemoveDeleted(map[digest.Sum]uint64{sum: 1}); err != nil || restored.NamesBytes(sum) > 0 {
 		t.Errorf("%d bytes of names outlive their set: %v", restored.NamesBytes(sum), err)
-	}
-	if format := backup.MinFormatVersionFor(restored, []digest.Sum{sum}, nil); format != 1 {
-		t.Errorf("a backup without names has format %d, which earlier releases refuse", format)
 	}
 }

@@ -23,7 +23,6 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
-	"convoy/ps/control"
 )
 
 const (
@@ -43,8 +42,7 @@ const (
 // runPredictionTasks.
 //
 // A quorum stores the predictions as a content-addressed blob, and the Raft log records their metrics.
-// The predictions file in the job's folder is a cache of that blob. If the Raft log's version is older
-// than control.CrossValidationLogVersion, the file is the only copy.
+// The predictions file in the job's folder is a cache of that blob.
 type crossValidationService struct {
 	api.UnimplementedFoldsServer
 	jobs     *jobService
@@ -170,7 +168,7 @@ func (s *crossValidationService) nextPredictionTask() *heldOutPredictionTask {
 		}
 	}
 	s.mu.Unlock()
-	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() && fsm.LogVersionAtLeast(control.CrossValidationLogVersion) {
+	if fsm := s.jobs.replica.FSM(); s.jobs.replica.IsLeader() {
 		for _, r := range slices.Backward(fsm.JobsAwaitingFoldEvaluation()) {
 			if !s.allFoldJobsEnded(r.Submit.Job) {
 				continue
@@ -236,7 +234,7 @@ func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *heldO
 		e.err = status.Errorf(codes.FailedPrecondition, "the held-out predictions of job %s: %v", e.jobID, err)
 	}
 	switch {
-	case stored.GetManifest() != "" || !fsm.LogVersionAtLeast(control.CrossValidationLogVersion):
+	case stored.GetManifest() != "":
 		return nil
 	case err != nil:
 		return s.proposeFailure(ctx, e.jobID, err)

@@ -14,7 +14,6 @@ import (
 	"convoy/job"
 	"convoy/models"
 	"convoy/ps"
-	"convoy/ps/control"
 )
 
 // CheckLocalRunMemory returns an error if this host has too little memory to run a job's coordinator and all
@@ -56,14 +55,13 @@ const (
 // clusterMemoryLimits holds the memory limits of a cluster's coordinators and workers at one moment. A
 // submitted job is checked against it.
 type clusterMemoryLimits struct {
-	coordinators, workers      []ps.ProcessMemoryLimit
-	workersShareProcess        bool
-	supportsGradientFanInLimit bool // all coordinators can limit how many workers' gradients the leader sums
-	log                        *zap.Logger
+	coordinators, workers []ps.ProcessMemoryLimit
+	workersShareProcess   bool
+	log                   *zap.Logger
 }
 
 func (s *jobService) queryClusterMemoryLimits(ctx context.Context) clusterMemoryLimits {
-	snapshot := clusterMemoryLimits{workersShareProcess: s.cfg.InProcess, supportsGradientFanInLimit: s.replica.FSM().LogVersionAtLeast(control.LeaderFanInLimitLogVersion), log: s.log}
+	snapshot := clusterMemoryLimits{workersShareProcess: s.cfg.InProcess, log: s.log}
 	for _, p := range s.replica.MemoryLimits(ctx) {
 		if p.IsWorker {
 			snapshot.workers = append(snapshot.workers, p)
@@ -90,7 +88,7 @@ func (m clusterMemoryLimits) checkAndRecordJobMemory(submit *api.JobSubmit, reci
 	}
 	var fanIn uint32
 	limit := &submit.WorkersMax
-	if m.supportsGradientFanInLimit && submit.Audit == 0 && !m.workersShareProcess {
+	if submit.Audit == 0 && !m.workersShareProcess {
 		fanIn, limit = uint32(max(minLeaderGradientFanInLimit, leaderGradientBufferBudgetBytes/max(1, need.EachWorker))), &fanIn
 		minWorkers = min(minWorkers, int(fanIn))
 	}

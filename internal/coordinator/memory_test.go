@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"testing"
 
 	"go.uber.org/zap"
@@ -38,19 +39,27 @@ func TestAdmissionByMemory(t *testing.T) {
 	wantError(t, admit(&api.JobSubmit{}, 1<<40, need.Worker-1), "on worker w", "0 of 1 workers")
 	wantError(t, admit(&api.JobSubmit{WorkersMin: 2}, 1<<40, need.Worker-1, need.Worker), "1 of 2 workers")
 
+	audited := &api.JobSubmit{Audit: 0.5, WorkersMax: 5}
+	if err := admit(audited, need.CoordinatorFor(2)); err != nil || audited.WorkersMax != 2 {
+		t.Errorf("a job with audits gets at most %d workers, want 2: %v", audited.WorkersMax, err)
+	}
 	for _, c := range []struct {
-		memory       int64
-		given, limit uint32
-		reserved     int // workers
+		memory   int64
+		given    uint32
+		summed   uint32 // 0 if memory does not limit it
+		reserved int    // workers
 	}{
-		{1 << 40, 0, 0, 3}, {1 << 40, 2, 2, 2}, {need.CoordinatorFor(2), 0, 2, 2}, {need.CoordinatorFor(2), 5, 2, 2}, {need.CoordinatorFor(2), 1, 1, 1},
+		{1 << 40, 0, 0, 3}, {1 << 40, 2, 0, 2}, {need.CoordinatorFor(2), 0, 2, 2}, {need.CoordinatorFor(2), 5, 2, 2}, {need.CoordinatorFor(2), 1, 2, 1},
 	} {
 		submit := &api.JobSubmit{WorkersMax: c.given}
 		if err := admit(submit, c.memory, need.Worker, need.Worker, 0); err != nil {
 			t.Fatal(err)
 		}
-		if want := need.CoordinatorFor(c.reserved) - models.ProcessBytes; submit.WorkersMax != c.limit || int64(submit.Needs.Coordinator) != want {
-			t.Errorf("%+v: at most %d workers and %d bytes, want %d bytes", c, submit.WorkersMax, submit.Needs.Coordinator, want)
+		if want := cmp.Or(c.summed, minLeaderGradientFanInLimit); submit.WorkersMax != c.given || submit.Needs.Summed != want {
+			t.Errorf("%+v: at most %d workers, of which the leader sums %d, want %d", c, submit.WorkersMax, submit.Needs.Summed, want)
+		}
+		if want := need.CoordinatorFor(c.reserved) - models.ProcessBytes; int64(submit.Needs.Coordinator) != want {
+			t.Errorf("%+v: %d bytes, want %d", c, submit.Needs.Coordinator, want)
 		}
 	}
 }
@@ -66,7 +75,7 @@ func TestAThousandWorkersFitIntoACoordinator(t *testing.T) {
 		t.Fatal(err)
 	}
 	admit := func(workers int, memory int64) *api.JobSubmit {
-		r := clusterMemoryLimits{log: zap.NewNop(), supportsGradientFanInLimit: true, coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: memory}}, workers: make([]ps.ProcessMemoryLimit, workers)}
+		r := clusterMemoryLimits{log: zap.NewNop(), coordinators: []ps.ProcessMemoryLimit{{ID: "a", LimitBytes: memory}}, workers: make([]ps.ProcessMemoryLimit, workers)}
 		submit := &api.JobSubmit{}
 		if err := r.checkAndRecordJobMemory(submit, recipe, 1); err != nil {
 			t.Fatal(err)

@@ -171,22 +171,22 @@ func testTinyImagesTravelInWholeShards(t *testing.T) {
 	}
 }
 
-// olderReleaseConn is a coordinator that takes no patches.
-type olderReleaseConn struct {
+// withoutBasesConn is a coordinator that lacks the base shards of all patches.
+type withoutBasesConn struct {
 	grpc.ClientConnInterface
 	calls *[]string
 }
 
-func (r olderReleaseConn) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.CallOption) error {
+func (r withoutBasesConn) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.CallOption) error {
 	if *r.calls = append(*r.calls, method); method == api.Patches_StorePatch_FullMethodName {
-		return status.Error(codes.Unimplemented, "unknown service")
+		return status.Error(codes.NotFound, "no such shard")
 	}
 	return nil
 }
 
-func TestAReleasedCoordinatorGetsTheWholeShard(t *testing.T) {
+func TestACoordinatorWithoutTheBasesGetsTheWholeShard(t *testing.T) {
 	var calls []string
-	conn := olderReleaseConn{calls: &calls}
+	conn := withoutBasesConn{calls: &calls}
 	to := peerStoreClient{ShardsClient: api.NewShardsClient(conn), PatchesClient: api.NewPatchesClient(conn)}
 	err := to.sendPatchOrShard(t.Context(), &api.Patch{Bases: [][]byte{nil}}, &api.PutShardRequest{})
 	if err != nil || len(calls) != 2 || calls[1] != api.Shards_StoreShard_FullMethodName {

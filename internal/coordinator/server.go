@@ -140,7 +140,7 @@ func (s *Server) initGRPCServer() {
 		grpc.MaxRecvMsgSize(maxGRPCMessageBytes), grpc.MaxSendMsgSize(maxGRPCMessageBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-		grpc.Creds(s.cfg.Keys.Credentials(s.onPeerTLSKeyRejected)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.authorizeRole),
+		grpc.Creds(s.cfg.Keys.Credentials(s.onPeerTLSKeyRejected)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.admitCall),
 		grpc.StatsHandler(rejectedRPCCounter{s.cfg.Metrics}), grpc.ForceServerCodecV2(limiter),
 		grpc.ChainUnaryInterceptor(limiter.interceptUnary,
 			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.checkClusterUIDUnary, f.interceptUnary, interceptor.authorizeUnary),

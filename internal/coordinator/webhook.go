@@ -25,7 +25,7 @@ func (s *jobService) runWebhookNotifier(ctx context.Context) {
 		webhookStatus := s.replica.FSM().WebhookStatus()
 		hasUnreportedJob := enabled && webhookStatus.NextJobToReport != nil
 		switch {
-		case !s.replica.IsLeader() || !s.replica.FSM().LogVersionAtLeast(2):
+		case !s.replica.IsLeader():
 		case webhookStatus.Enabled != enabled:
 			if !enabled {
 				s.rateLimitedLog.Warn("the last leader had a webhook, and this one has none: give all coordinators the same --webhook")

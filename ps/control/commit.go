@@ -50,9 +50,6 @@ func (c *FSM) commitSteps(s *api.StepCommit, nowUnixNanos int64) []*api.LedgerRo
 	}
 	r.Committed += uint64(len(rows))
 	r.Chain = rows[len(rows)-1].Chain
-	if r.Committed > r.Losses.GetStep() {
-		r.Losses = nil
-	}
 	c.jobs.put(r)
 	return rows
 }

@@ -19,7 +19,7 @@ func (c *FSM) endJobNow(jobID string, e *api.Ending, nowUnixNanos int64) {
 	}
 	e = cmp.Or(r.Ending, e)
 	deactivateJob(r, e.Phase)
-	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Losses, r.Thresholds = e.Reason, e.Cause, nowUnixNanos, nil, nil, nil
+	r.Reason, r.Cause, r.EndedUnixNanos, r.Ending, r.Thresholds = e.Reason, e.Cause, nowUnixNanos, nil, nil
 	c.jobs.put(r)
 	c.queueWebhookCall(r)
 	if e.Phase != api.Phase_PHASE_FINISHED {
@@ -108,11 +108,4 @@ func TerminalStatusOf(r *api.JobRecord) *api.Ending {
 		e.Cause = api.Cause_CAUSE_DIVERGED
 	}
 	return e
-}
-
-func (c *FSM) recordLostWorkers(l *api.JobLosses) {
-	if r := c.cloneRunningJob(l.Job); r != nil {
-		r.Losses = l
-		c.jobs.put(r)
-	}
 }

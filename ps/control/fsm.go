@@ -275,8 +275,6 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 		c.endJobWithDisputedResult(b.JobSuspect, e.UnixNanos)
 	case *api.Entry_JobEnd:
 		c.completePendingJobEnd(b.JobEnd.Job, e.UnixNanos)
-	case *api.Entry_JobLosses:
-		c.recordLostWorkers(b.JobLosses)
 	case *api.Entry_WebhookSwitch:
 		c.state.Webhook = b.WebhookSwitch.On
 	case *api.Entry_WebhookDone:

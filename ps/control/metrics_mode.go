@@ -27,7 +27,7 @@ func (c *FSM) choosePerExampleMetricsMode(s *api.JobSubmit, sweep *api.SweepPlan
 // per-example predictions, unlike loss and accuracy, which follow from sums.
 // Such a metric may be the job's headline metric, or drive its best checkpoint,
 // its early stopping, its schedule or its sweep. The function also returns true
-// for local SGD, so that such jobs get only upgraded workers. sweep may be nil.
+// for local SGD, as the replicas of the previous release do. sweep may be nil.
 func needsPerExampleMetrics(s *api.JobSubmit, sweep *api.SweepPlan) bool {
 	recipe, err := job.ParseRecipe(s.Recipe)
 	deciding := []string{s.CheckpointBest, recipe.EarlyStop.Metric, recipe.Schedule.EvaluatedMetric(), sweep.GetMetric(), recipe.Data.Kind().Leading(recipe.Data.Classes)}

@@ -33,8 +33,8 @@ func TestMeasuringIsDecidedAtSubmission(t *testing.T) {
 		"local steps":          {submit("", func(r *job.Recipe) { r.LocalSteps, r.Outer = 2, job.Outer{LR: job.Given(1), Momentum: job.Given(0)} }), true},
 	} {
 		want := map[bool]api.Measuring{false: api.Measuring_MEASURING_OPTIONAL, true: api.Measuring_MEASURING_REQUIRED}[c.required]
-		if got := sweepFSM(c.entry).Job("s1").GetMeasuring(); got != want || (RequiredLogVersion(c.entry) == 3) != c.required {
-			t.Errorf("%s: %v, and it waits for the upgrade: %v; want %v", name, got, RequiredLogVersion(c.entry) == 3, want)
+		if got := sweepFSM(c.entry).Job("s1").GetMeasuring(); got != want {
+			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}
 	c := newFSM()

@@ -32,9 +32,6 @@ func TestAdmitAndYield(t *testing.T) {
 		give(c, e)
 	}
 	upgrade := &api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: MaxLogVersion}}}
-	if RequiredLogVersion(upgrade) != 1 || RequiredLogVersion(startEntry("a")) != 1 || RequiredLogVersion(admit("a", 0)) != 2 {
-		t.Error("version 1 has the wrong kinds of entries")
-	}
 	expect("a and 2", startEntry("a"), commitEntry("a", 0, 2), upgrade)
 	expect("ab and 1", admit("b", 0), admit("c", 0)) // no room for c
 	expect("ab and 1", yield("a", 0), pausedEntry("a", 2))

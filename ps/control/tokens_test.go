@@ -55,9 +55,6 @@ func TestANewcomerGetsNoOwnersName(t *testing.T) {
 	c.sweeps.put(&api.SweepRecord{Sweep: "sweep", Owner: "bob"})
 	for _, name := range []string{"ada", "bob", "eve"} {
 		use := &api.TokenUse{Token: &api.TokenRecord{Id: "shared"}, Key: &api.KeyRecord{Name: name}, UnlessOwner: true}
-		if e := (&api.Entry{Body: &api.Entry_TokenUse{TokenUse: use}}); RequiredLogVersion(e) != PersonalTokensLogVersion {
-			t.Errorf("the entry waits for version %d", RequiredLogVersion(e))
-		}
 		c.redeemJoinToken(use)
 	}
 	c.redeemJoinToken(&api.TokenUse{Token: &api.TokenRecord{Id: "personal"}, Key: &api.KeyRecord{Name: "ada"}, KeysBefore: 1})

@@ -28,9 +28,12 @@ import (
 //     cancellation of many jobs by one entry, resuming a failed job, and
 //     changes of a paused job's learning rates.
 //
+// The FSM keeps the rules of the old versions, because it replays stored logs. A
+// cluster with such a log raises its version before it does anything else.
+//
 // A job key, layer or augmentation step that declares a later version
 // (job/log_version.go) raises this value automatically.
-var MaxLogVersion = max(OperatorControlsLogVersion, job.NewestLogVersion())
+var MaxLogVersion = max(api.MinLogVersion, job.NewestLogVersion())
 
 const (
 	// JoinTokensLogVersion is the first format version of the Raft log that supports
@@ -44,18 +47,10 @@ const (
 	// CrossValidationLogVersion is the first format version of the Raft log that records the
 	// results of cross-validations, and ties fold jobs to their parent job.
 	CrossValidationLogVersion = 8
-	// LeaderFanInLimitLogVersion is the first format version of the Raft log in which every
-	// leader obeys api.Needs.Summed, a job's limit on the number of workers
-	// whose partial gradients the leader sums itself.
-	LeaderFanInLimitLogVersion = 8
 	// CardImageFileFactsLogVersion is the first format version of the Raft log in
 	// which model cards describe the dataset's image files
 	// (api.CardFacts.Files).
 	CardImageFileFactsLogVersion = 8
-	// OperatorControlsLogVersion is the first format version of the Raft log that
-	// records drained machines, updates of jobs, the cancellation of many jobs,
-	// and the resumption of failed jobs.
-	OperatorControlsLogVersion = 10
 )
 
 // LogVersionAtLeast reports whether the format version of the cluster's Raft log is
@@ -66,65 +61,27 @@ func (c *FSM) LogVersionAtLeast(version uint32) bool {
 	return max(c.state.Version, 1) >= version
 }
 
-// AllowsLogVersion1Peers reports whether processes of the old release with log
-// version 1 may still take part in the cluster. They may until all coordinators
-// are upgraded. Afterwards they may only while the oldest active job, or else
-// the next queued job, is one that the old release accepted. Such a job runs
-// alone.
-func (c *FSM) AllowsLogVersion1Peers() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	next := c.jobs.active
-	if len(next) == 0 {
-		next = c.jobs.queued
-	}
-	nextJobIsVersion1 := len(next) > 0 && next[0].Submit.Needs == nil
-	return c.state.Uid != "" && (c.state.Version < 2 || nextJobIsVersion1)
-}
+// jobLogVersion is a variable so that a test can make up a newer job key.
+var jobLogVersion = job.LogVersion
 
 // RequiredLogVersion returns the format version that the Raft log must have
-// reached before the leader may propose the entry e.
+// reached before the leader may propose the entry e. A new kind of entry needs
+// a case here.
 func RequiredLogVersion(e *api.Entry) uint32 {
-	m, part := e.ProtoReflect(), e.GetSweepPart()
-	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
-	version := uint32(1)
-	switch {
-	case kind != nil && kind.Number() >= m.Descriptor().Fields().ByName("drain_change").Number():
-		version = OperatorControlsLogVersion
-	case e.GetJobCrossValidated() != nil:
-		version = CrossValidationLogVersion
-	case e.GetTokenPut().GetName() != "", e.GetTokenUse().GetUnlessOwner():
-		version = PersonalTokensLogVersion
-	case e.GetDataCommit().GetPlace() != "":
-		version = 5
-	case e.GetTokensEnable() != nil:
-		// The other kinds of token entries need no case, because they can only
-		// follow a TokensEnable entry.
-		version = JoinTokensLogVersion
-	case kind != nil && kind.Number() > m.Descriptor().Fields().ByName("cluster_upgrade").Number():
-		version = 2
+	var jobs []*api.JobSubmit
+	switch b := e.Body.(type) {
+	case *api.Entry_ClusterBegin, *api.Entry_ClusterUpgrade:
+		return 0 // these entries set the version
+	case *api.Entry_JobSubmit:
+		jobs = []*api.JobSubmit{b.JobSubmit}
+	case *api.Entry_SweepPart:
+		jobs = b.SweepPart.Jobs
 	}
-	for _, s := range part.GetJobs() {
-		version = max(version, logVersionForJob(s, part.GetSweep().GetPlan()))
-	}
-	if s := e.GetJobSubmit(); s != nil {
-		version = max(version, logVersionForJob(s, nil))
+	version := uint32(api.MinLogVersion)
+	for _, s := range jobs {
+		version = max(version, jobLogVersion(s.Recipe, s.JobFile))
 	}
 	return version
-}
-
-// logVersionForJob returns the format version that the Raft log must have
-// reached before the job s may be submitted. It never returns 2: the leader
-// decides separately, from AllowsLogVersion1Peers, whether a submission must wait
-// for version 2.
-func logVersionForJob(s *api.JobSubmit, sweep *api.SweepPlan) uint32 {
-	switch version := job.LogVersion(s.Recipe, s.JobFile); {
-	case version > 2:
-		return version
-	case needsPerExampleMetrics(s, sweep):
-		return 3
-	}
-	return 1
 }
 
 // newTrainingCurve returns the empty training curve for a new job's record, in

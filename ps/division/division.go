@@ -56,9 +56,6 @@ type Worker struct {
 	// MaxMicroBatchesPerBlock is the largest number of micro-batches that the worker sums
 	// into one partial gradient. Zero means no limit.
 	MaxMicroBatchesPerBlock int
-	// NeedsContiguousShare is true if the worker accepts only one contiguous
-	// range of micro-batches, as workers of earlier releases do.
-	NeedsContiguousShare bool
 
 	// SlowLinkGradientSeconds is the time that the worker's network link needs to transfer one
 	// dense gradient. It is zero in each direction in which the link is as fast
@@ -184,7 +181,7 @@ func (b StepCostModel) EvenPlan(workers []Worker) Plan {
 	for i := range counts {
 		counts[i] = (i+1)*units/len(counts) - i*units/len(counts)
 	}
-	if largest := slices.Max(counts); largest > 2 && units <= maxAssignmentSearchUnits && !anyNeedsContiguousShare(workers) {
+	if largest := slices.Max(counts); largest > 2 && units <= maxAssignmentSearchUnits {
 		cost := slices.Repeat([]float64{math.Inf(1)}, largest+1)
 		for n := 1; n <= largest; n++ {
 			blocks := bits.OnesCount(uint(n))
@@ -203,10 +200,6 @@ func (b StepCostModel) EvenPlan(workers []Worker) Plan {
 // batch is divided evenly among workerCount workers.
 func (b StepCostModel) LargestShareOfEvenSplit(workerCount int) int {
 	return (b.MicroBatchCount/b.MinMicroBatchesPerBlock + workerCount - 1) / workerCount * b.MinMicroBatchesPerBlock
-}
-
-func anyNeedsContiguousShare(workers []Worker) bool {
-	return slices.ContainsFunc(workers, func(w Worker) bool { return w.NeedsContiguousShare })
 }
 
 // FastestPlan divides the micro-batches so that the slowest worker finishes
@@ -349,12 +342,6 @@ func minCostSplit(costs [][]float64, units int, limit float64, join func(total, 
 // blocks are computed.
 func planFromMicroBatchCounts(workers []Worker, microBatchCounts []int) Plan {
 	p, at := make(Plan, len(workers)), 0
-	if anyNeedsContiguousShare(workers) {
-		for i, n := range microBatchCounts {
-			p[i].Blocks, at = tree.Cover(at, at+n), at+n
-		}
-		return normalizePlan(p, workers)
-	}
 	for width := 1; width <= slices.Max(microBatchCounts); width *= 2 {
 		for i, n := range microBatchCounts {
 			if n&width != 0 {

@@ -11,9 +11,6 @@ import (
 // micro-batches, so none of their work is wasted. Each orphaned micro-batch
 // goes to the worker that would finish it first.
 func (b StepCostModel) ReassignLostBlocks(originalPlan Plan, workers []Worker) Plan {
-	if anyNeedsContiguousShare(workers) {
-		return b.EvenPlan(workers)
-	}
 	p, counts := make(Plan, len(workers)), make([]int, len(workers))
 	for i, w := range workers {
 		p[i].Blocks = slices.Clone(originalPlan.BlocksOf(w.ID))

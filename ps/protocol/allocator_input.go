@@ -64,7 +64,7 @@ func (d *Dispatcher) describeWorker(workerID string) allocator.Worker {
 	w := d.workers[workerID]
 	_, quarantined := d.cfg.Quarantined.Has(workerID, w)
 	return allocator.Worker{
-		ID: workerID, MemoryBytes: int64(w.Heartbeat.Memory), UnfitForAnyJob: quarantined || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
+		ID: workerID, MemoryBytes: int64(w.Heartbeat.Memory), UnfitForAnyJob: quarantined || w.tooOld || w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion,
 		RelativeSpeed: d.cfg.Profiles.relativeSpeed(d.out.Now, workerID, w), SpeedIsGuess: !d.cfg.Profiles.hasMeasuredSpeed(d.out.Now, workerID), LinkBytesPerSecond: d.cfg.Profiles.linkBytesPerSecond(d.out.Now, workerID),
 	}
 }

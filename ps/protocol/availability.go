@@ -173,10 +173,12 @@ func (d *Dispatcher) WorkerHealth(workerID string) *api.WorkerHealth {
 // It names the workers that are out of service or are kept from this job, or is "" if
 // there are none.
 func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
-	var drained, hung, backedOff, banned []string
+	var tooOld, drained, hung, backedOff, banned []string
 	for id, w := range d.workers {
 		switch {
 		case d.health.IsReplaced(id):
+		case w.tooOld:
+			tooOld = append(tooOld, id)
 		case d.drainOf(id) != nil:
 			drained = append(drained, MachineName(id, w.Heartbeat))
 		case containsSorted(d.bannedWorkers(job), id):
@@ -192,6 +194,7 @@ func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
 			note += fmt.Sprintf("; %s: %s", condition, formatTruncatedNameList(slices.Compact(names)))
 		}
 	}
+	add("of a release that is too old, to be started with the new program", tooOld)
 	add("drained", drained)
 	add("hung", hung)
 	add("backed off after repeated faults", backedOff)

@@ -34,18 +34,12 @@ type BootstrapDecider struct {
 	// ClusterUID identifies the cluster to which the replica's data directory
 	// belongs. It is "" if the directory does not say.
 	ClusterUID string
-	// RestoredFromBackup is true if the data directory holds a restored backup, from
-	// which a new cluster will start.
-	RestoredFromBackup bool
 
 	mutations mutations
 	// unconfirmedLeader is the leader's response in the previous poll, if that
 	// response listed this replica as a non-voter. A second such response
 	// confirms it.
 	unconfirmedLeader *api.HeldResponse
-	// ownRecordBeforeRemoval is this replica's membership record from before
-	// BootstrapRemoveAndReaddSelf removed it. It is needed to add the replica again.
-	ownRecordBeforeRemoval *api.Member
 }
 
 // PolledPeer is another coordinator that a bootstrapping replica has asked for
@@ -77,10 +71,6 @@ const (
 	// leader's term on, and votes only after its log has reached the leader's
 	// applied index.
 	BootstrapFollow
-	// BootstrapRemoveAndReaddSelf means that the replica asks the leader to remove
-	// it and add it again, because the leader's older release cannot demote a
-	// voter.
-	BootstrapRemoveAndReaddSelf
 	// BootstrapWrongCluster means that the leader belongs to another cluster
 	// than this replica's data directory.
 	BootstrapWrongCluster
@@ -91,9 +81,6 @@ const (
 type BootstrapDecision struct {
 	Action BootstrapAction
 	Leader *api.HeldResponse
-	// OwnMemberRecord is this replica's record in the leader's Raft configuration, or
-	// its last record if it has just been removed.
-	OwnMemberRecord *api.Member
 	// WaitReason tells the operator what the starting replica is waiting for,
 	// and how to resolve it.
 	WaitReason string
@@ -122,7 +109,7 @@ func (b *BootstrapDecider) Decide(uptime time.Duration, localLog api.LogState, p
 		switch {
 		case p.Status == nil:
 			silent = append(silent, strings.TrimPrefix(p.ID+" at "+p.Address, " at "))
-		case b.peerMayHaveSeenElection(p.Status):
+		case mayHaveSeenElection(p.Status):
 			begun = append(begun, p.Status.Replica)
 		case b.isOtherCluster(p.Status):
 			foreign = append(foreign, p.Status.Replica)
@@ -183,24 +170,19 @@ func (b *BootstrapDecider) newestLeader(peers []PolledPeer) (best *api.HeldRespo
 // the second, the leader verifies its leadership with a log entry, which also
 // commits that configuration.
 func (b *BootstrapDecider) decideWithLeader(leader, previousLeaderStatus *api.HeldResponse) BootstrapDecision {
-	d := BootstrapDecision{Leader: leader, OwnMemberRecord: b.findSelf(leader)}
+	d, self := BootstrapDecision{Leader: leader}, b.findSelf(leader)
 	switch {
 	case b.isOtherCluster(leader):
 		d.Action, d.WaitReason = BootstrapWrongCluster, fmt.Sprintf("has the folder of another cluster than the leader %s: start it with an empty folder", leader.Replica)
-	case d.OwnMemberRecord == nil && b.ownRecordBeforeRemoval != nil:
-		d.Action, d.OwnMemberRecord, d.WaitReason = BootstrapRemoveAndReaddSelf, b.ownRecordBeforeRemoval, "has no log, and adds itself to the cluster again"
-	case d.OwnMemberRecord == nil:
+	case self == nil:
 		d.WaitReason = fmt.Sprintf("waits to be added: `coordinator cluster add %s=%s --addr %s`", b.Self, b.SelfAddresses, leader.LeaderAddress)
-	case d.OwnMemberRecord.Voter:
-		if leader.LogState == api.LogState_LOG_STATE_UNSPECIFIED {
-			d.Action, b.ownRecordBeforeRemoval = BootstrapRemoveAndReaddSelf, d.OwnMemberRecord
-		}
+	case self.Voter:
 		d.WaitReason = fmt.Sprintf("has no log, and waits until the leader %s has taken its vote away; if %s is not its address, "+
-			"give it another name, or remove and add it", leader.Replica, d.OwnMemberRecord.Address)
+			"give it another name, or remove and add it", leader.Replica, self.Address)
 	case leader.Verified && previousLeaderStatus.GetReplica() == leader.Replica && previousLeaderStatus.GetTerm() == leader.Term:
 		d.Action = BootstrapFollow
 	default:
-		d.Action, b.unconfirmedLeader, b.ownRecordBeforeRemoval = BootstrapConfirmLeader, leader, nil
+		d.Action, b.unconfirmedLeader = BootstrapConfirmLeader, leader
 		d.WaitReason = fmt.Sprintf("has no log, and waits until a majority has confirmed the leader %s", leader.Replica)
 	}
 	return d
@@ -216,20 +198,10 @@ func (b *BootstrapDecider) isOtherCluster(status *api.HeldResponse) bool {
 	return b.ClusterUID != "" && status.Uid != "" && status.Uid != b.ClusterUID
 }
 
-// peerMayHaveSeenElection reports whether a peer's response may come from a cluster that
-// has already held a Raft election. A peer of an older release reports only its
-// term: 1 before the first election, 2 after restoring a backup, and 0 while it
-// starts.
-func (b *BootstrapDecider) peerMayHaveSeenElection(status *api.HeldResponse) bool {
-	switch status.LogState {
-	case api.LogState_LOG_STATE_EMPTY, api.LogState_LOG_STATE_FOUNDED:
-		return false
-	case api.LogState_LOG_STATE_UNSPECIFIED:
-		justBootstrapped := status.Term == 1 && status.Uid == ""
-		justRestored := status.Term == 2 && b.RestoredFromBackup && status.Uid == b.ClusterUID
-		return !justBootstrapped && !justRestored
-	}
-	return true
+// mayHaveSeenElection reports whether a peer's response may come from a cluster that
+// has already held a Raft election.
+func mayHaveSeenElection(status *api.HeldResponse) bool {
+	return status.LogState != api.LogState_LOG_STATE_EMPTY && status.LogState != api.LogState_LOG_STATE_FOUNDED
 }
 
 // maxCampaignDelay is how long a replica that has bootstrapped a new cluster

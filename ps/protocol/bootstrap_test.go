@@ -9,7 +9,6 @@ import (
 )
 
 const (
-	released = api.LogState_LOG_STATE_UNSPECIFIED
 	emptyLog = api.LogState_LOG_STATE_EMPTY
 	founded  = api.LogState_LOG_STATE_FOUNDED
 	partLog  = api.LogState_LOG_STATE_PARTIAL
@@ -37,20 +36,17 @@ func TestWhoFounds(t *testing.T) {
 	}{
 		"alone":                         {"", emptyLog, nil, ""},
 		"all are empty":                 {"", emptyLog, []*held{{LogState: emptyLog}, {LogState: emptyLog}}, ""},
-		"others have just founded":      {"", emptyLog, []*held{{LogState: founded}, {Term: 1}}, ""},
+		"others have just founded":      {"", emptyLog, []*held{{LogState: founded}, {LogState: founded}}, ""},
 		"one is away":                   {"", emptyLog, []*held{{LogState: emptyLog}, nil}, "waits for c at c:7070"},
 		"one has voted":                 {"", emptyLog, []*held{{LogState: wholeLog}, nil}, "start c at c:7070"},
 		"one has a cluster's folder":    {"", emptyLog, []*held{{LogState: partLog}}, "cluster recover"},
 		"it has a cluster's folder":     {"", partLog, []*held{{LogState: emptyLog}}, "restore a backup"},
 		"the same, and no peers":        {"", partLog, nil, "--join"},
-		"an earlier release has voted":  {"", emptyLog, []*held{{Term: 2}}, "for a leader"},
-		"an earlier release starts":     {"", emptyLog, []*held{{}}, "for a leader"},
-		"an earlier release's backup":   {"u", emptyLog, []*held{{Term: 2, Uid: "u"}}, ""},
 		"one has another backup":        {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "u"}, {LogState: emptyLog, Uid: "v"}}, ""},
 		"it has another backup":         {"u", emptyLog, []*held{{LogState: emptyLog, Uid: "v"}, {LogState: founded, Uid: "v"}}, "the same file"},
 		"its backup was restored again": {"u", emptyLog, []*held{{LogState: wholeLog, Uid: "u"}, {LogState: founded, Uid: "u"}}, "for a leader"},
 	} {
-		a := BootstrapDecider{Self: "a", ClusterUID: c.uid, RestoredFromBackup: c.uid != ""}
+		a := BootstrapDecider{Self: "a", ClusterUID: c.uid}
 		if d := a.Decide(MinUptimeBeforeBootstrap-1, c.own, peersWith(c.answers...)); d.Action != BootstrapWait {
 			t.Errorf("%s: it does not listen first", name)
 		}
@@ -89,8 +85,7 @@ func TestWayBackIntoACluster(t *testing.T) {
 		"it was a voter":         {wholeLog, "", []round{{2, voter, true, BootstrapWait}, {2, joining, true, BootstrapConfirmLeader}, {2, joining, false, BootstrapConfirmLeader}, {2, joining, true, BootstrapFollow}}},
 		"the leader changes":     {wholeLog, "u", []round{{2, joining, false, BootstrapConfirmLeader}, {3, joining, true, BootstrapConfirmLeader}, {3, joining, true, BootstrapFollow}}},
 		"the change is undone":   {wholeLog, "", []round{{2, joining, false, BootstrapConfirmLeader}, {2, voter, true, BootstrapWait}, {2, joining, true, BootstrapConfirmLeader}}},
-		"it was removed":         {released, "", []round{{2, nil, true, BootstrapWait}}},
-		"an earlier release":     {released, "", []round{{2, voter, false, BootstrapRemoveAndReaddSelf}, {2, nil, false, BootstrapRemoveAndReaddSelf}, {2, joining, false, BootstrapConfirmLeader}, {2, nil, false, BootstrapWait}}},
+		"it was removed":         {wholeLog, "", []round{{2, nil, true, BootstrapWait}}},
 		"another cluster's disk": {wholeLog, "v", []round{{2, joining, true, BootstrapWrongCluster}}},
 	} {
 		a := BootstrapDecider{Self: "a", ClusterUID: c.uid}

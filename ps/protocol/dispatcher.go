@@ -240,12 +240,10 @@ func (d *Dispatcher) NextWaitingJobIDs() []string { return d.allocation.NextWait
 func (d *Dispatcher) WaitReasonByJobID() map[string]string {
 	waits := maps.Clone(d.allocation.WaitReasonByJobID)
 	for job, why := range waits {
-		switch refusing, old := d.refusals.refusingWorkers(job, d.out.Now), d.outdatedWorkers(d.cfg.FSM.Job(job)); {
+		switch refusing := d.refusals.refusingWorkers(job, d.out.Now); {
 		case why == "":
 		case len(refusing) > 0:
 			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", refusing[0], d.refusals[job][refusing[0]].problem)
-		case len(old) > 0:
-			waits[job] += fmt.Sprintf("; %s cannot work on it: %s", old[0], upgradeWorkerAdvice)
 		case strings.HasPrefix(why, allocator.WaitingForWorkers):
 			waits[job] += d.OutOfServiceNote(job)
 		}
@@ -380,7 +378,7 @@ func (d *Dispatcher) allocateWorkers() {
 // and return to the queue.
 func (d *Dispatcher) proposeAdmitOrYield(r *api.JobRecord) {
 	key := admitOrYieldKey{r.Submit.Job, r.Admissions, r.Active}
-	if _, is := d.admitOrYieldProposedAt[key]; is || !d.cfg.FSM.LogVersionAtLeast(2) {
+	if _, is := d.admitOrYieldProposedAt[key]; is {
 		return
 	}
 	d.admitOrYieldProposedAt[key] = d.out.Now

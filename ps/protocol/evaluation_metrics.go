@@ -50,27 +50,21 @@ func (m ComputeMetrics) Run() MetricsComputed {
 	return MetricsComputed{m.row, state.ComputeEvaluationMetrics(m.recipe, m.step, predictions, m.decisionThresholds)}
 }
 
-// lacksPredictions reports whether an evaluation result has no per-example
-// predictions, because its worker runs an older release.
-func lacksPredictions(result *blockResult) bool { return len(result.data) == 0 }
-
-// setPredictionRequirements sets whether the workers' results for a new step may or
+// setPredictionRequirements sets whether the workers' results for a new step
 // must include per-example predictions.
 func (l *leader) setPredictionRequirements() {
-	if c, how := l.results, l.machine.jobRecord.Measuring; how != api.Measuring_MEASURING_NEVER && c.stepSequence.At(c.step).Evaluation && !c.stepSequence.At(c.step).Blank {
-		c.floatsPerPrediction, c.predictionsRequired = l.machine.job.Recipe.Data.Answers().Row(), how == api.Measuring_MEASURING_REQUIRED
+	step := l.results.stepSequence.At(l.results.step)
+	if l.machine.jobRecord.Measuring != api.Measuring_MEASURING_NEVER && step.Evaluation && !step.Blank {
+		l.results.floatsPerPrediction = l.machine.job.Recipe.Data.Answers().Row()
 	}
 }
 
-// queuePredictionsForMetrics enters phaseNeedsMetrics if every result in total
-// has per-example predictions. That delays the step's ledger row until the
+// queuePredictionsForMetrics enters phaseNeedsMetrics if the results in total
+// have per-example predictions. That delays the step's ledger row until the
 // metrics are computed.
 func (l *leader) queuePredictionsForMetrics(total *blockResult) {
-	if l.results.floatsPerPrediction == 0 {
-		return
-	}
-	if results := total.leaves(); !slices.ContainsFunc(results, lacksPredictions) {
-		l.phase, l.predictions = phaseNeedsMetrics, results
+	if l.results.floatsPerPrediction > 0 {
+		l.phase, l.predictions = phaseNeedsMetrics, total.leaves()
 	}
 }
 

@@ -51,10 +51,8 @@ func (q *jobQueue) schedulableJobs(fsm *control.FSM, workerCount int, hasStepsTo
 		q.selectCandidates(fsm.QueuedJobs())
 	}
 	before, all := q.computingJobs, map[string]*api.JobRecord{}
-	if fsm.LogVersionAtLeast(2) {
-		for _, r := range q.nextStartCandidates {
-			all[r.Submit.Job] = r
-		}
+	for _, r := range q.nextStartCandidates {
+		all[r.Submit.Job] = r
 	}
 	q.computingJobs = nil
 	for _, r := range fsm.ActiveJobs() {

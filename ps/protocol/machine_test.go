@@ -53,7 +53,7 @@ func leadingOn(t *testing.T, r job.Recipe, chunkFloats int, changes ...func(*api
 func hello(id string, step uint64) MessageReceived {
 	return MessageReceived{bus.Message{Envelope: &api.Envelope{
 		From: id, Job: toyjob.ID, Term: 1,
-		Body: &api.Envelope_Hello{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion, Ready: true, Ranges: true, Step: step}},
+		Body: &api.Envelope_Hello{Hello: &api.Hello{ArithmeticVersion: job.ArithmeticVersion, Ready: true, Release: api.Release, Step: step}},
 	}}}
 }
 
@@ -80,3 +80,21 @@ func closing(actions []Action) (rows []*api.StepRow) {
 }
 
 const second = time.Second
+
+func TestWorkersOfOldReleases(t *testing.T) {
+	for name, c := range map[string]struct {
+		id     string
+		hello  *api.Hello
+		tooOld bool
+	}{
+		"this release":                  {"w1", &api.Hello{Release: api.Release}, false},
+		"release 8":                     {"w1", &api.Hello{TimesBursts: true, HostIds: []string{"host"}}, false},
+		"release 8, in its coordinator": {"a-worker", &api.Hello{TimesBursts: true}, false},
+		"release 7":                     {"w1", &api.Hello{TimesBursts: true}, true},
+		"release 1":                     {"a-worker", &api.Hello{}, true},
+	} {
+		if got := isTooOld(c.id, c.hello); got != c.tooOld {
+			t.Errorf("a worker of %s is too old: %v, want %v", name, got, c.tooOld)
+		}
+	}
+}

@@ -147,9 +147,6 @@ type mutations struct {
 	// fixed interval, without exponential backoff.
 	skipRefusalBackoff bool
 
-	// missingPredictionsMismatch treats two evaluation results as different if
-	// only one of them has per-example predictions.
-	missingPredictionsMismatch bool
 	// testWithStaleThresholds computes the final test's metrics before the last
 	// validation's decision thresholds are committed.
 	testWithStaleThresholds bool

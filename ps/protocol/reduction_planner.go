@@ -169,9 +169,8 @@ func (rp *reductionPlanner) planAllReduceLayout(req allReduceLayoutRequest) *api
 		return nil
 	}
 	members := slices.Concat(healthy, rp.pool.receiveOnlyWorkers(healthy))
-	allCanRelay := !slices.ContainsFunc(members, func(id string) bool { return !rp.workers[id].Heartbeat.Relays })
-	if rp.leaderSumFallbackReason = rp.allReduceObstacle(req, healthy, members, allCanRelay); rp.leaderSumFallbackReason == "" && worthwhile {
-		if x := rp.layOutAllReduce(req, healthy, members[len(healthy):], allCanRelay); x != nil {
+	if rp.leaderSumFallbackReason = rp.allReduceObstacle(req, healthy, members); rp.leaderSumFallbackReason == "" && worthwhile {
+		if x := rp.layOutAllReduce(req, healthy, members[len(healthy):]); x != nil {
 			rp.allReduceSenderIDs = healthy
 			return x
 		}
@@ -195,11 +194,10 @@ func (rp *reductionPlanner) layoutWithoutChunkOwners(workerIDs []string) *api.Ex
 }
 
 // layOutAllReduce returns the all-reduce for the planned micro-batches, or nil
-// if one of the planned workers is not healthy. allCanRelay is true if every
-// worker's release can forward chunks for other workers.
-func (rp *reductionPlanner) layOutAllReduce(req allReduceLayoutRequest, healthy, catchingUp []string, allCanRelay bool) *api.Exchange {
+// if one of the planned workers is not healthy.
+func (rp *reductionPlanner) layOutAllReduce(req allReduceLayoutRequest, healthy, catchingUp []string) *api.Exchange {
 	shares, sums := rp.plannedContributions(req.assignment), req.gradientLayout.Sums
-	grouped := allCanRelay && len(healthy)+len(catchingUp) > 2*rp.groupSize
+	grouped := len(healthy)+len(catchingUp) > 2*rp.groupSize
 	var reducers []string
 	var weights []uint32
 	if grouped {
@@ -207,7 +205,7 @@ func (rp *reductionPlanner) layOutAllReduce(req allReduceLayoutRequest, healthy,
 			reducers = lists.Where(healthy, func(id string) bool { return rp.connectivity.reachabilityOf(id) == division.Dialable })
 		}
 	} else {
-		reducers, weights = rp.chooseChunkOwners(req, healthy, shares, len(catchingUp), allCanRelay)
+		reducers, weights = rp.chooseChunkOwners(req, healthy, shares, len(catchingUp))
 	}
 	x := rp.layoutWithoutChunkOwners(slices.Concat(reducers, lists.Where(healthy, func(id string) bool { return !containsSorted(reducers, id) }), catchingUp))
 	if !setAllReduceSources(x, shares) {
@@ -224,11 +222,11 @@ func (rp *reductionPlanner) layOutAllReduce(req allReduceLayoutRequest, healthy,
 
 // allReduceObstacle returns the reason why the given workers cannot all-reduce
 // the requested step, or "" if they can. Workers that accept no inbound
-// connections can take part only if every worker's release can forward chunks.
-func (rp *reductionPlanner) allReduceObstacle(req allReduceLayoutRequest, healthy, members []string, allCanRelay bool) string {
+// connections can take part only if another worker does accept them.
+func (rp *reductionPlanner) allReduceObstacle(req allReduceLayoutRequest, healthy, members []string) string {
 	r := rp.connectivity
 	anyDialable := slices.ContainsFunc(healthy, func(id string) bool { return r.reachabilityOf(id) == division.Dialable })
-	outboundOnlyAllowed := allCanRelay && anyDialable && !req.preferLeaderReduce
+	outboundOnlyAllowed := anyDialable && !req.preferLeaderReduce
 	for _, id := range members {
 		if port := r.reachabilityOf(id); port == division.Partitioned || port == division.OutboundOnly && !outboundOnlyAllowed {
 			return r.unreachableReason(id)
@@ -267,7 +265,7 @@ func (rp *reductionPlanner) plannedContributions(assigned division.Plan) (all []
 // more partial gradients or has a slow link gets smaller chunks, so that all
 // links take about equally long. extraReceivers counts the workers that only
 // receive the gradient.
-func (rp *reductionPlanner) chooseChunkOwners(req allReduceLayoutRequest, healthy []string, contributions []blockContribution, extraReceivers int, allCanRelay bool) (ids []string, weights []uint32) {
+func (rp *reductionPlanner) chooseChunkOwners(req allReduceLayoutRequest, healthy []string, contributions []blockContribution, extraReceivers int) (ids []string, weights []uint32) {
 	nodes, microBatches := map[string]int{}, map[string]int{}
 	for _, s := range contributions {
 		nodes[s.worker]++
@@ -283,7 +281,7 @@ func (rp *reductionPlanner) chooseChunkOwners(req allReduceLayoutRequest, health
 	}
 	for i, w := range workers {
 		worthOwning := !w.HasSlowLink() || all[i] > slices.Max(all)/maxChunkOwnerWeightRatio
-		if !allCanRelay || w.Reachability == division.Dialable && worthOwning {
+		if w.Reachability == division.Dialable && worthOwning {
 			ids, weights = append(ids, w.ID), append(weights, all[i])
 		}
 	}
@@ -313,7 +311,7 @@ func (rp *reductionPlanner) excludeStragglersFromOwners(workers []division.Worke
 func (rp *reductionPlanner) setChunkCount(x *api.Exchange, summedFloats int) {
 	owners := int(x.Owners)
 	chunks := owners * rp.chunksPerOwner(int(slices.Max(division.ChunkOwnerFractions(x.Weights, owners))*float64(summedFloats)))
-	if chunks > min(summedFloats, state.MaxChunks) || slices.ContainsFunc(x.Workers, func(p *api.Peer) bool { return !rp.workers[p.Id].Heartbeat.Ranges }) {
+	if chunks > min(summedFloats, state.MaxChunks) {
 		x.Weights, chunks = nil, min(summedFloats, owners*rp.chunksPerOwner(summedFloats/owners))
 	}
 	x.Chunks = uint32(chunks)

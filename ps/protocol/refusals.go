@@ -104,21 +104,8 @@ func (d *Dispatcher) panickedWorkers(job string) (workers []string) {
 	return workers
 }
 
-// outdatedWorkers returns the sorted IDs of the workers whose release is too
-// old to send the per-example predictions that a job's metrics need.
-func (d *Dispatcher) outdatedWorkers(r *api.JobRecord) (workers []string) {
-	for id, w := range d.workers {
-		if w.isTooOldFor(r.GetMeasuring()) {
-			workers = append(workers, id)
-		}
-	}
-	slices.Sort(workers)
-	return workers
-}
-
 // excludedWorkers returns the workers that the allocator must not give to a
-// job: those that could not load it, have panicked at its current step, or run
-// too old a release.
+// job: those that could not load it, or have panicked at its current step.
 func (d *Dispatcher) excludedWorkers(r *api.JobRecord) []string {
-	return slices.Concat(d.refusals.refusingWorkers(r.Submit.Job, d.out.Now), d.panickedWorkers(r.Submit.Job), d.outdatedWorkers(r))
+	return slices.Concat(d.refusals.refusingWorkers(r.Submit.Job, d.out.Now), d.panickedWorkers(r.Submit.Job))
 }

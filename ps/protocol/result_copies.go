@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"convoy/digest"
 	"convoy/internal/numeric/tree"
 )
 
@@ -17,9 +16,7 @@ func (c *stepResults) markRedundantCopyWanted(worker string, n tree.Node) {
 
 // groupWorkersByResult groups the workers that have sent a result for block n,
 // so that the workers in one group have sent identical results. Workers are
-// sorted by ID, and groups by their first worker. If one worker has sent an
-// evaluation result without per-example predictions, only the losses and counts
-// are compared.
+// sorted by ID, and groups by their first worker.
 func (c *stepResults) groupWorkersByResult(n tree.Node) (groups [][]string) {
 	found := map[string]*blockResult{}
 	if first := c.accepted[n]; first != nil {
@@ -30,12 +27,8 @@ func (c *stepResults) groupWorkersByResult(n tree.Node) (groups [][]string) {
 			found[p.worker] = copied
 		}
 	}
-	content := (*blockResult).digest
-	if c.floatsPerPrediction > 0 && !c.mutations.missingPredictionsMismatch && slices.ContainsFunc(slices.Collect(maps.Values(found)), lacksPredictions) {
-		content = func(n *blockResult) digest.Gradient { return digest.OfGradient(nil, n.lossAndCounts) }
-	}
 	for id := range sortedKeys(found) {
-		i := slices.IndexFunc(groups, func(g []string) bool { return content(found[g[0]]) == content(found[id]) })
+		i := slices.IndexFunc(groups, func(g []string) bool { return found[g[0]].digest() == found[id].digest() })
 		if i < 0 {
 			groups = append(groups, []string{id})
 		} else {

@@ -89,7 +89,6 @@ func (s *scheduler) updateWorkerRoles(step int) {
 // updateStandbyWorkers chooses which spare workers go on standby from the given
 // step on, and revises the plan if that set has changed. A standby worker keeps
 // the job loaded, but holds no training state and receives no gradients.
-// Workers of the first release do not support standby.
 func (s *scheduler) updateStandbyWorkers(step int) {
 	idle, holds := s.selector.WorkersNeedingNoTrainState(), func(w selection.Worker) bool { return w.HasTrainState && !s.isOnStandby(w.ID) }
 	idle = append(lists.Where(idle, holds), slices.DeleteFunc(idle, holds)...)
@@ -105,7 +104,7 @@ func (s *scheduler) updateStandbyWorkers(step int) {
 		// standby, or the gradients would keep its link congested.
 		concerned := s.isAliveAndCapable(w.ID) || s.isOnStandby(w.ID) || w.HasSlowLink()
 		needsNoGradients := !follows || !w.HasGoodConnectivity() || w.AwaitsLinkProbe
-		if s.workers[w.ID].Heartbeat.Ranges && concerned && needsNoGradients {
+		if concerned && needsNoGradients {
 			ids = append(ids, w.ID)
 		}
 	}

@@ -4,17 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"convoy/api"
 	"convoy/gradient"
-	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
-	"convoy/internal/lists"
-	"convoy/internal/numeric/tree"
 	"convoy/internal/system/logs"
 	"convoy/job"
 	"convoy/ps/allocator"
@@ -44,9 +40,11 @@ const (
 
 // scheduler decides which worker computes which micro-batches of a job. It owns
 // the current work plan, the workers' measured speeds and links, and their
-// progress with the current step. Its methods are spread over scheduler.go
-// (plans), progress.go, speeds.go, stragglers.go, hangs.go, retransmit.go,
-// roles.go, unused_workers.go and rounds.go.
+// progress with the current step. This file decides when and how to divide the
+// micro-batches. scheduler_workers.go says which workers can compute,
+// work_plan.go revises and sends the plan, and scheduler_status.go describes it
+// to users. Further methods are in progress.go, speeds.go, stragglers.go,
+// hangs.go, retransmit.go, roles.go, unused_workers.go and rounds.go.
 //
 // The leader owns it. Invariants: a plan covers every micro-batch exactly once,
 // and every change of the plan gets a higher version. The plan affects only the
@@ -132,135 +130,6 @@ type scheduler struct {
 	lastPublishedAt  time.Duration
 }
 
-// workPlan says which worker computes which micro-batches, and who sums the
-// gradients. It applies to every step until another plan replaces it, so a step
-// needs no scheduling message.
-type workPlan struct {
-	// version orders the plans that a leader sends. It is 0 until the first
-	// plan is made.
-	version uint64
-	// needsAnnouncement is true while this version of the plan has not been
-	// sent to the workers.
-	needsAnnouncement bool
-	assignment        division.Plan
-	// originalRoundAssignment is the assignment with which the current round of
-	// local SGD began, if it has been repaired since. Otherwise it is nil.
-	originalRoundAssignment division.Plan
-	// speedSamplingWorkers are the sorted IDs of the workers that get a minimal share
-	// only to have their speed measured.
-	speedSamplingWorkers []string
-	// standbyWorkers are the sorted IDs of the spare workers that hold no
-	// training state and receive no gradients.
-	standbyWorkers []string
-	// allReduceLayout is the layout of the all-reduce. If it is nil or has no
-	// chunk owners, the leader sums the partial gradients.
-	allReduceLayout *api.Exchange
-	// allReduceIndexByWorker maps each worker's ID to its index in the
-	// all-reduce's list of workers.
-	allReduceIndexByWorker map[string]int
-	// eligibleWorkers are the sorted IDs of the workers that could compute when
-	// the plan was made. A change of that set causes a new plan.
-	eligibleWorkers []string
-	// firstStep is the first training step to which this version of the plan
-	// applies.
-	firstStep int
-	// revisedAt is when any part of the plan last changed.
-	revisedAt time.Duration
-	// assignmentChangedAt is when the assignment of micro-batches to workers
-	// last changed.
-	assignmentChangedAt time.Duration
-	// workersChangedAt is when workers were last added to or removed from the
-	// plan.
-	workersChangedAt time.Duration
-	// balanceCheckedAt is when the plan was last checked against the workers'
-	// measured speeds.
-	balanceCheckedAt time.Duration
-	// workerShortageReason tells users why too few workers are ready for the job. It
-	// is "" if there are enough.
-	workerShortageReason string
-	// workerShortageSince is when the job began to have too few ready workers.
-	workerShortageSince time.Duration
-	// lastTimeNoWorkerWasReady is the last time, before the first plan, at which no
-	// worker was ready. The wait for more workers counts from then.
-	lastTimeNoWorkerWasReady time.Duration
-}
-
-// isChunkOwner reports whether the plan's all-reduce makes a worker sum some
-// chunks of the gradient.
-func (p *workPlan) isChunkOwner(workerID string) bool {
-	i, is := p.allReduceIndexByWorker[workerID]
-	return is && i < int(p.allReduceLayout.Owners)
-}
-
-// isHealthy reports whether a worker can be given micro-batches: it is alive
-// and capable, holds the training state, and has not lagged behind the leader's
-// step for long.
-func (s *scheduler) isHealthy(workerID string) bool {
-	w := s.workers[workerID]
-	return s.isAliveAndCapable(workerID) && w.Heartbeat.Ready && w.HeartbeatAt-w.lastCaughtUpAt <= max(workerLagTimeout, 4*s.meanPublishInterval)
-}
-
-// isAliveAndCapable reports whether a worker is alive, is assigned to this job,
-// and is neither quarantined nor otherwise unable to compute it. The worker
-// need not hold the training state yet.
-func (s *scheduler) isAliveAndCapable(workerID string) bool {
-	w := s.workers[workerID]
-	if w == nil || s.liveness.isFailed(w) {
-		return false
-	}
-	_, quarantined := s.quarantine.Has(workerID, w)
-	canComputeJob := w.UnfitReason() == "" && !w.isTooOldFor(s.metricsMode)
-	return w.Job == s.job.ID && canComputeJob && !quarantined
-}
-
-// eligibleWorkers returns the sorted IDs of the workers that may be given
-// micro-batches and all-reduce chunks: those that are healthy and not spares.
-func (s *scheduler) eligibleWorkers() (ids []string) {
-	for id, w := range s.workers {
-		if s.selector.MayCompute(id) && s.isHealthy(id) && !w.Heartbeat.Reserve {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-// receiveOnlyWorkers returns the live workers that are not eligible for work,
-// but must still receive the gradients to keep their training state current.
-func (s *scheduler) receiveOnlyWorkers(eligible []string) (ids []string) {
-	for id := range sortedKeys(s.workers) {
-		w := s.workers[id]
-		if containsSorted(eligible, id) || w.Job != s.job.ID || w.UnfitReason() != "" {
-			continue
-		}
-		if !s.liveness.isFailed(w) && !s.isOnStandby(id) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-func (s *scheduler) hasSlowLink(workerID string) bool {
-	return s.prober.links.linkOf(workerID).IsSlow()
-}
-
-// containsSorted reports whether the sorted list ids contains id, by binary
-// search.
-func containsSorted(ids []string, id string) bool {
-	_, is := slices.BinarySearch(ids, id)
-	return is
-}
-
-// reviewWorkers finds the workers that hold a place in the job without computing
-// for it, as often as the allocator reads the result.
-func (s *scheduler) reviewWorkers(step int) {
-	if s.out.Now-s.workersReviewedAt >= workerAllocationInterval {
-		s.workersReviewedAt = s.out.Now
-		s.updateStalledWorkers()
-		s.updateUnusedWorkers(step)
-	}
-}
-
 // replan divides the micro-batches again if the set of eligible workers has
 // changed, for example because a worker has died. If no worker is eligible, the
 // old plan stays, because the workers may only be silent for a moment. step is
@@ -342,26 +211,6 @@ func (s *scheduler) costModelForStep(step int) division.StepCostModel {
 	return b
 }
 
-// unfitWorkerNote returns a suffix for the job's status that names the first
-// worker that cannot compute the job, and why. It returns "" if there is none.
-func (s *scheduler) unfitWorkerNote() string {
-	for id := range sortedKeys(s.workers) {
-		why, is := s.quarantine.Has(id, s.workers[id])
-		switch w := s.workers[id]; {
-		case is:
-			why = "quarantined: " + why
-		case w.isTooOldFor(s.metricsMode):
-			why = upgradeWorkerAdvice
-		default:
-			why = w.UnfitReason()
-		}
-		if why != "" {
-			return fmt.Sprintf("; %s cannot work on it: %s", id, why)
-		}
-	}
-	return ""
-}
-
 // rebalance adapts the plan to the workers' measured speeds if that shortens
 // the steps enough. It runs just before a step's gradient is published, so that
 // workers get the new plan before they start nextStep. In the middle of a step,
@@ -413,15 +262,6 @@ func (s *scheduler) observeTrainingStep(nextStep int) {
 	}
 }
 
-// timeLeft estimates the job's remaining running time from the duration of its
-// last training step.
-func (s *scheduler) timeLeft() time.Duration {
-	if s.results == nil {
-		return 0
-	}
-	return s.lastStepDuration * time.Duration(min(s.job.StepSequence.Len()-s.results.step, 1e6))
-}
-
 // updateMeanPublishInterval updates the moving average of the time between published
 // steps. It clamps each sample, so that one long pause has little effect.
 func (s *scheduler) updateMeanPublishInterval() {
@@ -443,149 +283,4 @@ func (s *scheduler) fasterPlanIfWorthwhile(workerIDs []string, given division.Pl
 		return better
 	}
 	return given
-}
-
-// setPlan makes assigned the division of the micro-batches from the given step
-// on. ids are the eligible workers for which it was made.
-func (s *scheduler) setPlan(ids []string, assigned division.Plan, step int) {
-	s.plan.eligibleWorkers, s.plan.balanceCheckedAt = ids, s.out.Now
-	if assigned.Equal(s.plan.assignment) {
-		return
-	}
-	s.beginPlanRevision(step)
-	s.recordReassignments(assigned)
-	s.plan.assignment, s.plan.assignmentChangedAt = assigned, s.out.Now
-	s.out.Log(logs.Event("new plan", zap.Int("step", step), zap.Int("count", len(assigned))),
-		"step %d: plan %d: %s", step, s.plan.version, assigned)
-}
-
-// setAllReduceLayout revises the plan with a new layout of the all-reduce from the
-// given step on. x is nil if the leader sums the gradients.
-func (s *scheduler) setAllReduceLayout(x *api.Exchange, step int) {
-	s.beginPlanRevision(step)
-	s.plan.allReduceLayout, s.plan.allReduceIndexByWorker = x, workerIndexByID(x)
-}
-
-// beginPlanRevision gives the plan a new version that applies from the given
-// step. Several changes before the next announcePlan share one version.
-func (s *scheduler) beginPlanRevision(step int) {
-	if !s.plan.needsAnnouncement {
-		s.reserveNextPlanVersion()
-	}
-	s.plan.version, s.plan.needsAnnouncement, s.plan.revisedAt, s.plan.firstStep = s.outgoingPlanVersion, true, s.out.Now, step
-}
-
-// reserveNextPlanVersion reserves a plan version that is higher than all that this
-// replica has issued for any job.
-func (s *scheduler) reserveNextPlanVersion() {
-	*s.lastPlanVersion++
-	s.outgoingPlanVersion = *s.lastPlanVersion
-}
-
-// workerHasNewerPlan reports whether a worker would reject this job's plan as
-// outdated, because it has received a higher plan version from another job.
-func (s *scheduler) workerHasNewerPlan(workerID string) bool {
-	w := s.workers[workerID]
-	if w == nil || w.Term != s.out.Term {
-		return false
-	}
-	return w.Heartbeat.Plan > s.outgoingPlanVersion && w.Heartbeat.Plan <= *s.lastPlanVersion
-}
-
-// announcePlan sends the plan to all of the job's workers if it has been
-// revised since it was last sent.
-func (s *scheduler) announcePlan() {
-	if s.plan.needsAnnouncement {
-		s.plan.needsAnnouncement = false
-		for id := range sortedKeys(s.workers) {
-			s.sendPlan(id, s.plan.firstStep)
-		}
-	}
-}
-
-// recordReassignments records, for the cluster's status, who takes over the
-// micro-batches of each worker that the next plan omits.
-func (s *scheduler) recordReassignments(next division.Plan) {
-	if len(s.reassignmentTextByLostWorker) >= maxTrackedWorkers {
-		clear(s.reassignmentTextByLostWorker)
-	}
-	for _, old := range s.plan.assignment {
-		if next.BlocksOf(old.WorkerID) != nil {
-			continue
-		}
-		var successors []string
-		for _, a := range next {
-			if slices.ContainsFunc(a.Blocks, func(n tree.Node) bool { return slices.ContainsFunc(old.Blocks, n.Overlaps) }) {
-				successors = append(successors, a.WorkerID)
-			}
-		}
-		s.reassignmentTextByLostWorker[old.WorkerID] = fmt.Sprintf("its micro-batches %s went to %s", formatMicroBatchRanges(old.Blocks), strings.Join(successors, ", "))
-	}
-}
-
-// reassignmentText tells users what has happened to the micro-batches of a lost
-// worker.
-func (s *scheduler) reassignmentText(workerID string) string {
-	if blocks := s.plan.assignment.BlocksOf(workerID); blocks != nil {
-		return fmt.Sprintf("its micro-batches %s wait for another worker", formatMicroBatchRanges(blocks))
-	}
-	return cmp.Or(s.reassignmentTextByLostWorker[workerID], "it had no share of the job")
-}
-
-// formatMicroBatchRanges formats blocks of micro-batches as inclusive ranges
-// for users, such as "0-3,8-11".
-func formatMicroBatchRanges(blocks []tree.Node) string {
-	all := lists.Map(division.MergeAdjacentBlocks(blocks), func(r tree.Node) string { return fmt.Sprintf("%d-%d", r.Low, r.High-1) })
-	return strings.Join(all, ",")
-}
-
-// subscribedWorkers returns the live workers that receive the job's gradient
-// broadcast, each with the step that it has reached.
-func (s *scheduler) subscribedWorkers() (all []gradientReceiver) {
-	for id, w := range s.workers {
-		followsJob := w.Job == s.job.ID && w.Heartbeat.Ready && !s.liveness.isFailed(w)
-		if followsJob && !s.isOnStandby(id) && !s.receivesOnlyLedgerRows(id) {
-			all = append(all, gradientReceiver{id, w.Heartbeat.Step})
-		}
-	}
-	return all
-}
-
-// sendPlanIfMissing sends the plan to a worker whose last heartbeat shows
-// another job, plan version or Raft term. So a lost plan message is repaired at
-// the worker's next heartbeat.
-func (s *scheduler) sendPlanIfMissing(workerID string, step int) {
-	w := s.workers[workerID]
-	if w == nil {
-		return
-	}
-	// Without a plan, a former leader's standby worker would never fetch the training
-	// state. But it must not do so before this leader has chosen its own spares.
-	hasChosenSpares := len(s.selector.Workers) > 0
-	needsPlan := s.plan.version > 0 || w.Heartbeat.Reserve && hasChosenSpares
-	hasStalePlan := w.Heartbeat.Plan != s.outgoingPlanVersion || w.Term != s.out.Term
-	if w.Job != s.job.ID || needsPlan && hasStalePlan {
-		s.sendPlan(workerID, step)
-	}
-}
-
-func (s *scheduler) sendPlan(workerID string, step int) {
-	p := &api.Plan{
-		Version: s.outgoingPlanVersion, Leader: s.out.SenderID, Answers: s.metricsMode != api.Measuring_MEASURING_NEVER,
-		RecipeHash: s.job.RecipeHash[:], Step: uint64(max(s.plan.firstStep, step)),
-		Ranges: wire.BlocksToProto(division.MergeAdjacentBlocks(s.plan.assignment.BlocksOf(workerID))), Reserve: s.isOnStandby(workerID), Alone: s.computesWholeStep(workerID),
-	}
-	if w := s.workers[workerID]; w != nil {
-		p.Incarnation = w.Heartbeat.Incarnation
-	}
-	if len(p.Ranges) > 0 {
-		p.Low, p.High, p.EvenShare = p.Ranges[0].Low, p.Ranges[0].High, uint32(s.batchShape().LargestShareOfEvenSplit(max(int(s.submission.WorkersMin), len(s.plan.eligibleWorkers), len(s.plan.assignment))))
-	}
-	if i, takesPart := s.plan.allReduceIndexByWorker[workerID]; takesPart && !p.Reserve {
-		p.Exchange = s.plan.allReduceLayout
-		if s.workers[workerID] != nil && s.workers[workerID].Heartbeat.Relays {
-			p.Exchange = wire.AllReduceLayoutForWorker(p.Exchange, i)
-		}
-	}
-	s.out.Send(bus.WorkerInboxSubject(s.out.ClusterID, workerID), &api.Envelope{Body: &api.Envelope_Plan{Plan: p}})
 }

@@ -16,10 +16,10 @@ import (
 // matter: at least the size of one probe message divided by this number.
 const maxProbeToGradientSizeRatio = 16
 
-// canProbe reports whether a worker's link can be measured, and is worth measuring. Workers of older
-// releases do not time probes, and a worker on the leader's host has no link to measure.
+// canProbe reports whether a worker's link can be measured, and is worth measuring. A worker
+// on the leader's host has no link to measure.
 func (s *scheduler) canProbe(workerID string) bool {
-	hasLink := s.workers[workerID].Heartbeat.TimesBursts && !s.prober.links.isOnLeaderHost(workerID) && s.connectivity.reachabilityOf(workerID) != division.Partitioned
+	hasLink := !s.prober.links.isOnLeaderHost(workerID) && s.connectivity.reachabilityOf(workerID) != division.Partitioned
 	isLarge := func(f *gradient.Form) bool {
 		return f.Len(s.job.Recipe.Batch) >= s.prober.maxProbeMessageFloats/maxProbeToGradientSizeRatio
 	}

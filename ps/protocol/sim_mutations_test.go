@@ -90,10 +90,6 @@ var mutationCases = map[string]mutation{
 		"the log lags in a job with several labels",
 		func(p *scenario) { p.mutations.testWithStaleThresholds = true }, "I7: ",
 	},
-	"answers compared with a result that has none": {
-		"workers of two releases audit each other",
-		func(p *scenario) { p.mutations.missingPredictionsMismatch = true }, "I7: ",
-	},
 	"the best state replaced on its way to the disk": {
 		"disks are slower than epochs, and the leader dies",
 		func(p *scenario) { p.mutations.evictBestCheckpoint = true }, "I8: ",

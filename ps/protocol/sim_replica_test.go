@@ -294,7 +294,7 @@ func (r *simReplica) received(m bus.Message) {
 
 // about answers Held without a job.
 func (r *simReplica) about() *api.HeldResponse {
-	h := &api.HeldResponse{Cluster: simCluster, Uid: simUID, Heard: true, Replica: r.id, Leader: r.role.leader, Term: r.role.term, Applied: uint64(r.applied)}
+	h := &api.HeldResponse{Cluster: simCluster, Uid: simUID, LogVersion: control.MaxLogVersion, Heard: true, Replica: r.id, Leader: r.role.leader, Term: r.role.term, Applied: uint64(r.applied)}
 	if h.LogState = r.logState(); r.raft.young {
 		h.Lacks = "the log"
 	}

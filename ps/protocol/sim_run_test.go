@@ -111,8 +111,6 @@ func newSimulation(seed uint64, p scenario, trace func(string, ...any)) *simulat
 	switch random := !p.calm && p.script == nil; {
 	case p.several || random && seed%5 < 2:
 		toyjob.SeveralLabels(&sim.recipe)
-	case random && seed%5 == 2 && !sim.recipe.Local(): // which earlier releases cannot compute
-		sim.workers[0].earlier = true
 	}
 	if !p.calm && p.audit == 0 && sim.chance(0.2) {
 		p.audit = 0.3

@@ -40,11 +40,8 @@ var scenarios = map[string]scenario{
 	"the log lags in a job with several labels": {
 		replicas: 1, calm: true, validates: true, several: true, script: func(sim *simulation) { sim.occurred, sim.replicas[0].lag = 1, 200*time.Millisecond },
 	},
-	"workers of two releases audit each other": {
-		replicas: 1, workers: 2, calm: true, together: true, audit: 1, script: secondIsEarlier,
-	},
-	"a job with several labels waits until its worker is upgraded": {
-		replicas: 1, workers: 1, calm: true, several: true, script: onlyEarlierAtFirst,
+	"a job waits until its worker is upgraded": {
+		replicas: 1, workers: 1, calm: true, script: tooOldAtFirst,
 	},
 	"a replica that lags wins the election": {
 		replicas: 3, chunk: toyjob.Floats, workers: 2, calm: true, script: laggard,

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/bus"
 	"convoy/internal/cluster/state"
@@ -38,7 +37,7 @@ type simWorker struct {
 	errors       int           // number of those
 	addsWrongly  bool          // as an owner
 	hangs        bool          // its next gradient is wrong, and the last element takes a second
-	earlier      bool          // its release knows no answers, ranges or weights
+	tooOld       bool          // its heartbeats are those of release 7
 	stuck        bool          // its next computation does not end
 	whenUnstuck  func()        // continues that computation, or is nil
 	machineName  string        // "": its id
@@ -105,12 +104,8 @@ func (k *simWorker) leave(back time.Duration) {
 
 // received handles a message from the bus if it is of this cluster.
 func (k *simWorker) received(m bus.Message) {
-	if p := m.GetPlan(); p != nil && k.earlier {
-		x := p.Exchange
-		weighted := len(x.GetWeights()) > 0 && slices.ContainsFunc(x.Workers, func(w *api.Peer) bool { return w.Id == k.id })
-		if len(p.Ranges) > 1 || p.Reserve || p.Alone || weighted || len(x.GetGroups()) > 0 {
-			k.sim.violated("%s has an earlier release, and cannot follow %v", k.id, p)
-		}
+	if p := m.GetPlan(); len(p.GetRanges()) > 0 && k.tooOld {
+		k.sim.violated("%s is too old, and gets work: %v", k.id, p)
 	}
 	if k.gate.CheckIncoming(k.clock(), m) == nil {
 		k.step(worker.MessageReceived{Message: m})
@@ -145,8 +140,8 @@ func (k *simWorker) carryOut(a worker.Action) {
 	sim := k.sim
 	switch a := a.(type) {
 	case worker.Send:
-		if h := a.Message.GetHello(); h != nil && k.earlier {
-			h.Answers, h.Ranges, h.OwnSum, h.Relays, h.TimesBursts = false, false, false, false, false
+		if h := a.Message.GetHello(); h != nil && k.tooOld {
+			h.Release, h.Machine, h.HostIds = 0, "", nil
 		}
 		if k.gate.StampAndAllowOutgoing(k.clock(), a.Message) {
 			k.publish(a.Subject, a.Message)
@@ -281,7 +276,7 @@ func (k *simWorker) compute(c worker.ComputeBlocks, i int) {
 	j := k.computes
 	k.later(k.takes(j.WithEarlyStop(c.EarlyStopStep), c.Step, c.Blocks[i]), func() {
 		data, sums := toyjob.Partial(j.WithEarlyStop(c.EarlyStopStep), c.Step, c.Blocks[i], c.State.Params)
-		if c.WantPredictions && !k.earlier {
+		if c.WantPredictions {
 			data = toyjob.Answers(j.WithEarlyStop(c.EarlyStopStep), c.Step, c.Blocks[i], c.State.Params)
 		}
 		if k.errorRate > 0 && k.sim.chance(k.errorRate) {

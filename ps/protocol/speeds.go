@@ -280,7 +280,7 @@ func (s *scheduler) describeWorkersWithSpeeds(workerIDs []string, step int) (wor
 func (s *scheduler) describeWorker(workerID string, step int) division.Worker {
 	w := s.workers[workerID]
 	return division.Worker{
-		ID: workerID, MaxMicroBatchesPerBlock: int(w.Heartbeat.Widest), NeedsContiguousShare: !w.Heartbeat.Ranges,
+		ID: workerID, MaxMicroBatchesPerBlock: int(w.Heartbeat.Widest),
 		SlowLinkGradientSeconds: slowLinkTransferSeconds(s.prober.links.linkOf(workerID), s.denseGradientBytes(step)), Reachability: s.connectivity.reachabilityOf(workerID), OnLeaderHost: s.prober.links.isOnLeaderHost(workerID),
 	}
 }

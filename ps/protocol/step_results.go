@@ -47,9 +47,6 @@ type stepResults struct {
 	// result. It is 0 unless the step is an evaluation with per-example
 	// metrics.
 	floatsPerPrediction int
-	// predictionsRequired is true if evaluation results without per-example
-	// predictions are rejected.
-	predictionsRequired bool
 	// usesAllReduce is true if the workers sum this step's gradient among
 	// themselves, so that each result has only a digest instead of the partial
 	// gradient.
@@ -180,7 +177,7 @@ func (c *stepResults) addChunk(now time.Duration, worker string, p *api.Partial,
 		return 0, false, fmt.Errorf("node %v has %d examples, not %d with %d correct and %d within the top 5", n, c.exampleCount(n), p.Examples, p.Correct, p.Top5)
 	case p.Answers && c.floatsPerPrediction == 0:
 		return 0, false, fmt.Errorf("node %v has answers, which step %d does not need", n, c.step)
-	case !p.Answers && c.predictionsRequired:
+	case !p.Answers && c.floatsPerPrediction > 0:
 		return 0, false, fmt.Errorf("node %v has no answers", n)
 	case p.Chunks < 1 || int64(p.Chunks) > int64(max(c.payloadLen(n, p), 1)):
 		return 0, false, fmt.Errorf("node %v comes in %d chunks", n, p.Chunks)

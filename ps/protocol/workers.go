@@ -3,6 +3,7 @@ package protocol
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"convoy/api"
@@ -45,6 +46,8 @@ type Worker struct {
 	// HeartbeatAt is when the worker's latest heartbeat arrived.
 	HeartbeatAt time.Duration
 
+	// tooOld is true if the worker is older than the previous release.
+	tooOld bool
 	// joinedAt is when the worker's first heartbeat arrived.
 	joinedAt time.Duration
 	// lastChunkAt is when the worker last sent or acknowledged a gradient
@@ -75,24 +78,31 @@ type Worker struct {
 	nextStragglerLogAt time.Duration
 }
 
-// UnfitReason tells users why the worker cannot compute: its arithmetic version
-// differs from the replicas', or it reports a problem itself. It returns "" if
-// the worker is fit.
+// UnfitReason tells users why the worker cannot compute: its release is too old,
+// its arithmetic version differs from the replicas', or it reports a problem
+// itself. It returns "" if the worker is fit.
 func (w *Worker) UnfitReason() string {
+	if w.tooOld {
+		return WorkerTooOld
+	}
 	if w.Heartbeat.ArithmeticVersion != job.ArithmeticVersion {
 		return fmt.Sprintf("it has arithmetic version %d, the coordinators have %d: run the same release everywhere", w.Heartbeat.ArithmeticVersion, job.ArithmeticVersion)
 	}
 	return w.Heartbeat.Problem
 }
 
-// upgradeWorkerAdvice is the text that users see for a worker whose release is
-// too old for a job.
-const upgradeWorkerAdvice = "it has an earlier release, which cannot compute this job: upgrade it"
+// WorkerTooOld is the text that users see for a worker that is older than the
+// previous release.
+const WorkerTooOld = "its release is too old to work with the coordinators: start it with the new program"
 
-// isTooOldFor reports whether a job's metrics require per-example predictions,
-// and the worker's release cannot send them.
-func (w *Worker) isTooOldFor(mode api.Measuring) bool {
-	return mode == api.Measuring_MEASURING_REQUIRED && !w.Heartbeat.Answers
+// isTooOld reports whether a heartbeat comes from a worker that is older than
+// the previous release. Release 8 sends no number, but is the first whose worker
+// program identifies its host. The worker inside a coordinator does not, and has
+// that coordinator's release, which the replicas check themselves.
+func isTooOld(workerID string, h *api.Hello) bool {
+	identifiesHost := len(h.HostIds) > 0 || h.Machine != ""
+	insideCoordinator := strings.HasSuffix(workerID, "-worker") && h.TimesBursts
+	return h.Release == 0 && !identifiesHost && !insideCoordinator
 }
 
 // hasMemoryFor reports whether the worker has enough memory to compute the
@@ -167,7 +177,7 @@ func (all Workers) recordHeartbeat(now time.Duration, msg bus.Message, replicaSt
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, joinedAt: now, lastProgressAt: now, busySince: now, lastCaughtUpAt: now}
+	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, tooOld: isTooOld(msg.From, h), joinedAt: now, lastProgressAt: now, busySince: now, lastCaughtUpAt: now}
 	if before := all[msg.From]; before != nil {
 		w.speed, w.nextStragglerLogAt, w.joinedAt = before.speed, before.nextStragglerLogAt, before.joinedAt
 		if h.Incarnation == before.Heartbeat.Incarnation {

@@ -154,8 +154,6 @@ func (b *addressBook) dialMember(to raft.ServerAddress, timeout time.Duration) (
 			return nil, fmt.Errorf("coordinator %s is not where the cluster's log has it, at %s: %s", m.ID, m.Address, AddressChangeAdvice(b.membersAnnounceAddresses))
 		}
 		raftAddress = found.RaftAddress
-	} else if m.ID != b.self.ID && b.isAddressTakenByOther(m) {
-		return nil, fmt.Errorf("the coordinator at %s has another name or cluster than %s, which the cluster's log has there: stop the one that should not run", m.Address, m.ID)
 	}
 	conn, err := dialNode(context.Background(), b.keyRing, raftAddress, timeout-time.Since(startedAt))
 	if err != nil {
@@ -266,32 +264,11 @@ func (b *addressBook) locateMember(id string, candidates []Member) Member {
 }
 
 // respondsAtAddress reports whether the process at m's gRPC address identifies
-// itself as the member m of this cluster.
+// itself as the member m of this cluster. An empty cluster ID matches, because a
+// coordinator that has not heard from a leader may not know its cluster.
 func (b *addressBook) respondsAtAddress(ctx context.Context, m Member) bool {
 	id, cluster, err := b.identifyPeer(ctx, m.Address)
-	return err == nil && b.matchesIdentity(m, id, cluster)
-}
-
-// matchesIdentity reports whether the node ID and cluster ID that a peer has
-// reported are those of the member m. An empty cluster ID matches, because a
-// coordinator that has not heard from a leader may not know its cluster.
-func (b *addressBook) matchesIdentity(m Member, reportedID, reportedClusterID string) bool {
-	return reportedID == m.ID && !rpc.AreKnownAndDifferentClusterIDs(reportedClusterID, b.clusterID())
-}
-
-// isAddressTakenByOther reports whether a process with another node ID or
-// cluster ID answers at m's address. An example is a coordinator that was
-// recovered into a new cluster without this node. If no process answers, the
-// result is false. The check protects against peers of earlier releases, which
-// ignore the recipient label of an RPC.
-func (b *addressBook) isAddressTakenByOther(m Member) bool {
-	if m.Address == "" {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 3*secondAddressGracePeriod)
-	defer cancel()
-	id, cluster, err := b.identifyPeer(ctx, m.Address)
-	return err == nil && !b.matchesIdentity(m, id, cluster)
+	return err == nil && id == m.ID && !rpc.AreKnownAndDifferentClusterIDs(cluster, b.clusterID())
 }
 
 // WatchAddressChanges polls for members whose addresses have changed, until ctx ends.

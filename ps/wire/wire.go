@@ -44,7 +44,7 @@ const (
 	TickInterval = 20 * time.Millisecond
 	// IdleTickInterval replaces TickInterval in a process without a job. An
 	// idle worker sends one heartbeat per tick. The interval must stay below
-	// one second: after a second of silence, the leaders of all releases give a
+	// one second: after a second of silence, a leader gives a
 	// worker no job, and a replica concludes that its own process was
 	// suspended.
 	IdleTickInterval = sleep.IdleTick

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
@@ -131,8 +130,6 @@ func (c Cluster) clock(ctx context.Context, who, address string) (machine *api.M
 	const remedy = "run NTP on both machines, for example with `timedatectl set-ntp true`"
 	f := found("clock", "%s differs from this machine by %+.3f s (±%.3f)", who, offset.Seconds(), margin.Seconds())
 	switch least := offset.Abs() - margin; {
-	case status.Code(err) == codes.Unimplemented:
-		f = found("clock", "%s has an earlier release, which does not report its time", who).is(Warning, "upgrade it")
 	case err != nil:
 		f = found("clock", "%s does not report its time: %s", who, status.Convert(err).Message()).is(Warning, "check its load and its log")
 	case least > offsetHarms:

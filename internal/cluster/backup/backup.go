@@ -28,7 +28,6 @@ import (
 	"io"
 	"path"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -40,27 +39,9 @@ import (
 	"convoy/internal/formats/rundir"
 )
 
-// LatestFormatVersion is the newest version of the backup file format that this release can read and write.
+// LatestFormatVersion is the version of the backup file format that this release writes, and the newest that
+// it reads. Version 1 has no file names of datasets, and version 2 no records of join tokens and issued keys.
 const LatestFormatVersion = 3
-
-// These older versions of the backup format are still written if they suffice, so that older releases can
-// restore the backup.
-const (
-	formatVersionWithoutFileNames = 1 // this format stores neither the datasets' original file names nor tokens
-	formatVersionWithoutTokens    = 2 // this format has file names, but no records of join tokens and issued keys
-)
-
-// MinFormatVersionFor returns the oldest backup format that can hold the given datasets and join-token records.
-// tokens may be nil.
-func MinFormatVersionFor(store *core.Store, manifestDigests []digest.Sum, tokens *api.TokenState) int {
-	if tokens != nil {
-		return LatestFormatVersion
-	}
-	if slices.ContainsFunc(manifestDigests, func(sum digest.Sum) bool { return store.NamesBytes(sum) > 0 }) {
-		return formatVersionWithoutTokens
-	}
-	return formatVersionWithoutFileNames
-}
 
 // Head is the header of a backup archive, and its first entry. It records the
 // format version, and which cluster and release wrote the backup at what time.
@@ -219,7 +200,7 @@ func (w *Writer) AddDataset(store *core.Store, state *api.Control, manifestDiges
 	}
 	// A dataset is usable without its original file names, so a damaged list of names is skipped and does
 	// not fail the backup.
-	if names, _ := store.PackedNames(manifestDigest); w.header.FormatVersion > formatVersionWithoutFileNames && m.CheckNames(names) == nil {
+	if names, _ := store.PackedNames(manifestDigest); m.CheckNames(names) == nil {
 		w.addBytes(datasetFileNamesEntryPrefix+manifestDigest.String(), names)
 	}
 	w.addBytes(manifestEntryPrefix+manifestDigest.String(), m.Canonical())

@@ -75,8 +75,8 @@ func frameChecksum(data, envelope []byte) uint64 {
 }
 
 // Encode appends the frame of m to b, in the form that Decode reads. m must have passed Message.Validate.
-// Unlike NewFrame, Encode uses a single xxh3 hash of all following bytes as the checksum. Every release
-// reads that checksum, so rolling upgrades depend on it staying the same.
+// Unlike NewFrame, Encode uses a single xxh3 hash of all following bytes as the checksum. The previous
+// release reads that checksum, so rolling upgrades depend on it staying the same.
 func Encode(b []byte, m Message) ([]byte, error) {
 	f, err := newFrameWithoutChecksum(m)
 	if err != nil {

@@ -37,7 +37,7 @@ func chunk(from string, i uint32, n int) Message {
 
 func plan(version uint64) Message {
 	return Message{Envelope: &api.Envelope{
-		Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "c1", High: 8}}, From: "c1",
+		Body: &api.Envelope_Plan{Plan: &api.Plan{Version: version, Leader: "c1", Step: 8}}, From: "c1",
 	}}
 }
 

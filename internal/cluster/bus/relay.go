@@ -28,7 +28,7 @@ const relayPlaceholderURL = "nats://coordinators"
 // every unreachable address slow down connecting.
 const dialStaggerDelay = 100 * time.Millisecond
 
-var errRelayUnsupported = errors.New("the coordinator does not relay NATS: upgrade it, or name another one")
+var errRelayUnsupported = errors.New("the coordinator does not relay NATS: name another one")
 
 // dialViaRelay connects to NATS through the first coordinator that accepts a TCP connection, and performs
 // the TLS handshake with the NATS server.

@@ -16,7 +16,7 @@
 // Coordinators index the verified shards on demand, and keep only the indexes. Accepting an index from the
 // client or the import would save this one pass over the data, but a wrong index could make one dataset
 // digest produce two different models. Coordinators also serve the shards and examples of such a dataset,
-// so older workers and the commands that read data need no access to the location.
+// so workers and the commands that read data need no access to the location.
 //
 // Begin with Allowlist.Open in allowlist.go, which returns a DatasetLocation. place.go reads and
 // verifies shards and images, and files.go accesses folders and S3.

@@ -17,7 +17,7 @@ import (
 // while clients and workers can still recognise it as the old cluster's successor.
 //
 // A cluster ID has the form ORIGIN or ORIGIN.GENERATION. Later generations sort after earlier ones as
-// strings. Older releases compare cluster IDs only for equality.
+// strings.
 //
 // Coordinators work together only if they have the same generation. Logged-in clients and workers move on
 // to later generations, and never go back.

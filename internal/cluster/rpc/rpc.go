@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -37,6 +38,7 @@ func NewClientConn(address string, ring *keys.Ring, dial func(context.Context, s
 	return grpc.NewClient("passthrough:///"+address, append(options,
 		grpc.WithTransportCredentials(ring.Credentials(nil)),
 		grpc.WithContextDialer(dial),
+		grpc.WithUserAgent(fmt.Sprint("convoy/", api.Release)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: 2 * time.Second,

@@ -110,9 +110,9 @@ func (k *ReceiverImageIndex) BuildPatch(shardDigest digest.Sum, content []byte) 
 }
 
 // ShouldSendFullShard reports whether the gRPC status code in response to a patch means that the sender should upload
-// the complete shard instead. That includes Unimplemented, because older releases do not accept patches.
+// the complete shard instead.
 func ShouldSendFullShard(code codes.Code) bool {
-	return code == codes.NotFound || code == codes.InvalidArgument || code == codes.Unimplemented
+	return code == codes.NotFound || code == codes.InvalidArgument
 }
 
 // ErrInvalid is wrapped by the error for a malformed or oversized patch, which no receiver could apply.

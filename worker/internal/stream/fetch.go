@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"convoy/api"
@@ -32,29 +31,7 @@ const (
 	// failed. During that time a coordinator is asked last, and a dataset's
 	// folder or S3 prefix is not read.
 	failedSourceBackoff = 10 * time.Second
-	// streamingSupportProbeTimeout is how long a coordinator may take to show whether it
-	// can stream examples. It bounds the delay that a hung coordinator adds to
-	// the start of a job.
-	streamingSupportProbeTimeout = time.Second
 )
-
-// CoordinatorsCanStream reports whether the coordinators can stream single examples. It
-// is false if any coordinator runs an earlier release without that call,
-// because that coordinator may become the only one that responds.
-func CoordinatorsCanStream(ctx context.Context, coordinatorConns []grpc.ClientConnInterface) bool {
-	ctx, cancel := context.WithTimeout(ctx, streamingSupportProbeTimeout)
-	defer cancel()
-	results := make([]codes.Code, len(coordinatorConns))
-	var calls sync.WaitGroup
-	for i, conn := range coordinatorConns {
-		calls.Go(func() {
-			_, err := api.NewExamplesClient(conn).FetchExamples(ctx, &api.FetchExamplesRequest{})
-			results[i] = status.Code(err)
-		})
-	}
-	calls.Wait()
-	return !slices.Contains(results, codes.Unimplemented)
-}
 
 // A fetchedExample is the data that a coordinator has sent for one dataset example:
 // its label and, if requested, its digest, its position in a shard and its

@@ -8,8 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"convoy/api"
 	"convoy/client"
@@ -54,11 +52,6 @@ func NewDirectDatasetReader(ctx context.Context, manifest digest.Sum, coordinato
 func (r *DirectDatasetReader) queryLocation(ctx context.Context) (string, error) {
 	name, err := client.Ask(ctx, r.coordinatorConns, initialCallTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) (string, error) {
 		reply, err := api.NewPlacesClient(conn).FindSet(ctx, &api.FindSetRequest{ManifestDigest: r.manifestDigest[:]})
-		// A coordinator of an earlier release lacks this call, and stores all
-		// datasets itself.
-		if status.Code(err) == codes.Unimplemented {
-			err = nil
-		}
 		return reply.GetPlace(), err
 	})
 	if err != nil {

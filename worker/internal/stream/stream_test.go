@@ -216,15 +216,6 @@ func TestLabelsNeedNoImages(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseGetsNoStream(t *testing.T) {
-	now, down, old := newCoordinator(t, 0), newCoordinator(t, 0), newCoordinator(t, 0)
-	down.fault = func(context.Context, *api.FetchExamplesResponse) error { return status.Error(codes.Unavailable, "") }
-	old.fault = func(context.Context, *api.FetchExamplesResponse) error { return status.Error(codes.Unimplemented, "") }
-	if !CoordinatorsCanStream(t.Context(), []grpc.ClientConnInterface{now, down}) || CoordinatorsCanStream(t.Context(), []grpc.ClientConnInterface{now, old}) {
-		t.Error("only a coordinator that does not know the call should prevent streaming")
-	}
-}
-
 func TestTableOfNumbersIsStreamed(t *testing.T) {
 	about := core.Manifest{Name: "flat", Classes: 1, Channels: 1, Height: side, Width: side, Target: job.TargetNumbers, Numbers: []float64{0.5, 7, 5000: 9}}
 	set, err := core.Import(about, flat{0, examples}, flat{255, 1})

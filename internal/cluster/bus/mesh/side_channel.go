@@ -11,7 +11,7 @@ import (
 
 // sideChannelGreeting is the handshake line that both sides send to open a side channel. A side channel
 // is a short-lived connection to the mesh's port that carries another protocol, and works between
-// processes that are not each other's peers. Older releases reject this line.
+// processes that are not each other's peers.
 const sideChannelGreeting = "convoy call 1\n"
 
 // sideChannelConn is a connection opened by Mesh.DialSideChannel, after its handshake. It reads through the

@@ -1,4 +1,4 @@
-package client
+package setfacts
 
 import (
 	"cmp"
@@ -9,25 +9,24 @@ import (
 
 	"convoy/api"
 	"convoy/internal/data/core"
-	"convoy/internal/data/setfacts"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 )
 
-// withCautions returns what travels with a job: the facts about its data set, which may be nil, and its
-// cautions. lines has all cautions again, as earlier releases read them.
-func withCautions(ofSet *api.Copies, set *core.Set, others notice.List) (facts *api.Copies, lines []string) {
-	facts, cautions := proto.CloneOf(ofSet), cautionsOf(set, others)
+// WithCautions returns what travels with a job: the facts about its data set, which may be nil, and its
+// cautions. lines has all cautions again, as the plain text of JobStatus.data_warnings.
+func WithCautions(ofSet *api.Copies, set *core.Set, others notice.List) (facts *api.Copies, lines []string) {
+	facts, cautions := proto.CloneOf(ofSet), shortenedCautions(set, others)
 	if len(cautions) > 0 {
 		facts = cmp.Or(facts, &api.Copies{})
-		facts.Cautions = setfacts.Messages(cautions)
+		facts.Cautions = Messages(cautions)
 	}
 	return facts, cautions.Lines()
 }
 
-// withChoice adds the choice of a job's network to the facts about its data set. Both may be nil.
-func withChoice(facts *api.Copies, choice *api.ModelChoice) *api.Copies {
+// WithChoice adds the choice of a job's network to the facts about its data set. Both may be nil.
+func WithChoice(facts *api.Copies, choice *api.ModelChoice) *api.Copies {
 	if choice != nil {
 		facts = cmp.Or(facts, &api.Copies{})
 		facts.ModelChoice = choice
@@ -35,8 +34,8 @@ func withChoice(facts *api.Copies, choice *api.ModelChoice) *api.Copies {
 	return facts
 }
 
-// cautionsOf returns the warnings of a set and the cautions among others. It shortens them to what a job may have.
-func cautionsOf(set *core.Set, others notice.List) (cautions notice.List) {
+// shortenedCautions returns the warnings of a set and the cautions among others. It shortens them to what a job may have.
+func shortenedCautions(set *core.Set, others notice.List) (cautions notice.List) {
 	all := lists.Map(others.Cautions().Unique(), func(n notice.Notice) core.Warning { return reading.WarningOf(n) })
 	if set != nil {
 		all = slices.Concat(set.Warnings, all)
