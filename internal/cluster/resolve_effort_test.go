@@ -27,7 +27,9 @@ func withEffort(t *testing.T, m core.Manifest, overrides string) (job.File, job.
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f, _, err = job.Resolve(f, job.Facts{Data: new(m.ForRecipe()), Symmetry: &jobfacts.Symmetry{Symmetric: true}}); err != nil {
+	d := m.ForRecipe()
+	facts := job.Facts{Data: &d, Splits: &job.OpenedSet{Source: f.Data, Data: d}, Symmetry: &jobfacts.Symmetry{Symmetric: true}}
+	if f, _, err = job.Resolve(f, facts); err != nil {
 		t.Fatal(err)
 	}
 	f, r := resolved(t, f, m)
