@@ -138,17 +138,18 @@ func FailureOf(err error) *Failure {
 		return nil
 	}
 	code, message := failed, printable.Error(err)
+	isUnreachable := errors.Is(err, failure.ErrUnreachable) || errors.As(err, new(*client.UnreachableError))
 	switch {
-	case errors.Is(err, failure.ErrCancelled):
-		code = cancelled
-	case errors.Is(err, failure.ErrUnreachable), errors.As(err, new(*client.UnreachableError)):
-		code = unreachable
-	case errors.Is(err, failure.ErrUsage) || client.BadInput(err):
+	case !isUnreachable && (errors.Is(err, failure.ErrUsage) || client.BadInput(err)): // a failed download is marked as both
 		code = badInput
 	case errors.Is(err, failure.ErrInterrupted):
 		code = interrupted
 	case errors.Is(err, context.Canceled):
 		code, message = interrupted, "interrupted"
+	case errors.Is(err, failure.ErrCancelled):
+		code = cancelled
+	case isUnreachable:
+		code = unreachable
 	}
 	return &Failure{errorNames[code], message, code}
 }
