@@ -131,15 +131,3 @@ func (b *Blob) Read(parts, size int, take func(part, page int, content []byte)) 
 	}
 	return nil
 }
-
-// AsSet returns a blob from NewBlob as the deprecated Start fields of packages client and
-// weights hold it.
-func (b *Blob) AsSet() *Set { return b.encoded }
-
-// AsBlob reverses AsSet. It returns nil for a nil set.
-func (s *Set) AsBlob() *Blob {
-	if s == nil {
-		return nil
-	}
-	return &Blob{encoded: s}
-}
