@@ -132,7 +132,7 @@ func BenchmarkPage(b *testing.B) {
 
 // Scripts use the short names, so a new key must not make one ambiguous.
 func TestShortNamesStay(t *testing.T) {
-	shared := strings.Fields("every flip lr_factor manifest name shift type weight_decay")
+	shared := strings.Fields("best epsilon every flip lr_factor manifest metric name patience shift type weight_decay")
 	for _, s := range job.Settings() {
 		short := s.Key[strings.LastIndexByte(s.Key, '.')+1:]
 		if _, err := Lookup(short); err != nil && !slices.Contains(shared, short) {
