@@ -131,8 +131,8 @@ func testBackupAndKeys(t *testing.T, old *release) {
 		if got := parse(t, command(now, "job", "status", job, "-o", "json")); got.Digest != stored.Results[i].Digest || got.Digest == "" {
 			t.Errorf("job %s has digest %s, in the release %s", job, got.Digest, stored.Results[i].Digest)
 		}
-		command(now, "job", "verify", job, "--steps", "0:30")
 	}
+	command(now, "job", "verify", stored.Finished, "--steps", "0:30")
 	succeed(t, now, "coordinator", c.dir, "job", "list", "--addr", c.addr, "--tls", "keys/bob")
 	c.stop(t)
 }

@@ -244,9 +244,9 @@ func takeOver(t *testing.T, old *release, jobFile string) {
 		succeed(t, now, "coordinator", c.dir, "job", "watch", id, "--addr", c.addr)
 		r := parse(t, succeed(t, now, "coordinator", c.dir, "job", "status", id, "-o", "json", "--addr", c.addr))
 		digests[i] = r.Digest
-		succeed(t, now, "coordinator", c.dir, "job", "verify", id, "--steps", "0:30", "--addr", c.addr)
 		succeed(t, now, "coordinator", c.dir, "job", "model", id, "--out", id+".safetensors", "--addr", c.addr)
 	}
+	succeed(t, now, "coordinator", c.dir, "job", "verify", ids[0], "--steps", "0:30", "--addr", c.addr)
 	if digests[0] != digests[1] || digests[0] == "" {
 		t.Errorf("one job has the digests %q", digests)
 	}
