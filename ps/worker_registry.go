@@ -137,7 +137,7 @@ func (reg *workerRegistry) handleHeartbeat(m bus.Message, h *api.Hello) error {
 	if h.Leaving {
 		delete(reg.workers, m.From)
 	} else {
-		reg.workers[m.From] = &protocol.Worker{Heartbeat: h, Term: m.Term, Job: m.Job, HeartbeatAt: now}
+		reg.workers[m.From] = protocol.NewWorker(now, m, h)
 	}
 	return nil
 }

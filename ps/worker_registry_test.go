@@ -12,6 +12,7 @@ import (
 	"convoy/internal/cluster/bus"
 	"convoy/internal/numeric/tree"
 	"convoy/job"
+	"convoy/ps/protocol"
 )
 
 // TestAWorkerIsLostAndComesBack: a worker that falls silent without a goodbye is shown and
@@ -67,5 +68,18 @@ func TestReportsAreLimited(t *testing.T) {
 	f.recordProblem("w1", "two", strings.Repeat("x", 1<<20))
 	if len(f.problemReports) != maxTrackedProblemWorkers {
 		t.Errorf("%d reports, want %d", len(f.problemReports), maxTrackedProblemWorkers)
+	}
+}
+
+func TestAWorkerThatIsTooOldIsToldSo(t *testing.T) {
+	f := newWorkerRegistry(func() time.Duration { return 0 }, newChangeNotifier(), zap.NewNop())
+	if err := f.handleHeartbeat(bus.Message{Envelope: &api.Envelope{From: "w1"}}, &api.Hello{ArithmeticVersion: job.ArithmeticVersion}); err != nil {
+		t.Fatal(err)
+	}
+	told := &api.HeldResponse{}
+	f.answerWorkerStatusRequest(&api.HeldRequest{Worker: "w1"}, told)
+	shown := f.workerStatuses(func(string) ([]tree.Node, time.Duration) { return nil, 0 })[0]
+	if told.Problem != protocol.WorkerTooOld || shown.Problem != protocol.WorkerTooOld {
+		t.Errorf("the worker is told %q, and the cluster's status shows %q", told.Problem, shown.Problem)
 	}
 }

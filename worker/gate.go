@@ -63,7 +63,7 @@ func (g *MessageGate) HandleStatusResponse(now time.Duration, r *api.HeldRespons
 	g.lastResponseAt = now
 	switch {
 	case r.IsTooOld():
-		g.wrongClusterReason = "coordinator " + r.Replica + " " + api.ReleaseTooOld
+		g.wrongClusterReason = "a coordinator " + api.ReleaseTooOld
 	case r.GetCluster() != g.ClusterName:
 		g.wrongClusterReason = fmt.Sprintf("the coordinators%s belong to cluster %s: start it with --cluster %s", formatCoordinatorAddresses(r), r.GetCluster(), r.GetCluster())
 	case r.GetUid() != "" && r.GetUid() != g.clusterUID:

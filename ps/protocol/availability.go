@@ -194,7 +194,7 @@ func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
 			note += fmt.Sprintf("; %s: %s", condition, formatTruncatedNameList(slices.Compact(names)))
 		}
 	}
-	add("of a release that is too old, to be started with the new program", tooOld)
+	add("too old, start with the new program", tooOld)
 	add("drained", drained)
 	add("hung", hung)
 	add("backed off after repeated faults", backedOff)

@@ -19,7 +19,7 @@ func (s *scheduler) unfitWorkerNote() string {
 		why, is := s.quarantine.Has(id, s.workers[id])
 		if is {
 			why = "quarantined: " + why
-		} else {
+		} else if !s.workers[id].tooOld { // Dispatcher.OutOfServiceNote names those
 			why = s.workers[id].UnfitReason()
 		}
 		if why != "" {

@@ -78,6 +78,11 @@ type Worker struct {
 	nextStragglerLogAt time.Duration
 }
 
+// NewWorker returns the record of a worker whose first heartbeat is h, the body of msg.
+func NewWorker(now time.Duration, msg bus.Message, h *api.Hello) *Worker {
+	return &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, tooOld: isTooOld(msg.From, h), joinedAt: now, lastProgressAt: now, busySince: now, lastCaughtUpAt: now}
+}
+
 // UnfitReason tells users why the worker cannot compute: its release is too old,
 // its arithmetic version differs from the replicas', or it reports a problem
 // itself. It returns "" if the worker is fit.
@@ -177,7 +182,7 @@ func (all Workers) recordHeartbeat(now time.Duration, msg bus.Message, replicaSt
 		delete(all, msg.From)
 		return nil
 	}
-	w := &Worker{Heartbeat: h, Term: msg.Term, Job: msg.Job, HeartbeatAt: now, tooOld: isTooOld(msg.From, h), joinedAt: now, lastProgressAt: now, busySince: now, lastCaughtUpAt: now}
+	w := NewWorker(now, msg, h)
 	if before := all[msg.From]; before != nil {
 		w.speed, w.nextStragglerLogAt, w.joinedAt = before.speed, before.nextStragglerLogAt, before.joinedAt
 		if h.Incarnation == before.Heartbeat.Incarnation {

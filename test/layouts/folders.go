@@ -37,7 +37,7 @@ func (l *Layout) inFolders() {
 		l.putCSV("info", file, attribute("weather", "sun", "rain", "fog"))
 	}
 	if l.splits == nil && l.hasStorageNames() && slices.ContainsFunc(l.suspicious, func(trait string) bool { return strings.HasPrefix(trait, "a table of") }) {
-		l.hard, l.asks = append(l.hard, "classes that are named like storage, beside a table"), true
+		l.hard = append(l.hard, "classes that are named like storage, beside a table")
 	}
 	if l.hasSubfoldersLikeASet() {
 		l.hard = append(l.hard, "a class that looks like a split")

@@ -35,10 +35,6 @@ type Layout struct {
 
 	// evidentStorage says that a documented word or the structure shows that the folders are not classes.
 	evidentStorage bool
-	// asks says that a question is due although a release may be right without one. Tables that look like
-	// splits are never merged unasked. And where classes are named like storage beside a table, the two
-	// releases contradict each other.
-	asks bool
 	// disguisedSplits says that the splits look like classes, like storage, or like a column of attributes.
 	disguisedSplits bool
 	// unread has the names of the files with the labels, if their format need not be read.
@@ -52,9 +48,6 @@ type example struct {
 
 // Plain reports whether the layout must be read without a flag.
 func (l *Layout) Plain() bool { return l.hard == nil }
-
-// Asks reports whether a question is due although a release may be right without one.
-func (l *Layout) Asks() bool { return l.asks }
 
 // Traits lists all properties that the layout was given.
 func (l *Layout) Traits() []string { return slices.Concat(l.hard, l.suspicious, l.harmless) }

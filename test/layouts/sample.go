@@ -16,7 +16,6 @@ import (
 // Sample says which layouts a test tries, and how much it shows of their faults.
 type Sample struct {
 	First, Count int    // seeds
-	Also         []int  // further seeds
 	Words        string // empty for both
 	Trait        string // part of a trait's name, or empty
 	Keep         string // a folder, or empty
@@ -35,14 +34,12 @@ func SampleFlags(count int) *Sample {
 	return &s
 }
 
-// seeds returns each seed once.
-func (s Sample) seeds() []int {
-	seeds := slices.Clone(s.Also)
+// seeds returns the sample's seeds in order.
+func (s Sample) seeds() (seeds []int) {
 	for i := range s.Count {
 		seeds = append(seeds, s.First+i)
 	}
-	slices.Sort(seeds)
-	return slices.Compact(seeds)
+	return seeds
 }
 
 // Each writes each layout, and calls try with its place on several goroutines. Then it logs what

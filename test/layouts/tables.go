@@ -148,7 +148,6 @@ func (l *Layout) inFolds(table func(name string, has filter), whole string) {
 	form, folds := pick(l, "%s_subset%d", "folds/%s_%d", "fold%[2]d/%[1]s"), pick(l, 3, 5)
 	names := pick(l, []string{"train", "test", "val"}, l.language.splits)
 	heldOut := names[1:pick(l, 2, 3)]
-	l.asks = !isDocumented(names[0])
 	for fold := range folds {
 		part := func(i int) int { return (i + fold) % folds }
 		table(fmt.Sprintf(form, names[0], fold), func(i int, _ example) bool { return part(i) >= len(heldOut) })
