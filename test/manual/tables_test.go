@@ -120,7 +120,7 @@ func TestCommitsIn(t *testing.T) {
 // TestNoPageNeedsTheHistory: an installed manual has no commits to look up. Only releases are named by theirs.
 func TestNoPageNeedsTheHistory(t *testing.T) {
 	for page, text := range files(t, ".md") {
-		if commits := commitsIn(text); len(commits) > 0 && page != "docs/reference/releases.md" {
+		if commits := commitsIn(text); len(commits) > 0 && page != "CHANGELOG.md" {
 			t.Errorf("%s sends its reader to commit %s: give the facts in place, or in docs/reference/studies.md", page, commits[0])
 		}
 	}
