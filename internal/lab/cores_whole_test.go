@@ -42,7 +42,7 @@ func TestWholeSeparatesTasksFromSerialWork(t *testing.T) {
 	if s.Work < 32*task+serial {
 		t.Errorf("work of %v", s.Work)
 	}
-	i := slices.IndexFunc(p.SerialParts, func(p SerialPart) bool { return strings.HasPrefix(p.Name, "cores.spin") })
+	i := slices.IndexFunc(p.SerialParts, func(p SerialPart) bool { return strings.HasPrefix(p.Name, "lab.spin") })
 	if i < 0 || p.SerialParts[i].Seconds > 3*serial.Seconds() {
 		t.Errorf("serial parts %v", p.SerialParts)
 	}
