@@ -45,8 +45,8 @@ TAGS := released,faults,$(LONG)
 TEST := go test -vet=off -count=1 -toolexec 'env $(LESS_GC)'
 CHANGED := bin/changed
 
-# $(call found,RULE) runs the tests that internal/test/findtests finds by that rule.
-found = $(CHANGED) -packages "$$(bin/findtests $1)" $@ $(TEST) -exec "'$(CURDIR)/bin/findtests' $1"
+# $(call found,RULE,PATTERN) runs the tests that internal/test/findtests finds by that rule, in the packages that match.
+found = $(CHANGED) -packages "$$(bin/findtests $1 | grep -E '$2')" $@ $(TEST) -exec "'$(CURDIR)/bin/findtests' $1"
 
 # The checks of Python, the browser and the deployments name their own files after -reads. Of the
 # programs they name only these generated descriptions. The release check runs them in any case.
@@ -62,6 +62,9 @@ ARM64 := ./internal/data/core ./internal/data/augment ./internal/data/digits ./i
 
 # These tests link the large libraries, which only the release check compiles for arm64.
 ARM64_HEAVY := ./data ./internal/data/arrays ./internal/data/decode ./internal/data/formats ./models
+
+# CI looks for races in the packages whose goroutines share state for a whole job. The release check takes all.
+RACE := ^./(client|infer|internal/(cluster|coordinator|numeric)|optim|ps|test/stories|worker)
 
 PUREGO := ./kernels/... ./internal/data/preprocess ./internal/data/codec ./internal/data/inflate ./internal/data ./internal/data/imagefile ./internal/data/resize
 
@@ -136,11 +139,11 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 	$(PROGRAMS) tools/flakes.sh $(PACKAGES)
 
 # The targets of the release check, with their time limits. CI runs the last row only if its files change.
-RELEASE := released-all:60m test-large:90m faults:60m avx512:70m \
+RELEASE := released-all:60m test-large:90m race-all:60m faults:60m avx512:70m \
 	lifetime:40m projects:30m random-jobs:20m layouts:30m fuzz:40m modules:60m oldest:90m interop:60m \
 	platforms:60m arm64-all:40m wheels:60m vet-systems:20m windows:30m dist-test:30m \
-	s3-test:30m slurm-test:30m kubernetes-test:40m \
-	python-test:30m browser:20m manifests:20m computers:20m compose-test:30m
+	compose-test:30m s3-test:30m slurm-test:30m kubernetes-test:40m \
+	python-test:30m browser:20m manifests:20m computers:20m
 
 .PHONY: release-check
 release-check: ## all that CI does not always run; continues where it stopped; ALL_SEEDS=1 takes all seeds; needs root
@@ -167,8 +170,8 @@ vet: ## go vet, for amd64 and arm64
 
 .PHONY: vet-systems
 vet-systems: ## go vet for the packages that have files for macOS or Windows
-	GOOS=darwin GOARCH=arm64 $(STATIC) go vet $(NATIVE)
-	GOOS=windows $(STATIC) go vet $(NATIVE)
+	GOOS=darwin GOARCH=arm64 $(STATIC) go vet -tags long $(NATIVE)
+	GOOS=windows $(STATIC) go vet -tags long $(NATIVE)
 
 .PHONY: lint
 lint: ## staticcheck and errcheck
@@ -263,8 +266,12 @@ avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run 
 	tools/avx512.sh
 
 .PHONY: race
-race: build selection ## the race detector on the packages and tests that start goroutines
-	CGO_ENABLED=1 $(LEAN) $(PROGRAMS) $(call found,race) -race -short -timeout $(RACETIME)
+race: build selection ## the race detector on the tests that start goroutines, in the packages of a cluster and of inference
+	CGO_ENABLED=1 $(LEAN) $(PROGRAMS) $(call found,race,$(RACE)) -race -short -timeout $(RACETIME) $(RACE_FLAGS)
+
+.PHONY: race-all
+race-all: ## make race for all packages, also those of the command line, the web UI and the readers of data
+	$(MAKE) race RACE= RACE_FLAGS="-tags $(LONG)"
 
 .PHONY: browser
 browser: build selection ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
@@ -326,9 +333,8 @@ images: ## the images convoy-coordinator and convoy-worker
 	deploy/images.sh
 
 .PHONY: compose-test
-compose-test: build selection ## a Compose cluster through four kills, a prune, a reboot and a restore, with its client and a worker outside
-	$(CHANGED) -reads "deploy .dockerignore docs/guides/docker-compose.md tools/go-image.sh tools/engine.sh internal/system/asowner cmd/internal/cli/outfile" $@ \
-		env COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh
+compose-test: build ## a Compose cluster through four kills, a prune, a reboot and a restore, with its client and a worker outside
+	COMPOSE="$(COMPOSE)" $(ENGINE) deploy/compose-test.sh
 
 .PHONY: compose-short
 compose-short: build ## the beginning of compose-test: the images, one job through four kills, and its digest

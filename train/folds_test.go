@@ -164,6 +164,7 @@ func frozen(t *testing.T) func(overrides ...string) job.File {
 }
 
 func TestFoldsOfAHeadNeedNoJobs(t *testing.T) {
+	skip.Long(t)
 	jobOf := frozen(t)
 	res, heads := crossValidate(t, jobOf(), train.Options{})
 	if jobs, _ := os.ReadDir(filepath.Join(res.Dir, rundir.Jobs)); len(jobs) != 1 || res.TestExamples != 6 || res.Test() == nil || len(heads.Examples) != 24 {
@@ -186,6 +187,7 @@ func TestFoldsOfAHeadNeedNoJobs(t *testing.T) {
 
 // TestFoldsOfNumbers checks that heads and jobs use each fold's own scales, and answer in the user's units.
 func TestFoldsOfNumbers(t *testing.T) {
+	skip.Long(t)
 	jobOf, table := frozen(t), "file,rank,square\n"
 	files, _ := filepath.Glob("set/*/*/*.pgm")
 	for i, file := range files {

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/runs/verify"
+	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/train"
@@ -95,6 +96,7 @@ func TestALoopRecordsItsRates(t *testing.T) {
 }
 
 func TestALoopThatEndsEarlyRepeatsAndResumes(t *testing.T) {
+	skip.Long(t)
 	for _, validation := range []string{"none", "0.2"} {
 		t.Run(validation, func(t *testing.T) {
 			inPhotos(t)

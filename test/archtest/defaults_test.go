@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"convoy/internal/test/skip"
 )
 
 // These tests keep the choice of a job's defaults in one place: only the rules in job/rules.go write a
@@ -125,6 +127,7 @@ func mayWriteJobs(name string) bool {
 }
 
 func TestOnlyTheRulesChooseDefaults(t *testing.T) {
+	skip.Long(t)
 	t.Parallel()
 	s, resolvers := readSourceTree(t), map[string]bool{}
 	for path, files := range s.files {

@@ -67,7 +67,7 @@ func eachSourceIn(t *testing.T, files *token.FileSet, see func(*ast.File)) {
 		case err != nil:
 			return err
 		case d.IsDir():
-			return skip(top, path, d.Name())
+			return skipForeign(top, path, d.Name())
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil
 		}

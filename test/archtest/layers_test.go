@@ -109,7 +109,7 @@ func importsOf(root string) (map[string][]string, error) {
 			return err
 		}
 		if d.IsDir() {
-			return skip(root, file, d.Name())
+			return skipForeign(root, file, d.Name())
 		}
 		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return nil
@@ -140,8 +140,8 @@ func importsOf(root string) (map[string][]string, error) {
 	return imports, err
 }
 
-// skip leaves out folders that are not the module's packages.
-func skip(root, folder, name string) error {
+// skipForeign leaves out folders that are not the module's packages.
+func skipForeign(root, folder, name string) error {
 	if folder == root {
 		return nil
 	}

@@ -74,7 +74,7 @@ func TestNoInexactMath(t *testing.T) {
 			return fs.SkipDir
 		}
 		if d.IsDir() {
-			return skip("../..", path, d.Name())
+			return skipForeign("../..", path, d.Name())
 		}
 		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return nil

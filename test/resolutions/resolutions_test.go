@@ -1,3 +1,5 @@
+//go:build long
+
 // Package resolutions records how jobs get their defaults, so that a change of the code that chooses
 // them can be shown to change no job.
 //
@@ -8,12 +10,12 @@
 //
 // If a job changes on purpose, record all seeds again:
 //
-//	TEST_LARGE=1 go test ./test/resolutions -resolutions.update
+//	TEST_LARGE=1 go test -tags long ./test/resolutions -resolutions.update
 //
 // To see what has changed, dump the texts before and after the change, and compare the folders with
 // `diff -r`. The seeds need not be recorded ones:
 //
-//	TEST_LARGE=1 go test ./test/resolutions -run AllSeeds -resolutions.first 17 -resolutions.seeds 1 -resolutions.dump FOLDER
+//	TEST_LARGE=1 go test -tags long ./test/resolutions -run AllSeeds -resolutions.first 17 -resolutions.seeds 1 -resolutions.dump FOLDER
 package resolutions
 
 import (

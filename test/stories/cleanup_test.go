@@ -14,6 +14,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
 
@@ -50,6 +51,7 @@ func awaitFiles(c *clustertest.Cluster, jobs, shards int) {
 }
 
 func TestEveryReplicaRemovesFiles(t *testing.T) {
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c, ctx := clustertest.Start(t, clustertest.Config{Replicas: 3}), t.Context()
 	a, b := overlapping()

@@ -18,6 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/keys"
@@ -36,6 +37,7 @@ const (
 // TestRoles makes every call of the API with every kind of key, at a follower. All calls are
 // about ada's job, sweep and data.
 func TestRoles(t *testing.T) {
+	skip.Long(t, skip.Race)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Keys: true})
 	ctx, moved := testenv.PatientContext(t)

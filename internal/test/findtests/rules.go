@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"slices"
+
+	"convoy/internal/lists"
 )
 
 // A rule returns the tests of a package that belong to a check.
@@ -33,7 +35,8 @@ func switchedBy(switches ...string) rule {
 // concurrent finds all tests of a package whose code starts goroutines. If such a package has no
 // tests, it finds the tests elsewhere that name it. It also finds each test that starts goroutines
 // itself, which is how a package with locks is tested. It does not follow a test's helpers, through
-// which every test of a command would count. Files for the long tier are left out.
+// which every test of a command would count. Files for the long tier are left out,
+// unless they have all tests of a package that starts goroutines.
 func concurrent(m *module, p *pkg) ([]string, error) {
 	starters := []string{goroutine}
 	for name, dir := range p.testImports {
@@ -46,8 +49,12 @@ func concurrent(m *module, p *pkg) ([]string, error) {
 		}
 	}
 	found := p.tests.naming(starters...)
+	isQuick := func(test string) bool { return !slices.Contains(p.tests[test], taggedLong) }
 	if p.code.mention(goroutine) {
 		found = p.tests.all()
+		if !slices.ContainsFunc(found, isQuick) {
+			return found, nil
+		}
 	}
-	return slices.DeleteFunc(found, func(test string) bool { return slices.Contains(p.tests[test], taggedLong) }), nil
+	return lists.Where(found, isQuick), nil
 }

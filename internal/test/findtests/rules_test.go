@@ -49,10 +49,12 @@ func TestTheRaceDetectorFollowsGoroutines(t *testing.T) {
 		"server/s.go":       "func Run() { go serve() }",
 		"server/s_test.go":  "func TestAny() {}",
 		"server/l_test.go":  "//go:build long\n\npackage p; func TestTagged() {}",
+		"tool/t.go":         "func Run() { go serve() }",
+		"tool/t_test.go":    "//go:build long\n\npackage p; func TestOnlyTagged() {}",
 		"pool/p.go":         "func Run() { p.group.Go(work) }",
 		"pure/p.go":         "func Add() {}",
 		"user/u_test.go":    `import (q "convoy/pool"; "convoy/pure"); func TestPool() { q.Run() }; func TestPure() { pure.Add() }`,
 		"client/c_test.go":  `import "convoy/server"; func TestServerHasItsOwn() { server.Run() }`,
 		"counter/c_test.go": "func TestShared() { go count() }; func TestOne() { count() }",
-	}, "map[counter:[TestShared] server:[TestAny] user:[TestPool]]")
+	}, "map[counter:[TestShared] server:[TestAny] tool:[TestOnlyTagged] user:[TestPool]]")
 }

@@ -1,4 +1,4 @@
-package advice_test
+package cautions_test
 
 import (
 	"fmt"

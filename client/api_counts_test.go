@@ -1,21 +1,22 @@
-package api
+package client_test
 
 import (
 	"slices"
 	"testing"
 
+	"convoy/api"
 	"convoy/internal/numeric/measure"
 )
 
 // twoClassScores returns the evaluation with these numbers of examples and right answers.
-func twoClassScores(sizes, correct [2]int) *Scores {
+func twoClassScores(sizes, correct [2]int) *api.Scores {
 	var answers []float32
 	for class := range 2 {
 		answers = append(answers, slices.Repeat([]float32{float32(class), float32(class)}, correct[class])...)
 		answers = append(answers, slices.Repeat([]float32{float32(class), float32(1 - class)}, sizes[class]-correct[class])...)
 	}
 	accuracy := float64(correct[0]+correct[1]) / float64(sizes[0]+sizes[1])
-	return &Scores{Accuracy: accuracy, Measured: NewMeasured(measure.Form{Classes: 2}.Of(answers, nil))}
+	return &api.Scores{Accuracy: accuracy, Measured: api.NewMeasured(measure.Form{Classes: 2}.Of(answers, nil))}
 }
 
 func TestTwoClassCounts(t *testing.T) {
