@@ -33,7 +33,6 @@
 //	facts.go           the facts
 //	explain.go         the notes on keys that change other defaults, from resolving the job again without them
 //	explain_effort.go  the note on an effort that changes nothing
-//	resolve_steps.go   the methods with which a program applies single rules
 //
 // # Implementation notes
 //

@@ -32,7 +32,7 @@ func (f File) published() bool { return f.Facts().Published != nil }
 // checkPretrained returns the reason why model.pretrained cannot be replaced by pinned weights, or nil.
 func (f File) checkPretrained() error {
 	if f.Pretrained {
-		f.apply(Facts{}, (*draft).choosePinnedWeights)
+		f = f.withPinnedWeights()
 	}
 	if !f.Pretrained {
 		return nil

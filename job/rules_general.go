@@ -38,6 +38,12 @@ func (f *draft) choosePinnedWeights() {
 	}
 }
 
+// withPinnedWeights returns the job as choosePinnedWeights leaves it, so that Check can judge a file that was not parsed.
+func (f File) withPinnedWeights() File {
+	f.apply(Facts{}, (*draft).choosePinnedWeights)
+	return f
+}
+
 // chooseGeneralDefaults applies once to a file that was read. It also records that the file has no learning
 // rate of its own, which File.tuned reports.
 func (f *draft) chooseGeneralDefaults() {

@@ -137,15 +137,12 @@ func TestOnlyTheRulesChooseDefaults(t *testing.T) {
 		}
 		info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
 		s.check(path, info)
-		for id, used := range info.Uses {
+		for _, used := range info.Uses {
 			if f, is := used.(*types.Func); !is || f.Pkg() == nil || f.Pkg().Path() != "convoy/job" {
 				continue
 			}
-			switch declared := s.nameOf(&ast.Ident{NamePos: used.Pos()}); {
-			case declared == "job/resolve.go":
+			if s.nameOf(&ast.Ident{NamePos: used.Pos()}) == "job/resolve.go" {
 				resolvers[path] = true
-			case declared == "job/resolve_steps.go" && !mayWriteJobs(s.nameOf(id)):
-				t.Errorf("%s: %s applies rules out of their order: add a fact to a resolve.Resolution instead", s.positions.Position(id.Pos()), id.Name)
 			}
 		}
 		for _, file := range files {
@@ -178,7 +175,7 @@ func checkAssignments(t *testing.T, s *sourceTree, info *types.Info, file *ast.F
 func checkResolver(t *testing.T, s *sourceTree, files []*ast.File) {
 	for _, file := range files {
 		name := filepath.Base(s.nameOf(file))
-		isResolver := name == "resolve.go" || name == "resolve_steps.go"
+		isResolver := name == "resolve.go"
 		for n := range ast.Preorder(file) {
 			switch id, _ := n.(*ast.Ident); {
 			case id == nil, isResolver:

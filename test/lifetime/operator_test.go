@@ -159,7 +159,8 @@ func (w *world) endSecondCluster(c *coordinator) {
 func (w *world) diagnose() string {
 	w.t.Helper()
 	r := w.admin.try("coordinator", "doctor")
-	if r.code != 1 || !strings.Contains(r.stdout, "to do:") {
+	const problem, unreachable = 1, 3
+	if r.code != problem && r.code != unreachable || !strings.Contains(r.stdout, "to do:") {
 		w.t.Fatalf("doctor finds no problem: exit code %d\n%s", r.code, r.text)
 	}
 	return r.text

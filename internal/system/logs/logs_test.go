@@ -16,7 +16,7 @@ import (
 )
 
 // relays pass on the constant messages of others.
-var relays = []string{"internal/system/logs/logs.go", "ps/raftnode/logger.go", "coordinator/calllog.go"}
+var relays = []string{"internal/system/logs/logs.go", "ps/raftnode/logger.go", "internal/coordinator/calllog.go"}
 
 // jsonTypes has the type that each of zap's constructors writes.
 var jsonTypes = map[string]string{

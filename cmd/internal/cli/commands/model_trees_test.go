@@ -136,7 +136,7 @@ func testPredictionEnds(t *testing.T, _ *infer.Model, _ []string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &interrupting{interrupt: cancel}
 	err := run(ctx, args, out, t.Output())
-	if n := len(decode[[]modelcmd.PredictionJSON](t, out.String())); !errors.Is(err, context.Canceled) || n != 1 {
+	if n := len(decode[[]modelcmd.PredictionJSON](t, out.printed.String())); !errors.Is(err, context.Canceled) || n != 1 {
 		t.Errorf("an interruption at the first answer leaves %d: %v", n, err)
 	}
 	if err := run(t.Context(), args, closedPipe{}, t.Output()); !errors.Is(err, os.ErrClosed) {

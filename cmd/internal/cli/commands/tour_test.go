@@ -275,20 +275,20 @@ func (t tour) jobs(c *clustertest.Cluster) {
 
 // interrupting ends a command when it has printed its result.
 type interrupting struct {
-	bytes.Buffer
+	printed   bytes.Buffer
 	interrupt func()
 }
 
 func (w *interrupting) Write(p []byte) (int, error) {
 	w.interrupt()
-	return w.Buffer.Write(p)
+	return w.printed.Write(p)
 }
 
 func (t tour) operations(c *clustertest.Cluster) {
 	ctx, cancel := context.WithCancel(t.Context())
 	links := &interrupting{interrupt: cancel}
 	must(t.T, run(ctx, []string{"job", "web", "--http", page.AnyPage, "-o", "json"}, links, t.Output()))
-	t.valid("job-web", links.String())
+	t.valid("job-web", links.printed.String())
 	t.both(0, "healthcheck --timeout 1m", "job web --link", "cluster backup all.tar", "cluster restore all.tar --check",
 		"cluster transfer-leader "+c.Leader(),
 		"cluster add third="+testenv.ReserveAddress(t)+"/"+testenv.ReserveAddress(t))
@@ -302,8 +302,7 @@ func (t tour) operations(c *clustertest.Cluster) {
 // unreachable runs every command that has --addr against a port where nothing listens.
 func (t tour) unreachable() {
 	t.Setenv(client.AddressVariable, testenv.ReserveAddress(t))
-	t.both(1, "doctor")
-	t.both(3, "healthcheck")
+	t.both(3, "doctor", "healthcheck")
 	t.fails(2, "bad_input", "train --weights job")
 	special := map[string]string{
 		"bench scaling": "job.yaml --addr " + testenv.ReserveAddress(t), "cluster add": "d=" + testenv.ReserveAddress(t) + "/" + testenv.ReserveAddress(t), "job diff": "a b", "job list": " ", "job web": "--link", "job plot": "a -o a.svg",

@@ -47,8 +47,8 @@ func Command() *cobra.Command {
 CPU. On a coordinator's machine, give it the flags or environment of
 ` + "`coordinator serve`" + `, which may or may not be running. Elsewhere it uses your
 login, or with --role worker the worker's key, or --addr and --tls.
-It changes nothing. The exit code is 1 if it finds a problem, and 0 if it finds
-only warnings.`,
+It changes nothing. The exit code is 1 if it finds a problem, 3 if no
+coordinator answers, and 0 if it finds only warnings.`,
 		Example: `  coordinator doctor --job examples/lenet.yaml
   coordinator doctor --store /var/lib/convoy
   coordinator doctor --role worker
