@@ -9,11 +9,11 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from convoy._handover import on_disk
 from helpers import CLASSES, LAYERS, TINY, Tensor, stored_notes
 from PIL import Image
 
 import convoy
+from convoy._handover import on_disk
 
 X = np.random.default_rng(3).integers(0, 256, (24, 6, 8, 3), dtype=np.uint8)
 Y = np.arange(24) % 3

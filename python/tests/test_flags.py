@@ -2,10 +2,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from convoy._flags import arguments, with_published_model
 from helpers import CLASSES
 
 import convoy
+from convoy._flags import arguments, with_published_model
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,9 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from convoy._handover import on_disk
 
 import convoy
+from convoy._handover import on_disk
 
 RANDOM = np.random.default_rng(1)
 LEVELS = RANDOM.integers(0, 150, (300, 3))  # of each colour

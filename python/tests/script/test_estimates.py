@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 import torch
-from convoy._script import no_draws
 from helpers import stored_notes
 from PIL import Image
 from torch import nn
@@ -15,6 +14,7 @@ from torchvision.datasets import ImageFolder
 
 import convoy
 from convoy import _augment as augment
+from convoy._script import no_draws
 
 TENSOR = augment.Seen((3, 32, 32), (-2, -2, -1), (3, 3, 4), torch.zeros(3, 32, 32), may_estimate=True)
 DIGIT = augment.Seen((1, 28, 28), (0,), (255,), Image.new("L", (28, 28)), may_estimate=True)

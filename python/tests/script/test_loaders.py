@@ -16,10 +16,6 @@ import numpy as np
 import pandas as pd
 import pytest
 import torch
-from convoy._data import forked
-from convoy._handover import on_disk
-from convoy._script import storage
-from convoy._script.readers import JobReader
 from helpers import stored_notes
 from PIL import Image, ImageOps
 from torch import nn
@@ -39,6 +35,10 @@ from torchvision.transforms import v2
 
 import convoy
 from convoy import _generators
+from convoy._data import forked
+from convoy._handover import on_disk
+from convoy._script import storage
+from convoy._script.readers import JobReader
 
 MEAN, STD = [0.4, 0.5, 0.45], [0.2, 0.25, 0.3]
 NORMALISE = [T.ToTensor(), T.Normalize(MEAN, STD, inplace=True)]

@@ -8,13 +8,13 @@ import random
 import numpy as np
 import pytest
 import torch
-from convoy._script import curves, schedules
 from helpers import stored_notes
 from timm import scheduler as timm
 from torch import nn, optim
 from torch.optim import lr_scheduler as lr
 
 import convoy
+from convoy._script import curves, schedules
 
 EPOCHS, STEPS, BATCH = 5, 4, 8
 large = pytest.mark.skipif(not os.environ.get("TEST_LARGE"), reason="needs TEST_LARGE=1")

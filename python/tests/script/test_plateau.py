@@ -5,13 +5,13 @@ import copy
 import numpy as np
 import pytest
 import torch
-from convoy._script import plateau
 from helpers import stored_notes
 from timm.scheduler import PlateauLRScheduler
 from torch import nn, optim
 from torch.optim.lr_scheduler import ReduceLROnPlateau, StepLR
 
 import convoy
+from convoy._script import plateau
 
 EPOCHS, BATCH = 9, 8
 IMAGES = np.random.default_rng(1).integers(0, 256, (48, 1, 6, 6), dtype=np.uint8)

@@ -12,15 +12,15 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from convoy._data.file import Meaning, Writer
-from convoy._data.forms import Example, Part
-from convoy._data.labels import Indexed
-from convoy._handover import on_disk
 from helpers import TINY
 from PIL import Image
 
 import convoy
 from convoy import _versions
+from convoy._data.file import Meaning, Writer
+from convoy._data.forms import Example, Part
+from convoy._data.labels import Indexed
+from convoy._handover import on_disk
 
 X = np.random.default_rng(5).integers(0, 256, (60, 8, 8, 3), dtype=np.uint8)
 Y = np.arange(60) // 20

@@ -3,9 +3,9 @@ import random
 
 import numpy as np
 import pytest
-from convoy._data import samplers
 
 import convoy
+from convoy._data import samplers
 
 torch = pytest.importorskip("torch")
 data = torch.utils.data

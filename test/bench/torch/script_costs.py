@@ -17,12 +17,12 @@ from typing import Any
 
 import numpy as np
 import torch
-from convoy._torch import conversion
 from torch import nn, optim
 from torch.utils.data import DataLoader, Dataset, TensorDataset
 from torchvision import datasets, models
 
 import convoy
+from convoy._torch import conversion
 
 TURNS = 3
 
