@@ -54,7 +54,7 @@ func (l *leadership) recordTooOldMember(responses []*api.HeldResponse) {
 	}
 	switch before := l.tooOldMemberID.Swap(id); {
 	case before == nil && id != nil:
-		l.log.Warn("a coordinator "+api.ReleaseTooOld, zap.String("peer", *id))
+		l.log.Warn("a coordinator has a release that is too old", zap.String("peer", *id), zap.String("advice", "stop the whole cluster, and start it with the new programs on the same data"))
 	case before != nil && id == nil:
 		l.loop.post(l.notifier.markChanged) // wakes the readiness probe
 	}
