@@ -1,6 +1,4 @@
 package job
 
-// This file names the data set that needs no files, for packages that must not link package data.
-
-// BuiltinDataSet is that set's name.
+// BuiltinDataSet names the data set that needs no files.
 const BuiltinDataSet = "digits"

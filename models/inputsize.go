@@ -8,22 +8,16 @@ import (
 	"convoy/nn"
 )
 
-// This file defines [Error], the error for an image size that a network
-// cannot accept. Package models creates the error with the nearest sizes that
-// work. Each caller then uses Error.Remedy to tell its user which flag or
-// job-file key sets such a size.
-//
-// Its tests are in package models: go test ./models.
-
 // InputSizeError reports that a network cannot accept the size of its input images. It
-// wraps the cause, and records nearby sizes that work.
+// wraps the cause, and records nearby sizes that work. Its method Remedy tells the user which flag or
+// job key sets such a size.
 type InputSizeError struct {
 	error
 	nearestValidShapes    []nn.Shape
 	modelNativeInputShape nn.Shape
 }
 
-// newInputSizeError wraps err in an Error, to mark it as caused by the size of the input
+// newInputSizeError wraps err in an InputSizeError, to mark it as caused by the size of the input
 // images. nearestValidShapes must contain at least one input shape that works.
 // modelNativeInputShape is the input shape that the network was designed for, or zero if
 // that is unknown.

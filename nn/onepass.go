@@ -8,7 +8,7 @@ import (
 
 // This file computes the class scores and the embeddings (features) of
 // images in one forward pass. Both results are bit-identical to those of
-// nn.Run. Create an Inference with New, and give each goroutine its own Run.
+// nn.Run. Create a OnePass with NewOnePass, and give each goroutine its own OnePassRun.
 //
 // Most networks end in a fully connected layer whose input is the embedding.
 // For such a network, the forward pass stops at the embedding, and a second
@@ -71,7 +71,7 @@ type OnePassRun struct {
 	classifierHead *Run
 }
 
-// NewRun returns a Run with its own buffers, which computes scores and
+// NewRun returns a OnePassRun with its own buffers, which computes scores and
 // embeddings on the given thread pool.
 func (f OnePass) NewRun(pool *kernels.Pool) OnePassRun {
 	r := OnePassRun{Run: f.Inference.NewRun(pool)}

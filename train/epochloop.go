@@ -10,7 +10,7 @@ import (
 // training script's outer loop does. The Python package's convoy.epochs is built on it.
 //
 // The leader holds the job back after each epoch's evaluation, and keeps its state, its workers and their
-// caches. The caller's Body then returns a Decision, which takes one of three paths:
+// caches. The caller's EpochBody then returns an EpochDecision, which takes one of three paths:
 //
 //   - If it changes nothing, the job simply continues.
 //   - New learning rates become an entry of the job key schedule.changes. The job pauses, gets the recipe
@@ -23,7 +23,7 @@ import (
 // carries the decisions out.
 
 // An EpochBody is called after each epoch but the job's last, which ends with the run's result. The job waits
-// for as long as the Body takes. An error ends the call, and leaves a run that resumes.
+// for as long as the EpochBody takes. An error ends the call, and leaves a run that resumes.
 type EpochBody func(ctx context.Context, end EpochEnd) (EpochDecision, error)
 
 // EpochEnd describes a run whose epoch has just been evaluated and saved.
@@ -31,7 +31,7 @@ type EpochEnd struct {
 	// Epochs is the number of epochs that have been trained.
 	Epochs  int              `json:"epochs"`
 	History []runs.EpochJSON `json:"history"`
-	// GroupRates are the learning rates of the next step, unless the Decision changes them. A job with a plateau
+	// GroupRates are the learning rates of the next step, unless the EpochDecision changes them. A job with a plateau
 	// schedule has none here, because its rates do not follow from its recipe and cannot be changed.
 	Rates GroupRates `json:"rates"`
 	// LastRates are those of the epoch's last training step.
@@ -57,7 +57,7 @@ func WithEpochBody(ctx context.Context, body EpochBody) context.Context {
 	return context.WithValue(ctx, bodyKey{}, body)
 }
 
-// EpochBodyOf returns the Body of a context, or nil if it has none.
+// EpochBodyOf returns the EpochBody of a context, or nil if it has none.
 func EpochBodyOf(ctx context.Context) EpochBody {
 	body, _ := ctx.Value(bodyKey{}).(EpochBody)
 	return body

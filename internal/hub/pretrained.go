@@ -17,7 +17,7 @@ import (
 )
 
 // This file exports a network as a folder that timm or Transformers loads as pretrained
-// weights. Package hub writes its config.json, and reads the folder as it reads a published one.
+// weights. The rest of the package writes its config.json, and reads the folder as it reads a published one.
 //
 // Both libraries give a network RGB images and take a softmax of its output. So the first layer
 // takes over the conversion to grey or BGR, and the last one the temperature or the scales of numeric

@@ -5,7 +5,7 @@ import "encoding/json"
 // This file describes a PyTorch module that the Python package has translated into layers.
 // docs/reference/pytorch.md describes the folder that it writes.
 
-// ModuleKey marks the config.json of such a folder. Its value is the Version of the folder's format.
+// ModuleKey marks the config.json of such a folder. Its value is the ModuleVersion of the folder's format.
 const (
 	ModuleKey     = "convoy_module"
 	ModuleVersion = 1

@@ -18,7 +18,7 @@ import (
 // after the other, and a Schedule places them. The estimate charges for barriers, but assumes that the
 // memory keeps up, and that a core is as fast with busy neighbours as alone.
 
-// CoresOptions are the settings of Measure.
+// CoresOptions are the settings of Cores.
 type CoresOptions struct {
 	Step    StepOptions // its Time is for each figure; its Threads are ignored
 	Threads []int       // ascending
@@ -51,7 +51,7 @@ func (o CoresOptions) Check() error {
 	return nil
 }
 
-// CoresResult is the result of Measure.
+// CoresResult is the result of Cores.
 type CoresResult struct {
 	Model            string       `json:"model"`
 	Batch            int          `json:"batch"`
@@ -94,7 +94,7 @@ type CoresEstimate struct {
 	Losses         []WaitingShare     `json:"losses"`
 }
 
-// namedLosses is how many parts an Estimate names.
+// namedLosses is how many parts a CoresEstimate names.
 const namedLosses = 8
 
 // Estimate compares the schedule for some threads with the time of one thread.

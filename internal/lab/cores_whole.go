@@ -14,7 +14,7 @@ import (
 	"convoy/kernels"
 )
 
-// WholeResult is the result of MeasureWhole.
+// WholeResult is the result of CoresOfWholeRun.
 type WholeResult struct {
 	Model            string       `json:"model"`
 	Implementation   string       `json:"implementation"`

@@ -40,12 +40,12 @@ const (
 	Weak   ScalingMode = "weak"   // the batch grows with the number of workers
 )
 
-// ScalingOptions are the settings of Run.
+// ScalingOptions are the settings of Scaling.
 type ScalingOptions struct {
 	// Subject is the job to measure. Without one, Model trains on generated digits, as Batch, Wire,
 	// WireUnit and Simulate say.
 	Subject *prepare.Job
-	// ExistingCluster is the cluster to measure. Without one, Run starts a cluster on this machine for each
+	// ExistingCluster is the cluster to measure. Without one, Scaling starts a cluster on this machine for each
 	// point, as Replicas, Threads, Link, Loss, Delay and Worker say.
 	Existing *ExistingCluster
 	// WithTrainCluster calls do with a client of the cluster that `train` consists of: a coordinator and

@@ -110,7 +110,7 @@ func CheckRecipe(r job.Recipe) error {
 	return nil
 }
 
-// These say where the overhead of an Estimate comes from.
+// These say where the overhead of a TimeEstimate comes from.
 const (
 	Alone      = "alone"      // one worker has none
 	Simulated  = "simulated"  // from a real cluster whose workers sleep

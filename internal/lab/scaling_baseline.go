@@ -93,7 +93,7 @@ func (b Baseline) fastestComputation(survey timings) (worker string, seconds flo
 }
 
 // exampleSeconds returns how long the worker of a point with one worker computes for an example. It
-// prefers the leader's mean over the last training steps, because Point.Compute includes evaluations.
+// prefers the leader's mean over the last training steps, because ScalingPoint.Compute includes evaluations.
 func (p ScalingPoint) exampleSeconds() float64 {
 	if step := p.timings[strings.Join(p.ComputedBy, ", ")].GetComputeSeconds(); step > 0 {
 		return step / p.examplesPerStep()

@@ -41,7 +41,7 @@ type progressSample struct {
 type sampler struct {
 	o     ScalingOptions
 	job   *Job
-	local *local.Cluster // nil unless Run has started the cluster's processes
+	local *local.Cluster // nil unless Scaling has started the cluster's processes
 	// shortages is the counter of a shortageWatch. It is nil unless others may take the job's workers.
 	shortages *atomic.Int64
 

@@ -30,7 +30,7 @@ type ScalingPoint struct {
 	OverheadSeconds float64 `json:"besides_seconds"`
 	// CPUSeconds is the CPU time of the whole machine in a step. CoreLoad is the same without the
 	// computation, relative to what all cores offer in OverheadSeconds: from about 1 on, the cores
-	// limit the step and not the links. Only clusters that Run starts on Linux have both.
+	// limit the step and not the links. Only clusters that Scaling starts on Linux have both.
 	CPUSeconds float64 `json:"cpu_seconds,omitempty"`
 	CoreLoad   float64 `json:"core_load,omitempty"`
 	AddedBy    Adder   `json:"added_by"`
@@ -38,7 +38,7 @@ type ScalingPoint struct {
 	// Digest names the state after DigestStep steps: c(t) of the ledger.
 	Digest     string `json:"digest"`
 	DigestStep int    `json:"digest_step"`
-	// Traffic is nil without Options.Link.
+	// Traffic is nil without ScalingOptions.Link.
 	Traffic *Traffic `json:"traffic,omitempty"`
 	// ComputedBy names the workers that had a share in any measured step.
 	ComputedBy []string `json:"computed_by"`

@@ -28,7 +28,7 @@ const (
 // batch. Unlike the single worker of a Baseline, `train` sends no gradient over a link. So only the
 // speed-up over a TrainBaseline says whether a cluster is worth using.
 //
-// If Run starts its clusters on this machine, it also measures `train` here. It cannot run `train` on
+// If Scaling starts its clusters on this machine, it also measures `train` here. It cannot run `train` on
 // the machines of an existing cluster, so it estimates the figure for the fastest of them. An estimate
 // also replaces a measurement that has failed, or that is clearly lower.
 type TrainBaseline struct {

@@ -13,7 +13,7 @@ import (
 // arithmetic at the peak, or that of moving its operands once, whichever is longer (Williams,
 // Waterman and Patterson, "Roofline", 2009).
 type Limit struct {
-	Bound          string  `json:"bound_by"`   // ArithmeticBound or Memory
+	Bound          string  `json:"bound_by"`   // ArithmeticBound or MemoryBound
 	Operations     int     `json:"operations"` // of the algorithm in use
 	Bytes          int     `json:"bytes"`
 	BytesPerSecond float64 `json:"bytes_per_second"` // of these operands, in the cache that they fit

@@ -40,7 +40,7 @@ type Export struct {
 	Digest digest.Sum // of the checkpoint's state
 	Card   *card.Card
 
-	Layers nn.Chain // see Network
+	Layers nn.Chain // see ExportedNetwork
 	Net    *nn.Net
 	Params []float32
 

@@ -1,5 +1,5 @@
 // Package text writes numbers and times as the command line shows them.
-// A value that does not exist is "".
+// A value that does not exist is "". It also parses durations, and suggests words for typing errors.
 package text
 
 import (

@@ -15,7 +15,7 @@ import (
 
 const maxMessages = 256 // of one input
 
-// DecodeMessages reads what Bytes has written. What is no message is passed over.
+// DecodeMessages reads what EncodeMessages has written. What is no message is passed over.
 func DecodeMessages(b []byte) (all []bus.Message) {
 	for len(b) > 0 && len(all) < maxMessages {
 		var head, data []byte

@@ -18,7 +18,7 @@ import (
 
 // This file lets another program, such as the Python package, run a command as its child.
 //
-// The parent sets Variable, and holds the other end of a pipe on stdin. The end of that pipe
+// The parent sets ParentVariable, and holds the other end of a pipe on stdin. The end of that pipe
 // interrupts the command as Ctrl-C does. That needs no signal, so it works on Windows, and also after
 // the parent was killed.
 //
@@ -27,8 +27,8 @@ import (
 //	output    text that the command writes to stdout
 //	message   text that it writes to stderr, unless that is a terminal
 //	folder    the folder of the run or sweep that it trains
-//	status    a job's progress, as `job status` prints it, and work_done for its bar (only with Draws)
-//	count     the progress of other work (only with Draws)
+//	status    a job's progress, as `job status` prints it, and work_done for its bar (only with ParentDrawsProgress)
+//	count     the progress of other work (only with ParentDrawsProgress)
 //	epoch     the end of an epoch, after which `train --epoch-loop` waits for a request with a decision
 //	answered  the end of the answer to a request: null, or its failure
 //	failure   the error with which the command ends
@@ -38,7 +38,7 @@ import (
 // ParentVariable is "text" if the command shows its progress as usual, and "events" if the parent draws it.
 const ParentVariable = "CONVOY_PARENT"
 
-// The state belongs to the process, as its streams do. Only Attach writes it.
+// The state belongs to the process, as its streams do. Only AttachParent writes it.
 var (
 	mode     string
 	requests chan []string

@@ -30,7 +30,7 @@ import (
 // Training a student is therefore an ordinary job whose recipe names the teacher's blob. Package compute
 // attaches the logits to each batch, and package nn has the distillation loss.
 //
-// Start reading at Open in teacher.go, and at InferenceRunner.ComputeLogits in pass.go. The package is not
+// Start reading at OpenTeacher in teacher.go, and at TeacherRunner.ComputeLogits in teacher_pass.go. The package is not
 // public, and can change at any time. It is tested through the training of students:
 //
 //	go test ./train -run 'Student|Teacher'

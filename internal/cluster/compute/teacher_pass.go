@@ -39,7 +39,7 @@ type imageScratch struct {
 	resizedImage  preprocess.Fitted
 }
 
-// NewInferenceRunner returns an InferenceRunner that runs the teacher network, and needs exclusive
+// NewInferenceRunner returns a TeacherRunner that runs the teacher network, and needs exclusive
 // use of pool during its calls.
 func (t *Teacher) NewInferenceRunner(pool *kernels.Pool) *TeacherRunner {
 	return &TeacherRunner{teacher: t, threadPool: pool, scratchPool: sync.Pool{New: func() any { return new(imageScratch) }}}

@@ -52,7 +52,7 @@ func CorrectionsPath(dir, named string) (corrections.Place, error) {
 	return place, err
 }
 
-// photos has the Photos of each value of data.dir, so that the web UI reads a file only once.
+// photos has the PhotoFiles of each value of data.dir, so that the web UI reads a file only once.
 var photos sync.Map
 
 // PhotoFiles returns the files of the set in dir. It has none of the images in archives, tables and S3.

@@ -28,7 +28,7 @@ var ConverterScript string
 type unread struct {
 	name  string
 	files *regexp.Regexp // matches names in lower case
-	// remedy is "" if Converter reads the files. FILE stands for the file's path, quoted for a shell,
+	// remedy is "" if ConverterScript reads the files. FILE stands for the file's path, quoted for a shell,
 	// FOLDER for its folder, quoted for Python, and SPLIT for the split that this names.
 	remedy string
 }
@@ -94,7 +94,7 @@ func findUnread(at tree.Location, depth int) (path string, u unread) {
 	return path, u
 }
 
-// converting returns the remedy that runs Converter on a folder or a file. It writes to the
+// converting returns the remedy that runs ConverterScript on a folder or a file. It writes to the
 // working directory, since the source's may be read-only.
 func converting(source string) string {
 	name := filepath.Base(source)

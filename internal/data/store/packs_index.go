@@ -24,7 +24,7 @@ const (
 	magic    = "convoyI1"
 	header   = len(magic) + 2*4
 	sumBytes = len(digest.Sum{})
-	// PackRecordBytes is the size of an Example in an index.
+	// PackRecordBytes is the size of a PackedExample in an index.
 	PackRecordBytes = 2*sumBytes + 3*4
 	// MaxPackIndexBytes bounds an index, and the shard that it describes.
 	MaxPackIndexBytes = 64 << 20
@@ -78,7 +78,7 @@ func ParsePackIndex(b []byte) (x PackIndex, ok bool) {
 // PackRecordAt returns where an index has the record of its example i.
 func PackRecordAt(i int) int64 { return int64(header) + int64(i)*int64(PackRecordBytes) }
 
-// ParsePackRecord reads the first RecordBytes of b.
+// ParsePackRecord reads the first PackRecordBytes of b.
 func ParsePackRecord(b []byte) PackedExample {
 	le, numbers := binary.LittleEndian, b[sumBytes:]
 	return PackedExample{digest.Sum(b), le.Uint32(numbers), le.Uint32(numbers[4:]), le.Uint32(numbers[8:]), digest.Sum(numbers[12:])}
@@ -101,7 +101,7 @@ type PackSpan struct {
 }
 
 // Spans prepares to fill p with the bytes of the shard from offset on. It copies those that the
-// index has, and returns what remains to be read. Adjacent images share a Span.
+// index has, and returns what remains to be read. Adjacent images share a PackSpan.
 func (x PackIndex) Spans(p []byte, offset int64) (spans []PackSpan, _ error) {
 	if offset < 0 || offset+int64(len(p)) > x.Size() {
 		return nil, io.EOF

@@ -1,6 +1,6 @@
-// Package crossval draws conclusions from the held-out predictions of a k-fold cross-validation: the
-// pooled metrics with a confidence interval, and the examples whose labels are probably wrong.
-// It trains nothing, and its results are bit-identical on every machine.
+// Package crossval computes the held-out predictions of a k-fold cross-validation (folds.go), and draws
+// conclusions from them: the pooled metrics with a confidence interval, and the examples whose labels
+// are probably wrong. Its results are bit-identical on every machine.
 package crossval
 
 import (

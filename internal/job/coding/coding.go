@@ -2,7 +2,7 @@
 // the intensity window. A model's card has this description of its training files. So an export can name
 // the steps that it leaves to its user, and a prediction can notice files of another kind.
 //
-// The description never changes a pixel, and is in no digest.
+// The description never changes a pixel, and is in no digest. crop.go says how much a crop cuts off the photos.
 // So it reaches the card as a fact in the cluster's log, which the leader records at submission.
 package coding
 

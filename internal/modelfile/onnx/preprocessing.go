@@ -12,7 +12,7 @@ import (
 	"convoy/nn"
 )
 
-// This file repeats package prepare in ONNX's operators. test/bench/torch/interop_graph.py compares
+// This file repeats package preprocess in ONNX's operators. test/bench/torch/interop_graph.py compares
 // the two for each step, and test/bench/torch/interop_photos.py for published networks.
 
 // GraphKey is in the metadata of a graph with preprocessing. It divides the steps of the card.

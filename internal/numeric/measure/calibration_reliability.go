@@ -21,7 +21,7 @@ func (c *AnswerCount) add(right bool) {
 // Reliability compares the probabilities of answers with how often they are right.
 type Reliability struct {
 	AnswerCount
-	Above [len(ConfidenceLevels)]AnswerCount // the answers whose probability is at least each of the Levels
+	Above [len(ConfidenceLevels)]AnswerCount // the answers whose probability is at least each of the ConfidenceLevels
 
 	excess [CalibrationBins]float64 // the sum of the probabilities, minus the right answers
 }

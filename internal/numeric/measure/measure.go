@@ -1,6 +1,8 @@
 // Package measure computes the metrics of an evaluation that are not sums over its examples, from
 // the network's answer for each example. The cluster, `job verify` and `model eval` share it, and
 // get bit-identical results on every machine. The definitions are those of scikit-learn.
+//
+// It also has the statistics on those answers: calibration, confidence intervals and paired tests.
 package measure
 
 import (

@@ -11,7 +11,7 @@ import "math"
 // SignificanceLevel is the significance level of the test. The interval has the confidence 1 − Level.
 const SignificanceLevel = 0.05
 
-// normalQuantile is the critical value of a normal distribution at Level.
+// normalQuantile is the critical value of a normal distribution at SignificanceLevel.
 const normalQuantile = 1.96
 
 // A PairedGroup is a set of examples that is independent of all others.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file turns a panic into an error. A process serves many jobs, so a bug that one job
-// meets must end only that job. The caller of Catch must discard whatever the function was
+// meets must end only that job. The caller of CatchPanic must discard whatever the function was
 // changing.
 
 // PanicError is a panic that was caught.
@@ -37,7 +37,7 @@ func CatchPanic(f func()) (caught *PanicError) {
 	return nil
 }
 
-// location returns the first caller outside the runtime, below Catch's deferred function.
+// location returns the first caller outside the runtime, below CatchPanic's deferred function.
 func location() string {
 	callers := make([]uintptr, 16)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])

@@ -1,5 +1,5 @@
-// Package paths handles names that are either a path or an S3 address. It stands apart from
-// package objects so that its users need not link the AWS SDK.
+// Package paths tells what a name stands for, without opening it: a path or an S3 address, an archive,
+// or a junk file. It stands apart from package objects so that its users need not link the AWS SDK.
 package paths
 
 import (

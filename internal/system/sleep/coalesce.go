@@ -9,7 +9,7 @@ import (
 //
 // An idle Go process spends its CPU time on waking up, not on the work that follows: each timer
 // that fires by itself wakes several threads, and keeps the runtime's monitor polling for up to a
-// millisecond. So code that polls while a cluster is idle uses a multiple of Period, and waits
+// millisecond. So code that polls while a cluster is idle uses a multiple of IdleTick, and waits
 // until the wall clock shows a multiple of that.
 
 // IdleTick is the time between two wake-ups of an idle process.

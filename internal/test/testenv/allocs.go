@@ -26,7 +26,7 @@ func SteadyAllocs(f func()) float64 {
 	return least
 }
 
-// FewAllocs is Steady for an f that takes long: it calls f until a call allocates
+// FewAllocs is SteadyAllocs for an f that takes long: it calls f until a call allocates
 // nothing, at most twenty times, and returns the fewest allocations of one. Unlike
 // testing.AllocsPerRun it leaves two cores to f. It allows no more, because the
 // runtime and sync.Pool fill a cache for each core on which f happens to run.

@@ -1,4 +1,5 @@
-// Package testenv builds the two programs for tests that start them.
+// Package testenv has the small helpers that many tests share. It builds the two programs, reserves
+// ports, counts allocations, bounds waits, and knows which file names a system merges.
 package testenv
 
 import (
@@ -20,7 +21,7 @@ func init() {
 var dir string
 
 // BuildPrograms returns the folder with coordinator and worker. That is TEST_BIN if make has built
-// them. Otherwise Build builds them once in a test's process, and Clean removes them.
+// them. Otherwise BuildPrograms builds them once in a test's process, and RemovePrograms removes them.
 func BuildPrograms(t testing.TB) string {
 	t.Helper()
 	if built := os.Getenv("TEST_BIN"); built != "" {
@@ -41,5 +42,5 @@ var build = sync.OnceValue(func() (err error) {
 	return c.Run()
 })
 
-// RemovePrograms removes what Build made, for TestMain.
+// RemovePrograms removes what BuildPrograms made, for TestMain.
 func RemovePrograms() error { return os.RemoveAll(dir) }

@@ -50,7 +50,7 @@ func (w *NPYWriter) Finish() error {
 // NumPy itself writes a comma behind the shape.
 var ownFields = regexp.MustCompile(`^\{'descr': '<f4', 'fortran_order': False, 'shape': \(\d+, \d+\)\} +\n$`)
 
-// isOwnNPY reports whether a file is from a Writer.
+// isOwnNPY reports whether a file is from an NPYWriter.
 func isOwnNPY(r io.Reader) bool {
 	header := make([]byte, headerBytes)
 	_, err := io.ReadFull(r, header)

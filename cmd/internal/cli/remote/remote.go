@@ -1,4 +1,5 @@
-// Package remote has the flags of commands that talk to a cluster, and connects to it.
+// Package remote has the flags of commands that talk to a cluster, and connects to it. It also has
+// what the commands that list or delete jobs and data sets share.
 package remote
 
 import (

@@ -1,4 +1,5 @@
-// Package clustercmd implements the commands of `coordinator cluster`.
+// Package clustercmd implements the commands that administer a cluster: `cluster`, `keys`, `token`,
+// `login` and `logout`.
 //
 // `cluster up` starts its processes with package internal/lab/local.
 package clustercmd
