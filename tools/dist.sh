@@ -21,7 +21,7 @@ mkdir -p "$work/dist" "$TREE"/lib/{systemd/system,sysusers.d} \
 	"$share"/{doc/convoy,man,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
 cp deploy/systemd/*.service "$TREE/lib/systemd/system"
 cp deploy/systemd/sysusers.conf "$TREE/lib/sysusers.d/convoy.conf"
-cp -R README.md docs examples deploy/systemd/*.env deploy/slurm/train.sbatch "$share/doc/convoy"
+cp -R README.md CHANGELOG.md docs examples deploy/systemd/*.env deploy/slurm/train.sbatch "$share/doc/convoy"
 for program in coordinator worker; do
 	"bin/$program" completion bash >"$share/bash-completion/completions/$program"
 	"bin/$program" completion zsh >"$share/zsh/site-functions/_$program"
