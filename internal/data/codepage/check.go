@@ -48,15 +48,33 @@ func (d *Decoder) Check(classes []string) (notice.List, error) {
 	return nil, d.ask("the names of the classes", guessed, found)
 }
 
-// noteAccident returns a note if phrases that were read as UTF-8 are all frequent characters of GBK too. The
-// characters of EUC-KR and Big5 that are valid UTF-8 have bytes in the same range.
+// noteAccident returns a note if the phrases were read as UTF-8, and all of them may be in a code page instead.
 func (d *Decoder) noteAccident(phrases []string) notice.List {
-	gbk, _ := lookup("gbk")
-	if !d.undeclared || d.tables != nil || len(phrases) == 0 || slices.ContainsFunc(phrases, func(s string) bool { return !gbk.isMeant(s) }) {
+	if !d.undeclared || d.namedUnicode || d.decoded || len(phrases) == 0 {
 		return nil
 	}
-	return notice.List{notice.Notef("guessed_encoding", "%.40q in the names of the classes is read as UTF-8, but its bytes are also %.40q in gbk", phrases[0], gbk.decode(phrases[0])).
-		Advise("--encoding names another encoding")}
+	gbk, _ := lookup("gbk") // the characters of EUC-KR and Big5 that are valid UTF-8 have bytes in the same range
+	p := cmp.Or(d.tables, gbk)
+	if slices.ContainsFunc(phrases, func(s string) bool { return !p.isMeant(s) && !isStray(s) }) {
+		return nil
+	}
+	advice := "--encoding names another encoding, and --encoding utf-8 confirms this one"
+	if d.tables != nil {
+		advice = "--encoding does not apply to such a table: if the names are wrong, save it as UTF-8"
+	}
+	return notice.List{
+		notice.Notef("guessed_encoding", "%.40q in the names of the classes is read as UTF-8, but its bytes are also %.40q in %s", phrases[0], p.decode(phrases[0]), p.name).
+			Advise(advice),
+	}
+}
+
+// isStray reports whether a phrase in UTF-8 has only two-byte symbols and accented letters outside of any word.
+// Characters of the East Asian code pages give such phrases: the bytes of 楼 in GBK are those of ¥.
+func isStray(phrase string) bool {
+	return !strings.ContainsFunc(phrase, func(r rune) bool {
+		isOfAnotherAlphabet := unicode.IsLetter(r) && !unicode.In(r, unicode.Latin, unicode.Common)
+		return isPlainLetter(r) || utf8.RuneLen(r) > 2 || isOfAnotherAlphabet
+	})
 }
 
 // Western is the value of --encoding that is only about the names of files.

@@ -19,6 +19,7 @@ import (
 type Decoder struct {
 	tables, names *page // may be nil
 	paired        bool  // each was named on its own
+	namedUnicode  bool  // --encoding says that tables are in Unicode
 
 	mu      sync.Mutex
 	guesses []guess
@@ -51,6 +52,7 @@ func (d *Decoder) Use(flag string) error {
 	var errTables, errNames error
 	d.tables, errTables = lookup(tables)
 	d.names, errNames = lookup(names)
+	d.namedUnicode = d.tables == nil && strings.TrimSpace(tables) != ""
 	return cmp.Or(errTables, errNames)
 }
 

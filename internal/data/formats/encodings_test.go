@@ -2,6 +2,7 @@ package formats_test
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/text/encoding/ianaindex"
 
 	"convoy/data"
+	"convoy/internal/data/codepage"
 	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
@@ -114,6 +116,41 @@ func TestOneClassInACodePage(t *testing.T) {
 			if err != nil || !slices.Contains(set.Manifest.ClassNames, name) {
 				t.Errorf("%s in %s: %v, %v", name, encoding, set, err)
 			}
+		}
+	}
+}
+
+// TestNoTableIsUTF8ByAccidentInSilence takes each frequent character of GBK, and each pair of half-width kana of
+// Shift JIS that reads as Latin text, whose bytes are valid UTF-8.
+func TestNoTableIsUTF8ByAccidentInSilence(t *testing.T) {
+	read := func(name, flag string) (class, notes string) {
+		var d codepage.Decoder
+		if err := d.Use(flag); err != nil {
+			t.Fatal(err)
+		}
+		decode, err := d.Table(t.Context(), strings.NewReader("a.png,"+name+"\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := io.ReadAll(decode(strings.NewReader(name)))
+		list, err := d.Check([]string{string(text)})
+		return string(text), fmt.Sprint(list, err)
+	}
+	for encoding, leads := range map[string][2]byte{"gbk": {0xc2, 0xd7}, "shift_jis": {0xc2, 0xc9}} {
+		for lead := leads[0]; lead <= leads[1]; lead++ {
+			for trail := byte(0xa1); trail <= 0xbf; trail++ {
+				name := string([]byte{lead, trail})
+				for _, flag := range []string{"", encoding} {
+					if class, notes := read(name, flag); class == name && !strings.Contains(notes, "--encoding") {
+						t.Errorf("%x in %s with --encoding %q is read as %s in silence", name, encoding, flag, class)
+					}
+				}
+			}
+		}
+	}
+	for name, flag := range map[string]string{"α": "utf-8", "Käfer": "", "crème": "", "猫": "", "кошка": ""} {
+		if class, notes := read(name, flag); class != name || strings.Contains(notes, "--encoding") {
+			t.Errorf("%s in UTF-8 with --encoding %q is read as %s: %s", name, flag, class, notes)
 		}
 	}
 }
