@@ -79,7 +79,7 @@ func IsConnected(w *api.WorkerStatus) bool { return w.GetThreads() > 0 }
 // InService reports whether a worker is connected, and its machine is not drained, backed off or hung.
 func InService(w *api.WorkerStatus) bool { return IsConnected(w) && WhyOutOfService(w) == nil }
 
-// MachineOf returns the name of a worker's machine. Leaders of earlier releases know only the worker's ID.
+// MachineOf returns the name of a worker's machine. If the status names none, that is the worker's ID.
 func MachineOf(w *api.WorkerStatus) string { return cmp.Or(w.GetMachine(), w.GetId()) }
 
 // OnePerMachine returns one worker of each machine that has a condition. A machine has several workers if it

@@ -78,9 +78,6 @@ func parseCondition(source string, now time.Time) (c condition, err error) {
 			c.portable = c.key.Name + c.operator + strings.Join(alternatives, "|")
 		}
 	}
-	if c.key.kind == seconds || c.key.kind == age { // coordinators of earlier releases know only m
-		c.portable = c.key.Name + c.operator + strings.ReplaceAll(strings.ToLower(operand), "min", "m")
-	}
 	return c, nil
 }
 
