@@ -23,7 +23,7 @@ func tooOldAtFirst(sim *simulation) {
 	var look func()
 	look = func() {
 		l := sim.leader()
-		if l == nil || !strings.Contains(l.dispatcher.WaitReasonByJobID()[sim.id], "too old") {
+		if l == nil || !strings.Contains(l.dispatcher.OutOfServiceNote(sim.id), "too old") {
 			sim.after(workerAllocationInterval, look)
 			return
 		}

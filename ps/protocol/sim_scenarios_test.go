@@ -12,10 +12,6 @@ import (
 	"convoy/test/toyjob"
 )
 
-// scenarioSeeds is the number of runs of each scenario. Its fault must occur in most of
-// them.
-const scenarioSeeds = 20
-
 var scenarios = map[string]scenario{
 	"leader and worker die between the chunks of a gradient": {
 		replicas: 3, workers: 3, chunk: 7, calm: true, script: func(sim *simulation) {
@@ -478,7 +474,15 @@ func TestDeathAtEveryAction(t *testing.T) {
 }
 
 // TestAimedFaults: faults at the worst moment change nothing.
-func TestAimedFaults(t *testing.T) {
+func TestAimedFaults(t *testing.T) { testAimedFaults(t, 5, 1) }
+
+func TestAimedFaultsWithMoreSeeds(t *testing.T) {
+	skip.Large(t)
+	testAimedFaults(t, 20, 11)
+}
+
+// testAimedFaults runs each scenario with some seeds. Its fault must occur in at least minOccurrences of the runs.
+func testAimedFaults(t *testing.T, scenarioSeeds, minOccurrences int) {
 	for name, s := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -490,7 +494,7 @@ func TestAimedFaults(t *testing.T) {
 			}
 			skip.Long(t)
 			occurred := 0
-			for seed := uint64(1); seed <= scenarioSeeds; seed++ {
+			for seed := uint64(1); seed <= uint64(scenarioSeeds); seed++ {
 				failure, came := s.check(seed, silent)
 				if failure != "" {
 					t.Errorf("seed %d: %s\nreplay it with: go test ./ps/protocol -run '%s' -v -sim.seed %d", seed, failure, t.Name(), seed)
@@ -499,7 +503,7 @@ func TestAimedFaults(t *testing.T) {
 					occurred++
 				}
 			}
-			if occurred <= scenarioSeeds/2 {
+			if occurred < minOccurrences {
 				t.Errorf("it came about in %d of %d runs", occurred, scenarioSeeds)
 			}
 		})

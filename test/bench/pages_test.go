@@ -48,7 +48,7 @@ func TestPageNamesEachOrigin(t *testing.T) {
 }
 
 func TestChoose(t *testing.T) {
-	got, err := choose([]string{"steps:vgg11,lenet", "bytes"})
+	got, err := choose([]string{"steps:vgg11,lenet", "many-cores"})
 	if err != nil || len(got) != 2 || !slices.Equal(got[0].subjects, []string{"vgg11", "lenet"}) || len(got[1].subjects) != 4 {
 		t.Errorf("%v, %v", got, err)
 	}

@@ -22,7 +22,7 @@ import (
 
 var (
 	firstSeed = flag.Int("projects.first", 1, "the first seed")
-	seedCount = flag.Int("projects.seeds", 0, "how many seeds to run, -parallel at a time (default: a few that have each layout)")
+	seedCount = flag.Int("projects.seeds", 0, "how many seeds to run, -parallel at a time (default: three)")
 )
 
 func TestMain(m *testing.M) {
@@ -168,20 +168,28 @@ func (t *tally) count(check string, found bool) {
 	t.found[check] = n
 }
 
-// usualSeeds have each layout. They include a second update of a student, a student on a list that has
-// grown in Python, and comparisons by the answers of folds.
-var usualSeeds = []int{1, 2, 3, 4, 5, 6, 7, 8, 15}
-
+// TestProjects runs the seeds of the flags, or else one each with folders, a table and Python.
 func TestProjects(t *testing.T) {
-	seeds := usualSeeds
 	if *seedCount == 0 {
 		skip.Long(t)
-	} else {
-		seeds = nil
-		for i := range *seedCount {
-			seeds = append(seeds, *firstSeed+i)
-		}
+		testProjects(t, 1, 5, 6)
+		return
 	}
+	var seeds []int
+	for i := range *seedCount {
+		seeds = append(seeds, *firstSeed+i)
+	}
+	testProjects(t, seeds...)
+}
+
+// TestFurtherProjects has the other layouts. Together with the seeds of TestProjects, these include a second update
+// of a student, a student on a list that has grown in Python, and comparisons by the answers of folds.
+func TestFurtherProjects(t *testing.T) {
+	skip.Large(t)
+	testProjects(t, 2, 3, 4, 7, 8, 15)
+}
+
+func testProjects(t *testing.T, seeds ...int) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the advised commands are run by sh")
 	}
