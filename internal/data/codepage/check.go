@@ -64,7 +64,7 @@ func (d *Decoder) noteAccident(phrases []string) notice.List {
 	}
 	return notice.List{
 		notice.Notef("guessed_encoding", "%.40q in the names of the classes is read as UTF-8, but its bytes are also %.40q in %s", phrases[0], p.decode(phrases[0]), p.name).
-			Advise(advice),
+			Advise("%s", advice),
 	}
 }
 
