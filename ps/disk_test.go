@@ -143,31 +143,35 @@ func (toy *toyJob) live(t *testing.T, dir string) error {
 	if err := r.node.Snapshot(); err != nil {
 		return <-stopped
 	}
-	toy.check(t, r)
+	wrong := toy.check(r)
 	leave()
-	return <-stopped
+	// A write in the background may fail during the check. The replica then stops answering, and its next run is checked.
+	if err := <-stopped; err != nil {
+		return err
+	}
+	return wrong
 }
 
 // check holds what a replica has of the job against what it should be.
-func (toy *toyJob) check(t *testing.T, r *Replica) {
+func (toy *toyJob) check(r *Replica) error {
 	record := r.control.Job(toyjob.ID)
 	if record.Phase != api.Phase_PHASE_FINISHED || !bytes.Equal(record.LastDigest, toy.last[:]) {
-		t.Errorf("the job ends as %v (%s) with digest %x, want %s", record.Phase, record.Reason, record.LastDigest, toy.last)
+		return fmt.Errorf("the job ends as %v (%s) with digest %x, want %s", record.Phase, record.Reason, record.LastDigest, toy.last)
 	}
 	if path, _, whole := r.NewestCheckpoint(toyjob.ID); !whole {
-		t.Errorf("the checkpoint %s is not what was recorded", path)
+		return fmt.Errorf("the checkpoint %s is not what was recorded", path)
 	}
 	rows := 0
 	for _, err := range r.LedgerRows(toyjob.ID, 0) {
 		if err != nil {
-			t.Errorf("ledger: %v", err)
-			break
+			return fmt.Errorf("ledger: %w", err)
 		}
 		rows++
 	}
 	if rows != len(toy.partials) {
-		t.Errorf("the ledger has %d rows of %d", rows, len(toy.partials))
+		return fmt.Errorf("the ledger has %d rows of %d", rows, len(toy.partials))
 	}
+	return nil
 }
 
 // faultyDisks fail one operation each, by folder.
