@@ -108,6 +108,8 @@ type Source struct {
 	// HeldOut says how the splits of a job that starts from a run, or has a teacher, avoid their training
 	// images: HeldOutExtended or HeldOutFilled. For "", see File.ExtendsHeldOut.
 	HeldOut string
+	// Rules is the version of the rules that read the files and draw the splits. For 0, see File.DataRules.
+	Rules DataRules
 }
 
 // These are the values of Source.HeldOut.

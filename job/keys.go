@@ -130,6 +130,8 @@ var keys = []key{
 		example("([a-z]+)_").readingFlag("regexp", "take groups from file names: the part of each path that the parentheses match, as in '(patient[0-9]+)'"),
 	wordKey("data.copies", func(f *File) *string { return &f.Data.Copies }, []string{CopiesTogether, CopiesGroups, CopiesIgnore}, "How duplicate images are treated when examples are held out. together keeps them in one split, which prevents leakage. A job changes it to groups if it also keeps out unlabelled images of held-out groups.").or(CopiesTogether),
 	wordKey("data.held_out", func(f *File) *string { return &f.Data.HeldOut }, []string{HeldOutExtended, HeldOutFilled}, "How many new images an update holds out. With extended, a split takes its share of the new images. With filled, new images fill it to its share of the whole set.").or(HeldOutExtended + ", or " + HeldOutFilled + " in a record"),
+	fieldKey("data.rules", "1 or 2", func(f *File) *DataRules { return &f.Data.Rules }, readDataRules, checkDataRules, "Version of the rules by which the files are read and the splits are drawn, so that a run's job file always gives the same examples.").or("set by the run; 1 in a record without it").
+		example("2").since(11),
 	customKey("input.resize", "a side, or HEIGHTxWIDTH", func(f *File) *int { return &f.Input.Height }, func(f *File) any { return f.Input.resize() }, setResize, checkResize, "Resizes images to this size in pixels. 0 keeps their size.").and(func(f *File) any { return &f.Input.Width }).
 		withGroup().example("30x40").flag("resize", "size", "resize images to this side in pixels, or to HEIGHTxWIDTH (default: no change)"),
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "Pads each side of the resized image with this many black pixels.").

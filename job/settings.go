@@ -37,7 +37,7 @@ func spelledOut() File {
 
 // isDigest reports whether a run writes the key, to identify an input. People neither write nor compare these.
 func (k key) isDigest() bool {
-	return strings.HasPrefix(k.path, "model.loaded.") || k.path == "data.corrected" || k.path == "data.skipped"
+	return strings.HasPrefix(k.path, "model.loaded.") || k.path == "data.corrected" || k.path == "data.skipped" || k.path == "data.rules"
 }
 
 var settings = sync.OnceValue(func() (all []Setting) {

@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// DataRules is the value of the key data.rules for a record that lacks it.
+const DataRules = 1
+
 // alwaysWritten has the keys that job.File.YAML has written in every release.
 var alwaysWritten = strings.Fields(`name model data epochs batch micro_batches seed algorithm loss
 	optimizer.lr optimizer.weight_decay optimizer.decay_biases optimizer.clip_norm

@@ -31,7 +31,7 @@ import (
 // divided gives a set the validation split that f asks for, and stores in f how to get the same splits
 // again. The result replaces found.
 func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignoreCopies bool) (*data.Set, error) {
-	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies, Table: f.Data.Table, Layout: f.Data.Layout, Progress: o.progress()}
+	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies, Rules: f.DataRules(), Table: f.Data.Table, Layout: f.Data.Layout, Progress: o.progress()}
 	defer o.endProgress()
 	set, err := found.Divided(ctx, options)
 	if err != nil {
@@ -46,10 +46,19 @@ func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignor
 	if m.Val > 0 {
 		f.Data.Validation = cmp.Or(m.ForRecipe().ValShare, job.ValidationAuto)
 	}
+	recordRules(f)
 	if set.Regrouped {
 		f.Data.Copies = cmp.Or(f.Data.Copies, job.CopiesTogether)
 	}
 	return set, nil
+}
+
+// recordRules stores the version of the rules in a job whose examples depend on it. A record without the key has
+// the first version, and the built-in set is the same under all, so clusters of release 8 can run those jobs.
+func recordRules(f *job.File) {
+	if rules := f.DataRules(); !rules.First() && !core.Builtin(f.Data.Name) {
+		f.Data.Rules = rules
+	}
 }
 
 func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options) (*data.Set, error) {
@@ -101,7 +110,7 @@ func optionsOf(f job.File) data.Options {
 	o := data.Options{
 		TestSplit: f.Data.TestSplit, Val: f.Data.Validation, Background: imagefile.Background(f.Data.Background), Transparent: true,
 		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
-		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(), Side: f.Data.Side, Outputs: f.Data.Outputs, Folds: f.Data.Folds, Corrected: recordedCorrections(f),
+		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(), Rules: f.DataRules(), Side: f.Data.Side, Outputs: f.Data.Outputs, Folds: f.Data.Folds, Corrected: recordedCorrections(f),
 		SkipDamaged: f.Data.SkipBroken, InOrder: f.Sampling == job.SamplingSequential,
 		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
 	}

@@ -143,7 +143,7 @@ func withDataKeysOf(opened job.OpenedSet, own job.Source) *job.OpenedSet {
 	own.Name, own.Dir, own.Validation = found.Name, found.Dir, found.Validation
 	own.Table, own.Layout, own.Copies = found.Table, found.Layout, cmp.Or(own.Copies, found.Copies)
 	own.UnlabelledDir, own.Corrected = found.UnlabelledDir, found.Corrected
-	own.Outputs, own.HeldOut = found.Outputs, found.HeldOut
+	own.Outputs, own.HeldOut, own.Rules = found.Outputs, found.HeldOut, found.Rules
 	own.SkipBroken, own.Skipped = found.SkipBroken, found.Skipped
 	if found.Copies == job.CopiesGroups {
 		own.Copies = job.CopiesGroups

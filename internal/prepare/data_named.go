@@ -86,7 +86,7 @@ func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	}
 	if err = ctx.Err(); err == nil && was.ValShare > 0 && m.Val == 0 && m.Train == was.Labelled()+was.Val {
 		var divided *data.Set
-		if divided, err = set.WithValidation(ctx, was.ValShare, nil); err == nil {
+		if divided, err = set.Divided(ctx, data.Options{Val: was.ValShare, Rules: o.earlier.data.Rules}); err == nil {
 			return divided, nil
 		}
 	}
@@ -126,15 +126,26 @@ func fileFor(from job.Source, r job.Recipe) job.File {
 
 func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.Set, error) {
 	f.Data.Table.TargetColumn = cmp.Or(f.Data.Table.TargetColumn, o.targetColumn(f))
+	own := o.earlier.data.Dir != "" && o.earlier.data.Dir == folderOf(f)
+	if own {
+		f.Data.Rules = cmp.Or(f.Data.Rules, o.earlier.data.Rules)
+	}
 	options := optionsOf(f)
-	options.HugeBytes, options.Whole = 0, whole
-	options.Recorded = o.earlier.data.Dir != "" && o.earlier.data.Dir == folderOf(f)
+	options.HugeBytes, options.Whole, options.Recorded = 0, whole, own
 	return o.dataWith(ctx, &f, options)
 }
 
+// waysToDivide has the settings that change a set's splits, but are not part of a recipe.
+var waysToDivide = []job.Source{
+	{Rules: job.CurrentDataRules, Copies: job.CopiesTogether},
+	{Rules: job.CurrentDataRules, Copies: job.CopiesIgnore},
+	{Rules: job.FirstDataRules, Copies: job.CopiesTogether},
+	{Rules: job.FirstDataRules, Copies: job.CopiesIgnore},
+}
+
 // dividedLike divides the set of f into splits as a job does, and returns it if the result equals
-// r's. A recipe does not say whether duplicates were kept in one split, so it tries both ways. A
-// set that cannot be divided like that is a different set.
+// r's. A recipe says neither which rules drew its splits nor whether duplicates were kept in one, so
+// it tries each way. A set that cannot be divided like that is a different set.
 func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data.Set {
 	was := r.Data
 	l, _ := storedLineage(o.earlier.run, r.Stored()) // without them, only the usual splits are tried
@@ -148,7 +159,11 @@ func (o Opener) dividedLike(ctx context.Context, f job.File, r job.Recipe) *data
 	if was.Val == 0 {
 		f.Data.Validation = job.ValidationNone
 	}
-	for _, f.Data.Copies = range []string{job.CopiesTogether, job.CopiesIgnore} {
+	for _, way := range waysToDivide {
+		if known := o.earlier.data.Rules; known != 0 && known != way.Rules {
+			continue
+		}
+		f.Data.Rules, f.Data.Copies = way.Rules, way.Copies
 		set, err := o.toEvaluate(ctx, f, false)
 		if dealt := f; err == nil && was.Folds > 0 { // it may rename the set
 			set, err = o.inFolds(ctx, &dealt, set)

@@ -31,11 +31,12 @@ func (o Opener) inFolds(ctx context.Context, f *job.File, set *data.Set) (*data.
 		return set, nil
 	}
 	defer o.endProgress()
-	dealt, err := core.InFolds(ctx, set, data.Options{Folds: f.Data.Folds, IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore, Progress: o.progress()})
+	dealt, err := core.InFolds(ctx, set, data.Options{Folds: f.Data.Folds, IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore, Rules: f.DataRules(), Progress: o.progress()})
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf("data.folds", "%w", err), set.Close())))
 	}
 	f.Data.Name = dealt.Manifest.Name
+	recordRules(f)
 	return dealt, nil
 }
 

@@ -45,6 +45,7 @@ func (o Opener) Like(ctx context.Context, run runs.Run) Opener {
 	if err != nil {
 		return o
 	}
+	f.Data.Rules = f.DataRules()
 	o.earlier = earlierReading{run: run.ID(), data: f.Data}
 	if reading.Of(f.Data) == (reading.Reading{}) {
 		return o

@@ -42,7 +42,7 @@ func (o Opener) withUnlabelled(ctx context.Context, f *job.File, labelled *data.
 		return labelled, nil
 	}
 	defer o.endProgress()
-	options := data.Options{Background: optionsOf(*f).Background, Recorded: !keepsGroupsOut(*f), Scratch: o.scratch(), PhotoCache: o.PhotoCache, Progress: o.progress()}
+	options := data.Options{Background: optionsOf(*f).Background, Recorded: !keepsGroupsOut(*f), Rules: f.DataRules(), Scratch: o.scratch(), PhotoCache: o.PhotoCache, Progress: o.progress()}
 	set, unreadable, err := data.WithUnlabelled(ctx, labelled, f.Data.UnlabelledDir, options)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(f.Errorf(unlabelledKey, "%w", err), labelled.Close())))

@@ -157,7 +157,7 @@ func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *l
 // extends chooses job.HeldOutExtended. leaked counts the held-out images that trained the network called
 // who. It returns set if nothing changes.
 func (o Opener) dividedAgain(ctx context.Context, f *job.File, set *data.Set, extends bool, leaked core.Duplicates, who string) (divided *data.Set, err error) {
-	options := data.Options{IgnoreDuplicates: optionsOf(*f).IgnoreDuplicates, Progress: o.progress()}
+	options := data.Options{IgnoreDuplicates: optionsOf(*f).IgnoreDuplicates, Rules: f.DataRules(), Progress: o.progress()}
 	if extends {
 		divided, err = core.Extended(ctx, set, options)
 	} else {

@@ -27,6 +27,7 @@ import (
 //   - Version 10 adds drained machines, updates of a job's scheduling, the
 //     cancellation of many jobs by one entry, resuming a failed job, and
 //     changes of a paused job's learning rates.
+//   - Version 11 adds the job key data.rules.
 //
 // The FSM keeps the rules of the old versions, because it replays stored logs. A
 // cluster with such a log raises its version before it does anything else.

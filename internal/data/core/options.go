@@ -90,6 +90,8 @@ type Options struct {
 	// Recorded reads the set of a run again. Files with several plausible meanings are otherwise an
 	// error. With Recorded they get the meaning that a run without these options has given them.
 	Recorded bool
+	// Rules is the version of the rules that read the files and draw the splits. 0 is the current one.
+	Rules job.DataRules
 	// Corrected, unless it is "", has the corrections of a run, as job.Source.Corrected or job.TableNone.
 	// They take the place of the set's table of corrections.
 	Corrected string
@@ -175,7 +177,7 @@ func (o Options) forReader() dataset.Options {
 		Form:    dataset.Form{Background: o.background(), Values: values.Or(o.Values), RGB: o.RGB, Height: o.Height, Width: o.Width},
 		Format:  o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken || o.SkipDamaged, OnlyDamaged: o.SkipDamaged && !o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
-		Whole: o.Whole, InOrder: o.InOrder, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded, Corrected: o.Corrected,
+		Whole: o.Whole, InOrder: o.InOrder, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded, Rules: o.Rules, Corrected: o.Corrected,
 		NoVal: o.Val == job.ValidationNone, Side: max(o.side(), o.Side), KeepAspect: o.KeepAspect || o.Side > 0, Reduces: o.reduces, Filled: o.Background == "", FitFor: o.FitFor,
 		Begin: func(stage string, total int) func(int) { return begin(o.Progress, Stage(stage), total) },
 		Fits: func(s dataset.Set, n int) error {

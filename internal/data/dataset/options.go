@@ -41,6 +41,7 @@ type Options struct {
 	Table                      job.Table
 	Layout                     job.Layout
 	Recorded                   bool
+	Rules                      job.DataRules
 	Corrected                  string
 	Subjects                   bool // read whom unlabelled DICOM files are about
 	// A folder's images become photos whose shorter side has at most Side pixels: images of
