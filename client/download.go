@@ -63,7 +63,7 @@ func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.Fi
 		_, sum := s.Checkpoint(best)
 		switch {
 		case sum == "" && best:
-			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no best checkpoint: it has not ended an epoch, or keeps none (checkpoint.best); ask for its newest checkpoint", job)}
+			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no best checkpoint: it has no validation split to choose one, has not ended an epoch, or keeps none (checkpoint.best); ask for its newest checkpoint", job)}
 		case sum == "":
 			return nil, &Error{codes.NotFound, s.NoCheckpoint()}
 		}

@@ -54,11 +54,8 @@ func (f File) checkFolds() error {
 
 // fitsFolds returns the key that needs examples which a cross-validation does not have.
 func (f File) fitsFolds(d Data) (key string, err error) {
-	switch {
-	case d.Folds > 0 && d.Val == 0 && f.EarlyStop.Patience > 0:
+	if d.Folds > 0 && d.Val == 0 && f.EarlyStop.Patience > 0 {
 		return "early_stop", errors.New("with --folds, early_stop needs the data set's own validation split, because a fold must not choose when to stop: leave out one of them")
-	case d.Untested() && f.Checkpoint.Best != "" && f.Checkpoint.Best != BestNone:
-		return "checkpoint.best", errors.New("all examples are in the folds, so none can choose the best epoch: set checkpoint.best to none, or leave out --folds")
 	}
 	return "", nil
 }

@@ -70,7 +70,7 @@ var keys = []key{
 		as(func(r *Recipe) any { return &r.Window }).when(func(f *File) bool { return f.Data != Source{Name: f.Data.Name} }),
 	textKey("data.test_split", func(f *File) *string { return &f.Data.TestSplit }, checkTestSplit, "Split to test on: test, val or a subfolder's name.").or("test").
 		escaped(maxItems/8).flag("test-split", "name", "split to test on if there are several candidates: test, val or a folder's name (default test)"),
-	customKey("data.validation", "a fraction, auto or none", func(f *File) *Validation { return &f.Data.Validation }, func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "Fraction of each class to hold out for validation. auto uses the data set's own validation split, if it has one.").
+	customKey("data.validation", "a fraction, auto or none", func(f *File) *Validation { return &f.Data.Validation }, func(f *File) any { return f.Data.Validation.String() }, setValidation, checkValidation, "Fraction of each class to hold out for validation. auto uses the data set's own validation split. Without one, it holds out 0.1 for early stopping, a plateau schedule, a sweep or checkpoint.best.").
 		as(func(r *Recipe) any { return &r.Data.ValShare }).when(func(f *File) bool { return f.Data.Validation != 0 }).example("0.1").flag("validation", "share", "fraction of the training examples to hold out for validation, or none (default: the set's own, if any)"),
 	wholeKey("data.folds", func(f *File) *int { return &f.Data.Folds }, 0, MaxFolds, "Cross-validates with this many folds, and then trains the model on all their examples. No test split is set aside.").or("0, no cross-validation").
 		as(func(r *Recipe) any { return &r.Data.Folds }).example("5").flag("folds", "number", "cross-validate with this many folds, such as 5, and then train on all their images"),
@@ -235,7 +235,7 @@ var keys = []key{
 		withGroup(),
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point.").
 		withGroup().given("early_stop.patience=2"),
-	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, target.MetricNames(), "Metric to monitor on the validation split, or on the test split if there is none.").or(leading).
+	wordKey("early_stop.metric", func(f *File) *string { return &f.EarlyStop.Metric }, target.MetricNames(), "Metric to monitor on the validation split.").or(leading).
 		completedBy(completeEarlyStop).given("early_stop.patience=2"),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer. All but muon have the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers in blocks of optimizer.block_rows, and uses AdamW for the rest. The types after muon need optimizer.lr.").of(optimizerNames(optimizerTypes)...).or("sgd; adamw when fine-tuning; usually muon with effort"). // optim.Check knows the types
 																																																					completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw, muon, or another optimizer.type (default sgd, or adamw when fine-tuning)"),
@@ -350,7 +350,7 @@ var keys = []key{
 		when(always),
 	wholeKey("checkpoint.keep", func(f *File) *int { return &f.Checkpoint.Keep }, 1, 1<<16, "Number of checkpoints to keep in addition to the best one. Fine-tuning lowers the default to 1.").
 		when(always),
-	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), lists.Or(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint.").or("early_stop.metric; none when fine-tuning or with an effort, unless the job has a validation split or early stopping"),
+	choiceKey("checkpoint.best", func(f *File) *string { return &f.Checkpoint.Best }, append(target.MetricNames(), BestNone, ""), lists.Or(target.MetricNames())+", or "+BestNone, "Metric that selects the best checkpoint, on the validation split.").or("early_stop.metric; none without a validation split"),
 	wholeKey("priority", func(f *File) *int { return &f.Priority }, -100, 100, "Scheduling priority. Jobs with a higher priority get workers first."),
 	floatKey("audit", func(f *File) *float32 { return &f.Audit }, bounds{func(v float32) bool { return v >= 0 && v <= 1 }, "from 0 to 1"}, "Fraction of the work that a second worker recomputes, to detect faulty machines."),
 	listKey("tags", "list of words", func(f *File) *[]string { return &f.Labels.Tags }, quotedList, setTags, func(f *File) error { return Metadata{Tags: f.Labels.Tags}.Check() }, "Tags for finding and filtering jobs."),

@@ -73,6 +73,7 @@ type origins struct {
 	chosen          map[string]choice // paths of keys that the resolver set
 
 	record  bool // the file is a run's record
+	trial   bool // it is a trial of a new sweep
 	splits  bool // it has the settings of a data folder, and no override has replaced them
 	example bool // there is no file, and the overrides change the job of ParseOverrides
 

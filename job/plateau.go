@@ -82,8 +82,6 @@ func (f File) fitsPlateau(d Data) (key string, err error) {
 	case metric == "":
 	case d.Folds > 0:
 		return "schedule.type", errors.New("with --folds, a plateau schedule cannot follow an evaluation, because the folds' models have none that may choose their rates: " + remedy + ", or leave out --folds")
-	case d.Val+d.Test == 0:
-		return "schedule.type", errors.New("the job evaluates no examples, so a plateau schedule has no metric to follow: " + remedy + ", or give data.validation")
 	case d.CheckMetric(metric) != nil:
 		return "schedule.metric", fmt.Errorf("schedule.metric %w", d.CheckMetric(metric))
 	}

@@ -19,7 +19,6 @@ func TestPlateausThatCannotWork(t *testing.T) {
 		{"schedule=plateau; schedule.patience=1.5", tested, "whole epochs"},
 		{"schedule=plateau; schedule.metric=mae", tested, "mae needs"},
 		{"schedule=plateau", Data{Classes: 3, Folds: 2, Val: 5}, "with --folds"},
-		{"schedule=plateau", Data{Classes: 3}, "evaluates no examples"},
 	} {
 		f, err := ParseOverrides(strings.Split(c.settings, "; ")...)
 		if err == nil {

@@ -27,12 +27,13 @@ var rules = []rule{
 	{name: "run_input", reason: "the weights were trained with this model and input", applies: followsRun, choose: (*draft).takeRun},
 	{name: "teacher", reason: "the teacher needs photos of this size", applies: hasFoundTeacher, choose: (*draft).recordTeacher},
 
-	// How the images are stored and divided: rules_data.go.
+	// How the images are stored and divided: rules_data.go and rules_validation.go.
 	{name: "reduced_images", reason: "the images are stored reduced, and must be brought to the input's size", applies: hasReducedImages, choose: (*draft).chooseSquash},
 	{name: "whole_images", reason: "a crop would change targets that are counts or sizes", applies: readsImages, choose: (*draft).showWholeImages},
 	{name: "found_images", reason: "the data set was read in this way", applies: readsImages, needs: jobfacts.NeedImages, choose: (*draft).recordImages},
 	{name: "original_photos", reason: "predictions read photos from their files, so tests do too", applies: hasPhotos, choose: (*draft).chooseOriginals},
-	{name: "threshold_validation", reason: "a multi-label model chooses its thresholds on a validation split", applies: lacksValidation, choose: (*draft).chooseValidation},
+	{name: "selection_validation", reason: "the job makes a choice by its evaluations, and the test split must decide nothing", applies: selectsWithoutValidation, choose: (*draft).chooseValidationForSelection},
+	{name: "threshold_validation", reason: "a multi-label model chooses its thresholds on a validation split", applies: hasThresholdsWithoutValidation, choose: (*draft).chooseValidationForThresholds},
 	{name: "found_splits", reason: "the examples were divided in this way", applies: dividesImages, needs: jobfacts.NeedSplits, choose: (*draft).recordSplits},
 
 	// Layers that came with the weights are fitted to the data set: rules_head.go.
@@ -79,9 +80,9 @@ var rules = []rule{
 	{name: "probe_optimizer", reason: "the head is a logistic regression with an L2 penalty", applies: trainsBy(linearProbe), choose: (*draft).chooseProbeOptimizer},
 	{name: "probe_stages", reason: "the head trains until it converges", applies: trainsBy(linearProbe), choose: (*draft).chooseProbeStages},
 
-	// Evaluation and distillation: rules_general.go.
+	// Evaluation and distillation: rules_general.go and rules_validation.go.
 	{name: "metric", reason: "this metric suits the targets and the balancing", applies: hasData, choose: (*draft).chooseMetric},
-	{name: "no_best_epoch", reason: "all examples train the model, so none can choose the best epoch", applies: hasData, choose: (*draft).chooseNoBest},
+	{name: "no_best_epoch", reason: "only a validation split may choose the best epoch, and the job has none", applies: hasNoValidation, choose: (*draft).chooseNoBest},
 	{name: "thresholds", reason: "the validation split can choose a threshold for each class", applies: hasData, choose: (*draft).chooseThresholds},
 	{name: "temperature", reason: "students learn best from softened probabilities", applies: hasData, choose: (*draft).chooseTemperature},
 

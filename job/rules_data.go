@@ -77,29 +77,6 @@ func (f *draft) chooseOriginals() {
 	}
 }
 
-// A multi-label job with at least minThresholdExamples training examples holds out thresholdShare of
-// them to choose its thresholds.
-const (
-	thresholdShare       = Validation(ValidationUnit / 10)
-	minThresholdExamples = 100
-)
-
-// lacksValidation reports whether a job gets a validation split that it did not ask for. A set that
-// only the cluster has stays as it is, and so do the splits of a script.
-func lacksValidation(f *draft) bool {
-	if f.facts.Images == nil {
-		return false
-	}
-	d := f.facts.Images.Data
-	needsOne := d.Kind().Has(target.Thresholds) && d.Val == 0 && d.Train >= minThresholdExamples
-	mayDivide := f.Data.Dir != "" && !d.Exact && !f.Recorded()
-	return needsOne && mayDivide && f.Data.Validation == 0 && f.Data.Folds == 0
-}
-
-func (f *draft) chooseValidation() {
-	choose(f, OriginData, "data.validation", &f.Data.Validation, thresholdShare)
-}
-
 func dividesImages(f *draft) bool {
 	return f.facts.Splits != nil || f.facts.Pending&jobfacts.NeedSplits != 0
 }

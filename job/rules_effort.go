@@ -146,9 +146,6 @@ func (f *draft) chooseRegularisation() {
 		}
 		choose(f, OriginEffort, "label_smoothing", &f.LabelSmoothing, smoothing)
 	}
-	if d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
-		choose(f, OriginEffort, "checkpoint.best", &f.Checkpoint.Best, BestNone)
-	}
 	f.chooseAugment(d, f.levelEpochs(d))
 	f.chooseViews(d, f.Effort > 1 && d.Kind().Has(target.Cropping))
 }

@@ -76,9 +76,6 @@ func (f *draft) chooseTransfer() {
 	choose(f, OriginModel, "model.init", &f.Init, InitAuto)
 	choose(f, OriginWeights, "schedule.type", &f.Schedule.Type, ScheduleLinear)
 	choose(f, OriginWeights, "checkpoint.keep", &f.Checkpoint.Keep, 1)
-	if d.Train > 0 && d.Val == 0 && f.EarlyStop.Patience == 0 { // the test examples would choose
-		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
-	}
 	f.chooseNormalize(plain)
 }
 

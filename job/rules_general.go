@@ -65,17 +65,6 @@ func (f *draft) chooseMetric() {
 	}
 }
 
-// chooseNoBest keeps no best checkpoint if no examples can choose it. That also overrides the record of
-// an earlier run, which had a test split.
-func (f *draft) chooseNoBest() {
-	if f.data.Untested() && f.Recorded() && !f.Overridden("checkpoint.best") {
-		defer f.adjusted(f.File, lookup("checkpoint.best"))
-		f.Checkpoint.Best = BestNone
-	} else if f.data.Untested() || f.data.TrainAll {
-		choose(f, OriginData, "checkpoint.best", &f.Checkpoint.Best, BestNone)
-	}
-}
-
 // chooseThresholds leaves the record of a run alone, because its thresholds may have decided an early stop.
 func (f *draft) chooseThresholds() {
 	if f.data.Val > 0 && f.data.Kind().Has(target.Thresholds) && f.Thresholds == "" && !f.isRecord() {

@@ -134,6 +134,7 @@ func (s Sweep) InTrial(i int, err error) error {
 func (s *search) trial(base File, point []ast.Node) (File, error) {
 	f := base
 	f.origin = base.origin.clone()
+	f.origin.trial = true
 	for _, groups := range []bool{true, false} {
 		for i, p := range s.parameters {
 			if groups != (lookup(p.path) == nil) {

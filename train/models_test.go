@@ -15,7 +15,7 @@ import (
 // keep, its folder ends with the model once, which is enough to write a lost result again.
 func TestFrozenBackbone(t *testing.T) {
 	inPhotos(t)
-	file := parse(t, "epochs=3", "model.freeze=backbone", "augment.flip=true", "checkpoint.keep=1")
+	file := parse(t, "epochs=3", "model.freeze=backbone", "augment.flip=true", "checkpoint.keep=1", "data.validation=0.25")
 	first, err := train.Run(t.Context(), file, train.Options{FeatureMemory: -1})
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
 	"convoy/test/clustertest"
 	"convoy/train"
@@ -28,8 +27,8 @@ func TestPlateauSurvivesResuming(t *testing.T) {
 	if want := []float32{0.04, 0.04, 0.04, 0.02, 0.02, 0.02, 0.01}; err != nil || !slices.Equal(ratesOf(whole), want) {
 		t.Fatalf("%+v, %v; want the rates %v", whole, err, want)
 	}
-	if !slices.ContainsFunc(whole.Cautions, func(c cautions.Caution) bool { return slices.Contains(c.Chosen, "schedule") }) {
-		t.Errorf("no caution says that the test examples chose the rates: %+v", whole.Cautions)
+	if whole.ValidationAccuracy == nil {
+		t.Errorf("the schedule has no validation split to follow: %+v", whole.Summary)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -66,7 +65,7 @@ func TestPlateauReachesLocalSteps(t *testing.T) {
 	inPhotos(t)
 	var losses [2]float64
 	for i, schedule := range []string{neverImproving, "schedule={type: step, milestones: [3], gamma: 0.5}"} {
-		got, err := train.Run(t.Context(), parse(t, "optimizer.lr=0.04", "local_steps=2", "epochs=4", schedule), train.Options{})
+		got, err := train.Run(t.Context(), parse(t, "optimizer.lr=0.04", "local_steps=2", "epochs=4", "data.validation=0.1", schedule), train.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"convoy/job"
@@ -58,7 +57,7 @@ func TestValidationWatchesAndDecides(t *testing.T) {
 	}
 	plain, watched := run("plain", "none", "epochs: 3"), run("watched", "auto", "epochs: 3")
 	stopped := run("stopped", "auto", "epochs: 9, early_stop: {patience: 2}")
-	if plain.ValidationAccuracy != nil || !slices.Equal(chosenByTest(plain), []string{"best_epoch"}) {
+	if plain.ValidationAccuracy != nil || plain.Best != nil || chosenByTest(plain) != nil {
 		t.Errorf("without validation examples: %+v", plain.Summary)
 	}
 	for _, res := range []*train.Result{watched, stopped} {

@@ -99,12 +99,15 @@ func TestEffortSuitsEveryJob(t *testing.T) {
 		withEffort(t, m, "effort=4 plan_for=3")
 	}
 	for _, overrides := range []string{
-		"optimizer=sgd", "optimizer=adamw", "epochs=1", "batch=3", "batch=4096", "micro_batches=256", "early_stop.patience=2", "drop_last=true",
+		"optimizer=sgd", "optimizer=adamw", "epochs=1", "batch=3", "batch=4096", "micro_batches=256", "drop_last=true",
 		"local_steps=4", "sampling=balanced", "input.resize=224", "schedule=constant", "optimizer.momentum=0", "precision=mixed wire=bf16",
 		"model.pretrained=true", "model.pretrained=true optimizer=muon", "model.pretrained=true model=dinov2-small input.resize=56",
 	} {
 		withEffort(t, images(3000, 48, 48), overrides)
 	}
+	validated := images(3000, 48, 48)
+	validated.Val = 300
+	withEffort(t, validated, "early_stop.patience=2")
 	for _, model := range zoo.All {
 		m := images(3000, model.Input.H, model.Input.W)
 		m.Channels = model.Input.C

@@ -34,5 +34,9 @@ func (t Trace) Notices() (all notice.List) {
 	return all
 }
 
-// Uncropped names the notice that a job's images are not cropped, because that would change its targets.
-const Uncropped = "uncropped"
+// These name the notices of rules that concern a job's data set, and are told with its other notes.
+const (
+	Uncropped               = "uncropped"                 // a crop would change the targets
+	DrawnValidation         = "drawn_validation"          // the job makes a choice that needs a validation split
+	ValidationForThresholds = "validation_for_thresholds" // a multi-label job chooses its thresholds there
+)

@@ -159,15 +159,15 @@ func sizeNote(in job.Input, m data.Manifest) notice.Notice {
 
 // DataKey is equal for job files that open the same data set.
 type DataKey struct {
-	name, dir, unlabelled, teacher string
-	skipped, heldOut               string
-	options                        data.Options
-	keepsGroupsOut                 bool
+	name, dir, unlabelled, teacher  string
+	skipped, heldOut                string
+	options                         data.Options
+	keepsGroupsOut, needsValidation bool
 }
 
 // DataKeyOf returns the settings on which Opener.Data depends.
 func DataKeyOf(f job.File) DataKey {
-	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, recordedSkipped(f), f.Data.HeldOut, optionsOf(f), keepsGroupsOut(f)}
+	return DataKey{f.Data.Name, f.Data.Dir, f.Data.UnlabelledDir, f.Teacher.Loaded.Manifest, recordedSkipped(f), f.Data.HeldOut, optionsOf(f), keepsGroupsOut(f), f.NeedsValidation()}
 }
 
 // find opens the set that f names, and stores its name and folder in f.

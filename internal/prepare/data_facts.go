@@ -116,8 +116,7 @@ func (s *setReader) divideAsAsked(ctx context.Context, r *resolve.Resolution) (f
 		return f, err
 	}
 	if s.set, err = s.divided(ctx, &f, s.set, optionsOf(f).IgnoreDuplicates); err == nil {
-		core.Tell(s.set, notice.Notef("validation_for_thresholds", "%d training images are set aside for validation, where each class's threshold is chosen", s.set.Manifest.Val).
-			Advise("--validation none trains on all"))
+		core.Tell(s.set, r.Trace.Notices().Named(jobfacts.DrawnValidation, jobfacts.ValidationForThresholds)...)
 	}
 	return f, err
 }

@@ -110,6 +110,7 @@ func (p *preparation) findModel(ctx context.Context) (err error) {
 		p.resolution = resolve.NewResolution(configured)
 	}
 	p.resolution.InSweep, p.File = p.trials, p.resolution.File
+	p.resolution.Facts.Continues = p.origin.continued != ""
 	return err
 }
 
@@ -140,7 +141,7 @@ func (p *preparation) openTeacher(ctx context.Context) (err error) {
 	input, _ := p.teacher.card.Input.Job()
 	facts := &p.resolution.Facts
 	facts.Teacher = &job.Teacher{From: p.teacher.from, Loaded: p.teacher.loaded}
-	facts.TeacherSide, facts.Continues = core.SideFor(input), p.origin.continued != ""
+	facts.TeacherSide = core.SideFor(input)
 	return p.resolution.Resolve()
 }
 
@@ -219,10 +220,10 @@ func (p *preparation) loadWeights() error {
 	return nil
 }
 
-// tellDecisions tells the notices of the rules that have applied so far. It leaves out the notice
-// about uncropped images, which was attached to the data set and is told with the set's other notes.
+// tellDecisions tells the notices of the rules that have applied so far. It leaves out those
+// that were attached to the data set, and are told with the set's other notes.
 func (p *preparation) tellDecisions() {
-	p.tell(p.resolution.Trace.Notices().Without(jobfacts.Uncropped)...)
+	p.tell(p.resolution.Trace.Notices().Without(jobfacts.Uncropped, jobfacts.DrawnValidation, jobfacts.ValidationForThresholds)...)
 }
 
 // loadsWeights reports whether the job gets new initial values, or keeps those that its file names.

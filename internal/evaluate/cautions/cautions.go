@@ -187,7 +187,8 @@ func classList(names []string, all int) string {
 	return strings.Join(items[:last], ", ") + text.If(last > 0, " or ") + items[last]
 }
 
-// These are the kinds of model selection that can use the test split.
+// These are the kinds of model selection for which a job of releases 1 to 8 may have used its test split. Its stored
+// result is still optimistic, and its record repeats the choice.
 const (
 	chosenBest   = "best_epoch"
 	chosenStop   = "early_stop"

@@ -44,7 +44,7 @@ func checkStoredDataset(f job.File, m core.Manifest, d job.Data) error {
 // checkJobSettings checks the settings of job f, whose recipe is r, against each other and against
 // the dataset.
 func checkJobSettings(f job.File, r job.Recipe) error {
-	if err := cmp.Or(f.Fits(r.Data), r.Check()); err != nil {
+	if err := cmp.Or(f.Fits(r.Data), f.CheckSelection(r.Data), r.Check()); err != nil {
 		return err
 	}
 	if err := optim.Check(r.Optimizer); err != nil {
