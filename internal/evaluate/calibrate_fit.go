@@ -89,21 +89,23 @@ func (e Evaluator) untrained(ctx context.Context, m Model, set *data.Set, split 
 	case m.Network.TrainedOn(about):
 		return nil, m.runCautions(ctx, cautions.Caution.IsLeak), nil
 	}
-	set, err := e.Opener.Trained(ctx, m.Run, set)
+	groups, _ := e.groupsOf(ctx, m, set)
+	known, err := e.recognise(ctx, m, set, groups, false)
 	if err != nil {
 		return nil, nil, err
 	}
-	others, all := untrainedIn(set, split)
-	switch {
-	case len(others) == 0 && all > 0:
-		return nil, nil, failure.Usagef("the network was trained on all %d images of %s: run %v", all, set.Manifest.Name, m.CalibrationAdvice(ctx))
-	case len(others) < all:
-		e.note("trained_images", "left out %d of the %d images, because the network was trained on them", all-len(others), all)
+	others, all := unseenIn(known.set.Manifest, split, known.exposure), known.set.Manifest.Len(split)
+	switch why := others.whyLeftOut("the model"); {
+	case why == "":
+	case others.positions == nil:
+		return nil, nil, failure.Usagef("no image is left to calibrate the model on: of the %d images of %s, %s: run %v", all, set.Manifest.Name, why, m.CalibrationAdvice(ctx))
+	default:
+		e.note("trained_images", "left out %d of the %d images: %s", all-len(others.positions), all, why)
 	}
-	if set.Leaks.Untraced {
-		return others, []cautions.Caution{cautions.UnknownTraining()}, nil
+	if known.set.Leaks.Untraced {
+		return others.positions, []cautions.Caution{cautions.UnknownTraining()}, nil
 	}
-	return others, nil, nil
+	return others.positions, nil, nil
 }
 
 // warningsAbout returns the warnings about a set. The run has those of its own set.

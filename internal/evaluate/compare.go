@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
@@ -26,6 +27,7 @@ type Contender struct {
 	Role   string      // "old" or "new"
 	Scores *api.Scores // of a regression model
 
+	seen    seenImages // the zero value for the images that a run has held out
 	answers scoring.Answers
 	known   map[scoring.Position][]float32 // scores that the network need not or must not compute; may be nil
 	folds   *foldAnswers                   // nil unless they answer for the images that have trained the network
@@ -196,8 +198,8 @@ func (e Evaluator) testErrors(ctx context.Context, r *Comparison) error {
 // Both returns the old contender and the new one.
 func (r *Comparison) Both() []*Contender { return []*Contender{r.Older, r.Newer} }
 
-// Data describes the set of the compared images.
-func (r *Comparison) Data() data.Manifest { return r.Newer.Images.Manifest }
+// Data describes the set of the compared images, with its corrected labels.
+func (r *Comparison) Data() data.Manifest { return core.AmendedManifest(r.Newer.Images) }
 
 // Classes returns those of the data set that have examples, or false positives.
 func (r *Comparison) Classes() []ClassChanges {

@@ -105,7 +105,7 @@ func (r *Comparison) answeredBy() string {
 	if parts == nil {
 		return ""
 	}
-	return strings.Join(parts, "; ") + text.If(!r.images.stored, "; scored by today's labels")
+	return strings.Join(parts, "; ") + text.If(!r.images.stored || core.IsAmended(r.Newer.Images), "; scored by today's labels")
 }
 
 // acrossFolds counts the compared images whose named group the contender's folds have divided.
@@ -143,7 +143,7 @@ func (r *Comparison) changedSince(ctx context.Context, m *Contender) (cautions n
 	}
 	var changed, agreeing int
 	for i, p := range r.images.positions {
-		if e, held := m.folds.examples[p]; held && !r.sameTarget(m.folds.Classes, e, table.Value(int(labels[p.Index]))) {
+		if e, held := m.folds.examples[p]; held && !r.sameTarget(m.folds.Classes, e, table.Value(core.LabelOf(m.Images, p.Split, p.Index, int(labels[p.Index])))) {
 			changed++
 			if i < len(m.answers.List) && m.answers.List[i].Right {
 				agreeing++

@@ -106,7 +106,7 @@ type ChangedImageJSON struct {
 func (r *Comparison) commonJSON() ModelComparisonJSON {
 	return ModelComparisonJSON{
 		Old: r.contenderJSON(r.Older, r.Old), New: r.contenderJSON(r.Newer, r.New),
-		Data: r.Data().Name, Examples: r.Examples, Trained: r.images.trained, Related: r.images.related, CorrectionsJSON: runs.CorrectionsIn(r.Newer.Images.Corrected),
+		Data: r.Data().Name, Examples: r.Examples, Trained: r.images.Seen, Related: r.images.Related, CorrectionsJSON: runs.CorrectionsIn(r.Newer.Images.Corrected),
 		Groups: r.Groups, GroupedBy: r.images.groups.Flags, Suspected: r.images.groups.Suspected,
 		Gained: r.Gained, Lost: r.Lost, Difference: math.NaN(), Interval: endsOf(r.Test), P: r.Test.P, Verdict: r.Verdict(),
 		TradeOff: r.IsTradeOff(), Conclusion: r.Conclusion(), Cautions: r.Cautions,

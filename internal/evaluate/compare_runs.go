@@ -31,8 +31,9 @@ func WhyNotPaired(older, newer *api.JobStatus) string {
 	return ""
 }
 
-// CompareRuns compares the models of two runs that have held out the same images, with the labels that the runs
-// have stored. It reads no folder of images, so a server may call it for any job.
+// CompareRuns compares the models of two runs that have held out the same images. It scores them by the labels that the
+// runs have stored, and by the corrections that were made since. It reads no image files. With the corrections none in
+// e.Reading it reads no folder at all, so a server may call it for any job.
 func (e Evaluator) CompareRuns(ctx context.Context, older, newer Model) (*Comparison, error) {
 	r := newComparison(older.inItsRun(), newer.inItsRun())
 	jobs := []*api.JobStatus{r.Older.status(ctx), r.Newer.status(ctx)}
@@ -54,11 +55,35 @@ func (e Evaluator) CompareRuns(ctx context.Context, older, newer Model) (*Compar
 	if !haveSameOrder(r.Older.Images.Manifest, r.Newer.Images.Manifest) {
 		return nil, failure.Usagef("the runs have stored other splits or classes; %s", nameImages)
 	}
-	var err error
+	err := e.correctBoth(ctx, r.Older, r.Newer)
+	if err != nil {
+		return nil, err
+	}
 	if r.images, err = e.storedImages(ctx, r.Newer.Model, most); err != nil {
 		return nil, err
 	}
 	return r, e.test(ctx, r)
+}
+
+// correctBoth gives the stored sets of two contenders the corrections that were made since their runs. It is an error
+// if their held-out images then have different labels, as when each run has its own table.
+func (e Evaluator) correctBoth(ctx context.Context, older, newer *Contender) (err error) {
+	for _, m := range []*Contender{older, newer} {
+		if m.Images, err = e.Opener.Like(ctx, m.Run).Amended(ctx, m.Images, e.Reading); err != nil {
+			return err
+		}
+		e.Opener.Notify = nil // the note would be the same
+	}
+	split := core.SampleSplit(newer.Images.Manifest)
+	same := haveSameOrder(core.AmendedManifest(older.Images), core.AmendedManifest(newer.Images))
+	const unchanged = core.Excluded - 1
+	for i := range newer.Images.Manifest.Len(split) {
+		same = same && core.LabelOf(older.Images, split, i, unchanged) == core.LabelOf(newer.Images, split, i, unchanged)
+	}
+	if !same {
+		return failure.Usagef("the runs' images have different corrections: name one table for both with --corrections, or %s", nameImages)
+	}
+	return nil
 }
 
 // haveSameOrder reports whether two sets with the same held-out images have them in one split, and number their classes alike.
@@ -124,12 +149,18 @@ func (e Evaluator) StoredScores(ctx context.Context, m Model, split string) [][]
 // storedImages returns the held-out images of a run's own set, or a sample of them that is spread evenly.
 func (e Evaluator) storedImages(ctx context.Context, m Model, most int) (images comparedImages, err error) {
 	set := m.Images
-	images = comparedImages{split: core.SampleSplit(set.Manifest), classNames: set.Manifest.NamesOfClasses(), stored: true}
+	images = comparedImages{split: core.SampleSplit(set.Manifest), classNames: core.AmendedManifest(set).NamesOfClasses(), stored: true}
 	images.files, _ = set.Files(images.split) // an earlier release has not stored them
 	all := set.Manifest.Len(images.split)
 	for i := range min(most, all) {
-		images.positions = append(images.positions, scoring.Position{Split: images.split, Index: i * all / min(most, all)})
+		if at := (scoring.Position{Split: images.split, Index: i * all / min(most, all)}); core.LabelOf(set, at.Split, at.Index, 0) != core.Excluded {
+			images.positions = append(images.positions, at)
+		}
 	}
+	if images.positions == nil {
+		return images, failure.Usagef("the corrections exclude all held-out images of the runs: add --corrections none, or %s", nameImages)
+	}
+	images.sampled = most < all
 	var lost bool
 	switch images.groups, lost, err = e.Opener.GroupsOfRun(ctx, m.Run, m.Network.Recipe.Data, set); {
 	case err != nil:

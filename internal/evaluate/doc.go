@@ -11,7 +11,7 @@
 // evaluator.go has the settings that all tasks share, and model.go what is known about a model.
 //
 // evaluate.go chooses and scores the images of an evaluation, and metrics.go derives the metrics from the scores.
-// overlap.go finds the images that have trained the model.
+// seen.go finds the images that a model has seen, which no figure may count.
 //
 // compare.go scores two models. compare_images.go chooses the images on which that is fair, and compare_folds.go
 // pairs the held-out answers of cross-validations. compare_runs.go takes the images that two runs have stored instead

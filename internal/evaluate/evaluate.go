@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
@@ -33,9 +34,14 @@ type Evaluation struct {
 	Split     string
 	Precision string
 	Cautions  []cautions.Caution
+	// Unseen is the zero value for the model's own data set, whose splits say what it has seen.
+	Unseen UnseenImages
+
+	untraced bool // further images may have trained the model
 }
 
-// Evaluate scores a split of the model's images.
+// Evaluate scores a split of the model's images. Of another set than the model's own, it leaves out the images that
+// the model has seen.
 func (e Evaluator) Evaluate(ctx context.Context, m Model, o Options) (*Evaluation, error) {
 	t := m.Network
 	set, err := e.imagesOf(ctx, m)
@@ -53,19 +59,24 @@ func (e Evaluator) Evaluate(ctx context.Context, m Model, o Options) (*Evaluatio
 		sample.Folds = heldOut.Amended(set)
 		given = heldOut.Logits()
 	}
+	sample.Groups, sample.LostGroups = e.groupsOf(ctx, m, set)
+	if !t.TrainedOn(set.Manifest) {
+		if err := e.leaveOutSeen(ctx, m, r, sample.Groups); err != nil {
+			return nil, err
+		}
+	}
 	thresholds, err := e.FindThresholds(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 	meter := e.start("evaluating", "examples")
 	scored, err := t.Evaluate(ctx, e.Pool, set, scoring.EvalOptions{
-		Split: r.Split, Mistakes: o.Mistakes, Progress: meter.Count, Precision: o.Precision, Compare: true, Given: given, Outcomes: true,
+		Split: r.Split, Only: r.Unseen.positions, Mistakes: o.Mistakes, Progress: meter.Count, Precision: o.Precision, Compare: true, Given: given, Outcomes: true,
 	})
 	meter.Close()
 	if err != nil {
 		return nil, err
 	}
-	sample.Groups, sample.LostGroups = e.groupsOf(ctx, m, set)
 	r.Metrics = MetricsOf(t, scored, sample)
 	if t.Kind().Has(target.Classes) && !scored.Outcomes.HasProbabilities() {
 		e.note("too_many_probabilities", "the AUC and the figures of whole groups are left out: %s", r.TooLarge())
@@ -74,6 +85,24 @@ func (e Evaluator) Evaluate(ctx context.Context, m Model, o Options) (*Evaluatio
 	r.Cautions, err = e.cautionsOf(ctx, m, r, sample, o)
 	return r, err
 }
+
+// leaveOutSeen chooses the images of r that the model has not seen. It is an error if there are none.
+func (e Evaluator) leaveOutSeen(ctx context.Context, m Model, r *Evaluation, groups core.Groups) error {
+	known, err := e.recognise(ctx, m, r.Set, groups, r.Split != data.Val)
+	if err != nil {
+		return err
+	}
+	r.Unseen = unseenIn(known.set.Manifest, r.Split, known.exposure)
+	if n := len(r.Unseen.positions); n > 0 || r.LeftOutAsSeen() == "" {
+		r.untraced = mayHaveTrained(m.Network, known.set, n+r.Unseen.Seen+r.Unseen.Related)
+		return nil
+	}
+	return failure.Usagef("no image is left to evaluate the model on: of the %simages in %s, %s. Name labelled images that it has not seen%s, or leave out --data for the result of its run",
+		r.splitWord(), r.Set.Manifest.Name, r.LeftOutAsSeen(), text.If(r.Unseen.Related > 0, ", from other groups"))
+}
+
+// LeftOutAsSeen says how many images were left out because the model has seen them or their groups, "" if none was.
+func (r *Evaluation) LeftOutAsSeen() string { return r.Unseen.whyLeftOut("the model") }
 
 // chooseSplit returns the examples that stand for the wanted split, and for card.Folds their predictions.
 func (e Evaluator) chooseSplit(ctx context.Context, m Model, set *data.Set, o Options) (string, *crossval.HeldOut, error) {
@@ -94,7 +123,7 @@ func (e Evaluator) chooseSplit(ctx context.Context, m Model, set *data.Set, o Op
 }
 
 // heldOut returns the predictions of the folds, for a network whose set has no test split. If there are
-// none, that is an error unless the user has named the set.
+// none, that is an error unless the user has named another set.
 func (e Evaluator) heldOut(ctx context.Context, m Model, set *data.Set, o Options) (h *crossval.HeldOut, err error) {
 	m = m.inItsRun()
 	t, about := m.Network, set.Manifest
@@ -104,7 +133,7 @@ func (e Evaluator) heldOut(ctx context.Context, m Model, set *data.Set, o Option
 		}
 	}
 	if h == nil || !h.Fits(about) {
-		if m.Images != nil {
+		if m.Images != nil && !t.TrainedOn(about) {
 			return nil, nil
 		}
 		return nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", about.Name)
@@ -134,9 +163,9 @@ func (r *Evaluation) splitWord() string {
 
 // Scope says which examples were evaluated, such as "200 test examples".
 func (r *Evaluation) Scope() string {
-	switch {
-	case r.LeftOut > 0:
-		return fmt.Sprintf("%d of %s", r.Examples, text.NumberOf(r.Examples+r.LeftOut, r.splitWord()+"example"))
+	switch leftOut := r.LeftOut + r.Unseen.Seen + r.Unseen.Related; {
+	case leftOut > 0:
+		return fmt.Sprintf("%d of %s", r.Examples, text.NumberOf(r.Examples+leftOut, r.splitWord()+"example"))
 	case r.IsWhole() && r.Examples > 1:
 		return fmt.Sprintf("all %d examples", r.Examples)
 	}

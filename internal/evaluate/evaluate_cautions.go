@@ -3,6 +3,7 @@ package evaluate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
 	"convoy/internal/notice"
+	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
@@ -71,10 +73,31 @@ func (e Evaluator) cautionsOf(ctx context.Context, m Model, r *Evaluation, s Sam
 		scored.Rates = &d.BinaryRates
 	}
 	scored.LostGroups = s.LostGroups && scored.Groups == nil && s.Folds == nil
-	if scored.Overlap, err = e.overlap(ctx, m, r, o); err != nil {
+	if scored.Overlap, err = e.overlap(ctx, r, o); err != nil {
 		return nil, err
 	}
 	return AtThreshold(cautions.AfterModel(m.Cautions(ctx), cautions.For(scored)), t, r.Set.Manifest, r.Split), nil
+}
+
+// overlap says how the scored examples depend on the training. They include trained ones only if the user has asked for
+// the training split of the model's own set, or for all of that set. It then evaluates the rest too.
+func (e Evaluator) overlap(ctx context.Context, r *Evaluation, o Options) (cautions.Overlap, error) {
+	about, allTrained := r.Set.Manifest, cautions.Overlap{Trained: r.Examples}
+	switch {
+	case !r.Network.TrainedOn(about), r.Split != data.Train && r.Split != scoring.All:
+		return cautions.Overlap{Untraced: r.untraced}, nil
+	case r.Split == data.Train || about.TrainAll || about.Val+about.Test == 0:
+		return allTrained, nil
+	}
+	heldOut := unseenIn(about, scoring.All, func(at scoring.Position) exposure { return map[string]exposure{data.Train: seen}[at.Split] })
+	rest, err := r.Network.Evaluate(ctx, e.Pool, r.Set, scoring.EvalOptions{Split: r.Split, Only: heldOut.positions, Precision: o.Precision})
+	switch {
+	case errors.Is(err, failure.ErrUsage): // corrections have excluded the others
+		return allTrained, nil
+	case err != nil:
+		return cautions.Overlap{}, err
+	}
+	return cautions.Overlap{Trained: r.Examples - rest.Examples, Rest: rest.Figures()}, nil
 }
 
 // AtThreshold adapts the cautions of an evaluation of a set's split to the network's decision threshold, if it has one.
@@ -89,11 +112,8 @@ func AtThreshold(found []cautions.Caution, t *scoring.Network, about core.Manife
 
 // splits returns those of the set that were scored.
 func (r *Evaluation) splits() []string {
-	switch r.Split {
-	case scoring.All:
-		return []string{data.Train, data.Val, data.Test}
-	case card.Folds:
+	if r.Split == card.Folds {
 		return []string{data.Train}
 	}
-	return []string{r.Split}
+	return splitsIn(r.Split)
 }

@@ -42,6 +42,8 @@ type EvaluationJSON struct {
 	PooledAccuracy *float64           `json:"pooled_accuracy,omitempty"`
 	PooledMetrics  scoring.Metrics    `json:"pooled_metrics,omitempty"`
 	LeftOut        int                `json:"left_out_examples,omitempty"`
+	Trained        int                `json:"trained_examples,omitempty"`
+	Related        int                `json:"related_examples,omitempty"`
 	Cautions       []cautions.Caution `json:"cautions,omitempty"`
 	Mistakes       []mistakeJSON      `json:"mistakes"` // the most confident first
 	Classes        []scoreJSON        `json:"class_scores"`
@@ -197,7 +199,7 @@ func (r *Evaluation) commonJSON() EvaluationJSON {
 	j := EvaluationJSON{
 		Model: r.Network.Recipe.Model, Checkpoint: r.Network.File, Step: r.Network.Step, Digest: r.Network.Digest.String(),
 		Data: r.Set.Manifest.Name, Manifest: r.Set.Manifest.Digest().String(), Split: r.Split,
-		Examples: r.Examples, LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut,
+		Examples: r.Examples, LossSum: r.LossSum, Correct: r.Correct, LeftOut: r.LeftOut, Trained: r.Unseen.Seen, Related: r.Unseen.Related,
 		Confusion: r.Confusion.Matrix(1), Cautions: r.Cautions,
 		CalibrationError: errorOf(r.Reliability), Temperature: float32(r.Network.Calibration().Temperature),
 		Precision: r.Precision, Changed: r.Changed, CorrectionsJSON: runs.CorrectionsIn(r.Set.Corrected),

@@ -62,6 +62,9 @@ func (o Opener) Amended(ctx context.Context, own *data.Set, from job.Source) (*d
 		return own, nil
 	}
 	named := o.locateCorrections(&f)
+	if named == job.TableNone {
+		return core.Amended(ctx, own, o.earlier.data.Corrected, nil, nil)
+	}
 	if from.Layout.Corrections == "" && !rundir.Exists(named) { // the run may have come from another machine
 		named = ""
 	}

@@ -194,19 +194,9 @@ func ranOn(f job.File, m data.Manifest) bool {
 	return err == nil && r.LoadedFor() == was
 }
 
-// Trained returns a copy of a set that knows which of its examples have trained a run's weights.
-func (o Opener) Trained(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
-	return o.seenBy(ctx, run, set, false)
-}
-
-// Influenced is like Trained. It also knows the images that have trained the teachers of the run and of
-// earlier ones, and a student's unlabelled images.
-func (o Opener) Influenced(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
-	return o.seenBy(ctx, run, set, true)
-}
-
-// seenBy is Influenced if indirectly is true, and otherwise Trained.
-func (o Opener) seenBy(ctx context.Context, run runs.Run, set *data.Set, indirectly bool) (*data.Set, error) {
+// SeenBy returns a copy of a set that knows which of its examples have trained, validated or tested a run's weights.
+// That includes the runs that it has started from, their teachers, and a student's unlabelled images.
+func (o Opener) SeenBy(ctx context.Context, run runs.Run, set *data.Set) (*data.Set, error) {
 	if generated(set.Manifest.Name) {
 		return set, nil
 	}
@@ -216,11 +206,11 @@ func (o Opener) seenBy(ctx context.Context, run runs.Run, set *data.Set, indirec
 	}
 	own, err := o.traceRun(ctx, run, mostAncestors)
 	if err == nil {
-		own.unlabelled = own.unlabelled || indirectly
+		own.unlabelled = true
 		err = o.readSets(ctx, own)
 	}
 	teachers := &lineage{}
-	if err == nil && indirectly {
+	if err == nil {
 		teachers, err = o.readTeachers(ctx, own.Teachers)
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
 	"convoy/internal/target"
+	"convoy/job"
 	"convoy/kernels"
 )
 
@@ -83,12 +84,12 @@ type scoredSplit struct {
 
 // openSplit finds the scores that exist for a split: the predictions of the folds, or those that the run has kept.
 // Without any, a network computes as many examples as the effort allows. The caller closes the result's pool.
-func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatus, split string, within effort) (*scoredSplit, error) {
+func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatus, of subject, within effort) (*scoredSplit, error) {
 	set, err := d.set(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	t, m, run := d.model.Network, d.manifest, runs.RunOf(ctx, c, j)
+	t, m, run, split := d.model.Network, d.manifest, runs.RunOf(ctx, c, j), of.split
 	s := &scoredSplit{job: j, name: split, set: set, of: m.Test, o: scoring.EvalOptions{Split: data.Test, AtOnce: scoring.SamplesAtOnce * within.threads}}
 	switch split {
 	case cautions.ValidationSplit:
@@ -110,7 +111,29 @@ func (d *download) openSplit(ctx context.Context, c runs.Reader, j *api.JobStatu
 	}
 	s.o.Outcomes = s.o.Most*m.Classes <= maxAnswers || !t.Kind().Has(target.Classes)
 	s.sample.Groups, s.sample.LostGroups = groupsOf(ctx, run, j, set)
+	if of.corrected && run != nil {
+		if err := s.correct(ctx, run); err != nil {
+			s.pool.Close()
+			return nil, err
+		}
+	}
 	return s, nil
+}
+
+// correct applies the corrections that were made in the data set's folder since the run.
+func (s *scoredSplit) correct(ctx context.Context, run runs.Run) (err error) {
+	if s.set, err = (prepare.Opener{}).Like(ctx, run).Amended(ctx, s.set, job.Source{}); err != nil {
+		return err
+	}
+	for i := range s.of {
+		if core.LabelOf(s.set, s.o.Split, i, 0) == core.Excluded {
+			s.of--
+		}
+	}
+	if s.sample.Folds != nil {
+		s.sample.Folds = s.sample.Folds.Amended(s.set)
+	}
+	return nil
 }
 
 // groupsOf returns the groups of a job's set. If lost is true, it has groups that are not known. run is nil for a
@@ -145,6 +168,9 @@ func (s *scoredSplit) metrics(ctx context.Context, t *scoring.Network, mistakes 
 // evaluated describes a result of metrics for its cautions and for the interval of its accuracy.
 func (s *scoredSplit) evaluated(m *evaluate.Metrics) cautions.Evaluated {
 	e := cautions.EvaluatedIn(s.job, m.Network, m.Evaluation, s.name)
+	if core.IsAmended(s.set) {
+		e.Relabelled = core.Relabelled(s.set, s.o.Split)
+	}
 	if s.sample.Folds != nil {
 		e.Pooled = s.sample.Folds.PooledAt(m.Network.Decoder().Thresholds)
 	}

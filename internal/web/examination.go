@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"convoy/api"
+	"convoy/internal/data/core"
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
@@ -21,6 +22,7 @@ import (
 type examination struct {
 	Step           int
 	Examples, Of   int  // they differ in a sample
+	Corrected      bool // labels that were corrected after the run count
 	Thresholds     bool // each class has one, and an average precision
 	Figures        []figure
 	AboutIntervals string
@@ -51,7 +53,9 @@ type classRow struct {
 func (x *examination) HeldOut() bool { return x.split == cautions.PooledSplit }
 
 // Scope says which examples were examined, such as "all 200 test examples".
-func (x *examination) Scope() string { return scope(x.Examples, x.Of, x.split) }
+func (x *examination) Scope() string {
+	return scope(x.Examples, x.Of, x.split) + text.If(x.Corrected, ", with the corrections since the run")
+}
 
 func scope(examples, of int, split string) string {
 	share := cmp.Or(text.If(examples < of, fmt.Sprintf("a sample of %d of the", examples)), "all")
@@ -69,25 +73,29 @@ type subject struct {
 	// answers in place of the checkpoint. Otherwise only the rates at its threshold are added.
 	calibrated *scoring.Network
 	named      bool
+	// corrected applies the corrections that were made since the run. The list of mistakes that a user reviews
+	// does without, so that a card stays when its label is corrected.
+	corrected bool
 }
 
 // examination returns that of a job's newest checkpoint, or an earlier one. With a calibration, which is that of
-// modelFacts, it has the threshold of the run's calibrated file.
-func (v *visit) examination(j *api.JobStatus, split, calibration string) (*examination, error) {
+// modelFacts, it has the threshold of the run's calibrated file. With corrections, which are the result of
+// correctionsVersion, it has today's labels.
+func (v *visit) examination(j *api.JobStatus, split, calibration, corrections string) (*examination, error) {
 	p, within := v.page, atRest
 	if j.Phase.Running() {
 		within = whileRunning
 	}
-	key, version := fmt.Sprint(identity(j), " ", split, " ", calibration), [2]any{j.CheckpointSha256, within}
+	key, version := fmt.Sprint(identity(j), " ", split, " ", calibration, " ", corrections != ""), [3]any{j.CheckpointSha256, within, corrections}
 	return p.examinations.get(v.ctx, key, version, func(ctx context.Context, old *examination) (*examination, time.Duration, error) {
-		found, err := p.painter.examine(ctx, runs.Only(ctx, p.reader, j.Job), j, split, calibration != "", within, old != nil && j.Phase.Running())
+		found, err := p.painter.examine(ctx, runs.Only(ctx, p.reader, j.Job), j, subject{split: split, corrected: corrections != ""}, calibration != "", within, old != nil && j.Phase.Running())
 		return found, lifeOf(err), err
 	})
 }
 
 // examine evaluates the model on a split.
 func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, of subject, within effort) (*examination, error) {
-	s, err := d.openSplit(ctx, c, j, of.split, within)
+	s, err := d.openSplit(ctx, c, j, of, within)
 	if err != nil {
 		return nil, err
 	}
@@ -101,9 +109,9 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 		return nil, err
 	}
 	x := &examination{
-		Step: t.Step, Examples: m.Examples, Of: s.of, Thresholds: t.Kind().Has(target.Thresholds), AllClasses: d.manifest.Classes,
+		Step: t.Step, Examples: m.Examples, Of: s.of - m.LeftOut, Corrected: core.IsAmended(s.set), Thresholds: t.Kind().Has(target.Thresholds), AllClasses: d.manifest.Classes,
 		Figures: examinedFigures(m, s.evaluated(m)), AboutIntervals: m.AboutIntervals, Notes: m.Notes, Matrix: matrixOf(m.Confusion, m.Names),
-		split: of.split, final: (d.isFinal(j) || of.split == cautions.PooledSplit) && t.Threshold() == nil, names: m.Names,
+		split: of.split, final: (d.isFinal(j) || of.split == cautions.PooledSplit) && t.Threshold() == nil && !core.IsAmended(s.set), names: m.Names,
 	}
 	if x.Examples == x.Of && !x.final {
 		x.Cautions = evaluate.AtThreshold(cautions.For(s.evaluated(m)), t, d.manifest, s.cardName())

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
+	"convoy/job"
 	"convoy/kernels"
 )
 
@@ -21,7 +22,7 @@ type pairedView struct {
 	Old, New *api.JobStatus
 	Test     *pairedTest
 	Note     string // why it may be missing
-	ByFolds  bool   // the command can pair the jobs' held-out answers, although the page cannot
+	ByFolds  bool   // only the data set's folder can pair the jobs' held-out answers
 }
 
 // pairedTest has the texts of an evaluate.Comparison, which also holds both models.
@@ -60,18 +61,20 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 		older, newer = newer, older
 	}
 	p := &pairedView{Old: older, New: newer}
-	if why := evaluate.WhyNotPaired(older, newer); why != "" {
+	why := evaluate.WhyNotPaired(older, newer)
+	p.ByFolds = why != "" && run{JobStatus: older}.CrossValidates() && run{JobStatus: newer}.CrossValidates()
+	if why != "" && !(p.ByFolds && v.page.Local) {
 		p.Note = "There is no paired test, because " + why + "."
-		p.ByFolds = run{JobStatus: older}.CrossValidates() && run{JobStatus: newer}.CrossValidates()
-	} else if dataOf(older).Untested() {
+	} else if p.ByFolds || dataOf(older).Untested() {
 		p.Note = cmp.Or(v.withoutHeldOut(older), v.withoutHeldOut(newer))
 	}
 	if p.Note != "" {
 		return p
 	}
 	var err error
-	p.Test, err = v.page.pairs.get(v.ctx, identity(older)+"\n"+identity(newer), nil, func(ctx context.Context, _ *pairedTest) (*pairedTest, time.Duration, error) {
-		test, err := v.page.painter.compare(ctx, v.page.reader, older, newer)
+	corrections := [2]string{v.correctionsVersion(older), v.correctionsVersion(newer)}
+	p.Test, err = v.page.pairs.get(v.ctx, identity(older)+"\n"+identity(newer), corrections, func(ctx context.Context, _ *pairedTest) (*pairedTest, time.Duration, error) {
+		test, err := v.page.painter.compare(ctx, v.page.reader, *p, v.page.Local)
 		return test, lifeOf(err), err
 	})
 	if _, pending := errors.AsType[pendingError](err); pending || errors.Is(err, errResting) {
@@ -82,8 +85,10 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 	return p
 }
 
-// compare holds both models at once, and takes a sample of the images if they would compute too long.
-func (p *painter) compare(ctx context.Context, from runs.Reader, older, newer *api.JobStatus) (test *pairedTest, err error) {
+// compare holds both models at once, and takes a sample of the images if they would compute too long. It reads the
+// folders of the jobs' data sets only if they are local.
+func (p *painter) compare(ctx context.Context, from runs.Reader, pair pairedView, local bool) (test *pairedTest, err error) {
+	older, newer := pair.Old, pair.New
 	if err := p.checkSize(older); err != nil {
 		return nil, err
 	}
@@ -95,13 +100,22 @@ func (p *painter) compare(ctx context.Context, from runs.Reader, older, newer *a
 		}
 		e := evaluate.Evaluator{Pool: kernels.NewPool(atRest.threads), AtOnce: scoring.SamplesAtOnce, MaxImages: atRest.examplesFor}
 		defer e.Pool.Close()
-		r, err := e.CompareRuns(ctx,
-			evaluate.Model{Network: network, Name: older.Job, Run: runs.RunOf(ctx, ofOld, older)},
-			evaluate.Model{Network: p.loaded.model.Network, Name: newer.Job, Run: runs.RunOf(ctx, ofNew, newer)})
-		if err == nil {
-			test = &pairedTest{r.Conclusion(), r.Rows(), r.Cautions}
+		if !local {
+			e.Reading.Layout.Corrections = job.TableNone
 		}
-		return err
+		a := evaluate.Model{Network: network, Name: older.Job, Run: runs.RunOf(ctx, ofOld, older)}
+		b := evaluate.Model{Network: p.loaded.model.Network, Name: newer.Job, Run: runs.RunOf(ctx, ofNew, newer)}
+		var r *evaluate.Comparison
+		if pair.ByFolds {
+			r, err = e.Compare(ctx, a, b, job.Source{})
+		} else {
+			r, err = e.CompareRuns(ctx, a, b)
+		}
+		if err != nil {
+			return err
+		}
+		test = &pairedTest{r.Conclusion(), r.Rows(), r.Cautions}
+		return r.Close()
 	})
 	return test, err
 }

@@ -56,7 +56,7 @@ func (r *report) examine(ctx context.Context, best bool, named *scoring.Network,
 	if j.Phase.Running() { // the progress at the top says so
 		r.facts.cautions = slices.DeleteFunc(r.facts.cautions, func(c cautions.Caution) bool { return c.Kind == cautions.UnfinishedTraining })
 	}
-	of := subject{split: mistakesSplit(j), calibrated: named, named: named != nil}
+	of := subject{split: mistakesSplit(j), calibrated: named, named: named != nil, corrected: runs.LocalRun(ctx, r.reader, j.Job) != nil}
 	if j.Phase == api.Phase_PHASE_FINISHED {
 		of.split = resultSplit(j, best)
 	}

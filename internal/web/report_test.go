@@ -14,6 +14,7 @@ import (
 	"convoy/api"
 	"convoy/data"
 	"convoy/internal/evaluate/cautions"
+	"convoy/internal/formats/corrections"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
@@ -138,6 +139,34 @@ func TestAPairedTestOfTwoRuns(t *testing.T) {
 	expect(t, ReadOnly(runs.NewFolders(good, poor)), get(link), 200, "10 test images in", lost, "McNemar", "--data FOLDER")
 	must(t, os.Remove(scoresFile(t, poor, data.Test)))
 	expect(t, ReadOnly(runs.NewFolders(good, poor)), get(link), 200, lost)
+}
+
+func TestCorrectionsCountInTheResultAndInAComparison(t *testing.T) {
+	skip.Long(t)
+	good := trained(t, "", darkOrBright)
+	same := retrained(t, good, 1, "seed=2")
+	j, err := runs.Open(good).Status(t.Context())
+	must(t, err)
+	source, err := sourceOf(j)
+	must(t, err)
+	reader, result, pair := runs.NewFolders(good, same), "/?"+url.Values{"job": {good}}.Encode(), "/?"+url.Values{"job": {good, same}}.Encode()
+	local := localPage(reader)
+	expect(t, local, get(pair), 200, "10 of 10 right")
+
+	table := "file,label,exclude\na&b50.png," + darkOrBright(true, 0) + ",\na&b51.png,,yes\n"
+	must(t, os.WriteFile(filepath.Join(source.Dir, corrections.FileName), []byte(table), 0o666))
+	expect(t, local, get(pair), 200, "9 of 10 test images", "8 of 9 right", "!10 of 10 right")
+	expect(t, local, get(result), 200, "all 9 test examples, with the corrections since the run", "88.89")
+	expect(t, ReadOnly(reader), get(pair), 200, "10 of 10 right") // a cluster's page reads no folder
+}
+
+func TestFoldsFromBeforeAndAfterACorrectionArePaired(t *testing.T) {
+	skip.Long(t)
+	before := newLocalRun(t, "", "dark", "bright")
+	must(t, os.WriteFile(before.table(), []byte("file,label\na&b5.png,bright\n"), 0o666))
+	after := retrained(t, before.dir, 1, "data.corrections="+before.table())
+	reader, link := runs.NewFolders(before.dir, after), "/?"+url.Values{"job": {before.dir, after}}.Encode()
+	expect(t, localPage(reader), get(link), 200, "right: ", "!There is no paired test")
 }
 
 func TestAComparisonOfFoldsWithOtherLabels(t *testing.T) {

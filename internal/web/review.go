@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -156,6 +157,23 @@ func correctableOf(j *api.JobStatus) (c correctable, err error) {
 		return c, refusal(codes.FailedPrecondition, "%v", err)
 	}
 	return c, nil
+}
+
+// correctionsVersion returns a text that changes with the table of corrections of a job's data set. It is "" if there is
+// no table, or if the page may not read the job's folder.
+func (v *visit) correctionsVersion(j *api.JobStatus) string {
+	if !v.page.Local {
+		return ""
+	}
+	c, err := correctableOf(j)
+	if err != nil {
+		return ""
+	}
+	table, err := os.Stat(c.place.Path)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprint(table.Size(), table.ModTime().UnixNano(), v.page.changes.Load())
 }
 
 // A review says what the table of corrections has for the cards of a view. It is a part of its own, so

@@ -26,7 +26,7 @@ var shardSplits = []string{Train, Val, Test, DrawsSplit, NumbersSplit}
 // TargetsOf returns what the labels of a set stand for. The first call may have to read a table of numbers
 // from the set's shards. Do not change the result.
 func TargetsOf(ctx context.Context, s *Set) (target.Table, error) {
-	t := s.Manifest.table()
+	t := AmendedManifest(s).table()
 	if len(t.Numbers) >= s.Manifest.NumberRows*t.Outputs {
 		return t, nil
 	} else if s.numbers == nil {

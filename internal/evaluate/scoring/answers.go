@@ -52,7 +52,7 @@ func (a Answers) PredictedAs(class int) int {
 // Answer classifies examples of a set, as Evaluate does. But it leaves none out: an example of a class
 // that the network lacks gets a wrong answer. Of o it reads Only, AtOnce, HeldOut and Progress.
 func (t *Network) Answer(ctx context.Context, pool *kernels.Pool, set *core.Set, o EvalOptions) (Answers, error) {
-	m := set.Manifest
+	m := core.AmendedManifest(set)
 	if err := cmp.Or(t.converts(m), t.Suits(m)); err != nil {
 		return Answers{}, failure.Usage(err)
 	}

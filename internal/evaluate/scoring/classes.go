@@ -110,7 +110,6 @@ func (t *Network) labelling(ctx context.Context, set *core.Set) (l labelling, er
 	if err != nil {
 		return l, err
 	}
-	theirs.Outputs, theirs.Sets = m.Classes, m.LabelSets // corrections may have added some
 	l.truth = target.Table{Kind: t.Kind(), Outputs: t.Recipe.Data.Classes}
 	l.read = make([]int, theirs.Len())
 	err = graderOf(m.Kind()).translate(&l, t, m, theirs)

@@ -66,8 +66,9 @@ Corrections of the data set count, also those made after the run.
 
 --data evaluates other images, of any size. If they have no test split, all of
 them are evaluated. Their classes are matched with the network's by name. The
-files are read with the run's flags for labels, where those fit. The command
-also reads the run's own data set, to count the images that trained the network.` + networkHelp,
+files are read with the run's flags for labels, where those fit. Images that
+the model has seen are left out: those that trained or validated it, an earlier
+run or a teacher, their copies, and other images of their groups.` + networkHelp,
 		Example: `  coordinator model eval runs/lenet-relu-1
   coordinator model eval runs/lenet-relu-1 --confusion confusion.png
   coordinator model eval runs/skin --positive melanoma --roc roc.png

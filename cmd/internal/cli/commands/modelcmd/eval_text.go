@@ -84,6 +84,9 @@ func (r evaluated) firstRows(changes func() string) [][]string {
 		{"model", fmt.Sprintf("%s, %s of %s", r.Network.Recipe.Model, r.state(), r.Network.File)},
 		{"data", r.Set.Manifest.Name + ", " + r.Scope() + runs.CorrectionsIn(r.Set.Corrected).Clause()},
 	}
+	if why := r.LeftOutAsSeen(); why != "" {
+		rows = append(rows, []string{"left out", why})
+	}
 	rows = append(rows, ruleRow(r.Network.Rule())...)
 	if r.Changed != nil {
 		rows = append(rows, []string{"arithmetic", fmt.Sprintf("%s instead of %s changes %s", r.Precision, r.Network.Precision(), changes())})
