@@ -12,11 +12,13 @@ import (
 	"encoding/base64"
 	"io"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // Object is one version of an object.
@@ -43,6 +45,9 @@ func (c *Client) List(ctx context.Context, folder Address) ([]Object, error) {
 				// A server that ignores the host's name has listed its buckets.
 				return fail(ErrRefused, folder, "%s does not take the bucket from the host's name: set the profile's addressing_style to path", c.server)
 			}
+			if err == nil && !isWhole(page) {
+				return fail(ErrUnreachable, folder, "%s sends an incomplete list of the objects", c.server)
+			}
 			return err
 		})
 		if err != nil {
@@ -60,6 +65,15 @@ func (c *Client) List(ctx context.Context, folder Address) ([]Object, error) {
 		}
 		in.ContinuationToken = page.NextContinuationToken
 	}
+}
+
+// isWhole reports whether a response is a complete page of a list. The status 200 is sent before the body, which may then
+// be empty, cut off, or a proxy's web page.
+func isWhole(page *s3.ListObjectsV2Output) bool {
+	if page.IsTruncated == nil || len(page.Contents)+len(page.CommonPrefixes) < int(aws.ToInt32(page.KeyCount)) {
+		return false
+	}
+	return !slices.ContainsFunc(page.Contents, func(o types.Object) bool { return o.Key == nil })
 }
 
 // listedKey decodes a key. Lists are requested URL-encoded, because XML cannot hold every character,

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
@@ -162,6 +164,32 @@ func TestAnswersThatAreNotTheListedObject(t *testing.T) {
 			wantError(t, err, c.kind, c.want)
 		} else if err != nil || string(p) != c.want {
 			t.Errorf("%q gives %q, %v", c.answer, p, err)
+		}
+	}
+}
+
+func TestIncompletePagesAreRepeated(t *testing.T) {
+	const start = "<ListBucketResult><Name>b</Name><KeyCount>2</KeyCount>"
+	const first = start + "<IsTruncated>false</IsTruncated><Contents><Key>a/0</Key></Contents>"
+	for _, page := range []string{"", "<html><body>Try again</body></html>", start + "</ListBucketResult>", first, first + "</ListBucketResult>"} {
+		s := s3test.Start(t)
+		s.Put("a/0", []byte("x"))
+		s.Put("a/1", []byte("x"))
+		var left atomic.Int32
+		s.Meddle(func(w http.ResponseWriter, _ *http.Request) bool {
+			if left.Add(-1) < 0 {
+				return false
+			}
+			_, _ = fmt.Fprint(w, page) // the client checks it
+			return true
+		})
+		left.Store(2)
+		if all, err := connect(t, Config{}).List(t.Context(), top.Join("a")); err != nil || len(all) != 2 {
+			t.Errorf("after %q: %d objects, %v", page, len(all), err)
+		}
+		left.Store(1000)
+		if _, err := connect(t, Config{Patience: time.Millisecond}).List(t.Context(), top.Join("a")); !errors.Is(err, ErrUnreachable) {
+			t.Errorf("%q for good gives %v", page, err)
 		}
 	}
 }
