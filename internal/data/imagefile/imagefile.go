@@ -8,7 +8,7 @@
 // machine reads the same bytes.
 //
 // If a format leaves a choice, pixels follow Pillow, with which most data sets
-// of the field were read. JPEG is the exception: image/jpeg repeats the samples
+// of the field were read. JPEG is the exception: its decoder repeats the samples
 // of smaller colour planes, while Pillow interpolates them.
 //
 // recognise.go decides which files count as images. tiff_pages.go reads channels that are pages of

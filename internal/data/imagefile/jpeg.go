@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"image"
-	"image/jpeg"
+	"image/color"
 	"io"
 	"slices"
 
@@ -109,7 +109,7 @@ func (j *jpegFrame) start(f file, at int64, marker byte) error {
 }
 
 // extraBytes is for Header. A component has three bytes, of which the second has its sampling factors.
-// image/jpeg holds an int32 for each sample of a progressive file, and copies the planes of CMYK.
+// The decoder holds an int32 for each sample of a progressive file, and copies the planes of CMYK.
 func (j *jpegFrame) extraBytes(components []byte, progressive bool) int64 {
 	var blocks, most int64 = 0, 1 // in a unit of the stream: of all components, and of the largest
 	for i := 1; i < len(components); i += 3 {
@@ -137,19 +137,38 @@ func decodeJPEG(content []byte) (image.Image, error) {
 	return readJPEG(content)
 }
 
-// readJPEG decodes with image/jpeg. It mends a file that is complete, but not as the standard says.
+// decodeStrictly decodes with the copy of Go 1.27's image/jpeg in the files jpeg_go_*.go. Go's releases change the pixels of
+// that package and the files that it accepts, and both decide the digests of sets. So never update the copy.
+func decodeStrictly(content []byte) (image.Image, error) {
+	return new(jpegDecoder).decode(bytes.NewReader(content))
+}
+
+// NeedsMending reports whether Decode can read a JPEG file only after mending it, if at all.
+func NeedsMending(content []byte) bool {
+	_, err := decodeStrictly(content)
+	return err != nil
+}
+
+// jfifToRGB converts a colour as JFIF defines it, with 16 bits behind the point. It rounds as Go 1.27's color.YCbCrToRGB does.
+func jfifToRGB(c color.YCbCr) (r, g, b uint8) {
+	y, cb, cr := int32(c.Y)*0x10101, int32(c.Cb)-128, int32(c.Cr)-128
+	clamp := func(v int32) uint8 { return uint8(min(max(v>>16, 0), 0xff)) }
+	return clamp(y + 91881*cr), clamp(y - 22554*cb - 46802*cr), clamp(y + 116130*cb)
+}
+
+// readJPEG decodes a file. It mends a file that is complete, but not as the standard says.
 func readJPEG(content []byte) (image.Image, error) {
-	m, err := jpeg.Decode(bytes.NewReader(content))
+	m, err := decodeStrictly(content)
 	if err != nil {
 		m, err = readMended(content, err)
 	}
-	if rare, is := errors.AsType[jpeg.UnsupportedError](err); is {
+	if rare, is := errors.AsType[jpegUnsupportedError](err); is {
 		return nil, convert(fmt.Sprintf("JPEG of a rare kind (%s)", string(rare)))
 	}
 	return m, err
 }
 
-// readMended decodes a file that image/jpeg has refused.
+// readMended decodes a file that decodeStrictly has refused.
 func readMended(content []byte, refused error) (image.Image, error) {
 	c := new(codec.Codec)
 	mended, err := c.Mend(content)
@@ -158,15 +177,15 @@ func readMended(content []byte, refused error) (image.Image, error) {
 	} else if err != nil {
 		return nil, refused
 	}
-	m, err := jpeg.Decode(bytes.NewReader(mended))
-	// image/jpeg miscounts restart intervals in scans of one component, which progressive files have.
+	m, err := decodeStrictly(mended)
+	// decodeStrictly miscounts restart intervals in scans of one component, which progressive files have.
 	if p := new(resize.Planes); err != nil && c.DecodeJPEG(p, mended) == nil {
 		return p.Image(), nil
 	}
 	return m, err
 }
 
-// plainCMYK decodes CMYK values that are stored without inversion. image/jpeg
+// plainCMYK decodes CMYK values that are stored without inversion. The decoder
 // supports only files with Adobe's segment, in which the values are inverted.
 func plainCMYK(content []byte) (image.Image, error) {
 	m, err := readJPEG(withAdobe(content))

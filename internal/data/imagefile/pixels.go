@@ -108,8 +108,7 @@ func colours(m image.Image) func(x, y int) color.NRGBA {
 	switch m := m.(type) {
 	case *image.YCbCr:
 		return func(x, y int) color.NRGBA {
-			c := m.YCbCrAt(x, y)
-			r, g, b := color.YCbCrToRGB(c.Y, c.Cb, c.Cr)
+			r, g, b := jfifToRGB(m.YCbCrAt(x, y))
 			return color.NRGBA{r, g, b, 0xff}
 		}
 	case *image.Paletted:

@@ -240,8 +240,7 @@ func jpegRow(row []byte, m image.Image, y, samples int) {
 			c := m.CMYKAt(x, y)
 			copy(to, []byte{255 - c.C, 255 - c.M, 255 - c.Y, 255 - c.K})
 		case *image.YCbCr:
-			c := m.YCbCrAt(x, y)
-			r, g, b := color.YCbCrToRGB(c.Y, c.Cb, c.Cr)
+			r, g, b := jfifToRGB(m.YCbCrAt(x, y))
 			copy(to, []byte{r, g, b})
 		case *image.RGBA:
 			c := m.RGBAAt(x, y)

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"image/jpeg"
 	"math"
 	"sync"
 
@@ -154,16 +153,13 @@ func (c *work) read(dst *resize.Planes, file []byte, h imagefile.Header, on imag
 	return err
 }
 
-// orMended reports whether decode accepts a JPEG file, or else its mended form. A file that image/jpeg
+// orMended reports whether decode accepts a JPEG file, or else its mended form. A file that imagefile
 // reads as it is keeps that decoder's pixels, on which the digests of sets depend.
 func (c *work) orMended(file []byte, decode func(file []byte) error) bool {
 	if decode(file) == nil {
 		return true
 	}
-	if !codec.Bent(file) {
-		return false
-	}
-	if _, err := jpeg.Decode(bytes.NewReader(file)); err == nil {
+	if !codec.Bent(file) || !imagefile.NeedsMending(file) {
 		return false
 	}
 	mended, err := c.Mend(file)
