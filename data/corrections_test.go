@@ -13,6 +13,7 @@ import (
 	"convoy/data"
 	"convoy/internal/data/core"
 	"convoy/internal/formats/corrections"
+	"convoy/internal/test/datafiles"
 	"convoy/internal/test/s3test"
 	"convoy/job"
 )
@@ -146,10 +147,8 @@ func TestCorrectionsOfSeveralLabels(t *testing.T) {
 		t.Error(labels, set.Manifest.LabelSets)
 	}
 	putFile(t, "labels.csv", strings.ReplaceAll(table, " ", "|"))
-	set, _ = openCorrected(t, "pets/train", data.Options{Table: job.Table{Path: path, Separator: job.SeparatorSpace}, Layout: job.Layout{Corrections: job.TableNone}})
-	if !strings.Contains(fmt.Sprint(set.Warnings), "--label-separator '|'") {
-		t.Errorf("a wrong separator gives the classes %v, and the warnings %v", set.Manifest.ClassNames, set.Warnings)
-	}
+	_, err := data.OpenWith(t.Context(), "pets", "pets/train", data.Options{Table: job.Table{Path: path, Separator: job.SeparatorSpace}, Layout: job.Layout{Corrections: job.TableNone}})
+	datafiles.CheckError(t, err, []string{"--label-separator '|'", "--label-separator none"})
 }
 
 func TestLaterCorrectionsLeaveTheManifestAlone(t *testing.T) {

@@ -24,7 +24,7 @@ func TestImportedNumbers(t *testing.T) {
 	}
 	files["sizes.csv"] = []byte(rows)
 	from, to := datafiles.Write(t, files), filepath.Join(t.TempDir(), "set")
-	if _, err := ImportFiles(t.Context(), "x", from, to, Options{Table: job.Table{TargetColumn: "size"}, Height: 96, Width: 96}); err != nil {
+	if _, err := ImportFiles(t.Context(), "x", from, to, Options{Table: job.Table{TargetColumn: "size", Unlabelled: job.TableNone}, Height: 96, Width: 96}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(to, "packs")); err != nil {

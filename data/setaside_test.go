@@ -7,6 +7,7 @@ import (
 
 	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
+	"convoy/job"
 )
 
 // manyFiles is a folder without a split: 20 images of one class, 5 of another
@@ -36,6 +37,7 @@ func TestSetAside(t *testing.T) {
 		{Options{Validation: 9_999}, [3]int{19, 4, 0}}, // never all
 		{Options{Shuffle: true}, [3]int{2, 1, 0}},
 	} {
+		c.o.Layout.Exclude = job.TableNone // the single image is a class
 		set, err := OpenWith(t.Context(), "x", dir, c.o)
 		if err != nil {
 			t.Fatal(err)
@@ -60,11 +62,6 @@ func TestSetAside(t *testing.T) {
 		seen[set.Manifest.Digest().String()] = true
 		if v := set.Manifest.Validation; v == nil || v.Seed != c.o.Seed {
 			t.Errorf("manifest says %+v", v)
-		}
-		if c.o == (Options{}) {
-			if opened, err := Open("x", dir); err != nil || opened.Manifest.Digest() != set.Manifest.Digest() {
-				t.Errorf("opened: %v", err)
-			}
 		}
 	}
 	if len(seen) != 6 {

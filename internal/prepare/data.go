@@ -214,6 +214,7 @@ func (o Opener) find(ctx context.Context, f *job.File, options data.Options) (*d
 	noteSkipped(*f, set)
 	f.Data.Table.Path, f.Data.Corrected = cmp.Or(f.Data.Table.Path, set.LabelTable), set.Corrected
 	f.Data.Table.LabelColumn = cmp.Or(f.Data.Table.LabelColumn, set.LabelColumn)
+	f.Data = reading.Of(f.Data).With(reading.Reading{Layout: set.SplitSources}).Source(f.Data)
 	if m := set.Manifest; m.HasPhotos() && !m.Exact && f.Input.Fit == "" && !data.IsImported(dir) {
 		note := notice.Notef("squashed", "the images are far larger than %d×%d, so they are stored reduced, and then squashed", m.Height, m.Width)
 		if f.Data.Side > 0 {

@@ -2,17 +2,15 @@
 // programs do, and knows their true labels and splits. Each layout exists with real words, and with
 // nonsense in place of every undocumented word.
 //
-// A set is read, read with a warning, or stops the command. The tests demand that:
+// A set is read, or stops the command. The tests demand that:
 //
-//   - a plain layout is read correctly without flags, and without a warning unless it is suspicious;
-//   - no layout is misread without a warning;
-//   - splits are not merged, and storage folders do not become classes, without a stop;
+//   - a plain layout is read correctly without flags or warnings, and only a suspicious one may stop;
+//   - no layout is misread without a stop;
 //   - every offer works after it has passed through a shell, and a few offers lead to the truth.
 //
 // They never demand the impossible. If a layout has the structure of a plain one and no documented
-// word tells them apart, a warning is enough for it, and the plain one counts as suspicious.
-//
-// A warning is also enough where a stop would refuse a layout that a release has read correctly.
+// word tells them apart, the plain one counts as suspicious. Splits that look like an attribute or like
+// storage may be merged: all labels are then right, and Convoy draws a split of its own.
 //
 // Negative seeds give tables with a row for each patient, whose numbers also fit a counter.
 //

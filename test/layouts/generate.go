@@ -30,11 +30,9 @@ type Layout struct {
 
 	tame       bool     // no difficulty may be added
 	hard       []string // the difficulties, which may stop a command; a plain layout has none
-	suspicious []string // the properties that may raise a warning
+	suspicious []string // the properties that may raise a question
 	harmless   []string // all other properties
 
-	// evidentStorage says that a documented word or the structure shows that the folders are not classes.
-	evidentStorage bool
 	// disguisedSplits says that the splits look like classes, like storage, or like a column of attributes.
 	disguisedSplits bool
 	// unread has the names of the files with the labels, if their format need not be read.
@@ -96,7 +94,7 @@ func (l *Layout) chance(n int, list *[]string, trait string) bool {
 // has gives one of n layouts a property that must cause neither a stop nor a warning.
 func (l *Layout) has(n int, trait string) bool { return l.chance(n, &l.harmless, trait) }
 
-// shows gives one of n layouts a property that may cause a warning, but no stop.
+// shows gives one of n layouts a property that may raise a question, although the usual reading is right.
 func (l *Layout) shows(n int, trait string) bool { return l.chance(n, &l.suspicious, trait) }
 
 // suffers gives one of n layouts a property that may cause a stop.

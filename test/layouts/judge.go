@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"convoy/internal/job/reading"
+	"convoy/internal/text"
 )
 
 // Fault is a broken demand.
@@ -15,10 +16,9 @@ type Fault struct{ Kind, Detail string }
 const (
 	plainStops      = "a plain layout stops"
 	plainMisread    = "a plain layout is misread"
-	needlessWarning = "a warning without anything suspicious"
-	silentlyMisread = "misread without a warning"
+	needlessWarning = "a warning about a right reading"
+	misread         = "misread without a stop"
 	mergedSplits    = "splits are merged without a stop"
-	storageAsClass  = "storage folders become classes without a stop"
 	unreadUnnamed   = "the file with the labels is not named"
 	noOffer         = "an error without offers"
 	offerFails      = "an offer gives an error without offers"
@@ -73,26 +73,22 @@ func (l *Layout) Judge(read func(reading.Reading) Result, resume func(jobFile st
 
 // firstFault judges the command without flags. It returns the kind of its fault, or "".
 func (l *Layout) firstFault(r Result) string {
-	stops, right, warns := r.Stop != "", l.Right(r), r.Stop == "" && r.Questions != nil
+	stops, right := r.Stop != "", l.Right(r)
 	switch {
-	case right && warns && l.Plain() && l.suspicious == nil:
+	case right && r.Questions != nil:
 		return needlessWarning
 	case right:
 		return ""
-	case !stops && !warns:
-		return silentlyMisread
-	case l.Plain() && stops:
-		return plainStops
-	case l.Plain():
+	case !stops && l.Plain():
 		return plainMisread
-	case l.unread != nil && !l.namesUnread(r):
-		return unreadUnnamed
+	case !stops && l.onlyMergesSplits(r):
+		return text.If(!l.disguisedSplits, mergedSplits)
+	case !stops:
+		return misread
+	case l.Plain() && l.suspicious == nil:
+		return plainStops
 	case l.unread != nil:
-		return ""
-	case warns && l.mergesSplits(r) && !l.disguisedSplits:
-		return mergedSplits
-	case warns && l.evidentStorage && l.labelsByFolder(r):
-		return storageAsClass
+		return text.If(!l.namesUnread(r), unreadUnnamed)
 	case !r.hasOffers():
 		return noOffer
 	}

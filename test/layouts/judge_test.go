@@ -19,8 +19,8 @@ func TestJudge(t *testing.T) {
 	}
 	suspicious, hard := plain, plain
 	suspicious.suspicious, hard.hard = []string{"something"}, []string{"something"}
-	stored, disguised, unread := hard, hard, hard
-	stored.evidentStorage, disguised.disguisedSplits, unread.unread = true, true, []string{"data.xlsx"}
+	disguised, unread := hard, hard
+	disguised.disguisedSplits, unread.unread = true, []string{"data.xlsx"}
 
 	set := func(digest, lastSplit string, secondClass int32) Result {
 		examples := []Example{{0, data.Train, []int32{0}}, {1, data.Train, []int32{secondClass}}, {2, lastSplit, []int32{1}}}
@@ -42,23 +42,21 @@ func TestJudge(t *testing.T) {
 		want         []string
 	}{
 		{"right", plain, right, right, nil},
-		{"suspicious", suspicious, warn(right, "--labels none"), merged, nil},
-		{"noisy", plain, warn(right, good), right, []string{needlessWarning}},
-		{"timid", suspicious, stop(good), right, []string{plainStops}},
-		{"plain and wrong", suspicious, warn(byFolder, good), right, []string{plainMisread}},
-		{"plain and silent", plain, byFolder, right, []string{silentlyMisread}},
-		{"asks", stored, stop(good), right, nil},
-		{"silent", hard, byFolder, right, []string{silentlyMisread}},
-		{"warns", hard, warn(byFolder, good), right, nil},
-		{"warns of storage", stored, warn(byFolder, good), right, []string{storageAsClass}},
-		{"warns of splits", hard, warn(merged, good), right, []string{mergedSplits}},
-		{"warns of disguised splits", disguised, warn(merged, good), right, nil},
+		{"suspicious", suspicious, stop(good), merged, nil},
+		{"noisy", suspicious, warn(right, good), right, []string{needlessWarning}},
+		{"timid", plain, stop(good), right, []string{plainStops}},
+		{"plain and wrong", suspicious, byFolder, right, []string{plainMisread}},
+		{"asks", hard, stop(good), right, nil},
+		{"silent", hard, byFolder, right, []string{misread}},
+		{"only warns", hard, warn(byFolder, good), right, []string{misread}},
+		{"merges splits", hard, merged, right, []string{mergedSplits}},
+		{"merges disguised splits", disguised, merged, right, nil},
 		{"gives up", hard, Result{Stop: "no"}, right, []string{noOffer}},
 		{"names the workbook", unread, Result{Stop: "data.xlsx is not read"}, right, nil},
 		{"hides the workbook", unread, Result{Stop: "no"}, right, []string{unreadUnnamed}},
 		{"misleads", hard, stop("--labels none"), merged, []string{noRightOffer}},
 		{"does not quote", hard, stop("--labels it's.csv"), right, []string{offerFails, noRightOffer}},
-		{"offers an error", suspicious, warn(right, "--labels none"), Result{Stop: "no"}, []string{offerFails}},
+		{"offers an error", hard, stop("--labels none"), Result{Stop: "no"}, []string{offerFails, noRightOffer}},
 		{"repeats itself", hard, stop("--labels none"), stop("--labels none"), []string{offerRepeats, noRightOffer}},
 		{"forgets", plain, lost, right, []string{notResumed}},
 	} {

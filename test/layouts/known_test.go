@@ -33,7 +33,7 @@ func parseKnownFaults(text string) (knownFaults, error) {
 		_, err := fmt.Sscan(name, &l.Seed, &l.Words)
 		if err != nil || name != l.name() || l.Words != Real && l.Words != Nonsense || kind == "" {
 			return nil, fmt.Errorf("%q: want a seed, real or nonsense, a colon and a kind of fault", line)
-		} else if kind == silentlyMisread {
+		} else if kind == misread {
 			return nil, fmt.Errorf("%q: a silent misreading must be mended", line)
 		}
 		known[name] = append(known[name], kind)
@@ -67,14 +67,14 @@ func TestKnownFaults(t *testing.T) {
 		{"other words", Nonsense, []string{plainStops}, []string{plainStops}},
 		{"a further fault", Real, []string{plainStops, noOffer}, []string{noOffer}},
 		{"mended", Real, nil, []string{mendedFault}},
-		{"silent", Real, []string{silentlyMisread}, []string{silentlyMisread, mendedFault}},
+		{"silent", Real, []string{misread}, []string{misread, mendedFault}},
 	} {
 		faults := known.unexpected(&Layout{Seed: 17, Words: c.words}, lists.Map(c.kinds, func(kind string) Fault { return Fault{Kind: kind} }))
 		if got := lists.Map(faults, func(f Fault) string { return f.Kind }); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
-	for _, line := range []string{"17 real: " + silentlyMisread, "17 real", "17: " + noOffer, "17 fake: " + noOffer, "017 real: " + noOffer} {
+	for _, line := range []string{"17 real: " + misread, "17 real", "17: " + noOffer, "17 fake: " + noOffer, "017 real: " + noOffer} {
 		if _, err := parseKnownFaults(line); err == nil {
 			t.Errorf("%q is accepted", line)
 		}

@@ -107,7 +107,7 @@ func (l *Layout) inNames() {
 }
 
 func (l *Layout) inLabelFiles() {
-	l.classes, l.evidentStorage = pick(l, numbers[:3], numbers, l.classes), true
+	l.classes = pick(l, numbers[:3], numbers, l.classes)
 	l.chooseSplits()
 	l.draw()
 	ending, form := pick(l, ".cls", ".cls", ".txt", ".json"), pick(l, "%s", "%s\n")

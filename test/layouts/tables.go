@@ -135,8 +135,8 @@ func (l *Layout) inTables() {
 	default:
 		table(name, all)
 	}
-	l.evidentStorage = stored && (documentedHeading || l.files["labels.csv"] != nil)
-	l.disguisedSplits = l.disguisedSplits || stored && !l.evidentStorage // class folders beside a table of their splits
+	evidentStorage := stored && (documentedHeading || l.files["labels.csv"] != nil)
+	l.disguisedSplits = l.disguisedSplits || stored && !evidentStorage // class folders beside a table of their splits
 	if l.shows(8, "a table of sizes") {
 		l.putCSV("sizes", file, attribute("width", "4"), attribute("height", "4"))
 	}

@@ -2,7 +2,6 @@ package layouts
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -44,6 +43,13 @@ func (r Result) labels(e Example) []string {
 	return slices.Sorted(slices.Values(lists.Map(e.Classes, func(class int32) string { return r.Classes[class] })))
 }
 
+// onlyMergesSplits reports whether r has the true examples and labels, but merges splits.
+func (l *Layout) onlyMergesSplits(r Result) bool {
+	unsplit := *l
+	unsplit.splits = nil
+	return unsplit.Right(r) && l.mergesSplits(r)
+}
+
 // mergesSplits reports whether one of a set's splits has examples of several true splits.
 func (l *Layout) mergesSplits(r Result) bool {
 	trueSplit := map[string]string{}
@@ -58,22 +64,6 @@ func (l *Layout) mergesSplits(r Result) bool {
 		trueSplit[got.Split] = want
 	}
 	return false
-}
-
-// labelsByFolder reports whether a set has the same labels throughout each folder.
-func (l *Layout) labelsByFolder(r Result) bool {
-	labels := map[string][]int32{}
-	for _, got := range r.Examples {
-		if got.Number >= len(l.examples) {
-			continue
-		}
-		dir := path.Dir(l.examples[got.Number].path)
-		if earlier, ok := labels[dir]; ok && !slices.Equal(earlier, got.Classes) {
-			return false
-		}
-		labels[dir] = got.Classes
-	}
-	return true
 }
 
 // Describe says what r is, and how it differs from the truth.

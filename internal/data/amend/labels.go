@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/data/dataset"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
@@ -30,6 +31,7 @@ type edit struct {
 	Labels
 	Options
 	index   map[string]int32 // of each class, by corrections.Class
+	byWidth map[string]int32 // likewise, after classnames.FoldWidth
 	changed map[int][]int32  // the new classes of files
 	record  corrections.Record
 	added   []string // classes that only corrections have
@@ -41,9 +43,10 @@ type edit struct {
 
 func newEdit(l Labels, o Options) *edit {
 	l.Classes, l.Of = slices.Clip(l.Classes), slices.Clone(l.Of)
-	e := &edit{Labels: l, Options: o, index: map[string]int32{}, changed: map[int][]int32{}, record: corrections.Record{}}
+	e := &edit{Labels: l, Options: o, index: map[string]int32{}, byWidth: map[string]int32{}, changed: map[int][]int32{}, record: corrections.Record{}}
 	for class, name := range l.Classes {
 		e.index[corrections.Class(name)] = int32(class)
+		e.byWidth[corrections.Class(classnames.FoldWidth(name))] = int32(class)
 		e.joined = max(e.joined, strings.Count(name, corrections.Separator))
 	}
 	return e
@@ -87,7 +90,8 @@ func (e *edit) find(parts []string) (classes []int32, _ error) {
 			e.index[corrections.Class(name)] = int32(len(e.Classes))
 			e.Classes, e.added = append(e.Classes, name), append(e.added, name)
 		}
-		classes = append(classes, e.index[corrections.Class(name)])
+		class, _ := e.classOf(name)
+		classes = append(classes, class)
 	}
 	slices.Sort(classes)
 	return slices.Compact(classes), nil
@@ -96,7 +100,7 @@ func (e *edit) find(parts []string) (classes []int32, _ error) {
 // known is find without errors and new classes. It reports whether the set has all the classes.
 func (e *edit) known(parts []string) (classes []int32, all bool) {
 	for _, name := range e.namesIn(parts) {
-		class, found := e.index[corrections.Class(name)]
+		class, found := e.classOf(name)
 		if !found {
 			return nil, false
 		}
@@ -126,8 +130,16 @@ func (e *edit) namesIn(parts []string) (names []string) {
 }
 
 func (e *edit) has(name string) bool {
-	_, found := e.index[corrections.Class(name)]
+	_, found := e.classOf(name)
 	return found
+}
+
+// classOf returns the class of a name. If none has that name, it may differ in Unicode width.
+func (e *edit) classOf(name string) (class int32, found bool) {
+	if class, found = e.index[corrections.Class(name)]; !found {
+		class, found = e.byWidth[corrections.Class(classnames.FoldWidth(name))]
+	}
+	return class, found
 }
 
 func (e *edit) some() string {

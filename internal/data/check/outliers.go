@@ -8,7 +8,7 @@ import (
 )
 
 // This file finds numeric targets that are probably not measurements: codes for a missing value, typing
-// errors, and values in another unit. Training warns about them, and `data check` lists them.
+// errors, and values in another unit. Training asks or warns about them, and `data check` lists them.
 //
 // It has no list of codes. Like Dixon's Q test, it compares a gap in the sorted values with the spread of the
 // values on the inner side of that gap. It counts each distinct value once, so many zeros, a saturated sensor or a

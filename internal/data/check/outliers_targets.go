@@ -2,6 +2,8 @@ package check
 
 import (
 	"fmt"
+	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,43 +73,55 @@ func (t OutlyingTarget) describe() string {
 	return fmt.Sprintf("the target %.60s is %s, far from its other values (%.7g to %.7g)", t.Name, listed, t.Ordinary.Low, t.Ordinary.High)
 }
 
-// OutlierWarnings returns the caution about a set's outliers, if it has any. declared is the value of --unlabelled, and
-// declarable says whether the set's format takes that flag.
-func OutlierWarnings(set dataset.Set, declared string, declarable bool) []reading.Warning {
-	found := OutliersIn(set)
-	if len(found) == 0 || declared == job.TableNone {
-		return nil
+// JudgeOutliers returns the caution about a set's outliers, if it has any. If some of them are probably codes for a
+// missing value, and o asks questions, it returns that question instead. removable says that --unlabelled can leave
+// out examples of the set.
+func JudgeOutliers(set dataset.Set, o dataset.Options, removable bool) ([]reading.Warning, error) {
+	found, declared := OutliersIn(set), o.Table.Unlabelled
+	if len(found) == 0 || slices.Contains(strings.Split(declared, ","), job.TableNone) {
+		return nil, nil
 	}
 	finding := strings.Join(lists.Map(found[:min(len(found), maxListed)], OutlyingTarget.describe), "; ")
 	if more := len(found) - maxListed; more > 0 {
 		finding += "; data check lists outliers in " + text.NumberOf(more, "more target")
 	}
-	caution := notice.Cautionf(OutliersCaution, "%s", finding)
-	switch codes := likelyCodes(found); {
-	case !declarable:
-		return []reading.Warning{reading.WarningOf(caution.Advise(OutliersRemedy))}
-	case len(codes) == 0:
-		return []reading.Warning{reading.WarningOf(caution.Advise("look for typing errors and other units; `--unlabelled NUMBER` leaves out the examples whose NUMBER stands for a missing value"))}
-	default:
-		caution.Text += "; such values distort the training and the metrics, so correct any typing errors and other units"
-		flag := func(value string) reading.Reading { return reading.Reading{Table: job.Table{Unlabelled: value}} }
-		list := strings.Join(codes, ",")
-		choices := []reading.Choice{{Meaning: strings.Join(codes, " or ") + " stands for a missing value", Add: flag(strings.TrimPrefix(declared+","+list, ","))}}
-		if declared == "" {
-			choices = append(choices, reading.Choice{Meaning: "the values are right", Add: flag(job.TableNone), Assumed: true})
-		}
-		return []reading.Warning{reading.WarningOf(caution, choices...)}
+	codes := likelyCodes(found)
+	if len(codes) == 0 {
+		return []reading.Warning{reading.WarningOf(notice.Cautionf(OutliersCaution, "%s", finding).
+			Advise("look for typing errors and other units%s", text.If(removable, "; `--unlabelled NUMBER` leaves out the examples whose NUMBER stands for a missing value")))}, nil
 	}
+	adding := func(values ...string) reading.Reading {
+		return reading.Reading{Table: job.Table{Unlabelled: strings.TrimPrefix(declared+","+strings.Join(values, ","), ",")}}
+	}
+	choices := []reading.Choice{{Meaning: "the values are right", Add: adding(job.TableNone), Assumed: true}}
+	if removable {
+		choices = slices.Insert(choices, 0, reading.Choice{Meaning: strings.Join(codes, " or ") + " stands for a missing value", Add: adding(codes...)})
+	} else {
+		finding += "; leave such examples out of the list if the value stands for a missing one"
+	}
+	if o.Asks() {
+		return nil, &reading.Ambiguity{Question: finding, Choices: choices}
+	}
+	w := reading.WarningOf(notice.Cautionf(OutliersCaution, "%s; such values distort the training and the metrics, so correct any typing errors and other units", finding), choices...)
+	w.Unanswered = o.Doubts()
+	return []reading.Warning{w}, nil
 }
 
-// likelyCodes returns the outliers to offer for --unlabelled: all if there are few, and otherwise the commonest of
-// those that repeat.
+// nines matches the numbers with which people traditionally code a missing value, such as -999 and 99.9.
+var nines = regexp.MustCompile(`^-?9[9.]*9$`)
+
+// likelyCodes returns the commonest outliers that probably stand for a missing value: those that repeat, consist of
+// nines, or are negative in a column that has no other negative values. Any other single value may be right.
 func likelyCodes(found []OutlyingTarget) (codes []string) {
 	const maxCodes = 4
-	all := commonestFirst(slices.Concat(lists.Map(found, func(t OutlyingTarget) []float64 { return t.Values })...))
-	for _, one := range all[:min(len(all), maxCodes)] {
-		if one.count > 1 || len(all) <= maxCodes {
-			codes = append(codes, strconv.FormatFloat(one.value, 'f', -1, 64))
+	var negative []float64
+	for _, t := range lists.Where(found, func(t OutlyingTarget) bool { return t.Ordinary.Low >= 0 }) {
+		negative = append(negative, lists.Where(t.Values, func(v float64) bool { return v < 0 && v == math.Trunc(v) })...)
+	}
+	for _, one := range commonestFirst(slices.Concat(lists.Map(found, func(t OutlyingTarget) []float64 { return t.Values })...)) {
+		code := strconv.FormatFloat(one.value, 'f', -1, 64)
+		if len(codes) < maxCodes && (one.count > 1 || nines.MatchString(code) || slices.Contains(negative, one.value)) {
+			codes = append(codes, code)
 		}
 	}
 	return codes

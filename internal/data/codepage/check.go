@@ -55,12 +55,12 @@ func (d *Decoder) noteAccident(phrases []string) notice.List {
 	}
 	gbk, _ := lookup("gbk") // the characters of EUC-KR and Big5 that are valid UTF-8 have bytes in the same range
 	p := cmp.Or(d.tables, gbk)
-	if slices.ContainsFunc(phrases, func(s string) bool { return !p.isMeant(s) && !isStray(s) }) {
+	if !p.fits(phrases...) || slices.ContainsFunc(phrases, func(s string) bool { return !p.isMeant(s) && !isStray(s) }) {
 		return nil
 	}
 	advice := "--encoding names another encoding, and --encoding utf-8 confirms this one"
 	if d.tables != nil {
-		advice = "--encoding does not apply to such a table: if the names are wrong, save it as UTF-8"
+		advice = fmt.Sprintf("--encoding %s,%[1]s applies to the tables too, and not only to the names of files", p.name)
 	}
 	return notice.List{
 		notice.Notef("guessed_encoding", "%.40q in the names of the classes is read as UTF-8, but its bytes are also %.40q in %s", phrases[0], p.decode(phrases[0]), p.name).

@@ -18,8 +18,11 @@ import (
 // It is safe for concurrent use.
 type Decoder struct {
 	tables, names *page // may be nil
-	paired        bool  // each was named on its own
-	namedUnicode  bool  // --encoding says that tables are in Unicode
+	// PrefersUTF8 keeps a table in UTF-8 if it is plausible as such, whatever --encoding says, as the first rules do.
+	PrefersUTF8 bool
+
+	paired       bool // each was named on its own
+	namedUnicode bool // --encoding says that tables are in Unicode
 
 	mu      sync.Mutex
 	guesses []guess
@@ -109,6 +112,9 @@ func (d *Decoder) Table(ctx context.Context, r io.Reader) (func(io.Reader) io.Re
 	defer d.mu.Unlock()
 	const least = 0.75 // below this score, the encoding was meant only for the names
 	switch p := d.tables; {
+	case d.overrulesUTF8(phrases):
+		d.decoded = true
+		return p.NewDecoder().Reader, err
 	case p == nil || !fits || d.renamed && !d.paired && p.usual == nil && p.score(phrases...) < least:
 		d.remember(phrases, windows, true)
 	case p == windows: // the table's reader knows it, also among cells in UTF-8
@@ -117,6 +123,15 @@ func (d *Decoder) Table(ctx context.Context, r io.Reader) (func(io.Reader) io.Re
 		return p.NewDecoder().Reader, err
 	}
 	return func(r io.Reader) io.Reader { return r }, err
+}
+
+// overrulesUTF8 reports whether the phrases of a table are in the named encoding, although they are valid UTF-8 too. One
+// name for both tables and file names may be meant only for the latter, if it has decoded some. It needs d.mu.
+func (d *Decoder) overrulesUTF8(phrases []string) bool {
+	if d.tables == nil || d.PrefersUTF8 || d.renamed && !d.paired || len(phrases) == 0 {
+		return false
+	}
+	return utf8.ValidString(strings.Join(phrases, " ")) && d.tables.fits(phrases...)
 }
 
 // survey returns the distinct phrases of a text, and whether it fits the encoding of tables. A file that

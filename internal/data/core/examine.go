@@ -102,10 +102,11 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	for _, w := range told.Warnings {
 		if at := slices.IndexFunc(findings, func(f check.Finding) bool { return f.Kind == check.Outlier }); at >= 0 && w.Plain().Name == check.Outlier {
 			// The finding has the cases, and the warning knows the flags.
+			findings[at].Serious = findings[at].Serious || w.Unanswered
 			findings[at].Remedy = text.If(len(w.Choices) > 0, "correct any typing errors and other units; ") + w.Remedy()
 			continue
 		}
-		findings = append(findings, check.Finding{Kind: w.Plain().Name, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
+		findings = append(findings, check.Finding{Kind: w.Plain().Name, Serious: w.Unanswered, Summary: printable.Text(w.Finding), Remedy: w.Remedy()})
 	}
 	locate := func(at int) (l Located) {
 		l.Split, l.Index = n.Locate(at)

@@ -40,7 +40,7 @@ func WriteImageList(ctx context.Context, s *Set, f *os.File, labelled bool) (err
 		}
 	}
 	eachLeftOut(s.allLeftOut(), func(file, reason string) {
-		write(listedImage{file: file, split: "left_out", reason: csvout.Text(reason)})
+		write(listedImage{file: file, split: dataset.LeftOutSplit, reason: csvout.Text(reason)})
 	})
 	if err = cmp.Or(err, buffer.Flush()); err != nil {
 		return err

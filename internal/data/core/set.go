@@ -46,6 +46,8 @@ type Set struct {
 	// LabelTable and LabelColumn are the job.Table.Path and LabelColumn that were inferred, if Options.Recorded
 	// needs them to read the same set.
 	LabelTable, LabelColumn string
+	// SplitSources has the TrainFrom, ValFrom and TestFrom that were inferred. Options.Recorded needs them too.
+	SplitSources job.Layout
 	// Outputs is Options.Outputs if that has changed the classes, else 0.
 	Outputs int
 	// Corrected records the corrections that have changed the set, as job.Source.Corrected does.

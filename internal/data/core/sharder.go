@@ -176,6 +176,7 @@ func (s sharder) explain(set *Set) {
 	set.testFolder, set.names, set.Regrouped = s.files.TestFolder, s.names(), s.regrouped
 	set.LabelsFrom, set.Separator, set.Warnings = s.files.LabelsFrom, s.files.Separator, s.files.Warnings
 	set.LabelTable, set.LabelColumn, set.Outputs = s.files.LabelTable, s.files.LabelColumn, s.files.Outputs
+	set.SplitSources = s.files.SplitSources
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
 	set.findGroups = s.findGroups

@@ -50,3 +50,10 @@ func (o Options) NamesSources() bool {
 
 // NamedLabels returns the value of --label-column or --target-column.
 func (o Options) NamedLabels() string { return cmp.Or(o.Table.LabelColumn, o.Table.TargetColumn) }
+
+// Doubts reports whether a doubt about the files needs an answer. A run's job file gets the usual reading, and so
+// do the first rules.
+func (o Options) Doubts() bool { return !o.Recorded && !o.Rules.First() }
+
+// Asks reports whether such a doubt stops the command. An examination lists it among its findings instead.
+func (o Options) Asks() bool { return o.Doubts() && o.Summary == nil }

@@ -33,6 +33,9 @@ type LeftOut struct {
 	Listing string   `json:"-"`
 }
 
+// LeftOutSplit stands in the column of splits for such an image, in a run's list of images.
+const LeftOutSplit = "left_out"
+
 // LeftOutFiles returns the count of some files, or nothing if there are none.
 func LeftOutFiles(reason string, files []string) []LeftOut {
 	if len(files) == 0 {

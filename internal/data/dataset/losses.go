@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"convoy/internal/data/imagefile"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -19,20 +20,33 @@ type Loss struct {
 	Bands int // how many channels, or pages, all images of the set have to choose from, or 0 if some have none to spare
 }
 
-// String says what is lost and, after a colon, what to do. It offers flags that together reach the first bands.
-func (l Loss) String() string {
-	const mostOffers, each = 4, len(job.Bands{})
-	if l.Bands < 2 {
-		return l.Kind.String()
+// FirstBands returns the bands from 1 to n, which is at most 3.
+func FirstBands(n int) (b job.Bands) {
+	for i := range n {
+		b[i] = i + 1
 	}
-	var offers []string
-	for read := 0; read < l.Bands && len(offers) < mostOffers; read += each {
+	return b
+}
+
+// Offers returns choices of bands that together reach the first ones, or nil if there is no choice.
+func (l Loss) Offers() (offers []job.Bands) {
+	const mostOffers, each = 4, len(job.Bands{})
+	for read := 0; l.Bands > 1 && read < l.Bands && len(offers) < mostOffers; read += each {
 		var b job.Bands
 		for i := range min(each, l.Bands) {
 			b[i] = max(0, min(read, l.Bands-each)) + i + 1
 		}
-		offers = append(offers, "`--bands "+b.String()+"`")
+		offers = append(offers, b)
 	}
+	return offers
+}
+
+// String says what is lost and, after a colon, what to do.
+func (l Loss) String() string {
+	if l.Bands < 2 {
+		return l.Kind.String()
+	}
+	offers := lists.Map(l.Offers(), func(b job.Bands) string { return "`--bands " + b.String() + "`" })
 	if l.Kind == imagefile.LostPages {
 		return fmt.Sprintf("only the first of %d pages is read: "+
 			"choose up to three pages, as with %s, or save those that matter as files of their own", l.Bands, strings.Join(offers, " or "))

@@ -107,7 +107,8 @@ type Set struct {
 	LabelsFrom string
 	// Separator, LabelTable, LabelColumn and Corrected are as in data.Set.
 	Separator, LabelTable, LabelColumn, Corrected string
-	Outputs                                       int // likewise
+	Outputs                                       int        // likewise
+	SplitSources                                  job.Layout // likewise
 	// Uncorrected has the classes, targets and examples as they are without the corrections, if those must not
 	// change how the set is divided. It has the excluded training images too. Otherwise it is nil.
 	Uncorrected *Set

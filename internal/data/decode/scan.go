@@ -58,6 +58,11 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	s.outside = newOutside(ctx, o.Options, len(s.Files))
 	s.outside.spool, s.outside.keep = o.Spool, keep
 	o.SkipBroken = o.SkipBroken || o.Summary != nil
+	bands, err := s.chooseBands(ctx, o.Options)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	o.Values.Bands = bands
 	convert := s.convertAll
 	if o.OnlyDamaged {
 		convert = s.convertIntact
@@ -89,7 +94,7 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	transparent := s.noteTransparent(o.Options)
 	s.excuseEmpty(to.Values.Intensity)
 	losses, err := s.noteLosses(o.Options)
-	if err != nil {
+	if err = cmp.Or(err, s.whichBands(losses, o.Options)); err != nil {
 		return dataset.Set{}, err
 	}
 	set := s.set(first.shape)
@@ -98,6 +103,9 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	set.Skipped, set.Side, set.Transparent, set.Summarised = skipped, to.side, transparent, o.Summary != nil
 	set.LeftOut = slices.Concat(leftOut, dataset.LeftOutParts(losses), dataset.LeftOutFiles(dataset.UnusedSplit, s.unusedSplit))
 	s.judgeWindow(&set)
+	if err := s.whichWindow(&set, o.Options); err != nil {
+		return dataset.Set{}, err
+	}
 	s.judgePages(&set)
 	to.useCache(o.PhotoCache, len(s.Files))
 	if err := s.addExamples(&set, to, o, keep); err != nil {

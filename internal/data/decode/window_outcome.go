@@ -95,6 +95,21 @@ func (s *List) judgeWindow(set *dataset.Set) {
 	}
 }
 
+// whichWindow turns the first warning of judgeWindow into a question, unless the user has given the window. An
+// examination keeps the warnings.
+func (s *List) whichWindow(set *dataset.Set, o dataset.Options) error {
+	if len(set.Warnings) == 0 || o.Values.Intensity != (job.Intensity{}) || !s.choosesPixels(o) {
+		return nil
+	}
+	for i := range set.Warnings {
+		set.Warnings[i].Unanswered = true
+	}
+	if w := set.Warnings[0]; o.Asks() {
+		return &reading.Ambiguity{Question: w.Finding, Choices: append(w.Choices, choosing("that is right", set.Values.Intensity))}
+	}
+	return nil
+}
+
 // excuseEmpty forgives the images that are flat within the window, if others are not: a set of sparse
 // images has empty fields.
 func (s *List) excuseEmpty(w job.Intensity) {

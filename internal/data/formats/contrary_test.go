@@ -62,7 +62,7 @@ func (s study) rightOffer(dir string, given reading.Reading) (right reading.Choi
 	s.t.Helper()
 	all = offered(s.open(dir, given, false))
 	for _, c := range all {
-		if set, err := s.open(dir, given.With(c.Add), false); err == nil && s.isRight(set) && graveOf(set, "table") == "" && graveOf(set, "keys") == "" {
+		if set, err := s.open(dir, given.With(c.Add), false); err == nil && s.isRight(set) && graveOf(set, "table") == "" {
 			if again, err := s.open(dir, given.With(c.Add), true); err != nil || again.Manifest.Digest() != set.Manifest.Digest() {
 				s.t.Errorf("a record with %s gives another set: %v", c.Add, err)
 			}
@@ -116,15 +116,14 @@ func TestKeysThatFitTwoPlaces(t *testing.T) {
 			}
 			byHand := flagsIn("--labels labels.csv --file-column patient")
 			byHand.SkipBroken = c.rows > c.slices && c.rows > c.patients
-			set, err := s.open(dir, byHand, false)
+			set, err := s.open(dir, byHand, true)
 			if err != nil || s.isRight(set) != c.released {
-				t.Fatalf("the column alone must keep its reading: %v", err)
+				t.Fatalf("a record with the column alone must keep its reading: %v", err)
 			}
-			if !c.released {
+			if _, err := s.open(dir, byHand, false); reading.IsAmbiguity(err) == (name == "fewer slices") {
+				t.Errorf("by hand: %v", err)
+			} else if err != nil {
 				s.rightOffer(dir, byHand)
-			}
-			if grave := graveOf(set, "keys"); (grave == "") != (name == "fewer slices") {
-				t.Errorf("by hand: %q", grave)
 			}
 		})
 	}
@@ -160,8 +159,10 @@ func TestACounterOfCopiesIsContradicted(t *testing.T) {
 	}) {
 		t.Errorf("no offer has the objections: %v", all)
 	}
-	if set, err := s.open(dir, byHand, false); err != nil || !strings.Contains(graveOf(set, "table_contradicts_folders"), against) {
-		t.Errorf("by hand: %v, %v", offered(set, err), err)
+	s.rightOffer(dir, byHand)
+	contradicted := lists.Find(all, func(c reading.Choice) bool { return strings.Contains(c.Meaning, against) })
+	if set, err := s.open(dir, contradicted.Add, false); err != nil || !strings.Contains(graveOf(set, "table_contradicts_folders"), against) {
+		t.Errorf("with %s: %v, %v", contradicted.Add, offered(set, err), err)
 	}
 }
 
@@ -227,7 +228,7 @@ func TestASecondTableThatDisagrees(t *testing.T) {
 			if c.disagrees {
 				s.rightOffer(dir, first) // which leaves out b.csv
 				s.truth["p1_a.png"] = "well"
-				if other, err := s.open(dir, first.With(adviceWith(t, set, "--labels b.csv")), false); err != nil || !s.isRight(other) {
+				if other, err := s.open(dir, first.With(choiceWith(t, &reading.Ambiguity{Choices: offered(set, nil)}, "--labels b.csv")), false); err != nil || !s.isRight(other) {
 					t.Errorf("the offer of b.csv: %v", err)
 				}
 			}

@@ -22,6 +22,7 @@ import (
 func readDecoded(ctx context.Context, name, dir string, o dataset.Options) (dataset.Set, error) {
 	files := tree.New(tree.NewSpool(ctx, o))
 	files.Connect(ctx, cmp.Or(o.Scratch, os.TempDir()))
+	files.Decoder.PrefersUTF8 = o.Rules.First()
 	if err := files.Decoder.Use(o.Layout.Encoding); err != nil {
 		return dataset.Set{}, errors.Join(err, files.Close())
 	}

@@ -180,3 +180,22 @@ func TestEncodingThatIsNotAsked(t *testing.T) {
 	_, err = petCase{files: files, o: data.Options{Layout: job.Layout{Encoding: "klingon"}}}.open(t)
 	datafiles.CheckError(t, err, []string{"klingon", "shift_jis"})
 }
+
+// TestANamedEncodingIsObeyed: the bytes of 路 and 楼 in GBK are those of · and ¥ in UTF-8.
+func TestANamedEncodingIsObeyed(t *testing.T) {
+	files := translated(t, pets(t, "{n}.png", 8, petFiles{"a.csv": petRows("file,label", "{n}.png,{pet}", 0, 8)}), "路", "楼", "utf-8", "gbk")
+	classes := func(rules job.DataRules) string {
+		set, err := petCase{files: files, o: data.Options{Layout: job.Layout{Encoding: "gbk"}, Rules: rules}}.open(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(set.Manifest.ClassNames)
+	}
+	if current, first := classes(job.CurrentDataRules), classes(job.FirstDataRules); current != "[楼 路]" || first != "[¥ ·]" {
+		t.Errorf("the classes are %s, and %s under the first rules", current, first)
+	}
+	files["a.csv"] = append([]byte("\ufeff"), files["a.csv"]...)
+	if marked := classes(job.CurrentDataRules); marked != "[¥ ·]" {
+		t.Errorf("with a byte order mark the classes are %s", marked)
+	}
+}

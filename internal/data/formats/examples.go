@@ -15,6 +15,7 @@ import (
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/job"
 )
 
 // Such a file can name images anywhere on this machine, so it is read only if the user names it.
@@ -26,7 +27,7 @@ var examplesFormat = reader.Format{
 
 func readExamples(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, error) {
 	given := o.Given()
-	given.TargetColumn = ""
+	given.TargetColumn, given.Unlabelled = "", ""
 	if err := checkNoLabelFlags(given); err != nil {
 		return dataset.Set{}, err
 	}
@@ -37,6 +38,9 @@ func readExamples(ctx context.Context, at tree.Location, o tree.Request) (datase
 	}
 	if err := checkTargets(o.Table.TargetColumn, file.Targets); err != nil {
 		return dataset.Set{}, err
+	}
+	if len(file.Targets) == 0 && o.Table.Unlabelled != "" {
+		return dataset.Set{}, checkNoLabelFlags(reading.Reading{Table: job.Table{Unlabelled: o.Table.Unlabelled}})
 	}
 	list, err := listOf(file, path)
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 
 	"convoy/internal/data/arrays"
 	"convoy/internal/data/bucket"
-	"convoy/internal/data/check"
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/reader"
 	"convoy/internal/data/tree"
@@ -92,8 +91,9 @@ func readAsGiven(ctx context.Context, files *tree.Tree, name, dir string, o data
 		s.Notes.Add(uncorrected(files, f, o)...)
 	}
 	fitOutputs(&s, f.Name, o.Outputs)
-	declarable := f.Images && f.Name != examplesFormat.Name
-	s.Warnings = append(s.Warnings, check.OutlierWarnings(s, o.Table.Unlabelled, declarable)...)
+	if err := settleOutliers(&s, f, o); err != nil {
+		return dataset.Set{}, errors.Join(dataset.Escape(err), closeAll())
+	}
 	reword(&s, printable.Text)
 	s.Close = closeAll
 	return s, nil
@@ -116,8 +116,8 @@ func suit(o dataset.Options, f reader.Format, at tree.Location, dir string) erro
 	if forImages.Corrections == job.TableNone {
 		forImages.Corrections = ""
 	}
-	if f.Targets {
-		o.Table.TargetColumn = ""
+	if f.Targets && o.Table.TargetColumn != "" {
+		o.Table.TargetColumn, o.Table.Unlabelled = "", ""
 	}
 	var why string
 	switch {

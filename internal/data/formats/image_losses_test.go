@@ -53,9 +53,16 @@ func TestPagesAsBandsAreTold(t *testing.T) {
 		if c.want == "" && len(told) > 0 || c.want != "" && (len(told) != 1 || told[0].Weight != c.want || !strings.Contains(told[0].Text, c.says)) {
 			t.Errorf("%q: %v", c.descriptions, told)
 		}
-		notes := fmt.Sprint(mustOpen(t, dir, data.Options{}).Notes)
-		if strings.Contains(notes, "channels") != (c.descriptions[0] == channels) {
-			t.Errorf("%q without bands: %s", c.descriptions, notes)
+		set, err := data.Open("some", dir)
+		if declared := c.descriptions == [2]string{channels, channels}; declared && (err != nil || set.Manifest.Values.Bands != job.Bands{1, 2}) {
+			t.Errorf("declared channels are not read: %v", err)
+		} else if !declared {
+			datafiles.CheckError(t, err, []string{"--bands 1,2", "only the first"})
+		}
+		for _, o := range []data.Options{{Recorded: true}, {Rules: job.FirstDataRules}} {
+			if m := mustOpen(t, dir, o).Manifest; m.Channels != 1 {
+				t.Errorf("%q: a stored job gets %d channels", c.descriptions, m.Channels)
+			}
 		}
 	}
 }
@@ -67,7 +74,7 @@ func TestNarrowPagesAreReadWithAGraveCaution(t *testing.T) {
 		files[fmt.Sprintf("%c/%d.tif", 'a'+i/6, i)] = datafiles.TIFF(page, page, page)
 	}
 	dir := datafiles.Write(t, files)
-	for _, bands := range []string{"", "2"} {
+	for _, bands := range []string{"1", "2"} {
 		told := core.CautionsOf(mustOpen(t, dir, data.Options{Layout: job.Layout{Bands: bands}}).Warnings).Named("pages_as_bands")
 		if len(told) != 1 || told[0].Weight != notice.Grave || !strings.Contains(told[0].Remedy, "'YXC'") {
 			t.Errorf("with the bands %q: %v", bands, told)

@@ -184,7 +184,7 @@ func TestNumbersInArrays(t *testing.T) {
 
 func TestWhatContradictsTargets(t *testing.T) {
 	files := weighed(t, ",", "1|2|3")
-	for _, flag := range []string{"--label-column mass", "--label-separator none", "--blank absent", "--uncertain skip"} {
+	for _, flag := range []string{"--label-column file", "--label-separator none", "--blank absent", "--uncertain skip"} {
 		wantParts(t, petCase{files: files, o: table(flagsIn(flag + " --target-column mass").Table)}.numbers(t), "--target-column…"+flag)
 	}
 	files["convoy-corrections.csv"] = []byte("file,label\n0.png,7")

@@ -75,8 +75,8 @@ func TestNumbersInPathsOfferTheFlags(t *testing.T) {
 		name      func(i int) string
 		want, not string
 	}{
-		{func(i int) string { return fmt.Sprint(15+i/3, "/", i) }, "30 different numbers…measurements…assumed…--target-column value", "[^/]"},
-		{func(i int) string { return fmt.Sprint(i/3, "/", i) }, "30 different numbers…measurements…--target-column value", "assumed"},
+		{func(i int) string { return fmt.Sprint(15+i/3, "/", i) }, "30 different numbers…measurements…--target-column value…each number is a class", "[^/]"},
+		{func(i int) string { return fmt.Sprint(i/3, "/", i) }, "30 different numbers…measurements…--target-column value", "each number is a class"},
 		{func(i int) string { return fmt.Sprint(i/9, "/", i) }, "", "measurements"},
 		{func(i int) string { return fmt.Sprintf("%.1f_meter%d_%04d", float64(i/3)/10, i%7, i) }, "0.0 in 0.0_meter…--target-column value…0.0, 0.1", "of 0, 1"},
 		{func(i int) string { return fmt.Sprintf("%.2f", float64(i)/20) }, "0.00 in 0.00.png…--target-column value", "of 0, 1"},
@@ -107,14 +107,14 @@ func TestDeclaredCodesAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestOutliersInAnyTargetGetAWarning(t *testing.T) {
+func TestOutliersInAnyTargetStopTheCommand(t *testing.T) {
 	files, rows := many(t, 100, func(i int) string { return fmt.Sprint(i) }), "file,height,age\n"
 	for i := range 100 {
 		rows += fmt.Sprintf("%d.png,%d,%s\n", i, 150+i%40, map[bool]string{true: "-999.0", false: fmt.Sprint(20 + i%50)}[i < 3])
 	}
 	files["a.csv"] = []byte(rows)
 	const targets = "--target-column height,age"
-	wantParts(t, petCase{files: files, o: byFlags(targets)}.said(t), "age is -999 in 3 examples…(20 to 69)…`--unlabelled -999`")
+	wantParts(t, petCase{files: files, o: byFlags(targets)}.said(t), "age is -999 in 3 examples…(20 to 69)…--unlabelled -999…--unlabelled none")
 	for codes, leftOut := range map[string]string{"-999": "[no_label]", job.TableNone: "[]"} {
 		set, err := petCase{files: files, o: byFlags(targets + " --unlabelled " + codes)}.open(t)
 		if err != nil {

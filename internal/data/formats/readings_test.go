@@ -78,8 +78,6 @@ type story struct {
 	files  string // lines for laidOut, with semicolons between them
 	flags  string // given from the start
 	answer string // a part of the choice to take; "" if the set must not stop
-	advice string // a part of a warning's choice to take
-	warns  string // a part of a warning about the right reading; without it or advice there may be none
 	says   string // in the notes
 }
 
@@ -93,19 +91,17 @@ func tell(t *testing.T, plain string, stories map[string]story) {
 			if s.answer != "" {
 				r = r.With(choiceWith(t, err, s.answer))
 				set, err = openAs(t, dir, r, false)
-			} else if err == nil && s.advice != "" {
-				r = r.With(adviceWith(t, set, s.advice))
-				set, err = openAs(t, dir, r, false)
-			} else if err == nil && ((s.warns == "") != (set.Warnings == nil) || !strings.Contains(inFull(set.Warnings), s.warns)) {
-				t.Errorf("warnings %v, want %q", set.Warnings, s.warns)
 			}
 			if err != nil {
 				t.Fatalf("with %s: %v", r, err)
 			}
+			if set.Warnings != nil {
+				t.Errorf("with %s: warnings %v", r, set.Warnings)
+			}
 			if notes := strings.Join(set.Notes, "\n"); set.Manifest.Digest() != want || !strings.Contains(notes, s.says) || set.LabelsFrom == "" {
 				t.Fatalf("with %s: %d+%d examples of %q from %s; notes:\n%s", r, set.Manifest.Train, set.Manifest.Test, set.Manifest.ClassNames, set.LabelsFrom, notes)
 			}
-			r = r.With(flagsIn("--labels " + set.LabelTable))
+			r = r.With(flagsIn("--labels " + set.LabelTable)).With(reading.Reading{Layout: set.SplitSources})
 			if set, err = openAs(t, dir, r, true); err != nil || set.Manifest.Digest() != want {
 				t.Errorf("a record with %s: another set, or %v", r, err)
 			}
@@ -146,15 +142,6 @@ func choiceWith(t *testing.T, err error, part string) reading.Reading {
 	return reading.Reading{}
 }
 
-func adviceWith(t *testing.T, set *data.Set, part string) reading.Reading {
-	t.Helper()
-	all := &reading.Ambiguity{Question: fmt.Sprint("warnings ", set.Warnings)}
-	for _, w := range set.Warnings {
-		all.Choices = append(all.Choices, w.Choices...)
-	}
-	return choiceWith(t, all, part)
-}
-
 const (
 	inClasses = "{pet}/{nn}.png"
 	inSplits  = "{split}/{pet}/{nn}.png"
@@ -166,16 +153,15 @@ func TestPlainLayoutsDoNotStop(t *testing.T) {
 		"wrapper and preview": {files: "set/{pet}/{nn}.png; !preview.png; README.txt=see 00.png", says: "preview.png"},
 		"agreeing table":      {files: inClasses + "; a.csv:file,class_id|{nn}.png,{cat}", says: "--labels a.csv"},
 		"one-hot table":       {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{cat},{dog}"},
-		"credits":             {files: inClasses + "; info.csv:file,photographer|{nn}.png,Ann{part}", warns: "--labels info.csv --label-column photographer"},
-		"sizes and labels":    {files: "img/{nn}.png; a.csv:file,bytes|{nn}.png,10{part}; b.csv" + byName, says: "a.csv is not used", warns: "bytes"},
-		"credits and preview": {files: "set/{pet}/{nn}.png; !preview.png; info.csv:file,photographer|{nn}.png,Ann{part}", warns: "info.csv"},
+		"credits":             {files: inClasses + "; info.csv:file,photographer|{nn}.png,Ann{part}", says: "--labels info.csv --label-column photographer"},
+		"sizes and labels":    {files: "img/{nn}.png; a.csv:file,bytes|{nn}.png,10{part}; b.csv" + byName, says: "bytes"},
+		"credits and preview": {files: "set/{pet}/{nn}.png; !preview.png; info.csv:file,photographer|{nn}.png,Ann{part}", says: "info.csv"},
 		"captions":            {files: inClasses + "; {pet}/{nn}.txt=pet number {n}"},
 		"boxes":               {files: inClasses + "; {pet}/{nn}.txt={part} 0.5 0.5 0.2 0.2"},
 		"features":            {files: inClasses + "; features.npz=PK", says: "numpy files"},
 		"equal tables":        {files: "img/{nn}.png; a.csv" + byName + "; b.tsv" + byName},
 		"cameras' names":      {files: "0-6 {pet}/DSC_{nn}.png; 6-12 {pet}/IMG_{nn}.png"},
-		"views":               {files: "0-4 {pet}/{nn}_left.png; 4-8 {pet}/{nn}_right.png; 8-12 {pet}/{nn}_left.png", warns: "--label-pattern"},
-		"coordinates":         {files: inClasses + "; list_bbox.csv:file,x_1,y_1|{nn}.png,{n},{part}", warns: "list_bbox.csv"},
+		"coordinates":         {files: inClasses + "; list_bbox.csv:file,x_1,y_1|{nn}.png,{n},{part}", says: "list_bbox.csv"},
 		"dates in classes":    {files: "{pet}/{pet}_day{part}/{nn}.png"},
 	})
 }
@@ -183,8 +169,9 @@ func TestPlainLayoutsDoNotStop(t *testing.T) {
 func TestLabelsBesideStorageFoldersAreNeverPassedOver(t *testing.T) {
 	const stored = "batch{part}/{nn}.png"
 	for file, others := range map[string]string{
-		"labels.csv":  "labels.csv:key,label|other{nn}x,{pet}",
-		"survey.json": `0-1 survey.json={"images": [{"f": "` + strings.Join(spread("{nn}.png", 0, 12), `"}, {"f": "`) + `"}], "categories": []}`,
+		"labels.csv":      "labels.csv:key,label|other{nn}x,{pet}",
+		"survey.json":     `0-1 survey.json={"images": [{"f": "` + strings.Join(spread("{nn}.png", 0, 12), `"}, {"f": "`) + `"}], "categories": []}`,
+		"imagelabels.mat": "0-1 imagelabels.mat=MATLAB", ".xml": "batch{part}/{nn}.xml=<name>{pet}</name>",
 	} {
 		dir := laidOut(t, stored, others)
 		_, err := openAs(t, dir, reading.Reading{}, false)
@@ -193,20 +180,14 @@ func TestLabelsBesideStorageFoldersAreNeverPassedOver(t *testing.T) {
 			t.Errorf("%s: %+v, %v", file, set, err)
 		}
 	}
-	for file, others := range map[string]string{"imagelabels.mat": "0-1 imagelabels.mat=MATLAB", ".xml": "batch{part}/{nn}.xml=<name>{pet}</name>"} {
-		if w := mustOpen(t, laidOut(t, stored, others), data.Options{}).Warnings; !strings.Contains(fmt.Sprint(w), file) {
-			t.Errorf("%s is not named in %v", file, w)
-		}
-	}
 }
 
 func TestOtherSizesAndSegmentationsAreNoExamples(t *testing.T) {
 	tell(t, inClasses, map[string]story{
-		"thumbnails": {files: inClasses + "; !{pet}/{nn}-150x150.png; !{pet}/{nn}@2x.png", advice: "they are not examples"},
+		"thumbnails": {files: inClasses + "; !{pet}/{nn}-150x150.png; !{pet}/{nn}@2x.png", answer: "they are not examples"},
 	})
-	if w := mustOpen(t, laidOut(t, "JPEGImages/{nn}.png", "!SegmentationClass/{nn}.png"), data.Options{}).Warnings; !strings.Contains(fmt.Sprint(w), "SegmentationClass/00.png may be masks") {
-		t.Errorf("warnings %v", w)
-	}
+	_, err := openAs(t, laidOut(t, "JPEGImages/{nn}.png", "!SegmentationClass/{nn}.png"), reading.Reading{}, false)
+	datafiles.CheckError(t, err, []string{"SegmentationClass/00.png may be masks"})
 }
 
 func TestATestTableDoesNotDisplaceTheOthers(t *testing.T) {
@@ -219,21 +200,22 @@ func TestATestTableDoesNotDisplaceTheOthers(t *testing.T) {
 func TestReadingsCompete(t *testing.T) {
 	const parts, shards = "HAM_images_part_{part}/{nn}.png; ", "shard-00{part}.tar/{nn}.png; shard-00{part}.tar/{nn}"
 	tell(t, inClasses, map[string]story{
-		"storage":           {files: parts + "meta.csv:image_id,dx|{nn},{pet}", warns: "--labels none"},
+		"storage":           {files: parts + "meta.csv:image_id,dx|{nn},{pet}", says: "--labels none"},
 		"a JSON map":        {files: parts + "labels.json={" + strings.Join(spread(`"{nn}.png": "{pet}"`, 0, 12), ",") + "}"},
-		"dates":             {files: "2024-05-1{part}/{nn}.png; answers.txt:|{nn}.png {pet}", warns: "--labels none"},
+		"dates":             {files: "2024-05-1{part}/{nn}.png; answers.txt:|{nn}.png {pet}", says: "--labels none"},
 		"repository":        {files: "!doc/a.png; src/a/b/c/d/img/{nn}.png; src/a/b/c/d/labels.csv" + byName},
 		"unknown storage":   {files: "0-6 anna/{nn}.png; 6-12 ben/{nn}.png; a.csv" + byName, answer: "--labels a.csv"},
-		"another subject":   {files: inClasses + "; a.csv:file,weather|{nn}.png,fog{part}", warns: "--labels a.csv"},
-		"deeper subject":    {files: "data/{pet}/{nn}.png; !data/a.png; !assets/a.png; a.csv:file,weather|{nn}.png,fog{part}", advice: "only data"},
+		"another subject":   {files: inClasses + "; a.csv:file,weather|{nn}.png,fog{part}", answer: "the folders are"},
+		"deeper subject":    {files: "data/{pet}/{nn}.png; !data/a.png; !assets/a.png; a.csv:file,weather|{nn}.png,fog{part}", flags: "--labels none", answer: "only data"},
 		"swapped names":     {files: inClasses + "; a.csv:file,cat,dog|{nn}.png,{dog},{cat}", answer: "--labels none"},
 		"rival table":       {files: "img/{nn}.png; train.csv:file,label|{nn}.png,{part}; train_fixed.csv" + byName, answer: "train_fixed"},
-		"parts":             {files: "0-6 anna/{nn}.png; 6-12 ben/{nn}.png; 0-6 a1.csv" + byName + "; 6-12 a2.csv" + byName, answer: "a2.csv"},
+		"parts":             {files: "0-6 anna/{nn}.png; 6-12 ben/{nn}.png; 0-6 a1.csv" + byName + "; 6-12 a2.csv" + byName, flags: "--labels a1.csv,a2.csv", answer: "parts of one split"},
 		"a table a folder":  {files: "batch{nn}/1.png; batch{nn}/info.csv=file,label\n1.png,{pet}"},
 		"namesakes":         {files: "large/{nn}.png; !tiny/{nn}.png; a.csv" + byName, flags: "--labels a.csv", answer: "**/tiny"},
 		"names":             {files: "{pet}.{nn}.png", answer: "of cat, dog)"},
-		"names in storage":  {files: "batch{part}/{pet} ({nn}).png", advice: "of cat, dog)"},
-		"names at the end":  {files: "anna{part}/{nn}_{pet}.png", advice: "of cat, dog)"},
+		"views":             {files: "0-4 {pet}/{nn}_left.png; 4-8 {pet}/{nn}_right.png; 8-12 {pet}/{nn}_left.png", answer: "the folders are"},
+		"names in storage":  {files: "batch{part}/{pet} ({nn}).png", answer: "of cat, dog)"},
+		"names at the end":  {files: "anna{part}/{nn}_{pet}.png", answer: "of cat, dog)"},
 		"WebDataset":        {files: shards + ".cls={pet}; !assets/figure.png"},
 		"wrapped shards":    {files: "a/b/c/d/{part}.tar/{nn}.png; a/b/c/d/{part}.tar/{nn}.cls={pet}; !a/preview.png"},
 		"rival columns":     {files: "img/{nn}.png; a.csv:file,label|{nn}.png,{part}; b.csv:file,cat,dog|{nn}.png,{cat},{dog}", answer: "b.csv"},
@@ -241,22 +223,22 @@ func TestReadingsCompete(t *testing.T) {
 		"a folder of texts": {files: "images/{nn}.png; labels/{nn}.txt={pet}\r\n"},
 		"any ending":        {files: "{nn}.png; {nn}.png.kind={pet}", flags: "--labels .kind"},
 		"inner classes":     {files: "batch{part}/{pet}/{nn}.png", answer: "inner folders"},
-		"outer classes":     {files: "{pet}/side{part}/{nn}.png", warns: "inner folders"},
-		"deeper classes":    {files: "0-6 {pet}/big {pet}/{nn}.png; 6-12 {pet}/small {pet}/{nn}.png", warns: "inner folders"},
+		"outer classes":     {files: "{pet}/side{part}/{nn}.png", says: "read as one class"},
+		"deeper classes":    {files: "0-6 {pet}/big {pet}/{nn}.png; 6-12 {pet}/small {pet}/{nn}.png", answer: "outer folders"},
 	})
 }
 
 func TestCompanions(t *testing.T) {
 	stories := map[string]story{
-		"channels":         {files: "{pet}/{nn}_green.png; !{pet}/{nn}_red.png; !{pet}/{nn}_blue.png", advice: "_green.png are examples"},
-		"in names":         {files: "{nn}_{pet}.png; !{nn}_{pet}_mask.png", flags: `--label-pattern \d_(.+)\.png`, advice: "they are not"},
-		"wrapper":          {files: "face_mask/{pet}/{nn}.png; !face_mask/{pet}/thumbs/{nn}.png", advice: "they are not"},
-		"repository":       {files: "src/data/{pet}/{nn}.png; !doc/a.png", advice: "only src"},
+		"channels":         {files: "{pet}/{nn}_green.png; !{pet}/{nn}_red.png; !{pet}/{nn}_blue.png", answer: "_green.png are examples"},
+		"in names":         {files: "{nn}_{pet}.png; !{nn}_{pet}_mask.png", flags: `--label-pattern \d_(.+)\.png`, answer: "they are not"},
+		"wrapper":          {files: "face_mask/{pet}/{nn}.png; !face_mask/{pet}/thumbs/{nn}.png", answer: "they are not"},
+		"repository":       {files: "src/data/{pet}/{nn}.png; !doc/a.png", answer: "only src"},
 		"beside the table": {files: "images/{nn}.png; !annotations/trimaps/{nn}.png; annotations/list.txt:|{nn} {pet}"},
 		"a copy in parts":  {files: "a_{part}/{nn}.png; !b_{part}/{nn}.png; a.csv" + byName, flags: "--labels a.csv", answer: "**/b_"},
-		"endings":          {files: inClasses + "; !{pet}/{nn}.bmp", advice: "*.bmp"},
+		"endings":          {files: inClasses + "; !{pet}/{nn}.bmp", answer: "*.bmp"},
 		"tree":             {files: "rgb/{pet}/{nn}.png; !depth/{pet}/{nn}.png", answer: "only rgb"},
-		"examples":         {files: "0-10 " + inClasses + "; 10-12 {pet}/09_mask.png", warns: "--exclude none"},
+		"examples":         {files: "0-10 " + inClasses + "; 10-12 {pet}/09_mask.png", answer: "--exclude none"},
 		"rows":             {files: "a/{nn}.png; !b/x{nn}.png; a.csv:file,label|{nn}.png,{pet}\nx{nn}.png,ox", flags: "--exclude b", says: "leaves out 12 images"},
 		"table":            {files: inClasses + "; a.csv:file,label|{nn}.png,{part}", flags: "--exclude *.csv,typo", says: "typo matches nothing"},
 		"archive":          {files: "a.tar/{pet}/{nn}.png; b.zip=broken", flags: "--exclude b.zip"},
@@ -266,7 +248,7 @@ func TestCompanions(t *testing.T) {
 		"!{pet}/{nn}_mask.png", "0-1 !{pet}/{nn}_Segmentation_1.png", "!{pet}/thumb_{nn}.png", "!{pet}/{nn}.thermal.png", "!{pet}/ground_truth/{nn}.png",
 		"!masks/{nn}.png", "!{pet} GT/{nn}.png", "!docs/figure.png", "!unlabeled/x{nn}.png", "!test/x{nn}.png",
 	} {
-		stories[other] = story{files: inClasses + "; " + other, advice: "they are not examples"}
+		stories[other] = story{files: inClasses + "; " + other, answer: "they are not examples"}
 	}
 	tell(t, inClasses, stories)
 }
@@ -280,7 +262,7 @@ func TestSourcesOfSplits(t *testing.T) {
 		"splits inside":   {files: "{pet}/{split}/{nn}.png", answer: "outer folders"},
 		"two folders":     {files: "0-8 old/{pet}/{nn}.png; 8-12 new/{pet}/{nn}.png", answer: "old is for training"},
 		"two for train":   {files: "{split}_{part}/{pet}/{nn}.png", answer: "all of them"},
-		"names inside":    {files: "0-8 treino/{pet}.{nn}.png; 8-12 test/{pet}.{nn}.png", advice: "file names"},
+		"names inside":    {files: "0-8 treino/{pet}.{nn}.png; 8-12 test/{pet}.{nn}.png", answer: "file names"},
 		"inside classes":  {files: "0-8 " + inClasses + "; 8-12 later/{pet}/{nn}.png", flags: "--test-from later"},
 		"archive":         {files: train + "8-12 later.tar/{pet}/{nn}.png", flags: "--test-from later.tar"},
 		"shards":          {files: "s{part}.tar/{nn}.png; s{part}.tar/{nn}.cls={pet}", flags: "--train-from s[01].tar --test-from s2.tar"},
@@ -288,16 +270,16 @@ func TestSourcesOfSplits(t *testing.T) {
 		"one table":       {files: "p{part}/{nn}.png; a.csv" + byName, flags: "--test-from p2"},
 		"table, folder":   {files: "0-8 img/{nn}.png; 0-8 a.csv" + byName + "; 8-12 b/{pet}/{nn}.png", flags: "--train-from a.csv --test-from b"},
 		"folder's table":  {files: train + "8-12 b/{nn}.png; 8-12 b/gt.csv" + byName, flags: "--train-from train --test-from b"},
-		"Tiny ImageNet":   {files: train + "8-12 val/images/{nn}.png; 8-12 val/val_annotations.txt:|{nn}.png\t{pet}\t7{cat}\t6{dog}\t63", advice: "they are the splits"},
-		"GTSRB":           {files: train + "8-12 Test/{nn}.png; 0-8 Train.csv" + byName + "; 8-12 Test.csv" + byName, advice: "they are the splits"},
-		"Food-101":        {files: "images/" + inClasses + "; 0-8 meta/train.txt:|{pet}/{nn}; 8-12 meta/test.txt:|{pet}/{nn}", advice: "they are the splits"},
-		"numbered labels": {files: inClasses + "; 8-12 test.txt:|{pet}/{nn}.png {cat}", advice: "they are the splits"},
-		"split column":    {files: inClasses + "; a.csv:file,split|{nn}.png,{split}", advice: "they are the splits"},
+		"Tiny ImageNet":   {files: train + "8-12 val/images/{nn}.png; 8-12 val/val_annotations.txt:|{nn}.png\t{pet}\t7{cat}\t6{dog}\t63", says: "the splits come from"},
+		"GTSRB":           {files: train + "8-12 Test/{nn}.png; 0-8 Train.csv" + byName + "; 8-12 Test.csv" + byName, says: "the splits come from"},
+		"Food-101":        {files: "images/" + inClasses + "; 0-8 meta/train.txt:|{pet}/{nn}; 8-12 meta/test.txt:|{pet}/{nn}", says: "the splits come from"},
+		"numbered labels": {files: inClasses + "; 8-12 test.txt:|{pet}/{nn}.png {cat}", says: "the splits come from"},
+		"split column":    {files: inClasses + "; a.csv:file,split|{nn}.png,{split}", says: "the splits come from"},
 		"CUB": {
-			files: "images/" + inClasses + "; images.txt:|5{n} {pet}/{nn}.png; 8-12 train_test_split.txt:" + strings.Join(spread("5{n} 1", 0, 8), "\n") + "|5{n} 0", advice: "they are the splits",
+			files: "images/" + inClasses + "; images.txt:|5{n} {pet}/{nn}.png; 8-12 train_test_split.txt:" + strings.Join(spread("5{n} 1", 0, 8), "\n") + "|5{n} 0", says: "the splits come from",
 		},
 		"CelebA": {
-			files: "img/{nn}.png; a.csv" + byName + "; 8-12 list_eval_partition.txt:" + strings.Join(spread("{nn}.png 0", 0, 8), "\n") + "|{nn}.png 2", advice: "they are the splits",
+			files: "img/{nn}.png; a.csv" + byName + "; 8-12 list_eval_partition.txt:" + strings.Join(spread("{nn}.png 0", 0, 8), "\n") + "|{nn}.png 2", says: "the splits come from",
 		},
 	})
 }
@@ -363,10 +345,7 @@ func TestParquetAmongOthers(t *testing.T) {
 		"parts of one set": {"a/0.parquet": parquetFile(t, "first"), "b/0.parquet": parquetFile(t, "second")},
 	} {
 		dir := datafiles.Write(t, files)
-		set, err := openAs(t, dir, reading.Reading{}, false)
-		if err == nil { // class folders are read, with a warning
-			err = &reading.Ambiguity{Choices: []reading.Choice{{Meaning: answer, Add: adviceWith(t, set, answer)}}}
-		}
+		_, err := openAs(t, dir, reading.Reading{}, false)
 		if set, err := openAs(t, dir, choiceWith(t, err, answer), false); err != nil || set.Manifest.Digest() != want {
 			t.Errorf("%s: another set, or %v", answer, err)
 		}

@@ -145,9 +145,8 @@ func TestColumnsOfImages(t *testing.T) {
 	black := datafiles.Grey(t, 2, 2, 0)
 	pairs := petParquet(t, "a.parquet", 8, func(image []byte, pet string) pair { return pair{black, image, black, pet} })
 	sameAsFolders(t, "{pet}/{n}.png", 8, map[string]petCase{"chosen": {files: pairs, o: table(job.Table{FileColumn: "Side"}), says: []string{"Image (images), Mask (images)"}}})
-	if set, err := (petCase{files: pairs}).open(t); err != nil || !strings.Contains(fmt.Sprint(set.Warnings), "--file-column Side") {
-		t.Errorf("%+v, %v", set, err)
-	}
+	_, err := petCase{files: pairs}.open(t)
+	datafiles.CheckError(t, err, []string{"--file-column Image", "--file-column Side"})
 	for want, files := range map[string]petFiles{
 		"lists of images": petParquet(t, "a.parquet", 8, func(image []byte, pet string) album { return album{[][]byte{image, black}, pet} }),
 		"to_parquet":      {"dataset_dict.json": []byte("{}"), "train/state.json": []byte("{}"), "train/data-00000-of-00001.arrow": {0xff}},

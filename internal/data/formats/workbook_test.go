@@ -45,9 +45,9 @@ func TestWorkbooks(t *testing.T) {
 			"Base12/a.xlsx": book(t, petRows("file,label", "{n}.png,{pet}", 4, 6)), "Base13/a.xlsx": book(t, petRows("file,label", "{n}.png,{pet}", 6, 8)),
 		})},
 
-		"beside classes":         {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.xlsx": book(t, otherLabels)}), says: []string{"--labels labels.xlsx"}},
+		"beside classes":         {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.xlsx": book(t, otherLabels)}), o: table(job.Table{Path: job.TableNone}), says: []string{"--labels labels.xlsx"}},
 		"damaged beside classes": {files: pets(t, "{pet}/{n}.png", 8, petFiles{"labels.xlsx": book(t, otherLabels)[:99]}), says: []string{"damaged workbook"}},
-		"beside CSV":             {files: with(petFiles{"z.csv": petLabels, "labels.xlsx": book(t, otherLabels), "train.xlsm": {0, 0, 1}})},
+		"beside CSV":             {files: with(petFiles{"z.csv": petLabels, "labels.xlsx": book(t, otherLabels), "train.xlsm": {0, 0, 1}}), o: table(job.Table{Path: "z.csv"})},
 	})
 	images := pets(t, "images/{n}.png", 12, petFiles{"train.xlsx": book(t, petLabels), "test.xlsx": book(t, petRows("file,label", "{n}.png,{pet}", 8, 12))})
 	sameAsFolders(t, "{split}/{pet}/{nn}.png", 12, map[string]petCase{

@@ -1,6 +1,7 @@
 package imagefile
 
 import (
+	"io"
 	"slices"
 
 	"convoy/internal/job/coding"
@@ -54,6 +55,19 @@ func (t *tiffFile) stack() stack {
 	}
 	s.more = t.isVolume() || len(lists.Where(pages, func(p page) bool { return !p.preview })) > len(s.bands)
 	return s
+}
+
+// DeclaredChannels returns the number of grey pages that a TIFF file calls channels, if it has no other images. It returns 0
+// for all other files, and reads no pixels.
+func DeclaredChannels(r io.ReaderAt, size int64) int {
+	t, err := parseTIFF(file{r, size})
+	if err != nil || t.samples > 1 {
+		return 0
+	}
+	if s := t.stack(); len(s.bands) > 1 && s.kind == coding.Channels && !s.more {
+		return len(s.bands)
+	}
+	return 0
 }
 
 func (p page) unlike() bool { return !p.alike }

@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/sheet"
+	"convoy/internal/formats/csvout"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -89,12 +90,13 @@ type reader struct {
 	sets   [][]int32     // indices into Classes
 	listed map[int]bool  // the cells whose brackets are not the user's text
 	o      job.Table
+	rules  job.DataRules
 	given  bool // the user has said that the set is multi-label
 }
 
 // Read turns the labels in rows into classes, as far as o leaves that open.
-func Read(tables []Table, rows []Row, o job.Table) (Set, error) {
-	r := &reader{tables: tables, rows: slices.Clone(rows), listed: map[int]bool{}, o: o, given: o.Separator != "" && o.Separator != job.SeparatorNone}
+func Read(tables []Table, rows []Row, o job.Table, rules job.DataRules) (Set, error) {
+	r := &reader{rules: rules, tables: tables, rows: slices.Clone(rows), listed: map[int]bool{}, o: o, given: o.Separator != "" && o.Separator != job.SeparatorNone}
 	r.Separator, r.offer = o.Separator, offerTarget(tables[0].Labels[0], o)
 	for _, step := range []func() error{r.gather, r.readVectors, r.readFinding, r.readPresence, r.leaveOutUnlabelled} {
 		if err := step(); err != nil {
@@ -198,7 +200,8 @@ func (r *reader) gather() (err error) {
 func (r *reader) cellsOf(t Table) func(row int) (string, error) {
 	switch {
 	case len(t.Labels) == 1:
-		return func(row int) (string, error) { return t.Labels[0].Cell(row), nil }
+		cells := lists.Map(t.Labels[0].Values, func(cell string) string { return r.restored(t, cell) })
+		return func(row int) (string, error) { return cells[t.Labels[0].Cells[row]], nil }
 	case t.Labels.meanMarks():
 		return r.marked(t)
 	}
@@ -214,6 +217,14 @@ func (r *reader) cellsOf(t Table) func(row int) (string, error) {
 		}
 		return sheet.List(items), nil
 	}
+}
+
+// restored returns the label for which Convoy writes a cell, if the table is one that Convoy has written.
+func (r *reader) restored(t Table, cell string) string {
+	if r.rules.First() || !t.IsOwn() {
+		return cell
+	}
+	return csvout.Unescaped(csvout.Unguarded(cell))
 }
 
 // A laterRow names the image of an example again.

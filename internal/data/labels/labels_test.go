@@ -43,7 +43,7 @@ func readWith(t *testing.T, text string, o job.Table) (Set, error) {
 	for i, image := range table.Files.Cells {
 		rows = append(rows, Row{Index: i, Image: int(image)})
 	}
-	return Read([]Table{table}, rows, o)
+	return Read([]Table{table}, rows, o, job.CurrentDataRules)
 }
 
 // shown lists each example's class, or its several classes in brackets.

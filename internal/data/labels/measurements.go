@@ -73,22 +73,25 @@ func (s Set) CheckRepeats() error {
 // speak of labels, they need both.
 func (s Set) SuspectMeasured(c *sheet.Column) *reading.Ambiguity {
 	numbers := lists.Where(s.Classes, quantity.MatchString)
-	if !s.Targets.Exclusive() || len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies(c) {
+	const mostDigits = 10 // and grades, under any heading
+	headed := c.Heading == "" || rank(c) < rankOther
+	if !s.Targets.Exclusive() || len(numbers) <= mostDigits || headed && len(numbers) <= mostGrades || 10*len(numbers) < 9*len(s.Classes) || c.Named || identifies(c) {
 		return nil
 	}
 	gaps, sizes := HaveGaps(numbers), make([]int, len(s.Classes))
 	for _, e := range s.Examples {
 		sizes[e.Label]++
 	}
-	uneven, headed := slices.Max(sizes) > 2*slices.Min(sizes), c.Heading == "" || rank(c) < rankOther
+	uneven := slices.Max(sizes) > 2*slices.Min(sizes)
 	if !gaps && !uneven || headed && gaps != uneven {
 		return nil
 	}
-	return Ambiguity(MayBeMeasurements(fmt.Sprintf("the column %s has", c), len(numbers))+": "+s.offer,
+	return Ambiguity(MayBeMeasurements(fmt.Sprintf("the column %s has", c), len(numbers)),
+		Choice("the numbers are to be predicted", job.Table{TargetColumn: c.Flag()}, false),
 		Choice("each number is a class", job.Table{Separator: job.SeparatorNone}, true))
 }
 
-// NumbersAsClasses names the note about classes that are numbers, but do not look enough like measurements for a warning.
+// NumbersAsClasses names the note about classes that are numbers, but do not look enough like measurements for a question.
 const NumbersAsClasses = "numbers_as_classes"
 
 // NoteNumbers returns that note if a column whose heading does not speak of labels has several numbers, as a column of

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"convoy/internal/data/sheet"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/job"
@@ -19,8 +20,8 @@ type spelling struct {
 	rows int
 }
 
-// name finds the classes of each cell's parts. Parts that differ only in letter case, in spaces or in
-// how they write a number are one class.
+// name finds the classes of each cell's parts. Parts that differ only in letter case, in width, in spaces
+// or in how they write a number are one class.
 func (r *reader) name(parts [][]string) error {
 	exact := r.o.Spelling == job.SpellingExact || r.o.Spelling == "" && r.tables[0].Labels[0].Named
 	rows, _ := r.counts()
@@ -33,8 +34,11 @@ func (r *reader) name(parts [][]string) error {
 				continue
 			}
 			key := part
-			if !exact && utf8.RuneCountInString(part) > 1 { // a and A are classes of handwriting
-				key = Fold(part)
+			if !exact {
+				key = r.foldWidth(part)
+			}
+			if !exact && utf8.RuneCountInString(key) > 1 { // a and A are classes of handwriting
+				key = Fold(key)
 			}
 			class, known := classes[key]
 			if !known {
@@ -52,15 +56,28 @@ func (r *reader) name(parts [][]string) error {
 	if err := r.checkFractions(); err != nil || r.o.Spelling != "" {
 		return err
 	}
-	return checkMerged(spellings)
+	return r.checkMerged(spellings)
 }
 
-// checkMerged returns an ambiguity if a class has several spellings that differ in more than spaces or .0.
-func checkMerged(spellings [][]spelling) error {
-	plain := func(s spelling) []string { return strings.Fields(plainNumber(s.text)) }
+// foldWidth gives full-width and half-width characters their usual width. The first rules keep them apart.
+func (r *reader) foldWidth(label string) string {
+	if r.rules.First() {
+		return label
+	}
+	return classnames.FoldWidth(label)
+}
+
+// checkMerged returns an ambiguity if two spellings of a class may be two classes. That needs a number or a short code,
+// such as 01 beside 1 or Aa beside AA, of which neither spelling is rare. Width, spaces and .0 never tell classes apart.
+func (r *reader) checkMerged(spellings [][]spelling) error {
+	const longestCode, rare = 2, 5
+	plain := func(s spelling) []string { return strings.Fields(plainNumber(r.foldWidth(s.text))) }
 	for _, list := range spellings {
-		if s := lists.Find(list, func(s spelling) bool { return !slices.Equal(plain(s), plain(list[0])) }); s.rows > 0 {
-			return Ambiguity(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", list[0].text, s.text, list[0].rows, s.rows),
+		first := slices.MaxFunc(list, func(a, b spelling) int { return a.rows - b.rows })
+		isCode := utf8.RuneCountInString(first.text) <= longestCode || sheet.IsNumber(first.text)
+		s := lists.Find(list, func(s spelling) bool { return rare*s.rows >= first.rows && !slices.Equal(plain(s), plain(first)) })
+		if isCode && s.rows > 0 {
+			return Ambiguity(fmt.Sprintf("%.40q and %.40q, in %d and %d rows, may be one class or two", first.text, s.text, first.rows, s.rows),
 				Choice("they are one class", job.Table{Spelling: job.SpellingLoose}, true), Choice("they are two classes", job.Table{Spelling: job.SpellingExact}, false))
 		}
 	}

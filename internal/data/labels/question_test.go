@@ -70,12 +70,15 @@ func TestMeasurementsAreSuspected(t *testing.T) {
 		{"label", tail, false},
 		{"label", func(i int) int { return i % 50 * 7 }, false},
 		{"sign", dense, false},
+		{"count", func(i int) int { return min(i%13, i%17) }, true},
+		{"digit", func(i int) int { return min(i%10, i%17) }, false},
 		{"landmark_id", ages, false},
 		{"grade", func(i int) int { return 10 * (i % 7) }, false},
 	} {
 		text := rowsOf(c.heading, 1000, func(i int) string { return fmt.Sprint(c.value(i)) })
 		set, err := readWith(t, text, job.Table{LabelColumn: c.heading})
-		if got := set.SuspectMeasured(&sheet.Column{Heading: c.heading}) != nil; err != nil || got != c.want {
+		column, _ := new(sheet.Table).AddColumn(c.heading) // one column fits
+		if got := set.SuspectMeasured(column) != nil; err != nil || got != c.want {
 			t.Errorf("%.60s: suspected %t, %v", text, got, err)
 		}
 	}

@@ -70,8 +70,8 @@ func (s separator) suspectOther(cells []string) *reading.Ambiguity {
 	if err != nil || other == job.SeparatorNone {
 		return nil
 	}
-	return Ambiguity(fmt.Sprintf("%s divides no cell, so %.60q is read as one class", s.flag(), other.weigh(cells).example),
-		Choice("it lists several labels", job.Table{Separator: string(other)}, false))
+	return Ambiguity(fmt.Sprintf("%s divides no cell, such as %.60q", s.flag(), other.weigh(cells).example),
+		Choice("it lists several labels", job.Table{Separator: string(other)}, false), Choice("a cell is one class", job.Table{Separator: job.SeparatorNone}, true))
 }
 
 // oneOrSeveral returns the ambiguity of a cell that s would divide.

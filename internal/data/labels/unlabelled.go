@@ -70,10 +70,15 @@ func (r *reader) leaveOutUnlabelled() error {
 // look like missing labels.
 func (r *reader) checkNull(null []bool, trains []int) error {
 	var ambiguous, minuses []string
-	classes := 0
+	classes, codes, labelled, doubtful := 0, 0, 0, 0
 	for i := 1; i < len(null); i++ {
-		if !null[i] && trains[i] > 0 {
-			classes++
+		if cell := r.cells.Values[i]; !null[i] && trains[i] > 0 {
+			classes, labelled = classes+1, labelled+trains[i]
+			if upperCaseCode.MatchString(cell) {
+				codes++
+			}
+		} else if isMinus(cell) || mayBeClass(cell) {
+			doubtful += trains[i]
 		}
 	}
 	for i, cell := range r.cells.Values {
@@ -97,8 +102,16 @@ func (r *reader) checkNull(null []bool, trains []int) error {
 	for i := 0; len(ambiguous) > 1 && i < len(ambiguous); i++ {
 		choices = append(choices, Choice(fmt.Sprintf("only %s is a class", ambiguous[i]), r.asClasses(func(cell string) bool { return cell == ambiguous[i] }), false))
 	}
-	return Ambiguity(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(ambiguous, " or ")), choices...)
+	d := Ambiguity(fmt.Sprintf("in %s, %s may be a class or stand for a missing label", r.tables[0].Name, strings.Join(ambiguous, " or ")), choices...)
+	// Programs write these words for missing values. A class of that name has its share of the rows, or is a code among others.
+	const rare = 5
+	amongCodes := slices.Contains(ambiguous, "NA") && 2*codes > classes
+	d.Remote = rare*doubtful < labelled+doubtful && !amongCodes && minuses == nil
+	return d
 }
+
+// upperCaseCode matches names such as EU, beside which NA may be North America.
+var upperCaseCode = regexp.MustCompile(`^[A-Z]{2,3}$`)
 
 // failedFormula matches what spreadsheets show for a formula that has failed, in any language.
 var failedFormula = regexp.MustCompile(`^(#[¡¿]?\p{Lu}[\p{Lu}/0_ .]*[!?]|#\p{Lu}+/\p{Lu}+|#NV|#GETTING_DATA|Err: ?\d{3}|#{3,})$`)

@@ -194,7 +194,7 @@ func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguit
 	if e.sourceChosen() || e.o.AsksForTable() || e.o.NamesSources() {
 		return nil
 	}
-	d, tables := &reading.Ambiguity{}, lists.Where(e.caseTables(s.unused()), caseTable.divides)
+	d, tables := &reading.Ambiguity{Remote: true}, lists.Where(e.caseTables(s.unused()), caseTable.divides)
 	e.casesConfirm = slices.ContainsFunc(tables, func(t caseTable) bool { return t.confirms(e.index, s.view()) })
 	if e.casesConfirm {
 		return nil
@@ -207,6 +207,8 @@ func (e *evidence) suspectCases(_ context.Context, s *listing) *reading.Ambiguit
 		}
 		numbered := !t.outplaced && len(s.tables) == 0 && t.by.folders && len(s.Classes) > manyFolders && len(seriesOf(s.Classes)) == 1
 		d.Stops = d.Stops || numbered && t.declaresLabels() && !t.mayNameClasses()
+		foldersMayBeCases := len(s.tables) == 0 && (t.by.folders || e.areStorage(e.byFolder))
+		d.Remote = d.Remote && !t.declaresLabels() && !foldersMayBeCases
 		t.offered, offered = true, append(offered, t)
 	}
 	if offered == nil {

@@ -15,63 +15,80 @@ import (
 	"convoy/job"
 )
 
-// This file tells what speaks against the tables that have been read, even if the user has named them. Releases
-// have read such sets, and some rightly, so nothing here stops a command.
+// This file tells what speaks against the tables that have been read.
 
-// contraryEvidence returns cautions about the tables of s, and adds notes to it.
+// contraryEvidence returns cautions about the tables of s that the user has named.
 func (v *inventory) contraryEvidence(ctx context.Context, s *listing) (all []reading.Warning) {
 	if v.o.Recorded || len(s.Files) == 0 {
 		return nil
 	}
-	against := s.againstFolders()
-	if against != "" {
+	if against := s.againstFolders(); against != "" {
 		all = append(all, reading.WarningOf(notice.Gravef("table_contradicts_folders", "by %s, %s", s.tables[0].path, against).
 			Advise("check that the column %s names these images; --labels none alone takes the folders as the classes", s.tables[0].naming())))
 	}
-	all = append(all, v.rivalPlaces(ctx, s, against == "")...)
-	if dissents := s.dissents(ctx); dissents != nil {
-		text := fmt.Sprintf("the labels come from %s, but %s", few(pathsOfTables(s.tables)), dissents[0])
-		if len(dissents) > 1 {
-			text += "; the labels also differ in " + few(pathsOfTables(dissents[1:]))
+	if !v.sourceChosen() {
+		return all
+	}
+	if d := s.disagreement(ctx); d != nil {
+		last := len(d.Choices) - 1
+		choices := v.working(ctx, d.Choices[:last], s).kept
+		if v.works(ctx, d.Choices[last].Add) {
+			choices = append(choices, d.Choices[last])
 		}
-		caution := notice.Gravef("tables_disagree", "%s", text)
-		offers := s.evidence.dissentChoices(s, dissents)
-		last := len(offers) - 1
-		choices := v.working(ctx, offers[:last], s).kept
-		if v.works(ctx, offers[last].Add) {
-			choices = append(choices, offers[last])
-		}
-		all = append(all, reading.WarningOf(caution.Advise("merge them into one table with a row for each image"), choices...))
+		caution := notice.Gravef("tables_disagree", "%s", d.Question).Advise("merge them into one table with a row for each image")
+		all = append(all, reading.WarningOf(caution, choices...))
 	}
 	return all
 }
 
-// rivalPlaces returns a caution if the keys of a table fit other places too. A note is enough if the place that
-// was read fits better, and is otherwise plausible.
-func (v *inventory) rivalPlaces(ctx context.Context, s *listing, plausible bool) []reading.Warning {
+// suspectDissents asks which table is right if several disagree, and the user has named none.
+func (v *inventory) suspectDissents(ctx context.Context, s *listing) *reading.Ambiguity {
+	if v.sourceChosen() {
+		return nil
+	}
+	d := s.disagreement(ctx)
+	if d != nil { // the question stands even if the other table alone gives no set
+		d.Question += "; merge them if both are needed"
+		d.Choices = lists.Where(d.Choices, func(c reading.Choice) bool { return c.Assumed || v.works(ctx, c.Add) })
+	}
+	return d
+}
+
+// disagreement returns nil unless unused tables give some examples other labels.
+func (s *listing) disagreement(ctx context.Context) *reading.Ambiguity {
+	dissents := s.dissents(ctx)
+	if dissents == nil {
+		return nil
+	}
+	text := fmt.Sprintf("the labels come from %s, but %s", few(pathsOfTables(s.tables)), dissents[0])
+	if len(dissents) > 1 {
+		text += "; the labels also differ in " + few(pathsOfTables(dissents[1:]))
+	}
+	return &reading.Ambiguity{Question: text, Choices: s.evidence.dissentChoices(s, dissents)}
+}
+
+// rivalPlaces asks where the keys of a table are, if they fit several places in the paths. A note is enough if the
+// place that was read fits better, and is otherwise plausible.
+func (s *listing) rivalPlaces() *reading.Ambiguity {
 	for _, t := range lists.Where(s.tables, func(t *labelTable) bool { return t.placed }) {
 		x := t.index
 		c := x.contest(x.locateKeys(t.Files, x.sample(), false))
 		if c.rivals == nil {
 			continue
 		}
-		const name = "keys_fit_several_places"
 		rows := x.keyRows(t, t.Files)
-		finding := fmt.Sprintf("the column %s fits several places in the paths; it is assumed that %s", t.Files, c.describe(rows, c.leader, c.rivals[0]))
-		if plausible && c.favoursLeader() {
+		finding := fmt.Sprintf("the column %s fits several places in the paths", t.Files)
+		if c.favoursLeader() && s.againstFolders() == "" {
 			other := reading.Reading{Layout: job.Layout{GroupPattern: c.patternOf(c.rivals[0])}}
-			s.Notes.Add(notice.Notef(name, "%s", finding).Advise("`%s` chooses another place", other))
+			s.Notes.Add(notice.Notef("keys_fit_several_places", "%s; it is assumed that %s", finding, c.describe(rows, c.leader, c.rivals[0])).
+				Advise("`%s` chooses another place", other))
 			return nil
 		}
-		own := c.patternOf(c.leader)
-		offers := c.choices(rows, job.Table{})
-		confirm := lists.Find(offers, func(c reading.Choice) bool { return c.Add.GroupPattern == own })
-		choices := v.working(ctx, lists.Where(offers, func(c reading.Choice) bool { return c.Add != confirm.Add }), s).kept
-		confirm.Meaning = "the assumption is right"
-		if v.works(ctx, confirm.Add) {
-			choices = append(choices, assume(confirm))
+		choices, own := c.choices(rows, job.Table{}), c.patternOf(c.leader)
+		for i := range choices {
+			choices[i].Assumed = choices[i].Add.GroupPattern == own
 		}
-		return []reading.Warning{reading.WarningOf(notice.Gravef(name, "%s", finding).Advise("put the keys' place in parentheses with --group-pattern"), choices...)}
+		return &reading.Ambiguity{Question: finding, Choices: choices}
 	}
 	return nil
 }

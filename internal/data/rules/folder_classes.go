@@ -95,6 +95,7 @@ func (l *layout) addHeldOut(f *tree.Folder, split string) error {
 	if err != nil {
 		return err
 	}
+	l.matchWidths(left)
 	otherCase, trained := map[string]string{}, setOf(l.Classes) // Windows and macOS treat names as equal that differ only in case
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(left))) {
 		if !trained[name] {

@@ -197,30 +197,25 @@ func widened(f *tree.Folder, subjects map[string]dicomfile.Subject) *tree.Folder
 	return &wide
 }
 
-// tellPassed adds the notes about files that are left out for their format. Unused DICOM files get a
-// warning instead, if a flag can make them examples.
-func (v *inventory) tellPassed(ctx context.Context, s *listing) (warnings []reading.Warning) {
+// tellPassed adds the notes about files that are left out for their format.
+func (v *inventory) tellPassed(s *listing) {
 	read := v
 	if s.subjects != nil {
 		read = &inventory{at: v.at, cache: v.wider}
-	} else if _, dicom := v.countFurther(); dicom > 0 && !v.o.Recorded {
-		warnings = v.asWarnings(ctx, []*reading.Ambiguity{v.unusedDICOM()}, s)
 	}
 	var passed tree.Passed
 	for path, kind := range read.passed() {
-		if kind != dicomImage || warnings == nil {
-			passed.Add(path, kind)
-		}
+		passed.Add(path, kind)
 	}
 	remedy := "give them the usual ending of their format, such as .heic, .jp2 or .bmp"
-	if _, dicom := read.countFurther(); dicom > 0 && warnings == nil {
+	if _, dicom := read.countFurther(); dicom > 0 {
 		remedy = "exclude the others"
 	}
 	s.Notes.Add(passed.Notes("to read them, " + remedy)...)
-	return warnings
 }
 
-func (v *inventory) unusedDICOM() *reading.Ambiguity {
+// unusedDICOM asks about the DICOM files that s leaves out. The doubt is remote if the other images are their exports.
+func (v *inventory) unusedDICOM(s *listing) *reading.Ambiguity {
 	var paths []string
 	for path, kind := range v.passed() {
 		if kind == dicomImage {
@@ -228,6 +223,9 @@ func (v *inventory) unusedDICOM() *reading.Ambiguity {
 		}
 	}
 	n := len(paths)
+	if s.subjects != nil || n == 0 {
+		return nil
+	}
 	return &reading.Ambiguity{
 		Question: fmt.Sprintf("%s, such as %s, %s not used, since the other images in %s give a set", text.NumberOf(n, "DICOM file"), paths[0], dataset.Plural(n, "is", "are"), v.at.Path),
 		Choices: []reading.Choice{
@@ -235,6 +233,7 @@ func (v *inventory) unusedDICOM() *reading.Ambiguity {
 			{Meaning: "all images are examples", Add: tree.Excluding(job.TableNone)},
 			assume(reading.Choice{Meaning: "only those are examples", Add: excludingLike(paths)}),
 		},
+		Remote: v.areExported(),
 	}
 }
 

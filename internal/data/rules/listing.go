@@ -23,7 +23,7 @@ type listing struct {
 	missing     []string             // files that rows name
 	lost        []string             // the classes that only those rows have
 	unlabelled  []string             // images whose paths give no number to predict
-	ambiguities []*reading.Ambiguity // that the readers have passed, and that become warnings
+	ambiguities []*reading.Ambiguity // that the readers have passed, and that doubts.go settles
 	spools      []func() error       // copy images out of their tables
 
 	subjects map[string]dicomfile.Subject // as in cache

@@ -134,6 +134,9 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 	if e.mayHaveOthers(s) {
 		_, kinds := s.partners()
 		versions = suspectKinds("channels or versions of the same images", kinds, true)
+		if versions != nil { // a row for each case is meant to label its views
+			versions.Remote = len(s.tables) > 0 && s.tables[0].keyed != nil && areViews(kinds)
+		}
 	}
 	isDeclared := e.rival() != nil && e.rival().claim == declared
 	if !e.gathered || e.top.Total == 0 || e.sourceChosen() || e.o.AsksForTable() || isDeclared || e.confirmsFolders() {
@@ -143,6 +146,7 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 	if len(found) == 0 {
 		return versions
 	}
+	remote := !e.namesRival(s, found[0])
 	choices, confirm := e.nameOffers(found), e.confirm(s)
 	if len(choices) == 0 {
 		return versions
@@ -155,7 +159,18 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 		last := len(versions.Choices) - 1
 		choices, confirm.Add = append(choices, versions.Choices[:last]...), confirm.Add.With(versions.Choices[last].Add)
 	}
-	return &reading.Ambiguity{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards()}
+	return &reading.Ambiguity{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards(), Remote: remote && (versions == nil || versions.Remote)}
+}
+
+// namesRival reports whether the parts that a pattern finds in the file names are about as likely to be the labels as
+// the class folders. Numbers that recur in the classes are mostly cameras, sites or counters.
+func (e *evidence) namesRival(s *listing, pattern string) bool {
+	if len(s.tables) > 0 {
+		return false
+	}
+	parts := classesInNames(regexp.MustCompile(pattern), e.sampleNames(s.view())).counts()
+	areWords := !slices.ContainsFunc(slices.Collect(maps.Keys(parts)), hasDigit)
+	return e.areStorage(e.byFolder) || areWords && !e.o.Evaluates()
 }
 
 // sharedPart says that the part which a pattern finds in the file names recurs. Its example is two images of
@@ -181,6 +196,7 @@ func (v *inventory) readPattern(pattern string) (*listing, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.mergeWidths(v.o.Rules)
 	return s, s.checkLearnable(v.o.Options)
 }
 

@@ -74,7 +74,11 @@ func (e *evidence) suspectNamesakes(_ context.Context, s *listing) *reading.Ambi
 	if len(s.tables) > 0 {
 		return e.suspectOuterNamesakes(s)
 	}
-	return e.namesakes()
+	d := e.namesakes()
+	if d != nil {
+		d.Choices = append(d.Choices, assume(foldersAreClasses))
+	}
+	return d
 }
 
 // suspectOuterNamesakes looks at a table in one folder whose rows have found images in another, although

@@ -14,7 +14,7 @@ import (
 	"convoy/job"
 )
 
-// A command that stops also asks what the next one would ask or warn about, whichever column has the labels.
+// A command that stops also asks what the next one would ask, whichever column has the labels.
 
 // otherQuestions returns the questions about the images, their splits and their groups, if all choices read one table.
 func (t *trial) otherQuestions(ctx context.Context) (all []*reading.Ambiguity) {

@@ -102,22 +102,37 @@ func (e *evidence) suspectOtherLabels(ctx context.Context, s *listing) *reading.
 	}
 	var sources []string
 	var choices []reading.Choice
-	dissents := setOf(pathsOfTables(s.dissents(ctx))) // they have a caution of their own
+	remote := true
+	dissents := setOf(pathsOfTables(s.dissents(ctx))) // they have a question of their own
 	for _, r := range e.readings {
 		if r != own && !r.heldOut() && !dissents[r.tables[0].path] && slices.ContainsFunc(r.views, differs) {
 			sources, choices = append(sources, r.fileNames()), append(choices, e.choices(r)...)
+			remote = remote && !e.contests(r, own, s)
 		}
 	}
 	if own != nil && own.claim < declared && e.folders != nil && own.relate(e.byFolder) < renamed {
 		sources, choices = append(sources, "the folder names"), append(choices, foldersAreClasses)
+		remote = remote && (e.areStorage(e.byFolder) || minor(len(e.byFolder), own.size))
 	}
 	if len(choices) == 0 {
 		return nil
 	}
 	return &reading.Ambiguity{
 		Question: "the images could also get other labels from " + few(sources),
-		Choices:  append(choices[:min(len(choices), mostChoices)], assume(e.confirm(s))), Stops: e.storeFor(e.rivalWorkbook(s), s),
+		Choices:  append(choices[:min(len(choices), mostChoices)], assume(e.confirm(s))), Stops: e.storeFor(e.rivalWorkbook(s), s), Remote: remote,
 	}
+}
+
+// contests reports whether the table r is about as likely to have the labels as the source of s. That source is own,
+// or the folders if own is nil.
+func (e *evidence) contests(r, own *tableReading, s *listing) bool {
+	switch {
+	case r.claim < plausible || minor(r.size, len(s.Files)):
+		return false
+	case own != nil:
+		return r.claim >= own.claim && r.relate(s.view()) < renamed
+	}
+	return !e.confirmsFolders()
 }
 
 // differsFromFolders reports whether the images of r lie in several folders that are not its classes.

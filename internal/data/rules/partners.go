@@ -12,6 +12,7 @@ import (
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/decode"
+	"convoy/internal/data/imagefile"
 	"convoy/internal/data/tree"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
@@ -73,6 +74,13 @@ func suspectKinds(what string, some []*kind, versions bool) *reading.Ambiguity {
 	}
 	d.Choices = append(d.Choices, assume(reading.Choice{Meaning: "every image is an example", Add: tree.Excluding(job.TableNone)}))
 	return d
+}
+
+// areViews reports whether versions of images have one ending, and none is called a mask or the like.
+func areViews(versions []*kind) bool {
+	return !slices.ContainsFunc(versions, func(k *kind) bool {
+		return filepath.Ext(k.first) != filepath.Ext(versions[0].first) || slices.ContainsFunc(dataset.WordsOf(k.first), isCompanion)
+	})
 }
 
 // mayHaveOthers reports whether s may have images that are no examples.
@@ -253,7 +261,9 @@ func (s *listing) partnerClasses() []*kind {
 		if other := all[s.Classes[0]]; len(all) == 2 && other.count == k.count { // as 1.jpg and its mask 1.png
 			marks = marks || filepath.Ext(other.first) != filepath.Ext(k.first)
 		}
-		unlikeNumbering := len(pairs[label]) > 1 || len(repeats) < len(s.Classes)
+		stem := withoutEnding(filepath.Base(k.first))
+		counted := (len(dataset.WordsOf(stem)) == 0 || imageWords.spell(stem)) && !isCompanion(name) // as 1.png and img_1.png
+		unlikeNumbering := len(pairs[label]) > 1 || len(repeats) < len(s.Classes) && !counted
 		suspect := mirrors || marks || unlikeNumbering && nearlyAll(paired, k.count)
 		return suspect && k.count > 2 && nearlyAll(repeats[label], k.count)
 	})
@@ -261,8 +271,8 @@ func (s *listing) partnerClasses() []*kind {
 
 // suspectStrays looks for class folders that may hold a repository's figures, or images without a class.
 func (e *evidence) suspectStrays(_ context.Context, s *listing) *reading.Ambiguity {
-	const mostStrays = 4 // more small classes are a long tail
-	if !e.byClassFolders(s) || !e.mayHaveOthers(s) {
+	const mostStrays = 4                                                // more small classes are a long tail
+	if !e.byClassFolders(s) || !e.mayHaveOthers(s) || e.o.Evaluates() { // a network knows its classes
 		return nil
 	}
 	sizes, tiny := s.sizesOfClasses(), 0
@@ -273,11 +283,32 @@ func (e *evidence) suspectStrays(_ context.Context, s *listing) *reading.Ambigui
 		}
 	}
 	found, trained := kinds{}, s.Counts()
-	unlabelled := lists.Map(s.Classes, func(class string) bool { return len(s.Classes) > 2 && unlabelledWords.spell(class) })
+	unlabelled := lists.Map(s.Classes, func(class string) bool {
+		heldOut := namesSplit(class) && isHeldOut(folderPart(class).split)
+		return len(s.Classes) > 2 && (heldOut || unlabelledWords.spell(class))
+	})
+	endings := map[string]bool{} // of the other classes
 	for _, f := range s.Files {
 		if sizes[f.Label] == trained[f.Label] && (sizes[f.Label] <= tiny || unlabelled[f.Label]) {
 			found.add(s.Classes[f.Label], tree.Exactly(filepath.Dir(f.Path))+"/*"+tree.Literal(filepath.Ext(f.Path)), f) // the folder may also hold classes
+		} else {
+			endings[imagefile.Ending(f.Path)] = true
 		}
 	}
-	return suspectKinds("figures or other images without a class", found.where(func(string, *kind) bool { return true }), false)
+	strays := found.where(func(string, *kind) bool { return true })
+	d := suspectKinds("figures or other images without a class", strays, false)
+	if d == nil {
+		return nil
+	}
+	folders := e.top.ByPath()
+	// A rare class is likelier than figures if it has a few images, and its files are like those of the other classes.
+	d.Remote = !slices.ContainsFunc(strays, func(k *kind) bool {
+		const fewest, shareOfOne = 3, 10
+		label := slices.IndexFunc(s.Classes, func(class string) bool { return found[class] == k })
+		own := folders[filepath.Dir(k.first)]
+		single := k.count < fewest && shareOfOne*k.count <= len(s.Files)
+		unlike := !endings[imagefile.Ending(k.first)] || own != nil && len(own.Others) > 0
+		return unlabelled[label] || unlike || single && s.TestFolder == "" // a split holds only classes
+	})
+	return d
 }

@@ -35,9 +35,9 @@ func (e *evidence) suspectMeasuredPaths(ctx context.Context, s *listing) *readin
 	if len(s.tables) > 0 || e.o.AsksForFolders() || e.o.Evaluates() || !labels.AreManyNumbers(s.Classes) {
 		return nil
 	}
-	source, numbers, classes := "the file names have", e.asTarget(reading.Reading{}), reading.Choice{Assumed: true}
+	source, numbers, classes := "the file names have", e.asTarget(reading.Reading{}), assume(foldersAreClasses)
 	if e.byClassFolders(s) {
-		source, numbers, classes = "the folder names are", numbers.With(foldersAreClasses.Add), assume(foldersAreClasses)
+		source, numbers = "the folder names are", numbers.With(foldersAreClasses.Add)
 	}
 	finding := labels.MayBeMeasurements(source, len(s.Classes))
 	if !labels.HaveGaps(s.Classes) {

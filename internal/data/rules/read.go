@@ -29,14 +29,19 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 			}
 		}
 	}
-	var warnings []reading.Warning
-	if err == nil {
-		warnings, err = v.warnings(ctx, s)
-	}
 	if err != nil {
 		return dataset.Set{}, v.explainPassed(v.explain(ctx, err))
 	}
-	warnings = slices.Concat(v.contraryEvidence(ctx, s), warnings, v.tellPassed(ctx, s))
+	listed, sources := v.withDocumentedSplits(ctx, s)
+	if listed != nil {
+		v, s = v.with(sources), listed
+	}
+	warnings, err := v.settle(ctx, s)
+	if err != nil {
+		return dataset.Set{}, err
+	}
+	warnings = append(v.contraryEvidence(ctx, s), warnings...)
+	v.tellPassed(s)
 	attributes, err := s.attributes(o.Options)
 	for _, spool := range s.spools {
 		err = errors.Join(err, spool())
@@ -64,7 +69,7 @@ func Read(ctx context.Context, at tree.Location, o tree.Request) (dataset.Set, e
 	}
 	set.Attributes, set.Warnings, set.Skipped = attributes, append(warnings, set.Warnings...), append(s.missing, set.Skipped...)
 	set.Root, set.Found, set.LeftOut, set.LabelOrigins = at.Path, found, slices.Concat(absent, set.LeftOut), origins
-	set.LabelColumn = oneHot
+	set.LabelColumn, set.SplitSources = oneHot, sources.Layout
 	set.Damaged = set.Damaged || len(s.missing) > 0
 	set.LabelsFrom, set.Separator, set.LabelTable, set.Corrected = s.labelsFrom, s.separator, s.recorded, corrected.Corrected
 	return set, err
@@ -81,5 +86,6 @@ func (v *inventory) findOnce(ctx context.Context) (s *listing, err error) {
 		return nil, err
 	}
 	s.Notes = slices.Concat(v.remarks, s.Notes)
+	s.mergeWidths(v.o.Rules)
 	return s, nil
 }

@@ -74,6 +74,6 @@ func (e *evidence) replayedRival(rivals []*tableReading, lead *tableReading) *ta
 
 // assumed returns the flags with which reading goes on after an ambiguity, if it does.
 func assumed(ambiguity *reading.Ambiguity, recorded bool) (flags reading.Reading, goesOn bool) {
-	choice := lists.Find(ambiguity.Choices, func(c reading.Choice) bool { return c.Assumed })
+	choice := ambiguity.Assumed()
 	return choice.Add, choice.Assumed && (recorded || !ambiguity.Stops)
 }

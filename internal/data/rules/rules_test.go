@@ -147,8 +147,8 @@ func TestEverySuspicionHasAnExample(t *testing.T) {
 		"strays":          {{files: inClasses + "0-1 qzx/a.png", want: "--exclude './qzx/*.png'"}},
 		"lists of splits": {{files: inClasses + "0-8 treino.txt:|{pet}/{n}.png; 8-12 teste.txt:|{pet}/{n}.png", want: "--train-from treino.txt --test-from teste.txt"}},
 		"column of splits": {
-			{files: "images/{n}.png; a.csv:file,label,parte|{n}.png,{pet},{half}", want: "--train-from ana --test-from bo --split-column parte"},
-			{files: "images/{n}.png; a.csv" + byName + "; b.csv:file,parte|{n}.png,{half}", want: "--split-column parte"},
+			{files: "images/{n}.png; a.csv:file,label,holdout|{n}.png,{pet},{half}", want: "--train-from ana --test-from bo --split-column holdout"},
+			{files: "images/{n}.png; a.csv" + byName + "; b.csv:file,holdout|{n}.png,{half}", want: "--split-column holdout"},
 		},
 	}
 	for _, s := range suspicions {
@@ -179,13 +179,13 @@ func TestPlainFoldersGetNoWarning(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", files, err)
 		}
-		if warnings, err := v.warnings(t.Context(), s); warnings != nil || err != nil {
+		if warnings, err := v.settle(t.Context(), s); warnings != nil || err != nil {
 			t.Errorf("%s: %v, %v", files, warnings, err)
 		}
 	}
 }
 
-// TestWhichFoldersOfSplitsStop: folders with the same classes only raise a warning if one table lists them all.
+// TestWhichFoldersOfSplitsStop: folders with the same classes only get a note if one table lists them all.
 func TestWhichFoldersOfSplitsStop(t *testing.T) {
 	for files, want := range map[string]bool{
 		"{half}/{pet}/{n}.png; a.csv" + byName:                                 false,
@@ -201,7 +201,7 @@ func TestWhichFoldersOfSplitsStop(t *testing.T) {
 	}
 }
 
-// TestUnpairedMasksMayBeAClass: only a folder with one file for each image is left out without a warning.
+// TestUnpairedMasksMayBeAClass: only a folder with one file for each image is left out without naming that reading.
 func TestUnpairedMasksMayBeAClass(t *testing.T) {
 	for files, want := range map[string]bool{"{pet}/raw/{n}.png; 0-8 {pet}/mask/{n}.png": true, "{pet}/raw/{n}.png; {pet}/mask/{n}.png": false} {
 		v := example{files: files}.inventory(t)
@@ -209,8 +209,8 @@ func TestUnpairedMasksMayBeAClass(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", files, err)
 		}
-		if warnings, err := v.warnings(t.Context(), s); err != nil || strings.Contains(fmt.Sprint(warnings), "may be a class") != want {
-			t.Errorf("%s: %v, %v", files, warnings, err)
+		if _, err := v.settle(t.Context(), s); err != nil || strings.Contains(fmt.Sprint(s.Notes), "may be a class") != want {
+			t.Errorf("%s: %v, %v", files, s.Notes, err)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"convoy/internal/data/labels"
 	"convoy/internal/data/sheet"
-	"convoy/internal/data/tree"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/job"
@@ -206,6 +205,5 @@ func (e *evidence) dissentChoices(s *listing, all []dissent) (choices []reading.
 		}
 		choices = append(choices, c)
 	}
-	others := tree.Excluding(tree.Exactly(pathsOfTables(all)...))
-	return append(choices, assume(reading.Choice{Meaning: first.path + " is right", Add: others}))
+	return append(choices, ignoring(first.path+" is right", pathsOfTables(all)...))
 }

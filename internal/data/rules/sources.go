@@ -77,6 +77,7 @@ func (v *inventory) readSources(ctx context.Context) (*listing, error) {
 			return nil, fmt.Errorf("%s: none of its images has a label: name a folder of class folders, or the table of their labels", d.given[split])
 		}
 	}
+	s.mergeWidths(v.o.Rules)
 	return s, s.checkLearnable(v.o.Options)
 }
 

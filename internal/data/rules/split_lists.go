@@ -3,14 +3,17 @@ package rules
 import (
 	"cmp"
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/sheet"
+	"convoy/internal/data/tree"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
+	"convoy/internal/notice"
 )
 
 // splitList is a file that names the images of one split, as Food-101's train.txt does, or gives each
@@ -186,4 +189,26 @@ func (e *evidence) documentedSplits(ctx context.Context, s *listing, unused []*s
 		flags.TrainFrom, paths = "", lists.Where(paths, func(path string) bool { return filepath.ToSlash(path) != flags.TrainFrom })
 	}
 	return slices.Compact(paths), flags
+}
+
+// withDocumentedSplits returns s with the splits that lists with documented names give it, and their flags. It returns nil
+// if there are no such lists, or if they would drop examples or change their labels. suspectSplitLists then asks.
+func (v *inventory) withDocumentedSplits(ctx context.Context, s *listing) (*listing, reading.Reading) {
+	e := s.evidence
+	if e == nil || !v.o.Doubts() {
+		return nil, reading.Reading{}
+	}
+	unused, source := e.possibleLists(s)
+	paths, flags := e.documentedSplits(ctx, s, unused)
+	if paths == nil {
+		return nil, reading.Reading{}
+	}
+	flags = source.With(flags)
+	listed, err := v.try(ctx, flags)
+	if err != nil || !slices.Equal(listed.Classes, s.Classes) || !maps.Equal(listed.view().within(s.view()), s.view()) {
+		return nil, reading.Reading{}
+	}
+	listed.recorded = cmp.Or(flags.Path, listed.recorded)
+	listed.Notes.Add(notice.Notef("listed_splits", "the splits come from %s", few(paths)).Advise("`%s` ignores them", tree.Excluding(tree.Exactly(paths...))))
+	return listed, flags
 }

@@ -127,10 +127,11 @@ func (e *evidence) suspectMergedTables(_ context.Context, s *listing) *reading.A
 		return nil
 	}
 	parts := reading.Choice{Meaning: "they are parts of one split", Add: labelsIn(e.patternFor(pathsOfTables(s.tables)))}
+	likelySplits := areSplitLike(lists.Map(tables, func(t *labelTable) string { stem, _ := endingOf(t.path); return stem }))
 	return &reading.Ambiguity{
 		Question: fmt.Sprintf("in %s, the tables %s have the same columns and different images, as splits do", s.Root, few(pathsOfTables(tables))),
 		Choices:  append(splits, assume(parts)),
-		Stops:    areSplitLike(lists.Map(tables, func(t *labelTable) string { stem, _ := endingOf(t.path); return stem })),
+		Stops:    likelySplits, Remote: !likelySplits,
 	}
 }
 
@@ -190,13 +191,13 @@ func (e *evidence) suspectSplitFolders(_ context.Context, s *listing) *reading.A
 	return &reading.Ambiguity{
 		Question: fmt.Sprintf("in %s, the folders %s have the same classes, as splits do", s.Root, few(lists.Map(portions, func(p portion) string { return p.name }))),
 		Choices:  append(splitChoices(portions, byNeed, reading.Reading{}), assume(parts)), Stops: !e.sourceChosen() && likelySplits,
+		Remote: !likelySplits && listedTogether,
 	}
 }
 
-// suspectSplitColumn looks for a column whose two or three values each have several classes. In a table
-// without the labels, where such columns are mostly credits, one value must also outweigh the others.
+// suspectSplitColumn looks for a column whose two or three values each have several classes. Any attribute has that
+// structure, so its heading or one of its values must also name a split.
 func (e *evidence) suspectSplitColumn(_ context.Context, s *listing) *reading.Ambiguity {
-	const mostMarks = 3 // more are a column for each attribute
 	if !e.lacksSplits(s) || e.o.Table.SplitColumn != "" || e.o.AsksForFolders() || e.o.Layout.LabelPattern != "" {
 		return nil
 	}
@@ -210,15 +211,9 @@ func (e *evidence) suspectSplitColumn(_ context.Context, s *listing) *reading.Am
 		columns := lists.Where(t.Columns, func(c *sheet.Column) bool {
 			cells, values := c.Size()
 			free := !t.hasRole(c) && !isAside(c.Heading) && !(read && slices.Contains(t.Labels, c))
-			outweighs := read || 4*values*slices.Max(c.Counts) >= 5*cells
-			return free && outweighs && cells == len(c.Cells) && values > 1 && values <= len(byNeed) && t.viewBy(c).cutsAcross(s.view())
+			fewValues := cells == len(c.Cells) && values > 1 && values <= len(byNeed)
+			return free && fewValues && speaksOfSplits(c) && t.viewBy(c).cutsAcross(s.view())
 		})
-		if marks := lists.Where(columns, func(c *sheet.Column) bool { return c.Count(sheet.IsNumber) > 0 }); len(marks) > mostMarks {
-			columns = besides(columns, marks...)
-		}
-		if len(columns) > mostMarks {
-			continue
-		}
 		for _, c := range columns {
 			found = append(found, c)
 			all := valueChoices(c, labelsIn(text.If(len(s.tables) == 0, job.TableNone)))
@@ -230,10 +225,17 @@ func (e *evidence) suspectSplitColumn(_ context.Context, s *listing) *reading.Am
 	}
 	if choices == nil {
 		return nil
-	} else if len(s.tables) > 0 {
-		choices = append(choices, assume(withoutSplits))
 	}
-	return &reading.Ambiguity{Question: fmt.Sprintf("the values in %s may be splits", found), Choices: choices}
+	confirm := withoutSplits
+	if len(s.tables) == 0 {
+		confirm.Add = foldersAreClasses.Add
+	}
+	return &reading.Ambiguity{Question: fmt.Sprintf("the values in %s may be splits", found), Choices: append(choices, assume(confirm))}
+}
+
+// speaksOfSplits reports whether the heading or a value of c is the name of a split.
+func speaksOfSplits(c *sheet.Column) bool {
+	return namesSplit(c.Heading) || isSplitHeading(c.Heading) || slices.ContainsFunc(c.Values, namesSplit)
 }
 
 // valueChoices returns the ways to take the splits from the values of a column.
@@ -254,18 +256,26 @@ func valueChoices(c *sheet.Column, with reading.Reading) []reading.Choice {
 	return splitChoices(portions, free, with)
 }
 
+// possibleLists returns the unused tables that may list splits, and the flags that keep the source of the labels
+// if one of them does.
+func (e *evidence) possibleLists(s *listing) (unused []*surveyed, source reading.Reading) {
+	unused = lists.Where(s.unused(), func(t *surveyed) bool { return t.ending == "" })
+	if len(s.tables) == 0 && !e.sourceChosen() && slices.ContainsFunc(unused, (*surveyed).labelled) {
+		source = foldersAreClasses.Add
+	}
+	return unused, source
+}
+
 // suspectSplitLists looks for unused tables that name a part of the examples, or other images.
 func (e *evidence) suspectSplitLists(ctx context.Context, s *listing) *reading.Ambiguity {
 	if e.o.NamesSources() || e.o.Whole {
 		return nil
 	}
-	unused, examples := lists.Where(s.unused(), func(t *surveyed) bool { return t.ending == "" }), s.view()
-	var source reading.Reading
-	if len(s.tables) == 0 && !e.sourceChosen() && slices.ContainsFunc(unused, (*surveyed).labelled) {
-		source = foldersAreClasses.Add
-	}
+	unused, source := e.possibleLists(s)
+	examples := s.view()
 	ambiguity := func(paths []string, choices ...reading.Choice) *reading.Ambiguity {
-		return &reading.Ambiguity{Question: fmt.Sprintf("%s may give splits, which are not used", few(paths)), Choices: choices}
+		choices = append(choices, ignoring("they are no splits", paths...))
+		return &reading.Ambiguity{Question: fmt.Sprintf("%s may give splits", few(paths)), Choices: choices}
 	}
 	if paths, flags := e.documentedSplits(ctx, s, unused); paths != nil {
 		return ambiguity(paths, reading.Choice{Meaning: "they are the splits", Add: source.With(flags)})
@@ -288,5 +298,7 @@ func (e *evidence) suspectSplitLists(ctx context.Context, s *listing) *reading.A
 	if len(portions) == 0 || len(portions) > len(free) || areParts {
 		return nil
 	}
-	return ambiguity(pathsOfTables(tables), splitChoices(portions, free, source)...)
+	d := ambiguity(pathsOfTables(tables), splitChoices(portions, free, source)...)
+	d.Remote = !divide && !slices.ContainsFunc(tables, (*surveyed).labelled) // a list of some images may mean anything
+	return d
 }

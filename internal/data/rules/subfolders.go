@@ -51,7 +51,11 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 	if len(n.nested) == 1 && l.sharesClasses(n.nested[0], outer) { // as when an archive was unpacked twice
 		test := reading.Choice{Meaning: "it is for the test", Add: reading.Reading{Layout: job.Layout{TestFrom: filepath.ToSlash(n.nested[0].Path)}}}
 		class := reading.Choice{Meaning: "it is a class", Add: levels(depth(outer[0]), depth(outer[0]))}
-		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{Question: fmt.Sprintf("the folder %s is not used: it holds the same classes once more", n.nested[0].Path), Choices: []reading.Choice{test, class}})
+		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{
+			Question: fmt.Sprintf("the folder %s holds the same classes once more", n.nested[0].Path),
+			Choices:  []reading.Choice{test, class, ignoring("it holds no examples", n.nested[0].Path)},
+			Remote:   repeatsImages(n.nested[0], besides(outer, n.nested[0])),
+		})
 		return besides(outer, n.nested[0])
 	}
 	alone := len(n.nested) == 1 && len(n.nested[0].Images) == 0
@@ -66,7 +70,7 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 		}
 	}
 	var question string
-	stops := false
+	stops, likely := false, false
 	rest := f.Total - totalOf(n.nested)
 	restAreFigures := rest <= 2*tree.MaxPreviews && 50*rest <= f.Total
 	switch {
@@ -80,11 +84,39 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 		if question = l.mayHoldClasses(&n); question == "" {
 			return outer
 		}
+		likely = n.innerAreLikely()
 	}
-	if len(l.ambiguities) == 0 || stops {
+	if stops || likely && len(l.ambiguities) == 0 {
 		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{Question: fmt.Sprintf("in %s, %s", l.full(f), question), Choices: n.choices(), Stops: stops})
 	}
 	return outer
+}
+
+// repeatsImages reports whether a folder has nearly all images of some others again, by their classes and names. Splits may
+// number their files alike, but they differ in size.
+func repeatsImages(f *tree.Folder, others []*tree.Folder) bool {
+	key := func(path string) string { return filepath.Join(filepath.Base(filepath.Dir(path)), filepath.Base(path)) }
+	own, repeated := setOf(lists.Map(slices.Collect(f.ImagePaths()), key)), 0
+	for _, other := range others {
+		for path := range other.ImagePaths() {
+			if own[key(path)] {
+				repeated++
+			}
+		}
+	}
+	return nearlyAll(repeated, max(f.Total, totalOf(others)))
+}
+
+// outerAreStorage reports whether the names of the outer folders only count or store the images.
+func (n nesting) outerAreStorage() bool {
+	return areNumbered(namesOf(n.outer)) || !slices.Contains(namedLikeStorage(namesOf(n.outer)), false)
+}
+
+// innerAreLikely reports whether the subfolders are about as likely to be the classes as the outer folders. They are
+// not if they hold few of the images, or if they have numbers in their names, as patients and slides do.
+func (n nesting) innerAreLikely() bool {
+	named := lists.Where(n.inner, func(f *tree.Folder) bool { return !hasDigit(f.Name) })
+	return n.outerAreStorage() || most(totalOf(named), totalOf(n.outer))
 }
 
 // mayBeSplits reports whether the outer folders are few, and of unlike sizes, as splits mostly are.
@@ -109,7 +141,7 @@ func (l *layout) holdsSplits(f *tree.Folder) bool {
 // mayHoldClasses describes a class whose subfolders may be the real classes, or returns "". Numbered
 // subfolders only store images, unless the outer folders are numbered too.
 func (l *layout) mayHoldClasses(n *nesting) string {
-	storage := areNumbered(namesOf(n.outer)) || !slices.Contains(namedLikeStorage(namesOf(n.outer)), false)
+	storage := n.outerAreStorage()
 	for _, c := range n.outer {
 		parts := l.classFolders(c)
 		if only := l.within(c, nil); len(parts) == 0 && storage && only.Name != c.Name && !imageWords.spell(only.Name) {
@@ -211,13 +243,15 @@ func (l *layout) suspectUnused(unused []*tree.Folder, alone bool) {
 	splits := lists.Where(unused, func(f *tree.Folder) bool {
 		return l.hasLabels(f) && l.known[strings.ToLower(l.holding(l.within(f, l.known))[0].Name)]
 	})
-	d := &reading.Ambiguity{Question: fmt.Sprintf("the images in %s are not used", few(pathsOf(unused)))}
+	d := &reading.Ambiguity{Question: fmt.Sprintf("the images in %s belong to no split", few(pathsOf(unused)))}
 	if free := l.freeSplits(l.o, false); len(splits) > 0 && len(free) > 0 {
 		d.Choices = splitChoices(portionsOfFolders(splits), free, reading.Reading{})
 	} else if alone && totalOf(unused) > 1 {
 		d.Choices = []reading.Choice{{Meaning: "the outer folders are the classes", Add: levels(depth(unused[0]), depth(unused[0]))}}
+		d.Remote = minor(totalOf(unused), len(l.Files)) // figures or samples
 	}
 	if len(d.Choices) > 0 && !l.o.Whole {
+		d.Choices = append(d.Choices, ignoring("they are no examples", pathsOf(unused)...))
 		l.ambiguities = append(l.ambiguities, d)
 	}
 }

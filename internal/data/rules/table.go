@@ -95,7 +95,7 @@ func (v *inventory) reader(named ...string) *labelled {
 type noTables struct{ error }
 
 // read lists the examples in tables, whose paths are below the set's folder or absolute. Where they
-// have a usual meaning among several, it takes that one, and keeps the ambiguity for a warning.
+// have a usual meaning among several, it takes that one, and keeps the ambiguity for doubts.go.
 func (l labelled) read(ctx context.Context, paths ...string) (*listing, error) {
 	s, err := new(l).readAsGiven(ctx, paths)
 	ambiguity, is := errors.AsType[*reading.Ambiguity](err)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"convoy/internal/data/dataset"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/labels"
 	"convoy/internal/data/parquet"
@@ -95,6 +96,11 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 		return "", err
 	}
 	t.splitOf = l.splitsOfValues(t.splits)
+	if t.splits != nil && t.IsOwn() && !l.o.Rules.First() {
+		if at := slices.Index(t.splits.Values, dataset.LeftOutSplit); at >= 0 {
+			t.splitOf[at] = leftOut
+		}
+	}
 	t.Presence, t.groups = t.flagged(l.o.Table.PresenceColumn), t.flagged(l.o.Table.GroupColumn)
 	t.Labels, err = l.labelColumns(t)
 	if err = cmp.Or(l.joinRows(t, cases), err); err == nil && len(t.Labels) == 0 {
@@ -155,7 +161,7 @@ func (l *labelled) openText(ctx context.Context, t *labelTable) error {
 }
 
 func (l *labelled) hints() sheet.Hints {
-	return sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading}
+	return sheet.Hints{IsEntry: l.index.isEntry, IsHeading: l.isHeading, KnowsOwn: !l.o.Rules.First()}
 }
 
 // isHeading reports whether a cell is a usual heading, or one that a flag names.

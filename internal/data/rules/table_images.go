@@ -19,13 +19,14 @@ import (
 // imageIndex finds the images that the cells of a table name. A name may lack the ending or folders,
 // have folders of another machine, or differ in letter case, slashes and leading zeros.
 type imageIndex struct {
-	images  []indexed
-	folders map[string]bool // their names in lower case
-	depth   int             // the most parts of a path
-	tails   map[tailKind]map[string][]int
-	uploads map[string][]string // see beforeUpload
-	cases   map[caseKey]byKey   // see findCases
-	omitted map[string]bool     // by path; such an image is a row's last resort
+	images    []indexed
+	folders   map[string]bool // their names in lower case
+	depth     int             // the most parts of a path
+	tails     map[tailKind]map[string][]int
+	uploads   map[string][]string // see beforeUpload
+	cases     map[caseKey]byKey   // see findCases
+	omitted   map[string]bool     // by path; such an image is a row's last resort
+	unescapes bool                // a cell may have the escapes of package csvout
 }
 
 // indexed is an image file.
@@ -54,7 +55,7 @@ func (v *inventory) indexImages(ctx context.Context) error {
 		v.indexed.add(v.all, 1, false)
 	}
 	v.index = new(*v.indexed)
-	v.index.omitted = v.omitted
+	v.index.omitted, v.index.unescapes = v.omitted, !v.o.Rules.First()
 	return dataset.AffordExamples(len(v.index.images), 2*dataset.FileBytes)
 }
 

@@ -55,7 +55,7 @@ func (l byClasses) columns(t *labelTable, free labels.Columns) (labels.Columns, 
 }
 
 func (l byClasses) read(tables []labels.Table, rows []labels.Row) (labels.Set, error) {
-	return labels.Read(tables, rows, l.o.Table)
+	return labels.Read(tables, rows, l.o.Table, l.o.Rules)
 }
 
 type byNumbers struct{ *labelled }

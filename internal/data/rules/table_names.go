@@ -11,6 +11,7 @@ import (
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/labels"
 	"convoy/internal/data/sheet"
+	"convoy/internal/formats/csvout"
 )
 
 // Labelling tools write the address under which they served an image, not its path.
@@ -37,6 +38,11 @@ var uploaded = regexp.MustCompile(`(?:^|/)upload/(?:\d+/)?[0-9a-f]{8}-([^/]+)$`)
 
 // nameIn returns the tidy name of the image that a cell means. A file with the cell's own name comes first.
 func (x *imageIndex) nameIn(cell string) string {
+	if x.unescapes && strings.Contains(cell, `\`) && len(x.endingWith(tidy(cell))) == 0 { // as Convoy's tables write a name
+		if name := tidy(csvout.Unescaped(cell)); len(x.endingWith(name)) > 0 {
+			return name
+		}
+	}
 	if !strings.ContainsAny(cell, "?%+") && !strings.Contains(cell, "upload") || len(x.endingWith(tidy(cell))) > 0 {
 		return tidy(cell)
 	}

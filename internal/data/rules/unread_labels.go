@@ -24,6 +24,8 @@ func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambig
 	if len(s.tables) > 0 || e.sourceChosen() || e.confirmsFolders() {
 		return nil
 	}
+	documents, perImage := e.unreadFiles()
+	naming := e.naming(documents, s)
 	storage := e.areStorage(e.byFolder)
 	ambiguity := func(files string, stops bool) *reading.Ambiguity {
 		why := "such a table is a CSV file or a workbook with a column of their names"
@@ -36,10 +38,10 @@ func (e *evidence) suspectUnread(ctx context.Context, s *listing) *reading.Ambig
 		return &reading.Ambiguity{
 			Question: fmt.Sprintf("%s may hold the labels, but cannot be read as a table of the images in %s; %s", files, s.Root, why),
 			Choices:  []reading.Choice{assume(foldersAreClasses)}, Stops: stops,
+			Remote: !storage && len(naming) == 0, // it is about something else, as the boxes of Pascal VOC are
 		}
 	}
-	documents, perImage := e.unreadFiles()
-	if naming := e.naming(documents, s); len(naming) > 0 {
+	if len(naming) > 0 {
 		return ambiguity(few(naming), storage)
 	}
 	unjoined := lists.Where(e.surveyed, e.isUnjoined)

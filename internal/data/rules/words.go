@@ -39,7 +39,7 @@ var (
 		session age sex gender title caption comment note description`)
 )
 
-// unlabelledWords only raise a warning about a class.
+// unlabelledWords only raise a question about a class.
 var unlabelledWords = vocabulary("unlabeled unlabelled unsorted test")
 
 // words is a set of words in lower case.
@@ -148,3 +148,10 @@ func areNumbered(names []string) bool {
 }
 
 var setOf = lists.Set[string]
+
+// namesSplit reports whether a name says no more than a split, as Test and val_images do, and test tube does not.
+func namesSplit(name string) bool {
+	split, _ := dataset.SplitOf(name)
+	saysMore := func(w string) bool { return dataset.SplitOfWord(w) == "" && !imageWords[w] && !storageWords[w] }
+	return split != "" && !slices.ContainsFunc(dataset.WordsOf(name), saysMore)
+}

@@ -19,6 +19,7 @@ import (
 type Hints struct {
 	IsEntry   func(cell string) bool // it names something that a row of this table may be about
 	IsHeading func(cell string) bool // it is a usual heading
+	KnowsOwn  bool                   // the cells of the tables that Convoy writes keep their single quotes
 }
 
 // Read reads a table of CSV, of JSON Lines, or a JSON list of objects. The content decides.
@@ -28,7 +29,7 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case jsonStart.Match(start[:min(len(start), 256)]):
+	case jsonStart.Match(start[:min(len(start), 256)]), jsonStub.Match(start):
 		t, err := readJSON(ctx, text, bytes.TrimSpace(start)[0] == '[')
 		if err != nil {
 			return nil, err
@@ -37,12 +38,16 @@ func Read(ctx context.Context, r io.Reader, h Hints) (*Table, error) {
 	case bytes.IndexByte(start, 0) >= 0:
 		return nil, errors.New("is not text: save the table as CSV in UTF-8, or as .xlsx")
 	}
-	return readCSV(ctx, newRowReader(text, h.separator(start)), h)
+	rows := newRowReader(text, h.separator(start))
+	rows.verbatim = h.KnowsOwn && quotesNothing(newRowReader(bufio.NewReader(bytes.NewReader(start)), rows.Comma))
+	return readCSV(ctx, rows, h)
 }
 
 var (
 	// jsonStart also matches below a comment, so that the error is about that.
-	jsonStart    = regexp.MustCompile(`(?m)^\s*(\[\s*)?\{\s*["'}]`)
+	jsonStart = regexp.MustCompile(`(?m)^\s*(\[\s*)?\{\s*["'}]`)
+	// jsonStub matches a file that is cut off before its first key.
+	jsonStub     = regexp.MustCompile(`^\s*(\[\s*\{?|\{)\s*$`)
 	decimalComma = regexp.MustCompile(`^[^\pL,]*\d,\d[^,]*$`)
 	// sepLine is Excel's way to name the separator.
 	sepLine = regexp.MustCompile(`^"?(?i:sep)=([\t ,;|])"?[\r\n]`)

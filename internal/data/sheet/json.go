@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"convoy/internal/text/charset"
 )
@@ -41,10 +42,17 @@ func readJSON(ctx context.Context, text io.Reader, inList bool) (*Table, error) 
 	switch {
 	case limited.N == 0:
 		return nil, fmt.Errorf("row %d has more than %d bytes: want an object for each image", len(t.Lines), maxRow)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, fmt.Errorf("ends in row %d: the file is cut off, copy it again", len(t.Lines))
+	case isCutOff(err):
+		return nil, fmt.Errorf("ends in row %d: the file is cut off, copy it again", max(len(t.Lines), 1))
 	}
 	return nil, fmt.Errorf(`row %d: %w: want JSON such as {"file_name": "1.jpg", "label": "cat"} in each line`, len(t.Lines), err)
+}
+
+// isCutOff reports whether an error of the decoder is about the end of its input. Between tokens that is a SyntaxError,
+// which only its text tells from the others.
+func isCutOff(err error) bool {
+	syntax, is := errors.AsType[*json.SyntaxError](err)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || is && strings.Contains(syntax.Error(), "unexpected end")
 }
 
 // readObject fills the last row.

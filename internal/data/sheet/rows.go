@@ -34,10 +34,13 @@ func (r row) width() int {
 }
 
 // rowReader reads rows of text.
-type rowReader struct{ Scanner }
+type rowReader struct {
+	Scanner
+	verbatim bool // cells are not unwrapped
+}
 
 func newRowReader(text *bufio.Reader, comma byte) *rowReader {
-	return &rowReader{Scanner{Text: text, Comma: comma, Fits: func(bytes, cells int) error {
+	return &rowReader{Scanner: Scanner{Text: text, Comma: comma, Fits: func(bytes, cells int) error {
 		if bytes > maxRow {
 			return fmt.Errorf("has more than %d bytes: check that its quotes end", maxRow)
 		} else if cells > MaxColumns {
@@ -54,7 +57,10 @@ func (r *rowReader) next() (next row, err error) {
 		cells, err = r.Scan()
 		next = row{line: r.Line}
 		for _, cell := range cells {
-			next.cells = append(next.cells, unwrapped(Clean(charset.UTF8([]byte(cell)))))
+			if cell = Clean(charset.UTF8([]byte(cell))); !r.verbatim {
+				cell = unwrapped(cell)
+			}
+			next.cells = append(next.cells, cell)
 		}
 	}
 	return next, err

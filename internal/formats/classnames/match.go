@@ -17,7 +17,7 @@ import (
 const Unknown = -1
 
 // Match returns the class that each name means. An equal name wins. Otherwise letter case, Unicode
-// composition and the spelling of a number may differ. Last come IDs and synonyms, and underscores
+// composition, width and the spelling of a number may differ. Last come IDs and synonyms, and underscores
 // match spaces.
 func (l List) Match(names []string) []int32 {
 	return lists.Map(l.candidates(names), func(classes []int32) int32 {
@@ -84,6 +84,7 @@ func (l List) namesOf(class int) []string {
 }
 
 func folded(name string) string {
+	name = FoldWidth(name)
 	if n, ok := value(name); ok {
 		return strconv.Itoa(n)
 	}

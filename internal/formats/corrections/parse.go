@@ -239,10 +239,7 @@ func (t *Table) add(cells []string, r *Row) (err error) {
 }
 
 func (t *Table) labelsIn(cell string) []string {
-	if plain, guarded := strings.CutPrefix(cell, "'"); guarded && csvout.Text(plain) == cell {
-		cell = plain
-	}
-	if cell == "" {
+	if cell = csvout.Unguarded(cell); cell == "" {
 		return nil
 	}
 	return strings.Split(t.scope.classIn(cell), Separator)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -17,6 +18,7 @@ const Mark = "\ufeff"
 
 var (
 	formula = regexp.MustCompile(`^[\s\pZ]*[-=+@－＝＋＠]`)
+	escape  = regexp.MustCompile(`\\([abfnrv]|x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8})`)
 	number  = regexp.MustCompile(`^-\d+(\.\d+)?$`)
 )
 
@@ -31,13 +33,35 @@ func isPlain(cell string) bool {
 	return cell == "" || strings.IndexByte(" -=+@", cell[0]) < 0 && cell[len(cell)-1] != ' '
 }
 
-// Text returns the cell for a name. One that looks like a formula gets an apostrophe.
+// Text returns the cell for a name. One that looks like a formula gets an apostrophe, and so does one that looks like
+// such a cell.
 func Text(name string) string {
-	if formula.MatchString(name) && !number.MatchString(name) {
+	if formula.MatchString(strings.TrimLeft(name, "'")) && !number.MatchString(name) {
 		return "'" + name
 	}
 	return name
 }
+
+// Unguarded returns the name for which Text returns a cell.
+func Unguarded(cell string) string {
+	if name, guarded := strings.CutPrefix(cell, "'"); guarded && Text(name) == cell {
+		return name
+	}
+	return cell
+}
+
+// Unescaped replaces the escapes that Row writes. Row keeps backslashes, so the name may also have had such a text.
+func Unescaped(cell string) string {
+	return escape.ReplaceAllStringFunc(cell, func(escaped string) string {
+		if char, err := strconv.Unquote(`"` + escaped + `"`); err == nil && oneLine(char) == escaped {
+			return char
+		}
+		return escaped
+	})
+}
+
+// oneLine escapes line breaks, and the characters that act on a terminal.
+func oneLine(cell string) string { return strings.ReplaceAll(printable.Lines(cell), "\n", `\n`) }
 
 // Path is Text for a file. It puts "./" in front instead, so that the cell still names the file.
 func Path(path string) string {
@@ -65,7 +89,7 @@ func (w *Writer) Row(cells ...string) error {
 			row = append(row, cell...)
 			continue
 		}
-		cell = strings.ReplaceAll(printable.Lines(cell), "\n", `\n`)
+		cell = oneLine(cell)
 		// In some countries spreadsheets split at semicolons, which encoding/csv does not quote.
 		if strings.ContainsAny(cell, ",;\"\t") || cell != strings.TrimSpace(cell) {
 			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`

@@ -17,10 +17,18 @@ import (
 type Ambiguity struct {
 	Question string   // what is unclear
 	Choices  []Choice // the likeliest first
-	// Stops means that the assumed choice is so unlikely that only a run's job file gets it.
+	// Stops means that the assumed choice is so unlikely that only a run's job file gets it. Otherwise the files
+	// are first read with that choice, and the question comes only if another choice gives another set.
 	Stops bool
+	// Remote means that the other choices are so unlikely that a note takes the place of the question.
+	Remote bool
 	// Also has the questions that would remain after any answer to this one.
 	Also []*Ambiguity
+}
+
+// Assumed returns the usual meaning, or the zero Choice.
+func (d *Ambiguity) Assumed() Choice {
+	return lists.Find(d.Choices, func(c Choice) bool { return c.Assumed })
 }
 
 // IsAmbiguity reports whether err is or wraps an Ambiguity. Its last line has flags, so append nothing to it.
@@ -30,8 +38,7 @@ func IsAmbiguity(err error) bool { return errors.As(err, new(*Ambiguity)) }
 type Choice struct {
 	Meaning string  // a clause, such as "the labels are in a.csv"
 	Add     Reading // the flags to add to the command
-	// Assumed marks the usual meaning, which releases 1 to 3 took without asking. It is read, and the
-	// ambiguity becomes a Warning.
+	// Assumed marks the usual meaning. A run's job file gets it without a question.
 	Assumed bool
 	// A choice of a column takes one line, with its flags and some of its Values. Topic stands above such
 	// lines, as in "Which column has the labels?". Users may paste a whole line, so quote cells for a shell.

@@ -1,8 +1,8 @@
 // Package reading describes what the files of a data set mean. A reading is a value: flags give
 // it, messages print it, and a run's job file records it.
 //
-// An Ambiguity says that a set's files have several plausible readings. It stops the command or
-// becomes a warning, and ambiguity.go prints its questions.
+// An Ambiguity says that a set's files have several plausible readings. It stops the command, and
+// ambiguity.go prints its questions. Commands that ask no question get a Warning in its place.
 package reading
 
 import (

@@ -18,6 +18,9 @@ func (e BadNumbers) Unwrap() error { return e.Err }
 func (r Reading) forClasses() (c Reading) {
 	c.LabelColumn, c.Separator, c.Spelling = r.LabelColumn, r.Separator, r.Spelling
 	c.PresenceColumn, c.Uncertain = r.PresenceColumn, r.Uncertain
+	if r.LabelColumn == r.TargetColumn { // the target answers a question about that column
+		c.LabelColumn = ""
+	}
 	if r.Blank != job.MarkSkip {
 		c.Blank = r.Blank
 	}
@@ -42,6 +45,7 @@ func (r Reading) withoutContradictions(given Reading) Reading {
 		r.TargetColumn = ""
 	}
 	own, fields := r.forClasses(), r.Fields()
+	own.LabelColumn = r.LabelColumn
 	if r.TargetColumn == "" { // these flags have described classes
 		own.Unlabelled, own.LabelPattern = r.Unlabelled, r.LabelPattern
 		if r.Path == job.TableNone {

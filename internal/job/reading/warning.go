@@ -23,6 +23,8 @@ type Warning struct {
 	Choices []Choice // the other meanings, the likeliest first
 	// Imported means that an import has read the files, so only another import can take the flags.
 	Imported bool
+	// Unanswered means that training would stop until a flag makes one of the choices.
+	Unanswered bool
 
 	// These are as in notice.Notice. The zero values are those of an ambiguity.
 	name, advice string
