@@ -63,7 +63,9 @@ func selectsWithoutValidation(f *draft) bool { return lacksValidation(f) && f.Ne
 
 // chooseValidationForSelection also replaces auto, which has found no split in the set.
 func (f *draft) chooseValidationForSelection() {
-	defer f.adjusted(f.File, lookup("data.validation"))
+	if !f.claim(OriginData, "data.validation") {
+		defer f.adjusted(f.File, lookup("data.validation"))
+	}
 	f.Data.Validation = validationShare
 	f.tell(notice.Notef(jobfacts.DrawnValidation, "a tenth of the training images is set aside as a validation split, which chooses %s", f.selection().subject).
 		Advise("--validation sets another share"))

@@ -136,7 +136,7 @@ func (e Evaluator) heldOut(ctx context.Context, m Model, set *data.Set, o Option
 		if m.Images != nil && !t.TrainedOn(about) {
 			return nil, nil
 		}
-		return nil, failure.Usagef("%s has no test examples, because all are in its folds: name new images with --data, or evaluate the training images with --split train", about.Name)
+		return nil, failure.Usagef("%s has no test examples, because the model has seen all its images: name new images with --data, or evaluate the training images with --split train", about.Name)
 	}
 	dropFoldThresholds(t)
 	e.note("pooled_predictions", "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")

@@ -12,6 +12,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
@@ -45,7 +46,31 @@ func (o Opener) heldSets(ctx context.Context, name string) (found []*api.SetUsag
 	if labelled := slices.DeleteFunc(slices.Clone(found), func(s *api.SetUsage) bool { return s.Unlabelled > 0 }); len(labelled) > 0 {
 		found = labelled
 	}
-	return found, err
+	if err != nil || len(found) < 2 {
+		return found, err
+	}
+	return o.withoutRedivided(ctx, found)
+}
+
+// withoutRedivided drops each set that a job has made from another one by holding out a validation split, as every
+// sweep does. Such a job must not make the name of the original ambiguous.
+func (o Opener) withoutRedivided(ctx context.Context, sets []*api.SetUsage) (_ []*api.SetUsage, err error) {
+	manifests := make(map[*api.SetUsage]data.Manifest, len(sets))
+	for _, s := range sets {
+		if manifests[s], err = viaCluster(o.Cluster).Manifest(ctx, job.Data{Manifest: s.Manifest}); err != nil {
+			return nil, err
+		}
+	}
+	testShards := func(m data.Manifest) []core.Shard {
+		return lists.Where(m.Shards, func(s core.Shard) bool { return s.Split == data.Test })
+	}
+	return lists.Where(sets, func(s *api.SetUsage) bool {
+		m := manifests[s]
+		return m.ValAside == nil || !slices.ContainsFunc(sets, func(other *api.SetUsage) bool {
+			original := manifests[other]
+			return original.Val == 0 && original.Train == m.Train+m.Val && slices.Equal(testShards(original), testShards(m))
+		})
+	}), nil
 }
 
 // openHeld opens the only one of the sets that f can mean, and stores its name in f. It does not choose

@@ -130,6 +130,11 @@ func (t trial) sweep() {
 		wantAll(t.T, 2, line, "folds")
 		return
 	}
+	if !strings.Contains(t.file, "validation") { // it holds a split out to rank its trials
+		validated, err := dryRun(t.T, "job.yaml", "--validation", "0.1")
+		must(t.T, err)
+		t.recipe = validated.RecipeHash[:16]
+	}
 	id := strings.TrimSpace(command(t.T, strings.Fields(line)...))
 	t.wantJob(job.TrialID(id, 1, 2))
 	sweep, err := prepare.ReadSweepFile("sweep.yaml", nil)

@@ -140,6 +140,8 @@ func resolves(t *testing.T, args ...string) (d resolution, ok bool) {
 // that choose model, weights, data, teacher and effort may change values that say that they come from these.
 func silentChanges(key string, before, after resolution) (silent []string) {
 	chooses := regexp.MustCompile(`^(data\..*|model\.(name|layers|weights|pretrained)|teacher\.from|effort)$`).MatchString(key)
+	const drawn = "is set aside as a validation split" // which chooses other data
+	chooses = chooses || strings.Contains(before.notes, drawn) != strings.Contains(after.notes, drawn)
 	notes := slices.DeleteFunc(strings.Split(after.notes, "\n"), func(note string) bool { return strings.Contains(before.notes, note) })
 	named := strings.Fields(strings.NewReplacer(",", " ", ":", " ").Replace(strings.Join(notes, " ")))
 	for i, now := range after.Values {

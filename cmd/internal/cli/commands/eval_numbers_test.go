@@ -69,7 +69,8 @@ func TestEvaluateNumbers(t *testing.T) {
 	if plot, err := os.ReadFile("plot.svg"); err != nil || !bytes.Contains(plot, []byte("=&lt;year&gt;")) || !bytes.Contains(plot, []byte(">-2e-06<")) {
 		t.Errorf("the plot lacks a name or a tick: %v", err)
 	}
-	says(t, 0, "model eval good --data new --group-pattern _([0-9])", "no intervals, because they need 10 groups", "2 whole groups")
+	says(t, 2, "model eval good --data new --group-pattern _([0-9])", "no image is left", "30 had a group in common with a training image")
+	says(t, 0, "model eval alone.safetensors --data new --group-pattern _([0-9])", "no intervals, because they need 10 groups", "2 whole groups")
 	says(t, 2, "model eval good --data new --target-column size", `lacks the network's target "=<year>"`)
 	says(t, 2, "model eval good --data digits", "has classes, but the network is a regression model")
 	says(t, 2, "model eval good --roc roc.png", "--roc does not work with regression", "come from --plot and")

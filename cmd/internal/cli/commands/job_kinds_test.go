@@ -23,7 +23,7 @@ import (
 
 // kindsJob is the second trial of kindsSweep, which wins.
 const (
-	kindsJob   = "model:\n  layers: [{type: conv, out: 2, kernel: 5}, {type: flatten}, {type: linear, out: 10}]\ndata: {dir: set}\nbatch: 16\nepochs: 2\ntags: [good]\noptimizer: {lr: 0.05}\n"
+	kindsJob   = "model:\n  layers: [{type: conv, out: 2, kernel: 5}, {type: flatten}, {type: linear, out: 10}]\ndata: {dir: set, validation: 0.25}\nbatch: 16\nepochs: 2\ntags: [good]\noptimizer: {lr: 0.05}\n"
 	kindsSweep = kindsJob + "name: search\nsweep: {method: grid, metric: loss, parameters: {optimizer.lr: [0.000001, 0.05]}}\n"
 )
 
@@ -179,7 +179,7 @@ func TestThePageOfFolders(t *testing.T) {
 	want(http.StatusOK, job, nil, "the best is", "<polyline")
 	want(http.StatusOK, "network"+job, nil, "test examples right")
 	want(http.StatusOK, "log"+job, nil, "finished after")
-	want(http.StatusOK, "ledger"+job, nil, "evaluation")
+	want(http.StatusOK, "ledger"+job, nil, "<b>validation</b>")
 	want(http.StatusNotFound, "?job=elsewhere", nil, "there is no run")
 	want(http.StatusForbidden, "submit", nil)
 	want(http.StatusMethodNotAllowed, "cancel"+job, url.Values{})

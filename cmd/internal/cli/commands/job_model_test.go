@@ -16,8 +16,8 @@ func TestDownloadsReplaceNothingThatWasTrained(t *testing.T) {
 	startWorker(t, address, natsURL)
 	t.Setenv("CONVOY_ADDR", address)
 	t.Chdir(t.TempDir())
-	const file = "model:\n  layers: [{type: flatten}, {type: linear, out: 10}]\ndata: {dir: set}\nbatch: 16\nepochs: 1\n"
-	if err := writeIDX("set", 16, 10); err != nil {
+	const file = "model:\n  layers: [{type: flatten}, {type: linear, out: 10}]\ndata: {dir: set, validation: 0.25}\nbatch: 16\nepochs: 1\n"
+	if err := writeIDX("set", 40, 10); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile("job.yaml", []byte(file), 0o644); err != nil {

@@ -29,7 +29,7 @@ func TestModelCommandsTakeAClustersJob(t *testing.T) {
 			must(t, os.WriteFile(filepath.Join("pets", class, string(rune('a'+i))+".png"), content, 0o644))
 		}
 	}
-	must(t, os.WriteFile("job.yaml", []byte("name: remote\nmodel: lenet-relu\ndata: {dir: pets}\nbatch: 8\nepochs: 2\n"), 0o644))
+	must(t, os.WriteFile("job.yaml", []byte("name: remote\nmodel: lenet-relu\ndata: {dir: pets, validation: 0.2}\nbatch: 8\nepochs: 2\n"), 0o644))
 	command(t, "job", "submit", "job.yaml", "--addr", address, "--watch")
 	command(t, "train", "--job", "job.yaml", "--out", "run")
 	must(t, os.Mkdir("photos", 0o755))

@@ -161,7 +161,7 @@ func TestCompareLeavesOutWhatTaughtAStudent(t *testing.T) {
 		t.Errorf("%+v", j)
 	}
 	command(t, "job", "model", "teacher", "-o", "alone.safetensors")
-	says(t, 0, "model compare alone.safetensors teacher --data all --best", "old model: It is not known whether the evaluated images have trained")
+	says(t, 0, "model compare alone.safetensors teacher --data all", "old model: It is not known whether the evaluated images have trained")
 }
 
 func TestCompareSeveralLabels(t *testing.T) {

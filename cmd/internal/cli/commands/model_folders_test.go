@@ -69,10 +69,10 @@ func TestEvalOnFolders(t *testing.T) {
 	}
 	glowing(t, "old/sky/frog.png", 2, 16, 99)
 	for i := range 12 {
-		glowing(t, fmt.Sprintf("new/Sky/%d.png", i), 4, 20+i, 0)
-		glowing(t, fmt.Sprintf("new/frogs/%d.png", i), 2, 16, 0)
-		glowing(t, fmt.Sprintf("one/frog/%d.png", i), 2, 40, 0)
-		glowing(t, fmt.Sprintf("none/apples/%d.png", i), 1, 16, 0)
+		glowing(t, fmt.Sprintf("new/Sky/%d.png", i), 4, 20+i, 100)
+		glowing(t, fmt.Sprintf("new/frogs/%d.png", i), 2, 16, 100)
+		glowing(t, fmt.Sprintf("one/frog/%d.png", i), 2, 40, 100)
+		glowing(t, fmt.Sprintf("none/apples/%d.png", i), 1, 16, 100)
 	}
 	for _, copies := range []string{job.CopiesTogether, job.CopiesIgnore} {
 		result, _ := trained(t, strings.Fields("train --data old --set data.validation=0.2 --set data.copies="+copies+" --out "+copies+quickly)...)

@@ -65,7 +65,7 @@ func TestDataThatTheClusterHolds(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s", name, code, stderr)
 		}
 	}
-	if _, list, _ := ran(t, "data", "list"); !regexp.MustCompile(`NEW +REMOVED\npets .* 110 +\d+ +\d+\npets +` + sum + `.* 100 +- +-\n`).MatchString(list) {
+	if _, list, _ := ran(t, "data", "list"); !regexp.MustCompile(`NEW +REMOVED\npets .* 110 +\d+ +\d+\npets .* 100 +\d+ +\d+\npets +` + sum + `.* 100 +- +-\n`).MatchString(list) {
 		t.Errorf("the list lacks the versions:\n%s", list)
 	}
 	must(writeIDX("pets", 90, 30))

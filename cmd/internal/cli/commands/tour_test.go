@@ -153,7 +153,7 @@ func (t tour) completes(c *clustertest.Cluster, line, name string) {
 
 const tourJob = `name: a-long-name-for-one-experiment
 model: {layers: [{type: conv, out: 2, kernel: 3}, {type: flatten}, {type: linear, out: 10}]}
-data: {dir: bars}
+data: {dir: bars, validation: 0.25}
 epochs: 1
 batch: 8
 optimizer: {lr: 0.01}
