@@ -35,28 +35,5 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 		return Imported{}, err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	if done, err = core.WriteFiles(ctx, name, readerOf(ctx, name, from), out, o); err == nil {
-		done.Notes = append(done.Notes, nearNotesOfImport(ctx, done.Manifest, to)...)
-	}
-	return done, err
-}
-
-// An import is searched only up to these sizes, at which that takes a second. Photos must be decoded.
-const importSearchedBytes, importSearchedPhotoBytes = 256 << 20, 64 << 20
-
-// nearNotesOfImport returns the note of CountNearDuplicates for a small set that was just imported to
-// a disk. The import is complete by then, so a failure only loses the note, which each job gives again.
-func nearNotesOfImport(ctx context.Context, m Manifest, dir string) []string {
-	pixels := int64(m.Train+m.Val+m.Test) * int64(m.ImageBytes())
-	if objects.IsAddress(dir) || pixels > importSearchedBytes || m.HasPhotos() && pixels > importSearchedPhotoBytes {
-		return nil
-	}
-	set, err := Stream(ctx, m.Name, dir, Options{})
-	if err != nil {
-		return nil
-	}
-	if errors.Join(set.CountNearDuplicates(ctx, nil), set.Close()) != nil {
-		return nil
-	}
-	return core.NotesOf(set).Named(core.NoteNearCopies).Lines()
+	return core.WriteFiles(ctx, name, readerOf(ctx, name, from), out, o)
 }

@@ -58,7 +58,7 @@ func (e Evaluator) chooseImages(ctx context.Context, older, newer *Contender, by
 
 // findUnits finds the chosen images of a set that a test must keep together.
 func (images *comparedImages) findUnits(ctx context.Context, set *data.Set) error {
-	units, err := core.WithDuplicates(ctx, set, images.groups, images.split)
+	units, err := core.WithCopies(ctx, set, images.groups, nil)
 	images.units = lists.Map(images.positions, func(p scoring.Position) int { return units.Of(p.Split, p.Index) })
 	return err
 }

@@ -115,5 +115,7 @@ func (o Opener) correctedSince(set *data.Set, r job.Recipe) bool {
 	m, recorded := set.Manifest, o.earlier.data.Corrected
 	_, excluded := corrections.Count(set.Corrected)
 	_, excludedThen := corrections.Count(recorded)
-	return o.earlier.data.Dir != "" && set.Corrected != recorded && m.Train+m.Val+m.Test+excluded == labelledImages(r.Data)+excludedThen
+	surplus := m.Train + m.Val + m.Test + excluded - labelledImages(r.Data) - excludedThen
+	mayBeLeaks := surplus > 0 && m.Train > 0 && surplus < m.Val+m.Test+excluded // which the run has left out of the set's own splits
+	return o.earlier.data.Dir != "" && set.Corrected != recorded && (surplus == 0 || mayBeLeaks)
 }

@@ -29,9 +29,9 @@ import (
 )
 
 // divided gives a set the validation split that f asks for, and stores in f how to get the same splits
-// again. The result replaces found.
-func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, ignoreCopies bool) (*data.Set, error) {
-	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: ignoreCopies, Rules: f.DataRules(), Table: f.Data.Table, Layout: f.Data.Layout, Progress: o.progress()}
+// again. read has the options with which it was opened. The result replaces found.
+func (o Opener) divided(ctx context.Context, f *job.File, found *data.Set, read data.Options) (*data.Set, error) {
+	options := data.Options{Val: f.Data.Validation, IgnoreDuplicates: read.IgnoreDuplicates, Whole: read.Whole, Rules: f.DataRules(), Table: f.Data.Table, Layout: f.Data.Layout, Progress: o.progress()}
 	defer o.endProgress()
 	set, err := found.Divided(ctx, options)
 	if err != nil {
@@ -89,7 +89,7 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	}
 	f.Data.Outputs = found.Outputs
 	o.recordValues(f, found.Manifest)
-	set, err := o.divided(ctx, f, found, options.IgnoreDuplicates)
+	set, err := o.divided(ctx, f, found, options)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func optionsOf(f job.File) data.Options {
 		FitHeight: f.Input.Height, FitWidth: f.Input.Width, KeepAspect: f.Input.Fit != "", CropPct: f.Input.CropPct, HugeBytes: hugeBytes,
 		Table: f.Data.Table, Layout: f.Data.Layout, Recorded: f.Recorded(), Rules: f.DataRules(), Side: f.Data.Side, Outputs: f.Data.Outputs, Folds: f.Data.Folds, Corrected: recordedCorrections(f),
 		SkipDamaged: f.Data.SkipBroken, InOrder: f.Sampling == job.SamplingSequential,
-		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded(),
+		IgnoreDuplicates: f.Data.Copies == job.CopiesIgnore || f.Data.Copies == "" && f.Recorded() && f.DataRules().First(),
 	}
 	if f.ReadsOriginals() {
 		o.FitFor = preprocess.FitOf(f.Input)

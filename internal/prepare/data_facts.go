@@ -115,7 +115,7 @@ func (s *setReader) divideAsAsked(ctx context.Context, r *resolve.Resolution) (f
 	if s.set, err = s.inFolds(ctx, &f, s.set); err != nil || f.Data.Validation == images.Source.Validation {
 		return f, err
 	}
-	if s.set, err = s.divided(ctx, &f, s.set, optionsOf(f).IgnoreDuplicates); err == nil {
+	if s.set, err = s.divided(ctx, &f, s.set, optionsOf(f)); err == nil {
 		core.Tell(s.set, r.Trace.Notices().Named(jobfacts.DrawnValidation, jobfacts.ValidationForThresholds)...)
 	}
 	return f, err

@@ -79,7 +79,7 @@ func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 	}
 	m := set.Manifest
 	f.Data.Outputs = o.earlier.data.Outputs
-	if n := labelledImages(was); max(m.Classes, f.Data.Outputs) == was.Classes && (m.Train+m.Val+m.Test == n || m.Train+m.Test == n) {
+	if n := labelledImages(was); max(m.Classes, f.Data.Outputs) == was.Classes && (m.Train+m.Val+m.Test == n || m.Train+m.Test == n || mayLackLeaks(m, was)) {
 		if own := o.dividedLike(ctx, f, r); own != nil {
 			return own, set.Close()
 		}
@@ -94,6 +94,15 @@ func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 		return nil, errors.Join(err, set.Close())
 	}
 	return set, nil
+}
+
+// mayLackLeaks reports whether a recipe's set may be that of m without some examples of its own splits.
+func mayLackLeaks(m data.Manifest, d job.Data) bool {
+	trained := d.Labelled()
+	if d.ValShare > 0 && m.ValAside == nil {
+		trained += d.Val
+	}
+	return m.Train == trained && m.Test >= d.Test && m.Train+m.Val+m.Test > labelledImages(d)
 }
 
 // labelledImages returns the number of labelled images from which a recipe's set was made.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"convoy/data"
+	"convoy/internal/data/core"
 	"convoy/internal/data/symmetry"
 	"convoy/internal/jobfacts"
 	"convoy/internal/prepare/resolve"
@@ -53,7 +54,7 @@ func testSymmetry(ctx context.Context, set *data.Set) (*jobfacts.Symmetry, error
 func (p *preparation) findMirroredClasses(ctx context.Context) (*jobfacts.MirroredClasses, error) {
 	m := p.Set.Manifest
 	inCluster := (p.held != nil || p.File.Data.Dir == "") && !generated(m.Name)
-	if isLargeInS3(p.File, p.Set) || inCluster && m.Bytes() > maxSearchedDownload {
+	if isLargeInS3(p.File, p.Set) || inCluster && m.Bytes() > core.MaxComparedDownload {
 		return &jobfacts.MirroredClasses{Unread: true}, nil
 	}
 	pair, found, err := symmetry.MirroredClasses(ctx, p.Set)

@@ -28,11 +28,8 @@ func (p *preparation) surveyData(ctx context.Context) error {
 	return failure.Usage(cmp.Or(p.countNear(ctx, p.Job), p.overview(ctx, p.File, p.Set)))
 }
 
-// maxSearchedDownload is the size of the largest imported set that is downloaded to look at its examples.
-const maxSearchedDownload = 64 << 20
-
 func isLargeInS3(f job.File, set *data.Set) bool {
-	return objects.IsAddress(f.Data.Dir) && set.Manifest.Bytes() > maxSearchedDownload && data.IsImported(f.Data.Dir)
+	return objects.IsAddress(f.Data.Dir) && set.Manifest.Bytes() > core.MaxComparedDownload && data.IsImported(f.Data.Dir)
 }
 
 // countNear looks for near-duplicates across the splits, unless the set is built in or the cluster's.

@@ -80,10 +80,10 @@ func (e *examined) duplicateGroups() (groups [][]int) {
 }
 
 func (e *examined) duplicates() []Finding {
-	across := Finding{Kind: AcrossSplits, Remedy: "results will look better than they are: keep each image and its duplicates in one split"}
+	across := Finding{Kind: AcrossSplits, Remedy: "no figure of a job counts them: keep each image and its duplicates in one split"}
 	labels := Finding{Kind: DifferentLabels, Serious: true, Remedy: "keep the one with the right label"}
 	within := Finding{Kind: WithinSplit, Remedy: "they count several times: keep one of each"}
-	leaked, repeats, nearRepeats := map[string]int{}, 0, 0
+	leaked, repeats := map[string]int{}, 0
 	for _, group := range e.duplicateGroups() {
 		equal := !slices.ContainsFunc(group, func(at int) bool { return int(e.groups.Equal[at]) != group[0] })
 		c := Case{text.If(!equal, "nearly ") + "equal", group}
@@ -111,12 +111,6 @@ func (e *examined) duplicates() []Finding {
 		if repeats > before {
 			within.Cases = append(within.Cases, c)
 		}
-		if !equal && !e.keptTogether(group) {
-			nearRepeats += repeats - before
-		}
-	}
-	if e.counts.Test == 0 && nearRepeats*harmless > e.counts.Train {
-		within.Serious, within.Remedy = true, "keep one of each, or name their groups with --group-pattern: when test images are set aside, only equal images stay together"
 	}
 	for split, n := range leaked {
 		across.Serious = across.Serious || n*harmless > e.counts.Len(split)
@@ -125,15 +119,6 @@ func (e *examined) duplicates() []Finding {
 	labels.Summary = counting(len(labels.Cases), "image occurs", "images occur") + " with different labels"
 	within.Summary = counting(repeats, "image repeats", "images repeat") + " another of the same split"
 	return []Finding{across, labels, within}
-}
-
-// keptTogether reports whether some images are training images of one group that a flag names.
-func (e *examined) keptTogether(images []int) bool {
-	files := e.files.Train.Files
-	return slices.Max(images) < len(files) && slices.ContainsFunc(e.groupings, func(g split.Grouping) bool {
-		group := g.Of(files[images[0]])
-		return g.Given && group != "" && !slices.ContainsFunc(images, func(at int) bool { return g.Of(files[at]) != group })
-	})
 }
 
 func (e *examined) classes() []Finding {

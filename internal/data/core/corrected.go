@@ -127,7 +127,7 @@ func (c correction) apply(d split.Divider) (split.Divider, error) {
 		Classes: classesOf(*files), Targets: files.Targets, Files: split.AllFiles(*files),
 		Of: lists.Map(slices.Concat(files.Train.Labels, files.Val.Labels, files.Test.Labels), func(label int32) int { return int(label) }),
 	}, record, c.classes)
-	d.Hashes, d.Roles = nil, maps.Clone(d.Roles)
+	d.Roles = maps.Clone(d.Roles)
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
 		name := dataset.Splits[k]
 		labels := after.Of[counts.Start(name):][:e.Len()]
@@ -171,12 +171,11 @@ func warnOfUntrained(files dataset.Set) notice.List {
 // relabelled returns what makes the shards of s with a correction. The set that it opens replaces s.
 func (s *Set) relabelled(ctx context.Context, c correction, p Progress) (sharder, error) {
 	m := s.Manifest
-	advance := begin(p, StageLabels, m.counts().All())
-	files, err := s.asFiles(ctx, func(string, []byte) { advance(1) })
+	files, err := s.asFiles(ctx, begin(p, StageLabels, m.counts().All()))
 	if err != nil {
 		return sharder{}, err
 	}
-	d, err := c.apply(split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped, Roles: s.roles})
+	d, err := c.apply(split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped, Separated: s.separated, Rules: s.rules, Roles: s.roles})
 	if err != nil {
 		return sharder{}, err
 	}

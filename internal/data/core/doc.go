@@ -7,7 +7,8 @@
 //
 // # From examples to a network's input
 //
-//   - sharder.go holds examples out, with the groups of grouped.go. folds.go assigns the folds of a
+//   - sharder.go holds examples out, with the groups of grouped.go and the copies of copies.go.
+//     validation.go divides a stored set again. folds.go assigns the folds of a
 //     cross-validation, which the manifest records. train_all.go is for a set that holds nothing out.
 //   - build.go cuts each split into shards of about 4 MB.
 //   - import.go writes the manifest and the shards, and warnings.go keeps the warnings about the

@@ -110,5 +110,5 @@ func (s *Set) furtherDraws(ctx context.Context) (dataset.Examples, error) {
 	if s.Manifest.Draws == 0 {
 		return dataset.Examples{}, nil
 	}
-	return s.imagesOf(ctx, DrawsSplit, func(string, []byte) {})
+	return s.imagesOf(ctx, DrawsSplit, func(int) {})
 }

@@ -90,11 +90,11 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	if stored != nil {
 		files.Notes.Add(o.reading().Unused()...)
 	}
-	groupings, groups, err := examineGroups(ctx, &files, stored, o)
+	groups, err := examineGroups(ctx, &files, stored, o)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
-	findings, prints, err := check.Examine(ctx, files, names, groupings, groups, o.forReader().Begin)
+	findings, prints, err := check.Examine(ctx, files, names, groups, o.forReader().Begin)
 	if err != nil {
 		return found, fmt.Errorf("data set %q: %w", name, err)
 	}
@@ -123,17 +123,19 @@ func examine(ctx context.Context, name string, files dataset.Set, stored *Set, o
 	}), told.Notes, overviewOf(m, files), m.Target, countLeftOut(files.LeftOut)}, nil
 }
 
-// examineGroups returns a set's groupings, and looks for groups in several splits. It takes the
+// examineGroups looks for groups in several splits. It takes the
 // arguments of examine.
-func examineGroups(ctx context.Context, files *dataset.Set, stored *Set, o Options) (groupings []split.Grouping, f check.Finding, err error) {
+func examineGroups(ctx context.Context, files *dataset.Set, stored *Set, o Options) (f check.Finding, err error) {
+	var groupings []split.Grouping
 	aside := false
 	if stored == nil {
-		groupings, err = split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern)
+		groupings, err = split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern, o.Rules)
 	} else if stored, err = stored.withGroups(o); err == nil {
-		groupings, aside = stored.groupings, stored.Manifest.setAside(stored.Leaks.Grouped)
+		groupings, _ = split.Adopt(stored.groupings, split.AllFiles(*files))
+		aside = stored.Manifest.setAside(stored.Leaks.Grouped)
 	}
 	if err == nil {
 		f, err = check.Groups(ctx, *files, groupings, split.Aside{Of10000: defaultValidation}, aside)
 	}
-	return groupings, f, err
+	return f, err
 }

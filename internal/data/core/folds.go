@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"convoy/internal/data/dataset"
-	"convoy/internal/data/resize"
-	"convoy/internal/data/similar"
 	"convoy/internal/data/split"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -63,72 +61,61 @@ func InFolds(ctx context.Context, s *Set, o Options) (*Set, error) {
 	if n > mostInFolds {
 		return nil, fmt.Errorf("%d training images are more than the %d of a cross-validation: leave out --folds, because a test split is as reliable for so many", n, mostInFolds)
 	}
-	labels, err := s.Labels(ctx, Train)
+	labelled, err := s.foldedExamples(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	alike, err := Labelled(s).alike(ctx, labels[:n], o.Progress)
-	if err != nil {
+	var units split.Units
+	if m.FoldOf, units, err = s.deal(ctx, labelled, o); err != nil {
 		return nil, err
 	}
-	files, err := Labelled(s).Files(Train)
-	if err != nil {
-		return nil, err
-	}
-	first := unjoined(n)
-	if !o.IgnoreDuplicates {
-		copy(first, alike.Near)
-	}
-	split.JoinGroups(first, s.groupings, files)
-	labelled, err := s.labelling(ctx)
-	if err != nil {
-		return nil, err
-	}
-	labelled.Train.Labels = labels[:n]
-	if m.FoldOf, err = s.uncorrectedFolds(ctx, first, o); m.FoldOf == nil && err == nil {
-		m.FoldOf, err = split.Folds(labelled, first, o.Folds)
-	}
-	if err != nil {
-		return nil, err
-	}
+	first := units.First
 	m.Folds, m.GroupOf = o.Folds, first
-	if slices.Equal(first, unjoined(n)) {
+	if slices.Equal(first, split.Unjoined(n)) {
 		m.GroupOf = nil
 	}
 	if m.Builtin() {
 		m.Name, m.Generator = DigitsInFolds, 0
 	}
 	with := *s
-	with.Leaks.Folds = foldLeaks(m.FoldOf, alike, s.groupings, files)
+	with.Leaks.Folds = foldLeaks(m.FoldOf, s.copies[Train], s.groupings, labelled.Train.Files)
 	with.Manifest = m
-	Tell(&with, with.foldNotes(m, split.InOneFold(labelled, m.FoldOf))...)
+	Tell(&with, append(units.Notes(), with.foldNotes(m, split.InOneFold(labelled, m.FoldOf))...)...)
 	return &with, m.Check()
 }
 
-// unjoined returns the units of n examples that are all independent.
-func unjoined(n int) []int32 {
-	first := make([]int32, n)
-	for i := range first {
-		first[i] = int32(i)
+// foldedExamples returns the labels, the files and the copies of the labelled training examples.
+func (s *Set) foldedExamples(ctx context.Context, o Options) (labelled dataset.Set, err error) {
+	if err = s.compare(ctx, o.Progress); err == nil {
+		labelled, err = s.labelling(ctx)
 	}
-	return first
+	if err == nil {
+		labelled.Train.Labels, err = Labelled(s).Labels(ctx, Train)
+	}
+	if err == nil {
+		labelled.Train.Files, err = Labelled(s).Files(Train)
+	}
+	if !o.IgnoreDuplicates {
+		labelled.Train.Copies = s.copies[Train]
+	}
+	return labelled, err
 }
 
-// alike finds the duplicates and near-duplicates among the training examples, which have these labels.
-func (s *Set) alike(ctx context.Context, labels []int32, p Progress) (similar.Groups, error) {
-	prints := make([]similar.Print, len(labels))
-	err := s.eachImage(ctx, Train, len(labels), begin(p, StageCopies, len(labels)), func(i int, image resize.Planes, _ int) error {
-		prints[i] = similar.PrintOf(image)
-		return nil
-	})
-	if err != nil {
-		return similar.Groups{}, err
+// deal returns the fold of each example of foldedExamples, and the units that the folds keep whole.
+func (s *Set) deal(ctx context.Context, labelled dataset.Set, o Options) (folds []byte, units split.Units, err error) {
+	if folds, units.First, err = s.uncorrectedFolds(ctx, o); folds != nil || err != nil {
+		return folds, units, err
 	}
-	return similar.Find(ctx, prints, labels, func(i int) (resize.Planes, error) {
-		var p Photo
-		ReadImage(s, s.Train, i, &p)
-		return p.planes(s.Manifest.Channels), s.Err()
-	}, func() {})
+	draw := func(first []int32) bool {
+		folds, err = split.Folds(labelled, first, o.Folds)
+		return err == nil
+	}
+	if !o.Rules.First() {
+		units = split.Draw(labelled, s.groupings, draw)
+	} else if units.First, err = Labelled(s).foldUnitsByFirstRules(ctx, labelled, o); err == nil {
+		draw(units.First)
+	}
+	return folds, units, err
 }
 
 // foldNotes says what a user should know about the folds of m. lonely are the classes in one fold.
@@ -163,7 +150,7 @@ func TrainedInFolds(s *Set) (n int) {
 // FoldSets returns a set for each fold of s. It trains on the other folds and on the unlabelled
 // examples, keeps the validation split, and has the fold as its test split. They read s, and need no Close.
 func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
-	files, err := s.asFiles(ctx, func(string, []byte) {})
+	files, err := s.asFiles(ctx, func(int) {})
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +159,7 @@ func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
 	files.Found = nil // a fold's job accounts only for the images that it gets
 	sets := make([]*Set, s.Manifest.Folds)
 	for fold := range sets {
-		m, d := s.Manifest, split.Divider{Files: files, Groupings: s.groupings}
+		m, d := s.Manifest, split.Divider{Files: files, Groupings: s.groupings, Rules: s.rules}
 		m.Name = fmt.Sprintf("%.55s-fold-%d", m.Name, fold+1)
 		m.Folds, m.FoldOf, m.GroupOf, m.Fitted, m.Validation, m.Unlabelled, m.TrainAll = 0, nil, nil, "", nil, 0, false
 		split.HoldOut(&d.Files, s.Manifest.FoldOf, fold)

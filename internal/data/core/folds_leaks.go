@@ -1,7 +1,7 @@
 package core
 
 import (
-	"convoy/internal/data/similar"
+	"convoy/internal/data/dataset"
 	"convoy/internal/data/split"
 )
 
@@ -14,10 +14,10 @@ type FoldLeaks struct {
 	Taught       int // have trained the job's teacher
 }
 
-// foldLeaks counts what the folds divide. files are those of the examples, or nil.
-func foldLeaks(foldOf []byte, alike similar.Groups, groupings []split.Grouping, files []string) FoldLeaks {
-	l := FoldLeaks{Counted: true, Copies: divided(foldOf, alike.Equal)}
-	l.Near = max(0, divided(foldOf, alike.Near)-l.Copies)
+// foldLeaks counts what the folds divide. copies and files are those of the examples, or nil.
+func foldLeaks(foldOf []byte, copies []dataset.Copy, groupings []split.Grouping, files []string) FoldLeaks {
+	l := FoldLeaks{Counted: true, Copies: divided(foldOf, split.FirstDuplicates(copies))}
+	l.Near = max(0, divided(foldOf, split.FirstCopies(copies))-l.Copies)
 	for _, g := range groupings {
 		if n := divided(foldOf, g.First(files)); n > l.Grouped {
 			l.Grouped, l.GroupFlag = n, g.Flag()

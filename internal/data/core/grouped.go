@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -10,10 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zeebo/xxh3"
-
 	"convoy/internal/data/dataset"
-	"convoy/internal/data/similar"
 	"convoy/internal/data/split"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
@@ -26,7 +22,7 @@ import (
 type Groups struct {
 	// Flags name the groups on a command line. They are "" if the set has no groups.
 	Flags string
-	// Suspected means that nobody has named the groups: a column or the paths only look like them.
+	// Suspected means that a column or the paths look like groups, but that the splits do not keep them together.
 	Suspected bool
 	Notes     notice.List // for the user
 
@@ -78,7 +74,7 @@ func (o Options) groupFinder(files dataset.Set) groupFinder {
 	names := dataset.Set{Train: named(files.Train), Val: named(files.Val), Test: named(files.Test), Attributes: files.Attributes, Targets: files.Targets}
 	return func() ([]split.Grouping, notice.List) {
 		noted := names
-		groupings, err := split.GroupingsOf(&noted, o.Table.GroupColumn, o.Layout.GroupPattern)
+		groupings, err := split.GroupingsOf(&noted, o.Table.GroupColumn, o.Layout.GroupPattern, o.Rules)
 		if err != nil {
 			return nil, notice.List{notice.Notef("unknown_groups", "%v", err)}
 		}
@@ -86,9 +82,15 @@ func (o Options) groupFinder(files dataset.Set) groupFinder {
 	}
 }
 
-// GroupsOf returns the groups of a set's labelled examples. Several groupings are joined.
+// GroupsOf returns the groups of a set's labelled examples. Several groupings are joined, and so are the copies
+// that the set knows of: see WithCopies.
 func GroupsOf(s *Set) (Groups, error) {
-	s = Labelled(s)
+	g, err := Labelled(s).namedGroups()
+	return g.withCopiesOf(s), err
+}
+
+// namedGroups is GroupsOf without the copies.
+func (s *Set) namedGroups() (Groups, error) {
 	g, groupings := Groups{counts: s.Manifest.counts()}, s.groupings
 	if s.findGroups != nil {
 		groupings, g.Notes = s.findGroups()
@@ -101,33 +103,16 @@ func GroupsOf(s *Set) (Groups, error) {
 		return g, err
 	}
 	var flags []string
-	g.first = unjoined(len(files))
+	g.first = split.Unjoined(len(files))
 	for _, grouping := range groupings {
 		split.Connect(g.first, grouping.First(files))
-		flags, g.Suspected = append(flags, grouping.Flag()), !grouping.Given
+		flags, g.Suspected = append(flags, grouping.Flag()), g.Suspected || !grouping.Given
 		if grouping.Given && grouping.Pattern != "" {
 			g.name, _ = reading.Pattern("--group-pattern", grouping.Pattern) // it has been checked; Of may know only this set
 		}
 	}
 	g.Flags = strings.Join(flags, " ")
 	return g, nil
-}
-
-// WithDuplicates returns g, the groups of s, with the equal images of a split joined.
-func WithDuplicates(ctx context.Context, s *Set, g Groups, name string) (Groups, error) {
-	hashes := make([]xxh3.Uint128, s.Manifest.Len(name))
-	var stored []byte
-	for i := 0; i < len(hashes) && ctx.Err() == nil && s.Err() == nil; i++ {
-		stored = s.record(s.Split(name), i, stored)
-		hashes[i] = xxh3.Hash128(stored)
-	}
-	equal, start := unjoined(g.counts.All()), g.counts.Start(name)
-	for i, first := range similar.FirstEqual(hashes) {
-		equal[start+i] = int32(start) + first
-	}
-	split.Connect(equal, g.first)
-	g.first = equal
-	return g, cmp.Or(s.Err(), ctx.Err())
 }
 
 // Validated reports whether After has recognised an example as a validation example of the weights.

@@ -63,7 +63,7 @@ func (s *Set) withGroups(o Options) (*Set, error) {
 		return nil, err
 	}
 	with := *s
-	with.groupings, with.grouped = given, true
+	with.groupings, with.grouped, with.separated = given, true, false
 	Tell(&with, notes...)
 	with.noteGroups()
 	return &with, nil

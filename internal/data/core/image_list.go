@@ -20,6 +20,9 @@ import (
 // ImageListHeader is the first line of what WriteImageList writes.
 const ImageListHeader = "file,label,label_from,split,reason,fold,group,new"
 
+// splitsOfLeaks has the splits of the images that stay where the user has put them, although no figure counts them.
+var splitsOfLeaks = map[string]string{dataset.LeakedTest: Test, dataset.LeakedValidation: "validation"}
+
 // listedImage is a row of the list.
 type listedImage struct{ file, label, labelFrom, split, reason, fold, group, isNew string }
 
@@ -40,7 +43,7 @@ func WriteImageList(ctx context.Context, s *Set, f *os.File, labelled bool) (err
 		}
 	}
 	eachLeftOut(s.allLeftOut(), func(file, reason string) {
-		write(listedImage{file: file, split: dataset.LeftOutSplit, reason: csvout.Text(reason)})
+		write(listedImage{file: file, split: cmp.Or(splitsOfLeaks[reason], dataset.LeftOutSplit), reason: csvout.Text(reason)})
 	})
 	if err = cmp.Or(err, buffer.Flush()); err != nil {
 		return err

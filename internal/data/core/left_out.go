@@ -38,6 +38,12 @@ func StillLeftOut(all []LeftOut, d job.Source) (rest []LeftOut) {
 // Unfamiliar is the reason for the unlabelled examples that a teacher keeps out during the training.
 const Unfamiliar = dataset.Unfamiliar
 
+// These are the reasons for the images of a set's own splits that depend on the training.
+const (
+	LeakedTest       = dataset.LeakedTest
+	LeakedValidation = dataset.LeakedValidation
+)
+
 // FactOf returns the words that follow a number of images that are left out for a reason, or "" if it is unknown.
 func FactOf(reason string) string { return dataset.FactOf(reason) }
 

@@ -13,10 +13,8 @@ import (
 const (
 	noteTogether     = "duplicates_together"
 	noteSharedGroups = "shared_groups"
+	noteNearCopies   = "near_copies"
 )
-
-// NoteNearCopies names the note of Set.CountNearDuplicates.
-const NoteNearCopies = "near_copies"
 
 // Tell adds notices to a set. Cautions become its Warnings, so an import stores them and a job's result
 // repeats them.

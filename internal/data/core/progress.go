@@ -44,7 +44,7 @@ func (s Stage) Unit() string {
 	}
 	return cmp.Or(map[Stage]string{
 		StageUnpack: "bytes", StageDownload: "bytes", StageLabels: "examples", StageCopies: "examples",
-		StageShard: "examples", stagePack: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "passes",
+		StageShard: "examples", stagePack: "examples", StageCheck: "shards", StageThumbnails: "examples", StageCompare: "examples",
 	}[s], "files")
 }
 

@@ -111,7 +111,8 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 	}
 	roles, equal := slices.Repeat([]split.Role{split.Unused}, len(present.Prints)), present.Equal()
 	for _, records := range seen {
-		err := similar.Recognise(ctx, namedIn(records), present, func(was, is int, sure bool) {
+		earlier := namedIn(records)
+		found := func(was, is int, sure bool) {
 			role := split.Role(records[was*seenBytes])
 			if !sure && role == split.Trained {
 				role = split.Unsure
@@ -119,7 +120,11 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 				return
 			}
 			roles[equal[is]] = min(roles[equal[is]], role)
-		})
+		}
+		err := similar.Recognise(ctx, earlier, present, found)
+		if err == nil && !s.rules.First() {
+			err = similar.Resemble(ctx, earlier.Prints, present.Prints, found)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -197,6 +202,6 @@ func (s *Set) hasAvoidableLeaks() bool {
 	untrained := func(name string) bool {
 		return slices.ContainsFunc(s.roles[name], func(r split.Role) bool { return r != split.Trained })
 	}
-	return m.setAside(s.Leaks.Grouped) && s.groupings[0].Given ||
+	return m.setAside(s.Leaks.Grouped) && s.groupings[0].Given && !s.separated ||
 		m.setAside(s.Leaks.Trained) && (untrained(Train) || m.ValAside != nil && untrained(Val) || m.Validation != nil && untrained(Test))
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"convoy/internal/data/check"
+	"convoy/internal/data/dataset"
 	"convoy/internal/data/shard"
 	"convoy/internal/data/split"
 	"convoy/internal/job/coding"
@@ -66,8 +67,11 @@ type Set struct {
 	provenance  provenance
 	spent       Duplicates                // see SpentClasses
 	coding      coding.Files              // see CodingOf
-	groupings   []split.Grouping          // all given, or all suspected
+	groupings   []split.Grouping          // given or suspected
 	grouped     bool                      // the options' groups are among them
+	copies      map[string][]dataset.Copy // of each split's labelled examples; nil until the images are compared
+	separated   bool                      // as in split.Divider
+	rules       job.DataRules             // that have divided it
 	findGroups  groupFinder               // replaces groupings after Options.Whole; see GroupsOf
 	notes       notice.List               // the records of Notes; see Tell
 	roles       map[string][]split.Role   // of each split; nil except after After

@@ -25,6 +25,8 @@ type sharder struct {
 	files     dataset.Set             // empty unless the set comes from files
 	census    *check.Census           // that build fills; may be nil
 	regrouped bool                    // see Set, also for the rest
+	separated bool
+	rules     job.DataRules
 	groupings []split.Grouping
 	roles     map[string][]split.Role
 
@@ -80,14 +82,30 @@ func openSharder(ctx context.Context, name string, read Reader, o Options) (shar
 
 // divider returns one that still lacks its files.
 func (o Options) divider() split.Divider {
-	return split.Divider{IgnoreDuplicates: o.IgnoreDuplicates, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+	return split.Divider{IgnoreDuplicates: o.IgnoreDuplicates, Rules: o.Rules, Begin: func(n int) func(int) { return begin(o.Progress, StageCopies, n) }}
+}
+
+// gatherEvidence finds the groups and the copies of a set from files, and leaves out the examples of its own
+// splits that depend on the training.
+func (o Options) gatherEvidence(ctx context.Context, d *split.Divider) (err error) {
+	d.Groupings, err = split.GroupingsOf(&d.Files, o.Table.GroupColumn, o.Layout.GroupPattern, o.Rules)
+	if err != nil || o.Rules.First() {
+		return err
+	}
+	d.Separated = true
+	if !o.IgnoreDuplicates && !d.Files.TrainAll {
+		if err := findCopies(ctx, &d.Files, o.Progress); err != nil {
+			return err
+		}
+	}
+	return d.LeaveOutLeaks()
 }
 
 // divide makes the splits that the options ask for, and records how in the manifest.
 func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err error) {
 	files := &d.Files
 	if !o.Whole {
-		if d.Groupings, err = split.GroupingsOf(files, o.Table.GroupColumn, o.Layout.GroupPattern); err != nil {
+		if err = o.gatherEvidence(ctx, d); err != nil {
 			return err
 		}
 	}
@@ -139,7 +157,8 @@ func newSharder(ctx context.Context, about Manifest, d split.Divider, p Progress
 	files.Reconcile()
 	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read, DrawsSplit: files.Draws.Read}, progress: p, files: files,
-		census: check.NewCensus(about.distinct()), regrouped: d.Regrouped, groupings: d.Groupings, roles: d.Roles, measured: toMeasure(files),
+		census: check.NewCensus(about.distinct()), regrouped: d.Regrouped, separated: d.Separated, rules: d.Rules,
+		groupings: d.Groupings, roles: d.Roles, measured: toMeasure(files),
 	}, err
 }
 
@@ -178,6 +197,7 @@ func (s sharder) explain(set *Set) {
 	set.LabelTable, set.LabelColumn, set.Outputs = s.files.LabelTable, s.files.LabelColumn, s.files.Outputs
 	set.SplitSources = s.files.SplitSources
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
+	set.copies, set.separated, set.rules = copiesIn(s.files), s.separated, s.rules
 	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
 	set.findGroups = s.findGroups
 	set.spent = Duplicates{s.spentClasses(Val), s.spentClasses(Test)}

@@ -81,7 +81,7 @@ func (o Options) divideUncorrected(ctx context.Context, d *split.Divider, m *Man
 func (s *Set) dividedUncorrected(ctx context.Context, o Options) (*Set, error) {
 	before, err := s.uncorrected(ctx)
 	if err == nil && s.Manifest.Val == 0 && before.Manifest.Val > 0 {
-		before, err = before.Divided(ctx, Options{Val: job.ValidationNone})
+		before, err = before.Divided(ctx, Options{Val: job.ValidationNone, Rules: o.Rules, IgnoreDuplicates: o.IgnoreDuplicates})
 	}
 	if err != nil {
 		return nil, err
@@ -113,34 +113,34 @@ func (s *Set) dividedUncorrected(ctx context.Context, o Options) (*Set, error) {
 	return corrected.open(ctx, dataset.SmallBytes())
 }
 
-// uncorrectedFolds returns the folds that the training examples of s have without its corrections, and replaces their
-// units in first. It returns nil if s has no corrections, or if those would leave a fold empty.
-func (s *Set) uncorrectedFolds(ctx context.Context, first []int32, o Options) ([]byte, error) {
+// uncorrectedFolds returns the folds that the training examples of s have without its corrections, and their
+// units. It returns nil if s has no corrections, or if those would leave a fold empty.
+func (s *Set) uncorrectedFolds(ctx context.Context, o Options) (folds []byte, first []int32, err error) {
 	if s.uncorrected == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	before, err := s.uncorrected(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if before, err = InFolds(ctx, before, o); err != nil { // then there is no run to compare with
-		return nil, ctx.Err()
+		return nil, nil, ctx.Err()
 	}
 	files, err := before.Files(Train)
 	record, damaged := corrections.ParseRecord(s.Corrected)
 	if err = errors.Join(err, damaged); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	kept := indexes(len(files), func(i int) bool {
 		c, _ := record.Of(files[i])
 		return !c.Exclude
 	})
 	m := before.Manifest
-	folds := lists.Map(kept, func(i int) byte { return m.FoldOf[i] })
+	folds = lists.Map(kept, func(i int) byte { return m.FoldOf[i] })
 	if len(slices.Compact(slices.Sorted(slices.Values(folds)))) < o.Folds {
-		return nil, nil
+		return nil, nil, nil
 	}
-	copy(first, unjoined(len(first)))
+	first = split.Unjoined(len(kept))
 	if m.GroupOf != nil {
 		firstOf := map[int32]int32{}
 		for k, i := range kept {
@@ -150,5 +150,5 @@ func (s *Set) uncorrectedFolds(ctx context.Context, first []int32, o Options) ([
 			first[k] = firstOf[m.GroupOf[i]]
 		}
 	}
-	return folds, nil
+	return folds, first, nil
 }

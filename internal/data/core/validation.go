@@ -8,8 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/zeebo/xxh3"
-
 	"convoy/internal/data/check"
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/split"
@@ -65,8 +63,9 @@ func (s *Set) WithValidation(ctx context.Context, v job.Validation, p Progress) 
 
 // Divided is like WithValidation, but takes its settings from o.Val, o.IgnoreDuplicates,
 // o.Progress and, for an imported set, the groups of o.Table and o.Layout. It chooses the splits that
-// were set aside again if they divide groups, or have images that After has found to be trained. A set
-// whose splits change loses its unlabelled examples.
+// were set aside again if they divide groups or copies, or have images that After has found to be trained. It
+// leaves out the examples of the set's own splits that depend on the training. With o.Whole or the first o.Rules it
+// does neither for copies and detected groups. A set whose splits change loses its unlabelled examples.
 func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	if s.Manifest.Unlabelled > 0 { // they were chosen for the present splits
 		labelled := Labelled(s)
@@ -80,6 +79,9 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	}
 	m := s.Manifest
 	s, err := s.withGroups(o)
+	if err == nil {
+		err = s.gatherEvidence(ctx, o, o.Val > 0 && o.Val != m.valShare())
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", m.Title(), err)
 	}
@@ -92,7 +94,13 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 		without.Val, without.Manifest.Val, without.Duplicates.Val = nil, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
 		without.Leaks.Near.Val, without.Leaks.Trained.Val = 0, 0
+		if without.copies = maps.Clone(s.copies); s.copies != nil {
+			without.copies[Val] = nil
+		}
 		without.noteGroups()
+		if s.hasUnseparatedLeaks(o) {
+			return without.Divided(ctx, o)
+		}
 		return &without, nil
 	case v > 0 && m.TrainAll:
 		return nil, fmt.Errorf("%s: %w", m.Title(), errNothingHeldOut)
@@ -100,7 +108,7 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 		return nil, fmt.Errorf("%s: %w", m.Title(), split.ErrOwnVal)
 	case v > 0 && v != m.valShare():
 		m.ValAside = &Aside{Of10000: int(v)}
-	case !s.hasAvoidableLeaks():
+	case !s.hasAvoidableLeaks() && !s.hasUnseparatedLeaks(o):
 		return s, nil
 	}
 	if s.uncorrected != nil {
@@ -112,6 +120,11 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 	}
 	divided.findGroups = s.findGroups
 	return divided.open(ctx, dataset.SmallBytes())
+}
+
+// hasUnseparatedLeaks reports whether gatherEvidence has found leaks in a set that other rules or options have divided.
+func (s *Set) hasUnseparatedLeaks(o Options) bool {
+	return !s.separated && !o.Rules.First() && !o.Whole && !s.Manifest.Builtin()
 }
 
 // valShare returns the share of the training examples that was set aside for validation, or 0.
@@ -132,19 +145,19 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ sharder, 
 	d.Regrouped, d.Groupings, d.Roles, d.LaterVal = s.Regrouped, s.groupings, maps.Clone(s.roles), int(m.valShare())
 	d.Extends = s.extends
 	advance := begin(o.Progress, StageLabels, m.counts().All())
-	d.Files, err = s.asFiles(ctx, func(name string, stored []byte) {
-		advance(1)
-		if name == Train {
-			d.Hashes = append(d.Hashes, xxh3.Hash128(stored))
-		}
-	})
+	d.Files, err = s.asFiles(ctx, advance)
 	if err == nil {
 		d.Files.Draws, err = s.furtherDraws(ctx)
 	}
+	leaks := s.hasUnseparatedLeaks(o)
+	d.Separated = s.separated || leaks || s.Manifest.Builtin()
 	if s.Manifest.ValAside != nil {
 		d.Recall(Val)
 	}
-	if err == nil && m.Validation != nil && s.hasAvoidableLeaks() {
+	if err == nil && leaks && m.Validation == nil {
+		err = d.LeaveOutLeaks()
+	}
+	if err == nil && m.Validation != nil && (leaks || s.hasAvoidableLeaks()) {
 		d.Recall(Test)
 		err = d.SetTestAside(ctx, split.Aside(*m.Validation))
 	}
@@ -160,37 +173,39 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ sharder, 
 // AsFiles returns a set as a reader of files would. Closing the result closes s, and so does a failure.
 // p may be nil.
 func AsFiles(ctx context.Context, s *Set, p Progress) (dataset.Set, error) {
-	advance := begin(p, StageLabels, s.Manifest.counts().All())
-	files, err := s.asFiles(ctx, func(string, []byte) { advance(1) })
+	files, err := s.asFiles(ctx, begin(p, StageLabels, s.Manifest.counts().All()))
 	if err != nil {
 		err = errors.Join(err, s.Close())
 	}
 	return files, err
 }
 
-// asFiles returns the set as a reader of files would, but without its further draws. It passes each stored image to see.
-func (s *Set) asFiles(ctx context.Context, see func(split string, stored []byte)) (files dataset.Set, err error) {
+// asFiles returns the set as a reader of files would, but without its further draws. It counts each image with advance.
+func (s *Set) asFiles(ctx context.Context, advance func(int)) (files dataset.Set, err error) {
 	m := s.Manifest
 	labelled, err := s.labelling(ctx)
 	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Exact: m.Exact, Coding: s.coding, Corrected: s.Corrected,
 		Classes: labelled.Classes, ClassNames: labelled.ClassNames, Targets: labelled.Targets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, Close: s.Close,
 		Root: s.provenance.root, LabelOrigins: s.provenance.labelOrigins, LeftOut: s.allLeftOut(),
-		Notes: s.notes.Without(noteSharedGroups, noteTogether, check.NoteCopies, check.NoteConflicts),
+		Notes: s.notes.Without(noteSharedGroups, noteTogether, noteNearCopies, check.NoteCopies, check.NoteConflicts),
 	}
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {
 		if err == nil && m.Len(dataset.Splits[k]) > 0 {
-			*e, err = s.examplesOf(ctx, dataset.Splits[k], see)
+			*e, err = s.examplesOf(ctx, dataset.Splits[k], advance)
 		}
 	}
 	files.Found = split.AllFiles(files)
 	return files, err
 }
 
-// examplesOf is imagesOf with the names of the examples.
-func (s *Set) examplesOf(ctx context.Context, name string, see func(split string, stored []byte)) (e dataset.Examples, err error) {
-	if e, err = s.imagesOf(ctx, name, see); err != nil {
+// examplesOf is imagesOf with the names and the copies of the examples.
+func (s *Set) examplesOf(ctx context.Context, name string, advance func(int)) (e dataset.Examples, err error) {
+	if e, err = s.imagesOf(ctx, name, advance); err != nil {
 		return e, err
+	}
+	if copies := s.copies[name]; len(copies) == e.Len() { // unlabelled examples have none
+		e.Copies = copies
 	}
 	e.Files, err = s.Files(name)
 	for i := 0; i < e.Len() && e.Files == nil; i++ {
@@ -199,8 +214,8 @@ func (s *Set) examplesOf(ctx context.Context, name string, see func(split string
 	return e, err
 }
 
-// imagesOf returns the images and labels of a split. It reads each image once, and passes it to see.
-func (s *Set) imagesOf(ctx context.Context, name string, see func(split string, stored []byte)) (e dataset.Examples, _ error) {
+// imagesOf returns the images and labels of a split. It reads each image once, and counts it with advance.
+func (s *Set) imagesOf(ctx context.Context, name string, advance func(int)) (e dataset.Examples, _ error) {
 	split, size := s.Split(name), s.Manifest.ImageBytes()
 	read := func(i int, buffer []byte) ([]byte, int) { return buffer, split.Example(i, buffer) }
 	if photos, ok := split.(photoSplit); ok {
@@ -214,7 +229,7 @@ func (s *Set) imagesOf(ctx context.Context, name string, see func(split string, 
 		if s.Manifest.HasPhotos() {
 			e.Sizes = append(e.Sizes, int32(len(buffer)))
 		}
-		see(name, buffer)
+		advance(1)
 	}
 	e.Image = func(i int, pixels []byte) error {
 		read(i, pixels)

@@ -28,6 +28,10 @@ const (
 	Duplicate      = "duplicate"
 	LikeHeldOut    = "like_held_out"
 	Unfamiliar     = "unfamiliar"
+
+	// These images are in the set's own test or validation split, and depend on the training.
+	LeakedTest       = "leaked_test"
+	LeakedValidation = "leaked_validation"
 )
 
 // reasons has the words for each reason. A fact follows a number of images. The reasons without a remedy
@@ -58,6 +62,9 @@ var reasons = map[string]struct{ fact, remedy string }{
 	Duplicate:      {fact: "repeating a training image"},
 	LikeHeldOut:    {fact: "related to a held-out image"},
 	Unfamiliar:     {fact: "that the teacher finds out-of-distribution"},
+
+	LeakedTest:       {fact: "in the test split with a copy or a group in the training"},
+	LeakedValidation: {fact: "in the validation split with a copy or a group in the training"},
 }
 
 // FactOf returns the words that follow a number of images with this reason, or "" if it is unknown.

@@ -43,9 +43,14 @@ type Examples struct {
 	Files []string
 	// Rows takes the place of Files for images without names, or is nil.
 	Rows []Row
+	// Copies says which images are copies of each other, also across splits. It is nil if they were not compared.
+	Copies []Copy
 	// Original decodes the file of image i again, if the set is Summarised. It may be as from similar.Reduced.
 	Original func(i int) (resize.Planes, error)
 }
+
+// A Copy has the numbers that an image shares with its exact duplicates, and with its near-duplicates too.
+type Copy struct{ Equal, Near int32 }
 
 // Len returns the number of examples.
 func (e Examples) Len() int { return len(e.Labels) }
@@ -144,7 +149,7 @@ type Attribute struct {
 	OfOther func(Other) (cell string, known bool)
 	// Note says what was found, for the attribute Patients.
 	Note notice.Notice
-	// OnlyWarns means that these Patients stay in one split only if the user names them.
+	// OnlyWarns means that under job.FirstDataRules these Patients stay in one split only if the user names them.
 	OnlyWarns bool
 	// Cases means that the images with one cell have got their labels from one row. Unless other groups are
 	// named, they stay in one split.

@@ -68,27 +68,6 @@ func (t tolerance) coarseSquares() int {
 	return squares
 }
 
-// orbits has the sums of those pixels of a coarse thumbnail that turns exchange. No turn changes them.
-type orbits [coarseSide / 2 * (coarseSide/2 + 1) / 2]int16
-
-func orbitsOf(p *Print) (sums orbits) {
-	for i, v := range p[coarseAt:colourAt] {
-		y, x := min(i/coarseSide, coarseSide-1-i/coarseSide), min(i%coarseSide, coarseSide-1-i%coarseSide)
-		sums[max(y, x)*(max(y, x)+1)/2+min(y, x)] += int16(v)
-	}
-	return sums
-}
-
-// leastSquares returns a lower bound of what near sums up, for all turns at once. By the inequality
-// of Cauchy and Schwarz, the at most eight pixels of an orbit give an eighth of their sum's square.
-func (o *orbits) leastSquares(other *orbits) (sum int) {
-	for i := range o {
-		d := int(o[i] - other[i])
-		sum += d * d
-	}
-	return sum / 8
-}
-
 // near quickly rejects most pairs, by their coarse thumbnails.
 func (t tolerance) near(a, b []byte) bool {
 	left := t.coarseSquares()

@@ -1,91 +1,89 @@
 package similar
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"convoy/internal/data/resize"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/threads"
 )
 
-// Groups maps each image to the first image of its group. Equal groups exact duplicates. Near groups
-// an original with its duplicates and near-duplicates. Matches do not chain: each member matches
-// the original itself. Blank images match only their exact duplicates.
-type Groups struct{ Equal, Near []int32 }
-
-// Steps is the number of times that Find calls its step.
-const Steps = orders + 2
+// Groups maps each image to the first image of its group. Equal groups exact duplicates. Near also joins
+// near-duplicates. Matches chain, so the frames of a slow video may all be in one group.
+type Groups struct {
+	Equal, Near []int32
+	// Undecided counts the images that are too plain to tell whether they are copies of one that they resemble.
+	Undecided int
+}
 
 // A Loader returns an image at its full size. It must be safe for concurrent use.
 type Loader func(i int) (resize.Planes, error)
 
-// Find groups images. It loads only those whose prints are alike, each a few times at most.
-// Turned images match only if they have one label.
-func Find(ctx context.Context, prints []Print, labels []int32, load Loader, step func()) (Groups, error) {
-	f, equal := finder{prints, labels, load}, FirstEqual(hashesOf(prints))
-	candidates := make([]shortlist, len(prints))
-	sums := make([]orbits, len(prints))
-	for i := range prints {
-		sums[i] = orbitsOf(&prints[i])
-	}
-	err := eachNeighbour(ctx, prints, equal, foldTurns, step, func(a, b int32) {
-		p, q := &prints[a], &prints[b]
-		if sums[a].leastSquares(&sums[b]) > max(toleranceOf(p, q, upright).coarseSquares(), toleranceOf(p, q, transpose).coarseSquares()) {
-			return
+// rounds is how often the images look for a match outside their group. Each round at least halves the number of
+// pieces into which the copies of one image have fallen, and after the first a piece has many members.
+const rounds = 8
+
+// Find groups images. It loads only those whose prints are alike, each a few times at most. Turned images
+// match only if they have one label. It calls advance until it has counted all images.
+func Find(ctx context.Context, prints []Print, labels []int32, load Loader, advance func(images int)) (Groups, error) {
+	f, g := finder{prints, labels, load}, Groups{Equal: FirstEqual(hashesOf(prints))}
+	g.Near = slices.Clone(g.Equal)
+	t := newTree(prints, firstOnes(g.Equal))
+	advance(len(prints) - len(t.points))
+	undecided := make([]bool, len(prints))
+	for round, open := 0, t.points; round < rounds && len(open) > 0; round++ {
+		partners := make([]int32, len(open))
+		err := threads.ForRanges(ctx, len(open), 256, len(open), func(first, end int) (err error) {
+			var s search
+			for k := first; k < end && err == nil; k++ {
+				p := &open[k]
+				others := t.nearest(&s, &p.sketch, func(other int32) bool { return g.Near[other] == g.Near[p.image] })
+				partners[k], undecided[p.image], err = f.firstCopy(p.image, others)
+			}
+			if round == 0 {
+				advance(end - first)
+			}
+			return err
+		})
+		if err != nil {
+			return Groups{}, err
 		}
-		if f.order(a, b) > 0 {
-			a, b = b, a
-		}
-		if distance, ok := f.alike(b, a); ok {
-			candidates[b].add(a, distance)
-		}
-	})
-	if err != nil {
-		return Groups{}, err
+		open = g.join(open, partners)
 	}
-	partners, err := f.partners(ctx, candidates)
-	if err != nil {
-		return Groups{}, err
-	}
-	step()
-	chains, originals := f.chains(partners), slices.Clone(partners)
-	err = threads.For(ctx, len(chains), len(chains), func(k int) error { return f.cut(ctx, chains[k], originals) })
-	step()
-	near, first := make([]int32, len(prints)), make([]int32, len(prints))
-	for i, e := range slices.Backward(equal) {
-		first[originals[e]] = int32(i)
-	}
-	for i, e := range equal {
-		near[i] = first[originals[e]]
-	}
-	return Groups{equal, near}, err
+	g.Undecided = len(lists.Where(g.Equal, func(first int32) bool { return undecided[first] }))
+	return g, nil
 }
 
-// A shortlist has the few images that are nearest to one, the nearest first.
-type shortlist []match
-
-type match struct {
-	image    int32
-	distance float64
+// firstOnes returns the images that are the first of their group.
+func firstOnes(groups []int32) (images []int32) {
+	for i, first := range groups {
+		if int(first) == i {
+			images = append(images, first)
+		}
+	}
+	return images
 }
 
-const shortlisted = 3
-
-// add gives the same list in any order of the calls.
-func (s *shortlist) add(image int32, distance float64) {
-	at := len(*s)
-	for i, m := range slices.Backward(*s) {
-		if m.image == image {
-			return
+// join joins the groups of some points with those of their partners, and returns the points that have found one.
+func (g Groups) join(points []point, partners []int32) (matched []point) {
+	root := func(i int32) int32 {
+		for g.Near[i] != i {
+			g.Near[i] = g.Near[g.Near[i]]
+			i = g.Near[i]
 		}
-		if distance < m.distance || distance == m.distance && image < m.image {
-			at = i
+		return i
+	}
+	for k, partner := range partners {
+		if partner != points[k].image {
+			a, b := root(points[k].image), root(partner)
+			g.Near[max(a, b)], matched = min(a, b), append(matched, points[k])
 		}
 	}
-	if at < shortlisted {
-		*s = slices.Insert((*s)[:min(len(*s), shortlisted-1)], at, match{image, distance})
+	for i := range g.Near {
+		g.Near[i] = root(int32(i))
 	}
+	return matched
 }
 
 type finder struct {
@@ -94,95 +92,43 @@ type finder struct {
 	load   Loader
 }
 
-func (f finder) alike(a, b int32) (squares float64, ok bool) {
-	return alike(&f.prints[a], &f.prints[b], turnsBetween(f.labels[a], f.labels[b]))
-}
-
-// order puts the likelier original first, which is the larger image.
-func (f finder) order(a, b int32) int {
-	return cmp.Or(cmp.Compare(f.prints[b].area(), f.prints[a].area()), cmp.Compare(a, b))
-}
-
-// partners returns each image's first candidate that its pixels confirm, or else the image itself.
-func (f finder) partners(ctx context.Context, candidates []shortlist) ([]int32, error) {
-	partners := make([]int32, len(candidates))
-	var open []int32
-	for i, list := range candidates {
-		partners[i] = int32(i)
-		if list != nil {
-			open = append(open, int32(i))
-		}
-	}
-	return partners, threads.For(ctx, len(open), len(open), func(k int) error {
-		for _, c := range candidates[open[k]] {
-			if same, err := f.confirm(open[k], c.image); same || err != nil {
-				partners[open[k]] = c.image
-				return err
+// firstCopy returns the first of some others that is a copy of an image, or else the image itself. undecided says
+// that one of them may be a copy. It loads few of them, since in a set from a fixed camera all prints are alike.
+func (f finder) firstCopy(image int32, others []int32) (partner int32, undecided bool, err error) {
+	var own resize.Planes
+	p, loads := &f.prints[image], 0
+	for _, other := range others {
+		q, turns := &f.prints[other], turnsBetween(f.labels[image], f.labels[other])
+		_, detailed := alike(p, q, turns)
+		if detailed = detailed && !p.Blank() && !q.Blank(); !detailed {
+			if _, ok := plainlyAlike(p, q, turns); !ok {
+				continue
 			}
 		}
-		return nil
-	})
-}
-
-// confirm reports whether an image shows the same as all others.
-func (f finder) confirm(image int32, others ...int32) (bool, error) {
-	if len(others) == 0 {
-		return true, nil
-	}
-	a, err := f.load(int(image))
-	if err != nil {
-		return false, err
-	}
-	a = Reduced(a)
-	for _, other := range others {
-		by := nearestTurn(&f.prints[image], &f.prints[other], turnsBetween(f.labels[image], f.labels[other]))
-		if b, err := f.load(int(other)); err != nil || !samePicture(a, Reduced(b), by) {
-			return false, err
+		if loads++; loads > shortlisted {
+			break
+		}
+		if loads == 1 {
+			if own, err = f.load(int(image)); err != nil {
+				return image, false, err
+			}
+			own = Reduced(own)
+		}
+		m, err := f.load(int(other))
+		if err != nil {
+			return image, false, err
+		}
+		m, by := Reduced(m), nearestTurn(p, q, turns)
+		if !detailed {
+			var verdict verdict
+			if by, verdict = compareTextures(own, m, turns); verdict != sameTexture {
+				undecided = undecided || verdict == noTexture && !(p.Blank() && q.Blank())
+				continue
+			}
+		}
+		if samePicture(own, m, by) {
+			return other, false, nil
 		}
 	}
-	return true, nil
-}
-
-// chains lists the images that partners connect, each after its partner. It leaves out the first
-// image of a chain, which has none.
-func (f finder) chains(partners []int32) (chains [][]int32) {
-	var linked []int32
-	for i, p := range partners {
-		if int(p) != i {
-			linked = append(linked, int32(i))
-		}
-	}
-	slices.SortFunc(linked, f.order)
-	chainOf := map[int32]int{}
-	for _, i := range linked {
-		k, found := chainOf[partners[i]]
-		if !found {
-			k, chains = len(chains), append(chains, nil)
-		}
-		chainOf[partners[i]], chainOf[i], chains[k] = k, k, append(chains[k], i)
-	}
-	return chains
-}
-
-// cut replaces the partner of each image of a chain by its original. An image joins its partner's
-// group if it also matches the original and the second member, since a blurred original may match
-// images that differ from each other. Otherwise it is an original itself.
-func (f finder) cut(ctx context.Context, chain, originals []int32) error {
-	seconds := map[int32][]int32{}
-	for _, i := range chain {
-		partner, original := originals[i], originals[originals[i]]
-		originals[i] = i
-		if _, ok := f.alike(i, original); !ok {
-			continue
-		}
-		others := slices.DeleteFunc(append([]int32{original}, seconds[original]...), func(o int32) bool { return o == partner })
-		same, err := f.confirm(i, others...)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return err
-		}
-		if same {
-			originals[i], seconds[original] = original, append(seconds[original], i)[:1]
-		}
-	}
-	return nil
+	return image, undecided, nil
 }

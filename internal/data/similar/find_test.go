@@ -71,7 +71,7 @@ func TestDifferentPartsAreNotDuplicates(t *testing.T) {
 		if _, ok := alike(&prints[0], &prints[1], uprightTurns); !ok {
 			t.Errorf("%s: the thumbnails already differ", name)
 		}
-		groups, err := Find(t.Context(), prints, make([]int32, len(prints)), func(i int) (resize.Planes, error) { return c.images[i], nil }, func() {})
+		groups, err := FindByFirstRules(t.Context(), prints, make([]int32, len(prints)), func(i int) (resize.Planes, error) { return c.images[i], nil })
 		if err != nil || !slices.Equal(groups.Near, c.want) {
 			t.Errorf("%s: groups %v, want %v; %v", name, groups.Near, c.want, err)
 		}

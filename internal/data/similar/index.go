@@ -25,8 +25,8 @@ type signature [signatureWords]uint64
 type folded [coarseSide * coarseSide]int32
 
 // eachNeighbour calls see for the pairs of neighbours whose signatures are close, possibly several times.
-// It leaves out blank images, and those that equal an earlier one. It calls step after each order.
-func eachNeighbour(ctx context.Context, prints []Print, equal []int32, fold func(*Print) folded, step func(), see func(a, b int32)) error {
+// It leaves out blank images, and those that equal an earlier one.
+func eachNeighbour(ctx context.Context, prints []Print, equal []int32, fold func(*Print) folded, see func(a, b int32)) error {
 	signatures, planes := make([]signature, len(prints)), hyperplanes()
 	var order []uint64 // a key above an image's index
 	for i := range prints {
@@ -54,7 +54,6 @@ func eachNeighbour(ctx context.Context, prints []Print, equal []int32, fold func
 				}
 			}
 		}
-		step()
 	}
 	return nil
 }

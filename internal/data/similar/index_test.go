@@ -28,7 +28,7 @@ func TestManyImagesAlike(t *testing.T) {
 			image(func(int) int { return k % 2 }),                      // two blank ones
 			image(func(int) int { return random.IntN(256) }))
 	}
-	groups, err := Find(t.Context(), prints, make([]int32, len(prints)), func(i int) (resize.Planes, error) { return images[i], nil }, func() {})
+	groups, err := Find(t.Context(), prints, make([]int32, len(prints)), func(i int) (resize.Planes, error) { return images[i], nil }, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

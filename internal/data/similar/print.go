@@ -1,19 +1,20 @@
 // Package similar finds duplicates and near-duplicates: images that are equal, or were
-// re-encoded, resized, mirrored or turned by right angles. Its time is linear in the number of
+// re-encoded, resized, mirrored or turned by right angles. Its time is nearly linear in the number of
 // images, however many of them are alike.
 //
-// An image is reduced to a Print of thumbnails. Locality-sensitive hashing with random hyperplanes
-// turns these into signatures (Charikar, 2002), so that near-duplicates share most bits. The
-// signatures are sorted by several keys, and each image is compared with a fixed number of its
-// neighbours in each order (as in the LSH forest of Bawa, Condie and Ganesan, 2005). A comparison
-// of the thumbnails, and then of the pixels, confirms each match. Results
-// are the same on every machine.
+// An image is reduced to a Print of thumbnails. [Find] puts features of the prints that no turn changes into a
+// k-d tree (tree.go), and takes each image's nearest neighbours as its candidates. A comparison of the
+// thumbnails (alike.go, plain.go), and then of the pixels (confirm.go), confirms each match.
+//
+// [Recognise] and [Resemble] find the images of an earlier run, of which only the prints are left. Recognise and
+// [Watchlist] use locality-sensitive hashing with random hyperplanes (index.go; Charikar, 2002).
+//
+// Results are the same on every machine. Splits follow from them, so a change needs a new job.DataRules.
 package similar
 
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 	"sync"
 
 	"github.com/zeebo/xxh3"
@@ -80,8 +81,8 @@ func PrintOf(m resize.Planes) (p Print) {
 	copy(p[:], hash[:])
 	binary.LittleEndian.PutUint32(p[heightAt:], uint32(m.Height))
 	binary.LittleEndian.PutUint32(p[widthAt:], uint32(m.Width))
-	for c := range m.Channels {
-		p[spreadAt] = max(p[spreadAt], slices.Max(m.Plane(c))-slices.Min(m.Plane(c)))
+	for c := 0; c < m.Channels && p[spreadAt] < 255; c++ {
+		p[spreadAt] = max(p[spreadAt], spreadOf(m.Plane(c)))
 	}
 	w := printers.Get().(*printer)
 	defer printers.Put(w)
@@ -104,6 +105,19 @@ func PrintOf(m resize.Planes) (p Print) {
 	return p
 }
 
+// spreadOf returns the difference between the largest and the smallest value.
+func spreadOf(pixels []byte) byte {
+	low, high := 255, 0
+	for _, v := range pixels {
+		if uint(int(v)-low) > uint(high-low) || high < low { // rarely, so the branch is cheaper than min and max
+			if low, high = min(low, int(v)), max(high, int(v)); high-low == 255 {
+				break
+			}
+		}
+	}
+	return byte(high - low)
+}
+
 func scale(s *resize.Scaler, dst, src resize.Planes) {
 	s.Box(dst, src, resize.Box{Height: src.Height, Width: src.Width}, resize.Bilinear)
 }
@@ -116,11 +130,14 @@ func (w *printer) greyOf(m resize.Planes) resize.Planes {
 	}
 	w.grey.Reshape(1, m.Height, m.Width)
 	area := len(w.grey.Pixels)
-	for i := range w.grey.Pixels {
-		if m.Channels == 3 {
-			w.grey.Pixels[i] = byte((77*int(m.Pixels[i]) + 150*int(m.Pixels[area+i]) + 29*int(m.Pixels[2*area+i]) + 128) >> 8)
-			continue
+	if m.Channels == 3 {
+		grey, red, green, blue := w.grey.Pixels, m.Plane(0)[:area], m.Plane(1)[:area], m.Plane(2)[:area]
+		for i := range grey {
+			grey[i] = byte((77*int(red[i]) + 150*int(green[i]) + 29*int(blue[i]) + 128) >> 8)
 		}
+		return w.grey
+	}
+	for i := range w.grey.Pixels {
 		sum := 0
 		for c := range m.Channels {
 			sum += int(m.Pixels[c*area+i])

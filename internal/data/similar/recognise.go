@@ -73,7 +73,7 @@ func byLooks(ctx context.Context, prints []Print, n int32, found func(a, b int32
 			lists[b].add(a, distance)
 		}
 	}
-	err := eachNeighbour(ctx, prints, equal, foldMirror, func() {}, func(a, b int32) {
+	err := eachNeighbour(ctx, prints, equal, foldMirror, func(a, b int32) {
 		if distance, ok := alike(&prints[a], &prints[b], uprightTurns); ok {
 			see(a, b, distance)
 		}
@@ -126,3 +126,10 @@ func eachPlain(prints []Print, images []int32, see func(a, b int32, distance flo
 
 // Equal returns for each image the first one with the same pixels.
 func (n Named) Equal() []int32 { return FirstEqual(hashesOf(n.Prints)) }
+
+func sumOf(pixels []byte) (sum int64) {
+	for _, v := range pixels {
+		sum += int64(v)
+	}
+	return sum
+}

@@ -23,7 +23,7 @@ func nearOf(t *testing.T, images []resize.Planes, labels ...int32) []int32 {
 	for _, m := range images {
 		prints = append(prints, PrintOf(m))
 	}
-	groups, err := Find(t.Context(), prints, labels, func(i int) (resize.Planes, error) { return images[i], nil }, func() {})
+	groups, err := Find(t.Context(), prints, labels, func(i int) (resize.Planes, error) { return images[i], nil }, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,6 @@ func TestTurnsDiffer(t *testing.T) {
 
 func TestTurnedCopiesNeedOneLabel(t *testing.T) {
 	images := []resize.Planes{landscape(1), landscape(2)}
-	search := NewSearch([]Sketch{SketchOf(images[0], 0), SketchOf(images[1], 0)}, func(i int) (resize.Planes, error) { return images[i], nil })
 	for _, by := range allTurns[1:] {
 		height, width := by.size(40, 60)
 		for _, copied := range []resize.Planes{by.of(images[1]), resized(by.of(images[1]), height, width)} {
@@ -52,9 +51,6 @@ func TestTurnedCopiesNeedOneLabel(t *testing.T) {
 			}
 			if got := nearOf(t, all, 0, 0, 1); (got[2] == 1) != (by == mirror) {
 				t.Errorf("turn %d with another label: groups %v", by, got)
-			}
-			if got, err := search.Original(copied, 0); got != 1 || err != nil {
-				t.Errorf("turn %d: the search finds %d; %v", by, got, err)
 			}
 		}
 	}

@@ -107,21 +107,3 @@ func (r regrouping) fits(c int32, n int) int {
 	}
 	return 1
 }
-
-// Connect joins the units of first that share a group. In both, an example maps to the first one.
-func Connect(first, groups []int32) {
-	root := func(i int32) int32 {
-		for first[i] != i {
-			first[i] = first[first[i]]
-			i = first[i]
-		}
-		return i
-	}
-	for i, g := range groups {
-		a, b := root(int32(i)), root(g)
-		first[max(a, b)] = min(a, b)
-	}
-	for i := range first {
-		first[i] = root(int32(i))
-	}
-}

@@ -9,18 +9,8 @@ import (
 	"convoy/internal/text"
 )
 
-// JoinGroups joins the units of first that share a given group. first has for each example the
-// first one that must stay with it.
-func JoinGroups(first []int32, groupings []Grouping, files []string) {
-	for _, g := range groupings {
-		if g.Given {
-			Connect(first, g.First(files))
-		}
-	}
-}
-
 // Folds deals the training examples of a set into k folds, and returns the fold of each. first is as
-// in JoinGroups. As in scikit-learn's StratifiedGroupKFold, large units go first, each to the fold
+// in Units. As in scikit-learn's StratifiedGroupKFold, large units go first, each to the fold
 // that has the smallest share of its classes. The result depends only on the labels and the units.
 func Folds(set dataset.Set, first []int32, k int) ([]byte, error) {
 	s := strataOf(set, distinct(first)/k)

@@ -19,8 +19,10 @@ import (
 type Grouping struct {
 	Column  string `json:"column,omitempty"`
 	Pattern string `json:"pattern,omitempty"` // if there is no column
-	// Given groups stay in one split. The others only look like groups, and cause warnings.
+	// Given groups stay in one split. The others only look like groups, and cause warnings: see Adopt.
 	Given bool `json:"given"`
+	// Detected marks Given groups that no flag has named: a column or the paths look like them.
+	Detected bool `json:"detected,omitempty"`
 	// Repeats marks patients of DICOM files who are not Given, although some have several images.
 	Repeats bool `json:"repeats,omitempty"`
 	// Of returns the group of one of formats.Examples.Files, "" if it has none.
@@ -33,6 +35,22 @@ type Grouping struct {
 func (g Grouping) Flag() string {
 	return reading.Reading{Table: job.Table{GroupColumn: g.Column}, Layout: job.Layout{GroupPattern: g.Pattern}}.String()
 }
+
+// Source says for people where the groups come from.
+func (g Grouping) Source() string {
+	switch {
+	case g.Column == dataset.Patients:
+		return "the DICOM headers"
+	case g.Column == dataset.Rows:
+		return "the rows of the table"
+	case g.Column != "":
+		return "the column " + printable.Text(g.Column)
+	}
+	return "the paths"
+}
+
+// noGroups is the remedy for groups that were detected wrongly.
+const noGroups = "`--group-column none` says that there are no groups"
 
 // Single reports whether g has the patients of DICOM files, of whom each has one image.
 func (g Grouping) Single() bool { return g.Column == dataset.Patients && !g.Given && !g.Repeats }
@@ -60,14 +78,58 @@ func AllFiles(set dataset.Set) []string {
 
 // GroupingsOf returns the groups that a column and a pattern name, or else the patients of DICOM
 // files, or those that the set seems to have. It adds notes to the set.
-func GroupingsOf(set *dataset.Set, column, pattern string) ([]Grouping, error) {
+func GroupingsOf(set *dataset.Set, column, pattern string, rules job.DataRules) ([]Grouping, error) {
 	if column == "" && pattern == "" {
-		return withCases(set, unnamed(set)), nil
+		found := withCases(set, unnamed(set))
+		if rules.First() {
+			return found, nil
+		}
+		adopted, notes := Adopt(append(found, fewPatients(*set, found)...), AllFiles(*set))
+		set.Notes.Add(notes...)
+		return adopted, nil
 	}
 	columns := lists.Map(set.Attributes, func(a dataset.Attribute) Grouping { return Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther} })
 	given, notes, err := Given(AllFiles(*set), columns, column, pattern)
 	set.Notes.Add(notes...)
 	return given, err
+}
+
+// Adopt returns the groupings with the suspected ones Given, and a note for each. It passes over one that crosses
+// those before it so much that most images would form one unit, as the operators of a clinic cross its patients.
+func Adopt(groupings []Grouping, files []string) (adopted []Grouping, notes notice.List) {
+	if len(groupings) == 0 {
+		return nil, nil
+	}
+	adopted, first := slices.Clone(groupings), Unjoined(len(files))
+	JoinGroups(first, adopted, files)
+	largest := func(first []int32) int { return slices.Max(sizesOf(first)) }
+	for k, g := range adopted {
+		if g.Given || g.Single() {
+			continue
+		}
+		own, joined := g.First(files), slices.Clone(first)
+		Connect(joined, own)
+		if n := largest(joined); 2*n > len(files) && n > max(largest(own), largest(first)) {
+			continue
+		}
+		adopted[k].Given, adopted[k].Detected = true, true
+		if distinct(joined) < distinct(first) {
+			notes.Add(adopted[k].note(files, own))
+		}
+		first = joined
+	}
+	return adopted, notes
+}
+
+// note tells of detected groups. first is their First.
+func (g Grouping) note(files []string, first []int32) notice.Notice {
+	example := ""
+	if part, err := reading.Pattern("", g.Pattern); g.Pattern != "" && err == nil { // not Of, which gives numbers in an imported set
+		file := files[slices.IndexFunc(sizesOf(first), func(size int) bool { return size > 1 })]
+		example = printable.Text(fmt.Sprintf(", such as %s in %s", part(file), file))
+	}
+	return notice.Notef("detected_groups", "by %s, the %d images are of %d groups%s, and none is divided when a split is set aside", g.Source(), len(files), distinct(first), example).
+		Advise(noGroups)
 }
 
 // unnamed returns the patients if some have several images, and else the suspects before them.

@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
-	"strconv"
 	"testing"
-
-	"github.com/zeebo/xxh3"
 
 	"convoy/internal/data/dataset"
 )
@@ -21,9 +18,9 @@ func TestGroupsAreStratified(t *testing.T) {
 		for group, e := 0, &d.Files.Train; group < 1_000; group++ {
 			usual := label()
 			for range 1 + random.IntN(8) {
-				image := strconv.Itoa(random.IntN(100_000)) // some are equal
+				image := random.Int32N(100_000) // some are equal
 				e.Labels = append(e.Labels, []int32{usual, usual, label()}[random.IntN(3)])
-				e.Files, d.Hashes = append(e.Files, fmt.Sprint(group, "/", image)), append(d.Hashes, xxh3.HashString128(image))
+				e.Files, e.Copies = append(e.Files, fmt.Sprint(group, "/", image)), append(e.Copies, dataset.Copy{Equal: image, Near: image})
 			}
 		}
 		sizes := ClassSizes(d.Files, dataset.Train)

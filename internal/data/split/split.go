@@ -1,8 +1,9 @@
-// Package split holds examples out from training, for the test and for validation. Splits are
-// stratified by class or by quantile, and keep duplicates and groups together. They depend only on the seed, the
-// labels, the groups, which images are equal, and which have trained the job's weights.
+// Package split holds examples out from training, for the test, for validation and in folds. All three are drawn
+// from the same units (units.go): the images that groups, such as patients, and copies (copies.go) connect. They are
+// stratified by class or by quantile as far as the units allow. They depend only on the seed, the labels, the units,
+// and on which images have trained the job's weights.
 //
-// suspects.go and paths.go find the columns and paths that look like groups.
+// suspects.go and paths.go find the columns and paths that look like groups. own.go handles a set's own splits.
 package split
 
 import (
@@ -12,10 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zeebo/xxh3"
-
 	"convoy/internal/data/dataset"
-	"convoy/internal/data/similar"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/rng"
@@ -34,10 +32,9 @@ type Aside struct {
 type Divider struct {
 	Files            dataset.Set
 	IgnoreDuplicates bool
-	// Hashes has those of the training images. If it is nil, the Divider reads the images when it
-	// needs them, and calls Begin before.
-	Hashes []xxh3.Uint128
-	Begin  func(images int) (advance func(n int))
+	Rules            job.DataRules
+	// Begin is called before the Divider reads the images, which only the first rules need.
+	Begin func(images int) (advance func(n int))
 
 	Groupings []Grouping
 	// Roles has those of each split's examples, or is nil. Trained images are set aside only if there
@@ -51,6 +48,8 @@ type Divider struct {
 	heldNew int
 
 	Regrouped bool // keeping duplicates together may have changed a split
+	// Separated means that the current rules have drawn or checked all splits, so no leak is left to avoid.
+	Separated bool
 }
 
 // SetTestAside takes a part of every class's training examples as test examples. A set
@@ -90,11 +89,12 @@ func (d *Divider) strata(a Aside, units int) strata { return strataOf(d.Files, a
 // take removes the marked examples from the training examples and returns them. It chooses others
 // if those would leak.
 func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, split string) (e dataset.Examples, err error) {
-	first, err := d.duplicates(ctx)
-	if err != nil {
-		return e, err
+	if d.Rules.First() {
+		aside, err = d.separateByFirstRules(ctx, a, s, aside, split)
+	} else {
+		aside, err = d.separateUnits(a, s, aside, split)
 	}
-	if aside, err = d.separate(a, s, aside, first, split); err != nil {
+	if err != nil {
 		return e, err
 	}
 	var kept, taken []int
@@ -113,64 +113,78 @@ func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, spl
 	return e, nil
 }
 
-// duplicates maps each training example to the first one that must stay with it as a duplicate.
-func (d *Divider) duplicates(ctx context.Context) ([]int32, error) {
-	if !d.IgnoreDuplicates {
-		err := d.hash(ctx)
-		return similar.FirstEqual(d.Hashes), err
+// separateUnits returns a choice of whole units in place of the usual choice.
+func (d *Divider) separateUnits(a Aside, s strata, usual []bool, split string) (aside []bool, err error) {
+	set := d.Files
+	if d.IgnoreDuplicates {
+		set.Train.Copies = nil
 	}
-	first := make([]int32, d.Files.Train.Len())
-	for i := range first {
-		first[i] = int32(i)
+	duplicated := distinct(FirstCopies(set.Train.Copies)) < len(set.Train.Copies)
+	u := Draw(set, d.Groupings, func(first []int32) bool {
+		aside = d.separate(a, s, usual, first, duplicated, split)
+		return slices.Contains(aside, true)
+	})
+	if !slices.Contains(aside, true) {
+		return nil, d.indivisible(u.First, split)
 	}
-	return first, nil
+	if len(d.Files.Notes.Named(NoteLongChains)) == 0 { // the test split may have told of them
+		d.Files.Notes = slices.Concat(d.Files.Notes, u.Notes())
+	}
+	return aside, nil
 }
 
-// separate returns a choice of examples that does not leak. first is the result of duplicates.
-func (d *Divider) separate(a Aside, s strata, aside []bool, first []int32, split string) ([]bool, error) {
-	images, later, grouped := distinct(first), 0, false
-	var flags []string
-	for _, g := range d.Groupings {
-		if g.Given {
-			groups := g.First(d.Files.Train.Files)
-			Connect(first, groups)
-			flags, grouped = append(flags, g.Flag()), grouped || distinct(groups) < len(groups)
-		}
-	}
+// grouped reports whether some training examples share a given group.
+func (d *Divider) grouped() bool {
+	files := d.Files.Train.Files
+	return slices.ContainsFunc(d.Groupings, func(g Grouping) bool { return g.Given && distinct(g.First(files)) < len(files) })
+}
+
+// separate returns a choice of examples that divides none of the units in first. It marks none if no unit can be
+// spared. duplicated says that the set has copies.
+func (d *Divider) separate(a Aside, s strata, usual []bool, first []int32, duplicated bool, split string) (dealt []bool) {
+	later, grouped := 0, d.grouped()
 	if split == dataset.Test {
 		later = d.LaterVal
 	}
 	if grouped && d.Files.Classes == 0 { // few groups cannot fill many quantiles
 		s = d.strata(a, distinct(first))
 	}
-	var dealt []bool
-	why := text.If(d.Files.Classes > 0, ", and each has all images of a class")
 	if d.Extends && d.Roles != nil {
-		dealt = d.extend(a, s, aside, first, split, later)
+		dealt = d.extend(a, s, usual, first, split, later)
 	} else if d.Roles != nil {
 		dealt = a.deal(s, a.units(s, first, d.Roles[dataset.Train], split), later)
 	}
 	if grouped && !slices.Contains(dealt, true) {
 		dealt = a.deal(s, a.units(s, first, nil, split), 0)
 	}
+	if slices.Contains(dealt, true) {
+		d.Regrouped = d.Regrouped || duplicated
+		d.noteMissing(s, usual, dealt, split)
+	} else if !grouped {
+		dealt = slices.Clone(usual)
+		changed := a.regroup(dealt, s, first, drawOf(split))
+		d.Regrouped = d.Regrouped || changed && slices.Contains(dealt, true)
+	}
+	return dealt
+}
+
+// indivisible returns the error for units of which none can be spared.
+func (d *Divider) indivisible(first []int32, split string) error {
+	units, why := distinct(first), text.If(d.Files.Classes > 0, ", and each has all images of a class")
+	given := lists.Where(d.Groupings, func(g Grouping) bool { return g.Given })
 	switch {
-	case slices.Contains(dealt, true):
-		d.Regrouped = d.Regrouped || images < len(first)
-		d.noteMissing(s, aside, dealt, split)
-		return dealt, nil
-	case grouped && d.Groupings[0].Column == dataset.Patients:
-		return nil, fmt.Errorf("the DICOM files are of %s%s, so none can be set aside for the %s split: add images of other patients, or divide patients with --group-column none",
-			text.NumberOf(distinct(first), "patient"), why, split)
-	case grouped:
-		return nil, fmt.Errorf("%s leaves %s%s, so none can be set aside for the %s split: name smaller groups, or add images of other groups",
-			strings.Join(flags, " "), text.NumberOf(distinct(first), "group"), why, split)
+	case !d.grouped():
+		return fmt.Errorf("the %d images are copies of %s%s, so none can be set aside for the %s split: add other images, or treat copies as independent with `%s`",
+			len(first), text.NumberOf(units, "picture"), why, split, IgnoreCopies)
+	case given[0].Column == dataset.Patients:
+		return fmt.Errorf("the DICOM files are of %s%s, so none can be set aside for the %s split: add images of other patients, or divide patients with --group-column none",
+			text.NumberOf(units, "patient"), why, split)
+	case given[0].Detected:
+		return fmt.Errorf("by %s, the images are of %s%s, so none can be set aside for the %s split: add images of other groups; %s",
+			strings.Join(lists.Map(given, Grouping.Source), " and "), text.NumberOf(units, "group"), why, split, noGroups)
 	}
-	// If each class has only duplicates of one image, the choice stays, and the notes count the
-	// duplicates.
-	if together := slices.Clone(aside); a.regroup(together, s, first, drawOf(split)) && slices.Contains(together, true) {
-		aside, d.Regrouped = together, true
-	}
-	return aside, nil
+	return fmt.Errorf("%s leaves %s%s, so none can be set aside for the %s split: name smaller groups, or add images of other groups",
+		strings.Join(lists.Map(given, Grouping.Flag), " "), text.NumberOf(units, "group"), why, split)
 }
 
 // noteMissing names the classes that have examples in the usual choice, but not in the dealt one.
@@ -198,8 +212,9 @@ func (d *Divider) noteMissing(s strata, usual, dealt []bool, split string) {
 // must have no further draws, because those of the recalled examples are gone.
 func (d *Divider) Recall(split string) {
 	a, b := d.Files.Train, d.Files.Split(split)
-	d.Hashes, d.Files.Train = nil, dataset.Examples{
+	d.Files.Train = dataset.Examples{
 		Labels: slices.Concat(a.Labels, b.Labels), Sizes: slices.Concat(a.Sizes, b.Sizes), Files: slices.Concat(a.Files, b.Files), Rows: slices.Concat(a.Rows, b.Rows),
+		Copies: slices.Concat(a.Copies, b.Copies),
 		Image: func(i int, pixels []byte) error {
 			if i < a.Len() {
 				return a.Image(i, pixels)
@@ -230,22 +245,10 @@ func (d *Divider) keep(indices []int) {
 		drawn = append(drawn, lists.Map(indices, func(i int) int { return first + i })...)
 	}
 	d.Files.Draws = Selected(d.Files.Draws, drawn)
-	d.Files.Train, d.Hashes = Selected(d.Files.Train, indices), pick(d.Hashes, indices)
+	d.Files.Train = Selected(d.Files.Train, indices)
 	if d.Roles != nil {
 		d.Roles[dataset.Train] = pick(d.Roles[dataset.Train], indices)
 	}
-}
-
-func (d *Divider) hash(ctx context.Context) error {
-	if d.Hashes != nil {
-		return nil
-	}
-	e := d.Files.Train
-	d.Hashes = make([]xxh3.Uint128, e.Len())
-	return e.Each(ctx, d.Files.Bytes(), d.Begin(e.Len()), func(i int, stored []byte) error {
-		d.Hashes[i] = xxh3.Hash128(stored)
-		return nil
-	})
 }
 
 // Shuffle mixes the training examples, so that any few shards contain all classes.
@@ -302,6 +305,7 @@ func (a Aside) byClass(s strata, draw uint64) []bool {
 func Selected(e dataset.Examples, indices []int) dataset.Examples {
 	return dataset.Examples{
 		Labels: pick(e.Labels, indices), Sizes: pick(e.Sizes, indices), Files: pick(e.Files, indices), Rows: pick(e.Rows, indices),
+		Copies: pick(e.Copies, indices),
 		Image:  func(i int, pixels []byte) error { return e.Image(indices[i], pixels) },
 		Fitted: func(i int) ([]byte, error) { return e.Fitted(indices[i]) },
 	}

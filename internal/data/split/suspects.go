@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	"convoy/internal/data/dataset"
+	"convoy/internal/job/reading"
+	"convoy/internal/lists"
 	"convoy/internal/target"
 )
 
@@ -39,7 +41,7 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 		t.halves = !set.Targets.Kind.Has(target.Classes)
 		cases := a.Cases && t.shared > 0 // other columns may only describe them
 		if named := t.named(a.Name); named || cases || t.columnOfGroups() {
-			found = append(found, suspect{Grouping{Column: a.Name, Of: a.Of}, t, named})
+			found = append(found, suspect{Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther}, t, named})
 		}
 	}
 	found = append(found, paths{files, labels, set.Train.Len(), numbersOf(set)}.suspects()...)
@@ -53,6 +55,35 @@ func suspects(set dataset.Set) (groupings []Grouping) {
 		}
 	}
 	return groupings
+}
+
+// patientHeading matches the headings that leave no doubt, and patientInPath such parts of a path.
+var (
+	patientHeading = regexp.MustCompile(`(?i)^(?:patient|participant)[^a-z]*(?:id|no|nr|number|name)?$|^subject[^a-z]*id$`)
+	patientInPath  = Grouping{Pattern: `((?i:patient|participant)[-_ ]?[0-9]+)`}
+)
+
+// fewPatients returns the patients that suspects misses, because they are too few for its statistics or because
+// each is a whole class. It looks only if no other groups were found.
+func fewPatients(set dataset.Set, found []Grouping) []Grouping {
+	files := AllFiles(set)
+	if len(files) == 0 || len(found) > 0 {
+		return nil
+	}
+	var named []Grouping
+	for _, a := range set.Attributes {
+		if patientHeading.MatchString(a.Name) {
+			named = append(named, Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther})
+		}
+	}
+	inPath := patientInPath
+	if inPath.Of, _ = reading.Pattern("", inPath.Pattern); inPath.Of(files[0]) != "" { // the pattern is valid
+		named = append(named, inPath)
+	}
+	return lists.Where(named, func(g Grouping) bool {
+		groups := distinct(g.First(files))
+		return groups > 1 && groups < len(files)
+	})
 }
 
 // describes reports whether a column only looks like groups because it is a fact about finer ones,
@@ -127,7 +158,7 @@ func hasDigit(s string) bool  { return strings.ContainsFunc(s, unicode.IsDigit) 
 func hasLetter(s string) bool { return strings.ContainsFunc(s, unicode.IsLetter) }
 func isCode(s string) bool    { return hasDigit(s) && hasLetter(s) }
 
-// sources matches the headings that raise a warning even if the labels in a group are mixed.
+// sources matches the headings that name groups even if the labels in a group are mixed.
 var sources = regexp.MustCompile(`(?i)(?:^|[^a-z])(patient|subject|participant|person|lesion|case|study|series|slide|video|session|writer)s?` +
 	`[^a-z]*(?:id|(?:instance)?uid|no|nr|number|name)?$|(?:[^a-z]id|(?-i:[a-z]I[dD]))$`)
 

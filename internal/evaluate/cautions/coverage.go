@@ -27,7 +27,7 @@ const (
 
 // IsAboutCoverage reports whether c says that the figures cover less, or other images, than a user may believe.
 func (c Caution) IsAboutCoverage() bool {
-	return c.Kind == UntestedClasses || c.Kind == UnknownClasses || c.Kind == LeftOutImages || c.Kind == PartlyRead || c.Kind == OtherValues || c.IsLeak()
+	return c.Kind == UntestedClasses || c.Kind == UnknownClasses || c.Kind == LeftOutImages || c.Kind == PartlyRead || c.Kind == OtherValues || c.Kind == LeaksLeftOut || c.IsLeak()
 }
 
 // mostNamed is the number of classes that a caution names, as in api.Measured.

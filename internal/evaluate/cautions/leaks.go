@@ -8,7 +8,9 @@ import (
 
 	"convoy/api"
 	"convoy/internal/apitext"
+	"convoy/internal/data/core"
 	"convoy/internal/job/reading"
+	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
@@ -23,6 +25,9 @@ const (
 	TrainedBefore = "trained_before"   // they have trained the weights
 	MaybeTrained  = "unknown_training" // it is not known whether they have
 	TaughtBefore  = "teacher_trained"  // they have trained the teacher, or may have
+
+	// LeaksLeftOut says that the figures leave out such images of the set's own splits.
+	LeaksLeftOut = "leaks_left_out"
 
 	TestedOnTraining = "tested_on_training" // the job held nothing out, so they are training examples
 )
@@ -52,9 +57,28 @@ func (e Evaluated) leaks() []Caution {
 	case e.Split == PooledSplit:
 		return append(all, e.recordedLeaks(e.foldLeaks())...)
 	case e.Split == TestSplit, e.Split == ValidationSplit, e.Overlap.Rest != nil:
-		return append(all, e.recordedLeaks(e.splitLeaks())...)
+		return slices.Concat(all, e.leaksLeftOut(), e.recordedLeaks(e.splitLeaks()))
 	}
 	return all
+}
+
+// leaksLeftOut cautions if the figures leave out at least 1 % of one of the set's own splits. The account has
+// smaller numbers too.
+func (e Evaluated) leaksLeftOut() []Caution {
+	leaked := func(reason string) uint32 {
+		return lists.Find(e.Set.Counts.GetAccount().GetLeftOut(), func(l *api.LeftOut) bool { return l.Reason == reason }).GetImages()
+	}
+	d, val, test := e.Recipe.Data, leaked(core.LeakedValidation), leaked(core.LeakedTest)
+	if d.ValShare > 0 { // no image of the set's own validation split was left, so another was drawn
+		d.Val = 0
+	}
+	parts := slices.Concat(affected(test, d.Test+int(test), "test images"), affected(val, d.Val+int(val), "validation images"))
+	if parts == nil {
+		return nil
+	}
+	return []Caution{Caution{ValidationCopies: int(val), TestCopies: int(test)}.saying(notice.Cautionf(LeaksLeftOut,
+		"The figures leave out %s, which are copies of training images or share a group with them, such as a patient.", strings.Join(parts, " and ")).
+		Advise("List them with %s.", e.Set.checkCommand()))}
 }
 
 // overlap returns the cautions of e.Overlap.
@@ -112,7 +136,7 @@ func (e Evaluated) splitLeaks() heldOutLeaks {
 	return heldOutLeaks{
 		copies: leak{val: n.GetValidation(), test: n.GetTest(), remedy: checking("Find them with %s.")},
 		near: leak{val: n.GetNearValidation(), test: n.GetNearTest(), remedy: checking(
-			"Find these copies with %s, and keep one of each. If their names show them, --group-pattern keeps them in one split.")},
+			"Find them with %s, and test on images from another source.")},
 		grouped:    leak{val: n.GetGroupedValidation(), test: n.GetGroupedTest(), remedy: together},
 		unlabelled: leak{val: n.GetUnlabelled().GetValidation(), test: n.GetUnlabelled().GetTest(), remedy: saying(keepUnlabelledOut)},
 		trained:    leak{val: n.GetTrainedValidation(), test: n.GetTrainedTest(), remedy: saying("Hold out images that no earlier run has trained on.")},
@@ -122,7 +146,10 @@ func (e Evaluated) splitLeaks() heldOutLeaks {
 
 // foldLeaks has no trained examples, because a job with such weights is refused.
 func (e Evaluated) foldLeaks() heldOutLeaks {
-	n, together := e.Set.Counts.GetFolds(), saying("Keep them in one fold with `--set data.copies="+job.CopiesTogether+"`.")
+	n, together := e.Set.Counts.GetFolds(), saying(evaluateNewImages) // they form a chain that is too long for one fold
+	if e.Set.Source().Copies == job.CopiesIgnore {
+		together = saying("Keep them in one fold with `--set data.copies=" + job.CopiesTogether + "`.")
+	}
 	return heldOutLeaks{
 		copies: leak{folds: n.GetCopies(), remedy: together},
 		near:   leak{folds: n.GetNear(), remedy: together},
@@ -150,7 +177,7 @@ func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 		return len(parts) > 0
 	}
 	add(Copies, l.copies, "The training examples include copies of")
-	add(NearCopies, l.near, "The training examples include near-duplicates of about")
+	add(NearCopies, l.near, "The training examples include near-duplicates of")
 	add(SharedGroups, l.grouped, "Training examples share a group, such as a patient, with")
 	if !add(SharedGroups, l.unlabelled, "Unlabelled training images share a group, such as a patient, with") {
 		all = append(all, e.unknownGroups()...)

@@ -1,0 +1,117 @@
+package split
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"convoy/internal/data/dataset"
+	"convoy/internal/lists"
+	"convoy/internal/notice"
+	"convoy/internal/text"
+	"convoy/internal/text/printable"
+	"convoy/job"
+)
+
+// A set's own test and validation splits are its user's choice, so no image moves into or out of the training.
+// But an image that depends on the training measures nothing. It does not become an example, and so no figure of
+// any command counts it. The set's account keeps it, with its split.
+
+// A Leak says how a held-out example depends on the training examples. Each bit is one way.
+type Leak uint8
+
+// These are the ways.
+const (
+	Copied  Leak = 1 << iota // it is a duplicate or a near-duplicate of one
+	Grouped                  // it is in a given group with one
+)
+
+// Leaks returns the Leak of each example, in the order of dataset.Splits. files and copies have those of all
+// splits, or are nil.
+func Leaks(n dataset.Counts, groupings []Grouping, files []string, copies []dataset.Copy) []Leak {
+	leaks := make([]Leak, n.All())
+	mark := func(first []int32, way Leak) {
+		for at := n.Train; at < len(first); at++ {
+			if int(first[at]) < n.Train {
+				leaks[at] |= way
+			}
+		}
+	}
+	mark(FirstCopies(copies), Copied)
+	for _, g := range groupings {
+		if g.Given {
+			mark(g.First(files), Grouped)
+		}
+	}
+	return leaks
+}
+
+// IgnoreCopies is the flag that treats copies as independent images.
+const IgnoreCopies = "--set data.copies=" + job.CopiesIgnore
+
+// LeaveOutLeaks takes the examples that depend on the training out of the validation and test splits, which
+// must be the set's own. It returns an error if no test example would be left.
+func (d *Divider) LeaveOutLeaks() error {
+	set := &d.Files
+	n, copies := set.Counts(), slices.Concat(set.Train.Copies, set.Val.Copies, set.Test.Copies)
+	if d.IgnoreDuplicates {
+		copies = nil
+	}
+	all := Leaks(n, d.Groupings, AllFiles(*set), copies)
+	for _, held := range []struct {
+		name, noun, reason string
+		examples           *dataset.Examples
+	}{{dataset.Test, "test", dataset.LeakedTest, &set.Test}, {dataset.Val, "validation", dataset.LeakedValidation, &set.Val}} {
+		var kept []int
+		var names []string
+		var ways Leak
+		for i, leak := range all[n.Start(held.name):][:n.Len(held.name)] {
+			if ways |= leak; leak == 0 {
+				kept = append(kept, i)
+			} else {
+				names = append(names, nameOf(*held.examples, held.name, i))
+			}
+		}
+		if names == nil {
+			continue
+		}
+		how, remedy := d.explain(ways)
+		if kept == nil && held.name == dataset.Test {
+			return fmt.Errorf("no test figure can be measured, because each of the %s, such as %s, is %s: add independent test images, or merge the splits so that a test split is set aside; %s",
+				text.NumberOf(n.Test, "test image"), printable.Text(names[0]), how, remedy)
+		}
+		set.Notes = append(slices.Clip(set.Notes), notice.Notef(held.reason, "the %s figures leave out %d of the %d %[1]s images, such as %[4]s: each is %s",
+			held.noun, len(names), n.Len(held.name), printable.Text(names[0]), how).Advise("%s", remedy))
+		set.LeftOut = slices.Concat(set.LeftOut, dataset.LeftOutFiles(held.reason, names))
+		*held.examples = Selected(*held.examples, kept)
+		if d.Roles[held.name] != nil {
+			d.Roles[held.name] = pick(d.Roles[held.name], kept)
+		}
+	}
+	return nil
+}
+
+// explain describes an image with some leaks, and names the flags that declare it independent.
+func (d *Divider) explain(ways Leak) (how, remedy string) {
+	var hows, remedies []string
+	if ways&Copied != 0 {
+		hows, remedies = append(hows, "a copy of a training image"), append(remedies, "`"+IgnoreCopies+"` treats copies as independent")
+	}
+	if ways&Grouped != 0 {
+		given := lists.Where(d.Groupings, func(g Grouping) bool { return g.Given })
+		hows = append(hows, "in one group with a training image, by "+strings.Join(lists.Map(given, Grouping.Source), " and "))
+		remedies = append(remedies, noGroups)
+	}
+	return strings.Join(hows, ", or "), strings.Join(remedies, ", and ")
+}
+
+// nameOf returns the file or the row of a split's example.
+func nameOf(e dataset.Examples, split string, i int) string {
+	switch {
+	case e.Files != nil:
+		return e.Files[i]
+	case e.Rows != nil:
+		return e.Rows[i].String()
+	}
+	return dataset.RowAt(split, i).String()
+}
