@@ -182,7 +182,7 @@ func TestEarlierRecordsKeepTheirSplits(t *testing.T) {
 		t.Fatal(err)
 	}
 	record, _ := corrections.ParseRecord(set.Corrected)
-	if set, err = data.OpenWith(t.Context(), "zoo", "zoo", data.Options{Corrected: record.String()}); err != nil {
+	if set, err = data.OpenWith(t.Context(), "zoo", "zoo", data.Options{Corrected: record.String(), Rules: job.FirstDataRules}); err != nil {
 		t.Fatal(err)
 	}
 	if got := set.Manifest.Digest().String(); got != "0e857017a59e59ecb0f1df66cd66b3a51e1fa8e6a1d7c7925ff4c3b5ea2a3db5" || set.Corrected != record.String() || strings.Contains(fmt.Sprint(set.Warnings), "have changed") {

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/data/check"
 	"convoy/internal/data/core"
 	"convoy/internal/test/datafiles"
+	"convoy/job"
 )
 
 // twice is a folder without splits, with 30 images in each of two classes and a copy of each.
@@ -49,7 +50,7 @@ func TestDuplicatesStayTogether(t *testing.T) {
 	if err != nil || later.Manifest.Digest() != set.Manifest.Digest() || !slices.Equal(later.Notes, set.Notes) {
 		t.Fatalf("divided later: %v, or another set, or other notes than %q", err, set.Notes)
 	}
-	old := mustStream(t, dir, Options{Val: 2_000, IgnoreDuplicates: true})
+	old := mustStream(t, dir, Options{Val: 2_000, IgnoreDuplicates: true, Table: job.Table{GroupColumn: job.TableNone}})
 	if want := (core.Duplicates{Val: shared(old.Train, old.Val), Test: shared(old.Train, old.Test)}); old.Duplicates != want || want.Val == 0 || want.Test == 0 || old.Regrouped {
 		t.Errorf("duplicates %+v, want %+v and some", old.Duplicates, want)
 	}
@@ -71,9 +72,13 @@ func TestDuplicatesOnOneSideKeepTheDigest(t *testing.T) {
 
 func TestOnlyDuplicates(t *testing.T) {
 	a, b := datafiles.Grey(t, 1, 1, 1), datafiles.Grey(t, 1, 1, 2)
-	set := mustStream(t, datafiles.Write(t, map[string][]byte{"a/1.png": a, "a/2.png": a, "b/1.png": b, "b/2.png": b}), Options{})
-	if set.Regrouped || set.Duplicates.Test != 2 {
-		t.Errorf("regrouped %t with copies %+v, want both test images to count as copies", set.Regrouped, set.Duplicates)
+	dir := datafiles.Write(t, map[string][]byte{"a/1.png": a, "a/2.png": a, "b/1.png": b, "b/2.png": b})
+	_, err := Stream(t.Context(), "x", dir, Options{})
+	datafiles.CheckError(t, err, []string{"copies of 2 pictures", "data.copies=ignore"})
+	for _, o := range []Options{{IgnoreDuplicates: true}, {Rules: job.FirstDataRules}} {
+		if set := mustStream(t, dir, o); set.Regrouped || set.Duplicates.Test != 2 {
+			t.Errorf("regrouped %t with copies %+v, want both test images to count as copies", set.Regrouped, set.Duplicates)
+		}
 	}
 }
 
@@ -87,9 +92,10 @@ func TestDuplicatesAreNoted(t *testing.T) {
 		"2 of 3 test images are duplicates of training images (test/a/5.png = train/a/1.png): " + check.SeeCheck,
 		"1 image occurs with different labels (train/a/2.png = train/b/4.png): " + check.SeeCheck,
 	}
-	for _, dir := range []string{dir, mustImport(t, dir, Options{})} {
+	ignoring := Options{IgnoreDuplicates: true}
+	for _, dir := range []string{dir, mustImport(t, dir, ignoring)} {
 		for _, memory := range []int64{1, 1 << 20} {
-			set, err := open(context.Background(), "album", dir, Options{}, memory)
+			set, err := open(context.Background(), "album", dir, ignoring, memory)
 			if err != nil {
 				t.Fatal(err)
 			}

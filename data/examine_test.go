@@ -79,7 +79,9 @@ func TestExamine(t *testing.T) {
 func TestExamineImportedPhotos(t *testing.T) {
 	files := album(t)
 	files["test/a/1.png"] = files["train/a/0 wide.png"]
-	found, err := Examine(t.Context(), "album", mustImport(t, datafiles.Write(t, files), albumOptions), Options{})
+	o := albumOptions
+	o.IgnoreDuplicates = true // or the import would leave the copy out
+	found, err := Examine(t.Context(), "album", mustImport(t, datafiles.Write(t, files), o), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

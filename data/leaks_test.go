@@ -1,8 +1,11 @@
 package data
 
 import (
+	"errors"
 	"fmt"
 	"image"
+	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -67,7 +70,7 @@ func TestGroupsStayTogether(t *testing.T) {
 					places[split+strings.Split(file, "_")[0]] = true
 				}
 			}
-			if m := set.Manifest; len(places) != 40 || m.Test != 12 || m.Val != 12 || strings.Contains(fmt.Sprint(set.Notes), "groups") {
+			if m := set.Manifest; len(places) != 40 || m.Test != 12 || m.Val != 12 || strings.Contains(fmt.Sprint(set.Notes), "share") {
 				t.Errorf("%s: 40 patients in %d places, %+v, notes %q", way, len(places), []int{m.Train, m.Val, m.Test}, set.Notes)
 			}
 		}
@@ -78,27 +81,89 @@ func TestGroupsStayTogether(t *testing.T) {
 	}
 }
 
-func TestSharedGroupsAreReported(t *testing.T) {
-	dir := patients(t, false)
-	for _, c := range []struct{ dir, column, want string }{
-		{dir, "", "`--group-column patient_id`"},
-		{mustImport(t, dir, Options{}), "", "`--group-column patient_id`"},
-		{patients(t, true), "patient_id", "40 of 40 test images"},
-		{dir, job.TableNone, ""},
-	} {
-		o := Options{Table: job.Table{GroupColumn: c.column}}
-		set := mustStream(t, c.dir, o)
-		found, err := Examine(t.Context(), set.Manifest.Name, c.dir, o)
-		warns := slices.ContainsFunc(found.Findings, func(f core.Finding) bool {
-			return f.Kind == check.SharedGroups && strings.Contains(f.Summary+f.Remedy, c.want)
-		})
-		if err != nil || warns != (c.want != "") || warns != (set.Leaks.Grouped.Test > 0) || !strings.Contains(fmt.Sprint(set.Notes), c.want) {
-			t.Errorf("%+v: data check warns: %t, notes %q; %v", c, warns, set.Notes, err)
+// splitsOf counts the groups of a set, and the pairs of a group and a split that has some of it.
+// A group is the beginning of a file's name.
+func splitsOf(t *testing.T, set *Set) (groups, places int) {
+	seen := map[string]bool{}
+	for _, split := range []string{Train, Val, Test} {
+		for _, file := range mustFiles(t, set, split) {
+			group := strings.Split(path.Base(file), "_")[0]
+			if !seen[group] {
+				groups++
+			}
+			if !seen[split+" "+group] {
+				places++
+			}
+			seen[group], seen[split+" "+group] = true, true
 		}
+	}
+	return groups, places
+}
+
+var firstRules = Options{Rules: job.FirstDataRules}
+
+func TestDetectedGroupsStayTogether(t *testing.T) {
+	dir, val := patients(t, false), Options{Val: 1_000}
+	atOnce := mustStream(t, dir, val)
+	for way, set := range map[string]*Set{
+		"at once":           atOnce,
+		"later":             mustDivide(t, mustStream(t, dir, Options{}), val),
+		"imported":          mustDivide(t, mustStream(t, mustImport(t, dir, Options{}), Options{}), val),
+		"an earlier import": mustDivide(t, mustStream(t, mustImport(t, dir, firstRules), Options{}), val),
+	} {
+		if groups, places := splitsOf(t, set); groups != 40 || places != 40 || set.Manifest.Test != 12 || set.Manifest.Val != 12 {
+			t.Errorf("%s: %d patients in %d places, %+v", way, groups, places, set.Manifest.ForRecipe())
+		}
+		if way != "an earlier import" && set.Manifest.Digest() != atOnce.Manifest.Digest() {
+			t.Errorf("%s: other splits than at once", way)
+		}
+	}
+	if _, places := splitsOf(t, mustStream(t, dir, Options{Table: job.Table{GroupColumn: job.TableNone}})); places == 40 {
+		t.Error("--group-column none keeps patients together")
+	}
+	if set := mustStream(t, dir, firstRules); set.Leaks.Grouped.Test == 0 || !strings.Contains(fmt.Sprint(set.Notes), "`--group-column patient_id`") {
+		t.Errorf("the first rules count %+v, notes %q", set.Leaks.Grouped, set.Notes)
 	}
 }
 
-func TestNearDuplicatesAreCounted(t *testing.T) {
+func TestTwoPatients(t *testing.T) {
+	open := func(label func(i int) int) (*Set, error) {
+		files, table := map[string][]byte{}, "file,patient_id,label\n"
+		for i := range 20 {
+			name := fmt.Sprintf("%c_%d.png", 'p'+i/10, i)
+			files[name], table = datafiles.Grey(t, 1, 1, byte(i)), table+fmt.Sprintf("%s,P%d,%c\n", name, i/10, 'a'+label(i))
+		}
+		files["labels.csv"] = []byte(table)
+		return Stream(t.Context(), "x", datafiles.Write(t, files), Options{})
+	}
+	set, err := open(func(i int) int { return i % 2 })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, places := splitsOf(t, set); places != 2 || set.Manifest.Test != 10 {
+		t.Errorf("2 patients in %d places, %d test images", places, set.Manifest.Test)
+	}
+	_, err = open(func(i int) int { return i / 10 })
+	datafiles.CheckError(t, err, []string{"patient_id", "2 groups", "--group-column none"})
+}
+
+func TestLongChainsAreCut(t *testing.T) {
+	files := map[string][]byte{}
+	for i := range 200 { // the frames of two videos, in which the light changes
+		m := scene(uint64(i/100), 32, 32)
+		for k, v := range m.Pix {
+			m.Pix[k] = v/2 + byte(i%100)
+		}
+		files[fmt.Sprintf("%d/%03d.png", i/100, i)] = datafiles.PNG(t, m)
+	}
+	set := mustStream(t, datafiles.Write(t, files), Options{Val: 1_000})
+	err := set.CountNearDuplicates(t.Context(), nil)
+	if m := set.Manifest; err != nil || m.Test != 20 || m.Val < 15 || set.Leaks.Near.Test != 20 || !strings.Contains(fmt.Sprint(set.Notes), "200 of 200 images look so much alike") {
+		t.Errorf("%+v, %+v, notes %q; %v", m.ForRecipe(), set.Leaks.Near, set.Notes, err)
+	}
+}
+
+func TestOwnSplitsLoseOnlyTheirLeaks(t *testing.T) {
 	files := map[string][]byte{}
 	for i := range uint64(20) {
 		m := scene(i, 32, 32)
@@ -111,9 +176,43 @@ func TestNearDuplicatesAreCounted(t *testing.T) {
 		}
 		files[fmt.Sprintf("test/%d/%d.png", i%2, i)] = datafiles.PNG(t, m)
 	}
-	set := mustStream(t, datafiles.Write(t, files), Options{})
-	if err := set.CountNearDuplicates(t.Context(), nil); err != nil || set.Duplicates.Test != 2 || set.Leaks.Near.Test != 6 || !strings.Contains(fmt.Sprint(set.Notes), "6 of 20 test") {
-		t.Errorf("%+v, notes %q; %v", set.Leaks, set.Notes, err)
+	dir := datafiles.Write(t, files)
+	for way, set := range map[string]*Set{
+		"a folder":          mustStream(t, dir, Options{}),
+		"imported":          mustDivide(t, mustStream(t, mustImport(t, dir, Options{}), Options{}), Options{}),
+		"an earlier import": mustDivide(t, mustStream(t, mustImport(t, dir, firstRules), Options{}), Options{}),
+	} {
+		list, err := os.Create(filepath.Join(t.TempDir(), "images.csv"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(core.WriteImageList(t.Context(), set, list, true), list.Close())
+		rows, _ := os.ReadFile(list.Name())
+		if m := set.Manifest; err != nil || m.Train != 20 || m.Test != 12 || core.AccountOf(set).LeftOut[core.LeakedTest] != 8 ||
+			strings.Count(string(rows), ",test,") != 20 || strings.Count(string(rows), ",test,leaked_test,") != 8 {
+			t.Errorf("%s: %+v; %v\n%s", way, m.ForRecipe(), err, rows)
+		}
+	}
+	for _, o := range []Options{firstRules, {IgnoreDuplicates: true}} {
+		set := mustStream(t, dir, o)
+		if err := set.CountNearDuplicates(t.Context(), nil); err != nil || set.Duplicates.Test != 2 || set.Leaks.Near.Test != 6 || !strings.Contains(fmt.Sprint(set.Notes), "6 of 20 test") {
+			t.Errorf("%+v, notes %q; %v", set.Leaks, set.Notes, err)
+		}
+	}
+}
+
+func TestOwnSplitsOfTheSamePatients(t *testing.T) {
+	dir := patients(t, true)
+	_, err := Stream(t.Context(), "x", dir, Options{})
+	datafiles.CheckError(t, err, []string{"no test figure", "40 test images", "patient_id", "--group-column none"})
+	if set := mustStream(t, dir, Options{Table: job.Table{GroupColumn: job.TableNone}}); set.Manifest.Test != 40 {
+		t.Errorf("%d test images without groups", set.Manifest.Test)
+	}
+	found, err := Examine(t.Context(), "x", dir, Options{})
+	if err != nil || !slices.ContainsFunc(found.Findings, func(f core.Finding) bool {
+		return f.Kind == check.SharedGroups && strings.Contains(f.Summary, "40 of 40 test images")
+	}) {
+		t.Errorf("data check finds %+v; %v", found.Findings, err)
 	}
 }
 
@@ -138,28 +237,22 @@ func turnedCopies(t *testing.T, name func(photo, turns int) string) string {
 	return datafiles.Write(t, files)
 }
 
-func TestTurnedCopiesAreReported(t *testing.T) {
-	renamed := turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d.png", photo%2, turns*30+photo) })
+func TestTurnedCopiesStayTogether(t *testing.T) {
+	dir := turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d_%d.png", photo%2, photo, turns) })
 	for _, o := range []Options{{Height: 32, Width: 32}, {Height: 32, Width: 32, KeepAspect: true}} {
-		done, err := ImportFiles(t.Context(), "x", renamed, filepath.Join(t.TempDir(), "set"), o)
-		if err != nil || !strings.Contains(fmt.Sprint(done.Notes), "near-duplicates of 12 of 12 test") {
-			t.Errorf("%+v: notes %q; %v", o, done.Notes, err)
+		o.Table.GroupColumn, o.Val = job.TableNone, 2_000 // only the pixels tell
+		if groups, places := splitsOf(t, mustStream(t, mustImport(t, dir, o), Options{})); groups != 30 || places != 30 {
+			t.Errorf("with photos %t: %d photos in %d places", o.KeepAspect, groups, places)
+		}
+		o.Val, o.Folds = 0, 5
+		set, err := core.InFolds(t.Context(), mustStream(t, dir, o), o)
+		if err != nil || len(slices.Compact(slices.Sorted(slices.Values(set.Manifest.GroupOf)))) != 30 || set.Leaks.Folds != (core.FoldLeaks{Counted: true}) {
+			t.Errorf("with photos %t: the folds divide copies; %v", o.KeepAspect, err)
 		}
 	}
-	named := turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d_%d.png", photo%2, photo, turns) })
-	for what, c := range map[string]struct {
-		dir, pattern string
-		serious      bool
-	}{
-		"renamed":           {renamed, "", true},
-		"kept together":     {named, "([0-9]+)_", false},
-		"kept apart":        {named, "_([0-9]+)", true},
-		"turns for classes": {turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d.png", turns, photo) }), "", false},
-	} {
-		found, err := Examine(t.Context(), "x", c.dir, Options{Layout: job.Layout{GroupPattern: c.pattern}})
-		if err != nil || c.serious != slices.ContainsFunc(found.Findings, func(f core.Finding) bool { return f.Serious }) {
-			t.Errorf("%s: %+v; %v", what, found.Findings, err)
-		}
+	byTurn := turnedCopies(t, func(photo, turns int) string { return fmt.Sprintf("%d/%d.png", turns, photo) })
+	if found, err := Examine(t.Context(), "x", byTurn, Options{}); err != nil || slices.ContainsFunc(found.Findings, func(f core.Finding) bool { return f.Serious }) {
+		t.Errorf("turns that are the classes: %+v; %v", found.Findings, err)
 	}
 }
 

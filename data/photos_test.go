@@ -192,7 +192,7 @@ func TestNamesAreOutsideTheDigest(t *testing.T) {
 func TestValidationIsSetAside(t *testing.T) {
 	files := map[string][]byte{}
 	for i := range 30 {
-		files[fmt.Sprintf("%d/%02d.png", i/20, i)] = ramp(t, 17, 17, byte(i))
+		files[fmt.Sprintf("%d/%02d.png", i/20, i)] = ramp(t, 17, 17, byte(8*i))
 	}
 	dir := datafiles.Write(t, files)
 	for _, o := range []Options{{}, albumOptions} {

@@ -27,11 +27,11 @@ func TestProgress(t *testing.T) {
 	if _, err := Verify(t.Context(), to, p, func(_ int, _ Shard, err error) { t.Error(err) }); err != nil {
 		t.Fatal(err)
 	}
-	if stages, want := slices.Compact(stages), []core.Stage{core.StageList, core.StageSizes, core.StageDecode, core.StageShard, core.StageCheck}; !slices.Equal(stages, want) {
+	if stages, want := slices.Compact(stages), []core.Stage{core.StageList, core.StageSizes, core.StageDecode, core.StageCopies, core.StageShard, core.StageCheck}; !slices.Equal(stages, want) {
 		t.Errorf("stages %q, want %q", stages, want)
 	}
 	// The listing counts 6 images, 6 folders and a README.
-	want := map[core.Stage][2]int64{core.StageList: {13, 0}, core.StageSizes: {6, 6}, core.StageDecode: {6, 6}, core.StageShard: {6, 6}, core.StageCheck: {2, 2}}
+	want := map[core.Stage][2]int64{core.StageList: {13, 0}, core.StageSizes: {6, 6}, core.StageDecode: {6, 6}, core.StageCopies: {12, 12}, core.StageShard: {6, 6}, core.StageCheck: {2, 2}}
 	if !maps.Equal(last, want) {
 		t.Errorf("last counts %v, want %v", last, want)
 	}

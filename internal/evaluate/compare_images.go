@@ -22,13 +22,16 @@ type comparedImages struct {
 	sampled    bool // they are only a part of those
 
 	groups core.Groups
-	units  []int // for each position, a number that its group and its duplicates share
+	units  []int // for each position, a number that its group and its copies share
 }
 
 // chooseImages leaves out the images that either network has seen. It tells the networks' sets which those are.
 // With byFolds, or if no image is left, the folds of a cross-validation answer for the images that it has seen.
 func (e Evaluator) chooseImages(ctx context.Context, older, newer *Contender, byFolds bool) (images comparedImages, err error) {
 	groups, err := core.GroupsOf(newer.Images)
+	if err == nil {
+		groups, err = core.WithCopies(ctx, newer.Images, groups, false)
+	}
 	if err != nil {
 		return images, err
 	}
@@ -58,7 +61,7 @@ func (e Evaluator) chooseImages(ctx context.Context, older, newer *Contender, by
 
 // findUnits finds the chosen images of a set that a test must keep together.
 func (images *comparedImages) findUnits(ctx context.Context, set *data.Set) error {
-	units, err := core.WithCopies(ctx, set, images.groups, nil)
+	units, err := core.WithCopies(ctx, set, images.groups, images.split != data.Train)
 	images.units = lists.Map(images.positions, func(p scoring.Position) int { return units.Of(p.Split, p.Index) })
 	return err
 }

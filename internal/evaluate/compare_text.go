@@ -59,7 +59,7 @@ func (r *Comparison) groups() string {
 	case r.Groups == r.Examples:
 		return ""
 	case g.Flags == "":
-		return fmt.Sprintf("%d, because equal images count as one", r.Groups)
+		return fmt.Sprintf("%d, because the copies of an image count as one", r.Groups)
 	case g.Suspected:
 		return fmt.Sprintf("%d, because the images seem to be grouped as by `%s`; if they are independent, add `--group-column none`", r.Groups, g.Flags)
 	default:

@@ -74,7 +74,7 @@ func (m *Metrics) addRates(s Sample, members [][]int) {
 	var design *measure.SampleDesign
 	design, m.AboutIntervals = s.design(m.Outcomes.Design(s.Groups))
 	m.ByImage = m.Diagnose(design)
-	if design != nil && m.Outcomes.HasProbabilities() && members != nil && !s.Groups.Suspected {
+	if design != nil && m.Outcomes.HasProbabilities() && members != nil && s.Groups.AreNamed() {
 		m.ByGroup, m.GroupedBy = new(m.WholeGroups(members, design.Inflation)), s.Groups.Flags
 	}
 	if m.groups != nil && m.ByImage.Binary {
@@ -106,7 +106,7 @@ func (m *Metrics) addErrors(s Sample) {
 	if design == nil {
 		return
 	}
-	if byGroup.Groups() < m.Examples && !s.Groups.Suspected {
+	if byGroup.Groups() < m.Examples && s.Groups.AreNamed() {
 		whole := measure.IndependentDesign(byGroup.Groups())
 		whole.Inflation, m.GroupedBy = design.Inflation, s.Groups.Flags
 		m.TargetsByGroup = lists.Map(m.ByTarget, func(t scoring.TargetScore) scoring.TargetScore { return t.OfGroups(byGroup).WithIntervals(whole) })

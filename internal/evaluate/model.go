@@ -102,6 +102,9 @@ func (e Evaluator) groupsOf(ctx context.Context, m Model, set *data.Set) (groups
 	} else {
 		groups, err = core.GroupsOf(set)
 	}
+	if err == nil { // a job's own training images have no copies among its held-out ones
+		groups, err = core.WithCopies(ctx, set, groups, m.Network.TrainedOn(set.Manifest))
+	}
 	if err != nil {
 		e.note("unknown_groups", "the figures of whole groups are left out: %v", err)
 		return core.Groups{}, true

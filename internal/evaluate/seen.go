@@ -19,7 +19,7 @@ type exposure int
 
 const (
 	unseen  exposure = iota
-	related          // the image shares a group, such as a patient, with a seen one
+	related          // the image shares a group, such as a patient or the copies of a photo, with a seen one
 	seen             // the image, or a copy of it, has trained the model, a predecessor or a teacher
 )
 
@@ -63,9 +63,6 @@ func (s seenImages) has(split string, i int) bool {
 // findSeenGroups finds the groups that have a seen image. A pattern also finds them among the files of the network's own
 // set, which need not be in this one.
 func (s *seenImages) findSeenGroups(t *scoring.Network) error {
-	if s.groups.Flags == "" {
-		return nil
-	}
 	s.seenGroups = map[int]bool{}
 	seenNames, ownSplits := map[string]bool{}, []string{data.Train}
 	if s.byValidation {
@@ -85,8 +82,8 @@ func (s *seenImages) findSeenGroups(t *scoring.Network) error {
 			return err
 		}
 		names := s.groups.Names(files)
-		for i := range files {
-			if s.has(split, i) || names != nil && seenNames[names[i]] {
+		for i := range s.set.Manifest.Len(split) {
+			if s.has(split, i) || i < len(names) && seenNames[names[i]] {
 				s.seenGroups[s.groups.Of(split, i)] = true
 			}
 		}

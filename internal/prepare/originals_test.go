@@ -168,7 +168,7 @@ func TestFittedPhotosAreStillDuplicates(t *testing.T) {
 		height, width := 50+i%4, 60 // the test images repeat the first two
 		files[name+".png"] = datafiles.PNG(t, &image.Gray{Pix: datafiles.Rings(1, height, width), Stride: width, Rect: image.Rect(0, 0, width, height)})
 	}
-	set := resolved(t, Opener{}, "data.dir="+datafiles.Write(t, files), "batch=2", "micro_batches=1").Set
+	set := resolved(t, Opener{}, "data.dir="+datafiles.Write(t, files), "data.copies=ignore", "batch=2", "micro_batches=1").Set
 	if set.Duplicates.Test != 2 || set.Manifest.Fitted == "" {
 		t.Errorf("%d duplicates in a set that is fitted to %q, want 2", set.Duplicates.Test, set.Manifest.Fitted)
 	}

@@ -59,8 +59,9 @@ func TestTheWindowComesFromTheTrainingImages(t *testing.T) {
 		t.Errorf("the completed file opens another set: %v", err)
 	}
 	network := Opener{values: job.Values{Intensity: job.Intensity{High: 9}}}
+	// These windows make all images white, and so copies of each other.
 	for setting, want := range map[string]string{"seed=1": "0:9", "data.intensity=1:2": "1:2"} {
-		if f, _, err := opened(t, network, dir, setting); err != nil || f.Data.Layout.Intensity != want {
+		if f, _, err := opened(t, network, dir, setting, "data.copies=ignore"); err != nil || f.Data.Layout.Intensity != want {
 			t.Errorf("for a network with a window, %s gives %q: %v", setting, f.Data.Layout.Intensity, err)
 		}
 	}

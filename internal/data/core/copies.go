@@ -57,36 +57,45 @@ func (s *Set) allCopies() []dataset.Copy {
 	return slices.Concat(s.copies[Train], s.copies[Val], s.copies[Test])
 }
 
-// compare compares the labelled images of a stored set, unless that has been done. The built-in digits are
-// generated independently of each other, and need no comparison.
+// compare compares the labelled images of a stored set, unless that has been done.
 func (s *Set) compare(ctx context.Context, p Progress) error {
-	m := s.Manifest.withoutUnlabelled()
-	if s.copies != nil || m.Builtin() || m.TrainAll {
+	if !s.lacksCopies() {
 		return nil
 	}
-	labelled, counts := Labelled(s), m.counts()
-	prints, labels, advance := make([]similar.Print, counts.All()), make([]int32, counts.All()), begin(p, StageCopies, 2*counts.All())
-	for _, name := range dataset.Splits {
-		start := counts.Start(name)
-		err := labelled.eachImage(ctx, name, counts.Len(name), advance, func(i int, image resize.Planes, label int) error {
-			prints[start+i], labels[start+i] = similar.PrintOf(image), int32(label)
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	found, err := similar.Find(ctx, prints, labels, func(at int) (resize.Planes, error) {
-		var p Photo
-		name, i := counts.Locate(at)
-		ReadImage(s, s.Split(name), i, &p)
-		return p.planes(m.Channels), s.Err()
-	}, advance)
+	counts := s.Manifest.withoutUnlabelled().counts()
+	found, err := s.findCopies(ctx, counts, p)
 	if err == nil {
 		s.copies = split.CopiesOf(found, counts)
 		Tell(s, undecidedNotes(found)...)
 	}
 	return err
+}
+
+// lacksCopies reports whether the images are yet to be compared. The built-in digits are generated independently of
+// each other, and the test images of Manifest.TrainAll are training images by design.
+func (s *Set) lacksCopies() bool {
+	return s.copies == nil && !s.Manifest.Builtin() && !s.Manifest.TrainAll
+}
+
+// findCopies compares the labelled images of the splits that are not empty in counts.
+func (s *Set) findCopies(ctx context.Context, counts dataset.Counts, p Progress) (similar.Groups, error) {
+	prints, labels, advance := make([]similar.Print, counts.All()), make([]int32, counts.All()), begin(p, StageCopies, 2*counts.All())
+	for _, name := range dataset.Splits {
+		start := counts.Start(name)
+		err := Labelled(s).eachImage(ctx, name, counts.Len(name), advance, func(i int, image resize.Planes, label int) error {
+			prints[start+i], labels[start+i] = similar.PrintOf(image), int32(label)
+			return nil
+		})
+		if err != nil {
+			return similar.Groups{}, err
+		}
+	}
+	return similar.Find(ctx, prints, labels, func(at int) (resize.Planes, error) {
+		var p Photo
+		name, i := counts.Locate(at)
+		ReadImage(s, s.Split(name), i, &p)
+		return p.planes(s.Manifest.Channels), s.Err()
+	}, advance)
 }
 
 // MaxComparedDownload is the size of the largest imported set that is downloaded to look at its examples.
@@ -170,21 +179,33 @@ func (s *Set) hasLeaks(o Options) bool {
 	return !s.Manifest.TrainAll && slices.ContainsFunc(leaks, func(l split.Leak) bool { return l != 0 })
 }
 
-// WithCopies returns g, the groups of s, with each image joined to its copies in all splits. p may be nil.
-func WithCopies(ctx context.Context, s *Set, g Groups, p Progress) (Groups, error) {
-	if err := s.compare(ctx, p); err != nil {
-		return g, err
+// WithCopies returns g, the groups of s, with each image joined to its copies. With heldOut it compares only the
+// validation and test images, if the set has some, and so need not read the others.
+func WithCopies(ctx context.Context, s *Set, g Groups, heldOut bool) (Groups, error) {
+	if g.hasCopies || !s.lacksCopies() {
+		return g.joined(s, split.FirstCopies(s.allCopies())), nil
 	}
-	return g.withCopiesOf(s), nil
+	counts := s.Manifest.withoutUnlabelled().counts()
+	first := split.Unjoined(counts.All())
+	if heldOut && counts.Val+counts.Test > 0 {
+		counts.Train = 0
+	}
+	found, err := s.findCopies(ctx, counts, nil)
+	skipped := len(first) - len(found.Near)
+	for at, near := range found.Near {
+		first[skipped+at] = int32(skipped) + near
+	}
+	g.hasCopies = counts.All() == len(first)
+	return g.joined(s, first), err
 }
 
-// withCopiesOf is WithCopies for the copies that s knows of already.
-func (g Groups) withCopiesOf(s *Set) Groups {
-	joined := split.FirstCopies(s.allCopies())
-	if slices.Equal(joined, split.Unjoined(len(joined))) {
+// joined returns the groups of s with further ones. first has for each labelled example the first one of those, or
+// is empty. It is taken over.
+func (g Groups) joined(s *Set, first []int32) Groups {
+	if slices.Equal(first, split.Unjoined(len(first))) {
 		return g
 	}
-	split.Connect(joined, g.first)
-	g.first, g.counts = joined, s.Manifest.withoutUnlabelled().counts()
+	split.Connect(first, g.first)
+	g.first, g.counts = first, s.Manifest.withoutUnlabelled().counts()
 	return g
 }

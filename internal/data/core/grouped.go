@@ -20,16 +20,21 @@ import (
 
 // Groups says which examples of a set belong together, such as the images of one patient.
 type Groups struct {
-	// Flags name the groups on a command line. They are "" if the set has no groups.
+	// Flags name the groups on a command line. They are "" if the set has none but copies.
 	Flags string
 	// Suspected means that a column or the paths look like groups, but that the splits do not keep them together.
 	Suspected bool
 	Notes     notice.List // for the user
 
-	first  []int32 // for the examples of all splits, the first one of the group; may be nil
-	counts dataset.Counts
-	name   func(file string) string // of a given pattern; may be nil
+	first     []int32 // for the examples of all splits, the first one of the group; may be nil
+	counts    dataset.Counts
+	name      func(file string) string // of a given pattern; may be nil
+	hasCopies bool                     // WithCopies has compared all images
 }
+
+// AreNamed reports whether the groups are more than copies, and the splits keep them together. They then stand for
+// things such as patients, which may have figures of their own.
+func (g Groups) AreNamed() bool { return g.Flags != "" && !g.Suspected }
 
 // Of returns a number that the examples of one group share.
 func (g Groups) Of(name string, i int) int {
@@ -86,7 +91,7 @@ func (o Options) groupFinder(files dataset.Set) groupFinder {
 // that the set knows of: see WithCopies.
 func GroupsOf(s *Set) (Groups, error) {
 	g, err := Labelled(s).namedGroups()
-	return g.withCopiesOf(s), err
+	return g.joined(s, split.FirstCopies(s.allCopies())), err
 }
 
 // namedGroups is GroupsOf without the copies.

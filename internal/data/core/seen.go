@@ -110,9 +110,12 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 		return nil, err
 	}
 	roles, equal := slices.Repeat([]split.Role{split.Unused}, len(present.Prints)), present.Equal()
+	recognise := similar.RecogniseCopies
+	if s.rules.First() {
+		recognise = similar.Recognise
+	}
 	for _, records := range seen {
-		earlier := namedIn(records)
-		found := func(was, is int, sure bool) {
+		err := recognise(ctx, namedIn(records), present, func(was, is int, sure bool) {
 			role := split.Role(records[was*seenBytes])
 			if !sure && role == split.Trained {
 				role = split.Unsure
@@ -120,11 +123,7 @@ func (s *Set) After(ctx context.Context, seen Seen, p Progress) (*Set, error) {
 				return
 			}
 			roles[equal[is]] = min(roles[equal[is]], role)
-		}
-		err := similar.Recognise(ctx, earlier, present, found)
-		if err == nil && !s.rules.First() {
-			err = similar.Resemble(ctx, earlier.Prints, present.Prints, found)
-		}
+		})
 		if err != nil {
 			return nil, err
 		}

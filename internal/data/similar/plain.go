@@ -10,9 +10,16 @@ import "convoy/internal/data/resize"
 // thumbnails, and in the halved colours.
 const plainGrey, plainColour = 1.25, 1
 
-// plainlyAlike reports whether two prints have nearly the same thumbnails after one of the turns, however little
-// detail those have. It returns the mean square of their difference.
+// plainSpread bounds the range of a plain image's values. Small marks on an empty background hardly change a
+// thumbnail, but have more contrast.
+const plainSpread = 100
+
+// plainlyAlike reports whether two plain images have nearly the same thumbnails after one of the turns. It returns
+// the mean square of their difference.
 func plainlyAlike(a, b *Print, turns []turn) (squares float64, ok bool) {
+	if max(a[spreadAt], b[spreadAt]) > plainSpread {
+		return 0, false
+	}
 	for _, by := range turns {
 		if !(tolerance{noise: plainGrey, turn: by}).near(a[coarseAt:], b[coarseAt:]) || !(tolerance{noise: plainColour, turn: by}).sameColours(a, b) {
 			continue
@@ -61,11 +68,14 @@ func eachShare(cell, side int, see func(pixel int, length int64)) {
 	}
 }
 
+// maxDetail bounds a cell of a texture, so that one mark that two pictures share does not outweigh the rest.
+const maxDetail = 4 * textureUnit
+
 // laplacian leaves the border at 0.
 func (t *texture) laplacian() (l texture) {
 	for y := 1; y < fineSide-1; y++ {
 		for i := y*fineSide + 1; i < (y+1)*fineSide-1; i++ {
-			l[i] = 4*t[i] - t[i-1] - t[i+1] - t[i-fineSide] - t[i+fineSide]
+			l[i] = min(max(4*t[i]-t[i-1]-t[i+1]-t[i-fineSide]-t[i+fineSide], -maxDetail), maxDetail)
 		}
 	}
 	return l

@@ -6,7 +6,7 @@
 // k-d tree (tree.go), and takes each image's nearest neighbours as its candidates. A comparison of the
 // thumbnails (alike.go, plain.go), and then of the pixels (confirm.go), confirms each match.
 //
-// [Recognise] and [Resemble] find the images of an earlier run, of which only the prints are left. Recognise and
+// [Recognise] and [RecogniseCopies] find the images of an earlier run, of which only the prints are left. Recognise and
 // [Watchlist] use locality-sensitive hashing with random hyperplanes (index.go; Charikar, 2002).
 //
 // Results are the same on every machine. Splits follow from them, so a change needs a new job.DataRules.

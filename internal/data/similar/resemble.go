@@ -2,45 +2,60 @@ package similar
 
 import (
 	"context"
+	"slices"
 
 	"convoy/internal/numeric/threads"
 )
 
-// Resemble finds the copies of earlier images that Recognise misses: turned ones, plain ones that were saved
-// again, and further copies of an image that is itself still present. It calls found for each present image
-// that looks like an earlier one. Prints cannot prove that, so a match is sure only if no other earlier image
-// looks nearly as much like it, and if a plain one has kept its texture.
-func Resemble(ctx context.Context, earlier, present []Print, found func(was, is int, sure bool)) error {
-	distinct := firstOnes(FirstEqual(hashesOf(earlier)))
-	t, known := newTree(earlier, distinct), make(map[[heightAt]byte]bool, len(distinct))
-	for _, was := range distinct {
-		known[[heightAt]byte(earlier[was][:])] = true
+// RecogniseCopies is Recognise, and also finds the copies of earlier images that were turned, or that are plain and
+// were saved again. It does not look for further copies of an image that is itself present, since Find can compare
+// those by their pixels.
+func RecogniseCopies(ctx context.Context, earlier, present Named, found func(was, is int, sure bool)) error {
+	stays, known := make([]bool, len(earlier.Prints)), make([]bool, len(present.Prints))
+	err := Recognise(ctx, earlier, present, func(was, is int, sure bool) {
+		identical := earlier.Prints[was].hash() == present.Prints[is].hash()
+		stays[was], known[is] = stays[was] || identical, known[is] || sure
+		found(was, is, sure)
+	})
+	if err != nil || !slices.Contains(stays, false) {
+		return err
 	}
-	matches, sure := make([]shortlist, len(present)), make([]bool, len(present))
-	err := threads.ForRanges(ctx, len(present), 256, len(present), func(first, end int) error {
+	t := newTree(earlier.Prints, firstOnes(earlier.Equal()))
+	matches, sure := make([]shortlist, len(known)), make([]bool, len(known))
+	err = threads.ForRanges(ctx, len(known), 256, len(known), func(first, end int) error {
 		for is := first; is < end; is++ {
-			p := &present[is]
-			if known[[heightAt]byte(p[:])] { // Recognise knows its own role
-				continue
+			if !known[is] {
+				matches[is], sure[is] = t.originals(earlier.Prints, &present.Prints[is])
 			}
-			if matches[is] = t.lookalikes(earlier, p, -1); matches[is] == nil {
-				continue
-			}
-			best := matches[is][0]
-			q := &earlier[best.image]
-			rivals := t.lookalikes(earlier, q, best.image)
-			_, detailed := alike(p, q, allTurns)
-			unrivalled := rivals == nil || 3*best.distance < rivals[0].distance
-			sure[is] = unrivalled && (detailed || 2*best.distance < p.variance()+q.variance())
 		}
 		return nil
 	})
 	for is, list := range matches {
 		for k, m := range list {
-			found(int(m.image), is, sure[is] && k == 0)
+			if !stays[m.image] {
+				found(int(m.image), is, sure[is] && k == 0)
+			}
 		}
 	}
 	return err
+}
+
+// originals returns the images of the tree of which p may be a copy, the nearest first. Prints cannot prove that, so
+// the first is sure only if no other image looks nearly as much like it, and if a plain one has kept its texture.
+func (t *tree) originals(prints []Print, p *Print) (list shortlist, sure bool) {
+	if list = t.lookalikes(prints, p, -1); list == nil {
+		return nil, false
+	}
+	best := list[0]
+	q, rivals := &prints[best.image], t.lookalikes(prints, &prints[best.image], best.image)
+	unrivalled := rivals == nil || 3*best.distance < rivals[0].distance
+	if _, detailed := alike(p, q, allTurns); !detailed {
+		return list, unrivalled && 2*best.distance < p.variance()+q.variance()
+	}
+	if _, symmetric := alike(q, q, allTurns[1:]); symmetric || !unrivalled { // such as stripes, or parts before one camera
+		return nil, false
+	}
+	return list[:1], true
 }
 
 // lookalikes returns the images of the tree whose prints are alike to p, except one. Blank images have none.
