@@ -73,10 +73,9 @@ func TestDuplicatesOnOneSideKeepTheDigest(t *testing.T) {
 func TestOnlyDuplicates(t *testing.T) {
 	a, b := datafiles.Grey(t, 1, 1, 1), datafiles.Grey(t, 1, 1, 2)
 	dir := datafiles.Write(t, map[string][]byte{"a/1.png": a, "a/2.png": a, "b/1.png": b, "b/2.png": b})
-	_, err := Stream(t.Context(), "x", dir, Options{})
-	datafiles.CheckError(t, err, []string{"copies of 2 pictures", "data.copies=ignore"})
+	datafiles.CheckError(t, core.CheckTestable(mustStream(t, dir, Options{})), []string{"copies of 2 pictures", "data.copies=ignore"})
 	for _, o := range []Options{{IgnoreDuplicates: true}, {Rules: job.FirstDataRules}} {
-		if set := mustStream(t, dir, o); set.Regrouped || set.Duplicates.Test != 2 {
+		if set := mustStream(t, dir, o); set.Regrouped || set.Duplicates.Test != 2 || core.CheckTestable(set) != nil {
 			t.Errorf("regrouped %t with copies %+v, want both test images to count as copies", set.Regrouped, set.Duplicates)
 		}
 	}

@@ -127,24 +127,20 @@ func TestDetectedGroupsStayTogether(t *testing.T) {
 }
 
 func TestTwoPatients(t *testing.T) {
-	open := func(label func(i int) int) (*Set, error) {
+	open := func(label func(i int) int) *Set {
 		files, table := map[string][]byte{}, "file,patient_id,label\n"
 		for i := range 20 {
 			name := fmt.Sprintf("%c_%d.png", 'p'+i/10, i)
 			files[name], table = datafiles.Grey(t, 1, 1, byte(i)), table+fmt.Sprintf("%s,P%d,%c\n", name, i/10, 'a'+label(i))
 		}
 		files["labels.csv"] = []byte(table)
-		return Stream(t.Context(), "x", datafiles.Write(t, files), Options{})
+		return mustStream(t, datafiles.Write(t, files), Options{})
 	}
-	set, err := open(func(i int) int { return i % 2 })
-	if err != nil {
-		t.Fatal(err)
-	}
+	set := open(func(i int) int { return i % 2 })
 	if _, places := splitsOf(t, set); places != 2 || set.Manifest.Test != 10 {
 		t.Errorf("2 patients in %d places, %d test images", places, set.Manifest.Test)
 	}
-	_, err = open(func(i int) int { return i / 10 })
-	datafiles.CheckError(t, err, []string{"patient_id", "2 groups", "--group-column none"})
+	datafiles.CheckError(t, core.CheckTestable(open(func(i int) int { return i / 10 })), []string{"patient_id", "2 groups", "--group-column none"})
 }
 
 func TestLongChainsAreCut(t *testing.T) {
@@ -203,8 +199,7 @@ func TestOwnSplitsLoseOnlyTheirLeaks(t *testing.T) {
 
 func TestOwnSplitsOfTheSamePatients(t *testing.T) {
 	dir := patients(t, true)
-	_, err := Stream(t.Context(), "x", dir, Options{})
-	datafiles.CheckError(t, err, []string{"no test figure", "40 test images", "patient_id", "--group-column none"})
+	datafiles.CheckError(t, core.CheckTestable(mustStream(t, dir, Options{})), []string{"no test figure", "every test image", "patient_id", "--group-column none"})
 	if set := mustStream(t, dir, Options{Table: job.Table{GroupColumn: job.TableNone}}); set.Manifest.Test != 40 {
 		t.Errorf("%d test images without groups", set.Manifest.Test)
 	}

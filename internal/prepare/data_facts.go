@@ -3,6 +3,7 @@ package prepare
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"convoy/data"
 	"convoy/internal/data/core"
@@ -89,6 +90,9 @@ func (s *setReader) gatherSplits(ctx context.Context, r *resolve.Resolution) err
 	}
 	if s.set, err = s.applyLineages(ctx, &f, s.set, s.lineage); err != nil {
 		return err
+	}
+	if err := core.CheckTestable(s.set); err != nil {
+		return failure.Usage(errors.Join(err, s.set.Close()))
 	}
 	r.Facts.Splits = s.describe(f)
 	return nil

@@ -40,14 +40,11 @@ func MostShared(groupings []split.Grouping, files []string, n dataset.Counts) (m
 			most = s
 		}
 	}
-	if most.Pattern != "" && !most.named() { // the user has to copy it
+	if most.Pattern != "" && !most.Named() { // the user has to copy it
 		most.Pattern = reading.SimplestPattern(most.Pattern, files)
 	}
 	return most
 }
-
-// named reports whether the user has named the groups.
-func (s Shared) named() bool { return s.Given && !s.Detected }
 
 // HeldOut writes numbers of validation and test images: "3 of 20 test images".
 func HeldOut(val, test int, of dataset.Counts) string {
@@ -73,7 +70,7 @@ func (s Shared) Summary() string {
 		what = fmt.Sprintf("a part of the paths, such as %s in %s,", part(s.example), s.example)
 	}
 	verb := "seems to name"
-	if s.named() {
+	if s.Named() {
 		verb = "names"
 	}
 	return printable.Text(fmt.Sprintf("%s %s groups, and training images share theirs with %s", what, verb, HeldOut(s.Val, s.Test, s.of)))
@@ -87,7 +84,7 @@ func (s Shared) Remedy(aside bool) string {
 	} else if !s.Given {
 		remedy += ", or merge them and add `" + s.Flag() + "`"
 	}
-	if !s.named() {
+	if !s.Named() {
 		remedy += "; `--group-column none` says that there are no groups"
 	}
 	return remedy
@@ -111,7 +108,7 @@ func Groups(ctx context.Context, set dataset.Set, groupings []split.Grouping, te
 	if s.Of == nil {
 		return f, nil
 	}
-	f.Serious, f.Summary, f.Remedy = s.named(), s.Summary(), s.Remedy(aside || tried)
+	f.Serious, f.Summary, f.Remedy = s.Named(), s.Summary(), s.Remedy(aside || tried)
 	if s.Given && aside {
 		f.Remedy = "each job draws the split again: import the set again to avoid that"
 	} else if s.Given {

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"convoy/internal/data/check"
@@ -177,6 +178,15 @@ func (s *Set) hasLeaks(o Options) bool {
 	}
 	leaks := split.Leaks(s.Manifest.counts(), s.groupings, files, copies)
 	return !s.Manifest.TrainAll && slices.ContainsFunc(leaks, func(l split.Leak) bool { return l != 0 })
+}
+
+// CheckTestable returns an error that says why a job cannot measure anything on a set, if all images of a split
+// that it holds out depend on the training.
+func CheckTestable(s *Set) error {
+	if s.untestable == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", s.Manifest.Title(), s.untestable)
 }
 
 // WithCopies returns g, the groups of s, with each image joined to its copies. With heldOut it compares only the

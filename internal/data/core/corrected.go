@@ -175,7 +175,7 @@ func (s *Set) relabelled(ctx context.Context, c correction, p Progress) (sharder
 	if err != nil {
 		return sharder{}, err
 	}
-	d, err := c.apply(split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped, Separated: s.separated, Rules: s.rules, Roles: s.roles})
+	d, err := c.apply(split.Divider{Files: files, Groupings: s.groupings, Regrouped: s.Regrouped, Separated: s.separated, Untestable: s.untestable, Rules: s.rules, Roles: s.roles})
 	if err != nil {
 		return sharder{}, err
 	}

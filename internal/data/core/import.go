@@ -13,6 +13,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/data/store"
+	"convoy/internal/notice"
 	"convoy/internal/system/platform"
 )
 
@@ -37,6 +38,9 @@ func WriteFiles(ctx context.Context, name string, read Reader, out Destination, 
 	}
 	set := &Set{Manifest: m}
 	s.explain(set)
+	if s.untestable != nil {
+		Tell(set, notice.Cautionf("untestable", "jobs will refuse this set: %v", s.untestable))
+	}
 	if err = out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical()); err != nil {
 		return Imported{}, err
 	}

@@ -48,7 +48,7 @@ func TestNumbersTravelInShards(t *testing.T) {
 		if err := openStore(t).PutSet(opened); err != nil {
 			t.Error(err)
 		}
-		divided, err := opened.Divided(t.Context(), Options{Val: 2500, IgnoreDuplicates: true}) // all images are equal
+		divided, err := opened.WithValidation(t.Context(), 2500, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

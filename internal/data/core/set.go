@@ -71,6 +71,7 @@ type Set struct {
 	grouped     bool                      // the options' groups are among them
 	copies      map[string][]dataset.Copy // of each split's labelled examples; nil until the images are compared
 	separated   bool                      // as in split.Divider
+	untestable  error                     // likewise
 	rules       job.DataRules             // that have divided it
 	findGroups  groupFinder               // replaces groupings after Options.Whole; see GroupsOf
 	notes       notice.List               // the records of Notes; see Tell

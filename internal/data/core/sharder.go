@@ -17,18 +17,19 @@ import (
 // A sharder makes the shards of a data set. about holds its name,
 // generator, classes, counts and the shape of its images.
 type sharder struct {
-	about     Manifest
-	read      map[string]shard.Reader // of each split
-	measured  []int32                 // the labels for Manifest.measure, once build has read the examples
-	shard     int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
-	progress  Progress                // of build; may be nil
-	files     dataset.Set             // empty unless the set comes from files
-	census    *check.Census           // that build fills; may be nil
-	regrouped bool                    // see Set, also for the rest
-	separated bool
-	rules     job.DataRules
-	groupings []split.Grouping
-	roles     map[string][]split.Role
+	about      Manifest
+	read       map[string]shard.Reader // of each split
+	measured   []int32                 // the labels for Manifest.measure, once build has read the examples
+	shard      int                     // maximum bytes of a shard, unless one example has more; 0 means shardTarget
+	progress   Progress                // of build; may be nil
+	files      dataset.Set             // empty unless the set comes from files
+	census     *check.Census           // that build fills; may be nil
+	regrouped  bool                    // see Set, also for the rest
+	separated  bool
+	untestable error
+	rules      job.DataRules
+	groupings  []split.Grouping
+	roles      map[string][]split.Role
 
 	findGroups  groupFinder
 	uncorrected uncorrectedSet
@@ -98,7 +99,8 @@ func (o Options) gatherEvidence(ctx context.Context, d *split.Divider) (err erro
 			return err
 		}
 	}
-	return d.LeaveOutLeaks()
+	d.LeaveOutLeaks()
+	return nil
 }
 
 // divide makes the splits that the options ask for, and records how in the manifest.
@@ -157,7 +159,7 @@ func newSharder(ctx context.Context, about Manifest, d split.Divider, p Progress
 	files.Reconcile()
 	return sharder{
 		about: about, read: map[string]shard.Reader{Train: files.Train.Read, Val: files.Val.Read, Test: files.Test.Read, DrawsSplit: files.Draws.Read}, progress: p, files: files,
-		census: check.NewCensus(about.distinct()), regrouped: d.Regrouped, separated: d.Separated, rules: d.Rules,
+		census: check.NewCensus(about.distinct()), regrouped: d.Regrouped, separated: d.Separated, untestable: d.Untestable, rules: d.Rules,
 		groupings: d.Groupings, roles: d.Roles, measured: toMeasure(files),
 	}, err
 }
@@ -197,7 +199,7 @@ func (s sharder) explain(set *Set) {
 	set.LabelTable, set.LabelColumn, set.Outputs = s.files.LabelTable, s.files.LabelColumn, s.files.Outputs
 	set.SplitSources = s.files.SplitSources
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
-	set.copies, set.separated, set.rules = copiesIn(s.files), s.separated, s.rules
+	set.copies, set.separated, set.untestable, set.rules = copiesIn(s.files), s.separated, s.untestable, s.rules
 	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
 	set.findGroups = s.findGroups
 	set.spent = Duplicates{s.spentClasses(Val), s.spentClasses(Test)}

@@ -150,12 +150,12 @@ func (s *Set) dividedAs(ctx context.Context, m Manifest, o Options) (_ sharder, 
 		d.Files.Draws, err = s.furtherDraws(ctx)
 	}
 	leaks := s.hasUnseparatedLeaks(o)
-	d.Separated = s.separated || leaks || s.Manifest.Builtin()
+	d.Separated, d.Untestable = s.separated || leaks || s.Manifest.Builtin(), s.untestable
 	if s.Manifest.ValAside != nil {
 		d.Recall(Val)
 	}
 	if err == nil && leaks && m.Validation == nil {
-		err = d.LeaveOutLeaks()
+		d.LeaveOutLeaks()
 	}
 	if err == nil && m.Validation != nil && (leaks || s.hasAvoidableLeaks()) {
 		d.Recall(Test)

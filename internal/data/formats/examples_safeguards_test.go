@@ -15,16 +15,18 @@ import (
 	"convoy/job"
 )
 
-func TestListedPatientsOnlyWarn(t *testing.T) {
+func TestListedPatientsStayTogether(t *testing.T) {
 	files := scans("%s/%02d.dcm", nil)
 	dir, index := datafiles.Write(t, files), fmt.Sprintf(`{"count": %d, "classes": 2}`, len(files))
 	for i, name := range slices.Sorted(maps.Keys(files)) {
 		index += fmt.Sprintf(`{"name": %q, "split": "train", "labels": [%d], "path": %q}`, name, 2*i/len(files), filepath.Join(dir, name))
 	}
-	for column, leaks := range map[string]bool{"": true, "dicom:patient": false, job.TableNone: false} {
-		set := mustOpen(t, writeExamples(t, index), data.Options{Table: job.Table{GroupColumn: column}})
-		if strings.Contains(fmt.Sprint(set.Notes), "share their patients") != leaks {
-			t.Errorf("--group-column %q: notes %q", column, set.Notes)
+	for want, o := range map[string]data.Options{
+		"20 groups, and none is divided": {},
+		"share their patients":           {Rules: job.FirstDataRules},
+	} {
+		if set := mustOpen(t, writeExamples(t, index), o); !strings.Contains(fmt.Sprint(set.Notes), want) || (set.Leaks.Grouped.Test > 0) != o.Rules.First() {
+			t.Errorf("notes %q, want %q", set.Notes, want)
 		}
 	}
 }

@@ -36,6 +36,9 @@ func (g Grouping) Flag() string {
 	return reading.Reading{Table: job.Table{GroupColumn: g.Column}, Layout: job.Layout{GroupPattern: g.Pattern}}.String()
 }
 
+// Named reports whether a flag, a table's rows or the DICOM headers name the groups.
+func (g Grouping) Named() bool { return g.Given && !g.Detected }
+
 // Source says for people where the groups come from.
 func (g Grouping) Source() string {
 	switch {
@@ -84,7 +87,9 @@ func GroupingsOf(set *dataset.Set, column, pattern string, rules job.DataRules) 
 		if rules.First() {
 			return found, nil
 		}
-		adopted, notes := Adopt(append(found, fewPatients(*set, found)...), AllFiles(*set))
+		files := AllFiles(*set)
+		found = withoutStorage(found, files)
+		adopted, notes := Adopt(append(found, fewPatients(*set, found)...), files)
 		set.Notes.Add(notes...)
 		return adopted, nil
 	}

@@ -8,7 +8,6 @@ import (
 	"convoy/internal/data/dataset"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
-	"convoy/internal/text"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -50,8 +49,8 @@ func Leaks(n dataset.Counts, groupings []Grouping, files []string, copies []data
 const IgnoreCopies = "--set data.copies=" + job.CopiesIgnore
 
 // LeaveOutLeaks takes the examples that depend on the training out of the validation and test splits, which
-// must be the set's own. It returns an error if no test example would be left.
-func (d *Divider) LeaveOutLeaks() error {
+// must be the set's own. If no test example would be left, it only sets d.Untestable.
+func (d *Divider) LeaveOutLeaks() {
 	set := &d.Files
 	n, copies := set.Counts(), slices.Concat(set.Train.Copies, set.Val.Copies, set.Test.Copies)
 	if d.IgnoreDuplicates {
@@ -77,8 +76,9 @@ func (d *Divider) LeaveOutLeaks() error {
 		}
 		how, remedy := d.explain(ways)
 		if kept == nil && held.name == dataset.Test {
-			return fmt.Errorf("no test figure can be measured, because each of the %s, such as %s, is %s: add independent test images, or merge the splits so that a test split is set aside; %s",
-				text.NumberOf(n.Test, "test image"), printable.Text(names[0]), how, remedy)
+			d.Untestable = fmt.Errorf("no test figure can be measured, because every test image, such as %s, is %s: add independent test images, or merge the splits so that a test split is set aside; %s",
+				printable.Text(names[0]), how, remedy)
+			return
 		}
 		set.Notes = append(slices.Clip(set.Notes), notice.Notef(held.reason, "the %s figures leave out %d of the %d %[1]s images, such as %[4]s: each is %s",
 			held.noun, len(names), n.Len(held.name), printable.Text(names[0]), how).Advise("%s", remedy))
@@ -88,7 +88,6 @@ func (d *Divider) LeaveOutLeaks() error {
 			d.Roles[held.name] = pick(d.Roles[held.name], kept)
 		}
 	}
-	return nil
 }
 
 // explain describes an image with some leaks, and names the flags that declare it independent.

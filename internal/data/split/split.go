@@ -7,6 +7,7 @@
 package split
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,9 @@ type Divider struct {
 	Regrouped bool // keeping duplicates together may have changed a split
 	// Separated means that the current rules have drawn or checked all splits, so no leak is left to avoid.
 	Separated bool
+	// Untestable says why no held-out example can be independent of the training, or is nil. The splits then leak.
+	// Such a set can be read and stored, but a job must refuse it.
+	Untestable error
 }
 
 // SetTestAside takes a part of every class's training examples as test examples. A set
@@ -113,7 +117,8 @@ func (d *Divider) take(ctx context.Context, a Aside, s strata, aside []bool, spl
 	return e, nil
 }
 
-// separateUnits returns a choice of whole units in place of the usual choice.
+// separateUnits returns a choice of whole units in place of the usual choice. If there is none, that is an error
+// for named groups, and otherwise sets d.Untestable.
 func (d *Divider) separateUnits(a Aside, s strata, usual []bool, split string) (aside []bool, err error) {
 	set := d.Files
 	if d.IgnoreDuplicates {
@@ -125,7 +130,12 @@ func (d *Divider) separateUnits(a Aside, s strata, usual []bool, split string) (
 		return slices.Contains(aside, true)
 	})
 	if !slices.Contains(aside, true) {
-		return nil, d.indivisible(u.First, split)
+		err := d.indivisible(u.First, split)
+		if d.grouped() && slices.ContainsFunc(d.Groupings, Grouping.Named) {
+			return nil, err
+		}
+		d.Untestable = cmp.Or(d.Untestable, err)
+		return usual, nil
 	}
 	if len(d.Files.Notes.Named(NoteLongChains)) == 0 { // the test split may have told of them
 		d.Files.Notes = slices.Concat(d.Files.Notes, u.Notes())

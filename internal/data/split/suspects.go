@@ -82,7 +82,25 @@ func fewPatients(set dataset.Set, found []Grouping) []Grouping {
 	}
 	return lists.Where(named, func(g Grouping) bool {
 		groups := distinct(g.First(files))
-		return groups > 1 && groups < len(files)
+		areClasses := slices.Contains(set.ClassNames, g.Of(files[0])) // the task is to tell them apart
+		return groups > 1 && groups < len(files) && !areClasses
+	})
+}
+
+// parquetRow matches the part of an example's name that says where a Parquet file has it.
+var parquetRow = regexp.MustCompile(`[^/]*\.(?i:parquet)#[0-9]+`)
+
+// withoutStorage drops the patterns that take a Parquet file's name or a row's number for a group. Those only say
+// how the images are stored.
+func withoutStorage(found []Grouping, files []string) []Grouping {
+	return slices.DeleteFunc(found, func(g Grouping) bool {
+		if g.Pattern == "" {
+			return false
+		}
+		file := lists.Find(files, func(file string) bool { return g.Of(file) != "" })
+		start, end := cutOf(g.Pattern).find(file)
+		row := parquetRow.FindStringIndex(file)
+		return row != nil && start < row[1] && end > row[0]
 	})
 }
 

@@ -144,7 +144,7 @@ func TestCompareRespectsGroups(t *testing.T) {
 	for i := range 8 {
 		glowing(t, fmt.Sprintf("copies/blue/%d.png", i), 4, 16, uint64(200+i%2))
 	}
-	says(t, 0, "model compare old new --data copies --group-column none", "8 images gained", "2, because equal images count as one", "p = 0.5")
+	says(t, 0, "model compare old new --data copies --group-column none", "8 images gained", "2, because the copies of an image count as one", "p = 0.5")
 }
 
 func TestCompareLeavesOutWhatTaughtAStudent(t *testing.T) {
