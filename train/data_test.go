@@ -36,7 +36,7 @@ func TestWorkersShareTheSet(t *testing.T) {
 	set, dir := datafiles.Write(t, files), t.TempDir()
 	file, err := job.Parse(fmt.Appendf(nil, `
 model: {layers: [{type: avgpool, kernel: 8}, {type: flatten}, {type: linear, out: 10}]}
-data: {dir: %q}
+data: {dir: %q, copies: ignore}
 epochs: 1
 batch: 128
 workers: {min: 4}

@@ -17,9 +17,7 @@ func threeSplits(t *testing.T) string {
 	dir := t.TempDir()
 	for split, count := range map[string]int{"train": 16, "val": 3, "test": 5} {
 		for class, grey := range map[string]byte{"dark": 20, "light": 200} {
-			if split == "test" {
-				grey = 220 - grey
-			}
+			grey = map[string]byte{"train": grey, "val": grey + 16, "test": 215 - grey}[split] // so that none is a copy of another
 			folder := filepath.Join(dir, "set", split, class)
 			err := os.MkdirAll(folder, 0o755)
 			for i := 0; i < count && err == nil; i++ {

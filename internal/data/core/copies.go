@@ -11,6 +11,8 @@ import (
 	"convoy/internal/data/similar"
 	"convoy/internal/data/split"
 	"convoy/internal/notice"
+	"convoy/internal/text"
+	"convoy/job"
 )
 
 // The images of a set are compared once, before any split is drawn. The result stays with each example when the
@@ -186,7 +188,8 @@ func CheckTestable(s *Set) error {
 	if s.untestable == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", s.Manifest.Title(), s.untestable)
+	windowed := s.Manifest.Values.Intensity != job.Intensity{}
+	return fmt.Errorf("%s: %w%s", s.Manifest.Title(), s.untestable, text.If(windowed, "; if the intensity window has made the images blank, set another with --intensity"))
 }
 
 // WithCopies returns g, the groups of s, with each image joined to its copies. With heldOut it compares only the

@@ -79,7 +79,11 @@ func writeIDX(dir string, train, test int) error {
 			for x := range 28 {
 				image[(2*class+i%3)*28+x] = byte(200 + i%50)
 			}
-			image[len(image)-1] = byte(len(prefix)) // no test image is a copy of a training image
+			// A serial number in the last rows keeps the images from being copies of each other, also when mirrored.
+			for x, serial := 0, 1+2*i+len(prefix)%2<<12; x < 26; x++ {
+				image[25*28+x] = byte(serial >> (x / 2) & 1 * 100)
+				image[26*28+x] = image[25*28+x]
+			}
 			images = append(images, image...)
 			labels = append(labels, byte(class))
 		}
