@@ -8,8 +8,9 @@ import (
 // MaxFolds is the largest value of data.folds.
 const MaxFolds = 20
 
-// Untested reports whether a job has no examples to evaluate, because all are in its folds.
-func (d Data) Untested() bool { return d.Folds > 0 && d.Test == 0 && d.Val == 0 }
+// Untested reports whether a job has no examples to evaluate, because all are in its folds, or have trained its
+// initial weights or its teacher.
+func (d Data) Untested() bool { return d.Test == 0 && d.Val == 0 }
 
 // CrossValidates reports whether the job has folds to train. A job that continues another one has
 // none, because its first state has seen all their examples.

@@ -69,7 +69,7 @@ type Data struct {
 	Manifest string `json:"manifest"`      // digest of the manifest, 64 hex digits
 	Train    int    `json:"train"`         // examples
 	Val      int    `json:"val,omitempty"` // examples of the validation split; 0 if there is none
-	Test     int    `json:"test"`          // examples
+	Test     int    `json:"test"`          // examples; see Untested for 0
 	Classes  int    `json:"classes"`
 	Channels int    `json:"channels"`
 	Height   int    `json:"height"` // pixels
@@ -90,8 +90,7 @@ type Data struct {
 	// LabelledManifest is the digest of the manifest without those examples, if there are any. It
 	// identifies the labelled files when they are read on their own.
 	LabelledManifest string `json:"labelled_manifest,omitempty"`
-	// Folds is the number of folds that the manifest deals the training examples into, or 0. With
-	// folds, Test may be 0.
+	// Folds is the number of folds that the manifest deals the training examples into, or 0.
 	Folds int `json:"folds,omitempty"`
 	// Draws is the number of stored versions of each training example, or 0. Epoch e trains on
 	// draw e mod Draws. Train counts each example once.
@@ -308,8 +307,8 @@ func (d Data) check() error {
 	if !isDigest(d.Manifest) {
 		return fmt.Errorf("manifest %q of data set %s: want 64 hex digits, lower case", clip(d.Manifest), d.Name)
 	}
-	if d.Train < 1 || d.Train > maxCount || d.Test < 1 && !d.Untested() || d.Test > maxCount {
-		return fmt.Errorf("data set %s has %d training and %d test examples: want 1 to %d of each", d.Name, d.Train, d.Test, maxCount)
+	if d.Train < 1 || d.Train > maxCount || d.Test < 0 || d.Test > maxCount {
+		return fmt.Errorf("data set %s has %d training and %d test examples: want at least one training example, and at most %d of each", d.Name, d.Train, d.Test, maxCount)
 	}
 	if d.Unlabelled < 0 || d.Labelled() < 1 {
 		return fmt.Errorf("data set %s has %d unlabelled among %d training examples: want at least one with a label", d.Name, d.Unlabelled, d.Train)

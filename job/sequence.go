@@ -44,7 +44,7 @@ type Step struct {
 	Index      int  // within the epoch, from 0
 	Examples   int
 	// Blank marks the evaluation of a job without test examples. It computes nothing, and only ends
-	// the epoch. It counts one example, because no step is empty.
+	// the epoch or the job. It counts one example, because no step is empty.
 	Blank bool
 }
 
@@ -81,7 +81,7 @@ func (s Sequence) TrainingBefore(t int) int {
 // At returns step t, for 0 ≤ t < Len.
 func (s Sequence) At(t int) Step {
 	if s.Val > 0 && t >= s.ModelStep() {
-		return Step{Evaluation: true, Final: true, Epoch: s.Before + s.ModelStep()/s.PerEpoch() - 1, Index: s.PerEpoch(), Examples: s.Test}
+		return Step{Evaluation: true, Final: true, Epoch: s.Before + s.ModelStep()/s.PerEpoch() - 1, Index: s.PerEpoch(), Examples: max(s.Test, 1), Blank: s.Test == 0}
 	}
 	step := Step{Epoch: s.Before + t/s.PerEpoch(), Index: t % s.PerEpoch()}
 	if step.Index == s.TrainingPerEpoch() {

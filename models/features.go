@@ -141,7 +141,7 @@ func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
 			// features are then not shared between workers.
 			f.Shared = f.isWorthSharingAcrossWorkers(r) && (len(r.Stages) > 0 || r.Optimizer.Average == job.Average{})
 			all = addOrMergeCachedFeatures(all, f, frozenOperatorsByStage)
-			if f.Shared && r.Data.Val > 0 && end == seq.Epochs {
+			if f.Shared && r.Data.Val > 0 && r.Data.Test > 0 && end == seq.Epochs {
 				f.Final, f.Examples = true, r.Data.Test
 				all = addOrMergeCachedFeatures(all, f, frozenOperatorsByStage)
 			}

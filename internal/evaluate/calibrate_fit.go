@@ -34,7 +34,7 @@ func (e Evaluator) fit(ctx context.Context, m Model, o CalibrateOptions, r *Cali
 	}
 	// A file outside its run has no folds. Its training images can fit a temperature, but no distance.
 	withoutFolds := m.Images != nil && m.status(ctx) == nil && o.Accept == 1
-	if about.Test == 0 && !withoutFolds {
+	if about.Test+about.Val == 0 && !withoutFolds {
 		return fitByFolds(ctx, m, o, r)
 	}
 	on := scoring.CalibrateOptions{Split: scoring.SplitToCalibrate(about), Accept: o.Accept}

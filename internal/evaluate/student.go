@@ -107,6 +107,7 @@ const fewestCompared, mostMMACs = 1000, 5_000_000
 func (c *studentComparison) evaluate(ctx context.Context, from runs.Reader, j *runs.ComparisonJSON) error {
 	r := c.student.Recipe
 	if j.TestExamples = r.Data.Test; j.TestExamples == 0 {
+		j.Teacher.CrossValidated = c.crossValidated(ctx)
 		return nil
 	}
 	set, err := runs.SetOf(ctx, from, r.Data)
@@ -120,9 +121,7 @@ func (c *studentComparison) evaluate(ctx context.Context, from runs.Reader, j *r
 		if status.HasTest && runs.SameExamples(both[0], both[1]) {
 			ofTeacher = status.Test()
 		} else if j.Taught > 0 {
-			if h, _ := runs.HeldOut(ctx, run.Reader(), status, nil); h != nil { // the other figures do not need it
-				j.Teacher.CrossValidated = &runs.CrossValidationOf(h).Accuracy
-			}
+			j.Teacher.CrossValidated = c.crossValidated(ctx)
 		}
 	}
 	ofStudent := c.status.Test()
@@ -136,6 +135,19 @@ func (c *studentComparison) evaluate(ctx context.Context, from runs.Reader, j *r
 	j.Teacher.SetScores(ofTeacher)
 	j.Student.SetScores(ofStudent)
 	return err
+}
+
+// crossValidated returns the pooled accuracy of the teacher's folds, or nil. The other figures do not need it.
+func (c *studentComparison) crossValidated(ctx context.Context) *float64 {
+	run, status := c.teachersRun(ctx)
+	if run == nil {
+		return nil
+	}
+	h, _ := runs.HeldOut(ctx, run.Reader(), status, nil)
+	if h == nil {
+		return nil
+	}
+	return &runs.CrossValidationOf(h).Accuracy
 }
 
 // teachersRun returns nil unless the run that the job names still has the teacher as its last state.

@@ -20,7 +20,7 @@ import (
 func (o Opener) inFolds(ctx context.Context, f *job.File, set *data.Set) (*data.Set, error) {
 	m := set.Manifest
 	switch {
-	case f.Data.Folds == 0 && m.Test == 0:
+	case f.Data.Folds == 0 && m.Test == 0 && m.Folds > 0:
 		err := f.Errorf("data.folds", "data set %q is stored for a cross-validation, and has no test split: add --folds %d, or name its folder", m.Name, m.Folds)
 		return nil, failure.Usage(errors.Join(err, set.Close()))
 	case f.Data.Folds == 0 && m.Folds > 0: // the cluster has it from another job
@@ -63,6 +63,9 @@ func (p *preparation) addFolds(ctx context.Context) error {
 	}
 	if n := p.lineage.weights.trainedInFolds(p.Set); n > 0 {
 		return failure.Usage(p.File.Errorf("data.folds", "the given weights were trained on %d of the %d images, so no fold could hold them out: leave out --folds, or start from the weights that their run started from", n, p.Recipe.Data.Labelled()))
+	}
+	if n := p.Set.Leaks.Folds.Taught; n > 0 && !p.File.DataRules().First() {
+		return failure.Usage(p.File.Errorf("data.folds", "a teacher was trained on %d of the %d images, and would teach each fold about its held-out ones: leave out --folds, or take a teacher that was trained on other images", n, p.Recipe.Data.Labelled()))
 	}
 	if !crossval.NeedJobs(p.Recipe) {
 		return nil

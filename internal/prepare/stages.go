@@ -3,6 +3,7 @@ package prepare
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -176,8 +177,10 @@ func (p *preparation) openNewData(ctx context.Context, from origin) (openedSet, 
 	if err != nil {
 		return openedSet{}, err
 	}
-	if f.Data.Layout.Intensity == "" { // so the set has inherited the weights' window
-		p.tell(g.unlike(s.set))
+	if f.Data.Layout.Intensity == "" && !f.Recorded() { // so the set has inherited the weights' window
+		if err := g.checkWindow(s.set); err != nil {
+			return openedSet{}, failure.Usage(errors.Join(err, s.set.Close()))
+		}
 	}
 	set := shared(p.sets, fmt.Sprint(r.Facts.Splits.Data.Manifest, s.set.Leaks, core.AccountOf(s.set)), s.set)
 	return openedSet{set, r.Facts.Images, r.Facts.Splits, p.Cautions[earlier:], s.lineage}, nil

@@ -8,9 +8,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/data/core"
-	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
-	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
 )
@@ -39,7 +37,7 @@ func replacesTeacher(f job.File) bool {
 }
 
 // untaught returns a set that counts its held-out images that have trained the teacher. It sets others
-// aside if there are enough. The result replaces set.
+// aside if there are any. The result replaces set.
 func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l lineages) (*data.Set, error) {
 	if l.teacher == nil {
 		return set, nil
@@ -51,13 +49,6 @@ func (o Opener) untaught(ctx context.Context, f *job.File, set *data.Set, l line
 	}
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, set.Close())))
-	}
-	if n := counted.Leaks.Taught; n != (core.Duplicates{}) {
-		core.Tell(counted, notice.Detailf(cautions.TaughtBefore, "the teacher was trained on %d of the %d held-out images, so results may look better than they are",
-			n.Val+n.Test, counted.Manifest.Val+counted.Manifest.Test))
-	}
-	if n := counted.Leaks.Folds.Taught; n > 0 {
-		core.Tell(counted, notice.Detailf(cautions.TaughtBefore, "all folds have the same teacher, which was trained on %d of their images, so the cross-validated accuracy may look better than it is", n))
 	}
 	return counted, nil
 }
@@ -89,7 +80,7 @@ func (o Opener) countTaught(ctx context.Context, set *data.Set, l *lineage) (*da
 }
 
 // avoidTaught sets aside images that have trained neither the teacher nor the initial weights. It returns
-// set if they are too few, if the job cross-validates, or if it continues a run with these splits.
+// set if there are none, if the job cross-validates, or if it continues a run with these splits.
 func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l lineages) (*data.Set, error) {
 	m, weights := core.Labelled(set).Manifest, cmp.Or(l.weights, &lineage{})
 	if m.Validation == nil && m.ValAside == nil || m.Folds > 0 || weights.Continued == m.Digest().String() {
@@ -104,7 +95,7 @@ func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l l
 	}
 	both = core.AfterExclusions(core.AfterExclusions(both, weights.Corrected), l.teacher.Corrected)
 	n := core.SupplyOf(both)
-	if 2*n.Untrained < n.Wanted { // a test on fewer would say less than one that is a little optimistic
+	if n.Untrained == 0 || f.DataRules().First() && 2*n.Untrained < n.Wanted {
 		return set, nil
 	}
 	// A student's splits have their usual size, unless that takes half of the new images.

@@ -10,7 +10,6 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/data/core"
-	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/notice"
 	"convoy/internal/prepare/resolve"
@@ -73,6 +72,9 @@ func (o Opener) applyLineages(ctx context.Context, f *job.File, set *data.Set, l
 	if set, err = o.countEarlierTeachers(ctx, set, l); err != nil {
 		return nil, err
 	}
+	if set, err = o.leaveOutSeenTests(ctx, *f, set, l); err != nil {
+		return nil, err
+	}
 	labelled := core.Labelled(set).Manifest
 	if set, err = o.withUnlabelled(ctx, f, set); err != nil {
 		return nil, err
@@ -104,9 +106,6 @@ func (o Opener) avoidTrainedImages(ctx context.Context, f *job.File, usual *data
 	}
 	set.Leaks.Trained.Val = max(set.Leaks.Trained.Val, l.generatedVal(set.Manifest))
 	set.Leaks.Untraced = set.Leaks.Untraced || l.Lost && !generated(set.Manifest.Name)
-	if n := set.Leaks.Trained.Val + set.Leaks.Trained.Test; n > 0 {
-		core.Tell(set, notice.Detailf(cautions.TrainedBefore, "the given weights were trained on %d of the %d held-out images, so results will look better than they are", n, set.Manifest.Val+set.Manifest.Test))
-	}
 	return set, nil
 }
 
@@ -117,11 +116,15 @@ func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l, teac
 	all := func(fits func(job.Data) bool) bool {
 		return !slices.ContainsFunc(l.Sets, func(s earlierSet) bool { return !generated(s.Data.Name) && !fits(s.Data) })
 	}
-	if all(func(d job.Data) bool { return d.Labelled()+d.Val+d.Test == m.Labelled()+m.Val+m.Test }) {
+	mayLackSeenTests := l.Continued != "" && !f.DataRules().First()
+	if mayLackSeenTests || all(func(d job.Data) bool { return d.Labelled()+d.Val+d.Test == m.Labelled()+m.Val+m.Test }) {
 		set, err := o.avoiding(ctx, f, usual, l)
 		same := func(d job.Data) bool { return scoring.SameSet(set.Manifest, d) }
 		if err == nil && !all(same) && l.Continued != "" && teacher != nil { // the run's splits may have avoided its teacher's images
 			set, err = o.avoidTaught(ctx, f, set, lineages{&lineage{Images: l.Images}, teacher})
+		}
+		if err == nil && !all(same) && mayLackSeenTests {
+			set, err = o.withoutSeenTests(ctx, set, lineages{l, teacher})
 		}
 		if err != nil || all(same) {
 			return set, err

@@ -18,16 +18,24 @@ func (g *initialWeights) values() job.Values {
 	return r.Data.Values
 }
 
-// unlike returns a caution if a set has inherited the weights' window, and that was made for other files. g may be nil.
-func (g *initialWeights) unlike(set *data.Set) (caution notice.Notice) {
-	files := core.CodingOf(set)
+// checkWindow returns a question if a set has inherited the weights' intensity window, and that was made for other
+// files. g may be nil.
+func (g *initialWeights) checkWindow(set *data.Set) error {
+	files, window := core.CodingOf(set), set.Manifest.Values.Intensity
 	if g == nil || g.source == nil || files.Plain || files == (coding.Files{}) {
-		return caution
+		return nil
 	}
-	if how := g.source.TrainedFiles().Notice(files, set.Manifest.Values.Intensity); how != "" {
-		caution = notice.Cautionf(reading.Ambiguous, "the job takes the intensity window of its initial weights, but in some or all images %s", how)
+	how := g.source.TrainedFiles().Notice(files, window)
+	if how == "" {
+		return nil
 	}
-	return caution
+	choice := func(meaning, intensity string) reading.Choice {
+		return reading.Choice{Meaning: meaning, Add: reading.Reading{Layout: job.Layout{Intensity: intensity}}}
+	}
+	return &reading.Ambiguity{Question: "the initial weights have an intensity window, but in some or all images " + how, Choices: []reading.Choice{
+		choice("the values mean the same as in the weights' training", window.String()),
+		choice("each file uses the whole range of its depth; LOW:HIGH names any other window", "full"),
+	}}
 }
 
 // values returns those of the teacher. t may be nil.

@@ -13,7 +13,7 @@ import (
 // ComparisonJSON compares a student with its teacher, on the same test examples and the same machine.
 type ComparisonJSON struct {
 	TestExamples int `json:"test_examples"` // fewer than the job's if the teacher would take too long for all
-	// Taught counts those of the job's test examples that have trained the teacher.
+	// Taught counts those of the job's test examples that have trained the teacher. Only jobs of releases 1 to 8 have any.
 	Taught  int             `json:"teacher_trained_examples"`
 	Threads int             `json:"threads"`
 	Teacher PerformanceJSON `json:"teacher"`
@@ -25,7 +25,7 @@ type PerformanceJSON struct {
 	Model        string          `json:"model"`
 	TestAccuracy *float64        `json:"test_accuracy"` // 0 to 1; null without test examples
 	TestMetrics  scoring.Metrics `json:"test_metrics,omitempty"`
-	// CrossValidated is the pooled accuracy of the teacher's folds, if its test accuracy is optimistic.
+	// CrossValidated is the pooled accuracy of the teacher's folds, if the job has no test examples that the teacher has not seen.
 	CrossValidated *float64 `json:"cross_validated_accuracy,omitempty"`
 	Latency        float64  `json:"latency_seconds"` // of the network, for an image that is prepared
 }
@@ -41,6 +41,8 @@ func (j PerformanceJSON) String() string {
 	if j.TestAccuracy != nil {
 		s := scoresOf(new(0.0), j.TestAccuracy, nil, scoring.MeasuredOf(j.TestMetrics, nil, nil))
 		figure = fmt.Sprintf("test %s %s, ", apitext.Words(s.Leading()), apitext.Metric(s, s.Leading()))
+	} else if j.CrossValidated != nil {
+		figure = fmt.Sprintf("cross-validated %s %s, ", apitext.AccuracyWords(j.TestMetrics.Kind()), text.Percent(*j.CrossValidated))
 	}
 	return fmt.Sprintf("%s: %s%s ms an image", printable.Text(j.Model), figure, text.Significant(1000*j.Latency))
 }

@@ -239,7 +239,7 @@ func (d DataJSON) String() string {
 	others := text.If(d.UnlabelledExamples > 0, fmt.Sprintf(", %d unlabelled", d.UnlabelledExamples)) +
 		text.If(d.ValidationExamples > 0, fmt.Sprintf(", %d validation", d.ValidationExamples))
 	if d.TestExamples == 0 {
-		return fmt.Sprintf("%s: %s, %d training examples, all in the folds%s", d.Data, outputs, d.TrainExamples, others) + d.Clause()
+		return fmt.Sprintf("%s: %s, %d training%s and no test examples", d.Data, outputs, d.TrainExamples, others) + d.Clause()
 	}
 	text := fmt.Sprintf("%s: %s, %d training%s and %d test examples", d.Data, outputs, d.TrainExamples, others, d.TestExamples)
 	if d.TestSource != "" {

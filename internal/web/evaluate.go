@@ -191,6 +191,8 @@ func heldOut(ctx context.Context, c runs.Reader, j *api.JobStatus, m data.Manife
 	switch {
 	case err != nil:
 		return nil, err
+	case held == nil && m.Folds == 0:
+		return nil, errors.New("the job holds out no images")
 	case held == nil:
 		return nil, errors.New("all images are in the job's folds, which have no result before it has finished")
 	case !held.Fits(m):

@@ -115,7 +115,7 @@ func classify(t *scoring.Network, examples []scoring.Example) (model, error) {
 func (m model) draw(layer string, chosen int) (*drawing, error) {
 	pool := kernels.NewPool(1)
 	defer pool.Close()
-	d := &drawing{Step: m.Step, Sample: min(chosen, len(m.samples)-1), Untested: m.Recipe.Data.Untested()}
+	d := &drawing{Step: m.Step, Sample: min(chosen, len(m.samples)-1), Untested: m.Recipe.Data.Test == 0}
 	d.Layers = slices.DeleteFunc(m.Net.Layers(), func(l nn.Info) bool { return l.Auxiliary })
 	d.Layer = cmp.Or(layer, d.Layers[0].Name)
 	maps, err := m.FeatureGrid(pool, m.samples[d.Sample].Name, m.samples[d.Sample].Input, d.Layer)

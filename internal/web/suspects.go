@@ -123,6 +123,8 @@ func (v *visit) folds(r run) foldsView {
 // withoutHeldOut says why the page cannot use the held-out predictions of a job with folds, or "".
 func (v *visit) withoutHeldOut(j *api.JobStatus) string {
 	switch set := dataOf(j); {
+	case set.Folds == 0:
+		return "The job holds out no images, because all have trained its initial weights or its teacher."
 	case !j.Phase.Ended():
 		return "The result of the folds follows when the job has finished."
 	case j.Phase != api.Phase_PHASE_FINISHED:

@@ -51,7 +51,7 @@ func EpochHistory(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]EpochM
 		if int64(row.GetStep()) >= int64(r.Sequence().Len()) {
 			return nil, fmt.Errorf("the ledger has step %d of a job of %d steps: it is of another recipe", row.GetStep(), r.Sequence().Len())
 		}
-		if n := len(history); row.GetFinal() && n > 0 {
+		if n := len(history); row.GetFinal() && !row.GetBlank() && n > 0 {
 			history[n-1].Test = api.ScoresOf(row)
 		}
 		rates.AddRow(&r, row)

@@ -24,14 +24,6 @@ const mostInFolds = 1_000_000
 // TooFewGroups is the error of InFolds for a set that has fewer independent groups of examples than folds.
 type TooFewGroups = split.TooFewGroups
 
-// leastTest returns the number of test examples that the set needs.
-func (m Manifest) leastTest() int {
-	if m.Folds > 0 && m.Val == 0 {
-		return 0
-	}
-	return 1
-}
-
 // checkFolds also accepts a set that InFolds has yet to deal.
 func (m Manifest) checkFolds() error {
 	if m.Folds < 0 || m.Folds == 1 || m.Folds > job.MaxFolds {

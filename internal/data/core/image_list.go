@@ -21,7 +21,7 @@ import (
 const ImageListHeader = "file,label,label_from,split,reason,fold,group,new"
 
 // splitsOfLeaks has the splits of the images that stay where the user has put them, although no figure counts them.
-var splitsOfLeaks = map[string]string{dataset.LeakedTest: Test, dataset.LeakedValidation: "validation"}
+var splitsOfLeaks = map[string]string{dataset.LeakedTest: Test, dataset.SeenTest: Test, dataset.LeakedValidation: "validation"}
 
 // listedImage is a row of the list.
 type listedImage struct{ file, label, labelFrom, split, reason, fold, group, isNew string }

@@ -50,7 +50,7 @@ type Manifest struct {
 	Generator  int      `json:"generator"`
 	Train      int      `json:"train"`         // examples
 	Val        int      `json:"val,omitempty"` // examples of the validation split; 0 if there is none
-	Test       int      `json:"test"`          // examples
+	Test       int      `json:"test"`          // examples; may be 0, as with folds
 	Classes    int      `json:"classes"`
 	ClassNames []string `json:"class_names,omitempty"` // one for each class, or none
 	Channels   int      `json:"channels"`
@@ -92,7 +92,7 @@ type Manifest struct {
 	// Unlabelled counts the last of the Train examples, which have no label. They are stored with
 	// the label 0, and begin at the start of a shard.
 	Unlabelled int `json:"unlabelled,omitempty"`
-	// Folds is the number of folds of a cross-validation, or 0. With folds, Test may be 0. FoldOf
+	// Folds is the number of folds of a cross-validation, or 0. FoldOf
 	// has the fold of each labelled training example, from 0. If some of them belong together,
 	// GroupOf has for each the first one of its group.
 	Folds   int     `json:"folds,omitempty"`
@@ -302,7 +302,7 @@ func (m Manifest) checkShape() error {
 		{"train", m.Train, leastTrain, maxExamples},
 		{"unlabelled", m.Unlabelled, 0, max(0, m.Train-1)},
 		{"val", m.Val, 0, maxExamples},
-		{"test", m.Test, m.leastTest(), maxExamples},
+		{"test", m.Test, 0, maxExamples},
 		{"classes", m.Classes, 1, min(maxClasses, m.Kind().MaxOutputs())},
 		{"number_rows", m.NumberRows, 0, maxExamples},
 		{"channels", m.Channels, 1, maxChannels},

@@ -39,7 +39,7 @@ const TestFromTraining = "a sample of the training examples"
 
 func testFrom(m Manifest, folder string) string {
 	switch v := m.Validation; {
-	case m.Folds > 0 && m.Test == 0:
+	case m.Test == 0:
 		return ""
 	case m.TrainAll:
 		return TestFromTraining

@@ -32,6 +32,8 @@ const (
 	// These images are in the set's own test or validation split, and depend on the training.
 	LeakedTest       = "leaked_test"
 	LeakedValidation = "leaked_validation"
+	// These test images have trained a job's initial weights or a teacher.
+	SeenTest = "seen_test"
 )
 
 // reasons has the words for each reason. A fact follows a number of images. The reasons without a remedy
@@ -65,6 +67,7 @@ var reasons = map[string]struct{ fact, remedy string }{
 
 	LeakedTest:       {fact: "in the test split with a copy or a group in the training"},
 	LeakedValidation: {fact: "in the validation split with a copy or a group in the training"},
+	SeenTest:         {fact: "in the test split that trained the initial weights or a teacher"},
 }
 
 // FactOf returns the words that follow a number of images with this reason, or "" if it is unknown.

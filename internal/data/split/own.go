@@ -82,11 +82,24 @@ func (d *Divider) LeaveOutLeaks() {
 		}
 		set.Notes = append(slices.Clip(set.Notes), notice.Notef(held.reason, "the %s figures leave out %d of the %d %[1]s images, such as %[4]s: each is %s",
 			held.noun, len(names), n.Len(held.name), printable.Text(names[0]), how).Advise("%s", remedy))
-		set.LeftOut = slices.Concat(set.LeftOut, dataset.LeftOutFiles(held.reason, names))
-		*held.examples = Selected(*held.examples, kept)
-		if d.Roles[held.name] != nil {
-			d.Roles[held.name] = pick(d.Roles[held.name], kept)
+		d.KeepOnly(held.name, kept, held.reason)
+	}
+}
+
+// KeepOnly leaves the validation or test examples at some ascending indices. The set's account has the others, with a reason.
+func (d *Divider) KeepOnly(split string, kept []int, reason string) {
+	set := &d.Files
+	examples := map[string]*dataset.Examples{dataset.Val: &set.Val, dataset.Test: &set.Test}[split]
+	var names []string
+	for i := range examples.Len() {
+		if _, isKept := slices.BinarySearch(kept, i); !isKept {
+			names = append(names, nameOf(*examples, split, i))
 		}
+	}
+	set.LeftOut = slices.Concat(set.LeftOut, dataset.LeftOutFiles(reason, names))
+	*examples = Selected(*examples, kept)
+	if d.Roles[split] != nil {
+		d.Roles[split] = pick(d.Roles[split], kept)
 	}
 }
 

@@ -32,6 +32,10 @@ const (
 	TestedOnTraining = "tested_on_training" // the job held nothing out, so they are training examples
 )
 
+// SeenLeftOut is the kind of caution which says that the test figures leave out images that have trained the initial
+// weights or a teacher.
+const SeenLeftOut = "seen_left_out"
+
 // IsLeak reports whether c is about data leakage.
 func (c Caution) IsLeak() bool {
 	return slices.Contains([]string{Copies, NearCopies, SharedGroups, TrainedBefore, MaybeTrained, TaughtBefore, TestedOnTraining}, c.Kind)
@@ -168,8 +172,9 @@ func (e Evaluated) recordedLeaks(l heldOutLeaks) (all []Caution) {
 		c := Caution{ValidationCopies: int(l.val), TestCopies: int(l.test), FoldCopies: int(l.folds)}
 		parts := slices.Concat(affected(l.val, d.Val, "validation examples"), affected(l.test, d.Test, "test examples"), affected(l.folds, e.Examples, "examples that the folds hold out"))
 		if len(parts) > 0 {
-			told := notice.Cautionf(kind, "%s %s, so the figures are optimistic.", fact, strings.Join(parts, " and ")).Advise("%s", l.remedy())
-			if isLargeLeak(l.val, d.Val) || isLargeLeak(l.test, d.Test) || isLargeLeak(l.folds, e.Examples) {
+			onlyValidation := l.test+l.folds == 0 && d.Test > 0 // the test figures, which lead, are fair
+			told := notice.Cautionf(kind, "%s %s, so the %sfigures are optimistic.", fact, strings.Join(parts, " and "), text.If(onlyValidation, "validation ")).Advise("%s", l.remedy())
+			if isLargeLeak(l.val, d.Val) && !onlyValidation || isLargeLeak(l.test, d.Test) || isLargeLeak(l.folds, e.Examples) {
 				told.Weight = notice.Grave
 			}
 			all = append(all, c.saying(told))

@@ -30,7 +30,7 @@ func HoldsOutEnoughToCalibrate(d job.Data) bool {
 
 // SplitToCalibrate returns the held-out images of a set on which a calibration is fitted.
 func SplitToCalibrate(m core.Manifest) string {
-	if m.Val >= FewestToCalibrate {
+	if m.Val >= FewestToCalibrate || m.Val > 0 && m.Test == 0 {
 		return core.Val
 	}
 	return core.SampleSplit(m)

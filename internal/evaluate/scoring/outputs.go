@@ -105,7 +105,7 @@ func (t *Network) ChooseThresholds(ctx context.Context, pool *kernels.Pool, prog
 	switch {
 	case !t.LacksThresholds():
 		return note, nil
-	case t.Recipe.Data.Untested():
+	case t.Recipe.Data.Untested() && t.Recipe.Data.Folds > 0:
 		return half("all images were in the job's folds, whose own thresholds apply only to the calibrated model on new images"), nil
 	case t.IsPublished():
 		return half("the weights were published without any"), nil

@@ -110,7 +110,7 @@ func (t *Network) Samples(pool *kernels.Pool, examples []Example) ([]Sample, err
 		for i, e := range some {
 			s := graderOf(t.Kind()).sample(t, e.Value, scores[i*classes:][:classes])
 			s.Image, s.Input = imageOf(e.photo, sampleSide), inputs[i*size:][:size]
-			s.Name = fmt.Sprint(cmp.Or(text.If(t.Recipe.Data.Untested(), "training"), "test"), " example ", e.Index)
+			s.Name = fmt.Sprint(cmp.Or(text.If(t.Recipe.Data.Test == 0, "training"), "test"), " example ", e.Index)
 			samples = append(samples, s)
 		}
 	}
