@@ -904,11 +904,15 @@ func (x *JobCrossValidated) GetPredictions() *DataCommit {
 // schedule.changes. It applies only if the recipes agree on all committed steps, and if turn is still
 // the job's.
 type JobRatesChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
-	Recipe        []byte                 `protobuf:"bytes,3,opt,name=recipe,proto3" json:"recipe,omitempty"`
-	JobFile       []byte                 `protobuf:"bytes,4,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Turn  uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
+	// Entries before version 11 have both texts in full.
+	Recipe  []byte `protobuf:"bytes,3,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	JobFile []byte `protobuf:"bytes,4,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`
+	// Later ones have the differences, so that the log grows only linearly with the number of changes.
+	RecipeSplice  *Splice `protobuf:"bytes,5,opt,name=recipe_splice,json=recipeSplice,proto3" json:"recipe_splice,omitempty"`
+	JobFileSplice *Splice `protobuf:"bytes,6,opt,name=job_file_splice,json=jobFileSplice,proto3" json:"job_file_splice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -971,6 +975,81 @@ func (x *JobRatesChange) GetJobFile() []byte {
 	return nil
 }
 
+func (x *JobRatesChange) GetRecipeSplice() *Splice {
+	if x != nil {
+		return x.RecipeSplice
+	}
+	return nil
+}
+
+func (x *JobRatesChange) GetJobFileSplice() *Splice {
+	if x != nil {
+		return x.JobFileSplice
+	}
+	return nil
+}
+
+// Splice turns one text into another. It replaces the bytes from start up to end.
+type Splice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Start         uint64                 `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	End           uint64                 `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Replacement   []byte                 `protobuf:"bytes,3,opt,name=replacement,proto3" json:"replacement,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Splice) Reset() {
+	*x = Splice{}
+	mi := &file_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Splice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Splice) ProtoMessage() {}
+
+func (x *Splice) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Splice.ProtoReflect.Descriptor instead.
+func (*Splice) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Splice) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Splice) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *Splice) GetReplacement() []byte {
+	if x != nil {
+		return x.Replacement
+	}
+	return nil
+}
+
 // JobUnfamiliar says how many unlabelled examples a job's teacher keeps out of training.
 type JobUnfamiliar struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -982,7 +1061,7 @@ type JobUnfamiliar struct {
 
 func (x *JobUnfamiliar) Reset() {
 	*x = JobUnfamiliar{}
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1073,7 @@ func (x *JobUnfamiliar) String() string {
 func (*JobUnfamiliar) ProtoMessage() {}
 
 func (x *JobUnfamiliar) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1086,7 @@ func (x *JobUnfamiliar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUnfamiliar.ProtoReflect.Descriptor instead.
 func (*JobUnfamiliar) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{3}
+	return file_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JobUnfamiliar) GetJob() string {
@@ -1054,7 +1133,7 @@ type JobSubmit struct {
 
 func (x *JobSubmit) Reset() {
 	*x = JobSubmit{}
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1145,7 @@ func (x *JobSubmit) String() string {
 func (*JobSubmit) ProtoMessage() {}
 
 func (x *JobSubmit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1158,7 @@ func (x *JobSubmit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSubmit.ProtoReflect.Descriptor instead.
 func (*JobSubmit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{4}
+	return file_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JobSubmit) GetRequestId() string {
@@ -1242,7 +1321,7 @@ type CardFacts struct {
 
 func (x *CardFacts) Reset() {
 	*x = CardFacts{}
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1333,7 @@ func (x *CardFacts) String() string {
 func (*CardFacts) ProtoMessage() {}
 
 func (x *CardFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1346,7 @@ func (x *CardFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardFacts.ProtoReflect.Descriptor instead.
 func (*CardFacts) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{5}
+	return file_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CardFacts) GetBackground() string {
@@ -1306,7 +1385,7 @@ type SweepPart struct {
 
 func (x *SweepPart) Reset() {
 	*x = SweepPart{}
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1397,7 @@ func (x *SweepPart) String() string {
 func (*SweepPart) ProtoMessage() {}
 
 func (x *SweepPart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1410,7 @@ func (x *SweepPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPart.ProtoReflect.Descriptor instead.
 func (*SweepPart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6}
+	return file_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SweepPart) GetSweep() *SweepRecord {
@@ -1375,7 +1454,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1466,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1479,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Needs) GetCoordinator() uint64 {
@@ -1445,7 +1524,7 @@ type JobAdmit struct {
 
 func (x *JobAdmit) Reset() {
 	*x = JobAdmit{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1536,7 @@ func (x *JobAdmit) String() string {
 func (*JobAdmit) ProtoMessage() {}
 
 func (x *JobAdmit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1549,7 @@ func (x *JobAdmit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAdmit.ProtoReflect.Descriptor instead.
 func (*JobAdmit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JobAdmit) GetJob() string {
@@ -1506,7 +1585,7 @@ type JobYield struct {
 
 func (x *JobYield) Reset() {
 	*x = JobYield{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1597,7 @@ func (x *JobYield) String() string {
 func (*JobYield) ProtoMessage() {}
 
 func (x *JobYield) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1610,7 @@ func (x *JobYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobYield.ProtoReflect.Descriptor instead.
 func (*JobYield) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JobYield) GetJob() string {
@@ -1559,7 +1638,7 @@ type JobDelete struct {
 
 func (x *JobDelete) Reset() {
 	*x = JobDelete{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1650,7 @@ func (x *JobDelete) String() string {
 func (*JobDelete) ProtoMessage() {}
 
 func (x *JobDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1663,7 @@ func (x *JobDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDelete.ProtoReflect.Descriptor instead.
 func (*JobDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JobDelete) GetJobs() []string {
@@ -1613,7 +1692,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1704,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1717,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Retention) GetMaxAgeSeconds() int64 {
@@ -1675,7 +1754,7 @@ type DataCommit struct {
 
 func (x *DataCommit) Reset() {
 	*x = DataCommit{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1766,7 @@ func (x *DataCommit) String() string {
 func (*DataCommit) ProtoMessage() {}
 
 func (x *DataCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1779,7 @@ func (x *DataCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataCommit.ProtoReflect.Descriptor instead.
 func (*DataCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DataCommit) GetManifestDigest() []byte {
@@ -1736,7 +1815,7 @@ type DataDelete struct {
 
 func (x *DataDelete) Reset() {
 	*x = DataDelete{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1827,7 @@ func (x *DataDelete) String() string {
 func (*DataDelete) ProtoMessage() {}
 
 func (x *DataDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1840,7 @@ func (x *DataDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataDelete.ProtoReflect.Descriptor instead.
 func (*DataDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DataDelete) GetManifest() string {
@@ -1800,7 +1879,7 @@ type DataRecord struct {
 
 func (x *DataRecord) Reset() {
 	*x = DataRecord{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1891,7 @@ func (x *DataRecord) String() string {
 func (*DataRecord) ProtoMessage() {}
 
 func (x *DataRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1904,7 @@ func (x *DataRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataRecord.ProtoReflect.Descriptor instead.
 func (*DataRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DataRecord) GetDeletions() uint64 {
@@ -1878,7 +1957,7 @@ type JobStart struct {
 
 func (x *JobStart) Reset() {
 	*x = JobStart{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +1969,7 @@ func (x *JobStart) String() string {
 func (*JobStart) ProtoMessage() {}
 
 func (x *JobStart) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +1982,7 @@ func (x *JobStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStart.ProtoReflect.Descriptor instead.
 func (*JobStart) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JobStart) GetJob() string {
@@ -1956,7 +2035,7 @@ type StepCommit struct {
 
 func (x *StepCommit) Reset() {
 	*x = StepCommit{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2047,7 @@ func (x *StepCommit) String() string {
 func (*StepCommit) ProtoMessage() {}
 
 func (x *StepCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2060,7 @@ func (x *StepCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepCommit.ProtoReflect.Descriptor instead.
 func (*StepCommit) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StepCommit) GetJob() string {
@@ -2038,7 +2117,7 @@ type CommittedRow struct {
 
 func (x *CommittedRow) Reset() {
 	*x = CommittedRow{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2129,7 @@ func (x *CommittedRow) String() string {
 func (*CommittedRow) ProtoMessage() {}
 
 func (x *CommittedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2142,7 @@ func (x *CommittedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRow.ProtoReflect.Descriptor instead.
 func (*CommittedRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CommittedRow) GetGradientDigest() []byte {
@@ -2156,7 +2235,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2247,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2260,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Share) GetWorker() uint32 {
@@ -2216,7 +2295,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2307,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2320,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Block) GetLow() uint32 {
@@ -2272,7 +2351,7 @@ type CheckpointRecord struct {
 
 func (x *CheckpointRecord) Reset() {
 	*x = CheckpointRecord{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2363,7 @@ func (x *CheckpointRecord) String() string {
 func (*CheckpointRecord) ProtoMessage() {}
 
 func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2376,7 @@ func (x *CheckpointRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRecord.ProtoReflect.Descriptor instead.
 func (*CheckpointRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CheckpointRecord) GetJob() string {
@@ -2332,7 +2411,7 @@ type JobCancel struct {
 
 func (x *JobCancel) Reset() {
 	*x = JobCancel{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2423,7 @@ func (x *JobCancel) String() string {
 func (*JobCancel) ProtoMessage() {}
 
 func (x *JobCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2436,7 @@ func (x *JobCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancel.ProtoReflect.Descriptor instead.
 func (*JobCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobCancel) GetJob() string {
@@ -2378,7 +2457,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2469,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2482,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobFinished) GetJob() string {
@@ -2439,7 +2518,7 @@ type JobFailed struct {
 
 func (x *JobFailed) Reset() {
 	*x = JobFailed{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2530,7 @@ func (x *JobFailed) String() string {
 func (*JobFailed) ProtoMessage() {}
 
 func (x *JobFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2543,7 @@ func (x *JobFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFailed.ProtoReflect.Descriptor instead.
 func (*JobFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobFailed) GetJob() string {
@@ -2508,7 +2587,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2599,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2612,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Ending) GetPhase() Phase {
@@ -2567,7 +2646,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2579,7 +2658,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2592,7 +2671,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -2615,7 +2694,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2706,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2719,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Drain) GetMachine() string {
@@ -2685,7 +2764,7 @@ type DrainChange struct {
 
 func (x *DrainChange) Reset() {
 	*x = DrainChange{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2776,7 @@ func (x *DrainChange) String() string {
 func (*DrainChange) ProtoMessage() {}
 
 func (x *DrainChange) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2789,7 @@ func (x *DrainChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainChange.ProtoReflect.Descriptor instead.
 func (*DrainChange) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DrainChange) GetTurns() map[string]uint64 {
@@ -2749,7 +2828,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2840,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2853,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobUpdate) GetJob() string {
@@ -2816,7 +2895,7 @@ type JobsCancel struct {
 
 func (x *JobsCancel) Reset() {
 	*x = JobsCancel{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2907,7 @@ func (x *JobsCancel) String() string {
 func (*JobsCancel) ProtoMessage() {}
 
 func (x *JobsCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2920,7 @@ func (x *JobsCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobsCancel.ProtoReflect.Descriptor instead.
 func (*JobsCancel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobsCancel) GetJobs() []string {
@@ -2866,7 +2945,7 @@ type JobResumeFailed struct {
 
 func (x *JobResumeFailed) Reset() {
 	*x = JobResumeFailed{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2957,7 @@ func (x *JobResumeFailed) String() string {
 func (*JobResumeFailed) ProtoMessage() {}
 
 func (x *JobResumeFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2970,7 @@ func (x *JobResumeFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResumeFailed.ProtoReflect.Descriptor instead.
 func (*JobResumeFailed) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JobResumeFailed) GetJob() string {
@@ -2924,7 +3003,7 @@ type Thresholds struct {
 
 func (x *Thresholds) Reset() {
 	*x = Thresholds{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3015,7 @@ func (x *Thresholds) String() string {
 func (*Thresholds) ProtoMessage() {}
 
 func (x *Thresholds) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3028,7 @@ func (x *Thresholds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thresholds.ProtoReflect.Descriptor instead.
 func (*Thresholds) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Thresholds) GetValues() []float32 {
@@ -2973,7 +3052,7 @@ type JobLabel struct {
 
 func (x *JobLabel) Reset() {
 	*x = JobLabel{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3064,7 @@ func (x *JobLabel) String() string {
 func (*JobLabel) ProtoMessage() {}
 
 func (x *JobLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3077,7 @@ func (x *JobLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobLabel.ProtoReflect.Descriptor instead.
 func (*JobLabel) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *JobLabel) GetJob() string {
@@ -3042,7 +3121,7 @@ type JobSuspect struct {
 
 func (x *JobSuspect) Reset() {
 	*x = JobSuspect{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3133,7 @@ func (x *JobSuspect) String() string {
 func (*JobSuspect) ProtoMessage() {}
 
 func (x *JobSuspect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3146,7 @@ func (x *JobSuspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSuspect.ProtoReflect.Descriptor instead.
 func (*JobSuspect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *JobSuspect) GetJob() string {
@@ -3104,7 +3183,7 @@ type JobPause struct {
 
 func (x *JobPause) Reset() {
 	*x = JobPause{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3116,7 +3195,7 @@ func (x *JobPause) String() string {
 func (*JobPause) ProtoMessage() {}
 
 func (x *JobPause) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3129,7 +3208,7 @@ func (x *JobPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPause.ProtoReflect.Descriptor instead.
 func (*JobPause) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JobPause) GetJob() string {
@@ -3160,7 +3239,7 @@ type JobPaused struct {
 
 func (x *JobPaused) Reset() {
 	*x = JobPaused{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3251,7 @@ func (x *JobPaused) String() string {
 func (*JobPaused) ProtoMessage() {}
 
 func (x *JobPaused) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3264,7 @@ func (x *JobPaused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPaused.ProtoReflect.Descriptor instead.
 func (*JobPaused) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JobPaused) GetJob() string {
@@ -3221,7 +3300,7 @@ type JobResume struct {
 
 func (x *JobResume) Reset() {
 	*x = JobResume{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3233,7 +3312,7 @@ func (x *JobResume) String() string {
 func (*JobResume) ProtoMessage() {}
 
 func (x *JobResume) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3246,7 +3325,7 @@ func (x *JobResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobResume.ProtoReflect.Descriptor instead.
 func (*JobResume) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *JobResume) GetJob() string {
@@ -3276,7 +3355,7 @@ type ClusterBegin struct {
 
 func (x *ClusterBegin) Reset() {
 	*x = ClusterBegin{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3288,7 +3367,7 @@ func (x *ClusterBegin) String() string {
 func (*ClusterBegin) ProtoMessage() {}
 
 func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3301,7 +3380,7 @@ func (x *ClusterBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBegin.ProtoReflect.Descriptor instead.
 func (*ClusterBegin) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ClusterBegin) GetUid() string {
@@ -3335,7 +3414,7 @@ type KeysRevoke struct {
 
 func (x *KeysRevoke) Reset() {
 	*x = KeysRevoke{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3426,7 @@ func (x *KeysRevoke) String() string {
 func (*KeysRevoke) ProtoMessage() {}
 
 func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3439,7 @@ func (x *KeysRevoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRevoke.ProtoReflect.Descriptor instead.
 func (*KeysRevoke) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeysRevoke) GetList() []byte {
@@ -3380,7 +3459,7 @@ type WebhookSwitch struct {
 
 func (x *WebhookSwitch) Reset() {
 	*x = WebhookSwitch{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3471,7 @@ func (x *WebhookSwitch) String() string {
 func (*WebhookSwitch) ProtoMessage() {}
 
 func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3484,7 @@ func (x *WebhookSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSwitch.ProtoReflect.Descriptor instead.
 func (*WebhookSwitch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WebhookSwitch) GetOn() bool {
@@ -3426,7 +3505,7 @@ type WebhookDone struct {
 
 func (x *WebhookDone) Reset() {
 	*x = WebhookDone{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3517,7 @@ func (x *WebhookDone) String() string {
 func (*WebhookDone) ProtoMessage() {}
 
 func (x *WebhookDone) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3530,7 @@ func (x *WebhookDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDone.ProtoReflect.Descriptor instead.
 func (*WebhookDone) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WebhookDone) GetJob() string {
@@ -3478,7 +3557,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3490,7 +3569,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3503,7 +3582,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ClusterUpgrade) GetVersion() uint32 {
@@ -3542,7 +3621,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3554,7 +3633,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3567,7 +3646,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Control) GetSweeps() []*SweepRecord {
@@ -3709,7 +3788,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3800,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3813,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TokenState) GetIssuer() []byte {
@@ -3777,7 +3856,7 @@ type TokensEnable struct {
 
 func (x *TokensEnable) Reset() {
 	*x = TokensEnable{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3789,7 +3868,7 @@ func (x *TokensEnable) String() string {
 func (*TokensEnable) ProtoMessage() {}
 
 func (x *TokensEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3802,7 +3881,7 @@ func (x *TokensEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokensEnable.ProtoReflect.Descriptor instead.
 func (*TokensEnable) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TokensEnable) GetIssuer() []byte {
@@ -3841,7 +3920,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3853,7 +3932,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3866,7 +3945,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TokenRecord) GetId() string {
@@ -3925,7 +4004,7 @@ type TokenUse struct {
 
 func (x *TokenUse) Reset() {
 	*x = TokenUse{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3937,7 +4016,7 @@ func (x *TokenUse) String() string {
 func (*TokenUse) ProtoMessage() {}
 
 func (x *TokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3950,7 +4029,7 @@ func (x *TokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenUse.ProtoReflect.Descriptor instead.
 func (*TokenUse) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TokenUse) GetToken() *TokenRecord {
@@ -3995,7 +4074,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4086,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4099,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeyRecord) GetName() string {
@@ -4122,7 +4201,7 @@ type JobRecord struct {
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4213,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4226,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *JobRecord) GetSubmit() *JobSubmit {
@@ -4526,7 +4605,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4538,7 +4617,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4551,7 +4630,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Standing) GetBest() *Evaluated {
@@ -4590,7 +4669,7 @@ type Evaluated struct {
 
 func (x *Evaluated) Reset() {
 	*x = Evaluated{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4602,7 +4681,7 @@ func (x *Evaluated) String() string {
 func (*Evaluated) ProtoMessage() {}
 
 func (x *Evaluated) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4615,7 +4694,7 @@ func (x *Evaluated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluated.ProtoReflect.Descriptor instead.
 func (*Evaluated) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Evaluated) GetStep() uint64 {
@@ -4687,7 +4766,7 @@ type StepRow struct {
 
 func (x *StepRow) Reset() {
 	*x = StepRow{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4778,7 @@ func (x *StepRow) String() string {
 func (*StepRow) ProtoMessage() {}
 
 func (x *StepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4791,7 @@ func (x *StepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRow.ProtoReflect.Descriptor instead.
 func (*StepRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StepRow) GetRecipeHash() []byte {
@@ -4854,7 +4933,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4866,7 +4945,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4879,7 +4958,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Ack) GetJob() string {
@@ -4982,7 +5061,7 @@ type LedgerRow struct {
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4994,7 +5073,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5007,7 +5086,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LedgerRow) GetStep() uint64 {
@@ -5221,12 +5300,18 @@ const file_log_proto_rawDesc = "" +
 	"\x11JobCrossValidated\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x122\n" +
 	"\x06result\x18\x02 \x01(\v2\x1a.convoy.v1.CrossValidationR\x06result\x127\n" +
-	"\vpredictions\x18\x03 \x01(\v2\x15.convoy.v1.DataCommitR\vpredictions\"i\n" +
+	"\vpredictions\x18\x03 \x01(\v2\x15.convoy.v1.DataCommitR\vpredictions\"\xdc\x01\n" +
 	"\x0eJobRatesChange\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x16\n" +
 	"\x06recipe\x18\x03 \x01(\fR\x06recipe\x12\x19\n" +
-	"\bjob_file\x18\x04 \x01(\fR\ajobFile\"=\n" +
+	"\bjob_file\x18\x04 \x01(\fR\ajobFile\x126\n" +
+	"\rrecipe_splice\x18\x05 \x01(\v2\x11.convoy.v1.SpliceR\frecipeSplice\x129\n" +
+	"\x0fjob_file_splice\x18\x06 \x01(\v2\x11.convoy.v1.SpliceR\rjobFileSplice\"R\n" +
+	"\x06Splice\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\x04R\x03end\x12 \n" +
+	"\vreplacement\x18\x03 \x01(\fR\vreplacement\"=\n" +
 	"\rJobUnfamiliar\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\rR\bexamples\"\x95\x05\n" +
@@ -5675,7 +5760,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_log_proto_goTypes = []any{
 	(Cause)(0),                // 0: convoy.v1.Cause
 	(Phase)(0),                // 1: convoy.v1.Phase
@@ -5683,169 +5768,172 @@ var file_log_proto_goTypes = []any{
 	(*Entry)(nil),             // 3: convoy.v1.Entry
 	(*JobCrossValidated)(nil), // 4: convoy.v1.JobCrossValidated
 	(*JobRatesChange)(nil),    // 5: convoy.v1.JobRatesChange
-	(*JobUnfamiliar)(nil),     // 6: convoy.v1.JobUnfamiliar
-	(*JobSubmit)(nil),         // 7: convoy.v1.JobSubmit
-	(*CardFacts)(nil),         // 8: convoy.v1.CardFacts
-	(*SweepPart)(nil),         // 9: convoy.v1.SweepPart
-	(*Needs)(nil),             // 10: convoy.v1.Needs
-	(*JobAdmit)(nil),          // 11: convoy.v1.JobAdmit
-	(*JobYield)(nil),          // 12: convoy.v1.JobYield
-	(*JobDelete)(nil),         // 13: convoy.v1.JobDelete
-	(*Retention)(nil),         // 14: convoy.v1.Retention
-	(*DataCommit)(nil),        // 15: convoy.v1.DataCommit
-	(*DataDelete)(nil),        // 16: convoy.v1.DataDelete
-	(*DataRecord)(nil),        // 17: convoy.v1.DataRecord
-	(*JobStart)(nil),          // 18: convoy.v1.JobStart
-	(*StepCommit)(nil),        // 19: convoy.v1.StepCommit
-	(*CommittedRow)(nil),      // 20: convoy.v1.CommittedRow
-	(*Share)(nil),             // 21: convoy.v1.Share
-	(*Block)(nil),             // 22: convoy.v1.Block
-	(*CheckpointRecord)(nil),  // 23: convoy.v1.CheckpointRecord
-	(*JobCancel)(nil),         // 24: convoy.v1.JobCancel
-	(*JobFinished)(nil),       // 25: convoy.v1.JobFinished
-	(*JobFailed)(nil),         // 26: convoy.v1.JobFailed
-	(*Ending)(nil),            // 27: convoy.v1.Ending
-	(*JobEnd)(nil),            // 28: convoy.v1.JobEnd
-	(*Drain)(nil),             // 29: convoy.v1.Drain
-	(*DrainChange)(nil),       // 30: convoy.v1.DrainChange
-	(*JobUpdate)(nil),         // 31: convoy.v1.JobUpdate
-	(*JobsCancel)(nil),        // 32: convoy.v1.JobsCancel
-	(*JobResumeFailed)(nil),   // 33: convoy.v1.JobResumeFailed
-	(*Thresholds)(nil),        // 34: convoy.v1.Thresholds
-	(*JobLabel)(nil),          // 35: convoy.v1.JobLabel
-	(*JobSuspect)(nil),        // 36: convoy.v1.JobSuspect
-	(*JobPause)(nil),          // 37: convoy.v1.JobPause
-	(*JobPaused)(nil),         // 38: convoy.v1.JobPaused
-	(*JobResume)(nil),         // 39: convoy.v1.JobResume
-	(*ClusterBegin)(nil),      // 40: convoy.v1.ClusterBegin
-	(*KeysRevoke)(nil),        // 41: convoy.v1.KeysRevoke
-	(*WebhookSwitch)(nil),     // 42: convoy.v1.WebhookSwitch
-	(*WebhookDone)(nil),       // 43: convoy.v1.WebhookDone
-	(*ClusterUpgrade)(nil),    // 44: convoy.v1.ClusterUpgrade
-	(*Control)(nil),           // 45: convoy.v1.Control
-	(*TokenState)(nil),        // 46: convoy.v1.TokenState
-	(*TokensEnable)(nil),      // 47: convoy.v1.TokensEnable
-	(*TokenRecord)(nil),       // 48: convoy.v1.TokenRecord
-	(*TokenUse)(nil),          // 49: convoy.v1.TokenUse
-	(*KeyRecord)(nil),         // 50: convoy.v1.KeyRecord
-	(*JobRecord)(nil),         // 51: convoy.v1.JobRecord
-	(*Standing)(nil),          // 52: convoy.v1.Standing
-	(*Evaluated)(nil),         // 53: convoy.v1.Evaluated
-	(*StepRow)(nil),           // 54: convoy.v1.StepRow
-	(*Ack)(nil),               // 55: convoy.v1.Ack
-	(*LedgerRow)(nil),         // 56: convoy.v1.LedgerRow
-	nil,                       // 57: convoy.v1.DrainChange.TurnsEntry
-	nil,                       // 58: convoy.v1.JobResumeFailed.ThresholdsEntry
-	nil,                       // 59: convoy.v1.Control.SetsEntry
-	nil,                       // 60: convoy.v1.Control.DrainTurnsEntry
-	nil,                       // 61: convoy.v1.JobRecord.WorkersUsedEntry
-	(*SweepCancel)(nil),       // 62: convoy.v1.SweepCancel
-	(*CrossValidation)(nil),   // 63: convoy.v1.CrossValidation
-	(*Copies)(nil),            // 64: convoy.v1.Copies
-	(*SweepRecord)(nil),       // 65: convoy.v1.SweepRecord
-	(*Measured)(nil),          // 66: convoy.v1.Measured
-	(*Scores)(nil),            // 67: convoy.v1.Scores
-	(*Course)(nil),            // 68: convoy.v1.Course
+	(*Splice)(nil),            // 6: convoy.v1.Splice
+	(*JobUnfamiliar)(nil),     // 7: convoy.v1.JobUnfamiliar
+	(*JobSubmit)(nil),         // 8: convoy.v1.JobSubmit
+	(*CardFacts)(nil),         // 9: convoy.v1.CardFacts
+	(*SweepPart)(nil),         // 10: convoy.v1.SweepPart
+	(*Needs)(nil),             // 11: convoy.v1.Needs
+	(*JobAdmit)(nil),          // 12: convoy.v1.JobAdmit
+	(*JobYield)(nil),          // 13: convoy.v1.JobYield
+	(*JobDelete)(nil),         // 14: convoy.v1.JobDelete
+	(*Retention)(nil),         // 15: convoy.v1.Retention
+	(*DataCommit)(nil),        // 16: convoy.v1.DataCommit
+	(*DataDelete)(nil),        // 17: convoy.v1.DataDelete
+	(*DataRecord)(nil),        // 18: convoy.v1.DataRecord
+	(*JobStart)(nil),          // 19: convoy.v1.JobStart
+	(*StepCommit)(nil),        // 20: convoy.v1.StepCommit
+	(*CommittedRow)(nil),      // 21: convoy.v1.CommittedRow
+	(*Share)(nil),             // 22: convoy.v1.Share
+	(*Block)(nil),             // 23: convoy.v1.Block
+	(*CheckpointRecord)(nil),  // 24: convoy.v1.CheckpointRecord
+	(*JobCancel)(nil),         // 25: convoy.v1.JobCancel
+	(*JobFinished)(nil),       // 26: convoy.v1.JobFinished
+	(*JobFailed)(nil),         // 27: convoy.v1.JobFailed
+	(*Ending)(nil),            // 28: convoy.v1.Ending
+	(*JobEnd)(nil),            // 29: convoy.v1.JobEnd
+	(*Drain)(nil),             // 30: convoy.v1.Drain
+	(*DrainChange)(nil),       // 31: convoy.v1.DrainChange
+	(*JobUpdate)(nil),         // 32: convoy.v1.JobUpdate
+	(*JobsCancel)(nil),        // 33: convoy.v1.JobsCancel
+	(*JobResumeFailed)(nil),   // 34: convoy.v1.JobResumeFailed
+	(*Thresholds)(nil),        // 35: convoy.v1.Thresholds
+	(*JobLabel)(nil),          // 36: convoy.v1.JobLabel
+	(*JobSuspect)(nil),        // 37: convoy.v1.JobSuspect
+	(*JobPause)(nil),          // 38: convoy.v1.JobPause
+	(*JobPaused)(nil),         // 39: convoy.v1.JobPaused
+	(*JobResume)(nil),         // 40: convoy.v1.JobResume
+	(*ClusterBegin)(nil),      // 41: convoy.v1.ClusterBegin
+	(*KeysRevoke)(nil),        // 42: convoy.v1.KeysRevoke
+	(*WebhookSwitch)(nil),     // 43: convoy.v1.WebhookSwitch
+	(*WebhookDone)(nil),       // 44: convoy.v1.WebhookDone
+	(*ClusterUpgrade)(nil),    // 45: convoy.v1.ClusterUpgrade
+	(*Control)(nil),           // 46: convoy.v1.Control
+	(*TokenState)(nil),        // 47: convoy.v1.TokenState
+	(*TokensEnable)(nil),      // 48: convoy.v1.TokensEnable
+	(*TokenRecord)(nil),       // 49: convoy.v1.TokenRecord
+	(*TokenUse)(nil),          // 50: convoy.v1.TokenUse
+	(*KeyRecord)(nil),         // 51: convoy.v1.KeyRecord
+	(*JobRecord)(nil),         // 52: convoy.v1.JobRecord
+	(*Standing)(nil),          // 53: convoy.v1.Standing
+	(*Evaluated)(nil),         // 54: convoy.v1.Evaluated
+	(*StepRow)(nil),           // 55: convoy.v1.StepRow
+	(*Ack)(nil),               // 56: convoy.v1.Ack
+	(*LedgerRow)(nil),         // 57: convoy.v1.LedgerRow
+	nil,                       // 58: convoy.v1.DrainChange.TurnsEntry
+	nil,                       // 59: convoy.v1.JobResumeFailed.ThresholdsEntry
+	nil,                       // 60: convoy.v1.Control.SetsEntry
+	nil,                       // 61: convoy.v1.Control.DrainTurnsEntry
+	nil,                       // 62: convoy.v1.JobRecord.WorkersUsedEntry
+	(*SweepCancel)(nil),       // 63: convoy.v1.SweepCancel
+	(*CrossValidation)(nil),   // 64: convoy.v1.CrossValidation
+	(*Copies)(nil),            // 65: convoy.v1.Copies
+	(*SweepRecord)(nil),       // 66: convoy.v1.SweepRecord
+	(*Measured)(nil),          // 67: convoy.v1.Measured
+	(*Scores)(nil),            // 68: convoy.v1.Scores
+	(*Course)(nil),            // 69: convoy.v1.Course
 }
 var file_log_proto_depIdxs = []int32{
-	7,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
-	15, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
-	18, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
-	19, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
-	23, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
-	24, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
-	25, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
-	26, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
-	37, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
-	38, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
-	39, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
-	36, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
-	40, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
-	44, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
-	11, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
-	12, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
-	9,  // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
-	62, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
-	13, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
-	41, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
-	35, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
-	16, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
-	14, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
-	42, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
-	43, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
-	28, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
-	47, // 26: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
-	48, // 27: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
-	49, // 28: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
-	6,  // 29: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
+	8,  // 0: convoy.v1.Entry.job_submit:type_name -> convoy.v1.JobSubmit
+	16, // 1: convoy.v1.Entry.data_commit:type_name -> convoy.v1.DataCommit
+	19, // 2: convoy.v1.Entry.job_start:type_name -> convoy.v1.JobStart
+	20, // 3: convoy.v1.Entry.step_commit:type_name -> convoy.v1.StepCommit
+	24, // 4: convoy.v1.Entry.checkpoint_record:type_name -> convoy.v1.CheckpointRecord
+	25, // 5: convoy.v1.Entry.job_cancel:type_name -> convoy.v1.JobCancel
+	26, // 6: convoy.v1.Entry.job_finished:type_name -> convoy.v1.JobFinished
+	27, // 7: convoy.v1.Entry.job_failed:type_name -> convoy.v1.JobFailed
+	38, // 8: convoy.v1.Entry.job_pause:type_name -> convoy.v1.JobPause
+	39, // 9: convoy.v1.Entry.job_paused:type_name -> convoy.v1.JobPaused
+	40, // 10: convoy.v1.Entry.job_resume:type_name -> convoy.v1.JobResume
+	37, // 11: convoy.v1.Entry.job_suspect:type_name -> convoy.v1.JobSuspect
+	41, // 12: convoy.v1.Entry.cluster_begin:type_name -> convoy.v1.ClusterBegin
+	45, // 13: convoy.v1.Entry.cluster_upgrade:type_name -> convoy.v1.ClusterUpgrade
+	12, // 14: convoy.v1.Entry.job_admit:type_name -> convoy.v1.JobAdmit
+	13, // 15: convoy.v1.Entry.job_yield:type_name -> convoy.v1.JobYield
+	10, // 16: convoy.v1.Entry.sweep_part:type_name -> convoy.v1.SweepPart
+	63, // 17: convoy.v1.Entry.sweep_cancel:type_name -> convoy.v1.SweepCancel
+	14, // 18: convoy.v1.Entry.job_delete:type_name -> convoy.v1.JobDelete
+	42, // 19: convoy.v1.Entry.keys_revoke:type_name -> convoy.v1.KeysRevoke
+	36, // 20: convoy.v1.Entry.job_label:type_name -> convoy.v1.JobLabel
+	17, // 21: convoy.v1.Entry.data_delete:type_name -> convoy.v1.DataDelete
+	15, // 22: convoy.v1.Entry.retention:type_name -> convoy.v1.Retention
+	43, // 23: convoy.v1.Entry.webhook_switch:type_name -> convoy.v1.WebhookSwitch
+	44, // 24: convoy.v1.Entry.webhook_done:type_name -> convoy.v1.WebhookDone
+	29, // 25: convoy.v1.Entry.job_end:type_name -> convoy.v1.JobEnd
+	48, // 26: convoy.v1.Entry.tokens_enable:type_name -> convoy.v1.TokensEnable
+	49, // 27: convoy.v1.Entry.token_put:type_name -> convoy.v1.TokenRecord
+	50, // 28: convoy.v1.Entry.token_use:type_name -> convoy.v1.TokenUse
+	7,  // 29: convoy.v1.Entry.job_unfamiliar:type_name -> convoy.v1.JobUnfamiliar
 	4,  // 30: convoy.v1.Entry.job_cross_validated:type_name -> convoy.v1.JobCrossValidated
-	30, // 31: convoy.v1.Entry.drain_change:type_name -> convoy.v1.DrainChange
-	31, // 32: convoy.v1.Entry.job_update:type_name -> convoy.v1.JobUpdate
-	32, // 33: convoy.v1.Entry.jobs_cancel:type_name -> convoy.v1.JobsCancel
-	33, // 34: convoy.v1.Entry.job_resume_failed:type_name -> convoy.v1.JobResumeFailed
+	31, // 31: convoy.v1.Entry.drain_change:type_name -> convoy.v1.DrainChange
+	32, // 32: convoy.v1.Entry.job_update:type_name -> convoy.v1.JobUpdate
+	33, // 33: convoy.v1.Entry.jobs_cancel:type_name -> convoy.v1.JobsCancel
+	34, // 34: convoy.v1.Entry.job_resume_failed:type_name -> convoy.v1.JobResumeFailed
 	5,  // 35: convoy.v1.Entry.job_rates_change:type_name -> convoy.v1.JobRatesChange
-	63, // 36: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
-	15, // 37: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
-	10, // 38: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
-	64, // 39: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
-	8,  // 40: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
-	65, // 41: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
-	7,  // 42: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
-	14, // 43: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
-	14, // 44: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
-	20, // 45: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
-	21, // 46: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
-	66, // 47: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
-	0,  // 48: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
-	1,  // 49: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
-	0,  // 50: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
-	57, // 51: convoy.v1.DrainChange.turns:type_name -> convoy.v1.DrainChange.TurnsEntry
-	58, // 52: convoy.v1.JobResumeFailed.thresholds:type_name -> convoy.v1.JobResumeFailed.ThresholdsEntry
-	65, // 53: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
-	9,  // 54: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
-	51, // 55: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
-	59, // 56: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
-	14, // 57: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	51, // 58: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	46, // 59: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	29, // 60: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
-	60, // 61: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
-	48, // 62: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	50, // 63: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	50, // 64: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	48, // 65: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	50, // 66: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
-	7,  // 67: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 68: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	18, // 69: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	23, // 70: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	61, // 71: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	52, // 72: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	53, // 73: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	23, // 74: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	27, // 75: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	0,  // 76: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	67, // 77: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	66, // 78: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 79: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	68, // 80: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	63, // 81: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
-	53, // 82: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	53, // 83: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	67, // 84: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	66, // 85: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	21, // 86: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	66, // 87: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	23, // 88: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	21, // 89: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	66, // 90: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	34, // 91: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
-	17, // 92: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	93, // [93:93] is the sub-list for method output_type
-	93, // [93:93] is the sub-list for method input_type
-	93, // [93:93] is the sub-list for extension type_name
-	93, // [93:93] is the sub-list for extension extendee
-	0,  // [0:93] is the sub-list for field type_name
+	64, // 36: convoy.v1.JobCrossValidated.result:type_name -> convoy.v1.CrossValidation
+	16, // 37: convoy.v1.JobCrossValidated.predictions:type_name -> convoy.v1.DataCommit
+	6,  // 38: convoy.v1.JobRatesChange.recipe_splice:type_name -> convoy.v1.Splice
+	6,  // 39: convoy.v1.JobRatesChange.job_file_splice:type_name -> convoy.v1.Splice
+	11, // 40: convoy.v1.JobSubmit.needs:type_name -> convoy.v1.Needs
+	65, // 41: convoy.v1.JobSubmit.copies:type_name -> convoy.v1.Copies
+	9,  // 42: convoy.v1.JobSubmit.card:type_name -> convoy.v1.CardFacts
+	66, // 43: convoy.v1.SweepPart.sweep:type_name -> convoy.v1.SweepRecord
+	8,  // 44: convoy.v1.SweepPart.jobs:type_name -> convoy.v1.JobSubmit
+	15, // 45: convoy.v1.JobDelete.policy:type_name -> convoy.v1.Retention
+	15, // 46: convoy.v1.DataDelete.policy:type_name -> convoy.v1.Retention
+	21, // 47: convoy.v1.StepCommit.rows:type_name -> convoy.v1.CommittedRow
+	22, // 48: convoy.v1.CommittedRow.shares:type_name -> convoy.v1.Share
+	67, // 49: convoy.v1.CommittedRow.measured:type_name -> convoy.v1.Measured
+	0,  // 50: convoy.v1.JobFailed.cause:type_name -> convoy.v1.Cause
+	1,  // 51: convoy.v1.Ending.phase:type_name -> convoy.v1.Phase
+	0,  // 52: convoy.v1.Ending.cause:type_name -> convoy.v1.Cause
+	58, // 53: convoy.v1.DrainChange.turns:type_name -> convoy.v1.DrainChange.TurnsEntry
+	59, // 54: convoy.v1.JobResumeFailed.thresholds:type_name -> convoy.v1.JobResumeFailed.ThresholdsEntry
+	66, // 55: convoy.v1.Control.sweeps:type_name -> convoy.v1.SweepRecord
+	10, // 56: convoy.v1.Control.sweep_parts:type_name -> convoy.v1.SweepPart
+	52, // 57: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
+	60, // 58: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
+	15, // 59: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
+	52, // 60: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	47, // 61: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	30, // 62: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
+	61, // 63: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
+	49, // 64: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	51, // 65: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	51, // 66: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	49, // 67: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	51, // 68: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	8,  // 69: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 70: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	19, // 71: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	24, // 72: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	62, // 73: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	53, // 74: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	54, // 75: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	24, // 76: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	28, // 77: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	0,  // 78: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	68, // 79: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	67, // 80: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 81: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	69, // 82: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	64, // 83: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	54, // 84: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	54, // 85: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	68, // 86: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	67, // 87: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	22, // 88: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	67, // 89: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	24, // 90: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	22, // 91: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	67, // 92: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	35, // 93: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
+	18, // 94: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	95, // [95:95] is the sub-list for method output_type
+	95, // [95:95] is the sub-list for method input_type
+	95, // [95:95] is the sub-list for extension type_name
+	95, // [95:95] is the sub-list for extension extendee
+	0,  // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -5893,15 +5981,15 @@ func file_log_proto_init() {
 		(*Entry_JobResumeFailed)(nil),
 		(*Entry_JobRatesChange)(nil),
 	}
-	file_log_proto_msgTypes[28].OneofWrappers = []any{}
-	file_log_proto_msgTypes[32].OneofWrappers = []any{}
+	file_log_proto_msgTypes[29].OneofWrappers = []any{}
+	file_log_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   59,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

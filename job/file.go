@@ -165,6 +165,7 @@ type Checkpoint struct {
 // other use.
 func Parse(src []byte, filename string, overrides ...string) (File, error) {
 	f := unread(filename)
+	src, laterChanges := cutChanges(src)
 	body, err := parseSource(src, filename)
 	if err != nil {
 		return File{}, err
@@ -174,6 +175,7 @@ func Parse(src []byte, filename string, overrides ...string) (File, error) {
 			return File{}, err
 		}
 	}
+	f.Schedule.Changes = append(f.Schedule.Changes, laterChanges...)
 	f.recognise()
 	return f.complete(overrides)
 }

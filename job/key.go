@@ -19,6 +19,7 @@ type key struct {
 	get    func(f *File) any     // the value; nil for a list
 	set    func(f *File, n ast.Node) error
 	check  func(f *File) error // checks the key's own range; errors have no position
+	isUsed func(f *File) bool  // see usedIf
 	lists  bool                // a text key that also takes a list in brackets
 
 	kind, meaning string // see Key
@@ -35,10 +36,19 @@ type key struct {
 
 // used reports whether the key's value differs from that in Default.
 func (k *key) used(f *File) bool {
+	if k.isUsed != nil {
+		return k.isUsed(f)
+	}
 	if k.get == nil {
 		return k.written(f) != k.written(&defaultFile)
 	}
 	return k.get(f) != k.get(&defaultFile)
+}
+
+// usedIf spares used the writing of a long value.
+func (k key) usedIf(isUsed func(*File) bool) key {
+	k.isUsed = isUsed
+	return k
 }
 
 // and adds a second field to a key.

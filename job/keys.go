@@ -323,7 +323,8 @@ var keys = []key{
 		given(somePlateau),
 	optionalKey("schedule.epsilon", func(f *File) *Optional { return &f.Schedule.Plateau.Epsilon }, notNegative, "The plateau schedule skips a reduction that changes the rate by no more than this.").or("1e-08, as in PyTorch").
 		omits("1e-08").given(somePlateau),
-	listKey("schedule.changes", "list of changes, or none", func(f *File) *[]RateChange { return &f.Schedule.Changes }, itemLines, setRateChanges, checkRateChanges, "Changes of the learning rate, such as `"+someRateChange+"`. After that many epochs, the factor multiplies the schedule's rates until the next change. A change's lr_factors replace the lr_factor of each parameter group. Written by a script's epoch loop.").
+	listKey("schedule.changes", "list of changes, or none", func(f *File) *[]RateChange { return &f.Schedule.Changes }, changeLines, setRateChanges, checkRateChanges, "Changes of the learning rate, such as `"+someRateChange+"`. After that many epochs, the factor multiplies the schedule's rates until the next change. An optional divisor divides the factor. A change's lr_factors replace the lr_factor of each parameter group. Written by a script's epoch loop.").
+		usedIf(func(f *File) bool { return len(f.Schedule.Changes) > 0 }).
 		example("[{after: 1, factor: 0.5}, {after: 2, factor: 0, lr_factors: [2]}]").given("parameter_groups=[{tensors: [0]}]"),
 	listKey("parameter_groups", "list of groups, or none", func(f *File) *[]ParameterGroup { return &f.ParameterGroups }, itemLines, setParameterGroups, checkParameterGroups, "Parameter groups, such as `"+someGroup+"`. Each may have its own lr_factor, weight_decay, curve, momentum_curve and min_lr. tensors names tensors, layers or blocks; the longest matching name decides.").
 		example("[{tensors: [0, fc.bias], lr_factor: 0, weight_decay: 0.5, curve: [[3, 1]], momentum_curve: [[3, 0.5]]}]").given(someCurve, "optimizer.momentum=0.9"),

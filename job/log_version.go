@@ -60,12 +60,19 @@ var transformVersions = map[string]versions{}
 // derivedVersions has the new fields of Recipe that come from the data set, the network or the release.
 var derivedVersions = map[string]uint32{}
 
+// LoopLogVersion is the first version of the log that knows a change of the rate before the first epoch or
+// with a divisor, a job file whose changes exceed maxSource, and entries that have only a job's new changes.
+const LoopLogVersion = 11
+
 // LogVersion returns the oldest version of the log whose members can read a job. recipe is
 // canonical, and file is the output of File.YAML.
 func LogVersion(recipe, file []byte) uint32 {
 	version := uint32(0)
 	if r := new(Recipe); json.Unmarshal(recipe, r) == nil {
 		version = r.logVersion()
+	}
+	if len(file) > maxSource {
+		version = max(version, LoopLogVersion)
 	}
 	for path, value := range valuesIn(file) {
 		if k := lookup(cmp.Or(shorthands[string(path)], string(path))); k != nil {
@@ -86,6 +93,9 @@ func (r *Recipe) logVersion() uint32 {
 		if !reflect.ValueOf(r).Elem().FieldByIndex(indexOf[Recipe](strings.Split(name, "."))).IsZero() {
 			version = max(version, since)
 		}
+	}
+	if slices.ContainsFunc(r.Schedule.Changes, func(c RateChange) bool { return c.After == 0 || c.Divisor != 0 }) {
+		version = max(version, LoopLogVersion)
 	}
 	version = max(version, lookup("loss").with(f.lossOn(r.Data))) // each kind of target came with its losses
 	for _, s := range r.Stages {
@@ -132,7 +142,7 @@ func layersVersion(layers []Layer) (version uint32) {
 
 // NewestLogVersion returns the highest version that a job can need.
 func NewestLogVersion() uint32 {
-	version := versions{later: derivedVersions}.newest()
+	version := versions{first: LoopLogVersion, later: derivedVersions}.newest()
 	for _, k := range keys {
 		version = max(version, k.newest())
 	}

@@ -1,9 +1,12 @@
 package job
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -20,6 +23,9 @@ type RateChange struct {
 	After int `json:"after"`
 	// Factor multiplies the rates that the schedule gives.
 	Factor float32 `json:"factor"`
+	// Divisor, unless it is 0, divides Factor. The quotient of two float32 values can turn a constant rate into
+	// any other exactly, whereas Factor alone may miss it by the last bit.
+	Divisor float32 `json:"divisor,omitempty"`
 	// LRFactors, unless it is empty, replaces the LRFactor of each of the job's parameter groups.
 	LRFactors []float32 `json:"lr_factors,omitempty"`
 }
@@ -29,16 +35,42 @@ const someRateChange = "{after: 1, factor: 0.1}"
 // String returns the change as a job file has it.
 func (c RateChange) String() string {
 	groups := textIf(len(c.LRFactors) > 0, ", lr_factors: ["+strings.Join(lists.Map(c.LRFactors, short), ", ")+"]")
-	return fmt.Sprintf("{after: %d, factor: %s%s}", c.After, short(c.Factor), groups)
+	return fmt.Sprintf("{after: %d, factor: %s%s%s}", c.After, short(c.Factor), textIf(c.Divisor != 0, ", divisor: "+short(c.Divisor)), groups)
+}
+
+func (c RateChange) scale() float64 { return float64(c.Factor) / float64(cmp.Or(c.Divisor, 1)) }
+
+func (c RateChange) equal(other RateChange) bool {
+	same := func(a, b float32) bool { return math.Float32bits(a) == math.Float32bits(b) } // -0 has its own text
+	return c.After == other.After && same(c.Factor, other.Factor) && same(c.Divisor, other.Divisor) && slices.EqualFunc(c.LRFactors, other.LRFactors, same)
+}
+
+// A job's changes may have a size of maxChangesSize. Each has the size changeSize, and one more for each of its
+// LRFactors. A unit takes at most 17 bytes of text, so the recipe fits into half of a safetensors header.
+const (
+	maxChangesSize = 400_000
+	changeSize     = 5
+)
+
+// MaxLoopEpochs returns the number of epochs for which the job can record a change of all its rates.
+func (f File) MaxLoopEpochs() int { return maxChangesSize / (changeSize + len(f.ParameterGroups)) }
+
+// ChangesBytes returns the length of the changes' text in the recipe and the job file together.
+func (s Schedule) ChangesBytes() int {
+	return len(changesInRecipe.write(s.Changes)) + len(changesInFile.write(s.Changes))
+}
+
+// changesBefore returns the changes that take effect before a point of the training, which has perEpoch
+// such points in each epoch.
+func (s Schedule) changesBefore(point, perEpoch int) []RateChange {
+	return s.Changes[:sort.Search(len(s.Changes), func(i int) bool { return s.Changes[i].After*perEpoch >= point })]
 }
 
 // rateChangeAt returns the change that applies to a batch, which is counted as by
 // Sequence.BatchesBefore. Before the first change it returns one that changes nothing.
 func (r Recipe) rateChangeAt(batch int) RateChange {
-	for _, c := range slices.Backward(r.Schedule.Changes) {
-		if c.After*r.Sequence().BatchesPerEpoch() <= batch {
-			return c
-		}
+	if past := r.Schedule.changesBefore(batch+1, r.Sequence().BatchesPerEpoch()); len(past) > 0 {
+		return past[len(past)-1]
 	}
 	return RateChange{Factor: 1}
 }
@@ -64,7 +96,7 @@ func (r Recipe) GroupsAt(batch int) []ParameterGroup {
 func (r Recipe) HashAt(t int) digest.Sum {
 	seq := r.Sequence()
 	r.StopAfter = 0
-	r.Schedule.Changes = lists.Where(r.Schedule.Changes, func(c RateChange) bool { return c.After*seq.PerEpoch() < seq.Overall(t) })
+	r.Schedule.Changes = r.Schedule.changesBefore(seq.Overall(t), seq.PerEpoch())
 	return r.Hash()
 }
 
@@ -87,10 +119,12 @@ func readRateChange(name string, n ast.Node) (c RateChange, err error) {
 			c.After, err = wholeNumber(path, e.Value)
 		case key == "factor":
 			c.Factor, err = realNumber(path, e.Value)
+		case key == "divisor":
+			c.Divisor, err = realNumber(path, e.Value)
 		case key == "lr_factors":
 			c.LRFactors, err = readList(path, e.Value, "[1, 0.1]", realNumber)
 		default:
-			err = fmt.Errorf("unknown key %q: the keys of a change are after, factor and lr_factors", clip(path))
+			err = fmt.Errorf("unknown key %q: the keys of a change are after, factor, divisor and lr_factors", clip(path))
 		}
 		if err != nil {
 			return c, inside(e.Value, err)
@@ -105,17 +139,19 @@ func readRateChange(name string, n ast.Node) (c RateChange, err error) {
 
 // checkRateChanges checks the list by itself.
 func checkRateChanges(f *File) error {
-	previous := 0
+	previous, size := -1, 0
 	for i, c := range f.Schedule.Changes {
 		if c.After <= previous || c.After > maxCount {
-			return fmt.Errorf("schedule.changes[%d].after %d: want epochs from 1 on, each later than the one before", i, c.After)
+			return fmt.Errorf("schedule.changes[%d].after %d: want epochs from 0 on, each later than the one before", i, c.After)
 		}
-		for _, v := range append([]float32{c.Factor}, c.LRFactors...) {
-			if v < 0 || !finite(v) {
-				return fmt.Errorf("schedule.changes[%d] has %v: factor and lr_factors want finite numbers, 0 or more", i, v)
-			}
+		isWrong := func(v float32) bool { return v < 0 || !finite(v) }
+		if isWrong(c.Factor) || isWrong(c.Divisor) || slices.ContainsFunc(c.LRFactors, isWrong) {
+			return fmt.Errorf("schedule.changes[%d] is %s: factor, divisor and lr_factors want finite numbers, 0 or more", i, clip(c.String()))
 		}
-		previous = c.After
+		previous, size = c.After, size+changeSize+len(c.LRFactors)
+	}
+	if size > maxChangesSize {
+		return fmt.Errorf("schedule.changes has the size %d, counting %d for each change and 1 for each of its lr_factors: at most %d", size, changeSize, maxChangesSize)
 	}
 	return nil
 }

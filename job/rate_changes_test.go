@@ -1,6 +1,11 @@
 package job
 
 import (
+	"bytes"
+	"encoding/json"
+	"math/rand/v2"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -48,6 +53,67 @@ func TestWrongChangesAreRefused(t *testing.T) {
 		if _, err := parseChanged(override); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", override, err, want)
 		}
+	}
+}
+
+// The lists share their beginnings in all ways, which the codecs remember.
+func TestChangesHaveTheTextOfThePlainEncoders(t *testing.T) {
+	file, err := parseChanged()
+	if err != nil {
+		t.Fatal(err)
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	var changes []RateChange
+	for range 300 {
+		changes = slices.Clone(changes[:random.IntN(len(changes)+1)])
+		for range 1 + random.IntN(5) {
+			c := RateChange{After: len(changes), Factor: []float32{0, 1, 1e-9, random.Float32()}[random.IntN(4)]}
+			if random.IntN(2) == 0 {
+				c.LRFactors = []float32{1e7 * random.Float32()}
+			}
+			if random.IntN(2) == 0 {
+				c.Divisor = random.Float32()
+			}
+			changes = append(changes, c)
+		}
+		file.Schedule.Changes = changes
+		recipe := file.Recipe(Data{Train: 30, Test: 10})
+		want, _ := json.Marshal(recipe)
+		if read, err := unmarshalRecipe(want); err != nil || !reflect.DeepEqual(read.Schedule, recipe.Schedule) || !bytes.Equal(recipe.Canonical(), want) {
+			t.Fatalf("%s is written as %s, and read as %v: %v", want, recipe.Canonical(), read.Schedule.Changes, err)
+		}
+		text := string(file.YAML())
+		if got := changeLines(changes); got != itemLines(changes) {
+			t.Fatalf("%v is written as %q", changes, got)
+		}
+		edited := strings.Replace(text, changeLineStart+"{after: 2, ", "# by hand\n"+changeLineStart+"{after:  2, ", 1)
+		for _, text := range []string{text, edited, strings.ReplaceAll(text, "\n", "\r\n")} {
+			if read, err := Parse([]byte(text), "job.yaml"); err != nil || !reflect.DeepEqual(read.Schedule.Changes, changes) {
+				t.Fatalf("%s is read as %v: %v", text, read.Schedule.Changes, err)
+			}
+		}
+	}
+}
+
+func TestTheLongestRecordOfALoopIsRead(t *testing.T) {
+	file, err := parseChanged()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for epoch := range file.MaxLoopEpochs() {
+		file.Schedule.Changes = append(file.Schedule.Changes, RateChange{After: 1 + epoch, Factor: 1.2345678e-6, Divisor: 1.2345678e-6, LRFactors: []float32{1.2345678e-6}})
+	}
+	text, recipe := file.YAML(), file.Recipe(Data{Train: 30, Test: 10}).Canonical()
+	read, err := Parse(text, "job.yaml")
+	if err != nil || len(read.Schedule.Changes) != file.MaxLoopEpochs() || !NamesNetwork(text) {
+		t.Fatalf("%d changes are read: %v", len(read.Schedule.Changes), err)
+	}
+	if version := LogVersion(recipe, text); len(recipe) > 17*maxChangesSize || version != LoopLogVersion {
+		t.Errorf("the recipe has %d bytes, and needs version %d of the log", len(recipe), version)
+	}
+	read.Schedule.Changes = append(read.Schedule.Changes, RateChange{After: maxCount, LRFactors: []float32{1}})
+	if err := read.Check(); err == nil || !strings.Contains(err.Error(), "at most 400000") {
+		t.Errorf("with one more change: %v", err)
 	}
 }
 

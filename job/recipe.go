@@ -3,7 +3,6 @@ package job
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -123,7 +122,7 @@ func (d Data) Answers() measure.Form { return d.Kind().Form(d.Classes) }
 
 // Canonical returns the JSON that Hash hashes.
 func (r Recipe) Canonical() []byte {
-	b, err := json.Marshal(r)
+	b, err := marshalRecipe(r)
 	if err != nil {
 		panic(err) // only a NaN or an infinity could, and Check refuses them
 	}
@@ -136,8 +135,8 @@ func (r Recipe) Hash() digest.Sum { return digest.Of(r.Canonical()) }
 // ParseRecipe reads and checks the output of Canonical. It accepts no other
 // form.
 func ParseRecipe(canonical []byte) (Recipe, error) {
-	var r Recipe
-	if err := json.Unmarshal(canonical, &r); err != nil {
+	r, err := unmarshalRecipe(canonical)
+	if err != nil {
 		return Recipe{}, fmt.Errorf("recipe: %w", err)
 	}
 	if last := lastAccepted.Load(); last != nil && *last == string(canonical) {

@@ -17,6 +17,7 @@ var NetworkKeys = []string{"model", "model.name", "model.layers", "model.weights
 
 // NamesNetwork reports whether the file of a job or a sweep gives one of NetworkKeys, or cannot be read.
 func NamesNetwork(file []byte) bool {
+	file, _ = cutChanges(file)
 	body, err := parseSource(file, "")
 	if err != nil || body == nil {
 		return err != nil

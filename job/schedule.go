@@ -78,7 +78,7 @@ type Schedule struct {
 // With stages, e, n, N and W are counted within the stage, and the rate is
 // multiplied by its lr_factor. With local steps, n, N and W count those, and a
 // round has the rate of its last one. Finally, the rate is multiplied by the
-// factor of the last of Schedule.Changes that precedes the step.
+// factor, over its divisor, of the last of Schedule.Changes that precedes the step.
 func (r Recipe) LearningRate(t int) float32 {
 	return r.rate(r.StageAt(t), r.Sequence().batchesIn(r.trainingStep(t)+1)-1)
 }
@@ -112,7 +112,7 @@ func (r Recipe) rate(stage StageSpan, batch int) float32 {
 	case n < warm:
 		lr = float64(lr*float64(n+1)) / float64(warm+1)
 	}
-	return float32(lr * stage.lrFactor() * float64(r.rateChangeAt(batch).Factor))
+	return float32(lr * stage.lrFactor() * r.rateChangeAt(batch).scale())
 }
 
 func (r Recipe) trainingSteps() int { return r.Epochs * r.Sequence().TrainingPerEpoch() }

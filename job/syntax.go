@@ -14,7 +14,7 @@ import (
 )
 
 // maxSource is the maximum size of a job file in bytes, about four times what DenseNet-201
-// needs. It protects the parser from hostile files.
+// needs. It protects the parser from hostile files. Recorded changes of the rate do not count: see cutChanges.
 const maxSource = 256 << 10
 
 // parseSource returns the single YAML document in src, or nil if src is empty.

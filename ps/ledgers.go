@@ -41,6 +41,10 @@ type ledgerStore struct {
 	metrics     *metrics.Replica
 	log         *zap.Logger
 
+	// keepsOpen prevents closing the ledgers of inactive jobs. An epoch loop pauses
+	// its job for each change of the rates, and opening a ledger reads all its rows.
+	keepsOpen bool
+
 	// raftLogReplayed is true once the FSM has applied all entries that the
 	// Raft log had at startup.
 	raftLogReplayed atomic.Bool
@@ -389,10 +393,10 @@ func (l *ledgerStore) doneReading(jobID string, led *openLedger) {
 	})
 }
 
-// closeIfUnused closes a job's ledger file, unless the job is active or the
-// ledger has a reader.
+// closeIfUnused closes a job's ledger file, unless the job is active, the
+// ledger has a reader, or the store keeps all ledgers open.
 func (l *ledgerStore) closeIfUnused(jobID string) {
-	if led := l.openLedgersByJob[jobID]; led != nil && led.readerCount == 0 && !l.control.Job(jobID).GetActive() {
+	if led := l.openLedgersByJob[jobID]; led != nil && led.readerCount == 0 && !l.keepsOpen && !l.control.Job(jobID).GetActive() {
 		if err := l.closeLedger(jobID, led); err != nil {
 			l.writeErrByJob[jobID] = err
 			l.failReplicaOnDiskError(jobID, err)

@@ -133,8 +133,12 @@ func (e *featureExtractionBaseline) estimateJobTimeLeft(now time.Duration, progr
 
 // maxLedgerRowsForTimeEstimate is how many of a resumed job's latest committed
 // steps are read from its ledger to seed the estimate of its remaining time.
-// The limit keeps the restart of a long job fast.
-const maxLedgerRowsForTimeEstimate = 4096
+// The limit keeps the restart of a long job fast. An epoch loop may restart its
+// job after every epoch, so it has a lower limit.
+const (
+	maxLedgerRowsForTimeEstimate       = 4096
+	maxLedgerRowsForTimeEstimateInLoop = 64
+)
 
 // newTimeLeftEstimator returns an estimator of the job's remaining time, seeded
 // with the durations of the latest committed steps in the job's ledger.
@@ -144,7 +148,11 @@ func (d *jobDriver) newTimeLeftEstimator(record *api.JobRecord) *ledger.TimeLeft
 		costs = d.cfg.TrainingStageCosts(d.job.Recipe)
 	}
 	p := ledger.NewTimeLeftEstimator(d.job.Recipe, costs, d.cfg.SingleJobMode)
-	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, maxLedgerRowsForTimeEstimate), false) {
+	rows := uint64(maxLedgerRowsForTimeEstimate)
+	if d.cfg.HoldsEpochEnd != nil {
+		rows = maxLedgerRowsForTimeEstimateInLoop
+	}
+	for row, err := range d.ledgers.readRows(record, record.Committed-min(record.Committed, rows), false) {
 		// Ignore read errors, because the job's next steps also give the
 		// estimator data.
 		if err == nil {

@@ -192,6 +192,7 @@ func Open(cfg Config) (*Replica, error) {
 	r.memberList = &memberList{selfID: cfg.ReplicaID, clusterUID: r.ClusterUID, dial: cfg.Dial}
 	r.memberList.cachedMembers.Store(&[]raftnode.Member{})
 	r.ledgers = newLedgerStore(r.loop.tasksCtx, cfg.DataDir, r.memberList, r.fail, cfg.Metrics, cfg.Log)
+	r.ledgers.keepsOpen = cfg.HoldsEpochEnd != nil
 	r.control = control.New(r.handleAppliedEntry, r.ledgers.syncAll)
 	r.ledgers.control = r.control
 	r.folderCleaner = &jobFolderCleaner{dataDir: cfg.DataDir, control: r.control, loop: r.loop, ledgers: r.ledgers, log: cfg.Log}

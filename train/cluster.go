@@ -55,8 +55,10 @@ func (c localCluster) interrupted(ctx context.Context) bool {
 // withCluster runs a cluster in the session's folder until do returns. do's context ends with ctx
 // or with the cluster. files are the jobs', and need is the most that one of several needs.
 func (s *session) withCluster(ctx context.Context, files []job.File, need models.Need, do func(context.Context, localCluster) error) error {
-	if s.loop.body != nil && (len(files) != 1 || files[0].Data.Folds > 0) {
-		return failure.Usagef("an epoch loop follows one model, but sweeps and folds train several: leave them out, or train without the loop")
+	if s.loop.body != nil {
+		if err := checkLoop(files); err != nil {
+			return err
+		}
 	}
 	log, closeLog, err := openLog(s.Dir)
 	if err != nil {

@@ -1,6 +1,7 @@
 package train
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -49,10 +50,33 @@ func changedByEpochBody(r job.Recipe, t int, wanted GroupRates) ([]job.RateChang
 	if change.LRFactors, err = groupFactors(r.ParameterGroups, scales, factor); err != nil {
 		return nil, err
 	}
-	changes := append(lists.Where(r.Schedule.Changes, func(c job.RateChange) bool { return c.After != change.After }), change)
-	slices.SortFunc(changes, func(a, b job.RateChange) int { return a.After - b.After })
+	change = withExactRate(r, t, change, wanted)
+	changes := slices.Clone(r.Schedule.Changes)
+	if i, planned := slices.BinarySearchFunc(changes, change.After, func(c job.RateChange, after int) int { return c.After - after }); planned {
+		changes[i] = change
+	} else {
+		changes = slices.Insert(changes, i, change)
+	}
 	r.Schedule.Changes = changes
 	return changes, r.Check()
+}
+
+// withExactRate gives a change a divisor, if the job's own rate in step t otherwise misses a wanted rate by
+// its rounding.
+func withExactRate(r job.Recipe, t int, change job.RateChange, wanted GroupRates) job.RateChange {
+	rateWith := func(changes ...job.RateChange) float32 {
+		r.Schedule.Changes = changes
+		return r.LocalRate(t, 0)
+	}
+	rounded := rateWith(change)
+	distance := func(rate float64) float64 { return math.Abs(rate - float64(rounded)) }
+	nearest := slices.MinFunc(slices.Sorted(maps.Values(wanted)), func(a, b float64) int { return cmp.Compare(distance(a), distance(b)) })
+	quotient := change
+	quotient.Factor, quotient.Divisor = float32(nearest), rateWith()
+	if missed := rounded != quotient.Factor && distance(nearest) <= sameFactor*nearest; missed && rateWith(quotient) == quotient.Factor {
+		return quotient
+	}
+	return change
 }
 
 // scalesFor divides each wanted rate by the rate that the schedule gives step t without any change or lr_factor.

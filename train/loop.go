@@ -12,7 +12,9 @@ import (
 
 	"convoy/api"
 	"convoy/checkpoint"
+	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -26,6 +28,43 @@ type epochLoop struct {
 	// released is the last state at which the body has let the job continue. The coordinator's event
 	// loop reads it.
 	released atomic.Int64
+	// decided is the state at which a resumed run has found the record of a decision, or 0.
+	decided int
+	history ledger.HistoryReader
+}
+
+// checkLoop refuses the jobs that a loop could not follow to their end.
+func checkLoop(files []job.File) error {
+	if len(files) != 1 || files[0].Data.Folds > 0 {
+		return failure.Usagef("an epoch loop follows one model, but sweeps and folds train several: leave them out, or train without the loop")
+	}
+	if f := files[0]; f.Epochs > f.MaxLoopEpochs() {
+		return failure.Usagef("an epoch loop can record the learning rates of %d epochs if the job has %d parameter groups, but it has %d epochs: train for fewer epochs, join groups that have the same settings, or train without the loop",
+			f.MaxLoopEpochs(), len(f.ParameterGroups), f.Epochs)
+	}
+	return nil
+}
+
+// chooseFirstRates calls the body for a job that is about to be submitted, and adds the rates that it has chosen
+// to the job and to the run's job file.
+func (r *run) chooseFirstRates(ctx context.Context, j *prepare.Job) error {
+	if r.loop.body == nil {
+		return nil
+	}
+	start := EpochEnd{Epochs: j.Recipe.Schedule.Start.Epochs, Starts: true}
+	if j.Recipe.Schedule.Type != job.SchedulePlateau {
+		start.Rates = groupRatesAt(j.Recipe, 0)
+	}
+	decision, err := r.loop.body(ctx, start)
+	if err != nil || len(decision.Rates) == 0 {
+		return err
+	}
+	changes, err := changedByEpochBody(j.Recipe, 0, decision.Rates)
+	if err != nil {
+		return failure.Usagef("the loop's learning rates for its first epoch: %w", err)
+	}
+	j.Recipe.Schedule.Changes, j.File.Schedule.Changes, r.file.Schedule.Changes = changes, changes, changes
+	return runs.WriteRecord(r.Dir, j.File.YAML())
 }
 
 // holds reports whether the job must wait at state t, which ends an epoch.
@@ -77,11 +116,11 @@ func (r *run) watch(ctx context.Context, c localCluster, last *api.JobStatus) (_
 func (r *run) endEpoch(ctx context.Context, c localCluster, s *api.JobStatus) (stopped bool, err error) {
 	t := int(s.GetCommitted())
 	recipe, errRecipe := job.ParseRecipe([]byte(s.GetRecipe()))
-	history, errHistory := runs.HistoryFrom(s, c.Rows(ctx, s.GetJob(), 0))
+	history, errHistory := runs.LaterHistory(s, &r.loop.history, c.Rows(ctx, s.GetJob(), r.loop.history.NextStep()))
 	if err := errors.Join(errRecipe, errHistory); err != nil {
 		return false, err
 	}
-	end := EpochEnd{Epochs: int(s.GetEpoch()), History: history.JSON(), Checkpoint: rundir.CheckpointAt(rundir.Job(r.Dir, s.GetJob()), t)}
+	end := EpochEnd{Epochs: int(s.GetEpoch()), Starts: t == r.loop.decided, History: history.JSON(), Checkpoint: rundir.CheckpointAt(rundir.Job(r.Dir, s.GetJob()), t)}
 	if recipe.Schedule.Type != job.SchedulePlateau {
 		end.Rates, end.LastRates = groupRatesAt(recipe, t), groupRatesAt(recipe, t-2) // step t-1 is the evaluation
 	}
@@ -155,7 +194,7 @@ func (r *run) adoptJobFile(ctx context.Context, c localCluster, s *api.JobStatus
 	}
 	wasStopped := r.file.StopAfter == epochs && trained.StopAfter != epochs
 	if wasStopped || slices.ContainsFunc(r.file.Schedule.Changes, func(c job.RateChange) bool { return c.After == epochs }) {
-		r.loop.released.Store(int64(t)) // a body has already decided about this epoch
+		r.loop.decided = t
 	}
 	if s.GetPhase() != api.Phase_PHASE_PAUSED {
 		return trained, nil

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"convoy/internal/formats/rundir"
@@ -23,12 +24,17 @@ import (
 var loopJob = []string{"epochs=4", "optimizer.lr=0.01", "schedule=cosine", "average={decay: 0.9, ramp: 1}", "checkpoint.every=1000"}
 
 // deciding returns a context whose loop makes the given decisions, by the number of trained epochs. It appends
-// each such number to seen.
+// the number of each epoch that awaits its verdict to seen.
 func deciding(t *testing.T, seen *[]int, decisions map[int]train.EpochDecision) context.Context {
+	var history []runs.EpochJSON
 	return train.WithEpochBody(t.Context(), func(_ context.Context, end train.EpochEnd) (train.EpochDecision, error) {
+		history = append(history, end.History...)
+		if end.Starts {
+			return decisions[end.Epochs], nil
+		}
 		*seen = append(*seen, end.Epochs)
-		if _, err := os.Stat(end.Checkpoint); err != nil || len(end.History) != end.Epochs {
-			t.Errorf("epoch %d ends with a history of %d, and its checkpoint: %v", end.Epochs, len(end.History), err)
+		if _, err := os.Stat(end.Checkpoint); err != nil || len(history) != end.Epochs || history[end.Epochs-1].Epoch != end.Epochs {
+			t.Errorf("epoch %d ends with a history of %d, and its checkpoint: %v", end.Epochs, len(history), err)
 		}
 		return decisions[end.Epochs], nil
 	})
@@ -79,18 +85,32 @@ func TestALoopRecordsItsRates(t *testing.T) {
 	file := parse(t, "epochs=4", "optimizer.lr=0.01", "schedule=constant", "parameter_groups=[{tensors: [0], lr_factor: 0.5}]")
 	var seen []int
 	result := mustRun(deciding(t, &seen, map[int]train.EpochDecision{
+		0: {Rates: train.GroupRates{"": 0.005, "0": 0.0025}},
 		1: {Rates: train.GroupRates{"": 0, "0": 0}},
 		2: {Rates: train.GroupRates{"": 0.02, "0": 0.04}},
 	}), t, file)
 	rates := lists.Map(result.History, func(e train.Epoch) float64 { return math.Round(1e6 * float64(e.LearningRate)) })
-	if !slices.Equal(seen, []int{1, 2, 3}) || !slices.Equal(rates, []float64{1e4, 0, 2e4, 2e4}) {
+	if !slices.Equal(seen, []int{1, 2, 3}) || !slices.Equal(rates, []float64{5e3, 0, 2e4, 2e4}) {
 		t.Errorf("the body saw the epochs %v, which had the rates %v millionths", seen, rates)
 	}
 	if h := result.History; h[0].Deciding().Loss != h[1].Deciding().Loss || h[1].Deciding().Loss == h[2].Deciding().Loss {
 		t.Errorf("only the epoch with the rate 0 should keep the loss: %+v", h)
 	}
-	if got := lists.Map(jobFileOf(t, result.Dir).Schedule.Changes, job.RateChange.String); !slices.Equal(got, []string{"{after: 1, factor: 0}", "{after: 2, factor: 2, lr_factors: [2]}"}) {
+	if got := lists.Map(jobFileOf(t, result.Dir).Schedule.Changes, job.RateChange.String); !slices.Equal(got, []string{"{after: 0, factor: 0.5}", "{after: 1, factor: 0}", "{after: 2, factor: 2, lr_factors: [2]}"}) {
 		t.Errorf("changes %q", got)
+	}
+	checkRepeats(t, result)
+}
+
+func TestALoopGetsItsRatesExactly(t *testing.T) {
+	inPhotos(t)
+	wanted, decisions := []float32{0.001, 0.01, 0.1, 0.07, 0.011}, map[int]train.EpochDecision{}
+	for epoch, rate := range wanted {
+		decisions[epoch] = train.EpochDecision{Rates: train.GroupRates{"": float64(rate)}}
+	}
+	result := mustRun(deciding(t, new([]int), decisions), t, parse(t, "epochs=5", "optimizer.lr=0.02", "schedule=constant"))
+	if got := lists.Map(result.History, func(e train.Epoch) float32 { return e.LearningRate }); !slices.Equal(got, wanted) {
+		t.Errorf("the epochs had the rates %v", got)
 	}
 	checkRepeats(t, result)
 }
@@ -120,12 +140,39 @@ func TestALoopThatEndsEarlyRepeatsAndResumes(t *testing.T) {
 	}
 }
 
+func TestALoopThatItsRecordCannotHoldIsRefusedBeforeItsFirstEpoch(t *testing.T) {
+	inPhotos(t)
+	var seen []int
+	_, err := train.Run(deciding(t, &seen, nil), parse(t, "epochs=66667", "parameter_groups=[{tensors: [0]}]"), train.Options{})
+	if !errors.Is(err, train.ErrBadInput) || !strings.Contains(err.Error(), "66666 epochs") || len(seen) > 0 {
+		t.Errorf("the body saw the epochs %v: %v", seen, err)
+	}
+}
+
+// The planned changes stand for those of a long loop. They exceed the limits of a job file and of a cluster's entry.
+func TestALongRecordChangesAndRepeats(t *testing.T) {
+	inPhotos(t)
+	file := parse(t, "epochs=3", "optimizer.lr=0.01", "schedule=constant")
+	for epoch := range 20_000 {
+		file.Schedule.Changes = append(file.Schedule.Changes, job.RateChange{After: 3 + epoch, Factor: 1 / float32(3+epoch)})
+	}
+	var seen []int
+	result := mustRun(deciding(t, &seen, map[int]train.EpochDecision{1: {Rates: train.GroupRates{"": 0.005}}}), t, file)
+	if n, rate := len(jobFileOf(t, result.Dir).Schedule.Changes), result.History[1].LearningRate; n != 20_001 || rate != 0.005 {
+		t.Errorf("the job file has %d changes, and epoch 2 had the rate %v", n, rate)
+	}
+	checkRepeats(t, result)
+}
+
 // A crash can come between a decision's two records, the job file and the Raft log.
 func TestResumingCompletesAChangeOfRates(t *testing.T) {
 	inPhotos(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	interrupt := func(ctx context.Context, _ train.EpochEnd) (train.EpochDecision, error) {
+	interrupt := func(ctx context.Context, end train.EpochEnd) (train.EpochDecision, error) {
+		if end.Starts {
+			return train.EpochDecision{}, nil
+		}
 		cancel()
 		<-ctx.Done()
 		return train.EpochDecision{}, ctx.Err()

@@ -174,6 +174,9 @@ func (r *run) begin(ctx context.Context, c localCluster) (*api.JobStatus, error)
 		keepOrigins(r.Dir, j), r.placeSets(ctx, c, j), r.placeSets(ctx, c, j.Folds...),
 		runs.WriteRecord(r.Dir, j.File.YAML()), r.keepNotices(), keepImages(ctx, filepath.Join(r.Dir, rundir.Images), j),
 		runs.WriteJSONFile(filepath.Join(r.Dir, rundir.About), r.about))
+	if err == nil {
+		err = r.chooseFirstRates(ctx, &j)
+	}
 	if err != nil {
 		return nil, err
 	}

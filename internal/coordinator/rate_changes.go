@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/api"
+	"convoy/digest"
 	"convoy/job"
 )
 
@@ -29,13 +30,17 @@ func (s *Server) ChangeRates(ctx context.Context, jobID string, changes []job.Ra
 		return err
 	}
 	recipe.Schedule.Changes, file.Schedule.Changes = changes, changes
-	change := &api.JobRatesChange{Job: jobID, Turn: record.Turn, Recipe: recipe.Canonical(), JobFile: file.YAML()}
+	canonical := recipe.Canonical()
+	change := &api.JobRatesChange{
+		Job: jobID, Turn: record.Turn,
+		RecipeSplice: api.NewSplice(record.Submit.Recipe, canonical), JobFileSplice: api.NewSplice(record.Submit.JobFile, file.YAML()),
+	}
 	if err := s.propose(ctx, &api.Entry{Body: &api.Entry_JobRatesChange{JobRatesChange: change}}); err != nil {
 		return err
 	}
-	if !bytes.Equal(fsm.Job(jobID).GetSubmit().GetRecipe(), change.Recipe) {
+	if !bytes.Equal(fsm.Job(jobID).GetSubmit().GetRecipe(), canonical) {
 		return fmt.Errorf("change the rates of job %s: it is not paused, or has already trained with other rates", jobID)
 	}
-	s.log.Info("job rates changed", zap.String("job", jobID), zap.Uint64("step", record.Committed), zap.Stringer("recipe_hash", recipe.Hash()))
+	s.log.Info("job rates changed", zap.String("job", jobID), zap.Uint64("step", record.Committed), zap.Stringer("recipe_hash", digest.Of(canonical)))
 	return nil
 }

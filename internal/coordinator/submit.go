@@ -34,6 +34,10 @@ var requestIDPattern = regexp.MustCompile(`^[0-9a-z-]{16,64}$`)
 // resolved configuration (the recipe).
 const maxSubmitEntryBytes = 256 << 10
 
+// maxReplicatedChangesBytes is what a job's schedule.changes may add to its entry in a cluster. A local run
+// sends its entries to no other coordinator, so it takes all that a job file can have.
+const maxReplicatedChangesBytes = 1 << 20
+
 // maxOwnerOrSweepNameBytes limits the length of a job owner's name and of a sweep's name, which are stored in
 // the Raft log and shown in lists.
 const maxOwnerOrSweepNameBytes = 128
@@ -188,7 +192,11 @@ func (s *jobService) buildSubmitEntry(ctx context.Context, requestID, owner stri
 		Priority: int32(file.Priority), Owner: owner, Tags: file.Labels.Tags, Notes: file.Labels.Notes, Copies: copies,
 		Card: &api.CardFacts{Background: file.Data.Background, Files: copies.GetFiles()}, AspectRatios: ratios, DataWarnings: stats.GetDataWarnings(),
 	}}}
-	if n := proto.Size(entry); n > maxSubmitEntryBytes {
+	changes := recipe.Schedule.ChangesBytes()
+	if changes > maxReplicatedChangesBytes && !s.cfg.isStandalone() {
+		return nil, status.Errorf(codes.InvalidArgument, "schedule.changes takes %d bytes of the log, and a cluster accepts %d: train this job with `coordinator train --job`", changes, maxReplicatedChangesBytes)
+	}
+	if n := proto.Size(entry) - changes; n > maxSubmitEntryBytes {
 		return nil, status.Errorf(codes.InvalidArgument, "the job takes %d bytes of the log, at most %d: shorten model.layers", n, maxSubmitEntryBytes)
 	}
 	return entry, nil

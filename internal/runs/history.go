@@ -43,13 +43,18 @@ type History struct {
 }
 
 // HistoryFrom reads the rows of a job's ledger.
-func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (h History, err error) {
+func HistoryFrom(s *api.JobStatus, rows iter.Seq2[*api.LedgerRow, error]) (History, error) {
+	return LaterHistory(s, new(ledger.HistoryReader), rows)
+}
+
+// LaterHistory is HistoryFrom for the rows that follow those which the reader has read.
+func LaterHistory(s *api.JobStatus, reader *ledger.HistoryReader, rows iter.Seq2[*api.LedgerRow, error]) (h History, err error) {
 	if h.recipe, err = job.ParseRecipe([]byte(s.GetRecipe())); err != nil {
 		return h, fmt.Errorf("job %s: %w", s.GetJob(), err)
 	}
 	h.names, h.classes = s.GetClassNames(), s.GetCopies().GetClasses()
 	h.lacksParts = cautions.LacksParts(s.GetCopies(), h.recipe.Data)
-	h.epochs, err = ledger.EpochHistory(h.recipe, rows)
+	h.epochs, err = reader.Read(h.recipe, rows)
 	return h, err
 }
 
@@ -91,7 +96,7 @@ func completed(epochs []EpochJSON, r job.Recipe) []EpochJSON {
 	for i, e := range epochs {
 		epochs[i].TrainAccuracy = accuracyFor(r.Data.Kind(), e.TrainAccuracy)
 		if len(r.Stages) > 1 {
-			epochs[i].Stage = r.StageAt((i+1)*r.Sequence().PerEpoch()-1).Index + 1
+			epochs[i].Stage = r.StageAt((e.Epoch-r.Sequence().Before)*r.Sequence().PerEpoch()-1).Index + 1
 		}
 	}
 	return epochs

@@ -15,15 +15,19 @@ func (c *FSM) changeRates(e *api.JobRatesChange) {
 	if r.GetPhase() != api.Phase_PHASE_PAUSED || r.Turn != e.Turn {
 		return
 	}
+	recipe, file := e.Recipe, e.JobFile
+	if e.RecipeSplice != nil {
+		recipe, file = e.RecipeSplice.Apply(r.Submit.Recipe), e.JobFileSplice.Apply(r.Submit.JobFile)
+	}
 	before, errBefore := job.ParseRecipe(r.Submit.Recipe)
-	after, errAfter := job.ParseRecipe(e.Recipe)
+	after, errAfter := job.ParseRecipe(recipe)
 	if errBefore != nil || errAfter != nil {
 		return
 	}
 	if step := int(r.Committed); before.HashAt(step) != after.HashAt(step) || before.StopAfter != after.StopAfter {
 		return
 	}
-	r.Submit.Recipe, r.Submit.JobFile = e.Recipe, e.JobFile
+	r.Submit.Recipe, r.Submit.JobFile = recipe, file
 	// Do not list the record in the entry's Change. The replica would otherwise
 	// log the job's pause a second time.
 	c.jobs.updateIndexes(r)

@@ -31,15 +31,24 @@ func TestRatesChangeOnlyForTheStepsThatRemain(t *testing.T) {
 		{"a late retry", pause, 2, 0, false},
 		{"of a running job", nil, 2, 0, false},
 	} {
-		fsm := pausedAfter(c.before...)
-		recipe, err := fsm.Recipe(fsm.Job("a"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		recipe.Schedule.Changes = []job.RateChange{{After: c.after, Factor: 0.5}}
-		give(fsm, &api.Entry{Body: &api.Entry_JobRatesChange{JobRatesChange: &api.JobRatesChange{Job: "a", Turn: c.turn, Recipe: recipe.Canonical()}}})
-		if applied := bytes.Equal(throughSnapshot(t, fsm).Job("a").Submit.Recipe, recipe.Canonical()); applied != c.applies {
-			t.Errorf("%s: the change has applied: %v", c.what, applied)
+		for _, spliced := range []bool{false, true} { // stored logs have whole recipes
+			fsm := pausedAfter(c.before...)
+			recipe, err := fsm.Recipe(fsm.Job("a"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			recipe.Schedule.Changes = []job.RateChange{{After: c.after, Factor: 0.5}}
+			change := &api.JobRatesChange{Job: "a", Turn: c.turn, Recipe: recipe.Canonical()}
+			if spliced {
+				change.Recipe, change.RecipeSplice = nil, api.NewSplice(fsm.Job("a").Submit.Recipe, recipe.Canonical())
+				if n := len(change.RecipeSplice.Replacement); n > 40 {
+					t.Errorf("%s: the entry has %d bytes of the recipe", c.what, n)
+				}
+			}
+			give(fsm, &api.Entry{Body: &api.Entry_JobRatesChange{JobRatesChange: change}})
+			if applied := bytes.Equal(throughSnapshot(t, fsm).Job("a").Submit.Recipe, recipe.Canonical()); applied != c.applies {
+				t.Errorf("%s, spliced %v: the change has applied: %v", c.what, spliced, applied)
+			}
 		}
 	}
 }

@@ -27,7 +27,8 @@ import (
 //   - Version 10 adds drained machines, updates of a job's scheduling, the
 //     cancellation of many jobs by one entry, resuming a failed job, and
 //     changes of a paused job's learning rates.
-//   - Version 11 adds the job key data.rules.
+//   - Version 11 adds the job key data.rules, and long lists of changes of the
+//     learning rates (job.LoopLogVersion).
 //
 // The FSM keeps the rules of the old versions, because it replays stored logs. A
 // cluster with such a log raises its version before it does anything else.
@@ -77,6 +78,8 @@ func RequiredLogVersion(e *api.Entry) uint32 {
 		jobs = []*api.JobSubmit{b.JobSubmit}
 	case *api.Entry_SweepPart:
 		jobs = b.SweepPart.Jobs
+	case *api.Entry_JobRatesChange:
+		return job.LoopLogVersion
 	}
 	version := uint32(api.MinLogVersion)
 	for _, s := range jobs {

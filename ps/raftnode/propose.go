@@ -12,9 +12,9 @@ import (
 )
 
 // maxEntryBytes limits the size of a command in the Raft log. The largest valid
-// command carries a ledger row with one decision threshold for each of 2¹⁶
-// classes.
-const maxEntryBytes = 320 << 10
+// command submits a local job with the longest record of an epoch loop. Commands
+// that a cluster replicates have less than 2 MiB.
+const maxEntryBytes = 16 << 20
 
 // Propose appends a command to the Raft log, and returns once this node's FSM
 // has applied the command. After a timeout or a loss of leadership, the command

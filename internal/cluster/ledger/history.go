@@ -41,9 +41,22 @@ func (e EpochMetrics) ScoresForModelSelection() *api.Scores { return cmp.Or(e.Va
 // EpochHistory aggregates a job's ledger rows into the metrics of each epoch. The rows must start with step 0. An
 // epoch that has not been evaluated yet is left out.
 func EpochHistory(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]EpochMetrics, error) {
+	return new(HistoryReader).Read(r, rows)
+}
+
+// A HistoryReader is EpochHistory for a ledger that grows. The zero value is ready for the row of step 0.
+type HistoryReader struct {
+	rates RateTracker
+	tally EpochAggregator
+}
+
+// NextStep returns the step with which the rows of the next call of Read must start.
+func (h *HistoryReader) NextStep() uint64 { return h.rates.nextStep }
+
+// Read returns the epochs that end within the rows.
+func (h *HistoryReader) Read(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]EpochMetrics, error) {
 	var history []EpochMetrics
-	var rates RateTracker
-	tally := EpochAggregator{Recipe: &r}
+	h.tally.Recipe = &r
 	for row, err := range rows {
 		if err != nil {
 			return nil, err
@@ -54,9 +67,9 @@ func EpochHistory(r job.Recipe, rows iter.Seq2[*api.LedgerRow, error]) ([]EpochM
 		if n := len(history); row.GetFinal() && !row.GetBlank() && n > 0 {
 			history[n-1].Test = api.ScoresOf(row)
 		}
-		rates.AddRow(&r, row)
-		if e, ended := tally.AddRow(row); ended {
-			e.LearningRate = rates.Rate(&r)
+		h.rates.AddRow(&r, row)
+		if e, ended := h.tally.AddRow(row); ended {
+			e.LearningRate = h.rates.Rate(&r)
 			history = append(history, e)
 		}
 	}

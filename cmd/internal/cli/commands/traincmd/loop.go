@@ -47,6 +47,9 @@ func (l *parentLoop) body(c *cobra.Command, m *monitoring) train.EpochBody {
 		return l.ask
 	}
 	return func(ctx context.Context, end train.EpochEnd) (train.EpochDecision, error) {
+		if end.Checkpoint == "" { // a new job has no display yet
+			return l.ask(ctx, end)
+		}
 		m.replaceSteps(progress.None{})
 		decision, err := l.ask(ctx, end)
 		if err == nil && !decision.Stop {
@@ -58,7 +61,7 @@ func (l *parentLoop) body(c *cobra.Command, m *monitoring) train.EpochBody {
 
 // ask exports the weights, sends the event "epoch", and waits for the parent's request with its decision as JSON.
 func (l *parentLoop) ask(ctx context.Context, end train.EpochEnd) (decision train.EpochDecision, err error) {
-	if l.weights != "" {
+	if l.weights != "" && end.Checkpoint != "" {
 		if err := exportWeights(end.Checkpoint, l.weights); err != nil {
 			return decision, fmt.Errorf("export the weights of epoch %d: %w", end.Epochs, err)
 		}
