@@ -68,10 +68,12 @@ def test_a_batch_equals_its_images(run, files):
     assert len(run.embed(batch[:2, ..., 0])) == 2
 
 
-def test_flattened_rows_get_a_note(run, capsys):
-    for shape, noted in (((500, 12 * 16 * 3), True), ((120, 64 * 64 * 3), True), ((192, 256), False)):
-        assert len(run.predict(np.zeros(shape, np.uint8))) == 1
-        assert ("flattened" in capsys.readouterr().err) == noted
+def test_rows_that_may_be_flattened_images_are_refused(run):
+    for shape in (500, 12 * 16 * 3), (120, 64 * 64 * 3):
+        with pytest.raises(ValueError, match="one image or many"):
+            run.predict(np.zeros(shape, np.uint8))
+        assert len(run.predict([np.zeros(shape, np.uint8)])) == 1
+    assert len(run.predict(np.zeros((192, 256), np.uint8))) == 1
 
 
 def test_any_collection_of_paths(run, files):
@@ -139,7 +141,7 @@ def test_a_replaced_file_is_noticed(run, photos, files):
 
 
 def test_a_calibration_is_used(photos, files):
-    with convoy.train(data=photos, **TINY) as run, convoy.open(run.path) as opened_before:
+    with convoy.train(data=photos, validation=0.2, **TINY) as run, convoy.open(run.path) as opened_before:
         before = opened_before.predict(files)
         assert before[0].unfamiliar is None
         fit = run.calibrate()

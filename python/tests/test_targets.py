@@ -34,8 +34,7 @@ def tiny(outputs, *end):
         ({"data": (X, FIGURES), "targets": ["mass", "year"]}, ["year", "mass"], ""),
         ({"data": FRAME, "target_column": "mass,year"}, ["mass", "year"], ""),
         ({"data": FRAME, "targets": "mass"}, ["mass"], ""),
-        ({"data": (X, RED)}, None, "unordered classes"),
-        ({"data": (X, RED % 5.0)}, None, "unordered classes"),
+        ({"data": (X, RED), "classes": 200}, None, ""),
         ({"data": (X, RED % 2.0)}, None, ""),
         ({"data": (X, RED % 20)}, None, ""),
         ({"data": (X, np.eye(3)[RED % 3])}, None, ""),
@@ -47,6 +46,17 @@ def test_which_labels_are_targets(flags, targets, said, capsys):
     header = json.loads(content[int.from_bytes(content[-8:], "little") :].splitlines()[0])
     notes = capsys.readouterr().err
     assert header.get("targets") == targets and said in notes and bool(said) == bool(notes)
+
+
+@pytest.mark.parametrize("labels", [RED, RED % 5.0])
+def test_labels_that_may_be_counts_are_refused_unless_a_module_has_their_outputs(labels):
+    nn, count = pytest.importorskip("torch.nn"), int(labels.max()) + 1
+    for model in None, nn.Linear(192, 1):
+        refusal = pytest.raises(convoy.BadInput, match=f"classes={count} .*targets=")
+        with refusal, on_disk({"data": (X, labels), "model": model}):
+            pass
+    with on_disk({"data": (X, labels), "model": nn.Linear(192, count)}) as flags:
+        assert Path(flags["data"]).exists()
 
 
 def test_a_value_outside_the_training_range_is_marked(capsys: pytest.CaptureFixture[str]) -> None:

@@ -42,9 +42,7 @@ def listed(images: Any, model_input: Callable[[], Sequence[int]], reading: Model
         return [array]
     if _arrays.may_be_flattened(array.shape, model_input):
         doubt = f"if its {len(array)} rows are flattened images, reshape it to N×H×W or N×H×W×C; if not, give [array]"
-        if array.dtype.kind != "u":
-            raise ValueError(f"the array of shape {array.shape} may be one image or many: {doubt}")
-        note("one_grey_image", f"the array of shape {array.shape} is read as one grey image", doubt)
+        raise ValueError(f"the array of shape {array.shape} may be one image or many: {doubt}")
     return list(array) if _arrays.is_batch(array.shape, model_input) else [array]
 
 

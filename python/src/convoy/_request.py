@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _flags, _handover, _images, _module, _notices, _refusals
+from ._data import samplers
 from ._errors import Error, Unsupported
 from ._model import Model
 from ._script import losses, update
@@ -24,8 +25,9 @@ def as_flags(
 
     With `for_loop`, the job can change each parameter group's rate, and that function gets the translated optimizer.
     """
+    epochs = _flags.typed(keywords, "epochs", "epochs") or ""
     with contextlib.ExitStack() as stack:
-        with _notices.collecting() as notices:
+        with _notices.collecting() as notices, samplers.planning(int(epochs) if epochs.isdecimal() else None):
             try:
                 flags, template = _translated(keywords, submit, stack, for_loop)
             except Unsupported as first:

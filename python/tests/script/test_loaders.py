@@ -159,7 +159,7 @@ def test_a_loader_of_bgr_files_with_imagenets_numbers(folder):
 
 def test_the_guides_script_before_and_after(folder):
     guide = (Path(__file__).parents[3] / "docs/guides/pytorch.md").read_text(encoding="utf-8")
-    start, before, after, loop = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)[:4]
+    start, before, after, loop, marked = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)[:5]
     shutil.copytree(folder, "photos")
     torch.manual_seed(1)
     exec(start + before, {})  # noqa: S102
@@ -169,6 +169,8 @@ def test_the_guides_script_before_and_after(folder):
         assert float(names["criterion"](names["net"].eval()(x), y)) == pytest.approx(names["run"].test_loss, rel=1e-3)
     exec(loop, names)  # noqa: S102
     assert float(names["loss"]) == pytest.approx(names["run"].test_loss, rel=1e-3) and Path("epoch-2.pt").exists()
+    exec(marked, names)  # noqa: S102
+    assert [epoch.lr for epoch in names["loop"].history] == [0.001, 0.002, 0.003]
 
 
 def test_a_wrong_translation_stops_before_training(monkeypatch):
@@ -236,8 +238,9 @@ def test_a_further_number_is_never_taken_for_the_label(capsys):
             return Path(flags["data"]).name
 
     assert file(lambda k: (X[k], k, Y[k])) == file(lambda k: (X[k], Y[k])) and not capsys.readouterr().err
-    assert file(lambda k: (X[k], Y[k], 7)) == file(lambda k: (X[k], Y[k]))  # the first labels equal their positions
-    assert "item[2] is not used" in capsys.readouterr().err
+    with pytest.raises(convoy.Unsupported, match=r"item\[1\] and item\[2\] could each be the label"):
+        file(lambda k: (X[k], Y[k], 7))  # the first labels equal their positions
+    assert file(lambda k: {"image": X[k], "label": Y[k], "camera": 7}) == file(lambda k: (X[k], Y[k]))
 
 
 @pytest.mark.parametrize("broken", [{0, 1, 39}, {38}])
@@ -256,15 +259,30 @@ def test_a_collate_function_may_filter_examples_out(broken, capsys):
     assert f"readable leaves out {len(broken)} of 40 examples" in capsys.readouterr().err
 
 
-def test_a_loader_of_bytes_keeps_its_layout(capsys):
+def in_two_loaders(images):
+    parts = {"train": slice(30), "test": slice(30, None)}
+    return {split: DataLoader(TensorDataset(images[part], Y[part]), 8) for split, part in parts.items()}
+
+
+def test_a_loader_of_bytes_keeps_its_layout():
     class ChannelsLast(nn.Sequential):
         def forward(self, x):
             return super().forward(x.permute(0, 3, 1, 2))
 
     images = X.permute(0, 2, 3, 1)
-    loader, floats = (DataLoader(TensorDataset(x, Y), 8) for x in (images, images / 255))
-    trained(ChannelsLast(*network()), {"train": loader, "test": loader}, floats)
-    assert "Convoy divides them by 255" in capsys.readouterr().err
+    trained(ChannelsLast(*network()), in_two_loaders(images), in_two_loaders(images / 255)["test"], mean=0, std=1)
+
+
+@pytest.mark.parametrize(("std", "scale"), [(1, 255), (1 / 255, 1)])
+def test_a_loader_of_bytes_trains_with_the_scale_that_is_given(std, scale):
+    trained(network(), in_two_loaders(X), in_two_loaders(X / scale)["test"], mean=0, std=std)
+
+
+@pytest.mark.parametrize(("train", "test"), [(X, X), (X / 255, X), (X.long(), X.long())])
+def test_the_scale_of_a_loaders_integers_is_not_guessed(train, test):
+    data = {"train": DataLoader(TensorDataset(train, Y), 8), "test": DataLoader(TensorDataset(test, Y), 8)}
+    with pytest.raises(convoy.BadInput, match="cannot see how your loop scales them"):
+        convoy.train(model=network(), data=data, epochs=1)
 
 
 @pytest.mark.parametrize("change", [torch.neg, torch.neg_])

@@ -62,6 +62,13 @@ def rates(optimizer):
     return [group["lr"] for group in optimizer.param_groups]
 
 
+def train_in_pytorch(job):
+    for images, labels in job["data"]["train"]:
+        job["optimizer"].zero_grad()
+        job["loss"](job["model"](images), labels).backward()
+        job["optimizer"].step()
+
+
 def repeated(run):
     """Trains the run's job file without Python."""
     return program("train", "--job", run.path / "job.yaml", "--threads=1", "--no-progress")["digest"]
@@ -116,10 +123,7 @@ def test_new_rates_train_as_in_pytorch_and_the_job_file_repeats_them(addr):
     plateaus = [lr.ReduceLROnPlateau(one["optimizer"], factor=0.5, patience=0) for one in (job, real)]
     loop, highest = convoy.epochs(**job, schedule=plateaus[0]), []
     for epoch in loop:
-        for images, labels in real["data"]["train"]:
-            real["optimizer"].zero_grad()
-            real["loss"](real["model"](images), labels).backward()
-            real["optimizer"].step()
+        train_in_pytorch(real)
         for ours, theirs in zip(job["model"].parameters(), real["model"].parameters(), strict=True):
             torch.testing.assert_close(ours, theirs)
         highest.append(max(rates(real["optimizer"])))
@@ -167,7 +171,9 @@ def test_an_exception_leaves_a_run_that_resumes(cosine_digest, error):
 
 def test_resume_takes_the_module_and_gives_the_optimizer_the_runs_rates():
     job = script()
-    for _ in convoy.epochs(**job, out="run"):
+    loop = convoy.epochs(**job, out="run", manual=True)
+    for _ in loop:
+        loop.train_epoch()
         job["optimizer"].param_groups[1]["lr"] = 0.005
         job["model"].load_state_dict(script()["model"].state_dict())
         break
@@ -192,6 +198,9 @@ def test_changes_that_the_job_cannot_follow_are_refused():
         "the attributes of data['test'].dataset": lambda: setattr(job["data"]["test"].dataset, "noise", 0.1),
         "batch_sampler.batch_size from 8 to 4": lambda: setattr(loader.batch_sampler, "batch_size", 4),
         "dataset.transform.padding": lambda: setattr(loader.dataset.transform, "padding", 2),
+        "1.running_mean": lambda: net[1].reset_running_stats(),
+        "another optimizer": lambda: optim.Adam(net.parameters()),
+        "the optimizer's state": lambda: optimizer.load_state_dict(optimizer.state_dict()),
         "the number of parameter groups": lambda: optimizer.add_param_group({"params": nn.Linear(1, 1).weight}),
     }
     for cause, change in changes.items():

@@ -85,8 +85,8 @@ CASES = {
     "BCE": (nn.BCELoss(), MARKS, 4, nn.Sigmoid()),
     "more outputs": (F.cross_entropy, CLASS, 9),
     "ignored class": (nn.CrossEntropyLoss(ignore_index=2), CLASS, 4),
-    "unreduced": (
-        functools.partial(F.cross_entropy, weight=W, reduction="none"),
+    "reduced by hand": (
+        lambda z, y: F.cross_entropy(z, y, weight=W, reduction="none").mean(),
         CLASS,
         4,
     ),
@@ -219,6 +219,11 @@ class Idioms(nn.Module):
     def forward(self, x):
         features = F.dropout(self.conv(x).squeeze().view(BATCH, -1))
         return self.second(features), self.fc(features)
+
+
+def test_the_reduction_of_a_loss_is_not_guessed():
+    with pytest.raises(convoy.BadInput, match=r"no reduction.*\.mean\(\), or \.sum\(\)"):
+        convoy.train(model=network(4), data=(X, CLASS), loss=nn.CrossEntropyLoss(reduction="none"), epochs=1)
 
 
 def test_idioms_of_scripts(capsys):

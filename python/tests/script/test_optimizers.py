@@ -138,6 +138,13 @@ def test_scheduler(net, case, capfd):
     assert f"advances after each {interval}: the rate starts at" in notes(capfd)
 
 
+@pytest.mark.parametrize("make", [lambda o: lr.StepLR(o, 12), lambda o: lr.LinearLR(o, total_iters=15)])
+def test_an_interval_that_could_be_either_is_not_guessed(net, make):
+    optimizer = sgd(net)
+    with pytest.raises(convoy.BadInput, match='"interval": "epoch"'):
+        convoy.train(**JOB, model=net, optimizer=optimizer, schedule=make(optimizer))
+
+
 GROUPED = {
     "constant": lambda o: None,
     "eta_min": lambda o: lr.CosineAnnealingLR(o, 20, 1e-4),

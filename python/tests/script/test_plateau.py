@@ -93,6 +93,49 @@ def test_monitor(net, monitor, mode, typed, metric):
     assert found.schedule_keys(0)["schedule.metric"] == metric
 
 
+class Noisy(torch.utils.data.TensorDataset):
+    """Its own random code is stored as draws."""
+
+    def __getitem__(self, k):
+        image, label = super().__getitem__(k)
+        return image.flip(2) if torch.rand(1) < 0.5 else image, label
+
+
+def loaders(kind=torch.utils.data.TensorDataset, **options):
+    images, labels = torch.tensor(IMAGES) / 255, torch.tensor(LABELS)
+    test = torch.utils.data.TensorDataset(images[TEST], labels[TEST])
+    train = torch.utils.data.DataLoader(kind(images[:40], labels[:40]), BATCH, **options)
+    return {"train": train, "test": torch.utils.data.DataLoader(test, BATCH)}
+
+
+@pytest.mark.parametrize(
+    ("choice", "data"),
+    [
+        ("plateau", loaders()),
+        ("plateau", loaders(Noisy, shuffle=True)),
+        ("early stop", loaders(sampler=torch.utils.data.WeightedRandomSampler([1 + k % 3 for k in range(40)], 80))),
+        ("early stop", loaders(sampler=torch.utils.data.RandomSampler(range(40), num_samples=39), drop_last=True)),
+    ],
+    ids=["in order", "draws", "weighted", "shorter epochs"],
+)
+def test_the_test_loader_decides_nothing(net, choice, data):
+    optimizer = two_groups(net)
+    keywords = (
+        {"schedule": ReduceLROnPlateau(optimizer)} if choice == "plateau" else {"set": {"early_stop.patience": 5}}
+    )
+    run = convoy.train(model=net, optimizer=optimizer, data=data, epochs=2, threads=1, **keywords)
+    assert (run.train_examples + run.validation_examples, run.test_examples) == (40, 8)
+    assert run.history[0].validation_loss is not None and run.history[0].test_loss is None
+    assert convoy.train(job=run.path / "job.yaml", threads=1).digest == run.digest
+
+
+def test_without_a_validation_split_a_plateau_is_refused(net):
+    optimizer = two_groups(net)
+    job = {"model": net, "optimizer": optimizer, "schedule": ReduceLROnPlateau(optimizer), "epochs": 2}
+    with pytest.raises(convoy.BadInput, match="needs a validation split"):
+        convoy.train(**job, data=loaders(), validation="none")
+
+
 def test_a_used_scheduler_gets_a_note(net):
     optimizer = two_groups(net)
     scheduler = ReduceLROnPlateau(optimizer, patience=0)

@@ -102,6 +102,45 @@ def test_an_own_shuffle_advances_no_generator(capsys):
     assert capsys.readouterr().err.count("Own") == 1
 
 
+class Counting(data.Sampler):
+    """It adds examples after five epochs, which it counts itself."""
+
+    epoch = 0
+
+    def __iter__(self):
+        self.epoch += 1
+        return iter(range(4 if self.epoch <= 5 else 10))
+
+
+class Told(data.SubsetRandomSampler):
+    def set_epoch(self, epoch):
+        self.indices = list(range(4 if epoch < 5 else 10))
+
+
+@pytest.mark.parametrize(
+    "keywords",
+    [
+        {"sampler": Counting()},
+        {"sampler": Told(range(4))},
+        {"batch_sampler": data.BatchSampler(Told(range(4)), 2, False)},
+    ],
+)
+def test_a_sampler_is_watched_for_all_planned_epochs(keywords):
+    with samplers.planning(5):
+        assert list(read(**keywords)[0]) == [0, 1, 2, 3]
+    with samplers.planning(6), pytest.raises(convoy.Unsupported, match="other examples after 5 epochs"):
+        read(**keywords)
+
+
+def test_a_sampler_that_counts_needs_the_number_of_epochs():
+    sampler = Counting()
+    sampler.epoch = -100
+    with samplers.planning(None):
+        assert read(sampler=Own(lambda: [4, 2]))[0] == [4, 2]
+        with pytest.raises(convoy.BadInput, match="give epochs="):
+            read(sampler=sampler)
+
+
 def test_undersampling_keeps_the_classes_shares(capsys):
     labels = [0] * 900 + [1] * 100
     sampler = data.WeightedRandomSampler([1 + 8 * k for k in labels], 400, False, torch.Generator().manual_seed(1))

@@ -189,7 +189,7 @@ class Writer:
         if meaning.classes is None and named:
             classes.fit(meaning.widths)
         if undecided:
-            classes.doubt(self._labels)
+            classes.check_meaning(self._labels, meaning.widths)
         return {"classes": classes.count, "class_names": classes.names}, lambda label: {"labels": classes.of(label)}
 
     def _check_labels(self, check: Callable[[Label], object]) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from .._errors import bad_input
-from .._notices import caution, note
+from .._notices import note
 
 _MAX_CLASSES = 65535
 
@@ -104,17 +104,19 @@ class Classes:
         if widths and self.count not in widths and self._needed <= (outputs := max(widths[0], 2)) < self.count:
             self.count, self.names = outputs, self.names[:outputs]
 
-    def doubt(self, labels: Iterable[Label]) -> None:
-        """Warns if the labels of all examples look like counts: floats, or many numbers of which some are rare."""
+    def check_meaning(self, labels: Iterable[Label], widths: Sequence[int]) -> None:
+        """Refuses labels that look like counts: floats, or many numbers of which some are rare.
+
+        A module with an output for each of them settles that they are classes.
+        """
         uses = collections.Counter(c for label in labels for c in label)
-        if self.names or len(uses) <= 2:
+        if self.names or len(uses) <= 2 or (widths and widths[0] >= self.count):
             return
         rare = sum(uses[number] <= 1 for number in range(self.count))
         if any(isinstance(c, float) for c in uses) or (len(uses) > _FEW_CLASSES and rare > 1):
-            caution(
-                "numbers_as_classes",
-                f"the labels are whole numbers, so they are read as {self.count} unordered classes",
-                OFFER_TARGETS,
+            raise bad_input(
+                "the labels are whole numbers, which may be counts or classes: "
+                f"give classes={self.count} if they are unordered classes; {OFFER_TARGETS}"
             )
 
     def of(self, label: Label) -> list[int]:

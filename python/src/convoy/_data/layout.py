@@ -26,7 +26,7 @@ class Layout:
             case (image, label):
                 return Item(image, label)
             case {"image": image, "label": label}:
-                _warn_of_unused("label", [k for k, v in item.items() if k not in ("image", "label") and _has_floats(v)])
+                _warn_of_unused([k for k, v in item.items() if k not in ("image", "label") and _has_floats(v)])
                 return Item(image, label)
             case (image,):
                 return Item(image)
@@ -43,10 +43,12 @@ class Layout:
             return Item(fields[images[0]], fields[keys[0]] if keys else None)
         if images == ["image"]:
             return Item(fields["image"])
-        # A loop would compute with floats. Whole numbers after the image and the label usually describe the item.
-        if images == [0] and keys[0] == 1 and not any(_has_floats(fields[key]) for key in keys[1:]):
-            _warn_of_unused(1, keys[1:])
-            return Item(fields[0], fields[1])
+        if len(images) == 1 and not any(_has_floats(fields[key]) for key in keys):
+            raise unsupported(
+                "the Dataset's items",
+                f"{' and '.join(f'item[{key!r}]' for key in keys):.80} could each be the label: return (image, label), "
+                "or name the fields, as in {'image': image, 'label': label, 'camera': camera}",
+            )
         raise _second_input(position, f"{len(fields)} fields")
 
     @functools.cached_property
@@ -81,11 +83,11 @@ def _second_input(position: int, content: str) -> Exception:
     )
 
 
-def _warn_of_unused(label: Any, keys: Sequence[Any]) -> None:
+def _warn_of_unused(keys: Sequence[Any]) -> None:
     if keys:
         caution(
             "unused_fields",
-            f"the network learns item[{label!r}] from the image, and {', '.join(f'item[{k!r}]' for k in keys):.80} "
+            f"the network learns item['label'] from the image, and {', '.join(f'item[{k!r}]' for k in keys):.80} "
             "is not used",
             "that matters only if your loop trains with it",
         )

@@ -3,19 +3,22 @@
 PyTorch's own samplers are read from their attributes. Any other is judged by the indices that a copy of it yields.
 """
 
+import contextlib
+import contextvars
 import copy
 import itertools
 import math
 import operator
 from collections import Counter
-from collections.abc import Sequence, Sized
+from collections.abc import Iterable, Iterator, Sequence, Sized
 from typing import Any, NamedTuple
 
-from .. import _generators
+from .. import _generators, _reachable
 from .._errors import bad_input, unsupported
 from .._notices import note
 
-_EPOCHS = 4  # for which an unknown sampler is watched
+_FEW_EPOCHS = 4  # show whether an unknown sampler is random
+_DEFAULT_EPOCHS = 30  # for which it is watched if the program will choose the job's
 _MAX_REPEATS = 100  # of the Dataset in one epoch; a sampler that yields more counts as endless
 _SAME = 1e-5  # weights often pass through float32
 
@@ -34,6 +37,24 @@ class _Batches(NamedTuple):
     draws: _Draws
     size: int
     drop_last: bool
+
+
+class _Plan(NamedTuple):
+    epochs: int | None
+    known: dict[int, tuple[Any, _Batches]]  # by the id of each loader, which the entry keeps alive
+
+
+_plan = contextvars.ContextVar[_Plan | None]("plan", default=None)
+
+
+@contextlib.contextmanager
+def planning(epochs: int | None) -> Iterator[None]:
+    """In this block, an unknown sampler is watched once, for all epochs of a job. None leaves them to the program."""
+    token = _plan.set(_Plan(epochs, {}))
+    try:
+        yield
+    finally:
+        _plan.reset(token)
 
 
 def indices(loader: Any) -> Sequence[int]:
@@ -85,6 +106,13 @@ def settings(loader: Any, labels: Sequence[int]) -> dict[str, Any]:
 
 
 def _batches(loader: Any) -> _Batches:
+    known = plan.known if (plan := _plan.get()) else {}
+    if id(loader) not in known:
+        known[id(loader)] = loader, _translated(loader)
+    return known[id(loader)][1]
+
+
+def _translated(loader: Any) -> _Batches:
     from torch.utils.data import BatchSampler
 
     batcher = loader.batch_sampler
@@ -104,7 +132,10 @@ def _batches(loader: Any) -> _Batches:
 
 
 def _behaves_as(sampler: Any, known: Any) -> bool:
-    return isinstance(sampler, known) and type(sampler).__iter__ is known.__iter__
+    methods = ("__iter__", "set_epoch")
+    return isinstance(sampler, known) and all(
+        getattr(type(sampler), m, None) is getattr(known, m, None) for m in methods
+    )
 
 
 def _draws(sampler: Any, dataset: Sized) -> _Draws:
@@ -131,7 +162,7 @@ def _draws(sampler: Any, dataset: Sized) -> _Draws:
         return _weighted_draws(sampler, dataset)
     if type(sampler) in (list, tuple, range) or hasattr(sampler, "tolist"):
         return once(sampler, "sequential")
-    return _judged([_positions(epoch, sampler, dataset) for epoch in _watch(sampler, dataset)], sampler)
+    return _judged((_positions(epoch, sampler, dataset) for epoch in _watch(sampler, dataset)), sampler)
 
 
 def _positions(given: Any, sampler: Any, dataset: Sized) -> Sequence[int]:
@@ -209,47 +240,69 @@ def _all_same(values: Sequence[float]) -> bool:
 
 
 def _watched_batches(batcher: Any, dataset: Sized) -> _Batches:
-    epochs = [[_positions(batch, batcher, dataset) for batch in epoch] for epoch in _watch(batcher, dataset)]
-    size = max((len(batch) for epoch in epochs for batch in epoch), default=1)
-    if any(len(batch) != size for epoch in epochs for batch in epoch[:-1]):
-        raise unsupported(_name(batcher), "its batches differ in size: give its indices as sampler=, with a batch_size")
-    return _Batches(_judged([list(itertools.chain(*epoch)) for epoch in epochs], batcher), size, False)
+    sizes: set[int] = set()  # of each epoch's largest batch, and of all but its last
+
+    def epochs() -> Iterator[list[int]]:
+        for epoch in _watch(batcher, dataset):
+            batches = [_positions(batch, batcher, dataset) for batch in epoch]
+            sizes.update(map(len, batches[:-1]), [max(map(len, batches), default=1)])
+            if len(sizes) > 1:
+                remedy = "give its indices as sampler=, with a batch_size"
+                raise unsupported(_name(batcher), f"its batches differ in size: {remedy}")
+            yield list(itertools.chain(*batches))
+
+    draws = _judged(epochs(), batcher)
+    return _Batches(draws, sizes.pop(), False)
 
 
-def _judged(epochs: Sequence[Sequence[int]], sampler: Any) -> _Draws:
-    first = epochs[0]
-    if all(epoch == first for epoch in epochs):
-        return _Draws(first, "sequential", len(first))
-    ordered = sorted(first)
-    if any(sorted(epoch) != ordered for epoch in epochs):
+def _judged(epochs: Iterable[Sequence[int]], sampler: Any) -> _Draws:
+    first = next(later := iter(epochs))
+    ordered, reorders = sorted(first), False
+    for number, epoch in enumerate(later, 1):
+        if epoch == first:
+            continue
+        reorders = True
+        if sorted(epoch) == ordered:
+            continue
+        if number == 1:
+            raise unsupported(
+                _name(sampler),
+                "it yields other examples in each epoch: write it as a WeightedRandomSampler, "
+                "with a weight for each class and the weight 0 for the examples that it never yields",
+            )
         raise unsupported(
             _name(sampler),
-            "it yields other examples in each epoch: write it as a WeightedRandomSampler, "
-            "with a weight for each class and the weight 0 for the examples that it never yields",
+            f"it yields other examples after {number} epochs, but a job trains on the same ones in all: "
+            f"train for epochs={number}, load run.state_dict(), and train again with a loader of the later examples",
         )
+    if not reorders:
+        return _Draws(first, "sequential", len(first))
     approximation = f"{_name(sampler)} reorders the same examples in each epoch; Convoy shuffles them uniformly"
     return _Draws(ordered, "uniform", len(first), note=approximation)
 
 
-def _watch(sampler: Any, dataset: Sized) -> list[list[Any]]:
-    """Returns what a copy of the sampler yields in some epochs. The copy shares the Datasets, which may be large."""
+def _watch(sampler: Any, dataset: Sized) -> Iterator[list[Any]]:
+    """Yields what a copy of the sampler does in each epoch. The copy shares the Datasets, which may be large."""
     from torch.utils.data import Dataset
 
     held = [value for value in getattr(sampler, "__dict__", {}).values() if isinstance(value, Dataset)]
-    limit = max(_MAX_REPEATS * len(dataset), 100_000)
-    epochs = []
-    with _generators.seeded():
-        try:
-            private = copy.deepcopy(sampler, {id(value): value for value in [dataset, *held]})
-        except Exception as error:
-            raise unsupported(_name(sampler), f"it cannot be copied ({error}): give its indices as a list") from error
-        for epoch in range(_EPOCHS):
-            if hasattr(private, "set_epoch"):
-                private.set_epoch(epoch)
-            epochs.append([copy.copy(item) for item in itertools.islice(private, limit + 1)])  # it may reuse a batch
-            if len(epochs[-1]) > limit:
-                raise unsupported(_name(sampler), f"it has not ended after {limit} draws: let it end after one epoch")
-    return epochs
+    limit, plan = max(_MAX_REPEATS * len(dataset), 100_000), _plan.get()
+    try:
+        private = copy.deepcopy(sampler, {id(value): value for value in [dataset, *held]})
+    except Exception as error:
+        raise unsupported(_name(sampler), f"it cannot be copied ({error}): give its indices as a list") from error
+    told: list[Any] = [part for part in (private, getattr(private, "sampler", None)) if hasattr(part, "set_epoch")]
+    state = _reachable.numbers(private)
+    for epoch in range(max(2, plan.epochs or _DEFAULT_EPOCHS) if plan else _FEW_EPOCHS):
+        with _generators.seeded(epoch):
+            for part in told:
+                part.set_epoch(epoch)
+            items = [copy.copy(item) for item in itertools.islice(private, limit + 1)]  # it may reuse a batch
+        if len(items) > limit:
+            raise unsupported(_name(sampler), f"it has not ended after {limit} draws: let it end after one epoch")
+        yield items
+    if plan and plan.epochs is None and _reachable.numbers(private) != state:
+        raise bad_input(f"{_name(sampler)} may change with the epoch, so Convoy must try all of them: give epochs=")
 
 
 def _name(sampler: Any) -> str:

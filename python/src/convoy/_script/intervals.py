@@ -46,6 +46,15 @@ def ends_with(shape: Outline, ticks: int) -> bool:
     return shape.end > 0 and ticks - 1 <= shape.end <= ticks
 
 
+def is_doubtful(shape: Outline, epochs: int, steps: int) -> bool:
+    """Reports whether a schedule that seems to count epochs could as well count steps.
+
+    By epochs, the job would end before the schedule's main event, which it would reach by steps.
+    """
+    event = max(shape.warmup, shape.end or shape.decay or shape.last_change)
+    return epochs < event <= epochs * steps
+
+
 def by_step(shape: Outline, epochs: int, steps: int) -> bool:
     """The first rule that applies decides."""
     constant = not shape.last_change and epochs * steps <= TICKS

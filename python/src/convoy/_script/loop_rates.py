@@ -1,7 +1,8 @@
 """Keeps the rates of a script's optimizer and those of its running job the same, from epoch to epoch."""
 
+import contextlib
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import torch
@@ -46,6 +47,32 @@ class LoopRates:
     def are_unchanged(self) -> bool:
         return self._rates() == self._shown and self._scheduler_positions() == self._positions
 
+    def first_difference(self, rates: Sequence[float]) -> str | None:
+        """Names a group whose rate among `rates` is not the one that the body began with."""
+        changed = (i for i in self._tensors if i < len(rates) and rates[i] != self._shown[i])
+        return next((f"param_groups[{i}]['lr'] from {self._shown[i]:g} to {rates[i]:g}" for i in changed), None)
+
+    @contextlib.contextmanager
+    def as_shown(self) -> Iterator[None]:
+        """Gives the optimizer the rates that the body began with, for the time of a block."""
+        own = self._rates()
+        try:
+            for i, rate in enumerate(self._shown[: len(own)]):
+                self._set(i, rate)
+            yield
+        finally:
+            for i, rate in enumerate(own):
+                self._set(i, rate)
+
+    def show_start(self, epochs: int, coming: JobRates | None) -> None:
+        """Takes the optimizer to the start of the epoch that follows so many."""
+        self.show(epochs)
+        if self._epochs < epochs:
+            self._end_epoch(self._by_epoch)
+        if coming:
+            self._adopt(coming)
+        self._shown, self._positions = self._rates(), self._scheduler_positions()
+
     def show(self, epochs: int, last: JobRates | None = None, coming: JobRates | None = None) -> None:
         """Takes the optimizer to the end of an epoch's steps. `last` and `coming` are the job's rates around it."""
         advances = [advancing(scheduler) for scheduler in self._by_step]
@@ -62,9 +89,11 @@ class LoopRates:
             self._adopt(known)
         self._shown, self._positions = self._rates(), self._scheduler_positions()
 
-    def read(self, coming: JobRates) -> dict[str, float]:
+    def read(self, coming: JobRates, ends_epoch: bool) -> dict[str, float]:
         """Returns the rates that the body has chosen for the next step, or none if the job has those anyway."""
-        self._step_remaining_schedulers()
+        self._check_step_schedulers()
+        if ends_epoch:
+            self._step_remaining_schedulers()
         rates, wanted = self._rates(), dict[str, float]()
         changed = False
         for i, tensor in self._tensors.items():
@@ -82,13 +111,15 @@ class LoopRates:
             if not self._agrees(i, rate := rates[_group_of(tensor, rates)]):
                 self._set(i, float(f"{rate:.7g}"))
 
-    def _step_remaining_schedulers(self) -> None:
+    def _check_step_schedulers(self) -> None:
         for scheduler in self._by_step:
             if _position(scheduler) != self._positions[id(scheduler)]:
                 raise bad_input(
                     f"the loop steps {type(scheduler).__name__}, which the job advances after each step: remove that "
                     'call, or give schedule={"scheduler": s, "interval": "epoch"}'
                 )
+
+    def _step_remaining_schedulers(self) -> None:
         own = self._rates()
         remaining = [scheduler for scheduler in self._by_epoch if not self._was_stepped(scheduler, own)]
         if len(remaining) < len(self._by_epoch) or not remaining:

@@ -62,10 +62,9 @@ def with_match(flags: Mapping[str, Any], match: "Match") -> dict[str, Any]:
         note("replaced_loss_weights", "class_weights= replaces the weights of the loss")
         found = replace(found, weight=(), pos_weight=(), reduction=found.reduction.removeprefix("weighted-"))
     if match.unreduced:
-        note(
-            "unreduced_loss",
-            "the loss has no reduction, so Convoy takes its mean",
-            "if your loop sums it, give it reduction='sum'",
+        raise bad_input(
+            "the loss has no reduction, and the size of each step depends on the one in your loop: "
+            "give loss=lambda outputs, labels: criterion(outputs, labels).mean(), or .sum()"
         )
     if match.rough:
         note(

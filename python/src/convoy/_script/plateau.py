@@ -77,7 +77,7 @@ class Plateau:
     def tell(self) -> None:
         """Says which metric the job follows, since Convoy cannot see what the loop passed to step()."""
         s, name = self._scheduler, type(self._scheduler).__name__
-        followed = f"each epoch's validation {self._metric}, or the test {self._metric} without validation examples"
+        followed = f"each epoch's validation {self._metric}"
         if self._metric == "train_loss":
             followed = "each epoch's mean training loss"
         if s.threshold_mode == "abs" and self._metric.endswith(("accuracy", "f1")):

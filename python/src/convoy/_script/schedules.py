@@ -120,6 +120,11 @@ class Schedule:
             by_step = not self._epochs <= scheduler.total_steps <= min(self._epochs * steps / 2, intervals.TICKS)
         else:
             by_step = isinstance(scheduler, lr_scheduler.CyclicLR) or intervals.by_step(shape, self._epochs, steps)
+            if not by_step and intervals.is_doubtful(shape, self._epochs, steps):
+                raise bad_input(
+                    f"{type(scheduler).__name__} outlasts {self._epochs} epochs, so your loop may step it after each "
+                    'epoch or after each batch: give schedule={"scheduler": s, "interval": "epoch"}, or "step"'
+                )
         return "step" if by_step else "epoch"
 
     def _rows(self, rehearsal: Rehearsal, points: int) -> Iterator[list[float]]:

@@ -63,27 +63,23 @@ class Training:
 
     def _with_bytes_as_floats(self, parts: Sequence[Part]) -> Sequence[Part]:
         """Converts arrays of bytes if the module must get them in their own range or layout, unlike a photo."""
-        source = parts[0].source
-        if self._module is None or parts[0].rgb or not (source and source.positions):
+        if self._module is None:
             return parts
-        image = source.traced(source.positions[0]).image
-        if not _arrays.is_array(image) or (array := _arrays.as_numpy(image)).dtype != "uint8":
-            return parts
-        if (own := planes.of(array)) is None:
-            return parts
-        from .._torch import first_layer
+        arrays = [_first_integers(part) for part in parts]
+        array = arrays[0]
+        if array is not None and array.dtype == "uint8":
+            from .._torch import first_layer
 
-        self._takes_bytes = any(first_layer.gets_scaled_bytes(self._module, x.shape) for x in (array, own))
-        if self._takes_bytes:
-            return [_with_floats(part, 1.0) for part in parts]
-        if source.loader is None:
+            shapes = array.shape, planes.of(array).shape
+            self._takes_bytes = any(first_layer.gets_scaled_bytes(self._module, shape) for shape in shapes)
+            if self._takes_bytes:
+                return [_with_floats(part, 1.0) for part in parts]
+        batched = [x for part, x in zip(parts, arrays, strict=True) if x is not None and _has_loader(part)]
+        if batched and not self._normalised and self._flags.get("intensity") is None:
+            raise _unknown_scale(batched[0])
+        if array is None or array.dtype != "uint8" or not _has_loader(parts[0]):
             return parts
-        if not self._normalised:
-            caution(
-                "scaled_bytes",
-                "the loader gives bytes, which your loop must have converted; Convoy divides them by 255",
-                "if your loop does anything else, such as only .float(), move that into the Dataset",
-            )
+        own = planes.of(array)
         has_own_layout = array.shape != own.shape and not self._takes(own.shape, own.shape)
         if has_own_layout and self._takes(own.shape, array.shape):
             return [_with_floats(part, 1 / 255) for part in parts]
@@ -272,6 +268,32 @@ class Training:
 
 def _is_random(p: pipeline.Pipeline) -> bool:
     return bool(p.random) or p.source.drawn
+
+
+def _has_loader(part: Part) -> bool:
+    return part.source is not None and part.source.loader is not None
+
+
+def _first_integers(part: Part) -> Any:
+    """Returns a part's first image if it is an array of integers, and else None."""
+    if part.rgb or not (part.source and part.source.positions):
+        return None
+    image = part.source.traced(part.source.positions[0]).image
+    if not _arrays.is_array(image) or (array := _arrays.as_numpy(image)).dtype.kind not in "ui":
+        return None
+    return None if planes.of(array) is None else array
+
+
+def _unknown_scale(image: Any) -> BadInput:
+    remedy = "move that conversion into the Dataset"
+    if image.dtype == "uint8":
+        remedy = (
+            "give mean=0, std=1 if it divides them by 255, or mean=0, std=1/255 if it only calls .float(), or the "
+            f"mean= and std= with which it normalises them after dividing by 255; or {remedy}"
+        )
+    return bad_input(
+        f"the loader gives {image.dtype} values, and Convoy cannot see how your loop scales them: {remedy}"
+    )
 
 
 def _with_floats(part: Part, factor: float) -> Part:

@@ -3,6 +3,8 @@
 The job has translated the objects once. So an epoch loop describes them before its body and after it, and compares.
 """
 
+import dis
+import functools
 import math
 import re
 import types
@@ -24,6 +26,7 @@ _Entries = Iterator[tuple[str, Any]]
 _MAX_ITEMS, _MAX_VALUES = 1024, 1 << 20
 _MAX_DEPTH = 8
 _PLAIN = (bool, int, float, str)
+_REPLACEABLE = (torch.nn.Module, data.DataLoader, data.Dataset)
 _DATASET_PARTS = re.compile(r"transform|aug|tfm|^datasets?$|^tensors$", re.IGNORECASE)
 
 
@@ -44,21 +47,56 @@ def first_change(before: Description, after: Description) -> str | None:
     return None
 
 
+class Variables:
+    """The variables of a script that hold its module, its loss or its training loader."""
+
+    def __init__(self, script: types.FrameType, module: torch.nn.Module, loss: Any, examples: Any) -> None:
+        self._script = script
+        splits = list(examples.values()) if isinstance(examples, Mapping) else examples
+        splits = splits if isinstance(splits, list | tuple) and len(splits) <= 3 else [splits]
+        training = [examples.get("train")] if isinstance(examples, Mapping) else splits[:1]
+        self._known = [module, loss, *splits]
+        held = {id(x): kind for x in (module, loss, *training) for kind in _REPLACEABLE if isinstance(x, kind)}
+        self._kinds = {name: held[id(x)] for name, x in self._values().items() if id(x) in held}
+
+    def first_replaced(self) -> str | None:
+        """A script may reuse a variable for another kind of value, or for another of the job's loaders."""
+        values = self._values()
+        others = (name for name in self._kinds if not any(values.get(name) is x for x in self._known))
+        return next((name for name in others if isinstance(values.get(name), self._kinds[name])), None)
+
+    def _values(self) -> dict[str, Any]:
+        values = {**self._script.f_globals, **self._script.f_locals}
+        return {name: value for name, value in values.items() if not name.startswith("_")}  # as IPython's outputs do
+
+
 def _module(module: torch.nn.Module) -> _Entries:
     for name, parameter in module.named_parameters("model"):
         yield f"{name}.requires_grad", parameter.requires_grad
+        yield f"the hooks of {name}", [len(parameter._backward_hooks or ())]
     for name, part in module.named_modules(prefix="model"):
         yield f"the submodules of {name}", [id(child) for child in part.children()]
         yield f"the parameters of {name}", [id(parameter) for parameter in part.parameters(recurse=False)]
         if not type(part).__module__.startswith("torch."):
             yield from _object(f"{name}.forward", type(part).forward, 0)
-        # Each epoch of a script sets the mode again, and some modules store a batch's size in their forward pass.
-        settings = {key: value for key, value in vars(part).items() if isinstance(value, float | bool)}
-        yield from ((f"{name}.{key}", value) for key, value in settings.items() if key != "training" and key[0] != "_")
+        makes_lazy = getattr(getattr(part, "_initialize_hook", None), "id", None)
+        yield f"the hooks of {name}", [len({*part._forward_pre_hooks, *part._forward_hooks} - {makes_lazy})]
+        # loop_watch follows the mode. Some modules store a batch's size in their forward pass.
+        skipped = {"training"} | _stored_attributes(getattr(type(part).forward, "__code__", None))
+        settings = {key: value for key, value in vars(part).items() if isinstance(value, _PLAIN)}
+        yield from ((f"{name}.{key}", value) for key, value in settings.items() if key not in skipped and key[0] != "_")
+
+
+@functools.cache
+def _stored_attributes(code: types.CodeType | None) -> frozenset[str]:
+    return frozenset(
+        step.argval for step in (dis.get_instructions(code) if code else ()) if step.opname == "STORE_ATTR"
+    )
 
 
 def _optimizer(optimizer: torch.optim.Optimizer) -> _Entries:
     yield "the number of parameter groups", len(optimizer.param_groups)
+    yield "the optimizer's state", [id(optimizer.state)]
     for i, group in enumerate(optimizer.param_groups):
         yield f"the parameters of param_groups[{i}]", [id(parameter) for parameter in group["params"]]
         for key in optimizer.defaults:
@@ -96,6 +134,8 @@ def _object(name: str, value: Any, depth: int) -> _Entries:
                 sorted(k for k, x in settings.items() if callable(x) or isinstance(x, _PLAIN)),
             )
             yield from _object(f"{name}.__getitem__", type(value).__getitem__, 0)
+        elif isinstance(value, data.Sampler):
+            yield from _object(f"{name}.__iter__", type(value).__iter__, 0)
         for key, item in settings.items():
             yield from _object(f"{name}.{key}", item, depth - 1)
 
@@ -110,8 +150,9 @@ def _settings(value: Any) -> dict[str, Any]:
         del own["training"]
     elif isinstance(value, data.DataLoader):
         own = {key: own[key] for key in ("batch_size", "batch_sampler", "collate_fn", "dataset")}
-    elif isinstance(value, data.Sampler):  # set_epoch only asks for the new order that each epoch has anyway
-        own = {key: item for key, item in own.items() if key not in ("epoch", "data_source", "dataset")}
+    elif isinstance(value, data.Sampler):  # the translation has tried set_epoch for all epochs
+        skipped = {"data_source", "dataset", *(["epoch"] if hasattr(value, "set_epoch") else [])}
+        own = {key: item for key, item in own.items() if key not in skipped}
     elif _is_dataset(value):
         own = {key: item for key, item in own.items() if _DATASET_PARTS.search(key) or not _may_be_cache(item)}
     return own

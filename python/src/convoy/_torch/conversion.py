@@ -9,11 +9,11 @@ import torch
 
 from .._errors import Unsupported
 from .._notices import caution, note
-from . import folder, origin
+from . import folder, modes, origin
 from .calling import Usage
 from .check import check
 from .confirmation import confirm
-from .graph import Shape
+from .graph import Shape, Site
 from .losses import Match
 from .private_copy import private_copy, run_once
 from .translation import Translation
@@ -74,7 +74,8 @@ def write(
         notes |= _notes_on_modes(own, resting, usage)
         weights = {name: weight.tensor for name, weight in translation.weights.items()}
         folder.write_network(path, translation, weights, **about, input=settings, layers=translation.layers())
-        template = folder.template_of(own, translation)
+        kept = modes.in_eval_mode(own) | (modes.in_eval_mode(module) if module.training else frozenset())
+        template = folder.template_of(own, translation, kept)
         initial = {name: weight.clone() for name, weight in weights.items()} if usage.real.images else {}
         check(own, translation)
         if initial:
@@ -98,13 +99,18 @@ def _in_eval_mode(module: torch.nn.Module) -> list[str]:
 
 
 def _notes_on_modes(own: torch.nn.Module, resting: list[str], usage: Usage) -> dict[str, str]:
-    """Names the first submodule whose eval mode the job does not keep."""
+    """Names the first submodule whose eval mode the job does not keep. It refuses a script with such a layer."""
     for name in resting:
         part = own.get_submodule(name)
-        is_trained_norm = hasattr(part, "running_mean") and any(p.requires_grad for p in part.parameters())
-        matters = is_trained_norm or isinstance(part, torch.nn.modules.dropout._DropoutNd) or not usage.is_script
-        if part.training and matters:
+        if part.training and not usage.is_script:
             return {f"{name} is in eval mode, but trains as after net.train()": "requires_grad_(False) freezes layers"}
+        is_trained_norm = hasattr(part, "running_mean") and any(p.requires_grad for p in part.parameters())
+        is_dropout = isinstance(part, torch.nn.modules.dropout._DropoutNd)
+        if part.training and modes.depends_on_mode(part) and (is_trained_norm or is_dropout):
+            kept = "set its p to 0" if is_dropout else "freeze its weights too, with requires_grad_(False)"
+            raise Site(name, type(part).__name__, "eval mode").refusal(
+                f"Convoy would train it as after net.train(): call that first if your loop does, or else {kept}"
+            )
     return {}
 
 

@@ -3,7 +3,7 @@
 import io
 import json
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any, cast
 
@@ -21,10 +21,11 @@ def write_network(path: Path, translation: Translation, weights: Mapping[str, to
     tensor_file.write(path / "model.safetensors", weights)
 
 
-def template_of(module: torch.nn.Module, translation: Translation) -> bytes:
+def template_of(module: torch.nn.Module, translation: Translation, resting: Collection[str] = ()) -> bytes:
     """Returns the module's state_dict as a file, with Convoy's name and the shape in place of each layer's tensor.
 
-    The other tensors, such as counters and the weights of unused layers, keep their values.
+    The other tensors, such as counters and the weights of unused layers, keep their values. `resting` names the layers
+    that stay in eval mode.
     """
     state = module.state_dict(keep_vars=True)
     ours = {id(state[weight.name]): name for name, weight in translation.weights.items() if not weight.constant}
@@ -33,7 +34,7 @@ def template_of(module: torch.nn.Module, translation: Translation) -> bytes:
     rest = {key: x.detach() if torch.is_tensor(x) else x for key, x in state.items() if key not in places}
     file = io.BytesIO()
     versions = getattr(state, "_metadata", None)
-    parts = {"keys": list(state), "places": places, "rest": rest, "versions": versions}
+    parts = {"keys": list(state), "places": places, "rest": rest, "versions": versions, "resting": sorted(resting)}
     torch.save(parts | ({"constants": constants} if constants else {}), file)
     return file.getvalue()
 
@@ -41,6 +42,12 @@ def template_of(module: torch.nn.Module, translation: Translation) -> bytes:
 def names_in(template: bytes) -> dict[str, str]:
     """Returns Convoy's name for each key of the state_dict that is a layer's tensor."""
     return {key: name for key, (name, _) in torch.load(io.BytesIO(template), weights_only=True)["places"].items()}
+
+
+def resting_in(template: bytes) -> frozenset[str] | None:
+    """Names the layers that train in eval mode. The templates of releases up to 8 do not say."""
+    names = torch.load(io.BytesIO(template), weights_only=True).get("resting")
+    return None if names is None else frozenset(names)
 
 
 def fill(template: bytes, trained: Mapping[str, torch.Tensor]) -> dict[str, torch.Tensor]:
