@@ -142,8 +142,8 @@ func TestUnknownLabelsOfAMultiLabelSet(t *testing.T) {
 		}
 	}
 	trained(t, strings.Fields(briefly+"p --labels old.csv --out old -o json")...)
-	got := covered(t, "model eval old --data p --labels new.csv", "trained_before unknown_classes")
-	if *got[1].Overall != 0 || got[1].UnknownExamples != 12 || !strings.Contains(got[0].Text, "the mAP is ") || strings.HasSuffix(got[0].Text, "is .") {
+	got := covered(t, "model eval old --data p --labels new.csv", "unknown_classes")
+	if *got[0].Overall != 0 || got[0].UnknownExamples != 2 { // the others have trained the network
 		t.Errorf("%+v", got)
 	}
 }

@@ -30,7 +30,7 @@ const (
 // trainKinds writes the files of a job and a sweep, and trains both into the folder runs.
 func trainKinds(t *testing.T) {
 	t.Chdir(t.TempDir())
-	must(t, writeIDX("set", 32, 10))
+	must(t, writeIDX("set", 80, 10))
 	must(t, os.WriteFile("job.yaml", []byte(kindsJob), 0o644))
 	must(t, os.WriteFile("sweep.yaml", []byte(kindsSweep), 0o644))
 	command(t, "train", "--job", "job.yaml", "--threads", "1", "--out", "runs/one")
@@ -128,7 +128,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 		}
 	}
 	state := valuesOf(t, command(t, "job", "status", job, "-o", "json"), []string{"digest"})["digest"][0].(string)
-	curves := strings.Fields(command(t, "job", "plot", job, "-o", "curves.svg"))[6:]
+	curves := strings.Fields(command(t, "job", "plot", job, "-o", "curves.svg"))[7:]
 	for _, name := range all {
 		command(t, "job", "report", name, "--best", "-o", "report.html")
 		if report := string(contentOf(t, "report.html")); !strings.Contains(report, state) || !strings.Contains(report, "test examples right") {
@@ -140,7 +140,7 @@ func TestEveryKindOfNameGivesTheSameAnswer(t *testing.T) {
 		if why := command(t, "job", "status", name, "--why"); !strings.Contains(why, "is finished") {
 			t.Errorf("--why of %s: %s", name, why)
 		}
-		if got := strings.Fields(command(t, "job", "plot", name, "-o", "curves.svg"))[6:]; !slices.Equal(got, curves) {
+		if got := strings.Fields(command(t, "job", "plot", name, "-o", "curves.svg"))[7:]; !slices.Equal(got, curves) {
 			t.Errorf("the plot of %s: %q, want %q", name, got, curves)
 		}
 	}

@@ -66,8 +66,9 @@ func TestAModelKnowsItsTrainingFiles(t *testing.T) {
 			t.Errorf("%s exits with %d:\n%s", line, code, stderr)
 		}
 	}
-	says(t, 0, briefly+"twelve --weights run --set data.copies=ignore --out tuned", "the depth is 12 bits")
+	says(t, 2, briefly+"twelve --weights run --set data.copies=ignore", "the depth is 12 bits", "--intensity full")
 	says(t, 2, briefly+"twelve --weights run --out blank", "copies of 1 picture", "--intensity")
+	says(t, 0, briefly+"twelve --weights run --intensity 500:4000 --out tuned")
 	other := covered(t, "model eval run --data twelve", "other_values")
 	if _, stdout, _ := ran(t, strings.Fields("model eval run --data twelve -o json"+advisedFlags(other[0]))...); !strings.Contains(stdout, "accuracy") || strings.Contains(stdout, "other_values") {
 		t.Errorf("with the advised flag: %s", stdout)
