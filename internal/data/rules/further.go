@@ -214,7 +214,7 @@ func (v *inventory) tellPassed(s *listing) {
 	s.Notes.Add(passed.Notes("to read them, " + remedy)...)
 }
 
-// unusedDICOM asks about the DICOM files that s leaves out. The doubt is remote if the other images are their exports.
+// unusedDICOM asks about the DICOM files that s leaves out. It returns nil if the other images are their exports.
 func (v *inventory) unusedDICOM(s *listing) *reading.Ambiguity {
 	var paths []string
 	for path, kind := range v.passed() {
@@ -223,7 +223,7 @@ func (v *inventory) unusedDICOM(s *listing) *reading.Ambiguity {
 		}
 	}
 	n := len(paths)
-	if s.subjects != nil || n == 0 {
+	if s.subjects != nil || n == 0 || v.areExported() {
 		return nil
 	}
 	return &reading.Ambiguity{
@@ -233,7 +233,6 @@ func (v *inventory) unusedDICOM(s *listing) *reading.Ambiguity {
 			{Meaning: "all images are examples", Add: tree.Excluding(job.TableNone)},
 			assume(reading.Choice{Meaning: "only those are examples", Add: excludingLike(paths)}),
 		},
-		Remote: v.areExported(),
 	}
 }
 

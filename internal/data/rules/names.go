@@ -147,6 +147,9 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 		return versions
 	}
 	remote := !e.namesRival(s, found[0])
+	if remote && versions != nil && !versions.Remote {
+		return versions
+	}
 	choices, confirm := e.nameOffers(found), e.confirm(s)
 	if len(choices) == 0 {
 		return versions
@@ -159,7 +162,7 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 		last := len(versions.Choices) - 1
 		choices, confirm.Add = append(choices, versions.Choices[:last]...), confirm.Add.With(versions.Choices[last].Add)
 	}
-	return &reading.Ambiguity{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards(), Remote: remote && (versions == nil || versions.Remote)}
+	return &reading.Ambiguity{Question: question, Choices: append(choices, assume(confirm)), Stops: len(s.tables) == 0 && e.areShards(), Remote: remote}
 }
 
 // namesRival reports whether the parts that a pattern finds in the file names are about as likely to be the labels as
