@@ -33,7 +33,6 @@ func doubtful(t *testing.T) map[string]string {
 		"lists":           inClasses + "; 0-8 treino.txt:|{pet}/{nn}.png; 8-12 teste.txt:|{pet}/{nn}.png",
 		"split column":    "img/{nn}.png; a.csv:file,label,holdout|{nn}.png,{pet},h{part}",
 		"two eyes":        "l{nn}.png; !r{nn}.png; a.csv:left,right,label|l{nn}.png,r{nn}.png,{pet}",
-		"another version": "img/{nn}.png; a.csv:file,label|{nn}.png,{pet}; 0-2 b.csv:file,label\n02.png,dog\n03.png,dog|{nn}.png,cat",
 	} {
 		sets[name] = laidOut(t, strings.Split(files, "; ")...)
 	}
@@ -81,6 +80,16 @@ func TestADoubtStopsUntilItIsAnswered(t *testing.T) {
 				t.Errorf("no choice gives %s: %v", usual, question)
 			}
 		})
+	}
+}
+
+// TestATableOfChangesIsNotPassedOver: the question stands although that table alone gives no set.
+func TestATableOfChangesIsNotPassedOver(t *testing.T) {
+	dir := laidOut(t, "img/{nn}.png", "a.csv"+byName, "0-2 b.csv:file,label|{nn}.png,cat")
+	_, err := data.Open("some", dir)
+	datafiles.CheckError(t, err, []string{"b.csv gives 1 of 2 images other labels", "merge them"})
+	if set, err := openAs(t, dir, choiceWith(t, err, "a.csv is right"), false); err != nil || set.Warnings != nil {
+		t.Errorf("%+v, %v", set, err)
 	}
 }
 

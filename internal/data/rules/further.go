@@ -209,7 +209,8 @@ func (v *inventory) tellPassed(s *listing) {
 	}
 	remedy := "give them the usual ending of their format, such as .heic, .jp2 or .bmp"
 	if _, dicom := read.countFurther(); dicom > 0 {
-		remedy = "exclude the others"
+		others := excludingLike(v.usual())
+		remedy = "exclude the others" + text.If(others.Exclude != "", " with `"+others.String()+"`")
 	}
 	s.Notes.Add(passed.Notes("to read them, " + remedy)...)
 }

@@ -57,7 +57,8 @@ func (r *rowReader) next() (next row, err error) {
 		cells, err = r.Scan()
 		next = row{line: r.Line}
 		for _, cell := range cells {
-			if cell = Clean(charset.UTF8([]byte(cell))); !r.verbatim {
+			cell = Clean(charset.UTF8([]byte(cell)))
+			if !r.verbatim {
 				cell = unwrapped(cell)
 			}
 			next.cells = append(next.cells, cell)
