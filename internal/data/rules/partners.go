@@ -252,9 +252,9 @@ func (s *listing) partnerClasses() []*kind {
 	generic := slices.ContainsFunc(s.Classes, imageWords.spell)
 	return all.where(func(name string, k *kind) bool {
 		label, _ := slices.BinarySearch(s.Classes, name)
-		paired := 0
-		for _, n := range pairs[label] {
-			paired += n
+		paired, originals := 0, 0
+		for other, n := range pairs[label] {
+			paired, originals = paired+n, originals+sizes[other]
 		}
 		original, extends := slices.BinarySearch(s.Classes, name[:max(0, strings.LastIndexAny(name, separators))])
 		mirrors, marks := extends && sizes[original] == k.count, generic && markingWords.occurIn(name)
@@ -263,7 +263,10 @@ func (s *listing) partnerClasses() []*kind {
 		}
 		stem := withoutEnding(filepath.Base(k.first))
 		counted := (len(dataset.WordsOf(stem)) == 0 || imageWords.spell(stem)) && !isCompanion(name) // as 1.png and img_1.png
-		unlikeNumbering := len(pairs[label]) > 1 || len(repeats) < len(s.Classes) && !counted
+		unlikeNumbering := len(pairs[label]) > 1 || len(repeats) < len(s.Classes)
+		if counted { // such names repeat by accident, so the class must mirror several others
+			unlikeNumbering = len(pairs[label]) > 1 && nearlyAll(paired, originals)
+		}
 		suspect := mirrors || marks || unlikeNumbering && nearlyAll(paired, k.count)
 		return suspect && k.count > 2 && nearlyAll(repeats[label], k.count)
 	})
@@ -297,7 +300,7 @@ func (e *evidence) suspectStrays(_ context.Context, s *listing) *reading.Ambigui
 	}
 	strays := found.where(func(string, *kind) bool { return true })
 	d := suspectKinds("figures or other images without a class", strays, false)
-	if d == nil {
+	if d == nil || len(s.Classes)-len(strays) < 2 {
 		return nil
 	}
 	folders := e.top.ByPath()

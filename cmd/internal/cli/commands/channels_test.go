@@ -25,9 +25,10 @@ func stains() map[string][]byte {
 	return files
 }
 
+// TestLeftOutChannels: only the first rules leave declared channels out.
 func TestLeftOutChannels(t *testing.T) {
 	t.Chdir(datafiles.Write(t, stains()))
-	first := covered(t, briefly+"cells --out first", "partly_read")[0]
+	first := covered(t, briefly+"cells --set data.rules=1 --out first", "partly_read")[0]
 	if first.LeftOutBy["channels"] != 160 || advisedFlags(first) != " --bands 1,2" {
 		t.Errorf("%+v", first)
 	}
@@ -37,9 +38,9 @@ func TestLeftOutChannels(t *testing.T) {
 	}
 	covered(t, "model eval first", "partly_read")
 	says(t, 0, "data import cells -o imported")
-	covered(t, briefly+"imported", "partly_read")
+	covered(t, briefly+"imported", "")
 
-	covered(t, briefly+"cells --out both"+advisedFlags(first), "")
+	covered(t, briefly+"cells --out both", "")
 	says(t, 0, "model eval both", "AUC 1.000")
 	says(t, 0, "model predict both cells/b/1.tif", "bands 1,2")
 }

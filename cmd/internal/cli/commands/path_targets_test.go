@@ -26,7 +26,9 @@ func TestTargetsFromFolderNames(t *testing.T) {
 	writeAges(t, "new", -999, 21, 33)
 	must(t, os.WriteFile("job.yaml", []byte("model: {layers: [{type: gap}, {type: linear, out: 4}, {type: linear, out: 1}]}\nbatch: 8\n"), 0o644))
 	const training = "train --job job.yaml --data own --threads 1 --epochs 1 --target-column age"
-	says(t, 0, training+" --out coded", "age is -999 in 2 examples", "--unlabelled -999")
+	says(t, 2, training+" --out coded", "age is -999 in 2 examples", "--unlabelled -999", "--unlabelled none")
+	says(t, 0, training+" --unlabelled none --out coded")
+	says(t, 0, "model eval coded --data own")
 	says(t, 0, training+" --unlabelled -999 --out run", "26 found", "2 left out")
 	if stored, err := os.ReadFile("run/job.yaml"); err != nil || !strings.Contains(string(stored), "-999") {
 		t.Errorf("the job file lacks the code: %s, %v", stored, err)
