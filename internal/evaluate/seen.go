@@ -50,7 +50,7 @@ func (s seenImages) exposure(at scoring.Position) exposure {
 	switch {
 	case s.has(at.Split, at.Index):
 		return seen
-	case s.seenGroups[s.groups.Of(at.Split, at.Index)]:
+	case s.seenGroups[s.groups.Of(at.Split, at.Index)], core.IsRelated(s.set, at.Split, at.Index):
 		return related
 	}
 	return unseen

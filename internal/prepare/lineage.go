@@ -29,6 +29,8 @@ import (
 type lineage struct {
 	Origin string    `json:"origin"` // the hash of the last run's recipe; "" for other weights
 	Images core.Seen `json:"images,omitempty"`
+	// Groups are those, such as patients, that have trained in any of the runs.
+	Groups core.TrainedGroups `json:"groups,omitempty"`
 	// Sets are not yet among Images, the oldest first. In a stored lineage they are built in, or the
 	// run's own set.
 	Sets []earlierSet `json:"sets,omitempty"`
@@ -176,6 +178,11 @@ func (o Opener) traceRun(ctx context.Context, run runs.Run, ancestors int) (*lin
 			return nil, err
 		}
 		l.addTeacher(teacher)
+	}
+	if dir := folderWith(own.near, groupsDir(r.Data)); dir != "" {
+		if l.Groups, err = l.Groups.With(filepath.Join(dir, groupsDir(r.Data))); err != nil {
+			return nil, err
+		}
 	}
 	l.Origin, l.Continued, l.Corrected = r.Hash().String(), "", f.Data.Corrected
 	l.Sets = append(slices.DeleteFunc(l.Sets, func(s earlierSet) bool { return s.Data.Manifest == r.Data.Manifest }), own)

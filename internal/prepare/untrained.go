@@ -121,7 +121,7 @@ func (o Opener) after(ctx context.Context, f *job.File, usual *data.Set, l, teac
 		set, err := o.avoiding(ctx, f, usual, l)
 		same := func(d job.Data) bool { return scoring.SameSet(set.Manifest, d) }
 		if err == nil && !all(same) && l.Continued != "" && teacher != nil { // the run's splits may have avoided its teacher's images
-			set, err = o.avoidTaught(ctx, f, set, lineages{&lineage{Images: l.Images}, teacher})
+			set, err = o.avoidTaught(ctx, f, set, lineages{&lineage{Images: l.Images, Groups: l.Groups}, teacher})
 		}
 		if err == nil && !all(same) && mayLackSeenTests {
 			set, err = o.withoutSeenTests(ctx, set, lineages{l, teacher})
@@ -149,7 +149,7 @@ func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *l
 	if err != nil {
 		return nil, err
 	}
-	set = core.AfterExclusions(set, l.Corrected)
+	set = core.AfterGroups(core.AfterExclusions(set, l.Corrected), l.Groups)
 	if l.Continued == m.Digest().String() || ranOn(*f, m) {
 		return set, nil
 	}
@@ -222,6 +222,7 @@ func (o Opener) SeenBy(ctx context.Context, run runs.Run, set *data.Set) (*data.
 	if set, err = set.After(ctx, slices.Concat(own.Images, teachers.Images), o.progress()); err != nil {
 		return nil, err
 	}
+	set = core.AfterGroups(set, own.Groups)
 	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teachers.Lost
 	return set, nil
 }

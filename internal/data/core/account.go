@@ -61,7 +61,7 @@ func AsUpdate(s *Set, repeated bool) *Set {
 }
 
 func (s *Set) isNew(name string, i int) bool {
-	return s.provenance.update && !s.provenance.repeated && i < len(s.roles[name]) && s.roles[name][i] == split.Unused
+	return s.provenance.update && !s.provenance.repeated && i < len(s.roles[name]) && (s.roles[name][i] == split.Unused || s.roles[name][i] == split.Related)
 }
 
 // setLeftOut gives a set all its counts of left-out images.

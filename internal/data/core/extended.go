@@ -71,7 +71,7 @@ func (n *Supply) add(role split.Role, held bool) {
 	if held {
 		n.Wanted++
 	}
-	if role != split.Trained {
+	if role != split.Trained && role != split.Related {
 		n.Untrained++
 	}
 	if role == split.Unused {

@@ -139,8 +139,8 @@ func GroupsByPattern(s *Set, pattern string) (Groups, error) {
 	return GroupsOf(s)
 }
 
-// WriteGroups stores the groups of a set's labelled examples in a folder, as an import does. It writes nothing
-// if there are none.
+// WriteGroups stores the groups of a set's labelled examples in a folder, as an import does, and its
+// TrainedGroups. It writes nothing if there are none.
 func WriteGroups(s *Set, dir string) error {
 	if len(s.groupings) == 0 {
 		return nil
@@ -153,7 +153,7 @@ func WriteGroups(s *Set, dir string) error {
 	if err = cmp.Or(err, os.MkdirAll(dir, 0o777)); err != nil {
 		return err
 	}
-	return platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o666)
+	return cmp.Or(platform.WriteFile(filepath.Join(dir, groupsFile), b, 0o666), s.writeTrainedGroups(dir))
 }
 
 // ReadGroups is GroupsOf for a stored set, with the groups that WriteGroups has written.

@@ -13,7 +13,7 @@ import (
 type Leaks struct {
 	Near    Duplicates // near-duplicates of training examples; see Set.CountNearDuplicates
 	Grouped Duplicates // in one group with training examples
-	Trained Duplicates // have trained the weights that a job starts from; see Set.After
+	Trained Duplicates // have trained the weights that a job starts from, or their group has; see Set.After
 	// Untraced means that it is not known for all examples whether they have trained those weights.
 	Untraced bool
 	// Taught and TeacherUntraced say the same of a job's teacher.

@@ -180,7 +180,7 @@ func (s *Set) countTrained() {
 	count := func(name string, role split.Role) int {
 		return len(slices.DeleteFunc(slices.Clone(s.roles[name]), func(r split.Role) bool { return r != role }))
 	}
-	s.Leaks.Trained = Duplicates{count(Val, split.Trained), count(Test, split.Trained)}
+	s.Leaks.Trained = Duplicates{count(Val, split.Trained) + count(Val, split.Related), count(Test, split.Trained) + count(Test, split.Related)}
 	s.Leaks.Untraced = 100*(count(Val, split.Unsure)+count(Test, split.Unsure)) > s.Manifest.Val+s.Manifest.Test
 }
 
@@ -199,7 +199,7 @@ func (s *Set) hasAvoidableLeaks() bool {
 		return true
 	}
 	untrained := func(name string) bool {
-		return slices.ContainsFunc(s.roles[name], func(r split.Role) bool { return r != split.Trained })
+		return slices.ContainsFunc(s.roles[name], func(r split.Role) bool { return r != split.Trained && r != split.Related })
 	}
 	return m.setAside(s.Leaks.Grouped) && s.groupings[0].Given && !s.separated ||
 		m.setAside(s.Leaks.Trained) && (untrained(Train) || m.ValAside != nil && untrained(Val) || m.Validation != nil && untrained(Test))

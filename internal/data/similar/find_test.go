@@ -2,13 +2,10 @@ package similar
 
 import (
 	"bytes"
-	"image"
-	"image/jpeg"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
-	"convoy/internal/data/photo"
 	"convoy/internal/data/resize"
 )
 
@@ -31,17 +28,7 @@ func part(exposure uint64, noise, scratch int) (m resize.Planes) {
 	return m
 }
 
-func recompressed(t *testing.T, m resize.Planes) (copied resize.Planes) {
-	var file bytes.Buffer
-	err := jpeg.Encode(&file, &image.Gray{Pix: m.Pixels, Stride: m.Width, Rect: image.Rect(0, 0, m.Width, m.Height)}, &jpeg.Options{Quality: 60})
-	if err == nil {
-		err = photo.Read(&copied, file.Bytes(), 1, "")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return copied
-}
+func recompressed(t *testing.T, m resize.Planes) resize.Planes { return savedAgain(t, m, 60) }
 
 func TestDifferentPartsAreNotDuplicates(t *testing.T) {
 	brighter := func(by byte) resize.Planes {
@@ -73,7 +60,13 @@ func TestDifferentPartsAreNotDuplicates(t *testing.T) {
 		}
 		groups, err := FindByFirstRules(t.Context(), prints, make([]int32, len(prints)), func(i int) (resize.Planes, error) { return c.images[i], nil })
 		if err != nil || !slices.Equal(groups.Near, c.want) {
-			t.Errorf("%s: groups %v, want %v; %v", name, groups.Near, c.want, err)
+			t.Errorf("%s: groups %v by the first rules, want %v; %v", name, groups.Near, c.want, err)
+		}
+		if name == "a chain" {
+			c.want = make([]int32, len(prints))
+		}
+		if got := nearOf(t, c.images, make([]int32, len(prints))...); !slices.Equal(got, c.want) {
+			t.Errorf("%s: groups %v, want %v", name, got, c.want)
 		}
 	}
 }

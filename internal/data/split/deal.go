@@ -18,7 +18,8 @@ const (
 	Trained Role = iota
 	Validated
 	Tested
-	Unsure // it looks like a trained image, but also like others
+	Related // it is new, but its group has trained
+	Unsure  // it looks like a trained image, but also like others
 	Unused
 	Excluded // the corrections of the last run have kept it out, so it is not new either
 )

@@ -55,7 +55,7 @@ func (d *Divider) extend(a Aside, s strata, usual []bool, first []int32, split s
 		e.aside = a.deal(s, slices.Concat(e.units[other], e.units[Unsure]), later)
 	}
 	if !slices.Contains(e.aside, true) {
-		e.aside = a.deal(s, e.units[Trained], 0)
+		e.aside = a.deal(s, slices.Concat(e.units[Related], e.units[Trained]), 0)
 	}
 	d.heldNew += e.takenNew()
 	return e.aside

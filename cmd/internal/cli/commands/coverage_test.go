@@ -147,3 +147,34 @@ func TestUnknownLabelsOfAMultiLabelSet(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// The later folder has none of the trained images, so only the names of its patients show which are known.
+func TestNewImagesOfTrainedPatientsAreNotHeldOut(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for class, colours := range map[string]int{"ant": 1, "bee": 2} {
+		patientPhotos(t, "first/"+class, colours, 100*colours, 100*colours+10)
+		patientPhotos(t, "second/"+class, colours, 100*colours, 100*colours+14)
+	}
+	says(t, 0, briefly+"first --out old")
+	says(t, 0, briefly+"second --weights old --out new")
+	trained := map[string]bool{}
+	for _, run := range []string{"old", "new"} {
+		list, err := os.ReadFile(run + "/images.csv")
+		must(t, err)
+		tested := 0
+		for row := range strings.Lines(string(list)) {
+			patient, _, _ := strings.Cut(row, "_")
+			trained[patient] = trained[patient] || strings.Contains(row, ",train,")
+			if !strings.Contains(row, ",test,") {
+				continue
+			}
+			if tested++; trained[patient] {
+				t.Errorf("%s tests on a trained patient: %s", run, row)
+			}
+		}
+		if tested == 0 {
+			t.Errorf("%s has no test images", run)
+		}
+	}
+	says(t, 0, "model eval old --data second", "54 had a group in common with a training image")
+}
