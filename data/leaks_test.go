@@ -144,13 +144,17 @@ func TestTwoPatients(t *testing.T) {
 }
 
 func TestLongChainsAreCut(t *testing.T) {
-	files := map[string][]byte{}
+	files, own := map[string][]byte{}, map[string][]byte{}
 	for i := range 200 { // the frames of two videos, in which the light changes
 		m := scene(uint64(i/100), 32, 32)
 		for k, v := range m.Pix {
 			m.Pix[k] = v/2 + byte(i%100)
 		}
 		files[fmt.Sprintf("%d/%03d.png", i/100, i)] = datafiles.PNG(t, m)
+		own[fmt.Sprintf("%s/%d/%03d.png", []string{Test, Train}[min(i%10, 1)], i/100, i)] = datafiles.PNG(t, m)
+	}
+	if set := mustStream(t, datafiles.Write(t, own), Options{}); set.CountNearDuplicates(t.Context(), nil) != nil || core.CheckTestable(set) != nil || set.Leaks.Near.Test != 20 {
+		t.Errorf("its own splits have %+v, notes %q", set.Leaks.Near, set.Notes)
 	}
 	set := mustStream(t, datafiles.Write(t, files), Options{Val: 1_000})
 	err := set.CountNearDuplicates(t.Context(), nil)

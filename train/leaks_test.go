@@ -72,7 +72,10 @@ func relatedImages(t *testing.T, seed uint64) map[string][]byte {
 			case 2:
 				files[fmt.Sprintf("%c/%s.jpg", label, name)] = savedAsJPEG(t, l.image(random, 32+16*(k%2), 0), 95-5*k)
 			case 3:
-				files[fmt.Sprintf("%c/%s.jpg", label, name)], l = savedAsJPEG(t, l.image(random, 32, 0), 90), l.turned()
+				files[fmt.Sprintf("%c/%s.jpg", label, name)] = savedAsJPEG(t, l.image(random, 32, 0), 95-5*k)
+				if k%2 == 1 {
+					l = l.turned()
+				}
 			case 4:
 				split := "train"
 				if source%6 == 0 || k == 0 {

@@ -29,7 +29,7 @@ func findCopies(ctx context.Context, files *dataset.Set, p Progress) error {
 	if err != nil {
 		return err
 	}
-	copies := split.CopiesOf(found, files.Counts())
+	copies := split.CopiesOf(found, files.Counts(), slices.Concat(files.Train.Labels, files.Val.Labels, files.Test.Labels), files.Targets.Exclusive())
 	files.Train.Copies, files.Val.Copies, files.Test.Copies = copies[Train], copies[Val], copies[Test]
 	files.Notes = slices.Concat(files.Notes, undecidedNotes(found))
 	return nil
@@ -66,9 +66,9 @@ func (s *Set) compare(ctx context.Context, p Progress) error {
 		return nil
 	}
 	counts := s.Manifest.withoutUnlabelled().counts()
-	found, err := s.findCopies(ctx, counts, p)
+	found, labels, err := s.findCopies(ctx, counts, p)
 	if err == nil {
-		s.copies = split.CopiesOf(found, counts)
+		s.copies = split.CopiesOf(found, counts, labels, dataset.Targets{Table: s.Manifest.table()}.Exclusive())
 		Tell(s, undecidedNotes(found)...)
 	}
 	return err
@@ -80,8 +80,8 @@ func (s *Set) lacksCopies() bool {
 	return s.copies == nil && !s.Manifest.Builtin() && !s.Manifest.TrainAll
 }
 
-// findCopies compares the labelled images of the splits that are not empty in counts.
-func (s *Set) findCopies(ctx context.Context, counts dataset.Counts, p Progress) (similar.Groups, error) {
+// findCopies compares the labelled images of the splits that are not empty in counts. It also returns their labels.
+func (s *Set) findCopies(ctx context.Context, counts dataset.Counts, p Progress) (found similar.Groups, labels []int32, err error) {
 	prints, labels, advance := make([]similar.Print, counts.All()), make([]int32, counts.All()), begin(p, StageCopies, 2*counts.All())
 	for _, name := range dataset.Splits {
 		start := counts.Start(name)
@@ -90,15 +90,16 @@ func (s *Set) findCopies(ctx context.Context, counts dataset.Counts, p Progress)
 			return nil
 		})
 		if err != nil {
-			return similar.Groups{}, err
+			return found, nil, err
 		}
 	}
-	return similar.Find(ctx, prints, labels, func(at int) (resize.Planes, error) {
+	found, err = similar.Find(ctx, prints, labels, func(at int) (resize.Planes, error) {
 		var p Photo
 		name, i := counts.Locate(at)
 		ReadImage(s, s.Split(name), i, &p)
 		return p.planes(s.Manifest.Channels), s.Err()
 	}, advance)
+	return found, labels, err
 }
 
 // MaxComparedDownload is the size of the largest imported set that is downloaded to look at its examples.
@@ -203,7 +204,7 @@ func WithCopies(ctx context.Context, s *Set, g Groups, heldOut bool) (Groups, er
 	if heldOut && counts.Val+counts.Test > 0 {
 		counts.Train = 0
 	}
-	found, err := s.findCopies(ctx, counts, nil)
+	found, _, err := s.findCopies(ctx, counts, nil)
 	skipped := len(first) - len(found.Near)
 	for at, near := range found.Near {
 		first[skipped+at] = int32(skipped) + near

@@ -50,7 +50,12 @@ type Examples struct {
 }
 
 // A Copy has the numbers that an image shares with its exact duplicates, and with its near-duplicates too.
-type Copy struct{ Equal, Near int32 }
+type Copy struct {
+	Equal, Near int32
+	// Chained says that so many images have this Near that they must look alike for another reason, such as a
+	// fixed camera.
+	Chained bool
+}
 
 // Len returns the number of examples.
 func (e Examples) Len() int { return len(e.Labels) }

@@ -92,43 +92,51 @@ type finder struct {
 	load   Loader
 }
 
-// firstCopy returns the first of some others that is a copy of an image, or else the image itself. undecided says
+// firstCopy returns the nearest of some others that is a copy of an image, or else the image itself. undecided says
 // that one of them may be a copy. It loads few of them, since in a set from a fixed camera all prints are alike.
 func (f finder) firstCopy(image int32, others []int32) (partner int32, undecided bool, err error) {
-	var own resize.Planes
-	p, loads := &f.prints[image], 0
+	var nearest shortlist
 	for _, other := range others {
-		q, turns := &f.prints[other], turnsBetween(f.labels[image], f.labels[other])
-		_, detailed := alike(p, q, turns)
-		if detailed = detailed && !p.Blank() && !q.Blank(); !detailed {
-			if _, ok := plainlyAlike(p, q, turns); !ok {
-				continue
-			}
+		if squares, _, ok := f.resemble(image, other); ok {
+			nearest.add(other, squares)
 		}
-		if loads++; loads > shortlisted {
-			break
-		}
-		if loads == 1 {
-			if own, err = f.load(int(image)); err != nil {
-				return image, false, err
-			}
-			own = Reduced(own)
-		}
-		m, err := f.load(int(other))
+	}
+	if nearest == nil {
+		return image, false, nil
+	}
+	own, err := f.load(int(image))
+	if err != nil {
+		return image, false, err
+	}
+	own = Reduced(own)
+	for _, c := range nearest {
+		m, err := f.load(int(c.image))
 		if err != nil {
 			return image, false, err
 		}
-		m, by := Reduced(m), nearestTurn(p, q, turns)
-		if !detailed {
-			var verdict verdict
-			if by, verdict = compareTextures(own, m, turns); verdict != sameTexture {
-				undecided = undecided || verdict == noTexture && !(p.Blank() && q.Blank())
-				continue
-			}
+		turns := turnsBetween(f.labels[image], f.labels[c.image])
+		m, by, texture := Reduced(m), nearestTurn(&f.prints[image], &f.prints[c.image], turns), sameTexture
+		if _, plain, _ := f.resemble(image, c.image); plain {
+			by, texture = compareTextures(own, m, turns)
 		}
-		if samePicture(own, m, by) {
-			return other, false, nil
+		if texture == sameTexture && samePicture(own, m, by) {
+			return c.image, false, nil
 		}
+		undecided = undecided || texture == noTexture
 	}
 	return image, undecided, nil
+}
+
+// resemble reports whether the prints of two images are alike, and returns the mean square of their difference. plain
+// says that they have too little detail to show more than a similar colour. Blank images resemble no other blank one.
+func (f finder) resemble(a, b int32) (squares float64, plain, ok bool) {
+	p, q, turns := &f.prints[a], &f.prints[b], turnsBetween(f.labels[a], f.labels[b])
+	if p.Blank() && q.Blank() {
+		return 0, true, false
+	}
+	if squares, ok = alike(p, q, turns); ok && !p.Blank() && !q.Blank() {
+		return squares, false, true
+	}
+	squares, ok = plainlyAlike(p, q, turns)
+	return squares, true, ok
 }

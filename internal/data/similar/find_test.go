@@ -62,7 +62,7 @@ func TestDifferentPartsAreNotDuplicates(t *testing.T) {
 		if err != nil || !slices.Equal(groups.Near, c.want) {
 			t.Errorf("%s: groups %v by the first rules, want %v; %v", name, groups.Near, c.want, err)
 		}
-		if name == "a chain" {
+		if name == "a chain" || name == "a copy without grain" { // which could be that of either exposure
 			c.want = make([]int32, len(prints))
 		}
 		if got := nearOf(t, c.images, make([]int32, len(prints))...); !slices.Equal(got, c.want) {

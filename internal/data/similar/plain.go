@@ -37,7 +37,7 @@ type verdict int
 const (
 	otherTexture verdict = iota
 	sameTexture
-	noTexture // one of them has too little to compare
+	noTexture // one of them has kept too little to tell
 )
 
 // A texture is the Laplacian of a grid of fineSide × fineSide mean brightnesses, in 1/textureUnit of a level. The
@@ -91,8 +91,11 @@ func (t *texture) dot(other *texture, by turn) (sum int64) {
 }
 
 const (
-	// minCorrelation is that of the textures of copies. Independent ones have a standard deviation of about 0.1.
-	minCorrelation = 0.7
+	// The textures of copies correlate by minCorrelation, and strongly compressed ones by about weakCorrelation.
+	// For independent textures the standard deviation is about 0.1.
+	minCorrelation, weakCorrelation = 0.55, 0.4
+	// maxLoss is the ratio of two textures' sums of squares from which compression may have erased the weaker one.
+	maxLoss = 4
 	// minTexture is the sum of squares below which compression may have erased a texture: half a level in each cell.
 	minTexture = (fineSide - 2) * (fineSide - 2) * textureUnit * textureUnit / 4
 )
@@ -109,11 +112,13 @@ func compareTextures(a, b resize.Planes, turns []turn) (best turn, v verdict) {
 			best, product = by, p
 		}
 	}
-	switch ss, tt := s.dot(&s, upright), t.dot(&t, upright); {
-	case min(ss, tt) < minTexture:
-		return best, noTexture
-	case float64(product)*float64(product) >= minCorrelation*minCorrelation*float64(ss)*float64(tt):
+	ss, tt := s.dot(&s, upright), t.dot(&t, upright)
+	correlates := func(by float64) bool { return float64(product)*float64(product) >= by*by*float64(ss)*float64(tt) }
+	switch weaker := min(ss, tt); {
+	case weaker >= minTexture && correlates(minCorrelation):
 		return best, sameTexture
+	case weaker < minTexture, maxLoss*weaker < max(ss, tt), correlates(weakCorrelation):
+		return best, noTexture
 	}
 	return best, otherTexture
 }

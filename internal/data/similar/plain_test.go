@@ -12,11 +12,11 @@ import (
 	"convoy/internal/data/resize"
 )
 
-// sea returns a tile with a faint swell and faint grain. All tiles have the same mean brightness.
+// sea returns a tile with a faint swell and faint grain. The tiles have four mean brightnesses.
 func sea(seed uint64) resize.Planes {
 	random, swell := rand.New(rand.NewPCG(seed, 2)), resize.Planes{Pixels: make([]byte, 16*16), Channels: 1, Height: 16, Width: 16}
 	for i := range swell.Pixels {
-		swell.Pixels[i] = byte(60 + random.IntN(4))
+		swell.Pixels[i] = byte(60 + int(seed%4) + random.IntN(4))
 	}
 	m := resized(swell, 64, 64)
 	for i := range m.Pixels {

@@ -70,11 +70,19 @@ func Compare(ctx context.Context, set dataset.Set, prints []similar.Print, advan
 	}, advance)
 }
 
-// CopiesOf returns the dataset.Examples.Copies of each split.
-func CopiesOf(found similar.Groups, counts dataset.Counts) map[string][]dataset.Copy {
+// CopiesOf returns the dataset.Examples.Copies of each split. labels has those of all examples, and exclusive says
+// that each is one class.
+func CopiesOf(found similar.Groups, counts dataset.Counts, labels []int32, exclusive bool) map[string][]dataset.Copy {
 	all, copies := make([]dataset.Copy, counts.All()), map[string][]dataset.Copy{}
 	for at := range all {
 		all[at] = dataset.Copy{Equal: found.Equal[at], Near: found.Near[at]}
+	}
+	classSize := classSizes(labels, exclusive)
+	for _, chain := range chainsOf(found.Near) {
+		chained := len(chain) > max(wholeChain, classSize(chain)/unitsOfClass)
+		for _, at := range chain {
+			all[at].Chained = chained
+		}
 	}
 	for _, name := range dataset.Splits {
 		copies[name] = slices.Clip(all[counts.Start(name):][:counts.Len(name)])
@@ -90,6 +98,16 @@ func FirstCopies(copies []dataset.Copy) []int32 {
 // FirstDuplicates is FirstCopies for exact duplicates.
 func FirstDuplicates(copies []dataset.Copy) []int32 {
 	return firstBy(copies, func(c dataset.Copy) int32 { return c.Equal })
+}
+
+// firstSureCopies is FirstCopies, but in too long a chain only for exact duplicates.
+func firstSureCopies(copies []dataset.Copy) []int32 {
+	return firstBy(copies, func(c dataset.Copy) int32 {
+		if c.Chained {
+			return c.Equal // which is in the same chain, and so is no other chain's number
+		}
+		return c.Near
+	})
 }
 
 // firstBy returns for each example the first one with the same number.

@@ -21,7 +21,7 @@ type Leak uint8
 
 // These are the ways.
 const (
-	Copied  Leak = 1 << iota // it is a duplicate or a near-duplicate of one
+	Copied  Leak = 1 << iota // it is a duplicate or a near-duplicate of one, unless all images look alike
 	Grouped                  // it is in a given group with one
 )
 
@@ -36,7 +36,7 @@ func Leaks(n dataset.Counts, groupings []Grouping, files []string, copies []data
 			}
 		}
 	}
-	mark(FirstCopies(copies), Copied)
+	mark(firstSureCopies(copies), Copied)
 	for _, g := range groupings {
 		if g.Given {
 			mark(g.First(files), Grouped)

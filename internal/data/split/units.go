@@ -71,14 +71,10 @@ func unitsOf(set dataset.Set, groupings []Grouping, whole int) Units {
 	if distinct(u.First) == n { // with groups, one blank image in each would join them all
 		u.First = FirstDuplicates(copies)
 	}
-	classSize := func(int32) int { return n }
-	if set.Targets.Exclusive() {
-		sizes := ClassSizes(set, dataset.Train)
-		classSize = func(i int32) int { return sizes[set.Train.Labels[i]] }
-	}
+	classSize := classSizes(set.Train.Labels, set.Targets.Exclusive())
 	f := newForest(u.First)
 	for _, chain := range chainsOf(FirstCopies(copies)) {
-		class := slices.Max(lists.Map(chain, classSize))
+		class := classSize(chain)
 		limit := max(whole, class/unitsOfClass)
 		if units, examples := f.count(chain); units > 1 && examples > limit {
 			u.Cut, limit = u.Cut+len(chain), class/piecesOfClass
@@ -91,6 +87,21 @@ func unitsOf(set dataset.Set, groupings []Grouping, whole int) Units {
 		u.First[i] = f.root(int32(i))
 	}
 	return u
+}
+
+// classSizes returns a function that gives the size of the largest class among some examples. Unless each label is one
+// class, all examples count as one.
+func classSizes(labels []int32, exclusive bool) func(examples []int32) int {
+	if !exclusive || len(labels) == 0 {
+		return func([]int32) int { return len(labels) }
+	}
+	sizes := make([]int, slices.Max(labels)+1)
+	for _, label := range labels {
+		sizes[label]++
+	}
+	return func(examples []int32) int {
+		return slices.Max(lists.Map(examples, func(i int32) int { return sizes[labels[i]] }))
+	}
 }
 
 // chainsOf returns the members of each group of several examples, the smallest group first.
