@@ -140,7 +140,7 @@ func TestTwoPatients(t *testing.T) {
 	if _, places := splitsOf(t, set); places != 2 || set.Manifest.Test != 10 {
 		t.Errorf("2 patients in %d places, %d test images", places, set.Manifest.Test)
 	}
-	datafiles.CheckError(t, core.CheckTestable(open(func(i int) int { return i / 10 })), []string{"patient_id", "2 groups", "--group-column none"})
+	datafiles.CheckError(t, refusal(t, open(func(i int) int { return i / 10 })), []string{"patient_id", "2 groups", "--group-column none"})
 }
 
 func TestLongChainsAreCut(t *testing.T) {
@@ -153,7 +153,7 @@ func TestLongChainsAreCut(t *testing.T) {
 		files[fmt.Sprintf("%d/%03d.png", i/100, i)] = datafiles.PNG(t, m)
 		own[fmt.Sprintf("%s/%d/%03d.png", []string{Test, Train}[min(i%10, 1)], i/100, i)] = datafiles.PNG(t, m)
 	}
-	if set := mustStream(t, datafiles.Write(t, own), Options{}); set.CountNearDuplicates(t.Context(), nil) != nil || core.CheckTestable(set) != nil || set.Leaks.Near.Test != 20 {
+	if set := mustStream(t, datafiles.Write(t, own), Options{}); set.CountNearDuplicates(t.Context(), nil) != nil || set.Manifest.Test != 20 || set.Leaks.Near.Test != 20 {
 		t.Errorf("its own splits have %+v, notes %q", set.Leaks.Near, set.Notes)
 	}
 	set := mustStream(t, datafiles.Write(t, files), Options{Val: 1_000})
@@ -203,7 +203,11 @@ func TestOwnSplitsLoseOnlyTheirLeaks(t *testing.T) {
 
 func TestOwnSplitsOfTheSamePatients(t *testing.T) {
 	dir := patients(t, true)
-	datafiles.CheckError(t, core.CheckTestable(mustStream(t, dir, Options{})), []string{"no test figure", "every test image", "patient_id", "--group-column none"})
+	set, err := core.ForJob(t.Context(), mustStream(t, dir, Options{}), nil)
+	if err != nil || set.Manifest.Train != 80 || set.Manifest.Test != 0 || core.AccountOf(set).LeftOut[core.LeakedTest] != 40 {
+		t.Fatalf("%+v; %v", set, err)
+	}
+	datafiles.CheckError(t, fmt.Errorf("%v", set.Warnings), []string{"no test figure", "every test image", "patient_id", "--group-column none"})
 	if set := mustStream(t, dir, Options{Table: job.Table{GroupColumn: job.TableNone}}); set.Manifest.Test != 40 {
 		t.Errorf("%d test images without groups", set.Manifest.Test)
 	}

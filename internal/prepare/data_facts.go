@@ -88,11 +88,12 @@ func (s *setReader) gatherSplits(ctx context.Context, r *resolve.Resolution) err
 	if err != nil {
 		return err
 	}
-	if s.set, err = s.applyLineages(ctx, &f, s.set, s.lineage); err != nil {
-		return err
+	scorable, err := core.ForJob(ctx, s.set, s.progress())
+	if s.endProgress(); err != nil {
+		return cmp.Or(ctx.Err(), failure.Usage(errors.Join(err, s.set.Close())))
 	}
-	if err := core.CheckTestable(s.set); err != nil {
-		return failure.Usage(errors.Join(err, s.set.Close()))
+	if s.set, err = s.applyLineages(ctx, &f, scorable, s.lineage); err != nil {
+		return err
 	}
 	r.Facts.Splits = s.describe(f)
 	return nil

@@ -91,7 +91,7 @@ func testStoredRuns(t *testing.T, old *release, networkFlags string) string {
 		return parse(t, command(old.programs, line+"before"))
 	})
 	command(now, "data verify set")
-	// All its pictures are equal, which a new job would refuse.
+	// All its pictures are equal, so a new job would leave out its test images.
 	if got := parse(t, command(now, line+"now --set data.copies=ignore")); got.Digest != before.Digest || got.Digest == "" {
 		t.Errorf("the imported set gave %s and gives %s", before.Digest, got.Digest)
 	}

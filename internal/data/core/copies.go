@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -183,14 +184,26 @@ func (s *Set) hasLeaks(o Options) bool {
 	return !s.Manifest.TrainAll && slices.ContainsFunc(leaks, func(l split.Leak) bool { return l != 0 })
 }
 
-// CheckTestable returns an error that says why a job cannot measure anything on a set, if all images of a split
-// that it holds out depend on the training.
-func CheckTestable(s *Set) error {
+// NoticeLeaksLeftOut names the caution about the images of a set's own splits that no figure counts.
+const NoticeLeaksLeftOut = split.NoticeLeaksLeftOut
+
+// ForJob returns a set whose held-out images a job may score. If all its own test images depend on the training, the
+// result has none, and a caution says why. It is an error if no independent images could be set aside. The result
+// replaces s. p may be nil.
+func ForJob(ctx context.Context, s *Set, p Progress) (*Set, error) {
 	if s.untestable == nil {
-		return nil
+		return s, nil
 	}
-	windowed := s.Manifest.Values.Intensity != job.Intensity{}
-	return fmt.Errorf("%s: %w%s", s.Manifest.Title(), s.untestable, text.If(windowed, "; if the intensity window has made the images blank, set another with --intensity"))
+	leaks, own := errors.AsType[split.OnlyLeaks](s.untestable)
+	if !own {
+		windowed := s.Manifest.Values.Intensity != job.Intensity{}
+		return nil, fmt.Errorf("%s: %w%s", s.Manifest.Title(), s.untestable, text.If(windowed, "; if the intensity window has made the images blank, set another with --intensity"))
+	}
+	without, err := s.withTests(ctx, nil, dataset.LeakedTest, p)
+	if err == nil {
+		Tell(without, leaks.Notice)
+	}
+	return without, err
 }
 
 // WithCopies returns g, the groups of s, with each image joined to its copies. With heldOut it compares only the

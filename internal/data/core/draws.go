@@ -38,12 +38,6 @@ func TrainingIn(s *Set, epoch int) Split {
 // StoredExamples returns the number of examples in the shards of all splits, including the further draws.
 func StoredExamples(m Manifest) int { return m.counts().All() + m.Len(DrawsSplit) }
 
-// withoutDraws returns the manifest without the shards of the further draws.
-func (m Manifest) withoutDraws() Manifest {
-	m.Draws, m.Shards = 0, slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == DrawsSplit })
-	return m
-}
-
 // firstShardIn returns the index of the first shard of the draw that an epoch trains on.
 func (m *Manifest) firstShardIn(epoch int) int {
 	split, first := TrainingPlace(m, epoch)

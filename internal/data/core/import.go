@@ -39,7 +39,7 @@ func WriteFiles(ctx context.Context, name string, read Reader, out Destination, 
 	set := &Set{Manifest: m}
 	s.explain(set)
 	if s.untestable != nil {
-		Tell(set, notice.Cautionf("untestable", "jobs will refuse this set: %v", s.untestable))
+		Tell(set, notice.Cautionf("untestable", "no job can measure a model on this set: %v", s.untestable))
 	}
 	if err = out.Finish(storedName(store.Manifests, m.Digest()), m.Canonical()); err != nil {
 		return Imported{}, err

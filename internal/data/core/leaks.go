@@ -29,10 +29,7 @@ func (m Manifest) setAside(n Duplicates) bool {
 	return n.Test > 0 && m.Validation != nil || n.Val > 0 && m.ValAside != nil
 }
 
-// spread returns the place of the k-th of n examples that are spread evenly over all.
-func spread(k, n, all int) int { return int(int64(k) * int64(all) / int64(n)) }
-
-// eachImage calls see for n images that are spread evenly over a split, on all cores.
+// eachImage calls see for the first n images of a split, on all cores.
 func (s *Set) eachImage(ctx context.Context, split string, n int, advance func(int), see func(k int, image resize.Planes, label int) error) error {
 	const run = 128 // images that a goroutine reads in order
 	from, cores := s.Split(split), n
@@ -42,7 +39,7 @@ func (s *Set) eachImage(ctx context.Context, split string, n int, advance func(i
 	return threads.ForRanges(ctx, n, run, cores, func(first, end int) (err error) {
 		var p Photo
 		for k := first; k < end && err == nil; k++ {
-			label := ReadImage(s, from, spread(k, n, from.Len()), &p)
+			label := ReadImage(s, from, k, &p)
 			err = see(k, p.planes(s.Manifest.Channels), label)
 		}
 		advance(end - first)

@@ -13,11 +13,17 @@ import (
 // all train instead. The set then has no test split, and its job no test figure. The result replaces s. p may be nil.
 func WithoutSeenTests(ctx context.Context, s *Set, trained func(i int) bool, p Progress) (*Set, error) {
 	s = Labelled(s)
-	m := s.Manifest
-	unseen := indexes(m.Test, func(i int) bool { return !trained(i) })
-	if len(unseen) == m.Test {
+	unseen := indexes(s.Manifest.Test, func(i int) bool { return !trained(i) })
+	if len(unseen) == s.Manifest.Test {
 		return s, nil
 	}
+	return s.withTests(ctx, unseen, dataset.SeenTest, p)
+}
+
+// withTests returns the labelled examples of s with only some of its test examples. reason is for the others.
+func (s *Set) withTests(ctx context.Context, kept []int, reason string, p Progress) (*Set, error) {
+	s = Labelled(s)
+	m := s.Manifest
 	d := Options{Rules: s.rules}.divider()
 	d.Regrouped, d.Separated, d.Groupings, d.Roles = s.Regrouped, s.separated, s.groupings, maps.Clone(s.roles)
 	var err error
@@ -27,11 +33,11 @@ func WithoutSeenTests(ctx context.Context, s *Set, trained func(i int) bool, p P
 	if d.Files.Draws, err = s.furtherDraws(ctx); err != nil {
 		return nil, err
 	}
-	if len(unseen) == 0 && m.Validation != nil && m.Draws == 0 && m.Folds == 0 {
+	if len(kept) == 0 && m.Validation != nil && m.Draws == 0 && m.Folds == 0 {
 		d.Recall(Test)
 		m.Validation = nil
 	} else {
-		d.KeepOnly(Test, unseen, dataset.SeenTest)
+		d.KeepOnly(Test, kept, reason)
 	}
 	without, err := newSharder(ctx, m, d, p)
 	if err != nil {

@@ -1,7 +1,6 @@
 package split
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -48,6 +47,14 @@ func Leaks(n dataset.Counts, groupings []Grouping, files []string, copies []data
 // IgnoreCopies is the flag that treats copies as independent images.
 const IgnoreCopies = "--set data.copies=" + job.CopiesIgnore
 
+// NoticeLeaksLeftOut names the caution about the examples that LeaveOutLeaks finds.
+const NoticeLeaksLeftOut = "leaks_left_out"
+
+// OnlyLeaks is the Divider.Untestable of a set whose own test examples all depend on the training.
+type OnlyLeaks struct{ notice.Notice }
+
+func (e OnlyLeaks) Error() string { return e.String() }
+
 // LeaveOutLeaks takes the examples that depend on the training out of the validation and test splits, which
 // must be the set's own. If no test example would be left, it only sets d.Untestable.
 func (d *Divider) LeaveOutLeaks() {
@@ -76,9 +83,9 @@ func (d *Divider) LeaveOutLeaks() {
 		}
 		how, remedy := d.explain(ways)
 		if kept == nil && held.name == dataset.Test {
-			d.Untestable = fmt.Errorf("no test figure can be measured, because every test image, such as %s, is %s: add independent test images, or merge the splits so that a test split is set aside; %s",
-				printable.Text(names[0]), how, remedy)
-			return
+			d.Untestable = OnlyLeaks{notice.Cautionf(NoticeLeaksLeftOut, "there is no test figure, because every test image, such as %s, is %s", printable.Text(names[0]), how).
+				Advise("add independent test images, or merge the splits so that a test split is set aside; %s", remedy)}
+			continue
 		}
 		set.Notes = append(slices.Clip(set.Notes), notice.Notef(held.reason, "the %s figures leave out %d of the %d %[1]s images, such as %[4]s: each is %s",
 			held.noun, len(names), n.Len(held.name), printable.Text(names[0]), how).Advise("%s", remedy))

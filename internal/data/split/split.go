@@ -52,7 +52,7 @@ type Divider struct {
 	// Separated means that the current rules have drawn or checked all splits, so no leak is left to avoid.
 	Separated bool
 	// Untestable says why no held-out example can be independent of the training, or is nil. The splits then leak.
-	// Such a set can be read and stored, but a job must refuse it.
+	// Such a set can be read and stored, but a job must not score it.
 	Untestable error
 }
 

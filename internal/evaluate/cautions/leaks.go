@@ -27,7 +27,7 @@ const (
 	TaughtBefore  = "teacher_trained"  // they have trained the teacher, or may have
 
 	// LeaksLeftOut says that the figures leave out such images of the set's own splits.
-	LeaksLeftOut = "leaks_left_out"
+	LeaksLeftOut = core.NoticeLeaksLeftOut
 
 	TestedOnTraining = "tested_on_training" // the job held nothing out, so they are training examples
 )
@@ -75,6 +75,9 @@ func (e Evaluated) leaksLeftOut() []Caution {
 	d, val, test := e.Recipe.Data, leaked(core.LeakedValidation), leaked(core.LeakedTest)
 	if d.ValShare > 0 { // no image of the set's own validation split was left, so another was drawn
 		d.Val = 0
+	}
+	if d.Test == 0 { // a caution about the inputs says why
+		test = 0
 	}
 	parts := slices.Concat(affected(test, d.Test+int(test), "test images"), affected(val, d.Val+int(val), "validation images"))
 	if parts == nil {
