@@ -70,8 +70,8 @@ func TestDuplicatesOnOneSideKeepTheDigest(t *testing.T) {
 	}
 }
 
-// refusal returns why a job cannot use a set, or nil.
-func refusal(t *testing.T, set *Set) error {
+// whyUntestable returns why a job cannot use a set, or nil.
+func whyUntestable(t *testing.T, set *Set) error {
 	_, err := core.ForJob(t.Context(), set, nil)
 	return err
 }
@@ -79,9 +79,9 @@ func refusal(t *testing.T, set *Set) error {
 func TestOnlyDuplicates(t *testing.T) {
 	a, b := datafiles.Grey(t, 1, 1, 1), datafiles.Grey(t, 1, 1, 2)
 	dir := datafiles.Write(t, map[string][]byte{"a/1.png": a, "a/2.png": a, "b/1.png": b, "b/2.png": b})
-	datafiles.CheckError(t, refusal(t, mustStream(t, dir, Options{})), []string{"copies of 2 pictures", "data.copies=ignore"})
+	datafiles.CheckError(t, whyUntestable(t, mustStream(t, dir, Options{})), []string{"copies of 2 pictures", "data.copies=ignore"})
 	for _, o := range []Options{{IgnoreDuplicates: true}, {Rules: job.FirstDataRules}} {
-		if set := mustStream(t, dir, o); set.Regrouped || set.Duplicates.Test != 2 || refusal(t, set) != nil {
+		if set := mustStream(t, dir, o); set.Regrouped || set.Duplicates.Test != 2 || whyUntestable(t, set) != nil {
 			t.Errorf("regrouped %t with copies %+v, want both test images to count as copies", set.Regrouped, set.Duplicates)
 		}
 	}

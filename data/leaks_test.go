@@ -140,7 +140,7 @@ func TestTwoPatients(t *testing.T) {
 	if _, places := splitsOf(t, set); places != 2 || set.Manifest.Test != 10 {
 		t.Errorf("2 patients in %d places, %d test images", places, set.Manifest.Test)
 	}
-	datafiles.CheckError(t, refusal(t, open(func(i int) int { return i / 10 })), []string{"patient_id", "2 groups", "--group-column none"})
+	datafiles.CheckError(t, whyUntestable(t, open(func(i int) int { return i / 10 })), []string{"patient_id", "2 groups", "--group-column none"})
 }
 
 func TestLongChainsAreCut(t *testing.T) {

@@ -133,6 +133,9 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 	var versions *reading.Ambiguity
 	if e.mayHaveOthers(s) {
 		_, kinds := s.partners()
+		if areTurnedCopies(kinds) {
+			return nil
+		}
 		versions = suspectKinds("channels or versions of the same images", kinds, true)
 		if versions != nil { // a row for each case is meant to label its views
 			versions.Remote = len(s.tables) > 0 && s.tables[0].keyed != nil && areViews(kinds)

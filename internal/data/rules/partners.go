@@ -83,6 +83,18 @@ func areViews(versions []*kind) bool {
 	})
 }
 
+// turnWords mark a copy that was rotated or mirrored.
+var turnWords = words(setOf(strings.Fields("turned rotated rotation rot flipped flip hflip vflip mirrored")))
+
+// areTurnedCopies reports whether the names of all versions of images, but for the originals, say that they were turned.
+// Those are examples like their originals, and stay in one split with them.
+func areTurnedCopies(versions []*kind) bool {
+	turned := lists.Where(versions, func(k *kind) bool {
+		return slices.ContainsFunc(dataset.WordsOf(filepath.Base(k.first)), func(word string) bool { return turnWords[word] })
+	})
+	return turned != nil && len(turned) >= len(versions)-1 && areViews(versions)
+}
+
 // mayHaveOthers reports whether s may have images that are no examples.
 func (e *evidence) mayHaveOthers(s *listing) bool { return !s.byRows() && !e.at.Tree.Excluded.Complete }
 
