@@ -57,7 +57,7 @@ func TestPlainCopiesAreFound(t *testing.T) {
 }
 
 func TestErasedTexturesAreUndecided(t *testing.T) {
-	images := []resize.Planes{sea(1), savedAgain(t, sea(1), 35), landscape(1)}
+	images := []resize.Planes{sea(4), savedAgain(t, sea(4), 20), landscape(1)}
 	groups, err := Find(t.Context(), named(images...).Prints, make([]int32, 3), func(i int) (resize.Planes, error) { return images[i], nil }, func(int) {})
 	if err != nil || groups.Undecided != 2 || !slices.Equal(groups.Near, []int32{0, 1, 2}) {
 		t.Errorf("%+v; %v", groups, err)
