@@ -39,6 +39,10 @@ var clip = func() (t [1024]byte) {
 func (p *component) draw(b *block, y, x int) {
 	stride := p.stride()
 	out := p.pixels[(y*stride+x)*p.side:]
+	if p.roundsLikeGo {
+		inverseLikeGo(out, stride, b)
+		return
+	}
 	b[0] += 128<<3 + 4 // every pixel gets an eighth of it: the middle grey, and a half for rounding
 	switch p.side {
 	case 8:

@@ -43,8 +43,9 @@ const maxScans = 100
 type decoder struct {
 	rest []byte   // of the file
 	kept [][]byte // the parts before it, without metadata
-	// anyFrame admits all colours and all subsampling. Such a file can be checked, but not painted.
+	// anyFrame admits all colours and all subsampling. Such a file can be checked or give its components, but not be painted.
 	anyFrame bool
+	labels
 
 	frame
 	quantisers [4][64]int32 // row by row
@@ -55,6 +56,15 @@ type decoder struct {
 	memory     [maxComponents]component
 	bits       reader
 	chroma     []byte // a row of each, at full width
+}
+
+// labels are what a file says about its colours, and about its restarts.
+type labels struct {
+	jfif, adobe    bool // it has these segments
+	adobeTransform byte
+	// restartsInOneComponent is set by a scan of a single component that has several blocks in a unit, if the file has
+	// restarts. image/jpeg miscounts their intervals, so such files have libjpeg's pixels in sets of raw pixels too.
+	restartsInOneComponent bool
 }
 
 // frame is what a file says about its image as a whole.
@@ -72,6 +82,7 @@ type component struct {
 	rows, columns extent
 	side          int  // of a decoded block in pixels: 8, or 4, 2 or 1 for a reduced image
 	seen          bool // in a scan
+	roundsLikeGo  bool // see DecodeComponents
 	steps         [64]int32
 	pixels        []byte
 	coefficients  [][64]int16 // of a progressive file
@@ -183,7 +194,7 @@ func (d *decoder) open(file []byte) error {
 		return errDamaged
 	}
 	d.rest, d.kept, d.components, d.interval = file[2:], append(d.kept[:0], file[:2]), nil, 0
-	d.quantisers = [4][64]int32{}
+	d.quantisers, d.labels = [4][64]int32{}, labels{}
 	for i := range 8 {
 		d.tables[i/4][i%4].defined = false
 	}
@@ -211,8 +222,14 @@ func (d *decoder) readTables() (byte, error) {
 			err = d.readQuantisers(b)
 		case marker == markInterval && len(b) == 2:
 			d.interval = number(b)
-		case marker < markMetadata, !d.anyFrame && marker == markAdobe && len(b) >= 12 && string(b[:5]) == "Adobe" && b[11] != 1: // not YCbCr
+		case marker < markMetadata:
 			err = errUnusual
+		case marker == markMetadata && len(b) >= 5:
+			d.jfif = string(b[:5]) == "JFIF\x00"
+		case marker == markAdobe && len(b) >= 12 && string(b[:5]) == "Adobe":
+			if d.adobe, d.adobeTransform = true, b[11]; !d.anyFrame && d.adobeTransform != 1 { // not YCbCr
+				err = errUnusual
+			}
 		}
 		if err != nil {
 			return 0, err
@@ -233,7 +250,7 @@ func (d *decoder) setFrame(marker byte, b []byte, remaining int) (err error) {
 	d.components = d.memory[:d.channels]
 	for i := range d.components {
 		p := &d.components[i]
-		p.id, p.quantiser, p.side, p.seen = b[6+3*i], b[8+3*i]&3, 8, false
+		p.id, p.quantiser, p.side, p.seen, p.roundsLikeGo = b[6+3*i], b[8+3*i]&3, 8, false, false
 		down, across := sampling(b, i)
 		if min(down, across) == 0 || d.down%down != 0 || d.across%across != 0 {
 			return errUnusual

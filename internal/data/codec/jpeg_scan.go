@@ -72,6 +72,7 @@ func (d *decoder) decodeScan() error {
 	down, across := p.rows.blocks/p.rows.unit, p.columns.blocks/p.columns.unit
 	if s.count == 1 { // a unit is one block, and none lies outside the image
 		down, across = p.rows.pixels(1), p.columns.pixels(1)
+		d.restartsInOneComponent = d.restartsInOneComponent || d.interval > 0 && p.rows.unit*p.columns.unit > 1
 	}
 	for n := range down * across {
 		if n == 0 || d.interval > 0 && n%d.interval == 0 {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"image"
 	"image/color"
+	"image/jpeg"
 	"io"
 	"slices"
 
@@ -109,7 +110,7 @@ func (j *jpegFrame) start(f file, at int64, marker byte) error {
 }
 
 // extraBytes is for Header. A component has three bytes, of which the second has its sampling factors.
-// The decoder holds an int32 for each sample of a progressive file, and copies the planes of CMYK.
+// image/jpeg holds an int32 for each sample of a progressive file, and copies the planes of CMYK.
 func (j *jpegFrame) extraBytes(components []byte, progressive bool) int64 {
 	var blocks, most int64 = 0, 1 // in a unit of the stream: of all components, and of the largest
 	for i := 1; i < len(components); i += 3 {
@@ -137,18 +138,6 @@ func decodeJPEG(content []byte) (image.Image, error) {
 	return readJPEG(content)
 }
 
-// decodeStrictly decodes with the copy of Go 1.27's image/jpeg in the files jpeg_go_*.go. Go's releases change the pixels of
-// that package and the files that it accepts, and both decide the digests of sets. So never update the copy.
-func decodeStrictly(content []byte) (image.Image, error) {
-	return new(jpegDecoder).decode(bytes.NewReader(content))
-}
-
-// NeedsMending reports whether Decode can read a JPEG file only after mending it, if at all.
-func NeedsMending(content []byte) bool {
-	_, err := decodeStrictly(content)
-	return err != nil
-}
-
 // jfifToRGB converts a colour as JFIF defines it, with 16 bits behind the point. It rounds as Go 1.27's color.YCbCrToRGB does.
 func jfifToRGB(c color.YCbCr) (r, g, b uint8) {
 	y, cb, cr := int32(c.Y)*0x10101, int32(c.Cb)-128, int32(c.Cr)-128
@@ -156,19 +145,52 @@ func jfifToRGB(c color.YCbCr) (r, g, b uint8) {
 	return clamp(y + 91881*cr), clamp(y - 22554*cb - 46802*cr), clamp(y + 116130*cb)
 }
 
-// readJPEG decodes a file. It mends a file that is complete, but not as the standard says.
+// decodeStandard decodes a file that follows the standard. Its pixels do not depend on Go's version.
+func decodeStandard(content []byte) (image.Image, error) {
+	var p resize.Planes
+	colours, err := new(codec.Codec).DecodeComponents(&p, content)
+	if err != nil {
+		return nil, err
+	}
+	at := image.Rect(0, 0, p.Width, p.Height)
+	switch colours {
+	case codec.Grey, codec.RGB:
+		return p.Image(), nil
+	case codec.YCbCr:
+		return &image.YCbCr{Y: p.Plane(0), Cb: p.Plane(1), Cr: p.Plane(2), YStride: p.Width, CStride: p.Width, SubsampleRatio: image.YCbCrSubsampleRatio444, Rect: at}, nil
+	}
+	m, first, second, third := image.NewCMYK(at), p.Plane(0), p.Plane(1), p.Plane(2)
+	for i, black := range p.Plane(3) {
+		ink := (*[4]byte)(m.Pix[4*i:])
+		*ink = [4]byte{255 - first[i], 255 - second[i], 255 - third[i], 255 - black}
+		if colours == codec.YCCK {
+			ink[0], ink[1], ink[2] = jfifToRGB(color.YCbCr{Y: first[i], Cb: second[i], Cr: third[i]})
+		}
+	}
+	return m, nil
+}
+
+// decodeLeniently leaves a file that bends the standard to image/jpeg, which accepts some and says what is wrong with the others.
+func decodeLeniently(content []byte) (image.Image, error) {
+	if m, err := decodeStandard(content); err == nil {
+		return m, nil
+	}
+	return jpeg.Decode(bytes.NewReader(content))
+}
+
+// readJPEG decodes a file. It mends one that is complete, but not as the standard says.
 func readJPEG(content []byte) (image.Image, error) {
-	m, err := decodeStrictly(content)
+	m, err := decodeLeniently(content)
 	if err != nil {
 		m, err = readMended(content, err)
 	}
-	if rare, is := errors.AsType[jpegUnsupportedError](err); is {
+	if rare, is := errors.AsType[jpeg.UnsupportedError](err); is {
 		return nil, convert(fmt.Sprintf("JPEG of a rare kind (%s)", string(rare)))
 	}
 	return m, err
 }
 
-// readMended decodes a file that decodeStrictly has refused.
+// readMended decodes a file that image/jpeg has refused.
 func readMended(content []byte, refused error) (image.Image, error) {
 	c := new(codec.Codec)
 	mended, err := c.Mend(content)
@@ -177,15 +199,15 @@ func readMended(content []byte, refused error) (image.Image, error) {
 	} else if err != nil {
 		return nil, refused
 	}
-	m, err := decodeStrictly(mended)
-	// decodeStrictly miscounts restart intervals in scans of one component, which progressive files have.
+	m, err := decodeLeniently(mended)
+	// image/jpeg miscounts restart intervals in scans of one component, which progressive files have.
 	if p := new(resize.Planes); err != nil && c.DecodeJPEG(p, mended) == nil {
 		return p.Image(), nil
 	}
 	return m, err
 }
 
-// plainCMYK decodes CMYK values that are stored without inversion. The decoder
+// plainCMYK decodes CMYK values that are stored without inversion. image/jpeg
 // supports only files with Adobe's segment, in which the values are inverted.
 func plainCMYK(content []byte) (image.Image, error) {
 	m, err := readJPEG(withAdobe(content))

@@ -1,13 +1,14 @@
 package imagefile
 
 import (
+	"bytes"
 	"fmt"
-	"go/parser"
-	"go/token"
 	"hash/crc32"
+	"image"
+	"image/jpeg"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -40,21 +41,39 @@ func TestPixelsArePinned(t *testing.T) {
 	}
 }
 
-// TestNoReaderUsesLossyCodeOfGo keeps out the packages whose results Go's releases may change.
-func TestNoReaderUsesLossyCodeOfGo(t *testing.T) {
-	files, _ := filepath.Glob("../*/*.go") // the pattern is valid
-	for _, path := range files {
-		if strings.HasSuffix(path, "_test.go") || strings.Contains(path, "glyphgen") { // whose output is committed
-			continue
-		}
-		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
+// The sets and models of releases 1 to 8 have the pixels of image/jpeg. If a later Go changes those, only this test may go.
+func TestStandardFilesHaveThePixelsOfGo127(t *testing.T) {
+	files := map[string][]byte{}
+	paths, _ := filepath.Glob(filepath.Join("testdata", "pinned", "*.jpg")) // the pattern is valid
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, i := range f.Imports {
-			if i.Path.Value == `"image/jpeg"` || i.Path.Value == `"image/draw"` {
-				t.Errorf("%s imports %s", path, i.Path.Value)
-			}
+		files[path] = content
+	}
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range 100 {
+		noise := image.NewNRGBA(image.Rect(0, 0, 1+r.IntN(40), 1+r.IntN(40)))
+		for at := range noise.Pix {
+			noise.Pix[at] = byte(r.IntN(2)*255) | byte(r.IntN(256)*(i%2)) // black and white overshoot most
+		}
+		var content bytes.Buffer
+		if err := jpeg.Encode(&content, noise, &jpeg.Options{Quality: 1 + i}); err != nil {
+			t.Fatal(err)
+		}
+		files[fmt.Sprint("noise ", i)] = content.Bytes()
+	}
+	for name, content := range files {
+		got, errOwn := decodeStandard(content)
+		want, errGo := jpeg.Decode(bytes.NewReader(content))
+		if errOwn != nil || errGo != nil {
+			t.Fatalf("%s: %v, %v", name, errOwn, errGo)
+		}
+		a, _ := Of(got, Options{}) // both are opaque
+		b, _ := Of(want, Options{})
+		if !bytes.Equal(a.Pixels, b.Pixels) {
+			t.Errorf("%s has other pixels", name)
 		}
 	}
 }

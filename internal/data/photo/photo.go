@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"image/jpeg"
 	"math"
 	"sync"
 
@@ -153,13 +154,16 @@ func (c *work) read(dst *resize.Planes, file []byte, h imagefile.Header, on imag
 	return err
 }
 
-// orMended reports whether decode accepts a JPEG file, or else its mended form. A file that imagefile
+// orMended reports whether decode accepts a JPEG file, or else its mended form. A file that image/jpeg
 // reads as it is keeps that decoder's pixels, on which the digests of sets depend.
 func (c *work) orMended(file []byte, decode func(file []byte) error) bool {
 	if decode(file) == nil {
 		return true
 	}
-	if !codec.Bent(file) || !imagefile.NeedsMending(file) {
+	if !codec.Bent(file) {
+		return false
+	}
+	if _, err := jpeg.Decode(bytes.NewReader(file)); err == nil {
 		return false
 	}
 	mended, err := c.Mend(file)
