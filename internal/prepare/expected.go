@@ -137,7 +137,7 @@ func (c *itemCheck) check(e Expected) (mismatch error) {
 			}
 		}
 	}
-	if mismatch != nil || correction.Exclude || c.mayLeaveOut(e.Split) {
+	if mismatch != nil || correction.Exclude || c.mayLeaveOut(e.Split) || core.IsUnscored(c.Set, filepath.ToSlash(e.Name)) {
 		return mismatch
 	}
 	return fmt.Errorf("%s is not among the job's examples: leave out the settings that name other data", e.Name)

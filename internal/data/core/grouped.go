@@ -28,7 +28,7 @@ type Groups struct {
 
 	first     []int32 // for the examples of all splits, the first one of the group; may be nil
 	counts    dataset.Counts
-	name      func(file string) string // of a given pattern; may be nil
+	name      func(file string) string // of a pattern whose names mean the same in other sets; may be nil
 	hasCopies bool                     // WithCopies has compared all images
 }
 
@@ -112,7 +112,7 @@ func (s *Set) namedGroups() (Groups, error) {
 	for _, grouping := range groupings {
 		split.Connect(g.first, grouping.First(files))
 		flags, g.Suspected = append(flags, grouping.Flag()), g.Suspected || !grouping.Given
-		if grouping.Given && grouping.Pattern != "" {
+		if grouping.Given && grouping.Pattern != "" && (!grouping.Detected || personal.MatchString(files[0])) {
 			g.name, _ = reading.Pattern("--group-pattern", grouping.Pattern) // it has been checked; Of may know only this set
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,6 +23,11 @@ const ImageListHeader = "file,label,label_from,split,reason,fold,group,new"
 
 // splitsOfLeaks has the splits of the images that stay where the user has put them, although no figure counts them.
 var splitsOfLeaks = map[string]string{dataset.LeakedTest: Test, dataset.SeenTest: Test, dataset.LeakedValidation: "validation"}
+
+// IsUnscored reports whether a file is in one of a set's held-out splits, but is no example because it leaks.
+func IsUnscored(s *Set, file string) bool {
+	return slices.ContainsFunc(s.allLeftOut(), func(l LeftOut) bool { return splitsOfLeaks[l.Reason] != "" && slices.Contains(l.Files, file) })
+}
 
 // listedImage is a row of the list.
 type listedImage struct{ file, label, labelFrom, split, reason, fold, group, isNew string }

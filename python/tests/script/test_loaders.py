@@ -301,7 +301,7 @@ def test_the_table_of_a_dataset_shows_shared_patients():
     data.frame = pd.DataFrame({"patient_id": [f"P{k % 9}" for k in range(len(X))]})
     parts = random_split(data, [30, 10], torch.Generator().manual_seed(1))
     run = convoy.train(model=network(), data=[DataLoader(part, 8) for part in parts], epochs=1, threads=1)
-    assert "shared_groups" in [caution.kind for caution in run.cautions]
+    assert "leaks_left_out" in [caution.kind for caution in run.cautions]
 
 
 @pytest.mark.parametrize(

@@ -36,8 +36,10 @@ def saved(name, images=X):
     return files
 
 
-def shares_groups(run):
-    return "shared_groups" in [c["kind"] for c in run.cautions]
+def keeps_groups(run):
+    """Reports whether the run's images have groups, and each is in one split."""
+    listed = pd.read_csv(run.path / "images.csv")
+    return listed["group"].notna().all() and listed.groupby("group")["split"].nunique().max() == 1
 
 
 def written(*parts):
@@ -97,16 +99,16 @@ def test_memory_does_not_grow_with_the_examples():
 def test_patients_in_a_column_and_the_remedies():
     frame = pd.DataFrame({"file": list(X), "label": Y, "patient_id": np.arange(60) // 4})
     first = convoy.train(data=frame, out="a", **QUICK)
-    assert shares_groups(first)
+    assert keeps_groups(first)
     assert convoy.train(data=frame.assign(remark="seen"), out="a", **QUICK).job == first.job
-    for column in "patient_id", "none":
-        assert not shares_groups(convoy.train(data=frame, group_column=column, **QUICK))
+    assert convoy.train(data=frame, group_column="patient_id", **QUICK).digest == first.digest
+    assert not keeps_groups(convoy.train(data=frame, group_column="none", **QUICK))
 
 
 def test_patients_in_file_names():
     files = saved(lambda i: f"scans/patient{i // 4}_{i % 4}.png")
-    assert shares_groups(convoy.train(data=(files, Y), **QUICK))
-    assert not shares_groups(convoy.train(data=(files, Y), group_pattern="(patient[0-9]+)", **QUICK))
+    assert keeps_groups(convoy.train(data=(files, Y), **QUICK))
+    assert keeps_groups(convoy.train(data=(files, Y), group_pattern="(patient[0-9]+)", **QUICK))
 
 
 def test_listed_files_get_the_corrections_of_their_folder(capsys):
@@ -180,10 +182,10 @@ def test_a_loader_over_a_table_of_files(capsys):
 
     Path("set/convoy-corrections.csv").write_text("file,label\nant/0.png,cat\n")
     loader = torch.utils.data.DataLoader(Scans(), 10, shuffle=True)
-    assert shares_groups(convoy.train(data=loader, **QUICK))
+    assert keeps_groups(convoy.train(data=loader, **QUICK))
     assert "1 image relabelled" in capsys.readouterr().err
     run = convoy.train(data=loader, group_column="patient_id", folds=2, **QUICK | {"epochs": 20})
-    assert not shares_groups(run)
+    assert keeps_groups(run)
     assert run.suspects and all(files[s.position] == s.file for s in run.suspects)
 
 

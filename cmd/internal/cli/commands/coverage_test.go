@@ -44,27 +44,18 @@ func TestCoverageOfAGrowingSet(t *testing.T) {
 	t.Chdir(t.TempDir())
 	patientPhotos(t, "p/ant", 1, 0, 5)
 	patientPhotos(t, "p/bee", 2, 5, 10)
-	divided := covered(t, briefly+"p --folds 2 --out cv", "shared_groups")
-	covered(t, "job status cv", "shared_groups")
-	covered(t, "model eval cv", "shared_groups")
-	covered(t, "model eval cv --data p", "shared_groups")
-	says(t, 0, "job list cv", "the figures of cv leave out classes or images, or may be optimistic")
-	covered(t, briefly+"p --folds 2 --out old"+advisedFlags(divided[0]), "")
+	covered(t, briefly+"p --folds 2 --out old", "")
+	covered(t, "job status old", "")
 	says(t, 0, "model eval old --data p", "these are the pooled predictions of the folds")
-	says(t, 0, "model eval old --data p --precision fp32", "The network was trained on 30 of these 30 images")
+	says(t, 2, "model eval old --data p --precision fp32", "the model has seen all its images")
 	says(t, 0, "model export old --out alone.safetensors")
-	covered(t, "model eval alone.safetensors --data p --group-pattern (patient[0-9]+)", "trained_before")
+	says(t, 2, "model eval alone.safetensors --data p --group-pattern (patient[0-9]+)", "the model has seen all its images")
 	says(t, 0, "model calibrate alone.safetensors --data p --group-pattern (patient[0-9]+) --accept 1 --out fitted.safetensors", "trained on 30 of these 30 images")
-	says(t, 0, "job compare cv old", "pooled accuracy", "cv: Training examples share a group")
 
 	patientPhotos(t, "p/cow", 4, 10, 14)
 	glowing(t, "p/ant/patient0_3.png", 1, 8, 1)
 	glowing(t, "p/ant/patient20_0.png", 1, 8, 2)
-	grown := covered(t, "model eval old --data p", "trained_before shared_groups unknown_classes")
-	if grown[2].UnknownExamples != 12 || grown[2].Examples != 44 || !strings.Contains(grown[0].Text, "30 of these 32 images") ||
-		!strings.Contains(grown[0].Text, "On the other 2,") || grown[1].TestCopies != 1 {
-		t.Errorf("the grown folder: %+v", grown)
-	}
+	says(t, 0, "model eval old --data p", "30 trained or validated the model", "1 had a group in common with a training image")
 	says(t, 0, "model eval old --data p -o json", `note: The network does not know the class "cow"`)
 	untested := covered(t, briefly+"p --weights old --out new", "untested_classes")
 	if !strings.Contains(untested[0].Text, `"bee". The images of this class have trained the initial weights`) {

@@ -123,7 +123,7 @@ func TestCompareRespectsGroups(t *testing.T) {
 	trainQuickly(t, "--data set --folds 2 --out old"+pattern)
 	addPhotos(t, "set", 0, 24, 4, "blue")
 	trainQuickly(t, "--data set --folds 2 --out new")
-	says(t, 0, "model compare old new --data set", "old: held out by 2 folds, and 24 by its final model", "18, by `--group-pattern", "new model: Training examples share a group")
+	says(t, 0, "model compare old new --data set", "old: held out by 2 folds, and 24 by its final model", "18, by `--group-pattern")
 
 	addPhotos(t, "fresh", 100, 116, 4, "red", "green", "blue")
 	glowing(t, "fresh/red/red0_9.png", 1, 16, 999) // of a patient in the training set
@@ -134,12 +134,12 @@ func TestCompareRespectsGroups(t *testing.T) {
 		t.Errorf("without groups: %+v", j)
 	}
 	command(t, "job", "model", "old", "-o", "old.safetensors")
-	if j := comparison(t, "old.safetensors new --data fresh"); !j.Suspected || j.Groups != 13 || j.Verdict != "unclear" {
-		t.Errorf("with groups that nobody has named: %+v", j)
+	if j := comparison(t, "old.safetensors new --data fresh"); j.Suspected || j.Groups != 13 || j.Verdict != "unclear" {
+		t.Errorf("with detected groups: %+v", j)
 	}
 	addPhotos(t, "set", 100, 116, 4, "red", "green", "blue")
 	glowing(t, "set/red/red0_9.png", 1, 16, 999)
-	says(t, 0, "model compare new new --data set", "49 of 121 images", "the images seem to be grouped", "share a group, such as a patient, with 1 of the 49 images")
+	says(t, 0, "model compare new new --data set", "48 of 121 images", "1 had a group in common with a training image")
 
 	for i := range 8 {
 		glowing(t, fmt.Sprintf("copies/blue/%d.png", i), 4, 16, uint64(200+i%2))
