@@ -34,7 +34,7 @@ func parseKnownFaults(text string) (knownFaults, error) {
 		if err != nil || name != l.name() || l.Words != Real && l.Words != Nonsense || kind == "" {
 			return nil, fmt.Errorf("%q: want a seed, real or nonsense, a colon and a kind of fault", line)
 		} else if kind == misread {
-			return nil, fmt.Errorf("%q: a silent misreading must be mended", line)
+			return nil, fmt.Errorf("%q: a misreading must be mended", line)
 		}
 		known[name] = append(known[name], kind)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
+	"strings"
 
 	"convoy/data"
 	"convoy/internal/job/reading"
@@ -59,7 +61,16 @@ func Read(ctx context.Context, root string, r reading.Reading) Result {
 	if err != nil {
 		return stopOf(err)
 	}
-	return open(ctx, f)
+	result := open(ctx, f)
+	// Convoy may find groups in a layout, and then refuses its splits or leaves test images out. That is about leaks, and not
+	// about the reading.
+	refused := result.Questions == nil && strings.Contains(result.Stop, "--group-column none")
+	grouped := slices.ContainsFunc(result.Notes, func(note string) bool { return strings.Contains(note, "--group-column none") })
+	if r.GroupColumn == "" && r.GroupPattern == "" && (refused || grouped) {
+		r.GroupColumn = job.TableNone
+		return Read(ctx, root, r)
+	}
+	return result
 }
 
 // Resume opens the set of a run that has stored a Result's JobFile.

@@ -133,6 +133,12 @@ func (v *inventory) ask(ctx context.Context, open []*reading.Ambiguity) error {
 	return first
 }
 
+// doubtsSource reports whether it is open where the labels of s are.
+func (v *inventory) doubtsSource(ctx context.Context, s *listing) bool {
+	doubts, err := v.doubts(ctx, s)
+	return err != nil || slices.ContainsFunc(doubts, func(d *reading.Ambiguity) bool { return isAboutSource(d) && !d.Remote })
+}
+
 // isAboutSource reports whether the flags that confirm the usual reading of d name the source of the labels.
 func isAboutSource(d *reading.Ambiguity) bool {
 	confirm := d.Assumed().Add

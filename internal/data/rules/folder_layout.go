@@ -48,7 +48,6 @@ func findLayout(at tree.Location, top *tree.Folder, o dataset.Options) (*layout,
 		l.ambiguities = append(l.ambiguities, &reading.Ambiguity{
 			Question: "the folders of masks in " + l.Root + " are not used, but may be a class, since they do not have one file for each image",
 			Choices:  []reading.Choice{ownFolderIsClass, assume(foldersAreClasses)},
-			Remote:   true, // healthy tissue has no mask
 		})
 	}
 	if n := len(l.others); n > 0 {

@@ -169,14 +169,17 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 }
 
 // namesRival reports whether the parts that a pattern finds in the file names are about as likely to be the labels as
-// the class folders. Numbers that recur in the classes are mostly cameras, sites or counters.
+// the class folders. Numbers that recur in the classes are mostly cameras, sites or counters, unless the folders may be splits.
 func (e *evidence) namesRival(s *listing, pattern string) bool {
 	if len(s.tables) > 0 {
 		return false
 	}
-	parts := classesInNames(regexp.MustCompile(pattern), e.sampleNames(s.view())).counts()
-	areWords := !slices.ContainsFunc(slices.Collect(maps.Keys(parts)), hasDigit)
-	return e.areStorage(e.byFolder) || areWords && !e.o.Evaluates()
+	const mostNumbers = 20
+	parts := slices.Collect(maps.Keys(classesInNames(regexp.MustCompile(pattern), e.sampleNames(s.view())).counts()))
+	areWords := !slices.ContainsFunc(parts, hasDigit)
+	areFewNumbers := len(parts) <= mostNumbers && len(lists.Where(parts, sheet.IsNumber)) == len(parts)
+	foldersMayBeSplits := len(s.Classes) <= len(byNeed) && s.TestFolder == ""
+	return e.areStorage(e.byFolder) || (areWords || areFewNumbers && foldersMayBeSplits) && !e.o.Evaluates()
 }
 
 // sharedPart says that the part which a pattern finds in the file names recurs. Its example is two images of

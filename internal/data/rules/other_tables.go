@@ -8,6 +8,7 @@ import (
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/sheet"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -126,13 +127,24 @@ func (e *evidence) suspectOtherLabels(ctx context.Context, s *listing) *reading.
 // contests reports whether the table r is about as likely to have the labels as the source of s. That source is own,
 // or the folders if own is nil.
 func (e *evidence) contests(r, own *tableReading, s *listing) bool {
+	stem, _ := endingOf(filepath.Base(r.tables[0].path)) // labels.csv is plausible whatever its columns are
 	switch {
-	case r.claim < plausible || minor(r.size, len(s.Files)):
+	case minor(r.size, len(s.Files)), r.claim < plausible && (own != nil || !markingWords.spell(stem)):
 		return false
 	case own != nil:
-		return r.claim >= own.claim && r.relate(s.view()) < renamed
+		return (r.claim >= own.claim || r.hasWordsOf(s.Classes)) && r.relate(s.view()) < renamed
 	}
-	return !e.confirmsFolders()
+	mayNumberSplits := len(s.Classes) <= len(byNeed) && classnames.Numbers(s.Classes...) && r.claim < declared
+	return !e.confirmsFolders() || mayNumberSplits
+}
+
+// hasWordsOf reports whether most words in a column of r are those of some classes. Numbers may mean anything.
+func (r *tableReading) hasWordsOf(classes []string) bool {
+	known := setOf(labelWordsOf(classes...))
+	return slices.ContainsFunc(r.views, func(v columnView) bool {
+		words := labelWordsOf(v.column.Values...)
+		return most(len(lists.Where(words, func(w string) bool { return known[w] && !sheet.IsNumber(w) })), len(words))
+	})
 }
 
 // differsFromFolders reports whether the images of r lie in several folders that are not its classes.

@@ -312,7 +312,7 @@ func (e *evidence) suspectStrays(_ context.Context, s *listing) *reading.Ambigui
 	}
 	strays := found.where(func(string, *kind) bool { return true })
 	d := suspectKinds("figures or other images without a class", strays, false)
-	if d == nil || len(s.Classes)-len(strays) < 2 {
+	if d == nil || e.o.Whole && len(s.Classes)-len(strays) < 2 { // an examination would accept a single class
 		return nil
 	}
 	folders := e.top.ByPath()

@@ -201,7 +201,7 @@ func TestWhichFoldersOfSplitsStop(t *testing.T) {
 	}
 }
 
-// TestUnpairedMasksMayBeAClass: only a folder with one file for each image is left out without naming that reading.
+// TestUnpairedMasksMayBeAClass: only a folder with one file for each image is left out without a question.
 func TestUnpairedMasksMayBeAClass(t *testing.T) {
 	for files, want := range map[string]bool{"{pet}/raw/{n}.png; 0-8 {pet}/mask/{n}.png": true, "{pet}/raw/{n}.png; {pet}/mask/{n}.png": false} {
 		v := example{files: files}.inventory(t)
@@ -209,8 +209,8 @@ func TestUnpairedMasksMayBeAClass(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", files, err)
 		}
-		if _, err := v.settle(t.Context(), s); err != nil || strings.Contains(fmt.Sprint(s.Notes), "may be a class") != want {
-			t.Errorf("%s: %v, %v", files, s.Notes, err)
+		if _, err := v.settle(t.Context(), s); strings.Contains(fmt.Sprint(err), "may be a class") != want {
+			t.Errorf("%s: %v", files, err)
 		}
 	}
 }

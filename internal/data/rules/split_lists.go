@@ -200,7 +200,7 @@ func (v *inventory) withDocumentedSplits(ctx context.Context, s *listing) (*list
 	}
 	unused, source := e.possibleLists(s)
 	paths, flags := e.documentedSplits(ctx, s, unused)
-	if paths == nil {
+	if paths == nil || source.Path != "" && v.doubtsSource(ctx, s) { // that flag would answer the question unseen
 		return nil, reading.Reading{}
 	}
 	flags = source.With(flags)

@@ -78,6 +78,7 @@ func (l *layout) checkNested(f *tree.Folder, outer []*tree.Folder) []*tree.Folde
 		recurring := lists.Where(n.inner, func(c *tree.Folder) bool { return n.count[c.Name] > 1 })
 		stored := areNumbered(n.shared) && !n.mayBeSplits() && !areNumbered(namesOf(outer))
 		question, stops = "several folders hold folders called "+few(n.shared), most(totalOf(recurring), totalOf(n.nested)) && !minor(totalOf(recurring), f.Total) && !stored
+		likely = most(len(lists.Where(recurring, l.holdsClasses)), len(recurring)) // the classes may lie still deeper
 	case alone && (restAreFigures || l.holdsSplits(n.nested[0])): // a set in a repository
 		question, stops = fmt.Sprintf("only %s holds several folders, %s", n.nested[0].Name, few(namesOf(n.inner))), true
 	default:
