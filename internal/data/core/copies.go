@@ -152,7 +152,8 @@ func (s *Set) gatherEvidence(ctx context.Context, o Options, draws bool) error {
 	if s.Manifest.Builtin() { // the whole process shares it
 		return nil
 	}
-	if s.rules = o.Rules; o.Rules.First() || o.Whole {
+	s.rules = o.Rules
+	if o.Rules.First() || o.Whole {
 		return nil
 	}
 	if !s.separated && len(s.groupings) > 0 {

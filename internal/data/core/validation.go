@@ -94,7 +94,8 @@ func (s *Set) Divided(ctx context.Context, o Options) (*Set, error) {
 		without.Val, without.Manifest.Val, without.Duplicates.Val = nil, 0, 0
 		without.Manifest.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s Shard) bool { return s.Split == Val })
 		without.Leaks.Near.Val, without.Leaks.Trained.Val = 0, 0
-		if without.copies = maps.Clone(s.copies); s.copies != nil {
+		if s.copies != nil {
+			without.copies = maps.Clone(s.copies)
 			without.copies[Val] = nil
 		}
 		without.noteGroups()

@@ -72,7 +72,8 @@ func (d *Divider) LeaveOutLeaks() {
 		var names []string
 		var ways Leak
 		for i, leak := range all[n.Start(held.name):][:n.Len(held.name)] {
-			if ways |= leak; leak == 0 {
+			ways |= leak
+			if leak == 0 {
 				kept = append(kept, i)
 			} else {
 				names = append(names, nameOf(*held.examples, held.name, i))
