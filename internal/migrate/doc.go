@@ -6,6 +6,7 @@
 //
 //	migration         releases  what they stored
 //	IsRecord          1 to 3    a run's job.yaml without the key record
+//	DataRules         1 to 8    a run's job.yaml without the key data.rules
 //	Export            2         an exported model with an incomplete model card
 //	Ending            1 and 2   a job's last event as a sentence only
 //	Result            1 to 8    a run's result.json with old field names, or without its data set's sizes or its cautions' origins
@@ -19,6 +20,9 @@
 // cannot open a data set or a ledger. These readers of old data need more:
 //
 //   - ps/control replays the Raft logs of all versions.
+//   - Under job.FirstDataRules, the readers and splitters of internal/data give a recorded job its earlier examples:
+//     the files first_rules.go of the packages core, split and similar, and each use of DataRules.First.
+//   - The Python package's _torch/folder.py opens templates of modules that lack the modes of their layers.
 //   - internal/data/rules/replay.go finds the labels of a recorded job that does not name their source. Current
 //     records rely on it too.
 //   - internal/runs/backfill.go computes figures that a job's status lacks from its ledger and its data set.
