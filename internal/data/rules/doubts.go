@@ -110,6 +110,9 @@ func (v *inventory) asWarning(ctx context.Context, d *reading.Ambiguity, s *list
 // ask returns the first of some questions. A flag that names the source of the labels answers every question about that
 // source, and --exclude none every question about files to leave out. So such questions are never asked one by one.
 func (v *inventory) ask(ctx context.Context, open []*reading.Ambiguity) error {
+	if at := slices.IndexFunc(open, onlyExcludes); at > 0 && !isAboutSource(open[0]) { // a folder of masks also looks like a split
+		open[0], open[at] = open[at], open[0]
+	}
 	question, choices := open[0].Question, slices.Clip(open[0].Choices)
 	for _, d := range open[1:] {
 		if isAboutSource(open[0]) && isAboutSource(d) {
@@ -125,8 +128,7 @@ func (v *inventory) ask(ctx context.Context, open []*reading.Ambiguity) error {
 		return slices.ContainsFunc(open, func(d *reading.Ambiguity) bool { return d.Question == also.Question })
 	})
 	for _, d := range open[1:] {
-		onlyExcludes := !slices.ContainsFunc(d.Choices, func(c reading.Choice) bool { return c.Add != tree.Excluding(c.Add.Exclude) })
-		if onlyExcludes {
+		if onlyExcludes(d) {
 			first.Also = append(first.Also, &reading.Ambiguity{Question: d.Question, Choices: v.working(ctx, d.Choices, nil).kept})
 		}
 	}
@@ -143,6 +145,11 @@ func (v *inventory) doubtsSource(ctx context.Context, s *listing) bool {
 func isAboutSource(d *reading.Ambiguity) bool {
 	confirm := d.Assumed().Add
 	return confirm.Path != "" || confirm.LabelPattern != ""
+}
+
+// onlyExcludes reports whether --exclude alone makes each choice of d.
+func onlyExcludes(d *reading.Ambiguity) bool {
+	return !slices.ContainsFunc(d.Choices, func(c reading.Choice) bool { return c.Add != tree.Excluding(c.Add.Exclude) })
 }
 
 func besidesAssumed(d *reading.Ambiguity) []reading.Choice {

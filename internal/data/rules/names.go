@@ -169,7 +169,7 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 }
 
 // namesRival reports whether the parts that a pattern finds in the file names are about as likely to be the labels as
-// the class folders. Numbers that recur in the classes are mostly cameras, sites or counters, unless the folders may be splits.
+// the class folders. Many numbers, and words with numbers, are mostly patients, cameras or counters.
 func (e *evidence) namesRival(s *listing, pattern string) bool {
 	if len(s.tables) > 0 {
 		return false
@@ -178,8 +178,7 @@ func (e *evidence) namesRival(s *listing, pattern string) bool {
 	parts := slices.Collect(maps.Keys(classesInNames(regexp.MustCompile(pattern), e.sampleNames(s.view())).counts()))
 	areWords := !slices.ContainsFunc(parts, hasDigit)
 	areFewNumbers := len(parts) <= mostNumbers && len(lists.Where(parts, sheet.IsNumber)) == len(parts)
-	foldersMayBeSplits := len(s.Classes) <= len(byNeed) && s.TestFolder == ""
-	return e.areStorage(e.byFolder) || (areWords || areFewNumbers && foldersMayBeSplits) && !e.o.Evaluates()
+	return e.areStorage(e.byFolder) || (areWords || areFewNumbers) && !e.o.Evaluates()
 }
 
 // sharedPart says that the part which a pattern finds in the file names recurs. Its example is two images of
