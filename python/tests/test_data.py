@@ -85,13 +85,14 @@ def test_all_forms_give_one_set():
     want = imported(files, labels=list(Y)).manifest
     for data in (
         (X, Y),
-        [X.astype(int), Y[:, None].astype(float)],
+        [X.astype(int), Y[:, None]],
         (Tensor(planes.astype("f4") / 255), Tensor(np.eye(3)[Y])),
         Dataset(transform=Image.fromarray),
         {"train": list(zip(planes, Y, strict=True))},
         pd.DataFrame({"file": files, "label": Y}, index=range(24, 0, -1)),
     ):
         assert imported(data).manifest == want
+    assert imported((X, Y.astype(float)), classes=3).manifest == want
 
 
 def test_arrays_train_like_their_folder_and_are_kept_once(run, arrays):
@@ -103,7 +104,8 @@ def test_arrays_train_like_their_folder_and_are_kept_once(run, arrays):
     assert convoy.train(data=(images / 255, labels), classes=CLASSES, out="a", **TINY).job == first.job
     with pytest.raises(convoy.BadInput, match="another run"):
         convoy.train(data=(images, labels[::-1]), out="a", **TINY)
-    assert first.evaluate(data=(images[100:200], labels[100:200])).test_accuracy == 0.8
+    unseen = first.evaluate(data=(images[100:200], labels[100:200]))  # the others of this class have trained it
+    assert (unseen.examples, unseen.test_accuracy) == (10, first.evaluate().class_scores[1].recall)
     (file,) = kept()
     assert stored_notes().count(f"kept in {file.absolute()}") == 1
     longer = convoy.train(resume="a", epochs=4, threads=1)

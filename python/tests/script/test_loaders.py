@@ -296,12 +296,13 @@ def test_code_that_changes_only_one_item_is_obeyed(change):
     assert pixels(data) == pixels([data[k] for k in range(len(data))]) != pixels(plain)
 
 
-def test_the_table_of_a_dataset_shows_shared_patients():
+@pytest.mark.parametrize(("shared", "tested"), [(4, 6), (10, 0)])
+def test_the_table_of_a_dataset_shows_shared_patients(shared, tested):
     data = small(*NORMALISE)
-    data.frame = pd.DataFrame({"patient_id": [f"P{k % 9}" for k in range(len(X))]})
-    parts = random_split(data, [30, 10], torch.Generator().manual_seed(1))
-    run = convoy.train(model=network(), data=[DataLoader(part, 8) for part in parts], epochs=1, threads=1)
-    assert "leaks_left_out" in [caution.kind for caution in run.cautions]
+    data.frame = pd.DataFrame({"patient_id": [f"P{k % 10 if k < 30 + shared else 10 + k // 2}" for k in range(len(X))]})
+    loaders = [DataLoader(Subset(data, part), 8) for part in (range(30), range(30, 40))]
+    run = convoy.train(model=network(), data=loaders, epochs=1, threads=1)
+    assert (run.train_examples, run.test_examples) == (30, tested)
 
 
 @pytest.mark.parametrize(
@@ -346,9 +347,12 @@ def test_a_warning_says_if_files_are_read_otherwise(folder, cause, random_steps,
 
 
 def test_a_subset_of_the_first_classes_needs_no_other_outputs(folder):
-    whole = ImageFolder(folder / "train", T.Compose([T.Resize((8, 8)), *NORMALISE]))
-    some = DataLoader(Subset(whole, [k for k, label in enumerate(whole.targets) if label < 2]), 8)
-    assert trained(network(outputs=2), {"train": some, "test": some}, some)[0].class_names == ["a", "b"]
+    def some(split):
+        whole = ImageFolder(folder / split, T.Compose([T.Resize((8, 8)), *NORMALISE]))
+        return DataLoader(Subset(whole, [k for k, label in enumerate(whole.targets) if label < 2]), 8)
+
+    data = {"train": some("train"), "test": some("test")}
+    assert trained(network(outputs=2), data, data["test"])[0].class_names == ["a", "b"]
 
 
 def shuffled_rows(x):
@@ -455,7 +459,7 @@ def test_what_the_package_finds_stays_with_the_run(capsys):
     net, data = network(), DataLoader(small(T.functional.hflip, *NORMALISE), 4)
     optimizer = torch.optim.SGD(net.parameters(), 0.01)
     schedule = torch.optim.lr_scheduler.StepLR(optimizer, 1)
-    loss = nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 3.0]), reduction="none")
+    loss = nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 3.0]))
     run = convoy.train(model=net, data=data, optimizer=optimizer, schedule=schedule, loss=loss, epochs=1, threads=1)
     said = capsys.readouterr().err
     assert said.count("note: ") == 3 and said.count("cannot repeat") == said.count("(in Python,") == 1

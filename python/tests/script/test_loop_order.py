@@ -210,8 +210,13 @@ def test_eval_mode_that_no_job_keeps_is_refused_before_training():
             convoy.train(**job | {"optimizer": torch.optim.SGD(job["model"].parameters())})
 
 
-def test_a_new_loader_is_refused():
+def test_a_new_loader_is_refused_but_not_a_copy_of_the_best_model():
     job = script()
+    net = best = job["model"]
+    for _ in convoy.epochs(**job):
+        best = copy.deepcopy(net)
+    assert best is not net
+
     loader = job["data"]["train"]
     with pytest.raises(convoy.BadInput, match="given loader another object"):
         for _ in convoy.epochs(**job):

@@ -138,13 +138,6 @@ def test_scheduler(net, case, capfd):
     assert f"advances after each {interval}: the rate starts at" in notes(capfd)
 
 
-@pytest.mark.parametrize("make", [lambda o: lr.StepLR(o, 12), lambda o: lr.LinearLR(o, total_iters=15)])
-def test_an_interval_that_could_be_either_is_not_guessed(net, make):
-    optimizer = sgd(net)
-    with pytest.raises(convoy.BadInput, match='"interval": "epoch"'):
-        convoy.train(**JOB, model=net, optimizer=optimizer, schedule=make(optimizer))
-
-
 GROUPED = {
     "constant": lambda o: None,
     "eta_min": lambda o: lr.CosineAnnealingLR(o, 20, 1e-4),
@@ -197,17 +190,10 @@ def test_keywords_outrank_objects_in_a_second_phase(net):
 @pytest.mark.parametrize(
     ("epochs", "steps", "interval", "make"),
     [
-        (2, 391, "epoch", lambda o: lr.CosineAnnealingLR(o, 200)),
         (2, 50, "epoch", lambda o: lr.CosineAnnealingLR(o, 300)),
         (1200, 3, "epoch", lambda o: lr.CosineAnnealingLR(o, 1200)),
-        (2, 60, "epoch", lambda o: lr.MultiStepLR(o, [60, 120])),
-        (3, 10, "epoch", lambda o: lr.StepLR(o, 30)),
         (14, 938, "epoch", lambda o: lr.StepLR(o, 1, 0.1)),
         (2, 100, "epoch", lambda o: lr.ExponentialLR(o, 0.99)),
-        (2, 9, "epoch", lambda o: lr.CosineAnnealingWarmRestarts(o, 10)),
-        (2, 500, "epoch", lambda o: lr.LambdaLR(o, lambda e: 3 ** -(e // 20))),
-        (2, 500, "epoch", lambda o: lr.LambdaLR(o, lambda e: (1 - e / 100) ** 0.9)),
-        (2, 500, "epoch", lambda o: lr.LambdaLR(o, warm_then_linear(5, 300))),
         (10, 50, "epoch", lambda o: lr.OneCycleLR(o, 0.1, 10)),
         (3, 12, "step", lambda o: lr.CosineAnnealingLR(o, 36)),
         (2, 391, "step", lambda o: lr.CosineAnnealingLR(o, 391 * 200)),
@@ -225,6 +211,27 @@ def test_keywords_outrank_objects_in_a_second_phase(net):
 def test_interval(net, epochs, steps, interval, make):
     recording = schedules.Schedule(make(optimizer := sgd(net)), optimizer, epochs).record([steps])
     assert len(recording.rates[0]) == epochs * (steps if interval == "step" else 1)
+
+
+@pytest.mark.parametrize(
+    ("epochs", "steps", "make"),
+    [
+        (2, 391, lambda o: lr.CosineAnnealingLR(o, 200)),
+        (2, 60, lambda o: lr.MultiStepLR(o, [60, 120])),
+        (3, 10, lambda o: lr.StepLR(o, 30)),
+        (2, 9, lambda o: lr.CosineAnnealingWarmRestarts(o, 10)),
+        (2, 500, lambda o: lr.LambdaLR(o, lambda e: 3 ** -(e // 20))),
+        (2, 500, lambda o: lr.LambdaLR(o, lambda e: (1 - e / 100) ** 0.9)),
+        (2, 500, lambda o: lr.LambdaLR(o, warm_then_linear(5, 300))),
+        (9, 391, lambda o: lr.LinearLR(o, 0.01, total_iters=30)),
+    ],
+)
+def test_an_interval_that_could_be_either_is_not_guessed(net, epochs, steps, make):
+    scheduler = make(optimizer := sgd(net))
+    with pytest.raises(convoy.BadInput, match='"interval": "epoch"'):
+        schedules.Schedule(scheduler, optimizer, epochs).record([steps])
+    recording = schedules.Schedule({"scheduler": scheduler, "interval": "epoch"}, optimizer, epochs).record([steps])
+    assert len(recording.rates[0]) == epochs
 
 
 CALLS = []

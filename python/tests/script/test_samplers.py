@@ -187,10 +187,10 @@ def test_refusals(keywords, message):
     ],
 )
 def test_the_model_does_not_depend_on_the_workers(keywords):
-    examples = np.random.default_rng(1).integers(0, 256, (10, 6, 6), np.uint8), LABELS
+    train, test = np.random.default_rng(1).integers(0, 256, (2, 10, 6, 6), np.uint8)
     job = {
         "model": {"layers": [{"type": "flatten"}, {"type": "linear", "out": 3}]},
-        "data": {"train": examples, "test": examples},
+        "data": {"train": (train, LABELS), "test": (test, LABELS)},
         "set": read(**keywords)[1] | {"augment.mixup": 1, "augment.shift": 1},
     }
     assert len({convoy.train(**job, workers=workers, threads=1).digest for workers in (1, 3)}) == 1

@@ -56,18 +56,29 @@ class Variables:
         splits = splits if isinstance(splits, list | tuple) and len(splits) <= 3 else [splits]
         training = [examples.get("train")] if isinstance(examples, Mapping) else splits[:1]
         self._known = [module, loss, *splits]
-        held = {id(x): kind for x in (module, loss, *training) for kind in _REPLACEABLE if isinstance(x, kind)}
-        self._kinds = {name: held[id(x)] for name, x in self._values().items() if id(x) in held}
+        values = self._values()
+        self._holders = [
+            (kind, [name for name, value in values.items() if value is x and not name.startswith("_")])
+            for x in (module, loss, *training)
+            for kind in _REPLACEABLE
+            if isinstance(x, kind)
+        ]
 
     def first_replaced(self) -> str | None:
-        """A script may reuse a variable for another kind of value, or for another of the job's loaders."""
+        """Names a variable whose object has given way to another of its kind, in all variables that held it.
+
+        A script may reuse a variable for another kind of value or for another of the job's loaders, and may keep a
+        second name such as best_model.
+        """
         values = self._values()
-        others = (name for name in self._kinds if not any(values.get(name) is x for x in self._known))
-        return next((name for name in others if isinstance(values.get(name), self._kinds[name])), None)
+        for kind, names in self._holders:
+            now = [values.get(name) for name in names]
+            if now and all(isinstance(x, kind) and not any(x is known for known in self._known) for x in now):
+                return names[0]
+        return None
 
     def _values(self) -> dict[str, Any]:
-        values = {**self._script.f_globals, **self._script.f_locals}
-        return {name: value for name, value in values.items() if not name.startswith("_")}  # as IPython's outputs do
+        return {**self._script.f_globals, **self._script.f_locals}
 
 
 def _module(module: torch.nn.Module) -> _Entries:
@@ -83,7 +94,8 @@ def _module(module: torch.nn.Module) -> _Entries:
         yield f"the hooks of {name}", [len({*part._forward_pre_hooks, *part._forward_hooks} - {makes_lazy})]
         # loop_watch follows the mode. Some modules store a batch's size in their forward pass.
         skipped = {"training"} | _stored_attributes(getattr(type(part).forward, "__code__", None))
-        settings = {key: value for key, value in vars(part).items() if isinstance(value, _PLAIN)}
+        kinds = _PLAIN if makes_lazy is None else (bool, float)  # a lazy layer's first call sets its sizes
+        settings = {key: value for key, value in vars(part).items() if isinstance(value, kinds)}
         yield from ((f"{name}.{key}", value) for key, value in settings.items() if key not in skipped and key[0] != "_")
 
 
