@@ -69,13 +69,14 @@ func testStoredSweeps(t *testing.T, old *release) {
 		{"train", "--resume", "whole", "--no-progress", "-o", "json"},
 		{"train", "--resume", "killed", "--no-progress", "-o", "json"},
 	}
-	if old == previous { // all releases have the same sweep file
-		commands = append(commands, append(sweep, "new"))
-	}
 	for _, args := range commands {
 		if got := trials(t, succeed(t, now, "coordinator", dir, args...)); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v gives %+v, the release %+v", args, got, want)
 		}
+	}
+	// A new sweep holds out a validation split, but a trial's record repeats that trial without one.
+	if got := parse(t, succeed(t, now, "coordinator", dir, "train", "--job", "whole/job.yaml", "--no-progress", "-o", "json")); !slices.ContainsFunc(want, func(trial result) bool { return trial.Digest == got.Digest }) {
+		t.Errorf("the winner's job file gives %+v, the release's trials %+v", got, want)
 	}
 	succeed(t, now, "coordinator", dir, "job", "compare", "whole")
 	succeed(t, now, "coordinator", dir, "model", "eval", "whole/trial-1")

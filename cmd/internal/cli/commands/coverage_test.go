@@ -98,8 +98,11 @@ func TestCoverageOfStudents(t *testing.T) {
 	patientPhotos(t, "unlabelled", 1, 0, 12)
 	const set = `p --group-pattern (patient\d+)`
 	covered(t, briefly+set+" --out teacher", "")
-	covered(t, briefly+set+" --teacher teacher --folds 2", "teacher_trained")
-	covered(t, briefly+set+" --teacher teacher --folds 2 --unlabelled-data unlabelled", "shared_groups teacher_trained")
+	says(t, 2, briefly+set+" --teacher teacher --folds 2", "a teacher was trained on")
+	patientPhotos(t, "others/ant", 1, 20, 25)
+	patientPhotos(t, "others/bee", 2, 25, 30)
+	covered(t, briefly+`others --group-pattern (patient\d+) --out stranger`, "")
+	covered(t, briefly+set+" --teacher stranger --folds 2 --unlabelled-data unlabelled", "shared_groups")
 	student, _ := trained(t, strings.Fields(briefly+set+" --teacher teacher --unlabelled-data unlabelled --out student -o json")...)
 	again, _ := trained(t, "train", "--job", "student/job.yaml", "-o", "json")
 	if student.UnlabelledExamples != 36-student.TestExamples || again.Digest != student.Digest {
