@@ -65,7 +65,8 @@ func (l *Layout) Judge(read func(reading.Reading) Result, resume func(jobFile st
 	}
 	v.First = tried[0].Result
 	fault(l.firstFault(v.First), l.Describe(v.First))
-	if v.Truth == nil && l.unread == nil && len(tried) > 1 {
+	closeEnough := l.disguisedSplits && slices.ContainsFunc(tried, func(a *Attempt) bool { return l.onlyMergesSplits(a.Result) })
+	if v.Truth == nil && !closeEnough && l.unread == nil && len(tried) > 1 {
 		fault(noRightOffer, l.describeAll(tried))
 	}
 	return v

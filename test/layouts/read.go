@@ -108,7 +108,11 @@ func open(ctx context.Context, f job.File) Result {
 func stopOf(err error) Result {
 	r := Result{Stop: printable.Error(err)}
 	if ambiguity, ok := errors.AsType[*reading.Ambiguity](err); ok {
-		r.Questions = []Question{questionOf(r.Stop, ambiguity.Choices)}
+		choices := ambiguity.Choices
+		for _, also := range ambiguity.Also { // leaving out files may answer the first question too
+			choices = slices.Concat(choices, lists.Where(also.Choices, func(c reading.Choice) bool { return c.Add.Exclude != "" && !c.Assumed }))
+		}
+		r.Questions = []Question{questionOf(r.Stop, choices)}
 	}
 	return r
 }
