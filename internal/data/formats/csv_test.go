@@ -3,6 +3,7 @@ package formats_test
 import (
 	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -168,8 +169,14 @@ func TestTableColours(t *testing.T) {
 
 // TestTableOfValidation: a third table is the validation split, if its labels are the set's.
 func TestTableOfValidation(t *testing.T) {
-	table := func(labels ...int) []byte {
-		return []byte(datafiles.TableHeader + datafiles.TableOf(labels, datafiles.LabelFirst))
+	random := rand.New(rand.NewPCG(1, 2))
+	table := func(labels ...int) []byte { // of noise, so that no row is a copy of another
+		return []byte(datafiles.TableHeader + datafiles.TableOf(labels, func(i int, label string, pixels []string) []string {
+			for at := range pixels {
+				pixels[at] = fmt.Sprint(random.IntN(256))
+			}
+			return datafiles.LabelFirst(i, label, pixels)
+		}))
 	}
 	for label, want := range map[int]int{1: 3, 7: 0} {
 		set, err := data.Open("mine", datafiles.Write(t, map[string][]byte{"train.csv": table(0, 1, 0, 1), "valid.csv": table(0, label, 0), "test.csv": table(1, 0)}))
