@@ -10,7 +10,7 @@ import (
 // This file finds numeric targets that are probably not measurements: codes for a missing value, typing
 // errors, and values in another unit. Training asks or warns about them, and `data check` lists them.
 //
-// It has no list of codes. Like Dixon's Q test, it compares a gap in the sorted values with the spread of the
+// It knows no code but -1. Like Dixon's Q test, it compares a gap in the sorted values with the spread of the
 // values on the inner side of that gap. It counts each distinct value once, so many zeros, a saturated sensor or a
 // frequent code do not shrink the spread. The thresholds come from simulated columns: TestFalseAlarms measures them.
 
@@ -26,6 +26,9 @@ func OrdinaryRange(values []float64) Range {
 	for before := 0; before != len(all); { // one outlier can hide another
 		before = len(all)
 		all = all.trimmed().mirrored().trimmed().mirrored()
+	}
+	if all.endAtMinusOne() {
+		all = all[1:]
 	}
 	return Range{all[0].value, all.top()}
 }
@@ -95,6 +98,18 @@ func (l levels) trimmed() levels {
 		innerRows += l[i : i+1].nonZeroRows()
 	}
 	return l
+}
+
+// endAtMinusOne reports whether the lowest level is a -1 that stands for a missing count or grade. No gap sets it apart
+// from 0. But a signed quantity thins out gradually, so one that is -1 this often would also be -2 several times. A
+// short scale, such as -1 to 2, may simply end there.
+func (l levels) endAtMinusOne() bool {
+	const minLevels, minRepeats, minExpected = 6, 5, 4
+	if len(l) < minLevels || l[0].value != -1 || l[1].value != 0 {
+		return false
+	}
+	minusOnes, zeros := l[0].count, l[1].count
+	return minusOnes >= minRepeats && minusOnes*minusOnes >= minExpected*zeros // the counts continued geometrically
 }
 
 // A gap divides the levels. inner has at least two of them, and outer at least one.

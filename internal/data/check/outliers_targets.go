@@ -70,7 +70,11 @@ func (t OutlyingTarget) describe() string {
 	if more := len(values) - maxListed; more > 0 {
 		listed += " and has " + text.NumberOf(more, "more outlier")
 	}
-	return fmt.Sprintf("the target %.60s is %s, far from its other values (%.7g to %.7g)", t.Name, listed, t.Ordinary.Low, t.Ordinary.High)
+	how := "far from its other values"
+	if t.Ordinary.Low == 0 && slices.Contains(t.Values, -1) {
+		how = "outside the range of its other values"
+	}
+	return fmt.Sprintf("the target %.60s is %s, %s (%.7g to %.7g)", t.Name, listed, how, t.Ordinary.Low, t.Ordinary.High)
 }
 
 // JudgeOutliers returns the caution about a set's outliers, if it has any. If some of them are probably codes for a

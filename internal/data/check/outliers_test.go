@@ -100,6 +100,7 @@ func TestFalseAlarms(t *testing.T) {
 		{"steering with full lock", normal(0, 0.15).mixed(0.1, oneOf(-1, 1)).mixed(0.6, zero)},
 		{"ratings", oneOf(1, 2, 3, 3, 4, 4, 4, 5, 5, 5, 5, 5)},
 		{"signed ratings", oneOf(-1, -1, -1, 0, 1, 2)},
+		{"integers whose tail is negative", normal(3, 1.5).then(math.Round)},
 		{"dilutions", oneOf(0.1, 1, 10, 100, 1000)},
 		{"two populations", normal(10, 1).mixed(0.3, normal(60, 5))},
 	}
@@ -137,6 +138,9 @@ func TestFindsAbsurdValues(t *testing.T) {
 		{"a code in most rows", ages, repeat(900, -999)},
 		{"one code behind another", ages, append(repeat(48, -1), -31, -999)},
 		{"-1 next to the values", integers(0, 90), repeat(48, -1)},
+		{"-1 among small counts", poisson(oneOf(3)), repeat(36, -1)},
+		{"-1 among grades from 0", integers(0, 4), repeat(48, -1)},
+		{"-1 and -999 among small counts", poisson(oneOf(3)), append(repeat(36, -1), -999)},
 		{"-1 among prices", prices(1.5), repeat(48, -1)},
 		{"-1 among ratings", integers(1, 5), repeat(48, -1)},
 		{"99 among ratings", integers(1, 5), repeat(2, 99)},
@@ -156,6 +160,29 @@ func TestFindsAbsurdValues(t *testing.T) {
 		}
 		if found < minFound {
 			t.Errorf("%s: found exactly the absurd values in %d of %d columns", c.name, found, columns)
+		}
+	}
+}
+
+func TestMinusOneNextToZero(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		lowest   float64
+		counts   []int // of each whole number from the lowest
+		outliers int
+	}{
+		{"a code among counts", -1, []int{10, 6, 15, 31, 40, 21, 13, 7, 5, 1, 0, 1}, 10},
+		{"a tail that thins out", -1, []int{6, 20, 55, 105, 130, 105, 55, 20, 4}, 0},
+		{"further negative values", -3, []int{8, 9, 10, 6, 15, 31, 40, 21, 13}, 0},
+		{"a short scale", -1, []int{50, 20, 40, 30}, 0},
+		{"mostly negative values", -6, []int{7, 13, 21, 40, 31, 15, 6, 10}, 0},
+	} {
+		var values []float64
+		for i, n := range c.counts {
+			values = append(values, slices.Repeat([]float64{c.lowest + float64(i)}, n)...)
+		}
+		if got := outliersOf(values); len(got) != c.outliers {
+			t.Errorf("%s: outliers %v, want %d", c.name, got, c.outliers)
 		}
 	}
 }
