@@ -70,7 +70,7 @@ func overviewOf(m Manifest, files dataset.Set) Overview {
 			for _, class := range table.Value(int(label)).Classes {
 				o.Counts[class]++
 			}
-			if e.Files == nil {
+			if e.Files == nil || len(o.Spreads) > 0 && split != Train { // the spreads are those of the training examples
 				continue
 			}
 			if last[label] == "" {
@@ -108,7 +108,7 @@ func (o Overview) Classes() string {
 
 func (o Overview) summary(from string) string {
 	if len(o.Spreads) > 0 {
-		return "numbers to predict" + from + ": " + lists.First(lists.Map(o.Spreads, Spread.String), shownTargets)
+		return "numbers to predict" + from + ": " + lists.First(lists.Map(o.Spreads, Spread.String), shownTargets) + " in the training examples"
 	}
 	return "images per class" + from + ": " + o.classes()
 }

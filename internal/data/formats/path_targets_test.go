@@ -125,3 +125,20 @@ func TestOutliersInAnyTargetStopTheCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestOverviewShowsExamplesWithinItsRange(t *testing.T) {
+	files, rows := many(t, 30, func(i int) string { return fmt.Sprint(i) }), "file,price,split\n"
+	for i := range 30 {
+		rows += fmt.Sprintf("%d.png,%d,%s\n", i, 10+i, map[bool]string{true: "test", false: "train"}[i < 2 || i >= 28])
+	}
+	files["a.csv"] = []byte(rows)
+	set, err := petCase{files: files, o: byFlags("--target-column price")}.open(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	overview, err := set.Overview(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, fmt.Sprint(overview.Lines()), "price (12 to 37,…in the training examples…2.png → price 12…27.png → price 37")
+}
