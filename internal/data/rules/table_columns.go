@@ -33,6 +33,7 @@ type labelTable struct {
 	splits  *sheet.Column // may be nil
 	splitOf []string      // for each of its values
 	groups  *sheet.Column // likewise
+	reasons *sheet.Column // why the images of a run's list are no examples; nil in other tables
 	// content is a Parquet file whose column of files holds the images themselves, or nil.
 	content *io.SectionReader
 	pieces  []piece // one for each of Pieces
@@ -91,6 +92,9 @@ func (l *labelled) open(ctx context.Context, t *labelTable) (why string, err err
 		if cases, err = l.findCases(t); err != nil {
 			return "", err
 		}
+	}
+	if !l.o.Rules.First() {
+		t.reasons = t.Reasons()
 	}
 	if t.splits, err = l.splitColumn(t); err != nil {
 		return "", err
@@ -214,7 +218,7 @@ func (l *labelled) labelColumns(t *labelTable) (labels.Columns, error) {
 
 // hasRole reports whether a column is read for something other than labels.
 func (t *labelTable) hasRole(c *sheet.Column) bool {
-	return c == t.Files || c == t.splits || c == t.groups || c == t.Presence || c == t.cases || slices.Contains(t.fileColumns, c)
+	return c == t.Files || c == t.splits || c == t.groups || c == t.reasons || c == t.Presence || c == t.cases || slices.Contains(t.fileColumns, c)
 }
 
 // folder returns the folder in which a table lies, with slashes. It is "." outside the set's folder.

@@ -243,7 +243,8 @@ func (l *labelled) withoutRow(rows []labels.Row) (notes notice.List) {
 	if n == 0 {
 		return nil
 	}
-	return notice.List{notice.Notef(dataset.NoRow, "%s without a row %s not used, such as %s", text.NumberOf(n, "image"), dataset.Plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
+	lack := "a row" + text.If(l.tables[0].reasons != nil, " that gives a label")
+	return notice.List{notice.Notef(dataset.NoRow, "%s without %s %s not used, such as %s", text.NumberOf(n, "image"), lack, dataset.Plural(n, "is", "are"), l.index.images[slices.Index(named, false)].path)}
 }
 
 // checkSplits returns an error if the network would be tested on a class that it cannot learn. A set

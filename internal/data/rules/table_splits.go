@@ -101,7 +101,7 @@ func (l *labelled) splitColumn(t *labelTable) (*sheet.Column, error) {
 	}
 	named, _ := t.Find(l.o.NamedLabels()) // labels.Choose reports the error
 	found := slices.DeleteFunc(l.besideTargets(t), func(c *sheet.Column) bool {
-		if c == t.Files || labels.IsHeading(c.Heading) || c == named {
+		if c == t.Files || c == t.reasons || labels.IsHeading(c.Heading) || c == named {
 			return true
 		}
 		cells, distinct := c.Size()
@@ -154,9 +154,12 @@ func (v *inventory) splitsOfValues(c *sheet.Column) []string {
 	})
 }
 
-// splitAt returns the split that the table gives a row, or "".
+// splitAt returns the split that the table gives a row, or "". A run lists leaked images in their split, with a reason
+// and without a label. They are left out, unless somebody has labelled them since.
 func (t *labelTable) splitAt(row int) string {
-	if t.splitOf == nil {
+	if t.reasons != nil && t.reasons.Cell(row) != "" && !slices.ContainsFunc(t.Labels, func(c *sheet.Column) bool { return c.Cell(row) != "" }) {
+		return leftOut
+	} else if t.splitOf == nil {
 		return t.split
 	}
 	return t.splitOf[t.splits.Cells[row]]

@@ -19,6 +19,15 @@ func (t *Table) IsOwn() bool {
 	return isOwnHeader(lists.Map(t.Columns, func(c *Column) string { return c.Heading }))
 }
 
+// Reasons returns the column of a run's images.csv that says why an image is no example, or nil for any other table.
+func (t *Table) Reasons() *Column {
+	const place = 4
+	if !t.IsOwn() || len(t.Columns) <= place || t.Columns[2].Heading != "label_from" || t.Columns[place].Heading != "reason" {
+		return nil
+	}
+	return t.Columns[place]
+}
+
 // quotesNothing reports whether the first rows are those of one of Convoy's tables. Single quotes are then part of a name,
 // as in the cultivar 'Gala', unless the files have them too.
 func quotesNothing(r *rowReader) bool {
