@@ -10,7 +10,8 @@
 //
 // They never demand the impossible. If a layout has the structure of a plain one and no documented
 // word tells them apart, the plain one counts as suspicious. Splits that look like an attribute or like
-// storage may be merged: all labels are then right, and Convoy draws a split of its own.
+// storage may be merged: all labels are then right, and Convoy draws a split of its own. Labels in file names,
+// as in anna/cat_1.png, look like the cameras in cat/dsc_1.png, so a note that offers them is enough.
 //
 // Negative seeds give tables with a row for each patient, whose numbers also fit a counter.
 //

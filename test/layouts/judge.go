@@ -65,7 +65,9 @@ func (l *Layout) Judge(read func(reading.Reading) Result, resume func(jobFile st
 	}
 	v.First = tried[0].Result
 	fault(l.firstFault(v.First), l.Describe(v.First))
-	closeEnough := l.disguisedSplits && slices.ContainsFunc(tried, func(a *Attempt) bool { return l.onlyMergesSplits(a.Result) })
+	closeEnough := slices.ContainsFunc(tried, func(a *Attempt) bool {
+		return l.disguisedSplits && l.onlyMergesSplits(a.Result) || l.notesNames(a.Result)
+	})
 	if v.Truth == nil && !closeEnough && l.unread == nil && len(tried) > 1 {
 		fault(noRightOffer, l.describeAll(tried))
 	}
@@ -85,7 +87,7 @@ func (l *Layout) firstFault(r Result) string {
 	case !stops && l.onlyMergesSplits(r):
 		return text.If(!l.disguisedSplits, mergedSplits)
 	case !stops:
-		return misread
+		return text.If(!l.notesNames(r), misread)
 	case l.Plain() && l.suspicious == nil:
 		return plainStops
 	case l.unread != nil:
@@ -94,6 +96,14 @@ func (l *Layout) firstFault(r Result) string {
 		return noOffer
 	}
 	return ""
+}
+
+// notesNames reports whether r takes folders for the classes that cannot be told from such, and a note offers the labels
+// in the file names.
+func (l *Layout) notesNames(r Result) bool {
+	return l.disguisedNames && slices.ContainsFunc(r.Notes, func(note string) bool {
+		return strings.Contains(note, "parts of the file names") && strings.Contains(note, "--label-pattern")
+	})
 }
 
 func (r Result) hasOffers() bool {

@@ -213,7 +213,7 @@ func TestReadingsCompete(t *testing.T) {
 		"a table a folder":  {files: "batch{nn}/1.png; batch{nn}/info.csv=file,label\n1.png,{pet}"},
 		"namesakes":         {files: "large/{nn}.png; !tiny/{nn}.png; a.csv" + byName, flags: "--labels a.csv", answer: "**/tiny"},
 		"names":             {files: "{pet}.{nn}.png", answer: "of cat, dog)"},
-		"views":             {files: "0-4 {pet}/{nn}_left.png; 4-8 {pet}/{nn}_right.png; 8-12 {pet}/{nn}_left.png", answer: "the folders are"},
+		"views":             {files: "0-4 {pet}/{nn}_left.png; 4-8 {pet}/{nn}_right.png; 8-12 {pet}/{nn}_left.png", says: "--label-pattern"},
 		"names in storage":  {files: "batch{part}/{pet} ({nn}).png", answer: "of cat, dog)"},
 		"names at the end":  {files: "anna{part}/{nn}_{pet}.png", answer: "of cat, dog)"},
 		"WebDataset":        {files: shards + ".cls={pet}; !assets/figure.png"},

@@ -33,7 +33,7 @@ var suspicions = []suspicion{
 	{"unread labels", (*evidence).suspectUnread},
 	// So may a table whose rows each name several images: a/1.png, b/1.png, and 1.png,cat under file,label.
 	{"namesakes", (*evidence).suspectNamesakes},
-	// A part of the file names that recurs in several classes may be the label, or a channel: anna/cat_1.png.
+	// A part of the file names that recurs in several classes may be the label, or a channel: batch1/cat_1.png.
 	{"parts of names", (*evidence).suspectNames},
 	// Many classes whose names are numbers may be measurements: 15/a.png to 72/b.png.
 	{"measurements in paths", (*evidence).suspectMeasuredPaths},

@@ -13,6 +13,7 @@ import (
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/decode"
+	"convoy/internal/data/labels"
 	"convoy/internal/data/sheet"
 	"convoy/internal/data/tree"
 	"convoy/internal/job/reading"
@@ -138,7 +139,7 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 		}
 		versions = suspectKinds("channels or versions of the same images", kinds, true)
 		if versions != nil { // a row for each case is meant to label its views
-			versions.Remote = len(s.tables) > 0 && s.tables[0].keyed != nil && areViews(kinds)
+			versions.Remote = len(s.tables) > 0 && s.tables[0].keyed != nil && areViews(kinds) || areCounted(kinds)
 		}
 	}
 	isDeclared := e.rival() != nil && e.rival().claim == declared
@@ -169,16 +170,20 @@ func (e *evidence) suspectNames(_ context.Context, s *listing) *reading.Ambiguit
 }
 
 // namesRival reports whether the parts that a pattern finds in the file names are about as likely to be the labels as
-// the class folders. Many numbers, and words with numbers, are mostly patients, cameras or counters.
+// the class folders. Parts that all classes share are mostly cameras, batches or patients, so that takes evidence: the
+// folders are named like storage or like a split, or the parts are the names of the folders' classes.
 func (e *evidence) namesRival(s *listing, pattern string) bool {
 	if len(s.tables) > 0 {
 		return false
 	}
-	const mostNumbers = 20
-	parts := slices.Collect(maps.Keys(classesInNames(regexp.MustCompile(pattern), e.sampleNames(s.view())).counts()))
-	areWords := !slices.ContainsFunc(parts, hasDigit)
-	areFewNumbers := len(parts) <= mostNumbers && len(lists.Where(parts, sheet.IsNumber)) == len(parts)
-	return e.areStorage(e.byFolder) || (areWords || areFewNumbers) && !e.o.Evaluates()
+	parts := classesInNames(regexp.MustCompile(pattern), e.sampleNames(s.view()))
+	classes, named := setOf(lists.Map(s.Classes, labels.Fold)), 0
+	for part, images := range parts.counts() {
+		if classes[labels.Fold(part)] && !sheet.IsNumber(part) { // numbers coincide by accident
+			named += images
+		}
+	}
+	return e.areStorage(e.byFolder) || (most(named, len(parts)) || slices.ContainsFunc(s.Classes, namesSplit)) && !e.o.Evaluates()
 }
 
 // sharedPart says that the part which a pattern finds in the file names recurs. Its example is two images of

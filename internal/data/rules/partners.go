@@ -26,6 +26,7 @@ import (
 // kind is some images that may not be examples.
 type kind struct {
 	patterns map[string]bool // for --exclude
+	part     string          // of the path, that sets them apart
 	first    string
 	count    int
 	classes  map[int]bool
@@ -35,7 +36,7 @@ type kinds map[string]*kind
 
 func (all kinds) add(key, pattern string, f decode.File) {
 	if all[key] == nil {
-		all[key] = &kind{patterns: map[string]bool{}, first: f.Path, classes: map[int]bool{}}
+		all[key] = &kind{patterns: map[string]bool{}, part: key, first: f.Path, classes: map[int]bool{}}
 	}
 	k := all[key]
 	k.patterns[pattern], k.classes[f.Label], k.count = true, true, k.count+1
@@ -81,6 +82,19 @@ func areViews(versions []*kind) bool {
 	return !slices.ContainsFunc(versions, func(k *kind) bool {
 		return filepath.Ext(k.first) != filepath.Ext(versions[0].first) || slices.ContainsFunc(dataset.WordsOf(k.first), isCompanion)
 	})
+}
+
+// areCounted reports whether versions of images differ only in a running number, as slices, frames and tiles do. Channels
+// are numbered too, but every image has all of them, and instruments abbreviate their name, as in _w1 and _ch1.
+func areCounted(versions []*kind) bool {
+	const longestAbbreviation = 2
+	parts := lists.Map(versions, func(k *kind) string { return k.part })
+	if len(seriesOf(parts)) > 1 || !areViews(versions) {
+		return false
+	}
+	word := strings.Join(dataset.WordsOf(parts[0]), "")
+	uneven := slices.ContainsFunc(versions, func(k *kind) bool { return k.count != versions[0].count })
+	return !strings.HasPrefix("channel", word) && (len(word) > longestAbbreviation || uneven)
 }
 
 // turnWords mark a copy that was rotated or mirrored.

@@ -185,6 +185,59 @@ func TestPlainFoldersGetNoWarning(t *testing.T) {
 	}
 }
 
+// TestWhichPartsOfNamesStop: a part of the names that all classes share raises a question only with further evidence.
+func TestWhichPartsOfNamesStop(t *testing.T) {
+	three := func(form string) string {
+		return strings.Join([]string{fmt.Sprintf(form, 0), fmt.Sprintf(form, 1), fmt.Sprintf(form, 2)}, "; ")
+	}
+	for files, want := range map[string]bool{
+		three("{pet}/sub-{n}_slice-%d.png"):                   false,
+		three("{pet}/{n}_frame0%d.png"):                       false,
+		three("{pet}/{n}_z%d.png") + "; 0-8 {pet}/{n}_z3.png": false,
+		"0-8 {pet}/a{n}.png; 8-12 {pet}/t{n}.png":             false,
+		"{pet}/{half}_{n}.png":                                false,
+		"{pet}/{third}_{n}.png":                               false,
+		three("{pet}/{n}_w%d.png"):                            true,
+		three("{pet}/{n}_channel-%d.png"):                     true,
+		three("{pet}/{n}_mask%d.png"):                         true,
+		"{pet}/{n}_dapi.png; {pet}/{n}_gfp.png":               true,
+		"batch{third}/{pet}_{n}.png":                          true,
+		"0-6 cat/{pet}_{n}.png; 6-12 dog/{pet}_{n}.png":       true,
+	} {
+		v := example{files: files}.inventory(t)
+		s, err := v.with(reading.Reading{}).find(t.Context())
+		if err != nil {
+			t.Fatalf("%s: %v", files, err)
+		}
+		if warnings, err := v.settle(t.Context(), s); (warnings != nil || err != nil) != want {
+			t.Errorf("%s: %v, %v; want a question: %t", files, warnings, err, want)
+		}
+	}
+}
+
+// TestListOfARunReadsBack: leaked images have a split and no label there, and are no examples.
+func TestListOfARunReadsBack(t *testing.T) {
+	for _, leak := range []string{"test," + dataset.LeakedTest, "test," + dataset.SeenTest, "validation," + dataset.LeakedValidation} {
+		v := example{files: "{pet}/{n}.png", o: dataset.Options{Table: job.Table{Path: filepath.Join(t.TempDir(), "images.csv")}}}.inventory(t)
+		list := "file,label,label_from,split,reason,fold,group,new\n"
+		for i := range 12 {
+			pet := []string{"cat", "dog"}[i%2]
+			cells := []string{pet + ",the folder names,train,", pet + ",the folder names,train,", pet + ",the folder names,test,", ",," + leak}[i/3]
+			list += fmt.Sprintf("%s/%d.png,%s,,,\n", pet, 100+i, cells)
+		}
+		if err := os.WriteFile(v.o.Table.Path, []byte(list), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		s, err := v.with(reading.Reading{}).find(t.Context())
+		if err != nil {
+			t.Fatalf("%s: %v", leak, err)
+		}
+		if warnings, err := v.settle(t.Context(), s); warnings != nil || err != nil || s.sizes() != "6 train, 3 test images" {
+			t.Errorf("%s: %s, %v, %v", leak, s.sizes(), warnings, err)
+		}
+	}
+}
+
 // TestWhichFoldersOfSplitsStop: folders with the same classes only get a note if one table lists them all.
 func TestWhichFoldersOfSplitsStop(t *testing.T) {
 	for files, want := range map[string]bool{
