@@ -46,15 +46,16 @@ type Comparison struct {
 }
 
 // Compare scores two models on the same images of a data set, and leaves out those that either has seen. If from
-// names no set, it means the new run's folder if either run has folds, and otherwise the runs' own test images. The
-// caller must close the result.
+// names no set, it means the new run's folder if either run has folds or the two differ in corrections, and
+// otherwise the runs' own test images. The caller must close the result.
 func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Source) (_ *Comparison, err error) {
 	if err := comparableKinds(older, newer); err != nil {
 		return nil, err
 	}
 	opener, named := e.Opener.LikeBoth(ctx, older.Run, newer.Run), from.Name != "" || from.Dir != ""
 	if !named {
-		if from.Dir = opener.Folder(); from.Dir == "" || !older.Network.Recipe.CrossValidates() && !newer.Network.Recipe.CrossValidates() {
+		hasFolds := older.Network.Recipe.CrossValidates() || newer.Network.Recipe.CrossValidates()
+		if from.Dir = opener.Folder(); from.Dir == "" || !hasFolds && !DifferInCorrections(older.inItsRun().status(ctx), newer.inItsRun().status(ctx)) {
 			return e.CompareRuns(ctx, older, newer)
 		}
 	}

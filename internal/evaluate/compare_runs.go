@@ -31,6 +31,13 @@ func WhyNotPaired(older, newer *api.JobStatus) string {
 	return ""
 }
 
+// DifferInCorrections reports whether two jobs have read one folder, but hold out other labels because they applied
+// other corrections. Only that folder can then pair their images. Each status may be nil.
+func DifferInCorrections(older, newer *api.JobStatus) bool {
+	a, b := cautions.FactsOfJob(older).Source(), cautions.FactsOfJob(newer).Source()
+	return a.Dir != "" && a.Dir == b.Dir && a.Corrected != b.Corrected && !runs.SameExamples(older, newer)
+}
+
 // CompareRuns compares the models of two runs that have held out the same images. It scores them by the labels that the
 // runs have stored, and by the corrections that were made since. It reads no image files. With the corrections none in
 // e.Reading it reads no folder at all, so a server may call it for any job.

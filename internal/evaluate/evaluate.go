@@ -97,8 +97,9 @@ func (e Evaluator) leaveOutSeen(ctx context.Context, m Model, r *Evaluation, gro
 		r.untraced = mayHaveTrained(m.Network, known.set, n+r.Unseen.Seen+r.Unseen.Related)
 		return nil
 	}
-	return failure.Usagef("no image is left to evaluate the model on: of the %simages in %s, %s. Name labelled images that it has not seen%s, or leave out --data for the result of its run",
-		r.splitWord(), r.Set.Manifest.Name, r.LeftOutAsSeen(), text.If(r.Unseen.Related > 0, ", from other groups"))
+	return failure.Usagef("no image is left to evaluate the model on: of the %simages in %s, %s. Name labelled images that it has not seen%s%s",
+		r.splitWord(), r.Set.Manifest.Name, r.LeftOutAsSeen(), text.If(r.Unseen.Related > 0, ", from other groups"),
+		text.If(m.Network.Recipe.Data.Test+m.Network.Recipe.Data.Folds > 0, ", or leave out --data for the result of its run"))
 }
 
 // LeftOutAsSeen says how many images were left out because the model has seen them or their groups, "" if none was.

@@ -34,7 +34,7 @@ func (o Opener) leaveOutSeenTests(ctx context.Context, f job.File, set *data.Set
 	told := notice.Cautionf(cautions.SeenLeftOut, "the test figures leave out %d of the %d test images, which have trained %s", before-without.Manifest.Test, before, who)
 	if without.Manifest.Test == 0 {
 		told = notice.Cautionf(cautions.SeenLeftOut, "there is no test figure, because all images that could test the model have trained %s", who).
-			Advise("measure it on new images, with `coordinator model eval --data`")
+			Advise("measure it on new images, with `coordinator model eval RUN --data FOLDER`")
 	}
 	o.tell(told)
 	return without, nil

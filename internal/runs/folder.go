@@ -178,7 +178,7 @@ func (r *folder) Model(_ context.Context, best bool) (string, error) {
 	if i := slices.IndexFunc(paths, rundir.Exists); i >= 0 {
 		return paths[i], nil
 	}
-	return "", failure.Usagef("run %s has no best checkpoint: it has no validation split to choose one, has not saved an epoch, or keeps none (checkpoint.best); leave out --best for its newest checkpoint, or train with --validation 0.1", platform.Quote(r.dir))
+	return "", failure.Usagef("run %s has no best checkpoint: it has no validation split to choose one, has not saved an epoch, or keeps none (checkpoint.best); leave out --best for its newest checkpoint, or add `--validation 0.1` to its training", platform.Quote(r.dir))
 }
 
 func (r *folder) WriteModel(ctx context.Context, best bool, f *os.File) (*api.JobStatus, error) {

@@ -22,7 +22,7 @@ type pairedView struct {
 	Old, New *api.JobStatus
 	Test     *pairedTest
 	Note     string // why it may be missing
-	ByFolds  bool   // only the data set's folder can pair the jobs' held-out answers
+	ByFolder  bool   // only the data set's folder can pair the jobs' held-out answers
 }
 
 // pairedTest has the texts of an evaluate.Comparison, which also holds both models.
@@ -32,10 +32,10 @@ type pairedTest struct {
 	Cautions   []cautions.Caution
 }
 
-// Command returns the command that compares the jobs by their folds, or else on any images.
+// Command returns the command that compares the jobs by their folder, or else on any images.
 func (p pairedView) Command() string {
 	args := []string{"model", "compare", platform.Operand(p.Old.Job), platform.Operand(p.New.Job)}
-	if !p.ByFolds {
+	if !p.ByFolder {
 		args = append(args, "--data", "FOLDER")
 	}
 	return platform.Coordinator(args...)
@@ -62,10 +62,11 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 	}
 	p := &pairedView{Old: older, New: newer}
 	why := evaluate.WhyNotPaired(older, newer)
-	p.ByFolds = why != "" && run{JobStatus: older}.CrossValidates() && run{JobStatus: newer}.CrossValidates()
-	if why != "" && !(p.ByFolds && v.page.Local) {
+	bothHaveFolds := run{JobStatus: older}.CrossValidates() && run{JobStatus: newer}.CrossValidates()
+	p.ByFolder = why != "" && (bothHaveFolds || evaluate.DifferInCorrections(older, newer))
+	if why != "" && !(p.ByFolder && v.page.Local) {
 		p.Note = "There is no paired test, because " + why + "."
-	} else if p.ByFolds || dataOf(older).Untested() {
+	} else if p.ByFolder && bothHaveFolds || dataOf(older).Untested() {
 		p.Note = cmp.Or(v.withoutHeldOut(older), v.withoutHeldOut(newer))
 	}
 	if p.Note != "" {
@@ -106,7 +107,7 @@ func (p *painter) compare(ctx context.Context, from runs.Reader, pair pairedView
 		a := evaluate.Model{Network: network, Name: older.Job, Run: runs.RunOf(ctx, ofOld, older)}
 		b := evaluate.Model{Network: p.loaded.model.Network, Name: newer.Job, Run: runs.RunOf(ctx, ofNew, newer)}
 		var r *evaluate.Comparison
-		if pair.ByFolds {
+		if pair.ByFolder {
 			r, err = e.Compare(ctx, a, b, job.Source{})
 		} else {
 			r, err = e.CompareRuns(ctx, a, b)

@@ -158,6 +158,9 @@ func TestCorrectionsCountInTheResultAndInAComparison(t *testing.T) {
 	expect(t, local, get(pair), 200, "9 of 10 test images", "8 of 9 right", "!10 of 10 right")
 	expect(t, local, get(result), 200, "all 9 test examples, with the corrections since the run", "88.89")
 	expect(t, ReadOnly(reader), get(pair), 200, "10 of 10 right") // a cluster's page reads no folder
+
+	after := retrained(t, good, 1, "data.corrections="+filepath.Join(source.Dir, corrections.FileName))
+	expect(t, localPage(runs.NewFolders(good, after)), get("/?"+url.Values{"job": {good, after}}.Encode()), 200, "8 of 9 right")
 }
 
 func TestFoldsFromBeforeAndAfterACorrectionArePaired(t *testing.T) {

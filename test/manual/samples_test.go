@@ -47,10 +47,12 @@ func mentions(steps []step, text string) bool {
 
 // drawPets makes two classes of 30 grey images, which any network tells apart.
 func drawPets(t *testing.T, dir string) {
-	for class, shade := range map[string]uint8{"cat": 60, "dog": 190} {
+	random := rand.NewPCG(7, 0)
+	for class, name := range []string{"cat", "dog"} {
 		for i := range 30 {
-			lit := func(x, y int) bool { return (x/20 == i%2 && y/20 == i/15) != (x == i && y == 0) }
-			save(t, filepath.Join(dir, class, fmt.Sprintf("%d.png", i)), onBlack(40, lit, shade))
+			cells := random.Uint64() // 8 × 8 of them, so that no image is a copy of another
+			lit := func(x, y int) bool { return min(x, y) >= 4 && max(x, y) < 36 && cells>>(8*(y/4-1)+x/4-1)&1 == 1 }
+			save(t, filepath.Join(dir, name, fmt.Sprintf("%d.png", i)), onBlack(40, lit, uint8(60+130*class)))
 		}
 	}
 }

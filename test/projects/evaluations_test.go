@@ -19,28 +19,29 @@ type evaluation struct {
 	Cautions []cautions.Caution
 }
 
-// evaluate checks `model eval` on all photos of a folder that is not the model's set as it was.
+// evaluate checks `model eval` on the unseen photos of a folder that is not the model's set as it was.
 func (p *project) evaluate(m *model, f *folder) {
+	labels, line := f.evaluated(), fmt.Sprintf("coordinator model eval %s --data %s", m.dir, f.dir)
+	unseen := lists.Where(sortedKeys(labels), func(file string) bool { return p.isFair(m, f, file) })
+	scored := lists.Where(unseen, func(file string) bool { return slices.Contains(m.classes, labels[file]) })
+	if scored == nil {
+		if out, _, err := p.try(line); err == nil {
+			p.t.Errorf("no unseen photo has a class of the model, but the evaluation prints\n%s", out)
+		}
+		return
+	}
 	var got evaluation
-	p.readJSON(&got, fmt.Sprintf("coordinator model eval %s --data %s", m.dir, f.dir))
-	labels, answers := f.evaluated(), p.predict(m.dir, f)
-	scored := lists.Where(sortedKeys(labels), func(file string) bool { return slices.Contains(m.classes, labels[file]) })
-	p.wantAccuracy(m.dir, share(got.Correct, got.Examples), share(right(answers, labels, scored), len(scored)))
+	p.readJSON(&got, line)
+	correct := right(p.predict(m.dir, f), labels, scored)
+	p.wantAccuracy(m.dir, share(got.Correct, got.Examples), share(correct, len(scored)))
 	p.wantCautions(m.dir, got.Cautions, map[string]bool{
-		cautions.UnknownClasses:  len(scored) < len(labels),
+		cautions.UnknownClasses:  len(scored) < len(unseen),
 		cautions.UntestedClasses: lacksClass(m.classes, labels, scored),
 		cautions.LeftOutImages:   len(f.labels()) < len(f.photos),
-		cautions.TrainedBefore:   among(m.trained, scored) > 0,
+		cautions.TrainedBefore:   false,
 	})
-	others := lists.Where(scored, func(file string) bool { return !m.trained[file] })
 	for _, c := range got.Cautions {
-		figure := ""
-		if c.Kind == cautions.UnknownClasses {
-			figure = text.Percent(share(right(answers, labels, scored), len(labels)))
-		} else if c.Kind == cautions.TrainedBefore && others != nil {
-			figure = fmt.Sprintf("other %d, the accuracy is %s", len(others), text.Percent(share(right(answers, labels, others), len(others))))
-		}
-		if !strings.Contains(c.Text, figure) {
+		if figure := text.Percent(share(correct, len(unseen))); c.Kind == cautions.UnknownClasses && !strings.Contains(c.Text, figure) {
 			p.t.Errorf("the caution lacks %q: %s", figure, c.Text)
 		}
 	}

@@ -152,12 +152,17 @@ func (p *project) checkExamples(m *model, recipe []byte) (splits map[string][]st
 }
 
 func (p *project) checkTest(m *model, train []string, how training, result runs.Result, want map[string]bool) {
+	if among(m.taught, m.test) > 0 || how.weights != nil && among(how.weights.trained, m.test) > 0 {
+		p.t.Errorf("%s is tested on photos that have trained its weights or its teacher", m.dir)
+	}
+	if want[cautions.SeenLeftOut] = len(m.test) == 0; len(m.test) == 0 {
+		return
+	}
 	accuracy := share(right(p.predict(m.dir, p.set), m.labels, m.test), len(m.test))
 	p.wantAccuracy(m.dir, result.TestAccuracy, accuracy)
 	want[cautions.UntestedClasses] = lacksClass(m.classes, m.labels, m.test)
 	want[cautions.SharedGroups] = p.sharePatients(train, m.test)
-	want[cautions.TrainedBefore] = how.weights != nil && among(how.weights.trained, m.test) > 0
-	want[cautions.TaughtBefore] = among(m.taught, m.test) > 0
+	want[cautions.TrainedBefore], want[cautions.TaughtBefore] = false, false
 	if how.teacher != nil {
 		p.wantAccuracy("the teacher", *result.Comparison.Teacher.TestAccuracy, share(right(p.predict(how.teacher.dir, p.set), m.labels, m.test), len(m.test)))
 	}

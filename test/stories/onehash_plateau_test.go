@@ -12,8 +12,9 @@ import (
 )
 
 // plateauJob has 14 steps in an epoch. Its metric needs the answers for all examples, and its
-// checkpoints fall inside the epochs.
-const plateauJob = `model:
+// checkpoints fall inside the epochs. As a record without data.rules, it may follow the test split.
+const plateauJob = `record: true
+model:
   layers:
     - {type: maxpool, kernel: 2}
     - {type: flatten}

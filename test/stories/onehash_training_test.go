@@ -10,6 +10,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
+	"convoy/job"
 	"convoy/test/clustertest"
 )
 
@@ -61,14 +62,19 @@ func TestEarlyStopAndBest(t *testing.T) {
 	// Simulated steps last long enough on any machine. The decay changes the state.
 	file := strings.Replace(clustertest.Job(longEpochs, 3), "momentum", "weight_decay", 1) +
 		"simulate_compute_ms: 10\nearly_stop: {patience: 20}\ncheckpoint: {every: 30, keep: 1}\n"
+	file = strings.Replace(file, "data: {", "data: {validation: 0.25, ", 1)
+	small, err := clustertest.Small().WithValidation(t.Context(), job.ValidationUnit/4, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
 	alone := clustertest.Start(t, clustertest.Config{Workers: 1})
-	want := alone.WaitDone(alone.Submit(file, clustertest.Small()))
+	want := alone.WaitDone(alone.Submit(file, small))
 	if !want.StoppedEarly || want.Epoch != want.Best.GetEpoch()+20 {
 		t.Fatalf("the job ends after epoch %d, its best is %v", want.Epoch, want.Best)
 	}
 
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2})
-	id := c.Submit(file, clustertest.Small())
+	id := c.Submit(file, small)
 	c.WaitStep(id, int(want.Best.Step))
 	first := c.Leader()
 	c.Kill(first)

@@ -31,7 +31,7 @@ func (m Manifest) TestFrom() string { return testFrom(m, "") }
 
 // ValFrom describes where the validation examples come from, if there are any.
 func (m Manifest) ValFrom() string {
-	return testFrom(Manifest{Validation: m.ValAside, Target: m.Target}, "")
+	return testFrom(Manifest{Test: m.Val, Validation: m.ValAside, Target: m.Target}, "")
 }
 
 // TestFromTraining is Set.TestFrom for a set that holds nothing out.

@@ -48,5 +48,5 @@ func OfSensitivity(wanted float64, found BinaryRates) []Caution {
 	return []Caution{Caution{Examples: found.Positives}.saying(notice.Cautionf(FewPositives,
 		"A threshold from %s reaches the wanted sensitivity only on average. On new images this one may give %.0f %%%s.",
 		text.NumberOf(found.Positives, "positive image"), 100*low, text.If(lostGroups, ", or less, because the images of a group are alike")).
-		Advise("Check it on more images with `coordinator model eval --data`."))}
+		Advise("Check it on more images with `coordinator model eval RUN --data FOLDER`."))}
 }

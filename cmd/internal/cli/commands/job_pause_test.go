@@ -63,7 +63,7 @@ func TestDecisionsOnTheCommandLine(t *testing.T) {
 		{"list --tag a --where epochs=1", `epochs +tags\nID +cancelled .* 1 +a,b\n$`},
 		{"list --tag c -o json", `^\[\]\n$`},
 		{"compare mine", `^job +ID\nphase +cancelled\n`},
-		{"model ID --best", `^job ID has no best checkpoint: it has not ended an epoch`},
+		{"model ID --best", `^job ID has no best checkpoint: .* has not ended an epoch`},
 		{"pause nobody", `^there is no job "nobody": there are ID$`},
 		{"pause", `^0 arguments: want one, a job's .* or the job's name`},
 	} {

@@ -183,7 +183,7 @@ func TestReportersOfASweep(t *testing.T) {
 	}
 	for _, args := range [][]string{append(small(t), "--sweep", file, "--out", out), {"train", "--resume", out}} {
 		command(t, append(args, "--tensorboard", filepath.Join(dir, "tb"), "--webhook", h.url)...)
-		if got := exportedSteps(t, dir, "tb", "run", "*"); !slices.Equal(got, []int{10, 10}) || len(h.events(t)) != 2 {
+		if got := exportedSteps(t, dir, "tb", "run", "*"); !slices.Equal(got, []int{8, 8}) || len(h.events(t)) != 2 {
 			t.Errorf("%v: %v steps and %d calls", args, got, len(h.events(t)))
 		}
 	}

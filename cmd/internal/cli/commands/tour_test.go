@@ -222,7 +222,7 @@ func (t tour) folders(c *clustertest.Cluster) {
 	const run = "runs/手書き数字の実験その一"
 	published(t.T)
 	t.json(0, "data converter")
-	t.both(1, "data check bars") // its test images are copies
+	t.both(0, "data check bars")
 	t.json(0, "data import bars -o set")
 	t.text(0, "data import bars -o json") // the only -o is the folder
 	t.json(0, "train --job job.yaml --out "+run)

@@ -129,7 +129,7 @@ func TestAnUpdateContinuesTheProject(t *testing.T) {
 	train("first", "--data set --epochs 1 --folds 2 --resize 28 --set augment.rotate=10 --class-weights balanced")
 
 	addPhotos(t, "set", 60, 61, 1, "red")
-	if r := train("one", update+"first"); !r.leaks || slices.Contains(r.test, "red/60.png") {
+	if r := train("one", update+"first"); r.leaks || r.test != nil { // it trains, and no other image is unseen
 		t.Errorf("one new photo: %+v", r)
 	}
 
