@@ -109,7 +109,7 @@ func (p *project) train(how training) *model {
 	case len(m.test) > 0:
 		p.checkTest(m, splits[data.Train], how, result, want)
 		figure, accuracy = "test accuracy", result.TestAccuracy
-	default: // a continued cross-validation has no figure
+	default: // a continued cross-validation has no figure, and nor has a model whose weights or teacher have seen all photos
 		clear(want)
 	}
 	if figure != "" && !python {
@@ -154,9 +154,6 @@ func (p *project) checkExamples(m *model, recipe []byte) (splits map[string][]st
 func (p *project) checkTest(m *model, train []string, how training, result runs.Result, want map[string]bool) {
 	if among(m.taught, m.test) > 0 || how.weights != nil && among(how.weights.trained, m.test) > 0 {
 		p.t.Errorf("%s is tested on photos that have trained its weights or its teacher", m.dir)
-	}
-	if want[cautions.SeenLeftOut] = len(m.test) == 0; len(m.test) == 0 {
-		return
 	}
 	accuracy := share(right(p.predict(m.dir, p.set), m.labels, m.test), len(m.test))
 	p.wantAccuracy(m.dir, result.TestAccuracy, accuracy)
