@@ -22,7 +22,7 @@ type pairedView struct {
 	Old, New *api.JobStatus
 	Test     *pairedTest
 	Note     string // why it may be missing
-	ByFolder  bool   // only the data set's folder can pair the jobs' held-out answers
+	ByFolder bool   // only the data set's folder can pair the jobs' held-out answers
 }
 
 // pairedTest has the texts of an evaluate.Comparison, which also holds both models.
