@@ -104,7 +104,7 @@ func (l levels) trimmed() levels {
 // from 0. But a signed quantity thins out gradually, so one that is -1 this often would also be -2 several times. A
 // short scale, such as -1 to 2, may simply end there.
 func (l levels) endAtMinusOne() bool {
-	const minLevels, minRepeats, minExpected = 6, 5, 4
+	const minLevels, minRepeats, minExpected = 6, 5, 6
 	if len(l) < minLevels || l[0].value != -1 || l[1].value != 0 {
 		return false
 	}
