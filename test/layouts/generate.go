@@ -35,8 +35,8 @@ type Layout struct {
 
 	// disguisedSplits says that the splits look like classes, like storage, or like a column of attributes.
 	disguisedSplits bool
-	// disguisedNames says that the labels are in the file names, in folders that look like classes.
-	disguisedNames bool
+	// labelsInNames says that the file names have the labels. Any folders around them may look like classes.
+	labelsInNames bool
 	// unread has the names of the files with the labels, if their format need not be read.
 	unread []string
 }

@@ -101,7 +101,7 @@ func (l *Layout) firstFault(r Result) string {
 // notesNames reports whether r takes folders for the classes that cannot be told from such, and a note offers the labels
 // in the file names.
 func (l *Layout) notesNames(r Result) bool {
-	return l.disguisedNames && slices.ContainsFunc(r.Notes, func(note string) bool {
+	return l.labelsInNames && slices.ContainsFunc(r.Notes, func(note string) bool {
 		return strings.Contains(note, "parts of the file names") && strings.Contains(note, "--label-pattern")
 	})
 }

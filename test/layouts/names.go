@@ -99,8 +99,8 @@ func (l *Layout) inNames() {
 	l.draw()
 	l.disguisedSplits = l.documentedSplits() < len(l.splits)
 	form := pick(l, forms...)
-	folder, stored := l.storage()
-	l.disguisedNames = stored || l.disguisedSplits
+	folder, _ := l.storage()
+	l.labelsInNames = true
 	l.place(func(i int, e example) string {
 		return path.Join(l.splits[e.split], folder(i), fmt.Sprintf(form, e.labels[0], i))
 	})
