@@ -105,7 +105,7 @@ func (e Evaluator) untrained(ctx context.Context, m Model, set *data.Set, split 
 	if known.set.Leaks.Untraced {
 		return others.positions, []cautions.Caution{cautions.UnknownTraining()}, nil
 	}
-	return others.positions, nil, nil
+	return others.positions, cautions.Warned(core.GroupDoubts(known.set)), nil
 }
 
 // warningsAbout returns the warnings about a set. The run has those of its own set.

@@ -112,6 +112,6 @@ func (r *Comparison) aboutImages(ctx context.Context, m *Contender) []cautions.C
 		Scores: &api.Scores{Measured: api.NewMeasured(m.answers.Result)}, Examples: r.Examples,
 		Recipe: t.Recipe, Name: func(class int) string { return names[class] }, Set: cautions.FactsOfSet(m.Images), Foreign: true, Published: t.IsPublished(),
 		Unlike:  t.Unlike(m.Images),
-		Overlap: cautions.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.acrossFolds(m)},
+		Overlap: cautions.Overlap{Untraced: mayHaveTrained(t, m.Images, r.Data().Len(r.images.split)), Grouped: r.acrossFolds(m), Doubts: core.GroupDoubts(m.Images)},
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/card"
+	"convoy/internal/notice"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
@@ -37,7 +38,8 @@ type Evaluation struct {
 	// Unseen is the zero value for the model's own data set, whose splits say what it has seen.
 	Unseen UnseenImages
 
-	untraced bool // further images may have trained the model
+	untraced    bool        // further images may have trained the model
+	groupDoubts notice.List // see core.GroupDoubts
 }
 
 // Evaluate scores a split of the model's images. Of another set than the model's own, it leaves out the images that
@@ -95,6 +97,7 @@ func (e Evaluator) leaveOutSeen(ctx context.Context, m Model, r *Evaluation, gro
 	r.Unseen = unseenIn(known.set.Manifest, r.Split, known.exposure)
 	if n := len(r.Unseen.positions); n > 0 || r.LeftOutAsSeen() == "" {
 		r.untraced = mayHaveTrained(m.Network, known.set, n+r.Unseen.Seen+r.Unseen.Related)
+		r.groupDoubts = core.GroupDoubts(known.set)
 		return nil
 	}
 	return failure.Usagef("no image is left to evaluate the model on: of the %simages in %s, %s. Name labelled images that it has not seen%s%s",

@@ -85,7 +85,7 @@ func (e Evaluator) overlap(ctx context.Context, r *Evaluation, o Options) (cauti
 	about, allTrained := r.Set.Manifest, cautions.Overlap{Trained: r.Examples}
 	switch {
 	case !r.Network.TrainedOn(about), r.Split != data.Train && r.Split != scoring.All:
-		return cautions.Overlap{Untraced: r.untraced}, nil
+		return cautions.Overlap{Untraced: r.untraced, Doubts: r.groupDoubts}, nil
 	case r.Split == data.Train || about.TrainAll || about.Val+about.Test == 0:
 		return allTrained, nil
 	}

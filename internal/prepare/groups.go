@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/data/core"
@@ -20,6 +21,27 @@ func groupsDir(d job.Data) string { return filepath.Join(rundir.Data, "groups", 
 // KeepGroups stores in a run's folder which of the job's examples belong together. Its shards do not say that.
 func (j Job) KeepGroups(dir string) error {
 	return core.WriteGroups(j.Set, filepath.Join(dir, groupsDir(j.Recipe.Data)))
+}
+
+// trainedGroups returns the groups that have trained a run, given its set, its job file and its status, which may be nil.
+func (o Opener) trainedGroups(ctx context.Context, own earlierSet, f job.File, status *api.JobStatus) (core.TrainedGroups, error) {
+	if dir := folderWith(own.near, groupsDir(own.Data)); dir != "" {
+		return core.ReadTrainedGroups(filepath.Join(dir, groupsDir(own.Data)), func() (*data.Set, error) { return o.openEarlier(ctx, own) })
+	}
+	was, counts := reading.Of(f.Data), status.GetCopies()
+	named := was.GroupPattern != "" || was.GroupColumn != "" && was.GroupColumn != job.TableNone
+	if named || counts.GetGroupedTest() > 0 || own.near == "" && counts.GetTestSplit().GetGroups() != nil {
+		return core.UnknownGroups(own.Data.Labelled()), nil
+	}
+	return nil, nil
+}
+
+// keepDoubts remembers those of a set that core.AfterGroups has compared with l. They are void while l has unread
+// images, which the set may have too.
+func (l *lineage) keepDoubts(set *data.Set) {
+	if !l.hasUnreadSet() {
+		l.doubts = core.GroupDoubts(set)
+	}
 }
 
 // GroupsOfRun returns the groups of a run's own set d, which was opened from its shards. A cluster and the

@@ -19,6 +19,7 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/hub"
+	"convoy/internal/notice"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -42,8 +43,9 @@ type lineage struct {
 	// Teachers are those of the runs. Their images decide no split, but a test on them is optimistic.
 	Teachers []*lineage `json:"teachers,omitempty"`
 
-	unrecorded bool // the job's file may be a run's record, but not of these weights on these images
-	unlabelled bool // the unlabelled images of Sets count as trained
+	doubts     notice.List // see core.GroupDoubts
+	unrecorded bool        // the job's file may be a run's record, but not of these weights on these images
+	unlabelled bool        // the unlabelled images of Sets count as trained
 }
 
 // mayExtend reports whether f may have job.HeldOutExtended for the images of l.
@@ -179,11 +181,11 @@ func (o Opener) traceRun(ctx context.Context, run runs.Run, ancestors int) (*lin
 		}
 		l.addTeacher(teacher)
 	}
-	if dir := folderWith(own.near, groupsDir(r.Data)); dir != "" {
-		if l.Groups, err = l.Groups.With(filepath.Join(dir, groupsDir(r.Data))); err != nil {
-			return nil, err
-		}
+	groups, err := o.trainedGroups(ctx, own, f, status)
+	if err != nil {
+		return nil, err
 	}
+	l.Groups = l.Groups.With(groups)
 	l.Origin, l.Continued, l.Corrected = r.Hash().String(), "", f.Data.Corrected
 	l.Sets = append(slices.DeleteFunc(l.Sets, func(s earlierSet) bool { return s.Data.Manifest == r.Data.Manifest }), own)
 	return l, nil

@@ -50,6 +50,6 @@ func (o Opener) withoutSeenTests(ctx context.Context, set *data.Set, l lineages)
 	if err != nil {
 		return nil, err
 	}
-	seen = core.AfterGroups(seen, slices.Concat(weights.Groups, teacher.Groups))
+	seen = core.AfterGroups(seen, weights.Groups.With(teacher.Groups).With(earlier.Groups))
 	return core.WithoutSeenTests(ctx, set, func(i int) bool { return seen.Trained(data.Test, i) || core.IsRelated(seen, data.Test, i) }, o.progress())
 }

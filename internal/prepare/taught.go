@@ -75,6 +75,7 @@ func (o Opener) countTaught(ctx context.Context, set *data.Set, l *lineage) (*da
 		return nil, err
 	}
 	after = core.AfterGroups(after, l.Groups)
+	l.keepDoubts(after)
 	counted.Leaks.Taught, counted.Leaks.TeacherUntraced = after.Leaks.Trained, l.Lost || after.Leaks.Untraced
 	counted.Leaks.Folds.Taught = l.trainedInFolds(after)
 	return &counted, nil
@@ -95,7 +96,7 @@ func (o Opener) avoidTaught(ctx context.Context, f *job.File, set *data.Set, l l
 		return nil, err
 	}
 	both = core.AfterExclusions(core.AfterExclusions(both, weights.Corrected), l.teacher.Corrected)
-	both = core.AfterGroups(both, slices.Concat(weights.Groups, l.teacher.Groups))
+	both = core.AfterGroups(both, weights.Groups.With(l.teacher.Groups))
 	n := core.SupplyOf(both)
 	if n.Untrained == 0 || f.DataRules().First() && 2*n.Untrained < n.Wanted {
 		return set, nil

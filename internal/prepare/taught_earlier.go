@@ -45,7 +45,7 @@ func (o Opener) readTeachers(ctx context.Context, teachers []*lineage) (*lineage
 		if err := o.readSets(ctx, t); err != nil {
 			return nil, err
 		}
-		all.Images, all.Lost = slices.Concat(all.Images, t.Images), all.Lost || t.Lost
+		all.Images, all.Groups, all.Lost = slices.Concat(all.Images, t.Images), all.Groups.With(t.Groups), all.Lost || t.Lost
 	}
 	return all, nil
 }
@@ -62,6 +62,7 @@ func (o Opener) countEarlierTeachers(ctx context.Context, set *data.Set, l linea
 	counted := set
 	if err == nil {
 		teachers.Images = slices.Concat(teachers.Images, cmp.Or(l.teacher, &lineage{}).Images)
+		teachers.Groups = teachers.Groups.With(cmp.Or(l.teacher, &lineage{}).Groups)
 		counted, err = o.countTaught(ctx, set, teachers)
 	}
 	if err != nil {

@@ -75,6 +75,7 @@ func (o Opener) applyLineages(ctx context.Context, f *job.File, set *data.Set, l
 	if set, err = o.leaveOutSeenTests(ctx, *f, set, l); err != nil {
 		return nil, err
 	}
+	o.tell(slices.Concat(cmp.Or(l.weights, &lineage{}).doubts, cmp.Or(l.teacher, &lineage{}).doubts).Unique()...)
 	labelled := core.Labelled(set).Manifest
 	if set, err = o.withUnlabelled(ctx, f, set); err != nil {
 		return nil, err
@@ -150,6 +151,7 @@ func (o Opener) avoiding(ctx context.Context, f *job.File, usual *data.Set, l *l
 		return nil, err
 	}
 	set = core.AfterGroups(core.AfterExclusions(set, l.Corrected), l.Groups)
+	l.keepDoubts(set)
 	if l.Continued == m.Digest().String() || ranOn(*f, m) {
 		return set, nil
 	}
@@ -222,7 +224,7 @@ func (o Opener) SeenBy(ctx context.Context, run runs.Run, set *data.Set) (*data.
 	if set, err = set.After(ctx, slices.Concat(own.Images, teachers.Images), o.progress()); err != nil {
 		return nil, err
 	}
-	set = core.AfterGroups(set, own.Groups)
+	set = core.AfterGroups(set, own.Groups.With(teachers.Groups))
 	set.Leaks.Untraced = set.Leaks.Untraced || own.Lost || teachers.Lost
 	return set, nil
 }

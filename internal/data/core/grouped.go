@@ -83,7 +83,7 @@ func (o Options) groupFinder(files dataset.Set) groupFinder {
 		if err != nil {
 			return nil, notice.List{notice.Notef("unknown_groups", "%v", err)}
 		}
-		return groupings, noted.Notes
+		return groupings, noted.Notes.Without(split.NoteGroupsOfOne) // such groups may have trained the model
 	}
 }
 
@@ -143,7 +143,7 @@ func GroupsByPattern(s *Set, pattern string) (Groups, error) {
 // TrainedGroups. It writes nothing if there are none.
 func WriteGroups(s *Set, dir string) error {
 	if len(s.groupings) == 0 {
-		return nil
+		return s.writeTrainedGroups(dir)
 	}
 	files, err := Labelled(s).allFiles()
 	if files == nil {

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/data/split"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/job"
 )
 
 // allFiles returns the paths of all splits, or nil if some are unknown.
@@ -63,7 +64,7 @@ func (s *Set) withGroups(o Options) (*Set, error) {
 		return nil, err
 	}
 	with := *s
-	with.groupings, with.grouped, with.separated = given, true, false
+	with.groupings, with.grouped, with.separated, with.ungrouped = given, true, false, column == job.TableNone
 	Tell(&with, notes...)
 	with.noteGroups()
 	return &with, nil

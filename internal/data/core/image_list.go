@@ -81,7 +81,7 @@ func (s *Set) listExamples(ctx context.Context, name string, labelled bool, writ
 			row.fold = strconv.Itoa(int(m.FoldOf[i]) + 1)
 		}
 		if given != nil {
-			row.group = csvout.Text(strings.Join(lists.Map(given, func(g split.Grouping) string { return g.Of(row.file) }), corrections.Separator))
+			row.group = csvout.Text(strings.Join(slices.Compact(lists.Map(given, func(g split.Grouping) string { return g.Of(row.file) })), corrections.Separator))
 		}
 		if s.provenance.update {
 			row.isNew = cmp.Or(text.If(s.isNew(name, i), "yes"), "no")

@@ -69,6 +69,9 @@ type Set struct {
 	coding      coding.Files              // see CodingOf
 	groupings   []split.Grouping          // given or suspected
 	grouped     bool                      // the options' groups are among them
+	ungrouped   bool                      // as in dataset.Set
+	columns     []dataset.Attribute       // of its table, in which AfterGroups looks for the groups of an earlier run
+	groupDoubt  notice.Notice             // see GroupDoubts
 	copies      map[string][]dataset.Copy // of each split's labelled examples; nil until the images are compared
 	separated   bool                      // as in split.Divider
 	untestable  error                     // likewise
@@ -198,8 +201,14 @@ func (s *Set) reader(split string) (shard.Reader, error) {
 
 // TestFrom describes where the test examples come from.
 func (s *Set) TestFrom() string {
-	if s.provenance.extended && s.Manifest.Validation != nil && s.Manifest.Test > 0 {
+	switch m := s.Manifest; {
+	case m.Validation == nil || m.Test == 0:
+	case s.provenance.extended && s.provenance.update:
 		return "set aside for an update"
+	case s.provenance.extended:
+		return "set aside from untrained images"
+	case s.separated && len(s.groupings) > 0 && m.Test*ValidationUnit >= 2*m.Validation.Of10000*(m.Labelled()+m.Val+m.Test):
+		return fmt.Sprintf("set aside: whole groups, seed %d", m.Validation.Seed) // they far exceed the share
 	}
 	return testFrom(s.Manifest, s.testFolder)
 }

@@ -111,7 +111,7 @@ func (o Options) divide(ctx context.Context, d *split.Divider, m *Manifest) (err
 			return err
 		}
 	}
-	files.Attributes = nil // the set need not hold their tables
+	files.Ungrouped = o.Table.GroupColumn == job.TableNone
 	if o.Whole && files.Test.Len() == 0 {
 		files.Train, files.Draws, files.Test = dataset.Examples{}, dataset.Examples{}, files.Train
 	}
@@ -201,7 +201,7 @@ func (s sharder) explain(set *Set) {
 	set.groupings, set.grouped, set.roles = s.groupings, true, s.roles
 	set.copies, set.separated, set.untestable, set.rules = copiesIn(s.files), s.separated, s.untestable, s.rules
 	set.Corrected, set.coding = s.files.Corrected, s.files.Coding
-	set.findGroups = s.findGroups
+	set.findGroups, set.columns, set.ungrouped = s.findGroups, s.files.Attributes, s.files.Ungrouped
 	set.spent = Duplicates{s.spentClasses(Val), s.spentClasses(Test)}
 	set.provenance = provenance{
 		root: s.files.Root, labelOrigins: s.files.LabelOrigins,

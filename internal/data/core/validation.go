@@ -188,7 +188,7 @@ func (s *Set) asFiles(ctx context.Context, advance func(int)) (files dataset.Set
 	files = dataset.Set{
 		Shape: m.shape(), Side: m.Photos.Side, Fit: m.Fitted, Values: m.Values, Exact: m.Exact, Coding: s.coding, Corrected: s.Corrected,
 		Classes: labelled.Classes, ClassNames: labelled.ClassNames, Targets: labelled.Targets, TestFolder: s.testFolder, LabelsFrom: s.LabelsFrom, Warnings: s.Warnings, Close: s.Close,
-		Root: s.provenance.root, LabelOrigins: s.provenance.labelOrigins, LeftOut: s.allLeftOut(),
+		Root: s.provenance.root, LabelOrigins: s.provenance.labelOrigins, LeftOut: s.allLeftOut(), Attributes: s.columns, Ungrouped: s.ungrouped,
 		Notes: s.notes.Without(noteSharedGroups, noteTogether, noteNearCopies, check.NoteCopies, check.NoteConflicts),
 	}
 	for k, e := range []*dataset.Examples{&files.Train, &files.Val, &files.Test} {

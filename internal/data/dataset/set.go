@@ -124,6 +124,8 @@ type Set struct {
 	Uncorrected *Set
 	// Attributes are the columns of the tables that name neither files, labels nor splits.
 	Attributes []Attribute
+	// Ungrouped means that the user has ruled out groups other than those of a pattern.
+	Ungrouped bool
 	// LabelOrigins says, by their files, where the labels of some images came from if LabelsFrom names several sources.
 	LabelOrigins map[string]string
 	// Root is the folder to which the names of the files are relative, or "".

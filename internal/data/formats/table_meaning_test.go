@@ -102,7 +102,7 @@ func TestPartitions(t *testing.T) {
 	sameAsFolders(t, "{split}/{pet}/{nn}.png", 12, map[string]petCase{
 		"by split":       {files: labelled("split={split}/0.parquet")},
 		"by another key": {files: labelled("use={split}/0.parquet")},
-		"in splits":      {files: labelled("{split}/day={half}/0.parquet"), says: []string{"not used: day"}},
+		"in splits":      {files: labelled("{split}/day={half}/0.parquet"), says: []string{"other columns: day"}},
 		"split first":    {files: images("split={split}/breed={pet}/0.parquet", 12)},
 		"split last":     {files: images("t.parquet/a=1/b=2/c=3/label={pet}/split={split}/{nn}.parquet", 12)},
 		"split in names": {files: images("label={pet}/{split}-0.parquet", 12)},

@@ -97,7 +97,7 @@ func (t *labelTable) roles() string {
 	others := lists.Map(lists.Where(t.unusedColumns(), func(c *sheet.Column) bool { return c != t.folders }), func(c *sheet.Column) string {
 		return c.String() + text.If(c.Holds != "", " ("+c.Holds+")")
 	})
-	return roles + text.If(len(others) > 0, "; not used: "+lists.First(others, 20))
+	return roles + text.If(len(others) > 0, "; other columns: "+lists.First(others, 20))
 }
 
 // checkPresence returns an error if no table has the column of --presence-column.

@@ -186,6 +186,9 @@ func withCases(set *dataset.Set, others []Grouping) []Grouping {
 	})...)
 }
 
+// NoteGroupsOfOne names the note of Given that no two images share a group.
+const NoteGroupsOfOne = "groups_of_one"
+
 // ErrNoColumn is the error of Given for a column that is not among the known ones.
 var ErrNoColumn = errors.New("the labels do not come from a table with this column")
 
@@ -216,7 +219,7 @@ func Given(files []string, known []Grouping, column, pattern string) (given []Gr
 		case len(without) > 0:
 			notes = append(notes, notice.Notef("images_without_group", "%s finds no group for %d of %d images, such as %s: each is a group of its own", flag, len(without), len(files), printable.Text(without[0])))
 		case distinct(first) == len(files):
-			notes = append(notes, notice.Notef("groups_of_one", "%s puts each image in a group of its own, such as %.40q, so it changes nothing", flag, g.Of(files[0])))
+			notes = append(notes, notice.Notef(NoteGroupsOfOne, "%s puts each image in a group of its own, such as %.40q", flag, g.Of(files[0])))
 		}
 	}
 	return given, notes, nil

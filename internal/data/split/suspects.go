@@ -63,6 +63,16 @@ var (
 	patientInPath  = Grouping{Pattern: `((?i:patient|participant)[-_ ]?[0-9]+)`}
 )
 
+// PatientColumns returns the columns whose headings say that they name patients.
+func PatientColumns(columns []dataset.Attribute) (named []Grouping) {
+	for _, a := range columns {
+		if patientHeading.MatchString(a.Name) {
+			named = append(named, Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther})
+		}
+	}
+	return named
+}
+
 // fewPatients returns the patients that suspects misses, because they are too few for its statistics or because
 // each is a whole class. It looks only if no other groups were found.
 func fewPatients(set dataset.Set, found []Grouping) []Grouping {
@@ -70,13 +80,7 @@ func fewPatients(set dataset.Set, found []Grouping) []Grouping {
 	if len(files) == 0 || len(found) > 0 {
 		return nil
 	}
-	var named []Grouping
-	for _, a := range set.Attributes {
-		if patientHeading.MatchString(a.Name) {
-			named = append(named, Grouping{Column: a.Name, Of: a.Of, OfOther: a.OfOther})
-		}
-	}
-	inPath := patientInPath
+	named, inPath := PatientColumns(set.Attributes), patientInPath
 	if inPath.Of, _ = reading.Pattern("", inPath.Pattern); inPath.Of(files[0]) != "" { // the pattern is valid
 		named = append(named, inPath)
 	}

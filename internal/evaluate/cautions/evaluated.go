@@ -108,6 +108,7 @@ type Overlap struct {
 	Rest     *api.Scores // of the other scored examples; nil if there are none
 	Untraced bool        // further examples may have trained it
 	Grouped  int         // other scored examples whose named group has trained it
+	Doubts   notice.List // see core.GroupDoubts
 }
 
 // inJob returns all that a job, which may be nil, has stored about one of its splits.

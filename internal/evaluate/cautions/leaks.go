@@ -20,11 +20,11 @@ import (
 
 // These kinds of cautions, and Copies, say that evaluated examples depend on the training.
 const (
-	NearCopies    = "near_copies"      // they are near-duplicates of training examples
-	SharedGroups  = "shared_groups"    // they are in one group with training examples
-	TrainedBefore = "trained_before"   // they have trained the weights
-	MaybeTrained  = "unknown_training" // it is not known whether they have
-	TaughtBefore  = "teacher_trained"  // they have trained the teacher, or may have
+	NearCopies    = "near_copies"           // they are near-duplicates of training examples
+	SharedGroups  = "shared_groups"         // they are in one group with training examples
+	TrainedBefore = "trained_before"        // they have trained the weights
+	MaybeTrained  = core.NoticeMaybeTrained // it is not known whether they have
+	TaughtBefore  = "teacher_trained"       // they have trained the teacher, or may have
 
 	// LeaksLeftOut says that the figures leave out such images of the set's own splits.
 	LeaksLeftOut = core.NoticeLeaksLeftOut
@@ -96,6 +96,7 @@ func (e Evaluated) overlap() (all []Caution) {
 	case o.Untraced:
 		all = append(all, UnknownTraining())
 	}
+	all = append(all, Warned(e.Overlap.Doubts)...)
 	if shared := affected(uint32(e.Overlap.Grouped), e.Examples-e.Overlap.Trained, text.If(e.Overlap.Trained > 0, "other ")+"images"); shared != nil {
 		all = append(all, Caution{TestCopies: e.Overlap.Grouped}.saying(
 			notice.Gravef(SharedGroups, "Training examples share a group, such as a patient, with %s, so the figures are optimistic.", shared[0]).Advise("Evaluate images of other groups.")))
