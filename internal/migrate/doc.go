@@ -21,7 +21,7 @@
 //
 //   - ps/control replays the Raft logs of all versions.
 //   - Under job.FirstDataRules, the readers and splitters of internal/data give a recorded job its earlier examples:
-//     the files first_rules.go of the packages core, split and similar, and each use of DataRules.First.
+//     see each use of DataRules.First, and the files on the first rules in the packages core, split and similar.
 //   - The Python package's _torch/folder.py opens templates of modules that lack the modes of their layers.
 //   - internal/data/rules/replay.go finds the labels of a recorded job that does not name their source. Current
 //     records rely on it too.

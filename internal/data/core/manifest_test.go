@@ -40,7 +40,7 @@ func TestManifestErrors(t *testing.T) {
 		`name "../x"`:           func(m *Manifest) { m.Name = "../x" },
 		"generator is -1":       func(m *Manifest) { m.Generator = -1 },
 		"train is 0":            func(m *Manifest) { m.Train = 0 },
-		"test is 0":             func(m *Manifest) { m.Test = 0 },
+		"test is -1":            func(m *Manifest) { m.Test = -1 },
 		"test is 1000000000":    func(m *Manifest) { m.Test = 1e9 },
 		"classes is 65536":      func(m *Manifest) { m.Classes, m.ClassNames = 65536, nil },
 		"channels is 0":         func(m *Manifest) { m.Channels = 0 },

@@ -94,8 +94,8 @@ func TestImportChecksLabels(t *testing.T) {
 		_, err := Import(Manifest{Name: "c", Classes: classes, Channels: 1, Height: 1, Width: 1}, counted{9, 1}, counted{9, 1})
 		datafiles.CheckError(t, err, []string{"train example", "label"})
 	}
-	_, err := Import(Manifest{Name: "c", Classes: 7, Channels: 1, Height: 1, Width: 1}, counted{9, 1}, counted{0, 1})
-	datafiles.CheckError(t, err, []string{"test is 0"})
+	_, err := Import(Manifest{Name: "c", Classes: 7, Channels: 1, Height: 1, Width: 1}, counted{0, 1}, counted{9, 1})
+	datafiles.CheckError(t, err, []string{"train is 0"})
 }
 
 func TestFromShardsErrors(t *testing.T) {
