@@ -156,7 +156,7 @@ func TestRecipeCheck(t *testing.T) {
 		"manifest":       {func(r *Recipe) { r.Data.Manifest = "00" }, "64 hex digits"},
 		"manifest upper": {func(r *Recipe) { r.Data.Manifest = strings.Repeat("0A", 32) }, "lower case"},
 		"train":          {func(r *Recipe) { r.Data.Train = 0 }, "training"},
-		"test":           {func(r *Recipe) { r.Data.Test = 0 }, "test"},
+		"test":           {func(r *Recipe) { r.Data.Test = -1 }, "test"},
 		"classes":        {func(r *Recipe) { r.Data.Classes = 1 }, "classes"},
 		"pixels":         {func(r *Recipe) { r.Data.Height, r.Data.Width = 1<<40, 1<<40 }, "values"},
 		"channels":       {func(r *Recipe) { r.Data.Channels = 0 }, "values"},

@@ -165,7 +165,7 @@ func TestTeacherThatHasSeenAllImages(t *testing.T) {
 	few := scenes(t, 0, 40)
 	teacher := trained(t, tiny(t, few, 32, "input.fit=crop", "data.folds=2"))
 	student := trained(t, tiny(t, few, 8, "teacher="+teacher.Dir))
-	if found := cautionsOfTeacher(student); len(found) != 1 || found[0].TestCopies != 4 || student.Comparison.Taught != 4 {
+	if len(student.Cautions) != 1 || student.Cautions[0].Kind != cautions.SeenLeftOut || student.Comparison.TestExamples != 0 {
 		t.Errorf("cautions %+v, comparison %+v", student.Cautions, student.Comparison)
 	}
 	if pooled := student.Comparison.Teacher.CrossValidated; pooled == nil || *pooled != teacher.CrossValidation.Accuracy {

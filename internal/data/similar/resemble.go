@@ -86,5 +86,5 @@ func (p *Print) variance() float64 {
 	for _, v := range p[fineAt:coarseAt] {
 		sum, squares = sum+int64(v), squares+int64(v)*int64(v)
 	}
-	return float64(n*squares-sum*sum) / (n * n)
+	return float64(float64(n*squares-sum*sum) / (n * n)) // the conversion keeps arm64 from fusing it with a sum
 }
