@@ -27,7 +27,7 @@ const rounds = 8
 // Find groups images. It loads only those whose prints are alike, each a few times at most. Turned images
 // match only if they have one label. It calls advance until it has counted all images.
 func Find(ctx context.Context, prints []Print, labels []int32, load Loader, advance func(images int)) (Groups, error) {
-	f, g := finder{prints, labels, load}, Groups{Equal: FirstEqual(hashesOf(prints))}
+	f, g := finder{prints, labels, load, []turn{upright}}, Groups{Equal: FirstEqual(hashesOf(prints))}
 	g.Near = slices.Clone(g.Equal)
 	t := newTree(prints, firstOnes(g.Equal))
 	advance(len(prints) - len(t.points))
@@ -90,6 +90,17 @@ type finder struct {
 	prints []Print
 	labels []int32
 	load   Loader
+	// acrossLabels has the turns under which images with different labels can be copies.
+	acrossLabels []turn
+}
+
+// turns returns the turns under which two images can be copies. A turn may be all that tells two classes
+// apart, as with 6 and 9, or with arrows to the left and to the right.
+func (f finder) turns(a, b int32) []turn {
+	if f.labels[a] != f.labels[b] {
+		return f.acrossLabels
+	}
+	return allTurns
 }
 
 // firstCopy returns the nearest of some others that is a copy of an image, or else the image itself. undecided says
@@ -114,7 +125,7 @@ func (f finder) firstCopy(image int32, others []int32) (partner int32, undecided
 		if err != nil {
 			return image, false, err
 		}
-		turns := turnsBetween(f.labels[image], f.labels[c.image])
+		turns := f.turns(image, c.image)
 		m, by, texture := Reduced(m), nearestTurn(&f.prints[image], &f.prints[c.image], turns), sameTexture
 		if _, plain, _ := f.resemble(image, c.image); plain {
 			by, texture = compareTextures(own, m, turns)
@@ -130,7 +141,7 @@ func (f finder) firstCopy(image int32, others []int32) (partner int32, undecided
 // resemble reports whether the prints of two images are alike, and returns the mean square of their difference. plain
 // says that they have too little detail to show more than a similar colour. Blank images resemble no other blank one.
 func (f finder) resemble(a, b int32) (squares float64, plain, ok bool) {
-	p, q, turns := &f.prints[a], &f.prints[b], turnsBetween(f.labels[a], f.labels[b])
+	p, q, turns := &f.prints[a], &f.prints[b], f.turns(a, b)
 	if p.Blank() && q.Blank() {
 		return 0, true, false
 	}

@@ -11,7 +11,7 @@ import (
 // FindByFirstRules is Find for the folds of a job with job.FirstDataRules. Its matches do not chain: each
 // member of a group matches the original itself. It finds no copies of plain images.
 func FindByFirstRules(ctx context.Context, prints []Print, labels []int32, load Loader) (Groups, error) {
-	f, equal := finder{prints, labels, load}, FirstEqual(hashesOf(prints))
+	f, equal := finder{prints, labels, load, uprightTurns}, FirstEqual(hashesOf(prints))
 	candidates := make([]shortlist, len(prints))
 	sums := make([]orbits, len(prints))
 	for i := range prints {
@@ -49,7 +49,7 @@ func FindByFirstRules(ctx context.Context, prints []Print, labels []int32, load 
 }
 
 func (f finder) alike(a, b int32) (squares float64, ok bool) {
-	return alike(&f.prints[a], &f.prints[b], turnsBetween(f.labels[a], f.labels[b]))
+	return alike(&f.prints[a], &f.prints[b], f.turns(a, b))
 }
 
 // order puts the likelier original first, which is the larger image.
@@ -89,7 +89,7 @@ func (f finder) confirm(image int32, others ...int32) (bool, error) {
 	}
 	a = Reduced(a)
 	for _, other := range others {
-		by := nearestTurn(&f.prints[image], &f.prints[other], turnsBetween(f.labels[image], f.labels[other]))
+		by := nearestTurn(&f.prints[image], &f.prints[other], f.turns(image, other))
 		if b, err := f.load(int(other)); err != nil || !samePicture(a, Reduced(b), by) {
 			return false, err
 		}

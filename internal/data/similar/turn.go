@@ -19,15 +19,6 @@ var (
 	allTurns     = []turn{upright, mirror, flip, flip | mirror, transpose, transpose | mirror, transpose | flip, transpose | flip | mirror}
 )
 
-// turnsBetween returns the turns under which images with these labels can be copies. A rotation may
-// be all that tells two classes apart, as with 6 and 9, or with arrows.
-func turnsBetween(label, other int32) []turn {
-	if label != other {
-		return uprightTurns
-	}
-	return allTurns
-}
-
 // size returns the size of a turned image.
 func (t turn) size(height, width int) (int, int) {
 	if t&transpose != 0 {

@@ -49,8 +49,13 @@ func TestTurnedCopiesNeedOneLabel(t *testing.T) {
 			if got := nearOf(t, all, 0, 0, 0); !slices.Equal(got, []int32{0, 1, 1}) {
 				t.Errorf("turn %d: groups %v", by, got)
 			}
-			if got := nearOf(t, all, 0, 0, 1); (got[2] == 1) != (by == mirror) {
+			if got := nearOf(t, all, 0, 0, 1); got[2] != 2 {
 				t.Errorf("turn %d with another label: groups %v", by, got)
+			}
+			prints := []Print{PrintOf(all[0]), PrintOf(all[1]), PrintOf(copied)}
+			stored, err := FindByFirstRules(t.Context(), prints, []int32{0, 0, 1}, func(i int) (resize.Planes, error) { return all[i], nil })
+			if err != nil || (stored.Near[2] == 1) != (by == mirror) {
+				t.Errorf("turn %d with another label: groups %v by the first rules; %v", by, stored.Near, err)
 			}
 		}
 	}
