@@ -24,7 +24,7 @@ func (p paths) suspects() []suspect {
 	var found []suspect
 	try := func(c cut, looksLikeGroups func(*parts) bool) (repeated bool) {
 		s := p.cut(c)
-		if s.rests != nil && looksLikeGroups(&s) && !p.repeatsLabels(c, &s) {
+		if s.rests != nil && looksLikeGroups(&s) && !s.hours() && !p.repeatsLabels(c, &s) {
 			found = append(found, s.suspect(false))
 		}
 		return p.repeated(&s.tally)
@@ -194,6 +194,17 @@ var inBrackets = regexp.MustCompile(`^ ?\([0-9]+\)$`)
 // numberedByFileManager reports names such as "12 (3)", which unrelated files get in one folder.
 func (s *parts) numberedByFileManager() bool {
 	return s.mostRests(inBrackets.MatchString) && !s.most(func(part string) bool { return isCode(path.Base(part)) })
+}
+
+var (
+	dateAndHour       = regexp.MustCompile(`[0-9]{4}[-_.][0-9]{2}[-_.][0-9]{2}[^0-9]+[0-9]{1,2}$`)
+	minutesAndSeconds = regexp.MustCompile(`^[^0-9][0-5][0-9][^0-9][0-5][0-9](?:[^0-9]|$)`)
+)
+
+// hours reports parts that end in the middle of a time of day, as in "Screenshot 2021-10-15 at 10.41.32". Images
+// are often collected class by class, so those of an hour share a label without showing the same thing.
+func (s *parts) hours() bool {
+	return s.most(dateAndHour.MatchString) && s.mostRests(minutesAndSeconds.MatchString)
 }
 
 // copies reports names that extend another one with the same label: 7 and 7_aug1.

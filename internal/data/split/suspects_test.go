@@ -154,6 +154,7 @@ func TestGroupsInPaths(t *testing.T) {
 		func(s shot) string { return f("%s_%d.png", word(s.id), s.k) },
 		func(s shot) string { return f("clip%d.mp4_%05d.jpg", s.id, s.serial) },
 		func(s shot) string { return f("s%d_r%d_c%d.png", s.id, s.k/2, s.k%2) },
+		func(s shot) string { return f("2021-10-15_%d_%02d.png", s.id, s.k) },
 		func(s shot) string { return f("%d%c.png", s.g, 'a'+s.k) },
 		func(s shot) string { return f("%d%s.png", s.g, suffix[s.k]) },
 		func(s shot) string { return f("%s%s%s.png", []string{"", "a_", "a_b_"}[s.g%3], word(s.g), suffix[s.k]) },
@@ -199,6 +200,12 @@ func TestPlainPathsHaveNoGroups(t *testing.T) {
 		func(s shot) string { return f("%d_%d.jpg", s.class, s.n) },
 		func(s shot) string { return f("IMG_%04d.jpg", s.serial) },
 		func(s shot) string { return f("IMG_202403%02d_%06d.jpg", scrambled(s.serial, 28), s.serial*997) },
+		func(s shot) string {
+			return f("Screenshot 2021-10-%02d at %d.%02d.%02d.png", 15+s.class, 8+s.g, 15*s.k+s.g, scrambled(s.serial, 60))
+		},
+		func(s shot) string {
+			return f("snap-2021-10-%02d-%02dh%02dm%02ds.png", 15+s.class, 8+s.g, 15*s.k+s.g, scrambled(s.serial, 60))
+		},
 		func(s shot) string { return f("%d (%d).jpg", s.g, s.k) },
 		func(s shot) string { return f("%s_%d.jpg", word(s.k), s.g) },
 		func(s shot) string { return f("%s_%d.jpg", word(s.g), s.k) },
