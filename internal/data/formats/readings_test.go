@@ -253,6 +253,21 @@ func TestCompanions(t *testing.T) {
 	tell(t, inClasses, stories)
 }
 
+func TestOnlyStrayThumbnailsNeedNoAnswer(t *testing.T) {
+	for stray, asks := range map[string]bool{"thumb-%03d.png": false, "%03d_mask.png": true} {
+		for _, strays := range []int{1, 4} {
+			files := many(t, 200, func(i int) string { return fmt.Sprintf("%s/%03d", []string{"cat", "dog"}[i%2], i) })
+			for i := range strays {
+				files["cat/"+fmt.Sprintf(stray, 2*i)] = datafiles.Grey(t, 2, 2, byte(250+i))
+			}
+			_, err := openAs(t, datafiles.Write(t, files), reading.Reading{}, false)
+			if want := asks || strays > 2; reading.IsAmbiguity(err) != want || !want && err != nil {
+				t.Errorf("%d such as %s: %v", strays, stray, err)
+			}
+		}
+	}
+}
+
 func TestSourcesOfSplits(t *testing.T) {
 	const train = "0-8 train/{pet}/{nn}.png; "
 	tell(t, inSplits, map[string]story{

@@ -246,10 +246,27 @@ func (e *evidence) suspectPartners(ctx context.Context, s *listing) *reading.Amb
 		derived = append(derived, s.partnerClasses()...)
 	}
 	d := suspectKinds("masks, thumbnails or copies, since they repeat the names of other images", derived, false)
-	if d != nil && len(s.Classes) == 2 && !e.works(ctx, d.Choices[0].Add) { // only one class would be left
+	if d == nil {
+		return nil
+	}
+	d.Remote = areFewThumbnails(derived, len(s.Files))
+	if len(s.Classes) == 2 && !e.works(ctx, d.Choices[0].Add) { // only one class would be left
 		d.Choices = lists.Where(d.Choices, func(c reading.Choice) bool { return c.Assumed || e.works(ctx, c.Add) })
 	}
 	return d
+}
+
+// areFewThumbnails reports whether some kinds are only thumbnails, and at most 1 % of all images. Those are stray
+// downloads. They show their class, and a split keeps them with their originals.
+func areFewThumbnails(some []*kind, images int) bool {
+	count := 0
+	for _, k := range some {
+		if !thumbnailWords.spell(k.part) {
+			return false
+		}
+		count += k.count
+	}
+	return 100*count <= images
 }
 
 // partnerClasses returns the classes that repeat the names of others' images. Classes may number their

@@ -29,8 +29,10 @@ var (
 	storageWords = vocabulary(`part pt batch shard chunk split fold folder dir directory subset set dataset archive volume vol disk disc
 		drive card upload download export import dump backup run session day week month cam camera dcim file sample bucket block pack
 		take shoot roll scan frame video clip seq sequence patient subject case study site all extra more additional of`)
+	// thumbnailWords mark smaller copies of images.
+	thumbnailWords = vocabulary(thumbnails)
 	// companionWords mark images that were derived from others.
-	companionWords = vocabulary(`seg segmented segmap thumb thumbnail tn preview depth depthmap disparity normalmap alpha matte overlay
+	companionWords = vocabulary(thumbnails + ` seg segmented segmap depth depthmap disparity normalmap alpha matte overlay
 		superpixel anno annot annotated contour edge heatmap saliency labelid instanceid truth`)
 	// asideWords name tables and columns that describe files, not what the images show.
 	asideWords = vocabulary(`credit attribution license licence copyright author photographer creator owner user uploader annotator
@@ -44,6 +46,8 @@ var unlabelledWords = vocabulary("unlabeled unlabelled unsorted test")
 
 // words is a set of words in lower case.
 type words map[string]bool
+
+const thumbnails = "thumb thumbnail tn preview"
 
 // vocabulary adds the plurals.
 func vocabulary(list string) words {
