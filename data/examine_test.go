@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"convoy/internal/data/check"
@@ -86,6 +87,50 @@ func TestExamineImportedPhotos(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f := found.Findings[0]; f.Kind != check.AcrossSplits || !slices.ContainsFunc(f.Cases[0].Images, func(l core.Located) bool { return l.File == "test/a/1.png" }) {
+		t.Errorf("found %+v", f)
+	}
+}
+
+// findingsIn returns the findings about some files by their kinds.
+func findingsIn(t *testing.T, files map[string][]byte) map[string]core.Finding {
+	t.Helper()
+	found, err := Examine(t.Context(), "x", datafiles.Write(t, files), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	byKind := map[string]core.Finding{}
+	for _, f := range found.Findings {
+		byKind[f.Kind] = f
+	}
+	return byKind
+}
+
+// A job counts the test images of a fixed camera, except exact duplicates. The check must say the same.
+func TestExamineTellsAlikeImagesFromCopies(t *testing.T) {
+	files := map[string][]byte{}
+	for i := range 60 {
+		m := scene(1, 48, 64)
+		m.Pix[i] ^= 1
+		files[fmt.Sprintf("%s/%c/%02d.png", []string{"train", "train", "test"}[i%3], 'a'+i%2, i)] = datafiles.PNG(t, m)
+	}
+	files["test/a/equal.png"] = files["train/a/00.png"]
+	found := findingsIn(t, files)
+	if f := found[check.LookAlike]; f.Serious || len(f.Cases) != 1 || len(f.Cases[0].Images) != 60 {
+		t.Errorf("alike: %+v", f)
+	}
+	if f := found[check.AcrossSplits]; !strings.HasSuffix(f.Summary, ": 1 of 21 test images") || len(found) != 2 {
+		t.Errorf("found %+v", found)
+	}
+}
+
+func TestExamineFindsThatNoPatientCanBeHeldOut(t *testing.T) {
+	files, table := map[string][]byte{}, "file,patient_id,label\n"
+	for i := range uint64(40) {
+		files[fmt.Sprintf("%02d.png", i)] = datafiles.PNG(t, scene(i, 48, 64))
+		table += fmt.Sprintf("%02d.png,P%d,%s\n", i, i%2, []string{"ill", "well"}[i%2])
+	}
+	files["labels.csv"] = []byte(table)
+	if f := findingsIn(t, files)[check.SharedGroups]; !f.Serious || !strings.Contains(f.Remedy, "add images of other groups; `--group-column none`") {
 		t.Errorf("found %+v", f)
 	}
 }

@@ -4,6 +4,7 @@ package check
 
 import (
 	"context"
+	"slices"
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/resize"
@@ -33,6 +34,7 @@ const (
 	SharedGroups    = "groups_across_splits"
 	DifferentLabels = "different_labels"
 	WithinSplit     = "copies_within_split"
+	LookAlike       = "look_alike"
 	UntrainedClass  = "untrained_classes"
 	UntestedClass   = "untested_classes"
 	TinyClass       = "tiny_classes"
@@ -63,6 +65,10 @@ func Examine(ctx context.Context, files dataset.Set, names []string, groups Find
 	if e.groups, err = split.Compare(ctx, files, e.prints, begin(StageCompare, e.counts.All())); err != nil {
 		return nil, nil, err
 	}
+	e.chains = split.LongChains(e.groups, slices.Concat(files.Train.Labels, files.Val.Labels, files.Test.Labels), files.Targets.Exclusive())
+	for _, at := range slices.Concat(e.chains...) { // as in a job, only their exact duplicates count as copies
+		e.groups.Near[at] = e.groups.Equal[at]
+	}
 	return e.findings(groups), e.prints, nil
 }
 
@@ -73,6 +79,7 @@ type examined struct {
 	files  dataset.Set
 	prints []similar.Print
 	groups similar.Groups
+	chains [][]int32 // see split.LongChains
 }
 
 // example returns the split of an image, and its label.

@@ -7,6 +7,7 @@ import (
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/split"
+	"convoy/internal/lists"
 	"convoy/internal/text"
 )
 
@@ -22,7 +23,7 @@ const (
 )
 
 func (e *examined) findings(groups Finding) []Finding {
-	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), []Finding{groups}, e.classes(), []Finding{e.outliers(), e.oddSizes(), e.long(), e.blank()})
+	all := slices.Concat([]Finding{e.unreadable()}, e.partlyRead(), e.duplicates(), []Finding{e.lookAlike(), groups}, e.classes(), []Finding{e.outliers(), e.oddSizes(), e.long(), e.blank()})
 	var serious, others []Finding
 	for _, f := range all {
 		switch {
@@ -119,6 +120,18 @@ func (e *examined) duplicates() []Finding {
 	labels.Summary = counting(len(labels.Cases), "image occurs", "images occur") + " with different labels"
 	within.Summary = counting(repeats, "image repeats", "images repeat") + " another of the same split"
 	return []Finding{across, labels, within}
+}
+
+func (e *examined) lookAlike() Finding {
+	f := Finding{Kind: LookAlike, Remedy: "a job treats only the exact duplicates among them as copies, so its figures may be too high: test on images from another source"}
+	images := 0
+	for _, chain := range e.chains {
+		if distinct := lists.Where(chain, func(at int32) bool { return e.groups.Equal[at] == at }); len(distinct) > 1 {
+			f.Cases, images = append(f.Cases, Case{"alike", lists.Map(distinct, func(at int32) int { return int(at) })}), images+len(distinct)
+		}
+	}
+	f.Summary = fmt.Sprintf("%d images look so much alike that they cannot be told from copies", images)
+	return f
 }
 
 func (e *examined) classes() []Finding {

@@ -117,6 +117,9 @@ func Groups(ctx context.Context, set dataset.Set, groupings []split.Grouping, te
 	if tried {
 		f.Summary += ", once those are set aside"
 	}
+	if d.Untestable != nil {
+		f.Serious, f.Summary, f.Remedy = true, "a job stops, because no group can be held out", d.Untestable.Error()
+	}
 	members := map[string][]int{}
 	for at, file := range split.AllFiles(set) {
 		members[s.Of(file)] = append(members[s.Of(file)], at)

@@ -9,6 +9,7 @@ import (
 	"convoy/internal/data/photo"
 	"convoy/internal/data/resize"
 	"convoy/internal/data/similar"
+	"convoy/internal/lists"
 	"convoy/internal/system/host"
 )
 
@@ -77,17 +78,20 @@ func CopiesOf(found similar.Groups, counts dataset.Counts, labels []int32, exclu
 	for at := range all {
 		all[at] = dataset.Copy{Equal: found.Equal[at], Near: found.Near[at]}
 	}
-	classSize := classSizes(labels, exclusive)
-	for _, chain := range chainsOf(found.Near) {
-		chained := len(chain) > max(wholeChain, classSize(chain)/unitsOfClass)
-		for _, at := range chain {
-			all[at].Chained = chained
-		}
+	for _, at := range slices.Concat(LongChains(found, labels, exclusive)...) {
+		all[at].Chained = true
 	}
 	for _, name := range dataset.Splits {
 		copies[name] = slices.Clip(all[counts.Start(name):][:counts.Len(name)])
 	}
 	return copies
+}
+
+// LongChains returns the chains of near-duplicates that are too long to be copies of one picture: their images
+// merely look alike. labels and exclusive are as for CopiesOf.
+func LongChains(found similar.Groups, labels []int32, exclusive bool) [][]int32 {
+	classSize := classSizes(labels, exclusive)
+	return lists.Where(chainsOf(found.Near), func(chain []int32) bool { return len(chain) > max(wholeChain, classSize(chain)/unitsOfClass) })
 }
 
 // FirstCopies returns for each example the first one that is a copy of it.
