@@ -42,7 +42,7 @@ const patternsJob = `model:
     - {type: relu}
     - {type: gap}
     - {type: linear, out: 3}
-data: {dir: ., validation: none}
+data: {dir: ., validation: none, copies: ignore}
 epochs: 2
 batch: 6
 micro_batches: 1

@@ -17,6 +17,7 @@ import (
 func withSubject(t *testing.T, overrides ...string) ScalingOptions {
 	t.Helper()
 	o, set := sound(), data.Digits().Manifest
+	set.Val = 100 // for a job that stops early
 	f, err := job.ParseOverrides(overrides...)
 	if err == nil {
 		f, _, err = resolve.Job(f, set)

@@ -68,7 +68,7 @@ func TestCIFARFolder(t *testing.T) {
 	if dir == "" {
 		t.Skip("CIFAR_DIR is not set")
 	}
-	done, err := data.ImportFiles(context.Background(), "cifar10", dir, filepath.Join(t.TempDir(), "set"), data.Options{})
+	done, err := data.ImportFiles(context.Background(), "cifar10", dir, filepath.Join(t.TempDir(), "set"), data.Options{IgnoreDuplicates: true})
 	const want = "8c24557dc831ebc913893e27ff6dae03b87dd87b220ff90d6fd6d03577bf889b"
 	if err != nil || done.Manifest.Digest().String() != want {
 		t.Errorf("%v, digest %s, want %s", err, done.Manifest.Digest(), want)

@@ -10,6 +10,7 @@ import (
 
 	"convoy/data"
 	"convoy/internal/test/datafiles"
+	"convoy/job"
 )
 
 func TestOpenIDX(t *testing.T) {
@@ -148,7 +149,10 @@ func TestMNIST(t *testing.T) {
 	if dir == "" {
 		t.Skip("MNIST_DIR is not set")
 	}
-	set, err := data.Open("mnist", dir)
+	if set, err := data.Open("mnist", dir); err != nil || set.Train.Len() != 60_000 || set.Test.Len() != 9_996 {
+		t.Errorf("want all images but four test digits that nearly equal training images; %v", err)
+	}
+	set, err := data.OpenWith(t.Context(), "mnist", dir, data.Options{Rules: job.FirstDataRules})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -83,7 +83,8 @@ func manyImages(t *testing.T, n int) string {
 
 func isImageRequest(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, ".png") }
 
-// TestManyObjectsInParallel answers only when 16 requests wait, and restarts the server later.
+// TestManyObjectsInParallel answers only when 16 requests wait, and restarts the server later. The first
+// image is read alone, because it says which channels the others have.
 func TestManyObjectsInParallel(t *testing.T) {
 	skip.Long(t)
 	s, dir := s3test.Start(t), manyImages(t, 1100)
@@ -93,12 +94,17 @@ func TestManyObjectsInParallel(t *testing.T) {
 	s.Meddle(func(_ http.ResponseWriter, r *http.Request) bool {
 		if isImageRequest(r) {
 			switch requests.Add(1) {
-			case 16:
+			case 1:
+				return false
+			case 1 + 16:
 				close(crowded)
 			case 500:
 				restart.Go(s.Restart)
 			}
-			<-crowded
+			select {
+			case <-crowded:
+			case <-r.Context().Done():
+			}
 		}
 		return false
 	})
