@@ -6,6 +6,7 @@ what PyTorch's loop would see. The draws are plain data, which keeps workers fre
 
 import dataclasses
 import functools
+import itertools
 import numbers
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -28,6 +29,8 @@ _MIN, _MAX = 2, 256  # as in Go's package internal/data/examples
 # Clipping may change the values by this share of the range from black to white, as a root mean square. More than that
 # is another scale rather than noise.
 _MAX_CLIPPING = 0.25
+# So many items are read again to see whether they repeat. An unseeded coin passes that once in 17 million calls.
+_REPEATS = 24
 
 
 class Draws:
@@ -112,10 +115,12 @@ class Draws:
         return max(_MIN, min(wanted, max(_FEW, _USUAL_BYTES // size)))
 
     def _repeats(self, storage: Storage) -> bool:
-        again = self.source(0)[0]
-        with watch.Trace():
-            pairs = [(sample.item, again.read(sample.position)) for sample in storage.pipeline.samples[::3]]
-        return all(np.array_equal(a.image, b.image) and plain(a.label) == plain(b.label) for a, b in pairs)
+        for sample in itertools.islice(itertools.cycle(storage.pipeline.samples), _REPEATS):
+            with watch.Trace():
+                first, again = sample.item, self.source(0)[0].read(sample.position)
+            if not np.array_equal(first.image, again.image) or plain(first.label) != plain(again.label):
+                return False
+        return True
 
     def _check_labels(self, storage: Storage) -> None:
         labels = [plain(sample.item.label) for sample in storage.pipeline.samples]
