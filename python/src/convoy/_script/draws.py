@@ -29,8 +29,9 @@ _MIN, _MAX = 2, 256  # as in Go's package internal/data/examples
 # Clipping may change the values by this share of the range from black to white, as a root mean square. More than that
 # is another scale rather than noise.
 _MAX_CLIPPING = 0.25
-# So many items are read again to see whether they repeat. An unseeded coin passes that once in 17 million calls.
-_REPEATS = 24
+# The number of reads with which Convoy checks that the same seed gives the same item. A random flip from an unseeded
+# generator goes unnoticed with the probability 2**-24.
+_SEED_CHECK_READS = 24
 
 
 class Draws:
@@ -115,8 +116,8 @@ class Draws:
         return max(_MIN, min(wanted, max(_FEW, _USUAL_BYTES // size)))
 
     def _repeats(self, storage: Storage) -> bool:
-        for sample in itertools.islice(itertools.cycle(storage.pipeline.samples), _REPEATS):
-            with watch.Trace():
+        for sample in itertools.islice(itertools.cycle(storage.pipeline.samples), _SEED_CHECK_READS):
+            with watch.Trace():  # a new source for each read, because a source caches its last batch
                 first, again = sample.item, self.source(0)[0].read(sample.position)
             if not np.array_equal(first.image, again.image) or plain(first.label) != plain(again.label):
                 return False
