@@ -61,8 +61,12 @@ type Options struct {
 	// Note, if not nil, is told why a data set is uploaded although it has a place, and when a
 	// long wait for the cluster begins and ends.
 	Note func(text string)
-	// Keys is the caller's key for a cluster with TLS; nil means none.
+	// Keys is the caller's key. If it is nil, the client uses this account's keys on loopback, and no
+	// key elsewhere.
 	Keys *keys.Ring
+	// Insecure lets a client without Keys call another account's server on loopback, unencrypted. That
+	// account receives all that the client sends. The variable CONVOY_INSECURE=true does the same.
+	Insecure bool
 	// OneCluster keeps the client with one cluster, also through a recovery or a restore. That is the
 	// cluster with Identity, or else the first one whose members the client learns.
 	OneCluster bool
@@ -78,6 +82,7 @@ type Client struct {
 	timeout  time.Duration
 	dialer   func(context.Context, string) (net.Conn, error)
 	keys     *keys.Ring
+	local    *localSecurity // nil if keys is set
 	behalf   onBehalf
 	identity identity
 	progress func(Progress)
@@ -127,6 +132,12 @@ func Dial(addresses string, o Options) (*Client, error) {
 		return nil, errors.New("only a coordinator's key can call in another's name")
 	}
 	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, note: o.Note, conns: map[string]replica{}, named: list}
+	if c.dialer == nil {
+		c.dialer = rpc.DialTCP
+	}
+	if o.Keys == nil {
+		c.local = newLocalSecurity(c.dialer, o.Insecure)
+	}
 	c.patient = o.Timeout == 0
 	c.current.Store(&list[0])
 	c.identity.pins, c.identity.uid = o.OneCluster, o.Identity
@@ -138,7 +149,7 @@ func Dial(addresses string, o Options) (*Client, error) {
 }
 
 func (c *Client) connect(address string) (replica, error) {
-	conn, err := rpc.NewClientConn(address, c.keys, c.dialer,
+	conn, err := rpc.NewClientConn(address, c.credentials(), c.dialer,
 		grpc.WithChainUnaryInterceptor(explainCalls), grpc.WithChainStreamInterceptor(explainStreams),
 		grpc.WithPerRPCCredentials(c.behalf), grpc.WithPerRPCCredentials(&c.identity),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))

@@ -9,6 +9,11 @@
 // says what to do. Calls that wait for a job outlast a reboot: see Options.Timeout. A
 // submission lasts as long as the leader works on it.
 //
+// # Keys
+//
+// On loopback, a client without Options.Keys uses the keys that its account shares with its own
+// coordinators. It sends nothing to a server of another account that lacks those keys.
+//
 // # Data sets
 //
 // A submission first offers the location of an imported set, which the cluster reads in place if

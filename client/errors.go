@@ -127,7 +127,7 @@ func shortReason(err error) string {
 	if !ok {
 		return err.Error()
 	}
-	if s.Code() == codes.DeadlineExceeded || s.Code() == codes.Canceled {
+	if s.Code() == codes.DeadlineExceeded || s.Code() == codes.Canceled || strings.Contains(s.Message(), "handshake failed: "+context.DeadlineExceeded.Error()) {
 		return "no answer in time"
 	}
 	m := s.Message()

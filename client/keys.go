@@ -97,8 +97,7 @@ func keyTrouble(err error) string {
 	case strings.Contains(reason, "tls: bad certificate"):
 		return ErrKeyRefused.Error()
 	case strings.Contains(reason, "frame too large"):
-		return "it needs a key, or is not a coordinator: use `coordinator login`, or name your key's folder with --tls or " + keys.Variable +
-			" (on a coordinator with tokens that is key in its data folder: --tls convoy-data/key), and check the port"
+		return errNeedsKey.Error()
 	}
 	return ""
 }

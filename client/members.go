@@ -210,7 +210,9 @@ func (c *Client) Health(ctx context.Context) error {
 			return err
 		}
 		why := "is stopping"
-		switch h, _ := r.Held(ctx, &api.HeldRequest{}); {
+		switch h, err := r.Held(ctx, &api.HeldRequest{}); {
+		case status.Code(err) == codes.Unauthenticated:
+			why = "tells only its owner why"
 		case ctx.Err() != nil && unready != "":
 			return ctx.Err()
 		case h.GetUnready() != "":

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"convoy/api"
 	"convoy/keys"
 )
@@ -24,14 +26,31 @@ func (c *Client) EnableTokens(ctx context.Context, a *keys.Authority) (*api.Toke
 	for _, k := range issued {
 		request.Keys = append(request.Keys, &api.KeyRecord{Name: k.Name, Role: string(k.Role), Serial: k.Serial()})
 	}
-	if c.keys != nil && c.keys.Self().Role == keys.Coordinator { // see Authority.Provide
-		request.Keys = append(request.Keys, &api.KeyRecord{Name: c.keys.Self().Name, Role: string(keys.Coordinator), Serial: c.keys.Serial()})
+	// The authority has no record of keys from Provide and LocalKey, and no newcomer may get their names.
+	if own := c.Key(); own.IsLocal() || own != nil && own.Self().Role == keys.Coordinator {
+		request.Keys = append(request.Keys, &api.KeyRecord{Name: own.Self().Name, Role: string(own.Self().Role), Serial: own.Serial()})
 	}
 	return call(ctx, c, c.timeout, replica.EnableTokens, request)
 }
 
+// enableLocalTokens gives a cluster of this account its authority, unless it has that already. This
+// waits until the owner wants a token, so that other stores do not contain the authority.
+func (c *Client) enableLocalTokens(ctx context.Context) error {
+	if c.local == nil {
+		return nil
+	}
+	_, err := c.Tokens(ctx)
+	if own := c.local.accepted.Load(); own != nil && hasCode(err, codes.FailedPrecondition) {
+		_, err = c.EnableTokens(ctx, own.authority)
+	}
+	return err
+}
+
 // CreateToken returns a token that admits newcomers of a role. With 0 uses there is no limit.
 func (c *Client) CreateToken(ctx context.Context, role keys.Role, valid time.Duration, uses uint16) (string, error) {
+	if err := c.enableLocalTokens(ctx); err != nil {
+		return "", err
+	}
 	request := &api.CreateTokenRequest{Role: string(role), ValidSeconds: int64(valid / time.Second), Uses: uint32(uses)}
 	answer, err := call(ctx, c, c.timeout, replica.CreateToken, request)
 	return answer.GetToken(), err
@@ -40,6 +59,9 @@ func (c *Client) CreateToken(ctx context.Context, role keys.Role, valid time.Dur
 // CreatePersonalToken returns a token that gives the person with a name another key. Users may make
 // one for themselves. Without a role, it has that of the person's key, or else the role user.
 func (c *Client) CreatePersonalToken(ctx context.Context, person keys.Identity, valid time.Duration, uses uint16) (string, error) {
+	if err := c.enableLocalTokens(ctx); err != nil {
+		return "", err
+	}
 	terms := &api.CreateTokenRequest{Role: string(person.Role), ValidSeconds: int64(valid / time.Second), Uses: uint32(uses)}
 	answer, err := call(ctx, c, c.timeout, replica.CreatePersonalToken, &api.PersonalTokenRequest{Name: person.Name, Terms: terms})
 	return answer.GetToken(), err

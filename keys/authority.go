@@ -72,10 +72,18 @@ func Init(dir string) (*Authority, error) {
 
 // OpenAuthority reads the folder that Init made.
 func OpenAuthority(dir string) (*Authority, error) {
+	a, err := readAuthority(dir)
+	if err != nil {
+		return nil, fmt.Errorf("read the authority: %w: name the folder of `coordinator keys init`", err)
+	}
+	return a, nil
+}
+
+func readAuthority(dir string) (*Authority, error) {
 	root, err := readPair(filepath.Join(dir, authorityFile))
 	renewer, failed := readPair(filepath.Join(dir, renewerFile))
 	if err = cmp.Or(err, failed); err != nil {
-		return nil, fmt.Errorf("read the authority: %w: name the folder of `coordinator keys init`", err)
+		return nil, err
 	}
 	return &Authority{Issuer{root, renewer}, dir}, nil
 }

@@ -61,6 +61,6 @@ func (r *Ring) Handshake(ctx context.Context, c *tls.Conn) (*Conn, error) {
 }
 
 // ErrPlain means that the other side does not speak TLS.
-var ErrPlain = errors.New("the other side has no key: give --tls to all processes of a cluster, or to none")
+var ErrPlain = errors.New("the other side has no key: give --insecure to all processes of a cluster, or to none")
 
 func hangUp(c net.Conn) { _ = c.Close() } // it may be closed already

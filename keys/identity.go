@@ -13,9 +13,12 @@
 // key as an Applicant, and gets a certificate for it. In such a cluster a stolen coordinator's key
 // is as bad as a stolen authority: its holder can ask for tokens of every role, and can join Raft,
 // whose log has the Issuer. Only a new authority locks that holder out.
+//
+// A cluster on loopback that was given no key uses the authority of the Account that runs it.
 package keys
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"regexp"
@@ -27,6 +30,9 @@ import (
 
 // Variable is the environment variable that names a key's folder.
 const Variable = "CONVOY_TLS"
+
+// InsecureVariable is the environment variable that lets servers and clients work without keys.
+const InsecureVariable = "CONVOY_INSECURE"
 
 // Role says what a key may do. docs/reference/security.md lists the calls of each.
 type Role string
@@ -82,6 +88,24 @@ func (id Identity) couldPassFor(o Identity) bool {
 const MaxName = 32
 
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
+
+// processNamePattern also matches every ID of a coordinator or a worker, which a key from LocalKey has
+// as its name.
+var processNamePattern = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+
+// wellFormed reports whether a certificate may have this identity.
+func (id Identity) wellFormed() bool {
+	return slices.Contains(Roles(), id.Role) && processNamePattern.MatchString(id.Name)
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// NameFrom turns the name of a machine or a user into that of a key. It has no hyphen, because a
+// worker's key node would cover node-1.
+func NameFrom(name string) string {
+	name = strings.Trim(notInName.ReplaceAllString(strings.ToLower(name), "_"), "_")
+	return cmp.Or(name[:min(len(name), MaxName)], "unnamed")
+}
 
 // Check returns an error unless a key can be made for id.
 func (id Identity) Check() error {

@@ -85,10 +85,12 @@ func (r *Ring) Install(renewal [][]byte) error {
 // Refresh loads a new key of the same holder and new revocations from the folder, and saves any
 // that the folder lacks. A coordinator also renews its own certificate, even if that has expired.
 func (r *Ring) Refresh() error {
-	if r.dir == "" {
+	if r.IsLocal() {
+		return r.refreshRevocations(r.accountDir)
+	} else if r.dir == "" {
 		return nil
 	}
-	err := errors.Join(r.refreshRevocations(), r.refreshPair())
+	err := errors.Join(r.refreshRevocations(r.dir), r.refreshPair())
 	if r.renewer != nil && r.Due() {
 		err = errors.Join(err, r.renewOwn())
 	}

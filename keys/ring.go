@@ -21,6 +21,10 @@ type Ring struct {
 	own     atomic.Pointer[tls.Certificate]
 	renewer *tls.Certificate // nil unless it is a coordinator's
 
+	// accountDir is the authority's folder if the key is from LocalKey. The account's processes share
+	// their revocations there, because a colleague's key fits all of the account's clusters.
+	accountDir string
+
 	mu      sync.Mutex
 	lists   [][]byte             // of revoked keys, in ascending order
 	revoked map[string]time.Time // by the serial numbers of originals and of names: the date of their newest list
@@ -109,8 +113,8 @@ func (r *Ring) Check(chain []*x509.Certificate, roles ...Role) (Identity, error)
 	id := identityOf(leaf)
 	var err error
 	switch {
-	case !r.genuine(chain) || id.Check() != nil:
-		err = fmt.Errorf("%w: join with a token of that cluster, or use keys from one `coordinator keys init` everywhere", ErrOtherAuthority)
+	case !r.genuine(chain) || !id.wellFormed():
+		err = fmt.Errorf("%w: %s", ErrOtherAuthority, r.otherAuthorityAdvice())
 	case r.refuses(original(chain)):
 		err = fmt.Errorf("the key of %v is %w: %s", id, ErrRevoked, newKey)
 	case now.After(r.root.NotAfter):

@@ -65,10 +65,10 @@ func (r *Ring) refreshPair() error {
 	return nil
 }
 
-func (r *Ring) refreshRevocations() error {
-	err := r.LoadRevocations(r.dir)
-	if saved, _ := read(filepath.Join(r.dir, RevokedFile)); err == nil && !bytes.Equal(saved, encode(listBlock, r.Revocations()...)) {
-		_ = r.SaveRevocations(r.dir) // for the next start, unless the folder is read-only
+func (r *Ring) refreshRevocations(dir string) error {
+	err := r.LoadRevocations(dir)
+	if saved, _ := read(filepath.Join(dir, RevokedFile)); err == nil && !bytes.Equal(saved, encode(listBlock, r.Revocations()...)) {
+		_ = r.SaveRevocations(dir) // for the next start, unless the folder is read-only
 	}
 	return err
 }

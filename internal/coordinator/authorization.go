@@ -44,12 +44,17 @@ func callerIdentity(ctx context.Context) keys.Identity {
 // resolveJobOwner returns the owner to record for a submitted job: the name in the caller's TLS
 // certificate, or else the name that the client claims. A local run always uses the claimed name. If
 // such a run accepts remote workers, it calls with its coordinator's key, and that must not change the
-// job's record.
+// job's record. On a cluster with its account's keys, an admin may claim any name too, because a key's
+// name cannot spell every login name.
 func (s *jobService) resolveJobOwner(ctx context.Context, claimedOwner string) string {
 	if s.cfg.InProcess {
 		return claimedOwner
 	}
-	return cmp.Or(callerIdentity(ctx).Name, claimedOwner)
+	who := callerIdentity(ctx)
+	if s.cfg.Keys.IsLocal() && who.Role == keys.Admin {
+		return cmp.Or(claimedOwner, who.Name)
+	}
+	return cmp.Or(who.Name, claimedOwner)
 }
 
 // admitCall checks the caller's release and role. It runs before the request is read or forwarded.

@@ -42,7 +42,7 @@ func (p *connPool) getConn(address string) (grpc.ClientConnInterface, error) {
 	if c, ok := p.connsByAddress[address]; ok {
 		return c, nil
 	}
-	c, err := rpc.NewClientConn(address, p.keyRing, p.dial, grpc.WithPerRPCCredentials(p),
+	c, err := rpc.NewClientConn(address, p.keyRing.Credentials(nil), p.dial, grpc.WithPerRPCCredentials(p),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCMessageBytes), grpc.MaxCallSendMsgSize(maxGRPCMessageBytes)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)

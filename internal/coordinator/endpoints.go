@@ -19,6 +19,9 @@ type netEndpoints struct {
 	grpcListener net.Listener
 	portMux      *port.Mux       // multiplexes several protocols on one port; nil without TLS keys
 	embeddedNATS embedded.Server // nil if the coordinator uses external NATS servers or none
+	// healthListener yields the connections without TLS. It is nil unless the coordinator has its
+	// account's keys.
+	healthListener net.Listener
 	// acceptsNATSRoutes is true if the embedded NATS server is clustered with those of other
 	// coordinators. It stays true while that server restarts after a key revocation.
 	acceptsNATSRoutes bool

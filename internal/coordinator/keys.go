@@ -30,7 +30,7 @@ type tlsKeyService struct {
 	tokens *joinTokenService
 }
 
-var errTLSDisabled = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes with --tls")
+var errTLSDisabled = status.Error(codes.FailedPrecondition, "this cluster has no keys: start its processes without --insecure, and beyond loopback with --tls")
 
 func (s *tlsKeyService) Refresh(ctx context.Context, req *api.RefreshRequest) (reply *api.RefreshResponse, err error) {
 	if s.cfg.Keys == nil {

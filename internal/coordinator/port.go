@@ -20,6 +20,9 @@ func (e *netEndpoints) multiplexPort(raftListener net.Listener) net.Listener {
 	e.portMux = port.NewMux(e.grpcListener)
 	e.grpcListener = e.portMux.Listen(port.GRPC)
 	e.portMux.Handle(port.JoinWithToken, (&admission.JoinServer{TLSKeys: e.cfg.Keys, DecideJoinRequest: e.forwardTokenRedemption, OnJoinFailed: e.onPeerTLSKeyRejected}).Serve)
+	if e.cfg.Keys.IsLocal() {
+		e.healthListener = e.portMux.Listen(port.Plaintext)
+	}
 	e.portMux.HandleWithProxy(port.NATS, e.dialNATS)
 	e.portMux.HandleWithProxy(port.NATSRoute, e.dialNATSRoute)
 	if e.cfg.OnePort && !e.cfg.isStandalone() {

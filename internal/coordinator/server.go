@@ -205,6 +205,9 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.cfg.Keys != nil {
 		group.Go(func() error { return s.keys.runKeyMaintenance(ctx) })
 	}
+	if s.healthListener != nil {
+		group.Go(func() error { s.serveHealthWithoutKeys(ctx); return nil })
+	}
 	if s.cfg.restoredFSMSnapshot != nil {
 		group.Go(func() error { return s.joiner.confirmLeaderHasSameBackup(ctx) })
 	}

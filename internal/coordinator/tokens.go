@@ -31,7 +31,7 @@ type joinTokenService struct {
 	keyNamesMu sync.Mutex
 }
 
-var errJoinTokensDisabled = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`")
+var errJoinTokensDisabled = status.Error(codes.FailedPrecondition, "this cluster takes no tokens yet: give it its authority with `coordinator token enable DIR`; a cluster with its account's keys needs only that account's first `coordinator token create`")
 
 // tokenStateAndIssuer returns the FSM's records of join tokens and keys, and the certificate authority
 // that signs them. It returns an error if the cluster has not enabled tokens.

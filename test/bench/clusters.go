@@ -67,7 +67,7 @@ func withKeys(ctx context.Context, m *machine, batch string) (_ []row, err error
 	file := []byte("model: lenet-relu\ndata: digits\nepochs: 1\nworkers: {min: 2}\nbatch: " + batch)
 	var turns []func() error
 	for _, figure := range []string{"plain", "keys"} {
-		c, failed := local.Start(ctx, local.Options{Replicas: 3, Workers: 2, Threads: 1, Keys: figure == "keys", Coordinator: coordinator, Worker: worker})
+		c, failed := local.Start(ctx, local.Options{Replicas: 3, Workers: 2, Threads: 1, Insecure: figure == "plain", Coordinator: coordinator, Worker: worker})
 		if failed != nil {
 			return nil, failed
 		}

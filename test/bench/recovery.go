@@ -94,7 +94,7 @@ func recoveryPart() part {
 func recovery(ctx context.Context, m *machine, model string) (rows []row, err error) {
 	begin, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	c, err := local.Start(begin, local.Options{Replicas: 3, Workers: 2, Threads: 1, Coordinator: coordinator, Worker: worker})
+	c, err := local.Start(begin, local.Options{Replicas: 3, Workers: 2, Threads: 1, Insecure: true, Coordinator: coordinator, Worker: worker})
 	if err != nil {
 		return nil, err
 	}

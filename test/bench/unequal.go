@@ -104,7 +104,7 @@ func (m *machine) eachSeed(ctx context.Context, usual string, study seededStudy)
 func expectedLedger(ctx context.Context, s client.Submission) (_ []*api.LedgerRow, err error) {
 	const steps = int(3 * mostSettling / idealStep)
 	instant := failpoint.Variable + "=" + failpoint.Speed{Forward: 1, Training: 1}.Value()
-	c, err := local.Start(ctx, local.Options{Workers: 1, Coordinator: coordinator, Worker: worker, Environment: func(string) []string { return []string{instant} }})
+	c, err := local.Start(ctx, local.Options{Workers: 1, Insecure: true, Coordinator: coordinator, Worker: worker, Environment: func(string) []string { return []string{instant} }})
 	if err != nil {
 		return nil, err
 	}

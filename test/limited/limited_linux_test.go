@@ -27,7 +27,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	code := m.Run()
+	code := testenv.WithOwnConfig(m.Run)
 	if err := testenv.RemovePrograms(); err != nil {
 		fmt.Println(err)
 		code = 1

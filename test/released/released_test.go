@@ -109,7 +109,7 @@ func run(m *testing.M) (code int, err error) {
 			return 1, err
 		}
 	}
-	return m.Run(), nil
+	return testenv.WithOwnConfig(m.Run), nil
 }
 
 // unpack puts the release's source into a folder. The folder stays, so that the next run finds the

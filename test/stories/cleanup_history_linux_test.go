@@ -22,6 +22,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/disk"
 	"convoy/internal/test/testenv"
+	"convoy/keys"
 	"convoy/ps/control"
 	"convoy/ps/raftnode"
 	"convoy/test/clustertest"
@@ -160,6 +161,7 @@ func linkFolder(from, to string) error {
 
 // serve starts the coordinator, times commands, and kills it.
 func (h *pastJobs) serve(last bool) {
+	h.b.Setenv(keys.ConfigVariable, h.b.TempDir())
 	address := testenv.ReserveAddress(h.b)
 	command := func(words ...string) func() error {
 		return exec.Command(h.program, append(words, "--addr", address)...).Run

@@ -23,6 +23,16 @@ const (
 	patience    = 2 * time.Minute // for any one event
 )
 
+// TestMain keeps the programs away from the user's login and keys.
+func TestMain(m *testing.M) {
+	config, err := os.MkdirTemp("", "convoy-config-")
+	if err != nil || os.Setenv("CONVOY_CONFIG", config) != nil {
+		panic("no configuration folder")
+	}
+	defer func() { _ = os.RemoveAll(config) }()
+	m.Run()
+}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -153,6 +163,19 @@ func (c *cluster) startWorker(flags ...string) *process {
 func (c *cluster) run(args ...string) string {
 	c.t.Helper()
 	return command(c.t, append(args, "--addr", c.addr, "--timeout", patience.String())...)
+}
+
+// pageLink waits for a link to a coordinator's page.
+func (c *cluster) pageLink(id string) (link string) {
+	c.t.Helper()
+	own := regexp.MustCompile(`http://` + regexp.QuoteMeta(c.pages[id]) + `/\S+`)
+	eventually(c.t, func() error {
+		if link = own.FindString(c.run("job", "web", "--link")); link == "" {
+			return fmt.Errorf("no link to the page of %s", id)
+		}
+		return nil
+	})
+	return link
 }
 
 // read runs a command on the cluster and decodes its JSON.

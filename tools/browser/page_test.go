@@ -108,7 +108,7 @@ type story struct {
 func TestPage(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, []string{"a"})
-	page := "http://" + c.pages["a"] + "/"
+	page := c.pageLink("a")
 	s := story{cluster: c, tab: openBrowser(t, []string{page, "file:"}), t: t, page: page}
 	s.do(chromedp.EmulateViewport(360, 740))
 	s.finished = c.submit(tinyJob(t), "--set", "epochs=40")

@@ -37,7 +37,7 @@ func TestScreenshots(t *testing.T) {
 	slow := submit("grace", "careful", "epochs: 20\noptimizer: {lr: 0.04}")
 	submit("alan", "momentum", "optimizer: {lr: 0.02, momentum: 0.9}\npriority: -1")
 
-	page := "http://" + c.pages["a"] + "/"
+	page := c.pageLink("a")
 	b := openBrowser(t, []string{page}, chromedp.Flag("disable-lcd-text", true))
 	for _, id := range []string{slow, fast} {
 		b.visit(page + "?job=" + id)

@@ -1,22 +1,26 @@
 package cli
 
 import (
+	"cmp"
+	"crypto/rand"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
+
+	"convoy/internal/system/platform"
 )
 
 // DefaultCacheBytes bounds a worker's cache of shards.
 const DefaultCacheBytes = 32 << 30
 
-// DefaultCache returns a per-user folder for shards, because one user cannot write to another's.
+// DefaultCache returns a per-user folder for shards, because one user cannot write to another's. If
+// another account has taken the usual name, and so could read the shards, it chooses another folder.
 func DefaultCache() string {
-	name := "convoy-cache"
-	if id := os.Getuid(); id > 0 { // -1 on Windows, where each user has a temporary folder
-		name += "-" + strconv.Itoa(id)
+	dir := platform.UserTempFolder("convoy-cache")
+	if _, err := os.Lstat(dir); err == nil && !platform.IsOwnFolder(dir) {
+		return cmp.Or(UserCache("shards"), dir+"-"+rand.Text())
 	}
-	return filepath.Join(os.TempDir(), name)
+	return dir
 }
 
 // UserCacheVariable names the folder of the caches that outlive a command. UserCacheOff turns

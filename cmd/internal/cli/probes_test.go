@@ -9,7 +9,7 @@ import (
 func TestProbes(t *testing.T) {
 	var urls []string
 	serve := func(p Probes) error {
-		stop, err := p.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), func(url string) { urls = append(urls, url) })
+		stop, err := p.Serve(Security{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), func(url string) { urls = append(urls, url) })
 		if err == nil {
 			t.Cleanup(stop)
 		}

@@ -30,9 +30,9 @@ type Security struct {
 
 // Flags adds --tls and --insecure.
 func (s *Security) Flags(flags *pflag.FlagSet) {
-	flags.StringVar(&s.Dir, "tls", "", "folder of this process's key, from coordinator keys add; all connections then use TLS")
+	flags.StringVar(&s.Dir, "tls", "", "folder of this process's key, from coordinator keys add; the default on loopback is a key of your account")
 	help.Security.Add(flags, "tls")
-	s.InsecureFlag(flags, "allow addresses other than loopback without --tls; anyone who can reach them has full access")
+	s.InsecureFlag(flags, "use no keys and no encryption, on any address; anyone who can reach it, such as another user of this machine, has full access")
 }
 
 // InsecureFlag adds only --insecure.
@@ -41,26 +41,39 @@ func (s *Security) InsecureFlag(flags *pflag.FlagSet, usage string) {
 	help.Security.Add(flags, "insecure")
 }
 
+// WithoutKeys returns the flags as with --insecure.
+func WithoutKeys() Security { return Security{insecure: true} }
+
 // Insecure reports whether --insecure is set.
 func (s Security) Insecure() bool { return s.insecure }
 
-// Open returns the key, or nil if the process may run without one. addresses are those that it
-// listens on or dials, as host:port or URLs.
-func (s Security) Open(role keys.Role, addresses ...string) (*keys.Ring, error) {
+// Open returns the key of a server: that of --tls, nil with --insecure, and otherwise a key of this
+// account with the server's identity. addresses are as in CheckLoopback.
+func (s Security) Open(id keys.Identity, addresses ...string) (*keys.Ring, error) {
 	switch {
 	case s.Dir != "" && s.insecure:
-		return nil, failure.Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, variable("insecure"))
+		return nil, failure.Usagef("--tls and --insecure contradict each other: give one, and see %s and %s", keys.Variable, keys.InsecureVariable)
 	case s.Dir != "" || s.insecure:
-		return OpenKey(s.Dir, role)
+		return OpenKey(s.Dir, id.Role)
 	}
+	if err := CheckLoopback(addresses...); err != nil {
+		return nil, err
+	}
+	ring, err := keys.ThisAccount().Key(id)
+	return ring, failure.Usage(err)
+}
+
+// CheckLoopback returns an error unless a server can use its account's keys. addresses are those that
+// it listens on or dials, as host:port or URLs.
+func CheckLoopback(addresses ...string) error {
 	for _, list := range addresses {
 		for address := range strings.SplitSeq(list, ",") {
 			if host, shown := hostOf(strings.TrimSpace(address)); shown != "" && !loopback(host) {
-				return nil, failure.Usagef("%s is not on this machine's loopback, so others could read and change everything: give --tls DIR (see `coordinator keys --help`), or --insecure in a network that you trust", shown)
+				return failure.Usagef("%s is not on this machine's loopback, and other machines do not have this account's keys: use `coordinator serve --init` and its tokens, give --tls DIR (see `coordinator keys --help`), or --insecure in a network that you trust", shown)
 			}
 		}
 	}
-	return nil, nil
+	return nil
 }
 
 // OpenKey returns a valid key with one of the roles, or nil if dir is "".

@@ -95,7 +95,7 @@ func (n *NATS) explainDialFailure() error {
 	}
 	err := n.lastConnectError()
 	if unknown, is := errors.AsType[*tls.CertificateVerificationError](err); is && slices.Contains(unknown.UnverifiedCertificates[0].DNSNames, "coordinator.convoy") {
-		return errors.New("the server needs a key: name this process's folder from `coordinator keys add` with --tls")
+		return errors.New("the server needs a key: leave out --insecure, and beyond loopback name this process's folder from `coordinator keys add` with --tls")
 	}
 	if n.opts.TLSKeys != nil && errors.Is(err, nats.ErrAuthorization) {
 		return fmt.Errorf("the server does not let %v call itself %q: correct --id, and remove user and password from --nats", n.opts.TLSKeys.Self(), n.opts.WorkerID)

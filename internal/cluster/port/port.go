@@ -32,6 +32,7 @@ const (
 	NATS          Protocol = "convoy-nats"
 	NATSRoute     Protocol = "convoy-route" // a route: a connection between two NATS servers
 	JoinWithToken Protocol = "convoy-join"  // the exchange of a join token for a certificate (package admission)
+	Plaintext     Protocol = ""             // a connection without TLS; GRPC gets it unless this is registered
 )
 
 // SetALPN sets p as the only ALPN protocol of the TLS configuration c, and returns c.
@@ -50,6 +51,8 @@ const (
 	// acceptRetryDelay is the pause after a failed Accept, which keeps the accept loop from spinning while
 	// the error lasts.
 	acceptRetryDelay = 50 * time.Millisecond
+	// tlsHandshakeRecord is the first byte of every TLS connection.
+	tlsHandshakeRecord = 0x16
 )
 
 // Mux dispatches the connections of one TCP listener to protocol handlers, by the ALPN name in each TLS
@@ -112,6 +115,9 @@ func (p *Mux) dispatchConn(ctx context.Context, raw net.Conn) {
 	serve := p.handlers[GRPC]
 	if i := slices.IndexFunc(offered, func(name string) bool { return p.handlers[Protocol(name)] != nil }); i >= 0 {
 		serve = p.handlers[Protocol(offered[i])]
+	}
+	if plain := p.handlers[Plaintext]; plain != nil && len(seen) > 0 && seen[0] != tlsHandshakeRecord {
+		serve = plain
 	}
 	if !stop() || len(seen) == 0 || serve == nil {
 		closeQuietly(raw)

@@ -20,23 +20,20 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
 	"convoy/api"
-	"convoy/keys"
 )
 
 // NewClientConn returns a gRPC client connection to a coordinator. The connection is lazy: it dials at its
-// first call. If dial is nil, DialTCP is used.
-func NewClientConn(address string, ring *keys.Ring, dial func(context.Context, string) (net.Conn, error), options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	if dial == nil {
-		dial = DialTCP
-	}
+// first call.
+func NewClientConn(address string, security credentials.TransportCredentials, dial func(context.Context, string) (net.Conn, error), options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	// The passthrough resolver makes every connection attempt look up the host name again. So a container
 	// that restarts with another IP address is found immediately. gRPC's default DNS resolver would wait
 	// half a minute.
 	return grpc.NewClient("passthrough:///"+address, append(options,
-		grpc.WithTransportCredentials(ring.Credentials(nil)),
+		grpc.WithTransportCredentials(security),
 		grpc.WithContextDialer(dial),
 		grpc.WithUserAgent(fmt.Sprint("convoy/", api.Release)),
 		grpc.WithConnectParams(grpc.ConnectParams{

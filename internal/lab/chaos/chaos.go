@@ -54,7 +54,7 @@ var All = append(slices.Clone(Kinds), KillAll, KillOwner, LoseDisk)
 
 // Options set up Run.
 type Options struct {
-	// Cluster sets Replicas, Workers, Threads, Keys, the binaries and the folder for both
+	// Cluster sets Replicas, Workers, Threads, Insecure, the binaries and the folder for both
 	// runs. The default is a new folder, which is kept if something went wrong. Run
 	// sets the rest.
 	Cluster local.Options

@@ -31,7 +31,7 @@ func passes(t *testing.T, batch string, kinds []Kind, times int) {
 	ctx, moved := testenv.PatientContext(t)
 	r, err := Run(ctx, Options{
 		Cluster: local.Options{
-			Replicas: 3, Workers: 3, Keys: true,
+			Replicas: 3, Workers: 3,
 			Coordinator: filepath.Join(dir, "coordinator"), Worker: filepath.Join(dir, "worker"),
 			Environment: func(string) []string { moved(); return nil }, // a process starts
 		},

@@ -35,7 +35,6 @@ func (c *Cluster) assign() error {
 		if a.raft, a.raftKnown, err = c.reserve(name); err != nil {
 			return err
 		}
-		c.addresses[name] = a // its key's role depends on this entry
 		if a.nats, err = c.natsAddress(name); err != nil {
 			return err
 		}

@@ -5,71 +5,42 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io/fs"
 	"net"
 	"path/filepath"
+	"slices"
 
 	"convoy/internal/system/link"
 	"convoy/keys"
 )
 
-// openAuthority makes the cluster's authority unless its folder has one, and returns an admin's
-// key. That is nil without Options.Keys.
-func (c *Cluster) openAuthority() (_ *keys.Ring, err error) {
-	if !c.o.Keys {
-		return nil, nil
+// account returns where the processes find their authority.
+func (c *Cluster) account() keys.Account {
+	if c.o.Shared {
+		return keys.ThisAccount()
 	}
-	if c.authority, err = keys.InitOrOpen(filepath.Join(c.o.Dir, "keys")); err != nil {
-		return nil, err
-	}
-	return c.key(adminName)
+	return keys.Account{Config: filepath.Join(c.o.Dir, "keys")}
 }
 
-const adminName = "admin"
-
-// keyFolder makes the key of a process or of the admin, unless it exists.
-func (c *Cluster) keyFolder(name string) (string, error) {
-	id := keys.Identity{Role: keys.Worker, Name: name}
-	if _, serves := c.addresses[name]; serves {
-		id.Role = keys.Coordinator
-	} else if name == adminName {
-		id.Role = keys.Admin
+// securityVariable returns the environment variable that tells a process which keys to use.
+func (c *Cluster) securityVariable() string {
+	if c.o.Insecure {
+		return keys.InsecureVariable + "=true"
 	}
-	dir, err := c.authority.Add(id, keys.DefaultLifetime)
-	if errors.Is(err, fs.ErrExist) {
-		err = nil
-	}
-	return dir, err
-}
-
-func (c *Cluster) key(name string) (*keys.Ring, error) {
-	dir, err := c.keyFolder(name)
-	if err != nil {
-		return nil, err
-	}
-	return keys.Open(dir)
-}
-
-// securityFlags returns the flags that the named process needs for its addresses.
-func (c *Cluster) securityFlags(name string) ([]string, error) {
-	switch {
-	case c.o.Keys:
-		dir, err := c.keyFolder(name)
-		return []string{"--tls", dir}, err
-	case c.o.Hosts:
-		return []string{"--insecure"}, nil
-	}
-	return nil, nil
+	return keys.ConfigVariable + "=" + c.account().Config
 }
 
 // decrypter lets a proxy read the messages between the named process and NATS: it shows each
-// side the other's key. It is nil without Options.Keys.
+// side the other's key. It is nil with Options.Insecure.
 func (c *Cluster) decrypter(name string) (link.Wrap, error) {
-	if !c.o.Keys {
+	if c.o.Insecure {
 		return nil, nil
 	}
-	own, err := c.key(name)
-	nats, failed := c.key(NATSName)
+	id := keys.Identity{Role: keys.Worker, Name: name}
+	if slices.Contains(c.replicas, name) {
+		id.Role = keys.Coordinator
+	}
+	own, err := c.account().Key(id)
+	nats, failed := c.account().Key(keys.Identity{Role: keys.Coordinator, Name: NATSName})
 	return func(ctx context.Context, near, far net.Conn) (net.Conn, net.Conn, error) {
 		greeting, err := bufio.NewReader(far).ReadSlice('\n')
 		if err == nil {

@@ -54,8 +54,11 @@ type Options struct {
 	// Delay is the time that a packet takes from one host to another. It needs Hosts.
 	Delay time.Duration
 
-	// Keys gives each process a key. The authority is in the folder keys within Dir.
-	Keys bool
+	// Shared makes the processes use this account's keys, so that its commands reach the cluster.
+	// Otherwise the cluster has an authority of its own, in the folder keys within Dir.
+	Shared bool
+	// Insecure runs the processes without keys. Hosts implies it, since only root can enter their network.
+	Insecure bool
 
 	Coordinator string // path of the binary, default this process's own
 	Worker      string // path of the binary, default findWorker's; that of Coordinator works too, see WorkerName
@@ -91,9 +94,9 @@ type Cluster struct {
 	o         Options
 	temporary bool
 	client    *client.Client
-	authority *keys.Authority // nil without Options.Keys
-	links     *links          // nil without Options.Links
-	network   *Network        // nil without Options.Hosts
+	admin     *keys.Ring // nil with Options.Insecure
+	links     *links     // nil without Options.Links
+	network   *Network   // nil without Options.Hosts
 
 	mu        sync.Mutex
 	processes map[string]*process
@@ -129,6 +132,7 @@ func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 
 func (o *Options) check() (err error) {
 	o.Replicas, o.Threads = max(o.Replicas, 1), max(o.Threads, 1)
+	o.Insecure = o.Insecure || o.Hosts
 	if o.Links && o.Hosts {
 		return errors.New("a cluster has either proxies or hosts: set Links or Hosts")
 	}
@@ -147,15 +151,16 @@ func (o *Options) check() (err error) {
 	return err
 }
 
-func (c *Cluster) start(ctx context.Context) error {
+func (c *Cluster) start(ctx context.Context) (err error) {
 	for i := range c.o.Replicas {
 		c.replicas = append(c.replicas, fmt.Sprintf("r%d", i+1))
 	}
-	admin, err := c.openAuthority()
-	if err != nil {
-		return err
+	if !c.o.Insecure {
+		if c.admin, err = c.account().Key(keys.AccountAdmin()); err != nil {
+			return err
+		}
 	}
-	reach := client.Options{Keys: admin}
+	reach := client.Options{Keys: c.admin}
 	if c.o.Hosts {
 		if err := c.assignHosts(); err != nil {
 			return err
@@ -186,10 +191,7 @@ func (c *Cluster) startNATS(ctx context.Context) error {
 		return err
 	}
 	address := c.addresses[NATSName].own
-	flags := []string{"nats", "--listen", address}
-	if c.o.Keys {
-		flags = append(flags, "--addr", c.Addresses())
-	}
+	flags := []string{"nats", "--listen", address, "--addr", c.Addresses()}
 	if err := c.run(NATSName, c.o.Coordinator, flags); err != nil {
 		return err
 	}

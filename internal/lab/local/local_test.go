@@ -155,7 +155,7 @@ func (s *story) leaderOtherThan(old string) string {
 			own = append(own, s.addresses[r].own)
 		}
 	}
-	c, err := client.Dial(strings.Join(own, ","), client.Options{})
+	c, err := client.Dial(strings.Join(own, ","), client.Options{Keys: s.admin})
 	s.must(err)
 	defer func() { s.must(c.Close()) }()
 	now := old

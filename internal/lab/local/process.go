@@ -64,16 +64,13 @@ func findWorker(coordinator string) (string, error) {
 // run starts a program, with more environment variables if any. No other process with that name
 // may run.
 func (c *Cluster) run(name, path string, args []string, env ...string) error {
-	security, err := c.securityFlags(name)
-	if err != nil {
-		return fmt.Errorf("key of %s: %w", name, err)
-	}
 	p := &process{path: path, args: args, log: c.Log(name), ended: make(chan struct{})}
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o666)
+	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return fmt.Errorf("log of %s: %w", name, err)
 	}
-	p.cmd = exec.Command(path, slices.Concat(args, security)...)
+	_ = log.Chmod(0o600) // an earlier release has left it open to others; some file systems have no modes
+	p.cmd = exec.Command(path, args...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.Env = append(c.environment(name), env...)
 	p.cmd.SysProcAttr = bound()
@@ -105,6 +102,7 @@ func (c *Cluster) run(name, path string, args []string, env ...string) error {
 
 func (c *Cluster) environment(name string) []string {
 	own := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CONVOY_") })
+	own = append(own, c.securityVariable())
 	if c.o.Environment != nil {
 		own = append(own, c.o.Environment(name)...)
 	}

@@ -56,7 +56,7 @@ func TestStoppedLeaderShowsNothingOld(t *testing.T) {
 func (s *story) dialReplica(id string) *client.Client {
 	s.t.Helper()
 	address := strings.Split(s.Addresses(), ",")[slices.Index(s.Replicas(), id)]
-	c, err := client.Dial(address, client.Options{Timeout: testenv.PatienceLimit})
+	c, err := client.Dial(address, client.Options{Timeout: testenv.PatienceLimit, Keys: s.admin})
 	s.must(err)
 	s.t.Cleanup(func() { s.must(c.Close()) })
 	return c

@@ -29,9 +29,11 @@ func ForSecrets(s Secrets, person keys.Identity, page http.Handler) http.Handler
 	})
 }
 
-const howToGetALink = `Ask for a link, or print one with the key of a user or an admin:
+const howToGetALink = `Ask for a link, or print one as the account that runs the cluster, or after a login:
 
-    coordinator job web --link --addr COORDINATOR --tls YOUR-KEY`
+    coordinator job web --link
+
+Otherwise add --addr COORDINATOR and --tls with the key of a user or an admin.`
 
 // ForPasses authenticates each visitor as the user who signed the pass. A request ends when the
 // pass expires or its key is revoked. ring is the coordinator's.

@@ -114,7 +114,7 @@ func TestClusterUpRefuses(t *testing.T) {
 		"--addr 192.0.2.1":                  "one address on loopback",
 		"--workers 0":                       "want 1 to 256",
 		"--threads -1":                      "or more",
-		"--tls key":                         "has no keys",
+		"--tls key":                         "uses your account's keys",
 	} {
 		refused(t, "coordinator cluster up "+flags, want)
 	}

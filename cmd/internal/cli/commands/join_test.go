@@ -17,7 +17,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/commands/clustercmd"
 	"convoy/cmd/internal/cli/commands/workercmd"
-	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/cluster/admission"
 	"convoy/internal/runs"
 	"convoy/internal/test/skip"
@@ -111,7 +110,7 @@ func (r *running) prints(pattern string) string {
 
 func joinsNothingYet(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv(joining.ConfigVariable, "config")
+	t.Setenv(keys.ConfigVariable, "config")
 	t.Setenv(client.AddressVariable, "")
 	t.Setenv(keys.Variable, "")
 	must(t, writeIDX("bars", 40, 20))
@@ -227,7 +226,7 @@ func TestRefusedTokens(t *testing.T) {
 	must(t, os.WriteFile("token", []byte("\ufeff"+user.Token+"\r\n"), 0o600))
 	time.Sleep(time.Until(expiring.Expires))
 
-	t.Setenv(joining.ConfigVariable, "second")
+	t.Setenv(keys.ConfigVariable, "second")
 	login := "coordinator login " + address + " --timeout 2m --token"
 	for line, want := range map[string]string{
 		revoked.Command:                           "is revoked",

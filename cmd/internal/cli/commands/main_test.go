@@ -17,7 +17,6 @@ import (
 	"go.uber.org/goleak"
 
 	"convoy/cmd/internal/cli"
-	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lab/local"
 	"convoy/internal/system/failpoint"
@@ -30,7 +29,7 @@ type leakChecked struct{ m *testing.M }
 
 func (l leakChecked) Run() int {
 	debug.SetGCPercent(400) // a small heap with much garbage
-	code := l.m.Run()
+	code := testenv.WithOwnConfig(l.m.Run)
 	if err := errors.Join(goleak.Find(), testenv.RemovePrograms()); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -43,8 +42,7 @@ func TestMain(m *testing.M) {
 	if namesCommand := len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-"); namesCommand || os.Args[0] == local.WorkerName {
 		program()
 	}
-	_ = os.Unsetenv("COLUMNS")                                                            // the tests expect the output of a pipe
-	_ = os.Setenv(joining.ConfigVariable, filepath.Join(os.TempDir(), "convoy-no-login")) // not this user's login
+	_ = os.Unsetenv("COLUMNS") // the tests expect the output of a pipe
 	testscript.Main(leakChecked{m}, map[string]func(){"coordinator": program})
 }
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli/commands/clustercmd"
-	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/runs"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
+	"convoy/keys"
 )
 
 // office is a cluster whose authority is the folder keys, and the computers of its people. The
@@ -40,13 +40,13 @@ func (o *office) found(line string) {
 // on runs a command with a computer's login.
 func (o *office) on(computer, line string) string {
 	o.t.Helper()
-	o.t.Setenv(joining.ConfigVariable, computer)
+	o.t.Setenv(keys.ConfigVariable, computer)
 	return typed(o.t, strings.TrimPrefix(line, "coordinator"))
 }
 
 func (o *office) refuses(computer, line, want string) {
 	o.t.Helper()
-	o.t.Setenv(joining.ConfigVariable, computer)
+	o.t.Setenv(keys.ConfigVariable, computer)
 	refused(o.t, "coordinator "+strings.TrimPrefix(line, "coordinator"), want)
 }
 
@@ -75,7 +75,7 @@ func (o *office) joins(line, store, address string) *running {
 // awaits repeats a command of the admin until its output has a pattern.
 func (o *office) awaits(line, pattern string) {
 	o.t.Helper()
-	o.t.Setenv(joining.ConfigVariable, "desk")
+	o.t.Setenv(keys.ConfigVariable, "desk")
 	for limit, again := time.After(testenv.PatienceLimit), time.Tick(50*time.Millisecond); ; {
 		var out bytes.Buffer
 		err := either(o.t.Context(), "coordinator "+line, &out, &out)

@@ -230,7 +230,7 @@ func TestPageFlagsAreCheckedBeforeAnythingIsWritten(t *testing.T) {
 		"serve --store DIR --http-cert KEY --http-key KEY":        "name the PEM files",
 		"train --out DIR --http TAKEN":                            "name a free host:port",
 		"train --out DIR --web --http :0":                         "--insecure",
-		"job web --addr TAKEN --link --watch-only":                "needs --link and a key",
+		"job web --addr TAKEN --watch-only":                       "needs --link and a cluster with keys",
 		"job web --addr TAKEN --link --http :0":                   "leave out --http",
 		"job web --addr TAKEN --link --tls KEY":                   "coordinator r1",
 	} {

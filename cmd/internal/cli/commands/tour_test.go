@@ -20,7 +20,6 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/commands/benchcmd"
-	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/page"
 	"convoy/internal/lab"
 	"convoy/internal/lab/chaos"
@@ -210,7 +209,7 @@ func (t tour) keys(c *clustertest.Cluster) {
 }
 
 func (t tour) tokens(c *clustertest.Cluster) {
-	t.Setenv(joining.ConfigVariable, t.TempDir())
+	t.Setenv(keys.ConfigVariable, t.TempDir())
 	t.both(0, "token enable "+c.Authority.Dir)
 	made := t.json(0, "token create --role user")
 	address, _, _ := strings.Cut(c.Addresses(), ",")

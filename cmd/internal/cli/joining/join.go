@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -56,7 +55,7 @@ func (a Application) Join(ctx context.Context) (m *Membership, local string, err
 	if err != nil {
 		return nil, "", failure.Usage(err)
 	}
-	request := &api.AdmitRequest{Token: a.Token.TextWithSecret(), Name: cmp.Or(a.Name, KeyName(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes, Address: a.Advertise}
+	request := &api.AdmitRequest{Token: a.Token.TextWithSecret(), Name: cmp.Or(a.Name, keys.NameFrom(a.Suggested)), ExactName: a.Name != "", NeedsRoutes: a.Routes, Address: a.Advertise}
 	if request.SigningRequest, err = applicant.Request(); err != nil {
 		return nil, "", err
 	}
@@ -150,21 +149,12 @@ func lock(ctx context.Context, dir string) (unlock func(), err error) {
 		f, err = os.OpenFile(filepath.Join(dir, "join.lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	}
 	if err != nil {
-		return nil, failure.Usagef("folder for the key: %w: set %s, or --store for a coordinator, to one that this user may write", err, ConfigVariable)
+		return nil, failure.Usagef("folder for the key: %w: set %s, or --store for a coordinator, to one that this user may write", err, keys.ConfigVariable)
 	}
 	if errors.Is(platform.AwaitLock(ctx, f), platform.ErrLocked) { // a file system without locks goes on
 		return nil, errors.Join(ctx.Err(), f.Close())
 	}
 	return func() { _ = f.Close() }, nil // nothing was written
-}
-
-var notInName = regexp.MustCompile(`[^a-z0-9]+`)
-
-// KeyName turns the name of a machine or a user into that of a key. It has no hyphen, because a
-// worker's key node would cover node-1.
-func KeyName(name string) string {
-	name = strings.Trim(notInName.ReplaceAllString(strings.ToLower(name), "_"), "_")
-	return cmp.Or(name[:min(len(name), keys.MaxName)], "unnamed")
 }
 
 // MachineName returns this machine's name without its domain.

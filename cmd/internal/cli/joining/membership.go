@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,22 +17,13 @@ import (
 	"convoy/client"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/keys"
 )
 
-// ConfigVariable names the folder for the login and the workers' keys.
-const ConfigVariable = "CONVOY_CONFIG"
-
 // Folder returns a folder within the user's configuration.
-func Folder(names ...string) (string, error) {
-	dir := os.Getenv(ConfigVariable)
-	if dir == "" {
-		base, err := os.UserConfigDir()
-		if err != nil {
-			return "", failure.Usagef("no folder for the key: %w: set %s", err, ConfigVariable)
-		}
-		dir = filepath.Join(base, "convoy")
-	}
-	return filepath.Join(append([]string{dir}, names...)...), nil
+func Folder(name string) (string, error) {
+	dir, err := keys.ThisAccount().ConfigFolder(name)
+	return dir, failure.Usage(err)
 }
 
 // membershipFile lies beside the files of a key.

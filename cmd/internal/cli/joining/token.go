@@ -22,7 +22,7 @@ type TokenFlags struct{ text, file string }
 // Flags adds --token and --token-file.
 func (f *TokenFlags) Flags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.text, "token", "", "token from coordinator token create; needed only the first time; CONVOY_TOKEN keeps it out of the process list")
-	flags.StringVar(&f.file, "token-file", "", "file with the token, instead of --token")
+	flags.StringVar(&f.file, "token-file", "", "file with the token or with the output of coordinator token create, instead of --token")
 	help.Membership.Add(flags, "token", "token-file")
 }
 
@@ -61,13 +61,17 @@ func (f TokenFlags) Read(roles ...keys.Role) (*admission.Token, error) {
 }
 
 // readToken also reads the UTF-16 that Windows PowerShell writes, which for a token's letters only
-// adds a mark and zeros.
+// adds a mark and zeros. The file may have the whole command from Line.
 func readToken(path string) (string, error) {
 	text, err := cli.ReadStart(path, 1<<10)
 	for _, mark := range []string{"\ufeff", "\xff\xfe", "\xfe\xff"} {
 		text = bytes.TrimPrefix(text, []byte(mark))
 	}
-	return strings.ReplaceAll(string(text), "\x00", ""), err
+	line := strings.ReplaceAll(string(text), "\x00", "")
+	if _, rest, isCommand := strings.Cut(line, " --token "); isCommand {
+		line, _, _ = strings.Cut(rest, " ")
+	}
+	return line, err
 }
 
 // Line returns the command that uses a token.

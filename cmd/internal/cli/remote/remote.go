@@ -61,6 +61,11 @@ func (r *Flags) AddressFlags(c *cobra.Command, timeout time.Duration) {
 // With connects to the cluster and calls do.
 func (r *Flags) With(do func(*client.Client) error) error { return r.with(client.Options{}, do) }
 
+// WithAnyAccount is With for a command that sends nothing private. See client.Options.Insecure.
+func (r *Flags) WithAnyAccount(do func(*client.Client) error) error {
+	return r.with(client.Options{Insecure: true}, do)
+}
+
 // WithProgress is With for a command that uploads or downloads. It shows how far that has come.
 func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) error {
 	report, done := transfers(c)

@@ -134,7 +134,7 @@ func (f Flags) wantedName() string {
 }
 
 func (f Flags) found(cfg *coordinator.Config) (*joining.Membership, error) {
-	dir, name := filepath.Join(cfg.Dir, rundir.Key), cmp.Or(f.wantedName(), joining.KeyName(joining.MachineName()))
+	dir, name := filepath.Join(cfg.Dir, rundir.Key), cmp.Or(f.wantedName(), keys.NameFrom(joining.MachineName()))
 	m := &joining.Membership{Dir: dir, Cluster: cfg.Cluster}
 	before, err := f.foundedBefore(cmp.Or(cfg.Advertise, port.AddressToAdvertise(cfg.Listener.Addr())))
 	switch folder, _ := ps.ReadIdentity(cfg.Dir); { // enrol has read it

@@ -189,7 +189,7 @@ func (f Flags) Run(ctx context.Context, cfg coordinator.Config, out io.Writer) (
 	if f.one.on {
 		member, err = f.enrol(ctx, &cfg)
 	} else {
-		cfg.Keys, err = f.security.Open(keys.Coordinator, f.Addresses(cfg)...)
+		cfg.Keys, err = f.security.Open(keys.Identity{Role: keys.Coordinator, Name: cfg.ID}, f.Addresses(cfg)...)
 	}
 	if errors.Is(err, context.Canceled) {
 		return nil
@@ -203,7 +203,7 @@ func (f Flags) Run(ctx context.Context, cfg coordinator.Config, out io.Writer) (
 	}
 	defer page.Close()
 	cfg.Page = page.Page()
-	stopProbes, err := f.probes.Serve(cfg.Metrics.HTTPHandler(), cli.LogURL(cfg.Log.With(zap.String("replica", cfg.ID))))
+	stopProbes, err := f.probes.Serve(f.security, cfg.Metrics.HTTPHandler(), cli.LogURL(cfg.Log.With(zap.String("replica", cfg.ID))))
 	if err != nil {
 		return err
 	}

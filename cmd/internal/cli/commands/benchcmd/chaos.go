@@ -40,6 +40,7 @@ func ChaosCommand() *cobra.Command {
 	var sets []string
 	var format cli.Output
 	kinds := map[chaos.Kind]*bool{}
+	var withKeys bool
 	c := &cobra.Command{
 		Use:   "chaos JOB.yaml",
 		Short: "Test fault tolerance by injecting faults into a cluster",
@@ -57,6 +58,7 @@ they happen.`,
   coordinator chaos -o json examples/lenet.yaml | jq .recovery`,
 		Args: cli.One("a job file such as examples/lenet.yaml"),
 		RunE: func(c *cobra.Command, args []string) error {
+			o.Cluster.Insecure = !withKeys
 			for _, k := range chaos.All {
 				if *kinds[k] {
 					o.Kinds = append(o.Kinds, k)
@@ -89,7 +91,7 @@ they happen.`,
 	flags.IntVar(&o.Cluster.Replicas, "replicas", 3, "number of coordinators")
 	flags.IntVar(&o.Cluster.Workers, "workers", 4, "number of workers")
 	flags.IntVar(&o.Cluster.Threads, "threads", 1, "threads per worker")
-	flags.BoolVar(&o.Cluster.Keys, "keys", false, "generate keys for all processes, so that they use TLS")
+	flags.BoolVar(&withKeys, "keys", true, "generate keys for all processes, so that they use TLS and admit no other user")
 	workerBinFlag(c, &o.Cluster.Worker)
 	flags.StringArrayVar(&sets, "set", nil, "override a job key, as KEY=VALUE; may be repeated")
 	inputs.OfferedFlags(c)

@@ -116,7 +116,7 @@ func (f loginOptions) confirm(c *cobra.Command, a joining.Application) error {
 	}
 	loss := fmt.Sprintf("this computer is logged in as %v, and a user's key would replace that key for good", holder)
 	if !cli.CanAsk(c) {
-		return failure.Usagef("%s: an admin can submit jobs too; to replace it, add --yes; to have both, set %s to another folder", loss, joining.ConfigVariable)
+		return failure.Usagef("%s: an admin can submit jobs too; to replace it, add --yes; to have both, set %s to another folder", loss, keys.ConfigVariable)
 	}
 	answer, _ := cli.Ask(c.Context(), c.InOrStdin(), c.ErrOrStderr(), "warning: "+loss+". Replace it? [y/N] ") // no line means no
 	switch {

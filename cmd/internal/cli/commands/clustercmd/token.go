@@ -30,8 +30,8 @@ func TokenCommand() *cobra.Command {
 	c := cli.Group("token", "Create, list and revoke tokens for joining a cluster",
 		`A token lets a worker, a coordinator or a person join a cluster with one command.
 The newcomer exchanges it for a key, and does not need it again. These commands
-need the login or the key of an admin, or a coordinator's key. Users may create
-tokens for their own name.`,
+need the login or the key of an admin, a coordinator's key, or the account that
+runs a local cluster. Users may create tokens for their own name.`,
 		createCommand(&r), listTokensCommand(&r), revokeTokenCommand(&r), enableCommand(&r))
 	r.Flags(c, client.DefaultTimeout)
 	return c
@@ -138,7 +138,8 @@ func (f createOptions) create(ctx context.Context, r *remote.Flags) (j CreatedTo
 			if err != nil {
 				return err
 			}
-			if _, err := cl.Cluster(ctx); err == nil && f.advertise == "" && len(cl.Members()) > 0 {
+			// The members of `cluster up` get other ports at each start, and only --addr stays.
+			if _, err := cl.Cluster(ctx); err == nil && f.advertise == "" && !cl.Key().IsLocal() && len(cl.Members()) > 0 {
 				addresses = cl.Members()
 			}
 			t, err = admission.ParseToken(text)

@@ -46,8 +46,8 @@ with its jobs. Kill any process to try fault tolerance: it is started again
 after three seconds. Its process ID is in NAME.pid, next to its log.
 
 The cluster answers at --addr while any coordinator runs, so other commands need
-no flags. It listens only on loopback. It has no keys, so every user of this
-machine can use it.`,
+no flags. It listens only on loopback, and admits only your account.
+` + "`coordinator token create --role user`" + ` admits another one.`,
 		Example: `  coordinator cluster up
   coordinator cluster up --workers 4 --store trial --addr 127.0.0.1:7170`,
 		Args: cobra.NoArgs,
@@ -68,7 +68,7 @@ func (f *upFlags) run(c *cobra.Command, r *remote.Flags) (err error) {
 		return err
 	}
 	if r.TLS != "" {
-		return failure.Usagef("this cluster has no keys, so commands with a key cannot reach it: leave out --tls, and unset %s", keys.Variable)
+		return failure.Usagef("this cluster uses your account's keys, so commands with another key cannot reach it: leave out --tls, and unset %s", keys.Variable)
 	}
 	l, err := listen(r.Address)
 	if err != nil {
@@ -104,7 +104,7 @@ func (f *upFlags) options() (local.Options, error) {
 	program, err := os.Executable()
 	return local.Options{
 		Replicas: 3, Workers: f.workers, Threads: cmp.Or(f.threads, runtime.GOMAXPROCS(0)/f.workers),
-		Coordinator: program, Worker: program, Dir: f.store, MayLeave: true,
+		Coordinator: program, Worker: program, Dir: f.store, MayLeave: true, Shared: true,
 	}, err
 }
 

@@ -4,6 +4,7 @@ package doctorcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -131,14 +132,18 @@ func (f *options) need(c *cobra.Command) (models.Need, error) {
 	return models.NeedWithCheckpoints(j.Recipe, j.File.Checkpoint.Every)
 }
 
-// withoutKey says whether a server would start without --tls.
+// withoutKey says whether a server would start without --tls, and whom it would admit.
 func (f *options) withoutKey(role keys.Role, cfg coordinator.Config, insecure bool) doctor.Finding {
-	found := doctor.Finding{Level: doctor.OK, Check: "key", Text: "none, and loopback needs none"}
-	if _, err := (cli.Security{}).Open(role, append(f.Addresses(cfg), f.addr)...); err != nil {
+	found := doctor.Finding{Level: doctor.OK, Check: "key", Text: "one of this account's own, which work on loopback"}
+	_, unreadable := keys.ThisAccount().OpenAuthority()
+	switch err := cli.CheckLoopback(append(f.Addresses(cfg), f.addr)...); {
+	case insecure:
+		found.Level, found.Text = doctor.Warning, "none, because of --insecure"
+		found.Remedy = "anyone who reaches the ports can read and change everything: leave out --insecure, and beyond loopback use `coordinator serve --init` or --tls"
+	case err != nil:
 		found.Level, found.Text, found.Remedy = doctor.Problem, "none, so a "+string(role)+" does not start", err.Error()
-		if insecure {
-			found.Level, found.Text = doctor.Warning, "none, because of --insecure"
-		}
+	case unreadable != nil && !errors.Is(unreadable, keys.ErrNoAccountAuthority):
+		found.Level, found.Text, found.Remedy = doctor.Problem, "damaged, so a "+string(role)+" does not start", unreadable.Error()
 	}
 	return found
 }

@@ -45,7 +45,7 @@ only read-only links.
 If you name folders, the web UI shows the runs and sweeps in and below them,
 even while they train. This needs no cluster. With the full link you can
 correct the labels of suspects and mistakes.`,
-		Example: `  coordinator job web --addr 10.0.0.5 --tls keys/ada --link
+		Example: `  coordinator job web --link
   coordinator job web --tls keys/ada --link --watch-only --valid 2h
   coordinator job web --addr 10.0.0.5
   coordinator job web runs`,
@@ -55,7 +55,7 @@ correct the labels of suspects and mistakes.`,
 			}
 			ring, err := cli.OpenKey(r.TLS, keys.User, keys.Admin)
 			if err == nil {
-				err = f.check(c, ring, dirs)
+				err = f.check(c, dirs)
 			}
 			if err != nil {
 				return err
@@ -65,7 +65,7 @@ correct the labels of suspects and mistakes.`,
 			}
 			return r.WithKey(ring, func(cl *client.Client) error {
 				if f.link {
-					return f.printLinks(c, cl, ring)
+					return f.printLinks(c, cl)
 				}
 				page := web.New(cl)
 				page.Downloads = true
@@ -86,7 +86,7 @@ correct the labels of suspects and mistakes.`,
 }
 
 // check rejects flags that would have no effect.
-func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error {
+func (f *webFlags) check(c *cobra.Command, dirs []string) error {
 	for _, dir := range dirs {
 		if !runs.IsFolder(dir) {
 			return failure.Usagef("%s is not a folder: name one with runs in it, or leave it out for the cluster's jobs", platform.Quote(dir))
@@ -95,10 +95,8 @@ func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error
 			return failure.Usagef("--link is for a cluster's web UI: leave it out to serve one for %s", platform.Quote(dir))
 		}
 	}
-	for _, flag := range []string{"watch-only", "valid"} {
-		if c.Flags().Changed(flag) && (!f.link || ring == nil) {
-			return failure.Usagef("--%s needs --link and a key (--tls): without them, `coordinator job web` prints a watch-only link that works until it ends", flag)
-		}
+	if err := checkPassFlags(c, f.link); err != nil {
+		return err
 	}
 	for _, flag := range []string{"http", "http-url", "http-cert", "http-key", "http-plain", "insecure"} {
 		if c.Flags().Changed(flag) && f.link {
@@ -107,6 +105,16 @@ func (f *webFlags) check(c *cobra.Command, ring *keys.Ring, dirs []string) error
 	}
 	if f.valid == 0 || f.valid > int64(keys.AuthorityLifetime.Seconds()) {
 		return failure.Usagef("--valid %v: want a time from 1s to 30 years, such as 12h", cli.AgeFlag(&f.valid))
+	}
+	return nil
+}
+
+// checkPassFlags rejects the flags that describe a pass, unless the command signs one.
+func checkPassFlags(c *cobra.Command, signs bool) error {
+	for _, flag := range []string{"watch-only", "valid"} {
+		if c.Flags().Changed(flag) && !signs {
+			return failure.Usagef("--%s needs --link and a cluster with keys: without them, `coordinator job web` prints a watch-only link that works until it ends", flag)
+		}
 	}
 	return nil
 }
@@ -158,10 +166,14 @@ type linkJSON struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
-// printLinks prints a link to each page that this machine can reach. ring may be nil.
-func (f *webFlags) printLinks(c *cobra.Command, cl *client.Client, ring *keys.Ring) error {
+// printLinks prints a link to each page that this machine can reach.
+func (f *webFlags) printLinks(c *cobra.Command, cl *client.Client) error {
 	s, err := cl.Cluster(c.Context())
 	if err != nil {
+		return err
+	}
+	ring := cl.Key()
+	if err := checkPassFlags(c, ring != nil); err != nil {
 		return err
 	}
 	links, path := LinksJSON{WatchOnly: f.watchOnly}, ""

@@ -31,7 +31,8 @@ func HealthcheckCommand() *cobra.Command {
 voter, and has caught up with the Raft log and the states of the running jobs.
 In a rolling restart, it is then safe to stop the next coordinator. The command
 prints nothing on success. Otherwise it says what the coordinator is waiting
-for. Containers use it as their health check.
+for. Containers use it as their health check. A coordinator with --tls, --init or
+a token answers only holders of a key. Others answer everyone.
 
 With --url it checks ` + "`model serve`" + ` instead. It sends no secret, and accepts any
 certificate.`,
@@ -42,7 +43,7 @@ certificate.`,
 			if url != "" {
 				err = checkURL(c.Context(), url, r.Timeout)
 			} else {
-				err = r.With(func(cl *client.Client) error { return cl.Health(c.Context()) })
+				err = r.WithAnyAccount(func(cl *client.Client) error { return cl.Health(c.Context()) })
 			}
 			if o == cli.JSON {
 				return errors.Join(err, cli.WriteJSON(c.OutOrStdout(), HealthJSON{cmp.Or(url, r.Address), err == nil}))

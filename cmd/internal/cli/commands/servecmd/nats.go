@@ -31,8 +31,9 @@ func NATSCommand() *cobra.Command {
 		Short: "Run the NATS server of a cluster",
 		Long: `Runs a NATS server with the limits that Convoy needs. Give its address to
 coordinators and workers with --nats. The server stores nothing and can be
-restarted at any time. --tls takes a key with the role coordinator. In a cluster
-without keys, any other nats-server works too (see deploy/nats.conf).`,
+restarted at any time. On loopback it uses your account's keys. Elsewhere --tls
+takes a key with the role coordinator. In a cluster with --insecure, any other
+nats-server works too (see deploy/nats.conf).`,
 		Example: "  coordinator nats --listen 10.0.0.9:4222 --tls keys/nats --addr 10.0.0.1,10.0.0.2,10.0.0.3",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -58,7 +59,7 @@ func (f natsOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ring, err := f.security.Open(keys.Coordinator, net.JoinHostPort(cmp.Or(host, "127.0.0.1"), strconv.Itoa(port)))
+	ring, err := f.security.Open(keys.Identity{Role: keys.Coordinator, Name: "nats"}, net.JoinHostPort(cmp.Or(host, "127.0.0.1"), strconv.Itoa(port)))
 	if err != nil {
 		return err
 	}
@@ -76,7 +77,13 @@ func (f natsOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return cli.KeepConnected(ctx, cl, log, func() error { return f.warnWhileUnreachable(ctx, cl, log) })
+	return cli.KeepConnected(ctx, cl, log, func() error {
+		if ring.IsLocal() { // the account's folder has the revocations too
+			<-ctx.Done()
+			return nil
+		}
+		return f.warnWhileUnreachable(ctx, cl, log)
+	})
 }
 
 // warnWhileUnreachable reports a wrong --addr, which nothing else would show, until ctx ends.

@@ -28,6 +28,10 @@ Raft, holds the parameters, stores the data sets and answers clients and
 workers. A cluster can have a single coordinator; its work is then as durable as
 that disk. Three coordinators survive the loss of any one.
 
+By default it listens on loopback, and admits only your account. Your workers
+and commands on this machine find the keys by themselves, in your configuration
+folder or in CONVOY_CONFIG. ` + "`coordinator token create`" + ` admits another account.
+
 With --init it founds a cluster with TLS, and prints the commands by which
 coordinators, workers and people join. Such a cluster needs one open port. Each
 coordinator keeps its key and the others' addresses in --store, so a restart

@@ -72,7 +72,7 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 	}
 	replica := metrics.NewReplica()
 	replica.RegisterBuildInfo(cli.Release())
-	stopProbes, err := m.probes.Serve(replica.HTTPHandler(), func(url string) { cli.Note(c, "listening at "+url) })
+	stopProbes, err := m.probes.Serve(m.security, replica.HTTPHandler(), func(url string) { cli.Note(c, "listening at "+url) })
 	if err != nil {
 		return nil, err
 	}

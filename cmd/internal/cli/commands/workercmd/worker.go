@@ -70,6 +70,8 @@ func Command() *cobra.Command {
 one on each machine, at any time: it waits for its cluster. If a worker is
 interrupted, the others take over its share.
 
+Without flags it joins the cluster that your account runs on this machine.
+
 With --join it needs only outgoing connections to one port of the coordinators.
 It exchanges the token for a key, and keeps that in your configuration folder or
 in CONVOY_CONFIG, so a restart needs no token.
@@ -152,6 +154,29 @@ func (f options) run(ctx context.Context) error {
 	if member != nil {
 		f.addr, f.cluster, f.security.Dir = strings.Join(member.Addresses(), ","), member.Cluster, member.Dir
 	}
+	err = f.connectAndWork(ctx, member, log)
+	if errors.Is(err, keys.ErrPlain) && f.security.Dir == "" && isOwnInsecureCluster(ctx, f.addr) {
+		log.Warn("this account runs the cluster without keys, so the worker uses none")
+		f.security = cli.WithoutKeys()
+		return f.connectAndWork(ctx, member, log)
+	}
+	return err
+}
+
+// isOwnInsecureCluster reports whether the coordinators at some loopback addresses have no keys, and
+// were started by this account or by root. The client reaches no other coordinator without keys there.
+func isOwnInsecureCluster(ctx context.Context, addresses string) bool {
+	cl, err := client.Dial(addresses, client.Options{})
+	if err != nil {
+		return false
+	}
+	defer func() { _ = cl.Close() }() // it has changed nothing
+	_, err = cl.Cluster(ctx)
+	return err == nil && cl.Key() == nil
+}
+
+// connectAndWork runs the worker with its key and its probes, until ctx ends. member may be nil.
+func (f options) connectAndWork(ctx context.Context, member *joining.Membership, log *zap.Logger) error {
 	ring, err := f.openKey(member != nil)
 	if err != nil {
 		return err
@@ -159,12 +184,12 @@ func (f options) run(ctx context.Context) error {
 	log = log.With(zap.String("worker", f.id))
 	count := metrics.NewWorker()
 	count.RegisterBuildInfo(cli.Release())
-	stopProbes, err := f.probes.Serve(count.HTTPHandler(), cli.LogURL(log))
+	stopProbes, err := f.probes.Serve(f.security, count.HTTPHandler(), cli.LogURL(log))
 	if err != nil {
 		return err
 	}
 	defer stopProbes()
-	dialling := client.Options{Keys: ring}
+	dialling := client.Options{Keys: ring, Insecure: ring == nil}
 	if member != nil {
 		dialling = member.Pin(dialling)
 	}
@@ -209,18 +234,24 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 	return errors.Join(err, transport.Close())
 }
 
+// addresses returns all that the worker listens on or dials.
+func (f options) addresses() []string {
+	return append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)
+}
+
 // openKey returns the key or nil, and chooses a name that it allows. A key from a token has the
-// machine's name already.
+// machine's name already, and a key of the account gets the worker's name.
 func (f *options) openKey(fromToken bool) (*keys.Ring, error) {
-	ring, err := f.security.Open(keys.Worker, append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)...)
-	switch {
-	case f.id == "" && ring == nil:
+	if f.id == "" && f.security.Dir == "" {
 		f.generateID(machineName())
+	}
+	ring, err := f.security.Open(keys.Identity{Role: keys.Worker, Name: f.id}, f.addresses()...)
+	switch {
+	case ring == nil:
 	case f.id == "" && fromToken:
 		f.generateID(ring.Self().Name)
 	case f.id == "":
 		f.generateID(ring.Self().Name + "-" + machineName())
-	case ring == nil:
 	case !ring.Self().Covers(f.id) && fromToken: // the cluster chose the key's name
 		f.id = ring.Self().Name + "-" + f.id
 	case !ring.Self().Covers(f.id):
