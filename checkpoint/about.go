@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"fmt"
 	"io"
 
 	"convoy/internal/formats/safetensors"
@@ -10,10 +11,11 @@ import (
 // About reads a checkpoint's metadata, which identifies its run and step. It does not
 // read the tensors.
 func About(path string) (Meta, error) {
-	return withCheckpoint(path, func(f io.ReaderAt, size int64) (Meta, error) {
-		_, m, err := statefile.ReadMeta(f, size)
-		return Meta(m), err
-	})
+	m, err := statefile.About(path)
+	if err != nil {
+		return Meta{}, fmt.Errorf("checkpoint %s: %w", path, err)
+	}
+	return Meta(m), nil
 }
 
 // Recipe reads the canonical recipe of a checkpoint's run, even if another release wrote the

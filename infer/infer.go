@@ -77,31 +77,50 @@ type Model struct {
 	inputs  spares[*Input]
 }
 
-// Open reads a model's file: a checkpoint such as a run's model.safetensors, or an export in
-// that format.
+// Open reads a model: the folder of a finished run, a checkpoint such as a run's model.safetensors, or an
+// export in that format. A run's model includes its calibration and its decision threshold.
 func Open(path string, o Options) (*Model, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		dir := path
+		if path, err = modelfile.FinishedModel(dir); err != nil {
+			return nil, fmt.Errorf("model %s: %w", dir, err)
+		}
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	return open(f, path, o)
+	file, err := readFile(f)
+	if err == nil {
+		file.UseRunCalibration(path)
+	}
+	return named(path, file, err, o)
 }
 
-// OpenFS is Open for a file system such as embed.FS.
+// OpenFS is Open for a file in a file system such as embed.FS.
 func OpenFS(fsys fs.FS, name string, o Options) (*Model, error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	return open(f, name, o)
+	file, err := readFile(f)
+	return named(name, file, err, o)
 }
 
-func open(f fs.File, name string, o Options) (m *Model, err error) {
-	defer func() {
-		if err = errors.Join(err, f.Close()); err != nil {
-			m, err = nil, fmt.Errorf("model %s: %w", name, err)
-		}
-	}()
+// named returns the Model of a file that has been read, or the error of reading it. Errors have the file's name.
+func named(name string, file *modelfile.Model, err error, o Options) (m *Model, _ error) {
+	if err == nil {
+		m, err = complete(file, o)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("model %s: %w", name, err)
+	}
+	return m, nil
+}
+
+// readFile closes f.
+func readFile(f fs.File) (_ *modelfile.Model, err error) {
+	defer func() { err = errors.Join(err, f.Close()) }()
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -110,13 +129,21 @@ func open(f fs.File, name string, o Options) (m *Model, err error) {
 		return nil, errors.New("it is a folder: name a file, such as a run's model.safetensors")
 	}
 	if at, ok := f.(io.ReaderAt); ok && info.Mode().IsRegular() {
-		return readAt(at, info.Size(), o)
+		return modelfile.Read(at, info.Size())
 	}
-	return Read(f, o)
+	return readAll(f)
 }
 
 // Read is Open for a file's content. It reads r to its end.
 func Read(r io.Reader, o Options) (*Model, error) {
+	file, err := readAll(r)
+	if err != nil {
+		return nil, err
+	}
+	return complete(file, o)
+}
+
+func readAll(r io.Reader) (*modelfile.Model, error) {
 	most := host.Memory() / 2
 	file, err := io.ReadAll(io.LimitReader(r, most+1))
 	if err != nil {
@@ -125,13 +152,14 @@ func Read(r io.Reader, o Options) (*Model, error) {
 	if int64(len(file)) > most {
 		return nil, fmt.Errorf("more than %s, half of the memory: open it as a file", host.Bytes(most))
 	}
-	return readAt(bytes.NewReader(file), int64(len(file)), o)
+	return modelfile.Read(bytes.NewReader(file), int64(len(file)))
 }
 
-func readAt(f io.ReaderAt, size int64, o Options) (*Model, error) {
-	file, err := modelfile.Read(f, size)
-	if err != nil {
-		return nil, err
+// complete is New, but refuses a checkpoint that would answer without the threshold which its job asks for. Only
+// Convoy's commands have the images to choose that.
+func complete(file *modelfile.Model, o Options) (*Model, error) {
+	if file.Recipe.Decision.WantsThreshold() && (file.Card == nil || file.Card.Thresholds == nil) {
+		return nil, errors.New("its job asks for a decision threshold, which this checkpoint does not have yet: save the model with `coordinator job model`")
 	}
 	return New(*file, o)
 }

@@ -84,6 +84,9 @@ func (f File) checkTraining() (key string, err error) {
 	if key, err := f.EarlyStop.check(f.Evaluation); err != nil {
 		return key, err
 	}
+	if f.Decision.Sensitivity != 0 && f.Decision.Threshold != 0 {
+		return "decision", errors.New("decision.sensitivity and decision.threshold both set the threshold: leave out one")
+	}
 	if err := f.checkStopAfter(); err != nil {
 		return "stop_after", err
 	}

@@ -61,6 +61,9 @@ type Facts struct {
 	// Normalisation has the normalisation and the order of colours that the weights were trained with.
 	Normalisation *Input
 
+	// EarlierDecision is the aim of the threshold of the model that the job updates, if that has one.
+	EarlierDecision *EarlierDecision
+
 	// Data describes the examples that the job trains on.
 	Data *Data
 	// Spelling has the classes that the job names, as the data set writes them.

@@ -33,6 +33,7 @@ func NameInID(f File) string {
 // d describes the fold's data set.
 func (f File) OfFold(r Recipe, fold int, d Data) File {
 	f.Name = fmt.Sprintf("%.55s-fold-%d", f.Name, fold+1)
+	f.Decision = Decision{} // only the final model gets a threshold
 	f.Data = Source{Name: d.Name, Window: f.Data.Window, Validation: f.Data.Validation, Background: f.Data.Background}
 	f.Checkpoint.Keep, f.Checkpoint.Best = 1, BestNone
 	r.Data = d

@@ -22,6 +22,8 @@ type shared struct {
 	EpochExamples int `json:"epoch_examples,omitempty"`
 	// Positive names the class that a model of two classes should find. Default: none.
 	Positive string `json:"positive,omitempty"`
+	// Decision says how the trained model gets the threshold of its Positive class. Default: it gets none.
+	Decision Decision `json:"decision,omitzero"`
 	// Thresholds is ThresholdsSignificant or ThresholdsBest, for which a recipe has "".
 	Thresholds string    `json:"thresholds,omitempty"`
 	Criterion  Criterion `json:"criterion,omitzero"` // default: none
@@ -216,6 +218,10 @@ var keys = []key{
 		given("criterion.reduction=mean"),
 	classKey("positive", func(f *File) *string { return &f.Positive }, "Positive class of two, such as the disease. The model records it, and sensitivity and thresholds refer to it.").or("none").
 		example("cat").flag("positive", "class", "positive class of two, such as the disease; sensitivity and thresholds refer to it"),
+	floatKey("decision.sensitivity", func(f *File) *float32 { return &f.Decision.Sensitivity }, fraction, "Calibrates the trained model, and chooses the threshold that finds this share of the positive images, as `model calibrate --sensitivity` does.").or("that of the model which the job updates").
+		example("0.5").given("positive=cat").since(11),
+	floatKey("decision.threshold", func(f *File) *float32 { return &f.Decision.Threshold }, fraction, "Calibrates the trained model, which then answers the positive class above this probability. 0.5 means no threshold.").or("that of the model which the job updates").
+		example("0.25").given("positive=cat").since(11),
 	wordKey("thresholds", func(f *File) *string { return &f.Thresholds }, []string{ThresholdsSignificant, ThresholdsBest}, "How validation examples choose multi-label thresholds. best maximises the F1 of each class with at least 5 examples. significant keeps 0.5 unless that gain is significant.").or(ThresholdsSignificant + ", or " + ThresholdsBest + " in a run's job.yaml").
 		omits(ThresholdsBest),
 	wordKey("sampling", func(f *File) *string { return &f.Sampling }, samplings, "How training examples are sampled. uniform shuffles them, and sequential keeps their order. balanced draws all classes equally often, for imbalanced data. replacement and weighted draw with replacement, the latter by class_shares.").

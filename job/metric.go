@@ -1,6 +1,7 @@
 package job
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -68,6 +69,9 @@ func (f File) fitsLabels(d Data) (key string, err error) {
 	}
 	if f.Positive != "" && kind.Has(target.Ranking) && d.Classes != 2 {
 		return "positive", fmt.Errorf("positive names one of two classes, but data set %s has %d: leave it out; `coordinator model eval` shows the sensitivity of each class", d.Name, d.Classes)
+	}
+	if f.Decision.WantsThreshold() && f.Positive == "" {
+		return "decision", errors.New("a decision threshold needs the positive class of two: name it with --positive")
 	}
 	if n := len(f.ClassShares); n > d.Classes {
 		return "class_shares", fmt.Errorf("class_shares has %d numbers, but data set %s has %d classes: give one for each", n, d.Name, d.Classes)

@@ -42,6 +42,7 @@ var rules = []rule{
 
 	// An update keeps the training of the earlier run: rules_update.go.
 	{name: "run_training", reason: "the weights were trained with these settings on the same task", applies: updatesRun, choose: (*draft).inheritTraining},
+	{name: "run_decision", reason: "the earlier model has a decision threshold with this aim", applies: updatesThreshold, choose: (*draft).inheritDecision},
 
 	// What the defaults of training depend on, besides the data set: rules_inputs.go.
 	{name: "known_mirroring", reason: "the job or its weights say whether images may be mirrored", applies: knowsMirroring, choose: (*draft).takeMirroring},

@@ -84,7 +84,7 @@ func (p *previousRun) matchScales(j prepare.Job) error {
 	if err != nil || net.NumParams() != len(p.state.Params) { // start refuses another network
 		return err
 	}
-	head, err := outputs.FindRegressionHead(model.Layers(m.Classes), net)
+	head, err := outputs.FindHead(model.Layers(m.Classes), net)
 	if err != nil {
 		return nil // no weights can do that, so the training adapts the network
 	}

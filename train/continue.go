@@ -52,13 +52,19 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	if err = cmp.Or(failure.Usage(err), checkFree(s.Dir)); err != nil {
 		return nil, err
 	}
+	predecessor := prepare.PredecessorAt(ctx, path)
+	if !names(overrides, "decision") {
+		if err := predecessor.KeepDecision(&file); err != nil {
+			return nil, err
+		}
+	}
 	j, err := s.source.Continuing(path, p.about.Recipe.Data).Resolve(ctx, file)
 	if ownLayers := len(file.Layers) > 0 && !names(overrides, "model"); err != nil && ownLayers && j.Set != nil {
 		return nil, cmp.Or(p.checkCount(file, j.Set.Manifest), err)
 	} else if err != nil {
 		return nil, err
 	}
-	losses := prepare.PredecessorAt(ctx, path).Losses(ctx, j.Set)
+	losses := predecessor.Losses(ctx, j.Set)
 	j.Close()
 	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
@@ -127,7 +133,7 @@ func (p *previousRun) extended(overrides []string) (job.File, error) {
 	if n := len(file.Stages); n > 0 { // the further epochs are like the last stage
 		file.Stages = file.Stages[n-1:]
 	}
-	file.StopAfter = 0
+	file.StopAfter, file.Decision = 0, job.Decision{}
 	if names(overrides, "optimizer.lr") || names(overrides, "schedule") { // the new rates are meant as they are given
 		file.Schedule.Changes = nil
 	}

@@ -107,10 +107,7 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 	if err != nil {
 		return nil, err
 	}
-	model, err := runmodel.CalibratedModel(h, filepath.Join(r.Dir, rundir.Model))
-	if model != nil && err == nil {
-		err = platform.WriteFile(filepath.Join(r.Dir, rundir.Calibrated), model, 0o666)
-	}
+	err = runmodel.StoreFolds(r.Dir, h)
 	s = runs.WithFolds(s, h)
 	s.CrossValidation.Suspects = uint32(len(open))
 	return s, err

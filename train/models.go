@@ -12,6 +12,7 @@ import (
 	"convoy/api"
 	"convoy/checkpoint"
 	"convoy/digest"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/system/platform"
 )
@@ -28,6 +29,9 @@ func (r *run) writeModels(c localCluster, id string) (*api.JobStatus, error) {
 	}
 	if path := filepath.Join(r.Dir, rundir.Best); err == nil && s.GetBest() != nil && r.link(s, true, path) != nil {
 		_, err = c.BestModel(c.life, id, path)
+	}
+	if err == nil {
+		err = runmodel.StoreAgain(r.Dir)
 	}
 	return s, err
 }
@@ -69,13 +73,22 @@ func (r *run) restoreCheckpoints() error {
 	for _, path := range rundir.Models(r.Dir) {
 		about, err := checkpoint.About(path)
 		if err == nil {
-			err = linkFile(path, rundir.CheckpointAt(job, about.Step))
+			err = restoreCheckpoint(path, rundir.CheckpointAt(job, about.Step))
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// restoreCheckpoint writes the checkpoint that a model file was before any calibration.
+func restoreCheckpoint(model, to string) error {
+	info, err := os.Stat(model)
+	if err = errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o777)); err != nil {
+		return err
+	}
+	return runmodel.CopyWithCard(to, model, nil, info.Mode().Perm())
 }
 
 // linkFile gives a file a second name. It copies the file if the file system has no hard links.

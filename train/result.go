@@ -104,6 +104,10 @@ func (res *Result) write(s *api.JobStatus) error {
 	if err := runs.WriteMeasured(res.Dir, s); err != nil {
 		return err
 	}
+	return res.writeSummary()
+}
+
+func (res *Result) writeSummary() error {
 	return runs.WriteJSONFile(filepath.Join(res.Dir, rundir.Result), res.Summary)
 }
 

@@ -48,8 +48,10 @@ func Resume(ctx context.Context, path string, o Options, overrides ...string) (*
 		s.Dir = path
 		r := &run{session: s, file: file}
 		if !stopped {
-			if result, err := r.storedResult(); result != nil || err != nil {
-				return result, err
+			if result, err := r.storedResult(); err != nil {
+				return nil, err
+			} else if result != nil {
+				return r.withThreshold(ctx, result)
 			}
 		}
 		if err := r.restoreCheckpoints(); err != nil {

@@ -102,7 +102,7 @@ func (r *run) train(ctx context.Context) (result *Result, err error) {
 		return nil, err
 	}
 	r.dropCheckpoints(result.Job)
-	return result, nil
+	return r.withThreshold(ctx, result)
 }
 
 // follow submits or resumes the job, follows it until it ends, and writes the model and the

@@ -148,7 +148,12 @@ func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if result.Record.GetWinner() > 0 {
+	if winner := int(result.Record.GetWinner()); winner > 0 {
+		if files[winner-1].Decision.WantsThreshold() {
+			if _, err := s.reachAim(ctx, runs.TrialFolder(s.Dir, winner, len(files)), s.Dir); err != nil {
+				return nil, err
+			}
+		}
 		result.ModelFile, result.JobFile = filepath.Join(s.Dir, rundir.Model), filepath.Join(s.Dir, rundir.JobFile)
 	}
 	return result, runs.SweepEnding(result.Record)

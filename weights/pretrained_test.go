@@ -59,15 +59,10 @@ func network(t *testing.T, name string, channels int, settings string, change fu
 		t.Fatal(err)
 	}
 	change(m.Card)
-	meta, err := m.Meta()
+	m, meta, err := m.ForPyTorch(true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, ofUnits, err := m.InUnits()
-	if err != nil {
-		t.Fatal(err)
-	}
-	maps.Copy(meta, ofUnits)
 	file, err := scoring.WeightsFile(scoring.StateDict(m), meta)
 	if err == nil {
 		trained, err = scoring.Open(filepath.Join(written(t, map[string][]byte{"m.safetensors": file}), "m.safetensors"))
@@ -172,7 +167,7 @@ func checkReadBack(t *testing.T, m zoo.Model, library string, landmarks []string
 
 const small = "mobilenet-v3-small"
 
-func TestLastLayerHasTheTemperature(t *testing.T) {
+func TestLastLayerHasTheTemperatureAndTheThresholds(t *testing.T) {
 	_, _, _, plain := exported(t, network(t, small, 3, "", nil), "")
 	thresholds := []float32{1, -3, float32(math.Inf(1))}
 	f, _, c, cooled := exported(t, network(t, small, 3, "", func(c *card.Card) {
@@ -180,6 +175,9 @@ func TestLastLayerHasTheTemperature(t *testing.T) {
 	}), "")
 	for name, values := range plain {
 		want := values[0]
+		if name == "classifier.bias" {
+			want -= thresholds[0]
+		}
 		if strings.HasPrefix(name, "classifier.") {
 			want /= 2
 		}
@@ -187,7 +185,10 @@ func TestLastLayerHasTheTemperature(t *testing.T) {
 			t.Errorf("%s begins with %v, want %v", name, cooled[name][0], want)
 		}
 	}
-	if want := []float32{0.5, -1.5, thresholds[2]}; c.Kind != job.TargetSeveral || !slices.Equal(c.Thresholds, want) {
+	if never := cooled["classifier.bias"][2]; never > -1e5 || math.IsInf(float64(never), 0) {
+		t.Errorf("a class that is never predicted has the bias %v", never)
+	}
+	if want := []float32{0, 0, 0}; c.Kind != job.TargetSeveral || !slices.Equal(c.Thresholds, want) {
 		t.Errorf("the thresholds are %v, want %v: %s", c.Thresholds, want, f.Files["config.json"])
 	}
 }
@@ -246,7 +247,10 @@ func TestChoiceOfLibrary(t *testing.T) {
 		{"resnet18", "", func(in *card.Input) { in.Rounding, in.Fit = job.RoundDown, job.FitSquash }, hub.Timm, ""},
 		{"resnet18", "", func(in *card.Input) { in.Rounding, in.Width = job.RoundDown, 32 }, hub.Timm, "one pixel further"},
 		{"resnet18", hub.Transformers, func(*card.Input) {}, hub.Transformers, "one pixel further"},
-		{"resnet18", "", func(in *card.Input) { in.Views.Flip = true }, hub.Timm, "sees each image once"},
+		{"resnet18", "", func(in *card.Input) { in.Views.Flip = true }, "evaluation.flip", ""},
+		{"resnet18", "", func(in *card.Input) { in.Values.Intensity.Full = true }, "intensity window", ""},
+		{"resnet18", "", func(in *card.Input) { in.Values.Bands = job.Bands{4, 3, 2} }, "the bands 4,3,2", ""},
+		{"resnet18", "", func(in *card.Input) { in.Background = "black" }, "transparent pixels with black", ""},
 		{"resnet18", "", func(in *card.Input) { in.Stored = [2]int{32, 32} }, hub.Timm, "32×32 pixels of the training images"},
 		{"resnet18", "", func(in *card.Input) { in.Fit = job.FitBorder }, hub.Timm, ""},
 		{"resnet18", "", func(in *card.Input) { in.Fit = job.FitPad }, "black bars", ""},

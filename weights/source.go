@@ -17,10 +17,12 @@ import (
 	"convoy/checkpoint"
 	"convoy/data"
 	"convoy/internal/evaluate/scoring"
+	"convoy/internal/formats/safetensors"
 	"convoy/internal/job/card"
 	"convoy/internal/job/coding"
 	"convoy/internal/jobfacts"
 	"convoy/internal/modelfile"
+	"convoy/internal/modelfile/statefile"
 	"convoy/internal/system/host"
 	"convoy/internal/target"
 	"convoy/job"
@@ -54,7 +56,9 @@ type Source struct {
 // Open reads the weights of a run's folder, a checkpoint, an export, any other safetensors file, or
 // a file of torch.save. If the file has several networks, Load chooses one.
 func Open(path string) (*Source, error) {
-	if !checkpoint.IsExport(path) { // which another program may have changed
+	// Another program may have changed an export, so its tensors are taken as they are. But training must not
+	// start from a head that includes a threshold.
+	if h, err := statefile.WithFile(path, safetensors.ReadHeader); err != nil || !statefile.Exported(h.Meta) || modelfile.HasFoldedDecision(h.Meta) {
 		t, notOurs := scoring.Open(path)
 		if notOurs == nil {
 			return sourceOf(t)

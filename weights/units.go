@@ -99,7 +99,7 @@ func headOf(r job.Recipe, net *nn.Net) (outputs.Head, error) {
 	if err != nil {
 		return outputs.Head{}, err
 	}
-	return outputs.FindRegressionHead(m.Layers(net.Classes()), net)
+	return outputs.FindHead(m.Layers(net.Classes()), net)
 }
 
 const (

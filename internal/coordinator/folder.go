@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/system/host"
 	"convoy/keys"
 	"convoy/ps"
@@ -57,7 +58,7 @@ func WithOfflineReplica(dir string, use func(*ps.OfflineReplica) error) (err err
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("data folder: %w: name the folder that `coordinator serve` had as --store", err)
 	}
-	unlock, err := rundir.LockFolder(dir)
+	unlock, err := folderlock.Take(dir)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"convoy/internal/cluster/backup"
 	"convoy/internal/cluster/rpc"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/ps"
@@ -54,7 +55,7 @@ func RestoreBackup(ctx context.Context, from io.Reader, dir string, keepRetentio
 	lock := filepath.Join(dir, rundir.Lock)
 	_, noFolder := os.Stat(dir)
 	_, noLock := os.Stat(lock)
-	unlock, err := rundir.LockFolder(dir)
+	unlock, err := folderlock.Take(dir)
 	if err != nil {
 		return c, err
 	}

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"convoy/api"
-	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/logs"
@@ -68,7 +68,7 @@ func Open(cfg Config) (_ *Server, err error) {
 	if cfg.Reserve && disk.Release(cfg.ballastFilePath()) {
 		s.log.Warn("the disk is full, so its reserve is released", zap.String("advice", disk.Advice))
 	}
-	unlock, err := rundir.LockFolder(cfg.Dir)
+	unlock, err := folderlock.Take(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}

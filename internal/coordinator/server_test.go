@@ -18,7 +18,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
-	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/test/testenv"
 	"convoy/ps/raftnode"
 )
@@ -47,7 +47,7 @@ func openFake(cfg Config) (*Server, error) {
 
 func TestRunFolderIsTaken(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	unlock, err := rundir.LockFolder(dir)
+	unlock, err := folderlock.Take(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestRunFolderIsTaken(t *testing.T) {
 	if err := unlock(); err != nil {
 		t.Fatal(err)
 	}
-	if unlock, err = rundir.LockFolder(dir); err != nil {
+	if unlock, err = folderlock.Take(dir); err != nil {
 		t.Fatalf("after the owner has gone: %v", err)
 	}
 	if err := unlock(); err != nil {

@@ -3,6 +3,7 @@ package evaluate
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"convoy/data"
@@ -14,6 +15,9 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 )
+
+// DefaultAccept is the share of the held-out images that count as familiar, unless the user chooses another.
+const DefaultAccept = 0.95
 
 // CalibrateOptions say what Calibrate does.
 type CalibrateOptions struct {
@@ -28,7 +32,8 @@ type CalibrateOptions struct {
 
 // A Calibration says what Calibrate has given a model. It is what `model calibrate -o json` prints.
 type Calibration struct {
-	// The caller sets File and Bytes when it has written the model.
+	// The caller sets Run, File and Bytes when it has written the model.
+	Run         string             `json:"folder,omitempty"` // the folder whose model has changed
 	File        string             `json:"file"`
 	Bytes       int                `json:"bytes"`
 	Data        string             `json:"data"`
@@ -64,7 +69,11 @@ func (e Evaluator) Calibrate(ctx context.Context, m Model, o CalibrateOptions) (
 	if err := o.suit(t.Kind()); err != nil {
 		return nil, err
 	}
-	source, err := e.inherit(ctx, m, o)
+	o, err := e.keepingAim(t, o)
+	if err != nil {
+		return nil, err
+	}
+	source, err := e.inherit(m, o)
 	if err != nil {
 		return nil, err
 	}
@@ -87,6 +96,7 @@ func (e Evaluator) Calibrate(ctx context.Context, m Model, o CalibrateOptions) (
 		e.note("kept_threshold", "kept the threshold of %s, so each image gets the same answer%s: --threshold 0.5 removes it",
 			source, text.If(before != t.Rule(), "; with the earlier temperature that was "+before))
 	}
+	t.UnusedCalibration = nil
 	r.describe()
 	e.rate(ctx, m, o, r)
 	// With --threshold 0.5, the user has removed any threshold on purpose.
@@ -111,4 +121,13 @@ func (r *Calibration) describe() {
 	case t.ChosenOn().Count > 0:
 		r.Thresholds = card.Cutoffs(t.Decoder(), t.Net.Classes())
 	}
+}
+
+// Summary describes the threshold in one line, with the rates on the images that have chosen it.
+func (r *Calibration) Summary() string {
+	summary := r.Network.Rule()
+	if d := r.Detection; d != nil && d.Sensitivity != nil && d.Specificity != nil {
+		summary += fmt.Sprintf(": sensitivity %.1f %%, specificity %.1f %% on the %d held-out images of its calibration", 100**d.Sensitivity, 100**d.Specificity, r.Examples)
+	}
+	return summary
 }

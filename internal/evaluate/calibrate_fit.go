@@ -38,6 +38,11 @@ func (e Evaluator) fit(ctx context.Context, m Model, o CalibrateOptions, r *Cali
 		return fitByFolds(ctx, m, o, r)
 	}
 	on := scoring.CalibrateOptions{Split: scoring.SplitToCalibrate(about), Accept: o.Accept}
+	if o.Sensitivity != 0 && t.TrainedOn(about) {
+		if on.Split, _, _, err = scoring.SplitForSensitivity(ctx, r.set, t.PositiveName(), o.Sensitivity); err != nil {
+			return err
+		}
+	}
 	if o.Sensitivity != 0 && on.Split == data.Train {
 		return failure.Usagef("--sensitivity needs images that did not train the network: name the folder of its run, or new images with --data")
 	}

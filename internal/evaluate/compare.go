@@ -167,7 +167,7 @@ func (e Evaluator) answer(ctx context.Context, m *Contender, images []scoring.Po
 		return err
 	}
 	if m.folds != nil {
-		dropFoldThresholds(t)
+		DropFoldThresholds(t)
 	}
 	meter := e.start("evaluating the "+m.Role+" model", "examples")
 	m.answers, err = t.Answer(ctx, e.Pool, m.Images, scoring.EvalOptions{Only: images, AtOnce: e.AtOnce, HeldOut: m.known, Progress: meter.Count})

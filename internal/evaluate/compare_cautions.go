@@ -14,7 +14,6 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/measure"
-	"convoy/internal/system/platform"
 	"convoy/internal/target"
 )
 
@@ -38,9 +37,6 @@ func (r *Comparison) qualify(ctx context.Context) (found []cautions.Caution) {
 	}
 	aboutVerdict := cautions.Warned(slices.Concat(r.hiddenLosses(), r.aboutPositive()))
 	replacing := r.Newer.Replacing(ctx, cautions.OutputsOf(r.Older.Network))
-	if r.Newer.copyWithThreshold() != nil { // it has been restored, and another caution names that file
-		replacing = slices.DeleteFunc(replacing, func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold })
-	}
 	return cautions.GravestFirst(slices.Concat(aboutVerdict, replacing, found, cautions.Warned(r.unequalFolds())))
 }
 
@@ -95,10 +91,6 @@ func (r *Comparison) cautionsOf(ctx context.Context, m *Contender) []cautions.Ca
 	}
 	// What the new model has lost since its own predecessor may not matter here, and qualify compares it with the old one.
 	found = slices.DeleteFunc(cautions.AfterModel(m.Cautions(ctx), found), cautions.Caution.IsAboutReplacing)
-	if calibrated := m.copyWithThreshold(); calibrated != nil {
-		found = append(found, cautions.Warned(notice.List{notice.Cautionf("unused_threshold", "It is compared without a threshold, although %s answers %s.", platform.Quote(calibrated.File), calibrated.Rule()).
-			Advise("Name that file to compare the model as it is used.")})...)
-	}
 	return append(found, cautions.OfThreshold(m.Network, m.Images.Manifest, r.images.split)...)
 }
 

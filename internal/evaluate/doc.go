@@ -8,7 +8,8 @@
 //
 // # Files
 //
-// evaluator.go has the settings that all tasks share, and model.go what is known about a model.
+// evaluator.go has the settings that all tasks share, and model.go what is known about a model. open.go
+// completes a model whose job asks for a threshold.
 //
 // evaluate.go chooses and scores the images of an evaluation, and metrics.go derives the metrics from the scores.
 // seen.go finds the images that a model has seen, which no figure may count.

@@ -142,14 +142,14 @@ func (e Evaluator) heldOut(ctx context.Context, m Model, set *data.Set, o Option
 		}
 		return nil, failure.Usagef("%s has no test examples, because the model has seen all its images: name new images with --data, or evaluate the training images with --split train", about.Name)
 	}
-	dropFoldThresholds(t)
+	DropFoldThresholds(t)
 	e.note("pooled_predictions", "the network was trained on all images, so these are the pooled predictions of the folds, each for images that did not train it")
 	return h, nil
 }
 
-// dropFoldThresholds removes a multi-label network's thresholds if its folds have chosen them. The figures of those
+// DropFoldThresholds removes a multi-label network's thresholds if its folds have chosen them. The figures of those
 // folds must not profit from them.
-func dropFoldThresholds(t *scoring.Network) {
+func DropFoldThresholds(t *scoring.Network) {
 	if t.Kind().Has(target.Thresholds) && t.ChosenOn().Split == card.Folds {
 		t.SetChosenThresholds(nil, card.Examples{})
 	}

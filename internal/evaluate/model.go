@@ -54,20 +54,7 @@ func (m Model) Replacing(ctx context.Context, older cautions.Outputs) []cautions
 		set, _ := m.Network.Set() // a file outside its run has none
 		return set
 	}
-	return runmodel.NamingModel(cautions.Warned(cautions.Replacing(ctx, older, cautions.OutputsOf(m.Network), ownSet)), m.Run, m.Network, m.Name, m.Best)
-}
-
-// copyWithThreshold returns the calibrated copy in the model's run if that has a threshold, and the model has none.
-func (m Model) copyWithThreshold() *scoring.Network {
-	run := m.inItsRun().Run
-	if run == nil || m.Network.Threshold() != nil {
-		return nil
-	}
-	calibrated, _ := run.Calibrated(m.Network.Digest) // an error is about another file
-	if calibrated == nil || calibrated.Threshold() == nil {
-		return nil
-	}
-	return calibrated
+	return runmodel.NamingModel(cautions.Warned(cautions.Replacing(ctx, older, cautions.OutputsOf(m.Network), ownSet)), m.Network, m.Name, m.Best)
 }
 
 // runCautions returns those of the run's cautions that are wanted.
@@ -75,7 +62,7 @@ func (m Model) runCautions(ctx context.Context, wanted func(cautions.Caution) bo
 	return slices.DeleteFunc(cautions.OfJobs(m.status(ctx)), func(c cautions.Caution) bool { return !wanted(c) })
 }
 
-// CalibrationAdvice returns the command that gives the model a calibrated file.
+// CalibrationAdvice returns the command that calibrates the model.
 func (m Model) CalibrationAdvice(ctx context.Context) runmodel.CalibrationAdvice {
 	return runmodel.AdviseCalibration(ctx, m.Run, m.Network, m.Name, m.Best)
 }

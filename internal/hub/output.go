@@ -82,7 +82,8 @@ func (m *Model) scales(ctx context.Context) ([]target.Scale, error) {
 }
 
 // thresholdsKey has the probability above which a multi-label model predicts each class. Neither
-// library has a key for that.
+// library has a key for that, so the last layer includes the thresholds, and these are 0.5. Earlier releases have
+// written others.
 const thresholdsKey = "convoy_thresholds"
 
 func (m *Model) thresholds(value any) (logits []float32, _ error) {

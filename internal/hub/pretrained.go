@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/safetensors"
+	"convoy/internal/job/card"
 	"convoy/internal/modelfile"
 	"convoy/internal/modelfile/statefile"
 	"convoy/internal/notice"
@@ -20,8 +20,8 @@ import (
 // weights. The rest of the package writes its config.json, and reads the folder as it reads a published one.
 //
 // Both libraries give a network RGB images and take a softmax of its output. So the first layer
-// takes over the conversion to grey or BGR, and the last one the temperature or the scales of numeric
-// targets.
+// takes over the conversion to grey or BGR, and the last one the thresholds, the temperature or the scales
+// of numeric targets. A model with any other step that the libraries lack is refused.
 
 // ExportedFolder is an export.
 type ExportedFolder struct {
@@ -42,22 +42,18 @@ func Export(t *scoring.Network, library string) (*ExportedFolder, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m, _, err = m.InUnits(); err != nil {
+	if m, err = m.WithDecoderInHead(); err != nil {
 		return nil, err
 	}
 	model, _ := zoo.Find(m.Recipe.Model) // LibraryFor has found it
 	d := Description{Names: model.Names, Classes: t.ClassNames(), Thresholds: m.Card.DecisionThresholds(), Input: inputOf(m.Card.Input)}
 	d.Kind, d.Scales = m.Card.Kind(), m.Card.Scales
 	if class := t.Positive(); class != nil {
-		d.Decision = &Decision{Positive: *class, Threshold: *cmp.Or(t.Threshold(), new(0.5))}
+		d.Decision = &Decision{Positive: *class, Threshold: 0.5} // the last layer includes any other
 	}
 	d.Mean, d.Std = inRGB(m.Card.Input, m.Card.Input.Mean), inRGB(m.Card.Input, m.Card.Input.Std)
 	d.First, d.Last = ends(m, model.Names, library)
-	f := &ExportedFolder{Library: library, Notes: slices.Concat(notes, m.UnmatchedValues(titles[library]), m.Unmatched(titles[library]), inputNotes)}
-	if rule := t.Rule(); rule != "" {
-		f.Notes.Add(notice.Notef("unmatched_threshold", "the model answers %s, but %s ignores that threshold in config.json", rule, titles[library]).
-			Advise("compare the probability yourself, or %s", useONNX))
-	}
+	f := &ExportedFolder{Library: library, Notes: slices.Concat(notes, m.UnmatchedSteps(titles[library]), m.Unmatched(titles[library]), inputNotes)}
 	// No key of config.json prevents that: those versions choose the function by the number of outputs first.
 	if library == Transformers && !d.Kind.Has(target.Probabilities) {
 		f.Notes.Add(notice.Notef("unmatched_regression", "the pipeline of Transformers 5.15 and older turns a regression's values into probabilities").
@@ -118,7 +114,15 @@ func choose(m *modelfile.Export, names zoo.Names, wanted string) (string, error)
 	in, first := m.Card.Input, able[0]
 	able = slices.DeleteFunc(able, func(library string) bool { return lacks(library, in) != "" })
 	if len(able) == 0 {
-		return "", fmt.Errorf("the preprocessing of %s cannot %s: %s", titles[first], lacks(first, in), useONNX)
+		return "", fmt.Errorf("the preprocessing of %s cannot %s, so it would give other answers: %s", titles[first], lacks(first, in), otherExport(in))
 	}
 	return able[max(0, slices.IndexFunc(able, func(library string) bool { return cropsAlike(library, in) }))], nil
+}
+
+// otherExport names an export that can have a model's preprocessing, or that leaves all of it to the user.
+func otherExport(in card.Input) string {
+	if in.Values.Intensity.Full || in.Channels != 1 && in.Channels != 3 {
+		return "export the network alone with `-o model.onnx` or `-o model.safetensors`"
+	}
+	return useONNX + ", or the network alone with `-o model.safetensors`"
 }

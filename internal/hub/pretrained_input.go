@@ -16,6 +16,10 @@ func inputOf(in card.Input) job.Input {
 	if in.Centre != [2]int{} {
 		fit.Fit = job.FitCrop
 	}
+	// After an image is squashed to the proportions of the input, a crop keeps the same part as squashing does.
+	if in.Stored != [2]int{} && in.Stored[0]*in.Width == in.Stored[1]*in.Height && in.Fit == job.FitCrop {
+		fit.Fit = job.FitSquash
+	}
 	return fit
 }
 
@@ -28,11 +32,19 @@ func inRGB(in card.Input, values []float64) []float64 {
 	return values
 }
 
-// lacks returns a step that a library's preprocessing cannot even approach, or "".
+// lacks returns a step that a library's preprocessing does not have, or "".
 func lacks(library string, in card.Input) string {
 	switch fit := inputOf(in).Fit; {
 	case in.Channels != 1 && in.Channels != 3:
 		return fmt.Sprintf("give a network %d channels", in.Channels)
+	case in.Values.Bands != job.Bands{}:
+		return "choose the bands " + in.Values.Bands.String() + " of an image"
+	case in.Values != job.Values{}:
+		return "apply the model's intensity window to images with more than 8 bits"
+	case in.Background != card.BackgroundAuto:
+		return "fill transparent pixels with " + in.Background + ", as the training did"
+	case in.Views != card.Views{}:
+		return "average the views of evaluation.flip and evaluation.shift"
 	case in.Pad != 0:
 		return "add the border of input.pad"
 	case fit == job.FitPad:
@@ -73,9 +85,6 @@ func differences(m *modelfile.Export, library string) (notes notice.List) {
 	note(in.Stored != [2]int{}, notice.Notef("unmatched_resizing", "Convoy first resizes an image to the %d×%d pixels of the training images, and %s does not: for other sizes the probabilities will differ", in.Stored[0], in.Stored[1], title))
 	note(in.Channels == 1, notice.Notef("unmatched_channels", "the model is for grey images, and its exported first layer converts RGB to grey").
 		Advise("give it RGB images"))
-	note(in.Views != card.Views{}, notice.Notef("unmatched_views", "%s sees each image once, without evaluation.flip and evaluation.shift: its probabilities will differ", title))
-	note(m.Card.DecisionThresholds() != nil, notice.Notef("unmatched_threshold", "%s does not apply the decision thresholds: they are in config.json", title))
-	note(c.Temperature != 0, notice.Notef("tempered_logits", "the exported last layer divides by the temperature"))
 	note(c.Summary != nil, notice.Notef("unmatched_unfamiliar", "%s does not mark unfamiliar images", title).Advise("for that, %s", useONNX))
 	return notes
 }

@@ -37,21 +37,15 @@ func ends(m *modelfile.Export, names zoo.Names, library string) (first, last str
 // tensorsFor returns exactly the tensors that a library's network has.
 func tensorsFor(m *modelfile.Export, names zoo.Names, library string) (tensors []checkpoint.Named) {
 	rename := renamer(names, library)
-	first, last := ends(m, names, library)
+	first, _ := ends(m, names, library)
 	for _, t := range scoring.StateDict(m) {
 		layer, rest := rename(t.Name)
 		t.Name = layer + rest
-		switch temperature := float32(m.Card.Calibration.Temperature); {
+		switch {
 		case strings.HasSuffix(layer, modelfile.Unfolded):
 			continue
 		case t.Name == first+".weight":
 			t = forRGB(t, m.Card.Input)
-		case layer == last && temperature != 0:
-			values := slices.Clone(t.Value.Float32s())
-			for i := range values {
-				values[i] /= temperature
-			}
-			t = checkpoint.NewNamed(t.Name, t.Value.Shape(), values)
 		case rest == ".cls_token": // Transformers warns without the token that only pretraining uses
 			n := t.Value.Size()
 			tensors = append(tensors, checkpoint.NewNamed(layer+".mask_token", []int{1, n}, make([]float32, n)))

@@ -166,7 +166,7 @@ func ReadTensors(meta map[string]string, size int64, tensor func(name string, va
 				return fmt.Errorf("it has no tensor %q with %d values of float32", names[i], t.Len)
 			}
 		}
-		return m.standardise(meta)
+		return m.unfoldHead(meta)
 	})
 }
 
@@ -217,7 +217,7 @@ func described(meta map[string]string) (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.Card, err = card.Read(meta); err != nil {
+	if m.Card, err = unfoldedCard(meta); err != nil {
 		return nil, err
 	} else if m.Card == nil {
 		return nil, fmt.Errorf("its metadata has lost the key %q: export it again", card.InputKey)

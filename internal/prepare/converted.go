@@ -126,7 +126,7 @@ func checkUnits(r job.Recipe, in nn.Shape) error {
 	if err != nil {
 		return failure.Usage(err)
 	}
-	if _, err := outputs.FindRegressionHead(layers, net); err != nil {
+	if _, err := outputs.FindHead(layers, net); err != nil {
 		return failure.Usagef("the trained module could not answer in the targets' units, because %v: end it with nn.Linear(…, %d), with its bias and without an activation", err, net.Classes())
 	}
 	return nil

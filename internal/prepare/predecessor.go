@@ -1,7 +1,6 @@
 package prepare
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"convoy/internal/notice"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
+	"convoy/job"
 )
 
 // A Predecessor is a model that Convoy has trained, and that a job starts from. The job's result will probably take
@@ -20,6 +20,7 @@ import (
 type Predecessor struct {
 	outputs    cautions.Outputs
 	unfinished notice.List
+	decision   job.EarlierDecision // zero if the model has no threshold
 }
 
 // PredecessorAt describes the model of a run's folder, or in a file. It returns the zero value for other programs' files.
@@ -40,18 +41,20 @@ func PredecessorAt(ctx context.Context, path string) Predecessor {
 	return predecessorIn(ctx, run, file, path)
 }
 
-// predecessorIn reads a model's file. If its run, which may be nil, has a calibrated copy, users have probably used that.
+// predecessorIn reads a model's file. run may be nil.
 func predecessorIn(ctx context.Context, run runs.Run, file, name string) Predecessor {
 	t, err := scoring.Open(file)
 	if err != nil {
 		return Predecessor{}
 	}
 	p := Predecessor{unfinished: unfinished(ctx, run, t, name, "unfinished_weights", "The initial weights")}
-	if run = runs.Around(t, run); run != nil && !t.Adjusted() {
-		calibrated, _ := run.Calibrated(t.Digest) // an error is about another file
-		t = cmp.Or(calibrated, t)
-	}
 	p.outputs = cautions.OutputsOf(t)
+	if other := runmodel.OtherCalibrated(t); other != nil && other.Threshold() != nil { // the user has not calibrated the run again yet
+		t = other
+	}
+	if t.Threshold() != nil || t.AwaitsThreshold() {
+		p.decision = job.EarlierDecision{Decision: t.Aim(), Positive: t.PositiveName()}
+	}
 	return p
 }
 
@@ -72,18 +75,25 @@ func unfinished(ctx context.Context, run runs.Run, t *scoring.Network, name, kin
 // none if the set is of another task.
 func (p Predecessor) Losses(ctx context.Context, set *data.Set) notice.List {
 	m := set.Manifest
-	update := cautions.Outputs{Kind: m.Kind(), Names: m.NamesOfClasses()}
-	sharesByChance := classnames.Numbers(update.Names...) && m.ClassNames == nil && len(update.Names) != len(p.outputs.Names)
-	if !update.Shares(p.outputs) || sharesByChance {
+	if !p.isUpdatedBy(m) {
 		return nil
 	}
-	return cautions.Replacing(ctx, p.outputs, update, func() *data.Set { return set })
+	found := cautions.Replacing(ctx, p.outputs, cautions.Outputs{Kind: m.Kind(), Names: m.NamesOfClasses()}, func() *data.Set { return set })
+	return found.Without(cautions.LostThreshold) // the job keeps the threshold's aim, or the user has dropped it
+}
+
+// isUpdatedBy reports whether a model that is trained on the set m has the predecessor's task.
+func (p Predecessor) isUpdatedBy(m data.Manifest) bool {
+	update := cautions.Outputs{Kind: m.Kind(), Names: m.NamesOfClasses()}
+	sharesByChance := classnames.Numbers(update.Names...) && m.ClassNames == nil && len(update.Names) != len(p.outputs.Names)
+	return update.Shares(p.outputs) && !sharesByChance
 }
 
 // compareWithPredecessor tells what the job's model will lack of the one that it starts from.
-func (p *preparation) compareWithPredecessor(ctx context.Context) error {
+func (p *preparation) compareWithPredecessor(ctx context.Context) (err error) {
 	if g := p.weights; g != nil {
 		p.tell(slices.Concat(g.predecessor.unfinished, g.predecessor.Losses(ctx, p.Set))...)
+		p.resolution.Facts.EarlierDecision, err = g.predecessor.earlierDecision(p.File, p.Set.Manifest)
 	}
-	return nil
+	return err
 }

@@ -59,6 +59,7 @@ func (p *preparation) stages() []stage {
 		// The resolver asks for the remaining facts. The recipe is then complete.
 		{p.finishResolving, toTrain | toCheck | forVisitor},
 		{p.checkExpected, toTrain | toCheck},
+		{p.checkSensitivity, toTrain | toCheck},
 		{p.findStart, toTrain},
 		{p.explain, toTrain},
 		{p.caution, toTrain | forVisitor | toRepeat},

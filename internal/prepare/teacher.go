@@ -112,9 +112,9 @@ func (c *cache) packTeacher(ctx context.Context, finder *runs.Finder, name strin
 		return nil, err
 	}
 	if t.card.Calibration.Summary == nil && !trained.IsPublished() {
-		t.calibrate = "to keep them out, teach with a calibrated file, which you get from " + runmodel.AdviseCalibration(ctx, run, trained, name, false).String()
+		t.calibrate = "to keep them out, calibrate it first with " + runmodel.AdviseCalibration(ctx, run, trained, name, false).String()
 	}
-	file, _, err := trained.Export(scoring.Safetensors)
+	file, err := trained.ExportAsTrained()
 	if err != nil {
 		return nil, err
 	}
@@ -132,21 +132,11 @@ func (c *cache) trainedTeacher(ctx context.Context, finder *runs.Finder, name st
 	if err != nil {
 		return nil, nil, err
 	}
-	path, err := run.Model(ctx, false)
-	if err != nil {
-		return nil, nil, err
+	trained, err := runmodel.Open(ctx, run, runmodel.Options{OptionalData: true})
+	if err == nil && trained.UnusedCalibration != nil {
+		c.tell(notice.Notef("uncalibrated_teacher", "%v, so the teacher is not calibrated", trained.UnusedCalibration))
 	}
-	trained, err := scoring.Open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	calibrated, unusable := run.Calibrated(trained.Digest)
-	if calibrated != nil {
-		return calibrated, run, nil
-	} else if unusable != nil {
-		c.tell(notice.Notef("uncalibrated_teacher", "%v, so the teacher is not calibrated", unusable))
-	}
-	return trained, run, runmodel.CalibrateByFolds(ctx, run, trained)
+	return trained, run, err
 }
 
 // check returns an error if the teacher cannot teach a set. t may be nil.

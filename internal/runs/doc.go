@@ -14,7 +14,7 @@
 // # Results
 //
 // result.go, status_json.go and sweep_json.go have the JSON of a run, a job and a sweep. Their cautions come from
-// package cautions. calibrated.go finds a run's calibrated model, and folds.go reads the result of a
+// package cautions. calibrated.go names a run's calibrated file, and folds.go reads the result of a
 // cross-validation. SameExamples (same_examples.go) says whether two jobs were scored on the same examples.
 // backfill.go computes the figures that a status lacks.
 package runs

@@ -39,7 +39,6 @@ type folder struct {
 	job    string     // the job's folder, or ""
 	file   string     // a ledger that was named and is not in a job's folder, or ""
 	model  string     // a checkpoint that was named, or ""
-	named  string     // the path by which a Finder found it, or ""
 	plan   *SweepPlan // of a trial's sweep, or nil
 	number int        // of a trial, from 1
 	note   func(string)
@@ -71,8 +70,8 @@ func (r *folder) Status(context.Context) (*api.JobStatus, error) {
 	s := proto.CloneOf(now.status)
 	last := r.sum(false)
 	s.CheckpointStep, s.CheckpointSha256 = last.step, last.sha256
-	if s.Best != nil && s.BestSha256 == "" {
-		s.BestSha256 = r.sum(true).sha256
+	if s.Best != nil { // a calibration changes the file that the result has recorded
+		s.BestSha256 = cmp.Or(r.sum(true).sha256, s.BestSha256)
 	}
 	return s, nil
 }
@@ -168,7 +167,7 @@ func (r *folder) Model(_ context.Context, best bool) (string, error) {
 	case r.model != "":
 		return r.model, nil
 	case !best:
-		path, err := rundir.NewestState(r.dir, r.job, r.home)
+		path, err := scoring.NewestState(r.dir, r.job, r.home)
 		return path, failure.Usage(err)
 	}
 	paths := []string{filepath.Join(r.dir, rundir.Best)}

@@ -72,6 +72,17 @@ func (l *Local) Scores(split string, examples, outputs int) [][]float32 {
 	return slices.Collect(slices.Chunk(values, outputs))
 }
 
+// CalibrationTimes returns a value that changes whenever the run is calibrated. l may be nil.
+func (l *Local) CalibrationTimes() (sum int64) {
+	if l == nil {
+		return 0
+	}
+	for _, dir := range []string{l.folder.dir, l.folder.home} {
+		sum += modified(filepath.Join(dir, rundir.Calibrated))
+	}
+	return sum
+}
+
 // AwaitsResume reports whether a run has stopped before its result. l may be nil.
 func (l *Local) AwaitsResume() bool {
 	return l != nil && rundir.IsRun(l.folder.dir) && !rundir.Exists(filepath.Join(l.folder.dir, rundir.Result)) && !inUse(l.folder.home)

@@ -38,7 +38,7 @@ func (f *Finder) runOnDisk(ctx context.Context, name string) (Run, error) {
 			return nil, err
 		}
 	}
-	run.named, run.note = path, f.Note
+	run.note = f.Note
 	return run, nil
 }
 

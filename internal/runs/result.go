@@ -98,6 +98,7 @@ type Result struct {
 	Digest          string               `json:"digest"` // of the last state
 	ModelFile       string               `json:"model_file"`
 	ReportFile      string               `json:"report_file,omitempty"` // if the command has written one
+	Decision        string               `json:"decision,omitempty"`    // the threshold that the job has asked for, in words; the other figures are without it
 	Best            *BestJSON            `json:"best,omitempty"`
 	StoppedEarly    bool                 `json:"stopped_early,omitempty"`
 	Reason          string               `json:"reason,omitempty"` // as in a job's status

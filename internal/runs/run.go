@@ -42,9 +42,6 @@ type Run interface {
 	// WriteModel replaces the content of f with that checkpoint, after checking it. The
 	// status that it returns has the checkpoint's step and SHA-256.
 	WriteModel(ctx context.Context, best bool, f *os.File) (*api.JobStatus, error)
-	// Calibrated returns the file of `model calibrate` that has the state with this digest, or nil. The
-	// error says why a file that exists cannot be used. It should not stop a command.
-	Calibrated(state digest.Sum) (*scoring.Network, error)
 	// Manifest describes the data set that the run trains on. It is nil for a file outside its
 	// run's folder.
 	Manifest(ctx context.Context) (*core.Manifest, error)

@@ -1,6 +1,11 @@
 package target
 
-import "convoy/internal/numeric/measure"
+import (
+	"math"
+	"slices"
+
+	"convoy/internal/numeric/measure"
+)
 
 // A Decoder turns a network's outputs, its scores, into answers.
 type Decoder struct {
@@ -19,6 +24,23 @@ func (d Decoder) Threshold(class int) float32 {
 		return 0
 	}
 	return d.Thresholds[class]
+}
+
+// Shifts returns what another program must subtract from each score, so that the thresholds become 0. It
+// returns nil if they are 0 already. A threshold that no score can reach, or that all do, becomes a large finite one.
+func (d Decoder) Shifts() []float32 {
+	const beyondAllScores = 1 << 20
+	if !slices.ContainsFunc(d.Thresholds, func(t float32) bool { return t != 0 }) {
+		return nil
+	}
+	shifts := make([]float32, len(d.Thresholds))
+	for i, t := range d.Thresholds {
+		shifts[i] = min(max(t, -beyondAllScores), beyondAllScores)
+		if math.IsNaN(float64(t)) {
+			shifts[i] = beyondAllScores
+		}
+	}
+	return shifts
 }
 
 // Probabilities returns the probability of each class, or nil for a kind without classes.

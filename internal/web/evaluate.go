@@ -71,7 +71,7 @@ func (d *download) set(ctx context.Context, c runs.Reader) (*data.Set, error) {
 	return set, err
 }
 
-// scoredSplit is a split of a model's set, ready to be evaluated by the model or by its calibrated copy.
+// scoredSplit is a split of a model's set, ready to be evaluated with and without its threshold.
 type scoredSplit struct {
 	job    *api.JobStatus
 	name   string // cautions.TestSplit, cautions.ValidationSplit or cautions.PooledSplit

@@ -27,7 +27,7 @@ type examination struct {
 	Figures        []figure
 	AboutIntervals string
 	Cautions       []cautions.Caution // nil for a sample, and for the job's result, which has its own
-	Threshold      *threshold         // nil unless a calibrated file has a decision threshold
+	Threshold      *threshold         // nil unless the model has a decision threshold
 	Matrix         *matrix            // nil unless each image has one class
 	WholeMatrix    template.URL       // a picture, if Matrix has only a part
 	ROC            *rocPlot           // nil if no class has a curve, and if there is a PositiveROC
@@ -69,26 +69,21 @@ func splitWord(split string) string {
 // A subject says what an examination evaluates.
 type subject struct {
 	split string
-	// calibrated is a calibrated copy of the checkpoint, or nil. If named is true, the user has asked for it, and it
-	// answers in place of the checkpoint. Otherwise only the rates at its threshold are added.
-	calibrated *scoring.Network
-	named      bool
 	// corrected applies the corrections that were made since the run. The list of mistakes that a user reviews
 	// does without, so that a card stays when its label is corrected.
 	corrected bool
 }
 
-// examination returns that of a job's newest checkpoint, or an earlier one. With a calibration, which is that of
-// modelFacts, it has the threshold of the run's calibrated file. With corrections, which are the result of
+// examination returns that of a job's newest model, or an earlier one. With corrections, which are the result of
 // correctionsVersion, it has today's labels.
-func (v *visit) examination(j *api.JobStatus, split, calibration, corrections string) (*examination, error) {
+func (v *visit) examination(j *api.JobStatus, split, corrections string) (*examination, error) {
 	p, within := v.page, atRest
 	if j.Phase.Running() {
 		within = whileRunning
 	}
-	key, version := fmt.Sprint(identity(j), " ", split, " ", calibration, " ", corrections != ""), [3]any{j.CheckpointSha256, within, corrections}
+	key, version := fmt.Sprint(identity(j), " ", split, " ", runs.LocalRun(v.ctx, p.reader, j.Job).CalibrationTimes(), " ", corrections != ""), [3]any{modelVersion(v.ctx, p.reader, j, false), within, corrections}
 	return p.examinations.get(v.ctx, key, version, func(ctx context.Context, old *examination) (*examination, time.Duration, error) {
-		found, err := p.painter.examine(ctx, runs.Only(ctx, p.reader, j.Job), j, subject{split: split, corrected: corrections != ""}, calibration != "", within, old != nil && j.Phase.Running())
+		found, err := p.painter.examine(ctx, runs.Only(ctx, p.reader, j.Job), j, subject{split: split, corrected: corrections != ""}, within, old != nil && j.Phase.Running())
 		return found, lifeOf(err), err
 	})
 }
@@ -100,10 +95,12 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 		return nil, err
 	}
 	defer s.pool.Close()
-	t, other := d.model.Network, of.calibrated
-	if of.named {
-		t, other = other, t
+	t := d.model.Network
+	if of.split == cautions.PooledSplit {
+		t = new(*t)
+		evaluate.DropFoldThresholds(t)
 	}
+	hasOwnThresholds := t.Threshold() != nil || t.ChosenOn().Count > 0 // the job's figures are without those
 	m, err := s.metrics(ctx, t, maxMistakes)
 	if err != nil {
 		return nil, err
@@ -111,7 +108,7 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 	x := &examination{
 		Step: t.Step, Examples: m.Examples, Of: s.of - m.LeftOut, Corrected: core.IsAmended(s.set), Thresholds: t.Kind().Has(target.Thresholds), AllClasses: d.manifest.Classes,
 		Figures: examinedFigures(m, s.evaluated(m)), AboutIntervals: m.AboutIntervals, Notes: m.Notes, Matrix: matrixOf(m.Confusion, m.Names),
-		split: of.split, final: (d.isFinal(j) || of.split == cautions.PooledSplit) && t.Threshold() == nil && !core.IsAmended(s.set), names: m.Names,
+		split: of.split, final: (d.isFinal(j) || of.split == cautions.PooledSplit) && !hasOwnThresholds && !core.IsAmended(s.set), names: m.Names,
 	}
 	if x.Examples == x.Of && !x.final {
 		x.Cautions = evaluate.AtThreshold(cautions.For(s.evaluated(m)), t, d.manifest, s.cardName())
@@ -128,12 +125,12 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 	}
 	x.addMistakes(m.Evaluation, t)
 	shown := []*evaluate.Metrics{m}
-	if of.calibrated != nil && of.calibrated.Threshold() != nil {
-		second, err := s.metrics(ctx, other, 0)
+	if t.Threshold() != nil {
+		second, err := s.metrics(ctx, t.WithoutThresholds(), 0)
 		if err != nil {
 			return nil, err
 		}
-		x.Threshold, shown = thresholdOf(of, s, second), append(shown, second)
+		x.Threshold, shown = thresholdOf(t, s, second), append(shown, second)
 	}
 	return x, x.addPlots(shown)
 }

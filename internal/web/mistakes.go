@@ -47,7 +47,7 @@ func (v *visit) mistakes() view {
 			}
 		}
 		d.addModelCautions()
-		found, err := v.examination(j, mistakesSplit(j), "", "")
+		found, err := v.examination(j, mistakesSplit(j), "")
 		v.note(err)
 		d.Mistakes.Examination = found
 		if found != nil {

@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"convoy/api"
@@ -16,8 +15,7 @@ import (
 
 // modelFacts are what a job's run says about a checkpoint. A user may change them at any time, by calibrating.
 type modelFacts struct {
-	cautions    []cautions.Caution
-	calibration string // identifies the decision threshold of the run's calibrated file; "" without one
+	cautions []cautions.Caution
 }
 
 // modelFacts returns nil while they are not known, and for a running job, whose progress says that its model is
@@ -27,19 +25,13 @@ func (v *visit) modelFacts(j *api.JobStatus) *modelFacts {
 		return nil
 	}
 	p := v.page
-	facts, err := p.models.get(v.ctx, identity(j), [2]any{j.CheckpointSha256, j.Phase}, func(ctx context.Context, _ *modelFacts) (facts *modelFacts, _ time.Duration, err error) {
+	facts, err := p.models.get(v.ctx, identity(j), [2]any{modelVersion(v.ctx, p.reader, j, false), j.Phase}, func(ctx context.Context, _ *modelFacts) (facts *modelFacts, _ time.Duration, err error) {
 		from := runs.Only(ctx, p.reader, j.Job)
 		err = p.painter.work(ctx, from, j, &p.painter.factsPaid, false, func() error {
 			t := p.painter.loaded.model.Network
 			facts = &modelFacts{cautions: runmodel.Cautions(ctx, runs.RunOf(ctx, from, j), t, j.Job, false)}
-			if c := calibratedCopy(ctx, from, j, t); c != nil && c.Threshold() != nil {
-				facts.calibration = fmt.Sprint(c.File, c.Rule(), *c.Threshold(), c.WantedSensitivity(), c.ChosenOn())
-			}
 			return nil
 		})
-		if !v.HasCluster() { // only a folder can gain a calibrated file
-			return facts, seldom, err
-		}
 		return facts, lifeOf(err), err
 	})
 	if _, pending := errors.AsType[pendingError](err); pending {
@@ -51,37 +43,20 @@ func (v *visit) modelFacts(j *api.JobStatus) *modelFacts {
 // addModelCautions adds what every user of the job's model must know to the view's cautions.
 func (d *jobView) addModelCautions() { d.facts = d.modelFacts(d.Run.JobStatus) }
 
-// calibratedCopy returns the run's calibrated file with the weights of t, or nil. The model's cautions mention a file
-// with other weights.
-func calibratedCopy(ctx context.Context, from runs.Reader, j *api.JobStatus, t *scoring.Network) *scoring.Network {
-	local := runs.LocalRun(ctx, from, j.Job)
-	if local == nil {
-		return nil
-	}
-	calibrated, _ := local.Calibrated(t.Digest)
-	return calibrated
-}
-
-// A threshold describes the decision threshold of a calibrated file, beside the answers of its run.
+// A threshold describes a model's decision threshold.
 type threshold struct {
-	File, Rule string
-	Wanted     float64 // the sensitivity for which the threshold was chosen, or 0
-	// If Leads is true, the examination has the file's answers, and Figures are those of the run. Otherwise Figures
-	// are those of the file.
-	Leads    bool
-	Figures  []figure
+	Rule     string
+	Wanted   float64            // the sensitivity for which the threshold was chosen, or 0
+	Figures  []figure           // of the answers without the threshold, which are those of the training
 	cautions []cautions.Caution // that the examined images have chosen the threshold
 }
 
-// thresholdOf takes the metrics of the network that is not the examination's own.
-func thresholdOf(of subject, s *scoredSplit, second *evaluate.Metrics) *threshold {
-	t, figures := of.calibrated, examinedFigures(second, s.evaluated(second))
+// thresholdOf takes the metrics of t without its threshold.
+func thresholdOf(t *scoring.Network, s *scoredSplit, second *evaluate.Metrics) *threshold {
+	figures := examinedFigures(second, s.evaluated(second))
 	const ratesAndAccuracy = 3
-	if second.Network.Positive() == nil {
-		figures = figures[:1]
-	}
 	return &threshold{
-		File: t.File, Rule: t.Rule(), Wanted: t.WantedSensitivity(), Leads: of.named,
+		Rule: t.Rule(), Wanted: t.WantedSensitivity(),
 		Figures: figures[:min(len(figures), ratesAndAccuracy)], cautions: cautions.OfThreshold(t, s.set.Manifest, s.cardName()),
 	}
 }

@@ -58,12 +58,8 @@ func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, la
 	return d, err
 }
 
-// examine adds the threshold of the run's calibrated file if calibrated is true.
-func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, of subject, calibrated bool, within effort, following bool) (x *examination, err error) {
+func (p *painter) examine(ctx context.Context, c runs.Reader, j *api.JobStatus, of subject, within effort, following bool) (x *examination, err error) {
 	err = p.work(ctx, c, j, &p.examinationsPaid, following, func() (err error) {
-		if calibrated {
-			of.calibrated = calibratedCopy(ctx, c, j, p.loaded.model.Network)
-		}
 		x, err = p.loaded.examine(ctx, c, j, of, within)
 		return err
 	})

@@ -70,8 +70,8 @@ type photoAnswer struct {
 	Picture    template.URL
 	Legend     string
 
-	Calibrated   string                     // the file that has answered, or "" for the checkpoint
-	Uncalibrated string                     // why the run's file has not, or ""
+	Calibrated   bool
+	Uncalibrated string                     // why the model does not use its run's calibration, or ""
 	Calibrate    runmodel.CalibrationAdvice // zero for a calibrated run, and for a cluster's job
 	MaxDistance  float32                    // 0 if the model marks no images
 	Distance     float32
@@ -131,26 +131,18 @@ func (v *visit) answerPhoto(body io.Reader) (a *photoAnswer, err error) {
 	return a, err
 }
 
-// explainCalibrated prefers the checkpoint's calibrated file. It reads that for each photo, because a
-// user may write or remove it at any time. Only the folders of runs have such files.
-func (v *visit) explainCalibrated(run string, checkpoint *scoring.Network, file []byte, class int) (*photoAnswer, error) {
-	folders, local := v.page.reader.(*runs.Folders)
-	if !local {
-		return explain(v.ctx, checkpoint, file, class)
-	}
-	calibrated, unusable := folders.Calibrated(v.ctx, run, checkpoint.Digest)
-	a, err := explain(v.ctx, cmp.Or(calibrated, checkpoint), file, class)
-	switch {
-	case err != nil:
+// explainCalibrated also says whether the model is calibrated, and how to calibrate that of a run's folder.
+func (v *visit) explainCalibrated(job string, t *scoring.Network, file []byte, class int) (*photoAnswer, error) {
+	a, err := explain(v.ctx, t, file, class)
+	if err != nil {
 		return nil, err
-	case calibrated != nil && !calibrated.Calibration().IsZero():
-		a.Calibrated = calibrated.File
-		return a, nil
 	}
-	if unusable != nil {
-		a.Uncalibrated = unusable.Error()
+	if t.UnusedCalibration != nil {
+		a.Uncalibrated = t.UnusedCalibration.Error()
 	}
-	a.Calibrate = runmodel.AdviseCalibration(v.ctx, runs.Open(run), checkpoint, run, false)
+	if a.Calibrated = !t.Calibration().IsZero(); !a.Calibrated && !v.HasCluster() {
+		a.Calibrate = runmodel.AdviseCalibration(v.ctx, runs.Open(job), t, job, false)
+	}
 	return a, nil
 }
 

@@ -177,15 +177,15 @@ func TestAPhotoGetsTheCalibrationThatTheRunHasAtTheTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	probability := fmt.Sprintf(`value="%v"`, a.Best().Probability)
-	post(stripes, "Calibrated probabilities", "Unfamiliar", probability, "!not calibrated")
-	post(usual, "Calibrated probabilities", "!Unfamiliar")
+	post(stripes, "probabilities are calibrated", "Unfamiliar", probability, "!not calibrated")
+	post(usual, "probabilities are calibrated", "!Unfamiliar")
 
 	path := filepath.Join(dir, rundir.Calibrated)
 	file, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	file[len(file)-2] ^= 1
+	file[0] ^= 0xff
 	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
 	}

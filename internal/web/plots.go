@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"encoding/base64"
 	"fmt"
 	"html/template"
@@ -75,13 +74,10 @@ type workingPoint struct {
 	Rule string // "" if the network answers the more probable class
 }
 
-// positiveROCOf takes the metrics of networks with the same weights, which share the curve. It returns nil if none
-// has a positive class, or if a class has no examples.
+// positiveROCOf takes the metrics of networks with the same weights, which share the curve. It returns nil if they
+// have no positive class, or if a class has no examples.
 func positiveROCOf(shown []*evaluate.Metrics) *positiveROC {
-	var class *int
-	for _, m := range shown {
-		class = cmp.Or(m.Network.Positive(), class)
-	}
+	class := shown[0].Network.Positive()
 	if class == nil || shown[0].Outcomes == nil || shown[0].ByImage.ByClass[*class].ROC == nil {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -48,20 +47,16 @@ func newReport(ctx context.Context, reader runs.Reader, id string) (*report, err
 	return &report{jobView: d, reader: reader, status: j}, nil
 }
 
-// examine adds the result and the mistakes of the loaded model, or those of the folds. named is the calibrated file
-// that the user has asked for, or nil.
-func (r *report) examine(ctx context.Context, best bool, named *scoring.Network, within effort) {
+// examine adds the result and the mistakes of the loaded model, or those of the folds.
+func (r *report) examine(ctx context.Context, best bool, within effort) {
 	j, t := r.status, r.loaded.model.Network
-	r.facts = &modelFacts{cautions: runmodel.Cautions(ctx, runs.RunOf(ctx, r.reader, j), cmp.Or(named, t), j.Job, best)}
+	r.facts = &modelFacts{cautions: runmodel.Cautions(ctx, runs.RunOf(ctx, r.reader, j), t, j.Job, best)}
 	if j.Phase.Running() { // the progress at the top says so
 		r.facts.cautions = slices.DeleteFunc(r.facts.cautions, func(c cautions.Caution) bool { return c.Kind == cautions.UnfinishedTraining })
 	}
-	of := subject{split: mistakesSplit(j), calibrated: named, named: named != nil, corrected: runs.LocalRun(ctx, r.reader, j.Job) != nil}
+	of := subject{split: mistakesSplit(j), corrected: runs.LocalRun(ctx, r.reader, j.Job) != nil}
 	if j.Phase == api.Phase_PHASE_FINISHED {
 		of.split = resultSplit(j, best)
-	}
-	if named == nil {
-		of.calibrated = calibratedCopy(ctx, r.reader, j, t)
 	}
 	x, err := r.loaded.examine(ctx, r.reader, j, of, within)
 	if err != nil {
@@ -70,7 +65,7 @@ func (r *report) examine(ctx context.Context, best bool, named *scoring.Network,
 	}
 	r.Result = resultOf(r.Run, of.split, x)
 	if of.split == cautions.TestSplit && mistakesSplit(j) == cautions.ValidationSplit {
-		of.split, of.calibrated = cautions.ValidationSplit, named
+		of.split = cautions.ValidationSplit
 		x, err = r.loaded.examine(ctx, r.reader, j, of, within)
 	}
 	r.Mistakes.Examination = x
@@ -102,20 +97,12 @@ func (r *report) write(ctx context.Context, further ...string) ([]byte, error) {
 	return r.document(view{r.Run.Job, r.jobView, append(parts, further...)})
 }
 
-// load fetches the job's newest or best checkpoint. If a calibrated file has other weights, it takes those.
+// load fetches the job's newest or best model, unless the user has named a calibrated file.
 func (r *report) load(ctx context.Context, best bool, named *scoring.Network) error {
-	err := r.loaded.renew(ctx, r.reader, r.status, best)
-	if named == nil || err == nil && r.loaded.model.Digest == named.Digest {
-		return err
+	if named != nil {
+		return r.loaded.load(ctx, r.reader, r.status, named, "")
 	}
-	t, err := scoring.Open(named.File)
-	if err != nil {
-		return err
-	}
-	if t.Threshold() != nil {
-		t.SetThreshold(0.5) // the model stands for the answers without one
-	}
-	return r.loaded.load(ctx, r.reader, r.status, t, "")
+	return r.loaded.renew(ctx, r.reader, r.status, best)
 }
 
 // Report returns all views of a job as one file. It examines the newest checkpoint or the best one. If calibrated is
@@ -132,7 +119,7 @@ func Report(ctx context.Context, reader runs.Reader, id string, best bool, calib
 	if err = r.load(ctx, best, calibrated); err != nil {
 		r.withoutModel(best, err)
 	} else {
-		r.examine(ctx, best, calibrated, atRest)
+		r.examine(ctx, best, atRest)
 		r.Network.Drawing, err = r.loaded.draw(ctx, reader, "", 0)
 	}
 	if err != nil {
@@ -162,7 +149,7 @@ func ResultReport(ctx context.Context, reader runs.Reader, id string, cautions [
 	if err := r.load(ctx, false, nil); err != nil {
 		r.withoutModel(false, err)
 	} else {
-		r.examine(ctx, false, nil, within)
+		r.examine(ctx, false, within)
 	}
 	r.Folds = foldsOf(crossValidationOf(ctx, reader, r.status, true))
 	return r.write(ctx)

@@ -34,7 +34,7 @@ func examinedWithin(t *testing.T, dir string) *examination {
 	r, err := newReport(t.Context(), runs.NewFolders(dir), dir)
 	must(t, err)
 	must(t, r.load(t.Context(), false, nil))
-	r.examine(t.Context(), false, nil, effort{1, 1 << 30, 1, 1})
+	r.examine(t.Context(), false, effort{1, 1 << 30, 1, 1})
 	if r.Mistakes.Note != "" {
 		t.Fatal(r.Mistakes.Note)
 	}

@@ -105,7 +105,7 @@ func (d *jobView) addResult() {
 	var err error
 	split := resultSplit(j, false)
 	if d.addModelCautions(); d.facts != nil && (split != cautions.PooledSplit || d.withoutHeldOut(j) == "") {
-		x, err = d.examination(j, split, d.facts.calibration, d.correctionsVersion(j))
+		x, err = d.examination(j, split, d.correctionsVersion(j))
 	}
 	if _, pending := errors.AsType[pendingError](err); pending {
 		d.Pending, err = true, nil

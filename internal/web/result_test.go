@@ -103,7 +103,7 @@ func withThreshold(t *testing.T, dir string, threshold float64) *scoring.Network
 	return network
 }
 
-func TestViewsShowTheThresholdOfTheCalibratedFile(t *testing.T) {
+func TestViewsBeginWithTheThresholdOfTheModel(t *testing.T) {
 	skip.Long(t)
 	dir := retrained(t, trained(t, "", darkOrBright), 1, "positive=<s>bright", "optimizer.lr=1e-4", "epochs=1")
 	own := rendered(evaluated(t, dir, rundir.Model))
@@ -119,10 +119,10 @@ func TestViewsShowTheThresholdOfTheCalibratedFile(t *testing.T) {
 		file = withThreshold(t, dir, 0.9999)
 	}
 	atThreshold, rule := rendered(evaluated(t, dir, rundir.Calibrated)), "&lt;s&gt;bright if its probability is above"
-	ofRun := slices.Concat(own, []string{"answers the more probable class", rundir.Calibrated, rule}, atThreshold, []string{`class="threshold`, "the threshold: " + rule})
+	ofRun := slices.Concat([]string{"Result at the threshold", rule}, atThreshold, []string{"answers the more probable class"}, own, []string{`class="threshold`, "the threshold: " + rule})
 	wantInOrder(t, bodyOf(t, dir, nil), ofRun...)
 	wantInOrder(t, expect(t, ReadOnly(runs.NewFolders(dir)), get("/?job="+url.QueryEscape(dir)), 200, "!<s>"), ofRun...)
-	wantInOrder(t, bodyOf(t, dir, file), slices.Concat([]string{rundir.Calibrated, rule}, atThreshold, []string{"answers the more probable class"}, own)...)
+	wantInOrder(t, bodyOf(t, dir, file), ofRun...)
 }
 
 func TestViewsOfAModelCautionOnce(t *testing.T) {

@@ -152,12 +152,13 @@ def test_a_calibration_is_used(photos, files):
         assert convoy.open(run.export("out.safetensors").file).predict(files).to_list() == want
         assert run.predict(files, best=True)[0].unfamiliar is None
 
-        run.calibrate("elsewhere.safetensors", accept=1)
-        assert run.predict(files)[0].unfamiliar is None
-        assert run.evaluate().temperature == fit.temperature
+        other = run.calibrate("elsewhere.safetensors", accept=1)
+        assert convoy.open(other.file).predict(files)[0].unfamiliar is None
+        assert run.predict(files).to_list() == want
 
         run.calibrate(best=True)
         assert run.predict(files, best=True)[0].unfamiliar is not None
+        assert run.predict(files).to_list() == want
 
 
 def test_roc(run, photos):

@@ -143,7 +143,11 @@ func testStoredFoldJobs(t *testing.T, old *release) {
 		command(bin, "job watch "+job)
 		out := t.TempDir()
 		succeed(t, bin, "coordinator", out, "job", "model", job, "--out", "model.safetensors", "--addr", c.addr)
-		return crossValidationOf(t, command(bin, "job status -o json "+job), filepath.Join(out, "model-calibrated.safetensors"))
+		calibrated := filepath.Join(out, "model-calibrated.safetensors")
+		if bin == now { // earlier releases have written this export beside the checkpoint
+			succeed(t, bin, "coordinator", out, "model", "calibrate", job, "--out", calibrated, "--addr", c.addr)
+		}
+		return crossValidationOf(t, command(bin, "job status -o json "+job), calibrated)
 	}
 	type jobs struct {
 		Finished, Waiting string

@@ -84,34 +84,33 @@ func (o Outputs) restoration(ctx context.Context, newer Outputs, set *core.Set) 
 	if newer.Names != nil && (len(newer.Names) != 2 || !newer.Kind.Has(target.Ranking)) {
 		return "Only a single-label model of two classes can have one: check its sensitivity with `coordinator model eval`."
 	}
-	command, remark := append([]string{"model", "calibrate", unnamedRun}, o.ThresholdFlags()...), ""
+	command, remark := append([]string{"model", "calibrate", unnamedRun}, o.thresholdFlags()...), ""
 	if o.wasChosen && o.sensitivity == 0 { // earlier releases have not recorded it
 		remark = ", if that is the sensitivity that you want"
 	}
-	needed := scoring.FewestPositives(cmp.Or(o.sensitivity, usualSensitivity))
-	if heldOut, known := heldOutOfClass(ctx, set, o.positive); o.wasChosen && known && heldOut < needed {
+	wanted := cmp.Or(o.sensitivity, usualSensitivity)
+	needed := scoring.FewestPositives(wanted)
+	if heldOut, known := o.heldOutPositives(ctx, set, wanted); o.wasChosen && known && heldOut < needed {
 		command = append(command, "--data", "FOLDER")
 		remark += fmt.Sprintf(". That needs %d images of %.40q that trained neither model, and the run holds out only %d, so FOLDER must have new images of both classes", needed, o.positive, heldOut)
 	}
 	return "Restore it with `" + platform.Coordinator(command...) + "`" + remark + "." + aboutUnnamedRun
 }
 
-// heldOutOfClass counts the images of a class on which `model calibrate` fits a model of a set, which may be nil.
-func heldOutOfClass(ctx context.Context, set *core.Set, name string) (_ int, known bool) {
+// heldOutPositives counts the positive images on which `model calibrate` fits a model of a set, which may be nil.
+func (o Outputs) heldOutPositives(ctx context.Context, set *core.Set, sensitivity float64) (_ int, known bool) {
 	if set == nil || set.Manifest.Test == 0 || set.Manifest.TrainAll { // all images train the model
 		return 0, false
 	}
-	m := set.Manifest
-	labels, err := set.Labels(ctx, scoring.SplitToCalibrate(m))
-	class := classnames.List{Names: m.NamesOfClasses()}.Match([]string{name})[0]
-	return len(lists.Where(labels, func(label int32) bool { return label == class })), err == nil
+	_, positives, _, err := scoring.SplitForSensitivity(ctx, set, o.positive, sensitivity)
+	return positives, err == nil
 }
 
 // usualSensitivity is advised if a model has not recorded its own.
 const usualSensitivity = 0.95
 
-// ThresholdFlags returns the flags with which `model calibrate` gives another model such a threshold.
-func (o Outputs) ThresholdFlags() []string {
+// thresholdFlags returns the flags with which `model calibrate` gives another model such a threshold.
+func (o Outputs) thresholdFlags() []string {
 	switch {
 	case o.rule == "":
 		return nil

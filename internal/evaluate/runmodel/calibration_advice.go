@@ -12,13 +12,14 @@ import (
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/modelfile"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/job"
 )
 
-// CalibrationAdvice is the command that gives a network a calibrated file. All messages that advise a
+// CalibrationAdvice is the command that calibrates a network. All messages that advise a
 // calibration take it from AdviseCalibration, so none points to a command that would refuse.
 type CalibrationAdvice struct {
 	Command string
@@ -31,7 +32,7 @@ func (a CalibrationAdvice) String() string { return "`" + a.Command + "`" + a.Re
 // name, perhaps with --best. run is nil for a model file that was opened by itself.
 func AdviseCalibration(ctx context.Context, run runs.Run, t *scoring.Network, name string, best bool) CalibrationAdvice {
 	command := func(flags ...string) string {
-		return platform.Coordinator(append(calibrateArgs(run, t, name, best), flags...)...)
+		return platform.Coordinator(append(calibrateArgs(t, name, best), flags...)...)
 	}
 	var s *api.JobStatus
 	if run != nil {
@@ -78,12 +79,12 @@ func findsItsSet(t *scoring.Network, name string) bool {
 }
 
 // calibrateArgs names the network for `model calibrate`, and the file to write.
-func calibrateArgs(run runs.Run, t *scoring.Network, name string, best bool) []string {
+func calibrateArgs(t *scoring.Network, name string, best bool) []string {
 	args := runs.CalibrateArgs(name, best)
 	if !runs.IsFolder(name) {
 		return args
 	}
-	if _, err := run.Calibrated(t.Digest); err != nil && !errors.As(err, &runs.OtherWeights{}) {
+	if err := t.UnusedCalibration; err != nil && !errors.As(err, &modelfile.OtherWeights{}) && runs.IsFile(filepath.Join(name, rundir.Calibrated)) {
 		args = append(args, "--overwrite")
 	}
 	return args
@@ -116,10 +117,10 @@ func crossValidatedStart(ctx context.Context, s *api.JobStatus) string {
 
 // NamingModel returns cautions whose advice calibrates a model that has a name. The other arguments are those of
 // AdviseCalibration.
-func NamingModel(found []cautions.Caution, run runs.Run, t *scoring.Network, name string, best bool) []cautions.Caution {
+func NamingModel(found []cautions.Caution, t *scoring.Network, name string, best bool) []cautions.Caution {
 	// A file outside its run lacks the images to calibrate on.
 	if !slices.ContainsFunc(found, func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold }) || runs.IsFile(name) && !findsItsSet(t, name) {
 		return found
 	}
-	return cautions.WithCalibration(found, calibrateArgs(run, t, name, best))
+	return cautions.WithCalibration(found, calibrateArgs(t, name, best))
 }

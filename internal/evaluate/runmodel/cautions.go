@@ -2,7 +2,6 @@ package runmodel
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -25,16 +24,14 @@ func Cautions(ctx context.Context, run runs.Run, t *scoring.Network, name string
 	var found notice.List
 	home := runs.Around(t, run)
 	if s := statusOfOwn(ctx, home, t); s != nil {
-		found = slices.Concat(unfinished(t, s), stale(home, t, s), lostByUpdate(ctx, home, s))
+		found = slices.Concat(unfinished(t, s), stale(home, t, s, best), lostByUpdate(ctx, home, s))
 	} else {
 		found = knownFromFile(t)
 	}
-	// hasSettledThreshold reads a whole model, so only an update that has lost its threshold calls it.
-	hasLostThreshold := len(found.Named(cautions.LostThreshold)) > 0
-	if hasLostThreshold && (t.Threshold() != nil || hasSettledThreshold(home, t)) {
+	if hasSettledThreshold(t) {
 		found = found.Without(cautions.LostThreshold)
 	}
-	return NamingModel(cautions.Warned(found), run, t, name, best)
+	return NamingModel(cautions.Warned(found), t, name, best)
 }
 
 // statusOfOwn returns nil unless the run, which may be nil, has trained the network.
@@ -78,46 +75,48 @@ func unfinishedAt(t *scoring.Network) notice.Notice {
 
 // unfinished cautions unless the network has had all the training of its job s.
 func unfinished(t *scoring.Network, s *api.JobStatus) notice.List {
-	n, job := unfinishedAt(t), platform.Operand(s.Job)
 	switch done, all := progressOf(t); {
 	case isResult(t, s) || done == all: // only an evaluation or the folds may be missing
 		return nil
 	case isOutdated(t, s) && t.Adjusted(): // stale says so
 		return nil
 	case isOutdated(t, s):
-		n = n.Advise("Name its run %s instead, which has finished.", platform.Quote(job))
-	case s.Phase == api.Phase_PHASE_PAUSED && runs.IsFolder(s.Job):
-		n = n.Advise("Finish it with `%s`.", platform.Coordinator("train", "--resume", job))
-	case s.Phase == api.Phase_PHASE_PAUSED || s.Phase == api.Phase_PHASE_PAUSING:
-		n = n.Advise("Finish it with `%s`.", platform.Coordinator("job", "resume", job))
-	case s.Phase.Ended():
-		n = n.Advise("Its job has ended as %s: `%s` says more.", s.Phase.Name(), platform.Coordinator("job", "status", job))
-	default:
-		n = n.Advise("Its job is still %s: use the model again when that has finished.", s.Phase.Name())
+		return notice.List{unfinishedAt(t).Advise("Name its run %s instead, which has finished.", platform.Quote(platform.Operand(s.Job)))}
 	}
-	return notice.List{n}
+	return notice.List{unfinishedAt(t).Advise("%s", toFinish(s))}
 }
 
-// stale cautions if the network is a calibrated copy of weights that its run has trained on, or if the run has such
-// a copy.
-func stale(run runs.Run, t *scoring.Network, s *api.JobStatus) notice.List {
-	const remedy = "Calibrate the finished model with `%s`."
-	again := func(old *scoring.Network) string {
-		return platform.Coordinator(append([]string{"model", "calibrate", platform.Operand(run.ID())}, cautions.OutputsOf(old).ThresholdFlags()...)...)
+// toFinish says what to do about a job that has not finished.
+func toFinish(s *api.JobStatus) string {
+	switch job := platform.Operand(s.Job); {
+	case s.Phase == api.Phase_PHASE_PAUSED && runs.IsFolder(s.Job):
+		return fmt.Sprintf("Finish it with `%s`.", platform.Coordinator("train", "--resume", job))
+	case s.Phase == api.Phase_PHASE_PAUSED || s.Phase == api.Phase_PHASE_PAUSING:
+		return fmt.Sprintf("Finish it with `%s`.", platform.Coordinator("job", "resume", job))
+	case s.Phase.Ended():
+		return fmt.Sprintf("Its job has ended as %s: `%s` says more.", s.Phase.Name(), platform.Coordinator("job", "status", job))
 	}
+	return fmt.Sprintf("Its job is still %s: use the model again when that has finished.", s.Phase.Name())
+}
+
+// stale cautions if the network is a calibration of weights that its run has trained on, or if its run has such a
+// calibration. It also cautions if only one of the run's last and best checkpoint has a threshold, and the network is
+// the other.
+func stale(run runs.Run, t *scoring.Network, s *api.JobStatus, best bool) notice.List {
+	again := platform.Coordinator(runs.CalibrateArgs(run.ID(), best)...) // it keeps the aim of a threshold
 	if t.Adjusted() {
 		if !isOutdated(t, s) {
 			return nil
 		}
-		return notice.List{notice.Cautionf(cautions.StaleCalibration, "This calibrated model has the unfinished weights after %s, and its run has trained on since.", stepOf(t)).Advise(remedy, again(t))}
+		return notice.List{notice.Cautionf(cautions.StaleCalibration, "This calibrated model has the unfinished weights after %s, and its run has trained on since.", stepOf(t)).
+			Advise("Calibrate the finished model with `%s`.", again)}
 	}
-	_, err := run.Calibrated(t.Digest)
-	other, found := errors.AsType[runs.OtherWeights](err)
-	if !found || isResult(other.Network, s) || s.Phase != api.Phase_PHASE_FINISHED {
+	other := OtherCalibrated(t)
+	if other == nil || s.Phase != api.Phase_PHASE_FINISHED || isResult(other, s) && other.Threshold() == nil {
 		return nil
 	}
 	return notice.List{notice.Cautionf(cautions.StaleCalibration, "The calibration in %s belongs to other weights, so this model does not use it.", platform.Quote(other.File)).
-		Advise(remedy, again(other.Network))}
+		Advise("Calibrate this model with `%s`.", again)}
 }
 
 // lostByUpdate returns what was found when a run started from an earlier model.
@@ -144,18 +143,11 @@ func knownFromFile(t *scoring.Network) notice.List {
 	return recorded
 }
 
-// hasSettledThreshold reports whether the user has decided on the threshold of a network, in a calibrated copy in its
-// run, which may be nil. A copy that has neither a threshold nor the caution comes from `--threshold 0.5`.
-func hasSettledThreshold(run runs.Run, t *scoring.Network) bool {
-	if run == nil {
-		return false
-	}
-	calibrated, _ := run.Calibrated(t.Digest) // an error is about another file
-	if calibrated == nil {
-		return false
-	}
-	byUser := calibrated.Calibration().FittedOn.Split != card.Folds
-	return calibrated.Threshold() != nil || byUser && len(calibrated.RecordedCautions().Named(cautions.LostThreshold)) == 0
+// hasSettledThreshold reports whether the user has decided on the threshold of a network. A calibration that has
+// neither a threshold nor the caution comes from `--threshold 0.5`.
+func hasSettledThreshold(t *scoring.Network) bool {
+	byUser := (t.Adjusted() || t.CalibratedFile != "") && t.Calibration().FittedOn.Split != card.Folds
+	return t.Threshold() != nil || byUser && len(t.RecordedCautions().Named(cautions.LostThreshold)) == 0
 }
 
 // RecordCautions keeps those of a network's Cautions in it that also hold for an export. It leaves out their remedies,

@@ -2,28 +2,29 @@ package runmodel
 
 import (
 	"context"
+	"path/filepath"
 
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/job/card"
 	"convoy/internal/runs"
 )
 
-// CalibratedModel returns the file of the final model, whose checkpoint is in path, with its
-// calibration. It returns nil if the examples were too few for one.
-func CalibratedModel(h *crossval.HeldOut, path string) ([]byte, error) {
+// StoreFolds gives the run in dir the calibration of its folds, unless their examples were too few for one, or the
+// run has a calibration already.
+func StoreFolds(dir string, h *crossval.HeldOut) error {
 	if h.Calibration == nil {
-		return nil, nil
+		return nil
 	}
-	t, err := scoring.Open(path)
-	if err == nil {
+	t, err := scoring.Open(filepath.Join(dir, rundir.Model))
+	if err == nil && !t.Adjusted() {
 		err = applyFolds(t, h)
 	}
-	if err != nil {
-		return nil, err
+	if err == nil {
+		_, err = Store(dir, t)
 	}
-	content, _, err := t.Export(scoring.Safetensors)
-	return content, err
+	return err
 }
 
 // CalibrateByFolds gives the model of a finished cross-validation its calibration, also on a cluster,

@@ -3,11 +3,14 @@ package scoring
 import (
 	"cmp"
 	"fmt"
+	"math"
+	"strconv"
 
 	"convoy/internal/formats/classnames"
 	"convoy/internal/job/card"
 	"convoy/internal/numeric/fmath"
 	"convoy/internal/target"
+	"convoy/job"
 )
 
 // Positive returns the class that a network of two classes should find, or nil.
@@ -43,7 +46,7 @@ func (t *Network) SetPositive(name string) error {
 // SetThreshold makes a network answer its positive class above a probability, which includes the present
 // temperature. One half removes the threshold.
 func (t *Network) SetThreshold(probability float64) {
-	if probability == 0.5 {
+	if probability == job.NoThreshold && !t.Recipe.Decision.WantsThreshold() { // otherwise it would count as not chosen yet
 		t.SetChosenThresholds(nil, card.Examples{})
 		return
 	}
@@ -79,6 +82,34 @@ func (t *Network) PositiveName() string {
 // Adjusted reports whether the network has a calibration or a Threshold.
 func (t *Network) Adjusted() bool { return !t.calibration.IsZero() || t.Threshold() != nil }
 
+// AwaitsThreshold reports whether the network's job asks for a threshold that the network does not have yet.
+func (t *Network) AwaitsThreshold() bool {
+	return t.Recipe.Decision.WantsThreshold() && t.thresholds == nil
+}
+
+// Aim returns what another network's threshold must achieve to replace the Threshold. It is zero if there is
+// none, or if an earlier release has chosen it without recording the sensitivity.
+func (t *Network) Aim() job.Decision {
+	switch threshold := t.Threshold(); {
+	case t.AwaitsThreshold():
+		return t.Recipe.Decision
+	case threshold == nil:
+		return job.Decision{}
+	case t.chosenOn.Count > 0:
+		return job.Decision{Sensitivity: float32(t.wantedSensitivity)}
+	default:
+		typed, _ := strconv.ParseFloat(strconv.FormatFloat(*threshold, 'g', 6, 64), 32) // without the rounding error of its logit
+		return job.Decision{Threshold: min(float32(typed), math.Nextafter32(1, 0))}
+	}
+}
+
+// WithoutThresholds returns a copy of the network that answers by the usual rule. The two share their weights.
+func (t *Network) WithoutThresholds() *Network {
+	plain := *t
+	plain.SetChosenThresholds(nil, card.Examples{})
+	return &plain
+}
+
 // Inherit takes the calibration, the positive class and the thresholds of a copy of the network.
 func (t *Network) Inherit(from *Network) {
 	t.calibration, t.positive = from.calibration, cmp.Or(from.positive, t.positive)
@@ -89,7 +120,7 @@ func (t *Network) Inherit(from *Network) {
 // Threshold returns the probability above which the network answers its positive class. It is nil if
 // the network has no threshold.
 func (t *Network) Threshold() *float64 {
-	if t.positive == nil || t.thresholds == nil {
+	if t.positive == nil || t.Decoder().Shifts() == nil && t.chosenOn.Count == 0 {
 		return nil
 	}
 	return &card.Cutoffs(t.Decoder(), len(t.names))[*t.positive]

@@ -2,9 +2,9 @@ package scoring
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,10 +12,12 @@ import (
 
 	"convoy/checkpoint"
 	"convoy/internal/formats/classnames"
+	"convoy/internal/job/card"
 	"convoy/internal/modelfile"
 	"convoy/internal/modelfile/onnx"
 	"convoy/internal/modelfile/statefile"
 	"convoy/internal/notice"
+	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/nn"
 )
@@ -70,13 +72,10 @@ func (t *Network) Exportable() (m *modelfile.Export, notes notice.List, err erro
 	return m, notes, nil
 }
 
-// Export returns the network with its Card as a file for other programs, and notes for the user.
+// Export returns the network with its Card as a file for other programs, and notes for the user. The file's outputs
+// include the model's thresholds and temperature.
 func (t *Network) Export(format string) (file []byte, notes notice.List, err error) {
 	m, notes, err := t.Exportable()
-	if err != nil {
-		return nil, nil, err
-	}
-	meta, err := m.Meta()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,24 +87,49 @@ func (t *Network) Export(format string) (file []byte, notes notice.List, err err
 			Advise("`coordinator model export --with-preprocessing` writes one that does"))
 	}
 	notes = append(notes, m.UnmatchedValues("the exported network")...)
-	switch format {
+	switch d := m.Card.Decoder(); format {
 	case ONNX:
-		file, err = onnx.Encode(m.Layers, m.Net, m.Params, m.Card.Decoder(), meta)
-		return file, append(notes, t.graphNotes()...), err
-	case Safetensors:
-		if t.Rule() != "" {
-			notes = append(notes, notice.Notef("unmatched_threshold", "Convoy obeys the file's threshold, but the weights are unchanged").
-				Advise("other programs must apply the metadata output.thresholds themselves"))
-		}
-		m, more, err := m.InUnits()
+		meta, err := m.MetaAs(m.Card.After(target.Decoder{Thresholds: d.Thresholds}))
 		if err != nil {
 			return nil, nil, err
 		}
-		maps.Copy(meta, more)
-		file, err = WeightsFile(StateDict(m), meta)
+		file, err = onnx.Encode(m.Layers, m.Net, m.Params, d, meta)
+		return file, notes, err
+	case Safetensors:
+		file, err = weightsFileOf(m, true)
 		return file, notes, err
 	}
 	return nil, nil, fmt.Errorf("format %q: want %s or %s", format, ONNX, Safetensors)
+}
+
+// ExportAsTrained returns a safetensors file whose weights include neither thresholds nor a temperature. It is for
+// Convoy itself, which reads those in the Card, and for a script that is still training the network.
+func (t *Network) ExportAsTrained() ([]byte, error) {
+	m, _, err := t.Exportable()
+	if err != nil {
+		return nil, err
+	}
+	return weightsFileOf(m, false)
+}
+
+// ExportCalibrated is Export for the file of a calibration, which must be possible for every network. A
+// safetensors file keeps the weights as they were trained, unless they can include thresholds that change answers.
+func (t *Network) ExportCalibrated(format string) (file []byte, notes notice.List, err error) {
+	if format != Safetensors || t.Decoder().Shifts() != nil {
+		if file, notes, err = t.Export(format); !errors.Is(err, modelfile.ErrUnfoldable) {
+			return file, notes, err
+		}
+	}
+	file, err = t.ExportAsTrained()
+	return file, nil, err
+}
+
+func weightsFileOf(m *modelfile.Export, withDecision bool) ([]byte, error) {
+	m, meta, err := m.ForPyTorch(withDecision)
+	if err != nil {
+		return nil, err
+	}
+	return WeightsFile(StateDict(m), meta)
 }
 
 // ExportWithPreprocessing is Export for an ONNX graph from an image's pixels to its answer.
@@ -114,27 +138,21 @@ func (t *Network) ExportWithPreprocessing() (file []byte, notes notice.List, err
 	if err != nil {
 		return nil, nil, err
 	}
-	meta, err := m.Meta()
+	shown := m.Card
+	if d := m.Card.Decoder(); onnx.ShiftsProbabilities(d) {
+		shown = m.Card.After(target.Decoder{Thresholds: d.Thresholds})
+	}
+	meta, err := m.MetaAs(shown)
 	if err != nil {
 		return nil, nil, err
 	}
 	file, err = onnx.EncodeWithPreprocessing(m.Layers, m.Net, m.Params, m.Card, meta)
-	takes := "the graph takes upright RGB pixels: apply a photo's Exif orientation and fill transparent pixels first"
-	if in := m.Card.Input; onnx.TakesValues(in) {
-		takes, notes = valuesTaken(onnx.Bands(in)), append(notes, m.UnmatchedSteps("the graph")...)
-	} else {
-		notes = append(notes, m.UnmatchedValues("the graph")...)
+	in := m.Card.Input
+	takes := "the graph takes upright RGB pixels: apply a photo's Exif orientation and fill transparent pixels" + text.If(in.Background != card.BackgroundAuto, " with "+in.Background) + " first"
+	if onnx.TakesValues(in) {
+		takes = valuesTaken(onnx.Bands(in))
 	}
-	notes = slices.Concat(notes, notice.List{notice.Notef("graph_input", "%s", takes)}, t.graphNotes())
-	return file, append(notes, m.Unmatched("the graph")...), err
-}
-
-// graphNotes says where an ONNX graph has a decision that its first output does not show.
-func (t *Network) graphNotes() notice.List {
-	if t.Rule() == "" {
-		return nil
-	}
-	return notice.List{notice.Notef("unmatched_threshold", "the model answers %s", t.Rule()).Advise("read the graph's output labels, because the most probable class may be the other one")}
+	return file, slices.Concat(notes, m.UnmatchedSteps("the graph"), notice.List{notice.Notef("graph_input", "%s", takes)}, m.Unmatched("the graph")), err
 }
 
 // valuesTaken describes the input of a graph that takes this many bands, or any number for 0.

@@ -26,6 +26,7 @@ import (
 	"convoy/internal/modelfile"
 	"convoy/internal/modelfile/statefile"
 	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/nn"
@@ -40,6 +41,8 @@ type Network struct {
 	Net    *nn.Net
 	Params []float32 // as Net wants them; their average if the job keeps one
 
+	modelfile.RunCalibration
+
 	outputs
 	footprint footprint
 	card      *card.Card     // of the file; nil for the checkpoint of an earlier release
@@ -52,7 +55,7 @@ type Network struct {
 }
 
 // Open reads a trained network from a checkpoint, an export, or the newest checkpoint in the folder of
-// a run. It checks everything, including the digest of the state. It looks for the data set only if
+// a run. A run's checkpoint gets the run's calibration. It checks everything, including the digest of the state. It looks for the data set only if
 // the file has no card.
 func Open(run string) (*Network, error) {
 	file, err := checkpointOf(run)
@@ -79,7 +82,13 @@ func openFile(path string) (*Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	return OfModel(path, *m)
+	found := m.UseRunCalibration(path)
+	t, err := OfModel(path, *m)
+	if err != nil {
+		return nil, err
+	}
+	t.RunCalibration = found
+	return t, nil
 }
 
 // OfModel returns the network of a model that has been read. file names it in messages.
@@ -116,11 +125,21 @@ func checkpointOf(run string) (string, error) {
 		return run, nil
 	}
 	job, notOne := rundir.OnlyJob(run)
-	file, err := rundir.NewestState(run, job, run)
+	file, err := NewestState(run, job, run)
 	if err != nil {
 		return "", cmp.Or(notOne, err)
 	}
 	return file, nil
+}
+
+// NewestState is rundir.NewestState with an error if there is none. home is the folder that continues the run: its
+// own, or its sweep's.
+func NewestState(run, job, home string) (string, error) {
+	if file := rundir.NewestState(run, job); file != "" {
+		return file, nil
+	}
+	return "", fmt.Errorf("run %s has no checkpoint: if it is training, wait for its first one; otherwise continue it or see why it failed with `%s`",
+		platform.Quote(run), platform.Coordinator("train", "--resume", home))
 }
 
 const floatBytes = 4

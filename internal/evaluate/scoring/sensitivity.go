@@ -1,10 +1,13 @@
 package scoring
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
 
+	"convoy/internal/data/core"
+	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 	"convoy/internal/text"
@@ -13,6 +16,30 @@ import (
 // FewestPositives returns how many held-out images of the positive class ReachSensitivity needs.
 func FewestPositives(sensitivity float64) int {
 	return max(1, int(math.Ceil((1-rounding)/(1-sensitivity)))-1)
+}
+
+// HighestSensitivity returns the sensitivity for which a number of positive images is just enough.
+func HighestSensitivity(positives int) float64 { return float64(1000*positives/(positives+1)) / 1000 }
+
+// SplitForSensitivity returns the held-out split of a set that chooses the threshold for a sensitivity, and the number
+// of its examples in each class. That is SplitToCalibrate, unless only the test split has enough positive ones.
+func SplitForSensitivity(ctx context.Context, set *core.Set, positive string, wanted float64) (split string, positives, negatives int, err error) {
+	m := core.AmendedManifest(set)
+	class := classnames.List{Names: m.NamesOfClasses()}.Match([]string{positive})[0]
+	for _, candidate := range slices.Compact([]string{SplitToCalibrate(m), core.SampleSplit(m)}) {
+		labels, err := set.Labels(ctx, candidate)
+		if err != nil {
+			return "", 0, 0, err
+		}
+		found := len(lists.Where(labels, func(label int32) bool { return label == class }))
+		if split == "" || found > positives && len(labels) >= FewestToCalibrate && candidate != core.Train {
+			split, positives, negatives = candidate, found, len(labels)-found
+		}
+		if positives >= FewestPositives(wanted) {
+			break
+		}
+	}
+	return split, positives, negatives, nil
 }
 
 // mayMiss returns how many of n positive examples a threshold may miss. It is negative if they are too few.
@@ -50,7 +77,7 @@ func (t *Network) ReachSensitivity(wanted float64, on Scored) error {
 	misses := mayMiss(n, wanted)
 	switch {
 	case misses < 0:
-		lower := fmt.Sprintf("lower it to %v, or ", float64(1000*n/(n+1))/1000)
+		lower := fmt.Sprintf("lower it to %v, or ", HighestSensitivity(n))
 		return fmt.Errorf("it needs at least %d held-out images of %q, and the fit has %d: %sname a folder with --data that has so many, and images of %q, none of which has trained the model%s",
 			FewestPositives(wanted), t.names[positive], n, text.If(n > 0, lower), t.names[negative], t.orFolds())
 	case len(leads[negative]) == 0:

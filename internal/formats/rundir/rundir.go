@@ -8,7 +8,7 @@
 //	images.csv                   each image that was found, with its label and its split
 //	labels.json                  tags and notes, once they were changed after the start
 //	result.json                  what `train -o json` prints
-//	model.safetensors            the last checkpoint of a finished job
+//	model.safetensors            the last checkpoint of a finished job, with its calibration
 //	best.safetensors             the checkpoint of its best epoch
 //	held-out.json                the held-out predictions of a run with folds
 //	log.jsonl                    the log of the process
@@ -45,8 +45,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-
-	"convoy/internal/system/platform"
 )
 
 // Runs is the folder of the runs for which no folder is named.
@@ -87,7 +85,7 @@ const (
 // These files in a run's or a sweep's folder are the user's, unlike the entries above, so commands may
 // replace them.
 const (
-	Calibrated = "calibrated.safetensors" // from `model calibrate`
+	Calibrated = "calibrated.safetensors" // the export of the model that was last calibrated
 	Report     = "report.html"            // which `train` leaves
 )
 
@@ -130,22 +128,58 @@ func LastState(run string) string {
 }
 
 // NewestState returns the model of a finished run, or else the newest checkpoint of its job, which
-// may be "" before it starts. home is the folder that continues the run: its own, or its sweep's.
-func NewestState(run, job, home string) (string, error) {
+// may be "" before it starts. It returns "" if there is neither.
+func NewestState(run, job string) string {
 	if model := filepath.Join(run, Model); Exists(model) {
-		return model, nil
+		return model
 	}
 	if list := ListCheckpoints(job); job != "" && len(list) > 0 {
-		return list[len(list)-1].Path, nil
+		return list[len(list)-1].Path
 	}
-	return "", fmt.Errorf("run %s has no checkpoint: if it is training, wait for its first one; otherwise continue it or see why it failed with `%s`",
-		platform.Quote(run), platform.Coordinator("train", "--resume", home))
+	return ""
 }
 
 // Models returns the model and the best checkpoint of a finished run, as far as they exist. With
 // checkpoint.keep 1 it has no other checkpoints.
 func Models(run string) []string {
 	return slices.DeleteFunc([]string{filepath.Join(run, Model), filepath.Join(run, Best)}, func(path string) bool { return !Exists(path) })
+}
+
+// RunOf returns the folder of the run or the sweep that has a checkpoint as its model, as its best one, or in a
+// job's folder. It returns "" for any other path.
+func RunOf(checkpoint string) string {
+	dir, name := filepath.Dir(checkpoint), filepath.Base(checkpoint)
+	if job := filepath.Dir(dir); dir == Checkpoints(job) {
+		dir = Run(job)
+	} else if name != Model && name != Best {
+		return ""
+	}
+	if Keeper(dir, Model) == "" {
+		return ""
+	}
+	return dir
+}
+
+// FoldersSharingModels returns dir, which may be "", and then the folders that can have the same weights as it has:
+// the trials of a sweep, or the sweep of a trial.
+func FoldersSharingModels(dir string) []string {
+	if dir == "" {
+		return nil
+	}
+	dirs := []string{dir}
+	if sweep := filepath.Join(dir, ".."); IsSweep(sweep) {
+		return append(dirs, sweep)
+	}
+	if !IsSweep(dir) {
+		return dirs
+	}
+	entries, _ := os.ReadDir(dir) // none if it cannot be read
+	for _, e := range entries {
+		if trial := filepath.Join(dir, e.Name()); IsRun(trial) {
+			dirs = append(dirs, trial)
+		}
+	}
+	return dirs
 }
 
 // Job returns the folder of a job. The functions below take it.

@@ -75,6 +75,23 @@ func (c *Card) Decoder() target.Decoder {
 	return target.Decoder{Kind: c.Kind(), Temperature: c.Calibration.Temperature, Thresholds: c.Thresholds, Scales: c.Scales}
 }
 
+// After returns the card for outputs to which the thresholds and the temperature of d have been applied. d has
+// c's own, or none.
+func (c Card) After(d target.Decoder) *Card {
+	if d.Shifts() != nil {
+		c.Thresholds = make([]float32, c.Outputs)
+	}
+	if d.Temperature != 0 {
+		c.Calibration.Temperature = 1
+	}
+	return &c
+}
+
+// IsCalibrated reports whether the card has a calibration, or a threshold for its positive class.
+func (c *Card) IsCalibrated() bool {
+	return !c.Calibration.IsZero() || c.Positive != nil && c.Thresholds != nil
+}
+
 // Fits returns an error if c does not describe a network with this input and number of outputs.
 func (c *Card) Fits(channels, height, width, outputs int) error {
 	in := c.Input

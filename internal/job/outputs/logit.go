@@ -4,7 +4,7 @@
 //
 //   - logit.go handles binary classifiers with a single logit, which Convoy
 //     treats as networks with two classes.
-//   - units.go rescales a regression [Head] between standardised targets and
+//   - units.go rescales a [Head], such as between standardised targets and
 //     the user's original units.
 //
 // This package is tested through its callers:
@@ -67,6 +67,14 @@ func SingleLogitClass(layers []job.Layer) (class int, ok bool) {
 	}
 	class = slices.Index([]job.Layer{singleLogitToTwoClassLayer(0), singleLogitToTwoClassLayer(1)}, layers[len(layers)-1])
 	return class, class >= 0
+}
+
+// SingleLogitOf is SingleLogitClass for the layers that a network is built from.
+func SingleLogitOf(layers nn.Chain) (class int, ok bool) {
+	if named, is := layers[len(layers)-1].(nn.Named); !is || named.Name != logitToTwoClassLayerName {
+		return 0, false
+	}
+	return SingleLogitClass(job.List(layers[len(layers)-1:]))
 }
 
 // NumHeadOutputs returns the number of values that a network's head computes: 1 for a

@@ -14,7 +14,7 @@ import (
 // standardised.
 func IdentityScales(n int) []target.Scale { return slices.Repeat([]target.Scale{{Std: 1}}, n) }
 
-// A Head is the last layer with weights in a regression network. The network's
+// A Head is the last layer with weights in a network. The network's
 // outputs are that layer's values times postHeadMultiplier plus postHeadOffset, so
 // changing the layer's weights and bias can rescale the outputs.
 type Head struct {
@@ -22,12 +22,15 @@ type Head struct {
 	postHeadMultiplier, postHeadOffset float64
 }
 
-// FindRegressionHead returns the last layer with weights in the regression network net,
+// FindHead returns the last layer with weights in the network net,
 // which was built from layers. It returns an error that names the obstructing
 // layer if changing the head's weights cannot rescale the outputs to other
 // units, for example because an activation follows the head.
-func FindRegressionHead(layers nn.Chain, net *nn.Net) (Head, error) {
+func FindHead(layers nn.Chain, net *nn.Net) (Head, error) {
 	h := Head{postHeadMultiplier: 1}
+	if _, single := SingleLogitOf(layers); single { // the head then has that one output
+		layers = layers[:len(layers)-1]
+	}
 	for _, l := range slices.Backward(Flatten(layers)) {
 		switch l := l.(type) {
 		case nn.Linear, nn.StandardizedLinear, nn.Conv, nn.BatchNorm:
@@ -80,8 +83,8 @@ func (h *Head) findWeightsAndBias(net *nn.Net) error {
 		return lists.Find(net.Tensors(), func(t nn.Tensor) bool { return t.Name == layer+name })
 	}
 	h.Weights, h.Bias = named(".weight"), named(".bias")
-	if h.Bias.Len != net.Classes() || h.Weights.Len == 0 || h.Weights.Dims[0] != net.Classes() {
-		return fmt.Errorf("its last layer %s does not have weights and a bias for each target", layer)
+	if n := NumHeadOutputs(net); h.Bias.Len != n || h.Weights.Len == 0 || h.Weights.Dims[0] != n {
+		return fmt.Errorf("its last layer %s does not have weights and a bias for each output", layer)
 	}
 	return nil
 }

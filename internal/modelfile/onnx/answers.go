@@ -18,11 +18,27 @@ func (g *graph) answers(c *card.Card, logits, features value, weights []float32)
 		x.name = g.op("Reshape", g.op("MatMul", g.vectorOf(weights, 1, len(weights)), x.name), g.indices(x.C))
 		return x
 	}
-	target.Choose(c.Kind(), g.oneClass, g.severalLabels, g.numbers)(c.Decoder(), mean(logits))
-	summary := c.Calibration.Summary
-	if summary == nil {
-		return nil
+	d, logits := c.Decoder(), mean(logits)
+	target.Choose(c.Kind(), g.oneClass, g.severalLabels, g.numbers)(d, logits)
+	if c.Calibration.Summary != nil {
+		if err := g.unfamiliar(c.Calibration, features, mean); err != nil {
+			return err
+		}
 	}
+	if ShiftsProbabilities(d) {
+		g.softmax("calibrated_probabilities", logits, d)
+	}
+	return nil
+}
+
+// ShiftsProbabilities reports whether the output "probabilities" of a graph with preprocessing includes a threshold.
+func ShiftsProbabilities(d target.Decoder) bool {
+	return d.Kind.Has(target.Ranking) && d.Shifts() != nil
+}
+
+// unfamiliar adds the output of that name. mean averages the views.
+func (g *graph) unfamiliar(c card.Calibration, features value, mean func(value) value) error {
+	summary := c.Summary
 	if features.Len() != summary.Features { // the head slides over maps
 		features.name, features.H, features.W = g.op("GlobalAveragePool", g.maps(features).name), 1, 1
 		features.layout = ofMaps
@@ -31,14 +47,20 @@ func (g *graph) answers(c *card.Card, logits, features value, weights []float32)
 		return fmt.Errorf("the calibration is for %d features, but the network has %d: run `coordinator model calibrate` on its run again", summary.Features, features.Len())
 	}
 	// A distance that is not a number is unfamiliar too.
-	familiar := g.op("LessOrEqual", g.distance(mean(g.vector(features)).name, summary), g.scalar(c.Calibration.MaxDistance))
+	familiar := g.op("LessOrEqual", g.distance(mean(g.vector(features)).name, summary), g.scalar(c.MaxDistance))
 	g.output("unfamiliar", g.op("Not", familiar), boolType)
 	return nil
 }
 
+// oneClass shifts the probabilities of a model with a threshold, because programs take the most probable class.
+// Such a model's own probabilities are then in "calibrated_probabilities", which comes last.
 func (g *graph) oneClass(d target.Decoder, logits value) {
-	g.output("probabilities", g.op("Softmax", g.cooled(logits, float32(d.Temperature)).name), float32Type, fixed(logits.C))
+	g.softmax("probabilities", g.shifted(logits, d), d)
 	g.decision(d, logits, fixed(logits.C))
+}
+
+func (g *graph) softmax(name string, logits value, d target.Decoder) {
+	g.output(name, g.op("Softmax", g.cooled(logits, float32(d.Temperature)).name), float32Type, fixed(logits.C))
 }
 
 func (g *graph) severalLabels(d target.Decoder, logits value) {

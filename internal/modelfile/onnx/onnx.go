@@ -34,15 +34,15 @@ const (
 )
 
 // Encode returns the file of a network. net is built from model, and params are its parameters.
-// The logits are divided by the decoder's temperature. A regression model has the output "values" in
-// their place, and a model of two classes with a threshold has "labels" too.
+// The logits are those of the network minus the decoder's thresholds, divided by its temperature. A regression
+// model has the output "values" in their place, and a model of two classes with a threshold has "labels" too.
 func Encode(model nn.Chain, net *nn.Net, params []float32, d target.Decoder, metadata map[string]string) ([]byte, error) {
 	g, in := newGraph(net, params), net.Input()
 	out, _, err := g.network(model, net, value{name: "images", Shape: in})
 	if err != nil {
 		return nil, err
 	}
-	name, result := "logits", g.cooled(out, float32(d.Temperature))
+	name, result := "logits", g.cooled(g.shifted(out, d), float32(d.Temperature))
 	if d.Scales != nil {
 		name, result = "values", g.restored(out, d.Scales)
 	}
@@ -71,6 +71,14 @@ func (g *graph) network(model nn.Chain, net *nn.Net, x value) (logits, features 
 		g.err = fmt.Errorf("the ONNX graph leaves out %d tensors, and ends in %v for %d classes", len(g.tensors), x.Shape, net.Classes())
 	}
 	return x, features, g.err
+}
+
+// shifted subtracts a decoder's thresholds from logits, so that the usual rules give the model's decisions.
+func (g *graph) shifted(logits value, d target.Decoder) value {
+	if d.Shifts() == nil {
+		return logits
+	}
+	return g.apply("Sub", logits, g.vectorOf(d.Shifts(), logits.C))
 }
 
 // cooled divides logits by a temperature, unless that is 0.

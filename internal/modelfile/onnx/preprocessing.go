@@ -2,6 +2,7 @@ package onnx
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -32,6 +33,9 @@ func EncodeWithPreprocessing(model nn.Chain, net *nn.Net, params []float32, c *c
 	if n := c.Input.Channels; n != 1 && n != 3 {
 		return nil, fmt.Errorf("the network takes %d channels, but an RGB image gives 1 or 3: export it without preprocessing", n)
 	}
+	if c.Input.Values != (job.Values{}) && !TakesValues(c.Input) {
+		return nil, errors.New("the model scales each file by its bit depth (intensity full), which a graph cannot know: export it without preprocessing, or train it with a fixed window such as `--intensity 0:65535`")
+	}
 	g := newGraph(net, params)
 	x, weights := g.views(value{name: g.normalised(g.fitted(g.rgb("image", c.Input), c.Input), c.Input), Shape: net.Input()}, nn.Views(c.Input.Views))
 	logits, features, err := g.network(model, net, x)
@@ -44,7 +48,7 @@ func EncodeWithPreprocessing(model nn.Chain, net *nn.Net, params []float32, c *c
 	}
 	var steps graphJSON
 	for _, step := range c.Input.Steps() {
-		if slices.Contains(omitted, step) || step == "values" && !TakesValues(c.Input) {
+		if slices.Contains(omitted, step) {
 			steps.Omits = append(steps.Omits, step)
 		} else {
 			steps.Applies = append(steps.Applies, step)

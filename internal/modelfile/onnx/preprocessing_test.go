@@ -93,7 +93,7 @@ func withPreprocessing(t *testing.T, change func(*card.Card)) (file []byte, para
 // TestGraphFollowsTheCard also pins the files. If they change on purpose, run
 // test/bench/torch/interop_graph.py, which checks their results.
 func TestGraphFollowsTheCard(t *testing.T) {
-	const want = "f10aab4b01a5e05086ed21fe1367873bfbf6b4fb9aff166e14e32bdabff0f39c"
+	const want = "5310b6516274cb1bcb60d72eff64114504feb412949561cc7832248ecf29c7e1"
 	var all []byte
 	for _, c := range []struct {
 		name    string
@@ -114,7 +114,7 @@ func TestGraphFollowsTheCard(t *testing.T) {
 			c.Input.WidthFirst, c.Input.Figure.Box = true, 4
 		}, "probabilities", map[string]int{"If": 0, "Slice": 2}, `,"figure"`},
 		{"views", func(c *card.Card) { c.Input.Views = card.Views{Flip: true, Shift: 1} }, "probabilities", map[string]int{"Gather": 2 + 2*6, "Concat": 1}, ""},
-		{"threshold", func(c *card.Card) { c.Positive, c.Thresholds = new(0), []float32{-1, 0} }, "probabilities labels", map[string]int{"Softmax": 1}, ""},
+		{"threshold", func(c *card.Card) { c.Positive, c.Thresholds = new(0), []float32{-1, 0} }, "probabilities labels calibrated_probabilities", map[string]int{"Softmax": 2}, ""},
 		{"regression", func(c *card.Card) { c.Scales = []target.Scale{{Mean: 5, Std: 2}, {Std: 1}} }, "values", map[string]int{"Softmax": 0}, ""},
 		{"multi-label", func(c *card.Card) { c.Several, c.Thresholds = true, []float32{1, -1} }, "probabilities labels", map[string]int{"Sigmoid": 1, "Softmax": 0}, ""},
 		{"hashed features", func(c *card.Card) { c.Calibration = summaryOf(60 * 6 * 6) }, "probabilities unfamiliar", map[string]int{"TopK": 1, "Pad": 1}, ""},

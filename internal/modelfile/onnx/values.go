@@ -8,7 +8,7 @@ import (
 )
 
 // TakesValues reports whether a graph with preprocessing takes the numbers of a file, and not RGB bytes.
-// A graph cannot know the depth of a file, so it omits a window that depends on that.
+// A graph cannot know the depth of a file, so it cannot apply a window that depends on that.
 func TakesValues(in card.Input) bool { return in.Values != job.Values{} && !in.Values.Intensity.Full }
 
 // Bands returns the number of bands that such a graph takes. It is 0 for any number, if bands are chosen

@@ -3,7 +3,6 @@
 package statefile
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -46,14 +45,7 @@ func (m Meta) Encode() (map[string]string, error) {
 	if m.Card == nil {
 		return text, nil
 	}
-	if err := m.Card.Write(text); err != nil {
-		return nil, err
-	}
-	names, err := json.Marshal(text[card.ClassesKey])
-	if len(names) > MaxNames {
-		delete(text, card.ClassesKey)
-	}
-	return text, err
+	return text, writeCard(text, m.Card)
 }
 
 func decodeMeta(text map[string]string) (m Meta, err error) {
@@ -133,6 +125,14 @@ func ReadMeta(f io.ReaderAt, size int64) (h *safetensors.Header, m Meta, err err
 	}
 	m.Card, err = card.Read(h.Meta)
 	return h, m, err
+}
+
+// About is ReadMeta for a path.
+func About(path string) (Meta, error) {
+	return WithFile(path, func(f io.ReaderAt, size int64) (Meta, error) {
+		_, m, err := ReadMeta(f, size)
+		return m, err
+	})
 }
 
 // CheckSeal returns an error if the header has changed since it was written.

@@ -185,6 +185,7 @@ class Model:
     def state_dict(self, module: "torch.nn.Module | None" = None, **flags: Any) -> dict[str, "torch.Tensor"]:
         """Returns the weights for `load_state_dict` of the PyTorch module that they were trained from.
 
+        The last layer includes the model's thresholds and temperature, so the module decides as the model does.
         A model file or another process's job does not know that module's unused and unusual tensors. If keys are
         missing for that reason, pass the module.
         """
@@ -198,10 +199,11 @@ class Model:
             return _module.state_dict(file, template)
 
     def calibrate(self, out: StrPath | None = None, **flags: Any) -> Record:
-        """Writes a calibrated copy, as `model calibrate` does. `convoy.open(result.file)` opens it.
+        """Calibrates a run's model, as `model calibrate` does. Its other methods then use the calibration.
 
+        `out` also exports the result. A file or a cluster's job needs it, and `convoy.open(result.file)` opens it.
         For two classes, `sensitivity=0.95` chooses a threshold for the `positive` class, and `threshold=` sets one.
-        The copy of a regression model only marks unfamiliar images.
+        A regression model only learns to mark unfamiliar images.
         """
         flags = self._flags | flags | {"out": out and os.path.abspath(out)}
         with _handover.on_disk(flags, model=self._targets, reader=Reader(self._card)) as plain:

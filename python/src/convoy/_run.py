@@ -12,7 +12,7 @@ from ._flags import StrPath
 from ._model import Model, version_of
 from ._progress import Progress, in_notebook, muted
 from ._records import Caution, Field, Rates, Record, Table, wrap
-from ._results import Evaluation, Picture, draw
+from ._results import Picture, draw
 
 if TYPE_CHECKING:
     import torch
@@ -50,8 +50,6 @@ class Run(Record, Model):
     def __init__(self, folder: StrPath, flags: Mapping[str, Any] | None = None) -> None:
         Model.__init__(self, folder, flags)
         Record.__init__(self, {})
-        self._calibrated: str | None = None  # in the folder, as the program reports it
-        self._unreported: dict[bool, str] = {}  # the last calibration, by the value of --best
         self._version: Hashable = None
         self._draws: list[str] | None = None  # if this process has trained the run
         self._read_status()
@@ -97,37 +95,17 @@ class Run(Record, Model):
         """Draws the training curves, as `job plot` does."""
         return draw("job plot", self._source, flags=flags)
 
-    def calibrate(self, out: StrPath | None = None, **flags: Any) -> Record:
-        """Calibrates the model, as `model calibrate` does. From then on the run's methods use the calibration."""
-        result = super().calibrate(out, **flags)
-        best = bool((self._flags | flags).get("best"))
-        if result.file.endswith(".safetensors"):
-            self._unreported = {best: result.file} if out or best else {}
-        return result
-
-    def evaluate(self, **flags: Any) -> Evaluation:
-        """Computes the metrics, each class's scores and the worst mistakes, as `model eval` does."""
-        network, flags = self._target(flags)
-        outside = not Path(network).is_relative_to(self.path)
-        own_data = flags.get("data") is None and not flags.get("data_dir")
-        if outside and own_data and any(self.path.glob("data/manifests/*")):
-            flags["data"] = self.path / "data"  # only a file in the run's folder finds the run's images
-        return Model(network).evaluate(**flags)
-
     def _read_status(self) -> None:
         version = version_of(self._source)
         status: dict[str, Any] = _child.call("job status", self._source, flags={})
         if status.get("digest") != self.digest or not self._fields:  # another run, or one that has advanced
-            self._fields, self._unreported = status, {}
-        self._calibrated, self._version = status.get("calibrated_file"), version
+            self._fields = status
+        self._version = version
 
     def _target(self, flags: Mapping[str, Any]) -> tuple[str, dict[str, Any]]:
         if version_of(self._source) != self._version:
             self._read_status()
-        folder, flags = super()._target(flags)
-        best = bool(flags.get("best"))
-        calibrated = self._unreported.get(best) or (None if best else self._calibrated)
-        return (calibrated, flags | {"best": None}) if calibrated else (folder, flags)
+        return super()._target(flags)
 
     def _summary(self) -> dict[str, Any]:
         folds = self.cross_validation._summary() if self.cross_validation else {}

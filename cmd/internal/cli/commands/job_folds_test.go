@@ -103,12 +103,11 @@ func wantResult(t *testing.T, id, at string, local runs.Result) {
 	if table := wantAll(t, 0, "job compare local "+id+at, "pooled accuracy", "interval"); strings.Count(table, accuracy) < 2 {
 		t.Errorf("want %s twice:\n%s", accuracy, table)
 	}
-	wantAll(t, 0, "model predict "+id+" set/dark/0.pgm"+at, "not calibrated", "coordinator job model "+id)
-	wantAll(t, 0, "job model "+id+" -o m.safetensors --overwrite"+at, "the labels that may be wrong: ", "m-calibrated.safetensors")
-	if !bytes.Equal(contentOf(t, "m-calibrated.safetensors"), contentOf(t, local.CrossValidation.CalibratedFile)) {
+	wantAll(t, 0, "model predict "+id+" set/dark/0.pgm -o csv"+at, "unfamiliar,distance")
+	wantAll(t, 0, "job model "+id+" -o m.safetensors --overwrite"+at, "the labels that may be wrong: ")
+	if !bytes.Equal(contentOf(t, "m.safetensors"), contentOf(t, local.ModelFile)) {
 		t.Error("the calibrated model is not that of train")
 	}
-	must(t, os.Remove("m-calibrated.safetensors"))
 }
 
 func TestACancelledCrossValidationLeavesNothing(t *testing.T) {

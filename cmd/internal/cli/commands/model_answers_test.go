@@ -87,22 +87,26 @@ func TestAThresholdDecides(t *testing.T) {
 	}
 	wantAll(t, 0, fmt.Sprint("model calibrate run --positive ill --threshold ", threshold), "ill if its probability is above")
 	check(file, threshold)
-	check("run", 0.5)
+	check("run", threshold)
+	must(t, os.WriteFile("copy.safetensors", contentOf(t, "run/model.safetensors"), 0o600))
+	check("copy.safetensors", threshold)
 	wantAll(t, 0, "model predict "+file+" set --sort-into sorted", "180  ill")
-	wantServed(t, file, "/predict", lists.Find(plain, func(p modelcmd.PredictionJSON) bool { return illness(p) == sorted[20] }).Image, `[{"label":"ill"`)
+	wantServed(t, "run", "/predict", lists.Find(plain, func(p modelcmd.PredictionJSON) bool { return illness(p) == sorted[20] }).Image, `[{"label":"ill"`)
 	if n := evaluationOf(t, file, "--split", "all").Classes[0].Predicted; n != 180 {
 		t.Errorf("eval finds %d ill images, want 180", n)
 	}
 	wantAll(t, 0, "model calibrate run --positive well", "kept the threshold", "temperature")
-	wantAll(t, 0, "model export "+file+" -o model.onnx", "output labels")
+	wantAll(t, 0, "model export run -o model.onnx", "")
+	wantAll(t, 0, "model export run -o model.safetensors", "")
+	check("model.safetensors", threshold)
 	check("model.onnx", threshold)
 
 	wantAll(t, 0, "model calibrate run --threshold 0.3", "kept the calibration", "well if its probability is above 30.0 %")
 	wantAll(t, 0, "model calibrate run --sensitivity 0.8 -o json", "sensitivity_interval", "few_positives")
 	says(t, 0, "model calibrate run --sensitivity 0.8 --overwrite", "report.html does not show this threshold")
-	for name, first := range map[string]string{"run": "Result\n", "run/calibrated.safetensors": "Result at the threshold"} {
+	for _, name := range []string{"run", file} {
 		command(t, "job", "report", name, "-o", "run/report.html", "--overwrite")
-		for _, want := range []string{first, "well if its probability is above", "chosen for a sensitivity of 80 %", "threshold was chosen on"} {
+		for _, want := range []string{"Result at the threshold", "well if its probability is above", "chosen for a sensitivity of 80 %", "threshold was chosen on"} {
 			if !strings.Contains(string(contentOf(t, "run/report.html")), want) {
 				t.Errorf("the report of %s lacks %q", name, want)
 			}
@@ -112,6 +116,7 @@ func TestAThresholdDecides(t *testing.T) {
 	wantAll(t, 0, "model eval "+file+" -o json", "chose_threshold")
 	wantAll(t, 0, "model calibrate run --threshold 0.5", "the more probable class")
 	check(file, 0.5)
+	check("run/model.safetensors", 0.5)
 }
 
 func TestFoldsChooseTheThresholdOfTwoClasses(t *testing.T) {
@@ -128,7 +133,7 @@ func TestFoldsChooseTheThresholdOfTwoClasses(t *testing.T) {
 func TestHeldOutImagesChooseTheThresholdsOfLabels(t *testing.T) {
 	writeLevels(t, "labels", func(level, noise int) string { return illIfDark(level, noise) + text.If(noise < 40, "|rare") })
 	wantAll(t, 0, trainLevels+"--folds 2", "")
-	if printed := wantAll(t, 0, "model predict run/calibrated.safetensors set/0.pgm", ""); strings.Contains(printed, "all thresholds") {
+	if printed := wantAll(t, 0, "model predict run set/0.pgm", ""); strings.Contains(printed, "all thresholds") {
 		t.Errorf("the folds have chosen no thresholds:\n%s", printed)
 	}
 	if a, b := evaluationOf(t, "run"), evaluationOf(t, "run/calibrated.safetensors"); !reflect.DeepEqual(a.PooledMetrics, b.PooledMetrics) {

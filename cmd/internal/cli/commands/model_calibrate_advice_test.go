@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/test/skip"
 )
@@ -50,14 +51,12 @@ func amongFoldSets(t *testing.T) {
 func TestAdviceAfterFoldsCalibrates(t *testing.T) {
 	skip.Long(t)
 	amongFoldSets(t)
-	wantAll(t, 0, "train --job job.yaml --threads 1 --out cv", "calibrated.safetensors")
+	wantAll(t, 0, "train --job job.yaml --threads 1 --out cv", "calibrated")
 	written, err := os.ReadFile("cv/calibrated.safetensors")
 	must(t, err)
 
 	must(t, os.Remove("cv/calibrated.safetensors"))
-	if printed := wantAll(t, 0, "train --resume cv", "the file is missing"); strings.Contains(printed, "calibrated.safetensors") {
-		t.Errorf("the result names a deleted file:\n%s", printed)
-	}
+	wantCalibrated(t, "cv")
 	wantAll(t, 2, "model calibrate cv --accept 0.9", "leave out --accept")
 	wantAll(t, 0, adviceIn(t, wantAll(t, 2, "model predict cv/calibrated.safetensors new", "does not exist"), 1)[0], "24 held-out images")
 	if again, err := os.ReadFile("cv/calibrated.safetensors"); err != nil || !bytes.Equal(again, written) {
@@ -76,7 +75,7 @@ func TestAdviceAfterFoldsCalibrates(t *testing.T) {
 	wantAll(t, 0, advice[1]+" --threads 1 --out again", "")
 	wantCalibrated(t, "again/calibrated.safetensors")
 
-	command(t, "model", "export", "cv", "-o", "alone.safetensors")
+	must(t, runmodel.CopyWithCard("alone.safetensors", "cv/model.safetensors", nil, 0o600))
 	wantAll(t, 2, "model calibrate alone.safetensors --data new -o other.safetensors", "or add --accept 1")
 	wantAll(t, 2, "model calibrate alone.safetensors --data set -o other.safetensors", "--data FOLDER --accept 1")
 	wantAll(t, 0, adviceIn(t, wantAll(t, 2, "model calibrate alone.safetensors -o other.safetensors", ""), 1)[0], "fitted on")
@@ -104,8 +103,8 @@ func TestAdviceForAClustersFoldsCalibrates(t *testing.T) {
 	wantCalibrated(t, "folds.safetensors")
 	wantAll(t, 0, "model calibrate cv --positive dark --sensitivity 0.9 -o folds.safetensors"+at, "of 12 dark images")
 	wantAll(t, 0, "model calibrate cv -o folds.safetensors"+at, "kept the threshold")
-	wantAll(t, 0, "model calibrate cv --positive dark --threshold 0.2 -o given.safetensors"+at, "kept the calibration of the folds")
-	wantAll(t, 0, adviceIn(t, wantAll(t, 0, "model predict cv new --sort-into sorted"+at, "cannot tell"), 1)[0]+at, "calibrated")
+	wantAll(t, 0, "model calibrate cv --positive dark --threshold 0.2 -o given.safetensors"+at, "kept the calibration of cv")
+	wantAll(t, 0, "model predict cv new -o csv"+at, "unfamiliar,distance")
 }
 
 func TestNextStepsReviewAndCompare(t *testing.T) {

@@ -3,15 +3,20 @@
 package commands
 
 import (
+	"bytes"
 	"os"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"convoy/infer"
 	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/test/skip"
+	"convoy/weights"
 )
 
 // kindsIn returns the kinds of those cautions in a command's JSON that are about its model.
@@ -39,24 +44,40 @@ func TestEachUseOfAnUnfinishedModelSaysSo(t *testing.T) {
 	const image, unfinished = " set/red/0.png", "The training of this model is unfinished"
 	for _, line := range []string{
 		"model predict run" + image, "model embed run --out e.npy" + image, "model explain run --out map.png" + image, "model features run --filters --out f.png",
-		"model export run --out half.onnx", "model eval run", "model compare run run --data set", "model calibrate run", "job model run --out half.safetensors",
+		"model eval run", "model compare run run --data set", "model calibrate run", "job model run --out half.safetensors",
 		"model predict run/calibrated.safetensors" + image,
 	} {
 		says(t, 0, line, unfinished, "coordinator train --resume run")
 	}
+	for _, line := range []string{"model export run", "model export run/calibrated.safetensors", "model calibrate run"} {
+		says(t, 2, line+" --out half.onnx", "unfinished", "coordinator train --resume run")
+	}
+	says(t, 2, "model serve run --listen 127.0.0.1:0", "unfinished", "name their checkpoint run/jobs/")
+	if _, err := infer.Open("run", infer.Options{}); err == nil || !strings.Contains(err.Error(), "unfinished") {
+		t.Errorf("package infer opens the unfinished run: %v", err)
+	}
+	if _, _, err := weights.Export("run", weights.ONNX, nil); err == nil || !strings.Contains(err.Error(), "unfinished") {
+		t.Errorf("package weights exports the unfinished run: %v", err)
+	}
+	job, err := rundir.OnlyJob("run")
+	must(t, err)
+	says(t, 0, "model export "+rundir.NewestState("run", job)+" --out half.onnx", unfinished)
+	says(t, 0, "model calibrate run --positive red --sensitivity 0.9")
 	says(t, 0, "model predict half.onnx"+image, unfinished)
-	says(t, 0, "train --data set --weights run --epochs 1 --out next", "The initial weights: "+unfinished)
+	says(t, 0, "train --data set --weights run --epochs 1 --validation 0.5 --out next", "The initial weights: "+unfinished)
 	says(t, 0, "train --data set --teacher run --epochs 1 --out student"+onColours, "The teacher: "+unfinished)
 	wantKinds(t, "model eval next")
 
 	says(t, 0, "train --resume run")
 	says(t, 0, "model predict run"+image, "belongs to other weights", "coordinator model calibrate run")
 	says(t, 0, "model predict run/calibrated.safetensors"+image, "its run has trained on since")
-	wantKinds(t, "model export run/calibrated.safetensors --out stale.onnx", cautions.StaleCalibration)
-	wantKinds(t, "model explain stale.onnx --overwrite --out map.png"+image, cautions.StaleCalibration)
-	wantKinds(t, "model export run --out whole.onnx", cautions.StaleCalibration)
+	says(t, 2, "model export run/calibrated.safetensors --out stale.onnx", "its run has trained on since")
+	says(t, 2, "model export run --out whole.onnx", "belongs to other weights", "name their checkpoint run/model.safetensors")
+	wantKinds(t, "model export run/model.safetensors --out whole.onnx", cautions.StaleCalibration)
 	wantKinds(t, "model explain whole.onnx --overwrite --out map.png"+image)
-	wantKinds(t, "model calibrate run")
+	says(t, 0, "model calibrate run", "the same aim", "red if its probability is above")
+	says(t, 0, "model calibrate run --best")
+	wantKinds(t, "model export run --out final.onnx")
 	for _, name := range []string{"run", "run --best", "run/best.safetensors", "run/calibrated.safetensors"} {
 		wantKinds(t, "model eval "+name)
 	}
@@ -89,35 +110,114 @@ func TestAnUpdateNamesTheClassesThatItLacks(t *testing.T) {
 	s.logged(t, "replaced the model")
 }
 
-// The advice must work as it is printed, also if the update holds out too few images.
-func TestAnUpdateSaysHowToRestoreItsSensitivity(t *testing.T) {
-	skip.Long(t)
+// wantSensitivity checks that a model's file has a threshold for the class red, which was chosen for a sensitivity.
+// With 0 it must have none.
+func wantSensitivity(t *testing.T, file string, want float64) {
+	t.Helper()
+	must(t, os.WriteFile("copied.safetensors", contentOf(t, file), 0o600)) // outside its run
+	m, err := scoring.Open("copied.safetensors")
+	must(t, err)
+	if m.WantedSensitivity() != want || strings.HasPrefix(m.Rule(), "red if") != (want != 0) {
+		t.Errorf("%s answers %q for the sensitivity %v, want %v", file, m.Rule(), m.WantedSensitivity(), want)
+	}
+}
+
+// trainScreening trains the run "first", with a threshold for a sensitivity of 0.9.
+func trainScreening(t *testing.T) {
 	t.Chdir(t.TempDir())
 	addPhotos(t, "old", 0, 40, 1, "red", "green")
 	addPhotos(t, "new", 100, 140, 1, "red", "green")
-	addPhotos(t, "fresh", 200, 220, 1, "red", "green")
 	says(t, 0, "train --data old --epochs 2 --out first"+onColours)
 	says(t, 0, "model calibrate first --positive red --sensitivity 0.9")
+}
 
-	for _, c := range []struct{ run, flags, advice string }{
-		{"many", "--weights first --validation 0.5", "model calibrate many --positive red --sensitivity 0.9"},
-		{"few", "--weights first/calibrated.safetensors --validation 0.1", "model calibrate few --positive red --sensitivity 0.9 --data FOLDER"},
+func TestAnUpdateKeepsItsSensitivity(t *testing.T) {
+	skip.Long(t)
+	trainScreening(t)
+	const update = "train --epochs 1 --threads 1 --data new "
+	must(t, os.WriteFile("sweep.yaml", []byte("model: {weights: first}\ndata: {dir: new, validation: 0.5}\nepochs: 1\nsweep:\n  parameters:\n    optimizer.lr: [0.01, 0.001]\n"), 0o600))
+	for run, line := range map[string]string{
+		"second":    update + "--weights first --validation 0.5",
+		"from-file": update + "--weights first/calibrated.safetensors --validation 0.5",
+		"longer":    "train --resume first --epochs 3",
+		"sweep":     "train --sweep sweep.yaml --threads 1",
 	} {
-		for _, line := range []string{"train --data new --epochs 1 --out " + c.run + " " + c.flags, "model predict " + c.run + " new/red/100.png", "model compare first/calibrated.safetensors " + c.run + " --data fresh"} {
-			says(t, 0, line, "for a sensitivity of 90 %", "coordinator "+c.advice+"`")
-		}
-		wantKinds(t, strings.Replace(c.advice, "FOLDER", "fresh", 1))
-		wantKinds(t, "model eval "+c.run)
-		says(t, 0, "model compare first "+c.run+" --data fresh", "old model: It is compared without a threshold", "new model: It is compared without a threshold")
+		says(t, 0, line+" --out "+run)
+		wantSensitivity(t, run+"/model.safetensors", 0.9)
+		wantKinds(t, "model eval "+run)
 	}
+	says(t, 0, "train --resume second", "red if its probability is above")
+	says(t, 0, "model eval second --split val", "threshold was chosen on")
+	says(t, 0, "model calibrate second", "kept the threshold")
+	wantSensitivity(t, "second/model.safetensors", 0.9)
+	says(t, 0, "model calibrate second --threshold 0.5")
+	wantSensitivity(t, "second/model.safetensors", 0)
+	says(t, 0, update+"--weights second --out third")
+	wantSensitivity(t, "third/model.safetensors", 0)
 
-	says(t, 0, "train --data new --epochs 1 --out plain --weights first --validation 0.5")
-	wantKinds(t, "model calibrate plain", cautions.LostThreshold)
-	wantKinds(t, "model eval plain/calibrated.safetensors", cautions.LostThreshold)
-	says(t, 0, "model export plain --out plain.onnx")
-	says(t, 0, "model compare first/calibrated.safetensors plain.onnx --data fresh", "model calibrate RUN --positive", "RUN stands for")
-	wantKinds(t, "model calibrate plain --positive red --threshold 0.5")
-	wantKinds(t, "model eval plain")
+	says(t, 0, "model calibrate second --threshold 0.2")
+	says(t, 0, update+"--weights second --out fixed", "red if its probability is above 20.0 %")
+}
+
+func TestAnUpdateStopsIfItCannotKeepItsSensitivity(t *testing.T) {
+	skip.Long(t)
+	trainScreening(t)
+	addPhotos(t, "more", 200, 240, 1, "red", "green", "blue")
+	const update, drop = "train --epochs 1 --threads 1 --weights first ", "--set decision.threshold=0.5"
+	for flags, cause := range map[string]string{
+		"--data new --validation 0.1":                  `with 9 of "red"`,
+		"--data more":                                  "only a single-label model of two classes",
+		"--data new --validation 0.5 --positive green": "positive class is",
+	} {
+		says(t, 2, update+flags+" --out refused", cause, drop)
+		if rundir.Exists("refused/model.safetensors") {
+			t.Fatalf("%s has trained", flags)
+		}
+	}
+	says(t, 0, update+"--data more --out three "+drop)
+	wantKinds(t, "model eval three")
+	says(t, 0, update+"--data new --validation 0.5 --out lower --set decision.sensitivity=0.8")
+	wantSensitivity(t, "lower/model.safetensors", 0.8)
+	says(t, 0, "model compare first three --data more", "The new one has no threshold")
+}
+
+func TestAnUpdateOnAClusterKeepsItsSensitivity(t *testing.T) {
+	skip.Long(t)
+	address, natsURL := served(t)
+	startWorker(t, address, natsURL)
+	trainScreening(t)
+	const settings = " --data new --weights first --validation 0.5 --epochs 1 --set name=update"
+	at := " --addr " + address
+	says(t, 0, "job submit --out remote.safetensors"+settings+at)
+	says(t, 0, "train --out local"+settings)
+	if !bytes.Equal(contentOf(t, "remote.safetensors"), contentOf(t, "local/model.safetensors")) {
+		t.Error("the cluster's model is not that of train")
+	}
+	wantSensitivity(t, "remote.safetensors", 0.9)
+	says(t, 0, "model export update --out exported.safetensors"+at)
+	wantSensitivity(t, "exported.safetensors", 0.9)
+	says(t, 0, "job report update --out report.html"+at)
+	if !bytes.Contains(contentOf(t, "report.html"), []byte("chosen for a sensitivity of 90 %")) {
+		t.Error("the job's report has no threshold")
+	}
+}
+
+func TestAReloadSaysWhetherTheModelHasChanged(t *testing.T) {
+	skip.Long(t)
+	trainScreening(t)
+	s := serveModel(t, "first")
+	reload := func(want string) {
+		t.Helper()
+		must(t, s.Process.Signal(syscall.SIGHUP))
+		if line := s.logged(t, `"path":"first"`); !strings.Contains(line, want) {
+			t.Errorf("the log has %s, want %q", line, want)
+		}
+	}
+	reload("the model is unchanged")
+	says(t, 0, "model calibrate first --threshold 0.01")
+	reload("replaced the model")
+	must(t, os.Remove("first/result.json"))
+	reload("kept the previous model")
 }
 
 func TestTheFilesOfASweepBelongToItsTrials(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"convoy/cmd/internal/cli/launcher"
-	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -151,7 +151,7 @@ func (o *owner) beat(signalled, owning context.Context, lose context.CancelCause
 // the file server may not know that yet.
 func (o *owner) awaitLock(ctx context.Context, died bool) error {
 	for begun, told := time.Now(), false; ; {
-		unlock, err := rundir.LockFolder(o.Dir)
+		unlock, err := folderlock.Take(o.Dir)
 		switch waited := time.Since(begun); {
 		case err == nil:
 			return unlock()

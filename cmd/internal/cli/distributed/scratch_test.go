@@ -12,6 +12,7 @@ import (
 	"convoy/cmd/internal/cli/launcher"
 	"convoy/digest"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/system/disk"
 )
 
@@ -82,7 +83,7 @@ func TestOnlyDeadReplicasAreRemoved(t *testing.T) {
 	t.Setenv("TMPDIR", tmp)
 	folder := func(of launcher.Task, name string) (string, func() error) {
 		dir := filepath.Join(tmp, replicaPrefix(of)+name)
-		unlock, err := rundir.LockFolder(dir)
+		unlock, err := folderlock.Take(dir)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,10 +8,8 @@ import (
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
-	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
-	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -46,10 +44,8 @@ func FoldFileRows(j *runs.CrossValidationJSON) [][]string {
 	if j == nil || j.SuspectsFile == "" {
 		return nil
 	}
-	calibrated := layout.Whole(j.CalibratedFile)
-	if j.CalibratedFile == "" && j.Temperature != 0 {
-		calibrated = "the file is missing: `" + platform.Coordinator("model", "calibrate", platform.Operand(filepath.Dir(j.SuspectsFile))) + "` writes it again"
-	} else if j.CalibratedFile == "" {
+	calibrated := "yes"
+	if j.Temperature == 0 {
 		calibrated = fmt.Sprintf("no: that needs %d images", scoring.FewestToCalibrate)
 	}
 	suspects := []string{"suspect labels", fmt.Sprintf("%d, likeliest first in %s; %s shows them", j.Suspects, printable.Text(j.SuspectsFile), filepath.Base(j.SuspectsPicture))}

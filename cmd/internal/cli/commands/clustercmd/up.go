@@ -20,7 +20,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/lab/local"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -75,7 +75,7 @@ func (f *upFlags) run(c *cobra.Command, r *remote.Flags) (err error) {
 		return err
 	}
 	defer func() { _ = l.Close() }() // Forward may have closed it
-	unlock, err := rundir.LockFolder(f.store)
+	unlock, err := folderlock.Take(f.store)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,8 +16,6 @@ import (
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/crossval"
-	"convoy/internal/evaluate/runmodel"
-	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
@@ -80,29 +77,13 @@ func claimSuspects(c *cobra.Command, model *outfile.File) (files suspectFiles, _
 	return suspectFiles{table, picture}, err
 }
 
-// deliverFolds writes the calibrated model of a cluster's finished cross-validation, and its suspects.
-// Without a calibration the model is the checkpoint.
-func deliverFolds(c *cobra.Command, from runs.Reader, id string, model *outfile.File, suspects suspectFiles) error {
-	s, err := from.Status(c.Context(), id)
-	if err != nil {
-		return err
+// deliver writes the suspects of a cluster's finished cross-validation. It does nothing without files.
+func (suspects suspectFiles) deliver(c *cobra.Command, from runs.Reader, s *api.JobStatus) error {
+	if suspects == nil {
+		return nil
 	}
 	h, err := heldOut(c.Context(), c, from, s)
 	if err != nil {
-		return err
-	}
-	err = model.Fill(func(to *os.File) error {
-		if _, err := from.WriteModel(c.Context(), id, false, to); err != nil {
-			return err
-		}
-		content, err := runmodel.CalibratedModel(h, to.Name())
-		if content == nil || err != nil {
-			return err
-		}
-		_, err = to.WriteAt(content, 0)
-		return errors.Join(err, to.Truncate(int64(len(content))))
-	})
-	if err != nil || suspects == nil {
 		return err
 	}
 	return suspects.write(c, from, s, h)
@@ -132,44 +113,14 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 	return outfile.CopyLabels(c, filepath.Join(scratch, crossval.LabelTable), filepath.Join(filepath.Dir(suspects[0].Path), crossval.LabelTable))
 }
 
-// besideCheckpoint adds the files of a cluster's finished cross-validation to its downloaded
-// checkpoint. It returns the path of the calibrated model, or "" for other jobs.
-func besideCheckpoint(c *cobra.Command, run runs.Run, s *api.JobStatus, checkpoint *outfile.File) (string, error) {
-	_, local := run.Reader().(*runs.Folders)
-	if _, is := runs.CrossValidated(s); !is || local || s.GetPhase() != api.Phase_PHASE_FINISHED || outfile.IsStream(c, checkpoint.Path) {
-		return "", nil
+// besideModel adds the suspects of a cluster's finished cross-validation to its downloaded model.
+func besideModel(c *cobra.Command, run runs.Run, s *api.JobStatus, model *outfile.File) error {
+	if _, is := runs.CrossValidated(s); !is || runs.AsLocal(run) != nil || s.GetPhase() != api.Phase_PHASE_FINISHED {
+		return nil
 	}
-	h, err := heldOut(c.Context(), c, run.Reader(), s)
+	suspects, err := claimSuspects(c, model)
 	if err != nil {
-		return "", err
+		return err
 	}
-	calibrated, err := writeCalibrated(c, h, checkpoint.Path)
-	if err != nil {
-		return "", err
-	}
-	suspects, err := claimSuspects(c, checkpoint)
-	if err != nil {
-		return calibrated, err
-	}
-	if err := suspects.write(c, run.Reader(), s, h); err != nil { // they need the data set, which may be gone
-		return calibrated, fmt.Errorf("the labels that may be wrong: %w", err)
-	}
-	return calibrated, nil
-}
-
-// writeCalibrated writes the calibrated model beside a checkpoint, and returns its path. That is "" if the
-// examples were too few for a calibration.
-func writeCalibrated(c *cobra.Command, h *crossval.HeldOut, checkpoint string) (string, error) {
-	content, err := runmodel.CalibratedModel(h, checkpoint)
-	if content == nil || err != nil {
-		return "", err
-	}
-	model, err := outfile.Claim(c, strings.TrimSuffix(checkpoint, ".safetensors")+"-"+rundir.Calibrated, outfile.Export)
-	if err != nil {
-		return "", err
-	}
-	if earlier, err := scoring.Open(model.Path); err == nil && earlier.Rule() != "" {
-		cli.Warn(c, platform.Quote(model.Path)+" loses its decision threshold: set it again with `coordinator model calibrate`")
-	}
-	return model.Path, model.Write(content)
+	return suspects.deliver(c, run.Reader(), s)
 }

@@ -1,8 +1,6 @@
 package jobcmd
 
 import (
-	"os"
-
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
@@ -15,7 +13,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
-	"convoy/internal/text/printable"
+	"convoy/internal/text"
 )
 
 func modelCommand(r *remote.Flags) *cobra.Command {
@@ -25,10 +23,11 @@ func modelCommand(r *remote.Flags) *cobra.Command {
 		Use:   "model JOB|SWEEP|RUN",
 		Short: "Save a job's newest or best checkpoint",
 		Long: `Downloads the newest recorded checkpoint of a job to a safetensors file, or
-copies that of a run. The file appears only once it is complete and checked.
-With --best it is the checkpoint of the best epoch so far. Without --out it
-replaces only an earlier checkpoint of the same job. For a cluster's job with
---folds, the calibrated model and the suspect labels are written beside it.`,
+copies that of a run. The file includes the model's calibration and its decision
+threshold. It appears only once it is complete and checked. With --best it is
+the checkpoint of the best epoch so far. Without --out it replaces only an
+earlier checkpoint of the same job. For a cluster's job with --folds, the
+suspect labels are written beside it.`,
 		Example: "  coordinator job model lenet-relu-k3v9qa -o model.safetensors",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -65,23 +64,17 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	if err != nil {
 		return err
 	}
-	err = file.Fill(func(f *os.File) (err error) {
-		s, err = run.WriteModel(c.Context(), best, f)
-		return err
-	})
+	saved, err := writeModel(c, run, best, file)
 	if cutOff(err) && !runs.IsFolder(run.ID()) {
 		return again.undelivered(c, err)
 	} else if err != nil {
 		return err
 	}
-	calibrated := runs.CalibratedFile(c.Context(), run, best)
-	if calibrated == "" && !best {
-		if calibrated, err = besideCheckpoint(c, run, s, file); err != nil {
-			cli.Warn(c, "the checkpoint is saved, but not all results of its folds: "+err.Error())
+	s = saved.status
+	if !best {
+		if err := besideModel(c, run, s, file); err != nil { // they need the data set, which may be gone
+			cli.Warn(c, "the model is saved, but not the labels that may be wrong: "+err.Error())
 		}
-	}
-	if calibrated != "" {
-		cli.Note(c, "a checkpoint has no calibration: the calibrated model is "+printable.Text(calibrated))
 	}
 	var found []cautions.Caution
 	if !outfile.IsStream(c, file.Path) {
@@ -90,8 +83,8 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 		}
 	}
 	cli.Warn(c, lists.Map(found, func(caution cautions.Caution) string { return caution.Text })...)
-	step, sum := s.Checkpoint(best)
-	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), sum, calibrated, found}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), sum)
+	step, _ := s.Checkpoint(best)
+	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), saved.sha256, text.If(saved.calibrated, out.Path), found}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), saved.sha256)
 }
 
 // DownloadJSON is what `job model -o json` prints.
@@ -102,6 +95,6 @@ type DownloadJSON struct {
 	Steps  uint64 `json:"steps"`
 	SHA256 string `json:"checkpoint_sha256"`
 
-	CalibratedFile string             `json:"calibrated_file,omitempty"`
+	CalibratedFile string             `json:"calibrated_file,omitempty"` // File, if the model is calibrated
 	Cautions       []cautions.Caution `json:"cautions,omitempty"`
 }

@@ -28,10 +28,9 @@ func reportCommand(r *remote.Flags) *cobra.Command {
 misclassified examples, pictures of the network, settings, log and the end of
 the ledger. It opens without a server.
 
-If the run's calibrated file has a decision threshold, the report adds the
-sensitivity and the specificity at that threshold. Name the file instead of the
-run to get a report that begins with them.`,
-		Example: "  coordinator job report runs/lenet-relu-1 -o run.html\n  coordinator job report runs/skin/calibrated.safetensors -o skin.html",
+If the model has a decision threshold, the report begins with the sensitivity
+and the specificity at that threshold.`,
+		Example: "  coordinator job report runs/lenet-relu-1 -o run.html",
 		Args:    cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := outfile.FormatOf(c, out.Path, "html"); err != nil {

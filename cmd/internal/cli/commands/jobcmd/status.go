@@ -24,6 +24,7 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/runs"
+	"convoy/internal/system/platform"
 	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
@@ -77,7 +78,7 @@ func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStat
 	}
 	out.Printf("%s", cautions.Remarks(j.Advice, j.Cautions))
 	if calibrated != "" {
-		cli.Note(c, "the calibrated model is "+printable.Text(calibrated))
+		cli.Note(c, "the model is calibrated, and these are the figures of its training: `"+platform.Coordinator("model", "eval", platform.Operand(s.GetJob()))+"` shows those with the calibration")
 	}
 	return out.Err
 }

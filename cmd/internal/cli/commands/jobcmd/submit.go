@@ -149,7 +149,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		if err := f.show(c, r, cl, in, s); err != nil || model == nil {
 			return err
 		}
-		return fetchModel(c, cl, in.Recipe, s.GetJob(), model, suspects)
+		return fetchModel(c, cl, s.GetJob(), model, suspects)
 	})
 }
 
@@ -172,14 +172,13 @@ func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (prepa
 
 // fetchModel downloads the model of a finished job. It reports on stderr, since stdout has the
 // job's status.
-func fetchModel(c *cobra.Command, cl *client.Client, r job.Recipe, id string, model *outfile.File, suspects suspectFiles) (err error) {
-	if r.CrossValidates() {
-		err = deliverFolds(c, cl, id, model, suspects)
-	} else {
-		err = model.Fill(func(to *os.File) error {
-			_, err := cl.WriteModel(c.Context(), id, false, to)
-			return err
-		})
+func fetchModel(c *cobra.Command, cl *client.Client, id string, model *outfile.File, suspects suspectFiles) error {
+	s, err := cl.Status(c.Context(), id)
+	if err == nil {
+		_, err = writeModel(c, runs.RunOf(c.Context(), cl, s), false, model)
+	}
+	if err == nil {
+		err = suspects.deliver(c, cl, s)
 	}
 	if err != nil {
 		return savedAs(c, id, model.Path).undelivered(c, err)

@@ -44,7 +44,10 @@ func printCalibration(w io.Writer, r *evaluate.Calibration) error {
 	}
 	rows = append(rows, decisionRows(r)...)
 	out := cli.Printer{To: w}
-	out.Pairs(append(rows, []string{"model", fmt.Sprintf("%s, %s", r.File, host.Bytes(int64(r.Bytes)))}))
+	if r.Run != "" {
+		rows = append(rows, []string{"model", printable.Text(r.Run)})
+	}
+	out.Pairs(append(rows, []string{"export", fmt.Sprintf("%s, %s", r.File, host.Bytes(int64(r.Bytes)))}))
 	out.Printf("%s", cautions.Remarks("", r.Cautions))
 	return out.Err
 }
@@ -62,42 +65,36 @@ func decisionRows(r *evaluate.Calibration) [][]string {
 	return append(rows, r.Detection.Rows()...)
 }
 
-// suggest prints the commands that use a new calibrated file. They go to stderr, because programs may
+// suggest prints the commands that use the calibrated model. They go to stderr, because programs may
 // read the result.
-func (f *calibrateFlags) suggest(c *cobra.Command, m evaluate.Model, file, format string) {
-	name, found := m.Name, isFound(m, file)
-	if !found {
-		note(c, "commands that are given "+platform.Quote(name)+" do not know of this file, nor does the web UI: always name the file")
+func (f *calibrateFlags) suggest(c *cobra.Command, m evaluate.Model, r *evaluate.Calibration, format string) {
+	if r.Run == "" && m.Run != nil && !runs.IsFile(m.Name) {
+		note(c, platform.Quote(m.Name)+" keeps its model as it was: name "+platform.Quote(r.File)+" to use this calibration")
 	}
-	if report := filepath.Join(name, rundir.Report); found && m.Network.Threshold() != nil && rundir.Exists(report) {
-		again := []string{"job", "report", platform.Operand(file), "-o", platform.Operand(report), "--overwrite"}
+	if report := filepath.Join(r.Run, rundir.Report); r.Run != "" && !f.best && m.Network.Threshold() != nil && rundir.Exists(report) {
+		again := []string{"job", "report", platform.Operand(r.Run), "-o", platform.Operand(report)}
 		note(c, platform.Quote(report)+" does not show this threshold: `"+platform.Coordinator(again...)+"` writes it again")
 	}
 	if f.out.Output == cli.JSON {
 		return
 	}
+	model, stem := r.File, strings.TrimSuffix(r.File, filepath.Ext(r.File))
+	if r.Run != "" {
+		stem, _ = filepath.Abs(r.Run) // "." has no name of its own
+	}
+	byName := r.Run != "" && !f.best
+	if byName {
+		model = r.Run
+	}
 	next := cli.WhatNext(&cli.Printer{To: c.ErrOrStderr()}) // like a note, it may get lost
-	predict := advice.Predict(m.Network.Kind(), platform.Operand(file))
+	predict := advice.Predict(m.Network.Kind(), platform.Operand(model))
 	next.Add(predict.What, predict.Args...)
-	next.Explain(file)
-	stem := strings.TrimSuffix(file, filepath.Ext(file))
-	if found && runs.IsFolder(name) {
-		stem, _ = filepath.Abs(name) // "." has no name of its own
-		if !f.best {
-			next.Add("try photos in the web UI", "job", "web", platform.Operand(name))
-		}
+	next.Explain(model)
+	if byName {
+		next.Add("try photos in the web UI", "job", "web", platform.Operand(model))
 	}
-	next.Serve(file)
+	next.Serve(model)
 	if format != scoring.ONNX {
-		next.Export(file, stem, m.Network.Net.Input().C)
+		next.Export(model, stem, m.Network.Net.Input().C)
 	}
-}
-
-// isFound reports whether the commands that are given the model's run will name this file.
-func isFound(m evaluate.Model, path string) bool {
-	if m.Run == nil {
-		return false
-	}
-	found, _ := m.Run.Calibrated(m.Network.Digest) // an error is about another file
-	return found != nil && samePlace(found.File, path)
 }

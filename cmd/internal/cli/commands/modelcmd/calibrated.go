@@ -24,7 +24,7 @@ func (f *networkFlags) notYetCalibrated(c *cobra.Command, name string) error {
 		if err != nil {
 			return failure.Usagef("%s does not exist, and %w", platform.Quote(name), err)
 		}
-		return failure.Usagef("%s does not exist: write it with %v; or name %s for the model without a calibration",
+		return failure.Usagef("%s does not exist: calibrate the run with %v, or name %s for its model as it is",
 			platform.Quote(name), evaluate.Model{Network: t, Name: dir, Run: run, Best: f.best}.CalibrationAdvice(c.Context()), platform.Quote(dir))
 	})
 }

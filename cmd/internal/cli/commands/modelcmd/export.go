@@ -33,24 +33,27 @@ type exportFlags struct {
 }
 
 func exportCommand() *cobra.Command {
-	var f exportFlags
+	f := exportFlags{networkFlags: networkFlags{deploys: true}}
 	c := &cobra.Command{
 		Use:   "export RUN|JOB|FILE",
 		Short: "Export a network to ONNX, safetensors, timm or Transformers",
 		Long: `Writes a trained network for other programs: as an ONNX or safetensors file, or
 as a folder for timm or Transformers.
 
-An ONNX file has the whole network,
-for batches of any size. With --with-preprocessing it takes one image of any
-size instead, and returns its probabilities. A safetensors file has the
-state_dict that PyTorch expects. The metadata of both has the names of the
-classes, and says how to preprocess an image. For a multi-label model it also
-has the decision thresholds. A path that ends in a slash becomes a folder that
-timm or Transformers loads, with class names and preprocessing. The output
-appears only once it is complete.
+An ONNX file has the whole network, for batches of any size. With
+--with-preprocessing it takes one image of any size instead, and returns its
+probabilities. A safetensors file has the state_dict that PyTorch expects. The
+metadata of both has the names of the classes, and says how to preprocess an
+image. A path that ends in a slash becomes a folder that timm or Transformers
+loads, with class names and preprocessing. The output appears only once it is
+complete.
 
-The ONNX graph of a regression model returns values in the units of its training
-data. A graph of two classes with a decision threshold has the output "labels".` + networkHelp,
+Every export decides as the model does: its outputs include the thresholds, and
+those of a regression model are in the units of its training data. A format that
+would preprocess images in another way is refused.
+
+A run must have finished, and its calibration must be that of its final weights.
+To export other weights, name the file of their checkpoint.` + networkHelp,
 		Example: `  coordinator model export runs/resnet18-1 --with-preprocessing -o pets.onnx
   coordinator model export runs/resnet18-1 -o pets/
   coordinator model export resnet18-k3v9qa --format safetensors -o pets.safetensors

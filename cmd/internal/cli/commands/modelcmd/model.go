@@ -6,7 +6,6 @@ package modelcmd
 
 import (
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -17,9 +16,9 @@ import (
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
-	"convoy/digest"
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/cautions"
+	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/classnames"
 	"convoy/internal/lists"
@@ -54,7 +53,8 @@ const (
 	networkHelp = `
 
 The network is the newest checkpoint of a run's folder or a cluster's job, a
-checkpoint file, or an exported model. For a sweep, its winning trial is used.
+checkpoint file, or an exported model. A run includes its calibration and its
+decision threshold. For a sweep, its winning trial is used.
 You can also name pretrained weights: ORG/NAME on Hugging Face, a downloaded
 folder, or a built-in model such as resnet18, unless a file or a job has that
 name. A bare file of pretrained weights needs --model to name its architecture.`
@@ -70,6 +70,7 @@ type networkFlags struct {
 	data            inputs.DataFlags
 	cluster         remote.Flags
 	calibrates      bool // the command makes a calibration or needs none, so it names no earlier one
+	deploys         bool // the command hands the model to other programs, so the model must be finished
 	wantsUnfamiliar bool // the command sets unfamiliar images apart, so it says if the model cannot
 	reportsCautions bool // the command's result has the cautions about the model, so they are not printed before it
 	// needs, if not nil, can refuse the network before the data set is read.
@@ -107,8 +108,8 @@ func precisionFlag(c *cobra.Command, precision *string) {
 // A namedModel is what the arguments and flags of a command name.
 type namedModel struct {
 	evaluate.Model
-	calibrated evaluate.CalibratedJSON // for the command's result; the user already has the note
-	cautions   []cautions.Caution      // likewise
+	calibrated evaluate.CalibratedJSON // for the command's result
+	cautions   []cautions.Caution      // likewise; the user already has them
 }
 
 // withModel resolves a name and the flags, and calls do with the resulting model.
@@ -127,6 +128,9 @@ func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedMod
 		}
 		t, err := f.open(c, run)
 		if err != nil {
+			return err
+		}
+		if err := f.complete(c, evaluate.Model{Network: t, Name: name, Run: run, Best: f.best}); err != nil {
 			return err
 		}
 		return f.use(c, name, t, run, do)
@@ -185,37 +189,34 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, ru
 		warnOf(c, m.cautions)
 	}
 	if !f.published.backbone && !f.calibrates {
-		var hint string
-		m.calibrated.CalibratedFile, hint = m.CalibratedCopy(c.Context(), f.wantsUnfamiliar)
-		note(c, hint)
+		m.calibrated.CalibratedFile = t.CalibratedFile
+		note(c, m.CalibrationNote(c.Context(), f.wantsUnfamiliar))
 	}
 	return do(m)
 }
 
-// open reads a run's network. A cluster supplies its job's data set.
+// open reads a run's model.
 func (f *networkFlags) open(c *cobra.Command, run runs.Run) (*scoring.Network, error) {
-	ctx := c.Context()
-	path, err := run.Model(ctx, f.best)
-	if err != nil {
-		return nil, err
+	t, err := runmodel.Open(c.Context(), run, runmodel.Options{Best: f.best, OptionalData: f.data.Name != "" || f.data.Dir != ""})
+	if unreadable, is := errors.AsType[runmodel.UnreadableError](err); is {
+		return nil, explainUnreadable(unreadable.Path, err)
 	}
-	t, err := openFile(path)
-	cluster, downloaded := run.Reader().(*client.Client)
-	if err != nil || !downloaded {
-		return t, err
+	return t, err
+}
+
+// complete checks that the command may use a run's model, and chooses the threshold that the model still awaits.
+func (f *networkFlags) complete(c *cobra.Command, m evaluate.Model) error {
+	if f.deploys {
+		if err := m.CheckDeployable(c.Context()); err != nil {
+			return err
+		}
 	}
-	_ = os.Remove(path) // in case a signal ends the process; otherwise WithRun removes it
-	t.File = run.ID()
-	return t, t.SearchAlso(func() error {
-		m, err := cluster.Manifest(ctx, t.Recipe.Data)
-		if err == nil {
-			err = t.SetShards(m, func(sha digest.Sum) ([]byte, error) { return cluster.Shard(ctx, sha) },
-				func() ([]byte, error) { return cluster.FileNames(ctx, t.Recipe.Data) })
-		}
-		if err != nil && f.data.Name == "" && f.data.Dir == "" {
-			return fmt.Errorf("data set %s of job %s: %w; or name the set with --data", t.Recipe.Data.Name, run.ID(), err)
-		}
+	if f.calibrates || f.published.backbone || !m.Network.AwaitsThreshold() {
 		return nil
+	}
+	return f.withEvaluator(c, 0, func(e evaluate.Evaluator) error {
+		_, err := e.ReachAim(c.Context(), m)
+		return err
 	})
 }
 

@@ -86,11 +86,19 @@ func pinHint(name string) string {
 	return ""
 }
 
-// openFile is scoring.Open. It says how to use a file that may have another program's weights.
+// openFile is scoring.Open with explainUnreadable.
 func openFile(path string) (*scoring.Network, error) {
 	t, err := scoring.Open(path)
-	if err != nil && hub.EndsAsWeights(path) && !prepare.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
+	if err != nil {
+		return nil, explainUnreadable(path, err)
+	}
+	return t, nil
+}
+
+// explainUnreadable adds to the error of scoring.Open how to use a file that may have another program's weights.
+func explainUnreadable(path string, err error) error {
+	if hub.EndsAsWeights(path) && !prepare.IsOurs(path) && !errors.Is(err, checkpoint.ErrDamaged) {
 		err = fmt.Errorf("%w; to use them as they are, name their network with --model", err)
 	}
-	return t, failure.Usage(err)
+	return failure.Usage(err)
 }

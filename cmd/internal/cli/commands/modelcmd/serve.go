@@ -33,10 +33,12 @@ type serveFlags struct {
 	listening page.ModelFlags
 	logging   cli.Logging
 	limits    inferhttp.Options
+	identity  string // of the model in use: see loaded
 }
 
 func serveCommand() *cobra.Command {
 	f := serveFlags{limits: inferhttp.Options{MaxBytes: inferhttp.DefaultMaxBytes, UploadTimeout: inferhttp.DefaultUploadTimeout}}
+	f.deploys = true
 	var own pflag.FlagSet // variables set these, as in the other servers
 	c := &cobra.Command{
 		Use:   "serve RUN|JOB|FILE",
@@ -50,7 +52,10 @@ with a decision threshold puts its decision first. A regression model returns
 The web UI at / shows class activation maps. GET /health, /model and /metrics
 describe the server. On SIGTERM it finishes the requests in progress and exits.
 On SIGHUP it reads the model again without losing a request, and keeps the old
-one if that fails.
+one if that fails. The log says whether the model has changed.
+
+A run must have finished, and its calibration must be that of its final weights.
+To serve other weights, name the file of their checkpoint.
 
 To listen on an address other than loopback, it needs HTTPS with a token or with
 keys, or --insecure. With --require-key, it asks the coordinators at --addr
@@ -110,17 +115,17 @@ func (f *serveFlags) run(c *cobra.Command, name string) error {
 		return err
 	}
 	defer d.Close()
-	model, outputs, err := f.load(c, name)
+	model, err := f.load(c, name)
 	if err != nil {
 		return err
 	}
-	f.inUse = outputs
+	f.inUse, f.identity = model.outputs, model.identity
 	digest := model.Describe().Digest
 	f.limits.Name = name
 	if filepath.IsAbs(name) { // callers need not know this machine's folders
 		f.limits.Name = filepath.Base(name)
 	}
-	h, routes, err := f.routes(model, callers, log)
+	h, routes, err := f.routes(model.Model, callers, log)
 	if err != nil {
 		return err
 	}

@@ -19,14 +19,22 @@ import (
 	"convoy/internal/system/failure"
 )
 
-// load reads a model into memory. It outlives its file, the connection to a cluster, and the data set.
-func (f *serveFlags) load(c *cobra.Command, name string) (model *infer.Model, outputs cautions.Outputs, err error) {
-	err = f.withClassifier(c, name, func(m classifier) error {
-		model, outputs = m.Model, m.outputs
+// A loaded model outlives its file, the connection to a cluster, and the data set.
+type loaded struct {
+	*infer.Model
+	outputs  cautions.Outputs
+	identity string // names its weights, its preprocessing and its decision rule
+}
+
+// load reads a model into memory.
+func (f *serveFlags) load(c *cobra.Command, name string) (model loaded, err error) {
+	err = f.withClassifier(c, name, func(m classifier) (err error) {
+		model = loaded{Model: m.Model, outputs: m.outputs}
 		m.noteRule(c)
-		return nil
+		model.identity, err = m.identify()
+		return err
 	})
-	return model, outputs, err
+	return model, err
 }
 
 // reloadOn replaces the handler's model at each signal. stop also interrupts a reading.
@@ -58,9 +66,14 @@ func (f *serveFlags) reloadOn(c *cobra.Command, signals <-chan os.Signal, name s
 
 // reload tries the new model on an image before a request meets it.
 func (f *serveFlags) reload(c *cobra.Command, name string, h *inferhttp.Handler, log *zap.Logger) error {
-	model, outputs, err := f.load(c, name)
+	model, err := f.load(c, name)
 	if err != nil {
 		return err
+	}
+	digest := zap.String("digest", model.Describe().Digest)
+	if model.identity == f.identity {
+		log.Info("the model is unchanged", digest)
+		return nil
 	}
 	trial, err := model.Predict(c.Context(), &image.Gray{Pix: []byte{128}, Stride: 1, Rect: image.Rect(0, 0, 1, 1)})
 	if err != nil {
@@ -69,8 +82,8 @@ func (f *serveFlags) reload(c *cobra.Command, name string, h *inferhttp.Handler,
 	if slices.ContainsFunc(trial.Scores, func(s float32) bool { return math.IsNaN(float64(s)) || math.IsInf(float64(s), 0) }) {
 		return errors.New("the new model's scores are not finite: its weights are damaged, or its training has diverged")
 	}
-	h.Replace(model)
-	f.inUse = outputs
-	log.Info("replaced the model", zap.String("digest", model.Describe().Digest))
+	h.Replace(model.Model)
+	f.inUse, f.identity = model.outputs, model.identity
+	log.Info("replaced the model", digest)
 	return nil
 }

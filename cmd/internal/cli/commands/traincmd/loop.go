@@ -75,13 +75,13 @@ func (l *parentLoop) ask(ctx context.Context, end train.EpochEnd) (decision trai
 	return decision, err
 }
 
-// exportWeights writes what `model export` would. The file is read once and at once, so it is not synced.
+// exportWeights writes the weights as they are trained. The file is read once and at once, so it is not synced.
 func exportWeights(checkpoint, to string) error {
 	network, err := scoring.Open(checkpoint)
 	if err != nil {
 		return err
 	}
-	content, _, err := network.Export(scoring.Safetensors)
+	content, err := network.ExportAsTrained()
 	if err != nil {
 		return err
 	}

@@ -79,6 +79,9 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 	if b := res.Best; b != nil && b.Epoch != res.Epochs {
 		rows = append(rows, []string{"best", printable.Text(b.File) + ": " + b.Describe(deciding)})
 	}
+	if res.Decision != "" {
+		rows = append(rows, []string{"answers", printable.Text(res.Decision) + "; the figures above are without this threshold"})
+	}
 	if res.Reason != "" {
 		rows = append(rows, []string{"finished", res.Reason})
 	}
@@ -161,11 +164,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	if pooled := res.CrossValidation; pooled != nil && pooled.Suspects > 0 {
 		next.Add("review the labels that may be wrong", "job", "web", platform.Operand(dir))
 	}
-	model := dir
-	if pooled := res.CrossValidation; pooled != nil {
-		model = cmp.Or(pooled.CalibratedFile, dir)
-	}
-	predict := advice.Predict(res.Kind(), platform.Operand(model))
+	predict := advice.Predict(res.Kind(), platform.Operand(dir))
 	next.Add(predict.What, predict.Args...)
 	canCalibrate := errRecipe == nil && scoring.HoldsOutEnoughToCalibrate(r.Data)
 	lostThreshold := slices.ContainsFunc(res.Cautions, func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold })
@@ -175,8 +174,8 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	case canCalibrate && !res.Kind().Has(target.Probabilities): // beside the folds, which calibrate only classifiers
 		next.Add("mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	case folds.Args != nil:
-	case model != dir:
-		next.Export(model, dir, r.Data.Channels)
+	case res.Decision != "", res.CrossValidation != nil && res.CrossValidation.Temperature != 0:
+		next.Export(dir, dir, r.Data.Channels)
 	case canCalibrate:
 		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
 	default:

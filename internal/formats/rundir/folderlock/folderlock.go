@@ -1,4 +1,6 @@
-package rundir
+// Package folderlock gives the folder of a run or of a coordinator to one process. It is apart from package
+// rundir, which package infer links into users' programs.
+package folderlock
 
 import (
 	"errors"
@@ -8,17 +10,18 @@ import (
 	"path/filepath"
 	"strings"
 
+	"convoy/internal/formats/rundir"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
 
-// LockFolder creates dir and locks it for this process. The kernel releases the lock when
+// Take creates dir and locks it for this process. The kernel releases the lock when
 // the process ends, however it ends. So a lock file that is left behind blocks nothing.
-func LockFolder(dir string) (unlock func() error, err error) {
+func Take(dir string) (unlock func() error, err error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("run folder %s cannot be made: %w: choose a folder that you may write to", dir, err)
 	}
-	f, err := os.OpenFile(filepath.Join(dir, Lock), os.O_RDWR|os.O_CREATE, 0o666)
+	f, err := os.OpenFile(filepath.Join(dir, rundir.Lock), os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return nil, fmt.Errorf("run folder %s cannot be written: %w: choose a folder that you may write to", dir, err)
 	}
