@@ -92,9 +92,12 @@ for m in "${machines[@]}"; do
 done
 
 on tar "systemctl start $services"
+on tar "! coordinator cluster status --addr 127.0.0.1 2>/dev/null"
+on tar "runuser -u convoy -- coordinator token create --addr 127.0.0.1 --role admin --uses 1 |
+	coordinator login 127.0.0.1 --token-file /dev/stdin" >/dev/null
 await tar "coordinator cluster status --addr 127.0.0.1 --output json | grep '\"threads\":'"
-on tar "systemctl stop $services; rm -r /var/lib/convoy/data"
-say "without settings the services are a cluster of one"
+on tar "systemctl stop $services; rm -r /var/lib/convoy/data; coordinator logout" >/dev/null
+say "without settings the services are a cluster of one, which admits the admin after a login"
 
 for m in "${machines[@]}"; do
 	on "$m" "printf 'CONVOY_%s\\n' ID=$m PEERS=deb=deb,rpm=rpm,tar=tar TLS=/var/lib/convoy/key HTTP=:7075 >>/etc/convoy/coordinator.env

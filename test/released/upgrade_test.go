@@ -44,16 +44,30 @@ type rolling struct {
 	direct  map[string]api.JobsClient // see own
 	running map[string]*exec.Cmd
 	admin   *keys.Ring
+
+	security func(name string) []string // returns the flags of a process, or of the admin ada
+}
+
+func newRolling(t *testing.T) *rolling {
+	return &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}, direct: map[string]api.JobsClient{}}
 }
 
 // startRolling starts a cluster with a release's programs and keys.
 func startRolling(t *testing.T, old *built) *rolling {
-	r := &rolling{t: t, dir: t.TempDir(), addr: map[string]string{}, args: map[string][]string{}, running: map[string]*exec.Cmd{}, direct: map[string]api.JobsClient{}}
-	var addrs, peers, nats, routes []string
+	r := newRolling(t)
 	succeed(t, old.programs, "coordinator", r.dir, strings.Fields("keys init keys --key coordinator:a --key coordinator:b --key coordinator:c --key worker:w1 --key worker:w2 --key worker:w3 --key admin:ada")...)
 	var err error
 	r.admin, err = keys.Open(filepath.Join(r.dir, "keys", "ada"))
 	must(t, err)
+	r.security = keyOf
+	r.startRelease(old)
+	return r
+}
+
+// startRelease starts the processes with a release's programs.
+func (r *rolling) startRelease(old *built) {
+	t := r.t
+	var addrs, peers, nats, routes []string
 	for _, id := range []string{"a", "b", "c"} {
 		addr, raft, bus, route := testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 		addrs, peers = append(addrs, addr), append(peers, id+"="+addr+"/"+raft)
@@ -73,7 +87,6 @@ func startRolling(t *testing.T, old *built) *rolling {
 	r.start("w1", old.programs)
 	r.start("w2", old.programs)
 	write(t, r.dir, "job.yaml", longJob)
-	return r
 }
 
 func (r *rolling) dial(addresses string) *client.Client {
@@ -84,7 +97,7 @@ func (r *rolling) dial(addresses string) *client.Client {
 }
 
 func (r *rolling) start(id, bin string) {
-	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], slices.Concat(r.args[id][1:], keyOf(id))...)
+	r.running[id] = (&cluster{dir: r.dir}).process(r.t, bin, r.args[id][0], slices.Concat(r.args[id][1:], r.security(id))...)
 }
 
 func keyOf(name string) []string { return []string{"--tls", filepath.Join("keys", name)} }
@@ -116,7 +129,7 @@ func (r *rolling) job(id string) *api.JobStatus {
 
 func (r *rolling) command(bin string, args ...string) string {
 	r.t.Helper()
-	return strings.TrimSpace(succeed(r.t, bin, "coordinator", r.dir, slices.Concat(args, keyOf("ada"), []string{"--addr", r.addr["a"]})...))
+	return strings.TrimSpace(succeed(r.t, bin, "coordinator", r.dir, slices.Concat(args, r.security("ada"), []string{"--addr", r.addr["a"]})...))
 }
 
 // goesOn waits until more steps are committed, and all coordinators hold them.
