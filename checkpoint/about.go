@@ -18,6 +18,15 @@ func About(path string) (Meta, error) {
 	return Meta(m), nil
 }
 
+// Precedes reports whether a checkpoint is of the recipe with this hash, and from no later step than the given
+// one. Training is deterministic, so the checkpoint of that step can replace it.
+func (m Meta) Precedes(recipeHash string, step uint64) bool {
+	return m.Recipe.Hash().String() == recipeHash && uint64(m.Step) <= step
+}
+
+// IsCalibrated reports whether a calibration has changed the checkpoint's card.
+func (m Meta) IsCalibrated() bool { return m.Card != nil && m.Card.IsCalibrated() }
+
 // Recipe reads the canonical recipe of a checkpoint's run, even if another release wrote the
 // file and this one could not train by it. It checks the header's seal, and does not read
 // the tensors.

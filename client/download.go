@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"time"
 
@@ -14,15 +15,18 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/checkpoint"
 	"convoy/digest"
 	"convoy/internal/cluster/rpc"
 	"convoy/internal/data/core"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
 // Model writes a job's newest recorded checkpoint to path, and returns the status that it
-// belongs to. It checks the SHA-256. It replaces any file at path, but only if it succeeds.
+// belongs to. It checks the SHA-256. It replaces only an empty file or an earlier checkpoint of the same
+// recipe, and only if it succeeds. For any other file it returns an error that wraps [fs.ErrExist].
 func (c *Client) Model(ctx context.Context, job, path string) (*api.JobStatus, error) {
 	return c.model(ctx, job, path, false)
 }
@@ -34,15 +38,24 @@ func (c *Client) BestModel(ctx context.Context, job, path string) (*api.JobStatu
 
 func (c *Client) model(ctx context.Context, job, path string, best bool) (s *api.JobStatus, err error) {
 	err = replace(path, func(f *os.File) (err error) {
-		s, err = c.WriteModel(ctx, job, best, f)
-		return err
+		if s, err = c.WriteModel(ctx, job, best, f); err != nil {
+			return err
+		}
+		if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+			return nil
+		}
+		step, _ := s.Checkpoint(best)
+		if old, err := checkpoint.About(path); err != nil || !old.Precedes(s.GetRecipeHash(), step) || old.IsCalibrated() {
+			return fmt.Errorf("%s: %w, and is not an earlier, uncalibrated checkpoint of job %s: name another file, or remove it", platform.Quote(path), fs.ErrExist, s.GetJob())
+		}
+		return nil
 	})
 	return s, err
 }
 
 // replace writes a file whole or not at all.
 func replace(path string, fill func(*os.File) error) error {
-	err := platform.Replace(path, 0o666, fill)
+	err := audience.Everyone.Replacing(path).Replace(path, fill)
 	if errors.As(err, new(platform.CreateError)) {
 		return fmt.Errorf("%w: choose a folder that exists and can be written", err)
 	}
@@ -124,7 +137,7 @@ const checkpointTimeout = 10 * time.Minute
 
 // Checkpoint writes a job's checkpoint of a step to path, from any coordinator that has it.
 // Unlike Model it has no SHA-256 to compare with, but reading the file checks it. It replaces
-// a file as Model does.
+// any file at path, but only if it succeeds.
 func (c *Client) Checkpoint(ctx context.Context, job string, step int, path string) error {
 	s, err := c.Status(ctx, job)
 	if err != nil {

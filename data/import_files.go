@@ -8,12 +8,13 @@ import (
 
 	"convoy/internal/data/bucket"
 	"convoy/internal/data/core"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/objects"
 )
 
 // ImportFiles reads the set called name from the files in from and writes it to
 // the folder to, which must be new or empty. If it fails or ctx ends, it leaves
-// nothing there.
+// nothing there. Only the accounts that can read the files can read the folder.
 //
 // Both may be s3:// addresses. In S3 a failure leaves objects, but no manifest, and so no set. The
 // next import to that address keeps those that it needs, and removes the others.
@@ -29,7 +30,7 @@ func ImportFiles(ctx context.Context, name, from, to string, o Options) (done Im
 		out, err = bucket.NewUpload(ctx, to, core.IsBeforeManifest)
 	} else {
 		o.Scratch = cmp.Or(o.Scratch, filepath.Dir(filepath.Clean(to)))
-		out, err = core.NewStagedFolder(to)
+		out, err = core.NewStagedFolder(to, audience.For(to, Sources(from, o)...))
 	}
 	if err != nil {
 		return Imported{}, err

@@ -11,6 +11,7 @@ import (
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/system/audience"
 	"convoy/internal/test/datafiles"
 	"convoy/job"
 )
@@ -31,7 +32,7 @@ func TestImportedSetKeepsItsWarnings(t *testing.T) {
 		files.Notes.Add(notice.Gravef("lost", "labels are lost").Advise("find them"))
 		return files, err
 	}
-	out, err := core.NewStagedFolder(to)
+	out, err := core.NewStagedFolder(to, audience.Everyone)
 	check(err)
 	_, err = core.WriteFiles(ctx, "noise", warned, out, Options{Height: 8, Width: 8})
 	check(err)

@@ -113,7 +113,7 @@ func (s *session) tellStart(from job.Start) {
 // of a resumed run.
 func (s *session) trainContinued(ctx context.Context, j prepare.Job) (*Result, error) {
 	named := s.Dir != ""
-	if err := s.makeFolder(j.File.Name); err != nil {
+	if err := s.makeFolder(j.File.Name, j.File); err != nil {
 		return nil, err
 	}
 	if err := prepareContinuation(s.Dir, j); err != nil {

@@ -1,6 +1,7 @@
 package train
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,10 +10,13 @@ import (
 	"strings"
 
 	"convoy/internal/formats/rundir"
+	"convoy/internal/prepare"
 	"convoy/internal/runs"
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/job"
 )
 
 // checkFree returns an error if the folder out cannot take a new run.
@@ -37,14 +41,26 @@ func checkFree(out string) error {
 	return failure.Usagef("--out %s: the folder is not empty: name one that is new or empty", platform.Quote(out))
 }
 
-// makeFolder makes the folder of a new run or sweep.
-func (s *session) makeFolder(name string) (err error) {
-	if s.Dir == "" {
-		s.Dir, err = newFolder(name)
-	} else {
-		err = os.MkdirAll(s.Dir, 0o777)
+// readersOf returns who may read a run or a sweep of these jobs in dir. The folder restricts all its files.
+func readersOf(dir string, files ...job.File) audience.Audience {
+	var sources []string
+	for _, f := range files {
+		sources = append(sources, prepare.Sources(f)...)
 	}
-	if err != nil {
+	return audience.For(dir, sources...)
+}
+
+// makeFolder makes the folder of a new run, or of a sweep with these trials.
+func (s *session) makeFolder(name string, files ...job.File) (err error) {
+	readers := readersOf(cmp.Or(s.Dir, filepath.Join(rundir.Runs, "new")), files...)
+	if s.Dir == "" {
+		s.Dir, err = newFolder(name, readers)
+	} else {
+		err = namedFolder(filepath.Clean(s.Dir), readers)
+	}
+	if errors.Is(err, audience.ErrOpenFolder) {
+		return failure.Usagef("--out %w: name a new folder, such as %s", err, platform.Quote(filepath.Join(s.Dir, "run")))
+	} else if err != nil {
 		return failure.Usagef("folder for the run: %w: name one that can be written with --out", err)
 	}
 	if s.Share == nil {
@@ -56,16 +72,35 @@ func (s *session) makeFolder(name string) (err error) {
 	return nil
 }
 
+// namedFolder makes a folder, or restricts one that exists.
+func namedFolder(dir string, readers audience.Audience) error {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o777); err != nil {
+		return err
+	}
+	if err := readers.Mkdir(dir); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return readers.Restrict(dir)
+}
+
+// restrictOlderRun closes the folder of a resumed run to those who cannot read its data, if a release has made
+// it that kept only the shards private. The permissions of other runs are the user's to change.
+func restrictOlderRun(dir string, files ...job.File) {
+	if audience.For(filepath.Join(dir, rundir.Report), rundir.Shards(dir)).IsOwner() && rundir.Exists(rundir.Shards(dir)) {
+		_ = readersOf(dir, files...).Restrict(dir) // the run must go on, also in another user's folder
+	}
+}
+
 // newFolder makes the first of runs/NAME-1, runs/NAME-2 and so on that does not exist. Making
 // the folder claims it, so runs that start together get different ones.
-func newFolder(name string) (string, error) {
+func newFolder(name string, readers audience.Audience) (string, error) {
 	if err := os.MkdirAll(rundir.Runs, 0o777); err != nil {
 		return "", err
 	}
 	name = strings.ReplaceAll(name, "/", "-") // as in vgg11/4
 	for n := 1; ; n++ {
 		dir := filepath.Join(rundir.Runs, fmt.Sprintf("%s-%d", name, n))
-		if err := os.Mkdir(dir, 0o777); err == nil {
+		if err := readers.Mkdir(dir); err == nil {
 			return dir, nil
 		} else if !errors.Is(err, fs.ErrExist) {
 			return "", err

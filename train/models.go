@@ -25,14 +25,23 @@ func (r *run) writeModels(c localCluster, id string) (*api.JobStatus, error) {
 		return nil, err
 	}
 	if path := filepath.Join(r.Dir, rundir.Model); r.link(s, false, path) != nil {
-		s, err = c.Model(c.life, id, path) // which says what is wrong
+		s, err = download(c, id, false, path) // which says what is wrong
 	}
 	if path := filepath.Join(r.Dir, rundir.Best); err == nil && s.GetBest() != nil && r.link(s, true, path) != nil {
-		_, err = c.BestModel(c.life, id, path)
+		_, err = download(c, id, true, path)
 	}
 	if err == nil {
 		err = runmodel.StoreAgain(r.Dir)
 	}
+	return s, err
+}
+
+// download writes a job's last or best checkpoint. Unlike client.Model, it also replaces a damaged file.
+func download(c localCluster, id string, best bool, path string) (s *api.JobStatus, err error) {
+	err = platform.Replace(path, 0o666, func(f *os.File) (err error) {
+		s, err = c.WriteModel(c.life, id, best, f)
+		return err
+	})
 	return s, err
 }
 

@@ -54,6 +54,7 @@ func Resume(ctx context.Context, path string, o Options, overrides ...string) (*
 				return r.withThreshold(ctx, result)
 			}
 		}
+		restrictOlderRun(path, file)
 		if err := r.restoreCheckpoints(); err != nil {
 			return nil, err
 		}

@@ -37,7 +37,7 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 		r := &run{session: s, file: j.File, opened: j}
 		defer func() { r.opened.Close() }()
 		r.opened.Set.DrawAhead() // while the coordinator starts
-		if err := s.makeFolder(r.file.Name); err != nil {
+		if err := s.makeFolder(r.file.Name, r.file); err != nil {
 			return nil, err
 		}
 		return r.train(ctx)

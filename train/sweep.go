@@ -44,7 +44,7 @@ func Sweep(ctx context.Context, sweep job.Sweep, o Options) (*SweepResult, error
 		if err := s.open(ctx, sweep); err != nil {
 			return nil, err
 		}
-		if err := s.makeFolder(s.plan.Name); err != nil {
+		if err := s.makeFolder(s.plan.Name, lists.Map(s.opened.Jobs, func(j prepare.Job) job.File { return j.File })...); err != nil {
 			return nil, err
 		}
 		if err := runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Plan), s.plan); err != nil {
@@ -132,6 +132,9 @@ func (s *sweepRun) train(ctx context.Context) (*SweepResult, error) {
 		return nil, err
 	}
 	files := lists.Map(planned.Trials, func(t job.Trial) job.File { return t.File })
+	if s.opened.Jobs == nil && !rundir.Exists(filepath.Join(s.Dir, rundir.Table)) {
+		restrictOlderRun(s.Dir, files...)
+	}
 	result := &SweepResult{Dir: s.Dir}
 	var trials []endedTrial
 	err = s.withCluster(ctx, files, s.plan.Need, func(ctx context.Context, c localCluster) (err error) {

@@ -139,7 +139,7 @@ func checkReadBack(t *testing.T, m zoo.Model, library string, landmarks []string
 		t.Error("the file has tensors that only Convoy knows")
 	}
 	names, err := hub.Local(dir).Classes(t.Context(), len(classes))
-	if err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !hub.IsOwnExport(dir) {
+	if _, own := hub.ReadProvenance(dir); err != nil || !slices.Equal(names.Names, classes) || c.Model != m.Name || !own {
 		t.Fatalf("the folder has %s for %q: %v", c.Model, names.Names, err)
 	}
 	if got := strings.Join(slices.DeleteFunc(slices.Clone(c.Input), func(s string) bool { return s == "input.crop_rounding=down" }), " ") + " "; got != cropped {

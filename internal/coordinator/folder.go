@@ -16,12 +16,12 @@ import (
 )
 
 // Other users of the host must not read datasets, checkpoints and logs. A coordinator's data folder,
-// whose usual entries are knownDataFolderEntries, is private as a whole. In the folder of `coordinator
-// train` only ownerOnlyRunSubfolders are private, so that the user can share the model, the result and
-// the plots. The plots need the class names in data/manifests, which therefore stays readable.
+// whose usual entries are knownDataFolderEntries, is private as a whole. The folder of `coordinator
+// train` is open to those who can read its data, which package train decides. They do not need
+// ownerOnlyRunSubfolders, where the Raft log may hold the cluster's keys.
 var (
 	knownDataFolderEntries = []string{rundir.Lock, rundir.Identity, rundir.Data, rundir.Jobs, rundir.Raft, rundir.RaftSeal, rundir.Snapshots, rundir.Restored, rundir.Key, rundir.Authority, keys.RevokedFile, keys.SiteFile, "lost+found"}
-	ownerOnlyRunSubfolders = []string{filepath.Join(rundir.Data, "shards"), rundir.Jobs, rundir.Raft, rundir.Snapshots}
+	ownerOnlyRunSubfolders = []string{rundir.Raft, rundir.Snapshots}
 )
 
 // restrictFolderPermissions denies other users of the host access to the data folder, whatever the

@@ -21,7 +21,7 @@ func TestFolderIsPrivate(t *testing.T) {
 		want map[string]os.FileMode
 	}{
 		{"serve", Config{Listen: "127.0.0.1:0", transport: bus.NewInProcessTransport()}, map[string]os.FileMode{"": 0o700, "jobs": 0o700, "jobs/old": 0o600}},
-		{"train", Config{InProcess: true}, map[string]os.FileMode{"": 0o755, "result.json": 0o644, "data/shards": 0o700, "raft": 0o700, "jobs": 0o700, "jobs/old": 0o600, "cache": 0o700}},
+		{"train", Config{InProcess: true}, map[string]os.FileMode{"": 0o755, "result.json": 0o644, "raft": 0o700, "jobs": 0o755, "jobs/old": 0o644, "cache": 0o700}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.cfg.Dir = filepath.Join(t.TempDir(), "run")

@@ -2,15 +2,12 @@ package hub
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"convoy/internal/evaluate/scoring"
-	"convoy/internal/formats/safetensors"
 	"convoy/internal/job/card"
 	"convoy/internal/modelfile"
-	"convoy/internal/modelfile/statefile"
 	"convoy/internal/notice"
 	"convoy/internal/target"
 	"convoy/internal/zoo"
@@ -28,6 +25,8 @@ type ExportedFolder struct {
 	Library string
 	Files   map[string][]byte // by their names
 	Notes   notice.List       // for the user
+
+	Provenance Provenance // as in the metadata of the weights
 }
 
 const useONNX = "export it with `--with-preprocessing -o model.onnx`"
@@ -42,6 +41,7 @@ func Export(t *scoring.Network, library string) (*ExportedFolder, error) {
 	if err != nil {
 		return nil, err
 	}
+	rule := m.Card.Rule()
 	if m, err = m.WithDecoderInHead(); err != nil {
 		return nil, err
 	}
@@ -62,18 +62,13 @@ func Export(t *scoring.Network, library string) (*ExportedFolder, error) {
 	if f.Files, err = d.Files(library); err != nil {
 		return nil, err
 	}
-	f.Files[WeightsFile], err = scoring.WeightsFile(tensorsFor(m, model.Names, library), map[string]string{sourceKey: m.Digest.String()})
+	f.Provenance = provenanceOf(m.Digest, rule, f.Files)
+	meta, err := f.Provenance.metadata()
+	if err != nil {
+		return nil, err
+	}
+	f.Files[WeightsFile], err = scoring.WeightsFile(tensorsFor(m, model.Names, library), meta)
 	return f, err
-}
-
-// sourceKey has the digest of the exported state, in the metadata of the weights. It is not the key
-// of an exported file, because the tensors are not that state's.
-const sourceKey = "convoy_digest"
-
-// IsOwnExport reports whether a folder has the weights of an Export.
-func IsOwnExport(folder string) bool {
-	h, err := statefile.WithFile(filepath.Join(folder, WeightsFile), safetensors.ReadHeader)
-	return err == nil && h.Meta[sourceKey] != ""
 }
 
 var titles = map[string]string{Timm: "timm", Transformers: "Transformers"}

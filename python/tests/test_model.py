@@ -209,6 +209,10 @@ def test_pictures_and_exports(run, files):
     evaluation = run.evaluate(split="all", mistakes=3)
     assert len(evaluation.mistakes) == 3 and np.sum(evaluation.confusion) == 300
     evaluation.mistakes_picture.save("mistakes.png")
+    evaluation.mistakes_picture.save("mistakes.png")
+    Path("mine.png").write_text("notes")
+    with pytest.raises(convoy.BadInput, match="--overwrite"):
+        evaluation.mistakes_picture.save("mine.png")
     assert Image.open("mistakes.png").format == "PNG"
     assert os.listdir() == ["mistakes.png"]
     for _ in range(2):

@@ -237,6 +237,24 @@ func (r *archiveReader) checkCompleteAndPruneExtras() error {
 	return r.destination.pruneAndSync(jobs, needed)
 }
 
+// ClusterUID returns the unique ID of the cluster that wrote a backup, or "" for a damaged file. It verifies
+// nothing, and skips the other entries.
+func ClusterUID(file io.Reader) string {
+	for in := tar.NewReader(file); ; {
+		h, err := in.Next()
+		if err != nil {
+			return ""
+		}
+		if h.Name == fsmStateEntryName {
+			var state api.Control
+			if readAndParseEntry(h, in, maxFSMStateBytes, func(b []byte) error { return proto.Unmarshal(b, &state) }) != nil {
+				return ""
+			}
+			return state.GetUid()
+		}
+	}
+}
+
 // StartsWithBackupHeader reports whether a file starts with the header entry of a backup, in any format version. It does
 // not verify the rest of the file.
 func StartsWithBackupHeader(file io.Reader) bool {

@@ -104,7 +104,7 @@ func Open(path string, initialChain digest.Sum) (*Ledger, error) {
 func createEmptyLedger(path string, initialChain digest.Sum) error {
 	header := append([]byte(fileMagic), initialChain[:]...)
 	header = binary.LittleEndian.AppendUint64(header, xxh3.Hash(header))
-	return failpoint.Replacement{Suffix: ".tmp", Mode: 0o600}.Write(path, func(f io.Writer) error {
+	return failpoint.Replacement{Suffix: ".tmp", Mode: 0o666}.Write(path, func(f io.Writer) error {
 		_, err := f.Write(header)
 		return err
 	})

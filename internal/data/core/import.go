@@ -14,6 +14,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/data/store"
 	"convoy/internal/notice"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/platform"
 )
 
@@ -91,13 +92,13 @@ func (s sharder) write(ctx context.Context, to Destination) (Manifest, error) {
 type stagedFolder struct{ stage *store.Stage }
 
 // NewStagedFolder returns the Destination for the folder to, which must be new or empty.
-func NewStagedFolder(to string) (Destination, error) {
+func NewStagedFolder(to string, readers audience.Audience) (Destination, error) {
 	if entries, err := os.ReadDir(to); err == nil && len(entries) > 0 {
 		return nil, fmt.Errorf("%s is not empty: name a folder that is new or empty", to)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: name a folder that is new or empty", err)
 	}
-	stage, err := store.NewStage(to)
+	stage, err := store.NewStage(to, readers)
 	if err != nil {
 		return nil, err
 	}

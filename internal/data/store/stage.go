@@ -11,6 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
+	"convoy/internal/system/audience"
 	"convoy/internal/system/platform"
 )
 
@@ -31,8 +32,8 @@ const lockEnding = ".lock"
 // lockFile is replaced by tests.
 var lockFile = platform.Lock
 
-// NewStage creates a stage for the folder to.
-func NewStage(to string) (*Stage, error) {
+// NewStage creates a stage for the folder to, which only the readers can enter.
+func NewStage(to string, readers audience.Audience) (*Stage, error) {
 	s := &Stage{to: filepath.Clean(to)}
 	parent := filepath.Dir(s.to)
 	for dir := parent; ; dir = filepath.Dir(dir) {
@@ -65,7 +66,7 @@ func NewStage(to string) (*Stage, error) {
 		s.lock = lock
 	}
 	s.Dir = strings.TrimSuffix(s.lock.Name(), lockEnding)
-	if err := os.Mkdir(s.Dir, 0o777); err != nil {
+	if err := readers.Replacing(s.to).Mkdir(s.Dir); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil

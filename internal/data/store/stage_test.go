@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"convoy/internal/system/audience"
 )
 
 // TestStagesAreCleared: what a killed import left goes, what a living one or a young
@@ -13,11 +15,11 @@ import (
 func TestStagesAreCleared(t *testing.T) {
 	parent := t.TempDir()
 	to := filepath.Join(parent, "set")
-	living, err := NewStage(to)
+	living, err := NewStage(to, audience.Everyone)
 	if err != nil {
 		t.Fatal(err)
 	}
-	killed, err := NewStage(to)
+	killed, err := NewStage(to, audience.Everyone)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +38,7 @@ func TestStagesAreCleared(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	next, err := NewStage(to)
+	next, err := NewStage(to, audience.Everyone)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,11 +71,11 @@ func TestStagesNeedNoLocks(t *testing.T) {
 		return errors.ErrUnsupported
 	}
 	to := filepath.Join(t.TempDir(), "set")
-	first, err := NewStage(to)
+	first, err := NewStage(to, audience.Everyone)
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := NewStage(to)
+	second, err := NewStage(to, audience.Everyone)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -48,7 +48,12 @@ func (p Predictions) WriteSuspects(dir string, suspects []Suspect, images Images
 	return writeTable(filepath.Join(dir, SuspectsTable), rows)
 }
 
+// writeTable keeps a table that exists. A resumed run would write the same rows again, and the user may
+// have edited them meanwhile.
 func writeTable(path string, rows [][]string) error {
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
 	return platform.Replace(path, 0o666, func(f *os.File) error {
 		w := csvout.Writer{To: f}
 		for _, row := range rows {

@@ -180,10 +180,11 @@ func TestNothingIsWrittenWithoutTheImages(t *testing.T) {
 }
 
 func TestWriteLabels(t *testing.T) {
-	dir := t.TempDir()
 	all := []crossval.Labelled{{File: "a.png", Split: "train", Label: []string{"cat"}}, {File: "b.png", Split: "train", Label: []string{"cat", "dog"}}, {File: "c.png", Split: "train", Label: nil}, {File: "d.png", Split: "test", Label: []string{"dog"}}}
 	for separator, cells := range map[string]string{"": "cat|dog", "space": "cat dog", ",": `"cat,dog"`, "none": "cat,train\nb.png,dog"} {
-		if err := crossval.WriteLabels(dir, all, separator); err != nil {
+		dir := t.TempDir()
+		// The second table, as from a resumed run, must not replace the first.
+		if err := errors.Join(crossval.WriteLabels(dir, all, separator), crossval.WriteLabels(dir, nil, separator)); err != nil {
 			t.Fatal(err)
 		}
 		want := "file,label,split\na.png,cat,train\nb.png," + cells + ",train\nc.png,,train\nd.png,dog,test\n"

@@ -139,7 +139,7 @@ func (l *List) Place(named string) (Place, error) {
 }
 
 func (l *List) placeAt(table string, named bool) Place {
-	return Place{table, listScope{l, filepath.Dir(table), named || table == l.own, filepath.Base(table) == FileName}}
+	return Place{table, listScope{l, filepath.Dir(table), named || table == l.own, filepath.Base(table) == FileName}, cmp.Or(l.common, l.own)}
 }
 
 func isBelow(path, folder string) bool {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"convoy/internal/system/audience"
 	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
 )
@@ -24,6 +25,7 @@ const levelsAbove = 2
 type Place struct {
 	Path  string
 	scope scope
+	set   string // a new table is as readable as this folder or file
 }
 
 // Around returns the tables on this machine that have rows about the set in dir, the outermost first.
@@ -114,7 +116,7 @@ func placeAt(table, root string, named bool) Place {
 	if set, err := filepath.Rel(filepath.Dir(table), root); err == nil && set != "." && filepath.IsLocal(set) {
 		s.Set = filepath.ToSlash(set)
 	}
-	return Place{table, s}
+	return Place{table, s, root}
 }
 
 // NotAFile is the error for a folder or a pipe in the place of a table.
@@ -166,12 +168,8 @@ func (p Place) Update(change func(*Table) error) error {
 var errEdited = errors.New("another program is writing it")
 
 func (p Place) replace(change func(*Table) error) error {
-	mode := fs.FileMode(0o666)
 	before, missing := os.Stat(p.Path)
-	if missing == nil {
-		mode = before.Mode().Perm()
-	}
-	if mode&0o222 == 0 { // a rename would ignore that
+	if missing == nil && before.Mode()&0o222 == 0 { // a rename would ignore that
 		return p.unwritable(fs.ErrPermission)
 	}
 	t, err := p.Read()
@@ -181,9 +179,13 @@ func (p Place) replace(change func(*Table) error) error {
 	if err != nil {
 		return err
 	}
-	err = platform.Replace(p.Path, mode, func(f *os.File) error {
+	readers := audience.Everyone.Replacing(p.Path)
+	if missing != nil {
+		readers = audience.For(p.Path, p.set)
+	}
+	err = readers.Replace(p.Path, func(f *os.File) error {
 		if missing == nil {
-			_ = f.Chmod(mode) // a shared table stays shared under any umask, unless the mount refuses
+			_ = f.Chmod(before.Mode().Perm()) // a shared table stays shared under any umask, unless the mount refuses
 		}
 		if err := cmp.Or(t.write(f), platform.ExplainSync(f.Sync())); err != nil { // the slow part comes before the check
 			return err

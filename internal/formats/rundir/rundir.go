@@ -306,3 +306,25 @@ func hasLedger(dir string) bool {
 	jobs, _ := os.ReadDir(filepath.Join(dir, Jobs)) // none if it cannot be read
 	return slices.ContainsFunc(jobs, func(e os.DirEntry) bool { return Exists(Ledger(Job(dir, e.Name()))) })
 }
+
+// Shards returns the folder with the images of a run or a sweep.
+func Shards(dir string) string { return filepath.Join(dir, Data, "shards") }
+
+// DataAround returns the entries that hold the images and file names of the run or the sweep in which a path
+// lies. Those who can read them can read the run's data. It returns none for a model outside its run.
+func DataAround(path string) (entries []string) {
+	const depth = 6 // of a checkpoint in a sweep's folder
+	for range depth {
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			path = resolved
+		}
+		if Keeper(path, Jobs) != "" {
+			entries = append(entries, filepath.Join(path, Images), filepath.Join(path, HeldOut), Shards(path))
+		}
+		path = filepath.Join(path, "..")
+	}
+	return slices.DeleteFunc(entries, func(entry string) bool {
+		_, err := os.Stat(entry)
+		return errors.Is(err, fs.ErrNotExist)
+	})
+}

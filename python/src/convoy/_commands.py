@@ -67,7 +67,7 @@ def compare(old: StrPath, new: StrPath, data: _data.Data | None = None, **flags:
         reader = Reader(lambda: after._card() if after._card() == before._card() else {})
         with _handover.on_disk(flags, model=after._targets, reader=reader) as plain:
             fields = _child.call("model compare", *names, flags=plain)
-        return Comparison(fields, Picture({}, Path(drawn).read_bytes()) if fields["gained"] + fields["lost"] else None)
+        return Comparison(fields, Picture({}, drawn) if fields["gained"] + fields["lost"] else None)
 
 
 def plot(*runs: StrPath, **flags: Any) -> Picture:

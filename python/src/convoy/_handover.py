@@ -47,7 +47,7 @@ def on_disk(
     """Yields the flags with paths in place of data in memory. Flags without such data stay as they are.
 
     The files are removed after the block, unless `keep` is set: a run's job.yaml names them, and training the run
-    further reads them again. They then lie beside the run, and all runs there share one file for the same data.
+    further reads them again. They then lie beside the run, where a user's runs share one file for the same data.
     """
     flags, reader = dict(flags), reader or Reader()
     with contextlib.ExitStack() as stack:
@@ -137,24 +137,33 @@ def _beside_run(flags: Mapping[str, Any]) -> Path:
     parent = Path(os.path.abspath(run)).parent if run else None
     if parent is None or (parent.exists() and not os.access(parent, os.W_OK)):
         parent = Path.cwd() / "runs"
-    return parent / "python-data"
+    folder = parent / "python-data"
+    if hasattr(os, "getuid") and folder.exists() and not os.access(folder, os.R_OK | os.W_OK | os.X_OK):
+        return parent / f"python-data-{os.getuid()}"  # the folder is private, and a colleague has made it
+    return folder
+
+
+def _private(path: str, flags: int) -> int:
+    """Opens a file that only its owner can read, because nothing tells who may see data in memory."""
+    return os.open(path, flags, 0o600)
 
 
 def _write(folder: Path, parts: Sequence[forms.Part], labelled: bool, meaning: Meaning) -> tuple[Writer, bool]:
     """The file appears whole or not at all. Also reports whether it is new."""
-    folder.mkdir(parents=True, exist_ok=True)
+    folder.mkdir(0o700, parents=True, exist_ok=True)
     _remove_abandoned(folder)
     if parts[0].draws:
         _check_space(folder, parts[0].draws)
     partial = folder / f"python-{secrets.token_hex(8)}{_PARTIAL}"
     try:
-        with open(partial, "xb") as file:  # its mode follows the umask, because all runs in a folder share the file
+        with open(partial, "xb", opener=_private) as file:
             writer = Writer(file, labelled)
             writer.write(parts, meaning)
             path = folder / writer.name
             if os.access(path, os.R_OK) and path.stat().st_size == file.tell():
-                with contextlib.suppress(PermissionError):  # it may be another user's
+                with contextlib.suppress(OSError):  # it may be another user's, or the share may have no modes
                     path.touch()  # tells the call that has made the file that it is in use
+                    path.chmod(0o600)  # earlier releases followed the umask, and a run inherits this mode
                 return writer, False
             file.flush()
             os.fsync(file.fileno())

@@ -174,7 +174,7 @@ class Model:
                 fields = _child.call("model eval", network, flags=plain)
             drawn = flags.get("mistakes_picture") if fields["mistakes"] or fields.get("largest_errors") else None
             files = drawn, flags.get("roc"), flags.get("plot")
-            return Evaluation(fields, *(Picture({}, Path(file).read_bytes()) if file else None for file in files))
+            return Evaluation(fields, *(Picture({}, file) if file else None for file in files))
 
     def export(self, out: StrPath, **flags: Any) -> Record:
         """Writes an .onnx file, a .safetensors file or a folder, as `model export` does."""

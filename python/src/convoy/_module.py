@@ -1,6 +1,7 @@
 """Lets a torch.nn.Module stand for a model. Package _torch does the work, and is imported only for a module."""
 
 import contextlib
+import filecmp
 import json
 import os
 import re
@@ -53,6 +54,7 @@ def convert(
     std: float | Sequence[float] | None = None,
     pretrained: bool | None = None,
     seed: int = 1,
+    overwrite: bool = False,
 ) -> Path:
     """Writes a PyTorch module as a folder that `--weights` and the `model` commands take without Python.
 
@@ -61,8 +63,9 @@ def convert(
     mean, std   as for torchvision's Normalize; docs/reference/pytorch.md has their defaults
     pretrained  whether jobs get the defaults of fine-tuning; by default the weights show it
     seed        initialises lazy layers
+    overwrite   also replaces a conversion that has other weights
 
-    It replaces an earlier conversion, but no other folder. Raises Unsupported for what it cannot translate.
+    It replaces a conversion of the same weights, and never another folder. Raises Unsupported for what it cannot translate.
     """
     if not is_module(module):
         raise TypeError(f"convert takes a torch.nn.Module, not a {type(module).__name__}")
@@ -82,6 +85,9 @@ def convert(
             module, new, shapes or _shapes(module, size), settings, pretrained, seed, exact=False, usage=calling.Usage()
         )
         store_template(new, template)
+        old = target / "model.safetensors"
+        if old.exists() and not overwrite and not filecmp.cmp(old, new / old.name, shallow=False):
+            raise bad_input(f"{os.fspath(out)} has another model: name a new folder, or pass overwrite=True")
         if target.exists():
             target.rename(Path(scratch, "old"))
         new.rename(target)

@@ -4,6 +4,7 @@ import array
 import base64
 import csv
 import os
+import stat
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,15 +21,21 @@ if TYPE_CHECKING:
 class Picture(Record):
     """A picture that the program has drawn. A notebook shows it. `content` is the PNG or SVG file."""
 
-    def __init__(self, fields: Mapping[str, Any], content: bytes) -> None:
+    def __init__(self, fields: Mapping[str, Any], file: StrPath) -> None:
         super().__init__(fields)
-        self.content = content
+        self.content = Path(file).read_bytes()
+        self._private = not os.stat(file).st_mode & stat.S_IROTH
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Picture) and self.content == other.content
 
-    def save(self, path: StrPath) -> None:
-        Path(path).write_bytes(self.content)
+    def save(self, path: StrPath, overwrite: bool = False) -> None:
+        """Replaces only a picture of Convoy, unless `overwrite` is set. A picture of restricted data is private."""
+        with _images.scratch() as folder:
+            file = Path(folder, "picture")
+            file.write_bytes(self.content)
+            flags = {"private": self._private, "overwrite": overwrite}
+            _handover.call("module save-picture", file, os.path.abspath(path), flags=flags)
 
     def _repr_png_(self) -> bytes | None:
         return self.content if self.content.startswith(b"\x89PNG") else None
@@ -49,7 +56,7 @@ def draw(command: str, *operands: StrPath, flags: Mapping[str, Any]) -> Picture:
         fields = _handover.call(command, *operands, flags={**flags, "out": out})
         if not flags.get("out"):
             del fields["file"]
-        return Picture(fields, Path(out).read_bytes())
+        return Picture(fields, out)
 
 
 class Prediction(Record):

@@ -41,7 +41,7 @@ def read(run: Path) -> Table[Record]:
 def _numbered_names(run: Path) -> dict[str, str]:
     """A Dataset's examples are named after their files. Only the file of examples has their positions."""
     job = (run / "job.yaml").read_text(encoding="utf-8")
-    kept = (path for path in run.parent.glob(f"python-data/*{ENDING}") if path.name in job)
+    kept = (path for path in run.parent.glob(f"python-data*/*{ENDING}") if path.name in job)
     return {file.replace(os.sep, "/"): name for path in kept for file, name in numbered_names(path).items()}
 
 

@@ -115,14 +115,17 @@ def test_folds_and_teachers(net, photos):
 
 def test_timm_gives_the_input_and_trained_weights_are_recognised():
     def config():
-        return json.loads((convoy.convert(net, "folder") / "config.json").read_text())
+        return json.loads((convoy.convert(net, "folder", overwrite=True) / "config.json").read_text())
 
     net = timm.create_model("test_resnet", pretrained_cfg_overlay={"input_size": (3, 40, 48), "crop_pct": 0.9})
     fresh = config()
     assert {"input.resize=40x48", "input.crop_pct=0.9", "input.mean=[0.5, 0.5, 0.5]"} < set(fresh["input"])
     for weight in net.parameters():
         weight.data += weight.data[0].clone()
+    with pytest.raises(convoy.BadInput, match="has another model"):
+        convoy.convert(net, "folder")
     assert not fresh["pretrained"] and config()["pretrained"]
+    convoy.convert(net, "folder")  # the same weights
 
 
 def test_mistakes(net, photos):

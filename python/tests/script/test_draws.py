@@ -76,14 +76,15 @@ def test_a_lone_loader_can_train_on_all_its_examples():
 
 
 @pytest.mark.skipif(os.name == "nt", reason="Windows has no umask")
-def test_the_file_of_examples_follows_the_umask():
+def test_the_file_of_examples_and_its_run_are_private():
     before = os.umask(0o002)
     try:
-        convoy.train(data=(X, Y), resize=28, epochs=1, threads=1)
+        convoy.train(data=(X, Y), resize=28, epochs=1, threads=1, out="runs/first")
     finally:
         os.umask(before)
     (file,) = Path("runs/python-data").iterdir()
-    assert stat.S_IMODE(file.stat().st_mode) == 0o664
+    modes = [stat.S_IMODE(path.stat().st_mode) for path in (file, file.parent, Path("runs/first"), Path("runs"))]
+    assert modes == [0o600, 0o700, 0o700, 0o775]
 
 
 def test_one_call_names_all_refused_objects():

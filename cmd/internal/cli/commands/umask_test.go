@@ -15,8 +15,9 @@ import (
 func TestOutputsObeyTheUmask(t *testing.T) {
 	skip.Long(t)
 	inTree(t)
+	must(t, exec.Command("chmod", "-R", "a+rX", "set").Run()) // outputs are no more readable than their data
 	for _, umask := range []fs.FileMode{0o077, 0o002} {
-		dir := t.TempDir()
+		dir := fmt.Sprintf("umask-%03o", uint32(umask))
 		script := fmt.Sprintf(`umask %03o
 coordinator train --job job.yaml --data set --out "$0/run" %s
 coordinator model predict run set -o "$0/a.csv"

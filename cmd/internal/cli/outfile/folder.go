@@ -1,6 +1,7 @@
 package outfile
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,32 +12,24 @@ import (
 	"github.com/rogpeppe/go-internal/robustio"
 	"github.com/spf13/cobra"
 
+	"convoy/digest"
 	"convoy/internal/hub"
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
 
-// A FolderKind is an output of several files.
-type FolderKind struct {
-	name  string   // completes "FOLDER is not …"
-	files []string // all that it can have; holds needs only the first
-	holds func(folder string) bool
-}
-
-// ExportFolder is a network for timm or Transformers.
-var ExportFolder = FolderKind{"a network that Convoy exported", hub.WrittenFiles, hub.IsOwnExport}
-
-// A Folder is a place that a command may write a FolderKind to. Other files in it always stay.
+// A Folder is a place that a command may export a network for timm or Transformers to. Files other than
+// hub.WrittenFiles always stay.
 type Folder struct {
 	path      string // as the user named it
-	kind      FolderKind
 	inputs    []string
 	overwrite bool
 }
 
 // ClaimFolder is Claim for a folder. The folder that contains it must exist.
-func ClaimFolder(c *cobra.Command, path string, kind FolderKind, inputs ...string) (*Folder, error) {
+func ClaimFolder(c *cobra.Command, path string, inputs ...string) (*Folder, error) {
 	overwrite, err := c.Flags().GetBool(flagName)
 	if err != nil {
 		return nil, err
@@ -47,7 +40,7 @@ func ClaimFolder(c *cobra.Command, path string, kind FolderKind, inputs ...strin
 	if err := CheckKept(c, path); err != nil {
 		return nil, err
 	}
-	f := &Folder{path, kind, inputs, overwrite}
+	f := &Folder{path, inputs, overwrite}
 	_, stage, err := f.stage()
 	if err != nil {
 		return nil, err
@@ -81,9 +74,10 @@ func (f *Folder) stage() (place, stage string, err error) {
 }
 
 func (f *Folder) checkExisting(place string, info fs.FileInfo) error {
-	name, earlier := platform.Quote(f.path), f.kind.holds(place)
+	name := platform.Quote(f.path)
+	_, earlier := hub.ReadProvenance(place)
 	input := isAmong(info, f.inputs)
-	for _, file := range f.kind.files {
+	for _, file := range hub.WrittenFiles {
 		path := filepath.Join(place, file)
 		if owner := protected.By(path); owner != "" {
 			return failure.Usagef("%s belongs to %s: name another folder", name, owner)
@@ -107,33 +101,54 @@ func (f *Folder) checkExisting(place string, info fs.FileInfo) error {
 	case input:
 		return failure.Usagef("%s has an input of this command: name another folder", name)
 	case used && !earlier && !f.overwrite:
-		return failure.Usagef("%s has files and is not %s: name a new or empty folder, or replace its %s with --%s", name, f.kind.name, strings.Join(f.kind.files, ", "), flagName)
+		return failure.Usagef("%s has files and is not a network that Convoy exported: name a new or empty folder, or replace its %s with --%s", name, strings.Join(hub.WrittenFiles, ", "), flagName)
 	}
 	return nil
+}
+
+// lostOfExportedFolder completes "FOLDER …" with what an export would lose of the one at place, or returns "".
+func lostOfExportedFolder(place string, next *hub.ExportedFolder) string {
+	old, found := hub.ReadProvenance(place)
+	if !found {
+		return ""
+	}
+	if old.State != next.Provenance.State {
+		return otherModel
+	}
+	for _, name := range hub.WrittenFiles[1:] {
+		content, err := os.ReadFile(filepath.Join(place, name))
+		if err == nil && !bytes.Equal(content, next.Files[name]) && digest.Of(content).String() != old.Checksums[name] {
+			return "has a " + name + " that may have been edited"
+		}
+	}
+	return lostOfRule(old.Rule, next.Provenance.Rule)
 }
 
 func (f *Folder) unwritable(err error) error {
 	return failure.Usagef("write %s: %w: name a folder in one that exists, can be written and has room", platform.Quote(f.path), withoutPath(err))
 }
 
-// Write writes all files before it moves any into place. It removes the kind's other files, which
-// would describe an earlier output.
-func (f *Folder) Write(files map[string][]byte) (err error) {
+// Write writes all files before it moves any into place. It removes the other files of an earlier export,
+// which would describe that one.
+func (f *Folder) Write(export *hub.ExportedFolder) (err error) {
 	place, stage, err := f.stage()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(stage)) }()
+	if loss := lostOfExportedFolder(place, export); loss != "" && !f.overwrite {
+		return failure.Usagef("%s %s: name another folder, or replace it with --%s", platform.Quote(f.path), loss, flagName)
+	}
 	made := filepath.Join(stage, "folder") // unlike stage, it has the usual permissions
 	if err := os.Mkdir(made, 0o777); err != nil {
 		return f.unwritable(err)
 	}
-	for name, content := range files {
-		mode := fs.FileMode(public)
-		if old, err := os.Stat(filepath.Join(place, name)); err == nil {
-			mode &= old.Mode() | 0o600 // a private file stays private
-		}
-		if err := platform.WriteFile(filepath.Join(made, name), content, mode); err != nil {
+	for name, content := range export.Files {
+		err := audience.Everyone.Replacing(filepath.Join(place, name)).Replace(filepath.Join(made, name), func(to *os.File) error {
+			_, err := to.Write(content)
+			return err
+		})
+		if err != nil {
 			return f.unwritable(err)
 		}
 	}
@@ -141,13 +156,13 @@ func (f *Folder) Write(files map[string][]byte) (err error) {
 		return robustio.Rename(made, place)
 	}
 	// Until the last rename the folder lacks a file, so no program loads a mixture of two outputs.
-	for _, name := range f.kind.files[1:] {
+	for _, name := range hub.WrittenFiles[1:] {
 		if err := os.Remove(filepath.Join(place, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return f.unwritable(err)
 		}
 	}
-	for _, name := range f.kind.files {
-		if files[name] == nil {
+	for _, name := range hub.WrittenFiles {
+		if export.Files[name] == nil {
 			continue
 		}
 		if err := robustio.Rename(filepath.Join(made, name), filepath.Join(place, name)); err != nil {

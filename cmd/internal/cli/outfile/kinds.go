@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"image"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,58 +12,61 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/checkpoint"
 	"convoy/cmd/internal/cli"
 	"convoy/internal/cluster/backup"
 	"convoy/internal/data/core"
 	"convoy/internal/formats/csvout"
 	"convoy/internal/formats/picture"
-	"convoy/internal/modelfile/onnx"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
 
-// A Kind of output is recognised by its content, so that the files of earlier releases count too.
+// A Kind of output says which files it may replace without --overwrite.
 type Kind struct {
 	name    string // completes "FILE is not …"
 	where   string // completes "name another file", if the command line has none
-	mode    fs.FileMode
-	durable bool // survives a power cut once the command has ended
-	holds   func(path string) bool
+	private bool   // only the owner may read it
+	durable bool   // survives a power cut once the command has ended
+	table   bool   // users edit such files, so only one with its recorded checksum is replaced
+	export  bool   // it gets a checksum too, but is also recognised without one
+	// holds recognises an earlier output by its content, before the work.
+	holds func(path string) bool
+	// loses compares such an output with the complete new file. It completes "FILE …" with what the
+	// replacement would lose, or returns "". It may be nil.
+	loses func(old, next string) string
 }
 
-const public, private = 0o666, 0o600 // before the umask
-
-// The kinds of output.
+// The kinds of output. models.go has those of models.
 var (
-	Picture = Kind{name: "a picture that Convoy drew", mode: public, holds: reading(picture.Drew)}
-	Report  = Kind{name: "a report of Convoy", mode: public, holds: reading(isReport)}
-	Profile = Kind{name: "a CPU profile", mode: public, holds: reading(isProfile)}
-	Backup  = Kind{name: "a backup of a cluster", mode: private, durable: true, holds: reading(backup.StartsWithBackupHeader)}
-	Export  = Kind{name: "a network that Convoy exported", mode: public, holds: func(path string) bool {
-		return reading(onnx.Begins)(path) || checkpoint.IsExport(path)
-	}}
-	Predictions = Kind{name: "a list of Convoy's predictions", mode: public, holds: beginning("file,label,score,error", "file,predicted_", `file,"predicted_`, `{"image":`, "[\n  {\n    \"image\": ")}
-	Features    = Kind{name: "a matrix of features that Convoy wrote", mode: public, holds: reading(isOwnNPY)}
-	FileList    = Kind{name: "a list of files that Convoy wrote", mode: public, holds: beginning("file,error\n")}
-	ImageList   = Kind{name: "a list of images that Convoy wrote", mode: public, holds: beginning(core.ImageListHeader + "\n")}
-	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", mode: public, holds: beginning("file,label,suggested,score\n", "file,target,label,suggested,score\n")}
-	Model       = Kind{name: "a checkpoint or an export of Convoy", mode: public, holds: func(path string) bool {
-		return Checkpoint.holds(path) || checkpoint.IsExport(path)
-	}}
-	Checkpoint = Kind{name: "a checkpoint of Convoy", mode: public, holds: func(path string) bool {
-		_, err := checkpoint.Recipe(path)
-		return err == nil
-	}}
+	Picture = Kind{name: "a picture that Convoy drew", holds: reading(picture.Drew)}
+	Report  = Kind{name: "a report of Convoy", holds: reading(isReport)}
+	Profile = Kind{name: "a CPU profile", holds: reading(isProfile)}
+	Backup  = Kind{name: "a backup of a cluster", private: true, durable: true, holds: reading(backup.StartsWithBackupHeader), loses: lostOfBackup}
+
+	Predictions = Kind{name: "a list of Convoy's predictions", table: true, holds: beginning("file,label,score,error", "file,predicted_", `file,"predicted_`, `{"image":`, "[\n  {\n    \"image\": ")}
+	Features    = Kind{name: "a matrix of features that Convoy wrote", table: true, holds: reading(isOwnNPY)}
+	FileList    = Kind{name: "a list of files that Convoy wrote", table: true, holds: beginning("file,error\n")}
+	ImageList   = Kind{name: "a list of images that Convoy wrote", table: true, holds: beginning(core.ImageListHeader + "\n")}
+	Suspects    = Kind{name: "a list of Convoy's suspect labels", where: " in another folder", table: true, holds: beginning("file,label,suggested,score\n", "file,target,label,suggested,score\n")}
+	labels      = Kind{name: "a table of labels that Convoy wrote", where: " in another folder", table: true, holds: beginning("file,label,split\n")}
 )
 
-// CheckpointOf is Checkpoint for a name that the user has not chosen. It replaces only a state of
-// the same recipe, up to the given step: any other one may be the only copy of a trained model.
-func CheckpointOf(recipeHash string, step uint64) Kind {
-	return Kind{name: "an earlier checkpoint of this job", where: " with --out", mode: public, holds: func(path string) bool {
-		m, err := checkpoint.About(path)
-		return err == nil && m.Recipe.Hash().String() == recipeHash && uint64(m.Step) <= step
-	}}
+// lostOfBackup lets a backup replace only one of the same cluster. A cluster that has lost its data and
+// started again is another one.
+func lostOfBackup(old, next string) string {
+	if clusterIn(old) != clusterIn(next) {
+		return "is the backup of another cluster, or is damaged"
+	}
+	return ""
+}
+
+func clusterIn(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = f.Close() }() // only read
+	return backup.ClusterUID(f)
 }
 
 // reading applies a test to a file's content. A file that cannot be read fails it.
@@ -126,6 +128,13 @@ func ClaimPicture(c *cobra.Command, path string, formats []string, inputs ...str
 	}
 	f, err := Claim(c, path, Picture, inputs...)
 	return &PictureFile{f, format}, err
+}
+
+// DerivedFrom is File.DerivedFrom. It does nothing for a nil picture.
+func (f *PictureFile) DerivedFrom(sources ...string) {
+	if f != nil {
+		f.File.DerivedFrom(sources...)
+	}
 }
 
 var OnlyPNG = []string{"png"}

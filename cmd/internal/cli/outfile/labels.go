@@ -1,7 +1,6 @@
 package outfile
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,27 +10,20 @@ import (
 	"convoy/cmd/internal/cli"
 )
 
-// CopyLabels copies the table of all labels, if the set has one. A different table of that name
-// may have the user's corrections, so only --overwrite replaces it.
-func CopyLabels(c *cobra.Command, from, to string) error {
+// CopyLabels copies the table of all labels, if the set has one. It skips a table that has the user's
+// corrections, unless --overwrite is given. sources are as for File.DerivedFrom.
+func CopyLabels(c *cobra.Command, from, to string, sources ...string) error {
 	content, err := os.ReadFile(from)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	f, err := Claim(c, to, labelsOf(content))
+	f, err := Claim(c, to, labels)
 	if err != nil {
 		cli.Note(c, "the table of all labels is not written: "+err.Error())
 		return nil
 	}
+	f.DerivedFrom(sources...)
 	return f.Write(content)
-}
-
-// labelsOf is a table of labels with the given content. Any other one may have a user's corrections.
-func labelsOf(content []byte) Kind {
-	return Kind{name: "this job's table of labels", where: " in another folder", mode: public, holds: func(path string) bool {
-		old, err := os.ReadFile(path)
-		return err == nil && bytes.Equal(old, content)
-	}}
 }

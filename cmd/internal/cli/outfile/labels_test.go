@@ -25,14 +25,15 @@ func TestADownloadKeepsCorrectedLabels(t *testing.T) {
 			t.Errorf("table %q, notes %q, error %v; want %q", got, notes.String(), err, want)
 		}
 	}
+	const given, corrected = "file,label,split\na.png,cat,train\n", "file,label,split\na.png,dog,train\n"
 	deliver("", false) // a set without files has no table
-	put(t, from, "given", public)
-	deliver("given", false)
-	deliver("given", false)
-	put(t, to, "corrected", public)
-	deliver("corrected", true)
+	put(t, from, given, 0o666)
+	deliver(given, false)
+	deliver(given, false)
+	put(t, to, corrected, 0o666)
+	deliver(corrected, true)
 	if err := c.Flags().Set("overwrite", "true"); err != nil {
 		t.Fatal(err)
 	}
-	deliver("given", false)
+	deliver(given, false)
 }

@@ -3,8 +3,10 @@
 //   - A file appears whole or not at all. A symbolic link leads to the file that is written.
 //   - The files of a run, a sweep, an imported set, a key or a coordinator are never written,
 //     even if they do not exist yet. Nor is an input of the command.
-//   - An empty file is replaced, and so is Convoy's own earlier output of the same Kind.
+//   - A file is replaced only if nothing is lost: it is empty, a report or a picture of Convoy, a table
+//     of the same Kind that is unedited (checksum.go), or the same model (models.go).
 //   - Any other file is replaced only with --overwrite.
+//   - A file is no more readable than its sources, and than the file that it replaces.
 //   - Standard output, a pipe or a device gets the content once it is complete.
 //   - In Compose's client, no file or folder is written where it would vanish with the container.
 package outfile
@@ -22,6 +24,7 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -30,7 +33,7 @@ const flagName = "overwrite"
 
 // Flag gives c the flag --overwrite. Call it for each command that calls Claim.
 func Flag(c *cobra.Command) {
-	c.Flags().Bool(flagName, false, "replace an existing file even if it is not an earlier output of this kind")
+	c.Flags().Bool(flagName, false, "replace an existing file even if it has another model, your edits or other content")
 	help.Output.Add(c.Flags(), flagName)
 }
 
@@ -48,6 +51,7 @@ type File struct {
 
 	kind      Kind
 	inputs    []string
+	sources   []string // see DerivedFrom
 	overwrite bool
 	stdout    *os.File // if Path is another name for it
 	stage     string   // the folder of the temporary file, if that is not the file's own
@@ -81,6 +85,22 @@ func Claim(c *cobra.Command, path string, kind Kind, inputs ...string) (*File, e
 	return f, errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
+// Expect replaces the file's Kind with a narrower one, and checks the file again. Call it as soon as the
+// command knows which model it will write.
+func (f *File) Expect(kind Kind) error {
+	if f.kind = kind; f.isStream() {
+		return nil
+	}
+	_, err := f.check()
+	return err
+}
+
+// DerivedFrom names the files and folders whose pixels, file names or group IDs the file reveals. Only the
+// accounts that can read all of them can then read the file. See audience.For.
+func (f *File) DerivedFrom(sources ...string) { f.sources = append(f.sources, sources...) }
+
+func (f *File) isStream() bool { return f.stdout != nil || isPipeOrDevice(f.Path) }
+
 // check applies the rule, and returns the path without links.
 func (f *File) check() (place string, err error) {
 	if place, err = protected.Resolve(f.Path); err != nil {
@@ -106,11 +126,33 @@ func (f *File) check() (place string, err error) {
 		return "", failure.Usagef("%s is an input of this command: name another file", name)
 	case f.overwrite:
 	case !earlier:
-		return "", failure.Usagef("%s exists and is not %s: name another file%s, or replace it with --%s", name, f.kind.name, f.kind.where, flagName)
+		return "", f.refusal("exists and is not " + f.kind.name)
 	case info.Mode()&0o222 == 0:
-		return "", failure.Usagef("%s is write-protected: name another file%s, or replace it with --%s", name, f.kind.where, flagName)
+		return "", f.refusal("is write-protected")
+	case f.kind.table && !isUnedited(place):
+		return "", f.refusal("may have been edited since Convoy wrote it")
 	}
 	return place, nil
+}
+
+// checkComplete is check for the moment at which the new content is complete, in the file temp.
+func (f *File) checkComplete(temp string) error {
+	place, err := f.check()
+	if err != nil || f.overwrite || f.kind.loses == nil {
+		return err
+	}
+	if old, err := os.Stat(place); err != nil || old.Size() == 0 {
+		return nil
+	}
+	if loss := f.kind.loses(place, temp); loss != "" {
+		return f.refusal(loss)
+	}
+	return nil
+}
+
+// refusal takes a reason that completes "FILE …".
+func (f *File) refusal(reason string) error {
+	return failure.Usagef("%s %s: name another file%s, or replace it with --%s", platform.Quote(f.Path), reason, f.kind.where, flagName)
 }
 
 func (f *File) unwritable(err error) error {
@@ -140,27 +182,29 @@ func (f *File) Write(content []byte) error {
 // Fill lets fill write a temporary file, which it may also read and rewind, and then moves it into
 // place. It repeats the overwrite check first, because another file may have appeared meanwhile.
 func (f *File) Fill(fill func(*os.File) error) error {
-	if f.stdout != nil || isPipeOrDevice(f.Path) {
+	if f.isStream() {
 		return f.fillStream(fill)
 	}
 	place, err := f.check()
 	if err != nil {
 		return err
 	}
-	mode := f.kind.mode
-	if old, err := os.Stat(place); err == nil && old.Size() > 0 {
-		mode &= old.Mode() | 0o600 // a private file stays private
+	readers := audience.Owner
+	if !f.kind.private {
+		readers = audience.For(place, f.sources...).Replacing(place)
 	}
 	whole := place
 	if f.stage != "" {
 		whole = filepath.Join(f.stage, filepath.Base(place))
 	}
-	err = platform.Replace(whole, mode, func(to *os.File) error {
+	err = readers.Replace(whole, func(to *os.File) error {
 		if err := fill(to); err != nil {
 			return err
 		}
-		_, err := f.check()
-		return err
+		if err := f.checkComplete(to.Name()); err != nil || !f.kind.table && !f.kind.export {
+			return err
+		}
+		return recordChecksum(to, place, f.kind.table, readers)
 	})
 	if err == nil && whole != place {
 		err = robustio.Rename(whole, place)

@@ -38,7 +38,9 @@ func wantOnly(t *testing.T, path, content string) {
 	}
 }
 
-var anything = Kind{mode: public, holds: func(string) bool { return true }}
+const public, private = 0o666, 0o600
+
+var anything = Kind{holds: func(string) bool { return true }}
 
 func TestAFailureLeavesTheEarlierFile(t *testing.T) {
 	path, broken := filepath.Join(t.TempDir(), "out"), errors.New("broken")
@@ -82,5 +84,37 @@ func TestModes(t *testing.T) {
 		if info, _ := os.Stat(path); err != nil || info.Mode() != c.want {
 			t.Errorf("%q of mode %v got %v (%v), want %v", c.content, c.before, info.Mode(), err, c.want)
 		}
+	}
+}
+
+func TestOnlyAnUneditedTableIsReplaced(t *testing.T) {
+	const table = "file,error\na.png,\n"
+	for name, set := range map[string]func(*os.File, string, string) error{
+		"with attributes":    setAttribute,
+		"without attributes": func(*os.File, string, string) error { return errors.ErrUnsupported },
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer func(usual func(*os.File, string, string) error) { setAttribute = usual }(setAttribute)
+			setAttribute = set
+			for _, edited := range []string{"file,error\nb.png,\n", table + "b.png,\n", "file,error\n"} {
+				path := filepath.Join(t.TempDir(), "out.csv")
+				for _, content := range []string{table + "c.png,\n", table, table} {
+					if err := claimed(t, path, FileList).Write([]byte(content)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				begun := claimed(t, path, FileList)
+				put(t, path, edited, public)
+				c := &cobra.Command{}
+				Flag(c)
+				if _, err := Claim(c, path, FileList); err == nil {
+					t.Errorf("%q can be claimed", edited)
+				}
+				err := begun.Write([]byte(table))
+				if got, _ := os.ReadFile(path); err == nil || string(got) != edited {
+					t.Errorf("an edit during the work: the file has %q, want %q; error %v", got, edited, err)
+				}
+			}
+		})
 	}
 }

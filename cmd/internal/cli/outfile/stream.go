@@ -72,8 +72,8 @@ func (f *File) fillStream(fill func(*os.File) error) (err error) {
 			return f.unwritable(err)
 		}
 		defer func() { err = errors.Join(err, to.Close()) }()
-	} else if info, err := to.Stat(); err == nil && info.Mode().IsRegular() && f.kind.mode == private {
-		_ = to.Chmod(private) // the shell has made the file, and some mounts have no modes
+	} else if info, err := to.Stat(); err == nil && info.Mode().IsRegular() && f.kind.private {
+		_ = to.Chmod(0o600) // the shell has made the file, and some mounts have no modes
 	}
 	if _, err := io.Copy(to, io.NewSectionReader(whole, 0, math.MaxInt64)); err != nil {
 		return f.unwritable(err)

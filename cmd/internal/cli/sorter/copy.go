@@ -41,22 +41,31 @@ func (s *Sorter) copy(m Image, sum digest.Sum, folder string) (isNew bool, err e
 		if !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
-		if err := s.root.Mkdir(folder, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := s.makeFolder(folder); err != nil && !errors.Is(err, fs.ErrExist) {
 			return false, err
 		}
 	}
 	return isNew, err
 }
 
-func (s *Sorter) write(temp string, m Image) error {
-	mode := fs.FileMode(0o666)
-	if m.Private {
-		mode = 0o600
+func (s *Sorter) makeFolder(name string) error {
+	if err := s.root.Mkdir(name, s.Readers().Mode(0o777)); err != nil {
+		return err
 	}
-	file, err := s.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	folder, err := s.root.Open(name)
 	if err != nil {
 		return err
 	}
+	s.Readers().Grant(folder)
+	return folder.Close()
+}
+
+func (s *Sorter) write(temp string, m Image) error {
+	file, err := s.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, s.Readers().Mode(0o666))
+	if err != nil {
+		return err
+	}
+	s.Readers().Grant(file)
 	if _, err = file.Write(m.Content); err == nil {
 		err = platform.ExplainSync(file.Sync())
 	}

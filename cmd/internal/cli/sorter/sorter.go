@@ -21,6 +21,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
@@ -33,7 +34,6 @@ type Image struct {
 	Path     string // of the original, if that is on the disk
 	Content  []byte
 	Modified time.Time // zero if it is unknown
-	Private  bool      // only the owner may read the copy
 
 	// Classes has the indexes of the predicted classes. An unfamiliar image goes to none of them.
 	Classes    []int
@@ -62,6 +62,8 @@ type Target struct {
 	Inner string
 	// Reserved reports whether a new copy must avoid a path below Path, although no file has it. It may be nil.
 	Reserved func(path string) bool
+	// Readers returns who may read the copies and new folders. It is called only if one is made. Nil means everyone.
+	Readers func() audience.Audience
 }
 
 // A Sorter fills one folder. It is not safe for concurrent use.
@@ -109,8 +111,11 @@ func Open(to Target, classes, inputs []string) (*Sorter, error) {
 func create(to Target, classes []string) (_ *Sorter, err error) {
 	s := &Sorter{Target: to, isClass: map[string]bool{}, originals: map[string]bool{}, numbered: map[string]int{}, copies: map[string]int{}}
 	s.Inner = filepath.Clean(s.Inner)
+	if s.Readers == nil {
+		s.Readers = func() audience.Audience { return audience.Everyone }
+	}
 	if s.place, err = protected.Resolve(to.Path); err == nil {
-		err = os.MkdirAll(s.place, 0o777)
+		err = s.makeTopFolder()
 	}
 	if err == nil {
 		s.root, err = os.OpenRoot(s.place)
@@ -123,6 +128,20 @@ func create(to Target, classes []string) (_ *Sorter, err error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
+}
+
+// makeTopFolder leaves an existing folder as it is, because that may be a shared data set.
+func (s *Sorter) makeTopFolder() error {
+	if _, err := os.Stat(s.place); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(s.place), 0o777); err != nil {
+		return err
+	}
+	if err := s.Readers().Mkdir(s.place); !errors.Is(err, fs.ErrExist) { // another process may have been faster
+		return err
+	}
+	return nil
 }
 
 // Close releases the folder.

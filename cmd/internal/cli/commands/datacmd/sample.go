@@ -88,6 +88,7 @@ examples came from image files, it lists those.`,
 				return err
 			}
 			defer func() { _ = set.Close() }() // nothing was written
+			file.DerivedFrom(prepare.SourcesOfSet(f.reading.Source(job.Source{Name: args[0]}))...)
 			g, files, err := f.grid(c.Context(), set)
 			if err != nil {
 				return failure.Usage(err)

@@ -62,24 +62,27 @@ func pooledOf(ctx context.Context, from runs.Reader, s *api.JobStatus, h *crossv
 }
 
 // suspectFiles are the places for the table and the picture of a cross-validation.
-type suspectFiles []*outfile.File
+type suspectFiles struct {
+	table, picture *outfile.File // nil beside a stream
+	sources        []string      // see outfile.File.DerivedFrom
+}
 
 // claimSuspects claims the files beside a model. A stream has none.
-func claimSuspects(c *cobra.Command, model *outfile.File) (files suspectFiles, _ error) {
+func claimSuspects(c *cobra.Command, model *outfile.File) (files suspectFiles, err error) {
 	if outfile.IsStream(c, model.Path) {
-		return nil, nil
+		return files, nil
 	}
-	table, err := outfile.Claim(c, filepath.Join(filepath.Dir(model.Path), crossval.SuspectsTable), outfile.Suspects)
+	files.table, err = outfile.Claim(c, filepath.Join(filepath.Dir(model.Path), crossval.SuspectsTable), outfile.Suspects)
 	if err != nil {
-		return nil, err
+		return files, err
 	}
-	picture, err := outfile.Claim(c, filepath.Join(filepath.Dir(model.Path), crossval.SuspectsPicture), outfile.Picture)
-	return suspectFiles{table, picture}, err
+	files.picture, err = outfile.Claim(c, filepath.Join(filepath.Dir(model.Path), crossval.SuspectsPicture), outfile.Picture)
+	return files, err
 }
 
 // deliver writes the suspects of a cluster's finished cross-validation. It does nothing without files.
 func (suspects suspectFiles) deliver(c *cobra.Command, from runs.Reader, s *api.JobStatus) error {
-	if suspects == nil {
+	if suspects.table == nil {
 		return nil
 	}
 	h, err := heldOut(c.Context(), c, from, s)
@@ -99,7 +102,8 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 	if err := evaluate.WriteSuspects(c.Context(), from, s, h, open, scratch); err != nil {
 		return err
 	}
-	for _, f := range suspects {
+	for _, f := range []*outfile.File{suspects.table, suspects.picture} {
+		f.DerivedFrom(suspects.sources...)
 		content, err := os.ReadFile(filepath.Join(scratch, filepath.Base(f.Path)))
 		if err == nil {
 			err = f.Write(content)
@@ -108,9 +112,9 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 			return err
 		}
 	}
-	cli.Note(c, fmt.Sprintf("the labels that may be wrong are in %s and %s", printable.Text(suspects[0].Path), printable.Text(suspects[1].Path))+
+	cli.Note(c, fmt.Sprintf("the labels that may be wrong are in %s and %s", printable.Text(suspects.table.Path), printable.Text(suspects.picture.Path))+
 		text.If(kept != nil, fmt.Sprintf(", without the %d that you have kept", len(kept))))
-	return outfile.CopyLabels(c, filepath.Join(scratch, crossval.LabelTable), filepath.Join(filepath.Dir(suspects[0].Path), crossval.LabelTable))
+	return outfile.CopyLabels(c, filepath.Join(scratch, crossval.LabelTable), filepath.Join(filepath.Dir(suspects.table.Path), crossval.LabelTable), suspects.sources...)
 }
 
 // besideModel adds the suspects of a cluster's finished cross-validation to its downloaded model.
@@ -122,5 +126,6 @@ func besideModel(c *cobra.Command, run runs.Run, s *api.JobStatus, model *outfil
 	if err != nil {
 		return err
 	}
+	suspects.sources = runs.Sources(run)
 	return suspects.deliver(c, run.Reader(), s)
 }

@@ -25,7 +25,7 @@ func modelCommand(r *remote.Flags) *cobra.Command {
 		Long: `Downloads the newest recorded checkpoint of a job to a safetensors file, or
 copies that of a run. The file includes the model's calibration and its decision
 threshold. It appears only once it is complete and checked. With --best it is
-the checkpoint of the best epoch so far. Without --out it replaces only an
+the checkpoint of the best epoch so far. Without --overwrite it replaces only an
 earlier checkpoint of the same job. For a cluster's job with --folds, the
 suspect labels are written beside it.`,
 		Example: "  coordinator job model lenet-relu-k3v9qa -o model.safetensors",
@@ -46,7 +46,7 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	if err != nil {
 		return err
 	}
-	kind, again := outfile.Checkpoint, result{id: run.ID(), flags: outfile.Given(c)}
+	again := result{id: run.ID(), flags: outfile.Given(c)}
 	if out.Path != "" {
 		again = savedAs(c, run.ID(), out.Path)
 	}
@@ -54,13 +54,13 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 		again.flags = append(again.flags, "--best")
 	}
 	if out.Path == "" {
-		step, _ := s.Checkpoint(best)
-		out.Path, kind = rundir.Model, outfile.CheckpointOf(s.GetRecipeHash(), step)
+		out.Path = rundir.Model
 		if best {
 			out.Path = rundir.Best
 		}
 	}
-	file, err := outfile.Claim(c, out.Path, kind)
+	step, _ := s.Checkpoint(best)
+	file, err := outfile.Claim(c, out.Path, outfile.CheckpointOf(s.GetRecipeHash(), step))
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 		}
 	}
 	cli.Warn(c, lists.Map(found, func(caution cautions.Caution) string { return caution.Text })...)
-	step, _ := s.Checkpoint(best)
+	step, _ = s.Checkpoint(best)
 	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), saved.sha256, text.If(saved.calibrated, out.Path), found}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), saved.sha256)
 }
 

@@ -51,6 +51,7 @@ and the specificity at that threshold.`,
 						return err
 					}
 				}
+				file.DerivedFrom(runs.Sources(run)...)
 				content, err = web.Report(c.Context(), run.Reader(), run.ID(), best, calibrated)
 				return err
 			})

@@ -120,11 +120,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	var suspects suspectFiles
 	crossValidates := file.Data.Folds > 0 && file.Schedule.Start == job.Start{}
 	if c.Flags().Changed("out") { // claimed first, so that a wrong path costs no training
-		kind := outfile.Checkpoint
-		if crossValidates {
-			kind = outfile.Model
-		}
-		if model, err = outfile.Claim(c, f.out, kind, f.job.File, file.Weights.From, file.Data.Dir); err == nil && crossValidates {
+		if model, err = outfile.Claim(c, f.out, outfile.Checkpoint, f.job.File, file.Weights.From, file.Data.Dir); err == nil && crossValidates {
 			suspects, err = claimSuspects(c, model)
 		}
 		if err != nil {
@@ -137,6 +133,12 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	if err != nil {
 		return err
 	}
+	if model != nil {
+		if err := model.Expect(outfile.ResultOf(in.Recipe)); err != nil {
+			return err
+		}
+	}
+	suspects.sources = prepare.Sources(in.File)
 	f.notes.Print(allNotes)
 	if f.dryRun {
 		return inputs.PrintDryRun(c.OutOrStdout(), f.output, in)
@@ -167,6 +169,7 @@ func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (prepa
 	if err != nil {
 		return in, err
 	}
+	list.DerivedFrom(prepare.Sources(in.File)...)
 	return in, list.Fill(func(to *os.File) error { return in.WriteImages(c.Context(), to) })
 }
 

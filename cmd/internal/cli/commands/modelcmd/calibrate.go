@@ -100,6 +100,9 @@ func (f *calibrateFlags) run(c *cobra.Command, name string) error {
 		o := evaluate.CalibrateOptions{Accept: f.accept, Refit: c.Flags().Changed("accept"), Sensitivity: f.sensitivity, Threshold: f.threshold, Positive: f.positive}
 		if file != nil {
 			o.Replaced = modelAt(file.Path)
+			if err := file.Expect(outfile.CalibrationOf(m.Network.Digest, f.sensitivity != 0 || f.threshold != 0)); err != nil {
+				return err
+			}
 		}
 		var r *evaluate.Calibration
 		err = f.withEvaluator(c, f.threads, func(e evaluate.Evaluator) (err error) {

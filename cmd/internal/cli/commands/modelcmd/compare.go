@@ -85,6 +85,7 @@ func (f *compareFlags) run(c *cobra.Command, names []string) error {
 	}
 	return f.withContender(c, names, 0, func(older namedModel) error {
 		return f.withContender(c, names, 1, func(newer namedModel) error {
+			album.DerivedFrom(f.imageSources(older.Run, newer.Run)...)
 			return f.withEvaluator(c, f.threads, func(e evaluate.Evaluator) error {
 				r, err := e.Compare(c.Context(), older.Model, newer.Model, from)
 				if err != nil {

@@ -76,6 +76,8 @@ func (f *embedFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	matrix.DerivedFrom(args[1:]...)
+	list.DerivedFrom(args[1:]...)
 	return f.withClassifier(c, args[0], func(m classifier) error {
 		e := embeddings{m.Describe().Features}
 		s, err := startSurvey(c, m, e, "embedding", args[1:])

@@ -143,6 +143,7 @@ func (f *evalFlags) run(c *cobra.Command, name string) error {
 	}
 	f.needs = f.suitsKind
 	return f.withModel(c, name, func(m namedModel) error {
+		album.DerivedFrom(f.imageSources(m.Run)...)
 		r, err := f.evaluate(c, m.Model)
 		if err == nil && roc != nil {
 			err = r.drawROC(roc)

@@ -50,6 +50,7 @@ first target, or of the target that --class names.` + networkHelp,
 			if err != nil {
 				return err
 			}
+			file.DerivedFrom(args[1])
 			return f.withClassifier(c, args[0], func(m classifier) error { return f.draw(c, file, m, args[1]) })
 		},
 	}

@@ -150,7 +150,7 @@ func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter,
 	if err := f.checkFormat(); err != nil {
 		return nil, err
 	}
-	folder, err := outfile.ClaimFolder(c, f.out.Path, outfile.ExportFolder, inputs...)
+	folder, err := outfile.ClaimFolder(c, f.out.Path, inputs...)
 	return func(t *scoring.Network) (bytes int, _ notice.List, _ error) {
 		made, err := hub.Export(t, f.format)
 		if err != nil {
@@ -160,7 +160,7 @@ func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter,
 		for _, content := range made.Files {
 			bytes += len(content)
 		}
-		return bytes, made.Notes, folder.Write(made.Files)
+		return bytes, made.Notes, folder.Write(made)
 	}, err
 }
 

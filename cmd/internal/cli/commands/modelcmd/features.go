@@ -41,6 +41,7 @@ first convolution instead, which needs no image.` + networkHelp,
 			if err != nil {
 				return err
 			}
+			file.DerivedFrom(args[1:]...)
 			return f.withModel(c, args[0], func(m namedModel) error { return f.draw(c, file, m.Network, args[1:]) })
 		},
 	}

@@ -220,6 +220,18 @@ func (f *networkFlags) complete(c *cobra.Command, m evaluate.Model) error {
 	})
 }
 
+// imageSources returns the places of the images that a command evaluates: the data set of the flags, or else
+// those of the models' runs.
+func (f *networkFlags) imageSources(of ...runs.Run) (sources []string) {
+	if from, _ := f.data.Source(); from.Name != "" || from.Dir != "" { // opening the set reports an error
+		return prepare.SourcesOfSet(from)
+	}
+	for _, run := range of {
+		sources = append(sources, runs.Sources(run)...)
+	}
+	return sources
+}
+
 // modelAt returns the model in a regular file, or nil.
 func modelAt(path string) *scoring.Network {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {

@@ -173,7 +173,9 @@ func (f *predictFlags) claim(c *cobra.Command, args []string) (file *outfile.Fil
 			return nil, "", failure.Usagef("%w, or give -o a format: text, wide, json, jsonl or csv", err)
 		}
 	}
-	file, err = outfile.Claim(c, f.out.Path, outfile.Predictions, f.inputs(args)...)
+	if file, err = outfile.Claim(c, f.out.Path, outfile.Predictions, f.inputs(args)...); err == nil {
+		file.DerivedFrom(args[1:]...)
+	}
 	return file, format, err
 }
 

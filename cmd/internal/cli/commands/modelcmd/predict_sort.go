@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/text/unicode/norm"
@@ -25,6 +26,7 @@ import (
 	"convoy/internal/data/search"
 	"convoy/internal/prepare"
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/audience"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/paths"
 	"convoy/internal/system/platform"
@@ -82,6 +84,7 @@ func (f *predictFlags) startSorting(c *cobra.Command, m *classifier, paths []str
 		return nil, cmp.Or(c.Context().Err(), failure.Usage(err))
 	}
 	target := sorter.Target{Path: f.sortInto, Inner: place.Folder, Reserved: place.Reserved}
+	target.Readers = sync.OnceValue(func() audience.Audience { return audience.For(f.sortInto, paths...) })
 	folders, err := sorter.Check(target, classes)
 	if err != nil {
 		return nil, err
@@ -193,9 +196,8 @@ func copyImage(to *sorter.Sorter, m sorter.Image, original search.Image) (err er
 	if m.Content, err = fileOf(data.Image{Path: original.Path, Content: original.Content, Pixels: original.Pixels}); err != nil {
 		return imageError(m.Name, fmt.Errorf("%w: repeat the command to copy the rest", err))
 	}
-	if info, err := os.Stat(m.Path); err == nil {
-		m.Private = info.Mode()&0o044 == 0
-	} else if kind, known := strings.CutPrefix(http.DetectContentType(m.Content), "image/"); known && !imagefile.HasEnding(m.Name) {
+	_, notOnDisk := os.Stat(m.Path)
+	if kind, known := strings.CutPrefix(http.DetectContentType(m.Content), "image/"); notOnDisk != nil && known && !imagefile.HasEnding(m.Name) {
 		m.Name += "." + strings.Replace(kind, "jpeg", "jpg", 1) // a row's name has no ending
 	}
 	return to.Add(m)

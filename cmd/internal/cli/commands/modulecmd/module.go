@@ -1,5 +1,5 @@
-// Package modulecmd has the commands that the Python package needs to convert a PyTorch module. They exist
-// only for a parent process, and like its protocol they may change at any time.
+// Package modulecmd has the commands that the Python package needs to convert a PyTorch module and to save a
+// picture. They exist only for a parent process, and like its protocol they may change at any time.
 package modulecmd
 
 import (
@@ -22,7 +22,7 @@ import (
 // Command returns `coordinator module`.
 func Command() *cobra.Command {
 	c := &cobra.Command{Use: "module", Hidden: true}
-	c.AddCommand(inputCommand(), stepsCommand(), computeCommand())
+	c.AddCommand(inputCommand(), stepsCommand(), computeCommand(), savePictureCommand())
 	return c
 }
 
