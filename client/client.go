@@ -61,11 +61,12 @@ type Options struct {
 	// Note, if not nil, is told why a data set is uploaded although it has a place, and when a
 	// long wait for the cluster begins and ends.
 	Note func(text string)
-	// Keys is the caller's key. If it is nil, the client uses this account's keys on loopback, and no
-	// key elsewhere.
+	// Keys is the caller's key. If it is nil, the client uses the key from `coordinator login` for that
+	// login's cluster, this account's keys for other clusters on loopback, and no key elsewhere.
 	Keys *keys.Ring
 	// Insecure lets a client without Keys call another account's server on loopback, unencrypted. That
-	// account receives all that the client sends. The variable CONVOY_INSECURE=true does the same.
+	// account receives all that the client sends. The variable CONVOY_INSECURE=true allows that too.
+	// Insecure also ignores the login.
 	Insecure bool
 	// OneCluster keeps the client with one cluster, also through a recovery or a restore. That is the
 	// cluster with Identity, or else the first one whose members the client learns.
@@ -127,6 +128,11 @@ func Dial(addresses string, o Options) (*Client, error) {
 	list, err := Addresses(addresses)
 	if err != nil {
 		return nil, err
+	}
+	if o.Keys == nil && !o.Insecure {
+		if o.Keys, err = keys.ThisAccount().LoginKey(list); err != nil {
+			return nil, err
+		}
 	}
 	if o.OnBehalf != nil && (o.Keys == nil || o.Keys.Self().Role != keys.Coordinator) {
 		return nil, errors.New("only a coordinator's key can call in another's name")

@@ -11,7 +11,8 @@
 //
 // # Keys
 //
-// On loopback, a client without Options.Keys uses the keys that its account shares with its own
+// A client without Options.Keys uses the key from `coordinator login`, if it dials that login's cluster.
+// Otherwise, on loopback, it uses the keys that its account shares with its own
 // coordinators. It sends nothing to a server of another account that lacks those keys.
 //
 // # Data sets

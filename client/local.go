@@ -19,7 +19,7 @@ import (
 // gRPC keeps only the text of these errors, and keyTrouble recognises them by the word "key".
 var (
 	errNeedsKey = errors.New("it needs a key, or is not a coordinator: ask the cluster's owner for a token from `coordinator token create --role user`, and use `coordinator login`; " +
-		"or name your key's folder with --tls, " + keys.Variable + " or Go's Options.Keys (on a coordinator with tokens that is key in its data folder: --tls convoy-data/key); " +
+		"or name your key's folder with --tls or " + keys.Variable + " (on a coordinator with tokens that is key in its data folder: --tls convoy-data/key); " +
 		"for your own cluster, check the port, and use its account and its " + keys.ConfigVariable)
 	errOtherAccount = errors.New("the server has no key and may belong to another account, so nothing was sent to it: " +
 		"check the address, or set " + keys.InsecureVariable + "=true if you trust all users of this machine")
@@ -121,7 +121,7 @@ func (c *Client) credentials() credentials.TransportCredentials {
 	return c.keys.Credentials(nil)
 }
 
-// Key returns Options.Keys, or else this account's key once a coordinator with the account's keys has
+// Key returns Options.Keys or the login's key, or else this account's key once a coordinator with the account's keys has
 // answered. It returns nil for a cluster without keys.
 func (c *Client) Key() *keys.Ring {
 	if c.local == nil {

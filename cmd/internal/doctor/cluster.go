@@ -36,7 +36,7 @@ type Cluster struct {
 
 // with calls use with a connection to one coordinator.
 func (c Cluster) with(address string, use func(grpc.ClientConnInterface) error) error {
-	cl, err := client.Dial(address, client.Options{Keys: c.Keys, OneCluster: true, Identity: c.Identity})
+	cl, err := client.Dial(address, client.Options{Keys: c.Keys, Insecure: c.Keys == nil, OneCluster: true, Identity: c.Identity})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"strings"
@@ -62,6 +63,10 @@ func TestAnAccountSharesItsKeysWithoutAFlag(t *testing.T) {
 		t.Errorf("the colleague must not get the name of the owner's key: %s", said)
 	}
 	typed(t, "job list")
+	loggedIn, err := client.Dial(c.address, client.Options{})
+	must(t, err)
+	_, err = loggedIn.Status(t.Context(), job.Job)
+	must(t, errors.Join(err, loggedIn.Close()))
 	refused(t, "coordinator job model "+job.Job, "belongs to Ada.L")
 
 	t.Setenv(keys.ConfigVariable, "config")

@@ -26,9 +26,6 @@ func Folder(name string) (string, error) {
 	return dir, failure.Usage(err)
 }
 
-// membershipFile lies beside the files of a key.
-const membershipFile = "cluster.json"
-
 // Membership is what the holder of a key knows of its cluster.
 type Membership struct {
 	Dir     string `json:"-"` // the key's folder
@@ -36,9 +33,8 @@ type Membership struct {
 	// Identity tells the cluster from others with the same authority. Earlier releases saved none.
 	Identity string `json:"identity,omitempty"`
 	// Token is the ID of a worker's last token. Only another one takes it to another cluster.
-	Token   string   `json:"token,omitempty"`
-	Typed   []string `json:"typed"`   // addresses from the command line; behind a tunnel only these work
-	Learned []string `json:"learned"` // the coordinators' own addresses
+	Token string `json:"token,omitempty"`
+	keys.KnownAddresses
 	// A coordinator also keeps its own addresses.
 	Listen    string `json:"listen,omitempty"`
 	Advertise string `json:"advertise,omitempty"`
@@ -48,7 +44,7 @@ type Membership struct {
 
 // Load returns the membership in a folder, or nil if there is none.
 func Load(dir string) (*Membership, error) {
-	path := filepath.Join(dir, membershipFile)
+	path := filepath.Join(dir, keys.MembershipFile)
 	m := &Membership{Dir: dir}
 	err := platform.ReadJSON(path, m)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,28 +63,12 @@ func Load(dir string) (*Membership, error) {
 func (m *Membership) Save() error {
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err == nil {
-		err = platform.WriteFile(filepath.Join(m.Dir, membershipFile), append(text, '\n'), 0o600)
+		err = platform.WriteFile(filepath.Join(m.Dir, keys.MembershipFile), append(text, '\n'), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("save the cluster's addresses: %w", err)
 	}
 	return nil
-}
-
-// Addresses returns all known addresses of coordinators, the typed ones first.
-func (m *Membership) Addresses() []string {
-	all := slices.Clone(m.Typed)
-	for _, a := range m.Learned {
-		if !slices.Contains(all, a) {
-			all = append(all, a)
-		}
-	}
-	return all
-}
-
-// Has reports whether one of the addresses is known as this cluster's.
-func (m *Membership) Has(addresses []string) bool {
-	return slices.ContainsFunc(m.Addresses(), func(a string) bool { return slices.Contains(addresses, a) })
 }
 
 // Pin returns the options of a client that stays with this cluster.

@@ -9,10 +9,15 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/joining"
+	"convoy/internal/system/failure"
+	"convoy/keys"
 )
 
 // LoginFolder returns the folder of `coordinator login`.
-func LoginFolder() (string, error) { return joining.Folder("login") }
+func LoginFolder() (string, error) {
+	dir, err := keys.ThisAccount().LoginFolder()
+	return dir, failure.Usage(err)
+}
 
 // LoggedIn reports whether this user has a login, even a damaged one.
 func LoggedIn() bool {

@@ -85,7 +85,7 @@ func RunWithPage(ctx context.Context, server *coordinator.Server, cfg coordinato
 	if err := d.Site.Save(cfg.Dir); err != nil { // a coordinator must start on a full disk
 		log.Warn("the page's certificate is not saved", zap.Error(err))
 	}
-	options := client.Options{Keys: cfg.Keys, Timeout: client.DefaultTimeout, OneCluster: true}
+	options := client.Options{Keys: cfg.Keys, Insecure: cfg.Keys == nil, Timeout: client.DefaultTimeout, OneCluster: true}
 	if cfg.Keys != nil {
 		options.OnBehalf = auth.Person
 	}

@@ -42,7 +42,7 @@ func (f Flags) withTasks(ctx context.Context, server *coordinator.Server, cfg co
 	if m == nil && !f.worker.on {
 		return run(ctx)
 	}
-	cl, err := client.Dial(server.Addr(), client.Options{Keys: cfg.Keys, OneCluster: true})
+	cl, err := client.Dial(server.Addr(), client.Options{Keys: cfg.Keys, Insecure: cfg.Keys == nil, OneCluster: true})
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 	if err != nil {

@@ -115,6 +115,6 @@ func (m machine) others(addrGiven bool) []string {
 	if m.member == nil || addrGiven {
 		return m.named
 	}
-	known := joining.Membership{Typed: m.named, Learned: m.member.Addresses()}
+	known := keys.KnownAddresses{Typed: m.named, Learned: m.member.Addresses()}
 	return slices.DeleteFunc(known.Addresses(), func(a string) bool { return m.hasCoordinator() && a == m.member.Advertise })
 }
