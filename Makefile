@@ -191,7 +191,7 @@ scripts: ## shellcheck on shell scripts, oxlint and tsc on JavaScript, except th
 python-test: selection ## the Python package from a git URL and from a wheel; its tests, and the notebook in a real kernel
 	$(CHANGED) -reads "python .python-version examples README.md docs/guides/python.md docs/guides/pytorch.md $(INTERFACES) \
 		tools/python-test.sh tools/wheels.sh tools/version.sh tools/venv.sh \
-		cmd/internal/cli cmd/internal/cli/commands/modulecmd internal/data/examples" $@ tools/python-test.sh
+		cmd/internal/cli cmd/internal/cli/commands/modulecmd internal/data/examples infer internal/modelfile internal/hub" $@ tools/python-test.sh
 
 .PHONY: modules
 modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones; no change of a script is lost
