@@ -159,7 +159,7 @@ func readAll(r io.Reader) (*modelfile.Model, error) {
 // Convoy's commands have the images to choose that.
 func complete(file *modelfile.Model, o Options) (*Model, error) {
 	if file.Recipe.Decision.WantsThreshold() && (file.Card == nil || file.Card.Thresholds == nil) {
-		return nil, errors.New("its job asks for a decision threshold, which this checkpoint does not have yet: save the model with `coordinator job model`")
+		return nil, modelfile.ErrAwaitsThreshold
 	}
 	return New(*file, o)
 }

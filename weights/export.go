@@ -32,6 +32,9 @@ func Export(path, format string, m *data.Manifest) (file []byte, notes []string,
 		}
 	}
 	t, err := scoring.Open(path)
+	if err == nil && t.AwaitsThreshold() {
+		err = fmt.Errorf("model %s: %w", path, modelfile.ErrAwaitsThreshold)
+	}
 	if err == nil && m != nil {
 		err = t.SetManifest(*m)
 		told.Add(t.NamingNote(*m))

@@ -10,6 +10,7 @@ import (
 	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/modelfile"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/target"
@@ -26,7 +27,9 @@ func (e Evaluator) ReachAim(ctx context.Context, m Model) (*Calibration, error) 
 	}
 	set, err := t.Set()
 	if err != nil {
-		return nil, failure.Usagef("the job of %s asks for a decision threshold, which needs its held-out images: %w", platform.Quote(m.Name), err)
+		cause := text.If(!runs.IsFile(m.Name), fmt.Sprintf(" (%v)", err))
+		return nil, failure.Usagef("the job of %s asks for a decision threshold, but its held-out images are not available%s: name its run or its job, or choose the threshold with %v",
+			platform.Quote(m.Name), cause, m.CalibrationAdvice(ctx))
 	}
 	m.Images, e.Notify = nil, nil
 	if scoring.HoldsOutEnoughToCalibrate(t.Recipe.Data) || t.Recipe.Decision.Sensitivity != 0 {

@@ -20,6 +20,9 @@ import (
 // rundir.Calibrated. That export alone has it for an unfinished run, whose checkpoints belong to the training, and
 // for a run of an earlier release. So the card of an export with the same weights replaces a checkpoint's own.
 
+// ErrAwaitsThreshold is the error for a checkpoint that would answer without the threshold which its job asks for.
+var ErrAwaitsThreshold = errors.New("its job asks for a decision threshold, which this checkpoint does not have yet: save the model with `coordinator job model`")
+
 // RunCalibration is what a run's calibrated file says about one of the run's checkpoints.
 type RunCalibration struct {
 	// CalibratedFile is the path of the file if it has the checkpoint's weights, and otherwise "".

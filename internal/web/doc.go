@@ -11,7 +11,7 @@
 // A report and the page of a finished job begin with a result (result.go): the figures and the main plot of one split.
 // An examination (examination.go) scores that split, and package evaluate derives its rates and intervals. Until an
 // examination exists, or if it is only a sample, the figures are those that the job has recorded. model_facts.go adds
-// the model's cautions and the threshold of the run's calibrated file.
+// the model's cautions and its threshold.
 //
 // # Access control
 //

@@ -59,7 +59,7 @@ func identify(t *scoring.Network, o infer.Options) (string, error) {
 	}
 	o.Threads = 0
 	calibration, errCalibration := card.EncodeCalibration(c.Calibration)
-	described, err := json.Marshal([]any{c.Input, c.Classes, c.Kind(), c.Scales, c.Ranges, calibration})
+	described, err := json.Marshal([]any{c.Input, c.Classes, c.Kind(), c.Scales, c.Ranges, c.Positive, calibration})
 	return fmt.Sprintf("release %s, arithmetic version %d\nnetwork %s, recipe %v\nweights %v\ncard %v\noptions %+v\n",
 		cli.Release(), job.ArithmeticVersion, t.Recipe.Model, t.Recipe.Hash(),
 		digest.Tensors("inference", digest.Vector{Name: "weights", Floats: t.Params}, digest.Vector{Name: "thresholds", Floats: c.Thresholds}),
