@@ -1,6 +1,9 @@
 package api
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Checkpoint returns the step and the SHA-256 of a job's newest recorded checkpoint, or of its
 // best one. The SHA-256 is "" if there is none.
@@ -20,4 +23,13 @@ func (s *JobStatus) NoCheckpoint() string {
 		return fmt.Sprintf("job %s has no checkpoint, because it ended before its first step: see `coordinator job status %[1]s`", s.GetJob())
 	}
 	return fmt.Sprintf("job %s ended without a checkpoint: `coordinator job status %[1]s` says why", s.GetJob())
+}
+
+// StateDigest returns the newest digest of the job's state that the record has, and the step of that state. It returns
+// nil and 0 if there is none. Releases 1 to 8 recorded zeros for a job that stopped between two digests.
+func (r *JobRecord) StateDigest() (sum []byte, step uint64) {
+	if !slices.ContainsFunc(r.GetLastDigest(), func(b byte) bool { return b != 0 }) {
+		return nil, 0
+	}
+	return r.LastDigest, r.LastDigestStep
 }

@@ -57,6 +57,7 @@ func (s *statusReporter) Job(jobID string) (*api.JobStatus, bool) {
 // record from the Raft log with the job's live, uncommitted progress on this
 // replica.
 func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
+	stateDigest, digestStep := record.StateDigest()
 	j := &api.JobStatus{
 		Job: record.Submit.Job, Name: record.Submit.Name, Phase: record.Phase, Reason: record.Reason, Cause: control.TerminalStatusOf(record).GetCause(),
 		Recipe: string(record.Submit.Recipe), JobFile: string(record.Submit.JobFile),
@@ -64,10 +65,10 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 		HasTrainLoss: record.HasTrainLoss, TrainLoss: record.TrainLoss,
 		HasTest: record.HasTest, TestLoss: record.TestLoss, TestAccuracy: record.TestAccuracy, TestTop5: record.TestTop5, Validation: record.Validation,
 		TestMeasured: record.TestMeasured, Copies: record.Submit.Copies, Course: record.Course, AspectRatios: record.Submit.AspectRatios,
-		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: record.LastDigestStep,
+		WorkersUsed: maps.Clone(record.WorkersUsed), DigestStep: digestStep,
 		SubmittedUnixNanos: record.SubmittedUnixNanos, StartedUnixNanos: record.StartedUnixNanos, EndedUnixNanos: record.EndedUnixNanos,
 		CheckpointStep: record.Checkpoint.GetStep(), CheckpointSha256: hex.EncodeToString(record.Checkpoint.GetSha256()),
-		Digest: hex.EncodeToString(record.LastDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes, Unfamiliar: record.Unfamiliar,
+		Digest: hex.EncodeToString(stateDigest), Turn: record.Turn, Tags: record.Tags, Notes: record.Notes, Unfamiliar: record.Unfamiliar,
 		Priority: record.Submit.Priority, Owner: record.Submit.Owner, Sweep: record.Submit.Sweep, DataWarnings: record.Submit.DataWarnings,
 		WorkersMax: record.Submit.WorkersMax, UpdateTurn: record.UpdateTurn, ResumedFailures: record.ResumedFailures,
 		FoldOf: s.control.ParentJobOfFold(record.Submit.Job).GetSubmit().GetJob(), Best: record.Best, BestSha256: hex.EncodeToString(record.BestCheckpoint.GetSha256()),

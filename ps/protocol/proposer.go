@@ -354,7 +354,7 @@ func (p *logProposer) jobPausedEntry(ts *state.TrainState, r *api.JobRecord) *ap
 	if alreadyRecorded || int(at) >= control.StepSequenceWithEarlyStop(r, p.job.StepSequence).Len() {
 		return nil
 	}
-	d := ts.StateDigest()
+	d := ts.HashState()
 	return &api.JobPaused{Job: p.job.ID, Step: at, StateDigest: d[:]}
 }
 

@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"convoy/api"
+	"convoy/internal/modelfile"
 	"convoy/internal/test/skip"
 	"convoy/test/clustertest"
 )
@@ -86,6 +88,12 @@ func TestPausesChangeNothing(t *testing.T) {
 			rests := c.Status(job)
 			if rests.Phase != api.Phase_PHASE_PAUSED || rests.Committed < 20 || rests.Step != rests.Committed || rests.CheckpointStep != rests.Committed {
 				t.Errorf("the job rests as %v at step %d, %d committed, with a checkpoint of step %d", rests.Phase, rests.Step, rests.Committed, rests.CheckpointStep)
+			}
+			file := c.Model(job)
+			model, err := modelfile.ReadAny(bytes.NewReader(file), int64(len(file)))
+			c.Must(err, "read the checkpoint")
+			if rests.Digest != model.Digest.String() || rests.DigestStep != rests.Committed {
+				t.Errorf("the job shows the digest %s of state %d, and its checkpoint has %s", rests.Digest, rests.DigestStep, model.Digest)
 			}
 			if n := holders(c, job, rests.Committed); n < 2 {
 				t.Errorf("%d of 3 replicas have the checkpoint of step %d", n, rests.Committed)

@@ -179,6 +179,15 @@ func (ts *TrainState) ChainHash() digest.Sum { return ts.chainHash }
 // zero unless the job records a state digest at the current step.
 func (ts *TrainState) StateDigest() digest.Sum { return ts.stateDigest }
 
+// HashState is StateDigest at any step. It hashes the state unless the job has
+// done so at this step.
+func (ts *TrainState) HashState() digest.Sum {
+	if !ts.stateDigest.IsZero() {
+		return ts.stateDigest
+	}
+	return ts.optimizer.Digest(ts.State())
+}
+
 // State returns the parameters and optimizer slots without copying them, after
 // undoing any early update. The caller may only read them, and not while Apply
 // or RunOptimizerOnArrivedChunks runs.

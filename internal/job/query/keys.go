@@ -157,7 +157,10 @@ var results = slices.Concat([]Key{
 	{"duration", seconds, func(j subject) value {
 		return numeric(float64(j.EndedUnixNanos-j.StartedUnixNanos)/1e9, j.StartedUnixNanos != 0 && j.EndedUnixNanos != 0)
 	}},
-	{"digest", words, func(j subject) value { return textValue(hex.EncodeToString(j.LastDigest)) }},
+	{"digest", words, func(j subject) value {
+		sum, _ := j.StateDigest()
+		return textValue(hex.EncodeToString(sum))
+	}},
 	{"recipe_hash", words, func(j subject) value {
 		if len(j.Submit.Recipe) == 0 {
 			return value{}
