@@ -3595,24 +3595,25 @@ func (x *ClusterUpgrade) GetVersion() uint32 {
 // Control is the complete state of the control FSM, which a Raft snapshot
 // contains.
 type Control struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Sweeps           []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                                                                       // in the order of submission
-	SweepParts       []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"`                                             // of a sweep whose last part has not come
-	Jobs             []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                            // in the order of submission
-	Manifests        [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                                                                  // digests of committed data sets
-	Uid              string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                                                              // see ClusterBegin
-	Version          uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                                                     // of the log; 0 means 1
-	Submitted        uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                                                                 // jobs so far, with the deleted ones
-	Revocations      [][]byte               `protobuf:"bytes,6,rep,name=revocations,proto3" json:"revocations,omitempty"`                                                              // see KeysRevoke
-	Tombstones       []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
-	Sets             map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
-	Retention        *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
-	Webhook          bool                   `protobuf:"varint,110,opt,name=webhook,proto3" json:"webhook,omitempty"`                                             // see WebhookSwitch
-	Unreported       []*JobRecord           `protobuf:"bytes,111,rep,name=unreported,proto3" json:"unreported,omitempty"`                                        // as they were at their ends, oldest first
-	Tokens           *TokenState            `protobuf:"bytes,130,opt,name=tokens,proto3" json:"tokens,omitempty"`                                                // unset until tokens are enabled
-	Restored         bool                   `protobuf:"varint,132,opt,name=restored,proto3" json:"restored,omitempty"`                                           // from a backup, so the keys issued after that have no record
-	TokenRecordsLost bool                   `protobuf:"varint,131,opt,name=token_records_lost,json=tokenRecordsLost,proto3" json:"token_records_lost,omitempty"` // that backup left out the records of tokens and keys
-	Drains           []*Drain               `protobuf:"bytes,200,rep,name=drains,proto3" json:"drains,omitempty"`                                                // sorted by machine
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Sweeps             []*SweepRecord         `protobuf:"bytes,50,rep,name=sweeps,proto3" json:"sweeps,omitempty"`                                                                       // in the order of submission
+	SweepParts         []*SweepPart           `protobuf:"bytes,51,rep,name=sweep_parts,json=sweepParts,proto3" json:"sweep_parts,omitempty"`                                             // of a sweep whose last part has not come
+	Jobs               []*JobRecord           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                                                            // in the order of submission
+	Manifests          [][]byte               `protobuf:"bytes,2,rep,name=manifests,proto3" json:"manifests,omitempty"`                                                                  // digests of committed data sets
+	Uid                string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`                                                                              // see ClusterBegin
+	Version            uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                                                     // of the log; 0 means 1
+	Submitted          uint64                 `protobuf:"varint,5,opt,name=submitted,proto3" json:"submitted,omitempty"`                                                                 // jobs so far, with the deleted ones
+	Revocations        [][]byte               `protobuf:"bytes,6,rep,name=revocations,proto3" json:"revocations,omitempty"`                                                              // see KeysRevoke
+	Tombstones         []byte                 `protobuf:"bytes,70,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                                                               // 8 bytes for each ID and request ID of a deleted job
+	Sets               map[string]*DataRecord `protobuf:"bytes,71,rep,name=sets,proto3" json:"sets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the manifest's digest in hex
+	Retention          *Retention             `protobuf:"bytes,72,opt,name=retention,proto3" json:"retention,omitempty"`
+	SuspendedRetention *Retention             `protobuf:"bytes,73,opt,name=suspended_retention,json=suspendedRetention,proto3" json:"suspended_retention,omitempty"` // the policy of a restored backup, until an admin sets one
+	Webhook            bool                   `protobuf:"varint,110,opt,name=webhook,proto3" json:"webhook,omitempty"`                                               // see WebhookSwitch
+	Unreported         []*JobRecord           `protobuf:"bytes,111,rep,name=unreported,proto3" json:"unreported,omitempty"`                                          // as they were at their ends, oldest first
+	Tokens             *TokenState            `protobuf:"bytes,130,opt,name=tokens,proto3" json:"tokens,omitempty"`                                                  // unset until tokens are enabled
+	Restored           bool                   `protobuf:"varint,132,opt,name=restored,proto3" json:"restored,omitempty"`                                             // from a backup, so the keys issued after that have no record
+	TokenRecordsLost   bool                   `protobuf:"varint,131,opt,name=token_records_lost,json=tokenRecordsLost,proto3" json:"token_records_lost,omitempty"`   // that backup left out the records of tokens and keys
+	Drains             []*Drain               `protobuf:"bytes,200,rep,name=drains,proto3" json:"drains,omitempty"`                                                  // sorted by machine
 	// How many DrainChange entries have applied to each machine, also to one that is in service again.
 	DrainTurns    map[string]uint64 `protobuf:"bytes,201,rep,name=drain_turns,json=drainTurns,proto3" json:"drain_turns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -3722,6 +3723,13 @@ func (x *Control) GetSets() map[string]*DataRecord {
 func (x *Control) GetRetention() *Retention {
 	if x != nil {
 		return x.Retention
+	}
+	return nil
+}
+
+func (x *Control) GetSuspendedRetention() *Retention {
+	if x != nil {
+		return x.SuspendedRetention
 	}
 	return nil
 }
@@ -5520,7 +5528,7 @@ const file_log_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12)\n" +
 	"\x10resumed_failures\x18\x02 \x01(\rR\x0fresumedFailures\"*\n" +
 	"\x0eClusterUpgrade\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xf6\x06\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xbd\a\n" +
 	"\aControl\x12.\n" +
 	"\x06sweeps\x182 \x03(\v2\x16.convoy.v1.SweepRecordR\x06sweeps\x125\n" +
 	"\vsweep_parts\x183 \x03(\v2\x14.convoy.v1.SweepPartR\n" +
@@ -5535,7 +5543,8 @@ const file_log_proto_rawDesc = "" +
 	"tombstones\x18F \x01(\fR\n" +
 	"tombstones\x120\n" +
 	"\x04sets\x18G \x03(\v2\x1c.convoy.v1.Control.SetsEntryR\x04sets\x122\n" +
-	"\tretention\x18H \x01(\v2\x14.convoy.v1.RetentionR\tretention\x12\x18\n" +
+	"\tretention\x18H \x01(\v2\x14.convoy.v1.RetentionR\tretention\x12E\n" +
+	"\x13suspended_retention\x18I \x01(\v2\x14.convoy.v1.RetentionR\x12suspendedRetention\x12\x18\n" +
 	"\awebhook\x18n \x01(\bR\awebhook\x124\n" +
 	"\n" +
 	"unreported\x18o \x03(\v2\x14.convoy.v1.JobRecordR\n" +
@@ -5894,46 +5903,47 @@ var file_log_proto_depIdxs = []int32{
 	52, // 57: convoy.v1.Control.jobs:type_name -> convoy.v1.JobRecord
 	60, // 58: convoy.v1.Control.sets:type_name -> convoy.v1.Control.SetsEntry
 	15, // 59: convoy.v1.Control.retention:type_name -> convoy.v1.Retention
-	52, // 60: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
-	47, // 61: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
-	30, // 62: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
-	61, // 63: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
-	49, // 64: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
-	51, // 65: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
-	51, // 66: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
-	49, // 67: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
-	51, // 68: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
-	8,  // 69: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
-	1,  // 70: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
-	19, // 71: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
-	24, // 72: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
-	62, // 73: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
-	53, // 74: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
-	54, // 75: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
-	24, // 76: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
-	28, // 77: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
-	0,  // 78: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
-	68, // 79: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
-	67, // 80: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
-	2,  // 81: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
-	69, // 82: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
-	64, // 83: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
-	54, // 84: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
-	54, // 85: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
-	68, // 86: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
-	67, // 87: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
-	22, // 88: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
-	67, // 89: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
-	24, // 90: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
-	22, // 91: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
-	67, // 92: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
-	35, // 93: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
-	18, // 94: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
-	95, // [95:95] is the sub-list for method output_type
-	95, // [95:95] is the sub-list for method input_type
-	95, // [95:95] is the sub-list for extension type_name
-	95, // [95:95] is the sub-list for extension extendee
-	0,  // [0:95] is the sub-list for field type_name
+	15, // 60: convoy.v1.Control.suspended_retention:type_name -> convoy.v1.Retention
+	52, // 61: convoy.v1.Control.unreported:type_name -> convoy.v1.JobRecord
+	47, // 62: convoy.v1.Control.tokens:type_name -> convoy.v1.TokenState
+	30, // 63: convoy.v1.Control.drains:type_name -> convoy.v1.Drain
+	61, // 64: convoy.v1.Control.drain_turns:type_name -> convoy.v1.Control.DrainTurnsEntry
+	49, // 65: convoy.v1.TokenState.tokens:type_name -> convoy.v1.TokenRecord
+	51, // 66: convoy.v1.TokenState.keys:type_name -> convoy.v1.KeyRecord
+	51, // 67: convoy.v1.TokensEnable.keys:type_name -> convoy.v1.KeyRecord
+	49, // 68: convoy.v1.TokenUse.token:type_name -> convoy.v1.TokenRecord
+	51, // 69: convoy.v1.TokenUse.key:type_name -> convoy.v1.KeyRecord
+	8,  // 70: convoy.v1.JobRecord.submit:type_name -> convoy.v1.JobSubmit
+	1,  // 71: convoy.v1.JobRecord.phase:type_name -> convoy.v1.Phase
+	19, // 72: convoy.v1.JobRecord.start:type_name -> convoy.v1.JobStart
+	24, // 73: convoy.v1.JobRecord.checkpoint:type_name -> convoy.v1.CheckpointRecord
+	62, // 74: convoy.v1.JobRecord.workers_used:type_name -> convoy.v1.JobRecord.WorkersUsedEntry
+	53, // 75: convoy.v1.JobRecord.standing:type_name -> convoy.v1.Standing
+	54, // 76: convoy.v1.JobRecord.best:type_name -> convoy.v1.Evaluated
+	24, // 77: convoy.v1.JobRecord.best_checkpoint:type_name -> convoy.v1.CheckpointRecord
+	28, // 78: convoy.v1.JobRecord.ending:type_name -> convoy.v1.Ending
+	0,  // 79: convoy.v1.JobRecord.cause:type_name -> convoy.v1.Cause
+	68, // 80: convoy.v1.JobRecord.validation:type_name -> convoy.v1.Scores
+	67, // 81: convoy.v1.JobRecord.test_measured:type_name -> convoy.v1.Measured
+	2,  // 82: convoy.v1.JobRecord.measuring:type_name -> convoy.v1.Measuring
+	69, // 83: convoy.v1.JobRecord.course:type_name -> convoy.v1.Course
+	64, // 84: convoy.v1.JobRecord.cross_validation:type_name -> convoy.v1.CrossValidation
+	54, // 85: convoy.v1.Standing.best:type_name -> convoy.v1.Evaluated
+	54, // 86: convoy.v1.Standing.improved:type_name -> convoy.v1.Evaluated
+	68, // 87: convoy.v1.Evaluated.validation:type_name -> convoy.v1.Scores
+	67, // 88: convoy.v1.Evaluated.test_measured:type_name -> convoy.v1.Measured
+	22, // 89: convoy.v1.StepRow.shares:type_name -> convoy.v1.Share
+	67, // 90: convoy.v1.StepRow.measured:type_name -> convoy.v1.Measured
+	24, // 91: convoy.v1.Ack.best:type_name -> convoy.v1.CheckpointRecord
+	22, // 92: convoy.v1.LedgerRow.shares:type_name -> convoy.v1.Share
+	67, // 93: convoy.v1.LedgerRow.measured:type_name -> convoy.v1.Measured
+	35, // 94: convoy.v1.JobResumeFailed.ThresholdsEntry.value:type_name -> convoy.v1.Thresholds
+	18, // 95: convoy.v1.Control.SetsEntry.value:type_name -> convoy.v1.DataRecord
+	96, // [96:96] is the sub-list for method output_type
+	96, // [96:96] is the sub-list for method input_type
+	96, // [96:96] is the sub-list for extension type_name
+	96, // [96:96] is the sub-list for extension extendee
+	0,  // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }

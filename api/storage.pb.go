@@ -908,7 +908,8 @@ func (x *RetainRequest) GetDryRun() bool {
 type RetainResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policy        *Retention             `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
-	Due           *Deletion              `protobuf:"bytes,2,opt,name=due,proto3" json:"due,omitempty"` // what the policy deletes next
+	Due           *Deletion              `protobuf:"bytes,2,opt,name=due,proto3" json:"due,omitempty"`             // what the policy deletes next
+	Suspended     *Retention             `protobuf:"bytes,3,opt,name=suspended,proto3" json:"suspended,omitempty"` // as Control.suspended_retention
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -953,6 +954,13 @@ func (x *RetainResponse) GetPolicy() *Retention {
 func (x *RetainResponse) GetDue() *Deletion {
 	if x != nil {
 		return x.Due
+	}
+	return nil
+}
+
+func (x *RetainResponse) GetSuspended() *Retention {
+	if x != nil {
+		return x.Suspended
 	}
 	return nil
 }
@@ -1227,10 +1235,11 @@ const file_storage_proto_rawDesc = "" +
 	"\tmore_jobs\x18\x04 \x01(\rR\bmoreJobs\"V\n" +
 	"\rRetainRequest\x12,\n" +
 	"\x06policy\x18\x01 \x01(\v2\x14.convoy.v1.RetentionR\x06policy\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"e\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x99\x01\n" +
 	"\x0eRetainResponse\x12,\n" +
 	"\x06policy\x18\x01 \x01(\v2\x14.convoy.v1.RetentionR\x06policy\x12%\n" +
-	"\x03due\x18\x02 \x01(\v2\x13.convoy.v1.DeletionR\x03due\"\x0e\n" +
+	"\x03due\x18\x02 \x01(\v2\x13.convoy.v1.DeletionR\x03due\x122\n" +
+	"\tsuspended\x18\x03 \x01(\v2\x14.convoy.v1.RetentionR\tsuspended\"\x0e\n" +
 	"\fSpaceRequest\"\xc0\x01\n" +
 	"\tDiskSpace\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x12\n" +
@@ -1312,29 +1321,30 @@ var file_storage_proto_depIdxs = []int32{
 	19, // 8: convoy.v1.RetainRequest.policy:type_name -> convoy.v1.Retention
 	19, // 9: convoy.v1.RetainResponse.policy:type_name -> convoy.v1.Retention
 	11, // 10: convoy.v1.RetainResponse.due:type_name -> convoy.v1.Deletion
-	4,  // 11: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
-	9,  // 12: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
-	10, // 13: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
-	12, // 14: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
-	14, // 15: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
-	16, // 16: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
-	1,  // 17: convoy.v1.FileNames.PutNames:input_type -> convoy.v1.NameList
-	1,  // 18: convoy.v1.FileNames.StoreNames:input_type -> convoy.v1.NameList
-	3,  // 19: convoy.v1.FileNames.FetchNames:input_type -> convoy.v1.FetchNamesRequest
-	5,  // 20: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
-	11, // 21: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
-	11, // 22: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
-	13, // 23: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
-	15, // 24: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
-	17, // 25: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
-	2,  // 26: convoy.v1.FileNames.PutNames:output_type -> convoy.v1.PutNamesResponse
-	2,  // 27: convoy.v1.FileNames.StoreNames:output_type -> convoy.v1.PutNamesResponse
-	1,  // 28: convoy.v1.FileNames.FetchNames:output_type -> convoy.v1.NameList
-	20, // [20:29] is the sub-list for method output_type
-	11, // [11:20] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	19, // 11: convoy.v1.RetainResponse.suspended:type_name -> convoy.v1.Retention
+	4,  // 12: convoy.v1.Storage.Usage:input_type -> convoy.v1.UsageRequest
+	9,  // 13: convoy.v1.Storage.DeleteJobs:input_type -> convoy.v1.DeleteJobsRequest
+	10, // 14: convoy.v1.Storage.DeleteData:input_type -> convoy.v1.DeleteDataRequest
+	12, // 15: convoy.v1.Storage.Retain:input_type -> convoy.v1.RetainRequest
+	14, // 16: convoy.v1.Disks.Space:input_type -> convoy.v1.SpaceRequest
+	16, // 17: convoy.v1.Disks.Collect:input_type -> convoy.v1.CollectRequest
+	1,  // 18: convoy.v1.FileNames.PutNames:input_type -> convoy.v1.NameList
+	1,  // 19: convoy.v1.FileNames.StoreNames:input_type -> convoy.v1.NameList
+	3,  // 20: convoy.v1.FileNames.FetchNames:input_type -> convoy.v1.FetchNamesRequest
+	5,  // 21: convoy.v1.Storage.Usage:output_type -> convoy.v1.UsageResponse
+	11, // 22: convoy.v1.Storage.DeleteJobs:output_type -> convoy.v1.Deletion
+	11, // 23: convoy.v1.Storage.DeleteData:output_type -> convoy.v1.Deletion
+	13, // 24: convoy.v1.Storage.Retain:output_type -> convoy.v1.RetainResponse
+	15, // 25: convoy.v1.Disks.Space:output_type -> convoy.v1.DiskSpace
+	17, // 26: convoy.v1.Disks.Collect:output_type -> convoy.v1.CollectResponse
+	2,  // 27: convoy.v1.FileNames.PutNames:output_type -> convoy.v1.PutNamesResponse
+	2,  // 28: convoy.v1.FileNames.StoreNames:output_type -> convoy.v1.PutNamesResponse
+	1,  // 29: convoy.v1.FileNames.FetchNames:output_type -> convoy.v1.NameList
+	21, // [21:30] is the sub-list for method output_type
+	12, // [12:21] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_storage_proto_init() }

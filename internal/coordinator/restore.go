@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ func BackupOmitsTokenRecords(c backup.Metadata) bool {
 }
 
 // RestoreBackup unpacks a backup into the empty folder dir, which becomes the data folder of a new cluster's
-// coordinator. After an error the folder is empty again.
+// coordinator. After an error the folder is empty again. keepRetention keeps the backup's retention policy, suspended.
 func RestoreBackup(ctx context.Context, from io.Reader, dir string, keepRetention bool) (c backup.Metadata, err error) {
 	lock := filepath.Join(dir, rundir.Lock)
 	_, noFolder := os.Stat(dir)
@@ -114,8 +115,11 @@ func unpackBackup(ctx context.Context, from io.Reader, dir string, keepRetention
 	if err != nil {
 		return c, errors.Join(err, f.Close())
 	}
-	if !keepRetention {
-		c.FSMState.Retention = nil
+	// The backup's jobs have aged since it was made, so its policy would delete what the user wants back.
+	policy := cmp.Or(c.FSMState.Retention, c.FSMState.SuspendedRetention)
+	c.FSMState.Retention, c.FSMState.SuspendedRetention = nil, nil
+	if keepRetention && proto.Size(policy) > 0 {
+		c.FSMState.SuspendedRetention = policy
 	}
 	c.FSMState.Restored, c.FSMState.TokenRecordsLost = true, c.FSMState.TokenRecordsLost || BackupOmitsTokenRecords(c)
 	for _, k := range c.FSMState.Tokens.GetKeys() {

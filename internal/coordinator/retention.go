@@ -56,7 +56,7 @@ func (s *storageService) Retain(ctx context.Context, req *api.RetainRequest) (*a
 		}
 		s.log.Info("retention set", zap.Stringer("text", policy))
 	}
-	return &api.RetainResponse{Policy: policy, Due: due}, nil
+	return &api.RetainResponse{Policy: policy, Due: due, Suspended: s.replica.FSM().SuspendedRetentionPolicy()}, nil
 }
 
 // applyRetention deletes the jobs and datasets that exceed the limits of the cluster's retention

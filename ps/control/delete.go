@@ -95,6 +95,15 @@ func (c *FSM) RetentionPolicy() *api.Retention {
 	return c.state.Retention
 }
 
+// SuspendedRetentionPolicy returns the policy that the cluster's backup had, or
+// nil. It deletes nothing, and is dropped when an admin sets a policy. The caller
+// must not change the result.
+func (c *FSM) SuspendedRetentionPolicy() *api.Retention {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.SuspendedRetention
+}
+
 // isStaleRetentionPolicy reports whether a deletion was proposed under a
 // retention policy that has been changed since. policy is nil for a deletion
 // that a user requested, which is never stale.

@@ -226,7 +226,7 @@ func (c *FSM) applyEntry(e *api.Entry) (change Change) {
 	case *api.Entry_DataDelete:
 		c.deleteDatasetIfUnused(b.DataDelete)
 	case *api.Entry_Retention:
-		c.state.Retention = b.Retention
+		c.state.Retention, c.state.SuspendedRetention = b.Retention, nil
 	case *api.Entry_DrainChange:
 		c.changeDrains(b.DrainChange, e.By, e.UnixNanos)
 	case *api.Entry_JobSubmit:

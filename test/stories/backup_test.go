@@ -207,3 +207,32 @@ func TestLostCheckpointFailsTheBackup(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+// A backup's jobs have aged, so its policy would delete them as soon as the restored cluster runs.
+func TestRestoreSuspendsRetention(t *testing.T) {
+	skip.Long(t)
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
+	for seed := range 2 {
+		c.WaitDone(c.Submit(clustertest.Job(1, seed+1), clustertest.Small()))
+	}
+	retain := func(policy *api.Retention) *api.RetainResponse {
+		answer, err := c.Client.Retain(t.Context(), &api.RetainRequest{Policy: policy})
+		c.Must(err, "retention")
+		return answer
+	}
+	policy := &api.Retention{MaxJobs: 1}
+	retain(policy)
+	for _, id := range []string{"first", "second"} { // the second backup has the policy as a suspended one
+		file, err := backUp(c)
+		c.Must(err, "back up")
+		replace(c, id)(id, file)
+		c.Leader()
+		if got := retain(nil); proto.Size(got.Policy) > 0 || len(got.Due.Jobs) > 0 || !proto.Equal(got.Suspended, policy) {
+			t.Errorf("after the %s restore: %v", id, got)
+		}
+	}
+	if got := retain(policy); len(got.Due.Jobs) != 1 || got.Suspended != nil {
+		t.Errorf("after the confirmation: %v", got)
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"convoy/api"
 	"convoy/client"
@@ -152,7 +151,8 @@ func restoreCommand() *cobra.Command {
 starts the new cluster. With tokens, restore the file once, and let the other
 coordinators join. With --peers, restore the same file for each coordinator.
 Their number, names and addresses can differ from the old cluster's. Jobs that
-were running continue from their checkpoints and produce the same models.`,
+were running continue from their checkpoints and produce the same models. The
+retention policy is suspended until you confirm it with cluster retention.`,
 		Example: `  coordinator cluster restore convoy.tar --store /var/lib/convoy
   coordinator cluster restore convoy.tar --check`,
 		Args: cli.One(aBackup),
@@ -160,7 +160,7 @@ were running continue from their checkpoints and produce the same models.`,
 	}
 	c.Flags().StringVar(&o.store, "store", "", "data folder of a coordinator of the new cluster")
 	c.Flags().BoolVar(&o.check, "check", false, "only check that the file is complete and intact")
-	c.Flags().BoolVar(&o.noRetention, "no-retention", false, "drop the retention policy, so that the new cluster deletes nothing")
+	c.Flags().BoolVar(&o.noRetention, "no-retention", false, "drop the retention policy, instead of suspending it")
 	progress.Flag(c)
 	o.output.Flag(c)
 	return c
@@ -196,9 +196,7 @@ func (o restoreOptions) run(c *cobra.Command, path string) error {
 	if meter.Close(); err != nil {
 		return backupError(path, err)
 	}
-	if proto.Size(contents.FSMState.Retention) > 0 {
-		cli.Note(c, "the backup has a retention policy, which deletes old jobs once the cluster runs: to keep them, restore with --no-retention")
-	}
+	noteSuspended(c, contents.FSMState.SuspendedRetention)
 	if err := showBackup(c.OutOrStdout(), o.output, path, contents, outcome); err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
@@ -24,7 +26,10 @@ deletes ended jobs and unused data sets, oldest first. There are no limits by
 default. A limit that you leave out stays as it is, and 0 removes it. Unfinished
 jobs and sweeps stay, and so do jobs with the tag keep. If the new limits would
 delete anything, the command lists it and asks for confirmation. Without a
-terminal it cannot ask, and needs --yes.`,
+terminal it cannot ask, and needs --yes.
+
+A restored cluster has no limits. The command then prints those of the backup as
+flags, with which you confirm them.`,
 		Example: `  coordinator cluster retention --max-age 30d --max-size 200GB --dry-run
   coordinator cluster retention --max-jobs 500 --yes  # in a script`,
 		Args: cobra.NoArgs,
@@ -34,6 +39,7 @@ terminal it cannot ask, and needs --yes.`,
 				if err != nil {
 					return err
 				}
+				noteSuspended(c, answer.Suspended)
 				return printRetention(c, &d, answer)
 			})
 		},
@@ -74,6 +80,18 @@ func retain(c *cobra.Command, d *remote.Deleting, cl *client.Client, given *api.
 		return nil, err
 	}
 	return cl.Retain(c.Context(), &api.RetainRequest{Policy: policy})
+}
+
+// noteSuspended says how to confirm the policy of a restored backup. p may be nil.
+func noteSuspended(c *cobra.Command, p *api.Retention) {
+	if p == nil {
+		return
+	}
+	flags := text.If(p.MaxAgeSeconds > 0, " --max-age "+cli.AgeFlag(&p.MaxAgeSeconds).String()) +
+		text.If(p.MaxJobs > 0, fmt.Sprint(" --max-jobs ", p.MaxJobs)) +
+		text.If(p.MaxBytes > 0, " --max-size "+platform.Quote(cli.SizeFlag(&p.MaxBytes).String()))
+	cli.Note(c, "the retention policy of the backup is suspended, so the restored cluster deletes nothing: "+
+		"`coordinator cluster retention"+flags+"` lists what the policy would delete, and asks you to confirm it")
 }
 
 // RetentionJSON is what `cluster retention` prints.
