@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
+	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
 	"convoy/internal/system/platform"
 	"convoy/kernels"
@@ -73,8 +75,9 @@ func Open(cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	s.cleanupFuncs = append(s.cleanupFuncs, unlock)
-	if !cfg.InProcess && platform.RefusesFolderSync(cfg.Dir) { // package train has its own caution
-		s.log.Warn("the Raft log may not survive a power cut", zap.String("text", disk.UnsyncedLog), zap.String("advice", disk.UnsyncedLogAdvice))
+	// The log's folder may be a link to another disk. A local run can be repeated, so package train only warns.
+	if !cfg.InProcess && slices.ContainsFunc([]string{cfg.Dir, filepath.Join(cfg.Dir, rundir.Raft)}, platform.RefusesFolderSync) {
+		return nil, failure.Usagef("%s: %s: %s", platform.Quote(cfg.Dir), disk.UnsyncedLog, disk.UnsyncedLogAdvice)
 	}
 	if err := cfg.restrictFolderPermissions(); err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func DiskWith(dir string, minFree int64, sync func(*os.File) error) (all []Findi
 	}
 	all = append(all, f)
 	if platform.RefusesFolderSync(existing) {
-		all = append(all, found("fsync", "%s", disk.UnsyncedLog).is(Warning, disk.UnsyncedLogAdvice))
+		all = append(all, found("fsync", "%s", disk.UnsyncedLog).is(Problem, disk.UnsyncedLogAdvice))
 	}
 	return all
 }

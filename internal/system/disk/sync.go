@@ -19,9 +19,9 @@ func SyncCaution(dir string) notice.List {
 		Advise("to avoid that risk, write to a local disk")}
 }
 
-// These texts are for a coordinator whose data folder is on a file system that cannot sync folders.
+// These texts say why a coordinator refuses a data folder on a file system that cannot sync folders.
 const (
-	UnsyncedLog = "the file system of the data folder cannot flush folders to disk (fsync), so after a power cut this coordinator " +
-		"may forget Raft log entries that it has acknowledged, and the cluster can lose committed jobs or steps"
-	UnsyncedLogAdvice = "put --store on a local disk"
+	UnsyncedLog = "the file system of the data folder cannot flush folders to disk (fsync), so after a power cut a coordinator " +
+		"would forget Raft log entries that it has acknowledged, and the cluster could lose committed jobs or steps"
+	UnsyncedLogAdvice = "put --store on a local disk, and move an existing folder there"
 )

@@ -39,6 +39,6 @@ func TestShareThatCannotSyncFolders(t *testing.T) {
 	if slices.ContainsFunc(stored.Cautions, func(c cautions.Caution) bool { return c.Kind == disk.NoFolderSync }) {
 		t.Error("the caution would follow the run to another disk")
 	}
-	wantFinding(t, doctor.Warning, "lose committed jobs", doctor.Disk(".", 1)...)
+	wantFinding(t, doctor.Problem, "lose committed jobs", doctor.Disk(".", 1)...)
 	wantFinding(t, doctor.Problem, "cannot flush files", doctor.DiskWith(".", 1, func(*os.File) error { return syscall.EINVAL })...)
 }
